@@ -80,9 +80,20 @@ func (q question) address() string {
 	return at.Redacted()
 }
 
+// name returns the URL without user and password. Kept answers have only that, also in the digest
+// that names their files.
+func (q question) name() string {
+	at, err := url.Parse(q.url)
+	if err != nil || at.User == nil {
+		return q.url
+	}
+	at.User = nil
+	return at.String()
+}
+
 // answer is a response, in the form in which it is kept.
 type answer struct {
-	URL    string    `json:"url"`
+	URL    string    `json:"url"` // see question.name
 	At     time.Time `json:"at"`
 	Header string    `json:"header,omitempty"`
 	Body   []byte    `json:"body"`
@@ -204,7 +215,9 @@ func (f *Fetcher) once(ctx context.Context, q question) (*answer, error) {
 			return nil, fmt.Errorf("%w: GET %s: %w", errFinal, q.address(), err)
 		}
 	}
-	return &answer{URL: q.url, At: f.Now(), Header: first(resp.Header, q.wanted), Body: body}, nil
+	return &answer{
+		URL: q.name(), At: f.Now(), Header: first(resp.Header, q.wanted), Body: body,
+	}, nil
 }
 
 // first returns the value of the first of these headers that is present.
@@ -226,16 +239,40 @@ func (f *Fetcher) kept(q question) *answer {
 	if f.Dir == "" {
 		return nil
 	}
-	text, err := os.ReadFile(f.place(q.url))
-	if err != nil {
+	if err := f.dropPassword(q); err != nil {
+		f.log("a kept answer has the password of its server: remove that file", "err", err)
+	}
+	a := f.read(q.name())
+	if a == nil || q.check != nil && q.check(a.Body) != nil {
 		return nil
 	}
+	return a
+}
+
+// read returns the answer that is kept under a name, nil if there is none.
+func (f *Fetcher) read(name string) *answer {
 	var a answer
-	if json.Unmarshal(text, &a) != nil || a.URL != q.url ||
-		q.check != nil && q.check(a.Body) != nil {
+	text, err := os.ReadFile(f.place(name))
+	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != name {
 		return nil
 	}
 	return &a
+}
+
+// dropPassword moves an answer that version 0.1.0 kept under the whole URL.
+func (f *Fetcher) dropPassword(q question) error {
+	if q.name() == q.url {
+		return nil
+	}
+	a := f.read(q.url)
+	if a == nil {
+		return nil
+	}
+	a.URL = q.name()
+	if err := f.store(a); err != nil {
+		return err
+	}
+	return os.Remove(f.place(q.url))
 }
 
 // store writes the file under another name first, since two nodes may share the folder.

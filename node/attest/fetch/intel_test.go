@@ -3,9 +3,14 @@ package fetch_test
 import (
 	"bytes"
 	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -103,4 +108,39 @@ func TestNoErrorHasThePassword(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Neither a new answer has it, nor one that an older version kept. That one still serves while the
+// server is down.
+func TestNoKeptAnswerHasThePassword(t *testing.T) {
+	list := fixture.Must(dcap.ParseCollateral(fixture.Read(t,
+		"attestation", "tdx/quote_v5.collateral.bin")))(t).RootCRL
+	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if _, password, _ := r.BasicAuth(); password != "secret" {
+			w.WriteHeader(http.StatusUnauthorized)
+		}
+		_, _ = w.Write(list)
+	}))
+	defer s.Close()
+	base := strings.Replace(s.URL, "://", "://user:secret@", 1)
+	whole := base + "/sgx/certification/v4/rootcacrl"
+	older := fmt.Sprintf("%x.json", sha256.Sum256([]byte(whole)))
+	reach := func(dir string) {
+		t.Helper()
+		fixture.Check(t, (&fetch.Fetcher{Dir: dir, Now: time.Now}).Reach(t.Context(), base))
+		files := fixture.Must(os.ReadDir(dir))(t)
+		if len(files) != 1 || files[0].Name() == older {
+			t.Fatalf("the folder has %v", files)
+		}
+		text := fixture.Must(os.ReadFile(filepath.Join(dir, files[0].Name())))(t)
+		if bytes.Contains(text, []byte("secret")) {
+			t.Errorf("the file has the password: %.100s", text)
+		}
+	}
+	reach(t.TempDir())
+	s.Close()
+	dir := t.TempDir()
+	text := fixture.Must(json.Marshal(map[string]any{"url": whole, "body": list}))(t)
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, older), text, 0o600))
+	reach(dir)
 }
