@@ -46,7 +46,7 @@ type DirOptions struct {
 }
 
 // Dir is a read-only view of ledger directories. It is immutable, and any goroutine may use it.
-// Files that change meanwhile show as errors.
+// It follows a file that a running node renames. Other changes show as errors.
 type Dir struct {
 	shelf
 	covered []Info
@@ -67,30 +67,69 @@ func (o DirOptions) Open(paths ...string) (*Dir, error) {
 	}
 	var found, marked []Info
 	for i, path := range paths {
-		names, err := d.src.List(path)
+		files, err := scan(d.src, path, func(n Name) bool { return o.counts(n, i > 0) })
 		if err != nil {
 			return nil, fmt.Errorf("list ledger directory: %w", err)
 		}
-		for _, s := range names {
-			name, ok := ParseName(s)
-			if ok && i == 0 && !o.Recovery && name.Recovery {
-				marked = append(marked, Info{
-					Name: name, Path: filepath.Join(path, s), First: name.First, Last: name.Last,
-				})
+		for _, f := range files {
+			switch {
+			case f.err != nil:
+				d.damage(f.Info, f.err)
+			case f.counts:
+				found = append(found, f.Info)
+			case i == 0 && !o.Recovery && f.Name.Recovery:
+				marked = append(marked, f.Info)
 			}
-			if !ok || !o.counts(name, i > 0) {
-				continue
-			}
-			info, err := inspect(d.src, filepath.Join(path, s), name)
-			if err != nil {
-				d.damage(info, err)
-				continue
-			}
-			found = append(found, info)
 		}
 	}
 	d.arrange(append(found, d.unfinished(found, marked, o)...))
 	return d, nil
+}
+
+// scanned is a chunk file in a directory. It was inspected if it counts.
+type scanned struct {
+	Info
+	counts bool
+	err    error
+}
+
+// maxListings bounds how often a directory is listed whose names keep changing.
+const maxListings = 16
+
+// scan returns the chunk files of a directory. A running node renames files meanwhile, so scan
+// lists them again until the names stay the same. It inspects each name once.
+func scan(src Source, dir string, counts func(Name) bool) (files []*scanned, err error) {
+	seen := map[string]*scanned{}
+	for listing := range maxListings {
+		names, err := src.List(dir)
+		if err != nil {
+			return nil, err
+		}
+		before := files
+		files = nil
+		for _, s := range names {
+			name, ok := ParseName(s)
+			if !ok {
+				continue
+			}
+			if seen[s] == nil {
+				seen[s] = scanFile(src, filepath.Join(dir, s), name, counts(name))
+			}
+			files = append(files, seen[s])
+		}
+		if listing > 0 && slices.Equal(files, before) {
+			break
+		}
+	}
+	return files, nil
+}
+
+func scanFile(src Source, path string, name Name, counts bool) *scanned {
+	if !counts {
+		return &scanned{Info: Info{Name: name, Path: path, First: name.First, Last: name.Last}}
+	}
+	info, err := inspect(src, path, name)
+	return &scanned{info, true, err}
 }
 
 // unfinished finds the files whose mark is ignored, see DirOptions.

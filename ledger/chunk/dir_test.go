@@ -374,3 +374,38 @@ func TestDirReadsLedgersOfCCF(t *testing.T) {
 		}
 	}
 }
+
+// renaming is the directory of a node that commits a file just before the reader's n-th call.
+type renaming struct {
+	*memFS
+	n int
+}
+
+func (r *renaming) step() {
+	if r.n--; r.n == 0 {
+		_ = r.Remove("d/ledger_4")
+		r.put("d/ledger_4-6.committed", string(build(4, 3, true)))
+	}
+}
+
+func (r *renaming) Open(name string) (chunk.File, error) { r.step(); return r.memFS.Open(name) }
+func (r *renaming) List(dir string) ([]string, error)    { r.step(); return r.memFS.List(dir) }
+
+// TestAFileThatANodeRenames is not damaged, at whichever moment that happens.
+func TestAFileThatANodeRenames(t *testing.T) {
+	for moment := 1; ; moment++ {
+		r := &renaming{newMemFS(), moment}
+		r.put("d/ledger_1-3.committed", string(build(1, 3, true)))
+		r.put("d/ledger_4", string(build(4, 3, false)))
+		r.put("d/ledger_7", string(build(7, 2, false)))
+		d := fixture.Must(chunk.DirOptions{FS: r}.Open("d"))(t)
+		seqnos, err := walk(d)
+		if err != nil || len(seqnos) != 8 || len(d.Damaged())+len(d.Covered()) > 0 {
+			t.Errorf("before call %d: %v, %v; damaged %v, covered %v", moment, seqnos, err,
+				d.Damaged(), names(d.Covered()))
+		}
+		if r.n > 0 {
+			return // after the last call
+		}
+	}
+}

@@ -120,8 +120,8 @@ func checkRead(path string, offset int64, raw []byte, seqno ledger.Seqno) error 
 	return nil
 }
 
-// openChunkFile opens a completed file. EndRecovery may rename the file at any time, so it also
-// tries the name without the mark.
+// openChunkFile opens a file that was inspected before. Its node may have renamed it since:
+// EndRecovery removes the mark, and a commit completes the name.
 func openChunkFile(src Source, info Info) (File, error) {
 	f, err := src.Open(info.Path)
 	if info.Name.Recovery && errors.Is(err, fs.ErrNotExist) {
@@ -129,10 +129,29 @@ func openChunkFile(src Source, info Info) (File, error) {
 		plain.Recovery = false
 		f, err = src.Open(filepath.Join(filepath.Dir(info.Path), plain.String()))
 	}
+	if !info.Committed && errors.Is(err, fs.ErrNotExist) {
+		if path, ok := committedAs(src, info); ok {
+			f, err = src.Open(path)
+		}
+	}
 	if err != nil {
 		return nil, &Error{File: info.Path, Offset: -1, Err: err}
 	}
 	return f, nil
+}
+
+// committedAs finds the path that an open file has after its commit.
+func committedAs(src Source, info Info) (path string, ok bool) {
+	dir := filepath.Dir(info.Path)
+	names, _ := src.List(dir) // the caller reports that the file is gone
+	for _, s := range names {
+		n, _ := ParseName(s)
+		if n.Committed && !n.Ignored && (!n.Recovery || info.Name.Recovery) &&
+			n.First == info.First && n.Last >= info.Last {
+			return filepath.Join(dir, s), true
+		}
+	}
+	return "", false
 }
 
 // readFrom opens a file, reads one entry and closes it again.
