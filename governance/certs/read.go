@@ -28,17 +28,17 @@ var Tables = []string{
 // set all, or every node gives the same warnings. Certificates that cannot be read are left out,
 // because the code that needs them reports them.
 func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
-	renews := renewed(tx)
+	nodes, service := renewed(tx)
 	if row, ok, err := tables.Service.Get(tx); err == nil && ok {
 		if cert, err := keys.ParseCertPEM([]byte(row.Cert)); err == nil {
 			list = append(list, Certificate{
-				Kind: Service, Member: true, Window: keys.WindowOf(cert), Renews: renews,
+				Kind: Service, Member: true, Window: keys.WindowOf(cert), Renews: service,
 			})
 		}
 	}
 	_ = tables.Nodes.Each(tx, func(id string, row tables.NodeInfo) bool {
 		if id == self || all {
-			if c, ok := ofNode(tx, id, row.Status, renews); ok {
+			if c, ok := ofNode(tx, id, row.Status, nodes); ok {
 				list = append(list, c)
 			}
 		}
@@ -52,7 +52,8 @@ func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
 
 // OfNode returns the warning about the certificate of one node, nil if there is none.
 func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warning {
-	c, ok := ofNode(tx, id, status, renewed(tx))
+	renews, _ := renewed(tx)
+	c, ok := ofNode(tx, id, status, renews)
 	if !ok {
 		return nil
 	}
@@ -60,11 +61,11 @@ func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warn
 }
 
 // renewed returns how long before their end the rule in force renews certificates, 0 without one.
-func renewed(tx *kv.Tx) time.Duration {
+func renewed(tx *kv.Tx) (nodes, service time.Duration) {
 	if rule := InForce(tx); rule != nil {
-		return span(rule.DaysLeft)
+		return rule.left(rule.NodeDays), rule.left(rule.ServiceDays)
 	}
-	return 0
+	return 0, 0
 }
 
 // ofNode returns the endorsed certificate of a trusted node. A retired node's certificate is not

@@ -46,18 +46,22 @@ func InForce(tx *kv.Tx) *Rule {
 	return &Rule{rule, seqno}
 }
 
+// left is how long before its end a certificate is renewed, if the next one is valid for so many
+// days. It is at most half of that, or the next one would be due as soon as it is made.
+func (r *Rule) left(days uint64) time.Duration { return min(span(r.DaysLeft), span(days)/2) }
+
 // back is how long before its making a certificate begins. The clock of the primary may be ahead by
 // that much, and clients still accept the certificates of all nodes.
-func (r *Rule) back() time.Duration { return span(r.DaysLeft) / 2 }
+func (r *Rule) back(days uint64) time.Duration { return r.left(days) / 2 }
 
 // untimely returns why one validity must not follow another, "" if it may. A certificate is renewed
 // once: the next one must be near its end, too.
 func (r *Rule) untimely(old, fresh keys.Window, days uint64) string {
 	switch {
-	case fresh.NotAfter.Sub(fresh.NotBefore) >= span(days):
+	case days == 0 || fresh.NotAfter.Sub(fresh.NotBefore) >= span(days):
 		return fmt.Sprintf("it is valid for more than %d days", days)
-	case fresh.NotBefore.Add(r.back()).Before(old.NotAfter.Add(-span(r.DaysLeft))):
-		return fmt.Sprintf("the one before had more than %d days left", r.DaysLeft)
+	case fresh.NotBefore.Add(r.back(days)).Before(old.NotAfter.Add(-r.left(days))):
+		return fmt.Sprintf("the one before had more than %g days left", r.left(days).Hours()/24)
 	case !fresh.NotAfter.After(old.NotAfter):
 		return "it does not end after the one before"
 	}
@@ -173,7 +177,7 @@ func (r *renewer) try(text []byte, days uint64, sign signs) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	w := keys.Days(r.now.Add(-r.back()), int(days))
+	w := keys.Days(r.now.Add(-r.back(days)), int(days))
 	if r.untimely(keys.WindowOf(old), w, days) != "" {
 		return nil, nil
 	}

@@ -154,8 +154,24 @@ func TestRenewalsHaveLimits(t *testing.T) {
 		return tables.Config.Put(tx,
 			tables.ServiceConfig{MaximumNodeCertificateValidityDays: &most})
 	})
-	if got := r.renew(begin.Add(16 * day)); got != "both" || r.ends() != [2]int{21, 379} {
+	if got := r.renew(begin.Add(17 * day)); got != "both" || r.ends() != [2]int{22, 380} {
 		t.Errorf("%q, ends %v", got, r.ends())
+	}
+}
+
+// TestNoRuleRenewsAllTheTime: another constitution may write any numbers. Each renewal wakes the
+// primary, so a certificate that is due at once would fill the ledger.
+func TestNoRuleRenewsAllTheTime(t *testing.T) {
+	for _, days := range []uint64{0, 1, 10, 20, 45} {
+		r := newRuled(t, 20)
+		r.vote(tables.RenewalRule{DaysLeft: 30, NodeDays: days, ServiceDays: days})
+		now := begin.Add(21 * day)
+		if got := r.renew(now); (got == "both") != (days > 0) {
+			t.Errorf("%d days: renewed is %q", days, got)
+		}
+		if got := r.renew(now.Add(time.Hour)); got != "" || days > 0 && r.ends()[0] < 21 {
+			t.Errorf("%d days: %q an hour later, ends %v", days, got, r.ends())
+		}
 	}
 }
 
