@@ -198,10 +198,35 @@ func (h *handshake) proofs() error {
 	err = h.proveSecond(p)
 	var fault *Fault
 	if errors.As(err, &fault) {
-		_ = h.send(kindRefused, []byte{byte(fault.Reason)}) // for the other side's log
+		h.refuse(fault.Reason)
 	}
 	return err
 }
+
+// refuse tells the dialling side why it is refused. If that means that it may have been removed,
+// the endorsed certificate follows, because a removed node does not know the nodes after it.
+func (h *handshake) refuse(why Reason) {
+	if h.send(kindRefused, []byte{byte(why)}) != nil || !why.removal() {
+		return
+	}
+	if endorsed, err := h.cfg.Identity.endorsed(); err == nil {
+		_ = h.send(kindRefused, endorsed) // the connection ends anyway
+	}
+}
+
+// refused reads the rest of a refusal. Nodes of older versions send no certificate.
+func (h *handshake) refused(why Reason) *Fault {
+	f := faultf(ReasonByPeer, "the other node refuses this one: %s", why)
+	f.Said, f.By = why, h.remote
+	if why.removal() {
+		if kind, der, err := h.conn.in.message(); err == nil && kind == kindRefused {
+			_ = h.remote.endorse(der) // with a wrong one, the node stays a stranger
+		}
+	}
+	return f
+}
+
+func (r Reason) removal() bool { return r == ReasonUnknown || r == ReasonRetired }
 
 func (h *handshake) proveFirst(p *party) (err error) {
 	p.purpose, h.remote.Purpose = h.purpose, h.purpose
@@ -320,9 +345,7 @@ func (h *handshake) receive(want byte) ([]byte, error) {
 	case kind == want:
 		return b, nil
 	case kind == kindRefused && h.dialer && len(b) == 1:
-		f := faultf(ReasonByPeer, "the other node refuses this one: %s", Reason(b[0]))
-		f.Said = Reason(b[0])
-		return nil, f
+		return nil, h.refused(Reason(b[0]))
 	}
 	return nil, faultf(ReasonMalformed, "a message of kind %#x when %#x was due", kind, want)
 }

@@ -295,3 +295,35 @@ func TestExpiredCertificatesStillIdentify(t *testing.T) {
 		keys.Days(time.Date(2001, 1, 1, 0, 0, 0, 0, time.UTC), 1), nil))(t)
 	connected(t, alice, newMember(t))
 }
+
+// TestWhoRefuses: a node that hears of its removal can tell whether that comes from its service.
+func TestWhoRefuses(t *testing.T) {
+	service, other := newKey(t), newKey(t)
+	for name, c := range map[string]struct {
+		says error
+		of   *keys.PrivateKey
+		want bool
+	}{
+		"retired":         {ErrRetired, service, true},
+		"unknown":         {ErrUnknown, service, true},
+		"another reason":  {ErrForbidden, service, false},
+		"another service": {ErrRetired, other, false},
+		"of no service":   {ErrRetired, nil, false},
+	} {
+		bob := newMember(t)
+		bob.admit = func(*Remote) error { return c.says }
+		if c.of != nil {
+			bob.endorsed = endorse(t, bob.key, c.of)
+		}
+		dialed, _ := meet(t, newMember(t).dialer("", 1), bob)
+		var f *Fault
+		if !errors.As(dialed.err, &f) || f.Said != AdmissionReason(c.says) ||
+			f.By.NodeID != bob.key.ID() || f.By.EndorsedBy(serviceCert(service)) != c.want {
+			t.Errorf("%s: %+v", name, dialed.err)
+		}
+	}
+	stolen := certDER(t, endorse(t, newKey(t), service))
+	if r := (&Remote{NodeID: other.ID()}); r.endorse(stolen) == nil || r.Endorsed != nil {
+		t.Error("the certificate of another node counts")
+	}
+}

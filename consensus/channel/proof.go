@@ -154,7 +154,7 @@ func (p *party) prove(id *Identity) (*proof, error) {
 	if !ok || keys.Hash(pub.Curve) == 0 {
 		return nil, keys.ErrCurve
 	}
-	endorsed, err := id.endorsed(pub)
+	endorsed, err := id.endorsed()
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +167,7 @@ func (p *party) prove(id *Identity) (*proof, error) {
 }
 
 // endorsed returns the certificate to show, as DER; nil when there is none yet.
-func (id *Identity) endorsed(pub *ecdsa.PublicKey) ([]byte, error) {
+func (id *Identity) endorsed() ([]byte, error) {
 	if id.Endorsed == nil {
 		return nil, nil
 	}
@@ -179,8 +179,7 @@ func (id *Identity) endorsed(pub *ecdsa.PublicKey) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("this node's endorsed certificate: %w", err)
 	}
-	if own, err := keys.CertKey(cert); err != nil || !keys.SamePublicKey(own, pub) ||
-		len(cert.Raw) > MaxEndorsed {
+	if keys.CertKeyID(cert) != id.nodeID() || len(cert.Raw) > MaxEndorsed {
 		return nil, fmt.Errorf("this node's endorsed certificate is for another key, or longer than %d bytes", MaxEndorsed)
 	}
 	return cert.Raw, nil
@@ -196,14 +195,19 @@ func (p *party) check(got *proof, r *Remote) error {
 		return faultf(ReasonUnproven,
 			"the proof is not of this connection, this challenge and this node")
 	}
-	if len(got.endorsed) == 0 {
+	return r.endorse(got.endorsed)
+}
+
+// endorse stores the endorsed certificate that a node shows, if there is one.
+func (r *Remote) endorse(der []byte) error {
+	if len(der) == 0 {
 		return nil
 	}
-	cert, err := x509.ParseCertificate(got.endorsed)
+	cert, err := x509.ParseCertificate(der)
 	if err != nil {
 		return faultf(ReasonMalformed, "reading the endorsed certificate: %w", err)
 	}
-	if key, err := keys.CertKey(cert); err != nil || !keys.SamePublicKey(key, pub) {
+	if _, err := keys.CertKey(cert); err != nil || keys.CertKeyID(cert) != r.NodeID {
 		return faultf(ReasonUnproven, "the endorsed certificate is of another key")
 	}
 	r.Endorsed = cert

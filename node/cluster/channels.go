@@ -21,6 +21,7 @@ type Channels struct {
 	cfg     *Config
 	nodes   *Nodes
 	manager *peer.Manager
+	alone   func() bool // see Cluster.Alone
 	// changed wakes the goroutine that follows the table of nodes.
 	changed chan struct{}
 
@@ -59,6 +60,9 @@ func (c *Channels) admit(r *channel.Remote) (peer.Level, error) {
 				return peer.LevelPending, nil
 			}
 			return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrRetired, err)
+		}
+		if c.alone() { // its tables are old, and "unknown" may end a newer node
+			return peer.LevelNone, err
 		}
 		return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrUnknown, err)
 	case level == membership.Voter:

@@ -126,7 +126,7 @@ func New(cfg Config) (*Cluster, error) {
 	}
 	c := &Cluster{cfg: cfg, contact: contact{limit: 2 * cfg.Election}}
 	c.Nodes.cfg, c.Channels.cfg, c.Past.cfg = &c.cfg, &c.cfg, &c.cfg
-	c.Channels.nodes, c.changed = &c.Nodes, make(chan struct{}, 1)
+	c.Channels.nodes, c.alone, c.changed = &c.Nodes, c.Alone, make(chan struct{}, 1)
 	c.Past.open(&c.Nodes, &c.Channels)
 	c.Expiry.cfg, c.Expiry.nodes, c.wake = &c.cfg, &c.Nodes, make(chan struct{}, 1)
 	c.cosigner = cosigning.New(cosigning.Config{
@@ -212,7 +212,7 @@ func (c *Cluster) TakePart(r *consensus.Replica) {
 func (c *Cluster) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	for _, f := range []func(context.Context){
-		c.retirer.Run, c.keeper.Run, c.keepContact, c.forgetRetired,
+		c.retirer.Run, c.keeper.Run, c.keepContact, c.knock, c.forgetRetired,
 	} {
 		work.Go(func() { f(ctx) })
 	}

@@ -2,14 +2,17 @@ package cluster
 
 import (
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
+	"maps"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
+	"concordat/node/upkeep"
 )
 
 // contact tells whether this node still takes part in its service. A node that stood still or was
@@ -62,14 +65,24 @@ func (c *contact) look(s sight) (removed bool) {
 type refusals struct {
 	mu  sync.Mutex
 	why map[string]channel.Reason // by node id
+	// heirs are the nodes of the service that answer at the addresses of the others now.
+	heirs map[string]channel.Reason
+}
+
+// refusalIn returns the refusal of the other node, nil if the error is none.
+func refusalIn(err error) *channel.Fault {
+	var fault *channel.Fault
+	if errors.As(err, &fault) && fault.Reason == channel.ReasonByPeer {
+		return fault
+	}
+	return nil
 }
 
 // dialed notes the result of an attempt to connect. An attempt that did not reach the other node
 // says nothing.
 func (r *refusals) dialed(id string, err error) {
-	var fault *channel.Fault
-	said := errors.As(err, &fault) && fault.Reason == channel.ReasonByPeer
-	if err != nil && !said {
+	fault := refusalIn(err)
+	if err != nil && fault == nil {
 		return
 	}
 	r.mu.Lock()
@@ -77,9 +90,23 @@ func (r *refusals) dialed(id string, err error) {
 	if r.why == nil {
 		r.why = map[string]channel.Reason{}
 	}
-	if delete(r.why, id); said {
+	if delete(r.why, id); fault != nil {
 		r.why[id] = fault.Said
 	}
+}
+
+// knocked notes the answers at all addresses of the others, in place of those before. Any node may
+// answer there, so only one with a certificate of the service counts.
+func (r *refusals) knocked(answers []error, service *x509.Certificate) {
+	heirs := map[string]channel.Reason{}
+	for _, err := range answers {
+		if fault := refusalIn(err); fault != nil && fault.By.EndorsedBy(service) {
+			heirs[fault.By.NodeID] = fault.Said
+		}
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.heirs = heirs
 }
 
 // removed reports whether others say that this node was removed. One is enough that says so: it has
@@ -88,12 +115,17 @@ func (r *refusals) dialed(id string, err error) {
 func (r *refusals) removed(others []string) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	strangers := 0
+	said := map[string]channel.Reason{}
+	maps.Copy(said, r.heirs)
 	for _, id := range others {
-		switch why, refuses := r.why[id]; {
-		case refuses && why == channel.ReasonRetired:
+		said[id] = r.why[id]
+	}
+	strangers := 0
+	for _, why := range said {
+		switch why {
+		case channel.ReasonRetired:
 			return true
-		case refuses && why == channel.ReasonUnknown:
+		case channel.ReasonUnknown:
 			strangers++
 		}
 	}
@@ -121,6 +153,20 @@ func (c *Cluster) keepContact(ctx context.Context) {
 			return
 		}
 	}
+}
+
+// knock asks at the addresses of the other nodes while this one is alone. All of them may have been
+// replaced, and then no node that it knows can tell it of its removal.
+func (c *Cluster) knock(ctx context.Context) {
+	upkeep.Every(ctx, c.contact.limit, func(ctx context.Context) {
+		var answers []error
+		for _, a := range c.addresses() {
+			if c.Alone() {
+				answers = append(answers, c.manager.Knock(ctx, a.Address))
+			}
+		}
+		c.refusals.knocked(answers, c.cfg.Service())
+	})
 }
 
 func (c *Cluster) sight() sight {

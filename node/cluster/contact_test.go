@@ -1,12 +1,15 @@
 package cluster
 
 import (
+	"crypto/elliptic"
+	"crypto/rand"
 	"errors"
 	"testing"
 	"time"
 
 	"concordat/consensus/channel"
 	"concordat/ledger/fixture"
+	"concordat/ledger/keys"
 )
 
 // life is a node that looks at its service every second. Two seconds alone are too long.
@@ -144,6 +147,39 @@ func TestWhoSaysThatANodeWasRemoved(t *testing.T) {
 		}
 		if r.removed(c.others) {
 			t.Errorf("%s: a connection does not clear it", name)
+		}
+	}
+}
+
+// TestWhatNodesAtTheOldAddressesSay counts like the word of the others, if they are of the service.
+func TestWhatNodesAtTheOldAddressesSay(t *testing.T) {
+	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
+	service := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.ServiceCert(rand.Reader, key,
+		"CN=Service", keys.Days(time.Now(), 1)))(t)))(t)
+	says := func(id string, why channel.Reason) error {
+		by := &channel.Remote{NodeID: id, Endorsed: service} // it has the service's signature
+		if id == "stranger" {
+			by.Endorsed = nil
+		}
+		return &channel.Fault{Reason: channel.ReasonByPeer, Said: why, By: by}
+	}
+	const retired, unknown = channel.ReasonRetired, channel.ReasonUnknown
+	for name, c := range map[string]struct {
+		answers []error
+		want    bool
+	}{
+		"one has read it":       {[]error{errors.New("refused"), says("x", retired)}, true},
+		"both forgot it":        {[]error{says("x", unknown), says("y", unknown)}, true},
+		"one that lags":         {[]error{says("x", unknown), nil}, false},
+		"one at both addresses": {[]error{says("x", unknown), says("x", unknown)}, false},
+		"not of the service":    {[]error{says("stranger", retired)}, false},
+		"connected meanwhile":   {[]error{says("a", unknown), says("b", unknown)}, false},
+	} {
+		var r refusals
+		r.knocked(c.answers, service)
+		fixture.Equal(t, r.removed([]string{"a", "b"}), c.want, name)
+		if r.knocked(nil, service); r.removed([]string{"a", "b"}) {
+			t.Errorf("%s: it is never forgotten", name)
 		}
 	}
 }

@@ -300,3 +300,13 @@ func (m *Manager) Metrics() Metrics {
 		Connections: len(m.connected()),
 	}
 }
+
+// Knock connects to any node at an address, and hangs up. The error tells whether that node refuses
+// this one.
+func (m *Manager) Knock(ctx context.Context, address string) error {
+	l, err := m.dial(ctx, Address{Address: address}, purposeCall)
+	if err == nil {
+		m.abandon(l)
+	}
+	return err
+}

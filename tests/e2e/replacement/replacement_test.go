@@ -56,6 +56,31 @@ func TestAFrozenNodeWakesUp(t *testing.T) {
 	w.Leader()
 }
 
+// TestANodeWakesUpAmongItsHeirs: all nodes were replaced while it stood still, the others at their
+// old addresses. It knows none of those that answer there.
+func TestANodeWakesUpAmongItsHeirs(t *testing.T) {
+	address := "127.0.0.1:0" // of the next node
+	w := start(t, service.Options{Adjust: func(_ int, config map[string]any) {
+		service.Object(config, "network", "node_to_node_interface")["bind_address"] = address
+	}})
+	frozen, others := w.Backups()[0], w.Nodes()
+	var voting map[string]struct{ Address string }
+	w.Get(frozen, "/node/config", &voting)
+	w.pause(frozen)
+	since := time.Now()
+	w.Replace(frozen)
+	for _, old := range others {
+		if old != frozen {
+			w.Kill(old)
+			address = voting[old.ID].Address
+			w.Replace(old)
+		}
+	}
+	time.Sleep(time.Until(since.Add(still)))
+	w.resume(frozen)
+	w.ended(frozen)
+}
+
 // readiness waits until a node answers with this status whether it is ready.
 func (w *world) readiness(n *sandbox.Node, status int) {
 	w.Helper()
