@@ -107,8 +107,7 @@ func (j *Joiner) question(ctx context.Context) (c join.Config, err error) {
 		}
 	}
 	c = j.Ask
-	c.Roots = x509.NewCertPool()
-	c.Roots.AddCert(j.Service())
+	c.Roots = join.Roots(ctx, c, j.Service(), j.Now())
 	c.Request, err = j.Request(startup)
 	return c, err
 }

@@ -250,7 +250,7 @@ func checkCertificate(m *Machine, name string, ends bool, say report) {
 	case !ends:
 		say(OK, "%s can be read", name)
 	case left < 0:
-		say(Fault, "%s ended at %s: get the service's present certificate from a member",
+		say(Warning, "%s ended at %s, so the node joins only if members renewed it: get the service's present certificate from a member",
 			name, until)
 	case left < enough:
 		say(Warning, "%s ends at %s: ask the members to renew the service's certificate",

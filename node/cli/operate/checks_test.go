@@ -120,7 +120,7 @@ func TestFindings(t *testing.T) {
 		{"certificates", Fault, "name the file of a certificate", unreadable("service.pem")},
 		{"certificates", Fault, "set the clock", clock(-time.Hour)},
 		{"certificates", Warning, "ask the members to renew", clock(80 * 24 * time.Hour)},
-		{"certificates", Fault, "get the service's present certificate", clock(91 * 24 * time.Hour)},
+		{"certificates", Warning, "get the service's present certificate", clock(91 * 24 * time.Hour)},
 		{"certificates", Fault, "get the certificate again", func(m *Machine, _ *config.Node) {
 			m.Read = func(string) ([]byte, error) { return []byte("no certificate"), nil }
 		}},

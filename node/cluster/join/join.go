@@ -2,10 +2,10 @@
 // client side of POST /node/join (docs/spec/http.md, Joining). It also writes the proposal with
 // which members trust the node.
 //
-// The only trusted root is the service certificate that the operator provides. The node shows its
-// own self-signed certificate. A 4xx answer ends the attempt for good, as in CCF, because asking
-// again would not change it. Only the node before at the same address may be forgotten meanwhile.
-// After any failure that may pass it tries again, with a pause.
+// The only trusted root is the key of the service certificate that the operator provides. The node
+// shows its own self-signed certificate. A 4xx answer ends the attempt for good, as in CCF, because
+// asking again would not change it. Only the node before at the same address may be forgotten
+// meanwhile. After any failure that may pass it tries again, with a pause.
 //
 // It starts no goroutines.
 package join

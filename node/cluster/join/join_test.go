@@ -219,6 +219,32 @@ func TestTLSFailures(t *testing.T) {
 	}
 }
 
+// TestACertificateThatHasEnded names the service by its key. The present one must be valid.
+func TestACertificateThatHasEnded(t *testing.T) {
+	s, other := newService(t, today()), newService(t, today())
+	ended := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.RenewServiceCert(rand.Reader, s.key,
+		s.cert, keys.Days(time.Now().Add(-72*time.Hour), 1)))(t)))(t)
+	for name, tt := range map[string]struct {
+		by    *service
+		shows *x509.Certificate
+		want  string
+	}{
+		"renewed":         {s, s.cert, ""},
+		"not renewed":     {s, ended, "is not valid now"},
+		"another key":     {s, other.cert, "is not valid now"},
+		"another service": {other, other.cert, "does not belong to the service"},
+	} {
+		network := fmt.Sprintf(`{"service_certificate": %q}`, keys.CertPEM(tt.shows.Raw))
+		c := s.config(t, tt.by.node(t,
+			answers(says(503, "not yet"), says(200, network), says(200, trusted))))
+		c.Roots = Roots(t.Context(), c, ended, time.Now())
+		if _, err := run(t, c); tt.want == "" && err != nil ||
+			tt.want != "" && !fixture.Says(err, tt.want) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func listen(t *testing.T, f func(net.Conn)) string {
 	t.Helper()
 	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)

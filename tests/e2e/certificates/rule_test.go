@@ -2,6 +2,8 @@ package certificates
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -48,6 +50,31 @@ func TestCertificatesAreRenewedByARule(t *testing.T) {
 		strings.Contains(out, "DISCREPANCY") {
 		t.Errorf("an auditor reads, with exit code %d:\n%s", code, out)
 	}
+}
+
+// TestANodeJoinsWithTheCertificateBefore: the rule renewed that of the service, and the file on a
+// machine that starts again has the old one, which has ended.
+func TestANodeJoinsWithTheCertificateBefore(t *testing.T) {
+	var file string
+	w := &world{Service: service.Start(t, service.Options{
+		Nodes: 1, Adjust: func(node int, config map[string]any) {
+			if node > 0 {
+				service.Object(config, "command")["service_certificate_file"] = file
+			}
+		},
+	})}
+	args, ended := window(time.Now().Add(15*time.Second-day), 1)
+	w.Pass(action("set_service_certificate_validity", args))
+	var network struct {
+		Cert string `json:"service_certificate"`
+	}
+	w.Get(w.Leader(), "/node/network", &network)
+	file = filepath.Join(t.TempDir(), "old.pem")
+	service.Check(t, os.WriteFile(file, []byte(network.Cert), 0o644))
+	w.Pass(action("set_certificate_renewal", service.Args{}))
+	w.Says(w.Leader(), "the service has a new certificate")
+	time.Sleep(time.Until(ended[1].Add(time.Second)))
+	w.Says(w.Join(), "command.service_certificate_file has ended")
 }
 
 // renewal is what members and operators see of the rule.

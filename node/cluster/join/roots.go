@@ -1,0 +1,61 @@
+package join
+
+import (
+	"context"
+	"crypto/x509"
+	"encoding/json"
+	"time"
+
+	"concordat/ledger/keys"
+)
+
+// Roots returns what verifies the nodes of a service, for Config.Roots. That is the certificate
+// that the operator gave. If it has ended, it is the service's present one for the same key: after
+// a renewal by the members' rule, the files of a machine that starts again are old.
+//
+// If the target has no such certificate, Run refuses it and says why.
+func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time) *x509.CertPool {
+	if !now.After(given.NotAfter) {
+		return pool(given)
+	}
+	c.Log.Warn("join: command.service_certificate_file has ended: asking the target for the service's present certificate; put that into the file")
+	byKey := *given
+	byKey.NotAfter = now.AddDate(100, 0, 0)
+	c.Roots = pool(&byKey)
+	body, err := describe(ctx, c)
+	var network struct {
+		Cert string `json:"service_certificate"`
+	}
+	if err != nil || json.Unmarshal(body, &network) != nil {
+		return pool(given)
+	}
+	present, err := keys.ParseCertPEM([]byte(network.Cert))
+	if err != nil || keys.CertKeyID(present) != keys.CertKeyID(given) {
+		return pool(given)
+	}
+	return pool(present)
+}
+
+// describe asks the target for /node/network until it answers, or is of no use for good.
+func describe(ctx context.Context, c Config) ([]byte, error) {
+	a := asker{Config: c, target: c.Target}
+	for {
+		body, err := get(ctx, &c, c.Target, "/node/network")
+		if err == nil {
+			return body, nil
+		}
+		if err := a.unreached(ctx, err); err != nil {
+			return nil, err
+		}
+		select {
+		case <-ctx.Done():
+		case <-time.After(c.Retry):
+		}
+	}
+}
+
+func pool(cert *x509.Certificate) *x509.CertPool {
+	p := x509.NewCertPool()
+	p.AddCert(cert)
+	return p
+}
