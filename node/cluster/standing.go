@@ -44,6 +44,7 @@ func (c *Cluster) Standing() membership.Standing {
 		if !voting[p.NodeID] {
 			s.Peers = append(s.Peers, membership.Distance{
 				NodeID: p.NodeID, Seqno: p.Seqno, Silent: now.Sub(p.At),
+				Unfit: c.keeper.Unfit(p.NodeID),
 			})
 		}
 	}

@@ -27,6 +27,9 @@ type Sight struct {
 	Age time.Duration
 	// Joining verifies the evidence of nodes that want to join, Joined that of nodes that did.
 	Joining, Joined attest.Verifier
+
+	// unfit is set by choose: why each node that waits does not get the place of a dead one.
+	unfit map[string]string
 }
 
 // longest is the longest wait for a place where one node dies after the other. After this time an
@@ -65,6 +68,7 @@ func (s *Sight) choose(tx *kv.Tx) (c *change, why string, err error) {
 	}
 	for _, limit := range []func() string{x.open, x.left, x.majority} {
 		if why = limit(); why != "" {
+			x.explain(func(string) string { return why })
 			return nil, why, nil
 		}
 	}
@@ -76,7 +80,36 @@ func (s *Sight) choose(tx *kv.Tx) (c *change, why string, err error) {
 			}
 		}
 	}
+	x.explain(func(in string) string { return x.misfit(dead, in) })
 	return nil, x.uncovered(dead), nil
+}
+
+// explain notes a reason for each node that waits and is ready.
+func (x *choice) explain(why func(id string) string) {
+	x.unfit = map[string]string{}
+	for _, id := range x.ids {
+		if x.rows[id].Status == tables.NodePending && x.Ready(id) {
+			x.unfit[id] = why(id)
+		}
+	}
+}
+
+// misfit says why a node takes none of these places.
+func (x *choice) misfit(dead []string, in string) string {
+	hostOf := func(id string) string {
+		row := x.rows[id]
+		host, _ := row.Place()
+		return host
+	}
+	switch {
+	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):
+		return "no dead node has the host of its node_to_node_interface: publish the same one"
+	case !slices.ContainsFunc(dead, func(out string) bool { return x.samePlace(out, in) }):
+		return "its operator is not that of the dead node, or the rule does not name it: check operator.certificate_file"
+	case !x.genuine(in):
+		return "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
+	}
+	return "the node that last took a place has not lived for long enough: wait"
 }
 
 // uncovered says which dead node the rule is not for. No new node ever takes its place.

@@ -12,6 +12,7 @@ package succession
 import (
 	"context"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"concordat/governance/tables"
@@ -48,6 +49,17 @@ type Keeper struct {
 	said   string    // the last line of the log, which is not repeated
 	// unmet are new nodes that did not answer. Others come first, and then all are tried again.
 	unmet map[string]bool
+	// unfit is that of the last look. Any goroutine may read it.
+	unfit atomic.Pointer[map[string]string]
+}
+
+// Unfit returns why a node that waits does not get the place of a dead one. It is "" while no node
+// is dead, or there is no rule. Any goroutine may call it.
+func (k *Keeper) Unfit(id string) string {
+	if all := k.unfit.Load(); all != nil {
+		return (*all)[id]
+	}
+	return ""
 }
 
 // every is the time between two looks. A look reads a few rows.
@@ -72,6 +84,7 @@ func (k *Keeper) Run(ctx context.Context) {
 func (k *Keeper) Check(ctx context.Context) {
 	k.learn()
 	if !k.Ledger.CanReplicate() || k.Group().Joint() {
+		k.unfit.Store(nil)
 		return
 	}
 	if err := k.replace(ctx); err != nil && ctx.Err() == nil {
@@ -105,10 +118,21 @@ func (k *Keeper) choose() (*kv.Tx, *change, error) {
 		k.say("a node is dead, and the rule of the members does not replace it", "because", why)
 	}
 	if c == nil || err != nil {
+		k.publish(s.unfit)
 		tx.Release()
 		return nil, nil, err
 	}
 	return tx, c, nil
+}
+
+// publish hands the reasons of a look to Unfit, with those of nodes that were not met.
+func (k *Keeper) publish(unfit map[string]string) {
+	for id := range k.unmet {
+		if unfit != nil {
+			unfit[id] = "the primary does not reach it at the published_address of its node_to_node_interface"
+		}
+	}
+	k.unfit.Store(&unfit)
 }
 
 // replace makes one change, if there is one to make. It meets the new node before it begins the
@@ -125,6 +149,7 @@ func (k *Keeper) replace(ctx context.Context) error {
 			k.unmet = map[string]bool{}
 		}
 		k.unmet[first.NodeID] = true
+		k.publish(map[string]string{})
 		return err
 	}
 	tx, c, err := k.choose()

@@ -208,6 +208,37 @@ func TestEachLimitAloneRefuses(t *testing.T) {
 	}
 }
 
+// TestAnOperatorReadsWhy its node waits, although another one is dead.
+func TestAnOperatorReadsWhy(t *testing.T) {
+	for want, change := range map[string]func(w *world, k *Keeper){
+		"used up":      func(w *world, _ *Keeper) { w.rule.Uses = 0 },
+		"has the host": func(w *world, _ *Keeper) { w.rows["new"].NodeToNodeInterface = nil },
+		"its operator": func(w *world, _ *Keeper) { w.rows["new"].Operator = "other" },
+		"its code":     func(w *world, _ *Keeper) { w.code("new", "newer", nil) },
+		"long enough": func(w *world, k *Keeper) {
+			w.last, k.since = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}, k.Now()
+		},
+		"does not reach it": func(_ *world, k *Keeper) {
+			k.Meet = func(context.Context, string, string) error { return errors.New("no route") }
+		},
+	} {
+		w := newWorld(t)
+		k := w.keeper()
+		change(w, k)
+		w.settle()
+		for look := range 3 {
+			_ = k.replace(t.Context()) // a node that is not met is an error
+			if got := k.Unfit(w.ids["new"]); !strings.Contains(got, want) {
+				t.Errorf("look %d: %q, want %q", look, got, want)
+			}
+		}
+		w.sight.Silent[w.ids["dead"]] = 0
+		if err := k.replace(t.Context()); err != nil || k.Unfit(w.ids["new"]) != "" {
+			t.Errorf("no node is dead: %q, %v", k.Unfit(w.ids["new"]), err)
+		}
+	}
+}
+
 // TestCodeThatMembersTookBack: living nodes still run it, but no new one may.
 func TestCodeThatMembersTookBack(t *testing.T) {
 	w := newWorld(t)

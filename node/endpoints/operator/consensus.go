@@ -213,8 +213,10 @@ type lag struct {
 	Behind       *ledger.Seqno     `json:"behind"`
 	LastReceived *int64            `json:"last_received_ms"`
 	NodeID       string            `json:"node_id"`
+	Operator     string            `json:"operator,omitempty"`
 	Seqno        *ledger.Seqno     `json:"seqno"`
 	Status       tables.NodeStatus `json:"status"`
+	WaitsBecause string            `json:"waits_because,omitempty"`
 }
 
 func (h *handlers) getLag(c *frontend.Context) error {
@@ -233,10 +235,11 @@ func (h *handlers) getLag(c *frontend.Context) error {
 		if row.RetiredCommitted {
 			return
 		}
-		one := lag{NodeID: id, Status: row.Status}
+		one := lag{NodeID: id, Operator: row.Operator, Status: row.Status}
 		if p, ok := s.Peer(id); ok {
 			behind, ms := target-min(target, p.Seqno), p.Silent.Milliseconds()
 			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms
+			one.WaitsBecause = p.Unfit
 		}
 		nodes = append(nodes, one)
 	})

@@ -81,6 +81,7 @@ var (
 	lagSchema = object(members{"committed": count, "nodes": list(object(members{
 		"behind": orNull(count), "last_received_ms": orNull(count), "node_id": hash,
 		"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
+		"operator?": hash, "waits_because?": text,
 	}))})
 	sessionsSchema = object(members{"active": count, "peak": count,
 		"interfaces": mapOf(object(members{

@@ -3,6 +3,7 @@
 package replacement
 
 import (
+	"encoding/json"
 	"fmt"
 	"path/filepath"
 	"strings"
@@ -198,6 +199,12 @@ func (w *world) oneTooMany() {
 	w.Helper()
 	w.Kill(w.Backups()[0])
 	n := w.Pending()
+	service.Wait(w, "its operator reads why it waits", func() bool {
+		var lag json.RawMessage
+		w.Get(w.Leader(), "/node/network/lag", &lag)
+		return strings.Contains(string(lag), `"waits_because":"all uses of the rule are used up`) &&
+			strings.Contains(string(lag), `"node_id":"`+n.ID+`","operator":"`)
+	})
 	w.Says(w.Leader(), "all uses of the rule are used up")
 	if len(w.Lines(n, "this node is part of the service")) > 0 {
 		w.Error("a node takes a place although all uses are used up")
