@@ -6,13 +6,12 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"concordat/governance/motion"
 	"concordat/governance/tables"
+	"concordat/ledger/plain"
 	"concordat/node/cli/shell"
 	"concordat/node/client"
 )
@@ -29,6 +28,8 @@ type Node struct {
 	Silent *int64 `json:"last_received_ms"`
 	// Behind is how many committed transactions the node lacks.
 	Behind *uint64 `json:"behind"`
+	// Operator is the id of the operator who signed for the node, if one did.
+	Operator string `json:"operator,omitempty"`
 }
 
 // nodesOf asks a service for its nodes.
@@ -59,7 +60,8 @@ func nodesOf(ctx context.Context, c *client.Client) ([]*Node, error) {
 			}
 		}
 		if i := slices.IndexFunc(lag.Nodes, func(l Node) bool { return l.ID == n.ID }); i >= 0 {
-			n.Silent, n.Behind = lag.Nodes[i].Silent, lag.Nodes[i].Behind
+			l := &lag.Nodes[i]
+			n.Silent, n.Behind, n.Operator = l.Silent, l.Behind, l.Operator
 		}
 		list = append(list, &n)
 	}
@@ -93,6 +95,11 @@ func (n *Node) waits() bool {
 		n.silent() < patience
 }
 
+// follows reports whether a node may take the place of another one without being named. Anybody
+// with the right code can ask to join, with any address. Only an operator's signature tells whose
+// node it is.
+func (n *Node) follows(old *Node) bool { return old.Operator == "" || n.Operator == old.Operator }
+
 func (n *Node) host() string {
 	host, _, err := net.SplitHostPort(n.Address)
 	if err != nil {
@@ -104,11 +111,7 @@ func (n *Node) host() string {
 // String names a node in a sentence. Anybody who asks to join chooses an address, which must not
 // steer a terminal.
 func (n *Node) String() string {
-	at := n.Address
-	if strings.ContainsFunc(at, func(r rune) bool { return !unicode.IsPrint(r) }) {
-		at = strconv.Quote(at)
-	}
-	return fmt.Sprintf("%s at %s", shell.Short(n.ID), at)
+	return plain.Line(shell.Short(n.ID) + " at " + n.Address)
 }
 
 // named returns the only node of a list whose id begins as written. what describes the list.

@@ -51,7 +51,7 @@ func ReplaceCommand(of *shell.App) *cobra.Command {
 	r.AddExpired(c)
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
-		"the node that takes its place; default: the one that waits, at the same host if there are several")
+		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
 	c.Flags().StringVar(&r.cert, "member-cert", "", "certificate of the member who signs")
 	c.Flags().StringVar(&r.key, "member-key", "", "private key of the member who signs")
@@ -115,43 +115,57 @@ func (r *replacer) run(ctx context.Context) error {
 func pair(nodes []*Node, leaves, comes string) (out *replacement, err error) {
 	out = &replacement{}
 	trusted := only(nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
+	waiting := only(nodes, (*Node).waits)
+	if comes != "" {
+		if out.New, err = named(waiting, "waits", comes); err != nil {
+			return nil, err
+		}
+		waiting = []*Node{out.New}
+	}
 	if leaves != "" {
 		out.Old, err = named(trusted, "members trust", leaves)
 	} else {
-		out.Old, err = dead(trusted)
+		out.Old, err = dead(trusted, waiting)
 	}
-	if err != nil {
-		return nil, err
-	}
-	waiting := only(nodes, (*Node).waits)
-	if comes != "" {
-		out.New, err = named(waiting, "waits", comes)
-	} else {
+	if err == nil && out.New == nil {
 		out.New, err = successor(waiting, out.Old)
 	}
 	return out, err
 }
 
-// dead returns the node that has been silent for longest.
-func dead(trusted []*Node) (*Node, error) {
+// dead returns the node that has been silent for longest. Those at whose host a node waits come
+// first.
+func dead(trusted, waiting []*Node) (*Node, error) {
 	found := only(trusted, (*Node).dead)
 	if len(found) == 0 {
 		return nil, shell.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", patience.Seconds()))
+	}
+	if awaited := only(found, func(old *Node) bool {
+		return len(atHostOf(old, waiting)) > 0
+	}); len(awaited) > 0 {
+		found = awaited
 	}
 	return slices.MaxFunc(found, func(a, b *Node) int { return cmp.Compare(*a.Silent, *b.Silent) }),
 		nil
 }
 
+// atHostOf returns the nodes that wait at the host of another one, and may follow it.
+func atHostOf(old *Node, waiting []*Node) []*Node {
+	return only(waiting, func(n *Node) bool { return n.follows(old) && n.host() == old.host() })
+}
+
 // successor returns the node that waits for the place of another one.
 func successor(waiting []*Node, old *Node) (*Node, error) {
-	here := only(waiting, func(n *Node) bool { return n.host() == old.host() })
+	here := atHostOf(old, waiting)
 	if len(here) == 0 {
-		here = waiting
+		here = only(waiting, func(n *Node) bool { return n.follows(old) })
 	}
-	switch len(here) {
-	case 0:
+	switch {
+	case len(here) == 0 && len(waiting) > 0:
+		return nil, shell.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
+	case len(here) == 0:
 		return nil, shell.NotReady(fmt.Errorf("no node waits for the place of %s: start one with the command Join, and try again", old))
-	case 1:
+	case len(here) == 1:
 		return here[0], nil
 	}
 	var names []string

@@ -24,6 +24,9 @@ func TestWhichNodesChangePlaces(t *testing.T) {
 	const trusted, pending = tables.NodeTrusted, tables.NodePending
 	living := []*Node{at("a", "a.example:1", trusted, 0), at("b", "b.example:1", trusted, 2)}
 	dead := at("c", "c.example:1", trusted, 60)
+	of := func(operator string, n Node) *Node { n.Operator = operator; return &n }
+	alices, stranger := of("alice", *dead), at("d", "c.example:1", pending, 0)
+	longer := at("f", "f.example:1", trusted, 90)
 	for _, l := range []struct {
 		name        string
 		more        []*Node
@@ -39,13 +42,18 @@ func TestWhichNodesChangePlaces(t *testing.T) {
 		{"several", []*Node{dead, at("d", "d.example:1", pending, 0), at("e", "e.example:2", pending, 0)}, "", "", "several nodes wait"},
 		{"one of several", []*Node{dead, at("d", "d.example:1", pending, 0), at("e", "e.example:2", pending, 0)}, "", "EEEE…", "ce"},
 		{"longest dead", []*Node{dead, at("d", "d.example:1", trusted, 90), at("e", "e.example:2", pending, 0)}, "", "", "de"},
+		{"the dead one at its host", []*Node{dead, longer, at("e", "c.example:1", pending, 0)}, "", "", "ce"},
+		{"the dead one at the named one's host", []*Node{dead, longer, at("d", "f.example:1", pending, 0), at("e", "c.example:1", pending, 0)}, "", "e", "ce"},
+		{"a stranger is faster", []*Node{alices, stranger}, "", "", "no node that waits is of the operator"},
+		{"a stranger with the same host", []*Node{alices, of("bob", *stranger), of("alice", *at("e", "e.example:1", pending, 0))}, "", "", "ce"},
+		{"another operator by name", []*Node{alices, stranger}, "", "d", "cd"},
 		{"one that lives", []*Node{dead, at("e", "e.example:2", pending, 0)}, "bb", "", "be"},
 		{"a node that left", []*Node{dead, at("e", "e.example:2", tables.NodeRetired, 0)}, "e", "", "no node that members trust has an id that begins"},
 		{"no id at all", []*Node{dead}, "…", "", "the ids of 3 nodes begin"},
 	} {
 		out, err := pair(append(living[:2:2], l.more...), l.leaves, l.new)
 		switch {
-		case err != nil && !strings.Contains(err.Error(), l.want):
+		case err != nil && (len(l.want) == 2 || !strings.Contains(err.Error(), l.want)):
 			t.Errorf("%s: %v", l.name, err)
 		case err == nil && out.Old.ID[:1]+out.New.ID[:1] != l.want:
 			t.Errorf("%s: %s takes the place of %s, want %s", l.name, out.New, out.Old, l.want)
