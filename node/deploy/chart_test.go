@@ -5,6 +5,7 @@ package deploy
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -28,12 +29,15 @@ func TestChart(t *testing.T) {
 	}
 	c := startCluster(t)
 	c.must(t, namespace, "kubectl", "create", "-f", "-")
+	c.must(t, "", "helm", "lint", "--strict", "--kube-version=1.34.0", chart,
+		"--set=service.certificate=-----BEGIN CERTIFICATE-----")
 	page, err := os.ReadFile("../../docs/KUBERNETES.md")
 	if err != nil {
 		t.Fatal(err)
 	}
 	script := strings.NewReplacer("node/deploy/chart", chart, "concordat keygen",
-		concordat+" keygen", "concordat gov", concordat+" gov")
+		concordat+" keygen", "concordat gov", concordat+" gov",
+		"kubectl create namespace ledger\n", "") // it is there, with its demands
 	for i, block := range blocks(string(page)) {
 		if strings.Contains(block, "rollout status") { // needs machines
 			c.write(t, "service_cert.pem", c.must(t, "", "cat", "alice_cert.pem"))
@@ -42,6 +46,7 @@ func TestChart(t *testing.T) {
 		c.must(t, "", "bash", "-ec", script.Replace(block))
 		t.Logf("block %d ran", i)
 		c.checkPod(t, concordat)
+		c.checkOperator(t)
 	}
 	for _, values := range []string{"values-snp.yaml", "values-sgx.yaml"} {
 		c.must(t, "", "helm", "upgrade", "ledger", chart, "--namespace", "ledger", "--reuse-values",
@@ -111,5 +116,37 @@ func (c *cluster) checkConfig(t *testing.T, concordat string, args []any) {
 	}
 	if out := c.must(t, "", line...); len(line) != 7 || !strings.Contains(out, "is valid") {
 		t.Errorf("%q: %s", line, out)
+	}
+}
+
+// checkOperator checks that the files which the configuration names have the operator's certificate
+// and key.
+func (c *cluster) checkOperator(t *testing.T) {
+	t.Helper()
+	get := func(kind, name, path string) string {
+		return c.must(t, "", "kubectl", "-n", "ledger", "get", kind, name, "-o", "jsonpath="+path)
+	}
+	var config struct{ Operator map[string]string }
+	var secret struct {
+		Name  string
+		Items []struct{ Key, Path string }
+	}
+	if err := errors.Join(
+		json.Unmarshal([]byte(get("configmap", "ledger", `{.data.config\.json}`)), &config),
+		json.Unmarshal([]byte(get("statefulset", "ledger", "{..sources[*].secret}")), &secret),
+	); err != nil {
+		t.Fatal(err)
+	}
+	mounted := map[string]string{}
+	for _, item := range secret.Items {
+		mounted["/etc/concordat/"+item.Path] = get("secret", secret.Name,
+			"{.data."+strings.ReplaceAll(item.Key, ".", `\.`)+"}")
+	}
+	for key, file := range map[string]string{
+		"certificate_file": "operator_cert.pem", "private_key_file": "operator_privk.pem",
+	} {
+		if mounted[config.Operator[key]] != c.must(t, "", "base64", "-w0", file) {
+			t.Errorf("operator.%s, %q, is not %s", key, config.Operator[key], file)
+		}
 	}
 }

@@ -19,6 +19,11 @@ founding:
   certificateDays: 90
   members: {}           # NAME: {certificate: PEM, encryptionKey: PEM}
 
+operator:
+  # The name of a Secret of type kubernetes.io/tls with the operator's certificate and key. On
+  # confidential machines, a pod takes the place of a dead node without a vote only with them.
+  secret: ""
+
 # Anything else in the nodes' configuration file, such as {ledger_signatures: {majority: true}}.
 config: {}
 

@@ -33,6 +33,11 @@ attestation: {platform: {{ .Values.platform }}}
 node_certificate: {initial_validity_days: {{ .Values.founding.certificateDays }}}
 # The volume outlives a container that was killed, and with it a PID file would.
 output_files: {pid_file: "", node_certificate_file: ""}
+{{- if .Values.operator.secret }}
+operator:
+  certificate_file: /etc/concordat/operator/cert.pem
+  private_key_file: /etc/concordat/operator/privk.pem
+{{- end }}
 command:
 {{- if .Values.service.certificate }}
   type: Join

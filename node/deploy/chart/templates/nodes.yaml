@@ -75,7 +75,16 @@ spec:
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: config
-          configMap: {name: {{ include "name" . }}}
+          projected:
+            sources:
+              - configMap: {name: {{ include "name" . }}}
+              {{- with .Values.operator.secret }}
+              - secret:
+                  name: {{ . | quote }}
+                  items:
+                    - {key: tls.crt, path: operator/cert.pem}
+                    - {key: tls.key, path: operator/privk.pem, mode: 0440}
+              {{- end }}
         - name: tmp
           emptyDir: {medium: Memory, sizeLimit: 16Mi}
   volumeClaimTemplates:
