@@ -95,7 +95,7 @@ func (r *Rest) add(e *ledger.Entry, after ledger.Seqno) {
 func (f *Folders) Rest(_ context.Context, after ledger.Seqno) (r Rest, err error) {
 	const attempts = 3
 	for range attempts {
-		// a running node renames files when they are committed
+		// a running node removes files that it rolls back or that an archive has
 		if r, err = restOf(f.ledger, after); !errors.Is(err, fs.ErrNotExist) {
 			break
 		}

@@ -142,7 +142,7 @@ func sharesOf(tx *kv.Tx, pems [][]byte) (shares [][]byte, err error) {
 const attempts = 3
 
 // opened passes the ledger in some directories to f. It does so again if a file is gone, because a
-// running node renames files when they are committed.
+// running node removes files that it rolls back or that an archive has.
 func opened(dirs []string, f func(*chunk.Dir) error) (err error) {
 	for range attempts {
 		var d *chunk.Dir
