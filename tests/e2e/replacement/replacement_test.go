@@ -69,7 +69,9 @@ func TestANodeWakesUpAmongItsHeirs(t *testing.T) {
 	w.Get(frozen, "/node/config", &voting)
 	w.pause(frozen)
 	since := time.Now()
-	w.Replace(frozen)
+	next := w.Replace(frozen) // its sockets may still tell it of this one
+	w.Kill(next)
+	w.Replace(next)
 	for _, old := range others {
 		if old != frozen {
 			w.Kill(old)
