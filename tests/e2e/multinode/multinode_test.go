@@ -139,12 +139,12 @@ func flip(t testing.TB, path string) {
 	service.Check(t, os.WriteFile(path, b, 0o644))
 }
 
-// TestTheDeadGetNoVote: with two voting nodes, both would have to run.
-func TestTheDeadGetNoVote(t *testing.T) {
-	w := start(t, service.Options{Nodes: 1})
-	w.Write(w.Leader(), 3)
+// waiting adds a node that members do not trust yet, and returns when the primary knows that it has
+// the ledger.
+func (w *world) waiting() *sandbox.Node {
+	w.Helper()
 	n := w.Pending()
-	service.Wait(t, "the node that joins has the ledger", func() bool {
+	service.Wait(w, "the node that joins has the ledger", func() bool {
 		var lag struct {
 			Nodes []struct {
 				NodeID string `json:"node_id"`
@@ -159,6 +159,14 @@ func TestTheDeadGetNoVote(t *testing.T) {
 		}
 		return false
 	})
+	return n
+}
+
+// TestTheDeadGetNoVote: with two voting nodes, both would have to run.
+func TestTheDeadGetNoVote(t *testing.T) {
+	w := start(t, service.Options{Nodes: 1})
+	w.Write(w.Leader(), 3)
+	n := w.waiting()
 	w.Kill(n)
 	err := w.Cluster.Pass(t.Context(), sandbox.Replacement(n.ID, "", time.Now())...)
 	if !fixture.Says(err, "ReconfigurationRefused") {

@@ -36,7 +36,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		i := slices.IndexFunc(w.Nodes(), func(n *sandbox.Node) bool {
 			return strings.HasSuffix(next.Commands[0], n.ID)
 		})
-		old, n := w.Nodes()[i], w.Pending()
+		old, n := w.Nodes()[i], w.waiting()
 		w.shell(next.Commands[0] + " --submit" + signed)
 		service.Check(w, w.WaitPart(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
@@ -61,7 +61,7 @@ func TestTheOnlyNodeIsReplaced(t *testing.T) {
 	w := start(t, service.Options{Nodes: 1})
 	old := w.Leader()
 	w.Write(old, 5)
-	n := w.Pending()
+	n := w.waiting()
 	out := w.shell("concordat node replace --old " + old.ID[:8] + " --submit" + signed)
 	if !strings.Contains(out, "is accepted") {
 		t.Errorf("the member reads %q", out)
