@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"concordat/governance/constitution"
+	"concordat/governance/diff"
 	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
@@ -64,7 +65,7 @@ func (r *rehearsal) guardArguments() {
 			if !strings.Contains(r.before.constitution, m.Name) || strings.Contains(ours, m.Name) {
 				r.remark(&a, ArgumentUnknown,
 					"does not know the argument %q and would go on without it: it is `%s`.",
-					width(m.Name), action.Usage())
+					diff.Cut(m.Name), action.Usage())
 			}
 		}
 	}
@@ -108,15 +109,15 @@ func (r *rehearsal) guardSubjects() {
 		}
 		switch there, same := r.compare(s, key); {
 		case !there && !same: // a row is stored all the same
-			r.remark(&a, WithoutUse, "has no effect: there is no %s %s.", s.what, width(key))
+			r.remark(&a, WithoutUse, "has no effect: there is no %s %s.", s.what, diff.Cut(key))
 		case !there:
-			r.remark(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what, width(key))
+			r.remark(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what, diff.Cut(key))
 		case same && key != written:
 			r.remark(&a, DoesNothing,
-				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, width(written), width(key))
+				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, diff.Cut(written), diff.Cut(key))
 		case same:
 			r.remark(&a, DoesNothing, "would do nothing: %s %s would stay as it is.",
-				s.what, width(key))
+				s.what, diff.Cut(key))
 		}
 	}
 }
@@ -146,7 +147,7 @@ func (r *rehearsal) guardCode() {
 		if plain := motion.PlainID(written); plain != written &&
 			strings.Trim(plain, "0123456789abcdef") == "" {
 			r.remark(&a, WithoutUse,
-				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", width(plain))
+				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.Cut(plain))
 		}
 	}
 }

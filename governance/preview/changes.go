@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/jsondoc"
@@ -151,7 +152,7 @@ func (r *rehearsal) row(table string, w write) (Row, bool) {
 	if !w.remove {
 		row.New, after = r.render(w.value)
 	}
-	row.Lines = differ(before, after)
+	row.Lines = diff.Lines(before, after)
 	return row, true
 }
 

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"concordat/governance"
+	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 )
@@ -31,11 +32,9 @@ const (
 	// MaxRows is the number of listed rows in all tables together.
 	MaxRows = 500
 	// MaxRowLines is the number of lines shown of one row.
-	MaxRowLines = 120
+	MaxRowLines = diff.MaxLines
 	// MaxLines is the number of lines shown of all rows together.
 	MaxLines = 4000
-	// maxWidth is the number of bytes shown of a line.
-	maxWidth = 240
 	// maxValue is the size of a value that is shown in parts. Of a larger one, only size and digest
 	// are shown.
 	maxValue = 2 << 20

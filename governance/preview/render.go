@@ -13,6 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 )
@@ -52,7 +53,7 @@ func keyText(key []byte) string {
 	if bytes.Equal(key, tables.Z8) {
 		return ""
 	}
-	if s := string(key); printable(s) && len(s) <= maxWidth {
+	if s := string(key); printable(s) && len(s) <= diff.MaxWidth {
 		return s
 	}
 	if len(key) > maxHex {

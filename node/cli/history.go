@@ -12,9 +12,9 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/diff"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
-	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
@@ -215,7 +215,7 @@ func newRules(e *ledger.Entry, rules *string) []string {
 	if *rules = text; old == "" {
 		return nil
 	}
-	return preview.Lines(old, text)
+	return diff.Texts(old, text)
 }
 
 // member returns a name, which nothing proves, and enough of the id, which counts.

@@ -20,6 +20,7 @@ var pure = []string{
 	"ledger/secret", "ledger/share", "ledger/snapshot",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
+	"governance/diff",
 	"node/attest/dcap", "node/attest/snp",
 }
 

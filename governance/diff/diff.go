@@ -1,9 +1,18 @@
-package preview
+// Package diff shows people how two texts differ, in bounded time and space. It is pure, and also
+// runs in a browser.
+package diff
 
 import (
 	"fmt"
 	"strings"
 	"unicode/utf8"
+)
+
+const (
+	// MaxLines is the number of lines shown of a difference.
+	MaxLines = 120
+	// MaxWidth is the number of bytes shown of a line.
+	MaxWidth = 240
 )
 
 // around is the number of unchanged lines shown around a change.
@@ -13,14 +22,14 @@ const around = 3
 // as replaced.
 const maxCells = 4 << 20
 
-// Lines returns the difference of two texts. The lines begin with +, - or a space, or with @@ where
+// Texts returns the difference of two texts. The lines begin with +, - or a space, or with @@ where
 // lines were left out.
-func Lines(old, new string) []string {
-	return differ(strings.Split(old, "\n"), strings.Split(new, "\n"))
+func Texts(old, new string) []string {
+	return Lines(strings.Split(old, "\n"), strings.Split(new, "\n"))
 }
 
-// differ returns the difference of two texts, at most MaxRowLines lines of it.
-func differ(old, new []string) []string {
+// Lines does the same for the lines of two texts.
+func Lines(old, new []string) []string {
 	ops := compare(old, new)
 	shown := near(ops)
 	var out []string
@@ -30,7 +39,7 @@ func differ(old, new []string) []string {
 		if !shown[i] {
 			skipped = true
 		} else {
-			if len(out) >= MaxRowLines {
+			if len(out) >= MaxLines {
 				return append(out, fmt.Sprintf("@@ and more: %d lines before, %d lines after @@",
 					len(old), len(new)))
 			}
@@ -38,7 +47,7 @@ func differ(old, new []string) []string {
 				out = append(out, fmt.Sprintf("@@ line %d, was %d @@", n+1, o+1))
 				skipped = false
 			}
-			out = append(out, string(op.sign)+width(op.line))
+			out = append(out, string(op.sign)+Cut(op.line))
 		}
 		if op.sign != '+' {
 			o++
@@ -133,12 +142,12 @@ func lengths(old, new []string) [][]uint32 {
 	return t
 }
 
-// width cuts a long line.
-func width(line string) string {
-	if len(line) <= maxWidth {
+// Cut shortens a long line.
+func Cut(line string) string {
+	if len(line) <= MaxWidth {
 		return line
 	}
-	cut := maxWidth
+	cut := MaxWidth
 	for cut > 0 && !utf8.RuneStart(line[cut]) {
 		cut--
 	}
