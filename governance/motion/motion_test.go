@@ -348,3 +348,13 @@ func FuzzProposals(f *testing.F) {
 		}
 	})
 }
+
+// TestFurtherCertificatesAreCounted: a service trusts all certificates of a bundle.
+func TestFurtherCertificatesAreCounted(t *testing.T) {
+	one := cert(t, "alice")
+	steps := motion.Read([]byte(`{"actions":[{"name":"set_ca_cert_bundle","args":{"cert_bundle":` +
+		quoted(one+one) + `}}]}`))
+	if !strings.Contains(steps[0].Sentence, "the first of 2 in the text") {
+		t.Error(steps[0].Sentence)
+	}
+}

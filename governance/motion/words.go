@@ -208,8 +208,13 @@ func (v Args) cert(name string, brief bool) string {
 		return strings.TrimSpace(clip(cert.Subject.CommonName, maxTitle) + " " +
 			short(keys.CertID(cert.Raw)))
 	}
-	return fmt.Sprintf("the certificate of %s (id %s, valid until %s)", Clip(cert.Subject.String()),
-		keys.CertID(cert.Raw), cert.NotAfter.UTC().Format(time.DateOnly))
+	more := ""
+	if n := strings.Count(s, "-----BEGIN "); n > 1 {
+		more = fmt.Sprintf("; the first of %d in the text", n)
+	}
+	return fmt.Sprintf("the certificate of %s (id %s, valid until %s%s)",
+		Clip(cert.Subject.String()), keys.CertID(cert.Raw),
+		cert.NotAfter.UTC().Format(time.DateOnly), more)
 }
 
 // clip shortens a text to n bytes, and marks that.

@@ -129,9 +129,10 @@ func NotThere(err error) bool {
 	return errors.As(err, &e) && e.Status == http.StatusNotFound
 }
 
-// plain matches a ballot that depends on nothing.
+// plain matches a ballot that depends on nothing. Default values of parameters are code, and a
+// line that ends with return returns nothing.
 var plain = regexp.MustCompile(
-	`^\s*export\s+function\s+vote\s*\([^)]*\)\s*\{\s*return\s+(true|false)\s*;?\s*\}\s*;?\s*$`)
+	`^\s*export\s+function\s+vote\s*\([\w\s,]*\)\s*\{\s*return[ \t]+(true|false)\s*;?\s*\}\s*;?\s*$`)
 
 var words = map[bool]string{true: VoteYes, false: VoteNo}
 

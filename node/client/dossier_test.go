@@ -108,6 +108,8 @@ func TestReadBallot(t *testing.T) {
 		"export function vote(p) { return true; } // and more":        VoteScript,
 		"export function vote(p) { return true && p; }":               VoteScript,
 		"export function vote(p = steal()) { return true; }":          VoteScript,
+		"export function vote(p) { return\ntrue; }":                   VoteScript,
+		"export function vote(p = x.y) { return true; }":              VoteScript,
 		"let x; export function vote(proposal, id) { return false; }": VoteScript,
 	} {
 		if got := ReadBallot(source); got != want {
