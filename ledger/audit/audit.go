@@ -84,9 +84,17 @@ type Options struct {
 	MaxFindings int
 	// Progress, if given, is called now and then.
 	Progress func(Progress)
-	// Leaf, if given, gets the Merkle leaf of each entry, in order. Who reads the files again can
-	// tell with it whether these are the entries that were audited.
-	Leaf func(ledger.Seqno, ledger.Digest)
+	// Seen, if given, gets each entry, in the order of the files. It begins again if the audit
+	// does. A reader can find the entries with it, and tell whether they are still the same.
+	Seen func(Seen)
+}
+
+// Seen is an entry as the audit found it.
+type Seen struct {
+	Seqno        ledger.Seqno
+	Leaf         ledger.Digest // zero if it cannot be read, or names another seqno
+	Path         string
+	Offset, Size int64
 }
 
 // Progress tells how far the audit is.
@@ -128,7 +136,7 @@ func verify(dirs []string, o Options) (*Report, error) {
 		return nil, err
 	}
 	c := newChecker(r, wanted)
-	c.seen = o.Leaf
+	c.seen = o.Seen
 	c.at = place{file: &files[0]}
 	c.partial = o.Partial && o.Resume == nil && files[0].first > 1
 	if o.Resume != nil {

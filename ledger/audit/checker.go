@@ -24,7 +24,7 @@ type checker struct {
 	told    map[string]bool         // remarks already made
 	keys    keys.Verifiers          // of services and nodes, which sign much
 	signers atomic.Pointer[signers] // of the last good root
-	seen    func(ledger.Seqno, ledger.Digest)
+	seen    func(Seen)
 
 	// Owned by entry: the current position.
 	at       place
@@ -118,6 +118,7 @@ func (c *checker) begin(f *file) {
 		default:
 			c.invalid(Chunk, "the file begins at %d, though the entries before it reach to %d",
 				f.first, c.next-1)
+			c.report.doubt(f.first, c.next-1, Unknown) // a signature proves only one of the two
 		}
 		c.lose()
 	}
@@ -170,9 +171,17 @@ func (c *checker) entry(p *prepared, at place) bool {
 			"the first entry of view %d is neither a signature nor the start of a recovered service", e.View)
 	}
 	c.append(p.governs)
+	c.tell(p)
 	c.previous.flags, c.previous.signature, c.previous.file = e.Header.Flags, signs, at.file
 	c.view, c.next = e.View, e.Seqno+1
 	return true
+}
+
+// tell passes the current entry to Options.Seen.
+func (c *checker) tell(p *prepared) {
+	if c.seen != nil {
+		c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw))})
+	}
 }
 
 // ownTables is the prefix of the names of the service's own tables.
@@ -199,6 +208,7 @@ func (c *checker) skip(p *prepared) bool {
 	}
 	c.gaps, c.leaf = true, ledger.Digest{}
 	c.append(true)
+	c.tell(p)
 	c.next++
 	return true
 }

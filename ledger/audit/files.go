@@ -8,7 +8,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,23 +99,28 @@ func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
 	return arrange(found, r)
 }
 
-// renamed finds the original name of a copied or downloaded file, as in "ledger_21 (1)".
-var renamed = regexp.MustCompile(`ledger_([1-9][0-9]*)(-[1-9][0-9]*)?(\.committed)?`)
+// renamed finds the original name of a copied or downloaded file, as in "ledger_21 (1)". It uses no
+// regular expression: that package would be a large part of the explorer's engine.
+func renamed(name string) string {
+	_, rest, _ := strings.Cut(name, prefixLedger)
+	seqnos := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789-"))]
+	first, last, _ := strings.Cut(seqnos, "-")
+	last, _, _ = strings.Cut(last, "-")
+	switch _, ranged := parseSeqno(last); {
+	case !ranged:
+		return prefixLedger + first
+	case strings.Contains(name, suffixCommitted):
+		last += suffixCommitted
+	}
+	return prefixLedger + first + "-" + last
+}
 
 // passOver notes the first file that seems to continue the ledger. Whether it does is known once
 // the others are read.
 func (r *Report) passOver(name string) {
-	m := renamed.FindStringSubmatch(name)
-	if m == nil || strings.HasSuffix(name, suffixIgnored) {
-		return
-	}
-	proper := m[0]
-	if m[2] != "" && strings.Contains(name, suffixCommitted) {
-		proper = prefixLedger + m[1] + m[2] + suffixCommitted
-	}
-	first, ok := parseSeqno(m[1])
-	if f, known := parseName(proper); ok && known && f.first == first {
-		r.omitted = append(r.omitted, Omitted{File: name, First: first, Proper: proper})
+	proper := renamed(name)
+	if f, known := parseName(proper); known && !strings.HasSuffix(name, suffixIgnored) {
+		r.omitted = append(r.omitted, Omitted{File: name, First: f.first, Proper: proper})
 	}
 }
 

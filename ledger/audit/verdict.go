@@ -85,6 +85,18 @@ func (r *Report) Stretches() (list []Stretch) {
 	return list
 }
 
+// SoundFrom returns where the entries before one begin that are neither altered nor unknown. Only
+// those tell what a row was before it.
+func (r *Report) SoundFrom(seqno ledger.Seqno) ledger.Seqno {
+	from := r.First.Seqno
+	for _, s := range r.Stretches() {
+		if s.First < seqno && (s.Verdict == Altered || s.Verdict == Unknown) {
+			from = min(s.Last+1, seqno)
+		}
+	}
+	return from
+}
+
 // has reports whether an entry was read.
 func (r *Report) has(seqno ledger.Seqno) bool {
 	i := sort.Search(len(r.Files), func(i int) bool { return r.Files[i].First > seqno })

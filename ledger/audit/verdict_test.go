@@ -66,12 +66,12 @@ func TestNothingDamagedIsProven(t *testing.T) {
 		service := fixture.Dir(t, "ccf-services", name)
 		o := Options{ServiceCert: options(t, service).ServiceCert}
 		leaves := map[uint64]ledger.Digest{}
-		o.Leaf = func(seqno uint64, leaf ledger.Digest) { leaves[seqno] = leaf }
+		o.Seen = func(s Seen) { leaves[s.Seqno] = s.Leaf }
 		clean := audited(t, o, filepath.Join(service, "ledger"))
 		for range 15 {
 			dir := damaged(t, rng, clean)
 			got := map[uint64]ledger.Digest{}
-			o.Leaf = func(seqno uint64, leaf ledger.Digest) { got[seqno] = leaf }
+			o.Seen = func(s Seen) { got[s.Seqno] = s.Leaf }
 			r, err := Verify([]string{dir}, o)
 			if errors.Is(err, ErrNoLedger) || errors.Is(err, ErrEmpty) {
 				continue

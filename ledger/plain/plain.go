@@ -35,3 +35,14 @@ func escape(s, keep string) string {
 	}
 	return b.String()
 }
+
+// Word returns s so that a shell reads it as one word, for commands that people copy.
+func Word(s string) string {
+	if s != "" && strings.Trim(s, wordLetters) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// wordLetters mean nothing special to a shell.
+const wordLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@+="

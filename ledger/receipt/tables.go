@@ -6,8 +6,10 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/cose"
 	"concordat/ledger/merkle"
 )
 
@@ -152,4 +154,22 @@ func MarshalCOSERow(signature []byte) []byte {
 // leafWithoutClaims returns the leaf of an entry of type 3.
 func leafWithoutClaims(wsd, evidence ledger.Digest) ledger.Digest {
 	return sha256.Sum256(append(wsd[:], evidence[:]...))
+}
+
+// SignedAt returns the time in the service's signature in a transaction, without verifying it.
+// Releases of CCF before 5 wrote no such signature.
+func SignedAt(ws ledger.WriteSet) (time.Time, bool) {
+	row, ok := ws.Single(COSESignaturesTable)
+	if !ok {
+		return time.Time{}, false
+	}
+	message, err := ParseCOSERow(row)
+	if err != nil {
+		return time.Time{}, false
+	}
+	sig, err := cose.ParseRoot(message)
+	if err != nil {
+		return time.Time{}, false
+	}
+	return time.Unix(int64(sig.IssuedAt), 0), true
 }

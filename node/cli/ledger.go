@@ -164,7 +164,8 @@ type viewer struct {
 	dir     *chunk.Dir
 	members map[string]bool // whose requests are wanted; nil for all entries
 	proof   *proof          // nil if nothing is to be verified
-	rules   *string         // the constitution before the entry, if known
+	rules   string          // the constitution after the entry ruled, "" if that is unknown
+	ruled   ledger.Seqno
 }
 
 func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) error {
@@ -276,28 +277,27 @@ func (v *viewer) entry(e *ledger.Entry, it chunk.Item) (*shownEntry, error) {
 	return s, v.diff(s, e)
 }
 
-// diff replaces a new constitution by its difference from the one before, for people.
+// diff replaces a new constitution by its difference from the one before, for people. After an
+// altered entry it stays whole: a difference from a forged text would hide what was changed.
 func (v *viewer) diff(s *shownEntry, e *ledger.Entry) error {
 	i := slices.IndexFunc(s.Tables, func(t shownTable) bool {
 		return t.Name == tables.Constitution
 	})
-	if i < 0 || !v.flags.values {
+	if i < 0 || !v.flags.values || v.proof.doubts(e.Seqno) {
 		return nil
 	}
-	if v.rules == nil {
-		v.rules = new(string)
-		err := v.dir.WalkParsed(v.dir.First(), func(old *ledger.Entry, _ chunk.Item) error {
+	err := v.dir.WalkParsed(max(v.ruled+1, v.dir.First()),
+		func(old *ledger.Entry, _ chunk.Item) error {
 			if old.Seqno >= e.Seqno {
 				return errEnough
 			}
-			newRules(old, v.rules)
+			newRules(old, &v.rules)
 			return nil
 		})
-		if err != nil && !errors.Is(err, errEnough) {
-			return err
-		}
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
 	}
-	s.Tables[i].changed = newRules(e, v.rules)
+	s.Tables[i].changed, v.ruled = newRules(e, &v.rules), e.Seqno
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"io"
@@ -121,6 +122,11 @@ func TestShowOneTransaction(t *testing.T) {
 		})
 	}
 	altered, broken := flipped(100), flipped(ledger.HeaderSize+ledger.TagSize)
+	otherRules := changed(t, filepath.Base(fixture.Glob(t,
+		"ccf-services/solo_js/ledger/ledger_1-*")[0]), func(b []byte) []byte {
+		b[bytes.Index(b, []byte("class Action"))] = 'C'
+		return b
+	})
 	unsigned := changed(t, "ledger_171", func(b []byte) []byte { // an entry, and its signature
 		return b[:8+ledger.HeaderSize+fixture.Must(ledger.ParseHeader(b[8:]))(t).Size]
 	})
@@ -136,6 +142,8 @@ func TestShowOneTransaction(t *testing.T) {
 		{whole, "2.31" + key(0) + key(1), exitOK, "by whom is not checked"},
 		{whole, "2.31" + key(0), exitError, "not enough recovery shares: name the keys of as many"},
 		{whole, "2.31" + cert + key(0) + key(1) + " --output json", exitOK, `"verdict":"proven"`},
+		{whole, "2.31" + key(0) + key(1) + " --output json", exitOK, `"verdict":"consistent"`},
+		{otherRules, "2.159" + cert, exitOK, "export function validate(input)"}, // no difference
 		{altered, "2.31" + cert, exitRefused, "ALTERED: this is not what was signed"},
 		{altered, "2.30" + cert, exitOK, "proven: "},
 		{broken, "2.31" + cert, exitRefused, "2.31 was altered, or an entry near it"},

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/cli/attest"
+	"concordat/ledger/receipt"
 )
 
 // point is a place in a ledger as people write it: a seqno, a transaction id or a time. It is the
@@ -115,7 +115,7 @@ func (f *showFlags) signedBetween(d *chunk.Dir, from, to ledger.Seqno) (ledger.S
 	ledger.Seqno, error) {
 	s := stretch{flags: f, from: from, to: to}
 	err := d.WalkParsed(max(d.First(), 1), func(e *ledger.Entry, it chunk.Item) error {
-		if at, ok := attest.SignedAt(e); ok {
+		if at, ok := receipt.SignedAt(e.Public.Writes); ok {
 			s.signed(it.Seqno, at)
 		}
 		return nil

@@ -45,9 +45,9 @@ func (a *app) prove(f *showFlags, keys credential.Reader, dirs []string, from,
 	}
 	p := &proof{trusted: f.serviceCert != "", worst: audit.Proven}
 	o.Progress = a.auditProgress()
-	o.Leaf = func(seqno ledger.Seqno, leaf ledger.Digest) {
-		if seqno >= from && seqno <= to {
-			p.audited = chained(p.audited, leaf)
+	o.Seen = func(s audit.Seen) {
+		if s.Seqno >= from && s.Seqno <= to {
+			p.audited = chained(p.audited, s.Leaf)
 		}
 	}
 	r, err := audit.Verify(dirs, o)
@@ -107,10 +107,15 @@ func (p *proof) of(seqno ledger.Seqno) (word, sentence string) {
 		p.worst, p.shown = v, true
 	}
 	if v == audit.Proven && !p.trusted {
-		return v.String(),
+		return "consistent",
 			"as it was signed, but by whom is not checked: name the service's certificate with --service-cert"
 	}
 	return v.String(), verdicts[v]
+}
+
+// doubts reports whether an entry before this one may say something else than was signed.
+func (p *proof) doubts(before ledger.Seqno) bool {
+	return p != nil && p.report.SoundFrom(before) > p.report.First.Seqno
 }
 
 var severe = map[audit.Verdict]int{

@@ -10,7 +10,8 @@ import (
 
 // Overview is the verdict on the whole ledger.
 type Overview struct {
-	// Verdict is valid, consistent (whose ledger it is was not checked), unproven or altered.
+	// Verdict is valid, consistent (whose ledger it is was not checked), contradictory (its history
+	// of governance is), unproven or altered.
 	Verdict  string `json:"verdict"`
 	Sentence string `json:"sentence"`
 	// Causes are what is wrong or worth knowing, the worst first.
@@ -31,7 +32,7 @@ type Overview struct {
 	Governance history.Summary `json:"governance"`
 }
 
-// Stretch is a run of entries with one verdict, see audit.Verdict.
+// Stretch is a run of entries with one verdict: one of audit.Verdict, or consistent.
 type Stretch struct {
 	First   uint64 `json:"first"`
 	Last    uint64 `json:"last"`
@@ -61,7 +62,11 @@ type Query struct {
 	At     uint64 `json:"at,omitempty"`
 	Newest bool   `json:"newest,omitempty"` // the newest first
 	Limit  int    `json:"limit,omitempty"`  // 0 for the default
-	// Only those of this kind, verdict, table or member's id, or about this proposal.
+	// Only those from and to this month or day, as 2026-03 or 2026-03-01, in UTC.
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
+	// Only those of this kind, verdict or table, about this proposal, or by the member with this
+	// name or beginning of an id.
 	Kind     string `json:"kind,omitempty"`
 	Verdict  string `json:"verdict,omitempty"`
 	Table    string `json:"table,omitempty"`
@@ -103,7 +108,7 @@ type Row struct {
 	ID       string   `json:"transaction_id"`
 	Seqno    uint64   `json:"seqno"`
 	Kind     string   `json:"kind"`
-	Verdict  string   `json:"verdict"` // see audit.Verdict
+	Verdict  string   `json:"verdict"` // see Stretch
 	Sentence string   `json:"sentence"`
 	Tables   []string `json:"tables"`
 	Size     int      `json:"size"`
@@ -115,12 +120,20 @@ type Transaction struct {
 	Row
 	Claims string `json:"claims_digest,omitempty"`
 	// Proof leads from the transaction to a signed root. It is nil if there is none yet.
-	Proof *Proof         `json:"proof,omitempty"`
-	Event *history.Event `json:"event,omitempty"`
+	Proof *Proof `json:"proof,omitempty"`
+	Event *Deed  `json:"event,omitempty"`
 	// Changes are the rows written and removed. Private ones are there if the keys open them.
 	Changes []Change `json:"changes"`
 	More    int      `json:"more_changes,omitempty"`
 	Locked  bool     `json:"locked,omitempty"` // it has a private part that cannot be read
+}
+
+// Deed is what a transaction did in governance.
+type Deed struct {
+	*history.Event
+	Verdict string `json:"verdict"` // see Stretch
+	// Voters has a line for each vote that decided a proposal.
+	Voters []string `json:"voters,omitempty"`
 }
 
 // Proof is the path from a Merkle leaf to a root that the service signed.
@@ -145,8 +158,10 @@ type Change struct {
 	Key     string  `json:"key"`
 	Before  *string `json:"before,omitempty"`
 	Now     *string `json:"now,omitempty"`
-	// Unknown: what was there before is too far back, or encrypted.
+	// Unknown: what was there before is too far back, encrypted, or not proven.
 	Unknown bool `json:"before_unknown,omitempty"`
+	// Lines are the difference of a new constitution from the one before.
+	Lines []string `json:"lines,omitempty"`
 }
 
 // Hit is an answer to a search.
@@ -158,10 +173,12 @@ type Hit struct {
 
 // Evidence is the verdict on a receipt or a snapshot from elsewhere.
 type Evidence struct {
-	Valid    bool   `json:"valid"`
-	Sentence string `json:"sentence"`
-	ID       string `json:"transaction_id,omitempty"`
-	Claims   string `json:"claims_digest,omitempty"`
+	Valid bool `json:"valid"`
+	// Consistent: it agrees with the ledger, but the service's certificate was not given.
+	Consistent bool   `json:"consistent,omitempty"`
+	Sentence   string `json:"sentence"`
+	ID         string `json:"transaction_id,omitempty"`
+	Claims     string `json:"claims_digest,omitempty"`
 }
 
 // maxText bounds the part of a value that an answer has.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 
 	"concordat/ledger"
 )
@@ -16,9 +18,12 @@ func (x *Explorer) Calls() map[string]question {
 		"transactions": with(func(ctx context.Context, q Query) (any, error) {
 			return x.Transactions(ctx, q)
 		}),
-		"events": with(func(_ context.Context, q Query) (any, error) { return x.Events(q), nil }),
+		"events": with(func(_ context.Context, q Query) (any, error) { return x.Events(q) }),
 		"transaction": with(func(ctx context.Context, id string) (any, error) {
 			at, err := ledger.ParseTxID(id)
+			if seqno, unreadable := strings.CutPrefix(id, "?."); unreadable {
+				at.Seqno, err = strconv.ParseUint(seqno, 10, 64)
+			}
 			if err != nil {
 				return nil, fmt.Errorf("%q is no transaction id: want one such as 2.145", id)
 			}
@@ -52,7 +57,7 @@ type file struct {
 
 // check verifies a file. Snapshots are known by their names, as the node wrote them.
 func (x *Explorer) check(ctx context.Context, f file) (any, error) {
-	if len(f.Name) > len(snapshotName) && f.Name[:len(snapshotName)] == snapshotName {
+	if strings.HasPrefix(f.Name, snapshotName) {
 		return x.Snapshot(ctx, f.Name, f.Content)
 	}
 	return x.Receipt(ctx, f.Content)

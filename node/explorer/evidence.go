@@ -10,6 +10,10 @@ import (
 	"concordat/ledger/snapshot"
 )
 
+// unchecked is the best that can be said of evidence without the service's certificate.
+const unchecked = "It agrees with this ledger. Whose both are was not checked: anybody can write " +
+	"such a pair."
+
 // Receipt verifies a receipt, and looks for its transaction in the ledger.
 func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 	v, err := receipt.Verify(b, x.service(), receipt.Options{})
@@ -37,6 +41,8 @@ func (x *Explorer) Receipt(ctx context.Context, b []byte) (*Evidence, error) {
 			out.ID + ": it was altered, or is another history."
 	case x.report.Of(v.TxID.Seqno) != audit.Proven:
 		out.Sentence = "The receipt is good, but no signature in this ledger proves " + out.ID + "."
+	case x.trusted == nil:
+		out.Consistent, out.Sentence = true, unchecked
 	default:
 		out.Valid, out.Sentence = true, "The service committed "+out.ID+", and this ledger has it."
 	}
@@ -74,7 +80,11 @@ func (x *Explorer) Snapshot(ctx context.Context, name string, b []byte) (*Eviden
 	if err := s.ProvenBy(n, e.Raw); err != nil {
 		return refuted(err), nil
 	}
-	out.Valid, out.ID = true, e.ID().String()
+	if out.ID = e.ID().String(); x.trusted == nil {
+		out.Consistent, out.Sentence = true, unchecked
+		return out, nil
+	}
+	out.Valid = true
 	out.Sentence = fmt.Sprintf("This is the state after entry %d, and %s vouches for it.",
 		s.Seqno, out.ID)
 	return out, nil

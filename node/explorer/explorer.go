@@ -21,7 +21,7 @@ import (
 	"concordat/governance/history"
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/chunk"
+	"concordat/ledger/receipt"
 )
 
 // Options name a ledger, and what is known of it from elsewhere.
@@ -42,11 +42,12 @@ type Options struct {
 
 // Explorer is a ledger that was verified.
 type Explorer struct {
-	dir     *chunk.Dir
 	report  *audit.Report
 	trusted []byte // the certificate given, or nil
-	marks   marks
+	blocks  blocks
+	days    days
 	events  []event
+	names   map[string]string // of the members in events, by id
 	summary history.Summary
 	ends    string // why the history of governance ends early, or ""
 }
@@ -67,13 +68,13 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Explorer{trusted: o.ServiceCert, marks: marks{}}
-	if x.dir, err = chunk.OpenDir(dirs...); err != nil {
-		return nil, err
+	x := &Explorer{names: map[string]string{}}
+	if len(o.ServiceCert) > 0 { // an empty one is none, as for the audit
+		x.trusted = o.ServiceCert
 	}
 	x.report, err = audit.Verify(dirs, audit.Options{
 		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, RecoveryKeys: o.RecoveryKeys,
-		Partial: true, Leaf: x.marks.add,
+		Partial: true, Seen: x.blocks.add,
 		Progress: func(p audit.Progress) {
 			if o.Progress != nil {
 				o.Progress(p.Read, p.Total)
@@ -83,7 +84,23 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x, x.govern(ctx)
+	return x, x.survey(ctx)
+}
+
+// Chunks returns the files of a ledger that an audit reads, whatever it finds in them.
+func Chunks(paths []string) (files []string, err error) {
+	dirs, err := folders(paths)
+	if err != nil {
+		return nil, err
+	}
+	r, err := audit.Verify(dirs, audit.Options{Partial: true})
+	if err != nil {
+		return nil, err
+	}
+	for _, f := range r.Files {
+		files = append(files, f.Path)
+	}
+	return files, nil
 }
 
 // folders returns the folders of ledger files.
@@ -106,29 +123,58 @@ func folders(paths []string) (dirs []string, err error) {
 	return dirs, nil
 }
 
-// govern reads the history of governance.
-func (x *Explorer) govern(ctx context.Context) error {
-	if x.dir.First() > 1 {
+// survey reads the times of the signatures, and the history of governance as far as it goes.
+func (x *Explorer) survey(ctx context.Context) error {
+	if !x.read(1) {
 		x.ends = "the beginning of the ledger is missing, and with it what members did"
-		return nil
 	}
 	r := history.New(nil)
-	err := x.walk(ctx, 1, x.report.Last.Seqno, func(seqno ledger.Seqno, e *ledger.Entry) error {
+	_, err := x.walk(ctx, whole, false, 0, func(seqno ledger.Seqno, e *ledger.Entry) bool {
+		if x.ends == "" {
+			if err := x.govern(ctx, r, seqno, e); err != nil {
+				x.ends = fmt.Sprintf("what members did is not known from there on: %v", err)
+			}
+		}
 		if e == nil {
-			return fmt.Errorf("%w: entry %d cannot be read", history.ErrOrder, seqno)
+			return true
 		}
-		ev, err := r.Entry(ctx, e)
-		if ev != nil {
-			ev.Ballot = text([]byte(ev.Ballot)) // it may have megabytes
-			x.events = append(x.events, event{seqno, ev})
+		if at, ok := receipt.SignedAt(e.Public.Writes); ok && x.report.Of(seqno) == audit.Proven {
+			x.days.add(seqno, at)
 		}
-		return err
+		return true
 	})
 	x.summary = r.Summary()
-	if errors.Is(err, history.ErrOrder) {
-		x.ends, err = fmt.Sprintf("what members did is not known from there on: %v", err), nil
+	return errors.Join(err, ctx.Err())
+}
+
+// govern notes what an entry did in governance.
+func (x *Explorer) govern(ctx context.Context, r *history.Reader, seqno ledger.Seqno,
+	e *ledger.Entry) error {
+	if e == nil {
+		return fmt.Errorf("entry %d cannot be read", seqno)
+	}
+	ev, err := r.Entry(ctx, e)
+	if ev == nil {
+		return err
+	}
+	ev.Ballot = text([]byte(ev.Ballot)) // it may have megabytes
+	x.events = append(x.events, event{seqno, ev})
+	if ev.Member != "" {
+		x.names[ev.MemberID] = ev.Member
 	}
 	return err
+}
+
+// consistent is the verdict on what agrees with the certificate that the ledger itself names.
+// Anybody can write such a ledger.
+const consistent = "consistent"
+
+// word returns a verdict as answers have it. Nothing is proven without the service's certificate.
+func (x *Explorer) word(v audit.Verdict) string {
+	if v == audit.Proven && x.trusted == nil {
+		return consistent
+	}
+	return v.String()
 }
 
 // eventAt returns what a transaction did in governance, nil for nothing.

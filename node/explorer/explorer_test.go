@@ -49,6 +49,11 @@ func all(t *testing.T, x *Explorer, q Query) (rows []Row) {
 	}
 }
 
+func deeds(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
+	t.Helper()
+	return fixture.Must(x.Events(q))(t)
+}
+
 // TestEveryTransactionIsListedAndProven pages through recorded ledgers in both directions, and
 // computes the signed root again from each transaction's path.
 func TestEveryTransactionIsListedAndProven(t *testing.T) {
@@ -108,7 +113,8 @@ func TestOneTransactionInFull(t *testing.T) {
 	})
 	if i < 0 || tx.Changes[i].Unknown || tx.Changes[i].Before == nil ||
 		!strings.Contains(*tx.Changes[i].Before, "export function validate") ||
-		tx.Event.State != "Accepted" {
+		tx.Event.State != "Accepted" || !slices.Contains(tx.Changes[i].Lines, "+// tail") ||
+		!slices.Contains(tx.Event.Voters, "member3 (e65452e9): yes") {
 		t.Errorf("the constitution: %d, %+v", i, tx.Event)
 	}
 	for _, id := range []ledger.TxID{{View: 3, Seqno: 31}, {View: 2, Seqno: 999}} {
@@ -190,7 +196,7 @@ func TestWhatMembersDid(t *testing.T) {
 	if len(hits) != 1 || hits[0].Kind != "proposal" {
 		t.Fatalf("%+v", hits)
 	}
-	events := x.Events(Query{Proposal: hits[0].ID}).Items
+	events := deeds(t, x, Query{Proposal: hits[0].ID}).Items
 	if len(events) < 3 || events[0].Kind != "proposal" || events[len(events)-1].State != "Accepted" {
 		t.Errorf("%+v", events)
 	}
@@ -204,11 +210,11 @@ func TestWhatMembersDid(t *testing.T) {
 	}
 	member := fixture.Must(x.Search(ctx, "member3"))(t)
 	if len(member) != 1 || member[0].Kind != "member" ||
-		len(x.Events(Query{Member: member[0].ID, Limit: 3, Newest: true}).Items) != 3 {
+		len(deeds(t, x, Query{Member: member[0].ID, Limit: 3, Newest: true}).Items) != 3 {
 		t.Errorf("%+v", member)
 	}
-	first := x.Events(Query{Limit: 10})
-	second := x.Events(Query{Limit: 10, At: first.Next})
+	first := deeds(t, x, Query{Limit: 10})
+	second := deeds(t, x, Query{Limit: 10, At: first.Next})
 	if first.Next == 0 || first.Items[9].ID == second.Items[0].ID {
 		t.Errorf("%+v, %+v", first.Items[9], second.Items[0])
 	}
@@ -251,7 +257,7 @@ func TestAnswersAreJSON(t *testing.T) {
 	for _, v := range []any{
 		x.Overview(), fixture.Must(x.Transactions(ctx, Query{Table: "none"}))(t),
 		fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 2}))(t),
-		fixture.Must(x.Search(ctx, "none"))(t), x.Events(Query{Member: "none"}),
+		fixture.Must(x.Search(ctx, "none"))(t), deeds(t, x, Query{Member: "none"}),
 	} {
 		if b, err := json.Marshal(v); err != nil || strings.Contains(string(b), "null") {
 			t.Errorf("%s, %v", b, err)

@@ -3,6 +3,7 @@ package explorer
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -13,38 +14,37 @@ import (
 	"concordat/ledger/receipt"
 )
 
+// span returns the entries that a query asks for.
+func (x *Explorer) span(q *Query) (span, error) {
+	s, err := x.days.between(q.From, q.To)
+	switch {
+	case q.At != 0 && q.Newest:
+		s.to = min(s.to, q.At)
+	case q.At != 0:
+		s.from = max(s.from, q.At)
+	}
+	return s, err
+}
+
 // Transactions returns a page of transactions.
 func (x *Explorer) Transactions(ctx context.Context, q Query) (*Page[Row], error) {
-	p, at, last := &Page[Row]{Items: []Row{}}, q.At, x.report.Last.Seqno
-	switch {
-	case q.Newest && (at == 0 || at > last):
-		at = last
-	case at > last:
-		return p, nil
-	}
-	at = max(at, x.report.First.Seqno)
-	next, err := x.windows(at, q.Newest, func(from, to ledger.Seqno) (bool, error) {
-		var rows []Row
-		err := x.walk(ctx, from, to, func(seqno ledger.Seqno, e *ledger.Entry) error {
-			if row := x.row(seqno, e); q.wants(&row, x.eventAt(seqno)) {
-				rows = append(rows, row)
-			}
-			return nil
-		})
-		if q.Newest {
-			slices.Reverse(rows)
-		}
-		p.Items = append(p.Items, rows...)
-		return len(p.Items) <= q.limit(), err
-	})
+	s, err := x.span(&q)
 	if err != nil {
 		return nil, err
 	}
-	if p.Next = next; len(p.Items) > q.limit() {
-		p.Next = p.Items[q.limit()].Seqno
-		p.Items = p.Items[:q.limit()]
-	}
-	return p, nil
+	p := &Page[Row]{Items: []Row{}}
+	p.Next, err = x.walk(ctx, s, q.Newest, maxBlocks, func(at ledger.Seqno, e *ledger.Entry) bool {
+		row := x.row(at, e)
+		if !q.wants(&row, x.eventAt(at)) {
+			return true
+		}
+		if len(p.Items) == q.limit() {
+			return false
+		}
+		p.Items = append(p.Items, row)
+		return true
+	})
+	return p, err
 }
 
 func (q *Query) wants(r *Row, ev *history.Event) bool {
@@ -57,34 +57,55 @@ func (q *Query) about(ev *history.Event) bool {
 	if q.Member == "" && q.Proposal == "" {
 		return true
 	}
-	return ev != nil && (q.Member == "" || q.Member == ev.MemberID) &&
+	return ev != nil && (q.Member == "" || names(q.Member, ev)) &&
 		(q.Proposal == "" || q.Proposal == ev.Proposal || slices.Contains(ev.Dropped, q.Proposal))
 }
 
+// names reports whether a person means the member of an event.
+func names(who string, ev *history.Event) bool {
+	return who == ev.Member || len(who) >= fewDigits && strings.HasPrefix(ev.MemberID, who)
+}
+
 // Events returns a page of what members did, with each vote and its signature.
-func (x *Explorer) Events(q Query) *Page[*history.Event] {
-	p := &Page[*history.Event]{Items: []*history.Event{}}
+func (x *Explorer) Events(q Query) (*Page[*Deed], error) {
+	s, err := x.span(&q)
+	if err != nil {
+		return nil, err
+	}
+	p := &Page[*Deed]{Items: []*Deed{}}
 	for i := range x.events {
 		ev := x.events[i]
 		if q.Newest {
 			ev = x.events[len(x.events)-1-i]
 		}
-		before := q.At != 0 && (q.Newest && ev.seqno > q.At || !q.Newest && ev.seqno < q.At)
-		if before || !q.about(ev.Event) {
+		if !s.has(ev.seqno) || !q.about(ev.Event) {
 			continue
 		}
 		if len(p.Items) == q.limit() {
 			p.Next = ev.seqno
 			break
 		}
-		p.Items = append(p.Items, ev.Event)
+		p.Items = append(p.Items, x.deed(ev.seqno))
 	}
-	return p
+	return p, nil
+}
+
+// deed returns what a transaction did in governance, nil for nothing.
+func (x *Explorer) deed(seqno ledger.Seqno) *Deed {
+	ev := x.eventAt(seqno)
+	if ev == nil {
+		return nil
+	}
+	d := &Deed{Event: ev, Verdict: x.word(x.report.Of(seqno))}
+	for _, id := range slices.Sorted(maps.Keys(ev.Votes)) {
+		d.Voters = append(d.Voters, fmt.Sprintf("%s (%.8s): %s", x.names[id], id, ev.Votes[id]))
+	}
+	return d
 }
 
 // row describes an entry in a list.
 func (x *Explorer) row(seqno ledger.Seqno, e *ledger.Entry) Row {
-	r := Row{Seqno: seqno, Verdict: x.report.Of(seqno).String(), Tables: []string{}}
+	r := Row{Seqno: seqno, Verdict: x.word(x.report.Of(seqno)), Tables: []string{}}
 	if e == nil {
 		r.ID, r.Kind, r.Sentence = fmt.Sprintf("?.%d", seqno), Unreadable, "cannot be read"
 		return r

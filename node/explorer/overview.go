@@ -23,15 +23,18 @@ func (x *Explorer) Overview() *Overview {
 	case !r.OK():
 		o.Verdict, o.Sentence = "unproven",
 			"Nothing wrong was found, but nothing proves that this ledger is the service's."
+	case x.summary.Discrepancies > 0:
+		o.Verdict, o.Sentence = "contradictory",
+			"The history of governance in this ledger contradicts itself."
 	case x.trusted == nil:
-		o.Verdict, o.Sentence = "consistent",
+		o.Verdict, o.Sentence = consistent,
 			"This ledger agrees with itself. Whose it is was not checked."
 	default:
 		o.Verdict, o.Sentence = "valid",
-			"The service signed this ledger, up to "+id(r.LastSigned)+"."
+			"The service signed this ledger, from "+o.First+" to "+id(r.LastSigned)+"."
 	}
 	for _, s := range r.Stretches() {
-		o.Verdicts = append(o.Verdicts, Stretch{s.First, s.Last, s.Verdict.String()})
+		o.Verdicts = append(o.Verdicts, Stretch{s.First, s.Last, x.word(s.Verdict)})
 	}
 	for _, f := range r.Findings {
 		if f.Follows == nil {
@@ -41,7 +44,25 @@ func (x *Explorer) Overview() *Overview {
 		cause := &o.Causes[len(o.Causes)-1]
 		cause.Consequences = append(cause.Consequences, finding(&f))
 	}
+	if !r.Altered() { // else they follow from what was altered
+		x.discrepancies(o)
+	}
 	return o
+}
+
+// discrepancies adds what is wrong in the history of governance.
+func (x *Explorer) discrepancies(o *Overview) {
+	for _, ev := range x.events {
+		for _, text := range ev.Discrepancies {
+			if len(o.Causes) >= audit.DefaultMaxFindings {
+				o.More++
+				continue
+			}
+			o.Causes = append(o.Causes, Cause{Finding: Finding{
+				Severity: "discrepancy", Kind: Governance, ID: ev.ID, Text: text,
+			}})
+		}
+	}
 }
 
 func finding(f *audit.Finding) Finding {

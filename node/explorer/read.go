@@ -4,145 +4,160 @@ import (
 	"context"
 	"crypto/sha256"
 	"errors"
+	"io"
 	"io/fs"
+	"os"
 	"sort"
 
 	"concordat/ledger"
-	"concordat/ledger/chunk"
+	"concordat/ledger/audit"
 )
 
-// blockSize is how many entries are compared at once with what was audited.
-const blockSize = 256
+// A block ends at this many entries or bytes. A question looks at maxBlocks before it answers.
+const (
+	blockEntries = 256
+	blockBytes   = 1 << 20
+	maxBlocks    = 1024
+)
 
-// marks has a digest over the leaves of each block of entries.
-type marks map[ledger.Seqno]ledger.Digest
-
-func (m marks) add(seqno ledger.Seqno, leaf ledger.Digest) {
-	all := m[seqno/blockSize]
-	m[seqno/blockSize] = sha256.Sum256(append(all[:], leaf[:]...))
+// block is a run of entries in one file, where the audit found them. Damaged names, headers and
+// tables of files do not matter to it.
+type block struct {
+	first, last  ledger.Seqno
+	path         string
+	offset, size int64
+	leaves       ledger.Digest // over those of its entries
 }
 
-// visit gets an entry, nil for one that cannot be read.
-type visit func(ledger.Seqno, *ledger.Entry) error
+// blocks are all entries that the audit read, in order.
+type blocks []block
 
-// errEnd ends a walk early.
-var errEnd = errors.New("the end of the range")
-
-// walk passes entries to f, in order. What f was given counts only if walk returns nil: whole
-// blocks are compared with what was audited.
-func (x *Explorer) walk(ctx context.Context, from, to ledger.Seqno, f visit) error {
-	again := marks{}
-	first, last := from/blockSize*blockSize, to/blockSize*blockSize+blockSize-1
-	for _, file := range x.dir.Chunks() {
-		if file.Last < first || file.First > last {
-			continue
-		}
-		err := x.file(ctx, file, first, last, func(seqno ledger.Seqno, e *ledger.Entry) error {
-			if !x.read(seqno) {
-				return nil
-			}
-			if e == nil {
-				again.add(seqno, ledger.Digest{}) // as the audit does
-			} else {
-				again.add(seqno, e.Leaf())
-			}
-			if seqno < from || seqno > to {
-				return nil
-			}
-			return f(seqno, e)
-		})
-		if err != nil {
-			return err
-		}
+func (all *blocks) add(s audit.Seen) {
+	if n := len(*all); n > 0 && s.Seqno <= (*all)[0].first {
+		*all = nil // the audit begins again
+	} else if n > 0 && s.Seqno <= (*all)[n-1].last {
+		return // it is in two files, and so not proven
 	}
-	for at, digest := range again {
-		if x.marks[at] != digest {
-			return ErrChanged
-		}
+	if n := len(*all); n == 0 || !(*all)[n-1].takes(s) {
+		*all = append(*all, block{first: s.Seqno, path: s.Path, offset: s.Offset})
 	}
-	return nil
+	b := &(*all)[len(*all)-1]
+	b.last, b.size, b.leaves = s.Seqno, b.size+s.Size, chained(b.leaves, s.Leaf)
 }
 
-// file passes the entries of one file to f, those that cannot be read as nil.
-func (x *Explorer) file(ctx context.Context, file chunk.Info, first, last ledger.Seqno,
-	f visit) error {
-	next, last := max(first, file.First), min(last, file.Last)
-	for next <= last {
-		var damage *chunk.Error
-		err := x.dir.Walk(next, func(it chunk.Item) error {
-			if it.Seqno > last {
-				return errEnd
+func (b *block) takes(s audit.Seen) bool {
+	return s.Path == b.path && s.Offset == b.offset+b.size && s.Seqno-b.first < blockEntries &&
+		b.size < blockBytes
+}
+
+func chained(all, leaf ledger.Digest) ledger.Digest {
+	var both [2 * sha256.Size]byte
+	copy(both[:], all[:])
+	copy(both[sha256.Size:], leaf[:])
+	return sha256.Sum256(both[:])
+}
+
+// span is the entries from one seqno to another one, with both.
+type span struct{ from, to ledger.Seqno }
+
+// whole is the span of any ledger.
+var whole = span{1, ^ledger.Seqno(0)}
+
+func (s span) has(seqno ledger.Seqno) bool { return seqno >= s.from && seqno <= s.to }
+
+// in returns the blocks that have entries of a span.
+func (all blocks) in(s span) blocks {
+	if s.from > s.to {
+		return nil
+	}
+	all = all[sort.Search(len(all), func(i int) bool { return all[i].last >= s.from }):]
+	return all[:sort.Search(len(all), func(i int) bool { return all[i].first > s.to })]
+}
+
+// bytes reads the block from its file.
+func (b *block) bytes() ([]byte, error) {
+	f, err := os.Open(b.path)
+	if errors.Is(err, fs.ErrNotExist) { // a running node renames files
+		return nil, ErrChanged
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	raw := make([]byte, b.size)
+	if _, err = f.ReadAt(raw, b.offset); errors.Is(err, io.EOF) {
+		return nil, ErrChanged
+	}
+	return raw, err
+}
+
+// entries returns those of the block if they are what was audited, nil for an unreadable one.
+func (b *block) entries() (list []*ledger.Entry, err error) {
+	raw, err := b.bytes()
+	if err != nil {
+		return nil, err
+	}
+	var leaves ledger.Digest
+	for len(raw) > 0 {
+		h, err := ledger.ParseHeader(raw)
+		if err != nil || h.Total() > uint64(len(raw)) {
+			return nil, ErrChanged
+		}
+		var leaf ledger.Digest
+		e, err := ledger.ParseEntry(raw[:h.Total()])
+		if err == nil && e.Seqno == b.first+ledger.Seqno(len(list)) {
+			leaf = e.Leaf()
+		} else {
+			e = nil
+		}
+		list, leaves, raw = append(list, e), chained(leaves, leaf), raw[h.Total():]
+	}
+	if leaves != b.leaves {
+		return nil, ErrChanged
+	}
+	return list, nil
+}
+
+// visit gets an entry, nil for one that cannot be read. It returns whether it wants more.
+type visit func(ledger.Seqno, *ledger.Entry) (more bool)
+
+// walk passes the entries of a span to f, the oldest or the newest first. It stops after limit
+// blocks, unless that is 0. next is then where to go on, or else the entry after which f wanted no
+// more. It is 0 at the end.
+func (x *Explorer) walk(ctx context.Context, s span, newest bool, limit int,
+	f visit) (next ledger.Seqno, err error) {
+	list := x.blocks.in(s)
+	place := func(i, n int) int {
+		if newest {
+			return n - 1 - i
+		}
+		return i
+	}
+	for i := range list {
+		b := &list[place(i, len(list))]
+		entries, err := b.entries()
+		if err = errors.Join(err, ctx.Err()); err != nil {
+			return 0, err
+		}
+		for j := range entries {
+			at := place(j, len(entries))
+			seqno := b.first + ledger.Seqno(at)
+			if s.has(seqno) && (i > 0 && i == limit || !f(seqno, entries[at])) {
+				return seqno, nil
 			}
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			next = it.Seqno + 1
-			e, err := ledger.ParseEntry(it.Raw)
-			if err != nil {
-				e = nil
-			}
-			return f(it.Seqno, e)
-		})
-		switch {
-		case err == nil || errors.Is(err, errEnd):
-			return nil
-		case errors.Is(err, fs.ErrNotExist): // a running node renames files
-			return ErrChanged
-		case !errors.As(err, &damage) || errors.Is(err, ErrChanged):
-			return err
-		case next <= last:
-			if err := f(next, nil); err != nil {
-				return err
-			}
-			next++
 		}
 	}
-	return nil
+	return 0, nil
 }
 
 // read reports whether the audit read an entry.
-func (x *Explorer) read(seqno ledger.Seqno) bool {
-	files := x.report.Files
-	i := sort.Search(len(files), func(i int) bool { return files[i].First > seqno })
-	return i > 0 && seqno <= files[i-1].Last()
-}
+func (x *Explorer) read(seqno ledger.Seqno) bool { return len(x.blocks.in(span{seqno, seqno})) > 0 }
 
 // entry returns one entry, nil if it cannot be read or is not there.
 func (x *Explorer) entry(ctx context.Context, seqno ledger.Seqno) (found *ledger.Entry, err error) {
-	err = x.walk(ctx, seqno, seqno, func(_ ledger.Seqno, e *ledger.Entry) error {
+	_, err = x.walk(ctx, span{seqno, seqno}, false, 0, func(_ ledger.Seqno, e *ledger.Entry) bool {
 		found = e
-		return nil
+		return false
 	})
 	return found, err
 }
-
-// windows passes stretches of the ledger to f, from a place towards the newest or the oldest entry,
-// until f wants no more or too much was read. It returns where to go on, 0 for the end.
-func (x *Explorer) windows(at ledger.Seqno, newest bool,
-	f func(from, to ledger.Seqno) (more bool, err error)) (next ledger.Seqno, err error) {
-	first, last := x.report.First.Seqno, x.report.Last.Seqno
-	for range maxWindows {
-		from, to := at, min(last, at/window*window+window-1)
-		if newest {
-			from, to = max(first, at/window*window), at
-		}
-		if more, err := f(from, to); !more || err != nil {
-			return at, err
-		}
-		switch {
-		case newest && from <= first, !newest && to >= last:
-			return 0, nil
-		case newest:
-			at = from - 1
-		default:
-			at = to + 1
-		}
-	}
-	return at, nil
-}
-
-// A question looks at this many entries at most before it answers.
-const (
-	window     = 16 * blockSize
-	maxWindows = 64
-)

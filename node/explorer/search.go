@@ -33,14 +33,12 @@ func (x *Explorer) Search(ctx context.Context, what string) ([]Hit, error) {
 	var digest ledger.Digest
 	n, err := hex.Decode(digest[:], []byte(what[:min(len(what), 2*len(digest))]))
 	isDigest := err == nil && n == len(digest)
-	err = x.walk(ctx, x.report.First.Seqno, x.report.Last.Seqno,
-		func(seqno ledger.Seqno, e *ledger.Entry) error {
-			if e != nil && len(hits) < maxHits &&
-				(isDigest && e.Public.Claims == digest || wroteKey(e.Public.Writes, what)) {
-				hits = append(hits, x.hit(seqno, e))
-			}
-			return nil
-		})
+	_, err = x.walk(ctx, whole, false, 0, func(seqno ledger.Seqno, e *ledger.Entry) bool {
+		if e != nil && (isDigest && e.Public.Claims == digest || wroteKey(e.Public.Writes, what)) {
+			hits = append(hits, x.hit(seqno, e))
+		}
+		return len(hits) < maxHits
+	})
 	return hits, err
 }
 
@@ -73,7 +71,7 @@ func (x *Explorer) people(what string) (hits []Hit) {
 		if ev.Kind == history.Proposal && begins(ev.Proposal) {
 			hits = append(hits, Hit{Kind: "proposal", ID: ev.Proposal, Title: ev.Heading()})
 		}
-		if (begins(ev.MemberID) || ev.Member != "" && ev.Member == what) && !seen[ev.MemberID] {
+		if names(what, ev.Event) && !seen[ev.MemberID] {
 			seen[ev.MemberID] = true
 			hits = append(hits, Hit{Kind: "member", ID: ev.MemberID, Title: ev.Member})
 		}

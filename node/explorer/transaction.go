@@ -2,13 +2,15 @@ package explorer
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"time"
 
+	"concordat/governance/diff"
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/cose"
 	"concordat/ledger/plain"
 	"concordat/ledger/receipt"
 )
@@ -33,14 +35,12 @@ func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transactio
 	case e.ID() != id && id.View != 0:
 		return nil, fmt.Errorf("%w: in the place of %s is %s", ErrNoTransaction, id, e.ID())
 	}
-	t := &Transaction{Row: x.row(id.Seqno, e), Event: x.eventAt(id.Seqno), Changes: []Change{}}
+	t := &Transaction{Row: x.row(id.Seqno, e), Event: x.deed(id.Seqno), Changes: []Change{}}
 	if !e.Public.Claims.IsZero() {
 		t.Claims = e.Public.Claims.Hex()
 	}
 	private, err := x.report.Open(e)
-	if t.Locked = errors.Is(err, audit.ErrNoSecret); err != nil && !t.Locked {
-		return nil, err
-	}
+	t.Locked = err != nil // without keys, or altered
 	t.add(e.Public.Writes, false)
 	t.add(private, true)
 	if err := x.before(ctx, t, e.Public.Writes); err != nil {
@@ -93,30 +93,17 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 			want(m.Name, key)
 		}
 	}
-	if t.Seqno == 1 {
-		wanted = nil
-		for i := range t.Changes {
-			t.Changes[i].Unknown = false
-		}
-	}
 	if len(wanted) == 0 {
 		return nil
 	}
-	next, err := x.windows(t.Seqno-1, true, func(from, to ledger.Seqno) (bool, error) {
-		found := map[rowKey]*string{}
-		err := x.walk(ctx, from, to, func(_ ledger.Seqno, e *ledger.Entry) error {
-			if e != nil {
-				last(found, wanted, e.Public.Writes)
-			}
-			return nil
-		})
-		for key, value := range found {
-			wanted[key].Before, wanted[key].Unknown = value, false
-			delete(wanted, key)
+	s := span{x.report.SoundFrom(t.Seqno), t.Seqno - 1}
+	next, err := x.walk(ctx, s, true, maxBlocks, func(_ ledger.Seqno, e *ledger.Entry) bool {
+		if e != nil {
+			found(wanted, e.Public.Writes, ws)
 		}
-		return len(wanted) > 0, err
+		return len(wanted) > 0
 	})
-	if next == 0 && x.report.First.Seqno == 1 {
+	if next == 0 && s.from == 1 {
 		for _, c := range wanted { // never written before
 			c.Unknown = false
 		}
@@ -124,21 +111,39 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 	return err
 }
 
-// last notes the changes of wanted rows, nil for a removed one.
-func last(found map[rowKey]*string, wanted map[rowKey]*Change, ws ledger.WriteSet) {
-	for _, m := range ws {
+// found takes the rows out of wanted that an earlier transaction changed. now is the later one.
+func found(wanted map[rowKey]*Change, earlier, now ledger.WriteSet) {
+	take := func(table string, key []byte) (c *Change) {
+		if c = wanted[rowKey{table, string(key)}]; c != nil {
+			c.Unknown = false
+			delete(wanted, rowKey{table, string(key)})
+		}
+		return c
+	}
+	for _, m := range earlier {
 		for _, w := range m.Writes {
-			if key := (rowKey{m.Name, string(w.Key)}); wanted[key] != nil {
-				value := text(w.Value)
-				found[key] = &value
+			c := take(m.Name, w.Key)
+			if c != nil {
+				c.Before = new(text(w.Value))
+			}
+			if c != nil && m.Name == tables.Constitution {
+				c.Lines = newRules(w.Value, now)
 			}
 		}
-		for _, k := range m.Removes {
-			if key := (rowKey{m.Name, string(k)}); wanted[key] != nil {
-				found[key] = nil
-			}
+		for _, key := range m.Removes {
+			take(m.Name, key)
 		}
 	}
+}
+
+// newRules returns how a transaction changes the row of the constitution.
+func newRules(row []byte, ws ledger.WriteSet) []string {
+	var before, now string
+	next, _ := ws.Single(tables.Constitution)
+	if json.Unmarshal(row, &before) != nil || json.Unmarshal(next, &now) != nil {
+		return nil
+	}
+	return diff.Texts(before, now)
 }
 
 // prove returns the path from an entry to the next signed root that covers it, nil if there is
@@ -147,16 +152,12 @@ func (x *Explorer) prove(ctx context.Context, e *ledger.Entry) (p *Proof, err er
 	if x.report.Of(e.Seqno) != audit.Proven {
 		return nil, nil
 	}
-	leaf := e.Leaf()
-	_, err = x.windows(e.Seqno, false, func(from, to ledger.Seqno) (bool, error) {
-		err := x.walk(ctx, from, to, func(_ ledger.Seqno, s *ledger.Entry) error {
-			if p == nil && s != nil && receipt.IsSignature(s.Public.Writes) &&
-				x.report.Of(s.Seqno) == audit.Proven {
-				p = proofIn(s, e.Seqno, leaf)
-			}
-			return nil
-		})
-		return p == nil, err
+	leaf, later := e.Leaf(), span{e.Seqno, whole.to}
+	_, err = x.walk(ctx, later, false, maxBlocks, func(at ledger.Seqno, s *ledger.Entry) bool {
+		if s != nil && receipt.IsSignature(s.Public.Writes) && x.report.Of(at) == audit.Proven {
+			p = proofIn(s, e.Seqno, leaf)
+		}
+		return p == nil
 	})
 	return p, err
 }
@@ -178,10 +179,8 @@ func proofIn(s *ledger.Entry, seqno ledger.Seqno, leaf ledger.Digest) *Proof {
 	for _, step := range path {
 		p.Path = append(p.Path, Step{Left: step.Left, Hash: step.Hash.Hex()})
 	}
-	if c.COSE != nil {
-		if sig, err := cose.ParseRoot(c.COSE); err == nil {
-			p.SignedAt = time.Unix(int64(sig.IssuedAt), 0).UTC().Format(time.RFC3339)
-		}
+	if at, ok := receipt.SignedAt(s.Public.Writes); ok {
+		p.SignedAt = at.UTC().Format(time.RFC3339)
 	}
 	return p
 }

@@ -12,7 +12,6 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/cose"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
@@ -111,7 +110,7 @@ func follow(nodes map[string]*keptNode, e *ledger.Entry) error {
 			n.cert = cert
 		}
 	}
-	if at, ok := SignedAt(e); ok {
+	if at, ok := receipt.SignedAt(e.Public.Writes); ok {
 		for _, n := range nodes {
 			if n.at.IsZero() {
 				n.at = at
@@ -119,24 +118,6 @@ func follow(nodes map[string]*keptNode, e *ledger.Entry) error {
 		}
 	}
 	return nil
-}
-
-// SignedAt returns the time in the service's signature in an entry. Releases of CCF before 5 wrote
-// no such signature.
-func SignedAt(e *ledger.Entry) (time.Time, bool) {
-	row, ok := e.Public.Writes.Single(receipt.COSESignaturesTable)
-	if !ok {
-		return time.Time{}, false
-	}
-	message, err := receipt.ParseCOSERow(row)
-	if err != nil {
-		return time.Time{}, false
-	}
-	sig, err := cose.ParseRoot(message)
-	if err != nil {
-		return time.Time{}, false
-	}
-	return time.Unix(int64(sig.IssuedAt), 0), true
 }
 
 // written returns the writes of an entry to a public map.

@@ -31,10 +31,16 @@ func (a app) exploreCmd() *cobra.Command {
 		Long: "Verifies every byte and signature as `concordat ledger verify` does. Then it serves pages on this machine only, for one browser,\n" +
 			"until Ctrl-C: the verdict, each transaction with its proof, what members did, and whether a receipt belongs to the ledger.\n" +
 			"The printed address works once. Press Enter for a new one.\n" +
-			"--export writes a folder for any web server instead: each visitor's browser verifies the ledger by itself.",
+			"--export writes a folder for any web server instead: each visitor's browser verifies the ledger by itself.\n" +
+			"Without a ledger it writes only the pages, for visitors who bring one.",
 		Example: "  concordat explore ledger --service-cert service_cert.pem\n" +
 			"  concordat explore ledger --export site",
-		Args: shell.AtLeastOne("the ledger's directories"),
+		Args: func(c *cobra.Command, args []string) error {
+			if f.export != "" {
+				return nil
+			}
+			return shell.AtLeastOne("the ledger's directories")(c, args)
+		},
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.export != "" {
 				return a.export(&f, args)

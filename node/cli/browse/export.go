@@ -8,7 +8,6 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/ledger/chunk"
 	"concordat/node/explorer"
 	"concordat/node/pages"
 )
@@ -23,6 +22,14 @@ func export(to string, ledgers []string) error {
 	if _, err := os.Stat(to); !errors.Is(err, fs.ErrNotExist) {
 		return errors.New(to + " exists already: name a new folder")
 	}
+	err := fill(to, ledgers)
+	if err != nil { // half a site would stand in the way of the next attempt
+		err = errors.Join(err, os.RemoveAll(to))
+	}
+	return err
+}
+
+func fill(to string, ledgers []string) error {
 	for _, tree := range []fs.FS{explorer.Files(), pages.Shared()} {
 		if err := os.CopyFS(to, tree); err != nil {
 			return err
@@ -33,6 +40,9 @@ func export(to string, ledgers []string) error {
 	if err := os.Rename(hosted, index); err != nil {
 		return err
 	}
+	if len(ledgers) == 0 {
+		return nil
+	}
 	return publish(to, ledgers)
 }
 
@@ -42,27 +52,23 @@ type published struct {
 	Size int64  `json:"size"`
 }
 
+// publish copies the files that an audit reads: one for each stretch, however many folders have it.
 func publish(to string, ledgers []string) error {
-	list := []published{}
+	files, err := explorer.Chunks(ledgers)
+	if err != nil {
+		return err
+	}
 	if err := os.Mkdir(filepath.Join(to, "ledger"), 0o755); err != nil {
 		return err
 	}
-	for _, dir := range ledgers {
-		files, err := os.ReadDir(dir)
+	var list []published
+	for _, path := range files {
+		name := filepath.Base(path)
+		size, err := copyFile(filepath.Join(to, "ledger", name), path)
 		if err != nil {
 			return err
 		}
-		for _, f := range files {
-			if _, isLedger := chunk.ParseName(f.Name()); !isLedger {
-				continue
-			}
-			size, err := copyFile(filepath.Join(to, "ledger", f.Name()),
-				filepath.Join(dir, f.Name()))
-			if err != nil {
-				return err
-			}
-			list = append(list, published{f.Name(), size})
-		}
+		list = append(list, published{name, size})
 	}
 	text, err := json.Marshal(list)
 	if err != nil {

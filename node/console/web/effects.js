@@ -1,7 +1,7 @@
 // @ts-check
 // What a proposal would change, and what is different since somebody looked.
 
-import { Id, Notice, Text, html, plain } from "./shared/ui.js";
+import { Diff, Id, Notice, Text, html } from "./shared/ui.js";
 
 /** Tables whose rows people read: what a row is. All others are shown as they are, below. */
 const known = /** @type {Record<string, string>} */ ({
@@ -14,16 +14,11 @@ const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.constitution": "Constitution",
 });
 
-const classes = /** @type {Record<string, string>} */ ({ "+": "added", "-": "removed" });
-
-/** @param {string} l */
-const line = (l) => html`<div class=${classes[l[0]] ?? ""}>${plain(l)}</div>`;
-
 /** @param {{of: any, what?: string}} p */
 const Row = ({ of: r, what = "" }) =>
   html`<div>
     <h3>${what} <${Text} text=${r.key || (what ? "" : "the row")} /> is ${r.change}</h3>
-    <pre>${(r.lines ?? []).map(line)}</pre>
+    <${Diff} lines=${r.lines ?? []} />
   </div>`;
 
 /** What would be different. @param {{of: any}} p */
@@ -60,6 +55,7 @@ function facts(d) {
   const p = d.preview;
   const all = new Map([[`the proposal is ${d.state}`, ""]]);
   const add = (/** @type {string} */ sentence, more = "") => all.set(sentence, more);
+  add(`its text has the digest ${d.digest}`);
   if (d.decides) add(`with your yes it would be ${d.decides}`);
   if (d.untried) add(`it could not be tried: ${d.untried}`);
   if (!p) return all;

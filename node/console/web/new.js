@@ -1,7 +1,7 @@
 // @ts-check
 // A new proposal: actions by form, what they would do, then the signature.
 
-import { Act, Fault, Notice, Text, call, html, plain, useCall, useState } from "./shared/ui.js";
+import { Act, Fault, Notice, Text, call, html, useCall, useState } from "./shared/ui.js";
 import { Effects } from "./effects.js";
 import { signed } from "./vault.js";
 
@@ -12,7 +12,9 @@ export function New() {
   const [drafts, setDrafts] = useState(/** @type {Draft[]} */ ([]));
   const [made, setMade] = useState(/** @type {any} */ ({ steps: [] }));
   const [name, setName] = useState("");
-  const [preview, setPreview] = useState(/** @type {any} */ (null));
+  const [tried, setTried] = useState(/** @type {any} */ (null));
+  // an answer may come after the actions were changed
+  const preview = tried && tried.text === made.text ? tried.preview : null;
   if (!data)
     return html`<section>
       <h1>New proposal</h1>
@@ -24,8 +26,9 @@ export function New() {
   const keep = async (list) => {
     setMade(await call("compose", list));
     setDrafts(list);
-    setPreview(null);
   };
+  const attempt = async () =>
+    setTried({ text: made.text, preview: await signed("try", { text: made.text }) });
   const add = (/** @type {Draft} */ d) => keep([...drafts, d]).then(() => setName(""));
   const submit = (/** @type {boolean} */ vote) => async () => {
     const { id, state, digest } = await signed("propose", { text: made.text });
@@ -56,13 +59,13 @@ export function New() {
     ${
       drafts.length > 0 &&
       html`<div class="acts">
-          <${Act} act=${async () => setPreview(await signed("try", { text: made.text }))}
-            >What would it do?<//
-          >
+          <${Act} act=${attempt}>What would it do?<//>
           <${Act} main disabled=${!preview} act=${submit(true)}>Propose, and vote yes<//>
           <${Act} disabled=${!preview} act=${submit(false)}>Propose only<//>
         </div>
-        ${!preview && html`<p class="soft">Look first at what it would do.</p>`}`
+        <p class="soft">
+          ${preview ? html`You sign the text with the digest <code>${made.digest.slice(0, 16)}</code>. The terminal shows the same.` : "Look first at what it would do."}
+        </p>`
     }
     ${
       preview &&
@@ -149,6 +152,6 @@ function Chooser({ of, attributes, typed }) {
   const list = data ? (of === "node" ? data.nodes : data[people[of]]) : [];
   return html`<select ...${attributes} onChange=${typed}>
     <option value="">Choose…</option>
-    ${list.map((/** @type {any} */ p) => html`<option value=${p.id}>${plain(p.name || p.address)} ${p.status ?? ""} ${p.id.slice(0, 8)}</option>`)}
+    ${list.map((/** @type {any} */ p) => html`<option value=${p.id}>${p.name || p.address} ${p.status ?? ""} ${p.id.slice(0, 8)}</option>`)}
   </select>`;
 }

@@ -10,7 +10,6 @@ import {
   Text,
   Who,
   html,
-  plain,
   useCall,
   useEffect,
   useState,
@@ -111,7 +110,7 @@ export function Proposal({ id, me }) {
     }
     <details>
       <summary>The text that is voted on</summary>
-      <pre>${plain(JSON.stringify(data.text, null, 2))}</pre>
+      <pre>${data.text}</pre>
     </details>
     <h2>Votes</h2>
     <ul>
@@ -120,7 +119,7 @@ export function Proposal({ id, me }) {
           html`<li>
             <${Who} of=${v.member} />:
             ${signs[v.vote]}${v.void && ", not counted: not an active member"}
-            ${v.failure && html` <${Text} text=${v.failure} />`}${v.source && html`<pre>${plain(v.source)}</pre>`}
+            ${v.failure && html` <${Text} text=${v.failure} />`}${v.source && html`<pre>${v.source}</pre>`}
           </li>`,
       )}
       ${data.state === "Open" && data.missing.map((/** @type {any} */ m) => html`<li class="soft"><${Who} of=${m} />: … has not voted</li>`)}

@@ -1,11 +1,21 @@
 // @ts-check
 // The frame of the developer's page, and the news that all its pages share.
 
-import { Fault, begin, call, html, useCall, useEffect, useRoute, useState } from "./shared/ui.js";
+import {
+  Fault,
+  begin,
+  call,
+  html,
+  quoted,
+  useCall,
+  useEffect,
+  useRoute,
+  useState,
+} from "./shared/ui.js";
 import { News } from "./news.js";
 import { Tables } from "./tables.js";
 import { Transaction } from "./transaction.js";
-import { Try, quoted } from "./try.js";
+import { Try } from "./try.js";
 
 /** How many requests the page shows. */
 const shown = 200;

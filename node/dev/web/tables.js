@@ -1,8 +1,7 @@
 // @ts-check
 // The tables as they are now, private ones too.
 
-import { Act, Command, Fault, Table, Text, html, useCall, useEffect } from "./shared/ui.js";
-import { quoted } from "./try.js";
+import { Act, Command, Fault, Table, Text, html, quoted, useCall, useEffect } from "./shared/ui.js";
 
 const ofService = "public:ccf.";
 

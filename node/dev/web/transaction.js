@@ -1,7 +1,7 @@
 // @ts-check
 // One transaction: its rows before and after, and its request, which runs again.
 
-import { Act, Command, Fault, Notice, Table, Text, html, useCall } from "./shared/ui.js";
+import { Act, Command, Fault, Notice, Table, Text, html, quoted, useCall } from "./shared/ui.js";
 import { Console, Exception, who } from "./news.js";
 
 /** @param {string | null | undefined} value */
@@ -19,7 +19,7 @@ export function Transaction({ id, dev, callers }) {
     ${!data && !error && html`<p role="status">The ledger is being read…</p>`}
     ${data && html`<${Report} of=${data} callers=${callers} />`}
     <div class="acts"><${Act} act=${reload}>Run it again<//></div>
-    <${Command} line=${`${dev} --inspect ${id}`} />
+    <${Command} line=${`${dev} --inspect ${quoted(id)}`} />
   </section>`;
 }
 

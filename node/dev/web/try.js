@@ -8,6 +8,7 @@ import {
   Text,
   call,
   html,
+  quoted,
   useCall,
   useEffect,
   useState,
@@ -196,10 +197,6 @@ function pretty(text) {
   const value = isJSON(text) ? JSON.parse(text) : undefined;
   return JSON.stringify(value) === text ? JSON.stringify(value, null, 2) : text;
 }
-
-/** A word as a shell reads it. @param {string} text */
-export const quoted = (text) =>
-  /^[\w./:@%+=,-]+$/.test(text) ? text : "'" + text.replaceAll("'", `'\\''`) + "'";
 
 /** The same request for a shell. @param {any} service @param {any} r */
 function curl(service, r) {

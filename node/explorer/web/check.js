@@ -3,6 +3,9 @@
 
 import { Fault, Notice, Text, call, html, useState } from "./shared/ui.js";
 
+/** A file is sent whole, in one call. */
+const maxFile = 32 << 20;
+
 export function Check() {
   const [state, set] = useState(
     /** @type {{answer: any, error: string}} */ ({ answer: null, error: "" }),
@@ -10,6 +13,13 @@ export function Check() {
   const check = async (/** @type {any} */ e) => {
     const file = e.target.files[0];
     if (!file) return;
+    if (file.size > maxFile) {
+      set({
+        answer: null,
+        error: "This file is too large for a page: use `concordat snapshot verify`.",
+      });
+      return;
+    }
     const content = await base64(file);
     await call("check", { name: file.name, content }).then(
       (answer) => set({ answer, error: "" }),
@@ -28,8 +38,8 @@ export function Check() {
     <div role="status">
       ${
         a &&
-        html`<${Notice} kind=${a.valid ? "good" : "bad"}
-          >${a.valid ? "✓" : "✗"}
+        html`<${Notice} kind=${a.valid ? "good" : a.consistent ? "care" : "bad"}
+          >${a.valid ? "✓" : a.consistent ? "…" : "✗"}
           <${Text} text=${a.sentence} />
           ${a.transaction_id && html` <a href="#/tx/${a.transaction_id}">Transaction ${a.transaction_id}</a>`}<//
         >`

@@ -2,7 +2,7 @@
 // What members did, in order: proposals, ballots and what followed.
 
 import { Fault, html, useCall, useState } from "./shared/ui.js";
-import { Did } from "./transactions.js";
+import { Did, Sign } from "./transactions.js";
 
 /** @param {{id?: string}} p */
 export function Events({ id = "" }) {
@@ -17,7 +17,7 @@ export function Events({ id = "" }) {
     <${Fault} text=${error} />
     ${data && !data.items?.length && html`<p>Nothing is recorded.</p>`}
     <ol class="list">
-      ${(data?.items ?? []).map((/** @type {any} */ e) => html`<li><a href="#/tx/${e.transaction_id}">${e.transaction_id}</a> <${Did} of=${e} /></li>`)}
+      ${(data?.items ?? []).map((/** @type {any} */ e) => html`<li><a href="#/tx/${e.transaction_id}">${e.transaction_id}</a> <${Sign} of=${e.verdict} /> <${Did} of=${e} /></li>`)}
     </ol>
     ${data?.next > 0 && html`<button onClick=${() => set(data.next)}>Go on</button>`}
   </section>`;

@@ -39,17 +39,22 @@ const stat = (part) => ({
   ...{ atimeMs: 0, mtimeMs: 0, ctimeMs: 0 },
 });
 
+/** The last file of a server without ranges. @type {{part: Part, bytes: ArrayBuffer} | undefined} */
+let whole;
+
 /** @param {Part} part @param {number} from @param {number} to @returns {ArrayBuffer} */
 function piece(part, from, to) {
   if (part.file) return reader.readAsArrayBuffer(part.file.slice(from, to));
+  if (whole?.part === part) return whole.bytes.slice(from, to);
   const request = new XMLHttpRequest(); // synchronous: only workers may
   request.open("GET", part.url ?? "", false);
   request.responseType = "arraybuffer";
   request.setRequestHeader("range", `bytes=${from}-${to - 1}`);
   request.send();
   if (request.status === 206) return request.response;
-  if (request.status === 200) return request.response.slice(from, to); // a server without ranges
-  throw failed("EIO");
+  if (request.status !== 200) throw failed("EIO");
+  whole = { part, bytes: request.response };
+  return whole.bytes.slice(from, to);
 }
 
 /** @type {any} */ (globalThis).fs = {

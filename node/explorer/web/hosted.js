@@ -14,7 +14,18 @@ const worker = new Worker(policy ? policy.createScriptURL(address) : address, { 
 
 /** Questions that wait for the engine. @type {Map<number, (answer: string) => void>} */
 const waiting = new Map();
+let ended = false;
+const gone = JSON.stringify({
+  error:
+    "The verifier could not be loaded, or ran out of memory. Nothing is verified: use `concordat explore`.",
+});
+const end = () => {
+  ended = true;
+  for (const fail of waiting.values()) fail(gone);
+};
+worker.onerror = end;
 worker.onmessage = (/** @type {MessageEvent} */ { data }) => {
+  if (data.ended) end();
   waiting.get(data.id)?.(data.answer);
   waiting.delete(data.id);
 };
@@ -28,16 +39,17 @@ answerWith(
         if (error) failed(new Error(error));
         else done(answer);
       });
-      worker.postMessage({ id: asked, name, args: JSON.stringify(args) });
+      if (ended) end();
+      else worker.postMessage({ id: asked, name, args: JSON.stringify(args) });
     }),
 );
 
 /** The ledger that is published here, if there is one. @returns {Promise<Part[]>} */
 async function published() {
-  const list = await fetch("ledger.json").catch(() => null);
-  if (!list?.ok) return [];
-  return (await list.json()).map((/** @type {Part} */ p) => ({
-    ...p,
+  const list = await (await fetch("ledger.json")).json();
+  return list.map((/** @type {Part} */ p) => ({
+    name: p.name,
+    size: p.size,
     url: new URL("ledger/" + p.name, document.baseURI).href,
   }));
 }
@@ -58,17 +70,15 @@ function Entrance({ parts: here }) {
   return html`<main>
     <h1>Is this ledger genuine?</h1>
     <p>
-      Your browser checks every byte and every signature itself. Nothing is sent anywhere, and
-      nobody has to be believed.
+      Your browser checks every byte and every signature itself. Nothing is sent anywhere. The
+      verifier comes from this site: if you do not trust the site, use
+      <code>concordat explore</code> on your own machine.
     </p>
-    ${
-      here.length
-        ? html`<p>A ledger of ${here.length} files is published here.</p>`
-        : html`<div>
-            <label for="ledger">The ledger's folder</label>
-            <input id="ledger" type="file" webkitdirectory multiple onChange=${choose} />
-          </div>`
-    }
+    ${here.length > 0 && html`<p>A ledger of ${here.length} ${here.length === 1 ? "file" : "files"} is published here.</p>`}
+    <label for="ledger"
+      >${here.length ? "Or the folder of another ledger" : "The ledger's folder"}</label
+    >
+    <input id="ledger" type="file" webkitdirectory multiple onChange=${choose} />
     <label for="cert">The service's certificate</label>
     <p class="soft">
       From somebody whom you trust, not from this site. Without it you only learn whether the ledger
@@ -87,4 +97,6 @@ function Entrance({ parts: here }) {
   </main>`;
 }
 
-published().then((parts) => show(html`<${Entrance} parts=${parts} />`));
+published()
+  .catch(() => [])
+  .then((parts) => show(html`<${Entrance} parts=${parts} />`));

@@ -1,17 +1,18 @@
 // @ts-check
 // The list of transactions, and one of them with its proof and its rows.
 
-import { Fault, Notice, Table, Text, html, useCall, useState } from "./shared/ui.js";
+import { Diff, Fault, Notice, Table, Text, html, useCall, useState } from "./shared/ui.js";
 
 const signs = /** @type {Record<string, string>} */ ({
   proven: "✓ proven",
+  consistent: "… signed, by whom is not checked",
   altered: "✗ altered",
   unsigned: "… not signed yet",
   unknown: "… unknown",
 });
 
 /** @param {{of: string}} p */
-const Sign = ({ of }) =>
+export const Sign = ({ of }) =>
   html`<span class=${of === "proven" ? "good" : of === "altered" ? "bad" : "care"}
     >${signs[of] ?? of}</span
   >`;
@@ -23,7 +24,7 @@ export function Transactions() {
   /** @param {string} name */
   const filter = (name) => (/** @type {any} */ e) => {
     setBefore([]);
-    set({ ...query, at: 0, [name]: e.target.value });
+    set({ ...query, at: 0, [name]: e.target.value.trim() });
   };
   /** @param {string} name @param {string[]} of */
   const choice = (name, of) =>
@@ -34,15 +35,19 @@ export function Transactions() {
         ${of.map((o) => html`<option value=${o}>${o}</option>`)}
       </select></span
     >`;
+  /** @param {string} name @param {string} example */
+  const field = (name, example) =>
+    html`<span
+      ><label for=${name}>${name}</label
+      ><input id=${name} size=${example.length + 2} placeholder=${example} onChange=${filter(name)}
+    /></span>`;
   return html`<section>
     <h1>Transactions</h1>
     <div class="acts">
       ${choice("kind", ["governance", "application", "signature", "service", "unreadable"])}
-      ${choice("verdict", Object.keys(signs))}
-      <span
-        ><label for="table">table</label
-        ><input id="table" placeholder="public:…" onChange=${filter("table")}
-      /></span>
+      ${choice("verdict", Object.keys(signs))} ${field("from", "2026-03")}
+      ${field("to", "2026-03-31")} ${field("member", "name or id")}
+      ${field("table", "public:ccf.gov.constitution")}
     </div>
     <${Fault} text=${error} />
     ${
@@ -58,6 +63,7 @@ export function Transactions() {
         ])}
       />`
     }
+    ${data && !data.items.length && html`<p role="status">${data.next ? "None in this part of the ledger: go on." : "There are none."}</p>`}
     <div class="acts">
       <button
         disabled=${!before.length}
@@ -94,14 +100,15 @@ export function Transaction({ id }) {
     <${Notice} kind=${t.verdict === "proven" ? "good" : t.verdict === "altered" ? "bad" : "care"}
       ><${Sign} of=${t.verdict} />: <${Text} text=${t.sentence}
     /><//>
-    <${Changes} of=${t} />
     ${t.event && html`<${Did} of=${t.event} />`}
+    <${Changes} of=${t} />
     ${
       t.proof &&
       html`<div>
         <h2>Its proof</h2>
         <p>
-          The service signed the root below in transaction
+          ${t.verdict === "proven" ? "The service signed the root below" : "The root below is signed"}
+          in transaction
           <a href="#/tx/${t.proof.signed_in}">${t.proof.signed_in}</a
           >${t.proof.signed_at && `, at ${t.proof.signed_at} by the clock of its node`}.
         </p>
@@ -128,22 +135,25 @@ function Changes({ of: t }) {
     ${t.changes?.length > 0 && html`<h2>What changed</h2>`}
     ${(t.changes ?? []).map(
       (/** @type {any} */ c) =>
-        html`<details>
+        html`<details open=${Boolean(c.lines)}>
           <summary>
             <code>${c.table}</code>
             <${Text} text=${c.key} /> ${c.now === undefined ? "was removed" : ""}
           </summary>
+          ${c.lines && html`<${Diff} lines=${c.lines} />`}
           ${
+            !c.lines &&
             c.before !== undefined &&
             html`<h3>Before</h3>
               <pre>${c.before}</pre>`
           }
           ${
+            !c.lines &&
             c.now !== undefined &&
             html`<h3>Now</h3>
               <pre>${c.now}</pre>`
           }
-          ${c.before_unknown && html`<p class="soft">What was there before is too far back, or encrypted.</p>`}
+          ${c.before_unknown && html`<p class="soft">What was there before is too far back, encrypted, or not proven.</p>`}
         </details>`,
     )}
     ${t.more_changes > 0 && html`<p>${t.more_changes} more rows changed.</p>`}
@@ -156,6 +166,7 @@ export function Did({ of: e }) {
   /** @type {[string, string[] | undefined][]} */
   const lists = [
     ["Proposed", e.actions],
+    ["Votes", e.voters],
     ["What followed", e.effects],
     ["Remarks", e.remarks],
     ["✗ What is wrong", e.discrepancies],

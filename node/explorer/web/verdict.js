@@ -2,11 +2,13 @@
 // One sentence about the whole ledger; below it what is wrong, and what nothing proves.
 
 import { Id, Notice, Text, html } from "./shared/ui.js";
+import { Sign } from "./transactions.js";
 
 const looks = /** @type {Record<string, {kind: string, sign: string}>} */ ({
   valid: { kind: "good", sign: "✓ Verified" },
   consistent: { kind: "care", sign: "… It agrees with itself" },
   unproven: { kind: "care", sign: "… Not proven" },
+  contradictory: { kind: "bad", sign: "✗ It contradicts itself" },
   altered: { kind: "bad", sign: "✗ Altered" },
 });
 
@@ -36,6 +38,7 @@ export function Verdict({ ledger: l }) {
               </li>`,
           )}
         </ul>
+        ${l.more_findings > 0 && html`<p>There are ${l.more_findings} more findings.</p>`}
       </div>`
     }
     <h2>The ledger</h2>
@@ -76,6 +79,15 @@ const facts = (l) => [
     "Transactions",
     html`${l.entries.toLocaleString()}, from <a href="#/tx/${l.first}">${l.first}</a> to
       <a href="#/tx/${l.last}">${l.last}</a>`,
+  ],
+  [
+    "Proof",
+    l.verdicts.map(
+      (/** @type {any} */ s) =>
+        html`<div>
+          <${Sign} of=${s.verdict} />: ${s.first}${s.last > s.first && ` to ${s.last}`}
+        </div>`,
+    ),
   ],
   ["Signatures", html`${l.signatures.toLocaleString()}, the last one in ${l.last_signed}`],
 ];

@@ -20,7 +20,10 @@ async function engine() {
   return (await WebAssembly.instantiateStreaming(answer, go.importObject)).instance;
 }
 
-engine().then((instance) => go.run(instance));
+engine()
+  .then((instance) => go.run(instance))
+  .catch(console.log)
+  .then(() => scope.postMessage({ ended: true }));
 
 scope.onmessage = async (/** @type {MessageEvent} */ { data }) => {
   if (data.parts) {

@@ -9,15 +9,29 @@ export { useEffect, useState };
 const joined = new WeakMap();
 
 /**
- * Markup as in HTML, where the end of a line is a space. The library would drop it.
+ * Markup as in HTML, where the end of a line is a space. The library would drop it. All text in it
+ * is made plain, so that no page has to remember which text is from others.
  * @param {TemplateStringsArray} strings
  * @param {unknown[]} values
  */
 export function html(strings, ...values) {
-  let plain = joined.get(strings);
-  if (!plain) joined.set(strings, (plain = strings.map((s) => s.replace(/\s*\n\s*/g, " "))));
-  return build(plain, ...values);
+  let parts = joined.get(strings);
+  if (!parts) joined.set(strings, (parts = strings.map((s) => s.replace(/\s*\n\s*/g, " "))));
+  return cleaned(build(parts, ...values));
 }
+
+/** @param {any} node @returns {unknown} */
+function cleaned(node) {
+  if (typeof node === "string") return plain(node);
+  if (Array.isArray(node)) return node.map(cleaned);
+  if (node?.props?.children) node.props.children = cleaned(node.props.children);
+  return node;
+}
+
+/** The person did nothing since the last call. Such calls do not keep the key of a member. */
+let alone = false;
+for (const input of ["keydown", "pointerdown", "wheel"])
+  addEventListener(input, () => (alone = false), { capture: true, passive: true });
 
 /** The key lives as long as the tab, so that a page can be loaded again. */
 let key = sessionStorage.getItem("key") ?? "";
@@ -39,9 +53,11 @@ export function answerWith(by) {
 }
 
 let answer = async (/** @type {string} */ name, /** @type {unknown} */ args) => {
+  const headers = { authorization: "Bearer " + key, ...(alone && { "x-alone": "1" }) };
+  alone = true;
   const response = await fetch("/api/" + name, {
     method: "POST",
-    headers: { authorization: "Bearer " + key },
+    headers,
     body: JSON.stringify(args),
   }).catch(() => {
     throw new Error(
@@ -55,7 +71,10 @@ let answer = async (/** @type {string} */ name, /** @type {unknown} */ args) => 
 
 /** Exchanges the code in the address for a key. The code works once, so it leaves the address. */
 async function enter() {
-  const code = new URLSearchParams(location.hash.slice(1)).get("enter");
+  const find = () => new URLSearchParams(location.hash.slice(1)).get("enter");
+  // a new address in the same tab differs only after #, and so loads nothing
+  addEventListener("hashchange", () => find() !== null && location.reload());
+  const code = find();
   if (code === null) return;
   history.replaceState(null, "", "#/");
   key = (await call("enter", { code })).key;
@@ -138,14 +157,14 @@ export function useCall(name, args = null, seconds = 0) {
  * direction in which the rest is read, or hide it.
  * @param {string} text
  */
-export const plain = (text) =>
+const plain = (text) =>
   text.replace(
-    /[^\p{L}\p{M}\p{N}\p{P}\p{S} \n\t]/gu,
+    /[^\p{L}\p{M}\p{N}\p{P}\p{S}\p{Zs}\n\t]/gu,
     (c) => `\\u{${/** @type {number} */ (c.codePointAt(0)).toString(16)}}`,
   );
 
 /** Text from others, which may be written from right to left. @param {{text: string}} p */
-export const Text = ({ text }) => html`<bdi class="text">${plain(text)}</bdi>`;
+export const Text = ({ text }) => html`<bdi class="text">${text}</bdi>`;
 
 /** An id, shortened; the whole one is its title, and can be copied. @param {{id: string}} p */
 export const Id = ({ id }) => html`<span class="id" title=${id}>${id.slice(0, 8)}</span>`;
@@ -155,7 +174,9 @@ export const Id = ({ id }) => html`<span class="id" title=${id}>${id.slice(0, 8)
  * @param {{of: {id: string, name?: string}}} p
  */
 export const Who = ({ of }) =>
-  html`${of.name ? html`<${Text} text=${of.name} /> ` : ""}<${Id} id=${of.id} />`;
+  html`${of.name ? html`<${Text} text=${of.name.replaceAll("\n", "\\n")} /> ` : ""}<${Id}
+      id=${of.id}
+    />`;
 
 /** @param {{kind?: string, children?: unknown}} p */
 export const Notice = ({ kind = "", children }) =>
@@ -164,6 +185,17 @@ export const Notice = ({ kind = "", children }) =>
 /** What went wrong, read out when it appears. @param {{text: string}} p */
 export const Fault = ({ text }) =>
   html`<div role="alert">${text && html`<${Notice} kind="bad">${text}<//>`}</div>`;
+
+/** @type {Record<string, string>} */
+const changes = { "+": "added", "-": "removed" };
+
+/** The difference of two texts. @param {{lines: string[]}} p */
+export const Diff = ({ lines }) =>
+  html`<pre>${lines.map((l) => html`<div class=${changes[l[0]] ?? ""}>${l}</div>`)}</pre>`;
+
+/** A word as a shell reads it. @param {string} text */
+export const quoted = (text) =>
+  /^[\w./:@%+=,-]+$/.test(text) ? text : "'" + text.replaceAll("'", `'\\''`) + "'";
 
 /** The command that does the same as a button. @param {{line: string}} p */
 export function Command({ line }) {
