@@ -97,23 +97,25 @@ func about(text []byte) string {
 
 // draft is the text of a proposal that is not submitted.
 type draft struct {
-	Text json.RawMessage `json:"text"`
+	Text string `json:"text"`
 }
 
 func (c *Console) try(ctx context.Context, d draft) (p *client.Preview, err error) {
-	err = c.sign(ctx, "ask what a proposal would do "+about(d.Text), func() error {
-		p, err = c.Service.PreviewText(ctx, c.Member, d.Text)
+	text := []byte(d.Text)
+	err = c.sign(ctx, "ask what a proposal would do "+about(text), func() error {
+		p, err = c.Service.PreviewText(ctx, c.Member, text)
 		return err
 	})
 	return p, err
 }
 
 func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
-	r, err := c.act(ctx, "propose "+about(d.Text), func() (*client.Proposal, error) {
-		return c.Service.Propose(ctx, c.Member, d.Text)
+	text := []byte(d.Text)
+	r, err := c.act(ctx, "propose "+about(text), func() (*client.Proposal, error) {
+		return c.Service.Propose(ctx, c.Member, text)
 	})
 	if r != nil {
-		r.Digest = digest(d.Text)
+		r.Digest = digest(text)
 	}
 	return r, err
 }

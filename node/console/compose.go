@@ -15,10 +15,12 @@ type filled struct {
 	Values map[string]string `json:"values"`
 }
 
-// composed is the text of a proposal, with what it is for.
+// composed is the text of a proposal, with what it is for. Pages get and send texts as strings,
+// since they would round the numbers in JSON.
 type composed struct {
-	Text  json.RawMessage `json:"text"`
-	Steps []motion.Step   `json:"steps"`
+	Text   string        `json:"text"`
+	Digest string        `json:"digest"`
+	Steps  []motion.Step `json:"steps"`
 }
 
 // compose makes the text of a proposal from forms.
@@ -36,7 +38,7 @@ func (c *Console) compose(_ context.Context, forms []filled) (*composed, error) 
 		list = append(list, action{f.Name, args})
 	}
 	text, err := json.Marshal(map[string]any{"actions": list})
-	return &composed{text, motion.Read(text)}, err
+	return &composed{string(text), digest(text), motion.Read(text)}, err
 }
 
 // args reads the values as the command line does, and checks them.

@@ -134,7 +134,7 @@ func TestAVoteIsForTheTextThatThePageShowed(t *testing.T) {
 // signing are the calls that sign something.
 var signing = map[string]string{
 	"vote": voteFor(proposal), "withdraw": `{"id":"p"}`, "activate": "null",
-	"propose": `{"text":` + proposal + `,"vote":true}`, "try": `{"text":` + proposal + `}`,
+	"propose": fmt.Sprintf(`{"text":%q}`, proposal), "try": fmt.Sprintf(`{"text":%q}`, proposal),
 }
 
 func TestWithoutAKeyNothingIsSigned(t *testing.T) {
@@ -231,4 +231,15 @@ func TestANoAtTheTerminalSignsNothing(t *testing.T) {
 			t.Errorf("%s: %v, signed %v", name, err, s.signed)
 		}
 	}
+}
+
+// TestThePageGetsTheTextAsItIs: with all digits and members, and a command with one word for the id.
+func TestThePageGetsTheTextAsItIs(t *testing.T) {
+	s, c := newService(t)
+	s.texts["proposals/p"] = `{"proposalId":"p; reboot","proposalState":"Accepted"}`
+	s.texts["proposals/p/actions"] = `{"a":12345678901234567891,"a":1e999}`
+	var d detail
+	fixture.Check(t, ask(t, c, "proposal", `{"id":"p"}`, &d))
+	fixture.Equal(t, d.Text, "{\n  \"a\": 12345678901234567891,\n  \"a\": 1e999\n}")
+	fixture.Equal(t, d.Commands["yes"], "concordat gov vote 'p; reboot'")
 }

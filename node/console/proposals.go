@@ -1,12 +1,14 @@
 package console
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
 
 	"concordat/governance/motion"
+	"concordat/ledger/plain"
 	"concordat/node/client"
 )
 
@@ -66,7 +68,7 @@ type detail struct {
 	line
 	// Digest is that of the text, so that a vote counts for nothing else.
 	Digest  string          `json:"digest"`
-	Text    json.RawMessage `json:"text"`
+	Text    string          `json:"text"`
 	Votes   []vote          `json:"votes"`
 	Missing []*person       `json:"missing"` // active members who did not vote
 	Gone    int             `json:"gone"`
@@ -98,7 +100,7 @@ func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
 			ID: p.ID, State: p.State, Proposer: find(p.Members, p.Proposer),
 			Steps: motion.Read(p.Text), Ballots: p.Proposal.Ballots,
 		},
-		Digest: digest(p.Text), Text: quoted(p.Text), Votes: []vote{}, Missing: []*person{},
+		Digest: digest(p.Text), Text: indented(p.Text), Votes: []vote{}, Missing: []*person{},
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
 	}
 	if p.Untried != nil {
@@ -122,13 +124,18 @@ func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
 	return d, nil
 }
 
-// quoted keeps a text that is JSON as it is, and makes a string of any other.
-func quoted(text []byte) json.RawMessage {
-	if json.Valid(text) {
-		return text
+// maxIndented is how many lists and objects a text may have that is indented.
+const maxIndented = 100
+
+// indented changes only the blanks of a text that is JSON, and nothing of any other.
+func indented(text []byte) string {
+	var b bytes.Buffer
+	// the indentation of deep lists grows with the square of their length
+	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxIndented ||
+		json.Indent(&b, text, "", "  ") != nil {
+		return string(text)
 	}
-	s, _ := json.Marshal(string(text)) // a string has no fault
-	return s
+	return b.String()
 }
 
 func digest(text []byte) string {
@@ -151,6 +158,7 @@ func (c *Console) decides(p *client.Preview) string {
 
 // commands do the same as the buttons of a proposal.
 func (c *Console) commands(id string) map[string]string {
+	id = plain.Word(id) // a node wrote it
 	return map[string]string{
 		"yes":      "concordat gov vote " + id + c.Place + c.Signer,
 		"no":       "concordat gov vote " + id + " --no" + c.Place + c.Signer,

@@ -10,6 +10,7 @@ import (
 // Reasons why a page may not go on.
 var (
 	errUsedCode = errors.New("this address was used before, or is not the newest: take a new one from the terminal")
+	errNoCode   = errors.New("this address is not from this program: take a new one from the terminal")
 	errNoKey    = errors.New("this page has no access any more: take a new address from the terminal")
 )
 
@@ -18,36 +19,41 @@ var (
 type entry struct {
 	now func() time.Time
 
-	mu   sync.Mutex
-	open map[string]bool      // codes that nobody used
-	used map[string]time.Time // newest use of each key
+	mu    sync.Mutex
+	open  string               // the newest code, until it is used
+	given map[string]bool      // all codes
+	used  map[string]time.Time // newest use of each key
+}
+
+func newEntry() *entry {
+	return &entry{now: time.Now, given: map[string]bool{}, used: map[string]time.Time{}}
 }
 
 func (e *entry) code() string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	code := rand.Text()
-	e.open = map[string]bool{code: true} // a newer address ends the one before
-	return code
+	e.open = rand.Text() // a newer address ends the one before
+	e.given[e.open] = true
+	return e.open
 }
 
 func (e *entry) exchange(code string) (key string, err error) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if !e.open[code] {
+	if !e.given[code] {
+		return "", errNoCode
+	}
+	if code != e.open {
 		return "", errUsedCode
 	}
-	delete(e.open, code)
-	if e.used == nil {
-		e.used = map[string]time.Time{}
-	}
+	e.open = ""
 	key = rand.Text()
 	e.used[key] = e.now()
 	return key, nil
 }
 
-// check accepts a key that was used lately.
-func (e *entry) check(key string) error {
+// check accepts a key that was used lately. use says whether this counts as a use.
+func (e *entry) check(key string, use bool) error {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	last, known := e.used[key]
@@ -55,6 +61,8 @@ func (e *entry) check(key string) error {
 		delete(e.used, key)
 		return errNoKey
 	}
-	e.used[key] = e.now()
+	if use {
+		e.used[key] = e.now()
+	}
 	return nil
 }

@@ -29,21 +29,28 @@ type Options struct {
 	Calls map[string]Call
 	// Notice tells the person at the terminal what happened; it may be nil.
 	Notice func(text string)
+	// Attended ends the access of a page that only asks by itself, while its person is away. Pages
+	// that sign need this; those that people only watch do not.
+	Attended bool
 }
 
 // Limits of a request.
 const (
 	maxBody     = 64 << 20 // an application with its modules
+	maxEntrance = 1 << 10  // of a request without a key
 	headTimeout = 10 * time.Second
 	// idleLimit ends the access of a page that was left open.
 	idleLimit = 30 * time.Minute
 )
 
+// aloneHeader marks a call before which the person did nothing since the last one.
+const aloneHeader = "X-Alone"
+
 // Server serves the pages. It is safe for concurrent use.
 type Server struct {
 	Options
 	listener net.Listener
-	entry    entry
+	entry    *entry
 }
 
 // Listen opens the port. Serve answers at it.
@@ -52,7 +59,7 @@ func Listen(o Options) (*Server, error) {
 	if err != nil {
 		return nil, fmt.Errorf("the pages have no port: %w. Name another one", err)
 	}
-	return &Server{Options: o, listener: l, entry: entry{now: time.Now}}, nil
+	return &Server{Options: o, listener: l, entry: newEntry()}, nil
 }
 
 // Address returns an address with a new code. It opens the pages once, for one browser.
@@ -86,12 +93,14 @@ func (s *Server) handler() http.Handler {
 // enter gives the key for all calls to a page that has the code.
 func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
 	var asked struct{ Code string }
-	if !read(w, r, &asked) {
+	if !read(w, r, maxEntrance, &asked) {
 		return
 	}
 	key, err := s.entry.exchange(asked.Code)
-	if err != nil {
+	if errors.Is(err, errUsedCode) { // other users of the machine can send any other code
 		s.notify("A page was refused: " + err.Error())
+	}
+	if err != nil {
 		refuse(w, http.StatusForbidden, err)
 		return
 	}
@@ -106,7 +115,8 @@ func (s *Server) notify(text string) {
 
 func (s *Server) call(w http.ResponseWriter, r *http.Request) {
 	key, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
-	if err := s.entry.check(key); err != nil {
+	use := !s.Attended || r.Header.Get(aloneHeader) == ""
+	if err := s.entry.check(key, use); err != nil {
 		refuse(w, http.StatusUnauthorized, err)
 		return
 	}
@@ -116,7 +126,7 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	var args json.RawMessage
-	if !read(w, r, &args) {
+	if !read(w, r, maxBody, &args) {
 		return
 	}
 	answer, err := call(r.Context(), args)
@@ -128,8 +138,8 @@ func (s *Server) call(w http.ResponseWriter, r *http.Request) {
 }
 
 // read reads the JSON of a request, or refuses it.
-func read(w http.ResponseWriter, r *http.Request, v any) bool {
-	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, maxBody))
+func read(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 	if err == nil && len(text) > 0 {
 		err = json.Unmarshal(text, v)
 	}

@@ -169,3 +169,37 @@ func TestAnswers(t *testing.T) {
 		}
 	}
 }
+
+// TestAskingByItselfKeepsNoKey: pages refresh themselves every few seconds, also in an empty room.
+func TestAskingByItselfKeepsNoKey(t *testing.T) {
+	for attended, want := range map[bool]int{true: 401, false: 200} {
+		p := open(t)
+		p.Attended = attended
+		_, key := p.enter(p.Address())
+		now, got := time.Now(), 0
+		p.entry.now = func() time.Time { return now }
+		for range idleLimit/time.Minute + 1 {
+			now = now.Add(time.Minute)
+			got, _ = p.ask("POST", "/api/echo", "1", func(r *http.Request) {
+				key(r)
+				r.Header.Set(aloneHeader, "1")
+			})
+		}
+		if got != want {
+			t.Errorf("attended %t: %d, want %d", attended, got, want)
+		}
+	}
+}
+
+// TestAGuessedCodeDoesNothing: a notice could push a question out of the terminal, and `dev`
+// answers one with a new address, which ends the one that its developer has.
+func TestAGuessedCodeDoesNothing(t *testing.T) {
+	p := open(t)
+	address := p.Address()
+	p.enter(address)
+	for guess, want := range map[string]int{"": 403, "A": 403, strings.Repeat("A", 1<<11): 400} {
+		if status, _ := p.enter("#enter=" + guess); status != want || len(p.notices) != 0 {
+			t.Errorf("%.9q: %d, and the terminal was told %q", guess, status, p.notices)
+		}
+	}
+}

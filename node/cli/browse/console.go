@@ -4,10 +4,10 @@ import (
 	"context"
 	"fmt"
 	"os/signal"
-	"strings"
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/plain"
 	"concordat/node/cli/shell"
 	"concordat/node/console"
 	"concordat/node/pages"
@@ -67,6 +67,7 @@ func (a app) console(ctx context.Context, f *consoleFlags) error {
 	c.Signer = f.signer()
 	s, err := pages.Listen(pages.Options{
 		Port: f.port, Files: console.Files(), Calls: c.Calls(), Notice: say,
+		Attended: c.Member != nil,
 	})
 	if err != nil {
 		return err
@@ -92,13 +93,4 @@ func (f *consoleFlags) signer() string {
 }
 
 // flagged returns a flag as a shell reads it, to be copied from a page.
-func flagged(name, value string) string {
-	special := func(r rune) bool { return !strings.ContainsRune(plainLetters, r) }
-	if strings.ContainsFunc(value, special) {
-		value = "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-	}
-	return " --" + name + " " + value
-}
-
-// plainLetters mean nothing special to a shell.
-const plainLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@+="
+func flagged(name, value string) string { return " --" + name + " " + plain.Word(value) }

@@ -24,20 +24,19 @@ func (q *questions) tell(_ context.Context, what string) error {
 	return nil
 }
 
-// ask returns nil only if the person says yes.
+// ask returns nil only if the person says yes. A question stays until it is answered, also if its
+// page is gone: else a page could put another one in its place while the person writes.
 func (q *questions) ask(ctx context.Context, what string) error {
 	q.turn.Lock()
 	defer q.turn.Unlock()
+	if ctx.Err() != nil {
+		return errDeclined
+	}
 	reply := make(chan string, 1)
 	q.put(reply)
-	defer q.put(nil)
 	q.say("Sign this? " + what + "\nWrite yes to sign:")
-	select {
-	case line := <-reply:
-		if strings.TrimSpace(line) == "yes" {
-			return nil
-		}
-	case <-ctx.Done(): // the page was closed
+	if line := <-reply; strings.TrimSpace(line) == "yes" && ctx.Err() == nil {
+		return nil
 	}
 	q.say("Not signed.")
 	return errDeclined

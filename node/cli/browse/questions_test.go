@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
 )
 
 // TestOnlyYesSigns: any other line, an empty one too, or a closed page means no. Without a question
@@ -35,4 +36,22 @@ func TestOnlyYesSigns(t *testing.T) {
 	if err := q.ask(closed, "vote"); !errors.Is(err, errDeclined) || q.answer("yes") {
 		t.Errorf("a closed page: %v", err)
 	}
+}
+
+// TestAYesIsForTheQuestionThatWasRead: a page takes its question back, and asks another one.
+func TestAYesIsForTheQuestionThatWasRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		q, done := &questions{say: func(string) {}}, make(chan error, 1)
+		page, closed := context.WithCancel(t.Context())
+		go func() { done <- q.ask(page, "harmless") }()
+		synctest.Wait()
+		closed()
+		synctest.Wait()
+		if len(done) > 0 {
+			t.Fatal("the question made room for another one")
+		}
+		if !q.answer("yes") || !errors.Is(<-done, errDeclined) {
+			t.Error("a yes counted for a page that is gone")
+		}
+	})
 }
