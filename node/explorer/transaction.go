@@ -57,6 +57,9 @@ func (t *Transaction) add(ws ledger.WriteSet, private bool) {
 			t.More++
 			return
 		}
+		if string(key) == ledger.SingleKey { // the table has one row
+			key = nil
+		}
 		t.Changes = append(t.Changes, Change{
 			Table: plain.Line(table), Private: private, Key: text(key), Now: now, Unknown: true,
 		})

@@ -194,3 +194,71 @@ func TestTheKeyIsInAVault(t *testing.T) {
 	p.press("Send")
 	p.see("Accepted.")
 }
+
+// TestWhatIsProposedIsWhatWasShown: numbers keep their digits, and a preview that comes late is not
+// taken for that of other actions.
+func TestWhatIsProposedIsWhatWasShown(t *testing.T) {
+	s := service.Start(t, service.Options{Members: 2})
+	const data = `{"limit":12345678901234567891}`
+	p := console(s, "member0")
+	p.see("Nothing waits for your vote")
+	p.press("New proposal")
+	p.choose("What should change?", "Add a user")
+	p.write("cert", string(s.Read("user0_cert.pem")))
+	p.write("user data", data)
+	p.press("Add")
+	p.see("Look first")
+	eval[bool](p, `{ const send = fetch, held = new Promise((go) => (globalThis.release = go));
+		globalThis.fetch = async (to, how) => (to === "/api/try" && (await held), send(to, how)); true }`)
+	p.press("What would it do?")
+	p.choose("Another action", "Remove the application")
+	p.press("Add")
+	p.see("Removes the application")
+	eval[bool](p, "release(); true")
+	p.see("What would it do?") // the button is free again
+	p.see("Look first")
+	p.press("What would it do?")
+	p.see("You sign the text with the digest")
+	p.press("Propose only")
+	p.see("Your vote")
+	p.press("The text that is voted on")
+	p.see("12345678901234567891")
+	c := s.Client(s.Leader())
+	id := eval[string](p, `location.hash.split("/")[2]`)
+	if text := fixture.Must(c.Actions(t.Context(), id))(t); !strings.Contains(string(text), data) {
+		t.Errorf("the service got %s", text)
+	}
+}
+
+// TestEveryTextIsPlain: also where a page did not expect text of others.
+func TestEveryTextIsPlain(t *testing.T) {
+	dir := fixture.Dir(t, "ccf-services", "owner_p256", "ledger")
+	p := open(t, printed(t, "explore", dir))
+	p.see("It agrees with itself")
+	eval[bool](p, `location.hash = "#/tx/a%E2%80%AEb"; true`)
+	p.see(`Transaction a\u{202e}b`)
+}
+
+// TestANewAddressWorksInTheSameTab: it differs only after #, which loads no page.
+func TestANewAddressWorksInTheSameTab(t *testing.T) {
+	address := printed(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256", "ledger"))
+	without, _, _ := strings.Cut(address, "#")
+	p := open(t, without)
+	p.see("take a new address from the terminal")
+	eval[bool](p, `location.href = "`+address+`"; true`)
+	p.see("It agrees with itself")
+}
+
+// TestAPageSaysWhenItsPersonIsAway: it refreshes itself, and that must not keep a member's key.
+func TestAPageSaysWhenItsPersonIsAway(t *testing.T) {
+	p := open(t, printed(t, "explore", fixture.Dir(t, "ccf-services", "owner_p256", "ledger")))
+	p.see("It agrees with itself")
+	const alone = `import("./shared/ui.js").then(async (ui) => { const send = fetch; let sent;
+		globalThis.fetch = (to, how) => ((sent = how.headers), send(to, how));
+		await ui.call("overview"); return "x-alone" in sent })`
+	before := eval[bool](p, alone)
+	p.focus("Verdict")
+	if after, later := eval[bool](p, alone), eval[bool](p, alone); !before || after || !later {
+		t.Errorf("alone: %t before a key, %t after it, %t later", before, after, later)
+	}
+}

@@ -121,7 +121,9 @@ func TestADeveloperGetsWhatWasSent(t *testing.T) {
 	p.choose("Endpoint", "POST")
 	p.write("Body", `{"amount":12345678901234567890}`)
 	p.press("Send")
-	p.see("✓ 200")
+	service.Wait(t, "the answer is shown", func() bool { // the list of requests may come first
+		return eval[bool](p, `!!document.querySelector(".answer pre")`)
+	})
 	if got := eval[string](p,
 		`document.querySelector(".answer pre").textContent`); !strings.Contains(got,
 		"12345678901234567890") {

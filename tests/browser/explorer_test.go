@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"flag"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -17,20 +18,24 @@ import (
 	"concordat/tests/service"
 )
 
-// hosted publishes a ledger on a plain web server, opens the pages and verifies it there.
-func hosted(t *testing.T, dir, cert string) *tab {
+// site returns a folder with the pages for any web server, and the ledgers that it publishes.
+func site(t testing.TB, ledgers ...string) string {
 	t.Helper()
-	site := filepath.Join(t.TempDir(), "site")
-	if code, output := service.Run(t, "explore", dir, "--export", site); code != 0 {
-		t.Fatal(output)
+	dir := filepath.Join(t.TempDir(), "site")
+	if code, said := service.Run(t, append([]string{"explore", "--export", dir},
+		ledgers...)...); code != 0 {
+		t.Fatal(said)
 	}
-	server := httptest.NewServer(http.FileServer(http.Dir(site)))
+	return dir
+}
+
+// hosted opens a site on a plain web server.
+func hosted(t testing.TB, dir string) *tab {
+	t.Helper()
+	server := httptest.NewServer(http.FileServer(http.Dir(dir)))
 	t.Cleanup(server.Close)
 	p := open(t, server.URL)
 	p.see("Is this ledger genuine?")
-	p.examine("explorer-hosted")
-	p.write("The service's certificate", cert)
-	p.press("Verify")
 	return p
 }
 
@@ -51,19 +56,106 @@ func native(t *testing.T, dir string, cert []byte) (o map[string]any) {
 	return o
 }
 
+// TestBothEnginesReportTheSame gives one page all recorded ledgers, as a visitor who brings them.
 func TestBothEnginesReportTheSame(t *testing.T) {
-	for _, name := range []string{"solo_js", "trio_log", "owner_p256"} {
-		t.Run(name, func(t *testing.T) {
-			from := fixture.Dir(t, "ccf-services", name)
-			cert := fixture.File(t, filepath.Join(from, "common", "service_cert.pem"))
-			dir := filepath.Join(from, "ledger")
-			p := hosted(t, dir, string(cert))
-			p.see("✓ Verified")
-			if got, want := p.overview(), native(t, dir, cert); !reflect.DeepEqual(got, want) {
-				t.Errorf("the page says %v, this process %v", got, want)
-			}
-		})
+	dirs := append(fixture.Glob(t, "ccf-services/*/ledger*"), fixture.Glob(t, "ccf-ledgers/*/ledger")...)
+	p := hosted(t, site(t))
+	for _, dir := range dirs {
+		cert := fixture.File(t, filepath.Join(dir, "../common/service_cert.pem"))
+		p.bring("#ledger", dir)
+		p.write("The service's certificate", string(cert))
+		p.press("Verify")
+		p.see("What this does not prove")
+		if got, want := p.overview(), native(t, dir, cert); !reflect.DeepEqual(got, want) {
+			t.Errorf("%s: the page says %v, this process %v", dir, got, want)
+		}
+		eval[bool](p, "document.body.innerText = ''; location.reload(); true")
+		p.see("Is this ledger genuine?")
 	}
+}
+
+// TestAPublishedLedger: its visitor learns whose it is only with the service's certificate.
+func TestAPublishedLedger(t *testing.T) {
+	from := fixture.Dir(t, "ccf-services", "solo_js")
+	dir := site(t, from+"/ledger", from+"/../solo_js/ledger") // two nodes have the same files
+	p := hosted(t, dir)
+	p.examine("explorer-hosted")
+	p.press("Verify")
+	p.see("… It agrees with itself")
+	p.see("… signed, by whom is not checked: 1 to 172")
+
+	p = hosted(t, dir)
+	p.write("The service's certificate", string(fixture.File(t, from+"/common/service_cert.pem")))
+	p.press("Verify")
+	p.see("✓ Verified")
+	p.press("Check a receipt")
+	p.see("A receipt proves")
+	p.bring("#file", from+"/receipts/2.15.json")
+	p.see("The service committed 2.15")
+	p.examine("explorer-check")
+	p.press("Transactions")
+	p.see("signs everything before it")
+	p.write("from", "2020-03")
+	p.write("member", "member3")
+	p.write("table", "public:ccf.gov.constitution")
+	p.focus("2.") // which leaves the field
+	service.Wait(t, "one row is left", func() bool {
+		return eval[int](p, `document.querySelectorAll("tbody tr").length`) == 1
+	})
+	p.press("2.159")
+	p.see("member1 (3c9bfef9): yes")
+	p.see("+// tail")
+	p.examine("explorer-rules")
+
+	service.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
+	p = hosted(t, dir)
+	p.press("Verify")
+	p.see("Nothing is verified")
+}
+
+// TestSizes: what a visitor has to load.
+func TestSizes(t *testing.T) {
+	size := func(patterns ...string) (n int) {
+		for _, pattern := range patterns {
+			for _, name := range fixture.Must(filepath.Glob(root + "/node/" + pattern))(t) {
+				n += len(fixture.File(t, name))
+			}
+		}
+		t.Log(patterns[0], n)
+		return n
+	}
+	if n := size("explorer/web/engine/*.gz"); n == 0 || n > 2_800_000 {
+		t.Errorf("the engine has %d bytes", n)
+	}
+	for _, app := range []string{"console", "dev", "explorer"} {
+		if n := size(app+"/web/*.js", app+"/web/*/*.js", "pages/web/shared/*.js",
+			"pages/web/shared/*/*.js"); n > 150_000 {
+			t.Errorf("the scripts of %s have %d bytes", app, n)
+		}
+	}
+}
+
+var measured = flag.String("ledger", "", "folder of the ledger that BenchmarkHosted verifies")
+
+// BenchmarkHosted reports the CPU time of all of the browser's processes for a published ledger,
+// from the press of the button to the verdict.
+func BenchmarkHosted(b *testing.B) {
+	if *measured == "" {
+		*measured = fixture.Dir(b, "ccf-services", "solo_js", "ledger")
+	}
+	dir, spent, entries := site(b, *measured), 0.0, 0.0
+	for b.Loop() {
+		p := hosted(b, dir)
+		eval[bool](p, `import("./shared/ui.js").then((ui) => ui.call("overview")).catch(() => true)`)
+		p.focus("Verify")
+		before := p.cpu()
+		eval[bool](p, `new Promise((done) => { document.activeElement.click();
+			setInterval(() => document.querySelector("dl") && done(true), 50) })`)
+		spent += p.cpu() - before
+		entries += p.overview()["entries"].(float64)
+	}
+	b.ReportMetric(spent/float64(b.N), "cpu-s/op")
+	b.ReportMetric(entries/spent, "tx/cpu-s")
 }
 
 func TestAnAuditorFindsAChangedByte(t *testing.T) {

@@ -25,7 +25,15 @@ import (
 var pictures = flag.String("pictures", "",
 	"folder of the repository in which to write the manuals' pictures, docs/pictures")
 
-// TestPictures makes the pictures of the manuals anew: see tests/README.md.
+// inManuals are the pages that other tests examine and that the manuals show, with their heights.
+var inManuals = map[string]int{
+	"console-new": 760, "console-people": 520, "console-vault": 860,
+	"explorer-verdict": 640, "explorer-altered": 720, "explorer-transactions": 640,
+	"explorer-rules": 712, "explorer-members": 560, "explorer-check": 380, "explorer-hosted": 560,
+	"dev-requests": 960, "dev-transaction": 800, "dev-tables": 480, "welcome": 980,
+}
+
+// TestPictures makes the other pictures of the manuals anew: see tests/README.md.
 func TestPictures(t *testing.T) {
 	if *pictures == "" {
 		t.Skip("skipped: -pictures names no folder")
@@ -55,12 +63,17 @@ func TestPictures(t *testing.T) {
 // print keeps the upper part of a page as a small picture.
 func (p *tab) print(name string, height int) {
 	p.Helper()
-	p.do(chromedp.EmulateViewport(800, 900))
-	eval[bool](p, "document.activeElement.blur(); true") // without the frame of the keyboard
+	width := 800
+	if name == "dev-requests" { // it has two columns then
+		width = 1100
+	}
+	p.do(chromedp.EmulateViewport(int64(width), 900))
+	// without the frame of the keyboard
+	eval[bool](p, "document.activeElement.blur(); scrollTo(0, 0); true")
 	shot, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	service.Check(p, err)
 	full := fixture.Must(png.Decode(bytes.NewReader(shot)))(p)
-	part := full.Bounds().Intersect(image.Rect(0, 0, 800, height))
+	part := full.Bounds().Intersect(image.Rect(0, 0, width, height))
 	small := image.NewPaletted(part, frequent(full, part))
 	draw.Draw(small, part, full, part.Min, draw.Src)
 	var out bytes.Buffer

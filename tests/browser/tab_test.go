@@ -12,10 +12,12 @@ import (
 	"testing"
 	"time"
 
+	"github.com/chromedp/cdproto/cdp"
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/cdproto/input"
 	"github.com/chromedp/cdproto/log"
 	"github.com/chromedp/cdproto/runtime"
+	"github.com/chromedp/cdproto/systeminfo"
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
@@ -89,7 +91,9 @@ func (p *tab) see(text string) {
 	p.Helper()
 	quoted, _ := json.Marshal(text) // a string has no fault
 	service.Wait(p, "the page shows "+text, func() bool {
-		return eval[bool](p, "document.body.innerText.includes("+string(quoted)+")")
+		shown, _ := chromedp.Run(p.ctx, // there is no answer while the page is loaded again
+			chromedp.Evaluate[bool]("document.body.innerText.includes("+string(quoted)+")"))
+		return shown
 	})
 }
 
@@ -124,11 +128,36 @@ func (p *tab) write(name, text string) {
 	service.Check(p, err)
 }
 
-// choose takes an option of a list, by typing its beginning.
+// choose takes an option of a list, with the arrow keys. Typing its beginning would depend on how
+// fast the keys come.
 func (p *tab) choose(name, option string) {
 	p.Helper()
 	p.focus(name)
-	p.do(chromedp.KeyEvent(option))
+	p.do(chromedp.KeyEvent(kb.Home))
+	for range 80 {
+		if strings.HasPrefix(eval[string](p, "document.activeElement.selectedOptions[0].text"), option) {
+			return
+		}
+		p.do(chromedp.KeyEvent(kb.ArrowDown))
+	}
+	p.Fatalf("%s has no option %q", name, option)
+}
+
+// bring gives a file or a folder to the field for it.
+func (p *tab) bring(field, path string) {
+	p.Helper()
+	p.do(chromedp.SetUploadFiles(field, []string{path}))
+}
+
+// cpu returns the seconds that the browser's processes have computed so far.
+func (p *tab) cpu() (seconds float64) {
+	p.Helper()
+	all, err := chromedp.CallBrowser(p.ctx, systeminfo.GetProcessInfo, cdp.Empty{})
+	service.Check(p, err)
+	for _, process := range all.ProcessInfo {
+		seconds += process.CPUTime
+	}
+	return seconds
 }
 
 // look is how a picture of a page is taken, and examined.
@@ -158,6 +187,9 @@ func (p *tab) examine(page string) {
 				(d) => d.getBoundingClientRect().right > innerWidth)`) {
 			p.Errorf("%s, %s: the page scrolls sideways", page, l.name)
 		}
+	}
+	if height := inManuals[page]; height > 0 && *pictures != "" {
+		p.print(page, height)
 	}
 	p.do(chromedp.EmulateViewport(1100, 900))
 }

@@ -59,7 +59,7 @@ export function Transactions() {
           html`<a href="#/tx/${r.transaction_id}">${r.transaction_id}</a>`,
           html`<${Text} text=${r.sentence} />`,
           html`<${Sign} of=${r.verdict} />`,
-          `${r.size} bytes`,
+          `${r.size}\u00a0B`,
         ])}
       />`
     }
