@@ -47,7 +47,10 @@ func (f *filled) args() (map[string]any, error) {
 	if a == nil {
 		return nil, fmt.Errorf("there is no action %q", f.Name)
 	}
-	args := map[string]any{}
+	var args map[string]any // null for actions without arguments
+	if len(a.Fields) > 0 {
+		args = map[string]any{}
+	}
 	for name, text := range f.Values {
 		field := a.Field(name)
 		if field == nil {

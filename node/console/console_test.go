@@ -243,3 +243,9 @@ func TestThePageGetsTheTextAsItIs(t *testing.T) {
 	fixture.Equal(t, d.Text, "{\n  \"a\": 12345678901234567891,\n  \"a\": 1e999\n}")
 	fixture.Equal(t, d.Commands["yes"], "concordat gov vote 'p; reboot'")
 }
+
+func TestAFormWithoutFields(t *testing.T) {
+	var made composed
+	fixture.Check(t, ask(t, &Console{}, "compose", `[{"name":"trigger_snapshot"}]`, &made))
+	fixture.Equal(t, made.Text, `{"actions":[{"name":"trigger_snapshot","args":null}]}`)
+}

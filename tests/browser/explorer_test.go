@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"testing"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
@@ -137,8 +138,8 @@ func TestSizes(t *testing.T) {
 
 var measured = flag.String("ledger", "", "folder of the ledger that BenchmarkHosted verifies")
 
-// BenchmarkHosted reports the CPU time of all of the browser's processes for a published ledger,
-// from the press of the button to the verdict.
+// BenchmarkHosted reports the CPU time of the page's process for a published ledger, from the
+// press of the button to the verdict.
 func BenchmarkHosted(b *testing.B) {
 	if *measured == "" {
 		*measured = fixture.Dir(b, "ccf-services", "solo_js", "ledger")
@@ -149,9 +150,15 @@ func BenchmarkHosted(b *testing.B) {
 		eval[bool](p, `import("./shared/ui.js").then((ui) => ui.call("overview")).catch(() => true)`)
 		p.focus("Verify")
 		before := p.cpu()
-		eval[bool](p, `new Promise((done) => { document.activeElement.click();
-			setInterval(() => document.querySelector("dl") && done(true), 50) })`)
-		spent += p.cpu() - before
+		eval[bool](p, "document.activeElement.click(); true")
+		for !eval[bool](p, `!!document.querySelector("dl, .notice.bad")`) {
+			time.Sleep(time.Second) // asking costs time too
+		}
+		most := 0.0 // the others are the browser's own, which is still starting
+		for id, seconds := range p.cpu() {
+			most = max(most, seconds-before[id])
+		}
+		spent += most
 		entries += p.overview()["entries"].(float64)
 	}
 	b.ReportMetric(spent/float64(b.N), "cpu-s/op")

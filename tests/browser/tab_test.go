@@ -149,13 +149,14 @@ func (p *tab) bring(field, path string) {
 	p.do(chromedp.SetUploadFiles(field, []string{path}))
 }
 
-// cpu returns the seconds that the browser's processes have computed so far.
-func (p *tab) cpu() (seconds float64) {
+// cpu returns the seconds that each of the browser's processes has computed so far.
+func (p *tab) cpu() map[int64]float64 {
 	p.Helper()
 	all, err := chromedp.CallBrowser(p.ctx, systeminfo.GetProcessInfo, cdp.Empty{})
 	service.Check(p, err)
+	seconds := map[int64]float64{}
 	for _, process := range all.ProcessInfo {
-		seconds += process.CPUTime
+		seconds[process.ID] = process.CPUTime
 	}
 	return seconds
 }
