@@ -233,7 +233,7 @@ func TestANoAtTheTerminalSignsNothing(t *testing.T) {
 	}
 }
 
-// TestThePageGetsTheTextAsItIs: with all digits and members, and a command with one word for the id.
+// TestThePageGetsTheTextAsItIs: with all digits and members, and the id as one word of a command.
 func TestThePageGetsTheTextAsItIs(t *testing.T) {
 	s, c := newService(t)
 	s.texts["proposals/p"] = `{"proposalId":"p; reboot","proposalState":"Accepted"}`
