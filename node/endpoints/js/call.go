@@ -41,7 +41,9 @@ func (a *App) call(c *frontend.Context, h *api.Host) error {
 		Await:    m.await(),
 	}
 	req := request(c)
-	a.turns.wait(since(c.Session.Answered, c.Began()))
+	if answered, read := c.Session.Answered, c.Began(); !a.turns.alone(answered, read) {
+		a.turns.wait(since(answered, read))
+	}
 	t := a.trace(c, e, req, h)
 	began := metrics.Now()
 	r, err := a.cfg.Apps.Call(c.Ctx, e, modules{c.Tx(), a}, o, req, h)

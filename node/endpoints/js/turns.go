@@ -4,6 +4,7 @@ import (
 	"container/heap"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -15,6 +16,8 @@ const headStart = 100 * time.Millisecond
 // that became ready together in reverse order, so with many of them a client could wait while all
 // others are answered twice.
 type turns struct {
+	newest atomic.Int64 // when the request before was read
+
 	mu    sync.Mutex
 	queue byAge
 	spare sync.Pool // of *turn
@@ -33,6 +36,12 @@ func since(answered, read time.Duration) time.Duration {
 		return read
 	}
 	return max(answered, read-headStart)
+}
+
+// alone reports whether no other request came since this client's last answer. Such a request need
+// not wait: to yield wakes an idle processor, which costs a fifth of a small script's call.
+func (t *turns) alone(answered, read time.Duration) bool {
+	return time.Duration(t.newest.Swap(int64(read))) < answered
 }
 
 // wait returns when the request may run. It first lets all others that are ready take their places.

@@ -52,3 +52,22 @@ func TestWhenAClientBeganToWait(t *testing.T) {
 		}
 	}
 }
+
+func TestOnlyASingleClientNeedsNoTurn(t *testing.T) {
+	var q turns
+	for _, c := range []struct {
+		name           string
+		answered, read time.Duration
+		want           bool
+	}{
+		{"first request of a client", 0, 10, false},
+		{"its second", 11, 20, true},
+		{"first request of another", 0, 22, false},
+		{"the first client, which was answered before that", 21, 30, false},
+		{"the first client, after the other has left", 31, 40, true},
+	} {
+		if got := q.alone(c.answered, c.read); got != c.want {
+			t.Errorf("%s: alone is %v", c.name, got)
+		}
+	}
+}
