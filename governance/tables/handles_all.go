@@ -22,6 +22,7 @@ var (
 	IntelTCB       = Rows[AcceptedTCB]{NodesIntelTCB}
 	ReplacingNodes = Cell[ReplacementRule]{NodesReplacement}
 	RenewingCerts  = Cell[RenewalRule]{CertificateRenewal}
+	Models         = Rows[Model]{ModelsTable}
 
 	ConstitutionText = Cell[string]{Constitution}
 	Service          = Cell[ServiceInfo]{ServiceInfoTable}

@@ -43,6 +43,8 @@ const (
 	// CertificateRenewal is Concordat's own. Its row is the rule by which certificates that end are
 	// renewed without a vote.
 	CertificateRenewal = "public:ccf.gov.certificates.renewal"
+	// ModelsTable is Concordat's own. It has the models that members voted in, by name.
+	ModelsTable = "public:ccf.gov.concordat.models"
 
 	ProposalsTable        = "public:ccf.gov.proposals"
 	ProposalsInfoTable    = "public:ccf.gov.proposals_info"

@@ -53,6 +53,7 @@ var All = []Table{
 	rowsOf[AcceptedTCB](NodesIntelTCB, Script),
 	cellOf[ReplacementRule](NodesReplacement, Script),
 	cellOf[RenewalRule](CertificateRenewal, Script),
+	rowsOf[Model](ModelsTable, Script),
 	raw(ProposalsTable),
 	rowsOf[ProposalInfo](ProposalsInfoTable, Script),
 	rowsOf[[]byte](CoseHistoryTable, Native),
