@@ -1,0 +1,91 @@
+// Package onnx runs ONNX models with specified arithmetic: the same bits on every processor and
+// with any number of threads. It has no files, clock or network.
+package onnx
+
+import (
+	"context"
+	"errors"
+	"io"
+
+	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
+)
+
+// Version names the arithmetic. A change to any bit of any result needs a new one.
+const Version = "concordat-onnx/1"
+
+// Limits that hold unless others are given.
+const (
+	MaxFileSize   = 1<<31 - 1 // protobuf ends there
+	DefaultMemory = 1 << 30
+)
+
+// Kinds of errors, for errors.Is. A run that is stopped returns the error of its context, and Load
+// passes on those of its reader.
+var (
+	// ErrModel is the kind of a file that is no model, or one that this executor does not run.
+	ErrModel = errors.New("the model is refused")
+	// ErrInput is the kind of names, types, shapes or values that the model does not take.
+	ErrInput = errors.New("the inputs do not fit the model")
+	// ErrLimit is the kind of a model or a run that needs more memory than it may have.
+	ErrLimit = op.ErrLimit
+)
+
+// Limits bound a model.
+type Limits struct {
+	// Memory is the most bytes that the model may take, also while it is loaded. 0 is DefaultMemory.
+	Memory int64
+}
+
+// Options are those of one run.
+type Options struct {
+	Threads int      // 0 is 1
+	Memory  int64    // the most bytes of tensors at a time; 0 is DefaultMemory
+	Outputs []string // none is all
+}
+
+// Port describes an input or an output.
+type Port struct {
+	Name string
+	Type tensor.Type
+	// Shape has -1 for a size that varies. It is nil if not even the rank is known, and empty for
+	// a scalar.
+	Shape tensor.Shape
+	// Labels names the columns of an output that the file has as a list of maps (ZipMap).
+	Labels *tensor.Tensor
+}
+
+// Model is a loaded model. Any number of goroutines may run it at once.
+type Model struct {
+	inputs, outputs []Port
+	operators       []string
+	memory          int64
+	dense           bool
+}
+
+// Load reads and checks a model. It reads weights piece by piece, and does not keep r.
+func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
+	return nil, ErrModel
+}
+
+// Inputs describes the inputs, all of which a run needs. The caller must not change the result.
+func (m *Model) Inputs() []Port { return m.inputs }
+
+// Outputs describes the outputs. The caller must not change the result.
+func (m *Model) Outputs() []Port { return m.outputs }
+
+// Operators returns the sorted names of the operators in the file.
+func (m *Model) Operators() []string { return m.operators }
+
+// Memory returns the bytes that the model takes between runs.
+func (m *Model) Memory() int64 { return m.memory }
+
+// NeedsFastKernels reports whether the model is too slow to serve without the vector kernels.
+func (m *Model) NeedsFastKernels() bool { return m.dense }
+
+// Run computes outputs. It does not change the inputs, and the outputs are the caller's own.
+func (m *Model) Run(
+	ctx context.Context, inputs map[string]*tensor.Tensor, o Options,
+) (map[string]*tensor.Tensor, error) {
+	return nil, ErrInput
+}

@@ -1,0 +1,77 @@
+package op
+
+import (
+	"fmt"
+	"slices"
+)
+
+// buffer is memory of a run that one or several tensors lie in.
+type buffer struct {
+	words []uint64 // nil for strings, which are left to the collector
+	bytes int64
+	refs  int
+}
+
+// pool has the memory of one run at a time. Only the run's own goroutine uses it.
+type pool struct {
+	limit int64
+	live  int64     // bytes that tensors asked for
+	held  int64     // bytes of all buffers, live and free
+	free  []*buffer // in the order of their release
+}
+
+// maxFree bounds the search for a buffer.
+const maxFree = 64
+
+// count adds bytes to those in use. Only what was asked for counts, so whether a run fits its
+// limit does not depend on the runs before it.
+func (p *pool) count(bytes int64) error {
+	if bytes > p.limit-p.live {
+		return fmt.Errorf("the memory of this run is %w of %d bytes", ErrLimit, p.limit)
+	}
+	p.live += bytes
+	return nil
+}
+
+// get returns a buffer with any content. It prefers the one released last, which is still cached.
+func (p *pool) get(bytes int64) (*buffer, error) {
+	if err := p.count(bytes); err != nil {
+		return nil, err
+	}
+	words := int((bytes + 7) / 8)
+	for i, b := range slices.Backward(p.free) {
+		if len(b.words) >= words && len(b.words) <= words+words/8+8 {
+			p.free = slices.Delete(p.free, i, i+1)
+			b.bytes, b.refs = bytes, 1
+			return b, nil
+		}
+	}
+	p.held += 8 * int64(words)
+	for p.held > p.limit && len(p.free) > 0 {
+		p.dropOldest()
+	}
+	return &buffer{words: make([]uint64, words), bytes: bytes, refs: 1}, nil
+}
+
+func (p *pool) dropOldest() {
+	p.held -= 8 * int64(len(p.free[0].words))
+	p.free = slices.Delete(p.free, 0, 1)
+}
+
+// release takes a reference from b, which may be nil.
+func (p *pool) release(b *buffer) {
+	if b == nil {
+		return
+	}
+	if b.refs--; b.refs > 0 {
+		return
+	}
+	p.live -= b.bytes
+	if b.words == nil {
+		return
+	}
+	if len(p.free) == maxFree {
+		p.dropOldest()
+	}
+	p.free = append(p.free, b)
+}
