@@ -1,0 +1,144 @@
+package kernel
+
+import "unsafe"
+
+// An IntMatrix is the right side of a product of integers, less its zero points, in panels.
+// Neighbouring rows share the four bytes that one instruction multiplies and adds: four rows if
+// all elements are small, and else two.
+type IntMatrix struct {
+	k, n  int
+	small bool
+	data  []int32
+	sums  []int32 // of each column
+}
+
+// maxSmall is the greatest size of an element that is packed as a byte. VPMADDUBSW adds two
+// products in 16 bits, and 2 × 255 × 64 still fits.
+const maxSmall = 64
+
+// Ints describes a matrix of bytes with K rows and N columns.
+type Ints[T int8 | uint8] struct {
+	K, N                 int
+	Data                 []T // element (i, j) is Data[i*RowStride + j*ColStride]
+	RowStride, ColStride int
+	Zero                 []T // none, one, or one for each column
+}
+
+// each calls f with each element, less its zero point.
+func (b Ints[T]) each(f func(i, j int, v int32)) {
+	for j := range b.N {
+		var zero int32
+		if len(b.Zero) > 0 {
+			zero = int32(b.Zero[j%len(b.Zero)])
+		}
+		for i := range b.K {
+			f(i, j, int32(b.Data[i*b.RowStride+j*b.ColStride])-zero)
+		}
+	}
+}
+
+// Pack packs b into memory from alloc, whose error it returns.
+func (b Ints[T]) Pack(alloc func(n int) ([]int32, error)) (IntMatrix, error) {
+	m := IntMatrix{k: b.K, n: b.N, small: true}
+	b.each(func(_, _ int, v int32) { m.small = m.small && -maxSmall <= v && v <= maxSmall })
+	steps, shift := m.steps(), m.shift()
+	size := PackedLen(steps, b.N)
+	room, err := alloc(size + b.N)
+	if err != nil {
+		return IntMatrix{}, err
+	}
+	clear(room)
+	m.data, m.sums = room[:size], room[size:]
+	bits := 32 >> shift
+	b.each(func(i, j int, v int32) {
+		m.data[(j/Panel*steps+i>>shift)*Panel+j%Panel] |= v & (1<<bits - 1) << (i * bits & 31)
+		m.sums[j] += v
+	})
+	return m, nil
+}
+
+// shift returns the logarithm of the number of rows in a step.
+func (b IntMatrix) shift() int {
+	if b.small {
+		return 2
+	}
+	return 1
+}
+
+func (b IntMatrix) steps() int { return (b.k + 1<<b.shift() - 1) >> b.shift() }
+
+// Size returns the number of rows and of columns.
+func (b IntMatrix) Size() (k, n int) { return b.k, b.n }
+
+// Columns returns the columns from..to-1. from must be a multiple of Panel.
+func (b IntMatrix) Columns(from, to int) IntMatrix {
+	need(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
+	return IntMatrix{b.k, to - from, b.small, b.data[from*b.steps():], b.sums[from:to]}
+}
+
+// Stride returns the number of bytes in a row that Spread writes.
+func (b IntMatrix) Stride() int { return 4 * b.steps() }
+
+// Direct reports whether Spread would change nothing.
+func (b IntMatrix) Direct() bool { return b.small && b.Stride() == b.k }
+
+// Spread writes a row of a left side in the form that IntMatMul reads beside b.
+func (b IntMatrix) Spread(dst, row []uint8) {
+	need(len(dst) == b.Stride() && len(row) == b.k)
+	if b.small {
+		clear(dst[copy(dst, row):])
+		return
+	}
+	n := whole(len(row))
+	if n > 0 {
+		widenAVX(dst, row[:n])
+	}
+	clear(dst[2*n:])
+	for i := n; i < len(row); i++ {
+		dst[2*i] = row[i]
+	}
+}
+
+// IntMatMul sets c to (a - zero) b, modulo 2³². a has m rows from Spread; those of c are ldc apart.
+func IntMatMul(c []int32, ldc int, a []uint8, zero uint8, m int, b IntMatrix) {
+	lda := b.Stride()
+	need(holds(len(a), m, lda, lda) && holds(len(c), m, b.n, ldc))
+	kind := words
+	if b.small {
+		kind = bytes
+	}
+	for r := 0; r < m; r += RowBlock {
+		j := job{lda: lda, rows: min(RowBlock, m-r), steps: b.steps()}
+		for col := 0; col < b.n; col += Panel {
+			var bias [Panel]int32
+			width, panel := min(Panel, b.n-col), b.data[col*j.steps:][:j.steps*Panel]
+			for i, sum := range b.sums[col:][:width] {
+				bias[i] = -int32(zero) * sum
+			}
+			if fast && b.k > 0 {
+				j.a = unsafe.Pointer(&a[r*lda])
+				run(j, kind, unsafe.Pointer(&panel[0]), c[r*ldc+col:], ldc, width, bias[:])
+				continue
+			}
+			for row := r; row < r+j.rows; row++ {
+				sums := bias
+				b.accumulate(&sums, a[row*lda:], panel)
+				copy(c[row*ldc+col:], sums[:width])
+			}
+		}
+	}
+}
+
+// accumulate adds the product of a row and a panel to sums, in plain Go.
+func (b IntMatrix) accumulate(sums *[Panel]int32, a []uint8, panel []int32) {
+	for ; len(panel) > 0; a, panel = a[4:], panel[Panel:] {
+		a0, a1, a2, a3 := int32(a[0]), int32(a[1]), int32(a[2]), int32(a[3])
+		for j, w := range panel[:Panel] {
+			if b.small {
+				sums[j] += a0*(w<<24>>24) + a1*(w<<16>>24) + a2*(w<<8>>24) + a3*(w>>24)
+			} else {
+				sums[j] += a0*(w<<16>>16) + a2*(w>>16)
+			}
+		}
+	}
+}

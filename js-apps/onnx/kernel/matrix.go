@@ -1,0 +1,229 @@
+package kernel
+
+import (
+	"math"
+	"slices"
+	"unsafe"
+)
+
+// Panel is the number of columns that a product computes at once.
+const Panel = 16
+
+// A Matrix is the right side of a product, in panels: all rows of the first 16 columns, then all
+// rows of the next 16. Zeros fill the last panel.
+type Matrix struct {
+	k, n int
+	data []float32
+}
+
+func panels(n int) int { return (n + Panel - 1) / Panel }
+
+// PackedLen returns the number of elements that Pack needs for k rows and n columns.
+func PackedLen(k, n int) int { return k * panels(n) * Panel }
+
+// Packed returns the matrix of k rows and n columns that lies in data, or that is to be set there.
+func Packed(data []float32, k, n int) Matrix {
+	need(n >= 0 && n <= math.MaxInt32 && holds(len(data)/Panel, panels(n), k, k))
+	return Matrix{k, n, data[:PackedLen(k, n)]}
+}
+
+// Pack copies a matrix of k rows and n columns into dst. Element (i, j) is b[i*rowStride +
+// j*colStride]; one of the strides must be 1.
+func Pack(dst, b []float32, k, n, rowStride, colStride int) Matrix {
+	need(rowStride == 1 || colStride == 1)
+	m := Packed(dst, k, n)
+	if colStride == 1 {
+		m.SetRows(0, k, b, rowStride)
+	} else {
+		m.SetColumns(b, colStride)
+	}
+	return m
+}
+
+// SetRows sets the rows from..to-1 to those of src, which are stride apart.
+func (b Matrix) SetRows(from, to int, src []float32, stride int) {
+	need(0 <= from && to <= b.k && holds(len(src), to-from, b.n, stride))
+	for j := 0; j < b.n; j += Panel {
+		width := min(Panel, b.n-j)
+		for i := from; i < to; i++ {
+			row := b.data[j*b.k+i*Panel:][:Panel]
+			if copy(row, src[(i-from)*stride+j:][:width]) < Panel {
+				clear(row[width:])
+			}
+		}
+	}
+}
+
+// SetColumns sets all columns to the rows of src, which are stride apart.
+func (b Matrix) SetColumns(src []float32, stride int) {
+	for j := 0; j < b.n && b.k > 0; j += Panel {
+		panel, width := b.data[j*b.k:][:b.k*Panel], min(Panel, b.n-j)
+		if width < Panel {
+			clear(panel)
+		}
+		Transpose(panel, Panel, src[j*stride:], stride, width, b.k)
+	}
+}
+
+// Size returns the number of rows and of columns.
+func (b Matrix) Size() (k, n int) { return b.k, b.n }
+
+// Columns returns the columns from..to-1. from must be a multiple of Panel.
+func (b Matrix) Columns(from, to int) Matrix {
+	need(from%Panel == 0 && 0 <= from && from <= to && to <= b.n)
+	return Matrix{b.k, to - from, b.data[from*b.k:]}
+}
+
+// A job tells the assembly to multiply rows of a by one panel. A step is four bytes of each row
+// and 64 bytes of the panel. Strides are in bytes. The assembly counts rows down.
+type job struct {
+	a, b, c, bias  unsafe.Pointer
+	lda, ldc       int
+	rows, steps    int
+	starts, taps   *int32 // if set, step i of row r reads a[starts[r]+taps[i]]
+	prefetchStride int    // how far to read ahead in the next panel, every four steps
+}
+
+// RowBlock is the number of rows that meet all panels before the next rows do. They stay in the
+// cache meanwhile.
+const RowBlock = 132
+
+// run multiplies by the panel at b, and writes its first width columns to c, with bias added.
+func run[T float32 | int32](j job, kind int, b unsafe.Pointer, c []T, ldc, width int, bias []T) {
+	var padded [Panel]T
+	j.b, j.bias = b, nil
+	if bias != nil {
+		copy(padded[:], bias)
+		j.bias = unsafe.Pointer(&padded)
+	}
+	j.prefetchStride = min(64, 4*64*6/j.rows)
+	if width == Panel {
+		j.c, j.ldc = unsafe.Pointer(&c[0]), 4*ldc
+		multiply(&j, kind)
+		return
+	}
+	var wide [RowBlock * Panel]T
+	j.c, j.ldc = unsafe.Pointer(&wide), 4*Panel
+	rows := j.rows
+	multiply(&j, kind)
+	for r := range rows {
+		for i := range width {
+			c[r*ldc+i] = wide[r*Panel+i]
+		}
+	}
+}
+
+// The kinds of job.
+const (
+	floats = iota
+	floatsAt
+	bytes
+	words
+)
+
+func multiply(j *job, kind int) {
+	switch kind {
+	case floats:
+		floatsAVX(j)
+	case floatsAt:
+		floatsAtAVX(j)
+	case bytes:
+		bytesAVX(j)
+	case words:
+		wordsAVX(j)
+	}
+}
+
+// MatMul sets c to a b + bias. a has m rows, lda apart; those of c are ldc apart. Each element is
+// one chain of fused multiply-adds from +0, in the order of b's rows. bias is added afterwards; it
+// is nil or has an element for each column.
+func MatMul(c []float32, ldc int, a []float32, lda, m int, b Matrix, bias []float32) {
+	need(holds(len(a), m, b.k, lda) && holds(len(c), m, b.n, ldc))
+	need(bias == nil || len(bias) == b.n)
+	if b.n == 0 {
+		return
+	}
+	if !fast || b.k == 0 {
+		for r := range m {
+			b.row(c[r*ldc:], bias, func(i int) float32 { return a[r*lda+i] })
+		}
+		return
+	}
+	for r := 0; r < m; r += RowBlock {
+		j := job{a: unsafe.Pointer(&a[r*lda]), lda: 4 * lda, rows: min(RowBlock, m-r)}
+		b.block(j, floats, c[r*ldc:], ldc, bias)
+	}
+}
+
+// Taps are the offsets of a row's elements from its start.
+type Taps struct {
+	offsets []int32
+	last    int
+}
+
+// NewTaps checks offsets once for many products. They must not change afterwards.
+func NewTaps(offsets []int32) Taps {
+	if len(offsets) == 0 {
+		return Taps{}
+	}
+	need(slices.Min(offsets) >= 0)
+	return Taps{offsets, int(slices.Max(offsets))}
+}
+
+// MatMulAt is MatMul for rows that are scattered: element i of row r is a[starts[r] + taps[i]].
+// A convolution reads its windows so, without copying them.
+func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Matrix,
+	bias []float32) {
+	need(len(taps.offsets) == b.k && holds(len(c), len(starts), b.n, ldc))
+	need((bias == nil || len(bias) == b.n) && len(a) <= math.MaxInt32)
+	if b.n == 0 {
+		return
+	}
+	if !fast || b.k == 0 {
+		for r, start := range starts {
+			b.row(c[r*ldc:], bias, func(i int) float32 { return a[start+taps.offsets[i]] })
+		}
+		return
+	}
+	for r := 0; r < len(starts); r += RowBlock {
+		some := starts[r:min(r+RowBlock, len(starts))]
+		need(slices.Min(some) >= 0 && int(slices.Max(some)) < len(a)-taps.last)
+		j := job{a: unsafe.Pointer(&a[0]), rows: len(some), starts: &some[0]}
+		j.taps = &taps.offsets[0]
+		b.block(j, floatsAt, c[r*ldc:], ldc, bias)
+	}
+}
+
+// block multiplies the rows of j by all panels.
+func (b Matrix) block(j job, kind int, c []float32, ldc int, bias []float32) {
+	j.steps = b.k
+	for col := 0; col < b.n; col += Panel {
+		panel := b.data[col*b.k:][:b.k*Panel]
+		run(j, kind, unsafe.Pointer(&panel[0]), c[col:], ldc, min(Panel, b.n-col), from(bias, col))
+	}
+}
+
+// from returns x[i:], or nil for nil.
+func from[T any](x []T, i int) []T {
+	if x == nil {
+		return nil
+	}
+	return x[i:]
+}
+
+// row computes one row of a product in plain Go.
+func (b Matrix) row(c, bias []float32, a func(i int) float32) {
+	for col := 0; col < b.n; col += Panel {
+		sums := c[col:min(col+Panel, b.n)]
+		clear(sums)
+		for i := range b.k {
+			v, w := a(i), b.data[col*b.k+i*Panel:][:len(sums)]
+			for j, sum := range sums {
+				sums[j] = FMA(v, w[j], sum)
+			}
+		}
+	}
+	if bias != nil {
+		Add(c[:b.n], c[:b.n], bias)
+	}
+}
