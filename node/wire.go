@@ -78,7 +78,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		Node: shown{n, n.cluster, n.recovery}, Cluster: n.cluster, Governance: n.gov,
 		Verifiers: n.verifiers, History: n.history, Index: n.index,
 		Files:   &operator.FileStore{Snapshots: files, Ledger: chunks, Published: n.rpc.Published},
-		Version: o.Version, Measured: &n.measured,
+		Version: o.Version, Measured: &n.measured, Settings: o.Config, Folder: o.folder(),
 		Governs: func() bool { return n.certificates.endorsed.Load() && n.ledger() != nil },
 		Applies: func() bool {
 			return n.appOpen.Load() && n.ledger() != nil && !n.recovery.Under()
@@ -109,6 +109,7 @@ func (n *Node) clusterConfig() cluster.Config {
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.path(c.Ledger.Directory)},
 			n.opts.archives()...), Snapshots: n.opts.snapshotDirs()},
+		Models:   func() cluster.Models { return n.endpoints.Models() },
 		Fetches:  c.Command.Type == "Join" && c.Command.Join.FetchLedger,
 		Majority: c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
 		Tick: tick, Election: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,

@@ -37,7 +37,7 @@ type Callers struct {
 	Users   []string `json:"users,omitempty"`
 	Members []string `json:"members,omitempty"`
 	// Tokens admits the bearers of tokens.
-	Tokens []TokenCallers `json:"tokens,omitempty"`
+	Tokens *TokenCallers `json:"tokens,omitempty"`
 	// App admits the service's application, which decides for whom it calls.
 	App bool `json:"app,omitempty"`
 	// Anyone admits every request over HTTP, even without credentials.

@@ -28,6 +28,7 @@ func (a answers) handlers() map[peer.Kind]peer.Handler {
 		peer.KindCosign: a.cosign, peer.KindMLDSASeed: a.seed, peer.KindOrigin: a.origin,
 		peer.KindRoom:    a.room,
 		peer.KindHolding: a.holding, peer.KindTokenKeys: a.tokenKeys,
+		peer.KindModel: a.model, peer.KindHoldsModel: a.holdsModel,
 	}
 }
 

@@ -64,6 +64,8 @@ type Config struct {
 	Issuer func() (keys.Issuer, error)
 	// Files has the folders of the ledger and its snapshots.
 	Files Files
+	// Models returns the sealed files of models.
+	Models func() Models
 	// Fetches is true if the node copies the ledger before the snapshot that it started from.
 	Fetches bool
 	// Majority and MLDSA say which further signatures the node collects while it is the primary.

@@ -172,8 +172,14 @@ func (p *Past) holding(ctx context.Context, id string) (membership.Holding, erro
 	return p.channels.askHolding(ctx, id)
 }
 
-// held returns which part of the ledger this node has.
+// held returns which part of the ledger this node has, and whether it waits for files of models.
 func (p *Past) held() membership.Holding {
+	h := p.heldLedger()
+	h.Models = p.cfg.Models != nil && p.cfg.Models().Fetching()
+	return h
+}
+
+func (p *Past) heldLedger() membership.Holding {
 	missing := p.cfg.Ledger() == nil || p.StartupSeqno() > 0
 	// No copy begins before members open a recovered service. They may want to remove a node
 	// first, so it must not look as if a copy was under way.

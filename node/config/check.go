@@ -47,7 +47,7 @@ func (n *Node) check() error {
 	if i := n.JWT.RefreshInterval.Duration; i < minRefresh {
 		return fmt.Errorf("jwt.key_refresh_interval: %s: want at least %s (a bare number counts microseconds)", i, minRefresh)
 	}
-	if err := n.checkFiles(); err != nil {
+	if err := errors.Join(n.checkFiles(), n.Models.check()); err != nil {
 		return err
 	}
 	if (n.Operator.Cert == "") != (n.Operator.Key == "") {
@@ -91,6 +91,21 @@ func (n *Node) checkFiles() error {
 		return errors.New("files_cleanup.max_snapshots: want at least 1, or leave it out to keep all")
 	case c.Chunks != nil && len(n.Ledger.ReadOnly) == 0:
 		return errors.New("files_cleanup.max_committed_ledger_chunks: ledger.read_only_directories is empty: name a folder that has copies, since nothing is removed without one")
+	}
+	return nil
+}
+
+// maxModelThreads is more than any machine has processors.
+const maxModelThreads = 4096
+
+func (m *Models) check() error {
+	switch {
+	case m.Timeout.Duration < minPause:
+		return fmt.Errorf("models.timeout: %s: want at least %s (a bare number counts microseconds)", m.Timeout.Duration, minPause)
+	case m.Threads == 0 || m.Threads > maxModelThreads:
+		return fmt.Errorf("models.threads: want 1 to %d", maxModelThreads)
+	case m.AtOnce > maxModelThreads:
+		return fmt.Errorf("models.max_concurrent_runs: want at most %d, or 0 for half of the processors", maxModelThreads)
 	}
 	return nil
 }

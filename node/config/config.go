@@ -19,6 +19,7 @@ type Node struct {
 	Attestation       Attestation     `key:"attestation"`
 	Ledger            Ledger          `key:"ledger"`
 	Snapshots         Snapshots       `key:"snapshots"`
+	Models            Models          `key:"models"`
 	Logging           Logging         `key:"logging"`
 	Consensus         Consensus       `key:"consensus"`
 	LedgerSignatures  Signatures      `key:"ledger_signatures"`
@@ -270,6 +271,19 @@ type SnapshotFetch struct {
 	Interval  Duration `key:"retry_interval"`
 	Interface string   `key:"target_rpc_interface,idle" why:"snapshots come over the connections between nodes"`
 	MaxSize   Size     `key:"max_size"`
+}
+
+// Models has the folders and limits for the models that members vote in. It is Concordat's own.
+type Models struct {
+	Directory string   `key:"directory"` // "" is the folder models beside the ledger's
+	ReadOnly  []string `key:"read_only_directories"`
+	MaxFile   Size     `key:"max_file_size"`
+	Timeout   Duration `key:"timeout"`
+	Threads   uint64   `key:"threads"` // of one inference
+	// 0 in these means a share of the machine.
+	MaxMemory Size   `key:"max_memory"`
+	MaxRun    Size   `key:"max_run_memory"`
+	AtOnce    uint64 `key:"max_concurrent_runs"`
 }
 
 // Cleanup removes old files that are not needed, or that are elsewhere too. Nil removes none.

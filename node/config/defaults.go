@@ -29,6 +29,7 @@ func Default() Node {
 				Attempts: 3, Interval: Duration{time.Second}, MaxSize: mustSize("200MB"),
 			},
 		},
+		Models:         Models{MaxFile: mustSize("2GB"), Timeout: Duration{10 * time.Second}, Threads: 1},
 		Cleanup:        Cleanup{Interval: Duration{30 * time.Second}},
 		PendingTimeout: Duration{time.Hour},
 		Logging:        Logging{Format: "Text"},

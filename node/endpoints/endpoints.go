@@ -27,6 +27,7 @@ import (
 	"concordat/node/auth/policy"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
+	"concordat/node/config"
 	"concordat/node/endpoints/gov"
 	"concordat/node/endpoints/js"
 	"concordat/node/endpoints/monitor"
@@ -37,6 +38,7 @@ import (
 	"concordat/node/http/frontend"
 
 	"concordat/node/metrics"
+	"concordat/node/models"
 )
 
 // Measured has what consensus and the disk took.
@@ -64,6 +66,9 @@ type Config struct {
 	Files      *operator.FileStore
 	Version    string // of the program
 	Measured   *Measured
+	// Settings has the folders and limits of models. Its paths begin in Folder.
+	Settings *config.Node
+	Folder   config.Folder
 
 	// Governs and Applies report whether governance and the application are open. Unsealing reports
 	// whether the ledger secrets are open already, so that no more recovery shares are needed.
@@ -90,6 +95,7 @@ type Set struct {
 	// Genesis returns the claims digest for the first transaction of a new service; nil for none.
 	Genesis func(constitution string) ledger.Digest
 
+	models *models.Store
 	apps   *api.Apps
 	app    *js.App
 	docket docket.Docket // the proposals of governance
@@ -103,7 +109,8 @@ type Set struct {
 
 // New makes the endpoints. Unless it fails, the caller must call Close.
 func New(c Config) (*Set, error) {
-	s := &Set{apps: api.NewApps()}
+	s := &Set{apps: api.NewApps(), models: newModels(&c)}
+	c.Files.Models = s.models
 	policies := policy.Set{Now: c.Now}
 	s.TokenKeys = jwks.New(jwks.Config{
 		Interval: c.Refresh, Now: c.Now, Log: c.Log, Tell: c.Cluster.WantTokenKeys,
@@ -132,6 +139,9 @@ func New(c Config) (*Set, error) {
 	return s, nil
 }
 
+// Models returns the sealed files of models, for other nodes.
+func (s *Set) Models() cluster.Models { return s.models }
+
 // Close ends the JavaScript interpreters.
 func (s *Set) Close() { s.apps.Close() }
 
@@ -139,6 +149,7 @@ func (s *Set) Close() { s.apps.Close() }
 func (s *Set) Follow(state *kv.Store) {
 	state.OnApply(tables.ProposalsInfoTable, s.docket.Applied)
 	state.OnRollback(s.docket.RolledBack)
+	s.models.Follow(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.Deployed()
 		s.compiled.Deployed()
@@ -156,10 +167,12 @@ func (s *Set) Loaded() {
 	s.TokenKeys.Wake()
 }
 
-// Run records what the node counts, and keeps the deployed application ready, until ctx ends.
+// Run records what the node counts, and keeps the deployed application and the models ready, until
+// ctx ends.
 func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
 	var warming sync.WaitGroup
 	warming.Go(func() { s.recorder.Run(ctx) })
+	warming.Go(func() { s.models.Serve(ctx) })
 	warming.Go(func() { s.app.Warm(ctx, begin) })
 	warming.Go(func() { s.compiled.Run(ctx, func() []string { return deployed(begin()) }) })
 	s.app.Run(ctx, begin)
@@ -207,6 +220,7 @@ func (s *Set) application(c *Config, policies policy.Set) (frontend.Actor, error
 }
 
 func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
+	policies := policy.Set{Now: c.Now}
 	cfg := operator.Config{
 		Node: c.Node, Historical: c.History, Index: c.Index,
 		Version: "ccf-7.0.0-concordat-" + c.Version, JSVersion: api.EngineVersion,
@@ -214,7 +228,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		Joins: &membership.Joins{
 			Evidence: c.Verifiers, Rand: c.Random, Waits: c.Cluster.Heard, Runs: c.Cluster.Runs,
 		},
-		NodeCert: policy.Set{Now: c.Now}.NodeCert(), Now: c.Now, Files: c.Files,
+		NodeCert: policies.NodeCert(), Now: c.Now, Files: c.Files,
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.Measured, Scripts: &s.scripts, Proposals: s.docket.Open,
@@ -237,6 +251,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 			Description: "This API provides public, uncredentialed access to service and node state.", Version: "4.14.0",
 		}},
 		{Name: "gov", Open: c.Governs, Endpoints: slices.Concat(members.Endpoints(), gov.Former(),
+			s.models.Management(policies.MemberCert(), policies.UserCert()),
 			govCommon(cfg)), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",

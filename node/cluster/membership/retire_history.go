@@ -21,6 +21,8 @@ import (
 type Holding struct {
 	Whole   bool `json:"whole"`   // they begin with the first entry
 	Copying bool `json:"copying"` // they do not yet, and other nodes have the rest
+	// Models is true while it fetches files of models, which retired nodes may have alone, too.
+	Models bool `json:"models,omitempty"`
 }
 
 // patience bounds the wait for something that may never come.
@@ -76,7 +78,7 @@ const (
 )
 
 // Copying returns the nodes that still need the retired ones. It is empty if a remaining node has
-// the whole ledger, or if no node copies the missing part.
+// the whole ledger, or if no node copies the missing part; and if no node fetches a model.
 func (h *History) Copying(ctx context.Context, trusted []string) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -84,7 +86,7 @@ func (h *History) Copying(ctx context.Context, trusted []string) []string {
 	if slices.Equal(h.of, trusted) && now.Sub(h.at) < fresh {
 		return h.copying
 	}
-	whole, copying, silent := h.ask(ctx, trusted)
+	whole, copying, silent, fetching := h.ask(ctx, trusted)
 	switch {
 	case whole || len(copying) > 0 || len(silent) == 0:
 		h.silent = time.Time{}
@@ -96,13 +98,14 @@ func (h *History) Copying(ctx context.Context, trusted []string) []string {
 	if whole {
 		copying = nil
 	}
+	copying = slices.Compact(slices.Sorted(slices.Values(append(copying, fetching...))))
 	h.at, h.of, h.copying = h.Now(), trusted, copying
 	h.say(whole)
 	return copying
 }
 
 func (h *History) ask(ctx context.Context, trusted []string) (whole bool,
-	copying, silent []string) {
+	copying, silent, fetching []string) {
 	// If a client disconnects, the nodes must not look as if they were off.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askLimit)
 	defer cancel()
@@ -119,13 +122,15 @@ func (h *History) ask(ctx context.Context, trusted []string) (whole bool,
 		} else if answers[i].Copying {
 			copying = append(copying, id)
 		}
+		if failed[i] == nil && answers[i].Models {
+			fetching = append(fetching, id)
+		}
 	}
-	return whole, copying, silent
+	return whole, copying, silent, fetching
 }
 
 // say logs a change, for operators who want to wipe a machine.
 func (h *History) say(whole bool) {
-	slices.Sort(h.copying)
 	state := "whole"
 	switch {
 	case len(h.copying) > 0:
@@ -138,7 +143,7 @@ func (h *History) say(whole bool) {
 	}
 	switch h.said = state; state {
 	case "copying":
-		h.Log.Info("nodes that were removed have to stay for now: others still copy the ledger from before their snapshots, and no other node has all of it", "copying", h.copying)
+		h.Log.Info("nodes that were removed have to stay for now: others still copy the ledger from before their snapshots, and no other node has all of it, or they fetch models", "copying", h.copying)
 	case "missing":
 		h.Log.Warn("no node has the ledger from its first entry on, and none copies it: keep the ledger files of nodes that were removed")
 	}

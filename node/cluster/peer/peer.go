@@ -59,6 +59,10 @@ const (
 	KindHolding   Kind = 11 // response: the JSON of what this node has of the ledger's files
 	KindTokenKeys Kind = 12 // request: the issuer of tokens whose keys the primary is to ask for
 	KindTrunk     Kind = 13 // from here on the connection carries many calls at once; see trunk
+	// request: the name of a model's sealed file; response: the file
+	KindModel Kind = 14
+	// request: the same; response: one byte if this node has a good copy, else nothing
+	KindHoldsModel Kind = 15
 )
 
 // level returns the level that the caller of a kind needs. Undeclared kinds need a voter.

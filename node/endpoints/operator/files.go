@@ -30,6 +30,7 @@ const (
 type FileStore struct {
 	Snapshots *snapshots.Files
 	Ledger    *snapshots.Chunks
+	Models    ModelFiles
 	// Published returns the address under which clients reach this node on an interface.
 	Published func(iface string) string
 }
@@ -90,6 +91,14 @@ func (h *handlers) files() []frontend.Endpoint {
 				return front.serve(c, c.Param("chunk_name"))
 			})
 	}
+	sealedFile := &shelf{
+		feature: featureChunks, header: "x-concordat-model-file-name", what: "file of a model",
+		open: h.openModel, digests: sums,
+	}
+	add("/model_files", featureChunks, false, h.listModels)
+	add("/model_files/{file_name}", featureChunks, false, func(c *frontend.Context) error {
+		return sealedFile.serve(c, c.Param("file_name"))
+	})
 	order := func(path, feature string, handler func(*frontend.Context) error) {
 		list = append(list, frontend.Endpoint{
 			Verb: http.MethodPost, Path: path, Mode: frontend.ReadWrite,

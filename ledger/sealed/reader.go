@@ -1,0 +1,89 @@
+package sealed
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"sync"
+)
+
+// Reader reads the content of a file. It is safe for concurrent use.
+type Reader struct {
+	from   io.ReaderAt
+	size   int64
+	blocks blocks
+
+	mu sync.Mutex
+	// recent has the blocks that were read last, the newest first. Two are kept, because readers
+	// go back and forth over the border of a block.
+	recent [2]opened
+}
+
+// opened is a block in the clear. Without plain bytes it is none.
+type opened struct {
+	number int64
+	plain  []byte
+}
+
+// NewReader reads nothing yet.
+func NewReader(from io.ReaderAt, k Key) (*Reader, error) {
+	b, err := k.blocks()
+	if err != nil {
+		return nil, err
+	}
+	return &Reader{from: from, size: k.Size, blocks: b}, nil
+}
+
+// ReadAt implements io.ReaderAt. It returns only bytes that were sealed at that place.
+func (r *Reader) ReadAt(p []byte, at int64) (n int, err error) {
+	if at < 0 {
+		return 0, errors.New("a read before the beginning of a sealed file")
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for n < len(p) {
+		if at >= r.size {
+			return n, io.EOF
+		}
+		plain, err := r.block(at / BlockSize)
+		if err != nil {
+			return n, err
+		}
+		copied := copy(p[n:], plain[at%BlockSize:])
+		n, at = n+copied, at+int64(copied)
+	}
+	return n, nil
+}
+
+func (r *Reader) block(number int64) (_ []byte, err error) {
+	b := &r.recent[0]
+	if !b.is(number) {
+		r.recent[0], r.recent[1] = r.recent[1], r.recent[0]
+	}
+	if !b.is(number) {
+		b.number = number
+		b.plain, err = r.open(number, b.plain)
+	}
+	return b.plain, err
+}
+
+func (o *opened) is(number int64) bool { return o.number == number && len(o.plain) > 0 }
+
+// open reads a block, into the memory of an earlier one if there is any.
+func (r *Reader) open(number int64, memory []byte) ([]byte, error) {
+	if memory == nil {
+		memory = make([]byte, min(r.size, BlockSize)+tagSize)
+	}
+	box := memory[:min(r.size-number*BlockSize, BlockSize)+tagSize]
+	if n, err := r.from.ReadAt(box, number*(BlockSize+tagSize)); n < len(box) {
+		if errors.Is(err, io.EOF) {
+			return nil, fmt.Errorf("%w: it ends in block %d", ErrDamaged, number)
+		}
+		return nil, fmt.Errorf("%w: block %d: %w", ErrDamaged, number, err)
+	}
+	plain, err := r.blocks.aead.Open(box[:0], nonce(number), box, r.blocks.bound)
+	if err != nil {
+		return nil, fmt.Errorf("%w: block %d does not open", ErrDamaged, number)
+	}
+	return plain, nil
+}

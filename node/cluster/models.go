@@ -1,0 +1,70 @@
+// models.go carries the sealed files of models between nodes.
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"slices"
+
+	"concordat/consensus/channel"
+	"concordat/node/cluster/peer"
+)
+
+// Models has the sealed files of this node.
+type Models interface {
+	// Holds reports whether the node has a good copy of a file, and Lend writes it.
+	Holds(name string) bool
+	Lend(ctx context.Context, name string, to io.Writer) error
+	// Fetching reports whether the node lacks a file that it may still get from others.
+	Fetching() bool
+}
+
+// Lenders returns the ids of the other nodes that may have files: first the group, then nodes that
+// left it.
+func (c *Cluster) Lenders() (ids []string) {
+	for _, a := range c.lenders() {
+		ids = append(ids, a.NodeID)
+	}
+	return ids
+}
+
+// FetchModel writes a file of another node. The caller checks it.
+func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Writer) error {
+	list := c.lenders()
+	i := slices.IndexFunc(list, func(a peer.Address) bool { return a.NodeID == node })
+	if i < 0 {
+		return fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
+	}
+	return c.Call(ctx, list[i], peer.KindModel, []byte(name), func(piece []byte) error {
+		_, err := to.Write(piece)
+		return err
+	})
+}
+
+// HoldsModel reports whether a node of the group has a file. A node of an older release has none.
+func (c *Cluster) HoldsModel(ctx context.Context, node, name string) bool {
+	if node == c.id() {
+		return c.cfg.Models().Holds(name)
+	}
+	a, ok := c.find(node)
+	if !ok {
+		return false
+	}
+	answer, err := c.whole(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
+	return err == nil && len(answer) == 1
+}
+
+func (a answers) model(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,
+	w peer.ResponseWriter) error {
+	return a.cfg.Models().Lend(ctx, string(name), w)
+}
+
+func (a answers) holdsModel(_ context.Context, _ *channel.Remote, _ peer.Level, name []byte,
+	w peer.ResponseWriter) error {
+	if !a.cfg.Models().Holds(string(name)) {
+		return nil
+	}
+	return write(w, []byte{1}, nil)
+}

@@ -1,0 +1,49 @@
+package endpoints
+
+import (
+	"cmp"
+	"math"
+	"os"
+	"path/filepath"
+	"runtime"
+	"runtime/debug"
+
+	"concordat/js-apps/onnx"
+	"concordat/node/config"
+	"concordat/node/models"
+	"concordat/node/upkeep"
+)
+
+// newModels makes the store of models as the configuration says.
+func newModels(c *Config) *models.Store {
+	file, m := c.Settings, &c.Settings.Models
+	dir := c.Folder.Path(m.Directory)
+	if dir == "" {
+		dir = filepath.Join(c.Folder.Path(file.Ledger.Directory), "..", "models")
+	}
+	var others []string
+	for _, name := range m.ReadOnly {
+		others = append(others, c.Folder.Path(name))
+	}
+	disk := upkeep.Limits{Reserve: file.Ledger.FreeReserve.Bytes}
+	memory := upkeep.Memory(os.DirFS("/"), debug.SetMemoryLimit(-1))
+	return models.New(models.Config{
+		Dir: dir, ReadOnly: others, Room: disk.Room,
+		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: onnx.FastKernels(),
+		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
+	})
+}
+
+// modelLimits fills in the limits that depend on the machine. Models get a quarter of its memory,
+// their inferences an eighth, and half of its processors: consensus needs the rest.
+func modelLimits(m *config.Models, memory int64, processors int) models.Limits {
+	bytes := func(s config.Size) int64 { return int64(min(s.Bytes, math.MaxInt64)) }
+	share := max(processors/2, 1)
+	threads := min(int(m.Threads), processors)
+	atOnce := cmp.Or(int(m.AtOnce), max(share/threads, 1))
+	return models.Limits{
+		File: min(bytes(m.MaxFile), onnx.MaxFileSize), Memory: cmp.Or(bytes(m.MaxMemory), memory/4),
+		RunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(atOnce)),
+		Time:      m.Timeout.Duration, AtOnce: atOnce, Threads: threads,
+	}
+}

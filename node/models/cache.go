@@ -1,0 +1,111 @@
+// cache.go has the models that are in memory.
+
+package models
+
+import (
+	"sync"
+
+	"concordat/js-apps/onnx"
+)
+
+// cache has the loaded models by digest, and those that this node refused to load.
+type cache struct {
+	// loading is held by the one load that runs, so that it may use all memory that is free.
+	loading chan struct{}
+
+	mu      sync.Mutex
+	entries map[string]*entry
+	clock   uint64 // counts uses
+}
+
+// entry is one model. The fields model and err are set before done is closed.
+type entry struct {
+	digest string
+	done   chan struct{}
+	model  *onnx.Model
+	err    error
+
+	// Guarded by the cache's lock.
+	users   int    // while there are any, the model stays in memory
+	used    uint64 // the clock at the last use
+	memory  int64
+	refusal error // err, if another attempt would end the same
+}
+
+func (c *cache) init() { c.loading, c.entries = make(chan struct{}, 1), map[string]*entry{} }
+
+// enter returns the entry of a digest, for one more user. If it is new, the caller must finish it.
+func (c *cache) enter(digest string) (e *entry, isNew bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e = c.entries[digest]; e == nil {
+		e, isNew = &entry{digest: digest, done: make(chan struct{})}, true
+		c.entries[digest] = e
+	}
+	c.clock++
+	e.users, e.used = e.users+1, c.clock
+	return e, isNew
+}
+
+func (c *cache) leave(e *entry) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.users--
+}
+
+// finish ends a load. An error is kept only if it is final.
+func (c *cache) finish(e *entry, m *onnx.Model, err error, final bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch e.model, e.err = m, err; {
+	case err == nil:
+		e.memory = max(m.Memory(), 1)
+	case final:
+		e.refusal = err
+	case c.entries[e.digest] == e:
+		delete(c.entries, e.digest)
+	}
+	close(e.done)
+}
+
+// look reports whether a model is in memory, and why this node refused it if it did.
+func (c *cache) look(digest string) (loaded bool, refusal error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if e := c.entries[digest]; e != nil {
+		return e.memory > 0, e.refusal
+	}
+	return false, nil
+}
+
+// shrink drops unused models, the oldest first, until the rest takes at most so many bytes. It
+// returns what the rest takes.
+func (c *cache) shrink(most int64) int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for {
+		var taken int64
+		var oldest *entry
+		for _, e := range c.entries {
+			taken += e.memory
+			if e.users == 0 && e.memory > 0 && (oldest == nil || e.used < oldest.used) {
+				oldest = e
+			}
+		}
+		if taken <= most || oldest == nil {
+			return taken
+		}
+		delete(c.entries, oldest.digest)
+	}
+}
+
+// forget drops the unused models with some digests.
+func (c *cache) forget(gone func(digest string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for digest, e := range c.entries {
+		if e.users == 0 && gone(digest) {
+			delete(c.entries, digest)
+		}
+	}
+}

@@ -1,0 +1,161 @@
+package models
+
+import (
+	"encoding/json"
+	"net/http"
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/ledger/kv"
+	"concordat/node/http/frontend"
+)
+
+// Version is one version of a model, as a transaction sees it.
+type Version struct {
+	Name string
+	tables.ModelVersion
+	// Versions are the digests of all versions of that name, in the order of the row.
+	Versions []string
+
+	stored stored
+}
+
+// Ready reports whether the file was uploaded and checked, and reached a majority of the nodes.
+func (v *Version) Ready() bool { return v.stored.Ready != nil }
+
+// Caller is who asks for a model.
+type Caller struct {
+	Identity *frontend.Identity // nil without credentials
+	App      bool               // the application asks: then Identity does not count
+	Auditor  bool               // the version's auditors are admitted too
+}
+
+// Any reports whether members voted any model in.
+func Any(tx *kv.Tx) (found bool) {
+	tx.Map(tables.ModelsTable).ForEach(func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// Find returns a version that the caller may use. Without a digest it returns the default one: the
+// version that was voted in last, of those that are ready and not on standby.
+func Find(tx *kv.Tx, name, digest string, c Caller) (*Version, error) {
+	v, err := find(tx, name, digest)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case v.admits(tx, c):
+		return v, nil
+	case c.App:
+		return nil, frontend.Errorf(http.StatusForbidden, frontend.CodeAuthorizationFailed,
+			"The application may not call model %s: members allow it with the argument app of set_model.", name)
+	}
+	return nil, frontend.Errorf(http.StatusForbidden, frontend.CodeAuthorizationFailed,
+		"This caller may not use model %s: members name the callers with set_model.", name)
+}
+
+func find(tx *kv.Tx, name, digest string) (*Version, error) {
+	m, _, err := tables.Models.Get(tx, name)
+	if err != nil {
+		return nil, err
+	}
+	var found *Version
+	for _, terms := range slices.Backward(m.Versions) {
+		if digest == "" && terms.Standby || digest != "" && terms.Digest != digest {
+			continue
+		}
+		v := &Version{Name: name, ModelVersion: terms}
+		if v.stored, err = storedFor(tx, &terms); err != nil {
+			return nil, err
+		}
+		if found == nil || v.Ready() { // if none is ready, the newest one says so
+			found = v
+		}
+		if v.Ready() {
+			break
+		}
+	}
+	if found == nil {
+		return nil, notFound(name, digest, len(m.Versions))
+	}
+	for i := range m.Versions {
+		found.Versions = append(found.Versions, m.Versions[i].Digest)
+	}
+	return found, nil
+}
+
+func notFound(name, digest string, versions int) error {
+	const status, code = http.StatusNotFound, frontend.CodeResourceNotFound
+	switch {
+	case versions == 0:
+		return frontend.Errorf(status, code,
+			"There is no model %.80q: members vote one in with set_model.", name)
+	case digest == "":
+		return frontend.Errorf(status, code,
+			"All versions of model %s are on standby: name one by its digest.", name)
+	}
+	return frontend.Errorf(status, code,
+		"Model %s has no version %.80q: a version is the SHA-256 of a file that members voted in.",
+		name, digest)
+}
+
+func (v *Version) admits(tx *kv.Tx, c Caller) bool {
+	if c.App {
+		return v.Callers.App
+	}
+	id := certID(c.Identity)
+	return v.Callers.Anyone ||
+		lists(v.Callers.Users, id) && isUser(tx, id) ||
+		lists(v.Callers.Members, id) && isMember(tx, id) ||
+		bears(c.Identity, v.Callers.Tokens) ||
+		c.Auditor && v.Audits(tx, c.Identity)
+}
+
+// Audits reports whether a caller is one of the version's auditors.
+func (v *Version) Audits(tx *kv.Tx, who *frontend.Identity) bool {
+	id := certID(who)
+	return slices.Contains(v.Auditors, id) && (isUser(tx, id) || isMember(tx, id))
+}
+
+// uploads reports whether a caller may upload the version's file.
+func (v *Version) uploads(tx *kv.Tx, who *frontend.Identity) bool {
+	id := certID(who)
+	return isMember(tx, id) || id == v.Owner && isUser(tx, id)
+}
+
+// certID returns the id of the caller's certificate, "" if there is none.
+func certID(who *frontend.Identity) string {
+	if who == nil || who.CertPEM == "" {
+		return ""
+	}
+	return who.ID
+}
+
+func lists(ids []string, id string) bool {
+	return slices.Contains(ids, id) || slices.Contains(ids, tables.Everyone)
+}
+
+func isUser(tx *kv.Tx, id string) bool { return id != "" && tables.UserCerts.Has(tx, id) }
+
+func isMember(tx *kv.Tx, id string) bool {
+	m, ok, err := tables.Members.Get(tx, id)
+	return id != "" && ok && err == nil && m.Status == tables.MemberActive
+}
+
+// bears reports whether the caller has a token of that issuer for that audience.
+func bears(who *frontend.Identity, want *tables.TokenCallers) bool {
+	if want == nil || who == nil || who.JWT == nil || who.JWT.KeyIssuer != want.Issuer {
+		return false
+	}
+	var claims map[string]any
+	if json.Unmarshal(who.JWT.Payload, &claims) != nil {
+		return false
+	}
+	if several, ok := claims["aud"].([]any); ok {
+		return slices.Contains(several, any(want.Audience))
+	}
+	return claims["aud"] == want.Audience
+}

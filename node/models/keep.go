@@ -1,0 +1,260 @@
+// keep.go keeps this node's files in step with the committed ledger, and lends them to other nodes.
+
+package models
+
+import (
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/sealed"
+)
+
+const (
+	// checkEvery is how often a file is read whole, to find damage that leaves its date alone.
+	checkEvery = 24 * time.Hour
+	// longestRetry bounds the pause between two attempts to get a file.
+	longestRetry = time.Minute
+	// patience is how long a node that gets a file from nowhere still counts as fetching it.
+	patience = 2 * time.Minute
+	// silence ends a transfer from another node.
+	silence = 20 * time.Second
+	// piece is the size of the pieces in which a file is read.
+	piece = 1 << 20
+)
+
+// keep removes the files that the ledger dropped, and gets those that it names. It acts only on a
+// committed state, because an election can take a removal back.
+func (s *Store) keep(ctx context.Context) error {
+	l := s.cfg.Ledger()
+	tx := l.Begin()
+	want, err := wanted(tx)
+	at := tx.SnapshotID()
+	err = errors.Join(err, tx.Err())
+	tx.Release()
+	if err != nil {
+		return err
+	}
+	dropped, more := s.shelf.compare(want, at.Seqno)
+	if (more || len(dropped) > 0) && l.WaitCommitted(ctx, at) != nil {
+		return nil // the next round sees the state after the election
+	}
+	for _, n := range dropped {
+		s.cfg.Log.Info("removing the file of a model", "file", n.String())
+		err = errors.Join(err, s.shelf.remove(n))
+	}
+	for n := range want {
+		s.shelf.expect(n, at.Seqno)
+	}
+	s.surveyed.Do(s.survey)
+	for n, size := range want {
+		s.tend(ctx, n, size)
+	}
+	return err
+}
+
+// survey names the files that the ledger does not. They stay, because they may be the only copies
+// for another ledger, or for a longer one than this service was recovered from.
+func (s *Store) survey() {
+	if strays := s.shelf.strays(); len(strays) > 0 {
+		s.cfg.Log.Info("models.directory has files that this service does not use: remove them, unless another ledger needs them", "files", strays)
+	}
+}
+
+// tend makes sure that this node has a good copy of a file.
+func (s *Store) tend(ctx context.Context, n sealed.Name, size int64) {
+	c, _ := s.shelf.get(n)
+	now := s.cfg.Now()
+	if s.shelf.holds(n) && now.Sub(c.checked).Abs() < checkEvery ||
+		c.failed != nil && now.Before(c.retry) && c.retry.Sub(now) <= longestRetry {
+		return
+	}
+	err := s.obtain(ctx, n, size)
+	if err == nil || ctx.Err() != nil {
+		return
+	}
+	if now = s.cfg.Now(); c.failed == nil {
+		c.since = now
+		s.cfg.Log.Warn("this node has no good copy of the file of a model: if no node has one, put it into models.directory from a backup, or upload the model again", "file", n.String(), "err", err)
+	}
+	s.shelf.update(n, func(then *copyOf) {
+		then.failed, then.since = err, c.since
+		then.retry = now.Add(min(max(now.Sub(c.since)/4, shortPause), longestRetry))
+	})
+}
+
+// obtain takes the first good copy: from the node's own folder, another folder, or another node.
+func (s *Store) obtain(ctx context.Context, n sealed.Name, size int64) error {
+	info, err := s.check(ctx, n)
+	if err == nil {
+		s.shelf.hold(n, info)
+		return nil
+	}
+	s.shelf.doubt(n)
+	faults := []error{err}
+	var sources []func(io.Writer) error
+	for _, dir := range s.cfg.ReadOnly {
+		sources = append(sources,
+			func(to io.Writer) error { return send(ctx, filepath.Join(dir, n.String()), to) })
+	}
+	for _, node := range s.cfg.Nodes.Lenders() {
+		sources = append(sources, func(to io.Writer) error { return s.fetch(ctx, node, n, to) })
+	}
+	for _, source := range sources {
+		err := s.copy(n, size, source)
+		if err == nil {
+			s.cfg.Log.Info("fetched the file of a model", "file", n.String(),
+				"was_damaged", !errors.Is(faults[0], fs.ErrNotExist))
+			return nil
+		}
+		faults = append(faults, err)
+	}
+	return errors.Join(faults...)
+}
+
+// check reads the file in the node's own folder. It describes the file as it was before, so that a
+// change meanwhile is noticed later.
+func (s *Store) check(ctx context.Context, n sealed.Name) (fs.FileInfo, error) {
+	info, err := os.Stat(s.shelf.path(n))
+	if err != nil {
+		return nil, err
+	}
+	return info, checked(n, info.Size(), io.Discard,
+		func(to io.Writer) error { return send(ctx, s.shelf.path(n), to) })
+}
+
+// copy puts what a source writes on the shelf, if it is that file.
+func (s *Store) copy(n sealed.Name, size int64, source func(io.Writer) error) error {
+	d, err := s.shelf.begin(size)
+	if err != nil {
+		return err
+	}
+	defer d.discard()
+	if err := checked(n, size, d, source); err != nil {
+		return err
+	}
+	return d.publish(n)
+}
+
+// checked passes on what a source writes, up to a size. It fails unless that is the named file.
+func checked(n sealed.Name, size int64, to io.Writer, source func(io.Writer) error) error {
+	h := sha256.New()
+	err := source(writerFunc(func(p []byte) (int, error) {
+		if size -= int64(len(p)); size < 0 {
+			return 0, sealed.ErrDamaged
+		}
+		h.Write(p)
+		return to.Write(p)
+	}))
+	if err == nil && ledger.Digest(h.Sum(nil)) != n.File {
+		return sealed.ErrDamaged
+	}
+	return err
+}
+
+type writerFunc func([]byte) (int, error)
+
+// Write implements io.Writer.
+func (f writerFunc) Write(p []byte) (int, error) { return f(p) }
+
+// send writes a file piece by piece, until ctx ends.
+func send(ctx context.Context, path string, to io.Writer) error {
+	f, err := chunk.OS.Open(path)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	_, err = io.CopyBuffer(writerFunc(func(p []byte) (int, error) {
+		if ctx.Err() != nil {
+			return 0, ctx.Err()
+		}
+		return to.Write(p)
+	}), io.NewSectionReader(f, 0, sealed.FileSize(sealed.MaxSize)), make([]byte, piece))
+	return err
+}
+
+// fetch asks another node for a file, and gives up when that node falls silent.
+func (s *Store) fetch(ctx context.Context, node string, n sealed.Name, to io.Writer) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	silent := time.AfterFunc(silence, cancel)
+	defer silent.Stop()
+	err := s.cfg.Nodes.FetchModel(ctx, node, n.String(), writerFunc(func(p []byte) (int, error) {
+		silent.Stop()
+		defer silent.Reset(silence)
+		return to.Write(p)
+	}))
+	if err != nil {
+		return fmt.Errorf("node %.8s: %w", node, err)
+	}
+	return nil
+}
+
+// Holds reports whether this node has a good copy of a file.
+func (s *Store) Holds(name string) bool {
+	n, ok := sealed.ParseName(name)
+	return ok && s.shelf.holds(n)
+}
+
+var errNoCopy = errors.New("it has no good copy of that file")
+
+// Lend writes a file for another node. It has the file checked again if it turns out damaged.
+func (s *Store) Lend(ctx context.Context, name string, to io.Writer) error {
+	n, _ := sealed.ParseName(name)
+	c, _ := s.shelf.get(n)
+	if c.held == nil || !s.Holds(name) {
+		return errNoCopy
+	}
+	err := checked(n, c.held.Size(), to,
+		func(to io.Writer) error { return send(ctx, s.shelf.path(n), to) })
+	if errors.Is(err, sealed.ErrDamaged) {
+		s.doubt(n)
+	}
+	if err != nil {
+		return errNoCopy
+	}
+	return nil
+}
+
+func (s *Store) doubt(n sealed.Name) {
+	s.shelf.doubt(n)
+	s.keeping.ring()
+}
+
+// Fetching reports whether this node lacks a file that it may still get from other nodes.
+func (s *Store) Fetching() bool {
+	want, _ := s.Files() // without a ledger it knows of none
+	for n := range want {
+		c, _ := s.shelf.get(n)
+		if c.held == nil && (c.failed == nil || s.cfg.Now().Sub(c.since) < patience) {
+			return true
+		}
+	}
+	return false
+}
+
+// Files returns the files that the ledger names, with their sizes.
+func (s *Store) Files() (map[sealed.Name]int64, error) {
+	if !s.whole.Load() {
+		return nil, errSealed
+	}
+	tx := s.cfg.Ledger().Begin()
+	defer tx.Release()
+	return wanted(tx)
+}
+
+// Open opens a file as it lies on the disk, for a backup.
+func (s *Store) Open(name string) (chunk.File, error) {
+	if !s.Holds(name) {
+		return nil, fs.ErrNotExist
+	}
+	return chunk.OS.Open(filepath.Join(s.cfg.Dir, name))
+}

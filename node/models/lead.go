@@ -1,0 +1,85 @@
+// lead.go has the primary's part: it calls files ready, and deletes the keys of removed models.
+// All that it needs is on the ledger, so a new primary goes on where the old one stopped.
+
+package models
+
+import (
+	"context"
+	"errors"
+	"sync"
+	"time"
+
+	"concordat/ledger/kv"
+	"concordat/ledger/sealed"
+	"concordat/node/http/frontend"
+)
+
+// askLimit bounds a round of questions to the other nodes.
+const askLimit = 2 * time.Second
+
+// lead does one round of the primary's work. On every node it also frees what is left over.
+func (s *Store) lead(ctx context.Context) error {
+	l := s.cfg.Ledger()
+	tx := l.Begin()
+	defer tx.Release()
+	digests, err := voted(tx)
+	if err = errors.Join(err, tx.Err()); err != nil {
+		return err // a row that cannot be read may name any digest
+	}
+	s.loaded.forget(func(digest string) bool { return !digests[digest] })
+	s.uploads.drop(func(u *upload) bool {
+		return !digests[u.id.digest] || s.cfg.Now().Sub(u.touched).Abs() > abandoned
+	})
+	if !l.CanReplicate() {
+		return nil
+	}
+	if err := s.settle(ctx, tx, digests); err != nil || !tx.Wrote() {
+		return err
+	}
+	// After a conflict or an election, the next round or the next primary does the same.
+	_, _ = l.Submit(tx, frontend.SubmitOptions{Awaited: true})
+	return nil
+}
+
+// settle writes what follows from the votes and from the copies that the nodes have.
+func (s *Store) settle(ctx context.Context, tx *kv.Tx, voted map[string]bool) (err error) {
+	unread := keys.Each(tx, func(digest string, row stored) bool {
+		switch {
+		case !voted[digest]:
+			keys.Delete(tx, digest)
+		case row.Copying != nil && s.onMajority(ctx, row.Copying.Key.Name):
+			err = keys.Put(tx, digest, stored{Ready: row.Copying})
+		}
+		return err == nil
+	})
+	return errors.Join(unread, err)
+}
+
+// onMajority reports whether more than half of the voting nodes have a file on their disks. During
+// a change of the group that must be true of both groups.
+func (s *Store) onMajority(ctx context.Context, n sealed.Name) bool {
+	voters, outgoing, ok := s.cfg.Nodes.Voters()
+	return ok && s.mostHold(ctx, voters, n) && (len(outgoing) == 0 || s.mostHold(ctx, outgoing, n))
+}
+
+// mostHold asks all nodes at once, and does not wait for those that it does not need.
+func (s *Store) mostHold(ctx context.Context, nodes []string, n sealed.Name) bool {
+	var asked sync.WaitGroup
+	defer asked.Wait()
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	answers := make(chan bool, len(nodes))
+	for _, node := range nodes {
+		asked.Go(func() { answers <- s.cfg.Nodes.HoldsModel(ctx, node, n.String()) })
+	}
+	copies := 0
+	for range nodes {
+		if <-answers {
+			copies++
+		}
+		if copies > len(nodes)/2 {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,120 @@
+// manage.go has the endpoints below /gov/models: the list of models, and their upload.
+
+package models
+
+import (
+	"errors"
+	"net/http"
+	"strconv"
+
+	"concordat/governance/tables"
+	"concordat/js-apps/onnx"
+	"concordat/node/http/frontend"
+)
+
+// Management returns the endpoints for the actor gov. The policies tell members and users.
+func (s *Store) Management(policies ...frontend.Policy) []frontend.Endpoint {
+	upload := func(verb string, handler func(*frontend.Context, *Version) error) frontend.Endpoint {
+		return frontend.Endpoint{
+			Verb: verb, Path: "/models/{name}/versions/{digest}/upload", Auth: policies,
+			Mode: frontend.ReadOnly, Forwarding: frontend.ForwardAlways,
+			Redirect: frontend.RedirectToPrimary, Hidden: true, Handler: s.forUploader(handler),
+		}
+	}
+	return []frontend.Endpoint{
+		{
+			Verb: http.MethodGet, Path: "/models", Mode: frontend.ReadOnly,
+			Forwarding: frontend.ForwardNever, Hidden: true, Handler: s.list,
+		},
+		upload(http.MethodGet, s.getUpload), upload(http.MethodPut, s.putPart),
+	}
+}
+
+// listed is one version in the list of models.
+type listed struct {
+	Name string `json:"name"`
+	tables.ModelVersion
+	Ready   bool `json:"ready"`   // in the service
+	Default bool `json:"default"` // it answers calls that name no version
+	// Unavailable is why this node cannot answer with it now.
+	Unavailable string `json:"unavailable,omitempty"`
+}
+
+// list answers anybody, because the rows are public.
+func (s *Store) list(c *frontend.Context) error {
+	if !s.whole.Load() {
+		return errSealed
+	}
+	tx, all := c.Tx(), []listed{}
+	tables.Models.Readable(tx, func(name string, m tables.Model) {
+		usual, _ := find(tx, name, "") // there is none if all are on standby
+		for i := range m.Versions {
+			if v, err := find(tx, name, m.Versions[i].Digest); err == nil {
+				all = append(all, s.describe(v, usual))
+			}
+		}
+	})
+	return c.JSON(map[string]any{"value": all})
+}
+
+func (s *Store) describe(v, usual *Version) listed {
+	l := listed{
+		Name: v.Name, ModelVersion: v.ModelVersion, Ready: v.Ready(),
+		Default: v.Ready() && usual != nil && usual.Digest == v.Digest,
+	}
+	var e *frontend.Error
+	if _, refusal := s.loaded.look(v.Digest); v.Ready() && refusal != nil {
+		l.Unavailable = "This node cannot run the model." // the reason may tell what is in it
+	} else if errors.As(s.Ready(v), &e) {
+		l.Unavailable = e.Message
+	}
+	return l
+}
+
+// forUploader admits those who may upload the version in the path.
+func (s *Store) forUploader(
+	handler func(*frontend.Context, *Version) error,
+) func(*frontend.Context) error {
+	return func(c *frontend.Context) error {
+		if !s.whole.Load() {
+			return errSealed
+		}
+		v, err := find(c.Tx(), c.DecodedParam("name"), c.DecodedParam("digest"))
+		if err != nil {
+			return err
+		}
+		if !v.uploads(c.Tx(), c.Caller) {
+			return frontend.Errorf(http.StatusForbidden, frontend.CodeAuthorizationFailed,
+				"Only active members, and the user whom set_model names as owner, may upload model %s.", v.Name)
+		}
+		return handler(c, v)
+	}
+}
+
+func (s *Store) getUpload(c *frontend.Context, v *Version) error {
+	s.uploads.mu.Lock()
+	p := s.progress(v, c.Caller.ID)
+	s.uploads.mu.Unlock()
+	return c.JSON(p)
+}
+
+func (s *Store) putPart(c *frontend.Context, v *Version) error {
+	text, _ := c.Query.Lookup("offset")
+	offset, err := strconv.ParseUint(text, 10, 63)
+	switch {
+	case err != nil:
+		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidQueryParameterValue,
+			"The query parameter 'offset' must be the number of bytes before this part.")
+	case v.Executor != onnx.Version:
+		return otherExecutor(v)
+	case v.Size < 1 || v.Size > s.cfg.Limits.File:
+		return frontend.Errorf(http.StatusBadRequest, CodeRefused,
+			"The model has %d bytes, and the primary takes 1 to %d (models.max_file_size).",
+			v.Size, s.cfg.Limits.File)
+	}
+	p, err := s.receive(v, c.Caller.ID, int64(offset), c.Req.Body)
+	if err != nil {
+		return answerTo(err)
+	}
+	return c.JSON(p)
+}

@@ -1,0 +1,268 @@
+// run.go loads and runs models within the node's limits.
+
+package models
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"time"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/chunk"
+	"concordat/ledger/sealed"
+	"concordat/node/http/frontend"
+)
+
+// Codes of the errors of this package.
+const (
+	// CodeNotReady means that the file is not uploaded yet, or that this node has no copy.
+	CodeNotReady = "ModelNotReady"
+	// CodeRefused means that this node cannot run the model.
+	CodeRefused = "ModelRefused"
+	// CodeBusy means that other inferences took all turns or all memory.
+	CodeBusy = "ModelBusy"
+	// CodeTimeout and CodeMemory mean that an inference was stopped at a limit.
+	CodeTimeout = "ModelTimeout"
+	CodeMemory  = "ModelMemory"
+)
+
+// loadLimit bounds the load of a model, which computes its constants.
+const loadLimit = 5 * time.Minute
+
+func unavailable(code, format string, args ...any) error {
+	return frontend.Errorf(http.StatusServiceUnavailable, code, format, args...)
+}
+
+var (
+	errBusy = unavailable(CodeBusy,
+		"This node is busy with other models: ask again later, or ask another node.")
+	errSealed = unavailable(CodeNotReady,
+		"This node has not read the private part of the ledger yet: ask again later.")
+	errSlow = unavailable(CodeRefused,
+		"This node serves only trees and linear models, because its processor has no AVX2 and FMA: ask a node that has them.")
+)
+
+// Ready returns why this node cannot answer with a version now, or nil.
+func (s *Store) Ready(v *Version) error {
+	if err := s.fit(v); err != nil {
+		return err
+	}
+	loaded, refusal := s.loaded.look(v.Digest)
+	if loaded || refusal != nil {
+		return refusal
+	}
+	if c, _ := s.shelf.get(v.stored.Ready.Key.Name); c.held == nil {
+		return noCopy(c.failed)
+	}
+	return nil
+}
+
+// fit returns why this node cannot run a version, as far as the ledger tells.
+func (s *Store) fit(v *Version) error {
+	switch f := v.stored.Ready; {
+	case v.Executor != onnx.Version:
+		return otherExecutor(v)
+	case f == nil && v.stored.Copying != nil:
+		return unavailable(CodeNotReady,
+			"Model %s is not ready: its file has not reached a majority of the nodes yet.", v.Name)
+	case f == nil:
+		return unavailable(CodeNotReady,
+			"Model %s is not ready: upload its file with `concordat model upload`.", v.Name)
+	case f.Neural && !s.cfg.Fast:
+		return errSlow
+	case f.Memory > s.cfg.Limits.Memory:
+		return s.tooLarge()
+	}
+	return nil
+}
+
+func otherExecutor(v *Version) error {
+	return unavailable(CodeRefused, "Model %s was voted for the executor %.40q, and this node has %s: ask a node of another version.", v.Name, v.Executor, onnx.Version)
+}
+
+func (s *Store) tooLarge() error {
+	return unavailable(CodeRefused, "The model needs more than the %d bytes of this node's models.max_memory: raise that, or ask another node.", s.cfg.Limits.Memory)
+}
+
+// noCopy tells a caller that the file is missing. The reason is in the log: it names paths.
+func noCopy(why error) error {
+	if why == nil || errors.Is(why, errFetching) {
+		return unavailable(CodeNotReady,
+			"This node is still fetching the model's file: ask again later, or ask another node.")
+	}
+	return unavailable(CodeNotReady, "This node has no good copy of the model's file, and got none from the others: ask another node, or upload the file again.")
+}
+
+// Use calls f with the loaded model. f must not run it.
+func (s *Store) Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error {
+	ctx, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
+	defer cancel()
+	e, err := s.acquire(ctx, v)
+	if err != nil {
+		return err
+	}
+	defer s.loaded.leave(e)
+	return f(e.model)
+}
+
+// Run computes the named outputs, or all. Inputs that do not fit are an onnx.ErrInput.
+func (s *Store) Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
+	outputs ...string) (map[string]*tensor.Tensor, error) {
+	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
+	defer cancel()
+	e, err := s.acquire(waiting, v)
+	if err != nil {
+		return nil, err
+	}
+	defer s.loaded.leave(e)
+	if !take(waiting, s.turns) {
+		return nil, errBusy
+	}
+	defer func() { <-s.turns }()
+	return s.compute(ctx, e.model, inputs, outputs)
+}
+
+func (s *Store) compute(ctx context.Context, m *onnx.Model, inputs map[string]*tensor.Tensor,
+	outputs []string) (map[string]*tensor.Tensor, error) {
+	l := &s.cfg.Limits
+	running, cancel := context.WithTimeout(ctx, l.Time)
+	defer cancel()
+	out, err := m.Run(running, inputs,
+		onnx.Options{Threads: l.Threads, Memory: l.RunMemory, Outputs: outputs})
+	switch {
+	case errors.Is(err, onnx.ErrLimit):
+		return nil, frontend.Errorf(http.StatusBadRequest, CodeMemory,
+			"The inference needs more than the %d bytes of this node's models.max_run_memory: send fewer rows.", l.RunMemory)
+	case err != nil && ctx.Err() != nil:
+		return nil, unavailable(CodeTimeout, "The inference was stopped, because its request ended.")
+	case err != nil && running.Err() != nil:
+		return nil, unavailable(CodeTimeout,
+			"The inference was stopped after the %s of this node's models.timeout: send fewer rows.", l.Time)
+	}
+	return out, err
+}
+
+// take waits for one of the places of a channel. Waiters get them in the order in which they came.
+func take(ctx context.Context, places chan<- struct{}) bool {
+	select {
+	case places <- struct{}{}:
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// acquire returns a loaded version, which the caller must leave. A file that turns out damaged is
+// fetched again meanwhile.
+func (s *Store) acquire(ctx context.Context, v *Version) (e *entry, err error) {
+	if err := s.fit(v); err != nil {
+		return nil, err
+	}
+	f := v.stored.Ready
+	for range 2 {
+		if loaded, _ := s.loaded.look(v.Digest); !loaded {
+			if err := s.shelf.await(ctx, f.Key.Name); err != nil {
+				return nil, noCopy(err)
+			}
+		}
+		if e, err = s.load(ctx, f); !errors.Is(err, sealed.ErrDamaged) {
+			return e, err
+		}
+	}
+	return nil, noCopy(err)
+}
+
+// load returns the model in a file, which the caller must leave. The load goes on when ctx ends, so
+// that a large model answers a later request.
+func (s *Store) load(ctx context.Context, f *file) (*entry, error) {
+	digest := f.Key.Name.Content.Hex()
+	e, isNew := s.loaded.enter(digest)
+	if isNew && !s.start(func(ctx context.Context) { s.fill(ctx, e, f) }) {
+		s.loaded.finish(e, nil, errBusy, false)
+	}
+	err := errLoading
+	select {
+	case <-e.done:
+		err = e.err
+	case <-ctx.Done():
+	}
+	if err != nil {
+		s.loaded.leave(e)
+		return nil, err
+	}
+	return e, nil
+}
+
+var errLoading = unavailable(CodeBusy,
+	"This node is still loading the model: ask again later.")
+
+// fill loads the model of an entry. It takes a turn, because a load computes, too.
+func (s *Store) fill(ctx context.Context, e *entry, f *file) {
+	for _, places := range []chan struct{}{s.loaded.loading, s.turns} {
+		if !take(ctx, places) {
+			s.loaded.finish(e, nil, errBusy, false)
+			return
+		}
+		defer func() { <-places }()
+	}
+	m, err := s.fitIn(ctx, f)
+	if errors.Is(err, sealed.ErrDamaged) {
+		s.doubt(f.Key.Name)
+	}
+	var refusal *frontend.Error
+	s.loaded.finish(e, m, err, errors.As(err, &refusal) && refusal.Code == CodeRefused)
+}
+
+// fitIn loads a model into the memory that is free. If that is too little, it tries once more
+// without the models that are not in use.
+func (s *Store) fitIn(ctx context.Context, f *file) (*onnx.Model, error) {
+	limit := s.cfg.Limits.Memory
+	taken := s.loaded.shrink(limit - max(f.Memory, f.Key.Size))
+	m, err := s.read(ctx, f, limit-taken)
+	if errors.Is(err, onnx.ErrLimit) && taken > 0 {
+		taken = s.loaded.shrink(0)
+		m, err = s.read(ctx, f, limit-taken)
+	}
+	switch {
+	case errors.Is(err, sealed.ErrDamaged):
+		return nil, err
+	case errors.Is(err, onnx.ErrLimit) && taken > 0, ctx.Err() != nil:
+		return nil, errBusy
+	case errors.Is(err, onnx.ErrLimit):
+		return nil, s.tooLarge()
+	case errors.Is(err, context.DeadlineExceeded):
+		return nil, unavailable(CodeTimeout, "The model did not load within %s.", loadLimit)
+	case err != nil:
+		return nil, unavailable(CodeRefused, "This node cannot run the model: %v.", err)
+	case m.NeedsFastKernels() && !s.cfg.Fast:
+		return nil, errSlow
+	}
+	return m, nil
+}
+
+// read loads a model from its sealed file, block by block.
+func (s *Store) read(ctx context.Context, f *file, memory int64) (m *onnx.Model, err error) {
+	if memory <= 0 {
+		return nil, onnx.ErrLimit
+	}
+	onDisk, err := chunk.OS.Open(s.shelf.path(f.Key.Name))
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", sealed.ErrDamaged, err)
+	}
+	defer onDisk.Close()
+	plain, err := sealed.NewReader(onDisk, f.Key)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { // no request is above this goroutine, so a fault would end the node
+		if recover() != nil {
+			m, err = nil, errors.New("the executor failed while it loaded the file")
+		}
+	}()
+	ctx, cancel := context.WithTimeout(ctx, loadLimit)
+	defer cancel()
+	return onnx.Load(ctx, plain, f.Key.Size, onnx.Limits{Memory: memory})
+}

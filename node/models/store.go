@@ -1,0 +1,167 @@
+// Package models keeps the models that members voted in, and runs them: see DESIGN.md.
+//
+// Goroutines: Store.Serve has one that keeps this node's files in step with the ledger, and one that
+// does the primary's part. Each load of a model and each check of an upload has one, too. All end
+// with the context of Serve.
+package models
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/node/http/frontend"
+)
+
+// Config has what a Store needs.
+type Config struct {
+	Dir string // of the sealed files; it is made for the first one
+	// ReadOnly are further folders with such files, for example of a backup.
+	ReadOnly []string
+	// Room reports whether the disk of a folder may take so many more bytes.
+	Room   func(dir string, bytes int64) bool
+	Limits Limits
+	// Fast is true if this processor runs neural models fast enough to serve them.
+	Fast bool
+
+	Ledger func() frontend.Ledger // nil until the node has one
+	Nodes  Nodes
+	Random io.Reader
+	Now    func() time.Time
+	Log    *slog.Logger
+}
+
+// Limits bound what models take of a node.
+type Limits struct {
+	File      int64         // bytes of an uploaded file
+	Memory    int64         // bytes of all loaded models
+	RunMemory int64         // bytes of the tensors of one inference
+	Time      time.Duration // of one inference, and of the wait for its turn
+	AtOnce    int           // inferences and loads
+	Threads   int           // of one inference
+}
+
+// Nodes are the other nodes of the service.
+type Nodes interface {
+	// Lenders returns the ids of the other nodes that may have files, also of retired ones.
+	Lenders() []string
+	// FetchModel writes the file that a node has under that name.
+	FetchModel(ctx context.Context, node, name string, to io.Writer) error
+	// HoldsModel reports whether a node, which may be this one, has a file whole on its disk.
+	HoldsModel(ctx context.Context, node, name string) bool
+	// Voters returns the voting nodes and, during a change, those of the old group. ok is false
+	// unless this node is the primary.
+	Voters() (voters, outgoing []string, ok bool)
+}
+
+// Store has the models of one node. It is safe for concurrent use.
+type Store struct {
+	cfg     Config
+	shelf   shelf   // the files
+	loaded  cache   // the models in memory
+	uploads uploads // those that are under way, on the primary
+	// turns has a token for each inference or load that runs.
+	turns chan struct{}
+	// keeping and leading wake the two goroutines of Serve.
+	keeping, leading bell
+	// whole is true once the state has its private part, which it lacks during a recovery.
+	whole atomic.Bool
+	// surveyed is done when the folder was first compared with the ledger.
+	surveyed sync.Once
+
+	life context.Context
+	end  context.CancelFunc
+	mu   sync.Mutex // orders the start of work and the end of life
+	work sync.WaitGroup
+}
+
+// New makes a Store. It touches no file yet.
+func New(cfg Config) *Store {
+	s := &Store{
+		cfg: cfg, turns: make(chan struct{}, cfg.Limits.AtOnce),
+		keeping: make(bell, 1), leading: make(bell, 1),
+	}
+	s.shelf.init(&s.cfg)
+	s.loaded.init()
+	s.uploads.all = map[uploadID]*upload{}
+	s.life, s.end = context.WithCancel(context.Background())
+	return s
+}
+
+// Follow registers what the Store does when the state changes.
+func (s *Store) Follow(state *kv.Store) {
+	for _, table := range []string{tables.ModelsTable, keys.Name} {
+		state.OnApply(table, func(ledger.TxID, ledger.MapWrites) {
+			s.keeping.ring()
+			s.leading.ring()
+		})
+	}
+}
+
+// Serve keeps the files in step with the ledger until ctx ends. It needs the whole state.
+func (s *Store) Serve(ctx context.Context) {
+	s.shelf.removeUnfinished()
+	s.whole.Store(true)
+	s.start(func(ctx context.Context) { s.repeat(ctx, s.keeping, s.keep) })
+	s.start(func(ctx context.Context) { s.repeat(ctx, s.leading, s.lead) })
+	<-ctx.Done()
+	s.mu.Lock()
+	s.end()
+	s.mu.Unlock()
+	s.work.Wait()
+	s.uploads.drop(func(*upload) bool { return true })
+}
+
+// start runs f on a goroutine, unless the Store has ended.
+func (s *Store) start(f func(context.Context)) (started bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.life.Err() != nil {
+		return false
+	}
+	s.work.Go(func() { f(s.life) })
+	return true
+}
+
+// bell wakes one goroutine.
+type bell chan struct{}
+
+// ring never blocks.
+func (b bell) ring() {
+	select {
+	case b <- struct{}{}:
+	default:
+	}
+}
+
+// The pauses between two rounds of a goroutine. They are short after a change, and then grow.
+const (
+	shortPause = 20 * time.Millisecond
+	longPause  = time.Second
+)
+
+// repeat runs rounds until ctx ends. It logs an error once, however often it comes in a row.
+func (s *Store) repeat(ctx context.Context, wake bell, round func(context.Context) error) {
+	said := ""
+	for pause := longPause; ; pause = min(2*pause, longPause) {
+		if err := round(ctx); err == nil {
+			said = ""
+		} else if ctx.Err() == nil && err.Error() != said {
+			said = err.Error()
+			s.cfg.Log.Warn("the work on models is put off", "err", err)
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-wake:
+			pause = shortPause / 2
+		case <-time.After(pause):
+		}
+	}
+}

@@ -1,0 +1,270 @@
+// upload.go takes the file of a model in parts, on the primary. An upload lives in the memory of
+// that node until it is checked. After an election it begins again, under a new key.
+
+package models
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"net/http"
+	"sync"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/refusal"
+	"concordat/ledger/sealed"
+	"concordat/node/http/frontend"
+)
+
+// abandoned is the time without a part after which an upload is dropped.
+const abandoned = 10 * time.Minute
+
+// The states of a version's file, in their order.
+const (
+	stateWaiting   = "waiting" // for the first part
+	stateReceiving = "receiving"
+	stateChecking  = "checking"
+	stateRefused   = "refused" // the check failed; a first part begins again
+	stateCopying   = "copying" // to a majority of the nodes
+	stateReady     = "ready"
+)
+
+// progress tells how far the file of a version is.
+type progress struct {
+	State    string `json:"state"`
+	Received int64  `json:"received"` // the offset of the next part
+	Reason   string `json:"reason,omitempty"`
+}
+
+// uploadID names an upload. Each caller has its own, so that none can spoil another's.
+type uploadID struct {
+	digest string
+	size   int64
+	caller string
+}
+
+// upload is a file on its way to the ledger. Its fields are guarded by the lock of uploads.
+type upload struct {
+	id uploadID
+	progress
+	touched time.Time
+	draft   *draft
+	writer  *sealed.Writer
+}
+
+// uploads are those that this node has taken. One lock is enough: a part takes milliseconds.
+type uploads struct {
+	mu  sync.Mutex
+	all map[uploadID]*upload
+}
+
+// drop ends some uploads. Those that are being checked end by themselves.
+func (us *uploads) drop(which func(*upload) bool) {
+	us.mu.Lock()
+	defer us.mu.Unlock()
+	for _, u := range us.all {
+		if u.State != stateChecking && which(u) {
+			us.remove(u)
+		}
+	}
+}
+
+// remove needs the lock.
+func (us *uploads) remove(u *upload) {
+	u.draft.discard()
+	delete(us.all, u.id)
+}
+
+// progress returns how far a caller's upload is. It needs the lock of uploads.
+func (s *Store) progress(v *Version, caller string) progress {
+	kept := s.kept(v)
+	if u := s.uploads.all[uploadID{v.Digest, v.Size, caller}]; u != nil && kept == stateWaiting {
+		return u.progress
+	}
+	if kept == stateWaiting {
+		return progress{State: kept}
+	}
+	return progress{State: kept, Received: v.Size}
+}
+
+// kept returns the state of a version by the ledger and this node's copies. A file that this node
+// gets from nowhere counts as lost, so that it can be uploaded again.
+func (s *Store) kept(v *Version) string {
+	state := stateWaiting
+	for _, f := range v.stored.files() {
+		c, _ := s.shelf.get(f.Key.Name)
+		if f == v.stored.Ready && s.shelf.holds(f.Key.Name) {
+			return stateReady
+		}
+		if c.failed == nil {
+			state = stateCopying
+		}
+	}
+	return state
+}
+
+// receive takes one part. It ignores a part that is not needed, so that parts can be repeated.
+func (s *Store) receive(v *Version, caller string, offset int64, part []byte) (progress, error) {
+	s.uploads.mu.Lock()
+	defer s.uploads.mu.Unlock()
+	id, now := uploadID{v.Digest, v.Size, caller}, s.progress(v, caller)
+	switch {
+	case now.State == stateChecking || now.State == stateCopying || now.State == stateReady:
+		return now, nil
+	case offset == 0:
+		if err := s.begin(id); err != nil {
+			return now, err
+		}
+	case offset != now.Received:
+		return now, frontend.Errorf(http.StatusConflict, codeOffset,
+			"The next part begins at offset %d, not at %d.", now.Received, offset)
+	}
+	u := s.uploads.all[id]
+	if err := s.append(u, part); err != nil {
+		s.uploads.remove(u)
+		return now, err
+	}
+	return u.progress, nil
+}
+
+// codeOffset means that a part does not continue the upload.
+const codeOffset = "UploadOffsetMismatch"
+
+// begin replaces a caller's upload by an empty one, with a new key.
+func (s *Store) begin(id uploadID) error {
+	if old := s.uploads.all[id]; old != nil {
+		s.uploads.remove(old)
+	}
+	digest, err := hex.DecodeString(id.digest)
+	if err != nil || len(digest) != len(ledger.Digest{}) || hex.EncodeToString(digest) != id.digest {
+		return fmt.Errorf("%w: the voted digest is no SHA-256", sealed.ErrContent)
+	}
+	d, err := s.shelf.begin(sealed.FileSize(id.size))
+	if err != nil {
+		return err
+	}
+	w, err := sealed.NewWriter(d, s.cfg.Random, ledger.Digest(digest), id.size)
+	if err != nil {
+		d.discard()
+		return err
+	}
+	s.uploads.all[id] = &upload{id: id, draft: d, writer: w}
+	return nil
+}
+
+// append seals a part. The last one starts the check.
+func (s *Store) append(u *upload, part []byte) error {
+	if _, err := u.writer.Write(part); err != nil {
+		return err
+	}
+	u.progress = progress{State: stateReceiving, Received: u.writer.Written()}
+	if u.touched = s.cfg.Now(); u.Received < u.id.size {
+		return nil
+	}
+	key, err := u.writer.Key()
+	if err != nil {
+		return err
+	}
+	u.State = stateChecking
+	if !s.start(func(ctx context.Context) { s.conclude(u, s.admit(ctx, u.draft, key)) }) {
+		return errBusy
+	}
+	return nil
+}
+
+// admit loads an uploaded file, and writes its key to the ledger. The answer to the last part does
+// not wait for that, because a backup that forwarded it waits only for seconds.
+func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key) (err error) {
+	s.shelf.expect(key.Name, unnamed)
+	defer func() {
+		if err != nil {
+			err = errors.Join(err, s.shelf.remove(key.Name))
+		}
+	}()
+	if err := d.publish(key.Name); err != nil {
+		return err
+	}
+	f := &file{Key: key}
+	e, err := s.load(ctx, f)
+	if err != nil {
+		return err
+	}
+	f.Memory, f.Neural = e.model.Memory(), e.model.NeedsFastKernels()
+	s.loaded.leave(e)
+	id, err := s.record(f)
+	if err == nil {
+		s.shelf.update(key.Name, func(c *copyOf) { c.from = id.Seqno })
+	}
+	return err
+}
+
+// errNotRecorded ends an upload whose key did not get onto the ledger.
+var errNotRecorded = errors.New("the key of the file was not written")
+
+// record writes the key of a checked file.
+func (s *Store) record(f *file) (id ledger.TxID, err error) {
+	const attempts = 10
+	l, digest := s.cfg.Ledger(), f.Key.Name.Content.Hex()
+	for range attempts {
+		tx := l.Begin()
+		row, _, err := keys.Get(tx, digest)
+		if row.Copying = f; err == nil {
+			err = keys.Put(tx, digest, row)
+		}
+		if err != nil {
+			tx.Release()
+			return id, err
+		}
+		if id, err = l.Submit(tx, frontend.SubmitOptions{Awaited: true}); err == nil {
+			return id, nil
+		} else if !errors.Is(err, refusal.ErrConflict) {
+			return id, fmt.Errorf("%w: %w", errNotRecorded, err)
+		}
+	}
+	return id, errNotRecorded
+}
+
+// conclude ends the check of an upload. Only a refusal is kept, for the caller to read. After an
+// election the caller finds no upload, and begins again.
+func (s *Store) conclude(u *upload, err error) {
+	s.uploads.mu.Lock()
+	defer s.uploads.mu.Unlock()
+	if err == nil {
+		s.uploads.remove(u)
+		return
+	}
+	s.cfg.Log.Warn("an uploaded model was not taken", "digest", u.id.digest, "err", private(err))
+	if errors.Is(err, errNotRecorded) {
+		s.uploads.remove(u)
+		return
+	}
+	u.draft.discard()
+	u.progress = progress{State: stateRefused, Reason: answerTo(err).Message}
+	u.touched = s.cfg.Now()
+}
+
+// private returns an error for the log. The host reads that, and must not learn what is in a model.
+func private(err error) error {
+	if e := (*frontend.Error)(nil); errors.As(err, &e) {
+		return errors.New(e.Code)
+	}
+	return err
+}
+
+// answerTo returns the answer to an upload that failed.
+func answerTo(err error) (e *frontend.Error) {
+	switch {
+	case errors.As(err, &e):
+		return e
+	case errors.Is(err, sealed.ErrContent):
+		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput,
+			"The upload is dropped, because %v: upload the file that members voted in.", err)
+	case errors.Is(err, errNoRoom):
+		return frontend.Errorf(http.StatusInsufficientStorage, frontend.CodeInsufficientStorage,
+			"The upload is dropped, because on the primary %v.", err)
+	}
+	return frontend.Errorf(http.StatusInternalServerError, frontend.CodeInternalError,
+		"The upload is dropped, because the primary cannot keep the file: %v.", err)
+}
