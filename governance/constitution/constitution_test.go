@@ -45,7 +45,7 @@ func TestDefaultsPassTheirOwnCheck(t *testing.T) {
 func TestFilesHaveTheNamesOfTheStartCommand(t *testing.T) {
 	want := []string{
 		"validate.js", "apply.js", "resolve.js", "actions.js", "replacement.js",
-		"renewal.js", "virtual.js", "roles.js",
+		"renewal.js", "models.js", "virtual.js", "roles.js",
 	}
 	for i, f := range append(constitution.Files(), constitution.Virtual(), constitution.Roles()) {
 		if f.Name != want[i] || f.Text == "" {
@@ -71,9 +71,9 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 	for text, want := range map[string][]string{
 		older: {
 			"set_node_replacement", "remove_node_replacement",
-			"set_certificate_renewal", "remove_certificate_renewal",
+			"set_certificate_renewal", "remove_certificate_renewal", "set_model", "remove_model",
 		},
-		some:                   {"set_certificate_renewal", "remove_certificate_renewal"},
+		some:                   {"set_certificate_renewal", "remove_certificate_renewal", "set_model", "remove_model"},
 		constitution.Default(): nil,
 	} {
 		if got := constitution.Missing(text); !slices.Equal(got, want) {

@@ -147,6 +147,39 @@ var table = []Action{
 	},
 
 	{
+		Name: "set_model", Topic: Models,
+		About: "Vote a version of a model in, or change its terms",
+		title: "Set model {name}", tell: setModel, check: checkModel,
+		Fields: []Field{
+			modelName,
+			{Name: "digest", Kind: Hex, Digits: idDigits, Needed: true, Example: "37e7…", About: "the SHA-256 of the ONNX file"},
+			{Name: "size", Kind: Number, Least: 1, Most: maxModelSize, Needed: true, Example: "2186105", About: "the bytes of that file"},
+			{Name: "licence", Kind: Text, Needed: true, Example: "Apache-2.0", About: "the terms under which the consortium uses the model"},
+			{Name: "users", Flag: "user", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "carol_cert.pem", About: "a user who may call it: an id or a certificate"},
+			{Name: "all_users", Kind: Switch, Default: "false", Example: "true", About: "every user may call it"},
+			{Name: "members", Flag: "member", Kind: HexList, Digits: idDigits, Of: "member", Default: "none", Example: "alice_cert.pem", About: "a member who may call it: an id or a certificate"},
+			{Name: "all_members", Kind: Switch, Default: "false", Example: "true", About: "every active member may call it"},
+			{Name: "token_issuer", Kind: Text, Default: "none", Example: "https://issuer.example", About: "bearers of this issuer's tokens may call it; see set_jwt_issuer"},
+			{Name: "token_audience", Kind: Text, Example: "loans", About: "the audience that these tokens must name"},
+			{Name: "app", Kind: Switch, Default: "false", Example: "true", About: "the service's application may call it"},
+			{Name: "anyone", Kind: Switch, Default: "false", Example: "true", About: "anybody may call it, without credentials"},
+			{Name: "executor", Kind: Choice, Choices: []string{"concordat-onnx/1"}, Default: "concordat-onnx/1", Example: "concordat-onnx/1", About: "the arithmetic by which it is run"},
+			{Name: "record", Kind: Choice, Choices: []string{"digests", "tensors"}, Default: "digests", Example: "tensors", About: "what the ledger keeps of each call"},
+			{Name: "auditors", Flag: "auditor", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "erin_cert.pem", About: "a user or member who may read what was kept: an id or a certificate"},
+			{Name: "owner", Kind: ID, Of: "user", Default: "only members", Example: "carol_cert.pem", About: "a user who may upload the file"},
+			{Name: "standby", Kind: Switch, Default: "false", Example: "true", About: "answer only calls that name this version"},
+		},
+	},
+	{
+		Name: "remove_model", Topic: Models, About: "Remove a model, or one of its versions",
+		title: "Remove model {name}", tell: removeModel, subject: "model",
+		Fields: []Field{
+			modelName,
+			{Name: "digest", Kind: Hex, Digits: idDigits, Default: "all versions", Example: "37e7…", About: "the version to remove"},
+		},
+	},
+
+	{
 		Name: "transition_service_to_open", Topic: Service, About: "Open the service to users",
 		title: "Open the service",
 		tells: "Opens the service of {next_service_identity} to users.",

@@ -88,6 +88,8 @@ func (f *Field) wants() string {
 	switch f.Kind {
 	case Choice:
 		return "one of " + strings.Join(f.Choices, ", ")
+	case Name:
+		return "at most 64 letters, digits, '.', '_' and '-', with a letter or digit first"
 	case Number:
 		return f.bounds()
 	case Switch:
@@ -131,6 +133,8 @@ func (f *Field) checkText(s string) string {
 	switch f.Kind {
 	case Text, Script:
 		good = true
+	case Name:
+		good = validName.MatchString(s)
 	case Choice:
 		good = slices.Contains(f.Choices, s)
 	case Hex:

@@ -39,6 +39,7 @@ type Topic string
 const (
 	People       Topic = "Members and users"
 	Apps         Topic = "The application"
+	Models       Topic = "Models"
 	Service      Topic = "The service"
 	Secrets      Topic = "Recovery shares and secrets"
 	Nodes        Topic = "Nodes"
@@ -49,7 +50,7 @@ const (
 
 // Topics returns all topics in order.
 func Topics() []Topic {
-	return []Topic{People, Apps, Service, Secrets, Nodes, Certificates, Tokens, Code}
+	return []Topic{People, Apps, Models, Service, Secrets, Nodes, Certificates, Tokens, Code}
 }
 
 // Field is an argument of an action.
@@ -80,6 +81,7 @@ type Kind string
 // Kinds of fields.
 const (
 	Text        Kind = "text"
+	Name        Kind = "name" // of letters, digits and few other signs
 	Choice      Kind = "choice"
 	Number      Kind = "number" // a whole one
 	Switch      Kind = "switch" // true or false
@@ -140,9 +142,9 @@ func (a *Action) Field(name string) *Field {
 
 // forms are the words for kinds in usage lines. All others are JSON.
 var forms = map[Kind]string{
-	Text: "TEXT", Choice: "TEXT", Hex: "TEXT", ID: "ID", Time: "TIME", Certificate: "CERTIFICATE",
-	Identity: "CERTIFICATE", Key: "KEY", Script: "FILE", Application: "JSON_FILE",
-	KeySet: "JSON_FILE",
+	Text: "TEXT", Name: "TEXT", Choice: "TEXT", Hex: "TEXT", ID: "ID", Time: "TIME",
+	Certificate: "CERTIFICATE", Identity: "CERTIFICATE", Key: "KEY", Script: "FILE",
+	Application: "JSON_FILE", KeySet: "JSON_FILE",
 }
 
 // Form returns the word for the field's value in usage lines.

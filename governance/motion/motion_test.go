@@ -132,7 +132,7 @@ func values(t *testing.T, f *motion.Field, rsa string) []string {
 	hex := strings.Repeat("0f", max(f.Digits, 4)/2)
 	good := map[motion.Kind]any{
 		motion.Text: "https://x.example", motion.Number: max(f.Least, 1), motion.Switch: true,
-		motion.Hex: hex, motion.ID: id, motion.Time: "2026-01-31T00:00:00Z",
+		motion.Name: "a-1", motion.Hex: hex, motion.ID: id, motion.Time: "2026-01-31T00:00:00Z",
 		motion.List: []string{"a"}, motion.HexList: []string{hex},
 		motion.Data:        map[string]string{"a": "b"},
 		motion.Numbers:     map[string]int{"boot_loader": 1, "tee": 0, "snp": 2, "microcode": 3},

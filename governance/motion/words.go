@@ -126,7 +126,7 @@ func (a *Action) show(name string, args Args, brief bool) string {
 	}
 	s := ""
 	switch f.Kind {
-	case Text, Choice, Hex, Time:
+	case Text, Name, Choice, Hex, Time:
 		s = args.text(name)
 	case ID:
 		s = plainID(args.text(name))
