@@ -1,10 +1,11 @@
 // Package backup copies the committed data of a service to another place while the service runs:
-// chunks of the ledger and snapshots. It verifies each file before it keeps it.
+// chunks of the ledger, snapshots and models. It verifies each file before it keeps it.
 //
 // A backup is a directory or a bucket that looks like a node's folders:
 //
 //	ledger/ledger_1-10.committed …   every chunk from the first on
 //	snapshots/snapshot_8_9.committed …
+//	models/37e7…-9a01….sealed …
 //	service_cert.pem                 of the service that signed last
 //	backup.json                      how far it reaches, and what the next run must know
 //
@@ -47,6 +48,7 @@ var ErrNotFound = errors.New("not found")
 const (
 	ledgerFolder   = "ledger"
 	snapshotFolder = "snapshots"
+	modelFolder    = "models"
 	manifestName   = "backup.json"
 	certName       = "service_cert.pem"
 )
@@ -74,7 +76,9 @@ type Source interface {
 	Chunk(ctx context.Context, seqno ledger.Seqno) (Object, error)
 	// Snapshots returns the committed snapshots, newest first.
 	Snapshots(ctx context.Context) ([]Object, error)
-	// Fetch writes the content of a file that Chunk or Snapshots returned.
+	// Models returns the sealed files of models. It may return other files, too.
+	Models(ctx context.Context) ([]Object, error)
+	// Fetch writes the content of a file that one of the above returned.
 	Fetch(ctx context.Context, o Object, to io.Writer) error
 	// Reach returns the last seqno that can be fetched, 0 if unknown.
 	Reach(ctx context.Context) ledger.Seqno
@@ -106,6 +110,8 @@ type manifest struct {
 	Point  *audit.Point `json:"point"`
 	// Services are the certificates of all services that wrote the ledger, oldest first.
 	Services []string `json:"services"`
+	// Models are the names of the files of models that were copied.
+	Models []string `json:"models,omitempty"`
 }
 
 // Progress tells how far a run is.
@@ -136,7 +142,8 @@ type Result struct {
 	Root     ledger.Digest
 	Chunks   int // copied in this run
 	Bytes    int64
-	Snapshot string // copied in this run
+	Snapshot string   // copied in this run
+	Models   []string // likewise
 	// Waiting is the newest snapshot, if no committed chunk reaches it yet. It is copied when one
 	// does.
 	Waiting string
@@ -149,7 +156,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &run{Job: j, at: m.Point, services: m.Services}
+	r := &run{Job: j, at: m.Point, services: m.Services, models: m.Models}
 	r.result.Lag.Open = j.From.EndChunk(ctx)
 	r.target = j.From.Reach(ctx)
 	chunkErr := r.chunks(ctx)
@@ -167,7 +174,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return &r.result, err
 	}
-	err = r.snapshot(ctx)
+	err = errors.Join(r.snapshot(ctx), r.copyModels(ctx))
 	r.result.Last, r.result.Root = r.at.Last, r.at.Root
 	r.result.Lag.Rest, r.result.Lag.Unknown = j.From.Rest(ctx, r.at.Last.Seqno)
 	return &r.result, err
@@ -211,6 +218,7 @@ type run struct {
 	unsaved int64
 	// services wrote the ledger, one after the other.
 	services []string
+	models   []string // as in the manifest
 	target   ledger.Seqno
 	result   Result
 }
@@ -290,7 +298,7 @@ func fetch(ctx context.Context, from fetcher, o Object, file string) (int64, err
 	return size, errors.Join(err, seekErr, out.Close())
 }
 
-// save writes backup.json.
+// save writes the certificate and backup.json, if there are new chunks.
 func (r *run) save(ctx context.Context) error {
 	if r.at == nil || r.at == r.saved || r.result.Chunks == 0 {
 		return nil
@@ -300,15 +308,20 @@ func (r *run) save(ctx context.Context) error {
 			return err
 		}
 	}
-	b, err := json.MarshalIndent(manifest{format, r.at.Last.String(), r.at, r.services}, "", " ")
-	if err != nil {
-		return err
-	}
-	if err := r.To.Replace(ctx, manifestName, append(b, '\n')); err != nil {
+	if err := r.saveManifest(ctx); err != nil {
 		return err
 	}
 	r.saved, r.unsaved = r.at, 0
 	return nil
+}
+
+func (r *run) saveManifest(ctx context.Context) error {
+	m := manifest{format, r.at.Last.String(), r.at, r.services, r.models}
+	b, err := json.MarshalIndent(m, "", " ")
+	if err != nil {
+		return err
+	}
+	return r.To.Replace(ctx, manifestName, append(b, '\n'))
 }
 
 // readBack checks whether the store has the newest chunk, and whether the service signed it, and so

@@ -20,6 +20,8 @@ type Folders struct {
 	ledger    []string // its ledger directory, and read-only ones
 	snapshots []string
 	chunks    []located // committed ones, by first seqno
+	// ModelDirs have the sealed files of models. They need not exist.
+	ModelDirs []string
 	// NodeSignatures is as in Job, for Signed.
 	NodeSignatures bool
 }
@@ -120,7 +122,7 @@ func (f *Folders) Snapshots(context.Context) ([]Object, error) {
 
 // Fetch implements Source. The name must be a listed one.
 func (f *Folders) Fetch(_ context.Context, o Object, to io.Writer) error {
-	for _, dir := range slices.Concat(f.ledger, f.snapshots) {
+	for _, dir := range slices.Concat(f.ledger, f.snapshots, f.ModelDirs) {
 		in, err := os.Open(filepath.Join(dir, o.Name))
 		if errors.Is(err, os.ErrNotExist) {
 			continue

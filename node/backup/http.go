@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/sealed"
 	"concordat/node/client"
 )
 
@@ -35,6 +36,9 @@ var (
 		"/node/ledger_chunk?since=",
 	}
 	snapshotShelf = shelf{"snapshots", "x-ms-ccf-snapshot-name", "SnapshotRead", "/node/snapshot"}
+	modelShelf    = shelf{
+		"models", "x-concordat-model-file-name", "LedgerChunkRead", "/node/model_files",
+	}
 )
 
 // Chunk implements Source.
@@ -105,6 +109,9 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 	if first, ok := strings.CutPrefix(o.Name, "ledger_"); ok {
 		first, _, _ = strings.Cut(first, "-")
 		s, path = &chunkShelf, chunkShelf.path+first
+	}
+	if _, ok := sealed.ParseName(o.Name); ok {
+		s, path = &modelShelf, modelShelf.path+"/"+o.Name
 	}
 	for at := int64(0); at < o.Size; {
 		end := min(at+block, o.Size)

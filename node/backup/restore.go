@@ -37,6 +37,7 @@ type Verdict struct {
 	Bytes     int64
 	Entries   uint64
 	Snapshots []string // those proven by the ledger, oldest first
+	Models    []string // the names of their sealed files
 	Service   []byte   // the certificate of the service that signed last
 }
 
@@ -45,9 +46,10 @@ func (c *Check) Verify(ctx context.Context) (*Verdict, error) {
 	return c.all(ctx, nil)
 }
 
-// Restore verifies a backup and writes it into a folder of this machine. Its folders ledger and
-// snapshots are like a node's, and serve to recover the service. Its service_cert.pem is the
-// previous identity that a recovery asks for. Files of an interrupted restore are checked and kept.
+// Restore verifies a backup and writes it into a folder of this machine. Its folders ledger,
+// snapshots and models are like a node's, and serve to recover the service. Its service_cert.pem is
+// the previous identity that a recovery asks for. Files of an interrupted restore are checked and
+// kept.
 func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
 	if err := fits(ctx, c.From, to); err != nil {
 		return nil, err
@@ -98,7 +100,7 @@ type pass struct {
 	verdict  Verdict
 }
 
-// all audits the chunks in order, and then the snapshots. It passes each good file to keep.
+// all audits the chunks in order, and then snapshots and models. It passes good files to keep.
 func (c *Check) all(ctx context.Context, keep func(name, file string) error) (*Verdict, error) {
 	m, err := load(ctx, c.From)
 	if err != nil {
@@ -131,7 +133,10 @@ func (c *Check) all(ctx context.Context, keep func(name, file string) error) (*V
 	}
 	v := &p.verdict
 	v.Last, v.Root, v.Service = p.at.Last, p.at.Root, p.at.ServiceCert()
-	return v, p.snapshots(ctx, snapshots)
+	if err := p.snapshots(ctx, snapshots); err != nil {
+		return v, err
+	}
+	return v, p.models(ctx, m.Models)
 }
 
 // chunk audits the next chunk.

@@ -19,6 +19,7 @@ import (
 	"concordat/node/backup"
 	"concordat/node/cli/shell"
 	"concordat/node/client"
+	"concordat/node/config"
 	"concordat/node/credential"
 )
 
@@ -40,10 +41,10 @@ const placeHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with -
 	"(AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN) or from --s3-keys FILE, never from the command line."
 
 type runFlags struct {
-	ledger, snapshots []string
-	url, cert         string
-	place             placeFlags
-	limits            limits
+	ledger, snapshots, models []string
+	url, cert                 string
+	place                     placeFlags
+	limits                    limits
 }
 
 func (a app) runCmd() *cobra.Command {
@@ -51,7 +52,7 @@ func (a app) runCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "run PLACE",
 		Short: "Copy new chunks and the newest snapshot",
-		Long: "Copies committed chunks and the newest snapshot, from the folders of a node (--ledger, --snapshots) or over HTTP from\n" +
+		Long: "Copies committed chunks, the newest snapshot and models, from the folders of a node (--ledger, --snapshots) or over HTTP from\n" +
 			"a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The node may be running. Files\n" +
 			"that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After an interruption, run\n" +
 			"the command again to continue.\n\n" +
@@ -72,6 +73,8 @@ func (a app) runCmd() *cobra.Command {
 		"ledger directory of the node, and its read-only ones; may be repeated")
 	c.Flags().StringArrayVar(&f.snapshots, "snapshots", nil,
 		"snapshot directory of the node; may be repeated")
+	c.Flags().StringArrayVar(&f.models, "models", nil,
+		"directory of the node's models; may be repeated (default: models beside the first --ledger)")
 	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
 		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
 	f.place.add(c, a.Env, &f.cert)
@@ -115,7 +118,7 @@ func (a app) run(ctx context.Context, f *runFlags, place string) error {
 	now := time.Now()
 	out := &ran{
 		place, r.Last.String(), r.Root.Hex(), r.Chunks, r.Bytes, r.Snapshot,
-		r.Waiting, newBehind(&r.Lag),
+		r.Waiting, r.Models, newBehind(&r.Lag),
 	}
 	err = a.Print(out, func(w io.Writer) {
 		out.write(w)
@@ -140,7 +143,10 @@ func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Sourc
 		if err != nil {
 			return nil, nil, err
 		}
-		folders.NodeSignatures = f.place.nodes
+		folders.NodeSignatures, folders.ModelDirs = f.place.nodes, f.models
+		if len(f.models) == 0 {
+			folders.ModelDirs = []string{config.ModelsBeside(f.ledger[0])}
+		}
 		return folders, func() {}, folders.Signed(staging, cert)
 	}
 	if f.url == "" {
@@ -197,13 +203,14 @@ func (a app) copied(verb string) func(backup.Progress) {
 
 // ran is the output of backup run.
 type ran struct {
-	Place    string `json:"place"`
-	Last     string `json:"last"`
-	Root     string `json:"root"`
-	Chunks   int    `json:"chunks_copied"`
-	Bytes    int64  `json:"bytes_copied"`
-	Snapshot string `json:"snapshot_copied,omitempty"`
-	Waiting  string `json:"snapshot_waiting,omitempty"`
+	Place    string   `json:"place"`
+	Last     string   `json:"last"`
+	Root     string   `json:"root"`
+	Chunks   int      `json:"chunks_copied"`
+	Bytes    int64    `json:"bytes_copied"`
+	Snapshot string   `json:"snapshot_copied,omitempty"`
+	Waiting  string   `json:"snapshot_waiting,omitempty"`
+	Models   []string `json:"models_copied,omitempty"`
 	behind
 }
 
@@ -212,6 +219,9 @@ func (r *ran) write(w io.Writer) {
 		r.Chunks, r.Bytes, r.Root)
 	if r.Snapshot != "" {
 		fmt.Fprintf(w, "  copied %s\n", r.Snapshot)
+	}
+	for _, name := range r.Models {
+		fmt.Fprintf(w, "  copied the model %.64s\n", name)
 	}
 	if r.Waiting != "" {
 		fmt.Fprintf(w, "  %s is not copied yet: the backup lacks the chunks up to it\n", r.Waiting)
@@ -259,7 +269,7 @@ func (a app) restoreCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "restore PLACE DIR",
 		Short: "Restore a backup, to recover the service from it",
-		Long: "Writes DIR/ledger, DIR/snapshots and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
+		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
 			"last: if it exists, the folder is complete. After an interruption, run the same command again to continue.\n\n" + placeHelp,
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    shell.ExactArgs(2, "the place of the backup and a folder"),
@@ -320,6 +330,7 @@ type checked struct {
 	Bytes     int64        `json:"bytes"`
 	Entries   ledger.Seqno `json:"entries"`
 	Snapshots []string     `json:"snapshots"`
+	Models    []string     `json:"models,omitempty"`
 }
 
 func verdict(place, folder string, v *backup.Verdict) *checked {
@@ -328,7 +339,7 @@ func verdict(place, folder string, v *backup.Verdict) *checked {
 	}
 	return &checked{
 		place, true, folder, v.Last.String(), v.Root.Hex(), v.Chunks, v.Bytes, v.Entries,
-		append([]string{}, v.Snapshots...),
+		append([]string{}, v.Snapshots...), v.Models,
 	}
 }
 
@@ -336,6 +347,9 @@ func (c *checked) write(w io.Writer) {
 	fmt.Fprintf(w,
 		"the backup is valid: %d entries in %d chunks, up to %s, and %d snapshots; %d bytes\n  root %s\n",
 		c.Entries, c.Chunks, c.Last, len(c.Snapshots), c.Bytes, c.Root)
+	for _, name := range c.Models {
+		fmt.Fprintf(w, "  model %.64s\n", name)
+	}
 	if c.Folder != "" {
 		fmt.Fprintf(w,
 			"restored to %s: recover from it with ledger.directory and snapshots.directory there, and its service_cert.pem as the previous identity\n", c.Folder)

@@ -1,0 +1,145 @@
+// models.go copies the sealed files of models. Their keys are in the private part of the ledger, so
+// a backup cannot tell which files the service needs. It checks each one against the digest in its
+// name; a node checks that name against the ledger.
+
+package backup
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"concordat/ledger/sealed"
+)
+
+// Models implements Source.
+func (f *Folders) Models(ctx context.Context) (list []Object, err error) {
+	for _, dir := range f.ModelDirs {
+		files, err := Dir(dir).List(ctx, "")
+		if err != nil {
+			return nil, fmt.Errorf("a directory of models: %w", err)
+		}
+		list = append(list, files...)
+	}
+	return list, nil
+}
+
+// Models implements Source. A node of an older release has none.
+func (r *Remote) Models(ctx context.Context) (list []Object, err error) {
+	var answer struct{ Files map[string]int64 }
+	a, err := r.Client.Do(ctx, http.MethodGet, modelShelf.path, nil, nil)
+	if err != nil || unserved(a) {
+		return nil, err
+	}
+	if err = a.Err(); err == nil {
+		err = json.Unmarshal(a.Body, &answer)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", modelShelf.path, err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(answer.Files)) {
+		list = append(list, Object{name, answer.Files[name]})
+	}
+	return list, nil
+}
+
+// copyModels copies the files that the backup lacks. After an error it goes on with the next one.
+func (r *run) copyModels(ctx context.Context) error {
+	list, err := r.From.Models(ctx)
+	if err != nil {
+		return err
+	}
+	have, err := r.To.List(ctx, modelFolder)
+	if err != nil {
+		return err
+	}
+	before := len(r.models)
+	for _, o := range list {
+		if _, ok := sealed.ParseName(o.Name); !ok {
+			continue
+		}
+		if !slices.ContainsFunc(have, func(x Object) bool { return x.Name == o.Name }) {
+			if failed := r.copyModel(ctx, o); failed != nil {
+				err = errors.Join(err, fmt.Errorf("%s: %w", o.Name, failed))
+				continue
+			}
+			have = append(have, o)
+		}
+		if !slices.Contains(r.models, o.Name) {
+			r.models = append(r.models, o.Name)
+		}
+	}
+	if len(r.models) == before {
+		return err
+	}
+	return errors.Join(err, r.saveManifest(context.WithoutCancel(ctx)))
+}
+
+func (r *run) copyModel(ctx context.Context, o Object) error {
+	dir, err := os.MkdirTemp(r.Staging, "model-")
+	if err != nil {
+		return fmt.Errorf("a folder for temporary files: %w", err)
+	}
+	defer os.RemoveAll(dir)
+	file := filepath.Join(dir, o.Name)
+	size, err := fetch(ctx, r.From, o, file)
+	if err == nil {
+		err = checkModel(file)
+	}
+	if err == nil {
+		err = r.To.Put(ctx, modelFolder+"/"+o.Name, file)
+	}
+	if err == nil {
+		r.result.Models = append(r.result.Models, o.Name)
+		r.result.Bytes += size
+	}
+	return err
+}
+
+// checkModel compares a file with the digest in its name.
+func checkModel(file string) error {
+	n, _ := sealed.ParseName(filepath.Base(file)) // no file has the digest of a wrong name
+	in, err := os.Open(file)
+	if err != nil {
+		return err
+	}
+	defer in.Close()
+	if err = n.Check(in); errors.Is(err, sealed.ErrDamaged) {
+		return fmt.Errorf("%w: %w: take the file of another node", ErrRefused, err)
+	}
+	return err
+}
+
+// models checks the files of models, and that those are there that backup.json names.
+func (p *pass) models(ctx context.Context, promised []string) error {
+	list, err := p.From.List(ctx, modelFolder)
+	if err != nil {
+		return err
+	}
+	v := &p.verdict
+	for _, o := range list {
+		if _, ok := sealed.ParseName(o.Name); !ok {
+			return fmt.Errorf("%w: %s is no file of a model: somebody else wrote it into the backup",
+				ErrRefused, o.Name)
+		}
+		if err := p.one(ctx, modelFolder, o.Name, func(dir string) error {
+			return checkModel(filepath.Join(dir, o.Name))
+		}); err != nil {
+			return fmt.Errorf("%s: %w", o.Name, err)
+		}
+		v.Models = append(v.Models, o.Name)
+	}
+	slices.Sort(v.Models)
+	for _, name := range promised {
+		if !slices.Contains(v.Models, name) {
+			return fmt.Errorf("%w: %s names the model %.140q, but its file is missing: run the backup again, or take the name out of the list", ErrRefused, manifestName, name)
+		}
+	}
+	return nil
+}
