@@ -17,6 +17,7 @@ import (
 
 	"concordat/node/cli/browse"
 	"concordat/node/cli/gov"
+	"concordat/node/cli/model"
 	"concordat/node/cli/operate"
 	"concordat/node/cli/recover"
 	"concordat/node/cli/shell"
@@ -169,8 +170,8 @@ func (a *app) root() *cobra.Command {
 	}
 	root.AddCommand(
 		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), browse.Console(a.App),
-		a.appCmd(), a.callCmd(), a.ledgerCmd(), browse.Explore(a.App), a.receiptCmd(),
-		snapshotCommand(a.App), recover.Backup(a.App), recover.Command(a.App),
+		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), browse.Explore(a.App),
+		a.receiptCmd(), snapshotCommand(a.App), recover.Backup(a.App), recover.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
 		operate.UpgradeCommand(a.App), a.versionCmd(),
 	)

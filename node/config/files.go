@@ -19,6 +19,9 @@ func (f Folder) Path(name string) string {
 	return filepath.Join(string(f), name)
 }
 
+// ModelsBeside returns the default folder of models for a folder of the ledger.
+func ModelsBeside(ledger string) string { return filepath.Join(ledger, "..", "models") }
+
 // maxNamed bounds each file that the configuration names, in bytes.
 const maxNamed = 64 << 20
 

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"math"
 	"os"
-	"path/filepath"
 	"runtime"
 	"runtime/debug"
 
@@ -19,7 +18,7 @@ func newModels(c *Config) *models.Store {
 	file, m := c.Settings, &c.Settings.Models
 	dir := c.Folder.Path(m.Directory)
 	if dir == "" {
-		dir = filepath.Join(c.Folder.Path(file.Ledger.Directory), "..", "models")
+		dir = config.ModelsBeside(c.Folder.Path(file.Ledger.Directory))
 	}
 	var others []string
 	for _, name := range m.ReadOnly {
@@ -29,7 +28,7 @@ func newModels(c *Config) *models.Store {
 	memory := upkeep.Memory(os.DirFS("/"), debug.SetMemoryLimit(-1))
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, Room: disk.Room,
-		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: onnx.FastKernels(),
+		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: true,
 		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
 	})
 }

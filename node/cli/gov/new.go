@@ -41,13 +41,7 @@ func (a app) newCmd() *cobra.Command {
 	for _, topic := range motion.Topics() {
 		c.AddGroup(&cobra.Group{ID: string(topic), Title: string(topic) + ":"})
 	}
-	m.flags.Service.Add(c, a.Env)
-	m.flags.AddExpired(c)
-	m.flags.addKeys(c)
-	m.flags.addPrepare(c)
-	m.flags.addOwn(c)
-	c.Flags().StringVar(&m.addTo, "add-to", "",
-		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
+	m.addFlags(c)
 	c.PersistentFlags().AddFlagSet(c.Flags())
 	list := c.RunE
 	c.RunE = func(c *cobra.Command, args []string) error {
@@ -57,6 +51,26 @@ func (a app) newCmd() *cobra.Command {
 		return list(c, args)
 	}
 	return c
+}
+
+// Action returns the command of `concordat gov new` for one action, to stand in another group.
+func Action(of *shell.App, name string) *cobra.Command {
+	m := &maker{app: app{of}}
+	c := m.command(motion.Find(name))
+	c.GroupID = ""
+	m.addFlags(c)
+	return c
+}
+
+// addFlags declares the flags that say what becomes of the action.
+func (m *maker) addFlags(c *cobra.Command) {
+	m.flags.Service.Add(c, m.Env)
+	m.flags.AddExpired(c)
+	m.flags.addKeys(c)
+	m.flags.addPrepare(c)
+	m.flags.addOwn(c)
+	c.Flags().StringVar(&m.addTo, "add-to", "",
+		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
 }
 
 // command returns the command for one action, with a flag for each field.

@@ -182,7 +182,7 @@ func (w *world) oneTooMany() {
 // older returns the constitution of a service that began before there were such rules.
 func older() (texts []string) {
 	for _, f := range append(constitution.Files(), constitution.Virtual()) {
-		if f.Name != "replacement.js" && f.Name != "renewal.js" {
+		if f.Name != "replacement.js" && f.Name != "renewal.js" && f.Name != "models.js" {
 			texts = append(texts, f.Text)
 		}
 	}
