@@ -1,0 +1,110 @@
+package neural
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"concordat/js-apps/onnx/kernel"
+	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
+)
+
+// The sizes of tasks. Each takes some tens of microseconds: long beside the cost of handing it
+// out, and short enough for the threads to end together.
+const (
+	taskElements = 1 << 14 // of work that goes element by element
+	taskProducts = 1 << 21 // multiplications in a product
+)
+
+// parallel calls f for the tasks 0..count-1, on up to c.Threads goroutines, until the run is to
+// stop. worker numbers the goroutines from 0.
+func parallel(c *op.Call, count int, f func(worker, task int)) error {
+	var shared struct {
+		next    atomic.Int64
+		helpers sync.WaitGroup
+		panic   atomic.Pointer[any]
+	}
+	work := func(worker int) {
+		for c.Err() == nil {
+			task := int(shared.next.Add(1)) - 1
+			if task >= count {
+				return
+			}
+			f(worker, task)
+		}
+	}
+	defer shared.helpers.Wait() // also if f panics
+	for worker := 1; worker < min(c.Threads, count); worker++ {
+		shared.helpers.Go(func() {
+			defer func() {
+				if p := recover(); p != nil {
+					shared.panic.Store(&p)
+				}
+			}()
+			work(worker)
+		})
+	}
+	work(0)
+	shared.helpers.Wait()
+	if p := shared.panic.Load(); p != nil {
+		panic(*p) // on the goroutine of the run, where it does not end the process
+	}
+	return c.Err()
+}
+
+// spread calls f for ranges of count items, each of which has size elements.
+func spread(c *op.Call, count, size int, f func(worker, from, to int)) error {
+	step := max(1, taskElements/max(size, 1))
+	return parallel(c, ceilDiv(count, step), func(worker, task int) {
+		f(worker, task*step, min(count, (task+1)*step))
+	})
+}
+
+// each is spread for a function of one item.
+func each(c *op.Call, count, size int, f func(worker, i int)) error {
+	return spread(c, count, size, func(worker, from, to int) {
+		for i := from; i < to; i++ {
+			f(worker, i)
+		}
+	})
+}
+
+func ceilDiv(a, b int) int { return (a + b - 1) / b }
+
+// A grid is count products of m rows of k elements with k rows of n elements.
+type grid struct{ count, m, k, n int }
+
+// A tile is a part of the result of one of a grid's products.
+type tile struct{ product, row, rows, col, cols int }
+
+// height and width return the size of a whole tile.
+func (g grid) height() int { return max(1, min(g.m, kernel.RowBlock)) }
+
+func (g grid) width() int {
+	const most = 16 // panels
+	return kernel.Panel * min(most, 1+taskProducts/(g.height()*max(g.k, 1)*kernel.Panel))
+}
+
+// run calls f for each tile.
+func (g grid) run(c *op.Call, f func(worker int, t tile)) error {
+	height, width := g.height(), g.width()
+	down, across := ceilDiv(g.m, height), ceilDiv(g.n, width)
+	return each(c, g.count*down*across, height*g.k*min(width, g.n)/(taskProducts/taskElements),
+		func(worker, i int) {
+			row, col := i/across%down*height, i%across*width
+			f(worker, tile{i / across / down, row, min(height, g.m-row), col, min(width, g.n-col)})
+		})
+}
+
+// rooms is scratch memory with a part for each worker.
+type rooms[T any] struct {
+	all  []T
+	size int
+}
+
+func (r rooms[T]) of(worker int) []T { return r.all[worker*r.size:][:r.size] }
+
+func newRooms[T tensor.Element](c *op.Call, sizes ...int) (rooms[T], error) {
+	all, err := op.Scratch[T](c, append([]int{c.Threads}, sizes...)...)
+	return rooms[T]{all, len(all) / c.Threads}, err
+}

@@ -1,0 +1,182 @@
+package neural
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
+)
+
+// sliding has the attributes that convolution and pooling share. Lists may be empty.
+type sliding struct {
+	autoPad                          string
+	kernel, strides, dilations, pads []int
+	ceil                             bool
+}
+
+func readSliding(n *op.Node) sliding {
+	list := func(name string, least int) []int {
+		values := n.Ints(name)
+		if len(values) > 0 && (slices.Min(values) < least || slices.Max(values) > tensor.MaxLen) {
+			n.Fail(fmt.Errorf("the attribute %s has a value that is too small or too large", name))
+		}
+		return values
+	}
+	return sliding{
+		autoPad: choice(n, "auto_pad", "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER", ""),
+		kernel:  list("kernel_shape", 1), strides: list("strides", 1),
+		dilations: list("dilations", 1), pads: list("pads", 0), ceil: n.Bool("ceil_mode", false),
+	}
+}
+
+// A track is the way of a window along one axis.
+type track struct {
+	size, kernel, stride, dilation int
+	before, after                  int // padding
+	out                            int // the number of positions
+}
+
+func (t track) span() int { return (t.kernel-1)*t.dilation + 1 }
+
+// padded returns the size with padding, and with what the last position needs beyond that.
+func (t track) padded() int { return max(t.before+t.size+t.after, (t.out-1)*t.stride+t.span()) }
+
+// place sets the padding and the number of positions.
+func (s sliding) place(t track) (track, error) {
+	if t.kernel < 1 || t.span() > tensor.MaxLen {
+		return t, errors.New("the window is empty or too large")
+	}
+	switch s.autoPad {
+	case "SAME_UPPER", "SAME_LOWER":
+		t.out = ceilDiv(t.size, t.stride)
+		total := max(0, (t.out-1)*t.stride+t.span()-t.size)
+		if t.before = total / 2; s.autoPad == "SAME_LOWER" {
+			t.before = total - t.before
+		}
+		t.after = total - t.before
+		return t, nil
+	case "VALID":
+		t.before, t.after, s.ceil = 0, 0, false
+	}
+	room := t.before + t.size + t.after - t.span()
+	if s.ceil {
+		room += t.stride - 1
+	}
+	if room < 0 {
+		return t, fmt.Errorf("a window of %d does not fit a size of %d", t.span(), t.size)
+	}
+	if t.out = room/t.stride + 1; s.ceil && (t.out-1)*t.stride >= t.before+t.size {
+		t.out-- // the last position would begin after the input
+	}
+	return t, nil
+}
+
+// A window slides over the planes of a tensor: its dimensions after the first two.
+type window struct {
+	tracks      []track
+	out, padded tensor.Shape
+	plane       int // the elements of a plane without padding
+}
+
+// over places a window of the given size on a tensor.
+func (s sliding) over(x, size tensor.Shape) (w window, err error) {
+	rank := len(size)
+	fits := func(list []int, n int) bool { return len(list) == 0 || len(list) == n }
+	if rank == 0 || len(x) != rank+2 || len(s.kernel) > 0 && !slices.Equal(s.kernel, size) ||
+		!fits(s.strides, rank) || !fits(s.dilations, rank) || !fits(s.pads, 2*rank) {
+		return w, fmt.Errorf("the shape %s does not fit the window %s or its attributes", x, size)
+	}
+	for i := range rank {
+		t, err := s.place(track{
+			size: x[2+i], kernel: size[i],
+			stride: max(1, cyclic(s.strides, i)), dilation: max(1, cyclic(s.dilations, i)),
+			before: cyclic(s.pads, i), after: cyclic(s.pads, rank+i),
+		})
+		if err != nil {
+			return w, err
+		}
+		w.tracks, w.out = append(w.tracks, t), append(w.out, t.out)
+		w.padded = append(w.padded, t.padded())
+	}
+	if _, err := slices.Concat(x[:2], w.padded).Len(); err != nil {
+		return w, fmt.Errorf("the padded input is %w: %w", op.ErrLimit, err)
+	}
+	w.plane = x[2:].Product()
+	return w, nil
+}
+
+// offsets returns where the windows start in a padded plane, and where the elements of a window
+// lie from there, in each of some planes. Both are in row-major order.
+func (w window) offsets(c *op.Call, planes int) (starts, taps []int32, err error) {
+	starts, err = w.lattice(c, 1, func(t track) (int, int) { return t.out, t.stride })
+	if err == nil {
+		taps, err = w.lattice(c, planes, func(t track) (int, int) { return t.kernel, t.dilation })
+	}
+	return starts, taps, err
+}
+
+// lattice returns the offsets of points in padded planes, with some number and step on each axis.
+func (w window) lattice(c *op.Call, planes int, along func(track) (n, step int)) ([]int32, error) {
+	sizes := []int{planes}
+	for _, t := range w.tracks {
+		n, _ := along(t)
+		sizes = append(sizes, n)
+	}
+	points, err := op.Scratch[int32](c, sizes...)
+	if err != nil || len(points) == 0 {
+		return nil, err
+	}
+	points[0] = 0
+	done, unit := 1, 1
+	repeat := func(n, step int) {
+		for i := done; i < done*n; i++ {
+			points[i] = points[i-done] + int32(step*unit)
+		}
+		done *= n
+	}
+	for i, t := range slices.Backward(w.tracks) {
+		repeat(along(t))
+		unit *= w.padded[i]
+	}
+	repeat(planes, 1)
+	return points, nil
+}
+
+func fill[T any](dst []T, v T) {
+	for i := range dst {
+		dst[i] = v
+	}
+}
+
+// pad copies a plane into the middle of dst, and fills the rest with edge.
+func pad[T any](dst, src []T, tracks []track, edge T) {
+	t := tracks[0]
+	line := len(dst) / t.padded()
+	from, to := t.before*line, (t.before+t.size)*line
+	fill(dst[:from], edge)
+	fill(dst[to:], edge)
+	if len(tracks) == 1 {
+		copy(dst[from:to], src)
+		return
+	}
+	for i := range t.size {
+		pad(dst[from+i*line:][:line], src[i*(len(src)/t.size):][:len(src)/t.size], tracks[1:], edge)
+	}
+}
+
+// padAll returns all planes of x with padding.
+func padAll[T tensor.Element](c *op.Call, w window, x []T, planes int, edge T) ([]T, error) {
+	size := w.padded.Product()
+	if size == w.plane {
+		return x, nil
+	}
+	all, err := op.Scratch[T](c, planes, size)
+	if err != nil {
+		return nil, err
+	}
+	return all, each(c, planes, size, func(_, i int) {
+		pad(all[i*size:][:size], x[i*w.plane:][:w.plane], w.tracks, edge)
+	})
+}
