@@ -50,7 +50,9 @@ func (n *Node) wire() (err error) {
 	if n.endpoints, err = endpoints.New(n.endpointsConfig(files)); err != nil {
 		return err
 	}
-	n.server = server.NewServer(server.Config{Handler: n.endpoints.Handle, Log: o.Log})
+	n.server = server.NewServer(server.Config{
+		Handler: n.endpoints.Handle, ErrorBody: n.endpoints.ErrorBody, Log: o.Log,
+	})
 	return nil
 }
 

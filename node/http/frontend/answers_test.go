@@ -41,7 +41,7 @@ func TestEndings(t *testing.T) {
 			t.Fatalf("row %d is for %q, not for %q", i, endings[i].cause, c.err)
 		}
 		var resp server.Response
-		answerTo(c.err).fill(&resp)
+		answerTo(c.err).fill(&resp, nil)
 		fixture.Equal(t, show(&resp), c.want, c.err)
 		wrapped := answerTo(fmt.Errorf("submitting: %w", c.err))
 		if wrapped.Status != resp.Status || wrapped.Code != endings[i].code {

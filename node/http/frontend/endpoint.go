@@ -96,7 +96,8 @@ type Endpoint struct {
 	After   After
 	Receipt ReceiptFormat
 
-	full string // with the actor's prefix; what accepted_endpoints matches
+	full     string    // with the actor's prefix; what accepted_endpoints matches
+	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself
 }
 
 func (e *Endpoint) forwarding() Forwarding {

@@ -100,6 +100,10 @@ func (c *Context) notForwarded(ctx context.Context, id string, timeout time.Dura
 	c.Resp.Reset()
 	text := fmt.Sprintf("Request was forwarded to node %s, but no response was received after %dms",
 		id, timeout.Milliseconds())
+	if c.Endpoint.protocol != nil {
+		return Errorf(http.StatusGatewayTimeout, CodeInternalError,
+			"%s: ask the primary, or let the operators raise forwarding_timeout_ms.", text)
+	}
 	return c.Raw(http.StatusGatewayTimeout, "text/plain", []byte(text))
 }
 

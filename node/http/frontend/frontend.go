@@ -26,7 +26,9 @@ type Actor struct {
 	Endpoints []Endpoint
 	// Dynamic routes win over Endpoints of the same path; nil for none.
 	Dynamic Dynamic
-	Info    Info
+	// Protocol serves paths that neither of them has; nil for none.
+	Protocol *Protocol
+	Info     Info
 }
 
 // Info heads an actor's OpenAPI document.
@@ -96,13 +98,12 @@ func New(cfg Config) (*Frontend, error) {
 	f := &Frontend{cfg: cfg, actors: map[string]*actor{}, rules: map[string]*rules{}}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)
-		if routes.err != nil {
-			return nil, fmt.Errorf("actor %s: %w", a.Name, routes.err)
+		err := routes.check()
+		if err == nil && a.Protocol != nil {
+			a.Protocol, err = a.Protocol.compiled(a.Name)
 		}
-		for _, t := range routes.templates {
-			if t.err != nil {
-				return nil, fmt.Errorf("actor %s: %w", a.Name, t.err)
-			}
+		if err != nil {
+			return nil, fmt.Errorf("actor %s: %w", a.Name, err)
 		}
 		a.Endpoints = routes.all
 		f.actors[a.Name] = &actor{Actor: a, routes: routes}

@@ -120,14 +120,19 @@ func notAcceptable(accept string) error {
 }
 
 // fail makes err the response.
-func (c *Context) fail(err error) { answerTo(err).fill(c.Resp) }
+func (c *Context) fail(err error) { answerTo(err).fill(c.Resp, c.spoken()) }
 
-func (e *Error) fill(resp *server.Response) {
+// fill makes e the response, in the form of a protocol unless that is nil.
+func (e *Error) fill(resp *server.Response, p *Protocol) {
 	resp.Reset()
 	resp.Status, resp.Close = e.Status, e.Close
 	resp.Set(contentType, applicationJSON)
 	for _, f := range e.Header {
 		resp.Set(f.Name, f.Value)
+	}
+	if p != nil {
+		resp.Body = p.Error(e.sentences())
+		return
 	}
 	resp.Body = e.Body()
 }

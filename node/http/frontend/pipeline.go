@@ -149,7 +149,18 @@ func (c *Context) resolve(a *actor) (done bool, err error) {
 		c.asGet()
 		return c.resolve(a)
 	}
+	return c.resolveRest(a, dynamic)
+}
+
+// resolveRest takes a request for which the actor has no endpoint of its own.
+func (c *Context) resolveRest(a *actor, dynamic *Routes) (done bool, err error) {
 	verbs, err := a.verbs(dynamic, c.Local)
+	if p := a.offered(c); p != nil && err == nil {
+		if c.Endpoint, c.Params, err = p.routes.lookup(c.Req.Method, c.Local); c.Endpoint != nil {
+			return false, nil
+		}
+		err = errors.Join(err, p.routes.verbs(c.Local, verbs))
+	}
 	if err != nil {
 		return true, lookupError(err)
 	}

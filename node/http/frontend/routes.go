@@ -189,6 +189,16 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	return r
 }
 
+// check returns the first fault of the endpoints.
+func (r *Routes) check() error {
+	for _, t := range r.templates {
+		if r.err == nil && t.err != nil {
+			return t.err
+		}
+	}
+	return r.err
+}
+
 // lookup finds the endpoint for a verb and path. An error is an exception during lookup.
 func (r *Routes) lookup(verb, path string) (*Endpoint, []Param, error) {
 	if r.err != nil {

@@ -130,19 +130,27 @@ func (c *Context) awaitCommit(id ledger.TxID) {
 	if c.forwarded || !c.awaited() {
 		return
 	}
-	after := c.Endpoint.After
 	a := &awaiting{
 		frontend: c.Frontend, ledger: c.Ledger(), id: id, wait: c.wait, ctx: c.Ctx,
 		until: time.Now().Add(c.wait.timeout), began: c.began, answers: c.answers,
 	}
-	a.inBody, a.bodyFormat = after == AfterCommitReceipt, c.Endpoint.Receipt
+	a.inBody, a.bodyFormat = c.after() == AfterCommitReceipt, c.Endpoint.Receipt
+	a.protocol = c.Endpoint.protocol
 	c.Resp.Later = a.finish
 }
 
 // awaited reports whether the response is held until commit, by this node or by the one that
 // forwarded the request.
 func (c *Context) awaited() bool {
-	return c.wait.on || c.opts.Awaited || c.Endpoint.After != AfterRun
+	return c.wait.on || c.opts.Awaited || c.after() != AfterRun
+}
+
+// after returns for what the endpoint holds this response.
+func (c *Context) after() After {
+	if p := c.Endpoint.protocol; p != nil && !p.Waits(c.Resp) {
+		return AfterRun
+	}
+	return c.Endpoint.After
 }
 
 // awaiting is a response that waits for its transaction. It keeps nothing of the request.
@@ -153,6 +161,7 @@ type awaiting struct {
 	wait       wait
 	inBody     bool // the endpoint declares a receipt
 	bodyFormat ReceiptFormat
+	protocol   *Protocol // of the endpoint
 	ctx        context.Context
 	until      time.Time
 	began      time.Duration // as in Context
@@ -207,6 +216,10 @@ func (a *awaiting) receipt(ctx context.Context, f ReceiptFormat) ([]byte, error)
 // declared adds the receipt of an endpoint that declares one. A JSON object that already has such a
 // member stays unchanged.
 func (a *awaiting) declared(resp *server.Response, r []byte) {
+	if a.protocol != nil {
+		a.protocol.Enclose(resp, r)
+		return
+	}
 	value := r
 	switch {
 	case r == nil:
@@ -240,5 +253,5 @@ func (a *awaiting) fail(ctx context.Context, resp *server.Response, cause error)
 	}
 	e := answerTo(cause)
 	e.Header = append(e.Header, field(headerTxID, a.id.String()))
-	e.fill(resp)
+	e.fill(resp, a.protocol)
 }

@@ -357,6 +357,7 @@ func (c *conn) refuse(f *fault) {
 		c.resp.Body = f.parsingText(chunk, at)
 	} else {
 		f.fill(&c.resp)
+		c.srv.reword(f, c.req.Method, c.req.Target, &c.resp)
 	}
 	if p := c.iface.CORS; p != nil && f.kind == faultBody { // other refusals have no parsed request
 		p.mark(c.asked().page, &c.resp)

@@ -132,6 +132,16 @@ func (f *fault) fill(resp *Response) {
 	}
 }
 
+// reword lets the owner of a target render the refusal of its body.
+func (s *Server) reword(f *fault, method, target string, resp *Response) {
+	if f.kind != faultBody || s.cfg.ErrorBody == nil {
+		return
+	}
+	if body := s.cfg.ErrorBody(&Request{Method: method, Target: target}, f.message); body != nil {
+		resp.Body = body
+	}
+}
+
 func (f *fault) count(c *counters) {
 	switch f.kind {
 	case faultParsing, faultCoding, faultExpectation:

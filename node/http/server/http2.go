@@ -97,6 +97,7 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case f != nil:
 		f.count(&iface.counters)
 		f.fill(&resp)
+		h.srv.reword(f, r.Method, r.RequestURI, &resp)
 	case req == nil: // the stream ended early; the client reads no answer
 		sess.place.Answer()
 		return

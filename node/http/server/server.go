@@ -18,7 +18,10 @@ import (
 // Config has what a Server needs beside its interfaces.
 type Config struct {
 	Handler Handler
-	Log     *slog.Logger
+	// ErrorBody, when set, may render the refusal of a body that is too large. The request has only
+	// its method and target. With nil as the result the usual body is sent.
+	ErrorBody func(req *Request, message string) []byte
+	Log       *slog.Logger
 }
 
 // Server accepts connections of any number of interfaces and hands their requests to one Handler.

@@ -1,0 +1,89 @@
+package frontend
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/node/http/server"
+)
+
+// withProtocol gives the application a protocol below /v2, and an endpoint of its own there.
+func withProtocol(offered *bool) func(*Config) {
+	write := func(c *Context) error {
+		c.Tx().Map("public:p").Put([]byte("k"), nil)
+		c.Resp.Set("later", c.Query.Raw)
+		return c.Raw(200, "text/plain", []byte("guest"))
+	}
+	p := &Protocol{
+		Prefix: "/v2", Offered: func(*Context) bool { return *offered },
+		Error:   func(message string) []byte { return []byte("plain: " + message) },
+		Waits:   func(r *server.Response) bool { return r.Get("later") == "" },
+		Enclose: func(r *server.Response, receipt []byte) { r.Body = append(r.Body, receipt...) },
+		Endpoints: []Endpoint{
+			{Verb: "POST", Path: "/v2/{name}", Handler: write, After: AfterCommitReceipt},
+			{Verb: "GET", Path: "/v2", Handler: write, Auth: []Policy{fixed{name: "p", err: Deny("no")}}},
+		},
+	}
+	return func(c *Config) {
+		app := &c.Actors[2]
+		app.Protocol = p
+		app.Endpoints = append(app.Endpoints, Endpoint{
+			Verb: "POST", Path: "/v2/own", Handler: func(*Context) error { return Errorf(400, "X", "own") },
+		})
+		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
+			return []byte("+receipt"), nil
+		}
+		c.Interfaces = map[string]*InterfaceRules{"main": {ForwardingTimeout: time.Minute}}
+	}
+}
+
+func TestAProtocolHasItsOwnErrorsAndYieldsToTheActor(t *testing.T) {
+	offered := true
+	w := newWorld(t, withProtocol(&offered))
+	committing(t, w)
+	w.app.install("POST /v2/js")
+	for request, want := range map[string]string{
+		"POST /app/v2/m":       "guest+receipt",
+		"POST /v2/m?later":     "guest",
+		"POST /app/v2/js":      "/app/v2/js",
+		"POST /app/v2/own":     `{"error":{"code":"X","message":"own"}}`,
+		"GET /app/v2":          "plain: Invalid authentication credentials. p: no.",
+		"GET /app/v2/m":        "plain: Allowed methods for '/v2/m' are: OPTIONS, POST.",
+		"GET /app/v2/m/config": "plain: Unknown path: /v2/m/config.",
+		"GET /app/v2x":         `{"error":{"code":"ResourceNotFound","message":"Unknown path: /v2x."}}`,
+	} {
+		method, target, _ := strings.Cut(request, " ")
+		fixture.Equal(t, string(w.call(method, target, "").Body), want, request)
+	}
+	if got := w.call("POST", "/app/v2/m", "", headerWait, "?").Body; !strings.HasPrefix(string(got),
+		"plain: Invalid value") {
+		t.Errorf("an error before the endpoint is known: %s", got)
+	}
+	for target, want := range map[string]string{"/app/v2/m": "plain: large", "/app/v2/js": "", "/": ""} {
+		got := w.front.ErrorBody(&server.Request{Method: "POST", Target: target}, "large")
+		fixture.Equal(t, string(got), want, target)
+	}
+
+	offered = false
+	without := newWorld(t, nil)
+	for _, method := range []string{"GET", "POST", "OPTIONS", "HEAD"} {
+		fixture.Equal(t, show(w.call(method, "/app/v2/m", "")), show(without.call(method, "/app/v2/m", "")))
+	}
+}
+
+func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
+	offered := true
+	p := newPair(t, withProtocol(&offered))
+	p.at = newWorld(t, withProtocol(&offered))
+	fixture.Equal(t, string(p.call("POST", "/app/v2/m?later", "").Body), "guest")
+	req := &server.Request{Method: "POST", Target: "/app/v2/m"}
+	var resp server.Response
+	resp.Reset()
+	if p.front.Handle(t.Context(), p.fresh(), req, &resp); resp.Later == nil || p.carried != 2 {
+		t.Errorf("%d were forwarded, and the second does not wait: %s", p.carried, show(&resp))
+	}
+}
