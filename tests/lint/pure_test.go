@@ -20,7 +20,7 @@ var pure = []string{
 	"ledger/sealed", "ledger/secret", "ledger/share", "ledger/snapshot",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
-	"node/attest/dcap", "node/attest/snp",
+	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 }
 
 // outside lists packages that reach anything else than their arguments.

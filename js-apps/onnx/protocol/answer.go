@@ -1,0 +1,162 @@
+package protocol
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/jsondoc"
+)
+
+// Answer is what a model computed.
+type Answer struct {
+	Model   string // its name
+	Version string // the digest of its file
+	ID      string // of the request
+	Outputs Tensors
+	Proof
+
+	order []Output // as the request named them; none for all
+}
+
+// Answer returns the answer to a request, without a Proof. outputs are those of the run.
+func (r *Request) Answer(model, version string, outputs Tensors) *Answer {
+	a := &Answer{Model: model, Version: version, ID: r.ID, Outputs: outputs, order: r.Outputs}
+	if a.order == nil && r.Binary {
+		a.order = outputs.all(true)
+	}
+	return a
+}
+
+// Body renders the answer as its request asked. jsonLength is the value for HeaderLength, "" if
+// all is JSON.
+func (a *Answer) Body() (body []byte, jsonLength string) { return join(a.render(a.order)) }
+
+func join(text []byte, binary [][]byte) (body []byte, jsonLength string) {
+	if binary == nil {
+		return text, ""
+	}
+	return slices.Concat(append([][]byte{text}, binary...)...), strconv.Itoa(len(text))
+}
+
+// MarshalJSON renders the answer without binary data.
+func (a *Answer) MarshalJSON() ([]byte, error) {
+	order := slices.Clone(a.order)
+	for i := range order {
+		order[i].Binary = false
+	}
+	text, _ := a.render(order)
+	return text, nil
+}
+
+func (a *Answer) render(order []Output) (text []byte, binary [][]byte) {
+	if order == nil {
+		order = a.Outputs.all(false)
+	}
+	b := jsondoc.AppendString(append(make([]byte, 0, 1024), `{"model_name":`...), a.Model)
+	b = jsondoc.AppendString(append(b, `,"model_version":`...), a.Version)
+	if a.ID != "" {
+		b = jsondoc.AppendString(append(b, `,"id":`...), a.ID)
+	}
+	b, binary = appendTensors(append(b, `,"outputs":`...), a.Outputs, order)
+	return append(a.Proof.append(b), '}'), binary
+}
+
+// WithReceipt returns the results of Body with a JSON receipt as the last member.
+func WithReceipt(body []byte, jsonLength string, receipt []byte) ([]byte, string) {
+	end := len(body)
+	if jsonLength != "" {
+		end, _ = strconv.Atoi(jsonLength)
+	}
+	if end < 1 || end > len(body) {
+		return body, jsonLength
+	}
+	with := slices.Concat(body[:end-1], []byte(`,"receipt":`), receipt, body[end-1:])
+	if jsonLength != "" {
+		jsonLength = strconv.Itoa(end + len(with) - len(body))
+	}
+	return with, jsonLength
+}
+
+// ParseAnswer reads an answer, as ParseRequest reads a request. It passes over the receipt.
+func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
+	m, a := open(body, jsonLength), &Answer{}
+	m.object(func(member string) {
+		switch member {
+		case "model_name":
+			a.Model = m.string()
+		case "model_version":
+			a.Version = m.string()
+		case "id":
+			a.ID = m.string()
+		case "outputs":
+			a.Outputs = m.tensors("output")
+		case "parameters":
+			m.object(func(name string) { a.parameter(m, name) })
+		default:
+			m.skip(0)
+		}
+	})
+	if a.Outputs == nil {
+		m.fail(`it has no "outputs"`)
+	}
+	if err := m.close(); err != nil {
+		return nil, fmt.Errorf("not the answer of a model: %w", err)
+	}
+	return a, nil
+}
+
+// JSONLength finds the value of HeaderLength for a body that was saved without its headers.
+func JSONLength(body []byte) string {
+	s := scanner{text: body}
+	s.skip(0)
+	end := s.at
+	if m := open(body, ""); s.err != nil || !m.hasBinary() {
+		return ""
+	}
+	return strconv.Itoa(end)
+}
+
+// hasBinary reports whether a tensor of the message has binary data.
+func (m *message) hasBinary() (found bool) {
+	m.object(func(member string) {
+		if member != "inputs" && member != "outputs" {
+			m.skip(0)
+			return
+		}
+		m.list(func() { found = m.description().binarySize >= 0 || found })
+	})
+	return found
+}
+
+// ErrorBody renders an error in the protocol's form.
+func ErrorBody(message string) []byte {
+	return append(jsondoc.AppendString([]byte(`{"error":`), message), '}')
+}
+
+// Port is an input or an output in the description of a model.
+type Port onnx.Port
+
+// Ports converts the inputs or outputs of a model.
+func Ports(ports []onnx.Port) []Port {
+	list := make([]Port, len(ports))
+	for i, p := range ports {
+		list[i] = Port(p)
+	}
+	return list
+}
+
+// MarshalJSON renders name, datatype and shape, and the labels of its columns if it has any.
+func (p Port) MarshalJSON() ([]byte, error) {
+	shape := p.Shape
+	if shape == nil { // the protocol has no form for an unknown rank
+		shape = tensor.Shape{-1}
+	}
+	b := appendHead(nil, p.Name, p.Type, shape)
+	if p.Labels != nil {
+		b = datatypeOf(p.Labels.Type()).write(append(b, `,"labels":`...), p.Labels)
+	}
+	return append(b, '}'), nil
+}

@@ -1,0 +1,169 @@
+// Package protocol has the messages of the Open Inference Protocol, version 2, with tensors as JSON
+// and in its binary extension. It also has the claims that bind an answer to a receipt, and checks
+// them by computing again. docs/spec/inference.md describes the bytes.
+//
+// The memory that reading takes is bounded by the length of the message, whatever its shapes say.
+package protocol
+
+import (
+	"errors"
+	"fmt"
+
+	"concordat/ledger/jsondoc"
+)
+
+// HeaderLength is the header with the length of the JSON in a body that has binary data after it.
+const HeaderLength = "inference-header-content-length"
+
+// ErrRequest is the kind of a request that cannot be read.
+var ErrRequest = errors.New("the request is refused")
+
+// Request asks a model.
+type Request struct {
+	ID      string
+	Inputs  Tensors
+	Outputs []Output // none means all, in the order of their names
+	Binary  bool     // all outputs are wanted as binary data
+	Later   bool     // the answer does not wait for its receipt
+	// Proof is that of an earlier answer, in a request to verify it.
+	Proof
+}
+
+// Proof has the parameters that lead from an answer to the ledger.
+type Proof struct {
+	Claims      string // the text whose SHA-256 is the claims digest
+	Transaction string
+}
+
+// Output is an output that a request names.
+type Output struct {
+	Name   string
+	Binary bool
+}
+
+// ParseRequest reads a request. jsonLength is the value of HeaderLength, "" without that header.
+func ParseRequest(body []byte, jsonLength string) (*Request, error) {
+	m, r := open(body, jsonLength), &Request{}
+	var asJSON map[string]bool
+	m.object(func(member string) {
+		switch member {
+		case "id":
+			r.ID = m.string()
+		case "inputs":
+			r.Inputs = m.tensors("input")
+		case "outputs":
+			r.Outputs, asJSON = m.outputs()
+		case "parameters":
+			m.object(func(name string) { r.parameter(m, name) })
+		default:
+			m.skip(0)
+		}
+	})
+	if r.Inputs == nil {
+		m.fail(`want "inputs": a list of tensors with name, datatype, shape and data`)
+	}
+	if err := m.close(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	for i, o := range r.Outputs {
+		r.Outputs[i].Binary = o.Binary || r.Binary && !asJSON[o.Name]
+	}
+	return r, nil
+}
+
+// outputs reads the outputs of a request. asJSON marks those that refuse binary data.
+func (m *message) outputs() (list []Output, asJSON map[string]bool) {
+	asJSON = map[string]bool{}
+	m.list(func() {
+		var o Output
+		said := false
+		m.object(func(member string) {
+			switch member {
+			case "name":
+				o.Name = m.string()
+			case "parameters":
+				m.parameter("binary_data", func() { o.Binary, said = m.bool(), true })
+			default:
+				m.skip(0)
+			}
+		})
+		if _, twice := asJSON[o.Name]; twice || o.Name == "" || len(list) == MaxTensors {
+			m.fail("want at most %d outputs, each with a name of its own", MaxTensors)
+		}
+		list, asJSON[o.Name] = append(list, o), said && !o.Binary
+	})
+	return list, asJSON
+}
+
+func (r *Request) parameter(m *message, name string) {
+	switch name {
+	case "binary_data_output":
+		r.Binary = m.bool()
+	case "receipt":
+		if r.Later = m.string() == "later"; !r.Later {
+			m.fail(`the parameter receipt must be "later", or left out`)
+		}
+	default:
+		r.Proof.parameter(m, name)
+	}
+}
+
+func (p *Proof) parameter(m *message, name string) {
+	switch name {
+	case "claims":
+		p.Claims = m.string()
+	case "transaction_id":
+		p.Transaction = m.string()
+	default:
+		m.skip(0)
+	}
+}
+
+// Wanted returns the names of the outputs that the request names, nil for all.
+func (r *Request) Wanted() (names []string) {
+	for _, o := range r.Outputs {
+		names = append(names, o.Name)
+	}
+	return names
+}
+
+// JSON returns what the request says to the model, and its Proof. It has no binary data and asks
+// for none.
+func (r *Request) JSON() []byte {
+	text, _ := r.render(false)
+	return text
+}
+
+// Shortest returns the same as JSON, with binary data if that is shorter. jsonLength is then the
+// value for HeaderLength.
+func (r *Request) Shortest() (body []byte, jsonLength string) {
+	text := r.JSON()
+	if body, jsonLength = join(r.render(true)); len(body) < len(text) {
+		return body, jsonLength
+	}
+	return text, ""
+}
+
+func (r *Request) render(asBinary bool) (text []byte, binary [][]byte) {
+	b, binary := appendTensors([]byte(`{"inputs":`), r.Inputs, r.Inputs.all(asBinary))
+	if len(r.Outputs) > 0 {
+		b = append(b, `,"outputs":[`...)
+		for i, o := range r.Outputs {
+			b = append(jsondoc.AppendString(append(comma(b, i), `{"name":`...), o.Name), '}')
+		}
+		b = append(b, ']')
+	}
+	return append(r.Proof.append(b), '}'), binary
+}
+
+// append writes the member "parameters", if there are claims.
+func (p *Proof) append(dst []byte) []byte {
+	if p.Claims == "" {
+		return dst
+	}
+	dst = jsondoc.AppendString(append(dst, `,"parameters":{"claims":`...), p.Claims)
+	if p.Transaction != "" {
+		dst = jsondoc.AppendString(append(dst, `,"transaction_id":`...), p.Transaction)
+	}
+	return append(dst, '}')
+}

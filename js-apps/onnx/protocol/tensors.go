@@ -1,0 +1,199 @@
+package protocol
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"unicode/utf8"
+
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/jsondoc"
+)
+
+// MaxTensors bounds the inputs and the outputs of a message.
+const MaxTensors = 4096
+
+// Tensors are the inputs or the outputs of a model, by name.
+type Tensors map[string]*tensor.Tensor
+
+// Names returns the names in the order of their bytes.
+func (ts Tensors) Names() []string { return slices.Sorted(maps.Keys(ts)) }
+
+// Check refuses tensors that a message cannot carry. Those of a message that was read pass it.
+func (ts Tensors) Check() error {
+	broken := func(text string) bool { return !utf8.ValidString(text) }
+	for name, t := range ts {
+		if t == nil {
+			return fmt.Errorf("the tensor %s is nil", shown(name))
+		}
+		if broken(name) || slices.ContainsFunc(tensor.Data[string](t), broken) {
+			return fmt.Errorf("the tensor %s has text that is not UTF-8", shown(name))
+		}
+	}
+	return nil
+}
+
+// message is a request or an answer while it is read.
+type message struct {
+	scanner
+	binary []byte // the part after the JSON that no tensor has taken yet
+}
+
+// open splits a body. jsonLength is the value of the header HeaderLength, "" without one.
+func open(body []byte, jsonLength string) *message {
+	m := &message{scanner: scanner{text: body}}
+	if jsonLength == "" {
+		return m
+	}
+	n, err := strconv.ParseUint(jsonLength, 10, 31)
+	if err != nil || int(n) > len(body) {
+		m.fail("%s must be the length of the JSON, and the body has %d bytes", HeaderLength,
+			len(body))
+		return m
+	}
+	m.text, m.binary = body[:n], body[n:]
+	return m
+}
+
+// close returns the first error, or one about bytes that were not read.
+func (m *message) close() error {
+	if m.end(); len(m.binary) > 0 {
+		m.fail("%d bytes of binary data belong to no tensor", len(m.binary))
+	}
+	return m.err
+}
+
+// tensors reads a list of tensors. kind is "input" or "output".
+func (m *message) tensors(kind string) Tensors {
+	ts := Tensors{}
+	m.list(func() {
+		d := m.description()
+		if m.err != nil {
+			return
+		}
+		t, err := m.tensor(&d)
+		switch {
+		case err != nil:
+			m.fail("the %s %s: %w", kind, shown(d.name), err)
+		case ts[d.name] != nil:
+			m.fail("the %s %s comes twice", kind, shown(d.name))
+		case len(ts) == MaxTensors:
+			m.fail("there are more than %d %ss", MaxTensors, kind)
+		}
+		ts[d.name] = t
+	})
+	return ts
+}
+
+// description is a tensor before its elements are read: they may stand before its type and shape.
+type description struct {
+	name, datatype string
+	shape          tensor.Shape
+	data           scanner // at the elements in JSON; without text if there are none
+	binarySize     int     // -1 if it has no binary data
+}
+
+func (m *message) description() description {
+	d := description{binarySize: -1}
+	m.object(func(member string) {
+		switch member {
+		case "name":
+			d.name = m.string()
+		case "datatype":
+			d.datatype = m.string()
+		case "shape":
+			d.shape = m.shape()
+		case "data":
+			from := m.at
+			m.skip(0)
+			d.data = scanner{text: m.text[:m.at], at: from}
+		case "parameters":
+			m.parameter("binary_data_size", func() { d.binarySize = m.size() })
+		default:
+			m.skip(0)
+		}
+	})
+	return d
+}
+
+// parameter reads the parameters of a tensor, and calls read at the one that is wanted. It refuses
+// those of extensions that would change the meaning.
+func (m *message) parameter(wanted string, read func()) {
+	m.object(func(name string) {
+		switch name {
+		case wanted:
+			read()
+		case "classification", "shared_memory_region":
+			m.fail("the parameter %s is not supported: leave it out", name)
+		default:
+			m.skip(0)
+		}
+	})
+}
+
+func (s *scanner) shape() tensor.Shape {
+	shape := tensor.Shape{}
+	s.list(func() {
+		if shape = append(shape, s.size()); len(shape) > tensor.MaxRank {
+			s.fail("a shape has more than %d sizes", tensor.MaxRank)
+		}
+	})
+	return shape
+}
+
+func (m *message) tensor(d *description) (*tensor.Tensor, error) {
+	if d.name == "" || d.datatype == "" || d.shape == nil {
+		return nil, errors.New("want name, datatype and shape")
+	}
+	typ, unknown := named(d.datatype)
+	_, absurd := d.shape.Len()
+	switch {
+	case unknown != nil || absurd != nil:
+		return nil, cmp.Or(unknown, absurd)
+	case (d.data.text == nil) == (d.binarySize < 0):
+		return nil, errors.New("want either data or the parameter binary_data_size")
+	case d.data.text != nil:
+		return typ.read(&d.data, d.shape)
+	case d.binarySize > len(m.binary):
+		return nil, fmt.Errorf("binary_data_size is %d, and %d bytes are left after the JSON that %s measures", d.binarySize, len(m.binary), HeaderLength)
+	}
+	data := m.binary[:d.binarySize]
+	m.binary = m.binary[d.binarySize:]
+	return fromBinary(typ.typ, d.shape, data)
+}
+
+// appendHead writes the members that a tensor and its description share, without the last brace.
+func appendHead(dst []byte, name string, typ tensor.Type, shape tensor.Shape) []byte {
+	dst = jsondoc.AppendString(append(dst, `{"name":`...), name)
+	dst = append(append(dst, `,"datatype":"`...), Datatype(typ)...)
+	return append(append(dst, `","shape":`...), shape.String()...)
+}
+
+// appendTensors writes a list of tensors. It returns the binary data of those that are wanted so.
+func appendTensors(dst []byte, ts Tensors, list []Output) (text []byte, binary [][]byte) {
+	dst = append(dst, '[')
+	for i, o := range list {
+		t := ts[o.Name]
+		dst = appendHead(comma(dst, i), o.Name, t.Type(), t.Shape())
+		if o.Binary {
+			data := binaryOf(t)
+			binary = append(binary, data)
+			dst = fmt.Appendf(dst, `,"parameters":{"binary_data_size":%d}}`, len(data))
+			continue
+		}
+		dst = append(datatypeOf(t.Type()).write(append(dst, `,"data":`...), t), '}')
+	}
+	return append(dst, ']'), binary
+}
+
+// all lists every tensor by name.
+func (ts Tensors) all(binary bool) []Output {
+	list := make([]Output, 0, len(ts))
+	for _, name := range ts.Names() {
+		list = append(list, Output{name, binary})
+	}
+	return list
+}
