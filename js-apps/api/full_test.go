@@ -29,7 +29,7 @@ func TestRequestInAFullHeap(t *testing.T) {
 }
 
 func fillHeap(t *testing.T, r *Request) {
-	it := fixture.Must(newInterp(false, false, Globals{}))(t)
+	it := fixture.Must(newInterp(false, extras{}, Globals{}))(t)
 	defer it.close()
 	// try returns what a script sees of a request for which there was some room, "" for none, and
 	// the size of the heap after it.

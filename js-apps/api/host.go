@@ -51,6 +51,8 @@ type Host struct {
 	HistoricalState *State
 	// Index serves concordat.index, which only exists for endpoints that have one.
 	Index IndexView
+	// Models serves concordat.models, which only exists for endpoints that have some.
+	Models ModelsView
 	// Node serves ccf.node, ccf.network and the JWT functions. Only GovRW scripts see them.
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.
@@ -102,6 +104,13 @@ type IndexView interface {
 	// script sees the text of an error after "Failed to look up the index: ".
 	Find(mapName string, key []byte, first, last ledger.Seqno) (seqnos []ledger.Seqno,
 		through ledger.Seqno, err error)
+}
+
+// ModelsView serves concordat.models.
+type ModelsView interface {
+	// Infer answers a request of the Open Inference Protocol; both are JSON. The script sees the
+	// text of an error after "Failed to infer: ", as a TypeError if it is a WrongRequest.
+	Infer(ctx context.Context, model string, request []byte) (answer []byte, err error)
 }
 
 // RangeRequest is a request for every state in [First, Last].

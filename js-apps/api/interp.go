@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"time"
 
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
@@ -51,6 +52,8 @@ type call struct {
 	tables    []table
 	written   int // bytes of keys and values
 	logged    int // bytes that console printed, or would have printed once the limit was reached
+	// inferUntil is when the inferences of the call must have ended; zero before the first.
+	inferUntil time.Time
 	// opened is the historical state that was used last.
 	opened struct {
 		state *State
@@ -65,10 +68,9 @@ type table struct {
 	rights rights
 }
 
-// newInterp makes an interpreter with everything that does not depend on the request. index adds
-// the global concordat, which CCF does not have. own has the globals of the compiled-in
-// application.
-func newInterp(gov, index bool, own Globals) (*interp, error) {
+// newInterp makes an interpreter with everything that does not depend on the request. own has the
+// globals of the compiled-in application.
+func newInterp(gov bool, with extras, own Globals) (*interp, error) {
 	iso, err := runtime.New()
 	if err != nil {
 		return nil, err
@@ -76,7 +78,7 @@ func newInterp(gov, index bool, own Globals) (*interp, error) {
 	it := &interp{iso: iso, metrics: true, own: own, modules: map[string]runtime.Value{}}
 	iso.State = it
 	err = iso.Run(context.Background(), DefaultLimits.engine(), func() error {
-		if !it.installGlobals(gov) || index && !it.installIndex() || !it.installOwn() {
+		if !it.installGlobals(gov) || !it.installExtras(with) || !it.installOwn() {
 			return runtime.ErrNoMemory
 		}
 		return nil

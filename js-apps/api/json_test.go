@@ -126,7 +126,7 @@ func TestJSONCountsAsMemory(t *testing.T) {
 
 // empty is an interpreter without an application.
 func empty(t *testing.T) *interp {
-	it := fixture.Must(newInterp(false, false, Globals{}))(t)
+	it := fixture.Must(newInterp(false, extras{}, Globals{}))(t)
 	t.Cleanup(it.close)
 	return it
 }

@@ -138,7 +138,7 @@ func (r recording) Module(name string) ([]byte, bool) {
 // Unstage removes the rest.
 func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Options, h *Host) error {
 	key := imageOf(module, h)
-	it, err := newInterp(false, key.index, a.Own)
+	it, err := newInterp(false, key.extras, a.Own)
 	if err != nil {
 		return err
 	}
@@ -210,7 +210,7 @@ const (
 // exports. ok is false when the result may differ on a node, since the module needs more to load.
 func Exports(ctx context.Context, module string, m ModuleSource,
 	h *Host) (exports map[string]Export, ok bool, err error) {
-	it, err := newInterp(false, h.Index != nil, nil)
+	it, err := newInterp(false, h.extras(), nil)
 	if err != nil {
 		return nil, false, err
 	}

@@ -84,7 +84,7 @@ func (l Limits) room() room { return room{l.HeapBytes, l.StackBytes} }
 type imageKey struct {
 	module string
 	access Access
-	index  bool // has the global concordat
+	extras extras
 }
 
 // idleInterp is an idle interpreter, with the time of its return.
@@ -163,7 +163,7 @@ func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options, c *call) (*lease, 
 	if l.it = a.ready(c.ctx, g, l.key, m); l.it != nil {
 		return l, nil, nil
 	}
-	it, err := newInterp(false, l.key.index, a.Own)
+	it, err := newInterp(false, l.key.extras, a.Own)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -173,7 +173,7 @@ func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options, c *call) (*lease, 
 }
 
 // imageOf returns the key of the image that serves a module's functions.
-func imageOf(module string, h *Host) imageKey { return imageKey{module, h.Access, h.Index != nil} }
+func imageOf(module string, h *Host) imageKey { return imageKey{module, h.Access, h.extras()} }
 
 // atRest takes a sealed interpreter, or returns nil when there is none. If one is being prepared it
 // waits, since loading it here as well would take longer.
@@ -250,7 +250,7 @@ func (a *Apps) Prepare(ctx context.Context, module string, m ModuleSource,
 func (a *Apps) loaded(ctx context.Context, g *generation, key imageKey, m ModuleSource, o Options,
 	h *Host) (*interp, error) {
 	for compiled := 0; ; {
-		it, err := newInterp(false, key.index, a.Own)
+		it, err := newInterp(false, key.extras, a.Own)
 		if err != nil {
 			return nil, err
 		}
@@ -284,6 +284,9 @@ func (g *generation) claim(key string, o Options, h *Host) (*reusedEntry, *Failu
 	}
 	if h.Index != nil {
 		key += " (index)" // with a global that the others do not have
+	}
+	if h.Models != nil {
+		key += " (models)"
 	}
 	e := g.free(key, o.CachedInterpreters)
 	if e == nil {
@@ -350,7 +353,7 @@ func (a *Apps) newReused(g *generation, e Endpoint, m ModuleSource,
 	if it != nil {
 		it.iso.Unseal()
 		it.sealed = false
-	} else if it, err = newInterp(false, c.host.Index != nil, a.Own); err != nil {
+	} else if it, err = newInterp(false, c.host.extras(), a.Own); err != nil {
 		return nil, err
 	}
 	it.code, it.reused = g.code, true

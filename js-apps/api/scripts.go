@@ -74,7 +74,7 @@ func (s *Scripts) take(sc Script, access Access, in room) (idleScript, error) {
 		}
 	}
 	s.mu.Unlock()
-	it, err := newInterp(true, false, nil)
+	it, err := newInterp(true, extras{}, nil)
 	if err == nil {
 		it.bare = sc.Case != nil
 	}

@@ -167,12 +167,21 @@ var (
 
 var indexFunctions = []function{fn("getSeqnos", 4, exactly(4, impurely(getSeqnos)))}
 
-// installIndex adds the global concordat.
-func (it *interp) installIndex() bool {
+// extras are the parts of the global concordat, which CCF does not have.
+type extras struct{ index, models bool }
+
+func (h *Host) extras() extras { return extras{h.Index != nil, h.Models != nil} }
+
+// installExtras adds the global concordat, if it has any part.
+func (it *interp) installExtras(with extras) bool {
+	if with == (extras{}) {
+		return true
+	}
 	i := it.iso
 	global, concordat := i.Global(), i.NewObject()
 	defer i.Free(global)
-	return i.Set(concordat, nameIndex, group(i, indexFunctions)) &&
+	return (!with.index || i.Set(concordat, nameIndex, group(i, indexFunctions))) &&
+		(!with.models || i.Set(concordat, nameModels, group(i, modelsFunctions))) &&
 		i.Set(global, nameConcordat, concordat)
 }
 

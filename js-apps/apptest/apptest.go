@@ -30,6 +30,7 @@ type App struct {
 	version string
 	modules map[string]string
 	routes  []route
+	models  map[string]model
 	head    ledger.TxID
 	// Consensus and Historical serve ccf.consensus and ccf.historical.
 	Consensus  api.ConsensusView
@@ -43,6 +44,7 @@ type route struct {
 	Function   string                `json:"js_function"`
 	Mode       string                `json:"mode"`
 	Reuse      *struct{ Key string } `json:"interpreter_reuse"`
+	Models     []string              `json:"models"`
 }
 
 // Request is one call. The query of Target is decoded before the application sees it, the path is
@@ -79,7 +81,7 @@ func New(t testing.TB, app fs.FS) *App {
 	}
 	a := &App{
 		t: t, store: kv.NewMemory(), apps: api.NewApps(), version: b.Hash(),
-		modules: map[string]string{},
+		modules: map[string]string{}, models: map[string]model{},
 	}
 	t.Cleanup(a.apps.Close)
 	for _, m := range b.Modules {
@@ -145,6 +147,9 @@ func (a *App) Do(r Request) *Response {
 	}
 	if e.Mode == "readwrite" {
 		host.Access = api.AppRW
+	}
+	if e.Models != nil {
+		host.Models = modelsView{e.Models, a.models}
 	}
 	endpoint := api.Endpoint{
 		Module: "/" + e.Module, Function: e.Function, Method: r.Method, Route: "/app" + e.Path,

@@ -1,0 +1,89 @@
+package api_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"concordat/js-apps/api"
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+)
+
+// fakeModels answers as the name of the model says.
+type fakeModels struct{ calls *int }
+
+func (m fakeModels) Infer(ctx context.Context, name string, request []byte) ([]byte, error) {
+	*m.calls++
+	switch name {
+	case "wrong":
+		return nil, api.WrongRequest{Err: errors.New("want x")}
+	case "busy":
+		return nil, errors.New("busy")
+	case "slow":
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return request, nil
+}
+
+func TestModelsOfAnEndpoint(t *testing.T) {
+	apps := api.NewApps()
+	defer apps.Close()
+	models, key := fakeModels{new(int)}, "k"
+	for _, reuse := range []*string{nil, &key} {
+		for expr, want := range map[string]string{
+			`concordat.models.infer("echo", {inputs: [1]})`:                        `{"inputs":[1]}`,
+			`Object.keys(concordat).join()`:                                        "models",
+			`concordat.models.infer("wrong", {})`:                                  "TypeError: Failed to infer: want x",
+			`concordat.models.infer("busy", {})`:                                   "InternalError: Failed to infer: busy",
+			`concordat.models.infer("echo")`:                                       "TypeError: Passed 1 arguments, but expected 2",
+			`concordat.models.infer("echo", {toJSON() { throw new Error("no") }})`: "Error: no",
+		} {
+			fixture.Equal(t, run(t, apps, "lookup", expr, &api.Host{Models: models}, reuse), want, expr)
+		}
+		for want, h := range map[string]*api.Host{
+			"index": {Index: fakeIndex{}}, "index,models": {Index: fakeIndex{}, Models: models},
+		} {
+			fixture.Equal(t, run(t, apps, "lookup", "Object.keys(concordat).join()", h, reuse), want)
+		}
+		fixture.Equal(t, run(t, apps, "kind", "", &api.Host{}, reuse), "undefined")
+	}
+}
+
+func callWithModels(t *testing.T, apps *api.Apps, s script, o api.Options, m fakeModels) string {
+	tx := kv.NewMemory().Begin()
+	defer tx.Release()
+	out := fixture.Must(apps.Call(t.Context(), api.Endpoint{Module: "/m.js", Function: "f"}, s, o,
+		&api.Request{}, &api.Host{Tx: tx, Models: m}))(t)
+	if out.Error != nil {
+		return out.Error.HTTPMessage
+	}
+	return string(out.Body)
+}
+
+func TestAModuleThatAsksAModelIsLoadedForEachRequest(t *testing.T) {
+	apps := api.NewApps()
+	defer apps.Close()
+	m := fakeModels{new(int)}
+	for range 3 {
+		fixture.Equal(t, callWithModels(t, apps, `const a = concordat.models.infer("echo", "a")
+			export const f = () => ({body: a})`, api.DefaultOptions(), m), "a")
+	}
+	fixture.Equal(t, *m.calls, 3)
+}
+
+func TestInferencesEndWithTheTimeOfTheScript(t *testing.T) {
+	apps := api.NewApps()
+	defer apps.Close()
+	o, m := api.DefaultOptions(), fakeModels{new(int)}
+	o.Time = time.Second
+	got := callWithModels(t, apps, `export function f() {
+		let said
+		for (let i = 0; i < 5; i++) try { concordat.models.infer("slow", {}) } catch (e) { said = e.message }
+		return {body: said}
+	}`, o, m)
+	fixture.Equal(t, got, "Failed to infer: the script's time is over")
+	fixture.Equal(t, *m.calls, 1)
+}

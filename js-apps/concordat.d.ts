@@ -1,0 +1,46 @@
+// Types of the global `concordat`, which @microsoft/ccf-app does not know. Copy this file into an
+// application's sources.
+
+declare namespace concordat {
+  /** Only for endpoints that declare "indexed_maps". */
+  namespace index {
+    function getSeqnos(
+      map: string,
+      key: ArrayBuffer,
+      first: number,
+      last: number,
+    ): { seqnos: number[]; through: number };
+  }
+
+  /** Only for endpoints that declare "models". */
+  namespace models {
+    /** JSON has no numbers for the three words. */
+    type Float = number | "NaN" | "Infinity" | "-Infinity";
+    type Whole = `${"" | "U"}INT${8 | 16 | 32 | 64}`;
+
+    /** `data` has the elements row after row, in a plain array. */
+    type Tensor = { name: string; shape: number[] } & (
+      | { datatype: "FP32" | "FP64"; data: Float[] }
+      | { datatype: Whole; data: number[] }
+      | { datatype: "BOOL"; data: boolean[] }
+      | { datatype: "BYTES"; data: string[] }
+    );
+
+    interface Request {
+      inputs: Tensor[];
+      /** Without it, all outputs come in the order of their names. */
+      outputs?: { name: string }[];
+    }
+
+    interface Answer {
+      model_name: string;
+      /** The SHA-256 of the model's file. */
+      model_version: string;
+      outputs: Tensor[];
+      parameters: { claims: string };
+    }
+
+    /** Throws a TypeError if the inputs do not fit the model. */
+    function infer(model: string, request: Request): Answer;
+  }
+}
