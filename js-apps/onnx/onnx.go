@@ -3,9 +3,7 @@
 package onnx
 
 import (
-	"context"
 	"errors"
-	"io"
 
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
@@ -60,12 +58,8 @@ type Model struct {
 	inputs, outputs []Port
 	operators       []string
 	memory          int64
-	dense           bool
-}
-
-// Load reads and checks a model. It reads weights piece by piece, and does not keep r.
-func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
-	return nil, ErrModel
+	opsets          map[string]int
+	program         *op.Program
 }
 
 // Inputs describes the inputs, all of which a run needs. The caller must not change the result.
@@ -77,15 +71,11 @@ func (m *Model) Outputs() []Port { return m.outputs }
 // Operators returns the sorted names of the operators in the file.
 func (m *Model) Operators() []string { return m.operators }
 
+// Opsets returns the versions that the file imports, by domain. The standard domain is "".
+func (m *Model) Opsets() map[string]int { return m.opsets }
+
 // Memory returns the bytes that the model takes between runs.
 func (m *Model) Memory() int64 { return m.memory }
 
 // NeedsFastKernels reports whether the model is too slow to serve without the vector kernels.
-func (m *Model) NeedsFastKernels() bool { return m.dense }
-
-// Run computes outputs. It does not change the inputs, and the outputs are the caller's own.
-func (m *Model) Run(
-	ctx context.Context, inputs map[string]*tensor.Tensor, o Options,
-) (map[string]*tensor.Tensor, error) {
-	return nil, ErrInput
-}
+func (m *Model) NeedsFastKernels() bool { return m.program.Dense }

@@ -19,7 +19,8 @@ type Call struct {
 	step    *step
 	slots   []slot
 	scratch []*buffer
-	work    int // since the context was looked at
+	work    int   // since the context was looked at
+	inner   *Call // of a body
 }
 
 // slot holds a value during a run. Inputs and constants have no buffer.
@@ -41,9 +42,9 @@ type step struct {
 // Err returns an error once the run is to stop. Long operators ask every millisecond or so.
 func (c *Call) Err() error { return c.ctx.Err() }
 
-// Work counts simple operations, and returns Err after each million.
+// Work counts simple operations, and returns Err after every few thousand.
 func (c *Call) Work(operations int) error {
-	if c.work += operations + 1; c.work < 1<<20 {
+	if c.work += operations + 1; c.work < 1<<14 {
 		return nil
 	}
 	c.work = 0

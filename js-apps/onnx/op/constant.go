@@ -102,8 +102,10 @@ func (c *Constant) read(from int, into []byte) error {
 	return nil
 }
 
-// forget gives the memory of the elements back.
-func (c *Constant) forget() {
-	c.budget.Used -= c.counted
-	c.loaded, c.counted = nil, 0
+// release gives the memory of the elements back, unless reads are left that the file cannot serve.
+func (c *Constant) release(reads int) {
+	if reads == 0 || c.file != nil {
+		c.budget.Used -= c.counted
+		c.loaded, c.counted = nil, 0
+	}
 }

@@ -15,7 +15,6 @@ type Value struct {
 
 	reads  int  // by live nodes, and as an output of the graph
 	output bool // of the graph
-	kept   bool // a constant that a Func gets
 	slot   int  // its place in a run, from 1 on
 }
 
@@ -48,12 +47,16 @@ type Rewrite func(g *Graph) error
 func (n *Node) Replace(name string, build Build, inputs ...*Value) {
 	old := n.Inputs
 	n.Op, n.build, n.Inputs = name, build, slices.Clone(inputs)
-	for _, v := range inputs {
+	read(inputs)
+	unread(old)
+}
+
+func read(values []*Value) {
+	for _, v := range values {
 		if v != nil {
 			v.reads++
 		}
 	}
-	unread(old)
 }
 
 // Dead reports whether a rewrite has made the node needless.

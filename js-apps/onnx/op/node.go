@@ -19,14 +19,18 @@ type Node struct {
 	Inputs  []*Value // nil for one that is left out
 	Outputs []*Value // never nil
 	Attrs   map[string]any
+	// Captured counts the last Inputs, which the graph in the attribute body reads by name.
+	Captured int
 	// Dense is set by Build if the node is too slow to serve without the vector kernels.
 	Dense bool
 
-	build  Build
-	taken  []bool // by input: Func does not get it
-	dead   bool   // no output is needed
-	budget *Budget
-	err    error
+	build    Build
+	taken    []bool // by input: Func does not get it
+	dead     bool   // no output is needed
+	compiler *Compiler
+	body     *Program
+	borrowed int64
+	err      error
 }
 
 // Err returns the first error of the node's methods.
@@ -94,7 +98,16 @@ func (n *Node) Take(i int) {
 }
 
 // Reserve counts bytes that Build is about to allocate and keep against the model's memory.
-func (n *Node) Reserve(bytes int64) error { return n.budget.Reserve(bytes) }
+func (n *Node) Reserve(bytes int64) error { return n.compiler.Budget.Reserve(bytes) }
+
+// Borrow is Reserve for memory that is garbage when Build returns.
+func (n *Node) Borrow(bytes int64) error {
+	err := n.Reserve(bytes)
+	if err == nil {
+		n.borrowed += bytes
+	}
+	return err
+}
 
 // Has reports whether the node has an attribute.
 func (n *Node) Has(name string) bool { return n.Attrs[name] != nil }

@@ -78,3 +78,17 @@ func Broadcast(a, b tensor.Shape) (tensor.Shape, error) {
 	}
 	return out, nil
 }
+
+// unsupported names the most common of ONNX's other types.
+var unsupported = map[int64]string{10: "float16", 14: "complex64", 15: "complex128", 16: "bfloat16"}
+
+// Type returns the type that has a number in ONNX.
+func Type(number int64) (tensor.Type, error) {
+	if t := tensor.Type(number); int64(t) == number && t.Valid() {
+		return t, nil
+	}
+	if name := unsupported[number]; name != "" {
+		return 0, fmt.Errorf("elements of %s are not supported", name)
+	}
+	return 0, fmt.Errorf("elements of type %d are not supported", number)
+}

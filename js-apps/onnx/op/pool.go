@@ -50,7 +50,17 @@ func (p *pool) get(bytes int64) (*buffer, error) {
 	for p.held > p.limit && len(p.free) > 0 {
 		p.dropOldest()
 	}
-	return &buffer{words: make([]uint64, words), bytes: bytes, refs: 1}, nil
+	return &buffer{words: soiled(words), bytes: bytes, refs: 1}, nil
+}
+
+// soiled returns memory that is not zero. So an operator that leaves an element unwritten fails its
+// first test, and does not pass on what an earlier run left there.
+func soiled(n int) []uint64 {
+	words := make([]uint64, n)
+	for i := range words {
+		words[i] = 0x7171717171717171
+	}
+	return words
 }
 
 func (p *pool) dropOldest() {

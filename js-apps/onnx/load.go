@@ -1,0 +1,136 @@
+package onnx
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"concordat/js-apps/onnx/file"
+	"concordat/js-apps/onnx/ml"
+	"concordat/js-apps/onnx/neural"
+	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
+)
+
+// Load reads and checks a model. It reads weights piece by piece, and does not keep r.
+func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
+	if size < 0 || size > MaxFileSize {
+		return nil, fmt.Errorf("%w: a file has at most %d bytes", ErrModel, MaxFileSize)
+	}
+	source := &watched{r: r}
+	m, err := load(ctx, source, size, &op.Budget{Limit: cmp.Or(limits.Memory, DefaultMemory)})
+	source.r = nil
+	switch {
+	case source.err != nil:
+		return nil, fmt.Errorf("reading the model: %w", source.err)
+	case err == nil:
+		return m, nil
+	case ctx.Err() != nil:
+		return nil, ctx.Err()
+	}
+	return nil, fmt.Errorf("%w: %w", ErrModel, err)
+}
+
+// watched keeps the error of a reader, which is no fault of the model.
+type watched struct {
+	r   io.ReaderAt
+	err error
+}
+
+func (w *watched) ReadAt(p []byte, at int64) (int, error) {
+	n, err := w.r.ReadAt(p, at)
+	if n < len(p) {
+		w.err = cmp.Or(err, io.ErrUnexpectedEOF)
+	}
+	return n, err
+}
+
+func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*Model, error) {
+	f, err := file.Read(ctx, r, size, budget)
+	if err != nil {
+		return nil, err
+	}
+	m := &Model{opsets: f.Opsets}
+	if m.operators, err = supported(f); err != nil {
+		return nil, err
+	}
+	if m.inputs, err = ports(f.Graph.Inputs); err != nil {
+		return nil, err
+	}
+	if m.outputs, err = ports(f.Graph.Outputs); err != nil {
+		return nil, err
+	}
+	if len(m.outputs) == 0 {
+		return nil, errors.New("it has no output")
+	}
+	c := op.Compiler{
+		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.Rewrite, Budget: budget,
+	}
+	if m.program, err = c.Compile(f.Graph); err != nil {
+		return nil, err
+	}
+	m.memory = budget.Used - f.Parsed
+	m.describeOutputs(f.Graph)
+	return m, nil
+}
+
+// supported returns the names of a file's operators, or an error with those that are unknown.
+func supported(f *file.Model) ([]string, error) {
+	known, unknown := map[string]bool{}, map[string]bool{}
+	f.Graph.Walk(func(n *op.SourceNode) {
+		if operators[op.Key{Domain: n.Domain, Name: n.Op}] != nil {
+			known[n.Op] = true
+		} else if len(unknown) < 32 {
+			unknown[fmt.Sprintf("%.64q", strings.TrimPrefix(n.Domain+"."+n.Op, "."))] = true
+		}
+	})
+	if len(unknown) > 0 {
+		names := strings.Join(slices.Sorted(maps.Keys(unknown)), ", ")
+		return nil, fmt.Errorf("these operators are not supported: %s", names)
+	}
+	for _, domain := range []string{op.Standard, op.ML} {
+		if have := f.Opsets[domain]; have > newestOpset[domain] {
+			return nil, fmt.Errorf("it has opset %d of %s: export it for %d or an earlier one",
+				have, cmp.Or(domain, "ai.onnx"), newestOpset[domain])
+		}
+	}
+	return slices.Sorted(maps.Keys(known)), nil
+}
+
+// Limits of a model's inputs, and of its outputs.
+const (
+	maxPorts    = 4096
+	maxNameSize = 1024
+)
+
+func ports(declared []op.Port) ([]Port, error) {
+	if len(declared) > maxPorts {
+		return nil, fmt.Errorf("it has more than %d inputs or outputs", maxPorts)
+	}
+	list, seen := make([]Port, len(declared)), map[string]bool{"": true}
+	for i, p := range declared {
+		if seen[p.Name] || len(p.Name) > maxNameSize || !utf8.ValidString(p.Name) {
+			return nil, fmt.Errorf("the name %.64q is empty, too long, not UTF-8 or not unique", p.Name)
+		}
+		seen[p.Name], list[i] = true, Port{Name: p.Name, Type: p.Type, Shape: p.Shape}
+	}
+	return list, nil
+}
+
+// describeOutputs adds what a file need not declare: types, and the columns of a ZipMap.
+func (m *Model) describeOutputs(s *op.Source) {
+	labels := ml.Columns(s)
+	for i := range m.outputs {
+		p := &m.outputs[i]
+		if p.Type, p.Labels = m.program.Types[i], labels[p.Name]; p.Labels != nil {
+			p.Shape = tensor.Shape{-1, p.Labels.Len()}
+			m.memory += p.Labels.Size()
+		}
+	}
+}

@@ -1,0 +1,24 @@
+package onnx
+
+import (
+	"slices"
+
+	"concordat/js-apps/onnx/ml"
+	"concordat/js-apps/onnx/neural"
+	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/standard"
+)
+
+// newestOpset has the last version of each domain that the operators were compared with. A later
+// one may give an operator another meaning.
+var newestOpset = map[string]int{op.Standard: 28, op.ML: 5}
+
+var operators = index(slices.Concat(standard.Operators, neural.Operators, ml.Operators))
+
+func index(list []op.Operator) map[op.Key]*op.Operator {
+	byKey := make(map[op.Key]*op.Operator, len(list))
+	for i, o := range list {
+		byKey[op.Key{Domain: o.Domain, Name: o.Name}] = &list[i]
+	}
+	return byKey
+}
