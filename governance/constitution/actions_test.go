@@ -155,6 +155,7 @@ var rows = [][3]string{
 	{"nodes.snp.uvm_endorsements", "did:one", `{"a":{"svn":"1"}}`},
 	{"nodes.snp.tcb_versions", "00a00f11", `{"tee":1}`},
 	{"nodes.intel.tcb_statuses", "OutOfDate", `{"advisories":[]}`},
+	{"concordat.models", "two", `{"versions":[{"digest":"@pending"},{"digest":"@trusted"}]}`},
 	{"modules", "/old.js", "x"},
 	{"endpoints", "GET /old", "{}"},
 	{"modules_quickjs_bytecode", "/old.js", "code"},
