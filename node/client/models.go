@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"strings"
 	"time"
 )
 
@@ -35,7 +36,15 @@ type Model struct {
 func (c *Client) Models(ctx context.Context) ([]Model, error) {
 	var list struct{ Value []Model }
 	err := c.GetJSON(ctx, "/gov/models", &list)
-	return list.Value, err
+	return list.Value, older(err)
+}
+
+// older adds advice to the answer of a node that knows no models.
+func older(err error) error {
+	if e := (*ServiceError)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Unknown path") {
+		return fmt.Errorf("%w: the node's version has no models: upgrade the nodes first", err)
+	}
+	return err
 }
 
 // ErrModelRefused is the kind of an uploaded file that the service checked and did not take.
@@ -169,7 +178,7 @@ func (u *uploader) ask(ctx context.Context, method, path string, part []byte) (*
 		e.Status == http.StatusGatewayTimeout, sessionLost(e):
 		return a, passing{e}
 	}
-	return a, e
+	return a, older(e)
 }
 
 // committed waits until the state in which an answer was given is committed.

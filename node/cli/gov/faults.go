@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"concordat/governance/constitution"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/saved"
 	"concordat/node/client"
@@ -50,6 +51,12 @@ func explain(err error, file string, text []byte) error {
 	var refused *client.ServiceError
 	if why := notProposal(text); why != "" && errors.As(err, &refused) {
 		return &told{fmt.Sprintf("%s: %s (%s)", file, why, untraced(err.Error())), err}
+	}
+	for _, action := range constitution.Missing("") {
+		if errors.As(err, &refused) && strings.Contains(refused.Message, action+": no such action") {
+			return &told{untraced(err.Error()) +
+				": the service's constitution is older; members add the action with `concordat gov constitution --upgrade`", err}
+		}
 	}
 	return err
 }
