@@ -152,6 +152,8 @@ func TestRefusals(t *testing.T) {
 		{top(`"ledger":{"chunksize":1}`), "ledger.chunksize: unknown key (did you mean chunk_size?)"},
 		{top(`"ledger":{"chunk_size":"5 parsecs"}`), `ledger.chunk_size: size "5 parsecs": want a number and B, KB`},
 		{top(`"ledger":{"chunk_size":true}`), "ledger.chunk_size: want a text with a unit, not true or false"},
+		{top(`"models":{"timeout":10}`), "models.timeout: 10µs: want at least 1ms"},
+		{top(`"models":{"threads":0}`), "models.threads: want 1 to"},
 		{top(`"ledger":{"chunk_size":0}`), "ledger.chunk_size: 0: want 1 byte"},
 		{top(`"ledger":{"sync":"perhaps"}`), `ledger.sync: "perhaps": want one of commit, async, none`},
 		{top(`"ledger":[]`), "ledger: want an object, not a list"},

@@ -8,6 +8,7 @@ import (
 	"runtime/debug"
 
 	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/kernel"
 	"concordat/node/config"
 	"concordat/node/models"
 	"concordat/node/upkeep"
@@ -28,7 +29,7 @@ func newModels(c *Config) *models.Store {
 	memory := upkeep.Memory(os.DirFS("/"), debug.SetMemoryLimit(-1))
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, Room: disk.Room,
-		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: true,
+		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: kernel.Fast(),
 		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
 	})
 }

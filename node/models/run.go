@@ -183,21 +183,26 @@ func (s *Store) load(ctx context.Context, f *file) (*entry, error) {
 	if isNew && !s.start(func(ctx context.Context) { s.fill(ctx, e, f) }) {
 		s.loaded.finish(e, nil, errBusy, false)
 	}
-	err := errLoading
-	select {
-	case <-e.done:
-		err = e.err
-	case <-ctx.Done():
-	}
-	if err != nil {
+	if err := e.await(ctx); err != nil {
 		s.loaded.leave(e)
 		return nil, err
 	}
 	return e, nil
 }
 
-var errLoading = unavailable(CodeBusy,
-	"This node is still loading the model: ask again later.")
+// await returns the result of the load. One that has ended counts even if ctx has, too.
+func (e *entry) await(ctx context.Context) error {
+	select {
+	case <-e.done:
+	case <-ctx.Done():
+	}
+	select {
+	case <-e.done:
+		return e.err
+	default:
+		return unavailable(CodeBusy, "This node is still loading the model: ask again later.")
+	}
+}
 
 // fill loads the model of an entry. It takes a turn, because a load computes, too.
 func (s *Store) fill(ctx context.Context, e *entry, f *file) {

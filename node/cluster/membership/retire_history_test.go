@@ -32,6 +32,10 @@ func TestWhoStillNeedsThoseThatLeft(t *testing.T) {
 			answers{"a": part, "b": off}, []string{"b"}, nil, "keep the ledger files",
 		},
 		"one is off, another is whole": {answers{"a": whole, "b": off}, nil, nil, ""},
+		"one fetches a model": {
+			answers{"a": whole, "b": Holding{Whole: true, Models: true}},
+			[]string{"b"}, []string{"b"}, "or they fetch models",
+		},
 	} {
 		now, asked := time.Unix(1e9, 0), 0
 		var said bytes.Buffer

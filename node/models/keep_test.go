@@ -1,0 +1,277 @@
+package models
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+	"concordat/ledger/sealed"
+	"concordat/node/http/frontend"
+)
+
+// large has three blocks.
+var large = adding(2, 600_000)
+
+func TestAModelIsReadyOnlyOnAMajority(t *testing.T) {
+	w := newWorld(t, 3)
+	w.nodes[1].dead, w.nodes[2].full = true, true
+	w.deploy("m", large)
+	w.is("m", stateCopying)
+	_, err := w.nodes[0].run("m", 1)
+	refusedWith(t, err, CodeNotReady, "majority")
+	w.nodes[2].files(0)
+
+	w.nodes[2].full = false
+	w.settle()
+	w.is("m", stateReady)
+	w.nodes[0].dead, w.nodes[1].dead, w.primary = true, false, 1
+	w.settle()
+	w.nodes[1].answers("m", 2)
+	w.nodes[1].files(1)
+}
+
+func TestANewPrimaryFinishesWhatWasCopied(t *testing.T) {
+	w := newWorld(t, 3)
+	w.vote("m", termsOf(large))
+	w.upload("m", large)
+	fixture.Check(t, w.nodes[1].keep(t.Context()))
+	w.nodes[0].dead, w.primary = true, 2
+	w.settle()
+	w.is("m", stateReady)
+	w.nodes[2].answers("m", 2)
+}
+
+func TestAnUploadThatDiedWithItsPrimaryBeginsAgain(t *testing.T) {
+	w := newWorld(t, 3)
+	w.vote("m", termsOf(large))
+	w.upload("m", large)
+	w.nodes[0].dead, w.primary = true, 1
+	w.settle()
+	w.is("m", stateWaiting)
+	w.upload("m", large)
+	w.nodes[0].dead = false
+	w.settle()
+	for _, n := range w.nodes {
+		n.answers("m", 2)
+		n.files(1)
+	}
+}
+
+func TestAPrimaryThatWasDeposedKeepsNothing(t *testing.T) {
+	w := newWorld(t, 3)
+	w.vote("m", termsOf(large))
+	w.primary = 1
+	fixture.Must(w.nodes[0].receive(w.find("m", ""), "alice", 0, large))(t)
+	w.settle()
+	w.nodes[0].files(0)
+	w.primary = 0
+	w.is("m", stateWaiting)
+}
+
+func TestPartsMustContinueTheUpload(t *testing.T) {
+	w := newWorld(t, 1)
+	w.vote("m", termsOf(large))
+	const part = sealed.BlockSize + 10
+	_, err := w.put("m", "", "alice", part, large[part:])
+	refusedWith(t, err, codeOffset, "offset 0")
+	fixture.Must(w.put("m", "", "alice", 0, large[:part]))(t)
+	first := fixture.File(t, w.nodes[0].files(1)[0])
+	_, err = w.put("m", "", "alice", 5, large[5:part])
+	refusedWith(t, err, codeOffset, "offset 1048586")
+
+	// A new beginning has a new key, so the same bytes are sealed to others.
+	fixture.Must(w.put("m", "", "alice", 0, large[:part]))(t)
+	if again := fixture.File(t, w.nodes[0].files(1)[0]); bytes.Equal(first[:64], again[:64]) {
+		t.Error("two beginnings have one key")
+	}
+	fixture.Must(w.put("m", "", "mallory", 0, []byte("junk")))(t)
+	fixture.Must(w.put("m", "", "alice", part, large[part:]))(t)
+	w.settle()
+	if p := fixture.Must(w.put("m", "", "alice", 0, []byte("late")))(t); p.State != stateReady {
+		t.Errorf("after a late part the model is %+v", p)
+	}
+	w.nodes[0].answers("m", 2)
+	w.nodes[0].files(2)
+	w.now = w.now.Add(abandoned)
+	w.settle()
+	w.nodes[0].files(1)
+}
+
+func TestOnlyTheVotedFileIsTaken(t *testing.T) {
+	w := newWorld(t, 1)
+	file := adding(1, 4)
+	w.vote("m", termsOf(file))
+	for words, other := range map[string][]byte{"SHA-256": adding(3, 4), "more than": adding(1, 5)} {
+		_, err := w.put("m", "", "alice", 0, other)
+		refusedWith(t, err, frontend.CodeInvalidInput, words)
+		w.is("m", stateWaiting)
+		w.nodes[0].files(0)
+	}
+	w.deploy("m", file)
+	wrong := termsOf(file)
+	wrong.Size++
+	w.vote("other", wrong)
+	w.is("other", stateWaiting)
+}
+
+func TestAFileThatDoesNotLoadIsRefused(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", withOperator("Nonsense", []float32{1}))
+	if p := w.is("m", stateRefused); !strings.Contains(p.Reason, "Nonsense") {
+		t.Errorf("the reason is %q", p.Reason)
+	}
+	if log := w.nodes[0].log.String(); strings.Contains(log, "Nonsense") || log == "" {
+		t.Errorf("the log is %q", log)
+	}
+	w.nodes[0].files(0)
+}
+
+func TestAFullDiskDropsTheUpload(t *testing.T) {
+	w := newWorld(t, 1)
+	w.vote("m", termsOf(large))
+	fixture.Must(w.put("m", "", "alice", 0, large[:10]))(t)
+	w.nodes[0].full = true
+	for _, offset := range []int{10, 0} {
+		_, err := w.put("m", "", "alice", offset, large[offset:])
+		refusedWith(t, err, frontend.CodeInsufficientStorage, "make room")
+		w.nodes[0].files(0)
+	}
+	w.nodes[0].full = false
+	w.deploy("m", large)
+	w.nodes[0].answers("m", 2)
+}
+
+// rot flips a bit as a disk does: the file keeps its date.
+func rot(t *testing.T, path string) {
+	info, b := fixture.Must(os.Stat(path))(t), fixture.File(t, path)
+	b[len(b)/2] ^= 1
+	fixture.Check(t, os.WriteFile(path, b, 0o644))
+	fixture.Check(t, os.Chtimes(path, info.ModTime(), info.ModTime()))
+}
+
+func TestDamagedFilesAreFetchedAgain(t *testing.T) {
+	for what, damage := range map[string]func(w *world, path string){
+		"deleted": func(_ *world, path string) { fixture.Check(t, os.Remove(path)) },
+		"cut":     func(_ *world, path string) { fixture.Check(t, os.Truncate(path, 9)) },
+		"rotten, a day later": func(w *world, path string) {
+			rot(t, path)
+			w.now = w.now.Add(checkEvery)
+		},
+		"rotten, and lent": func(w *world, path string) {
+			rot(t, path)
+			w.nodes[0].dead = true
+			fixture.Check(t, w.join().keep(t.Context()))
+			w.nodes[3].answers("m", 2)
+		},
+		"rotten, and loaded": func(w *world, path string) {
+			rot(t, path)
+			_, err := w.nodes[1].load(t.Context(), w.find("m", "").stored.Ready)
+			fixture.Fails(t, err, sealed.ErrDamaged, "the load")
+		},
+	} {
+		w := newWorld(t, 3)
+		w.deploy("m", large)
+		path := w.nodes[1].files(1)[0]
+		good := fixture.File(t, path)
+		damage(w, path)
+		w.settle()
+		if !bytes.Equal(fixture.File(t, path), good) {
+			t.Errorf("%s: the file is not repaired", what)
+		}
+		w.nodes[1].answers("m", 2)
+	}
+}
+
+func TestALostModelIsUploadedAgain(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deploy("m", large)
+	for _, n := range w.nodes {
+		fixture.Check(t, os.Remove(n.files(1)[0]))
+	}
+	w.settle()
+	_, err := w.nodes[1].run("m", 1)
+	refusedWith(t, err, CodeNotReady, "upload the file again")
+	if w.nodes[1].Fetching() {
+		t.Error("a node that gets the file from nowhere holds retired nodes for ever")
+	}
+	w.is("m", stateWaiting)
+	w.upload("m", large)
+	w.is("m", stateCopying)
+	w.settle()
+	w.is("m", stateReady)
+	for _, n := range w.nodes {
+		n.answers("m", 2)
+		n.files(1)
+	}
+}
+
+func TestAJoinerTakesFilesFromFolders(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", large)
+	old := w.nodes[0]
+	old.dead = true
+	n := w.join(func(c *Config) { c.ReadOnly = []string{"nowhere", old.cfg.Dir} })
+	stray := filepath.Join(n.cfg.Dir, sealed.Name{}.String())
+	fixture.Check(t, os.MkdirAll(n.cfg.Dir, 0o755))
+	for _, path := range []string{stray, filepath.Join(n.cfg.Dir, "1.sealed.unfinished")} {
+		fixture.Check(t, os.WriteFile(path, nil, 0o644))
+	}
+	if !n.Fetching() {
+		t.Error("the old node is removable before the new one has the file")
+	}
+	n.shelf.removeUnfinished()
+	w.settle()
+	n.answers("m", 2)
+	if n.files(2)[0] != stray || n.Fetching() || !strings.Contains(n.log.String(), "does not use") {
+		t.Errorf("an unknown file should stay, and be named: %s", &n.log)
+	}
+}
+
+func TestFilesGoOnlyAfterTheCommitOfTheLastRemoval(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deploy("m", large)
+	w.vote("alias", termsOf(large))
+	w.vote("m")
+	w.settle()
+	w.nodes[1].answers("alias", 2)
+
+	before := w.state.Head().Seqno
+	w.stalled = true
+	w.vote("alias")
+	w.settle()
+	w.state.Rollback(before)
+	w.stalled = false
+	w.settle()
+	w.nodes[1].answers("alias", 2)
+
+	w.vote("alias")
+	w.settle()
+	for _, n := range w.nodes {
+		if n.files(0); len(n.loaded.entries) > 0 {
+			t.Errorf("node %s has the model in memory", n.id)
+		}
+	}
+	tx := w.state.Begin()
+	defer tx.Release()
+	if tx.Map(keys.Name).Size() > 0 || Any(tx) {
+		t.Error("a row is left")
+	}
+}
+
+func TestARowThatCannotBeReadCostsNoKey(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", large)
+	w.write(func(tx *kv.Tx) error {
+		tx.Map("public:ccf.gov.concordat.models").Put([]byte("m"), []byte(`{"versions":3}`))
+		return nil
+	})
+	if w.nodes[0].lead(t.Context()) == nil {
+		t.Error("the row is not reported")
+	}
+	w.vote("m", termsOf(large))
+	w.is("m", stateReady)
+}

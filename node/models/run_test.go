@@ -1,0 +1,157 @@
+package models
+
+import (
+	"testing"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/js-apps/onnx"
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+	"concordat/node/http/frontend"
+)
+
+func TestWhichVersionAnswersByDefault(t *testing.T) {
+	w := newWorld(t, 1)
+	first, second := adding(1, 1), adding(2, 1)
+	w.deploy("m", first)
+	w.vote("m", termsOf(first), termsOf(second))
+	w.nodes[0].answers("m", 1)
+	refusedWith(t, w.nodes[0].Ready(w.find("m", digestOf(second))), CodeNotReady, "upload")
+	w.upload("m", second)
+	w.settle()
+	w.nodes[0].answers("m", 2)
+
+	standby := termsOf(second)
+	standby.Standby = true
+	w.vote("m", termsOf(first), standby)
+	w.nodes[0].answers("m", 1)
+	fixture.Check(t, w.nodes[0].Ready(w.find("m", standby.Digest)))
+	w.vote("m", standby)
+	tx := w.state.Begin()
+	defer tx.Release()
+	for words, c := range map[string][2]string{
+		"standby": {"m", ""}, "no model": {"n", ""}, "no version": {"m", digestOf(first)},
+	} {
+		_, err := Find(tx, c[0], c[1], Caller{})
+		refusedWith(t, err, frontend.CodeResourceNotFound, words)
+	}
+}
+
+func TestWhoMayCallAndUpload(t *testing.T) {
+	w := newWorld(t, 1)
+	w.write(func(tx *kv.Tx) error {
+		tables.UserCerts.Put(tx, "carol", []byte("PEM"))
+		tables.UserCerts.Put(tx, "erin", []byte("PEM"))
+		fixture.Check(t, tables.Members.Put(tx, "dave", tables.MemberInfo{Status: tables.MemberAccepted}))
+		return tables.Members.Put(tx, "alice", tables.MemberInfo{Status: tables.MemberActive})
+	})
+	cert := func(id string) Caller {
+		return Caller{Identity: &frontend.Identity{ID: id, CertPEM: "PEM"}}
+	}
+	token := func(issuer, payload string) Caller {
+		jwt := &frontend.JWT{KeyIssuer: issuer, Payload: []byte(payload)}
+		return Caller{Identity: &frontend.Identity{JWT: jwt}}
+	}
+	callers := []Caller{
+		{}, {App: true, Identity: cert("carol").Identity}, cert("carol"), cert("erin"), cert("gone"),
+		cert("alice"), cert("dave"), {Auditor: true, Identity: cert("erin").Identity},
+		token("i", `{"aud":"a"}`), token("i", `{"aud":["b",{},"a"]}`), token("i", `{"aud":{}}`),
+		token("j", `{"aud":"a"}`),
+	}
+	all := []string{tables.Everyone}
+	type terms = tables.ModelVersion
+	for _, c := range []struct {
+		terms
+		calls, uploads string // a sign for each caller
+	}{
+		{terms{}, "............", ".....x......"},
+		{terms{Callers: tables.Callers{Anyone: true}}, "x.xxxxxxxxxx", ".....x......"},
+		{terms{Callers: tables.Callers{App: true}}, ".x..........", ".....x......"},
+		{terms{Callers: tables.Callers{Users: []string{"carol", "gone", "alice"}}}, "..x.........", ".....x......"},
+		{terms{Callers: tables.Callers{Users: all}}, "..xx...x....", ".....x......"},
+		{terms{Callers: tables.Callers{Members: all}}, ".....x......", ".....x......"},
+		{terms{Callers: tables.Callers{Tokens: &tables.TokenCallers{Issuer: "i", Audience: "a"}}}, "........xx..", ".....x......"},
+		{terms{Auditors: []string{"erin"}, Owner: "erin"}, ".......x....", "...x.x.x...."},
+		{terms{Owner: "gone"}, "............", ".....x......"},
+	} {
+		w.vote("m", c.terms)
+		tx, calls, uploads := w.state.Begin(), "", ""
+		sign := map[bool]string{true: "x", false: "."}
+		for _, caller := range callers {
+			_, err := Find(tx, "m", "", caller)
+			calls += sign[err == nil]
+			uploads += sign[w.find("m", "").uploads(tx, caller.Identity)]
+		}
+		tx.Release()
+		if calls != c.calls || uploads != c.uploads {
+			t.Errorf("%+v: calls %s, uploads %s", c.terms, calls, uploads)
+		}
+	}
+}
+
+func TestModelsMakeRoomForEachOther(t *testing.T) {
+	const weights = 1 << 20 // of four bytes
+	w := newWorld(t, 1, func(c *Config) { c.Limits.Memory = 10 << 20 })
+	n := w.nodes[0]
+	for i, name := range []string{"a", "b", "c"} {
+		w.deploy(name, adding(float32(i), weights))
+	}
+	for i, name := range []string{"a", "b", "c"} {
+		n.answers(name, float32(i))
+		if taken := n.loaded.shrink(1 << 30); taken > n.cfg.Limits.Memory {
+			t.Fatalf("models take %d bytes", taken)
+		}
+	}
+	fixture.Check(t, n.Use(t.Context(), w.find("b", ""), func(*onnx.Model) error {
+		return n.Use(t.Context(), w.find("c", ""), func(*onnx.Model) error {
+			_, err := n.run("a", 1)
+			refusedWith(t, err, CodeBusy, "busy")
+			return nil
+		})
+	}))
+	n.answers("a", 0)
+
+	w.deploy("d", adding(3, 3*weights))
+	w.is("d", stateRefused)
+	small := w.join(func(c *Config) { c.Limits.Memory = 1 << 20 })
+	refusedWith(t, small.Ready(w.find("a", "")), CodeRefused, "models.max_memory")
+}
+
+func TestInferencesKeepTheirLimits(t *testing.T) {
+	w := newWorld(t, 1, func(c *Config) { c.Limits.RunMemory = 8 << 20 })
+	n := w.nodes[0]
+	w.deploy("m", large)
+	_, err := n.run("m", 100)
+	refusedWith(t, err, CodeMemory, "models.max_run_memory")
+	_, err = n.Run(t.Context(), w.find("m", ""), nil)
+	fixture.Fails(t, err, onnx.ErrInput, "no input")
+
+	n.cfg.Limits.Time = time.Nanosecond
+	fixture.Check(t, n.Use(t.Context(), w.find("m", ""), func(m *onnx.Model) error {
+		_, err := n.compute(t.Context(), m, zeros(t, 1), nil)
+		refusedWith(t, err, CodeTimeout, "models.timeout")
+		return nil
+	}))
+	n.turns <- struct{}{}
+	_, err = n.run("m", 1)
+	refusedWith(t, err, CodeBusy, "busy")
+	<-n.turns
+	n.cfg.Limits.Time = time.Minute
+	n.answers("m", 2)
+}
+
+func TestNodesRefuseWhatTheyCannotRun(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", large)
+	slow := w.join(func(c *Config) { c.Fast = false })
+	w.settle()
+	slow.answers("m", 2)
+
+	neural := w.find("m", "")
+	neural.stored.Ready.Neural = true
+	fixture.Check(t, w.nodes[0].Ready(neural))
+	refusedWith(t, slow.Ready(neural), CodeRefused, "AVX2")
+	neural.Executor = "concordat-onnx/2"
+	refusedWith(t, w.nodes[0].Ready(neural), CodeRefused, "concordat-onnx/2")
+}
