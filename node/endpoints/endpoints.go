@@ -111,6 +111,9 @@ type Set struct {
 func New(c Config) (*Set, error) {
 	s := &Set{apps: api.NewApps(), models: newModels(&c)}
 	c.Files.Models = s.models
+	inference := &models.Service{
+		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
+	}
 	policies := policy.Set{Now: c.Now}
 	s.TokenKeys = jwks.New(jwks.Config{
 		Interval: c.Refresh, Now: c.Now, Log: c.Log, Tell: c.Cluster.WantTokenKeys,
@@ -119,14 +122,14 @@ func New(c Config) (*Set, error) {
 		Apps: s.apps, Policies: s.forApps(policies), AllOf: policy.AllOf,
 		Consensus: view{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
 		Trace: c.Frontend.Observe != nil, SNP: cluster.ForScripts(c.Verifiers),
-		Scripts: &s.scripts,
+		Scripts: &s.scripts, Models: inference,
 	})
 	s.recorder = monitor.Recorder{
 		Connections: func() int64 { return c.Node.Sessions().Active },
 		Counted:     func() frontend.Metrics { return s.Metrics() },
 		Ledger:      c.Frontend.Ledger, Now: c.Now,
 	}
-	application, err := s.application(&c, policies)
+	application, err := s.application(&c, policies, inference)
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
 	if err == nil {
 		c.Frontend.Actors = s.actors(&c, application)
@@ -197,16 +200,22 @@ func (s *Set) forApps(policies policy.Set) map[string]frontend.Policy {
 	return m
 }
 
-// application makes the app actor. Endpoints that members deployed come before compiled-in ones.
-func (s *Set) application(c *Config, policies policy.Set) (frontend.Actor, error) {
+// application makes the app actor. Endpoints that members deployed come before compiled-in ones,
+// and both before those of models.
+func (s *Set) application(c *Config, policies policy.Set,
+	inference *models.Service) (frontend.Actor, error) {
 	a := frontend.Actor{Name: "app", Open: c.Applies, Endpoints: c.Endpoints, Dynamic: s.app}
+	a.Protocol = inference.Protocol([]frontend.Policy{
+		policies.UserCert(), policies.MemberCert(), s.TokenKeys.Watch(policies.JWT()),
+		policies.NoAuth(),
+	})
 	if c.App == nil {
 		return a, nil
 	}
 	built, err := c.App(native.Host{
 		Policies: s.forApps(policies), AllOf: policy.AllOf, Historical: c.History, Index: c.Index,
 		Consensus: view{c.Cluster}, Now: c.Now, Log: c.Log,
-		COSE: c.COSE,
+		COSE: c.COSE, Models: inference,
 	})
 	if err != nil {
 		return a, fmt.Errorf("the application that is compiled in: %w", err)

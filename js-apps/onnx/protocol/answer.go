@@ -17,6 +17,8 @@ type Answer struct {
 	ID      string // of the request
 	Outputs Tensors
 	Proof
+	// Receipt is the one that ParseAnswer found. It is never rendered: see WithReceipt.
+	Receipt []byte
 
 	order []Output // as the request named them; none for all
 }
@@ -80,7 +82,7 @@ func WithReceipt(body []byte, jsonLength string, receipt []byte) ([]byte, string
 	return with, jsonLength
 }
 
-// ParseAnswer reads an answer, as ParseRequest reads a request. It passes over the receipt.
+// ParseAnswer reads an answer, as ParseRequest reads a request.
 func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
 	m, a := open(body, jsonLength), &Answer{}
 	m.object(func(member string) {
@@ -91,6 +93,10 @@ func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
 			a.Version = m.string()
 		case "id":
 			a.ID = m.string()
+		case "receipt":
+			from := m.at
+			m.skip(0)
+			a.Receipt = m.text[from:m.at]
 		case "outputs":
 			a.Outputs = m.tensors("output")
 		case "parameters":

@@ -158,6 +158,7 @@ func TestJSONAndBinaryHaveOneDigest(t *testing.T) {
 			}
 			back := fixture.Must(ParseAnswer(body, length))(t)
 			fixture.Equal(t, back.Outputs.Digest(), ts.Digest(), "binary", binary)
+			fixture.Equal(t, string(back.Receipt), `{"cert":"}"}`)
 			fixture.Equal(t, back.Proof, a.Proof)
 			fixture.Equal(t, back.Model+back.Version+back.ID, "mv7")
 		}

@@ -22,6 +22,7 @@ import (
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
 	"concordat/node/metrics"
+	"concordat/node/models"
 )
 
 // Config has what the application needs.
@@ -33,8 +34,10 @@ type Config struct {
 	Historical *history.Cache
 	// Index answers endpoints that declare indexed_maps; nil for none.
 	Index *index.Index
-	SNP   api.SNPVerifier
-	Log   *slog.Logger
+	// Models answers endpoints that declare models; nil for none.
+	Models *models.Service
+	SNP    api.SNPVerifier
+	Log    *slog.Logger
 	// Tables hold the application; Governed by default.
 	Tables Tables
 	// Restrict limits further what scripts may do with a table; nil for CCF's rules alone.

@@ -34,7 +34,7 @@ func (a *App) call(c *frontend.Context, h *api.Host) error {
 	if a.cfg.Historical != nil {
 		h.Historical = rangeView{a.cfg.Historical, c}
 	}
-	h.Index = a.indexOf(m)
+	h.Index, h.Models = a.indexOf(m), a.modelsOf(m, c)
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),

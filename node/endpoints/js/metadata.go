@@ -26,10 +26,12 @@ type metadata struct {
 	Hidden     bool              `json:"openapi_hidden"`
 	Reuse      json.RawMessage   `json:"interpreter_reuse"`
 	responding
-	// Await and Indexed are Concordat's own. CCF stores these properties and ignores them.
+	// Await, Indexed and Models are Concordat's own. CCF stores and ignores them.
 	Await   json.RawMessage `json:"await_promise"`
 	Indexed json.RawMessage `json:"indexed_maps"`
 	indexed []string        // parsed Indexed
+	Models  json.RawMessage `json:"models"`
+	models  []string        // parsed Models
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -103,6 +105,9 @@ func (a *App) endpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	if e.Auth, e.Broken = a.policies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.IndexedMaps(m.Indexed)
+	}
+	if e.Broken == nil {
+		m.models, e.Broken = bundle.Models(m.Models)
 	}
 	if e.Broken == nil {
 		e.Broken = m.responding.apply(&e, m.Mode)

@@ -1,6 +1,8 @@
 package js
 
 import (
+	"context"
+	"encoding/json"
 	"log/slog"
 	"time"
 
@@ -19,6 +21,8 @@ type Trace struct {
 	Tables   Tables // those of the application
 	// Past is set when the handler looked at a historical state.
 	Past bool
+	// Inferred has the answers of models, in order; one that failed is nil.
+	Inferred []json.RawMessage
 	// Committed is the commit index that ccf.consensus may have shown.
 	Committed ledger.TxID
 	Lines     []Line
@@ -60,8 +64,24 @@ func (a *App) trace(c *frontend.Context, e api.Endpoint, r *api.Request, h *api.
 			t.print(Line{time.Now(), level, msg})
 		}
 	}
+	if h.Models != nil {
+		t.Inferred, h.Models = []json.RawMessage{}, tracedModels{h.Models, t}
+	}
 	c.Trace = t
 	return t
+}
+
+// tracedModels keeps the answers of models, whose salts a second run could not make again.
+type tracedModels struct {
+	api.ModelsView
+	t *Trace
+}
+
+// Infer implements api.ModelsView.
+func (m tracedModels) Infer(ctx context.Context, name string, request []byte) ([]byte, error) {
+	answer, err := m.ModelsView.Infer(ctx, name, request)
+	m.t.Inferred = append(m.t.Inferred, answer)
+	return answer, err
 }
 
 func (t *Trace) print(l Line) {

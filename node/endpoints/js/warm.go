@@ -78,10 +78,12 @@ func (a *App) each(tx *kv.Tx, f func(module string, h *api.Host)) {
 		m := e.Data.(*metadata)
 		h := api.Host{
 			Tx: tx, Access: accessOf(e.Mode), Restrict: a.cfg.Restrict, Index: a.indexOf(m),
+			Models: a.modelsOf(m, nil),
 		}
 		for i := range names {
 			if names[i] == m.Module && hosts[i].Access == h.Access &&
-				(hosts[i].Index == nil) == (h.Index == nil) {
+				(hosts[i].Index == nil) == (h.Index == nil) &&
+				(hosts[i].Models == nil) == (h.Models == nil) {
 				return true
 			}
 		}

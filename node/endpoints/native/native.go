@@ -11,6 +11,7 @@ import (
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
+	"concordat/node/models"
 )
 
 // Host has what a node offers an application when it starts. Any goroutine may use all of it.
@@ -22,6 +23,8 @@ type Host struct {
 	Historical *history.Cache
 	// Index finds the committed transactions that wrote a key, in the maps that it watches.
 	Index *index.Index
+	// Models runs the models that members voted in.
+	Models *models.Service
 	// Consensus can be used before the node has a ledger. It then knows nothing.
 	Consensus Consensus
 	// COSE returns issuer and subject of the service's COSE signatures.

@@ -1,0 +1,148 @@
+package models
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/protocol"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/node/history"
+	"concordat/node/history/index"
+	"concordat/node/http/frontend"
+)
+
+// Bounds of one request, which an application may fill with many inferences.
+const (
+	maxInferences = 256
+	maxKept       = 64 << 20 // bytes of outputs that are kept for a run after a conflict
+)
+
+// Service answers the calls of models, over HTTP and from applications, and records them. It is
+// safe for concurrent use.
+type Service struct {
+	Store   Runner
+	History *history.Cache
+	Index   *index.Index
+	Random  io.Reader // for salts
+	Program string    // its version
+}
+
+// Runner is the part of a Store that a Service uses.
+type Runner interface {
+	Ready(v *Version) error
+	Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error
+	Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
+		outputs ...string) (map[string]*tensor.Tensor, error)
+}
+
+// calls is what a request keeps of its inferences, in frontend.Context.Kept.
+type calls struct {
+	// results outlive a conflict, so that the next run computes nothing again.
+	results map[question]result
+	size    int64 // of their tensors
+
+	// The rest is about one run of the handler.
+	attempt  int
+	count    int
+	rows     map[string][]byte // of RecordsTable
+	recorded int               // their bytes
+}
+
+// question is all that decides a result.
+type question struct{ model, input, outputs string }
+
+type result struct {
+	outputs protocol.Tensors
+	digest  string
+}
+
+func callsOf(c *frontend.Context) *calls {
+	k, ok := c.Kept.(*calls)
+	if !ok {
+		k = &calls{results: map[question]result{}}
+		c.Kept = k
+	}
+	if k.attempt != c.Attempt {
+		k.attempt, k.count, k.rows, k.recorded = c.Attempt, 0, map[string][]byte{}, 0
+	}
+	return k
+}
+
+// Infer answers an application that runs the request c. The outputs must not be changed. An input
+// that does not fit is a *frontend.Error of status 400.
+func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
+	r *protocol.Request) (*protocol.Answer, error) {
+	v, err := Find(c.Tx(), name, "", Caller{Identity: c.Caller, App: true})
+	if e := (*frontend.Error)(nil); errors.As(err, &e) && e.Status < http.StatusInternalServerError {
+		err = errors.New(e.Message) // not a mistake of the application's caller
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := r.Inputs.Check(); err != nil {
+		return nil, invalid(err)
+	}
+	return s.infer(ctx, c, v, r)
+}
+
+// infer computes an answer with its claims, and records it in the request's transaction.
+func (s *Service) infer(ctx context.Context, c *frontend.Context, v *Version,
+	r *protocol.Request) (*protocol.Answer, error) {
+	k := callsOf(c)
+	if k.count++; k.count > maxInferences {
+		return nil, fmt.Errorf("one request may ask models %d times: send many rows in one tensor",
+			maxInferences)
+	}
+	if err := recordable(c, v); err != nil {
+		return nil, err
+	}
+	q := question{v.Digest, r.Inputs.Digest(), strings.Join(r.Wanted(), "\xff")}
+	got, ok := k.results[q]
+	if !ok {
+		outputs, err := s.compute(ctx, v, r)
+		if err != nil {
+			return nil, err
+		}
+		got = result{outputs, outputs.Digest()}
+		k.keep(q, got)
+	}
+	var salt protocol.Salt
+	if _, err := io.ReadFull(s.Random, salt[:]); err != nil {
+		return nil, fmt.Errorf("making a salt: %w", err)
+	}
+	a := r.Answer(v.Name, v.Digest, got.outputs)
+	a.Claims = protocol.NewClaims(v.Digest, q.input, got.digest, salt).String()
+	return a, k.record(c, v, r, a)
+}
+
+// keep remembers the first result, and more while they are small.
+func (k *calls) keep(q question, r result) {
+	for _, t := range r.outputs {
+		k.size += t.Size()
+	}
+	if len(k.results) == 0 || k.size <= maxKept {
+		k.results[q] = r
+	}
+}
+
+// compute runs a model.
+func (s *Service) compute(ctx context.Context, v *Version,
+	r *protocol.Request) (outputs protocol.Tensors, err error) {
+	outputs, err = s.Store.Run(ctx, v, r.Inputs, r.Wanted()...)
+	if errors.Is(err, onnx.ErrInput) {
+		return nil, invalid(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	return outputs, outputs.Check()
+}
+
+func invalid(err error) error {
+	return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput, "%s", err.Error())
+}

@@ -1,0 +1,92 @@
+package models
+
+import (
+	"context"
+	"crypto/rand"
+	"encoding/json"
+	"strings"
+	"testing"
+
+	"concordat/governance/tables"
+	"concordat/js-apps/onnx/protocol"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+	"concordat/ledger/refusal"
+	"concordat/node/http/frontend"
+	"concordat/node/http/server"
+)
+
+// echo is a Runner whose outputs are its inputs.
+type echo struct {
+	Runner
+	runs int
+}
+
+func (e *echo) Run(_ context.Context, _ *Version, inputs map[string]*tensor.Tensor,
+	_ ...string) (map[string]*tensor.Tensor, error) {
+	e.runs++
+	return inputs, nil
+}
+
+// conflicting is a ledger whose first transactions conflict. It keeps the one after them.
+type conflicting struct {
+	frontend.Ledger
+	state     *kv.Store
+	conflicts int
+	writes    ledger.WriteSet
+	claims    ledger.Digest
+}
+
+func (l *conflicting) Begin() *kv.Tx    { return l.state.Begin() }
+func (*conflicting) View() ledger.View  { return 2 }
+func (*conflicting) CanReplicate() bool { return true }
+
+func (l *conflicting) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
+	defer tx.Release()
+	if l.conflicts--; l.conflicts >= 0 {
+		return ledger.TxID{}, refusal.ErrConflict
+	}
+	l.writes, l.claims = tx.WriteSet(), o.Claims
+	return ledger.TxID{View: 2, Seqno: 2}, nil
+}
+
+func TestAConflictComputesNothingAgain(t *testing.T) {
+	l, runner := &conflicting{state: kv.NewMemory(), conflicts: 2}, &echo{}
+	defer l.state.Close()
+	tx := l.Begin()
+	fixture.Check(t, tables.Models.Put(tx, "m", tables.Model{Versions: []tables.ModelVersion{{
+		Digest: strings.Repeat("0", 64), Callers: tables.Callers{Anyone: true},
+	}}}))
+	l.state.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
+	tx.Release()
+	s := &Service{Store: runner, Random: rand.Reader}
+	front := fixture.Must(frontend.New(frontend.Config{
+		Actors: []frontend.Actor{{Name: "app", Protocol: s.Protocol(nil)}},
+		Ledger: func() frontend.Ledger { return l },
+	}))(t)
+	var resp server.Response
+	resp.Reset()
+	front.Handle(t.Context(), server.NewSession(&server.Interface{}, "", nil), &server.Request{
+		Method: "POST", Target: "/app/v2/models/m/infer", Body: []byte(`{"parameters":{"receipt":"later"},
+			"inputs":[{"name":"x","datatype":"BOOL","shape":[],"data":[true]}]}`),
+	}, &resp)
+
+	a := fixture.Must(protocol.ParseAnswer(resp.Body, ""))(t)
+	fixture.Equal(t, runner.runs, 1)
+	fixture.Equal(t, a.Transaction, "2.2")
+	fixture.Equal(t, l.claims, claimsDigest(a.Claims))
+	rows, _ := l.writes.Map(RecordsTable)
+	var list []record
+	fixture.Check(t, json.Unmarshal(rows.Writes[0].Value, &list))
+	if len(list) != 1 || list[0].ClaimsDigest != l.claims.Hex() {
+		t.Errorf("the transaction records %s", rows.Writes[0].Value)
+	}
+}
+
+func TestTheBearerOfATokenIsRecordedByIssuerAndSubject(t *testing.T) {
+	fixture.Equal(t, askerOf(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
+		KeyIssuer: "i", Payload: []byte(`{"aud":"a","sub":"s"}`),
+	}}), asker{Policy: "jwt", ID: "s", Issuer: "i"})
+}

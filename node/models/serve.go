@@ -1,0 +1,186 @@
+package models
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+	"slices"
+	"strings"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/protocol"
+	"concordat/ledger"
+	"concordat/node/http/frontend"
+	"concordat/node/http/server"
+)
+
+// headerLater marks an answer that did not wait for its receipt.
+const headerLater = "x-concordat-later"
+
+// Protocol returns the Open Inference Protocol, which is served while there is a model. auth names
+// the callers.
+func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
+	list := []frontend.Endpoint{
+		reader(http.MethodGet, "/v2", nil, s.about),
+		reader(http.MethodGet, "/v2/health/live", nil, healthy("live")),
+		reader(http.MethodGet, "/v2/health/ready", nil, healthy("ready")),
+	}
+	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
+		list = append(list,
+			reader(http.MethodGet, model, auth, s.metadata),
+			reader(http.MethodGet, model+"/ready", auth, s.ready),
+			reader(http.MethodPost, model+"/verify", auth, s.verify),
+			reader(http.MethodGet, model+"/records", auth, s.recorded),
+			reader(http.MethodGet, model+"/records/{transaction}", auth, s.records),
+			frontend.Endpoint{
+				Verb: http.MethodPost, Path: model + "/infer", Auth: auth, Handler: s.answer,
+				After: frontend.AfterCommitReceipt,
+			})
+	}
+	return &frontend.Protocol{
+		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: enclose,
+		Offered: func(c *frontend.Context) bool { return Any(c.Tx()) },
+		Waits:   func(resp *server.Response) bool { return resp.Get(headerLater) == "" },
+	}
+}
+
+func reader(verb, path string, auth []frontend.Policy,
+	h func(*frontend.Context) error) frontend.Endpoint {
+	return frontend.Endpoint{Verb: verb, Path: path, Auth: auth, Handler: h, Mode: frontend.ReadOnly}
+}
+
+// admitted returns a version of the model of the request's path, if the caller is admitted.
+func admitted(c *frontend.Context, version string, auditors bool) (*Version, error) {
+	return Find(c.Tx(), c.DecodedParam("name"), version,
+		Caller{Identity: c.Caller, Auditor: auditors})
+}
+
+func (s *Service) about(c *frontend.Context) error {
+	return c.JSON(map[string]any{
+		"name": "concordat", "version": s.Program, "extensions": []string{"binary_tensor_data"},
+	})
+}
+
+func healthy(how string) func(*frontend.Context) error {
+	return func(c *frontend.Context) error { return c.JSON(map[string]bool{how: true}) }
+}
+
+func (s *Service) ready(c *frontend.Context) error {
+	v, err := admitted(c, c.DecodedParam("version"), true)
+	if err != nil {
+		return err
+	}
+	if err := s.Store.Ready(v); err != nil {
+		return err
+	}
+	return c.JSON(map[string]any{"name": v.Name, "ready": true})
+}
+
+func (s *Service) metadata(c *frontend.Context) error {
+	v, err := admitted(c, c.DecodedParam("version"), true)
+	if err != nil {
+		return err
+	}
+	return s.Store.Use(c.Ctx, v, func(m *onnx.Model) error {
+		return c.JSON(map[string]any{
+			"name": v.Name, "versions": v.Versions, "platform": "onnx_onnxv1",
+			"inputs": protocol.Ports(m.Inputs()), "outputs": protocol.Ports(m.Outputs()),
+			"parameters": map[string]string{
+				"version": v.Digest, "executor": v.Executor, "licence": v.Licence, "record": v.Record,
+			},
+		})
+	})
+}
+
+// request reads the body.
+func request(c *frontend.Context) (*protocol.Request, error) {
+	if coding := c.Req.Get("content-encoding"); coding != "" && coding != "identity" {
+		return nil, frontend.Errorf(http.StatusUnsupportedMediaType,
+			frontend.CodeUnsupportedContentType,
+			"Compressed requests are not read: send the body as it is, with binary tensors if it is large.")
+	}
+	r, err := protocol.ParseRequest(c.Req.Body, c.Req.Get(protocol.HeaderLength))
+	if err != nil {
+		return nil, invalid(err)
+	}
+	return r, nil
+}
+
+// answer runs a model, and binds the claims to the transaction that records it.
+func (s *Service) answer(c *frontend.Context) error {
+	v, err := admitted(c, c.DecodedParam("version"), false)
+	if err != nil {
+		return err
+	}
+	r, err := request(c)
+	if err != nil {
+		return err
+	}
+	a, err := s.infer(c.Ctx, c, v, r)
+	if err != nil {
+		return err
+	}
+	c.SetClaims(claimsDigest(a.Claims))
+	if r.Later {
+		c.Resp.Set(headerLater, "receipt")
+	}
+	c.OnLocalCommit(func(id ledger.TxID) error {
+		a.Transaction = id.String()
+		body, jsonLength := a.Body()
+		setBody(c.Resp, body, jsonLength)
+		return nil
+	})
+	return nil
+}
+
+func setBody(resp *server.Response, body []byte, jsonLength string) {
+	resp.Body = body
+	if jsonLength == "" {
+		resp.Set("content-type", "application/json")
+		return
+	}
+	resp.Set("content-type", "application/octet-stream")
+	resp.Set(protocol.HeaderLength, jsonLength)
+}
+
+func enclose(resp *server.Response, receipt []byte) {
+	body, jsonLength := protocol.WithReceipt(resp.Body, resp.Get(protocol.HeaderLength), receipt)
+	setBody(resp, body, jsonLength)
+}
+
+// verify says whether the claims of an earlier answer hold. It computes only what a committed
+// transaction has recorded. Otherwise a caller could guess outputs until one is confirmed, and so
+// ask the model without a record.
+func (s *Service) verify(c *frontend.Context) error {
+	r, err := request(c)
+	if err != nil {
+		return err
+	}
+	claims, err := protocol.ParseClaims(r.Claims)
+	if err != nil {
+		return invalid(err)
+	}
+	v, err := admitted(c, cmp.Or(c.DecodedParam("version"), claims.Model), true)
+	if err != nil {
+		return err
+	}
+	list, err := s.recordsIn(c, v, r.Transaction)
+	if err != nil {
+		return err
+	}
+	digest := claimsDigest(r.Claims).Hex()
+	if !slices.ContainsFunc(list, func(r record) bool { return r.ClaimsDigest == digest }) {
+		return c.JSON(protocol.Verdict{Reason: "the transaction has no inference with these claims"})
+	}
+	err = claims.Replay(v.Digest, r, func() (protocol.Tensors, error) {
+		return s.compute(c.Ctx, v, r)
+	})
+	switch {
+	case errors.Is(err, protocol.ErrFalse):
+		return c.JSON(protocol.Verdict{Reason: strings.TrimPrefix(err.Error(),
+			protocol.ErrFalse.Error()+": ")})
+	case err != nil:
+		return err
+	}
+	return c.JSON(protocol.Verdict{Verified: true})
+}
