@@ -162,18 +162,7 @@ func (f *callFlags) connect() (*client.Client, error) {
 		}
 		f.cert, f.key = f.beside(f.as+"_cert.pem"), f.beside(f.as+"_privk.pem")
 	}
-	if f.cert == "" && f.key == "" {
-		return f.service.Connect()
-	}
-	cert, key, err := f.service.Credentials.Pair("caller", f.cert, f.key)
-	if err != nil {
-		return nil, err
-	}
-	f.service.Identity, err = client.Identity(cert, key)
-	if err != nil {
-		return nil, err
-	}
-	return f.service.Connect()
+	return f.service.ConnectAs("caller", f.cert, f.key)
 }
 
 func (f *callFlags) beside(name string) string {

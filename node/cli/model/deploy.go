@@ -48,6 +48,21 @@ func openHashed(name string) (*hashed, error) {
 	return &hashed{f, hex.EncodeToString(h.Sum(nil)), size}, nil
 }
 
+// load loads the model in the file, as a node would.
+func (f *hashed) load(ctx context.Context) (*onnx.Model, error) {
+	// Only the nodes know their limit. This one keeps a small file from taking all memory here.
+	m, err := onnx.Load(ctx, f, f.size, onnx.Limits{Memory: onnx.DefaultMemory + 4*f.size})
+	if err != nil {
+		return nil, shell.Refused(fmt.Errorf("%s: %w", f.Name(), err))
+	}
+	return m, nil
+}
+
+// modelName returns the file's name without its ending.
+func (f *hashed) modelName() string {
+	return strings.TrimSuffix(filepath.Base(f.Name()), filepath.Ext(f.Name()))
+}
+
 func (a app) proposeCmd() *cobra.Command {
 	c := gov.Action(a.App, "set_model")
 	c.Use, c.Short = "propose FILE", "Check a model's file, and propose to vote it in"
@@ -70,14 +85,12 @@ func describe(c *cobra.Command, name string) error {
 		return err
 	}
 	defer f.Close()
-	// Only the nodes know their limit. This one keeps a small file from taking all memory here.
-	limits := onnx.Limits{Memory: onnx.DefaultMemory + 4*f.size}
-	if _, err := onnx.Load(c.Context(), f, f.size, limits); err != nil {
-		return shell.Refused(fmt.Errorf("%s: %w", name, err))
+	if _, err := f.load(c.Context()); err != nil {
+		return err
 	}
 	flags := c.Flags()
 	if !flags.Changed("name") {
-		err = flags.Set("name", strings.TrimSuffix(filepath.Base(name), filepath.Ext(name)))
+		err = flags.Set("name", f.modelName())
 	}
 	return errors.Join(err, flags.Set("digest", f.digest),
 		flags.Set("size", strconv.FormatInt(f.size, 10)))
@@ -116,14 +129,7 @@ func (f *uploadFlags) connect() (*client.Client, error) {
 	if f.cert == "" {
 		return nil, shell.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
 	}
-	cert, key, err := f.Credentials.Pair("uploader", f.cert, f.key)
-	if err != nil {
-		return nil, err
-	}
-	if f.Identity, err = client.Identity(cert, key); err != nil {
-		return nil, err
-	}
-	return f.Connect()
+	return f.ConnectAs("uploader", f.cert, f.key)
 }
 
 func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {

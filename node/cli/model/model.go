@@ -19,6 +19,6 @@ func Command(of *shell.App) *cobra.Command {
 		Example: "  concordat model propose loan-risk.onnx --licence MIT --all-users --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat model upload loan-risk.onnx --member-cert alice_cert.pem --member-key alice_privk.pem",
 	},
-		a.proposeCmd(), a.uploadCmd(), a.listCmd(),
+		a.inspectCmd(), a.runCmd(), a.proposeCmd(), a.uploadCmd(), a.listCmd(), a.replayCmd(),
 	)
 }

@@ -61,6 +61,22 @@ func (s *Service) Connect() (*client.Client, error) {
 	return client.New(o)
 }
 
+// ConnectAs does the same for a client that shows a certificate, unless both names of files are
+// empty. role is for errors.
+func (s *Service) ConnectAs(role, certFile, keyFile string) (*client.Client, error) {
+	if certFile == "" && keyFile == "" {
+		return s.Connect()
+	}
+	cert, key, err := s.Credentials.Pair(role, certFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	if s.Identity, err = client.Identity(cert, key); err != nil {
+		return nil, err
+	}
+	return s.Connect()
+}
+
 // Member returns the signing member, from the files of certificate and private key.
 func (s *Service) Member(certFile, keyFile string) (*client.Member, error) {
 	cert, key, err := s.Credentials.Pair("member", certFile, keyFile)
