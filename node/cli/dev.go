@@ -28,6 +28,7 @@ const watchInterval = 250 * time.Millisecond
 
 type devFlags struct {
 	workspace, constitution, delay string
+	models                         string
 	nodes, members, users, port    int
 	noApp, noWatch, quiet          bool
 	inspect                        inspectFlags
@@ -41,6 +42,7 @@ func (a *app) devCmd() *cobra.Command {
 		Long: "Starts nodes on this machine's loopback, makes members and users, lets the members activate, propose and vote\n" +
 			"over the public interface, deploys the app of APP_DIR (a folder with app.json and src/) or the banking app, and opens the service.\n" +
 			"The app is proposed again whenever its folder changes. Credentials are in WORKSPACE/sandbox_common.\n" +
+			"Each file APP_DIR/models/NAME.onnx is voted in and uploaded as the model NAME, and again when it changes.\n" +
 			"The terminal shows each request, what the app printed, and its exceptions at the lines of their sources: source maps\n" +
 			"are read from the app's folder. Each node is a process of its own, in WORKSPACE/sandbox_0 and so on, with its log in\n" +
 			"node.log there; any minority of --nodes N may be killed, and the service goes on. `concordat dev join` brings a new one.\n" +
@@ -71,6 +73,8 @@ func (a *app) devCmd() *cobra.Command {
 		"comma-separated files instead of the default constitution")
 	c.Flags().StringVar(&f.delay, "signature-delay", "1000ms",
 		"longest time between a write and the signature that covers it")
+	c.Flags().StringVar(&f.models, "models", "",
+		"folder with ONNX files to deploy (default: models in APP_DIR)")
 	c.Flags().BoolVar(&f.noApp, "no-app", false, "deploy no app")
 	c.Flags().BoolVar(&f.noWatch, "no-watch", false,
 		"do not propose the app again when its folder changes")
@@ -135,7 +139,18 @@ func (f *devFlags) check() error {
 	case f.port < 0 || f.port+f.nodes-1 > math.MaxUint16:
 		return usage("--http-port %d: want 0 to %d", f.port, math.MaxUint16-f.nodes+1)
 	}
+	if info, err := os.Stat(f.models); f.models != "" && (err != nil || !info.IsDir()) {
+		return usage("--models %s: want a folder with ONNX files", f.models)
+	}
 	return nil
+}
+
+// modelsIn returns the folder with the models to deploy, "" for none.
+func (f *devFlags) modelsIn(app devApp) string {
+	if f.models == "" && app.dir != "" {
+		return filepath.Join(app.dir, "models")
+	}
+	return f.models
 }
 
 func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
@@ -172,6 +187,8 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
+	models := dev.NewModels(f.modelsIn(app), s, l.Remark)
+	models.Look(ctx)
 	page, err := f.page(s, l).Serve(ctx)
 	if err == nil {
 		err = a.printServing(s, f, app, time.Since(started), page)
@@ -179,10 +196,14 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return errors.Join(err, s.Stop())
 	}
-	if f.noWatch {
-		app.dir = ""
-	}
-	err = a.watch(ctx, s, l, app)
+	err = a.watch(ctx, s, l, func() {
+		if f.noWatch {
+			return
+		}
+		if models.Look(ctx); app.dir != "" {
+			l.Look(ctx, s.Deploy)
+		}
+	})
 	return errors.Join(err, s.Stop())
 }
 
@@ -263,9 +284,9 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 	})
 }
 
-// watch proposes the app again whenever it changed. It ends when it is interrupted, or when nodes
-// died and the rest is no majority.
-func (a *app) watch(ctx context.Context, s *sandbox.Sandbox, l *dev.Live, app devApp) error {
+// watch calls look at intervals, which proposes what changed. It ends when it is interrupted, or
+// when nodes died and the rest is no majority.
+func (a *app) watch(ctx context.Context, s *sandbox.Sandbox, l *dev.Live, look func()) error {
 	tick := time.NewTicker(watchInterval)
 	defer tick.Stop()
 	died := deaths(ctx, s.Nodes())
@@ -279,9 +300,7 @@ func (a *app) watch(ctx context.Context, s *sandbox.Sandbox, l *dev.Live, app de
 				return err
 			}
 		case <-tick.C:
-			if app.dir != "" {
-				l.Look(ctx, s.Deploy)
-			}
+			look()
 		}
 	}
 }

@@ -12,6 +12,7 @@ package dev
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -26,6 +27,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/kv"
 	"concordat/node/endpoints/js"
+	"concordat/node/models"
 )
 
 // ErrUnknown means that the ledger does not have the transaction.
@@ -177,6 +179,9 @@ func (r *Rerun) again(ctx context.Context, p *past, e *Event) error {
 	if c.ReadOnly {
 		host.Access = api.AppRO
 	}
+	if c.Inferred != nil {
+		host.Models = &inferred{c.Inferred}
+	}
 	host.Touch = func(operation, table string, key []byte) {
 		run.touch(host, operation, table, key)
 	}
@@ -207,6 +212,20 @@ func (modules) Version() string { return "1" }
 
 // Module implements api.ModuleSource.
 func (m modules) Module(name string) ([]byte, bool) { return m.table.Get([]byte(name)) }
+
+// inferred answers concordat.models as in the first run.
+type inferred struct{ answers []json.RawMessage }
+
+// Infer implements api.ModelsView.
+func (m *inferred) Infer(context.Context, string, []byte) (answer []byte, err error) {
+	if len(m.answers) > 0 {
+		answer, m.answers = m.answers[0], m.answers[1:]
+	}
+	if answer == nil || string(answer) == "null" {
+		return nil, errors.New("the first run got no answer here")
+	}
+	return answer, nil
+}
 
 // log keeps the script's output.
 func (r *Run) log(level slog.Level, tag, msg string) {
@@ -254,6 +273,9 @@ func (r *Rerun) compare(p *past, out *api.Response, again ledger.WriteSet) {
 		ours[[2]string{w.Table, w.Key}] = w.Value
 	}
 	for _, w := range r.Written {
+		if w.Table == models.RecordsTable { // the node wrote it, not the script
+			continue
+		}
 		at := [2]string{w.Table, w.Key}
 		v, ok := ours[at]
 		if !ok || !equal(v, w.Value) {

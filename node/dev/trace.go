@@ -69,6 +69,8 @@ type Call struct {
 	Tables    js.Tables    `json:"tables"`
 	Committed ledger.TxID  `json:"committed"`
 	Request   *api.Request `json:"request"`
+	// Inferred has the answers of models; nil for an endpoint that declares none.
+	Inferred []json.RawMessage `json:"inferred,omitzero"`
 }
 
 // Bounds of the queue. A larger event is sent without its call.
@@ -167,7 +169,7 @@ func (e *Event) add(t *js.Trace) {
 			Module: t.Endpoint.Module, Function: t.Endpoint.Function, Route: t.Endpoint.Route,
 			Reuse:    t.Endpoint.ReuseKey,
 			ReadOnly: t.ReadOnly, Past: t.Past, Tables: t.Tables, Committed: t.Committed,
-			Request: t.Request,
+			Request: t.Request, Inferred: t.Inferred,
 		}
 	}
 }

@@ -1,0 +1,109 @@
+package dev
+
+import (
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"concordat/js-apps/onnx"
+	"concordat/ledger/plain"
+	"concordat/ledger/saved"
+)
+
+// Consortium votes models in and out.
+type Consortium interface {
+	SetModel(ctx context.Context, name string, file []byte, terms map[string]any) (string, error)
+	RemoveModel(ctx context.Context, name, digest string) error
+	MemberIDs() []string
+}
+
+// Models keeps the models of a service equal to the ONNX files of a folder. One goroutine uses it.
+type Models struct {
+	dir    string
+	to     Consortium
+	remark func(format string, args ...any)
+
+	// All three are by the model's name.
+	seen     map[string]string // the stamps of the last look
+	handled  map[string]string // the stamps of the files that were last deployed or refused
+	deployed map[string]string // digests
+}
+
+// NewModels watches a folder, which need not exist. The first Look deploys its files.
+func NewModels(dir string, to Consortium, remark func(string, ...any)) *Models {
+	return &Models{dir, to, remark, modelStamps(dir), map[string]string{}, map[string]string{}}
+}
+
+// modelStamps identifies the state of each ONNX file of a folder.
+func modelStamps(dir string) map[string]string {
+	stamps := map[string]string{}
+	files, _ := os.ReadDir(dir) // a folder that cannot be read has no models
+	for _, f := range files {
+		name, ok := strings.CutSuffix(f.Name(), ".onnx")
+		if info, err := os.Stat(filepath.Join(dir, f.Name())); ok && err == nil {
+			stamps[name] = fmt.Sprint(info.Size(), info.ModTime().UnixNano())
+		}
+	}
+	return stamps
+}
+
+// Look deploys files that changed, and removes the models of files that are gone. It waits until
+// the folder is the same in two looks, since a program may still be writing.
+func (m *Models) Look(ctx context.Context) {
+	before := m.seen
+	if m.seen = modelStamps(m.dir); !maps.Equal(before, m.seen) {
+		return
+	}
+	names := maps.Clone(m.handled)
+	maps.Copy(names, m.seen)
+	for _, name := range slices.Sorted(maps.Keys(names)) {
+		if m.seen[name] == m.handled[name] {
+			continue
+		}
+		if err := m.update(ctx, name); err != nil && ctx.Err() == nil {
+			m.remark("model %s is not changed: %s", plain.Line(name), plain.Line(err.Error()))
+		}
+	}
+	m.handled = m.seen
+}
+
+// update deploys the file of a model if it has one, and then removes the version before it.
+func (m *Models) update(ctx context.Context, name string) (err error) {
+	old, now := m.deployed[name], ""
+	if m.seen[name] != "" {
+		if now, err = m.deploy(ctx, name); err != nil {
+			return err
+		}
+	}
+	if m.deployed[name] = now; old == "" || old == now {
+		return nil
+	}
+	if err = m.to.RemoveModel(ctx, name, old); err == nil && now == "" {
+		m.remark("model %s is removed", name)
+	}
+	return err
+}
+
+// deploy admits all users and members and the application, and lets all members read the tensors.
+func (m *Models) deploy(ctx context.Context, name string) (digest string, err error) {
+	file, err := saved.File(filepath.Join(m.dir, name+".onnx"), onnx.MaxFileSize)
+	if err != nil {
+		return "", err
+	}
+	if digest = fmt.Sprintf("%x", sha256.Sum256(file)); digest == m.deployed[name] {
+		return digest, nil
+	}
+	_, err = m.to.SetModel(ctx, name, file, map[string]any{
+		"licence": "for development", "all_users": true, "all_members": true, "app": true,
+		"record": "tensors", "auditors": m.to.MemberIDs(),
+	})
+	if err == nil {
+		m.remark("model %s answers in version %s", name, digest)
+	}
+	return digest, err
+}
