@@ -1,0 +1,124 @@
+package inference
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+
+	"concordat/js-apps/onnx/protocol"
+	"concordat/ledger/fixture"
+	"concordat/tests/service"
+)
+
+const loan = `{"customer":"c","amount":20000,"income":50000}`
+
+// Runs the sample in both languages, and compares their inputs and outputs bit for bit.
+func TestThreeBanksScoreALoan(t *testing.T) {
+	var claims []protocol.Claims
+	for _, language := range []string{"JavaScript", "Go"} {
+		t.Run(language, func(t *testing.T) {
+			o := service.Options{Nodes: 1, Users: 3, App: "js-apps/loans"}
+			if language == "Go" {
+				o.App = ""
+				t.Setenv(native, "yes")
+			}
+			claims = append(claims, start(t, o).banks())
+		})
+	}
+	if len(claims) == 2 && claims[0].Input+claims[0].Output != claims[1].Input+claims[1].Output {
+		t.Errorf("the languages differ: %v", claims)
+	}
+}
+
+// banks returns the claims of a declined loan.
+func (w *world) banks() protocol.Claims {
+	terms := service.Args{"all_users": true, "record": "tensors", "auditors": []string{w.id("member0")}}
+	w.deploy("loan-risk", loanRisk(w), terms)
+	w.ask("user0", "PUT /loans/1", loan).Must(500)
+	w.ask("user0", "GET /loans/1", "").Must(404)
+	terms["all_users"], terms["app"] = false, true
+	w.deploy("loan-risk", loanRisk(w), terms)
+	w.refused(w.ask("user0", "POST /v2/models/loan-risk/infer", request), 403, "may not use")
+
+	w.ask("user0", "PUT /loans/1", loan).Must(200).At("granted", "decision")
+	for _, bank := range []string{"user1", "user2"} {
+		w.ask(bank, "PUT /debts/c", `{"debt":70000,"late_payments":0}`).Must(204)
+	}
+	answer := w.ask("user0", "PUT /loans/2", loan).Must(200).At("declined", "decision").
+		At("the debts at all banks are high for the income", "reason")
+	w.ask("user0", "PUT /loans/2", loan).Must(409)
+	w.ask("user1", "GET /loans/2", "").Must(404)
+	run(w, 0, "is valid", "receipt", "verify", file(w, "a", answer.Body), "--service-cert",
+		file(w, "c", w.Cert()), "--claims-file", file(w, "d", w.ask("user0", "GET /loans/2", "").Body))
+
+	var got records
+	w.ask("member0", "GET /v2/models/loan-risk/records/"+answer.TxID().String(), "").Must(200).Into(&got)
+	r := got.Records[0]
+	fixture.Equal(w, r.ClaimsDigest, answer.Str("inference"))
+	fixture.Equal(w, r.Endpoint, "PUT /app/loans/{id}")
+	run(w, 0, r.ClaimsDigest, "model", "replay", file(w, "m", loanRisk(w)),
+		file(w, "r", []byte(r.Request)), file(w, "a", []byte(r.Answer)),
+		"--claims-file", file(w, "claims", ""))
+	return fixture.Must(protocol.ParseClaims(fixture.Must(protocol.ParseAnswer(r.Answer, ""))(w).Claims))(w)
+}
+
+const module = `
+export const own = () => ({ statusCode: 418, body: { error: { code: "Own" } } })
+export function ask(r) {
+	const counter = ccf.kv["counter"], key = ccf.strToBuf("n")
+	const n = Number(ccf.bufToStr(counter.get(key) ?? ccf.strToBuf("0")))
+	try {
+		let answer
+		for (let i = 0; i < Number(r.query || 1); i++) answer = concordat.models.infer(r.params.model, r.body.json())
+		if (r.method === "POST") counter.set(key, ccf.strToBuf(String(n + 1)))
+		return { body: answer }
+	} catch (e) {
+		return { statusCode: 400, body: e.name + ": " + e.message }
+	}
+}`
+
+func TestApplicationsBesideTheProtocol(t *testing.T) {
+	endpoint := func(function, mode, more string) string {
+		return fmt.Sprintf(`{"js_module":"m.js","js_function":%q,"mode":%q,"authn_policies":[],`+
+			`"forwarding_required":"always"%s}`, function, mode, more)
+	}
+	const declared = `,"models":["risk","kept"]`
+	w := start(t, service.Options{Nodes: 1, App: service.WriteApp(t, fmt.Sprintf(
+		`{"endpoints":{"/v2/models/kept/infer":{"post":%s},"/ask/{model}":{"post":%s,"put":%s},"/bare/{model}":{"post":%s}}}`,
+		endpoint("own", "readwrite", ""), endpoint("ask", "readwrite", declared),
+		endpoint("ask", "readonly", declared), endpoint("ask", "readwrite", "")), module)})
+	terms := service.Args{"app": true, "anyone": true, "auditors": []string{w.id("user0")}}
+	w.deploy("risk", loanRisk(t), terms)
+	w.deploy("other", loanRisk(t), terms)
+	terms["record"] = "tensors"
+	w.deploy("kept", loanRisk(t), terms)
+
+	w.ask("", "POST /v2/models/kept/infer", request).Must(418)
+	w.ask("", "POST /v2/models/kept/infer", strings.Repeat(" ", 1<<20+1)).Refused(413, "RequestBodyTooLarge")
+	w.ask("", infer, request).Must(200)
+	w.ask("", "PUT /ask/risk", request).Must(200)
+	for what, words := range map[string]string{
+		"POST /bare/risk":    "ReferenceError",
+		"POST /ask/other":    "declare it in app.json",
+		"PUT /ask/kept":      "only an endpoint that may write",
+		"POST /ask/risk?300": "256 times",
+	} {
+		w.ask("", what, request).Must(400).Contains(words)
+	}
+	w.ask("", "POST /ask/risk", `{"inputs":[]}`).Must(400).Contains("TypeError: Failed to infer", "features")
+
+	// These conflict with each other, and each transaction records only its last run.
+	var wg sync.WaitGroup
+	for range 8 {
+		wg.Go(func() {
+			answer := w.ask("", "POST /ask/kept?3", request)
+			var got records
+			w.ask("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").Into(&got)
+			if len(got.Records) != 3 || !strings.Contains(answer.Body, string(got.Records[2].Answer)) {
+				t.Errorf("%s is recorded as %s", answer.Body, got)
+			}
+		})
+	}
+	wg.Wait()
+}

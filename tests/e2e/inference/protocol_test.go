@@ -1,0 +1,245 @@
+package inference
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/js-apps/onnx/protocol"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/fixture"
+	"concordat/tests/service"
+)
+
+const infer = "POST /v2/models/risk/infer"
+
+// user0 calls, user1 audits, user2 is neither. All requests go to a backup.
+func TestTheProtocolThroughABackup(t *testing.T) {
+	w := start(t, service.Options{Nodes: 2, Users: 3})
+	for _, what := range []string{"GET /v2", "GET /v2/health/live", infer} {
+		w.ask("user0", what, "").Refused(404, "ResourceNotFound", "Unknown path")
+	}
+	terms := service.Args{
+		"users": []string{w.id("user0")}, "auditors": []string{w.id("user1")}, "record": "tensors",
+	}
+	w.vote("risk", loanRisk(t), terms)
+	service.Wait(t, "the vote", func() bool { return w.ask("", "GET /v2", "").Status == 200 })
+	w.refused(w.ask("user0", infer, request), 503, "upload")
+	digest := w.deploy("risk", loanRisk(t), terms)
+	w.deploy("quiet", loanRisk(t), service.Args{"anyone": true, "auditors": terms["auditors"]})
+
+	w.ask("", "GET /v2/health/ready", "").Must(200)
+	w.ask("user0", "GET /v2/models/risk/versions/"+digest+"/ready", "").Must(200)
+	w.ask("user0", "GET /v2/models/risk", "").Must(200).
+		Contains(digest, `{"name":"features","datatype":"FP32","shape":[-1,3]}`)
+	t.Run("errors", func(t *testing.T) { w.on(t).errors() })
+	t.Run("proofs", func(t *testing.T) { w.on(t).proofs() })
+	t.Run("binary", func(t *testing.T) { w.on(t).binary() })
+	t.Run("verify", func(t *testing.T) { w.on(t).verify() })
+	t.Run("records", func(t *testing.T) { w.on(t).records() })
+
+	w.Pass(service.Action{Name: "remove_model", Args: service.Args{"name": "risk"}},
+		service.Action{Name: "remove_model", Args: service.Args{"name": "quiet"}})
+	service.Wait(t, "the removal", func() bool {
+		return w.ask("", "GET /v2", "").Failure().Code == "ResourceNotFound"
+	})
+}
+
+func (w *world) errors() {
+	changed := func(old, now string) string { return strings.Replace(request, old, now, 1) }
+	for _, c := range []struct {
+		who, what, body string
+		status          int
+		words           string
+	}{
+		{"", infer, request, 403, "may not use"},
+		{"user1", infer, request, 403, "may not use"},
+		{"member0", infer, request, 403, "may not use"},
+		{"user2", "GET /v2/models/risk", "", 403, "may not use"},
+		{"user0", "POST /v2/models/none/infer", request, 404, "no model"},
+		{"user0", "POST /v2/models/risk/versions/1/infer", request, 404, "no version"},
+		{"user0", "GET /v2/models/risk/config", "", 404, "Unknown path"},
+		{"user0", "GET /v2/models/risk/infer", "", 405, "POST"},
+		{"user0", infer, "", 400, "want an object"},
+		{"user0", infer, changed("features", "x"), 400, "features"},
+		{"user0", infer, changed("FP32", "FP64"), 400, "float32"},
+		{"user0", infer, changed("[1,3]", "[3,1]"), 400, "[-1,3]"},
+		{"user0", infer, changed("[1,3]", "[2,3]"), 400, "needs 6"},
+		{"user0", infer, changed("{", `{"outputs":[{"name":"y"}],`), 400, "probabilities"},
+		{"user0", infer, request + strings.Repeat(" ", 1<<20), 413, "too large"},
+	} {
+		w.refused(w.ask(c.who, c.what, c.body), c.status, c.words)
+	}
+	w.refused(w.ask("user0", infer, request, "x-concordat-wait", "?"), 400, "x-concordat-wait")
+}
+
+// forged returns an answer of the sample's model whose label is another, with claims that fit it.
+func forged(t testing.TB, answer string) *protocol.Answer {
+	a := fixture.Must(protocol.ParseAnswer([]byte(answer), ""))(t)
+	a.Outputs["label"] = tensor.Vector(1 - tensor.Data[int64](a.Outputs["label"])[0])
+	return reclaimed(t, a, func(c *protocol.Claims) { c.Output = a.Outputs.Digest() })
+}
+
+func reclaimed(t testing.TB, a *protocol.Answer, change func(*protocol.Claims)) *protocol.Answer {
+	c, other := fixture.Must(protocol.ParseClaims(a.Claims))(t), *a
+	change(&c)
+	other.Claims, other.Version = c.String(), c.Model
+	return &other
+}
+
+func (w *world) proofs() {
+	text := w.ask("user0", infer, request).Must(200).Body
+	model, asked, answer := file(w, "m.onnx", loanRisk(w)), file(w, "r", request), file(w, "a", text)
+	claims, cert := filepath.Join(w.TempDir(), "claims"), file(w, "cert", w.Cert())
+	replay := func(code int, words, model, asked, answer string) {
+		w.Helper()
+		run(w, code, words, "model", "replay", model, asked, answer, "--claims-file", claims)
+	}
+	receipt := func(code int, claims string) {
+		w.Helper()
+		run(w, code, "", "receipt", "verify", answer, "--service-cert", cert, "--claims-file", claims)
+	}
+	saved := func(a *protocol.Answer) string { return file(w, "a", fixture.Must(a.MarshalJSON())(w)) }
+	replay(0, "is exact", model, asked, answer)
+	receipt(0, claims)
+	genuine := fixture.Must(protocol.ParseAnswer([]byte(text), ""))(w)
+	offline := fixture.Must(protocol.ParseAnswer([]byte(run(w, 0, "", "model", "run", model, asked)), ""))(w)
+	fixture.Equal(w, offline.Outputs.Digest(), genuine.Outputs.Digest())
+
+	// A forged output, with the true claims and with claims that fit it.
+	lie := forged(w, text)
+	replay(4, "computes other outputs", model, asked, saved(lie))
+	receipt(4, file(w, "claims", lie.Claims))
+	lie.Claims = genuine.Claims
+	replay(4, "not those of its claims", model, asked, saved(lie))
+	replay(4, "inputs of the request", model, file(w, "r", strings.Replace(request, "1.5", "1.6", 1)), answer)
+
+	// Another model, even one that computes the same: it has one more line of documentation.
+	twin := append(loanRisk(w), "\x32\x01x"...)
+	replay(4, "they name the model", file(w, "twin.onnx", twin), asked, answer)
+	var twins struct{ Digest string }
+	fixture.Decode(w, []byte(run(w, 0, "", "model", "inspect", file(w, "twin.onnx", twin), "--output", "json")), &twins)
+	replay(0, "is exact", file(w, "twin.onnx", twin), asked,
+		saved(reclaimed(w, genuine, func(c *protocol.Claims) { c.Model = twins.Digest })))
+	receipt(4, claims)
+
+	// Another salt, which only the receipt can tell.
+	replay(0, "is exact", model, asked,
+		saved(reclaimed(w, genuine, func(c *protocol.Claims) { c.Salt = strings.Repeat("0", 32) })))
+	receipt(4, claims)
+	service.Check(w, os.Remove(claims))
+	replay(4, "", model, asked, saved(lie))
+	if _, err := os.Stat(claims); err == nil {
+		w.Error("the claims of a refused answer were written")
+	}
+}
+
+func (w *world) binary() {
+	head := `{"parameters":{"binary_data_output":true},"inputs":[{"name":"features","datatype":"FP32",` +
+		`"shape":[1,3],"parameters":{"binary_data_size":12}}]}`
+	body := head + string(tensor.Vector[float32](0.25, 1.5, 2).Bytes())
+	r := w.ask("user0", infer, body, protocol.HeaderLength, fmt.Sprint(len(head))).Must(200).
+		Has("content-type", "application/octet-stream").Contains(`"receipt":{"cert"`)
+	got := fixture.Must(protocol.ParseAnswer([]byte(r.Body), r.Header.Get(protocol.HeaderLength)))(w)
+
+	later := w.ask("user0", infer, `{"parameters":{"receipt":"later"},`+request[1:]).Must(200)
+	later.At(later.TxID().String(), "parameters", "transaction_id").At(nil, "receipt")
+	a := fixture.Must(protocol.ParseClaims(got.Claims))(w)
+	b := fixture.Must(protocol.ParseClaims(later.Str("parameters", "claims")))(w)
+	if a.Input != b.Input || a.Output != b.Output || a.Salt == b.Salt {
+		w.Errorf("binary: %s\nJSON: %s", a, b)
+	}
+	claims := filepath.Join(w.TempDir(), "claims")
+	receipt := filepath.Join(w.TempDir(), "receipt")
+	run(w, 0, "is exact", "model", "replay", file(w, "m", loanRisk(w)), file(w, "r", body),
+		file(w, "a", r.Body), "--claims-file", claims, "--receipt-file", receipt)
+	run(w, 0, "is valid", "receipt", "verify", receipt, "--service-cert", file(w, "c", w.Cert()),
+		"--claims-file", claims)
+}
+
+func (w *world) verify() {
+	text := w.ask("user0", infer, request).Must(200).Body
+	genuine := fixture.Must(protocol.ParseAnswer([]byte(text), ""))(w)
+	verify := func(who, request string, p protocol.Proof) *service.Reply {
+		r := fixture.Must(protocol.ParseRequest([]byte(request), ""))(w)
+		r.Proof = p
+		return w.ask(who, "POST /v2/models/risk/verify", string(r.JSON()))
+	}
+	verify("user0", request, genuine.Proof).Is(`{"verified":true}`)
+	verify("user1", request, genuine.Proof).Is(`{"verified":true}`)
+	w.refused(verify("user2", request, genuine.Proof), 403, "may not use")
+	w.refused(verify("", request, genuine.Proof), 403, "may not use")
+	w.refused(verify("user1", request, protocol.Proof{Claims: genuine.Claims}), 400, "transaction_id")
+	w.refused(verify("user1", request, protocol.Proof{}), 400, "claims")
+	verify("user1", strings.Replace(request, "1.5", "1.6", 1), genuine.Proof).At(false, "verified")
+
+	// A right guess of an output and a wrong one get the same answer.
+	const unknown = `{"verified":false,"reason":"the transaction has no inference with these claims"}`
+	right := reclaimed(w, genuine, func(c *protocol.Claims) { c.Salt = strings.Repeat("0", 32) })
+	verify("user1", request, right.Proof).Is(unknown)
+	verify("user1", request, forged(w, text).Proof).Is(unknown)
+	verify("user1", request, protocol.Proof{Claims: genuine.Claims, Transaction: "2.1"}).Is(unknown)
+
+	ask := func(code int, words, who, answer string) {
+		w.Helper()
+		run(w, code, words, "model", "replay", "--ask", file(w, "r", request), file(w, "a", answer),
+			"--url", w.at.URL, "--service-cert", file(w, "s", w.Cert()),
+			"--cert", file(w, "c", w.Read(who+"_cert.pem")), "--key", file(w, "k", w.Read(who+"_privk.pem")),
+			"--claims-file", filepath.Join(w.TempDir(), "claims"))
+	}
+	ask(0, "a node of the service computed", "user1", text)
+	ask(4, "no inference with these claims", "user1", string(fixture.Must(forged(w, text).MarshalJSON())(w)))
+	ask(1, "may not use", "user2", text)
+}
+
+type records struct {
+	Records []struct {
+		ClaimsDigest    string `json:"claims_digest"`
+		Endpoint        string
+		Caller          struct{ ID string }
+		Request, Answer json.RawMessage
+	}
+}
+
+func (w *world) records() {
+	answer := w.ask("user0", infer, request).Must(200)
+	tx := answer.TxID().String()
+	var got records
+	w.ask("user1", "GET /v2/models/risk/records/"+tx, "").Must(200).Into(&got)
+	r := got.Records[0]
+	fixture.Equal(w, string(r.Request), request)
+	fixture.Equal(w, r.Caller.ID, w.id("user0"))
+	fixture.Equal(w, r.ClaimsDigest, answer.Str("receipt", "leaf_components", "claims_digest"))
+	fixture.Equal(w, fixture.Must(protocol.ParseAnswer(r.Answer, ""))(w).Claims,
+		answer.Str("parameters", "claims"))
+	for _, who := range []string{"", "user0", "user2", "member0"} {
+		w.refused(w.ask(who, "GET /v2/models/risk/records/"+tx, ""), 403, "model")
+		w.refused(w.ask(who, "GET /v2/models/risk/records", ""), 403, "model")
+	}
+	service.Wait(w, "the index", func() bool {
+		var list struct{ Transactions []string }
+		w.ask("user1", fmt.Sprint("GET /v2/models/risk/records?from=", answer.TxID().Seqno), "").
+			Must(200).Into(&list)
+		return slices.Equal(list.Transactions, []string{tx})
+	})
+
+	// The same file under another name, of which only digests are recorded.
+	w.refused(w.ask("user1", "GET /v2/models/quiet/records/"+tx, ""), 404, "did not ask")
+	tx = w.ask("", "POST /v2/models/quiet/infer", request).Must(200).TxID().String()
+	got = records{}
+	w.ask("user1", "GET /v2/models/quiet/records/"+tx, "").Must(http.StatusOK).Into(&got)
+	if r := got.Records[0]; r.Request != nil || r.Answer != nil {
+		w.Errorf("tensors were recorded: %s", r)
+	}
+	salt := fixture.Must(protocol.ParseClaims(answer.Str("parameters", "claims")))(w).Salt
+	for _, name := range fixture.Must(filepath.Glob(filepath.Join(w.at.Dir, "ledger", "ledger_*")))(w) {
+		if text, _ := os.ReadFile(name); strings.Contains(string(text), salt) {
+			w.Errorf("%s shows a salt", name)
+		}
+	}
+}
