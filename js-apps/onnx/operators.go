@@ -11,7 +11,7 @@ import (
 
 // newestOpset has the last version of each domain that the operators were compared with. A later
 // one may give an operator another meaning.
-var newestOpset = map[string]int{op.Standard: 28, op.ML: 5}
+var newestOpset = map[string]int{op.Standard: 29, op.ML: 5}
 
 var operators = index(slices.Concat(standard.Operators, neural.Operators, ml.Operators))
 

@@ -29,10 +29,7 @@ var binaries = []op.Operator{
 	logical("And", func(a, b bool) bool { return a && b }),
 	logical("Or", func(a, b bool) bool { return a || b }),
 	logical("Xor", func(a, b bool) bool { return a != b }),
-	{
-		Name: "Where", MinIn: 3, Build: anyType(where),
-		Results: func(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(1)} },
-	},
+	{Name: "Where", MinIn: 3, Results: likeInput(1), Build: anyType(where)},
 }
 
 // zip is an operation on pairs of elements. Its functions may be given one slice as dst and input.

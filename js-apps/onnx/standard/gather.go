@@ -16,10 +16,7 @@ var gathers = []op.Operator{
 	{Name: "Gather", MinIn: 2, Attrs: "axis", Build: anyType(gather)},
 	{Name: "GatherElements", MinIn: 2, Attrs: "axis", Build: anyType(gatherElements)},
 	{Name: "GatherND", MinIn: 2, Attrs: "batch_dims", Build: anyType(gatherND)},
-	{
-		Name: "OneHot", MinIn: 3, Attrs: "axis", Build: anyType(oneHot),
-		Results: func(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(2)} },
-	},
+	{Name: "OneHot", MinIn: 3, Attrs: "axis", Results: likeInput(2), Build: anyType(oneHot)},
 }
 
 // take makes the output of the parts of x at checked indices of an axis.

@@ -272,9 +272,9 @@ func newPadding(in tensor.Shape, axes, pads []int) (padding, error) {
 	for i, axis := range axes {
 		before, after := pads[i], pads[len(axes)+i]
 		p.cut[axis], p.before[axis] = -min(before, 0), max(before, 0)
-		p.kept[axis] += min(before, 0) + min(after, 0)
+		p.kept[axis] = max(in[axis]+min(before, 0)+min(after, 0), 0)
 		p.shape[axis] += before + after
-		if min(before, after) < -in[axis] || max(before, after) > tensor.MaxLen || p.kept[axis] < 0 {
+		if min(before, after) < -tensor.MaxLen || max(before, after) > tensor.MaxLen || p.shape[axis] < 0 {
 			return p, fmt.Errorf("the pads do not fit axis %d of %s", axis, in)
 		}
 	}

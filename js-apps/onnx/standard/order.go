@@ -54,7 +54,8 @@ func (numbers[T]) arg(n *op.Node) op.Func {
 		if c.Input(0).Shape()[axis] == 0 {
 			return errors.New("the axis is empty")
 		}
-		return reduce(c, []int{axis}, keep, nil, find)
+		_, err = reduce(c, 0, []int{axis}, keep, nil, find)
+		return err
 	}
 }
 

@@ -2,8 +2,10 @@ package standard
 
 import (
 	"cmp"
+	"errors"
 	"math"
 	"slices"
+	"strconv"
 
 	"concordat/js-apps/onnx/array"
 	"concordat/js-apps/onnx/kernel"
@@ -16,6 +18,7 @@ var reductions = []op.Operator{
 	reduction("ReduceLogSumExp"), reduction("ReduceMax"), reduction("ReduceMean"),
 	reduction("ReduceMin"), reduction("ReduceProd"), reduction("ReduceSum"),
 	reduction("ReduceSumSquare"),
+	{Name: "LpNormalization", MinIn: 1, Attrs: "axis p", Build: byType(numeric.normalize)},
 	{Name: "CumSum", MinIn: 2, Attrs: "exclusive reverse", Build: byType(numeric.cumSum)},
 }
 
@@ -43,13 +46,20 @@ func reduceBools(n *op.Node, sought bool) op.Func {
 }
 
 func (numbers[T]) reduce(n *op.Node) op.Func {
+	if n.Op == "ReduceLogSumExp" {
+		wantFloats(n)
+	}
+	return reducerOf[T](n.Op).of(n)
+}
+
+func reducerOf[T tensor.Number](name string) reducer[T] {
 	lo, hi := array.Bounds[T]()
 	round := array.FromFloat[T]()
 	sum := pick[func([]T) T](kernel.Sum, kernel.Sum64, total[T])
 	times := faster(kernel.Mul, multiply[T])
 	square := func(dst, x []T) { times(dst, x, x) }
 	r := reducer[T]{group: sum}
-	switch n.Op {
+	switch name {
 	case "ReduceMax":
 		r.group = func(x []T) T { return extreme(x, lo, slices.Max) }
 	case "ReduceMin":
@@ -67,10 +77,9 @@ func (numbers[T]) reduce(n *op.Node) op.Func {
 	case "ReduceLogSum":
 		r.group = func(x []T) T { return round(kernel.Log64(float64(sum(x)))) }
 	case "ReduceLogSumExp":
-		wantFloats(n)
 		r = reducer[T]{func(dst, x []T) { copy(dst, x) }, logSumExp(sum, lo, hi)}
 	}
-	return r.of(n)
+	return r
 }
 
 func total[T tensor.Number](x []T) (sum T) {
@@ -141,14 +150,15 @@ func (r reducer[T]) of(n *op.Node) op.Func {
 			return err
 		}
 		slices.Sort(axes)
-		return reduce(c, axes, keep, r.before, r.group)
+		_, err = reduce(c, 0, axes, keep, r.before, r.group)
+		return err
 	}
 }
 
-// reduce makes an output with one element for each group along the sorted axes.
+// reduce makes output i with one element for each group along the sorted axes.
 func reduce[R, T tensor.Element](
-	c *op.Call, axes []int, keep bool, before func(dst, x []T), group func([]T) R,
-) error {
+	c *op.Call, i int, axes []int, keep bool, before func(dst, x []T), group func([]T) R,
+) (*tensor.Tensor, error) {
 	in := c.Input(0).Shape()
 	shape := tensor.Shape(array.Pick(in, others(axes, len(in))))
 	if keep {
@@ -157,19 +167,15 @@ func reduce[R, T tensor.Element](
 			shape[axis] = 1
 		}
 	}
-	dst, err1 := op.Make[R](c, 0, shape)
+	out, err1 := c.Output(i, tensor.TypeOf[R](), shape)
 	x, err2 := groups(c, axes, before)
-	if err := cmp.Or(err1, err2); err != nil {
-		return err
+	err := cmp.Or(err1, err2)
+	dst, size := tensor.Data[R](out), tensor.Shape(array.Pick(in, axes)).Product()
+	for k := 0; k < len(dst) && err == nil; k++ {
+		dst[k] = group(x[k*size:][:size])
+		err = c.Work(size)
 	}
-	size := tensor.Shape(array.Pick(in, axes)).Product()
-	for i := range dst {
-		dst[i] = group(x[i*size:][:size])
-		if err := c.Work(size); err != nil {
-			return err
-		}
-	}
-	return nil
+	return out, err
 }
 
 // groups returns the first input with the axes moved to the end, and with f applied unless it is nil.
@@ -190,6 +196,26 @@ func groups[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (x []T
 		}
 	}
 	return dst, array.Map(c, dst, x, f)
+}
+
+// normalize divides by the norm along an axis. Elements whose norm is zero stay.
+func (numbers[T]) normalize(n *op.Node) op.Func {
+	given, p := n.Int("axis", -1), n.Int("p", 2)
+	if wantFloats(n); p != 1 && p != 2 {
+		n.Fail(errors.New("p is not 1 or 2"))
+	}
+	r := reducerOf[T]("ReduceL" + strconv.Itoa(p))
+	return func(c *op.Call) error {
+		axis, err := op.Axis(given, c.Input(0).Rank())
+		if err != nil {
+			return err
+		}
+		norms, err := reduce(c, -1, []int{axis}, true, r.before, func(x []T) T { return cmp.Or(r.group(x), 1) })
+		if err != nil {
+			return err
+		}
+		return division[T]().with(c, norms)
+	}
 }
 
 func (numbers[T]) cumSum(n *op.Node) op.Func {

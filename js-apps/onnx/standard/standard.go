@@ -25,6 +25,7 @@ type numeric interface {
 	compare(n *op.Node) op.Func
 	pow(n *op.Node) op.Func
 	reduce(n *op.Node) op.Func
+	normalize(n *op.Node) op.Func
 	cumSum(n *op.Node) op.Func
 	arg(n *op.Node) op.Func
 	topK(n *op.Node) op.Func
@@ -54,6 +55,11 @@ func byType(method func(numeric, *op.Node) op.Func) op.Build {
 // anyType returns the Build of an operator that reports its errors to the node.
 func anyType(build func(*op.Node) op.Func) op.Build {
 	return func(n *op.Node) (op.Func, error) { return build(n), nil }
+}
+
+// likeInput returns the Results of an operator whose output has the type of input i.
+func likeInput(i int) func(*op.Node) []tensor.Type {
+	return func(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(i)} }
 }
 
 func wantFloats(n *op.Node) { n.Want(0, tensor.Float32, tensor.Float64) }

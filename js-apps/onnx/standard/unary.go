@@ -46,6 +46,7 @@ var unaries = []op.Operator{
 		return mapped(each(func(v bool) bool { return !v }))
 	})},
 	{Name: "Cast", MinIn: 1, Attrs: "to saturate round_mode", Results: castType, Build: anyType(cast)},
+	{Name: "CastLike", MinIn: 2, Attrs: "saturate round_mode", Results: likeInput(1), Build: anyType(cast)},
 }
 
 func function(name string, single func(dst, x []float32), double func(dst, x []float64)) op.Operator {
