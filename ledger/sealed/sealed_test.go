@@ -116,7 +116,8 @@ func TestDamageIsFound(t *testing.T) {
 
 func TestOnlyTheAnnouncedContentGetsAKey(t *testing.T) {
 	for _, content := range []string{"", "mode", "modem", "models"} {
-		w := fixture.Must(sealed.NewWriter(io.Discard, rand.Reader, sha256.Sum256([]byte("model")), 5))(t)
+		digest := sha256.Sum256([]byte("model"))
+		w := fixture.Must(sealed.NewWriter(io.Discard, rand.Reader, digest, 5))(t)
 		_, _ = w.Write([]byte(content)) // Key has its error, too
 		_, err := w.Key()
 		fixture.Fails(t, err, sealed.ErrContent, content)
@@ -136,7 +137,8 @@ func (f *failsOnce) Write(p []byte) (int, error) {
 // A block that failed may be on the disk in part. Other bytes under its nonce would give both away.
 func TestNothingIsSealedAfterAFailure(t *testing.T) {
 	content, to := noise(2*sealed.BlockSize), &failsOnce{}
-	w := fixture.Must(sealed.NewWriter(to, rand.Reader, sha256.Sum256(content), 2*sealed.BlockSize))(t)
+	w := fixture.Must(sealed.NewWriter(to, rand.Reader, sha256.Sum256(content),
+		2*sealed.BlockSize))(t)
 	for p := range slices.Chunk(content, sealed.BlockSize) {
 		_, err := w.Write(p)
 		fixture.Fails(t, err, io.ErrShortWrite, "a write")

@@ -41,7 +41,8 @@ func (c *Client) Models(ctx context.Context) ([]Model, error) {
 
 // older adds advice to the answer of a node that knows no models.
 func older(err error) error {
-	if e := (*ServiceError)(nil); errors.As(err, &e) && strings.HasPrefix(e.Message, "Unknown path") {
+	if e := (*ServiceError)(nil); errors.As(err, &e) &&
+		strings.HasPrefix(e.Message, "Unknown path") {
 		return fmt.Errorf("%w: the node's version has no models: upgrade the nodes first", err)
 	}
 	return err

@@ -1,8 +1,8 @@
 // Package models keeps the models that members voted in, and runs them: see DESIGN.md.
 //
-// Goroutines: Store.Serve has one that keeps this node's files in step with the ledger, and one that
-// does the primary's part. Each load of a model and each check of an upload has one, too. All end
-// with the context of Serve.
+// Goroutines: Store.Serve has one that keeps this node's files in step with the ledger, and one
+// that does the primary's part. Each load of a model and each check of an upload has one, too. All
+// end with the context of Serve.
 package models
 
 import (

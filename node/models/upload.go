@@ -138,7 +138,8 @@ func (s *Store) begin(id uploadID) error {
 		s.uploads.remove(old)
 	}
 	digest, err := hex.DecodeString(id.digest)
-	if err != nil || len(digest) != len(ledger.Digest{}) || hex.EncodeToString(digest) != id.digest {
+	if err != nil || len(digest) != len(ledger.Digest{}) ||
+		hex.EncodeToString(digest) != id.digest {
 		return fmt.Errorf("%w: the voted digest is no SHA-256", sealed.ErrContent)
 	}
 	d, err := s.shelf.begin(sealed.FileSize(id.size))

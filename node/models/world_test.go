@@ -60,9 +60,11 @@ func newWorld(t *testing.T, nodes int, change ...func(*Config)) *world {
 func (w *world) join(change ...func(*Config)) *testNode {
 	n := &testNode{w: w, id: fmt.Sprint(len(w.nodes))}
 	cfg := Config{
-		Dir: filepath.Join(w.t.TempDir(), "models"), Room: func(string, int64) bool { return !n.full },
+		Dir:  filepath.Join(w.t.TempDir(), "models"),
+		Room: func(string, int64) bool { return !n.full },
 		Limits: Limits{
-			File: 1 << 30, Memory: 1 << 30, RunMemory: 1 << 30, Time: time.Minute, AtOnce: 1, Threads: 1,
+			File: 1 << 30, Memory: 1 << 30, RunMemory: 1 << 30, Time: time.Minute,
+			AtOnce: 1, Threads: 1,
 		},
 		Fast: true, Ledger: func() frontend.Ledger { return n }, Nodes: n, Random: rand.Reader,
 		Now: func() time.Time { return w.now }, Log: slog.New(slog.NewTextHandler(&n.log, nil)),

@@ -53,7 +53,8 @@ func explain(err error, file string, text []byte) error {
 		return &told{fmt.Sprintf("%s: %s (%s)", file, why, untraced(err.Error())), err}
 	}
 	for _, action := range constitution.Missing("") {
-		if errors.As(err, &refused) && strings.Contains(refused.Message, action+": no such action") {
+		if errors.As(err, &refused) &&
+			strings.Contains(refused.Message, action+": no such action") {
 			return &told{untraced(err.Error()) +
 				": the service's constitution is older; members add the action with `concordat gov constitution --upgrade`", err}
 		}

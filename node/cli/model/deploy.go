@@ -112,7 +112,9 @@ func (a app) uploadCmd() *cobra.Command {
 		Example: "  concordat model upload loan-risk.onnx --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat model upload loan-risk.onnx --cert carol_cert.pem --key carol_privk.pem",
 		Args: shell.ExactArgs(1, "the model's ONNX file"),
-		RunE: func(c *cobra.Command, args []string) error { return a.upload(c.Context(), &f, args[0]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.upload(c.Context(), &f, args[0])
+		},
 	}
 	f.Add(c, a.Env)
 	c.Flags().StringVar(&f.name, "name", "",
@@ -217,6 +219,7 @@ func writeModels(w io.Writer, list []client.Model) {
 			state = "ready, answers by default"
 		}
 		fmt.Fprintf(w, "%s %s: %s\n  %d bytes, licence %q, callers %s\n", plain.Line(m.Name),
-			plain.Line(m.Digest), plain.Line(state), m.Size, m.Licence, plain.Line(string(m.Callers)))
+			plain.Line(m.Digest), plain.Line(state), m.Size, m.Licence,
+			plain.Line(string(m.Callers)))
 	}
 }

@@ -1,0 +1,200 @@
+package models
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"concordat/governance/constitution"
+	"concordat/ledger/fixture"
+	"concordat/node/client"
+	"concordat/node/sandbox"
+	"concordat/tests/revision"
+	"concordat/tests/service"
+)
+
+// as returns a command line for a node, with the flags of a member or user.
+func as(s *service.Service, who string, n *sandbox.Node, args ...string) []string {
+	args = append(args, "--url", n.URL, "--service-cert", s.File("service_cert.pem"))
+	if who == "" {
+		return args
+	}
+	prefix := map[bool]string{true: "--member-", false: "--"}[strings.HasPrefix(who, "member")]
+	return append(args, prefix+"cert", s.File(who+"_cert.pem"), prefix+"key", s.File(who+"_privk.pem"))
+}
+
+func TestAModelOutlivesItsNodes(t *testing.T) {
+	s := service.Start(t, service.Options{Nodes: 3})
+	first, second := newModel(t, "risk", "Gather", 1), newModel(t, "risk", "Gather", 2)
+	backup := s.Backups()[0]
+	ends(t, 0, "Accepted", as(s, "member0", backup, "model", "propose", first.path, "--vote",
+		"--licence", "members, no resale", "--user", s.File("user0_cert.pem"))...)
+	ends(t, 0, "upload its file", as(s, "", backup, "model", "list")...)
+	ends(t, 0, "is ready", as(s, "member0", backup, "model", "upload", first.path)...)
+	first.answers(t, s.Client(backup), "risk", 1)
+
+	// The second version is ready, and its primary dies at once.
+	s.Pass(second.vote("risk"))
+	first.answers(t, s.Client(backup), "risk", 1)
+	old := s.Leader()
+	service.Check(t, s.As("member0", old).UploadModel(t.Context(), "risk", second.digest,
+		bytes.NewReader(second.bytes), int64(len(second.bytes))))
+	s.Kill(old)
+	second.answers(t, s.Client(s.Leader()), "risk", 2)
+	first.answers(t, s.Client(s.Leader()), "risk/versions/"+first.digest, 1)
+
+	// A node joins from a snapshot, and then loses a file.
+	s.Pass(service.Action{Name: "trigger_snapshot"})
+	service.Wait(t, "there is a snapshot", func() bool {
+		return len(fixture.Must(filepath.Glob(filepath.Join(s.Leader().Dir, "snapshots", "*.committed")))(t)) > 0
+	})
+	joiner := s.Replace(old)
+	var state struct {
+		Seqno uint64 `json:"startup_seqno"`
+	}
+	if s.Get(joiner, "/node/state", &state); state.Seqno == 0 {
+		t.Error("the node did not join from a snapshot")
+	}
+	second.answers(t, s.Client(joiner), "risk", 2)
+	file := holds(t, joiner.Dir, 2)[0]
+	good := fixture.File(t, file)
+	service.Check(t, os.Truncate(file, 100))
+	service.Wait(t, "the file is repaired", func() bool {
+		return bytes.Equal(fixture.File(t, file), good)
+	})
+	noPlainText(t, filepath.Dir(joiner.Dir))
+
+	s.Pass(service.Action{Name: "remove_model", Args: service.Args{
+		"name": "risk", "digest": second.digest,
+	}})
+	for _, n := range s.Nodes() {
+		if name := filepath.Base(holds(t, n.Dir, 1)[0]); !strings.HasPrefix(name, first.digest) {
+			t.Errorf("node %d kept %s", n.Index, name)
+		}
+		first.answers(t, s.Client(n), "risk", 1)
+	}
+	s.Stop()
+	ends(t, 0, "model risk changed", "ledger", "show", filepath.Join(backup.Dir, "ledger"),
+		"--governance", "--replay")
+}
+
+// halfway calls f when the second half of a file is first read.
+type halfway struct {
+	*bytes.Reader
+	once sync.Once
+	f    func()
+}
+
+// ReadAt implements io.ReaderAt.
+func (h *halfway) ReadAt(p []byte, at int64) (int, error) {
+	if at > h.Size()/2 {
+		h.once.Do(h.f)
+	}
+	return h.Reader.ReadAt(p, at)
+}
+
+func TestAnUploadOutlivesAnElection(t *testing.T) {
+	s := service.Start(t, service.Options{Nodes: 3, MaxBody: "100KB"})
+	m := newModel(t, "risk", "Gather", 1)
+	s.Pass(m.vote("risk"))
+	old, backup := s.Leader(), s.Backups()[0]
+	file := &halfway{Reader: bytes.NewReader(m.bytes), f: func() { s.Kill(old) }}
+	service.Check(t, s.As("member0", backup).UploadModel(t.Context(), "risk", m.digest, file,
+		file.Size()))
+	for _, n := range s.Nodes() {
+		m.answers(t, s.Client(n), "risk", 1)
+		holds(t, n.Dir, 1)
+	}
+	noPlainText(t, old.Dir)
+}
+
+// snoop tries to read the keys of models.
+const snoop = `export function get() {
+  return { body: { rows: ccf.kv["ccf.internal.concordat.model_keys"].size } };
+}`
+
+func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
+	s := service.Start(t, service.Options{Nodes: 1, Users: 2, App: service.WriteApp(t,
+		`{"endpoints":{"/keys":{"get":{"js_module":"m.js","js_function":"get","mode":"readonly",
+		"forwarding_required":"never","authn_policies":["no_auth"],"openapi":{}}}}}`, snoop)})
+	n := s.Leader()
+	m, other := newModel(t, "risk", "Gather", 1), newModel(t, "other", "Gather", 2)
+	odd := newModel(t, "odd", "Nonsense", 1)
+	owned := m.vote("risk")
+	owned.Args.(service.Args)["owner"] = service.CertID(t, s.Read("user0_cert.pem"))
+	s.Pass(owned, odd.vote("odd"))
+
+	ends(t, 4, "Nonsense", "model", "propose", odd.path, "--licence", "MIT")
+	ends(t, 4, "Nonsense", as(s, "member0", n, "model", "upload", odd.path)...)
+	ends(t, 4, "have not voted", as(s, "member0", n, "model", "upload", other.path)...)
+	ends(t, 1, "Only active members", as(s, "user1", n, "model", "upload", m.path)...)
+	ends(t, 2, "--name", "model", "propose", m.path, "--licence", "MIT", "--name", "a/b")
+	for who, status := range map[string]int{"": http.StatusUnauthorized, "user1": http.StatusForbidden} {
+		service.Ask(t, s.HTTP(who), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
+			string(m.bytes[:100])).Must(status)
+	}
+	err := s.As("user0", n).UploadModel(t.Context(), "risk", m.digest, bytes.NewReader(other.bytes),
+		int64(len(other.bytes)))
+	if !strings.Contains(fmt.Sprint(err), "its SHA-256 is "+other.digest) {
+		t.Errorf("another file: %v", err)
+	}
+	holds(t, n.Dir, 0)
+
+	// The owner's upload is interrupted, and the command goes on with it.
+	service.Ask(t, s.HTTP("user0"), http.MethodPut, n.URL+m.uploadPath("risk")+"?offset=0", nil,
+		string(m.bytes[:100])).Must(http.StatusOK).Is(`{"state":"receiving","received":100}`)
+	ends(t, 0, "is ready", as(s, "user0", n, "model", "upload", m.path)...)
+	m.answers(t, s.Client(n), "risk", 1)
+	service.Ask(t, s.HTTP(""), http.MethodGet, n.URL+"/app/keys", nil, "").
+		Must(http.StatusInternalServerError)
+	if log := s.NodeLog(n); strings.Contains(log, "Nonsense") {
+		t.Errorf("the log tells what is in a model:\n%s", log)
+	}
+}
+
+// A service of the first release gets the new actions, and then a node of this version.
+func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
+		"./node/cmd/concordat"))(t)
+	rules := fixture.Must(exec.Command(released, "gov", "constitution").Output())(t)
+	s := service.Start(t, service.Options{
+		Nodes: 1, Binary: released, Later: service.Binary(t),
+		Constitution: []string{string(rules), constitution.Virtual().Text},
+	})
+	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
+	propose := as(s, "member0", old, "model", "propose", m.path, "--licence", "MIT", "--anyone", "--vote")
+	ends(t, 1, "constitution --upgrade", propose...)
+	upgraded := output(t, as(s, "", old, "gov", "constitution", "--upgrade")...)
+	s.Pass(service.Action{Name: "set_constitution", Args: service.Args{"constitution": string(upgraded)}})
+	ends(t, 0, "Accepted", propose...)
+	ends(t, 1, "upgrade", as(s, "member0", old, "model", "upload", m.path)...)
+
+	var plan struct{ Steps []struct{ Commands []string } }
+	fixture.Decode(t, output(t, as(s, "", old, "upgrade", "plan", "--output", "json")...), &plan)
+	draft, _, _ := strings.Cut(plan.Steps[0].Commands[0], ">")
+	var trust struct{ Actions []service.Action }
+	fixture.Decode(t, output(t, strings.Fields(draft)[1:]...), &trust)
+	s.Pass(trust.Actions...)
+	n := s.Replace(old)
+	service.Wait(t, "the new node is the primary", func() bool {
+		var network struct {
+			Primary string `json:"primary_id"`
+		}
+		s.Get(n, "/node/network", &network)
+		return network.Primary == n.ID
+	})
+	s.Kill(old)
+	ends(t, 0, "is ready", as(s, "member0", n, "model", "upload", m.path)...)
+	m.answers(t, s.Client(n), "risk", 1)
+	list := fixture.Must(s.Client(n).Models(t.Context()))(t)
+	if !slices.ContainsFunc(list, func(v client.Model) bool { return v.Default && v.Ready }) {
+		t.Errorf("the models are %+v", list)
+	}
+}

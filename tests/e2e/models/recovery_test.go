@@ -1,0 +1,70 @@
+package models
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/service"
+)
+
+func TestModelsComeBackFromABackup(t *testing.T) {
+	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, ""))
+	var folders []string
+	s.Adjust = func(config map[string]any) {
+		config["models"] = map[string]any{"read_only_directories": folders}
+		for _, i := range service.Interfaces(config) {
+			i.(map[string]any)["enabled_operator_features"] = []string{
+				"LedgerChunkRead", "SnapshotRead", "LedgerChunkCreate",
+			}
+		}
+	}
+	key := filepath.Join(t.TempDir(), "member0_privk.pem")
+	service.Check(t, os.WriteFile(key, s.Members[0].Key, 0o600))
+	upload := func(n *drill.Node, m *model) {
+		t.Helper()
+		ends(t, 0, "is ready", "model", "upload", m.path, "--url", fixture.Must(n.URL())(t),
+			"--service-cert", s.CertFile(), "--member-cert", s.File("member0_cert.pem"), "--member-key", key)
+	}
+	backup := func(want int, words string, args ...string) {
+		t.Helper()
+		ends(t, want, words, append(append([]string{"backup"}, args...), "--service-cert", s.CertFile())...)
+	}
+	kept, lost := newModel(t, "kept", "Gather", 1), newModel(t, "lost", "Gather", 2)
+	first := s.Found()
+	s.Pass(first, s.Opening(), kept.vote("kept"), lost.vote("lost"))
+	upload(first, kept)
+	upload(first, lost)
+
+	remote, local, restored := t.TempDir(), t.TempDir(), t.TempDir()
+	backup(0, "copied the model "+kept.digest, "run", remote, "--url", fixture.Must(first.URL())(t))
+	backup(0, "copied the model "+kept.digest, "run", local, "--ledger", filepath.Join(first.Dir, "ledger"))
+	s.KillAll()
+	backup(0, "model "+lost.digest, "restore", remote, restored)
+	noPlainText(t, restored)
+	file := holds(t, local, 2)[0]
+	service.Check(t, os.Truncate(file, 100))
+	backup(4, "damaged", "verify", local)
+	service.Check(t, os.Remove(file))
+	backup(4, "its file is missing", "verify", local)
+	backup(0, "copied the model", "run", local, "--ledger", filepath.Join(first.Dir, "ledger"))
+	backup(0, "is valid", "verify", local)
+
+	// Only the second node of the recovery has the folder, and one file is lost everywhere.
+	service.Check(t, os.Remove(fixture.Must(filepath.Glob(filepath.Join(restored, "models", lost.digest+"*")))(t)[0]))
+	n := s.Recover(drill.Copy{Ledger: filepath.Join(restored, "ledger")})
+	folders = []string{filepath.Join(restored, "models")}
+	second := s.Add(n, drill.Copy{})
+	s.Reopen(n, s.Members[0])
+	for _, n := range s.Live() {
+		kept.answers(t, fixture.Must(n.Client())(t), "kept", 1)
+	}
+	n.WaitLog("upload the model again")
+	upload(second, lost)
+	for _, n := range s.Live() {
+		lost.answers(t, fixture.Must(n.Client())(t), "lost", 2)
+		holds(t, n.Dir, 2)
+	}
+}
