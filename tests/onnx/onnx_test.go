@@ -67,15 +67,24 @@ func load(t *testing.T, path string) (*onnx.Model, error) {
 	return onnx.Load(t.Context(), bytes.NewReader(file), int64(len(file)), onnx.Limits{})
 }
 
-// difference runs a model twice, the second time with two threads and in used memory. It returns
-// how the outputs differ from those that the case expects.
-func difference(t *testing.T, m *onnx.Model, path string) (all error) {
-	var e example
+func read(t *testing.T, path string) (e example) {
 	fixture.Decode(t, fixture.File(t, path+".json"), &e)
+	return e
+}
+
+func (e example) inputs(t *testing.T, m *onnx.Model) map[string]*tensor.Tensor {
 	inputs := map[string]*tensor.Tensor{}
 	for _, p := range m.Inputs() {
 		inputs[p.Name] = e.Inputs[p.Name].tensor(t)
 	}
+	return inputs
+}
+
+// difference runs a model twice, the second time with two threads and in used memory. It returns
+// how the outputs differ from those that the case expects.
+func difference(t *testing.T, m *onnx.Model, path string) (all error) {
+	e := read(t, path)
+	inputs := e.inputs(t, m)
 	first := fixture.Must(m.Run(t.Context(), inputs, onnx.Options{}))(t)
 	second := fixture.Must(m.Run(t.Context(), inputs, onnx.Options{Threads: 2}))(t)
 	fixture.Equal(t, len(first), len(e.Outputs), "outputs")

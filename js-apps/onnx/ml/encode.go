@@ -213,14 +213,23 @@ func zipMap(n *op.Node) (op.Func, error) {
 	}, nil
 }
 
-// Columns returns the labels of the columns of each value that a ZipMap gives, by its name.
+// Columns returns the labels of the columns of each value that a ZipMap gives, by all its names.
+// The graph must have been compiled.
 func Columns(s *op.Source) map[string]*tensor.Tensor {
-	labels := map[string]*tensor.Tensor{}
+	labels, aliases := map[string]*tensor.Tensor{}, map[string][]string{}
+	var todo []string
 	for _, n := range s.Nodes {
-		if n.Op == "ZipMap" {
-			labels[n.Outputs[0]] = listOf(n.Attrs, labelAttributes...)
-		} else if n.Op == "Identity" {
-			labels[n.Outputs[0]] = labels[n.Inputs[0]]
+		switch name := n.Outputs[0]; {
+		case name == "":
+		case n.Op == "ZipMap":
+			labels[name], todo = listOf(n.Attrs, labelAttributes...), append(todo, name)
+		case n.Op == "Identity":
+			aliases[n.Inputs[0]] = append(aliases[n.Inputs[0]], name)
+		}
+	}
+	for ; len(todo) > 0; todo = todo[1:] {
+		for _, alias := range aliases[todo[0]] {
+			labels[alias], todo = labels[todo[0]], append(todo, alias)
 		}
 	}
 	return labels
