@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"unsafe"
 
+	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
 )
@@ -42,6 +43,9 @@ func Convert(c *op.Call, dst, src *tensor.Tensor) error {
 	case tensor.Int16:
 		return from(c, dst, tensor.Data[int16](src))
 	case tensor.Int32:
+		if dst.Type() == tensor.Float32 {
+			return Map(c, tensor.Data[float32](dst), tensor.Data[int32](src), kernel.Float)
+		}
 		return from(c, dst, tensor.Data[int32](src))
 	case tensor.Int64:
 		return from(c, dst, tensor.Data[int64](src))

@@ -17,24 +17,25 @@ type forest struct {
 	trees    []tree
 	columns  []column // of the ranks of a row
 	features int      // the least that a row must have
-	leaves   []int32  // where each leaf's votes start, and their end
+	leaves   []uint32 // where each leaf's votes start, and their end
 	votes    []vote
 	targets  int
 	combine  aggregate
+	simple   bool // each leaf has one vote, which is added
 }
 
 // node leads to next if the rank in its column is at most limit, and otherwise to the node after
 // that. A leaf leads to itself: its limit is above all ranks, and tells its number.
 type node struct {
 	limit        int64
-	column, next int32
+	column, next uint32
 }
 
 func leafNode(leaf int) node { return node{limit: math.MaxInt64 - int64(leaf)} }
 func (n node) isLeaf() bool  { return n.limit > rankOfNaN }
 func (n node) leaf() int     { return int(math.MaxInt64 - n.limit) }
 
-type tree struct{ root, height int32 }
+type tree struct{ root, height uint32 }
 
 // column is a feature, with NaN above all numbers or below them.
 type column struct {
@@ -74,12 +75,12 @@ func rank(v float64) int64 {
 }
 
 // lane is the place of a row in a tree.
-type lane struct{ node, ranks int32 }
+type lane struct{ node, ranks uint32 }
 
 // How many rows, and how many pairs of a tree and a row, are walked at once.
 const (
-	blockRows = 32
-	maxLanes  = 128
+	blockRows = 128
+	maxLanes  = 256 // so that a byte is an index that needs no check
 )
 
 // scores returns scratch with each row's combined votes, in float64 and in the order of the trees.
@@ -121,20 +122,20 @@ func (f *forest) rank(ranks []int64, row []float64) {
 
 // walk adds the votes of all trees for a block of rows.
 func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) error {
-	var room [maxLanes]lane
+	var (
+		lanes [maxLanes]lane
+		room  [maxLanes]uint8
+	)
 	for trees := range slices.Chunk(f.trees, maxLanes/rows) {
-		lanes, height := room[:0], int32(0)
-		for _, t := range trees {
-			for r := range rows {
-				lanes = append(lanes, lane{t.root, int32(r * len(f.columns))})
+		active, height := room[:len(trees)*rows], f.enter(&lanes, &room, trees, rows)
+		for level := 1; level <= height && len(active) > 0; level++ {
+			descend(&lanes, active, f.nodes, ranks)
+			if level%4 == 0 && level+1 < height {
+				active = unfinished(&lanes, active, f.nodes)
 			}
-			height = max(height, t.height)
 		}
-		for level := height; level > 0 && descend(lanes, f.nodes, ranks); {
-			level--
-		}
-		work := len(lanes) * int(height)
-		for group := range slices.Chunk(lanes, rows) {
+		work := maxLanes * height
+		for group := range slices.Chunk(lanes[:len(trees)*rows], rows) {
 			work += f.count(scores, group)
 		}
 		if err := c.Work(work); err != nil {
@@ -144,37 +145,93 @@ func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) err
 	return nil
 }
 
-// descend takes each lane one level down, and reports whether any has moved.
-func descend(lanes []lane, nodes []node, ranks []int64) bool {
-	var moved int32
-	for i, l := range lanes {
-		n := &nodes[l.node]
-		var right int32
-		if ranks[l.ranks+n.column] > n.limit {
-			right = 1
+// enter puts the rows at the root of each tree, and returns the greatest height.
+//
+//go:noinline
+func (f *forest) enter(lanes *[maxLanes]lane, active *[maxLanes]uint8, trees []tree, rows int) (height int) {
+	id, width := uint8(0), len(f.columns)
+	for _, t := range trees {
+		for r := range rows {
+			lanes[id], active[id] = lane{t.root, uint32(r * width)}, id
+			id++
 		}
-		next := n.next + right
-		lanes[i].node, moved = next, moved|(next^l.node)
+		height = max(height, int(t.height))
 	}
-	return moved != 0
+	return height
+}
+
+// descend takes the active lanes one level down. Inlined, its loop would lack registers.
+//
+//go:noinline
+func descend(lanes *[maxLanes]lane, active []uint8, nodes []node, ranks []int64) {
+	_ = lanes[0]
+	for _, id := range active {
+		l := lanes[id]
+		n := nodes[l.node]
+		lanes[id].node = n.next + bit(ranks[l.ranks+n.column] > n.limit)
+	}
+}
+
+// unfinished keeps the active lanes that are not at a leaf.
+//
+//go:noinline
+func unfinished(lanes *[maxLanes]lane, active []uint8, nodes []node) []uint8 {
+	kept := uint32(0)
+	for _, id := range active {
+		active[kept] = id
+		kept += bit(!nodes[lanes[id].node].isLeaf())
+	}
+	return active[:kept]
+}
+
+// bit compiles to no jump.
+func bit(b bool) uint32 {
+	if b {
+		return 1
+	}
+	return 0
 }
 
 // count adds the votes of the leaves that the rows have reached in one tree, and returns their number.
 func (f *forest) count(scores []float64, rows []lane) (counted int) {
+	if f.simple {
+		addOne(scores, f.targets, rows, f.nodes, f.votes)
+		return len(rows)
+	}
 	for r, l := range rows {
 		leaf := f.nodes[l.node].leaf()
 		votes := f.votes[f.leaves[leaf]:f.leaves[leaf+1]]
-		for _, v := range votes {
-			switch s := &scores[r*f.targets+v.target]; {
-			case f.combine <= sum:
-				*s += v.weight
-			case *s != *s, f.combine == least && v.weight < *s, f.combine == most && v.weight > *s:
-				*s = v.weight
-			}
+		if counted += len(votes); f.combine >= least {
+			f.challenge(scores[r*f.targets:], votes)
+			continue
 		}
-		counted += len(votes)
+		for _, v := range votes {
+			scores[r*f.targets+v.target] += v.weight
+		}
 	}
 	return counted
+}
+
+// addOne is count for a simple forest.
+//
+//go:noinline
+func addOne(scores []float64, targets int, rows []lane, nodes []node, votes []vote) {
+	at := 0
+	for _, l := range rows {
+		v := &votes[nodes[l.node].leaf()]
+		scores[at+v.target] += v.weight
+		at += targets
+	}
+}
+
+// challenge keeps the least or the greatest vote for each target. NaN stands for none.
+func (f *forest) challenge(scores []float64, votes []vote) {
+	for _, v := range votes {
+		s := scores[v.target]
+		if s != s || f.combine == least && v.weight < s || f.combine == most && v.weight > s {
+			scores[v.target] = v.weight
+		}
+	}
 }
 
 // settle ends an average, and gives 0 to a target without a least or greatest vote.

@@ -62,12 +62,12 @@ type planter struct {
 	forest   *forest
 	owner    *op.Node
 	done     []subtree // by branch; the height is 0 until it is
-	columnOf map[column]int32
+	columnOf map[column]uint32
 }
 
 type subtree struct {
 	top    node
-	height int32
+	height uint32
 }
 
 func (s *sketch) plant(n *op.Node) (*forest, error) {
@@ -78,7 +78,7 @@ func (s *sketch) plant(n *op.Node) (*forest, error) {
 		return nil, err
 	}
 	f := &forest{targets: s.targets, combine: s.combine, columns: []column{{feature: -1}}} // for leaves
-	p := &planter{s, f, n, make([]subtree, len(s.branches)), map[column]int32{}}
+	p := &planter{s, f, n, make([]subtree, len(s.branches)), map[column]uint32{}}
 	for _, root := range s.roots {
 		t, err := p.grow(root, 0)
 		if err != nil {
@@ -90,8 +90,8 @@ func (s *sketch) plant(n *op.Node) (*forest, error) {
 }
 
 // place appends a node, and returns its index.
-func (p *planter) place(n node) int32 {
-	at := int32(len(p.forest.nodes))
+func (p *planter) place(n node) uint32 {
+	at := uint32(len(p.forest.nodes))
 	if n.isLeaf() {
 		n.next = at
 	}
@@ -129,13 +129,13 @@ func (p *planter) grow(l link, depth int) (subtree, error) {
 	return p.done[l], nil
 }
 
-func (p *planter) column(feature int64, nanLow bool) (int32, error) {
+func (p *planter) column(feature int64, nanLow bool) (uint32, error) {
 	if feature < 0 || feature >= tensor.MaxLen {
 		return 0, errors.New("a tree tests a feature that cannot exist")
 	}
 	f, k := p.forest, column{int(feature), nanLow}
 	if _, ok := p.columnOf[k]; !ok {
-		p.columnOf[k] = int32(len(f.columns))
+		p.columnOf[k] = uint32(len(f.columns))
 		f.columns, f.features = append(f.columns, k), max(f.features, k.feature+1)
 	}
 	return p.columnOf[k], nil
@@ -174,7 +174,7 @@ func (b *branch) spans() (list []span, nanLow bool) {
 }
 
 // search returns nodes that find a rank's span by halving.
-func (p *planter) search(spans []span, column int32, yes, no subtree) subtree {
+func (p *planter) search(spans []span, column uint32, yes, no subtree) subtree {
 	if len(spans) == 1 {
 		if spans[0].passes {
 			return yes
@@ -191,14 +191,16 @@ func (p *planter) search(spans []span, column int32, yes, no subtree) subtree {
 // sortVotes groups the votes by leaf, and keeps their order within each.
 func (p *planter) sortVotes() error {
 	f := p.forest
-	f.leaves, f.votes = make([]int32, p.leaves+2), make([]vote, len(p.ballots))
+	f.leaves, f.votes = make([]uint32, p.leaves+2), make([]vote, len(p.ballots))
 	for _, b := range p.ballots {
 		if b.target < 0 || b.target >= int64(p.targets) {
 			return errors.New("a leaf votes for a target that the model does not have")
 		}
 		f.leaves[b.leaf+2]++
 	}
+	f.simple = f.combine <= sum
 	for i := range p.leaves {
+		f.simple = f.simple && f.leaves[i+2] == 1
 		f.leaves[i+2] += f.leaves[i+1]
 	}
 	for _, b := range p.ballots {

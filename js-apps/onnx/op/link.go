@@ -68,7 +68,11 @@ func (s *Source) undefined() []string {
 		names[p.Name] = true
 	}
 	for _, n := range s.Nodes {
-		for _, name := range n.Inputs {
+		reads := n.Inputs
+		if body := n.body(); body != nil {
+			reads = slices.Concat(reads, body.undefined())
+		}
+		for _, name := range reads {
 			names[name] = true
 		}
 	}
@@ -271,7 +275,6 @@ func (l *linker) outputs(ports []Port) error {
 			return fmt.Errorf("the output %.64q is declared as %s, and is %s", p.Name, p.Type, v.Type)
 		}
 		v.reads++
-		v.output = true
 		l.graph.Outputs = append(l.graph.Outputs, v)
 	}
 	for _, n := range slices.Backward(l.graph.Nodes) {
