@@ -1533,6 +1533,28 @@ rows6:
 	ADDQ job_lda(DI), R14
 	VPXOR Y10, Y10, Y10
 	VPXOR Y11, Y11, Y11
+	CMPB job_resume(DI), $0
+	JEQ begun6
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y10
+	VMOVUPS 32(AX), Y11
+	ADDQ job_ldc(DI), AX
+begun6:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -1719,6 +1741,25 @@ rows5:
 	ADDQ job_lda(DI), R14
 	VPXOR Y8, Y8, Y8
 	VPXOR Y9, Y9, Y9
+	CMPB job_resume(DI), $0
+	JEQ begun5
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+begun5:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -1881,6 +1922,22 @@ rows4:
 	ADDQ job_lda(DI), R14
 	VPXOR Y6, Y6, Y6
 	VPXOR Y7, Y7, Y7
+	CMPB job_resume(DI), $0
+	JEQ begun4
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+begun4:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2019,6 +2076,19 @@ rows3:
 	ADDQ job_lda(DI), R14
 	VPXOR Y4, Y4, Y4
 	VPXOR Y5, Y5, Y5
+	CMPB job_resume(DI), $0
+	JEQ begun3
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+begun3:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2133,6 +2203,16 @@ rows2:
 	ADDQ job_lda(DI), R14
 	VPXOR Y2, Y2, Y2
 	VPXOR Y3, Y3, Y3
+	CMPB job_resume(DI), $0
+	JEQ begun2
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+begun2:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2223,6 +2303,13 @@ rows1:
 	ADDQ job_lda(DI), R14
 	VPXOR Y0, Y0, Y0
 	VPXOR Y1, Y1, Y1
+	CMPB job_resume(DI), $0
+	JEQ begun1
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+begun1:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2332,6 +2419,28 @@ rows6:
 	ADDQ $4, R14
 	VPXOR Y10, Y10, Y10
 	VPXOR Y11, Y11, Y11
+	CMPB job_resume(DI), $0
+	JEQ begun6
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y10
+	VMOVUPS 32(AX), Y11
+	ADDQ job_ldc(DI), AX
+begun6:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2528,6 +2637,25 @@ rows5:
 	ADDQ $4, R14
 	VPXOR Y8, Y8, Y8
 	VPXOR Y9, Y9, Y9
+	CMPB job_resume(DI), $0
+	JEQ begun5
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+begun5:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2699,6 +2827,22 @@ rows4:
 	ADDQ $4, R14
 	VPXOR Y6, Y6, Y6
 	VPXOR Y7, Y7, Y7
+	CMPB job_resume(DI), $0
+	JEQ begun4
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+begun4:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2845,6 +2989,19 @@ rows3:
 	ADDQ $4, R14
 	VPXOR Y4, Y4, Y4
 	VPXOR Y5, Y5, Y5
+	CMPB job_resume(DI), $0
+	JEQ begun3
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+begun3:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -2966,6 +3123,16 @@ rows2:
 	ADDQ $4, R14
 	VPXOR Y2, Y2, Y2
 	VPXOR Y3, Y3, Y3
+	CMPB job_resume(DI), $0
+	JEQ begun2
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+begun2:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3062,6 +3229,13 @@ rows1:
 	ADDQ $4, R14
 	VPXOR Y0, Y0, Y0
 	VPXOR Y1, Y1, Y1
+	CMPB job_resume(DI), $0
+	JEQ begun1
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+begun1:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3162,6 +3336,22 @@ rows4:
 	ADDQ job_lda(DI), R14
 	VPXOR Y6, Y6, Y6
 	VPXOR Y7, Y7, Y7
+	CMPB job_resume(DI), $0
+	JEQ begun4
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+begun4:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3380,6 +3570,19 @@ rows3:
 	ADDQ job_lda(DI), R14
 	VPXOR Y4, Y4, Y4
 	VPXOR Y5, Y5, Y5
+	CMPB job_resume(DI), $0
+	JEQ begun3
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+begun3:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3554,6 +3757,16 @@ rows2:
 	ADDQ job_lda(DI), R14
 	VPXOR Y2, Y2, Y2
 	VPXOR Y3, Y3, Y3
+	CMPB job_resume(DI), $0
+	JEQ begun2
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+begun2:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3684,6 +3897,13 @@ rows1:
 	ADDQ job_lda(DI), R14
 	VPXOR Y0, Y0, Y0
 	VPXOR Y1, Y1, Y1
+	CMPB job_resume(DI), $0
+	JEQ begun1
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+begun1:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -3807,6 +4027,28 @@ rows6:
 	ADDQ job_lda(DI), R14
 	VPXOR Y10, Y10, Y10
 	VPXOR Y11, Y11, Y11
+	CMPB job_resume(DI), $0
+	JEQ begun6
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y10
+	VMOVUPS 32(AX), Y11
+	ADDQ job_ldc(DI), AX
+begun6:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -4053,6 +4295,25 @@ rows5:
 	ADDQ job_lda(DI), R14
 	VPXOR Y8, Y8, Y8
 	VPXOR Y9, Y9, Y9
+	CMPB job_resume(DI), $0
+	JEQ begun5
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y8
+	VMOVUPS 32(AX), Y9
+	ADDQ job_ldc(DI), AX
+begun5:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -4265,6 +4526,22 @@ rows4:
 	ADDQ job_lda(DI), R14
 	VPXOR Y6, Y6, Y6
 	VPXOR Y7, Y7, Y7
+	CMPB job_resume(DI), $0
+	JEQ begun4
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y6
+	VMOVUPS 32(AX), Y7
+	ADDQ job_ldc(DI), AX
+begun4:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -4443,6 +4720,19 @@ rows3:
 	ADDQ job_lda(DI), R14
 	VPXOR Y4, Y4, Y4
 	VPXOR Y5, Y5, Y5
+	CMPB job_resume(DI), $0
+	JEQ begun3
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y4
+	VMOVUPS 32(AX), Y5
+	ADDQ job_ldc(DI), AX
+begun3:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -4587,6 +4877,16 @@ rows2:
 	ADDQ job_lda(DI), R14
 	VPXOR Y2, Y2, Y2
 	VPXOR Y3, Y3, Y3
+	CMPB job_resume(DI), $0
+	JEQ begun2
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+	VMOVUPS (AX), Y2
+	VMOVUPS 32(AX), Y3
+	ADDQ job_ldc(DI), AX
+begun2:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX
@@ -4697,6 +4997,13 @@ rows1:
 	ADDQ job_lda(DI), R14
 	VPXOR Y0, Y0, Y0
 	VPXOR Y1, Y1, Y1
+	CMPB job_resume(DI), $0
+	JEQ begun1
+	MOVQ R15, AX
+	VMOVUPS (AX), Y0
+	VMOVUPS 32(AX), Y1
+	ADDQ job_ldc(DI), AX
+begun1:
 	MOVQ job_b(DI), BX
 	MOVQ job_steps(DI), CX
 	MOVQ job_taps(DI), DX

@@ -120,7 +120,7 @@ func TestFMARoundsOnce(t *testing.T) {
 func TestProductsAreChains(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for round := range 600 {
-		m, k, n, rough := r.IntN(15)+round%50/49*RowBlock, r.IntN(14), r.IntN(40), round%3 == 0
+		m, k, n, rough := r.IntN(15)+round%50/49*RowBlock, r.IntN(14)+round%7/6*300, r.IntN(40), round%3 == 0
 		lda, ldc := k+r.IntN(3), n+r.IntN(3)
 		a, w, bias := numbers(r, m*lda, rough), numbers(r, k*n, rough), numbers(r, n, rough)
 		rowStride, colStride := n, 1
@@ -164,7 +164,7 @@ func TestProductsAreChains(t *testing.T) {
 func TestProductsOfIntegersAreExact(t *testing.T) {
 	r := rand.New(rand.NewPCG(7, 8))
 	for round := range 900 {
-		m, k, n := r.IntN(15)+round%50/49*RowBlock, r.IntN(40), 1+r.IntN(40)
+		m, k, n := r.IntN(15)+round%50/49*RowBlock, r.IntN(40)+round%11/10*1030, 1+r.IntN(40)
 		limit, zero := []int{maxSmall, maxSmall + 1, 127}[round%3], uint8(r.Uint32())
 		w := Ints[int8]{K: k, N: n, Data: make([]int8, k*n), RowStride: n, ColStride: 1}
 		w.Zero = make([]int8, n)
@@ -173,24 +173,23 @@ func TestProductsOfIntegersAreExact(t *testing.T) {
 			w.Zero[i%n] = int8(r.IntN(256) * (limit / 127))
 		}
 		b, _ := w.Pack(func(n int) ([]int32, error) { return slices.Repeat([]int32{-1}, n), nil })
-		a, spread, want := make([]uint8, k), make([]uint8, m*b.Stride()), make([]float32, m*n)
+		a, spread, want := make([]uint8, k), make([]uint8, m*b.Stride()), make([]int32, m*n)
 		for i := range m {
 			for l := range a {
 				a[l] = uint8(min(r.IntN(500), 255))
 				for j := range n {
-					want[i*n+j] += float32((int(a[l]) - int(zero)) * (int(w.Data[l*n+j]) - int(w.Zero[j])))
+					want[i*n+j] += (int32(a[l]) - int32(zero)) * (int32(w.Data[l*n+j]) - int32(w.Zero[j]))
 				}
 			}
 			b.Spread(spread[i*b.Stride():][:b.Stride()], a)
 		}
-		got := both(t, "IntMatMul", func() []float32 {
-			c := make([]int32, m*n)
-			IntMatMul(c, n, spread, zero, m, b)
-			return convert(c, func(v int32) float32 { return float32(v) })
+		both(t, "IntMatMul", func() []float32 {
+			got := make([]int32, m*n)
+			if IntMatMul(got, n, spread, zero, m, b); !slices.Equal(got, want) {
+				t.Fatalf("%d x %d x %d within %d:\n%v, want\n%v", m, k, n, limit, got, want)
+			}
+			return nil
 		})
-		if !slices.Equal(got, want) {
-			t.Fatalf("%d x %d x %d within %d:\n%v, want\n%v", m, k, n, limit, got, want)
-		}
 	}
 }
 

@@ -75,41 +75,62 @@ func (b Matrix) Columns(from, to int) Matrix {
 }
 
 // A job tells the assembly to multiply rows of a by one panel. A step is four bytes of each row
-// and 64 bytes of the panel. Strides are in bytes. The assembly counts rows down.
+// and 64 bytes of the panel. Strides are in bytes.
 type job struct {
 	a, b, c, bias  unsafe.Pointer
 	lda, ldc       int
 	rows, steps    int
-	starts, taps   *int32 // if set, step i of row r reads a[starts[r]+taps[i]]
-	prefetchStride int    // how far to read ahead in the next panel, every four steps
+	starts, taps   unsafe.Pointer // if set, step i of row r reads a[starts[r]+taps[i]]
+	resume         bool           // the sums begin at c, not at zero
+	prefetchStride int            // how far to read ahead after the panel, every four steps
 }
 
 // RowBlock is the number of rows that meet all panels before the next rows do. They stay in the
-// cache meanwhile.
+// second cache meanwhile.
 const RowBlock = 132
+
+// stepBlock is the number of steps that meet all rows before the next steps do. They stay in the
+// first cache meanwhile. Storing a sum and loading it again changes nothing.
+const stepBlock = 256
 
 // run multiplies by the panel at b, and writes its first width columns to c, with bias added.
 func run[T float32 | int32](j job, kind int, b unsafe.Pointer, c []T, ldc, width int, bias []T) {
 	var padded [Panel]T
-	j.b, j.bias = b, nil
-	if bias != nil {
+	if j.b = b; bias != nil {
 		copy(padded[:], bias)
 		j.bias = unsafe.Pointer(&padded)
 	}
-	j.prefetchStride = min(64, 4*64*6/j.rows)
 	if width == Panel {
 		j.c, j.ldc = unsafe.Pointer(&c[0]), 4*ldc
-		multiply(&j, kind)
+		j.inBlocks(kind)
 		return
 	}
 	var wide [RowBlock * Panel]T
 	j.c, j.ldc = unsafe.Pointer(&wide), 4*Panel
-	rows := j.rows
-	multiply(&j, kind)
-	for r := range rows {
+	j.inBlocks(kind)
+	for r := range j.rows {
 		for i := range width {
 			c[r*ldc+i] = wide[r*Panel+i]
 		}
+	}
+}
+
+func (j job) inBlocks(kind int) {
+	j.prefetchStride = min(64, 4*64*6/j.rows)
+	blocks := (j.steps + stepBlock - 1) / stepBlock
+	size := ((j.steps+blocks-1)/blocks + 3) &^ 3
+	for done := 0; done < j.steps; done += size {
+		block := j // the assembly counts its rows down
+		block.b, block.resume = unsafe.Add(j.b, 64*done), done > 0
+		if block.steps = j.steps - done; block.steps > size {
+			block.steps, block.bias = size, nil
+		}
+		if kind == floatsAt {
+			block.taps = unsafe.Add(j.taps, 4*done)
+		} else {
+			block.a = unsafe.Add(j.a, 4*done)
+		}
+		multiply(&block, kind)
 	}
 }
 
@@ -188,8 +209,8 @@ func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Ma
 	for r := 0; r < len(starts); r += RowBlock {
 		some := starts[r:min(r+RowBlock, len(starts))]
 		need(slices.Min(some) >= 0 && int(slices.Max(some)) < len(a)-taps.last)
-		j := job{a: unsafe.Pointer(&a[0]), rows: len(some), starts: &some[0]}
-		j.taps = &taps.offsets[0]
+		j := job{a: unsafe.Pointer(&a[0]), rows: len(some)}
+		j.starts, j.taps = unsafe.Pointer(&some[0]), unsafe.Pointer(&taps.offsets[0])
 		b.block(j, floatsAt, c[r*ldc:], ldc, bias)
 	}
 }

@@ -19,7 +19,12 @@ func Rewrite(g *op.Graph) error {
 		}
 		switch n.Op {
 		case "Add":
-			fuseBias(n)
+			a, b := n.Input(0), n.Input(1)
+			if a.Constant != nil {
+				a, b = b, a
+			}
+			fuseBias(n, a, b)
+			fuseDynamic(n, a, b)
 		case "Mul":
 			fuseGelu(n)
 		case "Div":
@@ -73,17 +78,36 @@ func beside(n *op.Node, s float32) *op.Value {
 	return nil
 }
 
+// biased reports whether a product has a constant matrix, and bias a constant for each column.
+func biased(mul *op.Node, bias *op.Value) bool {
+	if mul == nil || mul.Constant(1) == nil {
+		return false
+	}
+	shape := mul.Constant(1).Shape
+	return len(shape) == 2 && constant(bias, shape[1])
+}
+
 // fuseBias fuses Add(MatMul(x, weights), bias).
-func fuseBias(add *op.Node) {
-	for i := range 2 {
-		mul, bias := only(add.Input(i), "MatMul"), add.Input(1-i)
-		if mul == nil || mul.Constant(1) == nil {
-			continue
-		}
-		if shape := mul.Constant(1).Shape; len(shape) == 2 && constant(bias, shape[1]) {
-			add.Replace("MatMul with Add", buildMatMul, mul.Input(0), mul.Input(1), bias)
-			return
-		}
+func fuseBias(add *op.Node, sum, bias *op.Value) {
+	if mul := only(sum, "MatMul"); biased(mul, bias) && mul.Type(0) == tensor.Float32 {
+		add.Replace("MatMul with Add", buildMatMul, mul.Input(0), mul.Input(1), bias)
+	}
+}
+
+// fuseDynamic fuses Add(Mul(Cast(MatMulInteger(...)), scales), bias), where scales is the product of
+// the scale from a DynamicQuantizeLinear and that of the weights.
+func fuseDynamic(add *op.Node, sum, bias *op.Value) {
+	scaling := only(sum, "Mul")
+	cast := only(input(scaling, 0), "Cast")
+	mul, scales := only(input(cast, 0), "MatMulInteger"), input(scaling, 1).From("Mul")
+	if !biased(mul, bias) || cast.Outputs[0].Type != tensor.Float32 || scales == nil {
+		return
+	}
+	left, right := scales.Input(0), scales.Input(1)
+	if q := left.From("DynamicQuantizeLinear"); q != nil && slices.Index(q.Outputs, left) == 1 &&
+		(constant(right) || constant(right, bias.Constant.Shape...)) {
+		add.Replace("MatMulInteger with Add", dynamic.matMul,
+			mul.Input(0), mul.Input(1), mul.Input(2), mul.Input(3), scaling.Input(1), bias)
 	}
 }
 

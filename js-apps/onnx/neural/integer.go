@@ -14,15 +14,17 @@ import (
 type quantized struct {
 	aZero, b, bZero int
 	scaled          bool // there are scales, and the result is bytes again
+	toFloat         bool // Cast, Mul by input bScale and Add of input floatBias follow
 }
 
 var (
 	integer = quantized{aZero: 2, b: 1, bZero: 3}
 	linear  = quantized{aZero: 2, b: 3, bZero: 5, scaled: true}
+	dynamic = quantized{aZero: 2, b: 1, bZero: 3, toFloat: true}
 )
 
-// The further inputs of QLinearMatMul and QLinearConv.
-const aScale, bScale, yScale, yZero, convBias = 1, 4, 6, 7, 8
+// The further inputs of QLinearMatMul and QLinearConv, and of the fused MatMulInteger.
+const aScale, bScale, floatBias, yScale, yZero, convBias = 1, 4, 5, 6, 7, 8
 
 func linearResult(n *op.Node) []tensor.Type { return []tensor.Type{n.Type(yZero)} }
 
@@ -115,6 +117,8 @@ func unsigned(c *op.Call, i int) ([]uint8, error) {
 type operands struct {
 	a, zeros []uint8
 	sums     []int32 // the result, before any scaling
+	// With toFloat, the memory of sums, and the factor and the term of each column.
+	floats, scales, bias []float32
 }
 
 func (q quantized) operands(c *op.Call, shape tensor.Shape) (o operands, err error) {
@@ -124,9 +128,15 @@ func (q quantized) operands(c *op.Call, shape tensor.Shape) (o operands, err err
 	if o.zeros, err = unsigned(c, q.aZero); err != nil {
 		return o, err
 	}
-	if q.scaled {
+	switch {
+	case q.scaled:
 		o.sums, err = op.Scratch[int32](c, shape...)
-	} else {
+	case q.toFloat:
+		t, errOut := c.Output(0, tensor.Float32, shape)
+		o.sums, o.floats, o.bias = tensor.Bits[int32](t), tensor.Bits[float32](t), floats(c, floatBias)
+		o.scales, err = stretched[float32](c, bScale, shape, shape[len(shape)-1])
+		err = cmp.Or(errOut, err)
+	default:
 		o.sums, err = op.Make[int32](c, 0, shape)
 	}
 	return o, err
@@ -190,6 +200,12 @@ func (p product) multiplyInts(c *op.Call, o operands, w intWeights) error {
 		for r := 0; r < t.rows; r += step {
 			kernel.IntMatMul(o.sums[p.corner(t)+r*p.n:], p.n, left[r*stride:],
 				cyclic(o.zeros, row+r), step, b)
+		}
+		for r := 0; r < t.rows && o.floats != nil; r++ {
+			y := o.floats[p.corner(t)+r*p.n:][:t.cols]
+			kernel.Float(y, o.sums[p.corner(t)+r*p.n:][:t.cols])
+			kernel.Mul(y, y, o.scales[t.col:][:t.cols])
+			kernel.Add(y, y, o.bias[t.col:][:t.cols])
 		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"sync"
 
 	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/op"
@@ -149,11 +150,10 @@ func dynamicQuantize(c *op.Call) error {
 	out, errOut := op.Make[uint8](c, 0, c.Input(0).Shape())
 	scale, errScale := op.Make[float32](c, 1, nil)
 	zero, errZero := op.Make[uint8](c, 2, nil)
-	if err := cmp.Or(errOut, errScale, errZero); err != nil {
+	lo, hi, err := rangeWithZero(c, x)
+	if err = cmp.Or(errOut, errScale, errZero, err); err != nil {
 		return err
 	}
-	lo, hi := kernel.Range(x)
-	lo, hi = min(lo, 0), max(hi, 0)
 	if scale[0] = (hi - lo) / math.MaxUint8; hi == lo {
 		scale[0] = 1
 	}
@@ -161,4 +161,16 @@ func dynamicQuantize(c *op.Call) error {
 	return spread(c, len(x), 1, func(_, from, to int) {
 		kernel.Quantize(out[from:to], x[from:to], scale[0], zero[0])
 	})
+}
+
+// rangeWithZero returns the least and the greatest of 0 and the numbers in x.
+func rangeWithZero(c *op.Call, x []float32) (lo, hi float32, err error) {
+	var mu sync.Mutex // guards lo and hi
+	err = spread(c, len(x), 1, func(_, from, to int) {
+		least, greatest := kernel.Range(x[from:to])
+		mu.Lock()
+		defer mu.Unlock()
+		lo, hi = min(lo, least), max(hi, greatest)
+	})
+	return lo, hi, err
 }

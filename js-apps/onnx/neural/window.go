@@ -153,16 +153,21 @@ func fill[T any](dst []T, v T) {
 // pad copies a plane into the middle of dst, and fills the rest with edge.
 func pad[T any](dst, src []T, tracks []track, edge T) {
 	t := tracks[0]
-	line := len(dst) / t.padded()
-	from, to := t.before*line, (t.before+t.size)*line
-	fill(dst[:from], edge)
-	fill(dst[to:], edge)
-	if len(tracks) == 1 {
-		copy(dst[from:to], src)
+	wide, narrow := len(dst)/t.padded(), len(src)/max(t.size, 1)
+	fill(dst[:t.before*wide], edge)
+	fill(dst[(t.before+t.size)*wide:], edge)
+	if dst = dst[t.before*wide:]; wide == narrow {
+		copy(dst, src)
 		return
 	}
 	for i := range t.size {
-		pad(dst[from+i*line:][:line], src[i*(len(src)/t.size):][:len(src)/t.size], tracks[1:], edge)
+		to, from := dst[i*wide:][:wide], src[i*narrow:][:narrow]
+		if before := tracks[1].before; len(tracks) == 2 { // a call for each row would take longer
+			fill(to[:before], edge)
+			fill(to[before+copy(to[before:], from):], edge)
+		} else {
+			pad(to, from, tracks[1:], edge)
+		}
 	}
 }
 

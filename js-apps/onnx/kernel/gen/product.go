@@ -56,7 +56,7 @@ func (p *program) product(k product) {
 	p.emit("rows0:")
 }
 
-// begin finds the rows of a tile, and clears its sums.
+// begin finds the rows of a tile, and clears or loads its sums.
 func (p *program) begin(k product, rows int) {
 	p.emit("MOVQ job_a(DI), AX")
 	for r := range rows {
@@ -67,6 +67,11 @@ func (p *program) begin(k product, rows int) {
 		}
 		p.emit("VPXOR Y%d, Y%[1]d, Y%[1]d; VPXOR Y%d, Y%[2]d, Y%[2]d", 2*r, 2*r+1)
 	}
+	p.emit("CMPB job_resume(DI), $0; JEQ begun%d; MOVQ R15, AX", rows)
+	for r := range rows {
+		p.emit("VMOVUPS (AX), Y%d; VMOVUPS 32(AX), Y%d; ADDQ job_ldc(DI), AX", 2*r, 2*r+1)
+	}
+	p.emit("begun%d:", rows)
 	p.emit("MOVQ job_b(DI), BX; MOVQ job_steps(DI), CX; MOVQ job_taps(DI), DX; XORQ AX, AX")
 }
 
