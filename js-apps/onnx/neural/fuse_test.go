@@ -16,7 +16,7 @@ func TestFusionsChangeNoBit(t *testing.T) {
 		"x": floats(r, 2, 19, 13, 19), "matrix": floats(r, 19, 19), "filters": floats(r, 19, 19, 3, 3),
 		"u": floats(r, 19), "v": floats(r, 19), "variance": floats(r, 19),
 		"bytes": random(r, tensor.Int8, 19, 19),
-		"root": tensor.Scalar[float32](math.Sqrt2), "one": tensor.Scalar[float32](1),
+		"root":  tensor.Scalar[float32](math.Sqrt2), "one": tensor.Scalar[float32](1),
 		"half": tensor.Scalar[float32](0.5), "two": tensor.Scalar[float32](2),
 	}
 	for fused, chain := range map[string]nodes{

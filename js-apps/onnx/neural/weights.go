@@ -60,7 +60,11 @@ func (l layout) load(n *op.Node, i int) (*weights, error) {
 	if size == 0 {
 		return w, nil
 	}
-	buffer := make([]float32, min(lines, kernel.Panel)*length)
+	room := min(lines, kernel.Panel) * length
+	if err := n.Borrow(4 * int64(room)); err != nil {
+		return nil, err
+	}
+	buffer := make([]float32, room)
 	for j := range l.count {
 		for from := 0; from < lines; from += kernel.Panel {
 			to := min(lines, from+kernel.Panel)
