@@ -80,7 +80,7 @@ func multiplyPlain[T tensor.Number](c *op.Call, p product, l layout, out, a, b [
 			if fused {
 				sum = T(math.FMA(float64(v), float64(w), float64(sum)))
 			} else {
-				sum += v * w
+				sum += T(v * w)
 			}
 		}
 		out[i] = sum
