@@ -13,7 +13,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS ?= -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate vuln interop openapi oracle onnx npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits npm compat robustness storms soak generate need-go clean image packages install deploy
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
@@ -31,7 +31,7 @@ build: need-go ## build bin/concordat, with the explorer's engine for web pages
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
 
-test: recorded needs lint unit race mutations robustness compat interop openapi oracle onnx npm browser alerts deploy vuln ## everything that must pass before a change lands
+test: recorded needs lint unit race mutations robustness compat interop openapi oracle onnx onnx-bits npm browser alerts deploy vuln ## everything that must pass before a change lands
 	@n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "skipped: $$n tests and parts of tests, which need recordings that are not in the repository"
 
 # Tests that were skipped for want of recordings left a mark each, on which go test's cache
@@ -96,6 +96,11 @@ bench-growth: build ## what changes up to ten million keys and transactions, bes
 bench-gate: need-go ## fail when a core workload costs more than a tenth more CPU than in BASE (default origin/main)
 	@$(GO) run ./tests/bench -gate $(BASE) -seconds 0.4 -rounds 3 $(BENCH_ARGS)
 
+bench-onnx: need-go ## models beside onnxruntime; fails when one costs more than its limit (downloads 160 MB)
+	@mkdir -p .cache/onnx-bench
+	@$(GO) build -o .cache/onnx-bench/bench ./tests/onnx/bench
+	@python=$$(bash tests/run/onnx-python) && $$python -B tests/onnx/bench/bench.py .cache/onnx-bench/bench .cache/onnx-bench $(BENCH_ARGS)
+
 vuln: need-go ## known vulnerabilities in what the binary links
 	@bash tests/run/vuln $(GOVULNCHECK_VERSION)
 
@@ -107,6 +112,9 @@ oracle: need-go ## evidence of Intel's platforms judged by other people's verifi
 
 onnx: need-go ## models answer as ONNX's official cases and onnxruntime say
 	@bash tests/run/onnx
+
+onnx-bits: needs ## models give the same bits with AVX2, in plain Go and on emulated arm64
+	@bash tests/run/onnx-bits
 
 npm: build ## applications of public npm packages answer on a node as on the polyfill of @microsoft/ccf-app
 	@bash tests/run/npm
