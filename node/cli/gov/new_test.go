@@ -50,7 +50,7 @@ func TestNewMakesEveryAction(t *testing.T) {
 	dir := desk(t)
 	flags := pretendBy(t, people())[:4]
 	values := map[motion.Kind]string{
-		motion.Text: "https://x.example", motion.Switch: "true",
+		motion.Text: "https://x.example", motion.Switch: "true", motion.Name: "a-1",
 		motion.ID: id("2f1a"), motion.Time: "2026-01-31", motion.List: "a,b",
 		motion.Data:        "role=teller",
 		motion.Numbers:     "boot_loader=4,tee=0,snp=22,microcode=213",

@@ -69,7 +69,7 @@ func (a app) proposeCmd() *cobra.Command {
 	c.Long = "Loads the file as a node would, and makes the action set_model with its digest and size. The file is not sent.\n" +
 		"With --member-cert and --member-key it submits the proposal; --vote also votes for it. Without them it prints the proposal.\n" +
 		"Exit code 4 means that nodes would refuse the model."
-	c.Example = "  concordat model propose loan-risk.onnx --licence \"members, no resale\" --user carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem"
+	c.Example = "  concordat model propose loan-risk.onnx --licence Apache-2.0 --user carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem"
 	c.Args = shell.ExactArgs(1, "the model's ONNX file")
 	flags := c.Flags()
 	flags.Lookup("digest").Hidden, flags.Lookup("size").Hidden = true, true
