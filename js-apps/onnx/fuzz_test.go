@@ -40,7 +40,8 @@ func several[T any](d *dice, one func() T) []T {
 
 func (d *dice) int() int {
 	if choose(d, 0, 0, 0, 0, 0, 0, 0, 1) == 1 {
-		return choose(d, math.MinInt64, math.MaxInt64, math.MaxInt32, math.MinInt32, 1<<32, 1<<16, 100)
+		return choose(d, math.MinInt64, math.MaxInt64, math.MaxInt32, math.MinInt32, 1<<32, 1<<16,
+			100)
 	}
 	return choose(d, 1, 0, 0, 1, 2, -1, 3, -2)
 }
@@ -86,20 +87,24 @@ func (d *dice) tensor(typ tensor.Type, s shape) *tensor.Tensor {
 // attribute guesses the type of an attribute from its name.
 func (d *dice) attribute(name string) any {
 	has := func(words string) bool {
-		return slices.ContainsFunc(strings.Fields(words), func(w string) bool { return strings.Contains(name, w) })
+		return slices.ContainsFunc(strings.Fields(words), func(w string) bool {
+			return strings.Contains(name, w)
+		})
 	}
 	switch {
 	case name == "value" || has("tensor"):
 		return d.tensor(d.typ(), nil)
 	case has("mode auto_pad norm post_transform kernel_type"):
-		return choose(d, "SAME_UPPER", "VALID", "reflect", "wrap", "linear", "cubic", "L2", "RBF", "SOFTMAX")
+		return choose(d, "SAME_UPPER", "VALID", "reflect", "wrap", "linear", "cubic", "L2", "RBF",
+			"SOFTMAX")
 	case has("strings"):
 		return several(d, func() string { return strconv.Itoa(d.int()) })
 	case has("floats coefficients intercepts rho prob_ offset scale support_ params"):
 		return several(d, d.float)
 	case has("alpha beta epsilon float threshold min max"):
 		return d.float()
-	case has("axes pads perm split starts ends strides dilations shape int64s ints dimensions per_class"):
+	case has("axes pads perm split starts ends strides dilations shape"),
+		has("int64s ints dimensions per_class"):
 		return several(d, d.int)
 	}
 	return d.int()
@@ -108,7 +113,7 @@ func (d *dice) attribute(name string) any {
 // model returns one node of an operator, with any inputs, of which some are constant.
 func (d *dice) model(o *op.Operator) onnxtest.Model {
 	n := node(strings.TrimPrefix(o.Domain+"."+o.Name, "."), "", "y", attrs{})
-	m := onnxtest.Model{Opset: choose(d, 21, 29, 11), Outputs: []onnxtest.Port{{Name: "y"}}, Weights: tensors{}}
+	m := onnxtest.Model{Opset: choose(d, 21, 29, 11), Outputs: named("y"), Weights: tensors{}}
 	typ := d.typ()
 	for i := range min(o.MinIn+choose(d, 0, 1, 2, 3, 4), max(o.MinIn, o.MaxIn)) {
 		name, of := strconv.Itoa(i), typ
@@ -165,10 +170,14 @@ var allOperators = slices.SortedFunc(maps.Values(operators), func(a, b *op.Opera
 })
 
 func FuzzLoad(f *testing.F) {
-	body := onnxtest.Model{Inputs: []onnxtest.Port{{Name: "row"}}, Outputs: []onnxtest.Port{{Name: "w"}}}
-	w := tensors{"w": matrix[float32](2, 1, 2, 3, 4), "i": tensor.Vector[int64](1, -1), "s": tensor.Vector("a")}
+	body := onnxtest.Model{Inputs: named("row"), Outputs: named("w")}
+	w := tensors{"w": matrix[float32](2, 1, 2, 3, 4), "i": tensor.Vector[int64](1, -1),
+		"s": tensor.Vector("a")}
 	for _, list := range []nodes{
-		{node("MatMul", "x w", "a", nil), node("Reshape", "a i", "b", nil), node("Softmax", "b", "y", nil)},
+		{
+			node("MatMul", "x w", "a", nil), node("Reshape", "a i", "b", nil),
+			node("Softmax", "b", "y", nil),
+		},
 		{node("Scan", "x", "y", attrs{"body": body, "num_scan_inputs": 1})},
 		{node(regressor, "x", "y", stump(nil))},
 	} {

@@ -70,7 +70,8 @@ func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*M
 		return nil, errors.New("it has no output")
 	}
 	c := op.Compiler{
-		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.Rewrite, Budget: budget,
+		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.Rewrite,
+		Budget: budget,
 	}
 	if m.program, err = c.Compile(f.Graph); err != nil {
 		return nil, err
@@ -116,7 +117,8 @@ func ports(declared []op.Port) ([]Port, error) {
 	list, seen := make([]Port, len(declared)), map[string]bool{"": true}
 	for i, p := range declared {
 		if seen[p.Name] || len(p.Name) > maxNameSize || !utf8.ValidString(p.Name) {
-			return nil, fmt.Errorf("the name %.64q is empty, too long, not UTF-8 or not unique", p.Name)
+			return nil, fmt.Errorf("the name %.64q is empty, too long, not UTF-8 or not unique",
+				p.Name)
 		}
 		seen[p.Name], list[i] = true, Port{Name: p.Name, Type: p.Type, Shape: p.Shape}
 	}

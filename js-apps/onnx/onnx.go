@@ -31,7 +31,7 @@ var (
 
 // Limits bound a model.
 type Limits struct {
-	// Memory is the most bytes that the model may take, also while it is loaded. 0 is DefaultMemory.
+	// Memory is the most bytes that the model takes, also while it is loaded. 0 is DefaultMemory.
 	Memory int64
 }
 

@@ -26,11 +26,18 @@ func node(op, in, out string, a attrs) onnxtest.Node {
 	return onnxtest.Node{Op: op, In: in, Out: out, Attrs: a}
 }
 
+func named(names ...string) (list []onnxtest.Port) {
+	for _, name := range names {
+		list = append(list, onnxtest.Port{Name: name})
+	}
+	return list
+}
+
 // graph returns a model from x, which has rows of two numbers, to y.
 func graph(weights tensors, list ...onnxtest.Node) onnxtest.Model {
 	return onnxtest.Model{
 		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32, Shape: shape{-1, 2}}},
-		Outputs: []onnxtest.Port{{Name: "y"}}, Weights: weights, Nodes: list,
+		Outputs: named("y"), Weights: weights, Nodes: list,
 	}
 }
 
@@ -80,31 +87,40 @@ const regressor = "ai.onnx.ml.TreeEnsembleRegressor"
 
 func TestLoadRefusesBadGraphs(t *testing.T) {
 	w := tensors{"i": tensor.Vector[int64](1), "huge": tensor.Vector[int64](1<<40, 1<<40)}
+	tree := func(name string, list ...int) nodes {
+		return nodes{node(regressor, "x", "y", stump(attrs{name: list}))}
+	}
 	for says, list := range map[string]nodes{
 		`not supported: "LSTM", "com.microsoft.Attention"`: {
 			node("LSTM", "x", "a", nil), node("com.microsoft.Attention", "a", "y", nil),
 		},
-		`not supported: "\x1b[2J"`:               {node("\x1b[2J", "x", "y", nil)},
-		`Relu: it reads "a", which depends on a`: {node("Add", "x y", "a", nil), node("Relu", "a", "y", nil)},
-		`Add: it reads "z", which nothing`:       {node("Add", "x z", "a", nil), node("Relu", "a", "y", nil)},
-		`"y" is defined twice`:                   {node("Abs", "x", "y", nil), node("Neg", "x", "y", nil)},
-		`nothing defines the output "y"`:         {node("Abs", "x", "a", nil)},
-		`Add: it needs 2 inputs`:                 {node("Add", "- x", "y", nil)},
-		`Concat: it needs 3 inputs`:              {node("Concat", "x - x", "y", nil)},
-		`Abs: it has 2 inputs`:                   {node("Abs", "x x", "y", nil)},
-		`Abs: it has 2 outputs`:                  {node("Abs", "x", "y z", nil)},
-		`Add: the attribute "broadcast"`:         {node("Add", "x x", "y", attrs{"broadcast": 1})},
-		`Flatten: the attribute axis has the`:    {node("Flatten", "x", "y", attrs{"axis": "1"})},
-		`Add: input 1 is int64`:                  {node("Add", "x i", "y", nil)},
-		`Cast: elements of float16`:              {node("Cast", "x", "y", attrs{"to": 10})},
-		`ConstantOfShape: a tensor is over the`:  {node("ConstantOfShape", "huge", "y", nil)},
-		`Gather: an index is out of range`:       {node("Gather", "i i", "y", nil)},
-		`Scan: it needs a body`:                  {node("Scan", "x", "y", nil)},
-		`Regressor: a tree has a cycle`:          {node(regressor, "x", "y", stump(attrs{"nodes_truenodeids": []int{0, 0, 0}}))},
-		`Regressor: a tree refers to a node`:     {node(regressor, "x", "y", stump(attrs{"nodes_truenodeids": []int{7, 0, 0}}))},
-		`Regressor: a tree tests a feature`:      {node(regressor, "x", "y", stump(attrs{"nodes_featureids": []int{-1, 0, 0}}))},
-		`Regressor: a leaf votes for a target`:   {node(regressor, "x", "y", stump(attrs{"target_ids": []int{0, 1}}))},
-		`Regressor: the lengths`:                 {node(regressor, "x", "y", stump(attrs{"target_ids": []int{0}}))},
+		`not supported: "\x1b[2J"`: {node("\x1b[2J", "x", "y", nil)},
+		`Relu: it reads "a", which depends on a`: {
+			node("Add", "x y", "a", nil), node("Relu", "a", "y", nil),
+		},
+		`Add: it reads "z", which nothing`: {
+			node("Add", "x z", "a", nil), node("Relu", "a", "y", nil),
+		},
+		`"y" is defined twice`: {
+			node("Abs", "x", "y", nil), node("Neg", "x", "y", nil),
+		},
+		`nothing defines the output "y"`:        {node("Abs", "x", "a", nil)},
+		`Add: it needs 2 inputs`:                {node("Add", "- x", "y", nil)},
+		`Concat: it needs 3 inputs`:             {node("Concat", "x - x", "y", nil)},
+		`Abs: it has 2 inputs`:                  {node("Abs", "x x", "y", nil)},
+		`Abs: it has 2 outputs`:                 {node("Abs", "x", "y z", nil)},
+		`Add: the attribute "broadcast"`:        {node("Add", "x x", "y", attrs{"broadcast": 1})},
+		`Flatten: the attribute axis has the`:   {node("Flatten", "x", "y", attrs{"axis": "1"})},
+		`Add: input 1 is int64`:                 {node("Add", "x i", "y", nil)},
+		`Cast: elements of float16`:             {node("Cast", "x", "y", attrs{"to": 10})},
+		`ConstantOfShape: a tensor is over the`: {node("ConstantOfShape", "huge", "y", nil)},
+		`Gather: an index is out of range`:      {node("Gather", "i i", "y", nil)},
+		`Scan: it needs a body`:                 {node("Scan", "x", "y", nil)},
+		`Regressor: a tree has a cycle`:         tree("nodes_truenodeids", 0, 0, 0),
+		`Regressor: a tree refers to a node`:    tree("nodes_truenodeids", 7, 0, 0),
+		`Regressor: a tree tests a feature`:     tree("nodes_featureids", -1, 0, 0),
+		`Regressor: a leaf votes for a target`:  tree("target_ids", 0, 1),
+		`Regressor: the lengths`:                tree("target_ids", 0),
 	} {
 		_, err := loadFile(t, graph(w, list...).Bytes(), 0)
 		fixture.Fails(t, err, ErrModel, says)
@@ -120,7 +136,9 @@ func TestLoadRefusesBadFiles(t *testing.T) {
 		change(&m)
 		return m.Bytes()
 	}
-	weights := func(m message) []byte { return good.File(good.Graph().Bytes(5, m.Bytes(8, []byte("w")))) }
+	weights := func(m message) []byte {
+		return good.File(good.Graph().Bytes(5, m.Bytes(8, []byte("w"))))
+	}
 	nested := good
 	for range 5 {
 		nested = graph(nil, node("Scan", "x", "y", attrs{"body": nested}))
@@ -137,10 +155,16 @@ func TestLoadRefusesBadFiles(t *testing.T) {
 		"[0,4294967296] is too":    weights(message{}.Int(1, 0).Int(1, 1<<32).Int(2, 1)),
 		"opset 99 of ai.onnx":      changed(func(m *onnxtest.Model) { m.Opset = 99 }),
 		"it has no output":         changed(func(m *onnxtest.Model) { m.Outputs = nil }),
-		"not unique":               changed(func(m *onnxtest.Model) { m.Outputs = append(m.Outputs, m.Outputs[0]) }),
-		"declared as int8":         changed(func(m *onnxtest.Model) { m.Outputs[0].Type = tensor.Int8 }),
-		`"x" has no type`:          changed(func(m *onnxtest.Model) { m.Inputs[0].Type = 0 }),
-		"is too large":             changed(func(m *onnxtest.Model) { m.Inputs[0].Shape = shape{1 << 20, -1, 1 << 20} }),
+		"not unique": changed(func(m *onnxtest.Model) {
+			m.Outputs = append(m.Outputs, m.Outputs[0])
+		}),
+		"declared as int8": changed(func(m *onnxtest.Model) {
+			m.Outputs[0].Type = tensor.Int8
+		}),
+		`"x" has no type`: changed(func(m *onnxtest.Model) { m.Inputs[0].Type = 0 }),
+		"is too large": changed(func(m *onnxtest.Model) {
+			m.Inputs[0].Shape = shape{1 << 20, -1, 1 << 20}
+		}),
 	} {
 		_, err := loadFile(t, file, 0)
 		fixture.Fails(t, err, ErrModel, says)
@@ -150,7 +174,8 @@ func TestLoadRefusesBadFiles(t *testing.T) {
 
 func TestMemoryOfAModel(t *testing.T) {
 	const size = 1 << 20
-	w := tensors{"w": matrix(2, make([]float32, size/4)...), "unread": matrix(2, make([]float32, size)...)}
+	w := tensors{"w": matrix(2, make([]float32, size/4)...),
+		"unread": matrix(2, make([]float32, size)...)}
 	file := graph(w, node("Add", "x w", "a", nil), node("Mul", "a w", "y", nil)).Bytes()
 	m := fixture.Must(loadFile(t, file, size+size/16))(t)
 	fixture.Equal(t, m.Memory()/(size/16), 16, "sixteenths of the weights")
@@ -158,7 +183,8 @@ func TestMemoryOfAModel(t *testing.T) {
 	fixture.Fails(t, err, ErrLimit)
 
 	// Small files that would take much memory: by folding, and by their many parts.
-	folded := graph(tensors{"s": tensor.Vector[int64](size)}, node("ConstantOfShape", "s", "y", nil))
+	folded := graph(tensors{"s": tensor.Vector[int64](size)},
+		node("ConstantOfShape", "s", "y", nil))
 	parts := folded.File(bytes.Repeat(onnxtest.Message{}.Bytes(1, nil), size/100))
 	for _, file := range [][]byte{folded.Bytes(), parts} {
 		_, err = loadFile(t, file, size)
@@ -182,9 +208,11 @@ func (f *failing) ReadAt(p []byte, at int64) (int, error) {
 }
 
 func TestAReadersErrorIsNotTheModels(t *testing.T) {
-	file := graph(tensors{"w": matrix(2, make([]float32, 1<<16)...)}, node("Add", "x w", "y", nil)).Bytes()
+	w := tensors{"w": matrix(2, make([]float32, 1<<16)...)}
+	file := graph(w, node("Add", "x w", "y", nil)).Bytes()
 	for reads := range 3 { // the start, the end, the weights
-		_, err := Load(t.Context(), &failing{bytes.NewReader(file), reads}, int64(len(file)), Limits{})
+		_, err := Load(t.Context(), &failing{bytes.NewReader(file), reads}, int64(len(file)),
+			Limits{})
 		fixture.Fails(t, err, errDisk, reads)
 		fixture.Equal(t, errors.Is(err, ErrModel), false)
 	}
@@ -202,11 +230,14 @@ func TestAModelDescribesItself(t *testing.T) {
 }
 
 func TestRunSaysWhatItExpected(t *testing.T) {
-	m := mustLoad(t, graph(tensors{"w": matrix[float32](2, 1, 2, 3, 4)}, node("Add", "x w", "y", nil)))
+	m := mustLoad(t, graph(tensors{"w": matrix[float32](2, 1, 2, 3, 4)},
+		node("Add", "x w", "y", nil)))
 	for says, inputs := range map[string]tensors{
-		`"x" is missing: expected float32 [-1,2]`:          nil,
-		`there is no input "X": expected "x"`:              {"X": matrix[float32](2, 1, 2)},
-		`there is no input "w": expected "x"`:              {"x": matrix[float32](2, 1, 2), "w": tensor.Scalar(true)},
+		`"x" is missing: expected float32 [-1,2]`: nil,
+		`there is no input "X": expected "x"`:     {"X": matrix[float32](2, 1, 2)},
+		`there is no input "w": expected "x"`: {
+			"x": matrix[float32](2, 1, 2), "w": tensor.Scalar(true),
+		},
 		`"x" is int64 [1,2]: expected float32 [-1,2]`:      {"x": matrix[int64](2, 1, 2)},
 		`"x" is float32 [2]: expected float32 [-1,2]`:      {"x": tensor.Vector[float32](1, 2)},
 		`"x" is float32 [2,1]: expected float32 [-1,2]`:    {"x": matrix[float32](1, 1, 2)},
@@ -240,11 +271,12 @@ func TestMemoryOfARun(t *testing.T) {
 		list = append(list, node("Add", name+" "+name, name+"a", nil))
 	}
 	m := mustLoad(t, graph(nil, append(list, node("Identity", list[19].Out, "y", nil))...))
+	in := rows(make([]float32, size/4)...)
 	for range 2 { // what earlier runs have left makes no difference
-		_, err := m.Run(t.Context(), rows(make([]float32, size/4)...), Options{Memory: 2*size - 1})
+		_, err := m.Run(t.Context(), in, Options{Memory: 2*size - 1})
 		fixture.Fails(t, err, ErrLimit)
 		fixture.Equal(t, errors.Is(err, ErrInput), false)
-		fixture.Must(m.Run(t.Context(), rows(make([]float32, size/4)...), Options{Memory: 2 * size}))(t)
+		fixture.Must(m.Run(t.Context(), in, Options{Memory: 2 * size}))(t)
 	}
 }
 
@@ -270,7 +302,7 @@ func (c *impatient) Err() error {
 }
 
 func TestLongOperatorsStop(t *testing.T) {
-	body := onnxtest.Model{Inputs: []onnxtest.Port{{Name: "row"}}, Outputs: []onnxtest.Port{{Name: "row"}}}
+	body := onnxtest.Model{Inputs: named("row"), Outputs: named("row")}
 	w := tensors{"k": tensor.Vector[int64](1 << 17), "zero": tensor.Scalar[int64](0)}
 	for _, n := range (nodes{
 		node("Sin", "x", "y", nil), node("Pow", "x x", "y", nil), node("Transpose", "x", "y", nil),
@@ -278,7 +310,8 @@ func TestLongOperatorsStop(t *testing.T) {
 		node("Cast", "x", "y", attrs{"to": 8}), node(regressor, "x", "y", stump(nil)),
 		node("Scan", "x", "y", attrs{"body": body, "num_scan_inputs": 1}),
 	}) {
-		_, err := mustLoad(t, graph(w, n)).Run(&impatient{t.Context(), 5}, rows(make([]float32, 1<<18)...), Options{})
+		in := rows(make([]float32, 1<<18)...)
+		_, err := mustLoad(t, graph(w, n)).Run(&impatient{t.Context(), 5}, in, Options{})
 		fixture.Equal(t, err, context.DeadlineExceeded, n.Op)
 	}
 }
@@ -303,14 +336,15 @@ func TestRunsAtOnceDoNotMix(t *testing.T) {
 
 func TestScanReadsFromOutsideAndSwapsStates(t *testing.T) {
 	body := onnxtest.Model{
-		Inputs:  []onnxtest.Port{{Name: "p"}, {Name: "q"}, {Name: "row"}},
-		Outputs: []onnxtest.Port{{Name: "q"}, {Name: "p"}, {Name: "sum"}},
+		Inputs:  named("p", "q", "row"),
+		Outputs: named("q", "p", "sum"),
 		Nodes:   nodes{node("Sum", "row p outer", "sum", nil)},
 	}
 	w := tensors{"a": tensor.Scalar[float32](10), "b": tensor.Scalar[float32](20)}
 	m := mustLoad(t, graph(w,
 		node("Scan", "a b x", "- - y", attrs{
-			"body": body, "num_scan_inputs": 1, "scan_input_directions": []int{1}, "scan_output_axes": []int{-1},
+			"body": body, "num_scan_inputs": 1, "scan_input_directions": []int{1},
+			"scan_output_axes": []int{-1},
 		}),
 		node("ReduceMax", "x", "outer", attrs{"keepdims": 0})))
 	out := fixture.Must(m.Run(t.Context(), rows(1, 2, 3, 4, 5, 100), Options{}))(t)
@@ -326,20 +360,40 @@ func TestEdgesHaveOneAnswer(t *testing.T) {
 		node       onnxtest.Node
 		x, w, want *tensor.Tensor
 	}{
-		{node("Cast", "x", "y", attrs{"to": 6}), odd, odd, tensor.Vector[int32](0, math.MaxInt32, math.MinInt32, -1, math.MaxInt32)},
-		{node("Cast", "x", "y", attrs{"to": 13}), odd, odd, tensor.Vector[uint64](0, math.MaxUint64, 0, 0, 3e9)},
+		{
+			node("Cast", "x", "y", attrs{"to": 6}), odd, odd,
+			tensor.Vector[int32](0, math.MaxInt32, math.MinInt32, -1, math.MaxInt32),
+		},
+		{
+			node("Cast", "x", "y", attrs{"to": 13}), odd, odd,
+			tensor.Vector[uint64](0, math.MaxUint64, 0, 0, 3e9),
+		},
 		{node("Sub", "x x", "y", nil), odd, odd, tensor.Vector(nan, nan, nan, 0, 0)},
 		{node("ArgMax", "x", "y", nil), odd, odd, tensor.Vector[int64](0)},
-		{node("TopK", "x w", "- y", attrs{"largest": 0}), odd, tensor.Vector[int64](5), tensor.Vector[int64](2, 3, 4, 1, 0)},
+		{
+			node("TopK", "x w", "- y", attrs{"largest": 0}), odd, tensor.Vector[int64](5),
+			tensor.Vector[int64](2, 3, 4, 1, 0),
+		},
 		{node("ReduceSum", "x", "y", nil), lanes, odd, tensor.Vector[float32](6)},
-		{node("Div", "x w", "y", nil), tensor.Scalar[int8](-128), tensor.Scalar[int8](-1), tensor.Scalar[int8](-128)},
-		{node("Pow", "x w", "y", nil), tensor.Vector[int64](2, -1, 0, 3), tensor.Vector[int64](-1, -3, -1, 39), tensor.Vector[int64](0, -1, 0, 4052555153018976267)},
-		{node("ReduceMean", "x", "y", nil), tensor.Vector(make([]int8, 256)...), odd, tensor.Vector[int8](0)},
+		{
+			node("Div", "x w", "y", nil), tensor.Scalar[int8](-128), tensor.Scalar[int8](-1),
+			tensor.Scalar[int8](-128),
+		},
+		{
+			node("Pow", "x w", "y", nil), tensor.Vector[int64](2, -1, 0, 3),
+			tensor.Vector[int64](-1, -3, -1, 39),
+			tensor.Vector[int64](0, -1, 0, 4052555153018976267),
+		},
+		{
+			node("ReduceMean", "x", "y", nil), tensor.Vector(make([]int8, 256)...), odd,
+			tensor.Vector[int8](0),
+		},
 	} {
 		g := graph(tensors{"w": c.w}, c.node)
 		g.Inputs[0] = onnxtest.Port{Name: "x", Type: c.x.Type()}
 		t.Run(c.node.Op, func(t *testing.T) {
-			same(t, fixture.Must(mustLoad(t, g).Run(t.Context(), tensors{"x": c.x}, Options{}))(t)["y"], c.want)
+			out := fixture.Must(mustLoad(t, g).Run(t.Context(), tensors{"x": c.x}, Options{}))(t)
+			same(t, out["y"], c.want)
 		})
 	}
 }

@@ -76,7 +76,8 @@ func attempt(t *testing.T, file []byte, given map[string]*tensor.Tensor, random 
 			copy(in.Bytes(), old.Bytes())
 		}
 		if list := tensor.Data[int64](in); len(list) > 0 && random.IntN(2) == 0 {
-			list[random.IntN(len(list))] = []int64{-1 << 63, -9, -1, 0, 2, 1 << 31, 1<<63 - 1}[random.IntN(7)]
+			edges := []int64{-1 << 63, -9, -1, 0, 2, 1 << 31, 1<<63 - 1}
+			list[random.IntN(len(list))] = edges[random.IntN(len(edges))]
 		}
 		inputs[p.Name] = in
 	}

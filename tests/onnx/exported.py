@@ -121,7 +121,8 @@ def scikit_learn():
         export(f"neighbours_opset_{opset}", neighbors.KNeighborsRegressor(), X, NUMBER, opset)
         export(f"bayes_opset_{opset}", naive_bayes.GaussianNB(), X, THREE, opset)
     export("forest_gaps", ensemble.RandomForestRegressor(**FEW), GAPS, NUMBER)
-    export("forest_integers", ensemble.RandomForestRegressor(**FEW), (X * 5).astype(np.int64), NUMBER)
+    whole = (X * 5).astype(np.int64)
+    export("forest_integers", ensemble.RandomForestRegressor(**FEW), whole, NUMBER)
     export("imputer", make_pipeline(impute.SimpleImputer(), linear_model.Ridge()), GAPS, NUMBER)
     for name, model in [
         ("linear", make_pipeline(preprocessing.StandardScaler(), linear_model.Ridge())),

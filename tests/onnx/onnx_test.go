@@ -93,7 +93,8 @@ func difference(t *testing.T, m *onnx.Model, path string) (all error) {
 			all = errors.Join(all, fmt.Errorf("%s: %w", p.Name, err))
 		}
 		fixture.Equal(t, second[p.Name].Equal(first[p.Name]), true, "the second run's "+p.Name)
-		if want, ok := e.Labels[p.Name]; ok && (p.Labels == nil || !p.Labels.Equal(want.tensor(t))) {
+		want, ok := e.Labels[p.Name]
+		if ok && (p.Labels == nil || !p.Labels.Equal(want.tensor(t))) {
 			t.Errorf("%s has other labels", p.Name)
 		}
 	}
@@ -158,9 +159,12 @@ func TestOfficialCases(t *testing.T) {
 	each(t, "official", 2000, func(t *testing.T, path string) {
 		all++
 		name := filepath.Base(path)
-		if m, err := load(t, path); errors.Is(err, onnx.ErrModel) {
+		m, err := load(t, path)
+		if errors.Is(err, onnx.ErrModel) {
 			others[reason(err)] = append(others[reason(err)], name)
-		} else if err := difference(t, fixture.Must(m, err)(t), path); err != nil && excuse(name) != "" {
+			return
+		}
+		if err = difference(t, fixture.Must(m, err)(t), path); err != nil && excuse(name) != "" {
 			others[excuse(name)] = append(others[excuse(name)], name)
 		} else {
 			fixture.Check(t, err)
@@ -199,5 +203,6 @@ func listing(others map[string][]string, all int) string {
 		passed -= len(others[why])
 	}
 	return fmt.Sprintf("Of the %d operator cases of the Python package onnx, %d pass.\n"+
-		"Unless it says \"differs\", each reason below is the error with which Load refuses the model.\n%s", all, passed, &b)
+		"Unless it says \"differs\", a reason below is why Load refuses the model.\n%s",
+		all, passed, &b)
 }

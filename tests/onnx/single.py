@@ -121,7 +121,8 @@ def trees(prefix, targets):
 def machine_learning():
     edges = rng.choice([np.nan, -np.inf, -1, -0.0, 0, 0.5, 1, np.inf], (150, 3)).astype(np.float32)
     for how in ("SUM", "AVERAGE", "MIN", "MAX"):
-        case("ml.TreeEnsembleRegressor", edges, n_targets=2, aggregate_function=how, **trees("target", 2))
+        attrs = {"n_targets": 2, "aggregate_function": how, **trees("target", 2)}
+        case("ml.TreeEnsembleRegressor", edges, **attrs)
     for after in ("NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT"):
         attrs = {"classlabels_int64s": [4, 2, 9], "post_transform": after, **trees("class", 3)}
         case("ml.TreeEnsembleClassifier", edges, outputs=2, **attrs)

@@ -29,9 +29,9 @@ func Converted(c *op.Call, t *tensor.Tensor, typ tensor.Type) (*tensor.Tensor, e
 	return dst, Convert(c, dst, t)
 }
 
-// Convert fills dst with the elements of src, which has as many; not both are strings. Integers wrap
-// around. A floating-point number loses its fraction and stops at the ends of an integer's range,
-// and NaN becomes 0: Go leaves these cases to the processor.
+// Convert fills dst with the elements of src, which has as many; not both are strings. Integers
+// wrap around. A floating-point number loses its fraction and stops at the ends of an integer's
+// range, and NaN becomes 0: Go leaves these cases to the processor.
 func Convert(c *op.Call, dst, src *tensor.Tensor) error {
 	switch src.Type() {
 	case tensor.Float32:
@@ -171,9 +171,13 @@ func toText[T tensor.Number](dst []string, src []T) {
 func fromTexts(c *op.Call, dst *tensor.Tensor, src []string) error {
 	switch dst.Type() {
 	case tensor.Float32, tensor.Float64, tensor.Bool:
-		return parse(c, dst, src, func(s string) (float64, error) { return strconv.ParseFloat(s, 64) })
+		return parse(c, dst, src, func(s string) (float64, error) {
+			return strconv.ParseFloat(s, 64)
+		})
 	case tensor.Uint64:
-		return parse(c, dst, src, func(s string) (uint64, error) { return strconv.ParseUint(s, 10, 64) })
+		return parse(c, dst, src, func(s string) (uint64, error) {
+			return strconv.ParseUint(s, 10, 64)
+		})
 	}
 	return parse(c, dst, src, func(s string) (int64, error) { return strconv.ParseInt(s, 10, 64) })
 }

@@ -39,7 +39,8 @@ func transpose(c *op.Call, w *Walk, dst, src []float32) error {
 	last := len(w.outer) - 1
 	columns := w.outer[last]
 	return w.each(w.outer[:last], w.start, func(at Places) error {
-		kernel.Transpose(dst[at[0]:], columns.strides[0], src[at[1]:], w.Step[1], w.length, columns.size)
+		kernel.Transpose(dst[at[0]:], columns.strides[0], src[at[1]:], w.Step[1], w.length,
+			columns.size)
 		return c.Work(w.length * columns.size)
 	})
 }
@@ -68,7 +69,8 @@ func Expand(c *op.Call, dst, src *tensor.Tensor) error {
 
 // Transposed makes output i, whose dimension k is dimension order[k] of src.
 func Transposed(c *op.Call, i int, src *tensor.Tensor, order []int) (*tensor.Tensor, error) {
-	shape, from := Pick(src.Shape(), order), Layout{Strides: Pick(Dense(src.Shape()).Strides, order)}
+	shape := Pick(src.Shape(), order)
+	from := Layout{Strides: Pick(Dense(src.Shape()).Strides, order)}
 	dst, err := c.Output(i, src.Type(), shape)
 	if err != nil {
 		return nil, err

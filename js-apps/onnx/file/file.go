@@ -28,7 +28,8 @@ const (
 
 // Read reads a model of size bytes. Its constants read from file when they are asked for.
 func Read(ctx context.Context, file io.ReaderAt, size int64, budget *op.Budget) (*Model, error) {
-	r := &reader{ctx: ctx, file: file, size: size, budget: budget, window: make([]byte, 0, windowSize)}
+	r := &reader{ctx: ctx, file: file, size: size, budget: budget}
+	r.window = make([]byte, 0, windowSize)
 	m := &Model{Opsets: map[string]int{}}
 	for f := range (field{r: r, wire: delimited, end: size}).fields() {
 		switch f.number {
@@ -94,7 +95,9 @@ func graph(message field, depth int) *op.Source {
 		}
 	}
 	// Old files list their weights among the inputs.
-	s.Inputs = slices.DeleteFunc(s.Inputs, func(p op.Port) bool { return s.Constants[p.Name] != nil })
+	s.Inputs = slices.DeleteFunc(s.Inputs, func(p op.Port) bool {
+		return s.Constants[p.Name] != nil
+	})
 	return s
 }
 

@@ -13,11 +13,16 @@ import (
 )
 
 var encoders = []op.Operator{
-	encoder("LabelEncoder", labelMapping, "classes_strings default_float default_int64 default_string "+
-		"default_tensor keys_floats keys_int64s keys_strings keys_tensor "+
+	encoder("LabelEncoder", labelMapping, "classes_strings "+
+		"default_float default_int64 default_string default_tensor "+
+		"keys_floats keys_int64s keys_strings keys_tensor "+
 		"values_floats values_int64s values_strings values_tensor"),
-	encoder("CategoryMapper", categoryMapping, "cats_int64s cats_strings default_int64 default_string"),
-	{Name: "OneHotEncoder", Attrs: "cats_int64s cats_strings zeros", Results: floats, Build: oneHotEncoder},
+	encoder("CategoryMapper", categoryMapping,
+		"cats_int64s cats_strings default_int64 default_string"),
+	{
+		Name: "OneHotEncoder", Attrs: "cats_int64s cats_strings zeros", Results: floats,
+		Build: oneHotEncoder,
+	},
 	{Name: "ZipMap", Attrs: "classlabels_int64s classlabels_strings", Build: zipMap},
 }
 
@@ -172,10 +177,11 @@ func withDefault(n *op.Node, values *tensor.Tensor) (*tensor.Tensor, error) {
 	if err = cmp.Or(err, n.Reserve(values.Size()), n.Borrow(values.Size())); err != nil {
 		return nil, err
 	}
+	shape := tensor.Shape{values.Len() + 1}
 	if values.Type() == tensor.String {
-		return tensor.Vector(slices.Concat(tensor.Data[string](values), tensor.Data[string](last))...), nil
+		return tensor.New(shape, append(tensor.Data[string](values), tensor.Data[string](last)...))
 	}
-	return tensor.FromBytes(values.Type(), tensor.Shape{values.Len() + 1}, slices.Concat(values.Bytes(), last.Bytes()))
+	return tensor.FromBytes(values.Type(), shape, slices.Concat(values.Bytes(), last.Bytes()))
 }
 
 func oneHotEncoder(n *op.Node) (op.Func, error) {

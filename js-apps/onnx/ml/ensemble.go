@@ -13,7 +13,8 @@ import (
 
 const treeAttrs = "base_values base_values_as_tensor nodes_falsenodeids nodes_featureids " +
 	"nodes_hitrates nodes_hitrates_as_tensor nodes_missing_value_tracks_true nodes_modes " +
-	"nodes_nodeids nodes_treeids nodes_truenodeids nodes_values nodes_values_as_tensor post_transform "
+	"nodes_nodeids nodes_treeids nodes_truenodeids nodes_values nodes_values_as_tensor " +
+	"post_transform "
 
 var ensembles = []op.Operator{
 	{
@@ -23,8 +24,8 @@ var ensembles = []op.Operator{
 	},
 	{
 		Name: "TreeEnsembleRegressor", Results: floats, Build: treeRegressor,
-		Attrs: treeAttrs + "aggregate_function n_targets target_ids target_nodeids target_treeids " +
-			"target_weights target_weights_as_tensor",
+		Attrs: treeAttrs + "aggregate_function n_targets target_ids target_nodeids " +
+			"target_treeids target_weights target_weights_as_tensor",
 	},
 	{
 		Name: "TreeEnsemble", Since: 5, Build: treeEnsemble,
@@ -64,7 +65,10 @@ func tests(n *op.Node, values []float64, others ...int) ([]branch, error) {
 	}
 	branches := make([]branch, len(values))
 	for i := range branches {
-		branches[i] = branch{feature: features[i], values: values[i : i+1], missing: len(missing) > 0 && missing[i] != 0}
+		branches[i] = branch{feature: features[i], values: values[i : i+1]}
+	}
+	for i, passes := range missing {
+		branches[i].missing = passes != 0
 	}
 	return branches, nil
 }
@@ -73,7 +77,9 @@ func allAre(want int, lengths ...int) bool {
 	return !slices.ContainsFunc(lengths, func(n int) bool { return n != want })
 }
 
-var modeNames = []string{"BRANCH_LEQ", "BRANCH_LT", "BRANCH_GTE", "BRANCH_GT", "BRANCH_EQ", "BRANCH_NEQ"}
+var modeNames = []string{
+	"BRANCH_LEQ", "BRANCH_LT", "BRANCH_GTE", "BRANCH_GT", "BRANCH_EQ", "BRANCH_NEQ",
+}
 
 var errMode = errors.New("a node has an unknown mode")
 
@@ -82,9 +88,10 @@ type nodeID struct{ tree, node int64 }
 
 // oldSketch reads the trees of the older operators. A tree's first node is its root.
 func oldSketch(n *op.Node, prefix string) (*sketch, error) {
-	trees, ids, modes := n.Int64s("nodes_treeids"), n.Int64s("nodes_nodeids"), n.Texts("nodes_modes")
+	trees, ids := n.Int64s("nodes_treeids"), n.Int64s("nodes_nodeids")
+	modes, values := n.Texts("nodes_modes"), doubles(n, "nodes_values")
 	yes, no := n.Int64s("nodes_truenodeids"), n.Int64s("nodes_falsenodeids")
-	branches, err := tests(n, doubles(n, "nodes_values"), len(trees), len(ids), len(modes), len(yes), len(no))
+	branches, err := tests(n, values, len(trees), len(ids), len(modes), len(yes), len(no))
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +118,8 @@ func oldSketch(n *op.Node, prefix string) (*sketch, error) {
 		return link(len(branches))
 	}
 	for i := range branches {
-		branches[i].yes, branches[i].no = find(nodeID{trees[i], yes[i]}), find(nodeID{trees[i], no[i]})
+		branches[i].yes = find(nodeID{trees[i], yes[i]})
+		branches[i].no = find(nodeID{trees[i], no[i]})
 	}
 	s.ballots, err = oldBallots(n, prefix, find)
 	return s, err
@@ -155,7 +163,9 @@ func predict[T tensor.Float](c *op.Call, i int, f *forest, base []float64) (tabl
 	return out, nil
 }
 
-func regression[T tensor.Float](n *op.Node, s *sketch, base []float64, after transform) (op.Func, error) {
+func regression[T tensor.Float](
+	n *op.Node, s *sketch, base []float64, after transform,
+) (op.Func, error) {
 	if len(base) != 0 && len(base) != s.targets {
 		return nil, errLengths
 	}
@@ -176,7 +186,8 @@ func treeRegressor(n *op.Node) (op.Func, error) {
 		return nil, err
 	}
 	s.targets = n.Int("n_targets", 1)
-	s.combine = []aggregate{sum, average, least, most}[option(n, "aggregate_function", "SUM", "AVERAGE", "MIN", "MAX")]
+	how := option(n, "aggregate_function", "SUM", "AVERAGE", "MIN", "MAX")
+	s.combine = []aggregate{sum, average, least, most}[how]
 	return regression[float32](n, s, doubles(n, "base_values"), transformOf(n))
 }
 
@@ -189,19 +200,12 @@ func treeClassifier(n *op.Node) (op.Func, error) {
 		return nil, err
 	}
 	s.targets = k.labels.Len()
-	binary := s.targets == 2 && len(s.ballots) > 0 &&
-		!slices.ContainsFunc(s.ballots, func(b ballot) bool { return b.target != s.ballots[0].target })
-	whole := float32(0)
-	if binary {
-		if k.after == none && !slices.ContainsFunc(s.ballots, func(b ballot) bool { return b.weight < 0 }) {
-			whole = 1
-		}
-		for i := range s.ballots {
-			s.ballots[i].target = 1
-		}
-		if len(base) == 1 {
-			base = []float64{0, base[0]}
-		}
+	binary, whole := s.oneSided(), float32(0)
+	if binary && s.toSecond() && k.after == none {
+		whole = 1
+	}
+	if binary && len(base) == 1 {
+		base = []float64{0, base[0]}
 	}
 	if len(base) != 0 && len(base) != s.targets {
 		return nil, errLengths
@@ -217,6 +221,21 @@ func treeClassifier(n *op.Node) (op.Func, error) {
 		}
 		return k.decide(c, scores, scores)
 	}, cmp.Or(err, n.Reserve(8*int64(len(base))))
+}
+
+// oneSided reports whether there are two targets, and all votes are for one of them.
+func (s *sketch) oneSided() bool {
+	other := func(b ballot) bool { return b.target != s.ballots[0].target }
+	return s.targets == 2 && !slices.ContainsFunc(s.ballots, other)
+}
+
+// toSecond gives all votes to the second target, and reports whether none is negative.
+func (s *sketch) toSecond() bool {
+	positive := true
+	for i, b := range s.ballots {
+		s.ballots[i].target, positive = 1, positive && b.weight >= 0
+	}
+	return positive
 }
 
 func treeEnsemble(n *op.Node) (op.Func, error) {
@@ -238,12 +257,14 @@ func treeEnsemble(n *op.Node) (op.Func, error) {
 
 // newSketch reads the trees of TreeEnsemble. Each set of members ends with NaN.
 func newSketch(n *op.Node) (*sketch, error) {
-	modes, members := tensor.Data[uint8](n.TensorAttr("nodes_modes")), doubles(n, "membership_values")
+	modes, roots := tensor.Data[uint8](n.TensorAttr("nodes_modes")), n.Int64s("tree_roots")
+	splits, members := doubles(n, "nodes_splits"), doubles(n, "membership_values")
 	yes, yesLeaf := n.Int64s("nodes_truenodeids"), n.Int64s("nodes_trueleafs")
 	no, noLeaf := n.Int64s("nodes_falsenodeids"), n.Int64s("nodes_falseleafs")
-	targets, weights, roots := n.Int64s("leaf_targetids"), doubles(n, "leaf_weights"), n.Int64s("tree_roots")
-	branches, err := tests(n, doubles(n, "nodes_splits"), len(modes), len(yes), len(yesLeaf), len(no), len(noLeaf))
-	if err = cmp.Or(err, n.Borrow(sketchSize*int64(len(weights)+len(roots)+len(members)))); err != nil {
+	targets, weights := n.Int64s("leaf_targetids"), doubles(n, "leaf_weights")
+	branches, err := tests(n, splits, len(modes), len(yes), len(yesLeaf), len(no), len(noLeaf))
+	parts := int64(len(weights) + len(roots) + len(members))
+	if err = cmp.Or(err, n.Borrow(sketchSize*parts)); err != nil {
 		return nil, err
 	}
 	if len(targets) != len(weights) {

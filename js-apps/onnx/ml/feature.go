@@ -16,10 +16,14 @@ import (
 var features = []op.Operator{
 	{Name: "ArrayFeatureExtractor", MinIn: 2, Build: extractor},
 	{Name: "Binarizer", Attrs: "threshold", Build: binarizer},
-	{Name: "FeatureVectorizer", MaxIn: op.Many, Attrs: "inputdimensions", Results: floats, Build: vectorizer},
+	{
+		Name: "FeatureVectorizer", MaxIn: op.Many, Attrs: "inputdimensions", Results: floats,
+		Build: vectorizer,
+	},
 	{
 		Name: "Imputer", Build: imputer,
-		Attrs: "imputed_value_floats imputed_value_int64s replaced_value_float replaced_value_int64",
+		Attrs: "imputed_value_floats imputed_value_int64s " +
+			"replaced_value_float replaced_value_int64",
 	},
 	{Name: "Normalizer", Attrs: "norm", Results: floats, Build: normalizer},
 	{Name: "Scaler", Attrs: "offset scale", Results: floats, Build: scaler},
@@ -75,7 +79,8 @@ func binarizer(n *op.Node) (op.Func, error) {
 
 func imputer(n *op.Node) (op.Func, error) {
 	if wantNumbers(n); n.Type(0).IsFloat() {
-		return imputing(n, doubles(n, "imputed_value_floats"), float64(n.Float("replaced_value_float", 0)))
+		return imputing(n, doubles(n, "imputed_value_floats"),
+			float64(n.Float("replaced_value_float", 0)))
 	}
 	return imputing(n, n.Int64s("imputed_value_int64s"), int64(n.Int("replaced_value_int64", 0)))
 }
@@ -141,7 +146,8 @@ func repeated(list []float32, otherwise float32, size int) []float32 {
 
 func normalizer(n *op.Node) (op.Func, error) {
 	wantNumbers(n)
-	norm := []func([]float32) float32{slices.Max[[]float32], taxicab, euclid}[option(n, "norm", "MAX", "L1", "L2")]
+	norms := []func([]float32) float32{slices.Max[[]float32], taxicab, euclid}
+	norm := norms[option(n, "norm", "MAX", "L1", "L2")]
 	return func(c *op.Call) error {
 		x, err1 := tableOf[float32](c, 0)
 		dst, err2 := op.Make[float32](c, 0, c.Input(0).Shape())

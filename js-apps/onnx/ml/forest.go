@@ -148,7 +148,9 @@ func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) err
 // enter puts the rows at the root of each tree, and returns the greatest height.
 //
 //go:noinline
-func (f *forest) enter(lanes *[maxLanes]lane, active *[maxLanes]uint8, trees []tree, rows int) (height int) {
+func (f *forest) enter(
+	lanes *[maxLanes]lane, active *[maxLanes]uint8, trees []tree, rows int,
+) (height int) {
 	id, width := uint8(0), len(f.columns)
 	for _, t := range trees {
 		for r := range rows {
@@ -192,7 +194,7 @@ func bit(b bool) uint32 {
 	return 0
 }
 
-// count adds the votes of the leaves that the rows have reached in one tree, and returns their number.
+// count adds the votes of the leaves that rows have reached in one tree, and returns their number.
 func (f *forest) count(scores []float64, rows []lane) (counted int) {
 	if f.simple {
 		addOne(scores, f.targets, rows, f.nodes, f.votes)

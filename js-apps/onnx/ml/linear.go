@@ -10,7 +10,8 @@ import (
 var linears = []op.Operator{
 	{
 		Name: "LinearClassifier", MaxOut: 2, Results: classifierTypes, Build: linearClassifier,
-		Attrs: "classlabels_ints classlabels_strings coefficients intercepts multi_class post_transform",
+		Attrs: "classlabels_ints classlabels_strings coefficients intercepts " +
+			"multi_class post_transform",
 	},
 	{
 		Name: "LinearRegressor", Results: floats, Build: linearRegressor,

@@ -51,6 +51,9 @@ type sketch struct {
 	combine  aggregate
 }
 
+// testSize is the memory of the two nodes that a comparison leads to, with room to grow.
+const testSize = 40
+
 // maxHeight bounds the recursion, and ends it in a cycle.
 const maxHeight = 4096
 
@@ -77,7 +80,8 @@ func (s *sketch) plant(n *op.Node) (*forest, error) {
 	if err := n.Reserve(int64(4*s.leaves + 16*len(s.ballots) + 24*len(s.roots))); err != nil {
 		return nil, err
 	}
-	f := &forest{targets: s.targets, combine: s.combine, columns: []column{{feature: -1}}} // for leaves
+	f := &forest{targets: s.targets, combine: s.combine}
+	f.columns = []column{{feature: -1}} // which leaves look at
 	p := &planter{s, f, n, make([]subtree, len(s.branches)), map[column]uint32{}}
 	for _, root := range s.roots {
 		t, err := p.grow(root, 0)
@@ -121,7 +125,7 @@ func (p *planter) grow(l link, depth int) (subtree, error) {
 	}
 	spans, nanLow := b.spans()
 	at, err := p.column(b.feature, nanLow)
-	if err = cmp.Or(err, p.owner.Reserve(40*int64(len(spans)-1))); err != nil { // two nodes, and room to grow
+	if err = cmp.Or(err, p.owner.Reserve(testSize*int64(len(spans)-1))); err != nil {
 		return no, err
 	}
 	p.done[l] = p.search(spans, at, yes, no)

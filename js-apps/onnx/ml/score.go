@@ -24,7 +24,8 @@ const (
 )
 
 func transformOf(n *op.Node) transform {
-	return transform(option(n, "post_transform", "NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT"))
+	i := option(n, "post_transform", "NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT")
+	return transform(i)
 }
 
 // finish transforms scores in place.
@@ -42,7 +43,9 @@ func finish[T tensor.Float](c *op.Call, how transform, scores table[T]) error {
 }
 
 // either returns a float32 kernel if it fits T, or else applies a function of float64.
-func either[T tensor.Float](single func(dst, x []float32), double func(float64) float64) func(dst, x []T) {
+func either[T tensor.Float](
+	single func(dst, x []float32), double func(float64) float64,
+) func(dst, x []T) {
 	if f, ok := any(single).(func(dst, x []T)); ok && f != nil {
 		return f
 	}

@@ -16,9 +16,13 @@ const machineAttrs = "coefficients kernel_params kernel_type post_transform rho 
 var machines = []op.Operator{
 	{
 		Name: "SVMClassifier", MaxOut: 2, Results: classifierTypes, Build: svmClassifier,
-		Attrs: machineAttrs + "classlabels_ints classlabels_strings prob_a prob_b vectors_per_class",
+		Attrs: machineAttrs + "classlabels_ints classlabels_strings " +
+			"prob_a prob_b vectors_per_class",
 	},
-	{Name: "SVMRegressor", Results: floats, Build: svmRegressor, Attrs: machineAttrs + "n_supports one_class"},
+	{
+		Name: "SVMRegressor", Results: floats, Build: svmRegressor,
+		Attrs: machineAttrs + "n_supports one_class",
+	},
 }
 
 // The kernel functions of a support vector machine.
@@ -40,14 +44,16 @@ type supports struct {
 
 func newSupports(n *op.Node, vectors []float32, count int) (s *supports, err error) {
 	params := n.Floats("kernel_params")
-	if count < 1 || len(vectors) == 0 || len(vectors)%count != 0 || len(params) != 0 && len(params) != 3 {
+	if count < 1 || len(vectors) == 0 || len(vectors)%count != 0 ||
+		len(params) != 0 && len(params) != 3 {
 		return nil, errLengths
 	}
 	s = &supports{count: count, features: len(vectors) / count}
 	if len(params) > 0 {
 		s.gamma, s.offset, s.degree = params[0], params[1], params[2]
 	}
-	if s.kind = option(n, "kernel_type", "LINEAR", "POLY", "RBF", "SIGMOID"); s.kind != radialKernel {
+	s.kind = option(n, "kernel_type", "LINEAR", "POLY", "RBF", "SIGMOID")
+	if s.kind != radialKernel {
 		s.products, err = newLinear(n, vectors, nil, count)
 	} else if err = n.Reserve(4 * int64(len(vectors))); err == nil {
 		s.byFeature = make([]float32, len(vectors))
@@ -57,7 +63,9 @@ func newSupports(n *op.Node, vectors []float32, count int) (s *supports, err err
 }
 
 // each calls f with the values of the kernel function for each row.
-func (s *supports) each(c *op.Call, x table[float32], f func(row int, values []float32) error) error {
+func (s *supports) each(
+	c *op.Call, x table[float32], f func(row int, values []float32) error,
+) error {
 	room, err := op.Scratch[float32](c, 2, s.count)
 	for i := 0; i < x.rows && err == nil; i++ {
 		values := room[:s.count]
@@ -243,8 +251,8 @@ func (m *contest) couple(c *op.Call, out, margins []float32, room table[float64]
 		for i := range qp {
 			qp[i] = dot(room.row(i), p)
 		}
-		level := dot(p, qp)
-		if !slices.ContainsFunc(qp, func(v float64) bool { return math.Abs(v-level) >= 0.005/float64(m.classes) }) {
+		level, near := dot(p, qp), 0.005/float64(m.classes)
+		if !slices.ContainsFunc(qp, func(v float64) bool { return math.Abs(v-level) >= near }) {
 			break
 		}
 		for i := range p {

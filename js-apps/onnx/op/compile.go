@@ -66,7 +66,9 @@ func (c *Compiler) fold(n *Node) error {
 		return nil
 	}
 	p := newProgram(nil)
-	needed := slices.DeleteFunc(slices.Clone(n.Outputs), func(v *Value) bool { return v.reads == 0 })
+	needed := slices.DeleteFunc(slices.Clone(n.Outputs), func(v *Value) bool {
+		return v.reads == 0
+	})
 	if err := p.add(n); err != nil {
 		return err
 	}
@@ -202,5 +204,6 @@ func (n *Node) Body() *Program {
 // Func. Its scratch is garbage afterwards, and must fit what is left of the model's memory.
 func (n *Node) Now() *Call {
 	budget := n.compiler.Budget
-	return &Call{Threads: 1, ctx: n.compiler.Context, pool: &pool{limit: budget.Limit - budget.Used}, step: &step{}}
+	left := &pool{limit: budget.Limit - budget.Used}
+	return &Call{Threads: 1, ctx: n.compiler.Context, pool: left, step: &step{}}
 }

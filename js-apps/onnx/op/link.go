@@ -166,12 +166,14 @@ func (l *linker) define(name string, v *Value) error {
 	return nil
 }
 
+func (l *linker) has(name string) bool { return name == "" || l.values[name] != nil }
+
 // drain adds the nodes whose inputs are known, and lets the others wait.
 func (l *linker) drain() error {
 	for len(l.ready) > 0 {
 		p := l.ready[0]
 		l.ready = l.ready[1:]
-		for p.known < len(p.Inputs) && (p.Inputs[p.known] == "" || l.values[p.Inputs[p.known]] != nil) {
+		for p.known < len(p.Inputs) && l.has(p.Inputs[p.known]) {
 			p.known++
 		}
 		if p.known < len(p.Inputs) {
@@ -206,18 +208,16 @@ func (l *linker) add(p *pending) error {
 	if o.Results != nil {
 		types = o.Results(n)
 	}
-	for i, name := range outputs {
-		if n.err != nil || len(types) == 0 || !types[min(i, len(types)-1)].Valid() {
-			n.Fail(errors.New("its output has a type that is not supported"))
-			return n.err
-		}
-		n.Outputs = append(n.Outputs, &Value{Name: name, Type: types[min(i, len(types)-1)], Producer: n})
-		if err := l.define(name, n.Outputs[i]); err != nil {
-			return err
-		}
+	if len(types) == 0 || slices.Contains(types, 0) {
+		n.Fail(errors.New("the types of its outputs are not known"))
+	}
+	for i := 0; i < len(outputs) && n.err == nil; i++ {
+		v := &Value{Name: outputs[i], Type: types[min(i, len(types)-1)], Producer: n}
+		n.Outputs = append(n.Outputs, v)
+		n.Fail(l.define(v.Name, v))
 	}
 	l.graph.Nodes = append(l.graph.Nodes, n)
-	return nil
+	return n.err
 }
 
 // alias returns the output of a node that computes nothing. So weights in a Constant node, and
@@ -245,9 +245,9 @@ func (o *Operator) check(n *Node, outputs int) error {
 	if o.MaxIn == Many {
 		needed = max(needed, len(n.Inputs))
 	}
-	switch {
-	case n.Opset < max(o.Since, 1):
-		return fmt.Errorf("the model has opset %d, and %d or later is needed", n.Opset, max(o.Since, 1))
+	switch since := max(o.Since, 1); {
+	case n.Opset < since:
+		return fmt.Errorf("the model has opset %d, and %d or later is needed", n.Opset, since)
 	case len(n.Inputs) > max(o.MinIn, o.MaxIn):
 		return fmt.Errorf("it has %d inputs, and takes %d", len(n.Inputs), max(o.MinIn, o.MaxIn))
 	case len(n.Inputs) < needed || slices.Contains(n.Inputs[:needed], nil):
@@ -272,7 +272,8 @@ func (l *linker) outputs(ports []Port) error {
 			return fmt.Errorf("nothing defines the output %.64q", p.Name)
 		}
 		if p.Type != 0 && p.Type != v.Type {
-			return fmt.Errorf("the output %.64q is declared as %s, and is %s", p.Name, p.Type, v.Type)
+			return fmt.Errorf("the output %.64q is declared as %s, and is %s", p.Name, p.Type,
+				v.Type)
 		}
 		v.reads++
 		l.graph.Outputs = append(l.graph.Outputs, v)

@@ -153,7 +153,9 @@ func (n *Node) Floats(name string) []float32 { return attr[[]float32](n, name, n
 func (n *Node) Texts(name string) []string { return attr[[]string](n, name, nil) }
 
 // TensorAttr returns an attribute that is a tensor, nil if there is none.
-func (n *Node) TensorAttr(name string) *tensor.Tensor { return n.load(attr[*Constant](n, name, nil)) }
+func (n *Node) TensorAttr(name string) *tensor.Tensor {
+	return n.load(attr[*Constant](n, name, nil))
+}
 
 func toInts[T int32 | int64](list []T) []int {
 	if list == nil {

@@ -24,8 +24,9 @@ var binaries = []op.Operator{
 	{Name: "Sum", MinIn: 1, MaxIn: op.Many, Build: byType(numeric.binary)},
 	{Name: "Mean", MinIn: 1, MaxIn: op.Many, Build: byType(numeric.binary)},
 	{Name: "Pow", MinIn: 2, Build: byType(numeric.pow)},
-	{Name: "Equal", MinIn: 2, Results: op.Gives(tensor.Bool), Build: equal},
-	comparison("Less"), comparison("LessOrEqual"), comparison("Greater"), comparison("GreaterOrEqual"),
+	{Name: "Equal", MinIn: 2, Results: bools, Build: equal},
+	comparison("Less"), comparison("LessOrEqual"), comparison("Greater"),
+	comparison("GreaterOrEqual"),
 	logical("And", func(a, b bool) bool { return a && b }),
 	logical("Or", func(a, b bool) bool { return a || b }),
 	logical("Xor", func(a, b bool) bool { return a != b }),
@@ -123,7 +124,8 @@ func (numbers[T]) binary(n *op.Node) op.Func {
 
 // arithmetic returns an operation that uses the vector kernels if T is float32.
 func arithmetic[T tensor.Number](
-	generic func(dst, a, b []T), rows func(dst, a, b []float32), scalar func(dst, a []float32, b float32),
+	generic func(dst, a, b []T),
+	rows func(dst, a, b []float32), scalar func(dst, a []float32, b float32),
 ) zip[T, T, T] {
 	return zip[T, T, T]{faster(rows, generic), pick[func(dst, a []T, b T)](scalar)}
 }
@@ -211,7 +213,8 @@ func folded[T tensor.Number](z zip[T, T, T], mean bool) op.Func {
 		if err != nil || !mean {
 			return err
 		}
-		return division[T]().into(c, tensor.Data[T](dst), dst.Shape(), dst, tensor.Scalar(T(c.Inputs())))
+		count := tensor.Scalar(T(c.Inputs()))
+		return division[T]().into(c, tensor.Data[T](dst), dst.Shape(), dst, count)
 	}
 }
 
@@ -278,7 +281,7 @@ func integerPower[T tensor.Number](base T, exponent int64) T {
 }
 
 func comparison(name string) op.Operator {
-	return op.Operator{Name: name, MinIn: 2, Results: op.Gives(tensor.Bool), Build: byType(numeric.compare)}
+	return op.Operator{Name: name, MinIn: 2, Results: bools, Build: byType(numeric.compare)}
 }
 
 func (numbers[T]) compare(n *op.Node) op.Func {

@@ -43,7 +43,8 @@ func gather(n *op.Node) op.Func {
 		if err != nil {
 			return err
 		}
-		_, err = take(c, slices.Concat(in[:axis], c.Input(1).Shape(), in[axis+1:]), x, indices, axis)
+		shape := slices.Concat(in[:axis], c.Input(1).Shape(), in[axis+1:])
+		_, err = take(c, shape, x, indices, axis)
 		return err
 	}
 }

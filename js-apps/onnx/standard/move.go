@@ -17,7 +17,10 @@ var moves = []op.Operator{
 	{Name: "Expand", MinIn: 2, Build: anyType(expand)},
 	{Name: "Tile", MinIn: 2, Build: anyType(tile)},
 	{Name: "Concat", MinIn: 1, MaxIn: op.Many, Attrs: "axis", Build: anyType(concat)},
-	{Name: "Split", MinIn: 1, MaxIn: 2, MaxOut: op.Many, Attrs: "axis split num_outputs", Build: anyType(split)},
+	{
+		Name: "Split", MinIn: 1, MaxIn: 2, MaxOut: op.Many, Attrs: "axis split num_outputs",
+		Build: anyType(split),
+	},
 	{Name: "Slice", MinIn: 1, MaxIn: 5, Attrs: "starts ends axes", Build: anyType(slice)},
 	{Name: "Pad", MinIn: 1, MaxIn: 4, Attrs: "mode pads value", Build: anyType(pad)},
 	{Name: "Trilu", MinIn: 1, MaxIn: 2, Attrs: "upper", Build: anyType(trilu)},
@@ -94,7 +97,8 @@ func tile(n *op.Node) op.Func {
 		var shape, twice tensor.Shape
 		var from array.Layout
 		for i, stride := range array.Dense(x.Shape()).Strides {
-			shape, twice = append(shape, repeats[i]*x.Shape()[i]), append(twice, repeats[i], x.Shape()[i])
+			shape = append(shape, repeats[i]*x.Shape()[i])
+			twice = append(twice, repeats[i], x.Shape()[i])
 			from.Strides = append(from.Strides, 0, stride)
 		}
 		dst, err := c.Output(0, x.Type(), shape)
@@ -119,7 +123,8 @@ func concat(n *op.Node) op.Func {
 			part := c.Input(i).Shape()
 			if len(part) != len(shape) || !slices.Equal(part[:axis], shape[:axis]) ||
 				!slices.Equal(part[axis+1:], shape[axis+1:]) {
-				return fmt.Errorf("%s and %s cannot be joined at axis %d", first.Shape(), part, axis)
+				return fmt.Errorf("%s and %s cannot be joined at axis %d", first.Shape(), part,
+					axis)
 			}
 			shape[axis] += part[axis]
 		}
@@ -174,7 +179,9 @@ func partition(parts []int, count, size int) ([]int, error) {
 }
 
 func slice(n *op.Node) op.Func {
-	lists := []list{listOf(n, "starts", 1), listOf(n, "ends", 2), listOf(n, "axes", 3), listOf(n, "steps", 4)}
+	lists := []list{
+		listOf(n, "starts", 1), listOf(n, "ends", 2), listOf(n, "axes", 3), listOf(n, "steps", 4),
+	}
 	return func(c *op.Call) error {
 		starts, err1 := lists[0](c)
 		ends, err2 := lists[1](c)
@@ -274,7 +281,8 @@ func newPadding(in tensor.Shape, axes, pads []int) (padding, error) {
 		p.cut[axis], p.before[axis] = -min(before, 0), max(before, 0)
 		p.kept[axis] = max(in[axis]+min(before, 0)+min(after, 0), 0)
 		p.shape[axis] += before + after
-		if min(before, after) < -tensor.MaxLen || max(before, after) > tensor.MaxLen || p.shape[axis] < 0 {
+		if min(before, after) < -tensor.MaxLen || max(before, after) > tensor.MaxLen ||
+			p.shape[axis] < 0 {
 			return p, fmt.Errorf("the pads do not fit axis %d of %s", axis, in)
 		}
 	}

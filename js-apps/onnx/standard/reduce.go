@@ -42,7 +42,8 @@ type reducer[T tensor.Element] struct {
 }
 
 func reduceBools(n *op.Node, sought bool) op.Func {
-	return reducer[bool]{group: func(x []bool) bool { return slices.Contains(x, sought) == sought }}.of(n)
+	group := func(x []bool) bool { return slices.Contains(x, sought) == sought }
+	return reducer[bool]{group: group}.of(n)
 }
 
 func (numbers[T]) reduce(n *op.Node) op.Func {
@@ -104,7 +105,7 @@ func extreme[T tensor.Number](x []T, ofNone T, f func([]T) T) T {
 	return f(x)
 }
 
-// mean divides integers in 64 bits, where their number is not zero after it has wrapped around.
+// mean divides integers in 64 bits: in their own type their number could wrap around to zero.
 func mean[T tensor.Number](sum func([]T) T) func([]T) T {
 	if tensor.TypeOf[T]().IsFloat() {
 		return func(x []T) T { return sum(x) / T(len(x)) }
@@ -178,11 +179,12 @@ func reduce[R, T tensor.Element](
 	return out, err
 }
 
-// groups returns the first input with the axes moved to the end, and with f applied unless it is nil.
+// groups returns the first input with the axes moved to the end, and with f applied, if any.
 func groups[T tensor.Element](c *op.Call, axes []int, f func(dst, x []T)) (x []T, err error) {
 	t := c.Input(0)
 	if len(axes) > 0 && axes[0] != t.Rank()-len(axes) {
-		if t, err = array.Transposed(c, -1, t, append(others(axes, t.Rank()), axes...)); err != nil {
+		order := append(others(axes, t.Rank()), axes...)
+		if t, err = array.Transposed(c, -1, t, order); err != nil {
 			return nil, err
 		}
 	}
@@ -210,7 +212,9 @@ func (numbers[T]) normalize(n *op.Node) op.Func {
 		if err != nil {
 			return err
 		}
-		norms, err := reduce(c, -1, []int{axis}, true, r.before, func(x []T) T { return cmp.Or(r.group(x), 1) })
+		norms, err := reduce(c, -1, []int{axis}, true, r.before, func(x []T) T {
+			return cmp.Or(r.group(x), 1)
+		})
 		if err != nil {
 			return err
 		}

@@ -40,19 +40,22 @@ type course struct {
 
 func buildScan(n *op.Node) (op.Func, error) {
 	body, own, scanned := n.Body(), len(n.Inputs)-n.Captured, n.Int("num_scan_inputs", 0)
-	if scanned < 1 || scanned > own || len(body.Types) < own-scanned || len(body.Types) < len(n.Outputs) {
+	if scanned < 1 || scanned > own || len(body.Types) < own-scanned ||
+		len(body.Types) < len(n.Outputs) {
 		return nil, errors.New("its inputs and outputs do not fit num_scan_inputs and the body")
 	}
 	s := &scanner{body: body, states: own - scanned}
 	for i := range s.states {
 		n.Want(i, body.Types[i])
 	}
-	s.in, s.out = courses(n, "scan_input", scanned), courses(n, "scan_output", len(body.Types)-s.states)
+	s.in = courses(n, "scan_input", scanned)
+	s.out = courses(n, "scan_output", len(body.Types)-s.states)
 	return s.run, nil
 }
 
 func courses(n *op.Node, prefix string, count int) []course {
-	axes, directions, list := n.Ints(prefix+"_axes"), n.Ints(prefix+"_directions"), make([]course, count)
+	axes, directions := n.Ints(prefix+"_axes"), n.Ints(prefix+"_directions")
+	list := make([]course, count)
 	if len(axes) != 0 && len(axes) != count || len(directions) != 0 && len(directions) != count {
 		n.Fail(fmt.Errorf("%s_axes and %[1]s_directions need %d numbers", prefix, count))
 		return nil
@@ -82,7 +85,8 @@ func (k course) through(t *tensor.Tensor) (track, error) {
 	}
 	rest, strides := others([]int{axis}, t.Rank()), array.Dense(t.Shape()).Strides
 	r := track{
-		whole: t, shape: array.Pick(t.Shape(), rest), layout: array.Layout{Strides: array.Pick(strides, rest)},
+		whole: t, shape: array.Pick(t.Shape(), rest),
+		layout: array.Layout{Strides: array.Pick(strides, rest)},
 		stride: strides[axis], steps: t.Shape()[axis],
 	}
 	if k.backward {
@@ -110,7 +114,9 @@ func (s *scanner) run(c *op.Call) error {
 	err := r.begin()
 	for step := 0; step < r.steps && err == nil; step++ {
 		if err = cmp.Or(c.Err(), r.read(step)); err == nil {
-			err = c.Run(s.body, r.inputs, func(results []*tensor.Tensor) error { return r.write(step, results) })
+			err = c.Run(s.body, r.inputs, func(results []*tensor.Tensor) error {
+				return r.write(step, results)
+			})
 		}
 	}
 	return err
@@ -125,7 +131,8 @@ func (r *scanning) begin() error {
 		if err != nil {
 			return err
 		}
-		r.sources = append(r.sources, track{whole: state, shape: t.Shape(), layout: array.Dense(t.Shape())})
+		fixed := track{whole: state, shape: t.Shape(), layout: array.Dense(t.Shape())}
+		r.sources = append(r.sources, fixed)
 	}
 	r.targets = slices.Clone(r.sources)
 	for i, k := range r.in {
@@ -151,7 +158,8 @@ func (r *scanning) begin() error {
 // order.
 func (r *scanning) read(step int) error {
 	for i, s := range r.sources {
-		if err := array.Copy(r.c, s.shape, r.inputs[i], array.Dense(s.shape), s.whole, s.at(step)); err != nil {
+		err := array.Copy(r.c, s.shape, r.inputs[i], array.Dense(s.shape), s.whole, s.at(step))
+		if err != nil {
 			return err
 		}
 	}
@@ -169,7 +177,8 @@ func (r *scanning) write(step int, results []*tensor.Tensor) error {
 		if !slices.Equal(t.Shape(), to.shape) {
 			return fmt.Errorf("output %d of the body changes from %s to %s", i, to.shape, t.Shape())
 		}
-		if err := array.Copy(r.c, to.shape, to.whole, to.at(step), t, array.Dense(to.shape)); err != nil {
+		err := array.Copy(r.c, to.shape, to.whole, to.at(step), t, array.Dense(to.shape))
+		if err != nil {
 			return err
 		}
 	}

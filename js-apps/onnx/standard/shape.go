@@ -13,7 +13,10 @@ import (
 // shapes are the operators that read or change a shape, and touch no element.
 var shapes = []op.Operator{
 	{Name: "Identity", MinIn: 1}, // the linker gives its output the input's value
-	{Name: "Shape", MinIn: 1, Attrs: "start end", Results: op.Gives(tensor.Int64), Build: anyType(shapeOf)},
+	{
+		Name: "Shape", MinIn: 1, Attrs: "start end", Results: op.Gives(tensor.Int64),
+		Build: anyType(shapeOf),
+	},
 	{Name: "Reshape", MinIn: 2, Attrs: "allowzero", Build: anyType(reshape)},
 	{Name: "Flatten", MinIn: 1, Attrs: "axis", Build: anyType(flatten)},
 	{Name: "Squeeze", MinIn: 1, MaxIn: 2, Attrs: "axes", Build: viewing("axes", squeezed)},

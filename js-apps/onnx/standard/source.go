@@ -17,7 +17,10 @@ var sources = []op.Operator{
 		Attrs:   "value value_float value_floats value_int value_ints value_string value_strings",
 		Results: typeOf(literal), Build: anyType(constant),
 	},
-	{Name: "ConstantOfShape", MinIn: 1, Attrs: "value", Results: typeOf(filling), Build: anyType(constantOfShape)},
+	{
+		Name: "ConstantOfShape", MinIn: 1, Attrs: "value", Results: typeOf(filling),
+		Build: anyType(constantOfShape),
+	},
 	{Name: "Range", MinIn: 3, Attrs: "stash_type", Build: byType(numeric.progression)},
 }
 

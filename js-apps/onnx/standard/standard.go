@@ -13,8 +13,8 @@ import (
 )
 
 // Operators lists the operators of this package.
-var Operators = slices.Concat(unaries, binaries, reductions, orders, shapes, moves, gathers, sources,
-	[]op.Operator{scan})
+var Operators = slices.Concat(unaries, binaries, reductions, orders, shapes, moves, gathers,
+	sources, []op.Operator{scan})
 
 // numeric builds the operators that compute in every type of numbers. Go cannot pass a generic
 // function on, so they are methods of one generic type, and the type is chosen in one place.
@@ -56,6 +56,8 @@ func byType(method func(numeric, *op.Node) op.Func) op.Build {
 func anyType(build func(*op.Node) op.Func) op.Build {
 	return func(n *op.Node) (op.Func, error) { return build(n), nil }
 }
+
+var bools = op.Gives(tensor.Bool)
 
 // likeInput returns the Results of an operator whose output has the type of input i.
 func likeInput(i int) func(*op.Node) []tensor.Type {
@@ -156,7 +158,7 @@ func scalar[T tensor.Element](c *op.Call, i int, otherwise T) (T, error) {
 	return data[0], nil
 }
 
-// pick returns the one of two functions that has the type F, which depends on a type parameter.
+// pick returns the first function that has the type F, which depends on a type parameter.
 func pick[F any](candidates ...any) (f F) {
 	for _, candidate := range candidates {
 		if f, ok := candidate.(F); ok {

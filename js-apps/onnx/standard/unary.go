@@ -38,18 +38,26 @@ var unaries = []op.Operator{
 		alpha := n.Float("alpha", 0.01)
 		return ofFloats(n, leakyRelu(alpha), leakyRelu(float64(alpha)))
 	})},
-	{Name: "IsNaN", MinIn: 1, Results: op.Gives(tensor.Bool), Build: anyType(func(n *op.Node) op.Func {
+	{Name: "IsNaN", MinIn: 1, Results: bools, Build: anyType(func(n *op.Node) op.Func {
 		return ofFloats(n, isNaN[float32], isNaN[float64])
 	})},
 	{Name: "Not", MinIn: 1, Build: anyType(func(n *op.Node) op.Func {
 		n.Want(0, tensor.Bool)
 		return mapped(each(func(v bool) bool { return !v }))
 	})},
-	{Name: "Cast", MinIn: 1, Attrs: "to saturate round_mode", Results: castType, Build: anyType(cast)},
-	{Name: "CastLike", MinIn: 2, Attrs: "saturate round_mode", Results: likeInput(1), Build: anyType(cast)},
+	{
+		Name: "Cast", MinIn: 1, Attrs: "to saturate round_mode", Results: castType,
+		Build: anyType(cast),
+	},
+	{
+		Name: "CastLike", MinIn: 2, Attrs: "saturate round_mode", Results: likeInput(1),
+		Build: anyType(cast),
+	},
 }
 
-func function(name string, single func(dst, x []float32), double func(dst, x []float64)) op.Operator {
+func function(
+	name string, single func(dst, x []float32), double func(dst, x []float64),
+) op.Operator {
 	build := func(n *op.Node) op.Func { return ofFloats(n, single, double) }
 	return op.Operator{Name: name, MinIn: 1, Build: anyType(build)}
 }

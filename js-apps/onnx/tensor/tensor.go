@@ -28,7 +28,8 @@ type Shape []int
 // than 0 multiply to more than MaxLen: no product of a tensor's sizes can overflow.
 func (s Shape) Len() (int, error) {
 	if len(s) > MaxRank {
-		return 0, fmt.Errorf("a shape of %d dimensions is %w: at most %d", len(s), ErrTooLarge, MaxRank)
+		return 0, fmt.Errorf("a shape of %d dimensions is %w: at most %d", len(s), ErrTooLarge,
+			MaxRank)
 	}
 	product := 1
 	for _, d := range s {
@@ -36,7 +37,8 @@ func (s Shape) Len() (int, error) {
 			return 0, fmt.Errorf("the shape %s has a negative size", s.String())
 		}
 		if d > MaxLen || int64(product)*int64(d) > MaxLen {
-			return 0, fmt.Errorf("the shape %s is %w: at most %d elements", s.String(), ErrTooLarge, MaxLen)
+			return 0, fmt.Errorf("the shape %s is %w: at most %d elements", s.String(),
+				ErrTooLarge, MaxLen)
 		}
 		product *= max(d, 1)
 	}

@@ -10,7 +10,8 @@ import (
 
 func TestShapesCannotOverflow(t *testing.T) {
 	for _, s := range []Shape{
-		{1 << 32, 1 << 32}, {math.MaxInt64, 2}, {0, 1 << 16, 1 << 16}, slices.Repeat(Shape{1}, MaxRank+1),
+		{1 << 32, 1 << 32}, {math.MaxInt64, 2}, {0, 1 << 16, 1 << 16},
+		slices.Repeat(Shape{1}, MaxRank+1),
 	} {
 		_, err := s.Len()
 		fixture.Fails(t, err, ErrTooLarge, s)
