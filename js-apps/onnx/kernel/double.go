@@ -77,14 +77,16 @@ func Log64(x float64) float64 {
 // Sigmoid64 returns 1 / (1 + exp(-x)).
 func Sigmoid64(x float64) float64 { return 1 / (Exp64(-x) + 1) }
 
-// Softplus64 returns log(1 + exp(x)).
-func Softplus64(x float64) float64 {
-	t := Exp64(-math.Abs(x))
-	if t < 0.25 {
-		return max(x, 0) + logRatio(t/(t+2))
+// Log1p64 returns log(1 + x) for x ≥ 0, accurately also if x is tiny.
+func Log1p64(x float64) float64 {
+	if x < 0.25 {
+		return logRatio(x / (x + 2))
 	}
-	return max(x, 0) + Log64(t+1)
+	return Log64(x + 1)
 }
+
+// Softplus64 returns log(1 + exp(x)).
+func Softplus64(x float64) float64 { return max(x, 0) + Log1p64(Exp64(-math.Abs(x))) }
 
 // Tanh64 returns the hyperbolic tangent of x.
 func Tanh64(x float64) float64 {

@@ -15,7 +15,8 @@ type lineFunc[T any] func(dst, x, room []T)
 func buildSoftmax(n *op.Node) (op.Func, error) {
 	if n.Type(0) == tensor.Float64 {
 		return alongAxis(n, func(dst, x, room []float64) {
-			sum := exponentials(dst, x, room)
+			exponentials(dst, x, room)
+			sum := kernel.Sum64(room)
 			for i, e := range room {
 				dst[i] = e / sum
 			}
@@ -27,7 +28,8 @@ func buildSoftmax(n *op.Node) (op.Func, error) {
 func buildLogSoftmax(n *op.Node) (op.Func, error) {
 	if n.Type(0) == tensor.Float64 {
 		return alongAxis(n, func(dst, x, room []float64) {
-			log := kernel.Log64(exponentials(dst, x, room))
+			exponentials(dst, x, room)
+			log := logOfSum(dst, room, kernel.Sum64)
 			for i := range dst {
 				dst[i] -= log
 			}
@@ -37,19 +39,26 @@ func buildLogSoftmax(n *op.Node) (op.Func, error) {
 		_, hi := kernel.Range(x)
 		kernel.SubScalar(dst, x, hi)
 		kernel.Exp(room, dst)
-		kernel.SubScalar(dst, dst, kernel.Log32(kernel.Sum(room)))
+		kernel.SubScalar(dst, dst, logOfSum(dst, room, kernel.Sum))
 	}), nil
 }
 
-// exponentials sets shifted to x less its maximum, and exp to the exponentials of that. It returns
-// their sum.
-func exponentials(shifted, x, exp []float64) float64 {
+// logOfSum returns the logarithm of the sum of exp. It adds the 1 of the first maximum last, so
+// that small terms are not lost beside it.
+func logOfSum[T tensor.Float](shifted, exp []T, sum func([]T) T) T {
+	if top := slices.Index(shifted, 0); top >= 0 { // else the sum is NaN
+		exp[top] = 0
+	}
+	return T(kernel.Log1p64(float64(sum(exp))))
+}
+
+// exponentials sets shifted to x less its maximum, and exp to the exponentials of that.
+func exponentials(shifted, x, exp []float64) {
 	hi := slices.Max(x)
 	for i, v := range x {
 		shifted[i] = v - hi
 		exp[i] = kernel.Exp64(shifted[i])
 	}
-	return kernel.Sum64(exp)
 }
 
 // alongAxis applies f to each line along the node's axis. Before opset 13 a line has all axes from
@@ -102,32 +111,49 @@ func lines[T tensor.Float](c *op.Call, out, x []T, size, inner int, f lineFunc[T
 }
 
 func buildGelu(n *op.Node) (op.Func, error) {
-	n.Want(0, tensor.Float32)
-	if choice(n, "approximate", "none", "tanh") == "tanh" {
-		return elementwise(geluTanh), nil
+	n.Want(0, tensor.Float32, tensor.Float64)
+	switch tanh := choice(n, "approximate", "none", "tanh") == "tanh"; {
+	case tanh && n.Type(0) == tensor.Float32:
+		return elementwise(geluTanh(kernel.Sigmoid)), nil
+	case tanh:
+		return elementwise(geluTanh(mapping(kernel.Sigmoid64))), nil
+	case n.Type(0) == tensor.Float32:
+		return elementwise(kernel.Gelu), nil
 	}
-	return elementwise(kernel.Gelu), nil
+	return elementwise(mapping(func(x float64) float64 {
+		return x * (kernel.Erf64(x/math.Sqrt2) + 1) * 0.5
+	})), nil
 }
 
-func geluTanh(dst, x []float32) {
-	var room [256]float32
-	for ; len(x) > 0; dst, x = dst[min(len(x), len(room)):], x[min(len(x), len(room)):] {
-		t := room[:min(len(x), len(room))]
-		for i := range t {
-			v := x[i]
-			t[i] = (v + float32(v*v*v*0.044715)) * (math.Sqrt2 / math.SqrtPi)
-		}
-		kernel.Tanh(t, t)
-		for i, v := range t {
-			dst[i] = x[i] * (v + 1) * 0.5
+func mapping(f func(float64) float64) func(dst, x []float64) {
+	return func(dst, x []float64) {
+		for i, v := range x {
+			dst[i] = f(v)
 		}
 	}
 }
 
-func elementwise(f func(dst, x []float32)) op.Func {
+// geluTanh computes x (1 + tanh u) / 2 as x sigmoid(2u), which loses no digits for negative x.
+func geluTanh[T tensor.Float](sigmoid func(dst, x []T)) func(dst, x []T) {
+	return func(dst, x []T) {
+		room := make([]T, 256)
+		for at := 0; at < len(x); at += len(room) {
+			t := room[:min(len(x)-at, len(room))]
+			for i, v := range x[at:][:len(t)] {
+				t[i] = (v + T(v*v*v*0.044715)) * (2 * math.Sqrt2 / math.SqrtPi)
+			}
+			sigmoid(t, t)
+			for i, v := range t {
+				dst[at+i] = x[at+i] * v
+			}
+		}
+	}
+}
+
+func elementwise[T tensor.Float](f func(dst, x []T)) op.Func {
 	return func(c *op.Call) error {
-		x := floats(c, 0)
-		out, err := op.Overwrite[float32](c, 0, c.Input(0).Shape())
+		x := tensor.Data[T](c.Input(0))
+		out, err := op.Overwrite[T](c, 0, c.Input(0).Shape())
 		if err != nil {
 			return err
 		}

@@ -1,11 +1,13 @@
 package neural
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"concordat/js-apps/onnx/array"
 	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
@@ -160,28 +162,30 @@ func (g gemm) layout(b tensor.Shape) (layout, error) {
 	return layout{1, b[0], b[1], false}, nil
 }
 
-func (g gemm) product(a, b tensor.Shape) (product, layout, error) {
-	l, err := g.layout(b)
-	if err != nil || len(a) != 2 {
-		return product{}, l, fmt.Errorf("the shapes %s and %s are not those of matrices", a, b)
+// gemmLeft returns A, transposed if it is to be, and its shape.
+func gemmLeft[T tensor.Float](c *op.Call, transpose bool) ([]T, tensor.Shape, error) {
+	t := c.Input(0)
+	if !transpose || t.Rank() < 2 {
+		return tensor.Data[T](t), t.Shape(), nil
 	}
-	if g.transA {
-		a = tensor.Shape{a[1], a[0]}
+	order := make([]int, t.Rank())
+	for i := range order {
+		order[i] = i
 	}
-	p, _, err := newProduct(a, tensor.Shape{l.k, l.n})
-	return p, l, err
+	slices.Reverse(order[len(order)-2:])
+	t, err := array.Transposed(c, -1, t, order)
+	if err != nil {
+		return nil, nil, err
+	}
+	return tensor.Data[T](t), t.Shape(), nil
 }
 
 func runGemm[T tensor.Float](c *op.Call, g gemm) error {
-	p, l, err := g.product(c.Input(0).Shape(), g.b.shapeIn(c))
-	if err != nil {
+	a, shape, errA := gemmLeft[T](c, g.transA)
+	l, errB := g.layout(g.b.shapeIn(c))
+	p, _, err := newProduct(shape, tensor.Shape{l.k, l.n})
+	if err = cmp.Or(errA, errB, err); err != nil {
 		return err
-	}
-	a := tensor.Data[T](c.Input(0))
-	if g.transA {
-		if a, err = transposed(c, a, p.k, p.m); err != nil {
-			return err
-		}
 	}
 	addend, err := stretched[T](c, 2, p.shape, p.n)
 	if err != nil {
@@ -190,6 +194,9 @@ func runGemm[T tensor.Float](c *op.Call, g gemm) error {
 	out, err := op.Make[T](c, 0, p.shape)
 	if err != nil || len(out) == 0 {
 		return err
+	}
+	if g.beta == 0 {
+		addend = nil // even if it has NaN
 	}
 	if single, ok := any(out).([]float32); ok {
 		var w weights
@@ -211,13 +218,4 @@ func runGemm[T tensor.Float](c *op.Call, g gemm) error {
 			out[i] += T(T(g.beta) * cyclic(addend, i))
 		}
 	})
-}
-
-// transposed returns the columns of a matrix as rows, in scratch memory.
-func transposed[T tensor.Element](c *op.Call, x []T, rows, cols int) ([]T, error) {
-	out, err := op.Scratch[T](c, len(x))
-	if err != nil {
-		return nil, err
-	}
-	return out, each(c, len(x), 1, func(_, i int) { out[i] = x[i%rows*cols+i/rows] })
 }

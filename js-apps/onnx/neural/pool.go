@@ -111,7 +111,12 @@ func buildAveragePool(n *op.Node) (op.Func, error) {
 }
 
 // count returns how many elements of window i lie in the input, or in the input and its padding.
+// With ceil_mode a window can reach beyond the padding. PyTorch does not count that part, and
+// ONNX's own cases do for dilated windows, which PyTorch does not have.
 func (p pool) count(i int, withPadding bool) int {
+	if withPadding && slices.ContainsFunc(p.tracks, func(t track) bool { return t.dilation > 1 }) {
+		return len(p.taps)
+	}
 	count := 1
 	for _, t := range slices.Backward(p.tracks) {
 		from, to := t.before, t.before+t.size

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"concordat/js-apps/onnx/array"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
 )
@@ -172,8 +173,8 @@ func (r resize) position(s stretch, i int) float64 {
 		offset := float64(float64(s.in) / 2 * (1 - float64(s.out)/s.exact))
 		return offset + (x+0.5)/s.scale - 0.5
 	case "align_corners", crop:
-		if s.exact > 1 {
-			return x*(s.to-s.from)*last/(s.exact-1) + float64(s.from*last)
+		if s.out > 1 {
+			return x*(s.to-s.from)*last/float64(s.out-1) + float64(s.from*last)
 		}
 		if r.transform == crop {
 			return float64((s.from + s.to) * last / 2)
@@ -213,7 +214,7 @@ func (r resize) along(c *op.Call, y, x []float32, s stretch, inner int) error {
 			}
 			switch {
 			case outside:
-				fill(line, r.outside)
+				array.Fill(line, r.outside)
 			case reach == 0:
 				copy(line, input(0))
 			default:

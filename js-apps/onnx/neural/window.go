@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 
+	"concordat/js-apps/onnx/array"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
 )
@@ -144,18 +145,12 @@ func (w window) lattice(c *op.Call, planes int, along func(track) (n, step int))
 	return points, nil
 }
 
-func fill[T any](dst []T, v T) {
-	for i := range dst {
-		dst[i] = v
-	}
-}
-
 // pad copies a plane into the middle of dst, and fills the rest with edge.
 func pad[T any](dst, src []T, tracks []track, edge T) {
 	t := tracks[0]
 	wide, narrow := len(dst)/t.padded(), len(src)/max(t.size, 1)
-	fill(dst[:t.before*wide], edge)
-	fill(dst[(t.before+t.size)*wide:], edge)
+	array.Fill(dst[:t.before*wide], edge)
+	array.Fill(dst[(t.before+t.size)*wide:], edge)
 	if dst = dst[t.before*wide:]; wide == narrow {
 		copy(dst, src)
 		return
@@ -163,8 +158,8 @@ func pad[T any](dst, src []T, tracks []track, edge T) {
 	for i := range t.size {
 		to, from := dst[i*wide:][:wide], src[i*narrow:][:narrow]
 		if before := tracks[1].before; len(tracks) == 2 { // a call for each row would take longer
-			fill(to[:before], edge)
-			fill(to[before+copy(to[before:], from):], edge)
+			array.Fill(to[:before], edge)
+			array.Fill(to[before+copy(to[before:], from):], edge)
 		} else {
 			pad(to, from, tracks[1:], edge)
 		}

@@ -180,7 +180,7 @@ func normalisations(m *model) {
 	x := m.input(m.floats(8, 3, 5, 21))
 	m.output(m.nodeOf(3, "BatchNormalization", attrs{"training_mode": 1}, statistics(m, x, 5)...)...)
 	m.output(m.nodeOf(3, "LayerNormalization", nil, x, m.weight(m.floats(1, 21)), m.weight(m.floats(1, 21)))...)
-	for _, x := range []string{x, m.input(m.rough(tensor.Float32, 1, 30))} {
+	for _, x := range []string{x, m.input(m.rough(tensor.Float32, 1, 30)), m.input(m.rough(tensor.Float64, 1, 99))} {
 		m.output(m.do("Gelu", x), m.node("Gelu", attrs{"approximate": "tanh"}, x))
 	}
 }
