@@ -138,6 +138,8 @@ func TestExportedModelsAnswerAsInOnnxruntime(t *testing.T) { each(t, "exported",
 
 func TestSingleNodesAnswerAsInOnnxruntime(t *testing.T) { each(t, "single", 400, passes) }
 
+func TestNeuralNodesAnswerAsInOnnxruntime(t *testing.T) { each(t, "neural", 600, passes) }
+
 // differing has the cases that run and give other results than expected, and why.
 var differing = map[string]string{
 	`^logsoftmax_small_log_probability_.*_expanded`: "differs: the graph takes the logarithm of " +

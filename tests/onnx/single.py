@@ -141,7 +141,8 @@ def machine_learning():
     case("ml.CategoryMapper", whole, cats_strings=["a", "b"], cats_int64s=[2, 1])
 
 
-old_opsets()
-machine_learning()
-for _ in range(25):
-    random_shapes()
+if __name__ == "__main__":
+    old_opsets()
+    machine_learning()
+    for _ in range(25):
+        random_shapes()

@@ -64,7 +64,7 @@ func reductions(m *model, typ tensor.Type) {
 			for op := range strings.FieldsSeq("L1 L2 LogSum LogSumExp Max Mean Min Prod SumSquare") {
 				m.output(m.node("Reduce"+op, attrs{"axes": []int{axis}}, x))
 			}
-			for op := range strings.FieldsSeq("Softmax LogSoftmax ArgMax ArgMin") {
+			for op := range strings.FieldsSeq("Softmax LogSoftmax LpNormalization ArgMax ArgMin") {
 				m.output(m.node(op, attrs{"axis": axis}, x))
 			}
 			m.output(m.do("ReduceSum", x, m.ints(0, int64(axis))))
@@ -72,7 +72,7 @@ func reductions(m *model, typ tensor.Type) {
 			m.output(m.nodeOf(2, "TopK", attrs{"axis": axis}, x, m.ints(4))...)
 		}
 	}
-	number := func(v float32) string { return m.node("Cast", attrs{"to": int(typ)}, m.scalar(v)) }
+	number := func(v float32) string { return m.do("CastLike", m.scalar(v), x) }
 	m.output(m.do("Range", m.do("Log", number(0.3)), number(9), m.do("Log", number(1.1))))
 }
 
