@@ -26,7 +26,7 @@ type Ints[T int8 | uint8] struct {
 
 // each calls f with each element, less its zero point.
 func (b Ints[T]) each(f func(i, j int, v int32)) {
-	for j := range b.N {
+	for j := 0; j < b.N && b.K > 0; j++ {
 		var zero int32
 		if len(b.Zero) > 0 {
 			zero = int32(b.Zero[j%len(b.Zero)])

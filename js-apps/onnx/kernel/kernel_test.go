@@ -30,7 +30,9 @@ func numbers(r *rand.Rand, n int, rough bool) []float32 {
 	return x
 }
 
-func same(a, b float32) bool { return math.Float32bits(a) == math.Float32bits(b) || a != a && b != b }
+func same(a, b float32) bool {
+	return math.Float32bits(a) == math.Float32bits(b) || a != a && b != b
+}
 
 // both returns what f computes in assembly, if there is any, after comparing it with plain Go.
 func both(t *testing.T, name string, f func() []float32) []float32 {
@@ -75,7 +77,7 @@ func TestAssemblyEqualsPlainGo(t *testing.T) {
 			n := 1 + r.IntN(100)
 			a, b := numbers(r, n, round%2 == 0), numbers(r, n, round%2 == 0)
 			both(t, name, func() []float32 {
-				dst := append(slices.Clone(a), make([]float32, 32)...) // nothing may be written there
+				dst := append(slices.Clone(a), make([]float32, 32)...) // must stay zero
 				f(dst[:n], dst[:n], b)
 				return dst
 			})
@@ -120,7 +122,8 @@ func TestFMARoundsOnce(t *testing.T) {
 func TestProductsAreChains(t *testing.T) {
 	r := rand.New(rand.NewPCG(5, 6))
 	for round := range 600 {
-		m, k, n, rough := r.IntN(15)+round%50/49*RowBlock, r.IntN(14)+round%7/6*300, r.IntN(40), round%3 == 0
+		m, k := r.IntN(15)+round%50/49*RowBlock, r.IntN(14)+round%7/6*stepBlock
+		n, rough := r.IntN(40), round%3 == 0
 		lda, ldc := k+r.IntN(3), n+r.IntN(3)
 		a, w, bias := numbers(r, m*lda, rough), numbers(r, k*n, rough), numbers(r, n, rough)
 		rowStride, colStride := n, 1
@@ -178,7 +181,8 @@ func TestProductsOfIntegersAreExact(t *testing.T) {
 			for l := range a {
 				a[l] = uint8(min(r.IntN(500), 255))
 				for j := range n {
-					want[i*n+j] += (int32(a[l]) - int32(zero)) * (int32(w.Data[l*n+j]) - int32(w.Zero[j]))
+					weight := int32(w.Data[l*n+j]) - int32(w.Zero[j])
+					want[i*n+j] += (int32(a[l]) - int32(zero)) * weight
 				}
 			}
 			b.Spread(spread[i*b.Stride():][:b.Stride()], a)

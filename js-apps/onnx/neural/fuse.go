@@ -94,8 +94,8 @@ func fuseBias(add *op.Node, sum, bias *op.Value) {
 	}
 }
 
-// fuseDynamic fuses Add(Mul(Cast(MatMulInteger(...)), scales), bias), where scales is the product of
-// the scale from a DynamicQuantizeLinear and that of the weights.
+// fuseDynamic fuses Add(Mul(Cast(MatMulInteger(...)), scales), bias), where scales is the product
+// of the scale from a DynamicQuantizeLinear and that of the weights.
 func fuseDynamic(add *op.Node, sum, bias *op.Value) {
 	scaling := only(sum, "Mul")
 	cast := only(input(scaling, 0), "Cast")

@@ -133,7 +133,8 @@ func (q quantized) operands(c *op.Call, shape tensor.Shape) (o operands, err err
 		o.sums, err = op.Scratch[int32](c, shape...)
 	case q.toFloat:
 		t, errOut := c.Output(0, tensor.Float32, shape)
-		o.sums, o.floats, o.bias = tensor.Bits[int32](t), tensor.Bits[float32](t), floats(c, floatBias)
+		o.sums, o.floats = tensor.Bits[int32](t), tensor.Bits[float32](t)
+		o.bias = floats(c, floatBias)
 		o.scales, err = stretched[float32](c, bScale, shape, shape[len(shape)-1])
 		err = cmp.Or(errOut, err)
 	default:

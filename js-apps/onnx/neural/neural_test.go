@@ -42,7 +42,9 @@ func random(r *rand.Rand, typ tensor.Type, shape ...int) *tensor.Tensor {
 	return t
 }
 
-func floats(r *rand.Rand, shape ...int) *tensor.Tensor { return random(r, tensor.Float32, shape...) }
+func floats(r *rand.Rand, shape ...int) *tensor.Tensor {
+	return random(r, tensor.Float32, shape...)
+}
 
 // A graph has the input x. Its other tensors are weights, or inputs too if it is dynamic.
 type graph struct {
@@ -220,7 +222,8 @@ func TestLongOperatorsStopAndCountTheirMemory(t *testing.T) {
 		if _, err := g.run(ctx, onnx.Options{Threads: 2}); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s did not stop: %v", c.op, err)
 		}
-		if _, err := g.run(t.Context(), onnx.Options{Memory: 1 << 20}); !errors.Is(err, onnx.ErrLimit) {
+		_, err := g.run(t.Context(), onnx.Options{Memory: 1 << 20})
+		if !errors.Is(err, onnx.ErrLimit) {
 			t.Errorf("%s took more than its memory: %v", c.op, err)
 		}
 	}
@@ -276,7 +279,8 @@ func anyGraph(r *rand.Rand) graph {
 	s, rank, usual := signatures[r.IntN(len(signatures))], r.IntN(5), 1+r.IntN(3)
 	node, in := onnxtest.Node{Op: s.op, Out: "y", Attrs: attrs{}}, tensors{}
 	types := map[rune]tensor.Type{
-		'f': tensor.Float32, 'b': tensor.Uint8 + tensor.Type(r.IntN(2)), 'i': tensor.Int32, 'l': tensor.Int64,
+		'f': tensor.Float32, 'b': tensor.Uint8 + tensor.Type(r.IntN(2)),
+		'i': tensor.Int32, 'l': tensor.Int64,
 	}
 	for i, kind := range s.inputs {
 		if kind == '-' {

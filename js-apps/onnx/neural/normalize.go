@@ -51,7 +51,8 @@ type batchNorm struct {
 func readBatchNorm(n *op.Node) batchNorm {
 	wantAll(n, tensor.Float32)
 	b := batchNorm{
-		n.Float("epsilon", defaultEpsilon), n.Float("momentum", 0.9), n.Bool("training_mode", false),
+		n.Float("epsilon", defaultEpsilon), n.Float("momentum", 0.9),
+		n.Bool("training_mode", false),
 	}
 	if !n.Bool("spatial", true) || len(n.Outputs) > 1 && !b.training {
 		n.Fail(errors.New("spatial must be 1, and further outputs need training_mode"))

@@ -38,7 +38,8 @@ func (s sliding) pool(c *op.Call) (p pool, err error) {
 }
 
 // fold sets out to the elements of each window of x, combined by f. Padding has the value neutral.
-func (p pool) fold(c *op.Call, out, x []float32, neutral float32, f func(dst, a, b []float32)) error {
+func (p pool) fold(c *op.Call, out, x []float32, neutral float32,
+	f func(dst, a, b []float32)) error {
 	if len(out) == 0 {
 		return nil
 	}
@@ -102,7 +103,9 @@ func buildAveragePool(n *op.Node) (op.Func, error) {
 		if err := p.fold(c, out, floats(c, 0), 0, kernel.Add); err != nil {
 			return err
 		}
-		err = each(c, len(counts), 1, func(_, i int) { counts[i] = float32(p.count(i, withPadding)) })
+		err = each(c, len(counts), 1, func(_, i int) {
+			counts[i] = float32(p.count(i, withPadding))
+		})
 		for sums := range slices.Chunk(out, len(counts)) {
 			kernel.Div(sums, sums, counts)
 		}

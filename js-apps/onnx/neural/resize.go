@@ -28,9 +28,10 @@ func buildResize(n *op.Node) (op.Func, error) {
 		mode: choice(n, "mode", "nearest", "linear", "cubic"),
 		transform: choice(n, "coordinate_transformation_mode", "half_pixel", "half_pixel_symmetric",
 			"pytorch_half_pixel", "tf_half_pixel_for_nn", "align_corners", "asymmetric", crop),
-		nearest: choice(n, "nearest_mode", "round_prefer_floor", "round_prefer_ceil", "floor", "ceil"),
-		policy:  choice(n, "keep_aspect_ratio_policy", "stretch", "not_larger", "not_smaller"),
-		axes:    n.Ints("axes"), cubic: float64(n.Float("cubic_coeff_a", -0.75)),
+		nearest: choice(n, "nearest_mode",
+			"round_prefer_floor", "round_prefer_ceil", "floor", "ceil"),
+		policy: choice(n, "keep_aspect_ratio_policy", "stretch", "not_larger", "not_smaller"),
+		axes:   n.Ints("axes"), cubic: float64(n.Float("cubic_coeff_a", -0.75)),
 		antialias: n.Bool("antialias", false), excludeOutside: n.Bool("exclude_outside", false),
 		outside: n.Float("extrapolation_value", 0), scalesInput: 2,
 	}
@@ -98,7 +99,7 @@ func (r resize) plan(c *op.Call) ([]stretch, error) {
 	roi := floats(c, 1)
 	if len(scales)+len(sizes) != len(all) || len(scales) > 0 && len(sizes) > 0 ||
 		r.transform == crop && len(roi) != 2*len(all) {
-		return nil, fmt.Errorf("either scales or sizes, and any region, must be for %d axes", len(all))
+		return nil, fmt.Errorf("scales or sizes, and any region, must be for %d axes", len(all))
 	}
 	for i := range all {
 		s := &all[i]

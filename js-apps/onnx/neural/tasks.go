@@ -1,9 +1,6 @@
 package neural
 
 import (
-	"sync"
-	"sync/atomic"
-
 	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
@@ -15,42 +12,6 @@ const (
 	taskElements = 1 << 14 // of work that goes element by element
 	taskProducts = 1 << 21 // multiplications in a product
 )
-
-// parallel calls f for the tasks 0..count-1, on up to c.Threads goroutines, until the run is to
-// stop. worker numbers the goroutines from 0.
-func parallel(c *op.Call, count int, f func(worker, task int)) error {
-	var shared struct {
-		next    atomic.Int64
-		helpers sync.WaitGroup
-		panic   atomic.Pointer[any]
-	}
-	work := func(worker int) {
-		for c.Err() == nil {
-			task := int(shared.next.Add(1)) - 1
-			if task >= count {
-				return
-			}
-			f(worker, task)
-		}
-	}
-	defer shared.helpers.Wait() // also if f panics
-	for worker := 1; worker < min(c.Threads, count); worker++ {
-		shared.helpers.Go(func() {
-			defer func() {
-				if p := recover(); p != nil {
-					shared.panic.Store(&p)
-				}
-			}()
-			work(worker)
-		})
-	}
-	work(0)
-	shared.helpers.Wait()
-	if p := shared.panic.Load(); p != nil {
-		panic(*p) // on the goroutine of the run, where it does not end the process
-	}
-	return c.Err()
-}
 
 // spread calls f for ranges of count items, each of which has size elements.
 func spread(c *op.Call, count, size int, f func(worker, from, to int)) error {

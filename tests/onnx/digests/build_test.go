@@ -98,12 +98,15 @@ func (m *model) floats(limit float64, shape ...int) *tensor.Tensor {
 	return m.random(tensor.Float32, limit, shape...)
 }
 
-func (m *model) list(limit float64, n int) []float32 { return tensor.Data[float32](m.floats(limit, n)) }
+func (m *model) list(limit float64, n int) []float32 {
+	return tensor.Data[float32](m.floats(limit, n))
+}
 
 // odd are the numbers at which processors and libraries tend to differ.
 var odd = []float64{
-	0, math.Copysign(0, -1), 1, -1, 0.5, -2.5, 3, math.NaN(), math.Inf(1), math.Inf(-1), 1e-40, -1e-45,
-	5e-324, 1e-20, 88.7, -87.2, -100, 709.7, -740, 1 << 31, -1 << 31, 1 << 63, 1.5e19, -3e38,
+	0, math.Copysign(0, -1), 1, -1, 0.5, -2.5, 3, math.NaN(), math.Inf(1), math.Inf(-1),
+	1e-40, -1e-45, 5e-324, 1e-20, 88.7, -87.2, -100, 709.7, -740,
+	1 << 31, -1 << 31, 1 << 63, 1.5e19, -3e38,
 }
 
 // rough returns n numbers of which the first are odd ones: each step times in a row.

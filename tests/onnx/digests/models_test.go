@@ -9,7 +9,7 @@ import (
 
 const domain = "ai.onnx.ml."
 
-// models returns all models by name. To test more, add a model: those of the table stay as they are.
+// models returns all models by name. To test more, add one: those of the table must not change.
 func models() map[string]*model {
 	all := map[string]*model{}
 	put := func(name string, opset int, build func(m *model)) {
@@ -166,8 +166,9 @@ func network(m *model) {
 }
 
 func quantizedNetwork(m *model) {
-	x, zero := m.input(m.random(tensor.Uint8, 0, 1, 5, 13, 12)), m.weight(tensor.Scalar[uint8](120))
-	filters, none := m.weight(m.random(tensor.Int8, 0, 18, 5, 3, 3)), m.weight(tensor.Scalar[int8](0))
+	x := m.input(m.random(tensor.Uint8, 0, 1, 5, 13, 12))
+	zero, none := m.weight(tensor.Scalar[uint8](120)), m.weight(tensor.Scalar[int8](0))
+	filters := m.weight(m.random(tensor.Int8, 0, 18, 5, 3, 3))
 	padded := attrs{"pads": []int{1, 1, 1, 1}}
 	y := m.node("QLinearConv", padded, x, m.scalar(0.02), zero,
 		filters, m.weight(m.floats(0x1p-6, 18)), none, m.scalar(0.2), zero)
@@ -180,13 +181,15 @@ func normalisations(m *model) {
 	x := m.input(m.floats(8, 3, 5, 21))
 	m.output(m.nodeOf(3, "BatchNormalization", attrs{"training_mode": 1}, statistics(m, x, 5)...)...)
 	m.output(m.nodeOf(3, "LayerNormalization", nil, x, m.weight(m.floats(1, 21)), m.weight(m.floats(1, 21)))...)
-	for _, x := range []string{x, m.input(m.rough(tensor.Float32, 1, 30)), m.input(m.rough(tensor.Float64, 1, 99))} {
+	single, double := m.rough(tensor.Float32, 1, 30), m.rough(tensor.Float64, 1, 99)
+	for _, x := range []string{x, m.input(single), m.input(double)} {
 		m.output(m.do("Gelu", x), m.node("Gelu", attrs{"approximate": "tanh"}, x))
 	}
 }
 
 func resizing(m *model) {
-	x, region := m.input(m.floats(1, 2, 9, 14)), m.weight(tensor.Vector[float32](0, 0.1, 0.3, 1, 0.9, 1.2))
+	x := m.input(m.floats(1, 2, 9, 14))
+	region := m.weight(tensor.Vector[float32](0, 0.1, 0.3, 1, 0.9, 1.2))
 	scales := m.weight(tensor.Vector[float32](1, 1.7, 0.45))
 	for transform := range strings.FieldsSeq(`half_pixel half_pixel_symmetric pytorch_half_pixel
 		align_corners asymmetric tf_crop_and_resize`) {

@@ -1,0 +1,109 @@
+package neural
+
+import (
+	"sync"
+	"sync/atomic"
+
+	"concordat/js-apps/onnx/op"
+)
+
+// A team is the goroutines that share the tasks of one call of parallel.
+type team struct {
+	call  *op.Call
+	count int
+	f     func(worker, task int)
+
+	tasks, helpers atomic.Int64 // those that have begun
+	panicked       atomic.Pointer[any]
+	// Helpers hold open for reading while they work. The caller takes it for good when it is done,
+	// so it waits for no helper that has not begun.
+	open sync.RWMutex
+}
+
+// spins is how often a goroutine looks for something before it gives up its thread: for some
+// tenths of a millisecond. Waking a thread takes about as long as a small operator.
+const spins = 1 << 19
+
+// A mailbox gets a waiting helper its next team. It is set once.
+type mailbox = atomic.Pointer[team]
+
+// waiting has the mailboxes of helpers that wait, or that did so lately.
+var waiting = make(chan *mailbox, 256)
+
+// gone is in the mailbox of a helper that has ended.
+var gone team
+
+// parallel calls f for the tasks 0..count-1, on up to c.Threads goroutines, until the run is to
+// stop. worker numbers the goroutines from 0.
+func parallel(c *op.Call, count int, f func(worker, task int)) error {
+	t := &team{call: c, count: count, f: f}
+	for range min(c.Threads, count) - 1 {
+		t.recruit()
+	}
+	t.work(0)
+	t.close()
+	if p := t.panicked.Load(); p != nil {
+		panic(*p) // on the goroutine of the run, where it does not end the process
+	}
+	return c.Err()
+}
+
+func (t *team) work(worker int) {
+	defer func() {
+		if p := recover(); p != nil {
+			t.panicked.Store(new(p))
+		}
+	}()
+	for t.call.Err() == nil {
+		task := int(t.tasks.Add(1)) - 1
+		if task >= t.count {
+			return
+		}
+		t.f(worker, task)
+	}
+}
+
+// close waits for the helpers that work, and keeps others out.
+func (t *team) close() {
+	for range spins / 8 {
+		if t.open.TryLock() {
+			return
+		}
+	}
+	t.open.Lock()
+}
+
+// recruit hands the team to a waiting helper, or starts one.
+func (t *team) recruit() {
+	for {
+		select {
+		case box := <-waiting:
+			if box.CompareAndSwap(nil, t) {
+				return
+			}
+		default:
+			go help(t)
+			return
+		}
+	}
+}
+
+// help works for one team after the other, and ends when none comes soon.
+func help(t *team) {
+	for t != nil {
+		joined, box := t.open.TryRLock(), new(mailbox)
+		if joined {
+			t.work(int(t.helpers.Add(1)))
+		}
+		select {
+		case waiting <- box: // before the caller goes on, so that its next operator finds it
+		default:
+		}
+		if joined {
+			t.open.RUnlock()
+		}
+		for i := 0; i < spins && box.Load() == nil; i++ {
+		}
+		t = box.Swap(&gone)
+	}
+}
