@@ -21,6 +21,8 @@ var pure = []string{
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
+	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/file", "js-apps/onnx/op",
+	"js-apps/onnx/array", "js-apps/onnx/standard", "js-apps/onnx/ml",
 }
 
 // outside lists packages that reach anything else than their arguments.
