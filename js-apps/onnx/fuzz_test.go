@@ -110,7 +110,7 @@ func (d *dice) attribute(name string) any {
 	return d.int()
 }
 
-// model returns one node of an operator, with any inputs, of which some are constant.
+// model returns one node of an operator, with any inputs. Some of them are constant.
 func (d *dice) model(o *op.Operator) onnxtest.Model {
 	n := node(strings.TrimPrefix(o.Domain+"."+o.Name, "."), "", "y", attrs{})
 	m := onnxtest.Model{Opset: choose(d, 21, 29, 11), Outputs: named("y"), Weights: tensors{}}

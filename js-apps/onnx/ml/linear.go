@@ -42,7 +42,7 @@ func newLinear(n *op.Node, coefficients, bias []float32, targets int) (*linear, 
 	return l, nil
 }
 
-// scores makes output i, of which it fills the last columns.
+// scores makes output i, and fills its last columns.
 func (l *linear) scores(c *op.Call, i, columns int) (table[float32], error) {
 	x, err := samples(c, l.features)
 	if err != nil {

@@ -108,8 +108,7 @@ func keep(n *op.Node, name string) []float32 {
 	return list
 }
 
-// option returns the index of a string attribute among its choices, of which the first is the
-// default.
+// option returns the index of a string attribute among its choices. The first is the default.
 func option(n *op.Node, name string, choices ...string) int {
 	i := slices.Index(choices, n.Text(name, choices[0]))
 	if i < 0 {
