@@ -101,29 +101,50 @@ func (b IntMatrix) Spread(dst, row []uint8) {
 
 // IntMatMul sets c to (a - zero) b, modulo 2³². a has m rows from Spread; those of c are ldc apart.
 func IntMatMul(c []int32, ldc int, a []uint8, zero uint8, m int, b IntMatrix) {
-	lda := b.Stride()
-	need(holds(len(a), m, lda, lda) && holds(len(c), m, b.n, ldc))
-	kind := words
+	b.multiply(asFloats(c), ldc, a, zero, m, Finish{})
+}
+
+// ScaledIntMatMul is IntMatMul followed by a conversion, a factor and a term for each column.
+func ScaledIntMatMul(c []float32, ldc int, a []uint8, zero uint8, m int, b IntMatrix,
+	scale, shift []float32) {
+	need(len(scale) == b.n)
+	b.multiply(c, ldc, a, zero, m, Finish{Scale: scale, Shift: shift})
+}
+
+// asFloats returns the same memory, for code that only moves its elements.
+func asFloats(x []int32) []float32 {
+	return unsafe.Slice((*float32)(unsafe.Pointer(unsafe.SliceData(x))), len(x))
+}
+
+// multiply writes the bits of integers to c, unless f has a scale.
+func (b IntMatrix) multiply(c []float32, ldc int, a []uint8, zero uint8, m int, f Finish) {
+	j := job{kind: words, lda: b.Stride(), steps: b.steps()}
+	need(holds(len(a), m, j.lda, j.lda) && holds(len(c), m, b.n, ldc) && f.fits(b.n))
 	if b.small {
-		kind = bytes
+		j.kind = bytes
 	}
 	for r := 0; r < m; r += RowBlock {
-		j := job{lda: lda, rows: min(RowBlock, m-r), steps: b.steps()}
+		j.rows = min(RowBlock, m-r)
 		for col := 0; col < b.n; col += Panel {
 			var bias [Panel]int32
 			width, panel := min(Panel, b.n-col), b.data[col*j.steps:][:j.steps*Panel]
 			for i, sum := range b.sums[col:][:width] {
 				bias[i] = -int32(zero) * sum
 			}
+			finish := f.Columns(col, col+width)
 			if fast && b.k > 0 {
-				j.a = unsafe.Pointer(&a[r*lda])
-				run(j, kind, unsafe.Pointer(&panel[0]), c[r*ldc+col:], ldc, width, bias[:])
+				j.a, j.b = unsafe.Pointer(&a[r*j.lda]), unsafe.Pointer(&panel[0])
+				finish.Bias = asFloats(bias[:])
+				j.run(c[r*ldc+col:], ldc, width, finish)
 				continue
 			}
 			for row := r; row < r+j.rows; row++ {
-				sums := bias
-				b.accumulate(&sums, a[row*lda:], panel)
-				copy(c[row*ldc+col:], sums[:width])
+				sums, y := bias, c[row*ldc+col:][:width]
+				b.accumulate(&sums, a[row*j.lda:], panel)
+				if copy(y, asFloats(sums[:])); f.Scale != nil {
+					Float(y, sums[:width])
+					finish.apply(y)
+				}
 			}
 		}
 	}

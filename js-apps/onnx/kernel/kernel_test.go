@@ -148,9 +148,15 @@ func TestProductsAreChains(t *testing.T) {
 				}
 			}
 		}
+		finish := Finish{bias, numbers(r, n, rough), numbers(r, n, rough), round%5 > 1}
+		both(t, "Finish", func() []float32 {
+			c := make([]float32, len(want))
+			MatMulAt(c, ldc, a, starts, NewTaps(taps), b, finish)
+			return c
+		})
 		for name, f := range map[string]func(c []float32){
 			"MatMul":   func(c []float32) { MatMul(c, ldc, a, lda, m, b, bias) },
-			"MatMulAt": func(c []float32) { MatMulAt(c, ldc, a, starts, NewTaps(taps), b, bias) },
+			"MatMulAt": func(c []float32) { MatMulAt(c, ldc, a, starts, NewTaps(taps), b, Finish{Bias: bias}) },
 		} {
 			got := both(t, name, func() []float32 {
 				c := make([]float32, len(want))
@@ -187,12 +193,15 @@ func TestProductsOfIntegersAreExact(t *testing.T) {
 			}
 			b.Spread(spread[i*b.Stride():][:b.Stride()], a)
 		}
+		scale, shift := numbers(r, n, true), numbers(r, n, true)
 		both(t, "IntMatMul", func() []float32 {
 			got := make([]int32, m*n)
 			if IntMatMul(got, n, spread, zero, m, b); !slices.Equal(got, want) {
 				t.Fatalf("%d x %d x %d within %d:\n%v, want\n%v", m, k, n, limit, got, want)
 			}
-			return nil
+			scaled := make([]float32, m*n)
+			ScaledIntMatMul(scaled, n, spread, zero, m, b, scale, shift)
+			return scaled
 		})
 	}
 }
@@ -235,9 +244,10 @@ func TestShortSlicesNeverReachAssembly(t *testing.T) {
 		"stride":    func() { MatMul(x, 16, x, 1<<62, 5, b, nil) },
 		"backwards": func() { MatMul(x, -16, x, 16, 2, b, nil) },
 		"bias":      func() { MatMul(x, 16, x, 16, 16, b, x[:15]) },
-		"start":     func() { MatMulAt(x, 16, x, []int32{256}, taps, b, nil) },
-		"before":    func() { MatMulAt(x, 16, x, []int32{-1}, taps, b, nil) },
-		"taps":      func() { MatMulAt(x, 16, x, []int32{0}, NewTaps(make([]int32, 15)), b, nil) },
+		"start":     func() { MatMulAt(x, 16, x, []int32{256}, taps, b, Finish{}) },
+		"before":    func() { MatMulAt(x, 16, x, []int32{-1}, taps, b, Finish{}) },
+		"taps":      func() { MatMulAt(x, 16, x, []int32{0}, NewTaps(make([]int32, 15)), b, Finish{}) },
+		"shift":     func() { MatMulAt(x, 16, x, nil, taps, b, Finish{Scale: x[:16]}) },
 		"tap":       func() { NewTaps([]int32{-1}) },
 		"bytes":     func() { IntMatMul(make([]int32, 256), 16, make([]uint8, 255), 0, 16, ints) },
 		"sums":      func() { IntMatMul(make([]int32, 255), 16, make([]uint8, 256), 0, 16, ints) },

@@ -74,84 +74,41 @@ func (b Matrix) Columns(from, to int) Matrix {
 	return Matrix{b.k, to - from, b.data[from*b.k:]}
 }
 
-// A job tells the assembly to multiply rows of a by one panel. A step is four bytes of each row
-// and 64 bytes of the panel. Strides are in bytes.
-type job struct {
-	a, b, c, bias  unsafe.Pointer
-	lda, ldc       int
-	rows, steps    int
-	starts, taps   unsafe.Pointer // if set, step i of row r reads a[starts[r]+taps[i]]
-	resume         bool           // the sums begin at c, not at zero
-	prefetchStride int            // how far to read ahead after the panel, every four steps
+// A Finish is what follows a product while its sums are in registers: y = sum + Bias, then
+// y * Scale + Shift, then Relu. A list is nil or has an element for each column; Scale and Shift
+// come together.
+type Finish struct {
+	Bias, Scale, Shift []float32
+	Relu               bool
 }
 
-// RowBlock is the number of rows that meet all panels before the next rows do. They stay in the
-// second cache meanwhile.
-const RowBlock = 132
-
-// stepBlock is the number of steps that meet all rows before the next steps do. They stay in the
-// first cache meanwhile. Storing a sum and loading it again changes nothing.
-const stepBlock = 256
-
-// run multiplies by the panel at b, and writes its first width columns to c, with bias added.
-func run[T float32 | int32](j job, kind int, b unsafe.Pointer, c []T, ldc, width int, bias []T) {
-	var padded [Panel]T
-	if j.b = b; bias != nil {
-		copy(padded[:], bias)
-		j.bias = unsafe.Pointer(&padded)
-	}
-	if width == Panel {
-		j.c, j.ldc = unsafe.Pointer(&c[0]), 4*ldc
-		j.inBlocks(kind)
-		return
-	}
-	var wide [RowBlock * Panel]T
-	j.c, j.ldc = unsafe.Pointer(&wide), 4*Panel
-	j.inBlocks(kind)
-	for r := range j.rows {
-		for i := range width {
-			c[r*ldc+i] = wide[r*Panel+i]
-		}
-	}
+func (f Finish) fits(n int) bool {
+	return (f.Bias == nil || len(f.Bias) == n) &&
+		(f.Scale == nil || len(f.Scale) == n && len(f.Shift) == n)
 }
 
-func (j job) inBlocks(kind int) {
-	j.prefetchStride = min(64, 4*64*6/j.rows)
-	blocks := (j.steps + stepBlock - 1) / stepBlock
-	size := ((j.steps+blocks-1)/blocks + 3) &^ 3
-	for done := 0; done < j.steps; done += size {
-		block := j // the assembly counts its rows down
-		block.b, block.resume = unsafe.Add(j.b, 64*done), done > 0
-		if block.steps = j.steps - done; block.steps > size {
-			block.steps, block.bias = size, nil
-		}
-		if kind == floatsAt {
-			block.taps = unsafe.Add(j.taps, 4*done)
-		} else {
-			block.a = unsafe.Add(j.a, 4*done)
-		}
-		multiply(&block, kind)
+// Columns returns the part for the columns from..to-1.
+func (f Finish) Columns(from, to int) Finish {
+	if f.Bias != nil {
+		f.Bias = f.Bias[from:to]
 	}
+	if f.Scale != nil {
+		f.Scale, f.Shift = f.Scale[from:to], f.Shift[from:to]
+	}
+	return f
 }
 
-// The kinds of job.
-const (
-	floats = iota
-	floatsAt
-	bytes
-	words
-)
-
-func multiply(j *job, kind int) {
-	switch kind {
-	case floats:
-		floatsAVX(j)
-	case floatsAt:
-		floatsAtAVX(j)
-	case bytes:
-		bytesAVX(j)
-	case words:
-		wordsAVX(j)
+// apply finishes a row in plain Go.
+func (f Finish) apply(y []float32) {
+	if f.Bias != nil {
+		Add(y, y, f.Bias)
+	}
+	if f.Scale != nil {
+		Mul(y, y, f.Scale)
+		Add(y, y, f.Shift)
+	}
+	if f.Relu {
+		Relu(y, y)
 	}
 }
 
@@ -159,20 +116,20 @@ func multiply(j *job, kind int) {
 // one chain of fused multiply-adds from +0, in the order of b's rows. bias is added afterwards; it
 // is nil or has an element for each column.
 func MatMul(c []float32, ldc int, a []float32, lda, m int, b Matrix, bias []float32) {
-	need(holds(len(a), m, b.k, lda) && holds(len(c), m, b.n, ldc))
-	need(bias == nil || len(bias) == b.n)
+	f := Finish{Bias: bias}
+	need(holds(len(a), m, b.k, lda) && holds(len(c), m, b.n, ldc) && f.fits(b.n))
 	if b.n == 0 {
 		return
 	}
 	if !fast || b.k == 0 {
 		for r := range m {
-			b.row(c[r*ldc:], bias, func(i int) float32 { return a[r*lda+i] })
+			b.row(c[r*ldc:], f, func(i int) float32 { return a[r*lda+i] })
 		}
 		return
 	}
 	for r := 0; r < m; r += RowBlock {
-		j := job{a: unsafe.Pointer(&a[r*lda]), lda: 4 * lda, rows: min(RowBlock, m-r)}
-		b.block(j, floats, c[r*ldc:], ldc, bias)
+		j := job{kind: floats, a: unsafe.Pointer(&a[r*lda]), lda: 4 * lda, rows: min(RowBlock, m-r)}
+		b.block(j, c[r*ldc:], ldc, f)
 	}
 }
 
@@ -193,47 +150,39 @@ func NewTaps(offsets []int32) Taps {
 
 // MatMulAt is MatMul for rows that are scattered: element i of row r is a[starts[r] + taps[i]].
 // A convolution reads its windows so, without copying them.
-func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Matrix,
-	bias []float32) {
+func MatMulAt(c []float32, ldc int, a []float32, starts []int32, taps Taps, b Matrix, f Finish) {
 	need(len(taps.offsets) == b.k && holds(len(c), len(starts), b.n, ldc))
-	need((bias == nil || len(bias) == b.n) && len(a) <= math.MaxInt32)
+	need(f.fits(b.n) && len(a) <= math.MaxInt32)
 	if b.n == 0 {
 		return
 	}
 	if !fast || b.k == 0 {
 		for r, start := range starts {
-			b.row(c[r*ldc:], bias, func(i int) float32 { return a[start+taps.offsets[i]] })
+			b.row(c[r*ldc:], f, func(i int) float32 { return a[start+taps.offsets[i]] })
 		}
 		return
 	}
 	for r := 0; r < len(starts); r += RowBlock {
 		some := starts[r:min(r+RowBlock, len(starts))]
 		need(slices.Min(some) >= 0 && int(slices.Max(some)) < len(a)-taps.last)
-		j := job{a: unsafe.Pointer(&a[0]), rows: len(some)}
+		j := job{kind: floatsAt, a: unsafe.Pointer(&a[0]), rows: len(some)}
 		j.starts, j.taps = unsafe.Pointer(&some[0]), unsafe.Pointer(&taps.offsets[0])
-		b.block(j, floatsAt, c[r*ldc:], ldc, bias)
+		b.block(j, c[r*ldc:], ldc, f)
 	}
 }
 
 // block multiplies the rows of j by all panels.
-func (b Matrix) block(j job, kind int, c []float32, ldc int, bias []float32) {
+func (b Matrix) block(j job, c []float32, ldc int, f Finish) {
 	j.steps = b.k
 	for col := 0; col < b.n; col += Panel {
-		panel := b.data[col*b.k:][:b.k*Panel]
-		run(j, kind, unsafe.Pointer(&panel[0]), c[col:], ldc, min(Panel, b.n-col), from(bias, col))
+		width, panel := min(Panel, b.n-col), b.data[col*b.k:][:b.k*Panel]
+		j.b = unsafe.Pointer(&panel[0])
+		j.run(c[col:], ldc, width, f.Columns(col, col+width))
 	}
-}
-
-// from returns x[i:], or nil for nil.
-func from[T any](x []T, i int) []T {
-	if x == nil {
-		return nil
-	}
-	return x[i:]
 }
 
 // row computes one row of a product in plain Go.
-func (b Matrix) row(c, bias []float32, a func(i int) float32) {
+func (b Matrix) row(c []float32, f Finish, a func(i int) float32) {
 	for col := 0; col < b.n; col += Panel {
 		sums := c[col:min(col+Panel, b.n)]
 		clear(sums)
@@ -244,7 +193,5 @@ func (b Matrix) row(c, bias []float32, a func(i int) float32) {
 			}
 		}
 	}
-	if bias != nil {
-		Add(c[:b.n], c[:b.n], bias)
-	}
+	f.apply(c[:b.n])
 }

@@ -100,21 +100,16 @@ func (v convolution) convolve(c *op.Call, s sweep, w weights) error {
 	if err != nil {
 		return err
 	}
-	taps, bias, input := kernel.NewTaps(s.taps), floats(c, 2), len(x)/s.count
+	taps, input := kernel.NewTaps(s.taps), len(x)/s.count
+	finish := kernel.Finish{Bias: floats(c, 2), Relu: v.relu}
+	if v.norm != nil {
+		finish.Scale, finish.Shift = v.norm.factor, v.norm.term
+	}
 	return s.run(c, func(worker int, t tile) {
-		sums, filter := tiles.of(worker)[:t.rows*t.cols], s.filter(t)
+		sums, filter := tiles.of(worker), s.filter(t)
 		kernel.MatMulAt(sums, t.cols, x[t.product*input:][:input], s.starts[t.row:][:t.rows], taps,
 			w.matrix(t.product%w.count).Columns(t.col, t.col+t.cols),
-			part(bias, filter, filter+t.cols))
+			finish.Columns(filter, filter+t.cols))
 		kernel.Transpose(out[s.corner(t):], s.m, sums, t.cols, t.rows, t.cols)
-		for j := range t.cols {
-			line := out[s.corner(t)+j*s.m:][:t.rows]
-			if v.norm != nil {
-				v.norm.apply(line, line, filter+j)
-			}
-			if v.relu {
-				kernel.Relu(line, line)
-			}
-		}
 	})
 }

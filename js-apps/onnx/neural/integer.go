@@ -117,7 +117,7 @@ func unsigned(c *op.Call, i int) ([]uint8, error) {
 type operands struct {
 	a, zeros []uint8
 	sums     []int32 // the result, before any scaling
-	// With toFloat, the memory of sums, and the factor and the term of each column.
+	// With toFloat, the result instead, and the factor and the term of each column.
 	floats, scales, bias []float32
 }
 
@@ -132,11 +132,10 @@ func (q quantized) operands(c *op.Call, shape tensor.Shape) (o operands, err err
 	case q.scaled:
 		o.sums, err = op.Scratch[int32](c, shape...)
 	case q.toFloat:
-		t, errOut := c.Output(0, tensor.Float32, shape)
-		o.sums, o.floats = tensor.Bits[int32](t), tensor.Bits[float32](t)
 		o.bias = floats(c, floatBias)
-		o.scales, err = stretched[float32](c, bScale, shape, shape[len(shape)-1])
-		err = cmp.Or(errOut, err)
+		if o.floats, err = op.Make[float32](c, 0, shape); err == nil {
+			o.scales, err = stretched[float32](c, bScale, shape, shape[len(shape)-1])
+		}
 	default:
 		o.sums, err = op.Make[int32](c, 0, shape)
 	}
@@ -199,14 +198,13 @@ func (p product) multiplyInts(c *op.Call, o operands, w intWeights) error {
 			step = 1
 		}
 		for r := 0; r < t.rows; r += step {
-			kernel.IntMatMul(o.sums[p.corner(t)+r*p.n:], p.n, left[r*stride:],
-				cyclic(o.zeros, row+r), step, b)
-		}
-		for r := 0; r < t.rows && o.floats != nil; r++ {
-			y := o.floats[p.corner(t)+r*p.n:][:t.cols]
-			kernel.Float(y, o.sums[p.corner(t)+r*p.n:][:t.cols])
-			kernel.Mul(y, y, o.scales[t.col:][:t.cols])
-			kernel.Add(y, y, o.bias[t.col:][:t.cols])
+			at, a, zero := p.corner(t)+r*p.n, left[r*stride:], cyclic(o.zeros, row+r)
+			if o.floats == nil {
+				kernel.IntMatMul(o.sums[at:], p.n, a, zero, step, b)
+			} else {
+				kernel.ScaledIntMatMul(o.floats[at:], p.n, a, zero, step, b,
+					o.scales[t.col:][:t.cols], o.bias[t.col:][:t.cols])
+			}
 		}
 	})
 }

@@ -38,11 +38,6 @@ func newAffine(room, scale, bias, average, variance []float32, epsilon float32) 
 	return a
 }
 
-func (a *affine) apply(dst, x []float32, channel int) {
-	kernel.MulScalar(dst, x, a.factor[channel])
-	kernel.AddScalar(dst, dst, a.term[channel])
-}
-
 type batchNorm struct {
 	epsilon, momentum float32
 	training          bool
@@ -85,7 +80,9 @@ func (b batchNorm) run(c *op.Call) error {
 		return err
 	}
 	return each(c, len(x)/max(size, 1), size, func(_, i int) {
-		a.apply(row(out, i, size), row(x, i, size), i%channels)
+		y := row(out, i, size)
+		kernel.MulScalar(y, row(x, i, size), a.factor[i%channels])
+		kernel.AddScalar(y, y, a.term[i%channels])
 	})
 }
 

@@ -103,12 +103,23 @@ func (p *program) steps(k product, rows, n int) {
 	p.emit("ADDQ $%d, BX; SUBQ $%d, CX; CMPQ CX, $%[2]d; JGE %s; %[3]sdone:", 64*n, n, label)
 }
 
-// store adds the bias, if there is one, and writes the sums.
+// store finishes the sums, and writes them.
 func (p *program) store(k product, rows int) {
-	p.emit("MOVQ job_bias(DI), AX; TESTQ AX, AX; JZ store%d", rows)
-	for i := range 2 * rows {
-		p.emit("%s %d(AX), Y%d, Y%[3]d", k.add, i%2*32, i)
+	each := func(format string) { // with the offset of the column, and the register
+		for i := range 2 * rows {
+			p.emit(format, i%2*32, i)
+		}
 	}
+	p.emit("MOVQ job_bias(DI), AX; TESTQ AX, AX; JZ scale%d", rows)
+	each(k.add + " %d(AX), Y%d, Y%[2]d")
+	p.emit("scale%d:; MOVQ job_scale(DI), AX; TESTQ AX, AX; JZ relu%[1]d", rows)
+	if k.add == "VPADDD" {
+		each("VCVTDQ2PS Y%[2]d, Y%[2]d")
+	}
+	p.emit("MOVQ job_shift(DI), BX")
+	each("VMULPS %d(AX), Y%d, Y%[2]d; VADDPS %[1]d(BX), Y%[2]d, Y%[2]d")
+	p.emit("relu%d:; CMPB job_relu(DI), $0; JEQ store%[1]d; VXORPS Y14, Y14, Y14", rows)
+	each("VMAXPS Y%[2]d, Y14, Y%[2]d; VADDPS Y14, Y%[2]d, Y%[2]d")
 	p.emit("store%d:", rows)
 	for r := range rows {
 		p.emit("VMOVUPS Y%d, (R15); VMOVUPS Y%d, 32(R15); ADDQ job_ldc(DI), R15", 2*r, 2*r+1)
