@@ -10,8 +10,8 @@ type (
 	Tensor = tensor.Tensor
 	// Tensors are inputs or outputs, by name.
 	Tensors = protocol.Tensors
-	// Inference is the answer of a model: its Outputs, its Version, and the Claims that bind both to
-	// the inputs. As JSON it is an answer of the Open Inference Protocol.
+	// Inference is the answer of a model: its Outputs, its Version, and the Claims that bind both
+	// to the inputs. As JSON it is an answer of the Open Inference Protocol.
 	Inference = protocol.Answer
 )
 

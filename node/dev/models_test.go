@@ -38,7 +38,9 @@ func TestModelsFollowTheirFolder(t *testing.T) {
 	fixture.Write(t, file, "1")
 	fixture.Write(t, filepath.Join(dir, "notes.txt"), "no model")
 	var said []string
-	m := NewModels(dir, v, func(f string, args ...any) { said = append(said, fmt.Sprintf(f, args...)) })
+	m := NewModels(dir, v, func(f string, args ...any) {
+		said = append(said, fmt.Sprintf(f, args...))
+	})
 	look := func(want string) {
 		t.Helper()
 		m.Look(t.Context())

@@ -19,6 +19,7 @@ import (
 // Bounds of one request, which an application may fill with many inferences.
 const (
 	maxInferences = 256
+	maxOutputs    = 32 << 20 // bytes of one inference; as JSON they take several times as much
 	maxKept       = 64 << 20 // bytes of outputs that are kept for a run after a conflict
 )
 
@@ -78,7 +79,8 @@ func callsOf(c *frontend.Context) *calls {
 func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	r *protocol.Request) (*protocol.Answer, error) {
 	v, err := Find(c.Tx(), name, "", Caller{Identity: c.Caller, App: true})
-	if e := (*frontend.Error)(nil); errors.As(err, &e) && e.Status < http.StatusInternalServerError {
+	var e *frontend.Error
+	if errors.As(err, &e) && e.Status < http.StatusInternalServerError {
 		err = errors.New(e.Message) // not a mistake of the application's caller
 	}
 	if err != nil {
@@ -120,12 +122,9 @@ func (s *Service) infer(ctx context.Context, c *frontend.Context, v *Version,
 	return a, k.record(c, v, r, a)
 }
 
-// keep remembers the first result, and more while they are small.
+// keep remembers a result while there is room.
 func (k *calls) keep(q question, r result) {
-	for _, t := range r.outputs {
-		k.size += t.Size()
-	}
-	if len(k.results) == 0 || k.size <= maxKept {
+	if k.size += r.outputs.Size(); k.size <= maxKept {
 		k.results[q] = r
 	}
 }
@@ -139,6 +138,9 @@ func (s *Service) compute(ctx context.Context, v *Version,
 	}
 	if err != nil {
 		return nil, err
+	}
+	if outputs.Size() > maxOutputs {
+		return nil, invalid(fmt.Errorf("the outputs take more than %d MiB: send fewer rows, or name the outputs that you need", maxOutputs>>20))
 	}
 	return outputs, outputs.Check()
 }

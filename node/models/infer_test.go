@@ -85,6 +85,18 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 	}
 }
 
+func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
+	s := &Service{Store: &echo{}}
+	for size, want := range map[int]any{maxOutputs: nil, maxOutputs + 1: "400 InvalidInput: the outputs"} {
+		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(make([]int8, size)...)}}
+		if _, err := s.compute(t.Context(), &Version{}, r); want == nil {
+			fixture.Check(t, err)
+		} else {
+			fixture.Fails(t, err, want)
+		}
+	}
+}
+
 func TestTheBearerOfATokenIsRecordedByIssuerAndSubject(t *testing.T) {
 	fixture.Equal(t, askerOf(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
 		KeyIssuer: "i", Payload: []byte(`{"aud":"a","sub":"s"}`),

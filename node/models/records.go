@@ -110,8 +110,8 @@ func withItem(list, item []byte) []byte {
 	return slices.Concat(list[:len(list)-1], []byte(","), item, []byte("]"))
 }
 
-// commitLag is how long a request waits for a transaction that it names: a backup learns of a commit
-// a moment after the client.
+// commitLag is how long a request waits for a transaction that it names: a backup learns of a
+// commit a moment after the client.
 const commitLag = 2 * time.Second
 
 // recordsIn returns the records of a version in a committed transaction.

@@ -46,13 +46,20 @@ func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 
 func reader(verb, path string, auth []frontend.Policy,
 	h func(*frontend.Context) error) frontend.Endpoint {
-	return frontend.Endpoint{Verb: verb, Path: path, Auth: auth, Handler: h, Mode: frontend.ReadOnly}
+	return frontend.Endpoint{
+		Verb: verb, Path: path, Auth: auth, Handler: h, Mode: frontend.ReadOnly,
+	}
 }
 
 // admitted returns a version of the model of the request's path, if the caller is admitted.
 func admitted(c *frontend.Context, version string, auditors bool) (*Version, error) {
-	return Find(c.Tx(), c.DecodedParam("name"), version,
+	v, err := Find(c.Tx(), c.DecodedParam("name"), version,
 		Caller{Identity: c.Caller, Auditor: auditors})
+	var e *frontend.Error
+	if errors.As(err, &e) && e.Status == http.StatusForbidden {
+		err = cmp.Or(c.Unknown(), err)
+	}
+	return v, err
 }
 
 func (s *Service) about(c *frontend.Context) error {

@@ -22,6 +22,14 @@ type Tensors map[string]*tensor.Tensor
 // Names returns the names in the order of their bytes.
 func (ts Tensors) Names() []string { return slices.Sorted(maps.Keys(ts)) }
 
+// Size returns the bytes that the elements take.
+func (ts Tensors) Size() (size int64) {
+	for _, t := range ts {
+		size += t.Size()
+	}
+	return size
+}
+
 // Check refuses tensors that a message cannot carry. Those of a message that was read pass it.
 func (ts Tensors) Check() error {
 	broken := func(text string) bool { return !utf8.ValidString(text) }

@@ -49,7 +49,9 @@ func (a app) replayCmd() *cobra.Command {
 			}
 			return shell.ExactArgs(3, "the files of model, request and answer (or --ask)")(c, args)
 		},
-		RunE: func(c *cobra.Command, args []string) error { return a.replay(c.Context(), &f, args) },
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.replay(c.Context(), &f, args)
+		},
 	}
 	c.Flags().StringVar(&f.claims, "claims-file", "claims.json", "file to write the claims to")
 	c.Flags().StringVar(&f.receipt, "receipt-file", "", "file to write the answer's receipt to")

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"runtime/debug"
+	"slices"
 	"strings"
 	"time"
 
@@ -226,7 +227,7 @@ func (c *Context) handle() (err error) {
 	if err := c.openWithRoot(); err != nil {
 		return err
 	}
-	if err := c.authenticate(); err != nil {
+	if err := c.authenticate(c.Endpoint.Auth); err != nil {
 		return err
 	}
 	if err := c.Endpoint.Handler(c); err != nil {
@@ -245,14 +246,21 @@ func (c *Context) handlerError(err error) error {
 	return nil
 }
 
-// authenticate tries the endpoint's policies in order.
-func (c *Context) authenticate() error {
-	if len(c.Endpoint.Auth) == 0 {
+// Unknown returns the 401 for a caller who has passed only a policy that admits anybody, with the
+// reasons of the others; nil for a known caller. It is for handlers that learn from the store who
+// may call.
+func (c *Context) Unknown() error {
+	return c.authenticate(slices.DeleteFunc(slices.Clone(c.Endpoint.Auth), admitsAnybody))
+}
+
+// authenticate tries policies in order.
+func (c *Context) authenticate(policies []Policy) error {
+	if len(policies) == 0 {
 		return nil
 	}
-	details := make([]any, 0, len(c.Endpoint.Auth))
+	details := make([]any, 0, len(policies))
 	challenge := ""
-	for _, p := range c.Endpoint.Auth {
+	for _, p := range policies {
 		id, err := p.Authenticate(c)
 		if err == nil {
 			c.Caller = id

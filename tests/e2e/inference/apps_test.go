@@ -60,7 +60,7 @@ func (w *world) banks() protocol.Claims {
 	run(w, 0, r.ClaimsDigest, "model", "replay", file(w, "m", loanRisk(w)),
 		file(w, "r", []byte(r.Request)), file(w, "a", []byte(r.Answer)),
 		"--claims-file", file(w, "claims", ""))
-	return fixture.Must(protocol.ParseClaims(fixture.Must(protocol.ParseAnswer(r.Answer, ""))(w).Claims))(w)
+	return claimsOf(w, answerOf(w, string(r.Answer)).Claims)
 }
 
 const module = `
@@ -115,7 +115,8 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 			answer := w.ask("", "POST /ask/kept?3", request)
 			var got records
 			w.ask("user0", "GET /v2/models/kept/records/"+answer.TxID().String(), "").Into(&got)
-			if len(got.Records) != 3 || !strings.Contains(answer.Body, string(got.Records[2].Answer)) {
+			if len(got.Records) != 3 ||
+				!strings.Contains(answer.Body, string(got.Records[2].Answer)) {
 				t.Errorf("%s is recorded as %s", answer.Body, got)
 			}
 		})

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	jsloans "concordat/js-apps/loans"
+	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger/fixture"
 	"concordat/node/app"
 	"concordat/node/sandbox"
@@ -99,6 +100,16 @@ func (w *world) refused(r *service.Reply, status int, words string) {
 		!strings.Contains(text, words) {
 		w.Errorf("%s: %d %s, want %d with %q", r.What, r.Status, r.Body, status, words)
 	}
+}
+
+func answerOf(t testing.TB, body string) *protocol.Answer {
+	t.Helper()
+	return fixture.Must(protocol.ParseAnswer([]byte(body), protocol.JSONLength([]byte(body))))(t)
+}
+
+func claimsOf(t testing.TB, text string) protocol.Claims {
+	t.Helper()
+	return fixture.Must(protocol.ParseClaims(text))(t)
 }
 
 // file writes a file, and returns its path.

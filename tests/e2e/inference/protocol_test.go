@@ -1,6 +1,11 @@
 package inference
 
 import (
+	"crypto"
+	"crypto/rand"
+	"crypto/rsa"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -41,10 +46,12 @@ func TestTheProtocolThroughABackup(t *testing.T) {
 	t.Run("proofs", func(t *testing.T) { w.on(t).proofs() })
 	t.Run("binary", func(t *testing.T) { w.on(t).binary() })
 	t.Run("verify", func(t *testing.T) { w.on(t).verify() })
+	t.Run("tokens", func(t *testing.T) { w.on(t).tokens() })
 	t.Run("records", func(t *testing.T) { w.on(t).records() })
 
 	w.Pass(service.Action{Name: "remove_model", Args: service.Args{"name": "risk"}},
-		service.Action{Name: "remove_model", Args: service.Args{"name": "quiet"}})
+		service.Action{Name: "remove_model", Args: service.Args{"name": "quiet"}},
+		service.Action{Name: "remove_model", Args: service.Args{"name": "borne"}})
 	service.Wait(t, "the removal", func() bool {
 		return w.ask("", "GET /v2", "").Failure().Code == "ResourceNotFound"
 	})
@@ -57,7 +64,7 @@ func (w *world) errors() {
 		status          int
 		words           string
 	}{
-		{"", infer, request, 403, "may not use"},
+		{"", infer, request, 401, "user_cert: No caller user certificate."},
 		{"user1", infer, request, 403, "may not use"},
 		{"member0", infer, request, 403, "may not use"},
 		{"user2", "GET /v2/models/risk", "", 403, "may not use"},
@@ -80,13 +87,13 @@ func (w *world) errors() {
 
 // forged returns an answer of the sample's model whose label is another, with claims that fit it.
 func forged(t testing.TB, answer string) *protocol.Answer {
-	a := fixture.Must(protocol.ParseAnswer([]byte(answer), ""))(t)
+	a := answerOf(t, answer)
 	a.Outputs["label"] = tensor.Vector(1 - tensor.Data[int64](a.Outputs["label"])[0])
 	return reclaimed(t, a, func(c *protocol.Claims) { c.Output = a.Outputs.Digest() })
 }
 
 func reclaimed(t testing.TB, a *protocol.Answer, change func(*protocol.Claims)) *protocol.Answer {
-	c, other := fixture.Must(protocol.ParseClaims(a.Claims))(t), *a
+	c, other := claimsOf(t, a.Claims), *a
 	change(&c)
 	other.Claims, other.Version = c.String(), c.Model
 	return &other
@@ -107,8 +114,8 @@ func (w *world) proofs() {
 	saved := func(a *protocol.Answer) string { return file(w, "a", fixture.Must(a.MarshalJSON())(w)) }
 	replay(0, "is exact", model, asked, answer)
 	receipt(0, claims)
-	genuine := fixture.Must(protocol.ParseAnswer([]byte(text), ""))(w)
-	offline := fixture.Must(protocol.ParseAnswer([]byte(run(w, 0, "", "model", "run", model, asked)), ""))(w)
+	genuine := answerOf(w, text)
+	offline := answerOf(w, run(w, 0, "", "model", "run", model, asked))
 	fixture.Equal(w, offline.Outputs.Digest(), genuine.Outputs.Digest())
 
 	// A forged output, with the true claims and with claims that fit it.
@@ -145,12 +152,13 @@ func (w *world) binary() {
 	body := head + string(tensor.Vector[float32](0.25, 1.5, 2).Bytes())
 	r := w.ask("user0", infer, body, protocol.HeaderLength, fmt.Sprint(len(head))).Must(200).
 		Has("content-type", "application/octet-stream").Contains(`"receipt":{"cert"`)
-	got := fixture.Must(protocol.ParseAnswer([]byte(r.Body), r.Header.Get(protocol.HeaderLength)))(w)
+	got := answerOf(w, r.Body)
+	r.Has(protocol.HeaderLength, protocol.JSONLength([]byte(r.Body)))
 
 	later := w.ask("user0", infer, `{"parameters":{"receipt":"later"},`+request[1:]).Must(200)
 	later.At(later.TxID().String(), "parameters", "transaction_id").At(nil, "receipt")
-	a := fixture.Must(protocol.ParseClaims(got.Claims))(w)
-	b := fixture.Must(protocol.ParseClaims(later.Str("parameters", "claims")))(w)
+	a := claimsOf(w, got.Claims)
+	b := claimsOf(w, later.Str("parameters", "claims"))
 	if a.Input != b.Input || a.Output != b.Output || a.Salt == b.Salt {
 		w.Errorf("binary: %s\nJSON: %s", a, b)
 	}
@@ -164,7 +172,7 @@ func (w *world) binary() {
 
 func (w *world) verify() {
 	text := w.ask("user0", infer, request).Must(200).Body
-	genuine := fixture.Must(protocol.ParseAnswer([]byte(text), ""))(w)
+	genuine := answerOf(w, text)
 	verify := func(who, request string, p protocol.Proof) *service.Reply {
 		r := fixture.Must(protocol.ParseRequest([]byte(request), ""))(w)
 		r.Proof = p
@@ -173,7 +181,7 @@ func (w *world) verify() {
 	verify("user0", request, genuine.Proof).Is(`{"verified":true}`)
 	verify("user1", request, genuine.Proof).Is(`{"verified":true}`)
 	w.refused(verify("user2", request, genuine.Proof), 403, "may not use")
-	w.refused(verify("", request, genuine.Proof), 403, "may not use")
+	w.refused(verify("", request, genuine.Proof), 401, "credentials")
 	w.refused(verify("user1", request, protocol.Proof{Claims: genuine.Claims}), 400, "transaction_id")
 	w.refused(verify("user1", request, protocol.Proof{}), 400, "claims")
 	verify("user1", strings.Replace(request, "1.5", "1.6", 1), genuine.Proof).At(false, "verified")
@@ -197,6 +205,29 @@ func (w *world) verify() {
 	ask(1, "may not use", "user2", text)
 }
 
+func (w *world) tokens() {
+	const issuer = "https://issuer.example"
+	key := fixture.Must(rsa.GenerateKey(rand.Reader, 2048))(w)
+	text := base64.RawURLEncoding.EncodeToString
+	w.Pass(service.Action{Name: "set_jwt_issuer", Args: service.Args{
+		"issuer": issuer, "jwks": service.Args{"keys": []service.Args{
+			{"kty": "RSA", "kid": "k", "n": text(key.N.Bytes()), "e": "AQAB", "issuer": issuer},
+		}},
+	}})
+	w.deploy("borne", loanRisk(w), service.Args{"token_issuer": issuer, "token_audience": "risk"})
+	ask := func(audience string, expires int64) *service.Reply {
+		token := text([]byte(`{"alg":"RS256","kid":"k"}`)) + "." +
+			text(fmt.Appendf(nil, `{"iss":%q,"aud":%q,"nbf":1,"exp":%d}`, issuer, audience, expires))
+		digest := sha256.Sum256([]byte(token))
+		signature := fixture.Must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:]))(w)
+		return w.ask("", "POST /v2/models/borne/infer", request, "authorization",
+			"Bearer "+token+"."+text(signature))
+	}
+	ask("risk", 1<<32).Must(200)
+	w.refused(ask("other", 1<<32), 403, "may not use")
+	w.refused(ask("risk", 2), 401, "Expiration Time")
+}
+
 type records struct {
 	Records []struct {
 		ClaimsDigest    string `json:"claims_digest"`
@@ -215,9 +246,11 @@ func (w *world) records() {
 	fixture.Equal(w, string(r.Request), request)
 	fixture.Equal(w, r.Caller.ID, w.id("user0"))
 	fixture.Equal(w, r.ClaimsDigest, answer.Str("receipt", "leaf_components", "claims_digest"))
-	fixture.Equal(w, fixture.Must(protocol.ParseAnswer(r.Answer, ""))(w).Claims,
+	fixture.Equal(w, answerOf(w, string(r.Answer)).Claims,
 		answer.Str("parameters", "claims"))
-	for _, who := range []string{"", "user0", "user2", "member0"} {
+	w.refused(w.ask("", "GET /v2/models/risk/records/"+tx, ""), 401, "credentials")
+	w.refused(w.ask("", "GET /v2/models/quiet/records", ""), 403, "Only the auditors")
+	for _, who := range []string{"user0", "user2", "member0"} {
 		w.refused(w.ask(who, "GET /v2/models/risk/records/"+tx, ""), 403, "model")
 		w.refused(w.ask(who, "GET /v2/models/risk/records", ""), 403, "model")
 	}
@@ -228,7 +261,7 @@ func (w *world) records() {
 		return slices.Equal(list.Transactions, []string{tx})
 	})
 
-	// The same file under another name, of which only digests are recorded.
+	// The same file under another name, which records only digests.
 	w.refused(w.ask("user1", "GET /v2/models/quiet/records/"+tx, ""), 404, "did not ask")
 	tx = w.ask("", "POST /v2/models/quiet/infer", request).Must(200).TxID().String()
 	got = records{}
@@ -236,7 +269,7 @@ func (w *world) records() {
 	if r := got.Records[0]; r.Request != nil || r.Answer != nil {
 		w.Errorf("tensors were recorded: %s", r)
 	}
-	salt := fixture.Must(protocol.ParseClaims(answer.Str("parameters", "claims")))(w).Salt
+	salt := claimsOf(w, answer.Str("parameters", "claims")).Salt
 	for _, name := range fixture.Must(filepath.Glob(filepath.Join(w.at.Dir, "ledger", "ledger_*")))(w) {
 		if text, _ := os.ReadFile(name); strings.Contains(string(text), salt) {
 			w.Errorf("%s shows a salt", name)
