@@ -13,7 +13,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS ?= -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
@@ -31,7 +31,7 @@ build: need-go ## build bin/concordat, with the explorer's engine for web pages
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
 
-test: recorded needs lint unit race mutations robustness compat interop openapi oracle onnx onnx-bits npm browser alerts deploy vuln ## everything that must pass before a change lands
+test: recorded needs lint unit race mutations robustness compat interop openapi oracle onnx onnx-bits models npm browser alerts deploy vuln ## everything that must pass before a change lands
 	@n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "skipped: $$n tests and parts of tests, which need recordings that are not in the repository"
 
 # Tests that were skipped for want of recordings left a mark each, on which go test's cache
@@ -115,6 +115,9 @@ onnx: need-go ## models answer as ONNX's official cases and onnxruntime say
 
 onnx-bits: needs ## models give the same bits with AVX2, in plain Go and on emulated arm64
 	@bash tests/run/onnx-bits
+
+models: need-go ## the manual for data scientists, with scikit-learn, Hugging Face and tritonclient
+	@bash tests/run/models
 
 npm: build ## applications of public npm packages answer on a node as on the polyfill of @microsoft/ccf-app
 	@bash tests/run/npm

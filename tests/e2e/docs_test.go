@@ -47,12 +47,13 @@ var manuals = map[string][]string{
 		"Accepted: 1 ballots", `{"id":"`, `{"issuer":"https://issuer.example","name":"alice"}`,
 		"token's Expiration Time (exp) claim",
 		"failed issuer constraint validation https://issuer.example",
+		`{"decision":"declined","reason":"the debts at all banks`, "answer.json is valid",
 	},
 	"APPS_GO.md": {
 		`{"id":"1","receipt":{"cert":"`, `{"text":"pay the rent","author":"`,
 		"key 'text' is missing", "Notes that nobody can take back",
 		"receipt.json is valid", "claims",
-		`{"text":"pay the rent","author":"`, "ready to build: main",
+		`{"text":"pay the rent","author":"`, `{"decision":"granted"`, "ready to build: main",
 	},
 	"AUDITOR.md": {
 		"Accepted: ", "proposed by member0 ", "+// Agreed at the meeting.", "discrepancies: 0",
@@ -104,14 +105,20 @@ func TestManuals(t *testing.T) {
 			if page == "MIGRATION.md" {
 				oldService(t, dir)
 			}
-			script := strings.NewReplacer("127.0.0.1:8000", "127.0.0.1:"+port, "concordat dev ",
-				"concordat dev --http-port "+port+" ", "bin/notes dev ",
-				"bin/notes dev --http-port "+port+" ").Replace(strings.Join(blocks(string(text)),
-				""))
+			script := onPort(port, blocks(string(text)))
 			expect(t, terminal(t, dir, "set -euo pipefail\n"+script,
 				"CONCORDAT_URL=https://127.0.0.1:"+port), want...)
 		})
 	}
+}
+
+// onPort joins the blocks of a page, with its service at another port.
+func onPort(port string, blocks []string) string {
+	pairs := []string{"127.0.0.1:8000", "127.0.0.1:" + port}
+	for _, dev := range []string{"concordat dev ", "bin/notes dev ", "bin/loans dev "} {
+		pairs = append(pairs, dev, dev+"--http-port "+port+" ")
+	}
+	return strings.NewReplacer(pairs...).Replace(strings.Join(blocks, ""))
 }
 
 // oldService puts a service that CCF wrote into a folder, with the members that docs/MIGRATION.md
@@ -153,7 +160,8 @@ func TestEveryManualRuns(t *testing.T) {
 	for _, page := range pages {
 		text := fixture.File(t, page)
 		_, ok := manuals[filepath.Base(page)]
-		if !ok && !slices.Contains(installing, filepath.Base(page)) &&
+		if !ok && filepath.Base(page) != modelsPage &&
+			!slices.Contains(installing, filepath.Base(page)) &&
 			strings.Contains(string(text), "```sh") {
 			t.Errorf("%s has shell blocks that no test runs", page)
 		}

@@ -37,7 +37,7 @@ func checkout(t *testing.T) string {
 	links := map[string]string{service.Binary(t): filepath.Join("bin", "concordat")}
 	// what an app in Go is built from
 	for _, name := range []string{
-		"consensus", "go.mod", "go.sum", "governance", "js-apps", "ledger", "node",
+		"consensus", "go.mod", "go.sum", "governance", "js-apps", "ledger", "node", "tests",
 	} {
 		links[filepath.Join(fixture.Root(t), name)] = name
 	}
