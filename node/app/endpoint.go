@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
@@ -18,6 +19,7 @@ type endpoint struct {
 	policies     []Policy
 	forwarding   frontend.Forwarding
 	redirect     frontend.Redirect
+	slow         time.Duration
 	doc          frontend.Doc
 	hidden       bool
 	maxBody      int
@@ -39,6 +41,7 @@ func (e *endpoint) compile(host native.Host) (frontend.Endpoint, error) {
 	e.document()
 	f := frontend.Endpoint{
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
+		Slow:   e.slow,
 		Hidden: e.hidden, Doc: &e.doc,
 		After: e.after, Receipt: e.receipt,
 		Handler: func(c *frontend.Context) error { return e.run(e.host, c) },

@@ -1,6 +1,8 @@
 package app
 
 import (
+	"time"
+
 	"concordat/node/http/frontend"
 )
 
@@ -56,6 +58,10 @@ const (
 	RedirectToPrimary = Redirection(frontend.RedirectToPrimary)
 	RedirectToBackup  = Redirection(frontend.RedirectToBackup)
 )
+
+// Slow makes a backup that forwards a request wait this much longer than its interface says. It is
+// for handlers that ask large models.
+func Slow(d time.Duration) Option { return func(e *endpoint) { e.slow = max(d, 0) } }
 
 // Summary sets summary and description in the OpenAPI document.
 func Summary(summary string, description ...string) Option {

@@ -113,6 +113,7 @@ func New(c Config) (*Set, error) {
 	c.Files.Models = s.models
 	inference := &models.Service{
 		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
+		Slow: 2 * c.Settings.Models.Timeout.Duration,
 	}
 	policies := policy.Set{Now: c.Now}
 	s.TokenKeys = jwks.New(jwks.Config{

@@ -7,6 +7,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"time"
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/protocol"
@@ -31,6 +32,8 @@ type Service struct {
 	Index   *index.Index
 	Random  io.Reader // for salts
 	Program string    // its version
+	// Slow is the longest time of an inference, with the wait for its model and its turn.
+	Slow time.Duration
 }
 
 // Runner is the part of a Store that a Service uses.

@@ -37,6 +37,9 @@ func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 				After: frontend.AfterCommitReceipt,
 			})
 	}
+	for i := range list {
+		list[i].Slow = s.Slow
+	}
 	return &frontend.Protocol{
 		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: enclose,
 		Offered: func(c *frontend.Context) bool { return Any(c.Tx()) },

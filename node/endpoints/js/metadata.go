@@ -109,6 +109,9 @@ func (a *App) endpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Broken == nil {
 		m.models, e.Broken = bundle.Models(m.Models)
 	}
+	if m.models != nil && a.cfg.Models != nil {
+		e.Slow = a.cfg.Models.Slow
+	}
 	if e.Broken == nil {
 		e.Broken = m.responding.apply(&e, m.Mode)
 	}

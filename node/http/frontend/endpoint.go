@@ -3,6 +3,7 @@ package frontend
 import (
 	"errors"
 	"fmt"
+	"time"
 )
 
 // Mode says what an endpoint does with the key-value store.
@@ -74,6 +75,9 @@ type Endpoint struct {
 	Redirect   Redirect
 	Handler    func(*Context) error
 
+	// Slow is how long the handler may take. A backup that forwards the request waits for that
+	// time, too.
+	Slow time.Duration
 	// NeedsRoot opens the transaction together with the Merkle root over exactly its snapshot
 	// (Context.Root): proposal ids are derived from it.
 	NeedsRoot bool

@@ -35,7 +35,8 @@ func (c *Context) forward(r *rules, primary bool) (bool, error) {
 	if r != nil && r.ForwardingTimeout > 0 {
 		timeout = r.ForwardingTimeout
 	}
-	return true, c.handOn(timeout)
+	slow := c.Endpoint.Slow
+	return true, c.handOn(timeout + slow + slow/7) // the primary may use seven eighths
 }
 
 // handOn sends the request to the primary and answers with its response.

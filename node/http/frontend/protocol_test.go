@@ -24,7 +24,7 @@ func withProtocol(offered *bool) func(*Config) {
 		Waits:   func(r *server.Response) bool { return r.Get("later") == "" },
 		Enclose: func(r *server.Response, receipt []byte) { r.Body = append(r.Body, receipt...) },
 		Endpoints: []Endpoint{
-			{Verb: "POST", Path: "/v2/{name}", Handler: write, After: AfterCommitReceipt},
+			{Verb: "POST", Path: "/v2/{name}", Handler: write, After: AfterCommitReceipt, Slow: 7 * time.Minute},
 			{Verb: "GET", Path: "/v2", Handler: write, Auth: []Policy{fixed{name: "p", err: Deny("no")}}},
 		},
 	}
@@ -80,6 +80,7 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	p := newPair(t, withProtocol(&offered))
 	p.at = newWorld(t, withProtocol(&offered))
 	fixture.Equal(t, string(p.call("POST", "/app/v2/m?later", "").Body), "guest")
+	fixture.Equal(t, p.seen.Budget, 9*time.Minute, "the interface's time, and that of the endpoint")
 	req := &server.Request{Method: "POST", Target: "/app/v2/m"}
 	var resp server.Response
 	resp.Reset()

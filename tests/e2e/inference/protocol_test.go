@@ -23,9 +23,14 @@ import (
 
 const infer = "POST /v2/models/risk/infer"
 
-// user0 calls, user1 audits, user2 is neither. All requests go to a backup.
+// user0 calls, user1 audits, user2 is neither. All requests go to a backup, which would wait
+// only a millisecond for the primary if they were not for models.
 func TestTheProtocolThroughABackup(t *testing.T) {
-	w := start(t, service.Options{Nodes: 2, Users: 3})
+	w := start(t, service.Options{Nodes: 2, Users: 3, Adjust: func(_ int, config map[string]any) {
+		for name := range service.Interfaces(config) {
+			service.Object(service.Interfaces(config), name)["forwarding_timeout_ms"] = 1
+		}
+	}})
 	for _, what := range []string{"GET /v2", "GET /v2/health/live", infer} {
 		w.ask("user0", what, "").Refused(404, "ResourceNotFound", "Unknown path")
 	}
