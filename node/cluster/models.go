@@ -6,7 +6,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"slices"
 
 	"concordat/consensus/channel"
 	"concordat/node/cluster/peer"
@@ -30,25 +29,33 @@ func (c *Cluster) Lenders() (ids []string) {
 	return ids
 }
 
+func (c *Cluster) lender(node string) (peer.Address, bool) {
+	for _, a := range c.lenders() {
+		if a.NodeID == node {
+			return a, true
+		}
+	}
+	return peer.Address{}, false
+}
+
 // FetchModel writes a file of another node. The caller checks it.
 func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Writer) error {
-	list := c.lenders()
-	i := slices.IndexFunc(list, func(a peer.Address) bool { return a.NodeID == node })
-	if i < 0 {
+	a, ok := c.lender(node)
+	if !ok {
 		return fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
 	}
-	return c.Call(ctx, list[i], peer.KindModel, []byte(name), func(piece []byte) error {
+	return c.Call(ctx, a, peer.KindModel, []byte(name), func(piece []byte) error {
 		_, err := to.Write(piece)
 		return err
 	})
 }
 
-// HoldsModel reports whether a node of the group has a file. A node of an older release has none.
+// HoldsModel reports whether this node or a lender has a file. A node of an older release has none.
 func (c *Cluster) HoldsModel(ctx context.Context, node, name string) bool {
 	if node == c.id() {
 		return c.cfg.Models().Holds(name)
 	}
-	a, ok := c.find(node)
+	a, ok := c.lender(node)
 	if !ok {
 		return false
 	}

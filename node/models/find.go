@@ -62,7 +62,11 @@ func find(tx *kv.Tx, name, digest string) (*Version, error) {
 	if err != nil {
 		return nil, err
 	}
-	var found *Version
+	return pick(tx, name, m, digest)
+}
+
+// pick finds a version in the row of a name.
+func pick(tx *kv.Tx, name string, m tables.Model, digest string) (found *Version, err error) {
 	for _, terms := range slices.Backward(m.Versions) {
 		if digest == "" && terms.Standby || digest != "" && terms.Digest != digest {
 			continue

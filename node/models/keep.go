@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/kv"
 	"concordat/ledger/sealed"
 )
 
@@ -37,35 +38,46 @@ func (s *Store) keep(ctx context.Context) error {
 	l := s.cfg.Ledger()
 	tx := l.Begin()
 	want, err := wanted(tx)
+	if err == nil {
+		s.surveyed.Do(func() { s.survey(tx, want) })
+	}
 	at := tx.SnapshotID()
 	err = errors.Join(err, tx.Err())
 	tx.Release()
 	if err != nil {
 		return err
 	}
-	dropped, more := s.shelf.compare(want, at.Seqno)
-	if (more || len(dropped) > 0) && l.WaitCommitted(ctx, at) != nil {
+	gone, more := s.shelf.compare(want, at.Seqno)
+	if (more || len(gone) > 0) && l.WaitCommitted(ctx, at) != nil {
 		return nil // the next round sees the state after the election
 	}
-	for _, n := range dropped {
+	for _, n := range gone {
 		s.cfg.Log.Info("removing the file of a model", "file", n.String())
 		err = errors.Join(err, s.shelf.remove(n))
 	}
 	for n := range want {
 		s.shelf.expect(n, at.Seqno)
 	}
-	s.surveyed.Do(s.survey)
 	for n, size := range want {
 		s.tend(ctx, n, size)
 	}
 	return err
 }
 
-// survey names the files that the ledger does not. They stay, because they may be the only copies
-// for another ledger, or for a longer one than this service was recovered from.
-func (s *Store) survey() {
-	if strays := s.shelf.strays(); len(strays) > 0 {
-		s.cfg.Log.Info("models.directory has files that this service does not use: remove them, unless another ledger needs them", "files", strays)
+// survey looks at the files that an earlier node left in the folder. It puts those that the ledger
+// dropped on the shelf, so that they are removed. Those that the ledger never named stay, because
+// they may be the only copies for another ledger, or for a longer one than was recovered.
+func (s *Store) survey(tx *kv.Tx, want map[sealed.Name]int64) {
+	var unknown []string
+	for _, n := range s.shelf.strays() {
+		if dropped.Has(tx, n.String()) {
+			s.shelf.expect(n, 0)
+		} else if _, named := want[n]; !named {
+			unknown = append(unknown, n.String())
+		}
+	}
+	if len(unknown) > 0 {
+		s.cfg.Log.Info("models.directory has files that this service does not use: remove them, unless another ledger needs them", "files", unknown)
 	}
 }
 
@@ -81,14 +93,24 @@ func (s *Store) tend(ctx context.Context, n sealed.Name, size int64) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	if now = s.cfg.Now(); c.failed == nil {
+	elsewhere := s.heldBy(ctx, s.cfg.Nodes.Lenders(), 1, n)
+	if now = s.cfg.Now(); c.failed == nil || c.elsewhere != elsewhere {
 		c.since = now
-		s.cfg.Log.Warn("this node has no good copy of the file of a model: if no node has one, put it into models.directory from a backup, or upload the model again", "file", n.String(), "err", err)
+		s.warnOfLack(n, elsewhere, err)
 	}
 	s.shelf.update(n, func(then *copyOf) {
-		then.failed, then.since = err, c.since
+		then.failed, then.since, then.elsewhere = err, c.since, elsewhere
 		then.retry = now.Add(min(max(now.Sub(c.since)/4, shortPause), longestRetry))
 	})
+}
+
+func (s *Store) warnOfLack(n sealed.Name, elsewhere bool, err error) {
+	log := s.cfg.Log.With("file", n.String(), "err", err)
+	if elsewhere {
+		log.Warn("this node cannot copy the file of a model from the nodes that have it: see that models.directory can be written and has room")
+		return
+	}
+	log.Warn("this node has no good copy of the file of a model: if no node has one, put it into models.directory from a backup, or upload the model again")
 }
 
 // obtain takes the first good copy: from the node's own folder, another folder, or another node.
@@ -231,24 +253,30 @@ func (s *Store) doubt(n sealed.Name) {
 
 // Fetching reports whether this node lacks a file that it may still get from other nodes.
 func (s *Store) Fetching() bool {
-	want, _ := s.Files() // without a ledger it knows of none
+	want, _ := s.named(stored.files) // without a ledger it knows of none
 	for n := range want {
 		c, _ := s.shelf.get(n)
-		if c.held == nil && (c.failed == nil || s.cfg.Now().Sub(c.since) < patience) {
+		if c.held == nil && (!s.shelf.lost(n) || s.cfg.Now().Sub(c.since) < patience) {
 			return true
 		}
 	}
 	return false
 }
 
-// Files returns the files that the ledger names, with their sizes.
+// Files returns the files of the models that are ready, with their sizes. A backup leaves out the
+// others, because they may be on one node only, or on none.
 func (s *Store) Files() (map[sealed.Name]int64, error) {
+	return s.named(func(row stored) []*file { return stored{Ready: row.Ready}.files() })
+}
+
+// named returns some of the files that the newest state names.
+func (s *Store) named(some func(stored) []*file) (map[sealed.Name]int64, error) {
 	if !s.whole.Load() {
 		return nil, errSealed
 	}
 	tx := s.cfg.Ledger().Begin()
 	defer tx.Release()
-	return wanted(tx)
+	return sizes(tx, some)
 }
 
 // Open opens a file as it lies on the disk, for a backup.

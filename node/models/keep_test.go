@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/governance/tables"
 	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/sealed"
@@ -274,4 +275,103 @@ func TestARowThatCannotBeReadCostsNoKey(t *testing.T) {
 	}
 	w.vote("m", termsOf(large))
 	w.is("m", stateReady)
+}
+
+// restart returns a new node with the folder of one that stopped.
+func (w *world) restart(old *testNode) *testNode {
+	return w.join(func(c *Config) { c.Dir = old.cfg.Dir })
+}
+
+func TestANodeDeletesWhatWasRemovedWhileItWasDown(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deploy("m", large)
+	w.deploy("kept", adding(1, 1))
+	w.nodes[2].dead = true
+	w.vote("m")
+	w.settle()
+	w.deploy("m", large) // the same digest has another file now
+
+	n := w.restart(w.nodes[2])
+	w.stalled = true
+	w.settle()
+	n.files(2)
+	w.stalled = false
+	w.settle()
+	n.files(2)
+	n.answers("m", 2)
+	if strings.Contains(n.log.String(), "does not use") {
+		t.Errorf("the log is %s", &n.log)
+	}
+}
+
+func TestRetiredNodesStayWhileANodeCannotStoreTheirFile(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", large)
+	n := w.join()
+	n.full = true
+	w.settle()
+	w.now = w.now.Add(patience)
+	w.settle()
+	if !n.Fetching() {
+		t.Error("the only node with the file is removable")
+	}
+	n.full = false
+	w.settle()
+	if n.Fetching() {
+		t.Error("the node still fetches")
+	}
+}
+
+func TestASecondUploadThatWasLostIsGivenUp(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deploy("m", large)
+	// The primary loses its file while the others are out of reach. It takes an upload, and dies.
+	first := w.nodes[0]
+	w.nodes[1].dead, w.nodes[2].dead = true, true
+	fixture.Check(t, os.Remove(first.files(1)[0]))
+	w.settle()
+	w.upload("m", large)
+	first.dead, w.nodes[1].dead, w.nodes[2].dead, w.primary = true, false, false, 1
+	w.settle()
+	w.is("m", stateReady)
+	if f := w.find("m", "").stored.Copying; f != nil {
+		t.Errorf("nodes look for %s for ever", f.Key.Name)
+	}
+	n := w.restart(first)
+	w.settle()
+	n.answers("m", 2)
+	n.files(1)
+}
+
+func TestBackupsAreNotOfferedAFileThatIsOnItsWay(t *testing.T) {
+	w := newWorld(t, 3)
+	w.deploy("m", large)
+	next := adding(1, 1)
+	w.vote("next", termsOf(next))
+	w.upload("next", next)
+	files := fixture.Must(w.nodes[1].Files())(t)
+	fixture.Equal(t, len(files), 1, "files")
+	for name := range files {
+		fixture.Check(t, fixture.Must(w.nodes[1].Open(name.String()))(t).Close())
+	}
+}
+
+// Anybody may ask for the list.
+func TestTheListReadsARowOnce(t *testing.T) {
+	w := newWorld(t, 1)
+	cost := func(versions int) float64 {
+		var all []tables.ModelVersion
+		for i := range versions {
+			all = append(all, termsOf(adding(float32(i), 1)))
+		}
+		w.vote("m", all...)
+		tx := w.state.Begin()
+		defer tx.Release()
+		return testing.AllocsPerRun(3, func() {
+			fixture.Equal(t, len(w.nodes[0].versions(tx)), versions, "versions")
+		})
+	}
+	if few, many := cost(8), cost(64); many > 2*8*few {
+		t.Errorf("8 versions take %v allocations, and 64 take %v", few, many)
+	}
 }

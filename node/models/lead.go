@@ -46,9 +46,14 @@ func (s *Store) settle(ctx context.Context, tx *kv.Tx, voted map[string]bool) (e
 	unread := keys.Each(tx, func(digest string, row stored) bool {
 		switch {
 		case !voted[digest]:
-			keys.Delete(tx, digest)
-		case row.Copying != nil && s.onMajority(ctx, row.Copying.Key.Name):
-			err = keys.Put(tx, digest, stored{Ready: row.Copying})
+			err = row.replace(tx, digest, stored{})
+		case row.Copying == nil:
+		case s.onMajority(ctx, row.Copying.Key.Name):
+			err = row.replace(tx, digest, stored{Ready: row.Copying})
+		case row.Ready != nil && s.shelf.holds(row.Ready.Key.Name) &&
+			s.shelf.lost(row.Copying.Key.Name):
+			// The model is ready, so no upload would ever replace the second file.
+			err = row.replace(tx, digest, stored{Ready: row.Ready})
 		}
 		return err == nil
 	})
@@ -59,11 +64,13 @@ func (s *Store) settle(ctx context.Context, tx *kv.Tx, voted map[string]bool) (e
 // a change of the group that must be true of both groups.
 func (s *Store) onMajority(ctx context.Context, n sealed.Name) bool {
 	voters, outgoing, ok := s.cfg.Nodes.Voters()
-	return ok && s.mostHold(ctx, voters, n) && (len(outgoing) == 0 || s.mostHold(ctx, outgoing, n))
+	most := func(nodes []string) bool { return s.heldBy(ctx, nodes, len(nodes)/2+1, n) }
+	return ok && most(voters) && (len(outgoing) == 0 || most(outgoing))
 }
 
-// mostHold asks all nodes at once, and does not wait for those that it does not need.
-func (s *Store) mostHold(ctx context.Context, nodes []string, n sealed.Name) bool {
+// heldBy reports whether at least so many of the nodes have a file. It asks all at once, and does
+// not wait for those that it does not need.
+func (s *Store) heldBy(ctx context.Context, nodes []string, least int, n sealed.Name) bool {
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
@@ -77,7 +84,7 @@ func (s *Store) mostHold(ctx context.Context, nodes []string, n sealed.Name) boo
 		if <-answers {
 			copies++
 		}
-		if copies > len(nodes)/2 {
+		if copies >= least {
 			return true
 		}
 	}

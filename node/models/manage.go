@@ -9,6 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/onnx"
+	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
 )
 
@@ -45,16 +46,20 @@ func (s *Store) list(c *frontend.Context) error {
 	if !s.whole.Load() {
 		return errSealed
 	}
-	tx, all := c.Tx(), []listed{}
+	return c.JSON(map[string]any{"value": s.versions(c.Tx())})
+}
+
+func (s *Store) versions(tx *kv.Tx) []listed {
+	all := []listed{}
 	tables.Models.Readable(tx, func(name string, m tables.Model) {
-		usual, _ := find(tx, name, "") // there is none if all are on standby
+		usual, _ := pick(tx, name, m, "") // there is none if all are on standby
 		for i := range m.Versions {
-			if v, err := find(tx, name, m.Versions[i].Digest); err == nil {
+			if v, err := pick(tx, name, m, m.Versions[i].Digest); err == nil {
 				all = append(all, s.describe(v, usual))
 			}
 		}
 	})
-	return c.JSON(map[string]any{"value": all})
+	return all
 }
 
 func (s *Store) describe(v, usual *Version) listed {

@@ -12,6 +12,10 @@ import (
 // ledger secret protects it. Its name keeps applications and constitutions out.
 var keys = tables.Rows[stored]{Name: "ccf.internal.concordat.model_keys"}
 
+// dropped has the names of the files that keys named once, and names no more. A node that was down
+// meanwhile learns from it which of its files to delete.
+var dropped = tables.Bytes{Name: "ccf.internal.concordat.dropped_model_files"}
+
 // stored is a row of keys. Both files are there while a lost model is uploaded again.
 type stored struct {
 	// Copying was checked by the primary, and waits until a majority of the nodes has it.
@@ -41,11 +45,28 @@ func (s stored) files() []*file {
 	return slices.DeleteFunc([]*file{s.Ready, s.Copying}, func(f *file) bool { return f == nil })
 }
 
+// replace writes the row that follows this one. A row without files is deleted.
+func (s stored) replace(tx *kv.Tx, digest string, next stored) error {
+	for _, f := range s.files() {
+		if !slices.Contains(next.files(), f) {
+			dropped.Put(tx, f.Key.Name.String(), []byte{1})
+		}
+	}
+	if len(next.files()) == 0 {
+		keys.Delete(tx, digest)
+		return nil
+	}
+	return keys.Put(tx, digest, next)
+}
+
 // wanted returns the files that every node should have, with their sizes.
-func wanted(tx *kv.Tx) (map[sealed.Name]int64, error) {
+func wanted(tx *kv.Tx) (map[sealed.Name]int64, error) { return sizes(tx, stored.files) }
+
+// sizes returns some files of each row, with their sizes.
+func sizes(tx *kv.Tx, some func(stored) []*file) (map[sealed.Name]int64, error) {
 	files := map[sealed.Name]int64{}
 	return files, keys.Each(tx, func(_ string, row stored) bool {
-		for _, f := range row.files() {
+		for _, f := range some(row) {
 			files[f.Key.Name] = sealed.FileSize(f.Key.Size)
 		}
 		return true

@@ -35,6 +35,9 @@ type copyOf struct {
 	// failed is why the last attempt to get the file failed. The attempts fail since that time.
 	failed       error
 	since, retry time.Time
+	// elsewhere is true if another node had the file after that attempt, which then failed for a
+	// reason such as a full disk.
+	elsewhere bool
 	// from is the seqno from which the ledger names the file. Only a later state can drop it.
 	from ledger.Seqno
 }
@@ -101,6 +104,12 @@ func (s *shelf) holds(n sealed.Name) bool {
 	return err == nil && now.Size() == c.held.Size() && now.ModTime().Equal(c.held.ModTime())
 }
 
+// lost reports whether the last attempt to get a file found it nowhere.
+func (s *shelf) lost(n sealed.Name) bool {
+	c, _ := s.get(n)
+	return c.failed != nil && !c.elsewhere
+}
+
 // await waits while a file is on its way. It returns why this node has no good copy.
 func (s *shelf) await(ctx context.Context, n sealed.Name) error {
 	for {
@@ -120,18 +129,18 @@ var errFetching = errors.New("it is still being fetched")
 
 // compare returns the files that a state at a seqno dropped, and whether it names new ones.
 func (s *shelf) compare(want map[sealed.Name]int64,
-	at ledger.Seqno) (dropped []sealed.Name, more bool) {
+	at ledger.Seqno) (gone []sealed.Name, more bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for n, c := range s.copies {
 		if _, named := want[n]; !named && c.from <= at {
-			dropped = append(dropped, n)
+			gone = append(gone, n)
 		}
 	}
 	for n := range want {
 		more = more || s.copies[n] == nil
 	}
-	return dropped, more
+	return gone, more
 }
 
 // remove deletes a file, and forgets it.
@@ -146,13 +155,13 @@ func (s *shelf) remove(n sealed.Name) error {
 }
 
 // strays returns the sealed files in the folder that the shelf does not know.
-func (s *shelf) strays() (list []string) {
+func (s *shelf) strays() (list []sealed.Name) {
 	names, _ := chunk.OS.List(s.cfg.Dir) // there is no folder before the first model
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, name := range names {
 		if n, ok := sealed.ParseName(name); ok && s.copies[n] == nil {
-			list = append(list, name)
+			list = append(list, n)
 		}
 	}
 	return list

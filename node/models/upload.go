@@ -211,8 +211,8 @@ func (s *Store) record(f *file) (id ledger.TxID, err error) {
 	for range attempts {
 		tx := l.Begin()
 		row, _, err := keys.Get(tx, digest)
-		if row.Copying = f; err == nil {
-			err = keys.Put(tx, digest, row)
+		if err == nil {
+			err = row.replace(tx, digest, stored{Copying: f, Ready: row.Ready})
 		}
 		if err != nil {
 			tx.Release()

@@ -14,7 +14,7 @@ import (
 
 // ModelFiles has the sealed files of models.
 type ModelFiles interface {
-	// Files returns those that the ledger names, with their sizes.
+	// Files returns those of the models that are ready, with their sizes.
 	Files() (map[sealed.Name]int64, error)
 	// Open opens one, or returns fs.ErrNotExist.
 	Open(name string) (chunk.File, error)

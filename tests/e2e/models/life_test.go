@@ -2,6 +2,7 @@ package models
 
 import (
 	"bytes"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -83,6 +84,39 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 	s.Stop()
 	ends(t, 0, "model risk changed", "ledger", "show", filepath.Join(backup.Dir, "ledger"),
 		"--governance", "--replay")
+}
+
+// The only node is replaced by one whose folder of models cannot be written at first.
+func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
+	blocked := t.TempDir()
+	folder := filepath.Join(blocked, "models")
+	service.Check(t, os.WriteFile(folder, nil, 0o600))
+	s := service.Start(t, service.Options{Nodes: 1, Adjust: func(node int, config map[string]any) {
+		if node > 0 {
+			config["models"] = map[string]any{"directory": folder}
+		}
+	}})
+	m, old := newModel(t, "risk", "Gather", 1), s.Leader()
+	s.Pass(m.vote("risk"))
+	ends(t, 0, "is ready", as(s, "member0", old, "model", "upload", m.path)...)
+	n := s.Replace(old)
+	removable := func() bool {
+		var list json.RawMessage
+		s.Get(n, "/node/network/removable_nodes", &list)
+		return bytes.Contains(list, []byte(old.ID))
+	}
+	s.Says(n, "cannot copy the file of a model")
+	service.Wait(t, "the retired node has to stay", func() bool {
+		if removable() {
+			t.Fatal("the only node with the file is removable")
+		}
+		return len(s.Lines(n, "have to stay for now")) > 0
+	})
+	service.Check(t, os.Remove(folder))
+	service.Wait(t, "the retired node is removable", removable)
+	s.Kill(old)
+	holds(t, blocked, 1)
+	m.answers(t, s.Client(n), "risk", 1)
 }
 
 // halfway calls f when the second half of a file is first read.
