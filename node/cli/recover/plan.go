@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -13,15 +14,16 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/ledger/plain"
 	"concordat/node/cli/shell"
 	"concordat/node/credential"
 	"concordat/node/recovery/plan"
 )
 
 type planFlags struct {
-	serviceCert, atLeast string
-	archives, snapshots  []string
-	nodes                bool
+	serviceCert, atLeast        string
+	archives, snapshots, models []string
+	nodes                       bool
 }
 
 func (a app) planCmd() *cobra.Command {
@@ -55,10 +57,14 @@ func (f *planFlags) add(c *cobra.Command) {
 		"folder with further committed chunk files, for every copy; may be repeated")
 	c.Flags().StringArrayVar(&f.snapshots, "snapshots", nil,
 		"folder with further snapshots, for every copy; may be repeated")
+	c.Flags().StringArrayVar(&f.models, "models", nil,
+		"folder with further files of models, for every copy; may be repeated")
 }
 
 func (f *planFlags) options() (o plan.Options, err error) {
-	o = plan.Options{Archives: f.archives, Snapshots: f.snapshots, NodeSignatures: f.nodes}
+	o = plan.Options{
+		Archives: f.archives, Snapshots: f.snapshots, Models: f.models, NodeSignatures: f.nodes,
+	}
 	if f.atLeast != "" {
 		if o.AtLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
 			return o, shell.Usage("--at-least %q: %w", f.atLeast, err)
@@ -198,6 +204,17 @@ func writeCopy(w io.Writer, c *plan.Copy) {
 		if s.Read && !c.Foreign() {
 			fmt.Fprintf(w, "  snapshot of %d: %s\n", s.Seqno, or(s.Reason, "usable"))
 		}
+	}
+	writeModels(w, c.Models)
+}
+
+func writeModels(w io.Writer, models []plan.Model) {
+	for _, m := range models {
+		where := "NO file: unless it was never uploaded, take it from another copy"
+		if len(m.Files) > 0 {
+			where = "a file is in " + filepath.Dir(m.Files[0])
+		}
+		fmt.Fprintf(w, "  model %s %s: %s\n", plain.Line(m.Name), plain.Line(m.Digest), where)
 	}
 }
 

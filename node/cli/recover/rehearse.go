@@ -30,9 +30,10 @@ func (a app) rehearseCmd() *cobra.Command {
 			"recovered service ends with the command.\n\n" +
 			"Without members it proves that the files suffice for a public recovery. With --member NAME, for as many members as a\n" +
 			"recovery takes, it is a whole recovery: they vote, their shares open the ledger secret, and the node reads the private\n" +
-			"ledger. It needs the files that `concordat keygen --name NAME --enc-key` wrote: NAME_cert.pem, NAME_privk.pem and\n" +
+			"ledger, which names the files of models that the copy must have.\n" +
+			"It needs the files that `concordat keygen --name NAME --enc-key` wrote: NAME_cert.pem, NAME_privk.pem and\n" +
 			"NAME_enc_privk.pem. Use a machine that you trust: its operator can read these keys and the private data.\n\n" +
-			"Exit code 3: more members are needed, or the command was interrupted. Exit code 4: the recovery would fail.",
+			"Exit code 3: more members are needed, or the command was interrupted. Exit code 4: the recovery would fail, or lose a model.",
 		Example: "  concordat recover rehearse backup --service-cert service_cert.pem\n" +
 			"  concordat recover rehearse backup --service-cert service_cert.pem --member alice --member bob --output json",
 		Args: shell.ExactArgs(1, "the folder of the copy"),

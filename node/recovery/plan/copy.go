@@ -62,6 +62,7 @@ type Copy struct {
 	Service   *Service    `json:"service,omitempty"`
 	Shares    *Shares     `json:"shares,omitempty"`
 	Snapshots []*Snapshot `json:"snapshots"`
+	Models    []Model     `json:"models,omitempty"`
 
 	// Alone is true if there is no ledger. A recovery then goes on after the newest snapshot.
 	Alone bool `json:"snapshot_alone,omitempty"`
@@ -231,8 +232,8 @@ type framework struct {
 
 var kept = map[string]bool{
 	tables.ServiceInfoTable: true, tables.ServiceConfigTable: true, tables.MembersInfo: true,
-	tables.MembersEncryption: true,
-	tables.MembersCerts:      true, tables.RecoverySharesTable: true,
+	tables.MembersEncryption: true, tables.ModelsTable: true,
+	tables.MembersCerts: true, tables.RecoverySharesTable: true,
 }
 
 // Apply implements recovery.State.

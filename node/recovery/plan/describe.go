@@ -48,6 +48,7 @@ func (s *Shares) Participants() (n int) {
 func (c *Copy) describe(state *kv.Store, o *Options) error {
 	tx := state.Begin()
 	defer tx.Release()
+	c.findModels(tx, o)
 	info, ok, err := tables.Service.Get(tx)
 	if err != nil || !ok {
 		return err

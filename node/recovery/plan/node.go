@@ -99,7 +99,11 @@ func (r *run) configure() error {
 	text, err := json.MarshalIndent(map[string]any{
 		"network": map[string]any{
 			"node_to_node_interface": map[string]any{"bind_address": "127.0.0.1:0"},
-			"rpc_interfaces":         map[string]any{rpc: map[string]any{"bind_address": "127.0.0.1:0"}},
+			"rpc_interfaces": map[string]any{rpc: map[string]any{
+				"bind_address": "127.0.0.1:0",
+				// for the list of the files of models
+				"enabled_operator_features": []string{"LedgerChunkRead"},
+			}},
 		},
 		"command": map[string]any{"type": "Recover", "recover": map[string]any{
 			"previous_service_identity_file":            "previous.pem",

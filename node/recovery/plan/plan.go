@@ -28,6 +28,8 @@ type Options struct {
 	Archives []string
 	// Snapshots are further folders with snapshots, which belong to every copy.
 	Snapshots []string
+	// Models are further folders with files of models, likewise.
+	Models []string
 	// AtLeast, unless zero, is a transaction that was surely committed, as a receipt shows.
 	AtLeast ledger.TxID
 	// NodeSignatures accepts a copy whose last signature is by a node alone, as in CCF before 6.

@@ -95,12 +95,16 @@ type step struct {
 	do   func(*run, context.Context) (text string, left bool, err error)
 }
 
+// modelStep is only for services with models.
+const modelStep = "models"
+
 var steps = []step{
 	{"files", (*run).files},
 	{"public recovery", (*run).public},
 	{"members' votes", (*run).votes},
 	{"recovery shares", (*run).shares},
 	{"private recovery", (*run).private},
+	{modelStep, (*run).models},
 }
 
 // Run does a rehearsal. With an error, it returns the report of the steps up to there, too.
@@ -124,6 +128,9 @@ func Run(ctx context.Context, o Rehearsal) (*Report, error) {
 func (r *run) all(ctx context.Context) error {
 	why := ""
 	for _, s := range steps {
+		if s.name == modelStep && len(r.report.Copy.Models) == 0 {
+			continue
+		}
 		if why != "" {
 			r.end(Step{Name: s.name, Outcome: NotRehearsed, Text: why})
 			continue

@@ -1,8 +1,10 @@
 package models
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -21,7 +23,8 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 			}
 		}
 	}
-	key := filepath.Join(t.TempDir(), "member0_privk.pem")
+	member := filepath.Join(t.TempDir(), "member0")
+	key := member + "_privk.pem"
 	service.Check(t, os.WriteFile(key, s.Members[0].Key, 0o600))
 	upload := func(n *drill.Node, m *model) {
 		t.Helper()
@@ -34,7 +37,11 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	}
 	kept, lost := newModel(t, "kept", "Gather", 1), newModel(t, "lost", "Gather", 2)
 	first := s.Found()
-	s.Pass(first, s.Opening(), kept.vote("kept"), lost.vote("lost"))
+	s.Pass(first, s.Opening(), kept.vote("kept"), lost.vote("lost"),
+		newModel(t, "unsent", "Gather", 3).vote("unsent"))
+	service.Check(t, errors.Join(
+		os.WriteFile(member+"_cert.pem", fixture.File(t, s.File("member0_cert.pem")), 0o600),
+		os.WriteFile(member+"_enc_privk.pem", fixture.Must(s.Members[0].Encryption.PEM())(t), 0o600)))
 	upload(first, kept)
 	upload(first, lost)
 
@@ -52,8 +59,20 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	backup(0, "copied the model", "run", local, "--ledger", filepath.Join(first.Dir, "ledger"))
 	backup(0, "is valid", "verify", local)
 
+	// A plan and a rehearsal tell which model the copy lacks.
+	plan := []string{"recover", "plan", restored, "--service-cert", s.CertFile()}
+	rehearse := []string{"recover", "rehearse", restored, "--service-cert", s.CertFile()}
+	whole := slices.Concat(rehearse, []string{"--member", member})
+	ends(t, 0, "models, not rehearsed", rehearse...)
+	file = fixture.Must(filepath.Glob(filepath.Join(restored, "models", lost.digest+"*")))(t)[0]
+	service.Check(t, os.Truncate(file, 100))
+	ends(t, 4, `no whole file of the model "lost" (`+filepath.Base(file)+"):", whole...)
+	service.Check(t, os.Remove(file))
+	ends(t, 0, "model lost "+lost.digest+": NO file", plan...)
+	ends(t, 0, "model kept "+kept.digest+": a file is in", plan...)
+	ends(t, 0, "models, proven", append(whole, "--models", filepath.Join(local, "models"))...)
+
 	// Only the second node of the recovery has the folder, and one file is lost everywhere.
-	service.Check(t, os.Remove(fixture.Must(filepath.Glob(filepath.Join(restored, "models", lost.digest+"*")))(t)[0]))
 	n := s.Recover(drill.Copy{Ledger: filepath.Join(restored, "ledger")})
 	folders = []string{filepath.Join(restored, "models")}
 	second := s.Add(n, drill.Copy{})
