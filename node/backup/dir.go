@@ -126,6 +126,9 @@ func (d Dir) List(_ context.Context, folder string) ([]Object, error) {
 	list := make([]Object, 0, len(entries))
 	for _, e := range entries {
 		info, err := e.Info()
+		if errors.Is(err, os.ErrNotExist) {
+			continue // a node renames its files of models when they are whole
+		}
 		if err != nil {
 			return nil, err
 		}

@@ -1,0 +1,57 @@
+package backup
+
+import (
+	"bytes"
+	"crypto/rand"
+	"crypto/sha256"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/minio/minio-go/v7"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/sealed"
+	"concordat/tests/service"
+)
+
+// seal writes a file of several blocks into a folder, and returns its name and bytes.
+func seal(t *testing.T, dir string) (string, []byte) {
+	t.Helper()
+	var file bytes.Buffer
+	content := make([]byte, 2*sealed.BlockSize+1)
+	w := fixture.Must(sealed.NewWriter(&file, rand.Reader, sha256.Sum256(content),
+		int64(len(content))))(t)
+	fixture.Must(w.Write(content))(t)
+	name := fixture.Must(w.Key())(t).Name.String()
+	service.Check(t, os.WriteFile(filepath.Join(dir, name), file.Bytes(), 0o600))
+	return name, file.Bytes()
+}
+
+func TestModelsInABucket(t *testing.T) {
+	s, models := newStore(t), t.TempDir()
+	cert, from := recorded(t)
+	from = append(from, "--models", models)
+	p := s.place("x")
+	p.must(t, "run", cert, from...)
+
+	// The model comes without a new chunk, and is sent once.
+	name, file := seal(t, models)
+	p.must(t, "run", cert, from...)
+	stored := s.count.Load()
+	p.must(t, "run", cert, from...)
+	fixture.Equal(t, s.count.Load(), stored, "objects that were stored")
+
+	s.overwrite(t, "x/models/"+name, file[:len(file)/2])
+	p.refuses(t, 4, name, "verify", cert)
+	service.Check(t, s.RemoveObject(t.Context(), bucketName, "x/models/"+name,
+		minio.RemoveObjectOptions{}))
+	p.refuses(t, 4, "its file is missing", "restore", cert, t.TempDir())
+
+	p.must(t, "run", cert, from...)
+	to := t.TempDir()
+	p.must(t, "restore", cert, to)
+	if !bytes.Equal(fixture.File(t, filepath.Join(to, "models", name)), file) {
+		t.Error("the restored file is another one")
+	}
+}
