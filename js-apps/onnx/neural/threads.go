@@ -15,6 +15,7 @@ type team struct {
 
 	tasks, helpers atomic.Int64 // those that have begun
 	panicked       atomic.Pointer[any]
+	asleep         atomic.Bool // the caller has given up its thread to wait for helpers
 	// Helpers hold open for reading while they work. The caller takes it for good when it is done,
 	// so it waits for no helper that has not begun.
 	open sync.RWMutex
@@ -70,6 +71,7 @@ func (t *team) close() {
 			return
 		}
 	}
+	t.asleep.Store(true)
 	t.open.Lock()
 }
 
@@ -88,20 +90,21 @@ func (t *team) recruit() {
 	}
 }
 
-// help works for one team after the other, and ends when none comes soon.
+// help works for one team after the other, and ends when none comes soon. It ends at once if it
+// came too late or kept the caller waiting: then the processors are busy, and spinning would harm.
 func help(t *team) {
-	for t != nil {
-		joined, box := t.open.TryRLock(), new(mailbox)
-		if joined {
-			t.work(int(t.helpers.Add(1)))
+	for t != nil && t.open.TryRLock() {
+		t.work(int(t.helpers.Add(1)))
+		if t.asleep.Load() {
+			t.open.RUnlock()
+			return
 		}
+		box := new(mailbox)
 		select {
 		case waiting <- box: // before the caller goes on, so that its next operator finds it
 		default:
 		}
-		if joined {
-			t.open.RUnlock()
-		}
+		t.open.RUnlock()
 		for i := 0; i < spins && box.Load() == nil; i++ {
 		}
 		t = box.Swap(&gone)
