@@ -90,7 +90,7 @@ func (r *run) copyModel(ctx context.Context, o Object) error {
 	file := filepath.Join(dir, o.Name)
 	size, err := fetch(ctx, r.From, o, file)
 	if err == nil {
-		err = checkModel(file)
+		err = checkModel(file, "take the file of another node")
 	}
 	if err == nil {
 		err = r.To.Put(ctx, modelFolder+"/"+o.Name, file)
@@ -102,8 +102,12 @@ func (r *run) copyModel(ctx context.Context, o Object) error {
 	return err
 }
 
+// withoutModel is the advice for a bad file in a backup, when there may be no node left.
+const withoutModel = "run the backup again, or go on without the model: take its name out of " +
+	manifestName
+
 // checkModel compares a file with the digest in its name.
-func checkModel(file string) error {
+func checkModel(file, advice string) error {
 	n, _ := sealed.ParseName(filepath.Base(file)) // no file has the digest of a wrong name
 	in, err := os.Open(file)
 	if err != nil {
@@ -111,7 +115,7 @@ func checkModel(file string) error {
 	}
 	defer in.Close()
 	if err = n.Check(in); errors.Is(err, sealed.ErrDamaged) {
-		return fmt.Errorf("%w: %w: take the file of another node", ErrRefused, err)
+		return fmt.Errorf("%w: %w: %s", ErrRefused, err, advice)
 	}
 	return err
 }
@@ -129,7 +133,7 @@ func (p *pass) models(ctx context.Context, promised []string) error {
 				ErrRefused, o.Name)
 		}
 		if err := p.one(ctx, modelFolder, o.Name, func(dir string) error {
-			return checkModel(filepath.Join(dir, o.Name))
+			return checkModel(filepath.Join(dir, o.Name), "delete it, and "+withoutModel)
 		}); err != nil {
 			return fmt.Errorf("%s: %w", o.Name, err)
 		}
@@ -138,7 +142,8 @@ func (p *pass) models(ctx context.Context, promised []string) error {
 	slices.Sort(v.Models)
 	for _, name := range promised {
 		if !slices.Contains(v.Models, name) {
-			return fmt.Errorf("%w: %s names the model %.140q, but its file is missing: run the backup again, or take the name out of the list", ErrRefused, manifestName, name)
+			return fmt.Errorf("%w: %s names the model %.140q, but its file is missing: %s",
+				ErrRefused, manifestName, name, withoutModel)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (a app) runCmd() *cobra.Command {
 		Long: "Copies committed chunks, the newest snapshot and models, from the folders of a node (--ledger, --snapshots) or over HTTP from\n" +
 			"a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The node may be running. Files\n" +
 			"that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After an interruption, run\n" +
-			"the command again to continue.\n\n" +
+			"the command again to continue. A model's file is encrypted, and is checked only against the digest in its name.\n\n" +
 			"A backup has only complete ledger files, so it lacks the transactions of the file that still grows. If the interface\n" +
 			"allows it (LedgerChunkCreate), a run with --url has the node complete that file first. The last lines say what the\n" +
 			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5.\n\n" + placeHelp,
