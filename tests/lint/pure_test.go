@@ -17,11 +17,13 @@ import (
 var pure = []string{
 	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/p384", "ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/plain", "ledger/prefix", "ledger/receipt",
-	"ledger/secret", "ledger/share", "ledger/snapshot",
+	"ledger/sealed", "ledger/secret", "ledger/share", "ledger/snapshot",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
 	"governance/diff",
-	"node/attest/dcap", "node/attest/snp",
+	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
+	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/file", "js-apps/onnx/op",
+	"js-apps/onnx/array", "js-apps/onnx/standard", "js-apps/onnx/ml",
 }
 
 // outside lists packages that reach anything else than their arguments.

@@ -35,7 +35,8 @@ func (c *Context) forward(r *rules, primary bool) (bool, error) {
 	if r != nil && r.ForwardingTimeout > 0 {
 		timeout = r.ForwardingTimeout
 	}
-	return true, c.handOn(timeout)
+	slow := c.Endpoint.Slow
+	return true, c.handOn(timeout + slow + slow/7) // the primary may use seven eighths
 }
 
 // handOn sends the request to the primary and answers with its response.
@@ -100,6 +101,10 @@ func (c *Context) notForwarded(ctx context.Context, id string, timeout time.Dura
 	c.Resp.Reset()
 	text := fmt.Sprintf("Request was forwarded to node %s, but no response was received after %dms",
 		id, timeout.Milliseconds())
+	if c.Endpoint.protocol != nil {
+		return Errorf(http.StatusGatewayTimeout, CodeInternalError,
+			"%s: ask the primary, or let the operators raise forwarding_timeout_ms.", text)
+	}
 	return c.Raw(http.StatusGatewayTimeout, "text/plain", []byte(text))
 }
 
