@@ -126,9 +126,13 @@ func (c *checker) begin(f *file) {
 
 // prepare implements visitor.
 func (c *checker) prepare(p *prepared) {
-	if !p.parse() {
-		return
+	if p.parse() {
+		c.digest(p)
 	}
+}
+
+// digest does the work of prepare for an entry that is parsed.
+func (c *checker) digest(p *prepared) {
 	p.leaf = p.e.Leaf()
 	ws := p.e.Public.Writes
 	p.governs = slices.ContainsFunc(ws, func(m ledger.MapWrites) bool {

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
@@ -69,15 +70,63 @@ type pointSecrets struct {
 	Known     []ledger.Seqno `json:"known"`
 	Rows      []pointRow     `json:"rows"`
 	Threshold int            `json:"threshold"`
+	Shares    *pointShares   `json:"shares,omitempty"` // not in points of the first release
 }
 
 type pointRow struct {
-	Seqno ledger.Seqno `json:"seqno"`
-	Start ledger.Seqno `json:"start"`
+	Seqno  ledger.Seqno `json:"seqno"`
+	Start  ledger.Seqno `json:"start"`
+	Older  ledger.Seqno `json:"older,omitempty"` // the start of the sealed secret
+	Sealed []byte       `json:"sealed,omitempty"`
+}
+
+// pointShares has what the ledger says in public about the newest recovery shares.
+type pointShares struct {
+	Shares    map[string][]byte `json:"encrypted"`
+	Wrapped   []byte            `json:"wrapped"`
+	Threshold int               `json:"threshold"`
+	Start     ledger.Seqno      `json:"start"`
+}
+
+func (s *secretState) saved() pointSecrets {
+	p := pointSecrets{Known: s.starts(), Threshold: s.threshold}
+	for _, row := range s.rows {
+		r := pointRow{Seqno: row.seqno, Start: row.start, Sealed: row.sealed}
+		if row.sealed != nil {
+			r.Older = row.Previous.Version
+		}
+		p.Rows = append(p.Rows, r)
+	}
+	if at := s.shares; at != nil {
+		p.Shares = &pointShares{at.shares, at.wrapped, at.threshold, at.start}
+	}
+	return p
+}
+
+func (p *pointSecrets) restored() secretState {
+	s := secretState{known: slices.Clone(p.Known), threshold: p.Threshold}
+	for _, row := range p.Rows {
+		at := historicalAt{seqno: row.Seqno, start: row.Start, sealed: row.Sealed}
+		at.Previous = &olderSecret{Version: row.Older}
+		s.rows = append(s.rows, at)
+	}
+	if at := p.Shares; at != nil {
+		s.shares = &sharesAt{at.Shares, at.Wrapped, at.Threshold, at.Start}
+	}
+	return s
 }
 
 // ServiceCert is the certificate of the service at the point.
 func (p *Point) ServiceCert() []byte { return []byte(p.state.Service.Cert) }
+
+// Began returns the first seqno of the service at the point.
+func (p *Point) Began() ledger.Seqno { return p.state.Service.Started }
+
+// Recovers reports whether the service at the point is in a recovery that has not opened it yet.
+// Another recovery may still take its place.
+func (p *Point) Recovers() bool {
+	return p.state.Service.Status == recovering || p.state.Service.Status == waiting
+}
 
 // voucher returns who vouches for the point. Points of the first release do not say: their audit
 // took any signature for the service's. That holds until the next signature is read.
@@ -153,7 +202,7 @@ func (c *checker) point() *Point {
 			Cert: s.text, Status: s.status, Create: s.create, Count: s.count, Started: s.started,
 			Identity: s.identity, Written: s.written, LastRoot: s.lastRoot.Hex(),
 		},
-		Secrets: pointSecrets{Known: c.secrets.known, Threshold: c.secrets.threshold},
+		Secrets: c.secrets.saved(),
 		Partial: c.partial,
 	}
 	for id, n := range c.nodes {
@@ -165,9 +214,6 @@ func (c *checker) point() *Point {
 		if der, err := x509.MarshalPKIXPublicKey(key); err == nil { // it was one
 			p.Members[id] = der
 		}
-	}
-	for _, row := range c.secrets.rows {
-		p.Secrets.Rows = append(p.Secrets.Rows, pointRow{row.seqno, row.start})
 	}
 	return &Point{Last: c.signed.id, Root: c.tree.frontier().Root(), state: p}
 }
@@ -199,7 +245,8 @@ func (c *checker) resume(p *Point) error {
 			return fmt.Errorf("%w: node %.64q", ErrPoint, id)
 		}
 		c.nodes[id] = &nodeState{
-			status: n.Status, removed: n.Removed, own: n.Own, certs: n.Certs, trusted: n.Trusted,
+			status: n.Status, removed: n.Removed, own: n.Own, trusted: n.Trusted,
+			certs: slices.Clone(n.Certs),
 		}
 	}
 	for id, der := range s.Members {
@@ -210,10 +257,7 @@ func (c *checker) resume(p *Point) error {
 		}
 		c.members[id] = key
 	}
-	c.secrets.known, c.secrets.threshold = s.Secrets.Known, s.Secrets.Threshold
-	for _, row := range s.Secrets.Rows {
-		c.secrets.rows = append(c.secrets.rows, historicalAt{seqno: row.Seqno, start: row.Start})
-	}
+	c.secrets = s.Secrets.restored()
 	return nil
 }
 

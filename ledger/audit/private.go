@@ -64,14 +64,45 @@ var ErrNoSecret = errors.New("the ledger secret of this entry is not at hand")
 
 // Open returns what an entry wrote to private tables, with the secrets of the audit. Of tells
 // whether the entry is the one that was signed.
-func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) {
+func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.opens.open(e) }
+
+// open works without a chain too.
+func (s *secretChain) open(e *ledger.Entry) (ledger.WriteSet, error) {
 	if len(e.Sealed) == 0 {
 		return nil, nil
 	}
-	if r.opens == nil || r.opens.at(e.Seqno) == nil {
+	if s == nil || s.at(e.Seqno) == nil {
 		return nil, ErrNoSecret
 	}
-	return r.opens.at(e.Seqno).Open(e)
+	return s.at(e.Seqno).Open(e)
+}
+
+// Secrets are the ledger secrets that recovery keys restore at a Point. They do not change, and any
+// goroutine may use them. The zero value has none.
+type Secrets struct {
+	chain   secretChain
+	wrapped []byte // the newest secret as the ledger has it; differs for each set of shares
+}
+
+// Open returns what an entry up to the point wrote to private tables, or ErrNoSecret.
+func (s *Secrets) Open(e *ledger.Entry) (ledger.WriteSet, error) { return s.chain.open(e) }
+
+// At returns the secrets at a later point: these, and those that the members' keys restore there.
+// It returns s itself if the ledger has no new secret and no new shares.
+func (s *Secrets) At(p *Point, members []*keys.EncryptionKey) *Secrets {
+	saved := &p.state.Secrets
+	if saved.Shares == nil || len(members) == 0 ||
+		bytes.Equal(saved.Shares.Wrapped, s.wrapped) && slices.Equal(saved.Known, s.chain.known) {
+		return s
+	}
+	c := &checker{report: &Report{}, at: place{file: &file{}}, secrets: saved.restored()}
+	chain := map[ledger.Seqno]*secret.Secret{}
+	maps.Copy(chain, s.chain.bytes)
+	if newest, err := c.secrets.shares.unwrap(members); err == nil { // else they are too few
+		chain[saved.Shares.Start] = newest
+		c.walkBack(chain)
+	}
+	return &Secrets{secretChain{known: saved.Known, bytes: chain}, saved.Shares.Wrapped}
 }
 
 // recoverSecrets does the same as a recovery: it combines shares, unwraps the newest secret, and

@@ -22,12 +22,14 @@ const (
 )
 
 type historicalRow struct {
-	Next     *uint64 `json:"next_version"`
-	Previous *struct {
-		Data    string  `json:"encrypted_data"`
-		Stored  *uint64 `json:"previous_secret_stored_version"`
-		Version uint64  `json:"version"`
-	} `json:"previous_ledger_secret"`
+	Next     *uint64      `json:"next_version"`
+	Previous *olderSecret `json:"previous_ledger_secret"`
+}
+
+type olderSecret struct {
+	Data    string  `json:"encrypted_data"`
+	Stored  *uint64 `json:"previous_secret_stored_version"`
+	Version uint64  `json:"version"`
 }
 
 type historicalAt struct {
