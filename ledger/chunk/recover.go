@@ -39,12 +39,56 @@ func Recover(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 		err = w.takeOver(d, last)
 	}
 	if err == nil {
+		err = w.Commit(last)
+	}
+	if err == nil {
 		err = w.Sync()
 	}
 	if err != nil {
 		return nil, errors.Join(err, w.Close())
 	}
 	return w, nil
+}
+
+// Continue takes over a copy of a ledger, to continue with seqno last+1 in the file that has
+// `last`. So the files stay the same as those of the nodes. Entries after `last` are removed, and
+// it is an error if a committed file has one. The directory may be missing if `last` is 0.
+func Continue(dir string, last ledger.Seqno, o Options) (*Writer, error) {
+	o.First = last + 1
+	w, _, err := openWriter(dir, o)
+	if err != nil {
+		return nil, err
+	}
+	d, err := DirOptions{FS: w.fs}.Open(dir)
+	if err == nil {
+		err = w.adoptable(d, last)
+	}
+	if err == nil {
+		err = w.takeOver(d, last)
+	}
+	if err == nil {
+		err = w.reopen(d, last)
+	}
+	if err != nil {
+		return nil, errors.Join(err, w.Close())
+	}
+	return w, nil
+}
+
+// reopen lets the newest file take more entries, unless it has ended.
+func (w *Writer) reopen(d *Dir, last ledger.Seqno) error {
+	c := w.current()
+	info, _ := d.find(last)
+	if c == nil || info.Complete && info.Last == last {
+		return nil
+	}
+	raw, err := w.ReadEntry(last)
+	if err != nil {
+		return err
+	}
+	h, err := ledger.ParseHeader(raw)
+	c.followed, c.flagged = false, h.Flags&ledger.FlagChunkAfter != 0
+	return err
 }
 
 // Behind begins the files of a recovery that has no ledger left, with seqno last+1. The directory
@@ -99,11 +143,10 @@ func (w *Writer) takeOver(d *Dir, last ledger.Seqno) error {
 			return err
 		}
 	}
-	if len(w.mu.open) == 0 {
-		return nil
+	if len(w.mu.open) > 0 {
+		w.committed = w.mu.open[0].name.First - 1
 	}
-	w.committed = w.mu.open[0].name.First - 1
-	return w.Commit(last)
+	return nil
 }
 
 // adoptable checks that the directory fits, before anything changes.
