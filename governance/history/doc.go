@@ -83,6 +83,8 @@ type Event struct {
 	Replayed      bool     `json:"replayed,omitempty"`
 	Remarks       []string `json:"remarks,omitempty"`
 	Discrepancies []string `json:"discrepancies,omitempty"`
+	// Sentences tell the event to a person: "member2 was removed by 2 of 3 votes".
+	Sentences []string `json:"-"`
 }
 
 // headings begin the line of an event. The proposal or the member follows.

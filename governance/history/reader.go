@@ -55,7 +55,9 @@ func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 	tx := r.state.store.Begin()
 	defer tx.Release()
 	x := &entry{r: r, ctx: ctx, tx: tx, id: id, ws: e.Public.Writes, event: &Event{ID: id.String()}}
-	x.read()
+	if x.read(); x.notable() {
+		x.event.Sentences = x.sentences()
+	}
 	if err := errors.Join(tx.Err(), x.stopped); err != nil {
 		return nil, err
 	}

@@ -1,0 +1,107 @@
+package history
+
+import (
+	"bytes"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/merkle"
+)
+
+// saved is a Reader as JSON.
+type saved struct {
+	Head    ledger.TxID     `json:"head"`
+	Tables  []kv.MapBatch   `json:"tables"`
+	Oldest  []byte          `json:"oldest"` // a Merkle table whose peaks are roots.oldest
+	Leaves  []byte          `json:"leaves"` // after them, in order
+	Misses  int             `json:"misses"`
+	Summary Summary         `json:"summary"`
+	Cut     bool            `json:"cut"`
+	Signed  ledger.TxID     `json:"signed"`
+	Root    string          `json:"root"`
+	Older   map[string]bool `json:"older"`
+}
+
+// Begin returns a view of the framework's public tables after the last entry read. Any goroutine
+// may call it, and must release the view.
+func (r *Reader) Begin() *kv.Tx { return r.state.store.Begin() }
+
+// Save returns the state of the reader, for Resume. It must be kept in a safe place: a change there
+// changes what the next reader believes.
+func (r *Reader) Save() ([]byte, error) {
+	s := saved{
+		Head: r.state.head, Misses: r.roots.misses, Summary: r.summary, Cut: r.cut,
+		Signed: r.signed.id, Root: r.signed.root, Older: map[string]bool{},
+		Oldest: merkle.MarshalTable(r.roots.oldest.Size(), r.roots.oldest, []ledger.Digest{{}}),
+	}
+	for nonce := range r.older {
+		s.Older[hex.EncodeToString([]byte(nonce))] = true
+	}
+	for i := range r.roots.leaves {
+		s.Leaves = append(s.Leaves, r.roots.leaves[(r.roots.next+i)%len(r.roots.leaves)][:]...)
+	}
+	tx := r.Begin()
+	defer tx.Release()
+	for _, m := range tx.Maps() {
+		table := kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}}
+		tx.Map(m.Name).ForEachVersion(func(row kv.Row) bool {
+			row.Key, row.Value = bytes.Clone(row.Key), bytes.Clone(row.Value)
+			table.Puts = append(table.Puts, row)
+			return true
+		})
+		s.Tables = append(s.Tables, table)
+	}
+	b, err := json.Marshal(&s)
+	return b, errors.Join(tx.Err(), err)
+}
+
+// Resume returns a reader that continues where the one of Save was. replay is as for New.
+func Resume(state []byte, replay Replayer) (*Reader, error) {
+	r := New(replay)
+	s := saved{Summary: r.summary}
+	err := json.Unmarshal(state, &s)
+	if err == nil {
+		err = r.restore(&s)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("the saved history of governance: %w", err)
+	}
+	return r, nil
+}
+
+func (r *Reader) restore(s *saved) error {
+	oldest, err := merkle.ParseTable(s.Oldest)
+	if err != nil {
+		return err
+	}
+	r.roots = roots{now: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
+	size := len(ledger.Digest{})
+	for leaf := range slices.Chunk(s.Leaves[:len(s.Leaves)/size*size], size) {
+		r.roots.append(ledger.Digest(leaf))
+	}
+	if r.roots.now.Size() != s.Head.Seqno+1 || s.Summary.States == nil {
+		return errors.New("its parts do not fit each other")
+	}
+	for text := range s.Older {
+		nonce, err := hex.DecodeString(text)
+		if err != nil {
+			return err
+		}
+		r.older[string(nonce)] = true
+	}
+	r.summary, r.cut, r.signed, r.state.head = s.Summary, s.Cut, signedAt{s.Signed, s.Root}, s.Head
+	if s.Head.IsZero() {
+		return nil
+	}
+	return r.state.store.Load(s.Head, func() (table kv.MapBatch, ok bool, err error) {
+		if len(s.Tables) > 0 {
+			table, s.Tables, ok = s.Tables[0], s.Tables[1:], true
+		}
+		return table, ok, nil
+	})
+}
