@@ -1,6 +1,7 @@
 package node
 
 import (
+	"concordat/consensus"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
@@ -76,3 +77,13 @@ func (n shown) Disks() upkeep.Status { return n.disks.Status() }
 
 // StateSizes implements monitor.Node.
 func (n shown) StateSizes() kv.Stats { return n.state.Stats() }
+
+// entries returns committed entries for followers.
+func (n *Node) entries(first, last ledger.Seqno, maxBytes int) ([]byte, error) {
+	r := n.ledger()
+	if r == nil {
+		return nil, consensus.ErrUncommitted
+	}
+	run, _, err := r.ReadRange(first, last, maxBytes)
+	return run, err
+}

@@ -77,7 +77,9 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 		},
 		Node: shown{n, n.cluster, n.recovery}, Cluster: n.cluster, Governance: n.gov,
 		Verifiers: n.verifiers, History: n.history, Index: n.index,
-		Files:   &operator.FileStore{Snapshots: files, Ledger: chunks, Published: n.rpc.Published},
+		Files: &operator.FileStore{
+			Snapshots: files, Ledger: chunks, Published: n.rpc.Published, Entries: n.entries,
+		},
 		Version: o.Version, Measured: &n.measured,
 		Governs: func() bool { return n.certificates.endorsed.Load() && n.ledger() != nil },
 		Applies: func() bool {

@@ -106,7 +106,7 @@ func (t trust) signed(dir string) (at end, err error) {
 		return at, err
 	}
 	at.root = report.Root
-	at.made, _ = signature(e)
+	at.made, _ = SignedAt(e)
 	return at, nil
 }
 

@@ -15,8 +15,8 @@ import (
 // Dir is a Store in a directory.
 type Dir string
 
-// incoming is the folder of a Dir for files that are not whole yet.
-const incoming = ".incoming"
+// Incoming is the folder of a Dir for files that are not whole yet.
+const Incoming = ".incoming"
 
 func (d Dir) path(name string) string { return filepath.Join(string(d), filepath.FromSlash(name)) }
 
@@ -76,12 +76,12 @@ func OtherContent(name string) error {
 
 // write puts a file into its place once all of it is on the disk.
 func (d Dir) write(name string, from io.Reader) error {
-	for _, dir := range []string{string(d), d.path(incoming), filepath.Dir(d.path(name))} {
+	for _, dir := range []string{string(d), d.path(Incoming), filepath.Dir(d.path(name))} {
 		if err := os.MkdirAll(dir, 0o755); err != nil {
 			return err
 		}
 	}
-	tmp, err := os.CreateTemp(d.path(incoming), filepath.Base(name)+"-")
+	tmp, err := os.CreateTemp(d.path(Incoming), filepath.Base(name)+"-")
 	if err != nil {
 		return err
 	}

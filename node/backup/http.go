@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"concordat/ledger"
@@ -21,6 +22,10 @@ type Remote struct {
 	Client *client.Client
 	// Waits, unless nil, is called with the time until the node can end another chunk.
 	Waits func(time.Duration)
+
+	// For Entries.
+	filesOnly atomic.Bool          // the node has only the routes of CCF
+	mark      atomic.Pointer[mark] // the last entry that was read from a file
 }
 
 // block is the size of one request.
@@ -84,9 +89,13 @@ func (r *Remote) missing(ctx context.Context, s *shelf, path string) error {
 		return err
 	}
 	if unserved(a) {
-		return fmt.Errorf("this interface of the node does not serve %s: add %s to its enabled_operator_features, or copy from the node's folders", s.what, s.feature)
+		return s.unserved()
 	}
 	return fmt.Errorf("%s: %w", path, ErrNotFound)
+}
+
+func (s *shelf) unserved() error {
+	return fmt.Errorf("this interface of the node does not serve %s: add %s to its enabled_operator_features, or copy from the node's folders", s.what, s.feature)
 }
 
 // unserved reports whether an answer is for a path that the interface does not have. An interface
@@ -130,15 +139,15 @@ func (r *Remote) Fetch(ctx context.Context, o Object, to io.Writer) error {
 
 // Reach implements Source.
 func (r *Remote) Reach(ctx context.Context) ledger.Seqno {
-	id, err := r.committed(ctx)
+	id, err := r.Committed(ctx)
 	if err != nil {
 		return 0
 	}
 	return id.Seqno
 }
 
-// committed returns the newest transaction that the service committed.
-func (r *Remote) committed(ctx context.Context) (ledger.TxID, error) {
+// Committed returns the newest transaction that the service committed.
+func (r *Remote) Committed(ctx context.Context) (ledger.TxID, error) {
 	var commit struct {
 		ID string `json:"transaction_id"`
 	}

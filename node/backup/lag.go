@@ -62,8 +62,8 @@ func (l *Lag) remedy() string {
 	return "a chunk is committed when it is full, or when somebody ends it: " + l.Open.Error()
 }
 
-// signature reports whether an entry is a signature transaction, and when it was made.
-func signature(e *ledger.Entry) (made time.Time, ok bool) {
+// SignedAt reports whether an entry is a signature transaction, and when it was made.
+func SignedAt(e *ledger.Entry) (made time.Time, ok bool) {
 	row, found := e.Public.Writes.Single(receipt.COSESignaturesTable)
 	if !found {
 		return made, receipt.IsSignature(e.Public.Writes)
@@ -81,7 +81,7 @@ const lastTime = 253402300799
 
 // add counts an entry after the backup.
 func (r *Rest) add(e *ledger.Entry, after ledger.Seqno) {
-	made, ok := signature(e)
+	made, ok := SignedAt(e)
 	if !ok {
 		return
 	}
@@ -118,7 +118,7 @@ func restOf(dirs []string, after ledger.Seqno) (r Rest, err error) {
 // Rest implements Source. The node tells how far it is. The time when the oldest missing
 // transaction was signed is in the file that still grows. One block of that file is read.
 func (r *Remote) Rest(ctx context.Context, after ledger.Seqno) (rest Rest, err error) {
-	last, err := r.committed(ctx)
+	last, err := r.Committed(ctx)
 	if err != nil {
 		return rest, fmt.Errorf("how far the service is: %w", err)
 	}

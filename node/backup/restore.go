@@ -60,7 +60,7 @@ func (c *Check) Restore(ctx context.Context, to string) (*Verdict, error) {
 	if err := d.Replace(ctx, certName, v.Service); err != nil {
 		return nil, err
 	}
-	return v, os.RemoveAll(d.path(incoming))
+	return v, os.RemoveAll(d.path(Incoming))
 }
 
 // fits refuses to mix a restored ledger with another one.

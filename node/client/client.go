@@ -53,6 +53,8 @@ type Options struct {
 	Retry time.Duration
 	// Timeout bounds one attempt. 0 means 30 seconds.
 	Timeout time.Duration
+	// MaxAnswer bounds the bytes of one answer's body. 0 means 64 MiB.
+	MaxAnswer int
 	// Demand, unless nil, decides by the evidence of a node whether anything is sent to it. It is
 	// called once for each node, possibly from several goroutines at once.
 	Demand func(*Evidence) error
@@ -64,11 +66,12 @@ type Client struct {
 	first atomic.Int64 // the node that answered last
 	http  *http.Client
 	retry time.Duration
+	limit int // Options.MaxAnswer
 }
 
 // New makes a client. It does not connect yet.
 func New(o Options) (*Client, error) {
-	c := &Client{retry: o.Retry}
+	c := &Client{retry: o.Retry, limit: o.MaxAnswer}
 	for url := range strings.SplitSeq(o.URL, ",") {
 		if err := c.name(strings.TrimSpace(url)); err != nil {
 			return nil, err
@@ -127,7 +130,7 @@ func (c *Client) addURL(url string) {
 
 // At returns a client that asks one node only, once, over the same connections.
 func (c *Client) At(url string) *Client {
-	one := &Client{http: c.http}
+	one := &Client{http: c.http, limit: c.limit}
 	one.addURL(url)
 	return one
 }

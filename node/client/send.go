@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
@@ -146,13 +147,13 @@ func (c *Client) once(ctx context.Context, target string, r *request) (a *Answer
 		return nil, wrote.Load(), fmt.Errorf("%s %s: %w%s", r.method, r.path, err, distrust(err))
 	}
 	defer resp.Body.Close()
-	got, err := io.ReadAll(io.LimitReader(resp.Body, maxAnswer+1))
+	limit := cmp.Or(c.limit, maxAnswer)
+	got, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
 	if err != nil {
 		return nil, true, fmt.Errorf("%s %s: reading the answer: %w", r.method, r.path, err)
 	}
-	if len(got) > maxAnswer {
-		return nil, true, fmt.Errorf("%s %s: the answer is over %d bytes",
-			r.method, r.path, maxAnswer)
+	if len(got) > limit {
+		return nil, true, fmt.Errorf("%s %s: the answer is over %d bytes", r.method, r.path, limit)
 	}
 	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: got}, true, nil
 }

@@ -32,6 +32,9 @@ type FileStore struct {
 	Ledger    *snapshots.Chunks
 	// Published returns the address under which clients reach this node on an interface.
 	Published func(iface string) string
+	// Entries returns entries from first to at most last, back to back: about maxBytes, but at
+	// least one.
+	Entries func(first, last ledger.Seqno, maxBytes int) ([]byte, error)
 }
 
 // shelf serves one kind of file over HTTP.
@@ -90,6 +93,7 @@ func (h *handlers) files() []frontend.Endpoint {
 				return front.serve(c, c.Param("chunk_name"))
 			})
 	}
+	add("/ledger_entries", featureChunks, false, h.entries)
 	order := func(path, feature string, handler func(*frontend.Context) error) {
 		list = append(list, frontend.Endpoint{
 			Verb: http.MethodPost, Path: path, Mode: frontend.ReadWrite,
@@ -187,13 +191,44 @@ func (h *handlers) findSnapshot(c *frontend.Context) error {
 	return notFound("This node has no committed snapshots")
 }
 
-// findChunk redirects to the ledger chunk that has a seqno.
-func (h *handlers) findChunk(c *frontend.Context) error {
+func seqnoSince(c *frontend.Context) (ledger.Seqno, error) {
 	text, _ := c.Query.Lookup("since")
 	since, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return invalidQuery(http.StatusBadRequest,
+		return 0, invalidQuery(http.StatusBadRequest,
 			"The query parameter 'since' must be a sequence number: it is '%s'", text)
+	}
+	return since, nil
+}
+
+// entriesBytes bounds an answer with entries.
+const entriesBytes = 1 << 20
+
+// entries answers with the committed entries from a seqno on. A follower asks many times a second.
+// The files of CCF's routes would have to be listed, read and hashed for each request.
+func (h *handlers) entries(c *frontend.Context) error {
+	since, err := seqnoSince(c)
+	if err != nil {
+		return err
+	}
+	c.Resp.Set(noStore.Name, noStore.Value)
+	signed := h.Node.LastSigned()
+	if since > signed {
+		return c.Raw(http.StatusNoContent, "", nil)
+	}
+	run, err := h.Files.Entries(since, signed, entriesBytes)
+	if err != nil || len(run) > entriesBytes {
+		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
+			" here: ask /node/ledger_chunk for its file.")
+	}
+	return c.Raw(http.StatusOK, "application/octet-stream", run)
+}
+
+// findChunk redirects to the ledger chunk that has a seqno.
+func (h *handlers) findChunk(c *frontend.Context) error {
+	since, err := seqnoSince(c)
+	if err != nil {
+		return err
 	}
 	name, err := h.Files.Ledger.ChunkOf(ledger.Seqno(since))
 	if err == nil {
