@@ -44,7 +44,7 @@ func claim(path string) (*os.File, error) {
 				err)
 		}
 		text, err := pidIn(f)
-		if err == nil && !lock(f) {
+		if err == nil && !Lock(f) {
 			err = fmt.Errorf("the node with PID %s runs and has the PID file %s: stop it first, or give this one a folder of its own", text, path)
 		}
 		if err != nil {
@@ -87,7 +87,7 @@ func WritePID(path string) (*PID, error) {
 	}
 	_, err = f.WriteString(strconv.Itoa(os.Getpid()))
 	if err = errors.Join(err, f.Chmod(Readable), f.Sync()); err == nil {
-		lock(f) // no other process knows this file
+		Lock(f) // no other process knows this file
 		err = put(f.Name(), path)
 	}
 	if err != nil {

@@ -20,9 +20,9 @@ var headers = map[string]string{
 	"Cross-Origin-Resource-Policy": "same-origin",
 }
 
-// guard refuses requests that a foreign page can cause. A name that an attacker points to this
+// Guard refuses requests that a foreign page can cause. A name that an attacker points to this
 // machine gives itself away in Host; a page of another origin by what browsers say about it.
-func guard(next http.Handler) http.Handler {
+func Guard(next http.Handler) http.Handler {
 	origin := http.NewCrossOriginProtection()
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		for name, value := range headers {

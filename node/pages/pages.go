@@ -80,7 +80,7 @@ func (s *Server) handler() http.Handler {
 	mux.Handle("GET /", http.FileServerFS(s.Files))
 	mux.HandleFunc("POST /api/enter", s.enter)
 	mux.HandleFunc("POST /api/{call}", s.call)
-	return guard(mux)
+	return Guard(mux)
 }
 
 // enter gives the key for all calls to a page that has the code.

@@ -160,19 +160,50 @@ func (p *Policy) judge(id string, n *keptNode) (*shownNode, error) {
 	} else if cert, err := keys.ParseCertPEM(n.cert); err == nil {
 		at = cert.NotBefore
 	}
-	if p.at != "" {
-		now, err := p.time()
-		if err != nil {
-			return nil, err
-		}
-		at = now()
-	}
-	registry, err := p.registry(func() time.Time { return at })
+	at, registry, err := p.asOf(at)
 	if err != nil {
 		return nil, err
 	}
 	s := &shownNode{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
-	q := &n.row.QuoteInfo
+	c, err := verifyRow(registry, id, &n.row)
+	if err != nil {
+		s.Reason = err.Error()
+		return s, nil
+	}
+	s.Valid, s.Claims = true, shown(c)
+	return s, nil
+}
+
+// asOf returns the verifiers for a time, and that time. The one of --at takes precedence.
+func (p *Policy) asOf(at time.Time) (time.Time, attest.Registry, error) {
+	if p.at != "" {
+		now, err := p.time()
+		if err != nil {
+			return at, nil, err
+		}
+		at = now()
+	}
+	registry, err := p.registry(func() time.Time { return at })
+	return at, registry, err
+}
+
+// Check returns an error if the flags cannot be understood.
+func (p *Policy) Check() error {
+	_, _, err := p.asOf(time.Now())
+	return err
+}
+
+// Node verifies the evidence in the row of a node as of a time, or as of now if that is zero.
+func (p *Policy) Node(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
+	_, registry, err := p.asOf(cmp.Or(at, time.Now()))
+	if err != nil {
+		return nil, err
+	}
+	return verifyRow(registry, id, row)
+}
+
+func verifyRow(registry attest.Registry, id string, row *tables.NodeInfo) (*attest.Claims, error) {
+	q := &row.QuoteInfo
 	c, err := pin.Verify(registry, &client.Evidence{
 		NodeID: id, Format: string(q.Format), Quote: q.Quote, Endorsements: q.Endorsements,
 		UVMEndorsements: q.UVMEndorsements,
@@ -180,12 +211,7 @@ func (p *Policy) judge(id string, n *keptNode) (*shownNode, error) {
 	if errors.Is(err, attest.ErrFormat) && q.Format == tables.QuoteVirtual {
 		err = errors.New("virtual evidence proves nothing: --allow virtual accepts it")
 	}
-	if err != nil {
-		s.Reason = err.Error()
-		return s, nil
-	}
-	s.Valid, s.Claims = true, shown(c)
-	return s, nil
+	return c, err
 }
 
 func (s *shownNode) write(w io.Writer) {

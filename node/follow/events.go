@@ -1,0 +1,156 @@
+package follow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/subtle"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"sync"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/plain"
+	"concordat/node/pages"
+)
+
+const (
+	// maxListeners bounds the consumers of events. Each holds a run in memory.
+	maxListeners = 32
+	// eventsLimit is how long a consumer may leave events unread.
+	eventsLimit = time.Minute
+	// beatEvery is the time between two comments, which show that the follower is there.
+	beatEvery = 15 * time.Second
+)
+
+// Listen opens an address for Serve. It must be on loopback.
+func Listen(address string) (net.Listener, error) {
+	host, _, err := net.SplitHostPort(address)
+	if err != nil || host != "127.0.0.1" && host != "localhost" && host != "::1" {
+		return nil, fmt.Errorf("%q: want 127.0.0.1:PORT, localhost:PORT or [::1]:PORT", address)
+	}
+	return net.Listen("tcp", address)
+}
+
+// Serve serves routes to programs of this machine until the context ends. Pages in a browser are
+// refused.
+func Serve(ctx context.Context, l net.Listener, routes http.Handler) error {
+	s := &http.Server{
+		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+		Handler: pages.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			// the guard lets other pages read, and relies on browsers to hide the answer
+			if site := r.Header.Get("Sec-Fetch-Site"); r.Header.Get("Origin") != "" ||
+				site != "" && site != "none" {
+				http.Error(w, "a page may not ask for this", http.StatusForbidden)
+				return
+			}
+			routes.ServeHTTP(w, r)
+		})),
+	}
+	defer context.AfterFunc(ctx, func() { _ = s.Close() })()
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+// Routes returns the route GET /feed, with the feed as Server-Sent Events. If token is not empty,
+// consumers must show it as a bearer token.
+func (f *Follower) Routes(token []byte) *http.ServeMux {
+	mux := http.NewServeMux()
+	places := make(chan struct{}, maxListeners)
+	bearer := append([]byte("Bearer "), token...)
+	mux.HandleFunc("GET /feed", func(w http.ResponseWriter, r *http.Request) {
+		shown := []byte(r.Header.Get("Authorization"))
+		if len(token) > 0 && subtle.ConstantTimeCompare(shown, bearer) != 1 {
+			w.Header().Set("WWW-Authenticate", "Bearer")
+			http.Error(w, "send the token as Authorization: Bearer TOKEN", http.StatusUnauthorized)
+			return
+		}
+		select {
+		case places <- struct{}{}:
+			defer func() { <-places }()
+			f.events(w, r)
+		default:
+			http.Error(w, "too many consumers: ask again later", http.StatusServiceUnavailable)
+		}
+	})
+	return mux
+}
+
+// feedOf reads what a request asks for.
+func feedOf(r *http.Request) (feed Feed, err error) {
+	q := r.URL.Query()
+	for name := range q {
+		if name != "after" && name != "table" && name != "kind" {
+			return feed, fmt.Errorf("%.40q is no parameter: want after, table or kind", name)
+		}
+	}
+	feed.Filter = Filter{Tables: q["table"], Kinds: q["kind"]}
+	if after := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after")); after != "" {
+		feed.After, err = ledger.ParseTxID(after)
+	}
+	return feed, cmp.Or(err, feed.Check())
+}
+
+func (f *Follower) events(w http.ResponseWriter, r *http.Request) {
+	feed, err := feedOf(r)
+	if err != nil {
+		http.Error(w, plain.Line(err.Error()), http.StatusBadRequest)
+		return
+	}
+	if err := f.has(f.view.Load(), feed.After); errors.Is(err, ErrUnknown) {
+		http.Error(w, err.Error(), http.StatusConflict)
+		return
+	}
+	w.Header().Set("Content-Type", "text/event-stream")
+	out := &eventStream{w: w}
+	ctx, stop := context.WithCancel(r.Context())
+	var beats sync.WaitGroup
+	defer beats.Wait()
+	defer stop()
+	beats.Go(func() {
+		for out.send([]byte(":\n\n")) == nil && pause(ctx, beatEvery) {
+		}
+		stop()
+	})
+	if err := f.Print(ctx, out, feed); err != nil && ctx.Err() == nil {
+		// the consumer may be gone
+		_ = out.send([]byte("event: refused\ndata: " + plain.Line(err.Error()) + "\n\n"))
+	}
+}
+
+// eventStream writes whole lines of a feed as events.
+type eventStream struct {
+	events []byte // owned by Write
+	mu     sync.Mutex
+	w      http.ResponseWriter
+}
+
+func (s *eventStream) Write(lines []byte) (int, error) {
+	b := s.events[:0]
+	for line := range bytes.Lines(lines) {
+		id, _ := idOf(line)
+		b = append(append(append(b, "id: "...), id...), "\ndata: "...)
+		b = append(append(b, line...), '\n')
+	}
+	s.events = b
+	return len(lines), s.send(b)
+}
+
+func (s *eventStream) send(b []byte) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	c := http.NewResponseController(s.w)
+	if err := c.SetWriteDeadline(time.Now().Add(eventsLimit)); err != nil {
+		return err
+	}
+	if _, err := s.w.Write(b); err != nil {
+		return err
+	}
+	return c.Flush()
+}

@@ -1,0 +1,229 @@
+// Package follow keeps a verified copy of a ledger while the service writes it, and tells others
+// what happened. It trusts only the certificate of the service and what it sealed itself.
+//
+// One goroutine, that of Run, reads entries from one source at a time, audits them (ledger/audit),
+// checks what members did (governance/history) and appends them to the copy. It then publishes a
+// view. Everything else reads views and the copy at its own pace, so no consumer holds up another
+// one or the follower. One more goroutine for each source compares it with the copy.
+//
+// The folder:
+//
+//	ledger/            the files of the ledger, as on a node
+//	service_cert.pem   of the service that signed last
+//	follow/            sealed: the state to resume from, the index, where webhooks are
+//	aside/             ledger files that had to make room; the follower never removes them
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/node/attest"
+	"concordat/node/outputs"
+)
+
+// ErrRefused: something is not what the service signed, or not what this follower verified.
+var ErrRefused = errors.New("refused")
+
+// Names in the folder.
+const (
+	ledgerFolder = "ledger"
+	ownFolder    = "follow"
+	asideFolder  = "aside"
+	certName     = "service_cert.pem"
+)
+
+// DefaultMaxUnsigned is the default of Options.MaxUnsigned.
+const DefaultMaxUnsigned = 256 << 20
+
+// Options tell what to follow.
+type Options struct {
+	Dir     string
+	Sources []Source
+	// ServiceCert is the PEM certificate of the service, or of one that it was recovered from.
+	ServiceCert []byte
+	// NodeSignatures accepts signatures of nodes alone, as audit.Options does.
+	NodeSignatures bool
+	// SealKey seals the follower's own files. With another key it audits the copy again.
+	SealKey []byte
+	// RecoveryKeys open private tables, if they meet the threshold.
+	RecoveryKeys []*keys.EncryptionKey
+	// Replay runs the constitution and the ballots again. Without it no recovery is followed,
+	// unless ServiceCert names the recovered service.
+	Replay history.Replayer
+	// Verify checks the evidence of a node for the time when the service signed that it is trusted.
+	// That time is zero in ledgers of CCF before 5. If Verify is nil, evidence is not checked.
+	Verify func(node string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error)
+	// AcceptsLoss reports whether the organisation decided to go on with a recovered service that
+	// lacks the transactions from a seqno on. Nil means no.
+	AcceptsLoss func(serviceKeyID string, from ledger.Seqno) bool
+	// MaxUnsigned bounds the bytes that wait in memory for a signature. 0 means the default.
+	MaxUnsigned int
+	// FS holds the ledger files and the index. Nil means that of the operating system.
+	FS  chunk.FS
+	Log *slog.Logger
+}
+
+// Signature is a verified signature transaction.
+type Signature struct {
+	ID   ledger.TxID
+	Root ledger.Digest // the signed one, over all entries before ID
+	Time time.Time     // zero in ledgers of CCF before 5
+	// Entry is the transaction. No root covers the newest one yet, so its flags, its tag and the
+	// form of its ECDSA values may still be replaced.
+	Entry   []byte
+	Service []byte // the PEM certificate of the service that signed
+}
+
+// Follower follows one ledger. One goroutine calls Run or CatchUp, and then Close. Any goroutine
+// may call the other methods.
+type Follower struct {
+	o       Options
+	lock    *os.File
+	seal    sealer
+	sources []*source
+	v       *verifier            // owned by the goroutine of Run
+	view    atomic.Pointer[view] // written by that goroutine
+
+	mu struct {
+		sync.Mutex
+		trouble   string
+		consumers []*ConsumerProgress
+	}
+}
+
+// view is what the follower has verified at one moment. It does not change.
+type view struct {
+	state   // Signed is nil if nothing is verified
+	store   *store
+	history *history.Reader
+	secrets *audit.Secrets
+	since   time.Time     // when the follower came to this head
+	ended   bool          // there will be no later view
+	stale   chan struct{} // closed when there is a later one
+}
+
+// last returns the seqno of the head, 0 without one.
+func (s *state) last() ledger.Seqno {
+	if s.Signed == nil {
+		return 0
+	}
+	return s.Signed.ID.Seqno
+}
+
+// publish makes a view the current one.
+func (f *Follower) publish(v *view) {
+	v.stale = make(chan struct{})
+	if old := f.view.Swap(v); old != nil {
+		close(old.stale)
+	}
+}
+
+// Open locks a folder, which may be missing, and audits what was written there after the last
+// sealed state.
+func Open(ctx context.Context, o Options) (*Follower, error) {
+	if _, err := keys.ParseCertPEM(o.ServiceCert); err != nil {
+		return nil, fmt.Errorf("the service's certificate: %w", err)
+	}
+	if len(o.SealKey) < minKey {
+		return nil, fmt.Errorf("the key for sealing must have at least %d bytes", minKey)
+	}
+	o.MaxUnsigned = cmp.Or(o.MaxUnsigned, DefaultMaxUnsigned)
+	o.Log = cmp.Or(o.Log, slog.New(slog.DiscardHandler))
+	if o.FS == nil {
+		o.FS = chunk.OS
+	}
+	f := &Follower{o: o, seal: sealer{o.Dir, o.SealKey}}
+	for _, s := range o.Sources {
+		f.sources = append(f.sources, &source{Source: s})
+	}
+	var err error
+	if f.lock, err = claim(o.Dir); err != nil {
+		return nil, err
+	}
+	if f.v, err = f.resume(ctx); err != nil {
+		return nil, errors.Join(err, f.lock.Close())
+	}
+	f.v.publish()
+	return f, nil
+}
+
+// claim locks a folder. It refuses one in which another program keeps a ledger.
+func claim(dir string) (*os.File, error) {
+	own := filepath.Join(dir, ownFolder)
+	names, _ := os.ReadDir(filepath.Join(dir, ledgerFolder)) // other errors show later
+	if _, err := os.Stat(own); err != nil && len(names) > 0 {
+		return nil, fmt.Errorf("%s has a ledger that no follower wrote: follow that ledger as a source, into another folder", dir)
+	}
+	if err := os.MkdirAll(own, 0o755); err != nil {
+		return nil, err
+	}
+	file, err := os.OpenFile(filepath.Join(own, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	if !outputs.Lock(file) {
+		return nil, errors.Join(fmt.Errorf("another follower uses %s: stop it, or give this one a folder of its own", dir), file.Close())
+	}
+	return file, nil
+}
+
+// Close seals the state and gives up the folder. Readers must have ended.
+func (f *Follower) Close() error {
+	return errors.Join(f.v.save(), f.v.store.close(), f.lock.Close())
+}
+
+// Ledger returns the folder with the ledger files. They reach to the head.
+func (f *Follower) Ledger() string { return filepath.Join(f.o.Dir, ledgerFolder) }
+
+// Head returns the newest verified signature, nil if there is none. It goes back only after a loss
+// that the organisation accepted.
+func (f *Follower) Head() *Signature { return f.view.Load().Signed }
+
+// Wait returns the head once it is after a seqno.
+func (f *Follower) Wait(ctx context.Context, after ledger.Seqno) (*Signature, error) {
+	for {
+		v := f.view.Load()
+		if v.last() > after {
+			return v.Signed, nil
+		}
+		select {
+		case <-v.stale:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// State calls read with the framework's public tables, at the head or a little after it.
+func (f *Follower) State(read func(*kv.Tx)) {
+	tx := f.view.Load().history.Begin()
+	defer tx.Release()
+	read(tx)
+}
+
+// pause waits, by a clock that does not jump. It reports whether the context still lasts.
+func pause(ctx context.Context, d time.Duration) bool {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-ctx.Done():
+	case <-t.C:
+	}
+	return ctx.Err() == nil
+}

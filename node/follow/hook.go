@@ -1,0 +1,163 @@
+package follow
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"concordat/ledger"
+)
+
+const (
+	// hookLimit bounds one request to a webhook.
+	hookLimit = 30 * time.Second
+	// firstRetry and longestRetry bound the time between two attempts.
+	firstRetry, longestRetry = 250 * time.Millisecond, time.Minute
+	// noteEvery is the least time between two writes of a webhook's cursor.
+	noteEvery = time.Second
+)
+
+// Hook is a webhook. Requests to it are signed as Standard Webhooks are.
+type Hook struct {
+	url    *url.URL
+	secret []byte
+	client *http.Client
+}
+
+// NewHook returns the webhook at an address. A secret that begins with whsec_ is in base64. Errors
+// do not repeat the address, which may have a secret too.
+func NewHook(address string, secret []byte) (*Hook, error) {
+	u, err := url.Parse(address)
+	if err != nil || u.Hostname() == "" || u.Scheme != "https" && (u.Scheme != "http" ||
+		u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback()) {
+		return nil, errors.New("the address of a webhook must begin with https://, or with http:// on loopback")
+	}
+	secret = bytes.TrimSpace(secret)
+	if text, ok := bytes.CutPrefix(secret, []byte("whsec_")); ok {
+		if secret, err = base64.StdEncoding.AppendDecode(nil, text); err != nil {
+			return nil, errors.New("the secret of webhooks begins with whsec_, but base64 does not follow")
+		}
+	}
+	if len(secret) < minKey {
+		return nil, fmt.Errorf("the secret of webhooks must have at least %d bytes", minKey)
+	}
+	return &Hook{u, secret, &http.Client{
+		Timeout: hookLimit, Transport: http.DefaultTransport.(*http.Transport).Clone(),
+		// the rows are for this address only
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}}, nil
+}
+
+// post sends lines once. repeats tells the webhook that it may have had some of them.
+func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats bool) error {
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url.String(), bytes.NewReader(lines))
+	if err != nil {
+		return errors.New("no request can be made for its address")
+	}
+	first, _ := idOf(lines)
+	// the signature joins its parts with dots
+	id := strings.ReplaceAll(string(first)+"-"+last.String(), ".", "_")
+	now := strconv.FormatInt(time.Now().Unix(), 10)
+	mac := hmac.New(sha256.New, h.secret)
+	mac.Write([]byte(id + "." + now + "."))
+	mac.Write(lines)
+	r.Header.Set("Content-Type", "application/x-ndjson")
+	r.Header.Set("Webhook-Id", id)
+	r.Header.Set("Webhook-Timestamp", now)
+	r.Header.Set("Webhook-Signature", "v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	if repeats {
+		r.Header.Set("X-Concordat-Repeats", "possible")
+	}
+	a, err := h.client.Do(r)
+	if failed := (*url.Error)(nil); errors.As(err, &failed) {
+		return failed.Err // without the address
+	}
+	defer a.Body.Close()
+	_, _ = io.CopyN(io.Discard, a.Body, 4<<10) // so that the connection is used again
+	if a.StatusCode/100 != 2 {
+		return fmt.Errorf("it answered %d", a.StatusCode)
+	}
+	return nil
+}
+
+// Post sends a feed to a webhook until the context or the follower ends. It repeats each request
+// until the answer is 2xx. If the webhook had lines before, the feed continues after them, and not
+// after feed.After.
+func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
+	defer h.client.CloseIdleConnections()
+	p := &poster{Follower: f, hook: h, at: cursor{feed.After, feed.After}}
+	p.file = fmt.Sprintf("hook-%.16s", f.seal.line("hook", []byte(h.url.String())))
+	if _, err := f.seal.read(p.file, &p.at); errors.Is(err, errUnsealed) {
+		f.o.Log.Warn("a webhook gets its feed again", "reason", err.Error())
+	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	p.noted, p.doubted = p.at, f.view.Load().last()
+	p.report = f.consumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
+	err := f.lines(ctx, p.at, feed.Filter,
+		func(lines []byte, next cursor) error { return p.send(ctx, lines, next) })
+	return cmp.Or(p.note(), err)
+}
+
+// poster has the state of Post.
+type poster struct {
+	*Follower
+	hook      *Hook
+	file      string
+	report    func(ledger.TxID, error)
+	at, noted cursor // noted is the one in the file
+	notedAt   time.Time
+	// doubted is how far an earlier process may have sent lines without noting it.
+	doubted ledger.Seqno
+}
+
+func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
+	// a request may outlast its answer, and the bytes are reused
+	lines = bytes.Clone(lines)
+	repeats := p.at.Read.Seqno < p.doubted
+	for wait := firstRetry; len(lines) > 0; wait, repeats = min(2*wait, longestRetry), true {
+		err := p.hook.post(ctx, lines, next.Sent, repeats)
+		if err == nil {
+			break
+		}
+		if ctx.Err() == nil {
+			p.report(p.at.Read, err)
+		}
+		if !pause(ctx, wait) {
+			return ctx.Err()
+		}
+	}
+	p.at = next
+	var err error
+	if time.Since(p.notedAt) >= noteEvery {
+		err = p.note() // without it more lines are repeated after a restart
+	}
+	p.report(p.at.Read, err)
+	return nil
+}
+
+// note seals the cursor.
+func (p *poster) note() error {
+	if p.at == p.noted {
+		return nil
+	}
+	p.notedAt = time.Now()
+	err := p.seal.write(p.file, p.at, nil)
+	if err == nil {
+		p.noted = p.at
+	}
+	return err
+}

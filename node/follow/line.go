@@ -1,0 +1,247 @@
+package follow
+
+import (
+	"bytes"
+	"context"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+)
+
+// The kinds of lines. A loss passes every filter.
+const (
+	kindApp        = "app"
+	kindGovernance = "governance"
+	kindService    = "service"
+	kindSignature  = "signature"
+	kindLoss       = "loss"
+)
+
+// Filter chooses lines of the feed. An empty list lets everything pass.
+type Filter struct {
+	// Tables are names, or beginnings of names followed by *. A line has only these tables.
+	Tables []string
+	Kinds  []string
+}
+
+// Check returns an error if the filter names an unknown kind.
+func (f Filter) Check() error {
+	kinds := []string{kindApp, kindGovernance, kindService, kindSignature}
+	for _, kind := range f.Kinds {
+		if !slices.Contains(kinds, kind) {
+			return fmt.Errorf("%.40q is no kind of transaction: want %s", kind,
+				strings.Join(kinds, ", "))
+		}
+	}
+	return nil
+}
+
+func (f Filter) wants(table string) bool {
+	return len(f.Tables) == 0 || slices.ContainsFunc(f.Tables, func(name string) bool {
+		start, open := strings.CutSuffix(name, "*")
+		return table == name || open && strings.HasPrefix(table, start)
+	})
+}
+
+// wantsPrivate reports whether the filter may let a private table pass.
+func (f Filter) wantsPrivate() bool {
+	return len(f.Tables) == 0 ||
+		slices.ContainsFunc(f.Tables, func(name string) bool { return !ledger.IsPublic(name) })
+}
+
+// Feed is what a consumer wants.
+type Feed struct {
+	Filter
+	After ledger.TxID // zero means from the first transaction on
+}
+
+// cursor is the place of a consumer. The filter held back the transactions after Sent up to Read.
+type cursor struct{ Read, Sent ledger.TxID }
+
+// linesBytes is the size after which lines are passed on.
+const linesBytes = 256 << 10
+
+// lines passes the lines after a cursor to send, some at a time, with the cursor after them. There
+// may be no lines. The bytes are reused.
+func (f *Follower) lines(ctx context.Context, at cursor, filter Filter,
+	send func([]byte, cursor) error) error {
+	var b []byte
+	return f.Read(ctx, at.Read, func(list []Transaction) error {
+		for i := range list {
+			t, before := &list[i], len(b)
+			if b, at.Read = filter.appendLine(b, t, at.Sent), t.ID; len(b) > before {
+				at.Sent = t.ID
+			}
+			if len(b) < linesBytes && i < len(list)-1 {
+				continue
+			}
+			if err := send(b, at); err != nil {
+				return err
+			}
+			if b = b[:0]; cap(b) > 4*linesBytes {
+				b = nil
+			}
+		}
+		return nil
+	})
+}
+
+// kind is the same with and without secrets.
+func (t *Transaction) kind() string {
+	ofApp := func(m ledger.MapWrites) bool {
+		return !strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix)
+	}
+	switch {
+	case t.Loss != nil:
+		return kindLoss
+	case !t.Root.IsZero():
+		return kindSignature
+	case t.Note != nil:
+		return kindGovernance
+	case len(t.Entry.Sealed) > 0 || slices.ContainsFunc(t.Entry.Public.Writes, ofApp):
+		return kindApp
+	}
+	return kindService
+}
+
+// lineStart begins every line, and the id follows.
+const lineStart = `{"id":"`
+
+// idOf returns the id at the start of a line.
+func idOf(line []byte) (id []byte, ok bool) {
+	rest, begins := bytes.CutPrefix(line, []byte(lineStart))
+	id, _, ends := bytes.Cut(rest, []byte(`"`))
+	return id, begins && ends
+}
+
+// appendLine appends the line of a transaction, unless the filter holds it back. after is the id of
+// the line before it. docs/spec/feed.md has the format.
+func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte {
+	kind := t.kind()
+	if kind != kindLoss && (len(f.Kinds) > 0 && !slices.Contains(f.Kinds, kind) ||
+		len(f.Tables) > 0 && kind == kindSignature) {
+		return dst
+	}
+	b := t.ID.AppendTo(append(dst, lineStart...))
+	if !after.IsZero() {
+		b = after.AppendTo(append(b, `","after":"`...))
+	}
+	b = append(append(b, `","kind":"`...), kind...)
+	if !t.Time.IsZero() {
+		b = t.Time.AppendFormat(append(b, `","signed_at":"`...), time.RFC3339)
+	}
+	switch kind {
+	case kindLoss:
+		b = t.Loss.First.AppendTo(append(b, `","first_lost":"`...))
+		return append(t.Loss.Last.AppendTo(append(b, `","last_lost":"`...)), "\"}\n"...)
+	case kindSignature:
+		return append(hex.AppendEncode(append(b, `","root":"`...), t.Root[:]), "\"}\n"...)
+	}
+	if claims := t.Entry.Public.Claims; !claims.IsZero() {
+		b = hex.AppendEncode(append(b, `","claims_digest":"`...), claims[:])
+	}
+	b, wanted := f.appendTables(append(b, '"'), t)
+	if !wanted {
+		return b[:len(dst)]
+	}
+	if t.Note != nil {
+		note, _ := json.Marshal(t.Note) // it was read from JSON
+		b = append(append(b, ','), note[1:len(note)-1]...)
+	}
+	return append(b, "}\n"...)
+}
+
+// appendTables appends the rows. A transaction is wanted if it has a wanted table, or may have one
+// in a private part that the follower cannot open.
+func (f Filter) appendTables(b []byte, t *Transaction) (_ []byte, wanted bool) {
+	var private ledger.WriteSet
+	if wanted = len(f.Tables) == 0; f.wantsPrivate() {
+		var err error
+		if private, err = t.secrets.Open(&t.Entry); err != nil {
+			b = strconv.AppendInt(append(b, `,"sealed_bytes":`...), int64(len(t.Entry.Sealed)), 10)
+			wanted = true
+		}
+	}
+	b = append(b, `,"tables":[`...)
+	for _, ws := range [...]ledger.WriteSet{t.Entry.Public.Writes, private} {
+		for i := range ws {
+			if f.wants(ws[i].Name) {
+				b, wanted = appendTable(comma(b), &ws[i]), true
+			}
+		}
+	}
+	return append(b, ']'), wanted
+}
+
+// comma appends a comma, unless a list just began.
+func comma(b []byte) []byte {
+	if b[len(b)-1] == '[' {
+		return b
+	}
+	return append(b, ',')
+}
+
+func appendTable(b []byte, m *ledger.MapWrites) []byte {
+	b = append(appendBytes(append(b, '{'), "name", []byte(m.Name)), `,"writes":[`...)
+	for _, w := range m.Writes {
+		b = appendBytes(append(comma(b), '{'), "key", w.Key)
+		b = append(appendBytes(append(b, ','), "value", w.Value), '}')
+	}
+	b = append(b, `],"removes":[`...)
+	for _, key := range m.Removes {
+		b = append(appendBytes(append(comma(b), '{'), "key", key), '}')
+	}
+	return append(b, "]}"...)
+}
+
+// appendBytes appends a member of an object: as text if the bytes are UTF-8 without NUL, and
+// otherwise in base64, with _base64 after the name.
+func appendBytes(b []byte, name string, value []byte) []byte {
+	b = append(append(b, '"'), name...)
+	if bytes.IndexByte(value, 0) >= 0 || !utf8.Valid(value) {
+		return append(base64.StdEncoding.AppendEncode(append(b, `_base64":"`...), value), '"')
+	}
+	return append(appendText(append(b, `":"`...), value), '"')
+}
+
+// appendText escapes UTF-8 for JSON. It escapes all that does not print, so that a line cannot
+// steer a terminal.
+func appendText(b, text []byte) []byte {
+	done := 0
+	for i := 0; i < len(text); {
+		if c := text[i]; ' ' <= c && c <= '~' && c != '"' && c != '\\' {
+			i++
+			continue
+		}
+		r, size := utf8.DecodeRune(text[i:])
+		if r < utf8.RuneSelf || !unicode.IsPrint(r) {
+			b, done = appendEscape(append(b, text[done:i]...), r), i+size
+		}
+		i += size
+	}
+	return append(b, text[done:]...)
+}
+
+func appendEscape(b []byte, r rune) []byte {
+	switch r {
+	case '"', '\\':
+		return append(b, '\\', byte(r))
+	case '\n':
+		return append(b, `\n`...)
+	}
+	for _, unit := range utf16.AppendRune(make([]uint16, 0, 2), r) {
+		b = hex.AppendEncode(append(b, `\u`...), []byte{byte(unit >> 8), byte(unit)})
+	}
+	return b
+}

@@ -1,0 +1,150 @@
+package follow
+
+import (
+	"fmt"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/plain"
+)
+
+// FaultKind tells what is wrong with a source.
+type FaultKind string
+
+// The kinds of faults.
+const (
+	// Unreachable: it does not answer, or answers with an error.
+	Unreachable FaultKind = "unreachable"
+	// Stalls: it does not send what it says that it has.
+	Stalls FaultKind = "stalls"
+	// Lies: it sent what the service did not sign.
+	Lies FaultKind = "lies"
+	// Foreign: it has the ledger of another service.
+	Foreign FaultKind = "foreign"
+	// Differs: it has another transaction than the one that the follower verified.
+	Differs FaultKind = "differs"
+	// Undecided: it has a recovery that members have not opened.
+	Undecided FaultKind = "undecided"
+	// Drops: it has a recovery that lacks transactions which the follower verified.
+	Drops FaultKind = "drops"
+)
+
+// Fault is what a source did wrong.
+type Fault struct {
+	Kind FaultKind
+	Text string // one line that is safe to print
+	// Entry is the source's own transaction, if it differs or drops. It is not verified.
+	Entry []byte
+	from  ledger.Seqno // the first transaction that it drops
+}
+
+// maxFault bounds the text of a fault, which may quote a source.
+const maxFault = 600
+
+func fault(kind FaultKind, format string, args ...any) *Fault {
+	text := fmt.Sprintf(format, args...)
+	return &Fault{Kind: kind, Text: plain.Line(text[:min(len(text), maxFault)])}
+}
+
+func (f *Fault) Error() string { return f.Text }
+
+// Is makes a fault an ErrRefused, unless it may pass by itself.
+func (f *Fault) Is(target error) bool {
+	return target == ErrRefused && !f.passes() && f.Kind != Undecided
+}
+
+// passes reports whether an honest node may have the fault for a while.
+func (f *Fault) passes() bool { return f.Kind == Unreachable || f.Kind == Stalls }
+
+// Progress tells how the follower is doing.
+type Progress struct {
+	Head ledger.TxID // zero if nothing is verified
+	// Target is the furthest commit that a source without a fault claims, and Lag the number of
+	// transactions from the head to there.
+	Target ledger.TxID
+	Lag    uint64
+	// Idle is the time since the head moved, or since the follower started.
+	Idle time.Duration
+	// Trouble is what keeps the follower itself from going on, "" if nothing does.
+	Trouble string
+	// Discrepancies counts what the service signed although members did not decide it.
+	Discrepancies int
+	Evidence      []Evidence // of the trusted nodes
+	Losses        []Loss
+	Sources       []SourceProgress
+	Consumers     []ConsumerProgress
+}
+
+// SourceProgress tells how a source is doing.
+type SourceProgress struct {
+	Name   string
+	Commit ledger.TxID // as it last claimed
+	Fault  *Fault      // nil if there is none
+}
+
+// ConsumerProgress tells how far a file or a webhook has the feed.
+type ConsumerProgress struct {
+	Name    string
+	At      ledger.TxID
+	Trouble string
+}
+
+// Progress returns how the follower is doing.
+func (f *Follower) Progress() Progress {
+	v := f.view.Load()
+	p := Progress{
+		Idle: time.Since(v.since), Discrepancies: v.Discrepancies, Evidence: v.Evidence,
+		Losses: v.Losses,
+	}
+	if v.Signed != nil {
+		p.Head, p.Target = v.Signed.ID, v.Signed.ID
+	}
+	for _, s := range f.sources {
+		now := s.now()
+		p.Sources = append(p.Sources, SourceProgress{s.String(), now.claim.Commit, now.fault()})
+		if now.fault() == nil && now.claim.Commit.Seqno > p.Target.Seqno {
+			p.Target = now.claim.Commit
+		}
+	}
+	p.Lag = p.Target.Seqno - p.Head.Seqno
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	p.Trouble = f.mu.trouble
+	for _, c := range f.mu.consumers {
+		p.Consumers = append(p.Consumers, *c)
+	}
+	return p
+}
+
+// troubled notes what keeps the follower from going on, and logs when that begins and ends.
+func (f *Follower) troubled(text string) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if text != "" && f.mu.trouble == "" {
+		f.o.Log.Error("the follower cannot go on", "reason", text)
+	} else if text == "" && f.mu.trouble != "" {
+		f.o.Log.Info("the follower goes on")
+	}
+	f.mu.trouble = text
+}
+
+// consumer adds a consumer to the progress, and returns a function that reports how it is doing.
+func (f *Follower) consumer(name string, at ledger.TxID) func(at ledger.TxID, trouble error) {
+	c := &ConsumerProgress{Name: name, At: at}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.consumers = append(f.mu.consumers, c)
+	return func(at ledger.TxID, trouble error) {
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		before := c.Trouble
+		if c.At, c.Trouble = at, ""; trouble != nil {
+			c.Trouble = plain.Line(trouble.Error())
+		}
+		if trouble != nil && before == "" {
+			f.o.Log.Warn("a consumer waits", "consumer", name, "reason", c.Trouble)
+		} else if trouble == nil && before != "" {
+			f.o.Log.Info("a consumer goes on", "consumer", name)
+		}
+	}
+}

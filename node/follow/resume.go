@@ -1,0 +1,175 @@
+package follow
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/chunk"
+	"concordat/node/backup"
+)
+
+// resume continues from the sealed state, or from the beginning if there is none.
+func (f *Follower) resume(ctx context.Context) (*verifier, error) {
+	v := &verifier{Follower: f, stopped: ctx.Done(), savedAt: time.Now()}
+	past, err := f.seal.read(stateName, &v.state)
+	sealed := err == nil
+	if errors.Is(err, errUnsealed) {
+		f.o.Log.Warn("auditing the copy from its first entry on", "reason", err.Error())
+	} else if !sealed && !errors.Is(err, os.ErrNotExist) {
+		return nil, err
+	}
+	if !sealed {
+		v.state = state{Epoch: rand.Text()}
+	}
+	if v.history = history.New(f.o.Replay); len(past) > 0 {
+		if v.history, err = history.Resume(past, f.o.Replay); err != nil {
+			return nil, err
+		}
+	}
+	x, err := openIndex(f.o.FS, f.seal, &v.state, v.full)
+	if err != nil {
+		return nil, err
+	}
+	v.store, v.stream, v.secrets = &store{index: x}, audit.NewStream(v.Point), &audit.Secrets{}
+	if err := v.open(ctx, sealed); err != nil {
+		return nil, errors.Join(err, v.store.close())
+	}
+	return v, nil
+}
+
+// open audits the follower's own files after its state, like those of any other source, and opens
+// them to continue.
+func (v *verifier) open(ctx context.Context, sealed bool) error {
+	// an interrupted write may have left a file there
+	if err := os.RemoveAll(filepath.Join(v.o.Dir, backup.Incoming)); err != nil {
+		return err
+	}
+	if err := os.MkdirAll(v.Ledger(), 0o755); err != nil {
+		return err
+	}
+	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
+	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
+	var end *Fault
+	switch {
+	case err == nil:
+		return ctx.Err()
+	case !errors.As(err, &end):
+		return err
+	case end.Kind == Foreign && !sealed:
+		return fmt.Errorf("%w: %s: %s: give its certificate, or follow into another folder",
+			ErrRefused, v.o.Dir, end.Text)
+	}
+	if err := v.cutAfterHead(end); err != nil {
+		return err
+	}
+	if v.Signed == nil {
+		return v.seal.write(stateName, &v.state, nil)
+	}
+	if v.trusted() != nil && !v.knows(v.o.ServiceCert) {
+		v.o.Log.Warn("the given certificate is not of the service that this folder follows: it counts only if that service is recovered as this one")
+	}
+	v.secrets = v.secrets.At(v.Point, v.o.RecoveryKeys)
+	if err := v.writeCert(v.Signed.Service); err != nil {
+		return err
+	}
+	return v.save()
+}
+
+// cutAfterHead opens the files at the head. end is the reason why their audit ended. Entries after
+// the head are set aside, unless they are only the unsigned rest of an interrupted write.
+func (v *verifier) cutAfterHead(end *Fault) error {
+	names, err := chunkNames(v.Ledger())
+	if err != nil {
+		return err
+	}
+	if end.Kind != Stalls && len(names) > 0 ||
+		slices.ContainsFunc(names, func(n chunk.Name) bool { return n.Last > v.last() }) {
+		to, err := setAside(v.o.Dir, v.last())
+		if err != nil {
+			return err
+		}
+		v.o.Log.Warn("the end of the copy is set aside, and fetched again", "after", v.last(),
+			"to", to, "reason", end.Text)
+	}
+	d, err := chunk.OpenDir(v.Ledger())
+	if err != nil {
+		return err
+	}
+	return v.store.take(v.Ledger(), v.o.FS, v.Signed, d.Last())
+}
+
+// Loss is a stretch of verified transactions that a recovered service lacks. The organisation
+// decided to follow that service all the same.
+type Loss struct {
+	Kept        ledger.TxID // the last transaction before it
+	First, Last ledger.TxID
+}
+
+// has reports whether a transaction may be a lost one. The recovered service has later views,
+// unless there were elections in the lost stretch.
+func (l *Loss) has(id ledger.TxID) bool {
+	return l.First.Seqno <= id.Seqno && id.Seqno <= l.Last.Seqno && id.View <= l.Last.View
+}
+
+// lose sets the entries from a seqno on aside, and audits those before it again.
+func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
+	old := f.view.Load()
+	kept, err := f.transaction(old, from-1)
+	if err != nil {
+		return err
+	}
+	first, err := f.transaction(old, from)
+	if err != nil {
+		return err
+	}
+	loss := Loss{Kept: kept.ID, First: first.ID, Last: old.Signed.ID}
+	s := state{Epoch: rand.Text()}
+	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses), func(l Loss) bool { return l == loss })
+	s.Losses = append(s.Losses, loss)
+	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
+		func(s service) bool { return s.Began >= from })
+	f.v.torn = true // its state must not replace this one
+	if err := f.seal.write(stateName, &s, nil); err != nil {
+		return err
+	}
+	f.publish(&view{state: s, history: history.New(nil), since: time.Now()})
+	if err := f.rewind(ctx, &loss); err != nil {
+		return err
+	}
+	f.v.publish()
+	return nil
+}
+
+func (f *Follower) rewind(ctx context.Context, loss *Loss) error {
+	if err := errors.Join(f.v.store.files.Sync(), f.v.store.close()); err != nil {
+		return err
+	}
+	to, err := setAside(f.o.Dir, loss.Kept.Seqno)
+	if err != nil {
+		return err
+	}
+	f.o.Log.Warn("the loss was accepted: the lost transactions are set aside",
+		"first", loss.First.String(), "last", loss.Last.String(), "to", to)
+	files, err := chunk.Continue(f.Ledger(), loss.Kept.Seqno, chunk.Options{FS: f.o.FS})
+	if err == nil {
+		err = files.Close()
+	}
+	if err != nil {
+		return err
+	}
+	v, err := f.resume(ctx)
+	if err == nil {
+		f.v = v
+	}
+	return err
+}

@@ -1,0 +1,221 @@
+package follow
+
+import (
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/reader"
+	"concordat/ledger/receipt"
+	"concordat/node/backup"
+	"concordat/node/client"
+)
+
+// Source provides the entries of a ledger. It is not trusted. Several goroutines use it at once.
+type Source interface {
+	fmt.Stringer
+	// Claim returns what the source says about its ledger.
+	Claim(ctx context.Context) (Claim, error)
+	// Entries returns committed entries from a seqno on, back to back, or none if it does not have
+	// that one yet. They are about a megabyte, or one entry of at most maxEntry bytes.
+	Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error)
+}
+
+// Claim is what a source says about its ledger.
+type Claim struct {
+	Commit ledger.TxID // its newest committed signature
+	// Service is the certificate of its service, and Began the first transaction of that service.
+	// Both are zero if the source does not tell.
+	Service []byte
+	Began   ledger.TxID
+}
+
+// Node is a node's interface with the operator feature LedgerChunkRead.
+type Node struct {
+	url  string
+	line atomic.Pointer[nodeLine]
+}
+
+// nodeLine has the connections to a node of one service.
+type nodeLine struct {
+	backup.Remote
+	service []byte
+	began   atomic.Pointer[ledger.TxID] // nil until the node was asked
+}
+
+// NewNode returns the node at an address, which is expected to be of a service.
+func NewNode(url string, serviceCert []byte) (*Node, error) {
+	n := &Node{url: url}
+	return n, n.connect(serviceCert)
+}
+
+// connect makes a client for the nodes of a service. It ignores the dates in their certificates:
+// the ledger proves itself, also if this machine's clock is wrong.
+func (n *Node) connect(service []byte) error {
+	c, err := client.New(client.Options{
+		URL: n.url, ServiceCert: service, Expired: true, MaxAnswer: backup.MaxAnswer,
+	})
+	if err != nil {
+		return err
+	}
+	if old := n.line.Swap(&nodeLine{Remote: backup.Remote{Client: c}, service: service}); old != nil {
+		old.Client.Close()
+	}
+	return nil
+}
+
+func (n *Node) String() string { return n.url }
+
+// Close ends idle connections.
+func (n *Node) Close() { n.line.Load().Client.Close() }
+
+// Claim implements Source. A node of another service is asked which one that is, because a
+// recovered service has a new certificate. Only its ledger can show whether it may be followed.
+func (n *Node) Claim(ctx context.Context) (Claim, error) {
+	c, err := n.line.Load().claim(ctx)
+	if !errors.As(err, new(x509.UnknownAuthorityError)) {
+		return c, err
+	}
+	service, err := client.ServiceOf(ctx, n.url)
+	if err == nil {
+		err = n.connect(service)
+	}
+	if err != nil {
+		return Claim{}, fmt.Errorf("it is no node of the service: %w", err)
+	}
+	return n.line.Load().claim(ctx)
+}
+
+func (l *nodeLine) claim(ctx context.Context) (Claim, error) {
+	commit, err := l.Committed(ctx)
+	if err != nil {
+		return Claim{}, err
+	}
+	if l.began.Load() == nil {
+		var network struct {
+			Began string `json:"current_service_create_txid"`
+		}
+		if err := l.Client.GetJSON(ctx, "/node/network", &network); err != nil {
+			return Claim{}, err
+		}
+		began, _ := ledger.ParseTxID(network.Began) // old releases of CCF do not tell
+		l.began.Store(&began)
+	}
+	return Claim{Commit: commit, Service: l.service, Began: *l.began.Load()}, nil
+}
+
+// Entries implements Source.
+func (n *Node) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) ([]byte, error) {
+	return n.line.Load().Entries(ctx, from, maxEntry)
+}
+
+// Folder is a ledger in folders of this machine, to which a node may still write.
+type Folder struct {
+	Dirs []string // as for chunk.OpenDir
+	// Uncommitted also reads the files that are not committed. A running service may still take
+	// back what is signed there.
+	Uncommitted bool
+
+	mu struct {
+		sync.Mutex
+		dir    *chunk.Dir
+		names  []chunk.Name // of its files
+		listed time.Time
+	}
+}
+
+const (
+	// listPause is the least time between two listings of a Folder.
+	listPause = 500 * time.Millisecond
+	// folderBytes is the size of an answer of a Folder.
+	folderBytes = 1 << 20
+)
+
+func (f *Folder) String() string { return strings.Join(f.Dirs, ",") }
+
+// list returns the files. It reads the folders again unless they were known to have a seqno.
+func (f *Folder) list(seqno ledger.Seqno) (*chunk.Dir, error) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	if d := f.mu.dir; d != nil && (seqno <= d.Last() || time.Since(f.mu.listed) < listPause) {
+		return d, nil
+	}
+	var names []chunk.Name
+	for _, dir := range f.Dirs {
+		more, err := chunkNames(dir)
+		if err != nil {
+			return nil, err
+		}
+		names = append(names, more...)
+	}
+	if f.mu.dir == nil || f.Uncommitted || !slices.Equal(names, f.mu.names) {
+		d, err := chunk.DirOptions{CommittedOnly: !f.Uncommitted}.Open(f.Dirs...)
+		if err != nil {
+			return nil, err
+		}
+		f.mu.dir, f.mu.names = d, names
+	}
+	f.mu.listed = time.Now()
+	return f.mu.dir, nil
+}
+
+// failed makes the next call list the files again, because they may have been renamed or mended.
+func (f *Folder) failed(err error) error {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.dir = nil
+	return err
+}
+
+// Claim implements Source.
+func (f *Folder) Claim(context.Context) (Claim, error) {
+	d, err := f.list(math.MaxUint64)
+	if err != nil {
+		return Claim{}, err
+	}
+	for seqno := d.Last(); seqno >= max(d.First(), 1); seqno-- {
+		e, err := d.Parse(seqno)
+		if err != nil {
+			return Claim{}, f.failed(err)
+		}
+		if receipt.IsSignature(e.Public.Writes) {
+			return Claim{Commit: e.ID()}, nil
+		}
+	}
+	return Claim{}, nil
+}
+
+// errEnough ends a walk early.
+var errEnough = errors.New("enough")
+
+// Entries implements Source.
+func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []byte, err error) {
+	d, err := f.list(from)
+	switch {
+	case err != nil:
+		return nil, err
+	case from < d.First():
+		return nil, f.failed(fmt.Errorf("it begins with entry %d, not %d: also name a node or a folder that has the older ones", d.First(), from))
+	case from > d.Last() && len(d.Damaged()) > 0:
+		return nil, f.failed(d.Damaged()[0])
+	}
+	err = reader.Folder(d, from)(ctx, func(it chunk.Item) error {
+		if run = append(run, it.Raw...); len(run) >= folderBytes {
+			return errEnough
+		}
+		return nil
+	})
+	if len(run) == 0 && err != nil { // else the next call meets the error again
+		return nil, f.failed(err)
+	}
+	return run, nil
+}

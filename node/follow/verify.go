@@ -1,0 +1,233 @@
+package follow
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/node/backup"
+)
+
+const (
+	// saveBytes and saveAfter bound what a follower audits again after it was killed.
+	saveBytes = 32 << 20
+	saveAfter = 5 * time.Minute
+	// fullPause is the time between two attempts to write to a full disk.
+	fullPause = time.Second
+)
+
+// verifier checks entries and keeps them. The goroutine of Run owns it.
+type verifier struct {
+	*Follower
+	state
+	stream  *audit.Stream   // at the head
+	history *history.Reader // has read everything before the head
+	secrets *audit.Secrets
+	store   *store
+	stopped <-chan struct{} // ends the wait for a full disk
+
+	unsaved int // bytes since the state was sealed
+	savedAt time.Time
+	// torn: a step failed halfway, so the fields above do not fit each other and are not sealed.
+	torn bool
+}
+
+func (v *verifier) publish() {
+	v.Follower.publish(&view{
+		state: v.state, store: v.store, history: v.history, secrets: v.secrets, since: time.Now(),
+	})
+}
+
+// trusted returns the certificate of the service that is followed now, nil at the beginning.
+func (s *state) trusted() []byte {
+	if len(s.Services) == 0 {
+		return nil
+	}
+	return s.Services[len(s.Services)-1].Cert
+}
+
+// knows reports whether the follower trusts a service, or did so before a recovery.
+func (s *state) knows(cert []byte) bool {
+	id := keyID(cert)
+	return slices.ContainsFunc(s.Services, func(s service) bool { return s.KeyID == id })
+}
+
+// keyID returns the id of the key in a PEM certificate, "" if there is none.
+func keyID(pem []byte) string {
+	cert, err := keys.ParseCertPEM(pem)
+	if err != nil {
+		return ""
+	}
+	return keys.CertKeyID(cert)
+}
+
+// errRecovers: the named service signed, but another recovery may still take its place.
+var errRecovers = errors.New("the recovered service is not open yet")
+
+// vouched returns an error unless a service that the follower trusts signed at a point. That is the
+// one that it follows now, or the named one unless the follower has left it.
+func (v *verifier) vouched(at *audit.Point) (err error) {
+	if cert := v.trusted(); cert != nil {
+		if err = at.Belongs(cert, v.o.NodeSignatures); err == nil || v.knows(v.o.ServiceCert) {
+			return err
+		}
+	}
+	if err = at.Belongs(v.o.ServiceCert, v.o.NodeSignatures); err == nil && at.Recovers() {
+		return errRecovers
+	}
+	return err
+}
+
+// errStranger: the entries are in order, but no trusted service signed them.
+var errStranger = errors.New("another service signed")
+
+// take audits a step and keeps it. way, unless nil, is what a scout found at its end.
+func (v *verifier) take(step []ledger.Entry, way *waypoint) error {
+	at, err := v.stream.Next(step)
+	if err != nil {
+		return fault(Lies, "%v", err)
+	}
+	head := signatureIn(&step[len(step)-1])
+	head.Entry, head.Service = bytes.Clone(head.Entry), at.ServiceCert()
+	scouted := way != nil && way.id == head.ID && way.root == head.Root
+	trusted := v.vouched(at) == nil || scouted && way.trusted
+	if !trusted && !scouted {
+		v.stream = audit.NewStream(v.Point)
+		return errStranger
+	}
+	v.torn = true
+	if err := v.keep(step, head); err != nil {
+		return err
+	}
+	if trusted {
+		v.trust(at)
+	}
+	v.Signed, v.Point, v.secrets, v.torn = head, at, v.secrets.At(at, v.o.RecoveryKeys), false
+	if v.store.files == nil {
+		return nil
+	}
+	v.publish()
+	return v.saveIfDue()
+}
+
+// trust makes the service at a point the one that is followed.
+func (v *verifier) trust(at *audit.Point) {
+	cert := at.ServiceCert()
+	if bytes.Equal(cert, v.trusted()) {
+		return
+	}
+	list := slices.Clone(v.Services)
+	if v.knows(cert) {
+		list = list[:len(list)-1] // its certificate was renewed
+	} else {
+		v.o.Log.Info("following a service", "service", keyID(cert), "since", at.Began())
+	}
+	v.Services = append(list, service{keyID(cert), cert, at.Began()})
+}
+
+// keep writes an audited step, with what the follower finds in it.
+func (v *verifier) keep(step []ledger.Entry, head *Signature) error {
+	if v.store.files != nil {
+		if err := v.store.append(step); err != nil {
+			return err
+		}
+		if v.Signed == nil || !bytes.Equal(v.Signed.Service, head.Service) {
+			if err := v.writeCert(head.Service); err != nil {
+				return err
+			}
+		}
+	}
+	notes, err := v.notes(step)
+	if err != nil {
+		return err
+	}
+	for i := range step {
+		v.unsaved += len(step[i].Raw)
+	}
+	return v.store.add(&v.state, step[:len(step)-1], head, notes)
+}
+
+func (v *verifier) writeCert(cert []byte) error {
+	for {
+		err := backup.Dir(v.o.Dir).Replace(context.Background(), certName, cert)
+		if !chunk.NoRoom(err) || !v.full(err) {
+			return err
+		}
+	}
+}
+
+// notes reads the entries of a step before its signature, and returns the notes on them as JSON.
+func (v *verifier) notes(step []ledger.Entry) ([]byte, error) {
+	notes := map[ledger.Seqno]*Note{}
+	for i := range len(step) - 1 {
+		// scripts have limits of their own, and an interrupted one would tear the history
+		ev, err := v.history.Entry(context.Background(), &step[i])
+		if err != nil {
+			return nil, err
+		}
+		if ev == nil {
+			continue
+		}
+		notes[step[i].Seqno] = &Note{Event: ev, Says: ev.Sentences, Nodes: v.evidence(step[i:])}
+		if v.Discrepancies += len(ev.Discrepancies); len(ev.Discrepancies) > 0 {
+			v.o.Log.Error("the service signed what members did not decide", "transaction", ev.ID,
+				"discrepancies", strings.Join(ev.Discrepancies, "; "))
+		}
+	}
+	if len(notes) == 0 {
+		return nil, nil
+	}
+	return json.Marshal(notes)
+}
+
+// full waits a while for room on the disk, and reports whether the follower still runs.
+func (v *verifier) full(err error) bool {
+	v.troubled("the disk is full, and the follower waits for room: " + err.Error())
+	select {
+	case <-v.stopped:
+		return false
+	case <-time.After(fullPause):
+		return true
+	}
+}
+
+func (v *verifier) saveIfDue() error {
+	if v.unsaved < saveBytes && time.Since(v.savedAt) < saveAfter {
+		v.troubled("")
+		return nil
+	}
+	for {
+		if err := v.save(); !chunk.NoRoom(err) || v.torn || !v.full(err) {
+			return err
+		}
+	}
+}
+
+// save seals the state, after everything that it speaks of is on the disk.
+func (v *verifier) save() error {
+	if v.torn || v.unsaved == 0 {
+		return nil
+	}
+	if err := errors.Join(v.store.files.Sync(), v.store.sync()); err != nil {
+		v.torn = true // a second attempt would prove nothing
+		return err
+	}
+	past, err := v.history.Save()
+	if err == nil {
+		err = v.seal.write(stateName, &v.state, past)
+	}
+	if err == nil {
+		v.unsaved, v.savedAt = 0, time.Now()
+		v.troubled("")
+	}
+	return err
+}
