@@ -1,0 +1,132 @@
+package witness
+
+import (
+	"errors"
+	"fmt"
+
+	"concordat/ledger"
+	"concordat/ledger/merkle"
+	"concordat/ledger/receipt"
+)
+
+// ErrUnproven: a service did not show whether it continues a root.
+var ErrUnproven = errors.New("the service does not prove which ledger it continues")
+
+// Heir is a service that says that it continues a ledger.
+type Heir struct {
+	// begin is the edge of its first own transaction. It stands for everything before.
+	begin *merkle.Branch
+	edges merkle.Edges
+}
+
+// NewHeir verifies the JSON receipt of a service's first own transaction. edges are what the
+// service says about earlier ones. They count only as far as they lead to this receipt.
+func NewHeir(text, serviceCert []byte, edges merkle.Edges) (*Heir, error) {
+	v, err := receipt.Verify(text, serviceCert, receipt.Options{})
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
+	}
+	if v.Form != receipt.FormJSON || v.Proves != receipt.ProvesTransaction || v.Older > 0 {
+		return nil, fmt.Errorf("%w: the receipt is of no transaction of its own", ErrUnproven)
+	}
+	r, err := receipt.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
+	}
+	begin, err := merkle.EdgeOf(v.TxID.Seqno, leafOf(r.Components), r.Proof)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
+	}
+	return &Heir{begin, edges}, nil
+}
+
+// edge returns the proven edge of an inherited transaction, with the help of any source.
+func (h *Heir) edge(index uint64, source merkle.Edges) (*merkle.Branch, error) {
+	b, err := source.Branch(index, h.begin.Index)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
+	}
+	if b.Root() != h.begin.Before().Root() {
+		return nil, fmt.Errorf("%w: its tree does not lead to its own signature", ErrUnproven)
+	}
+	return b.Edge(), nil
+}
+
+// tree returns the proven tree over the inherited transactions up to last.
+func (h *Heir) tree(last uint64, own merkle.Edges) (*merkle.Frontier, error) {
+	if last == h.begin.Index-1 {
+		return h.begin.Before(), nil
+	}
+	e, err := h.edge(last, own)
+	if err != nil {
+		if e, err = h.edge(last, h.edges); err != nil {
+			return nil, err
+		}
+	}
+	return through(e), nil
+}
+
+// through returns the tree that ends with the leaf of an edge.
+func through(e *merkle.Branch) *merkle.Frontier {
+	f := e.Before()
+	f.Append(e.Leaf)
+	return f
+}
+
+// Gap is what a service lacks: the transactions from From up to a root.
+type Gap struct {
+	From ledger.Seqno
+	// Exact is true if everything before From is proven to be there. That takes the ledger of the
+	// root.
+	Exact bool
+}
+
+// Missing returns what a service lacks of the ledger up to this root, nil for nothing. own are the
+// edges of that ledger. They may fail, if it is not at hand.
+func (r *Root) Missing(h *Heir, own merkle.Edges) (*Gap, error) {
+	// No root covers the signature transaction itself, so another one in its place is no gap.
+	if *through(r.file.End) == *h.begin.Before() {
+		return nil, nil
+	}
+	seen, last := r.file.End.Before(), min(r.ID.Seqno, h.begin.Index)-1
+	theirs, err := h.tree(last, own)
+	if err != nil || *theirs == *seen && h.begin.Index > r.ID.Seqno {
+		return nil, err
+	}
+	if on, _ := r.On(own); on {
+		if from, ok := h.parts(theirs, own); ok {
+			return &Gap{From: from, Exact: true}, nil
+		}
+	}
+	if first, differs := theirs.Differs(seen); differs {
+		return &Gap{From: max(first, 1)}, nil
+	}
+	return &Gap{From: last + 1}, nil
+}
+
+// parts finds the first transaction of own that the service lacks. theirs is its proven tree, up to
+// the last transaction that both may have.
+func (h *Heir) parts(theirs *merkle.Frontier, own merkle.Edges) (from ledger.Seqno, ok bool) {
+	same, differs := uint64(0), theirs.Size()-1
+	if e, err := own.At(differs); err != nil || *through(e) == *theirs {
+		return differs + 1, err == nil
+	}
+	for differs-same > 1 {
+		middle := same + (differs-same)/2
+		a, errOwn := own.At(middle)
+		b, errTheirs := h.edges.At(middle)
+		switch {
+		case errOwn != nil || errTheirs != nil:
+			return 0, false
+		case a.Root() == b.Root():
+			same = middle
+		default:
+			differs = middle
+		}
+	}
+	// The search took the service's word. Its result is proven here.
+	a, errOwn := own.At(differs)
+	b, errTheirs := h.edge(differs, h.edges)
+	return differs, errOwn == nil && errTheirs == nil && *a.Before() == *b.Before() &&
+		a.Leaf != b.Leaf
+}

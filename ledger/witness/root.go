@@ -1,0 +1,300 @@
+// Package witness is what an organisation remembers of a ledger, and what follows from it.
+//
+// A Root is the service's signature over the ledger up to a point, signed once more by a member who
+// saw it. A recovered service must continue it (Root.Missing), or the member accepts a Loss. Two
+// roots that are not on one history make a Proof, and Proof.Judge tells a fork from what honest
+// services do. docs/spec/roots.md has the formats and the rules.
+//
+// The package is pure. It reads ledgers through merkle.Edges, and trusts nothing that they return.
+package witness
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"concordat/ledger"
+	"concordat/ledger/cose"
+	"concordat/ledger/keys"
+	"concordat/ledger/merkle"
+	"concordat/ledger/receipt"
+)
+
+const (
+	rootFormat = "concordat/root/v1"
+	// MaxFile bounds the text of a root or a proof.
+	MaxFile = 256 << 10
+	// MaxLosses bounds the losses that a root has with it.
+	MaxLosses = 16
+)
+
+// ErrInvalid: a text is no root, loss or proof, or its parts do not fit each other.
+var ErrInvalid = errors.New("not valid")
+
+func invalid(format string, args ...any) error {
+	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
+}
+
+// Root is a signature transaction that somebody saw. New and Parse check all of it, but not whose
+// certificates it has: see Trust.
+type Root struct {
+	ID       ledger.TxID   // of the signature transaction
+	Digest   ledger.Digest // the signed root, over everything before ID
+	Service  string        // id of the key that signed
+	SignedAt uint64        // seconds since the epoch, by the clock of the primary
+	Member   string        // id of the member who saw it, "" if none signed
+
+	file    rootFile
+	earlier *Root
+}
+
+// rootFile is a Root as JSON.
+type rootFile struct {
+	Format      string `json:"format"`
+	ServiceCert string `json:"service_cert"`
+	Signature   []byte `json:"signature"`
+	// End is the edge of the signature transaction itself. Its siblings make the signed root.
+	End *merkle.Branch `json:"end"`
+	// First leads from entry 1 to the signed root, and tells which ledger this is.
+	First  *merkle.Branch `json:"first,omitempty"`
+	Commit *commit        `json:"commit,omitempty"`
+	Member *Seal          `json:"member,omitempty"`
+	Losses []*Loss        `json:"losses,omitempty"`
+	// Earlier is the newest root with a commit, if this one has none.
+	Earlier *rootFile `json:"earlier,omitempty"`
+}
+
+// commit shows that the transaction before the signature was committed. A signature alone does
+// not: a primary signs first. But nodes reveal commit evidence only after the commit.
+type commit struct {
+	WriteSet []byte         `json:"write_set_digest"`
+	Evidence string         `json:"commit_evidence"`
+	Claims   []byte         `json:"claims_digest"`
+	Branch   *merkle.Branch `json:"branch"`
+}
+
+// ErrNotSigned: the service itself did not sign, as in CCF before version 6.
+var ErrNotSigned = errors.New("the entry has no signature by the service")
+
+// New returns the root of a signature transaction. serviceCert is the PEM certificate in force
+// there. If edges lack the beginning of the ledger, the root does not say which ledger it is of.
+func New(e *ledger.Entry, serviceCert string, edges merkle.Edges) (*Root, error) {
+	c, err := receipt.ParseCovering(e.Public.Writes)
+	if err != nil {
+		return nil, err
+	}
+	if c.COSE == nil {
+		return nil, ErrNotSigned
+	}
+	tree := c.Tree.Frontier()
+	f := rootFile{
+		Format: rootFormat, ServiceCert: serviceCert, Signature: c.COSE, End: tree.Edge(e.Leaf()),
+	}
+	if first, err := edges.Branch(1, e.Seqno); err == nil && first.Root() == tree.Root() {
+		f.First = first
+	}
+	return f.check()
+}
+
+// Parse reads a root, and checks every signature and branch in it.
+func Parse(text []byte) (*Root, error) { return parse[Root](text) }
+
+// parse reads the file of a type that checks itself.
+func parse[T any](text []byte) (v *T, err error) {
+	if len(text) > MaxFile {
+		return nil, invalid("it has more than %d bytes", MaxFile)
+	}
+	switch err = json.Unmarshal(text, &v); {
+	case errors.Is(err, ErrInvalid):
+		return nil, err
+	case err != nil:
+		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
+	case v == nil:
+		return nil, invalid("it is empty")
+	}
+	return v, nil
+}
+
+func encode(v any) []byte {
+	text, _ := json.MarshalIndent(v, "", " ") // texts, numbers and bytes cannot fail
+	return append(text, '\n')
+}
+
+// Marshal returns the content of a root's file.
+func (r *Root) Marshal() []byte { return encode(r) }
+
+// MarshalJSON implements json.Marshaler.
+func (r *Root) MarshalJSON() ([]byte, error) { return json.Marshal(&r.file) }
+
+// UnmarshalJSON implements json.Unmarshaler, with all checks.
+func (r *Root) UnmarshalJSON(text []byte) error {
+	var f rootFile
+	if err := json.Unmarshal(text, &f); err != nil {
+		return err
+	}
+	checked, err := f.check()
+	if err == nil {
+		*r = *checked
+	}
+	return err
+}
+
+// check returns the root if all parts of the file fit.
+func (f rootFile) check() (*Root, error) {
+	if f.Format != rootFormat || f.End == nil || len(f.Losses) > MaxLosses {
+		return nil, invalid("it is no root of format %s", rootFormat)
+	}
+	r := &Root{Digest: f.End.Before().Root(), file: f}
+	steps := []func() error{r.checkService, r.checkBranches, r.checkMember, r.checkEarlier}
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	return r, nil
+}
+
+func (r *Root) checkService() error {
+	cert, key, err := certKey(r.file.ServiceCert)
+	if err != nil {
+		return invalid("the service's certificate: %v", err)
+	}
+	s, err := cose.ParseRoot(r.file.Signature)
+	if err == nil {
+		err = s.Verify(key, r.Digest)
+	}
+	if err != nil {
+		return invalid("the service's signature: %v", err)
+	}
+	r.ID, r.Service, r.SignedAt = s.TxID, keys.CertKeyID(cert), s.IssuedAt
+	if end := r.file.End; end.Index != r.ID.Seqno || end.Size != end.Index+1 {
+		return invalid("its tree does not end with transaction %s", r.ID)
+	}
+	return nil
+}
+
+// covers reports whether a branch leads from a leaf to the signed root.
+func (r *Root) covers(b *merkle.Branch, index uint64) bool {
+	return b != nil && b.Index == index && b.Size == r.ID.Seqno && b.Root() == r.Digest
+}
+
+func (r *Root) checkBranches() error {
+	if first := r.file.First; first != nil && !r.covers(first, 1) {
+		return invalid("its first entry is not under the signed root")
+	}
+	c := r.file.Commit
+	if c == nil {
+		return nil
+	}
+	const size = len(ledger.Digest{})
+	if len(c.WriteSet) != size || len(c.Claims) != size || !r.covers(c.Branch, r.ID.Seqno-1) {
+		return invalid("its committed transaction is not the last one under the signed root")
+	}
+	claims := ledger.Digest(c.Claims)
+	parts := &receipt.Components{
+		WriteSetDigest: ledger.Digest(c.WriteSet), CommitEvidence: c.Evidence, Claims: &claims,
+	}
+	if leafOf(parts) != c.Branch.Leaf {
+		return invalid("its commit evidence is not that of the transaction")
+	}
+	return nil
+}
+
+func (r *Root) checkMember() (err error) {
+	for _, l := range r.file.Losses {
+		if l == nil {
+			return invalid("a loss is empty")
+		}
+	}
+	if r.file.Member != nil {
+		r.Member, err = r.file.Member.open(cose.TypeRoot, r.Statement().Marshal())
+	}
+	return err
+}
+
+func (r *Root) checkEarlier() (err error) {
+	switch f := r.file.Earlier; {
+	case f == nil:
+		return nil
+	case f.Commit == nil || f.Earlier != nil || r.Committed():
+		return invalid("it has an earlier root that it does not need")
+	}
+	r.earlier, err = r.file.Earlier.check()
+	return err
+}
+
+// settled returns the root itself, or else an earlier one with proof of its commit.
+func (r *Root) settled() *Root { return cmp.Or(r.earlier, r) }
+
+// After returns the root as the successor of one on the same ledger. If it has no proof of its
+// commit, it keeps the newest root that has. A signature that follows another one never has.
+func (r *Root) After(old *Root) *Root {
+	if r.Committed() || !old.settled().Committed() {
+		return r
+	}
+	with := *r
+	with.earlier = old.settled()
+	with.file.Earlier = &with.earlier.file
+	return &with
+}
+
+// WithReceipt returns the root with the commit evidence in the JSON receipt of the transaction
+// before it.
+func (r *Root) WithReceipt(text []byte) (*Root, error) {
+	got, err := receipt.Parse(text)
+	if err != nil {
+		return nil, err
+	}
+	c := got.Components
+	if c == nil || c.Claims == nil {
+		return nil, invalid("the receipt has no commit evidence")
+	}
+	edge, err := merkle.EdgeOf(r.ID.Seqno-1, leafOf(c), got.Proof)
+	if err != nil {
+		return nil, err
+	}
+	f := r.file
+	f.Earlier, f.Commit = nil, &commit{c.WriteSetDigest[:], c.CommitEvidence, c.Claims[:], edge}
+	return f.check()
+}
+
+func leafOf(c *receipt.Components) ledger.Digest { return (&receipt.Receipt{Components: c}).Root() }
+
+// WithSeal returns the root with a member's signature over its Statement.
+func (r *Root) WithSeal(s *Seal) (*Root, error) {
+	f := r.file
+	f.Member = s
+	return f.check()
+}
+
+// WithLosses returns the root with the last of these losses, in place of those that it had.
+func (r *Root) WithLosses(losses []*Loss) *Root {
+	with := *r
+	with.file.Losses = losses[max(len(losses)-MaxLosses, 0):]
+	return &with
+}
+
+// Committed reports whether the root has proof that everything under it was committed.
+func (r *Root) Committed() bool { return r.file.Commit != nil }
+
+// Seal returns the member's signature, nil if there is none.
+func (r *Root) Seal() *Seal { return r.file.Member }
+
+// Losses returns the losses that came with the root. Each has its own signature.
+func (r *Root) Losses() []*Loss { return r.file.Losses }
+
+// Ledger returns the leaf of entry 1, which all services of one ledger share. It is zero if the
+// root does not say.
+func (r *Root) Ledger() ledger.Digest {
+	if r.file.First == nil {
+		return ledger.Digest{}
+	}
+	return r.file.First.Leaf
+}
+
+// On reports whether a ledger has this root.
+func (r *Root) On(edges merkle.Edges) (bool, error) {
+	e, err := edges.At(r.ID.Seqno - 1)
+	return err == nil && e.Root() == r.Digest, err
+}

@@ -1,0 +1,154 @@
+package witness
+
+import (
+	"bytes"
+	"crypto/ecdsa"
+	"crypto/x509"
+	"encoding/json"
+
+	"concordat/ledger"
+	"concordat/ledger/cose"
+	"concordat/ledger/keys"
+)
+
+// MaxMessage bounds a member's signed message about a root or a loss.
+const MaxMessage = 1 << 10
+
+// Seal is a member's signature. The message has the form of governance requests, so that vaults
+// sign it as they sign ballots, and a type of its own, so that it is never taken for one.
+type Seal struct {
+	Cert    string `json:"cert"`
+	Message []byte `json:"message"`
+}
+
+// open checks that the seal is over this payload, and returns the member's id.
+func (s *Seal) open(kind string, payload []byte) (member string, err error) {
+	cert, key, err := certKey(s.Cert)
+	if err != nil {
+		return "", invalid("the member's certificate: %v", err)
+	}
+	if len(s.Message) > MaxMessage {
+		return "", invalid("the member's signature is too long")
+	}
+	m, err := cose.ParseGov(s.Message)
+	if err == nil {
+		err = m.Verify(key)
+	}
+	if err != nil {
+		return "", invalid("the member's signature: %v", err)
+	}
+	member = keys.CertID(cert.Raw)
+	if m.Kid != member || m.Type != kind || !bytes.Equal(m.Payload, payload) {
+		return "", invalid("the member signed something else")
+	}
+	return member, nil
+}
+
+func certKey(text string) (*x509.Certificate, *ecdsa.PublicKey, error) {
+	cert, err := keys.ParseCertPEM([]byte(text))
+	if err != nil {
+		return nil, nil, err
+	}
+	key, err := keys.CertKey(cert)
+	return cert, key, err
+}
+
+// Statement is what a member signs about a root.
+type Statement struct {
+	Root    string `json:"root"`    // in hex
+	Service string `json:"service"` // id of the key that signed
+	TxID    string `json:"transaction_id"`
+}
+
+// Statement returns what a member signs about this root.
+func (r *Root) Statement() Statement { return Statement{r.Digest.Hex(), r.Service, r.ID.String()} }
+
+// Marshal returns the payload of the member's message.
+func (s Statement) Marshal() []byte {
+	text, _ := json.Marshal(s) // texts cannot fail
+	return text
+}
+
+// ParseStatement reads a payload, which must be exactly as Marshal writes it.
+func ParseStatement(payload []byte) (s Statement, id ledger.TxID, err error) {
+	if len(payload) <= MaxMessage && json.Unmarshal(payload, &s) == nil &&
+		bytes.Equal(s.Marshal(), payload) {
+		if id, err = ledger.ParseTxID(s.TxID); err == nil {
+			return s, id, nil
+		}
+	}
+	return s, id, invalid(`want {"root":…,"service":…,"transaction_id":…} without blanks`)
+}
+
+// Terms say which loss a member accepts: service Service goes on without the transactions of
+// service Of from seqno From on. The member had seen them up to To.
+type Terms struct {
+	At      uint64       `json:"at"` // seconds since the epoch, by the member's clock
+	From    ledger.Seqno `json:"from"`
+	Of      string       `json:"of"`
+	Service string       `json:"service"`
+	To      ledger.Seqno `json:"to"`
+}
+
+// Marshal returns the payload of the member's message.
+func (t Terms) Marshal() []byte {
+	text, _ := json.Marshal(t) // texts and numbers cannot fail
+	return text
+}
+
+// Loss is a member's decision to go on without transactions.
+type Loss struct {
+	Terms
+	Member string // id of the member, "" if none signed
+	seal   *Seal
+}
+
+// lossFile is a Loss as JSON.
+type lossFile struct {
+	Terms  Terms `json:"terms"`
+	Member *Seal `json:"member,omitempty"`
+}
+
+// NewLoss returns a loss. Without a seal it counts only for the organisation that keeps it.
+func NewLoss(t Terms, s *Seal) (l *Loss, err error) {
+	if t.From == 0 || t.From > t.To || t.Of == "" || t.Of == t.Service {
+		return nil, invalid("the loss names no transactions, or no other service")
+	}
+	l = &Loss{Terms: t, seal: s}
+	if s != nil {
+		l.Member, err = s.open(cose.TypeLoss, t.Marshal())
+	}
+	return l, err
+}
+
+// ParseLoss reads a loss, and checks its signature.
+func ParseLoss(text []byte) (*Loss, error) { return parse[Loss](text) }
+
+// Marshal returns the content of a loss's file.
+func (l *Loss) Marshal() []byte { return encode(l) }
+
+// MarshalJSON implements json.Marshaler.
+func (l *Loss) MarshalJSON() ([]byte, error) { return json.Marshal(lossFile{l.Terms, l.seal}) }
+
+// UnmarshalJSON implements json.Unmarshaler, with all checks.
+func (l *Loss) UnmarshalJSON(text []byte) error {
+	var f lossFile
+	if err := json.Unmarshal(text, &f); err != nil {
+		return err
+	}
+	checked, err := NewLoss(f.Terms, f.Member)
+	if err == nil {
+		*l = *checked
+	}
+	return err
+}
+
+// clocksDiffer is by how many seconds the clock of a primary may be ahead of a member's.
+const clocksDiffer = 600
+
+// drops reports whether a root is among what was lost. Others may have seen a little more than the
+// member who accepted. But a root that was signed later is of a service that still lives.
+func (l *Loss) drops(r *Root) bool {
+	return r.Service == l.Of && r.ID.Seqno >= l.From &&
+		(r.ID.Seqno <= l.To || r.SignedAt <= l.At || r.SignedAt-l.At <= clocksDiffer)
+}
