@@ -1,0 +1,239 @@
+// Package alert decides what a follower tells the people of its organisation.
+//
+// A Board gets what the follower sees, again and again, and keeps the alerts that hold. It is pure.
+// It measures durations with a clock that only runs forward, so a wall clock that jumps raises and
+// ends nothing, except what is about dates: the ends of certificates, and the jump itself.
+package alert
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"concordat/governance/certs"
+	"concordat/ledger"
+	"concordat/ledger/plain"
+)
+
+// Kind is what an alert is about.
+type Kind string
+
+// The kinds of alerts.
+const (
+	Fork        Kind = "fork"
+	TurnedBack  Kind = "turned_back" // a service lacks what the follower saw
+	Weaker      Kind = "evidence_weaker"
+	Still       Kind = "stands_still"
+	Lag         Kind = "lag"
+	Trouble     Kind = "trouble" // of the follower, or with a node
+	OtherRoot   Kind = "other_root"
+	Code        Kind = "code_changed"
+	Certificate Kind = "certificate"
+	Vote        Kind = "vote"
+	Clock       Kind = "clock"
+)
+
+// Kinds returns all kinds, the most urgent first.
+func Kinds() []Kind {
+	return []Kind{
+		Fork, TurnedBack, Weaker, Still, Lag, Trouble, OtherRoot, Code, Certificate, Vote, Clock,
+	}
+}
+
+// Grave reports whether alerts of the kind mean that the ledger cannot be trusted as before.
+func (k Kind) Grave() bool { return k == Fork || k == TurnedBack || k == Weaker }
+
+// Alert is one thing that a person should look at. Kind and Subject identify it.
+type Alert struct {
+	Kind    Kind      `json:"kind"`
+	Subject string    `json:"subject,omitempty"`
+	Text    string    `json:"text"` // safe to print
+	Since   time.Time `json:"since"`
+	// Left is how long an alert about an event stays. It is 0 for one that ends with its cause.
+	Left time.Duration `json:"left_nanoseconds,omitempty"`
+}
+
+// New returns an alert that holds as long as each Sight has it.
+func New(kind Kind, subject, format string, args ...any) Alert {
+	return Alert{
+		Kind: kind, Subject: plain.Line(subject), Text: plain.Line(fmt.Sprintf(format, args...)),
+	}
+}
+
+func (a Alert) is(b Alert) bool { return a.Kind == b.Kind && a.Subject == b.Subject }
+
+// Now is one reading of both clocks.
+type Now struct {
+	Wall time.Time
+	Run  time.Duration // since any fixed moment
+}
+
+// Sight is what a follower sees at one time.
+type Sight struct {
+	// Verified is the end of its copy. Committed is the highest seqno that it has heard of.
+	Verified, Committed ledger.Seqno
+	// Led is true if a node of the open service answers and knows a primary.
+	Led          bool
+	Nodes        Nodes
+	Certificates []certs.Certificate
+	// Waiting has the titles of open proposals without this member's ballot, by id.
+	Waiting map[string]string
+	// Found are alerts that the follower raises itself.
+	Found []Alert
+}
+
+// Nodes says how far the trusted nodes can be trusted.
+type Nodes struct {
+	// Code has a node for each code that runs.
+	Code map[string]string `json:"code"`
+	// Flaws are in evidence, or members accept them. Each has a sentence.
+	Flaws map[string]string `json:"flaws"`
+	// Floors are the lowest versions that members accept.
+	Floors map[string]uint64 `json:"floors"`
+}
+
+const (
+	// stays is how long an alert about an event stays, so that a daily check finds it.
+	stays = 25 * time.Hour
+	// jump is the least difference between the two clocks that is reported.
+	jump = time.Minute
+)
+
+// Board has the alerts of one follower. One goroutine uses it. As JSON it keeps what must outlast a
+// restart.
+type Board struct {
+	Alerts []Alert `json:"alerts"`
+	// Known are the nodes as last seen. It is nil until the follower has caught up once.
+	Known *Nodes `json:"known,omitempty"`
+	// Patience is how long a service may have no primary, and a follower may lag.
+	Patience time.Duration `json:"-"`
+
+	last   *Now
+	unled  time.Duration // without a primary
+	target ledger.Seqno  // the oldest commit that the follower has heard of and not reached
+	lag    time.Duration // since it heard of the target
+}
+
+// See takes the next sight, and returns the alerts that begin and those that end with it.
+func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
+	step, events := b.tick(now)
+	caught := b.follow(s, step)
+	if b.Known != nil {
+		events = append(events, b.Known.changes(&s.Nodes)...)
+	}
+	if (b.Known != nil || caught) && len(s.Nodes.Code) > 0 {
+		b.Known = &s.Nodes
+	}
+	next := slices.Concat(s.Found, b.holding(s, now.Wall), events)
+	for _, a := range b.Alerts {
+		if a.Left -= step; a.Left > 0 {
+			next = append(next, a)
+		}
+	}
+	return b.replace(next, now.Wall)
+}
+
+// tick returns the time since the last sight, and an alert if the wall clock disagrees.
+func (b *Board) tick(now Now) (step time.Duration, events []Alert) {
+	last := b.last
+	now.Wall = now.Wall.Round(0)
+	if b.last = &now; last == nil {
+		return 0, nil
+	}
+	step = max(now.Run-last.Run, 0)
+	if off := now.Wall.Sub(last.Wall.Add(step)); off.Abs() > jump {
+		events = append(events, event(time.Hour, Clock, "",
+			"the clock of this machine jumped by %s: check it, since certificates end by it",
+			off.Round(time.Second)))
+	}
+	return step, events
+}
+
+func event(left time.Duration, kind Kind, subject, format string, args ...any) Alert {
+	a := New(kind, subject, format, args...)
+	a.Left = left
+	return a
+}
+
+// follow measures how long the service has no primary and the follower lags. A busy service is
+// always a little ahead, so the lag is the age of the oldest commit that is not verified.
+func (b *Board) follow(s *Sight, step time.Duration) (caught bool) {
+	if b.unled += step; s.Led {
+		b.unled = 0
+	}
+	b.target = min(b.target, s.Committed)
+	if s.Verified < b.target {
+		b.lag += step
+		return false
+	}
+	caught = b.target > 0 || s.Committed > 0 && s.Verified >= s.Committed
+	b.target, b.lag = s.Committed, 0
+	return caught
+}
+
+// holding returns the alerts whose causes are in the sight.
+func (b *Board) holding(s *Sight, wall time.Time) (list []Alert) {
+	if b.unled > b.Patience {
+		list = append(list, New(Still, "",
+			"the service stands still: no node is open and knows a primary; ask its operators"))
+	}
+	if b.lag > b.Patience {
+		list = append(list, New(Lag, "",
+			"the follower lags: it has verified up to %d, and %d is committed", s.Verified, s.Committed))
+	}
+	for _, w := range certs.Warnings(s.Certificates, wall) {
+		list = append(list, New(Certificate, string(w.Kind)+" "+w.Name, "%s", w.Message))
+	}
+	for id, title := range s.Waiting {
+		list = append(list, New(Vote, id, "proposal %.8s waits for your vote: %s", id, title))
+	}
+	return list
+}
+
+// changes returns alerts about what is new or weaker in the next nodes.
+func (n *Nodes) changes(next *Nodes) (list []Alert) {
+	for code, node := range next.Code {
+		if _, known := n.Code[code]; !known {
+			list = append(list, event(stays, Code, code,
+				"node %.8s runs other code than the nodes before it: %s", node, code))
+		}
+	}
+	for flaw, text := range next.Flaws {
+		if _, known := n.Flaws[flaw]; !known {
+			list = append(list, event(stays, Weaker, flaw, "evidence got weaker: %s", text))
+		}
+	}
+	for _, name := range slices.Sorted(maps.Keys(next.Floors)) {
+		if was, now := n.Floors[name], next.Floors[name]; now < was {
+			list = append(list, event(stays, Weaker, name,
+				"evidence got weaker: members accept version %d of %s, and demanded %d", now, name, was))
+		}
+	}
+	return list
+}
+
+// replace makes these the alerts. Of two with one identity the first counts.
+func (b *Board) replace(next []Alert, wall time.Time) (raised, ended []Alert) {
+	slices.SortStableFunc(next, func(x, y Alert) int {
+		return cmp.Or(slices.Index(Kinds(), x.Kind)-slices.Index(Kinds(), y.Kind),
+			cmp.Compare(x.Subject, y.Subject))
+	})
+	next = slices.CompactFunc(next, Alert.is)
+	for i := range next {
+		if at := slices.IndexFunc(b.Alerts, next[i].is); at >= 0 {
+			next[i].Since = b.Alerts[at].Since
+			continue
+		}
+		next[i].Since = wall.UTC().Truncate(time.Second)
+		raised = append(raised, next[i])
+	}
+	for _, a := range b.Alerts {
+		if !slices.ContainsFunc(next, a.is) {
+			ended = append(ended, a)
+		}
+	}
+	b.Alerts = next
+	return raised, ended
+}

@@ -1,0 +1,88 @@
+package alert
+
+import (
+	"fmt"
+	"strings"
+
+	"concordat/governance/certs"
+	"concordat/governance/motion"
+	"concordat/governance/tables"
+	"concordat/ledger/kv"
+)
+
+// Evidence is what a follower verified of a node.
+type Evidence struct {
+	Node, Measurement, HostData string
+	// Flaw is what weakens it, "" for nothing.
+	Flaw string
+}
+
+// maxWaiting bounds the proposals that get an alert. A member can open many.
+const maxWaiting = 20
+
+// Look returns the part of a sight that the tables of governance show. member may be "". Rows that
+// cannot be read are left out, because the follower's audit reports them.
+func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
+	s := &Sight{
+		Certificates: certs.Look(tx, "", true), Waiting: map[string]string{},
+		Nodes: Nodes{map[string]string{}, map[string]string{}, map[string]uint64{}},
+	}
+	for _, e := range evidence {
+		if row, _, _ := tables.Nodes.Get(tx, e.Node); row.Status == tables.NodeTrusted {
+			s.Nodes.add(&e, row.QuoteInfo.Format)
+		}
+	}
+	s.Nodes.accepted(tx)
+	if me, _, _ := tables.Members.Get(tx, member); me.Status == tables.MemberActive {
+		s.waiting(tx, member)
+	}
+	return s
+}
+
+func (n *Nodes) add(e *Evidence, format tables.QuoteFormat) {
+	n.Code[strings.TrimSpace(e.Measurement+" "+e.HostData)] = e.Node
+	if format == tables.QuoteVirtual {
+		n.Flaws["virtual"] = fmt.Sprintf("node %.8s runs without an enclave", e.Node)
+	}
+	if e.Flaw != "" {
+		n.Flaws[e.Flaw] = fmt.Sprintf("node %.8s: %s", e.Node, e.Flaw)
+	}
+}
+
+// accepted adds what members accept of nodes that may join.
+func (n *Nodes) accepted(tx *kv.Tx) {
+	if len(tables.VirtualHosts.Keys(tx)) > 0 {
+		n.Flaws["virtual may join"] = "members let nodes without an enclave join"
+	}
+	tables.IntelTCB.Readable(tx, func(status string, row tables.AcceptedTCB) {
+		n.Flaws["Intel "+status] = "members accept Intel platforms that are " + status
+		for _, advisory := range row.Advisories {
+			n.Flaws["Intel "+status+" "+advisory] = "members accept Intel platforms with " + advisory
+		}
+	})
+	tables.SNPTCB.Readable(tx, func(cpuid string, row tables.TCBVersion) {
+		for part, v := range map[string]*uint64{
+			"boot loader": row.BootLoader, "FMC": row.FMC, "microcode": row.Microcode,
+			"SNP firmware": row.SNP, "TEE": row.TEE,
+		} {
+			if v != nil {
+				n.Floors[part+" of processor "+cpuid] = *v
+			}
+		}
+	})
+}
+
+func (s *Sight) waiting(tx *kv.Tx, member string) {
+	tables.ProposalsInfo.Readable(tx, func(id string, p tables.ProposalInfo) {
+		_, voted := p.Ballots[member]
+		if voted || p.State != tables.Open || len(s.Waiting) == maxWaiting {
+			return
+		}
+		text, _ := tables.Proposals.Get(tx, id)
+		var titles []string
+		for _, sentence := range motion.Read(text) {
+			titles = append(titles, sentence.Title)
+		}
+		s.Waiting[id] = fmt.Sprintf("%.200s", strings.Join(titles, "; "))
+	})
+}
