@@ -30,6 +30,8 @@ var (
 	replacement string
 	//go:embed js/renewal.js
 	renewal string
+	//go:embed js/roots.js
+	roots string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -42,6 +44,7 @@ func Files() []File {
 	return []File{
 		{"validate.js", validate}, {"apply.js", apply}, {"resolve.js", resolve},
 		{"actions.js", actions}, {"replacement.js", replacement}, {"renewal.js", renewal},
+		{"roots.js", roots},
 	}
 }
 
@@ -54,6 +57,7 @@ type addition struct {
 var additions = []addition{
 	{replacement, []string{"set_node_replacement", "remove_node_replacement"}},
 	{renewal, []string{"set_certificate_renewal", "remove_certificate_renewal"}},
+	{roots, []string{"set_root_recording", "remove_root_recording"}},
 }
 
 func (a *addition) in(constitution string) bool {

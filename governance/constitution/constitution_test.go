@@ -45,7 +45,7 @@ func TestDefaultsPassTheirOwnCheck(t *testing.T) {
 func TestFilesHaveTheNamesOfTheStartCommand(t *testing.T) {
 	want := []string{
 		"validate.js", "apply.js", "resolve.js", "actions.js", "replacement.js",
-		"renewal.js", "virtual.js", "roles.js",
+		"renewal.js", "roots.js", "virtual.js", "roles.js",
 	}
 	for i, f := range append(constitution.Files(), constitution.Virtual(), constitution.Roles()) {
 		if f.Name != want[i] || f.Text == "" {
@@ -72,8 +72,12 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 		older: {
 			"set_node_replacement", "remove_node_replacement",
 			"set_certificate_renewal", "remove_certificate_renewal",
+			"set_root_recording", "remove_root_recording",
 		},
-		some:                   {"set_certificate_renewal", "remove_certificate_renewal"},
+		some: {
+			"set_certificate_renewal", "remove_certificate_renewal",
+			"set_root_recording", "remove_root_recording",
+		},
 		constitution.Default(): nil,
 	} {
 		if got := constitution.Missing(text); !slices.Equal(got, want) {

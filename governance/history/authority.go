@@ -14,7 +14,7 @@ var byVote = []string{
 	tables.UsersCerts, tables.UsersInfo,
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
-	tables.JWTIssuersTable, tables.CertificateRenewal,
+	tables.JWTIssuersTable, tables.CertificateRenewal, tables.RootRecording,
 }
 
 // byVoteOrRecovery are the tables that the entry that recovers a service may write too.

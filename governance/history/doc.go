@@ -134,6 +134,8 @@ type Summary struct {
 	Requests  int            `json:"requests_verified"`
 	Older     int            `json:"requests_of_an_older_form"`
 	Replayed  int            `json:"requests_replayed"`
+	// Roots counts the roots that members recorded. Only a wrong one is an event.
+	Roots int `json:"roots_of_members,omitempty"`
 	// Unproven counts decisions of old releases that could not be run again to the end.
 	Unproven      int `json:"decisions_not_run_again,omitempty"`
 	Discrepancies int `json:"discrepancies_found"`

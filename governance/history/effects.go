@@ -54,6 +54,7 @@ var effectsOf = []struct {
 	{tables.ReplacementTable, (*entry).replacementEffect},
 	{tables.CertificateRenewal, single("rule for certificates that end")},
 	{tables.RenewalTable, (*entry).renewalEffect},
+	{tables.RootRecording, single("rule for the roots that members record")},
 	{tables.EndpointsTable, item("endpoint", false)},
 	{tables.ModulesTable, item("module", false)},
 	{tables.JSRuntimeOptions, single("JavaScript runtime options")},

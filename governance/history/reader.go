@@ -134,6 +134,7 @@ func (x *entry) read() {
 	req := x.request()
 	x.proposals(req)
 	x.acks()
+	x.witnessed()
 	x.effects()
 	if x.id.Seqno == 1 {
 		x.event.Kind, x.shown = Genesis, true

@@ -255,6 +255,21 @@ var table = []Action{
 	},
 
 	{
+		Name: "set_root_recording", Topic: Service,
+		About: "Let members record on the ledger how far they verified it",
+		title: "Record members' roots",
+		tells: "Lets members record on the ledger the roots that they verified, by the rule {}.",
+		Fields: []Field{
+			{Name: "every", Kind: Number, Least: 10, Most: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
+		},
+	},
+	{
+		Name: "remove_root_recording", Topic: Service, About: "Record no more roots of members",
+		title: "No roots of members",
+		tells: "Lets members record no more roots on the ledger.",
+	},
+
+	{
 		Name: "set_node_certificate_validity", Topic: Certificates,
 		About:  "Renew the certificate of one node",
 		title:  "Renew the certificate of node {node_id}",

@@ -22,6 +22,7 @@ var (
 	IntelTCB       = Rows[AcceptedTCB]{NodesIntelTCB}
 	ReplacingNodes = Cell[ReplacementRule]{NodesReplacement}
 	RenewingCerts  = Cell[RenewalRule]{CertificateRenewal}
+	RecordingRoots = Cell[RecordingRule]{RootRecording}
 
 	ConstitutionText = Cell[string]{Constitution}
 	Service          = Cell[ServiceInfo]{ServiceInfoTable}
@@ -56,6 +57,7 @@ var (
 	SecretOutdated   = Cell[bool]{SecretOutdatedTable}
 	Replaced         = Cell[Replacement]{ReplacementTable}
 	Renewed          = Cell[Renewal]{RenewalTable}
+	MemberRoots      = Rows[MemberRoot]{MemberRootsTable}
 	Endorsement      = Cell[IdentityEndorsement]{IdentityEndorsementTable}
 	LastRecoveryType = Cell[string]{LastRecoveryTypeTable}
 )

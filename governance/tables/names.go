@@ -43,6 +43,9 @@ const (
 	// CertificateRenewal is Concordat's own. Its row is the rule by which certificates that end are
 	// renewed without a vote.
 	CertificateRenewal = "public:ccf.gov.certificates.renewal"
+	// RootRecording is Concordat's own. Its row is the rule by which members record on the ledger
+	// the roots that they verified.
+	RootRecording = "public:ccf.gov.members.root_recording"
 
 	ProposalsTable        = "public:ccf.gov.proposals"
 	ProposalsInfoTable    = "public:ccf.gov.proposals_info"
@@ -95,6 +98,9 @@ const (
 	ReplacementTable = internal + "concordat.replacement"
 	// RenewalTable is Concordat's own. Its row is the newest use of the rule in CertificateRenewal.
 	RenewalTable = internal + "concordat.renewal"
+	// MemberRootsTable is Concordat's own. It has the newest root that each member recorded by the
+	// rule in RootRecording.
+	MemberRootsTable = internal + "concordat.member_roots"
 	// LostTreeTable is Concordat's own. It has the tree over all entries that were lost when the
 	// service was recovered from a snapshot alone, in the form of TreeTable. The ledger begins
 	// after it.

@@ -53,6 +53,7 @@ var All = []Table{
 	rowsOf[AcceptedTCB](NodesIntelTCB, Script),
 	cellOf[ReplacementRule](NodesReplacement, Script),
 	cellOf[RenewalRule](CertificateRenewal, Script),
+	cellOf[RecordingRule](RootRecording, Script),
 	raw(ProposalsTable),
 	rowsOf[ProposalInfo](ProposalsInfoTable, Script),
 	rowsOf[[]byte](CoseHistoryTable, Native),
@@ -85,6 +86,7 @@ var All = []Table{
 	cellOf[bool](SecretOutdatedTable, Native),
 	cellOf[Replacement](ReplacementTable, Native),
 	cellOf[Renewal](RenewalTable, Native),
+	rowsOf[MemberRoot](MemberRootsTable, Native),
 	rawCell(LostTreeTable),
 	raw(legacyInternalValues),
 }

@@ -261,8 +261,12 @@ func sessionLost(err error) bool {
 
 // Receipt waits for the receipt of a committed transaction and returns its JSON.
 func (c *Client) Receipt(ctx context.Context, id ledger.TxID) ([]byte, error) {
+	return c.receipt(ctx, "/app", id)
+}
+
+func (c *Client) receipt(ctx context.Context, actor string, id ledger.TxID) ([]byte, error) {
 	for {
-		a, err := c.Do(ctx, http.MethodGet, "/app/receipt?transaction_id="+id.String(), nil, nil)
+		a, err := c.Do(ctx, http.MethodGet, actor+"/receipt?transaction_id="+id.String(), nil, nil)
 		if err != nil {
 			return nil, err
 		}

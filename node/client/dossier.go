@@ -4,9 +4,11 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"net/http"
 	"regexp"
 
+	"concordat/ledger"
 	"concordat/ledger/keys"
 )
 
@@ -131,7 +133,7 @@ func NotThere(err error) bool {
 
 // plain matches a ballot that depends on nothing.
 var plain = regexp.MustCompile(
-	`^\s*export\s+function\s+vote\s*\([^)]*\)\s*\{\s*return\s+(true|false)\s*;?\s*\}\s*;?\s*$`)
+	`^(?:` + lossRemark + `\d+ on\n)?\s*export\s+function\s+vote\s*\([^)]*\)\s*\{\s*return\s+(true|false)\s*;?\s*\}\s*;?\s*$`)
 
 var words = map[bool]string{true: VoteYes, false: VoteNo}
 
@@ -140,6 +142,14 @@ const (
 	BallotYes = "export function vote(proposal, proposerId) { return true; }"
 	BallotNo  = "export function vote(proposal, proposerId) { return false; }"
 )
+
+// lossRemark begins a ballot whose member accepts that a recovery loses transactions.
+const lossRemark = "// accepts the loss of the transactions from "
+
+// AcceptingLoss returns a ballot that also says on the ledger which loss its member accepts.
+func AcceptingLoss(ballot string, from ledger.Seqno) string {
+	return fmt.Sprintf("%s%d on\n%s", lossRemark, from, ballot)
+}
 
 // ReadBallot returns what a ballot's text means: yes, no, or that it is a script. No text is none.
 func ReadBallot(source string) string {

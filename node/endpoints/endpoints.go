@@ -230,6 +230,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		seen.HiddenBy = s.compiled.HiddenBy
 		return seen
 	})
+	members.CheckRoots(cfg.Historical.SignedRoot)
 	members.ShowRefreshes(s.TokenKeys.Status)
 	return []frontend.Actor{
 		{Name: "node", Exempt: true, Endpoints: with(operator.Endpoints(cfg)), Info: frontend.Info{

@@ -25,6 +25,7 @@ type Handlers struct {
 	// none.
 	previews previews
 	look     func() preview.Nodes
+	signed   SignedRoots
 	turns    turns
 	floor    Floor
 	refusals refusals
@@ -62,6 +63,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 		write(digests+":ack", anyMember(cose.TypeAck), h.ackDigest),
 		write(recovery+"/members/{memberId}:recover",
 			active(cose.TypeRecoveryShare), h.submitShare),
+		write("/members/roots/{memberId}:record", active(cose.TypeRoot), h.recordRoot),
 
 		read(proposals, listProposals),
 		read(proposals+"/{proposalId}", getProposal),

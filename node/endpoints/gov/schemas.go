@@ -74,6 +74,7 @@ var schemas = object{
 	"Preview":      previewSchema,
 	"PreviewValue": previewValueSchema,
 	"Proposal":     proposalSchema,
+	"Root":         shape(object{"root": text, "service": text, "transaction_id": text}),
 	"ProposalHistory": shape(object{
 		"proposalId": id, "events": arrayOf(shape(object{
 			"what": text, "memberId?": id, "transactionId": text, "createdAt?": number,

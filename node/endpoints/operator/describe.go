@@ -219,6 +219,9 @@ var documented = map[string]frontend.Doc{
 	"GET /service/anchors": answers(object(members{
 		"groups": list(cosignedSchema), "mldsa_key?": text,
 	})),
+	"GET /service/edge": answers(object(members{
+		"index": count, "leaf": hash, "siblings": list(hash), "size": count,
+	}), query("seqno", true, count)),
 	"GET /service/previous_identity": answers(object(members{"previous_service_identity": text})),
 	"GET /service/configuration": {
 		Response: configurationSchema, Also: []frontend.AnswerDoc{{

@@ -2,7 +2,9 @@ package operator
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
+	"strconv"
 
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
@@ -17,7 +19,26 @@ func (h *handlers) service() []frontend.Endpoint {
 			h.getPreviousIdentity),
 		get("/service/configuration", frontend.ForwardNever, frontend.ReadOnly, h.getConfiguration),
 		get("/service/anchors", frontend.ForwardSometimes, frontend.ReadOnly, h.getAnchors),
+		get("/service/edge", frontend.ForwardNever, frontend.NoTx, h.getEdge),
 	}
+}
+
+// getEdge shows the edge of the Merkle tree at a committed transaction. Members ask a service that
+// is being recovered, to see which ledger it continues. It is beyond CCF.
+func (h *handlers) getEdge(c *frontend.Context) error {
+	text, _ := c.Query.Lookup("seqno")
+	seqno, err := strconv.ParseUint(text, 10, 64)
+	if err != nil {
+		return invalidQuery(http.StatusBadRequest, "The query parameter 'seqno' must be a number.")
+	}
+	if l := c.Ledger(); l == nil || seqno > l.Committed().Seqno {
+		return notFound(fmt.Sprintf("Transaction %d is not committed on this node.", seqno))
+	}
+	edge, err := h.Historical.Edge(c.Ctx, seqno)
+	if err != nil {
+		return notFound(fmt.Sprintf("This node lacks the ledger file with transaction %d.", seqno))
+	}
+	return c.JSON(edge)
 }
 
 // getAnchors shows the keys that verify co-signatures. It is beyond CCF.

@@ -1,0 +1,35 @@
+package gov
+
+import (
+	"context"
+	"net/http"
+
+	"concordat/governance"
+	"concordat/ledger"
+	"concordat/ledger/witness"
+	"concordat/node/http/frontend"
+)
+
+// SignedRoots returns what the service signed in a committed signature transaction.
+type SignedRoots func(ctx context.Context, id ledger.TxID) (witness.Statement, bool)
+
+// CheckRoots names where the roots that members record are looked up. Without it none is recorded.
+// Call it before Endpoints.
+func (h *Handlers) CheckRoots(signed SignedRoots) { h.signed = signed }
+
+func (h *Handlers) recordRoot(c *frontend.Context) error {
+	req := request(c)
+	err := governance.SamePathMember(c.Param("memberId"), req.MemberID)
+	if err == nil {
+		err = governance.RecordRoot(c.Tx(), req, func(id ledger.TxID) (witness.Statement, bool) {
+			if h.signed == nil {
+				return witness.Statement{}, false
+			}
+			return h.signed(c.Ctx, id)
+		})
+	}
+	if err != nil {
+		return failure(c, err)
+	}
+	return c.Raw(http.StatusNoContent, "", nil)
+}
