@@ -109,6 +109,9 @@ func (c *Console) try(ctx context.Context, d draft) (p *client.Preview, err erro
 }
 
 func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
+	if _, err := c.guard(ctx, ""); err != nil {
+		return nil, err
+	}
 	r, err := c.act(ctx, "propose "+about(d.Text), func() (*client.Proposal, error) {
 		return c.Service.Propose(ctx, c.Member, d.Text)
 	})
@@ -116,6 +119,15 @@ func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
 		r.Digest = digest(d.Text)
 	}
 	return r, err
+}
+
+// guard refuses to help a recovered service that lacks what the member's follower verified. It
+// returns the ballot to sign.
+func (c *Console) guard(ctx context.Context, ballot string) (string, error) {
+	if c.Guard == nil {
+		return ballot, nil
+	}
+	return c.Guard.Ballot(ctx, ballot)
 }
 
 // cast is a vote for the text that the page showed.
@@ -138,6 +150,9 @@ func (c *Console) vote(ctx context.Context, v cast) (*result, error) {
 	ballot, word := client.BallotNo, client.VoteNo
 	if v.Yes {
 		ballot, word = client.BallotYes, client.VoteYes
+	}
+	if ballot, err = c.guard(ctx, ballot); err != nil {
+		return nil, err
 	}
 	return c.act(ctx, fmt.Sprintf("vote %s on proposal %s %s", word, v.ID, about(text)),
 		func() (*client.Proposal, error) { return c.Service.Vote(ctx, c.Member, v.ID, ballot) })

@@ -12,6 +12,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/node/follow"
 	"concordat/node/pages"
 )
 
@@ -35,6 +36,8 @@ type Console struct {
 	// Place and Signer are flags that name the service and the member, for the commands that pages
 	// show. They have no secrets: key files are named, not read.
 	Place, Signer string
+	// Guard asks the memory of the member's follower before a vote or a proposal; nil for none.
+	Guard *follow.Guard
 	// Signing tells the terminal what will be signed. An error is the person's no.
 	Signing func(ctx context.Context, what string) error
 

@@ -17,6 +17,7 @@ import (
 type consoleFlags struct {
 	shell.Service
 	by      shell.Signer
+	memory  shell.Memory
 	confirm bool
 	port    int
 }
@@ -38,6 +39,7 @@ func (a app) consoleCmd() *cobra.Command {
 	f.Add(c, a.Env)
 	f.AddExpired(c)
 	f.by.Add(c)
+	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.confirm, "confirm", false, "ask in this terminal before anything is signed")
 	c.Flags().IntVar(&f.port, "port", 0, "port of the pages on 127.0.0.1; 0 takes a free one")
 	return c
@@ -62,6 +64,12 @@ func (a app) console(ctx context.Context, f *consoleFlags) error {
 		if c.Member, err = f.by.Member(&f.Service); err != nil {
 			return err
 		}
+	}
+	if c.Guard, err = f.memory.Guard(a.App, &f.Service, c.Service, ""); err != nil {
+		return err
+	}
+	if c.Guard != nil && c.Member != nil {
+		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID
 	}
 	c.Place = flagged("url", f.URL) + flagged("service-cert", f.Cert)
 	c.Signer = f.signer()

@@ -25,6 +25,7 @@ type memberFlags struct {
 	shell.Service
 	vaultFlags
 	by      shell.Signer
+	memory  shell.Memory // only for proposals and ballots
 	wait    bool
 	timeout time.Duration
 }
@@ -208,7 +209,7 @@ func (a app) proposeCmd() *cobra.Command {
 		},
 	}
 	f.add(c, a.Env)
-	f.addOwn(c)
+	f.addOwn(c, a.Env)
 	return shell.MakesID(c)
 }
 
@@ -218,7 +219,8 @@ type proposeFlags struct {
 }
 
 // addOwn declares the flags of commands that submit proposals.
-func (f *proposeFlags) addOwn(c *cobra.Command) {
+func (f *proposeFlags) addOwn(c *cobra.Command, env func(string) string) {
+	f.memory.Add(c, env)
 	c.Flags().BoolVar(&f.vote, "vote", false, "also vote for it: proposing alone is no vote")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what it would do instead of submitting it")
 	c.Flags().BoolVar(&f.unchecked, "unchecked", false,
@@ -274,12 +276,17 @@ func (a app) submit(ctx context.Context, f *proposeFlags, name string, text []by
 	}
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
+		// A constitution may accept a proposal without a ballot.
+		yes, err := a.guard(ctx, &f.memberFlags, service, m.ID, m, ballotYes)
+		if err != nil {
+			return nil, err
+		}
 		p, err := service.Propose(ctx, m, text)
 		if err != nil {
 			return nil, explain(err, name, text)
 		}
 		if f.vote && p.State == "Open" {
-			p, err = service.Vote(ctx, m, p.ID, ballotYes)
+			p, err = service.Vote(ctx, m, p.ID, yes)
 		}
 		return p, err
 	})
@@ -307,6 +314,7 @@ func (a app) voteCmd() *cobra.Command {
 		},
 	}
 	f.add(c, a.Env)
+	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
 	return shell.MakesID(c)
@@ -345,6 +353,10 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
+		text, err := a.guard(ctx, &f.memberFlags, service, m.ID, m, text)
+		if err != nil {
+			return nil, err
+		}
 		return service.Vote(ctx, m, id, text)
 	})
 }

@@ -45,7 +45,7 @@ func (a app) newCmd() *cobra.Command {
 	m.flags.AddExpired(c)
 	m.flags.addKeys(c)
 	m.flags.addPrepare(c)
-	m.flags.addOwn(c)
+	m.flags.addOwn(c, a.Env)
 	c.Flags().StringVar(&m.addTo, "add-to", "",
 		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
 	c.PersistentFlags().AddFlagSet(c.Flags())

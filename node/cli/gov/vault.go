@@ -111,6 +111,13 @@ func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
 	if err != nil {
 		return err
 	}
+	from, err := f.memory.From()
+	if err != nil {
+		return err
+	}
+	if from > 0 {
+		ballot = client.AcceptingLoss(ballot, from)
+	}
 	s, err := client.VoteSigning(member, id, ballot)
 	if err != nil {
 		return err
@@ -161,6 +168,9 @@ func (a app) finishProposal(ctx context.Context, f *memberFlags, kind string) er
 	}
 	if f.wait {
 		service.LearnNodes(ctx)
+	}
+	if err := a.guardPrepared(ctx, f, service, prepared); err != nil {
+		return err
 	}
 	answer, err := service.Finish(ctx, prepared, signature)
 	if err != nil {

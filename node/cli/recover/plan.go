@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -15,13 +16,14 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/cli/shell"
 	"concordat/node/credential"
+	"concordat/node/follow"
 	"concordat/node/recovery/plan"
 )
 
 type planFlags struct {
-	serviceCert, atLeast string
-	archives, snapshots  []string
-	nodes                bool
+	serviceCert                  string
+	atLeast, archives, snapshots []string
+	nodes                        bool
 }
 
 func (a app) planCmd() *cobra.Command {
@@ -47,8 +49,8 @@ func (a app) planCmd() *cobra.Command {
 func (f *planFlags) add(c *cobra.Command) {
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that is to be recovered")
-	c.Flags().StringVar(&f.atLeast, "at-least", "",
-		"id of a transaction known to be committed, of a receipt for instance")
+	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
+		"what is known to be committed: a transaction's id, a follower's folder or root file, or a shared folder of roots; may be repeated")
 	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
 		"take a copy that only a node signed last, as CCF wrote it before version 6")
 	c.Flags().StringArrayVar(&f.archives, "archive", nil,
@@ -59,9 +61,9 @@ func (f *planFlags) add(c *cobra.Command) {
 
 func (f *planFlags) options() (o plan.Options, err error) {
 	o = plan.Options{Archives: f.archives, Snapshots: f.snapshots, NodeSignatures: f.nodes}
-	if f.atLeast != "" {
-		if o.AtLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
-			return o, shell.Usage("--at-least %q: %w", f.atLeast, err)
+	for _, known := range f.atLeast {
+		if err := addKnown(&o, known); err != nil {
+			return o, err
 		}
 	}
 	if f.serviceCert == "" {
@@ -76,6 +78,25 @@ func (f *planFlags) options() (o plan.Options, err error) {
 	}
 	o.ServiceText = string(text)
 	return o, nil
+}
+
+// addKnown adds a value of --at-least. Of several ids the highest counts.
+func addKnown(o *plan.Options, known string) error {
+	if id, err := ledger.ParseTxID(known); err == nil || known == "" {
+		if id.Seqno > o.AtLeast.Seqno {
+			o.AtLeast = id
+		}
+		return nil
+	}
+	if _, err := os.Stat(known); err != nil {
+		return shell.Usage("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
+	}
+	roots, err := follow.RootsAt(known)
+	if err != nil {
+		return fmt.Errorf("--at-least: %w", err)
+	}
+	o.Roots = append(o.Roots, roots...)
+	return nil
 }
 
 // errNoPlan follows a plan that must not be carried out as it is.

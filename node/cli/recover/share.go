@@ -34,6 +34,7 @@ type shareFlags struct {
 	timeout                       time.Duration
 	pin                           string
 	policy                        attest.Policy
+	memory                        shell.Memory
 }
 
 // commitLimit is how long a command waits for commit by default.
@@ -51,10 +52,12 @@ func (a app) shareCmd() *cobra.Command {
 			"file that `concordat attest verify --pin` wrote before the disaster. The share is then sent only if every node with\n" +
 			"the secrets of the recovery, removed nodes too, proves that it runs that code. Nodes that members trust later get the\n" +
 			"secrets too.\n\n" +
+			"A service that does not prove that it continues the ledger as your follower verified it gets no share. The refusal\n" +
+			"names the missing transactions; --accept-loss gives them up.\n\n" +
 			"If the recovery key cannot leave its vault, open the share there (RSA-OAEP with SHA-256), and name the result with\n" +
 			"--share.\n\n" +
 			"--dry-run opens the share and submits nothing. It works at any time, and shows whether this is the right recovery key.\n" +
-			"Exit code 3: the service takes no shares now. Exit code 4: the share does not fit.",
+			"Exit code 3: the service takes no shares now. Exit code 4: the share does not fit, or transactions are missing.",
 		Example: "  concordat recover submit-share --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem\n" +
 			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
 		Args: shell.ExactArgs(0, "no arguments"),
@@ -70,6 +73,7 @@ func (a app) shareCmd() *cobra.Command {
 	c.Flags().StringVar(&f.pin, "pin", "",
 		"file that says which code all nodes must run; the certificate in it does not count, since a recovered service has a new one")
 	f.policy.Add(c)
+	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
 	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
 	c.Flags().DurationVar(&f.timeout, "timeout", commitLimit,
@@ -161,6 +165,9 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 	if err := takesShares(info.Status); err != nil && !f.dryRun {
 		return err
 	}
+	if err := a.guard(ctx, f, service, info, id, m); err != nil {
+		return err
+	}
 	dealt, err := service.EncryptedShare(ctx, id)
 	if err != nil {
 		return noShare(err, id)
@@ -180,6 +187,18 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 		return a.Print(out, out.write)
 	}
 	return a.handIn(ctx, f, service, m, plain, out)
+}
+
+// guard asks the memory of the member's follower, before the share is opened.
+func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
+	info *client.ServiceInfo, id string, m *client.Member) error {
+	g, err := f.memory.Guard(a.App, &f.Service, service, id)
+	if err != nil || g == nil || f.check {
+		return err
+	}
+	g.Member, g.DryRun = m, f.dryRun
+	_, err = g.Check(ctx, info)
+	return shell.Guarded(err)
 }
 
 // member returns the member whose share it is. If nothing is signed, only the certificate is

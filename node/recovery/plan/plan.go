@@ -16,6 +16,8 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/witness"
 )
 
 // Options has what the operator knows besides the copies.
@@ -30,6 +32,8 @@ type Options struct {
 	Snapshots []string
 	// AtLeast, unless zero, is a transaction that was surely committed, as a receipt shows.
 	AtLeast ledger.TxID
+	// Roots are what followers verified. The best copy must have each.
+	Roots []*witness.Root
 	// NodeSignatures accepts a copy whose last signature is by a node alone, as in CCF before 6.
 	NodeSignatures bool
 	// Progress, if set, is called now and then with the copy that is read and the last seqno.
@@ -140,6 +144,9 @@ func (p *Plan) warn(o *Options) {
 	if o.AtLeast != (ledger.TxID{}) && !b.holds(o.AtLeast) {
 		p.alarm("%s was committed, and the best copy does not hold it under a signature: look for a copy that does", o.AtLeast)
 	}
+	for _, r := range o.Roots {
+		p.warnOfRoot(b, r)
+	}
 	if b.Alone {
 		p.alarm("%s has no ledger: a recovery continues from the snapshot of %d, and everything after it is lost, with the history before it: look for any copy of the ledger; if there is none, recover from this snapshot", b.Dir, b.LastSigned.Seqno)
 	}
@@ -151,6 +158,25 @@ func (p *Plan) warn(o *Options) {
 	}
 	if b.needsSnapshot() && b.newestSnapshot() == nil {
 		p.alarm("the best copy begins with %d and there is no usable snapshot to begin from: bring the files from 1 on, or a snapshot of %d or later", b.First, b.First-1)
+	}
+}
+
+// warnOfRoot holds the best copy against what a follower verified.
+func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
+	who := "a follower"
+	if r.Member != "" {
+		who = fmt.Sprintf("member %.8s", r.Member)
+	}
+	on, err := r.On(witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
+		return c.files.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
+	}))
+	switch {
+	case r.ID.Seqno > c.LastSigned.Seqno:
+		p.alarm("%s verified the ledger up to %s, and the best copy lacks the transactions from %d on: take that follower's copy, or members have to accept the loss", who, r.ID, c.LastSigned.Seqno+1)
+	case err != nil:
+		p.alarm("%s verified the ledger up to %s, and the best copy lacks the file to compare with: bring it (--archive)", who, r.ID)
+	case !on:
+		p.alarm("%s verified the ledger up to %s, and the best copy has another history: take that follower's copy", who, r.ID)
 	}
 }
 

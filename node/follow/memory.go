@@ -1,0 +1,273 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"syscall"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/merkle"
+	"concordat/ledger/witness"
+	"concordat/node/backup"
+)
+
+// Names in a follower's folder. Only a Watcher writes the root, forks and status; only a Guard
+// writes losses. So they need no lock.
+const (
+	memoryFolder = "memory"
+	memoryRoot   = "root.json"
+	memoryStatus = "status.json"
+	memoryForks  = "forks"
+	memoryLosses = "losses"
+)
+
+// Memory is where an organisation keeps how far it has seen the ledger.
+type Memory struct {
+	dir, root string // folder, and the name of the root's file in it
+	ledger    string // folder of the follower's copy, "" for none
+}
+
+// MemoryIn returns the memory in a follower's folder.
+func MemoryIn(dir string) *Memory {
+	return &Memory{filepath.Join(dir, memoryFolder), memoryRoot, filepath.Join(dir, "ledger")}
+}
+
+// MemoryAt returns the memory that a person names: a follower's folder, or the file of a root.
+func MemoryAt(path string) (*Memory, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		return MemoryIn(path), nil
+	}
+	return &Memory{dir: filepath.Dir(path), root: filepath.Base(path)}, nil
+}
+
+// File returns the path of the root.
+func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
+
+// Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
+func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
+
+// ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
+func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
+	text, err := readSmall(path)
+	if err != nil {
+		return nil, err
+	}
+	v, err := parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return v, nil
+}
+
+// readSmall reads one byte more of a file than parsers take. It does not wait for a pipe.
+func readSmall(path string) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, fmt.Errorf("%s is not a file", path))
+	}
+	return io.ReadAll(io.LimitReader(f, witness.MaxFile+1))
+}
+
+// replaceFile writes a file durably. A reader finds the old or the new content, whole.
+func replaceFile(dir, name string, content []byte) error {
+	return backup.Dir(dir).Replace(context.Background(), name, content)
+}
+
+// Losses reads the losses that the organisation accepted, the oldest first.
+func (m *Memory) Losses() (list []*witness.Loss, err error) {
+	files, err := folderFiles(filepath.Join(m.dir, memoryLosses), 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, file := range files {
+		l, err := ReadChecked(file, witness.ParseLoss)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, l)
+	}
+	slices.SortFunc(list, func(a, b *witness.Loss) int { return cmp.Compare(a.At, b.At) })
+	return list, err
+}
+
+// accepted returns the loss with which a service may go on without the end of a root, or nil.
+func accepted(losses []*witness.Loss, r *witness.Root, service string) *witness.Loss {
+	for _, l := range losses {
+		if l.Service == service && l.Of == r.Service && l.To >= r.ID.Seqno {
+			return l
+		}
+	}
+	return nil
+}
+
+// accept records a loss, and returns its file.
+func (m *Memory) accept(l *witness.Loss) (string, error) {
+	name := filepath.Join(memoryLosses, l.Service+".json")
+	return filepath.Join(m.dir, name), replaceFile(m.dir, name, l.Marshal())
+}
+
+// AcceptsLoss reports whether the organisation accepted that a service goes on without the
+// transactions from a seqno on. It is for Options.AcceptsLoss.
+func (m *Memory) AcceptsLoss(service string, from ledger.Seqno) bool {
+	r, errRoot := m.Root()
+	losses, err := m.Losses()
+	if errRoot != nil || err != nil {
+		return false
+	}
+	l := accepted(losses, r, service)
+	return l != nil && l.From <= from
+}
+
+// errNoCopy: the memory is a root alone.
+var errNoCopy = errors.New("the follower's copy of the ledger is not here")
+
+// Walk reads the follower's copy, as it is at the first call.
+func (m *Memory) Walk() witness.Walk {
+	open := sync.OnceValues(func() (*chunk.Dir, error) {
+		if m.ledger == "" {
+			return nil, errNoCopy
+		}
+		return chunk.OpenDir(m.ledger)
+	})
+	return func(from ledger.Seqno, f func(*ledger.Entry) error) error {
+		files, err := open()
+		if err != nil {
+			return err
+		}
+		return files.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
+	}
+}
+
+// Edges returns the edges of the follower's copy.
+func (m *Memory) Edges() merkle.Edges { return witness.EdgesOf(m.Walk()) }
+
+// maxFolderFiles bounds the names that are read of one folder, and the files found in all.
+const maxFolderFiles = 1024
+
+// folderFiles returns the JSON files in a folder, and in its folders down to a depth. With an error
+// it returns those that it found.
+func folderFiles(dir string, depth int) (files []string, err error) {
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, err := f.ReadDir(maxFolderFiles + 1)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name()); {
+		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
+		case e.IsDir() && depth > 0:
+			below, errBelow := folderFiles(path, depth-1)
+			files, err = append(files, below...), cmp.Or(err, errBelow)
+		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
+			files = append(files, path)
+		}
+	}
+	if max(len(entries), len(files)) > maxFolderFiles {
+		err = fmt.Errorf("%s has more than %d files: not all are read", dir, maxFolderFiles)
+	}
+	slices.Sort(files)
+	return files, err
+}
+
+// RootsAt reads the roots at a place that a person names: the file of one, a follower's folder, or
+// a folder in which followers exchange theirs.
+func RootsAt(path string) (roots []*witness.Root, err error) {
+	m, err := MemoryAt(path)
+	if err != nil {
+		return nil, err
+	}
+	files := []string{m.File()}
+	if _, err := os.Stat(m.File()); errors.Is(err, fs.ErrNotExist) {
+		if files, err = folderFiles(path, 1); err != nil {
+			return nil, err
+		}
+	}
+	for _, file := range files {
+		if strings.HasPrefix(filepath.Base(file), forkPrefix) && file != path {
+			continue
+		}
+		r, err := ReadChecked(file, witness.Parse)
+		if err != nil {
+			return nil, err
+		}
+		roots = append(roots, r)
+	}
+	if len(roots) == 0 {
+		return nil, fmt.Errorf("%s has no root", path)
+	}
+	return roots, nil
+}
+
+// forkPrefix begins the names of proofs.
+const forkPrefix = "fork-"
+
+// Places is the folder in which followers note where their memories are, so that a member's
+// commands find them unasked. "" is none.
+type Places string
+
+// Note records that a follower's folder is a member's.
+func (p Places) Note(member, dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil || p == "" {
+		return err
+	}
+	name := fmt.Sprintf("%.8x.json", sha256.Sum256([]byte(dir)))
+	return replaceFile(filepath.Join(string(p), member), name, placeText(dir))
+}
+
+// Of returns the folders of a member's followers. One that is gone is an error, because it may be
+// a disk that is not mounted.
+func (p Places) Of(member string) (dirs []string, err error) {
+	if p == "" {
+		return nil, nil
+	}
+	notes, err := folderFiles(filepath.Join(string(p), member), 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, note := range notes {
+		dir, err := ReadChecked(note, parsePlace)
+		if err == nil {
+			_, err = os.Stat(MemoryIn(*dir).File())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the memory of your follower: %w: bring it back, or name another with --memory, or remove %s", err, note)
+		}
+		dirs = append(dirs, *dir)
+	}
+	return dirs, err
+}
+
+func placeText(dir string) []byte {
+	text, _ := json.Marshal(dir) // a text cannot fail
+	return append(text, '\n')
+}
+
+func parsePlace(text []byte) (dir *string, err error) {
+	dir = new(string)
+	return dir, json.Unmarshal(text, dir)
+}
