@@ -1,6 +1,7 @@
 package alert
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -40,7 +41,7 @@ func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
 }
 
 func (n *Nodes) add(e *Evidence, format tables.QuoteFormat) {
-	n.Code[strings.TrimSpace(e.Measurement+" "+e.HostData)] = e.Node
+	n.Code[cmp.Or(strings.TrimSpace(e.Measurement+" "+e.HostData), "unknown")] = e.Node
 	if format == tables.QuoteVirtual {
 		n.Flaws["virtual"] = fmt.Sprintf("node %.8s runs without an enclave", e.Node)
 	}

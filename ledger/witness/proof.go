@@ -98,6 +98,11 @@ func (t *Trust) Knows(r *Root) bool {
 	return slices.Contains(t.Services, r.Service) || t.member(r.Member)
 }
 
+// GaveUp reports whether the reader accepted the loss of a root.
+func (t *Trust) GaveUp(r *Root) bool {
+	return slices.ContainsFunc(t.Accepted, func(l *Loss) bool { return l.drops(r) })
+}
+
 func (t *Trust) member(id string) bool { return id != "" && slices.Contains(t.Members, id) }
 
 // Finding is the meaning of a proof.

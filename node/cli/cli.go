@@ -172,7 +172,7 @@ func (a *app) root() *cobra.Command {
 		a.appCmd(), a.callCmd(), a.ledgerCmd(), browse.Explore(a.App), a.receiptCmd(),
 		snapshotCommand(a.App), recover.Backup(a.App), recover.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
-		operate.UpgradeCommand(a.App), recover.Follow(a.App), a.versionCmd(),
+		operate.UpgradeCommand(a.App), recover.Follow(a.App), recover.Roots(a.App), a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
 	return root

@@ -63,6 +63,7 @@ func (c *Console) Calls() map[string]pages.Call {
 		"actions":   bare(c.actions),
 		"people":    bare(c.people),
 		"nodes":     bare(c.nodes),
+		"followers": bare(c.followers),
 		"plots":     bare(c.plots),
 	}
 }

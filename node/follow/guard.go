@@ -36,8 +36,11 @@ type Guard struct {
 	Say func(text string)
 }
 
-// Memories returns the memories that the guard asks.
+// Memories returns the memories that the guard asks. A nil guard has none.
 func (g *Guard) Memories() (list []*Memory, err error) {
+	if g == nil {
+		return nil, nil
+	}
 	paths := []string{g.Memory}
 	if g.Memory == "" {
 		if paths, err = g.Places.Of(g.MemberID); err != nil {

@@ -43,6 +43,8 @@ type followFlags struct {
 	listen, tokenFile string
 	hooks             []string
 	hookSecret        string
+
+	watch watchFlags
 }
 
 // Follow returns `concordat follow`.
@@ -58,6 +60,9 @@ func Follow(of *shell.App) *cobra.Command {
 			"command again to continue. It follows a recovered service if members opened it, and if it has all that was verified.\n\n" +
 			"The feed has a line of JSON for each committed transaction. It goes to a file or standard output (--feed), to\n" +
 			"webhooks (--webhook), and to programs of this machine as Server-Sent Events (--listen, GET /feed).\n\n" +
+			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
+			"a recovered service that lacks it. With --roots, followers compare their roots and prove forks. Alerts go to the log,\n" +
+			"to `concordat follow status`, and to GET /metrics at --listen.\n\n" +
 			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
 			"and 3 that a source was not read to its end.",
 		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --to copy --feed -\n" +
@@ -70,6 +75,8 @@ func Follow(of *shell.App) *cobra.Command {
 		},
 	}
 	f.add(c)
+	f.watch.add(c)
+	c.AddCommand(a.statusCmd())
 	return c
 }
 
@@ -298,6 +305,15 @@ func (a app) follow(ctx context.Context, f *followFlags, files credential.Reader
 	if err != nil {
 		return err
 	}
+	watching, err := a.watchOptions(&f.watch, files)
+	if err != nil {
+		return err
+	}
+	watcher, err := follow.NewWatcher(f.dir, watching)
+	if err != nil {
+		return followCode(err)
+	}
+	o.AcceptsLoss, tasks = follow.MemoryIn(f.dir).AcceptsLoss, append(tasks, watcher.Run)
 	l, token, err := f.listener()
 	if err != nil {
 		return err
@@ -306,7 +322,7 @@ func (a app) follow(ctx context.Context, f *followFlags, files credential.Reader
 		defer l.Close()
 		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
 			o.Log.Info("serving the feed", "url", "http://"+l.Addr().String()+"/feed")
-			return follow.Serve(ctx, l, of.Routes(token))
+			return follow.Serve(ctx, l, watcher.Handle(of.Routes(token)))
 		})
 	}
 	scripts := replay.New()

@@ -2,6 +2,7 @@
 // The frame of the console: who is here, which service this is, and the pages.
 
 import { Act, Fault, Notice, Text, begin, html, useCall, useRoute } from "./shared/ui.js";
+import { Alarm, Followers } from "./follower.js";
 import { New } from "./new.js";
 import { Nodes } from "./nodes.js";
 import { People } from "./people.js";
@@ -14,11 +15,13 @@ const pages = {
   new: { title: "New proposal", page: New },
   people: { title: "Members and users", page: People },
   nodes: { title: "Nodes", page: Nodes },
+  follower: { title: "Follower", page: Followers },
 };
 
 function Console() {
   const [name, id] = useRoute();
   const service = useCall("service", null, 30);
+  const followers = useCall("followers", null, 10);
   const me = service.data?.me;
   const Page = name === "proposals" ? Proposal : (pages[name] ?? pages[""]).page;
   return html`<div>
@@ -40,6 +43,7 @@ function Console() {
     </header>
     <main>
       <${Vault} />
+      ${Page !== Followers && html`<${Alarm} of=${followers.data} />`}
       ${service.data?.virtual && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
       ${service.data && service.data.status !== "Open" && html`<${Notice}>The service is ${service.data.status}: it does not serve users yet.<//>`}
       ${
@@ -53,7 +57,7 @@ function Console() {
         >`
       }
       <${Fault} text=${service.error} />
-      ${service.data && html`<${Page} key=${name + id} id=${id} me=${me} service=${service.data} />`}
+      ${(service.data || Page === Followers) && html`<${Page} key=${name + id} id=${id} me=${me} service=${service.data} />`}
     </main>
   </div>`;
 }

@@ -1,0 +1,359 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"concordat/governance/alert"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/merkle"
+	"concordat/ledger/plain"
+	"concordat/ledger/witness"
+)
+
+// Standings of another follower's root, beside the findings of package witness.
+const (
+	Agrees     witness.Finding = "agrees"
+	Ahead      witness.Finding = "ahead" // the other side can compare
+	Unreadable witness.Finding = "unreadable"
+)
+
+// Peer is what a file of another follower showed.
+type Peer struct {
+	From   string `json:"from"`
+	Member string `json:"member_id,omitempty"`
+	Root   string `json:"transaction_id,omitempty"`
+	witness.Verdict
+	// Proof is the file with the proof of a fork.
+	Proof string `json:"proof,omitempty"`
+
+	seqno ledger.Seqno // of a root of the same service that is ahead
+	proof *witness.Proof
+	alert bool
+}
+
+// Confront compares a memory's root with another one. edges are those of its ledger.
+func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*Peer, error) {
+	p := &Peer{Member: other.Member, Root: other.ID.String()}
+	say := func(f witness.Finding, text string) (*Peer, error) {
+		p.Verdict = witness.Verdict{Finding: f, Text: text}
+		return p, nil
+	}
+	if !t.Knows(other) {
+		return say(witness.Stranger, "neither this service nor a known member signed it")
+	}
+	if other.ID.Seqno <= own.ID.Seqno { // one read, where a proof takes many
+		if on, err := other.On(edges); err == nil && on {
+			return say(Agrees, "it is on this ledger")
+		}
+	}
+	proof, err := own.Compare(other, edges)
+	switch {
+	case errors.Is(err, witness.ErrAhead) && other.Service == own.Service:
+		p.seqno = other.ID.Seqno
+		return say(Ahead, "it is further than this follower")
+	case errors.Is(err, witness.ErrAhead):
+		p.alert = other.Ledger() == own.Ledger() && !t.GaveUp(other)
+		return say(Ahead, fmt.Sprintf("it is further, and of another service (%.8s): its follower can compare the two", other.Service))
+	case err != nil:
+		return nil, err
+	case proof == nil:
+		return say(Agrees, "it is on this ledger")
+	}
+	return p.judge(proof, t), nil
+}
+
+// judge says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
+// organisation that accepted it.
+func (p *Peer) judge(proof *witness.Proof, t *witness.Trust) *Peer {
+	p.Verdict = proof.Judge(t)
+	switch p.Finding {
+	case witness.Fork:
+		p.proof, p.alert = proof, true
+	case witness.Uncommitted:
+		p.alert = true
+	case witness.Lost:
+		p.alert = !slices.Contains(t.Accepted, p.Loss)
+	}
+	return p
+}
+
+// Evidence returns the content of the file that proves a fork, nil if there is none.
+func (p *Peer) Evidence() []byte {
+	if p.proof == nil {
+		return nil
+	}
+	return p.proof.Marshal()
+}
+
+// comparison is the result of one exchange.
+type comparison struct {
+	peers  []*Peer
+	alerts []alert.Alert
+	ahead  ledger.Seqno // the furthest root of this service
+}
+
+// exchange gives the memory to other followers, and compares theirs.
+type exchange struct {
+	*Watcher
+	given map[string]*witness.Root // by folder
+	files map[string]*received     // of the last step, by place
+}
+
+// received is the content of a file of somebody else: a root, a proof, or an error.
+type received struct {
+	sum   ledger.Digest
+	root  *witness.Root
+	proof *witness.Proof
+	err   error
+	// agreed is set once the root is found on the ledger of service under, which then has it for ever.
+	agreed *Peer
+	under  string
+}
+
+// maxPeers bounds the rows of a status.
+const maxPeers = 100
+
+func (x *exchange) step(ctx context.Context) {
+	own := x.root.Load()
+	if own == nil {
+		return
+	}
+	c := &comparison{}
+	files := x.gather(ctx, own, c)
+	if ctx.Err() != nil {
+		return
+	}
+	trust := x.trust(own, files)
+	for _, from := range slices.Sorted(maps.Keys(files)) {
+		if p := x.compare(own, from, files[from], trust); p != nil {
+			x.note(c, p, own, trust)
+		}
+	}
+	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return rank(a) - rank(b) })
+	c.peers, x.files = c.peers[:min(len(c.peers), maxPeers)], files
+	x.compared.Store(c)
+}
+
+// rank puts the files of strangers last.
+func rank(p *Peer) int {
+	if p.Finding == witness.Stranger || p.Finding == Unreadable {
+		return 1
+	}
+	return 0
+}
+
+func (c *comparison) trouble(place string, err error) {
+	if err != nil {
+		c.alerts = append(c.alerts, alert.New(alert.Trouble, place, "roots at %s: %v", place, err))
+	}
+}
+
+// gather gives the own root, and reads those of all places and the proofs that were kept.
+func (x *exchange) gather(ctx context.Context, own *witness.Root, c *comparison) map[string]*received {
+	files := map[string]*received{}
+	read := func(dir string) error {
+		list, err := folderFiles(dir, 1)
+		for _, file := range list {
+			if filepath.Dir(file) != filepath.Join(dir, own.Member) || own.Member == "" {
+				files[file] = x.parse(file, func() ([]byte, error) { return readSmall(file) })
+			}
+		}
+		return err
+	}
+	forks := filepath.Join(x.memory.dir, memoryForks)
+	if err := read(forks); !errors.Is(err, fs.ErrNotExist) {
+		c.trouble(forks, err)
+	}
+	for _, place := range x.o.Exchanges {
+		if u, err := url.Parse(place); err == nil && u.Host != "" {
+			name := u.Scheme + "://" + u.Host + u.Path // the rest may be a secret
+			files[name] = x.parse(name, func() ([]byte, error) { return fetchRoot(ctx, place) })
+			c.trouble(name, files[name].err)
+			continue
+		}
+		c.trouble(place, errors.Join(x.give(place, own), read(place)))
+	}
+	return files
+}
+
+// give writes a signed root into the member's own folder below a shared one.
+func (x *exchange) give(shared string, own *witness.Root) error {
+	if own.Member == "" {
+		return nil
+	}
+	dir := filepath.Join(shared, own.Member)
+	if _, err := os.Stat(filepath.Join(dir, memoryRoot)); err == nil && x.given[shared] == own {
+		return nil
+	}
+	if _, err := os.Stat(shared); err != nil { // a new one would be shared with no one
+		return err
+	}
+	err := replaceFile(dir, memoryRoot, own.Marshal())
+	if err == nil {
+		x.given[shared] = own
+	}
+	return err
+}
+
+// parse reads a file, and checks it unless it is as it was.
+func (x *exchange) parse(from string, read func() ([]byte, error)) *received {
+	text, err := read()
+	if err != nil {
+		return &received{err: err}
+	}
+	sum := sha256.Sum256(text)
+	if old := x.files[from]; old != nil && old.sum == sum {
+		return old
+	}
+	r := &received{sum: sum}
+	if strings.HasPrefix(filepath.Base(from), forkPrefix) {
+		r.proof, r.err = witness.ParseProof(text)
+	} else {
+		r.root, r.err = witness.Parse(text)
+	}
+	return r
+}
+
+// fetchRoot reads a root over HTTP. It follows no redirection, so that another organisation cannot
+// point this follower at addresses in its own network.
+func fetchRoot(ctx context.Context, address string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, errors.New("it is no address")
+	}
+	c := http.Client{
+		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+	}
+	answer, err := c.Do(req)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err) // without the address
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("it answered %d", answer.StatusCode)
+	}
+	return io.ReadAll(io.LimitReader(answer.Body, witness.MaxFile+1))
+}
+
+// trust returns what the verified ledger and the memory say about services, members and losses.
+func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness.Trust {
+	t := TrustOf(own)
+	x.f.State(func(tx *kv.Tx) {
+		tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
+			if m.Status == tables.MemberActive {
+				t.Members = append(t.Members, id)
+			}
+		})
+		if cert, ok, _ := tables.PreviousIdentity.Get(tx); ok {
+			t.Services = append(t.Services, keyID([]byte(cert)))
+		}
+	})
+	for _, r := range files {
+		if r.root != nil {
+			t.Losses = append(t.Losses, r.root.Losses()...)
+		}
+	}
+	return t
+}
+
+// TrustOf returns what an organisation knows by its own root.
+func TrustOf(own *witness.Root) *witness.Trust {
+	t := &witness.Trust{
+		Services: []string{own.Service}, Members: []string{own.Member}, Accepted: own.Losses(),
+	}
+	for _, l := range own.Losses() {
+		t.Services = append(t.Services, l.Of)
+	}
+	return t
+}
+
+// compare returns what a file shows, nil if the copy cannot tell just now.
+func (x *exchange) compare(own *witness.Root, from string, r *received, t *witness.Trust) *Peer {
+	p := &Peer{}
+	switch {
+	case r.err != nil:
+		p.Verdict = witness.Verdict{Finding: Unreadable, Text: plain.Line(fmt.Sprintf("%.200v", r.err))}
+	case r.proof != nil:
+		p.judge(r.proof, t)
+	case r.agreed != nil && r.under == own.Service:
+		return r.agreed
+	default:
+		var err error
+		if p, err = Confront(own, r.root, x.edges(), t); err != nil {
+			return nil
+		}
+		if p.Finding == Agrees {
+			r.agreed, r.under = p, own.Service
+		}
+	}
+	p.From = plain.Line(from)
+	return p
+}
+
+// note adds a peer to the comparison, and keeps the proof of a fork.
+func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Trust) {
+	c.ahead = max(c.ahead, p.seqno)
+	if p.proof == nil {
+		kind := alert.OtherRoot
+		if p.Loss != nil && p.Loss.Of == own.Service { // others gave up what this follower has
+			kind = alert.TurnedBack
+		}
+		if c.peers = append(c.peers, p); p.alert {
+			c.alerts = append(c.alerts, alert.New(kind, p.Member, "%s: %s", p.From, p.Text))
+		}
+		return
+	}
+	name := proofName(p.proof, t)
+	dirs := []string{filepath.Join(x.memory.dir, memoryForks)}
+	for shared := range x.given {
+		dirs = append(dirs, filepath.Join(shared, own.Member))
+	}
+	p.Proof = filepath.Join(dirs[0], name)
+	for _, dir := range dirs {
+		c.trouble(dir, keepProof(dir, name, p.proof, t))
+	}
+	if p.From != plain.Line(p.Proof) {
+		c.peers = append(c.peers, p)
+	}
+	c.alerts = append(c.alerts, alert.New(alert.Fork, name,
+		"FORK: %s. The proof is %s: keep it, and tell the other members", p.Text, p.Proof))
+}
+
+// proofName returns the name of a proof's file. There is one for each pair of members, so that
+// others cannot fill the disk.
+func proofName(p *witness.Proof, t *witness.Trust) string {
+	pair := []string{"service", "service"}
+	for i, r := range []*witness.Root{p.Short, p.Long} {
+		if r.Member != "" && slices.Contains(t.Members, r.Member) {
+			pair[i] = r.Member[:8]
+		}
+	}
+	slices.Sort(pair)
+	return forkPrefix + strings.Join(pair, "-") + ".json"
+}
+
+// keepProof writes a proof, unless the file has one that still holds.
+func keepProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
+	old, err := ReadChecked(filepath.Join(dir, name), witness.ParseProof)
+	if err == nil && old.Judge(t).Finding == witness.Fork {
+		return nil
+	}
+	return replaceFile(dir, name, p.Marshal())
+}
