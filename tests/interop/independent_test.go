@@ -128,6 +128,14 @@ func keep(t *testing.T, s *drill.Service, n *drill.Node) (dir string) {
 	return dir
 }
 
+func TestTheProofOfAForkIsCheckedByItsPageAlone(t *testing.T) {
+	root := fixture.Root(t)
+	out, err := exec.CommandContext(t.Context(), python(t), "-B",
+		filepath.Join(root, "tests", "interop", "independent", "fork.py"),
+		filepath.Join(root, "ledger", "witness", "testdata", "fork.json")).CombinedOutput()
+	fixture.Equal(t, string(out), "a fork before 7\n", err)
+}
+
 // judge checks that the verifier accepts some files, and returns its output.
 func judge(t *testing.T, args ...string) string {
 	t.Helper()
