@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -73,6 +74,9 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 		return fault(Lies, "it sent more than %d bytes of governance that no trusted service signed; if that is right, raise --max-unsigned", v.o.MaxUnsigned)
 	}
 	s.head, s.why = signatureIn(&step[len(step)-1]), v.vouched(at)
+	if s.why != nil && at.Belongs(v.o.ServiceCert, true) == nil && !at.Recovers() {
+		s.why = fmt.Errorf("%w; --accept-node-signatures accepts that", s.why)
+	}
 	s.found = s.why == nil || s.voted && s.wrong == "" && !at.Recovers() &&
 		!v.knows(at.ServiceCert()) && at.Belongs(at.ServiceCert(), v.o.NodeSignatures) == nil
 	if (s.found || s.walked >= wayBytes) && len(s.way) < maxWaypoints {

@@ -8,6 +8,7 @@
 //	go run ./tests/bench -peers [-nodes 3] [-only SYSTEM]
 //	go run ./tests/bench -growth 100000
 //	go run ./tests/bench -join 1000000
+//	go run ./tests/bench -follow 20000
 //
 // All take -rounds and -seconds. Run make bench-peers before -peers: it builds the other systems.
 //
@@ -23,6 +24,7 @@ import (
 	"slices"
 	"time"
 
+	"concordat/node/cli"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/peers"
 )
@@ -30,6 +32,9 @@ import (
 func main() {
 	if len(os.Args) == 4 && os.Args[1] == "node" && os.Args[2] == "--config" { // as in a sandbox
 		exit(app.Serve(os.Args[3]))
+	}
+	if len(os.Args) > 1 && os.Args[1] == "follow" {
+		os.Exit(cli.Main(os.Args[1:], cli.Stdio{Out: os.Stdout, Err: os.Stderr}, os.Getenv))
 	}
 	seconds := flag.Float64("seconds", 1, "length of each measurement")
 	rounds := flag.Int("rounds", 5,
@@ -48,6 +53,7 @@ func main() {
 	most := flag.Int("growth", 0,
 		"measure what changes as a service grows, up to so many keys and transactions")
 	joined := flag.Int("join", 0, "measure how a node joins a service with so many transactions")
+	followed := flag.Int("follow", 0, "measure followers of a node with so many writes a second")
 	serve := flag.String("serve", "", "internal: be the echo server")
 	flag.Parse()
 	if *profile != "" {
@@ -69,6 +75,8 @@ func main() {
 		err = grow(*most, r.Rounds, r.Length, r.only)
 	case *joined > 0:
 		err = r.table("joining", nil, []place{joining(*joined)}, nil)
+	case *followed > 0:
+		err = following(*followed, r.Rounds, r.Length)
 	case *others:
 		r.Nodes = *nodes
 		title := fmt.Sprintf("%d nodes", r.Nodes)
