@@ -164,6 +164,7 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 		Workspace: f.workspace, App: l.Building(ctx, app.build), Nodes: f.nodes, Members: f.members,
 		Users: f.users, Port: f.port, Constitution: texts,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.Follow,
+		Adjust: sandbox.ServeFiles,
 	})
 	if ctx.Err() != nil && s == nil {
 		l.Remark("stopped before the service was open")

@@ -83,7 +83,9 @@ func (f *Follower) lines(ctx context.Context, at cursor, filter Filter,
 			if b, at.Read = filter.appendLine(b, t, at.Sent), t.ID; len(b) > before {
 				at.Sent = t.ID
 			}
-			if len(b) < linesBytes && i < len(list)-1 {
+			// a consumer that is far from the head gets the lines of many runs at once
+			if len(b) < linesBytes &&
+				(i < len(list)-1 || len(b) > 0 && t.ID.Seqno < f.view.Load().last()) {
 				continue
 			}
 			if err := send(b, at); err != nil {

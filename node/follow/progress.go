@@ -17,7 +17,7 @@ const (
 	Unreachable FaultKind = "unreachable"
 	// Stalls: it does not send what it says that it has.
 	Stalls FaultKind = "stalls"
-	// Lies: it sent what the service did not sign.
+	// Lies: it sent what the service did not sign, or a recovery with a false record of votes.
 	Lies FaultKind = "lies"
 	// Foreign: it has the ledger of another service.
 	Foreign FaultKind = "foreign"

@@ -92,8 +92,14 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 	if err != nil {
 		return err
 	}
-	if end.Kind != Stalls && len(names) > 0 ||
-		slices.ContainsFunc(names, func(n chunk.Name) bool { return n.Last > v.last() }) {
+	d, err := chunk.OpenDir(v.Ledger())
+	if err != nil {
+		return err
+	}
+	has := d.Last()
+	if end.Kind != Stalls && has > v.last() || slices.ContainsFunc(names, func(n chunk.Name) bool {
+		return n.Last > v.last()
+	}) {
 		to, err := setAside(v.o.Dir, v.last())
 		if err != nil {
 			return err
@@ -101,11 +107,7 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 		v.o.Log.Warn("the end of the copy is set aside, and fetched again", "after", v.last(),
 			"to", to, "reason", end.Text)
 	}
-	d, err := chunk.OpenDir(v.Ledger())
-	if err != nil {
-		return err
-	}
-	return v.store.take(v.Ledger(), v.o.FS, v.Signed, d.Last())
+	return v.store.take(v.Ledger(), v.o.FS, v.Signed, has)
 }
 
 // Loss is a stretch of verified transactions that a recovered service lacks. The organisation

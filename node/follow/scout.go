@@ -130,7 +130,7 @@ func (s *scout) verdict() *Fault {
 	case errors.Is(s.why, errRecovers):
 		return fault(Undecided, "%v", s.why)
 	case s.wrong != "":
-		return fault(Undecided, "it has a recovery that contradicts the members, at %s; %s",
+		return fault(Lies, "it has a recovery that contradicts the members, at %s; %s",
 			s.wrong, name)
 	case s.history != nil:
 		return fault(Undecided, "it has a recovery that members have not opened by vote; %s", name)

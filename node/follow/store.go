@@ -35,7 +35,10 @@ func (s *store) take(dir string, fs chunk.FS, head *Signature, has ledger.Seqno)
 		return fmt.Errorf("%w: this follower verified up to %v, but %s ends with entry %d: %s",
 			ErrRefused, head.ID, dir, has, s.remedy())
 	}
-	if s.files, err = chunk.Continue(dir, min(has, last), chunk.Options{FS: fs}); err != nil {
+	s.files, err = chunk.Continue(dir, min(has, last), chunk.Options{FS: fs})
+	if errors.Is(err, chunk.ErrGap) {
+		return fmt.Errorf("%w: %w: %s", ErrRefused, err, s.remedy())
+	} else if err != nil {
 		return err
 	}
 	s.files.WhenFull(s.full)

@@ -106,3 +106,11 @@ func writeConfig(dir string, doc map[string]any, adjust func(map[string]any)) er
 	}
 	return os.WriteFile(filepath.Join(dir, configFile), text, 0o644)
 }
+
+// ServeFiles lets a node serve its ledger and its snapshots, to followers and backups. It is for
+// Options.Adjust.
+func ServeFiles(_ int, config map[string]any) {
+	for _, i := range config["network"].(map[string]any)["rpc_interfaces"].(map[string]any) {
+		i.(map[string]any)["enabled_operator_features"] = []string{"LedgerChunkRead", "SnapshotRead"}
+	}
+}

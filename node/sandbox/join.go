@@ -40,7 +40,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 	s := &Sandbox{opts: Options{
 		Workspace: o.Workspace, Nodes: MaxNodes, SignatureDelay: o.Delay, Binary: o.Binary,
 		Progress: o.Progress,
-		Observe:  o.Observe,
+		Observe:  o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
 	if s.service, err = os.ReadFile(s.common("service_cert.pem")); err != nil {

@@ -1,0 +1,76 @@
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"strconv"
+	"strings"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+)
+
+// olderNode serves ledger files as CCF does, at most so many bytes in an answer.
+func olderNode(t *testing.T, d *chunk.Dir, most int64, name func(chunk.Info) string) *Remote {
+	return remote(t, func(w http.ResponseWriter, q *http.Request) {
+		since, _ := strconv.ParseUint(q.URL.Query().Get("since"), 10, 64)
+		if q.URL.Path == "/node/commit" {
+			fmt.Fprintf(w, `{"transaction_id":"2.%d"}`, d.Last())
+			return
+		}
+		for _, c := range d.Chunks() {
+			if q.URL.Path == "/node/ledger_chunk" && c.First <= since && since <= c.Last {
+				var start int64
+				fixture.Must(fmt.Sscanf(q.Header.Get("Range"), "bytes=%d-", &start))(t)
+				q.Header.Set("Range", fmt.Sprintf("bytes=%d-%d", start, start+most-1))
+				w.Header().Set(chunkShelf.header, name(c))
+				http.ServeFile(w, q, c.Path)
+				return
+			}
+		}
+		w.WriteHeader(http.StatusNotFound)
+	})
+}
+
+func ownName(c chunk.Info) string { return c.Name.String() }
+
+func TestEntriesByTheRoutesOfCCF(t *testing.T) {
+	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(named(t, "trio_log").ledger))(t)
+	var entries [][]byte
+	fixture.Check(t, d.Entries(func(_ ledger.Seqno, raw []byte) error {
+		entries = append(entries, raw)
+		return nil
+	}))
+	for _, most := range []int64{5000, piece} {
+		r := olderNode(t, d, most, ownName)
+		for _, first := range []ledger.Seqno{1, 50, 7, d.Last()} {
+			var got []byte
+			for next := first; next <= d.Last(); {
+				run := fixture.Must(r.Entries(t.Context(), next, 1<<20))(t)
+				got, next = append(got, run...), next+max(1, fixture.Must(chunk.Count(run))(t))
+			}
+			fixture.Equal(t, bytes.Equal(got, bytes.Join(entries[first-1:], nil)), true, most, first)
+		}
+		fixture.Equal(t, len(fixture.Must(r.Entries(t.Context(), d.Last()+1, 1<<20))(t)), 0)
+		_, err := r.Entries(t.Context(), 1, 100)
+		fixture.Fails(t, err, "entry 1: it is larger than allowed")
+	}
+	_, err := olderNode(t, d, piece, func(chunk.Info) string { return "ledger_9-3" }).
+		Entries(t.Context(), 5, 1<<20)
+	fixture.Fails(t, err, "asked for a part of the file with entry 5")
+}
+
+func TestEntriesOfAnInterfaceWithoutThem(t *testing.T) {
+	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+		if strings.HasSuffix(q.URL.Path, "commit") {
+			fmt.Fprint(w, `{"transaction_id":"2.9"}`)
+		} else {
+			w.WriteHeader(http.StatusNotFound)
+		}
+	})
+	_, err := r.Entries(t.Context(), 1, 1<<20)
+	fixture.Fails(t, err, "add LedgerChunkRead")
+}

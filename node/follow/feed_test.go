@@ -1,0 +1,362 @@
+package follow
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+	"unicode"
+
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/fixture"
+	"concordat/ledger/keys"
+)
+
+// line is a line of the feed, as a consumer reads it.
+type line struct {
+	ID, After, Kind string
+	Sealed          int `json:"sealed_bytes"`
+	Says            []string
+	Tables          []struct {
+		Name   string
+		Writes []struct {
+			Key, Value *string
+			Bytes      []byte `json:"value_base64"`
+		}
+	}
+}
+
+// parsed reads a feed, and checks that each line names the one before it.
+func parsed(t testing.TB, feed, after string) (list []line) {
+	t.Helper()
+	for text := range strings.Lines(feed) {
+		var l line
+		fixture.Decode(t, []byte(text), &l)
+		fixture.Equal(t, l.After, after, "before", l.ID)
+		list, after = append(list, l), l.ID
+	}
+	return list
+}
+
+func TestTheFormatOfLines(t *testing.T) {
+	id := func(seqno ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }
+	at := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	app := Transaction{ID: id(31), Time: at, secrets: &audit.Secrets{}}
+	app.Entry.Sealed = make([]byte, 90)
+	app.Entry.Public.Writes = ledger.WriteSet{{
+		Name:    "public:notes",
+		Writes:  []ledger.Write{{Key: []byte("1"), Value: []byte(`say "hi"`)}},
+		Removes: [][]byte{{2, 0, 0, 0}},
+	}}
+	var b []byte
+	b = Filter{}.appendLine(b, &app, id(30))
+	b = Filter{}.appendLine(b, &Transaction{ID: id(32), Time: at, Root: ledger.Digest{0xab}}, id(31))
+	b = Filter{Kinds: []string{kindApp}}.appendLine(b,
+		&Transaction{ID: id(30), Loss: &Loss{id(30), id(31), id(32)}}, id(32))
+	spec := fixture.File(t, filepath.Join(fixture.Root(t), "docs", "spec", "feed.md"))
+	if !bytes.Contains(spec, b) {
+		t.Errorf("docs/spec/feed.md lacks these lines:\n%s", b)
+	}
+}
+
+// Any bytes come back from a line, which has only characters that print.
+func FuzzLine(f *testing.F) {
+	for _, s := range []string{"", "a\"\\\n", "\x00", "\xff", "\x1b[2J\u009b\u202e\U000e0041ü€😀\x7f"} {
+		f.Add([]byte(s))
+	}
+	f.Fuzz(func(t *testing.T, value []byte) {
+		tx := Transaction{ID: ledger.TxID{View: 2, Seqno: 3}, secrets: &audit.Secrets{}}
+		tx.Entry.Public.Writes = ledger.WriteSet{{
+			Name: string(value), Writes: []ledger.Write{{Value: value}},
+		}}
+		text := string(Filter{}.appendLine(nil, &tx, ledger.TxID{}))
+		w := parsed(t, text, "")[0].Tables[0].Writes[0]
+		if w.Value != nil {
+			w.Bytes = []byte(*w.Value)
+		}
+		fixture.Equal(t, string(w.Bytes), string(value))
+		fixture.Equal(t, strings.IndexFunc(text, func(r rune) bool { return !unicode.IsPrint(r) }),
+			len(text)-1)
+	})
+}
+
+func TestFiltersAndSentences(t *testing.T) {
+	r := recorded(t, "solo_js")
+	f := caughtUp(t, r.options(t, r.node("node")))
+	count := 0
+	for _, kind := range []string{kindApp, kindGovernance, kindService, kindSignature} {
+		list := parsed(t, printed(t, f, Feed{Filter: Filter{Kinds: []string{kind}}}), "")
+		if count += len(list); len(list) == 0 ||
+			slices.ContainsFunc(list, func(l line) bool { return l.Kind != kind }) {
+			t.Errorf("%s: %+v", kind, list)
+		}
+	}
+	fixture.Equal(t, count, int(r.end().Seqno))
+	var says []string
+	members := Filter{Tables: []string{"public:ccf.gov.members.cert*"}}
+	for _, l := range parsed(t, printed(t, f, Feed{Filter: members}), "") {
+		fixture.Equal(t, len(l.Tables), 1)
+		fixture.Equal(t, l.Tables[0].Name, "public:ccf.gov.members.certs")
+		says = append(says, l.Says...)
+	}
+	for _, want := range []string{
+		"member3 was added as a member by 2 of 3 votes", "member2 was removed by 4 of 6 votes",
+	} {
+		if !slices.Contains(says, want) {
+			t.Errorf("%q is not among %q", want, says)
+		}
+	}
+	fixture.Fails(t, Filter{Kinds: []string{"apps"}}.Check(), "want app, governance")
+}
+
+// Private rows are told across rekeys and recoveries, also after a restart. With too few keys the
+// consumer is told that it misses something.
+func TestPrivateRows(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	node := r.node("node")
+	node.each = 7
+	o := r.options(t, node)
+	private := Feed{Filter: Filter{Tables: []string{"records"}}}
+	var shut []line
+	for i := range 3 {
+		f := caughtUp(t, o)
+		list := parsed(t, printed(t, f, private), "")
+		if i < 2 {
+			shut = list
+		}
+		for _, l := range list {
+			if opens := l.Sealed == 0 && len(l.Tables) == 1; opens != (i == 2) {
+				t.Errorf("with %d keys: %+v", i, l)
+			}
+		}
+		if len(list) < 10 || len(list) > len(shut) {
+			t.Errorf("with %d keys: %d lines, and %d without", i, len(list), len(shut))
+		}
+		fixture.Check(t, f.Close())
+		o.RecoveryKeys = append(o.RecoveryKeys, fixture.Must(keys.ParseEncryptionKeyPEM(
+			r.file(t, fmt.Sprintf("member%d_enc_privk.pem", i))))(t))
+	}
+}
+
+func TestResumingAfterAnyTransaction(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	node := r.node("node")
+	node.each = 4
+	f := caughtUp(t, r.options(t, node))
+	whole := printed(t, f, Feed{})
+	lines := slices.Collect(strings.Lines(whole))
+	for i, l := range parsed(t, whole, "") {
+		id := fixture.Must(ledger.ParseTxID(l.ID))(t)
+		fixture.Equal(t, printed(t, f, Feed{After: id}), strings.Join(lines[i+1:], ""), id)
+		id.View++
+		fixture.Fails(t, f.Print(t.Context(), io.Discard, Feed{After: id}), ErrUnknown)
+	}
+}
+
+// A file that was cut anywhere is completed, and no other file is touched.
+func TestAFeedInAFile(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	f := caughtUp(t, r.options(t, r.node("node")))
+	whole, name := printed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
+	first := strings.Index(whole, "\n")
+	for _, size := range []int{0, 3, 70, first, first + 1, first + 2, len(whole) - 1, len(whole)} {
+		fixture.Write(t, name, whole[:size])
+		fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+		fixture.Equal(t, string(fixture.File(t, name)) == whole, true, size)
+	}
+	for text, want := range map[string]error{
+		"my notes": errNoFeed, "my\nnotes": errNoFeed, "\n": errNoFeed, `{"id":"9.3"}` + "\n": ErrUnknown,
+	} {
+		fixture.Write(t, name, text)
+		fixture.Fails(t, f.Append(t.Context(), name, Feed{}), want, text)
+		fixture.Equal(t, string(fixture.File(t, name)), text)
+	}
+}
+
+func TestEvents(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	lines, node := slices.Collect(strings.Lines(r.wholeFeed(t))), r.node("node").upTo(1)
+	f, l := opened(t, r.options(t, node)), fixture.Must(Listen("127.0.0.1:0"))(t)
+	running(t, f.Run)
+	running(t, func(ctx context.Context) error { return Serve(ctx, l, f.Routes([]byte("token"))) })
+	fixture.Must(f.Wait(t.Context(), 0))(t)
+	get := func(query, name, value string) *http.Response {
+		q := fixture.Must(http.NewRequestWithContext(t.Context(), http.MethodGet,
+			"http://"+l.Addr().String()+"/feed"+query, nil))(t)
+		q.Header.Set("Authorization", "Bearer token")
+		if q.Header.Set(name, value); name == "Host" {
+			q.Host = value
+		}
+		a := fixture.Must(http.DefaultClient.Do(q))(t)
+		t.Cleanup(func() { _ = a.Body.Close() })
+		return a
+	}
+	for c, want := range map[[3]string]int{
+		{"", "Host", "ledger.example"}: 421, {"", "Origin", "https://page.example"}: 403,
+		{"", "Sec-Fetch-Site", "cross-site"}: 403, {"", "Sec-Fetch-Site", "same-site"}: 403,
+		{"", "Authorization", "Bearer other"}: 401, {"", "Last-Event-ID", "7.1"}: 409,
+		{"?after=x", "A", "b"}: 400, {"?kind=apps", "A", "b"}: 400, {"?tables=x", "A", "b"}: 400,
+	} {
+		fixture.Equal(t, get(c[0], c[1], c[2]).StatusCode, want, c)
+	}
+	later := bufio.NewReader(get("?after=7.9", "A", "b").Body)
+	events := bufio.NewReader(get("?after=2.2", "Last-Event-ID", "2.1").Body)
+	node.upTo(len(r.signs))
+	for _, text := range lines[1:] {
+		id, _ := idOf([]byte(text))
+		fixture.Equal(t, event(t, events), "id: "+string(id)+"\ndata: "+text)
+	}
+	if got := event(t, later); !strings.HasPrefix(got, "event: refused\ndata: refused: 7.9: ") {
+		t.Error(got)
+	}
+	for _, address := range []string{":0", "0.0.0.0:0", "127.0.0.1"} {
+		_, err := Listen(address)
+		fixture.Fails(t, err, "want 127.0.0.1:PORT", address)
+	}
+}
+
+// event returns the next event that is no comment.
+func event(t *testing.T, from *bufio.Reader) (text string) {
+	for {
+		line := fixture.Must(from.ReadString('\n'))(t)
+		if line == "\n" && text != "" {
+			return text
+		} else if line != "\n" && line != ":\n" {
+			text += line
+		}
+	}
+}
+
+var hookSecret = []byte("a secret of more than 24 bytes")
+
+// receiver is a webhook that takes each line once, as a consumer should.
+type receiver struct {
+	t  testing.TB
+	mu sync.Mutex
+	// down fails requests. deaf takes their lines first.
+	down, deaf bool
+	requests   int
+	got        string
+}
+
+func (h *receiver) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if h.requests++; h.down {
+		return nil, errors.New("no route")
+	}
+	body := fixture.Must(io.ReadAll(r.Body))(h.t)
+	mac := hmac.New(sha256.New, hookSecret)
+	fmt.Fprintf(mac, "%s.%s.%s", r.Header.Get("webhook-id"), r.Header.Get("webhook-timestamp"), body)
+	fixture.Equal(h.t, r.Header.Get("webhook-signature"),
+		"v1,"+base64.StdEncoding.EncodeToString(mac.Sum(nil)))
+	for text := range strings.Lines(string(body)) {
+		if !strings.Contains(h.got, text) {
+			h.got += text
+		} else if r.Header.Get("x-concordat-repeats") != "possible" {
+			h.t.Errorf("a line is repeated without a word: %.40s", text)
+		}
+	}
+	w := httptest.NewRecorder()
+	if h.deaf {
+		w.WriteHeader(http.StatusInternalServerError)
+	}
+	return w.Result(), nil
+}
+
+func (h *receiver) set(down, deaf bool) (got string, requests int) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.down, h.deaf = down, deaf
+	return h.got, h.requests
+}
+
+func (h *receiver) hook(address string) *Hook {
+	secret := "whsec_" + base64.StdEncoding.EncodeToString(hookSecret) + "\n"
+	hook := fixture.Must(NewHook(address, []byte(secret)))(h.t)
+	hook.client.Transport = h
+	return hook
+}
+
+// A webhook that is down for a day holds up neither the follower nor another webhook.
+func TestAWebhookThatIsDown(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	want := r.wholeFeed(t)
+	synctest.Test(t, func(t *testing.T) {
+		node := r.node("node")
+		node.each = 3
+		f := caughtUp(t, r.options(t, node))
+		dead, live := &receiver{t: t, down: true}, &receiver{t: t}
+		running(t, func(ctx context.Context) error {
+			return f.Post(ctx, dead.hook("https://dead.example/secret-path"), Feed{})
+		})
+		time.Sleep(time.Hour)
+		fixture.Check(t, f.Post(t.Context(), live.hook("https://live.example"), Feed{}))
+		fixture.Equal(t, live.got, want)
+		fixture.Equal(t, live.requests, 1, "requests to catch up")
+		time.Sleep(23 * time.Hour)
+		fixture.Equal(t, f.Progress().Consumers[0],
+			ConsumerProgress{Name: "https://dead.example", Trouble: "no route"})
+		if _, requests := dead.set(false, true); requests > 24*60+10 {
+			t.Errorf("%d requests in a day", requests)
+		}
+		time.Sleep(5 * time.Minute)
+		dead.set(false, false)
+		time.Sleep(2 * time.Minute)
+		got, _ := dead.set(false, false)
+		fixture.Equal(t, got, want)
+		fixture.Equal(t, f.Progress().Consumers[0],
+			ConsumerProgress{Name: "https://dead.example", At: r.end()})
+	})
+}
+
+func TestAWebhookAfterARestart(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	node, h := r.node("node"), &receiver{t: t}
+	o := r.options(t, node)
+	for i := range r.signs {
+		node.upTo(i + 1)
+		f, before := caughtUp(t, o), h.requests
+		fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
+		fixture.Equal(t, h.requests, before+1)
+		if f.die(); i == 3 { // the webhook gets everything again, and is told so
+			flip(t, fixture.Must(filepath.Glob(filepath.Join(o.Dir, ownFolder, "hook-*")))(t)[0])
+			f = caughtUp(t, o)
+			fixture.Check(t, f.Post(t.Context(), h.hook("https://hook.example"), Feed{}))
+			fixture.Equal(t, h.requests, before+2)
+			f.die()
+		}
+	}
+	fixture.Equal(t, h.got, r.wholeFeed(t))
+}
+
+func TestAddressesOfWebhooks(t *testing.T) {
+	for _, address := range []string{"http://hook.example/secret", "ftp://127.0.0.1", "secret", "https://"} {
+		_, err := NewHook(address, hookSecret)
+		if !fixture.Says(err, "must begin with https://") || fixture.Says(err, "secret") {
+			t.Errorf("%s: %v", address, err)
+		}
+	}
+	_, err := NewHook("https://hook.example", []byte("short"))
+	fixture.Fails(t, err, "at least 24 bytes")
+	s := httptest.NewServer(http.RedirectHandler("/elsewhere", http.StatusTemporaryRedirect))
+	defer s.Close()
+	hook := fixture.Must(NewHook(s.URL, hookSecret))(t)
+	fixture.Fails(t, hook.post(t.Context(), []byte(lineStart+`2.1"}`), ledger.TxID{}, false),
+		"it answered 307")
+}

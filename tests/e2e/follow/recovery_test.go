@@ -1,0 +1,135 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"concordat/governance/history/replay"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+	"concordat/node/follow"
+	"concordat/node/sandbox"
+	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/service"
+)
+
+// found starts a service of one node, and an organisation that may open its private rows.
+func found(t *testing.T) (*drill.Service, *drill.Node, *organisation) {
+	s := drill.New(t, service.Binary(t), t.TempDir(), drill.NewMembers(t, "", ""))
+	s.Adjust = func(config map[string]any) { sandbox.ServeFiles(0, config) }
+	n := s.Found()
+	s.Pass(n, drill.App(), s.Opening())
+	s.WaitOpen()
+	key := filepath.Join(t.TempDir(), "key.pem")
+	fixture.Write(t, key, s.Members[0].EncryptionPEM)
+	return s, n, newOrganisation(t, s.Cert, "--recovery-key", key)
+}
+
+func url(t *testing.T, n *drill.Node) string { return fixture.Must(n.URL())(t) }
+
+// load writes some values, and returns the last transaction.
+func load(s *drill.Service, n *drill.Node) ledger.TxID {
+	s.Load(n, 6)
+	return s.Written()[len(s.Written())-1].ID
+}
+
+// The service is recovered from the folder of a killed follower. That follower keeps the old
+// certificate, waits until members have opened the service, and goes on.
+func TestARecoveryFromTheCopy(t *testing.T) {
+	s, n, o := found(t)
+	o.start(url(t, n))
+	load(s, n)
+	s.Pass(n, drill.Action{Name: "trigger_ledger_rekey"})
+	o.feedTo(load(s, n))
+	o.kill()
+	s.KillAll()
+	n = s.Recover(drill.Copy{
+		Ledger: o.file("copy/ledger"), Identity: fixture.File(t, o.file("copy/service_cert.pem")),
+	})
+	o.start(url(t, n))
+	o.says("members have not opened by vote")
+	fixture.Equal(t, strings.Contains(string(fixture.File(t, o.file("feed"))), "began to recover"), false)
+	s.ReopenWith(n)
+	s.ReadNow(n)
+	feed := o.feedTo(load(s, n))
+	lines := whole(t, feed)
+	for _, w := range s.Written() {
+		lines[w.ID.String()].wrote(t, w.Table, w.Key, w.Value)
+	}
+	fixture.Equal(t, strings.Contains(feed, "an operator began to recover the service"), true)
+	o.stop()
+	fixture.Equal(t, string(fixture.File(t, o.file("copy/service_cert.pem"))), string(s.Cert))
+	service.Verify(t, s.CertFile(), o.file("copy/ledger"))
+}
+
+// Members open a service that lacks the end of the ledger. The follower refuses it, also with the
+// new certificate, until the organisation accepts the loss. Then consumers are told, and the lost
+// transactions are kept.
+func TestARecoveryThatLacksTheEnd(t *testing.T) {
+	s, n, o := found(t)
+	o.start(url(t, n))
+	load(s, n)
+	old := filepath.Join(t.TempDir(), "ledger")
+	n.CopyLedger(old)
+	lost := load(s, n)
+	o.feedTo(lost)
+	o.stop()
+	s.KillAll()
+	kept := fixture.Must(chunk.OpenDir(old))(t).Last()
+	first := ledger.TxID{View: lost.View, Seqno: kept + 1}
+	n = s.Recover(drill.Copy{Ledger: old})
+	s.ReopenWith(n)
+	end := load(s, n)
+	for _, cert := range [][]byte{s.Cert, s.Past[0]} {
+		fixture.Write(t, o.file("cert.pem"), cert)
+		code, out := service.Run(t, append(o.args(url(t, n)), "--once")...)
+		if code != 4 || !strings.Contains(out, fmt.Sprint("lacks the transactions ", first, " to ")) {
+			t.Fatalf("exit code %d\n%s", code, out)
+		}
+	}
+	acceptLoss(o, url(t, n), first.Seqno, end)
+	o.start(url(t, n)) // it reads what the loss left
+	feed := o.feedTo(load(s, n))
+	fixture.Equal(t, strings.Count(feed, `"kind":"loss"`), 1)
+	fixture.Equal(t, whole(t, feed)[fmt.Sprint(lost.View, ".", kept)].FirstLost, first.String())
+	o.stop()
+	service.Verify(t, s.CertFile(), o.file("copy/ledger"))
+	aside := fixture.Must(filepath.Glob(o.file("copy/aside/*")))(t)
+	fixture.Equal(t, len(aside), 1)
+	d := fixture.Must(chunk.OpenDir(aside[0]))(t)
+	fixture.Equal(t, fixture.Must(d.Parse(first.Seqno))(t).ID(), first)
+	fixture.Equal(t, fixture.Must(d.Parse(lost.Seqno))(t).ID(), lost)
+}
+
+// acceptLoss runs the organisation's follower in this process, with its feed, until it has a
+// transaction of the service that lacks those from a seqno on.
+func acceptLoss(o *organisation, url string, from ledger.Seqno, end ledger.TxID) {
+	cert, scripts := fixture.File(o, o.file("cert.pem")), replay.New()
+	defer scripts.Close()
+	f := fixture.Must(follow.Open(o.Context(), follow.Options{
+		Dir: o.file("copy"), ServiceCert: cert, Replay: scripts,
+		SealKey:     fixture.Must(follow.SealKey(o.file("copy.key")))(o),
+		Sources:     []follow.Source{fixture.Must(follow.NewNode(url, cert))(o)},
+		AcceptsLoss: func(_ string, first ledger.Seqno) bool { return first == from },
+	}))(o)
+	ctx, stop := context.WithCancel(o.Context())
+	var all sync.WaitGroup
+	var ran, fed error
+	all.Go(func() { ran = f.Run(ctx) })
+	all.Go(func() { fed = f.Append(ctx, o.file("feed"), follow.Feed{}) })
+	defer func() {
+		stop()
+		all.Wait()
+		fixture.Fails(o, errors.Join(ran, f.Close()), nil)
+		if fed != nil {
+			fixture.Fails(o, fed, context.Canceled)
+		}
+	}()
+	o.feedTo(end)
+}
