@@ -28,6 +28,7 @@ type Member struct {
 	EncryptionPublic []byte
 	Key              []byte // PEM
 	Encryption       *keys.EncryptionKey
+	EncryptionPEM    []byte // the same key
 }
 
 // NewMembers makes a consortium with keys, one member for each role.
@@ -71,6 +72,7 @@ func newMember(t testing.TB, name string, cert, key, encryption []byte) *Member 
 		m.Encryption = fixture.Must(keys.ParseEncryptionKeyPEM(encryption))(t)
 		m.EncryptionPublic = fixture.Must(m.Encryption.PublicPEM())(t)
 	}
+	m.EncryptionPEM = encryption
 	return m
 }
 
