@@ -1,12 +1,12 @@
 package consensus
 
 import (
+	"bytes"
 	"context"
 	"encoding/hex"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"concordat/consensus/core"
@@ -245,28 +245,39 @@ func (g *gathering) rate() float64 {
 // is the seqno after them. Bytes from files are not authenticated; the peer checks them.
 func (r *Replica) ReadRange(first, last ledger.Seqno, maxBytes int) (entries []byte,
 	next ledger.Seqno, err error) {
+	runs, next, err := r.ReadRuns(first, last, maxBytes)
+	return bytes.Join(runs, nil), next, err
+}
+
+// ReadRuns does the same as ReadRange without a copy. The runs follow each other, and must not be
+// changed.
+func (r *Replica) ReadRuns(first, last ledger.Seqno, maxBytes int) (runs [][]byte,
+	next ledger.Seqno, err error) {
 	r.locked(func(c *core.Core) { last = min(last, c.Reached().Seqno) })
 	if first == 0 || first > last {
 		return nil, first, fmt.Errorf("%w: %d", ErrUncommitted, first)
 	}
+	size := 0
 	for next = first; next <= last; {
-		run, to, err := r.readRun(next, last, maxBytes-len(entries))
+		run, to, err := r.readRun(next, last, maxBytes-size)
 		if err != nil {
 			return nil, first, err
 		}
-		entries = slices.Grow(entries, min(len(run), maxBytes))
-		for ; next <= to && len(run) > 0; next++ {
-			var one []byte
-			if one, run, err = ledger.Cut(run); err != nil {
+		rest := run
+		for ; next <= to && len(rest) > 0; next++ {
+			one, after, err := ledger.Cut(rest)
+			if err != nil {
 				return nil, first, fmt.Errorf("the ledger entry %d cannot be read: %w", next, err)
 			}
-			if len(entries) > 0 && len(entries)+len(one) > maxBytes {
-				return entries, next, nil
+			if size > 0 && size+len(one) > maxBytes {
+				last = next - 1
+				break
 			}
-			entries = append(entries, one...)
+			size, rest = size+len(one), after
 		}
+		runs = append(runs, run[:len(run)-len(rest)])
 	}
-	return entries, next, nil
+	return runs, next, nil
 }
 
 // readRun reads some entries from s on, at least one: the rest of the segment if it is in memory,

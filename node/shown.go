@@ -79,11 +79,11 @@ func (n shown) Disks() upkeep.Status { return n.disks.Status() }
 func (n shown) StateSizes() kv.Stats { return n.state.Stats() }
 
 // entries returns committed entries for followers.
-func (n *Node) entries(first, last ledger.Seqno, maxBytes int) ([]byte, error) {
+func (n *Node) entries(first, last ledger.Seqno, maxBytes int) ([][]byte, error) {
 	r := n.ledger()
 	if r == nil {
 		return nil, consensus.ErrUncommitted
 	}
-	run, _, err := r.ReadRange(first, last, maxBytes)
-	return run, err
+	runs, _, err := r.ReadRuns(first, last, maxBytes)
+	return runs, err
 }

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"math"
@@ -32,9 +33,9 @@ type FileStore struct {
 	Ledger    *snapshots.Chunks
 	// Published returns the address under which clients reach this node on an interface.
 	Published func(iface string) string
-	// Entries returns entries from first to at most last, back to back: about maxBytes, but at
-	// least one.
-	Entries func(first, last ledger.Seqno, maxBytes int) ([]byte, error)
+	// Entries returns entries from first to at most last, in runs: up to maxBytes, but at least
+	// one entry.
+	Entries func(first, last ledger.Seqno, maxBytes int) ([][]byte, error)
 }
 
 // shelf serves one kind of file over HTTP.
@@ -216,12 +217,30 @@ func (h *handlers) entries(c *frontend.Context) error {
 	if since > signed {
 		return c.Raw(http.StatusNoContent, "", nil)
 	}
-	run, err := h.Files.Entries(since, signed, entriesBytes)
-	if err != nil || len(run) > entriesBytes {
+	runs, err := h.Files.Entries(since, signed, entriesBytes)
+	size := 0
+	for _, run := range runs {
+		size += len(run)
+	}
+	if err != nil || size > entriesBytes {
 		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
 			" here: ask /node/ledger_chunk for its file.")
 	}
-	return c.Raw(http.StatusOK, "application/octet-stream", run)
+	c.Resp.SetLength(int64(size))
+	c.Resp.Stream = func(to io.Writer) error { return sendRuns(to, runs) }
+	return c.Raw(http.StatusOK, "application/octet-stream", nil)
+}
+
+// recordBytes is the most that TLS sends at once.
+const recordBytes = 16 << 10
+
+// sendRuns copies only short runs, so that each system call has a whole record to send.
+func sendRuns(to io.Writer, runs [][]byte) error {
+	w := bufio.NewWriterSize(to, recordBytes)
+	for _, run := range runs {
+		_, _ = w.Write(run) // Flush returns the error
+	}
+	return w.Flush()
 }
 
 // findChunk redirects to the ledger chunk that has a seqno.

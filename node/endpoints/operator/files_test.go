@@ -44,6 +44,13 @@ func withFiles(t *testing.T, status tables.ServiceStatus) *world {
 		Ledger: snapshots.NewChunks(dir), Published: func(string) string {
 			return "here:1"
 		}}
+	store.Entries = func(first, last ledger.Seqno, maxBytes int) ([][]byte, error) {
+		if first == 9 {
+			return [][]byte{make([]byte, maxBytes+1)}, nil
+		}
+		run, _, err := files.ReadRun(first, last, maxBytes)
+		return [][]byte{run[:len(run)/2], run[len(run)/2:]}, err
+	}
 	w := newWorldOf(t, status, store, map[string]*frontend.InterfaceRules{
 		"main": {Features: []string{featureChunks, featureCreate, featureEnd}}, "closed": {Features: []string{}}, "old": {},
 	})
@@ -87,6 +94,23 @@ func TestTheChunkThatGrows(t *testing.T) {
 	w.expect(w.get(path+"/committed_prefix/ledger_1-11.committed"), 404,
 		"ResourceNotFound")
 	w.expect(w.on("closed", "GET", to, nil, nil), 404, "")
+}
+
+// Followers get committed entries, and no others.
+func TestEntriesFromASeqnoOn(t *testing.T) {
+	w := withFiles(t, tables.ServiceOpen)
+	const path = "/node/ledger_entries?since="
+	r := w.get(path + "4")
+	var body bytes.Buffer
+	fixture.Check(t, r.Stream(&body))
+	fixture.Equal(t, r.Length(), int64(body.Len()))
+	fixture.Equal(t, fixture.Must(chunk.Count(body.Bytes()))(t), 7)
+	fixture.Equal(t, w.get(path+"11").Status, 204)
+	w.expect(w.get(path+"9"), 404, "ResourceNotFound") // too large
+	w.expect(w.get(path+"0"), 404, "ResourceNotFound")
+	fixture.Equal(t, w.get(path+"x").Status, 400)
+	w.expect(w.on("closed", "GET", path+"4", nil, nil), 404, "")
+	fixture.Equal(t, w.on("old", "GET", path+"4", nil, nil).Status, 404)
 }
 
 // TestEntriesOfBeforeASnapshot: a node without them names the next node.
