@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path/filepath"
 
 	"concordat/ledger"
 )
@@ -70,6 +71,36 @@ func (w *Writer) runDone(first, last ledger.Seqno, maxBytes int64) ([]byte, ledg
 	}
 	defer f.Close()
 	return newCursor(f, info).run(first, last, maxBytes)
+}
+
+// Forget returns the names of the completed files that the writer still knows, oldest first, and
+// reads them no more. So its memory does not grow with the ledger. ReadRunOf reads such files.
+func (w *Writer) Forget() (names []Name) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := range w.mu.done.infos {
+		names = append(names, w.mu.done.infos[i].Name)
+	}
+	w.mu.done.infos = nil
+	return names
+}
+
+// ReadRunOf does the same as Writer.ReadRun, in one committed file of a directory.
+func ReadRunOf(src Source, dir string, name Name, first, last ledger.Seqno,
+	maxBytes int) (raw []byte, to ledger.Seqno, err error) {
+	if !name.Committed || first < name.First || first > name.Last {
+		return nil, 0, fmt.Errorf("%w: seqno %d in %s", ErrNotFound, first, name)
+	}
+	info, err := inspect(src, filepath.Join(dir, name.String()), name)
+	if err != nil {
+		return nil, 0, err
+	}
+	f, err := openChunkFile(src, info)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer f.Close()
+	return newCursor(f, info).run(first, last, int64(maxBytes))
 }
 
 // run returns entries of the file, see ReadRun. It finds the last one by halving, because each

@@ -369,6 +369,7 @@ func TestChangedFilesOfTheFollower(t *testing.T) {
 	r := recorded(t, "solo_js")
 	want := r.wholeFeed(t)
 	cut := func(t testing.TB, name string) { fixture.Check(t, os.Truncate(name, 10)) }
+	remove := func(t testing.TB, name string) { fixture.Check(t, os.Remove(name)) }
 	for _, c := range []struct {
 		file   string
 		change func(testing.TB, string)
@@ -377,7 +378,7 @@ func TestChangedFilesOfTheFollower(t *testing.T) {
 		{"follow/state", flip, true}, {"follow/index", flip, false}, {"follow/notes", flip, false},
 		{"follow/index", cut, false}, {"ledger/ledger_45-60.committed", flip, false},
 		{"ledger/ledger_1-2.committed", flip, false}, {"ledger/ledger_45-60.committed", cut, false},
-		{"ledger/ledger_153-170.committed", cut, false}, {certName, flip, true},
+		{"ledger/ledger_153-170.committed", remove, false}, {certName, flip, true},
 	} {
 		node := r.node("node")
 		node.each = 20

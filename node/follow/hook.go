@@ -122,11 +122,16 @@ type poster struct {
 	notedAt   time.Time
 	// doubted is how far an earlier process may have sent lines without noting it.
 	doubted ledger.Seqno
+	passed  bool // the feed has passed the head that the follower started with
 }
 
 func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
 	// a request may outlast its answer, and the bytes are reused
 	lines = bytes.Clone(lines)
+	if !p.passed && next.Read.Seqno > p.doubted {
+		// a loss of power may have cut the copy, but what was sent had been committed before
+		p.doubted, p.passed = p.Progress().Target.Seqno, true
+	}
 	repeats := p.at.Read.Seqno < p.doubted
 	for wait := firstRetry; len(lines) > 0; wait, repeats = min(2*wait, longestRetry), true {
 		err := p.hook.post(ctx, lines, next.Sent, repeats)

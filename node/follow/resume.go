@@ -40,7 +40,8 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.store, v.stream, v.secrets = &store{index: x}, audit.NewStream(v.Point), &audit.Secrets{}
+	v.store = &store{index: x, fs: f.o.FS, dir: f.Ledger()}
+	v.stream, v.secrets = audit.NewStream(v.Point), &audit.Secrets{}
 	if err := v.open(ctx, sealed); err != nil {
 		return nil, errors.Join(err, v.store.close())
 	}
@@ -57,7 +58,7 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 	if err := os.MkdirAll(v.Ledger(), 0o755); err != nil {
 		return err
 	}
-	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
+	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true, from: v.last()}
 	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
 	var end *Fault
 	switch {
@@ -92,14 +93,12 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 	if err != nil {
 		return err
 	}
-	d, err := chunk.OpenDir(v.Ledger())
+	d, err := chunk.DirOptions{FS: recent{v.o.FS, v.last()}}.Open(v.Ledger())
 	if err != nil {
 		return err
 	}
-	has := d.Last()
-	if end.Kind != Stalls && has > v.last() || slices.ContainsFunc(names, func(n chunk.Name) bool {
-		return n.Last > v.last()
-	}) {
+	if end.Kind != Stalls && d.Last() > v.last() ||
+		slices.ContainsFunc(names, func(n chunk.Name) bool { return n.Last > v.last() }) {
 		to, err := setAside(v.o.Dir, v.last())
 		if err != nil {
 			return err
@@ -107,7 +106,7 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 		v.o.Log.Warn("the end of the copy is set aside, and fetched again", "after", v.last(),
 			"to", to, "reason", end.Text)
 	}
-	return v.store.take(v.Ledger(), v.o.FS, v.Signed, has)
+	return v.store.take(v.Signed)
 }
 
 // Loss is a stretch of verified transactions that a recovered service lacks. The organisation
@@ -153,7 +152,9 @@ func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
 }
 
 func (f *Follower) rewind(ctx context.Context, loss *Loss) error {
-	if err := errors.Join(f.v.store.files.Sync(), f.v.store.close()); err != nil {
+	old := f.v.store
+	f.v.store = nil
+	if err := errors.Join(old.files.Sync(), old.close()); err != nil {
 		return err
 	}
 	to, err := setAside(f.o.Dir, loss.Kept.Seqno)

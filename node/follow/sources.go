@@ -124,6 +124,7 @@ type Folder struct {
 	// Uncommitted also reads the files that are not committed. A running service may still take
 	// back what is signed there.
 	Uncommitted bool
+	from        ledger.Seqno // the files before it are not needed
 
 	mu struct {
 		sync.Mutex
@@ -158,7 +159,8 @@ func (f *Folder) list(seqno ledger.Seqno) (*chunk.Dir, error) {
 		names = append(names, more...)
 	}
 	if f.mu.dir == nil || f.Uncommitted || !slices.Equal(names, f.mu.names) {
-		d, err := chunk.DirOptions{CommittedOnly: !f.Uncommitted}.Open(f.Dirs...)
+		o := chunk.DirOptions{FS: recent{chunk.OS, f.from}, CommittedOnly: !f.Uncommitted}
+		d, err := o.Open(f.Dirs...)
 		if err != nil {
 			return nil, err
 		}

@@ -6,10 +6,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -23,19 +25,49 @@ type store struct {
 	// last is the newest entry in the files. It is not committed to them, because a later root may
 	// show that it must be replaced.
 	last []byte
+	fs   chunk.FS
+	dir  string
+
+	// mu guards ends, the last seqnos of the completed files. These eight bytes for each file are
+	// all the memory that grows with the ledger.
+	mu   sync.Mutex
+	ends []ledger.Seqno
+}
+
+// recent is a file system that does not list the committed ledger files before a seqno. Reading all
+// of them would take time and memory that grow with the ledger.
+type recent struct {
+	chunk.FS
+	from ledger.Seqno
+}
+
+func (r recent) hides(n chunk.Name) bool { return n.Committed && !n.Recovery && n.Last < r.from }
+
+// List implements chunk.Source.
+func (r recent) List(dir string) (list []string, err error) {
+	err = eachChunk(dir, func(n chunk.Name) {
+		if !r.hides(n) {
+			list = append(list, n.String())
+		}
+	})
+	return list, err
 }
 
 // take opens the ledger files to continue after a head, which may be nil.
-func (s *store) take(dir string, fs chunk.FS, head *Signature, has ledger.Seqno) (err error) {
+func (s *store) take(head *Signature) error {
 	var last ledger.Seqno
 	if head != nil {
 		last = head.ID.Seqno
 	}
-	if has+1 < last {
-		return fmt.Errorf("%w: this follower verified up to %v, but %s ends with entry %d: %s",
-			ErrRefused, head.ID, dir, has, s.remedy())
+	fs := recent{s.fs, max(last, 1) - 1}
+	has, err := s.survey(fs)
+	if err == nil && has+1 < last {
+		err = fmt.Errorf("%w: this follower verified up to %v, but %s ends with entry %d",
+			chunk.ErrGap, head.ID, s.dir, has)
 	}
-	s.files, err = chunk.Continue(dir, min(has, last), chunk.Options{FS: fs})
+	if err == nil {
+		s.files, err = chunk.Continue(s.dir, min(has, last), chunk.Options{FS: fs})
+	}
 	if errors.Is(err, chunk.ErrGap) {
 		return fmt.Errorf("%w: %w: %s", ErrRefused, err, s.remedy())
 	} else if err != nil {
@@ -49,6 +81,27 @@ func (s *store) take(dir string, fs chunk.FS, head *Signature, has ledger.Seqno)
 		s.last, err = s.files.ReadEntry(last)
 	}
 	return err
+}
+
+// survey notes the files that are not recent, and returns the last seqno of all files.
+func (s *store) survey(fs recent) (has ledger.Seqno, err error) {
+	names, err := chunkNames(s.dir)
+	if err != nil {
+		return 0, err
+	}
+	d, err := chunk.DirOptions{FS: fs}.Open(s.dir)
+	if err != nil {
+		return 0, err
+	}
+	for _, n := range names {
+		if fs.hides(n) && n.First == has+1 {
+			s.ends, has = append(s.ends, n.Last), n.Last
+		}
+	}
+	if d.First() > has+1 {
+		return 0, fmt.Errorf("%w: %s lacks the file with entry %d", chunk.ErrGap, s.dir, has+1)
+	}
+	return max(has, d.Last()), nil
 }
 
 // append writes verified entries. The first is the newest one in the files, if they have any.
@@ -73,13 +126,37 @@ func (s *store) append(entries []ledger.Entry) error {
 		return err
 	}
 	s.last = append(s.last[:0], head.Raw...)
-	return s.files.Commit(head.Seqno - 1)
+	err := s.files.Commit(head.Seqno - 1)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, n := range s.files.Forget() {
+		s.ends = append(s.ends, n.Last)
+	}
+	return err
+}
+
+// readOld reads entries from a file that the writer does not know.
+func (s *store) readOld(first, last ledger.Seqno, limit int) ([]byte, ledger.Seqno, error) {
+	s.mu.Lock()
+	name := chunk.Name{First: 1, Committed: true}
+	i, _ := slices.BinarySearch(s.ends, first)
+	if i > 0 {
+		name.First = s.ends[i-1] + 1
+	}
+	if i < len(s.ends) {
+		name.Last = s.ends[i]
+	}
+	s.mu.Unlock()
+	return chunk.ReadRunOf(s.fs, s.dir, name, first, last, limit)
 }
 
 // entries returns the bytes of the entries from first to last, if they are at most limit.
 func (s *store) entries(first, last ledger.Seqno, limit int) (run []byte, err error) {
 	for first <= last && len(run) <= limit {
 		more, to, err := s.files.ReadRun(first, last, limit-len(run))
+		if errors.Is(err, chunk.ErrNotFound) {
+			more, to, err = s.readOld(first, last, limit-len(run))
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -92,7 +169,11 @@ func (s *store) entries(first, last ledger.Seqno, limit int) (run []byte, err er
 	return run, nil
 }
 
+// close does nothing for a nil store, which an interrupted loss leaves.
 func (s *store) close() (err error) {
+	if s == nil {
+		return nil
+	}
 	if s.files != nil {
 		err = s.files.Close()
 	}
@@ -134,12 +215,33 @@ func setAside(dir string, last ledger.Seqno) (string, error) {
 
 // chunkNames returns the names of the ledger files in a folder, in order.
 func chunkNames(dir string) (names []chunk.Name, err error) {
-	list, err := chunk.OS.List(dir)
-	for _, s := range list {
-		if n, ok := chunk.ParseName(s); ok && !n.Ignored {
+	err = eachChunk(dir, func(n chunk.Name) {
+		if !n.Ignored {
 			names = append(names, n)
 		}
-	}
+	})
 	slices.SortFunc(names, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
 	return names, err
+}
+
+// eachChunk calls f for each ledger file of a folder, which may have millions.
+func eachChunk(dir string, f func(chunk.Name)) error {
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer d.Close()
+	for err == nil {
+		var list []string
+		list, err = d.Readdirnames(1 << 10)
+		for _, s := range list {
+			if n, ok := chunk.ParseName(s); ok {
+				f(n)
+			}
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return nil
+	}
+	return err
 }
