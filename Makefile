@@ -81,6 +81,9 @@ bench: build ## ratios against a bare TLS echo, taken in one run
 bench-join: build ## how a node joins a service that has a million transactions (long)
 	@$(GO) run ./tests/bench -join 1000000 -rounds 1 $(BENCH_ARGS)
 
+bench-follow: build ## what a follower costs at 20,000 writes a second, and what ten cost a node
+	@$(GO) run ./tests/bench -follow 20000 -seconds 5 $(BENCH_ARGS)
+
 bench-peers: build ## this system beside etcd, immudb, CometBFT, rqlite and Tessera, in turns, 1 and 3 nodes (long)
 	@GO=$(GO) bash tests/run/peers
 	@mkdir -p .cache/bench

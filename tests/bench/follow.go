@@ -16,6 +16,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/client/load"
 	"concordat/node/follow"
+	"concordat/node/sandbox"
 	"concordat/tests/bench/machine"
 )
 
@@ -59,9 +60,8 @@ func following(rate, rounds int, length time.Duration) (err error) {
 }
 
 func servesLedger(config map[string]any) {
-	for _, i := range config["network"].(map[string]any)["rpc_interfaces"].(map[string]any) {
-		i.(map[string]any)["enabled_operator_features"] = []string{"LedgerChunkRead"}
-	}
+	sandbox.ServeFiles(0, config)
+	config["idle_connection_timeout"] = "1h" // writers wait while a slow follower catches up
 }
 
 // round writes for a while. It returns the writes a second, and the µs of CPU that a process needs

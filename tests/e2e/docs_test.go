@@ -70,7 +70,8 @@ var manuals = map[string][]string{
 		"signed by the service of the certificate given", "exit code 4", "run again: ",
 		"discrepancies: 0", `"discrepancies_found":0`, "exit code 4", "DISCREPANCY: it signs root",
 		"public:ccf.gov.constitution", `"state":"Accepted"`, " private\n", "discrepancies: 0",
-		"opened with the recovered ledger secrets", `"valid": true`, `"exit_code":4`,
+		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
+		`"valid": true`, `"exit_code":4`,
 	},
 	"MIGRATION.md": {
 		"enclave has no effect: this program is the node", "config.json is valid",
@@ -80,6 +81,11 @@ var manuals = map[string][]string{
 		"Accepted: 3 ballots", "1 of 2 shares", "no more shares are needed", "end private 0",
 		"receipt.json is valid", "receipt.json is valid", "the ledger is valid",
 		"4.173", "ledger_173",
+	},
+	"FOLLOW.md": {
+		"Accepted: 2 ballots", "user1 was removed by 2 of 3 votes", "msg=verified", `"kind":"signature"`,
+		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the ledger is valid", "the best copy",
+		"msg=verified",
 	},
 	"MONITORING.md": {"# TYPE concordat_consensus_has_primary gauge", "concordat_consensus_has_primary 1"},
 	"MEMBER.md": {

@@ -28,6 +28,7 @@ var rooms = []struct {
 	{"node/custom", []string{"consensus", "node/http/server", "node/endpoints/gov", "node/endpoints/operator"}},
 	{"node/recovery/plan", []string{"js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/endpoints/gov", "node/cli"}},
 	{"node/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/cli"}},
+	{"node/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/cli"}},
 	{"node/http/server", []string{"ledger", "consensus", "governance", "js-apps"}},
 }
 

@@ -164,3 +164,25 @@ func TestALedgerOfCCF(t *testing.T) {
 		t.Errorf("another ledger: exit code %d\n%s", code, out)
 	}
 }
+
+// A wrong command line is refused before anything is written.
+func TestMisuse(t *testing.T) {
+	o := newOrganisation(t, fixture.Read(t, "ccf-services", "solo_js", "common", "service_cert.pem"))
+	fixture.Write(t, o.file("short"), "short")
+	for words, flags := range map[string][]string{
+		"no folder of ledger files": {o.file("nowhere")},
+		"want https://HOST:PORT":    {"http://127.0.0.1:1"},
+		"want app, governance":      {"--kind", "apps"},
+		"--after":                   {"--after", "7"},
+		"needs --webhook-secret":    {"--webhook", "http://127.0.0.1:1"},
+		"at least 24 bytes":         {"--webhook", "http://127.0.0.1:1", "--webhook-secret", o.file("short")},
+		"needs --listen-token":      {"--listen", "127.0.0.1:0", "--recovery-key", "key.pem"},
+		"--allow":                   {"--allow", "anything"},
+	} {
+		if code, out := service.Run(t, append(o.args(o.dir), flags...)...); code != 2 ||
+			!strings.Contains(out, words) {
+			t.Errorf("%q: exit code %d\n%s", flags, code, out)
+		}
+	}
+	fixture.Equal(t, len(fixture.Must(filepath.Glob(o.file("copy*")))(t)), 0)
+}
