@@ -13,7 +13,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS ?= -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate vuln interop openapi oracle npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-follow bench-peers bench-situations bench-growth bench-gate vuln interop openapi oracle npm compat robustness storms soak generate need-go clean image packages install deploy
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
