@@ -135,7 +135,11 @@ func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
 	alice.remembers(c.first)
 	n := c.Recover(older) // the first node lives on
 	two := c.site(n)
-	c.Reopen(n, bob.Member, carol.Member)
+	c.Decide(n)
+	c.SubmitOwn(bob.Member, n)
+	c.SubmitOwn(carol.Member, n)
+	n.WaitStatus("Open")
+	n.WaitState("PartOfNetwork")
 	c.Load(n, 20)
 	bob.follow(two, "--listen", "127.0.0.1:0")
 	bob.remembers(n)

@@ -1,0 +1,61 @@
+package roots
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/node/follow"
+	"concordat/tests/service"
+)
+
+// vault signs as docs/MEMBER.md shows it, while there is no file "locked".
+const vault = `#!/bin/sh
+[ ! -e locked ] || exit 1
+sed 's/.*"value":"\([^"]*\)".*/\1/' | base64 -d > digest.$$
+openssl pkeyutl -sign -inkey key.pem -in digest.$$ | openssl asn1parse -inform DER |
+  awk -F: '/INTEGER/ {printf "%96s", $4}' | tr ' ' 0 | basenc -d --base16 |
+  basenc --base64url -w0 | sed 's/.*/{"value":"&"}/'
+`
+
+func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
+	c := found(t)
+	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
+	service.Check(t, os.WriteFile(alice.file("vault"), []byte(vault), 0o700))
+	fixture.Write(t, alice.file("locked"), "")
+	older, first := c.older()
+	withVault := []string{"--member-key", "", "--signer", "./vault"}
+	alice.follow(c.site(c.first), withVault...)
+	alice.says(3, "ALERT trouble", "--signer", "remembered up to "+c.first.Commit().String())
+	service.Check(t, os.Remove(alice.file("locked")))
+	alice.remembers(c.first)
+	alice.says(0, "no alerts")
+	c.first.Kill()
+	alice.stop()
+
+	// A ballot that was signed by hand is checked when it is sent.
+	n := c.Recover(older)
+	at := c.site(n)
+	id := proposalID.FindString(bob.acts(at, 0, "Open", "gov", "propose", c.opening()))
+	sign := alice.command()
+	sign.Path, sign.Stdin = alice.file("vault"), strings.NewReader(alice.run(0, "value",
+		"gov", "vote", id, "--prepare", "vote.request", "--member-cert", alice.cert()))
+	fixture.Write(t, alice.file("answer.json"), fixture.Must(sign.Output())(t))
+	alice.run(4, "the transactions from "+first.String(), "gov", "vote", "--finish", "vote.request",
+		"--signature", "answer.json", "--url", at.url, "--service-cert", at.cert)
+
+	// The others open the service, and the follower's copy is lost. Its memory alone refuses.
+	c.Reopen(n, bob.Member, carol.Member)
+	memory := follow.MemoryIn(alice.dir()).File()
+	seen := string(fixture.File(t, memory))
+	for _, name := range []string{"ledger", "follow"} {
+		service.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))
+	}
+	c.Load(n, 20)
+	alice.follow(at, withVault...)
+	alice.says(4, "ALERT turned_back", "the memory stays as it is",
+		"verified up to "+n.Commit().String())
+	fixture.Equal(t, string(fixture.File(t, memory)), seen)
+}
