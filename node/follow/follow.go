@@ -11,6 +11,7 @@
 //	ledger/            the files of the ledger, as on a node
 //	service_cert.pem   of the service that signed last
 //	follow/            sealed: the state to resume from, the index, where webhooks are
+//	memory/            the Watcher's: the newest root, accepted losses, proofs of forks, the status
 //	aside/             ledger files that had to make room; the follower never removes them
 package follow
 

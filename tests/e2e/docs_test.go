@@ -85,7 +85,13 @@ var manuals = map[string][]string{
 	"FOLLOW.md": {
 		"Accepted: 2 ballots", "user1 was removed by 2 of 3 votes", "msg=verified", `"kind":"signature"`,
 		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the ledger is valid", "the best copy",
-		"msg=verified",
+		"msg=verified", "agrees: it is on this ledger", "no alerts",
+		"waits for your vote: Record members' roots", "exit code 3", "Accepted: 2 ballots",
+		"the best copy lacks the transactions from", "exit code 4", "next: copy these files",
+		"the service continues the ledger", "are missing. Nothing was sent", "recorded in",
+		"Accepted: 2 ballots", "no more shares are needed", "you accepted the loss",
+		"the loss was accepted", "FORK: the proof is fork.json", "exit code 4",
+		"fork: one ledger has two committed histories", "accepted_loss: member", "exit code 4",
 	},
 	"MONITORING.md": {"# TYPE concordat_consensus_has_primary gauge", "concordat_consensus_has_primary 1"},
 	"MEMBER.md": {

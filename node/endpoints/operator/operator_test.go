@@ -470,6 +470,7 @@ func TestBeforeThereIsALedger(t *testing.T) {
 	w.ledger = nil
 	for _, path := range []string{
 		"/network", "/service/previous_identity", "/service/anchors", "/network/nodes/" + w.node.id,
+		"/service/edge?seqno=1",
 	} {
 		w.expect(w.get("/node"+path), 404, "ResourceNotFound")
 	}
