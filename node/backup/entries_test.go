@@ -52,7 +52,8 @@ func TestEntriesByTheRoutesOfCCF(t *testing.T) {
 				run := fixture.Must(r.Entries(t.Context(), next, 1<<20))(t)
 				got, next = append(got, run...), next+max(1, fixture.Must(chunk.Count(run))(t))
 			}
-			fixture.Equal(t, bytes.Equal(got, bytes.Join(entries[first-1:], nil)), true, most, first)
+			want := bytes.Join(entries[first-1:], nil)
+			fixture.Equal(t, bytes.Equal(got, want), true, most, first)
 		}
 		fixture.Equal(t, len(fixture.Must(r.Entries(t.Context(), d.Last()+1, 1<<20))(t)), 0)
 		_, err := r.Entries(t.Context(), 1, 100)

@@ -65,7 +65,8 @@ func TestTheFormatOfLines(t *testing.T) {
 	}}
 	var b []byte
 	b = Filter{}.appendLine(b, &app, id(30))
-	b = Filter{}.appendLine(b, &Transaction{ID: id(32), Time: at, Root: ledger.Digest{0xab}}, id(31))
+	signature := Transaction{ID: id(32), Time: at, Root: ledger.Digest{0xab}}
+	b = Filter{}.appendLine(b, &signature, id(31))
 	b = Filter{Kinds: []string{kindApp}}.appendLine(b,
 		&Transaction{ID: id(30), Loss: &Loss{id(30), id(31), id(32)}}, id(32))
 	spec := fixture.File(t, filepath.Join(fixture.Root(t), "docs", "spec", "feed.md"))

@@ -5,7 +5,10 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"io"
 	"math/rand/v2"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"slices"
@@ -21,6 +24,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 )
@@ -279,7 +283,8 @@ func TestBadNodes(t *testing.T) {
 				running(t, f.Run)
 				time.Sleep(30 * time.Second)
 				fixture.Equal(t, faultOf(f, how), want)
-				if s := f.Progress().Sources[0]; s.Fault != nil && strings.Contains(s.Fault.Text, "\x1b") {
+				s := f.Progress().Sources[0]
+				if s.Fault != nil && strings.Contains(s.Fault.Text, "\x1b") {
 					t.Errorf("%q", s.Fault.Text)
 				}
 				for i := range r.signs {
@@ -291,6 +296,23 @@ func TestBadNodes(t *testing.T) {
 			})
 		})
 	}
+}
+
+// The follower reads a bounded part of an answer that never ends.
+func TestAnEndlessAnswer(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, q *http.Request) {
+		_, err := io.WriteString(w, `{"transaction_id":"2.9"}`)
+		for err == nil && q.URL.Path == "/node/ledger_entries" {
+			_, err = w.Write(make([]byte, 64<<10))
+		}
+	}))
+	defer s.Close()
+	n := fixture.Must(NewNode(s.URL, keys.CertPEM(s.Certificate().Raw)))(t)
+	defer n.Close()
+	f := opened(t, r.options(t, n, r.node("honest")))
+	fixture.Fails(t, f.CatchUp(t.Context()), "the answer is over 4194304 bytes")
+	r.copied(t, f)
 }
 
 // A node that is not followed at the moment is compared all the same.

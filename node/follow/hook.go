@@ -57,13 +57,16 @@ func NewHook(address string, secret []byte) (*Hook, error) {
 	return &Hook{u, secret, &http.Client{
 		Timeout: hookLimit, Transport: http.DefaultTransport.(*http.Transport).Clone(),
 		// the rows are for this address only
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
+		CheckRedirect: func(*http.Request, []*http.Request) error {
+			return http.ErrUseLastResponse
+		},
 	}}, nil
 }
 
 // post sends lines once. repeats tells the webhook that it may have had some of them.
 func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats bool) error {
-	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url.String(), bytes.NewReader(lines))
+	r, err := http.NewRequestWithContext(ctx, http.MethodPost, h.url.String(),
+		bytes.NewReader(lines))
 	if err != nil {
 		return errors.New("no request can be made for its address")
 	}

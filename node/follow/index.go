@@ -134,7 +134,9 @@ func (x *index) record(i int64) (r record, err error) {
 	var b [recordSize]byte
 	_, err = x.records.ReadAt(b[:], i*recordSize)
 	be := binary.BigEndian
-	r = record{end: be.Uint64(b[:]), time: int64(be.Uint64(b[8:])), notesEnd: int64(be.Uint64(b[16:]))}
+	r = record{
+		end: be.Uint64(b[:]), time: int64(be.Uint64(b[8:])), notesEnd: int64(be.Uint64(b[16:])),
+	}
 	copy(r.mac[:], b[24:])
 	return r, err
 }

@@ -138,7 +138,8 @@ func (f *Follower) transactions(v *view, seqno ledger.Seqno,
 	r, notes := &run{record: record{end: seqno}}, map[ledger.Seqno]*Note{}
 	var err error
 	if seqno < v.last() {
-		if r, err = v.store.run(&v.state, seqno, max(f.o.MaxUnsigned, DefaultMaxUnsigned)); err != nil {
+		limit := max(f.o.MaxUnsigned, DefaultMaxUnsigned) // it may have been larger then
+		if r, err = v.store.run(&v.state, seqno, limit); err != nil {
 			return nil, err
 		}
 	}

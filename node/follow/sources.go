@@ -67,7 +67,8 @@ func (n *Node) connect(service []byte) error {
 	if err != nil {
 		return err
 	}
-	if old := n.line.Swap(&nodeLine{Remote: backup.Remote{Client: c}, service: service}); old != nil {
+	line := &nodeLine{Remote: backup.Remote{Client: c}, service: service}
+	if old := n.line.Swap(line); old != nil {
 		old.Client.Close()
 	}
 	return nil

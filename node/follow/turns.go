@@ -310,7 +310,7 @@ func (f *Follower) compare(ctx context.Context, v *view, s *source, claim Claim)
 	if found == nil || found.Kind != Differs || !other || claim.Began.Seqno <= 1 {
 		return found
 	}
-	// a recovered service has other entries from its beginning on, or earlier if its ledger was a fork
+	// a recovered service differs from its beginning on, or earlier if its ledger was a fork
 	from := min(claim.Began.Seqno, seqno)
 	parted := func(i int) bool { return f.compareAt(ctx, v, s, uint64(i)+1) != nil }
 	if from > 1 && parted(int(from-2)) {

@@ -139,7 +139,8 @@ func (f *followFlags) check() error {
 }
 
 // options reads the files that the flags name.
-func (f *followFlags) options(files credential.Reader, args []string) (o follow.Options, err error) {
+func (f *followFlags) options(files credential.Reader,
+	args []string) (o follow.Options, err error) {
 	o = follow.Options{
 		Dir: f.dir, NodeSignatures: f.nodeSigned, MaxUnsigned: f.maxUnsigned << 20,
 		Verify: f.policy.Node,

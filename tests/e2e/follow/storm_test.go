@@ -100,7 +100,9 @@ func (h *webhook) feedTo(id ledger.TxID) (feed string) {
 // Three organisations follow three nodes under load. Followers are killed all the time, primaries
 // die and are replaced, the secret changes and certificates are renewed.
 func TestAStorm(t *testing.T) {
-	s := service.Start(t, service.Options{Nodes: 3, App: service.Register, Adjust: sandbox.ServeFiles})
+	s := service.Start(t, service.Options{
+		Nodes: 3, App: service.Register, Adjust: sandbox.ServeFiles,
+	})
 	hook, secret := &webhook{t: t}, filepath.Join(t.TempDir(), "secret")
 	receiver := httptest.NewServer(hook)
 	t.Cleanup(receiver.Close)
@@ -167,7 +169,8 @@ func TestAStorm(t *testing.T) {
 
 // Nodes of the first release have only the routes of CCF.
 func TestNodesOfTheFirstRelease(t *testing.T) {
-	released := fixture.Must(revision.Build(fixture.Root(t), revision.First, "./node/cmd/concordat"))(t)
+	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
+		"./node/cmd/concordat"))(t)
 	s := service.Start(t, service.Options{
 		Binary: released, Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles,
 	})
