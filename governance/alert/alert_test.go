@@ -112,7 +112,8 @@ func TestAnEventStaysForADayAlsoAcrossARestart(t *testing.T) {
 func TestThePastOfALedgerRaisesNothing(t *testing.T) {
 	w := &watch{T: t, Board: alert.Board{Patience: time.Hour}}
 	for i := range uint64(5) {
-		w.Sight = alert.Sight{Verified: 20 * i, Committed: 80, Led: true, Nodes: running(fmt.Sprint(i))}
+		w.Sight = alert.Sight{Verified: 20 * i, Committed: 80, Led: true}
+		w.Nodes = running(fmt.Sprint(i))
 		w.after(time.Second, "")
 	}
 	w.Nodes = running("0")

@@ -126,7 +126,8 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 		"the loss was of another service": {old.committed(), alice.sees(twin.committed(), loss), twin, witness.Fork},
 		"a stranger accepts a loss":       {old.committed(), bob.sees(next.committed(), stranger.accepts(terms)), next, witness.Fork},
 	} {
-		trust := &witness.Trust{Services: []string{old.key.ID()}, Members: []string{alice.id, bob.id}}
+		trust := &witness.Trust{Services: []string{old.key.ID()}}
+		trust.Members = []string{alice.id, bob.id}
 		switch name {
 		case "two recoveries":
 			trust.Services = []string{next.key.ID()}
@@ -174,7 +175,8 @@ func TestAMembersSignatureIsForOneStatementOfOneType(t *testing.T) {
 	m, s := newMember(t), found(t)
 	r, later := s.signed(), s.write(1).signed()
 	for _, seal := range []*witness.Seal{
-		m.seal(cose.TypeBallot, r.Statement().Marshal()), m.seal(cose.TypeLoss, r.Statement().Marshal()),
+		m.seal(cose.TypeBallot, r.Statement().Marshal()),
+		m.seal(cose.TypeLoss, r.Statement().Marshal()),
 		m.seal(cose.TypeRoot, later.Statement().Marshal()),
 		{Cert: string(newMember(t).cert), Message: m.sees(r).Seal().Message},
 	} {

@@ -153,8 +153,9 @@ func newMember(t testing.TB) *member {
 }
 
 func (m *member) seal(kind string, payload []byte) *witness.Seal {
-	return &witness.Seal{Cert: string(m.cert), Message: fixture.Must(cose.SignGov(rand.Reader, m.key,
-		cose.RequestHeader{Kid: m.id, Type: kind}, payload))(m)}
+	h := cose.RequestHeader{Kid: m.id, Type: kind}
+	message := fixture.Must(cose.SignGov(rand.Reader, m.key, h, payload))(m)
+	return &witness.Seal{Cert: string(m.cert), Message: message}
 }
 
 func (m *member) sees(r *witness.Root, losses ...*witness.Loss) *witness.Root {

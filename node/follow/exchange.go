@@ -56,11 +56,6 @@ func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*
 	if !t.Knows(other) {
 		return say(witness.Stranger, "neither this service nor a known member signed it")
 	}
-	if other.ID.Seqno <= own.ID.Seqno { // one read, where a proof takes many
-		if on, err := other.On(edges); err == nil && on {
-			return say(Agrees, "it is on this ledger")
-		}
-	}
 	proof, err := own.Compare(other, edges)
 	switch {
 	case errors.Is(err, witness.ErrAhead) && other.Service == own.Service:
@@ -72,9 +67,16 @@ func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*
 	case err != nil:
 		return nil, err
 	case proof == nil:
-		return say(Agrees, "it is on this ledger")
+		return agrees(other), nil
 	}
 	return p.judge(proof, t), nil
+}
+
+func agrees(r *witness.Root) *Peer {
+	return &Peer{
+		Member: r.Member, Root: r.ID.String(),
+		Verdict: witness.Verdict{Finding: Agrees, Text: "it is on this ledger"},
+	}
 }
 
 // judge says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
@@ -120,9 +122,7 @@ type received struct {
 	root  *witness.Root
 	proof *witness.Proof
 	err   error
-	// agreed is set once the root is found on the ledger of service under, which then has it for ever.
-	agreed *Peer
-	under  string
+	under string // the service whose ledger was found to have the root
 }
 
 // maxPeers bounds the rows of a status.
@@ -164,7 +164,8 @@ func (c *comparison) trouble(place string, err error) {
 }
 
 // gather gives the own root, and reads those of all places and the proofs that were kept.
-func (x *exchange) gather(ctx context.Context, own *witness.Root, c *comparison) map[string]*received {
+func (x *exchange) gather(ctx context.Context, own *witness.Root,
+	c *comparison) map[string]*received {
 	files := map[string]*received{}
 	read := func(dir string) error {
 		list, err := folderFiles(dir, 1)
@@ -238,9 +239,9 @@ func fetchRoot(ctx context.Context, address string) ([]byte, error) {
 	if err != nil {
 		return nil, errors.New("it is no address")
 	}
-	c := http.Client{
-		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse },
-	}
+	c := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}}
 	answer, err := c.Do(req)
 	if err != nil {
 		return nil, cmp.Or(errors.Unwrap(err), err) // without the address
@@ -289,22 +290,29 @@ func (x *exchange) compare(own *witness.Root, from string, r *received, t *witne
 	p := &Peer{}
 	switch {
 	case r.err != nil:
-		p.Verdict = witness.Verdict{Finding: Unreadable, Text: plain.Line(fmt.Sprintf("%.200v", r.err))}
+		p.Finding, p.Text = Unreadable, plain.Line(fmt.Sprintf("%.200v", r.err))
 	case r.proof != nil:
 		p.judge(r.proof, t)
-	case r.agreed != nil && r.under == own.Service:
-		return r.agreed
+	case t.Knows(r.root) && x.has(r, own):
+		p = agrees(r.root)
 	default:
 		var err error
 		if p, err = Confront(own, r.root, x.edges(), t); err != nil {
 			return nil
 		}
-		if p.Finding == Agrees {
-			r.agreed, r.under = p, own.Service
-		}
 	}
 	p.From = plain.Line(from)
 	return p
+}
+
+// has reports whether a root is in the copy. That takes one read, where a proof takes many.
+func (x *exchange) has(r *received, own *witness.Root) bool {
+	if r.under != own.Service {
+		if on, _ := r.root.On(x.edges()); on { // Confront meets the error again
+			r.under = own.Service
+		}
+	}
+	return r.under == own.Service
 }
 
 // note adds a peer to the comparison, and keeps the proof of a fork.

@@ -58,9 +58,10 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 }
 
 // Check returns an error unless the service is no recovery, proves that it continues each memory,
-// or lacks only what the member accepts to lose. lost is where that loss begins, 0 for none.
-func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (lost ledger.Seqno, err error) {
-	if s := tables.ServiceStatus(info.Status); s == tables.ServiceOpen || s == tables.ServiceOpening {
+// or lacks only what the member accepts to lose. It returns where that loss begins, or 0.
+func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
+	switch tables.ServiceStatus(info.Status) {
+	case tables.ServiceOpen, tables.ServiceOpening:
 		return 0, nil
 	}
 	return g.Hold(ctx, info)
@@ -73,7 +74,9 @@ func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (lost ledger
 		return 0, err
 	}
 	if len(memories) == 0 {
-		g.Say("warning: no follower's memory was asked whether this ledger is complete; --memory names one")
+		if g.Accept > 0 {
+			g.Say("warning: --accept-loss has no effect, since no follower's memory is known; --memory names one")
+		}
 		return 0, nil
 	}
 	heir, service, err := g.heir(ctx, info)

@@ -61,5 +61,6 @@ func (c *Cache) SignedRoot(ctx context.Context, id ledger.TxID) (s witness.State
 	if err != nil {
 		return s, false
 	}
-	return witness.Statement{Root: t.Cover.Node.Root.Hex(), Service: own.Kid, TxID: id.String()}, true
+	s = witness.Statement{Root: t.Cover.Node.Root.Hex(), Service: own.Kid, TxID: id.String()}
+	return s, true
 }

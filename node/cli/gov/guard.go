@@ -9,8 +9,8 @@ import (
 	"concordat/node/client"
 )
 
-// guard asks the memory of a member's follower before a proposal or a ballot is sent. It returns the
-// ballot, with a remark if the member accepts a loss. m is nil if the request is signed already.
+// guard asks the memory of a member's follower before a proposal or a ballot is sent. It returns
+// the ballot, with a remark if the member accepts a loss. m is nil for a request that is signed.
 func (a app) guard(ctx context.Context, f *memberFlags, service *client.Client, member string,
 	m *client.Member, ballot string) (string, error) {
 	g, err := f.memory.Guard(a.App, &f.Service, service, member)

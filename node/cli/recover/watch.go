@@ -39,7 +39,8 @@ func (f *watchFlags) add(c *cobra.Command) {
 }
 
 // watchOptions checks the flags, and reads the member's files.
-func (a app) watchOptions(f *watchFlags, files credential.Reader) (o follow.WatchOptions, err error) {
+func (a app) watchOptions(f *watchFlags,
+	files credential.Reader) (o follow.WatchOptions, err error) {
 	o = f.WatchOptions
 	o.Places = a.Places()
 	for _, place := range o.Exchanges {

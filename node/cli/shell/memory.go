@@ -55,7 +55,8 @@ func (m *Memory) From() (ledger.Seqno, error) {
 }
 
 // Guard returns the guard of a member's acts at a service. It is nil with --memory none.
-func (m *Memory) Guard(a *App, at *Service, c *client.Client, member string) (*follow.Guard, error) {
+func (m *Memory) Guard(a *App, at *Service, c *client.Client,
+	member string) (*follow.Guard, error) {
 	from, err := m.From()
 	if err != nil || m.Path == noMemory {
 		return nil, err

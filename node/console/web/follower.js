@@ -1,7 +1,7 @@
 // @ts-check
 // What this organisation's follower has verified, and its alerts.
 
-import { Command, Fault, Id, Notice, Table, Text, html, useCall } from "./shared/ui.js";
+import { Command, Fault, Id, Notice, Text, html, useCall } from "./shared/ui.js";
 
 /**
  * @typedef {{kind: string, text: string, since: string}} Alert
@@ -67,33 +67,25 @@ export function Followers() {
 }
 
 /** @param {Alert} a */
-const alertRow = (a) => [
-  html`<span class=${grave(a) ? "bad" : "care"}
-    >${grave(a) ? "✗" : "⚠"}${"\u00a0"}${titles[a.kind] ?? a.kind}</span
-  >`,
-  html`<${Text} text=${a.text} />`,
-  time(a.since),
-];
+const alertNotice = (a) =>
+  html`<${Notice} kind=${grave(a) ? "bad" : "care"}
+    ><strong>${grave(a) ? "✗" : "⚠"} ${titles[a.kind] ?? a.kind}</strong>
+    <span class="soft">since ${time(a.since)}</span><br /><${Text} text=${a.text}
+  /><//>`;
 
 /** @param {Root} r */
-const rootRow = (r) => [
-  r.member_id && r.finding !== "stranger"
-    ? html`<${Id} id=${r.member_id} />`
-    : html`<${Text} text=${r.from} />`,
-  r.transaction_id ?? "–",
-  r.finding === "agrees"
-    ? html`<span class="good">✓ on this ledger</span>`
-    : html`<span class=${r.finding === "fork" ? "bad" : ""}
-        ><${Text} text=${`${r.finding.replace("_", " ")}: ${r.text}`}
-      /></span>`,
-];
+const rootItem = (r) =>
+  html`<li>
+    ${r.member_id && r.finding !== "stranger" ? html`<span>Member <${Id} id=${r.member_id} />, up to ${r.transaction_id}</span>` : html`<${Text} text=${r.from} />`}<br />
+    ${r.finding === "agrees" ? html`<span class="good">✓ on this ledger</span>` : html`<span class=${r.finding === "fork" ? "bad" : "soft"}><${Text} text=${`${r.finding.replace("_", " ")}: ${r.text}`} /></span>`}
+  </li>`;
 
 /** @param {Source} s */
-const sourceRow = (s) => [
-  html`<${Text} text=${s.name} />`,
-  s.commit ?? "–",
-  s.fault ? html`<${Text} text=${s.fault} />` : html`<span class="good">✓ agrees</span>`,
-];
+const sourceItem = (s) =>
+  html`<li>
+    <${Text} text=${s.name} /><br />
+    ${s.fault ? html`<span class="care">⚠ <${Text} text=${s.fault} /></span>` : html`<span class="good">✓ has committed ${s.commit ?? "nothing"}</span>`}
+  </li>`;
 
 /** @param {{of: Watched}} p */
 function Follower({ of: { memory, status: s, stale, fault } }) {
@@ -108,14 +100,18 @@ function Follower({ of: { memory, status: s, stale, fault } }) {
     </p>
     <p class="soft"><${Text} text=${memory} /></p>
     <h2>Alerts</h2>
-    ${s.alerts?.length ? html`<${Table} label="Alerts" head=${["Kind", "What happened", "Since"]} rows=${s.alerts.map(alertRow)} />` : html`<p class="good">✓ No alerts.</p>`}
+    ${s.alerts?.length ? s.alerts.map(alertNotice) : html`<p class="good">✓ No alerts.</p>`}
     <h2>Roots of other followers</h2>
-    ${s.roots?.length ? html`<${Table} label="Roots of other followers" head=${["From", "Up to", "Finding"]} rows=${s.roots.map(rootRow)} />` : html`<p>It has none. With --roots, followers find a fork at once.</p>`}
+    ${
+      s.roots?.length
+        ? html`<ul>
+            ${s.roots.map(rootItem)}
+          </ul>`
+        : html`<p>It has none. With --roots, followers find a fork at once.</p>`
+    }
     <h2>Sources</h2>
-    <${Table}
-      label="Sources"
-      head=${["Source", "Committed", "State"]}
-      rows=${(s.sources ?? []).map(sourceRow)}
-    />
+    <ul>
+      ${s.sources?.map(sourceItem)}
+    </ul>
   </div>`;
 }
