@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -52,25 +53,37 @@ func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 		id.View == 0 || e.IsSnapshot {
 		return nil, fmt.Errorf("%w: %v comes after %v", ErrOrder, id, head)
 	}
-	tx := r.state.store.Begin()
-	defer tx.Release()
-	x := &entry{r: r, ctx: ctx, tx: tx, id: id, ws: e.Public.Writes, event: &Event{ID: id.String()}}
-	if x.read(); x.notable() {
-		x.event.Sentences = x.sentences()
+	var ev *Event
+	governs := func(m ledger.MapWrites) bool { return framework(m.Name) }
+	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, governs) {
+		var err error
+		if ev, err = r.event(ctx, e); err != nil {
+			return nil, err
+		}
 	}
-	if err := errors.Join(tx.Err(), x.stopped); err != nil {
-		return nil, err
-	}
-	tx.Release()
 	r.roots.append(e.Leaf())
 	r.summary.Entries++
 	if err := r.state.apply(id, e.Public.Writes); err != nil {
 		return nil, err
 	}
-	if !x.notable() {
-		return nil, nil
+	if ev != nil {
+		r.count(ev)
 	}
-	r.count(x.event)
+	return ev, nil
+}
+
+// event checks an entry against the state before it. The event is nil if there is nothing to tell.
+func (r *Reader) event(ctx context.Context, e *ledger.Entry) (*Event, error) {
+	tx := r.state.store.Begin()
+	defer tx.Release()
+	id := e.ID()
+	x := &entry{r: r, ctx: ctx, tx: tx, id: id, ws: e.Public.Writes, event: &Event{ID: id.String()}}
+	if x.read(); x.notable() {
+		x.event.Sentences = x.sentences()
+	}
+	if err := errors.Join(tx.Err(), x.stopped); err != nil || !x.notable() {
+		return nil, err
+	}
 	return x.event, nil
 }
 

@@ -42,6 +42,7 @@ func (r *Reader) Save() ([]byte, error) {
 	for nonce := range r.older {
 		s.Older[hex.EncodeToString([]byte(nonce))] = true
 	}
+	s.Leaves = make([]byte, 0, len(r.roots.leaves)*len(ledger.Digest{}))
 	for i := range r.roots.leaves {
 		s.Leaves = append(s.Leaves, r.roots.leaves[(r.roots.next+i)%len(r.roots.leaves)][:]...)
 	}

@@ -89,8 +89,9 @@ func (s sealer) write(name string, v any, more []byte) error {
 	if err != nil {
 		return err
 	}
-	content = append(append(content, '\n'), more...)
-	content = append(append(s.line(name, content), '\n'), content...)
+	const sealSize = 2 * sha256.Size
+	content = bytes.Join([][]byte{make([]byte, sealSize), content, more}, []byte("\n"))
+	copy(content, s.line(name, content[sealSize+1:]))
 	return backup.Dir(s.dir).Replace(context.Background(), path.Join(ownFolder, name), content)
 }
 

@@ -21,6 +21,8 @@ import (
 )
 
 const (
+	// waitingWrites is the size of the backlog.
+	waitingWrites = 200_000
 	// askers is the number of followers whose cost for a node is measured.
 	askers = 10
 	// askPause is the time between two of their questions, as in package follow.
@@ -33,6 +35,7 @@ const (
 // followed is a node that takes writes at a fixed rate.
 type followed struct {
 	*service
+	program string // this one, which also runs as a follower
 	writers *crew
 	rate    float64
 	length  time.Duration
@@ -46,6 +49,9 @@ func following(rate, rounds int, length time.Duration) (err error) {
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
 	f := &followed{service: s, rate: float64(rate), length: length}
+	if f.program, err = os.Executable(); err != nil {
+		return err
+	}
 	if f.writers, err = s.crew(write(nativeWrite, many...)); err != nil {
 		return err
 	}
@@ -53,6 +59,9 @@ func following(rate, rounds int, length time.Duration) (err error) {
 	fmt.Printf("%s\n\n%d private writes a second asked of one node; medians of %d rounds of %s\n\n",
 		machine.Describe(), rate, rounds, length)
 	fmt.Println("| figure | measured | aim |\n|---|---|---|")
+	if err := f.backlog(); err != nil {
+		return err
+	}
 	if err := f.oneFollower(rounds); err != nil {
 		return err
 	}
@@ -73,16 +82,40 @@ func (f *followed) round(pid int) (rate, cost float64, err error) {
 	return seen.PerSecond(), used / (seen.PerSecond() * seen.Took.Seconds()), err
 }
 
-// oneFollower runs the command on one core, with a feed of private rows on its standard output.
-func (f *followed) oneFollower(rounds int) error {
-	self, err := os.Executable()
-	if err != nil {
-		return err
-	}
-	cmd := exec.Command(self, "follow", "https://"+f.nodes[0].address, "--feed", "-",
-		"--to", filepath.Join(f.dir, "copy"), "--service-cert", f.File("service_cert.pem"),
+// command returns a follower on one core, with a feed of private rows on its standard output.
+func (f *followed) command(folder string) *exec.Cmd {
+	cmd := exec.Command(f.program, "follow", "https://"+f.nodes[0].address, "--feed", "-",
+		"--to", filepath.Join(f.dir, folder), "--service-cert", f.File("service_cert.pem"),
 		"--recovery-key", f.File("member0_enc_privk.pem"), "--allow", "virtual")
 	cmd.Env = append(os.Environ(), "GOMAXPROCS=1")
+	return cmd
+}
+
+// backlog measures a follower that finds many writes waiting. Its figures do not depend on whether
+// the machine reaches the asked rate.
+func (f *followed) backlog() error {
+	if err := f.nodes[0].fill(0, waitingWrites, keySpace); err != nil {
+		return err
+	}
+	if err := f.nodes[0].settle(); err != nil {
+		return err
+	}
+	cmd := f.command("first")
+	cmd.Args = append(cmd.Args, "--once")
+	before := f.cpu()
+	if err := cmd.Run(); err != nil {
+		return fmt.Errorf("the follower: %w", err)
+	}
+	each := func(d time.Duration) float64 { return float64(d.Microseconds()) / waitingWrites }
+	fmt.Printf("| CPU for each of %d writes that wait: the follower's, and the node's | %.1f µs, %.2f µs | %.0f µs |\n",
+		waitingWrites, each(cmd.ProcessState.UserTime()+cmd.ProcessState.SystemTime()),
+		each(f.cpu()-before), 1e6/f.rate)
+	return nil
+}
+
+// oneFollower measures a follower at the end of the ledger.
+func (f *followed) oneFollower(rounds int) error {
+	cmd := f.command("second")
 	out, err := cmd.StdoutPipe()
 	if err == nil {
 		err = cmd.Start()
@@ -128,7 +161,7 @@ func (f *followed) measureFollower(pid int, feed *arrivals, rounds int) error {
 	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Middle(rates))
 	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
 		cost, cost*f.rate/1e4)
-	fmt.Printf("| its peak memory | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
+	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
 	fmt.Printf("| from sending a write to its line, median and 99th percentile | %.0f ms, %.0f ms | 100 ms from the signature |\n",
 		load.Percentile(times, 50)/1000, load.Percentile(times, 99)/1000)
 	return nil

@@ -13,6 +13,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"strings"
 	"time"
 
@@ -29,6 +30,10 @@ import (
 	"concordat/node/credential"
 	"concordat/node/follow"
 )
+
+// followerGarbage is how many percent of the live heap may be garbage. A follower is meant for a
+// small machine, and most of its heap is bytes that cost the collector little.
+const followerGarbage = 50
 
 type followFlags struct {
 	cert, dir, sealKey string
@@ -71,6 +76,9 @@ func Follow(of *shell.App) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			ctx, stop := interruptible(c.Context())
 			defer stop()
+			if a.Env("GOGC") == "" {
+				defer debug.SetGCPercent(debug.SetGCPercent(followerGarbage))
+			}
 			return a.follow(ctx, &f, shell.Credentials(c), args)
 		},
 	}
