@@ -28,7 +28,7 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	older, first := c.older()
 	withVault := []string{"--member-key", "", "--signer", "./vault"}
 	alice.follow(c.site(c.first), withVault...)
-	alice.says(3, "ALERT trouble", "--signer", "remembered up to "+c.first.Commit().String())
+	alice.says(3, "ALERT trouble", "--signer", "remembered up to 2.")
 	service.Check(t, os.Remove(alice.file("locked")))
 	alice.remembers(c.first)
 	alice.says(0, "no alerts")
@@ -56,6 +56,6 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	c.Load(n, 20)
 	alice.follow(at, withVault...)
 	alice.says(4, "ALERT turned_back", "the memory stays as it is",
-		"verified up to "+n.Commit().String())
+		"verified up to 4.")
 	fixture.Equal(t, string(fixture.File(t, memory)), seen)
 }
