@@ -13,7 +13,7 @@ export CGO_ENABLED ?= 0
 export GOFLAGS ?= -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-follow bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
@@ -80,6 +80,9 @@ bench: build ## ratios against a bare TLS echo, taken in one run
 
 bench-join: build ## how a node joins a service that has a million transactions (long)
 	@$(GO) run ./tests/bench -join 1000000 -rounds 1 $(BENCH_ARGS)
+
+bench-follow: build ## what a follower costs at 20,000 writes a second, and what ten cost a node
+	@$(GO) run ./tests/bench -follow 20000 -seconds 5 $(BENCH_ARGS)
 
 bench-peers: build ## this system beside etcd, immudb, CometBFT, rqlite and Tessera, in turns, 1 and 3 nodes (long)
 	@GO=$(GO) bash tests/run/peers

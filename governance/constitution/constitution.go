@@ -32,6 +32,8 @@ var (
 	renewal string
 	//go:embed js/models.js
 	models string
+	//go:embed js/roots.js
+	roots string
 	//go:embed js/virtual.js
 	virtual string
 	//go:embed js/roles.js
@@ -44,7 +46,7 @@ func Files() []File {
 	return []File{
 		{"validate.js", validate}, {"apply.js", apply}, {"resolve.js", resolve},
 		{"actions.js", actions}, {"replacement.js", replacement}, {"renewal.js", renewal},
-		{"models.js", models},
+		{"models.js", models}, {"roots.js", roots},
 	}
 }
 
@@ -58,6 +60,7 @@ var additions = []addition{
 	{replacement, []string{"set_node_replacement", "remove_node_replacement"}},
 	{renewal, []string{"set_certificate_renewal", "remove_certificate_renewal"}},
 	{models, []string{"set_model", "remove_model"}},
+	{roots, []string{"set_root_recording", "remove_root_recording"}},
 }
 
 func (a *addition) in(constitution string) bool {

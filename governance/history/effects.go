@@ -55,6 +55,7 @@ var effectsOf = []struct {
 	{tables.CertificateRenewal, single("rule for certificates that end")},
 	{tables.RenewalTable, (*entry).renewalEffect},
 	{tables.ModelsTable, item("model", true)},
+	{tables.RootRecording, single("rule for the roots that members record")},
 	{tables.EndpointsTable, item("endpoint", false)},
 	{tables.ModulesTable, item("module", false)},
 	{tables.JSRuntimeOptions, single("JavaScript runtime options")},

@@ -23,6 +23,7 @@ var (
 	ReplacingNodes = Cell[ReplacementRule]{NodesReplacement}
 	RenewingCerts  = Cell[RenewalRule]{CertificateRenewal}
 	Models         = Rows[Model]{ModelsTable}
+	RecordingRoots = Cell[RecordingRule]{RootRecording}
 
 	ConstitutionText = Cell[string]{Constitution}
 	Service          = Cell[ServiceInfo]{ServiceInfoTable}
@@ -57,6 +58,7 @@ var (
 	SecretOutdated   = Cell[bool]{SecretOutdatedTable}
 	Replaced         = Cell[Replacement]{ReplacementTable}
 	Renewed          = Cell[Renewal]{RenewalTable}
+	MemberRoots      = Rows[MemberRoot]{MemberRootsTable}
 	Endorsement      = Cell[IdentityEndorsement]{IdentityEndorsementTable}
 	LastRecoveryType = Cell[string]{LastRecoveryTypeTable}
 )

@@ -54,6 +54,7 @@ var All = []Table{
 	cellOf[ReplacementRule](NodesReplacement, Script),
 	cellOf[RenewalRule](CertificateRenewal, Script),
 	rowsOf[Model](ModelsTable, Script),
+	cellOf[RecordingRule](RootRecording, Script),
 	raw(ProposalsTable),
 	rowsOf[ProposalInfo](ProposalsInfoTable, Script),
 	rowsOf[[]byte](CoseHistoryTable, Native),
@@ -86,6 +87,7 @@ var All = []Table{
 	cellOf[bool](SecretOutdatedTable, Native),
 	cellOf[Replacement](ReplacementTable, Native),
 	cellOf[Renewal](RenewalTable, Native),
+	rowsOf[MemberRoot](MemberRootsTable, Native),
 	rawCell(LostTreeTable),
 	raw(legacyInternalValues),
 }

@@ -71,7 +71,8 @@ var manuals = map[string][]string{
 		"signed by the service of the certificate given", "exit code 4", "run again: ",
 		"discrepancies: 0", `"discrepancies_found":0`, "exit code 4", "DISCREPANCY: it signs root",
 		"public:ccf.gov.constitution", `"state":"Accepted"`, " private\n", "discrepancies: 0",
-		"opened with the recovered ledger secrets", `"valid": true`, `"exit_code":4`,
+		"opened with the recovered ledger secrets", "the constitution was changed by 2 of 3 votes",
+		`"valid": true`, `"exit_code":4`,
 	},
 	"MIGRATION.md": {
 		"enclave has no effect: this program is the node", "config.json is valid",
@@ -81,6 +82,17 @@ var manuals = map[string][]string{
 		"Accepted: 3 ballots", "1 of 2 shares", "no more shares are needed", "end private 0",
 		"receipt.json is valid", "receipt.json is valid", "the ledger is valid",
 		"4.173", "ledger_173",
+	},
+	"FOLLOW.md": {
+		"Accepted: 2 ballots", "user1 was removed by 2 of 3 votes", "msg=verified", `"kind":"signature"`,
+		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the ledger is valid", "the best copy",
+		"msg=verified", "agrees: it is on this ledger", "no alerts",
+		"waits for your vote: Record members' roots", "exit code 3", "Accepted: 2 ballots",
+		"the best copy lacks the transactions from", "exit code 4", "next: copy these files",
+		"the service continues the ledger", "are missing. Nothing was sent", "recorded in",
+		"Accepted: 2 ballots", "no more shares are needed", "you accepted the loss",
+		"the loss was accepted", "FORK: the proof is fork.json", "exit code 4",
+		"fork: one ledger has two committed histories", "accepted_loss: member", "exit code 4",
 	},
 	"MONITORING.md": {"# TYPE concordat_consensus_has_primary gauge", "concordat_consensus_has_primary 1"},
 	"MEMBER.md": {

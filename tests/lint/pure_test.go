@@ -18,6 +18,7 @@ var pure = []string{
 	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/p384", "ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/plain", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/share", "ledger/snapshot",
+	"ledger/witness", "governance/alert",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
 	"governance/diff",

@@ -1,6 +1,7 @@
 package operator
 
 import (
+	"bufio"
 	"errors"
 	"io"
 	"math"
@@ -33,6 +34,9 @@ type FileStore struct {
 	Models    ModelFiles
 	// Published returns the address under which clients reach this node on an interface.
 	Published func(iface string) string
+	// Entries returns entries from first to at most last, in runs: up to maxBytes, but at least
+	// one entry.
+	Entries func(first, last ledger.Seqno, maxBytes int) ([][]byte, error)
 }
 
 // shelf serves one kind of file over HTTP.
@@ -99,6 +103,7 @@ func (h *handlers) files() []frontend.Endpoint {
 	add("/model_files/{file_name}", featureChunks, false, func(c *frontend.Context) error {
 		return sealedFile.serve(c, c.Param("file_name"))
 	})
+	add("/ledger_entries", featureChunks, false, h.entries)
 	order := func(path, feature string, handler func(*frontend.Context) error) {
 		list = append(list, frontend.Endpoint{
 			Verb: http.MethodPost, Path: path, Mode: frontend.ReadWrite,
@@ -196,13 +201,62 @@ func (h *handlers) findSnapshot(c *frontend.Context) error {
 	return notFound("This node has no committed snapshots")
 }
 
-// findChunk redirects to the ledger chunk that has a seqno.
-func (h *handlers) findChunk(c *frontend.Context) error {
+func seqnoSince(c *frontend.Context) (ledger.Seqno, error) {
 	text, _ := c.Query.Lookup("since")
 	since, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
-		return invalidQuery(http.StatusBadRequest,
+		return 0, invalidQuery(http.StatusBadRequest,
 			"The query parameter 'since' must be a sequence number: it is '%s'", text)
+	}
+	return since, nil
+}
+
+// entriesBytes bounds an answer with entries.
+const entriesBytes = 1 << 20
+
+// entries answers with the committed entries from a seqno on. A follower asks many times a second.
+// The files of CCF's routes would have to be listed, read and hashed for each request.
+func (h *handlers) entries(c *frontend.Context) error {
+	since, err := seqnoSince(c)
+	if err != nil {
+		return err
+	}
+	c.Resp.Set(noStore.Name, noStore.Value)
+	signed := h.Node.LastSigned()
+	if since > signed {
+		return c.Raw(http.StatusNoContent, "", nil)
+	}
+	runs, err := h.Files.Entries(since, signed, entriesBytes)
+	size := 0
+	for _, run := range runs {
+		size += len(run)
+	}
+	if err != nil || size > entriesBytes {
+		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
+			" here: ask /node/ledger_chunk for its file.")
+	}
+	c.Resp.SetLength(int64(size))
+	c.Resp.Stream = func(to io.Writer) error { return sendRuns(to, runs) }
+	return c.Raw(http.StatusOK, "application/octet-stream", nil)
+}
+
+// recordBytes is the most that TLS sends at once.
+const recordBytes = 16 << 10
+
+// sendRuns copies only short runs, so that each system call has a whole record to send.
+func sendRuns(to io.Writer, runs [][]byte) error {
+	w := bufio.NewWriterSize(to, recordBytes)
+	for _, run := range runs {
+		_, _ = w.Write(run) // Flush returns the error
+	}
+	return w.Flush()
+}
+
+// findChunk redirects to the ledger chunk that has a seqno.
+func (h *handlers) findChunk(c *frontend.Context) error {
+	since, err := seqnoSince(c)
+	if err != nil {
+		return err
 	}
 	name, err := h.Files.Ledger.ChunkOf(ledger.Seqno(since))
 	if err == nil {
