@@ -36,6 +36,7 @@ var (
 	errCommitTimeout = errors.New("the transaction did not commit in time")
 	errNotConfirmed  = errors.New("the read was not confirmed in time")
 	errNotForwarded  = errors.New("the request did not reach the primary")
+	errManySlow      = errors.New("too many slow requests wait for the primary")
 )
 
 // endings is the only place where such causes become answers. None of them needs the client to
@@ -65,6 +66,8 @@ var endings = []ending{
 		"The service did not confirm within %v that this read is up to date: there may be no primary just now, or no majority. Send it again.", "1"},
 	{errNotForwarded, atOnce, unavailable, CodeInternalError,
 		"Unable to establish channel to forward to primary.", ""},
+	{errManySlow, atOnce, unavailable, CodeInternalError,
+		"Too many slow requests wait for the primary. This one was not forwarded: send it again.", "1"},
 	{forward.ErrTooLarge, atOnce, http.StatusRequestEntityTooLarge, CodeRequestBodyTooLarge,
 		"%v: send it to the primary", ""},
 }

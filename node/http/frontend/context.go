@@ -44,6 +44,7 @@ type Context struct {
 	root        ledger.Digest
 	opts        SubmitOptions
 	apply       *bool
+	lastWrites  func()
 	localCommit func(ledger.TxID) error
 	wait        wait
 	read        reading
@@ -108,6 +109,10 @@ func (c *Context) ForceSnapshot() { c.opts.ForceSnapshot = true }
 // every answer.
 func (c *Context) AfterCommit() { c.opts.Awaited = true }
 
+// WriteLast runs f after the handler, if its writes count. It is for rows that grow while the
+// handler runs: a transaction keeps a copy of each value that was put, also of a replaced one.
+func (c *Context) WriteLast(f func()) { c.lastWrites = f }
+
 // OnLocalCommit runs f after the transaction got its id and before the response leaves. When f
 // fails the answer is a 500 that names the id.
 func (c *Context) OnLocalCommit(f func(ledger.TxID) error) { c.localCommit = f }
@@ -135,7 +140,8 @@ func (c *Context) again() {
 		c.Session.View, c.pinned = 0, false
 	}
 	c.Endpoint, c.Params, c.Caller, c.Trace = nil, nil, nil, nil
-	c.root, c.opts, c.apply, c.localCommit = ledger.Digest{}, SubmitOptions{}, nil, nil
+	c.root, c.opts, c.apply = ledger.Digest{}, SubmitOptions{}, nil
+	c.lastWrites, c.localCommit = nil, nil
 	c.Resp.Reset()
 	c.asAsked()
 }

@@ -17,6 +17,10 @@ import (
 // defaultForwarding is CCF's default for forwarding_timeout_ms.
 const defaultForwarding = 3 * time.Second
 
+// maxSlow bounds the requests to slow endpoints that a backup forwards at once. It is half of the
+// calls that package peer makes to one node, so that other requests always find room.
+const maxSlow = 32
+
 // forward decides where a request runs on an interface without redirections, and sends it on when
 // that is the primary. It reports whether the request is answered.
 func (c *Context) forward(r *rules, primary bool) (bool, error) {
@@ -35,8 +39,29 @@ func (c *Context) forward(r *rules, primary bool) (bool, error) {
 	if r != nil && r.ForwardingTimeout > 0 {
 		timeout = r.ForwardingTimeout
 	}
+	if c.Endpoint.Slow > 0 {
+		return true, c.handOnSlow(timeout)
+	}
+	return true, c.handOn(timeout)
+}
+
+// handOnSlow waits for one of the places of slow requests, and gives the primary more time.
+func (c *Context) handOnSlow(timeout time.Duration) error {
 	slow := c.Endpoint.Slow
-	return true, c.handOn(timeout + slow + slow/7) // the primary may use seven eighths
+	c.release()
+	ctx, cancel := context.WithTimeout(c.Ctx, slow)
+	defer cancel()
+	c.Session.Away()
+	select {
+	case c.Frontend.slow <- struct{}{}:
+		defer func() { <-c.Frontend.slow }()
+		if c.Session.Back() {
+			return c.handOn(timeout + slow + slow/7) // the primary may use seven eighths
+		}
+	case <-ctx.Done():
+		c.Session.Back()
+	}
+	return errManySlow
 }
 
 // handOn sends the request to the primary and answers with its response.

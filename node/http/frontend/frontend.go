@@ -82,6 +82,7 @@ type Frontend struct {
 	clients keys.Memo[*server.Learned] // clients of forwarded requests, by certificate
 
 	conflicts atomic.Uint64
+	slow      chan struct{} // one for each slow request that waits for the primary's answer
 }
 
 type actor struct {
@@ -95,7 +96,10 @@ const appActor = "app"
 
 // New compiles the fixed endpoints and the interfaces' rules.
 func New(cfg Config) (*Frontend, error) {
-	f := &Frontend{cfg: cfg, actors: map[string]*actor{}, rules: map[string]*rules{}}
+	f := &Frontend{
+		cfg: cfg, actors: map[string]*actor{}, rules: map[string]*rules{},
+		slow: make(chan struct{}, maxSlow),
+	}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)
 		err := routes.check()

@@ -336,6 +336,9 @@ func (c *Context) commit() error {
 	if !c.applies() || c.tx == nil {
 		return nil
 	}
+	if c.lastWrites != nil {
+		c.lastWrites()
+	}
 	id, err := c.submit()
 	if err != nil || id == (ledger.TxID{}) {
 		return err

@@ -1,13 +1,17 @@
 package frontend
 
 import (
+	"bytes"
 	"context"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/refusal"
+	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -87,4 +91,46 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	if p.front.Handle(t.Context(), p.fresh(), req, &resp); resp.Later == nil || p.carried != 2 {
 		t.Errorf("%d were forwarded, and the second does not wait: %s", p.carried, show(&resp))
 	}
+}
+
+// narrow is a channel to a primary that has few places, as a real one. Requests to the protocol
+// keep theirs until they are given up.
+type narrow struct{ places chan struct{} }
+
+// Forward implements Forwarder.
+func (n narrow) Forward(ctx context.Context, _ string, raw []byte) ([]byte, error) {
+	select {
+	case n.places <- struct{}{}:
+		defer func() { <-n.places }()
+	case <-ctx.Done():
+		return nil, refusal.ErrNotSent
+	}
+	if bytes.Contains(raw, []byte("/v2/")) {
+		<-ctx.Done()
+		return nil, ctx.Err()
+	}
+	return (&forward.Response{Status: 204, Length: -1}).Marshal()
+}
+
+func TestSlowRequestsLeaveRoomForOthersOnTheWayToThePrimary(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		offered, channel := true, narrow{make(chan struct{}, 64)}
+		p := newPair(t, func(c *Config) {
+			withProtocol(&offered)(c)
+			c.Forwarder = channel
+		})
+		statuses := make(chan int, 100)
+		for range cap(statuses) {
+			go func() { statuses <- p.callOn(p.fresh(), "POST", "/app/v2/m", "").Status }()
+			synctest.Wait()
+		}
+		fixture.Equal(t, p.callOn(p.fresh(), "POST", "/app/put", "").Status, 204)
+		count := map[int]int{}
+		for range cap(statuses) {
+			count[<-statuses]++
+		}
+		fixture.Equal(t, count[504], 32, "those that were sent")
+		fixture.Equal(t, count[503], 68, "those that were not")
+		fixture.Equal(t, p.callOn(p.fresh(), "POST", "/app/v2/m", "").Status, 504, "the next one")
+	})
 }
