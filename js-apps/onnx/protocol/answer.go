@@ -114,27 +114,31 @@ func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
 	return a, nil
 }
 
-// JSONLength finds the value of HeaderLength for a body that was saved without its headers.
+// JSONLength finds the value of HeaderLength for a body that was saved without its headers. It
+// counts from the end, since the JSON may end with white space and the binary data begin with it.
 func JSONLength(body []byte) string {
-	s := scanner{text: body}
-	s.skip(0)
-	end := s.at
-	if m := open(body, ""); s.err != nil || !m.hasBinary() {
+	m := open(body, "")
+	size, found := m.binarySize()
+	if m.err != nil || !found {
 		return ""
 	}
-	return strconv.Itoa(end)
+	return strconv.FormatInt(max(int64(len(body))-size, int64(m.at)), 10)
 }
 
-// hasBinary reports whether a tensor of the message has binary data.
-func (m *message) hasBinary() (found bool) {
+// binarySize reads a message, and adds up the sizes of the tensors that have binary data.
+func (m *message) binarySize() (size int64, found bool) {
 	m.object(func(member string) {
 		if member != "inputs" && member != "outputs" {
 			m.skip(0)
 			return
 		}
-		m.list(func() { found = m.description().binarySize >= 0 || found })
+		m.list(func() {
+			if n := m.description().binarySize; n >= 0 {
+				size, found = size+int64(n), true
+			}
+		})
 	})
-	return found
+	return size, found
 }
 
 // ErrorBody renders an error in the protocol's form.

@@ -265,3 +265,16 @@ func BenchmarkImage(b *testing.B) {
 		})
 	}
 }
+
+// A body that is made with cat has the line end of its JSON before the binary data.
+func TestTheJSONOfASavedBodyMayEndWithWhiteSpace(t *testing.T) {
+	const head = `{"inputs":[{"name":"x","datatype":"UINT8","shape":[2],` +
+		`"parameters":{"binary_data_size":2}}]}`
+	for _, end := range []string{"", "\n", "\r\n"} {
+		body := []byte(head + end + "\n ")
+		r := fixture.Must(ParseRequest(body, JSONLength(body)))(t)
+		fixture.Equal(t, string(r.Inputs["x"].Bytes()), "\n ")
+	}
+	_, err := ParseRequest([]byte(head+"1"), JSONLength([]byte(head+"1")))
+	fixture.Fails(t, err, "binary_data_size is 2")
+}

@@ -8,6 +8,7 @@ package protocol
 import (
 	"errors"
 	"fmt"
+	"slices"
 
 	"concordat/ledger/jsondoc"
 )
@@ -71,6 +72,17 @@ func ParseRequest(body []byte, jsonLength string) (*Request, error) {
 	return r, nil
 }
 
+var errOutputs = fmt.Errorf("want at most %d outputs, each with a name of its own", MaxTensors)
+
+// Check refuses a request that a message cannot carry. One that was read passes it.
+func (r *Request) Check() error {
+	names := slices.Compact(slices.Sorted(slices.Values(r.Wanted())))
+	if len(names) < len(r.Outputs) || len(names) > MaxTensors || slices.Contains(names, "") {
+		return errOutputs
+	}
+	return r.Inputs.Check()
+}
+
 // outputs reads the outputs of a request. asJSON marks those that refuse binary data.
 func (m *message) outputs() (list []Output, asJSON map[string]bool) {
 	asJSON = map[string]bool{}
@@ -88,7 +100,7 @@ func (m *message) outputs() (list []Output, asJSON map[string]bool) {
 			}
 		})
 		if _, twice := asJSON[o.Name]; twice || o.Name == "" || len(list) == MaxTensors {
-			m.fail("want at most %d outputs, each with a name of its own", MaxTensors)
+			m.fail("%w", errOutputs)
 		}
 		list, asJSON[o.Name] = append(list, o), said && !o.Binary
 	})

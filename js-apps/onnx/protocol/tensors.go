@@ -30,6 +30,15 @@ func (ts Tensors) Size() (size int64) {
 	return size
 }
 
+// Clone returns a copy that shares no elements.
+func (ts Tensors) Clone() Tensors {
+	own := make(Tensors, len(ts))
+	for name, t := range ts {
+		own[name] = t.Clone()
+	}
+	return own
+}
+
 // Check refuses tensors that a message cannot carry. Those of a message that was read pass it.
 func (ts Tensors) Check() error {
 	broken := func(text string) bool { return !utf8.ValidString(text) }
