@@ -20,8 +20,7 @@ func NewTensor[T tensor.Element](shape []int, data []T) (*Tensor, error) {
 	return tensor.New(shape, data)
 }
 
-// Elements returns those of a tensor, row after row; nil if t is nil or has another type. They are
-// read-only.
+// Elements returns those of a tensor, row after row; nil if t is nil or has another type.
 func Elements[T tensor.Element](t *Tensor) []T { return tensor.Data[T](t) }
 
 // Infer asks a model that members voted in for the application. Without names of outputs it

@@ -53,7 +53,7 @@ type calls struct {
 	// The rest is about one run of the handler.
 	attempt  int
 	count    int
-	rows     map[string][]byte // of RecordsTable
+	rows     map[string][]byte // of RecordsTable, each without its last bracket
 	recorded int               // their bytes
 }
 
@@ -77,7 +77,7 @@ func callsOf(c *frontend.Context) *calls {
 	return k
 }
 
-// Infer answers an application that runs the request c. The outputs must not be changed. An input
+// Infer answers an application that runs the request c. The outputs are the caller's own. An input
 // that does not fit is a *frontend.Error of status 400.
 func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	r *protocol.Request) (*protocol.Answer, error) {
@@ -89,10 +89,15 @@ func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	if err != nil {
 		return nil, err
 	}
-	if err := r.Inputs.Check(); err != nil {
+	if err := r.Check(); err != nil {
 		return nil, invalid(err)
 	}
-	return s.infer(ctx, c, v, r)
+	a, err := s.infer(ctx, c, v, r)
+	if err != nil {
+		return nil, err
+	}
+	a.Outputs = a.Outputs.Clone() // the request keeps them for the same question
+	return a, nil
 }
 
 // infer computes an answer with its claims, and records it in the request's transaction.

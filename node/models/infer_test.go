@@ -52,26 +52,38 @@ func (l *conflicting) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, 
 	return ledger.TxID{View: 2, Seqno: 2}, nil
 }
 
-func TestAConflictComputesNothingAgain(t *testing.T) {
-	l, runner := &conflicting{state: kv.NewMemory(), conflicts: 2}, &echo{}
-	defer l.state.Close()
+// newConflicting returns a ledger with the model m, which is for all and records its tensors.
+func newConflicting(t *testing.T, conflicts int) *conflicting {
+	l := &conflicting{state: kv.NewMemory(), conflicts: conflicts}
+	t.Cleanup(func() { l.state.Close() })
 	tx := l.Begin()
+	defer tx.Release()
 	fixture.Check(t, tables.Models.Put(tx, "m", tables.Model{Versions: []tables.ModelVersion{{
-		Digest: strings.Repeat("0", 64), Callers: tables.Callers{Anyone: true},
+		Digest: strings.Repeat("0", 64), Callers: tables.Callers{Anyone: true, App: true},
+		Record: tables.RecordTensors,
 	}}}))
 	l.state.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
-	tx.Release()
-	s := &Service{Store: runner, Random: rand.Reader}
+	return l
+}
+
+// post lets an actor answer one request.
+func (l *conflicting) post(t *testing.T, target, body string, a frontend.Actor) *server.Response {
 	front := fixture.Must(frontend.New(frontend.Config{
-		Actors: []frontend.Actor{{Name: "app", Protocol: s.Protocol(nil)}},
-		Ledger: func() frontend.Ledger { return l },
+		Actors: []frontend.Actor{a}, Ledger: func() frontend.Ledger { return l },
 	}))(t)
-	var resp server.Response
+	resp := &server.Response{}
 	resp.Reset()
-	front.Handle(t.Context(), server.NewSession(&server.Interface{}, "", nil), &server.Request{
-		Method: "POST", Target: "/app/v2/models/m/infer", Body: []byte(`{"parameters":{"receipt":"later"},
-			"inputs":[{"name":"x","datatype":"BOOL","shape":[],"data":[true]}]}`),
-	}, &resp)
+	front.Handle(t.Context(), server.NewSession(&server.Interface{}, "", nil),
+		&server.Request{Method: "POST", Target: target, Body: []byte(body)}, resp)
+	return resp
+}
+
+func TestAConflictComputesNothingAgain(t *testing.T) {
+	l, runner := newConflicting(t, 2), &echo{}
+	s := &Service{Store: runner, Random: rand.Reader}
+	resp := l.post(t, "/app/v2/models/m/infer", `{"parameters":{"receipt":"later"},
+		"inputs":[{"name":"x","datatype":"BOOL","shape":[],"data":[true]}]}`,
+		frontend.Actor{Name: "app", Protocol: s.Protocol(nil)})
 
 	a := fixture.Must(protocol.ParseAnswer(resp.Body, ""))(t)
 	fixture.Equal(t, runner.runs, 1)

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
@@ -15,6 +14,7 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
 	"concordat/ledger/jsondoc"
+	"concordat/ledger/kv"
 	"concordat/node/history"
 	"concordat/node/http/frontend"
 )
@@ -98,16 +98,23 @@ func (k *calls) record(c *frontend.Context, v *Version, r *protocol.Request,
 	}
 	key := rowOf(v)
 	k.rows[key] = withItem(k.rows[key], text)
-	c.Tx().Map(RecordsTable).Put([]byte(key), k.rows[key])
+	c.WriteLast(func() { k.write(c.Tx()) })
 	return nil
 }
 
-// withItem returns a new JSON list with one more item. nil is the empty list.
+// withItem appends to a JSON list that is not closed yet. nil is the empty list.
 func withItem(list, item []byte) []byte {
 	if list == nil {
-		return slices.Concat([]byte("["), item, []byte("]"))
+		return append([]byte("["), item...)
 	}
-	return slices.Concat(list[:len(list)-1], []byte(","), item, []byte("]"))
+	return append(append(list, ','), item...)
+}
+
+// write puts the rows into the transaction.
+func (k *calls) write(tx *kv.Tx) {
+	for key, list := range k.rows {
+		tx.Map(RecordsTable).Put([]byte(key), append(list, ']'))
+	}
 }
 
 // commitLag is how long a request waits for a transaction that it names: a backup learns of a

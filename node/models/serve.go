@@ -25,20 +25,21 @@ func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 		reader(http.MethodGet, "/v2/health/live", nil, healthy("live")),
 		reader(http.MethodGet, "/v2/health/ready", nil, healthy("ready")),
 	}
+	slow := func(e frontend.Endpoint) frontend.Endpoint {
+		e.Slow = s.Slow
+		return e
+	}
 	for _, model := range []string{"/v2/models/{name}", "/v2/models/{name}/versions/{version}"} {
 		list = append(list,
-			reader(http.MethodGet, model, auth, s.metadata),
+			slow(reader(http.MethodGet, model, auth, s.metadata)),
 			reader(http.MethodGet, model+"/ready", auth, s.ready),
-			reader(http.MethodPost, model+"/verify", auth, s.verify),
+			slow(reader(http.MethodPost, model+"/verify", auth, s.verify)),
 			reader(http.MethodGet, model+"/records", auth, s.recorded),
-			reader(http.MethodGet, model+"/records/{transaction}", auth, s.records),
+			slow(reader(http.MethodGet, model+"/records/{transaction}", auth, s.records)),
 			frontend.Endpoint{
 				Verb: http.MethodPost, Path: model + "/infer", Auth: auth, Handler: s.answer,
-				After: frontend.AfterCommitReceipt,
+				After: frontend.AfterCommitReceipt, Slow: s.Slow,
 			})
-	}
-	for i := range list {
-		list[i].Slow = s.Slow
 	}
 	return &frontend.Protocol{
 		Prefix: "/v2", Endpoints: list, Error: protocol.ErrorBody, Enclose: enclose,
