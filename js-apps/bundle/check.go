@@ -246,9 +246,6 @@ func checkEndpoint(raw json.RawMessage, modules map[string]bool) error {
 	if _, err := IndexedMaps((*e)["indexed_maps"]); err != nil {
 		return err
 	}
-	if _, err := Models((*e)["models"]); err != nil {
-		return err
-	}
 	mode, _ := as[string]((*e)["mode"])
 	if _, err := RespondAfter((*e)["respond_after"], (*e)["receipt_format"], *mode); err != nil {
 		return err

@@ -1,20 +1,13 @@
 package bundle
 
-import (
-	"encoding/json"
-	"errors"
-	"slices"
-)
+import "encoding/json"
 
-// Models reads the property models of an endpoint: the names of the models that it asks. CCF
-// ignores the property. An absent one names no models.
-func Models(raw json.RawMessage) ([]string, error) {
-	if len(raw) == 0 {
-		return nil, nil
+// Models reads the property models of an endpoint: the names of the models that it asks. Any other
+// value than a list of names gives nil. CCF and earlier releases ignore the property, so an
+// application may have it for a purpose of its own.
+func Models(raw json.RawMessage) (names []string) {
+	if json.Unmarshal(raw, &names) != nil || len(names) == 0 {
+		return nil
 	}
-	var names []string
-	if json.Unmarshal(raw, &names) != nil || len(names) == 0 || slices.Contains(names, "") {
-		return nil, errors.New(`models must be a list of names of models, like ["loan-risk"], or left out`)
-	}
-	return names, nil
+	return names
 }

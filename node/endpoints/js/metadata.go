@@ -106,10 +106,7 @@ func (a *App) endpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	if e.Auth, e.Broken = a.policies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.IndexedMaps(m.Indexed)
 	}
-	if e.Broken == nil {
-		m.models, e.Broken = bundle.Models(m.Models)
-	}
-	if m.models != nil && a.cfg.Models != nil {
+	if m.models = bundle.Models(m.Models); m.models != nil && a.cfg.Models != nil {
 		e.Slow = a.cfg.Models.Slow
 	}
 	if e.Broken == nil {
