@@ -50,9 +50,13 @@ func (m memoryFlag) compute(ctx context.Context, f *hashed,
 	return outputs, protocol.Tensors(outputs).Check()
 }
 
+// maxMessage bounds the file of a request or an answer. The largest outputs that a node gives take
+// several hundred MiB as JSON.
+const maxMessage = 1 << 30
+
 // readMessage reads a request or an answer from a file, with or without binary data.
 func readMessage[M any](a app, name string, parse func([]byte, string) (*M, error)) (*M, error) {
-	body, err := a.ReadInput(name)
+	body, err := a.ReadAtMost(name, maxMessage)
 	if err != nil {
 		return nil, err
 	}

@@ -18,11 +18,14 @@ import (
 const maxInput = 64 << 20
 
 // ReadInput reads a file, or standard input for -, without any change.
-func (a *App) ReadInput(path string) ([]byte, error) {
+func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path, maxInput) }
+
+// ReadAtMost does the same as ReadInput with another limit.
+func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
 	if path == "-" {
-		return saved.Bounded(a.In, "standard input", maxInput)
+		return saved.Bounded(a.In, "standard input", limit)
 	}
-	return saved.File(path, maxInput)
+	return saved.File(path, limit)
 }
 
 // ReadText does the same as ReadInput for a text, in whatever encoding it was saved.
