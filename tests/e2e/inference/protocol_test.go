@@ -179,9 +179,7 @@ func (w *world) verify() {
 	text := w.ask("user0", infer, request).Must(200).Body
 	genuine := answerOf(w, text)
 	verify := func(who, request string, p protocol.Proof) *service.Reply {
-		r := fixture.Must(protocol.ParseRequest([]byte(request), ""))(w)
-		r.Proof = p
-		return w.ask(who, "POST /v2/models/risk/verify", string(r.JSON()))
+		return w.ask(who, toVerify, verifying(w, request, p))
 	}
 	verify("user0", request, genuine.Proof).Is(`{"verified":true}`)
 	verify("user1", request, genuine.Proof).Is(`{"verified":true}`)

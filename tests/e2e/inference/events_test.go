@@ -1,0 +1,123 @@
+package inference
+
+import (
+	"fmt"
+	"net/http"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/js-apps/onnx/protocol"
+	"concordat/ledger/fixture"
+	"concordat/tests/service"
+)
+
+const toVerify = "POST /v2/models/risk/verify"
+
+// verifying returns the request that asks a node to verify an answer.
+func verifying(t testing.TB, request string, p protocol.Proof) string {
+	r := fixture.Must(protocol.ParseRequest([]byte(request), ""))(t)
+	r.Proof = p
+	return string(r.JSON())
+}
+
+func sameButForTheSalt(t testing.TB, claims, others string) {
+	t.Helper()
+	a, b := claimsOf(t, claims), claimsOf(t, others)
+	b.Salt = a.Salt
+	fixture.Equal(t, b, a)
+}
+
+func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
+	w := start(t, service.Options{Nodes: 3, Users: 2})
+	auditors := []string{w.id("user1")}
+	w.deploy("risk", loanRisk(t),
+		service.Args{"users": []string{w.id("user0")}, "auditors": auditors, "record": "tensors"})
+	first := answerOf(t, w.ask("user0", infer, request).Must(200).Body)
+
+	w.Kill(w.Leader())
+	w.at = w.Leader()
+	var reply *service.Reply
+	service.Wait(t, "the next primary has the file", func() bool {
+		reply = w.ask("user0", infer, request)
+		return reply.Status != http.StatusServiceUnavailable
+	})
+	sameButForTheSalt(t, first.Claims, answerOf(t, reply.Must(200).Body).Claims)
+	w.ask("user1", toVerify, verifying(t, request, first.Proof)).Is(`{"verified":true}`)
+
+	// An id whose seqno was committed in another view, as that of an undone transaction.
+	undone := first.Proof
+	_, seqno, _ := strings.Cut(undone.Transaction, ".")
+	undone.Transaction = fmt.Sprint(reply.TxID().View, ".", seqno)
+	w.refused(w.ask("user1", toVerify, verifying(t, request, undone)), 404, "Invalid")
+
+	// A vote without callers and without an upload opens the records of a removed version.
+	w.vote("other", []byte("keeps the protocol offered"), nil)
+	w.Pass(service.Action{Name: "remove_model", Args: service.Args{"name": "risk"}})
+	read := "GET /v2/models/risk/versions/" + first.Version + "/records/" + first.Transaction
+	w.refused(w.ask("user1", read, ""), 404, "no model")
+	w.vote("risk", loanRisk(t), service.Args{"auditors": auditors, "standby": true})
+	var got records
+	w.ask("user1", read, "").Must(200).Into(&got)
+	fixture.Equal(t, string(got.Records[0].Request), request)
+	w.refused(w.ask("user0", "POST /v2/models/risk/versions/"+first.Version+"/infer", request), 403,
+		"may not use")
+}
+
+// notary lets its clients choose the claims of their transactions.
+const notary = `export function note(r) {
+	ccf.kv["notes"].set(r.body.arrayBuffer(), new ArrayBuffer(0))
+	ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", r.body.arrayBuffer()))
+	return { body: { concordat: typeof concordat } }
+}`
+
+// Its endpoint has a property models with a meaning of its own, which the first release ignored.
+func TestAnApplicationThatKnowsNoModels(t *testing.T) {
+	w := start(t, service.Options{
+		Nodes: 1, App: service.WriteApp(t, `{"endpoints":{"/note":{"post":{"js_module":"m.js",
+			"js_function":"note","mode":"readwrite","authn_policies":[],"forwarding_required":"always",
+			"respond_after":"commit+receipt","models":{"Note":"string"}}}}}`, notary),
+		Adjust: func(_ int, config map[string]any) {
+			service.Interfaces(config)["two"] = map[string]any{
+				"bind_address": "127.0.0.1:0", "app_protocol": "HTTP2",
+			}
+		},
+	})
+	w.ask("", "POST /note", "a").Must(200).At("undefined", "concordat")
+	w.deploy("risk", loanRisk(t), service.Args{"anyone": true})
+	genuine := w.ask("", infer, request).Must(200).Body
+	t.Run("claims", func(t *testing.T) { w.on(t).chosenClaims(genuine) })
+	t.Run("HTTP2", func(t *testing.T) { w.on(t).overHTTP2() })
+	t.Run("large files", func(t *testing.T) { // as the JSON of the largest outputs
+		run(t, 0, "is exact", "model", "replay", file(t, "m", loanRisk(t)), file(t, "r", request),
+			file(t, "a", genuine+strings.Repeat(" ", 64<<20)), "--claims-file", file(t, "claims", ""))
+	})
+}
+
+// chosenClaims gets true receipts for claims that no node made.
+func (w *world) chosenClaims(genuine string) {
+	right := reclaimed(w, answerOf(w, genuine),
+		func(c *protocol.Claims) { c.Salt = strings.Repeat("0", 32) })
+	for a, replayed := range map[*protocol.Answer]int{forged(w, genuine): 4, right: 0} {
+		noted := w.ask("", "POST /note", a.Claims).Must(200)
+		a.Transaction = noted.TxID().String()
+		run(w, 0, "is valid", "receipt", "verify", file(w, "receipt", noted.Body),
+			"--service-cert", file(w, "c", w.Cert()), "--claims-file", file(w, "claims", a.Claims))
+		run(w, replayed, "", "model", "replay", file(w, "m", loanRisk(w)), file(w, "r", request),
+			file(w, "a", fixture.Must(a.MarshalJSON())(w)),
+			"--claims-file", filepath.Join(w.TempDir(), "claims"))
+		w.ask("", toVerify, verifying(w, request, a.Proof)).At(false, "verified")
+	}
+}
+
+func (w *world) overHTTP2() {
+	client := w.HTTP("", func(t *http.Transport) { t.ForceAttemptHTTP2 = true })
+	ask := func(path, body string) *service.Reply {
+		return service.Ask(w, client, http.MethodPost,
+			"https://"+service.Addresses(w, w.at.Dir)["two"]+path, nil, body)
+	}
+	ask("/app/v2/models/risk/infer", request).Must(200).Contains(`"receipt":{"cert"`)
+	large := strings.Repeat(" ", 1<<20+1)
+	w.refused(ask("/app/v2/models/risk/infer", large), 413, "too large")
+	ask("/app/note", large).Refused(413, "RequestBodyTooLarge")
+}
