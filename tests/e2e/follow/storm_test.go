@@ -180,7 +180,8 @@ func TestNodesOfTheFirstRelease(t *testing.T) {
 // An entry that is too large for one answer comes in parts, from its file.
 func TestLargeEntries(t *testing.T) {
 	s := service.Start(t, service.Options{
-		Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles, MaxBody: "16MB", ChunkSize: "8MB",
+		Nodes: 1, App: service.Register, Adjust: sandbox.ServeFiles, MaxBody: "16MB",
+		ChunkSize: "8MB",
 	})
 	followsSizes(t, s, 10, 5<<20, 10, 5<<20, 10)
 }
