@@ -1,6 +1,7 @@
 package onnx
 
 import (
+	"bytes"
 	"errors"
 	"maps"
 	"math"
@@ -140,6 +141,9 @@ func (d *dice) model(o *op.Operator) onnxtest.Model {
 	return m
 }
 
+// soil is what new buffers are filled with. A second run would find it in the same place.
+var soil = []byte{0x71, 0x71, 0x71, 0x71}
+
 // exercise loads and runs a file. Nothing may panic, errors must have their kinds, and a second run
 // in used memory must give the same. It reports whether the model has answered.
 func exercise(t *testing.T, file []byte, d *dice) bool {
@@ -161,6 +165,9 @@ func exercise(t *testing.T, file []byte, d *dice) bool {
 	for _, p := range m.Outputs() {
 		fixture.Equal(t, first[p.Name].Type(), p.Type)
 		same(t, second[p.Name], first[p.Name])
+		if p.Type.Size() >= len(soil) && !bytes.Contains(file, soil) {
+			fixture.Equal(t, bytes.Contains(first[p.Name].Bytes(), soil), false, "is unwritten")
+		}
 	}
 	return true
 }

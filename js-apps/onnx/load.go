@@ -60,10 +60,10 @@ func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*M
 	if m.operators, err = supported(f); err != nil {
 		return nil, err
 	}
-	if m.inputs, err = ports(f.Graph.Inputs); err != nil {
+	if m.inputs, err = ports(f.Graph.Inputs, budget); err != nil {
 		return nil, err
 	}
-	if m.outputs, err = ports(f.Graph.Outputs); err != nil {
+	if m.outputs, err = ports(f.Graph.Outputs, budget); err != nil {
 		return nil, err
 	}
 	if len(m.outputs) == 0 {
@@ -76,8 +76,10 @@ func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*M
 	if m.program, err = c.Compile(f.Graph); err != nil {
 		return nil, err
 	}
+	if err := m.describeOutputs(f.Graph, budget); err != nil {
+		return nil, err
+	}
 	m.memory = budget.Used - f.Parsed
-	m.describeOutputs(f.Graph)
 	return m, nil
 }
 
@@ -110,7 +112,10 @@ const (
 	maxNameSize = 1024
 )
 
-func ports(declared []op.Port) ([]Port, error) {
+// portSize is about the memory of a port without its name.
+const portSize = 256
+
+func ports(declared []op.Port, budget *op.Budget) ([]Port, error) {
 	if len(declared) > maxPorts {
 		return nil, fmt.Errorf("it has more than %d inputs or outputs", maxPorts)
 	}
@@ -120,19 +125,25 @@ func ports(declared []op.Port) ([]Port, error) {
 			return nil, fmt.Errorf("the name %.64q is empty, too long, not UTF-8 or not unique",
 				p.Name)
 		}
+		if err := budget.Reserve(portSize + int64(len(p.Name))); err != nil {
+			return nil, err
+		}
 		seen[p.Name], list[i] = true, Port{Name: p.Name, Type: p.Type, Shape: p.Shape}
 	}
 	return list, nil
 }
 
 // describeOutputs adds what a file need not declare: types, and the columns of a ZipMap.
-func (m *Model) describeOutputs(s *op.Source) {
+func (m *Model) describeOutputs(s *op.Source, budget *op.Budget) error {
 	labels := ml.Columns(s)
 	for i := range m.outputs {
 		p := &m.outputs[i]
 		if p.Type, p.Labels = m.program.Types[i], labels[p.Name]; p.Labels != nil {
 			p.Shape = tensor.Shape{-1, p.Labels.Len()}
-			m.memory += p.Labels.Size()
+			if err := budget.Reserve(p.Labels.Size()); err != nil {
+				return err
+			}
 		}
 	}
+	return nil
 }

@@ -19,8 +19,11 @@ type Compiler struct {
 	Budget    *Budget
 }
 
-// stepSize is about the memory of a step and its Func.
-const stepSize = 512
+// About the memory of a step and its Func, and that of each of its inputs and outputs.
+const (
+	stepSize = 512
+	slotSize = 48
+)
 
 // Compile checks a graph, folds its constants, rewrites it and builds its nodes.
 func (c *Compiler) Compile(s *Source) (*Program, error) {
@@ -107,7 +110,7 @@ func newProgram(inputs []*Value) *Program {
 
 // add builds a node as the next step.
 func (p *Program) add(n *Node) error {
-	if err := n.Reserve(stepSize); err != nil {
+	if err := n.Reserve(stepSize + slotSize*int64(len(n.Inputs)+len(n.Outputs))); err != nil {
 		return err
 	}
 	run, err := n.build(n)

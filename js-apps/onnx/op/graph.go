@@ -69,7 +69,7 @@ func unread(values []*Value) {
 			continue
 		}
 		v.reads--
-		if n := v.Producer; n != nil && !n.dead && !n.needed() {
+		if n := v.Producer; v.reads == 0 && n != nil && !n.dead && !n.needed() {
 			n.dead = true
 			todo = append(todo, n.Inputs...)
 		}

@@ -143,8 +143,15 @@ func (n *Node) Text(name, otherwise string) string { return attr(n, name, otherw
 // Int64s returns a list of integers, nil if there is none.
 func (n *Node) Int64s(name string) []int64 { return attr[[]int64](n, name, nil) }
 
-// Ints returns a copy of a list of integers, nil if there is none.
-func (n *Node) Ints(name string) []int { return toInts(n.Int64s(name)) }
+// Ints returns a copy of a list of integers, nil if there is none. The copy counts against the
+// model's memory, so a Func may keep it.
+func (n *Node) Ints(name string) []int {
+	list := n.Int64s(name)
+	if n.Fail(n.Reserve(8 * int64(len(list)))); n.err != nil {
+		return nil
+	}
+	return toInts(list)
+}
 
 // Floats returns a list of floating-point numbers, nil if there is none.
 func (n *Node) Floats(name string) []float32 { return attr[[]float32](n, name, nil) }

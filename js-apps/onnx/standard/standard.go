@@ -91,7 +91,6 @@ func listOf(n *op.Node, attribute string, input int) list {
 		n.Fail(fmt.Errorf("it has %s as an attribute and as an input", attribute))
 	}
 	fixed := n.Ints(attribute)
-	n.Fail(n.Reserve(8 * int64(len(fixed))))
 	return func(*op.Call) ([]int, error) { return fixed, nil }
 }
 

@@ -54,11 +54,15 @@ func (s Shape) Product() int {
 	return n
 }
 
-// String returns the shape as in JSON.
+// String returns the shape as in JSON. It cuts a list that is too long for a shape, which may be
+// the elements of weights on their way into an error.
 func (s Shape) String() string {
-	sizes := make([]string, len(s))
-	for i, d := range s {
-		sizes[i] = strconv.Itoa(d)
+	sizes := make([]string, min(len(s), MaxRank))
+	for i := range sizes {
+		sizes[i] = strconv.Itoa(s[i])
+	}
+	if len(s) > MaxRank {
+		sizes = append(sizes, "...")
 	}
 	return "[" + strings.Join(sizes, ",") + "]"
 }
