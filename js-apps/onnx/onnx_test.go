@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 
@@ -90,6 +91,11 @@ func TestLoadRefusesBadGraphs(t *testing.T) {
 	tree := func(name string, list ...int) nodes {
 		return nodes{node(regressor, "x", "y", stump(attrs{name: list}))}
 	}
+	const classifier = "ai.onnx.ml.TreeEnsembleClassifier"
+	twoBases := attrs{"classlabels_int64s": []int{0, 1}, "base_values": []float32{1, 2}}
+	for name, value := range stump(nil) {
+		twoBases[strings.Replace(name, "target", "class", 1)] = value
+	}
 	for says, list := range map[string]nodes{
 		`not supported: "LSTM", "com.microsoft.Attention"`: {
 			node("LSTM", "x", "a", nil), node("com.microsoft.Attention", "a", "y", nil),
@@ -121,6 +127,10 @@ func TestLoadRefusesBadGraphs(t *testing.T) {
 		`Regressor: a tree tests a feature`:     tree("nodes_featureids", -1, 0, 0),
 		`Regressor: a leaf votes for a target`:  tree("target_ids", 0, 1),
 		`Regressor: the lengths`:                tree("target_ids", 0),
+		`Regressor: the attribute base_values has the wrong`: {
+			node(regressor, "x", "y", stump(attrs{"base_values": 0.5})),
+		},
+		`Classifier: its trees give one score`: {node(classifier, "x", "y", twoBases)},
 	} {
 		_, err := loadFile(t, graph(w, list...).Bytes(), 0)
 		fixture.Fails(t, err, ErrModel, says)
@@ -388,8 +398,24 @@ func TestEdgesHaveOneAnswer(t *testing.T) {
 			node("ReduceMean", "x", "y", nil), tensor.Vector(make([]int8, 256)...), odd,
 			tensor.Vector[int8](0),
 		},
+		{
+			node("ReduceMean", "x", "y", nil), tensor.Vector[int8](-100, -100, -102), odd,
+			tensor.Vector[int8](-100),
+		},
+		{
+			node("ReduceL2", "x", "y", nil), tensor.Vector[int64](3<<40, 4<<40), odd,
+			tensor.Vector[int64](5 << 40),
+		},
+		{
+			node("ReduceLogSum", "x", "y", nil), tensor.Vector[uint8](200, 200), odd,
+			tensor.Vector[uint8](5),
+		},
+		{
+			node("OneHot", "x w both", "y", nil), tensor.Vector(nan, 0.5), tensor.Scalar[int64](2),
+			matrix[int8](2, 0, 0, 1, 0),
+		},
 	} {
-		g := graph(tensors{"w": c.w}, c.node)
+		g := graph(tensors{"w": c.w, "both": tensor.Vector[int8](0, 1)}, c.node)
 		g.Inputs[0] = onnxtest.Port{Name: "x", Type: c.x.Type()}
 		t.Run(c.node.Op, func(t *testing.T) {
 			out := fixture.Must(mustLoad(t, g).Run(t.Context(), tensors{"x": c.x}, Options{}))(t)

@@ -29,6 +29,28 @@ func Converted(c *op.Call, t *tensor.Tensor, typ tensor.Type) (*tensor.Tensor, e
 	return dst, Convert(c, dst, t)
 }
 
+// Categories returns scratch with numbers as int64. NaN becomes the least one and not 0, so that a
+// missing value does not pass for the first category.
+func Categories(c *op.Call, t *tensor.Tensor) ([]int64, error) {
+	copied, err := c.Output(-1, tensor.Int64, t.Shape())
+	if err != nil {
+		return nil, err
+	}
+	err = Convert(c, copied, t)
+	list := tensor.Data[int64](copied)
+	markMissing(list, tensor.Data[float32](t))
+	markMissing(list, tensor.Data[float64](t))
+	return list, err
+}
+
+func markMissing[T tensor.Float](dst []int64, x []T) {
+	for i, v := range x {
+		if v != v {
+			dst[i] = math.MinInt64
+		}
+	}
+}
+
 // Convert fills dst with the elements of src, which has as many; not both are strings. Integers
 // wrap around. A floating-point number loses its fraction and stops at the ends of an integer's
 // range, and NaN becomes 0: Go leaves these cases to the processor.

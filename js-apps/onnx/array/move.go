@@ -90,14 +90,11 @@ func Pick(list, indices []int) []int {
 // Indices returns a checked copy of indices, none of them negative. They index axes of the sizes in
 // turn, and count from the end if they are negative.
 func Indices(c *op.Call, t *tensor.Tensor, sizes []int) ([]int64, error) {
-	copied, err := c.Output(-1, tensor.Int64, t.Shape())
-	if err == nil {
-		err = Convert(c, copied, t)
-	}
+	indices, err := Categories(c, t)
 	if err != nil {
 		return nil, err
 	}
-	indices, k := tensor.Data[int64](copied), 0
+	k := 0
 	for i, index := range indices {
 		size := int64(sizes[k])
 		if index < -size || index >= size {

@@ -57,19 +57,18 @@ func newIndex(n *op.Node, keys *tensor.Tensor) (*index, error) {
 
 // codes returns scratch with the numbers under which elements are in the index.
 func (x *index) codes(c *op.Call, t *tensor.Tensor) ([]int64, error) {
-	codes, err := c.Output(-1, tensor.Int64, t.Shape())
-	if err != nil {
+	if !x.float {
+		return array.Categories(c, t)
+	}
+	codes, err1 := op.Scratch[int64](c, t.Len())
+	values, err2 := array.As[float64](c, t)
+	if err := cmp.Or(err1, err2); err != nil {
 		return nil, err
 	}
-	if !x.float {
-		return tensor.Data[int64](codes), array.Convert(c, codes, t)
-	}
-	values, err := array.As[float64](c, t)
-	list := tensor.Data[int64](codes)
 	for i, v := range values {
-		list[i] = rank(v)
+		codes[i] = rank(v)
 	}
-	return list, err
+	return codes, nil
 }
 
 // find returns scratch with the position of each element of the input, or missing.
@@ -174,7 +173,10 @@ func withDefault(n *op.Node, values *tensor.Tensor) (*tensor.Tensor, error) {
 		return nil, errors.New("the default is not one value")
 	}
 	last, err := array.Converted(n.Now(), last, values.Type())
-	if err = cmp.Or(err, n.Reserve(values.Size()), n.Borrow(values.Size())); err != nil {
+	if err != nil {
+		return nil, err
+	}
+	if err := cmp.Or(n.Reserve(values.Size()+last.Size()), n.Borrow(values.Size())); err != nil {
 		return nil, err
 	}
 	shape := tensor.Shape{values.Len() + 1}

@@ -39,7 +39,8 @@ var ensembles = []op.Operator{
 // doubles returns numbers that are in a list or in a tensor.
 func doubles(n *op.Node, name string) []float64 {
 	t := listOf(n.Attrs, name)
-	if _, ok := n.Attrs[name].(*op.Constant); !ok {
+	switch n.Attrs[name].(type) {
+	case nil, []float32, []int64:
 		name += "_as_tensor"
 	}
 	if t = cmp.Or(n.TensorAttr(name), t); t == nil {
@@ -203,6 +204,9 @@ func treeClassifier(n *op.Node) (op.Func, error) {
 	binary, whole := s.oneSided(), float32(0)
 	if binary && s.toSecond() && k.after == none {
 		whole = 1
+	}
+	if binary && len(base) == 2 && base[0] != 0 {
+		return nil, errors.New("its trees give one score, and it has two base values")
 	}
 	if binary && len(base) == 1 {
 		base = []float64{0, base[0]}

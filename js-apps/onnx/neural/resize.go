@@ -21,7 +21,10 @@ type resize struct {
 	scalesInput                      int
 }
 
-const crop = "tf_crop_and_resize"
+const (
+	crop       = "tf_crop_and_resize"
+	oldNearest = "opset 10" // ceil for an axis that shrinks, else floor
+)
 
 func buildResize(n *op.Node) (op.Func, error) {
 	r := resize{
@@ -36,7 +39,7 @@ func buildResize(n *op.Node) (op.Func, error) {
 		outside: n.Float("extrapolation_value", 0), scalesInput: 2,
 	}
 	if n.Opset < 11 {
-		r.transform, r.nearest, r.scalesInput = "asymmetric", "floor", 1
+		r.transform, r.nearest, r.scalesInput = "asymmetric", oldNearest, 1
 	}
 	n.Want(0, tensor.Float32)
 	n.Want(r.scalesInput, tensor.Float32)
@@ -191,6 +194,11 @@ func (r resize) position(s stretch, i int) float64 {
 
 // along computes y from x, whose elements along the axis are inner apart.
 func (r resize) along(c *op.Call, y, x []float32, s stretch, inner int) error {
+	if r.nearest == oldNearest {
+		if r.nearest = "floor"; s.scale < 1 {
+			r.nearest = "ceil"
+		}
+	}
 	zoom := 1.0
 	if r.antialias {
 		zoom = min(s.scale, 1)

@@ -121,7 +121,7 @@ func oneHot(n *op.Node) op.Func {
 		in, values := c.Input(0).Shape(), c.Input(2)
 		axis, err1 := op.Axis(given, len(in)+1)
 		depth, err2 := scalar(c, 1, int64(0))
-		indices, err3 := array.As[int64](c, c.Input(0))
+		indices, err3 := array.Categories(c, c.Input(0))
 		if err := cmp.Or(err1, err2, err3); err != nil {
 			return err
 		}

@@ -54,9 +54,11 @@ func (numbers[T]) reduce(n *op.Node) op.Func {
 }
 
 func reducerOf[T tensor.Number](name string) reducer[T] {
+	if group := ofIntegers[T](name); group != nil {
+		return reducer[T]{group: group}
+	}
 	lo, hi := array.Bounds[T]()
-	round := array.FromFloat[T]()
-	sum := pick[func([]T) T](kernel.Sum, kernel.Sum64, total[T])
+	sum := pick[func([]T) T](kernel.Sum, kernel.Sum64, total[T, T])
 	times := faster(kernel.Mul, multiply[T])
 	square := func(dst, x []T) { times(dst, x, x) }
 	r := reducer[T]{group: sum}
@@ -68,24 +70,53 @@ func reducerOf[T tensor.Number](name string) reducer[T] {
 	case "ReduceProd":
 		r.group = product
 	case "ReduceMean":
-		r.group = mean(sum)
+		r.group = func(x []T) T { return sum(x) / T(len(x)) }
 	case "ReduceL1":
 		r.before = abs
 	case "ReduceSumSquare":
 		r.before = square
 	case "ReduceL2":
-		r = reducer[T]{square, func(x []T) T { return round(math.Sqrt(float64(sum(x)))) }}
+		r = reducer[T]{square, func(x []T) T { return T(math.Sqrt(float64(sum(x)))) }}
 	case "ReduceLogSum":
-		r.group = func(x []T) T { return round(kernel.Log64(float64(sum(x)))) }
+		r.group = func(x []T) T { return T(kernel.Log64(float64(sum(x)))) }
 	case "ReduceLogSumExp":
 		r = reducer[T]{func(dst, x []T) { copy(dst, x) }, logSumExp(sum, lo, hi)}
 	}
 	return r
 }
 
-func total[T tensor.Number](x []T) (sum T) {
+// ofIntegers returns the reductions of integers whose result can fit the type when the sum does
+// not. They add in a wider type. It returns nil for all others.
+func ofIntegers[T tensor.Number](name string) func(x []T) T {
+	round := array.FromFloat[T]()
+	switch lo, _ := array.Bounds[T](); {
+	case tensor.TypeOf[T]().IsFloat():
+	case name == "ReduceMean" && lo < 0:
+		return integerMean[int64, T]
+	case name == "ReduceMean":
+		return integerMean[uint64, T]
+	case name == "ReduceL2":
+		return func(x []T) T { return round(math.Sqrt(squares(x))) }
+	case name == "ReduceLogSum":
+		return func(x []T) T { return round(kernel.Log64(total[float64](x))) }
+	}
+	return nil
+}
+
+func integerMean[W int64 | uint64, T tensor.Number](x []T) T {
+	return T(total[W](x) / W(max(len(x), 1)))
+}
+
+func total[W, T tensor.Number](x []T) (sum W) {
 	for _, v := range x {
-		sum += v
+		sum += W(v)
+	}
+	return sum
+}
+
+func squares[T tensor.Number](x []T) (sum float64) {
+	for _, v := range x {
+		sum += float64(float64(v) * float64(v))
 	}
 	return sum
 }
@@ -103,20 +134,6 @@ func extreme[T tensor.Number](x []T, ofNone T, f func([]T) T) T {
 		return ofNone
 	}
 	return f(x)
-}
-
-// mean divides integers in 64 bits: in their own type their number could wrap around to zero.
-func mean[T tensor.Number](sum func([]T) T) func([]T) T {
-	if tensor.TypeOf[T]().IsFloat() {
-		return func(x []T) T { return sum(x) / T(len(x)) }
-	}
-	return func(x []T) T {
-		s, n := sum(x), max(len(x), 1)
-		if s < 0 {
-			return T(int64(s) / int64(n))
-		}
-		return T(uint64(s) / uint64(n))
-	}
 }
 
 // logSumExp subtracts the largest element first. It overwrites the group.
