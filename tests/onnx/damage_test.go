@@ -22,7 +22,7 @@ var rounds = flag.Int("rounds", 40, "how often each case is damaged")
 // The cases reach deeper into the operators than made-up models do. With a few bytes changed they
 // are refused, or they answer; nothing panics.
 func TestDamagedModelsAreRefusedOrRun(t *testing.T) {
-	for _, script := range []string{"official", "single", "exported"} {
+	for _, script := range []string{"official", "single", "neural", "exported"} {
 		each(t, script, 1, func(t *testing.T, path string) {
 			m, err := load(t, path)
 			if err != nil {
