@@ -24,6 +24,7 @@ func models() map[string]*model {
 		}
 	}
 	put("pairs of int64", 17, func(m *model) { pairs(m, tensor.Int64) })
+	put("reductions of integers", 17, integerReductions)
 	put("transformer block", 17, func(m *model) { transformer(m, dense) })
 	put("transformer block in int8", 17, func(m *model) { transformer(m, quantizedDense) })
 	for name, build := range map[string]func(*model){
@@ -53,6 +54,15 @@ func pairs(m *model, typ tensor.Type) {
 	m.output(m.node("Mod", attrs{"fmod": 1}, a, b), m.do("Sum", a, b, a))
 	if typ.IsFloat() {
 		m.output(m.do("Mean", a, b, a))
+	}
+}
+
+func integerReductions(m *model) {
+	for _, typ := range []tensor.Type{tensor.Int32, tensor.Int64, tensor.Uint64} {
+		x := m.input(m.random(typ, 0, 9, 3))
+		for op := range strings.FieldsSeq("L2 LogSum Mean") {
+			m.output(m.node("Reduce"+op, attrs{"axes": []int{1}}, x))
+		}
 	}
 }
 
