@@ -5,6 +5,8 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+
+	"concordat/ledger/sha"
 )
 
 // EntryType is the first byte of an entry's public domain.
@@ -219,7 +221,7 @@ func (e *Entry) parsePublic() error {
 
 // WriteSetDigest returns the digest of the whole stored entry. So the Merkle root covers flags and
 // tag too.
-func (e *Entry) WriteSetDigest() Digest { return sha256.Sum256(e.Raw) }
+func (e *Entry) WriteSetDigest() Digest { return sha.Sum256(e.Raw) }
 
 // Leaf returns the entry's Merkle leaf, which depends on the entry's type. A snapshot is no leaf:
 // for it the result is the digest that its evidence names.
@@ -236,5 +238,5 @@ func (e *Entry) Leaf() Digest {
 	if len(buf) == sha256.Size {
 		return wsd
 	}
-	return sha256.Sum256(buf)
+	return sha.Sum256(buf)
 }

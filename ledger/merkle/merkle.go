@@ -15,6 +15,7 @@ import (
 	"math/bits"
 
 	"concordat/ledger"
+	"concordat/ledger/sha"
 )
 
 // node returns the digest of an inner node.
@@ -22,7 +23,7 @@ func node(left, right *ledger.Digest) ledger.Digest {
 	var b [2 * sha256.Size]byte
 	copy(b[:], left[:])
 	copy(b[sha256.Size:], right[:])
-	return sha256.Sum256(b[:])
+	return sha.Sum256(b[:])
 }
 
 // Frontier is the right edge of a tree. It is enough to append leaves and to compute the root. It
