@@ -90,14 +90,13 @@ func (s *Sign1) VerifyBy(key *keys.Verifier, detached []byte) error {
 }
 
 func verify(alg int64, key *keys.Verifier, protected, payload, signature []byte) error {
-	hash := hashOf(alg)
-	if hash == nil {
+	if curveOf(alg) == nil {
 		return fmt.Errorf("%w: unsupported algorithm %d", ErrSignature, alg)
 	}
 	if pub := key.Public(); pub == nil || curveOf(alg) != pub.Curve {
 		return fmt.Errorf("%w: algorithm %d does not fit the key", ErrSignature, alg)
 	}
-	if !key.VerifyRaw(hash(toBeSigned(protected, payload)), signature) {
+	if !key.VerifyMessage(toBeSigned(protected, payload), signature) {
 		return ErrSignature
 	}
 	return nil

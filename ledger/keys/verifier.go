@@ -1,9 +1,12 @@
 package keys
 
 import (
+	"bytes"
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/fips140"
+	"crypto/sha256"
 	"sync"
 	"sync/atomic"
 
@@ -80,6 +83,34 @@ func (v *Verifier) VerifyRaw(digest, sig []byte) bool {
 		return VerifyRaw(v.pub, digest, sig)
 	}
 	return len(sig) == 2*p384.Size && table.Verify(digest, sig[:p384.Size], sig[p384.Size:])
+}
+
+// VerifyMessage checks a P1363 signature over a message, with the hash function of the key's curve.
+func (v *Verifier) VerifyMessage(message, sig []byte) bool {
+	if v.pub == nil || Hash(v.pub.Curve) == 0 {
+		return false
+	}
+	hash := Hash(v.pub.Curve)
+	if browserAccepts(v.pub, hash, message, sig) {
+		return true
+	}
+	h := hash.New()
+	h.Write(message)
+	return v.VerifyRaw(h.Sum(nil), sig)
+}
+
+// VerifyDigestOf has the result of VerifyDigestDER. In a browser it is faster if the digest is the
+// SHA-256 of message, because WebCrypto takes no digests.
+func (v *Verifier) VerifyDigestOf(message, digest, der []byte) bool {
+	if inBrowser && v.pub != nil {
+		sum := sha256.Sum256(message)
+		sig, err := RawFromDER(v.pub.Curve, der)
+		if err == nil && bytes.Equal(sum[:], digest) &&
+			browserAccepts(v.pub, crypto.SHA256, message, sig) {
+			return true
+		}
+	}
+	return v.VerifyDigestDER(digest, der)
 }
 
 // parseDER accepts the same as crypto/ecdsa: two numbers that are not negative, in their only DER

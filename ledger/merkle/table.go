@@ -129,6 +129,15 @@ func pairUp(row []ledger.Digest) []ledger.Digest {
 // Root returns the root over leaves 0..To.
 func (t *Table) Root() ledger.Digest { return t.levels[len(t.levels)-1].nodes[0] }
 
+// Top returns the two children of the root, whose SHA-256 it is. It is nil if the root is a leaf.
+func (t *Table) Top() []byte {
+	if len(t.levels) == 1 {
+		return nil
+	}
+	children := t.levels[len(t.levels)-2].nodes
+	return slices.Concat(children[0][:], children[1][:])
+}
+
 // Leaf returns leaf i. ok is false outside From..To.
 func (t *Table) Leaf(i uint64) (leaf ledger.Digest, ok bool) {
 	if i < t.From || i > t.To {

@@ -1,0 +1,67 @@
+package keys
+
+import (
+	"crypto"
+	"crypto/ecdsa"
+	"syscall/js"
+
+	"concordat/ledger/sha"
+)
+
+// inBrowser: signatures go to WebCrypto first, which is many times as fast as WebAssembly.
+const inBrowser = true
+
+var (
+	// imported has WebCrypto's keys by their uncompressed point, whose length identifies the curve.
+	imported Memo[js.Value]
+	// accepted saves the second verification of a member's request: an audit and a history of
+	// governance both check it.
+	accepted Checked
+)
+
+// browserAccepts reports whether WebCrypto finds a P1363 signature over a message valid. False is
+// no verdict: pages without https have no WebCrypto, and a browser may lack a curve. So the caller
+// then verifies in Go. It waits for the event loop, so it must not run in a call from JavaScript.
+func browserAccepts(pub *ecdsa.PublicKey, hash crypto.Hash, message, sig []byte) bool {
+	subtle := js.Global().Get("crypto").Get("subtle")
+	if !subtle.Truthy() || pub == nil {
+		return false
+	}
+	point, err := pub.Bytes()
+	if err != nil || len(sig) != 2*coordinateSize(pub.Curve) {
+		return false
+	}
+	sum := sha.Sum256(message)
+	return accepted.Once(Name(point, []byte(hash.String()), sum[:], sig), func() error {
+		how := js.ValueOf(map[string]any{
+			"name": "ECDSA", "namedCurve": pub.Curve.Params().Name, "hash": hash.String(),
+		})
+		key, known := imported.Get(point)
+		if !known {
+			key = await(subtle.Call("importKey", "raw", array(point), how, false, []any{"verify"}))
+			imported.Put(point, key)
+		}
+		if !key.Truthy() ||
+			!await(subtle.Call("verify", how, key, array(sig), array(message))).Truthy() {
+			return ErrSignature
+		}
+		return nil
+	}) == nil
+}
+
+// await returns the value of a promise, undefined if it is rejected.
+func await(promise js.Value) js.Value {
+	value := make(chan js.Value, 1)
+	fulfilled := js.FuncOf(func(_ js.Value, args []js.Value) any { value <- args[0]; return nil })
+	defer fulfilled.Release()
+	rejected := js.FuncOf(func(js.Value, []js.Value) any { value <- js.Undefined(); return nil })
+	defer rejected.Release()
+	promise.Call("then", fulfilled, rejected)
+	return <-value
+}
+
+func array(b []byte) js.Value {
+	a := js.Global().Get("Uint8Array").New(len(b))
+	js.CopyBytesToJS(a, b)
+	return a
+}
