@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -47,10 +48,18 @@ func (r *Reader) Root() ledger.Digest { return r.roots.now.Root() }
 // Entry reads the next entry. The first one must have seqno 1. The event is nil if the entry does
 // not concern governance. Nothing of e is kept.
 func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
+	return r.Hashed(ctx, e, e.Leaf())
+}
+
+// Hashed does the same as Entry, for a caller that has the entry's leaf already.
+func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest) (*Event, error) {
 	id := e.ID()
 	if head := r.state.head; id.Seqno != head.Seqno+1 || id.View < head.View ||
 		id.View == 0 || e.IsSnapshot {
 		return nil, fmt.Errorf("%w: %v comes after %v", ErrOrder, id, head)
+	}
+	if id.Seqno > 1 && !slices.ContainsFunc(e.Public.Writes, ofFramework) {
+		return nil, r.advance(e, leaf) // all checks are about the framework's tables
 	}
 	tx := r.state.store.Begin()
 	defer tx.Release()
@@ -60,9 +69,7 @@ func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 		return nil, err
 	}
 	tx.Release()
-	r.roots.append(e.Leaf())
-	r.summary.Entries++
-	if err := r.state.apply(id, e.Public.Writes); err != nil {
+	if err := r.advance(e, leaf); err != nil {
 		return nil, err
 	}
 	if !x.notable() {
@@ -70,6 +77,15 @@ func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 	}
 	r.count(x.event)
 	return x.event, nil
+}
+
+func ofFramework(m ledger.MapWrites) bool { return framework(m.Name) }
+
+// advance makes an entry part of the state.
+func (r *Reader) advance(e *ledger.Entry, leaf ledger.Digest) error {
+	r.roots.append(leaf)
+	r.summary.Entries++
+	return r.state.apply(e.ID(), e.Public.Writes)
 }
 
 func (r *Reader) count(ev *Event) {

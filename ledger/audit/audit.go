@@ -95,6 +95,7 @@ type Seen struct {
 	Leaf         ledger.Digest // zero if it cannot be read, or names another seqno
 	Path         string
 	Offset, Size int64
+	Entry        *ledger.Entry // nil if Leaf is zero; valid only during the call
 }
 
 // Progress tells how far the audit is.

@@ -171,16 +171,16 @@ func (c *checker) entry(p *prepared, at place) bool {
 			"the first entry of view %d is neither a signature nor the start of a recovered service", e.View)
 	}
 	c.append(p.governs)
-	c.tell(p)
+	c.tell(p, e)
 	c.previous.flags, c.previous.signature, c.previous.file = e.Header.Flags, signs, at.file
 	c.view, c.next = e.View, e.Seqno+1
 	return true
 }
 
 // tell passes the current entry to Options.Seen.
-func (c *checker) tell(p *prepared) {
+func (c *checker) tell(p *prepared, e *ledger.Entry) {
 	if c.seen != nil {
-		c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw))})
+		c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw)), e})
 	}
 }
 
@@ -208,7 +208,7 @@ func (c *checker) skip(p *prepared) bool {
 	}
 	c.gaps, c.leaf = true, ledger.Digest{}
 	c.append(true)
-	c.tell(p)
+	c.tell(p, nil)
 	c.next++
 	return true
 }

@@ -21,7 +21,6 @@ import (
 	"concordat/governance/history"
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/receipt"
 )
 
 // Options name a ledger, and what is known of it from elsewhere.
@@ -68,13 +67,10 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	x := &Explorer{names: map[string]string{}}
-	if len(o.ServiceCert) > 0 { // an empty one is none, as for the audit
-		x.trusted = o.ServiceCert
-	}
-	x.report, err = audit.Verify(dirs, audit.Options{
+	s := newSurvey()
+	report, err := audit.Verify(dirs, audit.Options{
 		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, RecoveryKeys: o.RecoveryKeys,
-		Partial: true, Seen: x.blocks.add,
+		Partial: true, Seen: func(seen audit.Seen) { s.add(ctx, seen) },
 		Progress: func(p audit.Progress) {
 			if o.Progress != nil {
 				o.Progress(p.Read, p.Total)
@@ -84,7 +80,11 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	if err != nil {
 		return nil, err
 	}
-	return x, x.survey(ctx)
+	x := s.finish(report)
+	if len(o.ServiceCert) > 0 { // an empty one is none, as for the audit
+		x.trusted = o.ServiceCert
+	}
+	return x, ctx.Err()
 }
 
 // Chunks returns the files of a ledger that an audit reads, whatever it finds in them.
@@ -121,48 +121,6 @@ func folders(paths []string) (dirs []string, err error) {
 		return nil, audit.ErrNoLedger
 	}
 	return dirs, nil
-}
-
-// survey reads the times of the signatures, and the history of governance as far as it goes.
-func (x *Explorer) survey(ctx context.Context) error {
-	if !x.read(1) {
-		x.ends = "the beginning of the ledger is missing, and with it what members did"
-	}
-	r := history.New(nil)
-	_, err := x.walk(ctx, whole, false, 0, func(seqno ledger.Seqno, e *ledger.Entry) bool {
-		if x.ends == "" {
-			if err := x.govern(ctx, r, seqno, e); err != nil {
-				x.ends = fmt.Sprintf("what members did is not known from there on: %v", err)
-			}
-		}
-		if e == nil {
-			return true
-		}
-		if at, ok := receipt.SignedAt(e.Public.Writes); ok && x.report.Of(seqno) == audit.Proven {
-			x.days.add(seqno, at)
-		}
-		return true
-	})
-	x.summary = r.Summary()
-	return errors.Join(err, ctx.Err())
-}
-
-// govern notes what an entry did in governance.
-func (x *Explorer) govern(ctx context.Context, r *history.Reader, seqno ledger.Seqno,
-	e *ledger.Entry) error {
-	if e == nil {
-		return fmt.Errorf("entry %d cannot be read", seqno)
-	}
-	ev, err := r.Entry(ctx, e)
-	if ev == nil {
-		return err
-	}
-	ev.Ballot = text([]byte(ev.Ballot)) // it may have megabytes
-	x.events = append(x.events, event{seqno, ev})
-	if ev.Member != "" {
-		x.names[ev.MemberID] = ev.Member
-	}
-	return err
 }
 
 // consistent is the verdict on what agrees with the certificate that the ledger itself names.

@@ -11,6 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/sha"
 )
 
 // A block ends at this many entries or bytes. A question looks at maxBlocks before it answers.
@@ -32,12 +33,8 @@ type block struct {
 // blocks are all entries that the audit read, in order.
 type blocks []block
 
+// add adds an entry that comes after all others.
 func (all *blocks) add(s audit.Seen) {
-	if n := len(*all); n > 0 && s.Seqno <= (*all)[0].first {
-		*all = nil // the audit begins again
-	} else if n > 0 && s.Seqno <= (*all)[n-1].last {
-		return // it is in two files, and so not proven
-	}
 	if n := len(*all); n == 0 || !(*all)[n-1].takes(s) {
 		*all = append(*all, block{first: s.Seqno, path: s.Path, offset: s.Offset})
 	}
@@ -54,7 +51,7 @@ func chained(all, leaf ledger.Digest) ledger.Digest {
 	var both [2 * sha256.Size]byte
 	copy(both[:], all[:])
 	copy(both[sha256.Size:], leaf[:])
-	return sha256.Sum256(both[:])
+	return sha.Sum256(both[:])
 }
 
 // span is the entries from one seqno to another one, with both.

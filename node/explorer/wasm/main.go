@@ -15,7 +15,12 @@ import (
 
 var errNotOpen = errors.New("no ledger is open")
 
+// ballast makes garbage collections rare while the heap is small. In a browser they cost twice,
+// because it compiles the collector again once that has run for a while.
+var ballast []byte
+
 func main() {
+	ballast = make([]byte, 16<<20)
 	var e engine
 	js.Global().Set("engine", js.FuncOf(func(_ js.Value, args []js.Value) any {
 		name, text, done := args[0].String(), args[1].String(), args[2]

@@ -3,13 +3,14 @@
 // synchronously. Import this before wasm_exec.js, which otherwise brings one that refuses everything.
 
 /** @typedef {{name: string, size: number, file?: File, url?: string}} Part */
+/** @typedef {{part: Part, at: number, kept?: {from: number, bytes: Uint8Array}}} Open */
 /** @typedef {(error: Error | null, value?: unknown) => void} Done */
 
 /** The only folder there is. */
 const folder = "/ledger";
 /** @type {Map<string, Part>} */
 const parts = new Map();
-/** @type {Map<number, {part: Part, at: number}>} */
+/** @type {Map<number, Open>} */
 const open = new Map();
 let next = 3; // after standard input, output and error
 const reader = new /** @type {any} */ (globalThis).FileReaderSync();
@@ -55,6 +56,20 @@ function piece(part, from, to) {
   if (request.status !== 200) throw failed("EIO");
   whole = { part, bytes: request.response };
   return whole.bytes.slice(from, to);
+}
+
+/** How much is fetched at once from a file that is read through. Each request is costly. */
+const ahead = 2 << 20;
+
+/** @param {Open} file @param {number} from @param {number} to @returns {Uint8Array} */
+function read(file, from, to) {
+  let kept = file.kept;
+  if (!kept || from < kept.from || to > kept.from + kept.bytes.length) {
+    const through = kept || from === 0; // a page reads one block, from the middle of a file
+    const end = through ? Math.min(Math.max(to, from + ahead), file.part.size) : to;
+    kept = file.kept = { from, bytes: new Uint8Array(piece(file.part, from, end)) };
+  }
+  return kept.bytes.subarray(from - kept.from, to - kept.from);
 }
 
 /** @type {any} */ (globalThis).fs = {
@@ -103,7 +118,7 @@ function piece(part, from, to) {
     if (position === null) file.at = Math.max(from, to);
     if (to <= from) return done(null, 0);
     try {
-      buffer.set(new Uint8Array(piece(file.part, from, to)), offset);
+      buffer.set(read(file, from, to), offset);
     } catch {
       return done(failed("EIO"));
     }

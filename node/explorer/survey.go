@@ -1,0 +1,84 @@
+package explorer
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/receipt"
+)
+
+// survey builds an Explorer from the entries that an audit passes on, so that the ledger is read
+// and hashed only once. It notes where entries are, the times of the signatures, and the history of
+// governance as far as it goes.
+type survey struct {
+	x       *Explorer
+	history *history.Reader
+	times   []signedAt // only the report tells which of them are proven
+}
+
+type signedAt struct {
+	seqno ledger.Seqno
+	unix  int64
+}
+
+func newSurvey() *survey {
+	return &survey{history: history.New(nil), x: &Explorer{
+		names: map[string]string{},
+		ends:  "the beginning of the ledger is missing, and with it what members did",
+	}}
+}
+
+func (s *survey) add(ctx context.Context, seen audit.Seen) {
+	if all := s.x.blocks; len(all) > 0 && seen.Seqno <= all[0].first {
+		*s = *newSurvey() // the audit begins again
+	} else if len(all) > 0 && seen.Seqno <= all[len(all)-1].last {
+		return // it is in two files, and so not proven
+	}
+	s.x.blocks.add(seen)
+	if seen.Seqno == 1 {
+		s.x.ends = ""
+	}
+	if s.x.ends == "" && ctx.Err() == nil {
+		if err := s.govern(ctx, seen); err != nil {
+			s.x.ends = fmt.Sprintf("what members did is not known from there on: %v", err)
+		}
+	}
+	if seen.Entry == nil {
+		return
+	}
+	if at, ok := receipt.SignedAt(seen.Entry.Public.Writes); ok {
+		s.times = append(s.times, signedAt{seen.Seqno, at.Unix()})
+	}
+}
+
+// govern notes what an entry did in governance.
+func (s *survey) govern(ctx context.Context, seen audit.Seen) error {
+	if seen.Entry == nil {
+		return fmt.Errorf("entry %d cannot be read", seen.Seqno)
+	}
+	ev, err := s.history.Hashed(ctx, seen.Entry, seen.Leaf)
+	if ev == nil {
+		return err
+	}
+	ev.Ballot = text([]byte(ev.Ballot)) // it may have megabytes
+	s.x.events = append(s.x.events, event{seen.Seqno, ev})
+	if ev.Member != "" {
+		s.x.names[ev.MemberID] = ev.Member
+	}
+	return err
+}
+
+// finish returns the Explorer, after the audit has ended.
+func (s *survey) finish(r *audit.Report) *Explorer {
+	s.x.report, s.x.summary = r, s.history.Summary()
+	for _, t := range s.times {
+		if r.Of(t.seqno) == audit.Proven {
+			s.x.days.add(t.seqno, time.Unix(t.unix, 0))
+		}
+	}
+	return s.x
+}
