@@ -60,6 +60,15 @@ func TestPictures(t *testing.T) {
 	p.print("nodes", 760)
 }
 
+// withoutTestFolders makes the paths on a page relative to the test's temporary folder.
+const withoutTestFolders = `window.shortened = [];
+	for (const all = document.createTreeWalker(document.body, NodeFilter.SHOW_TEXT); all.nextNode();) {
+		const text = all.currentNode;
+		shortened.push([text, text.data]);
+		text.data = text.data.replace(/(\/[\w.-]+)+\/Test\w+\/\d+\//g, "");
+	}
+	true`
+
 // print keeps the upper part of a page as a small picture.
 func (p *tab) print(name string, height int) {
 	p.Helper()
@@ -70,8 +79,10 @@ func (p *tab) print(name string, height int) {
 	p.do(chromedp.EmulateViewport(int64(width), 900))
 	// without the frame of the keyboard
 	eval[bool](p, "document.activeElement.blur(); scrollTo(0, 0); true")
+	eval[bool](p, withoutTestFolders)
 	shot, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
 	service.Check(p, err)
+	eval[bool](p, "for (const [text, was] of shortened) text.data = was; true")
 	full := fixture.Must(png.Decode(bytes.NewReader(shot)))(p)
 	part := full.Bounds().Intersect(image.Rect(0, 0, width, height))
 	small := image.NewPaletted(part, frequent(full, part))
