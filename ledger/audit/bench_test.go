@@ -1,9 +1,12 @@
+//go:build unix
+
 package audit
 
 import (
 	"crypto/elliptic"
 	"crypto/sha256"
 	"encoding/binary"
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -54,6 +57,22 @@ func (f *forge) large(chunks, perSignature int) string {
 		f.out, f.starts = f.out[:0], f.starts[:0]
 	}
 	return dir
+}
+
+var largeTo = flag.String("large", "", "folder for the ledgers of TestWriteLargeLedgers")
+
+// TestWriteLargeLedgers makes those with which docs/PERFORMANCE.md measures the explorer.
+func TestWriteLargeLedgers(t *testing.T) {
+	if *largeTo == "" {
+		t.Skip("skipped: -large names no folder")
+	}
+	for _, chunks := range []int{4, 32} {
+		from := newForgeOn(t, elliptic.P384()).large(chunks, 500)
+		to := filepath.Join(*largeTo, fmt.Sprint(chunks*perChunk))
+		if err := os.CopyFS(to, os.DirFS(from)); err != nil {
+			t.Fatal(err)
+		}
+	}
 }
 
 // hashed reads the files of a folder and hashes them, on one core.

@@ -63,16 +63,23 @@ func TestBothEnginesReportTheSame(t *testing.T) {
 	p := hosted(t, site(t))
 	for _, dir := range dirs {
 		cert := fixture.File(t, filepath.Join(dir, "../common/service_cert.pem"))
-		p.bring("#ledger", dir)
-		p.write("The service's certificate", string(cert))
-		p.press("Verify")
-		p.see("What this does not prove")
-		if got, want := p.overview(), native(t, dir, cert); !reflect.DeepEqual(got, want) {
+		if got, want := p.verified(dir, cert), native(t, dir, cert); !reflect.DeepEqual(got, want) {
 			t.Errorf("%s: the page says %v, this process %v", dir, got, want)
 		}
-		eval[bool](p, "document.body.innerText = ''; location.reload(); true")
-		p.see("Is this ledger genuine?")
 	}
+}
+
+// verified brings a ledger to the page and returns its overview. It then loads the page again.
+func (p *tab) verified(dir string, cert []byte) map[string]any {
+	p.Helper()
+	p.bring("#ledger", dir)
+	p.write("The service's certificate", string(cert))
+	p.press("Verify")
+	p.see("Concordat explorer")
+	o := p.overview()
+	eval[bool](p, "document.body.innerText = ''; location.reload(); true")
+	p.see("Is this ledger genuine?")
+	return o
 }
 
 // TestAPublishedLedger: its visitor learns whose it is only with the service's certificate.
