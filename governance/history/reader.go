@@ -48,22 +48,24 @@ func (r *Reader) Root() ledger.Digest { return r.roots.now.Root() }
 // Entry reads the next entry. The first one must have seqno 1. The event is nil if the entry does
 // not concern governance. Nothing of e is kept.
 func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
+	return r.Hashed(ctx, e, e.Leaf())
+}
+
+// Hashed does the same as Entry, for a caller that has the entry's leaf already.
+func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest) (*Event, error) {
 	id := e.ID()
 	if head := r.state.head; id.Seqno != head.Seqno+1 || id.View < head.View ||
 		id.View == 0 || e.IsSnapshot {
 		return nil, fmt.Errorf("%w: %v comes after %v", ErrOrder, id, head)
 	}
 	var ev *Event
-	governs := func(m ledger.MapWrites) bool { return framework(m.Name) }
-	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, governs) {
-		var err error
+	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, ofFramework) {
+		var err error // all checks are about the framework's tables
 		if ev, err = r.event(ctx, e); err != nil {
 			return nil, err
 		}
 	}
-	r.roots.append(e.Leaf())
-	r.summary.Entries++
-	if err := r.state.apply(id, e.Public.Writes); err != nil {
+	if err := r.advance(e, leaf); err != nil {
 		return nil, err
 	}
 	if ev != nil {
@@ -85,6 +87,15 @@ func (r *Reader) event(ctx context.Context, e *ledger.Entry) (*Event, error) {
 		return nil, err
 	}
 	return x.event, nil
+}
+
+func ofFramework(m ledger.MapWrites) bool { return framework(m.Name) }
+
+// advance makes an entry part of the state.
+func (r *Reader) advance(e *ledger.Entry, leaf ledger.Digest) error {
+	r.roots.append(leaf)
+	r.summary.Entries++
+	return r.state.apply(e.ID(), e.Public.Writes)
 }
 
 func (r *Reader) count(ev *Event) {
