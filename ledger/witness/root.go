@@ -25,6 +25,8 @@ const (
 	rootFormat = "concordat/root/v1"
 	// MaxFile bounds the text of a root or a proof.
 	MaxFile = 256 << 10
+	// maxRoot bounds a root as Marshal writes it, so that any two fit into a proof.
+	maxRoot = 120 << 10
 	// MaxLosses bounds the losses that a root has with it.
 	MaxLosses = 16
 )
@@ -133,6 +135,9 @@ func (r *Root) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &f); err != nil {
 		return err
 	}
+	if len(encode(&f)) > maxRoot {
+		return invalid("the root does not fit into a proof: it has more than %d bytes", maxRoot)
+	}
 	checked, err := f.check()
 	if err == nil {
 		*r = *checked
@@ -234,7 +239,7 @@ func (r *Root) After(old *Root) *Root {
 		return r
 	}
 	with := *r
-	with.earlier = old.settled()
+	with.earlier = old.settled().WithLosses(nil) // the root itself has them
 	with.file.Earlier = &with.earlier.file
 	return &with
 }

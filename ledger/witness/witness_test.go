@@ -247,3 +247,22 @@ func FuzzParse(f *testing.F) {
 		}
 	})
 }
+
+// Anybody can add losses to a root. One that fills its file so would make a proof that is too long
+// to be read.
+func TestEveryRootFitsIntoAProof(t *testing.T) {
+	common := found(t).write(2)
+	a, b := common.copy().write(1), common.copy().write(9)
+	for _, pad := range []int{100 << 10, witness.MaxFile - 3<<10} {
+		terms := witness.Terms{From: 1, To: 1, Of: string(bytes.Repeat([]byte("x"), pad))}
+		losses := []*witness.Loss{fixture.Must(witness.NewLoss(terms, nil))(t)}
+		padded, err := witness.Parse(a.signed().WithLosses(losses).Marshal())
+		if err != nil && pad > witness.MaxFile/2 {
+			fixture.Fails(t, err, "into a proof")
+			continue
+		}
+		fixture.Check(t, err)
+		p := fixture.Must(b.committed().Compare(padded, b.edges()))(t)
+		fixture.Must(witness.ParseProof(p.Marshal()))(t)
+	}
+}
