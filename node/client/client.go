@@ -66,12 +66,13 @@ type Client struct {
 	first atomic.Int64 // the node that answered last
 	http  *http.Client
 	retry time.Duration
-	limit int // Options.MaxAnswer
+	limit int    // Options.MaxAnswer
+	cert  []byte // Options.ServiceCert
 }
 
 // New makes a client. It does not connect yet.
 func New(o Options) (*Client, error) {
-	c := &Client{retry: o.Retry, limit: o.MaxAnswer}
+	c := &Client{retry: o.Retry, limit: o.MaxAnswer, cert: o.ServiceCert}
 	for url := range strings.SplitSeq(o.URL, ",") {
 		if err := c.name(strings.TrimSpace(url)); err != nil {
 			return nil, err
@@ -130,7 +131,7 @@ func (c *Client) addURL(url string) {
 
 // At returns a client that asks one node only, once, over the same connections.
 func (c *Client) At(url string) *Client {
-	one := &Client{http: c.http, limit: c.limit}
+	one := &Client{http: c.http, limit: c.limit, cert: c.cert}
 	one.addURL(url)
 	return one
 }

@@ -37,6 +37,9 @@ func (c *Client) OwnReceipt(ctx context.Context, id ledger.TxID) ([]byte, error)
 	return c.receipt(ctx, "/node", id)
 }
 
+// ServiceCert returns the PEM certificates that the client trusts.
+func (c *Client) ServiceCert() []byte { return c.cert }
+
 // Edges returns what the service says about its Merkle tree. Nothing in it is verified.
 func (c *Client) Edges(ctx context.Context) merkle.Edges {
 	return func(index uint64) (*merkle.Branch, error) {

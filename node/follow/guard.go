@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"encoding/pem"
 	"errors"
 	"fmt"
 	"time"
@@ -9,7 +10,6 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/keys"
 	"concordat/ledger/witness"
 	"concordat/node/client"
 )
@@ -60,11 +60,26 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 // Check returns an error unless the service is no recovery, proves that it continues each memory,
 // or lacks only what the member accepts to lose. It returns where that loss begins, or 0.
 func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
-	switch tables.ServiceStatus(info.Status) {
-	case tables.ServiceOpen, tables.ServiceOpening:
+	status := tables.ServiceStatus(info.Status)
+	if (status == tables.ServiceOpen || status == tables.ServiceOpening) && g.about(info) == nil {
 		return 0, nil
 	}
 	return g.Hold(ctx, info)
+}
+
+// about returns an error unless an answer is about the only service that can get the member's
+// request. A node that has just joined a recovery shows the old service, and forwards to the new.
+func (g *Guard) about(info *client.ServiceInfo) error {
+	service := keyID(g.ServiceCert)
+	for b, rest := pem.Decode(g.ServiceCert); b != nil; b, rest = pem.Decode(rest) {
+		if keyID(pem.EncodeToMemory(b)) != service {
+			return errors.New("--service-cert has the certificates of several services, so one could pass the check for another: name only the one that you mean")
+		}
+	}
+	if keyID([]byte(info.Certificate)) != service {
+		return fmt.Errorf("%w: the node shows another service than --service-cert: wait until it has read the whole ledger, or ask another", witness.ErrUnproven)
+	}
+	return nil
 }
 
 // Hold does the same as Check, also for a service that is open.
@@ -98,9 +113,8 @@ const proofLimit = time.Minute
 
 // heir returns what the service proves about its beginning, and the id of its key.
 func (g *Guard) heir(ctx context.Context, info *client.ServiceInfo) (*witness.Heir, string, error) {
-	cert, err := keys.ParseCertPEM(g.ServiceCert)
-	if err != nil {
-		return nil, "", fmt.Errorf("the service's certificate: %w", err)
+	if err := g.about(info); err != nil {
+		return nil, "", err
 	}
 	created, err := ledger.ParseTxID(info.Created)
 	if err != nil {
@@ -113,7 +127,7 @@ func (g *Guard) heir(ctx context.Context, info *client.ServiceInfo) (*witness.He
 		return nil, "", fmt.Errorf("%w: %w", witness.ErrUnproven, err)
 	}
 	heir, err := witness.NewHeir(text, g.ServiceCert, g.Service.Edges(ctx))
-	return heir, keys.CertKeyID(cert), err
+	return heir, keyID(g.ServiceCert), err
 }
 
 // ask holds the service against one memory.

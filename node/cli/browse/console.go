@@ -65,7 +65,7 @@ func (a app) console(ctx context.Context, f *consoleFlags) error {
 			return err
 		}
 	}
-	if c.Guard, err = f.memory.Guard(a.App, &f.Service, c.Service, ""); err != nil {
+	if c.Guard, err = f.memory.Guard(a.App, c.Service, ""); err != nil {
 		return err
 	}
 	if c.Guard != nil && c.Member != nil {

@@ -277,7 +277,7 @@ func (a app) submit(ctx context.Context, f *proposeFlags, name string, text []by
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
 		// A constitution may accept a proposal without a ballot.
-		yes, err := a.guard(ctx, &f.memberFlags, service, m.ID, m, ballotYes)
+		yes, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, ballotYes)
 		if err != nil {
 			return nil, err
 		}
@@ -353,7 +353,7 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
-		text, err := a.guard(ctx, &f.memberFlags, service, m.ID, m, text)
+		text, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, text)
 		if err != nil {
 			return nil, err
 		}

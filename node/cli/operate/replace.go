@@ -24,6 +24,7 @@ type replaceFlags struct {
 	old, new  string
 	submit    bool
 	cert, key string
+	memory    shell.Memory
 }
 
 // replacer is one call of `concordat node replace`.
@@ -49,6 +50,7 @@ func ReplaceCommand(of *shell.App) *cobra.Command {
 	}
 	r.Add(c, of.Env)
 	r.AddExpired(c)
+	r.memory.Add(c, of.Env)
 	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
 	c.Flags().StringVar(&r.new, "new", "",
 		"the node that takes its place; default: the one that waits, at the same host if there are several")
@@ -184,9 +186,13 @@ func (r *replacer) propose(ctx context.Context, service *client.Client, out *rep
 		return err
 	}
 	service.LearnNodes(ctx) // the node that is asked may be the one that leaves
+	yes, err := r.memory.Ballot(ctx, r.App, service, m.ID, m, ballotYes)
+	if err != nil {
+		return err
+	}
 	p, err := service.Propose(ctx, m, out.Proposal)
 	if err == nil && p.State == string(tables.Open) {
-		p, err = service.Vote(ctx, m, p.ID, ballotYes)
+		p, err = service.Vote(ctx, m, p.ID, yes)
 	}
 	if err != nil {
 		return err

@@ -248,7 +248,7 @@ func (a app) hold(ctx context.Context, f *holdFlags) (err error) {
 	if err != nil {
 		return err
 	}
-	g, err := f.memory.Guard(a.App, &f.Service, service, id)
+	g, err := f.memory.Guard(a.App, service, id)
 	if err != nil {
 		return err
 	}

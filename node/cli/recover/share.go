@@ -192,7 +192,7 @@ func (a app) submitShare(ctx context.Context, f *shareFlags) error {
 // guard asks the memory of the member's follower, before the share is opened.
 func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
 	info *client.ServiceInfo, id string, m *client.Member) error {
-	g, err := f.memory.Guard(a.App, &f.Service, service, id)
+	g, err := f.memory.Guard(a.App, service, id)
 	if err != nil || g == nil || f.check {
 		return err
 	}

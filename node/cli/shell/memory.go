@@ -1,6 +1,7 @@
 package shell
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -32,7 +33,7 @@ func (m *Memory) Add(c *cobra.Command, env func(string) string) {
 // Places returns the folder in which this user's followers note where they are.
 func (a *App) Places() follow.Places {
 	state := a.Env("XDG_STATE_HOME")
-	if home := a.Env("HOME"); state == "" && home != "" {
+	if home := a.Env("HOME"); !filepath.IsAbs(state) && home != "" {
 		state = filepath.Join(home, ".local", "state")
 	}
 	if !filepath.IsAbs(state) {
@@ -55,17 +56,28 @@ func (m *Memory) From() (ledger.Seqno, error) {
 }
 
 // Guard returns the guard of a member's acts at a service. It is nil with --memory none.
-func (m *Memory) Guard(a *App, at *Service, c *client.Client,
-	member string) (*follow.Guard, error) {
+func (m *Memory) Guard(a *App, c *client.Client, member string) (*follow.Guard, error) {
 	from, err := m.From()
 	if err != nil || m.Path == noMemory {
 		return nil, err
 	}
-	cert, err := at.Credentials.Cert(at.Cert)
 	return &follow.Guard{
-		Memory: m.Path, Places: a.Places(), Accept: from, ServiceCert: cert, Service: c,
+		Memory: m.Path, Places: a.Places(), Accept: from, ServiceCert: c.ServiceCert(), Service: c,
 		MemberID: member, Say: func(text string) { fmt.Fprintln(a.Err, text) },
-	}, err
+	}, nil
+}
+
+// Ballot asks the memory before a member's proposal or ballot is sent. It returns the ballot, with
+// a remark if the member accepts a loss. by is nil for a request that is signed already.
+func (m *Memory) Ballot(ctx context.Context, a *App, c *client.Client, member string,
+	by *client.Member, ballot string) (string, error) {
+	g, err := m.Guard(a, c, member)
+	if err != nil || g == nil {
+		return ballot, err
+	}
+	g.Member = by
+	ballot, err = g.Ballot(ctx, ballot)
+	return ballot, Guarded(err)
 }
 
 // Guarded marks an error of a guard with its exit code.

@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/node/follow"
+	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )
 
@@ -58,4 +59,36 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	alice.says(4, "ALERT turned_back", "the memory stays as it is",
 		"verified up to 4.")
 	fixture.Equal(t, string(fixture.File(t, memory)), seen)
+}
+
+// The memory is held against the certificate that the connection trusts. A second read of the file
+// could find another one, and finds nothing in a pipe.
+func TestTheServicesCertificateIsReadOnce(t *testing.T) {
+	c := found(t)
+	alice, at := c.orgs[0], c.site(c.first)
+	propose := alice.command("gov", "new", "trigger_ledger_chunk", "--vote", "--url", at.url,
+		"--service-cert", "/dev/stdin", "--member-cert", alice.cert(), "--member-key", "key.pem")
+	propose.Stdin = strings.NewReader(string(c.Cert))
+	out, err := propose.CombinedOutput()
+	fixture.Equal(t, err == nil, true, string(out))
+}
+
+// `node replace` votes for the id that the service names, which may be that of the opening.
+func TestNoCommandVotesWithoutTheMemory(t *testing.T) {
+	c := found(t)
+	alice := c.orgs[0]
+	older, first := c.older()
+	alice.follow(c.site(c.first))
+	alice.remembers(c.first)
+	c.first.Kill()
+	n := c.Recover(older)
+	c.Decide(n) // from now on a node that joins has to wait
+	c.Join(n, drill.Copy{})
+	service.Until(t, "the node waits", func() error {
+		at := c.site(n)
+		return alice.command("node", "replace", "--old", n.ID, "--url", at.url,
+			"--service-cert", at.cert).Run()
+	})
+	alice.acts(c.site(n), 4, "the transactions from "+first.String(), "node", "replace",
+		"--old", n.ID, "--submit")
 }
