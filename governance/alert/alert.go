@@ -107,6 +107,8 @@ type Board struct {
 	Alerts []Alert `json:"alerts"`
 	// Known are the nodes as last seen. It is nil until the follower has caught up once.
 	Known *Nodes `json:"known,omitempty"`
+	// KnownAt is the end of the copy at that time.
+	KnownAt ledger.Seqno `json:"known_at,omitempty"`
 	// Patience is how long a service may have no primary, and a follower may lag.
 	Patience time.Duration `json:"-"`
 
@@ -120,11 +122,14 @@ type Board struct {
 func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 	step, events := b.tick(now)
 	caught := b.follow(s, step)
-	if b.Known != nil {
-		events = append(events, b.Known.changes(&s.Nodes)...)
-	}
-	if (b.Known != nil || caught) && len(s.Nodes.Code) > 0 {
-		b.Known = &s.Nodes
+	// A copy that is fetched or audited again shows the nodes of the past.
+	if caught || b.Known != nil && s.Verified >= b.KnownAt {
+		if b.Known != nil {
+			events = append(events, b.Known.changes(&s.Nodes)...)
+		}
+		if len(s.Nodes.Code) > 0 {
+			b.Known, b.KnownAt = &s.Nodes, s.Verified
+		}
 	}
 	next := slices.Concat(s.Found, b.holding(s, now.Wall), events)
 	for _, a := range b.Alerts {
@@ -133,6 +138,14 @@ func (b *Board) See(s *Sight, now Now) (raised, ended []Alert) {
 		}
 	}
 	return b.replace(next, now.Wall)
+}
+
+// Pause counts the time between two runs of a follower, so that alerts about events also end for
+// one that cron starts. Only the wall clock knows that time, so at most half of a stay counts.
+func (b *Board) Pause(d time.Duration) {
+	for i := range b.Alerts {
+		b.Alerts[i].Left = max(b.Alerts[i].Left-min(max(d, 0), stays/2), 0)
+	}
 }
 
 // tick returns the time since the last sight, and an alert if the wall clock disagrees.

@@ -136,7 +136,7 @@ func TestWhatTheTablesShow(t *testing.T) {
 	node := func(id string, status tables.NodeStatus, format tables.QuoteFormat, code string) {
 		fixture.Check(t, tables.Nodes.Put(tx, id,
 			tables.NodeInfo{Status: status, QuoteInfo: tables.QuoteInfo{Format: format}}))
-		evidence = append(evidence, alert.Evidence{Node: id, Measurement: code})
+		evidence = append(evidence, alert.Evidence{Node: id, Measurement: code, Format: format})
 	}
 	microcode := func(v uint64) {
 		fixture.Check(t, tables.SNPTCB.Put(tx, "00a00f11", tables.TCBVersion{Microcode: &v}))
@@ -163,4 +163,27 @@ func TestWhatTheTablesShow(t *testing.T) {
 	proposal.Ballots["me"] = ""
 	fixture.Check(t, tables.ProposalsInfo.Put(tx, "p", proposal))
 	look("-vote")
+}
+
+func TestACopyThatIsAuditedAgainRaisesNothing(t *testing.T) {
+	w := newWatch(t)
+	w.Verified, w.Nodes = 3, running("ancient")
+	w.after(time.Second, "")
+	w.Verified, w.Nodes = 10, running("old")
+	w.after(time.Second, "")
+	w.Verified, w.Committed, w.Nodes = 8, 8, running("new") // after an accepted loss
+	w.after(time.Second, "+code_changed")
+}
+
+func TestAnEventEndsForAFollowerThatCronStarts(t *testing.T) {
+	w := newWatch(t)
+	w.Nodes = running("new")
+	w.after(time.Second, "+code_changed")
+	w.Pause(1000 * time.Hour) // a clock that jumped
+	for range 12 {
+		w.after(time.Second, "")
+		w.Pause(time.Hour)
+	}
+	w.Pause(time.Hour)
+	w.after(time.Second, "-code_changed")
 }

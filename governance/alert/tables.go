@@ -15,7 +15,10 @@ import (
 type Evidence struct {
 	Node, Measurement, HostData string
 	// Flaw is what weakens it, "" for nothing.
-	Flaw string
+	Flaw   string
+	Format tables.QuoteFormat
+	// Recent is true if the node became trusted since the last sight. It counts also if it is gone.
+	Recent bool
 }
 
 // maxWaiting bounds the proposals that get an alert. A member can open many.
@@ -29,8 +32,8 @@ func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
 		Nodes: Nodes{map[string]string{}, map[string]string{}, map[string]uint64{}},
 	}
 	for _, e := range evidence {
-		if row, _, _ := tables.Nodes.Get(tx, e.Node); row.Status == tables.NodeTrusted {
-			s.Nodes.add(&e, row.QuoteInfo.Format)
+		if row, _, _ := tables.Nodes.Get(tx, e.Node); e.Recent || row.Status == tables.NodeTrusted {
+			s.Nodes.add(&e)
 		}
 	}
 	s.Nodes.accepted(tx)
@@ -40,9 +43,9 @@ func Look(tx *kv.Tx, member string, evidence []Evidence) *Sight {
 	return s
 }
 
-func (n *Nodes) add(e *Evidence, format tables.QuoteFormat) {
+func (n *Nodes) add(e *Evidence) {
 	n.Code[cmp.Or(strings.TrimSpace(e.Measurement+" "+e.HostData), "unknown")] = e.Node
-	if format == tables.QuoteVirtual {
+	if e.Format == tables.QuoteVirtual {
 		n.Flaws["virtual"] = fmt.Sprintf("node %.8s runs without an enclave", e.Node)
 	}
 	if e.Flaw != "" {

@@ -62,7 +62,7 @@ func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*
 		p.seqno = other.ID.Seqno
 		return say(Ahead, "it is further than this follower")
 	case errors.Is(err, witness.ErrAhead):
-		p.alert = other.Ledger() == own.Ledger() && !t.GaveUp(other)
+		p.alert = !t.GaveUp(other)
 		return say(Ahead, fmt.Sprintf("it is further, and of another service (%.8s): its follower can compare the two", other.Service))
 	case err != nil:
 		return nil, err
@@ -86,7 +86,7 @@ func (p *Peer) judge(proof *witness.Proof, t *witness.Trust) *Peer {
 	switch p.Finding {
 	case witness.Fork:
 		p.proof, p.alert = proof, true
-	case witness.Uncommitted:
+	case witness.Uncommitted, witness.OtherLedger: // a fork looks so if parts are left out
 		p.alert = true
 	case witness.Lost:
 		p.alert = !slices.Contains(t.Accepted, p.Loss)
@@ -140,8 +140,12 @@ func (x *exchange) step(ctx context.Context) {
 	}
 	trust := x.trust(own, files)
 	for _, from := range slices.Sorted(maps.Keys(files)) {
-		if p := x.compare(own, from, files[from], trust); p != nil {
-			x.note(c, p, own, trust)
+		t, r := trust, files[from]
+		if r.proof != nil && filepath.Dir(from) == x.memory.forks() {
+			t = asBefore(trust, r.proof)
+		}
+		if p := x.compare(own, from, r, t); p != nil {
+			x.note(c, p, own, t, from)
 		}
 	}
 	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return rank(a) - rank(b) })
@@ -167,29 +171,41 @@ func (c *comparison) trouble(place string, err error) {
 func (x *exchange) gather(ctx context.Context, own *witness.Root,
 	c *comparison) map[string]*received {
 	files := map[string]*received{}
-	read := func(dir string) error {
-		list, err := folderFiles(dir, 1)
-		for _, file := range list {
-			if filepath.Dir(file) != filepath.Join(dir, own.Member) || own.Member == "" {
-				files[file] = x.parse(file, func() ([]byte, error) { return readSmall(file) })
-			}
-		}
-		return err
-	}
-	forks := filepath.Join(x.memory.dir, memoryForks)
-	if err := read(forks); !errors.Is(err, fs.ErrNotExist) {
+	forks := x.memory.forks()
+	if err := x.readFolder(forks, own, files); !errors.Is(err, fs.ErrNotExist) {
 		c.trouble(forks, err)
 	}
 	for _, place := range x.o.Exchanges {
 		if u, err := url.Parse(place); err == nil && u.Host != "" {
 			name := u.Scheme + "://" + u.Host + u.Path // the rest may be a secret
-			files[name] = x.parse(name, func() ([]byte, error) { return fetchRoot(ctx, place) })
+			text, err := fetchRoot(ctx, place)
+			files[name] = x.parse(name, text, err)
 			c.trouble(name, files[name].err)
 			continue
 		}
-		c.trouble(place, errors.Join(x.give(place, own), read(place)))
+		c.trouble(place, errors.Join(x.give(place, own), x.readFolder(place, own, files)))
 	}
 	return files
+}
+
+// maxFolderBytes bounds what is read of one folder in each step, and so what stays in memory.
+const maxFolderBytes = 8 << 20
+
+// readFolder adds the files of others in a folder.
+func (x *exchange) readFolder(dir string, own *witness.Root, files map[string]*received) error {
+	list, err := folderFiles(dir, 1)
+	left := maxFolderBytes
+	for _, file := range list {
+		if own.Member != "" && filepath.Dir(file) == filepath.Join(dir, own.Member) {
+			continue
+		}
+		text, errRead := readUpTo(file, witness.MaxFile)
+		if left -= len(text); left < 0 {
+			return fmt.Errorf("its files have more than %d bytes: not all are read", maxFolderBytes)
+		}
+		files[file] = x.parse(file, text, errRead)
+	}
+	return err
 }
 
 // give writes a signed root into the member's own folder below a shared one.
@@ -211,9 +227,8 @@ func (x *exchange) give(shared string, own *witness.Root) error {
 	return err
 }
 
-// parse reads a file, and checks it unless it is as it was.
-func (x *exchange) parse(from string, read func() ([]byte, error)) *received {
-	text, err := read()
+// parse checks a file that was read, unless it is as it was.
+func (x *exchange) parse(from string, text []byte, err error) *received {
 	if err != nil {
 		return &received{err: err}
 	}
@@ -266,12 +281,35 @@ func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness
 			t.Services = append(t.Services, keyID([]byte(cert)))
 		}
 	})
+	for _, s := range x.f.view.Load().Services {
+		t.Services = append(t.Services, s.KeyID)
+	}
 	for _, r := range files {
 		if r.root != nil {
 			t.Losses = append(t.Losses, r.root.Losses()...)
 		}
 	}
 	return t
+}
+
+// asBefore returns the trust with which the follower found a proof that it kept. Members and
+// services change, above all after a fork, and the proof holds all the same.
+func asBefore(now *witness.Trust, p *witness.Proof) *witness.Trust {
+	t := *now
+	t.Services, t.Members = slices.Clip(t.Services), slices.Clip(t.Members)
+	if !slices.Contains(t.Services, p.Short.Service) { // one of the two was known
+		t.Services = append(t.Services, p.Long.Service)
+	}
+	for _, r := range []*witness.Root{p.Short, p.Long} {
+		switch {
+		case t.Knows(r):
+		case r.Member != "":
+			t.Members = append(t.Members, r.Member)
+		default:
+			t.Services = append(t.Services, r.Service)
+		}
+	}
+	return &t
 }
 
 // TrustOf returns what an organisation knows by its own root.
@@ -316,20 +354,26 @@ func (x *exchange) has(r *received, own *witness.Root) bool {
 }
 
 // note adds a peer to the comparison, and keeps the proof of a fork.
-func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Trust) {
+func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Trust, from string) {
 	c.ahead = max(c.ahead, p.seqno)
 	if p.proof == nil {
 		kind := alert.OtherRoot
 		if p.Loss != nil && p.Loss.Of == own.Service { // others gave up what this follower has
 			kind = alert.TurnedBack
 		}
+		member := ""
+		if slices.Contains(t.Members, p.Member) { // strangers can sign as many others
+			member = p.Member
+		}
 		if c.peers = append(c.peers, p); p.alert {
-			c.alerts = append(c.alerts, alert.New(kind, p.Member, "%s: %s", p.From, p.Text))
+			c.alerts = append(c.alerts, alert.New(kind, member, "%s: %s", p.From, p.Text))
 		}
 		return
 	}
-	name := proofName(p.proof, t)
-	dirs := []string{filepath.Join(x.memory.dir, memoryForks)}
+	name, dirs := proofName(p.proof, t), []string{x.memory.forks()}
+	if filepath.Dir(from) == dirs[0] {
+		name = filepath.Base(from)
+	}
 	for shared := range x.given {
 		dirs = append(dirs, filepath.Join(shared, own.Member))
 	}
@@ -337,7 +381,7 @@ func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Tr
 	for _, dir := range dirs {
 		c.trouble(dir, keepProof(dir, name, p.proof, t))
 	}
-	if p.From != plain.Line(p.Proof) {
+	if from != p.Proof {
 		c.peers = append(c.peers, p)
 	}
 	c.alerts = append(c.alerts, alert.New(alert.Fork, name,

@@ -59,12 +59,15 @@ func MemoryAt(path string) (*Memory, error) {
 // File returns the path of the root.
 func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
 
+// forks returns the folder of the proofs that the follower found.
+func (m *Memory) forks() string { return filepath.Join(m.dir, memoryForks) }
+
 // Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
 func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
 
 // ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
 func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
-	text, err := readSmall(path)
+	text, err := readUpTo(path, witness.MaxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -75,8 +78,8 @@ func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error)
 	return v, nil
 }
 
-// readSmall reads one byte more of a file than parsers take. It does not wait for a pipe.
-func readSmall(path string) ([]byte, error) {
+// readUpTo reads one byte more of a file than its parser takes. It does not wait for a pipe.
+func readUpTo(path string, limit int64) ([]byte, error) {
 	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 	if err != nil {
 		return nil, err
@@ -85,7 +88,7 @@ func readSmall(path string) ([]byte, error) {
 	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
 		return nil, cmp.Or(err, fmt.Errorf("%s is not a file", path))
 	}
-	return io.ReadAll(io.LimitReader(f, witness.MaxFile+1))
+	return io.ReadAll(io.LimitReader(f, limit+1))
 }
 
 // replaceFile writes a file durably. A reader finds the old or the new content, whole.
@@ -246,8 +249,11 @@ func (p Places) Of(member string) (dirs []string, err error) {
 		return nil, nil
 	}
 	notes, err := folderFiles(filepath.Join(string(p), member), 0)
-	if errors.Is(err, fs.ErrNotExist) {
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // as in HOME=/dev/null
 		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("looking for your followers: %w: name one with --memory, or none", err)
 	}
 	for _, note := range notes {
 		dir, err := ReadChecked(note, parsePlace)
@@ -259,7 +265,7 @@ func (p Places) Of(member string) (dirs []string, err error) {
 		}
 		dirs = append(dirs, *dir)
 	}
-	return dirs, err
+	return dirs, nil
 }
 
 func placeText(dir string) []byte {

@@ -28,6 +28,7 @@ func TestAMemoryThatIsGoneIsNotForgotten(t *testing.T) {
 	fixture.Check(t, places.Note("alice", dir+"/."))
 	fixture.Equal(t, fmt.Sprint(fixture.Must(places.Of("alice"))(t)), "["+dir+"]")
 	fixture.Equal(t, len(fixture.Must(places.Of("bob"))(t)), 0)
+	fixture.Equal(t, len(fixture.Must(Places(os.DevNull).Of("alice"))(t)), 0)
 	fixture.Check(t, os.Remove(m.File()))
 	_, err := places.Of("alice")
 	fixture.Fails(t, err, fs.ErrNotExist)

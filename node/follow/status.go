@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"slices"
+	"sort"
 	"time"
 
 	"concordat/governance/alert"
@@ -47,14 +48,22 @@ type SourceStatus struct {
 // StatusAge is the age from which on a status is of a follower that does not run.
 const StatusAge = time.Minute
 
+// maxStatus bounds the file of a status. It has room for the longest names that others can give
+// their files in a shared folder.
+const maxStatus = 8 << 20
+
 // Status reads what the follower last wrote about itself.
 func (m *Memory) Status() (*Status, error) {
-	return ReadChecked(filepath.Join(m.dir, memoryStatus), func(text []byte) (*Status, error) {
-		s := new(Status)
-		err := json.Unmarshal(text, s)
-		s.Peers = slices.DeleteFunc(s.Peers, func(p *Peer) bool { return p == nil })
-		return s, err
-	})
+	file, s := filepath.Join(m.dir, memoryStatus), new(Status)
+	text, err := readUpTo(file, maxStatus)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(text, s); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	s.Peers = slices.DeleteFunc(s.Peers, func(p *Peer) bool { return p == nil })
+	return s, nil
 }
 
 // Stale reports whether a status is too old, or from the future.
@@ -73,6 +82,7 @@ type reporter struct {
 func (r *reporter) resume() {
 	if old, err := r.memory.Status(); err == nil {
 		r.board = old.Board
+		r.board.Pause(time.Since(old.At))
 	}
 	r.board.Patience = r.o.Patience
 	r.status.Store(&Status{At: time.Now(), Board: r.board})
@@ -94,7 +104,7 @@ func (r *reporter) step(ctx context.Context) {
 	}
 	sight := r.look(&p, s)
 	sight.Verified, sight.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
-	sight.Found = slices.Concat(*r.kept.Load(), c.alerts, found(&p))
+	sight.Found = slices.Concat(sight.Found, *r.kept.Load(), c.alerts, found(&p))
 	if r.failed != nil {
 		sight.Found = append(sight.Found, alert.New(alert.Trouble, "status", "%v", r.failed))
 	}
@@ -118,9 +128,12 @@ func idText(id ledger.TxID) string {
 // look reads the tables.
 func (r *reporter) look(p *Progress, s *Status) (sight *alert.Sight) {
 	var evidence []alert.Evidence
-	for _, e := range p.Evidence {
+	v := r.f.view.Load()
+	recent, err := r.recent(v, p.Head.Seqno)
+	for i, e := range slices.Concat(recent, p.Evidence) {
 		evidence = append(evidence, alert.Evidence{
 			Node: e.Node, Measurement: e.Measurement, HostData: e.HostData, Flaw: flaw(&e),
+			Format: tables.QuoteFormat(e.Format), Recent: i < len(recent),
 		})
 	}
 	r.f.State(func(tx *kv.Tx) {
@@ -128,7 +141,43 @@ func (r *reporter) look(p *Progress, s *Status) (sight *alert.Sight) {
 		row, _, _ := tables.MemberRoots.Get(tx, r.member()) // the audit reports a bad row
 		s.Recorded = row.Seqno
 	})
+	if err != nil { // the next look reads the same transactions again
+		sight.Nodes = alert.Nodes{}
+	}
+	if err != nil && r.f.view.Load().store == v.store { // else the copy was opened anew meanwhile
+		sight.Found = append(sight.Found, alert.New(alert.Trouble, "nodes", "%v", err))
+	}
 	return sight
+}
+
+// recent returns the nodes that became trusted since the last look, up to a signature. Some may be
+// gone again, with the secrets that they got. It reads only the runs that have notes.
+func (r *reporter) recent(v *view, head ledger.Seqno) (nodes []Evidence, err error) {
+	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.last()); {
+		before, _, err := v.store.find(from, v.Runs)
+		var next record
+		i := sort.Search(int(v.Runs), func(i int) bool {
+			at, errAt := v.store.record(int64(i))
+			if err = cmp.Or(err, errAt); at.notesEnd > before.notesEnd {
+				next = at
+			}
+			return at.notesEnd > before.notesEnd
+		})
+		if err != nil || i == int(v.Runs) || next.end <= from || next.end > head {
+			return nodes, err
+		}
+		list, err := r.f.transactions(v, next.end-1, nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range list {
+			if t.Note != nil && t.ID.Seqno >= from {
+				nodes = append(nodes, t.Note.Nodes...)
+			}
+		}
+		from = next.end
+	}
+	return nodes, nil
 }
 
 func flaw(e *Evidence) string {

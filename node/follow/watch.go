@@ -186,6 +186,9 @@ func (k *keeper) step(ctx context.Context) {
 	trouble("the memory", k.remember(ctx))
 	if root := k.root.Load(); root != nil && k.o.Member != nil {
 		if !k.noted {
+			if k.o.Places == "" {
+				k.f.o.Log.Warn("without HOME your commands do not find this memory: give them --memory")
+			}
 			err := k.o.Places.Note(k.member(), k.f.o.Dir)
 			k.noted = err == nil
 			trouble("the note where your commands find this memory", err)

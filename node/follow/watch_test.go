@@ -1,0 +1,141 @@
+package follow
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"concordat/governance/alert"
+	"concordat/governance/tables"
+	"concordat/ledger/fixture"
+	"concordat/ledger/witness"
+	"concordat/node/attest"
+	"concordat/node/client"
+)
+
+// watched runs a follower and its watcher once, as --once does, and reads the status.
+func watched(t *testing.T, o Options, shared ...string) *Status {
+	t.Helper()
+	f := fixture.Must(Open(t.Context(), o))(t)
+	fixture.Check(t, f.CatchUp(t.Context()))
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
+		Exchanges: shared, Every: time.Hour, Patience: time.Hour,
+	}))(t)
+	fixture.Check(t, w.Run(t.Context(), f))
+	fixture.Check(t, f.Close())
+	return fixture.Must(MemoryIn(o.Dir).Status())(t)
+}
+
+func alerted(s *Status, kind alert.Kind) (subjects []string) {
+	for _, a := range s.Alerts {
+		if a.Kind == kind {
+			subjects = append(subjects, a.Subject)
+		}
+	}
+	return subjects
+}
+
+// changed returns a root with one member of its file replaced, or removed with nil.
+func changed(t *testing.T, r *witness.Root, member string, value any) []byte {
+	var file map[string]any
+	fixture.Decode(t, r.Marshal(), &file)
+	file[member] = value
+	return fixture.Must(json.Marshal(file))(t)
+}
+
+func certOf(t *testing.T, r *witness.Root) string {
+	var file struct {
+		Cert string `json:"service_cert"`
+	}
+	fixture.Decode(t, r.Marshal(), &file)
+	return file.Cert
+}
+
+func TestOpenCountsOnlyForTheServiceThatGetsTheVote(t *testing.T) {
+	m, p := MemoryIn(t.TempDir()), someFork(t)
+	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
+	old, next := certOf(t, p.Short), certOf(t, p.Long)
+	check := func(memory, trusted, shown string) error {
+		g := &Guard{Memory: memory, ServiceCert: []byte(trusted)}
+		_, err := g.Check(t.Context(), &client.ServiceInfo{Status: "Open", Certificate: shown})
+		return err
+	}
+	// A node that joins a recovery shows the old service until it has read the whole ledger.
+	fixture.Fails(t, check(m.File(), next, old), witness.ErrUnproven)
+	// With both certificates, the old service could answer and the new one get the vote.
+	fixture.Fails(t, check(m.File(), old+next, old), "of several services")
+	fixture.Check(t, check(m.File(), old+old, old))
+	fixture.Check(t, check("", old+next, next))
+}
+
+func TestJunkInASharedFolderLeavesTheStatusReadable(t *testing.T) {
+	r, shared := recorded(t, "trio_log"), t.TempDir()
+	dir := filepath.Join(shared, strings.Repeat("<", 250))
+	fixture.Check(t, os.Mkdir(dir, 0o700))
+	for i := range 2 * maxPeers {
+		fixture.Write(t, filepath.Join(dir, fmt.Sprint(strings.Repeat("<", 240), i, ".json")), "{")
+	}
+	fixture.Equal(t, len(watched(t, r.options(t, r.node("node")), shared).Peers), maxPeers)
+}
+
+func TestASharedFolderCannotFillTheFollowersMemory(t *testing.T) {
+	r, shared, p := recorded(t, "trio_log"), t.TempDir(), someFork(t)
+	padded := changed(t, p.Short, "service_cert", certOf(t, p.Short)+strings.Repeat(" ", 60_000))
+	for i := range maxFolderBytes/len(padded) + 1 {
+		fixture.Write(t, filepath.Join(shared, fmt.Sprint(i, ".json")), padded)
+	}
+	s := watched(t, r.options(t, r.node("node")), shared)
+	fixture.Equal(t, fmt.Sprint(alerted(s, alert.Trouble)), "["+shared+"]")
+}
+
+// The member on whose word a proof rests is likely to be removed, and the service to be recovered.
+func TestAKeptProofAlertsUntilItIsTakenOut(t *testing.T) {
+	r, p := recorded(t, "trio_log"), someFork(t)
+	o, name := r.options(t, r.node("node")), forkPrefix+"a-b.json"
+	watched(t, o)
+	forks := MemoryIn(o.Dir).forks()
+	fixture.Check(t, replaceFile(forks, name, p.Marshal()))
+	fixture.Equal(t, fmt.Sprint(alerted(watched(t, o), alert.Fork)), "["+name+"]")
+
+	shared := filepath.Join(t.TempDir(), "shared") // there anybody may have made it
+	fixture.Check(t, os.Rename(forks, shared))
+	fixture.Equal(t, len(alerted(watched(t, o, shared), alert.Fork)), 0)
+}
+
+// No signature covers the branch that tells which ledger a root is of.
+func TestARootThatHidesItsLedgerAlerts(t *testing.T) {
+	p := someFork(t)
+	bare := func(r *witness.Root) *witness.Root {
+		return fixture.Must(witness.Parse(changed(t, r, "first", nil)))(t)
+	}
+	trust := TrustOf(p.Short)
+	trust.Members = append(trust.Members, p.Long.Member)
+	ahead := fixture.Must(Confront(p.Short, bare(p.Long), nil, trust))(t)
+	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.alert), "ahead true")
+	p.Short = bare(p.Short)
+	behind := new(Peer).judge(p, trust)
+	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.alert), "other_ledger true")
+}
+
+func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
+	r := recorded(t, "trio_log")
+	node := r.node("node")
+	o, asked := r.options(t, node), []string{}
+	o.Verify = func(id string, _ *tables.NodeInfo, _ time.Time) (*attest.Claims, error) {
+		asked = append(asked, id)
+		return &attest.Claims{Measurement: id}, nil
+	}
+	node.upTo(1)
+	fixture.Equal(t, len(alerted(watched(t, o), alert.Code)), 0)
+	asked = nil
+	node.upTo(len(r.signs))
+	got := alerted(watched(t, o), alert.Code)
+	slices.Sort(asked)
+	fixture.Equal(t, fmt.Sprint(got), fmt.Sprint(asked))
+	fixture.Equal(t, len(opened(t, o).Progress().Evidence), len(asked)-1, "one is retired")
+}
