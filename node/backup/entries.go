@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -127,7 +128,8 @@ func (s *scan) add(a *client.Answer) (last ledger.Seqno, err error) {
 }
 
 // cut skips the entries before the wanted one. It returns the whole entries from there on, with the
-// mark of the last one. The table of positions follows the entry `last`.
+// mark of the last one. The table of positions follows the entry `last`. The entries are a copy, or
+// a node could make each small one hold on to a large answer.
 func (s *scan) cut(last ledger.Seqno) (run []byte, end mark, err error) {
 	size := 0
 	for at := s.at; at.seqno <= last && len(s.rest)-size >= ledger.HeaderSize; at.seqno++ {
@@ -149,5 +151,5 @@ func (s *scan) cut(last ledger.Seqno) (run []byte, end mark, err error) {
 			size += n
 		}
 	}
-	return s.rest[:size], end, nil
+	return bytes.Clone(s.rest[:size]), end, nil
 }

@@ -75,3 +75,26 @@ func TestEntriesOfAnInterfaceWithoutThem(t *testing.T) {
 	_, err := r.Entries(t.Context(), 1, 1<<20)
 	fixture.Fails(t, err, "add LedgerChunkRead")
 }
+
+// A follower counts the bytes of the entries that wait, so these must not hold on to more.
+func TestEntriesHoldNoOtherBytes(t *testing.T) {
+	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(named(t, "trio_log").ledger))(t)
+	signed := d.Chunks()[0].Last
+	r := remote(t, func(w http.ResponseWriter, q *http.Request) {
+		switch q.URL.Path {
+		case "/node/commit":
+			fmt.Fprintf(w, `{"transaction_id":"2.%d"}`, signed)
+		case "/node/ledger_chunk":
+			w.Header().Set(chunkShelf.header, d.Chunks()[0].Name.String())
+			w.WriteHeader(http.StatusPartialContent)
+			_, _ = w.Write(fixture.File(t, d.Chunks()[0].Path)[chunkHeader:])
+			_, _ = w.Write(make([]byte, piece))
+		default:
+			w.WriteHeader(http.StatusNotFound)
+		}
+	})
+	run := fixture.Must(r.Entries(t.Context(), signed, 1<<20))(t)
+	if len(run) == 0 || cap(run) > 2*len(run) {
+		t.Errorf("%d bytes hold on to %d", len(run), cap(run))
+	}
+}
