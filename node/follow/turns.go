@@ -242,10 +242,8 @@ func (t *turns) judge(ctx context.Context, s *source) *Fault {
 	for length := t.length; ; length = max(length/2, firstTurn) {
 		claimed, reached, rival := s.now().claim.Commit.Seqno, s.reached.Load(), t.best(s)
 		head := t.view.Load().last()
-		for end := time.Now().Add(length); time.Until(end) > 0; {
-			if !pause(ctx, lookPause/4) || s.now().seen != nil {
-				return nil
-			}
+		if !t.wait(ctx, s, length) {
+			return nil
 		}
 		now := t.view.Load().last()
 		switch {
@@ -257,6 +255,24 @@ func (t *turns) judge(ctx context.Context, s *source) *Fault {
 			return nil
 		}
 	}
+}
+
+// wait lets a source have its turn for a time, and reports whether the turn goes on. A long time is
+// for a slow network: it ends once a source without a fault has had more for a while.
+func (t *turns) wait(ctx context.Context, s *source, length time.Duration) bool {
+	ahead := func(other *source) bool {
+		now := other.now()
+		return other != s && now.fault() == nil && now.claim.Commit.Seqno > t.view.Load().last()
+	}
+	for end := time.Now().Add(length); time.Until(end) > 0; {
+		if !pause(ctx, lookPause/4) || s.now().seen != nil {
+			return false
+		}
+		if time.Until(end) > firstTurn && slices.ContainsFunc(t.sources, ahead) {
+			end = time.Now().Add(firstTurn)
+		}
+	}
+	return true
 }
 
 // best returns the furthest claim of the other sources that may have a turn.
