@@ -68,7 +68,7 @@ func TestTheFormatOfLines(t *testing.T) {
 	signature := Transaction{ID: id(32), Time: at, Root: ledger.Digest{0xab}}
 	b = Filter{}.appendLine(b, &signature, id(31))
 	b = Filter{Kinds: []string{kindApp}}.appendLine(b,
-		&Transaction{ID: id(30), Loss: &Loss{id(30), id(31), id(32)}}, id(32))
+		&Transaction{ID: id(30), Loss: &Loss{Kept: id(30), First: id(31), Last: id(32)}}, id(32))
 	spec := fixture.File(t, filepath.Join(fixture.Root(t), "docs", "spec", "feed.md"))
 	if !bytes.Contains(spec, b) {
 		t.Errorf("docs/spec/feed.md lacks these lines:\n%s", b)

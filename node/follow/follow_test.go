@@ -212,10 +212,14 @@ func TestALieInTheNewestSignature(t *testing.T) {
 	r := recorded(t, "rollback_trio")
 	want := r.wholeFeed(t)
 	const flags, tag = 1, ledger.HeaderSize
+	after, before := byte(ledger.FlagChunkAfter), byte(ledger.FlagChunkBefore)
 	for i, sign := range r.signs[:len(r.signs)-1] {
-		for _, at := range []int{flags, tag} {
-			liar := r.altered(sign.Seqno, at, byte(ledger.FlagChunkAfter)).upTo(i + 1)
-			f := caughtUp(t, r.options(t, liar, r.node("honest")))
+		for _, at := range [][2]byte{{flags, after}, {flags, before}, {tag, 1}} {
+			liar := r.altered(sign.Seqno, int(at[0]), at[1]).upTo(i + 1)
+			f := opened(t, r.options(t, liar, r.node("honest")))
+			if err := f.CatchUp(t.Context()); err != nil {
+				fixture.Equal(t, at[1] == before && faultOf(f, "liar") == Lies, true, err)
+			}
 			r.copied(t, f)
 			fixture.Equal(t, printed(t, f, Feed{}), want, sign, at)
 		}

@@ -18,6 +18,7 @@ const entryCost = 512
 type intake struct {
 	head    *Signature // nil at the beginning of the ledger
 	limit   int
+	losses  []Loss
 	entries []ledger.Entry
 	signs   []int // where signatures are among them, apart from the head
 	size    int
@@ -61,16 +62,20 @@ func (in *intake) add(run []byte) error {
 
 // step returns entries up to a signature, nil if there are none yet. If `to` is not 0, that is the
 // first signature from this seqno on. Otherwise it is the last one, but the last one before a
-// change of the service comes first: what a trusted service signed must not wait for its successor.
+// change of the service or a loss comes first: what is trusted must not wait for what is not.
 func (in *intake) step(to ledger.Seqno) []ledger.Entry {
 	for i, at := range in.signs {
 		newest := i == len(in.signs)-1
-		if to != 0 && in.entries[at].Seqno >= to || to == 0 &&
-			(newest || slices.ContainsFunc(in.entries[at:in.signs[i+1]], changesService)) {
+		if to != 0 && in.entries[at].Seqno >= to ||
+			to == 0 && (newest || in.breaks(in.entries[at:in.signs[i+1]+1])) {
 			return in.entries[:at+1]
 		}
 	}
 	return nil
+}
+
+func (in *intake) breaks(step []ledger.Entry) bool {
+	return slices.ContainsFunc(step, changesService) || revived(in.losses, step) != nil
 }
 
 func changesService(e ledger.Entry) bool {

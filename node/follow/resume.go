@@ -114,6 +114,37 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 type Loss struct {
 	Kept        ledger.TxID // the last transaction before it
 	First, Last ledger.TxID
+	Mark        ledger.Digest // of First, whose id a recovered service may use again
+	Of          string        // the key id of the service that signed Last
+}
+
+// markOf tells an entry from any other. A node can change the leaf of the newest signature.
+func markOf(e *ledger.Entry) ledger.Digest {
+	if s := signatureIn(e); s != nil {
+		return s.Root
+	}
+	return e.Leaf()
+}
+
+// errLost: the organisation gave the entries up, and no later recovery has them.
+var errLost = errors.New("the transactions were given up")
+
+// revived returns the loss that begins among entries, after the first of them, or nil. Backups and
+// old nodes still have such entries. Only a later recovery may bring them back.
+func revived(losses []Loss, entries []ledger.Entry) *Loss {
+	for i := range losses {
+		l, first := &losses[i], entries[0].Seqno
+		if at := l.First.Seqno - first; l.First.Seqno > first && at < uint64(len(entries)) &&
+			markOf(&entries[at]) == l.Mark {
+			return l
+		}
+	}
+	return nil
+}
+
+// signedAt reports whether the service at a point is one that signed the lost transactions.
+func (l *Loss) signedAt(at *audit.Point) bool {
+	return at.Began() <= l.First.Seqno || keyID(at.ServiceCert()) == l.Of
 }
 
 // has reports whether a transaction may be a lost one. The recovered service has later views,
@@ -133,7 +164,10 @@ func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
 	if err != nil {
 		return err
 	}
-	loss := Loss{Kept: kept.ID, First: first.ID, Last: old.Signed.ID}
+	loss := Loss{
+		Kept: kept.ID, First: first.ID, Last: old.Signed.ID,
+		Mark: markOf(&first.Entry), Of: keyID(old.Signed.Service),
+	}
 	s := state{Epoch: rand.Text()}
 	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses), func(l Loss) bool { return l == loss })
 	s.Losses = append(s.Losses, loss)

@@ -1,10 +1,10 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"strings"
 
 	"concordat/governance/history"
@@ -15,8 +15,12 @@ import (
 )
 
 const (
-	// wayBytes is the least distance between two waypoints.
-	wayBytes = 2 << 20
+	// wayShare is the least distance between two waypoints, as a share of Options.MaxUnsigned.
+	// recoveryShare is the same on the way through a recovery. That should be one step: a follower
+	// that stops within it has no trusted signature from which to check the votes again.
+	wayShare, recoveryShare = 128, 4
+	// rowCost is about the memory of a row or a table, apart from its bytes.
+	rowCost = 64
 	// maxWaypoints bounds their number. The next scout finds those after them.
 	maxWaypoints = 1 << 16
 )
@@ -35,9 +39,12 @@ type scout struct {
 
 	// history is nil unless the scout began at a signature of the trusted service.
 	history  *history.Reader
-	governed int  // bytes of governance, which stay in memory
-	voted    bool // members opened the newest recovery
+	governed int            // bytes of the framework's tables, which stay in memory
+	cells    map[string]int // the largest row of each table with one row
+	recovers bool           // the newest recovery waits for its vote
+	voted    bool           // members opened it
 	wrong    string
+	lost     *Loss // the way leads through it
 }
 
 // waypoint is a signature on the way.
@@ -49,6 +56,7 @@ type waypoint struct {
 
 func (v *verifier) newScout() (*scout, error) {
 	s := &scout{from: v.last(), head: v.Signed, stream: audit.NewStream(v.Point)}
+	s.cells = map[string]int{}
 	if v.Point == nil || v.vouched(v.Point) != nil {
 		return s, nil
 	}
@@ -79,7 +87,14 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 	}
 	s.found = s.why == nil || s.voted && s.wrong == "" && !at.Recovers() &&
 		!v.knows(at.ServiceCert()) && at.Belongs(at.ServiceCert(), v.o.NodeSignatures) == nil
-	if (s.found || s.walked >= wayBytes) && len(s.way) < maxWaypoints {
+	if s.lost = cmp.Or(s.lost, revived(v.Losses, step)); s.lost != nil && s.lost.signedAt(at) {
+		s.found, s.why = false, errLost
+	}
+	share := wayShare
+	if s.history != nil {
+		share = recoveryShare
+	}
+	if (s.found || s.walked >= v.o.MaxUnsigned/share) && len(s.way) < maxWaypoints {
 		s.way, s.walked = append(s.way, waypoint{s.head.ID, s.head.Root, s.found}), 0
 	}
 	return nil
@@ -87,30 +102,55 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 
 // read notes what an entry means for a recovery.
 func (s *scout) read(e *ledger.Entry) error {
-	s.walked += len(e.Raw)
-	if slices.ContainsFunc(e.Public.Writes, ofGovernance) {
-		s.governed += len(e.Raw)
+	s.walked += len(e.Raw) + entryCost
+	for i := range e.Public.Writes {
+		s.weigh(&e.Public.Writes[i])
 	}
 	if s.history == nil {
 		return nil
 	}
 	ev, err := s.history.Entry(context.Background(), e)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fault(Lies, "%v", err)
-	case ev == nil:
-	case len(ev.Discrepancies) > 0:
-		s.wrong, s.history = ev.ID+": "+ev.Discrepancies[0], nil
-	case ev.Kind == history.Recovery:
-		s.voted = false
-	case ev.State == string(tables.Accepted) && ev.Replayed && opens(e):
-		s.voted = true
+	}
+	if ev != nil {
+		s.note(ev, e)
 	}
 	return nil
 }
 
-func ofGovernance(m ledger.MapWrites) bool {
-	return strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix+"gov.")
+// note takes the event of an entry.
+func (s *scout) note(ev *history.Event, e *ledger.Entry) {
+	switch {
+	case len(ev.Discrepancies) > 0:
+		s.wrong, s.history = ev.ID+": "+ev.Discrepancies[0], nil
+	case ev.Kind == history.Recovery:
+		s.recovers, s.voted = true, false
+	case s.recovers && opens(e):
+		s.recovers, s.voted = false, ev.State == string(tables.Accepted) && ev.Replayed
+	}
+}
+
+// weigh counts what the audit and the history may keep of a table. The row of a table with one row
+// replaces the one before it, but the audit keeps all older secrets.
+func (s *scout) weigh(m *ledger.MapWrites) {
+	if !strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix) {
+		return
+	}
+	size := rowCost + len(m.Name)
+	for _, w := range m.Writes {
+		size += rowCost + len(w.Key) + len(w.Value)
+	}
+	for _, key := range m.Removes {
+		size += rowCost + len(key)
+	}
+	if len(m.Writes) == 1 && len(m.Removes) == 0 && string(m.Writes[0].Key) == ledger.SingleKey &&
+		m.Name != tables.HistoricalSecretTable &&
+		!strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix+"gov.") {
+		size = max(size-s.cells[m.Name], 0)
+		s.cells[strings.Clone(m.Name)] += size
+	}
+	s.governed += size
 }
 
 // opens reports whether an entry lets a recovered service ask for shares, or opens it.
@@ -129,6 +169,9 @@ func (s *scout) verdict() *Fault {
 		return fault(Stalls, "it no longer sends what it sent before")
 	case errors.Is(s.why, errRecovers):
 		return fault(Undecided, "%v", s.why)
+	case errors.Is(s.why, errLost):
+		return fault(Differs, "it has the transactions from %v on, which this organisation gave up",
+			s.lost.First)
 	case s.wrong != "":
 		return fault(Lies, "it has a recovery that contradicts the members, at %s; %s",
 			s.wrong, name)

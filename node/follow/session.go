@@ -52,7 +52,7 @@ func (s *session) scouting() bool { return s.from.scout != nil && !s.from.scout.
 
 // restart drops the entries that wait, and asks for them again.
 func (s *session) restart() {
-	if s.in = (&intake{head: s.Signed, limit: s.o.MaxUnsigned}); s.scouting() {
+	if s.in = (&intake{head: s.Signed, limit: s.o.MaxUnsigned, losses: s.Losses}); s.scouting() {
 		s.in.head = s.from.scout.head
 	}
 }

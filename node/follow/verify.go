@@ -87,7 +87,7 @@ func (v *verifier) vouched(at *audit.Point) (err error) {
 	return err
 }
 
-// errStranger: the entries are in order, but no trusted service signed them.
+// errStranger: the entries are in order, but no trusted service signed them, or they were given up.
 var errStranger = errors.New("another service signed")
 
 // take audits a step and keeps it. way, unless nil, is what a scout found at its end.
@@ -99,7 +99,7 @@ func (v *verifier) take(step []ledger.Entry, way *waypoint) error {
 	head := signatureIn(&step[len(step)-1])
 	head.Entry, head.Service = bytes.Clone(head.Entry), at.ServiceCert()
 	scouted := way != nil && way.id == head.ID && way.root == head.Root
-	trusted := v.vouched(at) == nil || scouted && way.trusted
+	trusted := v.vouched(at) == nil && revived(v.Losses, step) == nil || scouted && way.trusted
 	if !trusted && !scouted {
 		v.stream = audit.NewStream(v.Point)
 		return errStranger

@@ -1,0 +1,143 @@
+package follow
+
+import (
+	"context"
+	"errors"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"concordat/governance/history"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+)
+
+// The turns of a node that stalls grow long while the service is idle. They end all the same once
+// another node has more.
+func TestAStallingNodeAfterAQuietHour(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		honest := r.node("honest").upTo(1)
+		f := opened(t, r.options(t, honest, misbehave(t, r, "hangs")))
+		running(t, f.Run)
+		for i := 1; i < 4; i++ {
+			time.Sleep(time.Hour)
+			honest.upTo(i + 1)
+			reaches(t, f, r.signs[i], 10*time.Second)
+		}
+	})
+}
+
+// A backup or a node of the old service does not bring back what the organisation gave up. Nor do
+// the follower's own files, if it was killed before it had set them aside.
+func TestLostTransactionsStayLost(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	kept := r.signs[2]
+	for _, killed := range []bool{false, true} {
+		o := r.options(t, r.node("old"))
+		f, aside := caughtUp(t, o), filepath.Join(o.Dir, asideFolder)
+		if killed {
+			fixture.Write(t, aside, "in the way")
+		}
+		fixture.Equal(t, f.lose(t.Context(), kept.Seqno+1) != nil, killed)
+		if killed {
+			f.die()
+			fixture.Check(t, os.Remove(aside))
+			f = opened(t, o)
+		}
+		fixture.Equal(t, f.Head().ID, kept, killed)
+		fixture.Fails(t, f.CatchUp(t.Context()), "gave up", killed)
+		feed := parsed(t, printed(t, f, Feed{After: r.end()}), r.end().String())
+		if len(feed) != 1 || feed[0].Kind != kindLoss {
+			t.Errorf("%d lines after the loss", len(feed))
+		}
+	}
+}
+
+// The recovery for which a loss was accepted is given up, and members open one from a whole copy.
+func TestALaterRecoveryBringsALossBack(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
+	node := r.node("node").upTo(last + 1)
+	o := r.options(t, node)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+	f := caughtUp(t, o)
+	fixture.Check(t, f.lose(t.Context(), r.signs[last-2].Seqno+1))
+	node.upTo(len(r.signs))
+	fixture.Check(t, f.CatchUp(t.Context()))
+	r.copied(t, f)
+}
+
+// A follower that stopped within a recovery could not prove the members' votes afterwards.
+func TestANodeFailsWithinAProvenRecovery(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	node, honest := r.node("fails"), r.node("honest")
+	honest.each = 1
+	o := r.options(t, node)
+	o.ServiceCert, o.Replay, o.MaxUnsigned = r.file(t, "service_cert_0.pem"), scripts(t), 1<<20
+	f := opened(t, o)
+	node.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+		if f.Progress().Head.Seqno > 43 {
+			return nil, errors.New("gone")
+		}
+		return honest.Entries(ctx, from, 0)
+	}
+	fixture.Fails(t, f.CatchUp(t.Context()), "gone")
+	fixture.Check(t, f.Close())
+	o.Sources = []Source{honest}
+	r.copied(t, caughtUp(t, o))
+}
+
+func writing(table, key, value string) *ledger.Entry {
+	e := &ledger.Entry{Raw: []byte(value)}
+	e.Public.Writes = ledger.WriteSet{
+		{Name: table, Writes: []ledger.Write{{Key: []byte(key), Value: []byte(value)}}},
+	}
+	return e
+}
+
+// A scout counts all that stays in memory, and not the rows that replace each other.
+func TestWhatAScoutCounts(t *testing.T) {
+	const rows, internal = 100, tables.FrameworkPublicPrefix + "internal.x"
+	value := strings.Repeat("v", 1000)
+	for _, c := range []struct {
+		table, key string // # is another number in each entry
+		stays      bool
+	}{
+		{tables.NodesInfo, "#", true}, {internal, "#", true}, {internal + "#", ledger.SingleKey, true},
+		{tables.HistoricalSecretTable, ledger.SingleKey, true},
+		{tables.SnapshotEvidenceTable, ledger.SingleKey, false}, {"public:app", "#", false},
+	} {
+		s := fixture.Must((&verifier{}).newScout())(t)
+		for i := range rows {
+			number := strings.NewReplacer("#", strconv.Itoa(i)).Replace
+			fixture.Check(t, s.read(writing(number(c.table), number(c.key), value)))
+		}
+		fixture.Equal(t, s.governed >= rows*len(value), c.stays, c.table)
+	}
+}
+
+// A service that reopened without members is not opened by a vote that renews its certificate. A
+// stranger can copy such ballots from the true service.
+func TestOnlyTheVoteThatOpensCounts(t *testing.T) {
+	status := func(s tables.ServiceStatus) *ledger.Entry {
+		return writing(tables.ServiceInfoTable, ledger.SingleKey,
+			`{"cert":"","status":"`+string(s)+`"}`)
+	}
+	vote := &history.Event{Kind: history.Ballot, State: string(tables.Accepted), Replayed: true}
+	for _, unattended := range []bool{false, true} {
+		s := &scout{}
+		s.note(&history.Event{Kind: history.Recovery}, status(tables.ServiceRecovering))
+		if unattended {
+			s.note(&history.Event{Kind: history.Service}, status(tables.ServiceWaiting))
+		}
+		s.note(vote, status(tables.ServiceWaiting))
+		fixture.Equal(t, s.voted, !unattended)
+	}
+}
