@@ -40,7 +40,7 @@ recorded:
 	@[ ! -d ../shared/fixtures ] || rm -rf $(SKIPPED)
 
 unit: need-go ## unit, simulation, transcript and end-to-end tests
-	$(GO) test ./...
+	$(GO) test -timeout 30m ./...
 
 lint: need-go ## gofmt, go vet (with the tag ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
