@@ -2,6 +2,7 @@ package shell
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -77,20 +78,26 @@ func (p program) sign(ctx context.Context, s *client.ToSign) ([]byte, error) {
 	c := exec.CommandContext(ctx, string(p))
 	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &answer, os.Stderr
 	c.WaitDelay = signerGrace
+	// A program whose answer is refused may die of the closed pipe. That is not the cause.
 	if err := c.Run(); err != nil {
+		err = cmp.Or(answer.err, err)
 		return nil, fmt.Errorf("--signer %s: %w. Nothing was sent", string(p), err)
 	}
 	return answer.text, nil
 }
 
 // bounded keeps the answer of a program.
-type bounded struct{ text []byte }
+type bounded struct {
+	text []byte
+	err  error
+}
 
 var errLongSignature = errors.New("its answer is too long for a signature")
 
 func (b *bounded) Write(p []byte) (int, error) {
 	if len(b.text)+len(p) > maxSignature {
-		return 0, errLongSignature
+		b.err = errLongSignature
+		return 0, b.err
 	}
 	b.text = append(b.text, p...)
 	return len(p), nil

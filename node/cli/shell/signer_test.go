@@ -32,6 +32,7 @@ func TestSigner(t *testing.T) {
 func TestSignerThatFails(t *testing.T) {
 	for text, want := range map[string]string{
 		"echo hidden; exit 3": "exit status 3", "head -c 100000 /dev/zero": "too long",
+		"exec cat /dev/zero": "too long",
 	} {
 		got, err := script(t, text).sign(t.Context(), &client.ToSign{})
 		if err == nil || got != nil || !strings.Contains(err.Error(), want) ||
