@@ -69,11 +69,13 @@ func TestExamples(t *testing.T) {
 	}
 }
 
-// widest is the largest number of characters in a line, except in tables.
+// widest is the largest number of characters in a line, except in tables and in examples, where a
+// line break would change the bytes.
 const widest = 100
 
 var (
-	link   = regexp.MustCompile(`\]\(([^)#]*)(?:#([^)]*))?\)`)
+	link   = regexp.MustCompile(`\]\(([^)#:]*)(?:#([^)]*))?\)`) // to a file, not to a URL
+	span   = regexp.MustCompile("`[^`\n]+`")
 	inCode = regexp.MustCompile("`((?:consensus|governance|js-apps|ledger|node|tests)/[a-zA-Z0-9_/.-]+)`")
 	title  = regexp.MustCompile(`(?m)^#+ (.*)$`)
 )
@@ -82,8 +84,10 @@ var (
 func TestPages(t *testing.T) {
 	root := fixture.Root(t)
 	for page, text := range pages(t) {
+		example := false
 		for i, line := range strings.Split(text, "\n") {
-			if utf8.RuneCountInString(line) > widest && !strings.HasPrefix(line, "|") {
+			example = example != strings.HasPrefix(line, "```")
+			if utf8.RuneCountInString(line) > widest && !example && !strings.HasPrefix(line, "|") {
 				t.Errorf("%s:%d is wider than %d characters", page, i+1, widest)
 			}
 		}
@@ -92,7 +96,7 @@ func TestPages(t *testing.T) {
 				t.Errorf("%s names %s, which is not there", page, m[1])
 			}
 		}
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
+		for _, m := range link.FindAllStringSubmatch(span.ReplaceAllString(text, ""), -1) {
 			to := filepath.Join(root, "docs", "spec", page)
 			if m[1] != "" {
 				to = filepath.Join(root, "docs", "spec", m[1])
