@@ -245,9 +245,15 @@ func (w *walker) next(c *chunk, offset int64, buf *[]byte, last bool) ([]byte, e
 		return nil, fmt.Errorf("reading %s: %w", c.path, err)
 	}
 	if len(head) < ledger.HeaderSize {
+		if !last && w.interrupted(c, offset) {
+			return nil, nil
+		}
 		return nil, w.cut(c, offset, last)
 	}
 	h, err := ledger.ParseHeader(head)
+	if err != nil && w.interrupted(c, offset) {
+		return nil, nil
+	}
 	if err != nil {
 		w.broken(c, offset, "cannot be read: %v", err)
 		return nil, nil
@@ -284,6 +290,34 @@ func (w *walker) cut(c *chunk, offset int64, last bool) error {
 	}
 	w.tear(c, offset)
 	return nil
+}
+
+// interrupted reports whether the rest of an open file is its positions table, or the beginning of
+// it. A node writes the table before the header that names it, and may end in between.
+func (w *walker) interrupted(c *chunk, offset int64) bool {
+	if c.out.Complete || c.committed || c.end-offset > position*int64(c.out.Entries) {
+		return false
+	}
+	var line [position]byte
+	var head [ledger.HeaderSize]byte
+	for at, entry := offset, int64(fileHeader); at < c.end; at += position {
+		got := line[:min(position, c.end-at)]
+		_, errLine := c.handle.ReadAt(got, at)
+		_, errHead := c.handle.ReadAt(head[:], entry)
+		h, err := ledger.ParseHeader(head[:])
+		if errors.Join(errLine, errHead, err) != nil ||
+			!bytes.HasPrefix(binary.LittleEndian.AppendUint32(nil, uint32(entry)), got) {
+			return false
+		}
+		entry += int64(h.Total())
+	}
+	if !w.silent {
+		w.report.add(Finding{
+			Kind: Chunk, File: c.name, Offset: offset,
+			Text: "the rest is its positions table: a node ended while it completed the file",
+		})
+	}
+	return true
 }
 
 func (w *walker) tear(c *chunk, offset int64) {
