@@ -55,7 +55,7 @@ flip: need-go ## change every byte of a recorded ledger and every bit of evidenc
 	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp
 
 mutations: need-go ## bugs put in on purpose: simulators, model and tests must catch each
-	$(GO) test ./governance/certs ./ledger/kv ./ledger/snapshot ./node/sync ./node/sync/catchup ./node/recovery/election ./node/cluster/succession ./tests/sim -run TestMutations -mutations -count=1 -timeout 30m
+	$(GO) test ./governance/certs ./ledger/kv ./ledger/snapshot ./node/sync ./node/sync/catchup ./node/recovery/election ./node/cluster/membership ./tests/sim -run TestMutations -mutations -count=1 -timeout 30m
 
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load
 	$(GO) test ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)

@@ -30,3 +30,6 @@ var (
 // ErrNotSent is wrapped if a request certainly did not reach the other node that should carry it
 // out.
 var ErrNotSent = errors.New("the other node could not be reached")
+
+// ErrTooLargeToForward means that a request does not fit the channel from a backup to the primary.
+var ErrTooLargeToForward = errors.New("the request is too large to be forwarded")

@@ -7,10 +7,10 @@ import (
 	"fmt"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/refusal"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/http/forward"
 	"concordat/node/upkeep"
 )
 
@@ -38,7 +38,7 @@ const maxForward = 64 << 20
 func (c *Channels) Forward(ctx context.Context, nodeID string,
 	req []byte) (answer []byte, err error) {
 	if len(req) > maxForward {
-		return nil, forward.ErrTooLarge
+		return nil, refusal.ErrTooLargeToForward
 	}
 	a, ok := c.find(nodeID)
 	if !ok {

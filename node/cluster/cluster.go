@@ -30,7 +30,6 @@ import (
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/cluster/succession"
 	"concordat/node/upkeep"
 )
 
@@ -111,7 +110,7 @@ type Cluster struct {
 	refusals refusals
 	cosigner *cosigning.Collector
 	retirer  *membership.Retirer // set before there is a ledger
-	keeper   *succession.Keeper  // likewise
+	keeper   *membership.Keeper  // likewise
 	led      bool                // at the last committed signature; owner: the commit hooks
 	parts    Parts               // set before other nodes can connect
 }
@@ -202,7 +201,7 @@ func (c *Cluster) TakePart(r *consensus.Replica) {
 	c.retirer = membership.NewRetirer(membership.Retirer{
 		Ledger: r, Group: group, Log: c.cfg.Log, Submit: submit,
 	})
-	c.keeper = &succession.Keeper{Config: succession.Config{
+	c.keeper = &membership.Keeper{KeeperConfig: membership.KeeperConfig{
 		Ledger: r, Group: group, Submit: submit, Look: c.look, Meet: c.meet,
 		Secret: c.cfg.Secret, Endorse: c.cfg.Endorse, Now: c.cfg.Now, Log: c.cfg.Log,
 	}}

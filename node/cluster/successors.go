@@ -5,8 +5,8 @@ import (
 	"errors"
 	"time"
 
+	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/cluster/succession"
 )
 
 // frozen is how much longer a silent node keeps its place while its connection stands. The process
@@ -14,7 +14,7 @@ import (
 const frozen = 4
 
 // look returns what this node, as the primary, sees of the others.
-func (c *Cluster) look() succession.Sight {
+func (c *Cluster) look() membership.Sight {
 	silent := map[string]time.Duration{c.id(): 0}
 	voting := map[string]bool{}
 	s := c.Standing()
@@ -30,7 +30,7 @@ func (c *Cluster) look() succession.Sight {
 			silent[p.NodeID] = max(p.Silent/frozen, c.cfg.Election)
 		}
 	}
-	return succession.Sight{
+	return membership.Sight{
 		Silent: silent, Ready: c.CaughtUp, Election: c.cfg.Election,
 		Joining: c.cfg.Joining, Joined: c.cfg.Verifiers,
 	}

@@ -71,18 +71,18 @@ var mutations = []mutant.Bug{
 	{"no new chunk for a recovered service", coreDir + "sequence.go", "if r.StartsChunk {", "if r.StartsChunk && r.Tx == nil {"},
 }
 
-const ruleDir = "node/cluster/succession/"
+const ruleDir = "node/cluster/membership/"
 
 // ruleMutations drop the limits of the rule by which nodes take the places of dead ones. Unit tests
 // in that package find the rest: those of operators, of code that members took back, and of the
 // majority that must live. Seeds seldom come to a primary that has just lost its majority.
 var ruleMutations = []mutant.Bug{
 	{"the old node keeps its vote", ruleDir + "keeper.go", "c.out.Status = tables.NodeRetired", "c.out.RetiredCommitted = false"},
-	{"a second change before the first is committed", ruleDir + "choice.go", "!membership.Final(x.tx, id, x.Committed)", "!membership.Final(x.tx, id, x.Committed) && len(id) == 0"},
+	{"a second change before the first is committed", ruleDir + "choice.go", "!Final(x.tx, id, x.Committed)", "!Final(x.tx, id, x.Committed) && len(id) == 0"},
 	{"the place of another host", ruleDir + "choice.go", "host == newHost", "newHost != \"\""},
-	{"a node that is not where it says", ruleDir + "keeper.go", "membership.AddressOf(&first.in)); err != nil {", "membership.AddressOf(&first.in)); err != nil && first.Used == 0 {"},
+	{"a node that is not where it says", ruleDir + "keeper.go", "AddressOf(&first.in)); err != nil {", "AddressOf(&first.in)); err != nil && first.Used == 0 {"},
 	{"code that no living node runs", ruleDir + "choice.go", "x.lives(id) && x.runs(id, claims)", "x.lives(id)"},
-	{"keys before the change is committed", "node/cluster/membership/join.go", "row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.give.Committed):", "row.Status == tables.NodeTrusted && c.give == nil:"},
+	{"keys before the change is committed", ruleDir + "join.go", "row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.give.Committed):", "row.Status == tables.NodeTrusted && c.give == nil:"},
 	{"while the service is recovered", ruleDir + "choice.go", "service.Status != tables.ServiceOpen", "service.Status == \"\""},
 	{"one use too many", ruleDir + "choice.go", "x.next.Used > x.rule.Uses", "x.next.Used > x.rule.Uses+1"},
 	{"a node that was just heard", ruleDir + "choice.go", "silent >= x.patience()", "silent > 0"},

@@ -14,11 +14,10 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/cluster/membership"
-	"concordat/node/cluster/succession"
 )
 
 // In half of the runs members vote a rule, and by it new nodes take the places of dead ones. The
-// code that decides is the product's: a succession.Keeper on each node, and membership.Joins for
+// code that decides is the product's: a membership.Keeper on each node, and membership.Joins for
 // the requests of new nodes.
 
 // hurry is how much faster time passes for that code. Its times are whole seconds, and a run is
@@ -208,7 +207,7 @@ func (k *keyring) secrets() *secret.Chain {
 // carryRule lets a node carry out the rule.
 func (n *node) carryRule() {
 	s := seat{n}
-	k := &succession.Keeper{Config: succession.Config{
+	k := &membership.Keeper{KeeperConfig: membership.KeeperConfig{
 		Ledger: s, Submit: s.replace, Group: s.group, Look: s.look, Meet: s.meet, Secret: s.secret,
 		Now: func() time.Time { return time.Unix(0, 0).Add(hurry * n.clock()) },
 		Log: slog.New(slog.DiscardHandler),
@@ -221,12 +220,12 @@ func (n *node) carryRule() {
 	n.after(n.w.jitter(time.Second/hurry), check)
 }
 
-func (s seat) look() succession.Sight {
+func (s seat) look() membership.Sight {
 	silent := map[string]time.Duration{s.key: 0}
 	for _, p := range s.core.Peers() {
 		silent[s.w.byID[p.ID].key] = hurry * tick * time.Duration(p.Silent)
 	}
-	return succession.Sight{
+	return membership.Sight{
 		Silent: silent, Election: hurry * election, Joining: evidence, Joined: evidence,
 		Ready: func(id string) bool {
 			n := s.w.byKey(id)

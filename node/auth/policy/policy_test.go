@@ -21,7 +21,6 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/node/http/forward"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 )
@@ -164,13 +163,13 @@ func (w *world) callIn(s *server.Session, path string, body []byte, header ...st
 // forwarded sends a request as another node forwards it.
 func (w *world) forwarded(path string, as *person) string {
 	w.t.Helper()
-	raw, err := (&forward.Request{
+	raw, err := (&frontend.ForwardedRequest{
 		Method: "POST", Target: path, Peer: as.der, Budget: time.Minute,
 	}).Marshal()
 	fixture.Check(w.t, err)
 	raw, err = w.front.Forwarded(w.t.Context(), raw)
 	fixture.Check(w.t, err)
-	answer, err := forward.ParseResponse(raw)
+	answer, err := frontend.ParseForwardedResponse(raw)
 	fixture.Check(w.t, err)
 	return read(&server.Response{Status: answer.Status, Fields: answer.Fields, Body: answer.Body})
 }

@@ -12,7 +12,7 @@ import (
 
 // Evidence tells what code a node runs, not whose node it is. So an operator signs for it, and the
 // row of the node names the operator. With that, a node can take the place of a dead one of the
-// same operator, see package succession.
+// same operator, see Keeper.
 
 // Operator signs for the nodes that it runs.
 type Operator struct {

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"concordat/ledger/refusal"
-	"concordat/node/http/forward"
 )
 
 // patience says what happens to a request before a cause becomes its answer.
@@ -68,8 +67,8 @@ var endings = []ending{
 		"Unable to establish channel to forward to primary.", ""},
 	{errManySlow, atOnce, unavailable, CodeInternalError,
 		"Too many slow requests wait for the primary. This one was not forwarded: send it again.", "1"},
-	{forward.ErrTooLarge, atOnce, http.StatusRequestEntityTooLarge, CodeRequestBodyTooLarge,
-		"%v: send it to the primary", ""},
+	{refusal.ErrTooLargeToForward, atOnce, http.StatusRequestEntityTooLarge,
+		CodeRequestBodyTooLarge, "%v: send it to the primary", ""},
 }
 
 // because is a cause with the facts that its answer names.

@@ -10,7 +10,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
-	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -34,7 +33,7 @@ func TestEndings(t *testing.T) {
 		{because{errNotConfirmed, []any{time.Second}}, `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 1s that this read is up to date: there may be no primary just now, or no majority. Send it again."}}`},
 		{errNotForwarded, `503 {"error":{"code":"InternalError","message":"Unable to establish channel to forward to primary."}}`},
 		{errManySlow, `503 retry-after=1 {"error":{"code":"InternalError","message":"Too many slow requests wait for the primary. This one was not forwarded: send it again."}}`},
-		{forward.ErrTooLarge, `413 {"error":{"code":"RequestBodyTooLarge","message":"the request is too large to be forwarded: send it to the primary"}}`},
+		{refusal.ErrTooLargeToForward, `413 {"error":{"code":"RequestBodyTooLarge","message":"the request is too large to be forwarded: send it to the primary"}}`},
 	}
 	fixture.Equal(t, len(tests), len(endings), "causes are tested")
 	for i, c := range tests {

@@ -10,7 +10,6 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/refusal"
-	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -99,12 +98,12 @@ func (c *Context) handOn(timeout time.Duration) error {
 	return c.relay(answer)
 }
 
-func (c *Context) outgoing(budget time.Duration) *forward.Request {
+func (c *Context) outgoing(budget time.Duration) *ForwardedRequest {
 	method := c.Req.Method
 	if c.head != nil {
 		method = c.head.Method
 	}
-	return &forward.Request{
+	return &ForwardedRequest{
 		View: c.Session.View, Budget: budget, Peer: c.Session.PeerDER,
 		Method: method, Target: c.Req.Target, Fields: c.Req.Fields, Body: c.Req.Body,
 	}
@@ -115,7 +114,7 @@ func (c *Context) notForwarded(ctx context.Context, id string, timeout time.Dura
 	cause error) error {
 	c.Frontend.log().Warn("forwarding a request", "primary", id, "err", cause)
 	switch {
-	case errors.Is(cause, forward.ErrTooLarge):
+	case errors.Is(cause, refusal.ErrTooLargeToForward):
 		return cause
 	case errors.Is(cause, refusal.ErrNotSent):
 		return errNotForwarded
@@ -136,7 +135,7 @@ func (c *Context) notForwarded(ctx context.Context, id string, timeout time.Dura
 // relay answers with the primary's response, unchanged. If the client asked to wait for commit,
 // this node waits: it learns of commits itself.
 func (c *Context) relay(answer []byte) error {
-	in, err := forward.ParseResponse(answer)
+	in, err := ParseForwardedResponse(answer)
 	if err != nil {
 		return Errorf(http.StatusServiceUnavailable, CodeInternalError,
 			"The primary's answer cannot be read: %v", err)
@@ -170,7 +169,7 @@ var forwardedInterface = &server.Interface{}
 // Forwarded answers a request that another node sent on to this one as the primary. An error means
 // that the request could not be decoded.
 func (f *Frontend) Forwarded(ctx context.Context, raw []byte) ([]byte, error) {
-	in, err := forward.ParseRequest(raw)
+	in, err := parseRequest(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -203,7 +202,7 @@ func (f *Frontend) Forwarded(ctx context.Context, raw []byte) ([]byte, error) {
 			f.clients.Put(peer, news)
 		}
 	}
-	out := forward.Response{
+	out := ForwardedResponse{
 		Status: c.Resp.Status, Fields: c.Resp.Fields, Body: c.Resp.Body, Close: c.Resp.Close,
 		Length: c.Resp.AnnouncedLength(),
 	}

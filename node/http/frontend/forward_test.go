@@ -10,7 +10,6 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
-	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -18,10 +17,10 @@ type pair struct {
 	*world
 	at      *world // the primary
 	carried int
-	fail    error            // error of the channel, instead of an answer
-	answer  []byte           // answer of the primary, instead of its own
-	hang    bool             // the primary never answers
-	seen    *forward.Request // the last one carried
+	fail    error             // error of the channel, instead of an answer
+	answer  []byte            // answer of the primary, instead of its own
+	hang    bool              // the primary never answers
+	seen    *ForwardedRequest // the last one carried
 }
 
 func newPair(t *testing.T, change func(*Config)) *pair {
@@ -42,7 +41,7 @@ func (p *pair) Forward(ctx context.Context, node string, raw []byte) ([]byte, er
 		return nil, fmt.Errorf("sent to %s", node)
 	}
 	var err error
-	if p.seen, err = forward.ParseRequest(raw); err != nil {
+	if p.seen, err = parseRequest(raw); err != nil {
 		return nil, err
 	}
 	switch {
@@ -137,7 +136,7 @@ func TestForwardingFails(t *testing.T) {
 	p.fail = errors.New("reset")
 	check("broken channel",
 		internal+`"The channel to the primary broke before its answer came: the request may have been executed."}}`)
-	p.fail = forward.ErrTooLarge
+	p.fail = refusal.ErrTooLargeToForward
 	check("too large",
 		`413 {"error":{"code":"RequestBodyTooLarge","message":"the request is too large to be forwarded: send it to the primary"}}`)
 	p.fail, p.hang = nil, true
@@ -146,7 +145,7 @@ func TestForwardingFails(t *testing.T) {
 	p.hang, p.answer = false, []byte{1}
 	check("nonsense",
 		internal+`"The primary's answer cannot be read: forwarded message: it ends early"}}`)
-	bad := forward.Response{
+	bad := ForwardedResponse{
 		Status: 200, Length: -1, Fields: []server.Field{{Name: "x-a", Value: "1\r\nx-b: 2"}},
 	}
 	p.answer, _ = bad.Marshal()

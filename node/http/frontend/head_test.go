@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -101,11 +100,11 @@ func TestHeadWritesNothing(t *testing.T) {
 // written.
 func TestHeadIsForwarded(t *testing.T) {
 	w := newWorld(t, withHeads)
-	raw := fixture.Must((&forward.Request{
+	raw := fixture.Must((&ForwardedRequest{
 		Budget: 1e9, Method: "HEAD", Target: "/app/logged",
 	}).Marshal())(t)
 	out := fixture.Must(w.front.Forwarded(context.Background(), raw))(t)
-	if a, err := forward.ParseResponse(out); err != nil || a.Status != 405 {
+	if a, err := ParseForwardedResponse(out); err != nil || a.Status != 405 {
 		t.Errorf("%+v %v", a, err)
 	}
 	c := &Context{Session: w.session, Req: &server.Request{Method: "HEAD", Target: "/app/logged"}}

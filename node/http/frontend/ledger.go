@@ -59,7 +59,7 @@ type Topology interface {
 
 // Forwarder carries requests to the primary over the node-to-node channel.
 type Forwarder interface {
-	// Forward sends an encoded forward.Request to a node and returns its encoded forward.Response,
+	// Forward sends an encoded ForwardedRequest to a node and returns its ForwardedResponse,
 	// or an error when ctx ends or the channel fails.
 	Forward(ctx context.Context, nodeID string, req []byte) (answer []byte, err error)
 }

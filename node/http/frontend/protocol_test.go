@@ -11,7 +11,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
-	"concordat/node/http/forward"
 	"concordat/node/http/server"
 )
 
@@ -109,7 +108,7 @@ func (n narrow) Forward(ctx context.Context, _ string, raw []byte) ([]byte, erro
 		<-ctx.Done()
 		return nil, ctx.Err()
 	}
-	return (&forward.Response{Status: 204, Length: -1}).Marshal()
+	return (&ForwardedResponse{Status: 204, Length: -1}).Marshal()
 }
 
 func TestSlowRequestsLeaveRoomForOthersOnTheWayToThePrimary(t *testing.T) {

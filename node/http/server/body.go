@@ -3,14 +3,12 @@ package server
 import (
 	"errors"
 	"io"
-
-	"concordat/node/http/server/places"
 )
 
 // claim is the part of the interface's memory that one request takes, beside the few KB that a
 // connection or a stream always has.
 type claim struct {
-	place *places.Place
+	place *place
 	held  int
 }
 

@@ -3,8 +3,6 @@ package server
 import (
 	"sync/atomic"
 	"time"
-
-	"concordat/node/http/server/places"
 )
 
 // Authority says which certificate an interface presents.
@@ -52,7 +50,7 @@ type Interface struct {
 	CORS *CORS
 
 	counters counters
-	places   *places.Pool // since Serve
+	places   *pool // since Serve
 	patience time.Duration
 	told     atomic.Int64 // when the log last said that the interface is full, in Unix seconds
 }
@@ -61,11 +59,11 @@ type Interface struct {
 func (i *Interface) open() {
 	if i.places == nil {
 		if i.patience == 0 {
-			i.patience = places.Patience
+			i.patience = defaultPatience
 		}
 		i.Limits = i.Limits.withDefaults()
 		l := &i.Limits
-		i.places = places.New(places.Limits{
+		i.places = newPool(poolLimits{
 			Soft: l.SoftCap, Hard: l.HardCap, PerAddress: l.PerAddress, Memory: l.Unfinished,
 			Patience: i.patience,
 		})

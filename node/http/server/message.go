@@ -9,8 +9,6 @@ import (
 	"io"
 	"sync/atomic"
 	"time"
-
-	"concordat/node/http/server/places"
 )
 
 // Field is one header line. Names are in lower case on both sides.
@@ -158,7 +156,7 @@ type Session struct {
 	// client may have waited since then.
 	Answered time.Duration
 
-	place       *places.Place // nil without a connection
+	place       *place // nil without a connection
 	known       bool
 	peer        *x509.Certificate
 	peerErr     error

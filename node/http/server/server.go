@@ -11,8 +11,6 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"concordat/node/http/server/places"
 )
 
 // Config has what a Server needs beside its interfaces.
@@ -166,7 +164,7 @@ func (s *Server) admit(nc net.Conn, iface *Interface, base *tls.Config) {
 }
 
 func (s *Server) run(ctx context.Context, nc net.Conn, iface *Interface, base *tls.Config,
-	place *places.Place, over bool) {
+	place *place, over bool) {
 	defer func() {
 		nc.Close() // nothing to do about it
 		place.Leave()

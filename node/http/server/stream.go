@@ -5,8 +5,6 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"concordat/node/http/server/places"
 )
 
 // errStream ends a connection whose response broke off: the client still expects bytes of the
@@ -73,7 +71,7 @@ func (c *countWriter) Write(p []byte) (int, error) {
 // moving is an HTTP/2 stream whose deadlines start again whenever bytes move.
 type moving struct {
 	w     http.ResponseWriter
-	place *places.Place
+	place *place
 	time  time.Duration
 	armed time.Time
 }

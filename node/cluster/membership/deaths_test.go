@@ -1,4 +1,4 @@
-package succession
+package membership
 
 import (
 	"context"
@@ -24,7 +24,7 @@ type place struct {
 
 // town is a service of five places, where nodes die at random.
 type town struct {
-	*world
+	*ruled
 	places []place
 	names  int
 	now    time.Time
@@ -32,13 +32,13 @@ type town struct {
 }
 
 func newTown(t *testing.T) *town {
-	w := newWorld(t)
+	w := newRuled(t)
 	clear(w.rows)
 	clear(w.ids)
 	w.rule = tables.ReplacementRule{
 		SilentSeconds: 6, Uses: 12, SettleSeconds: 5, CertificateDays: 9,
 	}
-	v := &town{world: w, places: make([]place, 5), now: time.Unix(9, 0)}
+	v := &town{ruled: w, places: make([]place, 5), now: time.Unix(9, 0)}
 	for i := range v.places {
 		v.start(i, tables.NodeTrusted)
 	}

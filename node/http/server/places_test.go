@@ -1,4 +1,4 @@
-package places
+package server
 
 import (
 	"net"
@@ -10,18 +10,18 @@ import (
 )
 
 type hall struct {
-	*Pool
+	*pool
 	t    *testing.T
 	time time.Time
-	gone map[*Place]bool
+	gone map[*place]bool
 }
 
-func newHall(t *testing.T, lim Limits) *hall {
+func newHall(t *testing.T, lim poolLimits) *hall {
 	if lim.PerAddress == 0 {
 		lim.PerAddress = lim.Soft
 	}
 	lim.Patience = patience
-	h := &hall{Pool: New(lim), t: t, gone: map[*Place]bool{}}
+	h := &hall{pool: newPool(lim), t: t, gone: map[*place]bool{}}
 	h.time = h.epoch
 	h.now = func() time.Time { return h.time }
 	return h
@@ -29,9 +29,9 @@ func newHall(t *testing.T, lim Limits) *hall {
 
 // enter opens a session from an address. It returns nil when the session is refused or answered
 // 503.
-func (h *hall) enter(from string) (place *Place) {
+func (h *hall) enter(from string) (entered *place) {
 	h.t.Helper()
-	var made *Place
+	var made *place
 	made, over, _ := h.Enter(&net.TCPAddr{IP: net.ParseIP(from), Port: 1}, func() error {
 		h.gone[made] = true
 		return nil
@@ -43,7 +43,7 @@ func (h *hall) enter(from string) (place *Place) {
 	return made
 }
 
-func (h *hall) fill(n int, from string, as func(*Place)) (all []*Place) {
+func (h *hall) fill(n int, from string, as func(*place)) (all []*place) {
 	h.t.Helper()
 	for range n {
 		p := h.enter(from)
@@ -59,7 +59,7 @@ func (h *hall) fill(n int, from string, as func(*Place)) (all []*Place) {
 }
 
 // asKnown puts a session between two requests of a user.
-func asKnown(p *Place) {
+func asKnown(p *place) {
 	p.Resume()
 	p.Heard()
 	p.Known()
@@ -67,14 +67,14 @@ func asKnown(p *Place) {
 }
 
 // asHeard puts it between two requests of an anonymous client.
-func asHeard(p *Place) {
+func asHeard(p *place) {
 	p.Resume()
 	p.Heard()
 	p.Wait(p.pool.now())
 }
 
 const (
-	patience = Patience
+	patience = defaultPatience
 	toBegin  = patience / 5
 )
 
@@ -82,11 +82,11 @@ const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 
 // TestWhoYields: when all places are taken, which session loses its own to which.
 func TestWhoYields(t *testing.T) {
-	running := func(p *Place) { p.Resume() }
-	sending := func(p *Place) { asHeard(p); p.Resume(); p.Send(p.pool.now()) }
+	running := func(p *place) { p.Resume() }
+	sending := func(p *place) { asHeard(p); p.Resume(); p.Send(p.pool.now()) }
 	for _, tt := range []struct {
 		name  string
-		as    func(*Place)
+		as    func(*place)
 		after time.Duration
 		from  string
 		enter bool
@@ -104,7 +104,7 @@ func TestWhoYields(t *testing.T) {
 		{"known callers that do nothing, for another address", asKnown, patience, other, true},
 		{"known callers that do nothing, for their own", asKnown, patience, crowd, false},
 	} {
-		h := newHall(t, Limits{Soft: 10, Hard: 12})
+		h := newHall(t, poolLimits{Soft: 10, Hard: 12})
 		h.fill(10, crowd, tt.as)
 		h.time = h.time.Add(tt.after)
 		if got := h.enter(tt.from) != nil; got != tt.enter || len(h.gone) > 1 ||
@@ -116,7 +116,7 @@ func TestWhoYields(t *testing.T) {
 
 // Idle sessions of known callers lose places until other addresses have half, never more.
 func TestOneAddressLeavesHalf(t *testing.T) {
-	h := newHall(t, Limits{Soft: 10, Hard: 12})
+	h := newHall(t, poolLimits{Soft: 10, Hard: 12})
 	h.fill(10, proxy, asKnown)
 	h.time = h.time.Add(time.Hour)
 	h.fill(5, other, asKnown)
@@ -128,7 +128,7 @@ func TestOneAddressLeavesHalf(t *testing.T) {
 // An address that brings all clients gets all places. No session loses its own before they are
 // full.
 func TestAProxyIsAlone(t *testing.T) {
-	h := newHall(t, Limits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
+	h := newHall(t, poolLimits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
 	for _, p := range h.fill(1000, "127.0.0.1", asKnown) {
 		if !p.Take(1 << 20) {
 			t.Fatal("a client of the proxy gets no memory")
@@ -142,12 +142,12 @@ func TestAProxyIsAlone(t *testing.T) {
 // Silent sessions go first, then anonymous ones, then known ones. Within a rank, the one that has
 // waited longest goes first.
 func TestTheWorstGoFirst(t *testing.T) {
-	h := newHall(t, Limits{Soft: 4, Hard: 4})
-	wait := func(as func(*Place)) *Place {
+	h := newHall(t, poolLimits{Soft: 4, Hard: 4})
+	wait := func(as func(*place)) *place {
 		h.time = h.time.Add(time.Second)
 		return h.fill(1, crowd, as)[0]
 	}
-	order := []*Place{nil, nil, nil, wait(asKnown)}
+	order := []*place{nil, nil, nil, wait(asKnown)}
 	order[2], order[0], order[1] = wait(asHeard), wait(nil), wait(nil)
 	h.time = h.time.Add(time.Hour)
 	for i, next := range order[:3] {
@@ -160,7 +160,7 @@ func TestTheWorstGoFirst(t *testing.T) {
 // All sessions above the soft cap lose their places, so that the new one is served, not answered
 // 503.
 func TestAFullHardCapIsCleared(t *testing.T) {
-	h := newHall(t, Limits{Soft: 10, Hard: 15})
+	h := newHall(t, poolLimits{Soft: 10, Hard: 15})
 	for range 20 {
 		h.Enter(&net.TCPAddr{IP: net.ParseIP(crowd)}, func() error { return nil })
 	}
@@ -173,7 +173,7 @@ func TestAFullHardCapIsCleared(t *testing.T) {
 	if open, _ := h.Sessions(); open != 10 {
 		t.Errorf("%d open", open)
 	}
-	low := newHall(t, Limits{Soft: 1000, Hard: 5})
+	low := newHall(t, poolLimits{Soft: 1000, Hard: 5})
 	low.fill(5, crowd, nil)
 	if low.enter(other) == nil {
 		t.Error("nobody made room below a hard cap that is lower than the soft one")
@@ -182,7 +182,7 @@ func TestAFullHardCapIsCleared(t *testing.T) {
 
 // The operator's bound holds even while places are free.
 func TestPerAddress(t *testing.T) {
-	h := newHall(t, Limits{Soft: 10, Hard: 12, PerAddress: 3})
+	h := newHall(t, poolLimits{Soft: 10, Hard: 12, PerAddress: 3})
 	h.fill(3, crowd, asKnown)
 	if h.enter(crowd) != nil || h.enter(other) == nil {
 		t.Error("the bound does not hold for this address alone")
@@ -196,7 +196,7 @@ func TestPerAddress(t *testing.T) {
 // Unfinished requests of the address with the most memory lose it. A session that lost its memory
 // does not return it twice.
 func TestMemory(t *testing.T) {
-	h := newHall(t, Limits{Soft: 10, Hard: 12, Memory: 100})
+	h := newHall(t, poolLimits{Soft: 10, Hard: 12, Memory: 100})
 	hogs := h.fill(4, crowd, nil)
 	for _, p := range hogs {
 		if !p.Take(25) {
@@ -227,7 +227,7 @@ func TestMemory(t *testing.T) {
 
 // A session with several streams runs while one of them does.
 func TestStreams(t *testing.T) {
-	h := newHall(t, Limits{Soft: 1, Hard: 1})
+	h := newHall(t, poolLimits{Soft: 1, Hard: 1})
 	p := h.fill(1, crowd, nil)[0]
 	p.Run()
 	p.Run()
@@ -249,12 +249,12 @@ func TestStreams(t *testing.T) {
 
 // A session that goes on while others want its place either loses it or runs, never both.
 func TestYieldingOrRunning(t *testing.T) {
-	pool := New(Limits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
+	pool := newPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
 	for range 2000 {
 		p, _, _ := pool.Enter(&net.TCPAddr{IP: net.ParseIP(crowd)}, func() error { return nil })
 		p.Wait(time.Now().Add(-time.Hour))
 		p.began = -time.Hour
-		var took *Place
+		var took *place
 		var ran bool
 		var both sync.WaitGroup
 		both.Go(func() {
@@ -277,13 +277,13 @@ func TestYieldingOrRunning(t *testing.T) {
 // An HTTP/2 body may take longer than the patience. While bytes move, its session is not idle,
 // whether a user sends the body or an anonymous client reads it.
 func TestStreamsThatMove(t *testing.T) {
-	for name, as := range map[string]func(*Place){
+	for name, as := range map[string]func(*place){
 		"sent by a user":       asKnown,
-		"read by a stranger":   func(p *Place) { p.Run(); p.Answer() },
+		"read by a stranger":   func(p *place) { p.Run(); p.Answer() },
 		"sent by a stranger":   asHeard,
 		"a user who is silent": asKnown,
 	} {
-		h := newHall(t, Limits{Soft: 2, Hard: 2})
+		h := newHall(t, poolLimits{Soft: 2, Hard: 2})
 		all := h.fill(2, proxy, as)
 		for range 3 {
 			h.time = h.time.Add(patience / 2)

@@ -1,4 +1,4 @@
-package succession
+package membership
 
 import (
 	"context"
@@ -17,11 +17,10 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
-	"concordat/node/cluster/membership"
 )
 
-// world has two living nodes, a dead one, and a node that waits in its place.
-type world struct {
+// ruled has two living nodes, a dead one, and a node that waits in its place.
+type ruled struct {
 	t     *testing.T
 	store *kv.Store
 	sight Sight
@@ -35,8 +34,8 @@ type world struct {
 
 const host = "1912f82646eab5660fb154262516f4f4f0f9d2dc5444196e481229241f6615c3"
 
-func newWorld(t *testing.T) *world {
-	w := &world{
+func newRuled(t *testing.T) *ruled {
+	w := &ruled{
 		t: t, store: kv.New(kv.NewMemBase(), kv.Options{}), status: tables.ServiceOpen,
 		ids: map[string]string{}, rows: map[string]*tables.NodeInfo{},
 		rule: tables.ReplacementRule{
@@ -61,7 +60,7 @@ func newWorld(t *testing.T) *world {
 	return w
 }
 
-func (w *world) node(name string, status tables.NodeStatus) {
+func (w *ruled) node(name string, status tables.NodeStatus) {
 	key, err := keys.Generate(elliptic.P256(), rand.Reader)
 	if err != nil {
 		w.t.Fatal(err)
@@ -80,7 +79,7 @@ func (w *world) node(name string, status tables.NodeStatus) {
 }
 
 // code gives a node evidence of some code.
-func (w *world) code(name, measurement string, spki []byte) {
+func (w *ruled) code(name, measurement string, spki []byte) {
 	data := attest.BindKey(spki)
 	q, err := jsondoc.Marshal(tables.VirtualQuote{
 		HostData: host, Measurement: measurement, ReportData: data[:],
@@ -90,13 +89,13 @@ func (w *world) code(name, measurement string, spki []byte) {
 	}
 	row := w.rows[name]
 	row.QuoteInfo = tables.QuoteInfo{Format: tables.QuoteVirtual, Quote: q}
-	row.CodeDigest = membership.CodeDigest(&attest.Claims{
+	row.CodeDigest = CodeDigest(&attest.Claims{
 		Format: attest.FormatVirtual, Measurement: measurement,
 	})
 }
 
 // settle writes everything into the tables, and commits it.
-func (w *world) settle() {
+func (w *ruled) settle() {
 	w.t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
@@ -120,7 +119,7 @@ func (w *world) settle() {
 	w.sight.Committed = id.Seqno
 }
 
-func (w *world) choose() (*change, string) {
+func (w *ruled) choose() (*replacement, string) {
 	w.t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
@@ -132,7 +131,7 @@ func (w *world) choose() (*change, string) {
 }
 
 func TestANodeTakesThePlaceOfADeadOne(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.settle()
 	c, why := w.choose()
 	if c == nil || why != "" {
@@ -150,54 +149,54 @@ func TestANodeTakesThePlaceOfADeadOne(t *testing.T) {
 func TestEachLimitAloneRefuses(t *testing.T) {
 	operator, other := strings.Repeat("1", 64), strings.Repeat("2", 64)
 	for name, c := range map[string]struct {
-		change func(w *world)
+		change func(w *ruled)
 		why    string // what members read, "" if they need not do anything
 	}{
-		"it was silent for too short a time": {func(w *world) { w.sight.Silent[w.ids["dead"]] = 59 * time.Second }, ""},
-		"the service is recovered":           {func(w *world) { w.status = tables.ServiceRecovering }, "not open"},
-		"all uses are used up":               {func(w *world) { w.rule.Uses = 0 }, "used up"},
-		"half of the nodes are dead": {func(w *world) {
+		"it was silent for too short a time": {func(w *ruled) { w.sight.Silent[w.ids["dead"]] = 59 * time.Second }, ""},
+		"the service is recovered":           {func(w *ruled) { w.status = tables.ServiceRecovering }, "not open"},
+		"all uses are used up":               {func(w *ruled) { w.rule.Uses = 0 }, "used up"},
+		"half of the nodes are dead": {func(w *ruled) {
 			w.node("fourth", tables.NodeTrusted)
 			w.sight.Silent[w.ids["fourth"]] = 10 * time.Second
 		}, "half of the nodes"},
-		"the new node lags or is dead": {func(w *world) { w.sight.Ready = func(string) bool { return false } }, ""},
-		"another host": {func(w *world) {
+		"the new node lags or is dead": {func(w *ruled) { w.sight.Ready = func(string) bool { return false } }, ""},
+		"another host": {func(w *ruled) {
 			w.rows["new"].NodeToNodeInterface = jsondoc.Opaque(`{"bind_address":"10.0.0.4:7"}`)
 		}, ""},
-		"no host": {func(w *world) {
+		"no host": {func(w *ruled) {
 			w.rows["new"].NodeToNodeInterface, w.rows["dead"].NodeToNodeInterface = nil, nil
 		}, ""},
-		"another operator": {func(w *world) {
+		"another operator": {func(w *ruled) {
 			w.rule.Operators = []string{operator, other}
 			w.rows["dead"].Operator, w.rows["new"].Operator = operator, other
 		}, ""},
-		"an operator whom the rule does not name": {func(w *world) {
+		"an operator whom the rule does not name": {func(w *ruled) {
 			w.rule.Operators = []string{operator}
 			w.rows["dead"].Operator, w.rows["new"].Operator = other, other
 		}, "not for the operator"},
-		"a dead node that joined without an operator": {func(w *world) {
+		"a dead node that joined without an operator": {func(w *ruled) {
 			w.rule.Operators = []string{operator}
 			w.rows["new"].Operator = operator
 		}, "not for the operator"},
-		"no operator on a platform that is not virtual": {func(w *world) {
+		"no operator on a platform that is not virtual": {func(w *ruled) {
 			w.rows["new"].QuoteInfo.Format = tables.QuoteSNP
 		}, ""},
-		"code that no living node runs": {func(w *world) {
+		"code that no living node runs": {func(w *ruled) {
 			for _, name := range []string{"primary", "backup"} {
 				w.code(name, "older", nil)
 			}
 		}, ""},
-		"evidence about another key": {func(w *world) {
+		"evidence about another key": {func(w *ruled) {
 			w.rows["new"].PublicKey = w.rows["backup"].PublicKey
 		}, ""},
-		"a machine that the rule does not name": {func(w *world) { w.rule.Machines = []string{"ab"} }, ""},
-		"the newest node has not settled": {func(w *world) {
+		"a machine that the rule does not name": {func(w *ruled) { w.rule.Machines = []string{"ab"} }, ""},
+		"the newest node has not settled": {func(w *ruled) {
 			w.last = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}
 			w.sight.Age = 30 * time.Second
 		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t)
+			w := newRuled(t)
 			c.change(w)
 			w.settle()
 			got, why := w.choose()
@@ -210,19 +209,19 @@ func TestEachLimitAloneRefuses(t *testing.T) {
 
 // TestAnOperatorReadsWhy its node waits, although another one is dead.
 func TestAnOperatorReadsWhy(t *testing.T) {
-	for want, change := range map[string]func(w *world, k *Keeper){
-		"used up":      func(w *world, _ *Keeper) { w.rule.Uses = 0 },
-		"has the host": func(w *world, _ *Keeper) { w.rows["new"].NodeToNodeInterface = nil },
-		"its operator": func(w *world, _ *Keeper) { w.rows["new"].Operator = "other" },
-		"its code":     func(w *world, _ *Keeper) { w.code("new", "newer", nil) },
-		"long enough": func(w *world, k *Keeper) {
+	for want, change := range map[string]func(w *ruled, k *Keeper){
+		"used up":      func(w *ruled, _ *Keeper) { w.rule.Uses = 0 },
+		"has the host": func(w *ruled, _ *Keeper) { w.rows["new"].NodeToNodeInterface = nil },
+		"its operator": func(w *ruled, _ *Keeper) { w.rows["new"].Operator = "other" },
+		"its code":     func(w *ruled, _ *Keeper) { w.code("new", "newer", nil) },
+		"long enough": func(w *ruled, k *Keeper) {
 			w.last, k.since = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}, k.Now()
 		},
-		"does not reach it": func(_ *world, k *Keeper) {
+		"does not reach it": func(_ *ruled, k *Keeper) {
 			k.Meet = func(context.Context, string, string) error { return errors.New("no route") }
 		},
 	} {
-		w := newWorld(t)
+		w := newRuled(t)
 		k := w.keeper()
 		change(w, k)
 		w.settle()
@@ -241,7 +240,7 @@ func TestAnOperatorReadsWhy(t *testing.T) {
 
 // TestCodeThatMembersTookBack: living nodes still run it, but no new one may.
 func TestCodeThatMembersTookBack(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.settle()
 	tx := w.store.Begin()
 	tables.VirtualMeasure.Delete(tx, tables.VirtualMeasurement)
@@ -255,7 +254,7 @@ func TestCodeThatMembersTookBack(t *testing.T) {
 
 // TestOneChangeAtATime: an election may undo what is not committed.
 func TestOneChangeAtATime(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.settle()
 	tx := w.store.Begin()
 	if err := tables.Nodes.Put(tx, w.ids["backup"], *w.rows["backup"]); err != nil {
@@ -273,7 +272,7 @@ func TestWithoutOperators(t *testing.T) {
 	for _, format := range []tables.QuoteFormat{
 		tables.QuoteVirtual, tables.QuoteSNP, tables.QuoteTDX, tables.QuoteSGX,
 	} {
-		w := newWorld(t)
+		w := newRuled(t)
 		for _, name := range []string{"dead", "new"} {
 			w.rows[name].QuoteInfo.Format = format
 		}
@@ -293,7 +292,7 @@ func TestAPlaceWhereNodesDie(t *testing.T) {
 		1 << 60: time.Hour,
 	} {
 		for _, silent := range []time.Duration{wait - time.Second, wait} {
-			w := newWorld(t)
+			w := newRuled(t)
 			w.last = &tables.Replacement{NodeID: w.ids["dead"], Used: 1, Again: again}
 			w.sight.Silent[w.ids["dead"]], w.sight.Age = silent, silent+time.Second
 			w.settle()
@@ -309,7 +308,7 @@ func TestAPlaceWhereNodesDie(t *testing.T) {
 }
 
 // fake is a ledger of one node.
-type fake struct{ w *world }
+type fake struct{ w *ruled }
 
 func (fake) CanReplicate() bool       { return true }
 func (f fake) Committed() ledger.TxID { return f.w.store.Head() }
@@ -322,9 +321,9 @@ func (f fake) submit(tx *kv.Tx) (ledger.TxID, error) {
 	return id, nil
 }
 
-func (w *world) keeper() *Keeper {
+func (w *ruled) keeper() *Keeper {
 	l := fake{w}
-	return &Keeper{Config: Config{
+	return &Keeper{KeeperConfig: KeeperConfig{
 		Ledger: l, Submit: l.submit, Look: func() Sight { return w.sight },
 		Meet: func(_ context.Context, id, address string) error {
 			if id != w.ids["new"] || address != "10.0.0.3:7" {
@@ -341,7 +340,7 @@ func (w *world) keeper() *Keeper {
 
 // TestTheEntry: all rows change together.
 func TestTheEntry(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.rows["new"].CertificateSigningRequest = "CSR"
 	w.settle()
 	if err := w.keeper().replace(t.Context()); err != nil {
@@ -365,7 +364,7 @@ func TestTheEntry(t *testing.T) {
 
 // TestANodeThatIsNotWhereItSays gets no place. Its host may have copied the address of another one.
 func TestANodeThatIsNotWhereItSays(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.settle()
 	k := w.keeper()
 	k.Meet = func(context.Context, string, string) error {
@@ -379,7 +378,7 @@ func TestANodeThatIsNotWhereItSays(t *testing.T) {
 // TestANodeThatStandsStill keeps its place for longer, whatever the rule says: its Silent stays at
 // the election timeout for that time.
 func TestANodeThatStandsStill(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.rule.SilentSeconds = 1
 	w.sight.Silent[w.ids["dead"]] = w.sight.Election
 	w.settle()
@@ -394,7 +393,7 @@ func TestANodeThatStandsStill(t *testing.T) {
 
 // TestOneThatCannotBeMet does not keep the next node out, at the same host or at another one.
 func TestOneThatCannotBeMet(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	for _, name := range []string{"a", "b", "c"} {
 		w.node(name, tables.NodePending)
 	}
@@ -417,7 +416,7 @@ func TestOneThatCannotBeMet(t *testing.T) {
 
 // TestOneThatIsMetLater gets its place, because none is left out for ever.
 func TestOneThatIsMetLater(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.settle()
 	k, attempts := w.keeper(), 0
 	k.Meet = func(context.Context, string, string) error {
@@ -436,7 +435,7 @@ func TestOneThatIsMetLater(t *testing.T) {
 
 // TestUsesAreCounted until the members vote again.
 func TestUsesAreCounted(t *testing.T) {
-	w := newWorld(t)
+	w := newRuled(t)
 	w.rule.Uses = 3
 	w.last = &tables.Replacement{NodeID: w.ids["dead"], Rule: 1, Used: 2}
 	w.settle()
@@ -460,7 +459,7 @@ func TestUsesAreCounted(t *testing.T) {
 // gets a place, and with one only one of them does.
 func TestManyClones(t *testing.T) {
 	for silent, want := range map[time.Duration]int{0: 0, time.Minute: 1} {
-		w := newWorld(t)
+		w := newRuled(t)
 		w.sight.Silent[w.ids["dead"]] = silent
 		w.sight.Ready = func(string) bool { return true }
 		for _, name := range []string{"a", "b", "c", "d"} {

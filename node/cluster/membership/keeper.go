@@ -1,13 +1,4 @@
-// Package succession lets a node take the place of a dead one without a vote, under a rule that
-// members voted before (docs/spec/governance.md, Replacing dead nodes). Sight.choose decides, from
-// the tables and from what the primary sees. Keeper does it.
-//
-// Trust: the host of the primary controls its clock and its network, so it can make a living node
-// look dead. Then a node of the same operator, with the same code, takes the place early. How often
-// is counted on the ledger.
-//
-// Goroutines: only the caller's. Keeper.Run is one, ended by its context.
-package succession
+package membership
 
 import (
 	"context"
@@ -18,15 +9,14 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	"concordat/node/cluster/membership"
 )
 
-// Config has what a Keeper needs from its own node.
-type Config struct {
-	Ledger membership.Sequencer
+// KeeperConfig has what a Keeper needs from its own node.
+type KeeperConfig struct {
+	Ledger Sequencer
 	// Submit sequences a transaction and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
-	Group  func() membership.Group
+	Group  func() Group
 	// Look returns what the primary sees. The Keeper sets Committed and Age.
 	Look func() Sight
 	// Meet connects to a node at an address. The error is nil only if the node with this id
@@ -40,10 +30,17 @@ type Config struct {
 	Log     *slog.Logger
 }
 
-// Keeper carries out the rule while this node is the primary. Its fields are owned by the
-// goroutine of Run.
+// Keeper lets a node take the place of a dead one without a vote, while this node is the primary.
+// It follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
+// Sight.choose decides, from the tables and from what the primary sees.
+//
+// The host of the primary controls its clock and its network, so it can make a living node look
+// dead. Then a node of the same operator, with the same code, takes the place early. How often is
+// counted on the ledger.
+//
+// The fields are owned by the goroutine of Run.
 type Keeper struct {
-	Config
+	KeeperConfig
 	newest string    // the newest node that took a place, as far as this node knows
 	since  time.Time // when this node learned of it
 	said   string    // the last line of the log, which is not repeated
@@ -62,12 +59,12 @@ func (k *Keeper) Unfit(id string) string {
 	return ""
 }
 
-// every is the time between two looks. A look reads a few rows.
-const every = time.Second
+// keepEvery is the time between two looks. A look reads a few rows.
+const keepEvery = time.Second
 
 // Run checks until ctx ends.
 func (k *Keeper) Run(ctx context.Context) {
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(keepEvery)
 	defer tick.Stop()
 	for {
 		select {
@@ -104,7 +101,7 @@ func (k *Keeper) learn() {
 
 // choose begins a transaction and finds the next change. It releases the transaction if there is
 // none.
-func (k *Keeper) choose() (*kv.Tx, *change, error) {
+func (k *Keeper) choose() (*kv.Tx, *replacement, error) {
 	s := k.Look()
 	s.Committed, s.Age = k.Ledger.Committed().Seqno, k.Now().Sub(k.since)
 	ready := s.Ready
@@ -144,7 +141,7 @@ func (k *Keeper) replace(ctx context.Context) error {
 		return err
 	}
 	tx.Release()
-	if err := k.Meet(ctx, first.NodeID, membership.AddressOf(&first.in)); err != nil {
+	if err := k.Meet(ctx, first.NodeID, AddressOf(&first.in)); err != nil {
 		if k.unmet == nil {
 			k.unmet = map[string]bool{}
 		}
@@ -176,7 +173,7 @@ func (k *Keeper) replace(ctx context.Context) error {
 }
 
 // write makes the change. The rows of both nodes change together, so the group keeps its size.
-func (k *Keeper) write(tx *kv.Tx, c *change) error {
+func (k *Keeper) write(tx *kv.Tx, c *replacement) error {
 	tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8) // a rekey meanwhile is a conflict
 	secret, err := k.Secret(tx)
 	if err != nil {

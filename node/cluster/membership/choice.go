@@ -1,4 +1,4 @@
-package succession
+package membership
 
 import (
 	"encoding/pem"
@@ -10,12 +10,11 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
-	"concordat/node/cluster/membership"
 )
 
 // Sight is what the primary knows of the nodes at one moment, beside the tables.
 type Sight struct {
-	// Committed was read before the transaction began, see membership.Final.
+	// Committed was read before the transaction began, see Final.
 	Committed ledger.Seqno
 	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
 	Silent map[string]time.Duration
@@ -32,12 +31,12 @@ type Sight struct {
 	unfit map[string]string
 }
 
-// longest is the longest wait for a place where one node dies after the other. After this time an
+// longestWait bounds the wait for a place where one node dies after the other. After this time an
 // unsettled node no longer holds up the other places either.
-const longest = time.Hour
+const longestWait = time.Hour
 
-// change is a node that may take the place of another one.
-type change struct {
+// replacement is a node that may take the place of another one.
+type replacement struct {
 	tables.Replacement
 	days    int // validity of the new node's certificate
 	in, out tables.NodeInfo
@@ -57,7 +56,7 @@ type choice struct {
 
 // choose returns the next change, or nil. If a node is dead and keeps its place, why says for what
 // members have to do something.
-func (s *Sight) choose(tx *kv.Tx) (c *change, why string, err error) {
+func (s *Sight) choose(tx *kv.Tx) (c *replacement, why string, err error) {
 	x := &choice{Sight: s, tx: tx, rows: map[string]tables.NodeInfo{}}
 	if ruled, err := x.read(); err != nil || !ruled {
 		return nil, "", err
@@ -165,7 +164,7 @@ func (x *choice) patience() time.Duration {
 // settledRows: one change at a time. The one before must be committed, or an election may undo it.
 func (x *choice) settledRows() bool {
 	return !slices.ContainsFunc(x.ids, func(id string) bool {
-		return !membership.Final(x.tx, id, x.Committed)
+		return !Final(x.tx, id, x.Committed)
 	})
 }
 
@@ -215,11 +214,11 @@ func (x *choice) vacant(out string) bool {
 		return true
 	}
 	if out != x.last.NodeID {
-		return x.Age >= longest
+		return x.Age >= longestWait
 	}
 	wait := x.patience()
 	for range min(x.last.Again+1, 32) {
-		wait = min(2*wait, max(longest, x.patience()))
+		wait = min(2*wait, max(longestWait, x.patience()))
 	}
 	return x.Silent[out] >= wait
 }
@@ -248,9 +247,9 @@ func (x *choice) samePlace(out, in string) bool {
 // code, on a machine that the rule allows.
 func (x *choice) genuine(in string) bool {
 	row := x.rows[in]
-	claims, err := x.Joining.Verify(membership.EvidenceOf(&row.QuoteInfo))
+	claims, err := x.Joining.Verify(EvidenceOf(&row.QuoteInfo))
 	block, _ := pem.Decode([]byte(row.PublicKey))
-	if err != nil || block == nil || membership.Check(x.tx, claims, block.Bytes) != nil {
+	if err != nil || block == nil || Check(x.tx, claims, block.Bytes) != nil {
 		return false
 	}
 	if x.rule.Machines != nil && (claims.TCB == nil || claims.TCB.Chip == "" ||
@@ -265,16 +264,16 @@ func (x *choice) genuine(in string) bool {
 // runs reports whether a voting node runs this code, with the same host data.
 func (x *choice) runs(id string, code *attest.Claims) bool {
 	row := x.rows[id]
-	if row.CodeDigest != membership.CodeDigest(code) {
+	if row.CodeDigest != CodeDigest(code) {
 		return false
 	}
-	claims, err := x.Joined.Verify(membership.EvidenceOf(&row.QuoteInfo))
+	claims, err := x.Joined.Verify(EvidenceOf(&row.QuoteInfo))
 	return err == nil && claims.Format == code.Format && claims.HostData == code.HostData &&
 		claims.Measurement == code.Measurement
 }
 
-func (x *choice) take(out, in string) *change {
-	c := &change{
+func (x *choice) take(out, in string) *replacement {
+	c := &replacement{
 		Replacement: x.next, days: int(x.rule.CertificateDays), in: x.rows[in], out: x.rows[out],
 	}
 	c.NodeID, c.Replaces = in, out

@@ -1,10 +1,4 @@
-// Package places shares an interface's sessions, and its memory for large requests, among the
-// addresses of its clients.
-//
-// While places are free all clients get one, so all may come through one proxy. When none is free,
-// a session that waits for its client loses its place to a new one. So an anonymous or slow client
-// cannot keep others out. Pool.yields chooses the session.
-package places
+package server
 
 import (
 	"net"
@@ -14,53 +8,58 @@ import (
 	"time"
 )
 
-// Limits of an interface.
-type Limits struct {
+// poolLimits are those of an interface.
+type poolLimits struct {
 	Soft, Hard int // sessions: answered 503 above Soft, refused above Hard
 	PerAddress int // sessions of one address, answered 503 above it
 	Memory     int // bytes
 	Patience   time.Duration
 }
 
-// what is shared: sessions or memory.
-type what int
+// resource is what is shared: sessions or memory.
+type resource int
 
 const (
-	sessions what = iota
+	sessions resource = iota
 	memory
 	kinds
 )
 
-// Patience is how long a session may wait when others want its place, unless limits say otherwise.
-// For its first request it has a fifth of that, since clients send it as soon as they are
-// connected.
-const Patience = 10 * time.Second
+// defaultPatience is how long a session may wait when others want its place, unless limits say
+// otherwise. For its first request it has a fifth of that, since clients send it as soon as they
+// are connected.
+const defaultPatience = 10 * time.Second
 
-// Pool is shared by the sessions of one interface.
-type Pool struct {
-	lim   Limits
+// pool shares an interface's sessions, and its memory for large requests, among the addresses of
+// its clients.
+//
+// While places are free all clients get one, so all may come through one proxy. When none is free,
+// a session that waits for its client loses its place to a new one. So an anonymous or slow client
+// cannot keep others out. The method yields chooses the session.
+type pool struct {
+	lim   poolLimits
 	epoch time.Time
 	now   func() time.Time
 
 	mu     sync.Mutex
-	places map[*Place]struct{}
+	places map[*place]struct{}
 	used   [kinds]int
 	by     map[netip.Prefix]*[kinds]int // use of each address
 	peak   int
 }
 
-// New makes a Pool.
-func New(lim Limits) *Pool {
-	return &Pool{
-		lim: lim, epoch: time.Now(), now: time.Now, places: map[*Place]struct{}{},
+// newPool makes a pool.
+func newPool(lim poolLimits) *pool {
+	return &pool{
+		lim: lim, epoch: time.Now(), now: time.Now, places: map[*place]struct{}{},
 		by: map[netip.Prefix]*[kinds]int{},
 	}
 }
 
-// Place belongs to one session. The goroutine of an HTTP/1.1 connection calls Wait, Send and
+// place belongs to one session. The goroutine of an HTTP/1.1 connection calls Wait, Send and
 // Resume; those of HTTP/2 streams call Run, Answer and Done.
-type Place struct {
-	pool  *Pool
+type place struct {
+	pool  *pool
 	from  netip.Prefix
 	close func() error
 	began time.Duration // since the pool's epoch, like all times here
@@ -91,21 +90,21 @@ const (
 
 // Enter takes a place for a new connection, nil when there is none. When over is true, the session
 // must be answered 503 and closed. The last result counts the sessions that lost their places.
-func (p *Pool) Enter(from net.Addr, closer func() error) (place *Place, over bool, yielded int) {
+func (p *pool) Enter(from net.Addr, closer func() error) (entered *place, over bool, yielded int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := p.now().Sub(p.epoch)
-	place = &Place{pool: p, from: origin(from), close: closer, began: now}
-	place.set(waiting, now)
-	yielded = p.makeRoom(place, sessions, 1, min(p.lim.Soft, p.lim.Hard))
+	entered = &place{pool: p, from: origin(from), close: closer, began: now}
+	entered.set(waiting, now)
+	yielded = p.makeRoom(entered, sessions, 1, min(p.lim.Soft, p.lim.Hard))
 	if p.used[sessions] >= p.lim.Hard {
 		return nil, false, yielded
 	}
-	p.places[place] = struct{}{}
-	place.use(sessions, 1)
+	p.places[entered] = struct{}{}
+	entered.use(sessions, 1)
 	p.peak = max(p.peak, p.used[sessions])
-	return place, p.used[sessions] > p.lim.Soft || p.by[place.from][sessions] > p.lim.PerAddress,
-		yielded
+	over = p.used[sessions] > p.lim.Soft || p.by[entered.from][sessions] > p.lim.PerAddress
+	return entered, over, yielded
 }
 
 // origin returns the address of a client. With IPv6 it is the network of 64 bits, since each client
@@ -122,7 +121,7 @@ func origin(from net.Addr) netip.Prefix {
 }
 
 // Sessions returns the number of open sessions, and the highest there has been.
-func (p *Pool) Sessions() (open, peak int) {
+func (p *pool) Sessions() (open, peak int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.used[sessions], p.peak
@@ -130,7 +129,7 @@ func (p *Pool) Sessions() (open, peak int) {
 
 // makeRoom takes places from others until n more fit below the limit, or no session can lose its
 // own.
-func (p *Pool) makeRoom(to *Place, w what, n, limit int) (yielded int) {
+func (p *pool) makeRoom(to *place, w resource, n, limit int) (yielded int) {
 	for p.used[w]+n > limit {
 		one, state := p.yields(to, w, n, limit)
 		if one == nil {
@@ -147,7 +146,7 @@ func (p *Pool) makeRoom(to *Place, w what, n, limit int) (yielded int) {
 
 // yields finds the session that loses its place: among those of the lowest rank, the one that has
 // waited longest.
-func (p *Pool) yields(to *Place, w what, n, limit int) (one *Place, state int64) {
+func (p *pool) yields(to *place, w resource, n, limit int) (one *place, state int64) {
 	now := p.now().Sub(p.epoch)
 	var rank int32
 	for other := range p.places {
@@ -165,7 +164,7 @@ func (p *Pool) yields(to *Place, w what, n, limit int) (one *Place, state int64)
 // mayYield reports whether a session may lose its place. One whose caller is unknown may when its
 // address has more than that of the new one, or when it has waited for long. One whose caller is
 // known may only when it is idle and its address has more than half of everything.
-func (p *Pool) mayYield(one *Place, state int64, to *Place, w what, n, limit int,
+func (p *pool) mayYield(one *place, state int64, to *place, w resource, n, limit int,
 	now time.Duration) bool {
 	kind, rank := state&(1<<stateBits-1), one.rank.Load()
 	idle := now-time.Duration(state>>stateBits) >= p.lim.Patience
@@ -182,7 +181,7 @@ func (p *Pool) mayYield(one *Place, state int64, to *Place, w what, n, limit int
 	return now-one.began >= p.lim.Patience || p.by[one.from][w] > p.usedBy(to.from, w)+n
 }
 
-func (p *Pool) usedBy(from netip.Prefix, w what) int {
+func (p *pool) usedBy(from netip.Prefix, w resource) int {
 	if u := p.by[from]; u != nil {
 		return u[w]
 	}
@@ -190,21 +189,21 @@ func (p *Pool) usedBy(from netip.Prefix, w what) int {
 }
 
 // Leave gives back all that the session has.
-func (p *Place) Leave() {
+func (p *place) Leave() {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.leave()
 }
 
-func (p *Place) leave() {
+func (p *place) leave() {
 	delete(p.pool.places, p)
 	for w, n := range p.uses {
-		p.use(what(w), -n)
+		p.use(resource(w), -n)
 	}
 }
 
 // use adds n, which may be negative, to the counts.
-func (p *Place) use(w what, n int) {
+func (p *place) use(w resource, n int) {
 	if n == 0 {
 		return
 	}
@@ -221,7 +220,7 @@ func (p *Place) use(w what, n int) {
 }
 
 // Take asks for n bytes of memory.
-func (p *Place) Take(n int) bool {
+func (p *place) Take(n int) bool {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.pool.makeRoom(p, memory, n, p.pool.lim.Memory)
@@ -233,7 +232,7 @@ func (p *Place) Take(n int) bool {
 }
 
 // Give returns n bytes.
-func (p *Place) Give(n int) {
+func (p *place) Give(n int) {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	if p.uses[sessions] > 0 { // otherwise all was returned when it lost its place

@@ -1,4 +1,4 @@
-package forward
+package frontend
 
 import (
 	"encoding/binary"
@@ -6,23 +6,35 @@ import (
 	"fmt"
 	"time"
 
+	"concordat/ledger/refusal"
 	"concordat/node/http/server"
 )
+
+// This file encodes requests and answers that travel between a backup and the primary. A
+// backup whose interface has no redirections sends a request on over the encrypted node-to-node
+// channel, and relays the answer unchanged (docs/spec/http.md, Several nodes).
+//
+// The parsed request travels, not its bytes. The node that received it has applied its interface's
+// limits and CCF's rules for repeated and empty headers, so the primary sees exactly what the
+// receiving node saw. The client's TLS certificate goes along unverified, since authentication
+// compares it with what governance registered, on the primary. The primary trusts the receiving
+// node to name the certificate of the connection's real peer: that node runs the same attested
+// code, and the channel proves it.
 
 // Limits of a forwarded request, as in CCF. The receiving node has applied those of its own
 // interface before.
 const (
-	MaxBody    = 1 << 30 // bytes of a body
-	MaxHeader  = 100 << 20
-	MaxHeaders = 1024
-	maxMethod  = 64
-	maxTarget  = MaxHeader
-	maxPeer    = 1 << 20 // a certificate
-	version    = 1
+	maxForwardedBody = 1 << 30 // bytes of a body
+	maxField         = 100 << 20
+	maxFields        = 1024
+	maxMethod        = 64
+	maxTarget        = maxField
+	maxPeer          = 1 << 20 // a certificate
+	wireVersion      = 1
 )
 
-// Request is one client's request on its way to the primary.
-type Request struct {
+// ForwardedRequest is one client's request on its way to the primary.
+type ForwardedRequest struct {
 	View   uint64        // that the session runs in; 0 when it is not pinned yet
 	Budget time.Duration // how long the receiving node waits for the answer, in whole milliseconds
 	Peer   []byte        // the client's TLS certificate as presented, DER; empty for none
@@ -32,8 +44,8 @@ type Request struct {
 	Body   []byte
 }
 
-// Response is the primary's answer.
-type Response struct {
+// ForwardedResponse is the primary's answer.
+type ForwardedResponse struct {
 	Status int
 	Fields []server.Field
 	Body   []byte
@@ -41,27 +53,26 @@ type Response struct {
 	Length int64 // content-length of a HEAD answer; -1 when it is that of the body
 }
 
-// Errors of messages that are too large or malformed.
+// Errors of messages that are malformed.
 var (
-	ErrTooLarge  = errors.New("the request is too large to be forwarded")
 	errTruncated = errors.New("forwarded message: it ends early")
 	errTrailing  = errors.New("forwarded message: bytes after its end")
 	errVersion   = errors.New("forwarded message: of an unknown version")
 )
 
-// Marshal encodes a request; ErrTooLarge when it exceeds the limits.
-func (r *Request) Marshal() ([]byte, error) {
+// Marshal encodes a request, or refuses one that exceeds the limits.
+func (r *ForwardedRequest) Marshal() ([]byte, error) {
 	ms := r.Budget.Milliseconds()
-	if len(r.Body) > MaxBody || len(r.Method) > maxMethod || len(r.Target) > maxTarget ||
+	if len(r.Body) > maxForwardedBody || len(r.Method) > maxMethod || len(r.Target) > maxTarget ||
 		len(r.Peer) > maxPeer || ms < 0 || ms > 1<<31 {
-		return nil, ErrTooLarge
+		return nil, refusal.ErrTooLargeToForward
 	}
 	size, err := sizeOf(r.Fields)
 	if err != nil {
 		return nil, err
 	}
 	b := make([]byte, 0, 1+8+4+4*5+len(r.Peer)+len(r.Method)+len(r.Target)+size+len(r.Body))
-	b = append(b, version)
+	b = append(b, wireVersion)
 	b = binary.LittleEndian.AppendUint64(b, r.View)
 	b = binary.LittleEndian.AppendUint32(b, uint32(ms))
 	b = appendBytes(b, r.Peer)
@@ -71,16 +82,16 @@ func (r *Request) Marshal() ([]byte, error) {
 	return appendBytes(b, r.Body), nil
 }
 
-// ParseRequest decodes a request. The result shares b's memory.
-func ParseRequest(b []byte) (*Request, error) {
+// parseRequest decodes a request. The result shares b's memory.
+func parseRequest(b []byte) (*ForwardedRequest, error) {
 	p := parser{rest: b}
 	p.version()
-	r := &Request{View: p.u64(), Budget: time.Duration(p.u32()) * time.Millisecond}
+	r := &ForwardedRequest{View: p.u64(), Budget: time.Duration(p.u32()) * time.Millisecond}
 	r.Peer = p.bytes(maxPeer)
 	r.Method = string(p.bytes(maxMethod))
 	r.Target = string(p.bytes(maxTarget))
 	r.Fields = p.fields()
-	r.Body = p.bytes(MaxBody)
+	r.Body = p.bytes(maxForwardedBody)
 	return r, p.end()
 }
 
@@ -91,12 +102,12 @@ const (
 )
 
 // Marshal encodes a response.
-func (r *Response) Marshal() ([]byte, error) {
+func (r *ForwardedResponse) Marshal() ([]byte, error) {
 	size, err := sizeOf(r.Fields)
 	if err != nil {
 		return nil, err
 	}
-	if r.Status < 0 || r.Status > 0xffff || len(r.Body) > MaxBody {
+	if r.Status < 0 || r.Status > 0xffff || len(r.Body) > maxForwardedBody {
 		return nil, fmt.Errorf("an answer of status %d and %d bytes cannot be relayed",
 			r.Status, len(r.Body))
 	}
@@ -111,22 +122,23 @@ func (r *Response) Marshal() ([]byte, error) {
 		length = 0
 	}
 	b := make([]byte, 0, 1+1+2+8+4*2+size+len(r.Body))
-	b = append(b, version, flags)
+	b = append(b, wireVersion, flags)
 	b = binary.LittleEndian.AppendUint16(b, uint16(r.Status))
 	b = binary.LittleEndian.AppendUint64(b, uint64(length))
 	b = appendFields(b, r.Fields)
 	return appendBytes(b, r.Body), nil
 }
 
-// ParseResponse decodes a response. The result shares b's memory. Status and headers are not
-// checked here: server.Response.Check does that before they reach a client.
-func ParseResponse(b []byte) (*Response, error) {
+// ParseForwardedResponse decodes a response. The result shares b's memory. Status and headers are
+// not checked here: server.Response.Check does that before they reach a client.
+func ParseForwardedResponse(b []byte) (*ForwardedResponse, error) {
 	p := parser{rest: b}
 	p.version()
 	flags := p.u8()
-	r := &Response{Status: int(p.u16()), Length: int64(p.u64()), Close: flags&flagClose != 0}
+	r := &ForwardedResponse{Status: int(p.u16()), Length: int64(p.u64())}
+	r.Close = flags&flagClose != 0
 	r.Fields = p.fields()
-	r.Body = p.bytes(MaxBody)
+	r.Body = p.bytes(maxForwardedBody)
 	switch {
 	case p.err != nil:
 	case flags&^flagsKnown != 0:
@@ -142,13 +154,13 @@ func ParseResponse(b []byte) (*Response, error) {
 
 // sizeOf returns how many bytes the fields take, or an error when they cannot be encoded.
 func sizeOf(fields []server.Field) (int, error) {
-	if len(fields) > MaxHeaders {
-		return 0, ErrTooLarge
+	if len(fields) > maxFields {
+		return 0, refusal.ErrTooLargeToForward
 	}
 	size := 4
 	for i := range fields {
-		if len(fields[i].Name) > MaxHeader || len(fields[i].Value) > MaxHeader {
-			return 0, ErrTooLarge
+		if len(fields[i].Name) > maxField || len(fields[i].Value) > maxField {
+			return 0, refusal.ErrTooLargeToForward
 		}
 		size += 8 + len(fields[i].Name) + len(fields[i].Value)
 	}
@@ -187,7 +199,7 @@ func (p *parser) take(n int) []byte {
 }
 
 func (p *parser) version() {
-	if v := p.u8(); p.err == nil && v != version {
+	if v := p.u8(); p.err == nil && v != wireVersion {
 		p.err = errVersion
 	}
 }
@@ -234,8 +246,8 @@ const leastField = 8
 
 func (p *parser) fields() []server.Field {
 	n := p.u32()
-	if p.err == nil && n > MaxHeaders {
-		p.err = fmt.Errorf("forwarded message: %d headers exceed the limit of %d", n, MaxHeaders)
+	if p.err == nil && n > maxFields {
+		p.err = fmt.Errorf("forwarded message: %d headers exceed the limit of %d", n, maxFields)
 	}
 	if p.err == nil && int(n) > len(p.rest)/leastField {
 		p.err = errTruncated
@@ -246,7 +258,7 @@ func (p *parser) fields() []server.Field {
 	fields := make([]server.Field, n)
 	for i := range fields {
 		fields[i] = server.Field{
-			Name: string(p.bytes(MaxHeader)), Value: string(p.bytes(MaxHeader)),
+			Name: string(p.bytes(maxField)), Value: string(p.bytes(maxField)),
 		}
 	}
 	return fields
