@@ -208,6 +208,8 @@ type SnapshotDue struct {
 type SubmitOptions struct {
 	// Claims is the application's claims digest; zero for none.
 	Claims ledger.Digest
+	// Stamp makes the entry carry the ledger.Stamp of Claims instead: the node vouches for them.
+	Stamp bool
 	// ForceChunk ends the ledger chunk at the next signature transaction.
 	ForceChunk bool
 	// ForceSnapshot does the same, and makes a snapshot due there.

@@ -17,7 +17,7 @@ const clockEvery = 16
 func (r *Replica) Submit(tx *kv.Tx, o SubmitOptions) (ledger.TxID, error) {
 	writes := tx.WriteSet()
 	q := core.Request{
-		Tx: tx, Writes: writes, Claims: o.Claims, Size: ledger.EntrySize(writes),
+		Tx: tx, Writes: writes, Claims: o.Claims, Stamp: o.Stamp, Size: ledger.EntrySize(writes),
 		ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot, StartsChunk: o.StartsChunk,
 		Awaited: o.Awaited, Caught: r.cfg.Caught,
 	}

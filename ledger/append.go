@@ -133,6 +133,18 @@ func CommitEvidence(id TxID, nonce [32]byte) string {
 // CommitEvidenceDigest returns the digest of the evidence, which enters the Merkle leaf.
 func CommitEvidenceDigest(evidence string) Digest { return sha256.Sum256([]byte(evidence)) }
 
+// Stamp returns the claims digest with which a node, and not its application, vouches for claims.
+// It covers the digest of the same transaction's commit evidence. That takes the ledger secret
+// until the entry is written, so an application that may set any digest cannot set this one.
+func Stamp(claims, evidenceDigest Digest) Digest {
+	return sha256.Sum256(slices.Concat([]byte("concordat/stamp/v1\x00"), evidenceDigest[:], claims[:]))
+}
+
+// StampFor returns the Stamp for the entry that s is about to seal.
+func StampFor(claims Digest, id TxID, s Sealer) Digest {
+	return Stamp(claims, evidenceDigest(id, s.CommitNonce(id)))
+}
+
 // evidenceMax is "ce:" + two 20-digit numbers + "." + ":" + 64 hex digits.
 const evidenceMax = 3 + 2*20 + 2 + 2*sha256.Size
 

@@ -69,6 +69,7 @@ type Slot struct {
 	id     ledger.TxID
 	flags  ledger.Flags
 	claims ledger.Digest
+	stamp  bool
 	ws     ledger.WriteSet
 	secret Secret
 
@@ -86,8 +87,11 @@ func (s *Slot) ID() ledger.TxID { return s.id }
 // outside the core, on the goroutine that submits it. After an error the ledger has a gap that
 // cannot be filled, and the node must stop.
 func (s *Slot) Seal() (err error) {
-	s.entry, _, s.leaf, err = ledger.AppendEntry(s.entry[:0], s.id, s.flags,
-		s.claims, s.ws, s.secret)
+	claims := s.claims
+	if s.stamp {
+		claims = ledger.StampFor(claims, s.id, s.secret)
+	}
+	s.entry, _, s.leaf, err = ledger.AppendEntry(s.entry[:0], s.id, s.flags, claims, s.ws, s.secret)
 	if err != nil {
 		return fmt.Errorf("entry %v was sequenced but cannot be written: %w", s.id, err)
 	}

@@ -14,6 +14,7 @@ type Request struct {
 	Tx     *kv.Tx // nil for one without reads
 	Writes ledger.WriteSet
 	Claims ledger.Digest
+	Stamp  bool // the entry carries the ledger.Stamp of Claims
 	// Size is ledger.EntrySize(Writes).
 	Size          int
 	ForceChunk    bool
@@ -63,8 +64,8 @@ func (c *Core) Sequence(r *Request) (*Slot, error) {
 	c.views.note(id)
 	c.cfg.State.Apply(id, r.Writes)
 	slot := seg.grow()
-	slot.id, slot.ws, slot.claims, slot.secret, slot.flags, slot.awaited = id, r.Writes, r.Claims,
-		secret, 0, r.Awaited
+	slot.id, slot.ws, slot.secret, slot.flags, slot.awaited = id, r.Writes, secret, 0, r.Awaited
+	slot.claims, slot.stamp = r.Claims, r.Stamp
 	if r.StartsChunk {
 		slot.flags = ledger.FlagChunkBefore
 	}

@@ -131,6 +131,11 @@ type service struct {
 func newService(t testing.TB) *service { return newServiceOn(t, elliptic.P384()) }
 
 func newServiceOn(t testing.TB, curve elliptic.Curve) *service {
+	return newServiceWith(t, curve, sha256.Sum256([]byte("the claims")))
+}
+
+// newServiceWith returns a service whose transaction has this claims digest.
+func newServiceWith(t testing.TB, curve elliptic.Curve, claims ledger.Digest) *service {
 	t.Helper()
 	s := &service{
 		claims: []byte("the claims"), days: keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC),
@@ -141,7 +146,6 @@ func newServiceOn(t testing.TB, curve elliptic.Curve) *service {
 	if s.cert, err = keys.ServiceCert(rand.Reader, s.key, "CN=S", s.days); err != nil {
 		t.Fatal(err)
 	}
-	claims := ledger.Digest(sha256.Sum256(s.claims))
 	steps := []merkle.Step{{Left: true, Hash: ledger.Digest{5}}, {Hash: ledger.Digest{6}}}
 	s.json = &Receipt{
 		Cert: s.nodeCert(t, s.node), NodeID: s.node.ID(), Proof: steps,
@@ -189,6 +193,36 @@ func TestReceiptsOfOurOwn(t *testing.T) {
 		}))(t)
 		if v.WriteSetDigest != (ledger.Digest{9}) || v.Root != s.json.Root() {
 			t.Fatalf("%+v", v)
+		}
+	}
+}
+
+func TestOnlyAStampProvesAnInference(t *testing.T) {
+	claims := []byte(`{"version":"concordat-inference/1","salt":"00"}`)
+	digest := ledger.Digest(sha256.Sum256(claims))
+	stamp := func(claims ledger.Digest, evidence string) ledger.Digest {
+		return ledger.Stamp(claims, ledger.CommitEvidenceDigest(evidence))
+	}
+	for inLeaf, refusal := range map[ledger.Digest]string{
+		stamp(digest, "ce:2.7:00"):          "",
+		digest:                              "an application set these claims",
+		stamp(digest, "ce:2.6:00"):          "the claims shown have",
+		stamp(ledger.Digest{}, "ce:2.7:00"): "the claims shown have",
+	} {
+		s := newServiceWith(t, elliptic.P384(), inLeaf)
+		whole := s.json.Marshal()
+		s.json.Components.Claims = nil
+		_, err := Verify(s.json.Marshal(), s.cert, Options{Claims: claims})
+		fixture.Equal(t, err == nil, refusal == "", "without the digest:", err)
+		for _, b := range [][]byte{whole, s.cose} {
+			v, err := Verify(b, s.cert, Options{Claims: claims})
+			if refusal == "" {
+				fixture.Equal(t, fixture.Must(v, err)(t).Inference, true)
+			} else if !errors.Is(err, ErrInvalid) || !strings.Contains(err.Error(), refusal) {
+				t.Errorf("%v, want %q", err, refusal)
+			}
+			v = fixture.Must(Verify(b, s.cert, Options{ClaimsDigest: &inLeaf}))(t)
+			fixture.Equal(t, v.Inference, false, "with a digest alone")
 		}
 	}
 }

@@ -41,7 +41,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Short: "Check that a service committed a transaction",
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
-			"the receipt proves nothing.\n\n" +
+			"the receipt proves nothing. An answer of a model is proven only with --claims-file, and the line \"inference\" says so.\n\n" +
 			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
 			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
 		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +
@@ -111,6 +111,8 @@ type verdict struct {
 	Claims      string         `json:"claims_digest,omitempty"`
 	// ClaimsRead is the difference between the claims and their file, "" if there is none.
 	ClaimsRead string `json:"claims_read,omitempty"`
+	// Inference: the claims are those of an inference that a node computed.
+	Inference bool `json:"inference,omitempty"`
 	// Cosigned has the co-signatures that --require demanded and that were found.
 	Cosigned []string `json:"cosigned,omitempty"`
 	// Wrapped: the file has more than the receipt, and the receipt does not prove that.
@@ -141,7 +143,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	out := verdict{
 		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
-		ClaimsRead: how, Wrapped: v.Wrapped,
+		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
 	}
 	if v.Proves == receipt.ProvesTransaction {
 		out.Transaction = v.TxID.String()
@@ -225,6 +227,9 @@ func (v *verdict) write(w io.Writer, name string) {
 	}
 	if v.ClaimsRead != "" {
 		fmt.Fprintf(w, "            which is the digest of the file of the claims %s\n", v.ClaimsRead)
+	}
+	if v.Inference {
+		fmt.Fprintln(w, "  inference a node computed it in this transaction, and stamped its claims")
 	}
 	if v.Wrapped {
 		fmt.Fprintln(w, "  checked   only the receipt, not the rest of the file")

@@ -294,8 +294,9 @@ func (r *Rerun) compare(p *past, out *api.Response, again ledger.WriteSet) {
 	if out.Claims != nil {
 		claims = *out.Claims
 	}
-	if claims != p.entry.Public.Claims {
-		a, b := p.entry.Public.Claims.Hex(), claims.Hex()
+	if first := p.entry.Public; first.Claims != claims &&
+		first.Claims != ledger.Stamp(claims, first.CommitEvidenceDigest) {
+		a, b := first.Claims.Hex(), claims.Hex()
 		r.Differs = append(r.Differs, Difference{Table: "claims digest", Ledger: &a, Run: &b})
 	}
 	r.Same = len(r.Differs) == 0

@@ -13,7 +13,7 @@ type Ledger struct{ *consensus.Replica }
 // Submit implements frontend.Ledger.
 func (l Ledger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	return l.Replica.Submit(tx, consensus.SubmitOptions{
-		Claims: o.Claims, ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot,
+		Claims: o.Claims, Stamp: o.Stamp, ForceChunk: o.ForceChunk, ForceSnapshot: o.ForceSnapshot,
 		Awaited: o.Awaited,
 	})
 }

@@ -12,6 +12,7 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger"
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
@@ -55,6 +56,7 @@ type calls struct {
 	count    int
 	rows     map[string][]byte // of RecordsTable, each without its last bracket
 	recorded int               // their bytes
+	claims   []ledger.Digest   // of the inferences in them
 }
 
 // question is all that decides a result.
@@ -72,7 +74,7 @@ func callsOf(c *frontend.Context) *calls {
 		c.Kept = k
 	}
 	if k.attempt != c.Attempt {
-		k.attempt, k.count, k.rows, k.recorded = c.Attempt, 0, map[string][]byte{}, 0
+		*k = calls{results: k.results, size: k.size, attempt: c.Attempt, rows: map[string][]byte{}}
 	}
 	return k
 }

@@ -36,7 +36,7 @@ type conflicting struct {
 	state     *kv.Store
 	conflicts int
 	writes    ledger.WriteSet
-	claims    ledger.Digest
+	options   frontend.SubmitOptions
 }
 
 func (l *conflicting) Begin() *kv.Tx    { return l.state.Begin() }
@@ -48,7 +48,7 @@ func (l *conflicting) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, 
 	if l.conflicts--; l.conflicts >= 0 {
 		return ledger.TxID{}, refusal.ErrConflict
 	}
-	l.writes, l.claims = tx.WriteSet(), o.Claims
+	l.writes, l.options = tx.WriteSet(), o
 	return ledger.TxID{View: 2, Seqno: 2}, nil
 }
 
@@ -88,11 +88,11 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 	a := fixture.Must(protocol.ParseAnswer(resp.Body, ""))(t)
 	fixture.Equal(t, runner.runs, 1)
 	fixture.Equal(t, a.Transaction, "2.2")
-	fixture.Equal(t, l.claims, claimsDigest(a.Claims))
+	fixture.Equal(t, l.options, frontend.SubmitOptions{Claims: claimsDigest(a.Claims), Stamp: true})
 	rows, _ := l.writes.Map(RecordsTable)
 	var list []record
 	fixture.Check(t, json.Unmarshal(rows.Writes[0].Value, &list))
-	if len(list) != 1 || list[0].ClaimsDigest != l.claims.Hex() {
+	if len(list) != 1 || list[0].ClaimsDigest != l.options.Claims.Hex() {
 		t.Errorf("the transaction records %s", rows.Writes[0].Value)
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
 	"concordat/ledger/jsondoc"
-	"concordat/ledger/kv"
 	"concordat/node/history"
 	"concordat/node/http/frontend"
 )
@@ -77,8 +76,9 @@ func (k *calls) record(c *frontend.Context, v *Version, r *protocol.Request,
 	if c.Endpoint.Mode != frontend.ReadWrite {
 		return nil
 	}
+	digest := claimsDigest(a.Claims)
 	rec := record{
-		ClaimsDigest: claimsDigest(a.Claims).Hex(), Caller: askerOf(c.Caller),
+		ClaimsDigest: digest.Hex(), Caller: askerOf(c.Caller),
 		Endpoint: c.Endpoint.Verb + " " + c.Endpoint.FullPath(),
 	}
 	if v.Record == tables.RecordTensors {
@@ -97,8 +97,8 @@ func (k *calls) record(c *frontend.Context, v *Version, r *protocol.Request,
 			v.Name, maxRecorded>>20)
 	}
 	key := rowOf(v)
-	k.rows[key] = withItem(k.rows[key], text)
-	c.WriteLast(func() { k.write(c.Tx()) })
+	k.rows[key], k.claims = withItem(k.rows[key], text), append(k.claims, digest)
+	c.WriteLast(func() { k.write(c) })
 	return nil
 }
 
@@ -110,11 +110,13 @@ func withItem(list, item []byte) []byte {
 	return append(append(list, ','), item...)
 }
 
-// write puts the rows into the transaction.
-func (k *calls) write(tx *kv.Tx) {
+// write puts the rows into the transaction. It has the transaction's claims stamped if they are
+// those of one of the inferences.
+func (k *calls) write(c *frontend.Context) {
 	for key, list := range k.rows {
-		tx.Map(RecordsTable).Put([]byte(key), append(list, ']'))
+		c.Tx().Map(RecordsTable).Put([]byte(key), append(list, ']'))
 	}
+	c.StampClaims(k.claims)
 }
 
 // commitLag is how long a request waits for a transaction that it names: a backup learns of a

@@ -34,7 +34,7 @@ func NewClaims(model, input, output string, salt Salt) Claims {
 	return Claims{model, onnx.Version, input, output, hex.EncodeToString(salt[:])}
 }
 
-// String returns the text whose SHA-256 is the claims digest.
+// String returns the text that a receipt proves. Package receipt knows it by its beginning.
 func (c Claims) String() string {
 	b := append(make([]byte, 0, 384), `{"version":"`+ClaimsVersion+`","model":`...)
 	b = append(jsondoc.AppendString(b, c.Model), `,"executor":`...)

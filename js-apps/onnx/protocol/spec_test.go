@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger"
 	"concordat/ledger/fixture"
 )
 
@@ -20,6 +21,8 @@ func TestTheExampleOfTheSpecification(t *testing.T) {
 		Request, Answer json.RawMessage
 		Claims          string
 		Digest          string `json:"claims_digest"`
+		Evidence        string `json:"commit_evidence"`
+		Stamp           string
 	}
 	fixture.Decode(t, []byte(text), &example)
 	r := fixture.Must(ParseRequest(example.Request, ""))(t)
@@ -27,5 +30,8 @@ func TestTheExampleOfTheSpecification(t *testing.T) {
 	claims := NewClaims(fmt.Sprintf("%x", sha256.Sum256(nil)), r.Inputs.Digest(), a.Outputs.Digest(),
 		Salt{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}).String()
 	fixture.Equal(t, claims, example.Claims)
-	fixture.Equal(t, fmt.Sprintf("%x", sha256.Sum256([]byte(claims))), example.Digest)
+	digest := ledger.Digest(sha256.Sum256([]byte(claims)))
+	fixture.Equal(t, digest.Hex(), example.Digest)
+	fixture.Equal(t, ledger.Stamp(digest, ledger.CommitEvidenceDigest(example.Evidence)).Hex(),
+		example.Stamp)
 }

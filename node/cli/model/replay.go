@@ -38,7 +38,7 @@ func (a app) replayCmd() *cobra.Command {
 		Use: "replay [MODEL] REQUEST ANSWER", Short: "Compute an answer again, and compare every bit",
 		Long: "Checks that the claims of an answer name this model, this request and these outputs, and that the model computes\n" +
 			"exactly them. Then it writes the claims, for `concordat receipt verify --claims-file`: only that shows that the\n" +
-			"service committed them. Exit code 4 means that they do not hold.\n\n" +
+			"service gave the answer. Exit code 4 means that they do not hold.\n\n" +
 			"Without the model, --ask lets a node compute. It does so for the model's callers and auditors, and only for an inference\n" +
 			"in its ledger. --pin names the file that `concordat attest verify --pin` wrote: the node must then run that code.",
 		Example: "  concordat model replay loan-risk.onnx request.json answer.json --receipt-file receipt.json\n" +

@@ -3,6 +3,7 @@ package frontend
 import (
 	"context"
 	"net/http"
+	"slices"
 	"time"
 
 	"concordat/ledger"
@@ -95,6 +96,12 @@ func (c *Context) Root() ledger.Digest { return c.root }
 
 // SetClaims binds a claims digest to the transaction. Its receipt then proves the digest too.
 func (c *Context) SetClaims(d ledger.Digest) { c.opts.Claims = d }
+
+// StampClaims makes the node vouch for the claims digest that was set, if it is one of these: see
+// ledger.Stamp. Call it from WriteLast, when the application can change the digest no more.
+func (c *Context) StampClaims(own []ledger.Digest) {
+	c.opts.Stamp = slices.Contains(own, c.opts.Claims)
+}
 
 // SetApplyWrites overrides the rule that only 2xx responses commit.
 func (c *Context) SetApplyWrites(apply bool) { c.apply = &apply }

@@ -10,6 +10,7 @@ import (
 // SubmitOptions travel with a transaction to the sequencer.
 type SubmitOptions struct {
 	Claims        ledger.Digest
+	Stamp         bool // the entry carries the ledger.Stamp of Claims
 	ForceChunk    bool
 	ForceSnapshot bool
 	Awaited       bool // the response is held back until commit

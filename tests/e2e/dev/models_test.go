@@ -21,6 +21,7 @@ func TestModels(t *testing.T) {
 	w.write("dist/src/note.js", `export function put() {
 		const answer = concordat.models.infer("risk", {inputs: [{name: "features", datatype: "FP32", shape: [1, 3], data: [1, 2, 3]}]})
 		ccf.kv["notes"].set(ccf.strToBuf("claims"), ccf.strToBuf(answer.parameters.claims))
+		ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", ccf.strToBuf(answer.parameters.claims)))
 		return {body: answer.model_version}
 	}`)
 	w.write("dist/app.json", strings.ReplaceAll(endpoints, `"mode"`, `"models": ["risk"], "mode"`))

@@ -72,6 +72,8 @@ export function ask(r) {
 		let answer
 		for (let i = 0; i < Number(r.query || 1); i++) answer = concordat.models.infer(r.params.model, r.body.json())
 		if (r.method === "POST") counter.set(key, ccf.strToBuf(String(n + 1)))
+		const claims = r.headers["x-claims"] ?? answer.parameters.claims
+		ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", ccf.strToBuf(claims)))
 		return { body: answer }
 	} catch (e) {
 		return { statusCode: 400, body: e.name + ": " + e.message }
@@ -107,6 +109,14 @@ func TestApplicationsBesideTheProtocol(t *testing.T) {
 		w.ask("", what, request).Must(400).Contains(words)
 	}
 	w.ask("", "POST /ask/risk", `{"inputs":[]}`).Must(400).Contains("TypeError: Failed to infer", "features")
+
+	// The node stamps the claims of an inference, but no others of a transaction that has one.
+	asked := w.ask("", "POST /ask/risk?2", request).Must(200)
+	own := asked.Str("parameters", "claims")
+	proves(t, w.Cert(), receiptOf(t, w.Cert(), w.at.URL, asked.TxID().String()), own)
+	chosen := w.ask("", "POST /ask/risk", request, "x-claims", own).Must(200).TxID().String()
+	run(t, 4, "no model gave", "receipt", "verify", file(t, "r", receiptOf(t, w.Cert(), w.at.URL, chosen)),
+		"--service-cert", file(t, "c", w.Cert()), "--claims-file", file(t, "claims", own))
 
 	// These conflict with each other, and each transaction records only its last run.
 	var wg sync.WaitGroup

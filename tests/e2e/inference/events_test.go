@@ -1,6 +1,7 @@
 package inference
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -8,6 +9,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/onnx/protocol"
+	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
@@ -45,6 +47,13 @@ func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
 	sameButForTheSalt(t, first.Claims, answerOf(t, reply.Must(200).Body).Claims)
 	w.ask("user1", toVerify, verifying(t, request, first.Proof)).Is(`{"verified":true}`)
 
+	w.Pass(service.Action{Name: "trigger_ledger_rekey"})
+	for _, a := range []*protocol.Answer{first, answerOf(t, w.ask("user0", infer, request).Must(200).Body)} {
+		for _, format := range []string{"", "&format=cose"} {
+			proves(t, w.Cert(), receiptOf(t, w.Cert(), w.at.URL, a.Transaction+format), a.Claims)
+		}
+	}
+
 	// An id whose seqno was committed in another view, as that of an undone transaction.
 	undone := first.Proof
 	_, seqno, _ := strings.Cut(undone.Transaction, ".")
@@ -64,10 +73,10 @@ func TestAnAnswerOutlivesItsPrimaryAndItsModel(t *testing.T) {
 		"may not use")
 }
 
-// notary lets its clients choose the claims of their transactions.
+// notary lets its clients choose the claims digests of their transactions.
 const notary = `export function note(r) {
 	ccf.kv["notes"].set(r.body.arrayBuffer(), new ArrayBuffer(0))
-	ccf.rpc.setClaimsDigest(ccf.crypto.digest("SHA-256", r.body.arrayBuffer()))
+	ccf.rpc.setClaimsDigest(r.body.arrayBuffer())
 	return { body: { concordat: typeof concordat } }
 }`
 
@@ -83,7 +92,7 @@ func TestAnApplicationThatKnowsNoModels(t *testing.T) {
 			}
 		},
 	})
-	w.ask("", "POST /note", "a").Must(200).At("undefined", "concordat")
+	w.ask("", "POST /note", strings.Repeat("a", 32)).Must(200).At("undefined", "concordat")
 	w.deploy("risk", loanRisk(t), service.Args{"anyone": true})
 	genuine := w.ask("", infer, request).Must(200).Body
 	t.Run("claims", func(t *testing.T) { w.on(t).chosenClaims(genuine) })
@@ -94,15 +103,22 @@ func TestAnApplicationThatKnowsNoModels(t *testing.T) {
 	})
 }
 
-// chosenClaims gets true receipts for claims that no node made.
+// chosenClaims gets true receipts for claims that no node made. They prove no inference.
 func (w *world) chosenClaims(genuine string) {
 	right := reclaimed(w, answerOf(w, genuine),
 		func(c *protocol.Claims) { c.Salt = strings.Repeat("0", 32) })
 	for a, replayed := range map[*protocol.Answer]int{forged(w, genuine): 4, right: 0} {
-		noted := w.ask("", "POST /note", a.Claims).Must(200)
+		note := func(digest ledger.Digest, refusal string) *service.Reply {
+			noted := w.ask("", "POST /note", string(digest[:])).Must(200)
+			run(w, 4, refusal, "receipt", "verify", file(w, "receipt", noted.Body),
+				"--service-cert", file(w, "c", w.Cert()), "--claims-file", file(w, "claims", a.Claims))
+			return noted
+		}
+		digest := sha256.Sum256([]byte(a.Claims))
+		noted := note(digest, "no model gave")
 		a.Transaction = noted.TxID().String()
-		run(w, 0, "is valid", "receipt", "verify", file(w, "receipt", noted.Body),
-			"--service-cert", file(w, "c", w.Cert()), "--claims-file", file(w, "claims", a.Claims))
+		newest := noted.Str("receipt", "leaf_components", "commit_evidence") // that a client can know
+		note(ledger.Stamp(digest, ledger.CommitEvidenceDigest(newest)), "the claims shown have")
 		run(w, replayed, "", "model", "replay", file(w, "m", loanRisk(w)), file(w, "r", request),
 			file(w, "a", fixture.Must(a.MarshalJSON())(w)),
 			"--claims-file", filepath.Join(w.TempDir(), "claims"))

@@ -112,6 +112,25 @@ func claimsOf(t testing.TB, text string) protocol.Claims {
 	return fixture.Must(protocol.ParseClaims(text))(t)
 }
 
+// proves checks that a receipt proves the claims of an inference.
+func proves(t testing.TB, cert []byte, receipt, claims string) {
+	t.Helper()
+	run(t, 0, "inference a node computed it", "receipt", "verify", file(t, "receipt", receipt),
+		"--service-cert", file(t, "cert", cert), "--claims-file", file(t, "claims", claims))
+}
+
+// receiptOf asks for the receipt of a past transaction. query may go on after the id.
+func receiptOf(t testing.TB, cert []byte, url, query string) string {
+	t.Helper()
+	var r *service.Reply
+	service.Wait(t, "the receipt of "+query, func() bool {
+		r = service.Ask(t, service.HTTP(t, cert, nil), http.MethodGet,
+			url+"/node/receipt?transaction_id="+query, nil, "")
+		return r.Status == http.StatusOK
+	})
+	return r.Body
+}
+
 // file writes a file, and returns its path.
 func file[T string | []byte](t testing.TB, name string, content T) string {
 	path := filepath.Join(t.TempDir(), name)

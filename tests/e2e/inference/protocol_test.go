@@ -248,7 +248,8 @@ func (w *world) records() {
 	r := got.Records[0]
 	fixture.Equal(w, string(r.Request), request)
 	fixture.Equal(w, r.Caller.ID, w.id("user0"))
-	fixture.Equal(w, r.ClaimsDigest, answer.Str("receipt", "leaf_components", "claims_digest"))
+	fixture.Equal(w, r.ClaimsDigest,
+		fmt.Sprintf("%x", sha256.Sum256([]byte(answer.Str("parameters", "claims")))))
 	fixture.Equal(w, answerOf(w, string(r.Answer)).Claims,
 		answer.Str("parameters", "claims"))
 	w.refused(w.ask("", "GET /v2/models/risk/records/"+tx, ""), 401, "credentials")
