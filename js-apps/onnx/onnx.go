@@ -1,9 +1,10 @@
 // Package onnx runs ONNX models with specified arithmetic: the same bits on every processor and
-// with any number of threads. It has no files, clock or network.
+// with any number of threads. It has no files or network.
 package onnx
 
 import (
 	"errors"
+	"time"
 
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
@@ -17,6 +18,9 @@ const (
 	MaxFileSize   = 1<<31 - 1 // protobuf ends there
 	DefaultMemory = 1 << 30
 )
+
+// LoadTime bounds a load, which computes the model's constants: a small file can ask for years.
+const LoadTime = 5 * time.Minute
 
 // Kinds of errors, for errors.Is. A run that is stopped returns the error of its context, and Load
 // passes on those of its reader.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"time"
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
@@ -28,9 +27,6 @@ const (
 	CodeTimeout = "ModelTimeout"
 	CodeMemory  = "ModelMemory"
 )
-
-// loadLimit bounds the load of a model, which computes its constants.
-const loadLimit = 5 * time.Minute
 
 func unavailable(code, format string, args ...any) error {
 	return frontend.Errorf(http.StatusServiceUnavailable, code, format, args...)
@@ -239,7 +235,7 @@ func (s *Store) fitIn(ctx context.Context, f *file) (*onnx.Model, error) {
 	case errors.Is(err, onnx.ErrLimit):
 		return nil, s.tooLarge()
 	case errors.Is(err, context.DeadlineExceeded):
-		return nil, unavailable(CodeTimeout, "The model did not load within %s.", loadLimit)
+		return nil, unavailable(CodeTimeout, "The model did not load within %s.", onnx.LoadTime)
 	case err != nil:
 		return nil, unavailable(CodeRefused, "This node cannot run the model: %v.", err)
 	case m.NeedsFastKernels() && !s.cfg.Fast:
@@ -267,7 +263,5 @@ func (s *Store) read(ctx context.Context, f *file, memory int64) (m *onnx.Model,
 			m, err = nil, errors.New("the executor failed while it loaded the file")
 		}
 	}()
-	ctx, cancel := context.WithTimeout(ctx, loadLimit)
-	defer cancel()
 	return onnx.Load(ctx, plain, f.Key.Size, onnx.Limits{Memory: memory})
 }
