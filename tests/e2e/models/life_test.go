@@ -193,7 +193,8 @@ func TestWrongFilesAndStrangersAreRefused(t *testing.T) {
 	}
 }
 
-// A service of the first release gets the new actions, and then a node of this version.
+// A service of the first release gets the new actions, and then two nodes of this version. Its old
+// node becomes a backup, which stores inferences and gives their receipts.
 func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
 		"./node/cmd/concordat"))(t)
@@ -216,19 +217,38 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 	var trust struct{ Actions []service.Action }
 	fixture.Decode(t, output(t, strings.Fields(draft)[1:]...), &trust)
 	s.Pass(trust.Actions...)
-	n := s.Replace(old)
-	service.Wait(t, "the new node is the primary", func() bool {
+	n, _ := s.Join(), s.Join()
+	service.Check(t, s.Pause(old))
+	service.Wait(t, "a new node is the primary", func() bool {
 		var network struct {
 			Primary string `json:"primary_id"`
 		}
 		s.Get(n, "/node/network", &network)
-		return network.Primary == n.ID
+		return network.Primary != "" && network.Primary != old.ID
 	})
-	s.Kill(old)
+	service.Check(t, s.Resume(old))
 	ends(t, 0, "is ready", as(s, "member0", n, "model", "upload", m.path)...)
 	m.answers(t, s.Client(n), "risk", 1)
 	list := fixture.Must(s.Client(n).Models(t.Context()))(t)
 	if !slices.ContainsFunc(list, func(v client.Model) bool { return v.Default && v.Ready }) {
 		t.Errorf("the models are %+v", list)
+	}
+	provesAnInference(t, s, n, old)
+}
+
+// provesAnInference asks the model risk at one node, and checks the receipts that another makes.
+func provesAnInference(t *testing.T, s *service.Service, asked, other *sandbox.Node) {
+	answer := service.Ask(t, s.HTTP(""), http.MethodPost, asked.URL+"/app/v2/models/risk/infer", nil,
+		`{"inputs":[{"name":"x","datatype":"INT64","shape":[1],"data":[3]}]}`).Must(http.StatusOK)
+	claims := fixture.Save(t, "claims.json", answer.Str("parameters", "claims"))
+	for _, format := range []string{"", "&format=cose"} {
+		var r *service.Reply
+		service.Wait(t, "the receipt", func() bool {
+			r = service.Ask(t, s.HTTP(""), http.MethodGet,
+				other.URL+"/node/receipt?transaction_id="+answer.TxID().String()+format, nil, "")
+			return r.Status == http.StatusOK
+		})
+		ends(t, 0, "a node computed it", "receipt", "verify", fixture.Save(t, "receipt", r.Body),
+			"--service-cert", s.File("service_cert.pem"), "--claims-file", claims)
 	}
 }
