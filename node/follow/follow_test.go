@@ -112,7 +112,8 @@ func TestResumingAcrossRecoveries(t *testing.T) {
 	if waited < 2 {
 		t.Errorf("it waited for members %d times", waited)
 	}
-	for _, n := range fixture.Must(chunkNames(filepath.Join(r.dir, "ledger")))(t) {
+	for _, n := range fixture.Must(someChunks(passFiles, oldestFirst,
+		func(chunk.Name) bool { return true }, filepath.Join(r.dir, "ledger")))(t) {
 		fixture.Equal(t, string(fixture.File(t, filepath.Join(f.Ledger(), n.String()))),
 			string(fixture.File(t, filepath.Join(r.dir, "ledger", n.String()))), n)
 	}

@@ -28,6 +28,8 @@ const (
 	firstRetry, longestRetry = 250 * time.Millisecond, time.Minute
 	// noteEvery is the least time between two writes of a webhook's cursor.
 	noteEvery = time.Second
+	// sendAhead is how many more transactions a webhook may be sent before its file is written again.
+	sendAhead = 1 << 12
 )
 
 // Hook is a webhook. Requests to it are signed as Standard Webhooks are.
@@ -101,18 +103,30 @@ func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats
 // after feed.After.
 func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
 	defer h.client.CloseIdleConnections()
-	p := &poster{Follower: f, hook: h, at: cursor{feed.After, feed.After}}
+	p := &poster{Follower: f, hook: h, at: place{cursor: cursor{feed.After, feed.After}}}
 	p.file = fmt.Sprintf("hook-%.16s", f.seal.line("hook", []byte(h.url.String())))
 	if _, err := f.seal.read(p.file, &p.at); errors.Is(err, errUnsealed) {
 		f.o.Log.Warn("a webhook gets its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
-	p.noted, p.doubted = p.at, f.view.Load().last()
+	// the head counts too, because the file may have been lost
+	p.noted, p.doubted = p.at, max(p.at.Limit, f.view.Load().last())
 	p.report = f.consumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
-	err := f.lines(ctx, p.at, feed.Filter,
+	err := f.lines(ctx, p.at.cursor, feed.Filter,
 		func(lines []byte, next cursor) error { return p.send(ctx, lines, next) })
+	if !p.unanswered {
+		p.at.Limit = p.doubted
+	}
 	return cmp.Or(p.note(), err)
+}
+
+// place is the content of a webhook's file.
+type place struct {
+	cursor
+	// Limit is how far the webhook may have had lines after the cursor. It is on the disk before
+	// they are sent. The copy cannot tell that, because a loss of power may cut it.
+	Limit ledger.Seqno
 }
 
 // poster has the state of Post.
@@ -121,23 +135,18 @@ type poster struct {
 	hook      *Hook
 	file      string
 	report    func(ledger.TxID, error)
-	at, noted cursor // noted is the one in the file
+	at, noted place // noted is the one in the file
 	notedAt   time.Time
 	// doubted is how far an earlier process may have sent lines without noting it.
-	doubted ledger.Seqno
-	passed  bool // the feed has passed the head that the follower started with
+	doubted    ledger.Seqno
+	unanswered bool // the last request
 }
 
 func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
 	// a request may outlast its answer, and the bytes are reused
 	lines = bytes.Clone(lines)
-	if !p.passed && next.Read.Seqno > p.doubted {
-		// a loss of power may have cut the copy, but what was sent had been committed before
-		p.doubted, p.passed = p.Progress().Target.Seqno, true
-	}
-	repeats := p.at.Read.Seqno < p.doubted
-	for wait := firstRetry; len(lines) > 0; wait, repeats = min(2*wait, longestRetry), true {
-		err := p.hook.post(ctx, lines, next.Sent, repeats)
+	for wait := firstRetry; len(lines) > 0; wait = min(2*wait, longestRetry) {
+		err := p.attempt(ctx, lines, next)
 		if err == nil {
 			break
 		}
@@ -148,7 +157,7 @@ func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
 			return ctx.Err()
 		}
 	}
-	p.at = next
+	p.at.cursor = next
 	var err error
 	if time.Since(p.notedAt) >= noteEvery {
 		err = p.note() // without it more lines are repeated after a restart
@@ -157,7 +166,20 @@ func (p *poster) send(ctx context.Context, lines []byte, next cursor) error {
 	return nil
 }
 
-// note seals the cursor.
+// attempt sends one request, after the file says that the webhook may have had it.
+func (p *poster) attempt(ctx context.Context, lines []byte, next cursor) error {
+	if to := max(p.at.Read.Seqno, next.Read.Seqno); to >= p.noted.Limit { // a loss leads back
+		p.at.Limit = max(to+sendAhead, p.doubted)
+		if err := p.note(); err != nil {
+			return err
+		}
+	}
+	err := p.hook.post(ctx, lines, next.Sent, p.unanswered || p.at.Read.Seqno < p.doubted)
+	p.unanswered = err != nil
+	return err
+}
+
+// note seals the place.
 func (p *poster) note() error {
 	if p.at == p.noted {
 		return nil

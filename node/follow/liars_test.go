@@ -74,24 +74,44 @@ func TestALaterRecoveryBringsALossBack(t *testing.T) {
 	r.copied(t, f)
 }
 
-// A follower that stopped within a recovery could not prove the members' votes afterwards.
+// A follower that stops within a recovery cannot check the members' votes again. It stops there if
+// the recovery is too long for one step.
 func TestANodeFailsWithinAProvenRecovery(t *testing.T) {
 	r := recorded(t, "recover_twice_log")
-	node, honest := r.node("fails"), r.node("honest")
-	honest.each = 1
-	o := r.options(t, node)
-	o.ServiceCert, o.Replay, o.MaxUnsigned = r.file(t, "service_cert_0.pem"), scripts(t), 1<<20
-	f := opened(t, o)
-	node.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
-		if f.Progress().Head.Seqno > 43 {
-			return nil, errors.New("gone")
+	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
+	for _, limit := range []int{1 << 20, 48 << 10} {
+		node, honest := r.node("fails").upTo(last+1), r.node("honest")
+		honest.each = 1
+		o := r.options(t, node)
+		o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+		fixture.Check(t, caughtUp(t, o).Close())
+		o.MaxUnsigned = limit
+		f := opened(t, o)
+		node.upTo(len(r.signs)).answer = func(ctx context.Context, from uint64) ([]byte, error) {
+			if f.Progress().Head.Seqno > 43 {
+				return nil, errors.New("gone")
+			}
+			return honest.Entries(ctx, from, 0)
 		}
-		return honest.Entries(ctx, from, 0)
+		fixture.Fails(t, f.CatchUp(t.Context()), "gone")
+		fixture.Equal(t, f.v.knows(f.Head().Service), limit == 1<<20, "it was one step")
+		fixture.Check(t, f.Close())
+		o.Sources = []Source{honest}
+		r.copied(t, caughtUp(t, o))
 	}
-	fixture.Fails(t, f.CatchUp(t.Context()), "gone")
-	fixture.Check(t, f.Close())
-	o.Sources = []Source{honest}
-	r.copied(t, caughtUp(t, o))
+}
+
+// The lost transactions are of three services. The ledger of the second one stays lost too.
+func TestALossOfSeveralServices(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
+	node, kept := r.node("node"), r.signs[last-2]
+	o := r.options(t, node)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+	f := caughtUp(t, o)
+	fixture.Check(t, f.lose(t.Context(), kept.Seqno+1))
+	fixture.Fails(t, f.CatchUp(t.Context()), "gave up")
+	fixture.Equal(t, f.Head().ID, kept)
 }
 
 func writing(table, key, value string) *ledger.Entry {

@@ -13,11 +13,9 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 
 	"concordat/ledger"
-	"concordat/ledger/chunk"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 	"concordat/node/backup"
@@ -41,7 +39,7 @@ type Memory struct {
 
 // MemoryIn returns the memory in a follower's folder.
 func MemoryIn(dir string) *Memory {
-	return &Memory{filepath.Join(dir, memoryFolder), memoryRoot, filepath.Join(dir, "ledger")}
+	return &Memory{filepath.Join(dir, memoryFolder), memoryRoot, filepath.Join(dir, ledgerFolder)}
 }
 
 // MemoryAt returns the memory that a person names: a follower's folder, or the file of a root.
@@ -144,21 +142,12 @@ func (m *Memory) AcceptsLoss(service string, from ledger.Seqno) bool {
 // errNoCopy: the memory is a root alone.
 var errNoCopy = errors.New("the follower's copy of the ledger is not here")
 
-// Walk reads the follower's copy, as it is at the first call.
+// Walk reads the follower's copy. It opens only a few files at a time.
 func (m *Memory) Walk() witness.Walk {
-	open := sync.OnceValues(func() (*chunk.Dir, error) {
-		if m.ledger == "" {
-			return nil, errNoCopy
-		}
-		return chunk.OpenDir(m.ledger)
-	})
-	return func(from ledger.Seqno, f func(*ledger.Entry) error) error {
-		files, err := open()
-		if err != nil {
-			return err
-		}
-		return files.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
+	if m.ledger == "" {
+		return func(ledger.Seqno, func(*ledger.Entry) error) error { return errNoCopy }
 	}
+	return shelves{dirs: []string{m.ledger}}.walk
 }
 
 // Edges returns the edges of the follower's copy.

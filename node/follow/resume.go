@@ -8,6 +8,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"time"
 
@@ -40,7 +41,7 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 	if err != nil {
 		return nil, err
 	}
-	v.store = &store{index: x, fs: f.o.FS, dir: f.Ledger()}
+	v.store = &store{index: x, fs: f.o.FS, dir: f.Ledger(), old: catalog{dir: f.Ledger()}}
 	v.stream, v.secrets = audit.NewStream(v.Point), &audit.Secrets{}
 	if err := v.open(ctx, sealed); err != nil {
 		return nil, errors.Join(err, v.store.close())
@@ -58,7 +59,7 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 	if err := os.MkdirAll(v.Ledger(), 0o755); err != nil {
 		return err
 	}
-	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true, from: v.last()}
+	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
 	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
 	var end *Fault
 	switch {
@@ -89,16 +90,16 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 // cutAfterHead opens the files at the head. end is the reason why their audit ended. Entries after
 // the head are set aside, unless they are only the unsigned rest of an interrupted write.
 func (v *verifier) cutAfterHead(end *Fault) error {
-	names, err := chunkNames(v.Ledger())
+	ended, err := someChunks(1, oldestFirst,
+		func(n chunk.Name) bool { return n.Last > v.last() }, v.Ledger())
 	if err != nil {
 		return err
 	}
-	d, err := chunk.DirOptions{FS: recent{v.o.FS, v.last()}}.Open(v.Ledger())
+	w, err := shelves{dirs: []string{v.Ledger()}}.at(v.last())
 	if err != nil {
 		return err
 	}
-	if end.Kind != Stalls && d.Last() > v.last() ||
-		slices.ContainsFunc(names, func(n chunk.Name) bool { return n.Last > v.last() }) {
+	if end.Kind != Stalls && w.Last() > v.last() || len(ended) > 0 {
 		to, err := setAside(v.o.Dir, v.last())
 		if err != nil {
 			return err
@@ -115,7 +116,7 @@ type Loss struct {
 	Kept        ledger.TxID // the last transaction before it
 	First, Last ledger.TxID
 	Mark        ledger.Digest // of First, whose id a recovered service may use again
-	Of          string        // the key id of the service that signed Last
+	Of          []string      // the key ids of the services that signed them
 }
 
 // markOf tells an entry from any other. A node can change the leaf of the newest signature.
@@ -144,13 +145,25 @@ func revived(losses []Loss, entries []ledger.Entry) *Loss {
 
 // signedAt reports whether the service at a point is one that signed the lost transactions.
 func (l *Loss) signedAt(at *audit.Point) bool {
-	return at.Began() <= l.First.Seqno || keyID(at.ServiceCert()) == l.Of
+	return at.Began() <= l.First.Seqno || slices.Contains(l.Of, keyID(at.ServiceCert()))
 }
 
 // has reports whether a transaction may be a lost one. The recovered service has later views,
 // unless there were elections in the lost stretch.
 func (l *Loss) has(id ledger.TxID) bool {
 	return l.First.Seqno <= id.Seqno && id.Seqno <= l.Last.Seqno && id.View <= l.Last.View
+}
+
+// signers returns the key ids of the services that signed from a seqno on.
+func (s *state) signers(from ledger.Seqno) []string {
+	ids := []string{keyID(s.Signed.Service)}
+	for i, service := range s.Services {
+		if i+1 == len(s.Services) || s.Services[i+1].Began > from {
+			ids = append(ids, service.KeyID)
+		}
+	}
+	slices.Sort(ids)
+	return slices.Compact(ids)
 }
 
 // lose sets the entries from a seqno on aside, and audits those before it again.
@@ -166,10 +179,11 @@ func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
 	}
 	loss := Loss{
 		Kept: kept.ID, First: first.ID, Last: old.Signed.ID,
-		Mark: markOf(&first.Entry), Of: keyID(old.Signed.Service),
+		Mark: markOf(&first.Entry), Of: old.signers(from),
 	}
 	s := state{Epoch: rand.Text()}
-	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses), func(l Loss) bool { return l == loss })
+	s.Losses = slices.DeleteFunc(slices.Clone(old.Losses),
+		func(l Loss) bool { return reflect.DeepEqual(l, loss) })
 	s.Losses = append(s.Losses, loss)
 	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
 		func(s service) bool { return s.Began >= from })
@@ -197,7 +211,8 @@ func (f *Follower) rewind(ctx context.Context, loss *Loss) error {
 	}
 	f.o.Log.Warn("the loss was accepted: the lost transactions are set aside",
 		"first", loss.First.String(), "last", loss.Last.String(), "to", to)
-	files, err := chunk.Continue(f.Ledger(), loss.Kept.Seqno, chunk.Options{FS: f.o.FS})
+	files, err := chunk.Continue(f.Ledger(), loss.Kept.Seqno,
+		chunk.Options{FS: since(f.o.FS, loss.Kept.Seqno-1)})
 	if err == nil {
 		err = files.Close()
 	}

@@ -16,8 +16,8 @@ import (
 
 const (
 	// wayShare is the least distance between two waypoints, as a share of Options.MaxUnsigned.
-	// recoveryShare is the same on the way through a recovery. That should be one step: a follower
-	// that stops within it has no trusted signature from which to check the votes again.
+	// recoveryShare is the same on the way through a recovery. That should be one step, so that
+	// consumers get all of a recovery or nothing of it.
 	wayShare, recoveryShare = 128, 4
 	// rowCost is about the memory of a row or a table, apart from its bytes.
 	rowCost = 64
@@ -36,6 +36,7 @@ type scout struct {
 	walked int   // bytes since the last waypoint
 	found  bool  // the way is proven
 	why    error // the newest signature is not trusted
+	goal   *goal // of an earlier scout, or of this one once it has found a way
 
 	// history is nil unless the scout began at a signature of the trusted service.
 	history  *history.Reader
@@ -55,7 +56,7 @@ type waypoint struct {
 }
 
 func (v *verifier) newScout() (*scout, error) {
-	s := &scout{from: v.last(), head: v.Signed, stream: audit.NewStream(v.Point)}
+	s := &scout{from: v.last(), head: v.Signed, stream: audit.NewStream(v.Point), goal: v.Goal}
 	s.cells = map[string]int{}
 	if v.Point == nil || v.vouched(v.Point) != nil {
 		return s, nil
@@ -73,6 +74,7 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 	if err != nil {
 		return fault(Lies, "%v", err)
 	}
+	before, walked := s.head, s.walked
 	for i := range len(step) - 1 {
 		if err := s.read(&step[i]); err != nil {
 			return err
@@ -85,8 +87,9 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 	if s.why != nil && at.Belongs(v.o.ServiceCert, true) == nil && !at.Recovers() {
 		s.why = fmt.Errorf("%w; --accept-node-signatures accepts that", s.why)
 	}
-	s.found = s.why == nil || s.voted && s.wrong == "" && !at.Recovers() &&
-		!v.knows(at.ServiceCert()) && at.Belongs(at.ServiceCert(), v.o.NodeSignatures) == nil
+	opened := s.voted && s.wrong == "" && !at.Recovers() && !v.knows(at.ServiceCert()) ||
+		s.goal != nil && *s.goal == goal{s.head.ID, s.head.Root}
+	s.found = s.why == nil || opened && at.Belongs(at.ServiceCert(), v.o.NodeSignatures) == nil
 	if s.lost = cmp.Or(s.lost, revived(v.Losses, step)); s.lost != nil && s.lost.signedAt(at) {
 		s.found, s.why = false, errLost
 	}
@@ -94,10 +97,24 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 	if s.history != nil {
 		share = recoveryShare
 	}
-	if (s.found || s.walked >= v.o.MaxUnsigned/share) && len(s.way) < maxWaypoints {
-		s.way, s.walked = append(s.way, waypoint{s.head.ID, s.head.Root, s.found}), 0
+	if walked > 0 && s.walked > v.o.MaxUnsigned/2 { // together they might not fit into memory
+		s.mark(before, false)
+		s.walked -= walked
+	}
+	if s.found || s.walked >= v.o.MaxUnsigned/share {
+		s.mark(s.head, s.found)
+		s.walked = 0
+	}
+	if s.found {
+		s.goal = &goal{s.head.ID, s.head.Root}
 	}
 	return nil
+}
+
+func (s *scout) mark(at *Signature, trusted bool) {
+	if len(s.way) < maxWaypoints {
+		s.way = append(s.way, waypoint{at.ID, at.Root, trusted})
+	}
 }
 
 // read notes what an entry means for a recovery.
@@ -179,6 +196,18 @@ func (s *scout) verdict() *Fault {
 		return fault(Undecided, "it has a recovery that members have not opened by vote; %s", name)
 	}
 	return fault(Foreign, "its ledger up to %v is %v", s.head.ID, s.why)
+}
+
+// target returns the seqno at which the next step must end, 0 if any signature will do.
+func (s *scout) target() ledger.Seqno {
+	switch {
+	case s == nil:
+	case s.found && len(s.way) > 0:
+		return s.way[0].id.Seqno
+	case !s.found && s.goal != nil && s.goal.ID.Seqno > s.head.ID.Seqno:
+		return s.head.ID.Seqno + 1 // each signature, so that the goal is not passed
+	}
+	return 0
 }
 
 // ahead returns the next waypoint, nil if there is none.

@@ -124,6 +124,15 @@ type state struct {
 	Evidence      []Evidence // of the trusted nodes
 	Discrepancies int
 	Losses        []Loss
+	// Goal is set while the follower is on a way that a scout proved. No trusted service may have
+	// signed the head then, so the next scout could not prove the way again.
+	Goal *goal `json:",omitempty"`
+}
+
+// goal is a signature whose service is to be followed. Its root covers the way to it.
+type goal struct {
+	ID   ledger.TxID
+	Root ledger.Digest
 }
 
 // service is one identity of the service. Each recovery makes a new one.

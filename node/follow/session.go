@@ -86,11 +86,7 @@ func stalls(claimed ledger.Seqno) *Fault {
 // steps uses the entries that wait, as far as signatures cover them.
 func (s *session) steps() error {
 	for {
-		var to ledger.Seqno
-		if way := s.from.scout.ahead(); way != nil && !s.scouting() {
-			to = way.id.Seqno
-		}
-		step := s.in.step(to)
+		step := s.in.step(s.from.scout.target())
 		if step == nil {
 			return nil
 		}
@@ -106,7 +102,7 @@ func (s *session) steps() error {
 
 func (s *session) keep(step []ledger.Entry) error {
 	scout := s.from.scout
-	err := s.take(step, scout.ahead())
+	err := s.take(step, scout)
 	if errors.Is(err, errStranger) {
 		if scout != nil {
 			return fault(Lies, "it sent other entries up to %v than before", step[len(step)-1].ID())

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
 	"strings"
 
 	"concordat/ledger"
@@ -27,19 +28,25 @@ func (f *Follower) Print(ctx context.Context, to io.Writer, feed Feed) error {
 }
 
 // Append writes a feed to a file until the context or the follower ends. If the file has lines, the
-// feed continues after the last whole one, and not after feed.After.
+// feed continues after the last whole one, and not after feed.After. Each write is durable before
+// it counts, so a loss of power can tear only the last one.
 func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err error) {
-	file, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
+	if err != nil {
+		return err
+	}
+	defer lock.Close()
+	if !outputs.Lock(lock) {
+		return fmt.Errorf("another follower writes to %s: give this one a file of its own", name)
+	}
+	file, err := f.o.FS.OpenWrite(name)
 	if err != nil {
 		return err
 	}
 	defer func() { err = errors.Join(err, file.Close()) }()
-	if !outputs.Lock(file) {
-		return fmt.Errorf("another follower writes to %s: give this one a file of its own", name)
-	}
-	size, last, err := lastLine(file)
+	size, last, err := mend(file)
 	if err == nil {
-		err = file.Truncate(size)
+		err = f.o.FS.SyncDir(filepath.Dir(name))
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
@@ -47,27 +54,68 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 	at := cmp.Or(last, feed.After)
 	report := f.consumer(name, at)
 	return f.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
-		for {
-			_, err := file.WriteAt(lines, size)
-			if err == nil {
-				at, size = next.Read, size+int64(len(lines))
-			}
-			if report(at, err); !chunk.NoRoom(err) || !pause(ctx, fullPause) {
-				return err
-			}
+		_, err := file.WriteAt(lines, size)
+		for chunk.NoRoom(err) && ctx.Err() == nil {
+			report(at, err)
+			pause(ctx, fullPause)
+			_, err = file.WriteAt(lines, size)
 		}
+		if err == nil && len(lines) > 0 {
+			err = file.Sync()
+		}
+		if err == nil {
+			at, size = next.Read, size+int64(len(lines))
+		}
+		report(at, err)
+		return err
 	})
 }
+
+// mend cuts a feed after its last good line, durably. It returns the size, and the id in that line.
+func mend(file chunk.File) (size int64, id ledger.TxID, err error) {
+	end, err := firstHole(file)
+	if err == nil {
+		size, id, err = lastLine(file, end)
+	}
+	if err == nil {
+		err = file.Truncate(size)
+	}
+	if err == nil {
+		err = file.Sync()
+	}
+	return size, id, err
+}
+
+// firstHole returns where the disk lacks a part of the last write, or else the size of the file.
+// Such a part reads as NUL, which no line has. A write has less than linesBytes before its last line.
+func firstHole(file chunk.File) (int64, error) {
+	end, err := file.Size()
+	if err != nil {
+		return 0, err
+	}
+	at, err := lineBefore(file, end-1)
+	block := make([]byte, blockBytes)
+	for at = max(at-linesBytes, 0); at < end && err == nil; at += blockBytes {
+		b := block[:min(end-at, blockBytes)]
+		_, err = file.ReadAt(b, at)
+		if i := int64(bytes.IndexByte(b, 0)); i >= 0 && err == nil {
+			if at+i == 0 {
+				return 0, errNoFeed // nothing shows that it ever was one
+			}
+			return at + i, nil
+		}
+	}
+	return end, err
+}
+
+// blockBytes is the size of one read of a feed.
+const blockBytes = 64 << 10
 
 // errNoFeed: a file has other content, which must not be cut.
 var errNoFeed = errors.New("it is not the file of a feed: name another one")
 
-// lastLine returns the size of the whole lines of a feed, and the id in the last one.
-func lastLine(file *os.File) (size int64, id ledger.TxID, err error) {
-	end, err := file.Seek(0, io.SeekEnd)
-	if err != nil {
-		return 0, id, err
-	}
+// lastLine returns the size of the whole lines before an offset, and the id in the last one.
+func lastLine(file chunk.File, end int64) (size int64, id ledger.TxID, err error) {
 	if size, err = lineBefore(file, end); err != nil {
 		return 0, id, err
 	}
@@ -93,8 +141,8 @@ func lastLine(file *os.File) (size int64, id ledger.TxID, err error) {
 }
 
 // lineBefore returns the offset after the last line end before an offset, 0 if there is none.
-func lineBefore(file *os.File, end int64) (int64, error) {
-	block := make([]byte, 64<<10)
+func lineBefore(file chunk.File, end int64) (int64, error) {
+	block := make([]byte, blockBytes)
 	for end > 0 {
 		b := block[:min(end, int64(len(block)))]
 		end -= int64(len(b))

@@ -5,8 +5,6 @@ import (
 	"crypto/x509"
 	"errors"
 	"fmt"
-	"math"
-	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -125,18 +123,16 @@ type Folder struct {
 	// Uncommitted also reads the files that are not committed. A running service may still take
 	// back what is signed there.
 	Uncommitted bool
-	from        ledger.Seqno // the files before it are not needed
 
 	mu struct {
 		sync.Mutex
-		dir    *chunk.Dir
-		names  []chunk.Name // of its files
+		window *window // that was read last
 		listed time.Time
 	}
 }
 
 const (
-	// listPause is the least time between two listings of a Folder.
+	// listPause is the least time between two looks for new files of a Folder.
 	listPause = 500 * time.Millisecond
 	// folderBytes is the size of an answer of a Folder.
 	folderBytes = 1 << 20
@@ -144,51 +140,42 @@ const (
 
 func (f *Folder) String() string { return strings.Join(f.Dirs, ",") }
 
-// list returns the files. It reads the folders again unless they were known to have a seqno.
-func (f *Folder) list(seqno ledger.Seqno) (*chunk.Dir, error) {
+func (f *Folder) shelves() shelves { return shelves{f.Dirs, !f.Uncommitted} }
+
+// at returns files from a seqno on. It reads the folders again unless they were known to have it,
+// or did not have it a moment ago.
+func (f *Folder) at(seqno ledger.Seqno) (*window, error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if d := f.mu.dir; d != nil && (seqno <= d.Last() || time.Since(f.mu.listed) < listPause) {
-		return d, nil
+	if w := f.mu.window; w != nil && seqno >= w.from &&
+		(seqno <= w.Last() || !w.more && time.Since(f.mu.listed) < listPause) {
+		return w, nil
 	}
-	var names []chunk.Name
-	for _, dir := range f.Dirs {
-		more, err := chunkNames(dir)
-		if err != nil {
-			return nil, err
-		}
-		names = append(names, more...)
+	w, err := f.shelves().at(seqno)
+	if err == nil {
+		f.mu.window, f.mu.listed = w, time.Now()
 	}
-	if f.mu.dir == nil || f.Uncommitted || !slices.Equal(names, f.mu.names) {
-		o := chunk.DirOptions{FS: recent{chunk.OS, f.from}, CommittedOnly: !f.Uncommitted}
-		d, err := o.Open(f.Dirs...)
-		if err != nil {
-			return nil, err
-		}
-		f.mu.dir, f.mu.names = d, names
-	}
-	f.mu.listed = time.Now()
-	return f.mu.dir, nil
+	return w, err
 }
 
 // failed makes the next call list the files again, because they may have been renamed or mended.
 func (f *Folder) failed(err error) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.dir = nil
+	f.mu.window = nil
 	return err
 }
 
 // Claim implements Source.
 func (f *Folder) Claim(context.Context) (Claim, error) {
-	d, err := f.list(math.MaxUint64)
+	d, err := f.shelves().end()
 	if err != nil {
 		return Claim{}, err
 	}
 	for seqno := d.Last(); seqno >= max(d.First(), 1); seqno-- {
 		e, err := d.Parse(seqno)
 		if err != nil {
-			return Claim{}, f.failed(err)
+			return Claim{}, err
 		}
 		if receipt.IsSignature(e.Public.Writes) {
 			return Claim{Commit: e.ID()}, nil
@@ -202,16 +189,14 @@ var errEnough = errors.New("enough")
 
 // Entries implements Source.
 func (f *Folder) Entries(ctx context.Context, from ledger.Seqno, _ int) (run []byte, err error) {
-	d, err := f.list(from)
-	switch {
-	case err != nil:
-		return nil, err
-	case from < d.First():
-		return nil, f.failed(fmt.Errorf("it begins with entry %d, not %d: also name a node or a folder that has the older ones", d.First(), from))
-	case from > d.Last() && len(d.Damaged()) > 0:
-		return nil, f.failed(d.Damaged()[0])
+	w, err := f.at(from)
+	if err == nil {
+		err = w.lacks(from)
 	}
-	err = reader.Folder(d, from)(ctx, func(it chunk.Item) error {
+	if err != nil {
+		return nil, f.failed(err)
+	}
+	err = reader.Folder(w.Dir, from)(ctx, func(it chunk.Item) error {
 		if run = append(run, it.Raw...); len(run) >= folderBytes {
 			return errEnough
 		}

@@ -2,16 +2,12 @@ package follow
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path"
 	"path/filepath"
-	"slices"
-	"sync"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -27,30 +23,7 @@ type store struct {
 	last []byte
 	fs   chunk.FS
 	dir  string
-
-	// mu guards ends, the last seqnos of the completed files. These eight bytes for each file are
-	// all the memory that grows with the ledger.
-	mu   sync.Mutex
-	ends []ledger.Seqno
-}
-
-// recent is a file system that does not list the committed ledger files before a seqno. Reading all
-// of them would take time and memory that grow with the ledger.
-type recent struct {
-	chunk.FS
-	from ledger.Seqno
-}
-
-func (r recent) hides(n chunk.Name) bool { return n.Committed && !n.Recovery && n.Last < r.from }
-
-// List implements chunk.Source.
-func (r recent) List(dir string) (list []string, err error) {
-	err = eachChunk(dir, func(n chunk.Name) {
-		if !r.hides(n) {
-			list = append(list, n.String())
-		}
-	})
-	return list, err
+	old  catalog // the files that the writer has forgotten
 }
 
 // take opens the ledger files to continue after a head, which may be nil.
@@ -59,7 +32,7 @@ func (s *store) take(head *Signature) error {
 	if head != nil {
 		last = head.ID.Seqno
 	}
-	fs := recent{s.fs, max(last, 1) - 1}
+	fs := since(s.fs, max(last, 1)-1)
 	has, err := s.survey(fs)
 	if err == nil && has+1 < last {
 		err = fmt.Errorf("%w: this follower verified up to %v, but %s ends with entry %d",
@@ -83,20 +56,15 @@ func (s *store) take(head *Signature) error {
 	return err
 }
 
-// survey notes the files that are not recent, and returns the last seqno of all files.
-func (s *store) survey(fs recent) (has ledger.Seqno, err error) {
-	names, err := chunkNames(s.dir)
+// survey returns the last seqno of the files, and an error if one before a stretch is missing.
+func (s *store) survey(fs stretch) (ledger.Seqno, error) {
+	has, err := unbroken(s.dir, fs)
 	if err != nil {
 		return 0, err
 	}
 	d, err := chunk.DirOptions{FS: fs}.Open(s.dir)
 	if err != nil {
 		return 0, err
-	}
-	for _, n := range names {
-		if fs.hides(n) && n.First == has+1 {
-			s.ends, has = append(s.ends, n.Last), n.Last
-		}
 	}
 	if d.First() > has+1 {
 		return 0, fmt.Errorf("%w: %s lacks the file with entry %d", chunk.ErrGap, s.dir, has+1)
@@ -127,26 +95,16 @@ func (s *store) append(entries []ledger.Entry) error {
 	}
 	s.last = append(s.last[:0], head.Raw...)
 	err := s.files.Commit(head.Seqno - 1)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for _, n := range s.files.Forget() {
-		s.ends = append(s.ends, n.Last)
-	}
+	s.old.add(s.files.Forget())
 	return err
 }
 
 // readOld reads entries from a file that the writer does not know.
 func (s *store) readOld(first, last ledger.Seqno, limit int) ([]byte, ledger.Seqno, error) {
-	s.mu.Lock()
-	name := chunk.Name{First: 1, Committed: true}
-	i, _ := slices.BinarySearch(s.ends, first)
-	if i > 0 {
-		name.First = s.ends[i-1] + 1
+	name, err := s.old.find(first)
+	if err != nil {
+		return nil, 0, err
 	}
-	if i < len(s.ends) {
-		name.Last = s.ends[i]
-	}
-	s.mu.Unlock()
 	return chunk.ReadRunOf(s.fs, s.dir, name, first, last, limit)
 }
 
@@ -184,11 +142,6 @@ func (s *store) close() (err error) {
 // returns where it is now. A file that also has earlier entries is copied, and stays as an open
 // one for chunk.Continue to cut. After an interruption the files still have no gap.
 func setAside(dir string, last ledger.Seqno) (string, error) {
-	files := filepath.Join(dir, ledgerFolder)
-	names, err := chunkNames(files)
-	if err != nil {
-		return "", err
-	}
 	if err := os.MkdirAll(filepath.Join(dir, asideFolder), 0o755); err != nil {
 		return "", err
 	}
@@ -196,52 +149,29 @@ func setAside(dir string, last ledger.Seqno) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	for _, n := range slices.Backward(names) {
-		from := filepath.Join(files, n.String())
-		if n.First > last {
-			err = os.Rename(from, filepath.Join(to, n.String()))
-		} else if n.Last == 0 || n.Last > last {
-			name := path.Join(asideFolder, filepath.Base(to), n.String())
-			if err = backup.Dir(dir).Put(context.Background(), name, from); err == nil {
-				err = os.Rename(from, filepath.Join(files, chunk.Name{First: n.First}.String()))
-			}
+	files := filepath.Join(dir, ledgerFolder)
+	for more := true; more; {
+		names, err := someChunks(passFiles, newestFirst,
+			func(n chunk.Name) bool { return n.Last == 0 || n.Last > last }, files)
+		for i := 0; i < len(names) && err == nil; i++ {
+			err = moveAside(dir, to, names[i], last)
 		}
 		if err != nil {
 			return "", err
 		}
+		more = len(names) == passFiles && names[passFiles-1].First > last
 	}
 	return to, errors.Join(chunk.OS.SyncDir(to), chunk.OS.SyncDir(files))
 }
 
-// chunkNames returns the names of the ledger files in a folder, in order.
-func chunkNames(dir string) (names []chunk.Name, err error) {
-	err = eachChunk(dir, func(n chunk.Name) {
-		if !n.Ignored {
-			names = append(names, n)
-		}
-	})
-	slices.SortFunc(names, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
-	return names, err
-}
-
-// eachChunk calls f for each ledger file of a folder, which may have millions.
-func eachChunk(dir string, f func(chunk.Name)) error {
-	d, err := os.Open(dir)
-	if err != nil {
+func moveAside(dir, to string, n chunk.Name, last ledger.Seqno) error {
+	from := filepath.Join(dir, ledgerFolder, n.String())
+	if n.First > last {
+		return os.Rename(from, filepath.Join(to, n.String()))
+	}
+	name := path.Join(asideFolder, filepath.Base(to), n.String())
+	if err := backup.Dir(dir).Put(context.Background(), name, from); err != nil {
 		return err
 	}
-	defer d.Close()
-	for err == nil {
-		var list []string
-		list, err = d.Readdirnames(1 << 10)
-		for _, s := range list {
-			if n, ok := chunk.ParseName(s); ok {
-				f(n)
-			}
-		}
-	}
-	if errors.Is(err, io.EOF) {
-		return nil
-	}
-	return err
+	return os.Rename(from, filepath.Join(dir, ledgerFolder, chunk.Name{First: n.First}.String()))
 }

@@ -90,14 +90,15 @@ func (v *verifier) vouched(at *audit.Point) (err error) {
 // errStranger: the entries are in order, but no trusted service signed them, or they were given up.
 var errStranger = errors.New("another service signed")
 
-// take audits a step and keeps it. way, unless nil, is what a scout found at its end.
-func (v *verifier) take(step []ledger.Entry, way *waypoint) error {
+// take audits a step and keeps it. A scout, unless nil, has found a way through it.
+func (v *verifier) take(step []ledger.Entry, s *scout) error {
 	at, err := v.stream.Next(step)
 	if err != nil {
 		return fault(Lies, "%v", err)
 	}
 	head := signatureIn(&step[len(step)-1])
 	head.Entry, head.Service = bytes.Clone(head.Entry), at.ServiceCert()
+	way := s.ahead()
 	scouted := way != nil && way.id == head.ID && way.root == head.Root
 	trusted := v.vouched(at) == nil && revived(v.Losses, step) == nil || scouted && way.trusted
 	if !trusted && !scouted {
@@ -110,6 +111,12 @@ func (v *verifier) take(step []ledger.Entry, way *waypoint) error {
 	}
 	if trusted {
 		v.trust(at)
+	}
+	if scouted {
+		v.Goal = s.goal
+	}
+	if v.Goal != nil && v.Goal.ID.Seqno <= head.ID.Seqno {
+		v.Goal = nil
 	}
 	v.Signed, v.Point, v.secrets, v.torn = head, at, v.secrets.At(at, v.o.RecoveryKeys), false
 	if v.store.files == nil {

@@ -1,0 +1,143 @@
+package follow
+
+import (
+	"context"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+)
+
+// cached is a file system that counts the writes to one file which are not durable.
+type cached struct {
+	chunk.FS
+	name          string
+	writes, dirty int
+	most          int // of dirty
+}
+
+func (c *cached) OpenWrite(name string) (chunk.File, error) {
+	file, err := c.FS.OpenWrite(name)
+	if name == c.name {
+		file = cachedFile{file, c}
+	}
+	return file, err
+}
+
+type cachedFile struct {
+	chunk.File
+	of *cached
+}
+
+func (f cachedFile) WriteAt(b []byte, at int64) (int, error) {
+	f.of.writes, f.of.dirty = f.of.writes+1, f.of.dirty+1
+	f.of.most = max(f.of.most, f.of.dirty)
+	return f.File.WriteAt(b, at)
+}
+
+func (f cachedFile) Sync() error {
+	f.of.dirty = 0
+	return nil
+}
+
+func TestEachWriteToAFeedIsDurableBeforeTheNext(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		node := r.node("node").upTo(1)
+		o := r.options(t, node)
+		fs := &cached{FS: o.FS, name: filepath.Join(t.TempDir(), "feed")}
+		o.FS = fs
+		f := opened(t, o)
+		running(t, f.Run)
+		running(t, func(ctx context.Context) error { return f.Append(ctx, fs.name, Feed{}) })
+		for i, id := range r.signs {
+			node.upTo(i + 1)
+			reaches(t, f, id, time.Minute)
+			synctest.Wait()
+			fixture.Equal(t, f.Progress().Consumers[0].At, id)
+			fixture.Equal(t, [...]int{fs.writes, fs.dirty, fs.most}, [...]int{i + 1, 0, 1})
+		}
+	})
+}
+
+// A disk may have later blocks of the last write, and lack earlier ones.
+func TestAFeedWithAHoleIsMended(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	f := caughtUp(t, r.options(t, r.node("node")))
+	whole, name := printed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
+	const block = 4096
+	for _, back := range []int{block, block + 1, 2 * block, 5 * block} {
+		at := len(whole) - back
+		fixture.Write(t, name, whole[:at]+strings.Repeat("\x00", block)+whole[at+block:])
+		fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+		fixture.Equal(t, string(fixture.File(t, name)) == whole, true, back)
+	}
+	const other = "\x00\x00 a picture"
+	fixture.Write(t, name, other)
+	fixture.Fails(t, f.Append(t.Context(), name, Feed{}), errNoFeed)
+	fixture.Equal(t, string(fixture.File(t, name)), other)
+}
+
+// trip lets a test look at each request to a webhook.
+type trip func(*http.Request) (*http.Response, error)
+
+func (f trip) RoundTrip(r *http.Request) (*http.Response, error) { return f(r) }
+
+// The power fails during a request and takes the copy. The node that answers next is behind.
+func TestRepeatsAreMarkedAfterALossOfPower(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		node, h, after := r.node("node"), &receiver{t: t}, t.TempDir()
+		o, hook := r.options(t, node), h.hook("https://hook.example")
+		fixture.Check(t, os.Mkdir(filepath.Join(after, ownFolder), 0o755))
+		hook.client.Transport = trip(func(req *http.Request) (*http.Response, error) {
+			for _, name := range fixture.Must(filepath.Glob(o.Dir + "/follow/hook-*"))(t) {
+				fixture.Write(t, filepath.Join(after, ownFolder, filepath.Base(name)),
+					fixture.File(t, name))
+			}
+			return h.RoundTrip(req)
+		})
+		fixture.Check(t, caughtUp(t, o).Post(t.Context(), hook, Feed{}))
+		o.Dir = after
+		node.upTo(1)
+		f := opened(t, o)
+		running(t, f.Run)
+		running(t, func(ctx context.Context) error {
+			return f.Post(ctx, h.hook("https://hook.example"), Feed{})
+		})
+		for i, id := range r.signs {
+			node.upTo(i + 1)
+			reaches(t, f, id, time.Minute)
+			synctest.Wait()
+		}
+		_, requests := h.set(false, false)
+		fixture.Equal(t, requests, 1+len(r.signs))
+	})
+}
+
+func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	node, h := r.node("node"), &receiver{t: t}
+	o, hook := r.options(t, node), h.hook("https://hook.example")
+	hook.client.Transport = trip(func(req *http.Request) (*http.Response, error) {
+		fixture.Equal(t, req.Header.Get("x-concordat-repeats"), "")
+		return h.RoundTrip(req)
+	})
+	for i := range r.signs {
+		synctest.Test(t, func(t *testing.T) {
+			node.upTo(i + 1)
+			f := opened(t, o)
+			running(t, func(ctx context.Context) error { return f.Post(ctx, hook, Feed{}) })
+			synctest.Wait()
+			fixture.Check(t, f.CatchUp(t.Context()))
+			synctest.Wait()
+		})
+	}
+	fixture.Equal(t, h.got, r.wholeFeed(t))
+}
