@@ -3,8 +3,10 @@ package witness
 import (
 	"errors"
 	"fmt"
+	"sort"
 
 	"concordat/ledger"
+	"concordat/ledger/cose"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 )
@@ -129,4 +131,46 @@ func (h *Heir) parts(theirs *merkle.Frontier, own merkle.Edges) (from ledger.Seq
 	b, errTheirs := h.edge(differs, h.edges)
 	return differs, errOwn == nil && errTheirs == nil && *a.Before() == *b.Before() &&
 		a.Leaf != b.Leaf
+}
+
+// Earlier returns the services before that of the root which signed its ledger from a seqno on, the
+// newest first. It names only those that own, the entries of that ledger, prove.
+func (r *Root) Earlier(from ledger.Seqno, own Walk) (list []Reign) {
+	for last := (Reign{r.Service, r.ID.Seqno}); len(list) < maxEarlier && from < last.To; {
+		before := sort.Search(int(last.To-from), func(i int) bool {
+			_, service := signatureFrom(own, from+uint64(i))
+			return service == last.Of
+		})
+		if before == 0 {
+			break
+		}
+		e, service := signatureFrom(own, from+uint64(before)-1)
+		if service == "" {
+			break
+		}
+		b, err := EdgesOf(own).Branch(e.Seqno, r.ID.Seqno)
+		if err != nil || !r.covers(b, e.Seqno) || b.Leaf != e.Leaf() {
+			break
+		}
+		last = Reign{service, e.Seqno}
+		list = append(list, last)
+	}
+	return list
+}
+
+// signatureFrom returns the first signature from a seqno on, and the id of the service that it
+// names. The id is "" if there is none, or if it cannot be read.
+func signatureFrom(walk Walk, from ledger.Seqno) (found *ledger.Entry, service string) {
+	_ = walk(from, func(e *ledger.Entry) error {
+		if !receipt.IsSignature(e.Public.Writes) {
+			return nil
+		}
+		if c, err := receipt.ParseCovering(e.Public.Writes); err == nil {
+			if s, err := cose.ParseRoot(c.COSE); err == nil {
+				found, service = e, s.Kid
+			}
+		}
+		return errFound
+	})
+	return found, service
 }

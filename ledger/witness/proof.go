@@ -1,6 +1,7 @@
 package witness
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -188,6 +189,7 @@ func (p *Proof) loss(t *Trust) *Loss {
 // after reports whether a root is of the service that went on after a loss, or of a later one that
 // the same member followed.
 func (r *Root) after(l *Loss) bool {
-	return r.Service == l.Service || r.Service != l.Of && r.Member == l.Member &&
-		slices.ContainsFunc(r.Losses(), func(own *Loss) bool { return own.Terms == l.Terms })
+	same := func(own *Loss) bool { return bytes.Equal(own.Terms.Marshal(), l.Terms.Marshal()) }
+	return r.Service == l.Service || !slices.Contains(l.Services(), r.Service) &&
+		r.Member == l.Member && slices.ContainsFunc(r.Losses(), same)
 }

@@ -5,6 +5,7 @@ import (
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/json"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
@@ -83,11 +84,31 @@ func ParseStatement(payload []byte) (s Statement, id ledger.TxID, err error) {
 // Terms say which loss a member accepts: service Service goes on without the transactions of
 // service Of from seqno From on. The member had seen them up to To.
 type Terms struct {
-	At      uint64       `json:"at"` // seconds since the epoch, by the member's clock
+	At uint64 `json:"at"` // seconds since the epoch, by the member's clock
+	// Earlier are the services before Of that signed lost transactions too, the newest first.
+	Earlier []Reign      `json:"earlier,omitempty"`
 	From    ledger.Seqno `json:"from"`
 	Of      string       `json:"of"`
 	Service string       `json:"service"`
 	To      ledger.Seqno `json:"to"`
+}
+
+// Reign is a service, and the last transaction that it signed before it was recovered.
+type Reign struct {
+	Of string       `json:"of"`
+	To ledger.Seqno `json:"to"`
+}
+
+// maxEarlier bounds Terms.Earlier, so that they fit into a member's message.
+const maxEarlier = 4
+
+// Services returns the ids of the services whose transactions are lost.
+func (t Terms) Services() []string {
+	ids := []string{t.Of}
+	for _, r := range t.Earlier {
+		ids = append(ids, r.Of)
+	}
+	return ids
 }
 
 // Marshal returns the payload of the member's message.
@@ -111,7 +132,8 @@ type lossFile struct {
 
 // NewLoss returns a loss. Without a seal it counts only for the organisation that keeps it.
 func NewLoss(t Terms, s *Seal) (l *Loss, err error) {
-	if t.From == 0 || t.From > t.To || t.Of == "" || t.Of == t.Service {
+	if t.From == 0 || t.From > t.To || t.Of == "" || len(t.Earlier) > maxEarlier ||
+		slices.Contains(t.Services(), t.Service) {
 		return nil, invalid("the loss names no transactions, or no other service")
 	}
 	l = &Loss{Terms: t, seal: s}
@@ -149,6 +171,7 @@ const clocksDiffer = 600
 // drops reports whether a root is among what was lost. Others may have seen a little more than the
 // member who accepted. But a root that was signed later is of a service that still lives.
 func (l *Loss) drops(r *Root) bool {
-	return r.Service == l.Of && r.ID.Seqno >= l.From &&
-		(r.ID.Seqno <= l.To || r.SignedAt <= l.At || r.SignedAt-l.At <= clocksDiffer)
+	within := func(e Reign) bool { return r.Service == e.Of && r.ID.Seqno <= e.To }
+	return r.ID.Seqno >= l.From && (slices.ContainsFunc(l.Earlier, within) || r.Service == l.Of &&
+		(r.ID.Seqno <= l.To || r.SignedAt <= l.At || r.SignedAt-l.At <= clocksDiffer))
 }

@@ -240,12 +240,42 @@ func FuzzParse(f *testing.F) {
 			fixture.Equal(t, got.Judge(&witness.Trust{}).Finding, witness.Stranger)
 		}
 		if l, err := witness.ParseLoss(text); err == nil {
-			fixture.Equal(t, fixture.Must(witness.ParseLoss(l.Marshal()))(t).Terms, l.Terms)
+			fixture.Equal(t, string(fixture.Must(witness.ParseLoss(l.Marshal()))(t).Terms.Marshal()),
+				string(l.Terms.Marshal()))
 		}
 		if s, _, err := witness.ParseStatement(text); err == nil {
 			fixture.Equal(t, string(s.Marshal()), string(text))
 		}
 	})
+}
+
+// A recovery goes back before earlier recoveries. A member who has seen only one of the older
+// services does not take it for a fork.
+func TestALossOfSeveralServices(t *testing.T) {
+	bob, common := newMember(t), found(t).write(2)
+	line := []*service{common.copy().write(2)}
+	for range 5 {
+		line = append(line, line[len(line)-1].recovered().write(2))
+	}
+	newest, next, from := line[5], common.recovered().write(60), common.last()+1
+	loss := bob.accepts(witness.Terms{
+		At: 1 << 40, From: from, Of: newest.key.ID(), Service: next.key.ID(), To: newest.last(),
+		Earlier: newest.signed().Earlier(from, newest.walk),
+	})
+	judge := func(s *service) witness.Finding {
+		p := fixture.Must(bob.sees(next.committed(), loss).Compare(s.committed(), next.edges()))(t)
+		return p.Judge(&witness.Trust{Services: []string{s.key.ID()}, Members: []string{bob.id}}).Finding
+	}
+	for i, s := range line[1:] {
+		fixture.Equal(t, judge(s), witness.Lost, i)
+	}
+	fixture.Equal(t, judge(line[0]), witness.Fork, "more than a loss can name")
+	fixture.Equal(t, judge(line[3].copy().write(1)), witness.Fork, "it went on after its recovery")
+	fixture.Equal(t, len(line[1].signed().Earlier(from, line[1].walk)), 1)
+	fixture.Equal(t, len(line[1].signed().Earlier(line[0].last()+1, line[1].walk)), 0)
+	forged := line[1].copy()
+	copy(forged.entries, found(t).write(2).write(2).entries)
+	fixture.Equal(t, len(line[1].signed().Earlier(from, forged.walk)), 0, "an altered copy")
 }
 
 // Anybody can add losses to a root. One that fills its file so would make a proof that is too long

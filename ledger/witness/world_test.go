@@ -106,14 +106,14 @@ func (s *service) write(count int) *service {
 
 func (s *service) last() ledger.Seqno { return uint64(len(s.entries)) }
 
-func (s *service) edges() merkle.Edges {
-	return witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) (err error) {
-		for i := from; err == nil && i <= s.last(); i++ {
-			err = f(s.entries[i-1])
-		}
-		return err
-	})
+func (s *service) walk(from ledger.Seqno, f func(*ledger.Entry) error) (err error) {
+	for i := from; err == nil && i <= s.last(); i++ {
+		err = f(s.entries[i-1])
+	}
+	return err
 }
+
+func (s *service) edges() merkle.Edges { return witness.EdgesOf(s.walk) }
 
 func nothing(uint64) (*merkle.Branch, error) { return nil, errors.New("no ledger") }
 

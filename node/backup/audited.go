@@ -47,8 +47,14 @@ func beginsAt(d *chunk.Dir, first ledger.Seqno) bool {
 	return lost
 }
 
-// refusal returns why an audit failed, in a few words.
+// refusal returns the error for a chunk whose audit failed.
 func refusal(r *audit.Report) error {
+	return fmt.Errorf("%w: it does not continue the chunks before it, and was not copied: %s",
+		ErrRefused, findings(r))
+}
+
+// findings returns why an audit failed, in a few words.
+func findings(r *audit.Report) string {
 	var text []string
 	more := r.Dropped
 	for _, f := range r.Findings {
@@ -66,7 +72,7 @@ func refusal(r *audit.Report) error {
 	if len(text) == 0 {
 		text = append(text, "it does not end with a signature")
 	}
-	return fmt.Errorf("%w: it does not continue the chunks before it, and was not copied: %s", ErrRefused, strings.Join(text, "; "))
+	return strings.Join(text, "; ")
 }
 
 // trust names the service whose ledger a backup must be.

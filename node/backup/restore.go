@@ -46,6 +46,29 @@ func (c *Check) Verify(ctx context.Context) (*Verdict, error) {
 	return c.all(ctx, nil)
 }
 
+// VerifyLedger audits a folder of ledger files that has no backup.json, and whose last file may
+// still grow. The verdict has the last signature, and the root that it signed. From is not used.
+func (c *Check) VerifyLedger(dir string) (*Verdict, error) {
+	r, err := audit.Verify([]string{dir}, audit.Options{
+		ServiceCert: c.ServiceCert, NodeSignatures: c.NodeSignatures, AtLeast: c.AtLeast,
+	})
+	switch {
+	case err != nil:
+		return nil, err
+	case !r.OK() || r.LastSigned.IsZero():
+		return nil, fmt.Errorf("%w: %s", ErrRefused, findings(r))
+	}
+	v := &Verdict{
+		Last: r.LastSigned, Root: r.SignedRoot, Chunks: len(r.Files), Entries: r.LastSigned.Seqno,
+	}
+	for _, f := range r.Files {
+		if info, err := os.Stat(f.Path); err == nil { // else it was completed meanwhile
+			v.Bytes += info.Size()
+		}
+	}
+	return v, nil
+}
+
 // Restore verifies a backup and writes it into a folder of this machine. Its folders ledger,
 // snapshots and models are like a node's, and serve to recover the service. Its service_cert.pem is
 // the previous identity that a recovery asks for. Files of an interrupted restore are checked and

@@ -110,11 +110,8 @@ func (c *Console) try(ctx context.Context, d draft) (p *client.Preview, err erro
 }
 
 func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
-	if _, err := c.guard(ctx, ""); err != nil {
-		return nil, err
-	}
 	text := []byte(d.Text)
-	r, err := c.act(ctx, "propose "+about(text), func() (*client.Proposal, error) {
+	r, err := c.guarded(ctx, "propose "+about(text), "", func(string) (*client.Proposal, error) {
 		return c.Service.Propose(ctx, c.Member, text)
 	})
 	if r != nil {
@@ -123,13 +120,25 @@ func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
 	return r, err
 }
 
-// guard refuses to help a recovered service that lacks what the member's follower verified. It
-// returns the ballot to sign.
-func (c *Console) guard(ctx context.Context, ballot string) (string, error) {
-	if c.Guard == nil {
-		return ballot, nil
+// guarded does the same as act, but refuses to help a recovered service that lacks what the member's
+// follower verified. A loss is recorded only after the terminal was told of it, and agreed. do gets
+// the ballot to sign.
+func (c *Console) guarded(ctx context.Context, what, ballot string,
+	do func(ballot string) (*client.Proposal, error)) (*result, error) {
+	lost, err := c.Guard.Foresee(ctx, ballot)
+	if err != nil {
+		return nil, err
 	}
-	return c.Guard.Ballot(ctx, ballot)
+	if lost > 0 {
+		what = fmt.Sprintf("accept the loss of the transactions from %d on, and %s", lost, what)
+	}
+	return c.act(ctx, what, func() (*client.Proposal, error) {
+		ballot, err := c.Guard.Ballot(ctx, ballot)
+		if err != nil {
+			return nil, err
+		}
+		return do(ballot)
+	})
 }
 
 // cast is a vote for the text that the page showed.
@@ -153,11 +162,10 @@ func (c *Console) vote(ctx context.Context, v cast) (*result, error) {
 	if v.Yes {
 		ballot, word = client.BallotYes, client.VoteYes
 	}
-	if ballot, err = c.guard(ctx, ballot); err != nil {
-		return nil, err
-	}
-	return c.act(ctx, fmt.Sprintf("vote %s on proposal %s %s", word, v.ID, about(text)),
-		func() (*client.Proposal, error) { return c.Service.Vote(ctx, c.Member, v.ID, ballot) })
+	what := fmt.Sprintf("vote %s on proposal %s %s", word, v.ID, about(text))
+	return c.guarded(ctx, what, ballot, func(ballot string) (*client.Proposal, error) {
+		return c.Service.Vote(ctx, c.Member, v.ID, ballot)
+	})
 }
 
 func (c *Console) withdraw(ctx context.Context, of named) (*result, error) {

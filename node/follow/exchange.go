@@ -318,7 +318,7 @@ func TrustOf(own *witness.Root) *witness.Trust {
 		Services: []string{own.Service}, Members: []string{own.Member}, Accepted: own.Losses(),
 	}
 	for _, l := range own.Losses() {
-		t.Services = append(t.Services, l.Of)
+		t.Services = append(t.Services, l.Services()...)
 	}
 	return t
 }
@@ -358,8 +358,8 @@ func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Tr
 	c.ahead = max(c.ahead, p.seqno)
 	if p.proof == nil {
 		kind := alert.OtherRoot
-		if p.Loss != nil && p.Loss.Of == own.Service { // others gave up what this follower has
-			kind = alert.TurnedBack
+		if p.Loss != nil && slices.Contains(p.Loss.Services(), own.Service) {
+			kind = alert.TurnedBack // others gave up what this follower has
 		}
 		member := ""
 		if slices.Contains(t.Members, p.Member) { // strangers can sign as many others

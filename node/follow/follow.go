@@ -46,6 +46,7 @@ const (
 	ledgerFolder = "ledger"
 	ownFolder    = "follow"
 	asideFolder  = "aside"
+	lockName     = "lock"
 	certName     = "service_cert.pem"
 )
 
@@ -174,7 +175,7 @@ func claim(dir string) (*os.File, error) {
 	if err := os.MkdirAll(own, 0o755); err != nil {
 		return nil, err
 	}
-	file, err := os.OpenFile(filepath.Join(own, "lock"), os.O_RDWR|os.O_CREATE, 0o600)
+	file, err := os.OpenFile(filepath.Join(own, lockName), os.O_RDWR|os.O_CREATE, 0o600)
 	if err != nil {
 		return nil, err
 	}

@@ -160,7 +160,7 @@ func (g *Guard) ask(ctx context.Context, m *Memory, heir *witness.Heir,
 	}
 	return gap.From, g.record(ctx, m, witness.Terms{
 		At: cose.SecondsOf(time.Now()), From: gap.From, Of: root.Service, Service: service,
-		To: root.ID.Seqno,
+		To: root.ID.Seqno, Earlier: root.Earlier(gap.From, m.Walk()),
 	})
 }
 
@@ -205,22 +205,37 @@ func (g *Guard) record(ctx context.Context, m *Memory, t witness.Terms) (err err
 	return nil
 }
 
-// Ballot checks the service before a ballot is signed, or a proposal with "". A plain no needs no
-// check. It returns the ballot, with a remark if the member accepts a loss.
+// Ballot checks the service before a ballot is signed, or a proposal with "". It returns the
+// ballot, with a remark if the member accepts a loss. A nil guard checks nothing.
 func (g *Guard) Ballot(ctx context.Context, ballot string) (string, error) {
-	if client.ReadBallot(ballot) == client.VoteNo {
-		return ballot, nil
-	}
-	if memories, err := g.Memories(); err == nil && len(memories) == 0 && g.Accept == 0 {
-		return ballot, nil
-	}
-	info, err := g.Service.ServiceInfo(ctx)
-	if err != nil {
-		return "", err
-	}
-	lost, err := g.Check(ctx, info)
+	lost, err := g.before(ctx, ballot)
 	if lost > 0 {
 		ballot = client.AcceptingLoss(ballot, lost)
 	}
 	return ballot, err
+}
+
+// Foresee returns where the loss begins that Ballot would accept, or 0. It records and says nothing.
+func (g *Guard) Foresee(ctx context.Context, ballot string) (ledger.Seqno, error) {
+	if g == nil {
+		return 0, nil
+	}
+	dry := *g
+	dry.DryRun, dry.Say = true, func(string) {}
+	return dry.before(ctx, ballot)
+}
+
+// before does the same as Check for a ballot. A plain no needs no check.
+func (g *Guard) before(ctx context.Context, ballot string) (ledger.Seqno, error) {
+	if g == nil || client.ReadBallot(ballot) == client.VoteNo {
+		return 0, nil
+	}
+	if memories, err := g.Memories(); err == nil && len(memories) == 0 && g.Accept == 0 {
+		return 0, nil
+	}
+	info, err := g.Service.ServiceInfo(ctx)
+	if err != nil {
+		return 0, err
+	}
+	return g.Check(ctx, info)
 }

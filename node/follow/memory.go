@@ -153,6 +153,30 @@ func (m *Memory) Walk() witness.Walk {
 // Edges returns the edges of the follower's copy.
 func (m *Memory) Edges() merkle.Edges { return witness.EdgesOf(m.Walk()) }
 
+// Owns reports whether a folder is a follower's.
+func Owns(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, ownFolder, lockName))
+	return err == nil
+}
+
+// Verify audits a follower's folder as a backup. Its ledger must have the remembered root, or the
+// last files could be missing.
+func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
+	m := MemoryIn(dir)
+	root, err := m.Root() // first, because the follower may run
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %w", backup.ErrRefused, err)
+	}
+	v, err := c.VerifyLedger(m.ledger)
+	if err != nil || root == nil {
+		return v, err
+	}
+	if on, _ := root.On(m.Edges()); !on || v.Last.Seqno < root.ID.Seqno {
+		return nil, fmt.Errorf("%w: the ledger here ends at %s, and lacks the root at %s in %s: let the follower catch up, or tell you why it cannot", backup.ErrRefused, v.Last, root.ID, m.File())
+	}
+	return v, nil
+}
+
 // maxFolderFiles bounds the names that are read of one folder, and the files found in all.
 const maxFolderFiles = 1024
 

@@ -9,8 +9,8 @@ import (
 )
 
 const (
-	// pollPause is the time between two questions to a source that had little to send.
-	pollPause = 40 * time.Millisecond
+	// PollPause is the time between two questions to a source that had little to send.
+	PollPause = 40 * time.Millisecond
 	// fullAnswer is the size of an answer after which the source probably has more.
 	fullAnswer = 512 << 10
 )
@@ -42,7 +42,7 @@ func (v *verifier) follow(ctx context.Context, from *source, until ledger.Seqno)
 			return err
 		}
 		if n < fullAnswer && until == 0 {
-			pause(ctx, pollPause-time.Since(asked))
+			pause(ctx, PollPause-time.Since(asked))
 		}
 	}
 	return nil

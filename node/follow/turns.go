@@ -209,7 +209,7 @@ func (t *turns) next(ctx context.Context) error {
 			return t.give(ctx, s)
 		}
 	}
-	pause(ctx, pollPause)
+	pause(ctx, PollPause)
 	return nil
 }
 

@@ -12,9 +12,12 @@ import (
 
 	"concordat/governance/alert"
 	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 	"concordat/ledger/witness"
 	"concordat/node/attest"
+	"concordat/node/backup"
 	"concordat/node/client"
 )
 
@@ -138,4 +141,28 @@ func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
 	slices.Sort(asked)
 	fixture.Equal(t, fmt.Sprint(got), fmt.Sprint(asked))
 	fixture.Equal(t, len(opened(t, o).Progress().Evidence), len(asked)-1, "one is retired")
+}
+
+func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	o := r.options(t, r.node("node"))
+	fixture.Equal(t, Owns(o.Dir), false)
+	watched(t, o)
+	fixture.Equal(t, Owns(o.Dir), true)
+	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerFolder)
+	fixture.Equal(t, fixture.Must(Verify(o.Dir, check))(t).Last, r.end())
+	refused := func(c *backup.Check, words string) {
+		t.Helper()
+		_, err := Verify(o.Dir, c)
+		fixture.Fails(t, err, backup.ErrRefused)
+		fixture.Fails(t, err, words)
+	}
+	refused(&backup.Check{ServiceCert: []byte(certOf(t, someFork(t).Short))}, "service")
+	later := ledger.TxID{View: r.end().View, Seqno: r.end().Seqno + 1}
+	refused(&backup.Check{ServiceCert: o.ServiceCert, AtLeast: later}, later.String())
+	files := fixture.Must(chunk.Continue(dir, r.signs[len(r.signs)-2].Seqno, chunk.Options{}))(t)
+	fixture.Check(t, files.Close())
+	refused(check, "lacks the root")
+	flip(t, fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0])
+	refused(check, "ledger_1-")
 }

@@ -21,6 +21,7 @@ import (
 	"concordat/node/client"
 	"concordat/node/config"
 	"concordat/node/credential"
+	"concordat/node/follow"
 )
 
 // Backup returns `concordat backup` with all its commands.
@@ -247,7 +248,7 @@ func (a app) verifyCmd() *cobra.Command {
 		Short: "Read a backup and audit all of it",
 		Long: "Audits every chunk from the first entry on, as ledger verify does, and every snapshot, and compares them with\n" +
 			"backup.json. A backup whose last chunks are missing is refused. Exit code 4 means that the backup was altered or is\n" +
-			"incomplete.\n\n" +
+			"incomplete. PLACE may also be the folder of a follower, whose ledger must then reach to the root that it remembers.\n\n" +
 			"Anybody who can write to the backup can replace all of it by an older state, which is valid in itself. --at-least\n" +
 			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + placeHelp,
 		Example: "  concordat backup verify /mnt/backup --service-cert service_cert.pem --at-least 2.4711",
@@ -255,13 +256,33 @@ func (a app) verifyCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.check(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*checked, error) {
-					v, err := k.Verify(ctx)
+					v, err := verify(ctx, k, args[0])
 					return verdict(args[0], "", v), err
 				})
 		},
 	}
 	f.add(c, a.Env)
 	return c
+}
+
+// verify audits a backup, or a follower's folder.
+func verify(ctx context.Context, k *backup.Check, place string) (*backup.Verdict, error) {
+	if !follow.Owns(place) {
+		return k.Verify(ctx)
+	}
+	var v *backup.Verdict
+	done := make(chan error, 1)
+	go func() { // the audit cannot be interrupted, and writes nothing
+		var err error
+		v, err = follow.Verify(place, k)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return v, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 func (a app) restoreCmd() *cobra.Command {
@@ -274,6 +295,9 @@ func (a app) restoreCmd() *cobra.Command {
 		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
 		Args:    shell.ExactArgs(2, "the place of the backup and a folder"),
 		RunE: func(c *cobra.Command, args []string) error {
+			if follow.Owns(args[0]) {
+				return shell.Usage("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
+			}
 			return a.check(c.Context(), &f, args[0],
 				func(ctx context.Context, k *backup.Check) (*checked, error) {
 					v, err := k.Restore(ctx, args[1])

@@ -1,6 +1,8 @@
 package roots
 
 import (
+	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -10,8 +12,10 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/node/console"
 	"concordat/node/follow"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
@@ -42,6 +46,9 @@ func TestAnOlderCopyGetsNoVoteAndNoShare(t *testing.T) {
 	alice.run(4, "lacks the transactions", "recover", "rehearse", older.Ledger,
 		"--service-cert", before.cert, "--at-least", "copy")
 	alice.run(0, "the best copy", append(plan, "copy")...)
+	alice.run(0, "the backup is valid", "backup", "verify", "copy", "--service-cert", before.cert)
+	alice.run(2, "a follower's folder", "backup", "restore", "copy", "to",
+		"--service-cert", before.cert)
 
 	n := c.Recover(older)
 	at, missing := c.site(n), "the transactions from "+first.String()+" to "
@@ -93,6 +100,7 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	c.first.Kill()
 	n := c.Recover(older)
 	at := c.site(n)
+	alice.declines(t, fixture.Must(n.Client())(t), first.Seqno)
 	id := proposalID.FindString(alice.acts(at, 0, "recorded in", "gov", "propose", c.opening(),
 		"--vote", "--accept-loss", first.String()))
 	bob.acts(at, 0, "Accepted", "gov", "vote", id, "--accept-loss", fmt.Sprint(first.Seqno))
@@ -124,6 +132,22 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 			t.Errorf("%s has the proof of a fork", o.Member.Name)
 		}
 	}
+}
+
+// declines lets a console with --accept-loss ask on its terminal, and says no there.
+func (o *org) declines(t *testing.T, service *client.Client, from ledger.Seqno) {
+	no := errors.New("no")
+	c := &console.Console{
+		Service: service, Member: &client.Member{},
+		Guard: &follow.Guard{
+			Memory: o.dir(), Accept: from, ServiceCert: service.ServiceCert(), Service: service,
+			Say: func(string) {},
+		},
+		Signing: func(_ context.Context, what string) error { return fmt.Errorf("%w: %s", no, what) },
+	}
+	_, err := c.Calls()["propose"](t.Context(), []byte(`{"text":"{}"}`))
+	fixture.Equal(t, len(fixture.Must(follow.MemoryIn(o.dir()).Losses())(t)), 0, "recorded losses")
+	fixture.Fails(t, err, fmt.Sprintf("no: accept the loss of the transactions from %d on", from))
 }
 
 func TestTwoServicesOfOneLedgerAreProven(t *testing.T) {
