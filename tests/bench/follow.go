@@ -3,33 +3,29 @@ package main
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"sync"
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/chunk"
 	"concordat/node/client/load"
-	"concordat/node/follow"
 	"concordat/node/sandbox"
 	"concordat/tests/bench/machine"
+	"concordat/tests/bench/peers"
 )
 
 const (
 	// waitingWrites is the size of the backlog.
 	waitingWrites = 200_000
-	// askers is the number of followers whose cost for a node is measured.
-	askers = 10
-	// askPause is the time between two of their questions, as in package follow.
-	askPause = 40 * time.Millisecond
-	// probePause is the time between two writes whose way to the consumer is timed. It is no
-	// multiple of askPause.
-	probePause = 47 * time.Millisecond
+	// slowRate is the number of writes a second at which each has a signature of its own. Their
+	// distance is no multiple of the time between two questions of a follower.
+	slowRate = 21
 )
 
 // followed is a node that takes writes at a fixed rate.
@@ -38,34 +34,63 @@ type followed struct {
 	program string // this one, which also runs as a follower
 	writers *crew
 	rate    float64
+	rounds  int
 	length  time.Duration
 }
 
-// following measures what a follower costs itself, and what ten of them cost a node.
-func following(rate, rounds int, length time.Duration) (err error) {
-	s, err := startService(setting{nodes: 1, adjust: servesLedger})
-	if err != nil {
-		return err
+// following measures what a follower costs itself ("one"), and what ten of them cost a node ("ten").
+func following(rate, rounds int, length time.Duration, only string) error {
+	fmt.Printf("%s\n\n%d private writes a second asked of one node; %d rounds of %s\n\n",
+		machine.Describe(), rate, rounds, length)
+	fmt.Println("| figure | measured | aim |\n|---|---|---|")
+	f := &followed{rate: float64(rate), rounds: rounds, length: length}
+	if selected("one", only) {
+		if err := f.serve(f.backlog, f.oneFollower); err != nil {
+			return err
+		}
 	}
-	defer func() { err = errors.Join(err, s.stop()) }()
-	f := &followed{service: s, rate: float64(rate), length: length}
+	if !selected("ten", only) {
+		return nil
+	}
+	return f.tenFollowers()
+}
+
+// serve starts a node and its writers for the time of some measurements.
+func (f *followed) serve(steps ...func() error) (err error) {
 	if f.program, err = os.Executable(); err != nil {
 		return err
 	}
-	if f.writers, err = s.crew(write(nativeWrite, many...)); err != nil {
+	if f.service, err = startService(setting{nodes: 1, adjust: servesLedger}); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.stop()) }()
+	if f.writers, err = f.crew(row{shapes: many, request: dated}); err != nil {
 		return err
 	}
 	defer f.writers.leave()
-	fmt.Printf("%s\n\n%d private writes a second asked of one node; medians of %d rounds of %s\n\n",
-		machine.Describe(), rate, rounds, length)
-	fmt.Println("| figure | measured | aim |\n|---|---|---|")
-	if err := f.backlog(); err != nil {
-		return err
+	for _, step := range steps {
+		if err := step(); err != nil {
+			return err
+		}
 	}
-	if err := f.oneFollower(rounds); err != nil {
-		return err
-	}
-	return f.manyFollowers(rounds)
+	return nil
+}
+
+// began is the origin of the times in written values.
+var began = time.Now()
+
+const (
+	// dateMark begins a written value. dateDigits follow, with the nanoseconds when it was sent.
+	dateMark   = "sent "
+	dateDigits = 16
+)
+
+// dated is a write whose value tells when it was sent.
+func dated(n, i int) []byte {
+	return fmt.Appendf(nil,
+		"POST /app/bench/%d HTTP/1.1\r\nhost: bench\r\ncontent-length: %d\r\n\r\n%s%0*d%s",
+		peers.Key(n, i), valueSize, dateMark, dateDigits, int64(time.Since(began)),
+		value[len(dateMark)+dateDigits:])
 }
 
 func servesLedger(config map[string]any) {
@@ -73,13 +98,17 @@ func servesLedger(config map[string]any) {
 	config["idle_connection_timeout"] = "1h" // writers wait while a slow follower catches up
 }
 
-// round writes for a while. It returns the writes a second, and the µs of CPU that a process needs
-// for each.
-func (f *followed) round(pid int) (rate, cost float64, err error) {
+// round writes for a while. It returns how many writes were answered, and the CPU time of a process.
+func (f *followed) round(pid int, rate float64, length time.Duration) (load.Sample,
+	time.Duration, error) {
 	before := machine.CPU(pid)
-	seen, err := load.Open(f.writers.list, f.rate, f.length)
-	used := float64((machine.CPU(pid) - before).Microseconds())
-	return seen.PerSecond(), used / (seen.PerSecond() * seen.Took.Seconds()), err
+	seen, err := load.Open(f.writers.list, rate, length)
+	return seen, machine.CPU(pid) - before, err
+}
+
+// perWrite returns the µs of CPU for each write of a round.
+func perWrite(seen load.Sample, used time.Duration) float64 {
+	return float64(used.Microseconds()) / float64(len(seen.Times))
 }
 
 // command returns a follower on one core, with a feed of private rows on its standard output.
@@ -114,7 +143,7 @@ func (f *followed) backlog() error {
 }
 
 // oneFollower measures a follower at the end of the ledger.
-func (f *followed) oneFollower(rounds int) error {
+func (f *followed) oneFollower() error {
 	cmd := f.command("second")
 	out, err := cmd.StdoutPipe()
 	if err == nil {
@@ -125,139 +154,104 @@ func (f *followed) oneFollower(rounds int) error {
 	}
 	feed := &arrivals{lines: bufio.NewScanner(out), more: sync.NewCond(&sync.Mutex{})}
 	go feed.read()
-	err = f.measureFollower(cmd.Process.Pid, feed, rounds)
+	err = f.measureFollower(cmd.Process.Pid, feed)
 	return errors.Join(err, cmd.Process.Signal(os.Interrupt), cmd.Wait())
 }
 
-func (f *followed) measureFollower(pid int, feed *arrivals, rounds int) error {
-	probe, err := f.nodes[0].dial()
-	if err != nil {
-		return err
-	}
-	defer probe.Close()
-	if _, err := feed.time(probe); err != nil { // the follower has started
+func (f *followed) measureFollower(pid int, feed *arrivals) error {
+	if _, err := feed.rest(f.nodes[0]); err != nil { // the follower has started
 		return err
 	}
 	var rates, costs []float64
-	var times []time.Duration
-	for range rounds {
-		var probes sync.WaitGroup
-		var failed error
-		probes.Go(func() {
-			for end := time.Now().Add(f.length); time.Until(end) > 0 && failed == nil; {
-				time.Sleep(probePause)
-				var took time.Duration
-				took, failed = feed.time(probe)
-				times = append(times, took)
-			}
-		})
-		rate, cost, err := f.round(pid)
-		if probes.Wait(); err != nil || failed != nil {
-			return errors.Join(err, failed)
+	for range f.rounds {
+		seen, used, err := f.round(pid, f.rate, f.length)
+		if err != nil {
+			return err
 		}
-		rates, costs = append(rates, rate), append(costs, cost)
+		rates, costs = append(rates, seen.PerSecond()), append(costs, perWrite(seen, used))
 	}
 	cost := machine.Middle(costs)
 	fmt.Printf("| writes a second, with one follower | %.0f | |\n", machine.Middle(rates))
 	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
 		cost, cost*f.rate/1e4)
 	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
-	fmt.Printf("| from sending a write to its line, median and 99th percentile | %.0f ms, %.0f ms | 100 ms from the signature |\n",
-		load.Percentile(times, 50)/1000, load.Percentile(times, 99)/1000)
+	if err := f.delays(feed, f.rate); err != nil {
+		return err
+	}
+	if _, _, err := f.round(pid, slowRate, 2*f.length); err != nil {
+		return err
+	}
+	return f.delays(feed, slowRate)
+}
+
+// delays prints how long the writes since the last call took from their signatures to the consumer.
+func (f *followed) delays(feed *arrivals, rate float64) error {
+	times, err := feed.rest(f.nodes[0])
+	if err != nil {
+		return err
+	}
+	ms := func(p float64) float64 { return load.Percentile(times, p) / 1000 }
+	fmt.Printf("| from the signature to the line, %d writes at %.0f a second: median, 99th percentile, most | %.0f ms, %.0f ms, %.0f ms | 100 ms |\n",
+		len(times), rate, ms(50), ms(99), ms(100))
 	return nil
 }
 
-// arrivals reads a feed.
+// arrivals reads a feed, and times each dated write. The time begins when the newest write under
+// the same signature was sent, and so before that signature was made. It ends with the line of the
+// signature, which comes after those of its writes.
 type arrivals struct {
 	lines *bufio.Scanner
 	more  *sync.Cond // its lock guards the fields below
 	last  ledger.Seqno
+	times []time.Duration
 	ended bool
 }
 
 func (a *arrivals) read() {
 	a.lines.Buffer(make([]byte, 1<<20), 64<<20)
-	for more := true; more; a.more.Broadcast() {
-		more = a.lines.Scan()
-		text, _, _ := bytes.Cut(bytes.TrimPrefix(a.lines.Bytes(), []byte(`{"id":"`)), []byte(`"`))
-		id, err := ledger.ParseTxID(string(text))
-		a.more.L.Lock()
-		a.last, a.ended = id.Seqno, err != nil
-		a.more.L.Unlock()
+	var newest time.Duration
+	for writes := 0; a.lines.Scan(); {
+		line := a.lines.Bytes()
+		if _, date, ok := bytes.Cut(line, []byte(`"value":"`+dateMark)); ok {
+			sent, _ := strconv.ParseInt(string(date[:dateDigits]), 10, 64) // dated wrote it
+			newest, writes = max(newest, time.Duration(sent)), writes+1
+		} else if bytes.Contains(line, []byte(`"kind":"signature"`)) {
+			text, _, _ := bytes.Cut(bytes.TrimPrefix(line, []byte(`{"id":"`)), []byte(`"`))
+			id, _ := ledger.ParseTxID(string(text)) // every line begins so
+			took := slices.Repeat([]time.Duration{time.Since(began) - newest}, writes)
+			a.change(func() { a.last, a.times = id.Seqno, append(a.times, took...) })
+			writes = 0
+		}
 	}
+	a.change(func() { a.ended = true })
 }
 
-// time returns how long it takes from sending a write until the feed has it.
-func (a *arrivals) time(c *conn) (time.Duration, error) {
-	sent := time.Now()
-	text, err := c.written(post("/app/bench/0", "probe", "text/plain"))
-	if err != nil {
-		return 0, err
-	}
-	id, err := ledger.ParseTxID(text)
+func (a *arrivals) change(do func()) {
 	a.more.L.Lock()
 	defer a.more.L.Unlock()
-	for a.last < id.Seqno && !a.ended {
-		a.more.Wait()
-	}
-	if a.ended {
-		err = errors.New("the follower has ended")
-	}
-	return time.Since(sent), err
+	do()
+	a.more.Broadcast()
 }
 
-// manyFollowers compares the node's CPU with and without followers. They only ask as followers do
-// and verify nothing, because ten real ones would take the cores from the node.
-func (f *followed) manyFollowers(rounds int) error {
-	var alone, more []float64
-	for range rounds {
-		_, without, err := f.round(f.nodes[0].pid)
-		if err != nil {
-			return err
-		}
-		ctx, stop := context.WithCancel(context.Background())
-		var all sync.WaitGroup
-		failed := make([]error, askers+1)
-		for i := range askers {
-			all.Go(func() { failed[i] = f.ask(ctx, askPause*time.Duration(i)/askers) })
-		}
-		time.Sleep(time.Second / 2) // they connect
-		var with float64
-		_, with, failed[askers] = f.round(f.nodes[0].pid)
-		stop()
-		if all.Wait(); errors.Join(failed...) != nil {
-			return errors.Join(failed...)
-		}
-		alone, more = append(alone, without), append(more, with-without)
-	}
-	cost := machine.Middle(more)
-	fmt.Printf("| the node's CPU for a write, without followers | %.1f µs | |\n", machine.Middle(alone))
-	fmt.Printf("| more with ten followers | %.1f µs, %.1f %% of a core at the asked rate | 3 %% of its CPU |\n",
-		cost, cost*f.rate/1e4)
-	return nil
-}
-
-// ask fetches the end of the ledger until the context ends.
-func (f *followed) ask(ctx context.Context, after time.Duration) error {
-	n, err := follow.NewNode("https://"+f.nodes[0].address, f.nodes[0].service)
+// rest waits until the feed has all that was written, and returns the times since the last call.
+func (a *arrivals) rest(node *child) (times []time.Duration, err error) {
+	c, err := node.dial()
 	if err != nil {
-		return err
+		return nil, err
 	}
-	defer n.Close()
-	time.Sleep(after)
-	claim, err := n.Claim(ctx)
-	for next := claim.Commit.Seqno; err == nil; {
-		asked := time.Now()
-		var run []byte
-		if run, err = n.Entries(ctx, next, follow.DefaultMaxUnsigned); err == nil {
-			var count uint64
-			count, err = chunk.Count(run)
-			next += count
+	defer c.Close()
+	text, err := c.written(post("/app/bench/0", "last", "text/plain"))
+	if err != nil {
+		return nil, err
+	}
+	id, err := ledger.ParseTxID(text)
+	a.change(func() {
+		for a.last < id.Seqno && !a.ended {
+			a.more.Wait()
 		}
-		time.Sleep(askPause - time.Since(asked))
-	}
-	if ctx.Err() != nil {
-		return nil
-	}
-	return err
+		if times, a.times = a.times, nil; a.ended {
+			err = errors.New("the follower has ended")
+		}
+	})
+	return times, err
 }

@@ -8,7 +8,7 @@
 //	go run ./tests/bench -peers [-nodes 3] [-only SYSTEM]
 //	go run ./tests/bench -growth 100000
 //	go run ./tests/bench -join 1000000
-//	go run ./tests/bench -follow 20000
+//	go run ./tests/bench -follow 20000 [-only one|ten]
 //
 // All take -rounds and -seconds. Run make bench-peers before -peers: it builds the other systems.
 //
@@ -76,7 +76,7 @@ func main() {
 	case *joined > 0:
 		err = r.table("joining", nil, []place{joining(*joined)}, nil)
 	case *followed > 0:
-		err = following(*followed, r.Rounds, r.Length)
+		err = following(*followed, r.Rounds, r.Length, r.only)
 	case *others:
 		r.Nodes = *nodes
 		title := fmt.Sprintf("%d nodes", r.Nodes)

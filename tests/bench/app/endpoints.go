@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"runtime"
 	"runtime/metrics"
+	"runtime/pprof"
 	"time"
 
 	"concordat/node/auth/policy"
@@ -30,6 +31,7 @@ func endpoints() []frontend.Endpoint {
 		{Verb: "POST", Path: "/bank/{from}/{to}", Auth: users, Handler: bank},
 		{Verb: "POST", Path: "/bench-snapshot", Auth: users, Handler: snapshot},
 		{Verb: "GET", Path: "/bench-memory", Auth: users, Mode: frontend.ReadOnly, Handler: memory},
+		{Verb: "GET", Path: "/bench-label/{name}", Auth: users, Mode: frontend.NoTx, Handler: label},
 	}
 }
 
@@ -52,6 +54,12 @@ func read(c *frontend.Context) error {
 func snapshot(c *frontend.Context) error {
 	c.Tx().Map("bench.snapshots").Put([]byte("asked"), []byte("true"))
 	c.ForceSnapshot()
+	return c.Raw(200, "application/json", []byte("true"))
+}
+
+// label names the goroutine of the caller's connection in CPU profiles, for as long as it lasts.
+func label(c *frontend.Context) error {
+	pprof.SetGoroutineLabels(pprof.WithLabels(c.Ctx, pprof.Labels("goroutine", c.Param("name"))))
 	return c.Raw(200, "application/json", []byte("true"))
 }
 
