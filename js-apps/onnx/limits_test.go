@@ -1,15 +1,11 @@
 package onnx
 
 import (
-	"bytes"
-	"context"
 	"runtime"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
-	"testing/synctest"
-	"time"
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
@@ -65,24 +61,6 @@ func TestLabelsOfOutputsCountAgainstTheLimit(t *testing.T) {
 	}
 	_, err := loadFile(t, g.Bytes(), limit)
 	fixture.Fails(t, err, ErrLimit)
-}
-
-// slowFile takes longer than a load may.
-type slowFile struct{ *bytes.Reader }
-
-func (f slowFile) ReadAt(p []byte, at int64) (int, error) {
-	time.Sleep(LoadTime + time.Second)
-	return f.Reader.ReadAt(p, at)
-}
-
-func TestALoadEndsWithoutADeadlineOfItsCaller(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		g := graph(nil, node("Abs", "x", "y", nil))
-		f := slowFile{bytes.NewReader(g.Bytes())}
-		_, err := Load(t.Context(), f, f.Size(), Limits{})
-		fixture.Fails(t, err, context.DeadlineExceeded)
-		fixture.Equal(t, strings.Contains(err.Error(), "within 5m0s"), true, err)
-	})
 }
 
 // Callers get the errors of runs. A list of any length in a model must not become one.

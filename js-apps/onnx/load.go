@@ -18,16 +18,11 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-var errSlow = fmt.Errorf("the model did not load within %s: %w", LoadTime, context.DeadlineExceeded)
-
-// Load reads and checks a model, within LoadTime. It reads weights piece by piece, and does not
-// keep r.
+// Load reads and checks a model. It reads weights piece by piece, and does not keep r.
 func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
 	if size < 0 || size > MaxFileSize {
 		return nil, fmt.Errorf("%w: a file has at most %d bytes", ErrModel, MaxFileSize)
 	}
-	ctx, cancel := context.WithTimeoutCause(ctx, LoadTime, errSlow)
-	defer cancel()
 	source := &watched{r: r}
 	m, err := load(ctx, source, size, &op.Budget{Limit: cmp.Or(limits.Memory, DefaultMemory)})
 	source.r = nil
@@ -37,7 +32,7 @@ func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model
 	case err == nil:
 		return m, nil
 	case ctx.Err() != nil:
-		return nil, context.Cause(ctx)
+		return nil, ctx.Err()
 	}
 	return nil, fmt.Errorf("%w: %w", ErrModel, err)
 }

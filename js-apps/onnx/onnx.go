@@ -1,5 +1,5 @@
 // Package onnx runs ONNX models with specified arithmetic: the same bits on every processor and
-// with any number of threads. It has no files or network.
+// with any number of threads. It has no files, clock or network.
 package onnx
 
 import (
@@ -19,7 +19,7 @@ const (
 	DefaultMemory = 1 << 30
 )
 
-// LoadTime bounds a load, which computes the model's constants: a small file can ask for years.
+// LoadTime is the deadline to give Load, which computes constants: a small file can ask for years.
 const LoadTime = 5 * time.Minute
 
 // Kinds of errors, for errors.Is. A run that is stopped returns the error of its context, and Load

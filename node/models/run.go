@@ -263,5 +263,7 @@ func (s *Store) read(ctx context.Context, f *file, memory int64) (m *onnx.Model,
 			m, err = nil, errors.New("the executor failed while it loaded the file")
 		}
 	}()
+	ctx, cancel := context.WithTimeout(ctx, onnx.LoadTime)
+	defer cancel()
 	return onnx.Load(ctx, plain, f.Key.Size, onnx.Limits{Memory: memory})
 }

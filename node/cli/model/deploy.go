@@ -50,12 +50,23 @@ func openHashed(name string) (*hashed, error) {
 
 // load loads the model in the file, as a node would.
 func (f *hashed) load(ctx context.Context) (*onnx.Model, error) {
-	// Only the nodes know their limit. This one keeps a small file from taking all memory here.
-	m, err := onnx.Load(ctx, f, f.size, onnx.Limits{Memory: onnx.DefaultMemory + 4*f.size})
+	m, err := loadBounded(ctx, f, f.size)
 	if err != nil {
 		return nil, shell.Refused(fmt.Errorf("%s: %w", f.Name(), err))
 	}
 	return m, nil
+}
+
+// loadBounded keeps a small file from taking all time or memory here. Only the nodes know their own
+// limit of memory.
+func loadBounded(ctx context.Context, r io.ReaderAt, size int64) (*onnx.Model, error) {
+	bounded, cancel := context.WithTimeout(ctx, onnx.LoadTime)
+	defer cancel()
+	m, err := onnx.Load(bounded, r, size, onnx.Limits{Memory: onnx.DefaultMemory + 4*size})
+	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
+		err = fmt.Errorf("the model did not load within the %s that nodes give it", onnx.LoadTime)
+	}
+	return m, err
 }
 
 // modelName returns the file's name without its ending.
