@@ -42,5 +42,6 @@ func TestARecoveredServiceGivesAndVerifiesTheSameAnswer(t *testing.T) {
 	s.Reopen(n, s.Members[0])
 	sameButForTheSalt(t, first.Claims, answerOf(t, post("infer", request).Body).Claims)
 	post("verify", verifying(t, request, first.Proof)).Is(`{"verified":true}`)
-	proves(t, s.Cert, receiptOf(t, s.Cert, fixture.Must(n.URL())(t), first.Transaction), first.Claims)
+	url := fixture.Must(n.URL())(t)
+	proves(t, s.Cert, receiptOf(t, s.Cert, url, first.Transaction), first.Claims)
 }
