@@ -38,16 +38,17 @@ func Copy(
 func transpose(c *op.Call, w *Walk, dst, src []float32) error {
 	last := len(w.outer) - 1
 	columns := w.outer[last]
-	return w.each(w.outer[:last], w.start, func(at Places) error {
-		kernel.Transpose(dst[at[0]:], columns.strides[0], src[at[1]:], w.Step[1], w.length,
-			columns.size)
-		return c.Work(w.length * columns.size)
+	return c.Spread(count(w.outer[:last]), w.length*columns.size, func(_, from, to int) {
+		w.some(w.outer[:last], from, to, func(_ int, at Places) {
+			kernel.Transpose(dst[at[0]:], columns.strides[0], src[at[1]:], w.Step[1], w.length,
+				columns.size)
+		})
 	})
 }
 
 func (bits[T]) copy(c *op.Call, w *Walk, dst, src *tensor.Tensor) error {
 	to, from, step := tensor.Bits[T](dst), tensor.Bits[T](src), w.Step
-	return w.Rows(c, func(at Places, n int) {
+	return w.Rows(c, func(_ int, at Places, n int) {
 		switch i, j := at[0], at[1]; {
 		case step[0] == 1 && step[1] == 1:
 			copy(to[i:i+n], from[j:])
@@ -147,7 +148,7 @@ func (bits[T]) choose(
 	c *op.Call, w *Walk, dst *tensor.Tensor, condition []bool, a, b *tensor.Tensor,
 ) error {
 	to, yes, no, step := tensor.Bits[T](dst), tensor.Bits[T](a), tensor.Bits[T](b), w.Step
-	return w.Rows(c, func(at Places, n int) {
+	return w.Rows(c, func(_ int, at Places, n int) {
 		for i := range n {
 			if condition[at[1]+i*step[1]] {
 				to[at[0]+i] = yes[at[2]+i*step[2]]

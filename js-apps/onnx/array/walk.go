@@ -55,7 +55,7 @@ type Walk struct {
 
 // Block is the most elements that a Walk gives at once. It bounds the time between two looks at
 // the context.
-const Block = 1 << 14
+const Block = op.TaskElements
 
 // NewWalk returns a walk in at most four layouts. It joins dimensions that lie in one line in all.
 func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
@@ -86,31 +86,47 @@ func NewWalk(shape tensor.Shape, layouts ...Layout) Walk {
 	return w
 }
 
-// Rows calls f with the start and the length of each row, or of each Block of a longer one.
-func (w *Walk) Rows(c *op.Call, f func(at Places, n int)) error {
-	return w.each(w.outer, w.start, func(at Places) error {
-		for left := w.length; left > 0; left -= Block {
-			f(at, min(left, Block))
-			if err := c.Work(min(left, Block)); err != nil {
-				return err
-			}
-			at.advance(&w.Step, Block)
+// Rows calls f with the start and the length of each row, or of each Block of a longer one. It
+// does so on all threads of the run and in any order, so no two rows may write one element.
+func (w *Walk) Rows(c *op.Call, f func(worker int, at Places, n int)) error {
+	blocks := (w.length + Block - 1) / Block // of a row
+	return c.Spread(count(w.outer)*blocks, min(w.length, Block), func(worker, from, to int) {
+		if blocks == 1 {
+			w.some(w.outer, from, to, func(_ int, at Places) { f(worker, at, w.length) })
+			return
 		}
-		return nil
+		w.some(w.outer, from/blocks, from/blocks+1, func(_ int, at Places) { // a task is one Block
+			done := from % blocks * Block
+			at.advance(&w.Step, done)
+			f(worker, at, min(w.length-done, Block))
+		})
 	})
 }
 
-func (w *Walk) each(outer []dimension, at Places, f func(Places) error) error {
+// count returns the number of indices of some dimensions.
+func count(outer []dimension) int {
+	n := 1
+	for _, d := range outer {
+		n *= d.size
+	}
+	return n
+}
+
+// some calls f with the places of the indices from..to-1 of some dimensions.
+func (w *Walk) some(outer []dimension, from, to int, f func(i int, at Places)) {
 	if len(outer) == 0 {
-		return f(at)
+		f(0, w.start)
+		return
 	}
-	for range outer[0].size {
-		if err := w.each(outer[1:], at, f); err != nil {
-			return err
+	last := &outer[len(outer)-1]
+	w.some(outer[:len(outer)-1], from/last.size, (to-1)/last.size+1, func(line int, at Places) {
+		first := max(from, line*last.size)
+		at.advance(&last.strides, first-line*last.size)
+		for i := first; i < min(to, (line+1)*last.size); i++ {
+			f(i, at)
+			at.advance(&last.strides, 1)
 		}
-		at.advance(&outer[0].strides, 1)
-	}
-	return nil
+	})
 }
 
 func (p *Places) advance(by *Places, times int) {

@@ -90,20 +90,22 @@ func (f *forest) scores(c *op.Call) (table[float64], error) {
 		err = wrongFeatures(x.columns, f.features)
 	}
 	out, err1 := newTable[float64](c, -1, x.rows, f.targets)
-	ranks, err2 := op.Scratch[int64](c, min(x.rows, blockRows), len(f.columns))
+	blocks, height := (x.rows+blockRows-1)/blockRows, min(x.rows, blockRows)
+	rooms, err2 := op.Scratch[int64](c, min(c.Threads, blocks), height, len(f.columns))
 	if err = cmp.Or(err, err1, err2); err != nil {
 		return out, err
 	}
 	if clear(out.data); f.combine >= least {
 		array.Fill(out.data, math.NaN())
 	}
-	for at := 0; at < x.rows && err == nil; at += blockRows {
+	err = c.Parallel(blocks, func(worker, block int) {
+		at, ranks := block*blockRows, rooms[worker*height*len(f.columns):]
 		rows := min(blockRows, x.rows-at)
 		for r := range rows {
 			f.rank(ranks[r*len(f.columns):], x.row(at+r))
 		}
-		err = f.walk(c, out.data[at*f.targets:], ranks, rows)
-	}
+		f.walk(c, out.data[at*f.targets:], ranks, rows)
+	})
 	f.settle(out.data)
 	return out, err
 }
@@ -120,8 +122,8 @@ func (f *forest) rank(ranks []int64, row []float64) {
 	}
 }
 
-// walk adds the votes of all trees for a block of rows.
-func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) error {
+// walk adds the votes of all trees for a block of rows, until the run is to stop.
+func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) {
 	var (
 		lanes [maxLanes]lane
 		room  [maxLanes]uint8
@@ -134,15 +136,13 @@ func (f *forest) walk(c *op.Call, scores []float64, ranks []int64, rows int) err
 				active = unfinished(&lanes, active, f.nodes)
 			}
 		}
-		work := maxLanes * height
 		for group := range slices.Chunk(lanes[:len(trees)*rows], rows) {
-			work += f.count(scores, group)
+			f.count(scores, group)
 		}
-		if err := c.Work(work); err != nil {
-			return err
+		if c.Err() != nil {
+			return
 		}
 	}
-	return nil
 }
 
 // enter puts the rows at the root of each tree, and returns the greatest height.
@@ -194,16 +194,16 @@ func bit(b bool) uint32 {
 	return 0
 }
 
-// count adds the votes of the leaves that rows have reached in one tree, and returns their number.
-func (f *forest) count(scores []float64, rows []lane) (counted int) {
+// count adds the votes of the leaves that rows have reached in one tree.
+func (f *forest) count(scores []float64, rows []lane) {
 	if f.simple {
 		addOne(scores, f.targets, rows, f.nodes, f.votes)
-		return len(rows)
+		return
 	}
 	for r, l := range rows {
 		leaf := f.nodes[l.node].leaf()
 		votes := f.votes[f.leaves[leaf]:f.leaves[leaf+1]]
-		if counted += len(votes); f.combine >= least {
+		if f.combine >= least {
 			f.challenge(scores[r*f.targets:], votes)
 			continue
 		}
@@ -211,7 +211,6 @@ func (f *forest) count(scores []float64, rows []lane) (counted int) {
 			scores[r*f.targets+v.target] += v.weight
 		}
 	}
-	return counted
 }
 
 // addOne is count for a simple forest.

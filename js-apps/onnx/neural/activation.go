@@ -157,6 +157,6 @@ func elementwise[T tensor.Float](f func(dst, x []T)) op.Func {
 		if err != nil {
 			return err
 		}
-		return spread(c, len(x), 1, func(_, from, to int) { f(out[from:to], x[from:to]) })
+		return c.Spread(len(x), 1, func(_, from, to int) { f(out[from:to], x[from:to]) })
 	}
 }

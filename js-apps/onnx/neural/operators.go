@@ -136,7 +136,7 @@ func stretched[T tensor.Element](c *op.Call, i int, shape tensor.Shape, width in
 	if err != nil {
 		return nil, err
 	}
-	return all, spread(c, len(all), 1, func(_, from, to int) {
+	return all, c.Spread(len(all), 1, func(_, from, to int) {
 		for j := from; j < to; j++ {
 			all[j] = data[source(j, dims, shape)]
 		}

@@ -33,7 +33,7 @@ func (g granularity) runs(c *op.Call, f func(from, to, scale int)) error {
 		return err
 	}
 	if scales.Len() == 1 {
-		return spread(c, x.Len(), 1, func(_, from, to int) { f(from, to, 0) })
+		return c.Spread(x.Len(), 1, func(_, from, to int) { f(from, to, 0) })
 	}
 	axis, err := op.Axis(g.axis, x.Rank())
 	if err != nil {
@@ -158,7 +158,7 @@ func dynamicQuantize(c *op.Call) error {
 		scale[0] = 1
 	}
 	zero[0] = uint8(kernel.Saturate(-lo/scale[0], 0, 0, math.MaxUint8))
-	return spread(c, len(x), 1, func(_, from, to int) {
+	return c.Spread(len(x), 1, func(_, from, to int) {
 		kernel.Quantize(out[from:to], x[from:to], scale[0], zero[0])
 	})
 }
@@ -166,7 +166,7 @@ func dynamicQuantize(c *op.Call) error {
 // rangeWithZero returns the least and the greatest of 0 and the numbers in x.
 func rangeWithZero(c *op.Call, x []float32) (lo, hi float32, err error) {
 	var mu sync.Mutex // guards lo and hi
-	err = spread(c, len(x), 1, func(_, from, to int) {
+	err = c.Spread(len(x), 1, func(_, from, to int) {
 		least, greatest := kernel.Range(x[from:to])
 		mu.Lock()
 		defer mu.Unlock()

@@ -6,24 +6,12 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// The sizes of tasks. Each takes some tens of microseconds: long beside the cost of handing it
-// out, and short enough for the threads to end together.
-const (
-	taskElements = 1 << 14 // of work that goes element by element
-	taskProducts = 1 << 21 // multiplications in a product
-)
+// taskProducts is the number of multiplications in a task of a product.
+const taskProducts = 1 << 21
 
-// spread calls f for ranges of count items, each of which has size elements.
-func spread(c *op.Call, count, size int, f func(worker, from, to int)) error {
-	step := max(1, taskElements/max(size, 1))
-	return parallel(c, ceilDiv(count, step), func(worker, task int) {
-		f(worker, task*step, min(count, (task+1)*step))
-	})
-}
-
-// each is spread for a function of one item.
+// each is Spread for a function of one item.
 func each(c *op.Call, count, size int, f func(worker, i int)) error {
-	return spread(c, count, size, func(worker, from, to int) {
+	return c.Spread(count, size, func(worker, from, to int) {
 		for i := from; i < to; i++ {
 			f(worker, i)
 		}
@@ -50,7 +38,7 @@ func (g grid) width() int {
 func (g grid) run(c *op.Call, f func(worker int, t tile)) error {
 	height, width := g.height(), g.width()
 	down, across := ceilDiv(g.m, height), ceilDiv(g.n, width)
-	return each(c, g.count*down*across, height*g.k*min(width, g.n)/(taskProducts/taskElements),
+	return each(c, g.count*down*across, height*g.k*min(width, g.n)/(taskProducts/op.TaskElements),
 		func(worker, i int) {
 			row, col := i/across%down*height, i%across*width
 			f(worker, tile{i / across / down, row, min(height, g.m-row), col, min(width, g.n-col)})

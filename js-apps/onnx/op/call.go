@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"concordat/js-apps/onnx/team"
 	"concordat/js-apps/onnx/tensor"
 )
 
@@ -49,6 +50,23 @@ func (c *Call) Work(operations int) error {
 	}
 	c.work = 0
 	return c.Err()
+}
+
+// Parallel calls f for the tasks 0..count-1 on the threads of the run, as team.Run does.
+func (c *Call) Parallel(count int, f func(worker, task int)) error {
+	return team.Run(c.ctx, c.Threads, count, f)
+}
+
+// TaskElements is the size of a task that goes element by element. It takes some microseconds: long
+// beside the cost of handing it out, and short enough for the threads to end together.
+const TaskElements = 1 << 13
+
+// Spread is Parallel for ranges of count items, each of which has size elements.
+func (c *Call) Spread(count, size int, f func(worker, from, to int)) error {
+	step := max(1, TaskElements/max(size, 1))
+	return c.Parallel((count+step-1)/step, func(worker, task int) {
+		f(worker, task*step, min(count, (task+1)*step))
+	})
 }
 
 // Inputs returns the number of inputs, with those that are left out.

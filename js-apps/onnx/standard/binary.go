@@ -77,16 +77,16 @@ func (z zip[R, T, U]) into(c *op.Call, dst []R, shape tensor.Shape, a, b *tensor
 	}
 	w := array.NewWalk(shape, array.Dense(shape),
 		array.Stretched(a.Shape(), len(shape)), array.Stretched(b.Shape(), len(shape)))
-	var (
+	rooms := make([]struct {
 		xs []T
 		ys []U
-	)
-	return w.Rows(c, func(at array.Places, n int) {
-		to, left := dst[at[0]:][:n], row(&xs, x[at[1]:], w.Step[1], n)
+	}, c.Threads)
+	return w.Rows(c, func(worker int, at array.Places, n int) {
+		to, left := dst[at[0]:][:n], row(&rooms[worker].xs, x[at[1]:], w.Step[1], n)
 		if w.Step[2] == 0 && z.scalar != nil {
 			z.scalar(to, left, y[at[2]])
 		} else {
-			z.rows(to, left, row(&ys, y[at[2]:], w.Step[2], n))
+			z.rows(to, left, row(&rooms[worker].ys, y[at[2]:], w.Step[2], n))
 		}
 	})
 }

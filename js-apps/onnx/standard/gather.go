@@ -71,7 +71,7 @@ func gatherElements(n *op.Node) op.Func {
 		stride := int64(from.Strides[axis])
 		from.Strides[axis] = 0
 		w := array.NewWalk(shape, array.Dense(shape), from)
-		err = w.Rows(c, func(at array.Places, n int) {
+		err = w.Rows(c, func(_ int, at array.Places, n int) {
 			for i := range n {
 				indices[at[0]+i] = indices[at[0]+i]*stride + int64(at[1]+i*w.Step[1])
 			}

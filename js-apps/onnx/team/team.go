@@ -1,15 +1,15 @@
-package neural
+// Package team shares the tasks of an operator among threads.
+package team
 
 import (
+	"context"
 	"sync"
 	"sync/atomic"
-
-	"concordat/js-apps/onnx/op"
 )
 
-// A team is the goroutines that share the tasks of one call of parallel.
+// A team is the goroutines that share the tasks of one call of Run.
 type team struct {
-	call  *op.Call
+	ctx   context.Context
 	count int
 	f     func(worker, task int)
 
@@ -34,11 +34,17 @@ var waiting = make(chan *mailbox, 256)
 // gone is in the mailbox of a helper that has ended.
 var gone team
 
-// parallel calls f for the tasks 0..count-1, on up to c.Threads goroutines, until the run is to
-// stop. worker numbers the goroutines from 0.
-func parallel(c *op.Call, count int, f func(worker, task int)) error {
-	t := &team{call: c, count: count, f: f}
-	for range min(c.Threads, count) - 1 {
+// Run calls f for the tasks 0..count-1, until ctx ends. It takes at most so many threads, and at
+// most count. worker numbers them from 0.
+func Run(ctx context.Context, threads, count int, f func(worker, task int)) error {
+	if min(threads, count) <= 1 {
+		for task := 0; task < count && ctx.Err() == nil; task++ {
+			f(0, task)
+		}
+		return ctx.Err()
+	}
+	t := &team{ctx: ctx, count: count, f: f}
+	for range min(threads, count) - 1 {
 		t.recruit()
 	}
 	t.work(0)
@@ -46,7 +52,7 @@ func parallel(c *op.Call, count int, f func(worker, task int)) error {
 	if p := t.panicked.Load(); p != nil {
 		panic(*p) // on the goroutine of the run, where it does not end the process
 	}
-	return c.Err()
+	return ctx.Err()
 }
 
 func (t *team) work(worker int) {
@@ -55,7 +61,7 @@ func (t *team) work(worker int) {
 			t.panicked.Store(new(p))
 		}
 	}()
-	for t.call.Err() == nil {
+	for t.ctx.Err() == nil {
 		task := int(t.tasks.Add(1)) - 1
 		if task >= t.count {
 			return
