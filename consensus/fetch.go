@@ -263,6 +263,10 @@ func (r *Replica) ReadRuns(first, last ledger.Seqno, maxBytes int) (runs [][]byt
 		if err != nil {
 			return nil, first, err
 		}
+		if size+len(run) <= maxBytes {
+			runs, size, next = append(runs, run), size+len(run), to+1
+			continue
+		}
 		rest := run
 		for ; next <= to && len(rest) > 0; next++ {
 			one, after, err := ledger.Cut(rest)
@@ -292,10 +296,22 @@ func (r *Replica) readRun(s, last ledger.Seqno, maxBytes int) (run []byte,
 	if run == nil {
 		return r.disk.Ledger.ReadRun(s, last, maxBytes)
 	}
-	for ; first < s; first, count = first+1, count-1 {
+	if run, err = skip(run, first, s); err != nil {
+		return nil, 0, err
+	}
+	if to = first + uint64(count) - 1; to <= last {
+		return run, to, nil
+	}
+	rest, err := skip(run, s, last+1)
+	return run[:len(run)-len(rest)], last, err
+}
+
+// skip returns the entries from a seqno on, of a run that begins with first.
+func skip(run []byte, first, from ledger.Seqno) (_ []byte, err error) {
+	for ; first < from; first++ {
 		if _, run, err = ledger.Cut(run); err != nil {
-			return nil, 0, fmt.Errorf("the ledger entry %d cannot be read: %w", first, err)
+			return nil, fmt.Errorf("the ledger entry %d cannot be read: %w", first, err)
 		}
 	}
-	return run, min(last, first+uint64(count)-1), nil
+	return run, nil
 }

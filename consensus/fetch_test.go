@@ -377,6 +377,9 @@ func TestReadRangeGivesOnlyWhatIsCommitted(t *testing.T) {
 	for s := ledger.Seqno(1); s <= to; s++ {
 		raw := fixture.Must(n.ReadEntry(s))(t)
 		want = append(want, raw...)
+		alone, _, err := n.ReadRange(s, s, 1<<20) // not the rest of its segment
+		fixture.Check(t, err)
+		fixture.Equal(t, string(alone), string(raw), s)
 	}
 	if string(all) != string(want) || pieces < 10 {
 		t.Errorf("%d bytes in %d pieces, want %d", len(all), pieces, len(want))

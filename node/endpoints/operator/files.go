@@ -1,7 +1,6 @@
 package operator
 
 import (
-	"bufio"
 	"errors"
 	"io"
 	"math"
@@ -236,20 +235,13 @@ func (h *handlers) entries(c *frontend.Context) error {
 			" here: ask /node/ledger_chunk for its file.")
 	}
 	c.Resp.SetLength(int64(size))
-	c.Resp.Stream = func(to io.Writer) error { return sendRuns(to, runs) }
-	return c.Raw(http.StatusOK, "application/octet-stream", nil)
-}
-
-// recordBytes is the most that TLS sends at once.
-const recordBytes = 16 << 10
-
-// sendRuns copies only short runs, so that each system call has a whole record to send.
-func sendRuns(to io.Writer, runs [][]byte) error {
-	w := bufio.NewWriterSize(to, recordBytes)
-	for _, run := range runs {
-		_, _ = w.Write(run) // Flush returns the error
+	c.Resp.Stream = func(to io.Writer) (err error) {
+		for i := 0; i < len(runs) && err == nil; i++ {
+			_, err = to.Write(runs[i])
+		}
+		return err
 	}
-	return w.Flush()
+	return c.Raw(http.StatusOK, "application/octet-stream", nil)
 }
 
 // findChunk redirects to the ledger chunk that has a seqno.

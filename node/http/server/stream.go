@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/tls"
 	"errors"
 	"io"
 	"net/http"
@@ -14,9 +15,6 @@ var errStream = errors.New("a response ended before its announced length")
 // stream sends a body that is not in memory. The client has as much time for each block as
 // otherwise for a whole answer.
 func (c *conn) stream(resp *Response) error {
-	if err := c.flushNow(); err != nil {
-		return err
-	}
 	w := &bodyWriter{c: c, left: resp.Length()}
 	err := resp.Stream(w)
 	if err == nil && w.left > 0 {
@@ -24,6 +22,7 @@ func (c *conn) stream(resp *Response) error {
 	}
 	if err != nil && w.broken == nil { // otherwise the client is gone
 		c.srv.log().Warn("a response broke off", "interface", c.iface.Name, "err", err)
+		_ = c.flushNow() // earlier answers; the connection ends either way
 	}
 	return err
 }
@@ -35,15 +34,36 @@ type bodyWriter struct {
 	broken error // of the connection
 }
 
-// Write implements io.Writer.
+// Write implements io.Writer. Small parts wait in the output, as answers do.
 func (w *bodyWriter) Write(p []byte) (int, error) {
 	if int64(len(p)) > w.left {
 		return 0, errors.New("a response is longer than announced")
 	}
-	n, err := w.c.send(p)
-	w.left -= int64(n)
-	w.broken = err
-	return n, err
+	if w.broken == nil {
+		w.broken = w.c.sendPart(p)
+	}
+	if w.broken != nil {
+		return 0, w.broken
+	}
+	w.left -= int64(len(p))
+	return len(p), nil
+}
+
+func (c *conn) sendPart(p []byte) error {
+	if len(c.out)+len(p) <= recordBytes {
+		c.out = append(c.out, p...)
+		return nil
+	}
+	if tc, ok := c.nc.(*tls.Conn); ok {
+		if hc, ok := tc.NetConn().(*helloConn); ok {
+			hc.coming.Store(int64(len(c.out) + len(p)))
+		}
+	}
+	err := c.flushNow()
+	if err == nil {
+		_, err = c.send(p)
+	}
+	return err
 }
 
 // streamHTTP2 does the same for an HTTP/2 stream, which is reset when the body breaks off.

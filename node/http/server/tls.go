@@ -56,7 +56,7 @@ func (s *Server) secure(nc net.Conn, iface *Interface, base *tls.Config) (net.Co
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, limit)
 	defer cancel()
-	hc := &helloConn{Conn: nc, recording: true}
+	hc := &helloConn{gatherConn: gatherConn{Conn: nc}, recording: true}
 	tc := tls.Server(hc, base)
 	if err := tc.HandshakeContext(ctx); err != nil {
 		s.log().Debug("TLS handshake", "interface", iface.Name,
@@ -224,7 +224,7 @@ func first[T ~uint16](ours, theirs []T) T {
 // does not show for which groups the client sent key shares, and the choice of the group depends on
 // it.
 type helloConn struct {
-	net.Conn
+	gatherConn
 	recording bool
 	seen      []byte
 }
