@@ -94,7 +94,12 @@ func (s *store) append(entries []ledger.Entry) error {
 		return err
 	}
 	s.last = append(s.last[:0], head.Raw...)
-	err := s.files.Commit(head.Seqno - 1)
+	return nil
+}
+
+// complete gives the files that end before the head their final form. That waits for the disk.
+func (s *store) complete(head ledger.Seqno) error {
+	err := s.files.Commit(head - 1)
 	s.old.add(s.files.Forget())
 	return err
 }

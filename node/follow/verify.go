@@ -122,7 +122,10 @@ func (v *verifier) take(step []ledger.Entry, s *scout) error {
 	if v.store.files == nil {
 		return nil
 	}
-	v.publish()
+	v.publish() // first, so that consumers do not wait for the disk
+	if err := v.store.complete(head.ID.Seqno); err != nil {
+		return err
+	}
 	return v.saveIfDue()
 }
 

@@ -85,7 +85,7 @@ var manuals = map[string][]string{
 	},
 	"FOLLOW.md": {
 		"Accepted: 2 ballots", "user1 was removed by 2 of 3 votes", "msg=verified", `"kind":"signature"`,
-		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the ledger is valid", "the best copy",
+		`"kind":"app"`, `{"name":"bank.`, "id: 2.", "id: 2.", "the backup is valid", "the best copy",
 		"msg=verified", "agrees: it is on this ledger", "no alerts",
 		"waits for your vote: Record members' roots", "exit code 3", "Accepted: 2 ballots",
 		"the best copy lacks the transactions from", "exit code 4", "next: copy these files",
