@@ -240,8 +240,8 @@ func FuzzParse(f *testing.F) {
 			fixture.Equal(t, got.Judge(&witness.Trust{}).Finding, witness.Stranger)
 		}
 		if l, err := witness.ParseLoss(text); err == nil {
-			fixture.Equal(t, string(fixture.Must(witness.ParseLoss(l.Marshal()))(t).Terms.Marshal()),
-				string(l.Terms.Marshal()))
+			again := fixture.Must(witness.ParseLoss(l.Marshal()))(t)
+			fixture.Equal(t, string(again.Terms.Marshal()), string(l.Terms.Marshal()))
 		}
 		if s, _, err := witness.ParseStatement(text); err == nil {
 			fixture.Equal(t, string(s.Marshal()), string(text))
@@ -264,7 +264,8 @@ func TestALossOfSeveralServices(t *testing.T) {
 	})
 	judge := func(s *service) witness.Finding {
 		p := fixture.Must(bob.sees(next.committed(), loss).Compare(s.committed(), next.edges()))(t)
-		return p.Judge(&witness.Trust{Services: []string{s.key.ID()}, Members: []string{bob.id}}).Finding
+		trust := &witness.Trust{Services: []string{s.key.ID()}, Members: []string{bob.id}}
+		return p.Judge(trust).Finding
 	}
 	for i, s := range line[1:] {
 		fixture.Equal(t, judge(s), witness.Lost, i)

@@ -120,9 +120,9 @@ func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
 	return r, err
 }
 
-// guarded does the same as act, but refuses to help a recovered service that lacks what the member's
-// follower verified. A loss is recorded only after the terminal was told of it, and agreed. do gets
-// the ballot to sign.
+// guarded does the same as act, but refuses to help a recovered service that lacks what the
+// member's follower verified. A loss is recorded only after the terminal was told of it, and
+// agreed. do gets the ballot to sign.
 func (c *Console) guarded(ctx context.Context, what, ballot string,
 	do func(ballot string) (*client.Proposal, error)) (*result, error) {
 	lost, err := c.Guard.Foresee(ctx, ballot)

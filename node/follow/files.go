@@ -73,8 +73,8 @@ func someChunks(most int, order func(a, b chunk.Name) int, wanted func(chunk.Nam
 // final reports whether a file will keep its name and its content.
 func final(n chunk.Name) bool { return n.Committed && !n.Recovery }
 
-// stretch is a file system that lists only a part of a ledger's files: no final ones that end before
-// from, and none that begin after to.
+// stretch is a file system that lists only a part of a ledger's files: no final ones that end
+// before from, and none that begin after to.
 type stretch struct {
 	chunk.FS
 	from, to ledger.Seqno

@@ -215,7 +215,7 @@ func (g *Guard) Ballot(ctx context.Context, ballot string) (string, error) {
 	return ballot, err
 }
 
-// Foresee returns where the loss begins that Ballot would accept, or 0. It records and says nothing.
+// Foresee returns where the loss begins that Ballot would accept, or 0. It leaves no trace.
 func (g *Guard) Foresee(ctx context.Context, ballot string) (ledger.Seqno, error) {
 	if g == nil {
 		return 0, nil

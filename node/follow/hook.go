@@ -28,7 +28,7 @@ const (
 	firstRetry, longestRetry = 250 * time.Millisecond, time.Minute
 	// noteEvery is the least time between two writes of a webhook's cursor.
 	noteEvery = time.Second
-	// sendAhead is how many more transactions a webhook may be sent before its file is written again.
+	// sendAhead is how many more transactions may be sent before the file is written again.
 	sendAhead = 1 << 12
 )
 

@@ -87,7 +87,8 @@ func mend(file chunk.File) (size int64, id ledger.TxID, err error) {
 }
 
 // firstHole returns where the disk lacks a part of the last write, or else the size of the file.
-// Such a part reads as NUL, which no line has. A write has less than linesBytes before its last line.
+// Such a part reads as NUL, which no line has. A write has less than linesBytes before its last
+// line.
 func firstHole(file chunk.File) (int64, error) {
 	end, err := file.Size()
 	if err != nil {

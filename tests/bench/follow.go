@@ -38,7 +38,7 @@ type followed struct {
 	length  time.Duration
 }
 
-// following measures what a follower costs itself ("one"), and what ten of them cost a node ("ten").
+// following measures what a follower costs itself ("one"), and what ten cost a node ("ten").
 func following(rate, rounds int, length time.Duration, only string) error {
 	fmt.Printf("%s\n\n%d private writes a second asked of one node; %d rounds of %s\n\n",
 		machine.Describe(), rate, rounds, length)
@@ -98,7 +98,7 @@ func servesLedger(config map[string]any) {
 	config["idle_connection_timeout"] = "1h" // writers wait while a slow follower catches up
 }
 
-// round writes for a while. It returns how many writes were answered, and the CPU time of a process.
+// round writes for a while. It returns the answered writes, and the CPU time of a process.
 func (f *followed) round(pid int, rate float64, length time.Duration) (load.Sample,
 	time.Duration, error) {
 	before := machine.CPU(pid)

@@ -136,14 +136,13 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 
 // declines lets a console with --accept-loss ask on its terminal, and says no there.
 func (o *org) declines(t *testing.T, service *client.Client, from ledger.Seqno) {
-	no := errors.New("no")
 	c := &console.Console{
 		Service: service, Member: &client.Member{},
 		Guard: &follow.Guard{
 			Memory: o.dir(), Accept: from, ServiceCert: service.ServiceCert(), Service: service,
 			Say: func(string) {},
 		},
-		Signing: func(_ context.Context, what string) error { return fmt.Errorf("%w: %s", no, what) },
+		Signing: func(_ context.Context, what string) error { return errors.New("no: " + what) },
 	}
 	_, err := c.Calls()["propose"](t.Context(), []byte(`{"text":"{}"}`))
 	fixture.Equal(t, len(fixture.Must(follow.MemoryIn(o.dir()).Losses())(t)), 0, "recorded losses")
