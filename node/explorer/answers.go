@@ -122,10 +122,9 @@ type Transaction struct {
 	// Proof leads from the transaction to a signed root. It is nil if there is none yet.
 	Proof *Proof `json:"proof,omitempty"`
 	Event *Deed  `json:"event,omitempty"`
-	// Changes are the rows written and removed. Private ones are there if the keys open them.
+	// Changes are the public rows written and removed.
 	Changes []Change `json:"changes"`
 	More    int      `json:"more_changes,omitempty"`
-	Locked  bool     `json:"locked,omitempty"` // it has a private part that cannot be read
 }
 
 // Deed is what a transaction did in governance.
@@ -153,12 +152,11 @@ type Step struct {
 
 // Change is a row before and after a transaction, nil where there was none.
 type Change struct {
-	Table   string  `json:"table"`
-	Private bool    `json:"private,omitempty"`
-	Key     string  `json:"key"`
-	Before  *string `json:"before,omitempty"`
-	Now     *string `json:"now,omitempty"`
-	// Unknown: what was there before is too far back, encrypted, or not proven.
+	Table  string  `json:"table"`
+	Key    string  `json:"key"`
+	Before *string `json:"before,omitempty"`
+	Now    *string `json:"now,omitempty"`
+	// Unknown: what was there before is too far back, or not proven.
 	Unknown bool `json:"before_unknown,omitempty"`
 	// Lines are the difference of a new constitution from the one before.
 	Lines []string `json:"lines,omitempty"`

@@ -61,7 +61,7 @@ func openChunk(t *testing.T, dir string, good map[ledger.Seqno][]byte, s span) s
 // TestDamageGetsAVerdict: whatever happened to the files, each page has an answer, and what it
 // calls proven is what the service wrote.
 func TestDamageGetsAVerdict(t *testing.T) {
-	good, rng := raws(t, opened(t, "solo_js", "", 0)), rand.New(rand.NewSource(1))
+	good, rng := raws(t, opened(t, "solo_js", "")), rand.New(rand.NewSource(1))
 	const inPublic = ledger.HeaderSize + ledger.TagSize + ledger.IVSize + 9 // the seqno
 	for what, damage := range map[string]func(dir, file string){
 		"a file is cut":     func(_, file string) { fixture.Check(t, os.Truncate(file, 13700)) },
@@ -91,7 +91,7 @@ func TestDamageGetsAVerdict(t *testing.T) {
 		t.Run(what, func(t *testing.T) {
 			dir := copied(t)
 			damage(dir, filepath.Join(dir, "ledger_13-44.committed"))
-			x := opened(t, "solo_js", dir, 2)
+			x := opened(t, "solo_js", dir)
 			rows, shown := all(t, x, Query{}), raws(t, x)
 			if len(rows) < 140 {
 				t.Errorf("%d rows", len(rows))
@@ -113,7 +113,7 @@ func TestAForgedRowIsNotWhatWasBefore(t *testing.T) {
 	dir := copied(t)
 	first := fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0]
 	change(t, first, bytes.Index(fixture.File(t, first), []byte("class Action")))
-	tx := fixture.Must(opened(t, "solo_js", dir, 0).Transaction(ctx, ledger.TxID{Seqno: 159}))(t)
+	tx := fixture.Must(opened(t, "solo_js", dir).Transaction(ctx, ledger.TxID{Seqno: 159}))(t)
 	c := tx.Changes[slices.IndexFunc(tx.Changes, func(c Change) bool {
 		return c.Table == "public:ccf.gov.constitution"
 	})]
@@ -124,7 +124,7 @@ func TestAForgedRowIsNotWhatWasBefore(t *testing.T) {
 
 // TestAMadeUpDecision: anybody can add entries after the last signature.
 func TestAMadeUpDecision(t *testing.T) {
-	clean, dir := opened(t, "solo_js", "", 0), t.TempDir()
+	clean, dir := opened(t, "solo_js", ""), t.TempDir()
 	good := raws(t, clean)
 	good[159] = bytes.Replace(good[159], []byte(`"Accepted"`), []byte(`"Rejected"`), 1)
 	for _, f := range clean.report.Files {
@@ -134,7 +134,7 @@ func TestAMadeUpDecision(t *testing.T) {
 		}
 		write(t, filepath.Join(dir, filepath.Base(f.Path)), fixture.File(t, f.Path))
 	}
-	x := opened(t, "solo_js", dir, 0)
+	x := opened(t, "solo_js", dir)
 	if o := x.Overview(); o.Verdict != "contradictory" || o.Causes[0].ID != "2.159" {
 		t.Errorf("%+v", o)
 	}
@@ -158,7 +158,7 @@ func TestBetweenDays(t *testing.T) {
 	_, err := signed.between("", "March")
 	fixture.Fails(t, err, "is no date")
 
-	x := opened(t, "solo_js", "", 0)
+	x := opened(t, "solo_js", "")
 	month := x.days[0].date[:7]
 	fixture.Equal(t, len(all(t, x, Query{From: month, To: month})), 172)
 	fixture.Equal(t, len(all(t, x, Query{From: "2999-01"})), 0)

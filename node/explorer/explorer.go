@@ -5,6 +5,8 @@
 // It knows neither HTTP nor browsers, and compiles for both. It reads only files, starts no
 // goroutine that outlives a call, and never changes after Open, so that any goroutine may ask.
 //
+// It takes no keys, so that private tables never reach a browser.
+//
 // The files may come from a stranger's server, which could give others after the audit. So every
 // entry that is read again is compared with what was audited.
 package explorer
@@ -32,9 +34,6 @@ type Options struct {
 	ServiceCert []byte
 	// NodeSignatures accepts a last signature by a node alone, see audit.Options.
 	NodeSignatures bool
-	// RecoveryKeys are PEM private keys of members. If they meet the threshold, private tables can
-	// be read.
-	RecoveryKeys [][]byte
 	// Progress, if given, is called now and then while the ledger is verified.
 	Progress func(done, total int64)
 }
@@ -69,8 +68,8 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	}
 	s := newSurvey()
 	report, err := audit.Verify(dirs, audit.Options{
-		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, RecoveryKeys: o.RecoveryKeys,
-		Partial: true, Seen: func(seen audit.Seen) { s.add(ctx, seen) },
+		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, Partial: true,
+		Seen: func(seen audit.Seen) { s.add(ctx, seen) },
 		Progress: func(p audit.Progress) {
 			if o.Progress != nil {
 				o.Progress(p.Read, p.Total)

@@ -21,7 +21,7 @@ import (
 var ctx = context.Background()
 
 // opened opens a recorded service, or its ledger in another folder.
-func opened(t *testing.T, service, dir string, keys int) *Explorer {
+func opened(t *testing.T, service, dir string) *Explorer {
 	t.Helper()
 	from := fixture.Dir(t, "ccf-services", service)
 	if dir == "" {
@@ -30,9 +30,6 @@ func opened(t *testing.T, service, dir string, keys int) *Explorer {
 	o := Options{
 		Ledger:      []string{dir},
 		ServiceCert: fixture.File(t, filepath.Join(from, "common", "service_cert.pem")),
-	}
-	for _, name := range fixture.Glob(t, "ccf-services/"+service+"/common/*_enc_privk.pem")[:keys] {
-		o.RecoveryKeys = append(o.RecoveryKeys, fixture.File(t, name))
 	}
 	return fixture.Must(Open(ctx, o))(t)
 }
@@ -58,7 +55,7 @@ func deeds(t *testing.T, x *Explorer, q Query) *Page[*Deed] {
 // computes the signed root again from each transaction's path.
 func TestEveryTransactionIsListedAndProven(t *testing.T) {
 	for _, service := range []string{"solo_js", "owner_p256"} {
-		x := opened(t, service, "", 0)
+		x := opened(t, service, "")
 		if o := x.Overview(); o.Verdict != "valid" || o.Governance.Discrepancies != 0 {
 			t.Errorf("%s: %+v", service, o)
 		}
@@ -95,17 +92,13 @@ func folded(t *testing.T, p *Proof) string {
 	return merkle.Fold(digest(p.Leaf), path).Hex()
 }
 
-// TestOneTransactionInFull: what a private transaction wrote, and what stood in a row before.
+// TestOneTransactionInFull: of a private part only the size is told, and of a public row what stood
+// there before.
 func TestOneTransactionInFull(t *testing.T) {
-	x := opened(t, "solo_js", "", 2)
+	x := opened(t, "solo_js", "")
 	tx := fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 31}))(t)
-	if tx.Locked || len(tx.Changes) != 1 || !tx.Changes[0].Private || tx.Changes[0].Key != "1" ||
-		*tx.Changes[0].Now != "after rekey 1 private 1" || tx.Kind != Application {
+	if tx.Private == 0 || len(tx.Changes) != 0 || tx.Kind != Application {
 		t.Errorf("%+v", tx)
-	}
-	if tx = fixture.Must(opened(t, "solo_js", "", 0).Transaction(ctx,
-		ledger.TxID{View: 2, Seqno: 31}))(t); !tx.Locked || len(tx.Changes) != 0 {
-		t.Errorf("without keys: %+v", tx)
 	}
 	tx = fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 159}))(t)
 	i := slices.IndexFunc(tx.Changes, func(c Change) bool {
@@ -131,7 +124,7 @@ func TestOneByteChanged(t *testing.T) {
 	} {
 		dir := copied(t)
 		change(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+at) // in 2.31
-		x := opened(t, "solo_js", dir, 0)
+		x := opened(t, "solo_js", dir)
 		if o := x.Overview(); o.Verdict != "altered" || o.Causes[0].Severity != "invalid" ||
 			o.Causes[0].ID != "2.31" || !reflect.DeepEqual(o.Verdicts, []Stretch{
 			{1, 30, "proven"}, {31, 31, "altered"}, {32, 172, "proven"},
@@ -173,7 +166,7 @@ func change(t *testing.T, name string, at int) {
 // TestFilesExchangedAfterTheAudit: nothing is shown that was not verified.
 func TestFilesExchangedAfterTheAudit(t *testing.T) {
 	dir := copied(t)
-	x := opened(t, "solo_js", dir, 0)
+	x := opened(t, "solo_js", dir)
 	change(t, filepath.Join(dir, "ledger_13-44.committed"), 13625+100)
 	if _, err := x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 31}); !errors.Is(err, ErrChanged) {
 		t.Errorf("%v", err)
@@ -191,7 +184,7 @@ func TestFilesExchangedAfterTheAudit(t *testing.T) {
 
 // TestWhatMembersDid filters transactions and events by member, proposal, kind and table.
 func TestWhatMembersDid(t *testing.T) {
-	x := opened(t, "solo_js", "", 0)
+	x := opened(t, "solo_js", "")
 	hits := fixture.Must(x.Search(ctx, "d8bd72cc…"))(t)
 	if len(hits) != 1 || hits[0].Kind != "proposal" {
 		t.Fatalf("%+v", hits)
@@ -225,7 +218,7 @@ func TestWhatMembersDid(t *testing.T) {
 
 // TestEvidenceFromElsewhere compares receipts and snapshots with the ledger.
 func TestEvidenceFromElsewhere(t *testing.T) {
-	x, other := opened(t, "solo_js", "", 0), opened(t, "owner_p256", "", 0)
+	x, other := opened(t, "solo_js", ""), opened(t, "owner_p256", "")
 	receipts := fixture.Glob(t, "ccf-services/solo_js/receipts/2.15.json")
 	for _, name := range receipts {
 		b := fixture.File(t, name)
@@ -253,7 +246,7 @@ func TestEvidenceFromElsewhere(t *testing.T) {
 
 // TestAnswersAreJSON: pages get every answer as JSON, with lists that are never null.
 func TestAnswersAreJSON(t *testing.T) {
-	x := opened(t, "owner_p256", "", 0)
+	x := opened(t, "owner_p256", "")
 	for _, v := range []any{
 		x.Overview(), fixture.Must(x.Transactions(ctx, Query{Table: "none"}))(t),
 		fixture.Must(x.Transaction(ctx, ledger.TxID{View: 2, Seqno: 2}))(t),

@@ -39,10 +39,7 @@ func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transactio
 	if !e.Public.Claims.IsZero() {
 		t.Claims = e.Public.Claims.Hex()
 	}
-	private, err := x.report.Open(e)
-	t.Locked = err != nil // without keys, or altered
-	t.add(e.Public.Writes, false)
-	t.add(private, true)
+	t.add(e.Public.Writes)
 	if err := x.before(ctx, t, e.Public.Writes); err != nil {
 		return nil, err
 	}
@@ -51,7 +48,7 @@ func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transactio
 }
 
 // add lists the changes of a write set.
-func (t *Transaction) add(ws ledger.WriteSet, private bool) {
+func (t *Transaction) add(ws ledger.WriteSet) {
 	change := func(table string, key []byte, now *string) {
 		if len(t.Changes) == maxChanges {
 			t.More++
@@ -61,7 +58,7 @@ func (t *Transaction) add(ws ledger.WriteSet, private bool) {
 			key = nil
 		}
 		t.Changes = append(t.Changes, Change{
-			Table: plain.Line(table), Private: private, Key: text(key), Now: now, Unknown: true,
+			Table: plain.Line(table), Key: text(key), Now: now, Unknown: true,
 		})
 	}
 	for _, m := range ws {
@@ -78,7 +75,7 @@ func (t *Transaction) add(ws ledger.WriteSet, private bool) {
 // rowKey names a row of a public table.
 type rowKey struct{ table, key string }
 
-// before looks for the last change of each public row before a transaction. Its changes begin with
+// before looks for the last change of each public row before a transaction. Its changes are
 // those of ws, in that order.
 func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSet) error {
 	wanted, n := map[rowKey]*Change{}, 0

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
+	"strings"
 	"testing"
 	"time"
 
@@ -121,6 +122,20 @@ func TestAPublishedLedger(t *testing.T) {
 	p.see("Nothing is verified")
 }
 
+// TestExploreTakesNoKeys: it names the command that does, and writes nothing.
+func TestExploreTakesNoKeys(t *testing.T) {
+	from := fixture.Dir(t, "ccf-services", "solo_js")
+	key := fixture.Glob(t, "ccf-services/solo_js/common/*_enc_privk.pem")[0]
+	dir := filepath.Join(t.TempDir(), "site")
+	for _, more := range [][]string{nil, {"--export", dir}} {
+		code, said := service.Run(t, append([]string{"explore", from + "/ledger", "--recovery-key", key},
+			more...)...)
+		if _, err := os.Stat(dir); code != 2 || !strings.Contains(said, "ledger show") || err == nil {
+			t.Errorf("%v: exit code %d, %v: %s", more, code, err, said)
+		}
+	}
+}
+
 // TestSizes: what a visitor has to load.
 func TestSizes(t *testing.T) {
 	size := func(patterns ...string) (n int) {
@@ -191,6 +206,7 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	p.examine("explorer-transactions")
 	p.press(changed.String())
 	p.see("The service signed the root below")
+	p.see("concordat ledger show opens it")
 	p.examine("explorer-transaction")
 	p.press("What members did")
 	p.see("What followed")

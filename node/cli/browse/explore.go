@@ -16,11 +16,10 @@ import (
 
 // exploreFlags name what is known of the ledger from elsewhere.
 type exploreFlags struct {
-	serviceCert  string
-	recoveryKeys []string
-	nodes        bool
-	port         int
-	export       string
+	serviceCert string
+	nodes       bool
+	port        int
+	export      string
 }
 
 func (a app) exploreCmd() *cobra.Command {
@@ -31,11 +30,16 @@ func (a app) exploreCmd() *cobra.Command {
 		Long: "Verifies every byte and signature as `concordat ledger verify` does. Then it serves pages on this machine only, for one browser,\n" +
 			"until Ctrl-C: the verdict, each transaction with its proof, what members did, and whether a receipt belongs to the ledger.\n" +
 			"The printed address works once. Press Enter for a new one.\n" +
+			"It takes no keys and shows no private tables: `concordat ledger show --recovery-key` does.\n" +
 			"--export writes a folder for any web server instead: each visitor's browser verifies the ledger by itself.\n" +
 			"Without a ledger it writes only the pages, for visitors who bring one.",
 		Example: "  concordat explore ledger --service-cert service_cert.pem\n" +
 			"  concordat explore ledger --export site",
 		Args: func(c *cobra.Command, args []string) error {
+			if c.Flags().Changed("recovery-key") {
+				return shell.Usage("explore takes no keys, so that private tables never reach a browser: " +
+					"use `concordat ledger show --transaction ID --recovery-key KEY`")
+			}
 			if f.export != "" {
 				return nil
 			}
@@ -50,8 +54,8 @@ func (a app) exploreCmd() *cobra.Command {
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
 		"certificate of the service that the ledger must belong to")
-	c.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
-		"private encryption key of a member, to read private tables; may be repeated")
+	c.Flags().StringArray("recovery-key", nil, "refused, with the command that takes it")
+	c.Flags().Lookup("recovery-key").Hidden = true
 	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
 		"accept a last signature by a node alone, as CCF before version 6 made them")
 	c.Flags().StringVar(&f.export, "export", "",
@@ -79,13 +83,6 @@ func (a app) explore(ctx context.Context, f *exploreFlags, read credential.Reade
 		if o.ServiceCert, err = read.Cert(f.serviceCert); err != nil {
 			return err
 		}
-	}
-	for _, name := range f.recoveryKeys {
-		key, err := read.Key(name)
-		if err != nil {
-			return fmt.Errorf("a member's recovery key: %w", err)
-		}
-		o.RecoveryKeys = append(o.RecoveryKeys, key)
 	}
 	ctx, stop := signal.NotifyContext(ctx, shell.EndSignals()...)
 	defer stop()

@@ -153,11 +153,11 @@ function Changes({ of: t }) {
             html`<h3>Now</h3>
               <pre>${c.now}</pre>`
           }
-          ${c.before_unknown && html`<p class="soft">What was there before is too far back, encrypted, or not proven.</p>`}
+          ${c.before_unknown && html`<p class="soft">What was there before is too far back, or not proven.</p>`}
         </details>`,
     )}
     ${t.more_changes > 0 && html`<p>${t.more_changes} more rows changed.</p>`}
-    ${t.locked && html`<p>It also has a private part of ${t.private_bytes} bytes, which only members' recovery keys open.</p>`}
+    ${t.private_bytes > 0 && html`<p>It also has a private part of ${t.private_bytes} bytes. <code>concordat ledger show</code> opens it with members' recovery keys.</p>`}
   </div>`;
 }
 
