@@ -83,7 +83,8 @@ func TestTheClientsOfTheManual(t *testing.T) {
 			run := exec.CommandContext(t.Context(), "bash", "-ec", c.line)
 			run.Dir, run.Env = dir, append(os.Environ(), "DOTNET_CLI_HOME="+dir, "DOTNET_NOLOGO=1",
 				"DOTNET_CLI_TELEMETRY_OPTOUT=1", "DOTNET_CLI_WORKLOAD_UPDATE_NOTIFY_DISABLE=1",
-				"NuGetAudit=false", "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1")
+				"NuGetAudit=false", "UseSharedCompilation=false", "MSBUILDDISABLENODEREUSE=1",
+				"DOTNET_SYSTEM_GLOBALIZATION_INVARIANT=1") // a machine may have no ICU
 			if out, err := run.CombinedOutput(); err != nil || !written.Match(out) {
 				t.Errorf("%v: %s", err, out)
 			}
