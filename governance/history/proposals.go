@@ -228,7 +228,7 @@ func (x *entry) proposed(req *cose.Request, c *change) {
 	}
 	if !x.r.roots.any(func(root ledger.Digest) bool { return proposalID(root, x.digest) == c.id }) {
 		x.wrong("the proposal's id does not follow from its signature and the state before it: at the entry before, it would be %s",
-			proposalID(x.r.roots.now.Root(), x.digest))
+			proposalID(x.r.roots.now().Root(), x.digest))
 	}
 	if req.HasCreatedAt {
 		x.window(req, c.id)

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 )
 
@@ -43,21 +44,24 @@ func (r *Reader) Summary() Summary {
 }
 
 // Root returns the Merkle root over all entries read so far, which the next signature signs.
-func (r *Reader) Root() ledger.Digest { return r.roots.now.Root() }
+func (r *Reader) Root() ledger.Digest { return r.roots.now().Root() }
 
 // Entry reads the next entry. The first one must have seqno 1. The event is nil if the entry does
 // not concern governance. Nothing of e is kept.
 func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
-	return r.Hashed(ctx, e, e.Leaf())
+	return r.Hashed(ctx, e, e.Leaf(), nil)
 }
 
-// Hashed does the same as Entry, for a caller that has the entry's leaf already.
-func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest) (*Event, error) {
+// Hashed does the same as Entry, for a caller that has the entry's leaf already. tree is nil,
+// or the table in a signature transaction. It saves hashing if it fits, and is ignored otherwise.
+func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest,
+	tree *merkle.Table) (*Event, error) {
 	id := e.ID()
 	if head := r.state.head; id.Seqno != head.Seqno+1 || id.View < head.View ||
 		id.View == 0 || e.IsSnapshot {
 		return nil, fmt.Errorf("%w: %v comes after %v", ErrOrder, id, head)
 	}
+	r.roots.adopt(tree)
 	var ev *Event
 	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, ofFramework) {
 		var err error // all checks are about the framework's tables
@@ -185,7 +189,7 @@ func (x *entry) signedRoot() string {
 		x.wrong("the row of %s cannot be read: %v", receipt.SignaturesTable, err)
 		return ""
 	}
-	if root := x.r.roots.now.Root(); s.Root != root.Hex() && !x.r.cut {
+	if root := x.r.roots.now().Root(); s.Root != root.Hex() && !x.r.cut {
 		x.r.cut = true
 		x.wrong("it signs root %.64s, the entries before it have root %s: see ledger verify",
 			s.Root, root.Hex())

@@ -6,28 +6,61 @@ import (
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 )
 
-// TestRoots: the root after each of the last entries is known, also after the ring of leaves wraps,
-// and no older one is.
+// TestRoots: the root after each of the last entries is known, and no older one is, whether or not
+// the leaves were trimmed before.
 func TestRoots(t *testing.T) {
-	const entries = rememberedRoots + 100
+	const n = rememberedRoots
 	r, tree := newRoots(), merkle.New()
-	wanted := map[uint64]ledger.Digest{}
-	for i := range uint64(entries) {
-		if i == 50 || i == 100 || i == 150 || i == entries-1 {
-			wanted[i] = tree.Root()
-		}
-		leaf := sha256.Sum256(binary.LittleEndian.AppendUint64(nil, i))
+	asked := []int{n + 100, 3*n - 1, 3*n + 100, 4*n - 2, 4 * n}
+	after := map[int]ledger.Digest{}
+	for entries := 1; len(asked) > 0; entries++ {
+		leaf := sha256.Sum256(binary.LittleEndian.AppendUint64(nil, uint64(entries)))
 		tree.Append(leaf)
-		r.append(leaf)
+		if r.append(leaf); len(r.leaves) > 2*n {
+			t.Fatalf("%d leaves after %d entries", len(r.leaves), entries)
+		}
+		for _, at := range asked {
+			if age := at - entries; age <= 1 || age == n || age == n+1 {
+				after[entries] = tree.Root()
+			}
+		}
+		if entries < asked[0] {
+			continue
+		}
+		asked = asked[1:]
+		for _, age := range []int{0, 1, n, n + 1} {
+			at := entries - age
+			if r.any(func(root ledger.Digest) bool { return root == after[at] }) != (age <= n) ||
+				!r.may(uint64(at+1), after[at].Hex()) || r.may(uint64(at+1), "other") != (age > n) {
+				t.Errorf("the root after %d of %d entries", at, entries)
+			}
+		}
 	}
-	wanted[entries] = tree.Root()
-	for at, want := range wanted {
-		got := r.any(func(root ledger.Digest) bool { return root == want })
-		if known := at >= entries-rememberedRoots; got != known {
-			t.Errorf("the root after %d of %d entries: known is %t", at, entries, got)
+}
+
+// TestOnlyAFittingTableIsAdopted: a table saves hashing, and never changes a root.
+func TestOnlyAFittingTableIsAdopted(t *testing.T) {
+	leaves, other := []ledger.Digest{{1}, {2}, {3}}, merkle.Frontier{}
+	other.Append(ledger.Digest{9})
+	table := func(peaks merkle.Frontier, leaves ...ledger.Digest) *merkle.Table {
+		return fixture.Must(merkle.NewTable(peaks, leaves))(t)
+	}
+	fitting := table(merkle.New(), leaves...)
+	for i, given := range []*merkle.Table{
+		fitting, nil, table(other, leaves...), table(merkle.New(), leaves[:2]...),
+		table(merkle.New(), leaves[0], leaves[2], leaves[1]),
+	} {
+		r := newRoots()
+		for _, leaf := range leaves {
+			r.append(leaf)
+		}
+		r.adopt(given)
+		if (len(r.waiting()) == 0) != (given == fitting) || r.now().Root() != fitting.Root() {
+			t.Errorf("table %d", i)
 		}
 	}
 }

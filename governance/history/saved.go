@@ -34,6 +34,7 @@ func (r *Reader) Begin() *kv.Tx { return r.state.store.Begin() }
 // Save returns the state of the reader, for Resume. It must be kept in a safe place: a change there
 // changes what the next reader believes.
 func (r *Reader) Save() ([]byte, error) {
+	r.roots.trim()
 	s := saved{
 		Head: r.state.head, Misses: r.roots.misses, Summary: r.summary, Cut: r.cut,
 		Signed: r.signed.id, Root: r.signed.root, Older: map[string]bool{},
@@ -43,8 +44,8 @@ func (r *Reader) Save() ([]byte, error) {
 		s.Older[hex.EncodeToString([]byte(nonce))] = true
 	}
 	s.Leaves = make([]byte, 0, len(r.roots.leaves)*len(ledger.Digest{}))
-	for i := range r.roots.leaves {
-		s.Leaves = append(s.Leaves, r.roots.leaves[(r.roots.next+i)%len(r.roots.leaves)][:]...)
+	for _, leaf := range r.roots.leaves {
+		s.Leaves = append(s.Leaves, leaf[:]...)
 	}
 	tx := r.Begin()
 	defer tx.Release()
@@ -80,12 +81,12 @@ func (r *Reader) restore(s *saved) error {
 	if err != nil {
 		return err
 	}
-	r.roots = roots{now: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
+	r.roots = roots{hashed: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
 	size := len(ledger.Digest{})
 	for leaf := range slices.Chunk(s.Leaves[:len(s.Leaves)/size*size], size) {
 		r.roots.append(ledger.Digest(leaf))
 	}
-	if r.roots.now.Size() != s.Head.Seqno+1 || s.Summary.States == nil {
+	if r.roots.size() != s.Head.Seqno+1 || s.Summary.States == nil {
 		return errors.New("its parts do not fit each other")
 	}
 	for text := range s.Older {

@@ -47,12 +47,13 @@ func (x *entry) memberRoot(member string, req *cose.Request, seqno ledger.Seqno)
 // may reports whether a root may be the one over the entries before a seqno. It cannot tell for one
 // that is older than all remembered ones.
 func (r *roots) may(seqno ledger.Seqno, root string) bool {
+	r.trim()
 	at := r.oldest
-	if seqno < at.Size() || seqno > r.now.Size() {
+	if seqno < at.Size() || seqno > r.size() {
 		return seqno < at.Size()
 	}
-	for i := 0; at.Size() < seqno; i++ {
-		at.Append(r.leaves[(r.next+i)%len(r.leaves)])
+	for _, leaf := range r.leaves[:seqno-at.Size()] {
+		at.Append(leaf)
 	}
 	return at.Root().Hex() == root
 }

@@ -20,6 +20,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/ledger/merkle"
 	"concordat/ledger/secret"
 )
 
@@ -96,6 +97,7 @@ type Seen struct {
 	Path         string
 	Offset, Size int64
 	Entry        *ledger.Entry // nil if Leaf is zero; valid only during the call
+	Tree         *merkle.Table // as a signature transaction stores it, signed or not; else nil
 }
 
 // Progress tells how far the audit is.

@@ -183,9 +183,14 @@ func (c *checker) entry(p *prepared, at place) bool {
 
 // tell passes the current entry to Options.Seen.
 func (c *checker) tell(p *prepared, e *ledger.Entry) {
-	if c.seen != nil {
-		c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw)), e})
+	if c.seen == nil {
+		return
 	}
+	var tree *merkle.Table
+	if e != nil && p.root != nil && p.root.malformed == nil {
+		tree = p.root.Tree
+	}
+	c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw)), e, tree})
 }
 
 // ownTables is the prefix of the names of the service's own tables.

@@ -69,7 +69,7 @@ func Open(ctx context.Context, o Options) (*Explorer, error) {
 	s := newSurvey()
 	report, err := audit.Verify(dirs, audit.Options{
 		ServiceCert: o.ServiceCert, NodeSignatures: o.NodeSignatures, Partial: true,
-		Seen: func(seen audit.Seen) { s.add(ctx, seen) },
+		Seen: func(seen audit.Seen) { s.add(ctx, &seen) },
 		Progress: func(p audit.Progress) {
 			if o.Progress != nil {
 				o.Progress(p.Read, p.Total)

@@ -2,7 +2,6 @@ package explorer
 
 import (
 	"context"
-	"crypto/sha256"
 	"errors"
 	"io"
 	"io/fs"
@@ -33,25 +32,33 @@ type block struct {
 // blocks are all entries that the audit read, in order.
 type blocks []block
 
-// add adds an entry that comes after all others.
-func (all *blocks) add(s audit.Seen) {
-	if n := len(*all); n == 0 || !(*all)[n-1].takes(s) {
-		*all = append(*all, block{first: s.Seqno, path: s.Path, offset: s.Offset})
-	}
-	b := &(*all)[len(*all)-1]
-	b.last, b.size, b.leaves = s.Seqno, b.size+s.Size, chained(b.leaves, s.Leaf)
+// index makes blocks of entries.
+type index struct {
+	blocks blocks
+	leaves []byte // of the last block, until it is sealed
 }
 
-func (b *block) takes(s audit.Seen) bool {
+// add adds an entry that comes after all others.
+func (in *index) add(s *audit.Seen) {
+	if n := len(in.blocks); n == 0 || !in.blocks[n-1].takes(s) {
+		in.blocks = append(in.sealed(), block{first: s.Seqno, path: s.Path, offset: s.Offset})
+		in.leaves = in.leaves[:0]
+	}
+	b := &in.blocks[len(in.blocks)-1]
+	b.last, b.size, in.leaves = s.Seqno, b.size+s.Size, append(in.leaves, s.Leaf[:]...)
+}
+
+// sealed returns the blocks, after it has hashed the leaves of the last one.
+func (in *index) sealed() blocks {
+	if n := len(in.blocks); n > 0 {
+		in.blocks[n-1].leaves = sha.Sum256(in.leaves)
+	}
+	return in.blocks
+}
+
+func (b *block) takes(s *audit.Seen) bool {
 	return s.Path == b.path && s.Offset == b.offset+b.size && s.Seqno-b.first < blockEntries &&
 		b.size < blockBytes
-}
-
-func chained(all, leaf ledger.Digest) ledger.Digest {
-	var both [2 * sha256.Size]byte
-	copy(both[:], all[:])
-	copy(both[sha256.Size:], leaf[:])
-	return sha.Sum256(both[:])
 }
 
 // span is the entries from one seqno to another one, with both.
@@ -94,7 +101,7 @@ func (b *block) entries() (list []*ledger.Entry, err error) {
 	if err != nil {
 		return nil, err
 	}
-	var leaves ledger.Digest
+	var leaves []byte
 	for len(raw) > 0 {
 		h, err := ledger.ParseHeader(raw)
 		if err != nil || h.Total() > uint64(len(raw)) {
@@ -107,9 +114,9 @@ func (b *block) entries() (list []*ledger.Entry, err error) {
 		} else {
 			e = nil
 		}
-		list, leaves, raw = append(list, e), chained(leaves, leaf), raw[h.Total():]
+		list, leaves, raw = append(list, e), append(leaves, leaf[:]...), raw[h.Total():]
 	}
-	if leaves != b.leaves {
+	if sha.Sum256(leaves) != b.leaves {
 		return nil, ErrChanged
 	}
 	return list, nil

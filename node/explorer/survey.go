@@ -16,6 +16,7 @@ import (
 // governance as far as it goes.
 type survey struct {
 	x       *Explorer
+	index   index
 	history *history.Reader
 	times   []signedAt // only the report tells which of them are proven
 }
@@ -32,13 +33,13 @@ func newSurvey() *survey {
 	}}
 }
 
-func (s *survey) add(ctx context.Context, seen audit.Seen) {
-	if all := s.x.blocks; len(all) > 0 && seen.Seqno <= all[0].first {
+func (s *survey) add(ctx context.Context, seen *audit.Seen) {
+	if all := s.index.blocks; len(all) > 0 && seen.Seqno <= all[0].first {
 		*s = *newSurvey() // the audit begins again
 	} else if len(all) > 0 && seen.Seqno <= all[len(all)-1].last {
 		return // it is in two files, and so not proven
 	}
-	s.x.blocks.add(seen)
+	s.index.add(seen)
 	if seen.Seqno == 1 {
 		s.x.ends = ""
 	}
@@ -56,11 +57,11 @@ func (s *survey) add(ctx context.Context, seen audit.Seen) {
 }
 
 // govern notes what an entry did in governance.
-func (s *survey) govern(ctx context.Context, seen audit.Seen) error {
+func (s *survey) govern(ctx context.Context, seen *audit.Seen) error {
 	if seen.Entry == nil {
 		return fmt.Errorf("entry %d cannot be read", seen.Seqno)
 	}
-	ev, err := s.history.Hashed(ctx, seen.Entry, seen.Leaf)
+	ev, err := s.history.Hashed(ctx, seen.Entry, seen.Leaf, seen.Tree)
 	if ev == nil {
 		return err
 	}
@@ -74,7 +75,7 @@ func (s *survey) govern(ctx context.Context, seen audit.Seen) error {
 
 // finish returns the Explorer, after the audit has ended.
 func (s *survey) finish(r *audit.Report) *Explorer {
-	s.x.report, s.x.summary = r, s.history.Summary()
+	s.x.report, s.x.blocks, s.x.summary = r, s.index.sealed(), s.history.Summary()
 	for _, t := range s.times {
 		if r.Of(t.seqno) == audit.Proven {
 			s.x.days.add(t.seqno, time.Unix(t.unix, 0))
