@@ -2,10 +2,13 @@ package browser
 
 import (
 	"bytes"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
+	"strings"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -38,6 +41,52 @@ func TestABadSignatureIsRefused(t *testing.T) {
 				t.Errorf("%s is changed: %s the page says %v, this process %v", what, more, got, want)
 			}
 		}
+	}
+}
+
+// TestEveryWayToReadAFile: the file is larger than what the page fetches at once.
+func TestEveryWayToReadAFile(t *testing.T) {
+	s := service.Start(t, service.Options{App: service.Register, ChunkSize: "3MB"})
+	for range 12 {
+		s.Put(s.Leader(), "key", strings.Repeat("v", 300_000))
+	}
+	ledger, cert := filepath.Join(s.Leader().Dir, "ledger"), s.Read("service_cert.pem")
+	s.Stop()
+	dir, want := site(t, ledger), native(t, ledger, cert)
+	if got := hosted(t, dir).verified(ledger, cert); got["verdict"] != "valid" ||
+		!reflect.DeepEqual(got, want) {
+		t.Errorf("a visitor's files: the page says %v, this process %v", got, want)
+	}
+	files := http.FileServer(http.Dir(dir))
+	for what, serve := range map[string]http.HandlerFunc{
+		"ranges": files.ServeHTTP,
+		"no ranges": func(w http.ResponseWriter, r *http.Request) {
+			r.Header.Del("Range")
+			files.ServeHTTP(w, r)
+		},
+		"a browser without streams of bytes": func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/worker.js" {
+				files.ServeHTTP(w, r)
+				return
+			}
+			w.Header().Set("Content-Type", "text/javascript")
+			w.Write(append(fixture.File(t, dir+r.URL.Path), "delete ReadableStream.prototype.getReader;"...))
+		},
+	} {
+		t.Run(what, func(t *testing.T) {
+			server := httptest.NewServer(serve)
+			t.Cleanup(server.Close)
+			p := open(t, server.URL)
+			p.see("is published here")
+			p.write("The service's certificate", string(cert))
+			p.press("Verify")
+			p.see("✓ Verified")
+			if got := p.overview(); !reflect.DeepEqual(got, want) {
+				t.Errorf("the page says %v, this process %v", got, want)
+			}
+			p.press("Transactions")
+			p.see("signs everything before it")
+		})
 	}
 }
 
