@@ -1,17 +1,15 @@
 package node
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
-	"io"
-	"log/slog"
 	"testing"
 	"time"
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
@@ -35,22 +33,14 @@ type following struct {
 
 func newFollowing(t *testing.T) *following {
 	t.Helper()
-	key := func() *keys.PrivateKey {
-		return fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	}
-	f := &following{T: t, service: keys.Issuer{Key: key()}}
-	pem, err := keys.ServiceCert(rand.Reader, f.service.Key, "CN=Service", keys.Days(testStart, 90))
-	fixture.Check(t, err)
-	if f.service.Cert, err = keys.ParseCertPEM(pem); err != nil {
-		t.Fatal(err)
-	}
-	id := &identity{node: key()}
+	f := &following{T: t, service: pki.Service(t, keys.Days(testStart, 90)).Issuer}
+	id := &identity{node: pki.Key(t)}
 	f.Node = &Node{
-		opts: Options{Config: &config.Node{}, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		opts: Options{Config: &config.Node{}, Log: fixture.Quiet,
 			Now: func() time.Time {
 				return testStart
 			}, Random: rand.Reader},
-		id: id, state: kv.NewMemory(),
+		id: id, state: memory.Store(t),
 		secrets: &secret.Chain{}, signer: &signer{},
 		endpoints: &endpoints.Set{},
 		server:    server.NewServer(server.Config{}),
@@ -60,7 +50,6 @@ func newFollowing(t *testing.T) *following {
 	}
 	f.opts.Config.NodeCertificate.Subject,
 		f.opts.Config.Command.Start.ServiceSubject = "CN=Node", "CN=Service"
-	t.Cleanup(func() { _ = f.state.Close() })
 	f.rekeys = &governance.Rekeys{Secrets: f.secrets}
 	f.cluster = fixture.Must(cluster.New(cluster.Config{ // there are no other nodes
 		Key: id.node, Evidence: &attest.Evidence{Format: attest.FormatVirtual, Quote: []byte("{}")},
@@ -74,38 +63,26 @@ func newFollowing(t *testing.T) *following {
 		fatal:   func(err error) { t.Error(err) },
 	}
 	f.follow()
-	if id.selfSigned, err = keys.NodeSelfCert(rand.Reader, id.node, "CN=Node", nil,
-		keys.Days(testStart, 1)); err != nil {
-		t.Fatal(err)
-	}
+	id.selfSigned = fixture.Must(keys.NodeSelfCert(rand.Reader, id.node, "CN=Node", nil,
+		keys.Days(testStart, 1)))(t)
 	fixture.Check(t, f.certificates.serveSelfSigned(id.selfSigned))
-	if id.csr, err = keys.NodeCSR(rand.Reader, id.node, "CN=Node", nil); err != nil {
-		t.Fatal(err)
-	}
+	id.csr = fixture.Must(keys.NodeCSR(rand.Reader, id.node, "CN=Node", nil))(t)
 	return f
 }
 
 // endorse sequences a certificate for the node, valid for some days, and returns it.
 func (f *following) endorse(days int) string {
 	f.Helper()
-	pem, err := keys.EndorseNode(rand.Reader, f.id.csr, f.service, keys.Days(testStart, days))
-	if err != nil {
-		f.Fatal(err)
-	}
-	tx := f.state.Begin()
-	defer tx.Release()
-	tables.EndorsedCerts.Put(tx, f.ID(), pem)
-	f.state.Apply(ledger.TxID{View: 2, Seqno: f.state.Head().Seqno + 1}, tx.WriteSet())
+	pem := fixture.Must(keys.EndorseNode(rand.Reader, f.id.csr, f.service,
+		keys.Days(testStart, days)))(f.T)
+	memory.Write(f.state, func(tx *kv.Tx) { tables.EndorsedCerts.Put(tx, f.ID(), pem) })
 	return string(pem)
 }
 
 // daysOf returns the validity of a certificate in days.
 func (f *following) daysOf(pem string) int {
 	f.Helper()
-	cert, err := keys.ParseCertPEM([]byte(pem))
-	if err != nil {
-		f.Fatal(err)
-	}
+	cert := pki.Parse(f.T, pem)
 	return int((cert.NotAfter.Sub(cert.NotBefore) + time.Second) / (24 * time.Hour))
 }
 
@@ -150,5 +127,5 @@ func TestRenewalRolledBack(t *testing.T) {
 		t.Errorf("signatures show a certificate of %d days, which is on no ledger", f.daysOf(got))
 	}
 	fixture.Equal(t, f.daysOf(*f.certificates.selfSigned.Load()), 1,
-		"the self-signed certificate", "days")
+		"days of the self-signed certificate")
 }

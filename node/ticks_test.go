@@ -3,7 +3,6 @@ package node
 import (
 	"crypto/elliptic"
 	"crypto/rand"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -70,7 +69,7 @@ func TestNodesThatNeverJoined(t *testing.T) {
 			"node", keys.Days(time.Now(), 1))
 		fixture.Check(t, err)
 		n := &Node{
-			opts: Options{Config: &c, Dir: dir, Log: slog.New(slog.DiscardHandler)},
+			opts: Options{Config: &c, Dir: dir, Log: fixture.Quiet},
 			id:   &identity{selfSigned: cert}, peer: &endpoints.PeerListener{},
 		}
 		fixture.Check(t, n.writeOutputs())

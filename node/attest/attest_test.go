@@ -67,10 +67,8 @@ func TestLimitsOfTheExtension(t *testing.T) {
 			t.Errorf("%s: does not come back: %v", c.name, err)
 		}
 	}
-	if _, err := attest.ParseExtension(make([]byte, attest.MaxExtension+1)); !errors.Is(err,
-		attest.ErrExtension) {
-		t.Errorf("too long an extension: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(attest.ParseExtension(make([]byte, attest.MaxExtension+1))),
+		attest.ErrExtension, "too long an extension")
 }
 
 func TestExtensionsThatAreRefused(t *testing.T) {
@@ -97,10 +95,7 @@ func TestExtensionsThatAreRefused(t *testing.T) {
 		"something behind the end":    "da434e4331a101826146410100",
 		"an endless number of labels": "da434e4331ba" + "ffffffff018261464101",
 	} {
-		b, err := hex.DecodeString(text)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		b := fixture.Must(hex.DecodeString(text))(t, name)
 		if e, err := attest.ParseExtension(b); !errors.Is(err, attest.ErrExtension) {
 			t.Errorf("%s: %+v, %v", name, e, err)
 		}
@@ -116,19 +111,14 @@ func (liar) Verify(*attest.Evidence) (*attest.Claims, error) {
 func TestARegistryBelievesOnlyWhatIsInIt(t *testing.T) {
 	e := evidence(t, []byte("key"))
 	for _, r := range []attest.Registry{nil, {}, {attest.FormatSNP: virtual.Verifier{}}} {
-		if _, err := r.Verify(e); !errors.Is(err, attest.ErrFormat) {
-			t.Errorf("virtual evidence without a verifier: %v", err)
-		}
+		fixture.Fails(t, fixture.Err(r.Verify(e)), attest.ErrFormat,
+			"virtual evidence without a verifier")
 	}
-	if _, err := (attest.Registry{attest.FormatVirtual: liar{}}).Verify(e); !errors.Is(err,
-		attest.ErrQuote) {
-		t.Errorf("claims of another format: %v", err)
-	}
+	fixture.Fails(t, fixture.Err((attest.Registry{attest.FormatVirtual: liar{}}).Verify(e)),
+		attest.ErrQuote, "claims of another format")
 	e.Format = attest.FormatSNP
-	if _, err := (attest.Registry{attest.FormatSNP: virtual.Verifier{}}).Verify(e); !errors.Is(err,
-		attest.ErrQuote) {
-		t.Errorf("a virtual quote as another format: %v", err)
-	}
+	fixture.Fails(t, fixture.Err((attest.Registry{attest.FormatSNP: virtual.Verifier{}}).Verify(e)),
+		attest.ErrQuote, "a virtual quote as another format")
 	e.Format = attest.Format(strings.Repeat("long", 1000))
 	if _, err := registry.Verify(e); !errors.Is(err, attest.ErrFormat) || len(err.Error()) > 200 {
 		t.Errorf("an endless format: %v", err)

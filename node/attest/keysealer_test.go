@@ -35,13 +35,10 @@ func TestOnlyTheSameMachineAndLabelUnseal(t *testing.T) {
 	if data, err := updated.Unseal(box, []byte("label")); err != nil || string(data) != "secret" {
 		t.Errorf("after an update: %q, %v", data, err)
 	}
-	if _, err := attest.NewSealer(derived{2, nil}, rand.Reader).Unseal(box,
-		[]byte("label")); !errors.Is(err, attest.ErrUnseal) {
-		t.Errorf("another machine: %v", err)
-	}
-	if _, err := s.Unseal(box, []byte("labe")); !errors.Is(err, attest.ErrUnseal) {
-		t.Errorf("another label: %v", err)
-	}
+	fixture.Fails(t,
+		fixture.Err(attest.NewSealer(derived{2, nil}, rand.Reader).Unseal(box, []byte("label"))),
+		attest.ErrUnseal, "another machine")
+	fixture.Fails(t, fixture.Err(s.Unseal(box, []byte("labe"))), attest.ErrUnseal, "another label")
 	again, err := s.Seal([]byte("secret"), []byte("label"))
 	if err != nil || bytes.Equal(again, box) {
 		t.Errorf("two boxes are the same: %v", err)
@@ -63,9 +60,7 @@ func TestABoxThatWasTouchedStaysShut(t *testing.T) {
 			t.Fatalf("cut at %d: %v", i, err)
 		}
 	}
-	if _, err := s.Unseal(append(box, 0), nil); !errors.Is(err, attest.ErrUnseal) {
-		t.Errorf("a byte more: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(s.Unseal(append(box, 0), nil)), attest.ErrUnseal, "a byte more")
 }
 
 func TestAKeyThatEverybodyKnowsSealsNothing(t *testing.T) {

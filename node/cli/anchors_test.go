@@ -1,32 +1,24 @@
 package cli
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"concordat/ledger"
 	"concordat/ledger/cosign"
-	"concordat/ledger/keys"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/mldsa"
 )
 
 // anchorsFile writes anchors with one group of nodes, and an ML-DSA key unless it is nil.
 func anchorsFile(t *testing.T, group *cosign.Signed, key *mldsa.PublicKey) string {
 	t.Helper()
-	text, err := (&cosign.Anchors{Handovers: []*cosign.Signed{group}, MLDSA: key}).MarshalJSON()
-	name := filepath.Join(t.TempDir(), "anchors.json")
-	if err == nil {
-		err = os.WriteFile(name, text, 0o600)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	return name
+	return fixture.Save(t, "anchors.json",
+		fixture.Must((&cosign.Anchors{Handovers: []*cosign.Signed{group},
+			MLDSA: key}).MarshalJSON())(t))
 }
 
 func twoNodes(t *testing.T) *cosign.Signed {
@@ -35,11 +27,7 @@ func twoNodes(t *testing.T) *cosign.Signed {
 		View: 2, Seqno: 7,
 	}, Root: ledger.Digest{1}}}}}
 	for range 2 {
-		k, err := keys.Generate(elliptic.P384(), rand.Reader)
-		if err != nil {
-			t.Fatal(err)
-		}
-		s.Nodes = append(s.Nodes, k.ID())
+		s.Nodes = append(s.Nodes, pki.Key(t).ID())
 	}
 	slices.Sort(s.Nodes)
 	return s
@@ -48,10 +36,7 @@ func twoNodes(t *testing.T) *cosign.Signed {
 // TestAFirstMLDSAKeyHasToBeNamed: an auditor got anchors before the service had an ML-DSA key. They
 // stay valid, and a key that only the newer file vouches for is not accepted.
 func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
-	key, err := mldsa.Generate(rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	key := fixture.Must(mldsa.Generate(rand.Reader))(t)
 	group, id := twoNodes(t), key.Public().ID()
 	old, newer := anchorsFile(t, group, nil), anchorsFile(t, group, key.Public())
 	for _, c := range []struct {
@@ -69,11 +54,7 @@ func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
 		{[]string{old, "--known", newer, "--mldsa-key", id}, exitRefused, "its ML-DSA key is missing"},
 		{[]string{old, "--known", newer}, exitRefused, "another ML-DSA key than before"},
 	} {
-		out, errs, code := call(append([]string{"receipt", "anchors"}, c.args...)...)
-		if code != c.code || !strings.Contains(out+errs, c.want) {
-			t.Errorf("%v: exit code %d, want %d and %q\n%s%s", c.args, code,
-				c.code, c.want, out, errs)
-		}
+		call(t, append([]string{"receipt", "anchors"}, c.args...)...).Exits(c.code).Shows(c.want)
 	}
 }
 

@@ -1,17 +1,16 @@
 package cli
 
 import (
-	"crypto/tls"
-	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 )
 
 // echo answers with what it got, and refuses /refused.
@@ -36,28 +35,13 @@ func echo(w http.ResponseWriter, r *http.Request) {
 		r.Header.Get("x-concordat-wait"), body)
 }
 
-// serve starts a service and returns the flags that name it.
-func serve(t *testing.T, h http.HandlerFunc) []string {
-	t.Helper()
-	s := httptest.NewUnstartedServer(h)
-	s.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
-	s.StartTLS()
-	t.Cleanup(s.Close)
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	return []string{"--url", s.URL, "--service-cert", save(t, "service_cert.pem", cert)}
-}
-
 func TestCall(t *testing.T) {
-	flags := serve(t, echo)
+	flags := pki.Flags(t, echo)
 	dir := filepath.Dir(flags[3])
-	out, errs, code := call("keygen", "--name", "carol", "--dir", dir, "--output", "id")
-	id := strings.TrimSpace(out)
-	if code != exitOK || len(id) != 64 {
-		t.Fatalf("keygen: %d %s %q", code, errs, out)
-	}
-	if err := os.WriteFile(filepath.Join(dir, "body"), []byte("{carol}"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	id := strings.TrimSpace(call(t, "keygen", "--name", "carol", "--dir", dir, "--output", "id").
+		Exits(exitOK).Out)
+	fixture.Equal(t, len(id), 64, "digits of", id)
+	fixture.Write(t, filepath.Join(dir, "body"), "{carol}")
 	for _, c := range []struct {
 		args []string
 		want string
@@ -68,31 +52,22 @@ func TestCall(t *testing.T) {
 		{[]string{"/x", "--data", "@" + filepath.Join(dir, "body"), "-X", "PUT", "-H", "Content-Type: text/plain"}, `PUT /x by nobody: text/plain  "{carol}"` + "\n"},
 		{[]string{"/x", "--output", "id"}, "2.7\n"},
 	} {
-		if out, errs, code := call(append(append([]string{"call"}, c.args...),
-			flags...)...); code != exitOK || out != c.want {
-			t.Errorf("%q: %d %s\n%s, want\n%s", c.args, code, errs, out, c.want)
-		}
+		call(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitOK).PrintsOnly(c.want)
 	}
-	out, errs, code = call(append([]string{"call", "/refused"}, flags...)...)
-	if code != exitError || out != "" || !strings.Contains(errs,
-		"403 AuthorizationFailed: not you") {
-		t.Errorf("refused: %d %q %q", code, out, errs)
-	}
-	out, errs, code = call(append([]string{"call", "/own"}, flags...)...)
-	if code != exitError || out != `{"error":"not enough money"}`+"\n" ||
-		!strings.Contains(errs, "answered 400") {
-		t.Errorf("refused by the application: %d %q %q", code, out, errs)
-	}
-	out, _, code = call(append([]string{"call", "/refused", "--output", "json"}, flags...)...)
+	call(t, append([]string{"call", "/refused"}, flags...)...).Exits(exitError).PrintsOnly("").
+		Says("403 AuthorizationFailed: not you")
+	call(t, append([]string{"call", "/own"}, flags...)...).Exits(exitError).
+		PrintsOnly(`{"error":"not enough money"}` + "\n").Says("answered 400")
 	var said answer
-	if err := json.Unmarshal([]byte(out), &said); err != nil || code != exitError ||
-		said.Status != 403 || said.TxID != "2.7" {
-		t.Errorf("refused, as JSON: %d %v %s", code, err, out)
+	call(t, append([]string{"call", "/refused", "--output", "json"}, flags...)...).Exits(exitError).
+		Decode(&said)
+	if said.Status != 403 || said.TxID != "2.7" {
+		t.Errorf("refused, as JSON: %+v", said)
 	}
 }
 
 func TestCallsThatAreNoCalls(t *testing.T) {
-	flags := serve(t, echo)
+	flags := pki.Flags(t, echo)
 	for _, c := range []struct {
 		args []string
 		want string
@@ -102,13 +77,9 @@ func TestCallsThatAreNoCalls(t *testing.T) {
 		{[]string{"/x", "--as", "carol", "--cert", "a.pem"}, "leave out --cert and --key"},
 		{[]string{"/x", "-H", "no colon"}, "want 'name: value'"},
 	} {
-		if out, errs, code := call(append(append([]string{"call"}, c.args...),
-			flags...)...); code != exitUsage || out != "" || !strings.Contains(errs, c.want) {
-			t.Errorf("%q: %d %q %q", c.args, code, out, errs)
-		}
+		call(t, slices.Concat([]string{"call"}, c.args, flags)...).Exits(exitUsage).PrintsOnly("").
+			Says(c.want)
 	}
-	if _, errs, code := call("gov", "constitution", "--output", "id"); code != exitUsage ||
-		!strings.Contains(errs, "creates nothing that has an id") {
-		t.Errorf("an id of nothing: %d %q", code, errs)
-	}
+	call(t, "gov", "constitution", "--output", "id").Exits(exitUsage).
+		Says("creates nothing that has an id")
 }

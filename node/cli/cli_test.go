@@ -3,20 +3,25 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
-	"os"
-	"path/filepath"
+	"io"
 	"strings"
 	"syscall"
 	"testing"
 
 	"github.com/spf13/cobra"
+
+	"concordat/ledger/fixture"
 )
 
 // call runs one command line in process.
-func call(args ...string) (stdout, stderr string, code int) {
-	var out, errs bytes.Buffer
-	code = Main(args, Stdio{In: strings.NewReader(""), Out: &out, Err: &errs}, noEnv)
-	return out.String(), errs.String(), code
+func call(t *testing.T, args ...string) fixture.Ran { return callIn(t, nil, args...) }
+
+// callIn does so with an environment.
+func callIn(t *testing.T, env map[string]string, args ...string) fixture.Ran {
+	return fixture.Command(t, args, func(out, errs io.Writer) int {
+		return Main(args, Stdio{In: strings.NewReader(""), Out: out, Err: errs},
+			func(name string) string { return env[name] })
+	})
 }
 
 // every visits all commands that --help shows.
@@ -34,12 +39,8 @@ func TestEveryCommandExplainsItself(t *testing.T) {
 	every(Commands(), func(c *cobra.Command) {
 		n++
 		path := strings.Fields(c.CommandPath())[1:]
-		out, _, code := call(append(path, "--help")...)
-		if code != exitOK || !strings.Contains(out, "Usage:") ||
-			!strings.Contains(out, "--output") {
-			t.Errorf("%v --help: %d\n%s", path, code, out)
-		}
-		if c.Short == "" || !strings.Contains(out, "Examples:\n  ") {
+		got := call(t, append(path, "--help")...).Exits(exitOK).Prints("Usage:", "--output")
+		if c.Short == "" || !strings.Contains(got.Out, "Examples:\n  ") {
 			t.Errorf("%s: no example in its help", c.CommandPath())
 		}
 		for _, line := range strings.Split(c.Example, "\n") {
@@ -74,9 +75,7 @@ func TestExamplesParse(t *testing.T) {
 				if err == nil {
 					err = found.ValidateArgs(found.Flags().Args())
 				}
-				if err != nil {
-					t.Errorf("%s: example %q: %v", c.CommandPath(), part, err)
-				}
+				fixture.Works(t, err, c.CommandPath(), "example", part)
 			}
 		}
 	})
@@ -144,15 +143,9 @@ func TestMisuse(t *testing.T) {
 		{"--check", []string{"--config is missing"}},
 		{"gov constitution --output xml", []string{`--output "xml": want text, json or id`}},
 	} {
-		out, errs, code := call(strings.Fields(tt.args)...)
-		if code != exitUsage || out != "" || strings.Count(errs, "\n") != 1 {
-			t.Errorf("concordat %s: exit code %d, stdout %q, stderr %q", tt.args, code, out, errs)
-		}
-		for _, want := range append(tt.want, "concordat: ", "--help`") {
-			if !strings.Contains(errs, want) {
-				t.Errorf("concordat %s: %q is not in %q", tt.args, want, errs)
-			}
-		}
+		got := call(t, strings.Fields(tt.args)...).Exits(exitUsage).PrintsOnly("")
+		got.Says(tt.want...).Says("concordat: ", "--help`")
+		fixture.Equal(t, strings.Count(got.Errs, "\n"), 1, tt.args, "lines")
 	}
 }
 
@@ -177,18 +170,15 @@ func TestErrorsAsJSON(t *testing.T) {
 		"gov propose nosuch --output json":                        1,
 		"gov vote x --member-cert a --member-key b --output json": 1,
 	} {
-		out, errs, code := call(strings.Fields(args)...)
-		var got struct {
+		got := call(t, strings.Fields(args)...).Exits(want)
+		var said struct {
 			Error    string `json:"error"`
 			ExitCode int    `json:"exit_code"`
 		}
-		if err := json.Unmarshal([]byte(errs), &got); err != nil || got.ExitCode != want ||
-			code != want || got.Error == "" {
-			t.Errorf("concordat %s: exit code %d, want %d, stderr %q: %v", args,
-				code, want, errs, err)
-		}
-		if out != "" && !json.Valid([]byte(out)) {
-			t.Errorf("concordat %s: stdout %q", args, out)
+		fixture.Decode(t, []byte(got.Errs), &said)
+		if said.ExitCode != want || said.Error == "" || got.Out != "" &&
+			!json.Valid([]byte(got.Out)) {
+			t.Errorf("concordat %s: %+v", args, got)
 		}
 	}
 }
@@ -216,18 +206,13 @@ func TestFullDisk(t *testing.T) {
 
 func TestVersion(t *testing.T) {
 	for _, flag := range []string{"--version", "-v"} {
-		if out, _, code := call(flag); code != exitOK || out != "concordat "+Version+"\n" {
-			t.Errorf("%s: %d %q", flag, code, out)
-		}
+		call(t, flag).Exits(exitOK).PrintsOnly("concordat " + Version + "\n")
 	}
-	out, _, code := call("--version", "--output", "json")
-	if code != exitOK || out != "{\n  \"version\": \""+Version+"\"\n}\n" {
-		t.Errorf("as JSON: %d %q", code, out)
-	}
-	if out, _, code = call("version"); code != exitOK ||
-		!strings.HasPrefix(out, "concordat "+Version+"\n") ||
-		!strings.Contains(out, "built with go") {
-		t.Errorf("version: %d %q", code, out)
+	call(t, "--version", "--output", "json").Exits(exitOK).
+		PrintsOnly("{\n  \"version\": \"" + Version + "\"\n}\n")
+	got := call(t, "version").Exits(exitOK).Prints("built with go")
+	if !strings.HasPrefix(got.Out, "concordat "+Version+"\n") {
+		t.Errorf("version: %+v", got)
 	}
 }
 
@@ -235,9 +220,6 @@ func TestVersion(t *testing.T) {
 // because nothing awaits it.
 func TestAppProposal(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "src"), 0o755); err != nil {
-		t.Fatal(err)
-	}
 	for _, c := range []struct {
 		source, says string
 		code         int
@@ -246,31 +228,22 @@ func TestAppProposal(t *testing.T) {
 		{"export async function put() {}", `concordat: warning: app.json: endpoint PUT "/a": js_function "put" of a.js is async`, exitOK},
 		{"export function putt() {}", `concordat: app.json: endpoint PUT "/a": a.js does not export js_function "put": its exports are putt`, exitError},
 	} {
-		for name, text := range map[string]string{
+		fixture.Tree(t, dir, map[string]string{
 			"app.json": `{"endpoints":{"/a":{"put":{"js_module":"a.js","js_function":"put","mode":"readwrite","forwarding_required":"always","authn_policies":[]}}}}`,
 			"src/a.js": c.source,
-		} {
-			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+		})
+		got := call(t, "app", "proposal", dir).Exits(c.code)
+		if !strings.HasPrefix(got.Errs, c.says) || (c.says == "") != (got.Errs == "") {
+			t.Errorf("%s: %q", c.source, got.Errs)
 		}
-		out, errs, code := call("app", "proposal", dir)
-		if code != c.code || !strings.HasPrefix(errs, c.says) || (c.says == "") != (errs == "") {
-			t.Errorf("%s: exit code %d, stderr %q", c.source, code, errs)
-		}
-		if out, errs, code := call("app", "proposal", dir, "--unchecked"); code != exitOK ||
-			errs != "" || !strings.Contains(out, "set_js_app") {
-			t.Errorf("%s, unchecked: exit code %d, %q, %q", c.source, code, out, errs)
-		}
-		if code != exitOK {
+		call(t, "app", "proposal", dir, "--unchecked").Exits(exitOK).SaysNothing().
+			Prints("set_js_app")
+		if got.Code != exitOK {
 			continue
 		}
-		proposal := filepath.Join(dir, "proposal.json")
-		if err := os.WriteFile(proposal, []byte(out), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		if _, errs, _ := call("gov", "propose", proposal); !strings.HasPrefix(errs, c.says) {
-			t.Errorf("gov propose of %s: %q", c.source, errs)
+		got = call(t, "gov", "propose", fixture.Save(t, "proposal.json", got.Out))
+		if !strings.HasPrefix(got.Errs, c.says) {
+			t.Errorf("gov propose of %s: %q", c.source, got.Errs)
 		}
 	}
 }
@@ -278,10 +251,7 @@ func TestAppProposal(t *testing.T) {
 // TestHelpOfGroups: a group called alone lists its commands.
 func TestHelpOfGroups(t *testing.T) {
 	for _, args := range []string{"", "gov", "ledger", "receipt", "app", "help gov", "help"} {
-		out, errs, code := call(strings.Fields(args)...)
-		if code != exitOK || errs != "" || !strings.Contains(out, "Available Commands:") {
-			t.Errorf("concordat %s: %d %q %q", args, code, out, errs)
-		}
+		call(t, strings.Fields(args)...).Exits(exitOK).SaysNothing().Prints("Available Commands:")
 	}
 }
 

@@ -3,7 +3,8 @@ package cli
 import (
 	"runtime"
 	"testing"
-	"time"
+
+	"concordat/ledger/fixture"
 )
 
 func TestGarbageIsBounded(t *testing.T) {
@@ -22,13 +23,10 @@ func TestCollectionFollowsTheHeap(t *testing.T) {
 	Start()
 	reaches := func(what string, ok func(uint64) bool) {
 		t.Helper()
-		for end := time.Now().Add(10 *
-			time.Second); !ok(read("/gc/gogc:percent")); time.Sleep(time.Millisecond) {
-			if time.Now().After(end) {
-				t.Fatalf("%s: %d %%", what, read("/gc/gogc:percent"))
-			}
+		fixture.Eventually(t, what, func() bool {
 			runtime.GC()
-		}
+			return ok(read("/gc/gogc:percent"))
+		})
 	}
 	big := make([]byte, 600<<20) // never touched, so it takes no memory
 	reaches("600 MiB are alive", func(p uint64) bool { return p < 200 })

@@ -5,31 +5,28 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
-	"encoding/json"
 	"fmt"
 	"math/big"
 	"net"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
 // diagnose runs the command, and returns its exit code and the state of each finding.
 func diagnose(t *testing.T, args ...string) (code int, states map[string]string) {
 	t.Helper()
-	out, stderr, code := call(append([]string{"doctor", "--output", "json"}, args...)...)
 	var result struct {
 		Ready    bool
 		Findings []struct{ About, State, Message string }
 	}
-	if err := json.Unmarshal([]byte(out), &result); err != nil {
-		t.Fatalf("exit code %d: %v: %s%s", code, err, out, stderr)
-	}
+	code = call(t, append([]string{"doctor", "--output", "json"}, args...)...).Decode(&result).Code
 	if result.Ready != (code == exitOK) {
 		t.Errorf("ready is %v, and the exit code %d", result.Ready, code)
 	}
@@ -42,45 +39,17 @@ func diagnose(t *testing.T, args ...string) (code int, states map[string]string)
 	return code, states
 }
 
-// service makes the certificate of a service.
-func service(t *testing.T, dir string) string {
-	t.Helper()
-	key, err := keys.Generate(elliptic.P384(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	text, err := keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(time.Now(), 90))
-	if err != nil {
-		t.Fatal(err)
-	}
-	name := filepath.Join(dir, "service_cert.pem")
-	if err := os.WriteFile(name, text, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
-
 // revoked makes a list of revoked certificates.
 func revoked(t *testing.T) []byte {
 	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
+	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
+	return fixture.Must(x509.CreateRevocationList(rand.Reader, &x509.RevocationList{
 		Number: big.NewInt(1), ThisUpdate: time.Now(), NextUpdate: time.Now().Add(time.Hour),
-	}, &x509.Certificate{KeyUsage: x509.KeyUsageCRLSign, SubjectKeyId: []byte{1}}, key)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return list
+	}, &x509.Certificate{KeyUsage: x509.KeyUsageCRLSign, SubjectKeyId: []byte{1}}, key))(t)
 }
 
 func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
-	busy, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	busy := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer busy.Close()
 	answer := revoked(t) // the cache of Intel's collateral, on this machine like all addresses here
 	cache := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -96,10 +65,9 @@ func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
 		"output_files": {"pid_file": %q},
 		"command": {"type": "Join", "service_certificate_file": %q,
 			"join": {"target_rpc_address": "127.0.0.1:1"}}}`,
-		cache.URL, filepath.Join(dir, "ledger"), filepath.Join(dir, "node.pid"), service(t, dir))
-	if err := os.WriteFile(file, []byte(config), 0o600); err != nil {
-		t.Fatal(err)
-	}
+		cache.URL, filepath.Join(dir, "ledger"), filepath.Join(dir, "node.pid"),
+		fixture.Save(t, "service_cert.pem", pki.Service(t, keys.Days(time.Now(), 90)).PEM))
+	fixture.Write(t, file, config)
 	code, found := diagnose(t, "--config", file)
 	for _, about := range []string{"ports", "files", "certificates", "collateral"} {
 		if code != exitOK || found[about] != "ok" {
@@ -112,7 +80,5 @@ func TestDoctorExaminesWhatANodeNeeds(t *testing.T) {
 	if code != exitError || found["ports"] != "fault" || found["collateral"] != "fault" {
 		t.Errorf("exit code %d: %v", code, found)
 	}
-	if _, _, code := call("doctor", "--set", "a=b"); code != exitUsage {
-		t.Errorf("--set without --config: exit code %d", code)
-	}
+	call(t, "doctor", "--set", "a=b").Exits(exitUsage)
 }

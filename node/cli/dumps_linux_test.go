@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"golang.org/x/sys/unix"
+
+	"concordat/ledger/fixture"
 )
 
 // TestNoDumps runs in a process of its own, because nothing can undo this.
@@ -19,15 +21,11 @@ func TestNoDumps(t *testing.T) {
 		}
 		return
 	}
-	if err := Undumped(); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, Undumped())
 	var limit unix.Rlimit
 	if err := unix.Getrlimit(unix.RLIMIT_CORE, &limit); err != nil || limit != (unix.Rlimit{}) {
 		t.Errorf("the limit is %+v, %v", limit, err)
 	}
-	if dumpable, err := unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0); err != nil ||
-		dumpable != 0 {
-		t.Errorf("dumpable: %d, %v", dumpable, err)
-	}
+	fixture.Equal(t, fixture.Must(unix.PrctlRetInt(unix.PR_GET_DUMPABLE, 0, 0, 0, 0))(t), 0,
+		"dumpable")
 }

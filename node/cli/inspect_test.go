@@ -2,7 +2,6 @@ package cli
 
 import (
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -20,9 +19,6 @@ func TestInspectALedgerFromElsewhere(t *testing.T) {
 		line = append(line, "--recovery-key",
 			filepath.Join(service, "common", member+"_enc_privk.pem"))
 	}
-	out, errs, code := call(line...)
-	if code != exitOK || errs != "" || !strings.Contains(out,
-		"records[0] = after rekey 1 private 0\nnot run again: its request was not kept") {
-		t.Errorf("exit code %d, %q, %q", code, errs, out)
-	}
+	call(t, line...).Exits(exitOK).SaysNothing().
+		Prints("records[0] = after rekey 1 private 0\nnot run again: its request was not kept")
 }

@@ -20,7 +20,7 @@ import (
 // TestShowLedgerFromWhereverPeopleSay: by seqno, transaction id and time, for each end separately.
 func TestShowLedgerFromWhereverPeopleSay(t *testing.T) {
 	trio := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
-	all, _, _ := call("ledger", "show", trio)
+	all := call(t, "ledger", "show", trio).Out
 	last := strings.Count(all, "ledger_") // one entry for each file name
 	for args, want := range map[string]struct {
 		code  int
@@ -46,12 +46,9 @@ func TestShowLedgerFromWhereverPeopleSay(t *testing.T) {
 		"--transaction 4.120 --to 4.121":          {exitUsage, 0, "--transaction excludes"},
 		"--member nobody":                         {exitError, 0, "these files name no member"},
 	} {
-		out, errs, code := call(append([]string{"ledger", "show", trio},
-			strings.Fields(args)...)...)
-		if n := strings.Count(out, "ledger_"); code != want.code || n != want.count ||
-			!strings.Contains(out+errs, want.text) {
-			t.Errorf("%s: exit code %d, %d entries, %q, want %+v", args, code, n, errs, want)
-		}
+		got := call(t, append([]string{"ledger", "show", trio}, strings.Fields(args)...)...).
+			Exits(want.code).Shows(want.text)
+		fixture.Equal(t, strings.Count(got.Out, "ledger_"), want.count, args)
 	}
 }
 
@@ -73,17 +70,12 @@ func TestTimesThatRunBack(t *testing.T) {
 		var f showFlags
 		for p, text := range map[*point]string{&f.from: tt.from, &f.to: tt.to} {
 			if text != "" {
-				if err := p.Set(text); err != nil {
-					t.Fatal(err)
-				}
+				fixture.Check(t, p.Set(text))
 			}
 		}
 		s := stretch{flags: &f, from: 1, to: endless}
 		for i, at := range []string{"11:00:00", "12:00:00", "11:59:58", "13:00:00"} {
-			when, err := time.Parse(time.DateTime, "2026-03-01 "+at)
-			if err != nil {
-				t.Fatal(err)
-			}
+			when := fixture.Must(time.Parse(time.DateTime, "2026-03-01 "+at))(t)
 			s.signed(ledger.Seqno(10*(i+1)), when)
 		}
 		if s.from != tt.first || s.to != tt.last {
@@ -101,9 +93,7 @@ func changed(t *testing.T, file string, change func([]byte) []byte) string {
 		if filepath.Base(name) == file {
 			b = change(b)
 		}
-		if err := os.WriteFile(filepath.Join(dir, filepath.Base(name)), b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Write(t, filepath.Join(dir, filepath.Base(name)), b)
 	}
 	return dir
 }
@@ -152,11 +142,8 @@ func TestShowOneTransaction(t *testing.T) {
 			fixture.Dir(t, "ccf-services", "trio_log", "common", "service_cert.pem"),
 			exitRefused, "NOT proven"},
 	} {
-		out, errs, code := call(append([]string{"ledger", "show", c.dir, "--transaction"},
-			strings.Fields(c.args)...)...)
-		if code != c.code || !strings.Contains(out+errs, c.want) {
-			t.Errorf("%s: exit code %d, no %q in %s%s", c.args, code, c.want, out, errs)
-		}
+		call(t, append([]string{"ledger", "show", c.dir, "--transaction"},
+			strings.Fields(c.args)...)...).Exits(c.code).Shows(c.want)
 	}
 }
 
@@ -179,20 +166,12 @@ func TestShowWhatConcernsTheRules(t *testing.T) {
 		{"--transaction 2.159 --output json", []string{"export function validate(input)"}},
 		{"--member f3054c55… --from 2.156 --to 2.157", []string{"2.156 "}},
 	} {
-		out, errs, code := call(append([]string{"ledger", "show", dir},
-			strings.Fields(c.args)...)...)
-		if code != exitOK {
-			t.Errorf("%s: exit code %d, %s", c.args, code, errs)
-		}
-		for _, want := range c.want {
-			if !strings.Contains(out, want) {
-				t.Errorf("%s: no %q in %.3000s", c.args, want, out)
-			}
-		}
+		call(t, append([]string{"ledger", "show", dir}, strings.Fields(c.args)...)...).
+			Exits(exitOK).Prints(c.want...)
 	}
-	out, _, _ := call("ledger", "show", dir, "--governance", "--member", "member3")
-	if strings.Contains(out, " by member0 (f3054c55…), signature") {
-		t.Errorf("it shows what others did: %s", out)
+	got := call(t, "ledger", "show", dir, "--governance", "--member", "member3")
+	if strings.Contains(got.Out, " by member0 (f3054c55…), signature") {
+		t.Errorf("it shows what others did: %+v", got)
 	}
 }
 
@@ -201,10 +180,7 @@ func TestShowOnlyWhatWasAudited(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
 	for _, last := range []ledger.Seqno{4, 5} {
 		a := newApp(Stdio{Out: io.Discard, Err: io.Discard}, os.Getenv)
-		p, err := a.prove(&showFlags{}, credential.Reader{}, []string{dir}, 2, 4)
-		if err != nil {
-			t.Fatal(err)
-		}
+		p := fixture.Must(a.prove(&showFlags{}, credential.Reader{}, []string{dir}, 2, 4))(t)
 		d := fixture.Must(chunk.OpenDir(dir))(t)
 		for seqno := ledger.Seqno(2); seqno <= last; seqno++ {
 			p.read(fixture.Must(d.Parse(seqno))(t))

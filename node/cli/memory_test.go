@@ -1,9 +1,10 @@
 package cli
 
 import (
-	"strings"
 	"testing"
 	"testing/fstest"
+
+	"concordat/ledger/fixture"
 )
 
 const header = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"
@@ -38,8 +39,6 @@ func TestSwapThatTheHostReads(t *testing.T) {
 		"no /proc":               {fstest.MapFS{}, "mount /proc"},
 	} {
 		err := Unswapped(c.files)
-		if (err == nil) != (c.to == "") || err != nil && !strings.Contains(err.Error(), c.to) {
-			t.Errorf("%s: %v, want %q", name, err, c.to)
-		}
+		fixture.Verdict(t, err, c.to, name)
 	}
 }

@@ -1,12 +1,12 @@
 package cli
 
 import (
-	"context"
 	"os"
-	"path/filepath"
 	"runtime/debug"
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 func TestLoopsThatMakeWay(t *testing.T) {
@@ -14,11 +14,9 @@ func TestLoopsThatMakeWay(t *testing.T) {
 		"preemptibleloops": true, "synctest,preemptibleloops": true,
 		"nopreemptibleloops": false, "": false,
 	} {
-		if got := makesWay(&debug.BuildInfo{Settings: []debug.BuildSetting{{
+		fixture.Equal(t, makesWay(&debug.BuildInfo{Settings: []debug.BuildSetting{{
 			Key: "-tags", Value: "ego",
-		}, {Key: "GOEXPERIMENT", Value: value}}}); got != want {
-			t.Errorf("%q: %v", value, got)
-		}
+		}, {Key: "GOEXPERIMENT", Value: value}}}), want, value)
 	}
 	if makesWay(nil) {
 		t.Error("a program that tells nothing of its build")
@@ -26,10 +24,7 @@ func TestLoopsThatMakeWay(t *testing.T) {
 }
 
 func TestANodeWithoutSignalsEndsWithItsPIDFile(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "node.pid")
-	if err := os.WriteFile(name, []byte("1"), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	name := fixture.Save(t, "node.pid", "1")
 	stopped := make(chan struct{})
 	go whenGone(t.Context(), name, func() { close(stopped) })
 	select {
@@ -37,13 +32,11 @@ func TestANodeWithoutSignalsEndsWithItsPIDFile(t *testing.T) {
 		t.Fatal("the node ends while the file is there")
 	case <-time.After(goneInterval + goneInterval/2):
 	}
-	if err := os.Remove(name); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, os.Remove(name))
 	select {
 	case <-stopped:
 	case <-time.After(30 * time.Second):
 		t.Error("the node goes on without the file")
 	}
-	whenGone(context.Background(), "", nil) // no file is configured: returns at once
+	whenGone(t.Context(), "", nil) // no file is configured: returns at once
 }

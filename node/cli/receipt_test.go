@@ -2,14 +2,12 @@ package cli
 
 import (
 	"crypto/sha256"
-	"encoding/json"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
@@ -19,21 +17,14 @@ import (
 func recordedReceipt(t *testing.T, service, name string) (*receipt.Receipt, string) {
 	t.Helper()
 	dir := fixture.Dir(t, "ccf-services", service)
-	r, err := receipt.Parse(fixture.File(t, filepath.Join(dir, "receipts", name)))
-	if err != nil {
-		t.Fatal(err)
-	}
+	r := fixture.Must(receipt.Parse(fixture.File(t, dir, "receipts", name)))(t)
 	return r, filepath.Join(dir, "common", "service_cert.pem")
 }
 
-func verifyFile(t *testing.T, r *receipt.Receipt, service string, flags ...string) (out,
-	errs string, code int) {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "receipt.json")
-	if err := os.WriteFile(name, r.Marshal(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return call(append([]string{"receipt", "verify", name, "--service-cert", service}, flags...)...)
+func verifyFile(t *testing.T, r *receipt.Receipt, service string, flags ...string) fixture.Ran {
+	name := fixture.Save(t, "receipt.json", r.Marshal())
+	return call(t,
+		append([]string{"receipt", "verify", name, "--service-cert", service}, flags...)...)
 }
 
 // TestReceiptVerifySaysWhatIsProven: the output speaks of a transaction only if the receipt names
@@ -55,15 +46,12 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 		"inner node":  {&inner, "is valid: digest " + up.Hex() + " is under a root that a node of the service signed; the receipt names no transaction\n", receipt.ProvesDigest},
 		"a signature": {signature, "is valid: a node of the service signed digest " + signature.Leaf.Hex() + ", as it signs roots; the receipt names no transaction\n", receipt.ProvesSignature},
 	} {
-		out, errs, code := verifyFile(t, c.r, service)
-		if code != exitOK || !strings.Contains(out, c.want) {
-			t.Errorf("%s: exit code %d, %q, %q, want %q", name, code, out, errs, c.want)
-		}
-		out, _, _ = verifyFile(t, c.r, service, "--output", "json")
+		verifyFile(t, c.r, service).Exits(exitOK).Prints(c.want)
 		var v verdict
-		if err := json.Unmarshal([]byte(out), &v); err != nil || v.Proves != c.proves ||
+		verifyFile(t, c.r, service, "--output", "json").Decode(&v)
+		if v.Proves != c.proves ||
 			(v.Transaction == "") == (c.proves == receipt.ProvesTransaction) {
-			t.Errorf("%s: %s, %v", name, out, err)
+			t.Errorf("%+v", name)
 		}
 	}
 }
@@ -71,10 +59,7 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 // TestReceiptOfAnOlderService: the proof also relies on the keys from before the recoveries.
 func TestReceiptOfAnOlderService(t *testing.T) {
 	r, service := recordedReceipt(t, "recover_twice_log", "epoch2_2.17.json")
-	if out, errs, code := verifyFile(t, r, service); code != exitOK ||
-		!strings.Contains(out, "endorsed  by the service before its recovery") {
-		t.Errorf("exit code %d, %q, %q", code, out, errs)
-	}
+	verifyFile(t, r, service).Exits(exitOK).Prints("endorsed  by the service before its recovery")
 }
 
 // TestReceiptVerifyRefusesACertificate: the certificate of a recorded service on P-256 is
@@ -83,17 +68,11 @@ func TestReceiptVerifyRefusesACertificate(t *testing.T) {
 	service := filepath.Join(fixture.Dir(t, "ccf-services", "owner_p256"),
 		"common", "service_cert.pem")
 	text := fixture.File(t, service)
-	cert, err := keys.ParseCertPEM(text)
-	if err != nil {
-		t.Fatal(err)
-	}
+	cert := pki.Parse(t, text)
 	leaf := ledger.Digest(sha256.Sum256(cert.RawTBSCertificate))
 	r := &receipt.Receipt{
 		Cert: string(text), NodeID: keys.CertKeyID(cert), Leaf: &leaf, Proof: []merkle.Step{},
 		Signature: cert.Signature,
 	}
-	if out, errs, code := verifyFile(t, r, service); code != exitRefused ||
-		!strings.Contains(errs, "only nodes sign roots") {
-		t.Errorf("exit code %d, %q, %q", code, out, errs)
-	}
+	verifyFile(t, r, service).Exits(exitRefused).Says("only nodes sign roots")
 }

@@ -3,30 +3,17 @@ package cli
 import (
 	"bytes"
 	"encoding/hex"
-	"encoding/json"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
-	"github.com/spf13/cobra"
-
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/fixture/notary"
-	"concordat/node/cli/shell"
 )
 
-func callSnapshot(output string, args ...string) (string, int, error) {
-	var out bytes.Buffer
-	a := &shell.App{Stdio: shell.Stdio{Out: &out, Err: &out}, Output: output}
-	root := &cobra.Command{Use: "concordat", SilenceErrors: true, SilenceUsage: true}
-	root.AddCommand(snapshotCommand(a))
-	root.SetArgs(append([]string{"snapshot", "verify"}, args...))
-	if err := root.Execute(); err != nil {
-		return out.String(), shell.CodeOf(err), err
-	}
-	return out.String(), shell.ExitOK, nil
+func callSnapshot(t *testing.T, args ...string) fixture.Ran {
+	return call(t, append([]string{"snapshot", "verify"}, args...)...)
 }
 
 func TestVerify(t *testing.T) {
@@ -35,13 +22,11 @@ func TestVerify(t *testing.T) {
 	var facts struct {
 		Verified struct{ Secrets map[ledger.Seqno]string }
 	}
-	fixture.Decode(t, fixture.File(t, filepath.Join(service, "facts.json")), &facts)
+	fixture.Decode(t, fixture.File(t, service, "facts.json"), &facts)
 	dir := t.TempDir()
 	put := func(name string, b []byte) string {
 		name = filepath.Join(dir, name)
-		if err := os.WriteFile(name, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Write(t, name, b)
 		return name
 	}
 	var start ledger.Seqno
@@ -70,37 +55,37 @@ func TestVerify(t *testing.T) {
 		code int
 		want string
 	}{
-		"good":              {[]string{file}, 0, "is valid: the state at 2.60, proven by 2.61\n"},
-		"private too":       {[]string{file, "--ledger-secret", right}, 0, "\n  private   "},
-		"wrong secret":      {[]string{file, "--ledger-secret", wrong}, shell.ExitRefused, "check that --ledger-secret was the one in force at 60"},
-		"no secret":         {[]string{file, "--ledger-secret", short}, shell.ExitUsage, "want a file with 64 hex digits"},
-		"a secret in bytes": {[]string{file, "--ledger-secret", raw}, shell.ExitUsage, "--ledger-secret: want a file with 64 hex digits"},
-		"spoiled":           {[]string{file, spoiled}, shell.ExitRefused, "1 of 2 snapshots prove nothing"},
-		"renamed":           {[]string{renamed}, shell.ExitRefused, "its name says 60 and 62"},
-		"junk":              {[]string{junk}, shell.ExitRefused, "malformed snapshot"},
-		"another name":      {[]string{other}, shell.ExitRefused, "is not the name of a snapshot"},
-		"missing":           {[]string{filepath.Join(dir, "none")}, shell.ExitError, "no such file"},
-		"no ledger":         {[]string{file, "--ledger", filepath.Join(dir, "none")}, shell.ExitError, "--ledger: "},
-		"no certificate":    {[]string{file, "--service-cert", "none.pem"}, shell.ExitError, "name it with --service-cert"},
-		"foreign service":   {[]string{file, "--service-cert", fixture.Dir(t, "ccf-services", "trio_log", "common", "service_cert.pem")}, shell.ExitRefused, "not valid"},
+		"good":        {[]string{file}, 0, "is valid: the state at 2.60, proven by 2.61\n"},
+		"private too": {[]string{file, "--ledger-secret", right}, 0, "\n  private   "},
+		"wrong secret": {[]string{file, "--ledger-secret", wrong}, exitRefused,
+			"check that --ledger-secret was the one in force at 60"},
+		"no secret": {[]string{file, "--ledger-secret", short}, exitUsage,
+			"want a file with 64 hex digits"},
+		"a secret in bytes": {[]string{file, "--ledger-secret", raw}, exitUsage,
+			"--ledger-secret: want a file with 64 hex digits"},
+		"spoiled": {[]string{file, spoiled}, exitRefused,
+			"1 of 2 snapshots prove nothing"},
+		"renamed":      {[]string{renamed}, exitRefused, "its name says 60 and 62"},
+		"junk":         {[]string{junk}, exitRefused, "malformed snapshot"},
+		"another name": {[]string{other}, exitRefused, "is not the name of a snapshot"},
+		"missing":      {[]string{filepath.Join(dir, "none")}, exitError, "no such file"},
+		"no ledger": {[]string{file, "--ledger", filepath.Join(dir, "none")}, exitError,
+			"--ledger: "},
+		"no certificate": {[]string{file, "--service-cert", "none.pem"}, exitError,
+			"name it with --service-cert"},
+		"foreign service": {[]string{file, "--service-cert", fixture.Dir(t, "ccf-services",
+			"trio_log", "common", "service_cert.pem")}, exitRefused, "not valid"},
 	} {
 		args := c.args
 		if !strings.Contains(strings.Join(args, " "), "--service-cert") {
 			args = append(args, "--service-cert", cert)
 		}
-		out, code, err := callSnapshot("text", args...)
-		if err != nil {
-			out += err.Error()
-		}
-		if code != c.code || !strings.Contains(out, c.want) {
-			t.Errorf("%s: %d %s", name, code, out)
-		}
+		t.Run(name, func(t *testing.T) { callSnapshot(t, args...).Exits(c.code).Shows(c.want) })
 	}
-	out, _, err := callSnapshot("json", file, "--service-cert", cert)
 	var list []snapshotReport
-	if jsonErr := json.Unmarshal([]byte(out), &list); err != nil || jsonErr != nil ||
-		len(list) != 1 || !list[0].Valid || list[0].Seqno != 60 || list[0].Public.Tables < 20 {
-		t.Errorf("%v %v %s", err, jsonErr, out)
+	callSnapshot(t, file, "--service-cert", cert, "--output", "json").Exits(exitOK).Decode(&list)
+	if len(list) != 1 || !list[0].Valid || list[0].Seqno != 60 || list[0].Public.Tables < 20 {
+		t.Errorf("%+v", list)
 	}
 }
 
@@ -108,14 +93,8 @@ func TestVerify(t *testing.T) {
 // claim.
 func TestOnlyTheLedgerOrASecretProves(t *testing.T) {
 	s := notary.New(t)
-	cert, secret := filepath.Join(s.Dir, "cert.pem"), filepath.Join(s.Dir, "secret")
-	for name, b := range map[string][]byte{
-		cert: s.PEM, secret: []byte(hex.EncodeToString(s.Secret.Bytes())),
-	} {
-		if err := os.WriteFile(name, b, 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
+	cert := fixture.Save(t, "cert.pem", s.PEM)
+	secret := fixture.Save(t, "secret", hex.EncodeToString(s.Secret.Bytes()))
 	beside, alone := filepath.Join(s.Dir, "snapshots"), filepath.Join(s.Dir, "elsewhere", "alone")
 	for name, c := range map[string]struct {
 		file *notary.File
@@ -146,14 +125,13 @@ func TestOnlyTheLedgerOrASecretProves(t *testing.T) {
 		},
 		"forged, alone": {&s.Forged, alone, nil, "--ledger"},
 	} {
-		out, code, err := callSnapshot("text",
-			append(c.args, c.file.Put(t, c.dir), "--service-cert", cert)...)
-		want, says := shell.ExitOK, " is valid: "
+		want, says := exitOK, " is valid: "
 		if c.want != "" {
-			want, says = shell.ExitRefused, c.want
+			want, says = exitRefused, c.want
 		}
-		if code != want || !strings.Contains(out, says) {
-			t.Errorf("%s: exit code %d, %v\n%s", name, code, err, out)
-		}
+		t.Run(name, func(t *testing.T) {
+			callSnapshot(t, append(c.args, c.file.Put(t, c.dir), "--service-cert", cert)...).
+				Exits(want).Prints(says)
+		})
 	}
 }

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"bytes"
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -17,33 +16,26 @@ func TestVerifyPrintsTheCauseFirst(t *testing.T) {
 	})
 	args := []string{"ledger", "verify", dir, "--service-cert",
 		fixture.Dir(t, "ccf-services", "solo_js", "common", "service_cert.pem")}
-	out, _, _ := call(args...)
-	if !strings.Contains(out, "\n  entries 1 altered, 2 to 172 proven\n") {
-		t.Errorf("no verdicts in\n%s", out)
-	}
+	call(t, args...).Prints("\n  entries 1 altered, 2 to 172 proven\n")
 	args = append(args[:3:3], "--partial") // without the certificate much more follows
-	out, errs, code := call(args...)
-	if !strings.Contains(errs, "not valid") {
-		t.Errorf("%s", errs)
-	}
-	lines := strings.Split(out, "\n")
-	if code != exitRefused || !strings.HasPrefix(lines[0], "invalid: ledger_1-2.committed, ") ||
+	got := call(t, args...)
+	fixture.Contains(t, got.Errs, "not valid")
+	lines := strings.Split(got.Out, "\n")
+	if got.Code != exitRefused || !strings.HasPrefix(lines[0], "invalid: ledger_1-2.committed, ") ||
 		!strings.Contains(lines[0], "(entry 2.1): its content is not what was signed") ||
 		!strings.HasPrefix(lines[1], "  therefore invalid: ") ||
 		!strings.HasPrefix(lines[1+folded], "  and ") {
-		t.Errorf("exit code %d\n%s", code, out)
+		t.Errorf("exit code %d\n%s", got.Code, got.Out)
 	}
-	out, _, _ = call(append(args, "--output", "json")...)
-	var got struct{ Findings []auditFinding }
-	if err := json.Unmarshal([]byte(out), &got); err != nil || len(got.Findings) < 2+folded {
-		t.Fatalf("%v\n%s", err, out)
+	var audit struct{ Findings []auditFinding }
+	call(t, append(args, "--output", "json")...).Decode(&audit)
+	if len(audit.Findings) < 2+folded {
+		t.Fatalf("%+v", audit)
 	}
-	for i, f := range got.Findings[:2+folded] {
+	for i, f := range audit.Findings[:2+folded] {
 		if (i == 0) != (f.Follows == nil) || i > 0 && *f.Follows != 0 || f.Severity != "invalid" {
 			t.Errorf("finding %d: %+v", i, f)
 		}
 	}
-	if got.Findings[0].Kind != "changed" {
-		t.Errorf("%+v", got.Findings[0])
-	}
+	fixture.Equal(t, audit.Findings[0].Kind, "changed", audit.Findings[0])
 }

@@ -3,6 +3,8 @@ package cli
 import (
 	"runtime/debug"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // TestCommitOfConcordat: an application in a module of its own names the commit of concordat, not
@@ -27,8 +29,6 @@ func TestCommitOfConcordat(t *testing.T) {
 		"v1.0.0-rc1": {Settings: recorded, Deps: of(&debug.Module{Version: "v1.0.0-rc1"})},
 		"":           {Settings: recorded, Deps: of(&debug.Module{Path: "../concordat"})},
 	} {
-		if got := built(&info); got != want {
-			t.Errorf("%q, want %q", got, want)
-		}
+		fixture.Equal(t, built(&info), want)
 	}
 }

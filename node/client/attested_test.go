@@ -2,31 +2,23 @@ package client
 
 import (
 	"bytes"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"testing"
-
-	"concordat/ledger/fixture"
 )
 
 // TestTheNodeAnswersByItself: on a connection that once needed the primary, a node lets the primary
 // answer, which may have something to hide.
 func TestTheNodeAnswersByItself(t *testing.T) {
 	from := map[string]string{}
-	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := newService(t)
+	node, _ := s.node(func(w http.ResponseWriter, r *http.Request) {
 		from[r.URL.String()] = r.RemoteAddr
 		fmt.Fprint(w, `{"primary_id":"a","quotes":[{"node_id":"a"},{"node_id":"b"}]}`)
-	}))
-	defer s.Close()
-	c := fixture.Must(New(Options{
-		URL: s.URL, ServiceCert: pem.EncodeToMemory(&pem.Block{
-			Type: "CERTIFICATE", Bytes: s.Certificate().Raw,
-		}),
-	}))(t)
+	})
+	c := s.client(0, node)
 	defer c.Close()
 	if list, err := c.Nodes(t.Context()); err != nil || len(list) != 2 {
 		t.Fatal(list, err)
@@ -43,19 +35,15 @@ func TestTheNodeAnswersByItself(t *testing.T) {
 // TestHoldersAreThoseOfNow: if its host cuts a node off from the others, the node does not know
 // which nodes joined meanwhile and have the secrets too.
 func TestHoldersAreThoseOfNow(t *testing.T) {
-	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := newService(t)
+	node, _ := s.node(func(w http.ResponseWriter, r *http.Request) {
 		late := ""
 		if r.Header.Get("x-concordat-read") == "linearizable" {
 			late = `,{"node_id":"late"}`
 		}
 		fmt.Fprintf(w, `{"primary_id":"a","quotes":[{"node_id":"a"}%s]}`, late)
-	}))
-	defer s.Close()
-	c := fixture.Must(New(Options{
-		URL: s.URL, ServiceCert: pem.EncodeToMemory(&pem.Block{
-			Type: "CERTIFICATE", Bytes: s.Certificate().Raw,
-		}),
-	}))(t)
+	})
+	c := s.client(0, node)
 	defer c.Close()
 	if list, err := c.Holders(t.Context()); err != nil || len(list) != 2 {
 		t.Errorf("%d nodes, %v: the one that joined last is not among them", len(list), err)

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // told answers each path under /gov/ with a text. Others are unknown, as in a service of CCF that
@@ -45,10 +47,7 @@ func proposed(state, more string) map[string]string {
 func TestDossierOfAnOpenProposal(t *testing.T) {
 	s := newService(t)
 	node, _ := s.node(told(proposed("Open", "")))
-	d, err := s.client(0, node).Dossier(t.Context(), "p")
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := fixture.Must(s.client(0, node).Dossier(t.Context(), "p"))(t)
 	want := []Ballot{
 		{MemberID: "a", Vote: VoteYes}, {MemberID: "b", Vote: VoteNo, Void: true},
 		{MemberID: "c", Vote: VoteScript, Source: "export function vote(p) { return p.length < 9; }"},
@@ -66,10 +65,7 @@ func TestCountedVotesWin(t *testing.T) {
 	s := newService(t)
 	node, _ := s.node(told(proposed("Accepted",
 		`,"finalVotes":{"b":true,"c":true},"voteFailures":{"a":{"reason":"too slow"}}`)))
-	d, err := s.client(0, node).Dossier(t.Context(), "p")
-	if err != nil {
-		t.Fatal(err)
-	}
+	d := fixture.Must(s.client(0, node).Dossier(t.Context(), "p"))(t)
 	var got []string
 	for _, b := range d.Ballots {
 		got = append(got, b.MemberID+" "+b.Vote+b.Failure)
@@ -112,8 +108,6 @@ func TestReadBallot(t *testing.T) {
 		"export function vote(p = x.y) { return true; }":              VoteScript,
 		"let x; export function vote(proposal, id) { return false; }": VoteScript,
 	} {
-		if got := ReadBallot(source); got != want {
-			t.Errorf("%q is %q, want %q", source, got, want)
-		}
+		fixture.Equal(t, ReadBallot(source), want, source)
 	}
 }

@@ -2,19 +2,14 @@ package client
 
 import (
 	"context"
-	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/pem"
 	"fmt"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
-	"net/http/httptest"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -22,46 +17,30 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
 // service has a certificate that all test nodes share.
 type service struct {
-	t    *testing.T
-	cert tls.Certificate
-	pem  []byte
+	t *testing.T
+	*pki.Identity
 }
 
 func newService(t *testing.T) *service {
-	t.Helper()
-	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "service"}, IsCA: true,
-		BasicConstraintsValid: true,
-		NotBefore:             time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
+	return &service{t, pki.Issue(t, x509.Certificate{
+		Subject: pkix.Name{CommonName: "service"}, IsCA: true, BasicConstraintsValid: true,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, DNSNames: []string{"localhost"},
-	}
-	der := fixture.Must(x509.CreateCertificate(rand.Reader, template, template,
-		&key.PublicKey, key))(t)
-	return &service{
-		t, tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key},
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der}),
-	}
+	}, nil)}
 }
 
 // node serves answers in turn, and repeats the last one. It returns its address and the number of
 // requests.
 func (s *service) node(answers ...http.HandlerFunc) (string, *atomic.Int64) {
 	asked := &atomic.Int64{}
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter,
-		r *http.Request) {
-		n := int(asked.Add(1))
-		answers[min(n, len(answers))-1](w, r)
-	}))
-	server.TLS = &tls.Config{Certificates: []tls.Certificate{s.cert}}
-	server.Config.ErrorLog = nil
-	server.StartTLS()
-	s.t.Cleanup(server.Close)
+	server := s.Serve(s.t, func(w http.ResponseWriter, r *http.Request) {
+		answers[min(int(asked.Add(1)), len(answers))-1](w, r)
+	})
 	return server.URL, asked
 }
 
@@ -74,7 +53,7 @@ func (s *service) dead() string {
 
 func (s *service) client(retry time.Duration, urls ...string) *Client {
 	return fixture.Must(New(Options{
-		URL: strings.Join(urls, ","), ServiceCert: s.pem, Retry: retry,
+		URL: strings.Join(urls, ","), ServiceCert: s.PEM, Retry: retry,
 	}))(s.t)
 }
 
@@ -207,7 +186,7 @@ func TestWhatDidNotRunIsSentAgain(t *testing.T) {
 		asked.Load() != 1 {
 		t.Errorf("an answer that names its transaction: %s after %d", got, asked.Load())
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
 	defer cancel()
 	never, _ := s.node(refusal(503, "PrimaryNotFound", ""))
 	if a, err := s.client(anyTime, never).Do(ctx, "POST", "/", nil, nil); err == nil &&

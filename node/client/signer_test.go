@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
+	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 )
 
@@ -20,9 +21,7 @@ import (
 // signs something else.
 func TestAVaultSigns(t *testing.T) {
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "m", keys.Days(time.Now(), 1))
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	refusal := errors.New("no PIN")
 	for what, c := range map[string]struct {
 		digest func([]byte) []byte
@@ -41,9 +40,7 @@ func TestAVaultSigns(t *testing.T) {
 			raw, err := key.SignRaw(rand.Reader, c.digest(digest))
 			return fmt.Appendf(nil, `{"value":%q}`, base64.RawURLEncoding.EncodeToString(raw)), err
 		})
-		if err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, err)
 		s := newService(t)
 		node, asked := s.node(func(w http.ResponseWriter, r *http.Request) {
 			body, _ := io.ReadAll(r.Body)

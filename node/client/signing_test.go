@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"testing"
 	"time"
 
@@ -46,10 +45,8 @@ func TestPreparedRequest(t *testing.T) {
 			}
 		}
 		raw[3] ^= 1
-		if _, err := p.Sign(answer(base64.RawURLEncoding.EncodeToString(raw))); !errors.Is(err,
-			client.ErrSignature) {
-			t.Errorf("another signature: %v", err)
-		}
+		fixture.Fails(t, fixture.Err(p.Sign(answer(base64.RawURLEncoding.EncodeToString(raw)))),
+			client.ErrSignature, "another signature")
 		for _, bad := range []string{"", "{}", `{"value":1}`, `{"value":"*"}`, `{"value":"AAAA"}`} {
 			if _, err := p.Sign([]byte(bad)); err == nil {
 				t.Errorf("%q was taken for a signature", bad)

@@ -8,8 +8,8 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
-	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -20,12 +20,11 @@ import (
 // An election can undo trust that is not committed, but a key cannot be taken back.
 func TestTheSeedWaitsForTrustThatLasts(t *testing.T) {
 	a := answers{&Cluster{
-		Nodes:    Nodes{state: kv.NewMemory()},
+		Nodes:    Nodes{state: memory.Store(t)},
 		cosigner: cosigning.New(cosigning.Config{}),
 	}}
-	defer a.state.Close()
 	asker := &channel.Remote{NodeID: "asker"}
-	for i, c := range []struct {
+	for _, c := range []struct {
 		status    tables.NodeStatus
 		committed bool
 		served    bool
@@ -36,11 +35,9 @@ func TestTheSeedWaitsForTrustThatLasts(t *testing.T) {
 		{tables.NodeRetired, false, false},
 		{tables.NodeRetired, true, false},
 	} {
-		tx := a.state.Begin()
-		fixture.Check(t, tables.Nodes.Put(tx, asker.NodeID, tables.NodeInfo{Status: c.status}))
-		at := ledger.TxID{View: 2, Seqno: ledger.Seqno(i + 1)}
-		a.state.Apply(at, tx.WriteSet())
-		tx.Release()
+		at := memory.Write(a.state, func(tx *kv.Tx) {
+			fixture.Check(t, tables.Nodes.Put(tx, asker.NodeID, tables.NodeInfo{Status: c.status}))
+		})
 		if c.committed {
 			a.state.Commit(at.Seqno)
 		}
@@ -49,7 +46,7 @@ func TestTheSeedWaitsForTrustThatLasts(t *testing.T) {
 		}
 	}
 	fixture.Fails(t, a.seed(t.Context(), &channel.Remote{NodeID: "stranger"}, peer.LevelVoter, nil,
-		nil), "", "a node without a row is served")
+		nil), fixture.AnyError, "a node without a row is served")
 }
 
 // The node that recovers a service reads the rows of the old nodes before it makes the new service.
@@ -57,22 +54,18 @@ func TestTheSeedWaitsForTrustThatLasts(t *testing.T) {
 func TestNoPeersBeforeTheServiceIsMade(t *testing.T) {
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	creates := false
-	n := &Nodes{state: kv.NewMemory(),
+	n := &Nodes{state: memory.Store(t),
 		cfg: &Config{Key: key, Recovery: Recovery{
 			Unproven: func() bool { return false }, Creates: func() bool { return creates },
 		}}}
-	defer n.state.Close()
 	row := tables.NodeInfo{
 		Status:              tables.NodeTrusted,
 		NodeToNodeInterface: jsondoc.Opaque(`{"bind_address":"127.0.0.1:1"}`),
 	}
-	write := func(id string, at ledger.Seqno) {
-		tx := n.state.Begin()
-		defer tx.Release()
-		fixture.Check(t, tables.Nodes.Put(tx, id, row))
-		n.state.Apply(ledger.TxID{View: 2, Seqno: at}, tx.WriteSet())
+	write := func(id string) {
+		memory.Write(n.state, func(tx *kv.Tx) { fixture.Check(t, tables.Nodes.Put(tx, id, row)) })
 	}
-	write(strings.Repeat("ab", 32), 1)
+	write(strings.Repeat("ab", 32))
 	if list := n.Peers(); len(list) != 1 {
 		t.Errorf("a node that joins has peers %v", list)
 	}
@@ -80,7 +73,7 @@ func TestNoPeersBeforeTheServiceIsMade(t *testing.T) {
 	if list := n.Peers(); len(list) != 0 {
 		t.Errorf("before the service is made: %v", list)
 	}
-	write(n.id(), 2)
+	write(n.id())
 	if list := n.Peers(); len(list) != 1 {
 		t.Errorf("afterwards: %v", list)
 	}

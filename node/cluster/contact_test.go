@@ -1,14 +1,13 @@
 package cluster
 
 import (
-	"crypto/elliptic"
-	"crypto/rand"
 	"errors"
 	"testing"
 	"time"
 
 	"concordat/consensus/channel"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
@@ -18,8 +17,11 @@ type life struct {
 	now time.Time
 }
 
+// newLife returns a node with which all was well for ten seconds.
 func newLife() *life {
-	return &life{contact: contact{limit: 2 * time.Second}, now: time.Unix(9, 0)}
+	l := &life{contact: contact{limit: 2 * time.Second}, now: time.Unix(9, 0)}
+	l.goOn(10, well)
+	return l
 }
 
 // goOn lets some seconds pass. It reports whether the node found that it was removed.
@@ -40,7 +42,6 @@ var (
 
 func TestANodeThatWasRemovedWhileItStoodStill(t *testing.T) {
 	l := newLife()
-	l.goOn(10, well)
 	l.now = l.now.Add(time.Minute) // the process was stopped
 	// what its sockets still had: messages of the primary, and perhaps its own retirement
 	if l.goOn(1, sight{primary: true, retired: true}) {
@@ -53,7 +54,6 @@ func TestANodeThatWasRemovedWhileItStoodStill(t *testing.T) {
 
 func TestANodeThatWasRemovedWhileItWasCutOff(t *testing.T) {
 	l := newLife()
-	l.goOn(10, well)
 	l.goOn(1, cutOff)
 	if l.alone.Load() {
 		t.Error("it is alone at once")
@@ -70,7 +70,6 @@ func TestANodeThatWasRemovedWhileItWasCutOff(t *testing.T) {
 // more.
 func TestANodeThatWasRemovedInOrder(t *testing.T) {
 	l := newLife()
-	l.goOn(10, well)
 	l.goOn(1, sight{primary: true, retired: true})
 	if l.goOn(100, sight{retired: true, refused: true}) {
 		t.Error("it ends by itself")
@@ -87,7 +86,6 @@ func TestANodeThatComesBack(t *testing.T) {
 		"cut off":     func(l *life) { l.goOn(60, cutOff) },
 	} {
 		l := newLife()
-		l.goOn(10, well)
 		pause(l)
 		l.goOn(10, well)
 		if l.alone.Load() {
@@ -103,7 +101,6 @@ func TestANodeThatComesBack(t *testing.T) {
 // TestARemovalThatAnElectionUndid does not count as one that the node saw.
 func TestARemovalThatAnElectionUndid(t *testing.T) {
 	l := newLife()
-	l.goOn(10, well)
 	l.goOn(1, sight{primary: true, retired: true})
 	l.goOn(10, well)
 	l.now = l.now.Add(time.Minute) // it stood still, and was removed meanwhile
@@ -153,9 +150,7 @@ func TestWhoSaysThatANodeWasRemoved(t *testing.T) {
 
 // TestWhatNodesAtTheOldAddressesSay counts like the word of the others, if they are of the service.
 func TestWhatNodesAtTheOldAddressesSay(t *testing.T) {
-	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	service := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.ServiceCert(rand.Reader, key,
-		"CN=Service", keys.Days(time.Now(), 1)))(t)))(t)
+	service := pki.Service(t, keys.Days(time.Now(), 1)).Cert
 	says := func(id string, why channel.Reason) error {
 		by := &channel.Remote{NodeID: id, Endorsed: service} // it has the service's signature
 		if id == "stranger" {

@@ -8,7 +8,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
+	"concordat/ledger/fixture/memory"
 	"concordat/node/attest"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
@@ -22,18 +22,18 @@ func TestWhatScriptsLearn(t *testing.T) {
 	v := cluster.ForScripts(cluster.Verifiers(attest.FormatVirtual, time.Now))
 	report, chain, uvm := recorded(t, "snp", "npm.bin"), recorded(t, "snp", "npm.pem"),
 		recorded(t, "snp", "npm.uvm.cose")
-	tcb := func(s string) *string { return &s }
 	for name, c := range map[string]struct {
 		report, chain, uvm []byte
 		tcb                *string
 		want               string // "" if accepted
 	}{
-		"a report":                {report, chain, nil, nil, ""},
-		"with its machine":        {report, chain, uvm, tcb("db18000000000004"), ""},
-		"in upper case":           {report, chain, uvm, tcb("DB18000000000004"), ""},
-		"another version":         {report, chain, nil, tcb("db18000000000005"), "does not match reported TCB db18000000000004"},
-		"no version":              {report, chain, nil, tcb(""), "empty"},
-		"no number":               {report, chain, nil, tcb("newest"), "does not match"},
+		"a report":         {report, chain, nil, nil, ""},
+		"with its machine": {report, chain, uvm, new("db18000000000004"), ""},
+		"in upper case":    {report, chain, uvm, new("DB18000000000004"), ""},
+		"another version": {report, chain, nil, new("db18000000000005"),
+			"does not match reported TCB db18000000000004"},
+		"no version":              {report, chain, nil, new(""), "empty"},
+		"no number":               {report, chain, nil, new("newest"), "does not match"},
 		"another machine":         {report, chain, recorded(t, "uvm", "int_svn.cose"), nil, "another measurement"},
 		"an empty endorsement":    {report, chain, []byte{}, nil, "empty"},
 		"another processor":       {report, recorded(t, "snp", "milan.pem"), nil, nil, "did not sign"},
@@ -73,17 +73,12 @@ func TestNodesOutliveWhatIntelSaid(t *testing.T) {
 			Endorsements: recorded(t, "sgx", "endorsements"+i+".bin"),
 		}
 	}
-	if _, err := cluster.Verifiers(attest.FormatSGX, now).Verify(sgx("1")); !fixture.Says(err,
-		"fetch newer collateral") {
-		t.Errorf("to join: %v", err)
-	}
-	if _, err := cluster.Joined(attest.FormatSGX, now).Verify(sgx("1")); err != nil {
-		t.Errorf("to connect: %v", err)
-	}
-	if _, err := cluster.Joined(attest.FormatSGX,
-		now).Verify(sgx("0")); !fixture.Says(err, "debug") {
-		t.Errorf("a debug enclave, to connect: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(cluster.Verifiers(attest.FormatSGX, now).Verify(sgx("1"))),
+		"fetch newer collateral", "to join")
+	fixture.Works(t, fixture.Err(cluster.Joined(attest.FormatSGX, now).Verify(sgx("1"))),
+		"to connect")
+	fixture.Fails(t, fixture.Err(cluster.Joined(attest.FormatSGX, now).Verify(sgx("0"))), "debug",
+		"a debug enclave, to connect")
 }
 
 // Uses a real TDX machine that was out of date when its quote was made. It passes as far as members
@@ -99,8 +94,7 @@ func TestMembersDecideOnFlaws(t *testing.T) {
 		t.Errorf("the firmware of this machine did not measure the kernel: %+v", claims.Machine)
 	}
 	claims.Machine.RTMR[1] = claims.Machine.RTMR[2] // as if it had
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	tx := store.Begin()
 	defer tx.Release()
 	fixture.Check(t, tables.CodeIDs.Put(tx, claims.Measurement, tables.AllowedToJoin))
@@ -178,9 +172,7 @@ func TestAFounderTrustsItsOwnCode(t *testing.T) {
 		t.Errorf("the endorsement does not stand for the measurement: %+v", got)
 	}
 	for _, feeds := range got.UVM {
-		if feeds["ContainerPlat-AMD-UVM"].SVN != "101" {
-			t.Errorf("%+v", feeds)
-		}
+		fixture.Equal(t, feeds["ContainerPlat-AMD-UVM"].SVN, "101", feeds)
 	}
 }
 

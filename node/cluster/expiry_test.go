@@ -15,8 +15,8 @@ import (
 
 	"concordat/consensus"
 	"concordat/governance/tables"
-	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -25,20 +25,18 @@ import (
 // changes, too. Operators see both at once, and not only after the next timed check.
 func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		state := kv.NewMemory()
-		defer state.Close()
+		state := memory.Store(t)
 		key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 		var shown atomic.Pointer[string]
 		show := func(from time.Time) {
 			pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil,
 				keys.Days(from, 365)))(t)
-			text := string(pem)
-			shown.Store(&text)
+			shown.Store(new(string(pem)))
 		}
 		cfg := &Config{
 			Key: key, Ledger: func() *consensus.Replica { return nil },
 			SelfSigned: func() string { return *shown.Load() },
-			Now:        time.Now, Log: slog.New(slog.DiscardHandler),
+			Now:        time.Now, Log: fixture.Quiet,
 		}
 		e := &Expiry{cfg: cfg, nodes: &Nodes{cfg: cfg, state: state}, wake: make(chan struct{}, 1)}
 		e.follow(state)
@@ -49,10 +47,9 @@ func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
 			t.Errorf("warnings of a certificate that ends in a year: %v", list)
 		}
 		show(time.Now().AddDate(-2, 0, 0))
-		tx := state.Begin()
-		tables.EndorsedCerts.Put(tx, key.ID(), []byte("a certificate"))
-		state.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
-		tx.Release()
+		memory.Write(state, func(tx *kv.Tx) {
+			tables.EndorsedCerts.Put(tx, key.ID(), []byte("a certificate"))
+		})
 		state.Commit(1)
 		synctest.Wait()
 		if list := e.CertificateWarnings(); len(list) != 1 {
@@ -77,44 +74,25 @@ func TestWhyNothingIsRenewedIsSaidOnce(t *testing.T) {
 
 // TestRetiredNodesAreForgotten: only those whose complete retirement is committed, with both rows.
 func TestRetiredNodesAreForgotten(t *testing.T) {
-	n := &Nodes{state: kv.NewMemory()}
-	defer n.state.Close()
-	secret := uint64(1)
-	write := func(at ledger.Seqno, f func(tx *kv.Tx) error) {
-		tx := n.state.Begin()
-		defer tx.Release()
-		if err := f(tx); err != nil {
-			t.Fatal(err)
-		}
-		n.state.Apply(ledger.TxID{View: 2, Seqno: at}, tx.WriteSet())
-	}
-	write(1, func(tx *kv.Tx) error {
+	n := &Nodes{state: memory.Store(t)}
+	memory.Write(n.state, func(tx *kv.Tx) {
 		for id, row := range map[string]tables.NodeInfo{
 			"trusted": {Status: tables.NodeTrusted}, "pending": {Status: tables.NodePending},
 			"retiring": {Status: tables.NodeRetired},
 			"retired":  {Status: tables.NodeRetired, RetiredCommitted: true},
 		} {
-			row.LedgerSecretSeqno = &secret
+			row.LedgerSecretSeqno = new(uint64(1))
 			tables.EndorsedCerts.Put(tx, id, []byte("a certificate"))
-			if err := tables.Nodes.Put(tx, id, row); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.Nodes.Put(tx, id, row))
 		}
-		return nil
 	})
-	if ids := completed(n.Members()); !slices.Equal(ids, []string{"retired"}) {
-		t.Errorf("completed are %v", ids)
-	}
+	fixture.Same(t, completed(n.Members()), []string{"retired"}, "completed are")
 	all := []string{"trusted", "pending", "retiring", "retired", "gone"}
-	write(2, func(tx *kv.Tx) error {
+	memory.Write(n.state, func(tx *kv.Tx) {
 		if ids, err := forget(tx, all, 0); err != nil || len(ids) > 0 || tx.Wrote() {
 			t.Errorf("before it is committed: %v, %v", ids, err)
 		}
-		ids, err := forget(tx, all, 1)
-		if !slices.Equal(ids, []string{"retired"}) {
-			t.Errorf("forgotten are %v", ids)
-		}
-		return err
+		fixture.Same(t, fixture.Must(forget(tx, all, 1))(t), []string{"retired"}, "forgotten")
 	})
 	tx := n.state.Begin()
 	defer tx.Release()

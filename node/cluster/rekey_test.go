@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"log/slog"
 	"strings"
@@ -12,6 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -41,16 +41,14 @@ func (b *book) Submit(tx *kv.Tx) (ledger.TxID, error) {
 // was not sequenced is tried again. A fault that members have to correct is logged once.
 func TestRekeyer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &book{store: kv.NewMemory()}
-		defer b.store.Close()
+		b := &book{store: memory.Store(t)}
 		var why string
 		var forbidden error
 		var log bytes.Buffer
 		r := NewRekeyer(func(*kv.Tx) (string, error) {
 			return why, forbidden
 		}, slog.New(slog.NewTextHandler(&log, nil)))
-		ctx, stop := context.WithCancel(t.Context())
-		go r.Run(ctx, b) // ends with stop
+		go r.Run(t.Context(), b) // ends with the test
 		step := func(what string, change func(), want int) {
 			t.Helper()
 			synctest.Wait()
@@ -76,8 +74,7 @@ func TestRekeyer(t *testing.T) {
 		if n := strings.Count(log.String(), "cannot get one yet"); n != 1 {
 			t.Errorf("members are told %d times:\n%s", n, log.String())
 		}
-		stop()
-		synctest.Wait()
+
 	})
 }
 
@@ -85,8 +82,7 @@ func TestRekeyer(t *testing.T) {
 // node. The same holds for a secret that was due while there was no primary.
 func TestElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &book{store: kv.NewMemory(), leads: true}
-		defer b.store.Close()
+		b := &book{store: memory.Store(t), leads: true}
 		renew := func(tx *kv.Tx) (why string, err error) {
 			if !tx.Map("renewed").Has([]byte("k")) {
 				why = "somebody left"
@@ -94,10 +90,9 @@ func TestElections(t *testing.T) {
 			return why, nil
 		}
 		b.applies = ledger.WriteSet{{Name: "renewed", Writes: []ledger.Write{{Key: []byte("k")}}}}
-		r := NewRekeyer(renew, slog.New(slog.DiscardHandler))
+		r := NewRekeyer(renew, fixture.Quiet)
 		r.Follow(b.store)
-		ctx, stop := context.WithCancel(t.Context())
-		go r.Run(ctx, b) // ends with stop
+		go r.Run(t.Context(), b) // ends with the test
 		for want := 1; want <= 3; want++ {
 			time.Sleep(2 * rekeyAgain)
 			synctest.Wait()
@@ -109,7 +104,6 @@ func TestElections(t *testing.T) {
 			synctest.Wait() // it sees that there is no primary
 			b.leads = true
 		}
-		stop()
-		synctest.Wait()
+
 	})
 }

@@ -14,6 +14,9 @@ import (
 const minimal = `{"network":{"node_to_node_interface":{"bind_address":"127.0.0.1:0"},"rpc_interfaces":{"main":{"bind_address":"127.0.0.1:0"}}},
 "command":{"type":"Start","start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`
 
+// replaced returns the minimal file with one part replaced.
+func replaced(old, with string) string { return strings.Replace(minimal, old, with, 1) }
+
 // Reads the files with which CCF ran.
 func TestRecordedFiles(t *testing.T) {
 	n, idle, err := Read(fixture.Read(t, "http-transcripts/config-n0.json"))
@@ -33,9 +36,7 @@ func TestRecordedFiles(t *testing.T) {
 		{small.HTTP.MaxBody, Size{1024, "1KB"}}, {small.HTTP.MaxHeader, Size{512, "512B"}}, {small.HTTP.MaxHeaders, uint64(16)},
 		{n.NodeCertificate.SANs, []string{"iPAddress:127.0.0.1"}}, {n.Ledger.Sync, "commit"}, {n.Output.NodeCert, "nodecert.pem"},
 	} {
-		if !reflect.DeepEqual(c.got, c.want) {
-			t.Errorf("got %v, want %v", c.got, c.want)
-		}
+		fixture.Same(t, c.got, c.want)
 	}
 	raw, err := json.Marshal(small.Raw["http_configuration"])
 	if err != nil ||
@@ -55,7 +56,7 @@ func TestRecordedFiles(t *testing.T) {
 func TestEveryKey(t *testing.T) {
 	var idle []string
 	doc := sample(reflect.TypeFor[Node](), "", &idle).(map[string]any)
-	text := fixture.Must(json.Marshal(doc))(t)
+	text := fixture.Encode(t, doc)
 	_, list, err := Read(text)
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
@@ -68,9 +69,7 @@ func TestEveryKey(t *testing.T) {
 	}
 	slices.Sort(idle)
 	slices.Sort(got)
-	if !slices.Equal(got, idle) {
-		t.Errorf("keys without effect\n got %v\nwant %v", got, idle)
-	}
+	fixture.Same(t, got, idle, "keys without effect")
 }
 
 // sample makes a valid document for a type.
@@ -131,8 +130,8 @@ func sample(typ reflect.Type, at string, idle *[]string) any {
 
 func TestRefusals(t *testing.T) {
 	iface := func(extra string) string {
-		return strings.Replace(minimal, `"main":{"bind_address":"127.0.0.1:0"}`,
-			`"main":{"bind_address":"127.0.0.1:0",`+extra+`}`, 1)
+		return replaced(`"main":{"bind_address":"127.0.0.1:0"}`,
+			`"main":{"bind_address":"127.0.0.1:0",`+extra+`}`)
 	}
 	top := func(extra string) string { return `{` + extra + `,` + minimal[1:] }
 	joining := func(join string) string {
@@ -148,7 +147,7 @@ func TestRefusals(t *testing.T) {
 		{`[]`, "neither JSON nor YAML"},
 		{`{}`, "network: missing"},
 		{top(`"bogus":1`), "bogus: unknown key"},
-		{strings.Replace(minimal, "bind_address", "bind_adress", 1), "bind_adress: unknown key (did you mean bind_address?)"},
+		{replaced("bind_address", "bind_adress"), "bind_adress: unknown key (did you mean bind_address?)"},
 		{top(`"ledger":{"chunksize":1}`), "ledger.chunksize: unknown key (did you mean chunk_size?)"},
 		{top(`"ledger":{"chunk_size":"5 parsecs"}`), `ledger.chunk_size: size "5 parsecs": want a number and B, KB`},
 		{top(`"ledger":{"chunk_size":true}`), "ledger.chunk_size: want a text with a unit, not true or false"},
@@ -157,8 +156,8 @@ func TestRefusals(t *testing.T) {
 		{top(`"ledger":{"chunk_size":0}`), "ledger.chunk_size: 0: want 1 byte"},
 		{top(`"ledger":{"sync":"perhaps"}`), `ledger.sync: "perhaps": want one of commit, async, none`},
 		{top(`"ledger":[]`), "ledger: want an object, not a list"},
-		{strings.Replace(minimal, `{"type":"Start"`, `{"type":null`, 1), "command.type: want a text, not null"},
-		{strings.Replace(minimal, `"main":{"bind_address":"127.0.0.1:0"}`, `"main":null`, 1), "network.rpc_interfaces.main: want an object, not null"},
+		{replaced(`{"type":"Start"`, `{"type":null`), "command.type: want a text, not null"},
+		{replaced(`"main":{"bind_address":"127.0.0.1:0"}`, `"main":null`), "network.rpc_interfaces.main: want an object, not null"},
 		{top(`"snapshots":{"time_interval":5}`), "snapshots.time_interval: 5µs: want at least 1ms"},
 		{top(`"snapshots":{"backup_fetch":{"max_attempts":0}}`), "snapshots.backup_fetch.max_attempts: want at least 1"},
 		{top(`"pending_node_timeout":60`), "pending_node_timeout: 60µs: want at least 1ms"},
@@ -184,8 +183,8 @@ func TestRefusals(t *testing.T) {
 		{iface(`"protocol":"udp"`), "network.rpc_interfaces.main.protocol: udp is not served"},
 		{top(`"node_certificate":{"initial_validity_days":0}`), "node_certificate.initial_validity_days: 0: want 1 to 365, which is command.start.service_configuration.maximum_node_certificate_validity_days"},
 		{top(`"node_certificate":{"initial_validity_days":366}`), "node_certificate.initial_validity_days: 366"},
-		{strings.Replace(minimal, `"start":{`, `"start":{"initial_service_certificate_validity_days":18446744073709551615,`, 1), "command.start.initial_service_certificate_validity_days"},
-		{strings.Replace(minimal, `"start":{`, `"start":{"service_configuration":{"maximum_service_certificate_validity_days":36501},`, 1), "maximum_service_certificate_validity_days: 36501: want 1 to 36500"},
+		{replaced(`"start":{`, `"start":{"initial_service_certificate_validity_days":18446744073709551615,`), "command.start.initial_service_certificate_validity_days"},
+		{replaced(`"start":{`, `"start":{"service_configuration":{"maximum_service_certificate_validity_days":36501},`), "maximum_service_certificate_validity_days: 36501: want 1 to 36500"},
 		{iface(`"protocol":"sctp"`), `network.rpc_interfaces.main.protocol: "sctp": want one of tcp, udp`},
 		{iface(`"app_protocol":"HTTP3"`), "network.rpc_interfaces.main.app_protocol"},
 		{iface(`"accepted_endpoints":["("]`), "network.rpc_interfaces.main.accepted_endpoints[0]"},
@@ -205,21 +204,19 @@ func TestRefusals(t *testing.T) {
 		{iface(`"redirections":{"to_moon":{"kind":"NodeByRole"}}`), "redirections.to_moon: unknown key"},
 		{iface(`"redirections":{"to_primary":{"kind":"StaticAddress"}}`), "redirections.to_primary.target.address: missing"},
 		{iface(`"redirections":{"to_primary":{}}`), "redirections.to_primary.kind: missing"},
-		{strings.Replace(minimal, `"bind_address":"127.0.0.1:0"}}}`, `"bind_address":"127.0.0.1"}}}`, 1), `"127.0.0.1": want HOST:PORT`},
-		{strings.Replace(minimal, `"main":{"bind_address":"127.0.0.1:0"}`, ``, 1), "at least one interface"},
-		{strings.Replace(minimal, `["c.js"]`, `[]`, 1), "command.start.constitution_files"},
-		{strings.Replace(minimal, `"Start"`, `"Stop"`, 1), `command.type: "Stop": want one of Start, Join, Recover`},
-		{strings.Replace(minimal, `"Start"`, `"Recover"`, 1), "command.recover.previous_service_identity_file: missing"},
-		{strings.Replace(minimal, `"Start"`, `"Recover","recover":{"previous_service_identity_file":"service_cert.pem"}`, 1), "give them different names"},
-		{strings.Replace(minimal, `"Start"`, `"Recover","recover":{"previous_service_identity_file":"old.pem","initial_service_certificate_validity_days":0}`, 1), "want 1 to 36500"},
+		{replaced(`"bind_address":"127.0.0.1:0"}}}`, `"bind_address":"127.0.0.1"}}}`), `"127.0.0.1": want HOST:PORT`},
+		{replaced(`"main":{"bind_address":"127.0.0.1:0"}`, ``), "at least one interface"},
+		{replaced(`["c.js"]`, `[]`), "command.start.constitution_files"},
+		{replaced(`"Start"`, `"Stop"`), `command.type: "Stop": want one of Start, Join, Recover`},
+		{replaced(`"Start"`, `"Recover"`), "command.recover.previous_service_identity_file: missing"},
+		{replaced(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"service_cert.pem"}`), "give them different names"},
+		{replaced(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"old.pem","initial_service_certificate_validity_days":0}`), "want 1 to 36500"},
 		{"network: {a: 2020-01-01}", "network.a: YAML understands this as"},
 		{"network: {1: x}", "network: YAML understands this as"},
 		{strings.Repeat(" ", maxFile+1), "over 4194304 bytes"},
 	} {
 		_, _, err := Read([]byte(tt.text))
-		if !fixture.Says(err, tt.want) {
-			t.Errorf("%.150s\n got %v\nwant %s", tt.text, err, tt.want)
-		}
+		fixture.Fails(t, err, tt.want)
 	}
 }
 
@@ -282,9 +279,8 @@ func TestVariablesOfKubernetes(t *testing.T) {
 			t.Errorf("%s does not set its key: %v", name, o)
 		}
 	}
-	if o := Environment([]string{"CONCORDAT_PROT=1"}); len(o) != 1 {
-		t.Error("a misspelt variable is ignored")
-	}
+	fixture.Equal(t, len(Environment([]string{"CONCORDAT_PROT=1"})), 1,
+		"a misspelt variable is ignored")
 }
 
 func TestUnits(t *testing.T) {
@@ -292,9 +288,7 @@ func TestUnits(t *testing.T) {
 		"0": 0, "7": 7, "7B": 7, "1KB": 1 << 10, "5mb": 5 << 20, "1Gb": 1 << 30, "2TB": 2 << 40,
 		"3PB": 3 << 50, "18446744073709551615": 1<<64 - 1,
 	} {
-		if v, err := ParseSize(s); err != nil || v != (Size{want, s}) {
-			t.Errorf("size %q: %v %v", s, v, err)
-		}
+		fixture.Gives(ParseSize(s))(t, Size{want, s}, "size", s)
 	}
 	for _, s := range []string{
 		"", "B", "-1", "+1", "1.5KB", " 1", "1 KB",

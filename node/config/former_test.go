@@ -2,7 +2,6 @@ package config
 
 import (
 	"fmt"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -27,9 +26,8 @@ func TestFilesOfEarlierVersions(t *testing.T) {
 				"client_connection_timeout", "consensus.type", "enclave", "logging.host_level",
 				"memory", "slow_io_logging_threshold", "tick_interval", "worker_threads",
 			}},
-		"4, with certificates from an authority": {strings.Replace(minimal,
-			`"rpc_interfaces":{`,
-			`"acme":{"configurations":{"a":{"directory_url":"https://ca.example.com"}}},"rpc_interfaces":{"web":{"bind_address":"127.0.0.1:0","endorsement":{"authority":"ACME","acme_configuration":"a"}},`, 1),
+		"4, with certificates from an authority": {replaced(`"rpc_interfaces":{`,
+			`"acme":{"configurations":{"a":{"directory_url":"https://ca.example.com"}}},"rpc_interfaces":{"web":{"bind_address":"127.0.0.1:0","endorsement":{"authority":"ACME","acme_configuration":"a"}},`),
 			[]string{"network.acme", "network.rpc_interfaces.web.endorsement.acme_configuration"}},
 		"4, in a container group": {`{"enclave":{"file":"app.snp.so","platform":"SNP","type":"Release"},"attestation":{"environment":{"security_policy":"UVM_SECURITY_POLICY"}},` + minimal[1:], []string{"attestation.environment", "enclave"}},
 		"6, a node that joins": {`{"enclave":{"file":"app.virtual.so","platform":"Virtual","type":"Release"},"network":{"node_to_node_interface":{"bind_address":"127.0.0.1:0","published_address":""},
@@ -60,9 +58,7 @@ func TestFormerNames(t *testing.T) {
 		`consensus.timeout_ms: unknown key (of an early CCF 2: write message_timeout, as "100ms")`,
 		"node_pid_file: unknown key (of an early CCF 2: write output_files.pid_file)",
 	} {
-		if !fixture.Says(err, want) {
-			t.Errorf("no word of %q in: %v", want, err)
-		}
+		fixture.Fails(t, err, want)
 	}
 	var many strings.Builder
 	for i := range 1000 {
@@ -109,14 +105,10 @@ func nulls(typ reflect.Type) (text string) {
 
 // Compares the manual's list of keys without effect with the reasons in the log.
 func TestReasonsAreDocumented(t *testing.T) {
-	text := fixture.File(t, filepath.Join("..", "..", "docs", "CCF_COMPATIBILITY.md"))
+	text := fixture.File(t, "..", "..", "docs", "CCF_COMPATIBILITY.md")
 	var want []string
 	reasons(reflect.TypeFor[Node](), "", &want)
-	for _, line := range want {
-		if !strings.Contains(string(text), line) {
-			t.Errorf("the manual lacks:\n%s", line)
-		}
-	}
+	fixture.Contains(t, string(text), want...)
 }
 
 func reasons(typ reflect.Type, at string, out *[]string) {

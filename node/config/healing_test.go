@@ -1,12 +1,13 @@
 package config
 
 import (
-	"os"
 	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // A configuration without the key is valid, and demands a majority.
@@ -14,8 +15,8 @@ func TestWhoGoesOnAlone(t *testing.T) {
 	for with, want := range map[string]bool{
 		"": false, `,"without_majority":false`: false, `,"without_majority":true`: true,
 	} {
-		n, idle, err := Read([]byte(strings.Replace(minimal, `"Start"`, `"Recover","recover":{"previous_service_identity_file":"old.pem","previous_sealed_ledger_secret_location":"sealed",
-			"self_healing_open":{"addresses":["127.0.0.1:8000","127.0.0.1:8000","127.0.0.1:8001"]`+with+`}}`, 1)))
+		n, idle, err := Read([]byte(replaced(`"Start"`,
+			`"Recover","recover":{"previous_service_identity_file":"old.pem","previous_sealed_ledger_secret_location":"sealed", "self_healing_open":{"addresses":["127.0.0.1:8000","127.0.0.1:8000","127.0.0.1:8001"]`+with+`}}`)))
 		if err != nil || len(idle) > 0 {
 			t.Fatalf("%q: %v, %v", with, idle, err)
 		}
@@ -58,9 +59,7 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 		"{\"name\": \"J\xfcrgen\"}": "member: line 1 has byte 0xfc, which is not UTF-8",
 		"{\"a\": 1,}":               "member: data.json is not valid JSON: line 1, column 8: the comma",
 	} {
-		if err := os.WriteFile(filepath.Join(dir, "data.json"), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Write(t, filepath.Join(dir, "data.json"), text)
 		got, err := Folder(dir).JSON("member", "data.json")
 		if string(got) != want && (err == nil || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%q: %s, %v, want %s", text, got, err, want)
@@ -101,10 +100,7 @@ func keysOf(typ reflect.Type, at string, idle bool, out map[string]bool) {
 // Compares the operator's manual with the configuration's keys. Each key has a row, each row is a
 // key, and keys without effect are marked.
 func TestManualNamesEveryKey(t *testing.T) {
-	text, err := os.ReadFile(filepath.Join("..", "..", "docs", "OPERATOR.md"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := fixture.File(t, "..", "..", "docs", "OPERATOR.md")
 	keys := map[string]bool{}
 	keysOf(reflect.TypeFor[Node](), "", false, keys)
 	var seen []string
@@ -159,16 +155,8 @@ func TestWarnings(t *testing.T) {
 			[]string{"node_certificate.initial_validity_days: clients"}},
 	} {
 		n, _, err := Read([]byte(minimal), long, c.set)
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		got := n.Warnings()
-		ok := len(got) == len(c.want)
-		for i := range got {
-			ok = ok && strings.HasPrefix(got[i], c.want[i])
-		}
-		if !ok {
+		fixture.Check(t, err, name)
+		if got := n.Warnings(); !slices.EqualFunc(got, c.want, strings.HasPrefix) {
 			t.Errorf("%s: %q, want %q", name, got, c.want)
 		}
 	}

@@ -52,9 +52,7 @@ func TestJournal(t *testing.T) {
 	files, _ := filepath.Glob(filepath.Join(dir, "*"))
 	for _, name := range files {
 		info := fixture.Must(os.Stat(name))(t)
-		if info.Mode().Perm() != 0o600 {
-			t.Errorf("%s is open to others: %v", name, info.Mode())
-		}
+		fixture.Equal(t, info.Mode().Perm(), 0o600, name, "is open to others", info.Mode())
 		total += info.Size()
 	}
 	if len(files) != 2 || total > limit+8*limit {

@@ -1,7 +1,6 @@
 package dev
 
 import (
-	"encoding/pem"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -11,6 +10,9 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/keys"
 )
 
 func TestNews(t *testing.T) {
@@ -59,21 +61,11 @@ func TestNewsAreWaitedFor(t *testing.T) {
 
 // TestSourceLine: a trace can name any file, but only those of the application are read.
 func TestSourceLine(t *testing.T) {
-	dir := t.TempDir()
-	app := filepath.Join(dir, "app")
-	if err := os.MkdirAll(filepath.Join(app, "src"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	for name, text := range map[string]string{
+	dir := fixture.Tree(t, t.TempDir(), map[string]string{
 		"app/src/m.js": "one\n  two();\n", "secret.js": "secret\n",
-	} {
-		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := os.Symlink("../../secret.js", filepath.Join(app, "src", "link.js")); err != nil {
-		t.Fatal(err)
-	}
+	})
+	app := filepath.Join(dir, "app")
+	fixture.Check(t, os.Symlink("../../secret.js", filepath.Join(app, "src", "link.js")))
 	for trace, want := range map[string]string{
 		"Error\n  at parse (native)\n  at f (" + app + "/src/m.js:2:5)": "two();",
 		"Error at f (" + app + "/src/m.js:9:5)":                         "",
@@ -82,9 +74,7 @@ func TestSourceLine(t *testing.T) {
 		"Error at f (" + app + "/../secret.js:1:1)":                     "",
 		"Error at f (" + app + "/src/link.js:1:1)":                      "",
 	} {
-		if got := sourceLine(app, trace); got != want {
-			t.Errorf("%q: %q, want %q", trace, got, want)
-		}
+		fixture.Equal(t, sourceLine(app, trace), want, trace)
 	}
 }
 
@@ -96,14 +86,10 @@ func TestPageAsksOnlyTheService(t *testing.T) {
 	defer service.Close()
 	defer other.Close()
 	dir := t.TempDir()
-	if err := os.Mkdir(filepath.Join(dir, "common"), 0o755); err != nil {
-		t.Fatal(err)
-	}
-	cert := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: service.Certificate().Raw})
+	fixture.Check(t, os.Mkdir(filepath.Join(dir, "common"), 0o755))
+	cert := keys.CertPEM(service.Certificate().Raw)
 	for _, name := range []string{"common/service_cert.pem", "x_cert.pem", "x_privk.pem"} {
-		if err := os.WriteFile(filepath.Join(dir, name), cert, 0o600); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Write(t, filepath.Join(dir, name), cert)
 	}
 	p := Page{
 		Credentials: filepath.Join(dir, "common"),
@@ -118,16 +104,12 @@ func TestPageAsksOnlyTheService(t *testing.T) {
 		{message{Method: "GET", Path: "/", Caller: "../x"}, "escapes"},
 	} {
 		_, err := p.send(t.Context(), &c.message)
-		if err == nil || !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%+v: %v, want %q", c.message, err, c.want)
-		}
+		fixture.Fails(t, err, c.want, c.message)
 	}
 	if _, err := p.send(t.Context(), nil); err == nil {
 		t.Error("no request was sent without an error")
 	}
-	if n := asked.Load(); n != 0 {
-		t.Errorf("%d requests were sent", n)
-	}
+	fixture.Equal(t, asked.Load(), 0, "requests were sent")
 	if a, err := p.send(t.Context(), &message{Method: "GET", Path: "/"}); err != nil ||
 		a.Status != 200 {
 		t.Errorf("the service itself: %+v, %v", a, err)

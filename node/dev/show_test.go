@@ -93,7 +93,5 @@ func TestAPausedTerminalHoldsNobodyUp(t *testing.T) {
 	if n := strings.Count(text, "GET /app/x"); n < 1000 || n > 1100 {
 		t.Errorf("%d requests are printed", n)
 	}
-	if !strings.Contains(text, " requests are not shown") {
-		t.Errorf("%.300s", text)
-	}
+	fixture.Contains(t, text, " requests are not shown")
 }

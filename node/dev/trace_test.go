@@ -1,7 +1,6 @@
 package dev_test
 
 import (
-	"context"
 	"encoding/binary"
 	"errors"
 	"io"
@@ -80,9 +79,7 @@ func TestNobodyReads(t *testing.T) {
 	for range 100 {
 		rec.Observe(request("/app/x", 404, nil))
 	}
-	if err := rec.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, rec.Close())
 }
 
 // A node that died in the middle of a line ends the stream. A damaged line is an error.
@@ -92,9 +89,10 @@ func TestTornStream(t *testing.T) {
 	if err := dev.Read(strings.NewReader("{\"path\":\"/x\"}\n{\"pa"), count); err != nil || n != 1 {
 		t.Errorf("%d events, %v", n, err)
 	}
-	fixture.Fails(t, dev.Read(strings.NewReader("junk\n"), count), "", "junk is an event")
-	fixture.Fails(t, dev.Read(io.LimitReader(endless{}, 64<<20), count),
-		"", "an endless line is read")
+	fixture.Fails(t, dev.Read(strings.NewReader("junk\n"), count), fixture.AnyError,
+		"junk is an event")
+	fixture.Fails(t, dev.Read(io.LimitReader(endless{}, 64<<20), count), fixture.AnyError,
+		"an endless line is read")
 }
 
 type endless struct{}
@@ -113,15 +111,13 @@ func TestRowsRefusesAChangedView(t *testing.T) {
 	fixture.Check(t, os.CopyFS(dir, os.DirFS(filepath.Join(service, "ledger"))))
 	var keys [][]byte
 	for _, member := range []string{"member0", "member1", "member2"} {
-		pem := fixture.File(t, filepath.Join(service, "common", member+"_enc_privk.pem"))
+		pem := fixture.File(t, service, "common", member+"_enc_privk.pem")
 		keys = append(keys, pem)
 	}
-	fixture.Must(dev.Rows(context.Background(), []string{dir}, keys, "records"))(t)
+	fixture.Must(dev.Rows(t.Context(), []string{dir}, keys, "records"))(t)
 	setView(t, dir, 10, 1)
-	_, err := dev.Rows(context.Background(), []string{dir}, keys, "records")
-	if !fixture.Says(err, "1.10") {
-		t.Errorf("%v", err)
-	}
+	_, err := dev.Rows(t.Context(), []string{dir}, keys, "records")
+	fixture.Fails(t, err, "1.10")
 }
 
 // setView changes the view that an entry names.

@@ -121,9 +121,7 @@ func TestChanges(t *testing.T) {
 	now := app("b.js=1", "c.js=2", "d.js=1", "e.js=1")
 	now.Metadata = []byte("{ }")
 	want := []string{"app.json", "removed a.js", "new b.js", "c.js", "new e.js"}
-	if got := dev.Changes(old, now); !slices.Equal(got, want) {
-		t.Errorf("%q", got)
-	}
+	fixture.Same(t, dev.Changes(old, now), want)
 	fixture.Equal(t, dev.Summary(append(want, "f.js")),
 		"app.json, removed a.js, new b.js, c.js, new e.js, …")
 	fixture.Equal(t, dev.Summary(want[:2]), "app.json, removed a.js")
@@ -132,17 +130,12 @@ func TestChanges(t *testing.T) {
 // TestStamp: it changes with every deployed file, and with no other.
 func TestStamp(t *testing.T) {
 	dir := t.TempDir()
-	write := func(name, text string) {
-		t.Helper()
-		file := filepath.Join(dir, filepath.FromSlash(name))
-		fixture.Check(t, os.MkdirAll(filepath.Dir(file), 0o755))
-		fixture.Write(t, file, text)
-	}
+	write := func(name, text string) { fixture.Tree(t, dir, map[string]string{name: text}) }
 	last := dev.Stamp(dir)
 	differs := func(what string, want bool) {
 		t.Helper()
 		now := dev.Stamp(dir)
-		fixture.Equal(t, now != last, want, what, "differs", now != last)
+		fixture.Equal(t, now != last, want, what)
 		last = now
 	}
 	differs("nothing", false)

@@ -2,7 +2,6 @@ package history
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -51,15 +50,9 @@ func (c *counting) read() []ledger.Seqno {
 // after each so many entries.
 func following(t testing.TB, b *book, softLimit int) (*Cache, *counting, *clock) {
 	t.Helper()
+	c, now := open1(t, b, softLimit)
 	src := &counting{Source: b}
-	now := &clock{now: time.Unix(1000, 0)}
-	c := New(Config{
-		Reader:    Reader{Source: src, Secrets: &b.secrets, ViewAt: b.ViewAt},
-		SoftLimit: softLimit, Now: now.Now,
-		Committed: func() ledger.TxID {
-			return ledger.TxID{View: view, Seqno: uint64(len(b.entries))}
-		},
-	})
+	c.cfg.Source = src
 	for s := b.every + 1; s <= uint64(len(b.entries)); s += b.every + 1 {
 		c.Signed(s)
 	}
@@ -77,10 +70,7 @@ func TestAColdReadTouchesTwoEntries(t *testing.T) {
 	} {
 		var s ledger.Seqno
 		fmt.Sscan(want, &s)
-		tx, err := get(t, c, s)
-		if err != nil {
-			t.Fatalf("%d: %v", s, err)
-		}
+		tx := fixture.Must(get(t, c, s))(t, s)
 		fixture.Equal(t, fmt.Sprint(s, " ", src.read()), want, "read")
 		if r, err := tx.Receipt(); err != nil || r.Root() != tx.Cover.Node.Root {
 			t.Errorf("the receipt of %d: %v", s, err)
@@ -89,7 +79,7 @@ func TestAColdReadTouchesTwoEntries(t *testing.T) {
 	if _, err := get(t, c, 500); err != nil || len(src.read()) > 0 {
 		t.Errorf("a hot read reads: %v", err)
 	}
-	if _, err := c.Fetch(context.Background(), 2500); err != nil ||
+	if _, err := c.Fetch(t.Context(), 2500); err != nil ||
 		fmt.Sprint(src.read()) != "[2500]" {
 		t.Errorf("a fetch that waits: %v", err)
 	}
@@ -103,7 +93,7 @@ func TestACrowdReadsItsSignatureOnce(t *testing.T) {
 	var all sync.WaitGroup
 	for s := ledger.Seqno(1); s <= 100; s++ {
 		all.Go(func() {
-			if tx, err := c.Fetch(context.Background(), s); err != nil || tx.Cover.Tree.To != 100 {
+			if tx, err := c.Fetch(t.Context(), s); err != nil || tx.Cover.Tree.To != 100 {
 				t.Errorf("%d: %v", s, err)
 			}
 		})
@@ -114,13 +104,11 @@ func TestACrowdReadsItsSignatureOnce(t *testing.T) {
 	}
 	broken := b.entries[201]
 	b.entries[201] = nil // the next signature transaction
-	if _, err := c.Fetch(context.Background(), 150); err == nil {
+	if _, err := c.Fetch(t.Context(), 150); err == nil {
 		t.Error("a signature that cannot be read was")
 	}
 	b.entries[201] = broken
-	if _, err := c.Fetch(context.Background(), 150); err != nil {
-		t.Errorf("it can be read again: %v", err)
-	}
+	fixture.Works(t, fixture.Err(c.Fetch(t.Context(), 150)), "it can be read again")
 }
 
 // A node that knows the signature transactions only from some seqno on finds earlier ones by
@@ -173,9 +161,7 @@ func TestWhatAnElectionTookBackIsNotServed(t *testing.T) {
 		}
 		return view, true
 	}
-	if _, err := c.Fetch(context.Background(), 4); err != nil {
-		t.Errorf("before the election: %v", err)
-	}
+	fixture.Works(t, fixture.Err(c.Fetch(t.Context(), 4)), "before the election")
 	for s := ledger.Seqno(5); s <= 8; s++ {
 		if tx, err := get(t, c, s); !errors.Is(err, ErrDamaged) {
 			t.Errorf("%d: %v, %v", s, tx, err)
@@ -204,10 +190,7 @@ func TestManyRequestsFewGoroutines(t *testing.T) {
 		t.Fatal(err)
 	}
 	for h := range uint64(8) {
-		txs, err := settle(t, func() ([]*Transaction, bool, error) {
-			txs, err := c.Range(h, 1, last, time.Hour)
-			return txs, txs != nil, err
-		})
+		txs, err := getRange(t, c, h, 1, last)
 		if err != nil || len(txs) != int(last) {
 			t.Errorf("%d: %d transactions, %v", h, len(txs), err)
 		}
@@ -296,21 +279,13 @@ func TestARangeIsBoundInBytes(t *testing.T) {
 	b := newBookSigned(t, 2000, 100)
 	c, _, _ := following(t, b, 400_000)
 	for range 2 {
-		_, err := settle(t, func() ([]*Transaction, bool, error) {
-			txs, err := c.Range(1, 1, 2000, time.Minute)
-			return txs, txs != nil, err
-		})
-		if !fixture.Says(err, "historical_cache_soft_limit") {
-			t.Errorf("%v", err)
-		}
+		_, err := getRange(t, c, 1, 1, 2000)
+		fixture.Fails(t, err, "historical_cache_soft_limit")
 	}
 	c.mu.Lock()
 	fixture.Equal(t, c.mu.bytes, 0, "bytes are kept of it")
 	c.mu.Unlock()
-	txs, err := settle(t, func() ([]*Transaction, bool, error) {
-		txs, err := c.Range(1, 1, 50, time.Minute)
-		return txs, txs != nil, err
-	})
+	txs, err := getRange(t, c, 1, 1, 50)
 	if err != nil || len(txs) != 50 {
 		t.Errorf("a smaller one: %d, %v", len(txs), err)
 	}
@@ -347,20 +322,15 @@ func TestRunsAreCheckedLikeEntries(t *testing.T) {
 		t.Errorf("at least one: %d, %v", len(txs), err)
 	}
 	good := bytes.Clone(b.entries[5])
+	leaf := fixture.Must(ledger.ParseEntry(good))(t).Leaf()
 	for i := range good {
 		b.entries[5][i] ^= 0x10
 		txs, err := r.OpenRun(4, 9, 1<<20)
-		if err == nil && txs[2].Entry.Leaf() != mustLeaf(t, good) && i >= ledger.HeaderSize {
+		if err == nil && txs[2].Entry.Leaf() != leaf && i >= ledger.HeaderSize {
 			t.Errorf("byte %d changed and nobody notices", i)
 		}
 		b.entries[5][i] ^= 0x10
 	}
-}
-
-func mustLeaf(t *testing.T, raw []byte) ledger.Digest {
-	t.Helper()
-	e := fixture.Must(ledger.ParseEntry(raw))(t)
-	return e.Leaf()
 }
 
 // Measures what a read of cached history adds to a request.
@@ -373,10 +343,7 @@ func BenchmarkBegin(b *testing.B) {
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		tx, err := t.Begin()
-		if err != nil {
-			b.Fatal(err)
-		}
+		tx := fixture.Must(t.Begin())(b)
 		if _, ok := tx.Map("m").Get([]byte("k")); !ok {
 			b.Fatal("not there")
 		}
@@ -395,10 +362,7 @@ func BenchmarkCold(b *testing.B) {
 				now.advance(2 * singleExpiry)
 				s := 1 + uint64(i*7919)%9_000
 				for {
-					tx, err := c.Get(s)
-					if err != nil {
-						b.Fatal(err)
-					}
+					tx := fixture.Must(c.Get(s))(b)
 					if tx != nil {
 						break
 					}

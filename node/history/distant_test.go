@@ -7,11 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
 	"testing"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
 )
 
 func entry(seqno ledger.Seqno) []byte {
@@ -87,9 +87,7 @@ func TestWhatIsHereIsReadHere(t *testing.T) {
 	if _, to, err := r.ReadRun(shelf{from: 10}, 12, 100, 100); err != nil || to != 13 {
 		t.Errorf("up to %d, %v", to, err)
 	}
-	if _, err := r.ReadEntry(shelf{err: io.ErrClosedPipe}, 1); !errors.Is(err, io.ErrClosedPipe) {
-		t.Error(err)
-	}
+	fixture.Fails(t, fixture.Err(r.ReadEntry(shelf{err: io.ErrClosedPipe}, 1)), io.ErrClosedPipe)
 	if len(w.asked) != 0 {
 		t.Errorf("others were asked: %v", w.asked)
 	}
@@ -125,9 +123,7 @@ func TestNobodyHasIt(t *testing.T) {
 		t.Errorf("%v, asked %v", err, w.asked)
 	}
 	w = &world{}
-	if _, err := w.reader().ReadEntry(shelf{from: 10}, 5); !errors.Is(err, chunk.ErrNotFound) {
-		t.Error(err)
-	}
+	fixture.Fails(t, fixture.Err(w.reader().ReadEntry(shelf{from: 10}, 5)), chunk.ErrNotFound)
 }
 
 // Another node may send anything.
@@ -147,9 +143,7 @@ func TestNonsenseIsNoEntry(t *testing.T) {
 				return ask(ctx, other, first, first-1, enough, f)
 			}
 		}
-		if _, err := r.ReadEntry(shelf{from: 10}, 5); !errors.Is(err, errNothing) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(r.ReadEntry(shelf{from: 10}, 5)), errNothing, name)
 	}
 }
 
@@ -166,7 +160,5 @@ func TestDoubt(t *testing.T) {
 	if _, _, err := r.ReadRun(here, 1, 3, 100); err != nil {
 		t.Fatal(err)
 	}
-	if !slices.Equal(w.asked, []int{0, 0, 1}) {
-		t.Errorf("asked: %v", w.asked)
-	}
+	fixture.Same(t, w.asked, []int{0, 0, 1}, "asked")
 }

@@ -9,12 +9,12 @@ import (
 	"os"
 	"path/filepath"
 	"reflect"
-	"slices"
 	"strings"
 	"testing"
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
@@ -62,7 +62,7 @@ func private(t testing.TB, ws ledger.WriteSet) any {
 		}
 		maps = append(maps, []any{m.Name, writes, removes})
 	}
-	return plain(t, fixture.Must(json.Marshal(maps))(t))
+	return plain(t, fixture.Encode(t, maps))
 }
 
 func plain(t testing.TB, b []byte) (v any) {
@@ -132,7 +132,7 @@ func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
 			tx := s.fetch(c, at)
 			r := fixture.Must(tx.Receipt())(s)
 			v, err := receipt.Verify(r.Marshal(), s.cert, receipt.Options{Memory: known})
-			cert := fixture.Must(keys.ParseCertPEM([]byte(r.Cert)))(s)
+			cert := pki.Parse(s, r.Cert)
 			key := fixture.Must(keys.CertKey(cert))(s)
 			if tx.IsSig && key.Curve == elliptic.P256() {
 				if !errors.Is(err, receipt.ErrInvalid) {
@@ -141,9 +141,7 @@ func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
 				}
 				continue
 			}
-			if err != nil {
-				s.Fatalf("%s: %v", name(tx), err)
-			}
+			fixture.Check(s, err, name(tx))
 			if !tx.IsSig && v.TxID != tx.ID {
 				s.Errorf("the receipt of %s is about %s", name(tx), v.TxID)
 			}
@@ -154,7 +152,7 @@ func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
 			}
 			for _, pem := range r.Endorsements {
 				endorsed[pem] = true
-				cert := fixture.Must(keys.ParseCertPEM([]byte(pem)))(s)
+				cert := pki.Parse(s, pem)
 				if cert.Issuer.String() != s.service.Cert.Subject.String() ||
 					!cert.NotAfter.Equal(s.service.Cert.NotAfter) {
 					s.Errorf("%s is endorsed by %s until %s", cert.Subject,
@@ -163,7 +161,7 @@ func TestReceiptsOfEarlierServicesVerify(t *testing.T) {
 			}
 		}
 		fixture.Equal(s, len(endorsed), len(s.servicesBefore()),
-			"certificates were made for", "services")
+			"services with a certificate")
 	})
 }
 
@@ -174,7 +172,7 @@ func (s *succession) servicesBefore() map[string]bool {
 		var info struct{ Cert string }
 		if b, ok := e.Public.Writes.Single("public:ccf.gov.service.info"); ok {
 			fixture.Decode(s, b, &info)
-			all[keys.CertKeyID(fixture.Must(keys.ParseCertPEM([]byte(info.Cert)))(s))] = true
+			all[keys.CertKeyID(pki.Parse(s, info.Cert))] = true
 		}
 	}
 	return all
@@ -193,9 +191,7 @@ func TestEndorsementsLeadToEarlierServices(t *testing.T) {
 				unendorsed[filepath.Base(s.dir)]++
 				continue
 			}
-			if err != nil {
-				s.Fatalf("%s: %v", name(tx), err)
-			}
+			fixture.Check(s, err, name(tx))
 			if at > s.recorded && len(list) != 0 || at <= s.recorded && len(list) == 0 {
 				s.Errorf("%s has %d endorsements", name(tx), len(list))
 			}
@@ -203,9 +199,7 @@ func TestEndorsementsLeadToEarlierServices(t *testing.T) {
 			if errors.Is(err, receipt.ErrNoCOSE) {
 				continue
 			}
-			if err != nil {
-				s.Fatalf("%s: %v", name(tx), err)
-			}
+			fixture.Check(s, err, name(tx))
 			if _, err := receipt.Verify(b, s.cert,
 				receipt.Options{Identities: list, TxID: tx.ID, Memory: known}); err != nil {
 				s.Errorf("%s: %v", name(tx), err)
@@ -228,8 +222,7 @@ func TestRecordedReceiptsAreMadeAgain(t *testing.T) {
 	count, chains := 0, 0
 	everySuccessor(t, func(s *succession) {
 		c := s.cache()
-		for _, file := range fixture.Must(filepath.Glob(filepath.Join(s.dir,
-			"receipts", "*.*.json")))(s) {
+		for _, file := range fixture.Find(s, s.dir, "receipts", "*.*.json") {
 			text := strings.TrimSuffix(filepath.Base(file), ".json")
 			endorsements := strings.HasSuffix(text, ".endorsements")
 			text = strings.TrimSuffix(text, ".endorsements")
@@ -270,9 +263,7 @@ func TestBeforeTheOpening(t *testing.T) {
 	info, created := s.recover()
 	fixture.Check(t, s.chain.Add(created.Seqno, s.fresh, nil))
 	c, ids := s.cache(), s.identities()
-	if _, err := c.Fetch(t.Context(), 17); !errors.Is(err, history.ErrNoSecret) {
-		t.Errorf("reading: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(c.Fetch(t.Context(), 17)), history.ErrNoSecret, "reading")
 	old := s.entries[16].ID()
 	if _, err := ids.Endorsements(old); !errors.Is(err, history.ErrUnendorsed) ||
 		!strings.Contains(err.Error(), "has not been opened yet") {
@@ -293,29 +284,22 @@ func TestBeforeTheOpening(t *testing.T) {
 
 // Later receipts of the same services read only their own entries.
 func TestIdentitiesAreFoundOnce(t *testing.T) {
-	s := succeed(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
-	s.open(s.recover())
+	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	c := s.cache()
 	first := fixture.Must(s.fetch(c, 17).Receipt())(t)
 	s.reads = nil
 	tx := s.fetch(c, 18)
 	again := fixture.Must(tx.Receipt())(t)
-	if !slices.Equal(again.Endorsements, first.Endorsements) {
-		t.Error("another certificate for the same service")
-	}
-	if _, err := tx.Endorsements(); err != nil {
-		t.Error(err)
-	}
+	fixture.Same(t, again.Endorsements, first.Endorsements,
+		"another certificate for the same service")
+	fixture.Works(t, fixture.Err(tx.Endorsements()))
 	// up to the signature transaction
-	if want := []ledger.Seqno{18, 19, 20, 21, 22, 23}; !slices.Equal(s.reads, want) {
-		t.Errorf("read %v, want %v", s.reads, want)
-	}
+	fixture.Same(t, s.reads, []ledger.Seqno{18, 19, 20, 21, 22, 23}, "read")
 }
 
 // A damaged row, or one from another seqno, is an error and adds no secret.
 func TestOlderSecretsAreNotBelieved(t *testing.T) {
-	s := succeed(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
-	s.open(s.recover())
+	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	c := s.cache()
 	rowAt := s.newestSealed
 	refused := 0
@@ -338,9 +322,8 @@ func TestOlderSecretsAreNotBelieved(t *testing.T) {
 		}
 		return raw
 	}
-	if _, err := c.Fetch(t.Context(), 17); !errors.Is(err, history.ErrDamaged) {
-		t.Errorf("another entry in the place of the row: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(c.Fetch(t.Context(), 17)), history.ErrDamaged,
+		"another entry in the place of the row")
 	if n := len(s.chain.Links()); n != 1 || refused < 50 {
 		t.Errorf("%d secrets are known after %d damaged rows", n, refused)
 	}
@@ -351,8 +334,7 @@ func TestOlderSecretsAreNotBelieved(t *testing.T) {
 // A node that knows the seqno of the predecessor's row starts there. That is the case after a
 // recovery from a snapshot, when it got the newest two secrets.
 func TestRememberedRowsLeadToOlderSecrets(t *testing.T) {
-	s := succeed(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
-	s.open(s.recover())
+	s := successor(t, fixture.Dir(t, "ccf-services", "recover_twice_log"))
 	s.chain = &secret.Chain{}
 	stored := ledger.Seqno(26) // of the secret from 1, under the one from 27
 	for _, start := range []ledger.Seqno{27, 32, 44, 66, 68} {
@@ -362,9 +344,7 @@ func TestRememberedRowsLeadToOlderSecrets(t *testing.T) {
 	reader := s.reader()
 	reader.NewestSecretRow = nil
 	fixture.Must(reader.Open(17))(t)
-	if want := []ledger.Seqno{17, 26}; !slices.Equal(s.reads, want) {
-		t.Errorf("read %v, want %v", s.reads, want)
-	}
+	fixture.Same(t, s.reads, []ledger.Seqno{17, 26}, "read")
 	first := s.chain.Links()[0]
 	if want := ledger.Seqno(11); first.Start != 1 || first.PreviousStored == nil ||
 		*first.PreviousStored != want {

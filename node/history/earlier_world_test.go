@@ -2,9 +2,7 @@ package history_test
 
 import (
 	"bytes"
-	"crypto/elliptic"
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"path/filepath"
@@ -18,6 +16,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -123,7 +122,7 @@ func (s *succession) add(view ledger.View, ws ledger.WriteSet) ledger.TxID {
 func row(t testing.TB, table string, v any) ledger.MapWrites {
 	t.Helper()
 	return ledger.MapWrites{Name: table, Writes: []ledger.Write{{
-		Key: tables.Z8, Value: fixture.Must(json.Marshal(v))(t),
+		Key: tables.Z8, Value: fixture.Encode(t, v),
 	}}}
 }
 
@@ -153,12 +152,9 @@ func (s *succession) recover() (before tables.ServiceInfo, created ledger.TxID) 
 	last := s.last()
 	view := last.View + 2
 	w := keys.Days(time.Date(2026, 11, 24, 0, 0, 0, 0, time.UTC), 30)
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s)
-	s.cert = fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=The new one", w))(s)
-	s.service = keys.Issuer{Key: key, Cert: fixture.Must(keys.ParseCertPEM(s.cert))(s)}
-	s.node = fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s)
-	csr := fixture.Must(keys.NodeCSR(rand.Reader, s.node, "CN=node", nil))(s)
-	s.nodeCert = fixture.Must(keys.EndorseNode(rand.Reader, csr, s.service, w))(s)
+	service := pki.Service(s, w)
+	s.service, s.cert, s.node = service.Issuer, service.PEM, pki.Key(s)
+	s.nodeCert = service.Endorse(s, s.node, w).PEM
 	s.fresh = fixture.Must(secret.Generate(rand.Reader))(s)
 	tx := s.state.Begin()
 	defer tx.Release()
@@ -169,10 +165,9 @@ func (s *succession) recover() (before tables.ServiceInfo, created ledger.TxID) 
 		previous = id.Seqno
 	}
 	created = ledger.TxID{View: view, Seqno: last.Seqno + 1}
-	count := uint64(1)
 	info := tables.ServiceInfo{
 		Cert: string(s.cert), CurrentServiceCreateTxID: created.String(),
-		PreviousServiceIdentityVersion: &previous, RecoveryCount: &count,
+		PreviousServiceIdentityVersion: &previous, RecoveryCount: new(uint64(1)),
 		Status: tables.ServiceRecovering,
 	}
 	root := s.lastRoot
@@ -257,7 +252,6 @@ func (s *succession) ReadRun(first, last ledger.Seqno, _ int) ([]byte, ledger.Se
 	return bytes.Join(s.raw[first-1:last], nil), last, nil
 }
 
-// ViewAt returns the view of an entry.
 func (s *succession) ViewAt(at ledger.Seqno) (ledger.View, bool) {
 	if at == 0 || at > uint64(len(s.entries)) {
 		return 0, false
@@ -289,20 +283,21 @@ func (s *succession) cache() *history.Cache {
 // fetch reads a transaction with its signature transaction.
 func (s *succession) fetch(c *history.Cache, at ledger.Seqno) *history.Transaction {
 	s.Helper()
-	tx, err := c.Fetch(s.Context(), at)
-	if err != nil {
-		s.Fatalf("%d: %v", at, err)
-	}
-	return tx
+	return fixture.Must(c.Fetch(s.Context(), at))(s, at)
 }
 
-// everySuccessor runs f for each recorded ledger, recovered and open.
+// successor returns a recorded ledger, recovered and open.
+func successor(t *testing.T, dir string) *succession {
+	s := succeed(t, dir)
+	s.open(s.recover())
+	return s
+}
+
+// everySuccessor runs f for that of each recorded ledger.
 func everySuccessor(t *testing.T, f func(s *succession)) {
 	for _, dir := range services(t) {
 		t.Run(filepath.Base(dir), func(t *testing.T) {
-			s := succeed(t, dir)
-			s.open(s.recover())
-			f(s)
+			f(successor(t, dir))
 		})
 	}
 }

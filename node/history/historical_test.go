@@ -2,7 +2,6 @@ package history
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
 	"sync"
@@ -52,11 +51,8 @@ func makeBook(t testing.TB, count, every, signed int) *book {
 	b := &book{every: uint64(signed)}
 	rekey := func() {
 		start := uint64(len(b.entries) + 1)
-		key, err := secret.FromBytes(bytes.Repeat([]byte{byte(start)}, secret.Size))
-		if err == nil {
-			err = b.secrets.Add(start, key, nil)
-		}
-		fixture.Check(t, err)
+		key := fixture.Must(secret.FromBytes(bytes.Repeat([]byte{byte(start)}, secret.Size)))(t)
+		fixture.Check(t, b.secrets.Add(start, key, nil))
 	}
 	rekey()
 	tree := merkle.New()
@@ -120,7 +116,7 @@ func (c *clock) advance(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
-func open1(t *testing.T, b *book, softLimit int) (*Cache, *clock) {
+func open1(t testing.TB, b *book, softLimit int) (*Cache, *clock) {
 	t.Helper()
 	c := &clock{now: time.Unix(1000, 0)}
 	return New(Config{
@@ -133,15 +129,22 @@ func open1(t *testing.T, b *book, softLimit int) (*Cache, *clock) {
 }
 
 // settle asks until there is an answer, as a client does.
-func settle[T any](t *testing.T, ask func() (T, bool, error)) (T, error) {
+func settle[T any](t *testing.T, ask func() (T, bool, error)) (v T, err error) {
 	t.Helper()
-	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		if v, ok, err := ask(); ok || err != nil {
-			return v, err
-		}
-	}
-	t.Fatal("the transaction was never fetched")
-	panic("unreachable")
+	fixture.Eventually(t, "the transaction is fetched", func() (ok bool) {
+		v, ok, err = ask()
+		return ok || err != nil
+	})
+	return v, err
+}
+
+// getRange asks for a range, which is kept for a minute, until it is there.
+func getRange(t *testing.T, c *Cache, handle, first, last uint64) ([]*Transaction, error) {
+	t.Helper()
+	return settle(t, func() ([]*Transaction, bool, error) {
+		txs, err := c.Range(handle, first, last, time.Minute)
+		return txs, txs != nil, err
+	})
 }
 
 func get(t *testing.T, c *Cache, s ledger.Seqno) (*Transaction, error) {
@@ -156,17 +159,11 @@ func TestEveryTransactionHasItsWritesAndAReceipt(t *testing.T) {
 	b := newBook(t, 9)
 	c, _ := open1(t, b, 0)
 	for s := uint64(1); s <= uint64(len(b.entries)); s++ {
-		tx, err := get(t, c, s)
-		if err != nil {
-			t.Fatalf("%d: %v", s, err)
-		}
+		tx := fixture.Must(get(t, c, s))(t, s)
 		if tx.ID != (ledger.TxID{View: view, Seqno: s}) || tx.IsSig != (s%4 == 0) {
 			t.Errorf("%d is %s, signature: %v", s, tx.ID, tx.IsSig)
 		}
-		r, err := tx.Receipt()
-		if err != nil {
-			t.Fatalf("%d: %v", s, err)
-		}
+		r := fixture.Must(tx.Receipt())(t, s)
 		if r.Root() != tx.Cover.Node.Root {
 			t.Errorf("the receipt of %d leads to another root", s)
 		}
@@ -190,7 +187,7 @@ func TestNoChangedByteIsServed(t *testing.T) {
 		for i := range b.entries[s-1] {
 			b.entries[s-1][i] ^= 0x20
 			c, _ := open1(t, b, 0)
-			tx, err := c.Fetch(context.Background(), 1)
+			tx, err := c.Fetch(t.Context(), 1)
 			if err == nil {
 				t.Errorf("byte %d of entry %d changed, and %s is served", i, s, tx.ID)
 			}
@@ -204,9 +201,7 @@ func TestAnOldEntryInTheRightPlaceIsRefused(t *testing.T) {
 	b := newBook(t, 3)
 	b.entries[0], b.entries[1] = b.entries[1], b.entries[0]
 	c, _ := open1(t, b, 0)
-	if _, err := c.Fetch(context.Background(), 1); !errors.Is(err, ErrDamaged) {
-		t.Errorf("got %v", err)
-	}
+	fixture.Fails(t, fixture.Err(c.Fetch(t.Context(), 1)), ErrDamaged)
 }
 
 func TestAFailedFetchIsTriedAgain(t *testing.T) {
@@ -220,21 +215,13 @@ func TestAFailedFetchIsTriedAgain(t *testing.T) {
 	b.mu.Lock()
 	b.entries[0] = good
 	b.mu.Unlock()
-	if _, err := get(t, c, 1); err != nil {
-		t.Errorf("after the repair: %v", err)
-	}
+	fixture.Works(t, fixture.Err(get(t, c, 1)), "after the repair")
 }
 
 func TestRanges(t *testing.T) {
 	b := newBook(t, 9)
 	c, now := open1(t, b, 0)
-	ask := func(first, last uint64, expiry time.Duration) ([]*Transaction, error) {
-		return settle(t, func() ([]*Transaction, bool, error) {
-			txs, err := c.Range(1, first, last, expiry)
-			return txs, txs != nil, err
-		})
-	}
-	txs, err := ask(2, 7, time.Minute)
+	txs, err := getRange(t, c, 1, 2, 7)
 	if err != nil || len(txs) != 6 || txs[0].ID.Seqno != 2 || txs[5].ID.Seqno != 7 {
 		t.Fatalf("%d transactions, %v", len(txs), err)
 	}
@@ -327,18 +314,12 @@ func TestHistoryAcrossRekeys(t *testing.T) {
 	b := newRekeyedBook(t, 30, 2)
 	last := uint64(len(b.entries))
 	c, _ := open1(t, b, 0)
-	txs, err := settle(t, func() ([]*Transaction, bool, error) {
-		txs, err := c.Range(1, 1, last, time.Minute)
-		return txs, txs != nil, err
-	})
+	txs, err := getRange(t, c, 1, 1, last)
 	if err != nil || len(txs) != int(last) || len(b.secrets.Links()) != len(b.entries)/2+1 {
 		t.Fatalf("%d transactions, %d secrets, %v", len(txs), len(b.secrets.Links()), err)
 	}
 	for s := uint64(1); s <= last; s++ {
-		alone, err := get(t, c, s)
-		if err != nil {
-			t.Fatalf("%d: %v", s, err)
-		}
+		alone := fixture.Must(get(t, c, s))(t, s)
 		for _, tx := range []*Transaction{alone, txs[s-1]} {
 			r, err := tx.Receipt()
 			if err != nil || r.Root() != tx.Cover.Node.Root {
@@ -353,7 +334,7 @@ func TestHistoryAcrossRekeys(t *testing.T) {
 	broken := newRekeyedBook(t, 30, 2)
 	broken.secrets.Rollback(9)
 	c, _ = open1(t, broken, 0)
-	if tx, err := c.Fetch(context.Background(), 13); err == nil {
+	if tx, err := c.Fetch(t.Context(), 13); err == nil {
 		t.Errorf("%s opens with the secret of another time", tx.ID)
 	}
 }

@@ -2,7 +2,6 @@ package history
 
 import (
 	"context"
-	"errors"
 	"io"
 	"testing"
 	"time"
@@ -31,9 +30,7 @@ func TestTheFirstAnswerIsThereSoon(t *testing.T) {
 	if tx, err := c.Soon(t.Context(), 1); err != nil || tx == nil || tx.ID.Seqno != 1 {
 		t.Fatalf("%v, %v", tx, err)
 	}
-	if _, err := c.Soon(t.Context(), 4711); err != nil {
-		t.Errorf("what is not committed: %v", err)
-	}
+	fixture.Works(t, fixture.Err(c.Soon(t.Context(), 4711)), "what is not committed")
 
 	gate := slow{b, make(chan struct{}, 100), make(chan struct{})}
 	c, _ = open1(t, b, 0)
@@ -67,9 +64,7 @@ func TestWhoWaitsForWhatIsForgottenIsNotLeftWaiting(t *testing.T) {
 	c.mu.Lock()
 	c.drop(handle{number: 1})
 	c.mu.Unlock()
-	if err := <-answered; err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, <-answered)
 	close(gate.open)
 }
 
@@ -87,7 +82,6 @@ type waiting struct {
 	begun chan<- struct{}
 }
 
-// Done implements context.Context.
 func (w waiting) Done() <-chan struct{} {
 	w.begun <- struct{}{}
 	return w.Context.Done()
@@ -112,13 +106,9 @@ func TestAllWhoWaitHearOfAFailure(t *testing.T) {
 	}
 	close(file.open)
 	for range clients {
-		if err := <-answered; !errors.Is(err, io.ErrUnexpectedEOF) {
-			t.Errorf("somebody who waited got %v", err)
-		}
+		fixture.Fails(t, <-answered, io.ErrUnexpectedEOF, "somebody who waited")
 	}
-	if _, err := c.Get(1); err != nil {
-		t.Errorf("the next request does not try again: %v", err)
-	}
+	fixture.Works(t, fixture.Err(c.Get(1)), "the next request does not try again")
 }
 
 // watching records before each read how much the cache holds.
@@ -150,10 +140,7 @@ func TestWhatIsUnderWayFitsTheLimit(t *testing.T) {
 		fixture.Must(c.Range(h, 1, last-h, time.Hour))(t)
 	}
 	for h := range uint64(many) {
-		txs, err := settle(t, func() ([]*Transaction, bool, error) {
-			txs, err := c.Range(h, 1, last-h, time.Hour)
-			return txs, txs != nil, err
-		})
+		txs, err := getRange(t, c, h, 1, last-h)
 		if err != nil || len(txs) != int(last-h) {
 			t.Fatalf("%d: %d transactions, %v", h, len(txs), err)
 		}

@@ -12,8 +12,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
-	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 )
 
@@ -30,8 +30,7 @@ func TestASecretIsHandedOver(t *testing.T) {
 		Fatal: func(err error) {
 			t.Error(err)
 		}})
-	state := kv.NewMemory()
-	defer state.Close()
+	state := memory.Store(t)
 	r.Follow(state)
 	for s := range ledger.Seqno(last) {
 		state.Apply(ledger.TxID{View: 2, Seqno: s + 1}, nil)
@@ -73,12 +72,8 @@ func TestALedgerThatIsNotThere(t *testing.T) {
 	fixture.Fails(t, b.makeLedgerDir(), "name the folder of the ledger")
 	b.Archives = []string{filepath.Join(dir, "old")}
 	for _, name := range []string{"old/ledger_1-2.committed", "empty"} {
-		if err := os.MkdirAll(filepath.Join(dir, name), 0o755); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
 	}
 	b.Dir = filepath.Join(dir, "empty")
-	if err := b.makeLedgerDir(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, b.makeLedgerDir())
 }

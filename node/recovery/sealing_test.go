@@ -4,8 +4,6 @@ import (
 	"context"
 	crand "crypto/rand"
 	"errors"
-	"io"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -76,14 +74,14 @@ func TestWhatIsNotTheNewestSecretOfThisMachine(t *testing.T) {
 		"a secret of another service": {func(v *recovery.Vault, f files) {
 			other := recovery.Vault{Dir: t.TempDir(), Sealer: v.Sealer}
 			fixture.Check(t, other.Store("other", link(t, 42)))
-			f[newest] = read(t, filepath.Join(other.Dir, newest))
+			f[newest] = fixture.File(t, other.Dir, newest)
 		}, "another service"},
 	} {
 		t.Run(what, func(t *testing.T) {
 			v, _ := vault(t)
 			f := files{
-				older:  read(t, filepath.Join(v.Dir, older)),
-				newest: read(t, filepath.Join(v.Dir, newest)),
+				older:  fixture.File(t, v.Dir, older),
+				newest: fixture.File(t, v.Dir, newest),
 			}
 			c.change(v, f)
 			for _, name := range []string{older, newest} {
@@ -103,15 +101,9 @@ func TestWhatIsNotTheNewestSecretOfThisMachine(t *testing.T) {
 	}
 }
 
-func read(t *testing.T, path string) []byte {
-	t.Helper()
-	return fixture.File(t, path)
-}
-
 func TestAKeeperSealsEachSecretOnce(t *testing.T) {
 	v := &recovery.Vault{Dir: t.TempDir(), Sealer: machine(t)}
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
+
 	secrets := []*secret.Link{nil, new(link(t, 1)), new(link(t, 1)), new(link(t, 9))}
 	asked := make(chan struct{})
 	k := recovery.NewKeeper(v, func(ctx context.Context) (string, *secret.Link, error) {
@@ -123,12 +115,8 @@ func TestAKeeperSealsEachSecretOnce(t *testing.T) {
 		l := secrets[0]
 		secrets = secrets[1:]
 		return service, l, nil
-	}, slog.New(slog.NewTextHandler(io.Discard, nil)))
-	done := make(chan struct{})
-	go func() { // ends with ctx
-		defer close(done)
-		k.Run(ctx)
-	}()
+	}, fixture.Quiet)
+	stop := fixture.Background(t, k.Run)
 	first, last := secrets[1], secrets[3]
 	for range secrets {
 		<-asked
@@ -139,8 +127,7 @@ func TestAKeeperSealsEachSecretOnce(t *testing.T) {
 			break
 		}
 	}
-	cancel()
-	<-done
+	stop()
 	if s, err := v.Open(service, 1); err != nil || !s.Equal(first.Secret) {
 		t.Errorf("the first secret: %v", err)
 	}

@@ -3,10 +3,8 @@ package recovery
 import (
 	"bytes"
 	"cmp"
-	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
-	"log/slog"
 	"path/filepath"
 	"testing"
 
@@ -15,9 +13,10 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/fixture/notary"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/fixture/recovered"
-	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
@@ -80,7 +79,7 @@ func (tablesOnly) MembersAt(tx *kv.Tx) *membership.List { return new(membership.
 // No node unseals in a recovery that such code or such a platform began, because the operator could
 // read its memory.
 func TestWhatMembersHadNotAccepted(t *testing.T) {
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+	key := pki.Key(t)
 	enclave := &attest.Claims{
 		Format: attest.FormatSGX, Measurement: "c0de", Status: "OutOfDate",
 		Advisories: []string{"A"},
@@ -103,15 +102,12 @@ func TestWhatMembersHadNotAccepted(t *testing.T) {
 	} {
 		r := New(Config{
 			Cluster: tablesOnly{}, Claims: c.claims, SPKI: key.SPKI(),
-			Log: slog.New(slog.DiscardHandler),
+			Log: fixture.Quiet,
 		})
-		state := kv.NewMemory()
+		state := memory.Store(t)
 		r.Follow(state)
-		tx := state.Begin()
 		members := governance.Trust{CodeID: cmp.Or(c.code, "none"), IntelTCB: c.members}
-		fixture.Check(t, members.Write(tx))
-		state.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
-		tx.Release()
+		memory.Write(state, func(tx *kv.Tx) { fixture.Check(t, members.Write(tx)) })
 		b := r.Begin(Start{
 			Trust: governance.Trust{CodeID: "c0de", IntelTCB: c.operator},
 			Accept: func(row tables.AcceptedTCB) error {
@@ -124,7 +120,6 @@ func TestWhatMembersHadNotAccepted(t *testing.T) {
 		if err := b.mayBegin(); err != nil || (r.origin.Load() == accepted) != c.own {
 			t.Errorf("%s: vouches %v, %v", name, r.origin.Load(), err)
 		}
-		fixture.Check(t, state.Close())
 	}
 }
 

@@ -44,15 +44,28 @@ type world struct {
 func begun(t *testing.T, service, snapshot string) *world {
 	t.Helper()
 	w := &world{t: t, dir: t.TempDir()}
-	var err error
-	if w.loaded, err = snapshots.Load(fixture.Dir(t, "ccf-services", service,
-		"snapshots", snapshot), 0); err != nil {
-		t.Fatal(err)
-	}
-	if w.other, err = chunk.OpenDir(fixture.Dir(t, "ccf-services", service, "ledger")); err != nil {
-		t.Fatal(err)
-	}
+	dir := fixture.Dir(t, "ccf-services", service)
+	w.loaded = fixture.Must(snapshots.Load(filepath.Join(dir, "snapshots", snapshot), 0))(t)
+	w.other = fixture.Must(chunk.OpenDir(filepath.Join(dir, "ledger")))(t)
 	return w
+}
+
+// recovered begins at 77, in a ledger with two recoveries.
+func recovered(t *testing.T) *world {
+	return begun(t, "recover_twice_log",
+		"snapshot_77_78.committed")
+}
+
+// viewAt looks up seqnos in a list of where each view begins.
+func viewAt(views []ledger.Seqno) func(ledger.Seqno) (ledger.View, bool) {
+	return func(s ledger.Seqno) (v ledger.View, ok bool) {
+		for i, first := range views {
+			if first <= s {
+				v = ledger.View(i) + 1
+			}
+		}
+		return v, true
+	}
 }
 
 // read implements Backfill.Read. It first looks into the files here.
@@ -81,7 +94,6 @@ func (w *world) read(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, err
 func (w *world) run() error { return w.runUntil(context.Background()) }
 
 func (w *world) runUntil(ctx context.Context) error {
-	views := w.loaded.Origin.Views
 	var archives []string
 	if w.archive != "" {
 		archives = []string{w.archive}
@@ -90,16 +102,9 @@ func (w *world) runUntil(ctx context.Context) error {
 		Dir: w.dir, Archives: archives, NoSync: true, From: w.from, To: w.loaded.Origin,
 		Read: w.read, Log: slog.New(slog.NewTextHandler(&w.said,
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
-		ViewAt: func(s ledger.Seqno) (v ledger.View, ok bool) {
-			for i, first := range views {
-				if first <= s {
-					v = ledger.View(i) + 1
-				}
-			}
-			return v, true
-		},
-		Doubt: func() { w.liars-- },
-		Adopt: func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
+		ViewAt: viewAt(w.loaded.Origin.Views),
+		Doubt:  func() { w.liars-- },
+		Adopt:  func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
 	}.Run(ctx)
 }
 
@@ -125,15 +130,12 @@ func TestTheLedgerBeforeASnapshot(t *testing.T) {
 		"solo_js": "snapshot_122_123.committed", "recover_twice_log": "snapshot_77_78.committed",
 	} {
 		w := begun(t, service, snapshot)
-		if err := w.run(); err != nil {
-			t.Fatalf("%s: %v", service, err)
-		}
+		fixture.Check(t, w.run(), service)
 		if files := w.same(); files < 3 || w.adopted != w.loaded.Origin.Last.Seqno {
 			t.Errorf("%s: %d files, adopted up to %d", service, files, w.adopted)
 		}
-		if _, err := os.Stat(filepath.Join(w.dir, sync.Folder)); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("%s: the folder is left behind: %v", service, err)
-		}
+		fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(w.dir, sync.Folder))), os.ErrNotExist,
+			service, "the folder is left behind")
 		asked := w.asked
 		if err := w.run(); err != nil || w.asked != asked {
 			t.Errorf("%s: what is complete is fetched again: %v", service, err)
@@ -158,18 +160,18 @@ func TestALedgerThatLostItsPast(t *testing.T) {
 
 // Files that are here stay, and prove their part of the tree.
 func TestOnlyWhatIsMissing(t *testing.T) {
-	w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+	w := recovered(t)
 	var here uint64
 	for n, i := range w.other.Chunks() {
 		if n%2 == 0 && i.Last <= w.loaded.Origin.Last.Seqno {
-			fixture.Write(t, filepath.Join(w.dir, filepath.Base(i.Path)), fixture.File(t, i.Path))
+			w.put(w.dir, i.Path)
 			here += i.Entries()
 		}
 	}
 	fixture.Check(t, w.run())
 	w.same()
 	fixture.Equal(t, w.asked, int(w.loaded.Origin.Last.Seqno-here),
-		"entries were fetched", "were missing")
+		"entries were fetched")
 }
 
 // A damaged file is set aside, and its entries are fetched. That holds for damage at any place,
@@ -182,7 +184,7 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 		"the last flags": func(b []byte) int { return lastEntry(t, b) + 1 },
 	} {
 		t.Run(place, func(t *testing.T) {
-			w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+			w := recovered(t)
 			for _, i := range w.other.Chunks() {
 				b := fixture.File(t, i.Path)
 				if filepath.Base(i.Path) == name {
@@ -208,7 +210,7 @@ func TestFilesOfAnotherLedgerHere(t *testing.T) {
 	for name, to := range map[string]ledger.Seqno{"all": 77, "some": 34} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+				w := recovered(t)
 				w.plant(to)
 				if err := w.run(); err != nil {
 					t.Fatalf("%v\n%s", err, &w.said)
@@ -259,7 +261,7 @@ func lastEntry(t *testing.T, file []byte) int {
 // seconds later.
 func TestAskedAgainSoon(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+		w := recovered(t)
 		w.deaf = 3
 		began := time.Now()
 		fixture.Check(t, w.run())
@@ -274,7 +276,7 @@ func TestAskedAgainSoon(t *testing.T) {
 func TestNobodyHasTheBeginning(t *testing.T) {
 	for deaf, want := range map[int]int{10: 0, 100: 1} { // some 25 seconds, and eight minutes
 		synctest.Test(t, func(t *testing.T) {
-			w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+			w := recovered(t)
 			w.deaf = deaf
 			fixture.Check(t, w.run())
 			if got := bytes.Count(w.said.Bytes(), []byte("read_only_directories")); got != want {
@@ -309,11 +311,11 @@ func TestWhatIsNotThisLedger(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+				w := recovered(t)
 				w.spoil, w.liars = spoil, 1<<30
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
-				fixture.Fails(t, w.runUntil(ctx), "", "it is taken")
+				fixture.Fails(t, w.runUntil(ctx), fixture.AnyError, "it is taken")
 				left, err := os.ReadDir(w.dir)
 				if err != nil || len(left) > 0 || w.adopted != 0 {
 					t.Errorf("%v is left, %v, adopted %d", left, err, w.adopted)
@@ -321,9 +323,7 @@ func TestWhatIsNotThisLedger(t *testing.T) {
 				fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte("came with errors")), 1,
 					"warnings", &w.said)
 				w.liars = 2
-				if err := w.run(); err != nil {
-					t.Errorf("although the third node is right: %v", err)
-				}
+				fixture.Works(t, w.run(), "although the third node is right")
 				w.same()
 			})
 		})
@@ -334,7 +334,7 @@ func TestWhatIsNotThisLedger(t *testing.T) {
 // between them are filled. A file that is in no other folder is fetched.
 func TestAFileGoesMeanwhile(t *testing.T) {
 	for _, lent := range []bool{true, false} {
-		w := begun(t, "recover_twice_log", "snapshot_77_78.committed")
+		w := recovered(t)
 		w.archive = t.TempDir()
 		var gone string
 		for n, i := range w.other.Chunks() {
@@ -347,9 +347,7 @@ func TestAFileGoesMeanwhile(t *testing.T) {
 			w.put(w.archive, filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), gone))
 		}
 		w.meanwhile = func() {
-			if err := os.Remove(filepath.Join(w.dir, gone)); err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t, os.Remove(filepath.Join(w.dir, gone)))
 		}
 		if err := w.run(); err != nil || w.meanwhile != nil {
 			t.Fatalf("in an archive: %t: %v", lent, err)

@@ -2,7 +2,6 @@ package sync_test
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"errors"
 	"testing"
 
@@ -22,12 +21,12 @@ import (
 func TestASnapshotDoesNotBringItsOwnSecret(t *testing.T) {
 	const rekey, at = 5, 9
 	encryption := fixture.Must(keys.GenerateEncryptionKey(rand.Reader))(t)
-	old, newer, strange := fixture.Must(secret.Generate(rand.Reader))(t),
-		fixture.Must(secret.Generate(rand.Reader))(t), fixture.Must(secret.Generate(rand.Reader))(t)
+	generate := func() *secret.Secret { return fixture.Must(secret.Generate(rand.Reader))(t) }
+	old, newer, strange := generate(), generate(), generate()
 	announce := func(s *secret.Secret) ledger.MapWrites {
 		part := fixture.Must(keys.EncryptTo(rand.Reader,
 			fixture.Must(encryption.PublicPEM())(t), s.Bytes()))(t)
-		row := fixture.Must(json.Marshal(map[string][]tables.NodeSecret{"me": {{EncryptedSecret: part}}}))(t)
+		row := fixture.Encode(t, map[string][]tables.NodeSecret{"me": {{EncryptedSecret: part}}})
 		return ledger.MapWrites{
 			Name:   tables.EncryptedSecretsTable,
 			Writes: []ledger.Write{{Key: tables.Z8, Value: row}},

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -15,6 +14,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
 	"concordat/node/sync"
 	"concordat/tests/sim"
 )
@@ -64,19 +64,11 @@ func (g *gap) run() error {
 	if !g.calm {
 		time.AfterFunc(time.Duration(g.IntN(2000))*time.Millisecond, cancel)
 	}
-	views := g.sim.Snapshot.Views
 	return sync.Backfill{
 		Dir: g.dir, NoSync: true, To: g.sim.Snapshot, Read: g.read,
-		Log: slog.New(slog.DiscardHandler),
-		ViewAt: func(s ledger.Seqno) (v ledger.View, ok bool) {
-			for i, first := range views {
-				if first <= s {
-					v = ledger.View(i) + 1
-				}
-			}
-			return v, true
-		},
-		Doubt: func() {}, Adopt: func(upTo ledger.Seqno) error { g.adopted = upTo; return nil },
+		Log:    fixture.Quiet,
+		ViewAt: viewAt(g.sim.Snapshot.Views),
+		Doubt:  func() {}, Adopt: func(upTo ledger.Seqno) error { g.adopted = upTo; return nil },
 	}.Run(ctx)
 }
 
@@ -94,9 +86,7 @@ func (g *gap) harm() {
 	} else {
 		err = errors.Join(err, os.Remove(name))
 	}
-	if err != nil {
-		g.t.Fatal(err)
-	}
+	fixture.Check(g.t, err)
 }
 
 // whole compares the files here with the committed ledger.
@@ -126,9 +116,7 @@ func TestSeeds(t *testing.T) {
 	filled, spoiled, ended := 0, 0, 0
 	for seed := uint64(1); seed <= 60; seed++ {
 		left, ok, err := sim.LosePower(seed)
-		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
+		fixture.Check(t, err, "seed", seed)
 		if !ok || left.Snapshot.Last.IsZero() {
 			continue
 		}
@@ -142,9 +130,7 @@ func TestSeeds(t *testing.T) {
 				g.harm()
 			}
 			g.calm = true
-			if err := errors.Join(g.run(), g.whole()); err != nil {
-				t.Errorf("seed %d: %v", seed, err)
-			}
+			fixture.Works(t, errors.Join(g.run(), g.whole()), "seed", seed)
 			spoiled += g.spoiled
 		})
 	}

@@ -25,14 +25,10 @@ func newKept(t *testing.T) *kept {
 	service, dir := fixture.Dir(t, "ccf-services", "trio_log"), t.TempDir()
 	k := &kept{t: t, archive: filepath.Join(dir, "archive")}
 	for _, name := range []string{"ledger", "snapshots"} {
-		if err := os.CopyFS(filepath.Join(dir, name),
-			os.DirFS(filepath.Join(service, name))); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t,
+			os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(service, name))))
 	}
-	if err := os.CopyFS(k.archive, os.DirFS(filepath.Join(service, "ledger"))); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, os.CopyFS(k.archive, os.DirFS(filepath.Join(service, "ledger"))))
 	k.Files = &Files{
 		Snapshots: filepath.Join(dir, "snapshots"), Ledger: filepath.Join(dir, "ledger"),
 		Archives: []string{filepath.Join(dir, "nosuch"), k.archive},
@@ -48,27 +44,14 @@ func newKept(t *testing.T) *kept {
 	return k
 }
 
-func (k *kept) count(dir string) (n int) {
-	names, err := os.ReadDir(dir)
-	if err != nil {
-		k.t.Fatal(err)
-	}
-	for _, e := range names {
-		if strings.HasSuffix(e.Name(), ".committed") {
-			n++
-		}
-	}
-	return n
-}
-
-func number(n uint64) *uint64 { return &n }
+func (k *kept) count(dir string) int { return len(fixture.Find(k.t, dir, "*.committed")) }
 
 // TestOldSnapshotsGo: old snapshots are removed, but none while the newest is not good.
 func TestOldSnapshotsGo(t *testing.T) {
 	k := newKept(t)
 	all := k.count(k.Snapshots)
 	k.Clean(t.Context())
-	k.MaxSnaps = number(2)
+	k.MaxSnaps = new(uint64(2))
 	bad := errors.New("damaged")
 	k.Good = func(string) error { return bad }
 	k.Clean(t.Context())
@@ -89,7 +72,7 @@ func TestOldSnapshotsGo(t *testing.T) {
 func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
 	k := newKept(t)
 	before := k.chunks()
-	k.MaxChunks = number(0)
+	k.MaxChunks = new(uint64(0))
 	k.Clean(t.Context())
 	after := k.chunks()
 	if len(after) == 0 || len(after) == len(before) || after[0].First > 115 || after[0].Last < 115 {
@@ -133,11 +116,9 @@ func TestLedgerFilesWithoutACopyStay(t *testing.T) {
 		"no snapshot": func(k *kept) error { return os.RemoveAll(k.Snapshots) },
 	} {
 		k := newKept(t)
-		k.MaxChunks = number(1)
+		k.MaxChunks = new(uint64(1))
 		want := first(k)
-		if err := spoil(k); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, spoil(k))
 		k.Clean(t.Context())
 		if _, err := os.Stat(filepath.Join(k.Ledger, want)); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, &k.log)

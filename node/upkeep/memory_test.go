@@ -4,6 +4,8 @@ import (
 	"math"
 	"testing"
 	"testing/fstest"
+
+	"concordat/ledger/fixture"
 )
 
 func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
@@ -27,8 +29,6 @@ func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
 		for name, text := range c.files {
 			files[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		if got := Memory(files, c.runtime); got != c.want {
-			t.Errorf("%v: %d, want %d", c.files, got, c.want)
-		}
+		fixture.Equal(t, Memory(files, c.runtime), c.want, c.files)
 	}
 }

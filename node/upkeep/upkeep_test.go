@@ -3,6 +3,8 @@ package upkeep
 import (
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 func TestSnapshotsByTime(t *testing.T) {
@@ -44,9 +46,7 @@ func TestNodesThatAreGone(t *testing.T) {
 	}
 	p.Heard("trusted long ago", at(0))
 	silent(0, 0, "a", "b")
-	if len(p.heard) != 2 {
-		t.Errorf("%d nodes are remembered", len(p.heard))
-	}
+	fixture.Equal(t, len(p.heard), 2, "nodes are remembered")
 	p.Heard("a", at(30))
 	p.Heard("a", at(20)) // by another goroutine
 	silent(59, 0, "a", "b")
@@ -70,8 +70,7 @@ func TestAWaitingNodeKeepsItsAddressAfterAnElection(t *testing.T) {
 		{"waits", true, 0, true}, {"waits", true, 9 * time.Second, true},
 		{"waits", true, 10 * time.Second, false}, {"died with a vote", false, 0, false},
 	} {
-		if got := p.Lately(c.id, c.waits, now.Add(c.after), 10*time.Second); got != c.want {
-			t.Errorf("%s, after %s: %v", c.id, c.after, got)
-		}
+		fixture.Equal(t, p.Lately(c.id, c.waits, now.Add(c.after), 10*time.Second), c.want, c.id,
+			"after", c.after)
 	}
 }

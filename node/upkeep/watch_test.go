@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 const mb = 1 << 20
@@ -37,10 +39,8 @@ func TestLevels(t *testing.T) {
 		{1, 1_000_000 * mb, Limits{Warning: 10 * mb}, Low},
 		{1, 1_000_000 * mb, Limits{Reserve: 10 * mb}, Full},
 	} {
-		if got := c.limits.Of(Disk{c.free, c.size}); got != c.want {
-			t.Errorf("%d of %d bytes free, limits %+v: %v, want %v", c.free, c.size,
-				c.limits, got, c.want)
-		}
+		fixture.Equal(t, c.limits.Of(Disk{c.free, c.size}), c.want, c.free, "of", c.size,
+			"bytes free, limits", c.limits)
 	}
 }
 
@@ -102,6 +102,13 @@ func (w *world) tick(d time.Duration) {
 	w.look(context.Background())
 }
 
+// then checks a second later whose writes are refused.
+func (w *world) then(when, want string) {
+	w.t.Helper()
+	w.tick(time.Second)
+	w.refuses(when, want)
+}
+
 // refuses checks whose writes are refused: "", "users" or "all".
 func (w *world) refuses(when, want string) {
 	w.t.Helper()
@@ -114,9 +121,7 @@ func (w *world) refuses(when, want string) {
 	} else if gov {
 		got = "all"
 	}
-	if got != want {
-		w.t.Errorf("%s: refused %q, want %q", when, got, want)
-	}
+	fixture.Equal(w.t, got, want, when, "refused")
 }
 
 func TestAMajorityDecidesWhoseWritesAreTaken(t *testing.T) {
@@ -159,14 +164,11 @@ func TestBothGroupsOfAChangeNeedRoom(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	w.others = map[string]Level{"n2": Ample, "n3": Full, "n4": Full, "n5": Ample}
 	w.outgoing = []string{"n1", "n3", "n4"}
-	w.tick(time.Second)
-	w.refuses("n3 and n4 are full", "all")
+	w.then("n3 and n4 are full", "all")
 	w.others["n4"] = Reserve
-	w.tick(time.Second)
-	w.refuses("n4 has its reserve", "users")
+	w.then("n4 has its reserve", "users")
 	w.outgoing = nil
-	w.tick(time.Second)
-	w.refuses("the change is over", "")
+	w.then("the change is over", "")
 }
 
 func TestRoomComesBack(t *testing.T) {
@@ -181,21 +183,16 @@ func TestRoomComesBack(t *testing.T) {
 		w.refuses(fmt.Sprintf("%d MB free", c.free), c.want)
 	}
 	w.waits = true // a quota, or a file system that counts wrongly
-	w.tick(time.Second)
-	w.refuses("a write waits for room", "all")
+	w.then("a write waits for room", "all")
 	w.waits = false
-	w.tick(time.Second)
-	w.refuses("it was written", "")
+	w.then("it was written", "")
 	w.disks["state"] = Disk{1 * mb, 1000 * mb}
-	w.tick(time.Second)
-	w.refuses("the disk of the state is full", "all")
+	w.then("the disk of the state is full", "all")
 	w.backup = true
-	w.tick(time.Second)
-	w.refuses("another node leads", "")
+	w.then("another node leads", "")
 	w.disks = nil
 	w.backup = false
-	w.tick(time.Second)
-	w.refuses("nobody knows how much room there is", "")
+	w.then("nobody knows how much room there is", "")
 }
 
 // A node that misses one or two questions counts with its last report. A lost node does not.
@@ -203,16 +200,13 @@ func TestALostNodeIsForgotten(t *testing.T) {
 	w := newWorld(t, "n1", "n2", "n3")
 	delete(w.others, "n3")
 	w.others["n2"] = Reserve
-	w.tick(time.Second)
-	w.refuses("n3 never answered", "users")
+	w.then("n3 never answered", "users")
 	w.others["n3"] = Ample
-	w.tick(time.Second)
-	w.refuses("n3 answers", "")
+	w.then("n3 answers", "")
 	delete(w.others, "n3")
 	w.tick(patience)
 	w.refuses("n3 is silent for a while", "")
-	w.tick(time.Second)
-	w.refuses("n3 is gone", "users")
+	w.then("n3 is gone", "users")
 }
 
 func TestOperatorsAreTold(t *testing.T) {

@@ -227,8 +227,7 @@ func TestTheMeasurementOfAMachineCoversWhatItRuns(t *testing.T) {
 		if place >= 0 {
 			m.Body[place]++
 		}
-		c, err := m.verify(nil, m.Evidence())
-		fixture.Check(t, err)
+		c := fixture.Must(m.verify(nil, m.Evidence()))(t)
 		if other, found := seen[c.Measurement]; found || len(c.Measurement) != 96 {
 			t.Errorf("%q is the measurement with byte %d changed, and with %d",
 				c.Measurement, place, other)
@@ -241,13 +240,9 @@ func TestWhichCollateralIsNeeded(t *testing.T) {
 	m := newMint(t, dcap.SGX)
 	e := m.Evidence()
 	e.Endorsements = nil
-	if _, err := m.verify(nil, e); !fixture.Says(err, "no collateral") {
-		t.Errorf("without any: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(m.verify(nil, e)), "no collateral", "without any")
 	want := dcap.Need{TEE: dcap.SGX, FMSPC: "00906ed50000", CA: "platform"}
-	if got, err := dcap.Needs(e.Quote); err != nil || got != want {
-		t.Errorf("%+v, %v; want %+v", got, err, want)
-	}
+	fixture.Equal(t, fixture.Must(dcap.Needs(e.Quote))(t), want)
 }
 
 // TestCollateralInEachForm: it accepts lists as DER, PEM and hexadecimal digits, and sets in both
@@ -281,9 +276,8 @@ func TestCollateralInEachForm(t *testing.T) {
 	}
 	set.PCKCRL, set.PCKCRLChain = der, nil
 	e.Endorsements = set.Marshal(dcap.SGX)
-	if _, err := m.verify(nil, e); err != nil {
-		t.Errorf("without the list's certificates, which the quote has: %v", err)
-	}
+	fixture.Works(t, fixture.Err(m.verify(nil, e)),
+		"without the list's certificates, which the quote has")
 	set.PCKCRLChain = m.Chain(m.Processor)
 	e.Endorsements = set.Marshal(dcap.SGX)
 	if _, err := m.verify(nil, e); err == nil {
@@ -313,9 +307,8 @@ func TestWrongKindOfEvidence(t *testing.T) {
 		m := newMint(t, tee)
 		e := m.Evidence()
 		e.Format = format
-		if _, err := m.verify(nil, e); !fixture.Says(err, "as evidence of") {
-			t.Errorf("a quote about %s as %s: %v", tee, format, err)
-		}
+		fixture.Fails(t, fixture.Err(m.verify(nil, e)), "as evidence of", "a quote about", tee,
+			"as", format)
 		e.Format = attest.FormatSNP
 		if _, err := m.verify(nil, e); err == nil {
 			t.Errorf("a quote about %s as one of SEV-SNP", tee)

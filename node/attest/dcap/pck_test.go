@@ -22,9 +22,7 @@ func recorded(t testing.TB, name string) []byte {
 func TestRecordedChain(t *testing.T) {
 	text := recorded(t, "sgx/quote0.bin")
 	c := fixture.Must(ParseChain(text))(t)
-	if err := c.Verify(Intel, time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC), Links{}); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, c.Verify(Intel, time.Date(2025, 1, 1, 0, 0, 0, 0, time.UTC), Links{}))
 	if want := time.Date(2031, 4, 6, 17, 9, 1, 0, time.UTC); !c.Ends().Equal(want) {
 		t.Errorf("ends at %v, not at %v", c.Ends(), want)
 	}
@@ -33,15 +31,13 @@ func TestRecordedChain(t *testing.T) {
 		p.Components != [16]uint8{14, 14, 3, 3, 255, 255, 1} {
 		t.Errorf("%+v, %v", p, err)
 	}
-	if ca, err := Authority(c.Leaf()); ca != "platform" || err != nil {
-		t.Errorf("%q, %v", ca, err)
-	}
+	fixture.Gives(Authority(c.Leaf()))(t, "platform")
 	if _, err := PlatformOf(c.Issuer()); err == nil {
 		t.Error("an authority is a platform")
 	}
 	for _, at := range []int{2024, 2032} {
 		fixture.Fails(t, c.Verify(Intel, time.Date(at, 1, 1, 0, 0, 0, 0, time.UTC), Links{}),
-			"", "valid in", at)
+			fixture.AnyError, "valid in", at)
 	}
 }
 

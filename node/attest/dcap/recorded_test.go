@@ -128,8 +128,7 @@ func (m *mint) verify(change func(*dcap.Options), e *attest.Evidence) (*attest.C
 	if change != nil {
 		change(&o)
 	}
-	v, err := dcap.New(o)
-	fixture.Check(m.t, err)
+	v := fixture.Must(dcap.New(o))(m.t)
 	return v.Verify(e)
 }
 
@@ -145,9 +144,7 @@ func BenchmarkVerify(b *testing.B) {
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
 			for b.Loop() {
-				if _, err := c.v.Verify(c.e); err != nil {
-					b.Fatal(err)
-				}
+				fixture.Must(c.v.Verify(c.e))(b)
 			}
 		})
 	}

@@ -25,9 +25,8 @@ func TestParts(t *testing.T) {
 			t.Errorf("%s with a part that is up to date: %s", whole, got.Status)
 		}
 		for _, s := range []Status{Revoked, "", "Unheard"} {
-			if got := l.Under(Level{Status: s}); got.Status != Revoked {
-				t.Errorf("%s with a part that is %q: %s", whole, s, got.Status)
-			}
+			fixture.Equal(t, l.Under(Level{Status: s}).Status, Revoked, whole,
+				"with a part that is", s)
 		}
 	}
 }
@@ -35,9 +34,8 @@ func TestParts(t *testing.T) {
 // An old part must not turn an unknown status into one that a policy may accept.
 func TestUnknownWholes(t *testing.T) {
 	for _, s := range []Status{"", "Unheard"} {
-		if got := (Level{Status: s}).Under(Level{Status: OutOfDate}); got.Status != Revoked {
-			t.Errorf("%q with an old part: %s", s, got.Status)
-		}
+		fixture.Equal(t, (Level{Status: s}).Under(Level{Status: OutOfDate}).Status, Revoked, s,
+			"with an old part")
 	}
 }
 
@@ -52,9 +50,7 @@ const (
 func TestVersionsOfComponents(t *testing.T) {
 	for name, text := range map[string]string{"TCB info 2": version2, "TCB info 3": version3} {
 		var i Info
-		if err := json.Unmarshal([]byte(text), &i); err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		fixture.Check(t, json.Unmarshal([]byte(text), &i), name)
 		for n, svn := range i.Levels[0].TCB.sgx {
 			if int(svn) != n+1 {
 				t.Errorf("%s: component %d has version %d", name, n+1, svn)
@@ -72,7 +68,8 @@ func TestVersionsOfComponents(t *testing.T) {
 		"a list that is text":  `{"sgxtcbcomponents":"1","pcesvn":1}`,
 		"a level that is none": `[]`,
 	} {
-		fixture.Fails(t, new(components).UnmarshalJSON([]byte(text)), "", name, "is accepted")
+		fixture.Fails(t, new(components).UnmarshalJSON([]byte(text)), fixture.AnyError, name,
+			"is accepted")
 	}
 }
 

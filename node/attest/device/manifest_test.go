@@ -1,7 +1,6 @@
 package device
 
 import (
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -103,7 +102,7 @@ func TestManifestsAreReadStrictly(t *testing.T) {
 }
 
 func FuzzManifest(f *testing.F) {
-	text := fixture.Must(json.Marshal(read(f, "small")))(f)
+	text := fixture.Encode(f, read(f, "small"))
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, text []byte) {
 		m, err := Parse(text)

@@ -1,6 +1,10 @@
 package device
 
-import "testing"
+import (
+	"testing"
+
+	"concordat/ledger/fixture"
+)
 
 // Holds for builds with and without EGo: a test never runs in one.
 func TestOutsideAnEnclave(t *testing.T) {
@@ -27,9 +31,7 @@ func TestOnlyRequestsOfOurKindAreRepeated(t *testing.T) {
 		other[i] ^= 2
 		version := i >= 4 && i < 6 || i >= 8 && i < 24
 		random := i >= 40 && i < 72
-		if got := sameKind(other, now); got != (version || random) {
-			t.Errorf("byte %d differs: %v", i, got)
-		}
+		fixture.Equal(t, sameKind(other, now), version || random, "byte", i, "differs")
 	}
 	if sameKind(now[1:], now) || sameKind(nil, nil) {
 		t.Error("a short request is one of ours")

@@ -3,12 +3,11 @@
 package device
 
 import (
-	"errors"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 func TestWithoutTheTagThereIsNoEGo(t *testing.T) {
-	if _, err := OpenSGX(); !errors.Is(err, ErrNotBuilt) {
-		t.Errorf("a build without EGo says %v", err)
-	}
+	fixture.Fails(t, fixture.Err(OpenSGX()), ErrNotBuilt, "a build without EGo says")
 }

@@ -1,7 +1,6 @@
 package fetch_test
 
 import (
-	"context"
 	"errors"
 	"net/http"
 	"net/http/httptest"
@@ -18,8 +17,7 @@ import (
 // TestACacheAsIntelSetsItUp: it has a self-made certificate, and a path in its address. It may name
 // the header with the signers of TCB info like version 2 of Intel's service.
 func TestACacheAsIntelSetsItUp(t *testing.T) {
-	set := fixture.Must(dcap.ParseCollateral(fixture.Read(t,
-		"attestation", "tdx/quote_v5.collateral.bin")))(t)
+	set := collateral(t)
 	s := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		answer := httptest.NewRecorder()
 		device.ServeCollateral(answer, r, set)
@@ -30,8 +28,7 @@ func TestACacheAsIntelSetsItUp(t *testing.T) {
 		_, _ = w.Write(answer.Body.Bytes())
 	}))
 	defer s.Close()
-	var waited time.Duration
-	b := fixture.Must(fetcher("", &waited).Intel(context.Background(),
+	b := fixture.Must(fetcher("").Intel(t.Context(),
 		s.URL+"/sgx/certification/v4/", dcap.Need{
 			TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform",
 		}))(t)
@@ -39,7 +36,7 @@ func TestACacheAsIntelSetsItUp(t *testing.T) {
 		string(got.TCBInfoChain) != string(set.TCBInfoChain) {
 		t.Errorf("%v: %q", err, got)
 	}
-	if _, err := fetcher("", &waited).TokenKeys(context.Background(), s.URL)("key"); !errors.Is(err,
+	if _, err := fetcher("").TokenKeys(t.Context(), s.URL)("key"); !errors.Is(err,
 		fetch.ErrKeys) || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("keys that nobody signed, from a server that nobody vouches for: %v", err)
 	}
@@ -64,27 +61,24 @@ func TestServersThatAreAskedTooOften(t *testing.T) {
 	} {
 		s := serve(t, e)
 		s.fail, s.after = c.fail, c.after
-		var waited time.Duration
-		f := fetcher("", &waited)
+		f := fetcher("")
+		waited := pauses(f)
 		f.Patience, f.Now = c.patience, func() time.Time {
 			return time.Date(2026, 12, 1, 0, 0, 0, 0, time.UTC)
 		}
-		_, err := f.SNP(context.Background(), r, []fetch.Server{{Kind: fetch.Azure, URL: s.URL}})
-		if (err == nil) != (c.waited > 0) || err == nil && waited != c.waited ||
-			waited > c.patience+time.Minute {
+		_, err := f.SNP(t.Context(), r, s.as(fetch.Azure))
+		if (err == nil) != (c.waited > 0) || err == nil && *waited != c.waited ||
+			*waited > c.patience+time.Minute {
 			t.Errorf("%s: %v, waited %s, want %s", name, err, waited, c.waited)
 		}
 	}
 	// With another server to ask, there is no wait.
 	busy, free := serve(t, e), serve(t, e)
 	busy.fail = 99
-	var waited time.Duration
-	f := fetcher("", &waited)
+	f := fetcher("")
 	f.Patience = 3 * time.Minute
-	if _, err := f.SNP(context.Background(), r,
-		[]fetch.Server{
-			{Kind: fetch.Azure, URL: busy.URL}, {Kind: fetch.Azure, URL: free.URL},
-		}); err != nil || busy.asked != 3 {
+	if _, err := f.SNP(t.Context(), r,
+		append(busy.as(fetch.Azure), free.as(fetch.Azure)...)); err != nil || busy.asked != 3 {
 		t.Errorf("%v, asked %d times", err, busy.asked)
 	}
 }

@@ -6,12 +6,12 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/snp"
 )
@@ -61,6 +61,11 @@ func serve(t *testing.T, e *snp.Endorsements) *server {
 	return s
 }
 
+// as returns a list with this server alone.
+func (s *server) as(kind fetch.Kind) []fetch.Server {
+	return []fetch.Server{{Kind: kind, URL: s.URL}}
+}
+
 func recorded(t *testing.T) (*snp.Report, *snp.Endorsements) {
 	t.Helper()
 	r := fixture.Must(snp.ParseReport(fixture.Read(t, "attestation", "snp", "milan.bin")))(t)
@@ -68,30 +73,41 @@ func recorded(t *testing.T) (*snp.Report, *snp.Endorsements) {
 	return r, e
 }
 
-// fetcher returns a Fetcher that does not really wait, but adds up the time.
-func fetcher(dir string, waited *time.Duration) *fetch.Fetcher {
-	return &fetch.Fetcher{Dir: dir, Tries: 3, Now: time.Now,
-		Pause: func(_ context.Context, d time.Duration) error {
-			*waited += d
-			return nil
-		}}
+// fetcher returns a Fetcher that does not really wait.
+func fetcher(dir string) *fetch.Fetcher {
+	f := &fetch.Fetcher{Dir: dir, Tries: 3, Now: time.Now}
+	pauses(f)
+	return f
+}
+
+// pauses makes a Fetcher add up the time that it would wait.
+func pauses(f *fetch.Fetcher) (sum *time.Duration) {
+	sum = new(time.Duration)
+	f.Pause = func(_ context.Context, d time.Duration) error {
+		*sum += d
+		return nil
+	}
+	return sum
+}
+
+func collateral(t *testing.T) *dcap.Set {
+	return fixture.Must(dcap.ParseCollateral(fixture.Read(t, "attestation",
+		"tdx/quote_v5.collateral.bin")))(t)
 }
 
 func TestAllServersOfAMDsCertificates(t *testing.T) {
 	r, e := recorded(t)
 	for _, kind := range []fetch.Kind{fetch.AMD, fetch.Azure, fetch.THIM} {
 		s := serve(t, e)
-		var waited time.Duration
-		got, err := fetcher("", &waited).SNP(context.Background(), r,
-			[]fetch.Server{{Kind: kind, URL: s.URL}})
+		got, err := fetcher("").SNP(t.Context(), r,
+			s.as(kind))
 		if err != nil || string(got.PEM()) != string(e.PEM()) {
 			t.Errorf("%s: %v, asked for %q", kind, err, s.paths)
 		}
 	}
 	s := serve(t, e)
-	var waited time.Duration
-	fixture.Must(fetcher("", &waited).SNP(context.Background(), r,
-		[]fetch.Server{{Kind: fetch.AMD, URL: s.URL}}))(t)
+	fixture.Must(fetcher("").SNP(t.Context(), r,
+		s.as(fetch.AMD)))(t)
 	const want = "?blSPL=04&snpSPL=24&teeSPL=00&ucodeSPL=219"
 	if !strings.HasSuffix(s.paths[0], r.Chip()+want) {
 		t.Errorf("asked for %s, want %s", s.paths[0], want)
@@ -102,40 +118,37 @@ func TestServersAreAskedAgainAndInOrder(t *testing.T) {
 	r, e := recorded(t)
 	first, second := serve(t, e), serve(t, e)
 	first.fail, second.fail = 99, 2
-	var waited time.Duration
-	list := []fetch.Server{
-		{Kind: fetch.Azure, URL: first.URL}, {Kind: fetch.Azure, URL: second.URL},
-	}
-	fixture.Must(fetcher("", &waited).SNP(context.Background(), r, list))(t)
-	if first.asked != 3 || second.asked != 3 || waited < time.Second {
+	list := append(first.as(fetch.Azure), second.as(fetch.Azure)...)
+	f := fetcher("")
+	waited := pauses(f)
+	fixture.Must(f.SNP(t.Context(), r, list))(t)
+	if first.asked != 3 || second.asked != 3 || *waited < time.Second {
 		t.Errorf("asked %d and %d times, waited %s", first.asked, second.asked, waited)
 	}
 	first.fail, first.status, first.asked = 99, http.StatusForbidden, 0
-	if _, err := fetcher("", &waited).SNP(context.Background(), r, list[:1]); err == nil ||
+	if _, err := fetcher("").SNP(t.Context(), r, list[:1]); err == nil ||
 		first.asked != 1 {
 		t.Errorf("a refusal: %v, asked %d times", err, first.asked)
 	}
-	if _, err := fetcher("", &waited).SNP(context.Background(), r, nil); !fixture.Says(err,
-		"snp_endorsements_servers") {
-		t.Errorf("no servers: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(fetcher("").SNP(t.Context(), r, nil)),
+		"snp_endorsements_servers", "no servers")
 }
 
 func TestAnswersOutliveTheProcess(t *testing.T) {
 	r, e := recorded(t)
 	s := serve(t, e)
-	dir, waited := t.TempDir(), time.Duration(0)
-	list := []fetch.Server{{Kind: fetch.Azure, URL: s.URL}}
+	dir := t.TempDir()
+	list := s.as(fetch.Azure)
 	for range 2 {
-		fixture.Must(fetcher(dir, &waited).SNP(context.Background(), r, list))(t)
+		fixture.Must(fetcher(dir).SNP(t.Context(), r, list))(t)
 	}
-	fixture.Equal(t, s.asked, 1, "asked", "times")
-	names, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(names) != 1 {
-		t.Fatalf("files %q, %v", names, err)
+	fixture.Equal(t, s.asked, 1, "asked")
+	names := fixture.Find(t, dir, "*")
+	if len(names) != 1 {
+		t.Fatalf("files %q", names)
 	}
 	fixture.Write(t, names[0], "{")
-	if _, err := fetcher(dir, &waited).SNP(context.Background(), r, list); err != nil ||
+	if _, err := fetcher(dir).SNP(t.Context(), r, list); err != nil ||
 		s.asked != 2 {
 		t.Errorf("after the file was damaged: %v, asked %d times", err, s.asked)
 	}
@@ -148,14 +161,13 @@ func TestWhatIsNoAnswerIsNotKept(t *testing.T) {
 	for _, kind := range []fetch.Kind{fetch.Azure, fetch.AMD} {
 		s := serve(t, e)
 		s.fail, s.status = 2, http.StatusOK
-		dir, waited := t.TempDir(), time.Duration(0)
-		list := []fetch.Server{{Kind: kind, URL: s.URL}}
-		if _, err := fetcher(dir, &waited).SNP(context.Background(), r, list); err == nil {
+		dir := t.TempDir()
+		list := s.as(kind)
+		if _, err := fetcher(dir).SNP(t.Context(), r, list); err == nil {
 			t.Errorf("%s: an empty page has certificates", kind)
 		}
 		s.fail = 0
-		if _, err := fetcher(dir, &waited).SNP(context.Background(), r, list); err != nil {
-			t.Errorf("%s: %v", kind, err)
-		}
+		fixture.Works(t, fixture.Err(fetcher(dir).SNP(t.Context(), r, list)),
+			kind)
 	}
 }

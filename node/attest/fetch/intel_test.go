@@ -2,9 +2,7 @@ package fetch_test
 
 import (
 	"bytes"
-	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
@@ -24,8 +22,7 @@ import (
 // not answer.
 func TestCollateralOfIntel(t *testing.T) {
 	asked, down, greeting := 0, false, false
-	recorded := fixture.Must(dcap.ParseCollateral(fixture.Read(t,
-		"attestation", "tdx/quote_v5.collateral.bin")))(t)
+	recorded := collateral(t)
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked++
 		if down {
@@ -48,11 +45,11 @@ func TestCollateralOfIntel(t *testing.T) {
 		}
 	}))
 	defer s.Close()
-	now, dir, waited := time.Now(), t.TempDir(), time.Duration(0)
+	now, dir := time.Now(), t.TempDir()
 	get := func(dir string) (*dcap.Set, error) {
-		f := fetcher(dir, &waited)
+		f := fetcher(dir)
 		f.Now = func() time.Time { return now }
-		b, err := f.Intel(context.Background(), s.URL+"/",
+		b, err := f.Intel(t.Context(), s.URL+"/",
 			dcap.Need{TEE: dcap.TDX, FMSPC: "00806f050000", CA: "platform"})
 		if err != nil {
 			return nil, err
@@ -87,9 +84,7 @@ func TestCollateralOfIntel(t *testing.T) {
 		t.Error("a proxy's page is collateral")
 	}
 	greeting = false
-	if set, err := get(dir); err != nil || !bytes.Equal(set.RootCRL, recorded.RootCRL) {
-		t.Errorf("after a proxy's page: %v", err)
-	}
+	fixture.Same(t, fixture.Must(get(dir))(t).RootCRL, recorded.RootCRL, "after a proxy's page")
 }
 
 // The address of a cache may have one.
@@ -102,7 +97,7 @@ func TestNoErrorHasThePassword(t *testing.T) {
 		defer s.Close()
 		address := strings.Replace(s.URL, "://", "://user:secret@", 1)
 		for _, base := range []string{address, address + "/%zz"} {
-			if err := f.Reach(context.Background(), base); err == nil ||
+			if err := f.Reach(t.Context(), base); err == nil ||
 				strings.Contains(err.Error(), "secret") {
 				t.Errorf("%d: %v", status, err)
 			}
@@ -113,8 +108,7 @@ func TestNoErrorHasThePassword(t *testing.T) {
 // Neither a new answer has it, nor one that an older version kept. That one still serves while the
 // server is down.
 func TestNoKeptAnswerHasThePassword(t *testing.T) {
-	list := fixture.Must(dcap.ParseCollateral(fixture.Read(t,
-		"attestation", "tdx/quote_v5.collateral.bin")))(t).RootCRL
+	list := collateral(t).RootCRL
 	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if _, password, _ := r.BasicAuth(); password != "secret" {
 			w.WriteHeader(http.StatusUnauthorized)
@@ -132,7 +126,7 @@ func TestNoKeptAnswerHasThePassword(t *testing.T) {
 		if len(files) != 1 || files[0].Name() == older {
 			t.Fatalf("the folder has %v", files)
 		}
-		text := fixture.Must(os.ReadFile(filepath.Join(dir, files[0].Name())))(t)
+		text := fixture.File(t, dir, files[0].Name())
 		if bytes.Contains(text, []byte("secret")) {
 			t.Errorf("the file has the password: %.100s", text)
 		}
@@ -140,7 +134,7 @@ func TestNoKeptAnswerHasThePassword(t *testing.T) {
 	reach(t.TempDir())
 	s.Close()
 	dir := t.TempDir()
-	text := fixture.Must(json.Marshal(map[string]any{"url": whole, "body": list}))(t)
-	fixture.Check(t, os.WriteFile(filepath.Join(dir, older), text, 0o600))
+	text := fixture.Encode(t, map[string]any{"url": whole, "body": list})
+	fixture.Write(t, filepath.Join(dir, older), text)
 	reach(dir)
 }

@@ -1,18 +1,17 @@
 package fetch_test
 
 import (
-	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
 	"concordat/node/attest/fetch"
 )
 
@@ -47,8 +46,8 @@ func publish(t *testing.T) *issuer {
 // Keys are kept for a day and no longer. A token with an unknown key causes a new request, but not
 // every such token does.
 func TestKeysOfWhoSignsTokens(t *testing.T) {
-	s, now, dir, waited := publish(t), time.Now(), t.TempDir(), time.Duration(0)
-	f := fetcher(dir, &waited)
+	s, now, dir := publish(t), time.Now(), t.TempDir()
+	f := fetcher(dir)
 	f.HTTP, f.Now = s.Client(), func() time.Time { return now }
 	for _, step := range []struct {
 		name   string
@@ -73,14 +72,14 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 		if step.change != nil {
 			step.change()
 		}
-		key, err := f.TokenKeys(context.Background(), s.URL+"/")(step.wanted)
+		key, err := f.TokenKeys(t.Context(), s.URL+"/")(step.wanted)
 		if (err == nil) != step.ok || (key != nil) != step.ok || s.asked != step.asked {
 			t.Errorf("%s: %v, asked %d times, want %d", step.name, err, s.asked, step.asked)
 		}
 	}
-	names, err := filepath.Glob(filepath.Join(dir, "*"))
-	if err != nil || len(names) != 1 {
-		t.Fatalf("files %q, %v", names, err)
+	names := fixture.Find(t, dir, "*")
+	if len(names) != 1 {
+		t.Fatalf("files %q", names)
 	}
 	if info, err := os.Stat(names[0]); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("others may write the keys: %v, %v", info, err)
@@ -118,18 +117,16 @@ func TestKeysOfNobodyElse(t *testing.T) {
 			return s.URL
 		}, "refused", 0},
 	} {
-		s, dir, waited := publish(t), t.TempDir(), time.Duration(0)
-		f := fetcher(dir, &waited)
+		s, dir := publish(t), t.TempDir()
+		f := fetcher(dir)
 		f.HTTP = s.Client()
 		address := c.change(s, f)
-		key, err := f.TokenKeys(context.Background(), address)("k1")
+		key, err := f.TokenKeys(t.Context(), address)("k1")
 		if key != nil || !errors.Is(err, fetch.ErrKeys) || !strings.Contains(err.Error(), c.want) ||
 			s.asked != c.asked {
 			t.Errorf("%s: %v, asked %d times; want %q and %d", name, err, s.asked, c.want, c.asked)
 		}
-		if names, err := filepath.Glob(filepath.Join(dir, "*")); err != nil || len(names) != 0 {
-			t.Errorf("%s: kept %q, %v", name, names, err)
-		}
+		fixture.Alike(t, fixture.Find(t, dir, "*"), nil, name, "kept")
 	}
 	if other.asked != 0 {
 		t.Error("the keys of whoever a server names were asked for")

@@ -10,7 +10,6 @@ import (
 	"crypto/x509/pkix"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"maps"
 	"math/big"
 	"strings"
@@ -47,13 +46,8 @@ func newProvider(t testing.TB) *provider {
 	return &provider{key, der}
 }
 
-func text(t testing.TB, v any) []byte {
-	t.Helper()
-	return fixture.Must(json.Marshal(v))(t)
-}
-
 func (p *provider) jwks(t testing.TB, kid string) []byte {
-	return text(t, map[string]any{"keys": []any{map[string]any{
+	return fixture.Encode(t, map[string]any{"keys": []any{map[string]any{
 		"kty": "RSA", "kid": kid, "x5c": []string{base64.StdEncoding.EncodeToString(p.der)},
 	}}})
 }
@@ -67,7 +61,7 @@ type object = map[string]any
 
 func unsigned(t testing.TB, header, claims any) string {
 	b64 := base64.RawURLEncoding.EncodeToString
-	return b64(text(t, header)) + "." + b64(text(t, claims))
+	return b64(fixture.Encode(t, header)) + "." + b64(fixture.Encode(t, claims))
 }
 
 func (p *provider) token(t testing.TB, header, claims any) string {
@@ -216,9 +210,7 @@ func TestClaimsThatAreRefused(t *testing.T) {
 	} {
 		maps.Copy(c.claims, c.change)
 		_, err := check(verifier(p.keys(t)), p.token(t, good, c.claims))
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		fixture.Verdict(t, err, c.want, name)
 	}
 	v := verifier(p.keys(t))
 	v.AllowDebug = true
@@ -229,10 +221,8 @@ func TestClaimsThatAreRefused(t *testing.T) {
 	}
 	v.Now = func() time.Time { return now.AddDate(2, 0, 0) }
 	claims["exp"] = now.AddDate(3, 0, 0).Unix()
-	if _, err := check(v, p.token(t, good, claims)); !fixture.Says(err,
-		"key has expired or is not valid yet") {
-		t.Errorf("a key that ended: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(check(v, p.token(t, good, claims))),
+		"key has expired or is not valid yet", "a key that ended")
 }
 
 func TestKeySetsThatAreRefused(t *testing.T) {
@@ -284,8 +274,6 @@ func BenchmarkVerify(b *testing.B) {
 	p := newProvider(b)
 	v, token := verifier(p.keys(b)), p.token(b, good, snp())
 	for b.Loop() {
-		if _, err := check(v, token); err != nil {
-			b.Fatal(err)
-		}
+		fixture.Must(check(v, token))(b)
 	}
 }

@@ -2,9 +2,6 @@ package pin_test
 
 import (
 	"context"
-	"crypto/elliptic"
-	"crypto/rand"
-	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"net/http"
@@ -15,6 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
@@ -31,53 +29,27 @@ type node struct {
 	asked   atomic.Int32 // requests for anything except evidence
 }
 
-func must[V any](t *testing.T, v V, err error) V {
-	t.Helper()
-	fixture.Check(t, err)
-	return v
-}
-
 // start serves evidence about bound, which is the node's own key in a correct node.
 func start(t *testing.T, m *device.Machine, bound func(own []byte) []byte) *node {
 	t.Helper()
-	generate := func() *keys.PrivateKey {
-		k, err := keys.Generate(elliptic.P384(), rand.Reader)
-		return must(t, k, err)
-	}
-	service, own := generate(), generate()
-	n := &node{id: own.ID()}
-	window := keys.Days(time.Now().Add(-time.Hour), 2)
-	cert, err := keys.ServiceCert(rand.Reader, service, "CN=Service", window)
-	n.service = must(t, cert, err)
-	csr, err := keys.NodeCSR(rand.Reader, own, "CN=Node", []keys.SAN{keys.HostSAN("127.0.0.1")})
-	must(t, csr, err)
-	issuer, err := keys.ParseCertPEM(n.service)
-	must(t, issuer, err)
-	pem, err := keys.EndorseNode(rand.Reader, csr, keys.Issuer{Key: service, Cert: issuer}, window)
-	must(t, pem, err)
-	leaf, err := keys.ParseCertPEM(pem)
-	must(t, leaf, err)
+	own, valid := pki.Key(t), keys.Days(time.Now().Add(-time.Hour), 2)
+	service := pki.Service(t, valid)
+	n := &node{id: own.ID(), service: service.PEM}
 	var data [64]byte
 	binding := attest.BindKey(bound(own.SPKI()))
 	copy(data[:], binding[:])
-	report, err := m.Report(data)
-	must(t, report, err)
-	n.Server = httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter,
-		r *http.Request) {
-		if r.URL.Path != "/node/quotes/self" {
-			n.asked.Add(1)
-			return
-		}
-		_ = json.NewEncoder(w).Encode(map[string]any{
-			"format": attest.FormatSNP, "node_id": n.id, "raw": report,
-			"endorsements": m.Endorsements().PEM(),
+	report := fixture.Must(m.Report(data))(t)
+	n.Server = service.Endorse(t, own, valid).Serve(t,
+		func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path != "/node/quotes/self" {
+				n.asked.Add(1)
+				return
+			}
+			_ = json.NewEncoder(w).Encode(map[string]any{
+				"format": attest.FormatSNP, "node_id": n.id, "raw": report,
+				"endorsements": m.Endorsements().PEM(),
+			})
 		})
-	}))
-	n.TLS = &tls.Config{Certificates: []tls.Certificate{{
-		Certificate: [][]byte{leaf.Raw}, PrivateKey: own.ECDSA(),
-	}}}
-	n.StartTLS()
-	t.Cleanup(n.Close)
 	return n
 }
 
@@ -86,8 +58,8 @@ func itself(own []byte) []byte { return own }
 // ask sends two requests under a pin.
 func (n *node) ask(t *testing.T, p *pin.Pin, v attest.Verifier) error {
 	t.Helper()
-	c, err := client.New(client.Options{URL: n.URL, ServiceCert: n.service, Demand: p.Demand(v)})
-	must(t, c, err)
+	c := fixture.Must(client.New(client.Options{URL: n.URL, ServiceCert: n.service,
+		Demand: p.Demand(v)}))(t)
 	defer c.Close()
 	for range 2 {
 		if _, err := c.Do(context.Background(), http.MethodPost, "/app/secret", nil,
@@ -103,21 +75,18 @@ func TestNothingIsSentToANodeThatIsNotWhatWasPinned(t *testing.T) {
 	v := attest.Registry{attest.FormatSNP: &snp.Verifier{Now: time.Now, Roots: good.Roots()}}
 	n := start(t, good, itself)
 	var seen *attest.Claims
-	c, err := client.New(client.Options{URL: n.URL, ServiceCert: n.service,
+	c := fixture.Must(client.New(client.Options{URL: n.URL, ServiceCert: n.service,
 		Demand: func(e *client.Evidence) (err error) {
 			seen, err = pin.Verify(v, e)
 			return err
-		}})
-	must(t, c, err)
-	fixture.Must(c.Do(context.Background(), http.MethodGet, "/", nil, nil))(t)
+		}}))(t)
+	fixture.Must(c.Do(t.Context(), http.MethodGet, "/", nil, nil))(t)
 	c.Close()
 	p := &pin.Pin{Service: string(n.service)}
 	fixture.Check(t, errors.Join(p.Add(seen), p.Add(seen)))
-	text, err := json.Marshal(p)
-	must(t, text, err)
-	if p, err = pin.Parse(text); err != nil || len(p.Code) != 1 {
-		t.Fatalf("%s: %v", text, err)
-	}
+	text := fixture.Encode(t, p)
+	p = fixture.Must(pin.Parse(text))(t)
+	fixture.Equal(t, len(p.Code), 1)
 	n.asked.Store(0)
 	if err := n.ask(t, p, v); err != nil || n.asked.Load() != 2 {
 		t.Errorf("the pinned node: %v, asked %d times", err, n.asked.Load())
@@ -179,9 +148,7 @@ func TestAnyKernelIsNoCode(t *testing.T) {
 		t.Errorf("it is pinned: %+v, %v", p, err)
 	}
 	c.Machine.RTMR[1] = "ab"
-	if err := p.Allows(c); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, p.Allows(c))
 }
 
 func TestPinsAreReadStrictly(t *testing.T) {

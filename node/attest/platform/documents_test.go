@@ -2,7 +2,6 @@ package platform_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/binary"
 	"encoding/hex"
 	"io/fs"
@@ -33,26 +32,22 @@ func TestConfidentialMachinesAreNotVirtual(t *testing.T) {
 			o := on(nil)
 			o.Devices.Root = fstest.MapFS{sign: file}
 			o.Devices.TSM = func() (machines.Files, error) { return nil, tsmError }
-			p, err := platform.Open(context.Background(), o)
+			p, err := platform.Open(t.Context(), o)
 			if !fixture.Says(err, missing) ||
 				!strings.Contains(err.Error(), "set attestation.platform to Virtual") {
 				t.Errorf("%s, %s: %+v, %v", sign, why, p, err)
 			}
 			o.Kind = platform.SNP
-			if _, err := platform.Open(context.Background(), o); !fixture.Says(err, missing) {
-				t.Errorf("%s, %s, named: %v", sign, why, err)
-			}
+			fixture.Fails(t, fixture.Err(platform.Open(t.Context(), o)), missing, sign,
+				why, "named")
 			o.Kind = platform.Virtual
-			if p := open(t, o); p.Kind != platform.Virtual {
-				t.Errorf("%s, %s: asked to be virtual, became %s", sign, why, p.Kind)
-			}
+			fixture.Equal(t, open(t, o).Kind, platform.Virtual, sign, why,
+				"asked to be virtual, became")
 		}
 	}
 	o := on(nil)
 	o.Devices.Root = fstest.MapFS{"dev/sgx_enclave": file, "dev/sev": file, "dev/kvm": file}
-	if p := open(t, o); p.Kind != platform.Virtual {
-		t.Errorf("a host of such machines became %s", p.Kind)
-	}
+	fixture.Equal(t, open(t, o).Kind, platform.Virtual, "a host of such machines became")
 }
 
 // table returns a host's table of certificates: heads of 24 bytes, an empty one, then the
@@ -80,10 +75,7 @@ func TestCertificatesOfTheHost(t *testing.T) {
 	good := table(m.Endorsements())
 	long := bytes.Clone(good)
 	binary.LittleEndian.PutUint32(long[20:], 1<<32-8) // offset and length together wrap in 32 bits
-	other, err := device.Start("code")
-	if err != nil {
-		t.Fatal(err)
-	}
+	other := fixture.Must(device.Start("code"))(t)
 	other.TCB[0]++
 	for name, c := range map[string]struct {
 		table []byte
@@ -99,18 +91,13 @@ func TestCertificatesOfTheHost(t *testing.T) {
 	} {
 		m.Table, m.TCB = c.table, c.tcb
 		e, err := open(t, on(m)).Attest(attest.BindKey([]byte("key")))
-		if c.good {
-			if err != nil {
-				t.Errorf("%s: %v", name, err)
-			} else if _, err := (&snp.Verifier{
-				Now: time.Now, Roots: m.Roots(),
-			}).Verify(e); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
-		} else if !fixture.Says(err, "snp_endorsements_servers") {
-			// none is named
-			t.Errorf("%s: %v", name, err)
+		if !c.good {
+			fixture.Fails(t, err, "snp_endorsements_servers", name) // none is named
+			continue
 		}
+		fixture.Check(t, err, name)
+		v := &snp.Verifier{Now: time.Now, Roots: m.Roots()}
+		fixture.Works(t, fixture.Err(v.Verify(e)), name)
 	}
 }
 
@@ -123,15 +110,11 @@ func TestGuestsBelowAnotherLayer(t *testing.T) {
 		o.Devices.Root = fstest.MapFS{"sys/devices/system/cpu/sev/vmpl": {Data: []byte("2\n")}}
 		if !files {
 			o.Devices.TSM = func() (machines.Files, error) { return nil, fs.ErrNotExist }
-			o.EndorsementsFile = write(t, m.File())
+			o.EndorsementsFile = fixture.Save(t, "file", m.File())
 		}
 		p := open(t, o)
-		if _, err := p.Attest(attest.ReportData{}); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
-		if _, err := p.Sealer.Seal([]byte("secret"), nil); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Works(t, fixture.Err(p.Attest(attest.ReportData{})), name)
+		fixture.Works(t, fixture.Err(p.Sealer.Seal([]byte("secret"), nil)), name)
 	}
 }
 

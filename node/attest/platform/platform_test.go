@@ -8,7 +8,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"io"
-	"log/slog"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -33,7 +32,7 @@ import (
 func on(m *device.Machine) platform.Options {
 	return platform.Options{
 		Fetch: &fetch.Fetcher{Now: time.Now}, Random: rand.Reader,
-		Log: slog.New(slog.DiscardHandler), Getenv: os.Getenv,
+		Log: fixture.Quiet, Getenv: os.Getenv,
 		Devices: platform.Devices{
 			Enclave: machines.OpenSGX,
 			TSM: func() (machines.Files, error) {
@@ -55,13 +54,6 @@ func on(m *device.Machine) platform.Options {
 	}
 }
 
-func write(t *testing.T, content []byte) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "file")
-	fixture.Write(t, name, content)
-	return name
-}
-
 func open(t *testing.T, o platform.Options) *platform.Platform {
 	t.Helper()
 	p := fixture.Must(platform.Open(context.Background(), o))(t)
@@ -79,7 +71,7 @@ func TestAMachineWithoutDevicesIsVirtual(t *testing.T) {
 	for _, kind := range []platform.Kind{platform.SGX, platform.SNP, platform.TDX, "Sgx"} {
 		o := on(nil)
 		o.Kind = kind
-		if p, err := platform.Open(context.Background(), o); err == nil {
+		if p, err := platform.Open(t.Context(), o); err == nil {
 			t.Errorf("%s: became %s", kind, p.Kind)
 		}
 		if _, err := o.Find(); err == nil {
@@ -91,14 +83,12 @@ func TestAMachineWithoutDevicesIsVirtual(t *testing.T) {
 func TestADeviceThatCannotBeOpenedIsNoReasonToBeVirtual(t *testing.T) {
 	o := on(nil)
 	o.Devices.Guest = func() (machines.Processor, error) { return nil, os.ErrPermission }
-	if p, err := platform.Open(context.Background(), o); !errors.Is(err, os.ErrPermission) ||
+	if p, err := platform.Open(t.Context(), o); !errors.Is(err, os.ErrPermission) ||
 		!strings.Contains(err.Error(), "attestation.platform") {
 		t.Errorf("%+v, %v", p, err)
 	}
 	o.Kind = platform.Virtual
-	if p := open(t, o); p.Kind != platform.Virtual {
-		t.Errorf("asked to be virtual, became %s", p.Kind)
-	}
+	fixture.Equal(t, open(t, o).Kind, platform.Virtual, "asked to be virtual, became")
 }
 
 // closed has the kernel's files, but no request can begin.
@@ -119,7 +109,7 @@ func TestFilesThatCannotBeWrittenAreNoReasonToBeVirtual(t *testing.T) {
 		o.Devices.TSM = func() (machines.Files, error) {
 			return closed{&device.Machine{}, why}, nil
 		}
-		p, err := platform.Open(context.Background(), o)
+		p, err := platform.Open(t.Context(), o)
 		if virtual && (err != nil || p.Kind != platform.Virtual) ||
 			!virtual && (!errors.Is(err, why) ||
 				!strings.Contains(err.Error(), "attestation.platform")) {
@@ -134,19 +124,13 @@ func TestEvidenceOfAGuest(t *testing.T) {
 	m := device.New(t, "code")
 	for name, files := range map[string]bool{"files": true, "device": false} {
 		o := on(m)
-		o.EndorsementsFile = write(t, m.File())
+		o.EndorsementsFile = fixture.Save(t, "file", m.File())
 		if !files {
 			o.Devices.TSM = func() (machines.Files, error) { return nil, os.ErrNotExist }
 		}
 		p := open(t, o)
-		e, err := p.Attest(attest.BindKey([]byte("key")))
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		c, err := (&snp.Verifier{Now: time.Now, Roots: m.Roots()}).Verify(e)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		e := fixture.Must(p.Attest(attest.BindKey([]byte("key"))))(t, name)
+		c := fixture.Must((&snp.Verifier{Now: time.Now, Roots: m.Roots()}).Verify(e))(t, name)
 		if !c.BoundTo([]byte("key")) || c.Measurement != hex.EncodeToString(m.Measurement[:]) ||
 			c.Measurement != e.Measurement || c.HostData != e.HostData {
 			t.Errorf("%s: %+v", name, c)
@@ -154,14 +138,10 @@ func TestEvidenceOfAGuest(t *testing.T) {
 		if _, err := (&snp.Verifier{Now: time.Now}).Verify(e); err == nil {
 			t.Errorf("%s: without the test's root the evidence verifies", name)
 		}
-		box, err := p.Sealer.Seal([]byte("secret"), nil)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		box := fixture.Must(p.Sealer.Seal([]byte("secret"), nil))(t, name)
 		other := on(device.New(t, "other code"))
-		if _, err := open(t, other).Sealer.Unseal(box, nil); !errors.Is(err, attest.ErrUnseal) {
-			t.Errorf("%s: other code unseals: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(open(t, other).Sealer.Unseal(box, nil)), attest.ErrUnseal,
+			name, "other code unseals")
 	}
 }
 
@@ -183,23 +163,22 @@ func TestContainersOfAzure(t *testing.T) {
 	policy := []byte("package policy")
 	m := device.New(t, "Azure's machine")
 	m.HostData = sha256.Sum256(policy)
-	folder := filepath.Dir(write(t, []byte(base64.StdEncoding.EncodeToString(policy))))
+	folder := filepath.Dir(fixture.Save(t, "file",
+		[]byte(base64.StdEncoding.EncodeToString(policy))))
 	o := on(m)
 	o.PolicyFile = "$UVM_SECURITY_CONTEXT_DIR/file"
 	o.Getenv = func(name string) string {
 		return map[string]string{"UVM_SECURITY_CONTEXT_DIR": folder}[name]
 	}
-	o.EndorsementsFile = write(t, m.File())
+	o.EndorsementsFile = fixture.Save(t, "file", m.File())
 	p := open(t, o)
 	if e, err := p.Attest(attest.ReportData{}); err != nil ||
 		e.SecurityPolicy != string(policy) || p.Sealer != nil {
 		t.Errorf("%v: policy %q, sealer %v", err, e.SecurityPolicy, p.Sealer)
 	}
 	m.HostData[0] ^= 1
-	if _, err := platform.Open(context.Background(), o); !fixture.Says(err,
-		"snp_security_policy_file") {
-		t.Errorf("a policy that the machine was not started with: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(platform.Open(t.Context(), o)),
+		"snp_security_policy_file", "a policy that the machine was not started with")
 }
 
 // Uses a recorded quote, and a server with its collateral.

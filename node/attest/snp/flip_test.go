@@ -27,25 +27,27 @@ func flips(b []byte, every int, f func(at, bit int, flipped []byte)) {
 	}
 }
 
-func TestEveryFlippedByteOfAReportShows(t *testing.T) {
+// accepted reports whether a recorded report verifies with these endorsements.
+func accepted(quote, endorsements []byte) bool {
 	v := &snp.Verifier{Now: at(recordedAt)}
+	_, err := v.Verify(&attest.Evidence{Format: attest.FormatSNP, Quote: quote,
+		Endorsements: endorsements})
+	return err == nil
+}
+
+func TestEveryFlippedByteOfAReportShows(t *testing.T) {
 	e := recorded(t, "npm")
 	flips(e.Quote, 1, func(at, bit int, flipped []byte) {
-		if _, err := v.Verify(&attest.Evidence{
-			Format: e.Format, Quote: flipped, Endorsements: e.Endorsements,
-		}); err == nil {
+		if accepted(flipped, e.Endorsements) {
 			t.Errorf("bit %d of byte %d of the report is not covered", bit, at)
 		}
 	})
 }
 
 func TestFlippedBytesOfTheEndorsementsShow(t *testing.T) {
-	v := &snp.Verifier{Now: at(recordedAt)}
 	e := recorded(t, "npm")
 	flips(e.Endorsements, 13, func(at, bit int, flipped []byte) {
-		if _, err := v.Verify(&attest.Evidence{
-			Format: e.Format, Quote: e.Quote, Endorsements: flipped,
-		}); err == nil {
+		if accepted(e.Quote, flipped) {
 			t.Errorf("bit %d of byte %d of the endorsements is not covered: %q", bit, at,
 				e.Endorsements[max(at-5, 0):at+1])
 		}
@@ -53,25 +55,18 @@ func TestFlippedBytesOfTheEndorsementsShow(t *testing.T) {
 }
 
 func TestEveryLengthIsRefused(t *testing.T) {
-	v := &snp.Verifier{Now: at(recordedAt)}
 	e := recorded(t, "npm")
 	for n := range e.Quote {
-		if _, err := v.Verify(&attest.Evidence{
-			Format: e.Format, Quote: e.Quote[:n], Endorsements: e.Endorsements,
-		}); err == nil {
+		if accepted(e.Quote[:n], e.Endorsements) {
 			t.Errorf("the first %d bytes are a report", n)
 		}
 	}
-	if _, err := v.Verify(&attest.Evidence{
-		Format: e.Format, Quote: append(slices.Clone(e.Quote), 0), Endorsements: e.Endorsements,
-	}); err == nil {
+	if accepted(append(slices.Clone(e.Quote), 0), e.Endorsements) {
 		t.Error("a report with something behind it is accepted")
 	}
 	last := len(e.Endorsements) - 2 // the last line's end is optional
 	for n := 0; n < last; n += 7 {
-		if _, err := v.Verify(&attest.Evidence{
-			Format: e.Format, Quote: e.Quote, Endorsements: e.Endorsements[:n],
-		}); err == nil {
+		if accepted(e.Quote, e.Endorsements[:n]) {
 			t.Errorf("the first %d bytes are endorsements", n)
 		}
 	}

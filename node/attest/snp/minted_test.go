@@ -2,7 +2,6 @@ package snp_test
 
 import (
 	"crypto/x509"
-	"strings"
 	"testing"
 	"time"
 
@@ -59,57 +58,62 @@ func TestAllProductsAndKinds(t *testing.T) {
 				t.Errorf("%+v: a key of the cloud is accepted unasked", c)
 			}
 		}
-		if _, err := (&snp.Verifier{
+		fixture.Fails(t, fixture.Err((&snp.Verifier{
 			Now: at(mintedAt), AllowVLEK: true,
-		}).Verify(e); !fixture.Says(err, "AMD's root") {
-			t.Errorf("%+v: AMD's roots stand for another: %v", c, err)
-		}
+		}).Verify(e)), "AMD's root", c, "AMD's roots stand for another")
 	}
+}
+
+// setting is a processor and its verifier.
+type setting struct {
+	*processor.Processor
+	v *snp.Verifier
 }
 
 func TestWhatIsRefused(t *testing.T) {
 	milan := mint(t, snp.Milan, false)
-	good := func(*processor.Processor, *snp.Verifier) {}
-	later := func(years int) func(*processor.Processor, *snp.Verifier) {
-		return func(_ *processor.Processor, v *snp.Verifier) {
-			v.Now = at(mintedAt.AddDate(years, 0, 0))
+	good := func(setting) {}
+	later := func(years int) func(setting) {
+		return func(s setting) {
+			s.v.Now = at(mintedAt.AddDate(years, 0, 0))
 		}
 	}
 	for name, c := range map[string]struct {
-		change func(*processor.Processor, *snp.Verifier)
+		change func(setting)
 		want   string // "" for accepted
 	}{
 		"nothing wrong": {good, ""},
-		"debugging":     {func(p *processor.Processor, _ *snp.Verifier) { p.Policy = processor.PolicyDebug }, "debugging"},
-		"debugging, allowed": {func(p *processor.Processor, v *snp.Verifier) {
-			p.Policy, v.AllowDebug = processor.PolicyDebug, true
+		"debugging":     {func(s setting) { s.Policy = processor.PolicyDebug }, "debugging"},
+		"debugging, allowed": {func(s setting) {
+			s.Policy, s.v.AllowDebug = processor.PolicyDebug, true
 		}, ""},
-		"migration":       {func(p *processor.Processor, _ *snp.Verifier) { p.Policy = processor.PolicyMigration }, "migration"},
-		"reserved policy": {func(p *processor.Processor, _ *snp.Verifier) { p.Policy = 1 << 63 }, "policy"},
-		"a masked chip":   {func(p *processor.Processor, _ *snp.Verifier) { p.Flags = processor.FlagMaskChipKey }, "Mask chip key"},
-		"no signature":    {func(p *processor.Processor, _ *snp.Verifier) { p.Flags = processor.FlagUnsigned }, "the report is not signed"},
-		"the lowest VMPL": {func(p *processor.Processor, _ *snp.Verifier) { p.VMPL = 3 }, ""},
-		"the host":        {func(p *processor.Processor, _ *snp.Verifier) { p.VMPL = 0xffffffff }, "the host asked"},
-		"newer firmware":  {func(p *processor.Processor, _ *snp.Verifier) { p.TCB[0]++ }, "the endorsements are for TCB"},
-		"older firmware":  {func(p *processor.Processor, _ *snp.Verifier) { p.TCB[7]-- }, "the endorsements are for TCB"},
+		"migration":       {func(s setting) { s.Policy = processor.PolicyMigration }, "migration"},
+		"reserved policy": {func(s setting) { s.Policy = 1 << 63 }, "policy"},
+		"a masked chip": {func(s setting) { s.Flags = processor.FlagMaskChipKey },
+			"Mask chip key"},
+		"no signature": {func(s setting) { s.Flags = processor.FlagUnsigned },
+			"the report is not signed"},
+		"the lowest VMPL": {func(s setting) { s.VMPL = 3 }, ""},
+		"the host":        {func(s setting) { s.VMPL = 0xffffffff }, "the host asked"},
+		"newer firmware":  {func(s setting) { s.TCB[0]++ }, "the endorsements are for TCB"},
+		"older firmware":  {func(s setting) { s.TCB[7]-- }, "the endorsements are for TCB"},
 		"ended":           {later(30), "do not verify"},
-		"ended, allowed": {func(p *processor.Processor, v *snp.Verifier) {
-			later(30)(p, v)
-			v.AllowExpired = true
+		"ended, allowed": {func(s setting) {
+			later(30)(s)
+			s.v.AllowExpired = true
 		}, ""},
 		"before it began": {later(-1), "do not verify"},
-		"another's product": {func(p *processor.Processor, v *snp.Verifier) {
-			v.Roots = snp.Roots{snp.Turin: p.Roots()[snp.Milan]}
+		"another's product": {func(s setting) {
+			s.v.Roots = snp.Roots{snp.Turin: s.Roots()[snp.Milan]}
 		}, "AMD's root for Milan"},
-		"junk endorses it": {func(p *processor.Processor, _ *snp.Verifier) { p.UVMEndorsements = []byte("junk") }, "UVM endorsement"},
+		"junk endorses it": {func(s setting) { s.UVMEndorsements = []byte("junk") },
+			"UVM endorsement"},
 	} {
 		p := *milan
 		v := &snp.Verifier{Now: at(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots()}
-		c.change(&p, v)
+		c.change(setting{&p, v})
 		_, err := v.Verify(attestTo(t, &p, "key"))
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		fixture.Verdict(t, err, c.want, name)
 	}
 }
 
@@ -151,8 +155,6 @@ func TestRevokedCertificates(t *testing.T) {
 	} {
 		v := &snp.Verifier{Now: at(mintedAt.AddDate(0, 1, 0)), Roots: p.Roots(), CRLs: c.lists}
 		_, err := v.Verify(attestTo(t, p, "key"))
-		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
-			t.Errorf("%s: %v, want %q", name, err, c.want)
-		}
+		fixture.Verdict(t, err, c.want, name)
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-sev-guest/proto/sevsnp"
 	"github.com/google/go-sev-guest/verify"
 
+	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
 )
@@ -38,10 +39,7 @@ func TestASecondOpinion(t *testing.T) {
 	for _, c := range []struct{ quote, endorsements []byte }{
 		{milan.Quote, milan.Endorsements}, {npm.Quote, npm.Endorsements}, {milan.Quote, npm.Endorsements}, {npm.Quote, milan.Endorsements},
 	} {
-		e, err := snp.ParseEndorsements(c.endorsements)
-		if err != nil {
-			t.Fatal(err)
-		}
+		e := fixture.Must(snp.ParseEndorsements(c.endorsements))(t)
 		for i := range 50 {
 			quote := slices.Clone(c.quote)
 			if i > 0 {
@@ -52,14 +50,10 @@ func TestASecondOpinion(t *testing.T) {
 				continue
 			}
 			accepted++
-			if err := secondOpinion(quote, e); err != nil {
-				t.Errorf("we accept what they refuse: %v", err)
-			}
+			fixture.Works(t, secondOpinion(quote, e), "we accept what they refuse")
 		}
 	}
-	if accepted != 2 {
-		t.Errorf("%d reports were accepted, want 2", accepted)
-	}
+	fixture.Equal(t, accepted, 2, "reports were accepted, want 2")
 }
 
 func FuzzReport(f *testing.F) {
@@ -95,9 +89,7 @@ func BenchmarkVerify(b *testing.B) {
 	for name, e := range map[string]*attest.Evidence{"report": plain, "report+uvm": endorsed} {
 		b.Run(name, func(b *testing.B) {
 			for b.Loop() {
-				if _, err := v.Verify(e); err != nil {
-					b.Fatal(err)
-				}
+				fixture.Must(v.Verify(e))(b)
 			}
 		})
 	}

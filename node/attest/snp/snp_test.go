@@ -3,7 +3,6 @@ package snp_test
 import (
 	"bytes"
 	"encoding/base64"
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -84,10 +83,10 @@ func TestEndorsementsInAllForms(t *testing.T) {
 	}
 	end := strings.Index(string(text), "-----END CERTIFICATE-----\n") +
 		len("-----END CERTIFICATE-----\n")
-	azure := fixture.Must(json.Marshal(map[string]string{
+	azure := fixture.Encode(t, map[string]string{
 		"vcekCert": string(text[:end]), "certificateChain": string(text[end:]),
 		"tcbm": "DB18000000000004", "cacheControl": "86400",
-	}))(t)
+	})
 	for name, in := range map[string][]byte{
 		"JSON": azure, "JSON in base64": []byte(base64.StdEncoding.EncodeToString(azure)),
 	} {
@@ -101,8 +100,5 @@ func TestEndorsementsInAllForms(t *testing.T) {
 func TestAVersion2ReportIsRefused(t *testing.T) {
 	e := recorded(t, "milan")
 	e.Quote = file(t, "v2_format_milan.bin")
-	if _, err := (&snp.Verifier{Now: at(recordedAt)}).Verify(e); !fixture.Says(err,
-		"version is 2") {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err((&snp.Verifier{Now: at(recordedAt)}).Verify(e)), "version is 2")
 }

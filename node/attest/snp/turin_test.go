@@ -36,9 +36,7 @@ func TestARecordedTurinProcessor(t *testing.T) {
 	if _, err := e.endorsed(Milan); err == nil {
 		t.Error("it is read as a processor of another product")
 	}
-	if _, err := x509.ParseCertificate(leaf); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, fixture.Err(x509.ParseCertificate(leaf)))
 }
 
 // Go-sev-guest has a report of a Milan with its certificate. The signature is valid, but the
@@ -47,20 +45,13 @@ func TestGenuineEvidenceOfTheLibrary(t *testing.T) {
 	above := fixture.Must(ParseEndorsements(fixture.Read(t, "attestation", "snp", "npm.pem")))(t)
 	e := fixture.Must(ParseEndorsements(slices.Concat(keys.CertPEM(testdata.VcekBytes),
 		keys.CertPEM(above.Intermediate.Raw), keys.CertPEM(above.Root.Raw))))(t)
-	if err := e.verifyChain(Milan, AMD(), e.Leaf.NotBefore.Add(time.Hour)); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, e.verifyChain(Milan, AMD(), e.Leaf.NotBefore.Add(time.Hour)))
 	report := testdata.AttestationBytes[:ReportSize]
 	der := fixture.Must(abi.ReportToSignatureDER(report))(t)
-	if err := e.Leaf.CheckSignature(x509.ECDSAWithSHA384,
-		abi.SignedComponent(report), der); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, e.Leaf.CheckSignature(x509.ECDSAWithSHA384, abi.SignedComponent(report), der))
 	about, err := e.endorsed(Milan)
 	if err != nil || len(about.chip) != 64 || about.csp {
 		t.Errorf("%+v, %v", about, err)
 	}
-	if _, err := ParseReport(report); !fixture.Says(err, "version is 2") {
-		t.Errorf("a report of version 2: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(ParseReport(report)), "version is 2", "a report of version 2")
 }

@@ -121,9 +121,7 @@ func TestIdentifiers(t *testing.T) {
 		"::subject:CN:" + strings.Repeat("long", 1000) + "": "did:x509",
 	} {
 		c, err := snp.Verify(s.sign(t, s.legacy(s.did+policy), payload), []byte{1, 2})
-		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
-			t.Errorf("%.60s: %v, want %q", policy, err, want)
-		}
+		fixture.Verdict(t, err, want, policy)
 		if err == nil && (c.SVN != "7" || c.Feed != "feed" || c.DID != s.did+policy) {
 			t.Errorf("%s: %+v", policy, c)
 		}

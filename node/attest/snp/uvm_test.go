@@ -57,9 +57,8 @@ func TestRecordedEndorsements(t *testing.T) {
 			t.Errorf("%s: it is about %x", name, about)
 		}
 		about[7] ^= 1
-		if _, err := snp.Verify(b, about); !fixture.Says(err, "another measurement") {
-			t.Errorf("%s: for another machine: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(snp.Verify(b, about)), "another measurement", name,
+			"for another machine")
 	}
 	fixture.Equal(t, seen, len(recordedMachines), "endorsements")
 }
@@ -108,8 +107,6 @@ func BenchmarkVerifyMachine(b *testing.B) {
 	in := fixture.Read(b, "attestation", "uvm", "int_svn.cose")
 	about := measurement(b, in)
 	for b.Loop() {
-		if _, err := snp.Verify(in, about); err != nil {
-			b.Fatal(err)
-		}
+		fixture.Must(snp.Verify(in, about))(b)
 	}
 }

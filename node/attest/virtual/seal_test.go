@@ -38,9 +38,6 @@ func TestWhoHasTheKeyFileUnseals(t *testing.T) {
 }
 
 func TestAKeyFileOfAnotherSizeIsRefused(t *testing.T) {
-	path := filepath.Join(t.TempDir(), "short")
-	fixture.Write(t, path, "short")
-	if _, err := virtual.NewSealer(path, rand.Reader); !fixture.Says(err, "5 bytes") {
-		t.Errorf("%v", err)
-	}
+	path := fixture.Save(t, "short", "short")
+	fixture.Fails(t, fixture.Err(virtual.NewSealer(path, rand.Reader)), "5 bytes")
 }

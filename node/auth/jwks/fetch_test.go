@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 )
 
 func TestKeysFollowTheIssuer(t *testing.T) {
@@ -55,23 +56,38 @@ func TestKeysOfAnEditor(t *testing.T) {
 // TestFailuresKeepTheKeys: after any failure the issuer's keys stay unchanged, and the reason says
 // what to check.
 func TestFailuresKeepTheKeys(t *testing.T) {
+	describes := func(doc string) func(*world) { return func(w *world) { w.issuer.describe(doc) } }
 	for name, c := range map[string]struct {
 		spoil func(w *world)
 		words []string
 	}{
-		"another CA":            {func(w *world) { w.ledger.setBundle(newAuthority(w.T).pem) }, []string{"certificate of 127.0.0.1", `CA bundle "ca"`, "set_ca_cert_bundle"}},
-		"no CA":                 {func(w *world) { w.ledger.setBundle("") }, []string{`the CA bundle "ca" holds no certificate`}},
-		"connection refused":    {func(w *world) { w.issuer.Close() }, []string{"asking https://127.0.0.1", "refused"}},
-		"not found":             {func(w *world) { w.issuer.document.Store(handler(http.NotFound)) }, []string{"answered 404 instead of 200"}},
-		"redirected":            {func(w *world) { w.issuer.document.Store(handler(toKeys)) }, []string{"answered 302", "redirections are not followed"}},
-		"keys redirected":       {func(w *world) { w.issuer.keys.Store(handler(toKeys)) }, []string{"/keys answered 302"}},
-		"no JSON":               {func(w *world) { w.issuer.describe("<html>") }, []string{"openid-configuration is not valid JSON"}},
-		"not an object":         {func(w *world) { w.issuer.describe("[]") }, []string{"is not a JSON object"}},
-		"no jwks_uri":           {func(w *world) { w.issuer.describe("{}") }, []string{`has no "jwks_uri"`}},
-		"jwks_uri over http":    {func(w *world) { w.issuer.describe(`{"jwks_uri":"http://127.0.0.1/keys"}`) }, []string{`"jwks_uri" that is not an https URL but "http"`}},
-		"jwks_uri of a file":    {func(w *world) { w.issuer.describe(`{"jwks_uri":"file:///etc/passwd"}`) }, []string{`not an https URL but "file"`}},
-		"jwks_uri with a user":  {func(w *world) { w.issuer.describe(`{"jwks_uri":"https://a:b@127.0.0.1/keys"}`) }, []string{"names a user"}},
-		"an issuer that is 5":   {func(w *world) { w.issuer.describe(`{"jwks_uri":"https://a/","issuer":5}`) }, []string{`"issuer" that is not a text`}},
+		"another CA": {func(w *world) {
+			w.ledger.setBundle(pki.Authority(w,
+				"other").PEM)
+		},
+			[]string{"certificate of 127.0.0.1", `CA bundle "ca"`, "set_ca_cert_bundle"}},
+		"no CA": {func(w *world) { w.ledger.setBundle(nil) },
+			[]string{`the CA bundle "ca" holds no certificate`}},
+		"connection refused": {func(w *world) { w.issuer.Close() },
+			[]string{"asking https://127.0.0.1", "refused"}},
+		"not found": {func(w *world) { w.issuer.document.Store(handler(http.NotFound)) },
+			[]string{"answered 404 instead of 200"}},
+		"redirected": {func(w *world) { w.issuer.document.Store(handler(toKeys)) },
+			[]string{"answered 302", "redirections are not followed"}},
+		"keys redirected": {func(w *world) { w.issuer.keys.Store(handler(toKeys)) },
+			[]string{"/keys answered 302"}},
+		"no JSON": {describes("<html>"),
+			[]string{"openid-configuration is not valid JSON"}},
+		"not an object": {describes("[]"), []string{"is not a JSON object"}},
+		"no jwks_uri":   {describes("{}"), []string{`has no "jwks_uri"`}},
+		"jwks_uri over http": {describes(`{"jwks_uri":"http://127.0.0.1/keys"}`),
+			[]string{`"jwks_uri" that is not an https URL but "http"`}},
+		"jwks_uri of a file": {describes(`{"jwks_uri":"file:///etc/passwd"}`),
+			[]string{`not an https URL but "file"`}},
+		"jwks_uri with a user": {describes(`{"jwks_uri":"https://a:b@127.0.0.1/keys"}`),
+			[]string{"names a user"}},
+		"an issuer that is 5": {describes(`{"jwks_uri":"https://a/","issuer":5}`),
+			[]string{`"issuer" that is not a text`}},
 		"keys that are no JSON": {func(w *world) { w.issuer.keys.Store(text("{")) }, []string{"the key set at", "/keys is not valid JSON"}},
 		"no keys":               {func(w *world) { w.issuer.publish() }, []string{"no keys"}},
 		"bad keys alone":        {func(w *world) { w.issuer.publish(`{"kid":"c","kty":"RSA"}`, key("b", `,"use":"enc"`)) }, []string{"no key can verify tokens", `kid "c"`}},
@@ -99,9 +115,7 @@ func TestFailuresKeepTheKeys(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := newWorld(t)
-			w.issuer.publish(key("a", ""))
-			w.has("a=" + w.issuer.URL)
+			w := holding(t)
 			c.spoil(w)
 			w.fails(c.words...)
 			fixture.Equal(t, w.ledger.kids(w.issuer.URL), "a="+w.issuer.URL, "keys")
@@ -112,9 +126,7 @@ func TestFailuresKeepTheKeys(t *testing.T) {
 // Keys of unusable kinds are skipped beside good ones, and the log names them once. Keys that the
 // issuer withdrew are still removed.
 func TestKeysOfOtherKinds(t *testing.T) {
-	w := newWorld(t)
-	w.issuer.publish(key("a", ""))
-	w.has("a=" + w.issuer.URL)
+	w := holding(t)
 	okp := `{"kty":"OKP","kid":"ed","crv":"Ed25519","use":"sig","alg":"EdDSA","x":"SAdaWX5yGhVuLgeZ3lzAxTJNxufq8c3UYlCGjsUyFd0"}`
 	w.issuer.publish(okp, key("b", `,"use":"sig"`), key("c", `,"use":"enc"`),
 		key("d", `,"key_ops":["deriveKey"]`))
@@ -131,10 +143,8 @@ func TestKeysOfOtherKinds(t *testing.T) {
 func TestACertificateForAnotherHost(t *testing.T) {
 	w := newWorld(t)
 	at := strings.Replace(w.issuer.URL, "127.0.0.1", "localhost", 1)
-	_, err := Fetcher{}.Fetch(t.Context(), Issuer{URL: at, Bundle: "ca", PEM: w.ca.pem})
-	if !fixture.Says(err, "does not name that host") {
-		t.Error(err)
-	}
+	_, err := Fetcher{}.Fetch(t.Context(), Issuer{URL: at, Bundle: "ca", PEM: string(w.ca.PEM)})
+	fixture.Fails(t, err, "does not name that host")
 }
 
 func TestSameIssuer(t *testing.T) {
@@ -198,17 +208,18 @@ func TestBodiesAtTheLimit(t *testing.T) {
 }
 
 func TestDocumentURLs(t *testing.T) {
+	const advice = ": set another one with set_jwt_issuer"
 	for issuer, want := range map[string]string{
 		"https://a.example":                          "https://a.example/.well-known/openid-configuration",
 		"https://a.example/":                         "https://a.example/.well-known/openid-configuration",
 		"https://a.example:8443/tenant/v2.0":         "https://a.example:8443/tenant/v2.0/.well-known/openid-configuration",
-		"http://a.example":                           `the issuer is not an https URL but "http": set another one with set_jwt_issuer`,
-		"https://a.example?x=y":                      "the issuer is a URL with a query: set another one with set_jwt_issuer",
-		"https://a.example#x":                        "the issuer is a URL with a fragment: set another one with set_jwt_issuer",
-		"https://:443/x":                             "the issuer is a URL without a host: set another one with set_jwt_issuer",
-		"https://user@a.example":                     "the issuer is a URL that names a user: set another one with set_jwt_issuer",
-		"https://a.example/%zz":                      "the issuer is no URL: set another one with set_jwt_issuer",
-		"a.example":                                  `the issuer is not an https URL but "": set another one with set_jwt_issuer`,
+		"http://a.example":                           `the issuer is not an https URL but "http"` + advice,
+		"https://a.example?x=y":                      "the issuer is a URL with a query" + advice,
+		"https://a.example#x":                        "the issuer is a URL with a fragment" + advice,
+		"https://:443/x":                             "the issuer is a URL without a host" + advice,
+		"https://user@a.example":                     "the issuer is a URL that names a user" + advice,
+		"https://a.example/%zz":                      "the issuer is no URL" + advice,
+		"a.example":                                  `the issuer is not an https URL but ""` + advice,
 		"https://login.microsoftonline.com/{t}/v2.0": "https://login.microsoftonline.com/%7Bt%7D/v2.0/.well-known/openid-configuration",
 	} {
 		got := ""

@@ -12,6 +12,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
 )
 
@@ -22,7 +23,7 @@ func TestDecisionsWhileKeysAreFetched(t *testing.T) {
 			w.ledger.put(func(tx *kv.Tx) { tables.JWTIssuers.Delete(tx, w.issuer.URL) })
 		},
 		"no longer automatic": func(w *world) { w.ledger.setIssuer(w.issuer.URL, false) },
-		"another bundle":      func(w *world) { w.ledger.setBundle(newAuthority(w.T).pem) },
+		"another bundle":      func(w *world) { w.ledger.setBundle(pki.Authority(w, "other").PEM) },
 		"no bundle": func(w *world) {
 			w.ledger.put(func(tx *kv.Tx) { tables.CACertBundles.Delete(tx, "ca") })
 		},
@@ -42,7 +43,7 @@ func TestDecisionsWhileKeysAreFetched(t *testing.T) {
 					}))
 				}
 				w.round()
-				fixture.Equal(t, w.ledger.kids(w.issuer.URL), "", "keys", "were stored")
+				fixture.Equal(t, w.ledger.kids(w.issuer.URL), "", "stored keys")
 				if s, _ := w.r.Status(w.issuer.URL); !strings.Contains(s.Reason,
 					"members changed the issuer or its CA bundle meanwhile") {
 					t.Errorf("status %+v", s)
@@ -54,15 +55,13 @@ func TestDecisionsWhileKeysAreFetched(t *testing.T) {
 
 // TestARemovedIssuerIsForgotten: the round that its removal starts drops its status.
 func TestARemovedIssuerIsForgotten(t *testing.T) {
-	w := newWorld(t)
-	w.issuer.publish(key("a", ""))
-	w.has("a=" + w.issuer.URL)
+	w := holding(t)
 	w.ledger.setIssuer(w.issuer.URL, false)
 	w.round()
 	if s, ok := w.r.Status(w.issuer.URL); ok {
 		t.Errorf("still %+v", s)
 	}
-	fixture.Equal(t, w.issuer.asked.Load(), 1, "asked", "times")
+	fixture.Equal(t, w.issuer.asked.Load(), 1, "times asked")
 }
 
 // A running fetch is cancelled, waiting ones do not begin, and nothing is written.
@@ -110,9 +109,7 @@ func TestABackupAsksNobody(t *testing.T) {
 		return nil, errors.New("closed")
 	})
 	w.ledger.leads, w.ledger.looked = false, make(chan struct{})
-	ctx, cancel := context.WithCancel(t.Context())
-	done := make(chan struct{})
-	go func() { defer close(done); w.r.Run(ctx, w.ledger) }()
+	stop := fixture.Background(t, func(ctx context.Context) { w.r.Run(ctx, w.ledger) })
 	<-w.ledger.looked
 	w.r.Wake()
 	<-w.ledger.looked
@@ -124,8 +121,7 @@ func TestABackupAsksNobody(t *testing.T) {
 	w.ledger.lead()
 	w.r.Wake()
 	<-asked
-	cancel()
-	<-done
+	stop()
 }
 
 // A round runs at once, when woken, and after the interval.
@@ -142,12 +138,9 @@ func TestRunComesBack(t *testing.T) {
 	run := func(interval time.Duration, f func()) {
 		w.r = w.refresher(fetch)
 		w.r.cfg.Interval = interval
-		ctx, cancel := context.WithCancel(t.Context())
-		done := make(chan struct{})
-		go func() { defer close(done); w.r.Run(ctx, w.ledger) }()
+		stop := fixture.Background(t, func(ctx context.Context) { w.r.Run(ctx, w.ledger) })
 		f()
-		cancel()
-		<-done
+		stop()
 	}
 	run(time.Hour, func() {
 		<-asked
@@ -187,9 +180,7 @@ func TestIssuersThatShareAKid(t *testing.T) {
 
 // TestAFailureIsOver: after a success the reason is gone, its time is set, and the log says so.
 func TestAFailureIsOver(t *testing.T) {
-	w := newWorld(t)
-	w.issuer.publish(key("a", ""))
-	w.has("a=" + w.issuer.URL)
+	w := holding(t)
 	answer := w.issuer.keys.Load()
 	w.issuer.keys.Store(handler(http.NotFound))
 	w.fails("404")
@@ -199,9 +190,7 @@ func TestAFailureIsOver(t *testing.T) {
 	}
 	w.issuer.keys.Store(answer)
 	w.has("a=" + w.issuer.URL)
-	if !strings.Contains(w.log.String(), "can be refreshed again") {
-		t.Errorf("log:\n%s", w.log)
-	}
+	fixture.Contains(t, w.log.String(), "can be refreshed again")
 }
 
 func TestImportIsForIssuersWithAutoRefresh(t *testing.T) {

@@ -55,9 +55,7 @@ func (s *shop) want(issuer string, asked ...string) {
 	}
 	got := append(s.asked, s.told...)
 	slices.Sort(got)
-	if !slices.Equal(got, asked) {
-		s.Errorf("%s is wanted: %q are asked, not %q", issuer, got, asked)
-	}
+	fixture.Alike(s, got, asked, issuer, "are asked, not")
 }
 
 // A token under an unknown key makes the node ask its issuer, at most once a minute however many

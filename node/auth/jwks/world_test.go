@@ -1,20 +1,12 @@
 package jwks
 
 import (
-	"bytes"
 	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
-	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/base64"
-	"encoding/pem"
 	"io"
-	"log/slog"
-	"math/big"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -26,50 +18,11 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 )
-
-// authority signs the certificates of issuers.
-type authority struct {
-	key  *ecdsa.PrivateKey
-	cert *x509.Certificate
-	pem  string
-}
-
-func newAuthority(t *testing.T) *authority {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	fixture.Check(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "issuers"}, IsCA: true,
-		BasicConstraintsValid: true,
-		NotBefore:             time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		KeyUsage: x509.KeyUsageCertSign,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, &key.PublicKey, key)
-	fixture.Check(t, err)
-	cert, err := x509.ParseCertificate(der)
-	fixture.Check(t, err)
-	return &authority{key, cert, string(pem.EncodeToMemory(&pem.Block{
-		Type: "CERTIFICATE", Bytes: der,
-	}))}
-}
-
-func (a *authority) issue(t *testing.T) tls.Certificate {
-	t.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	fixture.Check(t, err)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(2), NotBefore: time.Now().Add(-time.Hour),
-		NotAfter:    time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)}, KeyUsage: x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, a.cert, &key.PublicKey, a.key)
-	fixture.Check(t, err)
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-}
 
 // issuer is an HTTPS issuer. Handlers may be replaced while it runs.
 type issuer struct {
@@ -78,7 +31,7 @@ type issuer struct {
 	asked          atomic.Int64
 }
 
-func newIssuer(t *testing.T, a *authority) *issuer {
+func newIssuer(t *testing.T, a *pki.Identity) *issuer {
 	t.Helper()
 	i := &issuer{}
 	mux := http.NewServeMux()
@@ -89,12 +42,7 @@ func newIssuer(t *testing.T, a *authority) *issuer {
 	mux.HandleFunc("GET /keys", func(w http.ResponseWriter, r *http.Request) {
 		(*i.keys.Load())(w, r)
 	})
-	i.Server = httptest.NewUnstartedServer(mux)
-	i.TLS = &tls.Config{Certificates: []tls.Certificate{a.issue(t)}}
-	// some handshakes fail on purpose
-	i.Config.ErrorLog = slog.NewLogLogger(slog.NewTextHandler(io.Discard, nil), slog.LevelError)
-	i.StartTLS()
-	t.Cleanup(i.Close)
+	i.Server = pki.Host(t, "issuer", a).Serve(t, mux.ServeHTTP)
 	i.describe(`{"issuer":"` + i.URL + `","jwks_uri":"` + i.URL + `/keys"}`)
 	return i
 }
@@ -139,15 +87,6 @@ type chain struct {
 	before func()
 	// looked, if set, gets a value each time a node that is not the primary checks its part.
 	looked chan struct{}
-}
-
-func newChain(t *testing.T) *chain {
-	c := &chain{
-		t: t, store: kv.NewMemory(), leads: true,
-		deposed: make(chan struct{}),
-	}
-	t.Cleanup(func() { _ = c.store.Close() })
-	return c
 }
 
 func (c *chain) CanReplicate() bool {
@@ -202,9 +141,7 @@ func (c *chain) Submit(tx *kv.Tx) (ledger.TxID, error) {
 	case c.store.Conflicts(tx):
 		return ledger.TxID{}, refusal.ErrConflict
 	}
-	id := ledger.TxID{View: 2, Seqno: c.store.Head().Seqno + 1}
-	c.store.Apply(id, tx.WriteSet())
-	return id, nil
+	return memory.Append(c.store, tx), nil
 }
 
 func (c *chain) seqno() ledger.Seqno { return c.store.Head().Seqno }
@@ -217,7 +154,7 @@ func (c *chain) put(f func(tx *kv.Tx)) {
 	f(tx)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.store.Apply(ledger.TxID{View: 2, Seqno: c.store.Head().Seqno + 1}, tx.WriteSet())
+	memory.Append(c.store, tx)
 }
 
 func (c *chain) setIssuer(url string, auto bool) {
@@ -228,9 +165,9 @@ func (c *chain) setIssuer(url string, auto bool) {
 	})
 }
 
-func (c *chain) setBundle(pem string) {
+func (c *chain) setBundle(pem []byte) {
 	c.t.Helper()
-	c.put(func(tx *kv.Tx) { fixture.Check(c.t, tables.CACertBundles.Put(tx, "ca", pem)) })
+	c.put(func(tx *kv.Tx) { fixture.Check(c.t, tables.CACertBundles.Put(tx, "ca", string(pem))) })
 }
 
 // kids lists the keys of an issuer with their constraints: "a=https://… b=".
@@ -250,48 +187,36 @@ func (c *chain) kids(issuer string) string {
 	return strings.Join(list, " ")
 }
 
-// logged is a log that tests can read.
-type logged struct {
-	mu sync.Mutex
-	b  bytes.Buffer
-}
-
-func (l *logged) Write(p []byte) (int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.Write(p)
-}
-
-func (l *logged) String() string {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.b.String()
-}
-
 // world has one issuer, voted in under its CA, and a node that refreshes its keys.
 type world struct {
 	*testing.T
-	ca     *authority
+	ca     *pki.Identity
 	issuer *issuer
 	ledger *chain
-	log    *logged
+	log    *fixture.Log
 	r      *Refresher
 }
 
 func newWorld(t *testing.T) *world {
-	w := &world{T: t, ca: newAuthority(t), ledger: newChain(t), log: &logged{}}
+	w := &world{T: t, ca: pki.Authority(t, "issuers"), log: &fixture.Log{}}
+	w.ledger = &chain{t: t, store: memory.Store(t), leads: true, deposed: make(chan struct{})}
 	w.issuer = newIssuer(t, w.ca)
-	w.ledger.setBundle(w.ca.pem)
+	w.ledger.setBundle(w.ca.PEM)
 	w.ledger.setIssuer(w.issuer.URL, true)
 	w.r = w.refresher(Fetcher{Timeout: 20 * time.Second}.Fetch)
 	return w
 }
 
 func (w *world) refresher(fetch func(context.Context, Issuer) ([]byte, error)) *Refresher {
-	return New(Config{
-		Interval: time.Hour, Now: time.Now, Log: slog.New(slog.NewTextHandler(w.log, nil)),
-		Fetch: fetch,
-	})
+	return New(Config{Interval: time.Hour, Now: time.Now, Log: w.log.Logger(), Fetch: fetch})
+}
+
+// holding returns a world whose node has the key "a" of its issuer.
+func holding(t *testing.T) *world {
+	w := newWorld(t)
+	w.issuer.publish(key("a", ""))
+	w.has("a=" + w.issuer.URL)
+	return w
 }
 
 func (w *world) round() { w.r.round(w.Context(), w.ledger) }
@@ -303,11 +228,7 @@ func (w *world) fails(words ...string) {
 	before, was := w.r.Metrics(), w.ledger.seqno()
 	w.round()
 	s, _ := w.r.Status(w.issuer.URL)
-	for _, word := range words {
-		if !strings.Contains(s.Reason, word) {
-			w.Errorf("the reason %q lacks %q", s.Reason, word)
-		}
-	}
+	fixture.Contains(w, s.Reason, words...)
 	if s.Reason == "" {
 		w.Errorf("no failure; keys %q", w.ledger.kids(w.issuer.URL))
 	}
@@ -318,9 +239,7 @@ func (w *world) fails(words ...string) {
 	if w.ledger.seqno() != was {
 		w.Error("something was written")
 	}
-	if !strings.Contains(w.log.String(), "were not refreshed") {
-		w.Errorf("the log says nothing: %s", w.log)
-	}
+	fixture.Contains(w, w.log.String(), "were not refreshed")
 }
 
 // has expects these keys of the issuer after a successful round.

@@ -13,7 +13,6 @@ import (
 	"encoding/base64"
 	"encoding/pem"
 	"testing"
-	"time"
 
 	"concordat/js-apps/jwk"
 	"concordat/ledger/fixture"
@@ -60,29 +59,34 @@ func TestTheKeyChoosesTheAlgorithm(t *testing.T) {
 		sign   func(string) []byte
 		want   string // "" for accepted
 	}{
-		"RS256":                     {`{"alg":"RS256","kid":"rsa"}`, pkcs, ""},
-		"ES256":                     {`{"alg":"ES256","kid":"ec"}`, raw, ""},
-		"RSA that says ES256":       {`{"alg":"ES256","kid":"rsa"}`, pkcs, ""},
-		"EC that says RS256":        {`{"alg":"RS256","kid":"ec"}`, raw, ""},
-		"an EC signature for RSA":   {`{"alg":"ES256","kid":"rsa"}`, raw, "Signature verification failed"},
-		"an RSA signature for EC":   {`{"alg":"RS256","kid":"ec"}`, pkcs, "Signature verification failed"},
-		"PSS":                       {`{"alg":"RS256","kid":"rsa"}`, pss, "Signature verification failed"},
-		"SHA-512":                   {`{"alg":"RS256","kid":"rsa"}`, sha512Signed, "Signature verification failed"},
-		"DER":                       {`{"alg":"ES256","kid":"ec"}`, der, "Signature verification failed"},
-		"no signature":              {`{"alg":"RS256","kid":"rsa"}`, nothing, "Signature verification failed"},
-		"zeros":                     {`{"alg":"ES256","kid":"ec"}`, func(string) []byte { return make([]byte, 64) }, "Signature verification failed"},
-		"HMAC with the key":         {`{"alg":"RS256","kid":"rsa"}`, mac(pemKey), "Signature verification failed"},
-		"HS256":                     {`{"alg":"HS256","kid":"rsa"}`, mac(pemKey), `JWT header does not follow schema: At #/alg: "HS256" is not convertible to JwtCryptoAlgorithm`},
-		"none":                      {`{"alg":"none","kid":"rsa"}`, nothing, `JWT header does not follow schema: At #/alg: "none" is not convertible to JwtCryptoAlgorithm`},
-		"the token brings its key":  {`{"alg":"RS256","kid":"mine","jwk":{},"jku":"https://evil.example","x5c":[]}`, pkcs, "JWT signing key not found for kid mine"},
-		"its issuer demands more":   {`{"alg":"RS256","kid":"rsa","crit":["b64"],"b64":false}`, pkcs, "JWT header has critical parameters, of which none is known here"},
-		"a good one signed by none": {`{"alg":"RS256","kid":"rsa","crit":["b64"],"b64":false}`, nothing, "Signature verification failed"},
+		"RS256":                   {`{"alg":"RS256","kid":"rsa"}`, pkcs, ""},
+		"ES256":                   {`{"alg":"ES256","kid":"ec"}`, raw, ""},
+		"RSA that says ES256":     {`{"alg":"ES256","kid":"rsa"}`, pkcs, ""},
+		"EC that says RS256":      {`{"alg":"RS256","kid":"ec"}`, raw, ""},
+		"an EC signature for RSA": {`{"alg":"ES256","kid":"rsa"}`, raw, forged},
+		"an RSA signature for EC": {`{"alg":"RS256","kid":"ec"}`, pkcs, forged},
+		"PSS":                     {`{"alg":"RS256","kid":"rsa"}`, pss, forged},
+		"SHA-512":                 {`{"alg":"RS256","kid":"rsa"}`, sha512Signed, forged},
+		"DER":                     {`{"alg":"ES256","kid":"ec"}`, der, forged},
+		"no signature":            {`{"alg":"RS256","kid":"rsa"}`, nothing, forged},
+		"zeros": {`{"alg":"ES256","kid":"ec"}`,
+			func(string) []byte { return make([]byte, 64) }, forged},
+		"HMAC with the key": {`{"alg":"RS256","kid":"rsa"}`, mac(pemKey), forged},
+		"HS256": {`{"alg":"HS256","kid":"rsa"}`, mac(pemKey),
+			`JWT header does not follow schema: At #/alg: "HS256" is not convertible to JwtCryptoAlgorithm`},
+		"none": {`{"alg":"none","kid":"rsa"}`, nothing,
+			`JWT header does not follow schema: At #/alg: "none" is not convertible to JwtCryptoAlgorithm`},
+		"the token brings its key": {`{"alg":"RS256","kid":"mine","jwk":{},"jku":"https://evil.example","x5c":[]}`, pkcs, "JWT signing key not found for kid mine"},
+		"its issuer demands more": {`{"alg":"RS256","kid":"rsa","crit":["b64"],"b64":false}`, pkcs,
+			"JWT header has critical parameters, of which none is known here"},
+		"a good one signed by none": {`{"alg":"RS256","kid":"rsa","crit":["b64"],"b64":false}`,
+			nothing, forged},
 	} {
 		b64 := base64.RawURLEncoding.EncodeToString
-		text := b64([]byte(c.header)) + "." + b64([]byte(`{"iss":"i","exp":1900000000}`))
+		text := b64([]byte(c.header)) + "." + b64([]byte(goodPayload))
 		got := ""
 		if _, f := Authenticate("Bearer "+text+"."+b64(c.sign(text)), true, store,
-			time.Unix(testTime, 0), nil); f != nil {
+			testNow, nil); f != nil {
 			got = f.Message
 		}
 		fixture.Equal(t, got, c.want, name)
@@ -104,8 +108,8 @@ func sign(t *testing.T, key crypto.Signer, text string, opts crypto.SignerOpts) 
 // TestSeveralIssuersWithOneKid: each entry is tried with its own constraint. The first that passes
 // names the issuer. If none does, the reason of the last is reported.
 func TestSeveralIssuersWithOneKid(t *testing.T) {
-	s := newSigner(t, elliptic.P256(), nil)
-	other := newSigner(t, elliptic.P256(), nil)
+	s := newSigner(t)
+	other := newSigner(t)
 	public := func(k *ecdsa.PrivateKey) []byte {
 		return fixture.Must(x509.MarshalPKIXPublicKey(&k.PublicKey))(t)
 	}
@@ -120,7 +124,7 @@ func TestSeveralIssuersWithOneKid(t *testing.T) {
 	} {
 		got := ""
 		id, f := Authenticate("Bearer "+s.token(t, goodHeader,
-			`{"exp":1900000000,"iss":"`+iss+`"}`), true, store, time.Unix(testTime, 0), nil)
+			`{"exp":1900000000,"iss":"`+iss+`"}`), true, store, testNow, nil)
 		if f != nil {
 			got = f.Message
 		} else {

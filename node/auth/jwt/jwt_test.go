@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 	"testing"
 	"time"
@@ -99,7 +98,7 @@ var corrected = map[string]string{
 	"auth-jwt/c010": "",
 	"auth-jwt/c012": "Malformed JWT: its header is not base64url",
 	// the reason of the last of two keys
-	"09-auth.jwt.exp-negative": "Signature verification failed",
+	"09-auth.jwt.exp-negative": forged,
 	"09-auth.jwt.lower-bearer": "",
 	"09-auth.jwt.two-spaces":   "",
 }
@@ -189,7 +188,7 @@ func compareCaller(t *testing.T, name, header string, store tables, body string)
 			}
 		}
 	}
-	fixture.Check(t, json.Unmarshal([]byte(body), &want))
+	fixture.Decode(t, []byte(body), &want)
 	id, f := Authenticate(header, true, store, recordedNow, &remembered)
 	if f != nil {
 		return
@@ -198,9 +197,9 @@ func compareCaller(t *testing.T, name, header string, store tables, body string)
 	// the nearest double
 	exact := strings.NewReplacer("12345678901234567890", "12345678901234567000")
 	fixture.Equal(t, string(id.Header), string(want.Caller.JWT.Header), name,
-		"header", want.Caller.JWT.Header)
+		"header")
 	fixture.Equal(t, exact.Replace(string(id.Payload)), string(want.Caller.JWT.Payload), name,
-		"payload", want.Caller.JWT.Payload)
+		"payload")
 }
 
 // transcript has the parts of a recorded request that are used here.
@@ -224,7 +223,7 @@ func TestGoldenTranscripts(t *testing.T) {
 		fixture.JSON(t, &part, "http-transcripts", file)
 		all = append(all, part...)
 	}
-	sort.SliceStable(all, func(i, j int) bool { return all[i].Seq < all[j].Seq })
+	slices.SortStableFunc(all, func(a, b transcript) int { return a.Seq - b.Seq })
 	store, seen := tables{}, 0
 	for _, r := range all {
 		if strings.HasSuffix(r.ID, ".create") && r.COSE != nil && r.COSE.Payload != nil {

@@ -34,7 +34,7 @@ func (s *signer) entry(t *testing.T, issuer string, constraint *string) jwk.Entr
 // An accepted token is refused in the next request after its key, its issuer or its time has ended.
 // It is accepted again when that is undone.
 func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
-	a, b := newSigner(t, elliptic.P256(), nil), newSigner(t, elliptic.P256(), nil)
+	a, b := newSigner(t), newSigner(t)
 	token := "Bearer " + a.token(t, goodHeader,
 		`{"iss":"https://i.example","exp":1900000000,"nbf":1700000000}`)
 	right, wrong := "https://i.example", "https://other.example"
@@ -44,7 +44,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 		want   string // "" is accepted
 	}{
 		"nothing":                {func(*world) {}, ""},
-		"another key":            {func(w *world) { w.row(t, b.entry(t, "i", nil)) }, "Signature verification failed"},
+		"another key":            {func(w *world) { w.row(t, b.entry(t, "i", nil)) }, forged},
 		"the key is gone":        {func(w *world) { delete(w.store[jwk.KeysTable], "k") }, "JWT signing key not found for kid k"},
 		"the issuer has no keys": {func(w *world) { w.row(t) }, "JWT signing key not found for kid k"},
 		"one more key":           {func(w *world) { w.row(t, b.entry(t, "j", nil), a.entry(t, "i", nil)) }, ""},
@@ -78,7 +78,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 // of events.
 func TestRememberingChangesNoAnswer(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 11))
-	signers := []*signer{newSigner(t, elliptic.P256(), nil), newSigner(t, elliptic.P384(), nil)}
+	signers := []*signer{newSigner(t), signerOn(t, elliptic.P384(), nil)}
 	constraints := []*string{nil, new("https://a.example"), new("https://b.example")}
 	var list []string
 	for _, s := range signers {
@@ -91,7 +91,7 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 			list = append(list, good, good[:len(good)-4]+"AAAA", good+"=")
 		}
 		list = append(list, s.token(t, `{"alg":"ES256","kid":"k","crit":["b64"]}`,
-			`{"iss":"i","exp":1900000000}`))
+			goodPayload))
 	}
 	w, seen, accepted := world{tables{jwk.KeysTable: {}, jwk.LegacyKeyTable: {}}, testTime},
 		new(Seen), 0
@@ -139,18 +139,17 @@ func (c counted) Get(table, key string) ([]byte, bool) {
 
 // Invalid tokens take no memory. The row of the key is read each time.
 func TestOnlyAcceptedTokensAreRemembered(t *testing.T) {
-	a, b := newSigner(t, elliptic.P256(), nil), newSigner(t, elliptic.P256(), nil)
-	const payload = `{"iss":"i","exp":1900000000}`
+	a, b := newSigner(t), newSigner(t)
 	var seen Seen
 	for _, c := range []struct {
 		token      string
 		remembered bool
 	}{
-		{b.token(t, goodHeader, payload), false}, {a.token(t, goodHeader, `{"iss":"i","exp":1}`), false}, {"a.b.c", false}, {a.token(t, goodHeader, payload), true},
+		{b.token(t, goodHeader, goodPayload), false}, {a.token(t, goodHeader, `{"iss":"i","exp":1}`), false}, {"a.b.c", false}, {a.token(t, goodHeader, goodPayload), true},
 	} {
 		store := counted{a.store, map[string]int{}}
 		for range 3 {
-			_, _ = Authenticate("Bearer "+c.token, true, store, time.Unix(testTime, 0), &seen)
+			_, _ = Authenticate("Bearer "+c.token, true, store, testNow, &seen)
 		}
 		if _, ok := seen.tokens.Get([]byte(c.token)); ok != c.remembered {
 			t.Errorf("%.60s: remembered %v", c.token, ok)
@@ -164,15 +163,15 @@ func TestOnlyAcceptedTokensAreRemembered(t *testing.T) {
 
 // TestTokensOfOneKeyShareItsRow: it may be longer than a token, and there are thousands.
 func TestTokensOfOneKeyShareItsRow(t *testing.T) {
-	a := newSigner(t, elliptic.P256(), nil)
+	a := newSigner(t)
 	var seen Seen
 	rows := map[*byte]bool{}
 	for _, payload := range []string{
-		`{"iss":"i","exp":1900000000}`, `{"iss":"j","exp":1900000000}`,
+		goodPayload, `{"iss":"j","exp":1900000000}`,
 	} {
 		token := a.token(t, goodHeader, payload)
 		if _, f := Authenticate("Bearer "+token, true, a.store,
-			time.Unix(testTime, 0), &seen); f != nil {
+			testNow, &seen); f != nil {
 			t.Fatal(f)
 		}
 		remembered, _ := seen.tokens.Get([]byte(token))

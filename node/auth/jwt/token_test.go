@@ -18,13 +18,17 @@ import (
 
 const testTime = 1_800_000_000
 
+var testNow = time.Unix(testTime, 0)
+
 // signer makes tokens under one EC key. Its row is in store.
 type signer struct {
 	key   *ecdsa.PrivateKey
 	store tables
 }
 
-func newSigner(t testing.TB, curve elliptic.Curve, constraint *string) *signer {
+func newSigner(t testing.TB) *signer { return signerOn(t, elliptic.P256(), nil) }
+
+func signerOn(t testing.TB, curve elliptic.Curve, constraint *string) *signer {
 	t.Helper()
 	key := fixture.Must(ecdsa.GenerateKey(curve, rand.Reader))(t)
 	spki := fixture.Must(x509.MarshalPKIXPublicKey(&key.PublicKey))(t)
@@ -48,13 +52,17 @@ func (s *signer) token(t testing.TB, header, payload string) string {
 	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
 }
 
-const goodHeader = `{"alg":"ES256","kid":"k"}`
+const (
+	goodHeader  = `{"alg":"ES256","kid":"k"}`
+	goodPayload = `{"iss":"i","exp":1900000000}`
+	forged      = "Signature verification failed"
+)
 
 // ask returns "" for an accepted token, otherwise status and message.
 func (s *signer) ask(t testing.TB, header, payload string) (int, string) {
 	t.Helper()
 	_, f := Authenticate("Bearer "+s.token(t, header, payload), true, s.store,
-		time.Unix(testTime, 0), nil)
+		testNow, nil)
 	if f == nil {
 		return http.StatusOK, ""
 	}
@@ -62,15 +70,19 @@ func (s *signer) ask(t testing.TB, header, payload string) (int, string) {
 }
 
 func TestTimes(t *testing.T) {
-	s := newSigner(t, elliptic.P256(), nil)
+	const (
+		expired = "Current time 1800000000 is after token's Expiration Time (exp) claim "
+		column  = "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column "
+	)
+	s := newSigner(t)
 	for payload, want := range map[string]string{
 		`{"iss":"i","exp":1800000001}`:                  "",
-		`{"iss":"i","exp":1800000000}`:                  "Current time 1800000000 is after token's Expiration Time (exp) claim 1800000000",
-		`{"iss":"i","exp":1799999999}`:                  "Current time 1800000000 is after token's Expiration Time (exp) claim 1799999999",
-		`{"iss":"i","exp":1799999999.9}`:                "Current time 1800000000 is after token's Expiration Time (exp) claim 1799999999",
+		`{"iss":"i","exp":1800000000}`:                  expired + "1800000000",
+		`{"iss":"i","exp":1799999999}`:                  expired + "1799999999",
+		`{"iss":"i","exp":1799999999.9}`:                expired + "1799999999",
 		`{"iss":"i","exp":1e30}`:                        "",
-		`{"iss":"i","exp":-1.5}`:                        "Current time 1800000000 is after token's Expiration Time (exp) claim 0",
-		`{"iss":"i","exp":-1}`:                          "Current time 1800000000 is after token's Expiration Time (exp) claim 0",
+		`{"iss":"i","exp":-1.5}`:                        expired + "0",
+		`{"iss":"i","exp":-1}`:                          expired + "0",
 		`{"iss":"i","exp":1800000001,"nbf":-1}`:         "",
 		`{"iss":"i","exp":18446744073709551615}`:        "",
 		`{"iss":"i","exp":1800000001,"nbf":1800000000}`: "",
@@ -78,12 +90,12 @@ func TestTimes(t *testing.T) {
 		`{"iss":"i","exp":1800000001,"nbf":1800000001}`: "Current time 1800000000 is before token's Not Before (nbf) claim optional(1800000001)",
 		`{"iss":"i","exp":1,"nbf":1800000001}`:          "Current time 1800000000 is before token's Not Before (nbf) claim optional(1800000001)",
 		`{"iss":"i","exp":1,"exp":1800000001}`:          "",
-		`{"iss":"i","exp":1e999}`:                       "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column 23: number out of range",
-		`{"iss":"i","exp":1800000000} x`:                "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column 30: unexpected text after the document",
-		"{\"iss\":\"\xff\",\"exp\":1800000000}":         "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column 9: invalid string: ill-formed UTF-8",
+		`{"iss":"i","exp":1e999}`:                       column + "23: number out of range",
+		`{"iss":"i","exp":1800000000} x`:                column + "30: unexpected text after the document",
+		"{\"iss\":\"\xff\",\"exp\":1800000000}":         column + "9: invalid string: ill-formed UTF-8",
 		`{"iss":"i","exp":1,"a":` + strings.Repeat("[",
-			600): "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column 536: nested too deeply",
-		``:    "JWT header or payload is not valid JSON: [json.exception.parse_error.101] parse error at line 1, column 1: unexpected end of input",
+			600): column + "536: nested too deeply",
+		``:    column + "1: unexpected end of input",
 		`"x"`: "JWT header or payload is not an object",
 	} {
 		status, message := s.ask(t, goodHeader, payload)
@@ -94,17 +106,18 @@ func TestTimes(t *testing.T) {
 }
 
 func TestTypes(t *testing.T) {
-	s := newSigner(t, elliptic.P256(), nil)
+	const mustBe = "[json.exception.type_error.302] type must be "
+	s := newSigner(t)
 	for _, c := range []struct {
 		header, payload string
 		status          int
 		message         string
 	}{
-		{goodHeader, `{"iss":"i","exp":true}`, 400, "[json.exception.type_error.302] type must be number, but is boolean"},
-		{goodHeader, `{"iss":"i","exp":null}`, 400, "[json.exception.type_error.302] type must be number, but is null"},
-		{goodHeader, `{"iss":["i"],"exp":1}`, 400, "[json.exception.type_error.302] type must be string, but is array"},
-		{goodHeader, `{"iss":{},"exp":1}`, 400, "[json.exception.type_error.302] type must be string, but is object"},
-		{goodHeader, `{"iss":"i","exp":1,"tid":5}`, 400, "[json.exception.type_error.302] type must be string, but is number"},
+		{goodHeader, `{"iss":"i","exp":true}`, 400, mustBe + "number, but is boolean"},
+		{goodHeader, `{"iss":"i","exp":null}`, 400, mustBe + "number, but is null"},
+		{goodHeader, `{"iss":["i"],"exp":1}`, 400, mustBe + "string, but is array"},
+		{goodHeader, `{"iss":{},"exp":1}`, 400, mustBe + "string, but is object"},
+		{goodHeader, `{"iss":"i","exp":1,"tid":5}`, 400, mustBe + "string, but is number"},
 		{goodHeader, `{"iss":"i"}`, 401, `JWT payload is missing required field: At #/: Missing required field 'exp' in object: {"iss":"i"}`},
 		{goodHeader, `{}`, 401, `JWT payload is missing required field: At #/: Missing required field 'exp' in object: {}`},
 		{`{}`, `{}`, 401, `JWT header does not follow schema: At #/: Missing required field 'alg' in object: {}`},
@@ -123,15 +136,15 @@ func TestTypes(t *testing.T) {
 
 func TestCurves(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
-		s := newSigner(t, curve, nil)
+		s := signerOn(t, curve, nil)
 		if status, message := s.ask(t, goodHeader,
-			`{"iss":"i","exp":1900000000}`); status != http.StatusOK {
+			goodPayload); status != http.StatusOK {
 			t.Errorf("%s: %s", curve.Params().Name, message)
 		}
-		other := newSigner(t, curve, nil)
+		other := signerOn(t, curve, nil)
 		other.store = s.store
 		if _, message := other.ask(t, goodHeader,
-			`{"iss":"i","exp":1900000000}`); message != "Signature verification failed" {
+			goodPayload); message != forged {
 			t.Errorf("%s, another key: %q", curve.Params().Name, message)
 		}
 	}
@@ -165,11 +178,10 @@ func TestConstraints(t *testing.T) {
 		{"https://login.microsoftonline.com/t1/v2.0", `"iss":"https://login.microsoftonline.com/t1/v2.0","tid":"t1"`, true},
 		{"https://login.microsoftonline.com/t1/v2.0", `"iss":"https://login.microsoftonline.com/t1/v2.0","tid":"t2"`, false},
 	} {
-		s := newSigner(t, elliptic.P256(), &c.constraint)
+		s := signerOn(t, elliptic.P256(), &c.constraint)
 		status, message := s.ask(t, goodHeader, `{"exp":1900000000,`+c.claims+`}`)
-		if (status == http.StatusOK) != c.want {
-			t.Errorf("%s with %s: %d %s", c.constraint, c.claims, status, message)
-		}
+		fixture.Equal(t, status == http.StatusOK, c.want, c.constraint, "with", c.claims, status,
+			message)
 		if !c.want && message != "Kid k failed issuer constraint validation "+c.constraint {
 			t.Errorf("message %q", message)
 		}
@@ -177,8 +189,8 @@ func TestConstraints(t *testing.T) {
 }
 
 func TestHeaderShapes(t *testing.T) {
-	s := newSigner(t, elliptic.P256(), nil)
-	token := s.token(t, goodHeader, `{"iss":"i","exp":1900000000}`)
+	s := newSigner(t)
+	token := s.token(t, goodHeader, goodPayload)
 	for _, c := range []struct {
 		header  string
 		present bool
@@ -199,7 +211,7 @@ func TestHeaderShapes(t *testing.T) {
 		{"Bearer   ", true, 401, "Malformed JWT: must contain exactly 3 parts"},
 		{"Bearer " + strings.Repeat("a", MaxTokenBytes+1), true, 401, "Malformed JWT: longer than 1048576 bytes"},
 	} {
-		_, f := Authenticate(c.header, c.present, s.store, time.Unix(testTime, 0), nil)
+		_, f := Authenticate(c.header, c.present, s.store, testNow, nil)
 		if f == nil || f.Status != c.status || !strings.HasPrefix(f.Message, c.message) {
 			t.Errorf("%.40q: %v, want %d %s", c.header, f, c.status, c.message)
 		}
@@ -207,31 +219,31 @@ func TestHeaderShapes(t *testing.T) {
 	for _, good := range []string{
 		"Bearer " + token + "==", "bearer " + token, "BEARER   " + token,
 	} {
-		if _, f := Authenticate(good, true, s.store, time.Unix(testTime, 0), nil); f != nil {
+		if _, f := Authenticate(good, true, s.store, testNow, nil); f != nil {
 			t.Errorf("%.20q: %v", good, f)
 		}
 	}
 }
 
 func TestBrokenRow(t *testing.T) {
-	s := newSigner(t, elliptic.P256(), nil)
+	s := newSigner(t)
 	s.store[jwk.KeysTable]["k"] = []byte("{")
 	if status, _ := s.ask(t, goodHeader,
-		`{"iss":"i","exp":1900000000}`); status != http.StatusInternalServerError {
+		goodPayload); status != http.StatusInternalServerError {
 		t.Errorf("status %d", status)
 	}
 }
 
 // No input panics, and no unsigned token is accepted.
 func FuzzToken(f *testing.F) {
-	s := newSigner(f, elliptic.P256(), nil)
+	s := newSigner(f)
 	good := s.token(f, goodHeader,
 		`{"iss":"i","exp":1900000000,"f":[1.5e300,-0.0,"\u00e9",{"":null}]}`)
 	f.Add(good)
 	f.Add("e30.e30.")
 	f.Add("a.b.c")
 	f.Fuzz(func(t *testing.T, token string) {
-		id, failure := Authenticate("Bearer "+token, true, s.store, time.Unix(testTime, 0), nil)
+		id, failure := Authenticate("Bearer "+token, true, s.store, testNow, nil)
 		if (id == nil) == (failure == nil) {
 			t.Fatal("neither or both results")
 		}

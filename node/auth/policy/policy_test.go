@@ -7,8 +7,6 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
-	"io"
-	"log/slog"
 	"math/big"
 	"strings"
 	"testing"
@@ -19,6 +17,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
@@ -34,14 +33,11 @@ type state struct {
 func (s state) Begin() *kv.Tx      { return s.store.Begin() }
 func (s state) View() ledger.View  { return 2 }
 func (s state) CanReplicate() bool { return true }
-func (s state) put(f func(tx *kv.Tx)) {
-	tx := s.store.Begin()
-	defer tx.Release()
-	f(tx)
-	s.store.Apply(ledger.TxID{View: 2, Seqno: s.store.Head().Seqno + 1}, tx.WriteSet())
-}
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
+
+// fixed makes policies whose clock stands at now.
+var fixed = Set{Now: func() time.Time { return now }}
 
 type person struct {
 	key *keys.PrivateKey
@@ -72,7 +68,7 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 	t.Helper()
 	day := 24 * time.Hour
 	w := &world{
-		t: t, state: state{store: kv.NewMemory()},
+		t: t, state: state{store: memory.Store(t)},
 		user:    newPerson(t, elliptic.P384(), now.Add(-day), now.Add(day)),
 		expired: newPerson(t, elliptic.P256(), now.Add(-2*day), now.Add(-day)),
 		future:  newPerson(t, elliptic.P521(), now.Add(day), now.Add(2*day)),
@@ -80,8 +76,7 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 		node:    newPerson(t, elliptic.P384(), now.Add(-day), now.Add(day)),
 		none:    newPerson(t, elliptic.P256(), now.Add(-day), now.Add(day)),
 	}
-	t.Cleanup(func() { w.state.store.Close() })
-	w.state.put(func(tx *kv.Tx) {
+	memory.Write(w.state.store, func(tx *kv.Tx) {
 		for _, p := range []*person{w.user, w.expired, w.future} {
 			tables.UserCerts.Put(tx, p.id(), p.pem())
 		}
@@ -105,7 +100,7 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 	w.front, err = frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: list}},
 		Ledger: func() frontend.Ledger { return w.state },
-		Log:    slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Log:    fixture.Quiet,
 	})
 	fixture.Check(t, err)
 	return w
@@ -169,8 +164,7 @@ func (w *world) forwarded(path string, as *person) string {
 	fixture.Check(w.t, err)
 	raw, err = w.front.Forwarded(w.t.Context(), raw)
 	fixture.Check(w.t, err)
-	answer, err := frontend.ParseForwardedResponse(raw)
-	fixture.Check(w.t, err)
+	answer := fixture.Must(frontend.ParseForwardedResponse(raw))(w.t)
 	return read(&server.Response{Status: answer.Status, Fields: answer.Fields, Body: answer.Body})
 }
 
@@ -199,7 +193,7 @@ func read(resp *server.Response) string {
 }
 
 func TestCertificates(t *testing.T) {
-	s := Set{Now: func() time.Time { return now }}
+	s := fixed
 	w := newWorld(t, map[string][]frontend.Policy{
 		"/user": {s.UserCert()}, "/member": {s.MemberCert()}, "/any": {s.AnyCert()},
 		"/node": {s.NodeCert()}, "/none": {s.NoAuth()}, "/open": nil,
@@ -249,37 +243,32 @@ func TestASessionForgetsWhatMembersChange(t *testing.T) {
 		t.Helper()
 		for range 2 { // first read from the tables, then remembered
 			for _, got := range []string{w.callIn(s, "/user", nil), w.forwarded("/user", w.user)} {
-				if !strings.Contains(got, want) {
-					t.Errorf("%s: %s, want %s", when, got, want)
-				}
+				fixture.Contains(t, got, want)
 			}
 			fixture.Equal(t, w.forwarded("/user", w.none),
 				"401 user_cert=Could not find matching user certificate", "somebody else", when)
 		}
 	}
 	answers("at first", `"data":{"a":1}`)
-	w.state.put(func(tx *kv.Tx) {
+	memory.Write(w.state.store, func(tx *kv.Tx) {
 		fixture.Check(t, tables.Users.Put(tx, id, tables.UserInfo{UserData: []byte(`{"a":2}`)}))
 	})
 	answers("with other data", `"data":{"a":2}`)
 	at = now.Add(48 * time.Hour)
 	answers("two days later", "401 user_cert=Current time")
 	at = now
-	w.state.put(func(tx *kv.Tx) { tables.UserCerts.Delete(tx, id) })
+	memory.Write(w.state.store, func(tx *kv.Tx) { tables.UserCerts.Delete(tx, id) })
 	answers("removed", "401 user_cert=Could not find matching user certificate")
-	w.state.put(func(tx *kv.Tx) { tables.UserCerts.Put(tx, id, w.user.pem()) })
+	memory.Write(w.state.store, func(tx *kv.Tx) { tables.UserCerts.Put(tx, id, w.user.pem()) })
 	answers("registered again", `"data":{"a":2}`)
 }
 
-// TestAllOf follows the recorded answers about conjunctions.
 // TestMuchDataIsNotRemembered: thousands of users are, after their connections have ended.
 func TestMuchDataIsNotRemembered(t *testing.T) {
-	w := newWorld(t, map[string][]frontend.Policy{"/user": {Set{Now: func() time.Time {
-		return now
-	}}.UserCert()}})
+	w := newWorld(t, map[string][]frontend.Policy{"/user": {fixed.UserCert()}})
 	for _, size := range []int{maxData, maxData + 1} {
 		data := []byte(`"` + strings.Repeat("x", size-2) + `"`)
-		w.state.put(func(tx *kv.Tx) {
+		memory.Write(w.state.store, func(tx *kv.Tx) {
 			fixture.Check(t, tables.Users.Put(tx, w.user.id(), tables.UserInfo{UserData: data}))
 		})
 		s := session(w.user)
@@ -289,16 +278,15 @@ func TestMuchDataIsNotRemembered(t *testing.T) {
 			}
 		}
 		fixture.Equal(t, s.Caller != nil, size <= maxData, size,
-			"bytes of data: remembered", s.Caller != nil)
+			"bytes of data: remembered")
 	}
 }
 
+// TestAllOf follows the recorded answers about conjunctions.
 func TestAllOf(t *testing.T) {
-	s := Set{Now: func() time.Time { return now }}
+	s := fixed
 	all := func(parts ...frontend.Policy) frontend.Policy {
-		p, err := AllOf(parts)
-		fixture.Check(t, err)
-		return p
+		return fixture.Must(AllOf(parts))(t)
 	}
 	w := newWorld(t, map[string][]frontend.Policy{
 		"/uj": {all(s.UserCert(), s.JWT())}, "/ju": {all(s.JWT(), s.UserCert())}, "/ua": {all(s.UserCert(), s.AnyCert())}, "/one": {all(s.UserCert())},
@@ -335,26 +323,22 @@ func TestAllOf(t *testing.T) {
 // envelope signs content as a COSE_Sign1 with the headers that CCF requires of users.
 func envelope(t *testing.T, p *person, alg int64, curve elliptic.Curve, content string) []byte {
 	t.Helper()
-	protected, err := cbor.Marshal(map[int]any{1: alg, 4: []byte(p.id())})
-	fixture.Check(t, err)
-	tbs, err := cbor.Marshal([]any{"Signature1", protected, []byte{}, []byte(content)})
-	fixture.Check(t, err)
+	protected := fixture.Must(cbor.Marshal(map[int]any{1: alg, 4: []byte(p.id())}))(t)
+	tbs := fixture.Must(cbor.Marshal([]any{"Signature1", protected, []byte{}, []byte(content)}))(t)
 	h := keys.Hash(curve).New()
 	h.Write(tbs)
-	sig, err := p.key.SignRaw(rand.Reader, h.Sum(nil))
-	fixture.Check(t, err)
-	b, err := cbor.Marshal(cbor.Tag{
+	sig := fixture.Must(p.key.SignRaw(rand.Reader, h.Sum(nil)))(t)
+	return fixture.Must(cbor.Marshal(cbor.Tag{
 		Number: 18, Content: []any{protected, map[int]any{}, []byte(content), sig},
-	})
-	fixture.Check(t, err)
-	return b
+	}))(t)
 }
 
 func TestUserCOSE(t *testing.T) {
-	s := Set{Now: func() time.Time { return now }}
+	s := fixed
 	w := newWorld(t, map[string][]frontend.Policy{
 		"/c": {s.UserCOSE()}, "/or": {s.UserCOSE(), s.NoAuth()},
 	})
+	const cose = "application/cose"
 	const challenge = `401 COSE-SIGN1 realm="Signed request access" user_cose_sign1=`
 	good := envelope(t, w.user, -35, elliptic.P384(), "hello")
 	bad := append([]byte(nil), good...)
@@ -365,18 +349,18 @@ func TestUserCOSE(t *testing.T) {
 		mime       string
 		want       string
 	}{
-		{"good", "/c", good, "application/cose", `200 {"cert":true,"content":"hello","data":{"a":1},"id":"` + w.user.id()[:8] + `","policy":"user_cose_sign1"}`},
+		{"good", "/c", good, cose, `200 {"cert":true,"content":"hello","data":{"a":1},"id":"` + w.user.id()[:8] + `","policy":"user_cose_sign1"}`},
 		{"expired signer", "/c", envelope(t, w.expired, -7, elliptic.P256(), "x"),
-			"application/cose",
+			cose,
 			`200 {"cert":true,"content":"x","id":"` + w.expired.id()[:8] +
 				`","policy":"user_cose_sign1"}`},
 		{"content type", "/c", good, "application/cose; x=1", challenge + "Content type is not set to application/cose"},
-		{"bad signature", "/c", bad, "application/cose", challenge + "Failed to validate COSE Sign1"},
-		{"unknown signer", "/c", envelope(t, w.none, -7, elliptic.P256(), "x"), "application/cose", challenge + "Signer is not a known user"},
-		{"member signs", "/c", envelope(t, w.member, -7, elliptic.P256(), "x"), "application/cose", challenge + "Signer is not a known user"},
-		{"algorithm", "/c", envelope(t, w.user, -37, elliptic.P384(), "x"), "application/cose", challenge + "Unsupported algorithm: -37"},
-		{"garbage", "/c", []byte{1, 2, 3}, "application/cose", "500 Failed to parse COSE_Sign1 outer array"},
-		{"garbage does not fall through", "/or", []byte{1, 2, 3}, "application/cose", "500 Failed to parse COSE_Sign1 outer array"},
+		{"bad signature", "/c", bad, cose, challenge + "Failed to validate COSE Sign1"},
+		{"unknown signer", "/c", envelope(t, w.none, -7, elliptic.P256(), "x"), cose, challenge + "Signer is not a known user"},
+		{"member signs", "/c", envelope(t, w.member, -7, elliptic.P256(), "x"), cose, challenge + "Signer is not a known user"},
+		{"algorithm", "/c", envelope(t, w.user, -37, elliptic.P384(), "x"), cose, challenge + "Unsupported algorithm: -37"},
+		{"garbage", "/c", []byte{1, 2, 3}, cose, "500 Failed to parse COSE_Sign1 outer array"},
+		{"garbage does not fall through", "/or", []byte{1, 2, 3}, cose, "500 Failed to parse COSE_Sign1 outer array"},
 		{"wrong type falls through", "/or", good, "text/plain", `200 {"policy":"no_auth"}`},
 	} {
 		fixture.Equal(t, w.call(tt.path, nil, tt.body, "content-type", tt.mime), tt.want, tt.name)
@@ -388,7 +372,7 @@ func TestUserCOSE(t *testing.T) {
 // Checks which policies an application may name, and that without a ledger they refuse instead of
 // failing.
 func TestNames(t *testing.T) {
-	s := Set{Now: func() time.Time { return now }}
+	s := fixed
 	for _, name := range []string{
 		"no_auth", "user_cert", "member_cert", "any_cert", "jwt", "user_cose_sign1",
 	} {
@@ -397,18 +381,17 @@ func TestNames(t *testing.T) {
 		}
 	}
 	fixture.Equal(t, len(s.ForApps()), 6, "policies")
-	front, err := frontend.New(frontend.Config{Actors: []frontend.Actor{{Name: "app",
+	front := fixture.Must(frontend.New(frontend.Config{Actors: []frontend.Actor{{Name: "app",
 		Endpoints: []frontend.Endpoint{{
 			Verb: "GET", Path: "/x", Auth: []frontend.Policy{
 				s.UserCert(), s.MemberCert(), s.NodeCert(), s.JWT(), s.UserCOSE(),
 			},
 			Handler: func(*frontend.Context) error { return nil },
-		}}}}})
-	fixture.Check(t, err)
+		}}}}}))(t)
 	p := newPerson(t, elliptic.P256(), now, now)
 	var resp server.Response
 	resp.Reset()
-	front.Handle(context.Background(), server.NewSession(&server.Interface{}, "", p.der),
+	front.Handle(t.Context(), server.NewSession(&server.Interface{}, "", p.der),
 		&server.Request{Method: "GET", Target: "/x"}, &resp)
-	fixture.Equal(t, resp.Status, 401, "without a ledger", resp.Body)
+	fixture.Equal(t, resp.Status, 401, "without a ledger")
 }

@@ -3,7 +3,7 @@ package attest
 import (
 	"bytes"
 	"encoding/json"
-	"os"
+	"io"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -17,20 +17,21 @@ import (
 	"concordat/tests/processor"
 )
 
-// run runs one command line, and returns its exit code and output.
-func run(t *testing.T, args ...string) (code int, out, errs string) {
-	t.Helper()
-	var stdout, stderr bytes.Buffer
-	a := &shell.App{Stdio: shell.Stdio{Out: &stdout, Err: &stderr}, Env: func(string) string {
-		return ""
-	}, Output: "json"}
-	c := Command(a)
-	c.SetArgs(args)
-	c.SilenceErrors, c.SilenceUsage = true, true
-	if err := c.Execute(); err != nil {
-		code = a.Fail("attest", err)
-	}
-	return code, stdout.String(), stderr.String()
+// run runs one command line in process.
+func run(t *testing.T, args ...string) fixture.Ran {
+	return fixture.Command(t, args, func(out, errs io.Writer) int {
+		a := &shell.App{
+			Stdio: shell.Stdio{Out: out, Err: errs}, Env: func(string) string { return "" },
+			Output: "json",
+		}
+		c := Command(a)
+		c.SetArgs(args)
+		c.SilenceErrors, c.SilenceUsage = true, true
+		if err := c.Execute(); err != nil {
+			return a.Fail("attest", err)
+		}
+		return shell.ExitOK
+	})
 }
 
 // TestRecordedEvidence checks the evidence of real machines. An empty reason is for evidence that
@@ -66,15 +67,10 @@ func TestRecordedEvidence(t *testing.T) {
 		for _, name := range c.collateral {
 			args = append(args, "--collateral", filepath.Join(dir, name))
 		}
-		code, out, errs := run(t, args...)
-		if c.reason == "" && (code != shell.ExitOK || !strings.Contains(out, c.says) ||
-			!json.Valid([]byte(out))) {
-			t.Errorf("%s: %d, %s%s", c.evidence, code, out, errs)
-		}
-		if c.reason != "" && (code != shell.ExitRefused ||
-			!strings.Contains(errs, c.reason) || out != "") {
-			t.Errorf("%s with %q: %d, %s%s, want %q", c.evidence, c.collateral, code,
-				out, errs, c.reason)
+		if c.reason == "" {
+			run(t, args...).Exits(shell.ExitOK).Prints(c.says).Decode(new(any))
+		} else {
+			run(t, args...).Exits(shell.ExitRefused).Says(c.reason).PrintsOnly("")
 		}
 	}
 }
@@ -82,48 +78,22 @@ func TestRecordedEvidence(t *testing.T) {
 // TestAListOfRevokedCertificates: the list is read, and one that AMD did not sign is refused.
 func TestAListOfRevokedCertificates(t *testing.T) {
 	from := time.Now().AddDate(0, -1, 0)
-	p, err := processor.NewVendor(snp.Milan, false, from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	list, err := p.CRL(nil, from)
-	if err != nil {
-		t.Fatal(err)
-	}
-	name, dir := filepath.Join(t.TempDir(), "crl"),
-		filepath.Join(fixture.Dir(t, "attestation"), "snp")
-	if err := os.WriteFile(name, list.Raw, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	code, _, errs := run(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"),
-		"--collateral", filepath.Join(dir, "npm.pem"), "--collateral", name)
-	if code != shell.ExitRefused || !strings.Contains(errs, "none of the lists") {
-		t.Errorf("%d, %s", code, errs)
-	}
+	p := fixture.Must(processor.NewVendor(snp.Milan, false, from))(t)
+	list := fixture.Must(p.CRL(nil, from))(t)
+	name, dir := fixture.Save(t, "crl", list.Raw), fixture.Dir(t, "attestation", "snp")
+	run(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
+		filepath.Join(dir, "npm.pem"), "--collateral", name).Exits(shell.ExitRefused).
+		Says("none of the lists")
 }
 
 // TestVirtualEvidence: it is accepted only with the flag that says that it may prove nothing.
 func TestVirtualEvidence(t *testing.T) {
-	p, err := virtual.New(strings.NewReader("code"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	e, err := p.Attest(attest.ReportData{7})
-	if err != nil {
-		t.Fatal(err)
-	}
-	name := filepath.Join(t.TempDir(), "evidence.bin")
-	if err := os.WriteFile(name, e.Quote, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if code, out, _ := run(t, "check", "--format=virtual", "--evidence",
-		name); code != shell.ExitRefused || out != "" {
-		t.Errorf("%d, %s", code, out)
-	}
-	if code, out, errs := run(t, "check", "--format=virtual", "--evidence", name,
-		"--allow=virtual"); code != shell.ExitOK || !strings.Contains(out, `"report_data": "07`) {
-		t.Errorf("%d, %s%s", code, out, errs)
-	}
+	p := fixture.Must(virtual.New(strings.NewReader("code")))(t)
+	e := fixture.Must(p.Attest(attest.ReportData{7}))(t)
+	name := fixture.Save(t, "evidence.bin", e.Quote)
+	run(t, "check", "--format=virtual", "--evidence", name).Exits(shell.ExitRefused).PrintsOnly("")
+	run(t, "check", "--format=virtual", "--evidence", name, "--allow=virtual").Exits(shell.ExitOK).
+		Prints(`"report_data": "07`)
 }
 
 // TestRecordedEnclaves: their collateral ended long ago, and at least one is a debug build.
@@ -135,18 +105,14 @@ func TestRecordedEnclaves(t *testing.T) {
 			"check", "--format=sgx", "--evidence", quote, "--collateral", endorsements,
 			"--allow", "SWHardeningNeeded,ConfigurationNeeded,ConfigurationAndSWHardeningNeeded,OutOfDate,OutOfDateConfigurationNeeded",
 		}
-		if code, out, _ := run(t, args...); code != shell.ExitRefused {
-			t.Errorf("%s verifies today: %s", filepath.Base(quote), out)
-		}
+		run(t, args...).Exits(shell.ExitRefused)
 		args = append(args, "--allow=expired-collateral")
-		code, _, errs := run(t, args...)
-		if code == shell.ExitRefused && strings.Contains(errs, "debug") {
+		got := run(t, args...)
+		if got.Code == shell.ExitRefused && strings.Contains(got.Errs, "debug") {
 			debug++
-			code, _, errs = run(t, append(args, "--allow=debug")...)
+			got = run(t, append(args, "--allow=debug")...)
 		}
-		if code != shell.ExitOK {
-			t.Errorf("%s: %d, %s", filepath.Base(quote), code, errs)
-		}
+		got.Exits(shell.ExitOK)
 	}
 	if debug == 0 {
 		t.Error("no debug enclave was refused")
@@ -170,8 +136,9 @@ func TestCommandLinesThatMakeNoSense(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", uvm, "--at=yesterday"},
 		{"check", "--format=snp", "--evidence", report, "--collateral", chain, "--collateral", uvm, "--collateral", uvm},
 	} {
-		if code, out, errs := run(t, args...); code != shell.ExitUsage || out != "" || errs == "" {
-			t.Errorf("%q: %d, %s%s", args, code, out, errs)
+		got := run(t, args...).Exits(shell.ExitUsage).PrintsOnly("")
+		if got.Errs == "" {
+			t.Errorf("%+v %+v", args, got)
 		}
 	}
 }

@@ -6,16 +6,14 @@ import (
 	"crypto/rsa"
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/http/httptest"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
 	"concordat/node/cli/shell"
 )
 
@@ -23,10 +21,7 @@ import (
 func token(t *testing.T, key *rsa.PrivateKey, issuer string) string {
 	t.Helper()
 	part := func(v map[string]any) string {
-		b, err := json.Marshal(v)
-		if err != nil {
-			t.Fatal(err)
-		}
+		b := fixture.Encode(t, v)
 		return base64.RawURLEncoding.EncodeToString(b)
 	}
 	text := part(map[string]any{"alg": "RS256", "kid": "k1", "jku": "https://evil.example/certs"}) +
@@ -37,10 +32,7 @@ func token(t *testing.T, key *rsa.PrivateKey, issuer string) string {
 		"x-ms-sgx-mrsigner":      strings.Repeat("cd", 32), "x-ms-sgx-ehd": "a2V5",
 	})
 	digest := sha256.Sum256([]byte(text))
-	signature, err := rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:])
-	if err != nil {
-		t.Fatal(err)
-	}
+	signature := fixture.Must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:]))(t)
 	return text + "." + base64.RawURLEncoding.EncodeToString(signature)
 }
 
@@ -59,24 +51,15 @@ func TestKeysOfTheIssuerAreFetched(t *testing.T) {
 	defer func() { http.DefaultTransport = usual }()
 	http.DefaultTransport = s.Client().Transport
 
-	thief, err := rsa.GenerateKey(rand.Reader, 2048)
-	if err != nil {
-		t.Fatal(err)
-	}
+	thief := fixture.Must(rsa.GenerateKey(rand.Reader, 2048))(t)
 	key := s.TLS.Certificates[0].PrivateKey.(*rsa.PrivateKey)
 	cache := t.TempDir()
 	check := func(what, named, says string, code, times int, want string) {
 		t.Helper()
-		file := filepath.Join(t.TempDir(), "token")
-		if err := os.WriteFile(file, []byte(token(t, key, says)+"\n"), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		got, out, errs := run(t, "check", "--format=maa", "--evidence", file,
-			"--issuer", named, "--cache", cache)
-		if got != code || !strings.Contains(out+errs, want) || asked != times {
-			t.Errorf("%s: exit code %d, asked %d times, want %d and %d\n%s%s", what, got, asked,
-				code, times, out, errs)
-		}
+		file := fixture.Save(t, "token", token(t, key, says)+"\n")
+		run(t, "check", "--format=maa", "--evidence", file, "--issuer", named, "--cache", cache).
+			Exits(code).Shows(want)
+		fixture.Equal(t, asked, times, what, "times asked")
 	}
 	check("fetched", s.URL, s.URL, shell.ExitOK, 1, strings.Repeat("ab", 32))
 	check("kept", s.URL, s.URL, shell.ExitOK, 1, strings.Repeat("ab", 32))

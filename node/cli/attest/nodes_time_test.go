@@ -1,8 +1,6 @@
 package attest
 
 import (
-	"crypto/elliptic"
-	"crypto/rand"
 	"encoding/hex"
 	"testing"
 	"time"
@@ -10,6 +8,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
 )
@@ -20,20 +19,10 @@ import (
 func TestANodeTrustedSinceYesterday(t *testing.T) {
 	q := fixture.Read(t, "attestation", "tdx/quote_v5.bin")
 	parsed, err := dcap.ParseQuote(q)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	// forty minutes after Intel issued the collateral
 	joined := time.Date(2026, 6, 12, 23, 0, 0, 0, time.UTC)
-	key, err := keys.Generate(elliptic.P384(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := keys.ServiceCert(rand.Reader, key,
-		"CN=x", keys.Days(joined.Add(-24*time.Hour), 365))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cert := pki.Service(t, keys.Days(joined.Add(-24*time.Hour), 365)).PEM
 	n := &keptNode{first: ledger.TxID{View: 2, Seqno: 9}, at: joined, cert: cert,
 		row: tables.NodeInfo{QuoteInfo: tables.QuoteInfo{
 			Format: tables.QuoteTDX, Quote: q, Endorsements: fixture.Read(t,
@@ -41,9 +30,7 @@ func TestANodeTrustedSinceYesterday(t *testing.T) {
 		}}}
 	p := &Policy{allow: []string{"OutOfDate"}}
 	s, err := p.judge(hex.EncodeToString(parsed.ReportData[:32]), n)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	if !s.Valid {
 		t.Errorf("good evidence of a node that members trusted the usual way: %s", s.Reason)
 	}

@@ -1,7 +1,6 @@
 package attest
 
 import (
-	"context"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -20,10 +19,8 @@ import (
 // after 30 days. A verifier can fetch newer collateral. If a server has none, that says nothing
 // about the node.
 func TestCollateralOfToday(t *testing.T) {
-	set, err := dcap.ParseCollateral(fixture.Read(t, "attestation", "tdx/quote_v5.collateral.bin"))
-	if err != nil {
-		t.Fatal(err)
-	}
+	set := fixture.Must(dcap.ParseCollateral(fixture.Read(t, "attestation",
+		"tdx/quote_v5.collateral.bin")))(t)
 	asked := 0
 	pccs := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		asked++
@@ -43,12 +40,9 @@ func TestCollateralOfToday(t *testing.T) {
 	}{"": {shell.ExitRefused, "expired at"}, pccs.URL: {}, down.URL: {shell.ExitNotReady, "--pccs"}} {
 		p := &Policy{at: "2026-06-20T00:00:00Z", allow: []string{"OutOfDate"}}
 		if from != "" {
-			p.renew = today(context.Background(), &fetch.Fetcher{Now: time.Now}, from)
+			p.renew = today(t.Context(), &fetch.Fetcher{Now: time.Now}, from)
 		}
-		r, err := p.registry(nil)
-		if err != nil {
-			t.Fatal(err)
-		}
+		r := fixture.Must(p.registry(nil))(t)
 		for range 2 {
 			_, err := r.Verify(old)
 			if (err == nil) != (c.want == "") ||

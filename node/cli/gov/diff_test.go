@@ -1,14 +1,13 @@
 package gov_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/node/cli/shell"
 )
 
@@ -37,23 +36,16 @@ const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","va
 func TestDiff(t *testing.T) {
 	f := &fixed{answers: map[string]string{"/gov/members/proposals/p1/preview": previewed}}
 	flags := pretendBy(t, f)[:4]
-	out, errs, code := call(with([]string{"gov", "diff", "p1"}, flags...)...)
+	got := flags.gov(t, "diff", "p1")
 	want := "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
 		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new\\x1b[31m\n"
-	if code != shell.ExitOK || out != want {
-		t.Errorf("%d %s\n got %q\nwant %q", code, errs, out, want)
+	if got.Code != shell.ExitOK || got.Out != want {
+		t.Errorf("%d %s\n got %q\nwant %q", got.Code, got.Errs, got.Out, want)
 	}
-	out, _, code = call(with([]string{"gov", "diff", "p1", "--output", "json"}, flags...)...)
 	var p struct{ Warnings []struct{ Code string } }
-	if err := json.Unmarshal([]byte(out), &p); err != nil || code != shell.ExitOK ||
-		p.Warnings[0].Code != "MemberDemoted" {
-		t.Errorf("%d %s", code, out)
-	}
-	if _, errs, code := call(with([]string{"gov", "diff", "p9"},
-		flags...)...); code != shell.ExitError ||
-		!strings.Contains(errs, "no such thing") {
-		t.Errorf("%d %s", code, errs)
-	}
+	flags.gov(t, "diff", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&p)
+	fixture.Equal(t, p.Warnings[0].Code, "MemberDemoted", p)
+	flags.gov(t, "diff", "p9").Exits(shell.ExitError).Says("no such thing")
 }
 
 // TestDryRun: a proposal that would be refused, or would fail, gives exit code 4 and the reason.
@@ -69,15 +61,9 @@ func TestDryRun(t *testing.T) {
 	} {
 		f := &fixed{answers: map[string]string{"/gov/members/proposals:preview": answer}}
 		flags := pretendBy(t, f)
-		text := filepath.Join(t.TempDir(), "p.json")
-		if err := os.WriteFile(text, []byte(`{"actions":[]}`), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		out, errs, code := call(with([]string{"gov", "propose", text, "--dry-run"}, flags...)...)
-		if code != want.code || !strings.Contains(out, want.out) ||
-			!strings.Contains(errs, want.errs) || len(f.asked) != 1 {
-			t.Errorf("%d %q %q, asked %v", code, out, errs, f.asked)
-		}
+		text := fixture.Save(t, "p.json", `{"actions":[]}`)
+		flags.gov(t, "propose", text, "--dry-run").Exits(want.code).Prints(want.out).Says(want.errs)
+		fixture.Equal(t, len(f.asked), 1, f.asked)
 	}
 }
 
@@ -87,18 +73,11 @@ func TestBundleIsCheckedHere(t *testing.T) {
 	flags := pretendBy(t, f)
 	text := filepath.Join(t.TempDir(), "p.json")
 	proposal := `{"actions":[{"name":"trigger_snapshot"},{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{"js_module":"nosuch.js"}}}},"modules":[]}}}]}`
-	if err := os.WriteFile(text, []byte(proposal), 0o644); err != nil {
-		t.Fatal(err)
-	}
-	_, errs, code := call(with([]string{"gov", "propose", text, "--dry-run"}, flags...)...)
-	if code != shell.ExitError || !strings.Contains(errs, "the application in action 1: ") ||
-		!strings.Contains(errs, "--unchecked") || len(f.asked) != 0 {
-		t.Errorf("%d %s, asked %v", code, errs, f.asked)
-	}
-	if _, errs, code := call(with([]string{"gov", "propose", text, "--dry-run", "--unchecked"},
-		flags...)...); code != shell.ExitOK {
-		t.Errorf("%d %s", code, errs)
-	}
+	fixture.Write(t, text, proposal)
+	flags.gov(t, "propose", text, "--dry-run").Exits(shell.ExitError).
+		Says("the application in action 1: ", "--unchecked")
+	fixture.Equal(t, len(f.asked), 0, f.asked)
+	flags.gov(t, "propose", text, "--dry-run", "--unchecked").Exits(shell.ExitOK)
 }
 
 // TestShowReadsLikeASentence: actions, ballots and history of a proposal, also from a service that
@@ -115,7 +94,7 @@ func TestShowReadsLikeASentence(t *testing.T) {
 		"/gov/members/proposals/p1/ballots/no": "",
 	}}
 	flags := pretendBy(t, f)[:4]
-	out, errs, code := call(with([]string{"gov", "show", "p1"}, flags...)...)
+	got := flags.gov(t, "show", "p1")
 	want := `p1 Open: 4 ballots
 Proposed by aaaaaaaa…
 
@@ -136,21 +115,19 @@ Ballots:
 History:
   2.7 proposed by aaaaaaaa…, signed at 1970-01-01T00:00:00Z by its clock
 `
-	if code != shell.ExitOK || out != want {
-		t.Errorf("%d %s\n got %s\nwant %s", code, errs, out, want)
+	if got.Code != shell.ExitOK || got.Out != want {
+		t.Errorf("%d %s\n got %s\nwant %s", got.Code, got.Errs, got.Out, want)
 	}
 	delete(f.answers, "/gov/members/proposals/p1/history")
-	out, _, code = call(with([]string{"gov", "show", "p1", "--output", "json"}, flags...)...)
 	var d struct {
 		ProposalState string
 		Actions       []struct{ Name, Sentence string }
 		Ballots       []struct{ Vote, Source string }
 		History       []any
 	}
-	if err := json.Unmarshal([]byte(out), &d); err != nil || code != shell.ExitOK ||
-		d.ProposalState != "Open" || len(d.Actions) != 3 ||
-		len(d.Ballots) != 3 || d.History == nil {
-		t.Errorf("%d %s %v", code, out, err)
+	flags.gov(t, "show", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&d)
+	if d.ProposalState != "Open" || len(d.Actions) != 3 || len(d.Ballots) != 3 || d.History == nil {
+		t.Errorf("%+v", d)
 	}
 }
 
@@ -169,11 +146,9 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	out, errs, code := call(with([]string{"gov", "vote", "p1"}, flags...)...)
-	if code != shell.ExitOK || errs != "" || lost != 0 ||
-		!strings.Contains(out, "transaction 2.9, committed") {
-		t.Errorf("%d %q %q", code, out, errs)
-	}
+	got := flags.gov(t, "vote", "p1").Exits(shell.ExitOK).SaysNothing().
+		Prints("transaction 2.9, committed")
+	fixture.Equal(t, lost, 0, got)
 }
 
 // TestVoteOnANodeThatGoes: if no node can be asked any more, the recorded vote is still printed,
@@ -186,12 +161,8 @@ func TestVoteOnANodeThatGoes(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	out, errs, code := call(with([]string{"gov", "vote", "p1"}, flags...)...)
-	if code != shell.ExitNotReady || !strings.Contains(out, "not committed yet") ||
-		!strings.Contains(errs, "the service recorded it as transaction 2.9") ||
-		!strings.Contains(errs, "--url") {
-		t.Errorf("%d %q %q", code, out, errs)
-	}
+	flags.gov(t, "vote", "p1").Exits(shell.ExitNotReady).Prints("not committed yet").
+		Says("the service recorded it as transaction 2.9", "--url")
 }
 
 // TestShowReadsWhatTheConstitutionReads: a name with another spelling is another name.
@@ -205,10 +176,9 @@ func TestShowReadsWhatTheConstitutionReads(t *testing.T) {
 			"/gov/members/proposals/p1/actions": text,
 			"/gov/service/members":              `{"value":[]}`,
 		}}
-		out, errs, _ := call(with([]string{"gov", "show", "p1"}, pretendBy(t, f)[:4]...)...)
-		if !strings.Contains(out, "Removes member victim") {
-			t.Errorf("%s: the voter reads:\n%s%s", name, out, errs)
-		}
+		t.Run(name, func(t *testing.T) {
+			pretendBy(t, f)[:4].gov(t, "show", "p1").Prints("Removes member victim")
+		})
 	}
 }
 
@@ -219,9 +189,9 @@ func TestNobodySteersTheTerminal(t *testing.T) {
 	f := &fixed{answers: map[string]string{"/gov/members/proposals/p1/preview": `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":false,"refusal":"r` + evil + `","applies":false,"failure":"f` + evil + `",
 "resolution":{"now":{"failure":"n` + evil + `"},"afterYesOf":[],"votes":{},"voteFailures":{"m":{"reason":"v` + evil + `"}}},
 "warnings":[{"code":"NoLongerValid","text":"w` + evil + `"}],"effects":[],"drops":[],"changes":[],"truncated":false}`}}
-	out, _, _ := call(with([]string{"gov", "diff", "p1"}, pretendBy(t, f)[:4]...)...)
+	got := pretendBy(t, f)[:4].gov(t, "diff", "p1")
 	for _, where := range []string{"r", "f", "n", "v", "w"} {
-		if strings.Contains(out, where+"\x1b[2J") {
+		if strings.Contains(got.Out, where+"\x1b[2J") {
 			t.Errorf("an escape sequence passes at %q", where)
 		}
 	}

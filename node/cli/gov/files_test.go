@@ -1,12 +1,9 @@
 package gov_test
 
 import (
-	"bytes"
 	"encoding/binary"
 	"io"
 	"net/http"
-	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"unicode/utf16"
@@ -28,15 +25,6 @@ func utf16Of(text string) []byte {
 	return b
 }
 
-func save(t *testing.T, name string, b []byte) string {
-	t.Helper()
-	name = filepath.Join(t.TempDir(), name)
-	if err := os.WriteFile(name, b, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	return name
-}
-
 // TestProposalsAreSignedAsTheFileSays: in UTF-8, and with the same bytes if the file was UTF-8.
 func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 	var signed []byte
@@ -56,36 +44,27 @@ func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 		"UTF-16": utf16Of(text),
 	} {
 		signed = nil
-		if out, errs, code := call(with([]string{"gov", "propose", save(t, "p.json", b)},
-			flags...)...); code != shell.ExitOK || string(signed) != text {
-			t.Errorf("%s: exit code %d, %q, %q, signed %q", what, code, out, errs, signed)
-		}
+		flags.gov(t, "propose", fixture.Save(t, "p.json", b)).Exits(shell.ExitOK)
+		fixture.Equal(t, string(signed), text, what)
 	}
 	// A service's own constitution may accept proposals that are not JSON.
 	const other = "add Bob // please"
 	signed = nil
-	if _, errs, code := call(with([]string{"gov", "propose", save(t, "p.txt", []byte(other))},
-		flags...)...); code != shell.ExitOK || string(signed) != other {
-		t.Errorf("another form: exit code %d, %q, signed %q", code, errs, signed)
-	}
+	flags.gov(t, "propose", fixture.Save(t, "p.txt", other)).Exits(shell.ExitOK)
+	fixture.Equal(t, string(signed), other, "another form")
 	signed = nil
-	if _, errs, code := call(with([]string{
-		"gov", "propose", save(t, "p.json", utf16Of(text)), "--unchecked",
-	}, flags...)...); code != shell.ExitOK || !bytes.Equal(signed, utf16Of(text)) {
-		t.Errorf("unchecked: exit code %d, %q, signed %q", code, errs, signed)
-	}
+	flags.gov(t, "propose", fixture.Save(t, "p.json", utf16Of(text)), "--unchecked").
+		Exits(shell.ExitOK)
+	fixture.Alike(t, signed, utf16Of(text), "unchecked")
 }
 
 // TestKeysWithAPassphrase: the passphrase comes from a file, or the error says how to give it.
 func TestKeysWithAPassphrase(t *testing.T) {
-	flags := (&pretend{status: "Committed"}).start(t)
+	flags := pretendBy(t, &pretend{status: "Committed"})
 	file := flags[len(flags)-1]
 	key := fixture.Must(keys.ParsePrivateKeyPEM(fixture.File(t, file)))(t)
 	sealed := fixture.Must(pkcs8.MarshalPrivateKey(key.ECDSA(), []byte("correct horse"), nil))(t)
-	if err := os.WriteFile(file, sealed, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	vote := with([]string{"gov", "vote", "p1"}, flags...)
+	fixture.Write(t, file, sealed)
 	for what, tt := range map[string]struct {
 		phrases, want string
 		code          int
@@ -97,29 +76,23 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		"with a blank more": {"correct horse \n", "the passphrase does not open it", shell.ExitError},
 		"none":              {"\n", "0 lines with a passphrase: want 1 to 16", shell.ExitError},
 	} {
-		_, errs, code := call(with(vote, "--passphrase-file",
-			save(t, "phrase", []byte(tt.phrases)))...)
-		if code != tt.code || !strings.Contains(errs, tt.want) ||
-			strings.Contains(errs, "hunter2") {
-			t.Errorf("%s: exit code %d, %q, want %q", what, code, errs, tt.want)
+		got := flags.gov(t, "vote", "p1", "--passphrase-file",
+			fixture.Save(t, "phrase", tt.phrases)).Exits(tt.code).Says(tt.want)
+		if strings.Contains(got.Errs, "hunter2") {
+			t.Errorf("%+v %+v %+v", what, tt.want, got)
 		}
 	}
 	// in its old encoding, as a passphrase whose bytes are not valid text
 	const windows = "J\xfcrgen"
 	sealed = fixture.Must(pkcs8.MarshalPrivateKey(key.ECDSA(), []byte(windows), nil))(t)
-	if err := os.WriteFile(file, sealed, 0o600); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Write(t, file, sealed)
 	for phrase, want := range map[string]int{windows: shell.ExitOK, "J\xfcrg": shell.ExitError} {
-		if _, errs, code := call(with(vote, "--passphrase-file",
-			save(t, "phrase", []byte(phrase+"\n")))...); code != want ||
-			strings.Contains(errs, "0xfc") {
-			t.Errorf("%q: exit code %d, %q", phrase, code, errs)
+		got := flags.gov(t, "vote", "p1", "--passphrase-file",
+			fixture.Save(t, "phrase", phrase+"\n")).Exits(want)
+		if strings.Contains(got.Errs, "0xfc") {
+			t.Errorf("%+v %+v", phrase, got)
 		}
 	}
-	if _, errs, code := call(vote...); code != shell.ExitError ||
-		!strings.Contains(errs,
-			file+": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file") {
-		t.Errorf("without a terminal: exit code %d, %q", code, errs)
-	}
+	flags.gov(t, "vote", "p1").Exits(shell.ExitError).
+		Says(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
 }

@@ -1,28 +1,36 @@
 package gov_test
 
 import (
-	"bytes"
-	"crypto/tls"
-	"encoding/json"
-	"encoding/pem"
 	"fmt"
+	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
+	"concordat/ledger/keys"
 	"concordat/node/cli"
 	"concordat/node/cli/shell"
 )
 
 // call runs one command line in process.
-func call(args ...string) (stdout, stderr string, code int) {
-	var out, errs bytes.Buffer
-	code = cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &errs},
-		func(string) string { return "" })
-	return out.String(), errs.String(), code
+func call(t *testing.T, args ...string) fixture.Ran {
+	return fixture.Command(t, args, func(out, errs io.Writer) int {
+		return cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errs},
+			func(string) string { return "" })
+	})
+}
+
+// target has the flags that name a service: four for the service, then those of a member.
+type target []string
+
+// gov runs a command of `concordat gov` against the service.
+func (flags target) gov(t *testing.T, args ...string) fixture.Ran {
+	return call(t, slices.Concat([]string{"gov"}, args, flags)...)
 }
 
 // pretend is a service with the answers that a test needs, in the words of the real one.
@@ -55,56 +63,27 @@ func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// start makes alice's keys and returns the flags of a command that she signs, against the pretended
-// service.
-func (p *pretend) start(t *testing.T) []string {
-	t.Helper()
-	return pretendBy(t, p)
-}
-
-// pretendBy does the same as start, with any handler.
-func pretendBy(t *testing.T, h http.Handler) []string {
-	t.Helper()
-	s := httptest.NewUnstartedServer(h)
-	s.TLS = &tls.Config{ClientAuth: tls.RequestClientCert}
-	s.StartTLS()
-	t.Cleanup(s.Close)
+// pretendBy starts a service, and makes the keys of alice, who signs the commands.
+func pretendBy(t *testing.T, h http.Handler) target {
 	dir := t.TempDir()
-	cert := filepath.Join(dir, "service_cert.pem")
-	text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw})
-	if err := os.WriteFile(cert, text, 0o644); err != nil {
-		t.Fatal(err)
-	}
-	if _, errs, code := call("keygen", "--name", "alice", "--dir", dir); code != shell.ExitOK {
-		t.Fatal(errs)
-	}
-	return []string{"--url", s.URL, "--service-cert", cert,
-		"--member-cert", filepath.Join(dir, "alice_cert.pem"),
-		"--member-key", filepath.Join(dir, "alice_privk.pem")}
+	call(t, "keygen", "--name", "alice", "--dir", dir).Exits(shell.ExitOK)
+	return append(pki.Flags(t, h.ServeHTTP), "--member-cert", filepath.Join(dir, "alice_cert.pem"),
+		"--member-key", filepath.Join(dir, "alice_privk.pem"))
 }
 
 // lines are the commands that change something.
 var lines = [][]string{
-	{"gov", "vote", "p1"}, {"gov", "vote", "p1", "--no"}, {"gov", "withdraw", "p1"}, {"gov", "activate"},
-}
-
-func with(line []string, more ...string) []string {
-	return append(append([]string{}, line...), more...)
+	{"vote", "p1"}, {"vote", "p1", "--no"}, {"withdraw", "p1"}, {"activate"},
 }
 
 func TestCommandsWaitForCommit(t *testing.T) {
-	flags := (&pretend{status: "Committed"}).start(t)
+	flags := pretendBy(t, &pretend{status: "Committed"})
 	for _, line := range lines {
-		out, errs, code := call(with(line, flags...)...)
-		if code != shell.ExitOK || errs != "" ||
-			!strings.Contains(out, "transaction 2.9, committed)") {
-			t.Errorf("%v: %d %q %q", line, code, out, errs)
-		}
+		flags.gov(t, line...).Exits(shell.ExitOK).SaysNothing().
+			Prints("transaction 2.9, committed)")
 	}
-	out, _, code := call(with([]string{"gov", "vote", "p1"}, flags...)...)
-	if want := "p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n"; code != shell.ExitOK || out != want {
-		t.Errorf("%d %q, want %q", code, out, want)
-	}
+	flags.gov(t, "vote", "p1").Exits(shell.ExitOK).
+		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
 }
 
 // TestWaitThatEnds: exit code 3 means that the transaction exists and is not committed. The result
@@ -115,32 +94,26 @@ func TestWaitThatEnds(t *testing.T) {
 		"Unknown": "transaction 2.9 is not committed after 50ms",
 		"Invalid": "2.9: the transaction was discarded and will never commit; submit it again",
 	} {
-		flags := with((&pretend{status: status}).start(t), "--timeout", "50ms", "--output", "json")
+		flags := append(pretendBy(t, &pretend{status: status}), "--timeout", "50ms", "--output",
+			"json")
 		for _, line := range lines {
-			out, errs, code := call(with(line, flags...)...)
 			var result struct {
 				Transaction string `json:"transaction_id"`
 				Committed   *bool
 			}
-			if err := json.Unmarshal([]byte(out), &result); err != nil ||
-				result.Transaction != "2.9" || result.Committed == nil || *result.Committed {
-				t.Errorf("%s, %v: stdout %q: %v", status, line, out, err)
-			}
-			if code != shell.ExitNotReady || !strings.Contains(errs, want) {
-				t.Errorf("%s, %v: exit code %d, stderr %q, want %q", status, line, code, errs, want)
+			flags.gov(t, line...).Exits(shell.ExitNotReady).Says(want).Decode(&result)
+			if result.Transaction != "2.9" || result.Committed == nil || *result.Committed {
+				t.Errorf("%s, %v: %+v", status, line, result)
 			}
 		}
 	}
 }
 
 func TestNoWait(t *testing.T) {
-	flags := with((&pretend{status: "Pending"}).start(t), "--wait=false")
+	flags := append(pretendBy(t, &pretend{status: "Pending"}), "--wait=false")
 	for _, line := range lines {
-		out, errs, code := call(with(line, flags...)...)
-		if code != shell.ExitOK || errs != "" || !strings.Contains(out,
-			"transaction 2.9, not committed yet)") {
-			t.Errorf("%v: %d %q %q", line, code, out, errs)
-		}
+		flags.gov(t, line...).Exits(shell.ExitOK).SaysNothing().
+			Prints("transaction 2.9, not committed yet)")
 	}
 }
 
@@ -154,63 +127,38 @@ func TestServiceRefuses(t *testing.T) {
 		`403 AuthorizationFailed "Member is not active."`:              shell.ExitError,
 		`500 InternalError "Broken."`:                                  shell.ExitError,
 	} {
-		flags := (&pretend{status: "Committed", refuse: refuse}).start(t)
-		for _, line := range withLines(lines, []string{"gov", "show"},
-			[]string{"gov", "show", "p1"}) {
-			args := with(line, flags...)
-			if line[1] == "show" {
-				args = with(line, flags[:4]...)
+		flags := pretendBy(t, &pretend{status: "Committed", refuse: refuse})
+		for _, line := range append(lines, []string{"show"}, []string{"show", "p1"}) {
+			as := flags
+			if line[0] == "show" {
+				as = flags[:4]
 			}
-			out, errs, code := call(args...)
 			words := strings.SplitN(refuse, " ", 3)
-			if code != want || out != "" || !strings.Contains(errs, words[1]) ||
-				!strings.Contains(errs, strings.Trim(words[2], `"`)) {
-				t.Errorf("%s, %v: exit code %d, want %d: %q %q", refuse, line,
-					code, want, out, errs)
-			}
+			as.gov(t, line...).Exits(want).PrintsOnly("").
+				Says(words[1], strings.Trim(words[2], `"`))
 		}
 	}
 }
 
-func withLines(list [][]string, more ...[]string) [][]string {
-	return append(append([][]string{}, list...), more...)
-}
-
 func TestNothingListens(t *testing.T) {
 	s := httptest.NewTLSServer(http.NotFoundHandler())
-	dir := t.TempDir()
-	cert := filepath.Join(dir, "c.pem")
-	if err := os.WriteFile(cert, pem.EncodeToMemory(&pem.Block{
-		Type: "CERTIFICATE", Bytes: s.Certificate().Raw,
-	}), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	cert := fixture.Save(t, "c.pem", keys.CertPEM(s.Certificate().Raw))
 	s.Close()
-	_, errs, code := call("gov", "show", "--url", s.URL, "--service-cert", cert)
-	if code != shell.ExitNotReady || !strings.Contains(errs, "connection refused") {
-		t.Errorf("exit code %d: %q", code, errs)
-	}
+	call(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(shell.ExitNotReady).
+		Says("connection refused")
 }
 
 // TestForeignService: a service with another certificate is an error, and waiting does not help.
 func TestForeignService(t *testing.T) {
-	flags := (&pretend{}).start(t)
+	flags := pretendBy(t, &pretend{})
 	dir := t.TempDir()
-	if _, errs, code := call("keygen", "--name", "other", "--dir", dir); code != shell.ExitOK {
-		t.Fatal(errs)
-	}
-	_, errs, code := call("gov", "show", "--url", flags[1],
-		"--service-cert", filepath.Join(dir, "other_cert.pem"))
-	if code != shell.ExitError || !strings.Contains(errs, "certificate") {
-		t.Errorf("exit code %d: %q", code, errs)
-	}
+	call(t, "keygen", "--name", "other", "--dir", dir).Exits(shell.ExitOK)
+	call(t, "gov", "show", "--url", flags[1], "--service-cert",
+		filepath.Join(dir, "other_cert.pem")).Exits(shell.ExitError).Says("certificate")
 }
 
 func TestEmptyListIsAList(t *testing.T) {
-	flags := (&pretend{}).start(t)
-	out, _, code := call("gov", "show", "--url", flags[1], "--service-cert", flags[3],
-		"--output", "json")
-	if code != shell.ExitOK || out != "[]\n" {
-		t.Errorf("%d %q", code, out)
-	}
+	flags := pretendBy(t, &pretend{})
+	call(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
+		Exits(shell.ExitOK).PrintsOnly("[]\n")
 }

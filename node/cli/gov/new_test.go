@@ -2,10 +2,8 @@ package gov_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"io"
 	"net/http"
-	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -25,24 +23,12 @@ import (
 func desk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	if _, errs, code := call("keygen", "--name", "erin", "--dir", dir,
-		"--enc-key"); code != shell.ExitOK {
-		t.Fatal(errs)
-	}
-	for name, text := range map[string]string{
+	call(t, "keygen", "--name", "erin", "--dir", dir, "--enc-key").Exits(shell.ExitOK)
+	return fixture.Tree(t, dir, map[string]string{
 		"a.js": "a", "b.js": "b", "jwks.json": `{"keys":[]}`,
 		"app/src/m.js": "export function f() {}",
 		"app/app.json": `{"endpoints":{"/a":{"get":{"js_module":"m.js","js_function":"f","mode":"readonly","forwarding_required":"never","authn_policies":["no_auth"]}}}}`,
-	} {
-		path := filepath.Join(dir, name)
-		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-	}
-	return dir
+	})
 }
 
 // TestNewMakesEveryAction: flags alone are enough for a proposal of any action.
@@ -60,7 +46,7 @@ func TestNewMakesEveryAction(t *testing.T) {
 		motion.Application: dir + "/app",
 	}
 	for _, a := range motion.Actions() {
-		line := []string{"gov", "new", a.Name}
+		line := []string{"new", a.Name}
 		for _, f := range a.Fields {
 			value := values[f.Kind]
 			switch f.Kind {
@@ -78,17 +64,16 @@ func TestNewMakesEveryAction(t *testing.T) {
 			}
 			line = append(line, "--"+f.Flag+"="+value)
 		}
-		out, errs, code := call(with(line, flags...)...)
 		var made struct {
 			Actions []struct {
 				Name string
 				Args map[string]any
 			}
 		}
-		if err := json.Unmarshal([]byte(out), &made); err != nil || code != shell.ExitOK ||
-			len(made.Actions) != 1 || made.Actions[0].Name != a.Name ||
+		flags.gov(t, line...).Exits(shell.ExitOK).Decode(&made)
+		if len(made.Actions) != 1 || made.Actions[0].Name != a.Name ||
 			len(made.Actions[0].Args) != len(a.Fields) {
-			t.Errorf("%v: exit code %d, %s%s", line, code, out, errs)
+			t.Errorf("%+v", line)
 		}
 	}
 }
@@ -100,31 +85,26 @@ func TestNewWritesWhatIsMeant(t *testing.T) {
 	cert := string(fixture.File(t, dir+"/erin_cert.pem"))
 	service := string(fixture.File(t, flags[3]))
 	for line, want := range map[string]string{
-		"set_user --cert DIR/erin_cert.pem --data role=teller --data note=a,b=c": `{"actions":[{"args":{"cert":` + quoted(cert) + `,"user_data":{"note":"a,b=c","role":"teller"}},"name":"set_user"}]}`,
+		"set_user --cert DIR/erin_cert.pem --data role=teller --data note=a,b=c": `{"actions":[{"args":{"cert":` + encoded(cert) + `,"user_data":{"note":"a,b=c","role":"teller"}},"name":"set_user"}]}`,
 		"set_constitution --file DIR/a.js --file DIR/b.js":                       `{"actions":[{"args":{"constitution":"a\nb"},"name":"set_constitution"}]}`,
 		"remove_member --member 2f1a":                                            `{"actions":[{"args":{"member_id":"` + id("2f1a") + `"},"name":"remove_member"}]}`,
 		"set_node_data --node 99":                                                `{"actions":[{"args":{"node_id":"` + id("99") + `"},"name":"set_node_data"}]}`,
-		"transition_service_to_open":                                             `{"actions":[{"args":{"next_service_identity":` + quoted(service) + `},"name":"transition_service_to_open"}]}`,
+		"transition_service_to_open":                                             `{"actions":[{"args":{"next_service_identity":` + encoded(service) + `},"name":"transition_service_to_open"}]}`,
 		"set_node_replacement":                                                   `{"actions":[{"args":{},"name":"set_node_replacement"}]}`,
 		"trigger_snapshot":                                                       `{"actions":[{"name":"trigger_snapshot"}]}`,
 	} {
-		words := append([]string{"gov", "new"},
+		words := append([]string{"new"},
 			strings.Fields(strings.ReplaceAll(line, "DIR", dir))...)
-		out, errs, code := call(with(words, flags...)...)
 		var v any
-		_ = json.Unmarshal([]byte(out), &v) // a text that is not JSON fails the comparison below
-		if got := encoded(v); code != shell.ExitOK || got != want {
-			t.Errorf("%s: exit code %d %s\n got %s\nwant %s", line, code, errs, got, want)
-		}
+		flags.gov(t, words...).Exits(shell.ExitOK).Decode(&v)
+		fixture.Equal(t, encoded(v), want, line)
 	}
 	// a member is also known by the certificate
-	out, errs, _ := call(with([]string{
-		"gov", "new", "remove_user", "--user", dir + "/erin_cert.pem",
-	}, flags...)...)
-	if steps := motion.Read([]byte(out)); len(steps) != 1 ||
+	got := flags.gov(t, "new", "remove_user", "--user", dir+"/erin_cert.pem")
+	if steps := motion.Read([]byte(got.Out)); len(steps) != 1 ||
 		strings.Contains(steps[0].Sentence, "erin") ||
 		len(steps[0].Sentence) < 64 {
-		t.Errorf("%s%s", out, errs)
+		t.Errorf("%s%s", got.Out, got.Errs)
 	}
 }
 
@@ -150,13 +130,9 @@ func TestNewNamesTheFlag(t *testing.T) {
 		"trigger_snapshot --add-to DIR/p.json --vote":               "--add-to submits nothing",
 		"trigger_snapshot --add-to DIR/jwks.json":                   "--add-to: DIR/jwks.json: it has no list",
 	} {
-		words := append([]string{"gov", "new"},
+		words := append([]string{"new"},
 			strings.Fields(strings.ReplaceAll(line, "DIR", dir))...)
-		out, errs, code := call(with(words, flags...)...)
-		if code == shell.ExitOK || out != "" ||
-			!strings.Contains(errs, strings.ReplaceAll(want, "DIR", dir)) {
-			t.Errorf("%s: exit code %d, %s%s", line, code, out, errs)
-		}
+		flags.gov(t, words...).Fails().PrintsOnly("").Says(strings.ReplaceAll(want, "DIR", dir))
 	}
 }
 
@@ -178,18 +154,15 @@ func TestNewSubmits(t *testing.T) {
 		}
 		real.ServeHTTP(w, r)
 	}))
-	out, errs, code := call(with([]string{"gov", "new", "trigger_snapshot", "--vote"}, flags...)...)
-	if code != shell.ExitOK || !strings.Contains(out, "p1 Accepted") || len(signed) != 2 ||
-		signed[0] != `{"actions":[{"name":"trigger_snapshot"}]}` ||
+	flags.gov(t, "new", "trigger_snapshot", "--vote").Exits(shell.ExitOK).Prints("p1 Accepted")
+	if len(signed) != 2 || signed[0] != `{"actions":[{"name":"trigger_snapshot"}]}` ||
 		!strings.HasSuffix(asked[1], ":submit") {
-		t.Errorf("exit code %d, %s%s, signed %q for %q", code, out, errs, signed, asked)
+		t.Errorf("%+v %+v", signed, asked)
 	}
 	request := filepath.Join(t.TempDir(), "request")
-	if out, errs, code := call("gov", "new", "trigger_snapshot", "--prepare", request,
-		"--member-cert", flags[5]); code != shell.ExitOK || len(signed) != 2 ||
-		!strings.Contains(out, `"value"`) {
-		t.Errorf("for a vault: exit code %d, %s%s", code, out, errs)
-	}
+	got := call(t, "gov", "new", "trigger_snapshot", "--prepare", request, "--member-cert",
+		flags[5]).Exits(shell.ExitOK).Prints(`"value"`)
+	fixture.Equal(t, len(signed), 2, "for a vault", got)
 }
 
 // TestNewGathersActions: a file gets one action after the other, and keeps what else it has.
@@ -197,16 +170,11 @@ func TestNewGathersActions(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.json")
 	for i, line := range []string{"trigger_snapshot", "set_recovery_threshold --threshold 2"} {
 		words := append([]string{"gov", "new", "--add-to", file}, strings.Fields(line)...)
-		out, errs, code := call(words...)
-		if code != shell.ExitOK || strings.Count(out, "\n") != i+2 ||
-			!strings.Contains(out, "1. Make a snapshot\n") {
-			t.Errorf("%s: exit code %d, %s%s", line, code, out, errs)
-		}
+		got := call(t, words...).Exits(shell.ExitOK).Prints("1. Make a snapshot\n")
+		fixture.Equal(t, strings.Count(got.Out, "\n"), i+2, line, got)
 		if i == 0 {
 			text := strings.Replace(string(fixture.File(t, file)), "{", `{"note": "<ours>", `, 1)
-			if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
-				t.Fatal(err)
-			}
+			fixture.Write(t, file, text)
 		}
 	}
 	var piped bytes.Buffer
@@ -219,10 +187,8 @@ func TestNewGathersActions(t *testing.T) {
 	}
 	var v any
 	fixture.Decode(t, fixture.File(t, file), &v)
-	if got, want := encoded(v),
-		`{"actions":[{"name":"trigger_snapshot"},{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"}],"note":"<ours>"}`; got != want {
-		t.Errorf("got %s\nwant %s", got, want)
-	}
+	fixture.Equal(t, encoded(v),
+		`{"actions":[{"name":"trigger_snapshot"},{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"}],"note":"<ours>"}`)
 }
 
 // TestNewCompletes: a shell offers choices, files, and the ids that the service has.
@@ -252,28 +218,23 @@ func TestNewCompletes(t *testing.T) {
 				words = append(words, word)
 			}
 		}
-		if out, errs, code := call(words...); code != shell.ExitOK || !strings.Contains(out, want) {
-			t.Errorf("%s: exit code %d, %q %s", line, code, out, errs)
-		}
+		call(t, words...).Exits(shell.ExitOK).Prints(want)
 	}
 }
 
 // TestNewListsFields: programs get the actions with all that a form needs.
 func TestNewListsFields(t *testing.T) {
-	out, errs, code := call("gov", "new", "--output", "json")
 	var list []motion.Action
-	if err := json.Unmarshal([]byte(out), &list); err != nil || code != shell.ExitOK ||
-		len(list) != len(motion.Actions()) || list[0].Fields[0].Flag == "" {
-		t.Errorf("exit code %d, %v, %s%s", code, err, out, errs)
+	call(t, "gov", "new", "--output", "json").Exits(shell.ExitOK).Decode(&list)
+	if len(list) != len(motion.Actions()) || list[0].Fields[0].Flag == "" {
+		t.Errorf("%+v", list)
 	}
 }
 
 // TestFieldsHideNoFlag: the flag of a field is none of those that all commands have.
 func TestFieldsHideNoFlag(t *testing.T) {
 	c, _, err := cli.Commands().Find([]string{"gov", "new"})
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	shared := map[string]bool{"output": true, "passphrase-file": true, "help": true}
 	c.PersistentFlags().VisitAll(func(f *pflag.Flag) { shared[f.Name] = true })
 	if len(shared) < 10 {

@@ -3,12 +3,12 @@ package gov_test
 import (
 	"encoding/json"
 	"encoding/pem"
-	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/cli/shell"
 )
@@ -44,27 +44,21 @@ func TestRegistry(t *testing.T) {
 		"users":   id("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
 		"nodes":   id("99") + "  Pending  a:1,b:2    \n",
 	} {
-		if out, errs, code := call(with([]string{"gov", what},
-			flags...)...); code != shell.ExitOK ||
-			!strings.Contains(out, want) {
-			t.Errorf("%s: %d %s\n%q, want %q", what, code, errs, out, want)
-		}
+		flags.gov(t, what).Exits(shell.ExitOK).Prints(want)
 		var list []map[string]any
-		out, _, _ := call(with([]string{"gov", what, "--output", "json"}, flags...)...)
-		if err := json.Unmarshal([]byte(out), &list); err != nil || len(list) == 0 {
-			t.Errorf("%s: %v %s", what, err, out)
+		flags.gov(t, what, "--output", "json").Decode(&list)
+		if len(list) == 0 {
+			t.Errorf("%+v", what)
 		}
 	}
 	none := pretendBy(t, &fixed{answers: map[string]string{
 		"/gov/service/users": `{"value":[]}`, "/gov/members/proposals": `{"value":[]}`,
 	}})[:4]
-	if out, _, _ := call(with([]string{"gov", "users"},
-		none...)...); out != "The service has no users.\n" {
-		t.Errorf("%q", out)
-	}
-	if out, _, _ := call(with([]string{"gov", "show"}, none...)...); !strings.HasPrefix(out,
+	none.gov(t, "users").PrintsOnly("The service has no users.\n")
+	got := none.gov(t, "show")
+	if !strings.HasPrefix(got.Out,
 		"There are no proposals") {
-		t.Errorf("%q", out)
+		t.Errorf("%+v", got)
 	}
 }
 
@@ -81,11 +75,8 @@ func TestRegistryShowsTextAsText(t *testing.T) {
 		f.answers["/gov/service/nodes"] = `{"value":[{"nodeId":"` + id("99") +
 			`","status":"Trusted","rpcInterfaces":{"a":{"publishedAddress":"a` + odd +
 			`b"}},"nodeData":"Jürgen é 日本"}]}`
-		out, _, _ := call(with([]string{"gov", "nodes"}, pretendBy(t, f)[:4]...)...)
-		if !strings.Contains(out, "  a\\") || strings.Count(out, "\n") != 2 ||
-			!strings.Contains(out, "Jürgen\u00a0é 日本") {
-			t.Errorf("%s: %q", name, out)
-		}
+		got := pretendBy(t, f)[:4].gov(t, "nodes").Prints("  a\\", "Jürgen\u00a0é 日本")
+		fixture.Equal(t, strings.Count(got.Out, "\n"), 2, name, got)
 	}
 }
 
@@ -93,25 +84,20 @@ func TestRegistryShowsTextAsText(t *testing.T) {
 // claims only what would really happen.
 func TestShowSaysWhatWouldHappen(t *testing.T) {
 	flags := pretendBy(t, people())[:4]
-	out, errs, code := call(with([]string{"gov", "show"}, flags...)...)
+	got := flags.gov(t, "show")
 	if want := id("ab") +
-		" Open: 0 ballots\n  1. remove_member: Removes member x, if there is such a member.\n"; code != shell.ExitOK || !strings.HasPrefix(out, want) {
-		t.Errorf("%d %s %s", code, errs, out)
+		" Open: 0 ballots\n  1. remove_member: Removes member x, if there is such a member.\n"; got.Code != shell.ExitOK || !strings.HasPrefix(got.Out, want) {
+		t.Errorf("%d %s %s", got.Code, got.Errs, got.Out)
 	}
-	out, errs, code = call(with([]string{"gov", "show", "AB00…"}, flags...)...)
-	if want := "\nWARNING DoesNothing: Action 1 would do nothing.\n\nActions, which take effect together or not at all:\n" +
-		"  1. remove_member: Does nothing: see the warning.\n  2. remove_user: Removes user " +
-		id("fe") + ".\n"; code != shell.ExitOK || !strings.Contains(out, want) {
-		t.Errorf("%d %s %s", code, errs, out)
-	}
+	flags.gov(t, "show", "AB00…").Exits(shell.ExitOK).
+		Prints("\nWARNING DoesNothing: Action 1 would do nothing.\n\nActions, which take effect together or not at all:\n" +
+			"  1. remove_member: Does nothing: see the warning.\n  2. remove_user: Removes user " +
+			id("fe") + ".\n")
 	f := people()
 	f.answers["/gov/members/proposals/"+id("ab")+"/preview"] =
 		`{"valid":true,"applies":false,"failure":"Failed to apply(): Error: too few\nTrace:     at apply"}`
-	out, errs, code = call(with([]string{"gov", "show", id("ab")}, pretendBy(t, f)[:4]...)...)
-	if want := "since it would fail: Failed to apply(): Error: too few\n"; code != shell.ExitOK ||
-		!strings.Contains(out, want) {
-		t.Errorf("%d %s %s", code, errs, out)
-	}
+	pretendBy(t, f)[:4].gov(t, "show", id("ab")).Exits(shell.ExitOK).
+		Prints("since it would fail: Failed to apply(): Error: too few\n")
 }
 
 // TestShortIDs: a short id is accepted if it fits only one thing.
@@ -120,44 +106,22 @@ func TestShortIDs(t *testing.T) {
 	flags := pretendBy(t, f)
 	f.answers["/gov/members/proposals/"+id("ab")+":withdraw"] =
 		f.answers["/gov/members/proposals/"+id("ab")]
-	if _, errs, code := call(with([]string{"gov", "withdraw", "ab", "--wait=false"},
-		flags...)...); code != shell.ExitOK {
-		t.Errorf("%d %s", code, errs)
-	}
+	flags.gov(t, "withdraw", "ab", "--wait=false").Exits(shell.ExitOK)
 	for line, want := range map[string]string{
 		"vote ab":                           "give its whole id",
 		"show ee00":                         "the service has no proposal whose id begins with ee00",
 		"draft remove_member member_id=2f1": "the ids of 2 members begin with 2f1",
 		"draft remove_member member_id=bob": "`concordat gov members`",
 	} {
-		if _, errs, code := call(with(append([]string{"gov"}, strings.Fields(line)...),
-			flags[:4]...)...); code == shell.ExitOK || !strings.Contains(errs, want) {
-			t.Errorf("%s: %d %s", line, code, errs)
-		}
+		flags[:4].gov(t, strings.Fields(line)...).Fails().Says(want)
 	}
 }
 
 // TestDraft: commands write proposals, without a text editor.
 func TestDraft(t *testing.T) {
-	dir := t.TempDir()
-	if _, errs, code := call("keygen", "--name", "erin", "--dir", dir,
-		"--enc-key"); code != shell.ExitOK {
-		t.Fatal(errs)
-	}
-	file := func(name, text string) string {
-		path := filepath.Join(dir, name)
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		return path
-	}
-	read := func(name string) string {
-		b, err := os.ReadFile(filepath.Join(dir, name))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return string(b)
-	}
+	dir := desk(t)
+	file := func(name, text string) string { return fixture.Save(t, name, text) }
+	read := func(name string) string { return string(fixture.File(t, dir, name)) }
 	cert := read("erin_cert.pem")
 	both := file("both.pem", read("erin_privk.pem")+"a comment\n"+strings.ReplaceAll(cert,
 		"\n", "\r\n"))
@@ -170,14 +134,14 @@ func TestDraft(t *testing.T) {
 		want string
 	}{
 		{[]string{"set_member", "cert=" + der, "encryption_pub_key=" + file("enc.der", string(public.Bytes))},
-			`{"actions":[{"args":{"cert":` + quoted(cert) + `,"encryption_pub_key":` +
-				quoted(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
-		{[]string{"set_user", "cert=" + file("wide.pem", string(utf16Of(cert)))}, `{"actions":[{"args":{"cert":` + quoted(cert) + `},"name":"set_user"}]}`},
+			`{"actions":[{"args":{"cert":` + encoded(cert) + `,"encryption_pub_key":` +
+				encoded(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
+		{[]string{"set_user", "cert=" + file("wide.pem", string(utf16Of(cert)))}, `{"actions":[{"args":{"cert":` + encoded(cert) + `},"name":"set_user"}]}`},
 		{[]string{"set_constitution", "constitution=" + file("wide.js", string(utf16Of("a"))), "constitution=" + file("mark.js", "\xef\xbb\xbfb")}, `{"actions":[{"args":{"constitution":"a\nb"},"name":"set_constitution"}]}`},
-		{[]string{"set_user", "cert=" + both, `user_data={"role":"a=b"}`}, `{"actions":[{"args":{"cert":` + quoted(cert) + `,"user_data":{"role":"a=b"}},"name":"set_user"}]}`},
+		{[]string{"set_user", "cert=" + both, `user_data={"role":"a=b"}`}, `{"actions":[{"args":{"cert":` + encoded(cert) + `,"user_data":{"role":"a=b"}},"name":"set_user"}]}`},
 		{[]string{"set_member", "cert=" + both, "encryption_pub_key=" + filepath.Join(dir, "erin_enc_pubk.pem")},
-			`{"actions":[{"args":{"cert":` + quoted(cert) + `,"encryption_pub_key":` +
-				quoted(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
+			`{"actions":[{"args":{"cert":` + encoded(cert) + `,"encryption_pub_key":` +
+				encoded(read("erin_enc_pubk.pem")) + `},"name":"set_member"}]}`},
 		{[]string{"set_node_replacement"}, `{"actions":[{"args":{},"name":"set_node_replacement"}]}`},
 		{[]string{"set_constitution", "constitution=" + file("a.js", "a"), "constitution=" + file("b.js", "<b>\n")}, `{"actions":[{"args":{"constitution":"a\n<b>\n"},"name":"set_constitution"}]}`},
 		{[]string{"transition_node_to_trusted", "node_id=99", "valid_from=2026-12-22", "trigger_snapshot"},
@@ -186,12 +150,10 @@ func TestDraft(t *testing.T) {
 		{[]string{"set_recovery_threshold", "recovery_threshold=2", "remove_member", "member_id=" + strings.ToUpper(id("2f1a"))},
 			`{"actions":[{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"},{"args":{"member_id":"` + id("2f1a") + `"},"name":"remove_member"}]}`},
 	} {
-		out, errs, code := call(with(append([]string{"gov", "draft"}, c.line...), flags...)...)
 		var v any
-		_ = json.Unmarshal([]byte(out), &v) // a text that is not JSON fails the comparison below
-		if got := encoded(v); code != shell.ExitOK || got != c.want ||
-			strings.Contains(out, `\u003c`) {
-			t.Errorf("%d %s\n got %s\nwant %s", code, errs, got, c.want)
+		got := flags.gov(t, append([]string{"draft"}, c.line...)...).Exits(shell.ExitOK).Decode(&v)
+		if encoded(v) != c.want || strings.Contains(got.Out, `\u003c`) {
+			t.Errorf("got %s\nwant %s", got.Out, c.want)
 		}
 	}
 	for line, want := range map[string]string{
@@ -207,15 +169,11 @@ func TestDraft(t *testing.T) {
 		"set_recovery_threshold recovery_threshold=two":                    "is not JSON",
 		"set_recovery_threshold recovery_threshold=2 recovery_threshold=3": "given twice",
 	} {
-		if out, errs, code := call(with(append([]string{"gov", "draft"}, strings.Fields(line)...),
-			flags...)...); code == shell.ExitOK || out != "" || !strings.Contains(errs, want) {
-			t.Errorf("%s: %d %s%s", line, code, out, errs)
-		}
+		flags.gov(t, append([]string{"draft"}, strings.Fields(line)...)...).Fails().PrintsOnly("").
+			Says(want)
 	}
-	if out, _, code := call("gov", "draft"); code != shell.ExitOK ||
-		!slices.Contains(strings.Split(out, "\n"), "set_user cert=CERTIFICATE [user_data=JSON]") {
-		t.Errorf("%d %s", code, out)
-	}
+	call(t, "gov", "draft").Exits(shell.ExitOK).
+		Prints("\nset_user cert=CERTIFICATE [user_data=JSON]\n")
 }
 
 func encoded(v any) string {
@@ -226,12 +184,10 @@ func encoded(v any) string {
 	return strings.TrimSpace(b.String())
 }
 
-func quoted(s string) string { return encoded(s) }
-
 // TestWhatIsNoProposal: the error describes the file, and a private key does not leave the machine.
 func TestWhatIsNoProposal(t *testing.T) {
 	refusal := `500 InternalError "TypeError: cannot read property 'Symbol.iterator' of undefined\n    at validate"`
-	flags := (&pretend{refuse: refusal}).start(t)
+	flags := pretendBy(t, &pretend{refuse: refusal})
 	path := filepath.Join(t.TempDir(), "p.json")
 	for text, want := range map[string]string{
 		`{"action":[]}`:                         `p.json: it has no list "actions": a proposal is {"actions":[`,
@@ -242,13 +198,10 @@ func TestWhatIsNoProposal(t *testing.T) {
 		`{"actions":[{"name":"x"}]}`:            "the service answered 500",
 		`{"actions":[{"name":"set_user","args":{"cert":"-----BEGIN EC PRIVATE KEY-----\n"}}]}`: "cert in action 1 holds a private key",
 	} {
-		if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
-		_, errs, code := call(with([]string{"gov", "propose", path}, flags...)...)
-		if code != shell.ExitError || !strings.Contains(errs, want) ||
-			want != "the service answered 500" && strings.Contains(errs, "at validate") {
-			t.Errorf("%s: %d %s", text, code, errs)
+		fixture.Write(t, path, text)
+		got := flags.gov(t, "propose", path).Exits(shell.ExitError).Says(want)
+		if want != "the service answered 500" && strings.Contains(got.Errs, "at validate") {
+			t.Errorf("%+v %+v", text, got)
 		}
 	}
 }
@@ -257,23 +210,10 @@ func TestWhatIsNoProposal(t *testing.T) {
 func TestKeyThatGetsNoShare(t *testing.T) {
 	f := &fixed{answers: map[string]string{}}
 	flags := pretendBy(t, f)
-	text, err := os.ReadFile(flags[5])
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := keys.ParseCertPEM(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, errs, code := call(with([]string{"gov", "activate"}, flags...)...)
-	if code != shell.ExitError || !strings.Contains(errs, "no such thing") {
-		t.Errorf("%d %s", code, errs)
-	}
+	text := fixture.File(t, flags[5])
+	cert := pki.Parse(t, text)
+	flags.gov(t, "activate").Exits(shell.ExitError).Says("no such thing")
 	f.answers["/gov/service/members"] = `{"value":[{"memberId":"` + keys.CertID(cert.Raw) +
 		`","publicEncryptionKey":"-----BEGIN PUBLIC KEY-----"}]}`
-	_, errs, code = call(with([]string{"gov", "activate"}, flags...)...)
-	if code != shell.ExitError || !strings.Contains(errs,
-		"`concordat keygen --enc-key` makes one") {
-		t.Errorf("%d %s", code, errs)
-	}
+	flags.gov(t, "activate").Exits(shell.ExitError).Says("`concordat keygen --enc-key` makes one")
 }

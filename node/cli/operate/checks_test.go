@@ -2,8 +2,6 @@ package operate
 
 import (
 	"context"
-	"crypto/elliptic"
-	"crypto/rand"
 	"errors"
 	"io/fs"
 	"os"
@@ -12,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
@@ -22,14 +22,7 @@ var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // healthy is a machine on which all is well.
 func healthy(t *testing.T) *Machine {
-	key, err := keys.Generate(elliptic.P384(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(now, 90))
-	if err != nil {
-		t.Fatal(err)
-	}
+	cert := pki.Service(t, keys.Days(now, 90)).PEM
 	return &Machine{
 		Platform:     func(platform.Kind) (platform.Kind, error) { return platform.SNP, nil },
 		Now:          func() time.Time { return now.Add(time.Hour) },
@@ -57,18 +50,16 @@ func joining() *config.Node {
 }
 
 func TestAHealthyMachine(t *testing.T) {
-	found := Examine(context.Background(), healthy(t), joining())
+	found := Examine(t.Context(), healthy(t), joining())
 	if len(found) != len(checks) {
 		t.Errorf("%d findings of %d checks", len(found), len(checks))
 	}
 	for _, f := range found {
-		if f.State != OK {
-			t.Errorf("%+v", f)
-		}
+		fixture.Equal(t, f.State, OK, f)
 	}
 	m := healthy(t)
 	m.Listen, m.Read, m.Free, m.Collateral = nil, nil, nil, nil // these need a configuration
-	if found := Examine(context.Background(), m, nil); len(found) != 4 {
+	if found := Examine(t.Context(), m, nil); len(found) != 4 {
 		t.Errorf("without a configuration: %+v", found)
 	}
 }
@@ -131,7 +122,7 @@ func TestFindings(t *testing.T) {
 		m, cfg := healthy(t), joining()
 		c.make(m, cfg)
 		var bad []Finding
-		for _, f := range Examine(context.Background(), m, cfg) {
+		for _, f := range Examine(t.Context(), m, cfg) {
 			if f.State != OK {
 				bad = append(bad, f)
 			}
@@ -172,9 +163,7 @@ func TestNoServerIsAskedByDefault(t *testing.T) {
 	c, _, err := config.Read([]byte(`{"network": {"node_to_node_interface": {"bind_address": "a:1"},
 		"rpc_interfaces": {"main": {"bind_address": "a:2"}}},
 		"command": {"type": "Join", "join": {"target_rpc_address": "a:3"}}}`), nil, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	for _, url := range []string{
 		c.Attestation.PCCS, c.Attestation.PCCS + "/sgx/certification/v4/", "",
 	} {
@@ -184,7 +173,7 @@ func TestNoServerIsAskedByDefault(t *testing.T) {
 			return nil
 		}
 		c.Attestation.PCCS = url
-		Examine(context.Background(), m, c)
+		Examine(t.Context(), m, c)
 	}
 }
 
@@ -199,14 +188,11 @@ func TestFilesOfAFounder(t *testing.T) {
 	var read []string
 	was := m.Read
 	m.Read = func(name string) ([]byte, error) { read = append(read, name); return was(name) }
-	for _, f := range Examine(context.Background(), m, c) {
-		if f.State != OK {
-			t.Errorf("%+v", f)
-		}
+	for _, f := range Examine(t.Context(), m, c) {
+		fixture.Equal(t, f.State, OK, f)
 	}
-	if got := strings.Join(read, " "); got != "data.json constitution.js alice_enc.pem alice.pem" {
-		t.Errorf("it read %s", got)
-	}
+	fixture.Equal(t, strings.Join(read, " "), "data.json constitution.js alice_enc.pem alice.pem",
+		"it read")
 }
 
 func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
@@ -224,7 +210,7 @@ func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
 func TestNoFindingHasThePassword(t *testing.T) {
 	c := joining()
 	c.Attestation.PCCS = "https://user:secret@cache.example"
-	for _, f := range Examine(context.Background(), healthy(t), c) {
+	for _, f := range Examine(t.Context(), healthy(t), c) {
 		if strings.Contains(f.Message, "secret") {
 			t.Errorf("%s: %s", f.About, f.Message)
 		}

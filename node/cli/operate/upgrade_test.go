@@ -1,16 +1,15 @@
 package operate
 
 import (
-	"errors"
 	"fmt"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"concordat/governance/motion"
 	"concordat/governance/tables"
+	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/cli/shell"
 )
@@ -82,10 +81,7 @@ func TestPlans(t *testing.T) {
 
 // TestWhatTheNewCodeIs: a file tells it on the virtual platform only.
 func TestWhatTheNewCodeIs(t *testing.T) {
-	program := filepath.Join(t.TempDir(), "program")
-	if err := os.WriteFile(program, []byte("abc"), 0o700); err != nil {
-		t.Fatal(err)
-	}
+	program := fixture.Save(t, "program", "abc")
 	const digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
 	for _, l := range []struct {
 		on    attest.Format
@@ -106,10 +102,9 @@ func TestWhatTheNewCodeIs(t *testing.T) {
 			t.Errorf("%s, %+v: %v, %v", l.on, l.flags, got, err)
 		}
 	}
-	if _, err := (&planFlags{}).wanted(listings[attest.FormatVirtual],
-		program+"2"); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("no such program: %v", err)
-	}
+	fixture.Fails(t,
+		fixture.Err((&planFlags{}).wanted(listings[attest.FormatVirtual], program+"2")),
+		os.ErrNotExist, "no such program")
 }
 
 // TestPlansNameRealActions: each action exists, and takes the arguments that the plan gives.

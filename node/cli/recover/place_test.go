@@ -2,10 +2,7 @@ package recover
 
 import (
 	"crypto/rand"
-	"encoding/pem"
-	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 	"time"
 
@@ -17,20 +14,15 @@ import (
 // store's authority is still found.
 func TestOddAuthorities(t *testing.T) {
 	m := fixture.Must(keys.NewMember(rand.Reader, "authority", keys.Days(time.Now(), 1)))(t)
-	odd := string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: []byte{0x30, 0}}))
+	odd := string(keys.CertPEM([]byte{0x30, 0}))
 	name := filepath.Join(t.TempDir(), "authorities.pem")
 	f := placeFlags{endpoint: "https://127.0.0.1:1", ca: name}
 	env := func(string) string { return "x" }
 	for text, want := range map[string]string{
 		odd + string(m.Cert) + odd: "", odd: "the certificates of the store's authority: ",
 	} {
-		if err := os.WriteFile(name, []byte(text), 0o600); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Write(t, name, text)
 		_, err := f.open(env, "s3://bucket", true)
-		if want == "" && err != nil || want != "" &&
-			(err == nil || !strings.Contains(err.Error(), want)) {
-			t.Errorf("%v, want %q", err, want)
-		}
+		fixture.Verdict(t, err, want)
 	}
 }

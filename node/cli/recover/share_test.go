@@ -1,23 +1,21 @@
 package recover
 
 import (
-	"bytes"
-	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
-	"encoding/pem"
 	"fmt"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
 
 	"concordat/ledger/cose"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/share"
 	"concordat/node/attest"
@@ -92,9 +90,7 @@ func (p *pretend) take(w http.ResponseWriter, r *http.Request) {
 		p.t.Errorf("%s signed as %s, posted to %s", m.Kid, m.Type, r.URL.Path)
 	}
 	var payload struct{ Share []byte }
-	if err := json.Unmarshal(m.Payload, &payload); err != nil {
-		p.t.Error(err)
-	}
+	fixture.Works(p.t, json.Unmarshal(m.Payload, &payload))
 	p.submitted = append(p.submitted, payload.Share)
 	w.Header().Set("x-ms-ccf-transaction-id", "4.44")
 	fmt.Fprintf(w,
@@ -118,24 +114,18 @@ func newWorld(t *testing.T, members, threshold int) *world {
 	s := httptest.NewTLSServer(w)
 	t.Cleanup(s.Close)
 	w.url, w.cert = s.URL, w.write("service_cert.pem",
-		pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: s.Certificate().Raw}))
+		keys.CertPEM(s.Certificate().Raw))
 	parts, full, _, err := share.Split(threshold, members, rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	w.shares = append(parts, full) // the last one is an owner
 	for i, plain := range w.shares {
 		m, err := keys.NewMember(rand.Reader, fmt.Sprintf("member%d", i), keys.Days(time.Now(), 1))
-		if err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, err)
 		w.write(fmt.Sprintf("member%d_cert.pem", i), m.Cert)
 		w.write(fmt.Sprintf("member%d_privk.pem", i), m.Key)
 		w.write(fmt.Sprintf("member%d_enc_privk.pem", i), m.EncryptionKey)
 		id, err := m.ID()
-		if err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, err)
 		if w.sealed[id], err = keys.EncryptTo(rand.Reader, m.EncryptionPublic, plain); err != nil {
 			t.Fatal(err)
 		}
@@ -145,9 +135,7 @@ func newWorld(t *testing.T, members, threshold int) *world {
 
 func (w *world) write(name string, b []byte) string {
 	path := filepath.Join(w.dir, name)
-	if err := os.WriteFile(path, b, 0o600); err != nil {
-		w.t.Fatal(err)
-	}
+	fixture.Write(w.t, path, b)
 	return path
 }
 
@@ -155,50 +143,47 @@ func (w *world) of(member int, what string) string {
 	return filepath.Join(w.dir, fmt.Sprintf("member%d_%s.pem", member, what))
 }
 
-// call runs one command line of the package in process.
-func (w *world) call(in string, args ...string) (stdout, stderr string, code int) {
-	var out, errs bytes.Buffer
-	a := &shell.App{Stdio: shell.Stdio{In: strings.NewReader(in), Out: &out, Err: &errs},
-		Env: func(string) string {
-			return ""
-		}, Output: "text"}
-	c := Command(a)
-	c.SilenceUsage, c.SilenceErrors = true, true
-	c.PersistentFlags().StringVar(&a.Output, "output", "text", "")
-	c.SetArgs(args)
-	c.SetOut(&out)
-	if err := c.Execute(); err != nil {
-		code = a.Fail(c.CommandPath(), err)
-	}
-	return out.String(), errs.String(), code
+// call runs one command line of the package in process. in is its standard input.
+func call(t *testing.T, in string, args ...string) fixture.Ran {
+	return fixture.Command(t, args, func(out, errs io.Writer) int {
+		a := &shell.App{
+			Stdio: shell.Stdio{In: strings.NewReader(in), Out: out, Err: errs},
+			Env:   func(string) string { return "" },
+		}
+		c := Command(a)
+		c.SilenceUsage, c.SilenceErrors = true, true
+		c.PersistentFlags().StringVar(&a.Output, "output", "text", "")
+		c.SetArgs(args)
+		c.SetOut(out)
+		if err := c.Execute(); err != nil {
+			return a.Fail(c.CommandPath(), err)
+		}
+		return shell.ExitOK
+	})
 }
 
-func (w *world) submit(member int, more ...string) (stdout, stderr string, code int) {
+func (w *world) submit(member int, more ...string) fixture.Ran {
 	args := []string{"submit-share", "--url", w.url, "--service-cert", w.cert,
 		"--member-cert", w.of(member, "cert"),
 		"--member-key", w.of(member, "privk"), "--recovery-key", w.of(member, "enc_privk")}
-	return w.call("", append(args, more...)...)
+	return call(w.t, "", append(args, more...)...)
 }
 
 func TestShareIsOpenedAndHandedIn(t *testing.T) {
 	w := newWorld(t, 3, 2)
-	out, errs, code := w.submit(0)
-	if code != shell.ExitOK || !strings.HasPrefix(errs, "warning: ") ||
-		strings.Count(errs, "\n") != 1 || !strings.Contains(out, "transaction 4.44, committed") ||
-		!strings.Contains(out, "1 of 2 shares are here: 1 more needed") {
-		t.Fatalf("%d %q %q", code, out, errs)
+	got := w.submit(0).Exits(shell.ExitOK).
+		Prints("transaction 4.44, committed", "1 of 2 shares are here: 1 more needed")
+	if !strings.HasPrefix(got.Errs, "warning: ") || strings.Count(got.Errs, "\n") != 1 {
+		t.Fatalf("%+v", got)
 	}
-	out, _, code = w.submit(1, "--output", "json")
 	var r shareReport
-	if err := json.Unmarshal([]byte(out), &r); err != nil || code != shell.ExitOK ||
-		r.Missing != 0 || !r.Committed || r.Submitted != 2 {
-		t.Fatalf("%d %s %+v: %v", code, out, r, err)
+	got = w.submit(1, "--output", "json").Exits(shell.ExitOK).Decode(&r)
+	if r.Missing != 0 || !r.Committed || r.Submitted != 2 {
+		t.Fatalf("%+v", r)
 	}
 	for i := range 2 {
-		if !bytes.Equal(w.submitted[i], w.shares[i]) {
-			t.Errorf("share %d arrived as other bytes", i)
-		}
-		if strings.Contains(out, base64.StdEncoding.EncodeToString(w.shares[i])) {
+		fixture.Same(t, w.submitted[i], w.shares[i], "share", i, "arrived as other bytes")
+		if strings.Contains(got.Out, base64.StdEncoding.EncodeToString(w.shares[i])) {
 			t.Error("the share is printed")
 		}
 	}
@@ -208,42 +193,20 @@ func TestShareIsOpenedAndHandedIn(t *testing.T) {
 // read the shares, also if another node receives them.
 func TestSharesGoToPinnedCode(t *testing.T) {
 	w := newWorld(t, 3, 2)
-	text, err := os.ReadFile(w.cert)
-	if err != nil {
-		t.Fatal(err)
-	}
-	cert, err := keys.ParseCertPEM(text)
-	if err != nil {
-		t.Fatal(err)
-	}
-	other, err := keys.Generate(elliptic.P384(), rand.Reader)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text := fixture.File(t, w.cert)
+	cert := pki.Parse(t, text)
+	other := pki.Key(t)
 	prove := func(program string, key []byte) *attest.Evidence {
-		p, err := virtual.New(strings.NewReader(program))
-		if err != nil {
-			t.Fatal(err)
-		}
-		e, err := p.Attest(attest.BindKey(key))
-		if err != nil {
-			t.Fatal(err)
-		}
-		return e
+		p := fixture.Must(virtual.New(strings.NewReader(program)))(t)
+		return fixture.Must(p.Attest(attest.BindKey(key)))(t)
 	}
 	const known, his = "program", "the operator's program"
 	asked := cert.RawSubjectPublicKeyInfo
 	w.id = keys.NodeID(asked)
-	claims, err := virtual.Verifier{}.Verify(prove(known, asked))
-	if err != nil {
-		t.Fatal(err)
-	}
+	claims := fixture.Must(virtual.Verifier{}.Verify(prove(known, asked)))(t)
 	before := &pin.Pin{Service: string(text)}
 	before.Add(claims)
-	written, err := json.Marshal(before)
-	if err != nil {
-		t.Fatal(err)
-	}
+	written := fixture.Encode(t, before)
 	file := w.write("pin.json", written)
 	for name, c := range map[string]struct {
 		evidence, behind *attest.Evidence // of the asked node, and of another one
@@ -261,38 +224,25 @@ func TestSharesGoToPinnedCode(t *testing.T) {
 	} {
 		w.evidence, w.leader = c.evidence, c.leader
 		w.listed = []any{shown(c.evidence, w.id), shown(c.behind, other.ID())}
-		if _, errs, code := w.submit(0, "--pin", file, c.flag); code != c.code ||
-			!strings.Contains(errs, c.want) {
-			t.Errorf("%s: %d %s", name, code, errs)
-		}
+		t.Log(name)
+		w.submit(0, "--pin", file, c.flag).Exits(c.code).Says(c.want)
 	}
 	w.evidence, w.leader = prove(known, asked), w.id
 	w.listed = []any{shown(w.evidence, w.id), map[string]any{"node_id": "unknown"}}
-	if _, errs, code := w.submit(0, "--pin", file, "--allow=virtual"); code != shell.ExitRefused ||
-		!strings.Contains(errs, "node unknown") {
-		t.Errorf("begun by nobody knows whom: %d %s", code, errs)
-	}
+	w.submit(0, "--pin", file, "--allow=virtual").Exits(shell.ExitRefused).Says("node unknown")
 	if len(w.submitted) != 0 {
 		t.Error("a share went to a node that was refused")
 	}
 	w.evidence, w.leader = prove(known, asked), other.ID()
 	w.listed = []any{shown(w.evidence, w.id), shown(prove(known, other.SPKI()), other.ID())}
-	if _, errs, code := w.submit(0, "--pin", file, "--allow=virtual"); code != shell.ExitOK ||
-		errs != "" || len(w.submitted) != 1 {
-		t.Errorf("the pinned program: %d %s", code, errs)
-	}
-	if _, _, code := w.submit(0, "--pin", w.dir+"/none"); code != shell.ExitError {
-		t.Errorf("a pin that does not exist: %d", code)
-	}
+	got := w.submit(0, "--pin", file, "--allow=virtual").Exits(shell.ExitOK).SaysNothing()
+	fixture.Equal(t, len(w.submitted), 1, "the pinned program", got)
+	w.submit(0, "--pin", w.dir+"/none").Exits(shell.ExitError)
 }
 
 func TestOwnerAlone(t *testing.T) {
 	w := newWorld(t, 3, 2)
-	if out, errs, code := w.submit(3); code != shell.ExitOK ||
-		!strings.Contains(out, "full key of an owner") ||
-		!strings.Contains(out, "no more shares are needed") {
-		t.Errorf("%d %q %q", code, out, errs)
-	}
+	w.submit(3).Exits(shell.ExitOK).Prints("full key of an owner", "no more shares are needed")
 }
 
 func TestShareOpenedElsewhere(t *testing.T) {
@@ -301,16 +251,14 @@ func TestShareOpenedElsewhere(t *testing.T) {
 		"submit-share", "--url", w.url, "--service-cert", w.cert, "--member-cert", w.of(0, "cert"),
 		"--member-key", w.of(0, "privk"), "--share", "-",
 	}
-	if _, errs, code := w.call(base64.StdEncoding.EncodeToString(w.shares[0])+"\n",
-		args...); code != shell.ExitOK || !bytes.Equal(w.submitted[0], w.shares[0]) {
-		t.Errorf("%d %s", code, errs)
-	}
+	got := call(t, base64.StdEncoding.EncodeToString(w.shares[0])+"\n", args...).Exits(shell.ExitOK)
+	fixture.Alike(t, w.submitted[0], w.shares[0], got)
 	for in, want := range map[string]int{
 		"no base64": shell.ExitUsage, "AAAA": shell.ExitRefused, "\xfa\x01\x02": shell.ExitUsage,
 	} {
-		if _, errs, code := w.call(in, args...); code != want || len(w.submitted) != 1 ||
-			strings.Contains(errs, "0xfa") {
-			t.Errorf("%q: %d %s", in, code, errs)
+		got = call(t, in, args...).Exits(want)
+		if len(w.submitted) != 1 || strings.Contains(got.Errs, "0xfa") {
+			t.Errorf("%+v %+v", in, got)
 		}
 	}
 }
@@ -318,19 +266,11 @@ func TestShareOpenedElsewhere(t *testing.T) {
 // TestCertificateOfTheKey: if a file has several certificates, every command uses that of the key.
 func TestCertificateOfTheKey(t *testing.T) {
 	w := newWorld(t, 2, 2)
-	var both []byte
-	for _, member := range []int{1, 0} {
-		cert, err := os.ReadFile(w.of(member, "cert"))
-		if err != nil {
-			t.Fatal(err)
-		}
-		both = append(both, cert...)
-	}
-	w.write("member0_cert.pem", both)
-	if _, errs, code := w.submit(0); code != shell.ExitOK ||
-		!bytes.Equal(w.submitted[0], w.shares[0]) {
-		t.Errorf("%d %s", code, errs)
-	}
+	w.write("member0_cert.pem",
+		append(fixture.File(t, w.of(1, "cert")), fixture.File(t, w.of(0, "cert"))...))
+
+	got := w.submit(0).Exits(shell.ExitOK)
+	fixture.Alike(t, w.submitted[0], w.shares[0], got)
 }
 
 // TestDryRun: it needs no signing key, works while the service is open, and sends nothing.
@@ -341,15 +281,10 @@ func TestDryRun(t *testing.T) {
 		"submit-share", "--dry-run", "--url", w.url, "--service-cert", w.cert,
 		"--member-cert", w.of(0, "cert"), "--recovery-key",
 	}
-	out, errs, code := w.call("", append(args, w.of(0, "enc_privk"))...)
-	if code != shell.ExitOK || !strings.Contains(out, "nothing was submitted") ||
-		!strings.Contains(out, "takes 2 shares") {
-		t.Errorf("%d %q %q", code, out, errs)
-	}
-	_, errs, code = w.call("", append(args, w.of(1, "enc_privk"))...)
-	if code != shell.ExitRefused || !strings.Contains(errs, "does not open the share of member") {
-		t.Errorf("another member's key: %d %q", code, errs)
-	}
+	call(t, "", append(args, w.of(0, "enc_privk"))...).Exits(shell.ExitOK).
+		Prints("nothing was submitted", "takes 2 shares")
+	call(t, "", append(args, w.of(1, "enc_privk"))...).Exits(shell.ExitRefused).
+		Says("does not open the share of member")
 	if len(w.submitted) != 0 {
 		t.Error("a dry run handed in a share")
 	}
@@ -362,10 +297,7 @@ func TestNotNow(t *testing.T) {
 		"Recovering": "members must accept transition_service_to_open",
 	} {
 		w.status = status
-		if out, errs, code := w.submit(0); code != shell.ExitNotReady || out != "" ||
-			!strings.Contains(errs, want) {
-			t.Errorf("%s: %d %q %q", status, code, out, errs)
-		}
+		w.submit(0).Exits(shell.ExitNotReady).PrintsOnly("").Says(want)
 	}
 	if len(w.submitted) != 0 {
 		t.Error("a share was handed in to a service that takes none")
@@ -389,19 +321,14 @@ func TestRefusals(t *testing.T) {
 	} {
 		w := newWorld(t, 1, 1)
 		w.refuse = refuse
-		if _, errs, code := w.submit(0); code != want.code || !strings.Contains(errs, want.text) {
-			t.Errorf("%s: %d %q", refuse, code, errs)
-		}
+		w.submit(0).Exits(want.code).Says(want.text)
 	}
 }
 
 func TestMemberWithoutShare(t *testing.T) {
 	w := newWorld(t, 1, 1)
 	clear(w.sealed)
-	if _, errs, code := w.submit(0); code != shell.ExitRefused ||
-		!strings.Contains(errs, "has no recovery share") {
-		t.Errorf("%d %q", code, errs)
-	}
+	w.submit(0).Exits(shell.ExitRefused).Says("has no recovery share")
 }
 
 func TestShareFlags(t *testing.T) {
@@ -411,9 +338,6 @@ func TestShareFlags(t *testing.T) {
 		{"--member-cert", w.of(0, "cert"), "--dry-run", "--share", "-", "--recovery-key", "x"},
 		{"--member-cert", w.of(0, "cert"), "--dry-run", "--share", "-", "--timeout", "0s"}, {"extra"},
 	} {
-		if _, errs, code := w.call("", append([]string{"submit-share"},
-			args...)...); code == shell.ExitOK {
-			t.Errorf("%v was accepted: %s", args, errs)
-		}
+		call(t, "", append([]string{"submit-share"}, args...)...).Fails()
 	}
 }

@@ -3,6 +3,8 @@ package shell
 import (
 	"os/exec"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // TestWord: a shell reads the original text.
@@ -16,7 +18,6 @@ func TestWord(t *testing.T) {
 			t.Errorf("%q: %v, the shell reads %q from %s", text, err, out, Word(text))
 		}
 	}
-	if got := Word("workspace/sandbox_common"); got != "workspace/sandbox_common" {
-		t.Errorf("a plain path is written as %s", got)
-	}
+	fixture.Equal(t, Word("workspace/sandbox_common"), "workspace/sandbox_common",
+		"a plain path is written as")
 }

@@ -2,20 +2,18 @@ package shell
 
 import (
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/node/client"
 )
 
 // script writes a program.
 func script(t *testing.T, text string) program {
 	t.Helper()
-	path := filepath.Join(t.TempDir(), "sign")
-	if err := os.WriteFile(path, []byte("#!/bin/sh\n"+text), 0o755); err != nil {
-		t.Fatal(err)
-	}
+	path := fixture.Save(t, "sign", "#!/bin/sh\n"+text)
+	fixture.Check(t, os.Chmod(path, 0o755))
 	return program(path)
 }
 

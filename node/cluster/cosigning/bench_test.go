@@ -1,16 +1,15 @@
 package cosigning
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
 	"slices"
-	"syscall"
 	"testing"
-	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/mldsa"
 )
@@ -28,10 +27,7 @@ type signing struct {
 func newSigning(b *testing.B, n int) *signing {
 	s := &signing{b: b}
 	for range n + 1 {
-		k, err := keys.Generate(elliptic.P384(), rand.Reader)
-		if err != nil {
-			b.Fatal(err)
-		}
+		k := pki.Key(b)
 		s.nodes = append(s.nodes, k)
 	}
 	s.service, s.nodes = s.nodes[n], s.nodes[:n]
@@ -117,11 +113,11 @@ func BenchmarkSignedRoot(b *testing.B) {
 		{"both", func() { s.cosigned(true, true) }},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			before := cpu()
+			before := fixture.CPU()
 			for b.Loop() {
 				c.do()
 			}
-			each := float64((cpu() - before).Microseconds()) / float64(b.N)
+			each := float64((fixture.CPU() - before).Microseconds()) / float64(b.N)
 			if c.name == "plain" {
 				plain = each
 			}
@@ -129,12 +125,4 @@ func BenchmarkSignedRoot(b *testing.B) {
 			b.ReportMetric(each/plain, "x-plain")
 		})
 	}
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

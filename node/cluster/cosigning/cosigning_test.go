@@ -2,11 +2,8 @@ package cosigning
 
 import (
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
-	"io"
-	"log/slog"
 	"sync"
 	"testing"
 	"time"
@@ -15,6 +12,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cosign"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
@@ -42,13 +41,12 @@ type member struct {
 func newGroup(t *testing.T, n int, majority, quantum bool) *group {
 	g := &group{T: t}
 	for range n {
-		key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
-		m := &member{g: g, key: key, state: kv.NewMemory()}
-		t.Cleanup(func() { _ = m.state.Close() })
+		key := pki.Key(t)
+		m := &member{g: g, key: key, state: memory.Store(t)}
 		m.Collector = New(Config{
 			Majority: majority, MLDSA: quantum, Register: &cosign.Register{}, Key: key,
 			Random: rand.Reader,
-			Log:    slog.New(slog.NewTextHandler(io.Discard, nil)), Ask: m.ask, Submit: g.submit,
+			Log:    fixture.Quiet, Ask: m.ask, Submit: g.submit,
 		})
 		m.Follow(m.state, func(s ledger.Seqno) {
 			if m == g.nodes[0] {
@@ -60,10 +58,8 @@ func newGroup(t *testing.T, n int, majority, quantum bool) *group {
 	g.nodes[0].leads = true
 	g.write(func(tx *kv.Tx) {
 		for _, m := range g.nodes {
-			if err := tables.Nodes.Put(tx, m.key.ID(),
-				tables.NodeInfo{Status: tables.NodeTrusted}); err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t,
+				tables.Nodes.Put(tx, m.key.ID(), tables.NodeInfo{Status: tables.NodeTrusted}))
 		}
 	})
 	return g
@@ -111,6 +107,10 @@ func (g *group) write(f func(*kv.Tx)) ledger.TxID {
 	return g.commit(tx.WriteSet())
 }
 
+func (g *group) put(value string) {
+	g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte(value)) })
+}
+
 // commit commits a transaction and the signature over it, on every node.
 func (g *group) commit(ws ledger.WriteSet) ledger.TxID {
 	g.mu.Lock()
@@ -137,8 +137,7 @@ func (g *group) commit(ws ledger.WriteSet) ledger.TxID {
 
 func (g *group) step(m *member) (busy bool) {
 	g.Helper()
-	busy = fixture.Must(m.step(g.Context(), m))(g)
-	return busy
+	return fixture.Must(m.step(g.Context(), m))(g)
 }
 
 func (g *group) anchors() *cosign.Anchors {
@@ -167,13 +166,13 @@ func TestAMajoritySigns(t *testing.T) {
 	// One of three does not answer: two are enough. If another one lies too, there is no majority,
 	// and nothing is written.
 	g.nodes[1].silent = true
-	g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte("v")) })
+	g.put("v")
 	g.step(first)
 	if got := g.newest(); got.Last() == s.Last() || a.Majority(got) != nil {
 		t.Fatalf("with two nodes: %v after %v", got.Last(), s.Last())
 	}
 	g.nodes[2].lies = true
-	g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte("w")) })
+	g.put("w")
 	before := g.seqno
 	if _, err := first.step(t.Context(), first); !errors.Is(err, cosign.ErrRefused) ||
 		g.seqno != before {
@@ -192,20 +191,18 @@ func TestTheLastStatementOfAGroupIsKept(t *testing.T) {
 	for range 3 {
 		g.step(g.nodes[0])
 		three = append(three, g.newest())
-		g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte("v")) })
+		g.put("v")
 	}
 	g.step(g.nodes[0])
 	three = append(three, g.newest())
 	g.write(func(tx *kv.Tx) {
-		if err := tables.Nodes.Put(tx, g.nodes[2].key.ID(),
-			tables.NodeInfo{Status: tables.NodeRetired}); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t,
+			tables.Nodes.Put(tx, g.nodes[2].key.ID(), tables.NodeInfo{Status: tables.NodeRetired}))
 	})
 	g.step(g.nodes[0])
 	if len(g.newest().Nodes) == 3 { // the last signature at which the third node was trusted
 		three = append(three, g.newest())
-		g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte("w")) })
+		g.put("w")
 		g.step(g.nodes[0])
 	}
 	a := g.anchors()
@@ -213,9 +210,7 @@ func TestTheLastStatementOfAGroupIsKept(t *testing.T) {
 		a.Handovers[1].First() != three[len(three)-1].First() || len(a.Handovers[2].Nodes) != 2 {
 		t.Fatalf("the anchors have %d statements: %+v", len(a.Handovers), a.Handovers)
 	}
-	if err := a.Follows(&cosign.Anchors{Handovers: a.Handovers[:1]}); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, a.Follows(&cosign.Anchors{Handovers: a.Handovers[:1]}))
 }
 
 // Every node has the ML-DSA key. A new one is made only when all nodes that had it are gone.
@@ -225,7 +220,7 @@ func TestTheKeyOutlivesItsMaker(t *testing.T) {
 	key := g.anchors().MLDSA.ID()
 	g.step(g.nodes[1])
 	g.nodes[0].leads, g.nodes[0].silent, g.nodes[2].leads = false, true, true
-	g.write(func(tx *kv.Tx) { tx.Map("public:a").Put([]byte("k"), []byte("v")) })
+	g.put("v")
 	g.step(g.nodes[2])
 	if a := g.anchors(); a.MLDSA.ID() != key || a.Quantum(g.newest()) != nil {
 		t.Fatal("the next primary signs with another key")

@@ -8,6 +8,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // The primary that the target named dies while members decide about trust. The target, then a
@@ -16,10 +18,20 @@ func TestAPrimaryThatDies(t *testing.T) {
 	s := newService(t, today())
 	dead := "127.0.0.1:1" // no process listens there
 	target := s.node(t, answers(points(308, "https://"+dead+"/node/join"), says(200, trusted)))
-	a, err := run(t, s.config(t, target))
-	if err != nil || a.Target != target {
-		t.Errorf("%v %v", a, err)
-	}
+	takenIn(t, s.config(t, target), target)
+}
+
+// pending starts a node that lists itself and another one. It answers Pending once, and then so.
+func (s *service) pending(t *testing.T, other string, then func(http.ResponseWriter)) string {
+	const row = `{"rpc_interfaces":{"i":{"published_address":%q}}}`
+	join := answers(says(200, `{"node_status":"Pending"}`), then)
+	return s.node(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/node/network/nodes" {
+			fmt.Fprintf(w, `{"nodes":[`+row+","+row+"]}", r.Host, other)
+			return
+		}
+		join(w, r)
+	})
 }
 
 // The only node that the operator named dies while this one is Pending. The target had named the
@@ -27,23 +39,8 @@ func TestAPrimaryThatDies(t *testing.T) {
 func TestATargetThatDies(t *testing.T) {
 	s := newService(t, today())
 	other := s.node(t, answers(says(200, trusted)))
-	target := ""
-	asked := 0
-	target = s.node(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.Path == "/node/network/nodes" {
-			fmt.Fprintf(w,
-				`{"nodes":[{"rpc_interfaces":{"i":{"published_address":%q}}},{"rpc_interfaces":{"i":{"published_address":%q}}}]}`, target, other)
-			return
-		}
-		if asked++; asked > 1 {
-			panic(http.ErrAbortHandler) // dead
-		}
-		fmt.Fprint(w, `{"node_status":"Pending"}`)
-	})
-	a, err := run(t, s.config(t, target))
-	if err != nil || a.Target != other {
-		t.Errorf("%v %v", a, err)
-	}
+	target := s.pending(t, other, func(http.ResponseWriter) { panic(http.ErrAbortHandler) })
+	takenIn(t, s.config(t, target), other)
 }
 
 // A node that is cut off from the others does not know this one, and never learns of it. Whatever
@@ -56,23 +53,8 @@ func TestANodeThatIsCutOff(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			s := newService(t, today())
 			other := s.node(t, answers(useless))
-			target, asked := "", 0
-			target = s.node(t, func(w http.ResponseWriter, r *http.Request) {
-				if r.URL.Path == "/node/network/nodes" {
-					fmt.Fprintf(w,
-						`{"nodes":[{"rpc_interfaces":{"i":{"published_address":%q}}},{"rpc_interfaces":{"i":{"published_address":%q}}}]}`, target, other)
-					return
-				}
-				if asked++; asked > 1 {
-					fmt.Fprint(w, trusted)
-					return
-				}
-				fmt.Fprint(w, `{"node_status":"Pending"}`)
-			})
-			a, err := run(t, s.config(t, target))
-			if err != nil || a.Target != target {
-				t.Errorf("%v %v", a, err)
-			}
+			target := s.pending(t, other, says(200, trusted))
+			takenIn(t, s.config(t, target), target)
 		})
 	}
 }
@@ -92,9 +74,7 @@ func TestAServiceThatIsGone(t *testing.T) {
 			c := s.config(t, s.node(t, answers(append(answer, says(200, trusted))...)))
 			var log bytes.Buffer
 			c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
-			if _, err := run(t, c); err != nil {
-				t.Errorf("%s: %v", name, err)
-			}
+			fixture.Works(t, fixture.Err(run(t, c)), name)
 			if got := strings.Count(log.String(), "with command.type Recover"); got != want {
 				t.Errorf("%s, %d attempts: %d hints, want %d: %s", name, attempts, got, want, &log)
 			}

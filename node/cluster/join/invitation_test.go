@@ -42,9 +42,7 @@ func TestNodesBeforeThisOne(t *testing.T) {
 	for range 4 {
 		want = append(want, ran(t, certificate, proposal))
 		slices.Sort(want)
-		if got := join.Former(certificate, proposal); !slices.Equal(got, want) {
-			t.Errorf("%q, want %q", got, want)
-		}
+		fixture.Same(t, join.Former(certificate, proposal), want)
 	}
 	for _, name := range []string{certificate, proposal} { // these files are not ours
 		fixture.Write(t, name, `{"actions":{"a":`)
@@ -62,14 +60,9 @@ func TestOnlyWhoDoesNotRunIsRemoved(t *testing.T) {
 	self, other := alive.Addr().String(), dead.Addr().String()
 	voting := map[string]string{"dead": other, "here": self}
 	former := []string{"dead", "here", "pending before"}
-	if got := join.Gone(t.Context(), former, voting, "127.0.0.1:1"); !slices.Equal(got,
-		[]string{"dead"}) {
-		t.Errorf("%q", got)
-	}
-	if got := join.Gone(t.Context(), former, voting, self); !slices.Equal(got,
-		[]string{"dead", "here"}) {
-		t.Errorf("with the address of the one before: %q", got)
-	}
+	fixture.Same(t, join.Gone(t.Context(), former, voting, "127.0.0.1:1"), []string{"dead"})
+	fixture.Same(t, join.Gone(t.Context(), former, voting, self), []string{"dead", "here"},
+		"with the address of the one before")
 }
 
 func TestTheProposal(t *testing.T) {

@@ -3,7 +3,6 @@ package join
 import (
 	"bytes"
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -20,61 +19,30 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
 // service is a service's identity, and makes nodes that use it.
-type service struct {
-	key  *keys.PrivateKey
-	cert *x509.Certificate
-}
+type service struct{ *pki.Identity }
 
-func newService(t *testing.T, w keys.Window) *service {
-	t.Helper()
-	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Test", w))(t)
-	cert := fixture.Must(keys.ParseCertPEM(pem))(t)
-	return &service{key, cert}
-}
-
-func identity(t *testing.T) (tls.Certificate, *keys.PrivateKey) {
-	t.Helper()
-	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key,
-		"CN=Node", []keys.SAN{keys.HostSAN("127.0.0.1")}, keys.Days(time.Now(), 1)))(t)
-	cert := fixture.Must(keys.ParseCertPEM(pem))(t)
-	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key.ECDSA()}, key
-}
+func newService(t *testing.T, w keys.Window) *service { return &service{pki.Service(t, w)} }
 
 // node serves with a certificate of the service.
 func (s *service) node(t *testing.T, h http.HandlerFunc) string {
-	t.Helper()
-	_, key := identity(t)
-	csr := fixture.Must(keys.NodeCSR(rand.Reader, key,
-		"CN=Node", []keys.SAN{keys.HostSAN("127.0.0.1")}))(t)
-	pem := fixture.Must(keys.EndorseNode(rand.Reader, csr, keys.Issuer{Key: s.key, Cert: s.cert},
-		keys.WindowOf(s.cert)))(t)
-	cert := fixture.Must(keys.ParseCertPEM(pem))(t)
-	srv := httptest.NewUnstartedServer(h)
-	srv.TLS = &tls.Config{
-		Certificates: []tls.Certificate{{Certificate: [][]byte{cert.Raw}, PrivateKey: key.ECDSA()}},
-		ClientAuth:   tls.RequestClientCert,
-	}
-	srv.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
-	srv.StartTLS()
-	t.Cleanup(srv.Close)
+	srv := s.Endorse(t, pki.Key(t), keys.WindowOf(s.Cert)).Serve(t, h)
 	return strings.TrimPrefix(srv.URL, "https://")
 }
 
 func (s *service) config(t *testing.T, target string) Config {
 	t.Helper()
-	id, _ := identity(t)
+	id := pki.Host(t, "Node", nil).TLS()
 	roots := x509.NewCertPool()
-	roots.AddCert(s.cert)
+	roots.AddCert(s.Cert)
 	return Config{
 		Target: target, Roots: roots, Identity: id, Request: []byte(`{"the":"request"}`),
 		Retry: time.Millisecond, FollowRedirect: true,
-		Log: slog.New(slog.DiscardHandler),
+		Log: fixture.Quiet,
 	}
 }
 
@@ -83,6 +51,12 @@ func run(t *testing.T, c Config) (*Answer, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	return Run(ctx, c)
+}
+
+// takenIn expects that the node joins by way of this address.
+func takenIn(t *testing.T, c Config, by string) {
+	t.Helper()
+	fixture.Equal(t, fixture.Must(run(t, c))(t).Target, by)
 }
 
 func today() keys.Window { return keys.Days(time.Now().Add(-time.Hour), 2) }
@@ -172,11 +146,7 @@ func TestFinal(t *testing.T) {
 			if err == nil {
 				t.Fatal("taken in")
 			}
-			for _, want := range tt.want {
-				if !strings.Contains(err.Error(), want) {
-					t.Errorf("%q does not say %q", err, want)
-				}
-			}
+			fixture.Contains(t, err.Error(), tt.want...)
 			var refused *Refused
 			if !errors.As(err, &refused) || len(err.Error()) > 1000 {
 				t.Errorf("%T of %d bytes", err, len(err.Error()))
@@ -212,9 +182,7 @@ func TestTLSFailures(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			_, err := run(t, tt.by.config(t, tt.target))
-			if !fixture.Says(err, tt.want) {
-				t.Errorf("it said %v, want %q", err, tt.want)
-			}
+			fixture.Fails(t, err, tt.want, "it said")
 		})
 	}
 }
@@ -222,26 +190,23 @@ func TestTLSFailures(t *testing.T) {
 // TestACertificateThatHasEnded names the service by its key. The present one must be valid.
 func TestACertificateThatHasEnded(t *testing.T) {
 	s, other := newService(t, today()), newService(t, today())
-	ended := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.RenewServiceCert(rand.Reader, s.key,
-		s.cert, keys.Days(time.Now().Add(-72*time.Hour), 1)))(t)))(t)
+	ended := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, s.Key, s.Cert,
+		keys.Days(time.Now().Add(-72*time.Hour), 1)))(t))
 	for name, tt := range map[string]struct {
 		by    *service
 		shows *x509.Certificate
 		want  string
 	}{
-		"renewed":         {s, s.cert, ""},
+		"renewed":         {s, s.Cert, ""},
 		"not renewed":     {s, ended, "is not valid now"},
-		"another key":     {s, other.cert, "is not valid now"},
-		"another service": {other, other.cert, "does not belong to the service"},
+		"another key":     {s, other.Cert, "is not valid now"},
+		"another service": {other, other.Cert, "does not belong to the service"},
 	} {
 		network := fmt.Sprintf(`{"service_certificate": %q}`, keys.CertPEM(tt.shows.Raw))
 		c := s.config(t, tt.by.node(t,
 			answers(says(503, "not yet"), says(200, network), says(200, trusted))))
 		c.Roots = Roots(t.Context(), c, ended, time.Now())
-		if _, err := run(t, c); tt.want == "" && err != nil ||
-			tt.want != "" && !fixture.Says(err, tt.want) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Verdict(t, fixture.Err(run(t, c)), tt.want, name)
 	}
 }
 
@@ -277,19 +242,14 @@ func TestTriesAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := s.node(t, answers(first, says(200, trusted)))
-			a, err := run(t, s.config(t, target))
-			if err != nil || a.Target != target {
-				t.Errorf("%v %v", a, err)
-			}
+			takenIn(t, s.config(t, target), target)
 		})
 	}
 	t.Run("redirects are off", func(t *testing.T) {
 		target := s.node(t, answers(points(308, "https://"+good+"/node/join"), says(200, trusted)))
 		c := s.config(t, target)
 		c.FollowRedirect = false
-		if a, err := run(t, c); err != nil || a.Target != target {
-			t.Errorf("%v %v", a, err)
-		}
+		takenIn(t, c, target)
 	})
 	t.Run("nobody there yet", func(t *testing.T) {
 		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
@@ -330,9 +290,7 @@ func TestGroup(t *testing.T) {
 		}
 	}
 	target := s.node(t, answers(says(404, "no")))
-	if _, err := Group(t.Context(), s.config(t, target), target); !fixture.Says(err, "404") {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(Group(t.Context(), s.config(t, target), target)), "404")
 }
 
 func TestAnswersAreNotPrinted(t *testing.T) {
@@ -367,15 +325,13 @@ func TestHandshakesAreNoRoots(t *testing.T) {
 		srv.Config.ErrorLog = slog.NewLogLogger(slog.DiscardHandler, slog.LevelInfo)
 		srv.StartTLS()
 		defer srv.Close()
-		id, _ := identity(t)
+		id := pki.Host(t, "Node", nil).TLS()
 		roots := x509.NewCertPool()
 		roots.AddCert(srv.Certificate())
 		resp, err := newHTTP(&Config{Roots: roots, Identity: id}).Get(srv.URL)
 		if err == nil {
 			resp.Body.Close()
 		}
-		if (err == nil) != good {
-			t.Errorf("%s: %v", tls.VersionName(version), err)
-		}
+		fixture.Equal(t, err == nil, good, tls.VersionName(version), err)
 	}
 }

@@ -3,7 +3,6 @@ package membership
 import (
 	"context"
 	"fmt"
-	"log/slog"
 	"maps"
 	"math/rand/v2"
 	"slices"
@@ -11,7 +10,8 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -45,7 +45,7 @@ func newTown(t *testing.T) *town {
 	w.settle()
 	v.k = w.keeper()
 	v.k.Look, v.k.Now, v.k.Log = v.look, func() time.Time { return v.now },
-		slog.New(slog.DiscardHandler)
+		fixture.Quiet
 	v.k.Meet = func(context.Context, string, string) error { return nil }
 	return v
 }
@@ -57,16 +57,6 @@ func (v *town) start(i int, status tables.NodeStatus) {
 	p.node, p.up, p.mute = fmt.Sprint("node ", v.names), true, 0
 	v.node(p.node, status)
 	v.rows[p.node].NodeToNodeInterface = fmt.Appendf(nil, `{"bind_address":"place%d:7"}`, i)
-}
-
-func (v *town) write(f func(tx *kv.Tx) error) {
-	v.t.Helper()
-	tx := v.store.Begin()
-	defer tx.Release()
-	if err := f(tx); err != nil {
-		v.t.Fatal(err)
-	}
-	v.store.Apply(ledger.TxID{View: 2, Seqno: v.store.Head().Seqno + 1}, tx.WriteSet())
 }
 
 // look is what the primary sees: each trusted node is silent since it died.
@@ -83,9 +73,7 @@ func (v *town) look() Sight {
 			continue
 		}
 		var i int
-		if _, err := fmt.Sscanf(host, "place%d", &i); err != nil {
-			v.t.Fatal(err)
-		}
+		fixture.Must(fmt.Sscanf(host, "place%d", &i))(v.t)
 		s.Silent[id] = v.places[i].mute
 	}
 	s.Ready = func(id string) bool { return running[id] }
@@ -125,11 +113,11 @@ func (v *town) second(rng *rand.Rand) {
 		mute := p.mute
 		v.start(i, tables.NodePending)
 		p.mute = mute
-		v.write(func(tx *kv.Tx) error {
+		memory.Write(v.store, func(tx *kv.Tx) {
 			if _, votes := trusted[old]; !votes {
 				tables.Nodes.Delete(tx, old) // as when the next node asks to join there
 			}
-			return tables.Nodes.Put(tx, v.ids[p.node], *v.rows[p.node])
+			fixture.Check(v.t, tables.Nodes.Put(tx, v.ids[p.node], *v.rows[p.node]))
 		})
 	}
 }
@@ -145,9 +133,7 @@ func TestNodesDieAtRandom(t *testing.T) {
 			v.second(rng)
 			v.k.learn()
 			before := v.store.Head().Seqno
-			if err := v.k.replace(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			fixture.Check(t, v.k.replace(t.Context()))
 			if got := slices.Sorted(maps.Values(v.trusted())); !slices.Equal(got, want) ||
 				v.store.Head().Seqno > before+1 {
 				t.Fatalf("seed %d: %v vote after %d entries", seed, got,

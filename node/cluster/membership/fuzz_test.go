@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"encoding/json"
 	"os"
 	"path/filepath"
@@ -41,9 +40,7 @@ func FuzzParseRequest(f *testing.F) {
 			}
 			t.Fatalf("written again it is refused: %v\n%s", err, once)
 		}
-		if twice := fixture.Must(Encode(&again.Info, again.Startup))(t); !bytes.Equal(once, twice) {
-			t.Errorf("%s\nbecame\n%s", once, twice)
-		}
+		fixture.Alike(t, once, fixture.Must(Encode(&again.Info, again.Startup))(t), "became")
 	})
 }
 
@@ -62,8 +59,7 @@ func FuzzParseAnswer(f *testing.F) {
 		}
 		once := fixture.Must(a.Encode())(t)
 		again := fixture.Must(ParseAnswer(once))(t)
-		if twice := fixture.Must(again.Encode())(t); !bytes.Equal(once, twice) {
-			t.Error("an answer changes when it is written again")
-		}
+		fixture.Same(t, once, fixture.Must(again.Encode())(t),
+			"an answer changes when it is written again")
 	})
 }

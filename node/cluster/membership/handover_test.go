@@ -24,9 +24,9 @@ func (w *world) handedOver(n *node, h *Handover) []byte {
 }
 
 func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpening), newNode(t, "127.0.0.1:1")
+	w, n := newWorld(t, tables.ServiceOpening), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
-	service, id := w.give.Key.ID(), n.key.ID()
+	service, id := w.give.Key.ID(), n.id
 	body := w.handedOver(n, h)
 	links := w.give.Secrets.Links()
 	secret := links[0].Secret.Bytes()
@@ -63,17 +63,17 @@ func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
 
 // TestServicesThatKnowNothingOfIt: CCF's answers are not sealed inside TLS.
 func TestServicesThatKnowNothingOfIt(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpening), newNode(t, "127.0.0.1:1")
+	w, n := newWorld(t, tables.ServiceOpening), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	a := w.joined(n, true)
-	got := fixture.Must(h.ParseAnswer(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.key.ID()))(t)
+	got := fixture.Must(h.ParseAnswer(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.id))(t)
 	if got.Network == nil || !got.Network.ServiceKey.Equal(w.give.Key) {
 		t.Error("a plain answer is not taken")
 	}
 }
 
 func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
-	w, n, thief := newWorld(t, tables.ServiceOpening), newNode(t, "127.0.0.1:1"),
+	w, n, thief := newWorld(t, tables.ServiceOpening), newNode(t, here),
 		newNode(t, "127.0.0.1:2")
 	h := fixture.Must(NewHandover(rand.Reader, thief.key))(t)
 	req := fixture.Must(ParseRequest(fixture.Must(h.Encode(&n.info, nil, nil))(t)))(t)
@@ -85,9 +85,9 @@ func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
 		`{"key":"` + strings.Repeat("A", 8<<10) + `","signature":""}`,
 	} {
 		var body map[string]json.RawMessage
-		fixture.Check(t, json.Unmarshal(fixture.Must(h.Encode(&n.info, nil, nil))(t), &body))
+		fixture.Decode(t, fixture.Must(h.Encode(&n.info, nil, nil))(t), &body)
 		body[offerName] = json.RawMessage(bad)
-		if _, err := ParseRequest(fixture.Must(json.Marshal(body))(t)); err == nil {
+		if _, err := ParseRequest(fixture.Encode(t, body)); err == nil {
 			t.Errorf("%.40s is taken as an offer", bad)
 		}
 	}
@@ -95,9 +95,9 @@ func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
 
 // The node waits for the members' vote, and asks again with the same key.
 func TestAnOpenServiceSealsToo(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpen), newNode(t, "127.0.0.1:1")
+	w, n := newWorld(t, tables.ServiceOpen), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
-	service, id := w.give.Key.ID(), n.key.ID()
+	service, id := w.give.Key.ID(), n.id
 	if a := fixture.Must(h.ParseAnswer(w.handedOver(n, h), service,
 		id))(t); a.Status != tables.NodePending || a.Network != nil {
 		t.Fatalf("%+v", a)

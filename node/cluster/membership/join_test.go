@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"crypto/x509"
 	"encoding/json"
 	"fmt"
@@ -11,6 +10,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -90,7 +90,7 @@ func TestRequestsThatAreTooMuch(t *testing.T) {
 			n.info.QuoteInfo.Endorsements = make([]byte, maxQuote+3)
 		},
 	} {
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		spoil(n)
 		body := fixture.Must(Encode(&n.info, nil))(t)
 		if _, err := ParseRequest(body); err == nil {
@@ -104,8 +104,7 @@ func TestRequestOfARealJoiner(t *testing.T) {
 	var r struct {
 		Text string `json:"body_text"`
 	}
-	fixture.Check(t, json.Unmarshal(fixture.Must(readFixture(t,
-		"join_wire/wire_real_joiner/2_post.json"))(t), &r))
+	fixture.JSON(t, &r, "ccf-services", "join_wire/wire_real_joiner/2_post.json")
 	req := fixture.Must(ParseRequest([]byte(r.Text)))(t)
 	if got := fixture.Must(Encode(&req.Info, req.Startup))(t); string(got) != r.Text {
 		t.Errorf("encoded again\n%s\nwas\n%s", got, r.Text)
@@ -123,14 +122,9 @@ func TestRecordedAnswers(t *testing.T) {
 		"trio_log/wire/6_join_trusted", "trio_log/wire/7_join_trusted_after_rekey",
 	} {
 		text := exchange(t, name+".json").Response.BodyText
-		a, err := ParseAnswer([]byte(text))
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
-		if got := fixture.Must(a.Encode())(t); string(got) != text {
-			t.Errorf("%s: the answer written again differs", name)
-		}
+		a := fixture.Must(ParseAnswer([]byte(text)))(t, name)
+		fixture.Equal(t, string(fixture.Must(a.Encode())(t)), text, name,
+			"the answer written again differs")
 	}
 }
 
@@ -142,32 +136,30 @@ func TestRowsOfRecordedJoins(t *testing.T) {
 	fixture.Equal(t, string(fixture.Must(answer.Encode())(t)), r.Response.BodyText, "answer")
 	var got []byte
 	w.read(func(tx *kv.Tx) { got, _ = tx.Map(tables.NodesInfo).Get([]byte(answer.NodeID)) })
-	if want := recordedRow(t, answer.NodeID); !bytes.Equal(got, want) {
-		t.Errorf("row\n%s\nwant\n%s", got, want)
-	}
+	fixture.Same(t, got, recordedRow(t, answer.NodeID), "row")
 }
 
 func TestOpeningTrustsAtOnce(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpening, tables.ServiceRecovering} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		a := w.joined(n, true)
-		if a.Status != tables.NodeTrusted || a.NodeID != n.key.ID() || a.Network == nil ||
+		if a.Status != tables.NodeTrusted || a.NodeID != n.id || a.Network == nil ||
 			a.Network.ServiceStatus != status {
 			t.Fatalf("answer %s %s %v", a.Status, a.NodeID, a.Network)
 		}
-		cert := fixture.Must(keys.ParseCertPEM([]byte(a.Network.Endorsed)))(t)
+		cert := pki.Parse(t, a.Network.Endorsed)
 		fixture.Check(t, cert.CheckSignatureFrom(w.cert))
-		if keys.WindowOf(cert) != keys.WindowOf(n.cert) || keys.CertKeyID(cert) != n.key.ID() {
+		if keys.WindowOf(cert) != keys.WindowOf(n.cert) || keys.CertKeyID(cert) != n.id {
 			t.Error("the endorsed certificate has another window or key than the node's own")
 		}
-		row, _ := w.row(n.key.ID())
+		row, _ := w.row(n.id)
 		if row.Status != tables.NodeTrusted || row.LedgerSecretSeqno == nil ||
 			*row.LedgerSecretSeqno != 1 {
 			t.Errorf("row %+v", row)
 		}
 		w.read(func(tx *kv.Tx) {
-			if pem, _ := tables.EndorsedCerts.PEM(tx, n.key.ID()); pem != a.Network.Endorsed {
+			if pem, _ := tables.EndorsedCerts.PEM(tx, n.id); pem != a.Network.Endorsed {
 				t.Error("the table has another endorsed certificate")
 			}
 		})
@@ -183,25 +175,24 @@ func TestOpeningTrustsAtOnce(t *testing.T) {
 func TestOpenLeavesItToTheMembers(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceWaiting} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		for range 2 {
 			a := w.joined(n, true)
-			if a.Status != tables.NodePending || a.NodeID != n.key.ID() || a.Network != nil {
+			if a.Status != tables.NodePending || a.NodeID != n.id || a.Network != nil {
 				t.Fatalf("answer %+v", a)
 			}
 		}
-		if row, _ := w.row(n.key.ID()); row.Status != tables.NodePending ||
+		if row, _ := w.row(n.id); row.Status != tables.NodePending ||
 			row.LedgerSecretSeqno != nil {
 			t.Errorf("row %+v", row)
 		}
-		w.trust(n.key.ID(), 1)
+		w.trust(n.id, 1)
 		a := w.joined(n, false)
-		if a.Status != tables.NodeTrusted || a.NodeID != n.key.ID() || a.Network == nil {
+		if a.Status != tables.NodeTrusted || a.NodeID != n.id || a.Network == nil {
 			t.Fatalf("trusted: %+v", a)
 		}
-		w.change(n.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
-		_, err := w.ask(n.request(t, nil), n.cert, true)
-		w.refused(err, BadState, "Joining node is not in expected state (RETIRED).")
+		w.set(n, tables.NodeRetired)
+		w.refuses(n, BadState, "Joining node is not in expected state (RETIRED).")
 	}
 }
 
@@ -212,13 +203,13 @@ func TestSecretsWaitForTheCommit(t *testing.T) {
 		tables.ServiceOpen, tables.ServiceOpening, tables.ServiceRecovering,
 	} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		w.joined(n, true)
 		w.give.Committed = w.store.Head().Seqno
-		w.trust(n.key.ID(), 1)
+		w.trust(n.id, 1)
 		for _, primary := range []bool{true, false} {
 			a := fixture.Must(w.askUncommitted(n.request(t, nil), n.cert, primary))(t)
-			if a.Status != tables.NodePending || a.NodeID != n.key.ID() || a.Network != nil {
+			if a.Status != tables.NodePending || a.NodeID != n.id || a.Network != nil {
 				t.Errorf("%s, before the commit: %s %v", status, a.Status, a.Network != nil)
 			}
 		}
@@ -233,12 +224,12 @@ func TestSecretsWaitForTheCommit(t *testing.T) {
 func TestALongLedgerIsFetchedFirst(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpening, tables.ServiceRecovering} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		caught := false
-		w.give.Caught = func(id string) bool { return caught && id == n.key.ID() }
+		w.give.Caught = func(id string) bool { return caught && id == n.id }
 		for range 2 {
 			a := w.joined(n, true)
-			if row, _ := w.row(n.key.ID()); a.Status != tables.NodePending || a.Network != nil ||
+			if row, _ := w.row(n.id); a.Status != tables.NodePending || a.Network != nil ||
 				row.Status != tables.NodePending {
 				t.Fatalf("far behind: %s, its row is %s", a.Status, row.Status)
 			}
@@ -247,7 +238,7 @@ func TestALongLedgerIsFetchedFirst(t *testing.T) {
 		_, err := w.ask(n.request(t, nil), n.cert, false)
 		w.refused(err, NotPrimary, "")
 		a := w.joined(n, true)
-		if row, _ := w.row(n.key.ID()); a.Status != tables.NodeTrusted || a.Network == nil ||
+		if row, _ := w.row(n.id); a.Status != tables.NodeTrusted || a.Network == nil ||
 			row.Status != tables.NodeTrusted {
 			t.Errorf("close to the end: %s, its row is %s", a.Status, row.Status)
 		}
@@ -257,7 +248,7 @@ func TestALongLedgerIsFetchedFirst(t *testing.T) {
 func TestBackupsSendToThePrimary(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceOpening} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		_, err := w.ask(n.request(t, nil), n.cert, false)
 		w.refused(err, NotPrimary, "Node is not primary; cannot handle write")
 	}
@@ -266,7 +257,7 @@ func TestBackupsSendToThePrimary(t *testing.T) {
 func TestStartupSeqnoComesFirst(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.give.Startup = 15
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	old, same := ledger.Seqno(1), ledger.Seqno(15)
 	for _, primary := range []bool{true, false} {
 		_, err := w.ask(n.request(t, &old), n.cert, primary)
@@ -282,18 +273,16 @@ func TestStartupSeqnoComesFirst(t *testing.T) {
 
 func TestSecretsEndWhereTheNodeWasTrusted(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	w.joined(n, true)
-	stored := ledger.Seqno(44)
-	w.addSecret(45, &stored)
-	w.trust(n.key.ID(), 45)
-	stored2 := ledger.Seqno(80)
-	w.addSecret(81, &stored2)
+	w.addSecret(45, new(ledger.Seqno(44)))
+	w.trust(n.id, 45)
+	w.addSecret(81, new(ledger.Seqno(80)))
 	a := w.joined(n, true)
 	if len(a.Network.Secrets) != 2 || a.Network.Secrets[1].Start != 45 {
 		t.Errorf("secrets %v", a.Network.Secrets)
 	}
-	w.trust(n.key.ID(), 46)
+	w.trust(n.id, 46)
 	if _, err := w.ask(n.request(t, nil), n.cert, true); err == nil {
 		t.Error("secrets were given although none starts where the node was trusted")
 	}
@@ -301,14 +290,13 @@ func TestSecretsEndWhereTheNodeWasTrusted(t *testing.T) {
 
 func TestPlacesAreUnique(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	first, second := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:1")
+	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
 	second.quote("untrusted", trustedHost, attest.ReportData{}) // the address is checked first
-	_, err := w.ask(second.request(t, nil), second.cert, true)
-	w.refused(err, AlreadyExists,
-		"A node with the same published node address 127.0.0.1:1 already exists (node id: n["+first.key.ID()+"]).")
-	w.change(first.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
-	second = newNode(t, "127.0.0.1:1")
+	w.refuses(second, AlreadyExists,
+		"A node with the same published node address 127.0.0.1:1 already exists (node id: n["+first.id+"]).")
+	w.set(first, tables.NodeRetired)
+	second = newNode(t, here)
 	w.joined(second, true) // as in CCF, at once
 
 	unpublished := newNode(t, "x")
@@ -319,27 +307,23 @@ func TestPlacesAreUnique(t *testing.T) {
 // The next node on that machine may take it before members have removed the row.
 func TestThePlaceOfADeadNode(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	first, second := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:1")
+	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
-	w.change(first.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeTrusted })
+	w.set(first, tables.NodeTrusted)
 	runs := true
-	w.joins.Runs = func(id string) bool { return runs && id == first.key.ID() }
-	_, err := w.ask(second.request(t, nil), second.cert, true)
-	w.refused(err, AlreadyExists,
-		"A node with the same published node address 127.0.0.1:1 already exists (node id: n["+first.key.ID()+"]).")
+	w.joins.Runs = func(id string) bool { return runs && id == first.id }
+	w.refuses(second, AlreadyExists,
+		"A node with the same published node address 127.0.0.1:1 already exists (node id: n["+first.id+"]).")
 	runs = false
-	if a := w.joined(second, true); a.Status != tables.NodePending {
-		t.Errorf("it is %s", a.Status)
-	}
+	fixture.Equal(t, w.joined(second, true).Status, tables.NodePending, "it is")
 	// The second one dies before members have decided. No operator would ever remove its row.
-	third := newNode(t, "127.0.0.1:1")
+	third := newNode(t, here)
 	third.quote("untrusted", trustedHost, attest.BindKey(third.key.SPKI()))
-	_, err = w.ask(third.request(t, nil), third.cert, true)
-	w.refused(err, BadQuote, "") // and wrote nothing
-	third = newNode(t, "127.0.0.1:1")
+	w.refuses(third, BadQuote, "") // and wrote nothing
+	third = newNode(t, here)
 	w.joined(third, true)
 	for n, want := range map[*node]bool{first: true, second: false, third: true} {
-		if _, ok := w.row(n.key.ID()); ok != want {
+		if _, ok := w.row(n.id); ok != want {
 			t.Errorf("a row is there: %v, want %v", ok, want)
 		}
 	}
@@ -347,15 +331,14 @@ func TestThePlaceOfADeadNode(t *testing.T) {
 
 func TestRaftIdentitiesAreUnique(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	n := newNode(t, "127.0.0.1:1")
-	twin := n.key.ID()[:16] + strings.Repeat("0", 48)
+	n := newNode(t, here)
+	twin := n.id[:16] + strings.Repeat("0", 48)
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Nodes.Put(tx, twin, tables.NodeInfo{
 			Status: tables.NodeRetired, RetiredCommitted: true,
 		}))
 	})
-	_, err := w.ask(n.request(t, nil), n.cert, true)
-	w.refused(err, AlreadyExists, "")
+	w.refuses(n, AlreadyExists, "")
 	for _, id := range []string{
 		strings.Repeat("0", 64), strings.Repeat("f", 64),
 		strings.Repeat("f", 15) + "e" + strings.Repeat("0", 48), "", "zz" + strings.Repeat("0", 62),
@@ -372,7 +355,7 @@ func TestRaftIdentitiesAreUnique(t *testing.T) {
 
 func TestClientCertificateMustBeANodes(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	_, err := w.ask(n.request(t, nil), &x509.Certificate{}, true)
 	w.refused(err, BadKey, "")
 }
@@ -380,19 +363,17 @@ func TestClientCertificateMustBeANodes(t *testing.T) {
 func TestNoServiceYet(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.put(func(tx *kv.Tx) { tx.Map(tables.ServiceInfoTable).Delete(tables.Z8) })
-	n := newNode(t, "127.0.0.1:1")
-	_, err := w.ask(n.request(t, nil), n.cert, true)
-	w.refused(err, NoService, "No service is available to accept new node.")
+	n := newNode(t, here)
+	w.refuses(n, NoService, "No service is available to accept new node.")
 }
 
 func TestBadCSR(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceOpening} {
 		w := newWorld(t, status)
-		n := newNode(t, "127.0.0.1:1")
+		n := newNode(t, here)
 		n.info.CertificateSigningRequest =
 			"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n"
-		_, err := w.ask(n.request(t, nil), n.cert, true)
-		w.refused(err, BadCSR, "")
+		w.refuses(n, BadCSR, "")
 		n.info.CertificateSigningRequest = ""
 		a := w.joined(n, true)
 		if a.Network != nil && a.Network.Endorsed != "" {
@@ -404,7 +385,7 @@ func TestBadCSR(t *testing.T) {
 // No way to print an answer shows its secrets.
 func TestAnswersNeverPrint(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpening)
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	a := w.joined(n, true)
 	asJSON, _ := json.Marshal(a)
 	key := fixture.Must(w.give.Key.PEM())(t)
@@ -421,13 +402,11 @@ func TestAnswersNeverPrint(t *testing.T) {
 
 func TestParseAnswerRefuses(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpening)
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	a := w.joined(n, true)
 	good := string(fixture.Must(a.Encode())(t))
 	parsed := fixture.Must(ParseAnswer([]byte(good)))(t)
-	if chain, err := parsed.Network.Chain(); err != nil || len(chain.Links()) != 1 {
-		t.Errorf("chain: %v", err)
-	}
+	fixture.Equal(t, len(fixture.Must(parsed.Network.Chain())(t).Links()), 1, "chain")
 	other := newWorld(t, tables.ServiceOpening)
 	otherKey, _ := json.Marshal(string(fixture.Must(other.give.Key.PEM())(t)))
 	ownKey, _ := json.Marshal(string(fixture.Must(w.give.Key.PEM())(t)))

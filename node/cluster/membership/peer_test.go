@@ -17,20 +17,18 @@ import (
 func (w *world) admit(n *node) (level Level, err error) {
 	w.read(func(tx *kv.Tx) {
 		level, err = Admit(tx, w.joins.Evidence,
-			&Peer{NodeID: n.key.ID(), SPKI: n.key.SPKI(), Evidence: n.evidence()})
+			&Peer{NodeID: n.id, SPKI: n.key.SPKI(), Evidence: n.evidence()})
 	})
 	if err != nil && !errors.Is(err, ErrPeer) {
 		w.t.Errorf("the error is %v", err)
 	}
-	if (err != nil) != (level == Refused) {
-		w.t.Errorf("level %d with error %v", level, err)
-	}
+	fixture.Equal(w.t, (err != nil), level == Refused, "level", level, "with error", err)
 	return level, err
 }
 
 func TestPeersByStatus(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	n := newNode(t, "127.0.0.1:1")
+	n := newNode(t, here)
 	expect := func(want Level) {
 		t.Helper()
 		if got, err := w.admit(n); got != want {
@@ -40,21 +38,21 @@ func TestPeersByStatus(t *testing.T) {
 	expect(Refused)
 	w.joined(n, true)
 	expect(Pending)
-	w.trust(n.key.ID(), 1)
+	w.trust(n.id, 1)
 	expect(Voter)
 	w.put(func(tx *kv.Tx) { tables.VirtualHosts.Delete(tx, trustedHost) })
 	expect(Voter) // members remove old code from the tables while nodes still run it
-	w.change(n.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
+	w.set(n, tables.NodeRetired)
 	expect(Voter)
-	w.change(n.key.ID(), func(row *tables.NodeInfo) { row.RetiredCommitted = true })
+	w.change(n.id, func(row *tables.NodeInfo) { row.RetiredCommitted = true })
 	expect(Refused)
-	w.put(func(tx *kv.Tx) { tables.Nodes.Delete(tx, n.key.ID()) })
+	w.put(func(tx *kv.Tx) { tables.Nodes.Delete(tx, n.id) })
 	expect(Refused)
 }
 
 func TestPeersMustShowWhatTheyWereAcceptedFor(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpening)
-	n, other := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:2")
+	n, other := newNode(t, here), newNode(t, "127.0.0.1:2")
 	w.joined(n, true)
 	own := attest.BindKey(n.key.SPKI())
 	good := n.info.QuoteInfo
@@ -75,7 +73,7 @@ func TestPeersMustShowWhatTheyWereAcceptedFor(t *testing.T) {
 	}
 	w.read(func(tx *kv.Tx) {
 		if _, err := Admit(tx, w.joins.Evidence,
-			&Peer{NodeID: n.key.ID(), SPKI: other.key.SPKI(), Evidence: n.evidence()}); err == nil {
+			&Peer{NodeID: n.id, SPKI: other.key.SPKI(), Evidence: n.evidence()}); err == nil {
 			t.Error("another key under the node's id was admitted")
 		}
 	})
@@ -85,7 +83,7 @@ func TestPeersMustShowWhatTheyWereAcceptedFor(t *testing.T) {
 		t.Errorf("level %d: %v", level, err)
 	}
 	n.info.QuoteInfo = good
-	w.change(n.key.ID(), func(row *tables.NodeInfo) { row.PublicKey = "another" })
+	w.change(n.id, func(row *tables.NodeInfo) { row.PublicKey = "another" })
 	if level, _ := w.admit(n); level != Refused {
 		t.Error("admitted with another key than in its row")
 	}
@@ -104,7 +102,7 @@ func TestNodesOfAServiceThatIsGone(t *testing.T) {
 				tables.ServiceInfo{CurrentServiceCreateTxID: id}))
 		})
 		w.read(func(tx *kv.Tx) {
-			if peers := (&Roster{}).At(tx).Peers(stays.key.ID()); len(peers) != c.peers {
+			if peers := (&Roster{}).At(tx).Peers(stays.id); len(peers) != c.peers {
 				t.Errorf("the service begins at %d: peers %v", c.began, peers)
 			}
 		})
@@ -122,15 +120,15 @@ func TestRosterFollowsTheTable(t *testing.T) {
 	if list() != first {
 		t.Error("the list was read again although nothing changed")
 	}
-	if len(first.Members) != 2 || first.NodeID(stays.raft()) != stays.key.ID() ||
+	if len(first.Members) != 2 || first.NodeID(stays.raft()) != stays.id ||
 		first.NodeID(7) != "" {
 		t.Errorf("members %v", first.Members)
 	}
-	if peers := first.Peers(stays.key.ID()); len(peers) != 1 || peers[0].ID != goes.key.ID() ||
+	if peers := first.Peers(stays.id); len(peers) != 1 || peers[0].ID != goes.id ||
 		peers[0].Address != "127.0.0.1:2" || !peers[0].Retiring() {
 		t.Errorf("peers %v", peers)
 	}
-	m, _ := first.ByID(stays.key.ID())
+	m, _ := first.ByID(stays.id)
 	if a, ok := m.Interface("main"); !ok || a != "node.example:443" {
 		t.Errorf("address %s %v", a, ok)
 	}
@@ -138,23 +136,21 @@ func TestRosterFollowsTheTable(t *testing.T) {
 		t.Error("an interface that is not there")
 	}
 	since := first.Since
-	at := w.change(stays.key.ID(), func(row *tables.NodeInfo) {
+	at := w.change(stays.id, func(row *tables.NodeInfo) {
 		row.NodeData = jsondoc.Opaque(`"x"`)
 	})
 	if l := list(); l == first || l.Since != since {
 		t.Errorf("since %d, was %d: node data changes nobody's vote", l.Since, since)
-	} else if m, _ := l.ByID(stays.key.ID()); m.Written != at.Seqno {
+	} else if m, _ := l.ByID(stays.id); m.Written != at.Seqno {
 		t.Errorf("written %d", m.Written)
 	}
 	w.complete(w.store.Head().Seqno, votes{})
-	if peers := list().Peers(stays.key.ID()); len(peers) != 0 {
+	if peers := list().Peers(stays.id); len(peers) != 0 {
 		t.Errorf("peers %v", peers)
 	}
 	third := newNode(t, "127.0.0.1:3")
 	w.joined(third, true)
-	if l := list(); l.Since != w.store.Head().Seqno {
-		t.Errorf("since %d, want %d", l.Since, w.store.Head().Seqno)
-	}
+	fixture.Equal(t, list().Since, w.store.Head().Seqno, "since")
 	w.put(func(tx *kv.Tx) { tx.Map(tables.NodesInfo).Put([]byte("nonsense"), []byte("{")) })
 	if l := list(); len(l.Members) != 3 {
 		t.Errorf("a row that is none hides others: %v", l.Members)
@@ -165,12 +161,12 @@ func TestRosterFollowsTheTable(t *testing.T) {
 func TestRosterAfterARollback(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	r := &Roster{}
-	a, b := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:2")
+	a, b := newNode(t, here), newNode(t, "127.0.0.1:2")
 	start := w.store.Head().Seqno
 	put := func(n *node, view ledger.View) {
 		tx := w.store.Begin()
 		defer tx.Release()
-		fixture.Check(t, tables.Nodes.Put(tx, n.key.ID(),
+		fixture.Check(t, tables.Nodes.Put(tx, n.id,
 			tables.NodeInfo{Status: tables.NodeTrusted}))
 		w.store.Apply(ledger.TxID{View: view, Seqno: start + 1}, tx.WriteSet())
 	}
@@ -197,7 +193,5 @@ func TestProgressIsBounded(t *testing.T) {
 	if len(list) != maxReports || list[0].NodeID != strings.Repeat("n", 6) {
 		t.Errorf("%d reports, first %s", len(list), list[0].NodeID)
 	}
-	if list[maxReports-6].Seqno != 1000 {
-		t.Errorf("%+v", list[maxReports-6])
-	}
+	fixture.Equal(t, list[maxReports-6].Seqno, 1000, list[maxReports-6])
 }

@@ -10,6 +10,16 @@ import (
 	"concordat/node/attest"
 )
 
+// The texts with which evidence is refused.
+const (
+	badCode     = "Quote does not contain known enclave measurement"
+	badUVM      = "UVM endorsements are not authorised"
+	badFirmware = "Unknown quote verification error"
+	badHost     = "Quote host data is not authorised"
+	badKey      = "Quote report data does not contain node's public key hash"
+	noKernel    = "Quote does not say which kernel the machine runs"
+)
+
 // Checks the rules with claims alone, without evidence.
 func TestPolicy(t *testing.T) {
 	const cpuid, measurement, host = "00a00f11", "aa", "bb"
@@ -53,20 +63,12 @@ func TestPolicy(t *testing.T) {
 		"SGX":     {sgx("UpToDate", "INTEL-SA-9"), ""},
 		"SGX, other code": {func(c *attest.Claims) {
 			c.Format, c.HostData = attest.FormatSGX, ""
-		}, "Quote does not contain known enclave measurement"},
-		"TDX": {tdx("0000", "ee", "ab"), ""},
-		"TDX, by the kernel's word": {
-			tdx("0000", "ee", "00", "ab"), "Quote does not say which kernel the machine runs",
-		},
-		"TDX, any kernel": {
-			tdx("0000", "ee"), "Quote does not say which kernel the machine runs",
-		},
-		"TDX, other code": {
-			tdx("0000", "aa", "ab"), "Quote does not contain known enclave measurement",
-		},
-		"TDX, configured": {
-			tdx("bb", "ee", "ab"), "Quote host data is not authorised",
-		},
+		}, badCode},
+		"TDX":                       {tdx("0000", "ee", "ab"), ""},
+		"TDX, by the kernel's word": {tdx("0000", "ee", "00", "ab"), noKernel},
+		"TDX, any kernel":           {tdx("0000", "ee"), noKernel},
+		"TDX, other code":           {tdx("0000", "aa", "ab"), badCode},
+		"TDX, configured":           {tdx("bb", "ee", "ab"), badHost},
 		"SGX, flawed": {
 			sgx("OutOfDate", "INTEL-SA-2"), outOfDate + `["INTEL-SA-2"]}`,
 		},
@@ -83,28 +85,34 @@ func TestPolicy(t *testing.T) {
 			tdx("0000", "ee", "ab")(c)
 			c.Status = "OutOfDate"
 		}, outOfDate + "[]}"},
-		"no host data":         {func(c *attest.Claims) { c.HostData = "" }, "Quote does not contain trusted host data"},
-		"other host data":      {func(c *attest.Claims) { c.HostData = "cc" }, "Quote host data is not authorised"},
-		"host before code":     {func(c *attest.Claims) { c.HostData, c.Measurement = "cc", "cc" }, "Quote host data is not authorised"},
-		"other code":           {func(c *attest.Claims) { c.Measurement = "cc" }, "Quote does not contain known enclave measurement"},
-		"code before firmware": {func(c *attest.Claims) { c.Measurement, c.TCB = "cc", nil }, "Quote does not contain known enclave measurement"},
-		"endorsed":             {uvm("did", "feed", "7"), ""},
+		"no host data": {func(c *attest.Claims) { c.HostData = "" },
+			"Quote does not contain trusted host data"},
+		"other host data": {func(c *attest.Claims) { c.HostData = "cc" }, badHost},
+		"host before code": {func(c *attest.Claims) { c.HostData, c.Measurement = "cc", "cc" },
+			badHost},
+		"other code": {func(c *attest.Claims) { c.Measurement = "cc" }, badCode},
+		"code before firmware": {func(c *attest.Claims) { c.Measurement, c.TCB = "cc", nil },
+			badCode},
+		"endorsed": {uvm("did", "feed", "7"), ""},
 		"endorsed, any code": {func(c *attest.Claims) {
 			uvm("did", "feed", "8")(c)
 			c.Measurement = "cc"
 		}, ""},
-		"endorsed, too old":    {uvm("did", "feed", "6"), "UVM endorsements are not authorised"},
-		"another feed":         {uvm("did", "other", "9"), "UVM endorsements are not authorised"},
-		"another endorser":     {uvm("other", "feed", "9"), "UVM endorsements are not authorised"},
-		"version is no number": {uvm("did", "feed", "x"), "UVM endorsements are not authorised"},
-		"row is no number":     {uvm("did", "broken", "9"), "UVM endorsements are not authorised"},
-		"no firmware":          {func(c *attest.Claims) { c.TCB = nil }, "Unknown quote verification error"},
-		"unlisted processor":   {func(c *attest.Claims) { c.TCB.CPUID = "00a10f11" }, "Unknown quote verification error"},
-		"old microcode":        {func(c *attest.Claims) { c.TCB.Version = "da18000000000004" }, "Unknown quote verification error"},
-		"old boot loader":      {func(c *attest.Claims) { c.TCB.Version = "db18000000000003" }, "Unknown quote verification error"},
-		"no version":           {func(c *attest.Claims) { c.TCB.Version = "x" }, "Unknown quote verification error"},
-		"firmware before key":  {func(c *attest.Claims) { c.TCB, c.ReportData = nil, [64]byte{} }, "Unknown quote verification error"},
-		"another key":          {func(c *attest.Claims) { c.ReportData = [64]byte{} }, "Quote report data does not contain node's public key hash"},
+		"endorsed, too old":    {uvm("did", "feed", "6"), badUVM},
+		"another feed":         {uvm("did", "other", "9"), badUVM},
+		"another endorser":     {uvm("other", "feed", "9"), badUVM},
+		"version is no number": {uvm("did", "feed", "x"), badUVM},
+		"row is no number":     {uvm("did", "broken", "9"), badUVM},
+		"no firmware":          {func(c *attest.Claims) { c.TCB = nil }, badFirmware},
+		"unlisted processor":   {func(c *attest.Claims) { c.TCB.CPUID = "00a10f11" }, badFirmware},
+		"old microcode": {func(c *attest.Claims) { c.TCB.Version = "da18000000000004" },
+			badFirmware},
+		"old boot loader": {func(c *attest.Claims) { c.TCB.Version = "db18000000000003" },
+			badFirmware},
+		"no version": {func(c *attest.Claims) { c.TCB.Version = "x" }, badFirmware},
+		"firmware before key": {func(c *attest.Claims) { c.TCB, c.ReportData = nil, [64]byte{} },
+			badFirmware},
+		"another key": {func(c *attest.Claims) { c.ReportData = [64]byte{} }, badKey},
 	} {
 		w := newWorld(t, tables.ServiceOpen)
 		w.put(func(tx *kv.Tx) {
@@ -138,7 +146,6 @@ func TestPolicy(t *testing.T) {
 func TestVirtualEvidenceNeedsAVerifier(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.joins.Evidence = attest.Registry{}
-	n := newNode(t, "127.0.0.1:1")
-	_, err := w.ask(n.request(t, nil), n.cert, true)
-	w.refused(err, BadQuote, "Quote could not be verified")
+	n := newNode(t, here)
+	w.refuses(n, BadQuote, "Quote could not be verified")
 }

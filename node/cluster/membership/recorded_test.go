@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -10,11 +9,6 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 )
-
-func readFixture(t *testing.T, name string) ([]byte, error) {
-	t.Helper()
-	return os.ReadFile(fixture.Dir(t, "ccf-services", name))
-}
 
 // entries visits the write sets of a recorded ledger.
 func entries(t *testing.T, dir string, f func(e *ledger.Entry)) {

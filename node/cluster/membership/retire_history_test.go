@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -51,23 +52,16 @@ func TestWhoStillNeedsThoseThatLeft(t *testing.T) {
 			}
 			return c.nodes[id].(Holding), nil
 		}
-		var ids []string
-		for id := range c.nodes {
-			ids = append(ids, id)
-		}
+		ids := slices.Collect(maps.Keys(c.nodes))
 		for range 5 {
-			if got := h.Copying(t.Context(), ids); !slices.Equal(got, c.soon) {
-				t.Errorf("%s: at first %v, want %v", name, got, c.soon)
-			}
+			fixture.Same(t, h.Copying(t.Context(), ids), c.soon, name, "at first")
 		}
-		fixture.Equal(t, asked, 1, name, "asked", "times within a second")
+		fixture.Equal(t, asked, 1, name, "questions within a second")
 		for range 100 {
 			now = now.Add(3 * time.Second)
 			h.Copying(t.Context(), ids)
 		}
-		if got := h.Copying(t.Context(), ids); !slices.Equal(got, c.later) {
-			t.Errorf("%s: later %v, want %v", name, got, c.later)
-		}
+		fixture.Same(t, h.Copying(t.Context(), ids), c.later, name, "later")
 		if (c.logs == "") != (said.Len() == 0) ||
 			c.logs != "" && strings.Count(said.String(), c.logs) != 1 {
 			t.Errorf("%s: it says\n%s", name, &said)
@@ -102,7 +96,7 @@ func TestACopyWithoutHopeHoldsUpNobody(t *testing.T) {
 // changes nothing.
 func TestAnswersCountForTheNodesThatGaveThem(t *testing.T) {
 	now := time.Unix(1e9, 0)
-	h := History{Now: func() time.Time { return now }, Log: slog.New(slog.DiscardHandler)}
+	h := History{Now: func() time.Time { return now }, Log: fixture.Quiet}
 	h.Ask = func(ctx context.Context, id string) (Holding, error) {
 		return Holding{Whole: id == "old", Copying: id == "new"}, ctx.Err()
 	}
@@ -111,7 +105,6 @@ func TestAnswersCountForTheNodesThatGaveThem(t *testing.T) {
 	if got := h.Copying(gone, []string{"new", "old"}); len(got) > 0 {
 		t.Errorf("%v copies from others than old", got)
 	}
-	if got := h.Copying(gone, []string{"new"}); !slices.Equal(got, []string{"new"}) {
-		t.Errorf("%v copies from old, which left", got)
-	}
+	fixture.Same(t, h.Copying(gone, []string{"new"}), []string{"new"},
+		"copies from old, which left")
 }

@@ -2,10 +2,7 @@ package membership
 
 import (
 	"bytes"
-	"context"
 	"errors"
-	"io"
-	"log/slog"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -14,6 +11,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -27,15 +25,15 @@ func (v votes) Has(id uint64) bool { return slices.Contains(v.ids, id) }
 
 func retiring(t *testing.T) (w *world, stays, goes *node) {
 	w = newWorld(t, tables.ServiceOpening)
-	stays, goes = newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:2")
+	stays, goes = newNode(t, here), newNode(t, "127.0.0.1:2")
 	for _, n := range []*node{stays, goes} {
 		w.joined(n, true)
 	}
-	w.change(goes.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
+	w.set(goes, tables.NodeRetired)
 	return w, stays, goes
 }
 
-func (n *node) raft() uint64 { id, _ := RaftID(n.key.ID()); return id }
+func (n *node) raft() uint64 { id, _ := RaftID(n.id); return id }
 
 func (w *world) complete(committed ledger.Seqno, g Group) (ids []string) {
 	w.put(func(tx *kv.Tx) {
@@ -64,13 +62,13 @@ func TestRetirementCompletesWhenNobodyNeedsTheNode(t *testing.T) {
 			t.Errorf("%s: marked %v", name, ids)
 		}
 	}
-	if ids := w.complete(head, without); !slices.Equal(ids, []string{goes.key.ID()}) {
+	if ids := w.complete(head, without); !slices.Equal(ids, []string{goes.id}) {
 		t.Fatalf("marked %v", ids)
 	}
-	if row, _ := w.row(goes.key.ID()); !row.RetiredCommitted || row.Status != tables.NodeRetired {
+	if row, _ := w.row(goes.id); !row.RetiredCommitted || row.Status != tables.NodeRetired {
 		t.Errorf("row %+v", row)
 	}
-	if row, _ := w.row(stays.key.ID()); row.RetiredCommitted {
+	if row, _ := w.row(stays.id); row.RetiredCommitted {
 		t.Error("a node in office is marked")
 	}
 	if ids := w.complete(head+1, without); len(ids) != 0 {
@@ -86,10 +84,10 @@ func TestSinceIsTheSameOnANodeThatCameLater(t *testing.T) {
 		w.read(func(tx *kv.Tx) { s = r.At(tx).Since })
 		return s
 	}
-	w.change(stays.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodePending })
+	w.set(stays, tables.NodePending)
 	var old Roster
 	since(&old)
-	w.change(stays.key.ID(), func(row *tables.NodeInfo) { row.Status = tables.NodeTrusted })
+	w.set(stays, tables.NodeTrusted)
 	want := since(&old)
 	w.complete(w.store.Head().Seqno, votes{ids: []uint64{stays.raft()}})
 	if a, b := since(&old), since(&Roster{}); a != want || b != want {
@@ -103,14 +101,12 @@ func TestRemovableOnlyWhenTheMarkIsCommitted(t *testing.T) {
 	head := w.store.Head().Seqno
 	w.read(func(tx *kv.Tx) {
 		for _, n := range []*node{stays, goes} {
-			row, _, err := tables.Nodes.Get(tx, n.key.ID())
+			row, _, err := tables.Nodes.Get(tx, n.id)
 			fixture.Check(t, err)
-			if Removable(tx, n.key.ID(), &row, head-1) {
+			if Removable(tx, n.id, &row, head-1) {
 				t.Error("removable before the mark is committed")
 			}
-			if Removable(tx, n.key.ID(), &row, head) != (n == goes) {
-				t.Errorf("%s: removable is wrong", n.key.ID())
-			}
+			fixture.Equal(t, Removable(tx, n.id, &row, head), n == goes, n.id, "removable is wrong")
 		}
 	})
 }
@@ -161,21 +157,18 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	done, failures := make(chan ledger.TxID), atomic.Int32{}
 	r := NewRetirer(Retirer{
 		Ledger: p, Group: func() Group { return *group.Load() },
-		Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Retry: time.Millisecond,
+		Log: fixture.Quiet, Retry: time.Millisecond,
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			defer tx.Release()
 			if failures.Add(1) < 3 {
 				return ledger.TxID{}, errors.New("conflict")
 			}
-			id := ledger.TxID{View: 2, Seqno: w.store.Head().Seqno + 1}
-			w.store.Apply(id, tx.WriteSet())
+			id := memory.Append(w.store, tx)
 			done <- id
 			return id, nil
 		},
 	})
-	ctx, cancel := context.WithCancel(context.Background())
-	ended := make(chan struct{})
-	go func() { r.Run(ctx); close(ended) }()
+	stop := fixture.Background(t, r.Run)
 	for _, step := range []func(){
 		func() { p.committed.Store(w.store.Head().Seqno) },
 		func() { p.leads.Store(true) },
@@ -195,9 +188,8 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		t.Fatal("the retirement was never completed")
 	}
-	cancel()
-	<-ended
-	if row, _ := w.row(goes.key.ID()); !row.RetiredCommitted {
+	stop()
+	if row, _ := w.row(goes.id); !row.RetiredCommitted {
 		t.Error("not marked")
 	}
 	if failures.Load() < 3 {

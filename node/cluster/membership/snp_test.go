@@ -23,11 +23,6 @@ func (n *node) bring(e *attest.Evidence) *node {
 	return n
 }
 
-func least(tcb string, t testing.TB) tables.TCBVersion {
-	t.Helper()
-	return fixture.Must(TCBVersion(&attest.TCBClaims{CPUID: "00a00f11", Version: tcb}))(t)
-}
-
 // The evidence of a real machine on Azure passes as far as members allow. It is about the key of
 // another node, which is checked last.
 func TestRecordedEvidenceOfSNP(t *testing.T) {
@@ -41,10 +36,10 @@ func TestRecordedEvidenceOfSNP(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.joins.Evidence = attest.Registry{attest.FormatSNP: v}
 	joiner := newNode(t, "127.0.0.1:1000").bring(e)
-	ask := func(reason Reason, text string) {
-		t.Helper()
-		_, err := w.ask(joiner.request(t, nil), joiner.cert, true)
-		w.refused(err, reason, text)
+
+	least := func(tcb string) {
+		v := fixture.Must(TCBVersion(&attest.TCBClaims{CPUID: "00a00f11", Version: tcb}))(t)
+		w.put(func(tx *kv.Tx) { fixture.Check(t, tables.SNPTCB.Put(tx, "00a00f11", v)) })
 	}
 	feed := func(svn string) func(tx *kv.Tx) {
 		return func(tx *kv.Tx) {
@@ -52,34 +47,30 @@ func TestRecordedEvidenceOfSNP(t *testing.T) {
 				map[string]tables.UVMFeed{claims.UVM.Feed: {SVN: svn}}))
 		}
 	}
-	ask(BadQuote, "Quote host data is not authorised")
+	w.refuses(joiner, BadQuote, badHost)
 	w.put(func(tx *kv.Tx) { fixture.Check(t, tables.SNPHosts.Put(tx, claims.HostData, "")) })
-	ask(BadQuote, "UVM endorsements are not authorised")
+	w.refuses(joiner, BadQuote, badUVM)
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.SNPMeasure.Put(tx, claims.Measurement, tables.AllowedToJoin))
 	})
 	// the table of measurements does not replace it
-	ask(BadQuote, "UVM endorsements are not authorised")
+	w.refuses(joiner, BadQuote, badUVM)
 	w.put(feed("102"))
-	ask(BadQuote, "UVM endorsements are not authorised")
+	w.refuses(joiner, BadQuote, badUVM)
 	w.put(feed("101"))
-	ask(LowFirmware, "Unknown quote verification error")
-	w.put(func(tx *kv.Tx) {
-		fixture.Check(t, tables.SNPTCB.Put(tx, "00a00f11", least("dc18000000000004", t)))
-	})
-	ask(LowFirmware, "Unknown quote verification error")
-	w.put(func(tx *kv.Tx) {
-		fixture.Check(t, tables.SNPTCB.Put(tx, "00a00f11", least("db18000000000004", t)))
-	})
-	ask(BadQuote, "Quote report data does not contain node's public key hash")
+	w.refuses(joiner, LowFirmware, badFirmware)
+	least("dc18000000000004")
+	w.refuses(joiner, LowFirmware, badFirmware)
+	least("db18000000000004")
+	w.refuses(joiner, BadQuote, badKey)
 	joiner.info.QuoteInfo.UVMEndorsements = fixture.Read(t, "attestation", "uvm", "rsa_test1.cose")
-	ask(BadQuote, "UVM endorsements are not authorised")
+	w.refuses(joiner, BadQuote, badUVM)
 	joiner.info.QuoteInfo.UVMEndorsements = nil
-	ask(BadQuote, "Quote report data does not contain node's public key hash") // by its measurement
+	w.refuses(joiner, BadQuote, badKey) // by its measurement
 	joiner.info.QuoteInfo.EndorsedTCB = "dc18000000000004"
-	ask(BadQuote, "Quote could not be verified")
+	w.refuses(joiner, BadQuote, "Quote could not be verified")
 	joiner.info.QuoteInfo.EndorsedTCB = "DB18000000000004"
-	ask(BadQuote, "Quote report data does not contain node's public key hash")
+	w.refuses(joiner, BadQuote, badKey)
 }
 
 // Uses synthetic processors, because no recorded evidence is about a key that a test has.
@@ -110,8 +101,7 @@ func TestANodeOnSNPJoins(t *testing.T) {
 			t.Errorf("%s: the row has code %s", product, row.CodeDigest)
 		}
 		other := newNode(t, "127.0.0.1:1001").bring(e)
-		_, err = w.ask(other.request(t, nil), other.cert, true)
-		w.refused(err, BadQuote, "Quote report data does not contain node's public key hash")
+		w.refuses(other, BadQuote, badKey)
 		w.admits(v, answer.NodeID, joiner, p)
 	}
 }

@@ -5,13 +5,14 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
-	"log/slog"
 	"strings"
 	"testing"
 	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -32,17 +33,14 @@ type ruled struct {
 	last   *tables.Replacement
 }
 
-const host = "1912f82646eab5660fb154262516f4f4f0f9d2dc5444196e481229241f6615c3"
-
 func newRuled(t *testing.T) *ruled {
 	w := &ruled{
-		t: t, store: kv.New(kv.NewMemBase(), kv.Options{}), status: tables.ServiceOpen,
+		t: t, store: memory.Store(t), status: tables.ServiceOpen,
 		ids: map[string]string{}, rows: map[string]*tables.NodeInfo{},
 		rule: tables.ReplacementRule{
 			SilentSeconds: 60, Uses: 5, SettleSeconds: 60, CertificateDays: 9,
 		},
 	}
-	t.Cleanup(func() { _ = w.store.Close() })
 	for name, status := range map[string]tables.NodeStatus{
 		"primary": tables.NodeTrusted, "backup": tables.NodeTrusted, "dead": tables.NodeTrusted,
 		"new": tables.NodePending,
@@ -61,10 +59,7 @@ func newRuled(t *testing.T) *ruled {
 }
 
 func (w *ruled) node(name string, status tables.NodeStatus) {
-	key, err := keys.Generate(elliptic.P256(), rand.Reader)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(w.t)
 	w.ids[name] = key.ID()
 	place := "10.0.0.3:7"
 	if name == "primary" || name == "backup" {
@@ -81,12 +76,9 @@ func (w *ruled) node(name string, status tables.NodeStatus) {
 // code gives a node evidence of some code.
 func (w *ruled) code(name, measurement string, spki []byte) {
 	data := attest.BindKey(spki)
-	q, err := jsondoc.Marshal(tables.VirtualQuote{
-		HostData: host, Measurement: measurement, ReportData: data[:],
-	})
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	q := fixture.Must(jsondoc.Marshal(tables.VirtualQuote{
+		HostData: trustedHost, Measurement: measurement, ReportData: data[:],
+	}))(w.t)
 	row := w.rows[name]
 	row.QuoteInfo = tables.QuoteInfo{Format: tables.QuoteVirtual, Quote: q}
 	row.CodeDigest = CodeDigest(&attest.Claims{
@@ -104,19 +96,15 @@ func (w *ruled) settle() {
 		tables.ReplacingNodes.Put(tx, w.rule),
 		tables.VirtualMeasure.Put(tx, tables.VirtualMeasurement, tables.AllowedToJoin),
 	}
-	tables.VirtualHosts.Put(tx, host, tables.Z8)
+	tables.VirtualHosts.Put(tx, trustedHost, tables.Z8)
 	for name, row := range w.rows {
 		errs = append(errs, tables.Nodes.Put(tx, w.ids[name], *row))
 	}
 	if w.last != nil {
 		errs = append(errs, tables.Replaced.Put(tx, *w.last))
 	}
-	if err := errors.Join(errs...); err != nil {
-		w.t.Fatal(err)
-	}
-	id := ledger.TxID{View: 2, Seqno: w.store.Head().Seqno + 1}
-	w.store.Apply(id, tx.WriteSet())
-	w.sight.Committed = id.Seqno
+	fixture.Check(w.t, errors.Join(errs...))
+	w.sight.Committed = memory.Append(w.store, tx).Seqno
 }
 
 func (w *ruled) choose() (*replacement, string) {
@@ -124,9 +112,7 @@ func (w *ruled) choose() (*replacement, string) {
 	tx := w.store.Begin()
 	defer tx.Release()
 	c, why, err := w.sight.choose(tx)
-	if err != nil {
-		w.t.Fatal(err)
-	}
+	fixture.Check(w.t, err)
 	return c, why
 }
 
@@ -140,9 +126,7 @@ func TestANodeTakesThePlaceOfADeadOne(t *testing.T) {
 	want := tables.Replacement{
 		NodeID: w.ids["new"], Replaces: w.ids["dead"], Rule: 1, SilentSeconds: 60, Used: 1,
 	}
-	if c.Replacement != want {
-		t.Errorf("%+v, want %+v", c.Replacement, want)
-	}
+	fixture.Equal(t, c.Replacement, want)
 }
 
 // TestEachLimitAloneRefuses: the world is like that of the test before, but for one thing.
@@ -242,10 +226,8 @@ func TestAnOperatorReadsWhy(t *testing.T) {
 func TestCodeThatMembersTookBack(t *testing.T) {
 	w := newRuled(t)
 	w.settle()
-	tx := w.store.Begin()
-	tables.VirtualMeasure.Delete(tx, tables.VirtualMeasurement)
-	w.store.Apply(ledger.TxID{View: 2, Seqno: 2}, tx.WriteSet())
-	tx.Release()
+	memory.Write(w.store,
+		func(tx *kv.Tx) { tables.VirtualMeasure.Delete(tx, tables.VirtualMeasurement) })
 	w.sight.Committed = 2
 	if c, _ := w.choose(); c != nil {
 		t.Errorf("%+v", c)
@@ -256,12 +238,9 @@ func TestCodeThatMembersTookBack(t *testing.T) {
 func TestOneChangeAtATime(t *testing.T) {
 	w := newRuled(t)
 	w.settle()
-	tx := w.store.Begin()
-	if err := tables.Nodes.Put(tx, w.ids["backup"], *w.rows["backup"]); err != nil {
-		t.Fatal(err)
-	}
-	w.store.Apply(ledger.TxID{View: 2, Seqno: 2}, tx.WriteSet())
-	tx.Release()
+	memory.Write(w.store, func(tx *kv.Tx) {
+		fixture.Check(t, tables.Nodes.Put(tx, w.ids["backup"], *w.rows["backup"]))
+	})
 	if c, _ := w.choose(); c != nil {
 		t.Errorf("%+v", c)
 	}
@@ -279,9 +258,7 @@ func TestWithoutOperators(t *testing.T) {
 		x := &choice{rows: map[string]tables.NodeInfo{
 			"dead": *w.rows["dead"], "new": *w.rows["new"],
 		}}
-		if got := x.samePlace("dead", "new"); got != (format == tables.QuoteVirtual) {
-			t.Errorf("%s: %v", format, got)
-		}
+		fixture.Equal(t, x.samePlace("dead", "new"), format == tables.QuoteVirtual, format)
 	}
 }
 
@@ -297,9 +274,7 @@ func TestAPlaceWhereNodesDie(t *testing.T) {
 			w.sight.Silent[w.ids["dead"]], w.sight.Age = silent, silent+time.Second
 			w.settle()
 			c, _ := w.choose()
-			if (c != nil) != (silent == wait) {
-				t.Errorf("after %d deaths and %s: %+v", again, silent, c)
-			}
+			fixture.Equal(t, c != nil, silent == wait, "after", again, "deaths and", silent, c)
 			if c != nil && c.Again != again+1 {
 				t.Errorf("it counts %d deaths", c.Again)
 			}
@@ -316,9 +291,7 @@ func (f fake) Begin() *kv.Tx          { return f.w.store.Begin() }
 
 func (f fake) submit(tx *kv.Tx) (ledger.TxID, error) {
 	defer tx.Release()
-	id := ledger.TxID{View: 2, Seqno: f.w.store.Head().Seqno + 1}
-	f.w.store.Apply(id, tx.WriteSet())
-	return id, nil
+	return memory.Append(f.w.store, tx), nil
 }
 
 func (w *ruled) keeper() *Keeper {
@@ -334,7 +307,7 @@ func (w *ruled) keeper() *Keeper {
 		Secret:  func(*kv.Tx) (ledger.Seqno, error) { return 7, nil },
 		Endorse: func(csr string, days int) ([]byte, error) { return []byte(csr + " signed"), nil },
 		Now:     func() time.Time { return time.Unix(9, 0).Add(w.sight.Age) },
-		Log:     slog.New(slog.DiscardHandler),
+		Log:     fixture.Quiet,
 	}, since: time.Unix(9, 0)}
 }
 
@@ -343,9 +316,7 @@ func TestTheEntry(t *testing.T) {
 	w := newRuled(t)
 	w.rows["new"].CertificateSigningRequest = "CSR"
 	w.settle()
-	if err := w.keeper().replace(t.Context()); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, w.keeper().replace(t.Context()))
 	tx := w.store.Begin()
 	defer tx.Release()
 	in, _, _ := tables.Nodes.Get(tx, w.ids["new"])
@@ -469,9 +440,7 @@ func TestManyClones(t *testing.T) {
 		k := w.keeper()
 		k.Meet = func(context.Context, string, string) error { return nil }
 		for range 3 {
-			if err := k.replace(t.Context()); err != nil {
-				t.Fatal(err)
-			}
+			fixture.Check(t, k.replace(t.Context()))
 			w.sight.Committed = w.store.Head().Seqno
 		}
 		trusted := 0

@@ -10,6 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 )
@@ -22,11 +23,10 @@ type signed struct {
 
 func sign(t testing.TB, w *world, n *node, id ledger.TxID, root ledger.Digest) *signed {
 	t.Helper()
-	cert := fixture.Must(keys.EndorseNode(rand.Reader, []byte(n.info.CertificateSigningRequest),
-		keys.Issuer{Key: w.give.Key, Cert: w.cert}, keys.Days(now, 1)))(t)
+	cert := w.identity.Endorse(t, n.key, keys.Days(now, 1)).PEM
 	return &signed{
 		row: receipt.NodeSignature{
-			Cert: string(cert), NodeID: n.key.ID(), Root: root, TxID: id,
+			Cert: string(cert), NodeID: n.id, Root: root, TxID: id,
 			Nonce:     strings.Repeat("0", 64),
 			Signature: fixture.Must(n.key.SignDigestDER(rand.Reader, root[:]))(t),
 		},
@@ -45,7 +45,7 @@ func (s *signed) writes() ledger.WriteSet {
 
 func TestSignaturesOfTheService(t *testing.T) {
 	w, other := newWorld(t, tables.ServiceOpen), newWorld(t, tables.ServiceOpen)
-	n, stranger := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:2")
+	n, stranger := newNode(t, here), newNode(t, "127.0.0.1:2")
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	v := &Signatures{Service: w.cert}
 	good := sign(t, w, n, id, root)
@@ -55,7 +55,7 @@ func TestSignaturesOfTheService(t *testing.T) {
 	for name, spoil := range map[string]func(s *signed){
 		"another root":        func(s *signed) { s.row.Root = ledger.Digest{2} },
 		"another place":       func(s *signed) { s.row.TxID.View = 3 },
-		"another node's name": func(s *signed) { s.row.NodeID = stranger.key.ID() },
+		"another node's name": func(s *signed) { s.row.NodeID = stranger.id },
 		"another node's signature": func(s *signed) {
 			s.row.Signature = sign(t, w, stranger, id, root).row.Signature
 		},
@@ -93,9 +93,9 @@ func TestSignaturesOfTheService(t *testing.T) {
 
 func TestSignaturesSurviveARenewedServiceCertificate(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	n := newNode(t, "127.0.0.1:1")
-	renewed := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.RenewServiceCert(rand.Reader,
-		w.give.Key, w.cert, keys.Days(now, 300)))(t)))(t)
+	n := newNode(t, here)
+	renewed := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, w.give.Key, w.cert,
+		keys.Days(now, 300)))(t))
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	fixture.Check(t, (&Signatures{Service: renewed}).Verify(id, root,
 		sign(t, w, n, id, root).writes()))
@@ -105,10 +105,9 @@ func TestSignersAreBounded(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	v := &Signatures{Service: w.cert}
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
-	csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN=Node", nil))(t)
+
 	for range maxSigners + 3 {
-		pem := fixture.Must(keys.EndorseNode(rand.Reader, csr,
-			keys.Issuer{Key: w.give.Key, Cert: w.cert}, keys.Days(now, 1)))(t)
+		pem := w.identity.Endorse(t, key, keys.Days(now, 1)).PEM
 		fixture.Must(v.signer(string(pem)))(t)
 		if len(v.nodes) > maxSigners {
 			t.Fatalf("%d certificates are remembered", len(v.nodes))
@@ -118,12 +117,10 @@ func TestSignersAreBounded(t *testing.T) {
 
 func BenchmarkVerifySignature(b *testing.B) {
 	w := newWorld(b, tables.ServiceOpen)
-	n := newNode(b, "127.0.0.1:1")
+	n := newNode(b, here)
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	v, writes := &Signatures{Service: w.cert}, sign(b, w, n, id, root).writes()
 	for b.Loop() {
-		if err := v.Verify(id, root, writes); err != nil {
-			b.Fatal(err)
-		}
+		fixture.Check(b, v.Verify(id, root, writes))
 	}
 }

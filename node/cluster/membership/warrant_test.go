@@ -27,26 +27,26 @@ func TestWhoseNodeItIs(t *testing.T) {
 		ok   bool
 	}{
 		"signed": {func(w *world, n *node) (*Warrant, error) {
-			return o.Sign(rand.Reader, w.give.Key.ID(), n.key.ID(), &n.info)
+			return o.Sign(rand.Reader, w.give.Key.ID(), n.id, &n.info)
 		}, true},
 		"for another service": {func(w *world, n *node) (*Warrant, error) {
-			return o.Sign(rand.Reader, n.key.ID(), n.key.ID(), &n.info)
+			return o.Sign(rand.Reader, n.id, n.id, &n.info)
 		}, false},
 		"for another node": {func(w *world, n *node) (*Warrant, error) {
 			return o.Sign(rand.Reader, w.give.Key.ID(), w.give.Key.ID(), &n.info)
 		}, false},
 		"for another host": {func(w *world, n *node) (*Warrant, error) {
-			return o.Sign(rand.Reader, w.give.Key.ID(), n.key.ID(), &newNode(t, "10.0.0.2:1").info)
+			return o.Sign(rand.Reader, w.give.Key.ID(), n.id, &newNode(t, "10.0.0.2:1").info)
 		}, false},
 		"by another operator": {func(w *world, n *node) (*Warrant, error) {
 			s, err := newOperator(t, "other").Sign(rand.Reader, w.give.Key.ID(),
-				n.key.ID(), &n.info)
+				n.id, &n.info)
 			s.Certificate = o.certificate
 			return s, err
 		}, false},
 		"with no certificate": {func(*world, *node) (*Warrant, error) { return &Warrant{"x", []byte{1}}, nil }, false},
 	} {
-		w, n := newWorld(t, tables.ServiceOpen), newNode(t, "127.0.0.1:1")
+		w, n := newWorld(t, tables.ServiceOpen), newNode(t, here)
 		s := fixture.Must(c.sign(w, n))(t)
 		req := fixture.Must(ParseRequest(fixture.Must(encode(&n.info, nil, nil, s))(t)))(t)
 		_, err := w.ask(req, n.cert, true)
@@ -55,7 +55,7 @@ func TestWhoseNodeItIs(t *testing.T) {
 			continue
 		}
 		fixture.Check(t, err)
-		if row, _ := w.row(n.key.ID()); row.Operator != o.ID {
+		if row, _ := w.row(n.id); row.Operator != o.ID {
 			t.Errorf("%s: the row names %q", name, row.Operator)
 		}
 	}
@@ -78,16 +78,12 @@ func TestOperatorsWithoutFittingFiles(t *testing.T) {
 func TestANodeAsksAgainUnderTheRule(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	w.joins.Runs = func(string) bool { return true }
-	first, second := newNode(t, "127.0.0.1:1"), newNode(t, "127.0.0.1:1")
+	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
-	tx := w.store.Begin()
-	defer tx.Release()
-	fixture.Check(t, tables.ReplacingNodes.Put(tx, tables.ReplacementRule{Uses: 1}))
-	id := w.store.Head()
-	id.Seqno++
-	w.store.Apply(id, tx.WriteSet())
-	_, err := w.ask(second.request(t, nil), second.cert, true)
-	w.refused(err, NotYet, "")
+	w.put(func(tx *kv.Tx) {
+		fixture.Check(t, tables.ReplacingNodes.Put(tx, tables.ReplacementRule{Uses: 1}))
+	})
+	w.refuses(second, NotYet, "")
 }
 
 // Anybody with the right code can ask to join at any address. That must not keep the operator's
@@ -128,7 +124,7 @@ func TestAStrangerInADeadNodesPlace(t *testing.T) {
 // askFor asks for a new node of an operator, always at the same address.
 func (w *world) askFor(o *Operator) error {
 	n := newNode(w.t, "10.0.0.3:7")
-	s := fixture.Must(o.Sign(rand.Reader, w.give.Key.ID(), n.key.ID(), &n.info))(w.t)
+	s := fixture.Must(o.Sign(rand.Reader, w.give.Key.ID(), n.id, &n.info))(w.t)
 	req := fixture.Must(ParseRequest(fixture.Must(encode(&n.info, nil, nil, s))(w.t)))(w.t)
 	_, err := w.ask(req, n.cert, true)
 	return err

@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/json"
@@ -12,6 +11,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -24,11 +25,12 @@ var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // world has a service's tables, but no running service.
 type world struct {
-	t     testing.TB
-	store *kv.Store
-	give  *Service
-	cert  *x509.Certificate // the service's
-	joins *Joins
+	t        testing.TB
+	store    *kv.Store
+	give     *Service
+	cert     *x509.Certificate // the service's
+	joins    *Joins
+	identity *pki.Identity
 }
 
 // trustedHost is the host data that members of this world trust.
@@ -36,13 +38,10 @@ const trustedHost = "1912f82646eab5660fb154262516f4f4f0f9d2dc5444196e481229241f6
 
 func newWorld(t testing.TB, status tables.ServiceStatus) *world {
 	t.Helper()
-	w := &world{t: t, store: kv.NewMemory()}
-	t.Cleanup(func() { w.store.Close() })
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
-	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(now, 90)))(t)
-	w.cert = fixture.Must(keys.ParseCertPEM(pem))(t)
+	s := pki.Service(t, keys.Days(now, 90))
+	w := &world{t: t, store: memory.Store(t), cert: s.Cert, identity: s}
 	w.give = &Service{
-		Key: key, Secrets: &secret.Chain{}, COSE: &COSESignatures{"join.example.com", "join"},
+		Key: s.Key, Secrets: &secret.Chain{}, COSE: &COSESignatures{"join.example.com", "join"},
 	}
 	w.addSecret(1, nil)
 	w.joins = &Joins{
@@ -50,7 +49,7 @@ func newWorld(t testing.TB, status tables.ServiceStatus) *world {
 	}
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Service.Put(tx,
-			tables.ServiceInfo{Cert: string(pem), Status: status}))
+			tables.ServiceInfo{Cert: string(s.PEM), Status: status}))
 		fixture.Check(t, tables.VirtualMeasure.Put(tx, tables.VirtualMeasurement,
 			tables.AllowedToJoin))
 		tables.VirtualHosts.Put(tx, trustedHost, tables.Z8)
@@ -64,17 +63,7 @@ func (w *world) addSecret(start ledger.Seqno, stored *ledger.Seqno) {
 }
 
 // put applies the writes of f, if there are any.
-func (w *world) put(f func(tx *kv.Tx)) ledger.TxID {
-	tx := w.store.Begin()
-	defer tx.Release()
-	f(tx)
-	if !tx.Wrote() {
-		return w.store.Head()
-	}
-	id := ledger.TxID{View: 2, Seqno: w.store.Head().Seqno + 1}
-	w.store.Apply(id, tx.WriteSet())
-	return id
-}
+func (w *world) put(f func(tx *kv.Tx)) ledger.TxID { return memory.Write(w.store, f) }
 
 func (w *world) read(f func(tx *kv.Tx)) {
 	tx := w.store.Begin()
@@ -102,6 +91,10 @@ func (w *world) change(id string, f func(row *tables.NodeInfo)) ledger.TxID {
 		f(&row)
 		fixture.Check(w.t, tables.Nodes.Put(tx, id, row))
 	})
+}
+
+func (w *world) set(n *node, status tables.NodeStatus) {
+	w.change(n.id, func(row *tables.NodeInfo) { row.Status = status })
 }
 
 func (w *world) trust(id string, upTo ledger.Seqno) {
@@ -136,8 +129,18 @@ func (w *world) refused(err error, reason Reason, text string) {
 	}
 }
 
+// refuses expects that the primary refuses a node.
+func (w *world) refuses(n *node, reason Reason, text string) {
+	w.t.Helper()
+	w.refused(fixture.Err(w.ask(n.request(w.t, nil), n.cert, true)), reason, text)
+}
+
+// here is the address of most nodes.
+const here = "127.0.0.1:1"
+
 // node is a machine that wants to join.
 type node struct {
+	id   string
 	key  *keys.PrivateKey
 	cert *x509.Certificate
 	info tables.NodeInfo
@@ -145,10 +148,11 @@ type node struct {
 
 func newNode(t testing.TB, address string) *node {
 	t.Helper()
-	n := &node{key: fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)}
+	n := &node{key: pki.Key(t)}
+	n.id = n.key.ID()
 	san := []keys.SAN{keys.HostSAN("127.0.0.1")}
-	n.cert = fixture.Must(keys.ParseCertPEM(fixture.Must(keys.NodeSelfCert(rand.Reader, n.key,
-		"CN=Node", san, keys.Days(now, 7)))(t)))(t)
+	n.cert = pki.Parse(t,
+		fixture.Must(keys.NodeSelfCert(rand.Reader, n.key, "CN=Node", san, keys.Days(now, 7)))(t))
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, n.key, "CN=Node", san))(t)
 	n.info = tables.NodeInfo{
 		CertificateSigningRequest: string(csr), EncryptionPubKey: encryptionKey(t),
@@ -209,21 +213,20 @@ type recorded struct {
 
 func exchange(t *testing.T, name string) (r recorded) {
 	t.Helper()
-	b := fixture.File(t, fixture.Dir(t, "ccf-services", name))
-	fixture.Check(t, json.Unmarshal(b, &r))
+	fixture.JSON(t, &r, "ccf-services", name)
 	return r
 }
 
 func certificate(t *testing.T, name string) *x509.Certificate {
 	t.Helper()
-	return fixture.Must(keys.ParseCertPEM(fixture.File(t, fixture.Dir(t, "ccf-services", name))))(t)
+	return pki.Parse(t, fixture.Read(t, "ccf-services", name))
 }
 
 // message returns the text of a recorded refusal.
 func (r *recorded) message(t *testing.T) string {
 	t.Helper()
 	var body struct{ Error struct{ Message string } }
-	fixture.Check(t, json.Unmarshal([]byte(r.Response.BodyText), &body))
+	fixture.Decode(t, []byte(r.Response.BodyText), &body)
 	if body.Error.Message == "" {
 		t.Fatalf("the recording is no refusal: %.80s", r.Response.BodyText)
 	}

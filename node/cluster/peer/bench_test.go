@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/fixture"
 )
 
 // Measures the throughput of Raft messages of one size, without handshakes.
@@ -15,7 +16,6 @@ func BenchmarkBulk(b *testing.B) {
 			from, to := newNode(b, nil), newNode(b, func(c *Config) {
 				c.Deliver = func(_ uint64, p []byte) error { arrived <- len(p); return nil }
 			})
-			defer func() { _, _ = from.m.Close(), to.m.Close() }()
 			from.m.SetPeers([]Address{to.at()})
 			payload := make([]byte, size)
 			b.SetBytes(int64(size))
@@ -40,26 +40,20 @@ func BenchmarkCall(b *testing.B) {
 		}}
 	})
 	from := newNode(b, nil)
-	defer func() { _, _ = from.m.Close(), to.m.Close() }()
 	req := make([]byte, 300)
 	for b.Loop() {
-		if err := from.m.Call(context.Background(), to.at(), KindForward, req, func([]byte) error {
-			return nil
-		}); err != nil {
-			b.Fatal(err)
-		}
+		fixture.Check(b,
+			from.m.Call(context.Background(), to.at(), KindForward, req, func([]byte) error {
+				return nil
+			}))
 	}
 }
 
 // Measures a whole connection: TLS, evidence, proofs.
 func BenchmarkConnect(b *testing.B) {
 	from, to := newNode(b, nil), newNode(b, nil)
-	defer func() { _, _ = from.m.Close(), to.m.Close() }()
 	for b.Loop() {
-		l, err := from.m.dial(context.Background(), to.at(), purposeCall)
-		if err != nil {
-			b.Fatal(err)
-		}
+		l := fixture.Must(from.m.dial(context.Background(), to.at(), purposeCall))(b)
 		from.m.abandon(l)
 	}
 }

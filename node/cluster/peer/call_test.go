@@ -42,21 +42,21 @@ func TestCalls(t *testing.T) {
 	})
 	a := newNode(t, nil)
 	for range 3 {
-		got, err := collect(t.Context(), a.m, b.at(), KindDescriptor, "one two three")
+		got, err := a.call(b.at(), KindDescriptor, "one two three")
 		if err != nil || !slices.Equal(got, []string{"one", "two", "three"}) {
 			t.Fatalf("%q, %v", got, err)
 		}
 	}
-	got, err := collect(t.Context(), a.m, Address{Address: b.address}, KindDescriptor, "")
+	got, err := a.call(Address{Address: b.address}, KindDescriptor, "")
 	if err != nil || len(got) != 0 {
 		t.Errorf("a call to whoever is there: %q, %v", got, err)
 	}
 	var answered *RemoteError
-	if _, err := collect(t.Context(), a.m, b.at(), KindForward, "x"); !errors.As(err, &answered) ||
+	if _, err := a.call(b.at(), KindForward, "x"); !errors.As(err, &answered) ||
 		answered.Text != " at level 2 asked for too much" {
 		t.Errorf("the handler's error became %v", err)
 	}
-	if _, err := collect(t.Context(), a.m, b.at(), KindEntries, "x"); !errors.As(err, &answered) {
+	if _, err := a.call(b.at(), KindEntries, "x"); !errors.As(err, &answered) {
 		t.Errorf("a kind that is not served: %v", err)
 	}
 	if m := b.m.Metrics(); m.Connections != 2 || m.CallsServed != 5 {
@@ -72,25 +72,23 @@ func TestPendingNodesMayReadTheLedgerOnly(t *testing.T) {
 	a := newNode(t, nil)
 	b.rule(a, LevelPending, nil)
 	for _, k := range []Kind{KindDescriptor, KindEntries, KindProgress} {
-		if _, err := collect(t.Context(), a.m, b.at(), k, "x"); err != nil {
-			t.Errorf("kind %d: %v", k, err)
-		}
+		fixture.Works(t, fixture.Err(a.call(b.at(), k, "x")), "kind", k)
 	}
 	for i, k := range []Kind{KindForward, 99} {
 		var answered *RemoteError
-		if _, err := collect(t.Context(), a.m, b.at(), k, "x"); !errors.As(err, &answered) ||
+		if _, err := a.call(b.at(), k, "x"); !errors.As(err, &answered) ||
 			b.dropped(channel.ReasonForbidden) != uint64(i+1) {
 			t.Errorf("kind %d: %v, counted %d", k, err, b.dropped(channel.ReasonForbidden))
 		}
 	}
-	if _, err := collect(t.Context(), a.m, b.at(), KindEntries,
+	if _, err := a.call(b.at(), KindEntries,
 		strings.Repeat("x", maxPending)); !errors.Is(err, ErrInterrupted) ||
 		b.dropped(channel.ReasonOversize) != 1 {
 		t.Errorf("a long request of a pending node: %v", err)
 	}
 	b.rule(a, LevelVoter, nil)
-	eventually(t, "trusted meanwhile", func() bool {
-		_, err := collect(t.Context(), a.m, b.at(), KindForward, "x")
+	fixture.Eventually(t, "trusted meanwhile", func() bool {
+		_, err := a.call(b.at(), KindForward, "x")
 		return err == nil
 	})
 }
@@ -109,11 +107,10 @@ func TestCallsAreCancelled(t *testing.T) {
 		return err
 	}})
 	a := newNode(t, nil)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(t.Context())
 	go func() { <-started; cancel() }()
-	if _, err := collect(ctx, a.m, b.at(), KindEntries, ""); !errors.Is(err, context.Canceled) {
-		t.Errorf("the caller got %v", err)
-	}
+	fixture.Fails(t, fixture.Err(collect(ctx, a.m, b.at(), KindEntries, "")), context.Canceled,
+		"the caller")
 	if err := <-ended; err == nil {
 		t.Error("the handler could write to a caller that is gone")
 	}
@@ -155,7 +152,7 @@ func TestARetiredCallerIsCutOff(t *testing.T) {
 	a := newNode(t, nil)
 	done := make(chan error, 1)
 	go func() {
-		_, err := collect(context.Background(), a.m, b.at(), KindEntries, "")
+		_, err := collect(t.Context(), a.m, b.at(), KindEntries, "")
 		done <- err
 	}()
 	<-started
@@ -163,9 +160,8 @@ func TestARetiredCallerIsCutOff(t *testing.T) {
 	if err := <-done; !errors.Is(err, ErrInterrupted) || b.dropped(channel.ReasonRetired) == 0 {
 		t.Errorf("%v, counted %d", err, b.dropped(channel.ReasonRetired))
 	}
-	if _, err := collect(t.Context(), a.m, b.at(), KindEntries, ""); !errors.Is(err, ErrNotSent) {
-		t.Errorf("the next call: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(a.call(b.at(), KindEntries, "")), ErrNotSent,
+		"the next call")
 }
 
 func TestManyCallsAtOnce(t *testing.T) {
@@ -182,36 +178,33 @@ func TestManyCallsAtOnce(t *testing.T) {
 	for i := range 200 {
 		wg.Go(func() {
 			want := fmt.Sprint("request ", i)
-			if got, err := collect(t.Context(), a.m, b.at(), KindForward, want); err != nil ||
+			if got, err := a.call(b.at(), KindForward, want); err != nil ||
 				len(got) != 1 || got[0] != want {
 				t.Errorf("%q answered with %q, %v", want, got, err)
 			}
 		})
 	}
 	wg.Wait()
-	if most.Load() > 4 || b.m.Metrics().Connections > 4 {
+	if most.Load() > 4 || b.connections() > 4 {
 		t.Errorf("%d calls at once over %d connections, at most 4", most.Load(),
-			b.m.Metrics().Connections)
+			b.connections())
 	}
 }
 
 func TestTooManyServedAreTurnedAway(t *testing.T) {
 	b := newNode(t, func(c *Config) {
 		c.Limits.Serving = 2
-		c.Serve = map[Kind]Handler{KindDescriptor: func(ctx context.Context, _ *channel.Remote,
-			_ Level, _ []byte, _ ResponseWriter) error {
-			<-ctx.Done()
-			return ctx.Err()
-		}}
+		c.Serve = map[Kind]Handler{KindDescriptor: hangs}
 	})
 	a := newNode(t, nil)
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	for range 2 {
 		wg.Go(func() { _, _ = collect(ctx, a.m, b.at(), KindDescriptor, "") })
 	}
-	eventually(t, "two are being served", func() bool { return b.m.Metrics().CallsServed == 2 })
-	if _, err := collect(t.Context(), a.m, b.at(), KindDescriptor, ""); err == nil ||
+	fixture.Eventually(t, "two are being served",
+		func() bool { return b.m.Metrics().CallsServed == 2 })
+	if _, err := a.call(b.at(), KindDescriptor, ""); err == nil ||
 		b.dropped(channel.ReasonBusy) != 1 {
 		t.Errorf("the third: %v", err)
 	}
@@ -222,36 +215,32 @@ func TestTooManyServedAreTurnedAway(t *testing.T) {
 // The next call does not get it.
 func TestAConnectionThatDiedWhileIdle(t *testing.T) {
 	a, b := newNode(t, nil), serving(t, map[Kind]Handler{KindDescriptor: echo})
-	fixture.Must(collect(t.Context(), a.m, b.at(), KindDescriptor, "x"))(t)
+	fixture.Must(a.call(b.at(), KindDescriptor, "x"))(t)
 	for _, l := range b.m.connected() {
 		_ = l.conn.Close()
 	}
-	eventually(t, "b has forgotten the connection", func() bool {
-		return b.m.Metrics().Connections == 0
-	})
+	b.settles(0, "b has forgotten the connection")
 	p, leave := a.m.enter(b.at())
 	defer leave()
-	eventually(t, "a has noticed", func() bool {
+	fixture.Eventually(t, "a has noticed", func() bool {
 		c := p.kept()
 		if c != nil {
 			p.keep(c)
 		}
 		return c == nil
 	})
-	if _, err := collect(t.Context(), a.m, b.at(), KindDescriptor, "x"); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, fixture.Err(a.call(b.at(), KindDescriptor, "x")))
 }
 
 func TestIdleConnectionsAreClosed(t *testing.T) {
 	a := newNode(t, func(c *Config) { c.Limits.CallIdle = time.Millisecond })
 	b := serving(t, map[Kind]Handler{KindDescriptor: echo})
-	fixture.Must(collect(t.Context(), a.m, b.at(), KindDescriptor, "x"))(t)
-	eventually(t, "the connection is closed and forgotten on both sides", func() bool {
+	fixture.Must(a.call(b.at(), KindDescriptor, "x"))(t)
+	fixture.Eventually(t, "the connection is closed and forgotten on both sides", func() bool {
 		a.m.mu.Lock()
 		pools := len(a.m.pools)
 		a.m.mu.Unlock()
-		return pools == 0 && a.m.Metrics().Connections == 0 && b.m.Metrics().Connections == 0
+		return pools == 0 && a.connections() == 0 && b.connections() == 0
 	})
 }
 
@@ -260,21 +249,19 @@ func TestErrorsOfCallsThatDoNotGetThere(t *testing.T) {
 	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	nowhere := Address{Address: l.Addr().String()}
 	_ = l.Close()
-	if _, err := collect(t.Context(), a.m, nowhere, KindDescriptor,
-		""); !errors.Is(err, ErrNotSent) {
-		t.Errorf("nobody listens: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(a.call(nowhere, KindDescriptor, "")),
+		ErrNotSent, "nobody listens")
 	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
 	if _, err := collect(ctx, a.m, nowhere, KindDescriptor, ""); !errors.Is(err, ErrNotSent) ||
 		!errors.Is(err, context.Canceled) {
 		t.Errorf("cancelled before it began: %v", err)
 	}
-	if _, err := collect(t.Context(), a.m, nowhere, KindDescriptor, "12345678901"); err == nil ||
+	if _, err := a.call(nowhere, KindDescriptor, "12345678901"); err == nil ||
 		errors.Is(err, ErrNotSent) {
 		t.Errorf("a request above the limit: %v", err)
 	}
-	if _, err := collect(t.Context(), a.m, a.at(), KindDescriptor, ""); !errors.Is(err,
+	if _, err := a.call(a.at(), KindDescriptor, ""); !errors.Is(err,
 		ErrNotSent) || a.dropped(channel.ReasonReflected) == 0 {
 		t.Errorf("a call to itself: %v", err)
 	}

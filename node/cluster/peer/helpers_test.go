@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"net"
-	"runtime"
 	"strings"
 	"sync"
 	"testing"
@@ -135,7 +134,7 @@ func (n *node) wait(from *node) []byte {
 // made.
 func (n *node) talk(to *node, urgent bool) {
 	n.t.Helper()
-	eventually(n.t, "a message arrives", func() bool {
+	fixture.Eventually(n.t, "a message arrives", func() bool {
 		n.m.Send(to.raftID(), urgent, []byte("hello"))
 		select {
 		case r := <-to.got:
@@ -148,17 +147,6 @@ func (n *node) talk(to *node, urgent bool) {
 
 func (n *node) dropped(r channel.Reason) uint64 { return n.m.Metrics().Dropped[r.String()] }
 
-// eventually waits for a condition that other goroutines fulfil.
-func eventually(t testing.TB, what string, is func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(20 * time.Second); !is(); runtime.Gosched() {
-		if time.Now().After(deadline) {
-			t.Fatalf("waited in vain: %s", what)
-		}
-		time.Sleep(time.Millisecond) // polling, not synchronisation
-	}
-}
-
 func collect(ctx context.Context, m *Manager, a Address, k Kind, req string) ([]string, error) {
 	var pieces []string
 	err := m.Call(ctx, a, k, []byte(req), func(p []byte) error {
@@ -166,4 +154,29 @@ func collect(ctx context.Context, m *Manager, a Address, k Kind, req string) ([]
 		return nil
 	})
 	return pieces, err
+}
+
+// call collects the answer of a node, for as long as the test runs.
+func (n *node) call(a Address, k Kind, req string) ([]string, error) {
+	return collect(n.t.Context(), n.m, a, k, req)
+}
+
+// ask makes a short call.
+func (n *node) ask(to *node, req string) ([]byte, error) {
+	return n.m.Ask(n.t.Context(), to.at(), KindForward, []byte(req))
+}
+
+func (n *node) knows(other *node) { n.m.SetPeers([]Address{other.at()}) }
+func (n *node) connections() int  { return int(n.m.Metrics().Connections) }
+
+// settles waits until the node has so many connections.
+func (n *node) settles(connections int, about string) {
+	n.t.Helper()
+	fixture.Eventually(n.t, about, func() bool { return n.connections() == connections })
+}
+
+// hangs answers nothing until the call ends.
+func hangs(ctx context.Context, _ *channel.Remote, _ Level, _ []byte, _ ResponseWriter) error {
+	<-ctx.Done()
+	return ctx.Err()
 }

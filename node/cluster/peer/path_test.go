@@ -2,13 +2,13 @@ package peer
 
 import (
 	"context"
-	"errors"
 	"net"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"concordat/consensus/channel"
+	"concordat/ledger/fixture"
 )
 
 // path is the network between nodes. While it is cut, written data disappears and no data arrives,
@@ -76,24 +76,24 @@ func TestAPathThatSwallowsEverything(t *testing.T) {
 		c.Unreachable = func(uint64) { lost.Add(1) }
 	})
 	b := newNode(t, quick)
-	a.m.SetPeers([]Address{b.at()})
+	a.knows(b)
 	a.talk(b, true)
 	a.talk(b, false)
 	if n := p.dialled.Load(); n != 2 {
 		t.Fatalf("%d connections, want one for each way of sending", n)
 	}
 	p.cut.Store(true)
-	eventually(t, "a has given up both connections and says so", func() bool {
-		return lost.Load() >= 2 && a.m.Metrics().Connections == 0
+	fixture.Eventually(t, "a has given up both connections and says so", func() bool {
+		return lost.Load() >= 2 && a.connections() == 0
 	})
-	eventually(t, "b has given up the connection that was pinged", func() bool {
-		return b.m.Metrics().Connections <= 1
+	fixture.Eventually(t, "b has given up the connection that was pinged", func() bool {
+		return b.connections() <= 1
 	})
 	p.cut.Store(false)
 	a.talk(b, true)
 	a.talk(b, false)
-	eventually(t, "old connections are gone", func() bool {
-		return a.m.Metrics().Connections == 2 && b.m.Metrics().Connections == 2
+	fixture.Eventually(t, "old connections are gone", func() bool {
+		return a.connections() == 2 && b.connections() == 2
 	})
 }
 
@@ -109,9 +109,9 @@ func TestQuietConnectionsStayOpen(t *testing.T) {
 		// called repeatedly, which serves as a clock
 		c.Admit = func(*channel.Remote) (Level, error) { pings.Add(1); return LevelVoter, nil }
 	})
-	a.m.SetPeers([]Address{b.at()})
+	a.knows(b)
 	a.talk(b, true)
-	eventually(t, "time passes", func() bool { return pings.Load() > 10 })
+	fixture.Eventually(t, "time passes", func() bool { return pings.Load() > 10 })
 	if n := p.dialled.Load(); n > 2 {
 		t.Errorf("%d connections were made, want 2", n)
 	}
@@ -125,16 +125,13 @@ func TestStrangersCannotExhaustTheListener(t *testing.T) {
 		c.Limits.Channel.Handshake = 50 * time.Millisecond
 	})
 	for range 2 {
-		c, err := net.Dial("tcp", b.address)
-		if err != nil {
-			t.Fatal(err)
-		}
+		c := fixture.Must(net.Dial("tcp", b.address))(t)
 		defer func() { _ = c.Close() }()
 	}
-	eventually(t, "the strangers are dropped", func() bool {
+	fixture.Eventually(t, "the strangers are dropped", func() bool {
 		return b.dropped(channel.ReasonTimeout) == 2
 	})
-	a.m.SetPeers([]Address{b.at()})
+	a.knows(b)
 	a.talk(b, true)
 }
 
@@ -144,13 +141,9 @@ func TestAShortCallWithoutASign(t *testing.T) {
 	var p path
 	a := newNode(t, func(c *Config) { c.Dial = p.dial })
 	started, goOn := make(chan struct{}), make(chan struct{})
-	b := answering(t, func(ctx context.Context, r *channel.Remote, l Level,
-		req []byte) ([]byte, error) {
-		if string(req) == "4 slow" {
-			started <- struct{}{}
-			<-goOn
-		}
-		return repeated(ctx, r, l, req)
+	b := hesitating(t, "4 slow", func(context.Context) {
+		started <- struct{}{}
+		<-goOn
 	})
 	ask := func(ctx context.Context) error {
 		_, err := a.m.Ask(ctx, b.at(), KindForward, []byte("4 slow"))
@@ -164,27 +157,18 @@ func TestAShortCallWithoutASign(t *testing.T) {
 	go func() { second <- ask(ctx) }()
 	<-started
 	giveUp()
-	if err := <-second; !errors.Is(err, ErrInterrupted) {
-		t.Errorf("the second call: %v", err)
-	}
+	fixture.Fails(t, <-second, ErrInterrupted, "the second call")
 	a.opened(b)
-	if n := p.dialled.Load(); n != 2 {
-		t.Errorf("%d connections were made, want a second one", n)
-	}
+	fixture.Equal(t, p.dialled.Load(), 2, "connections were made, want a second one")
 	close(goOn)
-	if err := <-first; err != nil {
-		t.Errorf("the first call: %v", err)
-	}
-	eventually(t, "the old trunk is closed with its last call", func() bool {
-		return a.m.Metrics().Connections == 1
-	})
+	fixture.Works(t, <-first, "the first call")
+	a.settles(1, "the old trunk is closed with its last call")
 
 	p.cut.Store(true)
 	ctx, giveUp = context.WithTimeout(t.Context(), 20*time.Millisecond)
 	defer giveUp()
-	if _, err := a.m.Ask(ctx, b.at(), KindForward, []byte("1 x")); !errors.Is(err, ErrInterrupted) {
-		t.Errorf("through a path that swallows everything: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(a.m.Ask(ctx, b.at(), KindForward, []byte("1 x"))), ErrInterrupted,
+		"through a path that swallows everything")
 	p.cut.Store(false)
 	a.opened(b)
 }

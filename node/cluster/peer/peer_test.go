@@ -84,7 +84,7 @@ func TestUrgentPassesABlockedBulkTransfer(t *testing.T) {
 			a.m.Send(b.raftID(), false, make([]byte, 1<<20))
 		}
 	}()
-	eventually(t, "the bulk connection stands still", func() bool {
+	fixture.Eventually(t, "the bulk connection stands still", func() bool {
 		a.m.Send(b.raftID(), false, make([]byte, 1<<20))
 		select {
 		case <-held:
@@ -94,7 +94,7 @@ func TestUrgentPassesABlockedBulkTransfer(t *testing.T) {
 		}
 	})
 	before := urgent.Load()
-	eventually(t, "a hundred urgent messages pass", func() bool {
+	fixture.Eventually(t, "a hundred urgent messages pass", func() bool {
 		a.m.Send(b.raftID(), true, []byte("vote"))
 		return urgent.Load() >= before+100
 	})
@@ -110,7 +110,7 @@ func TestLargeMessages(t *testing.T) {
 	a.talk(b, false)
 	// 80 MiB: more than a frame may have, and more than the queue holds
 	want := bytes.Repeat([]byte("0123456789abcdef"), 5<<20)
-	eventually(t, "a large message arrives", func() bool {
+	fixture.Eventually(t, "a large message arrives", func() bool {
 		a.m.Send(b.raftID(), true, want) // too long to be urgent: it is sent as a bulk message
 		for {
 			select {
@@ -126,7 +126,7 @@ func TestLargeMessages(t *testing.T) {
 	})
 	a.m.Send(b.raftID(), false, make([]byte, channel.MaxMessage+1))
 	fixture.Equal(t, a.dropped(channel.ReasonOversize), 1,
-		"a message above the limit was counted", "times")
+		"a message above the limit was counted")
 }
 
 func TestSendNeverBlocks(t *testing.T) {
@@ -140,7 +140,7 @@ func TestSendNeverBlocks(t *testing.T) {
 			c.Limits.Dial = time.Hour
 		})
 		b := newNode(t, nil)
-		a.m.SetPeers([]Address{b.at()})
+		a.knows(b)
 		for range 25 {
 			a.m.Send(b.raftID(), urgent, []byte("x"))
 		}
@@ -148,7 +148,7 @@ func TestSendNeverBlocks(t *testing.T) {
 			"of 25 messages were dropped")
 		a.m.Send(12345, urgent, []byte("x"))
 		fixture.Equal(t, a.dropped(channel.ReasonNoConnection), 1,
-			"a message to nobody was counted", "times")
+			"a message to nobody was counted")
 	}
 }
 
@@ -196,8 +196,8 @@ func TestRefusedPeersAreNotDelivered(t *testing.T) {
 			})
 			b := newNode(t, nil)
 			b.rule(a, c.level, c.err)
-			a.m.SetPeers([]Address{b.at()})
-			eventually(t, "the refusal is counted on both sides", func() bool {
+			a.knows(b)
+			fixture.Eventually(t, "the refusal is counted on both sides", func() bool {
 				a.m.Send(b.raftID(), true, []byte("vote"))
 				return b.dropped(c.want) > 2 && a.dropped(channel.ReasonByPeer) > 2 &&
 					lost.Load() > 2
@@ -236,17 +236,15 @@ func TestARetiredNodeIsCutOff(t *testing.T) {
 			a.talk(b, false)
 			b.talk(a, true)
 			retire(a, b)
-			eventually(t, "b has cut the connections", func() bool {
+			fixture.Eventually(t, "b has cut the connections", func() bool {
 				return b.dropped(channel.ReasonRetired) >= 2
 			})
-			eventually(t, "nothing of a is left", func() bool {
-				return b.m.Metrics().Connections == 0
-			})
+			b.settles(0, "nothing of a is left")
 			for len(b.got) > 0 {
 				<-b.got
 			}
 			refusals := a.dropped(channel.ReasonByPeer)
-			eventually(t, "a is refused", func() bool {
+			fixture.Eventually(t, "a is refused", func() bool {
 				a.m.Send(b.raftID(), true, []byte("vote"))
 				return a.dropped(channel.ReasonByPeer) > refusals+2
 			})
@@ -280,7 +278,7 @@ func TestFramesBehindTheCutAreCounted(t *testing.T) {
 	<-first
 	b.rule(a, LevelNone, channel.ErrRetired)
 	b.m.SetPeers(nil)
-	eventually(t, "the bulk connection is cut", func() bool {
+	fixture.Eventually(t, "the bulk connection is cut", func() bool {
 		for _, l := range b.m.connected() {
 			if l.remote().Purpose == purposeBulk && l.severed.Load() != 0 {
 				return true
@@ -290,7 +288,7 @@ func TestFramesBehindTheCutAreCounted(t *testing.T) {
 	})
 	before := b.dropped(channel.ReasonRetired)
 	close(release)
-	eventually(t, "the reader has ended", func() bool { return b.m.Metrics().Connections == 0 })
+	b.settles(0, "the reader has ended")
 	if n := b.dropped(channel.ReasonRetired); n <= before {
 		t.Error("the frame behind the cut was not counted")
 	}
@@ -302,8 +300,8 @@ func TestARefusedMessageClosesTheConnection(t *testing.T) {
 	b := newNode(t, func(c *Config) {
 		c.Deliver = func(uint64, []byte) error { return errors.New("forged") }
 	})
-	a.m.SetPeers([]Address{b.at()})
-	eventually(t, "several connections were closed", func() bool {
+	a.knows(b)
+	fixture.Eventually(t, "several connections were closed", func() bool {
 		a.m.Send(b.raftID(), true, []byte("x"))
 		return b.dropped(channel.ReasonForged) >= 3
 	})
@@ -316,12 +314,12 @@ func TestAMessageOfAStrangerIsDroppedAlone(t *testing.T) {
 			return fmt.Errorf("not in the group: %w", channel.ErrUnknown)
 		}
 	})
-	a.m.SetPeers([]Address{b.at()})
-	eventually(t, "messages are dropped", func() bool {
+	a.knows(b)
+	fixture.Eventually(t, "messages are dropped", func() bool {
 		a.m.Send(b.raftID(), true, []byte("x"))
 		return b.dropped(channel.ReasonUnknown) >= 10
 	})
-	if b.dropped(channel.ReasonForged) != 0 || b.m.Metrics().Connections == 0 {
+	if b.dropped(channel.ReasonForged) != 0 || b.connections() == 0 {
 		t.Error("the connection was closed")
 	}
 }
@@ -331,12 +329,11 @@ func TestOnlyTheNodeThatWasDialledWillDo(t *testing.T) {
 	wrong := b.at()
 	wrong.Address = c.address
 	a.m.SetPeers([]Address{wrong})
-	eventually(t, "the other node is refused", func() bool {
+	fixture.Eventually(t, "the other node is refused", func() bool {
 		return a.dropped(channel.ReasonForeign) > 2
 	})
-	if _, err := collect(t.Context(), a.m, wrong, KindDescriptor, ""); !errors.Is(err, ErrNotSent) {
-		t.Errorf("a call to the wrong node: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(a.call(wrong, KindDescriptor, "")), ErrNotSent,
+		"a call to the wrong node")
 	if len(c.got) > 0 {
 		t.Error("the wrong node got a message")
 	}
@@ -345,8 +342,8 @@ func TestOnlyTheNodeThatWasDialledWillDo(t *testing.T) {
 func TestWithoutVerifiersNobodyIsBelieved(t *testing.T) {
 	a := newNode(t, nil)
 	b := newNode(t, func(c *Config) { c.Evidence = nil })
-	a.m.SetPeers([]Address{b.at()})
-	eventually(t, "virtual evidence is refused", func() bool {
+	a.knows(b)
+	fixture.Eventually(t, "virtual evidence is refused", func() bool {
 		return b.dropped(channel.ReasonEvidence) > 2
 	})
 }
@@ -362,23 +359,21 @@ func TestAPeerThatMoved(t *testing.T) {
 	a.m.SetPeers([]Address{moved})
 	a.talk(b, true)
 	fixture.Equal(t, a.dropped(channel.ReasonRetired)+b.dropped(channel.ReasonRetired), 0,
-		"a move was counted as a retirement", "times")
+		"a move was counted as a retirement")
 }
 
 // The node connects again over another path, before this side noticed that the old one is gone.
 func TestANewerConnectionReplacesTheOlder(t *testing.T) {
 	a, b := newNode(t, nil), newNode(t, nil)
 	first := fixture.Must(a.m.dial(t.Context(), b.at(), purposeUrgent))(t)
-	eventually(t, "the other side knows the first", func() bool {
-		return b.m.Metrics().Connections == 1
-	})
+	b.settles(1, "the other side knows the first")
 	second := fixture.Must(a.m.dial(t.Context(), b.at(), purposeUrgent))(t)
 	if _, _, err := first.conn.Read(); err == nil {
 		t.Error("the older connection still works")
 	}
 	fixture.Check(t, errors.Join(second.conn.Write(wireRaft, []byte("x")), second.conn.Flush()))
 	b.wait(a)
-	fixture.Equal(t, b.dropped(channel.ReasonReplaced), 1, "counted", "times")
+	fixture.Equal(t, b.dropped(channel.ReasonReplaced), 1, "counted")
 }
 
 func TestHalfOpenConnectionsAreBounded(t *testing.T) {
@@ -387,7 +382,7 @@ func TestHalfOpenConnectionsAreBounded(t *testing.T) {
 		c := fixture.Must(net.Dial("tcp", b.address))(t)
 		defer func() { _ = c.Close() }()
 	}
-	eventually(t, "the fourth and fifth are turned away", func() bool {
+	fixture.Eventually(t, "the fourth and fifth are turned away", func() bool {
 		return b.dropped(channel.ReasonBusy) == 2
 	})
 }
@@ -396,44 +391,31 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	before := runtime.NumGoroutine()
 	a := newNode(t, nil)
 	b := newNode(t, func(c *Config) {
-		c.Serve = map[Kind]Handler{KindDescriptor: func(ctx context.Context, _ *channel.Remote,
-			_ Level, _ []byte, _ ResponseWriter) error {
-			<-ctx.Done()
-			return ctx.Err()
-		}}
+		c.Serve = map[Kind]Handler{KindDescriptor: hangs}
 	})
 	gone := newNode(t, nil)
 	peers(a, b, gone)
-	if err := gone.m.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, gone.m.Close())
 	a.talk(b, true)
 	b.talk(a, false)
 	calling := make(chan error, 1)
 	go func() {
-		_, err := collect(context.Background(), a.m, b.at(), KindDescriptor, "")
+		_, err := collect(t.Context(), a.m, b.at(), KindDescriptor, "")
 		calling <- err
 	}()
-	eventually(t, "the call is being served", func() bool { return b.m.Metrics().CallsServed == 1 })
-	if err := b.m.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := <-calling; !errors.Is(err, ErrInterrupted) {
-		t.Errorf("the call ended with %v", err)
-	}
-	if err := a.m.Close(); err != nil {
-		t.Error(err)
-	}
-	if err := a.m.Close(); err != nil {
-		t.Errorf("closing twice: %v", err)
-	}
-	a.m.SetPeers([]Address{b.at()})
+	fixture.Eventually(t, "the call is being served",
+		func() bool { return b.m.Metrics().CallsServed == 1 })
+	fixture.Works(t, b.m.Close())
+	fixture.Fails(t, <-calling, ErrInterrupted, "the call ended with")
+	fixture.Works(t, a.m.Close())
+	fixture.Works(t, a.m.Close(), "closing twice")
+	a.knows(b)
 	a.m.Send(b.raftID(), true, nil)
-	if _, err := collect(t.Context(), a.m, b.at(), KindDescriptor, ""); !errors.Is(err,
+	if _, err := a.call(b.at(), KindDescriptor, ""); !errors.Is(err,
 		ErrClosed) || !errors.Is(err, ErrNotSent) {
 		t.Errorf("a call after Close: %v", err)
 	}
-	eventually(t, "all goroutines have ended", func() bool {
+	fixture.Eventually(t, "all goroutines have ended", func() bool {
 		return runtime.NumGoroutine() <= before
 	})
 	fixture.Equal(t, len(a.m.links)+len(b.m.links), 0, "connections are left")

@@ -20,6 +20,17 @@ func answering(t testing.TB, h Answerer) *node {
 	return newNode(t, func(c *Config) { c.Answer = map[Kind]Answerer{KindForward: h} })
 }
 
+// hesitating makes a node that answers as repeated does, but calls first for one request.
+func hesitating(t *testing.T, request string, first func(context.Context)) *node {
+	return answering(t, func(ctx context.Context, r *channel.Remote, l Level,
+		req []byte) ([]byte, error) {
+		if string(req) == request {
+			first(ctx)
+		}
+		return repeated(ctx, r, l, req)
+	})
+}
+
 // repeated answers "3 x" with xxx.
 func repeated(_ context.Context, _ *channel.Remote, _ Level, req []byte) ([]byte, error) {
 	var n int
@@ -59,7 +70,7 @@ func TestShortCallsShareAConnection(t *testing.T) {
 	}
 	calls.Wait()
 	var answered *RemoteError
-	if _, err := a.m.Ask(t.Context(), b.at(), KindForward, []byte("?")); !errors.As(err,
+	if _, err := a.ask(b, "?"); !errors.As(err,
 		&answered) || answered.Text != "no such request" {
 		t.Errorf("the handler's error became %v", err)
 	}
@@ -74,7 +85,7 @@ func TestShortCallsShareAConnection(t *testing.T) {
 		len(got) != 2*maxShort {
 		t.Errorf("a long request: %d bytes, %v", len(got), err)
 	}
-	fixture.Equal(t, b.m.Metrics().Connections, 2,
+	fixture.Equal(t, b.connections(), 2,
 		"connections after a long request, which has one to itself")
 }
 
@@ -82,14 +93,14 @@ func TestShortCallsShareAConnection(t *testing.T) {
 func TestNodesWithoutATrunk(t *testing.T) {
 	b, a := serving(t, map[Kind]Handler{KindForward: echo}), newNode(t, nil)
 	for range 3 {
-		if got, err := a.m.Ask(t.Context(), b.at(), KindForward, []byte("one two")); err != nil ||
+		if got, err := a.ask(b, "one two"); err != nil ||
 			string(got) != "onetwo" {
 			t.Fatalf("%q, %v", got, err)
 		}
 	}
 	// Such a node can call this one, too.
 	c := answering(t, repeated)
-	if got, err := collect(t.Context(), a.m, c.at(), KindForward, "3 x"); err != nil ||
+	if got, err := a.call(c.at(), KindForward, "3 x"); err != nil ||
 		strings.Join(got, "|") != "xxx" {
 		t.Errorf("%q, %v", got, err)
 	}
@@ -98,14 +109,10 @@ func TestNodesWithoutATrunk(t *testing.T) {
 // A slow call does not delay others. If its caller gives up, its handler ends.
 func TestASlowCallHoldsUpNobody(t *testing.T) {
 	started, ended := make(chan struct{}), make(chan struct{})
-	b := answering(t, func(ctx context.Context, r *channel.Remote, l Level,
-		req []byte) ([]byte, error) {
-		if string(req) == "slow" {
-			close(started)
-			<-ctx.Done()
-			close(ended)
-		}
-		return repeated(ctx, r, l, req)
+	b := hesitating(t, "slow", func(ctx context.Context) {
+		close(started)
+		<-ctx.Done()
+		close(ended)
 	})
 	a := newNode(t, nil)
 	a.opened(b)
@@ -123,7 +130,7 @@ func TestASlowCallHoldsUpNobody(t *testing.T) {
 	}
 	<-ended
 	a.opened(b)
-	fixture.Equal(t, b.m.Metrics().Connections, 1, "connections, want one")
+	fixture.Equal(t, b.connections(), 1, "connections, want one")
 }
 
 // waiting makes a node whose handlers wait until their caller gives up. The channels get the
@@ -184,8 +191,9 @@ func TestWhoGivesUpAtOnceIsHeard(t *testing.T) {
 		trunk.out.put(letter{wireRequest, i, nil})
 	}
 	trunk.out.put(letter{wireRequest, calls, []byte{byte(KindRoom)}})
-	eventually(t, "the last call is answered", func() bool { return trunk.signs.Load() > 0 })
-	eventually(t, "all handlers end", func() bool { return len(started) == len(ended) })
+	fixture.Eventually(t, "the last call is answered",
+		func() bool { return trunk.signs.Load() > 0 })
+	fixture.Eventually(t, "all handlers end", func() bool { return len(started) == len(ended) })
 }
 
 // slow is a trunk on which a long answer is being sent.
@@ -205,7 +213,7 @@ func (s *slow) request(number uint32, size int, answer *ask) {
 	s.open[number] = answer
 	s.out.put(letter{wireRequest, number, fmt.Appendf([]byte{byte(KindForward)}, "%d x", size)})
 	s.calls++
-	eventually(s.t, "the answer is ready", func() bool {
+	fixture.Eventually(s.t, "the answer is ready", func() bool {
 		s.served.mu.Lock()
 		defer s.served.mu.Unlock()
 		return s.b.m.Metrics().CallsServed == s.calls && len(s.served.running) == 0
@@ -223,7 +231,7 @@ func newSlow(t *testing.T) *slow {
 	}
 	s.mu.Lock()
 	s.request(1000, longAnswer, s.long)
-	eventually(t, "the long answer begins to leave", func() bool {
+	fixture.Eventually(t, "the long answer begins to leave", func() bool {
 		s.served.out.mu.Lock()
 		defer s.served.out.mu.Unlock()
 		return len(s.served.out.queue) == 0
@@ -237,7 +245,7 @@ func TestALongAnswerHoldsUpNoLaterOne(t *testing.T) {
 	s, short := newSlow(t), &ask{done: make(chan error)}
 	s.request(1001, 1, short)
 	s.mu.Unlock()
-	eventually(t, "the short answer is there", func() bool {
+	fixture.Eventually(t, "the short answer is there", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return s.open[1001] == nil
@@ -274,20 +282,16 @@ func TestATrunkThatBreaks(t *testing.T) {
 	const callers = 5
 	var waiting sync.WaitGroup
 	waiting.Add(callers)
-	b := answering(t, func(ctx context.Context, r *channel.Remote, l Level,
-		req []byte) ([]byte, error) {
-		if string(req) == "wait" {
-			waiting.Done()
-			<-ctx.Done()
-		}
-		return repeated(ctx, r, l, req)
+	b := hesitating(t, "wait", func(ctx context.Context) {
+		waiting.Done()
+		<-ctx.Done()
 	})
 	a := newNode(t, nil)
 	a.opened(b)
 	lost := make(chan error, callers)
 	for range callers {
 		go func() {
-			_, err := a.m.Ask(t.Context(), b.at(), KindForward, []byte("wait"))
+			_, err := a.ask(b, "wait")
 			lost <- err
 		}()
 	}
@@ -302,8 +306,8 @@ func TestATrunkThatBreaks(t *testing.T) {
 	}
 	a.opened(b)
 	_ = b.m.Close()
-	eventually(t, "nobody is there", func() bool {
-		_, err := a.m.Ask(t.Context(), b.at(), KindForward, []byte("1 x"))
+	fixture.Eventually(t, "nobody is there", func() bool {
+		_, err := a.ask(b, "1 x")
 		return errors.Is(err, ErrNotSent)
 	})
 }
@@ -314,7 +318,6 @@ type lookedAt struct {
 	now func()
 }
 
-// Done implements context.Context.
 func (c lookedAt) Done() <-chan struct{} {
 	c.now()
 	return c.Context.Done()
@@ -362,20 +365,16 @@ func TestTrunksEnd(t *testing.T) {
 	b := answering(t, repeated)
 	a := newNode(t, func(c *Config) { c.Limits.CallIdle = 30 * time.Millisecond })
 	a.opened(b)
-	eventually(t, "an unused trunk is closed", func() bool {
-		return b.m.Metrics().Connections == 0
-	})
+	b.settles(0, "an unused trunk is closed")
 	a.opened(b)
 	b.rule(a, LevelPending, nil)
-	eventually(t, "who lost the trust is refused", func() bool {
+	fixture.Eventually(t, "who lost the trust is refused", func() bool {
 		var answered *RemoteError
-		_, err := a.m.Ask(t.Context(), b.at(), KindForward, []byte("1 x"))
+		_, err := a.ask(b, "1 x")
 		return errors.As(err, &answered) && strings.Contains(answered.Text, "not trusted")
 	})
 	b.rule(a, LevelNone, channel.ErrForbidden)
-	eventually(t, "who is no node any more is cut off", func() bool {
-		return b.m.Metrics().Connections == 0
-	})
+	b.settles(0, "who is no node any more is cut off")
 }
 
 // A malformed message ends the trunk, from either side.
@@ -393,9 +392,8 @@ func TestRubbishEndsATrunk(t *testing.T) {
 		l := message.from.m.connected()[0]
 		fixture.Check(t, errors.Join(l.conn.Write(message.kind, []byte(message.payload)),
 			l.conn.Flush()))
-		eventually(t, "the connection ends", func() bool {
-			return a.m.Metrics().Connections+b.m.Metrics().Connections == 0
-		})
+		a.settles(0, "the connection ends")
+		b.settles(0, "the connection ends")
 		if n := a.dropped(channel.ReasonMalformed) +
 			b.dropped(channel.ReasonMalformed) - before; n != 1 {
 			t.Errorf("kind %d, %q: counted %d times", message.kind, message.payload, n)
@@ -410,10 +408,7 @@ func BenchmarkAsk(b *testing.B) {
 	b.SetParallelism(32)
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			if _, err := from.m.Ask(b.Context(), to.at(), KindForward,
-				[]byte("300 x")); err != nil {
-				b.Fatal(err)
-			}
+			fixture.Must(from.ask(to, "300 x"))(b)
 		}
 	})
 }

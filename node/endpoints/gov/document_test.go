@@ -1,7 +1,6 @@
 package gov_test
 
 import (
-	"encoding/json"
 	"log/slog"
 	"strings"
 	"testing"
@@ -21,10 +20,8 @@ func TestEveryEndpointIsDescribed(t *testing.T) {
 			Info  struct{ Version string }
 			Paths map[string]map[string]any
 		}
-		if err := json.Unmarshal(s.document(t, version), &doc); err != nil {
-			t.Fatal(err)
-		}
-		fixture.Equal(t, doc.Info.Version, version, "version", "is described as")
+		fixture.Decode(t, s.document(t, version), &doc)
+		fixture.Equal(t, doc.Info.Version, version)
 		described := 0
 		for _, methods := range doc.Paths {
 			described += len(methods)
@@ -40,12 +37,10 @@ func TestEveryEndpointIsDescribed(t *testing.T) {
 				t.Errorf("%s: %s %s is not described", version, e.Verb, e.Path)
 			}
 		}
-		fixture.Equal(t, described, served, version, "endpoints are described", "are served")
+		fixture.Equal(t, described, served, version, "endpoints are described")
 	}
-	if resp := s.call("GET", "/gov/api?api-version=1999", nil, nil); resp.Status != 400 {
-		t.Errorf("an unknown version: %d %s", resp.Status, resp.Body)
-	}
-	if resp := s.call("GET", "/gov/api", nil, nil); string(resp.Body) != "classic" {
+	s.expect(s.get("/gov/api?api-version=1999"), 400) // an unknown version
+	if resp := s.get("/gov/api"); string(resp.Body) != "classic" {
 		t.Errorf("without a version: %s", resp.Body)
 	}
 }
@@ -54,7 +49,7 @@ func TestEveryEndpointIsDescribed(t *testing.T) {
 // somewhere.
 func (s *service) document(t *testing.T, version string) []byte {
 	t.Helper()
-	resp := s.call("GET", "/gov/api?api-version="+version, nil, nil)
+	resp := s.get("/gov/api?api-version=" + version)
 	doc, err := jsondoc.Parse(resp.Body)
 	if err != nil || resp.Status != 200 || !strings.Contains(string(resp.Body), "\n  ") {
 		t.Fatalf("%d %.100s, %v", resp.Status, resp.Body, err)
@@ -81,13 +76,7 @@ func apiEndpoint() frontend.Endpoint {
 // path.
 func TestPathsOfEarlierVersions(t *testing.T) {
 	s := newService(t)
-	var err error
-	if s.front, err = frontend.New(frontend.Config{
-		Actors: []frontend.Actor{{Name: "gov", Endpoints: gov.Former()}, {Name: "app"}},
-		Ledger: func() frontend.Ledger { return s }, Log: slog.New(slog.DiscardHandler),
-	}); err != nil {
-		t.Fatal(err)
-	}
+	s.serve(gov.Former())
 	for path, want := range map[string]string{
 		"POST /gov/proposals":               "Unknown path: /proposals. It was of CCF 6: use GET /gov/members/proposals, or POST /gov/members/proposals:create to propose, with ?api-version=2024-07-01.",
 		"GET /gov/proposals/abc":            "GET /gov/members/proposals/{proposalId},",
@@ -103,11 +92,7 @@ func TestPathsOfEarlierVersions(t *testing.T) {
 		"GET /gov/nothing":                  `"Unknown path: /nothing."`,
 	} {
 		method, target, _ := strings.Cut(path, " ")
-		r := s.call(method, target, nil, nil)
-		if r.Status != 404 || !strings.Contains(string(r.Body), want) ||
-			!strings.Contains(string(r.Body), `"ResourceNotFound"`) {
-			t.Errorf("%s: %d %s", path, r.Status, r.Body)
-		}
+		s.expect(s.call(method, target, nil, nil), 404, want, `"ResourceNotFound"`)
 	}
 }
 
@@ -116,13 +101,12 @@ func TestErrorsAreInTheLog(t *testing.T) {
 	s := newService(t)
 	var lines []string
 	s.engine.Log = func(_ slog.Level, tag, msg string) { lines = append(lines, tag+": "+msg) }
-	s.call("GET", "/gov/service/info", nil, nil)
+	s.get("/gov/service/info")
 	want := "gov: GET /service/info: 400 MissingApiVersionParameter: The api-version query parameter"
 	if len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
 		t.Errorf("%q", lines)
 	}
-	s.call("GET", "/gov/service/members/"+strings.Repeat("é", 9000)+"?api-version=2024-07-01",
-		nil, nil)
+	s.get("/gov/service/members/" + strings.Repeat("é", 9000) + version)
 	if last := lines[len(lines)-1]; len(lines) != 2 || len(last) > 2500 ||
 		!strings.Contains(last, "é…") || strings.ContainsRune(last, '\uFFFD') {
 		t.Errorf("%d lines, the last with %d bytes: %q", len(lines), len(last), last)

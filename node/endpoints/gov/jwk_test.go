@@ -31,7 +31,7 @@ func TestRefreshesAreShown(t *testing.T) {
 	before := `{"caCertBundles":{},"issuers":{"https://a.example":` + plain +
 		`,"https://b.example":` + plain + `,"https://c.example":` + plain +
 		`,"https://manual.example":{"autoRefresh":false}},"keys":{}}`
-	fixture.Equal(t, string(s.call("GET", path, nil, nil).Body), before)
+	fixture.Equal(t, string(s.get(path).Body), before)
 
 	at := time.Date(2026, 11, 24, 12, 0, 0, 0, time.FixedZone("", 3600))
 	status := map[string]jwks.Status{
@@ -46,13 +46,7 @@ func TestRefreshesAreShown(t *testing.T) {
 		v, ok := status[issuer]
 		return v, ok
 	})
-	s.front = fixture.Must(frontend.New(frontend.Config{
-		Actors: []frontend.Actor{
-			{Name: "gov", Endpoints: h.Endpoints()}, {Name: "app"}, {Name: "node"},
-		}, Ledger: func() frontend.Ledger {
-			return s
-		},
-	}))(t)
+	s.serve(h.Endpoints())
 	shown := func(refresh string) string {
 		return strings.TrimSuffix(plain, "}") + `,"refresh":` + refresh + `}`
 	}
@@ -60,5 +54,5 @@ func TestRefreshesAreShown(t *testing.T) {
 		`"https://a.example":`+shown(`{"lastAttempt":"2026-11-24T11:00:00Z","lastSuccess":"2026-11-24T11:00:00Z"}`), 1)
 	want = strings.Replace(want, `"https://b.example":`+plain,
 		`"https://b.example":`+shown(`{"lastAttempt":"2026-11-24T11:00:00Z","lastSuccess":"2026-11-24T10:00:00Z","reason":"it answered 404"}`), 1)
-	fixture.Equal(t, string(s.call("GET", path, nil, nil).Body), want)
+	fixture.Equal(t, string(s.get(path).Body), want)
 }

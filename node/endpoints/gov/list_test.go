@@ -3,7 +3,6 @@ package gov_test
 import (
 	"crypto/sha256"
 	"encoding/base64"
-	"encoding/hex"
 	"encoding/json"
 	"fmt"
 	"net/http"
@@ -15,7 +14,6 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
 )
 
 // manyUsers is a realistic number for a large service.
@@ -28,8 +26,7 @@ func (s *service) register(t *testing.T, count int) (ids []string) {
 	for start := 0; start < count; start += 10_000 {
 		tx := s.store.Begin()
 		for i := start; i < min(start+10_000, count); i++ {
-			h := sha256.Sum256(fmt.Append(nil, i))
-			id := hex.EncodeToString(h[:])
+			id := idOf(i)
 			tables.UserCerts.Put(tx, id, cert)
 			ids = append(ids, id)
 		}
@@ -40,6 +37,8 @@ func (s *service) register(t *testing.T, count int) (ids []string) {
 	return ids
 }
 
+func idOf(i int) string { return fmt.Sprintf("%x", sha256.Sum256(fmt.Append(nil, i))) }
+
 type paged struct {
 	Value    []map[string]any
 	NextLink string
@@ -47,10 +46,7 @@ type paged struct {
 
 func (s *service) page(t *testing.T, target string) (p paged) {
 	t.Helper()
-	resp := s.call(http.MethodGet, target, nil, nil)
-	if err := json.Unmarshal(resp.Body, &p); err != nil || resp.Status != http.StatusOK {
-		t.Fatalf("%s: %d %.300s, %v", target, resp.Status, resp.Body, err)
-	}
+	s.decode(s.get(target), &p)
 	return p
 }
 
@@ -87,9 +83,7 @@ func TestAHundredThousandUsersAreListed(t *testing.T) {
 		for _, u := range list {
 			got = append(got, u["userId"].(string))
 		}
-		if !slices.Equal(got, ids) {
-			t.Errorf("%s: %d users, want all %d in order", name, len(got), len(ids))
-		}
+		fixture.Same(t, got, ids, name)
 	}
 }
 
@@ -108,7 +102,7 @@ func TestEveryListHasPages(t *testing.T) {
 		"/gov/members/proposals", "/gov/service/members", "/gov/service/users",
 		"/gov/service/nodes", "/gov/service/javascript-modules",
 	} {
-		whole := s.page(t, path+"?api-version=2024-07-01").Value
+		whole := s.page(t, path+version).Value
 		for size := 1; size <= len(whole)+1; size++ {
 			parts, count := s.pages(t, path, size)
 			if fmt.Sprint(parts) != fmt.Sprint(whole) || count != max(1, (len(whole)+size-1)/size) {
@@ -146,11 +140,11 @@ func TestBadPagesAreRefused(t *testing.T) {
 		"maxpagesize=1&after=": after, "maxpagesize=1&after=!": after, "maxpagesize=1&after=eA": "",
 		"maxpagesize=10000": "",
 	} {
-		resp := s.call(http.MethodGet, "/gov/service/users?api-version=2024-07-01&"+query, nil, nil)
+		resp := s.get("/gov/service/users?api-version=2024-07-01&" + query)
 		var e struct {
 			Error struct{ Code, Message string }
 		}
-		fixture.Check(t, json.Unmarshal(resp.Body, &e))
+		fixture.Decode(t, resp.Body, &e)
 		if e.Error.Message != want || want != "" &&
 			(resp.Status != http.StatusBadRequest || e.Error.Code != "InvalidQueryParameterValue") {
 			t.Errorf("%s: %d %s", query, resp.Status, resp.Body)
@@ -199,10 +193,7 @@ func TestListsWithRowsThatCannotBeRead(t *testing.T) {
 		"/gov/service/members":   s.people["member0"].id,
 		"/gov/service/info":      `"status"`,
 	} {
-		if r := s.call(http.MethodGet, path+"?api-version=2024-07-01", nil,
-			nil); r.Status != http.StatusOK || !strings.Contains(string(r.Body), want) {
-			t.Errorf("%s: %d %s", path, r.Status, r.Body)
-		}
+		s.expect(s.get(path+version), http.StatusOK, want)
 	}
 }
 
@@ -215,19 +206,11 @@ func (s *service) leaveOpen(t *testing.T, count int) {
 	ballot := "export function vote () { return false } // " + strings.Repeat("x", 4<<10)
 	tx := s.store.Begin()
 	defer tx.Release()
-	put := func(tx *kv.Tx, i int) error {
-		h := sha256.Sum256(fmt.Append(nil, i))
-		id := hex.EncodeToString(h[:])
-		tables.Proposals.Put(tx, id, []byte(`{"actions":[]}`))
-		return tables.ProposalsInfo.Put(tx, id,
-			tables.ProposalInfo{
-				Ballots: map[string]string{by: ballot}, ProposerID: by, State: tables.Open,
-			})
-	}
 	for i := range count {
-		if err := put(tx, i); err != nil {
-			t.Fatal(err)
-		}
+		tables.Proposals.Put(tx, idOf(i), []byte(`{"actions":[]}`))
+		fixture.Check(t, tables.ProposalsInfo.Put(tx, idOf(i), tables.ProposalInfo{
+			Ballots: map[string]string{by: ballot}, ProposerID: by, State: tables.Open,
+		}))
 	}
 	s.append(tx.WriteSet())
 }
@@ -239,14 +222,14 @@ func TestTenThousandOpenProposalsAreListed(t *testing.T) {
 	s.leaveOpen(t, manyOpen)
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	resp := s.call(http.MethodGet, "/gov/members/proposals?api-version=2024-07-01", nil, nil)
+	resp := s.get("/gov/members/proposals?api-version=2024-07-01")
 	runtime.ReadMemStats(&after)
 	var list struct {
 		Value []struct{ ProposalID, ProposalState string }
 	}
-	if err := json.Unmarshal(resp.Body, &list); err != nil || resp.Status != http.StatusOK ||
-		len(list.Value) != manyOpen {
-		t.Fatalf("%d, %d proposals, %v", resp.Status, len(list.Value), err)
+	s.decode(resp, &list)
+	if len(list.Value) != manyOpen {
+		t.Fatalf("%d proposals", len(list.Value))
 	}
 	if !slices.IsSortedFunc(list.Value, func(a, b struct{ ProposalID, ProposalState string }) int {
 		return strings.Compare(a.ProposalID, b.ProposalID)

@@ -3,9 +3,6 @@ package gov_test
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
-	"encoding/pem"
-	"log/slog"
 	"strings"
 	"sync"
 	"testing"
@@ -14,8 +11,8 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
-	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/secret"
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/frontend"
@@ -40,19 +37,12 @@ func (g *gate) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 
 // previewing starts a service whose previews run these scripts.
 func previewing(t *testing.T, scripts governance.Scripts) *service {
-	s := newService(t)
-	s.activate("member0")
-	s.activate("member1")
+	s := newService(t, "member0", "member1")
 	engine := &governance.Engine{Scripts: scripts,
 		Node: &governance.Node{Secrets: &secret.Chain{}, Rand: rand.Reader, Now: func() time.Time {
 			return time.Unix(1793491200, 0)
 		}}}
-	s.front = fixture.Must(frontend.New(frontend.Config{
-		Actors: []frontend.Actor{
-			{Name: "gov", Endpoints: gov.New(engine, nil).Endpoints()}, {Name: "app"},
-		},
-		Ledger: func() frontend.Ledger { return s }, Log: slog.New(slog.DiscardHandler),
-	}))(t)
+	s.serve(gov.New(engine, nil).Endpoints())
 	return s
 }
 
@@ -66,18 +56,13 @@ func (s *service) stored(digit string, ballots map[string]string) (path string) 
 			ProposerID: s.people["member0"].id, State: tables.Open, Ballots: ballots,
 		}))
 	fixture.Must(s.Submit(tx, frontend.SubmitOptions{}))(s.t)
-	return "/gov/members/proposals/" + id + "/preview?api-version=2024-07-01"
+	return "/gov/members/proposals/" + id + "/preview" + version
 }
 
 // as sends a request without a body over a session with a client certificate.
 func (s *service) as(name, target string) *server.Response {
-	block, _ := pem.Decode([]byte(s.people[name].cert))
-	var resp server.Response
-	resp.Reset()
-	req := &server.Request{Method: "GET", Target: target, Proto: "HTTP/1.1"}
-	s.front.Handle(context.Background(), server.NewSession(&server.Interface{Name: "main"},
-		"", block.Bytes), req, &resp)
-	return &resp
+	req := &server.Request{Method: "GET", Target: target}
+	return s.handle(context.Background(), pki.Parse(s.t, s.people[name].cert).Raw, req)
 }
 
 // Callers with the same question share one run, others are refused, and members have places of
@@ -92,9 +77,7 @@ func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
 	var all sync.WaitGroup
 	ask := func(path string) {
 		all.Go(func() {
-			if resp := s.call("GET", path, nil, nil); resp.Status != 200 {
-				t.Errorf("one of those who ask the same: %d %s", resp.Status, resp.Body)
-			}
+			s.expect(s.get(path), 200) // one of those who ask the same
 		})
 	}
 	ask(first)
@@ -104,20 +87,10 @@ func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
 	for range 10 {
 		ask(first)
 	}
-	if resp := s.call("GET", third, nil, nil); resp.Status != 503 ||
-		!strings.Contains(string(resp.Body), "TooManyPreviews") {
-		t.Errorf("a third one at the same time: %d %s", resp.Status, resp.Body)
-	}
-	if resp := s.as("user0", third); resp.Status != 503 {
-		t.Errorf("a user's: %d %s", resp.Status, resp.Body)
-	}
-	if resp := s.signed("POST", "/gov/members/proposals:preview", "member0", cose.TypePreview,
-		"", setUserData); resp.Status != 200 {
-		t.Errorf("a member's, signed: %d %s", resp.Status, resp.Body)
-	}
-	if resp := s.as("member0", third); resp.Status != 200 {
-		t.Errorf("a member's, by certificate: %d %s", resp.Status, resp.Body)
-	}
+	s.expect(s.get(third), 503, "TooManyPreviews") // a third one at the same time
+	s.expect(s.as("user0", third), 503)            // a user's
+	s.expect(s.preview(setUserData), 200)          // a member's, signed
+	s.expect(s.as("member0", third), 200)          // a member's, by certificate
 	close(g.open)
 	all.Wait()
 	if len(g.began) > 0 {
@@ -131,10 +104,7 @@ func TestPreviewsAreKept(t *testing.T) {
 	path := s.stored("a", nil)
 	ask := func() (p struct{ TransactionID string }) {
 		t.Helper()
-		if resp := s.call("GET", path, nil, nil); resp.Status != 200 ||
-			json.Unmarshal(resp.Body, &p) != nil {
-			t.Fatalf("%d %s", resp.Status, resp.Body)
-		}
+		s.decode(s.get(path), &p)
 		return p
 	}
 	first := ask()
@@ -174,10 +144,7 @@ func TestEndlessBallotsLeaveAPreview(t *testing.T) {
 			VoteFailures map[string]struct{ Reason string }
 		}
 	}
-	resp := s.call("GET", path, nil, nil)
-	if err := json.Unmarshal(resp.Body, &p); err != nil || resp.Status != 200 {
-		t.Fatalf("%d %s", resp.Status, resp.Body)
-	}
+	s.decode(s.get(path), &p)
 	if len(p.Resolution.VoteFailures) != 3 || !p.Resolution.Votes[strings.Repeat("f", 64)] {
 		t.Errorf("%+v", p.Resolution)
 	}

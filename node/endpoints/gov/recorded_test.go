@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"regexp"
 	"slices"
-	"sort"
 	"strings"
 	"testing"
 
@@ -17,25 +16,25 @@ import (
 
 // record is one recorded exchange with a CCF service.
 type record struct {
-	ID           string            `json:"id"`
-	Seq          int               `json:"seq"`
-	Method       string            `json:"method"`
-	Path         string            `json:"path"`
-	PathTemplate string            `json:"path_template"`
-	Binds        map[string]string `json:"binds"`
-	Headers      map[string]any    `json:"request_headers"`
-	Body         *content          `json:"request_body"`
-	COSE         *signedBody       `json:"cose"`
-	Status       int               `json:"status"` // 0 for steps whose answer is stored elsewhere
-	RespHeaders  map[string]any    `json:"response_headers"`
-	RespBody     *content          `json:"response_body"`
-	Volatile     []string          `json:"volatile"`
+	ID           string
+	Seq          int
+	Method       string
+	Path         string
+	PathTemplate string `json:"path_template"`
+	Binds        map[string]string
+	Headers      map[string]any `json:"request_headers"`
+	Body         *content       `json:"request_body"`
+	COSE         *signedBody
+	Status       int            // 0 for steps whose answer is stored elsewhere
+	RespHeaders  map[string]any `json:"response_headers"`
+	RespBody     *content       `json:"response_body"`
+	Volatile     []string
 }
 
 type content struct {
-	UTF8     *string `json:"utf8"`
-	B64      *string `json:"b64"`
-	Stripped any     `json:"stripped"` // has CCF's own wording
+	UTF8     *string
+	B64      *string
+	Stripped any // has CCF's own wording
 }
 
 func (c *content) bytes() []byte {
@@ -52,13 +51,13 @@ func (c *content) bytes() []byte {
 }
 
 type signedBody struct {
-	Type               *string         `json:"msg_type"`
-	CreatedAt          uint64          `json:"created_at"`
-	Signer             string          `json:"signer"`
-	Mutation           string          `json:"mutation"`
+	Type               *string `json:"msg_type"`
+	CreatedAt          uint64  `json:"created_at"`
+	Signer             string
+	Mutation           string
 	ProposalTemplate   string          `json:"proposal_id_template"`
 	PayloadTemplateRaw json.RawMessage `json:"payload_template"`
-	Payload            *content        `json:"payload"`
+	Payload            *content
 }
 
 // template returns the payload with placeholders, if it has any.
@@ -97,7 +96,7 @@ func records(t *testing.T) []record {
 			all = append(all, r)
 		}
 	}
-	sort.Slice(all, func(i, j int) bool { return all[i].Seq < all[j].Seq })
+	slices.SortFunc(all, func(a, b record) int { return a.Seq - b.Seq })
 	return all
 }
 
@@ -272,7 +271,8 @@ func (p *replay) compare(t *testing.T, r *record, resp *server.Response) {
 func (p *replay) sameBody(t *testing.T, r *record, got, want string) {
 	t.Helper()
 	var a, b any
-	if json.Unmarshal([]byte(want), &b) != nil || resp(r) != "application/json" {
+	if json.Unmarshal([]byte(want), &b) != nil ||
+		r.RespHeaders["content-type"] != "application/json" {
 		fixture.Equal(t, got, want, r.ID, "body")
 		return
 	}
@@ -288,9 +288,4 @@ func (p *replay) sameBody(t *testing.T, r *record, got, want string) {
 	for _, line := range d.lines {
 		t.Errorf("%s: %s", r.ID, line)
 	}
-}
-
-func resp(r *record) string {
-	s, _ := r.RespHeaders["content-type"].(string)
-	return s
 }

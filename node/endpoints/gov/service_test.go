@@ -2,12 +2,11 @@ package gov_test
 
 import (
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
-	"log/slog"
-	"sort"
+	"maps"
+	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -19,6 +18,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -60,9 +61,10 @@ type service struct {
 	mu        sync.Mutex // as consensus has one
 }
 
-func newService(t *testing.T) *service {
+// newService founds a service, in which some members are active.
+func newService(t *testing.T, active ...string) *service {
 	t.Helper()
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+	key := pki.Key(t)
 	days := keys.Days(time.Date(2026, 11, 1, 0, 0, 0, 0, time.UTC), 90)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Transcript Service", days))(t)
 	first := fixture.Must(secret.Generate(rand.Reader))(t)
@@ -70,9 +72,8 @@ func newService(t *testing.T) *service {
 	fixture.Check(t, chain.Add(1, first, nil))
 	s := &service{
 		t: t, tree: merkle.New(), people: identities(t), cert: string(cert),
-		store: kv.NewMemory(),
+		store: memory.Store(t),
 	}
-	t.Cleanup(func() { _ = s.store.Close() })
 	rekeys := &governance.Rekeys{Secrets: chain}
 	s.store.OnApply(tables.EncryptedSecretsTable, rekeys.Applied)
 	engine := &governance.Engine{
@@ -84,14 +85,20 @@ func newService(t *testing.T) *service {
 	}
 	s.engine = engine
 	s.found(key, cert, days)
-	s.front = fixture.Must(frontend.New(frontend.Config{
-		Actors: []frontend.Actor{{
-			Name: "gov", Endpoints: append(gov.New(engine, nil).Endpoints(), apiEndpoint()),
-		}, {Name: "app"}, {Name: "node"}},
-		Ledger: func() frontend.Ledger { return s },
-		Log:    slog.New(slog.DiscardHandler),
-	}))(t)
+	s.serve(append(gov.New(engine, nil).Endpoints(), apiEndpoint()))
+	for _, name := range active {
+		s.activate(name)
+	}
 	return s
+}
+
+// serve puts these endpoints below /gov.
+func (s *service) serve(endpoints []frontend.Endpoint) {
+	s.front = fixture.Must(frontend.New(frontend.Config{
+		Actors: []frontend.Actor{{Name: "gov", Endpoints: endpoints}, {Name: "app"},
+			{Name: "node"}},
+		Ledger: func() frontend.Ledger { return s }, Log: fixture.Quiet,
+	}))(s.t)
 }
 
 func identities(t *testing.T) map[string]*signer {
@@ -105,14 +112,8 @@ func identities(t *testing.T) map[string]*signer {
 		"member0", "member1", "member2", "member3", "member4", "user0", "user1", "user_expired",
 		"user_future", "stranger",
 	} {
-		cert, err := keys.ParseCertPEM([]byte(file.Files[name+"_cert.pem"]))
-		if err != nil {
-			t.Fatal(name, err)
-		}
-		key, err := keys.ParsePrivateKeyPEM([]byte(file.Files[name+"_privk.pem"]))
-		if err != nil {
-			t.Fatal(name, err)
-		}
+		cert := fixture.Must(keys.ParseCertPEM([]byte(file.Files[name+"_cert.pem"])))(t, name)
+		key := fixture.Must(keys.ParsePrivateKeyPEM([]byte(file.Files[name+"_privk.pem"])))(t, name)
 		people[name] = &signer{
 			id: keys.CertID(cert.Raw), cert: file.Files[name+"_cert.pem"],
 			enc: file.Files[name+"_enc_pubk.pem"], key: key,
@@ -123,22 +124,21 @@ func identities(t *testing.T) map[string]*signer {
 
 // found starts the service with the configuration of the recorded one.
 func (s *service) found(key *keys.PrivateKey, cert []byte, days keys.Window) {
-	node := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s.t)
+	node := pki.Key(s.t)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, node, "CN=CCF Node",
 		[]keys.SAN{keys.HostSAN("127.0.0.1")}))(s.t)
-	issuer := fixture.Must(keys.ParseCertPEM(cert))(s.t)
+	issuer := pki.Parse(s.t, cert)
 	endorsed := fixture.Must(keys.EndorseNode(rand.Reader, csr,
 		keys.Issuer{Key: key, Cert: issuer}, days))(s.t)
 	box := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(s.t)
 	pem := fixture.Must(box.PublicPEM())(s.t)
-	serviceDays := uint64(100)
-	nodeDays := uint64(365)
+
 	g := governance.Genesis{
 		Constitution: constitution.Development(), ServiceCert: s.cert, NodeID: recordedNode,
 		EndorsedCert: string(endorsed),
 		Config: tables.ServiceConfig{
-			RecoveryThreshold: 2, MaximumNodeCertificateValidityDays: &nodeDays,
-			MaximumServiceCertificateValidityDays: &serviceDays,
+			RecoveryThreshold: 2, MaximumNodeCertificateValidityDays: new(uint64(365)),
+			MaximumServiceCertificateValidityDays: new(uint64(100)),
 		},
 		ServiceData: jsondoc.Opaque(`{"name":"transcript service","nested":{"a":[1,2,3]}}`),
 		Trust: governance.Trust{
@@ -167,10 +167,9 @@ func (s *service) found(key *keys.PrivateKey, cert []byte, days keys.Window) {
 func quote(t *testing.T) []byte {
 	t.Helper()
 	digest := sha256.Sum256([]byte("node key"))
-	b := fixture.Must(jsondoc.Marshal(tables.VirtualQuote{
+	return fixture.Must(jsondoc.Marshal(tables.VirtualQuote{
 		HostData: recordedHost, Measurement: tables.VirtualMeasurement, ReportData: digest[:],
 	}))(t)
-	return b
 }
 
 func interfaces(t *testing.T) map[string]jsondoc.Opaque {
@@ -196,37 +195,57 @@ func (s *service) sign(t *testing.T, name, messageType string, at uint64, propos
 	payload string) []byte {
 	t.Helper()
 	p := s.people[name]
-	b := fixture.Must(cose.SignGov(rand.Reader, p.key,
+	return fixture.Must(cose.SignGov(rand.Reader, p.key,
 		cose.RequestHeader{Kid: p.id, Type: messageType, CreatedAt: at, ProposalID: proposal},
 		[]byte(payload)))(t)
-	return b
 }
 
 func (s *service) call(method, target string, body []byte,
 	headers map[string]any) *server.Response {
-	req := &server.Request{Method: method, Target: target, Proto: "HTTP/1.1", Body: body}
-	for name, value := range headers {
-		req.Fields = append(req.Fields, server.Field{Name: name, Value: fmt.Sprint(value)})
+	req := &server.Request{Method: method, Target: target, Body: body}
+	for _, name := range slices.Sorted(maps.Keys(headers)) {
+		req.Fields = append(req.Fields, server.Field{Name: name, Value: fmt.Sprint(headers[name])})
 	}
-	sort.Slice(req.Fields, func(i, j int) bool { return req.Fields[i].Name < req.Fields[j].Name })
+	return s.handle(context.Background(), nil, req)
+}
+
+func (s *service) handle(ctx context.Context, cert []byte, req *server.Request) *server.Response {
 	var resp server.Response
 	resp.Reset()
-	s.front.Handle(context.Background(), server.NewSession(&server.Interface{Name: "main"},
-		"", nil), req, &resp)
+	req.Proto = "HTTP/1.1"
+	s.front.Handle(ctx, server.NewSession(&server.Interface{Name: "main"}, "", cert), req, &resp)
 	return &resp
 }
 
-// ---- the ledger below the pipeline
+const version = "?api-version=2024-07-01"
 
-// Begin implements frontend.Ledger.
+func (s *service) get(target string) *server.Response { return s.call("GET", target, nil, nil) }
+
+// expect checks the status of an answer, and parts of its body.
+func (s *service) expect(r *server.Response, status int, parts ...string) {
+	s.t.Helper()
+	if r.Status != status {
+		s.t.Errorf("%d %.300s, want %d", r.Status, r.Body, status)
+	}
+	fixture.Contains(s.t, r.Body, parts...)
+}
+
+// decode reads an answer that is a success.
+func (s *service) decode(r *server.Response, v any) {
+	s.t.Helper()
+	s.expect(r, 200)
+	fixture.Decode(s.t, r.Body, v)
+}
+
+// The other methods are those of frontend.Ledger.
+
 func (s *service) Begin() *kv.Tx { return s.store.Begin() }
 
-// BeginWithRoot implements frontend.Ledger.
 func (s *service) BeginWithRoot(context.Context) (*kv.Tx, ledger.Digest, error) {
 	return s.store.Begin(), s.tree.Root(), nil
 }
 
-// Submit implements frontend.Ledger. A signature transaction follows every transaction.
+// Submit lets a signature transaction follow every transaction.
 func (s *service) Submit(tx *kv.Tx, _ frontend.SubmitOptions) (ledger.TxID, error) {
 	defer tx.Release()
 	if s.submitted != nil {
@@ -259,7 +278,6 @@ func (s *service) append(ws ledger.WriteSet) ledger.TxID {
 	return s.last
 }
 
-// TxStatus implements frontend.Ledger.
 func (s *service) TxStatus(id ledger.TxID) string {
 	if id.View == 2 && id.Seqno <= s.last.Seqno {
 		return "Committed"
@@ -267,25 +285,18 @@ func (s *service) TxStatus(id ledger.TxID) string {
 	return "Unknown"
 }
 
-// Committed implements frontend.Ledger.
 func (s *service) Committed() ledger.TxID { return s.last }
 
-// Last implements frontend.Ledger.
 func (s *service) Last() ledger.TxID { return s.last }
 
-// View implements frontend.Ledger.
 func (s *service) View() ledger.View { return 2 }
 
-// ViewHistory implements frontend.Ledger.
 func (s *service) ViewHistory() []ledger.Seqno { return []ledger.Seqno{1, 1} }
 
-// WaitCommitted implements frontend.Ledger.
 func (s *service) WaitCommitted(context.Context, ledger.TxID) error { return nil }
 
-// ReadIndex implements frontend.Ledger.
 func (s *service) ReadIndex(context.Context) (ledger.Seqno, error) {
 	return s.Committed().Seqno, nil
 }
 
-// CanReplicate implements frontend.Ledger.
 func (s *service) CanReplicate() bool { return true }

@@ -2,10 +2,8 @@ package gov_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -23,37 +21,25 @@ import (
 
 // The number of scripts that one member can run at a time is limited.
 func TestBallotsAtOnce(t *testing.T) {
-	s := newService(t)
-	s.activate("member0")
+	s := newService(t, "member0")
 	var ids []string
 	for i := range 12 {
 		resp := s.propose("member0", 2000+uint64(i))
 		var made struct{ ProposalID string }
-		if err := json.Unmarshal(resp.Body, &made); err != nil || resp.Status != 200 {
-			t.Fatalf("%d %s", resp.Status, resp.Body)
-		}
+		s.decode(resp, &made)
 		ids = append(ids, made.ProposalID)
 	}
-	var all sync.WaitGroup
-	answers := make(chan int, len(ids))
-	for _, id := range ids {
-		all.Go(func() {
-			path := fmt.Sprintf("/gov/members/proposals/%s/ballots/%s:submit", id,
-				s.people["member0"].id)
-			resp := s.signed("POST", path, "member0", cose.TypeBallot, id,
-				`{"ballot":"export function vote() { for (;;) {} }"}`)
-			if resp.Status != 200 && !strings.Contains(string(resp.Body), "TooManyRequests") {
-				t.Errorf("%d %s", resp.Status, resp.Body)
-			}
-			answers <- resp.Status
-		})
-	}
-	all.Wait()
-	close(answers)
-	count := map[int]int{}
-	for status := range answers {
-		count[status]++
-	}
+	count := atOnce(len(ids), func(i int) int {
+		id := ids[i]
+		path := fmt.Sprintf("/gov/members/proposals/%s/ballots/%s:submit", id,
+			s.people["member0"].id)
+		resp := s.signed(path, "member0", cose.TypeBallot, id,
+			`{"ballot":"export function vote() { for (;;) {} }"}`)
+		if resp.Status != 200 && !strings.Contains(string(resp.Body), "TooManyRequests") {
+			t.Errorf("%d %s", resp.Status, resp.Body)
+		}
+		return resp.Status
+	})
 	if count[200] != 8 || count[503] != 4 {
 		t.Errorf("%v", count)
 	}
@@ -63,9 +49,7 @@ func TestBallotsAtOnce(t *testing.T) {
 // a row which the request had read.
 func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newService(t)
-		s.activate("member0")
-		s.activate("member1")
+		s := newService(t, "member0", "member1")
 		propose := func(name string) int { return s.propose(name, 2000).Status }
 		var others sync.WaitGroup
 		disturbed := 0
@@ -89,9 +73,7 @@ func TestManyProposalsKeepNobodyWaiting(t *testing.T) {
 // primary. The next request does not wait for it.
 func TestNobodyWaitsForWhoIsGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newService(t)
-		s.activate("member0")
-		s.activate("member1")
+		s := newService(t, "member0", "member1")
 		propose := func(name string) int { return s.propose(name, 2000).Status }
 		attempts := 0
 		s.submitted = func(ws ledger.WriteSet) {
@@ -150,11 +132,9 @@ func TestOneAfterTheOther(t *testing.T) {
 		for who := range order {
 			got = append(got, who)
 		}
-		if want := []string{
+		fixture.Same(t, got, []string{
 			"alice", "bob", "mallory", "alice", "mallory", "mallory",
-		}; !slices.Equal(got, want) {
-			t.Errorf("%v, want %v", got, want)
-		}
+		})
 		if first.Has() || f.Listen() {
 			t.Error("the floor is not free in the end")
 		}
@@ -186,24 +166,17 @@ func TestNobodySpeaksForEver(t *testing.T) {
 // does not depend on that.
 func TestCallersWhoDoNotWait(t *testing.T) {
 	s := newService(t)
-	ack := "/gov/members/state-digests/" + s.people["member0"].id + ":ack?api-version=2024-07-01"
+	ack := "/gov/members/state-digests/" + s.people["member0"].id + ":ack" + version
 	signed := map[string]any{"content-type": "application/cose"}
-	if r := s.call(http.MethodPost, ack, s.sign(t, "member0", "ack", 1, "", `{"stateDigest":""}`),
-		signed); r.Status != http.StatusNoContent {
-		t.Fatalf("%d %s", r.Status, r.Body)
-	}
+	s.expect(s.call(http.MethodPost, ack, s.sign(t, "member0", "ack", 1, "", `{"stateDigest":""}`),
+		signed), http.StatusNoContent)
 	ctx, leave := context.WithCancel(t.Context())
 	leave()
 	body := s.sign(t, "member0", "proposal", 1_790_000_000, "", `{"actions":[]}`)
 	req := &server.Request{
 		Method: http.MethodPost, Target: "/gov/members/proposals:create?api-version=2024-07-01",
-		Proto: "HTTP/1.1", Body: body,
+		Body:   body,
 		Fields: []server.Field{{Name: "content-type", Value: "application/cose"}},
 	}
-	var resp server.Response
-	resp.Reset()
-	s.front.Handle(ctx, server.NewSession(&server.Interface{Name: "main"}, "", nil), req, &resp)
-	if resp.Status != http.StatusOK {
-		t.Errorf("%d %s", resp.Status, resp.Body)
-	}
+	s.expect(s.handle(ctx, nil, req), http.StatusOK)
 }

@@ -2,7 +2,6 @@ package operator
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"path/filepath"
 	"runtime"
@@ -27,10 +26,8 @@ import (
 func withFiles(t *testing.T, status tables.ServiceStatus) *world {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "ledger")
-	files, err := chunk.Open(dir, chunk.Options{})
-	fixture.Check(t, err)
-	key, err := secret.FromBytes(bytes.Repeat([]byte{3}, secret.Size))
-	fixture.Check(t, err)
+	files := fixture.Must(chunk.Open(dir, chunk.Options{}))(t)
+	key := fixture.Must(secret.FromBytes(bytes.Repeat([]byte{3}, secret.Size)))(t)
 	for s := ledger.Seqno(1); s <= 12; s++ {
 		raw, _, _, err := ledger.AppendEntry(nil, ledger.TxID{View: 2, Seqno: s},
 			0, ledger.Digest{},
@@ -58,41 +55,30 @@ func withFiles(t *testing.T, status tables.ServiceStatus) *world {
 	return w
 }
 
-func header(r *server.Response, name string) string {
-	for _, f := range r.Fields {
-		if f.Name == name {
-			return f.Value
-		}
-	}
-	return ""
-}
-
 // Clients can read the committed part of an open chunk.
 func TestTheChunkThatGrows(t *testing.T) {
 	w := withFiles(t, tables.ServiceOpen)
 	const path = "/node/ledger_chunk"
-	w.expect(w.get(path+"?since=5"), 404, "ResourceNotFound")
-	w.expect(w.get(path+"?since=11&include_committed_prefix=true"), 404,
-		"ResourceNotFound")
+	w.gets(path+"?since=5", 404, "ResourceNotFound")
+	w.gets(path+"?since=11&include_committed_prefix=true", 404, "ResourceNotFound")
 	r := w.get(path + "?since=5&include_committed_prefix=true")
-	to, local := strings.CutPrefix(header(r, "location"), "https://here:1")
+	to, local := strings.CutPrefix(r.Get("location"), "https://here:1")
 	if r.Status != 307 || !local || to != path+"/committed_prefix/ledger_1-10.committed" ||
-		header(r, "cache-control") != "no-store" {
+		r.Get("cache-control") != "no-store" {
 		t.Fatalf("%d %v", r.Status, r.Fields)
 	}
 	r = w.get(to)
 	if r.Status != 200 || r.Stream == nil ||
-		header(r, "x-ms-ccf-ledger-chunk-kind") != "committed-prefix" ||
-		header(r, "cache-control") != "no-store" {
+		r.Get("x-ms-ccf-ledger-chunk-kind") != "committed-prefix" ||
+		r.Get("cache-control") != "no-store" {
 		t.Fatalf("%d %s %v", r.Status, r.Body, r.Fields)
 	}
 	var body bytes.Buffer
 	fixture.Check(t, r.Stream(&body))
-	if table := 4 * 10; body.Len() < table || len(header(r, "etag")) == 0 {
+	if table := 4 * 10; body.Len() < table || len(r.Get("etag")) == 0 {
 		t.Errorf("%d bytes, %v", body.Len(), r.Fields)
 	}
-	w.expect(w.get(path+"/committed_prefix/ledger_1-11.committed"), 404,
-		"ResourceNotFound")
+	w.gets(path+"/committed_prefix/ledger_1-11.committed", 404, "ResourceNotFound")
 	w.expect(w.on("closed", "GET", to, nil, nil), 404, "")
 }
 
@@ -106,8 +92,8 @@ func TestEntriesFromASeqnoOn(t *testing.T) {
 	fixture.Equal(t, r.Length(), int64(body.Len()))
 	fixture.Equal(t, fixture.Must(chunk.Count(body.Bytes()))(t), 7)
 	fixture.Equal(t, w.get(path+"11").Status, 204)
-	w.expect(w.get(path+"9"), 404, "ResourceNotFound") // too large
-	w.expect(w.get(path+"0"), 404, "ResourceNotFound")
+	w.gets(path+"9", 404, "ResourceNotFound") // too large
+	w.gets(path+"0", 404, "ResourceNotFound")
 	fixture.Equal(t, w.get(path+"x").Status, 400)
 	w.expect(w.on("closed", "GET", path+"4", nil, nil), 404, "")
 	fixture.Equal(t, w.on("old", "GET", path+"4", nil, nil).Status, 404)
@@ -116,18 +102,16 @@ func TestEntriesFromASeqnoOn(t *testing.T) {
 // TestEntriesOfBeforeASnapshot: a node without them names the next node.
 func TestEntriesOfBeforeASnapshot(t *testing.T) {
 	w := withFiles(t, tables.ServiceOpen)
-	other := newMachine(t, "127.0.0.1:200")
+	other := newMachine(t, joiner)
 	w.put(func(tx *kv.Tx) {
-		row := other.info
-		row.Status = tables.NodeTrusted
-		fixture.Check(t, tables.Nodes.Put(tx, other.key.ID(), row))
+		other.trust(t, tx)
 	})
 	w.node.startup = 100
 	r := w.get("/node/ledger_chunk?since=50")
-	if r.Status != 308 || header(r, "location") != "https://b:2/node/ledger_chunk?since=50" {
+	if r.Status != 308 || r.Get("location") != "https://b:2/node/ledger_chunk?since=50" {
 		t.Errorf("%d %v %s", r.Status, r.Fields, r.Body)
 	}
-	w.expect(w.get("/node/ledger_chunk?since=101"), 404, "ResourceNotFound")
+	w.gets("/node/ledger_chunk?since=101", 404, "ResourceNotFound")
 }
 
 func TestSnapshotOnDemand(t *testing.T) {
@@ -155,16 +139,15 @@ func TestAChunkOnDemand(t *testing.T) {
 	w.ledger.options = frontend.SubmitOptions{}
 	r := w.call("POST", path, nil, nil)
 	w.expect(r, 429, "TooManyLedgerChunks")
-	if header(r, "retry-after") != "60" || w.ledger.options.ForceChunk {
+	if r.Get("retry-after") != "60" || w.ledger.options.ForceChunk {
 		t.Errorf("%v, %+v", r.Fields, w.ledger.options)
 	}
 	for asked, status := range map[time.Time]int{
 		now.Add(-time.Minute): 204, now.Add(-59 * time.Second): 429, now.Add(time.Hour): 204,
 	} {
 		w.put(func(tx *kv.Tx) { fixture.Check(t, tables.ChunkRequest.Put(tx, asked.Unix())) })
-		if r := w.call("POST", path, nil, nil); r.Status != status {
-			t.Errorf("asked %s before: %d, want %d", now.Sub(asked), r.Status, status)
-		}
+		fixture.Equal(t, w.call("POST", path, nil, nil).Status, status, "asked", now.Sub(asked),
+			"before")
 	}
 }
 
@@ -234,7 +217,7 @@ func TestDigestsOfLargeFiles(t *testing.T) {
 		req := &server.Request{
 			Method: "HEAD", Target: "/node/snapshot/" + name, Proto: "HTTP/1.1", Fields: fields,
 		}
-		w.front.Handle(context.Background(),
+		w.front.Handle(t.Context(),
 			server.NewSession(&server.Interface{Name: "main"}, "", nil), req, &resp)
 		return resp.Get("etag") + resp.Get("repr-digest")
 	}
@@ -245,7 +228,7 @@ func TestDigestsOfLargeFiles(t *testing.T) {
 			t.Errorf("etag %s, was %s", again, first)
 		}
 	}
-	fixture.Equal(t, fs.bytes.Load(), size, "bytes were read for the digest of")
+	fixture.Equal(t, fs.bytes.Load(), size, "bytes read")
 	var all sync.WaitGroup
 	for i := range many {
 		all.Go(func() { head(server.Field{Name: "range", Value: fmt.Sprintf("bytes=%d-", 1+i)}) })

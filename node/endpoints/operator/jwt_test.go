@@ -23,11 +23,9 @@ func token(kid string) string {
 // Tests the endpoint that CCF's primaries call on themselves.
 func TestRefreshOfTokenKeys(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	other := newMachine(t, "127.0.0.1:200")
+	other := newMachine(t, joiner)
 	w.put(func(tx *kv.Tx) {
-		row := other.info
-		row.Status = tables.NodeTrusted
-		fixture.Check(t, tables.Nodes.Put(tx, other.key.ID(), row))
+		other.trust(t, tx)
 		fixture.Check(t, tables.JWTIssuers.Put(tx,
 			"https://i.example", tables.JWTIssuer{AutoRefresh: true, CACertBundleName: "ca"}))
 		fixture.Check(t, tables.JWTIssuers.Put(tx, "https://manual.example", tables.JWTIssuer{}))
@@ -66,9 +64,7 @@ func TestRefreshOfTokenKeys(t *testing.T) {
 	r := w.call("POST", path, w.self, body("https://i.example", token("a")))
 	w.expect(r, 200, "true")
 	was := w.ledger.store.Head()
-	if id := r.Get("x-ms-ccf-transaction-id"); id != was.String() {
-		t.Errorf("the answer names %q", id)
-	}
+	fixture.Equal(t, r.Get("x-ms-ccf-transaction-id"), was.String(), "the answer names")
 	w.expect(w.call("POST", path, w.self, body("https://i.example", token("a"))), 200, "true")
 	if w.ledger.store.Head() != was {
 		t.Error("the same keys were written again")
@@ -76,6 +72,6 @@ func TestRefreshOfTokenKeys(t *testing.T) {
 	w.node.primary = ""
 	w.expect(w.call("POST", path, w.self, body("https://i.example", token("a"))),
 		500, "InternalError")
-	w.expect(w.get(path+"/metrics"), 200,
+	w.gets(path+"/metrics", 200,
 		`{"attempts":0,"failures":0,"successes":0}`)
 }

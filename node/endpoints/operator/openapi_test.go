@@ -63,8 +63,7 @@ func at(t *testing.T, doc any, path string) string {
 			return "nothing"
 		}
 	}
-	b := fixture.Must(json.Marshal(doc))(t)
-	return string(b)
+	return string(fixture.Encode(t, doc))
 }
 
 func TestDocument(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"os"
 	"runtime/metrics"
 	"strings"
 	"testing"
@@ -22,7 +21,7 @@ import (
 
 func TestJoinOverHTTP(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	m := newMachine(t, "127.0.0.1:200")
+	m := newMachine(t, joiner)
 	// the body is read first
 	w.expect(w.call("POST", "/node/join", nil, []byte(`{}`)), 400, "InvalidInput")
 	w.expect(w.call("POST", "/node/join", m, []byte(`{bad`)), 400, "InvalidInput")
@@ -52,7 +51,7 @@ func TestJoinByStateOfTheNode(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	for _, s := range []State{Uninitialized, Initialized, Pending, ReadingPublicLedger} {
 		w.node.state = s
-		m := newMachine(t, "127.0.0.1:200")
+		m := newMachine(t, joiner)
 		w.expect(w.join(m), 500,
 			`{"error":{"code":"InternalError","message":"Target node should be part of network to accept new nodes."}}`)
 	}
@@ -68,7 +67,7 @@ func TestJoinByStateOfTheNode(t *testing.T) {
 
 func TestOpeningServiceGivesItsSecretsToTheNodeAlone(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpening)
-	m := newMachine(t, "127.0.0.1:200")
+	m := newMachine(t, joiner)
 	r := w.join(m)
 	if r.Status != 200 || !strings.Contains(string(r.Body), "PRIVATE KEY") {
 		t.Fatalf("got %d", r.Status)
@@ -84,7 +83,7 @@ func TestOpeningServiceGivesItsSecretsToTheNodeAlone(t *testing.T) {
 func TestALostNodeGetsNoSecrets(t *testing.T) {
 	for _, lost := range []bool{false, true} {
 		w := newWorld(t, tables.ServiceRecovering)
-		m := newMachine(t, "127.0.0.1:200")
+		m := newMachine(t, joiner)
 		w.ledger.lost = lost
 		r := w.join(m)
 		if r.Later == nil || !w.ledger.options.Awaited {
@@ -100,7 +99,7 @@ func TestALostNodeGetsNoSecrets(t *testing.T) {
 
 func TestLifeOfARetirement(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	m := newMachine(t, "127.0.0.1:200")
+	m := newMachine(t, joiner)
 	id := m.key.ID()
 	path := "/node/network/nodes/" + id
 	w.expect(w.call("DELETE", path, nil, nil), 404,
@@ -113,7 +112,7 @@ func TestLifeOfARetirement(t *testing.T) {
 		t.Helper()
 		w.expect(w.call("DELETE", path, nil, nil), status, body)
 		if what != "" {
-			w.expect(w.get("/node/network/removable_nodes"), 200, what)
+			w.gets("/node/network/removable_nodes", 200, what)
 		}
 	}
 	step(none, 400, early)
@@ -141,7 +140,7 @@ func TestLifeOfARetirement(t *testing.T) {
 	step(none, 400, early) // another node copies the ledger from it
 	w.node.copying = nil
 	var list struct{ Nodes []nodeInfo }
-	fixture.Check(t, json.Unmarshal(w.get("/node/network/removable_nodes").Body, &list))
+	w.decode("/node/network/removable_nodes", &list)
 	if len(list.Nodes) != 1 || list.Nodes[0].ID != id || list.Nodes[0].Primary {
 		t.Errorf("removable: %+v", list.Nodes)
 	}
@@ -153,10 +152,9 @@ func TestLifeOfARetirement(t *testing.T) {
 // all nodes that could read a recovery share. Members check it before they submit one.
 func TestNodesOfARecoveryAreRemembered(t *testing.T) {
 	w := newWorld(t, tables.ServiceRecovering)
-	m := newMachine(t, "127.0.0.1:200")
+	m := newMachine(t, joiner)
 	id := m.key.ID()
-	csr, err := keys.NodeCSR(rand.Reader, m.key, "CN=node", nil)
-	fixture.Check(t, err)
+	csr := fixture.Must(keys.NodeCSR(rand.Reader, m.key, "CN=node", nil))(t)
 	m.info.CertificateSigningRequest = string(csr)
 	w.expect(w.join(m), 200, "")
 	w.change(id, func(row *tables.NodeInfo) {
@@ -192,7 +190,7 @@ func TestWhoBeganARecovery(t *testing.T) {
 			"/node/quotes": false, "/node/quotes?retired=true": stranger,
 		} {
 			var list struct{ Quotes []quote }
-			fixture.Check(t, json.Unmarshal(w.get(path).Body, &list))
+			w.decode(path, &list)
 			if last := list.Quotes[len(list.Quotes)-1]; (last == quote{NodeID: "unknown"}) != want {
 				t.Errorf("%s, begun by a stranger: %t, ends with %+v", path, stranger, last)
 			}
@@ -208,9 +206,7 @@ func TestConsensusAsRecorded(t *testing.T) {
 	for address := range peers {
 		m := newMachine(t, address)
 		w.put(func(tx *kv.Tx) {
-			row := m.info
-			row.Status = tables.NodeTrusted
-			fixture.Check(t, tables.Nodes.Put(tx, m.key.ID(), row))
+			m.trust(t, tx)
 		})
 		peers[address] = m.key.ID()
 		voters = append(voters, m.key.ID())
@@ -231,12 +227,12 @@ func TestConsensusAsRecorded(t *testing.T) {
 	} {
 		body = strings.ReplaceAll(body, was, is)
 	}
-	w.expect(w.get("/node/consensus"), 200, canonical(t, body))
+	w.gets("/node/consensus", 200, canonical(t, body))
 
 	w.change(w.node.id, func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
 	phase := func() string {
 		var d struct{ Details consensusDetails }
-		fixture.Check(t, json.Unmarshal(w.get("/node/consensus").Body, &d))
+		w.decode("/node/consensus", &d)
 		return d.Details.Membership + " " + d.Details.RetirementPhase
 	}
 	w.ledger.committed--
@@ -262,7 +258,7 @@ func TestConsensusOfAPrimary(t *testing.T) {
 		NodeID: other, Seqno: 7, Silent: 1500 * time.Millisecond,
 	}}
 	var d struct{ Details consensusDetails }
-	fixture.Check(t, json.Unmarshal(w.get("/node/consensus").Body, &d))
+	w.decode("/node/consensus", &d)
 	if a := d.Details.Acks; len(a) != 2 || a[other] != (ack{1500, 7}) || a[gone] != (ack{}) {
 		t.Errorf("acks %+v", a)
 	}
@@ -271,30 +267,30 @@ func TestConsensusOfAPrimary(t *testing.T) {
 		t.Errorf("configs %+v", c)
 	}
 	want := fmt.Sprintf(`{"%s":{"address":"127.0.0.1:100"},"%s":{"address":""}}`, w.node.id, other)
-	w.expect(w.get("/node/config"), 200, canonical(t, want))
+	w.gets("/node/config", 200, canonical(t, want))
 }
 
 func TestWhoIsPrimary(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	w.expect(w.get("/node/primary"), 200, "")
+	w.gets("/node/primary", 200, "")
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 200, "")
-	w.expect(w.get("/node/backup"), 404, "ResourceNotFound")
-	w.expect(w.get("/node/network/nodes/primary"), 200, "")
+	w.gets("/node/backup", 404, "ResourceNotFound")
+	w.gets("/node/network/nodes/primary", 200, "")
 	w.ledger.leads, w.node.primary = false, strings.Repeat("1", 64)
-	w.expect(w.get("/node/primary"), 404, "ResourceNotFound")
-	w.expect(w.get("/node/backup"), 200, "")
+	w.gets("/node/primary", 404, "ResourceNotFound")
+	w.gets("/node/backup", 200, "")
 	r := w.call("HEAD", "/node/primary", nil, nil)
 	if w.expect(r, 308, ""); r.Get("location") != "https://primary.example:443/node/primary" {
 		t.Errorf("location %q", r.Get("location"))
 	}
 	w.expect(w.on("only_here", "HEAD", "/node/primary", nil, nil), 500, "")
 	// the table has no row for it here
-	w.expect(w.get("/node/network/nodes/primary"), 404, "ResourceNotFound")
+	w.gets("/node/network/nodes/primary", 404, "ResourceNotFound")
 	w.node.primary, w.node.standing.View = "", 6
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 500, "")
-	w.expect(w.get("/node/network/nodes/primary"), 500, "InternalError")
+	w.gets("/node/network/nodes/primary", 500, "InternalError")
 	var n networkInfo
-	fixture.Check(t, json.Unmarshal(w.get("/node/network").Body, &n))
+	w.decode("/node/network", &n)
 	if n.Primary != nil || n.View == nil || *n.View != 6 {
 		t.Errorf("network %+v", n)
 	}
@@ -311,13 +307,11 @@ func TestBeforeTheLedger(t *testing.T) {
 		"/node/ready/gov": 503, "/node/ready/app": 503,
 		"/node/network/lag": 404, "/node/network/removable_nodes": 200,
 	} {
-		if r := w.get(path); r.Status != status {
-			t.Errorf("%s: %d %s, want %d", path, r.Status, r.Body, status)
-		}
+		fixture.Equal(t, w.get(path).Status, status, path)
 	}
-	w.expect(w.get("/node/network/nodes"), 200, `{"nodes":[]}`)
+	w.gets("/node/network/nodes", 200, `{"nodes":[]}`)
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 500, "")
-	m := newMachine(t, "127.0.0.1:200")
+	m := newMachine(t, joiner)
 	w.expect(w.join(m), 500, "InternalError")
 }
 
@@ -328,16 +322,14 @@ func TestReadyWhileRecovering(t *testing.T) {
 	} {
 		w.node.state = s
 		for i, actor := range []string{"gov", "app"} {
-			if r := w.get("/node/ready/" + actor); r.Status != want[i] {
-				t.Errorf("%s: /node/ready/%s is %d, want %d", s, actor, r.Status, want[i])
-			}
+			fixture.Equal(t, w.get("/node/ready/"+actor).Status, want[i], s, actor)
 		}
 	}
 }
 
 func TestLag(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	pending, silent := newMachine(t, "127.0.0.1:200"), newMachine(t, "127.0.0.1:300")
+	pending, silent := newMachine(t, joiner), newMachine(t, "127.0.0.1:300")
 	for _, m := range []*machine{pending, silent} {
 		w.expect(w.join(m), 200, "")
 	}
@@ -349,7 +341,7 @@ func TestLag(t *testing.T) {
 		Committed uint64
 		Nodes     []lag
 	}
-	fixture.Check(t, json.Unmarshal(w.get("/node/network/lag").Body, &got))
+	w.decode("/node/network/lag", &got)
 	if got.Committed != 3 || len(got.Nodes) != 3 {
 		t.Fatalf("%+v", got)
 	}
@@ -360,7 +352,7 @@ func TestLag(t *testing.T) {
 			pending.key.ID(): `{"behind":2,"last_received_ms":20,"node_id":"%s","seqno":1,"status":"Pending"}`,
 			silent.key.ID():  `{"behind":null,"last_received_ms":null,"node_id":"%s","seqno":null,"status":"Pending"}`,
 		}[n.NodeID]
-		fixture.Equal(t, string(text), fmt.Sprintf(want, n.NodeID), text, want)
+		fixture.Equal(t, string(text), fmt.Sprintf(want, n.NodeID))
 	}
 }
 
@@ -371,10 +363,8 @@ func TestMetricsOfDisks(t *testing.T) {
 	}
 	w.node.disks.Disk = upkeep.Disk{Free: 1, Size: 100}
 	w.node.disks.State = upkeep.Reserve
-	if r := w.get("/node/metrics"); !strings.Contains(string(r.Body),
-		`"disks":{"free_bytes":1,"size_bytes":100,"state":"reserve"}`) {
-		t.Errorf("got %s", r.Body)
-	}
+	fixture.Contains(t, w.get("/node/metrics").Body,
+		`"disks":{"free_bytes":1,"size_bytes":100,"state":"reserve"}`)
 }
 
 func TestMetricsOfPeers(t *testing.T) {
@@ -383,10 +373,7 @@ func TestMetricsOfPeers(t *testing.T) {
 		t.Errorf("a lone node shows %s", r.Body)
 	}
 	w.node.peers = map[string]int{"sent": 3}
-	if r := w.get("/node/metrics"); !strings.Contains(string(r.Body),
-		`"peers":{"sent":3}`) {
-		t.Errorf("got %s", r.Body)
-	}
+	fixture.Contains(t, w.get("/node/metrics").Body, `"peers":{"sent":3}`)
 }
 
 // TestWarningsOfCertificates: the answers have them, and are the same as CCF's while there are
@@ -395,9 +382,8 @@ func TestWarningsOfCertificates(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
 	endorse := func(days int) {
 		w.put(func(tx *kv.Tx) {
-			pem, err := keys.NodeSelfCert(rand.Reader, w.self.key, "CN=Node", nil,
-				keys.Days(now.Add(-20*time.Hour), days))
-			fixture.Check(t, err)
+			pem := fixture.Must(keys.NodeSelfCert(rand.Reader, w.self.key, "CN=Node", nil,
+				keys.Days(now.Add(-20*time.Hour), days)))(t)
 			tables.EndorsedCerts.Put(tx, w.node.id, pem)
 		})
 	}
@@ -426,26 +412,18 @@ func TestWarningsOfCertificates(t *testing.T) {
 		t.Errorf("nothing is wrong, but %s", r.Body)
 	}
 	w.node.warnings = []certs.Warning{{Kind: certs.Service, State: certs.Expired, SecondsLeft: -3}}
-	if r := w.get("/node/metrics"); !strings.Contains(string(r.Body),
-		`"certificate_warnings":[{"certificate":"service","state":"expired"`) {
-		t.Errorf("got %s", r.Body)
-	}
+	fixture.Contains(t, w.get("/node/metrics").Body,
+		`"certificate_warnings":[{"certificate":"service","state":"expired"`)
 }
 
 // recorded returns the body of a transcript's answer.
 func recorded(t *testing.T, id string) string {
 	t.Helper()
-	b, err := os.ReadFile(fixture.Dir(t, "http-transcripts", "16-multinode.json"))
-	fixture.Check(t, err)
 	var all []struct {
 		ID   string
 		Body struct{ UTF8 string } `json:"response_body"`
 	}
-	if json.Unmarshal(b, &all) != nil {
-		var wrapped struct{ Records json.RawMessage }
-		fixture.Check(t, json.Unmarshal(b, &wrapped))
-		fixture.Check(t, json.Unmarshal(wrapped.Records, &all))
-	}
+	fixture.JSON(t, &all, "http-transcripts", "16-multinode.json")
 	for _, r := range all {
 		if r.ID == id {
 			return r.Body.UTF8
@@ -458,10 +436,8 @@ func recorded(t *testing.T, id string) string {
 func canonical(t *testing.T, text string) string {
 	t.Helper()
 	var v any
-	fixture.Check(t, json.Unmarshal([]byte(text), &v))
-	b, err := json.Marshal(v)
-	fixture.Check(t, err)
-	return string(b)
+	fixture.Decode(t, []byte(text), &v)
+	return string(fixture.Encode(t, v))
 }
 
 // A node that recovers or joins answers already.
@@ -472,7 +448,7 @@ func TestBeforeThereIsALedger(t *testing.T) {
 		"/network", "/service/previous_identity", "/service/anchors", "/network/nodes/" + w.node.id,
 		"/service/edge?seqno=1",
 	} {
-		w.expect(w.get("/node"+path), 404, "ResourceNotFound")
+		w.gets("/node"+path, 404, "ResourceNotFound")
 	}
 }
 
@@ -497,7 +473,7 @@ func TestMemoryIsReadWhileOthersWork(t *testing.T) {
 			Current uint64 `json:"current_allocated_heap_size"`
 			Peak    uint64 `json:"peak_allocated_heap_size"`
 		}
-		fixture.Check(t, json.Unmarshal(r.Body, &m))
+		fixture.Decode(t, r.Body, &m)
 		if r.Status != 200 || m.Current == 0 || m.Peak < m.Current {
 			t.Fatalf("%d %s", r.Status, r.Body)
 		}

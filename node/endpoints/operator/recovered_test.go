@@ -21,7 +21,7 @@ func TestStateTellsOfARecovery(t *testing.T) {
 		ReadingPrivateLedger: `{"last_recovered_seqno":7,"last_signed_seqno":0,"node_id":"%s","recovery_target_seqno":12,"startup_seqno":0,"state":"ReadingPrivateLedger","stop_notice":false}`,
 	} {
 		w.node.state = state
-		w.expect(w.get("/node/state"), http.StatusOK,
+		w.gets("/node/state", http.StatusOK,
 			fmt.Sprintf(want, w.node.id))
 	}
 }

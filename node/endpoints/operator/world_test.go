@@ -2,13 +2,10 @@ package operator
 
 import (
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"encoding/json"
 	"errors"
-	"io"
-	"log/slog"
 	"slices"
 	"testing"
 	"time"
@@ -17,6 +14,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -69,9 +68,7 @@ func (c *chain) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error)
 	if !c.leads {
 		return ledger.TxID{}, refusal.ErrNotPrimary
 	}
-	id := ledger.TxID{View: 2, Seqno: c.store.Head().Seqno + 1}
-	c.store.Apply(id, tx.WriteSet())
-	return id, nil
+	return memory.Append(c.store, tx), nil
 }
 
 // process is the node under test, with all that the endpoints use.
@@ -129,7 +126,6 @@ type world struct {
 	ledger *chain
 	node   *process
 	front  *frontend.Frontend
-	cert   *x509.Certificate // the service's
 	self   *machine
 }
 
@@ -144,18 +140,10 @@ func newWorld(t *testing.T, status tables.ServiceStatus) *world {
 func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	rules map[string]*frontend.InterfaceRules) *world {
 	t.Helper()
-	w := &world{t: t, ledger: &chain{store: kv.NewMemory(), leads: true}}
-	store := w.ledger.store
-	t.Cleanup(func() { _ = store.Close() })
-	key, err := keys.Generate(elliptic.P384(), rand.Reader)
-	fixture.Check(t, err)
-	pem, err := keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(now, 90))
-	fixture.Check(t, err)
-	w.cert, err = keys.ParseCertPEM(pem)
-	fixture.Check(t, err)
+	w := &world{t: t, ledger: &chain{store: memory.Store(t), leads: true}}
+	service := pki.Service(t, keys.Days(now, 90))
 	secrets := &secret.Chain{}
-	first, err := secret.Generate(rand.Reader)
-	fixture.Check(t, err)
+	first := fixture.Must(secret.Generate(rand.Reader))(t)
 	fixture.Check(t, secrets.Add(1, first, nil))
 	w.self = newMachine(t, "127.0.0.1:100")
 	id := w.self.key.ID()
@@ -165,18 +153,16 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 		standing: membership.Standing{
 			View: 2, Leadership: membership.Leader, Voters: []string{id},
 		},
-		service: &membership.Service{Key: key, Secrets: secrets},
+		service: &membership.Service{Key: service.Key, Secrets: secrets},
 		group:   group{ids: []uint64{raft(id)}},
 	}
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Service.Put(tx,
-			tables.ServiceInfo{Cert: string(pem), Status: status}))
+			tables.ServiceInfo{Cert: string(service.PEM), Status: status}))
 		fixture.Check(t, tables.VirtualMeasure.Put(tx, tables.VirtualMeasurement,
 			tables.AllowedToJoin))
 		tables.VirtualHosts.Put(tx, host, tables.Z8)
-		row := w.self.info
-		row.Status = tables.NodeTrusted
-		fixture.Check(t, tables.Nodes.Put(tx, id, row))
+		w.self.trust(t, tx)
 	})
 	cfg := Config{
 		Node: w.node, NodeCert: policy.Set{Now: func() time.Time { return now }}.NodeCert(),
@@ -186,7 +172,7 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 		Now:   func() time.Time { return now },
 		Files: files,
 	}
-	w.front, err = frontend.New(frontend.Config{
+	w.front = fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{
 			{Name: "node", Exempt: true, Endpoints: Endpoints(cfg)}, {Name: "app"},
 		},
@@ -196,21 +182,15 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 			}
 			return w.ledger
 		},
-		Interfaces: rules, Topology: w.node, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
-	})
-	fixture.Check(t, err)
+		Interfaces: rules, Topology: w.node, Log: fixture.Quiet,
+	}))(t)
 	return w
 }
 
 func raft(id string) uint64 { r, _ := membership.RaftID(id); return r }
 
 func (w *world) put(f func(tx *kv.Tx)) {
-	tx := w.ledger.store.Begin()
-	defer tx.Release()
-	f(tx)
-	id := ledger.TxID{View: 2, Seqno: w.ledger.store.Head().Seqno + 1}
-	w.ledger.store.Apply(id, tx.WriteSet())
-	w.ledger.committed = id.Seqno
+	w.ledger.committed = memory.Write(w.ledger.store, f).Seqno
 }
 
 func (w *world) change(id string, f func(row *tables.NodeInfo)) {
@@ -257,6 +237,17 @@ func (w *world) expect(r *server.Response, status int, body string) {
 	}
 }
 
+// gets expects the answer to a GET.
+func (w *world) gets(path string, status int, body string) {
+	w.t.Helper()
+	w.expect(w.get(path), status, body)
+}
+
+func (w *world) decode(path string, v any) { fixture.Decode(w.t, w.get(path).Body, v) }
+
+// joiner is the address of the second node.
+const joiner = "127.0.0.1:200"
+
 // machine is a machine on which a node may start.
 type machine struct {
 	key  *keys.PrivateKey
@@ -268,23 +259,17 @@ var encryption []byte
 
 func newMachine(t *testing.T, address string) *machine {
 	t.Helper()
-	key, err := keys.Generate(elliptic.P384(), rand.Reader)
-	fixture.Check(t, err)
-	pem, err := keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil, keys.Days(now, 7))
-	fixture.Check(t, err)
-	cert, err := keys.ParseCertPEM(pem)
-	fixture.Check(t, err)
+	key := pki.Key(t)
+	pem := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=Node", nil, keys.Days(now, 7)))(t)
+	cert := pki.Parse(t, pem)
 	if encryption == nil {
-		k, err := keys.GenerateEncryptionKey(rand.Reader)
-		fixture.Check(t, err)
-		encryption, err = k.PublicPEM()
-		fixture.Check(t, err)
+		k := fixture.Must(keys.GenerateEncryptionKey(rand.Reader))(t)
+		encryption = fixture.Must(k.PublicPEM())(t)
 	}
 	data := attest.BindKey(key.SPKI())
-	quote, err := jsondoc.Marshal(tables.VirtualQuote{
+	quote := fixture.Must(jsondoc.Marshal(tables.VirtualQuote{
 		HostData: host, Measurement: tables.VirtualMeasurement, ReportData: data[:],
-	})
-	fixture.Check(t, err)
+	}))(t)
 	return &machine{key: key, cert: cert, info: tables.NodeInfo{
 		EncryptionPubKey: string(encryption),
 		QuoteInfo:        tables.QuoteInfo{Format: tables.QuoteVirtual, Quote: quote},
@@ -294,11 +279,16 @@ func newMachine(t *testing.T, address string) *machine {
 	}}
 }
 
+// trust writes the row of a trusted node.
+func (m *machine) trust(t *testing.T, tx *kv.Tx) {
+	row := m.info
+	row.Status = tables.NodeTrusted
+	fixture.Check(t, tables.Nodes.Put(tx, m.key.ID(), row))
+}
+
 func (m *machine) request(t *testing.T) []byte {
 	t.Helper()
-	b, err := membership.Encode(&m.info, nil)
-	fixture.Check(t, err)
-	return b
+	return fixture.Must(membership.Encode(&m.info, nil))(t)
 }
 
 func (p *process) LastSigned() ledger.Seqno         { return p.signed }

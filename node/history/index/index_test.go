@@ -2,10 +2,8 @@ package index
 
 import (
 	"bytes"
-	"context"
 	"errors"
 	"fmt"
-	"log/slog"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -101,44 +99,31 @@ func startSmall(t *testing.T, w *world, dir string, spillAt, live int) *Index {
 	t.Helper()
 	x := New(Config{
 		Dir: dir, Committed: w.committed, Read: w.read,
-		Log: slog.New(slog.DiscardHandler), Share: 100,
+		Log: fixture.Quiet, Share: 100,
 	})
 	x.spillAt, x.live.limit = spillAt, live
-	ctx, stop := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { x.Run(ctx) })
-	t.Cleanup(func() {
-		stop()
-		running.Wait()
-		if err := x.Close(); err != nil {
-			t.Error(err)
-		}
-	})
+	t.Cleanup(func() { fixture.Works(t, x.Close()) })
+	fixture.Background(t, x.Run)
 	return x
 }
 
 // whole asks until the answer is complete.
 func whole(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno) []ledger.Seqno {
 	t.Helper()
-	for end := time.Now().Add(20 *
-		time.Second); time.Now().Before(end); time.Sleep(time.Millisecond) {
-		list, complete, err := x.Seqnos(mapName, []byte(key), first, last)
+	var list []ledger.Seqno
+	fixture.Eventually(t, fmt.Sprint(mapName, " reaches ", last), func() (complete bool) {
+		var err error
+		list, complete, err = x.Seqnos(mapName, []byte(key), first, last)
 		fixture.Check(t, err)
-		if complete {
-			return list
-		}
-	}
-	t.Fatalf("the index of %s never reached %d: %v", mapName, last, x.Watermarks())
-	return nil
+		return complete
+	})
+	return list
 }
 
 func (w *world) same(t *testing.T, x *Index, mapName, key string, first, last ledger.Seqno) {
 	t.Helper()
 	got, want := whole(t, x, mapName, key, first, last), w.truth(mapName, key, first, last)
-	if !slices.Equal(got, want) {
-		t.Errorf("%s, %s, %d to %d: %d seqnos, want %d\n%v\n%v", mapName, key, first, last,
-			len(got), len(want), got, want)
-	}
+	fixture.Same(t, got, want, mapName, key, first, "to", last)
 }
 
 func TestWhatIsCommittedIsFoundAtOnce(t *testing.T) {
@@ -201,9 +186,8 @@ func TestWhatWasBeforeIsReadFromTheLedger(t *testing.T) {
 	w.same(t, x, "public:n", "3", 0, 3002)
 	fixture.Check(t, x.Watch("other", "o"))
 	fixture.Check(t, x.Watch("app"))
-	if _, err := x.Find("m", []byte("3"), 1, 1); !errors.Is(err, ErrNotWatched) {
-		t.Errorf("a map that nobody wants any more: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(x.Find("m", []byte("3"), 1, 1)), ErrNotWatched,
+		"a map that nobody wants any more")
 	w.same(t, x, "o", "3", 0, 3002)
 	fixture.Check(t, x.Watch("app", "m"))
 	w.same(t, x, "m", "3", 0, 3002)
@@ -268,10 +252,8 @@ func (w *world) check(t *testing.T, x *Index, mapName, key string, first, last l
 		return
 	}
 	fixture.Check(t, err)
-	if want := w.truth(mapName, key, first, min(last, a.Through)); !slices.Equal(a.Seqnos, want) {
-		t.Errorf("%s, %s, %d to %d, through %d: %v, want %v", mapName, key, first, last,
-			a.Through, a.Seqnos, want)
-	}
+	fixture.Same(t, a.Seqnos, w.truth(mapName, key, first, min(last, a.Through)), mapName, key,
+		first, "to", last, "through", a.Through)
 }
 
 func TestLongAnswersComeInParts(t *testing.T) {
@@ -298,7 +280,7 @@ func TestLongAnswersComeInParts(t *testing.T) {
 			time.Sleep(time.Millisecond) // until it lags
 		}
 	}
-	fixture.Equal(t, total, int(last), "seqnos", last)
+	fixture.Equal(t, total, int(last))
 }
 
 func TestNothingReadableLiesOnDisk(t *testing.T) {
@@ -312,7 +294,7 @@ func TestNothingReadableLiesOnDisk(t *testing.T) {
 	}
 	w.same(t, x, "m", "a private key 77", 1, last)
 	read := 0
-	for _, f := range spilled(t, dir) {
+	for _, f := range fixture.Find(t, dir, "*.sst") {
 		b, err := os.ReadFile(f)
 		if errors.Is(err, os.ErrNotExist) {
 			continue // part of a larger one by now
@@ -340,40 +322,24 @@ func TestAFailedStoreIsMadeAgain(t *testing.T) {
 	failed := x.base
 	x.gate.RUnlock()
 	fixture.Check(t, failed.Close())
-	want := w.truth("m", "7", 1, 5000)
-	for end := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
-		list, complete, err := x.Seqnos("m", []byte("7"), 1, 5000)
-		if err == nil && complete {
-			if !slices.Equal(list, want) {
-				t.Errorf("%d seqnos, want %d", len(list), len(want))
-			}
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("it was never made again: %v", err)
-		}
-	}
-}
-
-func spilled(t *testing.T, dir string) (files []string) {
-	t.Helper()
-	files = fixture.Must(filepath.Glob(filepath.Join(dir, "*.sst")))(t)
-	return files
+	var list []ledger.Seqno
+	fixture.Eventually(t, "it is made again", func() bool {
+		got, complete, err := x.Seqnos("m", []byte("7"), 1, 5000)
+		list = got
+		return err == nil && complete
+	})
+	fixture.Same(t, list, w.truth("m", "7", 1, 5000))
 }
 
 func TestTooManyMaps(t *testing.T) {
-	x := New(Config{Committed: (&world{}).committed, Log: slog.New(slog.DiscardHandler)})
+	x := New(Config{Committed: (&world{}).committed, Log: fixture.Quiet})
 	var names []string
 	for i := range MaxMaps + 1 {
 		names = append(names, fmt.Sprint(i))
 	}
 	fixture.Fails(t, x.Watch("app", names...), "declare fewer")
-	if err := x.Watch("app", names[1:]...); err != nil {
-		t.Error(err)
-	}
-	if err := x.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, x.Watch("app", names[1:]...))
+	fixture.Works(t, x.Close())
 }
 
 // TestWritersAndReadersAtOnce is for the race detector.
@@ -387,9 +353,7 @@ func TestWritersAndReadersAtOnce(t *testing.T) {
 		for i := range 5000 {
 			w.commit(x, put("m", fmt.Sprint(i%100)))
 			if i%1000 == 0 {
-				if err := x.Watch("app", []string{"m", "n"}[i/1000%2], "m"); err != nil {
-					t.Error(err)
-				}
+				fixture.Works(t, x.Watch("app", []string{"m", "n"}[i/1000%2], "m"))
 			}
 		}
 	})
@@ -417,9 +381,7 @@ func TestDeploymentsWhileItSpills(t *testing.T) {
 	go func() {
 		defer close(done)
 		for i := range 3000 {
-			if err := x.Watch("app", []string{"m", "n"}[i%2], "o"); err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t, x.Watch("app", []string{"m", "n"}[i%2], "o"))
 			w.commit(x, put("o", fmt.Sprint(i%5)))
 			w.check(t, x, "o", "3", 1, uint64(i))
 		}
@@ -439,14 +401,10 @@ func BenchmarkCommitted(b *testing.B) {
 			var w world
 			x := New(Config{
 				Dir: b.TempDir(), Committed: w.committed, Read: w.read,
-				Log: slog.New(slog.DiscardHandler),
+				Log: fixture.Quiet,
 			})
-			ctx, stop := context.WithCancel(context.Background())
-			var running sync.WaitGroup
-			running.Go(func() { x.Run(ctx) })
-			if err := x.Watch("app", "m"); err != nil {
-				b.Fatal(err)
-			}
+			stop := fixture.Background(b, x.Run)
+			fixture.Check(b, x.Watch("app", "m"))
 			sets := make([]ledger.WriteSet, 1<<12)
 			for i := range sets {
 				sets[i] = put("m", fmt.Sprint(i%keys))
@@ -462,7 +420,6 @@ func BenchmarkCommitted(b *testing.B) {
 			}
 			x.drain()
 			stop()
-			running.Wait()
 			_ = x.Close()
 		})
 	}
@@ -490,8 +447,6 @@ func TestIndexesWithNames(t *testing.T) {
 		{func() error { return x.Install("Nobody's") }, []string{"WritesByKey a of a"}},
 	} {
 		fixture.Check(t, step.do())
-		if got := listed(); !slices.Equal(got, step.want) {
-			t.Errorf("%q, want %q", got, step.want)
-		}
+		fixture.Same(t, listed(), step.want)
 	}
 }

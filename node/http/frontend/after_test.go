@@ -22,33 +22,26 @@ func afterWorld(t *testing.T) *world {
 			return c.Raw(http.StatusOK, kind, []byte(body))
 		}
 	}
-	return newWorld(t, func(c *Config) {
-		for i := range c.Actors {
-			if c.Actors[i].Name != "app" {
-				continue
-			}
-			for path, e := range map[string]Endpoint{
-				"/after/plain":  {After: AfterCommit, Handler: write("application/json", `{"a":1}`)},
-				"/after/object": {After: AfterCommitReceipt, Handler: write("application/json", `{"a":1}`)},
-				"/after/empty":  {After: AfterCommitReceipt, Handler: write("application/json", " {}\n")},
-				"/after/cose":   {After: AfterCommitReceipt, Receipt: ReceiptCOSE, Handler: write("application/json", `{"a":1}`)},
-				"/after/text":   {After: AfterCommitReceipt, Handler: write("text/plain", `{"a":1}`)},
-				"/after/list":   {After: AfterCommitReceipt, Receipt: ReceiptCOSE, Handler: write("application/json", `[1]`)},
-				"/after/null":   {After: AfterCommitReceipt, Handler: write("application/json", `null`)},
-				"/after/own":    {After: AfterCommitReceipt, Handler: write("application/json", `{"receipt":"mine"}`)},
-				// like a run that wrote nothing and saw a signature transaction
-				"/after/none": {After: AfterCommitReceipt, Receipt: ReceiptCOSE,
-					Handler: func(c *Context) error {
-						return write("application/json", `{}`)(c)
-					}},
-				"/after/refused": {After: AfterCommitReceipt, Handler: func(c *Context) error {
-					c.Tx().Map("public:after").Put([]byte("k"), nil)
-					return Errorf(http.StatusConflict, "Refused", "no")
-				}},
-			} {
-				e.Verb, e.Path = "POST", path
-				c.Actors[i].Endpoints = append(c.Actors[i].Endpoints, e)
-			}
+	w := newWorld(t, func(c *Config) {
+		for path, e := range map[string]Endpoint{
+			"/after/plain":  {After: AfterCommit, Handler: write("application/json", `{"a":1}`)},
+			"/after/object": {After: AfterCommitReceipt, Handler: write("application/json", `{"a":1}`)},
+			"/after/empty":  {After: AfterCommitReceipt, Handler: write("application/json", " {}\n")},
+			"/after/cose":   {After: AfterCommitReceipt, Receipt: ReceiptCOSE, Handler: write("application/json", `{"a":1}`)},
+			"/after/text":   {After: AfterCommitReceipt, Handler: write("text/plain", `{"a":1}`)},
+			"/after/list":   {After: AfterCommitReceipt, Receipt: ReceiptCOSE, Handler: write("application/json", `[1]`)},
+			"/after/null":   {After: AfterCommitReceipt, Handler: write("application/json", `null`)},
+			"/after/own":    {After: AfterCommitReceipt, Handler: write("application/json", `{"receipt":"mine"}`)},
+			// like a run that wrote nothing and saw a signature transaction
+			"/after/none": {After: AfterCommitReceipt, Receipt: ReceiptCOSE,
+				Handler: write("application/json", `{}`)},
+			"/after/refused": {After: AfterCommitReceipt, Handler: func(c *Context) error {
+				c.Tx().Map("public:after").Put([]byte("k"), nil)
+				return Errorf(http.StatusConflict, "Refused", "no")
+			}},
+		} {
+			e.Verb, e.Path = "POST", path
+			c.addToApp(e)
 		}
 		c.Receipt = func(_ context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error) {
 			if f == ReceiptCOSE && id.Seqno == 99 {
@@ -57,6 +50,8 @@ func afterWorld(t *testing.T) *world {
 			return []byte(`{"` + f.String() + `":"` + id.String() + `"}`), nil
 		}
 	})
+	w.app.install()
+	return w
 }
 
 // committing commits all that is sequenced, until the test ends.
@@ -78,7 +73,6 @@ func committing(t *testing.T, w *world) {
 
 func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 	w := afterWorld(t)
-	w.app.install()
 	committing(t, w)
 	for _, c := range []struct{ path, header, want string }{
 		{"plain", "", `200 x-ms-ccf-transaction-id=ID {"a":1}`},
@@ -97,7 +91,7 @@ func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 	} {
 		var header []string
 		if c.header != "" {
-			header = []string{"x-concordat-wait", c.header}
+			header = []string{headerWait, c.header}
 		}
 		r := w.call("POST", "/app/after/"+c.path, "", header...)
 		id := r.Get(headerTxID)
@@ -111,7 +105,7 @@ func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 		"committed;format=cose", "committed+receipt;format=pem",
 		"committed+receipt;timeout=1s;timeout=x",
 	} {
-		if r := w.call("POST", "/app/after/plain", "", "x-concordat-wait", bad); r.Status != 400 {
+		if r := w.call("POST", "/app/after/plain", "", headerWait, bad); r.Status != 400 {
 			t.Errorf("%q: %s", bad, show(r))
 		}
 	}
@@ -120,20 +114,17 @@ func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 // A run that wrote nothing names the state it saw. That may be a signature transaction.
 func TestNoCOSEReceiptOfASignature(t *testing.T) {
 	w := afterWorld(t)
-	w.app.install()
 	committing(t, w)
 	for w.ledger.Last().Seqno < 98 {
 		w.call("POST", "/app/after/plain", "")
 	}
-	fixture.Equal(t, show(w.call("POST", "/app/after/none", "")),
+	fixture.Equal(t, w.ask("POST", "/app/after/none", ""),
 		`200 x-ms-ccf-transaction-id=2.99 {"receipt":null}`)
 }
 
 func TestDeclaredWaitEnds(t *testing.T) {
 	w := afterWorld(t)
-	w.app.install()
-	got := show(w.call("POST", "/app/after/object", "", "x-concordat-wait",
-		"committed;timeout=10ms"))
+	got := w.ask("POST", "/app/after/object", "", headerWait, "committed;timeout=10ms")
 	fixture.Equal(t, got,
 		`504 x-ms-ccf-transaction-id=2.1 {"error":{"code":"CommitTimeout","message":"Transaction 2.1 did not commit within 10ms. It may still commit."}}`, "timeout")
 	w.ledger.waiting = make(chan ledger.TxID)
@@ -141,7 +132,7 @@ func TestDeclaredWaitEnds(t *testing.T) {
 		<-w.ledger.waiting
 		w.ledger.rollback(0)
 	}()
-	if got := show(w.call("POST", "/app/after/object", "")); !strings.HasPrefix(got, "503 ") ||
+	if got := w.ask("POST", "/app/after/object", ""); !strings.HasPrefix(got, "503 ") ||
 		!strings.Contains(got, "was rolled back") {
 		t.Errorf("rolled back: %s", got)
 	}
@@ -151,9 +142,8 @@ func TestDeclaredWaitEnds(t *testing.T) {
 // for commit.
 func TestThePrimaryDoesNotWaitForABackup(t *testing.T) {
 	w := afterWorld(t)
-	w.app.install()
 	c := &Context{
-		Ctx: context.Background(), Session: server.NewSession(forwardedInterface, "", nil),
+		Ctx: t.Context(), Session: server.NewSession(forwardedInterface, "", nil),
 		Frontend: w.front, forwarded: true, Resp: &server.Response{},
 		Req:  &server.Request{Method: "POST", Target: "/app/after/object", Proto: "HTTP/1.1"},
 		wait: wait{timeout: time.Second},

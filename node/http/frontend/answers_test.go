@@ -67,5 +67,5 @@ func TestWaitOfANodeThatStops(t *testing.T) {
 	w.app.install()
 	w.front.cfg.Ledger = func() Ledger { return endingLedger{w.ledger} }
 	const want = `500 x-ms-ccf-transaction-id=2.1 {"error":{"code":"InternalError","message":"Waiting for transaction 2.1: consensus: this node is stopping"}}`
-	fixture.Equal(t, show(w.call("POST", "/app/put", "a", headerWait, "committed")), want)
+	fixture.Equal(t, w.ask("POST", "/app/put", "a", headerWait, "committed"), want)
 }

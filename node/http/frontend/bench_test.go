@@ -15,15 +15,10 @@ func BenchmarkHandle(b *testing.B) {
 	} {
 		b.Run(bb.name, func(b *testing.B) {
 			w := newWorld(b, func(c *Config) {
-				for i := range c.Actors {
-					if c.Actors[i].Name == "app" {
-						c.Actors[i].Endpoints = append(c.Actors[i].Endpoints,
-							Endpoint{Verb: "POST", Path: "/set", Handler: func(c *Context) error {
-								c.Tx().Map("m").Put([]byte("k"), c.Req.Body)
-								return c.Raw(200, "application/json", []byte("true"))
-							}})
-					}
-				}
+				c.addToApp(Endpoint{Verb: "POST", Path: "/set", Handler: func(c *Context) error {
+					c.Tx().Map("m").Put([]byte("k"), c.Req.Body)
+					return c.Raw(200, "application/json", []byte("true"))
+				}})
 				c.Interfaces = map[string]*InterfaceRules{"main": {Accepted: []string{".*"}}}
 			})
 			w.call("POST", "/app/put", "x")

@@ -14,8 +14,7 @@ import (
 func pages(t *testing.T, origins ...string) func(method, target, origin string,
 	header ...string) string {
 	w := newWorld(t, func(cfg *Config) {
-		app := &cfg.Actors[2]
-		app.Endpoints = append(app.Endpoints,
+		cfg.addToApp(
 			Endpoint{Verb: "GET", Path: "/own", Handler: func(c *Context) error {
 				c.Resp.Set("access-control-allow-origin", "https://own.example")
 				return c.Raw(200, "", nil)

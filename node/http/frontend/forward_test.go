@@ -60,10 +60,15 @@ func (p *pair) fresh() *server.Session {
 	return server.NewSession(p.session.Interface, "", []byte{0x30})
 }
 
+// askAnew asks in a new session.
+func (p *pair) askAnew(method, target, body string, header ...string) string {
+	return p.askOn(p.fresh(), method, target, body, header...)
+}
+
 func TestForwarding(t *testing.T) {
 	p := newPair(t, nil)
 	s := p.fresh()
-	fixture.Equal(t, show(p.callOn(s, "POST", "/app/put?a=%20b", "x", "x-a", "1", "x-b", "")),
+	fixture.Equal(t, p.askOn(s, "POST", "/app/put?a=%20b", "x", "x-a", "1", "x-b", ""),
 		"200 x-ms-ccf-transaction-id=2.1 true", "a write")
 	r := p.seen
 	if r.Method != "POST" || r.Target != "/app/put?a=%20b" || string(r.Body) != "x" ||
@@ -74,18 +79,18 @@ func TestForwarding(t *testing.T) {
 		t.Errorf("headers that travelled: %+v", r.Fields)
 	}
 	// Reads of the same session go to the primary too. Those of other sessions stay here.
-	if got := show(p.callOn(s, "GET", "/app/get",
-		"")); got != "200 x-ms-ccf-transaction-id=2.1 x" || p.carried != 2 {
+	if got := p.askOn(s, "GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.1 x" ||
+		p.carried != 2 {
 		t.Errorf("a read of the session that wrote: %s, %d carried", got, p.carried)
 	}
-	if got := show(p.callOn(p.fresh(), "GET", "/app/get", "")); got != "200" || p.carried != 2 {
+	if got := p.askAnew("GET", "/app/get", ""); got != "200" || p.carried != 2 {
 		t.Errorf("a read of another session: %s, %d carried", got, p.carried)
 	}
 	// Some requests are never forwarded: endpoints that say so, unknown paths, wrong verbs.
 	for _, tt := range [][3]string{
 		{"GET", "/node/state", "200"}, {"GET", "/app/nope", "404"}, {"PUT", "/app/put", "405"}, {"OPTIONS", "/app/put", "204"},
 	} {
-		if got := show(p.callOn(s, tt[0], tt[1], "")); !strings.HasPrefix(got, tt[2]) ||
+		if got := p.askOn(s, tt[0], tt[1], ""); !strings.HasPrefix(got, tt[2]) ||
 			p.carried != 2 {
 			t.Errorf("%s %s: %s, %d carried", tt[0], tt[1], got, p.carried)
 		}
@@ -100,7 +105,7 @@ func TestForwarding(t *testing.T) {
 		if target == "/app/callback" {
 			continue // the map's order is not fixed, and it takes a seqno
 		}
-		fixture.Equal(t, show(p.callOn(s, "POST", target, "")), want, target)
+		fixture.Equal(t, p.askOn(s, "POST", target, ""), want, target)
 	}
 }
 
@@ -113,7 +118,7 @@ func TestForwardedFeatures(t *testing.T) {
 		p := newPair(t, func(c *Config) {
 			c.Interfaces = map[string]*InterfaceRules{"main": {Features: []string{feature}}}
 		})
-		if got := show(p.callOn(p.fresh(), "POST", "/node/make", "")); got != want ||
+		if got := p.askAnew("POST", "/node/make", ""); got != want ||
 			(p.carried == 1) != (want != "404") {
 			t.Errorf("%s: %s, %d carried; want %s", feature, got, p.carried, want)
 		}
@@ -128,7 +133,7 @@ func TestForwardingFails(t *testing.T) {
 	})
 	check := func(what, want string) {
 		t.Helper()
-		fixture.Equal(t, show(p.callOn(p.fresh(), "POST", "/app/put", "x")), want, what)
+		fixture.Equal(t, p.askAnew("POST", "/app/put", "x"), want, what)
 	}
 	const internal = `503 {"error":{"code":"InternalError","message":`
 	p.fail = fmt.Errorf("dialling: %w", refusal.ErrNotSent)
@@ -160,12 +165,12 @@ func TestForwardingFails(t *testing.T) {
 	if p.carried != carried {
 		t.Error("a request went to nobody")
 	}
-	fixture.Equal(t, show(p.callOn(p.fresh(), "POST", "/node/decode", "{}")),
+	fixture.Equal(t, p.askAnew("POST", "/node/decode", "{}"),
 		"503", "an endpoint that the interface does not accept")
 	// A session whose request could not be forwarded reads here.
 	s := p.fresh()
 	p.callOn(s, "POST", "/app/put", "x")
-	fixture.Equal(t, show(p.callOn(s, "GET", "/app/get", "")),
+	fixture.Equal(t, p.askOn(s, "GET", "/app/get", ""),
 		"200", "reading after a failed write")
 }
 
@@ -177,14 +182,14 @@ func TestForwardedRules(t *testing.T) {
 			Accepted: []string{}, ToPrimary: &Redirection{},
 		}}
 	})
-	if got := show(p.callOn(p.fresh(), "POST", "/app/put", "x")); !strings.HasPrefix(got, "503") {
+	if got := p.askAnew("POST", "/app/put", "x"); !strings.HasPrefix(got, "503") {
 		// so that the next check can fail
 		t.Errorf("rules of an interface without a name apply: %s", got)
 	}
 	p.at = newWorld(t, func(c *Config) {
 		c.Interfaces = map[string]*InterfaceRules{"main": {Accepted: []string{}}}
 	})
-	fixture.Equal(t, show(p.callOn(p.fresh(), "POST", "/app/put", "x")),
+	fixture.Equal(t, p.askAnew("POST", "/app/put", "x"),
 		"200 x-ms-ccf-transaction-id=2.1 true")
 }
 
@@ -193,7 +198,7 @@ func TestForwardedSessionConsistency(t *testing.T) {
 	s := p.fresh()
 	p.callOn(s, "POST", "/app/put", "x")
 	p.at.ledger.view = 3 // the primary learns of the view first
-	if got := show(p.callOn(s, "POST", "/app/put", "x")); !strings.HasPrefix(got,
+	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got,
 		`500 close {"error":{"code":"SessionConsistencyLost"`) ||
 		!strings.Contains(got, "Started in view 2, now in view 3. Closing session.") {
 		t.Errorf("the primary is in a newer view: %s", got)
@@ -206,7 +211,7 @@ func TestForwardedSessionConsistency(t *testing.T) {
 	p.callOn(s, "POST", "/app/put", "x")
 	p.ledger.view = 3 // the backup learns of the view first
 	carried := p.carried
-	if got := show(p.callOn(s, "POST", "/app/put", "x")); !strings.Contains(got,
+	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.Contains(got,
 		"SessionConsistencyLost") || p.carried != carried {
 		t.Errorf("the backup is in a newer view: %s", got)
 	}
@@ -215,12 +220,12 @@ func TestForwardedSessionConsistency(t *testing.T) {
 	p.ledger.view, p.world.primary = 0, ""
 	p.callOn(s, "GET", "/app/get", "")
 	p.ledger.view, p.at.ledger.view, p.world.primary = 4, 4, "p"
-	if got := show(p.callOn(s, "POST", "/app/put", "x")); !strings.HasPrefix(got, "200") ||
+	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got, "200") ||
 		s.View != 4 {
 		t.Errorf("a session from between two views: %s, view %d", got, s.View)
 	}
 	p.ledger.view = 0
-	fixture.Equal(t, show(p.callOn(s, "GET", "/node/state", "")), `200 {"ok":true}`,
+	fixture.Equal(t, p.askOn(s, "GET", "/node/state", ""), `200 {"ok":true}`,
 		"a pinned session while nobody leads")
 }
 
@@ -228,16 +233,15 @@ func TestForwardedSessionConsistency(t *testing.T) {
 // client waits, so it signs at once.
 func TestForwardedWait(t *testing.T) {
 	p := newPair(t, nil)
-	if got := show(p.callOn(p.fresh(), "POST", "/app/put", "x", "x-concordat-wait",
-		"committed;timeout=10ms")); !strings.HasPrefix(got, "504 x-ms-ccf-transaction-id=2.1 ") {
+	if got := p.askAnew("POST", "/app/put", "x", headerWait,
+		"committed;timeout=10ms"); !strings.HasPrefix(got, "504 x-ms-ccf-transaction-id=2.1 ") {
 		t.Errorf("got %s", got)
 	}
 	if !p.at.ledger.options.Awaited {
 		t.Error("the primary does not know that a client waits for commit")
 	}
 	p.ledger.committed = 2
-	fixture.Equal(t, show(p.callOn(p.fresh(),
-		"POST", "/app/put", "x", "x-concordat-wait", "committed")),
+	fixture.Equal(t, p.askAnew("POST", "/app/put", "x", headerWait, "committed"),
 		"200 x-ms-ccf-transaction-id=2.2 true")
 	if p.callOn(p.fresh(), "POST", "/app/put", "x"); p.at.ledger.options.Awaited {
 		t.Error("the primary believes that a client waits which does not")
@@ -246,7 +250,7 @@ func TestForwardedWait(t *testing.T) {
 
 func TestForwardedGarbage(t *testing.T) {
 	w := newWorld(t, nil)
-	if _, err := w.front.Forwarded(context.Background(),
+	if _, err := w.front.Forwarded(t.Context(),
 		[]byte("GET / HTTP/1.1\r\n\r\n")); err == nil {
 		t.Error("what is no forwarded request was taken")
 	}
@@ -262,37 +266,32 @@ func TestReconfiguring(t *testing.T) {
 			w.ledger.refuse = nil
 		}
 	}
-	if got := show(w.call("POST", "/app/put",
-		"x")); got != "200 x-ms-ccf-transaction-id=2.1 true" || runs != 4 {
+	if got := w.ask("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.1 true" ||
+		runs != 4 {
 		t.Errorf("after %d runs: %s", runs, got)
 	}
 	// a node that has just started may catch up in this time
 	stall := fmt.Errorf("%w: 2 of 3 nodes are dead", refusal.ErrStall)
 	runs, w.ledger.refuse = 0, stall
-	if got := show(w.call("POST", "/app/put",
-		"x")); got != "200 x-ms-ccf-transaction-id=2.2 true" || runs != 4 {
+	if got := w.ask("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.2 true" ||
+		runs != 4 {
 		t.Errorf("after %d runs: %s", runs, got)
 	}
 	w.ledger.refuse, w.ledger.submitted = stall, nil
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancel(t.Context())
 	cancel()
-	var resp server.Response
-	resp.Reset()
-	w.front.Handle(ctx, w.session, &server.Request{
-		Method: "POST", Target: "/app/put", Proto: "HTTP/1.1",
-	}, &resp)
+	put := &server.Request{Method: "POST", Target: "/app/put", Proto: "HTTP/1.1"}
+	resp := w.handle(ctx, w.session, put)
 	refused := `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: ` +
 		`this change would stop the service: 2 of 3 nodes are dead. Then send it again."}}`
-	fixture.Equal(t, show(&resp), refused)
+	fixture.Equal(t, show(resp), refused)
 	w.ledger.refuse = refusal.ErrReconfiguring
 	begun := time.Now()
 	want := `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`
-	fixture.Equal(t, show(w.call("POST", "/app/put", "x")), want)
+	fixture.Equal(t, w.ask("POST", "/app/put", "x"), want)
 	if d := time.Since(begun); d < maxPauses/2 || d > 5*maxPauses {
 		t.Errorf("it took %s", d)
 	}
-	w.front.Handle(ctx, w.session, &server.Request{
-		Method: "POST", Target: "/app/put", Proto: "HTTP/1.1",
-	}, &resp)
-	fixture.Equal(t, show(&resp), want, "a node that stops")
+	resp = w.handle(ctx, w.session, put)
+	fixture.Equal(t, show(resp), want, "a node that stops")
 }

@@ -2,8 +2,6 @@ package frontend
 
 import (
 	"bytes"
-	"errors"
-	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -37,38 +35,26 @@ func responses() []*ForwardedResponse {
 func TestForwardedRoundTrip(t *testing.T) {
 	for _, r := range requests() {
 		b := fixture.Must(r.Marshal())(t)
-		if got, err := parseRequest(b); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("got %+v, %v\nwant %+v", got, err, r)
-		}
-		cutAndExtended(t, b, func(b []byte) error { _, err := parseRequest(b); return err })
+		fixture.Same(t, fixture.Must(parseRequest(b))(t), r)
+		cutAndExtended(t, b, parseRequest)
 	}
 	for _, r := range responses() {
 		b := fixture.Must(r.Marshal())(t)
-		if got, err := ParseForwardedResponse(b); err != nil || !reflect.DeepEqual(got, r) {
-			t.Errorf("got %+v, %v\nwant %+v", got, err, r)
-		}
-		cutAndExtended(t, b, func(b []byte) error {
-			_, err := ParseForwardedResponse(b)
-			return err
-		})
+		fixture.Same(t, fixture.Must(ParseForwardedResponse(b))(t), r)
+		cutAndExtended(t, b, ParseForwardedResponse)
 	}
 }
 
-func cutAndExtended(t *testing.T, b []byte, parse func([]byte) error) {
+func cutAndExtended[T any](t *testing.T, b []byte, parse func([]byte) (T, error)) {
 	t.Helper()
 	for n := range b {
-		if parse(b[:n]) == nil {
-			t.Errorf("%d of %d bytes were taken", n, len(b))
-		}
+		fixture.Fails(t, fixture.Err(parse(b[:n])), fixture.AnyError, n, "of", len(b), "bytes")
 	}
-	if parse(append(slices.Clone(b), 0)) == nil {
-		t.Error("a byte too many was taken")
-	}
-	if other := slices.Clone(b); true {
-		other[0] = wireVersion + 1
-		if parse(other) == nil {
-			t.Error("another version was taken")
-		}
+	for name, other := range map[string][]byte{
+		"a byte too many": append(slices.Clone(b), 0),
+		"another version": append([]byte{wireVersion + 1}, b[1:]...),
+	} {
+		fixture.Fails(t, fixture.Err(parse(other)), fixture.AnyError, name)
 	}
 }
 
@@ -77,13 +63,9 @@ func cutAndExtended(t *testing.T, b []byte, parse func([]byte) error) {
 func TestForwardedLimits(t *testing.T) {
 	r := &ForwardedRequest{Method: "GET", Fields: make([]server.Field, maxFields)}
 	b := fixture.Must(r.Marshal())(t)
-	if _, err := parseRequest(b); err != nil {
-		t.Errorf("%d headers: %v", maxFields, err)
-	}
+	fixture.Works(t, fixture.Err(parseRequest(b)), maxFields, "headers")
 	r.Fields = append(r.Fields, server.Field{})
-	if _, err := r.Marshal(); !errors.Is(err, refusal.ErrTooLargeToForward) {
-		t.Errorf("a header too many: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(r.Marshal()), refusal.ErrTooLargeToForward, "a header too many")
 	huge := appendBytes(append([]byte{wireVersion}, make([]byte, 12)...), "")
 	huge = appendBytes(appendBytes(huge, "GET"), "/")
 	huge = append(huge, 0xff, 3, 0, 0) // 1023 headers, and then nothing
@@ -95,9 +77,7 @@ func TestForwardedLimits(t *testing.T) {
 		t.Errorf("%v allocations for a message that announces more than it has", n)
 	}
 	long := &ForwardedRequest{Method: string(bytes.Repeat([]byte("A"), maxMethod+1))}
-	if _, err := long.Marshal(); !errors.Is(err, refusal.ErrTooLargeToForward) {
-		t.Errorf("a long method: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(long.Marshal()), refusal.ErrTooLargeToForward, "a long method")
 	if _, err := (&ForwardedResponse{Status: -1}).Marshal(); err == nil {
 		t.Error("an impossible status was encoded")
 	}

@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"context"
 	"io"
 	"net"
 	"regexp"
@@ -22,17 +21,14 @@ func serve(t *testing.T, iface *server.Interface, h server.Handler) func(raw str
 	go func() { done <- s.Serve(ln, iface) }()
 	t.Cleanup(func() {
 		s.Close() // never fails
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, <-done)
 	})
 	return func(raw string) string {
 		t.Helper()
 		c := fixture.Must(net.Dial("tcp", ln.Addr().String()))(t)
 		defer c.Close()
 		fixture.Must(io.WriteString(c, raw))(t)
-		got := fixture.Must(io.ReadAll(c))(t)
-		return string(got)
+		return string(fixture.Must(io.ReadAll(c))(t))
 	}
 }
 
@@ -42,8 +38,7 @@ func withHeads(cfg *Config) {
 		c.Tx().Map("log").Put([]byte("reads"), []byte("one more"))
 		return c.Raw(200, "text/plain", []byte("secret"))
 	}
-	app := &cfg.Actors[2]
-	app.Endpoints = append(app.Endpoints,
+	cfg.addToApp(
 		Endpoint{Verb: "GET", Path: "/logged", Handler: read},
 		Endpoint{Verb: "PUT", Path: "/logged", Handler: read},
 		Endpoint{Verb: "GET", Path: "/own", Handler: read},
@@ -69,12 +64,8 @@ func TestHead(t *testing.T) {
 		request := " " + target + " HTTP/1.1\r\nconnection: close\r\n\r\n"
 		get := ask("GET" + request)
 		head, body, _ := strings.Cut(get, "\r\n\r\n")
-		if got := ask("HEAD" + request); got != head+"\r\n\r\n" {
-			t.Errorf("%s: GET %q\nHEAD %q", target, get, got)
-		}
-		if n := length.FindStringSubmatch(head); n == nil != (body == "") {
-			t.Errorf("%s: %q", target, get)
-		}
+		fixture.Equal(t, ask("HEAD"+request), head+"\r\n\r\n", target, "GET", get, "HEAD")
+		fixture.Equal(t, length.FindStringSubmatch(head) == nil, body == "", target, get)
 	}
 	if got := ask("HEAD /own HTTP/1.1\r\nconnection: close\r\n\r\n"); !strings.Contains(got,
 		"x/HEAD") {
@@ -87,11 +78,11 @@ func TestHead(t *testing.T) {
 func TestHeadWritesNothing(t *testing.T) {
 	w := newWorld(t, withHeads)
 	const refused = `405 allow=OPTIONS, GET, PUT {"error":{"code":"UnsupportedHttpVerb","message":"GET /app/logged writes, and HEAD may not: send GET."}}`
-	fixture.Equal(t, show(w.call("HEAD", "/app/logged", "")), refused)
+	fixture.Equal(t, w.ask("HEAD", "/app/logged", ""), refused)
 	if last := w.ledger.Last(); last.Seqno != 0 {
 		t.Errorf("HEAD wrote transaction %s", last)
 	}
-	if got := show(w.call("GET", "/app/logged", "")); !strings.HasPrefix(got, "200 ") {
+	if got := w.ask("GET", "/app/logged", ""); !strings.HasPrefix(got, "200 ") {
 		t.Errorf("GET: %s", got)
 	}
 }
@@ -103,13 +94,11 @@ func TestHeadIsForwarded(t *testing.T) {
 	raw := fixture.Must((&ForwardedRequest{
 		Budget: 1e9, Method: "HEAD", Target: "/app/logged",
 	}).Marshal())(t)
-	out := fixture.Must(w.front.Forwarded(context.Background(), raw))(t)
+	out := fixture.Must(w.front.Forwarded(t.Context(), raw))(t)
 	if a, err := ParseForwardedResponse(out); err != nil || a.Status != 405 {
 		t.Errorf("%+v %v", a, err)
 	}
 	c := &Context{Session: w.session, Req: &server.Request{Method: "HEAD", Target: "/app/logged"}}
 	c.asGet()
-	if got := c.outgoing(1); got.Method != "HEAD" {
-		t.Errorf("forwarded as %s", got.Method)
-	}
+	fixture.Equal(t, c.outgoing(1).Method, "HEAD", "forwarded as")
 }

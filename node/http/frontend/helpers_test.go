@@ -2,16 +2,16 @@ package frontend
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
-	"io"
-	"log/slog"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
@@ -34,14 +34,6 @@ type testLedger struct {
 	index     func(context.Context) (ledger.Seqno, error) // replaces ReadIndex
 	// gets the id of each transaction that a caller begins to wait for
 	waiting chan ledger.TxID
-}
-
-func newTestLedger(t testing.TB) *testLedger {
-	l := &testLedger{
-		store: kv.NewMemory(), view: 2, changed: make(chan struct{}),
-	}
-	t.Cleanup(func() { l.store.Close() })
-	return l
 }
 
 func (l *testLedger) Begin() *kv.Tx { return l.store.Begin() }
@@ -204,14 +196,13 @@ type world struct {
 	joined  bool
 	before  func() // runs inside the handler of POST /app/put, once
 	primary string
-	ifaces  map[string]*server.Interface
 }
 
 func newWorld(t testing.TB, change func(*Config)) *world {
 	t.Helper()
 	w := &world{
-		t: t, ledger: newTestLedger(t), app: &dynamic{}, open: true, joined: true,
-		ifaces: map[string]*server.Interface{},
+		t: t, ledger: &testLedger{store: memory.Store(t), view: 2,
+			changed: make(chan struct{})}, app: &dynamic{}, open: true, joined: true,
 	}
 	w.app.install("GET /js", "GET /js/{a}", "GET /commit", "OPTIONS /opt", "GET /opt")
 	cfg := Config{
@@ -231,15 +222,12 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 			}
 			return w.ledger
 		},
-		Topology: w, Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+		Topology: w, Log: fixture.Quiet,
 	}
 	if change != nil {
 		change(&cfg)
 	}
-	var err error
-	if w.front, err = New(cfg); err != nil {
-		t.Fatal(err)
-	}
+	w.front = fixture.Must(New(cfg))(t)
 	w.session = server.NewSession(&server.Interface{Name: "main"}, "", nil)
 	return w
 }
@@ -334,20 +322,38 @@ func (w *world) callOn(s *server.Session, method, target, body string,
 	for i := 0; i < len(header); i += 2 {
 		req.Fields = append(req.Fields, server.Field{Name: header[i], Value: header[i+1]})
 	}
+	return w.handle(context.Background(), s, req)
+}
+
+func (w *world) handle(ctx context.Context, s *server.Session,
+	req *server.Request) *server.Response {
 	var resp server.Response
 	resp.Reset()
-	w.front.Handle(context.Background(), s, req, &resp)
+	w.front.Handle(ctx, s, req, &resp)
 	if later := resp.Later; later != nil {
 		later(&resp)
 	}
 	return &resp
 }
 
+// ask is call, with the answer on one line.
+func (w *world) ask(method, target, body string, header ...string) string {
+	return w.askOn(w.session, method, target, body, header...)
+}
+
+func (w *world) askOn(s *server.Session, method, target, body string, header ...string) string {
+	return show(w.callOn(s, method, target, body, header...))
+}
+
+// addToApp adds endpoints to the application of a world.
+func (c *Config) addToApp(more ...Endpoint) {
+	c.Actors[2].Endpoints = append(c.Actors[2].Endpoints, more...)
+}
+
 // show renders a response on one line: status, headers without content-type, body.
 func show(r *server.Response) string {
 	var b strings.Builder
-	status, _ := json.Marshal(r.Status)
-	b.Write(status)
+	fmt.Fprint(&b, r.Status)
 	fields := slices.Clone(r.Fields)
 	slices.SortFunc(fields, func(x, y server.Field) int { return strings.Compare(x.Name, y.Name) })
 	for _, f := range fields {

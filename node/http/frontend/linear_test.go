@@ -12,51 +12,48 @@ import (
 	"concordat/node/http/server"
 )
 
-// barrier sets the function that answers ReadIndex.
-func (w *world) barrier(f func(context.Context) (ledger.Seqno, error)) { w.ledger.index = f }
-
 func TestLinearizableRead(t *testing.T) {
 	w := newWorld(t, nil)
 	w.app.install()
 	w.call("POST", "/app/put", "a")
 	w.ledger.commitAll()
 	asked := 0
-	w.barrier(func(context.Context) (ledger.Seqno, error) {
+	w.ledger.index = func(context.Context) (ledger.Seqno, error) {
 		if asked++; asked == 1 { // other transactions arrive during the barrier
 			w.call("POST", "/app/put", "b")
 			w.ledger.commitAll()
 		}
 		return w.ledger.Committed().Seqno, nil
-	})
+	}
 	const honoured = "200 x-concordat-read=linearizable x-ms-ccf-transaction-id="
-	if got := show(w.call("GET", "/app/get", "", headerRead,
-		readLinearizable)); got != honoured+"2.2 ab" || asked != 1 {
+	if got := w.ask("GET", "/app/get", "", headerRead,
+		readLinearizable); got != honoured+"2.2 ab" || asked != 1 {
 		t.Errorf("asked %d times: %s", asked, got)
 	}
 	w.ledger.backup = true
-	if got := show(w.call("GET", "/app/get", "", headerRead,
-		readLinearizable+"; timeout=3s")); got != honoured+"2.2 ab" || asked != 2 {
+	if got := w.ask("GET", "/app/get", "", headerRead,
+		readLinearizable+"; timeout=3s"); got != honoured+"2.2 ab" || asked != 2 {
 		t.Errorf("on a backup: %s", got)
 	}
 	w.ledger.backup = false
-	if got := show(w.call("GET", "/app/get", "")); got != "200 x-ms-ccf-transaction-id=2.2 ab" ||
+	if got := w.ask("GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.2 ab" ||
 		asked != 2 {
 		t.Errorf("without the header: %s", got)
 	}
 	// Refusals are linearizable too: they depend on state that is as fresh.
-	if got := show(w.call("GET", "/app/auth", "", headerRead,
-		readLinearizable)); !strings.HasPrefix(got, "401 x-concordat-read=linearizable ") {
+	if got := w.ask("GET", "/app/auth", "", headerRead, readLinearizable); !strings.HasPrefix(got,
+		"401 x-concordat-read=linearizable ") {
 		t.Errorf("a refusal: %s", got)
 	}
-	if got := show(w.call("GET", "/app/nope", "", headerRead,
-		readLinearizable)); strings.Contains(got, "linearizable") ||
+	if got := w.ask("GET", "/app/nope", "", headerRead, readLinearizable); strings.Contains(got,
+		"linearizable") ||
 		!strings.HasPrefix(got, "404") {
 		t.Errorf("an unknown path: %s", got)
 	}
 	// Endpoints that may write refuse the header.
 	want := `400 {"error":{"code":"InvalidHeaderValue","message":"x-concordat-read: linearizable is for endpoints that cannot write, and POST /app/put may write: ` +
 		`leave the header out, or declare the endpoint readonly."}}`
-	if got := show(w.call("POST", "/app/put", "c", headerRead, readLinearizable)); got != want ||
+	if got := w.ask("POST", "/app/put", "c", headerRead, readLinearizable); got != want ||
 		w.ledger.Last().Seqno != 2 {
 		t.Errorf("a write: %s", got)
 	}
@@ -82,7 +79,7 @@ func TestLinearizableReadHolds(t *testing.T) {
 	answered := make(chan string, 1)
 	read := func() {
 		s := server.NewSession(w.session.Interface, "", nil)
-		answered <- show(w.callOn(s, "GET", "/app/get", "", headerRead, readLinearizable))
+		answered <- w.askOn(s, "GET", "/app/get", "", headerRead, readLinearizable)
 	}
 	w.ledger.waiting = make(chan ledger.TxID)
 	go read()
@@ -112,24 +109,24 @@ func TestLinearizableReadUnavailable(t *testing.T) {
 	w.call("POST", "/app/put", "a")
 	want := `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 10ms that this read is up to date: ` +
 		`there may be no primary just now, or no majority. Send it again."}}`
-	w.barrier(func(ctx context.Context) (ledger.Seqno, error) {
+	w.ledger.index = func(ctx context.Context) (ledger.Seqno, error) {
 		<-ctx.Done()
 		return 0, ctx.Err()
-	})
+	}
 	target := "/app/get"
 	check := func(what string) {
 		t.Helper()
 		begun := time.Now()
-		fixture.Equal(t, show(w.call("GET", target, "", headerRead,
-			readLinearizable+";timeout=10ms")), want, what)
+		fixture.Equal(t, w.ask("GET", target, "", headerRead, readLinearizable+";timeout=10ms"),
+			want, what)
 		if d := time.Since(begun); d > time.Second {
 			t.Errorf("%s took %s", what, d)
 		}
 	}
 	check("nobody leads")
-	w.barrier(nil)
+	w.ledger.index = nil
 	check("never committed")
-	w.barrier(func(context.Context) (ledger.Seqno, error) { return 0, errors.New("stopped") })
+	w.ledger.index = func(context.Context) (ledger.Seqno, error) { return 0, errors.New("stopped") }
 	check("stopped")
 	w.joined, target = false, "/node/null"
 	check("no ledger yet")
@@ -144,9 +141,9 @@ func TestLinearizableReadForwarded(t *testing.T) {
 	p.callOn(s, "POST", "/app/put", "x")
 	p.at.ledger.commitAll()
 	asked := 0
-	p.at.barrier(func(context.Context) (ledger.Seqno, error) { asked++; return 1, nil })
-	if got := show(p.callOn(s, "GET", "/app/get", "", headerRead,
-		readLinearizable)); got != "200 x-concordat-read=linearizable x-ms-ccf-transaction-id=2.1 x" || asked != 1 {
+	p.at.ledger.index = func(context.Context) (ledger.Seqno, error) { asked++; return 1, nil }
+	if got := p.askOn(s, "GET", "/app/get", "", headerRead,
+		readLinearizable); got != "200 x-concordat-read=linearizable x-ms-ccf-transaction-id=2.1 x" || asked != 1 {
 		t.Errorf("asked %d times: %s", asked, got)
 	}
 }

@@ -2,7 +2,6 @@ package frontend
 
 import (
 	"fmt"
-	"slices"
 	"testing"
 	"time"
 
@@ -20,7 +19,6 @@ func answered(w *world, actor string) (n [metrics.Classes]uint64) {
 
 func TestAnswersAreCounted(t *testing.T) {
 	w := afterWorld(t)
-	w.app.install()
 	committing(t, w)
 	w.call("GET", "/node/state", "")
 	w.call("POST", "/app/fail", "x")
@@ -83,7 +81,5 @@ func TestObserver(t *testing.T) {
 		"GET /app/get 200, run 1, wrote 0.0",
 		"POST /app/fail 404, run 1, wrote 0.0", "GET /app/nowhere 404, run 1, wrote 0.0",
 	}
-	if !slices.Equal(seen, want) {
-		t.Errorf("saw %q\nwant %q", seen, want)
-	}
+	fixture.Same(t, seen, want, "saw")
 }

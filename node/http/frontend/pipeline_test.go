@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 
 	"concordat/ledger"
@@ -16,27 +17,29 @@ import (
 
 const notFound = `{"error":{"code":"ResourceNotFound","message":`
 
+func unknown(path string) string { return `404 ` + notFound + `"Unknown path: ` + path + `."}}` }
+
 func TestRouting(t *testing.T) {
 	w := newWorld(t, nil)
 	w.call("POST", "/app/put", "first") // the state needs an id
 	for _, tt := range []struct{ method, target, want string }{
 		{"GET", "/node/state", `200 {"ok":true}`},
 		{"GET", "/node/state?x=1#f", `200 {"ok":true}`},
-		{"GET", "/node/state#f", `404 ` + notFound + `"Unknown path: /state#f."}}`},
-		{"GET", "/node/nope", `404 ` + notFound + `"Unknown path: /nope."}}`},
-		{"GET", "/node/", `404 ` + notFound + `"Unknown path: /."}}`},
-		{"GET", "/node", `404 ` + notFound + `"Unknown path: /node."}}`},
-		{"GET", "//node/state", `404 ` + notFound + `"Unknown path: //node/state."}}`},
-		{"GET", "/NODE/state", `404 ` + notFound + `"Unknown path: /NODE/state."}}`},
+		{"GET", "/node/state#f", unknown("/state#f")},
+		{"GET", "/node/nope", unknown("/nope")},
+		{"GET", "/node/", unknown("/")},
+		{"GET", "/node", unknown("/node")},
+		{"GET", "//node/state", unknown("//node/state")},
+		{"GET", "/NODE/state", unknown("/NODE/state")},
 		{"GET", "/node/%73tate", `200 {"ok":true}`},
 		{"GET", "/%6Eode/%73t%61te", `200 {"ok":true}`},
-		{"GET", "/node%2Fstate", `404 ` + notFound + `"Unknown path: /node%2Fstate."}}`},
-		{"GET", "/node/stat%", `404 ` + notFound + `"Unknown path: /stat%."}}`},
-		{"GET", "/node/gov/root", `404 ` + notFound + `"Unknown path: /gov/root."}}`},
-		{"OPTIONS", "*", `404 ` + notFound + `"Unknown path: *."}}`},
-		{"CONNECT", "example.com:443", `404 ` + notFound + `"Unknown path: example.com:443."}}`},
-		{"GET", "http://h/node/state", `404 ` + notFound + `"Unknown path: http://h/node/state."}}`},
-		{"GET", "", `404 ` + notFound + `"Unknown path: ."}}`},
+		{"GET", "/node%2Fstate", unknown("/node%2Fstate")},
+		{"GET", "/node/stat%", unknown("/stat%")},
+		{"GET", "/node/gov/root", unknown("/gov/root")},
+		{"OPTIONS", "*", unknown("*")},
+		{"CONNECT", "example.com:443", unknown("example.com:443")},
+		{"GET", "http://h/node/state", unknown("http://h/node/state")},
+		{"GET", "", unknown("")},
 		{"POST", "/node/state", `405 allow=OPTIONS, GET {"error":{"code":"UnsupportedHttpVerb","message":"Allowed methods for '/state' are: OPTIONS, GET."}}`},
 		{"OPTIONS", "/node/state", `204 allow=OPTIONS, GET`},
 		{"HEAD", "/node/nodes/self", `200 {"ok":true}`},
@@ -51,12 +54,12 @@ func TestRouting(t *testing.T) {
 		{"OPTIONS", "/opt", `200 x-ms-ccf-transaction-id=2.1 /app/opt`},
 		{"POST", "/opt", `405 allow=OPTIONS, GET, OPTIONS {"error":{"code":"UnsupportedHttpVerb","message":"Allowed methods for '/opt' are: OPTIONS, GET, OPTIONS."}}`},
 	} {
-		fixture.Equal(t, show(w.call(tt.method, tt.target, "")), tt.want, tt.method, tt.target)
+		fixture.Equal(t, w.ask(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
 	}
 	w.open = false
 	const closed = `404 {"error":{"code":"FrontendNotOpen","message":"Frontend is not open."}}`
 	for _, target := range []string{"/app/js", "/gov/nope", "/foo/bar"} {
-		fixture.Equal(t, show(w.call("GET", target, "")), closed, "closed: GET", target)
+		fixture.Equal(t, w.ask("GET", target, ""), closed, "closed: GET", target)
 	}
 }
 
@@ -68,7 +71,7 @@ func TestBadTables(t *testing.T) {
 		return `500 close {"error":{"code":"InternalError","message":"Exception: ` + text + `"}}`
 	}
 	w.app.install("GET /amb/{a}/z", "GET /amb/z/{b}", "GET /ok")
-	fixture.Equal(t, show(w.call("GET", "/app/amb/z/z", "")),
+	fixture.Equal(t, w.ask("GET", "/app/amb/z/z", ""),
 		exception(`Multiple potential matches for path: /amb/z/z\n  /amb/z/{b}\n  /amb/{a}/z`),
 		"ambiguous")
 	w.app.install("GET /f/{x", "GET /ok", "POST /ok/{y}")
@@ -81,18 +84,18 @@ func TestBadTables(t *testing.T) {
 		// the list of allowed verbs needs every template
 		{"PUT", "/app/ok", missing},
 	} {
-		fixture.Equal(t, show(w.call(tt.method, tt.target, "")), tt.want, tt.method, tt.target)
+		fixture.Equal(t, w.ask(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
 	}
 	w.app.install("BREW /x", "GET /ok")
-	fixture.Equal(t, show(w.call("GET", "/app/ok", "")),
+	fixture.Equal(t, w.ask("GET", "/app/ok", ""),
 		exception("Unknown HTTP method 'BREW'"), "unknown verb")
 	w.app.routes = NewRoutes("app", []Endpoint{{
 		Verb: "GET", Path: "/p", Broken: errors.New("Unknown auth policy: nope"),
 	}})
-	fixture.Equal(t, show(w.call("GET", "/app/p", "")),
+	fixture.Equal(t, w.ask("GET", "/app/p", ""),
 		exception("Unknown auth policy: nope"), "bad policy")
 	w.app.err = errors.New("table")
-	fixture.Equal(t, show(w.call("GET", "/app/p", "")), exception("table"), "bad table")
+	fixture.Equal(t, w.ask("GET", "/app/p", ""), exception("table"), "bad table")
 }
 
 func TestTransactions(t *testing.T) {
@@ -116,7 +119,7 @@ func TestTransactions(t *testing.T) {
 		{"GET", "/node/panic", `500 {"error":{"code":"InternalError","message":"Internal error."}}`},
 		{"POST", "/app/claims", "200" + id + "2.4 true"},
 	} {
-		fixture.Equal(t, show(w.call(tt.method, tt.target, "x")), tt.want, i, tt.method, tt.target)
+		fixture.Equal(t, w.ask(tt.method, tt.target, "x"), tt.want, i, tt.method, tt.target)
 	}
 	fixture.Equal(t, w.ledger.options.Claims, ledger.Digest{9}, "claims")
 }
@@ -126,16 +129,16 @@ func TestConflicts(t *testing.T) {
 	other := server.NewSession(w.session.Interface, "", nil)
 	// between the read and the submit
 	w.before = func() { w.callOn(other, "POST", "/app/put", "b") }
-	fixture.Equal(t, show(w.call("POST", "/app/put", "a")), "200 x-ms-ccf-transaction-id=2.2 true",
+	fixture.Equal(t, w.ask("POST", "/app/put", "a"), "200 x-ms-ccf-transaction-id=2.2 true",
 		"a conflicting request")
 	fixture.Equal(t, string(w.call("GET", "/app/get", "").Body),
-		"ba", "value", "want the second run to have seen the first write")
+		"ba", "the second run sees the first write")
 	w.ledger.conflicts = maxAttempts - 1
-	fixture.Equal(t, show(w.call("POST", "/app/put", "c")), "200 x-ms-ccf-transaction-id=2.3 true",
+	fixture.Equal(t, w.ask("POST", "/app/put", "c"), "200 x-ms-ccf-transaction-id=2.3 true",
 		"at the last attempt")
 	w.ledger.conflicts = maxAttempts
 	want := `503 retry-after=3 {"error":{"code":"TransactionCommitAttemptsExceedLimit","message":"Transaction continued to conflict after 30 attempts. Retry later."}}`
-	fixture.Equal(t, show(w.call("POST", "/app/put", "d")), want, "one attempt too few")
+	fixture.Equal(t, w.ask("POST", "/app/put", "d"), want, "one attempt too few")
 	w.ledger.conflicts = 0
 	for err, want := range map[error]string{
 		refusal.ErrNotPrimary:      `503 {"error":{"code":"TransactionReplicationFailed","message":"Transaction failed to replicate."}}`,
@@ -143,7 +146,7 @@ func TestConflicts(t *testing.T) {
 		errors.New("disk is full"): `500 {"error":{"code":"InternalError","message":"disk is full"}}`,
 	} {
 		w.ledger.refuse = err
-		fixture.Equal(t, show(w.call("POST", "/app/put", "d")), want, err)
+		fixture.Equal(t, w.ask("POST", "/app/put", "d"), want, err)
 	}
 }
 
@@ -151,31 +154,26 @@ func TestConflicts(t *testing.T) {
 func TestParallelIncrements(t *testing.T) {
 	w := newWorld(t, nil)
 	var wg sync.WaitGroup
-	var ok, gaveUp sync.Map
-	for i := range 8 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+	var ok, gaveUp atomic.Int64
+	for range 8 {
+		wg.Go(func() {
 			s := server.NewSession(w.session.Interface, "", nil)
-			for j := range 25 {
+			for range 25 {
 				if r := w.callOn(s, "POST", "/app/put", "x"); r.Status == 200 {
-					ok.Store([2]int{i, j}, true)
+					ok.Add(1)
 				} else if r.Status == 503 {
-					gaveUp.Store([2]int{i, j}, true)
+					gaveUp.Add(1)
 				} else {
 					t.Errorf("%s", show(r))
 				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
-	count := func(m *sync.Map) (n int) {
-		m.Range(func(_, _ any) bool { n++; return true })
-		return n
-	}
-	if got := len(w.call("GET", "/app/get", "").Body); got != count(&ok) ||
-		count(&ok)+count(&gaveUp) != 200 {
-		t.Errorf("%d increments kept, %d answered 200, %d gave up", got, count(&ok), count(&gaveUp))
+
+	if got := int64(len(w.call("GET", "/app/get", "").Body)); got != ok.Load() ||
+		ok.Load()+gaveUp.Load() != 200 {
+		t.Errorf("%d increments kept, %d answered 200, %d gave up", got, ok.Load(), gaveUp.Load())
 	}
 }
 
@@ -188,15 +186,11 @@ func TestBackPressure(t *testing.T) {
 	}
 	const full = `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`
 	for _, target := range []string{"/app/get", "/gov/root"} {
-		fixture.Equal(t, show(w.call("GET", target, "")), full, target)
+		fixture.Equal(t, w.ask("GET", target, ""), full, target)
 	}
-	if r := w.call("GET", "/node/state", ""); r.Status != 200 {
-		t.Errorf("exempt actor: %s", show(r))
-	}
+	fixture.Equal(t, w.call("GET", "/node/state", "").Status, 200, "exempt actor")
 	w.ledger.commitAll()
-	if r := w.call("POST", "/app/put", "x"); r.Status != 200 {
-		t.Errorf("after commit: %s", show(r))
-	}
+	fixture.Equal(t, w.call("POST", "/app/put", "x").Status, 200, "after commit")
 }
 
 // An actor whose writes do not fit on the disks cannot write. Everything else goes on.
@@ -213,7 +207,7 @@ func TestDisksWithoutRoom(t *testing.T) {
 	for i, want := range []string{
 		"200 x-ms-ccf-transaction-id=2.1 true", full, "200 x-ms-ccf-transaction-id=2.2 true",
 	} {
-		fixture.Equal(t, show(w.call("POST", "/app/put", "x")), want, "write", i)
+		fixture.Equal(t, w.ask("POST", "/app/put", "x"), want, "write", i)
 		if r := w.call("GET", "/app/get", ""); r.Status != 200 || len(r.Body) != (i+2)/2 {
 			t.Errorf("the read after write %d: %s", i, show(r))
 		}
@@ -236,7 +230,7 @@ func TestAuthentication(t *testing.T) {
 		// later policies are not tried
 		"/app/broken": `500 {"error":{"code":"InternalError","message":"not decodable"}}`,
 	} {
-		fixture.Equal(t, show(w.call("GET", target, "")), want, target)
+		fixture.Equal(t, w.ask("GET", target, ""), want, target)
 	}
 }
 
@@ -247,9 +241,9 @@ func TestSessionConsistency(t *testing.T) {
 	}
 	w.ledger.view = 3
 	want := fmt.Sprintf(`500 close {"error":{"code":"SessionConsistencyLost","message":"Potential loss of session consistency on session %d. Started in view 2, now in view 3. Closing session."}}`, w.session.ID)
-	fixture.Equal(t, show(w.call("GET", "/node/state", "")), want)
-	fixture.Equal(t, show(w.callOn(server.NewSession(w.session.Interface, "", nil),
-		"GET", "/node/state", "")), `200 {"ok":true}`, "a new session")
+	fixture.Equal(t, w.ask("GET", "/node/state", ""), want)
+	fixture.Equal(t, w.askOn(server.NewSession(w.session.Interface, "", nil), "GET", "/node/state",
+		""), `200 {"ok":true}`, "a new session")
 }
 
 func TestInterfaceRules(t *testing.T) {
@@ -267,8 +261,8 @@ func TestInterfaceRules(t *testing.T) {
 	})
 	on := func(iface, method, target string) string {
 		t.Helper()
-		return show(w.callOn(server.NewSession(&server.Interface{Name: iface}, "", nil),
-			method, target, "x"))
+		return w.askOn(server.NewSession(&server.Interface{Name: iface}, "", nil), method, target,
+			"x")
 	}
 	check := func(got, want string) {
 		t.Helper()
@@ -324,11 +318,9 @@ func TestInterfaceRules(t *testing.T) {
 func TestHTTP2CannotForward(t *testing.T) {
 	w := newWorld(t, nil)
 	w.ledger.backup = true
-	var resp server.Response
-	resp.Reset()
-	w.front.Handle(context.Background(), w.session,
-		&server.Request{Method: "POST", Target: "/app/put", Proto: "HTTP/2"}, &resp)
-	fixture.Equal(t, show(&resp),
+	resp := w.handle(t.Context(), w.session,
+		&server.Request{Method: "POST", Target: "/app/put", Proto: "HTTP/2"})
+	fixture.Equal(t, show(resp),
 		`501 {"error":{"code":"NotImplemented","message":"Request cannot be forwarded to primary on HTTP/2 interface."}}`)
 }
 
@@ -339,12 +331,12 @@ func TestWait(t *testing.T) {
 		}
 	})
 	w.app.install()
-	got := show(w.call("POST", "/app/put", "a", "x-concordat-wait", "committed;timeout=10ms"))
+	got := w.ask("POST", "/app/put", "a", headerWait, "committed;timeout=10ms")
 	fixture.Equal(t, got,
 		`504 x-ms-ccf-transaction-id=2.1 {"error":{"code":"CommitTimeout","message":"Transaction 2.1 did not commit within 10ms. It may still commit."}}`, "timeout")
 	answered := make(chan string)
 	go func() {
-		answered <- show(w.call("POST", "/app/put", "b", "x-concordat-wait", "committed+receipt"))
+		answered <- w.ask("POST", "/app/put", "b", headerWait, "committed+receipt")
 	}()
 	for w.ledger.Last().Seqno < 2 {
 		select {
@@ -357,14 +349,14 @@ func TestWait(t *testing.T) {
 	fixture.Equal(t, <-answered,
 		"200 x-concordat-receipt=eyJpZCI6IjIuMiJ9 x-ms-ccf-transaction-id=2.2 true",
 		"committed+receipt")
-	fixture.Equal(t, show(w.call("GET", "/app/get", "", "x-concordat-wait", "committed")),
+	fixture.Equal(t, w.ask("GET", "/app/get", "", headerWait, "committed"),
 		"200 x-ms-ccf-transaction-id=2.2 ab", "a read of committed state")
 	for _, value := range []string{
 		"", "commit", "committed;", "committed;timeout=0s", "committed;timeout=61s",
 		"committed;x=1", "committed+receipt;timeout=5",
 	} {
 		ok := value == "committed;"
-		if r := w.call("GET", "/app/get", "", "x-concordat-wait", value); (r.Status == 200) != ok ||
+		if r := w.call("GET", "/app/get", "", headerWait, value); (r.Status == 200) != ok ||
 			!ok && r.Status != 400 {
 			t.Errorf("%q: %s", value, show(r))
 		}
@@ -379,13 +371,11 @@ func TestWaitRolledBack(t *testing.T) {
 		}
 		w.ledger.mu.Lock()
 		w.ledger.view = 3
-		w.ledger.mu.Unlock()
-		w.ledger.mu.Lock()
 		close(w.ledger.changed)
 		w.ledger.changed = make(chan struct{})
 		w.ledger.mu.Unlock()
 	}()
-	got := show(w.call("POST", "/app/put", "a", "x-concordat-wait", "committed"))
+	got := w.ask("POST", "/app/put", "a", headerWait, "committed")
 	if !strings.HasPrefix(got, "503 x-ms-ccf-transaction-id=") ||
 		!strings.Contains(got, "was rolled back") {
 		t.Errorf("got %s", got)
@@ -424,14 +414,14 @@ func TestWhoIsRecognised(t *testing.T) {
 				Endpoint{Verb: "POST", Path: "/who", Auth: auth, Handler: handler})
 		}
 		here := newWorld(t, add)
-		if got := show(here.call("GET", "/node/who", "")); got != fmt.Sprint("200 ", tt.want) ||
+		if got := here.ask("GET", "/node/who", ""); got != fmt.Sprint("200 ", tt.want) ||
 			here.session.Recognised() != tt.want {
 			t.Errorf("%v: %s", tt.policies, got)
 		}
 		backup := newPair(t, add)
 		backup.at = here
 		s := backup.fresh()
-		if got := show(backup.callOn(s, "POST", "/node/who", "")); got != fmt.Sprint("200 ",
+		if got := backup.askOn(s, "POST", "/node/who", ""); got != fmt.Sprint("200 ",
 			tt.want) || s.Recognised() != tt.want {
 			t.Errorf("%v, forwarded: %s", tt.policies, got)
 		}

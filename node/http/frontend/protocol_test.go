@@ -32,9 +32,8 @@ func withProtocol(offered *bool) func(*Config) {
 		},
 	}
 	return func(c *Config) {
-		app := &c.Actors[2]
-		app.Protocol = p
-		app.Endpoints = append(app.Endpoints, Endpoint{
+		c.Actors[2].Protocol = p
+		c.addToApp(Endpoint{
 			Verb: "POST", Path: "/v2/own", Handler: func(*Context) error { return Errorf(400, "X", "own") },
 		})
 		c.Receipt = func(context.Context, ledger.TxID, ReceiptFormat) ([]byte, error) {
@@ -74,7 +73,7 @@ func TestAProtocolHasItsOwnErrorsAndYieldsToTheActor(t *testing.T) {
 	offered = false
 	without := newWorld(t, nil)
 	for _, method := range []string{"GET", "POST", "OPTIONS", "HEAD"} {
-		fixture.Equal(t, show(w.call(method, "/app/v2/m", "")), show(without.call(method, "/app/v2/m", "")))
+		fixture.Equal(t, w.ask(method, "/app/v2/m", ""), without.ask(method, "/app/v2/m", ""))
 	}
 }
 

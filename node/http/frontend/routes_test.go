@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"unicode/utf8"
 
 	"concordat/ledger/fixture"
 )
@@ -40,7 +41,7 @@ func TestRecordedParams(t *testing.T) {
 		}
 		n++
 		var req struct{ Method, Target string }
-		fixture.Check(t, json.Unmarshal(c.Request, &req))
+		fixture.Decode(t, c.Request, &req)
 		path, _ := splitTarget(strings.TrimPrefix(req.Target, "/app"))
 		e, params, err := routes.lookup(req.Method, path)
 		switch {
@@ -60,7 +61,7 @@ func TestRecordedParams(t *testing.T) {
 				Route  string
 				Params map[string]string
 			}
-			fixture.Check(t, json.Unmarshal([]byte(c.Body.Text), &want))
+			fixture.Decode(t, []byte(c.Body.Text), &want)
 			got := map[string]string{}
 			for _, p := range params {
 				if p.Name != "__proto__" { // JavaScript drops it
@@ -85,11 +86,7 @@ func TestTemplates(t *testing.T) {
 		{"/{x}{y}", "/ab", "x=a y=b"}, {"/{x}{y}", "/a", "-"}, {"/a.b/{x}", "/aXb/1", "x=1"}, {"/a+/{x}", "/aa/1", "x=1"}, {"/{}", "/v", "=v"},
 		{"/{x}]", "/a]", "-"}, {"/{x}-{y}", "/a-b-c", "x=a y=b-c"},
 	} {
-		tpl, err := CompileTemplate(tt.template)
-		if err != nil {
-			t.Errorf("%s: %v", tt.template, err)
-			continue
-		}
+		tpl := fixture.Must(CompileTemplate(tt.template))(t, tt.template)
 		got := "-"
 		if params, ok := tpl.Match(tt.path); ok {
 			var parts []string
@@ -124,7 +121,8 @@ func FuzzTemplate(f *testing.F) {
 		if err != nil || tpl == nil || tpl.re != nil {
 			return
 		}
-		if strings.Contains(path, "\xff") || !validUTF8(template, path) {
+		if strings.Contains(path, "\xff") || !utf8.ValidString(template) ||
+			!utf8.ValidString(path) {
 			return // the expression works on characters, requests are bytes; both agree on UTF-8
 		}
 		var expr strings.Builder
@@ -148,12 +146,6 @@ func FuzzTemplate(f *testing.F) {
 				t.Fatalf("%q on %q: %v, expression %q", template, path, params, want)
 			}
 		}
-	})
-}
-
-func validUTF8(texts ...string) bool {
-	return !slices.ContainsFunc(texts, func(s string) bool {
-		return strings.ToValidUTF8(s, "") != s
 	})
 }
 

@@ -1,6 +1,10 @@
 package frontend
 
-import "testing"
+import (
+	"testing"
+
+	"concordat/ledger/fixture"
+)
 
 const asChromium = "text/html,application/xhtml+xml,application/xml;q=0.9,image/avif,*/*;q=0.8"
 
@@ -30,14 +34,12 @@ func TestWelcome(t *testing.T) {
 	} {
 		for _, open := range []bool{true, false} {
 			with.open, without.open = open, open
-			got := show(with.call(c.method, c.target, "", c.header...))
-			want := show(without.call(c.method, c.target, "", c.header...))
+			got := with.ask(c.method, c.target, "", c.header...)
+			want := without.ask(c.method, c.target, "", c.header...)
 			if c.welcome {
 				want = "200 welcome"
 			}
-			if got != want {
-				t.Errorf("%s %s %q, open %v: %s, want %s", c.method, c.target, c.header, open, got, want)
-			}
+			fixture.Equal(t, got, want, c.method, c.target, c.header, "open", open)
 		}
 	}
 }

@@ -10,11 +10,13 @@ import (
 	"net"
 	"net/http"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
-	"time"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 )
 
 // BenchmarkEchoTLS measures the same exchange against this package and against net/http in one run:
@@ -47,12 +49,9 @@ var benchRequest = "POST /app/log/private?id=1 HTTP/1.1\r\nhost: 127.0.0.1:8000\
 	"0123456789012345678901234567890123456789012345678901234567890123"
 
 func netHTTP(b *testing.B) string {
-	ln, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		b.Fatal(err)
-	}
+	ln := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(b)
 	srv := &http.Server{
-		TLSConfig: &tls.Config{Certificates: []tls.Certificate{*testCert(b, "node")}},
+		TLSConfig: &tls.Config{Certificates: []tls.Certificate{pki.Host(b, "node", nil).TLS()}},
 		ErrorLog:  log.New(io.Discard, "", 0),
 		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			body, err := io.ReadAll(r.Body)
@@ -71,14 +70,11 @@ func netHTTP(b *testing.B) string {
 
 // floor starts the cheapest possible server: it counts request bytes and writes a canned answer.
 func floor(b *testing.B) string {
-	ln, err := tls.Listen("tcp", "127.0.0.1:0",
+	ln := fixture.Must(tls.Listen("tcp", "127.0.0.1:0",
 		&tls.Config{
-			Certificates:                []tls.Certificate{*testCert(b, "node")},
+			Certificates:                []tls.Certificate{pki.Host(b, "node", nil).TLS()},
 			DynamicRecordSizingDisabled: true,
-		})
-	if err != nil {
-		b.Fatal(err)
-	}
+		}))(b)
 	answer := "HTTP/1.1 200 OK\r\ncontent-length: 64\r\ncontent-type: application/octet-stream\r\n\r\n" + benchRequest[len(benchRequest)-64:]
 	go func() {
 		for {
@@ -113,29 +109,21 @@ func floor(b *testing.B) string {
 func load(b *testing.B, addr string, depth int) {
 	var conns []*tls.Conn
 	for range benchConns {
-		nc, err := tls.Dial("tcp", addr, &tls.Config{
+		nc := fixture.Must(tls.Dial("tcp", addr, &tls.Config{
 			InsecureSkipVerify: true, CurvePreferences: []tls.CurveID{tls.CurveP256},
-		})
-		if err != nil {
-			b.Fatal(err)
-		}
+		}))(b)
 		defer nc.Close()
 		conns = append(conns, nc)
 	}
-	batch := ""
-	for range depth {
-		batch += benchRequest
-	}
+	batch := strings.Repeat(benchRequest, depth)
 	var left atomic.Int64
 	left.Store(int64(b.N))
 	var wg sync.WaitGroup
 	b.ReportAllocs()
 	b.ResetTimer()
-	before := cpu()
+	before := fixture.CPU()
 	for _, nc := range conns {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			r := bufio.NewReaderSize(nc, 16<<10)
 			for left.Add(-int64(depth)) > -int64(depth) {
 				if _, err := io.WriteString(nc, batch); err != nil {
@@ -149,10 +137,10 @@ func load(b *testing.B, addr string, depth int) {
 					}
 				}
 			}
-		}()
+		})
 	}
 	wg.Wait()
-	b.ReportMetric(float64((cpu()-before).Microseconds())/float64(b.N), "cpu-µs/op")
+	b.ReportMetric(float64((fixture.CPU()-before).Microseconds())/float64(b.N), "cpu-µs/op")
 }
 
 // skipResponse reads one answer as cheaply as possible.
@@ -167,14 +155,6 @@ func skipResponse(r *bufio.Reader) error {
 			return err
 		}
 	}
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // Measures a whole TLS 1.3 handshake, both sides in one process: with the hybrid group, and with
@@ -192,16 +172,13 @@ func BenchmarkHandshake(b *testing.B) {
 		{"retry", classical, nil},
 	} {
 		b.Run(c.name, func(b *testing.B) {
-			before := cpu()
+			before := fixture.CPU()
 			for b.Loop() {
-				nc, err := tls.Dial("tcp", c.addr,
-					&tls.Config{InsecureSkipVerify: true, CurvePreferences: c.curves})
-				if err != nil {
-					b.Fatal(err)
-				}
+				nc := fixture.Must(tls.Dial("tcp", c.addr,
+					&tls.Config{InsecureSkipVerify: true, CurvePreferences: c.curves}))(b)
 				nc.Close()
 			}
-			b.ReportMetric(float64((cpu()-before).Microseconds())/float64(b.N), "cpu-µs/op")
+			b.ReportMetric(float64((fixture.CPU()-before).Microseconds())/float64(b.N), "cpu-µs/op")
 		})
 	}
 }
@@ -229,7 +206,7 @@ func BenchmarkSmallRequest(b *testing.B) {
 	}})
 	nc, sess := &chatter{left: b.N}, newTestSession(nodeInterface())
 	b.ReportAllocs()
-	before := cpu()
+	before := fixture.CPU()
 	newConn(s, nc, sess).serve(context.Background())
-	b.ReportMetric(float64((cpu()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64((fixture.CPU()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }

@@ -114,11 +114,8 @@ func TestTargetWithHost(t *testing.T) {
 		"OPTIONS *":                            "OPTIONS * b.example ",
 		"CONNECT c.example:443":                "CONNECT c.example:443 b.example ",
 	} {
-		c := dial(t, addr, nil)
-		c.send(line + " HTTP/1.1\r\nhost: b.example\r\n\r\n")
-		if a := c.read(false); a.body != want {
-			t.Errorf("%s: %q, want %q", line, a.body, want)
-		}
+		c := send(t, addr, line+" HTTP/1.1\r\nhost: b.example\r\n\r\n")
+		fixture.Equal(t, c.read().body, want, line)
 	}
 }
 
@@ -131,9 +128,8 @@ func TestHosts(t *testing.T) {
 		"GET / HTTP/1.1\r\nhost: a\r\nx: 1\r\nHost: b\r\n\r\n": 400,
 		"GET / HTTP/1.1\r\nhost:\r\nhost: b\r\n\r\n":           400,
 	} {
-		c := dial(t, addr, nil)
-		c.send(raw)
-		if a := c.read(false); a.status != want ||
+		c := send(t, addr, raw)
+		if a := c.read(); a.status != want ||
 			want == 400 && !strings.Contains(a.body, "Duplicate Host") {
 			t.Errorf("%q: %d %q, want %d", raw, a.status, a.body, want)
 		}
@@ -155,7 +151,7 @@ func TestPagesOverHTTP2(t *testing.T) {
 			req := fixture.Must(http.NewRequest(http.MethodPost, "https://"+addr+"/",
 				strings.NewReader(body)))(t)
 			req.Header.Set("origin", origin)
-			resp := fixture.Must(http2Client(addr).Do(req))(t)
+			resp := fixture.Must(http2Client().Do(req))(t)
 			resp.Body.Close()
 			if resp.StatusCode != want || resp.Header.Get(allowOrigin) != allowed ||
 				resp.Header.Get("vary") != "origin" {

@@ -42,8 +42,8 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 		Name: "caps", Authority: AuthorityNode, Limits: Limits{SoftCap: 20, HardCap: 22},
 	}, echo)
 	honest := fixture.Must(dialFrom(t, "127.0.0.2", addr))(t)
-	honest.send("GET / HTTP/1.1\r\n\r\n")
-	honest.read(false)
+	honest.send(get)
+	honest.read()
 	for i := range 21 {
 		nc := fixture.Must(net.Dial("tcp", addr))(t)
 		defer nc.Close()
@@ -52,14 +52,11 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 			go tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).Write([]byte("GET / HT"))
 		}
 	}
-	waitFor(t, func() bool { return s.Metrics().Interfaces["caps"].Active == 22 })
-	late, err := dialFrom(t, "127.0.0.3", addr)
-	if err != nil {
-		t.Fatalf("kept out by silent sessions: %v", err)
-	}
+	active(t, s, "caps", 22)
+	late := fixture.Must(dialFrom(t, "127.0.0.3", addr))(t, "kept out by silent sessions")
 	for _, c := range []*client{late, honest} {
-		c.send("GET / HTTP/1.1\r\n\r\n")
-		if a := c.read(false); a.status != 200 {
+		c.send(get)
+		if a := c.read(); a.status != 200 {
 			t.Errorf("%s: %d %s", c.nc.LocalAddr(), a.status, a.body)
 		}
 	}
@@ -73,14 +70,13 @@ func TestUnfinishedRequestsHaveABudget(t *testing.T) {
 	}, echo)
 	whole := post(1 << 20)
 	for range 3 { // each sends all but its last byte
-		c := dial(t, addr, nil)
-		c.send(whole[:len(whole)-1])
+		send(t, addr, whole[:len(whole)-1])
 	}
 	var refused answer
-	waitFor(t, func() bool { // until the server has read the input of the others
+	fixture.Eventually(t, "the server has read the input of the others", func() bool {
 		c := dial(t, addr, nil)
 		_, _ = io.WriteString(c.nc, whole) // it may be refused before its end
-		refused = c.read(false)
+		refused = c.read()
 		return refused.status != 200
 	})
 	if refused.status != 503 || refused.header["retry-after"] != "1" ||
@@ -88,14 +84,13 @@ func TestUnfinishedRequestsHaveABudget(t *testing.T) {
 			`"TooManyUnfinishedRequests","message":"This interface holds as many`) {
 		t.Errorf("beyond the budget: %d %v %.300s", refused.status, refused.header, refused.body)
 	}
-	small := dial(t, addr, nil)
-	small.send(post(2000))
-	if a := small.read(false); a.status != 200 {
+	small := send(t, addr, post(2000))
+	if a := small.read(); a.status != 200 {
 		t.Errorf("a small request: %d %.300s", a.status, a.body)
 	}
 	other := fixture.Must(dialFrom(t, "127.0.0.2", addr))(t)
 	other.send(whole)
-	if a := other.read(false); a.status != 200 {
+	if a := other.read(); a.status != 200 {
 		t.Errorf("from another address: %d %.300s", a.status, a.body)
 	}
 }
@@ -112,9 +107,8 @@ func TestAnsweredRequestsHoldNothing(t *testing.T) {
 		"a target": "GET /" + strings.Repeat("a", 600_000) + " HTTP/1.1\r\n\r\n",
 	} {
 		for i := range 8 {
-			c := dial(t, addr, nil)
-			c.send(raw)
-			if a := c.read(false); a.status != 200 {
+			c := send(t, addr, raw)
+			if a := c.read(); a.status != 200 {
 				t.Fatalf("%s, connection %d: %d %.300s", name, i, a.status, a.body)
 			}
 		}
@@ -137,7 +131,7 @@ func TestHeadsAreBounded(t *testing.T) {
 	} {
 		c := dial(t, addr, nil)
 		_, _ = io.WriteString(c.nc, head(tt.n, tt.size)) // it may be refused before its end
-		if a := c.read(false); a.status != tt.status {
+		if a := c.read(); a.status != tt.status {
 			t.Errorf("%d headers of %d bytes: %d %.200s", tt.n, tt.size, a.status, a.body)
 		}
 	}
@@ -165,7 +159,7 @@ func TestStreamsShareTheBudget(t *testing.T) {
 	_, addr := serveOn(t, &Interface{
 		Name: "h2", Authority: AuthorityNode, HTTP2: true, Limits: Limits{Unfinished: budget},
 	}, echo)
-	client := http2Client(addr)
+	client := http2Client()
 	send := func(body io.Reader) int {
 		req, err := http.NewRequest("POST", "https://"+addr+"/", body)
 		if err != nil {
@@ -240,7 +234,7 @@ func TestWaitingForOthersIsNotRunning(t *testing.T) {
 		if status, err := ask("/quick"); status != 200 {
 			t.Errorf("%s: kept out by a request that waits: %d %v", name, status, err)
 		}
-		waitFor(t, func() bool { return ended.Load() == 1 })
+		fixture.Eventually(t, "the handler ends", func() bool { return ended.Load() == 1 })
 	}
 }
 
@@ -277,18 +271,17 @@ func streamer(_ context.Context, _ *Session, req *Request, resp *Response) {
 
 func TestStreamedBodies(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), streamer)
-	c := dial(t, addr, nil)
-	c.send("GET /a HTTP/1.1\r\n\r\nHEAD /a HTTP/1.1\r\n\r\nGET /unknown HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\n\r\n")
+	c := send(t, addr,
+		"GET /a HTTP/1.1\r\n\r\nHEAD /a HTTP/1.1\r\n\r\nGET /unknown HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\n\r\n")
 	for i, want := range []int{3 << 20, 0, -1, 3 << 20} {
-		a := c.read(i == 1)
+		a := c.readOf(i == 1)
 		if want >= 0 && len(a.body) != want ||
 			want < 0 && !strings.Contains(a.body, "streamed body without a length") {
 			t.Errorf("answer %d: %d bytes: %.100s", i, len(a.body), a.body)
 		}
 	}
 	for _, target := range []string{"/short", "/long", "/fails"} {
-		c := dial(t, addr, nil)
-		c.send("GET " + target + " HTTP/1.1\r\n\r\n")
+		c := send(t, addr, "GET "+target+" HTTP/1.1\r\n\r\n")
 		a, err := c.tryRead(false)
 		if target == "/long" && err == nil && len(a.body) == 3<<20 {
 			_, err = c.tryRead(false) // the announced bytes, and nothing after them
@@ -318,8 +311,6 @@ func TestStreamedBodiesOverHTTP2(t *testing.T) {
 		}
 		b, err := io.ReadAll(resp.Body)
 		_ = resp.Body.Close()
-		if whole != (err == nil && len(b) == 3<<20) {
-			t.Errorf("%s: %d bytes, %v", target, len(b), err)
-		}
+		fixture.Equal(t, whole, err == nil && len(b) == 3<<20, target, len(b), "bytes", err)
 	}
 }

@@ -5,14 +5,14 @@ import (
 	"context"
 	"crypto/tls"
 	"fmt"
-	"io"
-	"log/slog"
 	"net"
 	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 var seeds = []string{
@@ -128,7 +128,7 @@ func FuzzConnection(f *testing.F) {
 func runConnection(t *testing.T, in []byte, chunk int) (seen []string) {
 	lim := Limits{Body: Limit{100, "100B"}, Header: Limit{64, "64B"}, Headers: 8}
 	iface := &Interface{Name: "fuzz", Limits: lim.withDefaults()}
-	s := NewServer(Config{Log: slog.New(slog.NewTextHandler(io.Discard, nil)),
+	s := NewServer(Config{Log: fixture.Quiet,
 		Handler: func(_ context.Context, _ *Session, req *Request, resp *Response) {
 			seen = append(seen, fmt.Sprintf("%q %q %q %q", req.Method, req.Target,
 				req.Fields, req.Body))
@@ -173,10 +173,7 @@ func FuzzClientHello(f *testing.F) {
 	// only its first bytes matter
 	go tls.Client(c, &tls.Config{InsecureSkipVerify: true}).Handshake()
 	hello := make([]byte, 4096)
-	n, err := s.Read(hello)
-	if err != nil {
-		f.Fatal(err)
-	}
+	n := fixture.Must(s.Read(hello))(f)
 	c.Close()
 	if got := keyShares(hello[:n]); !slices.Contains(got, tls.X25519) {
 		f.Fatalf("key shares of a real ClientHello: %v", got)

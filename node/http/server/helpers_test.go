@@ -3,16 +3,10 @@ package server
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
 	"encoding/json"
+	"fmt"
 	"io"
-	"log/slog"
-	"math/big"
 	"net"
 	"strconv"
 	"strings"
@@ -20,28 +14,15 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 )
-
-func testCert(t testing.TB, name string) *tls.Certificate {
-	t.Helper()
-	key := fixture.Must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name},
-		NotBefore: time.Now().Add(-time.Hour), NotAfter: time.Now().Add(time.Hour),
-		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
-	}
-	der := fixture.Must(x509.CreateCertificate(rand.Reader, template, template,
-		&key.PublicKey, key))(t)
-	return &tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}
-}
 
 // serveOn starts a server with one interface and returns its address.
 func serveOn(t testing.TB, iface *Interface, h Handler) (*Server, string) {
 	t.Helper()
-	s := NewServer(Config{Handler: h, Log: slog.New(slog.NewTextHandler(io.Discard, nil))})
-	s.SetNodeCertificate(testCert(t, "node"))
-	addr := listenOn(t, s, iface)
-	return s, addr
+	s := NewServer(Config{Handler: h, Log: fixture.Quiet})
+	s.SetNodeCertificate(new(pki.Host(t, "node", nil).TLS()))
+	return s, listenOn(t, s, iface)
 }
 
 func listenOn(t testing.TB, s *Server, iface *Interface) string {
@@ -51,9 +32,7 @@ func listenOn(t testing.TB, s *Server, iface *Interface) string {
 	go func() { done <- s.Serve(ln, iface) }()
 	t.Cleanup(func() {
 		s.Close() // never fails
-		if err := <-done; err != nil {
-			t.Errorf("Serve: %v", err)
-		}
+		fixture.Works(t, <-done, "Serve")
 	})
 	return ln.Addr().String()
 }
@@ -86,9 +65,29 @@ func (c *client) send(raw string) {
 	fixture.Must(io.WriteString(c.nc, raw))(c.t)
 }
 
+const get = "GET / HTTP/1.1\r\n\r\n"
+
+// send sends bytes on a new connection.
+func send(t testing.TB, addr, raw string) *client {
+	t.Helper()
+	c := dial(t, addr, nil)
+	c.send(raw)
+	return c
+}
+
+// active waits until an interface has so many sessions. "" is the whole server.
+func active(t *testing.T, s *Server, iface string, n int) {
+	t.Helper()
+	fixture.Eventually(t, fmt.Sprint(n, " sessions"), func() bool {
+		if iface == "" {
+			return int(s.Metrics().Active) == n
+		}
+		return int(s.Metrics().Interfaces[iface].Active) == n
+	})
+}
+
 type answer struct {
 	status int
-	reason string
 	header map[string]string
 	names  []string
 	body   string
@@ -96,7 +95,13 @@ type answer struct {
 
 // read parses one response strictly: header names in lower case and sorted, exactly one
 // content-length.
-func (c *client) read(head bool) answer {
+func (c *client) read() answer {
+	c.t.Helper()
+	return c.readOf(false)
+}
+
+// readOf reads no body if the request was HEAD.
+func (c *client) readOf(head bool) answer {
 	c.t.Helper()
 	return fixture.Must(c.tryRead(head))(c.t)
 }
@@ -109,11 +114,10 @@ func (c *client) tryRead(head bool) (answer, error) {
 	line = strings.TrimSuffix(line, "\r\n")
 	a := answer{header: map[string]string{}}
 	proto, rest, _ := strings.Cut(line, " ")
-	code, reason, _ := strings.Cut(rest, " ")
+	code, _, _ := strings.Cut(rest, " ")
 	if proto != "HTTP/1.1" {
 		c.t.Fatalf("status line %q", line)
 	}
-	a.reason = reason
 	if a.status, err = strconv.Atoi(code); err != nil {
 		return a, err
 	}

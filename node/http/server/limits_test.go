@@ -36,10 +36,7 @@ func TestLimits(t *testing.T) {
 	}
 	distinct := func(i int) string { return fmt.Sprintf("x-h%d", i) }
 	same := func(int) string { return "x-same" }
-	body := func(n int) string {
-		return fmt.Sprintf("POST / HTTP/1.1\r\ncontent-length: %d\r\n\r\n%s", n,
-			strings.Repeat("a", n))
-	}
+
 	chunks := func(n int) string {
 		return fmt.Sprintf("POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n%x\r\n%s\r\n1\r\nb\r\n0\r\n\r\n", n-1, strings.Repeat("a", n-1))
 	}
@@ -49,8 +46,8 @@ func TestLimits(t *testing.T) {
 		status          int
 		message         string
 	}{
-		{"body at limit", addr, body(1048576), 200, ""},
-		{"body over", addr, body(1048577), 413, `{"error":{"code":"RequestBodyTooLarge","message":"HTTP request body is too large (max size allowed: 1MB)"}}`},
+		{"body at limit", addr, post(1048576), 200, ""},
+		{"body over", addr, post(1048577), 413, `{"error":{"code":"RequestBodyTooLarge","message":"HTTP request body is too large (max size allowed: 1MB)"}}`},
 		{"chunked body at limit", addr, chunks(1048576), 200, ""},
 		{"chunked body over", addr, chunks(1048577), 413, "(max size allowed: 1MB)"},
 		{"name at limit", addr, header(h[1:], "v"), 200, ""},
@@ -62,8 +59,8 @@ func TestLimits(t *testing.T) {
 		{"257 headers", addr, many(257, distinct), 431, `{"error":{"code":"RequestHeaderTooLarge","message":"Too many headers (max number allowed: 256)"}}`},
 		{"300 times one header", addr, many(300, same), 200, ""},
 		{"a target of 20000 bytes", addr, "GET /" + strings.Repeat("h", 20000) + " HTTP/1.1\r\n\r\n", 200, ""},
-		{"small: body at limit", smallAddr, body(1024), 200, ""},
-		{"small: body over", smallAddr, body(1025), 413, "(max size allowed: 1KB)"},
+		{"small: body at limit", smallAddr, post(1024), 200, ""},
+		{"small: body over", smallAddr, post(1025), 413, "(max size allowed: 1KB)"},
 		{"small: value at limit", smallAddr, header("x-a", h[:512]), 200, ""},
 		{"small: value over", smallAddr, header("x-a", h[:513]), 431, "(max size allowed: 512B)"},
 		{"small: 16 headers", smallAddr, many(16, distinct), 200, ""},
@@ -79,7 +76,7 @@ func TestLimits(t *testing.T) {
 		if _, err := io.WriteString(c.nc, tt.raw); err != nil && tt.status < 400 {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
-		a := c.read(false)
+		a := c.read()
 		if a.status != tt.status || !strings.Contains(a.body, tt.message) {
 			t.Errorf("%s: %d %.200q, want %d %.200q", tt.name, a.status, a.body,
 				tt.status, tt.message)
@@ -89,22 +86,17 @@ func TestLimits(t *testing.T) {
 		}
 	}
 	m := s.Metrics().Interfaces
-	fixture.Equal(t, m["main"].Errors, (Errors{
-		Parsing: 0, HeaderTooLarge: 9, BodyTooLarge: 2,
-	}), "counters of main")
-	fixture.Equal(t, m["small"].Errors, (Errors{
-		Parsing: 0, HeaderTooLarge: 2, BodyTooLarge: 1,
-	}), "counters of small")
+	fixture.Equal(t, m["main"].Errors, Errors{Parsing: 0, HeaderTooLarge: 9, BodyTooLarge: 2},
+		"counters of main")
+	fixture.Equal(t, m["small"].Errors, Errors{Parsing: 0, HeaderTooLarge: 2, BodyTooLarge: 1},
+		"counters of small")
 }
 
 // Expects the answer although the announced body never comes.
 func TestBodyLimitBeforeBody(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), echo)
-	c := dial(t, addr, nil)
-	c.send("POST / HTTP/1.1\r\ncontent-length: 9223372036854775807\r\n\r\n")
-	if a := c.read(false); a.status != 413 {
-		t.Errorf("status %d", a.status)
-	}
+	c := send(t, addr, "POST / HTTP/1.1\r\ncontent-length: 9223372036854775807\r\n\r\n")
+	fixture.Equal(t, c.read().status, 413, "status")
 }
 
 func TestSessionCaps(t *testing.T) {
@@ -116,27 +108,26 @@ func TestSessionCaps(t *testing.T) {
 	capsAddr := listenOn(t, s, caps)
 	var open []*client
 	for range 2 {
-		c := dial(t, capsAddr, nil)
-		c.send("GET / HTTP/1.1\r\n\r\n")
-		if a := c.read(false); a.status != 200 {
+		c := send(t, capsAddr, get)
+		if a := c.read(); a.status != 200 {
 			t.Fatalf("session under the cap: %d", a.status)
 		}
 		open = append(open, c)
 	}
 	third := dial(t, capsAddr, nil) // answered before it has sent anything
-	a := third.read(false)
+	a := third.read()
 	if want := `{"error":{"code":"SessionCapExhausted","message":"Service is currently busy and unable to serve new connections"}}`; a.status != 503 || a.body != want {
 		t.Errorf("over the soft cap: %d %s", a.status, a.body)
 	}
 	if !third.closed() {
 		t.Error("session over the soft cap stays open")
 	}
-	waitFor(t, func() bool { return s.Metrics().Interfaces["caps"].Active == 2 })
+	active(t, s, "caps", 2)
 
 	idle, err := net.Dial("tcp", capsAddr) // a connection without a handshake counts
 	fixture.Check(t, err)
 	defer idle.Close()
-	waitFor(t, func() bool { return s.Metrics().Interfaces["caps"].Active == 3 })
+	active(t, s, "caps", 3)
 	if nc, err := tls.Dial("tcp", capsAddr, &tls.Config{InsecureSkipVerify: true}); err == nil {
 		nc.Close()
 		t.Error("a session over the hard cap got its handshake")
@@ -146,36 +137,19 @@ func TestSessionCaps(t *testing.T) {
 		"metrics")
 	idle.Close()
 	open[0].nc.Close()
-	waitFor(t, func() bool { return s.Metrics().Interfaces["caps"].Active == 1 })
-	again := dial(t, capsAddr, nil)
-	again.send("GET / HTTP/1.1\r\n\r\n")
-	if a := again.read(false); a.status != 200 {
-		t.Errorf("after a session closed: %d", a.status)
-	}
-	other := dial(t, addr, nil)
-	other.send("GET / HTTP/1.1\r\n\r\n")
-	if a := other.read(false); a.status != 200 {
-		t.Errorf("caps leak to another interface: %d", a.status)
-	}
-}
-
-// waitFor polls a condition that another goroutine makes true.
-func waitFor(t *testing.T, ok func() bool) {
-	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !ok(); time.Sleep(time.Millisecond) {
-		if time.Now().After(deadline) {
-			t.Fatal("condition never came true")
-		}
-	}
+	active(t, s, "caps", 1)
+	again := send(t, capsAddr, get)
+	fixture.Equal(t, again.read().status, 200, "after a session closed")
+	other := send(t, addr, get)
+	fixture.Equal(t, other.read().status, 200, "caps leak to another interface")
 }
 
 func TestIdleTimeout(t *testing.T) {
 	s, addr := serveOn(t, &Interface{
 		Name: "idle", Authority: AuthorityNode, Idle: 500 * time.Millisecond,
 	}, echo)
-	c := dial(t, addr, nil)
-	c.send("GET / HTTP/1.1\r\n\r\n")
-	if a := c.read(false); a.status != 200 {
+	c := send(t, addr, get)
+	if a := c.read(); a.status != 200 {
 		t.Fatalf("status %d", a.status)
 	}
 	if !c.closed() {
@@ -185,10 +159,8 @@ func TestIdleTimeout(t *testing.T) {
 	fixture.Check(t, err)
 	defer silent.Close()
 	fixture.Check(t, silent.SetReadDeadline(time.Now().Add(10*time.Second)))
-	if _, err := silent.Read(make([]byte, 1)); err != io.EOF {
-		t.Errorf("silent connection: %v", err)
-	}
-	waitFor(t, func() bool { return s.Metrics().Active == 0 })
+	fixture.Equal(t, fixture.Err(silent.Read(make([]byte, 1))), io.EOF, "silent connection")
+	active(t, s, "", 0)
 }
 
 // Each further byte costs one look at that byte.
@@ -224,15 +196,14 @@ func TestAnswersThatWaitHoldLittle(t *testing.T) {
 			made.Add(1)
 			resp.Body = make([]byte, size)
 		})
-	c := dial(t, addr, nil)
-	c.send("GET /late HTTP/1.1\r\n\r\n" + strings.Repeat("GET / HTTP/1.1\r\n\r\n", many))
+	c := send(t, addr, "GET /late HTTP/1.1\r\n\r\n"+strings.Repeat("GET / HTTP/1.1\r\n\r\n", many))
 	time.Sleep(200 * time.Millisecond)
 	if held := made.Load() * size; held > maxHeld+size {
 		t.Errorf("%d bytes are held, the limit is %d", held, maxHeld)
 	}
 	close(goOn)
 	for i := range 1 + many {
-		if a := c.read(false); a.status != 200 || i > 0 && len(a.body) != size {
+		if a := c.read(); a.status != 200 || i > 0 && len(a.body) != size {
 			t.Fatalf("%d: %d with %d bytes", i, a.status, len(a.body))
 		}
 	}
@@ -254,11 +225,10 @@ func TestNothingRunsAfterTheEnd(t *testing.T) {
 					after.Add(1)
 				}
 			})
-		c := dial(t, addr, nil)
-		c.send("GET " + first +
+		c := send(t, addr, "GET "+first+
 			" HTTP/1.1\r\n\r\nGET /end HTTP/1.1\r\n\r\nPOST /after HTTP/1.1\r\ncontent-length: 0\r\n\r\n")
 		for range 2 {
-			c.read(false)
+			c.read()
 		}
 		if !c.closed() || after.Load() > 0 {
 			t.Errorf("behind %s: %d requests were carried out after the end", first, after.Load())

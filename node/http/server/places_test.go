@@ -32,7 +32,7 @@ func newHall(t *testing.T, lim poolLimits) *hall {
 func (h *hall) enter(from string) (entered *place) {
 	h.t.Helper()
 	var made *place
-	made, over, _ := h.Enter(&net.TCPAddr{IP: net.ParseIP(from), Port: 1}, func() error {
+	made, over, _ := h.Enter(addrOf(from), func() error {
 		h.gone[made] = true
 		return nil
 	})
@@ -120,7 +120,7 @@ func TestOneAddressLeavesHalf(t *testing.T) {
 	h.fill(10, proxy, asKnown)
 	h.time = h.time.Add(time.Hour)
 	h.fill(5, other, asKnown)
-	if h.enter(other) != nil || h.by[origin(&net.TCPAddr{IP: net.ParseIP(proxy)})][sessions] != 5 {
+	if h.enter(other) != nil || h.by[origin(addrOf(proxy))][sessions] != 5 {
 		t.Errorf("%d sessions made room", len(h.gone))
 	}
 }
@@ -162,7 +162,7 @@ func TestTheWorstGoFirst(t *testing.T) {
 func TestAFullHardCapIsCleared(t *testing.T) {
 	h := newHall(t, poolLimits{Soft: 10, Hard: 15})
 	for range 20 {
-		h.Enter(&net.TCPAddr{IP: net.ParseIP(crowd)}, func() error { return nil })
+		h.Enter(addrOf(crowd), func() error { return nil })
 	}
 	if open, _ := h.Sessions(); open != 15 {
 		t.Fatalf("%d open", open)
@@ -251,16 +251,14 @@ func TestStreams(t *testing.T) {
 func TestYieldingOrRunning(t *testing.T) {
 	pool := newPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
 	for range 2000 {
-		p, _, _ := pool.Enter(&net.TCPAddr{IP: net.ParseIP(crowd)}, func() error { return nil })
+		p, _, _ := pool.Enter(addrOf(crowd), func() error { return nil })
 		p.Wait(time.Now().Add(-time.Hour))
 		p.began = -time.Hour
 		var took *place
 		var ran bool
 		var both sync.WaitGroup
 		both.Go(func() {
-			took, _, _ = pool.Enter(&net.TCPAddr{IP: net.ParseIP(crowd)}, func() error {
-				return nil
-			})
+			took, _, _ = pool.Enter(addrOf(crowd), func() error { return nil })
 		})
 		both.Go(func() { ran = p.Resume() })
 		both.Wait()
@@ -297,3 +295,5 @@ func TestStreamsThatMove(t *testing.T) {
 		fixture.Equal(t, h.enter(other) != nil, yields, name, "it makes room")
 	}
 }
+
+func addrOf(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 1} }

@@ -58,8 +58,8 @@ func TestHTTP2ClientsThatStall(t *testing.T) {
 					EndStream: !tt.body,
 				})
 			}()
-			waitFor(t, func() bool { return s.Metrics().Peak == 1 })
-			waitFor(t, func() bool { return s.Metrics().Active == 0 })
+			fixture.Eventually(t, "a session", func() bool { return s.Metrics().Peak == 1 })
+			active(t, s, "", 0)
 		})
 	}
 }
@@ -76,28 +76,23 @@ func TestHTTP2ClientsThatAreSlow(t *testing.T) {
 		}
 	}()
 	fr := http2.NewFramer(nc, nc)
-	send := func(err error) {
-		t.Helper()
-		fixture.Check(t, err)
-	}
-	_, err := io.WriteString(nc, http2.ClientPreface)
-	send(err)
-	send(fr.WriteSettings())
-	send(fr.WriteSettingsAck())
-	send(fr.WriteHeaders(http2.HeadersFrameParam{
+	fixture.Must(io.WriteString(nc, http2.ClientPreface))(t)
+	fixture.Check(t, fr.WriteSettings())
+	fixture.Check(t, fr.WriteSettingsAck())
+	fixture.Check(t, fr.WriteHeaders(http2.HeadersFrameParam{
 		StreamID: 1, BlockFragment: fieldBlock("/a", true), EndHeaders: true,
 	}))
 	const pieces, window = 10, 256 << 10
 	for i := range pieces {
 		time.Sleep(silence / 8)
-		send(fr.WriteData(1, i == pieces-1, []byte("piece")))
+		fixture.Check(t, fr.WriteData(1, i == pieces-1, []byte("piece")))
 	}
 	for range 3 << 20 / window {
 		time.Sleep(silence / 8)
-		send(fr.WriteWindowUpdate(0, window))
-		send(fr.WriteWindowUpdate(1, window))
+		fixture.Check(t, fr.WriteWindowUpdate(0, window))
+		fixture.Check(t, fr.WriteWindowUpdate(1, window))
 	}
-	waitFor(t, func() bool { return got.Load() >= 3<<20 })
+	fixture.Eventually(t, "the whole answer", func() bool { return got.Load() >= 3<<20 })
 }
 
 // serveOnPipe starts a server that gives streams this much time without progress.

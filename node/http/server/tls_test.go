@@ -7,15 +7,12 @@ import (
 	"context"
 	"crypto"
 	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/sha256"
 	"crypto/sha512"
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
 	"io"
-	"math/big"
 	"net"
 	"net/http"
 	"strconv"
@@ -26,6 +23,7 @@ import (
 	"golang.org/x/net/http2"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 )
 
 type observedTLS struct {
@@ -72,6 +70,7 @@ func TestRecordedHandshakes(t *testing.T) {
 		Observed      observedTLS
 	}
 	fixture.JSON(t, &records, "http-transcripts/15-tls.json")
+	user := &tls.Config{Certificates: []tls.Certificate{pki.Host(t, "user", nil).TLS()}}
 	configs := map[string]*tls.Config{
 		"default": {}, "sni": {ServerName: "example.com"},
 		"tls12":        {MaxVersion: tls.VersionTLS12},
@@ -86,9 +85,9 @@ func TestRecordedHandshakes(t *testing.T) {
 		"alpn-h1":      {NextProtos: []string{"http/1.1"}}, "alpn-h2": {NextProtos: []string{"h2"}},
 		"alpn-both": {NextProtos: []string{"h2", "http/1.1"}}, "alpn-other": {NextProtos: []string{"spdy/3"}},
 		"h2-alpn-both":        {NextProtos: []string{"h2", "http/1.1"}},
-		"client-cert-user":    {Certificates: []tls.Certificate{*testCert(t, "user")}},
-		"client-cert-expired": {Certificates: []tls.Certificate{*testCert(t, "user")}},
-		"client-cert-future":  {Certificates: []tls.Certificate{*testCert(t, "user")}},
+		"client-cert-user":    user,
+		"client-cert-expired": user,
+		"client-cert-future":  user,
 	}
 	for _, r := range records {
 		name := strings.TrimPrefix(r.ID, "15-tls.")
@@ -148,7 +147,7 @@ func TestServiceCertificate(t *testing.T) {
 		}
 	}
 	for _, name := range []string{"first", "second"} {
-		s.SetServiceCertificate(testCert(t, name))
+		s.SetServiceCertificate(new(pki.Host(t, name, nil).TLS()))
 		c := dial(t, service, nil)
 		shown := c.nc.(*tls.Conn).ConnectionState().PeerCertificates[0]
 		fixture.Equal(t, shown.Subject.CommonName, name, "certificate")
@@ -158,18 +157,12 @@ func TestServiceCertificate(t *testing.T) {
 // Any certificate is accepted, even an expired one, and identified by its digest.
 func TestPeerCertificate(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), echo)
-	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(7), NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1, 0),
-	}
-	der := fixture.Must(x509.CreateCertificate(rand.Reader, template, template,
-		&key.PublicKey, key))(t)
-	c := dial(t, addr, &tls.Config{Certificates: []tls.Certificate{{
-		Certificate: [][]byte{der}, PrivateKey: key,
-	}}})
-	c.send("GET / HTTP/1.1\r\n\r\n")
-	sum := sha256.Sum256(der)
-	if a := c.read(false); !strings.Contains(a.body, `"Peer":"`+hex.EncodeToString(sum[:])+`"`) {
+	old := pki.Issue(t, x509.Certificate{NotBefore: time.Unix(0, 0), NotAfter: time.Unix(1, 0)},
+		nil)
+	c := dial(t, addr, &tls.Config{Certificates: []tls.Certificate{old.TLS()}})
+	c.send(get)
+	sum := sha256.Sum256(old.Cert.Raw)
+	if a := c.read(); !strings.Contains(a.body, `"Peer":"`+hex.EncodeToString(sum[:])+`"`) {
 		t.Errorf("answer %s", a.body)
 	}
 }
@@ -198,16 +191,14 @@ func TestUnsecured(t *testing.T) {
 	nc := fixture.Must(net.Dial("tcp", addr))(t)
 	c := newClient(t, nc)
 	c.send("GET /x HTTP/1.1\r\n\r\n")
-	if a := c.read(false); a.status != 200 || !strings.Contains(a.body, `"Peer":""`) {
+	if a := c.read(); a.status != 200 || !strings.Contains(a.body, `"Peer":""`) {
 		t.Errorf("%d %s", a.status, a.body)
 	}
 	nc2 := fixture.Must(net.Dial("tcp", addr))(t)
-	if a := newClient(t, nc2).read(false); a.status != 503 {
-		t.Errorf("over the soft cap: %d", a.status)
-	}
+	fixture.Equal(t, newClient(t, nc2).read().status, 503, "over the soft cap")
 }
 
-func http2Client(addr string) *http.Client {
+func http2Client() *http.Client {
 	return &http.Client{Timeout: 20 * time.Second, Transport: &http2.Transport{
 		TLSClientConfig: &tls.Config{InsecureSkipVerify: true}, DisableCompression: true,
 	}}
@@ -227,7 +218,7 @@ func TestHTTP2(t *testing.T) {
 			echo(ctx, sess, req, resp)
 		}
 	})
-	client := http2Client(addr)
+	client := http2Client()
 	do := func(method, path string, body io.Reader, header ...string) (*http.Response, string) {
 		t.Helper()
 		r := fixture.Must(http.NewRequest(method, "https://"+addr+path, body))(t)
@@ -235,10 +226,7 @@ func TestHTTP2(t *testing.T) {
 		for i := 0; i < len(header); i += 2 {
 			r.Header.Set(header[i], header[i+1])
 		}
-		resp, err := client.Do(r)
-		if err != nil {
-			t.Fatalf("%s %s: %v", method, path, err)
-		}
+		resp := fixture.Must(client.Do(r))(t, method, path)
 		defer resp.Body.Close()
 		b := fixture.Must(io.ReadAll(resp.Body))(t)
 		return resp, string(b)
@@ -290,8 +278,7 @@ func TestHTTP2(t *testing.T) {
 // Sends HTTP/1.1 to an HTTP/2 interface: it is closed without a byte.
 func TestWrongProtocol(t *testing.T) {
 	_, addr := serveOn(t, &Interface{Name: "h2", Authority: AuthorityNode, HTTP2: true}, echo)
-	c := dial(t, addr, nil)
-	c.send("GET /node/version HTTP/1.1\r\nhost: x\r\n\r\n")
+	c := send(t, addr, "GET /node/version HTTP/1.1\r\nhost: x\r\n\r\n")
 	if b, err := io.ReadAll(c.nc); len(b) > 0 {
 		t.Errorf("got %q %v", b, err)
 	}
@@ -303,12 +290,12 @@ func TestHTTP2SoftCap(t *testing.T) {
 		patience: time.Hour,
 	}, echo)
 	dial(t, addr, nil)
-	waitFor(t, func() bool { return s.Metrics().Active == 1 })
-	resp := fixture.Must(http2Client(addr).Get("https://" + addr + "/"))(t)
+	active(t, s, "", 1)
+	resp := fixture.Must(http2Client().Get("https://" + addr + "/"))(t)
 	resp.Body.Close()
 	fixture.Equal(t, resp.StatusCode, 503, "status")
 	// sessions that were refused do not count
-	waitFor(t, func() bool { return s.Metrics().Active == 1 })
+	active(t, s, "", 1)
 }
 
 // signer records the lengths of the digests that it signs.
@@ -326,7 +313,7 @@ func (s signer) Sign(random io.Reader, digest []byte, o crypto.SignerOpts) ([]by
 // signature over 32 bytes from a larger key.
 func TestNoRootIsSignedForAClient(t *testing.T) {
 	s, addr := serveOn(t, nodeInterface(), echo)
-	cert := testCert(t, "node")
+	cert := new(pki.Host(t, "node", nil).TLS())
 	lengths := make(chan int, 1)
 	cert.PrivateKey = signer{cert.PrivateKey.(*ecdsa.PrivateKey), lengths}
 	s.SetNodeCertificate(cert)

@@ -42,9 +42,8 @@ func TestRecordedMalformed(t *testing.T) {
 		}
 		n++
 		t.Run(r.ID, func(t *testing.T) {
-			c := dial(t, addr, nil)
-			c.send(r.Raw.UTF8)
-			a := c.read(false)
+			c := send(t, addr, r.Raw.UTF8)
+			a := c.read()
 			if r.Status != 400 { // answered by the endpoints above this package
 				if a.status != 200 {
 					t.Fatalf("status %d: %s", a.status, a.body)
@@ -54,9 +53,8 @@ func TestRecordedMalformed(t *testing.T) {
 			if a.status != r.Status || a.body != r.Body.UTF8 {
 				t.Errorf("got %d %q\nwant %d %q", a.status, a.body, r.Status, r.Body.UTF8)
 			}
-			fixture.Equal(t, fmt.Sprint(a.header), fmt.Sprint(r.Headers),
-				"headers", a.header, r.Headers)
-			fixture.Equal(t, c.closed(), r.Closed, "closed", !r.Closed)
+			fixture.Equal(t, fmt.Sprint(a.header), fmt.Sprint(r.Headers), "headers")
+			fixture.Equal(t, c.closed(), r.Closed, "closed")
 		})
 	}
 	if n < 15 {
@@ -105,9 +103,8 @@ func TestMalformed(t *testing.T) {
 		{"POST / HTTP/1.1\r\ntransfer-encoding: chunked\r\n\r\n0\r\n\x00: b\r\n\r\n", "HPE_INVALID_HEADER_TOKEN"},
 		{"PRI * HTTP/2.0\r\n\r\nXX\r\n\r\n", "HPE_INVALID_VERSION: Expected HTTP/2 Connection Preface) around byte 18"},
 	} {
-		c := dial(t, addr, nil)
-		c.send(tt.raw)
-		a := c.read(false)
+		c := send(t, addr, tt.raw)
+		a := c.read()
 		if tt.want == "200" {
 			fixture.Equal(t, a.status, 200, tt.raw, a.body)
 			continue
@@ -130,10 +127,10 @@ func TestMalformedAfterGood(t *testing.T) {
 	c := dial(t, addr, nil)
 	good := "GET /a HTTP/1.1\r\nHost: x\r\n\r\n"
 	c.send(good + "\x01")
-	if a := c.read(false); a.status != 200 {
+	if a := c.read(); a.status != 200 {
 		t.Fatalf("first answer %d", a.status)
 	}
-	a := c.read(false)
+	a := c.read()
 	if want := fmt.Sprintf("around byte %d\nError occurred while parsing fragment:\n%s\x01",
 		len(good), good); !strings.HasSuffix(a.body, want) {
 		t.Errorf("body %q does not end with %q", a.body, want)
@@ -152,16 +149,15 @@ func TestTrickle(t *testing.T) {
 		"POST / HTTP/1.1\r\nhost: x\r\ncontent-length: abc\r\n\r\n",
 		"GET / HTTP/1.1\r\nho st: x\r\n\r\n",
 	} {
-		whole := dial(t, addr, nil)
-		whole.send(raw)
-		want := whole.read(false)
+		whole := send(t, addr, raw)
+		want := whole.read()
 		slow := dial(t, addr, nil)
 		for i := range len(raw) {
 			if _, err := slow.nc.Write([]byte{raw[i]}); err != nil {
 				break // refused already
 			}
 		}
-		got := slow.read(false)
+		got := slow.read()
 		if got.status != want.status || want.status == 200 && got.body != want.body {
 			t.Errorf("%q: trickled %d %q, whole %d %q", raw, got.status, got.body,
 				want.status, want.body)
@@ -185,9 +181,8 @@ func TestHeaderQuirks(t *testing.T) {
 		{"a: b\r\nx-last:\r\n", `[{"N":"a","V":"b"},{"N":"x-last","V":""}]`},
 		{"ab: 1\r\na:\r\nB: 2\r\n", `[{"N":"ab","V":"1"},{"N":"a","V":""},{"N":"b","V":"2"}]`},
 	} {
-		c := dial(t, addr, nil)
-		c.send("GET / HTTP/1.1\r\n" + tt.raw + "\r\n")
-		if a := c.read(false); !strings.Contains(a.body, `"Fields":`+tt.want+"}") {
+		c := send(t, addr, "GET / HTTP/1.1\r\n"+tt.raw+"\r\n")
+		if a := c.read(); !strings.Contains(a.body, `"Fields":`+tt.want+"}") {
 			t.Errorf("%q: %s", tt.raw, a.body)
 		}
 	}
@@ -205,7 +200,7 @@ func TestConnectionStaysOpen(t *testing.T) {
 		"GET /6 HTTP/1.1\r\nconnection: upgrade\r\nupgrade: websocket\r\n\r\n",
 	} {
 		c.send(raw)
-		if a := c.read(false); a.status != 200 {
+		if a := c.read(); a.status != 200 {
 			t.Errorf("%q: %d %s", raw, a.status, a.body)
 		}
 	}
@@ -222,7 +217,7 @@ func TestPipeliningInOrder(t *testing.T) {
 	}
 	c.send(b.String())
 	for i := range n {
-		if a := c.read(false); !strings.Contains(a.body,
+		if a := c.read(); !strings.Contains(a.body,
 			fmt.Sprintf(`"Target":"/%d","Body":"%s"`, i, strings.Repeat("x", i))) {
 			t.Fatalf("answer %d: %s", i, a.body)
 		}
@@ -275,9 +270,8 @@ func TestResponses(t *testing.T) {
 		{"GET /sorted", 200, "allow content-length content-type x-z", ""},
 		{"GET /close", 200, "content-length", ""},
 	} {
-		c := dial(t, addr, nil)
-		c.send(tt.request + " HTTP/1.1\r\n\r\n")
-		a := c.read(strings.HasPrefix(tt.request, "HEAD") || tt.status == 204)
+		c := send(t, addr, tt.request+" HTTP/1.1\r\n\r\n")
+		a := c.readOf(strings.HasPrefix(tt.request, "HEAD") || tt.status == 204)
 		if a.status != tt.status || strings.Join(a.names, " ") != tt.names ||
 			!strings.Contains(a.body, tt.body) {
 			t.Errorf("%s: %d %v %q", tt.request, a.status, a.names, a.body)
@@ -304,13 +298,10 @@ func TestNoBodyBecomesAnAnswer(t *testing.T) {
 	for _, tt := range []struct{ asked, got int }{
 		{204, 204}, {304, 304}, {100, 500}, {101, 500}, {103, 500}, {199, 500},
 	} {
-		c := dial(t, addr, nil)
-		c.send(fmt.Sprintf("GET /%d HTTP/1.1\r\n\r\nGET /404 HTTP/1.1\r\n\r\n", tt.asked))
+		c := send(t, addr,
+			fmt.Sprintf("GET /%d HTTP/1.1\r\n\r\nGET /404 HTTP/1.1\r\n\r\n", tt.asked))
 		for _, want := range []int{tt.got, 404} {
-			a, err := http.ReadResponse(c.r, nil)
-			if err != nil {
-				t.Fatalf("%d: %v", tt.asked, err)
-			}
+			a := fixture.Must(http.ReadResponse(c.r, nil))(t, tt.asked)
 			fixture.Must(io.Copy(io.Discard, a.Body))(t)
 			if a.StatusCode != want || a.Header.Get("x-forged") != "" {
 				t.Errorf("%d: an answer %d %v, want %d", tt.asked, a.StatusCode, a.Header, want)
@@ -335,30 +326,29 @@ func TestLater(t *testing.T) {
 			}
 			resp.Close = req.Target == "/wait/close"
 		})
-	c := dial(t, addr, nil)
-	c.send("GET /a HTTP/1.1\r\n\r\nGET /wait/1 HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\n\r\nGET /wait/2 HTTP/1.1\r\n\r\nHEAD /wait/3 HTTP/1.1\r\n\r\n\x01")
+	c := send(t, addr,
+		"GET /a HTTP/1.1\r\n\r\nGET /wait/1 HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\n\r\nGET /wait/2 HTTP/1.1\r\n\r\nHEAD /wait/3 HTTP/1.1\r\n\r\n\x01")
 	for _, want := range []string{"/a", "/wait/1", "/b", "/wait/2", "/wait/3"} {
 		if got := <-started; got != want {
 			t.Fatalf("handler ran for %s, want %s", got, want)
 		}
 	}
-	if a := c.read(false); a.body != "/a" { // although /wait/1 still waits
+	if a := c.read(); a.body != "/a" { // although /wait/1 still waits
 		t.Fatalf("first answer %+v", a)
 	}
 	close(release)
 	for _, want := range []string{"/wait/1", "/b", "/wait/2", ""} {
-		if a := c.read(want == ""); a.status != 200 || a.body != want ||
+		if a := c.readOf(want == ""); a.status != 200 || a.body != want ||
 			(a.header["x-late"] == "1") != (want != "/b") {
 			t.Errorf("answer %+v, want %s", a, want)
 		}
 	}
-	if a := c.read(false); a.status != 400 || !c.closed() {
+	if a := c.read(); a.status != 400 || !c.closed() {
 		t.Errorf("malformed bytes behind waiting answers: %d", a.status)
 	}
 
-	c = dial(t, addr, nil)
-	c.send("GET /wait/close HTTP/1.1\r\n\r\nGET /never HTTP/1.1\r\n\r\n")
-	if a := c.read(false); a.body != "/wait/close" || !c.closed() {
+	c = send(t, addr, "GET /wait/close HTTP/1.1\r\n\r\nGET /never HTTP/1.1\r\n\r\n")
+	if a := c.read(); a.body != "/wait/close" || !c.closed() {
 		t.Errorf("closing answer %+v", a)
 	}
 	many := dial(t, addr, nil)
@@ -368,7 +358,7 @@ func TestLater(t *testing.T) {
 	}()
 	many.send(strings.Repeat("GET /wait HTTP/1.1\r\n\r\n", 3*maxDeferred))
 	for i := range 3 * maxDeferred {
-		if a := many.read(false); a.header["x-late"] != "1" {
+		if a := many.read(); a.header["x-late"] != "1" {
 			t.Fatalf("answer %d: %+v", i, a)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 )
 
 func at(address string, view ledger.View, seqno ledger.Seqno) Candidate {
@@ -82,26 +83,26 @@ func TestOneServiceComesOfIt(t *testing.T) {
 }
 
 func TestAnswersOfOthers(t *testing.T) {
+	const recovering = `{"service_status":"Recovering","current_service_create_txid":"4.12"`
 	created := ledger.TxID{View: 4, Seqno: 12}
 	for text, want := range map[string]Candidate{
-		`{"service_status":"Recovering","current_service_create_txid":"4.12","self_healing":{"service":"s","address":"b:1","nodes":3}}`: {
+		recovering + `,"self_healing":{"service":"s","address":"b:1","nodes":3}}`: {
 			Address: "b:1", Service: "s", Created: created, Nodes: 3,
 		},
-		`{"service_status":"Recovering","current_service_create_txid":"4.12","self_healing":{"service":"s","address":"a:1","nodes":3,"vote":"b:1"}}`: {
+		recovering + `,"self_healing":{"service":"s","address":"a:1","nodes":3,"vote":"b:1"}}`: {
 			Address: "a:1", Service: "s", Created: created, Nodes: 3, Choice: "b:1",
 		},
 		`{"service_status":"Open","current_service_create_txid":"4.12"}`:                     {Address: "a:1", Created: created, Open: true, Serves: true},
 		`{"service_status":"WaitingForRecoveryShares","current_service_create_txid":"4.12"}`: {Address: "a:1", Created: created, Open: true},
 	} {
-		if c, err := parse("a:1", []byte(text)); err != nil || c != want {
-			t.Errorf("%s: %v, %v", text, c, err)
-		}
+		fixture.Gives(parse("a:1", []byte(text)))(t, want, text)
 	}
 	for _, text := range []string{``, `{}`, `{"service_status":"Recovering"}`,
 		`{"service_status":"Opening","current_service_create_txid":"2.1"}`, `[1]`,
-		`{"service_status":"Recovering","current_service_create_txid":"4.12"}`, // it has no ballot
-		`{"service_status":"Recovering","current_service_create_txid":"4.12","self_healing":{"service":"s","address":"b:1\nERROR"}}`,
-		`{"service_status":"Recovering","current_service_create_txid":"4.12","self_healing":{"service":"s","address":"b:1","vote":"` + strings.Repeat("b", 400) + `:1"}}`,
+		recovering + `}`, // it has no ballot
+		recovering + `,"self_healing":{"service":"s","address":"b:1\nERROR"}}`,
+		recovering + `,"self_healing":{"service":"s","address":"b:1","vote":"` + strings.Repeat("b",
+			400) + `:1"}}`,
 	} {
 		if c, err := parse("a:1", []byte(text)); err == nil {
 			t.Errorf("%q: %v", text, c)

@@ -205,50 +205,60 @@ func TestTheFirstMachineWaitsForAMajority(t *testing.T) {
 }
 
 func TestWhatIsAMajority(t *testing.T) {
+	type ends = []ledger.Seqno
 	for name, c := range map[string]struct {
 		lengths []ledger.Seqno
 		change  func(s *site)
 		want    string
 	}{
-		"one node":            {[]ledger.Seqno{10}, nil, "a:1"},
-		"two nodes":           {[]ledger.Seqno{10, 11}, nil, "b:1"},
-		"one of two":          {[]ledger.Seqno{10, 11}, func(s *site) { s.hosts = s.hosts[:1] }, ""},
-		"equal ledgers":       {[]ledger.Seqno{10, 10, 9}, nil, "b:1"},
-		"all of five":         {[]ledger.Seqno{10, 14, 13, 12, 11}, nil, "b:1"},
-		"two of five":         {[]ledger.Seqno{10, 14, 13, 12, 11}, func(s *site) { s.hosts = s.hosts[:2] }, ""},
-		"itself listed twice": {[]ledger.Seqno{10, 11}, func(s *site) { s.hosts = s.hosts[:1]; s.hosts[0].list = []string{"a:1", "a:1", "b:1"} }, ""},
-		"itself under another name": {[]ledger.Seqno{10, 11}, func(s *site) {
+		"one node":      {ends{10}, nil, "a:1"},
+		"two nodes":     {ends{10, 11}, nil, "b:1"},
+		"one of two":    {ends{10, 11}, func(s *site) { s.hosts = s.hosts[:1] }, ""},
+		"equal ledgers": {ends{10, 10, 9}, nil, "b:1"},
+		"all of five":   {ends{10, 14, 13, 12, 11}, nil, "b:1"},
+		"two of five": {ends{10, 14, 13, 12, 11}, func(s *site) { s.hosts = s.hosts[:2] },
+			""},
+		"itself listed twice": {ends{10, 11},
+			func(s *site) {
+				s.hosts = s.hosts[:1]
+				s.hosts[0].list = []string{"a:1", "a:1",
+					"b:1"}
+			}, ""},
+		"itself under another name": {ends{10, 11}, func(s *site) {
 			s.names["A:1"] = s.hosts[0]
 			s.hosts = s.hosts[:1]
 			s.hosts[0].list = []string{"a:1", "A:1"}
 		}, ""},
-		"only itself, of three in the ledger": {[]ledger.Seqno{10, 11, 12}, func(s *site) {
+		"only itself, of three in the ledger": {ends{10, 11, 12}, func(s *site) {
 			s.hosts = s.hosts[:1]
 			s.hosts[0].list = []string{"a:1"}
 		}, ""},
-		"the other one knows of more": {[]ledger.Seqno{10, 11}, func(s *site) { s.hosts[0].nodes = 4 }, ""},
-		"only itself, as its operator says": {[]ledger.Seqno{10, 11, 12}, func(s *site) {
+		"the other one knows of more": {ends{10, 11}, func(s *site) { s.hosts[0].nodes = 4 }, ""},
+		"only itself, as its operator says": {ends{10, 11, 12}, func(s *site) {
 			s.hosts = s.hosts[:1]
 			s.hosts[0].minority = true
 		}, "a:1"},
-		"two of five, as their operators say": {[]ledger.Seqno{10, 14, 13, 12, 11}, func(s *site) {
+		"two of five, as their operators say": {ends{10, 14, 13, 12, 11}, func(s *site) {
 			s.hosts = s.hosts[:2]
 			s.hosts[0].minority, s.hosts[1].minority = true, true
 		}, "b:1"},
-		"one came when all was lost": {[]ledger.Seqno{10, 12, 11}, func(s *site) { s.hosts[1].late = true }, "c:1"},
-		"the only one, and one that came": {[]ledger.Seqno{10, 11}, func(s *site) {
+		"one came when all was lost": {ends{10, 12, 11}, func(s *site) { s.hosts[1].late = true },
+			"c:1"},
+		"the only one, and one that came": {ends{10, 11}, func(s *site) {
 			s.hosts[0].nodes, s.hosts[1].nodes, s.hosts[1].late = 1, 1, true
 		}, "a:1"},
-		"two came, and the third does not answer": {[]ledger.Seqno{10, 11, 12}, func(s *site) {
+		"two came, and the third does not answer": {ends{10, 11, 12}, func(s *site) {
 			s.hosts = s.hosts[:2]
 			s.hosts[0].late, s.hosts[1].late = true, true
 		}, ""},
-		"a vote for one that does not come": {[]ledger.Seqno{10, 11, 12}, func(s *site) { s.hosts = s.hosts[:2]; s.hosts[0].disk = "c:1" }, ""},
-		"a vote for one that comes":         {[]ledger.Seqno{10, 11, 12}, func(s *site) { s.hosts = s.hosts[:2]; s.hosts[1].disk = "a:1" }, "a:1"},
-		"votes that came apart, and one more": {[]ledger.Seqno{10, 11, 12}, func(s *site) {
+		"a vote for one that does not come": {ends{10, 11, 12},
+			func(s *site) { s.hosts = s.hosts[:2]; s.hosts[0].disk = "c:1" }, ""},
+		"a vote for one that comes": {ends{10, 11, 12},
+			func(s *site) { s.hosts = s.hosts[:2]; s.hosts[1].disk = "a:1" }, "a:1"},
+		"votes that came apart, and one more": {ends{10, 11, 12}, func(s *site) {
 			s.hosts[0].disk, s.hosts[1].disk = "a:1", "b:1"
 		}, "b:1"},
-		"votes that came apart, and none more": {[]ledger.Seqno{10, 11, 12}, func(s *site) {
+		"votes that came apart, and none more": {ends{10, 11, 12}, func(s *site) {
 			s.hosts[0].disk, s.hosts[1].disk, s.hosts[2].disk = "a:1", "b:1", "c:1"
 		}, ""},
 	} {
@@ -342,9 +352,7 @@ func TestAVoteOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
 	read := func(service, want string) {
 		t.Helper()
-		if choice, err := Recorded(dir, service); err != nil || choice != want {
-			t.Errorf("of %s: %q, %v; want %q", service, choice, err, want)
-		}
+		fixture.Gives(Recorded(dir, service))(t, want, "of", service)
 	}
 	read("first", "")
 	for _, service := range []string{"first", "second"} {
@@ -365,8 +373,8 @@ func TestAVoteOutlivesTheProcess(t *testing.T) {
 			t.Errorf("%.40q: %q, %v", text, choice, err)
 		}
 	}
-	fixture.Fails(t, Record(filepath.Join(dir, "absent"), "first", "b:1"),
-		"", "a vote that cannot be written counts")
+	fixture.Fails(t, Record(filepath.Join(dir, "absent"), "first", "b:1"), fixture.AnyError,
+		"a vote that cannot be written counts")
 }
 
 // TestWhoWasOnItsWay: a node is late if its ledger names only other nodes of the list.
@@ -392,9 +400,7 @@ func TestWhatWasToldOutlivesABlackout(t *testing.T) {
 	blackouts, decided, behind, late := 0, 0, 0, 0
 	for seed := uint64(1); seed <= 60; seed++ {
 		left, ok, err := sim.LosePower(seed)
-		if err != nil {
-			t.Fatalf("seed %d: %v", seed, err)
-		}
+		fixture.Check(t, err, "seed", seed)
 		if !ok {
 			continue
 		}

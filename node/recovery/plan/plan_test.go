@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 	"concordat/ledger/fixture/notary"
-	"concordat/ledger/keys"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/receipt"
 )
 
@@ -22,28 +22,38 @@ import (
 func service(t *testing.T, name string) (dir string, o Options) {
 	t.Helper()
 	dir = fixture.Dir(t, "ccf-services", name)
-	text := fixture.File(t, filepath.Join(dir, "common", "service_cert.pem"))
-	cert := fixture.Must(keys.ParseCertPEM(text))(t)
-	return dir, Options{Service: cert, ServiceText: string(text)}
+	text := fixture.File(t, dir, "common", "service_cert.pem")
+	return dir, Options{Service: pki.Parse(t, text), ServiceText: string(text)}
 }
 
-// duplicate copies the files of a folder for which keep returns true.
-func duplicate(t *testing.T, from string, keep func(name string) bool) string {
+// notTheLast leaves out the last file of rollback_trio.
+func notTheLast(name string) bool { return name != "ledger_13-28.committed" }
+
+// damaged copies the ledger of a service, and flips a bit in the middle of one file.
+func damaged(t *testing.T, dir, name string) string {
+	bad := duplicate(t, dir, nil)
+	b := fixture.File(t, bad, name)
+	b[len(b)/2] ^= 4
+	fixture.Write(t, filepath.Join(bad, name), b)
+	return bad
+}
+
+// warns reports whether a warning has these words.
+func warns(p *Plan, words string) bool {
+	return strings.Contains(strings.Join(p.Warnings, "\n"), words)
+}
+
+// duplicate copies the ledger files of a service for which keep returns true.
+func duplicate(t *testing.T, dir string, keep func(name string) bool) string {
 	t.Helper()
-	to := filepath.Join(t.TempDir(), "copy")
-	fixture.Check(t, os.MkdirAll(to, 0o755))
+	from, to := filepath.Join(dir, "ledger"), t.TempDir()
 	list := fixture.Must(os.ReadDir(from))(t)
 	for _, e := range list {
 		if keep == nil || keep(e.Name()) {
-			put(t, filepath.Join(to, e.Name()), fixture.File(t, filepath.Join(from, e.Name())))
+			fixture.Write(t, filepath.Join(to, e.Name()), fixture.File(t, from, e.Name()))
 		}
 	}
 	return to
-}
-
-func put(t *testing.T, path string, b []byte) {
-	t.Helper()
-	fixture.Write(t, path, b)
 }
 
 func planOf(t *testing.T, o Options, dirs ...string) *Plan {
@@ -100,11 +110,9 @@ func TestEveryRecordedServiceHasAPlan(t *testing.T) {
 // is shorter, but has a newer view, so it is the best one.
 func TestPrimaryThatWasVotedOut(t *testing.T) {
 	dir, o := service(t, "rollback_trio")
-	old := duplicate(t, filepath.Join(dir, "ledger"), func(name string) bool {
-		return name != "ledger_13-28.committed"
-	})
-	put(t, filepath.Join(old, "ledger_13"),
-		fixture.File(t, filepath.Join(dir, "ledger_old_primary", "ledger_13")))
+	old := duplicate(t, dir, notTheLast)
+	fixture.Write(t, filepath.Join(old, "ledger_13"),
+		fixture.File(t, dir, "ledger_old_primary", "ledger_13"))
 	p := planOf(t, o, old, filepath.Join(dir, "ledger"))
 	voted := p.Copies[0]
 	if p.Best != p.Copies[1] || voted.Relation != Diverged || !voted.Usable {
@@ -121,9 +129,7 @@ func TestPrimaryThatWasVotedOut(t *testing.T) {
 // A copy without the last files is usable, and the survey counts the missing transactions.
 func TestBehind(t *testing.T) {
 	dir, o := service(t, "rollback_trio")
-	short := duplicate(t, filepath.Join(dir, "ledger"), func(name string) bool {
-		return name != "ledger_13-28.committed"
-	})
+	short := duplicate(t, dir, notTheLast)
 	p := planOf(t, o, short, dir)
 	if c := p.Copies[0]; c.Relation != Behind || c.Missing != 16 || c.LastSigned.Seqno != 12 ||
 		p.Best != p.Copies[1] || !p.Safe {
@@ -131,7 +137,7 @@ func TestBehind(t *testing.T) {
 	}
 	o.AtLeast = ledger.TxID{View: 3, Seqno: 27}
 	if p := planOf(t, o, short); p.Safe ||
-		!strings.Contains(strings.Join(p.Warnings, " "), "3.27 was committed") {
+		!warns(p, "3.27 was committed") {
 		t.Errorf("%v %q", p.Safe, p.Warnings)
 	}
 	if p := planOf(t, o, short, dir); !p.Safe {
@@ -142,11 +148,8 @@ func TestBehind(t *testing.T) {
 // The survey names the place of a flipped bit, and the good file of the other copy.
 func TestDamage(t *testing.T) {
 	dir, o := service(t, "rollback_trio")
-	bad := duplicate(t, filepath.Join(dir, "ledger"), nil)
+	bad := damaged(t, dir, "ledger_8-12.committed")
 	file := filepath.Join(bad, "ledger_8-12.committed")
-	b := fixture.File(t, file)
-	b[len(b)/2] ^= 4
-	put(t, file, b)
 	p := planOf(t, o, bad, dir)
 	c := p.Copies[0]
 	if c.Usable || c.File != file || c.Offset <= 0 || c.LastSigned.Seqno < 7 ||
@@ -166,17 +169,11 @@ func TestDamage(t *testing.T) {
 // lost.
 func TestDamagedCopyGoesFurther(t *testing.T) {
 	dir, o := service(t, "rollback_trio")
-	short := duplicate(t, filepath.Join(dir, "ledger"), func(name string) bool {
-		return name != "ledger_13-28.committed"
-	})
-	bad := duplicate(t, filepath.Join(dir, "ledger"), nil)
-	file := filepath.Join(bad, "ledger_3-7.committed")
-	b := fixture.File(t, file)
-	b[len(b)/2] ^= 4
-	put(t, file, b)
+	short := duplicate(t, dir, notTheLast)
+	bad := damaged(t, dir, "ledger_3-7.committed")
 	p := planOf(t, o, short, bad)
-	if p.Best != p.Copies[0] || p.Safe || !strings.Contains(strings.Join(p.Warnings, " "),
-		"committed up to 28") || p.Copies[1].Repair == "" {
+	if p.Best != p.Copies[0] || p.Safe || !warns(p, "committed up to 28") ||
+		p.Copies[1].Repair == "" {
 		t.Errorf("%+v %q", p.Copies[1], p.Warnings)
 	}
 }
@@ -186,17 +183,16 @@ func TestDamagedCopyGoesFurther(t *testing.T) {
 func TestUnsignedEndAndUnfinishedRecovery(t *testing.T) {
 	dir, _ := service(t, "aborted_recovery")
 	before := func(name string) bool {
-		var first int
-		_, _ = fmt.Sscanf(name, "ledger_%d", &first)
-		return first < 26
+		n, _ := chunk.ParseName(name)
+		return n.First < 26
 	}
-	torn := duplicate(t, filepath.Join(dir, "ledger"), before)
-	put(t, filepath.Join(torn, "ledger_26"),
-		fixture.File(t, filepath.Join(dir, "midway", "0_torn_before_recovery", "ledger_26")))
-	aborted := duplicate(t, filepath.Join(dir, "ledger"), before)
-	put(t, filepath.Join(aborted, "ledger_26-31.committed.recovery"),
-		fixture.File(t, filepath.Join(dir, "midway", "1_after_aborted_attempt",
-			"ledger_26-31.committed.recovery")))
+	torn := duplicate(t, dir, before)
+	fixture.Write(t, filepath.Join(torn, "ledger_26"),
+		fixture.File(t, dir, "midway", "0_torn_before_recovery", "ledger_26"))
+	aborted := duplicate(t, dir, before)
+	fixture.Write(t, filepath.Join(aborted, "ledger_26-31.committed.recovery"),
+		fixture.File(t, dir, "midway", "1_after_aborted_attempt",
+			"ledger_26-31.committed.recovery"))
 	p := planOf(t, Options{}, torn, aborted)
 	c, d := p.Copies[0], p.Copies[1]
 	if !c.Usable || c.LastSigned.Seqno != 25 || c.Dropped != 4 ||
@@ -225,7 +221,7 @@ func TestForeignLedger(t *testing.T) {
 func TestSnapshotNewerThanTheLedger(t *testing.T) {
 	dir, o := service(t, "solo_js")
 	newest := ledger.Seqno(170)
-	short := duplicate(t, filepath.Join(dir, "ledger"), func(name string) bool {
+	short := duplicate(t, dir, func(name string) bool {
 		return strings.HasSuffix(name, ".committed") && !strings.Contains(name, "-17")
 	})
 	o.Snapshots = []string{filepath.Join(dir, "snapshots")}
@@ -238,8 +234,7 @@ func TestSnapshotNewerThanTheLedger(t *testing.T) {
 		!strings.Contains(s.Reason, "newer than this copy") {
 		t.Errorf("%+v", s)
 	}
-	if p.Safe || !strings.Contains(strings.Join(p.Warnings, " "),
-		"look for a copy that goes further") {
+	if p.Safe || !warns(p, "look for a copy that goes further") {
 		t.Errorf("%q", p.Warnings)
 	}
 }
@@ -247,10 +242,9 @@ func TestSnapshotNewerThanTheLedger(t *testing.T) {
 // TestLedgerThatBeginsBehindASnapshot: such a ledger needs a snapshot, and is checked from there.
 func TestLedgerThatBeginsBehindASnapshot(t *testing.T) {
 	dir, o := service(t, "solo_js")
-	tail := duplicate(t, filepath.Join(dir, "ledger"), func(name string) bool {
-		var first int
-		_, _ = fmt.Sscanf(name, "ledger_%d", &first)
-		return first > 60
+	tail := duplicate(t, dir, func(name string) bool {
+		n, _ := chunk.ParseName(name)
+		return n.First > 60
 	})
 	p := planOf(t, o, tail)
 	if p.Safe || p.Best != nil {
@@ -267,15 +261,12 @@ func TestLedgerThatBeginsBehindASnapshot(t *testing.T) {
 
 func TestNamedTwiceAndEmpty(t *testing.T) {
 	dir, o := service(t, "solo_js")
-	if _, err := Survey(context.Background(), []string{dir, filepath.Join(dir, "ledger")},
-		o); !fixture.Says(err, "named twice") {
-		t.Error(err)
-	}
-	if _, err := Survey(context.Background(), []string{t.TempDir()}, o); !fixture.Says(err,
-		"holds no ledger files") {
-		t.Error(err)
-	}
-	if _, err := Survey(context.Background(), nil, o); err == nil {
+	fixture.Fails(t,
+		fixture.Err(Survey(t.Context(), []string{dir, filepath.Join(dir, "ledger")}, o)),
+		"named twice")
+	fixture.Fails(t, fixture.Err(Survey(t.Context(), []string{t.TempDir()}, o)),
+		"holds no ledger files")
+	if _, err := Survey(t.Context(), nil, o); err == nil {
 		t.Error("no copy at all was accepted")
 	}
 }
@@ -284,7 +275,7 @@ func TestNamedTwiceAndEmpty(t *testing.T) {
 func TestForgedCopies(t *testing.T) {
 	for _, f := range fixture.ForgedLedgers(t) {
 		dir, _ := f.Folders(t)
-		cert := fixture.Must(keys.ParseCertPEM(f.ServiceCert))(t)
+		cert := pki.Parse(t, f.ServiceCert)
 		o := Options{Service: cert, ServiceText: string(f.ServiceCert)}
 		if p := planOf(t, o, dir); p.Safe || len(p.Warnings) == 0 {
 			t.Errorf("%s: safe with warnings %q", f.Name, p.Warnings)
@@ -296,14 +287,12 @@ func TestForgedCopies(t *testing.T) {
 // signatures prove.
 func TestLedgersThatNodesSigned(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-ledgers", "cose_flipflop_service")
-	cert := fixture.Must(keys.ParseCertPEM(fixture.File(t,
-		filepath.Join(dir, "common", "service_cert.pem"))))(t)
+	cert := pki.Parse(t, fixture.File(t, dir, "common", "service_cert.pem"))
 	for _, accepted := range []bool{false, true} {
 		p := planOf(t, Options{Service: cert, NodeSignatures: accepted},
 			filepath.Join(dir, "ledger"))
 		if p.Best == nil || p.Safe != accepted ||
-			!strings.Contains(strings.Join(p.Warnings, "\n"),
-				"signed the best copy up to 2.44 only") {
+			!warns(p, "signed the best copy up to 2.44 only") {
 			t.Errorf("accepted %t: safe %t, warnings %q", accepted, p.Safe, p.Warnings)
 		}
 	}
@@ -313,10 +302,7 @@ func TestLedgersThatNodesSigned(t *testing.T) {
 func TestNoRepairFromAnotherLedger(t *testing.T) {
 	mine, other := notary.New(t), notary.New(t)
 	for _, name := range []string{"ledger_5-7.committed", "ledger_1-2.committed"} {
-		bad := duplicate(t, filepath.Join(mine.Dir, "ledger"), nil)
-		b := fixture.File(t, filepath.Join(bad, name))
-		b[len(b)/2] ^= 4
-		put(t, filepath.Join(bad, name), b)
+		bad := damaged(t, mine.Dir, name)
 		o := Options{Service: mine.Cert, ServiceText: string(mine.PEM), NodeSignatures: true}
 		if c := planOf(t, o, bad, other.Dir).Copies[0]; c.File == "" || c.Repair != "" {
 			t.Errorf("%s is damaged (%s), and the plan says: %s", name, c.Reason, c.Repair)
@@ -335,7 +321,7 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 	o := Options{Service: s.Cert, ServiceText: string(s.PEM), NodeSignatures: true}
 	s.Forged.Put(t, filepath.Join(s.Dir, "snapshots"))
 	// from the snapshot on
-	late := duplicate(t, filepath.Join(s.Dir, "ledger"), func(name string) bool {
+	late := duplicate(t, s.Dir, func(name string) bool {
 		n, _ := chunk.ParseName(name)
 		return n.First > s.True.Name.Seqno
 	})
@@ -380,8 +366,7 @@ func TestASnapshotAlone(t *testing.T) {
 // another key. No verifier reads that row, so it does not count.
 func TestAStrayRowIsNoSignature(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-ledgers", "cose_flipflop_service") // its end is signed by a node
-	cert := fixture.Must(keys.ParseCertPEM(fixture.File(t,
-		filepath.Join(dir, "common", "service_cert.pem"))))(t)
+	cert := pki.Parse(t, fixture.File(t, dir, "common", "service_cert.pem"))
 	d := fixture.Must(chunk.OpenDir(filepath.Join(dir, "ledger")))(t)
 	raw := fixture.Must(d.ReadEntry(46))(t)
 	e := fixture.Must(ledger.ParseEntry(raw))(t)

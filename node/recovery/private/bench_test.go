@@ -4,11 +4,10 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
-	"syscall"
 	"testing"
-	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
@@ -33,9 +32,7 @@ type benchLedger struct {
 
 func makeLedger(b *testing.B, keys int) *benchLedger {
 	l := &benchLedger{chain: &secret.Chain{}}
-	if err := l.chain.Add(1, newSecret(b, 1), nil); err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, l.chain.Add(1, newSecret(b, 1), nil))
 	key, _ := l.chain.At(1)
 	tree := merkle.Frontier{}
 	tree.Append(ledger.Digest{})
@@ -102,29 +99,21 @@ func (l *benchLedger) bare(b *testing.B) {
 		if err == nil {
 			_, err = key.OpenBytes(e)
 		}
-		if err != nil {
-			b.Fatal(err)
-		}
+		fixture.Check(b, err)
 		sink = sha256.Sum256(raw)
 	}
 }
 
 var sink ledger.Digest
 
-func cpu() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 // report reports the costs of one transaction.
 func report(b *testing.B, run func()) {
-	before := cpu()
+	before := fixture.CPU()
 	for b.Loop() {
 		run()
 	}
 	per := float64(b.N) * benchCount
-	b.ReportMetric(float64((cpu()-before).Nanoseconds())/per, "cpu-ns/tx")
+	b.ReportMetric(float64((fixture.CPU()-before).Nanoseconds())/per, "cpu-ns/tx")
 	b.ReportMetric(per/b.Elapsed().Seconds(), "tx/s")
 	b.ReportMetric(0, "ns/op")
 }
@@ -137,10 +126,7 @@ func BenchmarkReplay(b *testing.B) {
 		})
 		b.Run(fmt.Sprintf("keys=%d/replay", keys), func(b *testing.B) {
 			report(b, func() {
-				shadow, err := l.replay(b.TempDir()).Run(context.Background())
-				if err != nil {
-					b.Fatal(err)
-				}
+				shadow := fixture.Must(l.replay(b.TempDir()).Run(context.Background()))(b)
 				_ = shadow.Close()
 			})
 		})
@@ -152,21 +138,13 @@ func BenchmarkReplay(b *testing.B) {
 
 func benchGraft(b *testing.B, l *benchLedger) {
 	b.StopTimer()
-	shadow, err := l.replay(b.TempDir()).Run(context.Background())
-	if err != nil {
-		b.Fatal(err)
-	}
+	shadow := fixture.Must(l.replay(b.TempDir()).Run(context.Background()))(b)
 	defer shadow.Close()
-	base, err := store.Open(store.Options{Dir: b.TempDir()})
-	if err != nil {
-		b.Fatal(err)
-	}
+	base := fixture.Must(store.Open(store.Options{Dir: b.TempDir()}))(b)
 	live := kv.New(base, kv.Options{})
 	defer live.Close()
 	held := live.Begin()
 	defer held.Release()
 	b.StartTimer()
-	if err := shadow.Graft(live); err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, shadow.Graft(live))
 }

@@ -19,8 +19,7 @@ import (
 // Reads every recorded ledger, and puts its private part below the public one. The ledgers have
 // different numbers of recoveries, rekeys and entry types.
 func TestRecordedServicesAreReplayed(t *testing.T) {
-	list := fixture.Must(filepath.Glob(filepath.Join(fixture.Dir(t, "ccf-services"),
-		"*", "ledger")))(t)
+	list := fixture.Find(t, fixture.Dir(t, "ccf-services"), "*", "ledger")
 	private := 0
 	for _, dir := range list {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {

@@ -83,7 +83,7 @@ func TestProgressIsTold(t *testing.T) {
 		fixture.Equal(t, target, w.last(), "the target")
 		told = append(told, done)
 	}
-	shadow := fixture.Must(r.Run(context.Background()))(t)
+	shadow := fixture.Must(r.Run(t.Context()))(t)
 	defer shadow.Close()
 	if len(told) < 3 || told[len(told)-1] != w.last() {
 		t.Errorf("told %v of %d", told, w.last())
@@ -124,7 +124,8 @@ func TestEveryAlteredBitIsRefused(t *testing.T) {
 
 func TestLedgersThatAreNotThis(t *testing.T) {
 	broken := errors.New("ledger_1-20.committed: offset 77: input/output error")
-	var forged *prefix.Forged
+	forged := func(err error) bool { return errors.As(err, new(*prefix.Forged)) }
+	root := func(err error) bool { return errors.Is(err, ErrRoot) }
 	for name, c := range map[string]struct {
 		spoil func(w *world, r *Replay)
 		want  func(error) bool
@@ -134,20 +135,20 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			spoil: func(w *world, _ *Replay) {
 				w.entries[7], w.entries[8] = w.entries[8], w.entries[7]
 			},
-			want: func(err error) bool { return errors.As(err, &forged) },
+			want: forged,
 			says: "the entry at 8 says that it is",
 		},
 		"cut short": {
 			spoil: func(w *world, _ *Replay) { w.entries[9] = w.entries[9][:40] },
-			want:  func(err error) bool { return errors.As(err, &forged) }, says: "cannot be read",
+			want:  forged, says: "cannot be read",
 		},
 		"another root": {
 			spoil: func(_ *world, r *Replay) { r.Root[3]++ },
-			want:  func(err error) bool { return errors.Is(err, ErrRoot) }, says: "another copy",
+			want:  root, says: "another copy",
 		},
 		"another last view": {
 			spoil: func(_ *world, r *Replay) { r.Last.View++ },
-			want:  func(err error) bool { return errors.Is(err, ErrRoot) }, says: "it ends with",
+			want:  root, says: "it ends with",
 		},
 		"a view that is not known": {
 			spoil: func(w *world, r *Replay) {
@@ -155,7 +156,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 					return w.viewAt(s) + ledger.View(s/15)
 				}
 			},
-			want: func(err error) bool { return errors.As(err, &forged) }, says: "is known for it",
+			want: forged, says: "is known for it",
 		},
 		"another secret": {
 			spoil: func(w *world, r *Replay) {
@@ -163,7 +164,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 				_ = chain.Add(1, newSecret(t, 99), nil)
 				r.Secrets = prefix.Known{Chain: chain}
 			},
-			want: func(err error) bool { return errors.As(err, &forged) }, says: "not authentic",
+			want: forged, says: "not authentic",
 		},
 		"a disk that fails": {
 			spoil: func(w *world, r *Replay) {
@@ -243,7 +244,7 @@ func TestACancelledReplayEnds(t *testing.T) {
 	w := newWorld(t, 2)
 	w.grow(200)
 	for _, when := range []ledger.Seqno{0, 1, 50, w.last()} {
-		ctx, cancel := context.WithCancel(context.Background())
+		ctx, cancel := context.WithCancel(t.Context())
 		r := w.replay()
 		r.foldBytes = 1
 		r.OnProgress = func(done, _ ledger.Seqno) {

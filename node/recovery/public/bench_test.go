@@ -3,17 +3,14 @@ package public_test
 import (
 	"bytes"
 	"context"
-	"crypto/elliptic"
-	"crypto/rand"
 	"fmt"
-	"io"
-	"log/slog"
-	"syscall"
 	"testing"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
@@ -38,13 +35,9 @@ func (anySignature) VerifyPast(ledger.TxID, ledger.Digest, ledger.WriteSet) erro
 func benchLedger(b *testing.B, table string, keys int) string {
 	dir := b.TempDir()
 	key, err := secret.FromBytes(bytes.Repeat([]byte{1}, secret.Size))
-	if err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, err)
 	files, err := chunk.Open(dir, chunk.Options{NoSync: true})
-	if err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, err)
 	tree := merkle.Frontier{}
 	tree.Append(ledger.Digest{})
 	var segment []byte
@@ -72,63 +65,39 @@ func benchLedger(b *testing.B, table string, keys int) string {
 		if n%perSignature > 0 {
 			continue
 		}
-		if err := files.Append(segment); err != nil {
-			b.Fatal(err)
-		}
-		if err := files.Commit(n); err != nil {
-			b.Fatal(err)
-		}
+		fixture.Check(b, files.Append(segment))
+		fixture.Check(b, files.Commit(n))
 		segment = segment[:0]
 	}
-	if err := files.Close(); err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, files.Close())
 	return dir
-}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
 // Measures a public recovery, with ledgers of only private and of only public writes.
 func BenchmarkPublic(b *testing.B) {
-	service, err := keys.Generate(elliptic.P384(), rand.Reader)
-	if err != nil {
-		b.Fatal(err)
-	}
-	cert, err := keys.ServiceCert(rand.Reader, service,
-		"CN=bench", keys.Window{NotBefore: time.Now(), NotAfter: time.Now().Add(time.Hour)})
-	if err != nil {
-		b.Fatal(err)
-	}
+	cert := pki.Service(b, keys.Days(time.Now(), 1)).PEM
 	for _, c := range []struct {
 		table string
 		keys  int
 	}{{"private", benchCount}, {"public:records", 1000}, {"public:records", benchCount}} {
 		dir := benchLedger(b, c.table, c.keys)
 		b.Run(fmt.Sprintf("%s/keys=%d", c.table, c.keys), func(b *testing.B) {
-			before := cpu()
+			before := fixture.CPU()
 			for b.Loop() {
 				base, err := store.Open(store.Options{Dir: b.TempDir()})
-				if err != nil {
-					b.Fatal(err)
-				}
+				fixture.Check(b, err)
 				state := kv.New(base, kv.Options{})
 				state.Start()
 				_, err = public.Check(context.Background(), public.Config{
 					Dir: dir, State: state, Verifier: anySignature{},
 					ServiceCert: func() string { return string(cert) },
-					Log:         slog.New(slog.NewTextHandler(io.Discard, nil)), Now: time.Now,
+					Log:         fixture.Quiet, Now: time.Now,
 				})
-				if err != nil {
-					b.Fatal(err)
-				}
+				fixture.Check(b, err)
 				_ = state.Close()
 			}
 			per := float64(b.N) * benchCount
-			b.ReportMetric(float64((cpu()-before).Nanoseconds())/per, "cpu-ns/tx")
+			b.ReportMetric(float64((fixture.CPU()-before).Nanoseconds())/per, "cpu-ns/tx")
 			b.ReportMetric(per/b.Elapsed().Seconds(), "tx/s")
 			b.ReportMetric(0, "ns/op")
 		})

@@ -5,9 +5,8 @@ import (
 	"crypto/x509"
 	"encoding/binary"
 	"errors"
-	"io"
 	"io/fs"
-	"log/slog"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -18,7 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
-	"concordat/ledger/keys"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/recovery/public"
@@ -33,14 +32,13 @@ type world struct {
 }
 
 func recorded(t *testing.T, service string) *world {
-	return from(t, service, fixture.Dir(t, service, "ledger"))
+	w := open(t, fixture.Dir(t, service, "ledger"))
+	w.previous(certificate(t, service, "service_cert.pem"))
+	return w
 }
 
-func from(t *testing.T, service, ledgerDir string) *world {
-	t.Helper()
-	w := open(t, ledgerDir)
-	w.previous(certificate(t, fixture.Dir(t, service, "common", "service_cert.pem")))
-	return w
+func certificate(t *testing.T, service, name string) *x509.Certificate {
+	return pki.Parse(t, fixture.Read(t, service, "common", name))
 }
 
 // open makes a world without a service certificate.
@@ -52,14 +50,9 @@ func open(t *testing.T, ledgerDir string) *world {
 	fixture.Check(t, os.CopyFS(w.dir, os.DirFS(ledgerDir)))
 	w.config = public.Config{
 		Dir: w.dir, State: w.state, ServiceCert: w.serviceCert,
-		Log: slog.New(slog.NewTextHandler(io.Discard, nil)), Now: time.Now,
+		Log: fixture.Quiet, Now: time.Now,
 	}
 	return w
-}
-
-func certificate(t *testing.T, path string) *x509.Certificate {
-	t.Helper()
-	return fixture.Must(keys.ParseCertPEM(fixture.File(t, path)))(t)
 }
 
 func (w *world) previous(cert *x509.Certificate) {
@@ -70,9 +63,7 @@ func (w *world) serviceCert() string {
 	tx := w.state.Begin()
 	defer tx.Release()
 	info, _, err := tables.Service.Get(tx)
-	if err != nil {
-		w.t.Error(err)
-	}
+	fixture.Works(w.t, err)
 	return info.Cert
 }
 
@@ -92,7 +83,7 @@ func files(t *testing.T, dir string) map[string]string {
 	fixture.Check(t, fs.WalkDir(os.DirFS(dir),
 		".", func(path string, d fs.DirEntry, err error) error {
 			if err == nil && !d.IsDir() {
-				list[path] = string(fixture.File(t, filepath.Join(dir, path)))
+				list[path] = string(fixture.File(t, dir, path))
 			}
 			return err
 		}))
@@ -104,18 +95,17 @@ func files(t *testing.T, dir string) map[string]string {
 func TestRecordedLedgersAreTakenOver(t *testing.T) {
 	for _, c := range []struct {
 		service, last, view string
-		dropped             uint64
 	}{
-		{"ccf-ledgers/acme_containing_service", "2.22", "4", 0},
-		{"ccf-ledgers/cose_flipflop_service", "2.46", "4", 0},
-		{"ccf-ledgers/double_sealed_service", "5.509", "7", 0},
-		{"ccf-ledgers/expired_service", "4.74", "6", 0},
-		{"ccf-services/recover_twice_log", "6.89", "8", 0},
-		{"ccf-services/aborted_recovery", "", "", 0},
-		{"ccf-services/solo_js", "", "", 0},
-		{"ccf-services/trio_log", "", "", 0},
-		{"ccf-services/rollback_trio", "", "", 0},
-		{"ccf-services/owner_p256", "", "", 0},
+		{"ccf-ledgers/acme_containing_service", "2.22", "4"},
+		{"ccf-ledgers/cose_flipflop_service", "2.46", "4"},
+		{"ccf-ledgers/double_sealed_service", "5.509", "7"},
+		{"ccf-ledgers/expired_service", "4.74", "6"},
+		{"ccf-services/recover_twice_log", "6.89", "8"},
+		{"ccf-services/aborted_recovery", "", ""},
+		{"ccf-services/solo_js", "", ""},
+		{"ccf-services/trio_log", "", ""},
+		{"ccf-services/rollback_trio", "", ""},
+		{"ccf-services/owner_p256", "", ""},
 	} {
 		t.Run(filepath.Base(c.service), func(t *testing.T) {
 			w := recorded(t, c.service)
@@ -148,7 +138,7 @@ func TestTornTail(t *testing.T) {
 	}
 	torn := fixture.Read(t, service, "midway", "0_torn_before_recovery", "ledger_26")
 	fixture.Write(t, filepath.Join(w.dir, "ledger_26"), torn)
-	w.previous(certificate(t, fixture.Dir(t, service, "common", "service_cert_0.pem")))
+	w.previous(certificate(t, service, "service_cert_0.pem"))
 	r := fixture.Must(w.recover())(t)
 	if r.Origin.Last != (ledger.TxID{View: 2, Seqno: 25}) || r.Dropped.Entries != 4 ||
 		r.Dropped.Torn == nil {
@@ -161,15 +151,7 @@ func TestTornTail(t *testing.T) {
 
 // The error names the place and a remedy, and the folder stays as it was.
 func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
-	const service = "ccf-services/recover_twice_log"
-	flip := func(name string, at int) func(*testing.T, *world) {
-		return func(t *testing.T, w *world) {
-			path := filepath.Join(w.dir, name)
-			b := fixture.File(t, path)
-			b[at] ^= 4
-			fixture.Write(t, path, b)
-		}
-	}
+	const service, middle = "ccf-services/recover_twice_log", "ledger_13-34.committed"
 	remove := func(name string) func(*testing.T, *world) {
 		return func(t *testing.T, w *world) {
 			fixture.Check(t, os.Remove(filepath.Join(w.dir, name)))
@@ -181,41 +163,46 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 			fixture.Write(t, path, content(fixture.File(t, path)))
 		}
 	}
+	flip := func(name string, at int) func(*testing.T, *world) {
+		return write(name, func(b []byte) []byte {
+			b[at] ^= 4
+			return b
+		})
+	}
 	foreign := fixture.Read(t, "ccf-services/solo_js", "ledger", "ledger_1-2.committed")
 	for name, c := range map[string]struct {
 		harm func(*testing.T, *world)
 		says string
 	}{
-		"a chunk cut short": {write("ledger_13-34.committed", func(b []byte) []byte { return b[:len(b)-9] }), "ledger_13-34.committed"},
+		"a chunk cut short": {write(middle, func(b []byte) []byte { return b[:len(b)-9] }), middle},
 		"two chunks swapped": {func(t *testing.T, w *world) {
-			a, b := filepath.Join(w.dir, "ledger_13-34.committed"),
+			a, b := filepath.Join(w.dir, middle),
 				filepath.Join(w.dir, "ledger_35-39.committed")
 			x, y := fixture.File(t, a), fixture.File(t, b)
 			fixture.Check(t, errors.Join(os.WriteFile(a, y, 0o644), os.WriteFile(b, x, 0o644)))
-		}, "ledger_13-34.committed"},
+		}, middle},
 		"a chunk of another service": {write("ledger_1-2.committed", func([]byte) []byte { return foreign }), "ledger_"},
-		"an entry of 10 GiB": {write("ledger_13-34.committed", func(b []byte) []byte {
+		"an entry of 10 GiB": {write(middle, func(b []byte) []byte {
 			// its size, after version and flags
 			binary.LittleEndian.PutUint64(b[8:],
 				10<<30<<16|uint64(binary.LittleEndian.Uint16(b[8:])))
 			return b
-		}), "ledger_13-34.committed"},
-		"a table at 10 GiB": {write("ledger_13-34.committed", func(b []byte) []byte {
+		}), middle},
+		"a table at 10 GiB": {write(middle, func(b []byte) []byte {
 			binary.LittleEndian.PutUint64(b, 10<<30)
 			return b
-		}), "ledger_13-34.committed"},
+		}), middle},
 		"another service": {func(t *testing.T, w *world) {
-			w.previous(certificate(t, fixture.Dir(t,
-				"ccf-services/solo_js", "common", "service_cert.pem")))
+			w.previous(certificate(t, "ccf-services/solo_js", "service_cert.pem"))
 		}, "another service"},
 		"the service before": {func(t *testing.T, w *world) {
-			w.previous(certificate(t, fixture.Dir(t, service, "common", "service_cert_0.pem")))
+			w.previous(certificate(t, service, "service_cert_0.pem"))
 		}, "another service"},
-		"a missing chunk":          {remove("ledger_13-34.committed"), "ledger_35-39.committed"},
+		"a missing chunk":          {remove(middle), "ledger_35-39.committed"},
 		"the first chunk missing":  {remove("ledger_1-2.committed"), "begins with 3"},
-		"a bit in a chunk":         {flip("ledger_13-34.committed", 2000), "ledger_13-34.committed"},
+		"a bit in a chunk":         {flip(middle, 2000), middle},
 		"a bit in the open chunk":  {flip("ledger_78", 3000), "ledger_78"},
-		"a bit in a table":         {flip("ledger_13-34.committed", 3), "ledger_13-34.committed"},
+		"a bit in a table":         {flip(middle, 3), middle},
 		"an empty folder":          {func(t *testing.T, w *world) { w.config.Dir = t.TempDir() }, "holds no ledger"},
 		"a folder that is missing": {func(t *testing.T, w *world) { w.config.Dir = filepath.Join(w.dir, "none") }, "ledger.directory"},
 	} {
@@ -228,11 +215,9 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 				t.Errorf("%v", err)
 			}
 			t.Log(err)
-			after := files(t, w.dir)
-			for name, b := range before {
-				fixture.Equal(t, after[name], b, name, "has changed")
+			if !maps.Equal(files(t, w.dir), before) {
+				t.Error("the files have changed")
 			}
-			fixture.Equal(t, len(after), len(before), "files became")
 		})
 	}
 }
@@ -259,7 +244,5 @@ func TestAnOldPrimaryWithAnArchive(t *testing.T) {
 		}
 		return nil
 	})
-	if err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, err)
 }

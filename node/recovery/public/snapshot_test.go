@@ -166,13 +166,10 @@ func TestNothingButASnapshot(t *testing.T) {
 		fixture.Check(t, r.Files.Close())
 		fixture.Write(t, filepath.Join(w.dir, "ledger_5.recovery"), "given up")
 	}
-	if files(t, w.dir)["ledger_5.recovery.ignored"] != "given up" {
-		t.Errorf("%v", files(t, w.dir))
-	}
+	fixture.Equal(t, files(t, w.dir)["ledger_5.recovery.ignored"], "given up", files(t, w.dir))
 	fixture.Check(t, os.CopyFS(w.dir, os.DirFS(filepath.Join(s.Dir, "ledger"))))
-	if _, err := public.Alone(w.config, w.state, "this node"); !errors.Is(err, chunk.ErrNotEmpty) {
-		t.Errorf("beside a ledger: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), chunk.ErrNotEmpty,
+		"beside a ledger")
 }
 
 // TestWhatASnapshotAloneMayNotSay: a state that names this node, one of another service, and one
@@ -181,18 +178,15 @@ func TestWhatASnapshotAloneMayNotSay(t *testing.T) {
 	s := notary.New(t)
 	w, l := beginning(t, s, &s.True)
 	w.config.Dir = t.TempDir()
-	if _, err := public.Alone(w.config, w.state, trusted(t, l)); !errors.Is(err, public.ErrForged) {
-		t.Errorf("it knows this node: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, trusted(t, l))), public.ErrForged,
+		"it knows this node")
 	w.previous(notary.New(t).Cert)
-	if _, err := public.Alone(w.config, w.state, "this node"); !errors.Is(err, public.ErrUnusable) {
-		t.Errorf("it is of another service: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), public.ErrUnusable,
+		"it is of another service")
 	w.previous(s.Cert)
 	w.config.Start.Peaks.Append(ledger.Digest{1})
-	if _, err := public.Alone(w.config, w.state, "this node"); !errors.Is(err, public.ErrUnusable) {
-		t.Errorf("its tree is not what was signed: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(public.Alone(w.config, w.state, "this node")), public.ErrUnusable,
+		"its tree is not what was signed")
 	if left := files(t, w.config.Dir); len(left) > 0 {
 		t.Errorf("%d files were made", len(left))
 	}

@@ -1,6 +1,7 @@
 package catchup
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -40,7 +41,6 @@ func TestPrefetchedEntriesAreUsedAgain(t *testing.T) {
 	first := d.Last() + 1
 	j.recovering(t, m, m.Committed().Seqno)
 	m.write(t, 100)
-	m.settle(t)
 	files, err := chunk.Open(filepath.Join(j.dir, prefetched),
 		chunk.Options{First: first, NoSync: true})
 	if err == nil {
@@ -56,18 +56,16 @@ func TestPrefetchedEntriesAreUsedAgain(t *testing.T) {
 		func() { j.forgeFiles(t, j.dir, 0) },
 	})
 	j.run(t, m)
-	fixture.Equal(t, m.fetched(), first-1, "entries were fetched, want the",
-		"of the changed files", j.log)
+	fixture.Equal(t, m.fetched(), first-1, "fetched are those of the changed files", j.log)
 }
 
 // Changes the flags of entries. No tag covers them, so only the next signed root shows the change.
 // The node still joins with the right ledger.
 func TestFlags(t *testing.T) {
 	m := newMember(t, 7, 60)
-	m.settle(t)
 	names := fixture.Must(os.ReadDir(m.dir))(t)
 	for _, e := range names {
-		text := fixture.File(t, filepath.Join(m.dir, e.Name()))
+		text := fixture.File(t, m.dir, e.Name())
 		offsets := entryOffsets(text)
 		for _, n := range []int{0, 1, len(offsets) / 2, len(offsets) - 2, len(offsets) - 1} {
 			for _, bit := range []byte{1, 2} {
@@ -77,7 +75,7 @@ func TestFlags(t *testing.T) {
 				t.Run(fmt.Sprintf("%s/%d/%d", e.Name(), n, bit), func(t *testing.T) {
 					j := newJoiner(t, m)
 					j.copyFrom(t, m)
-					spoiled := []byte(text2(text))
+					spoiled := bytes.Clone(text)
 					spoiled[offsets[n]+1] ^= bit
 					j.put(t, e.Name(), string(spoiled))
 					j.run(t, m)
@@ -116,16 +114,12 @@ func TestAFailingStateLeavesTheFiles(t *testing.T) {
 	m := newMember(t, 1, 50)
 	tx := m.Begin()
 	tx.Map("public:m").Put([]byte("large"), make([]byte, 33<<20)) // more than between two flushes
-	if _, err := m.Submit(tx, consensus.SubmitOptions{}); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(m.Submit(tx, consensus.SubmitOptions{}))(t)
 	m.write(t, 50)
 	j := newJoiner(t, m)
 	j.copyFrom(t, m)
 	j.cfg.State = full{j.cfg.State}
-	if _, err := Run(t.Context(), j.cfg); !errors.Is(err, errFull) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(Run(t.Context(), j.cfg)), errFull)
 	if aside := j.aside(t); len(aside) > 0 {
 		t.Errorf("%d files are set aside\n%s", len(aside), j.log)
 	}

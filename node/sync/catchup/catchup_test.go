@@ -1,12 +1,15 @@
 package catchup
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -19,9 +22,8 @@ import (
 
 func TestEmptyDirectory(t *testing.T) {
 	m := newMember(t, 7, 300)
-	m.settle(t)
 	newJoiner(t, m).run(t, m)
-	fixture.Equal(t, m.fetched(), m.Committed().Seqno, "entries were fetched of")
+	fixture.Equal(t, m.fetched(), m.Committed().Seqno, "entries fetched")
 }
 
 // Files of an earlier node here are kept, and only the rest is fetched.
@@ -33,14 +35,13 @@ func TestOwnDirectory(t *testing.T) {
 	first := filepath.Join(j.dir, firstChunk(t, j.dir))
 	was := fixture.Must(os.Stat(first))(t)
 	m.write(t, 100)
-	m.settle(t)
 	j.run(t, m)
-	fixture.Equal(t, m.fetched(), m.Committed().Seqno-before, "entries were fetched", "are new")
+	fixture.Equal(t, m.fetched(), m.Committed().Seqno-before, "entries were fetched")
 	if is, err := os.Stat(first); err != nil || !os.SameFile(was, is) {
 		t.Errorf("the first chunk was written anew (%v)", err)
 	}
 	if left := j.aside(t); len(left) != 0 {
-		t.Errorf("set aside although all of it is used: %v", keysOf(left))
+		t.Errorf("set aside although all of it is used: %v", slices.Sorted(maps.Keys(left)))
 	}
 }
 
@@ -53,28 +54,20 @@ func firstChunk(t *testing.T, dir string) string {
 	return d.Chunks()[0].Name.String()
 }
 
-func keysOf(m map[string]string) (keys []string) {
-	for k := range m {
-		keys = append(keys, k)
-	}
-	return keys
-}
-
 // Changes one byte in a directory, at many places. The node still joins with the right ledger, and
 // keeps the changed file, so that the operator can examine it.
 func TestAnyByte(t *testing.T) {
 	m := newMember(t, 7, 60)
-	m.settle(t)
 	names := fixture.Must(os.ReadDir(m.dir))(t)
 	tried := 0
 	for _, e := range names {
-		text := fixture.File(t, filepath.Join(m.dir, e.Name()))
+		text := fixture.File(t, m.dir, e.Name())
 		for _, at := range []int{
 			0, 7, 8, 9, 15, 16, 30, len(text) / 3, len(text) / 2, len(text) - 5, len(text) - 1,
 		} {
 			j := newJoiner(t, m)
 			j.copyFrom(t, m)
-			spoiled := []byte(text2(text))
+			spoiled := bytes.Clone(text)
 			spoiled[at] ^= 0x41
 			j.put(t, e.Name(), string(spoiled))
 			j.run(t, m)
@@ -96,13 +89,10 @@ func TestAnyByte(t *testing.T) {
 	}
 }
 
-func text2(b []byte) string { return string(b) }
-
 // Puts foreign files into a directory.
 func TestTrouble(t *testing.T) {
 	m, foreign := newMember(t, 7, 200), newMember(t, 8, 200)
-	foreign.settle(t)
-	var aChunk string
+
 	for name, put := range map[string]func(t *testing.T, j *joiner){
 		"junk": func(t *testing.T, j *joiner) {
 			j.put(t, "junk", "x")
@@ -145,12 +135,11 @@ func TestTrouble(t *testing.T) {
 		},
 		"wrong name": func(t *testing.T, j *joiner) {
 			j.copyFrom(t, m)
-			aChunk = nthChunk(t, j.dir, 1)
-			rename(t, j, aChunk, "ledger_1-3.committed")
+			rename(t, j, nthChunk(t, j.dir, 1), "ledger_1-3.committed")
 		},
 		"two of one": func(t *testing.T, j *joiner) {
 			j.copyFrom(t, m)
-			b := fixture.File(t, filepath.Join(j.dir, nthChunk(t, j.dir, 0)))
+			b := fixture.File(t, j.dir, nthChunk(t, j.dir, 0))
 			j.put(t, "ledger_1", string(b))
 		},
 		"aside already": func(t *testing.T, j *joiner) {
@@ -160,7 +149,6 @@ func TestTrouble(t *testing.T) {
 		"aside a file": func(t *testing.T, j *joiner) { j.put(t, "set-aside", "x") },
 	} {
 		both(t, name, func(t *testing.T, joins func(*testing.T, *member) *joiner) {
-			m.settle(t)
 			j := joins(t, m)
 			put(t, j)
 			j.run(t, m)
@@ -192,11 +180,7 @@ func rename(t *testing.T, j *joiner, from, to string) {
 func cut(t *testing.T, j *joiner, name string, bytes int64) {
 	t.Helper()
 	path := filepath.Join(j.dir, name)
-	info, err := os.Stat(path)
-	if err == nil {
-		err = os.Truncate(path, info.Size()-bytes)
-	}
-	fixture.Check(t, err)
+	fixture.Check(t, os.Truncate(path, fixture.Must(os.Stat(path))(t).Size()-bytes))
 }
 
 // nthChunk returns the n-th chunk. It counts from the end if n is negative.
@@ -213,18 +197,13 @@ func nthChunk(t *testing.T, dir string, n int) string {
 // A file with the right entries, but with another end than on the other nodes, is not kept.
 func TestOtherCut(t *testing.T) {
 	m := newMember(t, 7, 200)
-	m.settle(t)
 	j := newJoiner(t, m)
 	w := fixture.Must(chunk.Open(j.dir, chunk.Options{NoSync: true}))(t)
 	// The writer gets half a chunk, and the test ends the file itself.
 	entries, _, err := m.ReadRange(1, m.Committed().Seqno, 1<<30)
-	if err == nil {
-		err = w.Append(entries)
-	}
-	if err == nil {
-		err = errors.Join(w.Commit(w.Next()-1), w.Close())
-	}
 	fixture.Check(t, err)
+	fixture.Check(t, w.Append(entries))
+	fixture.Check(t, errors.Join(w.Commit(w.Next()-1), w.Close()))
 	sameFiles(t, m.dir, j.dir) // the entries alone determine the files
 	j.run(t, m)
 	fixture.Equal(t, m.fetched(), 0, "entries were fetched although all were there")
@@ -248,7 +227,6 @@ func TestPeerMisbehaves(t *testing.T) {
 	} {
 		both(t, name, func(t *testing.T, joins func(*testing.T, *member) *joiner) {
 			m := newMember(t, 7, 100)
-			m.settle(t)
 			pieces := 0
 			rng := rand.New(rand.NewPCG(1, 2)) // a regular pattern could match the questions
 			m.spoil = func(b []byte) ([]byte, error) {
@@ -273,11 +251,9 @@ func TestWrongEnd(t *testing.T) {
 	m := newMember(t, 7, 20)
 	m.descend = func(d prefix.Descriptor) prefix.Descriptor { d.Root[0] ^= 1; return d }
 	j := newJoiner(t, m)
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 	defer cancel()
-	if _, err := Run(ctx, j.cfg); !fixture.Says(err, "do not make the root") {
-		t.Errorf("it said: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(Run(ctx, j.cfg)), "do not make the root")
 }
 
 // Files that were not read to the end are not set aside.
@@ -298,9 +274,7 @@ func TestNowhereToWrite(t *testing.T) {
 	j := newJoiner(t, m)
 	j.put(t, "file", "x")
 	j.cfg.Dir = filepath.Join(j.dir, "file", "ledger")
-	if _, err := Run(context.Background(), j.cfg); !fixture.Says(err, "ledger.directory: ") {
-		t.Errorf("it said: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(Run(t.Context(), j.cfg)), "ledger.directory: ")
 }
 
 // TestUntilItVotes: a node starts only where it has a vote. It also takes the entries that came
@@ -329,11 +303,9 @@ func TestUntilItVotes(t *testing.T) {
 // vote to get as far.
 func TestNobodyIsAhead(t *testing.T) {
 	m := newMember(t, 7, 50)
-	m.settle(t)
 	asked := 0
 	behind, _ := m.Replica.Descriptor()
 	m.write(t, 50)
-	m.settle(t)
 	m.descend = func(d prefix.Descriptor) prefix.Descriptor {
 		if asked++; asked > 1 {
 			behind.Group = d.Group
@@ -362,7 +334,6 @@ func TestPrefetch(t *testing.T) {
 			j := joins(t, m)
 			fill(j, m)
 			m.write(t, 100)
-			m.settle(t)
 			held := prefetchAll(t, m, j)
 			if held != m.Committed().Seqno {
 				t.Fatalf("prefetched up to %d of %d", held, m.Committed().Seqno)
@@ -399,13 +370,9 @@ func prefetchAll(t *testing.T, m *member, j *joiner) (held ledger.Seqno) {
 // Measures one entry, from the other node to the files.
 func BenchmarkCatchUp(b *testing.B) {
 	m := newMemberWith(b, 7, 100_000, 5<<20, 1000)
-	m.settle(b)
 	for b.Loop() {
 		j := newJoiner(b, m)
-		r, err := Run(b.Context(), j.cfg)
-		if err != nil {
-			b.Fatal(err)
-		}
+		r := fixture.Must(Run(b.Context(), j.cfg))(b)
 		r.Files.Close()
 	}
 	b.ReportMetric(float64(b.Elapsed().Microseconds())/float64(b.N)/float64(m.Committed().Seqno),

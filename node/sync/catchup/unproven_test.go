@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/x509"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"testing"
@@ -83,7 +82,6 @@ func TestForgedValuesWhileRecovering(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := newMember(t, 1, 200)
-			m.settle(t)
 			j := newJoiner(t, m).recovering(t, m, 150)
 			put(t, m, j)
 			j.run(t, m)
@@ -136,7 +134,6 @@ func TestFilesThatChangeWhileTheyAreRead(t *testing.T) {
 	j.copyFrom(t, m)
 	j.recovering(t, m, m.Committed().Seqno)
 	m.write(t, 20)
-	m.settle(t)
 	changed := false
 	m.spoil = func(piece []byte) ([]byte, error) { // the files were checked before the first call
 		if !changed {
@@ -191,7 +188,7 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			dir := t.TempDir()
 			c.file.Put(t, dir)
-			state, log, late := kv.NewMemory(), slog.New(slog.DiscardHandler), &secret.Chain{}
+			state, log, late := kv.NewMemory(), fixture.Quiet, &secret.Chain{}
 			defer state.Close()
 			fixture.Check(t, late.Add(s.Last.Seqno, s.Secret, nil))
 			r := fixture.Must(Run(t.Context(), Config{
@@ -218,7 +215,6 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 // Uses a ledger so long that only a part of it is in memory at a time.
 func TestInStretches(t *testing.T) {
 	m := newMemberWith(t, 7, 30_000, 1<<20, 500)
-	m.settle(t)
 	d := fixture.Must(chunk.OpenDir(m.dir))(t)
 	size := int64(0)
 	for _, i := range d.Chunks() {

@@ -8,7 +8,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"reflect"
 	"strings"
 	"sync"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
@@ -74,7 +74,7 @@ func newMemberWith(t testing.TB, key byte, count int, chunkSize uint64, perSigna
 	return m
 }
 
-// write adds transactions and waits for the last one.
+// write adds transactions and waits until the files have the last one.
 func (m *member) write(t testing.TB, count int) {
 	t.Helper()
 	var last ledger.TxID
@@ -94,6 +94,7 @@ func (m *member) write(t testing.TB, count int) {
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	fixture.Check(t, m.WaitCommitted(ctx, last))
+	m.settle(t)
 }
 
 // Descriptor implements Source. It gives the joiner a vote.
@@ -152,10 +153,9 @@ type joiner struct {
 func newJoiner(t testing.TB, m *member) *joiner {
 	t.Helper()
 	j := &joiner{
-		dir: filepath.Join(t.TempDir(), "ledger"), state: kv.NewMemory(),
+		dir: filepath.Join(t.TempDir(), "ledger"), state: memory.Store(t),
 		log: &strings.Builder{},
 	}
-	t.Cleanup(func() { _ = j.state.Close() })
 	j.cfg = Config{
 		Dir: j.dir, NoSync: true, Self: self, Secrets: prefix.Known{Chain: m.chain},
 		State: checked{j.state, t, m}, Source: m, Now: time.Now,
@@ -192,9 +192,7 @@ func (c checked) compare(id ledger.TxID, ws ledger.WriteSet) {
 			public = append(public, w)
 		}
 	}
-	if !reflect.DeepEqual(public, e.Public.Writes) {
-		c.t.Errorf("%v is applied, and is another one in the ledger", id)
-	}
+	fixture.Same(c.t, public, e.Public.Writes, id, "is applied, and is another one in the ledger")
 }
 
 // recovering makes the joiner join a service that is being recovered. It has no ledger secret for
@@ -243,9 +241,7 @@ func (j *joiner) run(t testing.TB, m *member) *Result {
 			r.Files.Next(), d.Last)
 	}
 	j.sameState(t, m)
-	if err := r.Files.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, r.Files.Close())
 	sameFiles(t, m.dir, j.dir)
 	return r
 }
@@ -283,7 +279,7 @@ func sameFiles(t testing.TB, a, b string) {
 			if _, ok := chunk.ParseName(e.Name()); !ok {
 				continue
 			}
-			text := fixture.File(t, filepath.Join(dir, e.Name()))
+			text := fixture.File(t, dir, e.Name())
 			out[strings.TrimSuffix(e.Name(), ".recovery")] = string(text)
 		}
 		return out
@@ -293,9 +289,7 @@ func sameFiles(t testing.TB, a, b string) {
 		t.Fatalf("only %d files to compare", len(want))
 	}
 	for name, text := range want {
-		if got[name] != text {
-			t.Errorf("%s differs: %d bytes, want %d", name, len(got[name]), len(text))
-		}
+		fixture.Equal(t, got[name], text, name)
 	}
 	for name := range got {
 		if _, ok := want[name]; !ok {
@@ -307,28 +301,22 @@ func sameFiles(t testing.TB, a, b string) {
 // settle waits until all the member's files are complete, which is shortly after the commit.
 func (m *member) settle(t testing.TB) {
 	t.Helper()
-	end := time.Now().Add(10 * time.Second)
-	for {
+	fixture.Eventually(t, "the member's files settle", func() bool {
 		d, err := chunk.OpenDir(m.dir)
+		if err != nil {
+			return false
+		}
 		open := 0
-		if err == nil {
-			for _, i := range d.Chunks() {
-				if !i.Committed {
-					open++
-				}
-				if ends(i.Path) {
-					open = 2 // it is about to be renamed
-				}
+		for _, i := range d.Chunks() {
+			if ends(i.Path) {
+				return false // it is about to be renamed
+			}
+			if !i.Committed {
+				open++
 			}
 		}
-		if err == nil && open <= 1 && d.Last() == m.Committed().Seqno {
-			return
-		}
-		if time.Now().After(end) {
-			t.Fatalf("the member's files do not settle: %d open, up to %d", open, d.Last())
-		}
-		time.Sleep(time.Millisecond)
-	}
+		return open <= 1 && d.Last() == m.Committed().Seqno
+	})
 }
 
 // ends reports whether a file is about to get its committed name, because its last entry ends the
@@ -352,15 +340,12 @@ func ends(path string) bool {
 // copyFrom fills the joiner's directory with a member's ledger.
 func (j *joiner) copyFrom(t testing.TB, m *member) {
 	t.Helper()
-	m.settle(t)
 	fixture.Check(t, os.CopyFS(j.dir, os.DirFS(m.dir)))
 }
 
 func (j *joiner) put(t testing.TB, name, content string) {
 	t.Helper()
-	path := filepath.Join(j.dir, name)
-	fixture.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
-	fixture.Write(t, path, content)
+	fixture.Tree(t, j.dir, map[string]string{name: content})
 }
 
 // aside returns the files that were set aside, by name.
