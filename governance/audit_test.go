@@ -130,15 +130,11 @@ func (s *script) sharesCmd(*datadriven.TestData) string {
 
 // openSecret recovers the ledger secret from the members' keys, as a recovery does.
 func (s *script) openSecret(tx *kv.Tx, row tables.RecoveryShares) string {
-	config, _, err := tables.Config.Get(tx)
-	fixture.Check(s.t, err)
+	config := rowOf(s.t, tx, tables.Config.Get)
 	var opened [][]byte
 	for _, p := range s.people {
 		if sealed, ok := row.EncryptedShares[p.id]; ok {
-			plain, err := p.box.Decrypt(sealed)
-			if err != nil {
-				s.t.Fatalf("share of %s: %v", p.name, err)
-			}
+			plain := fixture.Must(p.box.Decrypt(sealed))(s.t, "share of", p.name)
 			opened = append(opened, plain)
 		}
 	}

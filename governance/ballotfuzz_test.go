@@ -18,11 +18,9 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
 
-// recordedBallots returns the ballots of all recorded ledgers.
 func recordedBallots(f *testing.F) map[string]bool {
 	f.Helper()
 	out := map[string]bool{}
@@ -87,16 +85,15 @@ func FuzzBallot(f *testing.F) {
 		if !utf8.ValidString(ballot) {
 			return
 		}
-		payload := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": ballot}))(t)
+		payload := field(t, "ballot", ballot)
 		ctx, cancel := context.WithTimeout(context.Background(), soon)
 		defer cancel()
 		tx := store.Begin()
 		defer tx.Release()
 		p, err := e.Vote(ctx, tx, &auth.Request{MemberID: me, Payload: payload}, id, nil)
-		var refused *governance.Error
 		if err != nil {
 			if !errors.Is(err, context.DeadlineExceeded) &&
-				(!errors.As(err, &refused) || refused.Code != governance.Internal) {
+				codeOf(err) != governance.Internal {
 				t.Fatalf("%v (%T)", err, err)
 			}
 			return

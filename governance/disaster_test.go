@@ -107,8 +107,7 @@ func (s *script) identity() (*keys.PrivateKey, string) {
 
 func encryptionKey(t testing.TB) string {
 	t.Helper()
-	pem := fixture.Must(boxOf(t, "a node").PublicPEM())(t)
-	return string(pem)
+	return string(fixture.Must(boxOf(t, "a node").PublicPEM())(t))
 }
 
 // unseal does the node's part when there are enough shares.
@@ -183,9 +182,7 @@ func (s *script) finishCmd(*datadriven.TestData) string {
 		return s.outcomeOf(err)
 	}
 	for _, l := range s.lost.past {
-		if err := s.chain.Add(l.Start, l.Secret, l.PreviousStored); err != nil {
-			s.t.Error(err)
-		}
+		fixture.Works(s.t, s.chain.Add(l.Start, l.Secret, l.PreviousStored))
 	}
 	return "ok"
 }
@@ -229,16 +226,14 @@ func (s *script) identitiesCmd(*datadriven.TestData) string {
 // statusCmd shows the status of the service on the ledger.
 func (s *script) statusCmd(*datadriven.TestData) (line string) {
 	s.look(func(tx *kv.Tx) {
-		row, _, err := tables.Service.Get(tx)
-		fixture.Check(s.t, err)
+		row := rowOf(s.t, tx, tables.Service.Get)
 		line = fmt.Sprintf("%s, made at %s, recovered %d times", row.Status,
 			row.CurrentServiceCreateTxID, *row.RecoveryCount)
 		if row.PreviousServiceIdentityVersion != nil {
 			line += fmt.Sprintf(", the one before at %d", *row.PreviousServiceIdentityVersion)
 		}
 		var handed []string
-		secrets, _, err := tables.EncryptedSecrets.Get(tx)
-		fixture.Check(s.t, err)
+		secrets := rowOf(s.t, tx, tables.EncryptedSecrets.Get)
 		for id, part := range secrets {
 			handed = append(handed, fmt.Sprintf("%s (%d)", s.plain(id), len(part)))
 		}

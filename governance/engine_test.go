@@ -43,11 +43,11 @@ func TestEvaluations(t *testing.T) {
 		fixture.Must(w.vote(name, p.ID, ballot))(t)
 	}
 	quoted, _ := json.Marshal(text)
-	me := w.person("carol").id
+	me := w.id("carol")
 	votes := func(names ...string) string {
 		ids := map[string]bool{}
 		for _, name := range names {
-			ids[w.person(name).id] = true
+			ids[w.id(name)] = true
 		}
 		var list []string
 		for _, id := range slices.Sorted(maps.Keys(ids)) {
@@ -82,21 +82,16 @@ func TestOneBallotCannotHoldUpTheOthers(t *testing.T) {
 		"throws too much": `export const vote = () => { throw "\x01".repeat(1 << 22) }`,
 	} {
 		w := trio(t, witness)
-		p, err := w.propose("carol", 1, "{}")
-		fixture.Check(t, err)
-		if _, err := w.vote("alice", p.ID, ballot); err != nil {
-			t.Fatal(name, err)
-		}
+		p := fixture.Must(w.propose("carol", 1, "{}"))(t)
+		fixture.Must(w.vote("alice", p.ID, ballot))(t, name)
 		w.engine.Scripts = neverLoads{w.engine.Scripts}
 		for _, voter := range []string{"bob", "carol"} {
-			if p, err = w.vote(voter, p.ID, yes); err != nil {
-				t.Fatal(name, err)
-			}
+			p = fixture.Must(w.vote(voter, p.ID, yes))(t, name)
 		}
 		if p.Info.State != tables.Accepted || len(p.Info.FinalVotes) != 2 {
 			t.Errorf("%s: %+v", name, p.Info)
 		}
-		failure := p.Info.VoteFailures[w.person("alice").id]
+		failure := p.Info.VoteFailures[w.id("alice")]
 		if strings.HasPrefix(name, "loops") &&
 			failure.Reason != "Operation took too long to complete." || failure.Reason == "" {
 			t.Errorf("%s: %+v", name, failure)
@@ -127,7 +122,7 @@ func (s neverLoads) Run(ctx context.Context, sc api.Script, args []any, h *api.H
 func TestBallotsThatAreNone(t *testing.T) {
 	w := trio(t, witness)
 	p := fixture.Must(w.propose("carol", 1, "{}"))(t)
-	name := tables.ProposalsInfoTable + "[" + p.ID + "].ballots[m[" + w.person("alice").id + "]]"
+	name := tables.ProposalsInfoTable + "[" + p.ID + "].ballots[m[" + w.id("alice") + "]]"
 	for ballot, want := range map[string]string{
 		"export function vote(":                  "Failed to compile " + name,
 		"import './x.js'; export const vote = 1": "Failed to compile " + name,
@@ -173,11 +168,8 @@ func TestConstitutionThatDoesNotLoad(t *testing.T) {
 		"/* endless */":             "Failed to execute public:ccf.gov.constitution[0]: Operation took too long to complete.",
 		"export function validate() { return { valid: true } }": "Failed to find export 'resolve' in module 'public:ccf.gov.constitution[0]'",
 	} {
-		fixture.Check(t, w.commit(func(tx *kv.Tx) error {
-			return tables.ConstitutionText.Put(tx, text)
-		}))
-		w.clock++
-		if _, err := w.propose("alice", w.clock, "{}"); err == nil || err.Error() != want {
+		w.ruledBy(text)
+		if _, err := w.proposeNext("alice", "{}"); err == nil || err.Error() != want {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}
 	}
@@ -191,15 +183,10 @@ func TestTinyRuntimeOptions(t *testing.T) {
 			tx.Map("public:ccf.gov.js_runtime_options").Put(tables.Z8, []byte(row))
 			return nil
 		})
-		w.clock++
-		p, err := w.propose("alice", w.clock, "{}")
-		if err != nil {
-			t.Fatal(row, err)
-		}
+		p, err := w.proposeNext("alice", "{}")
+		fixture.Check(t, err, row)
 		slow := "export function vote() { const a = []; for (let i = 0; i < 3e4; i++) { a.push({ i }) } return (function f(n) { return n ? f(n - 1) : true })(500) }"
-		if p, err = w.vote("alice", p.ID, slow); err != nil {
-			t.Fatal(row, err)
-		}
+		p = fixture.Must(w.vote("alice", p.ID, slow))(t, row)
 		if p, err = w.vote("bob", p.ID, slow); err != nil || p.Info.State != tables.Accepted {
 			t.Errorf("%s: %+v, %v", row, p, err)
 		}
@@ -230,8 +217,7 @@ export function apply(proposal, id) { at(proposal, "apply") }`
 		`{"at":"resolve","text":"x"}`:  {"Failed to resolve(): text\nTrace: N/A", ""},
 		`{"at":"apply","text":"x"}`:    {"Failed to apply(): text\nTrace: N/A", ""},
 	} {
-		w.clock++
-		_, err := w.propose("alice", w.clock, proposal)
+		_, err := w.proposeNext("alice", proposal)
 		if err == nil || !strings.HasPrefix(err.Error(), want[0]) ||
 			!strings.Contains(err.Error(), want[1]) {
 			t.Errorf("%s: %q, want %q … %q", proposal, err, want[0], want[1])
@@ -263,13 +249,9 @@ func TestTrial(t *testing.T) {
 		"a top level that ends": {`throw new Error("x"); ` + constitution.Default(), "Failed to"},
 	} {
 		tx := w.store.Begin()
-		if err := tables.ConstitutionText.Put(tx, c.text); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, tables.ConstitutionText.Put(tx, c.text))
 		r := governance.Rehearsal{Engine: w.engine, Tx: tx, Flags: &w.flags,
-			Wrap: func(a api.NodeActions) api.NodeActions {
-				return a
-			}}
+			Wrap: unwrapped}
 		refusal, err := r.Trial(context.Background())
 		if err != nil || !strings.Contains(refusal, c.want) || c.want == "" && refusal != "" {
 			t.Errorf("%s: %q, %v; want %q", name, refusal, err, c.want)
@@ -280,10 +262,7 @@ func TestTrial(t *testing.T) {
 	tx := w.store.Begin()
 	defer tx.Release()
 	r := governance.Rehearsal{Engine: w.engine, Tx: tx}
-	if refusal, err := r.Trial(context.Background()); err != nil ||
-		refusal != "no member is active" {
-		t.Errorf("%q, %v", refusal, err)
-	}
+	fixture.Gives(r.Trial(context.Background()))(t, "no member is active")
 }
 
 // slow is a runner in which one export never ends.
@@ -319,12 +298,9 @@ func TestScriptsThatTakeTooLong(t *testing.T) {
 		}
 	}
 	w.engine.Scripts = scripts
-	w.clock++
-	p := fixture.Must(w.propose("alice", w.clock, `{"actions":[]}`))(t)
+	p := fixture.Must(w.proposeNext("alice", `{"actions":[]}`))(t)
 	w.engine.Scripts = slow{scripts, "vote"}
-	if p, err := w.vote("alice", p.ID, yes); err != nil || p.Info.State != "Open" {
-		t.Errorf("a ballot that does not end: %+v, %v", p, err)
-	}
+	w.agrees("alice", p.ID, tables.Open)
 }
 
 // gone is a runner whose caller disconnects in the middle of a ballot.
@@ -345,8 +321,7 @@ func (g gone) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 // A ballot that was stopped because its caller left has not failed, and the vote is not recorded.
 func TestCallersWhoLeave(t *testing.T) {
 	w := aliceAlone(t)
-	w.clock++
-	p := fixture.Must(w.propose("alice", w.clock, `{"actions":[]}`))(t)
+	p := fixture.Must(w.proposeNext("alice", `{"actions":[]}`))(t)
 	ctx, leave := context.WithCancel(t.Context())
 	w.ctx = ctx
 	w.engine.Scripts = gone{w.engine.Scripts, leave}

@@ -48,12 +48,9 @@ func TestGenesisIsThatOfCCF(t *testing.T) {
 
 func configurationOf(t *testing.T, tx *kv.Tx) governance.Genesis {
 	t.Helper()
-	service, _, err := tables.Service.Get(tx)
-	fixture.Check(t, err)
-	config, _, err := tables.Config.Get(tx)
-	fixture.Check(t, err)
-	text, _, err := tables.ConstitutionText.Get(tx)
-	fixture.Check(t, err)
+	service := rowOf(t, tx, tables.Service.Get)
+	config := rowOf(t, tx, tables.Config.Get)
+	text := rowOf(t, tx, tables.ConstitutionText.Get)
 	g := governance.Genesis{
 		Constitution: text, Config: config, ServiceCert: service.Cert,
 		ServiceData: service.ServiceData,
@@ -155,10 +152,7 @@ func TestThresholdDefault(t *testing.T) {
 			defer tx.Release()
 			g := governance.Genesis{Members: test.members, Constitution: "x"}
 			fixture.Check(t, g.Write(tx))
-			config, _, err := tables.Config.Get(tx)
-			if err != nil || config.RecoveryThreshold != test.want {
-				t.Errorf("threshold %d, %v; want %d", config.RecoveryThreshold, err, test.want)
-			}
+			fixture.Equal(t, rowOf(t, tx, tables.Config.Get).RecoveryThreshold, test.want)
 		})
 	}
 }

@@ -19,7 +19,6 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -114,9 +113,9 @@ func (w *world) expand(line string) string {
 	return placeholder.ReplaceAllStringFunc(line, func(s string) string {
 		switch name := s[1:]; {
 		case s == "$service":
-			return string(jsondoc.AppendString(nil, w.cert))
+			return quote(w.cert)
 		case s[0] == '$' && w.people[name] != nil:
-			return string(jsondoc.AppendString(nil, string(w.people[name].cert)))
+			return quote(string(w.people[name].cert))
 		case name == "trusted":
 			return strings.Repeat("a", 64)
 		case name == "pending":
@@ -195,8 +194,8 @@ func (w *world) back(to int) {
 
 const nothing = `{"actions":[{"name":"set_user_data","args":{"user_id":"0000000000000000000000000000000000000000000000000000000000000000"}}]}`
 
-// FuzzLockout: whatever value an action has as an argument, members who vote for it can still
-// decide afterwards. If they vote for another constitution, the trial predicts whether they can.
+// Whatever value an action has as an argument, members who vote for it can still decide afterwards.
+// If they vote for another constitution, the trial predicts whether they can.
 func FuzzLockout(f *testing.F) {
 	w := manyFaced(f)
 	all := arguments(f, w)
@@ -244,8 +243,8 @@ func (w *world) trial(t *testing.T) string {
 	tx := w.store.Begin()
 	defer tx.Release()
 	r := governance.Rehearsal{Engine: w.engine, Tx: tx, Flags: &flags{},
-		Wrap: func(a api.NodeActions) api.NodeActions {
-			return a
-		}}
+		Wrap: unwrapped}
 	return fixture.Must(r.Trial(context.Background()))(t)
 }
+
+func unwrapped(a api.NodeActions) api.NodeActions { return a }

@@ -13,7 +13,6 @@ import (
 	bundles "concordat/js-apps/bundle"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
 
@@ -23,7 +22,7 @@ const manyOpen = 10_000
 // leaveOpen writes open proposals as a ledger has them, each with a ballot.
 func (w *world) leaveOpen(t *testing.T, count int) {
 	t.Helper()
-	by := w.person("alice").id
+	by := w.id("alice")
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
 		for i := range count {
 			h := sha256.Sum256(fmt.Appendf(nil, "proposal %d of %d", i, count))
@@ -32,9 +31,7 @@ func (w *world) leaveOpen(t *testing.T, count int) {
 			info := tables.ProposalInfo{
 				Ballots: map[string]string{by: no}, ProposerID: by, State: tables.Open,
 			}
-			if err := tables.ProposalsInfo.Put(tx, id, info); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.ProposalsInfo.Put(tx, id, info))
 		}
 		return nil
 	}))
@@ -62,21 +59,17 @@ func TestTenThousandOpenProposals(t *testing.T) {
 		var before, after runtime.MemStats
 		runtime.ReadMemStats(&before)
 		start := time.Now()
-		if err := f(); err != nil {
-			t.Fatalf("%s: %v", what, err)
-		}
+		fixture.Check(t, f(), what)
 		took := time.Since(start)
 		runtime.ReadMemStats(&after)
 		cost[what] = after.TotalAlloc - before.TotalAlloc
 		t.Logf("%-40s %6.1f ms, %6d KiB", what, float64(took.Microseconds())/1000, cost[what]>>10)
 	}
-	quote := func(s string) string { return string(jsondoc.AppendString(nil, s)) }
 	cycle := func(what string) {
 		t.Helper()
 		var id string
 		step(what+": create", func() error {
-			w.clock++
-			p, err := w.propose("alice", w.clock, `{"actions":[{"name":"trigger_ledger_chunk"}]}`)
+			p, err := w.proposeNext("alice", `{"actions":[{"name":"trigger_ledger_chunk"}]}`)
 			if err == nil {
 				id = p.ID
 			}
@@ -88,8 +81,7 @@ func TestTenThousandOpenProposals(t *testing.T) {
 			return err
 		})
 		step(what+": create and withdraw", func() error {
-			w.clock++
-			p, err := w.propose("alice", w.clock, `{"actions":[{"name":"trigger_ledger_chunk"}]}`)
+			p, err := w.proposeNext("alice", `{"actions":[{"name":"trigger_ledger_chunk"}]}`)
 			if err == nil {
 				_, err = w.withdraw("alice", p.ID)
 			}
@@ -133,11 +125,7 @@ func TestLargestApplicationIsVotedIn(t *testing.T) {
 	}
 	text := fixture.Must(b.Proposal(bundles.Options{}))(t)
 	w := aliceAlone(t)
-	p, err := w.propose("alice", w.clock+1, string(text))
-	fixture.Check(t, err)
-	if p, err = w.vote("alice", p.ID, yes); err != nil || p.Info.State != tables.Accepted {
-		t.Fatalf("%+v, %v", p, err)
-	}
+	w.agrees("alice", fixture.Must(w.proposeNext("alice", string(text)))(t).ID, tables.Accepted)
 }
 
 // crowd is a service whose members have names, and others beside them that have cast a ballot
@@ -150,9 +138,7 @@ func crowd(t testing.TB, others int, ballot func(i int) string,
 	active := tables.MemberInfo{Status: tables.MemberActive}
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
 		for _, name := range names {
-			if err := tables.Members.Put(tx, w.person(name).id, active); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.Members.Put(tx, w.id(name), active))
 		}
 		return nil
 	}))
@@ -160,9 +146,7 @@ func crowd(t testing.TB, others int, ballot func(i int) string,
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
 		for i := range others {
 			id := fmt.Sprintf("%064x", i)
-			if err := tables.Members.Put(tx, id, active); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.Members.Put(tx, id, active))
 			p.Info.Ballots[id] = ballot(i)
 		}
 		return tables.ProposalsInfo.Put(tx, p.ID, p.Info)
@@ -179,13 +163,8 @@ func TestThousandMembersDecide(t *testing.T) {
 		return no
 	}
 	w, id := crowd(t, 998, half, "alice", "bob")
-	if p, err := w.vote("alice", id, yes); err != nil || p.Info.State != tables.Open {
-		t.Fatalf("with 500 of 1000: %v, %v", p, err)
-	}
-	p, err := w.vote("bob", id, yes)
-	if err != nil || p.Info.State != tables.Accepted {
-		t.Fatalf("with 501 of 1000: %v, %v", p, err)
-	}
+	w.agrees("alice", id, tables.Open) // 500 of 1000
+	p := w.agrees("bob", id, tables.Accepted)
 	fixture.Equal(t, len(p.Info.FinalVotes), 1000, "votes are on record")
 }
 
@@ -202,9 +181,7 @@ func BenchmarkLastBallot(b *testing.B) {
 				if err == nil {
 					_, err = w.engine.Vote(b.Context(), tx, req, id, &w.flags)
 				}
-				if err != nil {
-					b.Fatal(err)
-				}
+				fixture.Check(b, err)
 			}
 			last()
 			for b.Loop() {

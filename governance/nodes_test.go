@@ -5,7 +5,6 @@ import (
 	"crypto/rand"
 	"crypto/x509"
 	"fmt"
-	"sort"
 	"strings"
 	"testing"
 
@@ -62,13 +61,11 @@ func (s *script) nodesCmd(*datadriven.TestData) string {
 		})
 		fixture.Check(s.t, err)
 	})
-	sort.Strings(lines)
-	return strings.Join(lines, "\n")
+	return sorted(lines)
 }
 
 func (s *script) serviceCert(tx *kv.Tx) *x509.Certificate {
-	row, _, err := tables.Service.Get(tx)
-	fixture.Check(s.t, err)
+	row := rowOf(s.t, tx, tables.Service.Get)
 	return fixture.Must(keys.ParseCertPEM([]byte(row.Cert)))(s.t)
 }
 

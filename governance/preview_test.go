@@ -63,38 +63,26 @@ func (w *world) dump() string {
 
 func (w *world) tried(text string, nodes preview.Nodes) *preview.Result {
 	w.t.Helper()
-	return fixture.Must(w.preview(preview.Subject{Text: text, ProposerID: w.person("alice").id},
+	return fixture.Must(w.preview(preview.Subject{Text: text, ProposerID: w.id("alice")},
 		nodes))(w.t)
 }
 
 // threeActive is a service, not open yet, with three active members who all have shares.
 func threeActive(t testing.TB, threshold uint64) *world {
-	t.Helper()
-	w := newWorld(t)
-	names := []string{"alice", "bob", "carol"}
-	fixture.Check(t, w.genesis(threshold, names, nil))
-	w.sign()
-	w.activate(t, names...)
-	return w
+	return newWorld(t).found(threshold, []string{"alice", "bob", "carol"})
 }
 
 func openThree(t testing.TB, threshold uint64) *world {
 	t.Helper()
 	w := threeActive(t, threshold)
-	w.pass(action("transition_service_to_open", map[string]any{"next_service_identity": w.cert}))
+	w.pass(w.opening())
 	w.flags = flags{}
 	return w
 }
 
 func (w *world) pass(actions ...string) {
 	w.t.Helper()
-	w.clock++
-	p, err := w.propose("alice", w.clock, bundle(actions...))
-	for _, name := range []string{"alice", "bob"} {
-		if err == nil && p.Info.State == tables.Open {
-			p, err = w.vote(name, p.ID, yes)
-		}
-	}
+	p, err := w.carry(bundle(actions...), "alice", "bob")
 	if err != nil || p.Info.State != tables.Accepted {
 		w.t.Fatalf("%+v, %v", p, err)
 	}
@@ -178,18 +166,12 @@ func TestPreviewGuards(t *testing.T) {
 			preview.NoActiveMember, preview.ThresholdAboveMembers, preview.TooFewParticipants,
 		}},
 		"demotes": {text: func(w *world) string {
-			return bundle(action("set_member", map[string]any{
-				"cert":               string(w.person("bob").cert),
-				"encryption_pub_key": w.person("bob").encryptionKey(w.t),
-			}))
+			return bundle(w.setMember("bob", nil))
 		}, want: []string{preview.MemberDemoted}},
 		"demotes below the threshold": {world: func(t *testing.T) *world {
 			return openThree(t, 3)
 		}, text: func(w *world) string {
-			return bundle(action("set_member", map[string]any{
-				"cert":               string(w.person("bob").cert),
-				"encryption_pub_key": w.person("bob").encryptionKey(w.t),
-			}))
+			return bundle(w.setMember("bob", nil))
 		}, want: []string{
 			preview.MemberDemoted, preview.ThresholdAboveMembers, preview.TooFewParticipants,
 		}},
@@ -268,15 +250,11 @@ func TestPreviewGuards(t *testing.T) {
 // changed meanwhile.
 func TestPreviewOfStored(t *testing.T) {
 	w := openThree(t, 2)
-	w.clock++
-	other := fixture.Must(w.propose("bob", w.clock, bundle(action("trigger_ledger_chunk", nil))))(t)
-	w.clock++
-	p, err := w.propose("alice", w.clock, bundle(action("set_constitution",
+	other := fixture.Must(w.proposeNext("bob", bundle(action("trigger_ledger_chunk", nil))))(t)
+	p, err := w.proposeNext("alice", bundle(action("set_constitution",
 		map[string]any{"constitution": constitution.Default()})))
 	fixture.Check(t, err)
-	if p, err = w.vote("alice", p.ID, yes); err != nil {
-		t.Fatal(err)
-	}
+	p = fixture.Must(w.vote("alice", p.ID, yes))(t)
 	text := bundle(action("set_constitution",
 		map[string]any{"constitution": constitution.Default()}))
 	r := fixture.Must(w.preview(preview.Subject{Text: text, Stored: p}, preview.Nodes{}))(t)
@@ -308,8 +286,7 @@ func TestPreviewEffects(t *testing.T) {
 	w := openThree(t, 2)
 	r := w.tried(bundle(action("trigger_ledger_rekey", nil),
 		action("trigger_recovery_shares_refresh", nil),
-		action("trigger_ledger_chunk", nil), action("trigger_snapshot", nil),
-		action("transition_service_to_open", map[string]any{"next_service_identity": w.cert})),
+		action("trigger_ledger_chunk", nil), action("trigger_snapshot", nil), w.opening()),
 		preview.Nodes{})
 	var names []string
 	for _, e := range r.Effects {
@@ -328,8 +305,7 @@ func TestPreviewEffects(t *testing.T) {
 		t.Errorf("%s %v", text, err)
 	}
 	before := threeActive(t, 2)
-	r = before.tried(bundle(action("transition_service_to_open",
-		map[string]any{"next_service_identity": before.cert})), preview.Nodes{})
+	r = before.tried(bundle(before.opening()), preview.Nodes{})
 	if !r.Applies || len(r.Effects) != 2 ||
 		!strings.Contains(r.Effects[1].Text, "would open to users") {
 		t.Errorf("%+v", r.Effects)
@@ -355,8 +331,7 @@ func TestPreviewTellsOfNewSecrets(t *testing.T) {
 			64)})): "because node " + strings.Repeat("a", 64) + " knows the present one",
 		bundle(set(bob.encryptionKey(t))): "because member " + bob.id +
 			" holds a share of the present one",
-		bundle(action("set_recovery_threshold",
-			map[string]any{"recovery_threshold": 3})): "new ledger secret would follow by itself",
+		bundle(setThreshold(3)): "new ledger secret would follow by itself",
 		bundle(set(bob.encryptionKey(t)), action("trigger_ledger_rekey",
 			nil)): "",
 		bundle(action("remove_member",
@@ -391,10 +366,8 @@ func TestPreviewMakesNothingOfWorth(t *testing.T) {
 	if err != nil || strings.Contains(string(text), "BEGIN CERT") {
 		t.Fatalf("%s %v", text, err)
 	}
-	if !strings.Contains(string(text), "valid from 2026-02-01T00:00:00Z to 2026-02-10T23:59:59Z") ||
-		!strings.Contains(string(text), "key unchanged") {
-		t.Errorf("%s", text)
-	}
+	fixture.Contains(t, string(text), "valid from 2026-02-01T00:00:00Z to 2026-02-10T23:59:59Z",
+		"key unchanged")
 }
 
 // Proposals that would not be stored, and those that could not be carried out.
@@ -431,11 +404,7 @@ func TestPreviewRendering(t *testing.T) {
 			"metadata": map[string]any{"endpoints": map[string]any{}}, "modules": modules,
 		}})
 	w.meet("dave", true)
-	member := action("set_member", map[string]any{
-		"cert":               string(w.person("dave").cert),
-		"encryption_pub_key": w.person("dave").encryptionKey(t),
-		"member_data":        map[string]any{"n": 1},
-	})
+	member := w.setMember("dave", map[string]any{"member_data": map[string]any{"n": 1}})
 	r := w.tried(bundle(app, member), preview.Nodes{})
 	rows := map[string]preview.Row{}
 	for _, table := range r.Changes {
@@ -534,10 +503,8 @@ func TestNothingHidesANewMember(t *testing.T) {
 func TestPreviewThatTakesTooLong(t *testing.T) {
 	w := openThree(t, 2)
 	w.engine.Scripts = endless{}
-	if _, err := w.preview(preview.Subject{Text: "{}", ProposerID: w.id("alice")},
-		preview.Nodes{}); !errors.Is(err, preview.ErrTooLong) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(w.preview(preview.Subject{Text: "{}", ProposerID: w.id("alice")},
+		preview.Nodes{})), preview.ErrTooLong)
 }
 
 // A preview of any text leaves no trace, and fails only with a message for members.

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"concordat/governance"
+	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/share"
 )
@@ -21,27 +21,18 @@ import (
 // secret.
 func recovering(t *testing.T, others ...string) *world {
 	t.Helper()
-	w := newWorld(t)
-	fixture.Check(t, w.genesis(2, []string{"alice", "bob"}, others))
-	w.sign()
-	w.activate(t, append(others, "alice", "bob")...)
+	w := newWorld(t).found(2, []string{"alice", "bob"}, others...)
 	fixture.Check(t, w.decide(t, open(w.cert, "")))
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
-		service, _, err := tables.Service.Get(tx)
-		if err != nil {
-			return err
-		}
+		service := rowOf(t, tx, tables.Service.Get)
 		service.Status = tables.ServiceRecovering
-		if err := tables.Service.Put(tx, service); err != nil {
-			return err
-		}
+		fixture.Check(t, tables.Service.Put(tx, service))
 		return tables.PreviousIdentity.Put(tx, string(w.person("alice").cert))
 	}))
 	return w
 }
 
 func open(next, previous string) string {
-	quote := func(s string) string { return string(jsondoc.AppendString(nil, s)) }
 	args := `"next_service_identity":` + quote(next)
 	if previous != "" {
 		args += `,"previous_service_identity":` + quote(previous)
@@ -52,8 +43,7 @@ func open(next, previous string) string {
 // decide makes a proposal, and both members vote for it.
 func (w *world) decide(t *testing.T, text string) error {
 	t.Helper()
-	w.clock++
-	p, err := w.propose("alice", w.clock, text)
+	p, err := w.proposeNext("alice", text)
 	for _, name := range []string{"alice", "bob"} {
 		if err != nil {
 			return err
@@ -64,24 +54,30 @@ func (w *world) decide(t *testing.T, text string) error {
 }
 
 func (w *world) submitShare(name, path string, plain []byte) (*governance.Submission, error) {
-	payload := fixture.Must(jsondoc.Marshal(map[string][]byte{"share": plain}))(w.t)
-	var s *governance.Submission
-	err := w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeRecoveryShare, w.clock, "", payload)
-		if err != nil {
-			return err
-		}
-		s, err = w.engine.SubmitShare(tx, req, path)
-		return err
-	})
-	return s, err
+	return request(w, name, cose.TypeRecoveryShare, w.clock, "", field(w.t, "share", plain),
+		func(tx *kv.Tx, req *auth.Request) (*governance.Submission, error) {
+			return w.engine.SubmitShare(tx, req, path)
+		})
+}
+
+// submitOwn submits a share under the member's own name.
+func (w *world) submitOwn(name string, plain []byte) (*governance.Submission, error) {
+	return w.submitShare(name, w.id(name), plain)
+}
+
+// recovery is the proposal that opens a service which is recovering.
+func (w *world) recovery() string { return open(w.cert, string(w.person("alice").cert)) }
+
+// combine is a node that only checks whether shares fit together.
+func combine(_ *kv.Tx, shares [][]byte, threshold int) error {
+	return fixture.Err(share.Combine(shares, threshold))
 }
 
 func (w *world) plainShare(t *testing.T, name string) []byte {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
-	sealed := fixture.Must(governance.EncryptedShare(tx, w.person(name).id))(t)
+	sealed := fixture.Must(governance.EncryptedShare(tx, w.id(name)))(t)
 	return fixture.Must(w.person(name).box.Decrypt(sealed))(t)
 }
 
@@ -101,15 +97,12 @@ func TestServicesAreToldApartByCertificate(t *testing.T) {
 			name, "the certificate of somebody else opens the service")
 		fixture.Fails(t, w.decide(t, open(dress(w.cert), dress(bob))),
 			"Previous service identity does not match", name, "another service is recovered")
-		if err := w.decide(t, open(dress(w.cert), dress(alice))); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Works(t, w.decide(t, open(dress(w.cert), dress(alice))), name)
 	}
 }
 
 func codeOf(err error) governance.Code {
-	var refused *governance.Error
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*governance.Error](err); ok {
 		return refused.Code
 	}
 	return ""
@@ -130,33 +123,26 @@ func TestRecoveryNeedsBothIdentities(t *testing.T) {
 		fixture.Fails(t, w.decide(t, text), want, text)
 	}
 	before := w.plainShare(t, "alice")
-	fixture.Check(t, w.decide(t, open(w.cert, string(w.person("alice").cert))))
+	fixture.Check(t, w.decide(t, w.recovery()))
 	if string(before) != string(w.plainShare(t, "alice")) {
 		t.Error("the shares that lead back to the old secrets were overwritten")
 	}
 	tx := w.store.Begin()
 	defer tx.Release()
-	service, _, err := tables.Service.Get(tx)
-	if err != nil || service.Status != tables.ServiceWaiting {
-		t.Errorf("the service is %s, %v", service.Status, err)
-	}
-	if kind, _, err := tables.LastRecoveryType.Get(tx); err != nil ||
-		kind != tables.RecoveryTypeShares {
-		t.Errorf("recovery type %q, %v", kind, err)
-	}
+	fixture.Equal(t, rowOf(t, tx, tables.Service.Get).Status, tables.ServiceWaiting)
+	fixture.Equal(t, rowOf(t, tx, tables.LastRecoveryType.Get), tables.RecoveryTypeShares)
 }
 
 // TestSubmittingShares: members submit their shares until there are enough. Shares that do not fit
 // are forgotten, and that is written although the answer is an error.
 func TestSubmittingShares(t *testing.T) {
 	w := recovering(t)
-	alice, bob := w.person("alice"), w.person("bob")
+	bob := w.person("bob")
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
-	if _, err := w.submitShare("alice", alice.id,
-		a); codeOf(err) != governance.NotWaitingForShares {
+	if _, err := w.submitOwn("alice", a); codeOf(err) != governance.NotWaitingForShares {
 		t.Errorf("before opening: %v", err)
 	}
-	fixture.Check(t, w.decide(t, open(w.cert, string(alice.cert))))
+	fixture.Check(t, w.decide(t, w.recovery()))
 	var got [][]byte
 	w.engine.Node.Recover = func(_ *kv.Tx, shares [][]byte, threshold int) error {
 		got = shares
@@ -167,20 +153,20 @@ func TestSubmittingShares(t *testing.T) {
 		a); codeOf(err) != governance.InvalidAuthenticationInfo {
 		t.Errorf("under another name: %v", err)
 	}
-	s, err := w.submitShare("alice", alice.id, a)
+	s, err := w.submitOwn("alice", a)
 	if err != nil || s.Message != "1/2 recovery shares successfully submitted" ||
 		s.RecoveryStarted || s.FullKey {
 		t.Fatalf("first share: %+v, %v", s, err)
 	}
 	w.checkSealed(t, a)
 	// The same share twice is not two shares.
-	if _, err := w.submitShare("bob", bob.id, a); codeOf(err) != governance.Internal ||
+	if _, err := w.submitOwn("bob", a); codeOf(err) != governance.Internal ||
 		err.Error() != "Failed to initiate private recovery." {
 		t.Errorf("the same share twice: %v", err)
 	}
 	fixture.Equal(t, w.submitted(), 0, "shares are left after a failure")
-	fixture.Must(w.submitShare("alice", alice.id, a))(t)
-	s, err = w.submitShare("bob", bob.id, b)
+	fixture.Must(w.submitOwn("alice", a))(t)
+	s, err = w.submitOwn("bob", b)
 	want := "2/2 recovery shares successfully submitted\nEnd of recovery procedure initiated"
 	if err != nil || s.Message != want || !s.RecoveryStarted || len(got) != 2 {
 		t.Errorf("second share: %+v, %v", s, err)
@@ -190,18 +176,15 @@ func TestSubmittingShares(t *testing.T) {
 // An active member without an encryption key got no share, and whatever it submits is refused.
 func TestWhoHoldsNoShareSpoilsNone(t *testing.T) {
 	w := recovering(t, "eve")
-	fixture.Check(t, w.decide(t, open(w.cert, string(w.person("alice").cert))))
-	w.engine.Node.Recover = func(_ *kv.Tx, shares [][]byte, threshold int) error {
-		_, err := share.Combine(shares, threshold)
-		return err
-	}
+	fixture.Check(t, w.decide(t, w.recovery()))
+	w.engine.Node.Recover = combine
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
-	fixture.Must(w.submitShare("alice", w.id("alice"), a))(t)
-	if _, err := w.submitShare("eve", w.id("eve"),
+	fixture.Must(w.submitOwn("alice", a))(t)
+	if _, err := w.submitOwn("eve",
 		[]byte("no share")); codeOf(err) != governance.AuthorizationFailed {
 		t.Errorf("eve is told: %v", err)
 	}
-	if s, err := w.submitShare("bob", w.id("bob"), b); err != nil || !s.RecoveryStarted {
+	if s, err := w.submitOwn("bob", b); err != nil || !s.RecoveryStarted {
 		t.Errorf("%+v, %v", s, err)
 	}
 }
@@ -210,8 +193,8 @@ func TestWhoHoldsNoShareSpoilsNone(t *testing.T) {
 // stay.
 func TestAWrongShareIsNamed(t *testing.T) {
 	w := recovering(t)
-	alice, bob := w.person("alice"), w.person("bob")
-	fixture.Check(t, w.decide(t, open(w.cert, string(alice.cert))))
+
+	fixture.Check(t, w.decide(t, w.recovery()))
 	shares, _, commitments, key, err := share.SplitVerifiable(2, 2, rand.Reader)
 	fixture.Check(t, err)
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
@@ -223,7 +206,7 @@ func TestAWrongShareIsNamed(t *testing.T) {
 		recovered = got == key
 		return err
 	}
-	fixture.Must(w.submitShare("alice", alice.id, shares[0]))(t)
+	fixture.Must(w.submitOwn("alice", shares[0]))(t)
 	wrong := bytes.Clone(shares[1])
 	wrong[7] ^= 1
 	for want, plain := range map[string][]byte{
@@ -231,13 +214,13 @@ func TestAWrongShareIsNamed(t *testing.T) {
 		"not a recovery share":                             make([]byte, 44),
 		"Another member has submitted this recovery share": shares[0],
 	} {
-		if _, err := w.submitShare("bob", bob.id, plain); codeOf(err) != governance.InvalidInput ||
+		if _, err := w.submitOwn("bob", plain); codeOf(err) != governance.InvalidInput ||
 			!strings.Contains(err.Error(), want) {
 			t.Errorf("%v, want %q", err, want)
 		}
 		fixture.Equal(t, w.submitted(), 1, want, "shares are left")
 	}
-	if s, err := w.submitShare("bob", bob.id, shares[1]); err != nil ||
+	if s, err := w.submitOwn("bob", shares[1]); err != nil ||
 		!s.RecoveryStarted || !recovered {
 		t.Errorf("%+v, %v", s, err)
 	}
@@ -265,15 +248,11 @@ func (w *world) submitted() int {
 // An owner needs no other member.
 func TestFullKey(t *testing.T) {
 	w := recovering(t)
-	alice := w.person("alice")
-	fixture.Check(t, w.decide(t, open(w.cert, string(alice.cert))))
-	w.engine.Node.Recover = func(_ *kv.Tx, shares [][]byte, threshold int) error {
-		_, err := share.Combine(shares, threshold)
-		return err
-	}
+	fixture.Check(t, w.decide(t, w.recovery()))
+	w.engine.Node.Recover = combine
 	_, full, _, err := share.Split(2, 2, testRand{})
 	fixture.Check(t, err)
-	s, err := w.submitShare("alice", alice.id, full)
+	s, err := w.submitOwn("alice", full)
 	if err != nil || !s.FullKey || s.Submitted != 1 ||
 		s.Message != "Full recovery key successfully submitted\nEnd of recovery procedure initiated" {
 		t.Errorf("%+v, %v", s, err)
@@ -302,14 +281,11 @@ func TestUnsealingByVote(t *testing.T) {
 		if err := w.decide(t, open(w.cert, w.cert)); err == nil || asked > 0 {
 			t.Errorf("of another service than members named, unsealed %d times: %v", asked, err)
 		}
-		fixture.Check(t, w.decide(t, open(w.cert, string(w.person("alice").cert))))
+		fixture.Check(t, w.decide(t, w.recovery()))
 		tx := w.store.Begin()
 		defer tx.Release()
-		service, _, err := tables.Service.Get(tx)
-		kind, _, kindErr := tables.LastRecoveryType.Get(tx)
-		if err != nil || kindErr != nil || asked == 0 ||
-			service.Status != tables.ServiceWaiting || kind != want {
-			t.Errorf("%s by %s, want %s: %v, %v", service.Status, kind, want, err, kindErr)
-		}
+		fixture.Equal(t, rowOf(t, tx, tables.Service.Get).Status, tables.ServiceWaiting, want)
+		fixture.Equal(t, rowOf(t, tx, tables.LastRecoveryType.Get), want)
+		fixture.Equal(t, asked > 0, true, "the node is asked to unseal")
 	}
 }

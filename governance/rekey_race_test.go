@@ -10,7 +10,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
@@ -27,14 +26,9 @@ func opened(t *testing.T) *world {
 	w.engine.Scripts = api.NewScripts()
 	w.store = kv.NewMemory()
 	t.Cleanup(func() { _ = w.store.Close() })
-	fixture.Check(t, w.genesis(2, []string{"alice", "bob"}, nil))
-	w.sign()
-	w.activate(t, "alice", "bob")
-	carol := w.meet("carol", true)
-	quote := func(s string) string { return string(jsondoc.AppendString(nil, s)) }
-	admit := `{"actions":[{"name":"set_member","args":{"cert":` + quote(string(carol.cert)) +
-		`,"encryption_pub_key":` + quote(carol.encryptionKey(t)) + `}}]}`
-	for _, text := range []string{open(w.cert, ""), admit} {
+	w.found(2, []string{"alice", "bob"})
+	w.meet("carol", true)
+	for _, text := range []string{open(w.cert, ""), w.admit("carol", "")} {
 		fixture.Check(t, w.decide(t, text))
 	}
 	return w
@@ -58,8 +52,7 @@ func (w *world) recovered(t *testing.T) *secret.Secret {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
-	row, _, err := tables.Shares.Get(tx)
-	fixture.Check(t, err)
+	row := rowOf(t, tx, tables.Shares.Get)
 	key := fixture.Must(share.Combine([][]byte{w.plainShare(t, "alice"), w.plainShare(t, "bob")},
 		2))(t)
 	return fixture.Must(share.Unwrap(key, row.WrappedLatestLedgerSecret))(t)
@@ -70,7 +63,7 @@ func (w *world) recovered(t *testing.T) *secret.Secret {
 func TestActivationDuringARekey(t *testing.T) {
 	w := opened(t)
 	digest := fixture.Must(w.update("carol"))(t)
-	payload := fixture.Must(jsondoc.Marshal(map[string]string{"stateDigest": digest}))(t)
+	payload := field(t, "stateDigest", digest)
 	activate := func(tx *kv.Tx) error {
 		req, err := w.sends(tx, "carol", cose.TypeAck, w.clock, "", payload)
 		if err != nil {
@@ -89,8 +82,7 @@ func TestActivationDuringARekey(t *testing.T) {
 	if err := w.commit(activate); err != nil { // as the frontend does after a conflict
 		t.Fatal(err)
 	}
-	latest, _ := w.chain.Latest()
-	if !w.recovered(t).Equal(latest.Secret) {
+	if !w.recovered(t).Equal(w.latest()) {
 		t.Error("the shares open another secret than the one in force")
 	}
 }
@@ -105,12 +97,8 @@ func TestBetweenAnnouncedAndInForce(t *testing.T) {
 		w := opened(t)
 		fixture.Check(t, w.decide(t, rekeyProposal))
 		announced, announcement := w.ledger[len(w.ledger)-1], len(w.ledger)
-		w.clock++
-		p, err := w.propose("alice", w.clock, second)
-		if err == nil {
-			_, err = w.vote("alice", p.ID, yes)
-		}
-		fixture.Check(t, err)
+		p := fixture.Must(w.proposeNext("alice", second))(t)
+		fixture.Must(w.vote("alice", p.ID, yes))(t)
 		tx := w.store.Begin()
 		defer tx.Release()
 		w.voteIn(t, tx, "bob", p)
@@ -133,7 +121,7 @@ func TestBetweenAnnouncedAndInForce(t *testing.T) {
 // voteIn casts the deciding ballot, in the caller's transaction.
 func (w *world) voteIn(t *testing.T, tx *kv.Tx, name string, p *governance.Proposal) {
 	t.Helper()
-	payload := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": yes}))(t)
+	payload := field(t, "ballot", yes)
 	req, err := w.sends(tx, name, cose.TypeBallot, w.clock, p.ID, payload)
 	if err == nil {
 		p, err = w.engine.Vote(context.Background(), tx, req, p.ID, &w.flags)
@@ -147,9 +135,8 @@ func (w *world) voteIn(t *testing.T, tx *kv.Tx, name string, p *governance.Propo
 // first, and with a second rekey the one after that.
 func (w *world) checkChain(t *testing.T, first ledger.Seqno, second bool) {
 	t.Helper()
-	latest, _ := w.chain.Latest()
 	got := w.recovered(t)
-	if !got.Equal(latest.Secret) {
+	if !got.Equal(w.latest()) {
 		t.Fatal("the shares open another secret than the one in force")
 	}
 	if !second {
@@ -157,8 +144,7 @@ func (w *world) checkChain(t *testing.T, first ledger.Seqno, second bool) {
 	}
 	tx := w.store.Begin()
 	defer tx.Release()
-	row, _, err := tables.Historical.Get(tx)
-	fixture.Check(t, err)
+	row := rowOf(t, tx, tables.Historical.Get)
 	want, _ := w.chain.At(first + 1)
 	plain := fixture.Must(secret.OpenBlob(got.Bytes(), row.PreviousLedgerSecret.EncryptedData))(t)
 	before, err := secret.FromBytes(plain)

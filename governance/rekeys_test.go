@@ -2,7 +2,6 @@ package governance
 
 import (
 	"crypto/rand"
-	"encoding/json"
 	"testing"
 
 	"concordat/governance/tables"
@@ -34,7 +33,7 @@ func sealedFor(t *testing.T, version *uint64, to map[*Rekeys]*secret.Secret) led
 		row[r.NodeID] = append(row[r.NodeID],
 			tables.NodeSecret{EncryptedSecret: sealed, Version: version})
 	}
-	text := fixture.Must(json.Marshal(row))(t)
+	text := fixture.Encode(t, row)
 	return announce(text)
 }
 
@@ -84,7 +83,7 @@ func TestNothingIsAnnounced(t *testing.T) {
 	later := uint64(99)
 	pem := fixture.Must(me.Key.PublicPEM())(t)
 	short := fixture.Must(keys.EncryptTo(rand.Reader, pem, []byte("too short")))(t)
-	wrongSize := fixture.Must(json.Marshal(map[string][]tables.NodeSecret{"me": {{EncryptedSecret: short}}}))(t)
+	wrongSize := fixture.Encode(t, map[string][]tables.NodeSecret{"me": {{EncryptedSecret: short}}})
 	for name, ws := range map[string]ledger.WriteSet{
 		"for others":       sealedFor(t, nil, map[*Rekeys]*secret.Secret{other: fresh(t)}),
 		"of a recovery":    sealedFor(t, &later, map[*Rekeys]*secret.Secret{me: fresh(t)}),

@@ -1,6 +1,7 @@
 package governance_test
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
@@ -50,24 +51,25 @@ func (l loot) opens(w *world, names ...string) bool {
 }
 
 // setMember registers somebody again, with the current key and role.
-func (w *world) setMember(t *testing.T, name string, more map[string]any) string {
-	t.Helper()
-	args := map[string]any{
-		"cert": string(w.person(name).cert), "encryption_pub_key": w.person(name).encryptionKey(t),
-	}
-	for k, v := range more {
-		args[k] = v
-	}
+func (w *world) setMember(name string, more map[string]any) string {
+	p := w.person(name)
+	args := map[string]any{"cert": string(p.cert), "encryption_pub_key": p.encryptionKey(w.t)}
+	maps.Copy(args, more)
 	return action("set_member", args)
+}
+
+func setThreshold(n int) string {
+	return action("set_recovery_threshold", map[string]any{"recovery_threshold": n})
+}
+
+func (w *world) opening() string {
+	return action("transition_service_to_open", map[string]any{"next_service_identity": w.cert})
 }
 
 // A member who loses the right to the ledger secret cannot open later entries with old shares.
 func TestOldSharesEnd(t *testing.T) {
-	threshold := func(n int) string {
-		return action("set_recovery_threshold", map[string]any{"recovery_threshold": n})
-	}
 	owner := func(t *testing.T, w *world) {
-		w.pass(w.setMember(t, "carol", map[string]any{"recovery_role": "Owner"}))
+		w.pass(w.setMember("carol", map[string]any{"recovery_role": "Owner"}))
 		w.activate(t, "carol")
 		w.renew(t)
 	}
@@ -78,24 +80,24 @@ func TestOldSharesEnd(t *testing.T) {
 		change    func(t *testing.T, w *world)
 		returns   string // who acknowledges the state again afterwards
 	}{
-		"a higher threshold": {1, nil, []string{"alice"}, func(_ *testing.T, w *world) { w.pass(threshold(2)) }, ""},
+		"a higher threshold": {1, nil, []string{"alice"}, func(_ *testing.T, w *world) { w.pass(setThreshold(2)) }, ""},
 		"new shares": {2, nil, []string{"alice", "bob"}, func(_ *testing.T, w *world) {
 			w.pass(action("trigger_recovery_shares_refresh", nil))
 		}, ""},
 		"an owner becomes a participant": {2, owner, []string{"carol"},
 			func(t *testing.T, w *world) {
-				w.pass(w.setMember(t, "carol", map[string]any{"recovery_role": "Participant"}))
+				w.pass(w.setMember("carol", map[string]any{"recovery_role": "Participant"}))
 			}, "carol"},
 		"an owner loses the key": {2, owner, []string{"carol"}, func(t *testing.T, w *world) {
-			w.pass(w.setMember(t, "carol", map[string]any{"encryption_pub_key": nil}))
+			w.pass(w.setMember("carol", map[string]any{"encryption_pub_key": nil}))
 		}, "carol"},
 		"a stolen key is replaced": {1, nil, []string{"carol"}, func(t *testing.T, w *world) {
 			w.person("carol").box = newBox(t)
-			w.pass(w.setMember(t, "carol", nil))
+			w.pass(w.setMember("carol", nil))
 		}, "carol"},
 		"a member is removed before it is active again": {1, nil, []string{"carol"},
 			func(t *testing.T, w *world) {
-				w.pass(w.setMember(t, "carol", nil))
+				w.pass(w.setMember("carol", nil))
 				w.pass(action("remove_member", map[string]any{"member_id": w.id("carol")}))
 			}, ""},
 	} {
@@ -132,21 +134,17 @@ func TestOldSharesEnd(t *testing.T) {
 // TestSharesFromBeforeTheOpening: members change their decisions while the service opens, and the
 // secret of that time stays in force.
 func TestSharesFromBeforeTheOpening(t *testing.T) {
-	threshold := func(n int) string {
-		return action("set_recovery_threshold", map[string]any{"recovery_threshold": n})
-	}
 	for name, change := range map[string]func(w *world) string{
-		"a higher threshold": func(*world) string { return threshold(2) },
+		"a higher threshold": func(*world) string { return setThreshold(2) },
 		"a member without a key": func(w *world) string {
 			return action("set_member", map[string]any{"cert": string(w.person("carol").cert)})
 		},
 	} {
 		w := threeActive(t, 2)
-		w.pass(threshold(1))
+		w.pass(setThreshold(1))
 		old := w.loot(t)
 		w.pass(change(w))
-		w.pass(action("transition_service_to_open",
-			map[string]any{"next_service_identity": w.cert}))
+		w.pass(w.opening())
 		if !old.opens(w, "carol") {
 			t.Fatal("this test needs a share that opens the secret in force")
 		}
@@ -168,11 +166,10 @@ func TestNoSecretWithoutAReason(t *testing.T) {
 	fixture.Equal(t, w.renew(t), "", "a new secret")
 	w = openThree(t, 3)
 	before := w.sharesRow(t)
-	w.pass(w.setMember(t, "carol", nil))
+	w.pass(w.setMember("carol", nil))
 	err := w.commit(func(tx *kv.Tx) error { _, err := w.engine.Node.Renew(tx); return err })
-	if !fixture.Says(err, "greater than the number of active recovery participants (2)") {
-		t.Errorf("two members for a threshold of three: %v", err)
-	}
+	fixture.Fails(t, err, "greater than the number of active recovery participants (2)",
+		"two members for a threshold of three")
 	got := w.sharesRow(t)
 	if string(got.WrappedLatestLedgerSecret) != string(before.WrappedLatestLedgerSecret) {
 		t.Error("the shares that were good are gone")
@@ -191,7 +188,7 @@ func TestNoRenewalWhileRecovering(t *testing.T) {
 	for range 2 {
 		fixture.Equal(t, w.renew(t), "", "a new secret")
 		// waiting for shares
-		fixture.Check(t, w.decide(t, open(w.cert, string(w.person("alice").cert))))
+		fixture.Check(t, w.decide(t, w.recovery()))
 	}
 	after := w.sharesRow(t)
 	if string(after.WrappedLatestLedgerSecret) != string(before.WrappedLatestLedgerSecret) {
@@ -220,9 +217,7 @@ func (w *world) trusted(t *testing.T, id string, joined bool) machine {
 			start := ledger.Seqno(1)
 			row.LedgerSecretSeqno = &start
 		}
-		if err := tables.Nodes.Put(tx, m.id, row); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, tables.Nodes.Put(tx, m.id, row))
 		tables.EndorsedCerts.Put(tx, m.id, nil)
 	})
 	return m
@@ -233,8 +228,7 @@ func (m machine) knows(t *testing.T, w *world) bool {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
-	row, _, err := tables.EncryptedSecrets.Get(tx)
-	fixture.Check(t, err)
+	row := rowOf(t, tx, tables.EncryptedSecrets.Get)
 	for _, part := range row[m.id] {
 		if plain, err := m.key.Decrypt(part.EncryptedSecret); err == nil &&
 			string(plain) == string(w.latest().Bytes()) {
@@ -253,9 +247,7 @@ func (w *world) retired(t *testing.T, m machine) {
 			t.Fatalf("%+v, %v", row, err)
 		}
 		row.RetiredCommitted = true
-		if err := tables.Nodes.Put(tx, m.id, row); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, tables.Nodes.Put(tx, m.id, row))
 	})
 }
 
@@ -299,9 +291,7 @@ func TestRemovedNodesAreLockedOut(t *testing.T) {
 						if err == nil {
 							err = governance.ForgetNode(tx, broken.id, &row)
 						}
-						if err != nil {
-							t.Error(err)
-						}
+						fixture.Works(t, err)
 					})
 				}
 				if w.renew(t) == "" || broken.knows(t, w) || !sound.knows(t, w) {

@@ -3,7 +3,6 @@ package governance_test
 import (
 	"context"
 	crand "crypto/rand"
-	"errors"
 	"fmt"
 	"math/big"
 	"math/rand/v2"
@@ -87,15 +86,12 @@ func TestReplayWindow(t *testing.T) {
 			crowded := len(model.keys) > 0 &&
 				model.keys[0][:10] == model.keys[len(model.keys)/2][:10]
 			want := model.offer(at, digest, id)
-			var got governance.Code
 			err := do(func(tx *kv.Tx) error {
 				return governance.GuardReplay(tx, at, digest, ledger.Digest{0xff}, id)
 			})
-			var refused *governance.Error
-			if errors.As(err, &refused) {
-				got = refused.Code
-			} else if err != nil {
-				t.Fatal(err)
+			got := codeOf(err)
+			if got == "" {
+				fixture.Check(t, err)
 			}
 			if got != want {
 				t.Fatalf("seed %d, window %d, offer %d at %d: %q (%v), want %q", seed, size, i,
@@ -112,8 +108,8 @@ func TestReplayWindow(t *testing.T) {
 	}
 }
 
-// TestTwinSignature: from a signature (r, s) anybody can make (r, n-s), which verifies too. It is
-// not a second proposal.
+// From a signature (r, s) anybody can make (r, n-s), which verifies too. It is not a second
+// proposal.
 func TestTwinSignature(t *testing.T) {
 	w := aliceAlone(t)
 	alice := w.person("alice")
@@ -121,9 +117,7 @@ func TestTwinSignature(t *testing.T) {
 		cose.RequestHeader{Kid: alice.id, Type: cose.TypeProposal, CreatedAt: 5},
 		[]byte(`{"actions":[]}`)))(t)
 	fixture.Check(t, w.submit(body))
-	var refused *governance.Error
-	if err := w.submit(twin(t, alice.key, body)); !errors.As(err, &refused) ||
-		refused.Code != governance.ProposalReplay {
+	if err := w.submit(twin(t, alice.key, body)); codeOf(err) != governance.ProposalReplay {
 		t.Errorf("the twin was answered %v", err)
 	}
 }
@@ -175,9 +169,8 @@ func TestProposalsOfTheFuture(t *testing.T) {
 			fixture.Check(t, tables.RecentProposals.Put(tx, fmt.Sprintf("%010d:00", at), "id"))
 		}
 		err := governance.RefuseFuture(tx, c.at, now)
-		var refused *governance.Error
 		if (err == nil) != c.want || err != nil &&
-			(!errors.As(err, &refused) || refused.Code != governance.InvalidCreatedAt) {
+			codeOf(err) != governance.InvalidCreatedAt {
 			t.Errorf("%s: %v", name, err)
 		}
 		tx.Release()

@@ -16,7 +16,6 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
@@ -24,24 +23,18 @@ import (
 
 // admit returns a proposal that registers somebody.
 func (w *world) admit(name, role string) string {
-	p := w.person(name)
-	quote := func(s string) string { return string(jsondoc.AppendString(nil, s)) }
-	args := `"cert":` + quote(string(p.cert)) + `,"encryption_pub_key":` +
-		quote(p.encryptionKey(w.t))
+	more := map[string]any{}
 	if role != "" {
-		args += `,"recovery_role":` + quote(role)
+		more["recovery_role"] = role
 	}
-	return `{"actions":[{"name":"set_member","args":{` + args + `}}]}`
+	return bundle(w.setMember(name, more))
 }
 
 // consortium is an open service with a threshold of two. alice and bob have a share, carol has the
 // full key, and dave has a key but no part in recovery.
 func consortium(t *testing.T) *world {
 	t.Helper()
-	w := newWorld(t)
-	fixture.Check(t, w.genesis(2, []string{"alice", "bob"}, nil))
-	w.sign()
-	w.activate(t, "alice", "bob")
+	w := newWorld(t).found(2, []string{"alice", "bob"})
 	for name, role := range map[string]string{"carol": "Owner", "dave": "NonParticipant"} {
 		w.meet(name, true)
 		fixture.Check(t, w.decide(t, w.admit(name, role)))
@@ -79,8 +72,7 @@ func (w *world) opens(row tables.RecoveryShares, threshold int, shares ...[]byte
 		return false
 	}
 	s, err := share.Unwrap(key, row.WrappedLatestLedgerSecret)
-	latest, _ := w.chain.Latest()
-	return err == nil && s.Equal(latest.Secret)
+	return err == nil && s.Equal(w.latest())
 }
 
 // plainOAEP decrypts with the standard library what members' tools decrypt with openssl: RSA-OAEP,
@@ -90,10 +82,8 @@ func plainOAEP(t *testing.T, p *person, sealed []byte) []byte {
 	text := fixture.Must(p.box.PEM())(t)
 	block, _ := pem.Decode(text)
 	parsed := fixture.Must(x509.ParsePKCS8PrivateKey(block.Bytes))(t)
-	plain, err := rsa.DecryptOAEP(sha256.New(), rand.Reader, parsed.(*rsa.PrivateKey), sealed, nil)
-	if err != nil {
-		t.Fatalf("share of %s: %v", p.name, err)
-	}
+	plain := fixture.Must(rsa.DecryptOAEP(sha256.New(), rand.Reader, parsed.(*rsa.PrivateKey),
+		sealed, nil))(t, "share of", p.name)
 	return plain
 }
 
@@ -121,7 +111,7 @@ func TestWhoGetsWhichShare(t *testing.T) {
 	}
 	participants := []string{"alice", "bob"}
 	slices.SortFunc(participants, func(a, b string) int {
-		return strings.Compare(w.person(a).id, w.person(b).id)
+		return strings.Compare(w.id(a), w.id(b))
 	})
 	for i, name := range participants {
 		if x := binary.LittleEndian.Uint32(plain[name]); len(plain[name]) != share.Size ||
@@ -139,7 +129,7 @@ func TestWhoGetsWhichShare(t *testing.T) {
 	if w.opens(row, 1, plain["alice"]) || w.opens(row, 2, plain["alice"], plain["alice"]) {
 		t.Error("one share opens the secret")
 	}
-	old := plainOAEP(t, w.person("alice"), before.EncryptedShares[w.person("alice").id])
+	old := plainOAEP(t, w.person("alice"), before.EncryptedShares[w.id("alice")])
 	if w.opens(row, 2, old, plain["bob"]) {
 		t.Error("a share of before fits those of now")
 	}
@@ -195,26 +185,21 @@ func (w *world) touched(table string) bool {
 func TestThresholdsThatNobodyCanMeet(t *testing.T) {
 	w := consortium(t)
 	w.activate(t, "carol")
-	threshold := func(n string) string {
-		return `{"actions":[{"name":"set_recovery_threshold","args":{"recovery_threshold":` +
-			n + `}}]}`
-	}
 	before := w.sharesRow(t)
 	// Carol counts for the constitution, but an owner's key is not a share.
 	for text, want := range map[string]string{
-		threshold("3"):  "the recovery threshold (3) is greater than the number of active recovery participants (2)",
-		threshold("4"):  "would be greater than the number of recovery members 3",
-		threshold("0"):  string(governance.ProposalFailedToValidate),
-		threshold("-1"): string(governance.ProposalFailedToValidate),
+		bundle(setThreshold(3)):  "the recovery threshold (3) is greater than the number of active recovery participants (2)",
+		bundle(setThreshold(4)):  "would be greater than the number of recovery members 3",
+		bundle(setThreshold(0)):  string(governance.ProposalFailedToValidate),
+		bundle(setThreshold(-1)): string(governance.ProposalFailedToValidate),
 	} {
 		err := w.decide(t, text)
 		if err == nil || !strings.Contains(err.Error()+string(codeOf(err)), want) {
 			t.Errorf("%s: %v, want %s", text, err, want)
 		}
 	}
-	if !bytes.Equal(w.sharesRow(t).WrappedLatestLedgerSecret, before.WrappedLatestLedgerSecret) {
-		t.Error("what was refused dealt shares")
-	}
+	fixture.Alike(t, w.sharesRow(t).WrappedLatestLedgerSecret, before.WrappedLatestLedgerSecret,
+		"what was refused dealt shares")
 }
 
 // TestOwnersOnly: without participants the threshold can only be one.
@@ -222,26 +207,16 @@ func TestOwnersOnly(t *testing.T) {
 	for threshold, want := range map[uint64]string{
 		1: "", 2: "the recovery threshold (2) must be 1 as all recovery members are owners",
 	} {
-		w := newWorld(t)
-		fixture.Check(t, w.genesis(1, []string{"alice", "bob"}, nil))
-		w.sign()
-		w.activate(t, "alice", "bob")
+		w := newWorld(t).found(1, []string{"alice", "bob"})
 		fixture.Check(t, w.commit(func(tx *kv.Tx) error { // as two founding owners
 			for _, name := range []string{"alice", "bob"} {
-				id := w.person(name).id
+				id := w.id(name)
 				info, _, err := tables.Members.Get(tx, id)
-				if err != nil {
-					return err
-				}
+				fixture.Check(t, err)
 				info.RecoveryRole = tables.Owner
-				if err := tables.Members.Put(tx, id, info); err != nil {
-					return err
-				}
+				fixture.Check(t, tables.Members.Put(tx, id, info))
 			}
-			config, _, err := tables.Config.Get(tx)
-			if err != nil {
-				return err
-			}
+			config := rowOf(t, tx, tables.Config.Get)
 			config.RecoveryThreshold = threshold
 			return tables.Config.Put(tx, config)
 		}))
@@ -270,16 +245,16 @@ func TestNoSharesWhileRecovering(t *testing.T) {
 	fixture.Check(t, w.decide(t, w.admit("carol", "")))
 	for _, waiting := range []bool{false, true} {
 		if waiting {
-			fixture.Check(t, w.decide(t, open(w.cert, string(w.person("alice").cert))))
+			fixture.Check(t, w.decide(t, w.recovery()))
 		}
 		// becomes active in the first round, acknowledges again in the second
 		w.activate(t, "carol")
 		for text, want := range map[string]string{
-			`{"actions":[{"name":"remove_member","args":{"member_id":"` + w.person("carol").id +
+			`{"actions":[{"name":"remove_member","args":{"member_id":"` + w.id("carol") +
 				`"}}]}`: "Could not rekey ledger",
 			`{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`: "recovery shares can only be issued while",
 		} {
-			fixture.Fails(t, w.decideAll(t, text), want, "waiting", waiting, text)
+			fixture.Fails(t, w.decideAll(text), want, "waiting", waiting, text)
 		}
 	}
 	after := w.sharesRow(t)
@@ -290,36 +265,22 @@ func TestNoSharesWhileRecovering(t *testing.T) {
 }
 
 // decideAll makes a proposal, and as many members vote for it as needed.
-func (w *world) decideAll(t *testing.T, text string) error {
-	t.Helper()
-	w.clock++
-	p, err := w.propose("alice", w.clock, text)
-	for _, name := range []string{"alice", "bob", "carol"} {
-		if err != nil || p.Info.State != tables.Open {
-			return err
-		}
-		p, err = w.vote(name, p.ID, yes)
-	}
-	return err
+func (w *world) decideAll(text string) error {
+	return fixture.Err(w.carry(text, "alice", "bob", "carol"))
 }
 
 // Each has to acknowledge the state again. The first ones do that while fewer members than the
 // threshold can have shares.
 func TestMembersGetNewKeysTogether(t *testing.T) {
-	w := newWorld(t)
-	names := []string{"alice", "bob", "carol"}
-	fixture.Check(t, w.genesis(2, names, nil))
-	w.sign()
-	w.activate(t, names...)
-	fixture.Check(t, w.decideAll(t, open(w.cert, "")))
+	w, names := threeActive(t, 2), []string{"alice", "bob", "carol"}
+	fixture.Check(t, w.decideAll(open(w.cert, "")))
 	var changes []string
 	for _, name := range names {
 		p := w.person(name)
 		p.box = newBox(t)
-		changes = append(changes, action("set_member",
-			map[string]any{"cert": string(p.cert), "encryption_pub_key": p.encryptionKey(t)}))
+		changes = append(changes, w.setMember(name, nil))
 	}
-	fixture.Check(t, w.decideAll(t, bundle(changes...)))
+	fixture.Check(t, w.decideAll(bundle(changes...)))
 	w.sign()
 	w.activate(t, names...)
 	if !w.opens(w.sharesRow(t), 2, w.plainShare(t, "alice"), w.plainShare(t, "carol")) {
@@ -331,42 +292,35 @@ func TestMembersGetNewKeysTogether(t *testing.T) {
 // can start again.
 func TestMalformedShares(t *testing.T) {
 	w := recovering(t)
-	alice, bob := w.person("alice"), w.person("bob")
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
-	fixture.Check(t, w.decide(t, open(w.cert, string(alice.cert))))
-	w.engine.Node.Recover = func(_ *kv.Tx, shares [][]byte, threshold int) error {
-		_, err := share.Combine(shares, threshold)
-		return err
-	}
+	fixture.Check(t, w.decide(t, w.recovery()))
+	w.engine.Node.Recover = combine
 	for what, bad := range map[string][]byte{
 		"nothing": {}, "too short": a[:share.Size-1], "too long": append(slices.Clone(a), 0),
 		"large": make([]byte, 1<<20),
 	} {
-		s, err := w.submitShare("alice", alice.id, bad)
+		s, err := w.submitOwn("alice", bad)
 		if err != nil || s.Submitted != 1 || s.RecoveryStarted || s.FullKey {
 			t.Errorf("%s: %+v, %v", what, s, err)
 		}
-		if _, err := w.submitShare("bob", bob.id, b); codeOf(err) != governance.Internal ||
+		if _, err := w.submitOwn("bob", b); codeOf(err) != governance.Internal ||
 			w.submitted() != 0 {
 			t.Errorf("%s, and a good one: %v, %d are kept", what, err, w.submitted())
 		}
 	}
-	fixture.Must(w.submitShare("alice", alice.id, a))(t)
-	if s, err := w.submitShare("bob", bob.id, b); err != nil || !s.RecoveryStarted {
+	fixture.Must(w.submitOwn("alice", a))(t)
+	if s, err := w.submitOwn("bob", b); err != nil || !s.RecoveryStarted {
 		t.Errorf("two good ones: %+v, %v", s, err)
 	}
 }
 
 // TestMembersChooseVerifiableShares: one vote deals them, and another one deals CCF's shares again.
 func TestMembersChooseVerifiableShares(t *testing.T) {
-	w := newWorld(t)
-	fixture.Check(t, w.genesis(2, []string{"alice", "bob", "carol"}, nil))
-	w.sign()
-	w.activate(t, "alice", "bob", "carol")
-	fixture.Check(t, w.decideAll(t, open(w.cert, "")))
+	w := threeActive(t, 2)
+	fixture.Check(t, w.decideAll(open(w.cert, "")))
 	for _, on := range []bool{true, false} {
 		text := fmt.Sprintf(`{"actions":[{"name":"set_service_configuration","args":{"verifiable_shares":%t}}]}`, on)
-		fixture.Check(t, w.decideAll(t, text))
+		fixture.Check(t, w.decideAll(text))
 		tx := w.store.Begin()
 		commitments, ok, err := tables.ShareCommitments.Get(tx)
 		tx.Release()

@@ -1,8 +1,10 @@
 package governance_test
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -14,7 +16,6 @@ import (
 	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
 
@@ -134,9 +135,8 @@ func withoutTrace(s string) string {
 func (s *script) genesisCmd(d *datadriven.TestData) string {
 	var threshold uint64
 	d.MaybeScanArgs(s.t, "threshold", &threshold)
-	members, keyless := d.CmdArgs, []string{}
-	var withKey []string
-	for _, a := range members {
+	var withKey, keyless []string
+	for _, a := range d.CmdArgs {
 		switch a.Key {
 		case "members":
 			withKey = a.Vals
@@ -178,14 +178,11 @@ func (s *script) ackCmd(d *datadriven.TestData) string {
 }
 
 func (s *script) meetCmd(d *datadriven.TestData) string {
-	for _, a := range d.CmdArgs[:1] {
-		s.meet(a.Key, !d.HasArg("keyless"))
-	}
+	s.meet(d.CmdArgs[0].Key, !d.HasArg("keyless"))
 	return "ok"
 }
 
 func (s *script) fill(text string) string {
-	quote := func(v string) string { return string(jsondoc.AppendString(nil, v)) }
 	text = strings.ReplaceAll(text, "$service.cert", quote(s.cert))
 	text = strings.ReplaceAll(text, "$previous.cert", quote(s.lost.cert))
 	for name, p := range s.people { // before nodes and proposals, which may have the same names
@@ -261,11 +258,7 @@ func (s *script) proposalsCmd(*datadriven.TestData) string {
 				return true
 			}))
 	})
-	sort.Strings(lines)
-	if len(lines) == 0 {
-		return "none"
-	}
-	return strings.Join(lines, "\n")
+	return cmp.Or(sorted(lines), "none")
 }
 
 // tableCmd shows a table of public:ccf.gov, or with a full name any table.
@@ -288,11 +281,7 @@ func (s *script) tableCmd(d *datadriven.TestData) string {
 			return true
 		})
 	})
-	sort.Strings(lines)
-	if len(lines) == 0 {
-		return "empty"
-	}
-	return strings.Join(lines, "\n")
+	return cmp.Or(sorted(lines), "empty")
 }
 
 const longest = 200
@@ -322,6 +311,10 @@ func (s *script) membersCmd(*datadriven.TestData) string {
 			return true
 		}))
 	})
-	sort.Strings(lines)
+	return sorted(lines)
+}
+
+func sorted(lines []string) string {
+	slices.Sort(lines)
 	return strings.Join(lines, "\n")
 }

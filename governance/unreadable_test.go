@@ -32,24 +32,11 @@ func storing(table, key, row string) string {
 // anyRow is a service whose members can write any row.
 func anyRow(t testing.TB) *world {
 	t.Helper()
-	w := openThree(t, 1)
-	w.put(func(tx *kv.Tx) {
-		fixture.Check(t, tables.ConstitutionText.Put(tx, constitution.Development()+store))
-	})
-	return w
+	return openThree(t, 1).ruledBy(constitution.Development() + store)
 }
 
 // tryAll makes a proposal, and all members vote for it while it is open.
-func (w *world) tryAll(actions ...string) error {
-	w.clock++
-	p, err := w.propose("alice", w.clock, bundle(actions...))
-	for _, name := range []string{"alice", "bob", "carol"} {
-		if err == nil && p.Info.State == tables.Open {
-			p, err = w.vote(name, p.ID, yes)
-		}
-	}
-	return err
-}
+func (w *world) tryAll(actions ...string) error { return w.decideAll(bundle(actions...)) }
 
 // unreadable are rows that the service cannot read, with the error for each.
 var unreadable = []struct{ table, key, row, want string }{
@@ -85,10 +72,7 @@ func TestNobodyVotesInARowThatCannotBeRead(t *testing.T) {
 // The error names the right one of several actions, by its argument.
 func TestTheActionIsNamed(t *testing.T) {
 	w := anyRow(t)
-	w.put(func(tx *kv.Tx) {
-		lax := `actions.set("set_js_runtime_options", new Action(() => {}, (args) => ccf.kv["public:ccf.gov.js_runtime_options"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(args))));`
-		fixture.Check(t, tables.ConstitutionText.Put(tx, constitution.Development()+lax))
-	})
+	w.ruledBy(constitution.Development() + `actions.set("set_js_runtime_options", new Action(() => {}, (args) => ccf.kv["public:ccf.gov.js_runtime_options"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(args))));`)
 	err := w.tryAll(action("trigger_snapshot", nil),
 		action("set_js_runtime_options", map[string]any{"max_heap_bytes": -1}))
 	if want := "set_js_runtime_options: the service could not use what this proposal leaves in public:ccf.gov.js_runtime_options: max_heap_bytes is negative"; !fixture.Says(err, want) {
@@ -110,9 +94,7 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 		})
 		w.console.Reset()
 		for range 2 {
-			if err := w.tryAll(action("trigger_snapshot", nil)); err != nil {
-				t.Errorf("%s: %v", x.table, err)
-			}
+			fixture.Works(t, w.tryAll(action("trigger_snapshot", nil)), x.table)
 		}
 		said := strings.Count(w.console.String(), x.table)
 		asked := x.table == tables.JSRuntimeOptions || x.table == tables.ServiceConfigTable ||
@@ -144,9 +126,7 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 				t.Errorf("%s: nobody can look before the vote: %v, %+v", x.table, err, r)
 			}
 		}
-		if err := w.tryAll(right); err != nil {
-			t.Errorf("%s: %v", x.table, err)
-		}
+		fixture.Works(t, w.tryAll(right), x.table)
 		fixture.Fails(t, w.tryAll(storing(x.table, x.key, x.row)), "", x.table, "is wrong again")
 	}
 }
@@ -154,20 +134,13 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 // TestAVoterWhoseRowCannotBeRead: this voter does not keep the others from deciding.
 func TestAVoterWhoseRowCannotBeRead(t *testing.T) {
 	w := openThree(t, 1)
-	w.clock++
-	p, err := w.propose("alice", w.clock, bundle(action("trigger_snapshot", nil)))
-	if err == nil {
-		_, err = w.vote("bob", p.ID, yes)
-	}
-	fixture.Check(t, err)
+	p := fixture.Must(w.carry(bundle(action("trigger_snapshot", nil)), "bob"))(t)
 	w.put(func(tx *kv.Tx) {
 		tables.Bytes{Name: tables.MembersInfo}.Put(tx, w.id("bob"),
 			[]byte(`{"status":"Active","recovery_role":5}`))
 	})
 	for _, name := range []string{"alice", "carol"} {
-		if p, err = w.vote(name, p.ID, yes); err != nil {
-			t.Fatal(err)
-		}
+		p = fixture.Must(w.vote(name, p.ID, yes))(t)
 	}
 	if p.Info.State != tables.Accepted || len(p.Info.FinalVotes) != 2 {
 		t.Errorf("%+v", p.Info)
@@ -207,10 +180,8 @@ func TestNoCertificateOfAnotherTime(t *testing.T) {
 			!strings.Contains(err.Error(), "not valid before 2062") {
 			t.Errorf("%s: %v", name, err)
 		}
-		if err := w.tryAll(action(name, map[string]any{
+		fixture.Works(t, w.tryAll(action(name, map[string]any{
 			"valid_from": "2025-12-31T00:00:00Z", "validity_period_days": 90,
-		})); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+		})), name)
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
 
@@ -24,20 +23,15 @@ import (
 func (w *world) leave(t *testing.T, name string) {
 	t.Helper()
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
-		tables.Members.Delete(tx, w.person(name).id)
-		tables.MemberCerts.Delete(tx, w.person(name).id)
+		tables.Members.Delete(tx, w.id(name))
+		tables.MemberCerts.Delete(tx, w.id(name))
 		return nil
 	}))
 }
 
 // ruledBy founds a service of active members with a given constitution.
 func ruledBy(t *testing.T, rules string, names ...string) *world {
-	t.Helper()
-	w := newWorld(t)
-	fixture.Check(t, w.genesis(1, names[:1], names[1:]))
-	w.sign()
-	w.activate(t, names...)
-	return w.ruledBy(rules)
+	return newWorld(t).found(1, names[:1], names[1:]...).ruledBy(rules)
 }
 
 // ruledBy gives the service another constitution.
@@ -58,20 +52,12 @@ export function apply() {}`
 // itself leaves out former members, whatever the constitution does.
 func TestConstitutionsHearOfMembersOnly(t *testing.T) {
 	w := trio(t, counting)
-	p, err := w.propose("alice", 1, "{}")
-	if err == nil {
-		_, err = w.vote("alice", p.ID, yes)
-	}
-	fixture.Check(t, err)
+	p := fixture.Must(w.carry("{}", "alice"))(t)
 	w.leave(t, "alice")
-	if p, err = w.vote("bob", p.ID, yes); err != nil || p.Info.State != tables.Open {
-		t.Fatalf("one member of two: %+v, %v", p, err)
-	}
-	if p, err = w.vote("carol", p.ID, yes); err != nil || p.Info.State != tables.Accepted {
-		t.Fatalf("two members: %+v, %v", p, err)
-	}
-	if _, counted := p.Info.FinalVotes[w.person("alice").id]; counted ||
-		p.Info.VoteFailures[w.person("alice").id].Reason == "" {
+	w.agrees("bob", p.ID, tables.Open) // one member of two
+	p = w.agrees("carol", p.ID, tables.Accepted)
+	if _, counted := p.Info.FinalVotes[w.id("alice")]; counted ||
+		p.Info.VoteFailures[w.id("alice")].Reason == "" {
 		t.Errorf("%+v", p.Info)
 	}
 }
@@ -80,8 +66,8 @@ func TestConstitutionsHearOfMembersOnly(t *testing.T) {
 // ballots that ran out of time, and by nothing else.
 func TestRecordedDecisions(t *testing.T) {
 	w := ruledBy(t, counting, "alice", "bob", "carol", "dave")
-	alice, bob, carol, dave := w.person("alice").id, w.person("bob").id, w.person("carol").id,
-		w.person("dave").id
+	alice, bob, carol, dave := w.id("alice"), w.id("bob"), w.id("carol"),
+		w.id("dave")
 	w.leave(t, "alice")
 	looks := "export function vote() { " + signatures + " return true }"
 	late := map[string]tables.ScriptFailure{carol: {Reason: "Operation took too long to complete."}}
@@ -170,7 +156,7 @@ func (b *busy) insist(name, proposal, ballot string) (p *governance.Proposal, er
 	w := b.w
 	engine := *w.engine
 	engine.Scripts = recall.For(b)
-	payload := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": ballot}))(w.t)
+	payload := field(w.t, "ballot", ballot)
 	attempt := func() (done bool) {
 		tx := w.store.Begin()
 		defer tx.Release()
@@ -199,9 +185,9 @@ const forwarded = 3 * time.Second
 // signatures makes a ballot depend on a table that changes all the time.
 const signatures = `ccf.kv["public:ccf.internal.signatures"].forEach(() => {});`
 
-// TestSlowBallotsKeepNobodyFromVoting: there is a signature every three milliseconds, and ballots
-// that read signatures and take longer. Each vote of others is answered in time and recorded.
-// Ballots that do no harm count, however long they take.
+// There is a signature every three milliseconds, and ballots that read signatures and take longer.
+// Each vote of others is answered in time and recorded. Ballots that do no harm count, however long
+// they take.
 func TestSlowBallotsKeepNobodyFromVoting(t *testing.T) {
 	harmful := func(took, looks string) string {
 		return fmt.Sprintf("/* takes %s */ export function vote() { %s %s return false }",
@@ -260,14 +246,13 @@ func TestOneMemberLeavesRoom(t *testing.T) {
 	w := trio(t, counting)
 	large := no + " // " + strings.Repeat("x", 1<<20)
 	var ids []string
-	var refused *governance.Error
 	for len(ids) < 100 {
 		p, err := w.propose("alice", 1, "{}")
 		if err == nil {
 			ids = append(ids, p.ID)
 			_, err = w.vote("alice", p.ID, large)
 		}
-		if errors.As(err, &refused) && refused.Code == governance.TooManyOpen {
+		if codeOf(err) == governance.TooManyOpen {
 			break
 		}
 		fixture.Check(t, err)
@@ -297,11 +282,10 @@ func TestBallotsOnTheProposalsOfOthers(t *testing.T) {
 	taken := 0
 	for _, id := range ids {
 		_, err := w.vote("alice", id, large)
-		var refused *governance.Error
 		switch {
 		case err == nil:
 			taken++
-		case !errors.As(err, &refused) || refused.Code != governance.TooManyOpen:
+		case codeOf(err) != governance.TooManyOpen:
 			t.Fatal(err)
 		default:
 			if _, err := w.vote("alice", id, no); err != nil {
@@ -349,7 +333,7 @@ func FuzzPayloads(f *testing.F) {
 		ballot, err := governance.ParseBallot(in)
 		mustBeCallers(t, err)
 		if err == nil {
-			again := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": ballot}))(t)
+			again := field(t, "ballot", ballot)
 			if same, err := governance.ParseBallot(again); err != nil || same != ballot {
 				t.Fatalf("ballot %q came back as %q, %v", ballot, same, err)
 			}
@@ -362,8 +346,7 @@ func FuzzPayloads(f *testing.F) {
 }
 
 func mustBeCallers(t *testing.T, err error) {
-	var refused *governance.Error
-	if err != nil && (!errors.As(err, &refused) || refused.Code != governance.InvalidInput) {
+	if err != nil && codeOf(err) != governance.InvalidInput {
 		t.Fatalf("%v is not the caller's mistake", err)
 	}
 }

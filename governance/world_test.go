@@ -2,13 +2,15 @@ package governance_test
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
-	"sort"
+	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -74,8 +76,7 @@ func (p *person) encryptionKey(t testing.TB) string {
 	if p.box == nil {
 		return ""
 	}
-	pem := fixture.Must(p.box.PublicPEM())(t)
-	return string(pem)
+	return string(fixture.Must(p.box.PublicPEM())(t))
 }
 
 // entry is one transaction of a world's ledger.
@@ -104,12 +105,7 @@ type world struct {
 	ctx     context.Context // of ballots; nil for one without end
 }
 
-func (w *world) context() context.Context {
-	if w.ctx != nil {
-		return w.ctx
-	}
-	return context.Background()
-}
+func (w *world) context() context.Context { return cmp.Or(w.ctx, context.Background()) }
 
 // flags counts the requests of actions.
 type flags struct{ chunks, snapshots int }
@@ -118,12 +114,14 @@ func (f *flags) ForceChunk()    { f.chunks++ }
 func (f *flags) ForceSnapshot() { f.snapshots++ }
 
 // aliceAlone is a service with one member, who is active.
-func aliceAlone(t *testing.T) *world {
-	t.Helper()
-	w := newWorld(t)
-	fixture.Check(t, w.genesis(1, []string{"alice"}, nil))
+func aliceAlone(t *testing.T) *world { return newWorld(t).found(1, []string{"alice"}) }
+
+// found founds the service, and makes all its members active.
+func (w *world) found(threshold uint64, withKey []string, without ...string) *world {
+	w.t.Helper()
+	fixture.Check(w.t, w.genesis(threshold, withKey, without))
 	w.sign()
-	w.activate(t, "alice")
+	w.activate(w.t, slices.Concat(without, withKey)...)
 	return w
 }
 
@@ -215,61 +213,78 @@ func (w *world) sends(tx *kv.Tx, name, messageType string, at uint64, proposal s
 	return auth.Authenticate(tx, &contentType, body, policy)
 }
 
-func (w *world) propose(name string, at uint64, text string) (*governance.Proposal, error) {
-	var p *governance.Proposal
-	err := w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeProposal, at, "", []byte(text))
-		if err != nil {
-			return err
+// request commits what f makes of a member's request.
+func request[T any](w *world, name, messageType string, at uint64, proposal string, payload []byte,
+	f func(*kv.Tx, *auth.Request) (T, error)) (result T, err error) {
+	err = w.commit(func(tx *kv.Tx) error {
+		req, err := w.sends(tx, name, messageType, at, proposal, payload)
+		if err == nil {
+			result, err = f(tx, req)
 		}
-		p, err = w.engine.Propose(context.Background(), tx, w.tree.Root(), req, &w.flags)
 		return err
 	})
+	return result, err
+}
+
+// field returns a payload of one field.
+func field(t testing.TB, name string, value any) []byte {
+	return fixture.Must(jsondoc.Marshal(map[string]any{name: value}))(t)
+}
+
+func (w *world) propose(name string, at uint64, text string) (*governance.Proposal, error) {
+	return request(w, name, cose.TypeProposal, at, "", []byte(text),
+		func(tx *kv.Tx, req *auth.Request) (*governance.Proposal, error) {
+			return w.engine.Propose(context.Background(), tx, w.tree.Root(), req, &w.flags)
+		})
+}
+
+// proposeNext proposes a second later than the last time.
+func (w *world) proposeNext(name, text string) (*governance.Proposal, error) {
+	w.clock++
+	return w.propose(name, w.clock, text)
+}
+
+// carry makes a proposal, and members vote for it while it is open.
+func (w *world) carry(text string, voters ...string) (*governance.Proposal, error) {
+	p, err := w.proposeNext("alice", text)
+	for _, name := range voters {
+		if err == nil && p.Info.State == tables.Open {
+			p, err = w.vote(name, p.ID, yes)
+		}
+	}
 	return p, err
 }
 
 func (w *world) vote(name, proposal, ballot string) (*governance.Proposal, error) {
-	var p *governance.Proposal
-	payload := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": ballot}))(w.t)
-	err := w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeBallot, w.clock, proposal, payload)
-		if err != nil {
-			return err
-		}
-		p, err = w.engine.Vote(w.context(), tx, req, proposal, &w.flags)
-		return err
-	})
-	return p, err
+	return request(w, name, cose.TypeBallot, w.clock, proposal, field(w.t, "ballot", ballot),
+		func(tx *kv.Tx, req *auth.Request) (*governance.Proposal, error) {
+			return w.engine.Vote(w.context(), tx, req, proposal, &w.flags)
+		})
+}
+
+// agrees votes for a proposal, which must then be in a state.
+func (w *world) agrees(name, proposal string, want tables.ProposalState) *governance.Proposal {
+	w.t.Helper()
+	p := fixture.Must(w.vote(name, proposal, yes))(w.t, name)
+	if p.Info.State != want {
+		w.t.Fatalf("after the vote of %s: %+v, want %s", name, p, want)
+	}
+	return p
 }
 
 func (w *world) withdraw(name, proposal string) (*governance.Proposal, error) {
-	var p *governance.Proposal
-	err := w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeWithdrawal, w.clock, proposal, nil)
-		if err != nil {
-			return err
-		}
-		p, err = w.engine.Withdraw(tx, req, proposal)
-		return err
-	})
-	return p, err
+	return request(w, name, cose.TypeWithdrawal, w.clock, proposal, nil,
+		func(tx *kv.Tx, req *auth.Request) (*governance.Proposal, error) {
+			return w.engine.Withdraw(tx, req, proposal)
+		})
 }
 
 func (w *world) update(name string) (string, error) {
-	var digest string
-	err := w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeStateDigest, w.clock, "", nil)
-		if err != nil {
-			return err
-		}
-		digest, err = governance.UpdateStateDigest(tx, req)
-		return err
-	})
-	return digest, err
+	return request(w, name, cose.TypeStateDigest, w.clock, "", nil, governance.UpdateStateDigest)
 }
 
 func (w *world) ack(name, digest string) error {
-	payload := fixture.Must(jsondoc.Marshal(map[string]string{"stateDigest": digest}))(w.t)
+	payload := field(w.t, "stateDigest", digest)
 	return w.commit(func(tx *kv.Tx) error {
 		req, err := w.sends(tx, name, cose.TypeAck, w.clock, "", payload)
 		if err != nil {
@@ -296,7 +311,7 @@ func (w *world) genesis(threshold uint64, withKey, without []string) error {
 		QuoteInfo: tables.QuoteInfo{Format: tables.QuoteVirtual},
 	}
 	w.names[g.NodeID] = "node0"
-	for i, name := range append(append([]string{}, withKey...), without...) {
+	for i, name := range slices.Concat(withKey, without) {
 		p := w.meet(name, i < len(withKey))
 		m := governance.FoundingMember{
 			Name: name, CertPEM: string(p.cert), EncryptionKey: p.encryptionKey(w.t),
@@ -317,12 +332,7 @@ func (w *world) meet(name string, withKey bool) *person {
 }
 
 func (w *world) plain(s string) string {
-	ids := make([]string, 0, len(w.names))
-	for id := range w.names {
-		ids = append(ids, id)
-	}
-	sort.Strings(ids)
-	for _, id := range ids {
+	for _, id := range slices.Sorted(maps.Keys(w.names)) {
 		s = strings.ReplaceAll(s, id, w.names[id])
 	}
 	return strings.ReplaceAll(s, w.cert, "SERVICE-CERT")
@@ -332,3 +342,13 @@ const (
 	yes = "export function vote (proposal, proposerId) { return true }"
 	no  = "export function vote (proposal, proposerId) { return false }"
 )
+
+// rowOf reads a table of one row.
+func rowOf[T any](t testing.TB, tx *kv.Tx, get func(*kv.Tx) (T, bool, error)) T {
+	t.Helper()
+	row, _, err := get(tx)
+	fixture.Check(t, err)
+	return row
+}
+
+func quote(s string) string { return string(jsondoc.AppendString(nil, s)) }

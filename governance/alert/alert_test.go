@@ -1,7 +1,6 @@
 package alert_test
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -101,7 +100,7 @@ func TestAnEventStaysForADayAlsoAcrossARestart(t *testing.T) {
 	w.after(time.Second, "+code_changed")
 	w.Nodes = running("new")
 	w.after(20*time.Hour, "")
-	kept := fixture.Must(json.Marshal(&w.Board))(t)
+	kept := fixture.Encode(t, &w.Board)
 	w.Board = alert.Board{}
 	fixture.Decode(t, kept, &w.Board)
 	w.Nodes.Flaws = map[string]string{"debug": "it can be debugged"} // while the follower was down

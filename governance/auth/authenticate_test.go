@@ -40,8 +40,8 @@ func (m member) signs(t *testing.T, by *keys.PrivateKey, kid, messageType string
 	return b
 }
 
-// TestRules: who may request what, and the words with which others are refused. The words are
-// CCF's, because tools show them.
+// Who may request what, and the words with which others are refused. The words are CCF's, because
+// tools show them.
 func TestRules(t *testing.T) {
 	store := kv.NewMemory()
 	defer store.Close()

@@ -2,7 +2,6 @@ package auth_test
 
 import (
 	"encoding/base64"
-	"encoding/json"
 	"errors"
 	"path/filepath"
 	"testing"
@@ -47,7 +46,7 @@ func recordedService(f *testing.F, store *kv.Store, name string) [][]byte {
 func decoded(f *testing.F, row []byte) []byte {
 	f.Helper()
 	var text string
-	fixture.Check(f, json.Unmarshal(row, &text))
+	fixture.Decode(f, row, &text)
 	return fixture.Must(base64.StdEncoding.DecodeString(text))(f)
 }
 

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/elliptic"
 	"crypto/rand"
-	"encoding/json"
 	"log/slog"
 	"strings"
 	"testing"
@@ -23,25 +22,32 @@ var begin = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // Each state begins and ends at the right moment.
 func TestStateBoundaries(t *testing.T) {
+	type moment = func(keys.Window) time.Time
+	begins := func(d time.Duration) moment {
+		return func(w keys.Window) time.Time { return w.NotBefore.Add(d) }
+	}
+	ends := func(d time.Duration) moment {
+		return func(w keys.Window) time.Time { return w.NotAfter.Add(d) }
+	}
 	for _, tt := range []struct {
 		what string
 		days int
-		at   func(w keys.Window) time.Time
+		at   moment
 		want State
 	}{
-		{"just beyond what clocks may differ", 1, func(w keys.Window) time.Time { return w.NotBefore.Add(-clockTolerance - time.Nanosecond) }, NotYetValid},
-		{"clocks differ", 1, func(w keys.Window) time.Time { return w.NotBefore.Add(-clockTolerance) }, ""},
-		{"first moment", 1, func(w keys.Window) time.Time { return w.NotBefore }, ""},
-		{"a day: before the last third", 1, func(w keys.Window) time.Time { return w.NotAfter.Add(-(day-time.Second)/3 - time.Nanosecond) }, ""},
-		{"a day: the last third", 1, func(w keys.Window) time.Time { return w.NotAfter.Add(-(day - time.Second) / 3) }, Soon},
-		{"90 days: before the last third", 90, func(w keys.Window) time.Time { return w.NotAfter.Add(-30*day - time.Nanosecond) }, ""},
-		{"90 days: its last third is a little less than 30 days", 90, func(w keys.Window) time.Time { return w.NotAfter.Add(-30 * day) }, ""},
-		{"90 days: the last third", 90, func(w keys.Window) time.Time { return w.NotAfter.Add(-(90*day - time.Second) / 3) }, Soon},
-		{"a year: more than 30 days left", 365, func(w keys.Window) time.Time { return w.NotAfter.Add(-30*day - time.Nanosecond) }, ""},
-		{"a year: 30 days left", 365, func(w keys.Window) time.Time { return w.NotAfter.Add(-30 * day) }, Soon},
-		{"last moment", 365, func(w keys.Window) time.Time { return w.NotAfter }, Soon},
-		{"over", 365, func(w keys.Window) time.Time { return w.NotAfter.Add(time.Nanosecond) }, Expired},
-		{"long over", 1, func(w keys.Window) time.Time { return w.NotAfter.Add(3650 * day) }, Expired},
+		{"just beyond what clocks may differ", 1, begins(-clockTolerance - time.Nanosecond), NotYetValid},
+		{"clocks differ", 1, begins(-clockTolerance), ""},
+		{"first moment", 1, begins(0), ""},
+		{"a day: before the last third", 1, ends(-(day-time.Second)/3 - time.Nanosecond), ""},
+		{"a day: the last third", 1, ends(-(day - time.Second) / 3), Soon},
+		{"90 days: before the last third", 90, ends(-30*day - time.Nanosecond), ""},
+		{"90 days: its last third is a little less than 30 days", 90, ends(-30 * day), ""},
+		{"90 days: the last third", 90, ends(-(90*day - time.Second) / 3), Soon},
+		{"a year: more than 30 days left", 365, ends(-30*day - time.Nanosecond), ""},
+		{"a year: 30 days left", 365, ends(-30 * day), Soon},
+		{"last moment", 365, ends(0), Soon},
+		{"over", 365, ends(time.Nanosecond), Expired},
+		{"long over", 1, ends(3650 * day), Expired},
 	} {
 		w := keys.Days(begin, tt.days)
 		fixture.Equal(t, StateAt(w, tt.at(w)), tt.want, tt.what)
@@ -82,8 +88,7 @@ func TestSentences(t *testing.T) {
 func TestWarningsAreJSON(t *testing.T) {
 	w := keys.Days(begin, 1)
 	list := []Certificate{{Service, "", true, keys.Days(begin, 100), 0}, {Node, "ab12", true, w, 0}}
-	got := fixture.Must(json.Marshal(Warnings(list,
-		w.NotAfter.Add(90*time.Second+time.Millisecond))))(t)
+	got := fixture.Encode(t, Warnings(list, w.NotAfter.Add(90*time.Second+time.Millisecond)))
 	const want = `[{"certificate":"node","name":"ab12","state":"expired","not_before":"2026-01-01T00:00:00Z","not_after":"2026-01-01T23:59:59Z","seconds_left":-90,"message":"`
 	if !strings.HasPrefix(string(got), want) {
 		t.Errorf("got  %s\nwant %s...", got, want)
@@ -199,9 +204,7 @@ func TestLook(t *testing.T) {
 			"self": tables.NodeTrusted, "other": tables.NodeTrusted, "gone": tables.NodeRetired,
 			"new": tables.NodePending, "bad": tables.NodeTrusted, "none": tables.NodeTrusted,
 		} {
-			if err := tables.Nodes.Put(tx, id, tables.NodeInfo{Status: status}); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.Nodes.Put(tx, id, tables.NodeInfo{Status: status}))
 		}
 		for id, text := range map[string]string{
 			"self": p.cert("self", begin, 2), "other": p.cert("other", begin, 3),
@@ -214,9 +217,7 @@ func TestLook(t *testing.T) {
 			"rotated": p.cert("a", begin, 1) + p.cert("a", begin, 6),
 			"unused":  p.cert("c", begin, 7), "bad": "nothing",
 		} {
-			if err := tables.CACertBundles.Put(tx, name, text); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.CACertBundles.Put(tx, name, text))
 		}
 		for issuer, row := range map[string]tables.JWTIssuer{
 			"https://a": {AutoRefresh: true, CACertBundleName: "used"},
@@ -226,9 +227,7 @@ func TestLook(t *testing.T) {
 			"https://e": {AutoRefresh: true, CACertBundleName: "absent"},
 			"https://f": {AutoRefresh: true, CACertBundleName: "used"}, "https://g": {},
 		} {
-			if err := tables.JWTIssuers.Put(tx, issuer, row); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.JWTIssuers.Put(tx, issuer, row))
 		}
 		return tables.Service.Put(tx, tables.ServiceInfo{
 			Cert: p.cert("service", begin, 1), Status: tables.ServiceOpen,
@@ -272,13 +271,9 @@ func TestBundlesAreBounded(t *testing.T) {
 	put(t, s, func(tx *kv.Tx) error {
 		for i := range 2 * maxBundles {
 			name := strings.Repeat("x", i+1)
-			if err := tables.CACertBundles.Put(tx, name, one); err != nil {
-				return err
-			}
-			if err := tables.JWTIssuers.Put(tx, name,
-				tables.JWTIssuer{AutoRefresh: true, CACertBundleName: name}); err != nil {
-				return err
-			}
+			fixture.Check(t, tables.CACertBundles.Put(tx, name, one))
+			fixture.Check(t, tables.JWTIssuers.Put(tx, name,
+				tables.JWTIssuer{AutoRefresh: true, CACertBundleName: name}))
 		}
 		return nil
 	})

@@ -30,7 +30,7 @@ func newRuled(t *testing.T, days int) *ruled {
 	node := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(begin, days)))(t)
 	r := &ruled{
-		t: t, store: kv.New(kv.NewMemBase(), kv.Options{}), node: node.ID(),
+		t: t, store: kv.NewMemory(), node: node.ID(),
 		issuer:  keys.Issuer{Key: key, Cert: fixture.Must(keys.ParseCertPEM(pem))(t)},
 		request: string(fixture.Must(keys.NodeCSR(rand.Reader, node, "CN=Node", nil))(t)),
 	}
@@ -38,11 +38,9 @@ func newRuled(t *testing.T, days int) *ruled {
 	put(t, r.store, func(tx *kv.Tx) error {
 		tables.EndorsedCerts.Put(tx, r.node, fixture.Must(keys.EndorseNode(rand.Reader,
 			[]byte(r.request), r.issuer, keys.Days(begin, days)))(t))
-		if err := tables.Service.Put(tx, tables.ServiceInfo{
+		fixture.Check(t, tables.Service.Put(tx, tables.ServiceInfo{
 			Cert: string(pem), Status: tables.ServiceOpen,
-		}); err != nil {
-			return err
-		}
+		}))
 		return tables.Nodes.Put(tx, r.node, tables.NodeInfo{
 			Status: tables.NodeTrusted, CertificateSigningRequest: r.request,
 		})
@@ -93,9 +91,7 @@ func (r *ruled) ends() (days [2]int) {
 // before the next one ends.
 func TestRenewalsComeOnceAPeriod(t *testing.T) {
 	r := newRuled(t, 20)
-	if got := r.renew(begin.Add(30 * day)); got != "" {
-		t.Errorf("without a rule: %s", got)
-	}
+	fixture.Equal(t, r.renew(begin.Add(30*day)), "", "without a rule")
 	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
 	for _, step := range []struct {
 		at   time.Duration
@@ -115,7 +111,7 @@ func TestRenewalsComeOnceAPeriod(t *testing.T) {
 	}
 }
 
-// TestAClockThatIsAhead: clients with the right time accept the new certificates.
+// Clients with the right time accept the new certificates.
 func TestAClockThatIsAhead(t *testing.T) {
 	r := newRuled(t, 20)
 	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
@@ -129,8 +125,7 @@ func TestAClockThatIsAhead(t *testing.T) {
 	}
 }
 
-// TestRenewalsHaveLimits: the configured maximum counts when a certificate is made, and only an
-// open service renews.
+// The configured maximum counts when a certificate is made, and only an open service renews.
 func TestRenewalsHaveLimits(t *testing.T) {
 	r := newRuled(t, 20)
 	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 1 << 63, ServiceDays: 1 << 63})
@@ -145,9 +140,7 @@ func TestRenewalsHaveLimits(t *testing.T) {
 		})
 	}
 	status(tables.ServiceRecovering)
-	if got := r.renew(begin.Add(19 * day)); got != "" {
-		t.Errorf("in a recovery: %s", got)
-	}
+	fixture.Equal(t, r.renew(begin.Add(19*day)), "", "in a recovery")
 	status(tables.ServiceOpen)
 	most := uint64(7)
 	put(t, r.store, func(tx *kv.Tx) error {
@@ -159,8 +152,8 @@ func TestRenewalsHaveLimits(t *testing.T) {
 	}
 }
 
-// TestNoRuleRenewsAllTheTime: another constitution may write any numbers. Each renewal wakes the
-// primary, so a certificate that is due at once would fill the ledger.
+// Another constitution may write any numbers. Each renewal wakes the primary, so a certificate that
+// is due at once would fill the ledger.
 func TestNoRuleRenewsAllTheTime(t *testing.T) {
 	for _, days := range []uint64{0, 1, 10, 20, 45} {
 		r := newRuled(t, 20)
@@ -184,21 +177,17 @@ func TestANodeThatLeftKeepsItsCertificate(t *testing.T) {
 			Status: tables.NodeRetired, CertificateSigningRequest: r.request,
 		})
 	})
-	if got := r.renew(begin.Add(18 * day)); got != "service" {
-		t.Errorf("renewed is %q", got)
-	}
+	fixture.Equal(t, r.renew(begin.Add(18*day)), "service", "renewed is")
 }
 
-// TestWhatTheRuleCannotRenew: the others are renewed first, and then the error says which it is.
+// The others are renewed first, and then the error says which it is.
 func TestWhatTheRuleCannotRenew(t *testing.T) {
 	r := newRuled(t, 20)
 	r.vote(tables.RenewalRule{DaysLeft: 5, NodeDays: 10, ServiceDays: 30})
 	put(t, r.store, func(tx *kv.Tx) error {
 		return tables.Nodes.Put(tx, r.node, tables.NodeInfo{Status: tables.NodeTrusted})
 	})
-	if got := r.renew(begin.Add(18 * day)); got != "service" {
-		t.Errorf("renewed is %q", got)
-	}
+	fixture.Equal(t, r.renew(begin.Add(18*day)), "service", "renewed is")
 	tx := r.store.Begin()
 	defer tx.Release()
 	done, err := Renew(tx, r.issuer, rand.Reader, begin.Add(18*day))
@@ -207,8 +196,8 @@ func TestWhatTheRuleCannotRenew(t *testing.T) {
 	}
 }
 
-// TestOnlyTheDatesMayChange: a certificate of another key, name, right or service is refused, and
-// so is one with other dates than the rule allows.
+// A certificate of another key, name, right or service is refused, and so is one with other dates
+// than the rule allows.
 func TestOnlyTheDatesMayChange(t *testing.T) {
 	r := newRuled(t, 20)
 	other := newRuled(t, 20)
@@ -271,9 +260,7 @@ func TestAlertsAreTrueUnderARule(t *testing.T) {
 		return strings.Join(all, "\n")
 	}
 	for _, at := range []time.Duration{45 * day, 50 * day, 54 * day} {
-		if got := warned(at); got != "" {
-			t.Errorf("after %v: %s", at, got)
-		}
+		fixture.Equal(t, warned(at), "", "after", at)
 	}
 	if got := warned(55 * day); strings.Count(got,
 		"the rule of the members did not renew it") != 2 ||

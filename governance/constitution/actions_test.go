@@ -1,7 +1,6 @@
 package constitution_test
 
 import (
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -19,7 +18,6 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -36,8 +34,7 @@ import (
 // If the recorded service is at hand, its own constitution must give the same results. Upgrade adds
 // to it what it lacks.
 func TestActions(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	ours := withRoles()
 	theirs := recordedConstitution(t)
 	covered := map[string]bool{}
@@ -48,9 +45,8 @@ func TestActions(t *testing.T) {
 			c := newConsortium(t, scripts)
 			got := c.play(d, ours, name)
 			if theirs != "" && !d.HasArg("ours") && name != "set_role_definition" {
-				if want := newConsortium(t, scripts).play(d, theirs, name); want != got {
-					t.Errorf("%s: a recorded CCF says otherwise:\n%s", d.Pos, want)
-				}
+				fixture.Equal(t, newConsortium(t, scripts).play(d, theirs, name), got, d.Pos,
+					"a recorded CCF says otherwise")
 			}
 			return got
 		})
@@ -86,7 +82,7 @@ type consortium struct {
 func newConsortium(t *testing.T, scripts *api.Scripts) *consortium {
 	t.Helper()
 	c := &consortium{
-		t: t, store: kv.New(kv.NewMemBase(), kv.Options{}), scripts: scripts,
+		t: t, store: kv.NewMemory(), scripts: scripts,
 		certs: map[string]string{}, ids: map[string]string{},
 	}
 	t.Cleanup(func() { _ = c.store.Close() })
@@ -100,10 +96,7 @@ func (c *consortium) introduce(t testing.TB) {
 	t.Helper()
 	for _, name := range []string{"alice", "bob", "carol", "dave", "eve", "frank", "service"} {
 		c.certs[name] = string(fixture.File(t, "testdata/certs/"+name+".pem"))
-		parsed, err := keys.ParseCertPEM([]byte(c.certs[name]))
-		if err != nil {
-			t.Fatal(err)
-		}
+		parsed := fixture.Must(keys.ParseCertPEM([]byte(c.certs[name])))(t)
 		c.ids[name] = keys.CertID(parsed.Raw)
 	}
 	for i, name := range []string{
@@ -178,7 +171,7 @@ func (c *consortium) fill(tx *kv.Tx) {
 
 func (c *consortium) expand(s string) string {
 	for _, name := range slices.Sorted(maps.Keys(c.certs)) {
-		s = strings.ReplaceAll(s, "$"+name, string(jsondoc.AppendString(nil, c.certs[name])))
+		s = strings.ReplaceAll(s, "$"+name, quote(c.certs[name]))
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.ids)) {
 		s = strings.ReplaceAll(s, "@"+name, c.ids[name])
@@ -189,7 +182,7 @@ func (c *consortium) expand(s string) string {
 // plain puts the names back in place of certificates and ids.
 func (c *consortium) plain(s string) string {
 	for _, name := range slices.Sorted(maps.Keys(c.certs)) {
-		quoted := string(jsondoc.AppendString(nil, c.certs[name]))
+		quoted := quote(c.certs[name])
 		s = strings.ReplaceAll(strings.ReplaceAll(s, quoted, "$"+name), c.certs[name], "$"+name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.ids)) {
@@ -223,7 +216,7 @@ func (c *consortium) play(d *datadriven.TestData, text, name string) string {
 	if d.Cmd == "faults" {
 		return c.faults(text, name, input)
 	}
-	step := `{"actions":[{"name":"` + name + `","args":` + c.expand(input) + `}]}`
+	step := single(name, c.expand(input))
 	if input == "" {
 		step = `{"actions":[{"name":"` + name + `"}]}`
 	}
@@ -232,16 +225,7 @@ func (c *consortium) play(d *datadriven.TestData, text, name string) string {
 
 // verdict returns the faults that validate finds, without the text that is always the same.
 func (c *consortium) verdict(text, name, step string) string {
-	tx := c.store.Begin()
-	defer tx.Release()
-	v, err := c.scripts.Run(context.Background(),
-		api.Script{
-			Name: "c", Source: text, Export: "validate", Fields: []string{"valid", "description"},
-		},
-		[]any{step}, &api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-	if err != nil {
-		c.t.Fatal(err)
-	}
+	v := fixture.Must(read(c.scripts, c.store, text, "validate", step))(c.t)
 	if v.Fields["valid"].Truthy {
 		return ""
 	}
@@ -268,9 +252,8 @@ func (c *consortium) carryOut(text, step string) string {
 	tx := c.store.Begin()
 	defer tx.Release()
 	did := &calls{}
-	_, err := c.scripts.Run(context.Background(),
-		api.Script{Name: "c", Source: text, Export: "apply"}, []any{step, c.ids["self"]},
-		&api.Host{Tx: tx, Access: api.GovRW, Node: did}, api.DefaultLimits)
+	_, err := run(c.scripts, &api.Host{Tx: tx, Access: api.GovRW, Node: did}, text, "apply", step,
+		c.ids["self"])
 	if err != nil {
 		return "throws: " + c.plain(err.Error()) + "\n"
 	}
@@ -311,9 +294,7 @@ var kinds = []string{"", "null", "true", "7", "1.5", `""`, `"text"`, "[]", "{}"}
 // faults replaces the arguments one at a time.
 func (c *consortium) faults(text, name, input string) string {
 	var example map[string]json.RawMessage
-	if err := json.Unmarshal([]byte(c.expand(input)), &example); err != nil {
-		c.t.Fatal(err)
-	}
+	fixture.Check(c.t, json.Unmarshal([]byte(c.expand(input)), &example))
 	var out strings.Builder
 	for _, key := range slices.Sorted(maps.Keys(example)) {
 		for _, v := range kinds {
@@ -323,11 +304,8 @@ func (c *consortium) faults(text, name, input string) string {
 				delete(broken, key)
 				v = "absent"
 			}
-			args, err := json.Marshal(broken)
-			if err != nil {
-				c.t.Fatal(err)
-			}
-			no := c.verdict(text, name, `{"actions":[{"name":"`+name+`","args":`+string(args)+`}]}`)
+			args := fixture.Must(json.Marshal(broken))(c.t)
+			no := c.verdict(text, name, single(name, string(args)))
 			if no == "" {
 				no = "valid"
 			}
@@ -336,7 +314,7 @@ func (c *consortium) faults(text, name, input string) string {
 	}
 	for _, args := range []string{"null", "5", `"text"`, "[]", "{}"} {
 		if no := c.verdict(text, name,
-			`{"actions":[{"name":"`+name+`","args":`+args+`}]}`); no != "" {
+			single(name, args)); no != "" {
 			fmt.Fprintf(&out, "args %s: %s\n", args, no)
 		}
 	}

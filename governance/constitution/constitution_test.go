@@ -1,41 +1,30 @@
 package constitution_test
 
 import (
-	"context"
-	"slices"
 	"strings"
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/js-apps/api"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
 // TestDefaultsPassTheirOwnCheck: members can propose the constitutions that we ship.
 func TestDefaultsPassTheirOwnCheck(t *testing.T) {
-	store := kv.New(kv.NewMemBase(), kv.Options{})
+	store := kv.NewMemory()
 	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
-	check := api.Script{
-		Name:   "check",
-		Source: "export function check(text) { return ccf.gov.validateConstitution(text) }",
-		Export: "check",
-	}
+	const check = "export function check(text) { return ccf.gov.validateConstitution(text) }"
 	for name, text := range map[string]string{
 		"default": constitution.Default(), "development": constitution.Development(),
 		"roles": withRoles(),
 	} {
-		v, err := api.NewScripts().Run(context.Background(), check, []any{text},
-			&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
+		v, err := read(newScripts(t), store, check, "check", text)
 		if err != nil || !v.Truthy {
 			t.Errorf("%s: %v, %v", name, v.Truthy, err)
 		}
 	}
-	_, err := api.NewScripts().Run(context.Background(), check,
-		[]any{strings.Replace(constitution.Default(), "export function apply",
-			"function apply", 1)},
-		&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
+	_, err := read(newScripts(t), store, check, "check",
+		strings.Replace(constitution.Default(), "export function apply", "function apply", 1))
 	if err == nil {
 		t.Error("a constitution without apply passed")
 	}
@@ -60,8 +49,7 @@ func withRoles() string {
 		constitution.Roles()))
 }
 
-// TestUpgradesAddWhatIsMissing: a service may have none or some of the actions, and its own text
-// stays.
+// A service may have none or some of the actions, and its own text stays.
 func TestUpgradesAddWhatIsMissing(t *testing.T) {
 	var older string
 	for _, f := range constitution.Files()[:4] {
@@ -80,9 +68,7 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 		},
 		constitution.Default(): nil,
 	} {
-		if got := constitution.Missing(text); !slices.Equal(got, want) {
-			t.Errorf("missing are %q, want %q", got, want)
-		}
+		fixture.Alike(t, constitution.Missing(text), want, "missing are")
 		now := constitution.Upgrade(text)
 		if got := constitution.Missing(now); got != nil || !strings.HasPrefix(now,
 			strings.TrimSpace(text)) {

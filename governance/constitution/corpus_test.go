@@ -14,6 +14,12 @@ import (
 
 type args = map[string]any
 
+// op is a good endpoint.
+var op = args{
+	"js_module": "m.js", "js_function": "f", "forwarding_required": "never",
+	"authn_policies": []any{"no_auth"}, "mode": "readwrite", "openapi": args{},
+}
+
 // step is one action of a proposal.
 func step(name string, a any) any { return map[string]any{"name": name, "args": a} }
 
@@ -62,12 +68,8 @@ func corpus(t *testing.T, store *kv.Store) []any {
 }
 
 func without(a args, key string) args {
-	out := args{}
-	for k, v := range a {
-		if k != key {
-			out[k] = v
-		}
-	}
+	out := maps.Clone(a)
+	delete(out, key)
 	return out
 }
 
@@ -155,10 +157,6 @@ func good(t *testing.T, tx *kv.Tx) map[string][]args {
 		"add_virtual_measurement": {{"measurement": "m"}}, "remove_virtual_measurement": {{"measurement": "m"}},
 		"add_virtual_host_data": {{"host_data": "h"}}, "remove_virtual_host_data": {{"host_data": "h"}},
 	}
-	op := args{
-		"js_module": "m.js", "js_function": "f", "forwarding_required": "never",
-		"authn_policies": []any{"no_auth"}, "mode": "readwrite", "openapi": args{},
-	}
 	bundle := args{
 		"modules":  []any{args{"name": "m.js", "module": "x"}},
 		"metadata": args{"endpoints": args{"/f": args{"get": op, "PoSt": op}}},
@@ -168,21 +166,16 @@ func good(t *testing.T, tx *kv.Tx) map[string][]args {
 		"issuer": "https://x.example.com", "auto_refresh": false, "ca_cert_bundle_name": "nope",
 		"jwks": args{"keys": []any{args{"kid": "k", "kty": "RSA", "n": "a", "e": "b"}}},
 	}
-	all["set_jwt_issuer"] = []args{
-		issuer, with(issuer, "auto_refresh", true),
-		with(with(issuer, "auto_refresh", true), "issuer", "http://x.example.com"),
-		with(with(issuer, "auto_refresh", true), "issuer", "https://x.example.com/?a#b"),
-		with(with(issuer, "auto_refresh", true), "issuer", "x.example.com"),
-		with(with(issuer, "auto_refresh", true), "issuer", "https://x.example.com#b"),
-		with(with(issuer, "auto_refresh", true), "issuer", "HTTPS://x.example.com/p/q"),
-	}
-	for _, odd := range []string{"https://x.example.com?",
+	refreshed := with(issuer, "auto_refresh", true)
+	all["set_jwt_issuer"] = []args{issuer, refreshed}
+	for _, odd := range []string{"http://x.example.com", "https://x.example.com/?a#b",
+		"x.example.com",
+		"https://x.example.com#b", "HTTPS://x.example.com/p/q", "https://x.example.com?",
 		"https://x.example.com#", "https:x", "https", "https://", "https:///p",
 		"https://[::1]:8000/p", "https://a b",
 		"https://x?#", "https://x?\n", "https://x#\nb", "https://x?#b", "https://x?a#", "https:",
 		"//x", "", ":", "https:?", "ht tps://x", "https://x#a\nb"} {
-		all["set_jwt_issuer"] = append(all["set_jwt_issuer"],
-			with(with(issuer, "auto_refresh", true), "issuer", odd))
+		all["set_jwt_issuer"] = append(all["set_jwt_issuer"], with(refreshed, "issuer", odd))
 	}
 	all["set_jwt_public_signing_keys"] = []args{{
 		"issuer": "https://nobody.example.com", "jwks": issuer["jwks"],
@@ -192,10 +185,6 @@ func good(t *testing.T, tx *kv.Tx) map[string][]args {
 
 // bundles returns applications that each have one wrong or odd part.
 func bundles() []any {
-	op := args{
-		"js_module": "m.js", "js_function": "f", "forwarding_required": "never",
-		"authn_policies": []any{"no_auth"}, "mode": "readwrite", "openapi": args{},
-	}
 	one := func(op any) any {
 		return args{
 			"modules":  []any{args{"name": "m.js", "module": "x"}},

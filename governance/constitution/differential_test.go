@@ -10,11 +10,10 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
 
@@ -22,30 +21,36 @@ import (
 // of that service.
 func recorded(t *testing.T, name string) (*kv.Store, string) {
 	t.Helper()
-	d, err := chunk.OpenDir(fixture.Dir(t, "ccf-services", name, "ledger"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	store := kv.New(kv.NewMemBase(), kv.Options{})
-	t.Cleanup(func() { _ = store.Close() })
-	err = d.Entries(func(seqno ledger.Seqno, raw []byte) error {
-		e, err := ledger.ParseEntry(raw)
-		if err != nil {
-			return err
-		}
-		store.Apply(e.ID(), e.Public.Writes)
-		return nil
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	path := fixture.Dir(t, "ccf-services", name, "ledger")
+	store := replay(t, path, func(*kv.Store, *ledger.Entry) {})
+	return store, inForce(t, store)
+}
+
+// read runs an export of a text that may only read the state.
+func read(scripts *api.Scripts, store *kv.Store, text, export string, args ...any) (api.Value,
+	error) {
 	tx := store.Begin()
 	defer tx.Release()
-	text, ok, err := tables.ConstitutionText.Get(tx)
-	if err != nil || !ok {
-		t.Fatal("no constitution", err)
-	}
-	return store, text
+	return run(scripts, &api.Host{Tx: tx, Access: api.GovRO}, text, export, args...)
+}
+
+func run(scripts *api.Scripts, h *api.Host, text, export string, args ...any) (api.Value, error) {
+	s := api.Script{Name: "c", Source: text, Export: export,
+		Fields: []string{"valid", "description"}}
+	return scripts.Run(context.Background(), s, args, h, api.DefaultLimits)
+}
+
+func newScripts(t testing.TB) *api.Scripts {
+	s := api.NewScripts()
+	t.Cleanup(s.Close)
+	return s
+}
+
+func quote(s string) string { return string(jsondoc.AppendString(nil, s)) }
+
+// single returns a proposal of one action.
+func single(name, args string) string {
+	return `{"actions":[{"name":"` + name + `","args":` + args + `}]}`
 }
 
 // calls records the calls of a constitution to the node.
@@ -91,13 +96,7 @@ func plain(s string) string {
 // validate returns a constitution's verdict on a proposal.
 func validate(t *testing.T, scripts *api.Scripts, store *kv.Store, text, proposal string) string {
 	t.Helper()
-	tx := store.Begin()
-	defer tx.Release()
-	v, err := scripts.Run(context.Background(),
-		api.Script{
-			Name: "c", Source: text, Export: "validate", Fields: []string{"valid", "description"},
-		},
-		[]any{proposal}, &api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
+	v, err := read(scripts, store, text, "validate", proposal)
 	if err != nil {
 		return thrown(t, err)
 	}
@@ -119,10 +118,8 @@ func apply(t *testing.T, scripts *api.Scripts, store *kv.Store, text, proposal s
 	tx := store.Begin()
 	defer tx.Release()
 	c := &calls{}
-	_, err := scripts.Run(context.Background(),
-		api.Script{Name: "c", Source: text, Export: "apply"},
-		[]any{proposal, strings.Repeat("5", 64)},
-		&api.Host{Tx: tx, Access: api.GovRW, Node: c}, api.DefaultLimits)
+	_, err := run(scripts, &api.Host{Tx: tx, Access: api.GovRW, Node: c}, text, "apply", proposal,
+		strings.Repeat("5", 64))
 	if err != nil {
 		return thrown(t, err)
 	}
@@ -147,24 +144,26 @@ type pair struct {
 	count        int
 }
 
+// both returns what the recorded constitution and ours make of a proposal.
+func (p *pair) both(t *testing.T,
+	f func(*testing.T, *api.Scripts, *kv.Store, string, string) string,
+	text string) (theirs, ours string) {
+	return f(t, p.scripts, p.store, p.theirs, text), f(t, p.scripts, p.store, p.ours, text)
+}
+
 // sample is the number of odd actions for each one that is carried out. All are validated.
 const sample = 7
 
 func proposal(t *testing.T, steps ...any) string {
 	t.Helper()
-	b, err := json.Marshal(map[string]any{"actions": steps})
-	if err != nil {
-		t.Fatal(err)
-	}
-	return string(b)
+	return string(fixture.Must(json.Marshal(map[string]any{"actions": steps}))(t))
 }
 
 // batch is the number of actions validated at once.
 const batch = 40
 
-// TestSameAsCCF runs both constitutions on the same proposals over the same tables. They must
-// accept the same, refuse with the same words and write the same, except for negative limits of
-// scripts.
+// Runs both constitutions on the same proposals over the same tables. They must accept the same,
+// refuse with the same words and write the same, except for negative limits of scripts.
 func TestSameAsCCF(t *testing.T) {
 	p := pair{scripts: api.NewScripts(), ours: constitution.Development()}
 	p.store, p.theirs = recorded(t, "solo_js")
@@ -172,8 +171,7 @@ func TestSameAsCCF(t *testing.T) {
 	for from := 0; from < len(steps); from += batch {
 		part := steps[from:min(from+batch, len(steps))]
 		text := proposal(t, part...)
-		want, got := validate(t, p.scripts, p.store, p.theirs, text),
-			validate(t, p.scripts, p.store, p.ours, text)
+		want, got := p.both(t, validate, text)
 		if got != want || strings.HasPrefix(want, "threw") {
 			p.compareOneByOne(t, part)
 		}
@@ -184,9 +182,8 @@ func TestSameAsCCF(t *testing.T) {
 func (p *pair) compareOneByOne(t *testing.T, steps []any) {
 	for _, s := range steps {
 		text := proposal(t, s)
-		want, got := validate(t, p.scripts, p.store, p.theirs, text),
-			validate(t, p.scripts, p.store, p.ours, text)
-			// CCF stores a value that no node can read
+		want, got := p.both(t, validate, text)
+		// CCF stores a value that no node can read
 		if got != want && !strings.HasSuffix(got, "must not be negative") {
 			t.Errorf("%.300s\n validate: %s\n     CCF's: %s", text, got, want)
 		}
@@ -203,8 +200,7 @@ func (p *pair) compareEffects(t *testing.T, steps []any) {
 		if !strings.HasPrefix(validate(t, p.scripts, p.store, p.ours, text), "true") {
 			continue
 		}
-		want, got := apply(t, p.scripts, p.store, p.theirs, text),
-			apply(t, p.scripts, p.store, p.ours, text)
+		want, got := p.both(t, apply, text)
 		if got != want {
 			t.Errorf("%.300s\n apply: %s\n CCF's: %s", text, got, want)
 		}

@@ -1,13 +1,12 @@
 package constitution_test
 
 import (
-	"context"
-	"fmt"
 	"strings"
 	"testing"
 
 	"concordat/governance/constitution"
 	"concordat/js-apps/api"
+	"concordat/ledger/fixture"
 )
 
 // addOn is a file that members add after CCF's actions. It calls the helpers by name, and has
@@ -42,10 +41,9 @@ actions.set("remove_user", new Action(before.validate, (args, id) => { if (args.
 actions.delete("set_user");
 `
 
-// TestAddOnFiles: a file of actions works after ours as it does after CCF's.
+// A file of actions works after ours as it does after CCF's.
 func TestAddOnFiles(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	text := constitution.Join(append(constitution.Files(), constitution.Virtual(),
 		constitution.Roles(), constitution.File{Text: addOn}))
 	limits := `{"limits":{"names":["x"],"size":3,"kind":"a","owner":"@alice","cert":$alice}}`
@@ -60,10 +58,8 @@ func TestAddOnFiles(t *testing.T) {
 	} {
 		c := newConsortium(t, scripts)
 		got, _, _ := strings.Cut(c.act(text, x.name,
-			`{"actions":[{"name":"`+x.name+`","args":`+c.expand(x.args)+`}]}`), "again:\n")
-		if got != x.want {
-			t.Errorf("%s %s:\n%s\nwant\n%s", x.name, x.args, got, x.want)
-		}
+			single(x.name, c.expand(x.args))), "again:\n")
+		fixture.Equal(t, got, x.want, x.name, x.args)
 	}
 }
 
@@ -97,19 +93,14 @@ var language = []string{
 
 // TestLanguage: these features work while the module loads and when it is called.
 func TestLanguage(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	for _, expression := range language {
 		for place, source := range map[string]string{
 			"called":  "export function f() { return (" + expression + ") }",
 			"loading": "const answer = (" + expression + "); export const f = () => answer;",
 		} {
-			tx := c.store.Begin()
-			v, err := scripts.Run(context.Background(),
-				api.Script{Name: "s", Source: source, Export: "f"}, nil,
-				&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-			tx.Release()
+			v, err := read(scripts, c.store, source, "f")
 			if err != nil || v.Text != "true" {
 				t.Errorf("%s, %s: %q, %v", expression, place, v.Text, err)
 			}
@@ -155,10 +146,9 @@ export function resolve(proposal, proposerId, votes, proposalId) {
 		}},
 }
 
-// TestResolvers runs other ways to decide with our validate, apply and actions.
+// Runs other ways to decide with our validate, apply and actions.
 func TestResolvers(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	files := constitution.Files()
 	for name, r := range resolvers {
@@ -172,13 +162,9 @@ func TestResolvers(t *testing.T) {
 					{Name: "member_id", Value: c.ids[who]}, {Name: "vote", Value: !no},
 				})
 			}
-			tx := c.store.Begin()
-			v, err := scripts.Run(context.Background(),
-				api.Script{Name: "c", Source: text, Export: "resolve"},
-				[]any{fmt.Sprintf(`{"actions":[{"name":"remove_node","args":{"node_id":%q}}]}`,
-					c.ids["trusted"]), c.ids["carol"], votes, c.ids["open"]},
-				&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-			tx.Release()
+			removal := single("remove_node", `{"node_id":"`+c.ids["trusted"]+`"}`)
+			v, err := read(scripts, c.store, text, "resolve", removal, c.ids["carol"], votes,
+				c.ids["open"])
 			if err != nil || v.Text != want {
 				t.Errorf("%s, %q: %q, %v; want %s", name, cast, v.Text, err, want)
 			}

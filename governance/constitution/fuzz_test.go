@@ -2,7 +2,6 @@ package constitution_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -10,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -17,7 +17,6 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
@@ -31,22 +30,9 @@ func recordedProposals(f *testing.F) []string {
 		"../shared/fixtures/ccf-services/*/ledger"))
 	var out []string
 	for _, path := range paths {
-		d, err := chunk.OpenDir(path)
-		if err != nil {
-			f.Fatal(err)
-		}
-		err = d.Entries(func(_ ledger.Seqno, raw []byte) error {
-			e, err := ledger.ParseEntry(raw)
-			if err == nil {
-				for _, text := range written(e, tables.ProposalsTable) {
-					out = append(out, text)
-				}
-			}
-			return err
+		replay(f, path, func(_ *kv.Store, e *ledger.Entry) {
+			out = slices.AppendSeq(out, maps.Values(written(e, tables.ProposalsTable)))
 		})
-		if err != nil {
-			f.Fatal(err)
-		}
 	}
 	return out
 }
@@ -64,7 +50,7 @@ type bench struct {
 func newBench(f *testing.F) *bench {
 	f.Helper()
 	b := &bench{
-		scripts: api.NewScripts(), store: kv.New(kv.NewMemBase(), kv.Options{}), text: withRoles(),
+		scripts: api.NewScripts(), store: kv.NewMemory(), text: withRoles(),
 	}
 	f.Cleanup(b.scripts.Close)
 	f.Cleanup(func() { _ = b.store.Close() })
@@ -80,10 +66,7 @@ func (b *bench) try(t *testing.T, proposal string, check func(tx *kv.Tx)) {
 	tx := b.store.Begin()
 	defer tx.Release()
 	run := func(export string, h *api.Host, args ...any) (api.Value, bool) {
-		s := api.Script{
-			Name: "c", Source: b.text, Export: export, Fields: []string{"valid", "description"},
-		}
-		v, err := b.scripts.Run(context.Background(), s, args, h, api.DefaultLimits)
+		v, err := run(b.scripts, h, b.text, export, args...)
 		var e *api.ScriptError
 		switch {
 		case err != nil && !errors.As(err, &e), e != nil && e.Load:
@@ -116,8 +99,8 @@ func (b *bench) try(t *testing.T, proposal string, check func(tx *kv.Tx)) {
 	check(tx)
 }
 
-// FuzzProposal: any text can be validated, and if valid carried out, without a fault. Only tables
-// of governance change.
+// Any text can be validated, and if valid carried out, without a fault. Only tables of governance
+// change.
 func FuzzProposal(f *testing.F) {
 	for _, text := range recordedProposals(f) {
 		if len(text) < maxSeed {
@@ -126,13 +109,10 @@ func FuzzProposal(f *testing.F) {
 	}
 	files, _ := filepath.Glob("testdata/actions/*")
 	for _, path := range files {
-		text, err := os.ReadFile(path)
-		if err != nil {
-			f.Fatal(err)
-		}
+		text := fixture.Must(os.ReadFile(path))(f)
 		for _, line := range strings.Split(string(text), "\n") {
 			if strings.HasPrefix(line, "{") && !strings.Contains(line, "$") {
-				f.Add(`{"actions":[{"name":"` + filepath.Base(path) + `","args":` + line + `}]}`)
+				f.Add(single(filepath.Base(path), line))
 			}
 		}
 	}
@@ -179,8 +159,7 @@ func abridged(proposal string) (string, bool) {
 	return string(out), err == nil && len(out) < maxSeed
 }
 
-// FuzzBundle: an accepted application has endpoints whose modules exist, in rows that the service
-// can read.
+// An accepted application has endpoints whose modules exist, in rows that the service can read.
 func FuzzBundle(f *testing.F) {
 	for _, text := range recordedProposals(f) {
 		if seed, ok := abridged(text); ok {
@@ -194,7 +173,7 @@ func FuzzBundle(f *testing.F) {
 			return
 		}
 		text := `{"actions":[{"name":"set_js_app","args":{"disable_bytecode_cache":` +
-			map[bool]string{true: "true", false: "false"}[uncached] + `,"bundle":` + bundle + `}}]}`
+			strconv.FormatBool(uncached) + `,"bundle":` + bundle + `}}]}`
 		b.try(t, text, func(tx *kv.Tx) {
 			tables.Bytes{Name: "public:ccf.gov.endpoints"}.Each(tx,
 				func(key string, row []byte) bool {
@@ -235,16 +214,16 @@ func FuzzCertificates(f *testing.F) {
 		if !utf8.Valid(cert) || !utf8.Valid(key) {
 			return
 		}
-		quoted, second := jsondoc.AppendString(nil, string(cert)),
-			jsondoc.AppendString(nil, string(key))
+		quoted, second := quote(string(cert)),
+			quote(string(key))
 		for _, action := range []string{
-			`{"name":"set_user","args":{"cert":` + string(quoted) + `}}`,
-			`{"name":"set_member","args":{"cert":` + string(quoted) + `,"encryption_pub_key":` +
-				string(second) + `}}`,
+			`{"name":"set_user","args":{"cert":` + quoted + `}}`,
+			`{"name":"set_member","args":{"cert":` + quoted + `,"encryption_pub_key":` +
+				second + `}}`,
 			`{"name":"set_ca_cert_bundle","args":{"name":"n","cert_bundle":` +
-				string(quoted) + `}}`,
+				quoted + `}}`,
 			`{"name":"transition_service_to_open","args":{"next_service_identity":` +
-				string(quoted) + `,"previous_service_identity":` + string(second) + `}}`,
+				quoted + `,"previous_service_identity":` + second + `}}`,
 		} {
 			b.try(t, `{"actions":[`+action+`]}`, func(tx *kv.Tx) {
 				checkIDs(t, tx, tables.UsersCerts)

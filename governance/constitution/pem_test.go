@@ -4,8 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/js-apps/api"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 )
 
@@ -30,42 +29,35 @@ var dressed = map[string]func(pem string) string{
 
 const publicKey = "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"
 
-// TestCertificatesOfEveryTool: text around a certificate does not matter, and the tables do not
-// keep it.
+// Text around a certificate does not matter, and the tables do not keep it.
 func TestCertificatesOfEveryTool(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	for name, dress := range dressed {
 		c := newConsortium(t, scripts)
-		quote := func(who string) string {
-			return string(jsondoc.AppendString(nil, dress(c.certs[who])))
-		}
+		cert := func(who string) string { return quote(dress(c.certs[who])) }
 		if cert, err := keys.ParseCertPEM([]byte(dress(c.certs["frank"]))); err != nil ||
 			keys.CertID(cert.Raw) != c.ids["frank"] {
 			t.Fatalf("%s: other programs read %v, %v", name, cert, err)
 		}
 		for _, x := range []struct{ action, args, want string }{
-			{"set_user", `{"cert":` + quote("frank") + `}`, "users.certs @frank = $frank\nusers.info @frank removed\n"},
-			{"set_member", `{"cert":` + quote("frank") + `}`, "members.certs @frank = $frank\n"},
-			{"set_member", `{"cert":` + quote("frank") + `,"encryption_pub_key":` + string(jsondoc.AppendString(nil, dress(publicKey))) + `}`, "members.encryption_public_keys @frank = " + publicKey},
-			{"set_ca_cert_bundle", `{"name":"n","cert_bundle":` + quote("frank") + `}`, "tls.ca_cert_bundles n = $frank\n"},
-			{"transition_service_to_open", `{"next_service_identity":` + quote("service") + `,"previous_service_identity":` + quote("frank") + `}`, "node: open false $frank $service\n"},
-			{"assert_service_identity", `{"service_identity":` + quote("service") + `}`, "nothing\n"},
-			{"assert_service_identity", `{"service_identity":` + quote("frank") + `}`, "refused: Error: Service identity certificate mismatch\n"},
+			{"set_user", `{"cert":` + cert("frank") + `}`, "users.certs @frank = $frank\nusers.info @frank removed\n"},
+			{"set_member", `{"cert":` + cert("frank") + `}`, "members.certs @frank = $frank\n"},
+			{"set_member", `{"cert":` + cert("frank") + `,"encryption_pub_key":` + quote(dress(publicKey)) + `}`, "members.encryption_public_keys @frank = " + publicKey},
+			{"set_ca_cert_bundle", `{"name":"n","cert_bundle":` + cert("frank") + `}`, "tls.ca_cert_bundles n = $frank\n"},
+			{"transition_service_to_open", `{"next_service_identity":` + cert("service") + `,"previous_service_identity":` + cert("frank") + `}`, "node: open false $frank $service\n"},
+			{"assert_service_identity", `{"service_identity":` + cert("service") + `}`, "nothing\n"},
+			{"assert_service_identity", `{"service_identity":` + cert("frank") + `}`, "refused: Error: Service identity certificate mismatch\n"},
 		} {
 			got := c.act(withRoles(), x.action,
-				`{"actions":[{"name":"`+x.action+`","args":`+x.args+`}]}`)
-			if !strings.Contains(got, x.want) {
-				t.Errorf("%s, %s:\n%s\nwant\n%s", name, x.action, got, x.want)
-			}
+				single(x.action, x.args))
+			fixture.Contains(t, got, x.want)
 		}
 	}
 }
 
-// TestAmbiguousCertificates: a text is refused if programs could read different certificates in it.
+// A text is refused if programs could read different certificates in it.
 func TestAmbiguousCertificates(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	alice, bob := c.certs["alice"], c.certs["bob"]
 	for name, text := range map[string]string{
@@ -80,8 +72,7 @@ func TestAmbiguousCertificates(t *testing.T) {
 		"lines of old computers":       strings.ReplaceAll(alice, "\n", "\r"),
 	} {
 		got := c.act(withRoles(), "set_user",
-			`{"actions":[{"name":"set_user","args":{"cert":`+string(jsondoc.AppendString(nil,
-				text))+`}}]}`)
+			`{"actions":[{"name":"set_user","args":{"cert":`+quote(text)+`}}]}`)
 		if !strings.HasPrefix(got, "refused: Error: cert must be a valid X509") {
 			t.Errorf("%s: %s", name, got)
 		}

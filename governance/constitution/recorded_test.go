@@ -2,7 +2,6 @@ package constitution_test
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -32,13 +31,11 @@ func ledgers(t *testing.T) map[string]string {
 }
 
 // replay calls f for every entry of a ledger, with the state before it.
-func replay(t *testing.T, path string, f func(store *kv.Store, e *ledger.Entry)) *kv.Store {
+func replay(t testing.TB, path string, f func(store *kv.Store, e *ledger.Entry)) *kv.Store {
 	t.Helper()
 	d, err := chunk.OpenDir(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	store := kv.New(kv.NewMemBase(), kv.Options{})
+	fixture.Check(t, err)
+	store := kv.NewMemory()
 	t.Cleanup(func() { _ = store.Close() })
 	err = d.Entries(func(_ ledger.Seqno, raw []byte) error {
 		e, err := ledger.ParseEntry(raw)
@@ -49,9 +46,7 @@ func replay(t *testing.T, path string, f func(store *kv.Store, e *ledger.Entry))
 		store.Apply(e.ID(), e.Public.Writes)
 		return nil
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	return store
 }
 
@@ -63,12 +58,9 @@ type decision struct {
 
 func written(e *ledger.Entry, table string) map[string]string {
 	out := map[string]string{}
-	for _, m := range e.Public.Writes {
-		if m.Name == table {
-			for _, w := range m.Writes {
-				out[string(w.Key)] = string(w.Value)
-			}
-		}
+	m, _ := e.Public.Writes.Map(table)
+	for _, w := range m.Writes {
+		out[string(w.Key)] = string(w.Value)
 	}
 	return out
 }
@@ -82,9 +74,7 @@ func decisions(t *testing.T, store *kv.Store, e *ledger.Entry) []decision {
 	texts := written(e, tables.ProposalsTable)
 	for id, row := range written(e, tables.ProposalsInfoTable) {
 		d := decision{id: id, text: texts[id]}
-		if err := json.Unmarshal([]byte(row), &d.info); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, json.Unmarshal([]byte(row), &d.info))
 		if d.text == "" {
 			text, _ := tables.Proposals.Get(tx, id)
 			d.text = string(text)
@@ -107,11 +97,7 @@ type past struct {
 
 func (p *past) run(source, export string, access api.Access, node api.NodeActions,
 	args ...any) (api.Value, error) {
-	h := &api.Host{Tx: p.tx, Access: access, Node: node}
-	s := api.Script{
-		Name: "c", Source: source, Export: export, Fields: []string{"valid", "description"},
-	}
-	return p.scripts.Run(context.Background(), s, args, h, api.DefaultLimits)
+	return run(p.scripts, &api.Host{Tx: p.tx, Access: access, Node: node}, source, export, args...)
 }
 
 func (p *past) errorf(format string, args ...any) {
@@ -152,9 +138,7 @@ var native = map[string]bool{
 // apply carries out an accepted proposal again and compares its writes.
 func (p *past) apply(d decision) {
 	p.tx.Map(tables.ProposalsTable).Put([]byte(d.id), []byte(d.text))
-	if err := tables.ProposalsInfo.Put(p.tx, d.id, d.info); err != nil {
-		p.t.Fatal(err)
-	}
+	fixture.Check(p.t, tables.ProposalsInfo.Put(p.tx, d.id, d.info))
 	if _, err := p.run(p.text, "apply", api.GovRW, &calls{}, d.text, d.id); err != nil {
 		p.errorf("apply: %v", err)
 		return
@@ -186,14 +170,8 @@ func (p *past) compare(m ledger.MapWrites) {
 }
 
 func (p *past) removed(table string, key []byte) bool {
-	for _, m := range p.entry.Public.Writes {
-		if m.Name == table {
-			return slices.ContainsFunc(m.Removes, func(k []byte) bool {
-				return bytes.Equal(k, key)
-			})
-		}
-	}
-	return false
+	m, _ := p.entry.Public.Writes.Map(table)
+	return slices.ContainsFunc(m.Removes, func(k []byte) bool { return bytes.Equal(k, key) })
 }
 
 // gone is the error when a constitution from before CCF 3 calls a function that CCF 7 no longer has
@@ -234,9 +212,7 @@ func TestRecordedDecisionsRunAgain(t *testing.T) {
 				for _, d := range decisions(t, store, e) {
 					p.entry, p.tx = e, store.Begin()
 					text, _, err := tables.ConstitutionText.Get(p.tx)
-					if err != nil {
-						t.Fatal(err)
-					}
+					fixture.Check(t, err)
 					p.text = text
 					p.play(d, !p.tx.Map(tables.ProposalsInfoTable).Has([]byte(d.id)))
 					p.tx.Release()
@@ -270,22 +246,13 @@ var release4 = map[string]string{
 // catalogue returns the actions of a constitution.
 func catalogue(t *testing.T, scripts *api.Scripts, store *kv.Store, text string) []string {
 	t.Helper()
-	tx := store.Begin()
-	defer tx.Release()
-	s := api.Script{
-		Name: "c", Source: text + "\nexport function names() { return [...actions.keys()].sort() }",
-		Export: "names",
-	}
-	v, err := scripts.Run(context.Background(), s, nil,
-		&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-	if err != nil {
-		t.Fatal(err)
-	}
+	text += "\nexport function names() { return [...actions.keys()].sort() }"
+	v := fixture.Must(read(scripts, store, text, "names"))(t)
 	return strings.Split(v.Text, ",")
 }
 
-// TestRecordedConstitutionsAct runs each recorded constitution and ours on the same actions, over
-// the state of its own service, whatever its status.
+// Runs each recorded constitution and ours on the same actions, over the state of its own service,
+// whatever its status.
 func TestRecordedConstitutionsAct(t *testing.T) {
 	for service, path := range ledgers(t) {
 		t.Run(service, func(t *testing.T) {
@@ -333,11 +300,9 @@ func inForce(t *testing.T, store *kv.Store) string {
 func (p *pair) difference(t *testing.T, step any) string {
 	t.Helper()
 	text := proposal(t, step)
-	want, got := validate(t, p.scripts, p.store, p.theirs, text),
-		validate(t, p.scripts, p.store, p.ours, text)
+	want, got := p.both(t, validate, text)
 	if want == got && strings.HasPrefix(want, "true") {
-		want, got = apply(t, p.scripts, p.store, p.theirs, text),
-			apply(t, p.scripts, p.store, p.ours, text)
+		want, got = p.both(t, apply, text)
 	}
 	if want == got {
 		return ""

@@ -8,7 +8,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/governance/motion"
-	"concordat/js-apps/api"
+	"concordat/ledger/fixture"
 )
 
 // colons returns an id as `openssl x509 -fingerprint` prints it.
@@ -17,11 +17,10 @@ func colons(id string) string {
 		":")
 }
 
-// TestArgumentsAsPeopleWriteThem: an id in upper case, with colons or with blanks around, and a
-// date without a time, have the same effect as the form in the tables.
+// An id in upper case, with colons or with blanks around, and a date without a time, have the same
+// effect as the form in the tables.
 func TestArgumentsAsPeopleWriteThem(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	// whom it is about, and the arguments before the id
 	for name, args := range map[string][2]string{
 		"remove_member":                 {"carol", `{"member_id":"`},
@@ -46,9 +45,7 @@ func TestArgumentsAsPeopleWriteThem(t *testing.T) {
 		for _, written := range []string{
 			strings.ToUpper(value), colons(value), " " + value + "\\n",
 		} {
-			if got := act(written); got != want {
-				t.Errorf("%s %q: %s\nwant: %s", name, written, got, want)
-			}
+			fixture.Equal(t, act(written), want, name, written)
 		}
 	}
 	from := func(date string) string {
@@ -57,15 +54,12 @@ func TestArgumentsAsPeopleWriteThem(t *testing.T) {
 		return newConsortium(t, scripts).act(constitution.Default(),
 			"set_service_certificate_validity", step)
 	}
-	if got, want := from(" 2026-12-22"), from("2026-12-22 00:00:00"); got != want {
-		t.Errorf("a date alone: %s\nwant: %s", got, want)
-	}
+	fixture.Equal(t, from(" 2026-12-22"), from("2026-12-22 00:00:00"), "a date alone")
 }
 
-// TestActionsAreListed: the list of actions and arguments agrees with the constitution.
+// The list of actions and arguments agrees with the constitution.
 func TestActionsAreListed(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	var listed []string
 	for _, action := range motion.Actions() {

@@ -10,6 +10,7 @@ import (
 	"concordat/governance/docket"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -55,9 +56,7 @@ func (s *state) holds(tx *kv.Tx, want ...string) {
 	s.Each(tx, func(id string, r *docket.Row) {
 		got[fmt.Sprintf("%s %.1s %t", id, r.Proposer, r.Open)] = true
 	})
-	if list := slices.Sorted(maps.Keys(got)); !slices.Equal(list, want) {
-		s.Errorf("%q, want %q", list, want)
-	}
+	fixture.Alike(s, slices.Sorted(maps.Keys(got)), want)
 }
 
 // The docket knows the rows from before the first question, later ones, and rollbacks.
@@ -69,9 +68,7 @@ func TestFollowing(t *testing.T) {
 	s.holds(nil, "a 1 true", "b  false")
 	tx := s.store.Begin()
 	defer tx.Release()
-	if n := s.Open(tx); n != 1 {
-		t.Errorf("%d proposals are open, want 1", n)
-	}
+	fixture.Equal(t, s.Open(tx), 1, "open proposals")
 	s.put("b", "2", "")
 	s.put("c", "3", tables.Open)
 	s.holds(nil, "a 1 true", "c 3 true")

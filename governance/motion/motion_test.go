@@ -26,8 +26,8 @@ import (
 	"concordat/ledger/kv"
 )
 
-// TestEveryFieldSaysWhatItIs: forms and help texts leave nothing empty. A test of the constitution
-// compares the table with its actions.
+// Forms and help texts leave nothing empty. A test of the constitution compares the table with its
+// actions.
 func TestEveryFieldSaysWhatItIs(t *testing.T) {
 	for _, a := range motion.Actions() {
 		if a.About == "" || !slices.Contains(motion.Topics(), a.Topic) {
@@ -94,7 +94,7 @@ type judge struct {
 }
 
 func newJudge(t *testing.T) *judge {
-	j := &judge{api.NewScripts(), kv.New(kv.NewMemBase(), kv.Options{})}
+	j := &judge{api.NewScripts(), kv.NewMemory()}
 	t.Cleanup(func() { j.scripts.Close(); _ = j.store.Close() })
 	tx := j.store.Begin()
 	defer tx.Release()
@@ -111,15 +111,12 @@ func newJudge(t *testing.T) *judge {
 func (j *judge) refuses(t *testing.T, action, args string) string {
 	tx := j.store.Begin()
 	defer tx.Release()
-	v, err := j.scripts.Run(context.Background(), api.Script{
+	v := fixture.Must(j.scripts.Run(context.Background(), api.Script{
 		Name: "c", Source: constitution.Development() + constitution.Roles().Text,
 		Export: "validate",
 		Fields: []string{"valid", "description"},
 	}, []any{`{"actions":[{"name":"` + action + `","args":` + args + `}]}`},
-		&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-	if err != nil {
-		t.Fatal(err)
-	}
+		&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits))(t)
 	if v.Fields["valid"].Truthy {
 		return ""
 	}
@@ -157,8 +154,8 @@ func values(t *testing.T, f *motion.Field, rsa string) []string {
 	return list
 }
 
-// TestWhatPassesIsAccepted: for every argument of every action, the constitution accepts the
-// proposals that pass the checks. A proposal with good values passes.
+// For every argument of every action, the constitution accepts the proposals that pass the checks.
+// A proposal with good values passes.
 func TestWhatPassesIsAccepted(t *testing.T) {
 	j := newJudge(t)
 	key := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
@@ -184,9 +181,7 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 			if passed++; a.Name == "set_constitution" && why != "" {
 				return // the service compiles it
 			}
-			if no := j.refuses(t, a.Name, text); no != "" {
-				t.Errorf("%s passes with %s: %s", a.Name, why, no)
-			}
+			fixture.Equal(t, j.refuses(t, a.Name, text), "", a.Name, "passes with", why)
 		}
 		if a.Name == "add_snp_host_data" { // its two arguments belong together
 			good["security_policy"] = `""`
@@ -292,7 +287,7 @@ func TestParse(t *testing.T) {
 	}
 }
 
-// TestForms: programs get the fields as JSON, with all that a form needs.
+// Programs get the fields as JSON, with all that a form needs.
 func TestForms(t *testing.T) {
 	got := quoted(motion.Find("set_member"))
 	for _, want := range []string{
@@ -349,12 +344,10 @@ func FuzzProposals(f *testing.F) {
 	})
 }
 
-// TestFurtherCertificatesAreCounted: a service trusts all certificates of a bundle.
+// A service trusts all certificates of a bundle.
 func TestFurtherCertificatesAreCounted(t *testing.T) {
 	one := cert(t, "alice")
 	steps := motion.Read([]byte(`{"actions":[{"name":"set_ca_cert_bundle","args":{"cert_bundle":` +
 		quoted(one+one) + `}}]}`))
-	if !strings.Contains(steps[0].Sentence, "the first of 2 in the text") {
-		t.Error(steps[0].Sentence)
-	}
+	fixture.Contains(t, steps[0].Sentence, "the first of 2 in the text")
 }

@@ -8,7 +8,6 @@ import (
 	"crypto/rsa"
 	"crypto/x509"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"fmt"
 	"math/big"
 	"slices"
@@ -96,7 +95,7 @@ type args = map[string]any
 
 func (s *service) warnings(name string, a args) []preview.Warning {
 	s.t.Helper()
-	text := fixture.Must(json.Marshal(args{"actions": []any{args{"name": name, "args": a}}}))(s.t)
+	text := fixture.Encode(s.t, args{"actions": []any{args{"name": name, "args": a}}})
 	tx := s.store.Begin()
 	defer tx.Release()
 	r, err := preview.Run(context.Background(), s.engine, tx,

@@ -115,9 +115,7 @@ func TestLessTimeEachRun(t *testing.T) {
 	want := append([]time.Duration{
 		0, 250 * ms, 62500 * time.Microsecond, 15625 * time.Microsecond, 3906250, 1 * ms,
 	}, slices.Repeat([]time.Duration{ms}, 6)...)
-	if !slices.Equal(r.runs, want) {
-		t.Errorf("%v, want %v", r.runs, want)
-	}
+	fixture.Alike(t, r.runs, want)
 	tx := s.store.Begin()
 	defer tx.Release()
 	if _, err := scripts.Run(t.Context(), api.Script{Export: "vote"}, []any{""},

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"crypto/elliptic"
 	"crypto/rand"
+	"encoding/hex"
 	"errors"
 	"maps"
 	"path/filepath"
@@ -34,15 +35,22 @@ type recorded struct {
 	store   *kv.Store
 	root    ledger.Digest // the last signed one
 	last    ledger.TxID   // the transaction that signed it
+	seen    int           // recoveries that the test has checked
 }
 
-// services calls f for every recorded service, with a state to be filled.
-func services(t *testing.T, f func(r *recorded)) {
+// recoveries calls f for every recorded service, with a state to be filled.
+func recoveries(t *testing.T, f func(r *recorded)) {
+	seen := 0
 	for _, dir := range append(fixture.Glob(t, "ccf-services/*/ledger"),
 		fixture.Glob(t, "ccf-ledgers/*/ledger")...) {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
-			f(open(t, filepath.Dir(dir)))
+			r := open(t, filepath.Dir(dir))
+			f(r)
+			seen += r.seen
 		})
+	}
+	if seen < 7 && !t.Failed() {
+		t.Errorf("only %d recorded recoveries were seen", seen)
 	}
 }
 
@@ -72,8 +80,7 @@ func (r *recorded) replay(f func(tx *kv.Tx, e *ledger.Entry)) {
 		var s tables.Signature
 		if recovered.Row(r.T, e, tables.SignaturesTable, &s) {
 			r.last = e.ID()
-			b := unhex(r.T, s.Root)
-			copy(r.root[:], b)
+			copy(r.root[:], fixture.Must(hex.DecodeString(s.Root))(r))
 		}
 	}
 }
@@ -93,20 +100,16 @@ func row[V any](t *testing.T, e *ledger.Entry, table, key string) (v V, ok bool)
 // Writes the first entry of every recovered service again, from the knowledge of its node. The
 // bytes must be the same.
 func TestCreateAsRecorded(t *testing.T) {
-	n := 0
-	services(t, func(r *recorded) {
+	recoveries(t, func(r *recorded) {
 		r.replay(func(tx *kv.Tx, e *ledger.Entry) {
 			info, ok := row[tables.ServiceInfo](r.T, e, tables.ServiceInfoTable, string(tables.Z8))
 			if !ok || info.Status != tables.ServiceRecovering {
 				return
 			}
-			n++
+			r.seen++
 			r.checkCreate(tx, e, info)
 		})
 	})
-	if n < 7 && !t.Failed() {
-		t.Errorf("only %d recorded recoveries were seen", n)
-	}
 }
 
 func (r *recorded) checkCreate(tx *kv.Tx, e *ledger.Entry, info tables.ServiceInfo) {
@@ -120,24 +123,29 @@ func (r *recorded) checkCreate(tx *kv.Tx, e *ledger.Entry, info tables.ServiceIn
 		c.NodeID, c.EndorsedCert = string(w.Key), string(w.Value)
 	}
 	c.Node, _ = row[tables.NodeInfo](r.T, e, tables.NodesInfo, c.NodeID)
-	fixture.Equal(r, c.ID(), e.ID(), "the entry must be", "it")
-	pending := map[string]bool{}
-	fixture.Check(r, tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
-		if n.Status == tables.NodePending {
-			pending[id] = true
-		}
-		return true
-	}))
+	fixture.Equal(r, c.ID(), e.ID(), "the id of the entry")
+	pending := r.nodes(tx, tables.NodePending)
 	fixture.Check(r, c.Write(tx))
-	want := r.asWritten(tx, e.Public.Writes, info)
+	want := r.asWritten(e.Public.Writes, info)
 	for id := range pending {
 		want = drop(want, tables.NodesInfo, id)
 	}
 	equal(r.T, e.ID(), tx.WriteSet(), want)
 }
 
+func (r *recorded) nodes(tx *kv.Tx, status tables.NodeStatus) map[string]bool {
+	found := map[string]bool{}
+	fixture.Check(r, tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
+		if n.Status == status {
+			found[id] = true
+		}
+		return true
+	}))
+	return found
+}
+
 // asWritten removes the differences between old and new releases.
-func (r *recorded) asWritten(_ *kv.Tx, ws ledger.WriteSet,
+func (r *recorded) asWritten(ws ledger.WriteSet,
 	info tables.ServiceInfo) ledger.WriteSet {
 	var out ledger.WriteSet
 	for _, m := range ws {
@@ -187,10 +195,8 @@ func equal(t *testing.T, id ledger.TxID, got, want ledger.WriteSet) {
 			continue // old platforms
 		}
 		g, _ := got.Map(m.Name)
-		if a, b := ledger.AppendMaps(nil, ledger.WriteSet{g}, true),
-			ledger.AppendMaps(nil, ledger.WriteSet{m}, true); !bytes.Equal(a, b) {
-			t.Errorf("%v: %s\n got %q\nwant %q", id, m.Name, g, m)
-		}
+		fixture.Alike(t, ledger.AppendMaps(nil, ledger.WriteSet{g}, true),
+			ledger.AppendMaps(nil, ledger.WriteSet{m}, true), id, m.Name, g, m)
 	}
 	for _, m := range got {
 		if _, ok := want.Map(m.Name); !ok {
@@ -202,8 +208,7 @@ func equal(t *testing.T, id ledger.TxID, got, want ledger.WriteSet) {
 // Submits the members' shares of every recorded service again, at the entry where CCF unsealed the
 // secrets. The result must be the same secrets, and all of them.
 func TestUnsealAsRecorded(t *testing.T) {
-	n := 0
-	services(t, func(r *recorded) {
+	recoveries(t, func(r *recorded) {
 		r.replay(func(tx *kv.Tx, e *ledger.Entry) {
 			parts, ok := row[map[string][]tables.NodeSecret](r.T, e,
 				tables.EncryptedSecretsTable, string(tables.Z8))
@@ -214,7 +219,7 @@ func TestUnsealAsRecorded(t *testing.T) {
 				if part[0].Version == nil {
 					return // a rekey
 				}
-				n++
+				r.seen++
 				r.checkUnseal(tx, part)
 				return
 			}
@@ -228,28 +233,21 @@ func TestUnsealAsRecorded(t *testing.T) {
 		}
 		r.checkSecrets(links)
 	})
-	if n < 7 && !t.Failed() {
-		t.Errorf("only %d recorded recoveries were seen", n)
-	}
 }
 
 // Checks the last signature before each recorded recovery with the newest secret of its time.
 // Somebody with the signing keys but without the secret cannot make one that passes. A genuine one
 // of another ledger does not pass either.
 func TestOnlyWhoHadTheSecretWroteTheLedger(t *testing.T) {
-	n := 0
-	services(t, func(r *recorded) {
+	recoveries(t, func(r *recorded) {
 		r.replay(func(tx *kv.Tx, e *ledger.Entry) {
 			if info, ok := row[tables.ServiceInfo](r.T, e, tables.ServiceInfoTable,
 				string(tables.Z8)); ok && info.Status == tables.ServiceRecovering {
-				n++
+				r.seen++
 				r.checkGenuine(tx, r.entries[r.last.Seqno-1])
 			}
 		})
 	})
-	if n < 7 && !t.Failed() {
-		t.Errorf("only %d recorded recoveries were seen", n)
-	}
 }
 
 // checkGenuine is called with the last signature before a recovery.
@@ -271,14 +269,11 @@ func (r *recorded) checkGenuine(tx *kv.Tx, last *ledger.Entry) {
 		"forged": forged, "no signature": other,
 		"cut off": last.Raw[:len(last.Raw)-1], "nothing": nil,
 	} {
-		if err := recovery.Genuine(tx, key, raw); !errors.Is(err, recovery.ErrForged) {
-			r.Errorf("%v, %s: %v", last.ID(), what, err)
-		}
+		fixture.Fails(r, recovery.Genuine(tx, key, raw), recovery.ErrForged, last.ID(), what)
 	}
 	tx.Map(tables.PreviousRootTable).Put(tables.Z8, marshal(r.T, ledger.Digest{1}.Hex()))
-	if err := recovery.Genuine(tx, key, last.Raw); !errors.Is(err, recovery.ErrForged) {
-		r.Errorf("%v, of another ledger: %v", last.ID(), err)
-	}
+	fixture.Fails(r, recovery.Genuine(tx, key, last.Raw), recovery.ErrForged, last.ID(),
+		"of another ledger")
 }
 
 // entryRow reads a row that the state no longer has.
@@ -297,8 +292,7 @@ func (r *recorded) unseal(tx *kv.Tx, shares recovered.Reshare) []secret.Link {
 		if len(submitted) == 0 {
 			continue
 		}
-		found := fixture.Must(recovery.Unseal(tx, submitted, shares.Threshold, r.entryRow))(r)
-		links = found
+		links = fixture.Must(recovery.Unseal(tx, submitted, shares.Threshold, r.entryRow))(r)
 	}
 	return links
 }
@@ -345,13 +339,7 @@ func (r *recorded) checkUnseal(tx *kv.Tx, theirs []tables.NodeSecret) {
 // checkHand hands out the secrets, and checks that only trusted nodes get them.
 func (r *recorded) checkHand(tx *kv.Tx, links []secret.Link) {
 	r.Helper()
-	trusted := map[string]bool{}
-	fixture.Check(r, tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
-		if n.Status == tables.NodeTrusted {
-			trusted[id] = true
-		}
-		return true
-	}))
+	trusted := r.nodes(tx, tables.NodeTrusted)
 	fixture.Check(r, recovery.Hand(tx, links, rand.Reader))
 	got, _, err := tables.EncryptedSecrets.Get(tx)
 	if err != nil || !maps.EqualFunc(got, trusted, func(part []tables.NodeSecret, _ bool) bool {
@@ -365,21 +353,17 @@ func (r *recorded) checkHand(tx *kv.Tx, links []secret.Link) {
 // Opens every recorded service again. The rows must be the same, except for random numbers and the
 // signatures of a key that is not published.
 func TestFinishAsRecorded(t *testing.T) {
-	n := 0
-	services(t, func(r *recorded) {
+	recoveries(t, func(r *recorded) {
 		r.replay(func(tx *kv.Tx, e *ledger.Entry) {
 			before, _, err := tables.Service.Get(tx)
 			fixture.Check(r, err)
 			after, ok := row[tables.ServiceInfo](r.T, e, tables.ServiceInfoTable, string(tables.Z8))
 			if ok && before.Status == tables.ServiceWaiting && after.Status == tables.ServiceOpen {
-				n++
+				r.seen++
 				r.checkFinish(tx, e)
 			}
 		})
 	})
-	if n < 7 && !t.Failed() {
-		t.Errorf("only %d recorded recoveries were seen", n)
-	}
 }
 
 func (r *recorded) checkFinish(tx *kv.Tx, e *ledger.Entry) {
@@ -443,9 +427,7 @@ func (r *recorded) checkFinishSecrets(ours, e *ledger.Entry, n *governance.Node,
 		}
 		p.EncryptedData = nil
 	}
-	if a, b := marshal(r.T, got), marshal(r.T, want); !bytes.Equal(a, b) {
-		r.Errorf("%v: historical secret\n got %s\nwant %s", e.ID(), a, b)
-	}
+	fixture.Alike(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "historical secret")
 	a, b := mustRow[tables.RecoveryShares](r.T, ours, tables.RecoverySharesTable),
 		mustRow[tables.RecoveryShares](r.T, e, tables.RecoverySharesTable)
 	if !slices.Equal(slices.Sorted(maps.Keys(a.EncryptedShares)),
@@ -475,9 +457,7 @@ func (r *recorded) checkFinishIdentity(ours, e *ledger.Entry, n *governance.Node
 			a.EndRoot, b.Start, b.End, b.EndRoot)
 	}
 	got.Endorsement, got.EndorsingKey, want.Endorsement, want.EndorsingKey = nil, nil, nil, nil
-	if x, y := marshal(r.T, got), marshal(r.T, want); !bytes.Equal(x, y) {
-		r.Errorf("%v: endorsement\n got %s\nwant %s", e.ID(), x, y)
-	}
+	fixture.Alike(r, marshal(r.T, got), marshal(r.T, want), e.ID(), "endorsement")
 }
 
 func mustRow[V any](t *testing.T, e *ledger.Entry, table string) V {

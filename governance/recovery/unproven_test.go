@@ -8,6 +8,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -20,9 +21,7 @@ func write(t *testing.T, f func(tx *kv.Tx) error) ledger.WriteSet {
 	defer store.Close()
 	tx := store.Begin()
 	defer tx.Release()
-	if err := f(tx); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, f(tx))
 	return tx.WriteSet()
 }
 
@@ -78,9 +77,7 @@ func TestAnUnprovenConstitutionReachesNothing(t *testing.T) {
 			a.TriggerLedgerChunk(), a.TriggerSnapshot(),
 			a.SetJWTPublicSigningKeys("", nil, nil), a.RemoveJWTPublicSigningKeys(""),
 		} {
-			if !errors.Is(err, recovery.ErrUnproven) {
-				t.Errorf("%d: %v", i, err)
-			}
+			fixture.Fails(t, err, recovery.ErrUnproven, i)
 		}
 		for status, opened := range map[tables.ServiceStatus]int{
 			tables.ServiceOpening: 0, tables.ServiceOpen: 0, tables.ServiceRecovering: 1,

@@ -18,17 +18,15 @@ func ledgers(t *testing.T) []string {
 		fixture.Glob(t, "ccf-ledgers/*/ledger")...)
 }
 
-// TestEveryRecordedRow reads every row of every framework table that CCF services wrote, and writes
-// it again. Rows of native code must give the same bytes, and rows of a script the same bytes
-// except for the order of keys.
+// Reads every row of every framework table that CCF services wrote, and writes it again. Rows of
+// native code must give the same bytes, and rows of a script the same bytes except for the order of
+// keys.
 func TestEveryRecordedRow(t *testing.T) {
 	rows := map[string]int{}
 	for _, dir := range ledgers(t) {
 		t.Run(filepath.Base(filepath.Dir(dir))+"/"+filepath.Base(dir), func(t *testing.T) {
 			d, err := chunk.OpenDir(dir)
-			if err != nil {
-				t.Fatal(err)
-			}
+			fixture.Check(t, err)
 			err = d.Entries(func(seqno ledger.Seqno, b []byte) error {
 				entry, err := ledger.ParseEntry(b)
 				if err != nil {
@@ -39,9 +37,7 @@ func TestEveryRecordedRow(t *testing.T) {
 				}
 				return nil
 			})
-			if err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t, err)
 		})
 	}
 	for _, name := range []string{
@@ -95,8 +91,6 @@ func sorted(t *testing.T, row []byte) []byte {
 		t.Error(err)
 		return nil
 	}
-	if kept := doc.Append(nil); !bytes.Equal(kept, row) {
-		t.Errorf("row is not in the form a script writes:\n%s\n%s", row, kept)
-	}
+	fixture.Alike(t, doc.Append(nil), row, "row is not in the form a script writes")
 	return doc.Canonical().Append(nil)
 }
