@@ -9,12 +9,12 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"testing"
 	"time"
 
 	"concordat/consensus"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 )
 
 // Measures a private write of 256 bytes without its execution: 64 goroutines on all processors,
@@ -26,9 +26,9 @@ func BenchmarkSubmit(b *testing.B) {
 		c.Sync = consensus.SyncNone
 	})
 	b.ReportAllocs()
-	before := cpu()
+	before := fixture.CPU()
 	submitters(b, n, 64, func(tx ledger.TxID) {})
-	b.ReportMetric(float64(cpu()-before)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64(fixture.CPU()-before)/float64(b.N), "cpu-ns/op")
 }
 
 func submitters(b *testing.B, n *node, goroutines int, each func(ledger.TxID)) {
@@ -71,14 +71,6 @@ func (n *node) write(b *testing.B, key, value []byte) ledger.TxID {
 	}
 }
 
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
-
 // Measures the latency of a commit while other requests keep every processor busy. No client waits
 // for their commit. Each submission comes with 20 µs of other work, like a request's TLS and HTTP,
 // and the run queues are never empty.
@@ -114,9 +106,7 @@ func BenchmarkCommitSaturated(b *testing.B) {
 	}
 	close(stop)
 	wg.Wait()
-	slices.Sort(all)
-	b.ReportMetric(float64(all[len(all)/2])/1e6, "p50-ms")
-	b.ReportMetric(float64(all[len(all)*99/100])/1e6, "p99-ms")
+	report(b, all)
 }
 
 // Measures the latency of a commit for a client, with closed loops of different widths and
@@ -135,17 +125,19 @@ func BenchmarkCommit(b *testing.B) {
 			var all []time.Duration
 			submitters(b, n, bench.goroutines, func(id ledger.TxID) {
 				from := time.Now()
-				if err := n.WaitCommitted(context.Background(), id); err != nil {
-					b.Error(err)
-				}
+				fixture.Works(b, n.WaitCommitted(context.Background(), id))
 				d := time.Since(from)
 				mu.Lock()
 				all = append(all, d)
 				mu.Unlock()
 			})
-			slices.Sort(all)
-			b.ReportMetric(float64(all[len(all)/2])/1e6, "p50-ms")
-			b.ReportMetric(float64(all[len(all)*99/100])/1e6, "p99-ms")
+			report(b, all)
 		})
 	}
+}
+
+func report(b *testing.B, all []time.Duration) {
+	slices.Sort(all)
+	b.ReportMetric(float64(all[len(all)/2])/1e6, "p50-ms")
+	b.ReportMetric(float64(all[len(all)*99/100])/1e6, "p99-ms")
 }

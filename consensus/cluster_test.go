@@ -11,7 +11,6 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -22,7 +21,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 )
@@ -121,12 +119,7 @@ func rowKey(id uint64) string { return string(binary.BigEndian.AppendUint64(nil,
 func (c *cluster) start(id uint64, prepare func(*member, *consensus.Config)) *member {
 	t := c.t
 	t.Helper()
-	key, err := secret.FromBytes(bytes.Repeat([]byte{7}, secret.Size))
-	fixture.Check(t, err)
-	m := &member{id: id, c: c, fatal: make(chan error, 1)}
-	m.node = &node{store: kv.NewMemory(), chain: &secret.Chain{}, dir: t.TempDir()}
-	m.store.Start()
-	fixture.Check(t, m.chain.Add(1, key, nil))
+	m := &member{node: newNode(t), id: id, c: c, fatal: make(chan error, 1)}
 	s := newSigner(t)
 	s.service = c.service
 	name := fmt.Sprintf("n%d", id)
@@ -143,9 +136,7 @@ func (c *cluster) start(id uint64, prepare func(*member, *consensus.Config)) *me
 	if prepare != nil {
 		prepare(m, &cfg)
 	}
-	if m.Replica, err = consensus.Start(cfg); err != nil {
-		t.Fatal(err)
-	}
+	m.Replica = fixture.Must(consensus.Start(cfg))(t)
 	c.nodes = append(c.nodes, m)
 	c.net.add(id, m.Replica)
 	t.Cleanup(m.stop)
@@ -160,9 +151,7 @@ func (m *member) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	_ = m.Stop(ctx)
-	if err := m.store.Close(); err != nil {
-		m.c.t.Error(err)
-	}
+	fixture.Works(m.c.t, m.store.Close())
 	select {
 	case err := <-m.fatal:
 		m.c.t.Errorf("node %d: %v", m.id, err)
@@ -273,9 +262,7 @@ func (c *cluster) submitWith(table, key, value string, o consensus.SubmitOptions
 		if p == nil {
 			return false
 		}
-		tx := p.Begin()
-		tx.Map(table).Put([]byte(key), []byte(value))
-		id, err = p.Submit(tx, o)
+		id, err = p.try(table, key, value, o)
 		return err == nil
 	})
 	return id
@@ -386,11 +373,7 @@ func (m *member) mustFail(want ...string) {
 	t.Helper()
 	select {
 	case err := <-m.fatal:
-		for _, w := range want {
-			if !strings.Contains(err.Error(), w) {
-				t.Errorf("node %d stopped with %q, not %q", m.id, err, w)
-			}
-		}
+		fixture.Contains(t, err.Error(), want...)
 	case <-time.After(time.Minute):
 		t.Fatalf("node %d goes on", m.id)
 	}
@@ -400,4 +383,20 @@ func random(n int) []byte {
 	b := make([]byte, n)
 	_, _ = rand.Read(b)
 	return b
+}
+
+// follower returns the last node that is not the primary.
+func (c *cluster) follower() (f *member) {
+	for _, m := range c.nodes {
+		if m != c.primary() {
+			f = m
+		}
+	}
+	return f
+}
+
+// succeeded waits until another node leads.
+func (c *cluster) succeeded(old *member) {
+	c.t.Helper()
+	c.until("another node leads", func() bool { p := c.primary(); return p != nil && p != old })
 }

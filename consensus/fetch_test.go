@@ -26,13 +26,9 @@ func short(_ uint64, cfg *consensus.Config) {
 }
 
 // behind cuts a follower off while others write n times.
-func (c *cluster) behind(n int) (follower *member) {
+func (c *cluster) behind(n int) *member {
 	c.t.Helper()
-	for _, m := range c.nodes {
-		if m != c.primary() {
-			follower = m
-		}
-	}
+	follower := c.follower()
 	c.net.isolate(follower.id, true)
 	for range n {
 		c.write(2)
@@ -48,7 +44,7 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 		m := c.behind(50)
 		c.net.isolate(m.id, false)
 		c.agree()
-		fixture.Equal(t, c.net.fetches, 0, "fetches for what the log")
+		fixture.Equal(t, c.net.fetches, 0, "fetches for what the log has")
 	})
 }
 
@@ -122,14 +118,9 @@ func TestAFetchTakesItsTime(t *testing.T) {
 		c.net.set(func() { c.net.hang, c.net.slow = 1, 500*time.Millisecond })
 		c.net.isolate(m.id, false)
 		c.agree()
-		for _, want := range []string{
-			"the peer sent nothing for 10s", "fetching entries that this node lacks",
-			"mb_per_second=", "this node has caught up from a peer",
-		} {
-			if !strings.Contains(log.String(), want) {
-				t.Errorf("the log does not say %q:\n%s", want, log.String())
-			}
-		}
+		fixture.Contains(t, log.String(), "the peer sent nothing for 10s",
+			"fetching entries that this node lacks", "mb_per_second=",
+			"this node has caught up from a peer")
 	})
 }
 
@@ -198,12 +189,8 @@ func TestASignatureThatDoesNotVerifyStopsTheFollower(t *testing.T) {
 				return refuse.Load() && victim.Load() == id
 			}}
 		})
-		for _, m := range c.nodes {
-			if m != c.primary() {
-				victim.Store(m.id)
-			}
-		}
-		m := c.nodes[victim.Load()-1]
+		m := c.follower()
+		victim.Store(m.id)
 		refuse.Store(true)
 		last := c.write(1)
 		m.mustFail(fmt.Sprintf("the signature at %d.", last.View), "does not verify",
@@ -332,13 +319,7 @@ func forgeries(p, m *member) map[string]*consensus.Message {
 func TestAForgedMessageIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		p := c.primary()
-		var m *member
-		for _, other := range c.nodes {
-			if other != p {
-				m = other
-			}
-		}
+		p, m := c.primary(), c.follower()
 		c.until("both have the same", func() bool {
 			return m.Committed() == p.Last() && p.Committed() == p.Last()
 		})

@@ -1,7 +1,6 @@
 package consensus_test
 
 import (
-	"context"
 	"fmt"
 	"strings"
 	"sync/atomic"
@@ -11,6 +10,7 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
 )
 
 // smallDisk writes half of each write and creates no file while it is full.
@@ -72,9 +72,7 @@ func TestAllDisksAreFullAndHaveRoomAgain(t *testing.T) {
 			var x told
 			stop := c.load(&x)
 			time.Sleep(time.Second)
-			for _, f := range full {
-				f.Store(true)
-			}
+			fill(full, true)
 			time.Sleep(5 * time.Second)
 			p := c.primary()
 			if p == nil {
@@ -89,9 +87,7 @@ func TestAllDisksAreFullAndHaveRoomAgain(t *testing.T) {
 						m.NoRoom(), m.Committed(), committed)
 				}
 			}
-			for _, f := range full {
-				f.Store(false)
-			}
+			fill(full, false)
 			if err := c.committed(p, id); err != nil || p.View() != view {
 				t.Errorf("with room again, in view %d and before in %d: %v", p.View(), view, err)
 			}
@@ -113,9 +109,7 @@ func TestALeaderLostWhileAllDisksAreFull(t *testing.T) {
 		c, full := smallDisks(t, 3)
 		last := c.write(1)
 		p := c.primary()
-		for _, f := range full {
-			f.Store(true)
-		}
+		fill(full, true)
 		c.submit("m", "while full", "value")
 		time.Sleep(time.Minute)
 		c.net.isolate(p.id, true)
@@ -125,10 +119,8 @@ func TestALeaderLostWhileAllDisksAreFull(t *testing.T) {
 				t.Errorf("node %d leads without a disk", m.id)
 			}
 		}
-		for _, f := range full {
-			f.Store(false)
-		}
-		c.until("another node leads", func() bool { return c.primary() != nil && c.primary() != p })
+		fill(full, false)
+		c.succeeded(p)
 		if next := c.write(1); next.View <= last.View {
 			t.Errorf("%v was committed before, %v now", last, next)
 		}
@@ -160,9 +152,7 @@ func TestOneFullDiskStopsNobody(t *testing.T) {
 				t.Error("it does not wait for room any more")
 			}
 			full[at].Store(false)
-			if err := c.committed(m, last); err != nil {
-				t.Errorf("with room again: %v", err)
-			}
+			fixture.Works(t, c.committed(m, last), "with room again")
 			c.agree()
 		})
 	}
@@ -199,15 +189,18 @@ func TestAFullDiskDoesNotHoldUpAStop(t *testing.T) {
 		n.wait(t, n.put(t, "m", "k", "v"))
 		full.Store(true)
 		n.put(t, "m", "k", "lost")
-		ctx, cancel := context.WithTimeout(context.Background(), 3*time.Second)
-		defer cancel()
+		ctx := within(t, 3*time.Second)
 		began := time.Now()
 		err := n.Stop(ctx)
 		if took := time.Since(began); err == nil || took > 4*time.Second {
 			t.Errorf("after %v: %v", took, err)
 		}
-		if text := fmt.Sprint(err); !strings.Contains(text, "transactions pending") {
-			t.Error(text)
-		}
+		fixture.Contains(t, fmt.Sprint(err), "transactions pending")
 	})
+}
+
+func fill(disks []*atomic.Bool, full bool) {
+	for _, d := range disks {
+		d.Store(full)
+	}
 }

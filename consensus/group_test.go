@@ -16,13 +16,6 @@ import (
 	"concordat/ledger/refusal"
 )
 
-// bubble runs a test in virtual time: elections take no real time, and a busy machine delays no
-// timer.
-func bubble(t *testing.T, f func(t *testing.T)) {
-	t.Helper()
-	synctest.Test(t, f)
-}
-
 func TestThreeAndFiveNodesAgree(t *testing.T) {
 	for _, n := range []int{3, 5} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
@@ -39,13 +32,9 @@ func TestThreeAndFiveNodesAgree(t *testing.T) {
 				wg.Wait()
 				last := c.write(1)
 				for _, m := range c.nodes {
-					if err := c.committed(m, last); err != nil {
-						t.Fatalf("node %d: %v", m.id, err)
-					}
+					fixture.Check(t, c.committed(m, last), "node", m.id)
 					fixture.Equal(t, m.value("m", "3 99"), "297", "node", m.id)
-					if got := m.TxStatus(last); got != "Committed" {
-						t.Errorf("node %d calls %v %s", m.id, last, got)
-					}
+					fixture.Equal(t, m.TxStatus(last), "Committed", "node", m.id, "calls", last)
 				}
 				c.agree()
 			})
@@ -85,10 +74,7 @@ func TestTheLastNodeStops(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2, nil)
 		c.write(5)
-		first, last := c.primary(), c.nodes[0]
-		if first == last {
-			last = c.nodes[1]
-		}
+		first, last := c.primary(), c.follower()
 		first.stopped.Store(true)
 		stopWell(t, first)
 		if last.Leader() != last.id {
@@ -106,14 +92,8 @@ func TestTheLastNodeStops(t *testing.T) {
 // stopWell stops a replica, which must end without an error.
 func stopWell(t *testing.T, m *member) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-	defer cancel()
-	if err := m.Stop(ctx); err != nil {
-		t.Errorf("node %d: %v", m.id, err)
-	}
-	if err := m.store.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, m.Stop(within(t, 10*time.Second)), "node", m.id)
+	fixture.Works(t, m.store.Close())
 }
 
 // The network loses, repeats and delays messages.
@@ -158,9 +138,8 @@ func (c *cluster) load(x *told) (stop func()) {
 					time.Sleep(time.Millisecond) // there is no primary yet
 					continue
 				}
-				tx := p.Begin()
-				tx.Map("m").Put([]byte(fmt.Sprint(g, i%50)), random(200))
-				id, err := p.Submit(tx, consensus.SubmitOptions{})
+				id, err := p.try("m", fmt.Sprint(g, i%50), string(random(200)),
+					consensus.SubmitOptions{})
 				if err == nil && c.committed(p, id) == nil {
 					x.add(id)
 				}
@@ -227,19 +206,13 @@ func TestALostTransactionIsInvalid(t *testing.T) {
 		lost := old.put(t, "m", "lost", "value")
 		waits := make(chan error, 1)
 		go func() { waits <- c.committed(old, lost) }()
-		c.until("another node leads", func() bool { p := c.primary(); return p != nil && p != old })
+		c.succeeded(old)
 		c.until("the old one does not any more", func() bool { return !old.CanReplicate() })
-		tx := old.Begin()
-		tx.Map("m").Put([]byte("k"), nil)
-		if _, err := old.Submit(tx, consensus.SubmitOptions{}); !errors.Is(err,
-			consensus.ErrNotPrimary) {
-			t.Errorf("who lost authority answers %v", err)
-		}
+		fixture.Fails(t, old.refusal("m", "k", ""),
+			consensus.ErrNotPrimary, "who lost authority answers")
 		c.write(1)
 		c.net.isolate(old.id, false)
-		if err := <-waits; !errors.Is(err, consensus.ErrInvalid) {
-			t.Errorf("who waits for what was lost is told %v", err)
-		}
+		fixture.Fails(t, <-waits, consensus.ErrInvalid, "who waits for what was lost is told")
 		fixture.Equal(t, old.value("m", "lost"), "", "the state")
 		c.agree()
 	})
@@ -283,9 +256,7 @@ func TestTransfer(t *testing.T) {
 					t.Errorf("%d is deposed while it leads: %v", p.id, <-deposed)
 				}
 				fixture.Check(t, p.Transfer(ctx, to.id))
-				if err := <-deposed; err != nil {
-					t.Errorf("waiting for the end of the leadership: %v", err)
-				}
+				fixture.Works(t, <-deposed, "waiting for the end of the leadership")
 				if p.CanReplicate() || p.Leader() != to.id {
 					t.Errorf("%d leads, not %d", p.Leader(), to.id)
 				}
@@ -316,10 +287,7 @@ func TestALoneNodeHasNobodyToHandOverTo(t *testing.T) {
 		!n.CanReplicate() {
 		t.Errorf("%v", err)
 	}
-	at, err := n.ReadIndex(context.Background())
-	if err != nil || at != n.Committed().Seqno {
-		t.Errorf("%d, %v", at, err)
-	}
+	fixture.Gives(n.ReadIndex(context.Background()))(t, n.Committed().Seqno)
 	if g := n.Group(); len(g.Voters) != 1 || g.Joint() || len(n.Peers()) != 0 {
 		t.Errorf("%v", g)
 	}
@@ -344,8 +312,7 @@ func TestLinearizableReads(t *testing.T) {
 		}
 		old := c.primary()
 		c.net.isolate(old.id, true)
-		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
-		defer cancel()
+		ctx := within(t, 5*time.Second)
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -353,7 +320,7 @@ func TestLinearizableReads(t *testing.T) {
 				t.Errorf("a leader that nobody hears reads at %d, %v", at, err)
 			}
 		}()
-		c.until("another node leads", func() bool { p := c.primary(); return p != nil && p != old })
+		c.succeeded(old)
 		last := c.write(1)
 		<-done
 		c.net.isolate(old.id, false)
@@ -377,10 +344,7 @@ func TestJoinAndRemoveUnderLoad(t *testing.T) {
 		time.Sleep(200 * time.Millisecond) // of load
 		leaver := c.primary()
 		c.vote(leaver.id, "no")
-		c.until("another node leads", func() bool {
-			p := c.primary()
-			return p != nil && p != leaver
-		})
+		c.succeeded(leaver)
 		stop()
 		p := c.primary()
 		if g := p.Group(); g.Has(leaver.id) || len(g.Voters) != 3 || g.Joint() {
@@ -410,18 +374,11 @@ func TestChangesWaitForEachOther(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		p := c.primary()
-		change := func(key uint64, value string) error {
-			tx := p.Begin()
-			tx.Map(nodesTable).Put([]byte(rowKey(key)), []byte(value))
-			_, err := p.Submit(tx, consensus.SubmitOptions{})
-			return err
+		change := func(id uint64,
+			vote string) error {
+			return p.refusal(nodesTable, rowKey(id), vote)
 		}
-		var other uint64
-		for _, m := range c.nodes {
-			if m != p {
-				other = m.id
-			}
-		}
+		other := c.follower().id
 		fixture.Check(t, change(other, "no"))
 		fixture.Fails(t, change(p.id, "no"), consensus.ErrReconfiguring,
 			"a second change is answered")
@@ -438,3 +395,7 @@ func TestChangesWaitForEachOther(t *testing.T) {
 		}
 	})
 }
+
+// bubble runs a test in virtual time: elections take no real time, and a busy machine delays no
+// timer.
+var bubble = synctest.Test

@@ -103,7 +103,6 @@ func (s station) post(to uint64, b []byte) {
 	}
 }
 
-// deliver delivers the messages of one link.
 func (n *network) deliver(link [2]uint64, q chan []byte) {
 	for {
 		var b []byte

@@ -29,12 +29,10 @@ type signer struct {
 
 func newSigner(t testing.TB) *signer {
 	t.Helper()
-	s := &signer{}
-	for _, key := range []**ecdsa.PrivateKey{&s.node, &s.service} {
-		k := fixture.Must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t)
-		*key = k
+	key := func() *ecdsa.PrivateKey {
+		return fixture.Must(ecdsa.GenerateKey(elliptic.P384(), rand.Reader))(t)
 	}
-	return s
+	return &signer{node: key(), service: key()}
 }
 
 func (s *signer) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
@@ -54,46 +52,59 @@ type node struct {
 	dir   string
 }
 
-func start(t testing.TB, change func(*consensus.Config)) *node {
-	t.Helper()
-	key, err := secret.FromBytes(bytes.Repeat([]byte{7}, secret.Size))
-	fixture.Check(t, err)
+func newNode(t testing.TB) *node {
+	key := fixture.Must(secret.FromBytes(bytes.Repeat([]byte{7}, secret.Size)))(t)
 	n := &node{store: kv.NewMemory(), chain: &secret.Chain{}, dir: t.TempDir()}
 	n.store.Start()
 	fixture.Check(t, n.chain.Add(1, key, nil))
+	return n
+}
+
+func start(t testing.TB, change func(*consensus.Config)) *node {
+	t.Helper()
+	n := newNode(t)
 	cfg := consensus.Config{Dir: n.dir, Store: n.store, Secrets: n.chain, Signer: newSigner(t)}
 	cfg.OnFatal = func(err error) { t.Errorf("fatal: %v", err) }
 	if change != nil {
 		change(&cfg)
 	}
-	if n.Replica, err = consensus.Start(cfg); err != nil {
-		t.Fatal(err)
-	}
+	n.Replica = fixture.Must(consensus.Start(cfg))(t)
 	t.Cleanup(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
-		defer cancel()
-		_ = n.Stop(ctx)
-		if err := n.store.Close(); err != nil {
-			t.Error(err)
-		}
+		_ = n.Stop(within(t, 10*time.Second))
+		fixture.Works(t, n.store.Close())
 	})
 	return n
 }
 
-func (n *node) put(t testing.TB, name, key, value string) ledger.TxID {
-	t.Helper()
+// try submits a transaction of one write.
+func (n *node) try(name, key, value string, o consensus.SubmitOptions) (ledger.TxID, error) {
 	tx := n.Begin()
 	tx.Map(name).Put([]byte(key), []byte(value))
-	return fixture.Must(n.Submit(tx, consensus.SubmitOptions{}))(t)
+	return n.Submit(tx, o)
+}
+
+// refusal returns the error of a write.
+func (n *node) refusal(name, key, value string) error {
+	return fixture.Err(n.try(name, key, value, consensus.SubmitOptions{}))
+}
+
+func (n *node) put(t testing.TB, name, key, value string) ledger.TxID {
+	t.Helper()
+	return fixture.Must(n.try(name, key, value, consensus.SubmitOptions{}))(t)
+}
+
+// within returns a context that ends after some time. It also works while the test cleans up.
+func within(t testing.TB, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	t.Cleanup(cancel)
+	return ctx
 }
 
 func (n *node) wait(t testing.TB, id ledger.TxID) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()
-	if err := n.WaitCommitted(ctx, id); err != nil {
-		t.Fatalf("%v: %v", id, err)
-	}
+	fixture.Check(t, n.WaitCommitted(ctx, id), id)
 }
 
 func TestFirstTransactionsOfAService(t *testing.T) {

@@ -2,7 +2,6 @@ package consensus_test
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -77,15 +76,10 @@ func TestConflictsAreTheCallersToRetry(t *testing.T) {
 	tx.Map("m").Get([]byte("k"))
 	tx.Map("m").Put([]byte("other"), []byte("x"))
 	n.put(t, "m", "k", "2")
-	if _, err := n.Submit(tx, consensus.SubmitOptions{}); !errors.Is(err, consensus.ErrConflict) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(n.Submit(tx, consensus.SubmitOptions{})), consensus.ErrConflict)
 	empty := n.Begin()
 	empty.Map("m").Get([]byte("k"))
-	if _, err := n.Submit(empty, consensus.SubmitOptions{}); !errors.Is(err,
-		consensus.ErrNoWrites) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(n.Submit(empty, consensus.SubmitOptions{})), consensus.ErrNoWrites)
 }
 
 func TestCommitsAreToldInOrder(t *testing.T) {
@@ -129,9 +123,7 @@ func TestThousandsWaitForOneSegment(t *testing.T) {
 			}
 		})
 	}
-	impatient, cancel := context.WithTimeout(context.Background(), time.Millisecond)
-	defer cancel()
-	fixture.Fails(t, n.WaitCommitted(impatient, id), context.DeadlineExceeded,
+	fixture.Fails(t, n.WaitCommitted(within(t, time.Millisecond), id), context.DeadlineExceeded,
 		"with the signer stuck")
 	close(gate)
 	wg.Wait()
@@ -156,13 +148,9 @@ func TestTooMuchPendingIsRefused(t *testing.T) {
 	})
 	var err error
 	for i := 0; err == nil && i < 20; i++ {
-		tx := n.Begin()
-		tx.Map("m").Put([]byte{byte(i)}, nil)
-		_, err = n.Submit(tx, consensus.SubmitOptions{})
+		err = n.refusal("m", fmt.Sprint(i), "")
 	}
-	if !errors.Is(err, consensus.ErrTooManyPending) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, err, consensus.ErrTooManyPending)
 	close(gate)
 	n.wait(t, n.Last())
 	n.put(t, "m", "again", "v")
@@ -177,13 +165,11 @@ func TestOldEntriesAreReadFromFiles(t *testing.T) {
 	raw := fixture.Must(n.ReadEntry(last))(t)
 	e := fixture.Must(ledger.ParseEntry(raw))(t)
 	var row struct{ Root string }
-	fixture.Check(t, json.Unmarshal(e.Public.Writes[1].Writes[0].Value, &row))
+	fixture.Decode(t, e.Public.Writes[1].Writes[0].Value, &row)
 	if tree := n.tree(t, last-1); tree.Root().Hex() != row.Root {
 		t.Error("what is read back does not give the signed root")
 	}
-	if _, err := n.ReadEntry(last + 1); !errors.Is(err, chunk.ErrNotFound) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(n.ReadEntry(last+1)), chunk.ErrNotFound)
 }
 
 // fatal starts a node that is expected to fail, and returns the reason.
@@ -200,12 +186,8 @@ func fatal(t *testing.T, change func(*consensus.Config), do func(*node)) string 
 		if n.CanReplicate() || n.Wait() == nil {
 			t.Error("it goes on")
 		}
-		tx := n.Begin()
-		tx.Map("m").Put([]byte("after"), nil)
-		if _, err := n.Submit(tx, consensus.SubmitOptions{}); !errors.Is(err,
-			consensus.ErrStopped) {
-			t.Errorf("a submission is answered %v", err)
-		}
+		fixture.Fails(t, n.refusal("m", "after", ""), consensus.ErrStopped,
+			"a submission is answered")
 		return err.Error()
 	case <-time.After(10 * time.Second):
 		t.Fatal("it does not stop")
@@ -235,9 +217,7 @@ func TestADiskErrorStopsTheNode(t *testing.T) {
 			t.Errorf("%v is committed", n.Committed())
 		}
 	})
-	if !strings.Contains(why, "write the ledger") || !strings.Contains(why, "input/output error") {
-		t.Error(why)
-	}
+	fixture.Contains(t, why, "write the ledger", "input/output error")
 }
 
 func TestASignerThatFailsStopsTheNode(t *testing.T) {
@@ -246,33 +226,21 @@ func TestASignerThatFailsStopsTheNode(t *testing.T) {
 		s.err = errors.New("the key store is gone")
 		c.Signer = s
 	}, func(n *node) { n.put(t, "m", "k", "v") })
-	if !strings.Contains(why, "sign the root at 2.2") ||
-		!strings.Contains(why, "the key store is gone") {
-		t.Error(why)
-	}
+	fixture.Contains(t, why, "sign the root at 2.2", "the key store is gone")
 }
 
 func TestABrokenInvariantStopsTheNode(t *testing.T) {
 	why := fatal(t, func(c *consensus.Config) { c.Secrets = &secret.Chain{} }, func(n *node) {
-		tx := n.Begin()
-		tx.Map("m").Put([]byte("k"), nil)
-		if _, err := n.Submit(tx, consensus.SubmitOptions{}); !errors.Is(err,
-			consensus.ErrStopped) {
-			t.Errorf("%v", err)
-		}
+		fixture.Fails(t, n.refusal("m", "k", ""), consensus.ErrStopped)
 	})
-	if !strings.Contains(why, "no ledger secret is valid at 2.1") {
-		t.Error(why)
-	}
+	fixture.Contains(t, why, "no ledger secret is valid at 2.1")
 }
 
 func TestStopGivesUpWithItsContext(t *testing.T) {
 	gate := make(chan struct{})
 	n := start(t, func(c *consensus.Config) { c.Signer = gated{newSigner(t), gate} })
 	n.put(t, "m", "k", "v")
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Millisecond)
-	defer cancel()
-	fixture.Fails(t, n.Stop(ctx), context.DeadlineExceeded)
+	fixture.Fails(t, n.Stop(within(t, 10*time.Millisecond)), context.DeadlineExceeded)
 	close(gate)
 }
 
@@ -298,9 +266,7 @@ func TestForcedChunkAndSnapshot(t *testing.T) {
 			due <- d.ID
 		}
 	})
-	tx := n.Begin()
-	tx.Map("m").Put([]byte("k"), nil)
-	id := fixture.Must(n.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true}))(t)
+	id := fixture.Must(n.try("m", "k", "", consensus.SubmitOptions{ForceSnapshot: true}))(t)
 	n.wait(t, id)
 	if got := <-due; got.Seqno != 2 {
 		t.Errorf("a snapshot is due at %v", got)

@@ -83,9 +83,7 @@ func FuzzUnmarshalMessage(f *testing.F) {
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := consensus.UnmarshalMessage(b)
 		if err != nil {
-			if !errors.Is(err, consensus.ErrMessage) {
-				t.Errorf("an error of another kind: %v", err)
-			}
+			fixture.Fails(t, err, consensus.ErrMessage, "an error of another kind")
 			return
 		}
 		again := fixture.Must(consensus.MarshalMessage(m))(t)

@@ -3,6 +3,7 @@ package channel
 import (
 	"crypto/rand"
 	"crypto/x509"
+	"errors"
 	"net"
 	"testing"
 	"time"
@@ -101,9 +102,7 @@ func TestProofsThatProveNothing(t *testing.T) {
 		_, err = h.receive(kindProof)
 		return err
 	}), bob)
-	if y.err != nil {
-		t.Fatalf("the genuine proof was refused: %v", y.err)
-	}
+	fixture.Check(t, y.err, "the genuine proof was refused")
 	_ = y.conn.Close()
 
 	send := func(b []byte) func(*handshake, *party) error {
@@ -209,16 +208,20 @@ func TestReflection(t *testing.T) {
 				}
 			}()
 			_, err := alice.dialer("", 1)(a)
-			if got := reasonOf(t, err); got != ReasonReflected ||
-				alice.metrics.Dropped(ReasonReflected) != 1 {
-				t.Errorf("%v, counted %d", err, alice.metrics.Dropped(ReasonReflected))
-			}
+			alice.droppedOnce(t, err, ReasonReflected)
 		})
 	}
 }
 
 // An admitted peer sends wrong frames.
 func TestFramesThatAreRefused(t *testing.T) {
+	// begun sends three bytes of nine, and then this frame.
+	begun := func(kind byte, payload []byte) func(*Conn) error {
+		return func(c *Conn) error {
+			err := c.out.frame(1|more, []byte{9, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 3))
+			return errors.Join(err, c.out.frame(kind, nil, payload))
+		}
+	}
 	for _, c := range []struct {
 		name string
 		send func(*Conn) error
@@ -240,27 +243,9 @@ func TestFramesThatAreRefused(t *testing.T) {
 		{"a long message that is short", func(c *Conn) error {
 			return c.out.frame(1|more, []byte{3, 0, 0, 0, 0, 0, 0, 0}, make([]byte, 3))
 		}, ReasonMalformed},
-		{"an interleaved kind", func(c *Conn) error {
-			if err := c.out.frame(1|more, []byte{9, 0, 0, 0, 0, 0, 0, 0},
-				make([]byte, 3)); err != nil {
-				return err
-			}
-			return c.out.frame(2, nil, make([]byte, 6))
-		}, ReasonMalformed},
-		{"an empty continuation", func(c *Conn) error {
-			if err := c.out.frame(1|more, []byte{9, 0, 0, 0, 0, 0, 0, 0},
-				make([]byte, 3)); err != nil {
-				return err
-			}
-			return c.out.frame(1|more, nil, nil)
-		}, ReasonMalformed},
-		{"a message that does not end", func(c *Conn) error {
-			if err := c.out.frame(1|more, []byte{9, 0, 0, 0, 0, 0, 0, 0},
-				make([]byte, 3)); err != nil {
-				return err
-			}
-			return c.out.frame(1|more, nil, make([]byte, 6))
-		}, ReasonMalformed},
+		{"an interleaved kind", begun(2, make([]byte, 6)), ReasonMalformed},
+		{"an empty continuation", begun(1|more, nil), ReasonMalformed},
+		{"a message that does not end", begun(1|more, make([]byte, 6)), ReasonMalformed},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			alice, bob := newMember(t), newMember(t)
@@ -269,9 +254,7 @@ func TestFramesThatAreRefused(t *testing.T) {
 			fixture.Check(t, c.send(dialed))
 			fixture.Check(t, dialed.Flush())
 			_, _, err := accepted.Read()
-			if got := reasonOf(t, err); got != c.want || bob.metrics.Dropped(c.want) != 1 {
-				t.Errorf("%v, counted %d; want %v", err, bob.metrics.Dropped(c.want), c.want)
-			}
+			bob.droppedOnce(t, err, c.want)
 		})
 	}
 }

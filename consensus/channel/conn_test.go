@@ -2,6 +2,7 @@ package channel
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"io"
@@ -40,26 +41,12 @@ func TestWritesAreBatched(t *testing.T) {
 	} {
 		before := wire.writes.Load()
 		received := make(chan error, 1)
-		go func() {
-			for range c.messages {
-				_, got, err := y.conn.Read()
-				if err == nil && len(got) != c.size {
-					err = io.ErrShortBuffer
-				}
-				if err != nil {
-					received <- err
-					return
-				}
-			}
-			received <- nil
-		}()
+		go func() { received <- expect(y.conn, c.messages, make([]byte, c.size)) }()
 		for range c.messages {
 			fixture.Check(t, x.conn.Write(1, make([]byte, c.size)))
 		}
 		fixture.Check(t, x.conn.Flush())
-		if err := <-received; err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, <-received)
 		if n := int(wire.writes.Load() - before); n > c.writes {
 			t.Errorf("%d messages of %d bytes took %d writes, at most %d", c.messages,
 				c.size, n, c.writes)
@@ -88,19 +75,7 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 	dialed, accepted := connected(t, newMember(t), newMember(t))
 	done := make(chan error, 2)
 	for _, side := range []*Conn{dialed, accepted} {
-		go func() {
-			for range 200 {
-				_, got, err := side.Read()
-				if err == nil && !bytes.Equal(got, pattern(5000)) {
-					err = io.ErrShortBuffer
-				}
-				if err != nil {
-					done <- err
-					return
-				}
-			}
-			done <- nil
-		}()
+		go func() { done <- expect(side, 200, pattern(5000)) }()
 	}
 	for range 200 {
 		for _, side := range []*Conn{dialed, accepted} {
@@ -109,9 +84,7 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 		}
 	}
 	for range 2 {
-		if err := <-done; err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, <-done)
 	}
 }
 
@@ -161,4 +134,14 @@ func TestTheGate(t *testing.T) {
 	if _, ok := g.Enter(from("10.0.0.1")); ok {
 		t.Error("a place was given twice")
 	}
+}
+
+// expect reads a number of messages, which must all be the same.
+func expect(c *Conn, count int, want []byte) error {
+	for range count {
+		if _, got, err := c.Read(); err != nil || !bytes.Equal(got, want) {
+			return cmp.Or(err, io.ErrShortBuffer)
+		}
+	}
+	return nil
 }

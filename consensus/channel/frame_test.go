@@ -122,7 +122,7 @@ func TestSmallMessagesShareAWrite(t *testing.T) {
 		fixture.Check(t, w.message(1, pattern(50)))
 	}
 	fixture.Check(t, w.flush())
-	fixture.Equal(t, counting.writes, 1, "100 small messages took", "writes")
+	fixture.Equal(t, counting.writes, 1, "writes for 100 small messages")
 }
 
 type countingWriter struct{ writes int }

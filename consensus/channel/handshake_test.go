@@ -57,13 +57,13 @@ func (s *stage) set(t *testing.T, key, value string) {
 		alice.identity.Endorsed = nil
 		s.dial = dialEndorsed(alice, certDER(t, endorse(t, carol.key, s.service)))
 	case "alice-evidence=carols":
-		s.replace("alice", memberWith(t, alice.key, evidenceFor(carol.key)))
+		s.members["alice"] = memberWith(t, alice.key, evidenceFor(carol.key))
 	case "alice-evidence=noise":
-		s.replace("alice", memberWith(t, alice.key, []byte("noise")))
+		s.members["alice"] = memberWith(t, alice.key, []byte("noise"))
 	case "alice-evidence=none":
 		alice.identity.Certificate = plainCertificate(t, alice.key)
 	case "bob-evidence=carols":
-		s.replace("bob", memberWith(t, bob.key, evidenceFor(carol.key)))
+		s.members["bob"] = memberWith(t, bob.key, evidenceFor(carol.key))
 	case "bob-admits=unknown":
 		bob.admit = func(*Remote) error { return fmt.Errorf("looking for it: %w", ErrUnknown) }
 	case "bob-admits=retired":
@@ -73,7 +73,7 @@ func (s *stage) set(t *testing.T, key, value string) {
 	case "alice-admits=retired":
 		alice.admit = func(*Remote) error { return ErrRetired }
 	case "bob=alice":
-		s.replace("bob", memberWith(t, alice.key, evidenceFor(alice.key)))
+		s.members["bob"] = memberWith(t, alice.key, evidenceFor(alice.key))
 	case "tls=1.2":
 		s.dial = dialTLS(&tls.Config{
 			Certificates: []tls.Certificate{alice.identity.Certificate},
@@ -104,8 +104,6 @@ func (s *stage) set(t *testing.T, key, value string) {
 		t.Fatalf("no such setting: %s=%s", key, value)
 	}
 }
-
-func (s *stage) replace(name string, m *member) { s.members[name] = m }
 
 func (s *stage) play(t *testing.T) string {
 	alice, bob := s.members["alice"], s.members["bob"]
@@ -195,8 +193,7 @@ func plainCertificate(t *testing.T, key *keys.PrivateKey) tls.Certificate {
 }
 
 func certDER(t testing.TB, text []byte) []byte {
-	cert := fixture.Must(keys.ParseCertPEM(text))(t)
-	return cert.Raw
+	return fixture.Must(keys.ParseCertPEM(text))(t).Raw
 }
 
 // endorse returns a node's certificate signed by a service.
@@ -229,9 +226,7 @@ func TestASlowHandshakeIsCutOff(t *testing.T) {
 		}
 	}
 	_, y := meet(t, trickle, bob)
-	if got := reasonOf(t, y.err); got != ReasonTimeout || bob.metrics.Dropped(ReasonTimeout) != 1 {
-		t.Errorf("a trickle was %v, counted %d", got, bob.metrics.Dropped(ReasonTimeout))
-	}
+	bob.droppedOnce(t, y.err, ReasonTimeout)
 }
 
 func TestASlowProofIsCutOff(t *testing.T) {
@@ -251,9 +246,7 @@ func TestASlowProofIsCutOff(t *testing.T) {
 		}
 		return nil
 	}), bob)
-	if got := reasonOf(t, y.err); got != ReasonTimeout || bob.metrics.Dropped(ReasonTimeout) != 1 {
-		t.Errorf("a slow proof was %v, counted %d", got, bob.metrics.Dropped(ReasonTimeout))
-	}
+	bob.droppedOnce(t, y.err, ReasonTimeout)
 }
 
 func TestHandshakeEndsWithItsContext(t *testing.T) {
@@ -266,9 +259,7 @@ func TestHandshakeEndsWithItsContext(t *testing.T) {
 		done <- err
 	}()
 	cancel()
-	if err := <-done; !errors.Is(err, context.Canceled) {
-		t.Errorf("ended with %v", err)
-	}
+	fixture.Fails(t, <-done, context.Canceled, "ended with")
 	for reason, n := range bob.metrics.Snapshot() {
 		fixture.Equal(t, n, 0, "the node's own end was counted as", reason)
 	}

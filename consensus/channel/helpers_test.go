@@ -76,15 +76,10 @@ func (m *member) config() *Config {
 // sockets returns a connected pair over loopback.
 func sockets(t testing.TB) (dialed, accepted net.Conn) {
 	t.Helper()
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	fixture.Check(t, err)
+	l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
 	defer func() { _ = l.Close() }()
-	if dialed, err = net.Dial("tcp", l.Addr().String()); err != nil {
-		t.Fatal(err)
-	}
-	if accepted, err = l.Accept(); err != nil {
-		t.Fatal(err)
-	}
+	dialed = fixture.Must(net.Dial("tcp", l.Addr().String()))(t)
+	accepted = fixture.Must(l.Accept())(t)
 	t.Cleanup(func() { _, _ = dialed.Close(), accepted.Close() })
 	return dialed, accepted
 }
@@ -135,4 +130,11 @@ func reasonOf(t testing.TB, err error) Reason {
 		t.Fatalf("%v is not a fault of the other side", err)
 	}
 	return f.Reason
+}
+
+// droppedOnce checks the reason of a fault, and that it is counted once.
+func (m *member) droppedOnce(t testing.TB, err error, want Reason) {
+	t.Helper()
+	fixture.Equal(t, reasonOf(t, err), want, err)
+	fixture.Equal(t, m.metrics.Dropped(want), 1, "counted")
 }

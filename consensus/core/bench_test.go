@@ -6,7 +6,6 @@ import (
 	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/binary"
-	"syscall"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -25,14 +25,6 @@ func (noState) Apply(ledger.TxID, ledger.WriteSet) {}
 func (noState) Fill(ledger.TxID, ledger.WriteSet)  {}
 func (noState) Rollback(ledger.Seqno)              {}
 func (noState) Commit(ledger.Seqno)                {}
-
-func cpu() time.Duration {
-	var u syscall.Rusage
-	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
-		return 0
-	}
-	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
-}
 
 // Measures a private write of 256 bytes from sequencing to commit, without store, disk and ECDSA.
 // "sequence" is the work under the lock before sealing, "seal" that on the submitter's goroutine.
@@ -56,7 +48,7 @@ func BenchmarkTransaction(b *testing.B) {
 	b.ReportAllocs()
 	b.ResetTimer()
 	for done := 0; done < b.N; done += batch {
-		from := cpu()
+		from := fixture.CPU()
 		for range batch {
 			slot, err := s.core.Sequence(&r)
 			if err != nil {
@@ -64,17 +56,18 @@ func BenchmarkTransaction(b *testing.B) {
 			}
 			slots = append(slots, slot)
 		}
-		sequenced := cpu()
+		sequenced := fixture.CPU()
 		for _, slot := range slots {
 			if err := slot.Seal(); err != nil {
 				b.Fatal(err)
 			}
 		}
 		slots = slots[:0]
-		sealed := cpu()
+		sealed := fixture.CPU()
 		s.core.Fold()
 		s.settle()
-		sequence, seal, rest = sequence+sequenced-from, seal+sealed-sequenced, rest+cpu()-sealed
+		sequence, seal = sequence+sequenced-from, seal+sealed-sequenced
+		rest += fixture.CPU() - sealed
 	}
 	for name, d := range map[string]time.Duration{
 		"sequence": sequence, "seal": seal, "rest": rest,
@@ -84,14 +77,9 @@ func BenchmarkTransaction(b *testing.B) {
 }
 
 func wire(b *testing.B, m *Message) *Message {
-	raw, err := proto.Marshal(m)
-	if err != nil {
-		b.Fatal(err)
-	}
+	raw := fixture.Must(proto.Marshal(m))(b)
 	got := new(Message)
-	if err := proto.Unmarshal(raw, got); err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, proto.Unmarshal(raw, got))
 	return got
 }
 
@@ -126,9 +114,9 @@ func BenchmarkReplicate(b *testing.B) {
 	}
 	spent := map[string]time.Duration{}
 	timed := func(name string, f func()) {
-		from := cpu()
+		from := fixture.CPU()
 		f()
-		spent[name] += cpu() - from
+		spent[name] += fixture.CPU() - from
 	}
 	leader := nodes[1]
 	// exchange delivers all messages until there are no more.
@@ -141,9 +129,7 @@ func BenchmarkReplicate(b *testing.B) {
 				name = "leader"
 			}
 			timed(name, func() {
-				if err := to.core.Step(m); err != nil {
-					b.Fatal(err)
-				}
+				fixture.Check(b, to.core.Step(m))
 				queue = append(queue, follow(to.core)...)
 			})
 		}
@@ -213,10 +199,8 @@ func BenchmarkRaft(b *testing.B) {
 	nodes := map[uint64]*raft.RawNode{}
 	logs := map[uint64]*segmentLog{}
 	for _, id := range ids {
-		c, err := New(Config{ID: id, Voters: ids, State: noState{}, Secrets: testSecret(b)})
-		if err != nil {
-			b.Fatal(err)
-		}
+		c := fixture.Must(New(Config{ID: id, Voters: ids, State: noState{},
+			Secrets: testSecret(b)}))(b)
 		nodes[id], logs[id] = c.rn, &c.log
 	}
 	// run carries out all requests of raft.
@@ -242,14 +226,12 @@ func BenchmarkRaft(b *testing.B) {
 			}
 		}
 	}
-	if err := nodes[1].Campaign(); err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, nodes[1].Campaign())
 	run()
 	data := make([]byte, batch*size)
 	b.ReportAllocs()
 	b.ResetTimer()
-	before := cpu()
+	before := fixture.CPU()
 	for done := 0; done < b.N; done += batch {
 		if err := nodes[1].Propose(data); err != nil {
 			b.Fatal(err)
@@ -257,7 +239,7 @@ func BenchmarkRaft(b *testing.B) {
 		run()
 	}
 	b.StopTimer()
-	b.ReportMetric(float64(cpu()-before)/float64(b.N), "cpu-ns/op")
+	b.ReportMetric(float64(fixture.CPU()-before)/float64(b.N), "cpu-ns/op")
 	if got := nodes[1].BasicStatus(); got.GetCommit() < uint64(b.N/batch) {
 		b.Fatalf("%d are committed", got.GetCommit())
 	}
@@ -283,26 +265,24 @@ func handRaft(b *testing.B, nodes map[uint64]*raft.RawNode, from uint64, m *Mess
 // they matter.
 func BenchmarkSignatures(b *testing.B) {
 	key, err := ecdsa.GenerateKey(elliptic.P384(), rand.Reader)
-	if err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, err)
 	root := bytes.Repeat([]byte{1}, 32)
 	var sign, verify time.Duration
 	for b.Loop() {
-		from := cpu()
+		from := fixture.CPU()
 		var sig []byte
 		for range 2 {
 			if sig, err = ecdsa.SignASN1(rand.Reader, key, root); err != nil {
 				b.Fatal(err)
 			}
 		}
-		signed := cpu()
+		signed := fixture.CPU()
 		for range 2 {
 			if !ecdsa.VerifyASN1(&key.PublicKey, root, sig) {
 				b.Fatal("the signature is wrong")
 			}
 		}
-		sign, verify = sign+signed-from, verify+cpu()-signed
+		sign, verify = sign+signed-from, verify+fixture.CPU()-signed
 	}
 	b.ReportMetric(float64(sign)/float64(b.N), "sign-cpu-ns/op")
 	b.ReportMetric(float64(verify)/float64(b.N), "verify-cpu-ns/op")

@@ -38,9 +38,7 @@ func (m *member) mustChange(t *testing.T, nodes ...int) ledger.TxID {
 func (m *member) waits(t *testing.T, where string) {
 	t.Helper()
 	before := m.core.Last()
-	if _, err := m.changeGroup(nil, 5); !errors.Is(err, refusal.ErrReconfiguring) {
-		t.Errorf("%s: %v", where, err)
-	}
+	fixture.Fails(t, fixture.Err(m.changeGroup(nil, 5)), refusal.ErrReconfiguring, where)
 	if m.core.Last() != before {
 		t.Errorf("%s: the refused change took a seqno", where)
 	}
@@ -52,11 +50,9 @@ func (m *member) waits(t *testing.T, where string) {
 // S3, S6: raft would replace a second change by an empty entry without an error. So no change is
 // sequenced from the beginning of another one until its end.
 func TestTheGateIsClosedFromOneChangeToItsEnd(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	m := n.nodes[1]
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	m.held["seal"] = true
 	m.mustChange(t, 4)
 	m.waits(t, "in an open segment")
@@ -68,8 +64,7 @@ func TestTheGateIsClosedFromOneChangeToItsEnd(t *testing.T) {
 	delete(m.held, "sign")
 	n.settle()
 	m.waits(t, "in the log")
-	clear(n.cut)
-	n.tick(1, 0)
+	n.heal(1)
 	if g := m.core.Group(); g.Joint() {
 		t.Fatalf("S17: it is applied before the own disk has it: %v", g)
 	}
@@ -83,9 +78,7 @@ func TestTheGateIsClosedFromOneChangeToItsEnd(t *testing.T) {
 	m.waits(t, "in the joint configuration")
 	n.run()
 	n.tick(1, 0)
-	if g := m.core.Group(); g.Joint() || !slices.Equal(g.Voters, []uint64{1, 2, 3, 4}) {
-		t.Fatalf("the group is %v", g)
-	}
+	m.groupIs(1, 2, 3, 4)
 	m.mustChange(t, -4)
 	n.run()
 	n.tick(1, 0)
@@ -102,9 +95,7 @@ func (n *network) join4(t *testing.T) {
 
 // A new leader does not know yet which changes before its view are committed.
 func TestTheGateIsClosedUntilTheOwnElectionIsApplied(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	n.nodes[1].core.Transfer(2)
 	for n.leader() != 2 {
 		if !n.deliver(1, nil) {
@@ -119,11 +110,9 @@ func TestTheGateIsClosedUntilTheOwnElectionIsApplied(t *testing.T) {
 
 // The change is sequenced at once, but offered to raft only when everything before it is applied.
 func TestAChangeIsOfferedWhenEverythingBeforeItIsApplied(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	m := n.nodes[1]
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	n.write(1, 2)
 	m.mustChange(t, 4)
 	n.settle()
@@ -133,8 +122,7 @@ func TestAChangeIsOfferedWhenEverythingBeforeItIsApplied(t *testing.T) {
 		m.core.pipeline[0].phase != Ready || m.core.pipeline[0].changes == nil {
 		t.Fatalf("the log ends at %d; %d segments wait", last.last(), len(m.core.pipeline))
 	}
-	clear(n.cut)
-	n.tick(2, 0)
+	n.heal(2)
 	var kinds []string
 	for i := m.core.log.baseIndex + 1; i <= m.core.log.last(); i++ {
 		if r := m.core.log.at(i); r.entry.GetType() == raftpb.EntryConfChangeV2 {
@@ -151,12 +139,10 @@ func TestAChangeIsOfferedWhenEverythingBeforeItIsApplied(t *testing.T) {
 func TestAChangeThatIsDroppedHasNotHappened(t *testing.T) {
 	for _, held := range []string{"sign", ""} {
 		t.Run("held "+held, func(t *testing.T) {
-			n := threeNodes(t)
-			n.write(1, 1)
-			n.run()
+			n := begun(t, 3, nil)
 			m := n.nodes[1]
 			m.held[held] = true
-			n.cutOff([]uint64{1}, []uint64{2, 3})
+			n.apart(1)
 			m.mustChange(t, -1, 4)
 			n.settle()
 			if r := m.core.Role(); !r.Retiring || r.Serving {
@@ -166,8 +152,7 @@ func TestAChangeThatIsDroppedHasNotHappened(t *testing.T) {
 				t.Fatalf("voters %v", m.core.voters)
 			}
 			n.others(t)
-			clear(n.cut)
-			n.tick(3, 0)
+			n.heal(3)
 			if r := m.core.Role(); r.Retiring || !slices.Equal(m.core.voters, []uint64{1, 2, 3}) ||
 				!slices.Equal(m.core.Group().Voters, []uint64{1, 2, 3}) {
 				t.Errorf("%+v, voters %v, the group is %v", r, m.core.voters, m.core.Group())
@@ -205,9 +190,7 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 		"one that was no member": {3, []uint64{2}, []int{-7}, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := nodes(t, c.nodes, nil)
-			n.write(1, 1)
-			n.run()
+			n := begun(t, c.nodes, nil)
 			for _, id := range c.dead {
 				delete(n.nodes, id)
 			}
@@ -234,9 +217,7 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 // A node that the change leaves out may still be elected before the change is over. It commits the
 // existing entries, sequences nothing, and hands over.
 func TestALeaderThatIsAlreadyOutHandsOver(t *testing.T) {
-	n := nodes(t, 4, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 4, nil)
 	n.nodes[1].mustChange(t, -2)
 	n.settle()
 	for !n.nodes[2].core.Group().Joint() {
@@ -264,17 +245,13 @@ func TestALeaderThatIsAlreadyOutHandsOver(t *testing.T) {
 			describe(n.nodes[3].core))
 	}
 	n.tick(2, 0)
-	if g := n.nodes[3].core.Group(); g.Joint() || !slices.Equal(g.Voters, []uint64{1, 3, 4}) {
-		t.Errorf("the group is %v", g)
-	}
+	n.nodes[3].groupIs(1, 3, 4)
 }
 
 // A node has left the group, knows it, and has one entry more than the others, which do not know it
 // yet. They need its vote, since the leader is dead.
 func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
-	n := nodes(t, 4, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 4, nil)
 	n.nodes[1].mustChange(t, -4)
 	left := func(id uint64) bool {
 		c := n.nodes[id].core
@@ -309,29 +286,22 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 			LogTerm: proto.Uint64(at.term + 1), Index: proto.Uint64(at.index + 1),
 			RejectHint: &named.index, Vote: &named.term,
 		}
-		if got := n.nodes[4].core.releases(m); got != want {
-			t.Errorf("a candidate that names %+v has the vote: %v", named, got)
-		}
+		fixture.Equal(t, n.nodes[4].core.releases(m), want, "a candidate that names", named,
+			"has the vote")
 	}
 	delete(n.nodes, 1)
 	n.wire = nil
-	clear(n.cut)
-	n.tick(60, 0)
+	n.heal(60)
 	if next := n.leader(); next != 2 && next != 3 {
 		t.Fatalf("node %d leads", next)
 	}
-	n.write(n.leader(), 1)
-	n.run()
-	if g := n.nodes[2].core.Group(); g.Joint() || !slices.Equal(g.Voters, []uint64{1, 2, 3}) {
-		t.Errorf("the group is %v", g)
-	}
+	n.spread(n.leader(), 1)
+	n.nodes[2].groupIs(1, 2, 3)
 }
 
 // I16: a configuration is left before the next one is entered, on followers too.
 func TestGroupsFollowEachOther(t *testing.T) {
-	n := nodes(t, 5, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 5, nil)
 	m := n.nodes[1]
 	var seen [][]string
 	note := func() {
@@ -369,9 +339,7 @@ func TestGroupsFollowEachOther(t *testing.T) {
 // A leader that gets a message of another leader in its own view stops it: neither follows the
 // other, and nothing changes (I2).
 func TestTwoLeadersOfOneViewDoNotMeet(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	for _, typ := range []raftpb.MessageType{raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap} {
 		for _, to := range []uint64{1, 3} {
 			refuses(t, n.nodes[to], &Message{
@@ -386,11 +354,9 @@ func TestTwoLeadersOfOneViewDoNotMeet(t *testing.T) {
 // over. Transactions sequenced then would be lost with the office.
 func TestNothingIsSequencedWhileRaftHandsOver(t *testing.T) {
 	n := threeNodes(t)
-	n.write(1, 3)
-	n.run()
-	n.cutOff([]uint64{1}, []uint64{2, 3})
-	n.write(1, 1)
-	n.run()
+	n.spread(1, 3)
+	n.apart(1)
+	n.spread(1, 1)
 	leader := n.nodes[1].core
 	leader.Transfer(3)
 	n.tick(ElectionTick/2, 1)

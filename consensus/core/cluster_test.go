@@ -2,6 +2,7 @@ package core
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -53,11 +54,8 @@ func (n *network) agree(t *testing.T) {
 }
 
 func TestThreeNodesAgree(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
-	n.write(1, 50)
-	n.run()
+	n := begun(t, 3, nil)
+	n.spread(1, 50)
 	n.tick(1, 0)
 	n.agree(t)
 }
@@ -66,9 +64,8 @@ func TestThreeNodesAgree(t *testing.T) {
 // comes back, it takes over their ledger.
 func TestACutOffLeaderRollsBack(t *testing.T) {
 	n := threeNodes(t)
-	n.write(1, 5)
-	n.run()
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.spread(1, 5)
+	n.apart(1)
 	lost := fixture.Must(n.nodes[1].submit("m", "lost", "v", Request{}))(t)
 	n.run() // in its own log, on its own disk
 	n.nodes[1].held["sign"] = true
@@ -82,10 +79,8 @@ func TestACutOffLeaderRollsBack(t *testing.T) {
 	if next <= 1 {
 		t.Fatal("nobody else leads")
 	}
-	n.write(next, 7)
-	n.run()
-	clear(n.cut)
-	n.tick(20, 0)
+	n.spread(next, 7)
+	n.heal(20)
 	fixture.Equal(t, n.nodes[1].core.TxStatus(lost), StatusInvalid, lost)
 	n.agree(t)
 	for _, id := range n.ids() {
@@ -95,4 +90,44 @@ func TestACutOffLeaderRollsBack(t *testing.T) {
 		}
 		tx.Release()
 	}
+}
+
+// begun is nodes with a first write.
+func begun(t testing.TB, count uint64, change func(*Config)) *network {
+	n := nodes(t, count, change)
+	n.spread(1, 1)
+	return n
+}
+
+// spread writes, and delivers all messages that follow.
+func (n *network) spread(id uint64, count int) {
+	n.t.Helper()
+	n.write(id, count)
+	n.run()
+}
+
+// apart separates one node from the other two of the first three.
+func (n *network) apart(id uint64) { n.cutOff([]uint64{id}, []uint64{id%3 + 1, (id+1)%3 + 1}) }
+
+// heal joins all nodes again, and lets time pass.
+func (n *network) heal(ticks int) {
+	clear(n.cut)
+	n.tick(ticks, 0)
+}
+
+// groupIs checks the voters, and that no change is under way.
+func (m *member) groupIs(voters ...uint64) {
+	m.t.Helper()
+	if g := m.core.Group(); g.Joint() || !slices.Equal(g.Voters, voters) {
+		m.t.Errorf("node %d: the group is %v, want %v", m.id, g, voters)
+	}
+}
+
+// fetching returns the fetch that a node must have asked for.
+func (m *member) fetching() *Fetch {
+	m.t.Helper()
+	if m.fetch == nil {
+		m.t.Fatalf("node %d has nothing to fetch", m.id)
+	}
+	return m.fetch
 }

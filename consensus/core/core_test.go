@@ -60,9 +60,7 @@ func FuzzParseSegment(f *testing.F) {
 		for _, e := range p.entries {
 			again = append(again, e...)
 		}
-		if !bytes.Equal(again, b) {
-			t.Errorf("\n got %x\nfrom %x", again, b)
-		}
+		fixture.Alike(t, again, b, "written again")
 	})
 }
 
@@ -116,9 +114,7 @@ func TestSignatureTransaction(t *testing.T) {
 		t.Errorf("row %s", row)
 	}
 	var cose string
-	if err := json.Unmarshal(e.Public.Writes[0].Writes[0].Value, &cose); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, json.Unmarshal(e.Public.Writes[0].Writes[0].Value, &cose))
 	if b, err := base64.StdEncoding.DecodeString(cose); err != nil || len(b) != 32 {
 		t.Errorf("cose %q: %v", cose, err)
 	}
@@ -224,11 +220,7 @@ func TestAFollowerRefusesWhateverDoesNotFit(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			var forged *Forged
-			if err := follow(t, change); !errors.As(err, &forged) {
-				t.Fatalf("want a *Forged, got %v", err)
-			}
-			t.Log(forged)
+			isForged(t, follow(t, change))
 		})
 	}
 }
@@ -263,9 +255,7 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 			t.Errorf("entry %d: index %d, term %d", i, e.GetIndex(), e.GetTerm())
 		}
 	}
-	if !bytes.Equal(got, want) {
-		t.Error("the log read back is another")
-	}
+	fixture.Alike(t, got, want, "the log read back is another")
 	if one, err := l.Entries(1, l.last()+1, 0); err != nil || len(one) != 1 {
 		t.Errorf("at least one entry is due whatever its size: %d, %v", len(one), err)
 	}
@@ -298,9 +288,7 @@ func TestBucket(t *testing.T) {
 	}{
 		{0, true}, {0, true}, {0, false}, {99e6, false}, {101e6, true}, {50e6, false}, {10e9, true}, {10e9, true}, {10e9, false},
 	} {
-		if got := b.take(step.at); got != step.want {
-			t.Errorf("step %d at %v: %v", i, step.at, got)
-		}
+		fixture.Equal(t, b.take(step.at), step.want, "step", i, "at", step.at)
 	}
 	if next := b.next(); !b.take(next) || next < 10e9+100e6 {
 		t.Errorf("no token at %v", next)
@@ -358,9 +346,7 @@ func TestAnEmptyEntryOnlyBeginsAView(t *testing.T) {
 			t.Errorf("an empty entry in view %d at raft index %d: %v", forged.GetTerm(),
 				forged.Entries[0].GetIndex(), err)
 		}
-		if err := n.nodes[2].core.Step(proto.Clone(m).(*Message)); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, n.nodes[2].core.Step(proto.Clone(m).(*Message)))
 		tried++
 	}
 	if tried == 0 {

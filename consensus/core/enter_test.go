@@ -1,7 +1,6 @@
 package core
 
 import (
-	"slices"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -11,23 +10,19 @@ import (
 // longer have, and delivers the offer to it.
 func others3(t *testing.T, n *network) {
 	t.Helper()
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n.apart(3)
 	for range 5 {
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 	}
-	clear(n.cut)
-	n.tick(2, 0)
-	if n.nodes[3].fetch == nil {
-		t.Fatal("nothing is to be fetched")
-	}
+	n.heal(2)
+	n.nodes[3].fetching()
 }
 
+// forget lets the log keep little.
+func forget(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 }
+
 func forgetful(t *testing.T) *network {
-	n := nodes(t, 3, func(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 })
-	n.write(1, 1)
-	n.run()
-	return n
+	return begun(t, 3, forget)
 }
 
 // A node lags while its verifiers still check entries that raft has committed. It fetches from its
@@ -36,14 +31,13 @@ func TestFetchingBehindWhatIsNotVerified(t *testing.T) {
 	n := forgetful(t)
 	m := n.nodes[3]
 	m.held["verify"] = true
-	n.write(1, 3)
-	n.run()
+	n.spread(1, 3)
 	n.tick(1, 0)
 	if c := m.core; c.Committed().Seqno != 2 || c.rn.BasicStatus().GetCommit() <= c.commitIndex {
 		t.Fatal(describe(c))
 	}
 	others3(t, n)
-	fixture.Equal(t, m.fetch.From, 3, "it fetches", "on")
+	fixture.Equal(t, m.fetch.From, 3, "it fetches from")
 	fixture.Check(t, n.install(3))
 	delete(m.held, "verify")
 	n.tick(3, 0)
@@ -62,8 +56,7 @@ func TestAFetchThatIsOvertaken(t *testing.T) {
 	m.core.FetchFailed(f)
 	n.tick(3, 0)
 	n.agree(t)
-	n.write(1, 2)
-	n.run()
+	n.spread(1, 2)
 	n.agree(t)
 }
 
@@ -74,10 +67,9 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			n := forgetful(t)
 			leader := n.nodes[1]
-			n.cutOff([]uint64{3}, []uint64{1, 2})
+			n.apart(3)
 			for range 4 {
-				n.write(1, 1)
-				n.run()
+				n.spread(1, 1)
 			}
 			leader.mustChange(t, 4, 5)
 			n.run() // 4 and 5 are missing: the change cannot end
@@ -93,11 +85,8 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 				}
 				n.tick(2, 0)
 			}
-			clear(n.cut)
-			n.tick(2, 0)
-			if n.nodes[3].fetch == nil {
-				t.Fatal("nothing is to be fetched")
-			}
+			n.heal(2)
+			n.nodes[3].fetching()
 			fixture.Check(t, n.install(3))
 			if how == "fetches" {
 				if g := n.nodes[3].core.Group(); !g.Joint() || !g.Has(5) {
@@ -111,11 +100,8 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 			n.write(1, 1)
 			n.tick(2, 0)
 			n.agree(t)
-			for id, m := range n.nodes {
-				if g := m.core.Group(); g.Joint() ||
-					!slices.Equal(g.Voters, []uint64{1, 2, 3, 4, 5}) {
-					t.Errorf("node %d: the group is %v", id, g)
-				}
+			for _, m := range n.nodes {
+				m.groupIs(1, 2, 3, 4, 5)
 			}
 		})
 	}
@@ -124,12 +110,9 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 // A node that entered later may lead, and then lacks the beginning of raft's log. A member that
 // needs entries from before its starting point gets one, too.
 func TestALeaderThatJoinedHelpsOneThatIsBehind(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
-	n.cutOff([]uint64{3}, []uint64{1, 2})
-	n.write(1, 3)
-	n.run()
+	n := begun(t, 3, nil)
+	n.apart(3)
+	n.spread(1, 3)
 	n.join4(t)
 	n.cutOff([]uint64{3}, []uint64{4})
 	n.nodes[1].mustChange(t, 4)
@@ -139,8 +122,7 @@ func TestALeaderThatJoinedHelpsOneThatIsBehind(t *testing.T) {
 	if n.leader() != 4 {
 		t.Fatalf("node %d leads", n.leader())
 	}
-	clear(n.cut)
-	n.tick(3, 0)
+	n.heal(3)
 	if f := n.nodes[3].fetch; f == nil || f.Peer != 4 {
 		t.Fatalf("to fetch: %+v", f)
 	}
@@ -148,5 +130,5 @@ func TestALeaderThatJoinedHelpsOneThatIsBehind(t *testing.T) {
 	n.write(4, 1)
 	n.tick(3, 0)
 	n.agree(t)
-	fixture.Equal(t, n.leader(), 4, "node", "leads")
+	fixture.Equal(t, n.leader(), 4, "the leader")
 }

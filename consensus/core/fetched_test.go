@@ -16,13 +16,10 @@ import (
 // fellBehind returns three nodes. The third needs entries that the leader no longer has. The offer
 // to start elsewhere is on its way.
 func fellBehind(t *testing.T) (n *network, offer *Message) {
-	n = nodes(t, 3, func(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 })
-	n.write(1, 1)
-	n.run()
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n = forgetful(t)
+	n.apart(3)
 	for range 5 {
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 	}
 	clear(n.cut)
 	n.nodes[1].core.Tick(0)
@@ -123,18 +120,10 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 			m.fetch = nil
 			n.bring(m, offer)
 			m.take()
-			f := m.fetch
-			if f == nil {
-				t.Fatal("nothing is to be fetched")
-			}
+			f := m.fetching()
 			before := fingerprint(m.core)
 			honest := n.nodes[1].files.read(f.From, f.To.Last.Seqno)
-			err := m.core.Install(f, change(bytes.Clone(honest)))
-			var forged *Forged
-			if !errors.As(err, &forged) {
-				t.Fatalf("want a *Forged, got %v", err)
-			}
-			t.Log(forged)
+			isForged(t, m.core.Install(f, change(bytes.Clone(honest))))
 			m.core.fetching = f // before has changed the fetch
 			fixture.Equal(t, fingerprint(m.core), before, "it changed something")
 			m.core.fetching = nil
@@ -149,10 +138,7 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 		x.Snapshot.Data = d.Marshal()
 		n.bring(m, x)
 		m.take()
-		var forged *Forged
-		if err := n.install(3); !errors.As(err, &forged) {
-			t.Errorf("want a *Forged, got %v", err)
-		}
+		isForged(t, n.install(3))
 	})
 	m.fetch = nil
 	n.bring(m, offer)
@@ -165,9 +151,7 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 // A starting point may lie at the end of this node's ledger. Raft's log then continues with entries
 // that have nothing of the ledger.
 func TestAStartingPointWithoutNewEntries(t *testing.T) {
-	n := nodes(t, 3, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	m := n.nodes[3]
 	c := m.core
 	d := Descriptor{
@@ -201,10 +185,9 @@ func TestAFileThatCannotBeReadBack(t *testing.T) {
 		c.TailBytes = 1
 		c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, errors.New("no such file") }
 	})
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n.apart(3)
 	for range 4 {
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 	}
 	clear(n.cut)
 	for range 5 * ElectionTick {
@@ -218,8 +201,7 @@ func TestAFileThatCannotBeReadBack(t *testing.T) {
 	fixture.Check(t, n.install(3))
 	n.write(1, 1)
 	n.tick(2, 0)
-	fixture.Equal(t, n.nodes[3].core.Committed(), n.nodes[1].core.Committed(), "committed up to",
-		"there, and", "at the leader")
+	fixture.Equal(t, n.nodes[3].core.Committed(), n.nodes[1].core.Committed(), "committed")
 }
 
 // Between the installation and its append, the ledger files still have the rolled-back entries.
@@ -230,10 +212,7 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 	m.take()
 	fixture.Check(t, m.core.Step(offer))
 	m.take()
-	f := m.fetch
-	if f == nil {
-		t.Fatal("nothing is fetched")
-	}
+	f := m.fetching()
 	entries := n.nodes[1].files.read(f.From, f.To.Last.Seqno)
 	fixture.Check(t, m.core.Install(f, entries))
 	var got []byte
@@ -244,9 +223,7 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 		}
 		got = append(got, raw...)
 	}
-	if !bytes.Equal(got, entries) {
-		t.Error("the entries are not those that were installed")
-	}
+	fixture.Alike(t, got, entries, "the entries are not those that were installed")
 	m.take()
 	m.disk(-1)
 	if _, ok := m.core.Entry(f.From); ok {
@@ -257,17 +234,16 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 // Entries committed before the installation, but not yet on the disk, remain readable when the log
 // is replaced.
 func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
-	n := nodes(t, 3, func(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 })
+	n := nodes(t, 3, forget)
 	m := n.nodes[1]
 	m.held["disk"] = true
-	n.write(1, 2)
-	n.run()
+	n.spread(1, 2)
 	n.tick(1, 0)
 	committed := m.core.Committed()
 	if committed.Seqno < 4 {
 		t.Fatalf("committed is %v", committed)
 	}
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	for range 5 * ElectionTick {
 		if n.tick(1, 0); n.nodes[2].core.Leads() || n.nodes[3].core.Leads() {
 			break
@@ -275,8 +251,7 @@ func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
 	}
 	next := n.leader()
 	for range 5 {
-		n.write(next, 1)
-		n.run()
+		n.spread(next, 1)
 	}
 	clear(n.cut)
 	for range 5 * ElectionTick {
@@ -284,10 +259,7 @@ func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
 			break
 		}
 	}
-	f := m.fetch
-	if f == nil {
-		t.Fatal("nothing is fetched")
-	}
+	f := m.fetching()
 	fixture.Check(t, m.core.Install(f, n.nodes[next].files.read(f.From, f.To.Last.Seqno)))
 	for s := ledger.Seqno(1); s <= f.To.Last.Seqno; s++ {
 		raw, ok := m.core.Entry(s)

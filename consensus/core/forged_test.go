@@ -38,13 +38,7 @@ func refuses(t *testing.T, m *member, forged *Message) {
 	t.Helper()
 	m.take()
 	before := fingerprint(m.core)
-	err := m.core.Step(forged)
-	var f *Forged
-	if !errors.As(err, &f) {
-		t.Errorf("want a *Forged, got %v", err)
-		return
-	}
-	t.Log(f)
+	isForged(t, m.core.Step(forged))
 	fixture.Equal(t, fingerprint(m.core), before, "it changed something")
 }
 
@@ -64,8 +58,7 @@ func (n *network) sent(typ raftpb.MessageType, from, to uint64) *Message {
 func busy(t *testing.T) *network {
 	n := threeNodes(t)
 	for range 2 {
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 	}
 	n.write(1, 1)
 	return n
@@ -160,7 +153,8 @@ func (f *forger) normal() *Message { return f.message(raftpb.EntryNormal, f.data
 func TestForgedSegmentsAreRefused(t *testing.T) {
 	n := busy(t)
 	m := n.nodes[2]
-	honest := func() *forger { return forge(t, m.core).write("m", "k", "v").sign(nil) }
+	written := func() *forger { return forge(t, m.core).write("m", "k", "v") }
+	honest := func() *forger { return written().sign(nil) }
 	otherView := forge(t, m.core)
 	otherView.view++
 	later := forge(t, m.core)
@@ -168,23 +162,21 @@ func TestForgedSegmentsAreRefused(t *testing.T) {
 	for name, forged := range map[string]*Message{
 		"another view":     otherView.write("m", "k", "v").sign(nil).normal(),
 		"a seqno left out": later.write("m", "k", "v").sign(nil).normal(),
-		"another root": forge(t, m.core).write("m", "k", "v").sign(func(s *primarySignature) {
+		"another root": written().sign(func(s *primarySignature) {
 			s.Root = s.Root[1:] + s.Root[:1]
 		}).normal(),
-		"no root": forge(t, m.core).write("m", "k", "v").sign(func(s *primarySignature) {
+		"no root": written().sign(func(s *primarySignature) {
 			s.Root = ""
 		}).normal(),
-		"a signature of another seqno": forge(t, m.core).write("m",
-			"k", "v").sign(func(s *primarySignature) {
+		"a signature of another seqno": written().sign(func(s *primarySignature) {
 			s.Seqno--
 		}).normal(),
-		"a signature of another view": forge(t, m.core).write("m",
-			"k", "v").sign(func(s *primarySignature) {
+		"a signature of another view": written().sign(func(s *primarySignature) {
 			s.View++
 		}).normal(),
 		"a signature that does more": forge(t, m.core).signWith(nil, "public:zz").normal(),
 		"two signatures":             honest().sign(nil).normal(),
-		"no signature":               forge(t, m.core).write("m", "k", "v").normal(),
+		"no signature":               written().normal(),
 		"something behind it":        honest().write("m", "k", "v").normal(),
 		"no entries":                 forge(t, m.core).normal(),
 		"cut off":                    honest().message(raftpb.EntryNormal, honest().data()[:100]),
@@ -203,9 +195,7 @@ func TestForgedSegmentsAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { refuses(t, m, forged) })
 	}
-	if err := m.core.Step(honest().normal()); err != nil {
-		t.Errorf("what is not forged: %v", err)
-	}
+	fixture.Works(t, m.core.Step(honest().normal()), "what is not forged")
 }
 
 // change wraps a segment into a change of the group.
@@ -255,9 +245,7 @@ func TestForgedChangesOfTheGroupAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) { refuses(t, m, forged) })
 	}
-	if err := m.core.Step(trusts().change(joint, single(add, 4))); err != nil {
-		t.Fatalf("what is not forged: %v", err)
-	}
+	fixture.Check(t, m.core.Step(trusts().change(joint, single(add, 4))), "what is not forged")
 	// The log enters a joint configuration now, and only its end may follow.
 	another := forge(t, m.core).write(nodesTable,
 		"5", "Trusted").sign(nil).change(joint, single(add, 5))
@@ -268,9 +256,7 @@ func TestForgedChangesOfTheGroupAreRefused(t *testing.T) {
 	again.Index = proto.Uint64(again.GetIndex() + 1)
 	twice.Entries = append(twice.Entries, again)
 	t.Run("left twice", func(t *testing.T) { refuses(t, m, twice) })
-	if err := m.core.Step(leave); err != nil {
-		t.Errorf("its end: %v", err)
-	}
+	fixture.Works(t, m.core.Step(leave), "its end")
 }
 
 // Raft itself does not check whether the entries of a message match each other.
@@ -385,13 +371,10 @@ func TestAStrangerIsNotHeard(t *testing.T) {
 	for _, typ := range []raftpb.MessageType{
 		raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp,
 	} {
-		err := m.core.Step(&Message{
+		fixture.Fails(t, m.core.Step(&Message{
 			Type: typ.Enum(), From: proto.Uint64(9), To: proto.Uint64(1), Term: proto.Uint64(2),
 			Index: proto.Uint64(1),
-		})
-		if !errors.Is(err, ErrUnknownPeer) {
-			t.Errorf("%v: %v", typ, err)
-		}
+		}), ErrUnknownPeer, typ)
 	}
 	fixture.Equal(t, fingerprint(m.core), before, "it changed something")
 }
@@ -403,12 +386,18 @@ func TestOnlyTheLeaderMayHandOver(t *testing.T) {
 	c := n.nodes[2].core
 	before := c.Role()
 	for _, from := range []uint64{3, 9} {
-		if err := c.Step(&Message{
+		fixture.Works(t, c.Step(&Message{
 			Type: raftpb.MsgTimeoutNow.Enum(), From: &from, To: proto.Uint64(2),
 			Term: proto.Uint64(before.View),
-		}); err != nil {
-			t.Error(err)
-		}
+		}))
 	}
-	fixture.Equal(t, c.Role(), before, "and was")
+	fixture.Equal(t, c.Role(), before)
+}
+
+func isForged(t *testing.T, err error) {
+	t.Helper()
+	if !errors.As(err, new(*Forged)) {
+		t.Fatalf("want a *Forged, got %v", err)
+	}
+	t.Log(err)
 }

@@ -14,7 +14,7 @@ import (
 // recorded returns the messages of a run that has everything: elections, entries, a change of the
 // group, a handover, reads, a starting point.
 func recorded(t testing.TB) (list [][]byte) {
-	n := nodes(t, 3, func(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 })
+	n := nodes(t, 3, forget)
 	seen := map[string]bool{}
 	n.hear = func(m *Message) {
 		b := fixture.Must(proto.MarshalOptions{Deterministic: true}.Marshal(m))(t)
@@ -24,17 +24,14 @@ func recorded(t testing.TB) (list [][]byte) {
 		}
 	}
 	n.nodes[2].core.Campaign()
-	n.write(1, 2)
-	n.run()
+	n.spread(1, 2)
 	n.nodes[3].core.ReadIndex(func(uint64, bool) {})
 	n.run()
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n.apart(3)
 	for range 4 {
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 	}
-	clear(n.cut)
-	n.tick(2, 0)
+	n.heal(2)
 	fixture.Check(t, n.install(3))
 	n.tick(2, 0)
 	tx := n.nodes[1].store.Begin()
@@ -118,9 +115,7 @@ func setField(m *Message, which, large, x byte) {
 // hands over. It has entries in its log and others under way, at a point of the run where the
 // recorded messages match.
 func target(t testing.TB, state uint8) *member {
-	n := nodes(t, 3, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	leader, follower := n.nodes[1], n.nodes[2]
 	switch state % 5 {
 	case 1:

@@ -10,9 +10,8 @@ import (
 
 func TestALeaderKnowsHowFarItsPeersAre(t *testing.T) {
 	n := forgetful(t)
-	n.cutOff([]uint64{3}, []uint64{1, 2})
-	n.write(1, 1)
-	n.run()
+	n.apart(3)
+	n.spread(1, 1)
 	n.tick(4, 0)
 	want := []PeerStatus{{ID: 2, Match: 4}, {ID: 3, Match: 2, Silent: 4}}
 	if got := n.nodes[1].core.Peers(); len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
@@ -45,9 +44,7 @@ func isClosed(ch <-chan struct{}) bool {
 // A client that waits for a transaction is told, on any node, when it is committed, dropped or
 // rolled back.
 func TestWhoWaitsIsTold(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	leader, follower := n.nodes[1], n.nodes[2]
 	id := fixture.Must(leader.submit("m", "k", "v", Request{}))(t)
 	for follower.core.TxStatus(id) == StatusUnknown {
@@ -62,7 +59,7 @@ func TestWhoWaitsIsTold(t *testing.T) {
 		t.Errorf("committed: the leader says so: %v, the follower: %v",
 			isClosed(at), isClosed(there))
 	}
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	inLog := fixture.Must(leader.submit("m", "k", "v", Request{}))(t)
 	n.settle()
 	leader.held["sign"] = true
@@ -74,8 +71,7 @@ func TestWhoWaitsIsTold(t *testing.T) {
 		t.Errorf("without authority: what is in the log is given up: %v, what is not: %v",
 			isClosed(rolled), isClosed(dropped))
 	}
-	clear(n.cut)
-	n.tick(3, 0)
+	n.heal(3)
 	if !isClosed(rolled) || leader.core.TxStatus(inLog) != StatusInvalid {
 		t.Errorf("rolled back: told: %v, and it is %s", isClosed(rolled),
 			leader.core.TxStatus(inLog))
@@ -84,11 +80,9 @@ func TestWhoWaitsIsTold(t *testing.T) {
 
 // There is no root over dropped transactions.
 func TestARootOfWhatIsDroppedIsRefused(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	m := n.nodes[1]
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	m.held["sign"] = true
 	n.write(1, 1)
 	told, ok := 0, true
@@ -116,9 +110,7 @@ func TestWhatIsOpenIsCommittedBeforeTheEnd(t *testing.T) {
 			c.Transfer(0)
 		}} {
 		t.Run(name, func(t *testing.T) {
-			n := nodes(t, 3, func(c *Config) { c.SigRate, c.SigBurst = 0.001, 1 })
-			n.write(1, 1)
-			n.run()
+			n := begun(t, 3, func(c *Config) { c.SigRate, c.SigBurst = 0.001, 1 })
 			m := n.nodes[1]
 			id := fixture.Must(m.submit("m", "k", "v", Request{}))(t)
 			n.settle()
@@ -141,10 +133,8 @@ func TestWhatIsOpenIsCommittedBeforeTheEnd(t *testing.T) {
 
 // A read that asked a former leader must be asked again.
 func TestReadsEndWithTheirLeader(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n := begun(t, 3, nil)
+	n.apart(1)
 	said := map[uint64][]bool{}
 	for _, id := range n.ids() {
 		n.nodes[id].core.ReadIndex(func(_ ledger.Seqno, ok bool) {
@@ -162,8 +152,7 @@ func TestReadsEndWithTheirLeader(t *testing.T) {
 			t.Errorf("node %d was told %v", id, said[id])
 		}
 	}
-	clear(n.cut)
-	n.tick(3, 0)
+	n.heal(3)
 	for _, id := range n.ids() {
 		c := n.nodes[id].core
 		c.ReadIndex(func(at ledger.Seqno, ok bool) {
@@ -180,9 +169,7 @@ func TestReadsEndWithTheirLeader(t *testing.T) {
 
 // A question that was lost with its leader is given up as soon as another one leads.
 func TestAReadIsGivenUpWithItsLeader(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	var said []bool
 	n.cut[[2]uint64{3, 1}] = true
 	n.nodes[3].core.ReadIndex(func(_ ledger.Seqno, ok bool) { said = append(said, ok) })
@@ -200,14 +187,11 @@ func TestAReadIsGivenUpWithItsLeader(t *testing.T) {
 // A follower's read must not be older than any write that was committed before the read was
 // requested, on any node.
 func TestAReadSeesWhatWasCommittedBeforeIt(t *testing.T) {
-	n := threeNodes(t)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	follower := n.nodes[3]
 	for range 10 {
 		n.cut[[2]uint64{1, 3}] = true // it gets no messages
-		n.write(1, 1)
-		n.run()
+		n.spread(1, 1)
 		committed := n.nodes[1].core.Committed().Seqno
 		clear(n.cut)
 		var at ledger.Seqno
@@ -229,15 +213,10 @@ func TestAReadSeesWhatWasCommittedBeforeIt(t *testing.T) {
 // that disk. So no client is told of the commit before the first signature transaction of the
 // present view is on the disks of a majority.
 func TestWhatAnElectionCommitsIsToldWhenItHolds(t *testing.T) {
-	n := nodes(t, 3, nil)
-	n.write(1, 1)
-	n.run()
+	n := begun(t, 3, nil)
 	n.tick(2, 0)
-	n.cutOff([]uint64{1}, []uint64{2, 3})
-	paid, err := n.nodes[1].submit("m", "paid", "yes", Request{})
-	if err != nil {
-		t.Fatal(err)
-	}
+	n.apart(1)
+	paid := fixture.Must(n.nodes[1].submit("m", "paid", "yes", Request{}))(t)
 	n.run()
 	if !n.elect(3, []uint64{2, 3}, 60, isVote) {
 		t.Fatal("node 3 is not elected")
@@ -245,7 +224,7 @@ func TestWhatAnElectionCommitsIsToldWhenItHolds(t *testing.T) {
 	n.settle() // its first signature transaction is on its own disk
 	n.wire = nil
 	clear(n.cut)
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n.apart(3)
 	first := n.nodes[1]
 	first.held["sign"] = true
 	reached := func() bool { return first.core.Reached().Seqno >= paid.Seqno }

@@ -51,9 +51,7 @@ func (n *network) elect(id uint64, among []uint64, ticks int, want func(*Message
 // was elected by node 2 before that, in an earlier view, and does not know the end of the change.
 // Only messages were lost.
 func oneThatLeft(t *testing.T) (n *network, paid ledger.TxID) {
-	n = nodes(t, 3, nil)
-	n.write(1, 1)
-	n.run()
+	n = begun(t, 3, nil)
 	n.tick(2, 0)
 	for _, id := range []uint64{4, 5} {
 		fixture.Check(t, n.join(id, 1, nil))
@@ -166,8 +164,7 @@ func TestNodesThatLeftMakeNoSecondLeader(t *testing.T) {
 			n.settle()
 		}
 	}
-	clear(n.cut)
-	n.tick(60, 0)
+	n.heal(60)
 	if n.leader() == 0 {
 		t.Error("nobody leads after all are back")
 	}

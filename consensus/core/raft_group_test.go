@@ -39,9 +39,7 @@ func TestS3ARefusedConfigurationChangeBecomesEmptyWithoutAnError(t *testing.T) {
 	b.lead()
 	b.lazy = true // so that the first change stays pending
 	for _, context := range []string{"TX-A", "TX-B"} {
-		if err := b.rn.ProposeConfChange(jointChange([]byte(context))); err != nil {
-			t.Fatalf("%s: %v", context, err)
-		}
+		fixture.Check(t, b.rn.ProposeConfChange(jointChange([]byte(context))), context)
 		b.drain()
 	}
 	last := b.entries[len(b.entries)-1]

@@ -67,16 +67,13 @@ func (r *rekeyed) Rollback(to ledger.Seqno) {
 }
 
 func rekeyedNodes(t *testing.T, count uint64, change func(*Config)) *network {
-	n := nodes(t, count, func(c *Config) {
+	return begun(t, count, func(c *Config) {
 		r := newRekeyed(t, c.State.(*kv.Store))
 		c.State, c.Secrets = r, r
 		if change != nil {
 			change(c)
 		}
 	})
-	n.write(1, 1)
-	n.run()
-	return n
 }
 
 func (n *network) rekey(id uint64, value string) {
@@ -100,8 +97,7 @@ func (n *network) others(t *testing.T) (leader uint64) {
 		t.Fatal("nobody else leads")
 	}
 	for range 5 {
-		n.write(leader, 1)
-		n.run()
+		n.spread(leader, 1)
 	}
 	return leader
 }
@@ -113,31 +109,26 @@ func TestEntriesThatOverwriteARekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
 	n := rekeyedNodes(t, 5, nil)
 	n.cutOff([]uint64{1, 4}, []uint64{2, 3, 5})
 	n.rekey(1, "x")
-	n.write(1, 1)
-	n.run()
+	n.spread(1, 1)
 	for _, id := range []uint64{1, 4} {
 		if seqno := n.nodes[id].core.Last().Seqno; seqno != 6 {
 			t.Fatalf("node %d has the ledger up to %d", id, seqno)
 		}
 	}
 	n.others(t)
-	clear(n.cut)
-	n.tick(3, 0)
+	n.heal(3)
 	n.agree(t)
 }
 
 // The same with entries fetched outside of raft.
 func TestFetchedEntriesThatReplaceARekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
-	n := rekeyedNodes(t, 3, func(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 })
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n := rekeyedNodes(t, 3, forget)
+	n.apart(1)
 	n.rekey(1, "x")
 	n.write(1, 1)
 	n.others(t)
-	clear(n.cut)
-	n.tick(3, 0)
-	if n.nodes[1].fetch == nil {
-		t.Fatal("nothing is to be fetched")
-	}
+	n.heal(3)
+	n.nodes[1].fetching()
 	fixture.Check(t, n.install(1))
 	n.tick(3, 0)
 	n.agree(t)
@@ -147,11 +138,10 @@ func TestFetchedEntriesThatReplaceARekeyAreReadWithTheSecretBeforeIt(t *testing.
 // entries come in one message or in several.
 func TestARekeyReachesEveryone(t *testing.T) {
 	n := rekeyedNodes(t, 3, nil)
-	n.cutOff([]uint64{3}, []uint64{1, 2})
+	n.apart(3)
 	n.rekey(1, "x")
 	n.run()
-	n.write(1, 3)
-	n.run()
+	n.spread(1, 3)
 	clear(n.cut)
 	n.rekey(1, "y")
 	n.write(1, 1)
@@ -168,7 +158,7 @@ func TestARekeyReachesEveryone(t *testing.T) {
 func TestEntriesThatDropAnUnsignedRekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
 	n := rekeyedNodes(t, 3, func(c *Config) { c.InFlight, c.SigDelay = 1, time.Hour })
 	common := n.nodes[1].core.log.last()
-	n.cutOff([]uint64{1}, []uint64{2, 3})
+	n.apart(1)
 	n.write(1, 1) // stays under way, so that no other segment closes
 	n.run()
 	n.rekey(1, "x")
@@ -185,7 +175,6 @@ func TestEntriesThatDropAnUnsignedRekeyAreReadWithTheSecretBeforeIt(t *testing.T
 		Index: proto.Uint64(common), LogTerm: proto.Uint64(term),
 		Commit: proto.Uint64(common), Entries: entries,
 	}))
-	clear(n.cut)
-	n.tick(3, 0)
+	n.heal(3)
 	n.agree(t)
 }

@@ -32,7 +32,7 @@ func TestTranscripts(t *testing.T) {
 			if !ok {
 				d.Fatalf(t, "unknown command")
 			}
-			command(t, s, d)
+			command(s, d)
 			if out.Len() == 0 {
 				return "nothing happens\n"
 			}
@@ -62,10 +62,8 @@ func configure(t *testing.T, d *datadriven.TestData, c *Config) {
 	c.SigDelay = time.Duration(delay) * time.Millisecond
 }
 
-func arg(t *testing.T, d *datadriven.TestData, name string, to any) {
-	if d.HasArg(name) {
-		d.ScanArgs(t, name, to)
-	}
+func arg(t testing.TB, d *datadriven.TestData, name string, to any) {
+	d.MaybeScanArgs(t, name, to)
 }
 
 func describe(c *Core) string {
@@ -74,10 +72,10 @@ func describe(c *Core) string {
 		c.Last(), c.Committed())
 }
 
-var commands = map[string]func(*testing.T, *stage, *datadriven.TestData){
-	"submit": func(t *testing.T, s *stage, d *datadriven.TestData) {
+var commands = map[string]func(*stage, *datadriven.TestData){
+	"submit": func(s *stage, d *datadriven.TestData) {
 		n := 1
-		arg(t, d, "n", &n)
+		arg(s.t, d, "n", &n)
 		for range n {
 			id, err := s.submit("public:m", "k", "v", Request{
 				ForceChunk: d.HasArg("force-chunk"), ForceSnapshot: d.HasArg("force-snapshot"),
@@ -93,23 +91,23 @@ var commands = map[string]func(*testing.T, *stage, *datadriven.TestData){
 			}
 		}
 	},
-	"seal": func(t *testing.T, s *stage, d *datadriven.TestData) { s.seal(-1) },
-	"sign": func(t *testing.T, s *stage, d *datadriven.TestData) { s.sign() },
-	"disk": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"seal": func(s *stage, d *datadriven.TestData) { s.seal(-1) },
+	"sign": func(s *stage, d *datadriven.TestData) { s.sign() },
+	"disk": func(s *stage, d *datadriven.TestData) {
 		n := -1
-		arg(t, d, "n", &n)
+		arg(s.t, d, "n", &n)
 		s.disk(n)
 	},
-	"wait": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"wait": func(s *stage, d *datadriven.TestData) {
 		var ms int
-		d.ScanArgs(t, "ms", &ms)
+		d.ScanArgs(s.t, "ms", &ms)
 		s.now += time.Duration(ms) * time.Millisecond
 		s.core.Wake(s.now)
 		s.take()
 	},
-	"tick": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"tick": func(s *stage, d *datadriven.TestData) {
 		n := 1
-		arg(t, d, "n", &n)
+		arg(s.t, d, "n", &n)
 		for range n {
 			s.now += 100 * time.Millisecond
 			s.core.Tick(s.now)
@@ -117,42 +115,42 @@ var commands = map[string]func(*testing.T, *stage, *datadriven.TestData){
 		}
 		s.say("%s", describe(s.core))
 	},
-	"depose": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"depose": func(s *stage, d *datadriven.TestData) {
 		view := s.core.Role().View + 1
-		fixture.Check(t, s.core.Step(&Message{
+		fixture.Check(s.t, s.core.Step(&Message{
 			Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(9), To: proto.Uint64(1),
 			Term: &view, Commit: proto.Uint64(0),
 		}))
 		s.take()
 		s.say("%s", describe(s.core))
 	},
-	"elect": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"elect": func(s *stage, d *datadriven.TestData) {
 		s.elect()
 		s.say("%s", describe(s.core))
 	},
-	"ask": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"ask": func(s *stage, d *datadriven.TestData) {
 		for _, a := range d.CmdArgs {
-			id := fixture.Must(ledger.ParseTxID(a.Key))(t)
+			id := fixture.Must(ledger.ParseTxID(a.Key))(s.t)
 			s.core.Await(id)
 		}
 		s.take()
 	},
-	"status": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"status": func(s *stage, d *datadriven.TestData) {
 		for _, a := range d.CmdArgs {
-			id := fixture.Must(ledger.ParseTxID(a.Key))(t)
+			id := fixture.Must(ledger.ParseTxID(a.Key))(s.t)
 			s.say("%v is %s", id, s.core.TxStatus(id))
 		}
 	},
-	"flags": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"flags": func(s *stage, d *datadriven.TestData) {
 		for n := ledger.Seqno(1); n < s.core.next; n++ {
 			if raw, ok := s.core.Entry(n); ok && raw[1] != 0 {
 				s.say("entry %d has flags %d", n, raw[1])
 			}
 		}
 	},
-	"views": func(t *testing.T, s *stage, d *datadriven.TestData) { s.say("%v", s.core.Views()) },
-	"show":  func(t *testing.T, s *stage, d *datadriven.TestData) { s.say("%s", describe(s.core)) },
-	"settle": func(t *testing.T, s *stage, d *datadriven.TestData) {
+	"views": func(s *stage, d *datadriven.TestData) { s.say("%v", s.core.Views()) },
+	"show":  func(s *stage, d *datadriven.TestData) { s.say("%s", describe(s.core)) },
+	"settle": func(s *stage, d *datadriven.TestData) {
 		s.settle()
 		s.say("%s", describe(s.core))
 	},
