@@ -9,6 +9,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -96,8 +97,7 @@ func FuzzArguments(f *testing.F) {
 			byte(2 * n), 11, 55, 62, 29, 34, 1,
 		})
 	}
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(f)
 	app := sources{"/m.js": argumentsScript}
 	o := api.DefaultOptions()
 	o.Limits = api.Limits{HeapBytes: 8 << 20, StackBytes: 1 << 18, Time: 2 * time.Second}
@@ -114,12 +114,8 @@ func FuzzArguments(f *testing.F) {
 				KeyIssuer: "i", Header: []byte("{}"), Payload: []byte("{}"),
 			},
 		}
-		out, err := apps.Call(context.Background(),
-			api.Endpoint{Module: "/m.js", Function: function}, app, o,
-			&api.Request{Body: body, Caller: caller}, h)
-		if err != nil {
-			t.Fatal(err)
-		}
+		out := fixture.Must(apps.Call(context.Background(), api.Endpoint{Module: "/m.js",
+			Function: function}, app, o, &api.Request{Body: body, Caller: caller}, h))(t)
 		if n := tx.Map("public:ccf.gov.t").Size() + tx.Map("ccf.internal.t").Size(); n != 0 {
 			t.Fatalf("%x wrote %d rows of tables that are not the application's", body, n)
 		}

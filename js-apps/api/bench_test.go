@@ -10,12 +10,11 @@ import (
 	"runtime"
 	"runtime/debug"
 	"strings"
-	"syscall"
 	"testing"
-	"time"
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -45,15 +44,7 @@ export function parse(request) {
 	"/lib/reply.js": `export const reply = (body) => ({ statusCode: 200, headers: { "x-app": "bench" }, body });`,
 }
 
-// sources is an application held in memory.
-type sources map[string]string
-
-func (s sources) Version() string { return "1" }
-
-func (s sources) Module(name string) ([]byte, bool) {
-	text, ok := s[name]
-	return []byte(text), ok
-}
+type sources = api.Sources
 
 func putRequest() *api.Request {
 	host := "service.example"
@@ -85,8 +76,7 @@ func benchmarkCall(b *testing.B, app sources, e api.Endpoint, req *api.Request) 
 	tx.Map("records").Put([]byte("0"), []byte(strings.Repeat("v", 256)))
 	store.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
 	tx.Release()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(b)
 	o := api.DefaultOptions()
 	h := &api.Host{}
 	call := func() {
@@ -100,21 +90,12 @@ func benchmarkCall(b *testing.B, app sources, e api.Endpoint, req *api.Request) 
 	call()
 	runtime.GC()
 	b.ReportAllocs()
-	begun, calls := cpuTime(b), 0
+	begun, calls := fixture.CPU(), 0 // elapsed time says little on a busy machine
 	for b.Loop() {
 		call()
 		calls++
 	}
-	b.ReportMetric(float64(cpuTime(b)-begun)/float64(calls), "cpu-ns/op")
-}
-
-// cpuTime returns the process's CPU time, since elapsed time says little on a busy machine.
-func cpuTime(b *testing.B) time.Duration {
-	var r syscall.Rusage
-	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &r); err != nil {
-		b.Fatal(err)
-	}
-	return time.Duration(r.Utime.Nano() + r.Stime.Nano())
+	b.ReportMetric(float64(fixture.CPU()-begun)/float64(calls), "cpu-ns/op")
 }
 
 // Uses a pristine interpreter for every request.
@@ -141,10 +122,7 @@ func benchmarkLog(b *testing.B, function string, reuse *string) {
 		b.Fatal("the sample application is not there", err)
 	}
 	for _, f := range files {
-		text, err := os.ReadFile(f)
-		if err != nil {
-			b.Fatal(err)
-		}
+		text := fixture.Must(os.ReadFile(f))(b)
 		app["/"+filepath.Base(f)] = string(text)
 	}
 	req := putRequest()
@@ -164,9 +142,7 @@ func BenchmarkLogReadReused(b *testing.B)  { benchmarkLog(b, "get_private", new(
 
 // Runs one function of a constitution of the usual size (50 KB).
 func BenchmarkScript(b *testing.B) {
-	store := kv.NewMemory()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(b)
 	action := `actions.set("name@", { validate(args) { if (typeof args.x !== "string") throw new Error("x must be a string"); return true }, apply(args, id) { ccf.kv["public:ccf.gov.t"].set(ccf.strToBuf(args.x), ccf.jsonCompatibleToBuf({ id })) } });` + "\n"
 	var text strings.Builder
 	text.WriteString("const actions = new Map();\n")
@@ -207,8 +183,7 @@ func TestNothingLeaks(t *testing.T) {
 		t.Skip("needs /proc and some seconds")
 	}
 	store := kv.NewMemory()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	app := sources{
 		"/pure.js":   `export const f = () => { const a = []; for (let i = 0; i < 1e4; i++) a.push({ i }); return { body: a.length } }`,
 		"/impure.js": `const s = Math.random(); export const f = () => ({ body: new ArrayBuffer(1 << 20) })`,
@@ -226,9 +201,7 @@ func TestNothingLeaks(t *testing.T) {
 					api.Endpoint{Module: module, Function: "f"}, app, o,
 					&api.Request{}, &api.Host{Tx: tx})
 				tx.Release()
-				if err != nil {
-					t.Fatal(err)
-				}
+				fixture.Check(t, err)
 			}
 		}
 	}

@@ -6,18 +6,13 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/kv"
 )
 
 // The result of a script with a case is reused as long as all that the script can see is unchanged.
 // A script that runs again has no time here, and fails.
 func TestWhatIsNotAskedAgain(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	scripts := api.ScriptsOf(t)
+	tx := api.EmptyTx(t)
 	about := func(text string) *ledger.Digest { return &ledger.Digest{text[0]} }
 	ballot := func(does string) api.Script {
 		return api.Script{
@@ -31,24 +26,23 @@ func TestWhatIsNotAskedAgain(t *testing.T) {
 		change(&s)
 		return s
 	}
-	more := api.DefaultLimits
-	more.HeapBytes++
+
 	for name, c := range map[string]struct {
 		first, second api.Script
-		limits        api.Limits // of the second run
+		heap          uint64 // the second run has so much more
 		again         bool
 	}{
-		"the same":          {ballot(yes), ballot(yes), api.DefaultLimits, false},
-		"only its own Date": {ballot("return new Date(5) > 4"), ballot("return new Date(5) > 4"), api.DefaultLimits, false},
-		"another text":      {ballot(yes), ballot(yes + ";"), api.DefaultLimits, true},
-		"another name":      {ballot(yes), with(func(s *api.Script) { s.Name = "c" }), api.DefaultLimits, true},
-		"another case":      {ballot(yes), with(func(s *api.Script) { s.Case = about("b") }), api.DefaultLimits, true},
-		"no case":           {ballot(yes), with(func(s *api.Script) { s.Case = nil }), api.DefaultLimits, true},
-		"another limit":     {ballot(yes), ballot(yes), more, true},
-		"a table":           {ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), api.DefaultLimits, true},
-		"the time":          {ballot("return Date.now() > 1"), ballot("return Date.now() > 1"), api.DefaultLimits, true},
-		"chance":            {ballot("return Math.random() < 2"), ballot("return Math.random() < 2"), api.DefaultLimits, true},
-		"a line in the log": {ballot("console.log(p); return true"), ballot("console.log(p); return true"), api.DefaultLimits, true},
+		"the same":          {ballot(yes), ballot(yes), 0, false},
+		"only its own Date": {ballot("return new Date(5) > 4"), ballot("return new Date(5) > 4"), 0, false},
+		"another text":      {ballot(yes), ballot(yes + ";"), 0, true},
+		"another name":      {ballot(yes), with(func(s *api.Script) { s.Name = "c" }), 0, true},
+		"another case":      {ballot(yes), with(func(s *api.Script) { s.Case = about("b") }), 0, true},
+		"no case":           {ballot(yes), with(func(s *api.Script) { s.Case = nil }), 0, true},
+		"another limit":     {ballot(yes), ballot(yes), 1, true},
+		"a table":           {ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), ballot("return !ccf.kv['public:ccf.gov.t'].has(ccf.strToBuf(p))"), 0, true},
+		"the time":          {ballot("return Date.now() > 1"), ballot("return Date.now() > 1"), 0, true},
+		"chance":            {ballot("return Math.random() < 2"), ballot("return Math.random() < 2"), 0, true},
+		"a line in the log": {ballot("console.log(p); return true"), ballot("console.log(p); return true"), 0, true},
 	} {
 		h := &api.Host{Tx: tx, Access: api.GovRO}
 		if v, err := scripts.Run(t.Context(), c.first, []any{"x"}, h,
@@ -56,8 +50,10 @@ func TestWhatIsNotAskedAgain(t *testing.T) {
 			t.Errorf("%s: %+v, %v", name, v, err)
 			continue
 		}
-		c.limits.Most = 1
-		v, err := scripts.Run(t.Context(), c.second, []any{"x"}, h, c.limits)
+		limits := api.DefaultLimits
+		limits.HeapBytes += c.heap
+		limits.Most = 1
+		v, err := scripts.Run(t.Context(), c.second, []any{"x"}, h, limits)
 		var failed *api.ScriptError
 		if again := errors.As(err, &failed) && failed.TimedOut; again != c.again ||
 			!again && !v.Truthy {
@@ -69,12 +65,8 @@ func TestWhatIsNotAskedAgain(t *testing.T) {
 // TestScriptsWithACaseStartAfresh: they share an interpreter, but each starts from a pristine
 // state.
 func TestScriptsWithACaseStartAfresh(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	scripts := api.ScriptsOf(t)
+	tx := api.EmptyTx(t)
 	const look = "[typeof left, typeof Array.prototype.left, typeof ccf.left].join()"
 	for k, source := range []string{
 		"export const vote = () => " + look,

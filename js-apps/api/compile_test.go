@@ -31,10 +31,8 @@ func TestCompileNamesTheModuleThatDoesNotCompile(t *testing.T) {
 			"/a.js": lib, "/b.js": []byte("export function f( {"),
 		},
 	} {
-		if _, err := api.Compile(context.Background(), modules,
-			api.DefaultLimits); !fixture.Says(err, want) {
-			t.Errorf("got %v, want %s", err, want)
-		}
+		fixture.Fails(t, fixture.Err(api.Compile(context.Background(), modules, api.DefaultLimits)),
+			want)
 	}
 }
 
@@ -43,22 +41,13 @@ func TestCompileSaysWhere(t *testing.T) {
 	_, err := api.Compile(context.Background(),
 		map[string][]byte{"/b.js": []byte("export function g() {}\nexport function f( {")},
 		api.DefaultLimits)
-	if !fixture.Says(err, " at /b.js:2:") {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, err, " at /b.js:2:")
 }
 
 // halfLoaded imports a module that throws while it loads, like packages made for browsers.
-type halfLoaded struct{}
-
-func (halfLoaded) Version() string { return "1" }
-
-func (halfLoaded) Module(name string) ([]byte, bool) {
-	text, ok := map[string]string{
-		"/m.js":   `import { decoder } from "./lib.js"; const d = decoder; export function f() { return { body: d } } export function g() { return { body: "g" } }`,
-		"/lib.js": `export const decoder = new TextDecoder("secret");`,
-	}[name]
-	return []byte(text), ok
+var halfLoaded = sources{
+	"/m.js":   `import { decoder } from "./lib.js"; const d = decoder; export function f() { return { body: d } } export function g() { return { body: "g" } }`,
+	"/lib.js": `export const decoder = new TextDecoder("secret");`,
 }
 
 // The handler is still called and fails because of the missing initialisation. The log has the
@@ -77,12 +66,12 @@ func TestThrowingTopLevelIsLogged(t *testing.T) {
 				}
 			}}
 		out, err := apps.Call(context.Background(), api.Endpoint{Module: "/m.js", Function: "g"},
-			halfLoaded{}, o, &api.Request{}, host)
+			halfLoaded, o, &api.Request{}, host)
 		if err != nil || out.Error != nil || string(out.Body) != "g" {
 			t.Fatalf("%+v %v: a function that needs nothing of it", out, err)
 		}
-		out, err = apps.Call(context.Background(), api.Endpoint{Module: "/m.js", Function: "f"},
-			halfLoaded{}, o, &api.Request{}, host)
+		out, err = apps.Call(context.Background(), api.F,
+			halfLoaded, o, &api.Request{}, host)
 		if err != nil || out.Error == nil ||
 			!strings.Contains(out.Error.Details.Reason, "d is not initialized") {
 			t.Fatalf("%+v %v", out, err)
@@ -98,16 +87,12 @@ func TestThrowingTopLevelIsLogged(t *testing.T) {
 // A caller that is gone while a top level runs ends it there. The next caller finds all of it done,
 // and no answer of the half.
 func TestWhoGivesUpLeavesNothingHalfLoaded(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	gone, leave := context.WithCancel(t.Context())
 	leave()
 	const source = "export let done = 'half'; for (let i = 0; i < 1e5; i++); done = 'all'; export function vote() { return done }"
 
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := api.ScriptsOf(t)
 	for name, about := range map[string]*ledger.Digest{"constitution": nil, "ballot": {1}} {
 		s := api.Script{Name: name, Source: source, Export: "vote", Case: about}
 		h := &api.Host{Tx: tx, Access: api.GovRO}
@@ -121,12 +106,11 @@ func TestWhoGivesUpLeavesNothingHalfLoaded(t *testing.T) {
 		}
 	}
 
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	app, e := sources{
 		"/n.js": source,
 		"/m.js": "import { done } from './n.js'; export const f = () => ({ body: done })",
-	}, api.Endpoint{Module: "/m.js", Function: "f"}
+	}, api.F
 	for name, key := range map[string]*string{"fresh": nil, "reused": new(string)} {
 		e.ReuseKey = key
 		h := &api.Host{Tx: tx}

@@ -12,9 +12,7 @@ import (
 // Interpreters reuse modules that governance compiled as a check. A module that differs by a byte
 // is compiled again.
 func TestWhatGovernanceCompiledIsServed(t *testing.T) {
-	before := compiledModules
-	defer func() { compiledModules = before }()
-	compiledModules = codecache.New(1 << 20)
+	emptyCache(t)
 	source := []byte("export function f() { return { body: 1 } }")
 	fixture.Must(Compile(context.Background(),
 		map[string][]byte{"/m.js": source}, DefaultLimits))(t)
@@ -35,16 +33,15 @@ func TestWhatGovernanceCompiledIsServed(t *testing.T) {
 			t.Errorf("%q: found %v", c.text, ok)
 		}
 	}
-	apps := NewApps()
-	defer apps.Close()
+	apps := AppsOf(t)
 	host := &Host{Tx: kv.NewMemory().Begin()}
-	changed := single{"/m.js", "export function f() { return { body: 2 } }"}
-	out, err := apps.Call(context.Background(), Endpoint{Module: "/m.js", Function: "f"}, changed,
+	changed := Sources{"/m.js": "export function f() { return { body: 2 } }"}
+	out, err := apps.Call(context.Background(), F, changed,
 		DefaultOptions(), &Request{}, host)
 	if err != nil || string(out.Body) != "2" {
 		t.Errorf("%+v %v: the code of another source was run", out, err)
 	}
-	if _, ok := compiledModules.Get("/m.js", []byte(changed.source)); !ok {
+	if _, ok := compiledModules.Get("/m.js", []byte(changed["/m.js"])); !ok {
 		t.Error("what a request compiled is not kept")
 	}
 }
@@ -52,9 +49,7 @@ func TestWhatGovernanceCompiledIsServed(t *testing.T) {
 // TestWhatWasCompiledIsNotCompiledAgain: the check reuses them too, for example when a vote runs
 // again after a conflict.
 func TestWhatWasCompiledIsNotCompiledAgain(t *testing.T) {
-	before := compiledModules
-	defer func() { compiledModules = before }()
-	compiledModules = codecache.New(1 << 20)
+	emptyCache(t)
 	sources := map[string][]byte{
 		"/a.js": []byte("import { b } from './b.js'; export const a = b"),
 		"/b.js": []byte("export const b = 1"),
@@ -72,8 +67,8 @@ func TestWhatWasCompiledIsNotCompiledAgain(t *testing.T) {
 	}
 }
 
-type single struct{ name, source string }
-
-func (single) Version() string { return "1" }
-
-func (s single) Module(name string) ([]byte, bool) { return []byte(s.source), name == s.name }
+func emptyCache(t *testing.T) {
+	before := compiledModules
+	t.Cleanup(func() { compiledModules = before })
+	compiledModules = codecache.New(1 << 20)
+}

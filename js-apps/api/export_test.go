@@ -3,7 +3,6 @@ package api
 // MaxIdle is the bound on Idle.
 const MaxIdle = maxIdle
 
-// Idle counts the idle interpreters.
 func (a *Apps) Idle() int {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -21,7 +20,6 @@ func NewScriptsWithin(floor Limits) *Scripts {
 	return s
 }
 
-// IdleScripts counts the idle interpreters.
 func (s *Scripts) IdleScripts() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -49,20 +49,14 @@ func (n *idle) TriggerLedgerRekey() error { n.asked++; return nil }
 
 func ask(t *testing.T, a api.Access, node api.NodeActions, expression string) string {
 	t.Helper()
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	scripts := api.NewScripts()
 	defer scripts.Close()
 	s := api.Script{
 		Name: "s.js", Source: "export function f() { return " + expression + "}", Export: "f",
 	}
-	v, err := scripts.Run(context.Background(), s, nil,
-		&api.Host{Tx: tx, Access: a, Node: node}, api.Limits{})
-	if err != nil {
-		t.Fatalf("%s: %v", expression, err)
-	}
+	v := fixture.Must(scripts.Run(context.Background(), s, nil,
+		&api.Host{Tx: tx, Access: a, Node: node}, api.Limits{}))(t, expression)
 	return v.Text
 }
 
@@ -183,8 +177,7 @@ func TestNodeRefusals(t *testing.T) {
 func TestFreshEachTime(t *testing.T) {
 	store := kv.NewMemory()
 	defer store.Close()
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := api.ScriptsOf(t)
 	const source = `let n = 0; const seen = []; globalThis.loaded = (globalThis.loaded ?? 0) + 1;
 const trace = () => JSON.stringify([n, seen.length, loaded, typeof stray, ({}).x, Array.prototype.push.name, typeof ccf.mark, ccf.kv["public:ccf.gov.t"].mark, Object.isFrozen(ccf), typeof JSON.parse, Math.random.mark]);
 export function f(a) { const was = trace(); n++; seen.push(1); globalThis.stray = 1; Object.prototype.x = 1; Array.prototype.push = null; ccf.mark = 1;
@@ -210,18 +203,13 @@ export const g = f;`
 			}
 		}
 	}
-	if got := run("f", "loop", api.GovRO); !strings.Contains(got, "out of memory") {
-		t.Errorf("%s", got)
-	}
+	fixture.Contains(t, run("f", "loop", api.GovRO), "out of memory")
 	fixture.Equal(t, run("f", "", api.GovRO), pristine, "after memory ran out")
 }
 
 // Four functions, three levels, one tag.
 func TestConsoleLevels(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	var lines []string
 	h := &api.Host{Tx: tx, Access: api.GovRO, Log: func(level slog.Level, tag, msg string) {
 		lines = append(lines, fmt.Sprintf("%d %s %s", level, tag, msg))
@@ -230,9 +218,7 @@ func TestConsoleLevels(t *testing.T) {
 		Name: "s.js", Export: "f",
 		Source: `console.log("loading"); export const f = () => { console.info("a", 1, null); console.warn({b: [2]}); console.error(new Error("c").message) }`,
 	}
-	if _, err := api.NewScripts().Run(context.Background(), s, nil, h, api.Limits{}); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(api.NewScripts().Run(context.Background(), s, nil, h, api.Limits{}))(t)
 	want := []string{"0 gov loading", "0 gov a 1 null", `8 gov {"b":[2]}`, "12 gov c"}
 	if !slices.Equal(lines, want) {
 		got, _ := json.Marshal(lines)
@@ -243,8 +229,7 @@ func TestConsoleLevels(t *testing.T) {
 // TestWhatACallPrintsIsBounded: in long lines of repeated texts, which cost the script nothing, and
 // in many lines. An exception of a call is short, too.
 func TestWhatACallPrintsIsBounded(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := api.ScriptsOf(t)
 	store := kv.NewMemory()
 	defer store.Close()
 	for name, body := range map[string]string{

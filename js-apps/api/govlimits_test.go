@@ -87,30 +87,35 @@ func govStore(t testing.TB) *kv.Store {
 	return store
 }
 
+// runner returns a function that runs the export f of a script, which may read governance's table.
+func runner(t testing.TB, scripts *api.Scripts) func(api.Limits, string, ...any) (api.Value,
+	error) {
+	t.Cleanup(scripts.Close)
+	store := govStore(t)
+	return func(l api.Limits, source string, args ...any) (api.Value, error) {
+		tx := store.Begin()
+		defer tx.Release()
+		s := api.Script{Name: "s.js", Source: source, Export: "f"}
+		return scripts.Run(t.Context(), s, args, &api.Host{Tx: tx, Access: api.GovRO}, l)
+	}
+}
+
 // TestGreedyScripts: they end in time, within their memory and without a fault, wherever in a
 // module they run. The next script is not affected.
 func TestGreedyScripts(t *testing.T) {
 	scripts := api.NewScriptsWithin(tight)
-	defer scripts.Close()
-	store := govStore(t)
-	run := func(source string) (api.Value, error) {
-		tx := store.Begin()
-		defer tx.Release()
-		s := api.Script{Name: "ballot", Source: source, Export: "vote"}
-		return scripts.Run(context.Background(), s, []any{"{}", "me"},
-			&api.Host{Tx: tx, Access: api.GovRO}, tight)
-	}
+	run := runner(t, scripts)
 	for name, body := range greedy {
 		for place, source := range map[string]string{
-			"inside":  "export function vote() { " + body + " }",
-			"loading": body + "; export function vote() { return true }",
-			"catching": "export function vote() { for (;;) try { (() => { " + body +
+			"inside":  "export function f() { " + body + " }",
+			"loading": body + "; export function f() { return true }",
+			"catching": "export function f() { for (;;) try { (() => { " + body +
 				" })() } catch {} }",
-			"thrown":   "export function vote() { throw { toString() { " + body + " } } }",
-			"promised": "export async function vote() { await 0; " + body + " }",
+			"thrown":   "export function f() { throw { toString() { " + body + " } } }",
+			"promised": "export async function f() { await 0; " + body + " }",
 		} {
 			start := time.Now()
-			v, err := run(source)
+			v, err := run(tight, source, "{}", "me")
 			var s *api.ScriptError
 			switch {
 			case time.Since(start) > tooLong:
@@ -124,7 +129,8 @@ func TestGreedyScripts(t *testing.T) {
 			case place == "catching" && !s.TimedOut:
 				t.Errorf("%s, %s: %v", name, place, s.Reason)
 			}
-			if v, err := run("export function vote(p, id) { return p + id }"); err != nil ||
+			if v, err := run(tight, "export function f(p, id) { return p + id }", "{}",
+				"me"); err != nil ||
 				v.Text != "{}me" {
 				t.Fatalf("after %s, %s: %q, %v", name, place, v.Text, err)
 			}
@@ -156,18 +162,9 @@ var odd = map[string]string{
 
 // Every thrown value becomes a reason that members can read.
 func TestOddThrows(t *testing.T) {
-	scripts := api.NewScriptsWithin(tight)
-	defer scripts.Close()
-	store := govStore(t)
+	run := runner(t, api.NewScriptsWithin(tight))
 	for value, want := range odd {
-		tx := store.Begin()
-		s := api.Script{
-			Name: "ballot", Source: "export function vote() { throw " + value + " }",
-			Export: "vote",
-		}
-		_, err := scripts.Run(context.Background(), s, nil,
-			&api.Host{Tx: tx, Access: api.GovRO}, tight)
-		tx.Release()
+		_, err := run(tight, "export function f() { throw "+value+" }")
 		var e *api.ScriptError
 		if !errors.As(err, &e) || e.Load || e.Host || e.TimedOut {
 			t.Errorf("%s: %+v", value, err)
@@ -183,9 +180,7 @@ func TestOddThrows(t *testing.T) {
 
 // TestTopLevelThrowsAreSwallowed: but exports that the module did not reach are missing.
 func TestTopLevelThrowsAreSwallowed(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
-	store := govStore(t)
+	run := runner(t, api.NewScripts())
 	for source, want := range map[string]string{
 		"export function f() { return 'called' } throw new Error('x')":                 "called",
 		"export function f() { return 'called' } null.x":                               "called",
@@ -201,11 +196,7 @@ func TestTopLevelThrowsAreSwallowed(t *testing.T) {
 		"export function* f() { throw 1 }":        "[object Generator]",
 		"export let f = new Proxy(() => 'p', {})": "p",
 	} {
-		tx := store.Begin()
-		v, err := scripts.Run(context.Background(),
-			api.Script{Name: "s.js", Source: source, Export: "f"}, nil,
-			&api.Host{Tx: tx, Access: api.GovRO}, api.Limits{})
-		tx.Release()
+		v, err := run(api.Limits{}, source)
 		got := v.Text
 		if err != nil {
 			got = err.Error()
@@ -216,16 +207,9 @@ func TestTopLevelThrowsAreSwallowed(t *testing.T) {
 
 // Options of a service raise the limits of scripts and never lower them.
 func TestLimitsOnlyGrow(t *testing.T) {
-	scripts := api.NewScriptsWithin(tight)
-	defer scripts.Close()
-	store := govStore(t)
+	script := runner(t, api.NewScriptsWithin(tight))
 	run := func(l api.Limits, body string) error {
-		tx := store.Begin()
-		defer tx.Release()
-		_, err := scripts.Run(context.Background(),
-			api.Script{Name: "s.js", Source: "export function f() { " + body + " }", Export: "f"},
-			nil, &api.Host{Tx: tx, Access: api.GovRO}, l)
-		return err
+		return fixture.Err(script(l, "export function f() { "+body+" }"))
 	}
 	const fits, much = "const a = []; for (let i = 0; i < 8; i++) a.push(new ArrayBuffer(1 << 20))",
 		"const a = []; for (let i = 0; i < 20; i++) a.push(new ArrayBuffer(1 << 20))"
@@ -286,17 +270,10 @@ func TestMemoryComesBack(t *testing.T) {
 
 // Checking a constitution or compiling an application counts as time of the calling script.
 func TestNestedTime(t *testing.T) {
-	scripts := api.NewScriptsWithin(tight)
-	defer scripts.Close()
-	store := govStore(t)
-	tx := store.Begin()
-	defer tx.Release()
+	run := runner(t, api.NewScriptsWithin(tight))
 	start := time.Now()
-	s := api.Script{
-		Name:   "s.js",
-		Source: "export function f() { try { ccf.gov.validateConstitution('for (;;) ;') } catch {} for (;;) ; }", Export: "f",
-	}
-	_, err := scripts.Run(context.Background(), s, nil, &api.Host{Tx: tx, Access: api.GovRO}, tight)
+	_, err := run(tight,
+		"export function f() { try { ccf.gov.validateConstitution('for (;;) ;') } catch {} for (;;) ; }")
 	var e *api.ScriptError
 	if !errors.As(err, &e) || !e.TimedOut {
 		t.Errorf("%v", err)
@@ -308,10 +285,7 @@ func TestNestedTime(t *testing.T) {
 
 // A script for which other requests wait gets less than the usual least time, loading included.
 func TestMost(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	scripts := api.NewScripts()
 	defer scripts.Close()
 	const wait = "for (const start = Date.now(); Date.now() - start < 200; );"
@@ -336,22 +310,11 @@ func TestMost(t *testing.T) {
 
 // A constitution whose loading does not end is refused, since it would end governance for good.
 func TestConstitutionsThatNeverLoad(t *testing.T) {
-	scripts := api.NewScriptsWithin(tight)
-	defer scripts.Close()
-	store := govStore(t)
-	tx := store.Begin()
-	defer tx.Release()
+	run := runner(t, api.NewScriptsWithin(tight))
 	const source = `export function f(text) { return ccf.gov.validateConstitution(text) }`
-	check := func(text string) error {
-		s := api.Script{Name: "s.js", Source: source, Export: "f"}
-		_, err := scripts.Run(context.Background(), s, []any{text},
-			&api.Host{Tx: tx, Access: api.GovRO}, tight)
-		return err
-	}
+	check := func(text string) error { return fixture.Err(run(tight, source, text)) }
 	const exports = " export function validate(a) {} export function resolve(a, b, c) {} export function apply(a, b) {}"
-	if err := check("throw new Error('shown to nobody');" + exports); err != nil {
-		t.Errorf("one that throws: %v", err)
-	}
+	fixture.Works(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
 	var e *api.ScriptError
 	if err := check("for (;;) {}" + exports); !errors.As(err, &e) ||
 		!e.TimedOut && !strings.Contains(e.Reason, "does not come to an end") {

@@ -51,8 +51,7 @@ func run(t *testing.T, apps *api.Apps, function, body string, h *api.Host, reuse
 }
 
 func TestIndexOfAnEndpoint(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	for expr, want := range map[string]string{
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9)`:                              `{"seqnos":[7,3,1099511627776],"through":8}`,
 		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "indexgetSeqnos",
@@ -74,8 +73,7 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 
 // Other endpoints of the same module, pristine or reused, have only CCF's globals.
 func TestOnlyWhoDeclaresSeesTheIndex(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	key := "k"
 	for i := range 8 {
 		for _, reuse := range []*string{nil, &key} {

@@ -39,8 +39,7 @@ func largeApp(bytes int, main string) sources {
 	return app
 }
 
-// TestLargeApplicationStartsAfresh: however much a call changed in a large application, the next
-// one finds it as loaded.
+// However much a call changed in a large application, the next one finds it as loaded.
 func TestLargeApplicationStartsAfresh(t *testing.T) {
 	app := largeApp(1<<20, `
 let calls = 0;
@@ -57,8 +56,7 @@ export function much() {
 }
 export function forever() { little(); for (;;) table.push({}) }
 export function full() { for (;;) little(), table.push(new ArrayBuffer(1 << 20)) }`)
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	store := kv.NewMemory()
 	o := api.DefaultOptions()
 	o.Time /= 10
@@ -99,13 +97,8 @@ func BenchmarkCallOf7MB(b *testing.B)  { benchmarkLarge(b, 7<<20) }
 // without another deployment.
 func TestHigherLimitsHelpWhatIsLoaded(t *testing.T) {
 	const source = "let done = 'half'; [new Uint8Array(1 << 27)].pop(); done = 'all'; export function f() { return { body: done } } export function vote() { return done }"
-	store := kv.NewMemory()
-	defer store.Close()
-	tx := store.Begin()
-	defer tx.Release()
-	apps, scripts := api.NewApps(), api.NewScripts()
-	defer apps.Close()
-	defer scripts.Close()
+	tx := api.EmptyTx(t)
+	apps, scripts := api.AppsOf(t), api.ScriptsOf(t)
 	for _, c := range []struct {
 		heap uint64
 		want string

@@ -6,71 +6,57 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
 )
 
-// counted is an application of one module whose top level counts how often it runs.
-type counted struct {
-	version, source string
-	reads           *int
-}
-
-func (c counted) Version() string { return c.version }
-
-func (c counted) Module(name string) ([]byte, bool) {
-	*c.reads++
-	return []byte(c.source), name == "/m.js"
-}
+// at is a version of an application of one module.
+func at(version, source string) files { return files{version, Sources{"/m.js": source}} }
 
 // TestWhatWasStagedIsTaken: by the first caller that needs it, once, and only if it was made from
 // the deployed sources.
 func TestWhatWasStagedIsTaken(t *testing.T) {
 	const source = "export function f() { return { body: 1 } }"
-	reads := 0
-	host := &Host{Tx: kv.NewMemory().Begin(), Access: AppRW}
-	defer host.Tx.Release()
+	host := &Host{Tx: EmptyTx(t), Access: AppRW}
+	prepare := func(a *Apps, source string, h *Host) error {
+		return a.Prepare(t.Context(), "/m.js", at("2", source), DefaultOptions(), h)
+	}
 	for _, c := range []struct {
 		name  string
 		taken bool
 		use   func(a *Apps) error
 	}{
 		{"prepared", true, func(a *Apps) error {
-			return a.Prepare(t.Context(), "/m.js", counted{"2", source, &reads},
-				DefaultOptions(), host)
+			return prepare(a, source, host)
 		}},
 		{"called", true, func(a *Apps) error {
-			_, err := a.Call(t.Context(), Endpoint{Module: "/m.js", Function: "f"},
-				counted{"2", source, &reads}, DefaultOptions(), &Request{}, host)
+			_, err := a.Call(t.Context(), F,
+				at("2", source), DefaultOptions(), &Request{}, host)
 			return err
 		}},
 		{"another source", false, func(a *Apps) error {
-			return a.Prepare(t.Context(), "/m.js", counted{"2", source + " ", &reads},
-				DefaultOptions(), host)
+			return prepare(a, source+" ", host)
 		}},
 		{"for less access", false, func(a *Apps) error {
 			less := *host
 			less.Access = AppRO
-			return a.Prepare(t.Context(), "/m.js", counted{"2", source, &reads},
-				DefaultOptions(), &less)
+			return prepare(a, source, &less)
 		}},
 		{"forgotten", false, func(a *Apps) error {
 			a.Unstage()
-			return a.Prepare(t.Context(), "/m.js", counted{"2", source, &reads},
-				DefaultOptions(), host)
+			return prepare(a, source, host)
 		}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			a := NewApps()
 			defer a.Close()
-			fixture.Check(t, a.Stage(context.Background(), "/m.js", counted{"1", source, &reads},
+			fixture.Check(t, a.Stage(context.Background(), "/m.js", at("1", source),
 				DefaultOptions(), host))
 			key := imageOf("/m.js", host)
 			made := a.mu.staged[key].it
 			fixture.Check(t, c.use(a))
 			idle := a.mu.generations[0].idle[key]
 			fixture.Equal(t, len(idle) == 1 && idle[0].it == made, c.taken, "taken")
-			out, err := a.Call(t.Context(), Endpoint{Module: "/m.js", Function: "f"},
-				counted{"2", source, &reads}, DefaultOptions(), &Request{}, host)
+			out, err := a.Call(t.Context(), F,
+				at("2", source), DefaultOptions(), &Request{}, host)
 			if err != nil || string(out.Body) != "1" {
 				t.Errorf("%+v, %v", out, err)
 			}
@@ -80,13 +66,9 @@ func TestWhatWasStagedIsTaken(t *testing.T) {
 
 // TestWhatDiffersByRequestIsNotStaged: its top level must run for each request.
 func TestWhatDiffersByRequestIsNotStaged(t *testing.T) {
-	a, reads := NewApps(), 0
-	defer a.Close()
-	host := &Host{Tx: kv.NewMemory().Begin()}
-	defer host.Tx.Release()
-	impure := counted{
-		"1", "const now = Math.random(); export function f() { return { body: now } }", &reads,
-	}
+	a := AppsOf(t)
+	host := &Host{Tx: EmptyTx(t)}
+	impure := at("1", "const now = Math.random(); export function f() { return { body: now } }")
 	fixture.Check(t, a.Stage(t.Context(), "/m.js", impure, DefaultOptions(), host))
 	if len(a.mu.staged) != 0 {
 		t.Error("it was kept")
@@ -118,10 +100,8 @@ func TestPrepareGoesOn(t *testing.T) {
 	before := DefaultLimits
 	defer func() { DefaultLimits = before }()
 	DefaultLimits.Time = time.Second
-	a, o := NewApps(), DefaultOptions()
-	defer a.Close()
-	host := &Host{Tx: kv.NewMemory().Begin()}
-	defer host.Tx.Release()
+	a, o := AppsOf(t), DefaultOptions()
+	host := &Host{Tx: EmptyTx(t)}
 	fixture.Check(t, a.Prepare(t.Context(),
 		"/m.js", slow{o.Time * 6 / 10, map[string]bool{}}, o, host))
 	fixture.Equal(t, len(a.mu.generations[0].idle[imageOf("/m.js", host)]), 1,
@@ -131,17 +111,15 @@ func TestPrepareGoesOn(t *testing.T) {
 // A handler can split the query before it decodes it. A copy of the request is the same as in CCF.
 func TestRawQuery(t *testing.T) {
 	const source = `export function f(r) { return { body: [r.query, (r.rawQuery ?? r.query).split("&").map(decodeURIComponent), "rawQuery" in { ...r }] } }`
-	a, reads := NewApps(), 0
-	defer a.Close()
-	host := &Host{Tx: kv.NewMemory().Begin(), Access: AppRW}
-	defer host.Tx.Release()
+	a := AppsOf(t)
+	host := &Host{Tx: EmptyTx(t), Access: AppRW}
 	for _, c := range []struct{ raw, text, want string }{
 		{"name=Smith%26admin%3Dtrue", "name=Smith&admin=true", `["name=Smith&admin=true",["name=Smith&admin=true"],false]`},
 		{"a=1&b=2", "a=1&b=2", `["a=1&b=2",["a=1","b=2"],false]`},
 		{"", "", `["",[""],false]`},
 	} {
-		out, err := a.Call(t.Context(), Endpoint{Module: "/m.js", Function: "f"},
-			counted{"1", source, &reads}, DefaultOptions(),
+		out, err := a.Call(t.Context(), F,
+			at("1", source), DefaultOptions(),
 			&Request{Query: c.text, RawQuery: c.raw}, host)
 		if err != nil || string(out.Body) != c.want {
 			t.Errorf("%q: %s, %v; want %s", c.raw, out.Body, err, c.want)

@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -75,11 +74,7 @@ function attempt(table, donor) {
 export function script(table, donor) { return attempt(table, donor) }
 export function handler(request) { const [table, donor] = request.body.json(); return { body: attempt(table, donor) } }`
 
-type matrixApp struct{}
-
-func (matrixApp) Version() string { return "1" }
-
-func (matrixApp) Module(string) ([]byte, bool) { return []byte(matrixScript), true }
+var matrixApp = sources{"/m.js": matrixScript}
 
 // matrixRow runs the script on one table. It returns the result of every attempt, and the written
 // tables.
@@ -89,28 +84,13 @@ func matrixRow(t *testing.T, apps *api.Apps, scripts *api.Scripts, store *kv.Sto
 	tx := store.Begin()
 	defer tx.Release()
 	h := &api.Host{Tx: tx, Access: a}
-	var text string
-	if a == api.GovRO || a == api.GovRW {
-		v, err := scripts.Run(context.Background(),
-			api.Script{Name: "m.js", Source: matrixScript, Export: "script"},
-			[]any{table, donors[a]}, h, api.Limits{})
-		if err != nil {
-			t.Fatal(err)
-		}
-		text = v.Text
-	} else {
-		body, _ := json.Marshal([]string{table, donors[a]})
-		e := api.Endpoint{Module: "/m.js", Function: "handler", Method: "POST", Route: "/m"}
-		r, err := apps.Call(context.Background(), e, matrixApp{}, api.DefaultOptions(),
-			&api.Request{Method: "POST", Body: body}, h)
-		if err != nil || r.Error != nil {
-			t.Fatal(err, r.Error)
-		}
-		text = string(r.Body)
-	}
 	var out map[string]string
-	if err := json.Unmarshal([]byte(text), &out); err != nil {
-		t.Fatalf("%v: %s", err, text)
+	if a == api.GovRO || a == api.GovRW {
+		v := fixture.Must(scripts.Run(context.Background(), api.Script{Name: "m.js",
+			Source: matrixScript, Export: "script"}, []any{table, donors[a]}, h, api.Limits{}))(t)
+		fixture.Decode(t, []byte(v.Text), &out)
+	} else {
+		out = callHandler(t, apps, matrixApp, h, `["`+table+`","`+donors[a]+`"]`)
 	}
 	var written []string
 	for _, m := range tx.WriteSet() {
@@ -168,9 +148,7 @@ func refusalText(a api.Access, table, method string) string {
 // TestAccessMatrix is exhaustive: it tries every kind of script, table, method, and way to get a
 // method.
 func TestAccessMatrix(t *testing.T) {
-	apps, scripts := api.NewApps(), api.NewScripts()
-	defer apps.Close()
-	defer scripts.Close()
+	apps, scripts := api.AppsOf(t), api.ScriptsOf(t)
 	store := kv.NewMemory()
 	defer store.Close()
 	tx := store.Begin()
@@ -209,8 +187,7 @@ func TestAccessMatrix(t *testing.T) {
 // TestReservedNames: they end every kind of script, which cannot catch that. Names that only look
 // similar are tables of the application.
 func TestReservedNames(t *testing.T) {
-	scripts := api.NewScripts()
-	defer scripts.Close()
+	scripts := api.ScriptsOf(t)
 	store := kv.NewMemory()
 	defer store.Close()
 	try := func(a api.Access, name string) (api.Value, error) {

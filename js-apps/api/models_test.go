@@ -8,7 +8,6 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
 )
 
 // fakeModels answers as the name of the model says.
@@ -29,8 +28,7 @@ func (m fakeModels) Infer(ctx context.Context, name string, request []byte) ([]b
 }
 
 func TestModelsOfAnEndpoint(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	models, key := fakeModels{new(int)}, "k"
 	for _, reuse := range []*string{nil, &key} {
 		for expr, want := range map[string]string{
@@ -53,9 +51,8 @@ func TestModelsOfAnEndpoint(t *testing.T) {
 }
 
 func callWithModels(t *testing.T, apps *api.Apps, s script, o api.Options, m fakeModels) string {
-	tx := kv.NewMemory().Begin()
-	defer tx.Release()
-	out := fixture.Must(apps.Call(t.Context(), api.Endpoint{Module: "/m.js", Function: "f"}, s, o,
+	tx := api.EmptyTx(t)
+	out := fixture.Must(apps.Call(t.Context(), api.F, s, o,
 		&api.Request{}, &api.Host{Tx: tx, Models: m}))(t)
 	if out.Error != nil {
 		return out.Error.HTTPMessage
@@ -64,8 +61,7 @@ func callWithModels(t *testing.T, apps *api.Apps, s script, o api.Options, m fak
 }
 
 func TestAModuleThatAsksAModelIsLoadedForEachRequest(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	m := fakeModels{new(int)}
 	for range 3 {
 		fixture.Equal(t, callWithModels(t, apps, `const a = concordat.models.infer("echo", "a")
@@ -75,8 +71,7 @@ func TestAModuleThatAsksAModelIsLoadedForEachRequest(t *testing.T) {
 }
 
 func TestInferencesEndWithTheTimeOfTheScript(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	o, m := api.DefaultOptions(), fakeModels{new(int)}
 	o.Time = time.Second
 	got := callWithModels(t, apps, `export function f() {

@@ -28,27 +28,24 @@ export function f(r) { n++; t.set(ccf.strToBuf(r.body.text()), ccf.strToBuf("v")
 // changes.
 func TestParallelRequests(t *testing.T) {
 	store := kv.NewMemory()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	var wg sync.WaitGroup
 	for g := range 4 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for k := range 60 {
 				if g == 0 && k%20 == 19 {
 					apps.Flush()
 				}
 				parallelCall(t, store, apps, countingApp(k%3), k, fmt.Sprintf("%d-%d", g, k))
 			}
-		}()
+		})
 	}
 	wg.Wait()
 }
 
 func parallelCall(t *testing.T, store *kv.Store, apps *api.Apps, app countingApp,
 	k int, body string) {
-	e := api.Endpoint{Module: "/m.js", Function: "f"}
+	e := api.F
 	if k%2 == 1 {
 		key := "key" + strconv.Itoa(k%5)
 		e.ReuseKey = &key
@@ -89,8 +86,7 @@ func (s selfImporting) Module(name string) ([]byte, bool) {
 // The number of idle interpreters is bounded.
 func TestManyEndpoints(t *testing.T) {
 	store := kv.NewMemory()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	tx := store.Begin()
 	defer tx.Release()
 	for k := range 100 {

@@ -2,11 +2,11 @@ package api_test
 
 import (
 	"context"
-	"slices"
 	"testing"
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -43,18 +43,16 @@ func (*pastStates) Drop(uint64) bool { return false }
 // The cost of a range depends on what a script reads of it, even when it iterates over one state
 // and reads others meanwhile.
 func TestPastStatesAreOpenedWhenLookedAt(t *testing.T) {
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	app := sources{"/m.js": `export function f() {
   const [x, y, z] = ccf.historical.getStateRange(1, 2, 4, 60), seen = [];
   const text = ccf.bufToStr, a = ccf.strToBuf("a"), table = x.kv.t, unread = z.kv.t;
   table.forEach((v, k) => seen.push(text(k) + text(v) + text(y.kv.t.get(a)) + text(table.get(a))));
   return { body: seen.join() };
 }`}
-	tx := kv.NewMemory().Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	past := &pastStates{}
-	r, err := apps.Call(context.Background(), api.Endpoint{Module: "/m.js", Function: "f"}, app,
+	r, err := apps.Call(context.Background(), api.F, app,
 		api.DefaultOptions(), &api.Request{}, &api.Host{Tx: tx, Historical: past})
 	if err != nil || r.Error != nil || string(r.Body) != "a232,b232" {
 		t.Fatalf("%s, %+v, %v", r.Body, r.Error, err)
@@ -67,33 +65,25 @@ func TestPastStatesAreOpenedWhenLookedAt(t *testing.T) {
 }
 
 // touching is an application that uses tables in every way.
-type touching struct{}
-
-func (touching) Version() string { return "1" }
-
-func (touching) Module(string) ([]byte, bool) {
-	return []byte(`export function f() {
+var touching = sources{"/m.js": `export function f() {
 		const t = ccf.kv["t"], k = ccf.strToBuf("k");
 		t.set(k, ccf.strToBuf("v")); t.get(k); t.has(k); t.forEach(() => {}); t.size; t.getVersionOfPreviousWrite(k); t.delete(k); t.clear();
 		try { ccf.kv["public:ccf.gov.x"].set(k, k); } catch (e) {}
 		try { t.get("no buffer"); } catch (e) {}
 		return {};
-	}`), true
-}
+	}`}
 
 // The host is told of a script's operations on tables, but not of refused ones.
 func TestTouch(t *testing.T) {
-	store := kv.NewMemory()
-	tx := store.Begin()
-	defer tx.Release()
+	tx := api.EmptyTx(t)
 	apps := api.NewApps()
 	defer apps.Close()
 	var seen []string
 	host := &api.Host{Tx: tx, Touch: func(operation, table string, key []byte) {
 		seen = append(seen, operation+" "+table+" "+string(key))
 	}}
-	out, err := apps.Call(context.Background(), api.Endpoint{Module: "/m.js", Function: "f"},
-		touching{}, api.DefaultOptions(), &api.Request{}, host)
+	out, err := apps.Call(context.Background(), api.F,
+		touching, api.DefaultOptions(), &api.Request{}, host)
 	if err != nil || out.Error != nil {
 		t.Fatalf("%v, %+v", err, out)
 	}
@@ -101,7 +91,5 @@ func TestTouch(t *testing.T) {
 		"set t k", "get t k", "has t k", "forEach t ", "size t ", "getVersionOfPreviousWrite t k",
 		"delete t k", "clear t ", "get t ",
 	}
-	if !slices.Equal(seen, want) {
-		t.Errorf("%q\nwant %q", seen, want)
-	}
+	fixture.Alike(t, seen, want)
 }

@@ -232,23 +232,23 @@ func (n *probeNode) act(name string, args json.RawMessage) {
 		Log    bool `json:"log_exception_details"`
 		Max    int  `json:"max_cached_interpreters"`
 	}
-	fixture.Check(n.t, json.Unmarshal(args, &o))
+	fixture.Decode(n.t, args, &o)
 	n.opts.ReturnDetails, n.opts.LogDetails, n.opts.CachedInterpreters = o.Return, o.Log, o.Max
 }
 
 func (n *probeNode) deploy(probe string) {
 	dir := fixture.Dir(n.t, "js-probes", "bundles", probe)
-	raw := fixture.File(n.t, filepath.Join(dir, "app.json"))
+	raw := fixture.File(n.t, dir, "app.json")
 	var app struct {
 		Endpoints map[string]map[string]json.RawMessage
 	}
-	fixture.Check(n.t, json.Unmarshal(raw, &app))
+	fixture.Decode(n.t, raw, &app)
 	n.app = map[string]probeEndpoint{}
 	n.write(func(tx *kv.Tx) {
 		for path, verbs := range app.Endpoints {
 			for verb, props := range verbs {
 				var e probeEndpoint
-				fixture.Check(n.t, json.Unmarshal(props, &e))
+				fixture.Decode(n.t, props, &e)
 				key := strings.ToUpper(verb) + " " + path
 				n.app[key] = e
 				tx.Map("public:ccf.gov.endpoints").Put([]byte(key), props)

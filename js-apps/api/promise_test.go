@@ -41,15 +41,8 @@ export function leftover() { const slow = async () => { for (let n = 0; n < 50; 
 export function read() { return { body: [count, t.has(ccf.strToBuf("stray"))] } }
 `
 
-type awaitApp struct{}
-
-func (awaitApp) Version() string { return "1" }
-
-func (awaitApp) Module(name string) ([]byte, bool) {
-	source, ok := map[string]string{
-		"/m.js": awaitScript, "/other.js": `export const name = "other"`,
-	}[name]
-	return []byte(source), ok
+var awaitApp = sources{
+	"/m.js": awaitScript, "/other.js": `export const name = "other"`,
 }
 
 // awaitRig calls handlers of awaitScript and keeps the writes of 2xx answers.
@@ -78,11 +71,8 @@ func (r *awaitRig) call(function string, await bool) (answer, wrote string) {
 		e.ReuseKey = &r.reuse
 	}
 	start := time.Now()
-	out, err := r.apps.Call(context.Background(), e, awaitApp{}, r.opts,
-		&api.Request{Body: []byte("hi")}, &api.Host{Tx: tx})
-	if err != nil {
-		r.t.Fatal(err)
-	}
+	out := fixture.Must(r.apps.Call(context.Background(), e, awaitApp, r.opts,
+		&api.Request{Body: []byte("hi")}, &api.Host{Tx: tx}))(r.t)
 	if d := time.Since(start); d > 10*time.Second {
 		r.t.Errorf("%s took %v", function, d)
 	}
@@ -151,8 +141,7 @@ func TestAChainOfPromisesEnds(t *testing.T) {
 	}
 }
 
-// TestPromisesAreNotAwaitedUnlessDeclared: CCF never runs a job, and answers 200
-// without a body.
+// CCF never runs a job, and answers 200 without a body.
 func TestPromisesAreNotAwaitedUnlessDeclared(t *testing.T) {
 	r := newAwaitRig(t)
 	for _, function := range []string{

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/api"
+	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )
 
@@ -58,8 +59,7 @@ func TestRequestsHaveOneShape(t *testing.T) {
 		requests = append(requests, &r)
 	}
 	store := kv.NewMemory()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	show := func(r *api.Request, key *string) string {
 		tx := store.Begin()
 		defer tx.Release()
@@ -75,21 +75,16 @@ func TestRequestsHaveOneShape(t *testing.T) {
 	// own.
 	const flags = `["writable","enumerable","configurable"],{"writable":true,"enumerable":true,"configurable":true}`
 	first := show(&full, nil)
-	for _, want := range []string{
+	fixture.Contains(t, first,
 		`{"seen":{"names":["headers","query","path","method","hostname","route","url","params","body","caller","rawQuery"],"keys":["headers","query","path","method","hostname","route","url","params","body","caller"],`,
-		`"json":"{\"headers\":{\"host\":\"service.example\"},\"query\":\"q=A\",\"path\":\"/app/a/1\",\"method\":\"POST\",\"hostname\":\"service.example\",\"route\":\"/app/a/{id}\",\"url\":\"/app/a/1?q=%41\",` +
+		`"json":"{\"headers\":{\"host\":\"service.example\"},\"query\":\"q=A\",\"path\":\"/app/a/1\",\"method\":\"POST\",\"hostname\":\"service.example\",\"route\":\"/app/a/{id}\",\"url\":\"/app/a/1?q=%41\",`+
 			`\"params\":{\"id\":\"1\"},\"body\":{},\"caller\":{\"policy\":\"user_cert\",\"id\":\"ab\",\"data\":{\"isAdmin\":true},\"cert\":\"PEM\"}}"`,
-		`["path",` + flags + `,"/app/a/1"]`,
-		`["caller",` + flags + `,{"names":["policy","id","data","cert"]`,
-		`["body",` + flags + `,{"names":["text","json","arrayBuffer"]`,
-		`["text",` + flags + `,"function text"]`,
+		`["path",`+flags+`,"/app/a/1"]`,
+		`["caller",`+flags+`,{"names":["policy","id","data","cert"]`,
+		`["body",`+flags+`,{"names":["text","json","arrayBuffer"]`,
+		`["text",`+flags+`,"function text"]`,
 		`["rawQuery",["writable","enumerable","configurable"],{"writable":true,"enumerable":false,"configurable":true},"q=%41"]`,
-		`"tag":"[object Object]","plain":true,"open":true`, `"same":true`,
-	} {
-		if !strings.Contains(first, want) {
-			t.Errorf("there is no %s in\n%s", want, first)
-		}
-	}
+		`"tag":"[object Object]","plain":true,"open":true`, `"same":true`)
 	for n, r := range requests {
 		made, blank := show(r, new("k")), show(r, nil)
 		if made != blank {
@@ -160,8 +155,7 @@ export function change({ query }) {
   return { body: said.slice(1) };
 }`}
 	store := kv.NewMemory()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	const want = `["Cannot call \"set\" on table named a. This table is read-only in current (read-only application) execution context. See https://microsoft.github.io/CCF/main/audit/read_write_restrictions.html for more detail.",`
 	for _, key := range []*string{nil, new("k")} {
 		for _, how := range []string{"getter", "emptied", "deleted", "none"} {

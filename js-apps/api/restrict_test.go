@@ -2,7 +2,6 @@ package api_test
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"testing"
 
@@ -29,14 +28,13 @@ func restrictions(name string) api.Restriction {
 func TestRestrictionsNarrow(t *testing.T) {
 	store := kv.NewMemory()
 	defer store.Close()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	for table, readable := range map[string]bool{
 		"hidden": false, "shown": true, "public:ccf.gov.t": true, "ccf.gov.t": false,
 		"public:ccf.internal.t": true,
 	} {
 		tx := store.Begin()
-		r := restrictedCall(t, apps, matrixApp{},
+		r := callHandler(t, apps, matrixApp,
 			&api.Host{Tx: tx, Access: api.AppRW, Restrict: restrictions},
 			`["`+table+`","public:donor"]`)
 		for attempt, what := range r {
@@ -57,14 +55,13 @@ func TestRestrictionsNarrow(t *testing.T) {
 func TestRestrictionsHoldInThePast(t *testing.T) {
 	store := kv.NewMemory()
 	defer store.Close()
-	apps := api.NewApps()
-	defer apps.Close()
+	apps := api.AppsOf(t)
 	tx, past := store.Begin(), store.Begin()
 	defer tx.Release()
 	defer past.Release()
 	state := &api.State{ID: ledger.TxID{View: 2, Seqno: 1}, Receipt: &api.Receipt{}, Tx: past}
 	h := &api.Host{Tx: tx, Access: api.AppRO, Restrict: restrictions, HistoricalState: state}
-	got := restrictedCall(t, apps, pastApp{}, h, `["hidden","shown","other"]`)
+	got := callHandler(t, apps, pastApp, h, `["hidden","shown","other"]`)
 	for table, want := range map[string]string{
 		"hidden": `TypeError: Cannot call "has" on table named hidden. It is hidden.`,
 		"shown":  "", "other": "",
@@ -73,21 +70,15 @@ func TestRestrictionsHoldInThePast(t *testing.T) {
 	}
 }
 
-type pastApp struct{}
-
-func (pastApp) Version() string { return "1" }
-
-func (pastApp) Module(string) ([]byte, bool) {
-	return []byte(`export function handler(request) {
+var pastApp = sources{"/m.js": `export function handler(request) {
   const out = {};
   for (const t of request.body.json()) {
     try { ccf.historicalState.kv[t].has(new ArrayBuffer(1)); out[t] = "" } catch (e) { out[t] = String(e) }
   }
   return { body: out };
-}`), true
-}
+}`}
 
-func restrictedCall(t *testing.T, apps *api.Apps, m api.ModuleSource, h *api.Host,
+func callHandler(t *testing.T, apps *api.Apps, m api.ModuleSource, h *api.Host,
 	body string) (out map[string]string) {
 	t.Helper()
 	e := api.Endpoint{Module: "/m.js", Function: "handler", Method: "POST", Route: "/m"}
@@ -96,9 +87,6 @@ func restrictedCall(t *testing.T, apps *api.Apps, m api.ModuleSource, h *api.Hos
 	if err != nil || r.Error != nil {
 		t.Fatal(err, r.Error)
 	}
-	text := r.Body
-	if err := json.Unmarshal(text, &out); err != nil {
-		t.Fatalf("%v: %s", err, text)
-	}
+	fixture.Decode(t, r.Body, &out)
 	return out
 }

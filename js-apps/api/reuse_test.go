@@ -51,13 +51,7 @@ func TestABusyKeyMakesNobodyWait(t *testing.T) {
 }
 
 // twoOfAKind counts, in the interpreter, the requests that its module has served.
-type twoOfAKind struct{}
-
-func (twoOfAKind) Version() string { return "" }
-
-func (twoOfAKind) Module(string) ([]byte, bool) {
-	return []byte(`let n = 0; export function f() { n++; Array.prototype.mark = n; console.log(n); return { body: n } }`), true
-}
+var twoOfAKind = Sources{"/m.js": `let n = 0; export function f() { n++; Array.prototype.mark = n; console.log(n); return { body: n } }`}
 
 // A request that finds the interpreter of its key busy runs in a pristine one. That one is sealed
 // and kept, like those of endpoints without a key. So it is not loaded again for each such request,
@@ -71,7 +65,7 @@ func TestPristineBesideABusyKey(t *testing.T) {
 	call := func(log func(slog.Level, string, string)) string {
 		tx := store.Begin()
 		defer tx.Release()
-		out, err := a.Call(t.Context(), e, twoOfAKind{}, DefaultOptions(), &Request{},
+		out, err := a.Call(t.Context(), e, twoOfAKind, DefaultOptions(), &Request{},
 			&Host{Tx: tx, Log: log})
 		if err != nil || out.Error != nil {
 			t.Fatal(err, out)
@@ -110,8 +104,7 @@ func (s *slowSource) Module(string) ([]byte, bool) {
 // it as well. A kept interpreter is made from a prepared one. Afterwards neither sees the other's
 // changes of globals.
 func TestPreparedInterpreters(t *testing.T) {
-	a := NewApps()
-	defer a.Close()
+	a := AppsOf(t)
 	store := kv.NewMemory()
 	s := &slowSource{come: make(chan struct{}), text: `let n = 0;
 		export function f() { n++; Object.prototype.mark = (Object.prototype.mark ?? 0) + 1; return { body: [n, ({}).mark] } }`}
@@ -130,9 +123,7 @@ func TestPreparedInterpreters(t *testing.T) {
 	running.Go(func() {
 		tx := store.Begin()
 		defer tx.Release()
-		if err := a.Prepare(t.Context(), "/m.js", s, DefaultOptions(), &Host{Tx: tx}); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, a.Prepare(t.Context(), "/m.js", s, DefaultOptions(), &Host{Tx: tx}))
 	})
 	for s.asked.Load() == 0 {
 		runtime.Gosched()
@@ -146,14 +137,13 @@ func TestPreparedInterpreters(t *testing.T) {
 		fixture.Equal(t, call(new("k")), want, "the kept interpreter answers")
 		fixture.Equal(t, call(nil), "[1,1]", "a pristine interpreter answers")
 	}
-	fixture.Equal(t, s.asked.Load(), 1, "the source was read", "times")
+	fixture.Equal(t, s.asked.Load(), 1, "reads of the source")
 }
 
 // TestPreparingKeepsNothing that a request could see: writes of a top level are dropped, and one
 // whose result depends on the time runs again for each request.
 func TestPreparingKeepsNothing(t *testing.T) {
-	a := NewApps()
-	defer a.Close()
+	a := AppsOf(t)
 	store := kv.NewMemory()
 	s := &slowSource{come: make(chan struct{}), text: `const t = ccf.kv.t; const before = t.size; t.set(ccf.strToBuf("k"), ccf.strToBuf("v"));
 		export function f() { return { body: [before, t.size] } }`}
@@ -168,7 +158,7 @@ func TestPreparingKeepsNothing(t *testing.T) {
 	}
 	for range 2 {
 		tx := store.Begin()
-		out, err := a.Call(t.Context(), Endpoint{Module: "/m.js", Function: "f"}, s,
+		out, err := a.Call(t.Context(), F, s,
 			DefaultOptions(), &Request{}, &Host{Tx: tx})
 		if err != nil || string(out.Body) != "[0,1]" {
 			t.Errorf("%v, %+v", err, out)
@@ -179,25 +169,17 @@ func TestPreparingKeepsNothing(t *testing.T) {
 
 type files struct {
 	version string
-	modules map[string]string
+	Sources
 }
 
 func (f files) Version() string { return f.version }
-
-func (f files) Module(name string) ([]byte, bool) {
-	text, ok := f.modules[name]
-	return []byte(text), ok
-}
 
 // Compiled modules are reused only under their own name and for their own source. Their imports are
 // still needed.
 func TestCompiledModulesOutliveAVersion(t *testing.T) {
 	const main = `import { x } from "./x.js"; export function f() { return { body: x } }`
-	a := NewApps()
-	defer a.Close()
-	store := kv.NewMemory()
-	tx := store.Begin()
-	defer tx.Release()
+	a := AppsOf(t)
+	tx := EmptyTx(t)
 	for k, v := range []struct{ version, x, want string }{
 		{"1", `export const x = "one";`, "one"},
 		{"2", `export const x = "two";`, "two"},
@@ -207,7 +189,7 @@ func TestCompiledModulesOutliveAVersion(t *testing.T) {
 	} {
 		app := files{v.version, map[string]string{"/outlive.js": main}}
 		if v.x != "" {
-			app.modules["/x.js"] = v.x
+			app.Sources["/x.js"] = v.x
 		}
 		out := fixture.Must(a.Call(t.Context(), Endpoint{Module: "/outlive.js", Function: "f"}, app,
 			DefaultOptions(), &Request{}, &Host{Tx: tx}))(t)

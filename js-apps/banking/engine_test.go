@@ -2,7 +2,6 @@ package banking
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"testing"
 
@@ -54,7 +53,7 @@ func TestOnTheEngine(t *testing.T) {
 		Claim  string
 		Digest string `json:"claims_digest"`
 	}
-	fixture.Check(t, json.Unmarshal(paid.Body, &answer))
+	fixture.Decode(t, paid.Body, &answer)
 	digest := sha256.Sum256([]byte(answer.Claim))
 	if answer.Digest != fmt.Sprintf("%x", digest) || paid.Claims == nil || *paid.Claims != digest {
 		t.Errorf("claim %s, digest %s, claims %x", answer.Claim, answer.Digest, paid.Claims)
@@ -106,7 +105,7 @@ func TestReceiptOnTheEngine(t *testing.T) {
 			} `json:"leaf_components"`
 		}
 	}
-	fixture.Check(t, json.Unmarshal(ask(bob, "t1").Body, &proof))
+	fixture.Decode(t, ask(bob, "t1").Body, &proof)
 	if proof.ID != paid.ID.String() || proof.Digest == "" ||
 		proof.Digest != proof.Receipt.Leaf.Digest {
 		t.Errorf("proof %+v", proof)

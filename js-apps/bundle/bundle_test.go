@@ -149,10 +149,7 @@ func TestRefusals(t *testing.T) {
 		{`{"endpoints":{"/a":{"get":` + goodEndpoint + `},"/a":{"put":` + goodEndpoint + `}}}`, `app.json: "endpoints" "/a" appears twice in one object`},
 		{with(`"mode"`, `"mode":"readwrite","mode"`), `"endpoints" "/a" "get" "mode" appears twice`},
 	} {
-		_, err := Read(app(c.metadata))
-		if !fixture.Says(err, c.message) {
-			t.Errorf("%s\n gives %v\n want  …%s", c.metadata, err, c.message)
-		}
+		fixture.Fails(t, fixture.Err(Read(app(c.metadata))), c.message, c.metadata, "want  …")
 	}
 }
 
@@ -188,9 +185,7 @@ func TestFileRefusals(t *testing.T) {
 	} {
 		f := app(good, "src/n.js")
 		c.change(f)
-		if _, err := Read(f); !fixture.Says(err, c.message) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(Read(f)), c.message, name)
 	}
 }
 
@@ -218,9 +213,7 @@ func TestTotalLimit(t *testing.T) {
 		t.Errorf("at the limit: %v", err)
 	}
 	f["src/n.js"].Data = append(f["src/n.js"].Data, ' ')
-	if _, err := Read(f); !fixture.Says(err, "leave out what no endpoint imports") {
-		t.Errorf("beyond it: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(Read(f)), "leave out what no endpoint imports", "beyond it")
 }
 
 func TestBuild(t *testing.T) {
@@ -230,9 +223,7 @@ func TestBuild(t *testing.T) {
 		fixture.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
 		fixture.Write(t, path, text)
 	}
-	if _, err := Build(dir); !fixture.Says(err, "is this an application folder?") {
-		t.Errorf("empty folder: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(Build(dir)), "is this an application folder?", "empty folder")
 	write("dist/app.json", endpoints("/a", "get", goodEndpoint))
 	write("dist/src/m.js", "export function f() {}\n")
 	b := fixture.Must(Build(dir))(t)
@@ -248,9 +239,7 @@ func TestBuild(t *testing.T) {
 		t.Errorf("bundle.json differs from the folder: %v", err)
 	}
 	if err := os.Symlink("/etc/hostname", filepath.Join(dir, "dist/src/link.js")); err == nil {
-		if _, err := Build(dir); !fixture.Says(err, "not a regular file") {
-			t.Errorf("symbolic link: %v", err)
-		}
+		fixture.Fails(t, fixture.Err(Build(dir)), "not a regular file", "symbolic link")
 	}
 }
 
@@ -266,9 +255,7 @@ func TestNotBuiltYet(t *testing.T) {
 			fixture.Check(t, os.MkdirAll(filepath.Dir(path), 0o755))
 			fixture.Write(t, path, text)
 		}
-		if _, err := Build(dir); !fixture.Says(err, "run npm run build first") {
-			t.Errorf("%s: %v", file, err)
-		}
+		fixture.Fails(t, fixture.Err(Build(dir)), "run npm run build first", file)
 	}
 }
 

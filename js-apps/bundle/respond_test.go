@@ -39,10 +39,8 @@ func TestRespondAfter(t *testing.T) {
 // The error for a folder names the field and the endpoint.
 func TestRespondAfterIsChecked(t *testing.T) {
 	bad := strings.Replace(goodEndpoint, `"mode"`, `"respond_after":"soon","mode"`, 1)
-	_, err := Read(app(endpoints("/a", "get", bad)))
-	if !fixture.Says(err, `endpoint GET "/a": respond_after must be one of`) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(Read(app(endpoints("/a", "get", bad)))),
+		`endpoint GET "/a": respond_after must be one of`)
 	good := strings.Replace(goodEndpoint, `"mode"`, `"respond_after":"commit","mode"`, 1)
 	if _, err := Read(app(endpoints("/a", "get", good))); err != nil {
 		t.Error(err)

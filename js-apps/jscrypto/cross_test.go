@@ -51,10 +51,7 @@ func TestOpenSSLReadsGeneratedKeys(t *testing.T) {
 		"x25519": func() (KeyPair, error) { return GenerateEdDSAKeyPair(rand.Reader, "x25519") },
 	}
 	for name, generate := range pairs {
-		pair, err := generate()
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		pair := fixture.Must(generate())(t, name)
 		files := map[string][]byte{"key.pem": []byte(pair.PrivateKey)}
 		if private, err := openssl(t, files, "pkey", "-in", "key.pem"); err != nil ||
 			string(private) != pair.PrivateKey {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"reflect"
 	"regexp"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -48,9 +49,7 @@ func loadProbe(t *testing.T, name string) probe {
 			continue
 		}
 		var a answer
-		if err := json.Unmarshal([]byte(c.Body.Text), &a); err != nil {
-			t.Fatalf("%s: %v", c.Request.Target, err)
-		}
+		fixture.Check(t, json.Unmarshal([]byte(c.Body.Text), &a), c.Request.Target)
 		p.answers[strings.TrimPrefix(c.Request.Target, "/app/c/")] = a
 	}
 	source := fixture.Read(t, "js-probes", "bundles", name, "src", "cases.js")
@@ -127,9 +126,9 @@ func compare(t *testing.T, want answer, f func() (any, error)) {
 		if err != nil {
 			t.Fatalf("got %v; want %v", err, want.OK)
 		}
-		text := fixture.Must(json.Marshal(got))(t)
+		text := fixture.Encode(t, got)
 		var plain any
-		fixture.Check(t, json.Unmarshal(text, &plain))
+		fixture.Decode(t, text, &plain)
 		if !reflect.DeepEqual(plain, want.OK) {
 			t.Errorf("got %s; want %v", text, want.OK)
 		}
@@ -142,16 +141,19 @@ func cutOpenSSL(s string) string {
 	return before
 }
 
-func hexOf(b []byte, err error) (any, error) { return hex.EncodeToString(b), err }
+// result returns a case that has run already.
+func result[T any](v T, err error) func() (any, error) {
+	return func() (any, error) { return v, err }
+}
 
-func sizeOf(b []byte, err error) (any, error) { return len(b), err }
+func inHex(b []byte, err error) func() (any, error) { return result(hex.EncodeToString(b), err) }
+
+func sized(b []byte, err error) func() (any, error) { return result(len(b), err) }
 
 // buffer returns the JSON form of an ArrayBuffer in the probes.
 func buffer(b []byte, err error) (any, error) {
 	return map[string]string{"$type": "ArrayBuffer", "hex": hex.EncodeToString(b)}, err
 }
-
-func boolOf(b bool, err error) (any, error) { return b, err }
 
 var probeData = []byte("data to be signed")
 
@@ -163,7 +165,7 @@ func TestGoldenSign(t *testing.T) {
 	}
 	cases := map[string]func() (any, error){}
 	digest := func(name, alg string, data []byte) {
-		cases[name] = func() (any, error) { return hexOf(Digest(alg, data)) }
+		cases[name] = inHex(Digest(alg, data))
 	}
 	digest("digest", "SHA-256", probeData)
 	digest("digest-empty", "SHA-256", nil)
@@ -174,13 +176,10 @@ func TestGoldenSign(t *testing.T) {
 	digest("digest-undef", "undefined", probeData)
 
 	for _, hash := range []string{"SHA-256", "SHA-384", "SHA-512"} {
-		cases["hmac-"+hash] = func() (any, error) {
-			return hexOf(sign(SignAlgorithm{Name: "HMAC", Hash: hash}, "secret key", probeData))
-		}
-		cases["pss0-"+hash] = func() (any, error) {
-			return hexOf(sign(SignAlgorithm{Name: "RSA-PSS", Hash: hash},
-				key("rsa2048_privk"), probeData))
-		}
+		cases["hmac-"+hash] = inHex(sign(SignAlgorithm{Name: "HMAC", Hash: hash}, "secret key",
+			probeData))
+		cases["pss0-"+hash] = inHex(sign(SignAlgorithm{Name: "RSA-PSS", Hash: hash},
+			key("rsa2048_privk"), probeData))
 		self := func(name string, alg SignAlgorithm, private, public string) {
 			cases[name] = func() (any, error) {
 				s, err := sign(alg, key(private), probeData)
@@ -203,35 +202,35 @@ func TestGoldenSign(t *testing.T) {
 	eddsa := SignAlgorithm{Name: "EdDSA"}
 	pss := SignAlgorithm{Name: "RSA-PSS", Hash: "SHA-256"}
 	hmac256 := SignAlgorithm{Name: "HMAC", Hash: "SHA-256"}
-	show := func(name string, alg SignAlgorithm, key string, data []byte) {
-		cases[name] = func() (any, error) { return hexOf(sign(alg, key, data)) }
+	show := func(name string, alg SignAlgorithm, key string) {
+		cases[name] = inHex(sign(alg, key, probeData))
 	}
-	show("ecdsa-521", ecdsa256, key("ec521_privk"), probeData)
-	show("ecdsa-k1", ecdsa256, key("k256_privk"), probeData)
-	show("eddsa", eddsa, key("ed25519_privk"), probeData)
+	show("ecdsa-521", ecdsa256, key("ec521_privk"))
+	show("ecdsa-k1", ecdsa256, key("k256_privk"))
+	show("eddsa", eddsa, key("ed25519_privk"))
 	show("eddsa-hash", SignAlgorithm{Name: "EdDSA", Hash: "SHA-256"},
-		key("ed25519_privk"), probeData)
-	show("eddsa-empty", eddsa, key("ed25519_privk"), nil)
-	show("eddsa-x25519", eddsa, key("x25519_privk"), probeData)
-	show("eddsa-pub", eddsa, key("ed25519_pubk"), probeData)
-	show("eddsa-bad", eddsa, "nope", probeData)
-	show("ecdsa-bad", ecdsa256, "nope", probeData)
-	show("ecdsa-pub", ecdsa256, key("ec256_pubk"), probeData)
-	show("ecdsa-rsa", ecdsa256, key("rsa2048_privk"), probeData)
-	show("pss-ec", pss, key("ec256_privk"), probeData)
-	show("hmac-empty-key", hmac256, "", probeData)
-	show("hmac-utf8-key", hmac256, "\u00e9", probeData)
-	show("hmac-buf-key", hmac256, "[object ArrayBuffer]", probeData)
-	show("hmac-empty-data", hmac256, "k", nil)
-	show("alg-unknown", SignAlgorithm{Name: "DSA", Hash: "SHA-256"}, key("ec256_privk"), probeData)
+		key("ed25519_privk"))
+	cases["eddsa-empty"] = inHex(sign(eddsa, key("ed25519_privk"), nil))
+	show("eddsa-x25519", eddsa, key("x25519_privk"))
+	show("eddsa-pub", eddsa, key("ed25519_pubk"))
+	show("eddsa-bad", eddsa, "nope")
+	show("ecdsa-bad", ecdsa256, "nope")
+	show("ecdsa-pub", ecdsa256, key("ec256_pubk"))
+	show("ecdsa-rsa", ecdsa256, key("rsa2048_privk"))
+	show("pss-ec", pss, key("ec256_privk"))
+	show("hmac-empty-key", hmac256, "")
+	show("hmac-utf8-key", hmac256, "\u00e9")
+	show("hmac-buf-key", hmac256, "[object ArrayBuffer]")
+	cases["hmac-empty-data"] = inHex(sign(hmac256, "k", nil))
+	show("alg-unknown", SignAlgorithm{Name: "DSA", Hash: "SHA-256"}, key("ec256_privk"))
 	show("alg-pkcs1", SignAlgorithm{Name: "RSASSA-PKCS1-v1_5", Hash: "SHA-256"},
-		key("rsa2048_privk"), probeData)
-	show("hash-unknown", SignAlgorithm{Name: "ECDSA", Hash: "SHA-1"}, key("ec256_privk"), probeData)
+		key("rsa2048_privk"))
+	show("hash-unknown", SignAlgorithm{Name: "ECDSA", Hash: "SHA-1"}, key("ec256_privk"))
 	show("hash-absent", SignAlgorithm{Name: "ECDSA", Hash: "undefined"},
-		key("ec256_privk"), probeData)
+		key("ec256_privk"))
 	show("alg-string", SignAlgorithm{Name: "undefined", Hash: "undefined"},
-		key("ec256_privk"), probeData)
-	show("hash-obj", SignAlgorithm{Name: "HMAC", Hash: "[object Object]"}, "k", probeData)
+		key("ec256_privk"))
+	show("hash-obj", SignAlgorithm{Name: "HMAC", Hash: "[object Object]"}, "k")
 	cases["ecdsa-fresh"] = func() (any, error) {
 		a, err := sign(ecdsa256, key("ec256_privk"), probeData)
 		if err != nil {
@@ -241,10 +240,8 @@ func TestGoldenSign(t *testing.T) {
 		return bytes.Equal(a, b), err
 	}
 	for name, salt := range map[string]int64{"pss-salt-neg": -1, "pss-salt-big": 1000} {
-		cases[name] = func() (any, error) {
-			return sizeOf(sign(SignAlgorithm{Name: "RSA-PSS", Hash: "SHA-256", SaltLength: salt},
-				key("rsa2048_privk"), probeData))
-		}
+		cases[name] = sized(sign(SignAlgorithm{Name: "RSA-PSS", Hash: "SHA-256", SaltLength: salt},
+			key("rsa2048_privk"), probeData))
 	}
 	cases["pss-salt-str"] = func() (any, error) {
 		s, err := sign(pss, key("rsa2048_privk"), probeData)
@@ -283,34 +280,22 @@ func addVerifyCases(t *testing.T, p probe, cases map[string]func() (any, error))
 		if c.key != "" {
 			key = testKey(t, c.key)
 		}
-		cases[name] = func() (any, error) {
-			return boolOf(VerifySignature(c.alg, key, p.literal(t, name, 0), probeData))
-		}
+		cases[name] = result(VerifySignature(c.alg, key, p.literal(t, name, 0), probeData))
 	}
-	cases["v-ec256-otherdata"] = func() (any, error) {
-		return boolOf(VerifySignature(ecdsa256, testKey(t, "ec256_pubk"),
-			p.literal(t, "v-ec256-otherdata", 0), []byte("other")))
-	}
+	cases["v-ec256-otherdata"] = result(VerifySignature(ecdsa256, testKey(t, "ec256_pubk"),
+		p.literal(t, "v-ec256-otherdata", 0), []byte("other")))
 	for name, size := range map[string]int{"v-ec-empty": 0, "v-ec-odd": 63, "v-ec-zero": 64} {
-		cases[name] = func() (any, error) {
-			return boolOf(VerifySignature(ecdsa256, testKey(t, "ec256_pubk"),
-				make([]byte, size), probeData))
-		}
+		cases[name] = result(VerifySignature(ecdsa256, testKey(t, "ec256_pubk"),
+			make([]byte, size), probeData))
 	}
 	for name, size := range map[string]int{"v-ed-bad": 64, "v-ed-short": 3} {
-		cases[name] = func() (any, error) {
-			return boolOf(VerifySignature(eddsa, testKey(t, "ed25519_pubk"),
-				make([]byte, size), probeData))
-		}
+		cases[name] = result(VerifySignature(eddsa, testKey(t, "ed25519_pubk"),
+			make([]byte, size), probeData))
 	}
-	cases["v-key-bad"] = func() (any, error) {
-		return boolOf(VerifySignature(ecdsa256, "nope", make([]byte, 64), probeData))
-	}
-	cases["v-cert-bad"] = func() (any, error) {
-		return boolOf(VerifySignature(ecdsa256,
-			"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
-			make([]byte, 64), probeData))
-	}
+	cases["v-key-bad"] = result(VerifySignature(ecdsa256, "nope", make([]byte, 64), probeData))
+	cases["v-cert-bad"] = result(VerifySignature(ecdsa256,
+		"-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+		make([]byte, 64), probeData))
 }
 
 func TestGoldenWrap(t *testing.T) {
@@ -349,49 +334,28 @@ func TestGoldenWrap(t *testing.T) {
 		}
 	}
 	cases := map[string]func() (any, error){
-		"kwp-empty": func() (any, error) {
-			return hexOf(wrap(nil, p.literal(t, "kwp-empty", 0), kwp))
-		},
-		"kwp-one": func() (any, error) {
-			return hexOf(wrap([]byte("x"), p.literal(t, "kwp-one", 0), kwp))
-		},
-		"kwp-32": func() (any, error) {
-			return hexOf(wrap([]byte("arbitrary data"), p.literal(t, "kwp-32", 0), kwp))
-		},
-		"kwp-badkek": func() (any, error) { return hexOf(wrap([]byte("x"), []byte("short"), kwp)) },
-		"kwp-unwrap-short": func() (any, error) {
-			return hexOf(UnwrapKey([]byte("abc"), p.literal(t, "kwp-unwrap-short", 0), kwp))
-		},
+		"kwp-empty":  inHex(wrap(nil, p.literal(t, "kwp-empty", 0), kwp)),
+		"kwp-one":    inHex(wrap([]byte("x"), p.literal(t, "kwp-one", 0), kwp)),
+		"kwp-32":     inHex(wrap([]byte("arbitrary data"), p.literal(t, "kwp-32", 0), kwp)),
+		"kwp-badkek": inHex(wrap([]byte("x"), []byte("short"), kwp)),
+		"kwp-unwrap-short": inHex(UnwrapKey([]byte("abc"), p.literal(t, "kwp-unwrap-short", 0),
+			kwp)),
 		"oaep": sizeAndText(""), "oaep-label": sizeAndText("L"),
 		"oaep-label-wrong": roundText("secret", oaep("L"), oaep("")),
 		"oaep-label-empty": roundText("secret", oaep(""), WrapAlgorithm{Name: "RSA-OAEP"}),
 		"oaep-label-str": roundText("secret", WrapAlgorithm{Name: "RSA-OAEP"},
 			WrapAlgorithm{Name: "RSA-OAEP"}),
-		"oaep-max": func() (any, error) {
-			return sizeOf(wrap(make([]byte, 190), public, oaep("")))
-		},
-		"oaep-toolong": func() (any, error) {
-			return sizeOf(wrap(make([]byte, 191), public, oaep("")))
-		},
-		"oaep-priv-wrap": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), private, oaep("")))
-		},
-		"oaep-ec": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), []byte(testKey(t, "ec256_pubk")), oaep("")))
-		},
-		"oaep-badpem": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), []byte("nope"), oaep("")))
-		},
+		"oaep-max":       sized(wrap(make([]byte, 190), public, oaep(""))),
+		"oaep-toolong":   sized(wrap(make([]byte, 191), public, oaep(""))),
+		"oaep-priv-wrap": sized(wrap([]byte("s"), private, oaep(""))),
+		"oaep-ec":        sized(wrap([]byte("s"), []byte(testKey(t, "ec256_pubk")), oaep(""))),
+		"oaep-badpem":    sized(wrap([]byte("s"), []byte("nope"), oaep(""))),
 		"oaep-empty": func() (any, error) {
 			k, _, err := round(nil, oaep(""), oaep(""))
 			return buffer(k, err)
 		},
-		"oaep-unwrap-garbage": func() (any, error) {
-			return sizeOf(UnwrapKey(make([]byte, 256), private, oaep("")))
-		},
-		"oaep-unwrap-short": func() (any, error) {
-			return sizeOf(UnwrapKey(make([]byte, 5), private, oaep("")))
-		},
+		"oaep-unwrap-garbage": sized(UnwrapKey(make([]byte, 256), private, oaep(""))),
+		"oaep-unwrap-short":   sized(UnwrapKey(make([]byte, 5), private, oaep(""))),
 		"both-label": func() (any, error) {
 			_, _, wrong := round([]byte("s"), both(256, "L"), both(256, ""))
 			k, _, err := round([]byte("s"), both(256, "L"), both(256, "L"))
@@ -401,32 +365,21 @@ func TestGoldenWrap(t *testing.T) {
 			}
 			return []any{string(k), recorded}, err
 		},
-		"both-nosize": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), public, both(0, "")))
-		},
+		"both-nosize":           sized(wrap([]byte("s"), public, both(0, ""))),
 		"both-unwrap-othersize": roundText("s", both(256, ""), both(128, "")),
-		"both-short": func() (any, error) {
-			return sizeOf(UnwrapKey(make([]byte, 10), private, both(256, "")))
-		},
-		"alg-unknown": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), []byte("k"), WrapAlgorithm{Name: "AES-GCM"}))
-		},
-		"unwrap-alg-unknown": func() (any, error) {
-			return sizeOf(UnwrapKey([]byte("s"), []byte("k"), WrapAlgorithm{Name: "AES-GCM"}))
-		},
-		"noname": func() (any, error) {
-			return sizeOf(wrap([]byte("s"), []byte("k"), WrapAlgorithm{Name: "undefined"}))
-		},
+		"both-short":            sized(UnwrapKey(make([]byte, 10), private, both(256, ""))),
+		"alg-unknown": sized(wrap([]byte("s"), []byte("k"),
+			WrapAlgorithm{Name: "AES-GCM"})),
+		"unwrap-alg-unknown": sized(UnwrapKey([]byte("s"), []byte("k"),
+			WrapAlgorithm{Name: "AES-GCM"})),
+		"noname": sized(wrap([]byte("s"), []byte("k"),
+			WrapAlgorithm{Name: "undefined"})),
 	}
 	for _, name := range []string{"kwp-16", "kwp-24"} {
-		cases[name] = func() (any, error) {
-			return hexOf(wrap(p.literal(t, name, 0), p.literal(t, name, 1), kwp))
-		}
+		cases[name] = inHex(wrap(p.literal(t, name, 0), p.literal(t, name, 1), kwp))
 	}
 	for _, name := range []string{"kwp-unwrap", "kwp-unwrap-tampered", "kwp-unwrap-wrongkek"} {
-		cases[name] = func() (any, error) {
-			return hexOf(UnwrapKey(p.literal(t, name, 0), p.literal(t, name, 1), kwp))
-		}
+		cases[name] = inHex(UnwrapKey(p.literal(t, name, 0), p.literal(t, name, 1), kwp))
 	}
 	for name, bits := range map[string]int64{
 		"both-128": 128, "both-192": 192, "both-256": 256, "both-0": 0, "both-100": 100,
@@ -458,7 +411,7 @@ func TestGoldenX509(t *testing.T) {
 	}
 	cases := map[string]func() (any, error){}
 	for i, text := range bundles {
-		cases["bundle-"+itoa(i)] = func() (any, error) { return IsValidX509CertBundle(text), nil }
+		cases["bundle-"+strconv.Itoa(i)] = result(IsValidX509CertBundle(text), nil)
 	}
 	for name, c := range map[string][2]string{
 		"chain-full": {cert("leaf", "inter"), root}, "chain-no-inter": {cert("leaf"), root},
@@ -474,8 +427,6 @@ func TestGoldenX509(t *testing.T) {
 	p.run(t, cases, "bundle-none bundle-two chain-one chain-three")
 }
 
-func itoa(i int) string { b, _ := json.Marshal(i); return string(b) }
-
 func TestGoldenPlainFunctions(t *testing.T) {
 	p := loadProbe(t, "conv")
 	user, key := pemLiteral(t, p.source, "PEM_U0"), pemLiteral(t, p.source, "PEM_KEY")
@@ -486,13 +437,13 @@ func TestGoldenPlainFunctions(t *testing.T) {
 		"pemToId-crlf": strings.ReplaceAll(user, "\n", "\r\n"), "pemToId-two-certs": user + user,
 		"pemToId-pad": "  \n" + user, "pemToId-empty": "",
 	} {
-		cases[name] = func() (any, error) { return PEMToID(text) }
+		cases[name] = result(PEMToID(text))
 	}
 	for name, args := range map[string][2]string{
 		"tcb-2": {"00", "00"}, "tcb-3": {"5", "5"}, "tcb-4": {"00a10f11", "db18000000000004"}, "tcb-5": {"00a00f11", "d315000000000004"},
 		"tcb-6": {"00b00f21", "0100000000000000"}, "tcb-7": {"zz", "zz"}, "tcb-8": {"00A10F11", "DB18000000000004"},
 	} {
-		cases[name] = func() (any, error) { return TCBHexToPolicy(args[0], args[1]) }
+		cases[name] = result(TCBHexToPolicy(args[0], args[1]))
 	}
 	for name := range p.answers {
 		if !strings.HasPrefix(name, "pemToId") && !strings.HasPrefix(name, "tcb-") {

@@ -196,8 +196,5 @@ func TestOneTextHasOneCertificate(t *testing.T) {
 			t.Errorf("%s: the id is not that of the certificate that others read (%v)", name, err)
 		}
 	}
-	if id, err := PEMToID(first.pem() + second.pem()); err != nil ||
-		id != keys.CertID(first.cert.Raw) {
-		t.Errorf("%s, %v", id, err)
-	}
+	fixture.Gives(PEMToID(first.pem()+second.pem()))(t, keys.CertID(first.cert.Raw))
 }

@@ -66,9 +66,7 @@ func TestGenerateRSA(t *testing.T) {
 		{512, 0}, {513, 3}, {1024, 3}, {1024, 65537}, {1024, 3 * 5 * 7 * 11 * 13 * 17 * 19 * 23}, {2048, 0},
 	} {
 		pair, err := GenerateRSAKeyPair(rand.Reader, c[0], c[1])
-		if err != nil {
-			t.Fatalf("%v: %v", c, err)
-		}
+		fixture.Check(t, err, c)
 		if !strings.HasPrefix(pair.PrivateKey, "-----BEGIN PRIVATE KEY-----\n") ||
 			!strings.HasPrefix(pair.PublicKey, "-----BEGIN PUBLIC KEY-----\n") {
 			t.Errorf("%v: wrong PEM shape", c)
@@ -146,12 +144,9 @@ func TestPSSSaltLengths(t *testing.T) {
 		signature := fixture.Must(Sign(rand.Reader, SignAlgorithm{
 			Name: "RSA-PSS", Hash: "SHA-256", SaltLength: c.sign,
 		}, private, probeData))(t)
-		got, err := VerifySignature(SignAlgorithm{
+		fixture.Gives(VerifySignature(SignAlgorithm{
 			Name: "RSA-PSS", Hash: "SHA-256", SaltLength: c.verify,
-		}, public, signature, probeData)
-		if err != nil || got != c.want {
-			t.Errorf("salt %d checked as %d: %v, %v", c.sign, c.verify, got, err)
-		}
+		}, public, signature, probeData))(t, c.want, "salt", c.sign, "checked as", c.verify)
 	}
 	for _, salt := range []int64{longest + 1, -4} {
 		if _, err := Sign(rand.Reader, SignAlgorithm{
@@ -167,10 +162,7 @@ func TestPSSOddModulus(t *testing.T) {
 	for _, bits := range []int64{1025, 1031, 1032} {
 		pair := fixture.Must(GenerateRSAKeyPair(rand.Reader, bits, 3))(t)
 		alg := SignAlgorithm{Name: "RSA-PSS", Hash: "SHA-256"}
-		signature, err := Sign(rand.Reader, alg, pair.PrivateKey, probeData)
-		if err != nil {
-			t.Fatalf("%d: %v", bits, err)
-		}
+		signature := fixture.Must(Sign(rand.Reader, alg, pair.PrivateKey, probeData))(t, bits)
 		if ok, err := VerifySignature(alg, pair.PublicKey, signature, probeData); !ok ||
 			err != nil {
 			t.Errorf("%d: own signature: %v, %v", bits, ok, err)
@@ -293,9 +285,7 @@ func TestJWKRefusals(t *testing.T) {
 		for _, text := range []string{
 			"", "{}", "null", "5", "[]", `{"kty":"oct","k":"AA"}`, `{"kty":"RSA","n":5,"e":"AQAB"}`,
 		} {
-			if pem := JWKToPEM(form, []byte(text)); pem != "" {
-				t.Errorf("form %d accepts %q", form, text)
-			}
+			fixture.Equal(t, JWKToPEM(form, []byte(text)), "", "form", form, "accepts", text)
 		}
 	}
 	for _, text := range []string{

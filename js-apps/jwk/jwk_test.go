@@ -201,10 +201,8 @@ func TestImportRefusals(t *testing.T) {
 	for i := range many {
 		many[i] = `{}`
 	}
-	if _, err := Import("https://i.example", []byte(setOf(many...)), tables{}); !fixture.Says(err,
-		"over the limit") {
-		t.Errorf("too many keys: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(Import("https://i.example", []byte(setOf(many...)), tables{})),
+		"over the limit", "too many keys")
 }
 
 func TestRemove(t *testing.T) {

@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 const okp = `{"kty":"OKP","kid":"ed","crv":"Ed25519","use":"sig","alg":"EdDSA","x":"SAdaWX5yGhVuLgeZ3lzAxTJNxufq8c3UYlCGjsUyFd0"}`
@@ -56,10 +58,7 @@ func TestNumbersInOrdinaryBase64(t *testing.T) {
 				continue
 			}
 			text, _, _ := strings.Cut(rest, `"`)
-			b, err := base64.RawURLEncoding.DecodeString(text)
-			if err != nil {
-				t.Fatal(err)
-			}
+			b := fixture.Must(base64.RawURLEncoding.DecodeString(text))(t)
 			jwk = strings.Replace(jwk, `"`+name+`":"`+text,
 				`"`+name+`":"`+base64.StdEncoding.EncodeToString(b), 1)
 		}
@@ -68,10 +67,8 @@ func TestNumbersInOrdinaryBase64(t *testing.T) {
 	store := tables{}
 	const issuer = "https://a.example"
 	store.must(t, issuer, setOf(rsaJWK("1", keys.rsa, ""), ecJWK("2")))
-	if got := store.must(t, issuer, setOf(ordinary(rsaJWK("1", keys.rsa, "")),
-		ordinary(ecJWK("2")))); got != "" {
-		t.Errorf("the same keys in ordinary base64 change %q", got)
-	}
+	fixture.Equal(t, store.must(t, issuer, setOf(ordinary(rsaJWK("1", keys.rsa, "")),
+		ordinary(ecJWK("2")))), "", "the same keys in ordinary base64 change")
 	if found, err := Lookup(store, "1"); err != nil ||
 		!found[0].Public.(*rsa.PublicKey).Equal(&keys.rsa.PublicKey) {
 		t.Errorf("%v, %v", found, err)

@@ -2,7 +2,6 @@ package logging
 
 import (
 	"encoding/json"
-	"reflect"
 	"regexp"
 	"testing"
 
@@ -22,7 +21,7 @@ type metadata struct {
 func parse(t *testing.T, text []byte) metadata {
 	t.Helper()
 	var m metadata
-	fixture.Check(t, json.Unmarshal(text, &m))
+	fixture.Decode(t, text, &m)
 	return m
 }
 
@@ -65,9 +64,7 @@ func TestRecordedEndpoints(t *testing.T) {
 			for verb, want := range verbs {
 				got := ours.Endpoints[path][verb]
 				delete(got, "openapi")
-				if !reflect.DeepEqual(got, want) {
-					t.Errorf("%s %s:\n got  %v\n want %v", verb, path, got, want)
-				}
+				fixture.Same(t, got, want, verb, path)
 			}
 		}
 		return
@@ -78,7 +75,7 @@ func TestRecordedEndpoints(t *testing.T) {
 func recordedMetadata(t *testing.T, payload json.RawMessage) []byte {
 	t.Helper()
 	var text struct{ UTF8 string }
-	fixture.Check(t, json.Unmarshal(payload, &text))
+	fixture.Decode(t, payload, &text)
 	var proposal struct {
 		Actions []struct {
 			Args struct {
@@ -86,6 +83,6 @@ func recordedMetadata(t *testing.T, payload json.RawMessage) []byte {
 			}
 		}
 	}
-	fixture.Check(t, json.Unmarshal([]byte(text.UTF8), &proposal))
+	fixture.Decode(t, []byte(text.UTF8), &proposal)
 	return proposal.Actions[0].Args.Bundle.Metadata
 }

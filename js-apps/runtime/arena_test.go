@@ -126,8 +126,7 @@ func evaluator(t *testing.T, i *Isolate) func(script, want string) {
 // Memory freed after Unseal is returned, large blocks included, and the isolate continues with its
 // sealed content.
 func TestUnseal(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	run := evaluator(t, i)
 	run("globalThis.big = new Uint8Array(4 << 20).fill(7); big.length", "4194304")
 	fixture.Check(t, i.Seal())
@@ -145,8 +144,7 @@ func TestUnseal(t *testing.T) {
 
 // Copies all memory, as in an enclave.
 func TestResetOfALargeHeap(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	run := evaluator(t, i)
 	run("globalThis.rows = []; for (let k = 0; k < 1e5; k++) rows.push({ k }); rows.length",
 		"100000")

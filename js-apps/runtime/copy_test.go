@@ -27,8 +27,7 @@ var (
 // within runs f in a new isolate, under limits.
 func within(t testing.TB, l Limits, f func(i *Isolate)) {
 	t.Helper()
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	fixture.Check(t, i.Run(context.Background(), l, func() error { f(i); return nil }))
 }
 
@@ -75,7 +74,6 @@ const same = seen(copy).replaceAll("mine", "form's") === before;
 	}
 }
 
-// A copy has a slot of its own.
 func TestCopySlot(t *testing.T) {
 	inside(t, func(i *Isolate) {
 		form := i.NewSlot("form")
@@ -111,12 +109,12 @@ func TestCopiesAreFreed(t *testing.T) {
 		for range 1000 {
 			lost()
 		}
-		fixture.Equal(t, i.HeapBytes(), before, "the heap grew", "to", "bytes")
+		fixture.Equal(t, i.HeapBytes(), before, "the size of the heap")
 		i.Free(form)
 	})
 }
 
-// TestCopyWithoutMemory: when the heap is full, there is an exception and no half-made object.
+// When the heap is full, there is an exception and no half-made object.
 func TestCopyWithoutMemory(t *testing.T) {
 	within(t, Limits{HeapBytes: 1 << 20, StackBytes: 1 << 20, Time: generous.Time},
 		func(i *Isolate) {

@@ -90,8 +90,7 @@ func TestEndlessBuiltins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			i := fixture.Must(New())(t)
-			defer i.Close()
+			i := isolate(t)
 			start := time.Now()
 			if got := runIn(t, i, tight, source); got != "error "+ErrOverdue.Error() ||
 				!i.Dead() || !i.TimedOut() {
@@ -107,8 +106,7 @@ func TestEndlessBuiltins(t *testing.T) {
 // TestUncatchable: a script cannot continue after its time.
 func TestUncatchable(t *testing.T) {
 	tight := Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: 50 * time.Millisecond}
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	if got := runIn(t, i, tight,
 		"globalThis.n = 0; try { for(;;); } catch { n = 1 } finally { n = 2 }"); got != "throws InternalError: interrupted" {
 		t.Fatal(got)
@@ -170,8 +168,7 @@ func FuzzLimits(f *testing.F) {
 }
 
 func TestCancel(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	err := i.Run(ctx, generous, func() error {
@@ -191,8 +188,7 @@ var namePanic = NewName("panicking")
 
 // A fault inside Run ends only its isolate.
 func TestFault(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	err := i.Run(context.Background(), generous, func() error {
 		g := i.Global()
 		i.Set(g, namePanic, i.NewFunction(panicking, namePanic, 0))
@@ -202,18 +198,15 @@ func TestFault(t *testing.T) {
 	if !errors.Is(err, ErrCrashed) || !i.Dead() {
 		t.Fatalf("err %v, dead %v", err, i.Dead())
 	}
-	if err := i.Run(context.Background(), generous, func() error {
+	fixture.Fails(t, i.Run(context.Background(), generous, func() error {
 		return nil
-	}); !errors.Is(err, ErrCrashed) {
-		t.Errorf("a dead isolate runs: %v", err)
-	}
+	}), ErrCrashed, "a dead isolate runs")
 	fixture.Equal(t, run(t, generous, "1+1"), "2", "another isolate answers")
 }
 
 // An access through a wild pointer is contained, too.
 func TestBadAddress(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	err := i.Run(context.Background(), generous, func() error {
 		*at[byte](0xdead0000) = 1
 		return nil
@@ -225,8 +218,7 @@ func TestBadAddress(t *testing.T) {
 
 // No change by a script remains after a reset.
 func TestReset(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	setup := `var n = 0; const m = new Map(); const big = new Uint8Array(1 << 20).fill(7);
 function probe() { return JSON.stringify([n, m.size, typeof ({}).x, [].push.name, typeof extra, big[5], big.length]) }; 1`
 	if got := runIn(t, i, generous, setup); got != "1" {
@@ -266,8 +258,7 @@ func TestManyIsolates(t *testing.T) {
 
 // Memory of a deep recursion is freed.
 func TestResetReturnsStack(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	fixture.Check(t, i.Seal())
 	runIn(t, i, generous, "(function f() { f() })()")
 	if n := stackFrames(i.tls); n <= keptFrames {

@@ -38,8 +38,7 @@ func (m memoryCode) Put(name string, code []byte)   { m[name] = code }
 // loadAnd loads /main.js of files. It returns the text of its export "out", or the error.
 func loadAnd(t *testing.T, files map[string]string, code Bytecode) string {
 	t.Helper()
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	out := ""
 	fixture.Check(t, i.Run(context.Background(), generous, func() error {
 		i.SetModules(func(name string) ([]byte, bool) {

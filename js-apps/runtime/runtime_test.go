@@ -98,8 +98,7 @@ var waitAside = Register(func(i *Isolate, _ Value, _ []Value) Value {
 
 // The time of a host function in Aside does not count as the script's.
 func TestAside(t *testing.T) {
-	i := fixture.Must(New())(t)
-	defer i.Close()
+	i := isolate(t)
 	err := i.Run(t.Context(), Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: time.Second},
 		func() error {
 			global := i.Global()
@@ -112,7 +111,12 @@ func TestAside(t *testing.T) {
 			}
 			return nil
 		})
-	if err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, err)
+}
+
+// isolate returns one that ends with the test.
+func isolate(t testing.TB) *Isolate {
+	i := fixture.Must(New())(t)
+	t.Cleanup(i.Close)
+	return i
 }

@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"syscall"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // memory maps some sequences of pages and fills them.
@@ -16,11 +18,8 @@ func memory(t *testing.T, r *rand.Rand, pages ...int) [][]byte {
 			all = append(all, nil)
 			continue
 		}
-		mem, err := syscall.Mmap(-1, 0, n*PageSize, syscall.PROT_READ|syscall.PROT_WRITE,
-			syscall.MAP_ANON|syscall.MAP_PRIVATE)
-		if err != nil {
-			t.Fatal(err)
-		}
+		mem := fixture.Must(syscall.Mmap(-1, 0, n*PageSize, syscall.PROT_READ|syscall.PROT_WRITE,
+			syscall.MAP_ANON|syscall.MAP_PRIVATE))(t)
 		t.Cleanup(func() { _ = syscall.Munmap(mem) })
 		for i := range mem {
 			mem[i] = byte(r.Uint32())
@@ -97,8 +96,6 @@ func TestDrop(t *testing.T) {
 		m.Drop()
 		same(t, "dropped", mem, want)
 		clear(mem[0])
-		if !bytes.Equal(mem[0], make([]byte, len(mem[0]))) {
-			t.Error("the memory cannot be written any more")
-		}
+		fixture.Alike(t, mem[0], make([]byte, len(mem[0])), "the memory cannot be written any more")
 	})
 }

@@ -3,6 +3,8 @@ package image
 import (
 	"math/rand/v2"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // ways are the ways to learn which pages were written. Each returns a function that ends it.
@@ -29,9 +31,7 @@ func TestOnePageForMuch(t *testing.T) {
 	m := Keep(mem)
 	defer m.Drop()
 	own := func() (n int) {
-		if err := pages.Load().eachWritten(mem[0], new(scan), func(int) { n++ }); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, pages.Load().eachWritten(mem[0], new(scan), func(int) { n++ }))
 		return n
 	}
 	write := func(pages int) {
@@ -69,20 +69,15 @@ func TestTheStackMayMove(t *testing.T) {
 	go func() { // a new stack is small
 		var s scan
 		n := 0
-		err := s.each(p.fd, mem[0], func(at int) {
+		fixture.Works(t, s.each(p.fd, mem[0], func(at int) {
 			if at == 2*n*PageSize {
 				n++
 			}
 			deep(4 * n)
-		})
-		if err != nil {
-			t.Error(err)
-		}
+		}))
 		told <- n
 	}()
-	if n := <-told; n != 1000 {
-		t.Errorf("%d pages were told in order, want 1000", n)
-	}
+	fixture.Equal(t, <-told, 1000, "pages were told in order")
 }
 
 // deep takes half a KiB of stack for each call.
