@@ -236,15 +236,13 @@ func checkReshare(t *testing.T, s *service, r recovered.Reshare) {
 	if !latest.Equal(r.Secret) {
 		t.Errorf("%v: restored secret is not the one in use after it", id)
 	}
-	if !bytes.Equal(share.Wrap(r.Key, r.Secret), r.Row.Wrapped) {
-		t.Errorf("%v: wrapping it again gives other bytes", id)
-	}
+	fixture.Alike(t, share.Wrap(r.Key, r.Secret), r.Row.Wrapped, id,
+		"wrapping it again gives other bytes")
 	parts, _ := r.Shares()
 	for i := range parts {
 		rotated := slices.Concat(parts[i:], parts[:i])
-		if key, err := share.Combine(rotated, r.Threshold); err != nil || key != r.Key {
-			t.Errorf("%v: shares from %d on give another key, %v", id, i, err)
-		}
+		fixture.Gives(share.Combine(rotated, r.Threshold))(t, r.Key, id, "shares from", i,
+			"on give another key")
 	}
 }
 

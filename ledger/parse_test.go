@@ -51,9 +51,8 @@ func TestParseEntryRefusesEveryOtherLength(t *testing.T) {
 			t.Fatalf("cut to %d bytes: %v", n, err)
 		}
 	}
-	if _, err := ledger.ParseEntry(append(raw, 0)); !errors.Is(err, ledger.ErrMalformed) {
-		t.Errorf("one byte more: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(ledger.ParseEntry(append(raw, 0))), ledger.ErrMalformed,
+		"one byte more")
 }
 
 func TestParseEntryRefuses(t *testing.T) {
@@ -110,9 +109,8 @@ func TestParseMapsRefuses(t *testing.T) {
 		}
 	}
 	public := ledger.AppendMaps(nil, ledger.WriteSet{{Name: "public:a", Writes: write("k")}}, true)
-	if _, err := ledger.ParseMaps(public); !errors.Is(err, ledger.ErrMalformed) {
-		t.Errorf("public map in the private domain: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(ledger.ParseMaps(public)), ledger.ErrMalformed,
+		"public map in the private domain")
 }
 
 // A count is accepted only if there are enough bytes for it.
@@ -175,9 +173,7 @@ func FuzzParseMaps(f *testing.F) {
 			}
 			return
 		}
-		if again := ledger.AppendMaps(nil, ws, false); !bytes.Equal(again, b) {
-			t.Errorf("\n got %x\nfrom %x", again, b)
-		}
+		fixture.Alike(t, ledger.AppendMaps(nil, ws, false), b, "written again")
 	})
 }
 
@@ -205,9 +201,7 @@ func TestParseTxID(t *testing.T) {
 		"02.1": {View: 2, Seqno: 1},
 		"18446744073709551615.18446744073709551615": {View: 1<<64 - 1, Seqno: 1<<64 - 1},
 	} {
-		if got, err := ledger.ParseTxID(text); err != nil || got != want {
-			t.Errorf("%q: %v %v", text, got, err)
-		}
+		fixture.Gives(ledger.ParseTxID(text))(t, want, text)
 	}
 	for _, text := range []string{
 		"", ".", "2", "2.", ".2", "0.1", "1.0", "-1.1", "+1.1", " 1.1", "1.1 ",

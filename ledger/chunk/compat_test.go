@@ -1,7 +1,6 @@
 package chunk_test
 
 import (
-	"bytes"
 	"maps"
 	"os"
 	"path/filepath"
@@ -58,26 +57,18 @@ func segments(t *testing.T, dir string) (all [][]byte) {
 
 func readDir(t *testing.T, dir string) map[string][]byte {
 	t.Helper()
-	entries, err := os.ReadDir(dir)
-	fixture.Check(t, err)
 	files := map[string][]byte{}
-	for _, e := range entries {
-		if files[e.Name()], err = os.ReadFile(filepath.Join(dir, e.Name())); err != nil {
-			t.Fatal(err)
-		}
+	for _, e := range fixture.Must(os.ReadDir(dir))(t) {
+		files[e.Name()] = fixture.File(t, dir, e.Name())
 	}
 	return files
 }
 
 func compareDirs(t *testing.T, got, want map[string][]byte) {
 	t.Helper()
-	if g, w := slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)); !slices.Equal(g, w) {
-		t.Errorf("files\n got %q\nwant %q", g, w)
-	}
+	fixture.Alike(t, slices.Sorted(maps.Keys(got)), slices.Sorted(maps.Keys(want)), "files")
 	for name := range want {
-		if !bytes.Equal(got[name], want[name]) {
-			t.Errorf("%s differs", name)
-		}
+		fixture.Alike(t, got[name], want[name], name, "differs")
 	}
 }
 
@@ -205,8 +196,6 @@ func TestDirAgreesWithTheFacts(t *testing.T) {
 			}
 			got = append(got, f)
 		}
-		if !slices.Equal(got, want.Chunks) {
-			t.Errorf("%s:\n got %v\nwant %v", name, got, want.Chunks)
-		}
+		fixture.Alike(t, got, want.Chunks, name)
 	}
 }

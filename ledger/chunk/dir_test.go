@@ -44,6 +44,11 @@ func openMem(t testing.TB, o chunk.DirOptions, dirs map[string]map[string][]byte
 	return fixture.Must(o.Open(paths...))(t)
 }
 
+// folder opens one directory, d, with these files.
+func folder(t testing.TB, files map[string][]byte) *chunk.Dir {
+	return openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": files}, "d")
+}
+
 func walk(d *chunk.Dir) (seqnos []ledger.Seqno, err error) {
 	err = d.Entries(func(seqno uint64, _ []byte) error {
 		seqnos = append(seqnos, seqno)
@@ -84,13 +89,9 @@ func TestDirChoosesFiles(t *testing.T) {
 		"main/ledger_1-3.committed", "archive/ledger_4-7.committed", "main/ledger_8",
 		"main/ledger_10-11", "main/ledger_12",
 	}
-	if got := names(d.Chunks()); !slices.Equal(got, want) {
-		t.Errorf("files %q, want %q", got, want)
-	}
-	if got := names(d.Covered()); !slices.Equal(got,
-		[]string{"archive/ledger_1-3.committed", "main/ledger_4"}) {
-		t.Errorf("covered %q", got)
-	}
+	fixture.Alike(t, names(d.Chunks()), want, "files")
+	fixture.Alike(t, names(d.Covered()), []string{"archive/ledger_1-3.committed", "main/ledger_4"},
+		"covered")
 	chunks := d.Chunks()
 	if !chunks[0].Complete || !chunks[0].Committed || !chunks[2].Complete || chunks[2].Committed ||
 		chunks[2].Entries() != 2 {
@@ -113,26 +114,24 @@ func TestDirChoosesFiles(t *testing.T) {
 }
 
 func TestDirReportsGapsAndOverlaps(t *testing.T) {
-	d := openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": {
+	d := folder(t, map[string][]byte{
 		"ledger_1-2.committed": build(1, 2, true),
 		"ledger_4-5.committed": build(4, 2, true),
-	}}, "d")
+	})
 	seqnos, err := walk(d)
 	var where *chunk.Error
 	if !errors.Is(err, chunk.ErrGap) || !errors.As(err, &where) ||
 		where.File != "d/ledger_4-5.committed" || len(seqnos) != 2 {
 		t.Errorf("gap: %v after %v", err, seqnos)
 	}
-	if _, err := d.ReadEntry(3); !errors.Is(err, chunk.ErrNotFound) {
-		t.Errorf("entry in the gap: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(d.ReadEntry(3)), chunk.ErrNotFound, "entry in the gap")
 	if raw, err := d.ReadEntry(4); err != nil || binary.LittleEndian.Uint64(raw[24:]) != 4 {
 		t.Errorf("entry behind the gap: %v", err)
 	}
-	d = openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": {
+	d = folder(t, map[string][]byte{
 		"ledger_1-4.committed": build(1, 4, true),
 		"ledger_3-5.committed": build(3, 3, true),
-	}}, "d")
+	})
 	if bad := d.Damaged(); len(bad) != 1 || bad[0].File != "d/ledger_3-5.committed" ||
 		!errors.Is(bad[0], chunk.ErrCorrupt) {
 		t.Errorf("overlap: %v", bad)
@@ -140,10 +139,10 @@ func TestDirReportsGapsAndOverlaps(t *testing.T) {
 }
 
 func TestWalkFromTheMiddle(t *testing.T) {
-	d := openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": {
+	d := folder(t, map[string][]byte{
 		"ledger_1-3.committed": build(1, 3, true),
 		"ledger_4":             build(4, 3, false),
-	}}, "d")
+	})
 	stop := errors.New("enough")
 	var got []chunk.Item
 	err := d.Walk(3, func(i chunk.Item) error {
@@ -169,8 +168,7 @@ func TestTornTails(t *testing.T) {
 		ends = append(ends, at+8+int(binary.LittleEndian.Uint64(whole[at:])>>16))
 	}
 	for size := range whole {
-		d := openMem(t, chunk.DirOptions{},
-			map[string]map[string][]byte{"d": {"ledger_5": whole[:size]}}, "d")
+		d := folder(t, map[string][]byte{"ledger_5": whole[:size]})
 		n := 0
 		for n < 3 && ends[n+1] <= size {
 			n++
@@ -223,8 +221,7 @@ func TestDamagedCommittedFiles(t *testing.T) {
 		"entry seqno":          func(b []byte) []byte { b[8+24] = 2; return b },
 	} {
 		b := damage(slices.Clone(good))
-		d := openMem(t, chunk.DirOptions{},
-			map[string]map[string][]byte{"d": {"ledger_1-3.committed": b}}, "d")
+		d := folder(t, map[string][]byte{"ledger_1-3.committed": b})
 		_, err := walk(d)
 		if len(d.Damaged()) > 0 {
 			err = d.Damaged()[0]
@@ -258,8 +255,7 @@ func TestDamagedTablesOfUncommittedFiles(t *testing.T) {
 		"name says less":     {"ledger_1-2", func(b []byte) []byte { return b }, 3},
 		"second entry wrong": {"ledger_1", func(b []byte) []byte { b[binary.LittleEndian.Uint32(b[len(b)-8:])] = 0; return b }, 1},
 	} {
-		d := openMem(t, chunk.DirOptions{},
-			map[string]map[string][]byte{"d": {c.file: c.damage(slices.Clone(good))}}, "d")
+		d := folder(t, map[string][]byte{c.file: c.damage(slices.Clone(good))})
 		if seqnos, err := walk(d); err != nil ||
 			ledger.Seqno(len(seqnos)) != c.last || d.Torn() == nil {
 			t.Errorf("%s: %v %v, torn %v", name, seqnos, err, d.Torn())
@@ -320,7 +316,7 @@ func FuzzChunkFile(f *testing.F) {
 		if committed {
 			name = "ledger_1-3.committed"
 		}
-		d := openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": {name: data}}, "d")
+		d := folder(t, map[string][]byte{name: data})
 		rebuilt := make([]byte, 8)
 		var table []byte
 		err := d.Entries(func(seqno uint64, raw []byte) error {

@@ -87,16 +87,8 @@ func checkStopped(t *testing.T, d *driver, when string) {
 		}
 	}
 	d.fs.fail = nil
-	dir, err := chunk.DirOptions{FS: d.fs}.Open(testDir)
-	if err != nil || len(dir.Damaged()) > 0 {
-		t.Fatalf("%s: %v %v", when, err, dir.Damaged())
-	}
-	for i := range min(d.durable, len(d.entries)) {
-		if got, err := dir.ReadEntry(ledger.Seqno(i + 1)); err != nil ||
-			string(got) != string(d.entries[i]) {
-			t.Fatalf("%s: synced entry %d: %v", when, i+1, err)
-		}
-	}
+	dir := undamaged(t, d.fs, when)
+	holds(t, dir.ReadEntry, d.entries[:min(d.durable, len(d.entries))], when)
 }
 
 // A write without an error that writes fewer bytes than asked for.
@@ -130,9 +122,7 @@ func TestReadersAndSyncRunBesideTheOwner(t *testing.T) {
 			if raw, err := d.w.ReadEntry(seqno); err == nil && len(raw) < 61 {
 				t.Errorf("entry %d has %d bytes", seqno, len(raw))
 			}
-			if err := d.w.Sync(); err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t, d.w.Sync())
 		}
 	})
 	for range 1500 {
@@ -151,7 +141,5 @@ func TestAClosedFileSaysSo(t *testing.T) {
 	f := fixture.Must(chunk.OS.Create(filepath.Join(t.TempDir(), "ledger_1")))(t)
 	fixture.Check(t, f.Close())
 	fixture.Fails(t, f.Sync(), fs.ErrClosed, "sync")
-	if _, err := f.ReadAt(make([]byte, 1), 0); !errors.Is(err, fs.ErrClosed) {
-		t.Errorf("read: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(f.ReadAt(make([]byte, 1), 0)), fs.ErrClosed, "read")
 }

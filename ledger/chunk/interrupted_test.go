@@ -28,10 +28,7 @@ func (m *memFS) cutAt(n int) (met func() bool) {
 func reopened(t *testing.T) *driver {
 	t.Helper()
 	d := disaster(t, 1)
-	var err error
-	if d.w, err = chunk.Recover(testDir, 9, chunk.Options{FS: d.fs}); err != nil {
-		t.Fatal(err)
-	}
+	d.w = fixture.Must(chunk.Recover(testDir, 9, chunk.Options{FS: d.fs}))(t)
 	for n, flags := range []ledger.Flags{0, 1, 0, 1, 0, 0} { // files 10-11, 12-13, 14-15
 		e := makeEntry(d.rng, ledger.Seqno(10+n), flags)
 		d.entries = append(d.entries, e)
@@ -59,22 +56,15 @@ func TestEndRecoveryLeavesNoHalves(t *testing.T) {
 				strings.Contains(after.String(), "ledger_14 ") {
 				halves++
 			}
-			dir, err := chunk.DirOptions{FS: after}.Open(testDir)
-			if err != nil || len(dir.Damaged()) > 0 || dir.Last() != 9 && dir.Last() != 15 {
-				t.Fatalf("disk operation %d: a ledger up to %d, %v %v\n%s", stop, dir.Last(),
-					dir.Damaged(), err, after)
+			last := undamaged(t, after, "disk operation", stop).Last()
+			if last != 9 && last != 15 {
+				t.Fatalf("disk operation %d: a ledger up to %d\n%s", stop, last, after)
 			}
-			last := dir.Last()
 			w, err := chunk.Recover(testDir, last, chunk.Options{FS: after})
 			if err != nil {
 				t.Fatalf("disk operation %d: %v\n%s", stop, err, after)
 			}
-			for i := range last {
-				if raw, err := w.ReadEntry(i + 1); err != nil ||
-					string(raw) != string(d.entries[i]) {
-					t.Fatalf("disk operation %d: entry %d: %v\n%s", stop, i+1, err, after)
-				}
-			}
+			holds(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
 			if last == 15 && strings.Contains(after.String(), ".recovery") {
 				t.Fatalf("disk operation %d: marks are left\n%s", stop, after)
 			}
@@ -140,10 +130,7 @@ func TestLeftFilesOfAnAttemptStayOut(t *testing.T) {
 	d := disaster(t, 1)
 	d.fs.put(testDir+"/ledger_8-12.committed.recovery", "of an attempt")
 	d.fs.put(testDir+"/ledger_4.recovery", "of another")
-	dir, err := chunk.DirOptions{FS: d.fs}.Open(testDir)
-	if err != nil || dir.Last() != 9 || len(dir.Damaged()) > 0 {
-		t.Errorf("a ledger up to %d, %v %v", dir.Last(), dir.Damaged(), err)
-	}
+	fixture.Equal(t, undamaged(t, d.fs).Last(), 9, "the end of the ledger")
 }
 
 // The table of a file is written when the file is committed, and later files may exist by then. A
@@ -181,13 +168,7 @@ func TestRecoverAfterADeathInCompleting(t *testing.T) {
 // disasterAt crashes at a disk operation of committing everything. It returns nil if there are
 // fewer operations.
 func disasterAt(t *testing.T, stop int) *driver {
-	d := newDriver(t, 1)
-	var segment []byte
-	for n, flags := range []ledger.Flags{0, 1, 0, 0, 1, 0, 1, 0, 0} {
-		e := makeEntry(d.rng, ledger.Seqno(n+1), flags)
-		d.entries = append(d.entries, e)
-		segment = append(segment, e...)
-	}
+	d, segment := nine(t, 1)
 	fixture.Check(t, errors.Join(d.w.Append(segment), d.sync()))
 	met := d.fs.cutAt(stop)
 	_ = d.w.Commit(9)
@@ -202,12 +183,8 @@ func disasterAt(t *testing.T, stop int) *driver {
 // file that another one follows without a gap.
 func checkWhole(t *testing.T, disk *memFS, d *driver) {
 	t.Helper()
-	dir, err := chunk.DirOptions{FS: disk}.Open(testDir)
-	if err != nil || len(dir.Damaged()) > 0 {
-		t.Fatalf("%v %v\n%s", err, dir.Damaged(), disk)
-	}
-	seen := 0
-	err = dir.Walk(1, func(it chunk.Item) error {
+	dir, seen := undamaged(t, disk), 0
+	err := dir.Walk(1, func(it chunk.Item) error {
 		if string(it.Raw) != string(d.entries[it.Seqno-1]) {
 			t.Errorf("entry %d is another one", it.Seqno)
 		}

@@ -1,6 +1,7 @@
 package chunk_test
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -11,6 +12,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
 )
 
 const testDir = "ledger"
@@ -102,10 +104,7 @@ func newDriver(t testing.TB, seed uint64) *driver {
 	t.Helper()
 	d := &driver{rng: rand.New(rand.NewPCG(seed, 1)), fs: newMemFS()}
 	d.done = map[string]string{}
-	var err error
-	if d.w, err = chunk.Open(testDir, chunk.Options{FS: d.fs}); err != nil {
-		t.Fatal(err)
-	}
+	d.w = fixture.Must(chunk.Open(testDir, chunk.Options{FS: d.fs}))(t)
 	return d
 }
 
@@ -177,14 +176,7 @@ func (d *driver) sync() error {
 func TestWriterAgreesWithTheModel(t *testing.T) {
 	for seed := range uint64(40) {
 		d := newDriver(t, seed)
-		for n := range 150 {
-			what, err := d.step()
-			if err != nil {
-				t.Fatalf("seed %d step %d: %s: %v", seed, n, what, err)
-			}
-			d.compare(t, fmt.Sprintf("seed %d step %d: %s", seed, n, what))
-		}
-		d.readAll(t)
+		d.follow(t, seed, 150)
 	}
 }
 
@@ -212,14 +204,8 @@ func (d *driver) readAll(t *testing.T) {
 	if err != nil || len(dir.Damaged()) > 0 || dir.Torn() != nil {
 		t.Fatalf("reading back: %v %v %v", err, dir.Damaged(), dir.Torn())
 	}
-	for i, want := range d.entries {
-		for name, read := range map[string]func(ledger.Seqno) ([]byte,
-			error){"writer": d.w.ReadEntry, "directory": dir.ReadEntry} {
-			if got, err := read(ledger.Seqno(i + 1)); err != nil || string(got) != string(want) {
-				t.Fatalf("entry %d from the %s: %v", i+1, name, err)
-			}
-		}
-	}
+	holds(t, d.w.ReadEntry, d.entries, "from the writer")
+	holds(t, dir.ReadEntry, d.entries, "from the directory")
 	if _, err := d.w.ReadEntry(ledger.Seqno(len(d.entries) + 1)); !errors.Is(err,
 		chunk.ErrNotFound) {
 		t.Errorf("an entry that was never written: %v", err)
@@ -265,19 +251,11 @@ func TestPowerCutKeepsWhatWasSynced(t *testing.T) {
 func checkCrash(t *testing.T, d *driver, when string) {
 	t.Helper()
 	after := d.fs.crash(d.rng)
-	dir, err := chunk.DirOptions{FS: after}.Open(testDir)
-	if err != nil || len(dir.Damaged()) > 0 {
-		t.Fatalf("%s: after a power cut: %v %v", when, err, dir.Damaged())
-	}
+	dir := undamaged(t, after, when)
 	if err := dir.Walk(1, func(chunk.Item) error { return nil }); err != nil {
 		t.Fatalf("%s: another file than the newest lacks an end: %v\n%s", when, err, after)
 	}
-	for i := range d.durable {
-		got, err := dir.ReadEntry(ledger.Seqno(i + 1))
-		if err != nil || string(got) != string(d.entries[i]) {
-			t.Fatalf("%s: entry %d of %d synced ones: %v\n%s", when, i+1, d.durable, err, after)
-		}
-	}
+	holds(t, dir.ReadEntry, d.entries[:d.durable], when, after)
 }
 
 // The same for a power cut inside an operation: each disk operation of the scenario is the last one
@@ -286,20 +264,13 @@ func TestPowerCutInsideAnOperation(t *testing.T) {
 	for seed := range uint64(12) {
 		for stop := 1; ; stop++ {
 			d := newDriver(t, seed)
-			count, died := 0, false
-			d.fs.fail = func(string, string) (error, int) {
-				if count++; count < stop {
-					return nil, -1
-				}
-				died = true
-				return errPowerCut, -1
-			}
-			for n := 0; n < 40 && !died; n++ {
+			died := d.fs.cutAt(stop)
+			for n := 0; n < 40 && !died(); n++ {
 				if what, err := d.step(); err != nil && !errors.Is(err, errPowerCut) {
 					t.Fatalf("seed %d: %s: %v", seed, what, err)
 				}
 			}
-			if !died {
+			if !died() {
 				break
 			}
 			checkCrash(t, d, fmt.Sprintf("seed %d disk operation %d", seed, stop))
@@ -308,3 +279,35 @@ func TestPowerCutInsideAnOperation(t *testing.T) {
 }
 
 var errPowerCut = errors.New("power cut")
+
+// holds checks that a reader has these entries, from the first on.
+func holds(t *testing.T, read func(ledger.Seqno) ([]byte, error), entries [][]byte, when ...any) {
+	t.Helper()
+	for i, want := range entries {
+		if got, err := read(ledger.Seqno(i + 1)); err != nil || !bytes.Equal(got, want) {
+			t.Fatalf("entry %d is another one: %v: %v", i+1, err, when)
+		}
+	}
+}
+
+// undamaged opens the directory on a disk.
+func undamaged(t *testing.T, disk *memFS, when ...any) *chunk.Dir {
+	t.Helper()
+	dir := fixture.Must(chunk.DirOptions{FS: disk}.Open(testDir))(t, when...)
+	if len(dir.Damaged()) > 0 {
+		t.Fatalf("%v: damaged %v\n%s", when, dir.Damaged(), disk)
+	}
+	return dir
+}
+
+// follow compares the writer with the model after each of some steps.
+func (d *driver) follow(t *testing.T, seed uint64, steps int) {
+	t.Helper()
+	for n := range steps {
+		what, err := d.step()
+		when := fmt.Sprintf("seed %d step %d: %s", seed, n, what)
+		fixture.Check(t, err, when)
+		d.compare(t, when)
+	}
+	d.readAll(t)
+}

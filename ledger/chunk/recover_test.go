@@ -87,9 +87,7 @@ func checkNames(t *testing.T, dir string, want ...string) {
 		}
 	}
 	slices.Sort(got)
-	if !slices.Equal(got, want) {
-		t.Errorf("marked files %q, want %q", got, want)
-	}
+	fixture.Alike(t, got, want, "marked files")
 }
 
 // A file that has only an unsigned tail is removed, and files of an earlier attempt are set aside.
@@ -107,9 +105,7 @@ func TestRecoverDropsTheTornTailAndEarlierAttempts(t *testing.T) {
 	}
 	slices.Sort(want)
 	got := readDir(t, dir)
-	if names := slices.Sorted(maps.Keys(got)); !slices.Equal(names, want) {
-		t.Errorf("files %q, want %q", names, want)
-	}
+	fixture.Alike(t, slices.Sorted(maps.Keys(got)), want, "files")
 	if name := "ledger_26-31.committed.recovery.ignored"; !bytes.Equal(got[name], final[name]) {
 		t.Errorf("%s differs", name)
 	}
@@ -119,26 +115,28 @@ func TestRecoverDropsTheTornTailAndEarlierAttempts(t *testing.T) {
 // disaster makes a directory with three open files and some committed ones.
 func disaster(t *testing.T, seed uint64) *driver {
 	t.Helper()
+	d, segment := nine(t, seed)
+	fixture.Check(t, errors.Join(d.w.Append(segment), d.commitTo(2), d.sync(), d.w.Close()))
+	return d
+}
+
+// nine makes nine entries, which are not written yet.
+func nine(t *testing.T, seed uint64) (*driver, []byte) {
 	d := newDriver(t, seed)
-	rng := d.rng
 	var segment []byte
 	for n, flags := range []ledger.Flags{0, 1, 0, 0, 1, 0, 1, 0, 0} { // files 1-2, 3-5, 6-7, 8-9
-		e := makeEntry(rng, ledger.Seqno(n+1), flags)
+		e := makeEntry(d.rng, ledger.Seqno(n+1), flags)
 		d.entries = append(d.entries, e)
 		segment = append(segment, e...)
 	}
-	fixture.Check(t, errors.Join(d.w.Append(segment), d.commitTo(2), d.sync(), d.w.Close()))
-	return d
+	return d, segment
 }
 
 func TestRecoverToEverySeqno(t *testing.T) {
 	for last := 2; last <= 9; last++ {
 		d := disaster(t, 1)
-		var err error
-		if d.w, err = chunk.Recover(testDir, ledger.Seqno(last),
-			chunk.Options{FS: d.fs}); err != nil {
-			t.Fatalf("to %d: %v", last, err)
-		}
+		d.w = fixture.Must(chunk.Recover(testDir, ledger.Seqno(last),
+			chunk.Options{FS: d.fs}))(t, "to", last)
 		d.entries = d.entries[:last]
 		d.readAll(t)
 		for name := range d.fs.content(testDir) {
@@ -167,10 +165,8 @@ func TestRecoverRefuses(t *testing.T) {
 		d := disaster(t, 1)
 		c.change(d)
 		was := d.fs.content(testDir)
-		if _, err := chunk.Recover(testDir, c.last,
-			chunk.Options{FS: d.fs}); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", name, err, c.want)
-		}
+		fixture.Fails(t, fixture.Err(chunk.Recover(testDir, c.last, chunk.Options{FS: d.fs})),
+			c.want, name)
 		if !maps.Equal(d.fs.content(testDir), was) {
 			t.Errorf("%s: the directory was changed", name)
 		}
@@ -183,18 +179,10 @@ func TestRecoverSurvivesPowerCuts(t *testing.T) {
 	for last := ledger.Seqno(2); last <= 9; last++ {
 		for stop := 1; ; stop++ {
 			d := disaster(t, 1)
-			count := 0
-			d.fs.fail = func(string, string) (error, int) {
-				if count++; count >= stop {
-					return errPowerCut, -1
-				}
-				return nil, -1
-			}
+			met := d.fs.cutAt(stop)
 			_, err := chunk.Recover(testDir, last, chunk.Options{FS: d.fs})
-			if count < stop {
-				if err != nil {
-					t.Fatalf("to %d: %v", last, err)
-				}
+			if !met() {
+				fixture.Check(t, err, "to", last)
 				break
 			}
 			if !errors.Is(err, errPowerCut) {
@@ -205,12 +193,7 @@ func TestRecoverSurvivesPowerCuts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("to %d, again after disk operation %d: %v\n%s", last, stop, err, after)
 			}
-			for i := range last {
-				if raw, err := w.ReadEntry(i + 1); err != nil ||
-					string(raw) != string(d.entries[i]) {
-					t.Fatalf("to %d, disk operation %d: entry %d: %v", last, stop, i+1, err)
-				}
-			}
+			holds(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
 		}
 	}
 }
@@ -258,12 +241,7 @@ func TestRecoverTakesNoStaleEndForWhatAnArchiveHas(t *testing.T) {
 		if err != nil {
 			t.Fatalf("disk operation %d: %v\n%s", stop, err, o.FS)
 		}
-		for i, want := range d.entries {
-			if raw, err := w.ReadEntry(ledger.Seqno(i + 1)); err != nil ||
-				string(raw) != string(want) {
-				t.Fatalf("disk operation %d: entry %d is another one: %v\n%s", stop, i+1, err, o.FS)
-			}
-		}
+		holds(t, w.ReadEntry, d.entries, "disk operation", stop, o.FS)
 		if !died {
 			break
 		}
@@ -283,10 +261,7 @@ func TestRecoverKeepsWhatAgreesWithAnArchive(t *testing.T) {
 	fixture.Must(chunk.Recover(archiveDir, 9, o))(t)
 	delete(d.fs.names, testDir+"/ledger_3")
 	o.Archives = []string{archiveDir}
-	var err error
-	if d.w, err = chunk.Recover(testDir, 9, o); err != nil {
-		t.Fatal(err)
-	}
+	d.w = fixture.Must(chunk.Recover(testDir, 9, o))(t)
 	want := d.fs.content(archiveDir)
 	delete(want, "ledger_3-5.committed")
 	for name, b := range d.fs.content(testDir) {
@@ -296,10 +271,5 @@ func TestRecoverKeepsWhatAgreesWithAnArchive(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("%d files are missing", len(want))
 	}
-	for i, want := range d.entries {
-		if raw, err := d.w.ReadEntry(ledger.Seqno(i + 1)); err != nil ||
-			string(raw) != string(want) {
-			t.Errorf("entry %d is another one: %v", i+1, err)
-		}
-	}
+	holds(t, d.w.ReadEntry, d.entries)
 }

@@ -31,12 +31,11 @@ func TestResumeGoesOnBehindWhatIsThere(t *testing.T) {
 	}
 	gap, tail := complete[1], complete[len(complete)-1]
 	put := maps.Clone(files)
-	for name := range put {
-		if n, ok := chunk.ParseName(name); !ok || !n.Committed || n.First == gap.First ||
-			n.First == tail.First {
-			delete(put, name)
-		}
-	}
+	maps.DeleteFunc(put, func(name string, _ []byte) bool {
+		n, ok := chunk.ParseName(name)
+		return !ok || !n.Committed || n.First == gap.First ||
+			n.First == tail.First
+	})
 	dir := filepath.Join(t.TempDir(), "ledger")
 	copyFiles(t, dir, put)
 	w := fixture.Must(chunk.Resume(dir, tail.First-1, chunk.Options{}))(t)
@@ -44,9 +43,7 @@ func TestResumeGoesOnBehindWhatIsThere(t *testing.T) {
 	for seqno := complete[0].First; seqno < tail.First; seqno++ {
 		got, err := w.ReadEntry(seqno)
 		if seqno >= gap.First && seqno <= gap.Last {
-			if !errors.Is(err, chunk.ErrNotFound) {
-				t.Errorf("%d: %v", seqno, err)
-			}
+			fixture.Fails(t, err, chunk.ErrNotFound, seqno)
 			continue
 		}
 		want, wantErr := whole.ReadEntry(seqno)
@@ -55,11 +52,7 @@ func TestResumeGoesOnBehindWhatIsThere(t *testing.T) {
 		}
 	}
 	for seqno := tail.First; seqno <= tail.Last; seqno++ {
-		raw, err := whole.ReadEntry(seqno)
-		if err == nil {
-			err = w.Append(raw)
-		}
-		fixture.Check(t, err)
+		fixture.Check(t, w.Append(fixture.Must(whole.ReadEntry(seqno))(t)))
 	}
 	fixture.Check(t, errors.Join(w.Commit(tail.Last), w.Sync()))
 	if got := readDir(t, dir); !bytes.Equal(got[tail.Name.String()], files[tail.Name.String()]) ||
@@ -78,16 +71,13 @@ func TestResumeRefusesWhatIsNotComplete(t *testing.T) {
 	} {
 		dir := t.TempDir()
 		fixture.Write(t, filepath.Join(dir, name), "x")
-		if _, err := chunk.Resume(dir, last, chunk.Options{}); !errors.Is(err, want) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(chunk.Resume(dir, last, chunk.Options{})), want, name)
 	}
 	dir := filepath.Join(t.TempDir(), "ledger")
 	name := d.Chunks()[0].Name.String()
-	copyFiles(t, dir, map[string][]byte{name: fixture.File(t, filepath.Join(source, name))})
-	if _, err := chunk.Resume(dir, last-1, chunk.Options{}); !errors.Is(err, chunk.ErrCommitted) {
-		t.Errorf("behind the end: %v", err)
-	}
+	copyFiles(t, dir, map[string][]byte{name: fixture.File(t, source, name)})
+	fixture.Fails(t, fixture.Err(chunk.Resume(dir, last-1, chunk.Options{})), chunk.ErrCommitted,
+		"behind the end")
 	w, err := chunk.Resume(filepath.Join(dir, "none"), last, chunk.Options{})
 	if err != nil || w.Next() != last+1 {
 		t.Fatalf("a directory that is not there: %v", err)
@@ -117,7 +107,7 @@ func TestAGapBehindTheWalkIsNone(t *testing.T) {
 	} {
 		next := from
 		err := d.Walk(from, func(i chunk.Item) error {
-			fixture.Equal(t, i.Seqno, next, from, "where", "should be")
+			fixture.Equal(t, i.Seqno, next, "from", from)
 			next++
 			return nil
 		})
@@ -129,26 +119,11 @@ func TestAGapBehindTheWalkIsNone(t *testing.T) {
 
 // Releases a file while a reader uses it.
 func TestReleasedFilesAreReadFromArchives(t *testing.T) {
-	source := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
-	files := readDir(t, source)
-	var first, last chunk.Name
-	for name := range files {
-		n, ok := chunk.ParseName(name)
-		if !ok || !n.Committed {
-			delete(files, name)
-			continue
-		}
-		if n.First == 1 {
-			first = n
-		}
-		if n.Last > last.Last {
-			last = n
-		}
-	}
+	names, files := committed(t)
+	first, last := names[0], names[len(names)-1]
 	dir, archive := filepath.Join(t.TempDir(), "ledger"), filepath.Join(t.TempDir(), "archive")
 	copyFiles(t, dir, files)
-	w := fixture.Must(chunk.Resume(dir, last.Last, chunk.Options{}))(t)
-	defer w.Close()
+	w := resumed(t, dir, last, chunk.Options{})
 	want := fixture.Must(w.ReadEntry(1))(t)
 	copyFiles(t, archive, nil)
 	fixture.Fails(t, w.Release([]chunk.Name{first}, archive), chunk.ErrKept, "without a copy")
@@ -172,14 +147,9 @@ func TestReleasedFilesAreReadFromArchives(t *testing.T) {
 			}
 		}
 	}()
-	if err := w.Release([]chunk.Name{first}, archive); err != nil {
-		t.Error(err)
-	}
-	if _, err := os.Stat(filepath.Join(dir, first.String())); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("the file is still there: %v", err)
-	}
+	fixture.Works(t, w.Release([]chunk.Name{first}, archive))
+	fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(dir, first.String()))), os.ErrNotExist,
+		"the file is still there")
 	close(stop)
-	if err := <-done; err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, <-done)
 }

@@ -2,7 +2,6 @@ package chunk_test
 
 import (
 	"errors"
-	"fmt"
 	"math/rand/v2"
 	"path/filepath"
 	"slices"
@@ -33,33 +32,24 @@ func TestSystemCallsOfAnAppend(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	segment := slices.Concat(makeEntry(rng, 1, 0), makeEntry(rng, 2, 0), makeEntry(rng, 3, 0))
 	fixture.Check(t, errors.Join(d.w.Append(segment), d.w.Sync(), d.w.Sync()))
-	if want := []string{
+	fixture.Alike(t, d.fs.ops, []string{
 		"create ledger_1", "write ledger_1", "sync ledger_1", "syncdir ledger",
-	}; !slices.Equal(d.fs.ops, want) {
-		t.Errorf("first segment: %q, want %q", d.fs.ops, want)
-	}
+	}, "first segment")
 	d.fs.ops = nil
 	fixture.Check(t, errors.Join(d.w.Append(makeEntry(rng, 4, ledger.FlagChunkAfter)), d.w.Sync()))
-	if want := []string{"write ledger_1", "sync ledger_1"}; !slices.Equal(d.fs.ops, want) {
-		t.Errorf("second segment: %q, want %q", d.fs.ops, want)
-	}
+	fixture.Alike(t, d.fs.ops, []string{"write ledger_1", "sync ledger_1"}, "second segment")
 	d.fs.ops = nil
 	fixture.Check(t, d.w.Commit(4))
 	want := []string{
 		"write ledger_1", "sync ledger_1", "write ledger_1", "sync ledger_1",
 		"rename ledger_1", "syncdir ledger",
 	}
-	if !slices.Equal(d.fs.ops, want) {
-		t.Errorf("completion: %q, want %q", d.fs.ops, want)
-	}
+	fixture.Alike(t, d.fs.ops, want, "completion")
 }
 
 func TestNoSyncNeverSyncs(t *testing.T) {
 	d := newDriver(t, 3)
-	var err error
-	if d.w, err = chunk.Open("elsewhere", chunk.Options{FS: d.fs, NoSync: true}); err != nil {
-		t.Fatal(err)
-	}
+	d.w = fixture.Must(chunk.Open("elsewhere", chunk.Options{FS: d.fs, NoSync: true}))(t)
 	d.fs.fail = func(op, _ string) (error, int) {
 		if strings.HasPrefix(op, "sync") {
 			t.Errorf("%s although no sync was asked for", op)
@@ -98,9 +88,7 @@ func TestWriterRefusesWhatIsOutOfOrder(t *testing.T) {
 		"commit going back":     {d.w.Commit(0), nil},
 		"rollback to last":      {d.w.Truncate(1), nil},
 	} {
-		if !errors.Is(c.got, c.want) {
-			t.Errorf("%s: %v, want %v", name, c.got, c.want)
-		}
+		fixture.Fails(t, c.got, c.want, name)
 	}
 }
 
@@ -119,9 +107,7 @@ func TestWriterRefusesAFullFile(t *testing.T) {
 		if err := d.w.Append(b); fits != (err == nil) || !fits && !errors.Is(err, chunk.ErrFull) {
 			t.Errorf("fits %v: %v", fits, err)
 		}
-		if err := d.w.Commit(d.w.Next() - 1); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, d.w.Commit(d.w.Next()-1))
 		c := makeEntry(d.rng, 3, 0)
 		if err := d.w.Append(c); fits && err != nil {
 			t.Errorf("a new file has room again: %v", err)
@@ -137,9 +123,8 @@ func TestWriterStartsAfterASnapshot(t *testing.T) {
 	if files := d.fs.content("joined"); files["ledger_43-43.committed"] == "" || len(files) != 1 {
 		t.Errorf("files:\n%s", d.fs)
 	}
-	if _, err := w.ReadEntry(42); !errors.Is(err, chunk.ErrNotFound) {
-		t.Errorf("an entry before the snapshot: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(w.ReadEntry(42)), chunk.ErrNotFound,
+		"an entry before the snapshot")
 }
 
 func TestWriterReadsArchives(t *testing.T) {
@@ -209,10 +194,8 @@ func TestRotation(t *testing.T) {
 }
 
 func BenchmarkAppend(b *testing.B) {
-	w, err := chunk.Open(filepath.Join(b.TempDir(), "ledger"), chunk.Options{NoSync: true})
-	if err != nil {
-		b.Fatal(err)
-	}
+	w := fixture.Must(chunk.Open(filepath.Join(b.TempDir(), "ledger"),
+		chunk.Options{NoSync: true}))(b)
 	defer w.Close()
 	rng := rand.New(rand.NewPCG(1, 1))
 	var segment []byte
@@ -246,15 +229,8 @@ func TestAFullDiskIsWaitedFor(t *testing.T) {
 			waits[op]++
 			return []error{syscall.ENOSPC, syscall.EDQUOT}[d.rng.IntN(2)], d.rng.IntN(60)
 		}
-		d.w.WhenFull(func(err error) bool { return chunk.NoRoom(err) })
-		for n := range 100 {
-			what, err := d.step()
-			if err != nil {
-				t.Fatalf("seed %d step %d: %s: %v", seed, n, what, err)
-			}
-			d.compare(t, fmt.Sprintf("seed %d step %d: %s", seed, n, what))
-		}
-		d.readAll(t)
+		d.w.WhenFull(chunk.NoRoom)
+		d.follow(t, seed, 100)
 		d.fs.fail = func(op, _ string) (error, int) {
 			if op != "sync" {
 				return nil, -1

@@ -20,8 +20,7 @@ import (
 
 func serviceCerts(t *testing.T, service string) []*x509.Certificate {
 	t.Helper()
-	names := fixture.Must(filepath.Glob(filepath.Join(fixture.Dir(t, "ccf-services", service),
-		"common", "service_cert*.pem")))(t)
+	names := fixture.Find(t, fixture.Dir(t, "ccf-services", service), "common", "service_cert*.pem")
 	var certs []*x509.Certificate
 	for _, name := range names {
 		cert := fixture.Must(keys.ParseCertPEM(fixture.File(t, name)))(t)
@@ -69,10 +68,7 @@ func TestRecordedReceiptsAreRebuiltAndVerify(t *testing.T) {
 }
 
 func verifiesWithOne(t *testing.T, name string, receipt []byte) bool {
-	r, err := ParseReceipt(receipt)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
+	r := fixture.Must(ParseReceipt(receipt))(t, name)
 	for _, cert := range serviceCerts(t, filepath.Base(filepath.Dir(filepath.Dir(name)))) {
 		if pub, err := keys.CertKey(cert); err == nil && r.Verify(pub) == nil {
 			return true
@@ -96,13 +92,8 @@ func TestRecordedIdentitiesLeadToTheOldKey(t *testing.T) {
 		receipt := fixture.Must(ParseReceipt(fixture.File(t,
 			strings.TrimSuffix(name, ".endorsements.json")+".receipt.cose")))(t)
 		current := fixture.Must(keys.CertKey(serviceCert(t, name)))(t)
-		old, err := VerifyIdentities(current, answer.Endorsements, receipt.TxID)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
-		if err := receipt.Verify(old); err != nil {
-			t.Errorf("%s: %v", name, err)
-		}
+		old := fixture.Must(VerifyIdentities(current, answer.Endorsements, receipt.TxID))(t, name)
+		fixture.Works(t, receipt.Verify(old), name)
 		for _, e := range answer.Endorsements {
 			if id, err := ParseIdentity(e); err != nil || !id.Exact(e) {
 				t.Errorf("%s: endorsement is not in the exact layout: %v", name, err)

@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"encoding/base64"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"strings"
 	"testing"
@@ -60,7 +59,7 @@ func (s step) answer(t *testing.T) string {
 			Details []struct{ Message string }
 		}
 	}
-	fixture.Check(t, json.Unmarshal([]byte(s.Response.UTF8), &e))
+	fixture.Decode(t, []byte(s.Response.UTF8), &e)
 	if len(e.Error.Details) > 0 {
 		return e.Error.Details[0].Message
 	}
@@ -292,13 +291,11 @@ func TestWhatSignersInsistOn(t *testing.T) {
 
 // Type and time are read under the application's names, and not under CCF's names.
 func TestNamesOfAnApplication(t *testing.T) {
-	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
+	key := newKey(t, elliptic.P256())
 	h := RequestHeader{Kid: "kid", Type: "custom_endpoints", CreatedAt: 1700000000, Prefix: "app."}
 	b := fixture.Must(SignUser(rand.Reader, key, h, []byte("{}")))(t)
 	r := fixture.Must(ParseUser(b))(t)
-	if err := r.Verify(key.Public()); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, r.Verify(key.Public()))
 	for prefix, want := range map[string]RequestHeader{"app.": h, "ccf.": {}, "other.": {}} {
 		typ, created, err := r.Named(prefix)
 		if err != nil || typ != want.Type || created != want.CreatedAt {

@@ -54,11 +54,8 @@ func TestSignedRowsAreReadAgain(t *testing.T) {
 	k := nodes(t, 3)
 	s := signed(t, 7, k, k[1:])
 	s.Add(s.Signatures[0])
-	quantum, err := mldsa.Generate(rand.Reader)
-	fixture.Check(t, err)
-	if s.MLDSA, err = SignMLDSA(quantum, &s.Statement); err != nil {
-		t.Fatal(err)
-	}
+	quantum := quantumKey(t)
+	s.MLDSA = fixture.Must(SignMLDSA(quantum, &s.Statement))(t)
 	row := fixture.Must(jsondoc.Marshal(s))(t)
 	back := fixture.Must(Parse(row))(t)
 	if again, err := jsondoc.Marshal(back); err != nil || !bytes.Equal(again, row) ||
@@ -98,11 +95,7 @@ func TestWhatAnchorsProve(t *testing.T) {
 		{"when there was one node", 5, alone, alone, "a majority of one proves no more"},
 		{"before the anchors", 1, abc, abc, "older than the anchors"},
 	} {
-		err := a.Majority(signed(t, c.at, c.group, c.by))
-		if c.want == "" && err != nil || c.want != "" &&
-			(!errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v, want %q", c.name, err, c.want)
-		}
+		proves(t, a.Majority(signed(t, c.at, c.group, c.by)), c.want, c.name)
 	}
 }
 
@@ -148,18 +141,12 @@ func TestNodesProveNothingOfATimeWithoutCosignatures(t *testing.T) {
 		{"the next group", kept, 40, trusted, ""},
 		{"where nothing tells", old, 30, left, ""},
 	} {
-		err := c.anchors.Majority(signed(t, c.at, c.by, c.by))
-		if (err == nil) != (c.want == "") ||
-			err != nil && (!errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v, want %q", c.name, err, c.want)
-		}
+		proves(t, c.anchors.Majority(signed(t, c.at, c.by, c.by)), c.want, c.name)
 	}
 	fixture.Fails(t, kept.Follows(&Anchors{Handovers: kept.Handovers[:1]}),
 		"", "the next group follows, which nobody vouched for")
 	two, one := &Anchors{Handovers: kept.Handovers[:2]}, &Anchors{Handovers: kept.Handovers[:1]}
-	if err := two.Follows(one); err != nil {
-		t.Errorf("the last statement does not follow the first: %v", err)
-	}
+	fixture.Works(t, two.Follows(one), "the last statement does not follow the first")
 }
 
 func TestNewerAnchorsFollow(t *testing.T) {
@@ -210,11 +197,16 @@ func TestAFirstMLDSAKeyIsVouchedForByNobody(t *testing.T) {
 		{"another one", with, &Anchors{Handovers: with.Handovers, MLDSA: stranger.Public()}, "another ML-DSA key"},
 		{"none any more", with, without, "another ML-DSA key"},
 	} {
-		err := c.newer.Follows(c.old)
-		if (err == nil) != (c.want == "") ||
-			err != nil && (!errors.Is(err, ErrRefused) || !strings.Contains(err.Error(), c.want)) {
-			t.Errorf("%s: %v, want %q", c.name, err, c.want)
-		}
+		proves(t, c.newer.Follows(c.old), c.want, c.name)
+	}
+}
+
+// proves checks for a proof, or for a refusal with the wanted words.
+func proves(t *testing.T, err error, want, name string) {
+	t.Helper()
+	if (err == nil) != (want == "") ||
+		err != nil && (!errors.Is(err, ErrRefused) || !fixture.Says(err, want)) {
+		t.Errorf("%s: %v, want %q", name, err, want)
 	}
 }
 
@@ -300,13 +292,9 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if _, err := s.Message(); err != nil {
-			t.Fatalf("a statement that was read has no message: %v", err)
-		}
+		fixture.Must(s.Message())(t, "a statement that was read has no message")
 		row := fixture.Must(jsondoc.Marshal(s))(t)
-		if _, err := Parse(row); err != nil {
-			t.Fatalf("does not survive re-encoding: %v", err)
-		}
+		fixture.Must(Parse(row))(t, "does not survive re-encoding")
 	})
 }
 

@@ -147,16 +147,15 @@ func TestServiceCertHasTheShapeOfCCFs(t *testing.T) {
 		if ours.SerialNumber.Sign() <= 0 || ours.SerialNumber.BitLen() > 8*serialSize {
 			t.Errorf("serial %x", ours.SerialNumber)
 		}
-		if !bytes.Equal(keyID(theirs.RawSubjectPublicKeyInfo), theirs.SubjectKeyId) {
-			t.Error("the key identifier is not made as CCF makes it")
-		}
+		fixture.Alike(t, keyID(theirs.RawSubjectPublicKeyInfo), theirs.SubjectKeyId,
+			"the key identifier is not made as CCF makes it")
 	}
 }
 
 func TestNodeCertsHaveTheShapeOfCCFs(t *testing.T) {
 	text := fixture.Read(t, "ccf-services", "solo_js", "receipts", "2.15.json")
 	var receipt struct{ Cert string }
-	fixture.Check(t, json.Unmarshal(text, &receipt))
+	fixture.Decode(t, text, &receipt)
 	theirs := mustCert(t, []byte(receipt.Cert), nil)
 	service, cert := newService(t, elliptic.P384())
 	node := newKey(t, elliptic.P384())
@@ -262,8 +261,8 @@ func TestRecordedRequestIsEndorsed(t *testing.T) {
 	var body struct {
 		CSR string `json:"certificate_signing_request"`
 	}
-	fixture.Check(t, json.Unmarshal(text, &rec))
-	fixture.Check(t, json.Unmarshal([]byte(rec.Body), &body))
+	fixture.Decode(t, text, &rec)
+	fixture.Decode(t, []byte(rec.Body), &body)
 	key, cert := newService(t, elliptic.P384())
 	out, err := EndorseNode(rand.Reader, []byte(body.CSR), Issuer{key, cert}, Days(start, 30))
 	got := mustCert(t, out, err)
@@ -289,8 +288,8 @@ func TestMemberKeysWrapAndUnwrap(t *testing.T) {
 	}
 }
 
-// TestSizesOfEncryptionKeys: new keys are larger than those of CCF's tools, which members may keep.
-// A smaller one is refused with a reason.
+// New keys are larger than those of CCF's tools, which members may keep. A smaller one is refused
+// with a reason.
 func TestSizesOfEncryptionKeys(t *testing.T) {
 	for bits, want := range map[int]string{
 		1024: "2048 to 16384 bits, and this one has 1024", 2048: "", 4096: "",
@@ -324,7 +323,7 @@ func TestRecordedIDs(t *testing.T) {
 	var facts struct {
 		Members map[string]struct{ ID string }
 	}
-	fixture.Check(t, json.Unmarshal(text, &facts))
+	fixture.Decode(t, text, &facts)
 	for name, m := range facts.Members {
 		cert := readCert(t, "ccf-services", "solo_js", "common", name+"_cert.pem")
 		fixture.Equal(t, CertID(cert.Raw), m.ID, name, "id")

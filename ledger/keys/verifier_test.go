@@ -246,10 +246,7 @@ func BenchmarkVerifier(b *testing.B) {
 	k := newKey(b, elliptic.P384())
 	v := warmVerifier(b, k)
 	digest := sha512.Sum384([]byte("bench"))
-	der, err := k.SignDigestDER(rand.Reader, digest[:])
-	if err != nil {
-		b.Fatal(err)
-	}
+	der := fixture.Must(k.SignDigestDER(rand.Reader, digest[:]))(b)
 	b.Run("Verifier", func(b *testing.B) {
 		b.ReportAllocs()
 		for b.Loop() {
@@ -280,9 +277,7 @@ func TestCheckedRemembersOnlyWhatIsGood(t *testing.T) {
 	check := func(err error) func() error { return func() error { calls++; return err } }
 	good, other := Name([]byte("k"), []byte("m")), Name([]byte("km"), nil)
 	for range 3 {
-		if err := c.Once(good, check(nil)); err != nil {
-			t.Fatal(err)
-		}
+		fixture.Check(t, c.Once(good, check(nil)))
 		if err := c.Once(other, check(bad)); err != bad {
 			t.Fatalf("%v, want the error of the check", err)
 		}

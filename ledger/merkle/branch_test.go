@@ -2,7 +2,6 @@ package merkle_test
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"math"
 	"reflect"
 	"testing"
@@ -39,7 +38,7 @@ func TestEveryBranchProvesItsLeafAndWhatIsBefore(t *testing.T) {
 			fixture.Equal(t, *b.Before() == trees[i], true, i, size)
 			edge := fixture.Must(merkle.EdgeOf(i, leaves[i], fixture.Must(table.Path(i))(t)))(t)
 			var again merkle.Branch
-			fixture.Decode(t, fixture.Must(json.Marshal(edge))(t), &again)
+			fixture.Decode(t, fixture.Encode(t, edge), &again)
 			fixture.Equal(t, reflect.DeepEqual(&again, b.Edge()), true, i, size)
 		}
 	}

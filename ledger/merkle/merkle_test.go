@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 )
 
@@ -89,10 +90,7 @@ func checkStretch(t *testing.T, from, to int) {
 		leaves = append(leaves, digest(n))
 	}
 	b := merkle.MarshalTable(uint64(from), peaks, leaves)
-	table, err := merkle.ParseTable(b)
-	if err != nil {
-		t.Fatalf("%d-%d: %v", from, to, err)
-	}
+	table := fixture.Must(merkle.ParseTable(b))(t, from, to)
 	if table.From != uint64(from) || table.To != uint64(to) || table.Root() != whole.Root() ||
 		table.Peaks() != peaks || table.Frontier() != whole {
 		t.Fatalf("%d-%d: table says %d-%d, or another tree", from, to, table.From, table.To)
@@ -127,9 +125,7 @@ func TestMarshalTableInsistsOnMatchingPeaks(t *testing.T) {
 }
 
 func TestNewTableRefusesNoLeaves(t *testing.T) {
-	if _, err := merkle.NewTable(merkle.New(), nil); !errors.Is(err, merkle.ErrTable) {
-		t.Errorf("%v", err)
-	}
+	fixture.Fails(t, fixture.Err(merkle.NewTable(merkle.New(), nil)), merkle.ErrTable)
 }
 
 func TestParseTableRefuses(t *testing.T) {
@@ -148,10 +144,8 @@ func TestParseTableRefuses(t *testing.T) {
 			return append(b, make([]byte, 64*32)...)
 		},
 	} {
-		if _, err := merkle.ParseTable(damage(bytes.Clone(good))); !errors.Is(err,
-			merkle.ErrTable) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(merkle.ParseTable(damage(bytes.Clone(good)))), merkle.ErrTable,
+			name)
 	}
 }
 
@@ -175,9 +169,7 @@ func FuzzParseTable(f *testing.F) {
 			leaf, _ := table.Leaf(n)
 			leaves = append(leaves, leaf)
 		}
-		if again := merkle.MarshalTable(table.From, table.Peaks(), leaves); !bytes.Equal(again, b) {
-			t.Errorf("\n got %x\nfrom %x", again, b)
-		}
+		fixture.Alike(t, merkle.MarshalTable(table.From, table.Peaks(), leaves), b, "written again")
 		if f := table.Frontier(); f.Root() != table.Root() {
 			t.Error("frontier and rows disagree about the root")
 		}
@@ -238,7 +230,5 @@ func TestFrontierAllocatesNothing(t *testing.T) {
 			t.Fatal("no root")
 		}
 	})
-	if n != 0 {
-		t.Errorf("%v allocations", n)
-	}
+	fixture.Equal(t, n, 0, "allocations")
 }

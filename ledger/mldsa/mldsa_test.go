@@ -3,7 +3,6 @@ package mldsa
 import (
 	"bytes"
 	"crypto/rand"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"testing"
@@ -47,7 +46,7 @@ func TestSignatures(t *testing.T) {
 
 func TestTheKeyIsNotPrinted(t *testing.T) {
 	k := newKey(t)
-	text := fixture.Must(json.Marshal(k))(t)
+	text := fixture.Encode(t, k)
 	for _, s := range []string{fmt.Sprint(k), fmt.Sprintf("%+v %#v %x", k, k, k), string(text)} {
 		if !strings.Contains(s, "redacted") || strings.Contains(s, fmt.Sprintf("%x", k.seed)) {
 			t.Errorf("prints %.80s", s)
@@ -87,10 +86,7 @@ func FuzzParsePEM(f *testing.F) {
 
 func BenchmarkMLDSA(b *testing.B) {
 	k, message := newKey(b), make([]byte, 200)
-	sig, err := k.Sign("roots", message)
-	if err != nil {
-		b.Fatal(err)
-	}
+	sig := fixture.Must(k.Sign("roots", message))(b)
 	b.Run("sign", func(b *testing.B) {
 		for b.Loop() {
 			message[0]++

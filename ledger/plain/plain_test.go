@@ -5,6 +5,8 @@ import (
 	"testing"
 	"unicode"
 	"unicode/utf8"
+
+	"concordat/ledger/fixture"
 )
 
 func TestStrangersTextIsPlain(t *testing.T) {
@@ -19,12 +21,8 @@ func TestStrangersTextIsPlain(t *testing.T) {
 			`\u202eyes\u202c \u2066x\u2069 a\u200bb \u2028`},
 		{"bad \xff byte", `bad \ufffd byte`, `bad \ufffd byte`},
 	} {
-		if got := Line(c.text); got != c.line {
-			t.Errorf("line %q: %q, want %q", c.text, got, c.line)
-		}
-		if got := Text(c.text); got != c.whole {
-			t.Errorf("text %q: %q, want %q", c.text, got, c.whole)
-		}
+		fixture.Equal(t, Line(c.text), c.line, "line", c.text)
+		fixture.Equal(t, Text(c.text), c.whole, "text", c.text)
 	}
 }
 

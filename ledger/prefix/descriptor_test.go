@@ -1,8 +1,6 @@
 package prefix_test
 
 import (
-	"bytes"
-	"errors"
 	"math"
 	"reflect"
 	"testing"
@@ -74,9 +72,8 @@ func TestADescriptorThatCannotBeIsRefused(t *testing.T) {
 	} {
 		d := descriptor()
 		change(&d)
-		if _, err := prefix.ParseDescriptor(d.Marshal()); !errors.Is(err, prefix.ErrDescriptor) {
-			t.Errorf("%s: %v", name, err)
-		}
+		fixture.Fails(t, fixture.Err(prefix.ParseDescriptor(d.Marshal())), prefix.ErrDescriptor,
+			name)
 	}
 	d := descriptor()
 	whole := d.Marshal()
@@ -99,8 +96,6 @@ func FuzzParseDescriptor(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if again := d.Marshal(); !bytes.Equal(again, b) {
-			t.Errorf("\n got %x\nfrom %x", again, b)
-		}
+		fixture.Alike(t, d.Marshal(), b, "written again")
 	})
 }

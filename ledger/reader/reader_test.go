@@ -75,9 +75,7 @@ func TestTheCallerEndsTheSource(t *testing.T) {
 	}
 	ctx, cancel := context.WithCancel(t.Context())
 	err = reader.Read(ctx, endless, nil, func(*reader.Entry) error { cancel(); return nil })
-	if !errors.Is(err, context.Canceled) {
-		t.Errorf("cancelled: %v", err)
-	}
+	fixture.Fails(t, err, context.Canceled, "cancelled")
 }
 
 // The source may have ended long before the caller has had all.
@@ -100,7 +98,7 @@ func TestAnEndIsNoticedAfterTheSource(t *testing.T) {
 	})
 }
 
-// TestLargeEntriesAreReadOneByOne: otherwise a ledger of large entries would need much memory.
+// Otherwise a ledger of large entries would need much memory.
 func TestLargeEntriesAreReadOneByOne(t *testing.T) {
 	var given atomic.Int64
 	source := func(_ context.Context, f func(chunk.Item) error) error {

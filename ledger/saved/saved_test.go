@@ -3,9 +3,7 @@ package saved_test
 import (
 	"bytes"
 	"encoding/binary"
-	"errors"
 	"os"
-	"path/filepath"
 	"testing"
 	"unicode/utf16"
 
@@ -54,14 +52,10 @@ func TestTextIsTheSameInEveryEncoding(t *testing.T) {
 
 func TestLooseLeavesWhatItCannotRead(t *testing.T) {
 	for what, b := range forms(document) {
-		if got := saved.Loose(b); string(got) != document {
-			t.Errorf("%s: %q", what, got)
-		}
+		fixture.Equal(t, string(saved.Loose(b)), document, what)
 	}
 	for _, as := range []string{"", "{", "{}", "a\xff", "\xff\xfea", "\xfc{}"} {
-		if got := saved.Loose([]byte(as)); string(got) != as {
-			t.Errorf("%q is now %q", as, got)
-		}
+		fixture.Equal(t, string(saved.Loose([]byte(as))), as, "is now")
 	}
 }
 
@@ -147,19 +141,12 @@ func TestReadingsFindTheTextBehindAFile(t *testing.T) {
 }
 
 func TestFilesAreBounded(t *testing.T) {
-	name := filepath.Join(t.TempDir(), "long")
-	if err := os.WriteFile(name, bytes.Repeat([]byte("a"), 11), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	name := fixture.Save(t, "long", bytes.Repeat([]byte("a"), 11))
 	if b, err := saved.File(name, 11); err != nil || len(b) != 11 {
 		t.Errorf("%d bytes, %v", len(b), err)
 	}
-	if _, err := saved.File(name, 10); !fixture.Says(err, "is over 10 bytes") {
-		t.Errorf("a longer one: %v", err)
-	}
-	if _, err := saved.File(name+"x", 10); !errors.Is(err, os.ErrNotExist) {
-		t.Errorf("none: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(saved.File(name, 10)), "is over 10 bytes", "a longer one")
+	fixture.Fails(t, fixture.Err(saved.File(name+"x", 10)), os.ErrNotExist, "none")
 }
 
 func FuzzJSON(f *testing.F) {

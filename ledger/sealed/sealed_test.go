@@ -71,9 +71,8 @@ func TestEveryReadGivesTheContent(t *testing.T) {
 	for _, size := range []int{1, 100, block - 1, block, block + 1, 3 * block, 3*block + 7} {
 		content := noise(size)
 		file, key := seal(t, rand.Reader, content, 1+chance.IntN(2*block))
-		if int64(len(file)) != sealed.FileSize(int64(size)) {
-			t.Errorf("%d bytes make a file of %d", size, len(file))
-		}
+		fixture.Equal(t, int64(len(file)), sealed.FileSize(int64(size)), size,
+			"bytes make a file of", len(file))
 		fixture.Check(t, key.Name.Check(bytes.NewReader(file)))
 		r := fixture.Must(sealed.NewReader(bytes.NewReader(file), key))(t)
 		for range 30 {

@@ -1,7 +1,6 @@
 package secret_test
 
 import (
-	"slices"
 	"sync"
 	"testing"
 
@@ -33,9 +32,7 @@ func TestChainAt(t *testing.T) {
 	if _, ok := c.At(0); ok {
 		t.Error("a secret before the first entry")
 	}
-	if !slices.Equal(c.Starts(), []ledger.Seqno{1, 10, 30}) {
-		t.Errorf("starts %v", c.Starts())
-	}
+	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10, 30}, "starts")
 	if last, ok := c.Latest(); !ok || last.Start != 30 {
 		t.Errorf("latest %v", last)
 	}
@@ -71,9 +68,7 @@ func TestSettledSecretsOutliveARollback(t *testing.T) {
 	c.Settle()
 	fixture.Check(t, c.Add(20, generate(t, 20), nil))
 	c.Rollback(5)
-	if !slices.Equal(c.Starts(), []ledger.Seqno{1, 10}) {
-		t.Errorf("after rollback: %v", c.Starts())
-	}
+	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
 }
 
 func TestChainRollback(t *testing.T) {
@@ -84,13 +79,10 @@ func TestChainRollback(t *testing.T) {
 		t.Error("rollback to the rekey entry lost its secret")
 	}
 	c.Rollback(18)
-	if !slices.Equal(c.Starts(), []ledger.Seqno{1, 10}) {
-		t.Errorf("after rollback: %v", c.Starts())
-	}
+	fixture.Alike(t, c.Starts(), []ledger.Seqno{1, 10}, "after rollback")
 	c.Rollback(0)
-	if !slices.Equal(c.Starts(), []ledger.Seqno{1}) {
-		t.Errorf("the first secret is not announced by any entry: %v", c.Starts())
-	}
+	fixture.Alike(t, c.Starts(), []ledger.Seqno{1},
+		"the first secret is not announced by any entry")
 	if len(links) != 3 || links[2].Start != 20 {
 		t.Error("a list handed out before has changed")
 	}
@@ -110,9 +102,7 @@ func TestChainReadersDoNotWait(t *testing.T) {
 		})
 	}
 	for start := ledger.Seqno(2); start < 40; start++ {
-		if err := c.Add(start, generate(t, byte(start)), nil); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, c.Add(start, generate(t, byte(start)), nil))
 		c.Rollback(start - 2)
 	}
 	group.Wait()

@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -109,7 +108,7 @@ func TestSecretNeverPrints(t *testing.T) {
 	var log strings.Builder
 	slog.New(slog.NewTextHandler(&log, nil)).Info("m", "pointer", s, "value", *s,
 		"link", secret.Link{Secret: s})
-	asJSON := fixture.Must(json.Marshal(map[string]any{"s": s, "link": secret.Link{Secret: s}}))(t)
+	asJSON := fixture.Encode(t, map[string]any{"s": s, "link": secret.Link{Secret: s}})
 	all := fmt.Sprintf("%v %+v %#v %s %x %q %d %v %+v %v", s, s, s, s, s, s, s, *s, *s,
 		secret.Link{Secret: s}) + log.String() + string(asJSON)
 	for _, form := range []string{
@@ -127,9 +126,7 @@ func TestSecretNeverPrints(t *testing.T) {
 
 func TestFromBytes(t *testing.T) {
 	for _, n := range []int{0, 16, 31, 33} {
-		if _, err := secret.FromBytes(make([]byte, n)); !errors.Is(err, secret.ErrSize) {
-			t.Errorf("%d bytes: %v", n, err)
-		}
+		fixture.Fails(t, fixture.Err(secret.FromBytes(make([]byte, n))), secret.ErrSize, n, "bytes")
 	}
 	b := bytes.Repeat([]byte{7}, 32)
 	s := fixture.Must(secret.FromBytes(b))(t)
@@ -168,12 +165,10 @@ func TestBlob(t *testing.T) {
 			}
 		}
 	}
-	if _, err := secret.OpenBlob(key, make([]byte, 27)); !errors.Is(err, secret.ErrOpen) {
-		t.Errorf("too short: %v", err)
-	}
-	if _, err := secret.OpenBlob(key[:16], make([]byte, 60)); !errors.Is(err, secret.ErrSize) {
-		t.Errorf("short key: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(secret.OpenBlob(key, make([]byte, 27))), secret.ErrOpen,
+		"too short")
+	fixture.Fails(t, fixture.Err(secret.OpenBlob(key[:16], make([]byte, 60))), secret.ErrSize,
+		"short key")
 }
 
 func FuzzOpenBlob(f *testing.F) {

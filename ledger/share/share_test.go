@@ -133,9 +133,7 @@ func TestCombineRefuses(t *testing.T) {
 		{"legacy from two splits", [][]byte{legacy(1), append(legacy(2)[:112], 1)}, 2, share.ErrMixed},
 		{"legacy that opens nothing", [][]byte{legacy(1)}, 1, share.ErrMixed},
 	} {
-		if _, err := share.Combine(c.shares, c.threshold); !errors.Is(err, c.want) {
-			t.Errorf("%s: %v, want %v", c.name, err, c.want)
-		}
+		fixture.Fails(t, fixture.Err(share.Combine(c.shares, c.threshold)), c.want, c.name)
 	}
 }
 
@@ -151,13 +149,9 @@ func TestWrap(t *testing.T) {
 	}
 	shares, _, _ := split(t, 2, 3, 99)
 	wrong := fixture.Must(share.Combine(shares, 2))(t)
-	if _, err := share.Unwrap(wrong, wrapped); !errors.Is(err, secret.ErrOpen) {
-		t.Errorf("wrong shares: %v", err)
-	}
-	if _, err := share.Unwrap(key, secret.SealBlob(key[:], make([]byte, 12),
-		[]byte("not a secret"))); !errors.Is(err, secret.ErrSize) {
-		t.Errorf("something else wrapped: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(share.Unwrap(wrong, wrapped)), secret.ErrOpen, "wrong shares")
+	fixture.Fails(t, fixture.Err(share.Unwrap(key, secret.SealBlob(key[:], make([]byte, 12),
+		[]byte("not a secret")))), secret.ErrSize, "something else wrapped")
 }
 
 func TestWrappingKeyNeverPrints(t *testing.T) {
@@ -182,8 +176,6 @@ func FuzzCombine(f *testing.F) {
 		if share.IsFull(a) || share.IsFull(b) {
 			return
 		}
-		if again, err := share.Combine([][]byte{b, a}, 2); err != nil || again != key {
-			t.Errorf("the order of shares matters: %v", err)
-		}
+		fixture.Gives(share.Combine([][]byte{b, a}, 2))(t, key, "the order of shares matters")
 	})
 }

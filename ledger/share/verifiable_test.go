@@ -19,9 +19,7 @@ func TestVerifiableShares(t *testing.T) {
 				len(commitments), err)
 		}
 		for i, s := range append(slices.Clone(shares), full) {
-			if err := Verify(s, commitments); err != nil {
-				t.Errorf("%+v: share %d: %v", c, i, err)
-			}
+			fixture.Works(t, Verify(s, commitments), c, "share", i)
 			for _, at := range []int{0, 4, 20} {
 				bad := bytes.Clone(s)
 				bad[at] ^= 8 // another index; another value
@@ -35,21 +33,16 @@ func TestVerifiableShares(t *testing.T) {
 			}
 		}
 		last := shares[c.n-c.threshold:]
-		if got, err := Combine(last, c.threshold); err != nil || got != key {
-			t.Errorf("%+v: the last shares give another key: %v", c, err)
-		}
+		fixture.Gives(Combine(last, c.threshold))(t, key, c, "the last shares give another key")
 		if got, err := Combine([][]byte{shares[0], full}, c.threshold); err != nil || got != key ||
 			!IsFull(full) || IsFull(shares[0]) {
 			t.Errorf("%+v: the full key gives another one: %v", c, err)
 		}
 		if c.threshold > 1 {
-			if _, err := Combine(shares[1:c.threshold], c.threshold); !errors.Is(err, ErrTooFew) {
-				t.Errorf("%+v: too few: %v", c, err)
-			}
+			fixture.Fails(t, fixture.Err(Combine(shares[1:c.threshold], c.threshold)), ErrTooFew, c,
+				"too few")
 			last[0] = last[1]
-			if _, err := Combine(last, c.threshold); !errors.Is(err, ErrDuplicate) {
-				t.Errorf("%+v: one twice: %v", c, err)
-			}
+			fixture.Fails(t, fixture.Err(Combine(last, c.threshold)), ErrDuplicate, c, "one twice")
 		}
 	}
 }
@@ -68,9 +61,7 @@ func TestVerifiableRefusals(t *testing.T) {
 	ccf, _, _, err := Split(2, 3, rand.Reader)
 	fixture.Check(t, err)
 	for _, mixed := range [][][]byte{{shares[0], ccf[1]}, {ccf[0], shares[1]}} {
-		if _, err := Combine(mixed, 2); !errors.Is(err, ErrMalformed) {
-			t.Errorf("two formats: %v", err)
-		}
+		fixture.Fails(t, fixture.Err(Combine(mixed, 2)), ErrMalformed, "two formats")
 	}
 	if _, _, _, _, err := SplitVerifiable(4, 3, rand.Reader); !errors.Is(err, ErrThreshold) {
 		t.Errorf("threshold above the number: %v", err)
@@ -112,9 +103,7 @@ func BenchmarkShares(b *testing.B) {
 		}
 	})
 	shares, _, commitments, _, err := SplitVerifiable(3, 5, rand.Reader)
-	if err != nil {
-		b.Fatal(err)
-	}
+	fixture.Check(b, err)
 	b.Run("check", func(b *testing.B) {
 		for b.Loop() {
 			if err := Verify(shares[0], commitments); err != nil {

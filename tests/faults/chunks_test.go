@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/notary"
 	"concordat/node/recovery/public"
 	"concordat/tests/sim/simfs"
 )
@@ -57,7 +58,7 @@ func (s *script) sync() {
 func newScript(t testing.TB, entries ledger.Seqno) *script {
 	s := &script{ledger: map[ledger.Seqno][]byte{}}
 	rng := rand.New(rand.NewPCG(1, 1))
-	s.book = newBook(t, newIdentity(t))
+	s.book = newBook(t, notary.NewIdentity(t))
 	s.append(append(s.book.create("Opening", 0), s.book.sign()...))
 	s.sync()
 	s.commit(2)
@@ -167,9 +168,8 @@ func (s *script) check(t *testing.T, disk *simfs.FS, told ledger.Seqno) *attempt
 			t.Errorf("%s is left", name)
 		}
 	}
-	if _, err := a.Files.ReadEntry(last.Seqno + 1); !errors.Is(err, chunk.ErrNotFound) {
-		t.Errorf("entry %d: %v", last.Seqno+1, err)
-	}
+	fixture.Fails(t, fixture.Err(a.Files.ReadEntry(last.Seqno+1)), chunk.ErrNotFound, "entry",
+		last.Seqno+1)
 	return a
 }
 
@@ -183,9 +183,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 		disk.FailIn = at
 		told, err := s.run(disk)
 		if disk.FailIn > 0 {
-			if err != nil {
-				t.Fatal(err)
-			}
+			fixture.Check(t, err)
 			t.Logf("%d operations, %d crashes, %d of them after something was committed",
 				at-1, crashes, midway)
 			break

@@ -13,15 +13,14 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
-	"concordat/ledger/secret"
 	"concordat/node/recovery/public"
 	"concordat/node/sync/snapshots"
 	"concordat/tests/sim/simfs"
 )
 
-// TestFiveHundredFlippedBits: for each file of a service, a flipped bit is either refused or makes
-// no difference. If the end of the ledger is lost, the node says so. Package ledger/store has the
-// same test for sealed state on the disk.
+// For each file of a service, a flipped bit is either refused or makes no difference. If the end of
+// the ledger is lost, the node says so. Package ledger/store has the same test for sealed state on
+// the disk.
 func TestFiveHundredFlippedBits(t *testing.T) {
 	s := newScript(t, 120)
 	disk := simfs.New()
@@ -106,7 +105,7 @@ func (s *script) flipped(t *testing.T, disk *simfs.FS, rng *rand.Rand, told uint
 		}
 		// No root covers the last signature transaction itself. Its unsigned parts are checked
 		// against its tag as soon as the node has the secrets.
-		if _, err := s.book.who.secret.Open(e); n < last || err == nil {
+		if _, err := s.book.who.Secret.Open(e); n < last || err == nil {
 			t.Errorf("%s: entry %d of %d is taken, and is another one", path, n, last)
 		}
 	}
@@ -126,8 +125,7 @@ func flippedSnapshot(t *testing.T, rng *rand.Rand) (refused bool) {
 		filepath.Join(service, "common", "service_cert.pem"))))(t)
 	good := fixture.Must(snapshots.Load(file, 0))(t)
 	fixture.Check(t, good.Verify(cert))
-	path := filepath.Join(t.TempDir(), filepath.Base(file))
-	fixture.Write(t, path, flip(fixture.File(t, file), rng))
+	path := fixture.Save(t, filepath.Base(file), flip(fixture.File(t, file), rng))
 	bad, err := snapshots.Load(path, 0)
 	if err == nil {
 		err = bad.Verify(cert)
@@ -135,9 +133,7 @@ func flippedSnapshot(t *testing.T, rng *rand.Rand) (refused bool) {
 	if err != nil {
 		return true
 	}
-	if !bytes.Equal(bad.Snapshot.Entry, good.Snapshot.Entry) {
-		t.Errorf("%s is taken, and is another one", file)
-	}
+	fixture.Alike(t, bad.Snapshot.Entry, good.Snapshot.Entry, file, "is taken, and is another one")
 	return false
 }
 
@@ -146,27 +142,25 @@ func flippedSealed(t *testing.T, rng *rand.Rand) (refused bool) {
 	v, disk, l := sealed(t)
 	disk.Put(sealedFile, flip([]byte(content(disk)[sealedFile]), rng))
 	s, err := v.Open("service", 42)
-	if err == nil && !sameSecret(s, l.Secret) {
+	if err == nil && !s.Equal(l.Secret) {
 		t.Error("another secret")
 	}
 	return err != nil
 }
 
-func sameSecret(a, b *secret.Secret) bool { return a.Equal(b) }
-
 // flippedCertificate recovers with a damaged certificate of the service before.
 func (s *script) flippedCertificate(t *testing.T, rng *rand.Rand) (refused bool) {
 	t.Helper()
-	cert, err := keys.ParseCertPEM(flip(s.book.who.serviceCert, rng))
+	cert, err := keys.ParseCertPEM(flip(s.book.who.ServiceCert, rng))
 	if err != nil {
 		return true
 	}
 	disk := simfs.New()
 	fixture.Must(s.run(disk))(t)
 	who := *s.book.who
-	who.cert = cert
+	who.Cert = cert
 	_, err = recoverFrom(t, disk, &who)
-	if err == nil && keys.CertKeyID(cert) != keys.CertKeyID(s.book.who.cert) {
+	if err == nil && keys.CertKeyID(cert) != keys.CertKeyID(s.book.who.Cert) {
 		t.Error("the certificate of another key is taken")
 	}
 	return err != nil

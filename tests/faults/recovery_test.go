@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/notary"
 	"concordat/tests/sim/simfs"
 )
 
@@ -25,14 +26,14 @@ const (
 
 // life is a service that continues a recovered ledger, opens, and works.
 type life struct {
-	who  *identity
+	who  *notary.Identity
 	book *book
 	phase
 	told ledger.Seqno
 }
 
 // live recovers a disk and runs the recovered service on it until the disk fails.
-func (s *script) live(t *testing.T, disk *simfs.FS, before, who *identity) (*life, error) {
+func (s *script) live(t *testing.T, disk *simfs.FS, before, who *notary.Identity) (*life, error) {
 	l := &life{who: who}
 	a, err := recoverFrom(t, disk, before)
 	if err != nil {
@@ -144,22 +145,17 @@ func (s *script) bases(t *testing.T, want int) map[string]*simfs.FS {
 // The crash happens while the files are taken over, while new files have marks, while the marks are
 // removed, or after that.
 func TestCrashAtEveryOperationOfARecovery(t *testing.T) {
-	s, who := newScript(t, 90), newIdentity(t)
+	s, who := newScript(t, 90), notary.NewIdentity(t)
 	phases := map[phase]int{}
 	for name, base := range s.bases(t, 5) {
-		a, err := recoverFrom(t, base.Kill(), s.book.who)
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		a := fixture.Must(recoverFrom(t, base.Kill(), s.book.who))(t, name)
 		first := a.Origin.Last.Seqno
 		for at := 1; ; at++ {
 			disk := base.Kill()
 			disk.FailIn = at
 			l, err := s.live(t, disk, s.book.who, who)
 			if disk.FailIn > 0 {
-				if err != nil {
-					t.Fatalf("%s: %v", name, err)
-				}
+				fixture.Check(t, err, name)
 				t.Logf("%s: up to %d, %d operations", name, first, at-1)
 				break
 			}
@@ -190,7 +186,7 @@ func TestRecoveringAgainAndAgain(t *testing.T) {
 		if n%2 == 0 {
 			disk.FailIn = 5 + rng.IntN(90)
 		}
-		l, err := s.live(t, disk, s.book.who, newIdentity(t))
+		l, err := s.live(t, disk, s.book.who, notary.NewIdentity(t))
 		if disk.FailIn != 0 && err != nil {
 			t.Fatalf("life %d: %v", n, err)
 		}

@@ -23,22 +23,13 @@ const (
 // sealed returns a machine's folder with one sealed secret, valid from 42 on.
 func sealed(t *testing.T) (v *secrets.Vault, disk *simfs.FS, l secret.Link) {
 	t.Helper()
-	machine := fixture.Must(newSealer(filepath.Join(t.TempDir(), "key")))(t)
+	machine := fixture.Must(virtual.NewSealer(filepath.Join(t.TempDir(), "key"), crand.Reader))(t)
 	disk = simfs.New()
 	v = &secrets.Vault{Dir: sealedDir, Sealer: machine, FS: disk}
 	l = secret.Link{Start: 42, Secret: fixture.Must(secret.Generate(crand.Reader))(t)}
-	if err := v.Store("service", l); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, v.Store("service", l))
 	return v, disk, l
 }
-
-type sealerOf interface {
-	Seal(data, label []byte) ([]byte, error)
-	Unseal(box, label []byte) ([]byte, error)
-}
-
-func newSealer(path string) (sealerOf, error) { return virtual.NewSealer(path, crand.Reader) }
 
 // The folder then has either the old secret or the new one, and the next attempt works.
 func TestCrashWhileSealing(t *testing.T) {
@@ -60,9 +51,7 @@ func TestCrashWhileSealing(t *testing.T) {
 					!s.Equal(old.Secret) && !s.Equal(fresh.Secret) {
 					t.Errorf("%v", err)
 				}
-				if err := v.Store("service", fresh); err != nil {
-					t.Errorf("sealing again: %v", err)
-				}
+				fixture.Works(t, v.Store("service", fresh), "sealing again")
 			})
 		}
 	}

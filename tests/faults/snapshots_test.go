@@ -10,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
@@ -84,7 +85,8 @@ func TestCrashAtEveryOperationOfASnapshot(t *testing.T) {
 	for at := 1; ; at++ {
 		state := kv.NewMemory()
 		state.Apply(ledger.TxID{View: 2, Seqno: 1},
-			ledger.WriteSet{writes("public:records", "k", "v"), writes("records", "k", "private")})
+			ledger.WriteSet{notary.Row("public:records", "k", "v"),
+				notary.Row("records", "k", "private")})
 		disk := simfs.New()
 		if said := snap(t, state, disk); said != "snapshot written" {
 			t.Fatal(said)
