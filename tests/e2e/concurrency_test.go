@@ -26,11 +26,7 @@ const (
 // conflictTime returns how long the clients write. CONFLICT_SECONDS=30 is the long run.
 func conflictTime(t *testing.T) time.Duration {
 	if text := os.Getenv("CONFLICT_SECONDS"); text != "" {
-		d, err := time.ParseDuration(text + "s")
-		if err != nil {
-			t.Fatalf("CONFLICT_SECONDS: %v", err)
-		}
-		return d
+		return fixture.Must(time.ParseDuration(text+"s"))(t, "CONFLICT_SECONDS")
 	}
 	return 30 * time.Second
 }

@@ -112,7 +112,7 @@ var manuals = map[string][]string{
 func TestManuals(t *testing.T) {
 	for page, want := range manuals {
 		t.Run(page, func(t *testing.T) {
-			text := fixture.File(t, filepath.Join(fixture.Root(t), "docs", page))
+			text := fixture.File(t, fixture.Root(t), "docs", page)
 			dir, port := checkout(t), fmt.Sprint(freePorts(t, 1))
 			if page == "MIGRATION.md" {
 				oldService(t, dir)
@@ -155,8 +155,7 @@ func oldService(t *testing.T, dir string) {
 		}
 	}
 	for name, to := range files {
-		service.Check(t, os.WriteFile(filepath.Join(dir, to),
-			fixture.File(t, filepath.Join(from, name)), 0o600))
+		fixture.Write(t, filepath.Join(dir, to), fixture.File(t, filepath.Join(from, name)))
 	}
 }
 

@@ -26,7 +26,7 @@ func TestModelsManual(t *testing.T) {
 		t.Skip("tests/run/models runs this, with Python")
 	}
 	root := fixture.Root(t)
-	text := string(fixture.File(t, filepath.Join(root, "docs", modelsPage)))
+	text := string(fixture.File(t, root, "docs", modelsPage))
 	first, rest, _ := strings.Cut(text, "## From Hugging Face")
 	download, end, _ := strings.Cut(rest, "## The end")
 	want := []string{

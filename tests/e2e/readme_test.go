@@ -2,7 +2,6 @@ package e2e
 
 import (
 	"fmt"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -37,7 +36,7 @@ func TestREADMEWalkthrough(t *testing.T) {
 // section returns the shell blocks under a heading of the README.
 func section(t *testing.T, heading string) []string {
 	t.Helper()
-	text := string(fixture.File(t, filepath.Join(fixture.Root(t), "README.md")))
+	text := string(fixture.File(t, fixture.Root(t), "README.md"))
 	_, found, ok := strings.Cut(text, heading+"\n")
 	if !ok {
 		t.Fatalf("there is no %q", heading)
@@ -101,8 +100,7 @@ func TestDevEndsWithoutMajority(t *testing.T) {
 	dev.wait("Stop with Ctrl-C")
 	kill := func(node int) {
 		t.Helper()
-		pid := fixture.File(t, filepath.Join(dir,
-			"workspace", fmt.Sprint("sandbox_", node), "node.pid"))
+		pid := fixture.File(t, dir, "workspace", fmt.Sprint("sandbox_", node), "node.pid")
 		terminal(t, dir, "kill -9 "+string(pid))
 	}
 	kill(0)

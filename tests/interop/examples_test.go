@@ -262,9 +262,7 @@ func (w *world) coseExample() string {
 	}
 	message := fixture.Must(cose.BuildReceipt(w.rootSignature(), proof.Marshal()))(w)
 	r := fixture.Must(cose.ParseReceipt(message))(w)
-	if err := r.Verify(w.own.Public()); err != nil {
-		w.Error(err)
-	}
+	fixture.Works(w, r.Verify(w.own.Public()))
 	start := 4 + len(r.Message.Protected)
 	parts := []part{
 		{4, "map: 396"}, {2, "map: −1"}, {1, "array of 1"}, {2, fmt.Sprintf("proof: %d bytes", len(proof.Marshal()))}, {1, "map of 2"}, {2, "1: array of 3"}, {2 + 32, "write-set digest"},
@@ -340,9 +338,7 @@ func (w *world) proposalExample() string {
 	fixture.Check(w, err)
 	sig := fixture.Must(keys.RawFromDER(elliptic.P384(), w.sign(member, digest, crypto.SHA384)))(w)
 	message := cose.FinishGov(protected, payload, sig)
-	if err := fixture.Must(cose.ParseGov(message))(w).Verify(member.Public()); err != nil {
-		w.Error(err)
-	}
+	fixture.Works(w, fixture.Must(cose.ParseGov(message))(w).Verify(member.Public()))
 	p := printer{}
 	p.bytes(w, message, part{2, "tag 18, array of 4"}, part{2, "protected"}, part{1, "map of 4"},
 		part{3, "1: ES384"}, part{3 + 64, "4: the member's id as text"},

@@ -6,7 +6,6 @@ package interop
 import (
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -168,6 +167,6 @@ func verify(t *testing.T, args ...string) (string, error) {
 func write(t *testing.T, dir, name string, content []byte) (path string) {
 	t.Helper()
 	path = filepath.Join(dir, name)
-	service.Check(t, os.WriteFile(path, content, 0o600))
+	fixture.Write(t, path, content)
 	return path
 }

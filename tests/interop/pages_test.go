@@ -54,10 +54,8 @@ func TestExamples(t *testing.T) {
 		switch {
 		case now == text:
 		case *update:
-			if err := os.WriteFile(filepath.Join(fixture.Root(t), "docs", "spec", page),
-				[]byte(now), 0o644); err != nil {
-				t.Error(err)
-			}
+			fixture.Works(t, os.WriteFile(filepath.Join(fixture.Root(t), "docs", "spec", page),
+				[]byte(now), 0o644))
 		default:
 			t.Errorf("%s has examples that are no longer so; go test ./tests/interop -update writes them", page)
 		}
@@ -139,7 +137,7 @@ func TestNothingIsMissing(t *testing.T) {
 		want(p["governance.md"], action.Name+"`", "action")
 	}
 	for _, file := range []string{"node/http/frontend/errors.go", "governance/errors.go"} {
-		source := string(fixture.File(t, filepath.Join(fixture.Root(t), filepath.FromSlash(file))))
+		source := string(fixture.File(t, fixture.Root(t), filepath.FromSlash(file)))
 		for _, m := range regexp.MustCompile(`(?m)^\t\w+ +(?:Code )?= "([A-Z]\w+)"`).FindAllStringSubmatch(source, -1) {
 			want(text, m[1]+"`", "code")
 		}

@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strconv"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // pure lists packages that get time, randomness and bytes as arguments, so that a test or a
@@ -64,10 +66,7 @@ func TestPurePackagesTakeTimeAndChanceAsArguments(t *testing.T) {
 // and the file is then read.
 func impurities(t *testing.T, file string, source any) (found []string) {
 	fset := token.NewFileSet()
-	f, err := parser.ParseFile(fset, file, source, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
+	f := fixture.Must(parser.ParseFile(fset, file, source, 0))(t)
 	note := func(n ast.Node, what string) {
 		found = append(found, fmt.Sprintf("line %d %s", fset.Position(n.Pos()).Line, what))
 	}
@@ -96,9 +95,7 @@ func f(at clock.Time) clock.Duration {
 }
 var now = clock.Now`)
 	want := []string{"line 4 starts a goroutine", "line 5 uses time.Since", "line 7 uses time.Now"}
-	if !slices.Equal(got, want) {
-		t.Errorf("found %q, want %q", got, want)
-	}
+	fixture.Alike(t, got, want, "found")
 }
 
 // importName returns a file's name for a package, "" if it does not import it.

@@ -26,10 +26,8 @@ var wide = regexp.MustCompile("[\"`].{25,}|^(.*:\\s+)?&?\\{.*\\},?$|`|//lint:")
 // Comments and manuals have no hard words, and no long lines. Tables, code and links may be wide.
 func TestCommentsAndManualsArePlain(t *testing.T) {
 	root := fixture.Root(t)
-	out, err := exec.Command("git", "-C", root, "ls-files", "*.go", "*.md").Output()
-	if err != nil {
-		t.Fatalf("git ls-files: %v", err)
-	}
+	out := fixture.Must(exec.Command("git", "-C", root, "ls-files", "*.go",
+		"*.md").Output())(t, "git ls-files")
 	seen := 0
 	for name := range strings.Lines(string(out)) {
 		name = strings.TrimSpace(name)

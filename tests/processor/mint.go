@@ -127,10 +127,8 @@ func moduleIdentity(id string) map[string]any {
 // Issue makes a key and its certificate; without a parent the certificate is self-signed.
 func (m *Mint) Issue(name string, parent *Authority, extension []byte, ca bool) *Authority {
 	m.t.Helper()
-	key, err := keys.Generate(elliptic.P256(), rand.Reader)
-	fixture.Check(m.t, err)
-	serial, err := rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 150))
-	fixture.Check(m.t, err)
+	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(m.t)
+	serial := fixture.Must(rand.Int(rand.Reader, new(big.Int).Lsh(big.NewInt(1), 150)))(m.t)
 	template := &x509.Certificate{
 		SerialNumber: serial, Subject: pkix.Name{CommonName: name},
 		NotBefore: m.today.AddDate(-3, 0, 0), NotAfter: m.today.AddDate(3, 0, 0),
@@ -147,11 +145,9 @@ func (m *Mint) Issue(name string, parent *Authority, extension []byte, ca bool) 
 	if parent == nil {
 		parent = &Authority{Cert: template, key: key}
 	}
-	der, err := x509.CreateCertificate(rand.Reader, template, parent.Cert, key.Public(),
-		parent.key.ECDSA())
-	fixture.Check(m.t, err)
-	cert, err := x509.ParseCertificate(der)
-	fixture.Check(m.t, err)
+	der := fixture.Must(x509.CreateCertificate(rand.Reader, template, parent.Cert, key.Public(),
+		parent.key.ECDSA()))(m.t)
+	cert := fixture.Must(x509.ParseCertificate(der))(m.t)
 	return &Authority{Cert: cert, key: key}
 }
 
@@ -177,8 +173,7 @@ func sgxExtension(t testing.TB) []byte {
 		S  []asn1.RawValue
 	}
 	raw := func(v any) asn1.RawValue {
-		der, err := asn1.Marshal(v)
-		fixture.Check(t, err)
+		der := fixture.Must(asn1.Marshal(v))(t)
 		return asn1.RawValue{FullBytes: der}
 	}
 	id := func(more ...int) asn1.ObjectIdentifier {
@@ -302,10 +297,8 @@ func (m *Mint) Chain(leaf *Authority) []byte {
 
 func (m *Mint) signed(name string, by *Authority, doc map[string]any) []byte {
 	m.t.Helper()
-	inner, err := json.Marshal(doc)
-	fixture.Check(m.t, err)
-	signature, err := sign(by.key, inner)
-	fixture.Check(m.t, err)
+	inner := fixture.Must(json.Marshal(doc))(m.t)
+	signature := fixture.Must(sign(by.key, inner))(m.t)
 	return []byte(`{"` + name + `":` + string(inner) + `,"signature":"` +
 		hex.EncodeToString(signature) + `"}`)
 }
@@ -322,8 +315,7 @@ func (m *Mint) crl(by *Authority, revoked []*x509.Certificate) []byte {
 				SerialNumber: c.SerialNumber, RevocationTime: m.today.AddDate(0, 0, -2),
 			})
 	}
-	der, err := x509.CreateRevocationList(rand.Reader, list, by.Cert, by.key.ECDSA())
-	fixture.Check(m.t, err)
+	der := fixture.Must(x509.CreateRevocationList(rand.Reader, list, by.Cert, by.key.ECDSA()))(m.t)
 	return der
 }
 
@@ -346,8 +338,7 @@ func (m *Mint) Evidence() *attest.Evidence {
 	if m.TEE == dcap.TDX {
 		format = attest.FormatTDX
 	}
-	q, err := m.Quote()
-	fixture.Check(m.t, err)
+	q := fixture.Must(m.Quote())(m.t)
 	return &attest.Evidence{Format: format, Quote: q, Endorsements: m.Set().Marshal(m.TEE)}
 }
 

@@ -41,8 +41,8 @@ type places struct {
 	r *rand.Rand
 }
 
-// TestDeaths lets nodes of a service die at random under load. New nodes take their places, and no
-// member votes.
+// Lets nodes of a service die at random under load. New nodes take their places, and no member
+// votes.
 func TestDeaths(t *testing.T) {
 	needProcesses(t)
 	ctx, cancel := context.WithTimeout(context.Background(), *dying+runLimit)

@@ -45,8 +45,8 @@ type small struct {
 	load    *load.Clients
 }
 
-// TestAllDisksFull fills the disks of all nodes under load. No node ends. When there is free space
-// again the service continues by itself, and no committed transaction is lost.
+// Fills the disks of all nodes under load. No node ends. When there is free space again the service
+// continues by itself, and no committed transaction is lost.
 func TestAllDisksFull(t *testing.T) {
 	needProcesses(t)
 	if !mayMount(t) {
@@ -100,9 +100,8 @@ func (s *small) decline(ctx context.Context) {
 	s.fill(intoReserve)
 	s.wait(ctx, "the reserve is reached", func() error { return s.service(ctx, upkeep.Reserve) })
 	s.refused(ctx)
-	if err := s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}); err != nil {
-		s.t.Errorf("members cannot govern: %v", err)
-	}
+	fixture.Works(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
+		"members cannot govern")
 	s.wait(ctx, "it still is", func() error { return s.service(ctx, upkeep.Reserve) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
@@ -116,9 +115,7 @@ func mayMount(t *testing.T) bool {
 	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(insideMark) == "" {
 		return false
 	}
-	if err != nil {
-		t.Fatalf("small disks need root, or a system that lets users have namespaces: %v", err)
-	}
+	fixture.Check(t, err, "small disks need root, or a system that lets users have namespaces")
 	service.Check(t, d.Unmount())
 	return true
 }
@@ -158,9 +155,7 @@ func (s *small) place(o *cluster.Options) {
 			if s.t.Failed() {
 				_ = os.CopyFS(filepath.Join(dir, "kept"), os.DirFS(filepath.Join(at, "ledger")))
 			}
-			if err := d.Unmount(); err != nil {
-				s.t.Error(err)
-			}
+			fixture.Works(s.t, d.Unmount())
 		})
 		c := config["ledger"].(map[string]any)
 		c["directory"], c["state_directory"] = "disk/ledger", "disk/state"

@@ -39,7 +39,7 @@ func TestHistories(t *testing.T) {
 	}
 }
 
-// TestOneNode: the harness finds nothing wrong in a service without faults.
+// The harness finds nothing wrong in a service without faults.
 func TestOneNode(t *testing.T) {
 	needProcesses(t)
 	runHistory(t, 0, plan{nodes: 1})
@@ -65,9 +65,7 @@ func runHistory(t *testing.T, seed uint64, p plan) {
 		time.Sleep(100 * time.Millisecond)
 	}
 	l.Stop()
-	if broken != nil {
-		t.Fatal(broken)
-	}
+	fixture.Check(t, broken)
 	finish(ctx, t, c, l, rec)
 }
 
@@ -84,9 +82,7 @@ func finish(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clien
 	}
 	fence := settle(ctx, t, c)
 	nodes := c.Nodes()
-	if err := c.Stop(); err != nil {
-		t.Errorf("the nodes ended badly: %v", err)
-	}
+	fixture.Works(t, c.Stop(), "the nodes ended badly")
 	if n := c.Net.Strangers(); n > 0 {
 		t.Errorf("%d connections came from no node's process", n)
 	}
@@ -94,9 +90,7 @@ func finish(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clien
 	verifyLedgers(t, c, nodes[:1]) // the others have the same bytes
 	h := rec.History()
 	if *keepDir != "" {
-		if err := h.Save(c.File("history.json")); err != nil {
-			t.Error(err)
-		}
+		fixture.Works(t, h.Save(c.File("history.json")))
 	}
 	started := time.Now()
 	if err := history.Check(h, final, checkLimit); err != nil {

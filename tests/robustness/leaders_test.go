@@ -3,7 +3,6 @@ package robustness
 import (
 	"context"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
@@ -17,9 +16,9 @@ import (
 	"concordat/tests/service"
 )
 
-// TestLeadersKilledInARow kills the primary of a service under load, again and again, and replaces
-// it by a new node with a proposal. At the end none of the first nodes is left, and nothing that
-// was reported as committed is lost.
+// Kills the primary of a service under load, again and again, and replaces it by a new node with a
+// proposal. At the end none of the first nodes is left, and nothing that was reported as committed
+// is lost.
 func TestLeadersKilledInARow(t *testing.T) {
 	needProcesses(t)
 	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(*rounds+2)*time.Minute)
@@ -38,10 +37,7 @@ func TestLeadersKilledInARow(t *testing.T) {
 		proofs.take(ctx, leader, rec)
 		started := time.Now()
 		c.Kill(leader)
-		next, err := c.Replace(ctx, leader)
-		if err != nil {
-			t.Fatalf("round %d: %v", round+1, err)
-		}
+		next := fixture.Must(c.Replace(ctx, leader))(t, "round", round+1)
 		t.Logf("round %2d: node %d was killed, node %d took its place after %.1f s", round+1,
 			leader.Index, next.Index, time.Since(started).Seconds())
 	}
@@ -104,15 +100,13 @@ func (p *proofs) fetch(ctx context.Context, n *sandbox.Node, id ledger.TxID) ([]
 	k := fixture.Must(p.c.Client(n))(p.t)
 	defer k.Close()
 	b, err := k.Receipt(ctx, id)
-	if err != nil {
-		p.t.Errorf("node %d, receipt of %s: %v", n.Index, id, err)
-	}
+	fixture.Works(p.t, err, "node", n.Index, "receipt of", id)
 	return b, err == nil
 }
 
 func (p *proofs) verify() {
 	p.t.Helper()
-	cert := fixture.Must(os.ReadFile(p.c.File("service_cert.pem")))(p.t)
+	cert := fixture.File(p.t, p.c.File("service_cert.pem"))
 	for id, b := range p.taken {
 		v, err := receipt.Verify(b, cert, receipt.Options{})
 		if err != nil {

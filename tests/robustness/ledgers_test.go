@@ -45,9 +45,7 @@ func settle(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.TxID {
 	}
 	for _, n := range c.Nodes() {
 		k := fixture.Must(c.Client(n))(t)
-		if err := k.WaitCommitted(ctx, id); err != nil {
-			t.Fatalf("node %d, last write: %v", n.Index, err)
-		}
+		fixture.Check(t, k.WaitCommitted(ctx, id), "node", n.Index, "last write")
 		k.Close()
 		waitWhole(t, n)
 	}
@@ -70,10 +68,7 @@ func compareLedgers(t *testing.T, c *cluster.Cluster, nodes []*sandbox.Node,
 	t.Helper()
 	var first *history.Ledger
 	for _, n := range nodes {
-		l, err := history.ReadLedger(cluster.LedgerDir(n))
-		if err != nil {
-			t.Fatalf("node %d: %v", n.Index, err)
-		}
+		l := fixture.Must(history.ReadLedger(cluster.LedgerDir(n)))(t, "node", n.Index)
 		if !l.Has(fence) {
 			t.Fatalf("node %d reported %s committed; its ledger ends at seqno %d without it",
 				n.Index, fence, l.Last())

@@ -1,7 +1,6 @@
 package robustness
 
 import (
-	"encoding/json"
 	"flag"
 	"os"
 	"os/exec"
@@ -65,7 +64,7 @@ func TestPlantedBugsFit(t *testing.T) {
 func (b *bug) overlay(t *testing.T) string {
 	t.Helper()
 	file := filepath.Join(fixture.Root(t), b.file)
-	text := fixture.Must(os.ReadFile(file))(t)
+	text := fixture.File(t, file)
 	if n := strings.Count(string(text), b.old); n != 1 {
 		t.Fatalf("%s: what the bug %q changes is there %d times", b.file, b.name, n)
 	}
@@ -73,7 +72,7 @@ func (b *bug) overlay(t *testing.T) string {
 	changed := filepath.Join(dir, "changed.go")
 	service.Check(t, os.WriteFile(changed, []byte(strings.Replace(string(text), b.old, b.new, 1)),
 		0o644))
-	list := fixture.Must(json.Marshal(map[string]any{"Replace": map[string]string{file: changed}}))(t)
+	list := fixture.Encode(t, map[string]any{"Replace": map[string]string{file: changed}})
 	overlay := filepath.Join(dir, "overlay.json")
 	service.Check(t, os.WriteFile(overlay, list, 0o644))
 	return overlay

@@ -102,14 +102,9 @@ func Ask(t testing.TB, c *http.Client, method, url string, header http.Header, b
 		req.Header[name] = values
 	}
 	resp, err := c.Do(req)
-	if err != nil {
-		t.Fatalf("%s %s: %v", method, url, err)
-	}
+	fixture.Check(t, err, method, url)
 	defer resp.Body.Close()
-	got, err := io.ReadAll(resp.Body)
-	if err != nil {
-		t.Fatalf("%s %s: %v", method, url, err)
-	}
+	got := fixture.Must(io.ReadAll(resp.Body))(t, method, url)
 	return NewReply(t, method+" "+url, resp.StatusCode, resp.Header, string(got))
 }
 
@@ -136,9 +131,7 @@ func (r *Reply) Must(status int) *Reply {
 // Text checks the body.
 func (r *Reply) Text(want string) *Reply {
 	r.t.Helper()
-	if r.Body != want {
-		r.t.Errorf("%s: got %d %q, want %q", r.What, r.Status, r.Body, want)
-	}
+	fixture.Equal(r.t, r.Body, want, r.What, r.Status)
 	return r
 }
 
@@ -147,18 +140,14 @@ func (r *Reply) Is(document string) *Reply {
 	r.t.Helper()
 	var want any
 	fixture.Decode(r.t, []byte(document), &want)
-	if !reflect.DeepEqual(r.Value(), want) {
-		r.t.Errorf("%s: got %s, want %s", r.What, r.Body, document)
-	}
+	fixture.Same(r.t, r.Value(), want, r.What, r.Body, document)
 	return r
 }
 
 // Has checks a header.
 func (r *Reply) Has(name, value string) *Reply {
 	r.t.Helper()
-	if got := r.Header.Get(name); got != value {
-		r.t.Errorf("%s: %s is %q, want %q", r.What, name, got, value)
-	}
+	fixture.Equal(r.t, r.Header.Get(name), value, r.What, name)
 	return r
 }
 
@@ -171,9 +160,7 @@ func (r *Reply) Contains(words ...string) *Reply {
 func (r *Reply) contains(text string, words []string) *Reply {
 	r.t.Helper()
 	for _, w := range words {
-		if !strings.Contains(text, w) {
-			r.t.Errorf("%s: got %.600q, want %q in it", r.What, text, w)
-		}
+		fixture.Contains(r.t, text, w)
 	}
 	return r
 }

@@ -72,7 +72,7 @@ func (p *Process) PID() int { return p.cmd.Process.Pid }
 // Log returns the node's log.
 func (p *Process) Log() string {
 	p.t.Helper()
-	return string(fixture.File(p.t, filepath.Join(p.Dir, "node.log")))
+	return string(fixture.File(p.t, p.Dir, "node.log"))
 }
 
 // Signal sends a signal to the process.
@@ -112,7 +112,5 @@ func (p *Process) WaitEnd() error {
 func (p *Process) Stop() {
 	p.t.Helper()
 	_ = p.cmd.Process.Signal(syscall.SIGTERM)
-	if err := p.WaitEnd(); err != nil {
-		p.t.Errorf("%s ended badly: %v", p.Dir, err)
-	}
+	fixture.Works(p.t, p.WaitEnd(), p.Dir, "ended badly")
 }

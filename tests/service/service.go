@@ -72,9 +72,7 @@ func Try(t testing.TB, o Options) (*Service, error) {
 	}
 	s := &Service{TB: t, Cluster: c, mu: &sync.Mutex{}, written: map[string]string{}}
 	s.stop = sync.OnceFunc(func() {
-		if err := c.Stop(); err != nil {
-			t.Errorf("stopping: %v", err)
-		}
+		fixture.Works(t, c.Stop(), "stopping")
 	})
 	t.Cleanup(func() {
 		s.stop()
@@ -202,16 +200,14 @@ func (s *Service) Get(n *sandbox.Node, path string, v any) {
 // Addresses returns the addresses of a node's interfaces.
 func Addresses(t testing.TB, dir string) (list map[string]string) {
 	t.Helper()
-	fixture.Decode(t, fixture.File(t, filepath.Join(dir, "rpc_addresses.json")), &list)
+	fixture.Decode(t, fixture.File(t, dir, "rpc_addresses.json"), &list)
 	return list
 }
 
 // NodeLog returns a node's log.
 func (s *Service) NodeLog(n *sandbox.Node) string {
 	b, err := os.ReadFile(filepath.Join(n.Dir, "node.log"))
-	if err != nil {
-		s.Errorf("node %d has no log: %v", n.Index, err)
-	}
+	fixture.Works(s, err, "node", n.Index, "has no log")
 	return string(b)
 }
 

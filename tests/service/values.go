@@ -18,10 +18,8 @@ import (
 // Put commits a value of the register application, and returns its transaction.
 func (s *Service) Put(n *sandbox.Node, key, value string) ledger.TxID {
 	s.Helper()
-	id, err := s.TryPut(context.Background(), n, key, value)
-	if err != nil {
-		s.Fatalf("writing %s at node %d: %v", key, n.Index, err)
-	}
+	id := fixture.Must(s.TryPut(context.Background(), n, key, value))(s, "writing", key, "at node",
+		n.Index)
 	return id
 }
 
@@ -91,8 +89,7 @@ func SameFiles(t testing.TB, nodes []*sandbox.Node) {
 	t.Helper()
 	first, shared := map[string][]byte{}, 0
 	for _, n := range nodes {
-		for _, path := range fixture.Must(filepath.Glob(filepath.Join(cluster.LedgerDir(n),
-			"*.committed")))(t) {
+		for _, path := range fixture.Find(t, cluster.LedgerDir(n), "*.committed") {
 			b, name := fixture.File(t, path), filepath.Base(path)
 			if other, ok := first[name]; ok {
 				if shared++; !bytes.Equal(other, b) {

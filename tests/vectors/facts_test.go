@@ -70,7 +70,7 @@ func TestEveryRecordedFactIsReproduced(t *testing.T) {
 		t.Run(filepath.Base(service), func(t *testing.T) {
 			w := open(t, service)
 			var recorded struct{ Verified map[string]any }
-			fixture.Decode(t, fixture.File(t, filepath.Join(service, "facts.json")), &recorded)
+			fixture.Decode(t, fixture.File(t, service, "facts.json"), &recorded)
 			for name, want := range recorded.Verified {
 				compute, ok := facts[name]
 				if !ok {
@@ -87,7 +87,7 @@ func TestEveryRecordedFactIsReproduced(t *testing.T) {
 
 // plain returns the value as JSON decodes it, to compare it with the facts.
 func plain(t *testing.T, v any) any {
-	b := fixture.Must(json.Marshal(v))(t)
+	b := fixture.Encode(t, v)
 	var out any
 	fixture.Decode(t, b, &out)
 	return out

@@ -11,7 +11,6 @@ import (
 	"errors"
 	"flag"
 	"path/filepath"
-	"reflect"
 	"testing"
 	"time"
 
@@ -80,7 +79,7 @@ type snapshotFile struct {
 
 func load(t *testing.T, name string, v any) {
 	t.Helper()
-	b := fixture.File(t, filepath.Join("testdata", name))
+	b := fixture.File(t, "testdata", name)
 	fixture.Decode(t, b, v)
 }
 
@@ -137,9 +136,7 @@ func TestEntryVectors(t *testing.T) {
 	tree := merkle.New()
 	for _, want := range f.Entries {
 		got := want.complete(t, s, &tree)
-		if !reflect.DeepEqual(got, want) {
-			t.Errorf("%s:\ngot  %+v\nwant %+v", want.TxID, got, want)
-		}
+		fixture.Same(t, got, want, want.TxID)
 		e := fixture.Must(ledger.ParseEntry(unhex(t, want.Raw)))(t)
 		if _, err := s.Open(e); err != nil {
 			t.Error(err)

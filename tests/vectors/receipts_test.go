@@ -42,16 +42,14 @@ var idInName = regexp.MustCompile(`(\d+)\.(\d+)\.`)
 // the same byte for byte.
 func (w *world) receiptChecks() any {
 	counts := map[string]int{}
-	names := fixture.Must(filepath.Glob(filepath.Join(w.dir, "receipts", "*")))(w.t)
+	names := fixture.Find(w.t, w.dir, "receipts", "*")
 	for _, name := range names {
 		if strings.Contains(name, "js_historical") {
 			continue
 		}
 		id, err := ledger.ParseTxID(strings.TrimSuffix(idInName.FindString(filepath.Base(name)),
 			"."))
-		if err != nil {
-			w.t.Fatalf("%s: %v", name, err)
-		}
+		fixture.Check(w.t, err, name)
 		e, b := w.entries[id.Seqno-1], fixture.File(w.t, name)
 		switch {
 		case strings.HasSuffix(name, ".endorsements.json"):
@@ -83,9 +81,7 @@ func (w *world) same(name, what string, got, want []byte, err error, counts map[
 // and verifies them.
 func (w *world) checkJSON(name string, e *ledger.Entry, b []byte, counts map[string]int) {
 	recorded, err := receipt.Parse(b)
-	if err != nil {
-		w.t.Fatalf("%s: %v", name, err)
-	}
+	fixture.Check(w.t, err, name)
 	c := w.cover(e.Seqno)
 	if receipt.IsSignature(e.Public.Writes) {
 		counts["json signature tx"]++
@@ -104,9 +100,7 @@ func (w *world) checkJSON(name string, e *ledger.Entry, b []byte, counts map[str
 	} else {
 		counts["json direct"]++
 	}
-	if err := w.verifies(b); err != nil {
-		w.t.Errorf("%s: %v", name, err)
-	}
+	fixture.Works(w.t, w.verifies(b), name)
 }
 
 // verifies tries every certificate that the service had, since the receipts are from different
@@ -121,7 +115,7 @@ func (w *world) verifies(b []byte) (err error) {
 }
 
 func (w *world) serviceCerts() [][]byte {
-	names := fixture.Must(filepath.Glob(filepath.Join(w.dir, "common", "service_cert*.pem")))(w.t)
+	names := fixture.Find(w.t, w.dir, "common", "service_cert*.pem")
 	var out [][]byte
 	for _, name := range names {
 		out = append(out, fixture.File(w.t, name))
@@ -140,9 +134,7 @@ func (w *world) checkSignature(name string, e *ledger.Entry, b []byte, counts ma
 		if c, err = receipt.ParseCovering(e.Public.Writes); err != nil {
 			w.t.Fatal(err)
 		}
-		if !bytes.Equal(c.COSE, answer.Signature) {
-			w.t.Errorf("%s: not the signature in the ledger", name)
-		}
+		fixture.Alike(w.t, c.COSE, answer.Signature, name, "not the signature in the ledger")
 		return // the facts count those of ordinary transactions
 	}
 	w.same(name, "cose signature equal to ledger", c.COSE, answer.Signature, nil, counts)
@@ -261,7 +253,7 @@ func (r *replayed) differences(w *world, maps []snapshot.Map) list {
 
 func (w *world) snapshots() any {
 	out := list{}
-	names := fixture.Must(filepath.Glob(filepath.Join(w.dir, "snapshots", "*")))(w.t)
+	names := fixture.Find(w.t, w.dir, "snapshots", "*")
 	sort.Slice(names, func(i, j int) bool {
 		return snapshotSeqno(names[i]) < snapshotSeqno(names[j])
 	})
@@ -279,14 +271,10 @@ func snapshotSeqno(name string) ledger.Seqno {
 func (w *world) snapshot(name string) object {
 	b := fixture.File(w.t, name)
 	s, err := snapshot.Parse(b)
-	if err != nil {
-		w.t.Fatalf("%s: %v", name, err)
-	}
+	fixture.Check(w.t, err, name)
 	key := w.secretAt(s.Seqno)
 	private, err := s.Private(key)
-	if err != nil {
-		w.t.Fatalf("%s: %v", name, err)
-	}
+	fixture.Check(w.t, err, name)
 	all := append(slices.Clone(s.Maps), private...)
 	for i := range all {
 		snapshot.Sort(all[i].Items)
@@ -298,10 +286,7 @@ func (w *world) snapshot(name string) object {
 	evidence := w.entries[parsed.Evidence-1]
 	row := recovered.Cell(evidence, snapshot.EvidenceTable)
 	covering := w.cover(evidence.Seqno)
-	proof, err := receipt.Build(evidence, w.evidence(evidence), covering, nil)
-	if err != nil {
-		w.t.Fatalf("%s: %v", name, err)
-	}
+	proof := fixture.Must(receipt.Build(evidence, w.evidence(evidence), covering, nil))(w.t, name)
 	want := snapshot.Evidence{Hash: s.Digest(), Version: s.Seqno}
 	replay := w.replay(s.Seqno)
 	diff := replay.differences(w, all)

@@ -125,7 +125,7 @@ func (w *world) signedRoots() any {
 func (w *world) chunkVectors() any {
 	out := list{}
 	for _, c := range w.chunks {
-		sum := sha256.Sum256(fixture.File(w.t, filepath.Join(w.dir, "ledger", c.name)))
+		sum := sha256.Sum256(fixture.File(w.t, w.dir, "ledger", c.name))
 		out = append(out, object{
 			"entries": len(c.entries), "file": c.name, "first": c.entries[0].Seqno,
 			"last":             c.entries[len(c.entries)-1].Seqno,
@@ -275,7 +275,7 @@ func (w *world) privateSample(e *ledger.Entry, s *secret.Secret, row object) {
 
 func (w *world) snapshotVectors() any {
 	out := list{}
-	names := fixture.Must(filepath.Glob(filepath.Join(w.dir, "snapshots", "*")))(w.t)
+	names := fixture.Find(w.t, w.dir, "snapshots", "*")
 	for _, name := range names {
 		w.snapshot(name) // compares it with a replay of the ledger
 		s := fixture.Must(snapshot.Parse(fixture.File(w.t, name)))(w.t)

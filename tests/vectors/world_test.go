@@ -43,7 +43,7 @@ type world struct {
 func open(t *testing.T, dir string) *world {
 	t.Helper()
 	w := &world{t: t, dir: dir, tree: merkle.New(), private: map[ledger.Seqno]ledger.WriteSet{}}
-	names := fixture.Must(filepath.Glob(filepath.Join(dir, "ledger", "ledger_*")))(t)
+	names := fixture.Find(t, dir, "ledger", "ledger_*")
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".ignored") {
 			w.chunks = append(w.chunks, readChunk(t, name))
@@ -81,16 +81,11 @@ func readChunk(t *testing.T, name string) chunkFile {
 	at := 8
 	for at+ledger.HeaderSize <= end {
 		h, err := ledger.ParseHeader(b[at:])
-		if err != nil {
-			t.Fatalf("%s at %d: %v", name, at, err)
-		}
+		fixture.Check(t, err, name, "at", at)
 		if uint64(end-at) < h.Total() {
 			break
 		}
-		e, err := ledger.ParseEntry(b[at : at+int(h.Total())])
-		if err != nil {
-			t.Fatalf("%s at %d: %v", name, at, err)
-		}
+		e := fixture.Must(ledger.ParseEntry(b[at:at+int(h.Total())]))(t, name, "at", at)
 		if c.complete && int(binary.LittleEndian.Uint32(b[end+4*len(c.entries):])) != at {
 			t.Errorf("%s: positions table disagrees at entry %d", name, e.Seqno)
 		}

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -17,7 +18,7 @@ func one(where, properties string) string {
 func TestBadBundlesAreRefused(t *testing.T) {
 	s := start(t, 1)
 	s.install(helloBundle())
-	before := string(s.get(s.nobody, "/custom_endpoints").Must(200).Body)
+	before := string(s.get("/custom_endpoints").Must(200).Body)
 	good := endpoint("f", "readonly", "")
 	change := func(old, new string) string { return strings.Replace(good, old, new, 1) }
 	for body, words := range map[string]string{
@@ -64,8 +65,8 @@ func TestBadBundlesAreRefused(t *testing.T) {
 		s.signed(s.admin, "PUT", "/custom_endpoints", "custom_endpoints", s.now(),
 			body).Refused(400, "InvalidInput", words)
 	}
-	s.get(s.nobody, "/custom_endpoints").Must(200).Text(strings.TrimSpace(before))
-	s.get(s.nobody, "/hello").Must(200).Text("hello no_auth")
+	s.get("/custom_endpoints").Must(200).Text(strings.TrimSpace(before))
+	s.get("/hello").Must(200).Text("hello no_auth")
 }
 
 // Bundles have the form that the constitution's set_js_app accepts, with both ways to write a
@@ -76,16 +77,11 @@ func TestNormalForm(t *testing.T) {
 		"/y":{"get":{"js_module":"lib/m.js","js_function":"g","forwarding_required":"never","authn_policies":[],"mode":"readonly"}}}},
 		"modules":[{"name":"lib/m.js","module":"import { y } from './y.js'; export function f() { ccf.kv.t.set(new ArrayBuffer(1), new ArrayBuffer(1)); return { body: y } } export const g = () => ({ body: 'g' });"},{"name":"/lib/y.js","module":"export const y = 'y';"}]}`)
 	s.call(s.nobody, "POST", "/x", "").Must(200).Text("y")
-	s.get(s.nobody, "/y").Must(200).Text("g")
-	a := s.get(s.nobody, "/custom_endpoints").Must(200)
-	for _, want := range []string{
+	s.get("/y").Must(200).Text("g")
+	a := s.get("/custom_endpoints").Must(200)
+	fixture.Contains(t, a.Body,
 		`"/x":{"POST":{"authn_policies":[],"forwarding_required":"always","js_function":"f","js_module":"/lib/m.js","mode":"readwrite","note":"kept <as it is>"}}`,
-		`"js_module":"lib/m.js"`, `"name":"/lib/m.js"`, `"name":"/lib/y.js"`,
-	} {
-		if !strings.Contains(string(a.Body), want) {
-			t.Errorf("%s lacks %s", a.Body, want)
-		}
-	}
+		`"js_module":"lib/m.js"`, `"name":"/lib/m.js"`, `"name":"/lib/y.js"`)
 }
 
 // A template that matches every path hides none of them, so that something else can still be
@@ -98,17 +94,17 @@ func TestEndpointsOfTheProgramStay(t *testing.T) {
 			endpoint("f", "readonly", "")
 	}
 	s.install(bundle("export function f() { return { body: 'caught' } }", catch))
-	s.get(s.nobody, "/anything").Must(200).Text("caught")
-	s.get(s.nobody, "/custom_endpoints").Must(200)
-	s.get(s.nobody, "/custom_endpoints/runtime_options").Must(200)
-	s.get(s.nobody, "/api").Must(200)
-	s.get(s.nobody, "/commit").Must(200)
-	s.get(s.nobody, "/records/a").Refused(401, "InvalidAuthenticationInfo")
-	s.get(s.nobody, "/recorded/a").Must(200).Text("caught")
+	s.get("/anything").Must(200).Text("caught")
+	s.get("/custom_endpoints").Must(200)
+	s.get("/custom_endpoints/runtime_options").Must(200)
+	s.get("/api").Must(200)
+	s.get("/commit").Must(200)
+	s.get("/records/a").Refused(401, "InvalidAuthenticationInfo")
+	s.get("/recorded/a").Must(200).Text("caught")
 	s.call(s.nobody, "DELETE", "/records/a", "").Refused(405,
 		"UnsupportedHttpVerb", "OPTIONS, GET, POST, PUT, PATCH.")
 	s.install(helloBundle())
-	s.get(s.nobody, "/anything").Refused(404, "ResourceNotFound")
+	s.get("/anything").Refused(404, "ResourceNotFound")
 }
 
 // An application that members deploy takes precedence over installed endpoints.
@@ -118,10 +114,10 @@ func TestMembersHaveTheLastWord(t *testing.T) {
 	voted := fmt.Sprintf(`{"bundle":{"metadata":{"endpoints":{"/hello":{"get":%s}}},"modules":[{"name":"m.js","module":"export function f() { return { body: 'voted' } }"}]}}`,
 		strings.Replace(endpoint("f", "readonly", ""), `"sometimes"`, `"never"`, 1))
 	s.pass("set_js_app", json.RawMessage(voted))
-	s.get(s.nobody, "/hello").Must(200).Text("voted")
-	s.get(s.nobody, "/greet/ada").Must(200).Text(`{"name":"ada"}`)
+	s.get("/hello").Must(200).Text("voted")
+	s.get("/greet/ada").Must(200).Text(`{"name":"ada"}`)
 	s.pass("remove_js_app", nil)
-	s.get(s.nobody, "/hello").Must(200).Text("hello no_auth")
+	s.get("/hello").Must(200).Text("hello no_auth")
 }
 
 // An administrator may talk to any node.

@@ -24,9 +24,7 @@ func TestInstallsUnderLoad(t *testing.T) {
 	defer stop()
 	var callers, installers sync.WaitGroup
 	for range 3 {
-		callers.Add(1)
-		go func() {
-			defer callers.Done()
+		callers.Go(func() {
 			for ctx.Err() == nil {
 				a, err := s.nobody.Do(t.Context(), "POST", "/app/v", nil, nil)
 				if err != nil {
@@ -37,12 +35,10 @@ func TestInstallsUnderLoad(t *testing.T) {
 					t.Errorf("%d %s", a.Status, got)
 				}
 			}
-		}()
+		})
 	}
 	for _, v := range []string{"a", "b"} {
-		installers.Add(1)
-		go func() {
-			defer installers.Done()
+		installers.Go(func() {
 			for range 15 {
 				a, err := s.admin.Do(t.Context(), "PUT", "/app/custom_endpoints", http.Header{},
 					[]byte(version(v)))
@@ -50,7 +46,7 @@ func TestInstallsUnderLoad(t *testing.T) {
 					t.Errorf("%v, %+v", err, a)
 				}
 			}
-		}()
+		})
 	}
 	installers.Wait()
 	stop()

@@ -21,13 +21,13 @@ func helloBundle() string {
 
 func TestInstalledEndpointsAnswer(t *testing.T) {
 	s := start(t, 1)
-	s.get(s.nobody,
+	s.get(
 		"/custom_endpoints").Must(200).Text(`{"metadata":{"endpoints":{}},"modules":[]}`)
-	s.get(s.nobody, "/hello").Refused(404, "ResourceNotFound")
+	s.get("/hello").Refused(404, "ResourceNotFound")
 	s.install(helloBundle())
-	s.get(s.nobody, "/hello").Must(200).Text("hello no_auth")
+	s.get("/hello").Must(200).Text("hello no_auth")
 	s.call(s.nobody, "POST", "/sum", `{"a":2,"b":40}`).Must(200).Text(`{"sum":42}`)
-	s.get(s.nobody, "/greet/ada").Must(200).Text(`{"name":"ada"}`)
+	s.get("/greet/ada").Must(200).Text(`{"name":"ada"}`)
 	s.call(s.nobody, "DELETE", "/hello", "").Refused(405, "UnsupportedHttpVerb", "OPTIONS, GET")
 
 	var b struct {
@@ -36,7 +36,7 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 		}
 		Modules []struct{ Name, Module string }
 	}
-	shown := s.get(s.nobody, "/custom_endpoints").Must(200)
+	shown := s.get("/custom_endpoints").Must(200)
 	shown.Into(&b)
 	if e := b.Metadata.Endpoints["/hello"]["GET"]; e["js_module"] != "m.js" ||
 		e["mode"] != "readonly" || len(b.Metadata.Endpoints) != 3 {
@@ -46,22 +46,22 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 		t.Errorf("%s", shown.Body)
 	}
 	for _, name := range []string{"m.js", "/m.js", "%2Fm.js"} {
-		s.get(s.nobody,
+		s.get(
 			"/custom_endpoints/modules?module_name="+name).Must(200).Text(hello).Has("content-type",
 			"text/javascript")
 	}
-	s.get(s.nobody, "/custom_endpoints/modules?module_name=other.js").Refused(404,
+	s.get("/custom_endpoints/modules?module_name=other.js").Refused(404,
 		"ResourceNotFound", "other.js")
-	s.get(s.nobody, "/custom_endpoints/modules").Refused(400,
+	s.get("/custom_endpoints/modules").Refused(400,
 		"InvalidQueryParameterValue", "module_name")
 	// The shown bundle can be installed again, and stays the same.
-	s.install(string(shown.Body))
-	s.get(s.nobody, "/custom_endpoints").Must(200).Text(strings.TrimSpace(string(shown.Body)))
+	s.install(shown.Body)
+	s.get("/custom_endpoints").Must(200).Text(strings.TrimSpace(shown.Body))
 
 	var doc struct {
 		Paths map[string]struct{ Get, Put map[string]any }
 	}
-	s.get(s.nobody, "/api").Must(200).Into(&doc)
+	s.get("/api").Must(200).Into(&doc)
 	if doc.Paths["/app/greet/{name}"].Get["summary"] != "Greets" ||
 		doc.Paths["/app/custom_endpoints"].Put == nil {
 		t.Errorf("%v", doc.Paths)
@@ -69,30 +69,29 @@ func TestInstalledEndpointsAnswer(t *testing.T) {
 
 	s.install(bundle("export function other() { return { body: 'other' } }",
 		map[string]string{"get /other": endpoint("other", "readonly", "")}))
-	s.get(s.nobody, "/other").Must(200).Text("other")
-	s.get(s.nobody, "/hello").Refused(404, "ResourceNotFound")
-	s.get(s.nobody,
+	s.get("/other").Must(200).Text("other")
+	s.get("/hello").Refused(404, "ResourceNotFound")
+	s.get(
 		"/custom_endpoints/modules?module_name=m.js").Must(200).Text("export function other() { return { body: 'other' } }")
 }
 
 func TestOnlyAdministratorsInstall(t *testing.T) {
 	s := start(t, 1)
 	const path = "/custom_endpoints"
-	for _, u := range []*user{s.other} {
-		s.call(u, "PUT", path, helloBundle()).Refused(403, "AuthorizationFailed", "Only admins")
-		s.signed(u, "PUT", path, "custom_endpoints", s.now(), helloBundle()).Refused(403,
-			"AuthorizationFailed", "Only admins")
-		s.call(u, "PATCH", path+"/runtime_options", `{}`).Refused(403,
-			"AuthorizationFailed", "Only admins")
-	}
+	u := s.other
+	s.call(u, "PUT", path, helloBundle()).Refused(403, "AuthorizationFailed", "Only admins")
+	s.signed(u, "PUT", path, "custom_endpoints", s.now(), helloBundle()).Refused(403,
+		"AuthorizationFailed", "Only admins")
+	s.call(u, "PATCH", path+"/runtime_options", `{}`).Refused(403,
+		"AuthorizationFailed", "Only admins")
 	s.call(s.nobody, "PUT", path, helloBundle()).Refused(401,
 		"InvalidAuthenticationInfo", "user_cose_sign1", "user_cert")
 	s.pass("set_user_data", map[string]any{
 		"user_id": s.other.id, "user_data": map[string]any{"isAdmin": "yes"},
 	})
 	s.call(s.other, "PUT", path, helloBundle()).Refused(403, "AuthorizationFailed", "Only admins")
-	s.get(s.nobody, "/hello").Refused(404, "ResourceNotFound")
-	s.get(s.nobody, path).Must(200).Text(`{"metadata":{"endpoints":{}},"modules":[]}`)
+	s.get("/hello").Refused(404, "ResourceNotFound")
+	s.get(path).Must(200).Text(`{"metadata":{"endpoints":{}},"modules":[]}`)
 }
 
 // auditor is an endpoint that shows the audit rows.
@@ -119,7 +118,7 @@ type audit struct {
 func (s *running) wantAudit(action, format string, body string) {
 	s.Helper()
 	var a audit
-	s.get(s.nobody, "/audit").Must(200).Into(&a)
+	s.get("/audit").Must(200).Into(&a)
 	if a.Info.Action != action || a.Info.Format != format || a.Info.User != s.admin.id ||
 		a.Input != base64.StdEncoding.EncodeToString([]byte(body)) {
 		s.Errorf("%+v", a)
@@ -169,7 +168,7 @@ func TestActionsAreAuditedAndHappenOnce(t *testing.T) {
 		s.signed(s.admin, "PATCH", options, "runtime_options", s.now(), `{}`).Must(200)
 	}
 	var recent []string
-	s.get(s.nobody, "/recent").Must(200).Into(&recent)
+	s.get("/recent").Must(200).Into(&recent)
 	if want := fmt.Sprintf(`"%010d:`, s.clock-99); len(recent) != 100 ||
 		!strings.HasPrefix(recent[0], want) {
 		t.Errorf("%d are remembered, the first is %s; want 100 from %s",

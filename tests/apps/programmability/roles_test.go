@@ -37,18 +37,18 @@ func TestScriptsAskForRoles(t *testing.T) {
 	}))
 	for range 3 {
 		for _, path := range []string{"/may", "/reused"} {
-			s.get(s.other, path+"?/content/read").Must(200).Text(`["Hello world",true]`)
-			s.get(s.other, path+"?/content/write").Must(200).Text(`["Hello world",false]`)
-			s.get(s.admin, path+"?/content/read").Must(200).Text(`["Hello world",false]`)
+			s.call(s.other, "GET", path+"?/content/read", "").Must(200).Text(`["Hello world",true]`)
+			s.call(s.other, "GET", path+"?/content/write", "").Must(200).Text(`["Hello world",false]`)
+			s.call(s.admin, "GET", path+"?/content/read", "").Must(200).Text(`["Hello world",false]`)
 		}
 	}
-	s.get(s.nobody,
+	s.get(
 		"/wrong").Must(200).Text("InternalError: hasRole wants a user's id and an action")
 	s.pass("set_user_data", map[string]any{
 		"user_id": s.other.id, "user_data": map[string]any{"roles": 5},
 	})
-	s.get(s.other,
-		"/may?x").Must(200).Text("InternalError: the user's roles are not a list of texts")
+	s.call(s.other, "GET", "/may?x",
+		"").Must(200).Text("InternalError: the user's roles are not a list of texts")
 }
 
 func withUsers(properties string) string {

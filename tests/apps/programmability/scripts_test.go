@@ -61,7 +61,7 @@ func TestScriptsTouchOnlyWhatTheyMay(t *testing.T) {
 		}
 		a := s.call(s.admin, tt.verb,
 			"/touch?table="+url.QueryEscape(tt.table)+"&method="+tt.method, "").Must(200)
-		if got := string(a.Body); !strings.HasPrefix(got, want) &&
+		if got := a.Body; !strings.HasPrefix(got, want) &&
 			!(tt.want == "inaccessible" && strings.Contains(got, tt.want)) {
 			t.Errorf("%s %s of %s: %s, want %s", tt.verb, tt.method, tt.table, got, want)
 		}
@@ -79,8 +79,8 @@ func TestScriptsTouchOnlyWhatTheyMay(t *testing.T) {
 		}
 	}
 	// The tables are unchanged.
-	s.get(s.other, "/records/a").Must(200).Text("written in Go")
-	s.get(s.nobody, "/custom_endpoints/modules?module_name=m.js").Must(200).Text(toucher)
+	s.call(s.other, "GET", "/records/a", "").Must(200).Text("written in Go")
+	s.get("/custom_endpoints/modules?module_name=m.js").Must(200).Text(toucher)
 	// still an administrator
 	s.call(s.admin, "PATCH", "/custom_endpoints/runtime_options", `{}`).Must(200)
 }
@@ -92,7 +92,7 @@ func TestRuntimeOptionsAreMerged(t *testing.T) {
 		return fmt.Sprintf(`{"log_exception_details":%v,"max_cached_interpreters":%d,"max_execution_time_ms":%d,"max_heap_bytes":%d,"max_stack_bytes":%d,"return_exception_details":%v}`,
 			log, cached, time, heap, stack, show)
 	}
-	s.get(s.nobody, path).Must(200).Text(options(10, 5000, 100<<20, 1<<20, false, false))
+	s.get(path).Must(200).Text(options(10, 5000, 100<<20, 1<<20, false, false))
 	s.install(bundle(`export function spin() { for (;;) {} }
 export function grow() { const a = []; for (;;) a.push("x".repeat(1000) + a.length) }
 export function deep() { const f = (n) => f(n + 1) + 1; return { body: f(0) } }
@@ -105,15 +105,15 @@ export function fine() { return { body: "fine" } }`, map[string]string{
 		"get /fine": endpoint("fine", "readonly", ""),
 	}))
 	patch := func(body string) *answer { return s.call(s.admin, "PATCH", path, body) }
-	s.get(s.nobody, "/fail").Refused(500, "InternalError", "Exception thrown while executing.")
+	s.get("/fail").Refused(500, "InternalError", "Exception thrown while executing.")
 	patch(`{"return_exception_details":true,"max_execution_time_ms":100,"max_heap_bytes":10000000}`).Must(200).Text(options(10, 100, 10000000, 1<<20, false, true))
-	s.get(s.nobody, "/fail").Refused(500, "InternalError", "on purpose")
-	s.get(s.nobody, "/spin").Refused(500, "InternalError", "Operation took too long to complete.")
+	s.get("/fail").Refused(500, "InternalError", "on purpose")
+	s.get("/spin").Refused(500, "InternalError", "Operation took too long to complete.")
 	patch(`{"max_execution_time_ms":null}`).Must(200).Text(options(10, 5000, 10000000,
 		1<<20, false, true))
-	s.get(s.nobody, "/grow").Refused(500, "InternalError", "out of memory")
-	s.get(s.nobody, "/deep").Refused(500, "InternalError", "stack overflow")
-	s.get(s.nobody, "/fine").Must(200).Text("fine")
+	s.get("/grow").Refused(500, "InternalError", "out of memory")
+	s.get("/deep").Refused(500, "InternalError", "stack overflow")
+	s.get("/fine").Must(200).Text("fine")
 	for body, words := range map[string]string{
 		`{"max_heap_bytes":-1}`:         "max_heap_bytes must be a whole number",
 		`{"max_stack_bytes":1.5}`:       "max_stack_bytes must be a whole number",
@@ -127,7 +127,7 @@ export function fine() { return { body: "fine" } }`, map[string]string{
 	} {
 		patch(body).Refused(400, "InvalidInput", words)
 	}
-	s.get(s.nobody, path).Must(200).Text(options(10, 5000, 10000000, 1<<20, false, true))
+	s.get(path).Must(200).Text(options(10, 5000, 10000000, 1<<20, false, true))
 	// These limits apply only to installed endpoints.
 	var metrics map[string]any
 	if err := s.nobody.GetJSON(t.Context(), "/node/js_metrics", &metrics); err != nil ||
@@ -147,8 +147,8 @@ func TestAReusedInterpreterIsForgottenWithTheBundle(t *testing.T) {
 	for _, version := range []string{"a", "b", "b"} {
 		s.install(counter(version))
 		for k := range 3 {
-			s.get(s.nobody, "/count").Must(200).Text(fmt.Sprint(version, k+1))
-			s.get(s.nobody, "/fresh").Must(200).Text(version + "1")
+			s.get("/count").Must(200).Text(fmt.Sprint(version, k+1))
+			s.get("/fresh").Must(200).Text(version + "1")
 		}
 	}
 }

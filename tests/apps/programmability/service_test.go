@@ -76,16 +76,14 @@ func (s *running) call(u *user, method, path, body string, header ...string) *an
 	for i := 0; i+1 < len(header); i += 2 {
 		h.Set(header[i], header[i+1])
 	}
-	a, err := u.Do(s.Context(), method, "/app"+path, h, []byte(body))
-	if err != nil {
-		s.Fatalf("%s %s: %v", method, path, err)
-	}
+	a := fixture.Must(u.Do(s.Context(), method, "/app"+path, h, []byte(body)))(s, method, path)
 	return service.NewReply(s, method+" "+path, a.Status, a.Header, string(a.Body))
 }
 
-func (s *running) get(u *user, path string) *answer {
+// get reads without a certificate.
+func (s *running) get(path string) *answer {
 	s.Helper()
-	return s.call(u, "GET", path, "")
+	return s.call(s.nobody, "GET", path, "")
 }
 
 // signed sends a body that the user signed for a purpose, on a connection without a certificate.

@@ -2,7 +2,6 @@ package table_test
 
 import (
 	"bytes"
-	"encoding/json"
 	"net/http"
 	"testing"
 
@@ -10,7 +9,7 @@ import (
 	"concordat/tests/compat/table"
 )
 
-// TestTheTableIsThatOfTheRecordings: `go run ./tests/compat -tabulate` makes the table again.
+// `go run ./tests/compat -tabulate` makes the table again.
 func TestTheTableIsThatOfTheRecordings(t *testing.T) {
 	want := encode(t, fixture.Must(table.FromRecordings(fixture.Dir(t)))(t))
 	if got := encode(t, fixture.Must(table.Read())(t)); !bytes.Equal(got, want) {
@@ -21,10 +20,10 @@ func TestTheTableIsThatOfTheRecordings(t *testing.T) {
 // encode returns the encoding of a table, as Write makes it.
 func encode(t *testing.T, v *table.Table) []byte {
 	t.Helper()
-	first := fixture.Must(json.Marshal(v))(t)
+	first := fixture.Encode(t, v)
 	var again table.Table
 	fixture.Decode(t, first, &again)
-	return fixture.Must(json.Marshal(again))(t)
+	return fixture.Encode(t, again)
 }
 
 func TestAnswersDiffer(t *testing.T) {
@@ -32,7 +31,7 @@ func TestAnswersDiffer(t *testing.T) {
 	judge := func(status int, h http.Header, body string) *table.Answer {
 		// A wanted answer comes from a file.
 		var a table.Answer
-		fixture.Decode(t, fixture.Must(json.Marshal(table.Judge(status, h, []byte(body))))(t), &a)
+		fixture.Decode(t, fixture.Encode(t, table.Judge(status, h, []byte(body))), &a)
 		return &a
 	}
 	for name, c := range map[string]struct {

@@ -16,8 +16,8 @@ import (
 type badBundle struct {
 	name      string
 	endpoints string
-	modules   map[string]string
-	raw       bool // deploy without compiling at once
+	modules   map[string]string // nil for one that works
+	raw       bool              // deploy without compiling at once
 	// tool has words of the tools' error, and node those of the service's error when the proposal
 	// is made or would be applied. called has words of the answer to GET /app/a/1, if the service
 	// accepts the bundle.
@@ -39,29 +39,29 @@ var badBundles = []badBundle{
 		called: "Failed to execute /m.js: SyntaxError: "},
 	{name: "seventeen megabytes", endpoints: endpoint("/a/{x}", "f", ""), modules: map[string]string{"m.js": works + strings.Repeat("\n//34567", 20_000_000/9)},
 		tool: "over the limit of 16777216 bytes together", node: "413"},
-	{name: "twin templates", endpoints: `{"/a/{x}":{"get":` + properties("") + `},"/a/{y}":{"get":` + properties("") + `}}`, modules: map[string]string{"m.js": works},
+	{name: "twin templates", endpoints: `{"/a/{x}":{"get":` + properties("") + `},"/a/{y}":{"get":` + properties("") + `}}`,
 		tool:   `app.json: endpoint GET "/a/{y}": the template is the same as "/a/{x}"`,
 		called: "Multiple potential matches for path: /a/1"},
-	{name: "template without end", endpoints: `{"/a/{x":{"get":` + properties("") + `}}`, modules: map[string]string{"m.js": works},
+	{name: "template without end", endpoints: `{"/a/{x":{"get":` + properties("") + `}}`,
 		tool:   `app.json: endpoint "/a/{x": the template lacks a closing brace`,
 		called: "Invalid templated path"},
-	{name: "unknown policy", endpoints: endpoint("/a/{x}", "f", `"authn_policies":["no_auth","nobody"]`), modules: map[string]string{"m.js": works},
+	{name: "unknown policy", endpoints: endpoint("/a/{x}", "f", `"authn_policies":["no_auth","nobody"]`),
 		tool:   `endpoint GET "/a/{x}": authn_policies: unknown authentication policy "nobody"`,
 		called: "Exception: Unknown auth policy: nobody"},
-	{name: "empty all_of", endpoints: endpoint("/a/{x}", "f", `"authn_policies":[{"all_of":[]}]`), modules: map[string]string{"m.js": works},
+	{name: "empty all_of", endpoints: endpoint("/a/{x}", "f", `"authn_policies":[{"all_of":[]}]`),
 		tool: "authn_policies: it holds", called: "Exception: Unsupported auth policy."},
-	{name: "bad mode", endpoints: endpoint("/a/{x}", "f", `"mode":"write"`), modules: map[string]string{"m.js": works}, tool: "mode must be one of", node: "mode"},
-	{name: "bad forwarding", endpoints: endpoint("/a/{x}", "f", `"forwarding_required":1`), modules: map[string]string{"m.js": works}, tool: "forwarding_required must be one of", node: "forwarding_required"},
-	{name: "bad redirection", endpoints: endpoint("/a/{x}", "f", `"redirection_strategy":"up"`), modules: map[string]string{"m.js": works}, tool: "redirection_strategy must be one of", node: "redirection_strategy"},
-	{name: "unknown module", endpoints: endpoint("/a/{x}", "f", `"js_module":"n.js"`), modules: map[string]string{"m.js": works}, tool: `js_module "n.js" is not among the modules`, node: "module 'n.js' not found in bundle"},
-	{name: "bad function", endpoints: endpoint("/a/{x}", "f", `"js_function":7`), modules: map[string]string{"m.js": works}, tool: "js_function must be a text", node: "js_function"},
-	{name: "missing function", endpoints: endpoint("/a/{x}", "g", ""), modules: map[string]string{"m.js": works}, called: "Failed to find export 'g' in module '/m.js'"},
-	{name: "bad openapi", endpoints: endpoint("/a/{x}", "f", `"openapi":"text"`), modules: map[string]string{"m.js": works}, tool: "openapi must be an object", node: "openapi"},
-	{name: "bad hiding", endpoints: endpoint("/a/{x}", "f", `"openapi_hidden":"yes"`), modules: map[string]string{"m.js": works}, tool: "openapi_hidden must be true or false", node: "openapi_hidden"},
-	{name: "bad reuse", endpoints: endpoint("/a/{x}", "f", `"interpreter_reuse":"k"`), modules: map[string]string{"m.js": works}, tool: `interpreter_reuse must be {"key": "a text"}`, called: "works"},
-	{name: "bad waiting", endpoints: endpoint("/a/{x}", "f", `"await_promise":"yes"`), modules: map[string]string{"m.js": works}, tool: "await_promise must be true or false", called: "works"},
-	{name: "unknown method", endpoints: `{"/a/{x}":{"brew":` + properties("") + `}}`, modules: map[string]string{"m.js": works}, tool: `endpoint BREW "/a/{x}": unknown method "brew"`, called: "Unknown HTTP method 'BREW'"},
-	{name: "no endpoints", endpoints: `7`, modules: map[string]string{"m.js": works}, tool: "endpoints", node: "endpoints"},
+	{name: "bad mode", endpoints: endpoint("/a/{x}", "f", `"mode":"write"`), tool: "mode must be one of", node: "mode"},
+	{name: "bad forwarding", endpoints: endpoint("/a/{x}", "f", `"forwarding_required":1`), tool: "forwarding_required must be one of", node: "forwarding_required"},
+	{name: "bad redirection", endpoints: endpoint("/a/{x}", "f", `"redirection_strategy":"up"`), tool: "redirection_strategy must be one of", node: "redirection_strategy"},
+	{name: "unknown module", endpoints: endpoint("/a/{x}", "f", `"js_module":"n.js"`), tool: `js_module "n.js" is not among the modules`, node: "module 'n.js' not found in bundle"},
+	{name: "bad function", endpoints: endpoint("/a/{x}", "f", `"js_function":7`), tool: "js_function must be a text", node: "js_function"},
+	{name: "missing function", endpoints: endpoint("/a/{x}", "g", ""), called: "Failed to find export 'g' in module '/m.js'"},
+	{name: "bad openapi", endpoints: endpoint("/a/{x}", "f", `"openapi":"text"`), tool: "openapi must be an object", node: "openapi"},
+	{name: "bad hiding", endpoints: endpoint("/a/{x}", "f", `"openapi_hidden":"yes"`), tool: "openapi_hidden must be true or false", node: "openapi_hidden"},
+	{name: "bad reuse", endpoints: endpoint("/a/{x}", "f", `"interpreter_reuse":"k"`), tool: `interpreter_reuse must be {"key": "a text"}`, called: "works"},
+	{name: "bad waiting", endpoints: endpoint("/a/{x}", "f", `"await_promise":"yes"`), tool: "await_promise must be true or false", called: "works"},
+	{name: "unknown method", endpoints: `{"/a/{x}":{"brew":` + properties("") + `}}`, tool: `endpoint BREW "/a/{x}": unknown method "brew"`, called: "Unknown HTTP method 'BREW'"},
+	{name: "no endpoints", endpoints: `7`, tool: "endpoints", node: "endpoints"},
 	{name: "cycle of imports, which is none of this",
 		endpoints: endpoint("/a/{x}", "f", ""), called: "works",
 		modules: map[string]string{"m.js": `import { g } from "./n.js"; export function f() { return { body: g() } } export const w = "works"`, "n.js": `import { w } from "./m.js"; export const g = () => w`}},
@@ -76,6 +76,9 @@ func properties(more string) string {
 }
 
 func (b badBundle) args() args {
+	if b.modules == nil {
+		b.modules = map[string]string{"m.js": works}
+	}
 	var modules []any
 	for name, source := range b.modules {
 		modules = append(modules, args{"name": name, "module": source})

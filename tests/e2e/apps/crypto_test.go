@@ -101,10 +101,8 @@ func everyFunction(t *tester) {
 		new(big.Int).SetBytes(rs[32:])) {
 		t.Error("the ECDSA signature does not hold")
 	}
-	if err := rsa.VerifyPSS(publicKey(t, got.Rsa).(*rsa.PublicKey), crypto.SHA256, digest[:],
-		bytes(got.Pss), &rsa.PSSOptions{SaltLength: 20}); err != nil {
-		t.Errorf("RSA-PSS: %v", err)
-	}
+	fixture.Works(t, rsa.VerifyPSS(publicKey(t, got.Rsa).(*rsa.PublicKey), crypto.SHA256, digest[:],
+		bytes(got.Pss), &rsa.PSSOptions{SaltLength: 20}), "RSA-PSS")
 	if !ed25519.Verify(publicKey(t, got.Ed).(ed25519.PublicKey), data, bytes(got.Eddsa)) {
 		t.Error("the EdDSA signature does not hold")
 	}

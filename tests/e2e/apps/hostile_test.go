@@ -84,13 +84,11 @@ func hostileHandlers(t *tester) {
 	many := func() {
 		var wg sync.WaitGroup
 		for k := range 4 {
-			wg.Add(1)
-			go func() {
-				defer wg.Done()
+			wg.Go(func() {
 				for n := k; n < len(hostile); n += 4 {
 					t.jsAt("/app/run", hostile[n].source)
 				}
-			}()
+			})
 		}
 		wg.Wait()
 	}

@@ -7,8 +7,8 @@ import (
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
+	"maps"
 	"net/http"
-	"reflect"
 	"strings"
 	"sync"
 	"time"
@@ -48,9 +48,7 @@ var requestChecks = []check{
 				Params: map[string]string{"foo": "bar"},
 				Body:   map[string]any{}, Caller: map[string]any{"policy": "no_auth"},
 			}
-			if !reflect.DeepEqual(got, want) {
-				t.Errorf("got  %+v\nwant %+v", got, want)
-			}
+			fixture.Same(t, got, want)
 		}
 	}},
 	{17, "hostname_without_host", func(t *tester) {
@@ -116,9 +114,7 @@ func (t *tester) token(claims args) string {
 		}))
 	}
 	all := args{"iss": issuerName, "exp": time.Now().Add(time.Hour).Unix(), "sub": "alice"}
-	for k, v := range claims {
-		all[k] = v
-	}
+	maps.Copy(all, claims)
 	signed := b64([]byte(`{"alg":"RS256","kid":"k1"}`)) + "." + b64([]byte(text(all)))
 	digest := sha256.Sum256([]byte(signed))
 	return signed + "." + b64(fixture.Must(rsa.SignPKCS1v15(nil, key, crypto.SHA256, digest[:]))(t))

@@ -1,6 +1,7 @@
 package apps
 
 import (
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -78,21 +79,17 @@ var routingChecks = []check{
 	{15, "forwarding", func(t *tester) {
 		for word, want := range map[string]int{"always": 0, "sometimes": 1, "never": 1} {
 			path := "/app/where/" + word
-			if got := t.ranAt(path, func() {
+			fixture.Equal(t, t.ranAt(path, func() {
 				t.http[""].CloseIdleConnections()
 				t.do(ask{path: path, at: 1}).Must(200)
-			}); got != want {
-				t.Errorf("%s at the backup runs at node %d, want %d", word, got, want)
-			}
+			}), want, word, "at the backup runs at node")
 		}
 		// After a forwarded request on the same connection, "sometimes" means: forward again.
 		t.http[""].CloseIdleConnections()
 		t.do(ask{method: "POST", path: "/app/where/write", at: 1}).Must(200)
-		if got := t.ranAt("/app/where/sometimes", func() {
+		fixture.Equal(t, t.ranAt("/app/where/sometimes", func() {
 			t.do(ask{path: "/app/where/sometimes", at: 1}).Must(200)
-		}); got != 0 {
-			t.Errorf("sometimes after a write at the backup runs at node %d", got)
-		}
+		}), 0, "sometimes after a write at the backup runs at node")
 		t.http[""].CloseIdleConnections()
 	}},
 }

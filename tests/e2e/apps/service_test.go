@@ -3,6 +3,7 @@ package apps
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"net/http"
 	"path/filepath"
 	"sync"
@@ -137,9 +138,7 @@ func (t *tester) options(o args) {
 		all := args{
 			"max_heap_bytes": 100 << 20, "max_stack_bytes": 1 << 20, "max_execution_time_ms": 5000,
 		}
-		for k, v := range o {
-			all[k] = v
-		}
+		maps.Copy(all, o)
 		return action("set_js_runtime_options", all)
 	}
 	t.pass(set(o))

@@ -126,15 +126,13 @@ func conflicts(t *tester) {
 	var wg sync.WaitGroup
 	seen := make(chan string, workers*each)
 	for range workers {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			for range each {
 				r := t.js(add)
 				fixture.Equal(t, r.Status, 200, r.Body)
 				seen <- r.Body
 			}
-		}()
+		})
 	}
 	wg.Wait()
 	close(seen)

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/tests/service"
 )
@@ -101,9 +102,7 @@ func exception(r *reply) (message, trace string) {
 
 func mustContain(t *testing.T, what, text, words string) {
 	t.Helper()
-	if !strings.Contains(text, words) {
-		t.Errorf("%s: got %.600q, want %q in it", what, text, words)
-	}
+	fixture.Contains(t, text, words)
 }
 
 // committed waits until a node has committed the newest write.

@@ -82,9 +82,7 @@ type world struct {
 // start starts a service whose nodes have these settings for attestation.
 func start(t *testing.T, nodes int, attestation map[string]any) *world {
 	t.Helper()
-	w, err := try(t, nodes, attestation)
-	service.Check(t, err)
-	return w
+	return fixture.Must(try(t, nodes, attestation))(t)
 }
 
 // try does the same as start, for a service that may fail to start.
@@ -102,7 +100,7 @@ func try(t *testing.T, nodes int, attestation map[string]any) (*world, error) {
 // log returns the logs of all nodes, whether the service started or not.
 func (w *world) log(t *testing.T) (text string) {
 	t.Helper()
-	for _, path := range fixture.Must(filepath.Glob(filepath.Join(w.dir, "*", "node.log")))(t) {
+	for _, path := range fixture.Find(t, w.dir, "*", "node.log") {
 		text += string(fixture.File(t, path))
 	}
 	return text
@@ -159,8 +157,7 @@ func TestAMachineThatSwapsIsRefused(t *testing.T) {
 // code. No value that a client knows to be committed is lost.
 func TestCodeIsReplacedUnderLoad(t *testing.T) {
 	t.Setenv(code, "code 1")
-	endorsements := filepath.Join(t.TempDir(), "endorsements")
-	service.Check(t, os.WriteFile(endorsements, device.New(t, "").File(), 0o600))
+	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
 	w := start(t, 3, map[string]any{"platform": "SNP", "snp_endorsements_file": endorsements})
 	writing, stop := context.WithCancel(t.Context())
 	defer stop()
@@ -271,8 +268,7 @@ func TestAServiceOnTwoPlatforms(t *testing.T) {
 	h := device.NewHost(t)
 	t.Setenv(both, h.URL)
 	t.Setenv(code, "code")
-	endorsements := filepath.Join(t.TempDir(), "endorsements")
-	service.Check(t, os.WriteFile(endorsements, device.New(t, "").File(), 0o600))
+	endorsements := fixture.Save(t, "endorsements", device.New(t, "").File())
 	w := start(t, 1, map[string]any{"snp_endorsements_file": endorsements, "pccs_url": h.URL})
 	machine := fixture.Must(device.StartTDX(h.URL, device.NewModule))(t)
 	q := fixture.Must(dcap.ParseQuote(fixture.Must(machine.Report([64]byte{}))(t)))(t)

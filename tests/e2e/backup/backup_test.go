@@ -63,7 +63,7 @@ func comeBack(t *testing.T, s *drill.Service, from place) *drill.Node {
 	if len(a.Snapshots) == 0 {
 		t.Error("no snapshot came back")
 	}
-	cert := fixture.File(t, filepath.Join(to, "service_cert.pem"))
+	cert := fixture.File(t, to, "service_cert.pem")
 	n := s.Recover(drill.Copy{
 		Ledger:    filepath.Join(to, "ledger"),
 		Snapshots: filepath.Join(to, "snapshots"), Identity: cert,

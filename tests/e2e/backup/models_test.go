@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"crypto/rand"
 	"crypto/sha256"
-	"os"
 	"path/filepath"
 	"testing"
 
@@ -24,7 +23,7 @@ func seal(t *testing.T, dir string) (string, []byte) {
 		int64(len(content))))(t)
 	fixture.Must(w.Write(content))(t)
 	name := fixture.Must(w.Key())(t).Name.String()
-	service.Check(t, os.WriteFile(filepath.Join(dir, name), file.Bytes(), 0o600))
+	fixture.Write(t, filepath.Join(dir, name), file.Bytes())
 	return name, file.Bytes()
 }
 
@@ -52,7 +51,6 @@ func TestModelsInABucket(t *testing.T) {
 	p.must(t, "run", cert, from...)
 	to := t.TempDir()
 	p.must(t, "restore", cert, to)
-	if !bytes.Equal(fixture.File(t, filepath.Join(to, "models", name)), file) {
-		t.Error("the restored file is another one")
-	}
+	fixture.Alike(t, fixture.File(t, filepath.Join(to, "models", name)), file,
+		"the restored file is another one")
 }

@@ -58,9 +58,9 @@ func newStore(t *testing.T) *store {
 	front := httptest.NewTLSServer(proxy)
 	t.Cleanup(front.Close)
 	s.front, s.ca = front.URL, filepath.Join(t.TempDir(), "store_ca.pem")
-	service.Check(t, os.WriteFile(s.ca, pem.EncodeToMemory(&pem.Block{
+	fixture.Write(t, s.ca, pem.EncodeToMemory(&pem.Block{
 		Type: "CERTIFICATE", Bytes: front.Certificate().Raw,
-	}), 0o600))
+	}))
 	s.Client = fixture.Must(minio.New(at.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(storeID, storeSecret, ""),
 	}))(t)

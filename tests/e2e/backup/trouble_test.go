@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 // The error names the fault, and nothing is half done.
@@ -36,7 +35,7 @@ func TestStoresThatRefuse(t *testing.T) {
 	keys := filepath.Join(t.TempDir(), "credentials")
 	text := "[nightly]\naws_access_key_id = " + storeID +
 		"\naws_secret_access_key = " + storeSecret + "\n"
-	service.Check(t, os.WriteFile(keys, []byte(text), 0o600))
+	fixture.Write(t, keys, text)
 	// this machine's own store, without TLS
 	plain := place{good.name, []string{
 		"--s3-endpoint", s.server, "--s3-keys", keys, "--s3-profile", "nightly",

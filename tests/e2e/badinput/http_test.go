@@ -144,7 +144,7 @@ func (r *running) openProposal() string {
 		Name: "set_user_data", Args: service.Args{"user_id": strings.Repeat("a", 64)},
 	}
 	p, err := r.client.Propose(r.Context(), r.Member(0),
-		fixture.Must(json.Marshal(service.Args{"actions": []any{action}}))(r))
+		fixture.Encode(r, service.Args{"actions": []any{action}}))
 	if err != nil || p.State != "Open" {
 		r.Fatalf("%+v, %v", p, err)
 	}
@@ -390,9 +390,7 @@ func (r *running) wire(t *testing.T, before ledger.TxID) {
 		"half a request": {"POST /app/log/private HTTP/1.1\r\ncontent-length: 100\r\n\r\nabc", ""},
 	} {
 		conn, err := tls.Dial("tcp", address, &tls.Config{RootCAs: roots})
-		if err != nil {
-			t.Fatalf("%s: %v", name, err)
-		}
+		fixture.Check(t, err, name)
 		_ = conn.SetDeadline(time.Now().Add(service.Limit))
 		_, _ = io.WriteString(conn, tt.send)
 		if tt.want == "" {

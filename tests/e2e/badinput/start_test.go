@@ -143,9 +143,7 @@ func TestNodeRefusesToStart(t *testing.T) {
 				t.Errorf("stderr: %s", errs)
 			}
 			for _, want := range tt.want {
-				if !strings.Contains(last, want) {
-					t.Errorf("%q is not in %q", want, last)
-				}
+				fixture.Contains(t, last, want)
 			}
 			fixture.Equal(t, listing(t, dir), before, "files before", "and after")
 		})

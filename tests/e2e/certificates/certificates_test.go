@@ -60,10 +60,8 @@ func (w *world) inOrder(serviceCert []byte) {
 			w.Errorf("node %d is %s, but shows certificates of %s and %s", n.Index, n.ID,
 				idOf(endorsed), idOf(self))
 		}
-		if err := self.CheckSignature(self.SignatureAlgorithm, self.RawTBSCertificate,
-			self.Signature); err != nil {
-			w.Errorf("node %d: %v", n.Index, err)
-		}
+		fixture.Works(w, self.CheckSignature(self.SignatureAlgorithm, self.RawTBSCertificate,
+			self.Signature), "node", n.Index)
 		var shown struct {
 			PEM string `json:"self_signed_certificate"`
 		}
@@ -176,9 +174,7 @@ func (w *world) assertIdentity(old, renewed string) {
 		service.Args{"service_identity": renewed}))
 	err := w.PassAt(w.Context(), w.Leader(), action("assert_service_identity",
 		service.Args{"service_identity": old}))
-	if !fixture.Says(err, "assert_service_identity") {
-		w.Errorf("the certificate of before is asserted: %v", err)
-	}
+	fixture.Fails(w, err, "assert_service_identity", "the certificate of before is asserted")
 }
 
 // warned returns the warnings in a node's metrics, and those that it lists for each node.
@@ -300,7 +296,7 @@ func (w *world) hasEnded(sessions []*session) {
 func (w *world) refusedToJoin(via *sandbox.Node) {
 	w.Helper()
 	dir := w.TempDir()
-	config := fixture.Must(json.Marshal(map[string]any{
+	config := fixture.Encode(w, map[string]any{
 		"network": map[string]any{
 			"node_to_node_interface": map[string]any{"bind_address": "127.0.0.1:0"},
 			"rpc_interfaces":         map[string]any{"main": map[string]any{"bind_address": "127.0.0.1:0"}},
@@ -308,7 +304,7 @@ func (w *world) refusedToJoin(via *sandbox.Node) {
 		"command": map[string]any{
 			"type": "Join", "join": map[string]any{"target_rpc_address": w.address(via, endorsed)},
 		},
-	}))(w)
+	})
 	for name, text := range map[string]string{
 		"service_cert.pem": w.serviceCert(via), "config.json": string(config),
 	} {
@@ -385,13 +381,10 @@ func (w *world) chunks() (list [][2]uint64) {
 	w.Helper()
 	count := map[[2]uint64]int{}
 	for _, n := range w.Nodes() {
-		for _, name := range fixture.Must(filepath.Glob(filepath.Join(cluster.LedgerDir(n),
-			"*.committed")))(w) {
+		for _, name := range fixture.Find(w, cluster.LedgerDir(n), "*.committed") {
 			var at [2]uint64
-			if _, err := fmt.Sscanf(filepath.Base(name), "ledger_%d-%d.committed", &at[0],
-				&at[1]); err != nil {
-				w.Fatalf("%s: %v", name, err)
-			}
+			fixture.Must(fmt.Sscanf(filepath.Base(name), "ledger_%d-%d.committed", &at[0],
+				&at[1]))(w, name)
 			count[at]++
 		}
 	}
@@ -409,8 +402,7 @@ func (w *world) chunks() (list [][2]uint64) {
 func (w *world) verify(n *sandbox.Node, certs ...[]byte) {
 	w.Helper()
 	for _, cert := range certs {
-		file := filepath.Join(w.TempDir(), "service.pem")
-		service.Check(w, os.WriteFile(file, cert, 0o644))
+		file := fixture.Save(w, "service.pem", cert)
 		service.Verify(w, file, cluster.LedgerDir(n))
 	}
 }

@@ -14,8 +14,8 @@ import (
 	"concordat/tests/service"
 )
 
-// TestCertificatesAreRenewedByARule: members vote a rule once. Whenever a certificate has less than
-// a day left, the primary renews it, and so does the next primary.
+// Members vote a rule once. Whenever a certificate has less than a day left, the primary renews it,
+// and so does the next primary.
 func TestCertificatesAreRenewedByARule(t *testing.T) {
 	w := start(t)
 	leader := w.Leader()

@@ -8,9 +8,9 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"strings"
 	"testing"
@@ -127,9 +127,7 @@ func window(from time.Time, days int) (map[string]any, [2]time.Time) {
 
 func with(args map[string]any, key string, value any) map[string]any {
 	out := map[string]any{key: value}
-	for k, v := range args {
-		out[k] = v
-	}
+	maps.Copy(out, args)
 	return out
 }
 
@@ -139,7 +137,7 @@ func (w *world) proposed(n *sandbox.Node, actions ...service.Action) (*client.Cl
 	*client.Proposal) {
 	w.Helper()
 	c, m := w.As("", n), w.Member(0)
-	text := fixture.Must(json.Marshal(map[string]any{"actions": actions}))(w)
+	text := fixture.Encode(w, map[string]any{"actions": actions})
 	p, err := c.Propose(w.Context(), m, text)
 	if err == nil && p.State == "Open" {
 		p, err = c.Vote(w.Context(), m, p.ID, "export function vote () { return true; }")
@@ -170,11 +168,8 @@ func (w *world) open(n *sandbox.Node, serviceCert []byte) *session {
 	roots := x509.NewCertPool()
 	roots.AppendCertsFromPEM(serviceCert)
 	id := fixture.Must(client.Identity(w.Read("user0_cert.pem"), w.Read("user0_privk.pem")))(w)
-	c, err := tls.Dial("tcp", w.address(n, endorsed),
-		&tls.Config{RootCAs: roots, Certificates: []tls.Certificate{*id}})
-	if err != nil {
-		w.Fatalf("connecting to node %d: %v", n.Index, err)
-	}
+	c := fixture.Must(tls.Dial("tcp", w.address(n, endorsed), &tls.Config{RootCAs: roots,
+		Certificates: []tls.Certificate{*id}}))(w, "connecting to node", n.Index)
 	w.Cleanup(func() { _ = c.Close() })
 	return &session{node: n, conn: c, r: bufio.NewReader(c)}
 }
@@ -193,9 +188,7 @@ func (w *world) send(s *session, method, path, body string) (int, string) {
 	if err == nil {
 		resp, err = http.ReadResponse(s.r, req)
 	}
-	if err != nil {
-		w.Fatalf("the session with node %d: %v", s.node.Index, err)
-	}
+	fixture.Check(w, err, "the session with node", s.node.Index)
 	defer resp.Body.Close()
 	return resp.StatusCode, string(fixture.Must(io.ReadAll(resp.Body))(w))
 }

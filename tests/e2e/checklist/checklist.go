@@ -2,7 +2,6 @@
 package checklist
 
 import (
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ func Complete(t *testing.T, list string, size int, numbers []int) {
 // rows of a table that begin with a word.
 func Documented(t *testing.T, words string, want []string) {
 	t.Helper()
-	text := fixture.File(t, filepath.Join(fixture.Root(t), "docs", "CCF_COMPATIBILITY.md"))
+	text := fixture.File(t, fixture.Root(t), "docs", "CCF_COMPATIBILITY.md")
 	var rows []string
 	row := regexp.MustCompile(`(?m)^\| ((?:` + words + `) \d+) \| (.+) \|$`)
 	for _, row := range row.FindAllStringSubmatch(string(text), -1) {

@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"strings"
 
 	"concordat/ledger/fixture"
@@ -16,9 +17,7 @@ func jwk(kid string, n int, more args) args {
 	key := args{
 		"kid": kid, "kty": "RSA", "n": base64.RawURLEncoding.EncodeToString(modulus), "e": "AQAB",
 	}
-	for k, v := range more {
-		key[k] = v
-	}
+	maps.Copy(key, more)
 	return key
 }
 
@@ -47,9 +46,7 @@ var appChecks = []check{
 		const at = "set_jwt_issuer at position 0 failed validation"
 		auto := func(more args) action {
 			a := args{"issuer": issuerA, "auto_refresh": true, "ca_cert_bundle_name": "conformance"}
-			for k, v := range more {
-				a[k] = v
-			}
+			maps.Copy(a, more)
 			return action{"set_jwt_issuer", a}
 		}
 		t.invalid(at, auto(args{"ca_cert_bundle_name": nil}))

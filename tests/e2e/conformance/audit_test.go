@@ -170,8 +170,7 @@ func recordedSecrets(t *tester) {
 	}
 	for _, dir := range dirs {
 		o := audit.Options{}
-		names := fixture.Must(filepath.Glob(filepath.Join(filepath.Dir(dir),
-			"common", "member*_enc_privk.pem")))(t)
+		names := fixture.Find(t, filepath.Dir(dir), "common", "member*_enc_privk.pem")
 		for _, name := range names {
 			o.RecoveryKeys = append(o.RecoveryKeys, fixture.File(t, name))
 		}

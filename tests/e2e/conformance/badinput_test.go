@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"encoding/json"
 	"net/http"
 	"strings"
 	"sync"
@@ -151,7 +150,7 @@ var badInput = []bad{
 		deep := `(() => { const f = () => f() + 1; return f(); })()`
 		for _, script := range []string{heap, deep} {
 			t.turnTo(t.primary())
-			b := fixture.Must(json.Marshal(scriptedProposal(script, "", "")))(t)
+			b := fixture.Encode(t, scriptedProposal(script, "", ""))
 			t.propose(t.members[0], string(b)).Refused(500,
 				"InternalError", "Failed to resolve(): ")
 		}
@@ -176,7 +175,7 @@ func TestEndlessScripts(t *testing.T) {
 				" export function validate(a) {} export function resolve(a, b, c) {} export function apply(a, b) {}",
 		}}}},
 	} {
-		text := fixture.Must(json.Marshal(p))(t)
+		text := fixture.Encode(t, p)
 		sent[name] = tt.handmade(m[0], tt.full(m[0], cose.ES384), text)
 	}
 	tt.unchanged(func() {

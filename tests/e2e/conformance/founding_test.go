@@ -26,7 +26,7 @@ func foundService(t *testing.T) *running {
 	s.members = []*member{alice}
 	write := func(name string, text []byte) string {
 		path := filepath.Join(s.dir, name)
-		service.Check(t, os.WriteFile(path, text, 0o600))
+		fixture.Write(t, path, text)
 		return path
 	}
 	certFile := filepath.Join(s.dir, "service_cert.pem")
@@ -60,9 +60,7 @@ func (s *running) launch(t *testing.T, name string, command map[string]any) stri
 	s.processes = append(s.processes, p)
 	t.Cleanup(func() {
 		p.Signal(syscall.SIGINT)
-		if err := p.WaitEnd(); err != nil {
-			t.Errorf("%s ended badly: %v", name, err)
-		}
+		fixture.Works(t, p.WaitEnd(), name, "ended badly")
 	})
 	service.Wait(t, name+" has an address", func() bool {
 		_, err := os.Stat(filepath.Join(p.Dir, "rpc_addresses.json"))

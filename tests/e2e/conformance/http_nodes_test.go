@@ -6,8 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"path/filepath"
-	"reflect"
 	"strings"
 	"syscall"
 
@@ -45,7 +43,7 @@ var nodePageChecks = []check{
 					Interfaces map[string]map[string]any `json:"rpc_interfaces"`
 				} `json:"network"`
 			}
-			fixture.Decode(t, fixture.File(t, filepath.Join(p.dir, "config.json")), &config)
+			fixture.Decode(t, fixture.File(t, p.dir, "config.json"), &config)
 			var got struct {
 				Interfaces map[string]map[string]any `json:"rpc_interfaces"`
 			}
@@ -54,9 +52,7 @@ var nodePageChecks = []check{
 				// port 0 was configured
 				i["bind_address"], i["published_address"] = p.interfaces[name], p.interfaces[name]
 			}
-			if !reflect.DeepEqual(got.Interfaces, config.Network.Interfaces) {
-				t.Errorf("%s has %v, want %v", p.name, got.Interfaces, config.Network.Interfaces)
-			}
+			fixture.Same(t, got.Interfaces, config.Network.Interfaces, p.name, "has")
 		}
 	}},
 	{32, "primary_and_self", func(t *tester) {

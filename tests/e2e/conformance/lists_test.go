@@ -3,7 +3,6 @@ package conformance
 import (
 	"maps"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -79,8 +78,7 @@ func TestElsewhereIsSomewhere(t *testing.T) {
 	for list, checks := range elsewhere {
 		for no, where := range checks {
 			folder, test, _ := strings.Cut(where, ".")
-			files := fixture.Must(filepath.Glob(filepath.Join("..",
-				"..", "..", folder, "*_test.go")))(t)
+			files := fixture.Find(t, "..", "..", "..", folder, "*_test.go")
 			found := slices.ContainsFunc(files, func(file string) bool {
 				text, err := os.ReadFile(file)
 				return err == nil && strings.Contains(string(text), "\nfunc "+test+"(t")

@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"testing"
 	"time"
@@ -107,7 +108,7 @@ func ballotPath(proposal, member string) string {
 
 func (t *tester) vote(m *member, id, ballot string) *reply {
 	t.Helper()
-	payload := fixture.Must(json.Marshal(map[string]string{"ballot": ballot}))(t)
+	payload := fixture.Encode(t, map[string]string{"ballot": ballot})
 	return t.signed(m, ballotPath(id, m.id)+":submit",
 		cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id}, payload)
 }
@@ -183,9 +184,7 @@ func (t *tester) setMember(m *member, more args) action {
 	if m.encPublic != nil {
 		a["encryption_pub_key"] = string(m.encPublic)
 	}
-	for k, v := range more {
-		a[k] = v
-	}
+	maps.Copy(a, more)
 	return action{"set_member", a}
 }
 

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"encoding/json"
 	"strings"
 
 	"concordat/ledger/cose"
@@ -59,7 +58,7 @@ var peopleChecks = []check{
 		dave := stranger(t, "dave")
 		t.pass(t.setMember(dave, nil))
 		ack := func(digest string) *reply {
-			payload := fixture.Must(json.Marshal(map[string]string{"stateDigest": digest}))(t)
+			payload := fixture.Encode(t, map[string]string{"stateDigest": digest})
 			return t.signed(dave, digestPath(dave)+":ack",
 				cose.RequestHeader{Type: cose.TypeAck}, payload)
 		}

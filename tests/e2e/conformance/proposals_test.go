@@ -186,7 +186,7 @@ func ballotThrows(t *tester) {
 	t.vote(m[1], id, yes).Must(200).Is(openView(id, m[0], 2))
 	r := t.accepted(t.vote(m[2], id, yes))
 	r.At("Error: not my day", "voteFailures", m[0].id, "reason")
-	votes := fixture.Must(json.Marshal(r.Value("finalVotes")))(t)
+	votes := fixture.Encode(t, r.Value("finalVotes"))
 	want, err := json.Marshal(map[string]bool{m[1].id: true, m[2].id: true})
 	if err != nil || string(votes) != string(want) {
 		t.Errorf("final votes %s, want %s", votes, want)

@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"encoding/json"
 	"fmt"
 	"strings"
 
@@ -12,7 +11,7 @@ import (
 // proposeScript proposes as the first member.
 func (t *tester) proposeScript(p map[string]any) *reply {
 	t.Helper()
-	b := fixture.Must(json.Marshal(p))(t)
+	b := fixture.Encode(t, p)
 	return t.propose(t.members[0], string(b))
 }
 

@@ -139,7 +139,7 @@ func app(t testing.TB) *bundle.Bundle {
 export function spin() { for (;;) {} }
 export function who(request) { return { body: request.caller }; }
 `})
-	b.Metadata = fixture.Must(json.Marshal(meta))(t)
+	b.Metadata = fixture.Encode(t, meta)
 	return b
 }
 

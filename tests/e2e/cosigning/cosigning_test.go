@@ -115,10 +115,7 @@ func TestReceiptsAreCosigned(t *testing.T) {
 	newer := w.get(next, "/node/service/anchors", "newer.json", func(b []byte) bool {
 		return groupOf(3)(b) && w.knows(b, later)
 	})
-	if out := w.run(0, "receipt", "anchors", newer,
-		"--known", anchors); !strings.Contains(out, "follows from") {
-		t.Error(out)
-	}
+	fixture.Contains(t, w.run(0, "receipt", "anchors", newer, "--known", anchors), "follows from")
 	w.run(0, require(receipt, newer)...)
 	w.run(4, "receipt", "anchors", anchors, "--known", newer)
 	w.offline(receipt)

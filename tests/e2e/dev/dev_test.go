@@ -114,7 +114,7 @@ func start(t *testing.T, args ...string) *world {
 		}
 	})
 	w.url = w.shows(`^Serving at (https://\S+)$`)[1]
-	cert := fixture.File(t, filepath.Join(w.workspace, "sandbox_common", "service_cert.pem"))
+	cert := fixture.File(t, w.workspace, "sandbox_common", "service_cert.pem")
 	w.user = fixture.Must(client.New(client.Options{URL: w.url, ServiceCert: cert}))(t)
 	return w
 }

@@ -9,7 +9,6 @@ import (
 	"maps"
 	"net/http"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -133,8 +132,7 @@ func receiptOf(t testing.TB, cert []byte, url, query string) string {
 
 // file writes a file, and returns its path.
 func file[T string | []byte](t testing.TB, name string, content T) string {
-	path := filepath.Join(t.TempDir(), name)
-	fixture.Write(t, path, content)
+	path := fixture.Save(t, name, content)
 	return path
 }
 

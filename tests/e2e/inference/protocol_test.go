@@ -274,7 +274,7 @@ func (w *world) records() {
 		w.Errorf("tensors were recorded: %s", r)
 	}
 	salt := claimsOf(w, answer.Str("parameters", "claims")).Salt
-	for _, name := range fixture.Must(filepath.Glob(filepath.Join(w.at.Dir, "ledger", "ledger_*")))(w) {
+	for _, name := range fixture.Find(w, w.at.Dir, "ledger", "ledger_*") {
 		if text, _ := os.ReadFile(name); strings.Contains(string(text), salt) {
 			w.Errorf("%s shows a salt", name)
 		}

@@ -20,6 +20,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -88,8 +89,7 @@ func b64(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 // rotate publishes a new key and removes all others.
 func (i *issuer) rotate(kid string) {
 	i.Helper()
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	service.Check(i, err)
+	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(i)
 	i.mu.Lock()
 	defer i.mu.Unlock()
 	i.keys = map[string]*ecdsa.PrivateKey{kid: key}
@@ -113,8 +113,7 @@ func (i *issuer) token(kid string, change func(claims map[string]any)) string {
 	if change != nil {
 		change(claims)
 	}
-	payload, err := json.Marshal(claims)
-	service.Check(i, err)
+	payload := fixture.Must(json.Marshal(claims))(i)
 	text := b64([]byte(`{"alg":"ES256","kid":"`+kid+`"}`)) + "." + b64(payload)
 	digest := sha256.Sum256([]byte(text))
 	r, s, err := ecdsa.Sign(rand.Reader, key, digest[:])
@@ -125,26 +124,23 @@ func (i *issuer) token(kid string, change func(claims map[string]any)) string {
 // certificates returns a server's certificate for loopback, and its CA.
 func certificates(t *testing.T) (server tls.Certificate, ca string) {
 	t.Helper()
-	caKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	service.Check(t, err)
+	caKey := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	from, to := time.Now().Add(-time.Hour), time.Now().Add(24*time.Hour)
 	root := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "CA of an issuer"},
 		NotBefore: from, NotAfter: to,
 		IsCA: true, BasicConstraintsValid: true, KeyUsage: x509.KeyUsageCertSign,
 	}
-	caDER, err := x509.CreateCertificate(rand.Reader, root, root, &caKey.PublicKey, caKey)
-	service.Check(t, err)
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	service.Check(t, err)
+	caDER := fixture.Must(x509.CreateCertificate(rand.Reader, root, root, &caKey.PublicKey,
+		caKey))(t)
+	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
 	leaf := &x509.Certificate{
 		SerialNumber: big.NewInt(2), NotBefore: from, NotAfter: to,
 		IPAddresses: []net.IP{net.IPv4(127, 0, 0, 1)},
 		KeyUsage:    x509.KeyUsageDigitalSignature,
 		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
 	}
-	der, err := x509.CreateCertificate(rand.Reader, leaf, root, &key.PublicKey, caKey)
-	service.Check(t, err)
+	der := fixture.Must(x509.CreateCertificate(rand.Reader, leaf, root, &key.PublicKey, caKey))(t)
 	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key},
 		string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: caDER}))
 }

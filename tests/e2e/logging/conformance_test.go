@@ -13,7 +13,6 @@ import (
 	"concordat/ledger/fixture"
 	ccfreceipt "concordat/ledger/receipt"
 	"concordat/node/http/frontend"
-	"concordat/tests/service"
 )
 
 func TestConformance(t *testing.T) {
@@ -76,7 +75,7 @@ func everyEndpointIsAsked(t *testing.T, s *running) {
 	var doc struct {
 		Paths map[string]map[string]json.RawMessage
 	}
-	service.Check(t, json.Unmarshal(s.ask(get("/app/api")).body, &doc))
+	fixture.Decode(t, s.ask(get("/app/api")).body, &doc)
 	if len(doc.Paths) < 25 {
 		t.Errorf("%s: %d paths", s.in, len(doc.Paths))
 	}
@@ -125,7 +124,7 @@ func TestReceiptsAreProof(t *testing.T) {
 			}
 			answerOf := func(a *answer) json.RawMessage {
 				var body struct{ Receipt json.RawMessage }
-				service.Check(t, json.Unmarshal(a.body, &body))
+				fixture.Decode(t, a.body, &body)
 				return body.Receipt
 			}
 			a := s.ask(record)
@@ -139,7 +138,7 @@ func TestReceiptsAreProof(t *testing.T) {
 			record.path = "/app/log/blocking/public/cose_receipt"
 			a = s.ask(record)
 			var text string
-			service.Check(t, json.Unmarshal(answerOf(a), &text))
+			fixture.Decode(t, answerOf(a), &text)
 			b = fixture.Must(base64.StdEncoding.DecodeString(text))(t)
 			verify("COSE in the body", b, a.tx())
 			if in == inGo {
@@ -172,7 +171,7 @@ func (s *running) proofs(tx string, verify func(string, []byte, string)) {
 	var signature struct {
 		COSE []byte `json:"cose_signature"`
 	}
-	service.Check(t, json.Unmarshal(signed.body, &signature))
+	fixture.Decode(t, signed.body, &signature)
 	put := fixture.Must(cose.BuildReceipt(signature.COSE, proof.body))(t)
 	verify("COSE from its parts", put, tx)
 	fixture.Equal(t, string(past("/app/log/public/cose_endorsements").body),
@@ -197,9 +196,7 @@ func threeNodes(t *testing.T, s *running) {
 	for _, url := range forwarding[1:] { // a read that waits sees the committed state
 		a := s.send(url,
 			get("/app/log/private?id=1").with(headers{"x-concordat-read": "linearizable"}).by("user1"))
-		if want := `{"msg":"through a backup"}`; string(a.body) != want {
-			t.Errorf("read on %s: %d %s", url, a.status, a.body)
-		}
+		fixture.Equal(t, string(a.body), `{"msg":"through a backup"}`, "read on", url, a.status)
 	}
 	for url, want := range map[string]int{
 		redirects[0]: http.StatusTemporaryRedirect, redirects[1]: http.StatusOK,
@@ -237,7 +234,7 @@ func (s *running) receiptFrom(url, path string, format frontend.ReceiptFormat) {
 		ID      int
 		Receipt json.RawMessage
 	}
-	service.Check(t, json.Unmarshal(a.body, &body))
+	fixture.Decode(t, a.body, &body)
 	b := []byte(body.Receipt)
 	if format == frontend.ReceiptCOSE {
 		b = fixture.Must(base64.StdEncoding.DecodeString(strings.Trim(string(b), `"`)))(t)

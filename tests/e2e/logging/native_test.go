@@ -2,13 +2,12 @@ package logging
 
 import (
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"net/http"
 	"strings"
 	"testing"
 
-	"concordat/tests/service"
+	"concordat/ledger/fixture"
 )
 
 // Tests what only the application in Go can do, as clients of CCF's C++ sample use it.
@@ -58,7 +57,7 @@ func TestNativeAlone(t *testing.T) {
 			} `json:"leaf_components"`
 		}
 		a := s.ask(get("/node/receipt?transaction_id=2.1").polled())
-		service.Check(t, json.Unmarshal(a.body, &receipt))
+		fixture.Decode(t, a.body, &receipt)
 		if want := fmt.Sprintf("%x",
 			sha256.Sum256(constitution.body)); len(constitution.body) < 1000 ||
 			receipt.Leaf.Claims != want {
@@ -86,7 +85,7 @@ func (s *running) reaches(r request, tx string, status int, text string) {
 				Current string `json:"current_txid"`
 			}
 		}
-		service.Check(s, json.Unmarshal(a.body, &body))
+		fixture.Decode(s, a.body, &body)
 		if a.status == http.StatusBadRequest && seqno(s, body.Error.Current) < seqno(s, tx) {
 			continue
 		}
@@ -100,8 +99,6 @@ func (s *running) reaches(r request, tx string, status int, text string) {
 func seqno(t testing.TB, tx string) (seqno uint64) {
 	t.Helper()
 	var view uint64
-	if _, err := fmt.Sscanf(tx, "%d.%d", &view, &seqno); err != nil {
-		t.Fatalf("%q is no transaction: %v", tx, err)
-	}
+	fixture.Must(fmt.Sscanf(tx, "%d.%d", &view, &seqno))(t, tx, "is no transaction")
 	return seqno
 }

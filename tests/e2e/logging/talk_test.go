@@ -177,7 +177,7 @@ func (s *running) plain(body []byte) string {
 	text := string(body)
 	if d.Decode(&v) == nil && !d.More() {
 		// members in order of name
-		text = string(fixture.Must(json.Marshal(s.value(v, "")))(s))
+		text = string(fixture.Encode(s, s.value(v, "")))
 	}
 	for name, p := range s.people {
 		text = strings.ReplaceAll(text, p.id, "<id of "+name+">")

@@ -168,10 +168,8 @@ func TestTheDeadGetNoVote(t *testing.T) {
 	w.Write(w.Leader(), 3)
 	n := w.waiting()
 	w.Kill(n)
-	err := w.Cluster.Pass(t.Context(), sandbox.Replacement(n.ID, "", time.Now())...)
-	if !fixture.Says(err, "ReconfigurationRefused") {
-		t.Errorf("members trust a node that just died: %v", err)
-	}
+	fixture.Fails(t, w.Cluster.Pass(t.Context(), sandbox.Replacement(n.ID, "", time.Now())...),
+		"ReconfigurationRefused", "members trust a node that just died")
 	w.Write(w.Leader(), 3)
 	w.ReadAll()
 }
@@ -235,9 +233,7 @@ func (w *world) endsWell(n *sandbox.Node) {
 	w.Helper()
 	service.Check(w, syscall.Kill(n.PID(), syscall.SIGTERM))
 	<-n.Exited()
-	if err := n.Err(); err != nil {
-		w.Errorf("node %d ended badly: %v", n.Index, err)
-	}
+	fixture.Works(w, n.Err(), "node", n.Index, "ended badly")
 }
 
 // removable waits until a node is listed as one that may be stopped. It still runs, and knows less

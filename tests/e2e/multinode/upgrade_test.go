@@ -15,8 +15,8 @@ import (
 	"concordat/tests/service"
 )
 
-// TestAnUpgradeNodeByNode upgrades a service of the first release as `concordat upgrade plan` says.
-// Meanwhile nodes of both versions are primary, write and read in one service.
+// Upgrades a service of the first release as `concordat upgrade plan` says. Meanwhile nodes of both
+// versions are primary, write and read in one service.
 func TestAnUpgradeNodeByNode(t *testing.T) {
 	released := fixture.Must(revision.Build(fixture.Root(t), revision.First,
 		"./node/cmd/concordat"))(t)

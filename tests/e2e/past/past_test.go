@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 	"testing"
 
@@ -120,9 +119,7 @@ func (w *world) check(n *sandbox.Node) {
 			told = append(told, write{id, v})
 			w.verify(p, id, cert)
 		}
-		if !slices.Equal(told, want) {
-			w.Errorf("node %d about %s:\n%v\nwant\n%v", n.Index, key, told, want)
-		}
+		fixture.Alike(w, told, want, "node", n.Index, "about", key)
 	}
 }
 
@@ -130,13 +127,13 @@ func (w *world) check(n *sandbox.Node) {
 func (w *world) verify(p past, id ledger.TxID, cert []byte) {
 	w.Helper()
 	r := p.Receipt
-	text := fixture.Must(json.Marshal(map[string]any{
+	text := fixture.Encode(w, map[string]any{
 		"cert": r.Cert, "signature": r.Signature, "node_id": r.NodeID, "proof": r.Proof,
 		"leaf_components": map[string]string{
 			"write_set_digest": r.Leaf.Digest, "commit_evidence": r.Leaf.Evidence,
 			"claims_digest": r.Leaf.Claims,
 		},
-	}))(w)
+	})
 	if v, err := receipt.Verify(text, cert, receipt.Options{}); err != nil || v.TxID != id {
 		w.Errorf("the receipt of %s: %+v, %v", id, v, err)
 	}

@@ -22,7 +22,7 @@ func TestFromASnapshotAlone(t *testing.T) {
 	s.Adjust = snapshotsOften
 	first := open(s, 1)
 	s.Load(first, 5)
-	s.Pass(first, drill.Action{Name: "trigger_ledger_rekey"})
+	s.Pass(first, rekey)
 	s.Load(first, 40)
 	first.Kill()
 	left := newest(t, first)
@@ -34,9 +34,7 @@ func TestFromASnapshotAlone(t *testing.T) {
 	}
 
 	n := s.Recover(drill.Copy{Snapshots: filepath.Dir(left)})
-	if !strings.Contains(n.Log(), "everything after it is lost") {
-		t.Errorf("nothing is said about what is lost:\n%s", n.Log())
-	}
+	fixture.Contains(t, n.Log(), "everything after it is lost")
 	fixture.Fails(t, s.TryPass(n, drill.Action{
 		Name: "set_recovery_threshold", Args: map[string]any{"recovery_threshold": 1},
 	}), "snapshot alone", "another proposal")
@@ -59,12 +57,12 @@ func TestFromASnapshotAlone(t *testing.T) {
 	late.WaitRemovable(n)
 	n.Stop()
 	late.Stop()
-	s.Verify("--partial", filepath.Join(late.Dir, "ledger"))
-	s.Backup(filepath.Join(late.Dir, "ledger"), filepath.Join(late.Dir, "snapshots"))
+	s.Verify("--partial", late.Files().Ledger)
+	s.Backup(late.Files().Ledger, late.Files().Snapshots)
 
 	// The next disaster may come before there is another snapshot.
 	again := s.Recover(drill.Copy{
-		Ledger: filepath.Join(late.Dir, "ledger"), Snapshots: filepath.Dir(left),
+		Ledger: late.Files().Ledger, Snapshots: filepath.Dir(left),
 	})
 	tooEarly(s, again)
 	s.Reopen(again, s.Members[1], s.Members[2])
@@ -92,14 +90,12 @@ func TestIntoANewFolder(t *testing.T) {
 	s := consortium(t, 1, "")
 	s.Adjust = snapshotsOften
 	first := fallen(s, 40)
-	old := filepath.Join(first.Dir, "ledger")
+	old := first.Files().Ledger
 	whole := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(old))(t)
 	mistyped := s.TryRecover(drill.Copy{
-		Snapshots: filepath.Join(first.Dir, "snapshots"), ReadOnly: []string{t.TempDir()},
+		Snapshots: first.Files().Snapshots, ReadOnly: []string{t.TempDir()},
 	})
-	if said := mistyped.Refused(); !strings.Contains(said, "name the folder of the ledger") {
-		t.Errorf("%s", said)
-	}
+	fixture.Contains(t, mistyped.Refused(), "name the folder of the ledger")
 	s.Lose(whole.Last())
 	n := s.Recover(drill.Copy{ReadOnly: []string{old}})
 	s.Reopen(n, s.Members[0])
@@ -153,14 +149,10 @@ func TestAForgedSnapshotAlone(t *testing.T) {
 // the service until another one answers, which has a longer ledger. The third one comes late and
 // joins.
 func TestAfterAPowerCut(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
+	s, m := sealing(t, 1, "", "")
 	first := open(s, 3)
 	second, behind := s.Nodes[1], s.Nodes[2]
-	s.Pass(first, drill.Action{
-		Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
-	})
+	s.Pass(first, unattended)
 	s.Load(first, 5)
 	behind.WaitWhole()
 	behind.Kill()

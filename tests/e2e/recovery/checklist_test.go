@@ -89,7 +89,7 @@ func snapshotsOfAnother(t *testing.T) string {
 	t.Helper()
 	s := consortium(t, 1, "")
 	n := open(s, 1)
-	dir := filepath.Join(n.Dir, "snapshots")
+	dir := n.Files().Snapshots
 	service.Wait(t, "the opening makes a snapshot", func() bool {
 		found, _ := filepath.Glob(filepath.Join(dir, "*.committed"))
 		return len(found) > 0
@@ -101,15 +101,14 @@ func snapshotsOfAnother(t *testing.T) string {
 // entries reads the ledger of a node that does not run.
 func entries(t *testing.T, n *drill.Node) []*ledger.Entry {
 	t.Helper()
-	return service.Ledger(t, filepath.Join(n.Dir, "ledger"))
+	return service.Ledger(t, n.Files().Ledger)
 }
 
 func status(t *testing.T, n *drill.Node, path string) int {
 	t.Helper()
 	c := fixture.Must(n.Client())(t)
 	defer c.Close()
-	a := fixture.Must(c.Do(t.Context(), http.MethodGet, path, nil, nil))(t)
-	return a.Status
+	return fixture.Must(c.Do(t.Context(), http.MethodGet, path, nil, nil))(t).Status
 }
 
 // refused checks that the answer of a service is an error with a text in it.

@@ -23,15 +23,13 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 	first := fallen(s, 45)
 	forgedIsNewest(t, s, first)
 	changed := t.TempDir()
-	service.Check(t, os.CopyFS(changed, os.DirFS(filepath.Join(first.Dir, "ledger"))))
+	service.Check(t, os.CopyFS(changed, os.DirFS(first.Files().Ledger)))
 	replace(t, files(t, changed, "*.committed"), rule, otherRule)
 
-	n := s.Recover(drill.Copy{Ledger: filepath.Join(first.Dir, "ledger")})
+	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
 	ledger := s.Add(n, drill.Copy{Ledger: changed})
-	snapshots := s.Add(n, drill.Copy{Snapshots: filepath.Join(first.Dir, "snapshots")})
-	if log := ledger.Log(); !strings.Contains(log, "does not fit the service's ledger") {
-		t.Errorf("nothing is said about the changed ledger:\n%s", log)
-	}
+	snapshots := s.Add(n, drill.Copy{Snapshots: first.Files().Snapshots})
+	fixture.Contains(t, ledger.Log(), "does not fit the service's ledger")
 	if log := snapshots.Log(); !strings.Contains(log, "a snapshot cannot be used") ||
 		!strings.Contains(log, "catch-up: starting from a snapshot") {
 		t.Errorf("the forged snapshot is not refused, or the true one not used:\n%s", log)
@@ -64,10 +62,7 @@ func TestAForgedSnapshotBringsItsSecret(t *testing.T) {
 	s.Pass(first, drill.Trust(n.ID))
 	n.WaitState("PartOfNetwork")
 	s.Undeceived(n)
-	if log := n.Log(); !strings.Contains(log,
-		`trying the next one, or else the whole ledger" file=snapshots/`+s.Forged().String()) {
-		t.Errorf("nothing is said about the forged snapshot:\n%s", log)
-	}
+	fixture.Contains(t, n.Log(), `trying the next one, or else the whole ledger" file=snapshots/`+s.Forged().String())
 	s.ReadNow(n)
 }
 
@@ -98,7 +93,7 @@ func replace(t *testing.T, paths []string, from, to string) {
 			continue
 		}
 		found = true
-		service.Check(t, os.WriteFile(path, bytes.Replace(b, []byte(from), []byte(to), 1), 0o600))
+		fixture.Write(t, path, bytes.Replace(b, []byte(from), []byte(to), 1))
 	}
 	if !found || len(from) != len(to) {
 		t.Fatalf("%q is in no file, or not as long as %q", from, to)

@@ -2,7 +2,6 @@ package recovery
 
 import (
 	"net/url"
-	"path/filepath"
 	"slices"
 	"testing"
 
@@ -41,7 +40,7 @@ func TestAnIndexAfterARecovery(t *testing.T) {
 	findsWrites(t, first, s.Written())
 	s.KillAll()
 	// read from its first entry on
-	n := s.Recover(drill.Copy{Ledger: filepath.Join(first.Dir, "ledger")})
+	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
 	s.Add(n, drill.Copy{})
 	s.Reopen(n, s.Members[0])
 	s.Load(n, 10)

@@ -4,7 +4,6 @@ package recovery
 
 import (
 	"os"
-	"path/filepath"
 	"testing"
 
 	"concordat/ledger/fixture"
@@ -57,10 +56,10 @@ func snapshotsOften(config map[string]any) { config["snapshots"] = map[string]an
 // from a snapshot has only the files after it. Those before it come from the first node.
 func judge(s *drill.Service, t *testing.T, nodes ...*drill.Node) {
 	s.Helper()
-	whole := filepath.Join(nodes[0].Dir, "ledger")
+	whole := nodes[0].Files().Ledger
 	var public []*drill.Node
 	for _, n := range nodes {
-		dirs := []string{filepath.Join(n.Dir, "ledger")}
+		dirs := []string{n.Files().Ledger}
 		if begins(t, dirs[0]) {
 			public = append(public, n)
 		} else {
@@ -76,7 +75,7 @@ func judge(s *drill.Service, t *testing.T, nodes ...*drill.Node) {
 // begins reports whether a folder has the first file of a ledger.
 func begins(t *testing.T, dir string) bool {
 	t.Helper()
-	first := fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)
+	first := fixture.Find(t, dir, "ledger_1-*")
 	return len(first) > 0
 }
 
@@ -88,4 +87,29 @@ func python(t *testing.T) string {
 		t.Log("the public package ccf is not installed: make interop installs it")
 	}
 	return p
+}
+
+// proveAndJudge checks the receipts of all writes at a node, stops it, and audits its ledger.
+func proveAndJudge(s *drill.Service, t *testing.T, n *drill.Node) {
+	s.Helper()
+	s.Prove(n, s.Written(), python(t))
+	n.Stop()
+	judge(s, t, n)
+}
+
+// readEverywhere checks the state and the files of each running node.
+func readEverywhere(s *drill.Service) {
+	s.Helper()
+	for _, n := range s.Live() {
+		s.ReadNow(n)
+		s.Unmarked(n)
+	}
+}
+
+func stopAll(s *drill.Service) []*drill.Node {
+	live := s.Live()
+	for _, n := range live {
+		n.Stop()
+	}
+	return live
 }

@@ -3,10 +3,10 @@ package recovery
 import (
 	"os"
 	"path/filepath"
-	"strings"
 	"testing"
 
 	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
@@ -55,9 +55,7 @@ func TestAMistakeInTheConfiguration(t *testing.T) {
 	first := fallen(s, 10)
 	s.Adjust = func(config map[string]any) { config["service_data_json_file"] = "missing.json" }
 	n := s.TryRecover(first.Files())
-	if said := n.Refused(); !strings.Contains(said, "missing.json") {
-		t.Error(said)
-	}
+	fixture.Contains(t, n.Refused(), "missing.json")
 	untouched(s, first.Files().Ledger, n)
 }
 
@@ -79,11 +77,8 @@ func TestTheNewestSnapshotIsTheEnd(t *testing.T) {
 			service.Check(t, os.Link(path, filepath.Join(ledger, filepath.Base(path))))
 		}
 	}
-	n := s.Recover(drill.Copy{Ledger: ledger, Snapshots: filepath.Join(first.Dir, "snapshots")})
-	if log := n.Log(); !strings.Contains(log, "is skipped") ||
-		!strings.Contains(log, newest.String()) {
-		t.Errorf("nothing is said about the snapshot:\n%s", log)
-	}
+	n := s.Recover(drill.Copy{Ledger: ledger, Snapshots: first.Files().Snapshots})
+	fixture.Contains(t, n.Log(), "is skipped", newest.String())
 }
 
 func files(t *testing.T, parts ...string) []string {
@@ -108,7 +103,7 @@ func TestTwoRecoveriesOfNewFilesOnly(t *testing.T) {
 	s.Load(first, 40)
 	late := s.Add(first, drill.Copy{})
 	s.Load(s.Leader(), 10)
-	if begins(t, filepath.Join(late.Dir, "ledger")) {
+	if begins(t, late.Files().Ledger) {
 		t.Fatal("the node that joined has the whole ledger")
 	}
 	for n, round := late, 0; round < 2; round++ {

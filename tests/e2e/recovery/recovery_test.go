@@ -34,16 +34,9 @@ func TestTheDrill(t *testing.T) {
 		s.Add(n, drill.Copy{})
 		s.Load(s.Leader(), 10)
 	}
-	for _, n := range s.Live() {
-		s.ReadNow(n)
-		s.Unmarked(n)
-	}
+	readEverywhere(s)
 	s.Prove(s.Live()[2], s.Written(), python(t))
-	live := s.Live()
-	for _, n := range live {
-		n.Stop()
-	}
-	judge(s, t, live...)
+	judge(s, t, stopAll(s)...)
 }
 
 // Two nodes join before members decide, and read the private ledger themselves. The primary dies
@@ -69,16 +62,9 @@ func TestNodesJoinWhileItIsRecovered(t *testing.T) {
 	}
 	s.WaitOpen()
 	s.Load(s.Leader(), 5)
-	for _, n := range s.Live() {
-		s.ReadNow(n)
-		s.Unmarked(n)
-	}
+	readEverywhere(s)
 	s.Prove(s.Live()[1], s.Written(), python(t))
-	live := s.Live()
-	for _, n := range live {
-		n.Stop()
-	}
-	judge(s, t, append([]*drill.Node{n}, live...)...)
+	judge(s, t, append([]*drill.Node{n}, stopAll(s)...)...)
 }
 
 // The full key has the effect of two shares. A wrong share before it is forgotten, and the answer
@@ -92,10 +78,8 @@ func TestAnOwnerAlone(t *testing.T) {
 	s.SubmitOwn(s.Members[0], n)
 	wrong := make([]byte, 44)
 	wrong[0] = 2
-	if _, err := s.Members[1].Submit(n, wrong); !fixture.Says(err,
-		"Failed to initiate private recovery.") {
-		t.Errorf("a wrong share: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(s.Members[1].Submit(n, wrong)),
+		"Failed to initiate private recovery.", "a wrong share")
 	if sub := s.SubmitOwn(s.Members[1], n); sub.Submitted != 1 {
 		t.Errorf("after a wrong one, the shares begin anew: %+v", sub)
 	}
@@ -105,9 +89,7 @@ func TestAnOwnerAlone(t *testing.T) {
 	}
 	s.WaitOpen()
 	s.ReadNow(n)
-	s.Prove(n, s.Written(), python(t))
-	n.Stop()
-	judge(s, t, n)
+	proveAndJudge(s, t, n)
 }
 
 // The next attempt begins with the files that the first one left, and succeeds. Its joining nodes
@@ -129,7 +111,7 @@ func TestARecoveryThatIsGivenUp(t *testing.T) {
 	s.Load(n, 4)
 	s.Prove(n, s.Written(), python(t))
 	n.Stop()
-	s.Verify(filepath.Join(n.Dir, "ledger"))
+	s.Verify(n.Files().Ledger)
 }
 
 // The recovered service has the whole state. It also has the past, if the entries are in folders
@@ -140,22 +122,13 @@ func TestFromASnapshot(t *testing.T) {
 	first := fallen(s, 40)
 	forgedIsNewest(t, s, first)
 
-	n := s.Recover(drill.Copy{
-		Ledger:    filepath.Join(first.Dir, "ledger"),
-		Snapshots: filepath.Join(first.Dir, "snapshots"),
-	})
-	if !strings.Contains(n.Log(), "starting from a snapshot") {
-		t.Errorf("it did not:\n%s", n.Log())
-	}
-	if !strings.Contains(n.Log(), `is skipped" file=snapshots/`+s.Forged().String()) {
-		t.Errorf("nothing is said about the forged snapshot %s:\n%s", s.Forged(), n.Log())
-	}
+	n := s.Recover(first.Files())
+	fixture.Contains(t, n.Log(), "starting from a snapshot")
+	fixture.Contains(t, n.Log(), `is skipped" file=snapshots/`+s.Forged().String())
 	s.Reopen(n, s.Members[0])
 	s.ReadNow(n)
 	s.Load(n, 4)
-	s.Prove(n, s.Written(), python(t))
-	n.Stop()
-	judge(s, t, n)
+	proveAndJudge(s, t, n)
 }
 
 // TestWhatIsNoLedgerOfThisService: it is refused with a reason, and stays unchanged.
@@ -169,16 +142,14 @@ func TestWhatIsNoLedgerOfThisService(t *testing.T) {
 	files := first.Files()
 	files.Identity = other.Cert
 	n := s.TryRecover(files)
-	if said := n.Refused(); !strings.Contains(said, "another service") {
-		t.Errorf("%s", said)
-	}
+	fixture.Contains(t, n.Refused(), "another service")
 	untouched(s, files.Ledger, n)
 }
 
 // untouched checks that the ledger given to a node is unchanged.
 func untouched(s *drill.Service, from string, n *drill.Node) {
 	s.Helper()
-	before, after := s.Fingerprint(from), s.Fingerprint(filepath.Join(n.Dir, "ledger"))
+	before, after := s.Fingerprint(from), s.Fingerprint(n.Files().Ledger)
 	for path, print := range before {
 		fixture.Equal(s, after[filepath.Join(n.Dir, "ledger", filepath.Base(path))], print,
 			path, "has changed")
@@ -205,9 +176,8 @@ func TestVerifiableShares(t *testing.T) {
 	n := s.Recover(first.Files())
 	s.Decide(n)
 	s.SubmitOwn(s.Members[0], n)
-	if _, err := s.Members[1].Submit(n, make([]byte, 36)); !fixture.Says(err, "is wrong") {
-		t.Errorf("a wrong share: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(s.Members[1].Submit(n, make([]byte, 36))), "is wrong",
+		"a wrong share")
 	if sub := s.SubmitOwn(s.Members[2], n); sub.Submitted != 2 {
 		t.Errorf("the wrong share spoiled others: %+v", sub)
 	}
@@ -227,10 +197,7 @@ func TestTheHarnessWithoutADisaster(t *testing.T) {
 	n := open(s, 2)
 	s.Load(n, 20)
 	late := s.Add(n, drill.Copy{})
-	for _, n := range s.Live() {
-		s.ReadNow(n)
-		s.Unmarked(n)
-	}
+	readEverywhere(s)
 	s.Prove(late, s.Written(), python(t))
 	for _, m := range s.Members {
 		if share, err := m.Share(n); err != nil || len(share) != 44 {
@@ -240,11 +207,7 @@ func TestTheHarnessWithoutADisaster(t *testing.T) {
 			t.Error("an open service takes a share")
 		}
 	}
-	live := s.Live()
-	for _, n := range live {
-		n.Stop()
-	}
-	judge(s, t, live...)
+	judge(s, t, stopAll(s)...)
 }
 
 // Members of a service that changed its secret submit their shares with the script of the public
@@ -259,7 +222,6 @@ func TestWithThePublicTools(t *testing.T) {
 		}
 	}
 	s := consortium(t, 2, "", "")
-	rekey := drill.Action{Name: "trigger_ledger_rekey"}
 	first := open(s, 1)
 	s.Load(first, 6)
 	s.Pass(first, rekey)
@@ -268,14 +230,9 @@ func TestWithThePublicTools(t *testing.T) {
 
 	n := s.Recover(first.Files())
 	s.Decide(n)
-	if out := s.SubmitByScript(p, s.Members[1], n); !strings.Contains(out,
-		"1/2 recovery shares successfully submitted") {
-		t.Error(out)
-	}
-	if out := s.SubmitByScript(p, s.Members[0], n); !strings.Contains(out,
-		"End of recovery procedure initiated") {
-		t.Error(out)
-	}
+	fixture.Contains(t, s.SubmitByScript(p, s.Members[1], n),
+		"1/2 recovery shares successfully submitted")
+	fixture.Contains(t, s.SubmitByScript(p, s.Members[0], n), "End of recovery procedure initiated")
 	s.WaitOpen()
 	s.Load(n, 4)
 	s.Pass(n, rekey)

@@ -1,7 +1,6 @@
 package recovery
 
 import (
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -47,10 +46,8 @@ func TestANodeIsLockedOut(t *testing.T) {
 	n := s.Recover(late.Files())
 	s.Reopen(n, s.Members[0], s.Members[1])
 	s.ReadNow(n)
-	s.Prove(n, s.Written(), python(t))
-	n.Stop()
-	judge(s, t, n)
-	if _, told := service.Run(t, "ledger", "show", filepath.Join(n.Dir, "ledger"),
+	proveAndJudge(s, t, n)
+	if _, told := service.Run(t, "ledger", "show", n.Files().Ledger,
 		"--governance"); !strings.Contains(told, "discrepancies: 0") {
 		t.Errorf("auditors see something wrong:\n%s", told)
 	}

@@ -35,7 +35,7 @@ type machine struct {
 
 func (m *machine) adjust(config map[string]any) {
 	config["attestation"] = map[string]any{"virtual_sealing_key_file": m.key}
-	config["output_files"].(map[string]any)["sealed_ledger_secret_location"] = "sealed"
+	service.Object(config, "output_files")["sealed_ledger_secret_location"] = "sealed"
 	command, ok := config["command"].(map[string]any)["recover"].(map[string]any)
 	if !ok { // a joining node may have parts of an earlier configuration
 		command = map[string]any{}
@@ -51,9 +51,31 @@ func (m *machine) adjust(config map[string]any) {
 		}
 	}
 	if m.own != "" {
-		config["network"].(map[string]any)["rpc_interfaces"] =
+		service.Object(config, "network")["rpc_interfaces"] =
 			map[string]any{"primary_rpc_interface": map[string]any{"bind_address": m.own}}
 	}
+}
+
+// sealing returns a consortium whose nodes seal their secrets.
+func sealing(t *testing.T, threshold int, roles ...string) (*drill.Service, *machine) {
+	s := consortium(t, threshold, roles...)
+	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
+	s.Adjust = m.adjust
+	return s, m
+}
+
+// fallenSealed is a service of one node that had sealed its secret before it was killed.
+func fallenSealed(t *testing.T) (*drill.Service, *machine, *drill.Node) {
+	s, m := sealing(t, 1, "", "")
+	first := open(s, 1)
+	s.Load(first, 5)
+	m.previous = sealedBy(t, first, 1)
+	s.KillAll()
+	return s, m, first
+}
+
+var unattended = drill.Action{
+	Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
 }
 
 // sealedBy waits until a node has sealed some number of secrets, and returns the folder.
@@ -71,15 +93,13 @@ func sealedBy(t *testing.T, n *drill.Node, want int) string {
 // after a rekey, and again after that. A machine that cannot unseal reports the reason, and members
 // can still use their shares.
 func TestWithoutShares(t *testing.T) {
-	s := consortium(t, 2, "", "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
+	s, m := sealing(t, 2, "", "", "")
 	first := open(s, 1)
 	s.Load(first, 8)
 	before := sealedBy(t, first, 1)
 	old := filepath.Join(s.Dir, "old")
 	service.Check(t, os.CopyFS(old, os.DirFS(before)))
-	s.Pass(first, drill.Action{Name: "trigger_ledger_rekey"})
+	s.Pass(first, rekey)
 	s.Load(first, 8)
 	m.previous = sealedBy(t, first, 2)
 	s.KillAll()
@@ -104,10 +124,7 @@ func TestWithoutShares(t *testing.T) {
 		t.Helper()
 		n = s.Recover(n.Files())
 		s.Reopen(n, s.Members[0], s.Members[2])
-		if log := n.Log(); !strings.Contains(log, why) ||
-			!strings.Contains(log, "members submit their shares instead") {
-			t.Errorf("%q is not in the log:\n%s", why, log)
-		}
+		fixture.Contains(t, n.Log(), why, "members submit their shares instead")
 		s.ReadNow(n)
 		s.Load(n, 2)
 		sealedBy(t, n, 1)
@@ -117,34 +134,23 @@ func TestWithoutShares(t *testing.T) {
 	refused("has those from [1]")
 	m.previous, m.key = filepath.Join(n.Dir, "sealed"), filepath.Join(s.Dir, "other_machine.key")
 	refused("cannot be unsealed here")
-	s.Verify(filepath.Join(n.Dir, "ledger"))
+	s.Verify(n.Files().Ledger)
 }
 
 // Somebody who has the service's key, but not its newest ledger secret, can sign a ledger but not
 // seal one. With the true ledger, a node that joined the recovery can also unseal, once it is the
 // primary.
 func TestNobodyUnsealsForAForger(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
-	first := open(s, 1)
-	s.Load(first, 5)
-	m.previous = sealedBy(t, first, 1)
-	s.KillAll()
-
+	s, _, first := fallenSealed(t)
 	forged := filepath.Join(s.Dir, "forged")
-	service.Check(t, os.CopyFS(forged, os.DirFS(filepath.Join(first.Dir, "ledger"))))
+	service.Check(t, os.CopyFS(forged, os.DirFS(first.Files().Ledger)))
 	breakLastSeal(t, forged)
 	n := s.Recover(drill.Copy{Ledger: forged})
 	s.Decide(n)
-	if log := n.Log(); !strings.Contains(log, "forged or damaged, and nobody gets the secrets") {
-		t.Errorf("it does not say why it waits:\n%s", log)
-	}
+	fixture.Contains(t, n.Log(), "forged or damaged, and nobody gets the secrets")
 	share := fixture.Must(s.Members[0].Share(n))(t)
-	if _, err := s.Members[0].Submit(n, share); !fixture.Says(err,
-		"Failed to initiate private recovery.") {
-		t.Errorf("a member's share: %v", err)
-	}
+	fixture.Fails(t, fixture.Err(s.Members[0].Submit(n, share)),
+		"Failed to initiate private recovery.", "a member's share")
 	s.Abort()
 
 	n = s.Recover(first.Files())
@@ -161,14 +167,7 @@ func TestNobodyUnsealsForAForger(t *testing.T) {
 // The operator recovers with a manipulated program, which can write anything into the tables, and
 // adds nodes that can unseal. These do not, and leave the recovery to the members' shares.
 func TestNobodyUnsealsForOtherCode(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
-	first := open(s, 1)
-	s.Load(first, 5)
-	m.previous = sealedBy(t, first, 1)
-	s.KillAll()
-
+	s, _, first := fallenSealed(t)
 	genuine := s.Binary
 	s.Binary = otherProgram(t, genuine)
 	his := s.Recover(first.Files())
@@ -179,9 +178,7 @@ func TestNobodyUnsealsForOtherCode(t *testing.T) {
 	his.Kill()
 	n := s.Leader()
 	s.Decide(n)
-	if log := n.Log(); !strings.Contains(log, "vouches for how this recovery began") {
-		t.Errorf("it does not say why it waits:\n%s", log)
-	}
+	fixture.Contains(t, n.Log(), "vouches for how this recovery began")
 	s.SubmitOwn(s.Members[0], n)
 	s.WaitOpen()
 	s.ReadNow(n)
@@ -202,19 +199,13 @@ func breakLastSeal(t *testing.T, dir string) {
 	}
 	b := fixture.File(t, last.File)
 	b[last.Offset+ledger.HeaderSize] ^= 1
-	service.Check(t, os.WriteFile(last.File, b, 0o600))
+	fixture.Write(t, last.File, b)
 }
 
 // TestWithoutMembers: members allowed it before the disaster. Of two nodes the one with the longer
 // ledger opens the service, and the other one logs what to do with it.
 func TestWithoutMembers(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
-	first := open(s, 1)
-	s.Load(first, 5)
-	m.previous = sealedBy(t, first, 1)
-	s.KillAll()
+	s, m, first := fallenSealed(t)
 
 	addresses := []string{free(t), free(t)}
 	slices.Sort(addresses)
@@ -227,9 +218,7 @@ func TestWithoutMembers(t *testing.T) {
 	s.Pass(n, s.Opening())
 	s.WaitOpen()
 	shorter := filepath.Join(s.Dir, "shorter")
-	s.Pass(n, drill.Action{
-		Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
-	})
+	s.Pass(n, unattended)
 	s.Load(n, 5)
 	m.previous = sealedBy(t, n, 1)
 	n.CopyLedger(shorter)
@@ -248,22 +237,16 @@ func TestWithoutMembers(t *testing.T) {
 	s.WaitOpen()
 	s.ReadNow(winner)
 	s.Load(winner, 3)
-	s.Prove(winner, s.Written(), python(t))
-	winner.Stop()
-	judge(s, t, winner)
+	proveAndJudge(s, t, winner)
 }
 
 // TestAnotherLeadsBeforeItOpensAlone: nodes joined while this one waited for others, and one of
 // them is primary when this one wants to open the service. It waits until it is primary again, and
 // members may still be faster.
 func TestAnotherLeadsBeforeItOpensAlone(t *testing.T) {
-	s := consortium(t, 1, "", "")
-	m := &machine{key: filepath.Join(s.Dir, "machine.key")}
-	s.Adjust = m.adjust
+	s, m := sealing(t, 1, "", "")
 	first := open(s, 1)
-	s.Pass(first, drill.Action{
-		Name: "set_service_configuration", Args: map[string]any{"unattended_recovery": true},
-	})
+	s.Pass(first, unattended)
 	s.Load(first, 5)
 	m.previous = sealedBy(t, first, 1)
 	s.KillAll()

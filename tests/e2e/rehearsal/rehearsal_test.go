@@ -4,7 +4,6 @@ package rehearsal
 
 import (
 	"bytes"
-	"errors"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -80,9 +79,8 @@ func TestWhoComesDecidesWhatIsProven(t *testing.T) {
 	production := filepath.Join(t.TempDir(), "production")
 	t.Setenv("CONCORDAT_LEDGER__DIRECTORY", production)
 	defer func() {
-		if _, err := os.Stat(production); !errors.Is(err, os.ErrNotExist) {
-			t.Errorf("a rehearsal wrote into another node's ledger: %v", err)
-		}
+		fixture.Fails(t, fixture.Err(os.Stat(production)), os.ErrNotExist,
+			"a rehearsal wrote into another node's ledger")
 	}()
 	for _, c := range []struct {
 		members  []string
@@ -117,7 +115,7 @@ func TestWhatWouldNotWork(t *testing.T) {
 	}
 	b := fixture.File(t, files[0])
 	b[len(b)/2] ^= 1
-	service.Check(t, os.WriteFile(files[0], b, 0o600))
+	fixture.Write(t, files[0], b)
 	if r, stderr, code := rehearse(t, copied, s.cert()); code != 4 || r.outcomes() != "failed" ||
 		!strings.Contains(stderr, filepath.Base(files[0])) {
 		t.Errorf("a damaged copy: exit code %d, %+v\n%s", code, r, stderr)
@@ -133,8 +131,7 @@ func TestWhatWouldNotWork(t *testing.T) {
 			if m == "member1" && kind == "_enc_privk.pem" {
 				from = s.member("member0") + kind
 			}
-			service.Check(t, os.WriteFile(filepath.Join(keys, m+kind),
-				fixture.File(t, from), 0o600))
+			fixture.Write(t, filepath.Join(keys, m+kind), fixture.File(t, from))
 		}
 	}
 	r, stderr, code := rehearse(t, s.dir, s.cert(), "--member", filepath.Join(keys, "member0"),

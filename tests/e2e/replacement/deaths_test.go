@@ -18,9 +18,9 @@ import (
 	"concordat/tests/service"
 )
 
-// TestEachPlaceDiesTwice kills each of three nodes under load, the primary among them, and then
-// each of those that took their places. No member votes. What clients were told is committed is on
-// all three nodes at the end.
+// Kills each of three nodes under load, the primary among them, and then each of those that took
+// their places. No member votes. What clients were told is committed is on all three nodes at the
+// end.
 func TestEachPlaceDiesTwice(t *testing.T) {
 	w := start(t, service.Options{})
 	w.Pass(service.Action{Name: "set_node_replacement", Args: service.Args{
@@ -77,9 +77,8 @@ func (w *world) whole(nodes []*sandbox.Node, l *load.Clients, rec *history.Recor
 	w.Stop()
 	for _, n := range nodes {
 		final := fixture.Must(history.ReadLedger(cluster.LedgerDir(n)))(w)
-		if err := history.Check(rec.History(), final, service.Limit); err != nil {
-			w.Errorf("the ledger of node %d: %v", n.Index, err)
-		}
+		fixture.Works(w, history.Check(rec.History(), final, service.Limit), "the ledger of node",
+			n.Index)
 	}
 	out := run(w, "ledger", "show", cluster.LedgerDir(nodes[0]), "--governance", "--replay")
 	if strings.Count(out, "took the place of") != 6 || strings.Contains(out, "DISCREPANCY") {

@@ -3,7 +3,6 @@
 package roots
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -73,17 +72,16 @@ func (c *consortium) older() (_ drill.Copy, first ledger.TxID) {
 type site struct{ url, cert string }
 
 func (c *consortium) site(n *drill.Node) site {
-	cert := filepath.Join(c.TempDir(), "service_cert.pem")
-	fixture.Write(c, cert, c.Cert)
+	cert := fixture.Save(c, "service_cert.pem", c.Cert)
 	return site{fixture.Must(n.URL())(c), cert}
 }
 
 // opening returns the file of the proposal that opens the newest service.
 func (c *consortium) opening() string {
 	file := filepath.Join(c.TempDir(), "open.json")
-	fixture.Write(c, file, fixture.Must(json.Marshal(map[string]any{
+	fixture.Write(c, file, fixture.Encode(c, map[string]any{
 		"actions": []drill.Action{c.Opening()},
-	}))(c))
+	}))
 	return file
 }
 

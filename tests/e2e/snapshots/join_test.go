@@ -189,7 +189,7 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 		service.Check(t, os.MkdirAll(folder, 0o755))
 		put := func(name snapshot.Name, b []byte) {
 			name.Committed = true
-			service.Check(t, os.WriteFile(filepath.Join(folder, name.String()), b, 0o600))
+			fixture.Write(t, filepath.Join(folder, name.String()), b)
 		}
 		put(name, flipped) // damaged
 		// its name has another seqno than the file

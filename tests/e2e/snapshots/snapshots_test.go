@@ -3,12 +3,10 @@
 package snapshots
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/base64"
 	"fmt"
 	"net/http"
-	"os"
 	"path"
 	"path/filepath"
 	"strings"
@@ -17,6 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
@@ -89,8 +88,7 @@ func (w *world) newest(after ledger.Seqno) (url string, name snapshot.Name) {
 func (w *world) verify(file string, name snapshot.Name) {
 	w.Helper()
 	s := fixture.Must(snapshot.Parse([]byte(file)))(w)
-	_, err := s.Verify(w.Cert(), name, receipt.Options{})
-	service.Check(w, err)
+	fixture.Must(s.Verify(w.Cert(), name, receipt.Options{}))(w)
 	var entries []*ledger.Entry
 	service.Wait(w, "the ledger has the evidence of "+name.String(), func() bool {
 		entries = service.Ledger(w, cluster.LedgerDir(w.node))
@@ -109,22 +107,9 @@ func (w *world) verify(file string, name snapshot.Name) {
 			want.Views = append(want.Views, e.Seqno)
 		}
 	}
-	tx := state.Begin()
-	defer tx.Release()
-	for _, m := range tx.Maps() {
-		out := snapshot.Map{Name: m.Name, Version: m.Version}
-		tx.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
-			out.Items = append(out.Items, snapshot.Item{
-				Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value), Version: r.Version,
-			})
-			return true
-		})
-		snapshot.Sort(out.Items)
-		want.Maps = append(want.Maps, out)
-	}
-	if !bytes.Equal(snapshot.AppendPublic(nil, &want), snapshot.AppendPublic(nil, &s.State)) {
-		w.Errorf("%s is not what the ledger says", name)
-	}
+	want.Maps = notary.Maps(state)
+	fixture.Alike(w, snapshot.AppendPublic(nil, &want), snapshot.AppendPublic(nil, &s.State), name,
+		"is not what the ledger says")
 }
 
 // Snapshots are made when the service opens, by count and by vote. They are read as released
@@ -196,7 +181,7 @@ func (w *world) chunks(n *sandbox.Node) {
 	if !strings.HasPrefix(url, n.URL+"/node/ledger_chunk/ledger_1-") {
 		w.Fatalf("the first chunk is at %s", url)
 	}
-	want := fixture.File(w, filepath.Join(cluster.LedgerDir(n), path.Base(url)))
+	want := fixture.File(w, cluster.LedgerDir(n), path.Base(url))
 	if r := w.ask("GET", url).Has("x-ms-ccf-ledger-chunk-name",
 		path.Base(url)); r.Body != string(want) {
 		w.Errorf("%s: %d bytes of %d", url, len(r.Body), len(want))
@@ -235,7 +220,7 @@ func (w *world) prefix(n *sandbox.Node) {
 		w.Error("the parts are not the whole")
 	}
 	dir := w.TempDir()
-	service.Check(w, os.WriteFile(filepath.Join(dir, path.Base(url)), []byte(whole), 0o600))
+	fixture.Write(w, filepath.Join(dir, path.Base(url)), whole)
 	d := fixture.Must(chunk.OpenDir(dir))(w)
 	if len(d.Damaged()) > 0 || d.Last() < state.Signed {
 		w.Errorf("%s reaches up to %d, signed was %d: %v", url, d.Last(), state.Signed, d.Damaged())

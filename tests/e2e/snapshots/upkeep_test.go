@@ -54,8 +54,7 @@ func TestWhatNodesDoByTheClock(t *testing.T) {
 		t.Fatalf("without a copy the ledger begins with %d", n)
 	}
 	for _, path := range glob(t, here) {
-		service.Check(t, os.WriteFile(filepath.Join(archive, filepath.Base(path)),
-			fixture.File(t, path), 0o600))
+		fixture.Write(t, filepath.Join(archive, filepath.Base(path)), fixture.File(t, path))
 	}
 	service.Wait(t, "the first ledger file is gone", func() bool {
 		_, err := os.Stat(filepath.Join(here, first(t, archive)))
@@ -82,7 +81,7 @@ func TestWhatNodesDoByTheClock(t *testing.T) {
 
 func glob(t testing.TB, dir string) []string {
 	t.Helper()
-	return fixture.Must(filepath.Glob(filepath.Join(dir, "*.committed")))(t)
+	return fixture.Find(t, dir, "*.committed")
 }
 
 func count(t *testing.T, dir string) int { return len(glob(t, dir)) }

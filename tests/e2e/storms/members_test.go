@@ -5,6 +5,7 @@ import (
 	"sync"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
@@ -34,18 +35,14 @@ func TestOnlyMembersDecideAndNobodyWaits(t *testing.T) {
 	nodes := w.everywhere()
 	propose := func(by int, text []byte) string {
 		t.Helper()
-		p, err := nodes[by%3].Propose(w.Context(), w.members[by], text)
-		if err != nil {
-			t.Fatalf("member%d proposes: %v", by, err)
-		}
+		p := fixture.Must(nodes[by%3].Propose(w.Context(), w.members[by], text))(t, "member", by,
+			"proposes")
 		return p.ID
 	}
 	vote := func(by int, id, ballot, want string) *client.Proposal {
 		t.Helper()
-		p, err := nodes[(by+1)%3].Vote(w.Context(), w.members[by], id, ballot)
-		if err != nil {
-			t.Fatalf("member%d votes: %v", by, err)
-		}
+		p := fixture.Must(nodes[(by+1)%3].Vote(w.Context(), w.members[by], id, ballot))(t, "member",
+			by, "votes")
 		if p.State != want {
 			t.Errorf("after member%d the proposal is %s with %+v, want %s", by, p.State,
 				p.FinalVotes, want)

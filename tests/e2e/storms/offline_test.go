@@ -136,9 +136,7 @@ func (s *storm) offline(n *sandbox.Node, fence ledger.TxID) {
 			i))))(s)
 		members, ids = append(members, key), append(ids, m.ID)
 	}
-	if err := b.open(members, ids); err != nil {
-		s.Fatalf("node %d: the shares do not lead to all secrets: %v", n.Index, err)
-	}
+	fixture.Check(s, b.open(members, ids), "node", n.Index, "the shares do not lead to all secrets")
 	if len(b.secrets) != len(b.starts) || len(b.links) != len(b.starts)-1 {
 		s.Errorf("node %d: %d rekeys, %d secrets and %d links", n.Index, len(b.starts)-1,
 			len(b.secrets), len(b.links))
@@ -162,10 +160,7 @@ func (s *storm) offline(n *sandbox.Node, fence ledger.TxID) {
 func (s *storm) values(n *sandbox.Node, b *book) map[ledger.TxID]string {
 	found := map[ledger.TxID]string{}
 	for _, e := range b.entries {
-		ws, err := b.private(e)
-		if err != nil {
-			s.Fatalf("node %d: %v", n.Index, err)
-		}
+		ws := fixture.Must(b.private(e))(s, "node", n.Index)
 		for _, m := range ws {
 			for _, w := range m.Writes {
 				if m.Name == "records" {

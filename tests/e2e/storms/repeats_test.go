@@ -82,7 +82,7 @@ func (v *voting) repeats(count int) {
 			v.Errorf("one proposal, sent twice: %+v", got)
 			continue
 		}
-		payload := fixture.Must(json.Marshal(map[string]string{"ballot": ballots['n']}))(v)
+		payload := fixture.Encode(v, map[string]string{"ballot": ballots['n']})
 		path := fmt.Sprintf("/gov/members/proposals/%s/ballots/%s:submit",
 			got[0].ID, v.members[0].ID)
 		voted := v.atOnce(i, path, v.signed(0,

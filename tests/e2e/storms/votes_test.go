@@ -11,6 +11,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/tests/service"
 )
@@ -220,10 +221,8 @@ func (v *voting) change(resolve string) {
 	for _, t := range rules(resolve) {
 		text += t + "\n"
 	}
-	if _, err := v.decide(v.nodes, 0, actions("set_constitution",
-		map[string]any{"constitution": text})); err != nil {
-		v.Fatal(err)
-	}
+	fixture.Must(v.decide(v.nodes, 0,
+		actions("set_constitution", map[string]any{"constitution": text})))(v)
 }
 
 // The results of the ballots of two members out of three, under the three constitutions.
@@ -271,9 +270,8 @@ func (v *voting) judge(fence ledger.TxID) {
 			if a.err != nil {
 				continue
 			}
-			if status, err := v.status(c, a.id); err != nil || status != "Committed" {
-				v.Errorf("proposal %s, answered with %s: %s, %v", r.id, a.id, status, err)
-			}
+			fixture.Gives(v.status(c, a.id))(v, "Committed", "proposal", r.id, "answered with",
+				a.id)
 		}
 	}
 	v.Logf("answers: %v", told)

@@ -23,8 +23,7 @@ import (
 func TestSnapshotsOfRecordedServices(t *testing.T) {
 	compared := 0
 	for _, recording := range recordedServices(t) {
-		files := fixture.Must(filepath.Glob(filepath.Join(recording,
-			"snapshots", "*.committed")))(t)
+		files := fixture.Find(t, recording, "snapshots", "*.committed")
 		if len(files) == 0 {
 			continue
 		}
@@ -40,10 +39,7 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 				proven(t, entries, s, name)
 				key, _ := chain.At(s.Seqno)
 				want := snapshot.State{Seqno: s.Seqno, Leaf: s.Leaf, Views: s.Views}
-				private, err := s.Private(key)
-				if err != nil {
-					t.Fatalf("%s: %v", name, err)
-				}
+				private := fixture.Must(s.Private(key))(t, name)
 				for what, state := range map[string]*kv.Store{
 					"replayed": replayed(t, entries, chain, s.Seqno),
 					"loaded":   loaded(t, entries[s.Seqno-1].ID(), s.Maps, private),
@@ -177,7 +173,7 @@ func recordedServices(t *testing.T) []string {
 	t.Helper()
 	var list []string
 	for _, kind := range []string{"ccf-ledgers", "ccf-services"} {
-		dirs := fixture.Must(filepath.Glob(filepath.Join(fixture.Dir(t, kind), "*", "ledger")))(t)
+		dirs := fixture.Find(t, fixture.Dir(t, kind), "*", "ledger")
 		for _, d := range dirs {
 			list = append(list, filepath.Dir(d))
 		}

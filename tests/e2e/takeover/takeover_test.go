@@ -48,12 +48,12 @@ func TestRecordedServicesGoOnHere(t *testing.T) {
 
 func snapshotsIn(t *testing.T, folder string) bool {
 	t.Helper()
-	list := fixture.Must(filepath.Glob(filepath.Join(folder, "*.committed")))(t)
+	list := fixture.Find(t, folder, "*.committed")
 	return len(list) > 0
 }
 
 func takeOver(t *testing.T, dir, snapshots string, members []*drill.Member) {
-	before := fixture.File(t, filepath.Join(dir, "common", "service_cert.pem"))
+	before := fixture.File(t, dir, "common", "service_cert.pem")
 	s := drill.Adopt(t, service.Binary(t), t.TempDir(), members, before)
 	if filepath.Base(dir) == "double_sealed_service" {
 		// two primaries had opened it, and the public verifier refuses such a chain

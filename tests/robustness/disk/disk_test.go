@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 // writer is the variable that makes this program write to a file and print the result.
@@ -44,38 +46,25 @@ func writerMain(file string) int {
 
 func TestDisk(t *testing.T) {
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), writer+"="+t.TempDir()+"/file")
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	out, err := cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	cmd.Stderr = os.Stderr
 	d, err := Start(cmd)
 	if errors.Is(err, ErrUnsupported) {
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	answers := bufio.NewReader(out)
 	ask := func() (full, broken bool, ms int) {
 		t.Helper()
 		fmt.Fprintln(in, "text")
-		line, err := answers.ReadString('\n')
-		if err != nil {
-			t.Fatal(err)
-		}
-		if _, err := fmt.Sscan(strings.TrimSpace(line), &full, &broken, &ms); err != nil {
-			t.Fatal(err)
-		}
+		line := fixture.Must(answers.ReadString('\n'))(t)
+		fixture.Must(fmt.Sscan(strings.TrimSpace(line), &full, &broken, &ms))(t)
 		return full, broken, ms
 	}
 	expect := func(what string, full, broken bool, slow int) {
@@ -98,32 +87,23 @@ func TestDisk(t *testing.T) {
 		t.Errorf("%d slowed, %d refused", d.Slowed(), d.Refused())
 	}
 	in.Close()
-	if err := cmd.Wait(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, cmd.Wait())
 	d.served.Wait()
 }
 
-// TestKilledWhileItWaits: after a process was killed inside a delayed call, the supervisor keeps
-// nothing of it.
+// After a process was killed inside a delayed call, the supervisor keeps nothing of it.
 func TestKilledWhileItWaits(t *testing.T) {
 	self, err := os.Executable()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	cmd := exec.Command(self)
 	cmd.Env = append(os.Environ(), writer+"="+t.TempDir()+"/file")
 	in, err := cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	d, err := Start(cmd)
 	if errors.Is(err, ErrUnsupported) {
 		t.Skip(err)
 	}
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	d.Slow(time.Hour)
 	fmt.Fprintln(in, "text")
 	for end := time.Now().Add(20 * time.Second); d.Slowed() == 0; time.Sleep(5 * time.Millisecond) {

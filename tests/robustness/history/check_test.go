@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 )
 
 const checkLimit = 30 * time.Second
@@ -45,9 +46,13 @@ func (s *story) op(o Op) *Op {
 	return &s.h.Ops[len(s.h.Ops)-1]
 }
 
-func (s *story) wrote(view ledger.View, value string) ledger.TxID {
-	at := s.entry(view, "k", value)
-	s.op(Op{Kind: Write, Key: "k", Value: value, ID: at, Outcome: Committed})
+func (s *story) write(value string, at ledger.TxID, o Outcome) *Op {
+	return s.op(Op{Kind: Write, Key: "k", Value: value, ID: at, Outcome: o})
+}
+
+func (s *story) wrote(value string) ledger.TxID {
+	at := s.entry(2, "k", value)
+	s.write(value, at, Committed)
 	s.status(at, "Committed")
 	return at
 }
@@ -68,37 +73,37 @@ var stories = map[string]struct {
 	"nothing happened": {func(*story) {}, ""},
 	"writes and reads in turn": {func(s *story) {
 		s.read("")
-		s.wrote(2, "a")
+		s.wrote("a")
 		s.read("a")
-		s.wrote(2, "b")
+		s.wrote("b")
 		s.read("b")
 	}, ""},
 	"a stale linearizable read": {func(s *story) {
-		s.wrote(2, "a")
-		s.wrote(2, "b")
+		s.wrote("a")
+		s.wrote("b")
 		s.read("a")
 	}, "not linearizable"},
 	"a read during a write may see either": {func(s *story) {
-		s.wrote(2, "a")
-		s.wrote(2, "b")
+		s.wrote("a")
+		s.wrote("b")
 		read := s.read("a")
 		read.Call = s.h.Ops[1].Call
 	}, ""},
 	"reads that go back": {func(s *story) {
-		s.wrote(2, "a")
-		s.wrote(2, "b")
+		s.wrote("a")
+		s.wrote("b")
 		s.h.Ops[1].Return = 1000 // still running while both read
 		s.read("b")
 		s.read("a")
 	}, "not linearizable"},
 	"a stale plain read is what it says": {func(s *story) {
-		at := s.wrote(2, "a")
-		s.wrote(2, "b")
+		at := s.wrote("a")
+		s.wrote("b")
 		s.op(Op{Kind: ReadPlain, Key: "k", Got: "a", ID: at, Outcome: Committed})
 	}, ""},
 	"a plain read that is not the state at its place": {func(s *story) {
-		s.wrote(2, "a")
-		at := s.wrote(2, "b")
+		s.wrote("a")
+		at := s.wrote("b")
 		s.op(Op{Kind: ReadPlain, Key: "k", Got: "a", ID: at, Outcome: Committed})
 	}, `the ledger says "b"`},
 	"swaps in turn": {func(s *story) {
@@ -109,7 +114,7 @@ var stories = map[string]struct {
 		}
 	}, ""},
 	"a lost update": {func(s *story) {
-		s.wrote(2, "a")
+		s.wrote("a")
 		for _, v := range []string{"b", "c"} {
 			s.op(Op{
 				Kind: Swap, Key: "k", Value: v, Got: "a", ID: s.entry(2, "k", v),
@@ -118,51 +123,51 @@ var stories = map[string]struct {
 		}
 	}, `the ledger says "b"`},
 	"committed and gone": {func(s *story) {
-		s.wrote(2, "a")
+		s.wrote("a")
 		s.l = Ledger{}
 		s.entry(3, "", "")
 	}, "was reported Committed"},
 	"committed and elsewhere": {func(s *story) {
 		s.entry(2, "k", "a")
-		s.op(Op{Kind: Write, Key: "k", Value: "a", ID: id(3, 1), Outcome: Committed})
+		s.write("a", id(3, 1), Committed)
 	}, "the ledger has it at 2.1"},
 	"invalid and gone": {func(s *story) {
-		s.op(Op{Kind: Write, Key: "k", Value: "a", ID: id(2, 1), Outcome: Invalid})
+		s.write("a", id(2, 1), Invalid)
 		s.status(id(2, 1), "Pending")
 		s.status(id(2, 1), "Invalid")
 		s.entry(3, "", "")
 		s.read("")
 	}, ""},
 	"invalid and there": {func(s *story) {
-		s.op(Op{Kind: Write, Key: "k", Value: "a", ID: s.entry(2, "k", "a"), Outcome: Invalid})
+		s.write("a", s.entry(2, "k", "a"), Invalid)
 	}, "was reported Invalid"},
 	"invalid and there, by status only": {func(s *story) {
 		s.status(s.entry(2, "", ""), "Invalid")
 	}, "was reported Invalid"},
 	"invalid and read": {func(s *story) {
-		s.op(Op{Kind: Write, Key: "k", Value: "a", ID: id(2, 1), Outcome: Invalid})
+		s.write("a", id(2, 1), Invalid)
 		s.entry(3, "", "")
 		s.read("a")
 	}, "which is not in the final ledger"},
 	"a status that flips": {func(s *story) {
-		at := s.wrote(2, "a")
+		at := s.wrote("a")
 		s.status(at, "Invalid")
 	}, "both Committed and Invalid"},
 	"invalid below committed": {func(s *story) {
 		first := s.entry(2, "", "")
 		s.status(first, "Invalid")
-		s.wrote(2, "a")
+		s.wrote("a")
 	}, "2.1 is Invalid and 2.2 is Committed"},
 	"two committed histories": {func(s *story) {
-		s.wrote(2, "a")
+		s.wrote("a")
 		s.status(id(1, 1), "Committed")
 	}, "both Committed"},
 	"an id for two writes": {func(s *story) {
-		at := s.wrote(2, "a")
-		s.op(Op{Kind: Write, Key: "k", Value: "b", ID: at, Outcome: Unknown})
+		at := s.wrote("a")
+		s.write("b", at, Unknown)
 	}, "was given to both"},
 	"written twice": {func(s *story) {
-		s.wrote(2, "a")
+		s.wrote("a")
 		s.entry(2, "k", "a")
 	}, "was written twice"},
 	"written by nobody": {func(s *story) { s.entry(2, "k", "x") }, "which no client sent"},
@@ -172,25 +177,25 @@ var stories = map[string]struct {
 	}, "the client said j"},
 	"read before it was sent": {func(s *story) {
 		s.read("a")
-		s.wrote(2, "a")
+		s.wrote("a")
 	}, "before it was sent"},
 	"an unknown write that happened": {func(s *story) {
 		s.entry(2, "k", "a")
-		s.op(Op{Kind: Write, Key: "k", Value: "a", Outcome: Unknown})
+		s.write("a", ledger.TxID{}, Unknown)
 		s.read("")
 		s.read("a")
 	}, ""},
 	"an unknown write that did not happen": {func(s *story) {
-		s.op(Op{Kind: Write, Key: "k", Value: "a", Outcome: Unknown})
+		s.write("a", ledger.TxID{}, Unknown)
 		s.read("")
-		s.wrote(2, "b")
+		s.wrote("b")
 		s.read("b")
 	}, ""},
 	"an unknown write that happened twice": {func(s *story) {
 		s.entry(2, "k", "a")
-		s.op(Op{Kind: Write, Key: "k", Value: "a", Outcome: Unknown})
+		s.write("a", ledger.TxID{}, Unknown)
 		s.read("a")
-		s.wrote(2, "b")
+		s.wrote("b")
 		s.read("b")
 		s.read("a")
 	}, "not linearizable"},
@@ -198,9 +203,7 @@ var stories = map[string]struct {
 		s.entry(2, "k", "b")
 		s.entry(2, "k", "a")
 		for i, v := range []string{"a", "b"} {
-			op := s.op(Op{
-				Kind: Write, Key: "k", Value: v, ID: id(2, ledger.Seqno(2-i)), Outcome: Committed,
-			})
+			op := s.write(v, id(2, ledger.Seqno(2-i)), Committed)
 			op.Return = 1000 // committed later, so that linearizability alone allows it
 		}
 	}, "and comes after it"},
@@ -231,28 +234,21 @@ func TestUndecidedIsFailure(t *testing.T) {
 	for i := range 200 {
 		v := fmt.Sprint("v", i)
 		s.entry(2, "k", v)
-		op := s.op(Op{
-			Kind: Write, Key: "k", Value: v, ID: id(2, ledger.Seqno(i+1)), Outcome: Committed,
-		})
+		op := s.write(v, id(2, ledger.Seqno(i+1)), Committed)
 		op.Call, op.Answer, op.Return = 1, 1<<40, 1<<40
 	}
 	for _, got := range []string{"v0", "v1", "v0"} {
 		op := s.read(got)
 		op.Call = 2 + s.at
 	}
-	err := Check(&s.h, &s.l, time.Nanosecond)
-	if err == nil || !strings.Contains(err.Error(), "did not decide") {
-		t.Errorf("got %v", err)
-	}
+	fixture.Fails(t, Check(&s.h, &s.l, time.Nanosecond), "did not decide")
 }
 
-// TestCheckerOnALargeHistory: a correct simulated history of realistic size is accepted within the
-// limit of a real one. With one value exchanged it is refused.
+// A correct simulated history of realistic size is accepted within the limit of a real one. With
+// one value exchanged it is refused.
 func TestCheckerOnALargeHistory(t *testing.T) {
 	s, reads := simulate(rand.New(rand.NewPCG(1, 2)), 3000)
-	if err := Check(&s.h, &s.l, checkLimit); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, Check(&s.h, &s.l, checkLimit))
 	wrong := 0
 	for _, i := range reads[len(reads)/2:] {
 		was := s.h.Ops[i].Got
@@ -313,13 +309,9 @@ func TestSamePrefix(t *testing.T) {
 		b.entry(2, "k", fmt.Sprint(i))
 	}
 	a.entry(2, "k", "more")
-	if err := SamePrefix(&a.l, &b.l); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, SamePrefix(&a.l, &b.l))
 	b.l.Entries[3] = []byte("x")
-	if err := SamePrefix(&a.l, &b.l); err == nil || !strings.Contains(err.Error(), "seqno 4") {
-		t.Errorf("got %v", err)
-	}
+	fixture.Fails(t, SamePrefix(&a.l, &b.l), "seqno 4")
 	a.l.Cut(2)
 	if a.l.Last() != 2 || len(a.l.Changes) != 2 || len(a.l.Entries) != 2 {
 		t.Errorf("cut to %d entries, %d changes", a.l.Last(), len(a.l.Changes))

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 // dialTo is the variable that makes this program a client, which sends its input to an address and
@@ -56,9 +58,7 @@ func newWorld(t *testing.T, known bool) *world {
 		t.Skip("the proxy tells processes apart by /proc")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	t.Cleanup(func() { l.Close() })
 	go func() { // ends with the listener
 		for {
@@ -80,29 +80,18 @@ func newWorld(t *testing.T, known bool) *world {
 		}
 		return int(w.pid.Load())
 	}
-	if _, err := w.net.Listen(1, func() (string, error) { return "", io.EOF }, pid); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Must(w.net.Listen(1, func() (string, error) { return "", io.EOF }, pid))(t)
 	address, err := w.net.Listen(2, func() (string, error) {
 		return l.Addr().String(), nil
 	}, os.Getpid)
-	if err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
 	// so that its PID is known before it dials
 	w.cmd = exec.Command("/bin/sh", "-c", "sleep 0.1; exec "+os.Args[0])
 	w.cmd.Env = append(os.Environ(), dialTo+"="+address)
 	w.in, err = w.cmd.StdinPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	out, err := w.cmd.StdoutPipe()
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := w.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	fixture.Check(t, err)
+	out := fixture.Must(w.cmd.StdoutPipe())(t)
+	fixture.Check(t, w.cmd.Start())
 	w.pid.Store(int64(w.cmd.Process.Pid))
 	t.Cleanup(func() { _ = w.cmd.Process.Kill(); _ = w.cmd.Wait() })
 	go func() { // ends with the process
@@ -116,9 +105,7 @@ func newWorld(t *testing.T, known bool) *world {
 
 func (w *world) say(line string) {
 	w.t.Helper()
-	if _, err := fmt.Fprintln(w.in, line); err != nil {
-		w.t.Fatal(err)
-	}
+	fixture.Must(fmt.Fprintln(w.in, line))(w.t)
 }
 
 // hear waits for an answer. "" is the end of the connection.
@@ -187,23 +174,15 @@ func TestResetEndsConnections(t *testing.T) {
 	w.hear()
 	w.net.Cut(2, 1)
 	w.net.Reset(1, 2)
-	if got := w.hear(); got != "" {
-		t.Errorf("got %q from a connection that was reset", got)
-	}
+	fixture.Equal(t, w.hear(), "", "from a connection that was reset")
 }
 
 // TestStrangersDoNotPass: no cut would stop connections that come from no node's process.
 func TestStrangersDoNotPass(t *testing.T) {
 	w := newWorld(t, false)
-	if got := w.hear(); got != "" {
-		t.Errorf("got %q", got)
-	}
-	if n := w.net.Strangers(); n != 1 {
-		t.Errorf("%d strangers", n)
-	}
-	if s := w.net.Bytes(1, 2); s != 0 {
-		t.Errorf("%d bytes passed", s)
-	}
+	fixture.Equal(t, w.hear(), "")
+	fixture.Equal(t, w.net.Strangers(), 1, "strangers")
+	fixture.Equal(t, w.net.Bytes(1, 2), 0, "bytes passed")
 }
 
 func TestCloseEndsEverything(t *testing.T) {
@@ -212,8 +191,6 @@ func TestCloseEndsEverything(t *testing.T) {
 	w.hear()
 	w.net.Cut(1, 2)
 	w.say(strings.Repeat("x", 1<<20))
-	if err := w.net.Close(); err != nil {
-		t.Error(err)
-	}
+	fixture.Works(t, w.net.Close())
 	w.hear()
 }

@@ -121,11 +121,8 @@ func TestLedgersVerify(t *testing.T) {
 func TestGovernanceIsReplayed(t *testing.T) {
 	for name, folder := range ledgers {
 		s := open(t, name)
-		if out := s.run("ledger", "show", s.file(folder, "ledger"),
-			"--governance", "--replay", "--service-cert",
-			s.cert()); !strings.Contains(out, "discrepancies: 0") {
-			t.Errorf("%s: %s", name, out)
-		}
+		fixture.Contains(t, s.run("ledger", "show", s.file(folder, "ledger"), "--governance",
+			"--replay", "--service-cert", s.cert()), "discrepancies: 0")
 	}
 }
 
@@ -238,5 +235,5 @@ func self(t *testing.T) string {
 
 func glob(t *testing.T, pattern string) []string {
 	t.Helper()
-	return fixture.Must(filepath.Glob(pattern))(t)
+	return fixture.Find(t, pattern)
 }

@@ -89,8 +89,7 @@ func query(table, key string) string {
 // Load writes values with the drill's app at a node. Each is committed before the next one.
 func (s *Service) Load(n *Node, count int) {
 	s.Helper()
-	c, err := n.Client()
-	s.check(err)
+	c := fixture.Must(n.Client())(s)
 	defer c.Close()
 	for range count {
 		i := len(s.written)

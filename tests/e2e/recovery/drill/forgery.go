@@ -77,8 +77,7 @@ func (s *Service) newestState() *snapshot.State {
 	var newest snapshot.Name
 	var path string
 	for _, n := range s.Live() {
-		for _, at := range fixture.Must(filepath.Glob(filepath.Join(n.Dir,
-			"snapshots", "*.committed")))(s) {
+		for _, at := range fixture.Find(s, n.Dir, "snapshots", "*.committed") {
 			name, ok := snapshot.ParseName(filepath.Base(at))
 			if ok && name.Seqno > newest.Seqno && (s.forged == nil || name != s.forged.name) {
 				newest, path = name, at
@@ -128,7 +127,7 @@ func (s *Service) deal(maps []snapshot.Map, key *secret.Secret) {
 	i := slices.IndexFunc(maps, func(m snapshot.Map) bool {
 		return m.Name == tables.RecoverySharesTable
 	})
-	maps[i].Items[0].Value = fixture.Must(json.Marshal(row))(s)
+	maps[i].Items[0].Value = fixture.Encode(s, row)
 }
 
 // announce adds the row that a rekey writes, with a seqno far after the end of the ledger, so that
@@ -142,7 +141,7 @@ func (s *Service) announce(maps []snapshot.Map, key *secret.Secret, to []*Node) 
 		row[n.ID] = []tables.NodeSecret{{EncryptedSecret: sealed}}
 	}
 	const at = 1 << 40
-	value := fixture.Must(json.Marshal(row))(s)
+	value := fixture.Encode(s, row)
 	maps = slices.DeleteFunc(maps, func(m snapshot.Map) bool {
 		return m.Name == tables.EncryptedSecretsTable
 	})

@@ -208,14 +208,8 @@ func (m *Member) Submit(via *Node, share []byte) (*client.Submission, error) {
 func (s *Service) SubmitOwn(m *Member, via *Node) *client.Submission {
 	s.Helper()
 	share, err := m.Share(via)
-	if err != nil {
-		s.Fatalf("the share of %s: %v", m.Name, err)
-	}
-	sub, err := m.Submit(via, share)
-	if err != nil {
-		s.Fatalf("%s submits a share: %v", m.Name, err)
-	}
-	return sub
+	fixture.Check(s, err, "the share of", m.Name)
+	return fixture.Must(m.Submit(via, share))(s, m.Name, "submits a share")
 }
 
 // SubmitByScript submits a member's share with the public package's own script.

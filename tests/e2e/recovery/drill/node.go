@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
@@ -91,8 +92,7 @@ func (n *Node) URL() (string, error) {
 
 func (n *Node) address() string {
 	n.s.Helper()
-	url, err := n.URL()
-	n.s.check(err)
+	url := fixture.Must(n.URL())(n.s)
 	return strings.TrimPrefix(url, "https://")
 }
 
@@ -212,9 +212,7 @@ func (n *Node) Commit() ledger.TxID {
 		ID string `json:"transaction_id"`
 	}
 	n.s.check(n.Get("/node/commit", &v))
-	id, err := ledger.ParseTxID(v.ID)
-	n.s.check(err)
-	return id
+	return fixture.Must(ledger.ParseTxID(v.ID))(n.s)
 }
 
 // WaitWhole waits until a node that started from a snapshot also has the files before it.
