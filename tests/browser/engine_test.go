@@ -64,14 +64,6 @@ func TestEveryWayToReadAFile(t *testing.T) {
 			r.Header.Del("Range")
 			files.ServeHTTP(w, r)
 		},
-		"a browser without streams of bytes": func(w http.ResponseWriter, r *http.Request) {
-			if r.URL.Path != "/worker.js" {
-				files.ServeHTTP(w, r)
-				return
-			}
-			w.Header().Set("Content-Type", "text/javascript")
-			w.Write(append(fixture.File(t, dir+r.URL.Path), "delete ReadableStream.prototype.getReader;"...))
-		},
 	} {
 		t.Run(what, func(t *testing.T) {
 			server := httptest.NewServer(serve)

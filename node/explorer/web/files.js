@@ -1,9 +1,9 @@
 // @ts-check
-// The files of a ledger as Go's os package asks for them, in the manner of Node. Import this
-// before wasm_exec.js, which otherwise brings a file system that refuses everything.
+// The files of a ledger as Go's os package asks for them, in the manner of Node. A worker may read
+// synchronously. Import this before wasm_exec.js, which otherwise brings one that refuses everything.
 
 /** @typedef {{name: string, size: number, file?: File, url?: string}} Part */
-/** @typedef {{part: Part, at: number, kept?: {from: number, bytes: Uint8Array<ArrayBuffer>}}} Open */
+/** @typedef {{part: Part, at: number, kept?: {from: number, bytes: Uint8Array}}} Open */
 /** @typedef {(error: Error | null, value?: unknown) => void} Done */
 
 /** The only folder there is. */
@@ -13,6 +13,7 @@ const parts = new Map();
 /** @type {Map<number, Open>} */
 const open = new Map();
 let next = 3; // after standard input, output and error
+const reader = new /** @type {any} */ (globalThis).FileReaderSync();
 
 /** @param {Part[]} list */
 export function offer(list) {
@@ -39,69 +40,37 @@ const stat = (part) => ({
   ...{ atimeMs: 0, mtimeMs: 0, ctimeMs: 0 },
 });
 
-/** The last file of a server without ranges. @type {{part: Part, file: Blob} | undefined} */
+/** The last file of a server without ranges. @type {{part: Part, bytes: ArrayBuffer} | undefined} */
 let whole;
 
-/** @param {Part} part @param {number} from @param {number} to @returns {Promise<ReadableStream>} */
-async function piece(part, from, to) {
-  const file = part.file ?? (whole?.part === part ? whole.file : undefined);
-  if (file) return file.slice(from, to).stream();
-  const answer = await fetch(part.url ?? "", { headers: { range: `bytes=${from}-${to - 1}` } });
-  if (answer.status === 206 && answer.body) return answer.body;
-  if (answer.status !== 200) throw failed("EIO");
-  whole = { part, file: await answer.blob() };
-  return piece(part, from, to);
-}
-
-/**
- * Reads up to size bytes into a buffer, which only the result has afterwards. New memory for each
- * piece would cost a tenth of an audit.
- * @param {ReadableStream} stream @param {ArrayBuffer} buffer @param {number} size
- */
-async function fill(stream, buffer, size) {
-  let reader;
-  try {
-    reader = stream.getReader({ mode: "byob" });
-  } catch {
-    // this browser brings its own buffers
-    return new Uint8Array(await new Response(stream).arrayBuffer()).subarray(0, size);
-  }
-  let filled = 0;
-  while (filled < size) {
-    const { value, done } = await reader.read(new Uint8Array(buffer, filled, size - filled));
-    if (!value) throw failed("EIO");
-    buffer = value.buffer;
-    filled += value.length;
-    if (done) break;
-  }
-  return new Uint8Array(buffer, 0, filled);
+/** @param {Part} part @param {number} from @param {number} to @returns {ArrayBuffer} */
+function piece(part, from, to) {
+  if (part.file) return reader.readAsArrayBuffer(part.file.slice(from, to));
+  if (whole?.part === part) return whole.bytes.slice(from, to);
+  const request = new XMLHttpRequest(); // synchronous: only workers may
+  request.open("GET", part.url ?? "", false);
+  request.responseType = "arraybuffer";
+  request.setRequestHeader("range", `bytes=${from}-${to - 1}`);
+  request.send();
+  if (request.status === 206) return request.response;
+  if (request.status !== 200) throw failed("EIO");
+  whole = { part, bytes: request.response };
+  return whole.bytes.slice(from, to);
 }
 
 /** How much is fetched at once from a file that is read through. Each request is costly. */
 const ahead = 2 << 20;
-/** The buffer of a file that was closed. @type {ArrayBuffer | undefined} */
-let spare;
 
-/** @param {Open} file @param {number} from @param {number} to @returns {Promise<Uint8Array>} */
-async function read(file, from, to) {
-  const { part, kept } = file;
-  const [first, last] = kept ? [kept.from, kept.from + kept.bytes.length] : [0, 0];
-  if (kept && from >= first && to <= last) return kept.bytes.subarray(from - first, to - first);
-  if (from < first || from > last || to - from > ahead) {
-    // a table of positions, a large entry, or one block for a page
-    return fill(await piece(part, from, to), new ArrayBuffer(to - from), to - from);
+/** @param {Open} file @param {number} from @param {number} to @returns {Uint8Array} */
+function read(file, from, to) {
+  let kept = file.kept;
+  if (!kept || from < kept.from || to > kept.from + kept.bytes.length) {
+    const through = kept || from === 0; // a page reads one block, from the middle of a file
+    const end = through ? Math.min(Math.max(to, from + ahead), file.part.size) : to;
+    kept = file.kept = { from, bytes: new Uint8Array(piece(file.part, from, end)) };
   }
-  let buffer = kept?.bytes.buffer;
-  if (!buffer) [buffer, spare] = [spare, undefined];
-  if (buffer?.byteLength !== ahead) buffer = new ArrayBuffer(ahead);
-  file.kept = undefined;
-  const end = Math.min(from + ahead, part.size);
-  file.kept = { from, bytes: await fill(await piece(part, from, end), buffer, end - from) };
-  return file.kept.bytes.subarray(0, to - from);
+  return kept.bytes.subarray(from - kept.from, to - kept.from);
 }
-
-/** The last read. Reads take turns, because they share buffers. */
-let turn = Promise.resolve();
 
 /** @type {any} */ (globalThis).fs = {
   constants: {
@@ -126,7 +95,6 @@ let turn = Promise.resolve();
   },
   /** @param {number} fd @param {Done} done */
   close(fd, done) {
-    spare = open.get(fd)?.kept?.bytes.buffer ?? spare;
     open.delete(fd);
     done(null);
   },
@@ -149,15 +117,12 @@ let turn = Promise.resolve();
     const to = Math.min(from + length, file.part.size);
     if (position === null) file.at = Math.max(from, to);
     if (to <= from) return done(null, 0);
-    turn = turn
-      .then(() => read(file, from, to))
-      .then(
-        (bytes) => {
-          buffer.set(bytes, offset);
-          done(null, bytes.length);
-        },
-        () => done(failed("EIO")),
-      );
+    try {
+      buffer.set(read(file, from, to), offset);
+    } catch {
+      return done(failed("EIO"));
+    }
+    return done(null, to - from);
   },
   /** @param {number} fd @param {Uint8Array} bytes */
   writeSync(fd, bytes) {
