@@ -115,6 +115,8 @@ func TestAPublishedLedger(t *testing.T) {
 	p.see("member1 (3c9bfef9): yes")
 	p.see("+// tail")
 	p.examine("explorer-rules")
+	eval[bool](p, `location.hash = "#/tx/2.31"; true`)
+	p.see("concordat ledger show opens it")
 
 	service.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
 	p = hosted(t, dir)
@@ -206,7 +208,6 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	p.examine("explorer-transactions")
 	p.press(changed.String())
 	p.see("The service signed the root below")
-	p.see("concordat ledger show opens it")
 	p.examine("explorer-transaction")
 	p.press("What members did")
 	p.see("What followed")

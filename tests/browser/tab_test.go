@@ -4,7 +4,7 @@ package browser
 
 import (
 	"context"
-	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -89,11 +89,13 @@ func eval[T any](p *tab, script string) T {
 // see waits until the page shows a text.
 func (p *tab) see(text string) {
 	p.Helper()
-	quoted, _ := json.Marshal(text) // a string has no fault
-	service.Wait(p, "the page shows "+text, func() bool {
+	service.Until(p, "the page shows "+text, func() error {
 		shown, _ := chromedp.Run(p.ctx, // there is no answer while the page is loaded again
-			chromedp.Evaluate[bool]("document.body.innerText.includes("+string(quoted)+")"))
-		return shown
+			chromedp.Evaluate[string]("document.body.innerText"))
+		if !strings.Contains(shown, text) {
+			return fmt.Errorf("it shows %.2000q", shown)
+		}
+		return nil
 	})
 }
 
