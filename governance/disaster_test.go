@@ -3,7 +3,6 @@ package governance_test
 import (
 	"bytes"
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -21,6 +20,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -100,7 +100,7 @@ func parsed(t testing.TB, e entry) *ledger.Entry {
 }
 
 func (s *script) identity() (*keys.PrivateKey, string) {
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s.t)
+	key := pki.Key(s.t)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Test Service", validity))(s.t)
 	return key, string(cert)
 }

@@ -1,7 +1,6 @@
 package governance_test
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )
@@ -19,7 +19,7 @@ import (
 // joinCmd writes the rows of nodes that ask an open service to join.
 func (s *script) joinCmd(d *datadriven.TestData) string {
 	for _, a := range d.CmdArgs {
-		key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(s.t)
+		key := pki.Key(s.t)
 		csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN="+a.Key, nil))(s.t)
 		fixture.Check(s.t, s.commit(func(tx *kv.Tx) error {
 			row, _, err := tables.Nodes.Get(tx, strings.Repeat("a", 64))
@@ -48,7 +48,7 @@ func (s *script) nodesCmd(*datadriven.TestData) string {
 				line += ", data " + string(row.NodeData)
 			}
 			if pem, ok := tables.EndorsedCerts.PEM(tx, id); ok && pem != "" {
-				cert := fixture.Must(keys.ParseCertPEM([]byte(pem)))(s.t)
+				cert := pki.Parse(s.t, pem)
 				if err := cert.CheckSignatureFrom(service); err != nil &&
 					row.Status != tables.NodeRetired || keys.CertKeyID(cert) != id {
 					s.t.Errorf("%s: the certificate is not the service's for this node: %v",
@@ -66,7 +66,7 @@ func (s *script) nodesCmd(*datadriven.TestData) string {
 
 func (s *script) serviceCert(tx *kv.Tx) *x509.Certificate {
 	row := rowOf(s.t, tx, tables.Service.Get)
-	return fixture.Must(keys.ParseCertPEM([]byte(row.Cert)))(s.t)
+	return pki.Parse(s.t, row.Cert)
 }
 
 // serviceCmd shows changes of the service's certificate. Its key never changes.

@@ -25,6 +25,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -46,7 +47,7 @@ func newPerson(t testing.TB, name string, withKey bool) *person {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), name, validity)
 	fixture.Check(t, err)
-	parsed := fixture.Must(keys.ParseCertPEM(cert))(t)
+	parsed := pki.Parse(t, cert)
 	p := &person{name: name, id: keys.CertID(parsed.Raw), key: key, cert: cert}
 	if withKey {
 		p.box = boxOf(t, name)
@@ -127,7 +128,7 @@ func (w *world) found(threshold uint64, withKey []string, without ...string) *wo
 
 func newWorld(t testing.TB) *world {
 	t.Helper()
-	serviceKey := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+	serviceKey := pki.Key(t)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, serviceKey, "CN=Test Service", validity))(t)
 	first := fixture.Must(secret.Generate(rand.Reader))(t)
 	w := &world{

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
@@ -188,12 +189,12 @@ func drainError(nc net.Conn) error {
 
 func plainCertificate(t *testing.T, key *keys.PrivateKey) tls.Certificate {
 	text := fixture.Must(keys.NodeSelfCert(rand.Reader, key, "CN=plain", nil, window))(t)
-	cert := fixture.Must(keys.ParseCertPEM(text))(t)
+	cert := pki.Parse(t, text)
 	return tls.Certificate{Certificate: [][]byte{cert.Raw}, PrivateKey: key.ECDSA(), Leaf: cert}
 }
 
 func certDER(t testing.TB, text []byte) []byte {
-	return fixture.Must(keys.ParseCertPEM(text))(t).Raw
+	return pki.Parse(t, text).Raw
 }
 
 // endorse returns a node's certificate signed by a service.

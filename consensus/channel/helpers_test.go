@@ -2,7 +2,6 @@ package channel
 
 import (
 	"context"
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/sha256"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
@@ -41,7 +41,7 @@ var window = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 
 func newKey(t testing.TB) *keys.PrivateKey {
 	t.Helper()
-	return fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+	return pki.Key(t)
 }
 
 func evidenceFor(key *keys.PrivateKey) []byte {

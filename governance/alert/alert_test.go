@@ -10,8 +10,8 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
-	"concordat/ledger/kv"
 )
 
 // watch is a board with its clocks, and a follower that has caught up.
@@ -120,8 +120,7 @@ func TestThePastOfALedgerRaisesNothing(t *testing.T) {
 }
 
 func TestWhatTheTablesShow(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	tx := store.Begin()
 	defer tx.Release()
 	w := newWatch(t)

@@ -6,13 +6,12 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
+	"concordat/ledger/fixture/memory"
 )
 
 // TestDefaultsPassTheirOwnCheck: members can propose the constitutions that we ship.
 func TestDefaultsPassTheirOwnCheck(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	const check = "export function check(text) { return ccf.gov.validateConstitution(text) }"
 	for name, text := range map[string]string{
 		"default": constitution.Default(), "development": constitution.Development(),

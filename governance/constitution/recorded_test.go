@@ -16,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -35,8 +36,7 @@ func replay(t testing.TB, path string, f func(store *kv.Store, e *ledger.Entry))
 	t.Helper()
 	d, err := chunk.OpenDir(path)
 	fixture.Check(t, err)
-	store := kv.NewMemory()
-	t.Cleanup(func() { _ = store.Close() })
+	store := memory.Store(t)
 	err = d.Entries(func(_ ledger.Seqno, raw []byte) error {
 		e, err := ledger.ParseEntry(raw)
 		if err != nil {

@@ -2,7 +2,6 @@ package recovery_test
 
 import (
 	"bytes"
-	"crypto/elliptic"
 	"crypto/rand"
 	"encoding/hex"
 	"errors"
@@ -19,9 +18,9 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/jsondoc"
-	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 )
@@ -404,7 +403,7 @@ func (r *recorded) node(e *ledger.Entry) (*governance.Node, secret.Link) {
 	chain := &secret.Chain{}
 	fresh, _ := r.secrets.At(*h.NextVersion)
 	fixture.Check(r, chain.Add(*h.NextVersion, fresh, nil))
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(r)
+	key := pki.Key(r)
 	past, _ := r.secrets.At(*h.NextVersion - 1)
 	n := &governance.Node{ServiceKey: key, Secrets: chain,
 		Rekeys: &governance.Rekeys{Secrets: chain}, Rand: rand.Reader, Now: func() time.Time {

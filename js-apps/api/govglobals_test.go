@@ -13,7 +13,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
+	"concordat/ledger/fixture/memory"
 )
 
 // arity has the arguments of every function that governance sees: fewest and most. The first two
@@ -175,8 +175,7 @@ func TestNodeRefusals(t *testing.T) {
 
 // A script's changes are gone in the next call, with the same source or another.
 func TestFreshEachTime(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	scripts := api.ScriptsOf(t)
 	const source = `let n = 0; const seen = []; globalThis.loaded = (globalThis.loaded ?? 0) + 1;
 const trace = () => JSON.stringify([n, seen.length, loaded, typeof stray, ({}).x, Array.prototype.push.name, typeof ccf.mark, ccf.kv["public:ccf.gov.t"].mark, Object.isFrozen(ccf), typeof JSON.parse, Math.random.mark]);
@@ -230,8 +229,7 @@ func TestConsoleLevels(t *testing.T) {
 // in many lines. An exception of a call is short, too.
 func TestWhatACallPrintsIsBounded(t *testing.T) {
 	scripts := api.ScriptsOf(t)
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	for name, body := range map[string]string{
 		"a long line": "console.log(...Array(100).fill(s))",
 		"many lines":  "for (let i = 0; i < 100; i++) console.log(s)",

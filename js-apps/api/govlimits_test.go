@@ -13,6 +13,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -76,8 +77,7 @@ const tooLong = 20 * time.Second
 
 func govStore(t testing.TB) *kv.Store {
 	t.Helper()
-	store := kv.NewMemory()
-	t.Cleanup(func() { _ = store.Close() })
+	store := memory.Store(t)
 	tx := store.Begin()
 	defer tx.Release()
 	for i := range 100 {

@@ -10,6 +10,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -149,8 +150,7 @@ func refusalText(a api.Access, table, method string) string {
 // method.
 func TestAccessMatrix(t *testing.T) {
 	apps, scripts := api.AppsOf(t), api.ScriptsOf(t)
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	tx := store.Begin()
 	for name := range access[api.GovRO] {
 		tx.Map(name).Put([]byte{0}, []byte("secret"))
@@ -188,8 +188,7 @@ func TestAccessMatrix(t *testing.T) {
 // similar are tables of the application.
 func TestReservedNames(t *testing.T) {
 	scripts := api.ScriptsOf(t)
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	try := func(a api.Access, name string) (api.Value, error) {
 		tx := store.Begin()
 		defer tx.Release()

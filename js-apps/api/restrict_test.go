@@ -8,7 +8,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/ledger/kv"
+	"concordat/ledger/fixture/memory"
 )
 
 // restrictions are those of a programmable service. The callback restricts no tables of governance,
@@ -26,8 +26,7 @@ func restrictions(name string) api.Restriction {
 // Tries every method of restricted tables in all ways of the matrix test, on the present state and
 // on a past one.
 func TestRestrictionsNarrow(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	apps := api.AppsOf(t)
 	for table, readable := range map[string]bool{
 		"hidden": false, "shown": true, "public:ccf.gov.t": true, "ccf.gov.t": false,
@@ -53,8 +52,7 @@ func TestRestrictionsNarrow(t *testing.T) {
 }
 
 func TestRestrictionsHoldInThePast(t *testing.T) {
-	store := kv.NewMemory()
-	defer store.Close()
+	store := memory.Store(t)
 	apps := api.AppsOf(t)
 	tx, past := store.Begin(), store.Begin()
 	defer tx.Release()

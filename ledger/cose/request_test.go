@@ -13,6 +13,7 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 )
 
@@ -105,7 +106,7 @@ func checkSignature(t *testing.T, s step, r *Request) int {
 	if len(cert) == 0 {
 		return 0
 	}
-	parsed := fixture.Must(keys.ParseCertPEM(cert))(t)
+	parsed := pki.Parse(t, cert)
 	pub := fixture.Must(keys.CertKey(parsed))(t)
 	refused := s.Status == 401 && s.answer(t) == "Failed to validate COSE Sign1"
 	if got := r.Verify(pub) != nil; got != refused {
@@ -224,7 +225,7 @@ func TestMemberKeysOfTheFixturesSignAcceptably(t *testing.T) {
 	for _, name := range names {
 		key := fixture.Must(keys.ParsePrivateKeyPEM(fixture.File(t,
 			strings.Replace(name, "_cert.pem", "_privk.pem", 1))))(t)
-		cert := fixture.Must(keys.ParseCertPEM(fixture.File(t, name)))(t)
+		cert := pki.Parse(t, fixture.File(t, name))
 		pub := fixture.Must(keys.CertKey(cert))(t)
 		r, err := ParseGov(govMessage(t, key))
 		if err != nil || r.Verify(pub) != nil {

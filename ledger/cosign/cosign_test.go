@@ -2,7 +2,6 @@ package cosign
 
 import (
 	"bytes"
-	"crypto/elliptic"
 	"crypto/rand"
 	"errors"
 	"slices"
@@ -11,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/mldsa"
@@ -20,7 +20,7 @@ import (
 func nodes(t testing.TB, n int) (list []*keys.PrivateKey) {
 	t.Helper()
 	for range n {
-		k := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+		k := pki.Key(t)
 		list = append(list, k)
 	}
 	slices.SortFunc(list, func(a, b *keys.PrivateKey) int {

@@ -16,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
@@ -144,7 +145,7 @@ func (w *world) coseSignatures() any {
 		}
 		if row := recovered.Cell(e, receipt.COSESignaturesTable); row != nil {
 			message := fixture.Must(receipt.ParseCOSERow(row))(w.t)
-			cert := fixture.Must(keys.ParseCertPEM(service))(w.t)
+			cert := pki.Parse(w.t, service)
 			pub := fixture.Must(keys.CertKey(cert))(w.t)
 			r, err := cose.ParseRoot(message)
 			if err != nil || !r.Exact(message) || r.TxID != e.ID() ||
@@ -210,7 +211,7 @@ func (w *world) serviceInfo() any {
 		if !w.row(e, "public:ccf.gov.service.info", &info) {
 			continue
 		}
-		cert := fixture.Must(keys.ParseCertPEM([]byte(info["cert"].(string))))(w.t)
+		cert := pki.Parse(w.t, []byte(info["cert"].(string)))
 		delete(info, "cert")
 		out = append(out, list{e.ID().String(), info, keys.CertKeyID(cert)})
 	}
@@ -408,7 +409,7 @@ func (w *world) openedBy(node string, sealed []byte) ledger.Seqno {
 	if err != nil || len(certs) == 0 {
 		return 0
 	}
-	cert := fixture.Must(keys.ParseCertPEM(fixture.File(w.t, certs[0])))(w.t)
+	cert := pki.Parse(w.t, fixture.File(w.t, certs[0]))
 	if keys.CertKeyID(cert) != node {
 		return 0
 	}

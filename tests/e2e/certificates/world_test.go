@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/ledger/keys"
+	"concordat/ledger/fixture/pki"
 	"concordat/node/client"
 	"concordat/node/sandbox"
 	"concordat/tests/service"
@@ -93,7 +93,7 @@ func (w *world) get(n *sandbox.Node, path string, v any) {
 
 func parse(t testing.TB, text string) *x509.Certificate {
 	t.Helper()
-	return fixture.Must(keys.ParseCertPEM([]byte(text)))(t)
+	return pki.Parse(t, text)
 }
 
 // serviceCert returns the service's certificate as a node shows it.

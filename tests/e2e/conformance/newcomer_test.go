@@ -1,7 +1,6 @@
 package conformance
 
 import (
-	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/tls"
 	"fmt"
@@ -12,6 +11,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
@@ -34,7 +34,7 @@ var newcomers int
 func (t *tester) newcomer() *newcomer {
 	t.Helper()
 	newcomers++
-	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
+	key := pki.Key(t)
 	san := []keys.SAN{keys.HostSAN("127.0.0.1")}
 	cert := fixture.Must(keys.ParseCertPEM(fixture.Must(keys.NodeSelfCert(rand.Reader, key,
 		"CN=Node", san, keys.Days(time.Now().Add(-time.Hour), 7)))(t)))(t)

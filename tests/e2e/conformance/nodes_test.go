@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/tests/service"
 )
@@ -131,8 +132,8 @@ var nodeChecks = []check{
 		if after == before || t.gov("/gov/service/info").Must(200).Str("certificate") != after {
 			t.Error("the certificate is not served everywhere")
 		}
-		old := fixture.Must(keys.ParseCertPEM([]byte(before)))(t)
-		renewed := fixture.Must(keys.ParseCertPEM([]byte(after)))(t)
+		old := pki.Parse(t, before)
+		renewed := pki.Parse(t, after)
 		if !bytes.Equal(old.RawSubjectPublicKeyInfo, renewed.RawSubjectPublicKeyInfo) ||
 			!renewed.NotAfter.Equal(from.AddDate(0, 0, 300).Add(-time.Second)) {
 			t.Errorf("key or validity are not as they should be: %v", renewed.NotAfter)
