@@ -7,7 +7,7 @@ import (
 )
 
 // taskProducts is the number of multiplications in a task of a product.
-const taskProducts = 1 << 21
+const taskProducts = 1 << 20
 
 // each is Spread for a function of one item.
 func each(c *op.Call, count, size int, f func(worker, i int)) error {
@@ -34,9 +34,19 @@ func (g grid) width() int {
 	return kernel.Panel * min(most, 1+taskProducts/(g.height()*max(g.k, 1)*kernel.Panel))
 }
 
+// heightFor lowers the tiles of a single product, so that each thread has rows of its own: those
+// that it also has in the operators before and after.
+func (g grid) heightFor(threads int) int {
+	const step, least = 6, 48 // rows that a kernel takes at once; rows that pay for reading a panel
+	if share := step * ceilDiv(g.m, step*threads); g.count == 1 && share >= least {
+		return min(g.height(), share)
+	}
+	return g.height()
+}
+
 // run calls f for each tile.
 func (g grid) run(c *op.Call, f func(worker int, t tile)) error {
-	height, width := g.height(), g.width()
+	height, width := g.heightFor(c.Threads), g.width()
 	down, across := ceilDiv(g.m, height), ceilDiv(g.n, width)
 	return each(c, g.count*down*across, height*g.k*min(width, g.n)/(taskProducts/op.TaskElements),
 		func(worker, i int) {

@@ -14,6 +14,7 @@ type team struct {
 	f     func(worker, task int)
 
 	tasks, helpers atomic.Int64 // those that have begun
+	fromEnd        atomic.Int64 // the tasks that helpers have begun
 	panicked       atomic.Pointer[any]
 	asleep         atomic.Bool // the caller has given up its thread to wait for helpers
 	// Helpers hold open for reading while they work. The caller takes it for good when it is done,
@@ -55,18 +56,20 @@ func Run(ctx context.Context, threads, count int, f func(worker, task int)) erro
 	return ctx.Err()
 }
 
+// work does tasks until none is left. The caller takes them from the front and helpers from the
+// end. So the next operator finds most of its data in the cache of the processor that wrote it.
 func (t *team) work(worker int) {
 	defer func() {
 		if p := recover(); p != nil {
 			t.panicked.Store(new(p))
 		}
 	}()
-	for t.ctx.Err() == nil {
-		task := int(t.tasks.Add(1)) - 1
-		if task >= t.count {
-			return
+	for i := 0; t.ctx.Err() == nil && int(t.tasks.Add(1)) <= t.count; i++ {
+		if worker == 0 {
+			t.f(worker, i)
+		} else {
+			t.f(worker, t.count-int(t.fromEnd.Add(1)))
 		}
-		t.f(worker, task)
 	}
 }
 
