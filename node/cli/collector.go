@@ -21,13 +21,13 @@ const (
 	least = 25
 )
 
-// Start sets how many percent of the live heap may become garbage. It adjusts the number after each
-// collection, until the process ends.
-func Start() {
+// paceGarbage sets how many percent of the live heap may become garbage. It adjusts the number
+// after each collection, until the process ends.
+func paceGarbage() {
 	if next := percent(read("/gc/heap/live:bytes")); uint64(next) != read("/gc/gogc:percent") {
 		debug.SetGCPercent(next)
 	}
-	runtime.AddCleanup(new([64]byte), func(struct{}) { Start() }, struct{}{})
+	runtime.AddCleanup(new([64]byte), func(struct{}) { paceGarbage() }, struct{}{})
 }
 
 func read(name string) uint64 {

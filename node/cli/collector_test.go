@@ -20,7 +20,7 @@ func TestGarbageIsBounded(t *testing.T) {
 
 // TestCollectionFollowsTheHeap: the percentage goes down when the live heap is large, and up again.
 func TestCollectionFollowsTheHeap(t *testing.T) {
-	Start()
+	paceGarbage()
 	reaches := func(what string, ok func(uint64) bool) {
 		t.Helper()
 		fixture.Eventually(t, what, func() bool {

@@ -164,7 +164,7 @@ func newLog(b *outputs.Log, format string, level slog.Level) *slog.Logger {
 func (a *app) runNode(ctx context.Context, c *config.Node, log *slog.Logger,
 	observe func(*frontend.Context)) error {
 	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" { // those take precedence
-		Start()
+		paceGarbage()
 	}
 	machine, err := a.openPlatform(ctx, c, log)
 	if err != nil {
