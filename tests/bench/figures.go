@@ -198,16 +198,21 @@ func joinMemory(s *service) (figure, error) {
 	}, err
 }
 
-// snapshotMemory returns the most memory of a node while it makes a snapshot, state and all.
+// snapshotMemory returns by how much the memory of a node grows while it makes a snapshot. A node
+// frees its garbage after a large snapshot, so one comes first: used again, garbage would hide a
+// part of the growth.
 func snapshotMemory(s *service) (figure, error) {
 	n := s.nodes[0]
+	_, err := n.snapshot()
 	return func(time.Duration) (float64, error) {
+		time.Sleep(2 * time.Second) // until the garbage is freed
+		before := machine.Memory(n.pid)
 		if err := machine.ResetPeak(n.pid); err != nil {
 			return 0, err
 		}
 		size, err := n.snapshot()
-		return float64(machine.Peak(n.pid)) / float64(size), err
-	}, nil
+		return float64(machine.Peak(n.pid)-before) / float64(size), err
+	}, err
 }
 
 // besideSnapshot returns the 99th percentile of writes while a snapshot is written ÷ that of as

@@ -43,6 +43,7 @@ type figure func(length time.Duration) (float64, error)
 const (
 	cpuTime = "µs CPU"
 	elapsed = "µs"
+	tail    = "µs, 99th percentile"
 	sizes   = "× the snapshot's size"
 )
 
@@ -173,8 +174,11 @@ func (s *service) open(r row) (f figure, done func(), err error) {
 		before := machine.CPU(s.pids()...)
 		seen, err := c.run(length)
 		used := machine.CPU(s.pids()...) - before
-		if r.unit == elapsed {
+		switch r.unit {
+		case elapsed:
 			used = seen.Took
+		case tail:
+			return seen.Percentile(99), err
 		}
 		return float64(used.Microseconds()) / float64(max(len(seen.Times), 1)), err
 	}

@@ -64,6 +64,11 @@ func settled(r row) row {
 	return r
 }
 
+// slowest is the time within which 99 of 100 requests are answered.
+func slowest(name string, request func(conn, i int) []byte) row {
+	return row{name: name + ", p99", request: request, shapes: many, unit: tail, limit: timeLimit}
+}
+
 // gated are the rows that must not cost more than before. Rows whose preparation would change the
 // figures of others have places of their own.
 func gated() []place {
@@ -89,6 +94,7 @@ func gated() []place {
 			{name: nativeRead, request: reading(""), shapes: many},
 			{name: jsWrite, request: logTo("/app"), shapes: many},
 			{name: jsRead, request: readLog("/app"), shapes: many},
+			slowest(jsWrite, logTo("/app")), slowest(jsRead, readLog("/app")),
 		}},
 		{"", three, nil, []row{write("write, three nodes", many...)}},
 		{"", one, nil, []row{timed(waits("one client that waits for each commit", single...))}},
@@ -116,8 +122,7 @@ func gated() []place {
 		anyKey("read of any of ten thousand keys", 10_000),
 		anyKey("read of any of a million keys", million),
 		{"", one, filled(million), []row{{
-			name:   "memory of a node that makes a snapshot",
-			figure: snapshotMemory, unit: sizes, limit: memoryLimit,
+			name: "memory for a snapshot", figure: snapshotMemory, unit: sizes, limit: memoryLimit,
 		}}},
 		{"", one, filled(million), []row{{
 			name: "memory of a joining node", figure: joinMemory, unit: sizes, limit: memoryLimit,
