@@ -2,6 +2,7 @@ package kv
 
 import (
 	"encoding/binary"
+	"math/bits"
 	"sync"
 
 	"concordat/ledger"
@@ -22,10 +23,14 @@ const (
 	cacheShards = 32
 	// firstSlab is the initial size of a shard's ring.
 	firstSlab = 4 << 10
-	// entryHeader is hash u64 | version u64 | size u32 | name u32 | key u32 | value u32.
-	entryHeader = 32
+	// entryHeader is version u64 | hash u32 | and the lengths of name, key and value, u16 each. The
+	// hash is the lower half of the key's.
+	entryHeader = 18
 	// entryAlign makes offsets divisible, so that an index slot is 32 bits.
-	entryAlign = 8
+	entryAlign = 4
+	// indexShare is the part of a shard's memory that its index may take.
+	indexShare = 16
+	slotBytes  = 4
 )
 
 type cacheShard struct {
@@ -34,17 +39,21 @@ type cacheShard struct {
 	live       int
 	slab       []byte
 	head, tail uint64 // positions ever written and evicted; modulo len(slab) is the offset
-	limit      int
+	limit      int    // of len(slab)
+	maxSlots   int    // a power of two
 
 	hits, misses uint64
 }
 
 func (c *cache) init(budget int) {
 	for i := range c.shards {
-		s := &c.shards[i]
-		// A quarter is for the index and slack.
-		s.limit = max(budget/cacheShards*3/4/entryAlign*entryAlign, firstSlab)
+		c.shards[i].init(budget / cacheShards)
 	}
+}
+
+func (s *cacheShard) init(budget int) {
+	s.maxSlots = 1 << (bits.Len(uint(budget/indexShare/slotBytes)) - 1)
+	s.limit = (budget - s.maxSlots*slotBytes) / entryAlign * entryAlign
 }
 
 func (c *cache) shard(hash uint64) *cacheShard { return &c.shards[hash>>59] }
@@ -95,13 +104,28 @@ func (c *cache) update(hash uint64, name string, key []byte, v *version) {
 	s.put(hash, name, key, v.value, v.seqno)
 }
 
-func entryHash(e []byte) uint64    { return binary.LittleEndian.Uint64(e) }
-func entryVersion(e []byte) uint64 { return binary.LittleEndian.Uint64(e[8:]) }
-func entrySize(e []byte) int       { return int(binary.LittleEndian.Uint32(e[16:])) }
-func entryNameLen(e []byte) int    { return int(binary.LittleEndian.Uint32(e[20:])) }
-func entryKeyLen(e []byte) int     { return int(binary.LittleEndian.Uint32(e[24:])) }
-func entryValueLen(e []byte) int   { return int(binary.LittleEndian.Uint32(e[28:])) }
-func entryMatches(e []byte, hash uint64, name string, key []byte) bool {
+func entryVersion(e []byte) uint64 { return binary.LittleEndian.Uint64(e) }
+func entryHash(e []byte) uint32    { return binary.LittleEndian.Uint32(e[8:]) }
+func entryNameLen(e []byte) int    { return int(binary.LittleEndian.Uint16(e[12:])) }
+func entryKeyLen(e []byte) int     { return int(binary.LittleEndian.Uint16(e[14:])) }
+func entryValueLen(e []byte) int   { return int(binary.LittleEndian.Uint16(e[16:])) }
+
+func entrySize(e []byte) int {
+	return aligned(entryHeader + entryNameLen(e) + entryKeyLen(e) + entryValueLen(e))
+}
+
+func aligned(n int) int { return (n + entryAlign - 1) / entryAlign * entryAlign }
+
+// putHeader begins an entry. MaxCachedEntry keeps the lengths within 16 bits.
+func putHeader(e []byte, version ledger.Seqno, hash uint32, name, key, value int) {
+	binary.LittleEndian.PutUint64(e, version)
+	binary.LittleEndian.PutUint32(e[8:], hash)
+	binary.LittleEndian.PutUint16(e[12:], uint16(name))
+	binary.LittleEndian.PutUint16(e[14:], uint16(key))
+	binary.LittleEndian.PutUint16(e[16:], uint16(value))
+}
+
+func entryMatches(e []byte, hash uint32, name string, key []byte) bool {
 	return entryHash(e) == hash && entryNameLen(e) == len(name) && entryKeyLen(e) == len(key) &&
 		string(e[entryHeader:entryHeader+len(name)]) == name &&
 		string(e[entryHeader+len(name):entryHeader+len(name)+len(key)]) == string(key)
@@ -115,7 +139,7 @@ func (s *cacheShard) find(hash uint64, name string, key []byte) (slot, off int, 
 	mask := len(s.slots) - 1
 	for i := int(hash) & mask; s.slots[i] != 0; i = (i + 1) & mask {
 		off := int(s.slots[i]-1) * entryAlign
-		if entryMatches(s.slab[off:], hash, name, key) {
+		if entryMatches(s.slab[off:], uint32(hash), name, key) {
 			return i, off, true
 		}
 	}
@@ -129,23 +153,26 @@ func (s *cacheShard) put(hash uint64, name string, key, value []byte, version le
 	if n > MaxCachedEntry || n > s.limit/2 {
 		return
 	}
-	n = (n + entryAlign - 1) / entryAlign * entryAlign
-	off := s.reserve(n)
+	s.reserveSlot()
+	off := s.reserve(aligned(n))
 	e := s.slab[off : off+n]
-	binary.LittleEndian.PutUint64(e, hash)
-	binary.LittleEndian.PutUint64(e[8:], version)
-	binary.LittleEndian.PutUint32(e[16:], uint32(n))
-	binary.LittleEndian.PutUint32(e[20:], uint32(len(name)))
-	binary.LittleEndian.PutUint32(e[24:], uint32(len(key)))
-	binary.LittleEndian.PutUint32(e[28:], uint32(len(value)))
+	putHeader(e, version, uint32(hash), len(name), len(key), len(value))
 	copy(e[entryHeader:], name)
 	copy(e[entryHeader+len(name):], key)
 	copy(e[entryHeader+len(name)+len(key):], value)
 	s.live++
-	if 2*s.live > len(s.slots) {
+	s.index(uint32(hash), off)
+}
+
+// reserveSlot makes sure that the index can take another entry. It is at most half full while it
+// can grow, and three quarters after that.
+func (s *cacheShard) reserveSlot() {
+	if 2*s.live >= len(s.slots) && len(s.slots) < s.maxSlots {
 		s.reindex()
 	}
-	s.index(hash, off)
+	for 4*s.live >= 3*len(s.slots) {
+		s.evict()
+	}
 }
 
 // drop forgets a key. Its bytes stay in the ring until they are evicted.
@@ -164,9 +191,7 @@ func (s *cacheShard) reserve(n int) int {
 		s.makeRoom(rest)
 		// The rest is skipped. If no header fits, none is needed: see evict.
 		if rest >= entryHeader {
-			pad := s.slab[s.head%size:]
-			clear(pad[:entryHeader])
-			binary.LittleEndian.PutUint32(pad[16:], uint32(rest))
+			putHeader(s.slab[s.head%size:], 0, 0, 0, 0, int(rest)-entryHeader)
 		}
 		s.head += rest
 	}
@@ -198,7 +223,7 @@ func (s *cacheShard) evict() {
 }
 
 // slotOf returns the slot that points to an offset. Dead entries have none.
-func (s *cacheShard) slotOf(hash uint64, off int) (int, bool) {
+func (s *cacheShard) slotOf(hash uint32, off int) (int, bool) {
 	if len(s.slots) == 0 {
 		return 0, false
 	}
@@ -212,7 +237,7 @@ func (s *cacheShard) slotOf(hash uint64, off int) (int, bool) {
 	return 0, false
 }
 
-func (s *cacheShard) index(hash uint64, off int) {
+func (s *cacheShard) index(hash uint32, off int) {
 	mask := len(s.slots) - 1
 	i := int(hash) & mask
 	for s.slots[i] != 0 {
@@ -238,7 +263,7 @@ func (s *cacheShard) unindex(slot int) {
 // reindex doubles the index.
 func (s *cacheShard) reindex() {
 	old := s.slots
-	s.slots = make([]uint32, max(2*len(old), 64))
+	s.slots = make([]uint32, min(max(2*len(old), 64), s.maxSlots))
 	for _, v := range old {
 		if v != 0 {
 			off := int(v-1) * entryAlign
@@ -265,7 +290,7 @@ func (c *cache) stats() (hits, misses, bytes uint64) {
 		s := &c.shards[i]
 		s.mu.Lock()
 		hits, misses = hits+s.hits, misses+s.misses
-		bytes += uint64(len(s.slab) + 4*len(s.slots))
+		bytes += uint64(len(s.slab) + slotBytes*len(s.slots))
 		s.mu.Unlock()
 	}
 	return hits, misses, bytes

@@ -75,7 +75,8 @@ func TestCacheLimits(t *testing.T) {
 
 // The newest entries survive, whatever the size of the ring and of its padding.
 func TestCacheKeepsTheNewest(t *testing.T) {
-	s := cacheShard{limit: 8 << 10}
+	var s cacheShard
+	s.init(8 << 10)
 	for i := range 10_000 {
 		key := fmt.Append(nil, i)
 		s.put(uint64(i)+1, "m", key, make([]byte, i*37%500), uint64(i))
@@ -86,6 +87,30 @@ func TestCacheKeepsTheNewest(t *testing.T) {
 		}
 	}
 	fixture.Equal(t, len(s.slab), s.limit, "the ring", "bytes")
+}
+
+// Entries of any size fill most of the budget or of the index, and never more than the budget.
+func TestCacheUsesItsBudget(t *testing.T) {
+	const budget, keys = 8 << 20, 200_000
+	for size, least := range map[int]int{0: 98_000, 32: 98_000, 256: 27_000, 4000: 1900} {
+		var c cache
+		c.init(budget)
+		v := &version{value: make([]byte, size)}
+		for i := range keys {
+			key := fmt.Append(nil, i)
+			c.update(keyHash(0, key), "table", key, v)
+		}
+		kept := 0
+		for i := range keys {
+			key := fmt.Append(nil, i)
+			if _, _, ok := c.get(keyHash(0, key), "table", key, nil, false); ok {
+				kept++
+			}
+		}
+		if _, _, used := c.stats(); kept < least || used > budget {
+			t.Errorf("values of %d bytes: %d are kept in %d bytes", size, kept, used)
+		}
+	}
 }
 
 func TestFilter(t *testing.T) {
