@@ -278,7 +278,24 @@ func (c *conn) fill(from, to, keys int) error {
 
 // filled prepares a service with so many keys.
 func filled(keys int) func(*service) error {
-	return func(s *service) error { return s.nodes[0].fill(0, keys, keys) }
+	return func(s *service) error {
+		if err := s.nodes[0].fill(0, keys, keys); err != nil {
+			return err
+		}
+		return s.rest()
+	}
+}
+
+// rest waits until the nodes have done what writes left them to do: a snapshot, and merging the
+// tables of the state. That takes seconds, and would count as the cost of the next requests.
+func (s *service) rest() error {
+	for range 600 {
+		before := s.cpu()
+		if time.Sleep(time.Second); s.cpu()-before <= 20*time.Millisecond {
+			return nil
+		}
+	}
+	return errors.New("the nodes still work, ten minutes after the last write")
 }
 
 // settle waits until everything written so far is committed. Its own write comes after all others.
