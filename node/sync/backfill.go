@@ -239,11 +239,12 @@ func (b *fill) run(ctx context.Context) error {
 		case err != nil && ctx.Err() == nil:
 			b.Log.Debug("no node has the ledger before the snapshot now; trying again",
 				"from", next, "err", err)
-			if alone < patience && alone+wait >= patience {
+			lost := time.Since(started) + wait // a silent node is asked for seconds
+			if alone < patience && alone+lost >= patience {
 				b.Log.Warn("no node has the ledger from before this one's snapshot: put any other copy into a folder of ledger.read_only_directories, or the service cannot be recovered without the snapshot", "from", next)
 			}
 			pause(ctx, wait)
-			alone, wait = alone+wait, min(2*wait, retry)
+			alone, wait = alone+lost, min(2*wait, retry)
 			continue
 		case ctx.Err() != nil:
 			return ctx.Err()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"math/rand/v2"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -47,7 +48,8 @@ func TestDeaths(t *testing.T) {
 	needProcesses(t)
 	ctx, cancel := context.WithTimeout(context.Background(), *dying+runLimit)
 	defer cancel()
-	p := &places{t: t, c: startCluster(t, 3), r: rand.New(rand.NewPCG(*firstSeed, 5))}
+	c := startCluster(t, 3, oftenSnapshots)
+	p := &places{t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 5))}
 	service.Check(t, p.c.Pass(ctx, sandbox.Action{
 		Name: "set_node_replacement", Args: map[string]any{
 			"silent_seconds": silentSeconds, "settle_seconds": 1, "uses": uses,
@@ -79,6 +81,24 @@ func TestDeaths(t *testing.T) {
 		rec.History().Silence(stopped).Seconds())
 }
 
+// oftenSnapshots lets new nodes start from snapshots in a short run, too.
+func oftenSnapshots(o *cluster.Options) {
+	o.Adjust = func(_ int, config map[string]any) {
+		config["snapshots"] = map[string]any{"tx_count": 500}
+	}
+}
+
+// spare waits until a node other than this one has the ledger from its beginning. A new node copies
+// it in the background, and no service keeps a ledger whose last copy dies (docs/OPERATOR.md).
+func (p *places) spare(victim *sandbox.Node) {
+	p.t.Helper()
+	service.Wait(p.t, "another node has the whole ledger", func() bool {
+		return slices.ContainsFunc(p.c.Nodes(), func(n *sandbox.Node) bool {
+			return n != victim && begins(n)
+		})
+	})
+}
+
 // die takes a node's place away, and waits until another one has it.
 func (p *places) die(ctx context.Context, how death) {
 	p.t.Helper()
@@ -86,6 +106,7 @@ func (p *places) die(ctx context.Context, how death) {
 	if nodes := p.c.Nodes(); p.r.IntN(2) == 0 {
 		old = nodes[p.r.IntN(len(nodes))]
 	}
+	p.spare(old)
 	began := time.Now()
 	if how == standing {
 		service.Check(p.t, p.c.Pause(old))

@@ -55,10 +55,14 @@ func settle(ctx context.Context, t *testing.T, c *cluster.Cluster) ledger.TxID {
 func waitWhole(t *testing.T, n *sandbox.Node) {
 	t.Helper()
 	service.Wait(t, fmt.Sprintf("node %d gets the ledger before its snapshot", n.Index),
-		func() bool {
-			first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
-			return len(first) > 0
-		})
+		func() bool { return begins(n) })
+}
+
+// begins reports whether a node has the first file of the ledger. One that started from a snapshot
+// gets it together with all others.
+func begins(n *sandbox.Node) bool {
+	first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
+	return len(first) > 0
 }
 
 // compareLedgers checks that all nodes have the same bytes up to a transaction that all of them
