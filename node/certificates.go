@@ -102,7 +102,6 @@ func (c *certificates) renewSelfSigned(endorsed []byte) error {
 	return c.serveSelfSigned(pem)
 }
 
-// serveSelfSigned serves a self-signed certificate.
 func (c *certificates) serveSelfSigned(pem []byte) error {
 	cert, err := c.id.certificate(pem)
 	if err != nil {

@@ -58,7 +58,6 @@ func (n *founding) found() error {
 	return nil
 }
 
-// makeService makes the identity of the new service.
 func (n *founding) makeService(o identityOptions) error {
 	service, err := n.id.makeService(n.opts.Random, n.opts.Now(), o)
 	if err != nil {

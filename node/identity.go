@@ -95,7 +95,6 @@ func (id *identity) makeNode(random io.Reader, now time.Time, o identityOptions,
 	return err
 }
 
-// makeService makes the identity of a new service.
 func (id *identity) makeService(random io.Reader, now time.Time,
 	o identityOptions) (s *serviceIdentity, err error) {
 	s = &serviceIdentity{cose: o.cose}

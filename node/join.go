@@ -50,7 +50,6 @@ func (j *joining) identify() error {
 	return err
 }
 
-// request returns the request to join.
 func (j *joining) request(startup *ledger.Seqno) ([]byte, error) {
 	info, err := j.info()
 	if err != nil {

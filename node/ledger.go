@@ -131,7 +131,6 @@ var syncModes = map[string]consensus.SyncMode{
 	"commit": consensus.SyncCommit, "async": consensus.SyncAsync, "none": consensus.SyncNone,
 }
 
-// replicaConfig returns the configuration of consensus from that of the node.
 func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Config {
 	tick, heartbeat, election := ticks(&c.Consensus)
 	return consensus.Config{

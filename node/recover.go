@@ -15,7 +15,6 @@ import (
 // privateDir is the folder in ledger.state_directory for the private state while it is read.
 const privateDir = "private"
 
-// recoveryConfig returns the configuration of the recovery.
 func (n *Node) recoveryConfig() recovery.Config {
 	c := recovery.Config{
 		NodeID: n.ID(), SPKI: n.id.node.SPKI(), Encryption: n.id.encryption, Claims: n.id.claims,

@@ -98,7 +98,6 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 // the key ends with the process and each connection proves it again.
 const channelDays = 3650
 
-// clusterConfig returns the configuration of the cluster.
 func (n *Node) clusterConfig() cluster.Config {
 	c := n.opts.Config
 	tick, _, _ := ticks(&c.Consensus)

@@ -96,9 +96,7 @@ func TestExtensionsThatAreRefused(t *testing.T) {
 		"an endless number of labels": "da434e4331ba" + "ffffffff018261464101",
 	} {
 		b := fixture.Must(hex.DecodeString(text))(t, name)
-		if e, err := attest.ParseExtension(b); !errors.Is(err, attest.ErrExtension) {
-			t.Errorf("%s: %+v, %v", name, e, err)
-		}
+		fixture.Fails(t, fixture.Err(attest.ParseExtension(b)), attest.ErrExtension, name)
 	}
 }
 

@@ -33,8 +33,8 @@ func twoNodes(t *testing.T) *cosign.Signed {
 	return s
 }
 
-// TestAFirstMLDSAKeyHasToBeNamed: an auditor got anchors before the service had an ML-DSA key. They
-// stay valid, and a key that only the newer file vouches for is not accepted.
+// An auditor got anchors before the service had an ML-DSA key. They stay valid, and a key that only
+// the newer file vouches for is not accepted.
 func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
 	key := fixture.Must(mldsa.Generate(rand.Reader))(t)
 	group, id := twoNodes(t), key.Public().ID()
@@ -58,7 +58,7 @@ func TestAFirstMLDSAKeyHasToBeNamed(t *testing.T) {
 	}
 }
 
-// TestAGroupEndsWithItsLastStatement: the two statements of a group are shown as one stretch.
+// The two statements of a group are shown as one stretch.
 func TestAGroupEndsWithItsLastStatement(t *testing.T) {
 	first := twoNodes(t)
 	last, next := *first, twoNodes(t)

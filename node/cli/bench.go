@@ -39,7 +39,6 @@ type benchFlags struct {
 	keys        int
 }
 
-// benchCommand returns `concordat bench`.
 func benchCommand(of *shell.App) *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{

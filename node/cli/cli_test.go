@@ -81,8 +81,7 @@ func TestExamplesParse(t *testing.T) {
 	})
 }
 
-// TestMisuse: a fault in the command line itself gives exit code 2, with the reason and the place
-// of the help.
+// A fault in the command line itself gives exit code 2, with the reason and the place of the help.
 func TestMisuse(t *testing.T) {
 	for _, tt := range []struct {
 		args string

@@ -18,7 +18,7 @@ func TestGarbageIsBounded(t *testing.T) {
 	}
 }
 
-// TestCollectionFollowsTheHeap: the percentage goes down when the live heap is large, and up again.
+// The percentage goes down when the live heap is large, and up again.
 func TestCollectionFollowsTheHeap(t *testing.T) {
 	paceGarbage()
 	reaches := func(what string, ok func(uint64) bool) {

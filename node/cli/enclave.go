@@ -15,7 +15,6 @@ import (
 
 type enclaveApp struct{ *shell.App }
 
-// enclaveCommand returns `concordat enclave`.
 func enclaveCommand(of *shell.App) *cobra.Command {
 	return shell.Group(cobra.Command{
 		Use: "enclave", Short: "Build a node for Intel SGX",

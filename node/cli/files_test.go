@@ -56,7 +56,7 @@ func TestClaimsSavedByAnEditor(t *testing.T) {
 	}
 }
 
-// TestProgramsLearnWhatIsNotProven: a receipt may be in a document that says more than the receipt.
+// A receipt may be in a document that says more than the receipt.
 func TestProgramsLearnWhatIsNotProven(t *testing.T) {
 	r, cert := proven(t, "paid 30")
 	service := fixture.Save(t, "service.pem", cert)
@@ -70,7 +70,7 @@ func TestProgramsLearnWhatIsNotProven(t *testing.T) {
 	}
 }
 
-// TestLongClaims: a digest may be of a file of any length.
+// A digest may be of a file of any length.
 func TestLongClaims(t *testing.T) {
 	long := make([]byte, maxClaims+10)
 	r, cert := proven(t, string(long))

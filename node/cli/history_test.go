@@ -60,8 +60,8 @@ func TestShowGovernanceOfAService(t *testing.T) {
 		Prints("signed by a node of the service of the certificate given, up to 2.46\n")
 }
 
-// TestShowGovernanceOfOldReleases: members signed in the older form. Some scripts call functions
-// that no longer exist, but none of them decided anything.
+// Members signed in the older form. Some scripts call functions that no longer exist, but none of
+// them decided anything.
 func TestShowGovernanceOfOldReleases(t *testing.T) {
 	call(t, "ledger", "show", fixture.Dir(t, "ccf-ledgers", "expired_service", "ledger"),
 		"--governance", "--replay").Exits(exitOK).

@@ -7,8 +7,7 @@ import (
 	"concordat/ledger/fixture"
 )
 
-// TestInspectALedgerFromElsewhere: an auditor has no recorded requests, and sees what the ledger
-// has.
+// An auditor has no recorded requests, and sees what the ledger has.
 func TestInspectALedgerFromElsewhere(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "solo_js")
 	line := []string{

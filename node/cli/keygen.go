@@ -51,7 +51,6 @@ func (a *app) keygenCmd() *cobra.Command {
 	return shell.MakesID(c)
 }
 
-// keygenResult is the output of keygen.
 type keygenResult struct {
 	ID    string   `json:"id"`
 	Files []string `json:"files"`

@@ -52,7 +52,7 @@ func TestShowLedgerFromWhereverPeopleSay(t *testing.T) {
 	}
 }
 
-// TestTimesThatRunBack: after an election another clock counts. No entry of a time may be left out.
+// After an election another clock counts. No entry of a time may be left out.
 func TestTimesThatRunBack(t *testing.T) {
 	for _, tt := range []struct {
 		from, to    string
@@ -98,7 +98,7 @@ func changed(t *testing.T, file string, change func([]byte) []byte) string {
 	return dir
 }
 
-// TestShowOneTransaction: an auditor asks whether a transaction happened, and with which content.
+// An auditor asks whether a transaction happened, and with which content.
 func TestShowOneTransaction(t *testing.T) {
 	from := fixture.Dir(t, "ccf-services", "solo_js")
 	whole, key := filepath.Join(from, "ledger"), func(i int) string {

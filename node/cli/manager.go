@@ -43,8 +43,7 @@ func (a *app) forGood(err error) error {
 
 // startError judges an error of node.Start.
 func (a *app) startError(err error) error {
-	var held *node.HeldError
-	if errors.As(err, &held) {
+	if _, ok := errors.AsType[*node.HeldError](err); ok {
 		return a.forGood(err)
 	}
 	return err

@@ -28,7 +28,6 @@ const (
 	patience = 3 * time.Minute
 )
 
-// openPlatform detects the platform of the node.
 func (a *app) openPlatform(ctx context.Context, c *config.Node,
 	log *slog.Logger) (*platform.Platform, error) {
 	o := c.Attestation

@@ -27,8 +27,7 @@ func verifyFile(t *testing.T, r *receipt.Receipt, service string, flags ...strin
 		append([]string{"receipt", "verify", name, "--service-cert", service}, flags...)...)
 }
 
-// TestReceiptVerifySaysWhatIsProven: the output speaks of a transaction only if the receipt names
-// one.
+// The output speaks of a transaction only if the receipt names one.
 func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 	whole, service := recordedReceipt(t, "recover_twice_log", "epoch2_6.83.json")
 	signature, _ := recordedReceipt(t, "recover_twice_log", "epoch2_signature_2.12.json")
@@ -56,14 +55,14 @@ func TestReceiptVerifySaysWhatIsProven(t *testing.T) {
 	}
 }
 
-// TestReceiptOfAnOlderService: the proof also relies on the keys from before the recoveries.
+// The proof also relies on the keys from before the recoveries.
 func TestReceiptOfAnOlderService(t *testing.T) {
 	r, service := recordedReceipt(t, "recover_twice_log", "epoch2_2.17.json")
 	verifyFile(t, r, service).Exits(exitOK).Prints("endorsed  by the service before its recovery")
 }
 
-// TestReceiptVerifyRefusesACertificate: the certificate of a recorded service on P-256 is
-// self-signed, over a digest that could be a root.
+// The certificate of a recorded service on P-256 is self-signed, over a digest that could be a
+// root.
 func TestReceiptVerifyRefusesACertificate(t *testing.T) {
 	service := filepath.Join(fixture.Dir(t, "ccf-services", "owner_p256"),
 		"common", "service_cert.pem")

@@ -25,7 +25,6 @@ import (
 
 type snapshotApp struct{ *shell.App }
 
-// snapshotCommand returns `concordat snapshot`.
 func snapshotCommand(of *shell.App) *cobra.Command {
 	return shell.Group(cobra.Command{
 		Use: "snapshot", Short: "Check snapshots, offline",

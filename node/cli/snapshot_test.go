@@ -89,8 +89,7 @@ func TestVerify(t *testing.T) {
 	}
 }
 
-// TestOnlyTheLedgerOrASecretProves: a client had the digest of the forged file registered as a
-// claim.
+// A client had the digest of the forged file registered as a claim.
 func TestOnlyTheLedgerOrASecretProves(t *testing.T) {
 	s := notary.New(t)
 	cert := fixture.Save(t, "cert.pem", s.PEM)

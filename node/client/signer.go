@@ -34,7 +34,6 @@ func (u *Unsigned) Error() string {
 	return fmt.Sprintf("the %s waits for its signature", u.Type)
 }
 
-// sign returns the signed request.
 func (m *Member) sign(ctx context.Context, s Signing, createdAt time.Time) ([]byte, error) {
 	if m.key != nil {
 		h := cose.RequestHeader{

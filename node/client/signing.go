@@ -57,7 +57,6 @@ func AckSigning(member string, payload []byte) Signing {
 	}
 }
 
-// send signs and sends a message.
 func (c *Client) send(ctx context.Context, m *Member, s Signing) (*Answer, error) {
 	return c.sendAt(ctx, m, s, time.Now())
 }

@@ -19,8 +19,8 @@ var (
 	year     = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)
 )
 
-// TestPreparedRequest: with the signature of a vault the request is the same as with a key at hand.
-// Without a right signature it is not sent.
+// With the signature of a vault the request is the same as with a key at hand. Without a right
+// signature it is not sent.
 func TestPreparedRequest(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		key, cert, err := keys.NewIdentity(rand.Reader, curve, "vaulted", year)

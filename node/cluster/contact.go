@@ -71,8 +71,7 @@ type refusals struct {
 
 // refusalIn returns the refusal of the other node, nil if the error is none.
 func refusalIn(err error) *channel.Fault {
-	var fault *channel.Fault
-	if errors.As(err, &fault) && fault.Reason == channel.ReasonByPeer {
+	if fault, ok := errors.AsType[*channel.Fault](err); ok && fault.Reason == channel.ReasonByPeer {
 		return fault
 	}
 	return nil

@@ -21,8 +21,8 @@ import (
 	"concordat/ledger/kv"
 )
 
-// TestCertificatesAreLookedAtWhenTheyChange: when a certificate is committed, the self-signed one
-// changes, too. Operators see both at once, and not only after the next timed check.
+// When a certificate is committed, the self-signed one changes, too. Operators see both at once,
+// and not only after the next timed check.
 func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := memory.Store(t)

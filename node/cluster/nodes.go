@@ -20,7 +20,6 @@ type Nodes struct {
 	roster membership.Roster
 }
 
-// id returns this node's id.
 func (n *Nodes) id() string { return n.cfg.Key.ID() }
 
 // RaftID returns this node's id in consensus.

@@ -108,7 +108,7 @@ func TestReasonsAreDocumented(t *testing.T) {
 	text := fixture.File(t, "..", "..", "docs", "CCF_COMPATIBILITY.md")
 	var want []string
 	reasons(reflect.TypeFor[Node](), "", &want)
-	fixture.Contains(t, string(text), want...)
+	fixture.Contains(t, text, want...)
 }
 
 func reasons(typ reflect.Type, at string, out *[]string) {

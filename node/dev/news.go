@@ -94,7 +94,6 @@ func (n *news) after(ctx context.Context, from int) (list []piece, first int) {
 	}
 }
 
-// shownPiece is a piece on the page.
 type shownPiece struct {
 	Number int       `json:"number"`
 	Time   time.Time `json:"time"`

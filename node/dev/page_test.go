@@ -59,7 +59,7 @@ func TestNewsAreWaitedFor(t *testing.T) {
 	})
 }
 
-// TestSourceLine: a trace can name any file, but only those of the application are read.
+// A trace can name any file, but only those of the application are read.
 func TestSourceLine(t *testing.T) {
 	dir := fixture.Tree(t, t.TempDir(), map[string]string{
 		"app/src/m.js": "one\n  two();\n", "secret.js": "secret\n",
@@ -78,7 +78,7 @@ func TestSourceLine(t *testing.T) {
 	}
 }
 
-// TestPageAsksOnlyTheService: neither a path nor a caller leads to another server.
+// Neither a path nor a caller leads to another server.
 func TestPageAsksOnlyTheService(t *testing.T) {
 	var asked atomic.Int32
 	count := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { asked.Add(1) })

@@ -27,7 +27,6 @@ type past struct {
 	views  []viewStart     // of the entries before it
 }
 
-// viewStart is the beginning of a view.
 type viewStart struct {
 	first ledger.Seqno
 	view  ledger.View

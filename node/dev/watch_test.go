@@ -100,7 +100,7 @@ func TestWatcher(t *testing.T) {
 	}
 }
 
-// TestHalfWrittenFiles: while every look sees another state, nothing is proposed.
+// While every look sees another state, nothing is proposed.
 func TestHalfWrittenFiles(t *testing.T) {
 	first := app("a.js=")
 	f := &folder{b: first}

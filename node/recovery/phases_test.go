@@ -64,8 +64,7 @@ func TestASecretIsHandedOver(t *testing.T) {
 	}
 }
 
-// TestALedgerThatIsNotThere: with a mistyped ledger directory and good snapshots, no recovery
-// without the ledger begins.
+// With a mistyped ledger directory and good snapshots, no recovery without the ledger begins.
 func TestALedgerThatIsNotThere(t *testing.T) {
 	dir := t.TempDir()
 	b := New(Config{}).Begin(Start{Dir: filepath.Join(dir, "ledegr")})

@@ -123,8 +123,8 @@ func TestWhatMembersHadNotAccepted(t *testing.T) {
 	}
 }
 
-// TestNobodyGetsSecretsAfterAForgedSnapshot: neither the snapshot's receipt nor the ledger's last
-// signature proves the state that names the trusted nodes.
+// Neither the snapshot's receipt nor the ledger's last signature proves the state that names the
+// trusted nodes.
 func TestNobodyGetsSecretsAfterAForgedSnapshot(t *testing.T) {
 	s := notary.New(t)
 	other := fixture.Must(secret.Generate(rand.Reader))(t)

@@ -272,7 +272,7 @@ func TestAskedAgainSoon(t *testing.T) {
 	})
 }
 
-// TestNobodyHasTheBeginning: if no node has the first entries, the log warns the operator once.
+// If no node has the first entries, the log warns the operator once.
 func TestNobodyHasTheBeginning(t *testing.T) {
 	for deaf, want := range map[int]int{10: 0, 100: 1} { // some 25 seconds, and eight minutes
 		synctest.Test(t, func(t *testing.T) {

@@ -110,8 +110,8 @@ func (g *gap) whole() error {
 	return err
 }
 
-// TestSeeds: in the end, the ledger before the snapshot is whole. Meanwhile other nodes send wrong
-// entries, the process ends at any moment, and files are damaged or removed.
+// In the end, the ledger before the snapshot is whole. Meanwhile other nodes send wrong entries,
+// the process ends at any moment, and files are damaged or removed.
 func TestSeeds(t *testing.T) {
 	filled, spoiled, ended := 0, 0, 0
 	for seed := uint64(1); seed <= 60; seed++ {

@@ -68,7 +68,7 @@ func TestOldSnapshotsGo(t *testing.T) {
 	}
 }
 
-// TestLedgerFilesGoWhenAnArchiveHasThem: only files from before the newest snapshot are removed.
+// Only files from before the newest snapshot are removed.
 func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
 	k := newKept(t)
 	before := k.chunks()

@@ -32,7 +32,6 @@ const (
 
 var levels = []string{"ample", "low", "reserve", "full", "silent"}
 
-// String implements fmt.Stringer.
 func (l Level) String() string { return levels[min(l, silent)] }
 
 // MarshalText implements encoding.TextMarshaler.

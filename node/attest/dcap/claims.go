@@ -8,7 +8,6 @@ import (
 	"concordat/node/attest"
 )
 
-// claims returns the verified claims.
 func (j *judge) claims(format attest.Format) *attest.Claims {
 	version := binary.BigEndian.AppendUint16(j.made.CPUSVN[:], j.made.PCESVN)
 	c := &attest.Claims{

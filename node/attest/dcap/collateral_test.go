@@ -22,11 +22,7 @@ func TestRecorded(t *testing.T) {
 		"tdx/quote_v4.wrong-fmspc-collateral.bin",
 	} {
 		b := fixture.Read(t, "attestation", name)
-		s, err := ParseCollateral(b)
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
+		s := fixture.Must(ParseCollateral(b))(t, name)
 		for what, item := range map[string]struct {
 			b     []byte
 			start string

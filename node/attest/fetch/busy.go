@@ -13,7 +13,6 @@ type busyError struct {
 	after time.Duration // when to try again; 0 if unknown
 }
 
-// Error implements error.
 func (e *busyError) Error() string {
 	text := fmt.Sprintf("GET %s: the server got too many requests", e.url)
 	if e.after > 0 {

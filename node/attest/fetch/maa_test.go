@@ -86,7 +86,7 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 	}
 }
 
-// TestKeysOfNobodyElse: only the issuer's own server is trusted, and only over TLS.
+// Only the issuer's own server is trusted, and only over TLS.
 func TestKeysOfNobodyElse(t *testing.T) {
 	other := publish(t)
 	for name, c := range map[string]struct {

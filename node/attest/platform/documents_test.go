@@ -18,8 +18,8 @@ import (
 	"concordat/tests/device"
 )
 
-// TestConfidentialMachinesAreNotVirtual: without a device for evidence, the error says what is
-// missing. Such a machine is virtual only if the configuration says so.
+// Without a device for evidence, the error says what is missing. Such a machine is virtual only if
+// the configuration says so.
 func TestConfidentialMachinesAreNotVirtual(t *testing.T) {
 	file := &fstest.MapFile{}
 	for sign, missing := range map[string]string{
@@ -130,7 +130,5 @@ func TestQuotesOnTheirWay(t *testing.T) {
 		t.Fatalf("%v, %d left", err, m.Busy)
 	}
 	answer = nil
-	if got, err := d.Report([64]byte{}); !fixture.Says(err, "service for quotes") {
-		t.Errorf("%+v, %v", got, err)
-	}
+	fixture.Fails(t, fixture.Err(d.Report([64]byte{})), "service for quotes")
 }

@@ -48,11 +48,7 @@ func TestRecordedReportsVerify(t *testing.T) {
 			},
 		},
 	} {
-		c, err := v.Verify(recorded(t, name))
-		if err != nil {
-			t.Errorf("%s: %v", name, err)
-			continue
-		}
+		c := fixture.Must(v.Verify(recorded(t, name)))(t, name)
 		if c.Format != attest.FormatSNP || c.Measurement != want.Measurement ||
 			c.HostData != want.HostData || *c.TCB != *want.TCB || c.Debug ||
 			c.Expires.Year() != 2032 {

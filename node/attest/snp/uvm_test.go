@@ -63,8 +63,7 @@ func TestRecordedEndorsements(t *testing.T) {
 	fixture.Equal(t, seen, len(recordedMachines), "endorsements")
 }
 
-// TestFlippedBytesShow: only the unsigned header may change (a time stamp, which is not used). The
-// claims never do.
+// Only the unsigned header may change (a time stamp, which is not used). The claims never do.
 func TestFlippedBytesShow(t *testing.T) {
 	b := fixture.Read(t, "attestation", "uvm", "int_svn.cose")
 	about := measurement(t, b)

@@ -143,16 +143,14 @@ func get(ctx context.Context, client *http.Client, at *url.URL, bundle string) (
 
 // asking returns the reason why there is no answer.
 func asking(at *url.URL, bundle string, err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // the rest repeats the URL, with its query
 	}
 	var unnamed x509.HostnameError
 	if errors.As(err, &unnamed) {
 		return fmt.Errorf("the certificate of %s does not name that host: the issuer needs one that does, whatever the CA bundle %q holds (%w)", at.Host, bundle, unnamed)
 	}
-	var untrusted *tls.CertificateVerificationError
-	if errors.As(err, &untrusted) {
+	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("the certificate of %s is not valid under the CA bundle %q: %w (set_ca_cert_bundle changes the bundle)", at.Host, bundle, untrusted.Err)
 	}
 	return fmt.Errorf("asking %s: %w", place(at), err)

@@ -53,8 +53,7 @@ func TestKeysOfAnEditor(t *testing.T) {
 	w.has("a=")
 }
 
-// TestFailuresKeepTheKeys: after any failure the issuer's keys stay unchanged, and the reason says
-// what to check.
+// After any failure the issuer's keys stay unchanged, and the reason says what to check.
 func TestFailuresKeepTheKeys(t *testing.T) {
 	describes := func(doc string) func(*world) { return func(w *world) { w.issuer.describe(doc) } }
 	for name, c := range map[string]struct {

@@ -97,7 +97,6 @@ func (r *Refresher) wait(ctx context.Context, l Ledger, due <-chan time.Time) bo
 	}
 }
 
-// look reads the issuers from the tables.
 func (r *Refresher) look(l Ledger) []source {
 	tx := l.Begin()
 	list, err := sources(tx)
@@ -142,7 +141,6 @@ func (r *Refresher) ask(ctx context.Context, l Ledger, list []source) {
 	watch.Wait()
 }
 
-// refresh asks one issuer.
 func (r *Refresher) refresh(ctx context.Context, l Ledger, s source) {
 	r.begin(s.URL)
 	var id ledger.TxID

@@ -178,7 +178,7 @@ func TestIssuersThatShareAKid(t *testing.T) {
 		"metrics")
 }
 
-// TestAFailureIsOver: after a success the reason is gone, its time is set, and the log says so.
+// After a success the reason is gone, its time is set, and the log says so.
 func TestAFailureIsOver(t *testing.T) {
 	w := holding(t)
 	answer := w.issuer.keys.Load()

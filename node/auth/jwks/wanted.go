@@ -38,8 +38,7 @@ func (w watched) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	if err == nil {
 		return id, nil
 	}
-	var d *frontend.Denied
-	if errors.As(err, &d) && strings.HasPrefix(d.Reason, jwt.NoKey) {
+	if d, ok := errors.AsType[*frontend.Denied](err); ok && strings.HasPrefix(d.Reason, jwt.NoKey) {
 		text, _ := c.Req.Lookup("authorization")
 		w.r.Want(jwt.Issuer(text))
 	}

@@ -113,7 +113,7 @@ type refusing struct {
 
 func (p refusing) Authenticate(*frontend.Context) (*frontend.Identity, error) { return nil, p.err }
 
-// TestRefusedTokensAreNoReasonToAsk: only a token under an unknown key is one.
+// Only a token under an unknown key is a reason to ask.
 func TestRefusedTokensAreNoReasonToAsk(t *testing.T) {
 	// {"alg":"RS256","kid":"k"} and {"exp":1,"iss":"https://a.example"}
 	const token = "eyJhbGciOiJSUzI1NiIsImtpZCI6ImsifQ.eyJleHAiOjEsImlzcyI6Imh0dHBzOi8vYS5leGFtcGxlIn0."

@@ -74,8 +74,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 	}
 }
 
-// TestRememberingChangesNoAnswer: with and without a memory the answers are the same, in any order
-// of events.
+// With and without a memory the answers are the same, in any order of events.
 func TestRememberingChangesNoAnswer(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 11))
 	signers := []*signer{newSigner(t), signerOn(t, elliptic.P384(), nil)}

@@ -198,7 +198,6 @@ func nodeCert(c *frontend.Context) (*frontend.Identity, error) {
 	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM()}, nil
 }
 
-// valid checks that the certificate is valid now.
 func (s Set) valid(c *frontend.Context) error {
 	cert, err := c.Session.PeerCertificate()
 	if err != nil {

@@ -13,9 +13,9 @@ import (
 	"concordat/node/attest/dcap"
 )
 
-// TestANodeTrustedSinceYesterday: members give a new node a certificate that begins a day earlier,
-// because clocks differ (node/sandbox.Replacement does that). Intel renews its collateral every
-// day, so the collateral is newer than that.
+// Members give a new node a certificate that begins a day earlier, because clocks differ
+// (node/sandbox.Replacement does that). Intel renews its collateral every day, so the collateral is
+// newer than that.
 func TestANodeTrustedSinceYesterday(t *testing.T) {
 	q := fixture.Read(t, "attestation", "tdx/quote_v5.bin")
 	parsed, err := dcap.ParseQuote(q)

@@ -61,7 +61,7 @@ func TestAServiceIsPinned(t *testing.T) {
 		"a service in between": {service(t, other, "program"), "does not belong to the service"},
 	} {
 		got := run(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).Says(c.want)
-		fixture.Equal(t, (got.Code == shell.ExitOK), c.want == "", name, got)
+		fixture.Equal(t, got.Code == shell.ExitOK, c.want == "", name, got)
 	}
 	for _, args := range [][]string{
 		{"--pin", file}, {"--service-cert", file}, {"--service-cert", file, "--pin", file + ".new"},

@@ -39,9 +39,7 @@ func TestDiff(t *testing.T) {
 	got := flags.gov(t, "diff", "p1")
 	want := "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
 		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new\\x1b[31m\n"
-	if got.Code != shell.ExitOK || got.Out != want {
-		t.Errorf("%d %s\n got %q\nwant %q", got.Code, got.Errs, got.Out, want)
-	}
+	got.Exits(shell.ExitOK).PrintsOnly(want)
 	var p struct{ Warnings []struct{ Code string } }
 	flags.gov(t, "diff", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&p)
 	fixture.Equal(t, p.Warnings[0].Code, "MemberDemoted", p)
@@ -115,9 +113,7 @@ Ballots:
 History:
   2.7 proposed by aaaaaaaa…, signed at 1970-01-01T00:00:00Z by its clock
 `
-	if got.Code != shell.ExitOK || got.Out != want {
-		t.Errorf("%d %s\n got %s\nwant %s", got.Code, got.Errs, got.Out, want)
-	}
+	got.Exits(shell.ExitOK).PrintsOnly(want)
 	delete(f.answers, "/gov/members/proposals/p1/history")
 	var d struct {
 		ProposalState string
@@ -151,8 +147,7 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 	fixture.Equal(t, lost, 0, got)
 }
 
-// TestVoteOnANodeThatGoes: if no node can be asked any more, the recorded vote is still printed,
-// with exit code 3.
+// If no node can be asked any more, the recorded vote is still printed, with exit code 3.
 func TestVoteOnANodeThatGoes(t *testing.T) {
 	p := &pretend{status: "Committed"}
 	flags := pretendBy(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -165,7 +160,7 @@ func TestVoteOnANodeThatGoes(t *testing.T) {
 		Says("the service recorded it as transaction 2.9", "--url")
 }
 
-// TestShowReadsWhatTheConstitutionReads: a name with another spelling is another name.
+// A name with another spelling is another name.
 func TestShowReadsWhatTheConstitutionReads(t *testing.T) {
 	for name, text := range map[string]string{
 		"outer": `{"actions":[{"name":"remove_member","args":{"member_id":"victim"}}],"Actions":[{"name":"trigger_snapshot"}]}`,
@@ -182,8 +177,7 @@ func TestShowReadsWhatTheConstitutionReads(t *testing.T) {
 	}
 }
 
-// TestNobodySteersTheTerminal: the text of a proposer or voter cannot steer the terminal of its
-// readers.
+// The text of a proposer or voter cannot steer the terminal of its readers.
 func TestNobodySteersTheTerminal(t *testing.T) {
 	const evil = `\u001b[2J`
 	f := &fixed{answers: map[string]string{"/gov/members/proposals/p1/preview": `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":false,"refusal":"r` + evil + `","applies":false,"failure":"f` + evil + `",

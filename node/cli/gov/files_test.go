@@ -58,7 +58,7 @@ func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 	fixture.Alike(t, signed, utf16Of(text), "unchecked")
 }
 
-// TestKeysWithAPassphrase: the passphrase comes from a file, or the error says how to give it.
+// The passphrase comes from a file, or the error says how to give it.
 func TestKeysWithAPassphrase(t *testing.T) {
 	flags := pretendBy(t, &pretend{status: "Committed"})
 	file := flags[len(flags)-1]

@@ -148,7 +148,7 @@ func TestNothingListens(t *testing.T) {
 		Says("connection refused")
 }
 
-// TestForeignService: a service with another certificate is an error, and waiting does not help.
+// A service with another certificate is an error, and waiting does not help.
 func TestForeignService(t *testing.T) {
 	flags := pretendBy(t, &pretend{})
 	dir := t.TempDir()

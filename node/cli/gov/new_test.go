@@ -108,7 +108,7 @@ func TestNewWritesWhatIsMeant(t *testing.T) {
 	}
 }
 
-// TestNewNamesTheFlag: an error says which flag is wrong, and what to write.
+// An error says which flag is wrong, and what to write.
 func TestNewNamesTheFlag(t *testing.T) {
 	dir := desk(t)
 	flags := pretendBy(t, people())[:4]
@@ -136,8 +136,7 @@ func TestNewNamesTheFlag(t *testing.T) {
 	}
 }
 
-// TestNewSubmits: with a member's key, what was signed is what would have been written. --vote adds
-// a ballot.
+// With a member's key, what was signed is what would have been written. --vote adds a ballot.
 func TestNewSubmits(t *testing.T) {
 	var signed, asked []string
 	real := &pretend{status: "Committed"}
@@ -191,7 +190,7 @@ func TestNewGathersActions(t *testing.T) {
 		`{"actions":[{"name":"trigger_snapshot"},{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"}],"note":"<ours>"}`)
 }
 
-// TestNewCompletes: a shell offers choices, files, and the ids that the service has.
+// A shell offers choices, files, and the ids that the service has.
 func TestNewCompletes(t *testing.T) {
 	f := people()
 	f.answers["/gov/members/proposals/"+id("cd")+"/actions"] =
@@ -231,7 +230,7 @@ func TestNewListsFields(t *testing.T) {
 	}
 }
 
-// TestFieldsHideNoFlag: the flag of a field is none of those that all commands have.
+// The flag of a field is none of those that all commands have.
 func TestFieldsHideNoFlag(t *testing.T) {
 	c, _, err := cli.Commands().Find([]string{"gov", "new"})
 	fixture.Check(t, err)

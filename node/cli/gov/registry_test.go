@@ -35,8 +35,7 @@ func people() *fixed {
 
 func id(start string) string { return start + strings.Repeat("0", 64-len(start)) }
 
-// TestRegistry: the commands list the members, users and nodes of the service, for people and for
-// programs.
+// The commands list the members, users and nodes of the service, for people and for programs.
 func TestRegistry(t *testing.T) {
 	flags := pretendBy(t, people())[:4]
 	for what, want := range map[string]string{
@@ -80,8 +79,8 @@ func TestRegistryShowsTextAsText(t *testing.T) {
 	}
 }
 
-// TestShowSaysWhatWouldHappen: a list describes proposals. An open one is tried, so that the text
-// claims only what would really happen.
+// A list describes proposals. An open one is tried, so that the text claims only what would really
+// happen.
 func TestShowSaysWhatWouldHappen(t *testing.T) {
 	flags := pretendBy(t, people())[:4]
 	got := flags.gov(t, "show")
@@ -184,7 +183,7 @@ func encoded(v any) string {
 	return strings.TrimSpace(b.String())
 }
 
-// TestWhatIsNoProposal: the error describes the file, and a private key does not leave the machine.
+// The error describes the file, and a private key does not leave the machine.
 func TestWhatIsNoProposal(t *testing.T) {
 	refusal := `500 InternalError "TypeError: cannot read property 'Symbol.iterator' of undefined\n    at validate"`
 	flags := pretendBy(t, &pretend{refuse: refusal})
@@ -206,7 +205,7 @@ func TestWhatIsNoProposal(t *testing.T) {
 	}
 }
 
-// TestKeyThatGetsNoShare: a member who was voted in with such a key is told what to do.
+// A member who was voted in with such a key is told what to do.
 func TestKeyThatGetsNoShare(t *testing.T) {
 	f := &fixed{answers: map[string]string{}}
 	flags := pretendBy(t, f)

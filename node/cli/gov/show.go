@@ -153,7 +153,6 @@ func (d *dossier) tried(p *client.Preview) {
 	}
 }
 
-// who returns the name of a member.
 func (d *dossier) who(member string) string {
 	if name := d.of.Name(member); name != "" {
 		return plain.Line(name) + " (" + shell.Short(member) + ")"

@@ -60,7 +60,6 @@ func (f *vaultFlags) time() (time.Time, error) {
 	return t, nil
 }
 
-// memberCert reads the certificate of the signing member.
 func (f *memberFlags) memberCert() ([]byte, error) {
 	switch {
 	case f.finish != "":

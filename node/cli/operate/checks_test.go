@@ -64,7 +64,7 @@ func TestAHealthyMachine(t *testing.T) {
 	}
 }
 
-// TestFindings: each change of a healthy machine is found by one check, which says what to do.
+// Each change of a healthy machine is found by one check, which says what to do.
 func TestFindings(t *testing.T) {
 	broken := errors.New("broken")
 	for _, c := range []struct {
@@ -206,7 +206,7 @@ func TestTheDiskIsMeasuredWhereTheLedgerWillBe(t *testing.T) {
 	}
 }
 
-// TestNoFindingHasThePassword: the address of a collateral server may have one.
+// The address of a collateral server may have a password.
 func TestNoFindingHasThePassword(t *testing.T) {
 	c := joining()
 	c.Attestation.PCCS = "https://user:secret@cache.example"

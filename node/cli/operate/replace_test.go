@@ -18,8 +18,7 @@ func at(id, address string, status tables.NodeStatus, seconds int64) *Node {
 	return n
 }
 
-// TestWhichNodesChangePlaces: the service tells enough in most cases, and otherwise the answer says
-// what to name.
+// The service tells enough in most cases, and otherwise the answer says what to name.
 func TestWhichNodesChangePlaces(t *testing.T) {
 	const trusted, pending = tables.NodeTrusted, tables.NodePending
 	living := []*Node{at("a", "a.example:1", trusted, 0), at("b", "b.example:1", trusted, 2)}

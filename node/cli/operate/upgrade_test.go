@@ -107,7 +107,7 @@ func TestWhatTheNewCodeIs(t *testing.T) {
 		os.ErrNotExist, "no such program")
 }
 
-// TestPlansNameRealActions: each action exists, and takes the arguments that the plan gives.
+// Each action exists, and takes the arguments that the plan gives.
 func TestPlansNameRealActions(t *testing.T) {
 	for format, on := range listings {
 		s := &sight{

@@ -143,7 +143,6 @@ func (a app) progress() func(string, ledger.Seqno, ledger.Seqno) {
 	}
 }
 
-// planView is the JSON form of a plan.
 type planView struct {
 	Best     string     `json:"best,omitempty"` // the ledger folder of the best copy
 	Safe     bool       `json:"safe"`

@@ -40,7 +40,7 @@ func TestPlanAsJSON(t *testing.T) {
 	}
 }
 
-// TestPlanThatNobodyShouldCarryOut: the plan is still printed, and the exit code tells it.
+// The plan is still printed, and the exit code tells it.
 func TestPlanThatNobodyShouldCarryOut(t *testing.T) {
 	dir := fixture.Dir(t, "ccf-services", "owner_p256")
 	call(t, "", "plan", dir, "--at-least", "2.999999").Exits(shell.ExitRefused).

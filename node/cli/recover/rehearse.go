@@ -102,7 +102,6 @@ func (a app) onStep(s plan.Step) {
 	}
 }
 
-// rehearsalView is the JSON form of a rehearsal.
 type rehearsalView struct {
 	Ledger     string      `json:"ledger"`
 	LastSigned string      `json:"last_signed,omitempty"`

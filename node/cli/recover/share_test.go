@@ -189,8 +189,8 @@ func TestShareIsOpenedAndHandedIn(t *testing.T) {
 	}
 }
 
-// TestSharesGoToPinnedCode: an operator can recover a service with a manipulated node, which would
-// read the shares, also if another node receives them.
+// An operator can recover a service with a manipulated node, which would read the shares, also if
+// another node receives them.
 func TestSharesGoToPinnedCode(t *testing.T) {
 	w := newWorld(t, 3, 2)
 	text := fixture.File(t, w.cert)
@@ -263,7 +263,7 @@ func TestShareOpenedElsewhere(t *testing.T) {
 	}
 }
 
-// TestCertificateOfTheKey: if a file has several certificates, every command uses that of the key.
+// If a file has several certificates, every command uses that of the key.
 func TestCertificateOfTheKey(t *testing.T) {
 	w := newWorld(t, 2, 2)
 	w.write("member0_cert.pem",

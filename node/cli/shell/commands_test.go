@@ -7,7 +7,7 @@ import (
 	"concordat/ledger/fixture"
 )
 
-// TestWord: a shell reads the original text.
+// A shell reads the original text.
 func TestWord(t *testing.T) {
 	for _, text := range []string{
 		"workspace/sandbox_common", "Jürgens Dienst/a", "it's $HOME `id` \\ \"x\"",

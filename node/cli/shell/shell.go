@@ -73,7 +73,6 @@ type App struct {
 	Output string // "text", "json" or "id"
 }
 
-// coded is an error with an exit code.
 type coded struct {
 	code int
 	err  error
@@ -103,8 +102,7 @@ func ForGood(err error) error { return &coded{ExitForGood, err} }
 // CodeOf returns the exit code of an error. A service that cannot be reached or is not open yet is
 // not ready: a later call may succeed.
 func CodeOf(err error) int {
-	var c *coded
-	if errors.As(err, &c) {
+	if c, ok := errors.AsType[*coded](err); ok {
 		return c.code
 	}
 	var s *client.ServiceError

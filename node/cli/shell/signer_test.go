@@ -9,7 +9,6 @@ import (
 	"concordat/node/client"
 )
 
-// script writes a program.
 func script(t *testing.T, text string) program {
 	t.Helper()
 	path := fixture.Save(t, "sign", "#!/bin/sh\n"+text)
@@ -17,7 +16,7 @@ func script(t *testing.T, text string) program {
 	return program(path)
 }
 
-// TestSigner: the digest goes in and the signature comes out through pipes. Nothing is an argument.
+// The digest goes in and the signature comes out through pipes. Nothing is an argument.
 func TestSigner(t *testing.T) {
 	p := script(t, `cat; echo "$#"`)
 	got, err := p.sign(t.Context(), &client.ToSign{Alg: -35, Value: "abc="})
@@ -26,7 +25,7 @@ func TestSigner(t *testing.T) {
 	}
 }
 
-// TestSignerThatFails: an error never repeats what the program wrote.
+// An error never repeats what the program wrote.
 func TestSignerThatFails(t *testing.T) {
 	for text, want := range map[string]string{
 		"echo hidden; exit 3": "exit status 3", "head -c 100000 /dev/zero": "too long",

@@ -247,8 +247,7 @@ func (a *asker) unreached(ctx context.Context, err error) error {
 	if text := untrusted(err); text != "" {
 		return fmt.Errorf("joining at %s: %s", a.target, text)
 	}
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
 	a.say("the service cannot be reached: trying again", "err", err.Error())

@@ -22,7 +22,7 @@ func (w *world) admit(n *node) (level Level, err error) {
 	if err != nil && !errors.Is(err, ErrPeer) {
 		w.t.Errorf("the error is %v", err)
 	}
-	fixture.Equal(w.t, (err != nil), level == Refused, "level", level, "with error", err)
+	fixture.Equal(w.t, err != nil, level == Refused, "level", level, "with error", err)
 	return level, err
 }
 

@@ -234,7 +234,7 @@ func TestCodeThatMembersTookBack(t *testing.T) {
 	}
 }
 
-// TestOneChangeAtATime: an election may undo what is not committed.
+// An election may undo what is not committed.
 func TestOneChangeAtATime(t *testing.T) {
 	w := newRuled(t)
 	w.settle()
@@ -311,7 +311,7 @@ func (w *ruled) keeper() *Keeper {
 	}, since: time.Unix(9, 0)}
 }
 
-// TestTheEntry: all rows change together.
+// All rows change together.
 func TestTheEntry(t *testing.T) {
 	w := newRuled(t)
 	w.rows["new"].CertificateSigningRequest = "CSR"
@@ -426,8 +426,8 @@ func TestUsesAreCounted(t *testing.T) {
 	}
 }
 
-// TestManyClones: a host starts many nodes with the right code. Without a dead node none of them
-// gets a place, and with one only one of them does.
+// A host starts many nodes with the right code. Without a dead node none of them gets a place, and
+// with one only one of them does.
 func TestManyClones(t *testing.T) {
 	for silent, want := range map[time.Duration]int{0: 0, time.Minute: 1} {
 		w := newRuled(t)

@@ -222,7 +222,6 @@ func certificate(t *testing.T, name string) *x509.Certificate {
 	return pki.Parse(t, fixture.Read(t, "ccf-services", name))
 }
 
-// message returns the text of a recorded refusal.
 func (r *recorded) message(t *testing.T) string {
 	t.Helper()
 	var body struct{ Error struct{ Message string } }

@@ -187,7 +187,6 @@ var (
 // RemoteError is an error that the handler at the other node returned.
 type RemoteError struct{ Text string }
 
-// Error implements error.
 func (e *RemoteError) Error() string { return "the other node answered: " + e.Text }
 
 // Metrics are the counters of a manager at one moment.

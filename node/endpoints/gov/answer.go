@@ -20,7 +20,6 @@ const (
 	typeJS   = "text/javascript"
 )
 
-// answer sends v as JSON.
 func answer(c *frontend.Context, v any) error {
 	b, err := jsondoc.Marshal(v)
 	if err != nil {

@@ -40,8 +40,7 @@ func (p signedBy) Authenticate(c *frontend.Context) (*frontend.Identity, error) 
 		contentType = &v
 	}
 	req, err := auth.Authenticate(c.Tx(), contentType, c.Req.Body, p.Policy)
-	var refused *auth.Refused
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*auth.Refused](err); ok {
 		return nil, &frontend.Denied{Reason: refused.Reason}
 	}
 	if err != nil {

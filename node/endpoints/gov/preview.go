@@ -108,7 +108,6 @@ func (h *Handlers) previewStored(c *frontend.Context) error {
 	}
 }
 
-// openProposal returns a stored proposal that is still open.
 func openProposal(tx *kv.Tx, id string) (s preview.Subject, err error) {
 	if s.Stored, err = governance.FindProposal(tx, id); err != nil {
 		return s, err

@@ -17,7 +17,6 @@ import (
 	"concordat/node/http/server"
 )
 
-// proposalView is the JSON shape of a proposal.
 type proposalView struct {
 	BallotCount   int                             `json:"ballotCount"`
 	Failure       *tables.ScriptFailure           `json:"failure,omitempty"`

@@ -1,7 +1,7 @@
 package gov
 
 import (
-	"sort"
+	"slices"
 	"strings"
 )
 
@@ -19,7 +19,7 @@ var (
 func shape(members object) object {
 	properties, required := object{}, []string{}
 	for name, schema := range members {
-		if bare, optional := cutOptional(name); optional {
+		if bare, optional := strings.CutSuffix(name, "?"); optional {
 			properties[bare] = schema
 		} else {
 			properties[name] = schema
@@ -168,10 +168,8 @@ var jwkSchema = shape(object{
 	}))),
 })
 
-func cutOptional(name string) (string, bool) { return strings.CutSuffix(name, "?") }
-
 func sorted(names []string) []string {
-	sort.Strings(names)
+	slices.Sort(names)
 	return names
 }
 

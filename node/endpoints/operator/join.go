@@ -70,8 +70,7 @@ func (h *handlers) join(c *frontend.Context) error {
 
 // badRequest returns the answer to a malformed request.
 func badRequest(c *frontend.Context, err error) error {
-	var form *membership.FormError
-	if errors.As(err, &form) {
+	if _, ok := errors.AsType[*membership.FormError](err); ok {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput, "%s", err.Error())
 	}
 	if err := c.Decode(new(any)); err != nil {

@@ -179,7 +179,6 @@ func (h *handlers) isPrimary(c *frontend.Context, id string) bool {
 	return known && id == primary && c.Ledger() != nil
 }
 
-// eachNode visits the rows of nodes.info.
 func eachNode(c *frontend.Context, f func(id string, row *tables.NodeInfo)) error {
 	if c.Tx() == nil {
 		return nil

@@ -148,8 +148,8 @@ func TestLifeOfARetirement(t *testing.T) {
 	step(none, 404, "ResourceNotFound")
 }
 
-// TestNodesOfARecoveryAreRemembered: until the service is open, the answer keeps the evidence of
-// all nodes that could read a recovery share. Members check it before they submit one.
+// Until the service is open, the answer keeps the evidence of all nodes that could read a recovery
+// share. Members check it before they submit one.
 func TestNodesOfARecoveryAreRemembered(t *testing.T) {
 	w := newWorld(t, tables.ServiceRecovering)
 	m := newMachine(t, joiner)

@@ -149,7 +149,7 @@ func TestWhatIsCommittedIsFoundAtOnce(t *testing.T) {
 	}
 }
 
-// TestAnewAfterARecovery: at first the index sees only the public part of each transaction.
+// At first the index sees only the public part of each transaction.
 func TestAnewAfterARecovery(t *testing.T) {
 	var w world
 	x := start(t, &w, "")

@@ -83,7 +83,7 @@ func TestPagesOfOtherOrigins(t *testing.T) {
 	}
 }
 
-// TestAnyPage: with "*" any page may ask, but without the user's certificate.
+// With "*" any page may ask, but without the user's certificate.
 func TestAnyPage(t *testing.T) {
 	ask := pages(t, "*")
 	fixture.Equal(t, ask("GET", "/node/null", shop),

@@ -191,7 +191,6 @@ type Denied struct {
 	Challenge string // overrides the policy's: a failed all_of shows that of the member that failed
 }
 
-// Error implements error.
 func (d *Denied) Error() string { return d.Reason }
 
 // Deny makes a refusal.

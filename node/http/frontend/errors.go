@@ -18,7 +18,6 @@ type Error struct {
 	Close   bool
 }
 
-// Error implements error.
 func (e *Error) Error() string { return fmt.Sprintf("%d %s: %s", e.Status, e.Code, e.Message) }
 
 func asError(err error) (*Error, bool) {

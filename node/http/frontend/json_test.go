@@ -51,8 +51,7 @@ func TestAccept(t *testing.T) {
 	} {
 		err := checkAccept(accept)
 		got := 200
-		var e *Error
-		if errors.As(err, &e) {
+		if e, ok := errors.AsType[*Error](err); ok {
 			got = e.Status
 		}
 		fixture.Equal(t, got, want, accept)

@@ -181,8 +181,7 @@ func TestALongLineIsReadOnce(t *testing.T) {
 	}
 }
 
-// TestAnswersThatWaitHoldLittle: after an unfinished answer, the bytes of later answers are
-// limited.
+// After an unfinished answer, the bytes of later answers are limited.
 func TestAnswersThatWaitHoldLittle(t *testing.T) {
 	const size, many = 256 << 10, 200
 	var made atomic.Int64

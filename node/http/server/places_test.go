@@ -80,7 +80,7 @@ const (
 
 const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 
-// TestWhoYields: when all places are taken, which session loses its own to which.
+// When all places are taken, which session loses its own to which.
 func TestWhoYields(t *testing.T) {
 	running := func(p *place) { p.Resume() }
 	sending := func(p *place) { asHeard(p); p.Resume(); p.Send(p.pool.now()) }

@@ -82,7 +82,7 @@ func (s *Server) Serve(ln net.Listener, iface *Interface) error {
 	defer s.wg.Done()
 	defer s.forgetListener(ln)
 	base := s.tlsConfig(iface)
-	backoff := newBackoff()
+	var backoff backoff
 	for {
 		nc, err := ln.Accept()
 		if s.ctx.Err() != nil {
@@ -226,8 +226,6 @@ type backoff struct {
 }
 
 const maxBackoff = time.Second
-
-func newBackoff() *backoff { return &backoff{} }
 
 func (b *backoff) reset() { b.delay = 0 }
 

@@ -78,7 +78,6 @@ type countWriter struct {
 	n int64
 }
 
-// Write implements io.Writer.
 func (c *countWriter) Write(p []byte) (int, error) {
 	if err := c.goOn(); err != nil {
 		return 0, err
@@ -113,7 +112,6 @@ type movingBody struct {
 	moving
 }
 
-// Read implements io.Reader.
 func (b *movingBody) Read(p []byte) (int, error) {
 	if err := b.goOn(); err != nil {
 		return 0, err

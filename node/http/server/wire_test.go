@@ -286,8 +286,8 @@ func TestResponses(t *testing.T) {
 	}
 }
 
-// TestNoBodyBecomesAnAnswer: after some statuses clients expect no body. They would take one for
-// the answer to the next request.
+// After some statuses clients expect no body. They would take one for the answer to the next
+// request.
 func TestNoBodyBecomesAnAnswer(t *testing.T) {
 	const forged = "HTTP/1.1 200 OK\r\nx-forged: yes\r\ncontent-length: 0\r\n\r\n"
 	_, addr := serveOn(t, nodeInterface(),

@@ -70,7 +70,6 @@ type Copy struct {
 	files *chunk.Dir
 }
 
-// survey examines one copy.
 func survey(ctx context.Context, dir string, o *Options) (*Copy, error) {
 	c := &Copy{Dir: dir, Relation: Unknown, Snapshots: []*Snapshot{}}
 	var err error
@@ -201,8 +200,7 @@ func (c *Copy) blame(err error) {
 		return
 	}
 	c.Reason = strings.TrimPrefix(err.Error(), public.ErrUnusable.Error()+": ")
-	var at *chunk.Error
-	if errors.As(err, &at) {
+	if at, ok := errors.AsType[*chunk.Error](err); ok {
 		c.File, c.Offset = at.File, at.Offset
 	}
 }

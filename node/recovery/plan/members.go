@@ -121,8 +121,8 @@ func count(opened int) string {
 // open returns a member's share in the clear, nil for a member without a share.
 func (r *run) open(ctx context.Context, m *Member) ([]byte, error) {
 	dealt, err := r.node.EncryptedShare(ctx, m.ID)
-	var refused *client.ServiceError
-	if errors.As(err, &refused) && refused.Status == http.StatusNotFound {
+	if refused, ok := errors.AsType[*client.ServiceError](err); ok &&
+		refused.Status == http.StatusNotFound {
 		return nil, nil
 	}
 	if err != nil {

@@ -181,7 +181,6 @@ func start(binary, dir string) (*node, error) {
 	return n, nil
 }
 
-// stop ends the node.
 func (n *node) stop() error {
 	if n.Client != nil {
 		n.Close()

@@ -341,8 +341,8 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 	}
 }
 
-// TestASnapshotAlone: without any ledger, a service can be recovered from a snapshot. The plan
-// names the loss. Any ledger is better.
+// Without any ledger, a service can be recovered from a snapshot. The plan names the loss. Any
+// ledger is better.
 func TestASnapshotAlone(t *testing.T) {
 	dir, o := service(t, "solo_js")
 	left := t.TempDir()

@@ -100,7 +100,7 @@ func chunks(t *testing.T, dir string) []string {
 	return list
 }
 
-// TestDamageInASignature: only the next signature shows the damage, and it is in another file.
+// Only the next signature shows the damage, and it is in another file.
 func TestDamageInASignature(t *testing.T) {
 	s := notary.New(t)
 	w := open(t, filepath.Join(s.Dir, "ledger"))

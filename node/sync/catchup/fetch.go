@@ -46,8 +46,7 @@ func (r *run) fetch(ctx context.Context) error {
 	if r.next() == first {
 		pause(ctx)
 	}
-	var forged *prefix.Forged
-	if errors.As(err, &forged) && forged.Root {
+	if forged, ok := errors.AsType[*prefix.Forged](err); ok && forged.Root {
 		return r.misfit()
 	}
 	return nil

@@ -287,8 +287,7 @@ func (r *run) empty(ctx context.Context, c *cabinet) (found bool, err error) {
 		}
 		return r.take(e)
 	})
-	var own *ownError
-	if errors.As(err, &own) {
+	if _, ok := errors.AsType[*ownError](err); ok {
 		return false, err
 	}
 	if ctx.Err() != nil {

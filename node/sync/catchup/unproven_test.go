@@ -175,8 +175,8 @@ func (n notaryNode) Entries(_ context.Context, first, last ledger.Seqno,
 	return nil
 }
 
-// TestASnapshotThatTheLedgerDoesNotKnow: while the service is being recovered, no secret can prove
-// a snapshot. So the ledger must prove it, even if its receipt is accepted.
+// While the service is being recovered, no secret can prove a snapshot. So the ledger must prove
+// it, even if its receipt is accepted.
 func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 	s := notary.New(t)
 	files := fixture.Must(chunk.OpenDir(filepath.Join(s.Dir, "ledger")))(t)
