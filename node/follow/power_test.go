@@ -10,6 +10,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 )
@@ -140,4 +141,60 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 		})
 	}
 	fixture.Equal(t, h.got, r.wholeFeed(t))
+}
+
+// sluggish is a file system on which the index waits for each sync.
+type sluggish struct {
+	chunk.FS
+	synced chan error
+}
+
+func (s sluggish) Create(name string) (chunk.File, error) {
+	file, err := s.FS.Create(name)
+	if filepath.Base(name) == "index" {
+		file = sluggishFile{file, s.synced}
+	}
+	return file, err
+}
+
+type sluggishFile struct {
+	chunk.File
+	synced chan error
+}
+
+func (f sluggishFile) Sync() error { return <-f.synced }
+
+func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	for _, result := range []error{nil, errKilled} {
+		synctest.Test(t, func(t *testing.T) {
+			node := r.node("node").upTo(1)
+			o := r.options(t, node)
+			fs := sluggish{o.FS, make(chan error, 1)}
+			o.FS = fs
+			f := opened(t, o)
+			sealed := func() ledger.Seqno {
+				var s state
+				fixture.Must(f.seal.read(stateName, &s))(t)
+				return s.last()
+			}
+			time.Sleep(saveAfter)
+			fixture.Check(t, f.CatchUp(t.Context()))
+			node.upTo(2)
+			fixture.Check(t, f.CatchUp(t.Context()))
+			fixture.Equal(t, f.Head().ID, r.signs[1])
+			fixture.Equal(t, sealed(), 0)
+			fs.synced <- result
+			synctest.Wait()
+			node.upTo(3)
+			if err := f.CatchUp(t.Context()); result == nil {
+				fixture.Check(t, err)
+				fixture.Equal(t, sealed(), r.signs[0].Seqno)
+			} else {
+				fixture.Fails(t, err, errUnsynced)
+				fixture.Check(t, f.Close())
+				fixture.Equal(t, sealed(), 0)
+			}
+		})
+	}
 }

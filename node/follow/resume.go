@@ -187,6 +187,9 @@ func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
 	s.Losses = append(s.Losses, loss)
 	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
 		func(s service) bool { return s.Began >= from })
+	if err := f.v.settle(); errors.Is(err, errUnsynced) {
+		return err
+	}
 	f.v.torn = true // its state must not replace this one
 	if err := f.seal.write(stateName, &s, nil); err != nil {
 		return err

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +19,8 @@ import (
 )
 
 const (
-	// saveBytes and saveAfter bound what a follower audits again after it was killed.
+	// saveBytes and saveAfter are the distance of two saves. A follower that was killed audits
+	// again what came after the last one that ended.
 	saveBytes = 32 << 20
 	saveAfter = 5 * time.Minute
 	// fullPause is the time between two attempts to write to a full disk.
@@ -37,6 +39,7 @@ type verifier struct {
 
 	unsaved int // bytes since the state was sealed
 	savedAt time.Time
+	saving  chan error // gets the result of the save that runs; nil if none does
 	// torn: a step failed halfway, so the fields above do not fit each other and are not sealed.
 	torn bool
 }
@@ -210,34 +213,66 @@ func (v *verifier) full(err error) bool {
 	}
 }
 
+// saveIfDue seals the state now and then. It does not wait for the disk, unless that is full or the
+// last save has not ended.
 func (v *verifier) saveIfDue() error {
-	if v.unsaved < saveBytes && time.Since(v.savedAt) < saveAfter {
-		v.troubled("")
-		return nil
-	}
-	for {
-		if err := v.save(); !chunk.NoRoom(err) || v.torn || !v.full(err) {
+	due := v.unsaved >= saveBytes || time.Since(v.savedAt) >= saveAfter
+	if due || len(v.saving) > 0 {
+		err := v.settle()
+		for chunk.NoRoom(err) && !v.torn && v.full(err) {
+			err = v.save()
+		}
+		if err != nil {
 			return err
 		}
 	}
+	if v.troubled(""); due {
+		v.beginSave()
+	}
+	return nil
 }
 
-// save seals the state, after everything that it speaks of is on the disk.
+// save seals the state, and waits for that.
 func (v *verifier) save() error {
-	if v.torn || v.unsaved == 0 {
-		return nil
-	}
-	if err := errors.Join(v.store.files.Sync(), v.store.sync()); err != nil {
-		v.torn = true // a second attempt would prove nothing
+	if err := v.settle(); v.torn {
 		return err
 	}
-	past, err := v.history.Save()
-	if err == nil {
-		err = v.seal.write(stateName, &v.state, past)
+	v.beginSave()
+	return v.settle()
+}
+
+// errUnsynced: the content of the disk is unknown, and a second attempt would prove nothing.
+var errUnsynced = errors.New("the copy cannot be made durable")
+
+// beginSave lets a goroutine seal the state, after everything that it speaks of is on the disk.
+func (v *verifier) beginSave() {
+	if v.unsaved == 0 {
+		return
 	}
-	if err == nil {
-		v.unsaved, v.savedAt = 0, time.Now()
-		v.troubled("")
+	s, store, done := v.state, v.store, make(chan error, 1)
+	v.saving, v.unsaved, v.savedAt = done, 0, time.Now()
+	past, err := v.history.Save()
+	if err != nil {
+		done <- err
+		return
+	}
+	go func() {
+		if err := errors.Join(store.files.Sync(), store.sync()); err != nil {
+			done <- fmt.Errorf("%w: %w", errUnsynced, err)
+			return
+		}
+		done <- v.seal.write(stateName, &s, past)
+	}()
+}
+
+// settle waits for the save that has begun, if there is one.
+func (v *verifier) settle() error {
+	if v.saving == nil {
+		return nil
+	}
+	err := <-v.saving
+	if v.saving = nil; err != nil {
+		v.unsaved, v.torn = saveBytes, v.torn || errors.Is(err, errUnsynced)
 	}
 	return err
 }

@@ -122,7 +122,7 @@ func opened(t testing.TB, o Options) *Follower {
 }
 
 // die gives up the folder without sealing anything.
-func (f *Follower) die() { _, _ = f.v.store.close(), f.lock.Close() }
+func (f *Follower) die() { _, _, _ = f.v.settle(), f.v.store.close(), f.lock.Close() }
 
 // caughtUp returns a follower that has read its sources without a fault.
 func caughtUp(t testing.TB, o Options) *Follower {

@@ -23,6 +23,8 @@ import (
 const (
 	// waitingWrites is the size of the backlog.
 	waitingWrites = 200_000
+	// settling is the time after the backlog that is reported alone.
+	settling = 2 * time.Second
 	// slowRate is the number of writes a second at which each has a signature of its own. Their
 	// distance is no multiple of the time between two questions of a follower.
 	slowRate = 21
@@ -162,6 +164,12 @@ func (f *followed) measureFollower(pid int, feed *arrivals) error {
 	if _, err := feed.rest(f.nodes[0]); err != nil { // the follower has started
 		return err
 	}
+	if _, _, err := f.round(pid, f.rate, settling); err != nil {
+		return err
+	}
+	if err := f.delays(feed, "just after the backlog"); err != nil {
+		return err
+	}
 	var rates, costs []float64
 	for range f.rounds {
 		seen, used, err := f.round(pid, f.rate, f.length)
@@ -175,24 +183,24 @@ func (f *followed) measureFollower(pid int, feed *arrivals) error {
 	fmt.Printf("| the follower's CPU for a write | %.1f µs, %.0f %% of a core at the asked rate | one core |\n",
 		cost, cost*f.rate/1e4)
 	fmt.Printf("| its peak memory, the backlog included | %d MB | 100 MB |\n", machine.Peak(pid)/1e6)
-	if err := f.delays(feed, f.rate); err != nil {
+	if err := f.delays(feed, "at the asked rate"); err != nil {
 		return err
 	}
-	if _, _, err := f.round(pid, slowRate, 2*f.length); err != nil {
+	if _, _, err := f.round(pid, slowRate, f.length); err != nil {
 		return err
 	}
-	return f.delays(feed, slowRate)
+	return f.delays(feed, fmt.Sprintf("at %d a second", slowRate))
 }
 
 // delays prints how long the writes since the last call took from their signatures to the consumer.
-func (f *followed) delays(feed *arrivals, rate float64) error {
+func (f *followed) delays(feed *arrivals, when string) error {
 	times, err := feed.rest(f.nodes[0])
 	if err != nil {
 		return err
 	}
 	ms := func(p float64) float64 { return load.Percentile(times, p) / 1000 }
-	fmt.Printf("| from the signature to the line, %d writes at %.0f a second: median, 99th percentile, most | %.0f ms, %.0f ms, %.0f ms | 100 ms |\n",
-		len(times), rate, ms(50), ms(99), ms(100))
+	fmt.Printf("| from the signature to the line, %d writes %s: median, 99th percentile, most | %.0f ms, %.0f ms, %.0f ms | 100 ms |\n",
+		len(times), when, ms(50), ms(99), ms(100))
 	return nil
 }
 
