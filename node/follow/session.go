@@ -10,7 +10,7 @@ import (
 
 const (
 	// PollPause is the time between two questions to a source that had little to send.
-	PollPause = 40 * time.Millisecond
+	PollPause = 20 * time.Millisecond
 	// fullAnswer is the size of an answer after which the source probably has more.
 	fullAnswer = 512 << 10
 )
