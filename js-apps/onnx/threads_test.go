@@ -35,7 +35,8 @@ func TestABatchOnThreadsGivesTheBitsOfItsPieces(t *testing.T) {
 	} {
 		m := mustLoad(t, graph(w, list...))
 		run := func(x []float32, threads int) []byte {
-			return fixture.Must(m.Run(t.Context(), rows(x...), Options{Threads: threads}))(t)["y"].Bytes()
+			outputs, err := m.Run(t.Context(), rows(x...), Options{Threads: threads})
+			return fixture.Must(outputs, err)(t)["y"].Bytes()
 		}
 		var want []byte
 		for part := range slices.Chunk(x, piece) {
