@@ -11,6 +11,7 @@ import (
 
 	"concordat/consensus/core"
 	"concordat/ledger"
+	"concordat/ledger/chunk"
 )
 
 const (
@@ -260,6 +261,9 @@ func (r *Replica) ReadRuns(first, last ledger.Seqno, maxBytes int) (runs [][]byt
 	size := 0
 	for next = first; next <= last; {
 		run, to, err := r.readRun(next, last, maxBytes-size)
+		if errors.Is(err, chunk.ErrNotFound) && size > 0 {
+			break // a gap between files, which another node may fill
+		}
 		if err != nil {
 			return nil, first, err
 		}

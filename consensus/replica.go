@@ -431,6 +431,9 @@ func (r *Replica) Opened() {
 // seqno before the point at which this node began.
 func (r *Replica) Adopt(upTo ledger.Seqno) error { return r.disk.Ledger.Adopt(upTo) }
 
+// Rescan takes in the files that were put into archives meanwhile. Any goroutine may call it.
+func (r *Replica) Rescan(archives ...string) error { return r.disk.Ledger.Rescan(archives...) }
+
 // Release removes complete ledger files that have copies in archives. Any goroutine may call it.
 func (r *Replica) Release(files []chunk.Name, archives ...string) error {
 	return r.disk.Ledger.Release(files, archives...)

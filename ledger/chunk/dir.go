@@ -58,6 +58,15 @@ type Dir struct {
 // .ignored are left out.
 func OpenDir(paths ...string) (*Dir, error) { return DirOptions{}.Open(paths...) }
 
+// Readable returns the archives that can be listed now. One that is missing or not mounted must not
+// keep a node from using the others.
+func Readable(archives []string) []string {
+	return slices.DeleteFunc(slices.Clone(archives), func(dir string) bool {
+		_, err := OS.List(dir)
+		return err != nil
+	})
+}
+
 // Open lists the files of directories, and reads those that are not committed. A file that cannot
 // be used is no error here: Damaged names it.
 func (o DirOptions) Open(paths ...string) (*Dir, error) {

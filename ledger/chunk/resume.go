@@ -65,6 +65,19 @@ func (w *Writer) Adopt(upTo ledger.Seqno) error {
 	return nil
 }
 
+// Rescan makes the writer read the files that were put into archives after it was opened. Any
+// goroutine may call it.
+func (w *Writer) Rescan(archives ...string) error {
+	d, err := DirOptions{FS: w.fs, CommittedOnly: true}.Open(archives...)
+	if err != nil {
+		return err
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.mu.archive = d.over(w.mu.archive)
+	return nil
+}
+
 // ErrKept: files stay, because no archive has their entries.
 var ErrKept = errors.New("the archives lack a file that was to be given up")
 

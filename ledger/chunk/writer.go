@@ -60,7 +60,7 @@ type Writer struct {
 		dirDirty bool         // names changed since the last SyncDir
 		recovery bool
 		failed   error
-		archive  *Dir // replaced by Release
+		archive  *Dir // replaced by Release and Rescan
 	}
 }
 

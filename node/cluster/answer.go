@@ -12,6 +12,7 @@ import (
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/chunk"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/sync/snapshots"
@@ -79,6 +80,9 @@ func (a answers) entries(ctx context.Context, _ *channel.Remote, _ peer.Level, r
 	}
 	for sent := uint64(0); first <= last && sent < enough && ctx.Err() == nil; {
 		piece, next, err := r.ReadRange(first, last, int(min(pieceBytes, enough-sent)))
+		if errors.Is(err, chunk.ErrNotFound) && sent > 0 && len(req) == 24 {
+			return nil // the caller takes any part, and asks other nodes for the rest
+		}
 		if err != nil {
 			return err
 		}

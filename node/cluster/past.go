@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -32,6 +34,12 @@ type Past struct {
 	lent    history.Distant
 	copy    membership.Copy
 	holders membership.History
+	// looked has the last answer of WholeLedger, and how long it holds.
+	looked struct {
+		sync.Mutex
+		whole bool
+		until time.Time
+	}
 }
 
 func (p *Past) open(n *Nodes, c *Channels) {
@@ -140,18 +148,46 @@ func (p *Past) Lost() (o prefix.Origin) {
 	return o
 }
 
-// ReadLent reads entries for the copy of the ledger before the snapshot.
+// ReadLent reads entries for the copy of the ledger before the snapshot. If no node has them, the
+// next call also finds the files that the operator has put into a read-only directory.
 func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
 	raw, to, err := p.lent.ReadRun(p.cfg.Ledger(), first, last, maxBytes)
 	p.copy.Read(err, p.cfg.Now())
+	if err != nil {
+		p.rescan()
+	}
 	return raw, to, err
+}
+
+// archives returns the read-only ledger directories that can be listed now.
+func (p *Past) archives() []string { return chunk.Readable(p.cfg.Files.Ledger[1:]) }
+
+func (p *Past) rescan() {
+	if err := p.cfg.Ledger().Rescan(p.archives()...); err != nil {
+		p.cfg.Log.Debug("a read-only ledger directory cannot be listed", "err", err)
+	}
 }
 
 // DoubtLent makes ReadLent ask another node next, because the last one sent wrong entries.
 func (p *Past) DoubtLent() { p.lent.Doubt() }
 
 // EndCopy must be called when the copy is complete or was given up.
-func (p *Past) EndCopy() { p.copy.End() }
+func (p *Past) EndCopy() {
+	p.rescan() // the copy leaves out what it saw in read-only directories
+	p.copy.End()
+}
+
+// WholeLedger implements monitor.Node. Everybody may ask, and the answer takes a look at each file.
+// So an answer is kept for a hundred times as long as it took.
+func (p *Past) WholeLedger() bool {
+	p.looked.Lock()
+	defer p.looked.Unlock()
+	if began := p.cfg.Now(); !began.Before(p.looked.until) {
+		p.looked.whole = p.heldLedger().Whole
+		p.looked.until = began.Add(min(100*p.cfg.Now().Sub(began), time.Minute))
+	}
+	return p.looked.whole
+}
 
 // Copying implements operator.Node.
 func (p *Past) Copying(ctx context.Context) []string {
@@ -187,7 +223,8 @@ func (p *Past) heldLedger() membership.Holding {
 	if missing && !waits && p.cfg.Fetches && p.copy.Under(p.cfg.Now()) {
 		return membership.Holding{Copying: true}
 	}
-	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(p.cfg.Files.Ledger...)
+	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.archives())
+	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
 	if err != nil {
 		return membership.Holding{}
 	}

@@ -141,7 +141,8 @@ func (d *damaged) setAside(log *slog.Logger) error {
 
 // list returns the complete files here and in the archives.
 func (c *Backfill) list() (*chunk.Dir, error) {
-	return chunk.DirOptions{CommittedOnly: true}.Open(append([]string{c.Dir}, c.Archives...)...)
+	dirs := append([]string{c.Dir}, chunk.Readable(c.Archives)...)
+	return chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
 }
 
 // complete makes one attempt to complete the files.

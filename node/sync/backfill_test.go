@@ -29,9 +29,10 @@ type world struct {
 	other   *chunk.Dir
 	dir     string
 	adopted ledger.Seqno
-	asked   int // number of entries that came from the other node
-	deaf    int // number of questions without an answer, before the first answer
-	liars   int // number of nodes that send wrong entries, before an honest one
+	asked   int           // number of entries that came from the other node
+	deaf    int           // number of questions without an answer, before the first answer
+	liars   int           // number of nodes that send wrong entries, before an honest one
+	silence time.Duration // how long each of the questions without an answer takes
 	spoil   func(seqno ledger.Seqno, raw []byte) []byte
 	loaded  *snapshots.Loaded
 	from    prefix.Origin // the ledger begins after it
@@ -71,6 +72,7 @@ func viewAt(views []ledger.Seqno) func(ledger.Seqno) (ledger.View, bool) {
 // read implements Backfill.Read. It first looks into the files here.
 func (w *world) read(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 	if w.deaf--; w.deaf >= 0 {
+		time.Sleep(w.silence)
 		return nil, 0, errors.New("no other node is connected")
 	}
 	own, err := chunk.OpenDir(w.dir)
@@ -284,6 +286,27 @@ func TestNobodyHasTheBeginning(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The time in which silent nodes are asked counts towards the warning.
+func TestSilentNodesDoNotDelayTheWarning(t *testing.T) {
+	for deaf, want := range map[int]int{3: 0, 4: 1, 20: 1} {
+		synctest.Test(t, func(t *testing.T) {
+			w := recovered(t)
+			w.deaf, w.silence = deaf, 30*time.Second
+			fixture.Check(t, w.run())
+			fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte("read_only_directories")), want,
+				"warnings after", deaf, "failures")
+		})
+	}
+}
+
+// A read-only directory may be missing, or not mounted.
+func TestAnArchiveThatIsNotThere(t *testing.T) {
+	w := recovered(t)
+	w.archive = filepath.Join(t.TempDir(), "missing")
+	fixture.Check(t, w.run())
+	w.same()
 }
 
 // Wrong entries from a node change nothing, and the next node is asked.

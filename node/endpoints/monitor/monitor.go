@@ -42,11 +42,13 @@ type Node interface {
 	Traffic() peer.Metrics
 	// Certificates are those that this node watches.
 	Certificates() []certs.Certificate
-	// Seen tells which nodes the primary heard lately. It, Standing and StateSizes are only asked
-	// for once the node has a ledger.
+	// Seen tells which nodes the primary heard lately. It and the methods below are only asked for
+	// once the node has a ledger.
 	Seen() preview.Nodes
 	Standing() membership.Standing
 	StateSizes() kv.Stats
+	// WholeLedger reports whether the files of this node begin with the first entry, without gaps.
+	WholeLedger() bool
 }
 
 // Monitor answers monitors.
@@ -228,6 +230,13 @@ func newestSnapshot(r *reading) []sample {
 		return nil // the log has the reason
 	}
 	return []sample{value(float64(newest.Seqno))}
+}
+
+func wholeLedger(r *reading) []sample {
+	if r.ledger == nil {
+		return nil
+	}
+	return []sample{value(truth(r.Node.WholeLedger()))}
 }
 
 func stateBytes(r *reading) []sample {

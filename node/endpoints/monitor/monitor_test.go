@@ -48,6 +48,7 @@ func (process) Evidence() *attest.Evidence { return &attest.Evidence{Format: att
 func (process) PrimaryID() (string, bool)  { return ids[0], true }
 func (process) LastSigned() ledger.Seqno   { return 1 }
 func (process) StateSizes() kv.Stats       { return kv.Stats{OverlayBytes: 7} }
+func (process) WholeLedger() bool          { return true }
 func (process) Seen() preview.Nodes {
 	return preview.Nodes{Live: map[string]bool{ids[0]: true, ids[1]: true, ids[2]: false}}
 }
@@ -158,7 +159,7 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		"script_exceptions_total 1", "peer_sent_bytes_total 6",
 		`peer_dropped_messages_total{reason="gap"} 2`, `nodes{status="Trusted"} 3`,
 		`nodes{status="Pending"} 0`, "proposals_open 3", "replacements_total 2",
-		"replacements_left 7",
+		"replacements_left 7", "ledger_whole 1",
 		`certificate_expiry_timestamp_seconds{certificate="node"} 800`,
 		`certificate_expiry_timestamp_seconds{certificate="service"} 500`,
 		"token_key_refresh_failures_total 0",

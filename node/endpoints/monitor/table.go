@@ -35,6 +35,7 @@ var table = []series{
 	{"ledger_sync_duration_seconds", "", "Time that the disk takes to keep new transactions.", times(func(r *reading) *metrics.Histogram { return &r.Ledger.Syncs })},
 	{"ledger_written_bytes_total", "", "Bytes appended to the ledger.", count(func(r *reading) uint64 { return r.Ledger.Written.Load() })},
 	{"ledger_free_bytes", "", "Free space of the fullest disk that the node needs.", freeBytes},
+	{"ledger_whole", "", "Whether this node has the files of the ledger from the first transaction on.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
 

@@ -56,17 +56,6 @@ func (r *run) local(ctx context.Context) error {
 	return nil
 }
 
-// readable returns the archives that can be listed. The others are ignored, so that the node can
-// still join.
-func (r *run) readable() (dirs []string) {
-	for _, dir := range r.Archives {
-		if _, err := os.ReadDir(dir); err == nil {
-			dirs = append(dirs, dir)
-		}
-	}
-	return dirs
-}
-
 func exists(path string) bool {
 	_, err := os.Lstat(path)
 	return err == nil

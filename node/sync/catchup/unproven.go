@@ -172,8 +172,9 @@ func (r *run) again(why error) error {
 
 // resume opens the files to go on after a seqno.
 func (r *run) resume(last ledger.Seqno) (err error) {
-	r.files, err = chunk.Resume(r.Dir, last,
-		chunk.Options{NoSync: r.NoSync, Archives: r.readable(), Recovery: r.PublicOnly})
+	r.files, err = chunk.Resume(r.Dir, last, chunk.Options{
+		NoSync: r.NoSync, Archives: chunk.Readable(r.Archives), Recovery: r.PublicOnly,
+	})
 	if err != nil {
 		return ofDisk(err)
 	}

@@ -1,0 +1,151 @@
+package replacement
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/receipt"
+	"concordat/ledger/snapshot"
+	"concordat/node/sandbox"
+	"concordat/tests/robustness/cluster"
+	"concordat/tests/service"
+)
+
+// The only node with the beginning of the ledger is dead. Node 1 has the middle, and never copies.
+// The operator gives the old files to one of the later nodes while it runs, as docs/OPERATOR.md
+// says. Both later nodes complete their copies from these two parts.
+func TestTheLedgerOfADeadNode(t *testing.T) {
+	for name, files := range map[string]func(w *world, dead *sandbox.Node) string{
+		"as it lies there": func(_ *world, dead *sandbox.Node) string {
+			return cluster.LedgerDir(dead)
+		},
+		"from a backup": func(w *world, dead *sandbox.Node) string {
+			backup := filepath.Join(w.TempDir(), "backup")
+			run(w, "backup", "run", backup, "--ledger", cluster.LedgerDir(dead),
+				"--service-cert", w.File("service_cert.pem"))
+			return filepath.Join(backup, "ledger")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := &world{service.Start(t, service.Options{
+				Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
+					service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
+					if node == 1 {
+						service.Object(config, "command", "join")["fetch_ledger"] = false
+					}
+				},
+			})}
+			dead := w.Leader()
+			old := w.Put(dead, "old", "value")
+			w.hasWhole(dead, true)
+			w.snapshot(dead)
+			middle := w.Replace(dead)
+			w.removable(middle, dead)
+			w.Kill(dead)
+			w.snapshot(w.Leader())
+			given, other := w.Join(), w.Join()
+			for _, n := range w.Nodes() {
+				w.hasWhole(n, false)
+			}
+
+			service.Check(t, os.CopyFS(filepath.Join(given.Dir, "old"), os.DirFS(files(w, dead))))
+			for _, n := range []*sandbox.Node{given, other} {
+				w.Says(n, "the ledger before the snapshot is complete")
+				w.hasWhole(n, true)
+			}
+			w.hasWhole(middle, false)
+			for _, n := range w.Nodes() {
+				w.proves(n, old)
+			}
+			service.SameFiles(t, w.All())
+		})
+	}
+}
+
+// A node starts again on the files of the dead one, as a pod does on its volume. It keeps the whole
+// ledger, although no other node has it.
+func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
+	volume := filepath.Join(t.TempDir(), "ledger")
+	w := start(t, service.Options{Adjust: func(node int, config map[string]any) {
+		switch node {
+		case 0, 5:
+			service.Object(config, "ledger")["directory"] = volume
+		case 3, 4:
+			service.Object(config, "command", "join")["fetch_ledger"] = false
+		}
+	}})
+	first := w.Nodes()
+	old := w.Put(w.Leader(), "old", "value")
+	w.snapshot(w.Leader())
+	for _, n := range first[1:] {
+		w.Kill(n)
+		w.hasWhole(w.Replace(n), false)
+	}
+	w.Kill(first[0])
+	w.snapshot(w.Leader()) // the volume lacks the entries just before this one
+	again := w.Replace(first[0])
+	w.Says(again, "the ledger before the snapshot is complete")
+	w.hasWhole(again, true)
+	w.proves(again, old)
+}
+
+// snapshot writes, and waits until the primary has a snapshot after that.
+func (w *world) snapshot(primary *sandbox.Node) {
+	w.Helper()
+	after := w.Put(primary, "before", "a snapshot")
+	w.Pass(service.Action{Name: "trigger_snapshot"})
+	service.Wait(w, "there is a new snapshot", func() bool {
+		files, _ := os.ReadDir(filepath.Join(primary.Dir, "snapshots"))
+		for _, f := range files {
+			name, ok := snapshot.ParseName(f.Name())
+			if ok && name.Seqno > after.Seqno && strings.HasSuffix(f.Name(), ".committed") {
+				return true
+			}
+		}
+		return false
+	})
+}
+
+// answers waits until a node answers with some text, and returns the whole answer.
+func (w *world) answers(n *sandbox.Node, path, accept, want string) (body []byte) {
+	w.Helper()
+	c := w.Client(n)
+	defer c.Close()
+	service.Until(w, fmt.Sprintf("node %d answers %s with %q", n.Index, path, want), func() error {
+		a, err := c.Do(w.Context(), http.MethodGet, path, http.Header{"Accept": {accept}}, nil)
+		if err != nil {
+			return err
+		}
+		if body = a.Body; a.Status != http.StatusOK || !strings.Contains(string(body), want) {
+			return fmt.Errorf("%d %.200s", a.Status, body)
+		}
+		return nil
+	})
+	return body
+}
+
+func (w *world) removable(at, n *sandbox.Node) {
+	w.Helper()
+	w.answers(at, "/node/network/removable_nodes", "application/json", n.ID)
+}
+
+// hasWhole waits until a node tells monitors whether it has the whole ledger.
+func (w *world) hasWhole(n *sandbox.Node, whole bool) {
+	w.Helper()
+	w.answers(n, "/node/metrics", "text/plain",
+		"\nconcordat_ledger_whole "+map[bool]string{false: "0", true: "1"}[whole])
+}
+
+// proves checks a node's receipt of a transaction.
+func (w *world) proves(n *sandbox.Node, id ledger.TxID) {
+	w.Helper()
+	text := w.answers(n, "/node/receipt?transaction_id="+id.String(), "application/json", "proof")
+	proven := fixture.Must(receipt.Verify(text, w.Cert(), receipt.Options{}))(w)
+	fixture.Equal(w, proven.TxID, id, "the receipt of node", n.Index)
+}
