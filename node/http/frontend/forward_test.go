@@ -96,16 +96,13 @@ func TestForwarding(t *testing.T) {
 		}
 	}
 	// Errors of the primary are returned unchanged.
-	for target, want := range map[string]string{
-		"/app/fail":     `404 {"error":{"code":"ResourceNotFound","message":"no"}}`,
-		"/app/kept":     `500 x-ms-ccf-transaction-id=2.2 {"error":{"code":"InternalError","message":"kept"}}`,
-		"/app/plain":    `500 {"error":{"code":"InternalError","message":"what went wrong"}}`,
-		"/app/callback": `500 x-ms-ccf-transaction-id=2.3 {"error":{"code":"InternalError","message":"Failed to execute local commit handler func: callback"}}`,
+	for _, tt := range [][2]string{
+		{"/app/fail", `404 {"error":{"code":"ResourceNotFound","message":"no"}}`},
+		{"/app/kept", `500 x-ms-ccf-transaction-id=2.2 {"error":{"code":"InternalError","message":"kept"}}`},
+		{"/app/plain", `500 {"error":{"code":"InternalError","message":"what went wrong"}}`},
+		{"/app/callback", `500 x-ms-ccf-transaction-id=2.3 {"error":{"code":"InternalError","message":"Failed to execute local commit handler func: callback"}}`},
 	} {
-		if target == "/app/callback" {
-			continue // the map's order is not fixed, and it takes a seqno
-		}
-		fixture.Equal(t, p.askOn(s, "POST", target, ""), want, target)
+		fixture.Equal(t, p.askOn(s, "POST", tt[0], ""), tt[1], tt[0])
 	}
 }
 

@@ -46,10 +46,11 @@ func TestRecordedParams(t *testing.T) {
 		e, params, err := routes.lookup(req.Method, path)
 		switch {
 		case c.Status == 500:
-			if err == nil || !strings.Contains(c.Body.Text,
-				strings.ReplaceAll(err.Error(), "\n", `\n`)) && len(err.Error()) == 0 {
-				t.Errorf("%s %s: %v, want %s", c.ID, path, err, c.Body.Text)
-			}
+			var want struct{ Error struct{ Message string } }
+			fixture.Decode(t, []byte(c.Body.Text), &want)
+			// The order of the candidates is not promised.
+			lines := func(s string) []string { return slices.Sorted(strings.SplitSeq(s, "\n")) }
+			fixture.Alike(t, lines(fmt.Sprint("Exception: ", err)), lines(want.Error.Message), c.ID)
 		case c.Status == 404:
 			if e != nil || err != nil {
 				t.Errorf("%s %s matched %v %v", c.ID, path, e, err)
