@@ -408,7 +408,10 @@ func BenchmarkAsk(b *testing.B) {
 	b.SetParallelism(32)
 	b.RunParallel(func(p *testing.PB) {
 		for p.Next() {
-			fixture.Must(from.ask(to, "300 x"))(b)
+			if _, err := from.ask(to, "300 x"); err != nil {
+				b.Error(err) // Fatal would end only this goroutine
+				return
+			}
 		}
 	})
 }
