@@ -45,7 +45,6 @@ var (
 // Handles of the internal tables.
 var (
 	Signatures       = Cell[Signature]{SignaturesTable}
-	CoseSignatures   = Cell[[]byte]{CoseSignaturesTable}
 	Evidence         = Cell[SnapshotEvidence]{SnapshotEvidenceTable}
 	SnapshotRequest  = Cell[bool]{SnapshotRequestTable}
 	ChunkRequest     = Cell[int64]{ChunkRequestTable} // seconds since the epoch

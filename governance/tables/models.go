@@ -15,7 +15,7 @@ type ModelVersion struct {
 	Callers Callers `json:"callers"`
 	// Executor names the arithmetic by which the model is run.
 	Executor string `json:"executor"`
-	// Record is RecordDigests or RecordTensors.
+	// Record is RecordTensors, or "digests" if the ledger keeps only the claims digest.
 	Record string `json:"record"`
 	// Auditors are the ids of the users and members who may read recorded tensors.
 	Auditors []string `json:"auditors,omitempty"`
@@ -25,11 +25,8 @@ type ModelVersion struct {
 	Standby bool `json:"standby,omitempty"`
 }
 
-// What the ledger keeps of an inference.
-const (
-	RecordDigests = "digests" // only the claims digest
-	RecordTensors = "tensors" // also input, output and salt, in a private table
-)
+// RecordTensors makes the ledger keep input, output and salt of an inference, in a private table.
+const RecordTensors = "tensors"
 
 // Callers says who may call a version of a model. Each field admits more.
 type Callers struct {

@@ -17,9 +17,8 @@ import (
 )
 
 const (
-	// MaxVerifiers bounds the keys in a Verifiers, and so its memory: p384.TableBytes for each
-	// frequently used key on P-384. The signatures of a ledger are by its service and by one node
-	// at a time.
+	// MaxVerifiers bounds the keys in a Verifiers, and so its memory: 608 KB for each frequently
+	// used key on P-384. The signatures of a ledger are by its service and by one node at a time.
 	MaxVerifiers = 16
 	// warm is the number of signatures after which a key gets a table. A table costs about as much
 	// as six verifications without one, and saves five sixths of each.

@@ -25,8 +25,6 @@ import (
 const (
 	// Size is the length of a coordinate and of a scalar in bytes.
 	Size = 48
-	// TableBytes is the approximate memory of one Table: 3520 points in 14,080 objects.
-	TableBytes = 608 << 10
 
 	// width is the length of a window in bits. Wider windows need fewer additions and larger
 	// tables: 5, 6, 7 and 8 bits need 154, 130, 110 and 98 additions and 219, 360, 608 and 1087 KB.
