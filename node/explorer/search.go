@@ -34,7 +34,7 @@ func (x *Explorer) Search(ctx context.Context, what string) ([]Hit, error) {
 	n, err := hex.Decode(digest[:], []byte(what[:min(len(what), 2*len(digest))]))
 	isDigest := err == nil && n == len(digest)
 	_, err = x.walk(ctx, whole, false, 0, func(seqno ledger.Seqno, e *ledger.Entry) bool {
-		if e != nil && (isDigest && e.Public.Claims == digest || wroteKey(e.Public.Writes, what)) {
+		if e != nil && (isDigest && claims(e, digest) || wroteKey(e.Public.Writes, what)) {
 			hits = append(hits, x.hit(seqno, e))
 		}
 		return len(hits) < maxHits
@@ -45,6 +45,13 @@ func (x *Explorer) Search(ctx context.Context, what string) ([]Hit, error) {
 func (x *Explorer) hit(seqno ledger.Seqno, e *ledger.Entry) Hit {
 	row := x.row(seqno, e)
 	return Hit{Kind: "transaction", ID: row.ID, Title: row.Sentence}
+}
+
+// claims reports whether an entry has a claims digest, or the stamp of it as an inference has.
+func claims(e *ledger.Entry, digest ledger.Digest) bool {
+	p := &e.Public
+	return p.Claims == digest ||
+		!p.Claims.IsZero() && p.Claims == ledger.Stamp(digest, p.CommitEvidenceDigest)
 }
 
 func wroteKey(ws ledger.WriteSet, key string) bool {
