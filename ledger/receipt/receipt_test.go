@@ -222,7 +222,10 @@ func TestOnlyAStampProvesAnInference(t *testing.T) {
 				t.Errorf("%v, want %q", err, refusal)
 			}
 			v = fixture.Must(Verify(b, s.cert, Options{ClaimsDigest: &inLeaf}))(t)
-			fixture.Equal(t, v.Inference, false, "with a digest alone")
+			fixture.Equal(t, v.Inference, false, "with the digest in the leaf")
+			v, err = Verify(b, s.cert, Options{ClaimsDigest: &digest})
+			fixture.Equal(t, err == nil, refusal == "" || inLeaf == digest, err)
+			fixture.Equal(t, err == nil && v.Inference, refusal == "", "with the digest of the claims")
 		}
 	}
 }

@@ -24,7 +24,8 @@ type Past struct {
 // ID returns the transaction's id.
 func (p *Past) ID() ledger.TxID { return p.t.ID }
 
-// Claims returns the transaction's claims digest, all zeros if none.
+// Claims returns the transaction's claims digest, all zeros if none. If the handler set that of an
+// inference, this is its stamp.
 func (p *Past) Claims() ledger.Digest { return p.t.Entry.Public.Claims }
 
 // Receipt returns the transaction's JSON receipt. encoding/json encodes it like the service's own

@@ -41,7 +41,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Short: "Check that a service committed a transaction",
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
-			"the receipt proves nothing. An answer of a model is proven only with --claims-file, and the line \"inference\" says so.\n\n" +
+			"the receipt proves nothing. An answer of a model is proven only if the line \"inference\" says so.\n\n" +
 			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
 			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
 		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +

@@ -27,7 +27,10 @@ const native = "IN_GO"
 func TestMain(m *testing.M) {
 	service.Main(m, func() {
 		if os.Getenv(native) != "" {
-			app.Main("loans", loans.Build)
+			app.Main("loans", func(a *app.App) error {
+				a.Handle("POST", "/ask", askInGo, app.Auth(app.UserCert))
+				return loans.Build(a)
+			})
 		}
 	})
 }
