@@ -1,11 +1,14 @@
 package audit
 
 import (
+	"bytes"
 	"crypto/elliptic"
 	"crypto/rand"
 	"testing"
 	"time"
 
+	"concordat/ledger"
+	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 )
 
@@ -35,8 +38,17 @@ func TestNodesRenewedForYears(t *testing.T) {
 	}
 	c := &checker{report: &Report{}, nodes: map[string]*nodeState{}}
 	c.service.cert = issuer.Cert
+	c.signed = &signature{id: ledger.TxID{View: 2, Seqno: 1}}
+	c.report.Last = c.signed.id
+	c.signed.before.Append(ledger.Digest{})
 	state := c.node(node.ID())
+	var at *Point
+	var before []byte
 	for i := range maxCerts + 2 {
+		if i == maxCerts {
+			at = c.point()
+			before = fixture.Must(at.MarshalJSON())(t)
+		}
 		cert, err := keys.EndorseNode(rand.Reader, csr, issuer,
 			keys.Days(from.AddDate(0, 0, i), 30))
 		if err != nil {
@@ -46,6 +58,9 @@ func TestNodesRenewedForYears(t *testing.T) {
 		if !state.hasCert(string(cert)) {
 			t.Fatalf("certificate %d of the node is not known", i+1)
 		}
+	}
+	if !bytes.Equal(fixture.Must(at.MarshalJSON())(t), before) {
+		t.Error("later entries have changed a point")
 	}
 	if len(state.certs) != maxCerts || len(c.report.Findings) != 0 {
 		t.Errorf("%d certificates are kept, want %d; %v", len(state.certs),

@@ -207,7 +207,8 @@ func (c *checker) point() *Point {
 	}
 	for id, n := range c.nodes {
 		p.Nodes[id] = &pointNode{
-			Status: n.status, Removed: n.removed, Own: n.own, Certs: n.certs, Trusted: n.trusted,
+			Status: n.status, Removed: n.removed, Own: n.own, Trusted: n.trusted,
+			Certs: slices.Clone(n.certs), // later entries change them in place
 		}
 	}
 	for id, key := range c.members {
