@@ -14,6 +14,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 	"time"
@@ -104,7 +105,7 @@ func (h *Hook) post(ctx context.Context, lines []byte, last ledger.TxID, repeats
 func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
 	defer h.client.CloseIdleConnections()
 	p := &poster{Follower: f, hook: h, at: place{cursor: cursor{feed.After, feed.After}}}
-	p.file = fmt.Sprintf("hook-%.16s", f.seal.line("hook", []byte(h.url.String())))
+	p.file = f.hookFile(h)
 	if _, err := f.seal.read(p.file, &p.at); errors.Is(err, errUnsealed) {
 		f.o.Log.Warn("a webhook gets its feed again", "reason", err.Error())
 	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -115,10 +116,18 @@ func (f *Follower) Post(ctx context.Context, h *Hook, feed Feed) error {
 	p.report = f.consumer(h.url.Scheme+"://"+h.url.Host, p.at.Read)
 	err := f.lines(ctx, p.at.cursor, feed.Filter,
 		func(lines []byte, next cursor) error { return p.send(ctx, lines, next) })
+	if errors.Is(err, ErrUnknown) && p.at.Read != feed.After {
+		err = fmt.Errorf("%w: remove %s, and give the webhook's last line that the ledger has as --after", err, filepath.Join(f.o.Dir, ownFolder, p.file))
+	}
 	if !p.unanswered {
-		p.at.Limit = p.doubted
+		p.at.Limit = min(p.at.Limit, p.doubted) // no file is made only to hold feed.After
 	}
 	return cmp.Or(p.note(), err)
+}
+
+// hookFile returns the name of a webhook's file, which does not show its address.
+func (f *Follower) hookFile(h *Hook) string {
+	return fmt.Sprintf("hook-%.16s", f.seal.line("hook", []byte(h.url.String())))
 }
 
 // place is the content of a webhook's file.

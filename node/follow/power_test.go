@@ -143,6 +143,42 @@ func TestNewLinesHaveNoMarkAfterAnOrderlyEnd(t *testing.T) {
 	fixture.Equal(t, h.got, r.wholeFeed(t))
 }
 
+// The power fails after consumers got lines and before the copy has them. The service is then
+// recovered without these, so the follower knows of no loss.
+func TestAConsumerThatIsAheadOfARecoveryIsToldWhatToDo(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	f, h := caughtUp(t, r.options(t, r.node("node"))), &receiver{t: t}
+	gone := Feed{After: ledger.TxID{View: 1, Seqno: r.end().Seqno}}
+	name := filepath.Join(t.TempDir(), "feed")
+	fixture.Write(t, name, lineStart+gone.After.String()+"\"}\n")
+	err := f.Append(t.Context(), name, Feed{})
+	fixture.Fails(t, err, ErrUnknown)
+	fixture.Fails(t, err, "take the lines that the ledger lacks out of "+name)
+
+	hook := h.hook("https://hook.example")
+	file := f.hookFile(hook)
+	fixture.Check(t, f.seal.write(file, place{cursor: cursor{gone.After, gone.After}}, nil))
+	file = filepath.Join(f.o.Dir, ownFolder, file)
+	err = f.Post(t.Context(), hook, Feed{})
+	fixture.Fails(t, err, ErrUnknown)
+	fixture.Fails(t, err, "remove "+file)
+	fixture.Check(t, os.Remove(file))
+	kept := Feed{After: r.signs[2]}
+	fixture.Check(t, f.Post(t.Context(), hook, kept))
+	fixture.Equal(t, h.got, printed(t, f, kept))
+}
+
+func TestAWrongAfterIsNotRememberedForAWebhook(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	f, h := caughtUp(t, r.options(t, r.node("node"))), &receiver{t: t}
+	hook, feed := h.hook("https://hook.example"), Feed{After: r.signs[2]}
+	wrong := feed
+	wrong.After.View++
+	fixture.Fails(t, f.Post(t.Context(), hook, wrong), ErrUnknown)
+	fixture.Check(t, f.Post(t.Context(), hook, feed))
+	fixture.Equal(t, h.got, printed(t, f, feed))
+}
+
 // sluggish is a file system on which the index waits for each sync.
 type sluggish struct {
 	chunk.FS

@@ -53,7 +53,7 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 	}
 	at := cmp.Or(last, feed.After)
 	report := f.consumer(name, at)
-	return f.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
+	err = f.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
 		_, err := file.WriteAt(lines, size)
 		for chunk.NoRoom(err) && ctx.Err() == nil {
 			report(at, err)
@@ -69,6 +69,10 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 		report(at, err)
 		return err
 	})
+	if errors.Is(err, ErrUnknown) && size > 0 {
+		return fmt.Errorf("%w: take the lines that the ledger lacks out of %s, or name another file", err, name)
+	}
+	return err
 }
 
 // mend cuts a feed after its last good line, durably. It returns the size, and the id in that line.
