@@ -68,7 +68,7 @@ func TestTheClientsOfTheManual(t *testing.T) {
 		},
 	})
 	code := examples(t, s.Leader().URL)
-	service.Check(t, os.Symlink(fixture.Root(t)+"/.cache/browser/node_modules", dir+"/node_modules"))
+	fixture.Check(t, os.Symlink(fixture.Root(t)+"/.cache/browser/node_modules", dir+"/node_modules"))
 	for _, c := range []struct{ program, file, text, line string }{
 		{"node", "notes.mjs", code["js"][0], "node notes.mjs"},
 		{"python3", "notes.py", code["python"][0], "python3 notes.py"},

@@ -39,7 +39,7 @@ func printed(t testing.TB, args ...string) string {
 	c := service.Command(t, args...)
 	in := fixture.Must(c.StdinPipe())(t) // Enter would print another address
 	out := fixture.Must(c.StdoutPipe())(t)
-	service.Check(t, c.Start())
+	fixture.Check(t, c.Start())
 	t.Cleanup(func() { in.Close(); c.Process.Kill(); c.Wait() })
 	for lines := bufio.NewScanner(out); lines.Scan(); {
 		if found := address.FindString(lines.Text()); found != "" {
@@ -99,7 +99,7 @@ func propose(s *service.Service, by int, name string, args service.Args) {
 	c := s.Client(s.Leader())
 	p := fixture.Must(c.Propose(s.Context(), s.Member(by), text))(s)
 	_, err := c.Vote(s.Context(), s.Member(by), p.ID, client.BallotYes)
-	service.Check(s, err)
+	fixture.Check(s, err)
 }
 
 // TestTextOfMembersStaysText: names and data with markup, or with characters that turn the text,
@@ -108,7 +108,7 @@ func TestTextOfMembersStaysText(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})
 	const markup = "<img src=x onerror=document.title='broken'>"
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), markup, keys.Days(time.Now(), 9))
-	service.Check(t, err)
+	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{
 		"cert": string(cert), "user_data": map[string]any{"note": markup + "\u202enrut"},
 	})
@@ -163,9 +163,9 @@ func TestAnAppIsShownByItsFiles(t *testing.T) {
 	app := fixture.Must(filepath.Abs(filepath.Join(root, service.Register)))(t)
 	s := service.Start(t, service.Options{App: app, Members: 2})
 	dir := t.TempDir()
-	service.Check(t, os.CopyFS(dir, os.DirFS(app)))
+	fixture.Check(t, os.CopyFS(dir, os.DirFS(app)))
 	file := filepath.Join(dir, "src/register.js")
-	service.Check(t, os.WriteFile(file, append(fixture.File(t, file), "// the end\n"...), 0o600))
+	fixture.Check(t, os.WriteFile(file, append(fixture.File(t, file), "// the end\n"...), 0o600))
 	text := fixture.Must(fixture.Must(bundle.Build(dir))(t).JSON())(t)
 	propose(s, 0, "set_js_app", service.Args{"bundle": json.RawMessage(text)})
 	p := console(s, "member1")

@@ -44,10 +44,10 @@ func developing(t *testing.T) (node, page string, cert []byte) {
 	c := exec.Command(service.Binary(t), "dev", "--workspace", workspace, "--http-port", "0",
 		service.WriteApp(t, notes, notesModule))
 	out := fixture.Must(c.StdoutPipe())(t)
-	service.Check(t, c.Start())
+	fixture.Check(t, c.Start())
 	t.Cleanup(func() {
-		service.Check(t, c.Process.Signal(os.Interrupt))
-		service.Check(t, c.Wait())
+		fixture.Check(t, c.Process.Signal(os.Interrupt))
+		fixture.Check(t, c.Wait())
 	})
 	serving := regexp.MustCompile(`^Serving at (\S+)$`)
 	for lines := bufio.NewScanner(out); page == "" && lines.Scan(); {

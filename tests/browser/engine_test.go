@@ -32,7 +32,7 @@ func TestABadSignatureIsRefused(t *testing.T) {
 	p := hosted(t, dir)
 	for _, more := range []string{"", `Object.defineProperty(crypto, "subtle", {});`} {
 		if more != "" {
-			service.Check(t, os.WriteFile(worker, slices.Concat(script, []byte(more)), 0o644))
+			fixture.Check(t, os.WriteFile(worker, slices.Concat(script, []byte(more)), 0o644))
 			p = hosted(t, dir)
 		}
 		for what, ledger := range ledgers {
@@ -87,7 +87,7 @@ func TestEveryWayToReadAFile(t *testing.T) {
 func spoiled(t *testing.T, ledger, mark string) string {
 	t.Helper()
 	dir := t.TempDir()
-	service.Check(t, os.CopyFS(dir, os.DirFS(ledger)))
+	fixture.Check(t, os.CopyFS(dir, os.DirFS(ledger)))
 	files := fixture.Must(explorer.Chunks([]string{dir}))(t)
 	last := files[len(files)-1]
 	b := fixture.File(t, last)
@@ -101,6 +101,6 @@ func spoiled(t *testing.T, ledger, mark string) string {
 	} else {
 		*c = 'A'
 	}
-	service.Check(t, os.WriteFile(last, b, 0o644))
+	fixture.Check(t, os.WriteFile(last, b, 0o644))
 	return dir
 }

@@ -45,7 +45,7 @@ func hosted(t testing.TB, dir string) *tab {
 func (p *tab) overview() (o map[string]any) {
 	p.Helper()
 	text := eval[string](p, `import("./shared/ui.js").then(async (m) => JSON.stringify(await m.call("overview")))`)
-	service.Check(p, json.Unmarshal([]byte(text), &o))
+	fixture.Check(p, json.Unmarshal([]byte(text), &o))
 	return o
 }
 
@@ -54,7 +54,7 @@ func native(t *testing.T, dir string, cert []byte) (o map[string]any) {
 	t.Helper()
 	x := fixture.Must(explorer.Open(context.Background(),
 		explorer.Options{Ledger: []string{dir}, ServiceCert: cert}))(t)
-	service.Check(t, json.Unmarshal(fixture.Must(json.Marshal(x.Overview()))(t), &o))
+	fixture.Check(t, json.Unmarshal(fixture.Must(json.Marshal(x.Overview()))(t), &o))
 	return o
 }
 
@@ -118,7 +118,7 @@ func TestAPublishedLedger(t *testing.T) {
 	eval[bool](p, `location.hash = "#/tx/2.31"; true`)
 	p.see("concordat ledger show opens it")
 
-	service.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
+	fixture.Check(t, os.Remove(filepath.Join(dir, "engine/engine.wasm.gz")))
 	p = hosted(t, dir)
 	p.press("Verify")
 	p.see("Nothing is verified")
@@ -236,7 +236,7 @@ func flip(t *testing.T, dir string, at ledger.Seqno) {
 		file := fixture.File(t, name)
 		if i := bytes.Index(file, raw); i >= 0 {
 			file[i+len(raw)/2] ^= 1
-			service.Check(t, os.WriteFile(name, file, 0o644))
+			fixture.Check(t, os.WriteFile(name, file, 0o644))
 			return
 		}
 	}

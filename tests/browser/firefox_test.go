@@ -15,7 +15,6 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 // visitor does in the page what a person does, and tells the server what came of it.
@@ -76,12 +75,12 @@ func TestFirefoxReportsTheSame(t *testing.T) {
 		fmt.Sprintf(settings, server.Listener.Addr().(*net.TCPAddr).Port))
 	c := exec.Command(firefox, "--headless", "--no-remote", "--profile", profile, server.URL)
 	c.Env, c.SysProcAttr = append(c.Environ(), "HOME="+profile), &syscall.SysProcAttr{Setpgid: true}
-	service.Check(t, c.Start())
+	fixture.Check(t, c.Start())
 	t.Cleanup(func() { syscall.Kill(-c.Process.Pid, syscall.SIGKILL); c.Wait() })
 	select {
 	case text := <-seen:
 		var got map[string]any
-		service.Check(t, json.Unmarshal(text, &got))
+		fixture.Check(t, json.Unmarshal(text, &got))
 		if want := native(t, from+"/ledger", cert); !reflect.DeepEqual(got, want) {
 			t.Errorf("Firefox says %v, this process %v", got, want)
 		}

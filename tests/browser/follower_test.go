@@ -36,7 +36,7 @@ func TestTheConsoleShowsAFollowerAndObeysItsMemory(t *testing.T) {
 			"--alert-after", "1s", "--allow", "virtual",
 		}, as...)...)
 		c.Env = append(os.Environ(), "XDG_STATE_HOME="+t.TempDir())
-		service.Check(t, c.Start())
+		fixture.Check(t, c.Start())
 		stop = func() { c.Process.Kill(); c.Wait() }
 		t.Cleanup(stop)
 		return stop

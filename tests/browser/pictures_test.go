@@ -42,7 +42,7 @@ func TestPictures(t *testing.T) {
 	s := service.Start(t, service.Options{App: app, Nodes: 3, Members: 3})
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),
 		"carol", keys.Days(time.Now(), 90))
-	service.Check(t, err)
+	fixture.Check(t, err)
 	propose(s, 0, "set_user", service.Args{"cert": string(cert)})
 	propose(s, 2, "trigger_snapshot", nil)
 	p := console(s, "member1")
@@ -81,20 +81,20 @@ func (p *tab) print(name string, height int) {
 	eval[bool](p, "document.activeElement.blur(); scrollTo(0, 0); true")
 	eval[bool](p, withoutTestFolders)
 	shot, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
-	service.Check(p, err)
+	fixture.Check(p, err)
 	eval[bool](p, "for (const [text, was] of shortened) text.data = was; true")
 	full := fixture.Must(png.Decode(bytes.NewReader(shot)))(p)
 	part := full.Bounds().Intersect(image.Rect(0, 0, width, height))
 	small := image.NewPaletted(part, frequent(full, part))
 	draw.Draw(small, part, full, part.Min, draw.Src)
 	var out bytes.Buffer
-	service.Check(p, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
+	fixture.Check(p, (&png.Encoder{CompressionLevel: png.BestCompression}).Encode(&out, small))
 	if out.Len() > 60_000 {
 		p.Errorf("%s has %d bytes, too many for a manual", name, out.Len())
 	}
 	dir := filepath.Join(root, *pictures)
-	service.Check(p, os.MkdirAll(dir, 0o755))
-	service.Check(p, os.WriteFile(filepath.Join(dir, name+".png"), out.Bytes(), 0o644))
+	fixture.Check(p, os.MkdirAll(dir, 0o755))
+	fixture.Check(p, os.WriteFile(filepath.Join(dir, name+".png"), out.Bytes(), 0o644))
 }
 
 // frequent returns the colours that a picture has most. Text on a page needs few.

@@ -21,6 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -52,7 +53,7 @@ func open(t testing.TB, address string) *tab {
 	ctx, closed := chromedp.NewContext(allocated)
 	t.Cleanup(closed)
 	p := &tab{t, ctx}
-	service.Check(t, chromedp.Listen(ctx, func(event any) {
+	fixture.Check(t, chromedp.Listen(ctx, func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
 			t.Errorf("the page threw: %s", e.ExceptionDetails.Text)
@@ -73,7 +74,7 @@ func (p *tab) do(steps ...step) {
 	p.Helper()
 	ctx, cancel := context.WithTimeout(p.ctx, limit)
 	defer cancel()
-	service.Check(p, chromedp.Do(ctx, steps...))
+	fixture.Check(p, chromedp.Do(ctx, steps...))
 }
 
 // eval returns the value of a script.
@@ -82,7 +83,7 @@ func eval[T any](p *tab, script string) T {
 	ctx, cancel := context.WithTimeout(p.ctx, limit)
 	defer cancel()
 	v, err := chromedp.Run(ctx, chromedp.Evaluate[T](script, chromedp.EvalAwaitPromise))
-	service.Check(p, err)
+	fixture.Check(p, err)
 	return v
 }
 
@@ -127,7 +128,7 @@ func (p *tab) write(name, text string) {
 	p.Helper()
 	p.focus(name)
 	_, err := chromedp.Call(p.ctx, input.InsertText, input.InsertTextParams{Text: text})
-	service.Check(p, err)
+	fixture.Check(p, err)
 }
 
 // choose takes an option of a list, with the arrow keys. Typing its beginning would depend on how
@@ -155,7 +156,7 @@ func (p *tab) bring(field, path string) {
 func (p *tab) cpu() map[int64]float64 {
 	p.Helper()
 	all, err := chromedp.CallBrowser(p.ctx, systeminfo.GetProcessInfo, cdp.Empty{})
-	service.Check(p, err)
+	fixture.Check(p, err)
 	seconds := map[int64]float64{}
 	for _, process := range all.ProcessInfo {
 		seconds[process.ID] = process.CPUTime
@@ -180,9 +181,9 @@ func (p *tab) examine(page string) {
 		_, err := chromedp.Call(p.ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 			Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: l.scheme}},
 		})
-		service.Check(p, err)
+		fixture.Check(p, err)
 		picture, err := chromedp.Run(p.ctx, chromedp.FullScreenshot(100))
-		service.Check(p, err)
+		fixture.Check(p, err)
 		keep(p, page+"-"+l.name+".png", picture)
 		p.axe(page + ", " + l.name)
 		if eval[bool](p, `document.documentElement.scrollWidth > innerWidth ||
@@ -203,8 +204,8 @@ const root = "../.."
 // keep writes a picture where people look at it: .cache/screens/index.html shows all.
 func keep(t testing.TB, name string, picture []byte) {
 	dir := filepath.Join(root, ".cache/screens")
-	service.Check(t, os.MkdirAll(dir, 0o755))
-	service.Check(t, os.WriteFile(filepath.Join(dir, name), picture, 0o644))
+	fixture.Check(t, os.MkdirAll(dir, 0o755))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, name), picture, 0o644))
 }
 
 func (p *tab) axe(where string) {

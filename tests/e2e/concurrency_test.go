@@ -102,7 +102,7 @@ func checkCounters(t *testing.T, c *client.Client, acks []ack) {
 	}
 	for key, n := range want {
 		var got struct{ Value, Total int }
-		service.Check(t, c.GetJSON(t.Context(), "/app/counter/"+key, &got))
+		fixture.Check(t, c.GetJSON(t.Context(), "/app/counter/"+key, &got))
 		if got.Value != n || got.Total != len(acks) {
 			t.Errorf("%s is %d of %d in all, want %d of %d", key, got.Value,
 				got.Total, n, len(acks))
@@ -123,9 +123,9 @@ func checkCommitted(t *testing.T, c *client.Client, acks []ack) {
 			last = a.id
 		}
 	}
-	service.Check(t, c.WaitCommitted(t.Context(), last))
+	fixture.Check(t, c.WaitCommitted(t.Context(), last))
 	for _, a := range acks {
-		service.Check(t, c.WaitCommitted(t.Context(), a.id))
+		fixture.Check(t, c.WaitCommitted(t.Context(), a.id))
 	}
 }
 

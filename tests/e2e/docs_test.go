@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 // manuals are the pages for each audience, with the expected output of their lines, in order.
@@ -139,7 +138,7 @@ func oldService(t *testing.T, dir string) {
 	t.Helper()
 	from := fixture.Dir(t, "ccf-services", "solo_js")
 	for _, folder := range []string{"ledger", "snapshots"} {
-		service.Check(t, os.CopyFS(filepath.Join(dir, "ccf", folder),
+		fixture.Check(t, os.CopyFS(filepath.Join(dir, "ccf", folder),
 			os.DirFS(filepath.Join(from, folder))))
 	}
 	files := map[string]string{

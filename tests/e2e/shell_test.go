@@ -33,7 +33,7 @@ func blocks(text string) (list []string) {
 func checkout(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	service.Check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
+	fixture.Check(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
 	links := map[string]string{service.Binary(t): filepath.Join("bin", "concordat")}
 	// what an app in Go is built from
 	for _, name := range []string{
@@ -42,7 +42,7 @@ func checkout(t *testing.T) string {
 		links[filepath.Join(fixture.Root(t), name)] = name
 	}
 	for from, to := range links {
-		service.Check(t, os.Symlink(from, filepath.Join(dir, to)))
+		fixture.Check(t, os.Symlink(from, filepath.Join(dir, to)))
 	}
 	return dir
 }
@@ -130,7 +130,7 @@ func background(t *testing.T, dir, script string) *job {
 	t.Helper()
 	j := &job{t: t, cmd: exec.Command("bash", "-c", "exec "+strings.TrimSpace(script))}
 	j.cmd.Dir, j.cmd.Stdout, j.cmd.Stderr = dir, j, j
-	service.Check(t, j.cmd.Start())
+	fixture.Check(t, j.cmd.Start())
 	t.Cleanup(j.stop)
 	return j
 }

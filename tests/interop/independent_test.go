@@ -89,7 +89,7 @@ func live(s *drill.Service, n *drill.Node) {
 	var now struct {
 		Cert string `json:"service_certificate"`
 	}
-	service.Check(s, n.Get("/node/network", &now))
+	fixture.Check(s, n.Get("/node/network", &now))
 	if now.Cert == string(s.Cert) {
 		s.Error("the certificate was not renewed")
 	}

@@ -50,7 +50,7 @@ func TestDeaths(t *testing.T) {
 	defer cancel()
 	c := startCluster(t, 3, oftenSnapshots)
 	p := &places{t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 5))}
-	service.Check(t, p.c.Pass(ctx, sandbox.Action{
+	fixture.Check(t, p.c.Pass(ctx, sandbox.Action{
 		Name: "set_node_replacement", Args: map[string]any{
 			"silent_seconds": silentSeconds, "settle_seconds": 1, "uses": uses,
 		},
@@ -60,7 +60,7 @@ func TestDeaths(t *testing.T) {
 		Cluster: p.c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers,
 		Pause: pause * max(1, *dying/time.Minute), // a history that can be checked
 	}
-	service.Check(t, l.Start(ctx))
+	fixture.Check(t, l.Start(ctx))
 	for end := time.Now().Add(*dying); time.Now().Before(end) && !t.Failed(); {
 		p.die(ctx, everyDeath[p.r.IntN(len(everyDeath))])
 	}
@@ -109,7 +109,7 @@ func (p *places) die(ctx context.Context, how death) {
 	p.spare(old)
 	began := time.Now()
 	if how == standing {
-		service.Check(p.t, p.c.Pause(old))
+		fixture.Check(p.t, p.c.Pause(old))
 	} else {
 		p.c.Kill(old)
 	}
@@ -121,7 +121,7 @@ func (p *places) die(ctx context.Context, how death) {
 	}
 	waiting, cancel := context.WithTimeout(ctx, runLimit)
 	defer cancel()
-	service.Check(p.t, p.c.WaitPart(waiting, next))
+	fixture.Check(p.t, p.c.WaitPart(waiting, next))
 	p.t.Logf("%-52s node %d has the place of node %d after %.1f s", how, next.Index, old.Index,
 		time.Since(began).Seconds())
 	if how == standing {
@@ -133,7 +133,7 @@ func (p *places) die(ctx context.Context, how death) {
 // wake lets a node go on that lost its place while it stood still. It must end by itself.
 func (p *places) wake(n *sandbox.Node) {
 	p.t.Helper()
-	service.Check(p.t, p.c.Resume(n))
+	fixture.Check(p.t, p.c.Resume(n))
 	select {
 	case <-n.Exited():
 	case <-time.After(ruinLimit):
@@ -156,7 +156,7 @@ func (p *places) look(ctx context.Context) (used int) {
 		}
 	}
 	var network struct{ Replacements struct{ Used, Left int } }
-	service.Check(p.t, k.GetJSON(ctx, "/node/network", &network))
+	fixture.Check(p.t, k.GetJSON(ctx, "/node/network", &network))
 	if r := network.Replacements; vote != 3 || r.Used+r.Left != uses {
 		p.t.Errorf("%d nodes vote, not 3; %+v", vote, r)
 	}

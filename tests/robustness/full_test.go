@@ -21,7 +21,6 @@ import (
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"
-	"concordat/tests/service"
 )
 
 const (
@@ -67,7 +66,7 @@ func runSmall(t *testing.T, reserve string, happens func(*small, context.Context
 		Cluster: s.c, Recorder: s.rec, Seed: *firstSeed, Count: clients,
 		Keys: registers, Pause: pause,
 	}
-	service.Check(t, s.load.Start(ctx))
+	fixture.Check(t, s.load.Start(ctx))
 	time.Sleep(2 * s.c.Election())
 	happens(s, ctx)
 	answers := s.rec.Answers()
@@ -116,7 +115,7 @@ func mayMount(t *testing.T) bool {
 		return false
 	}
 	fixture.Check(t, err, "small disks need root, or a system that lets users have namespaces")
-	service.Check(t, d.Unmount())
+	fixture.Check(t, d.Unmount())
 	return true
 }
 
@@ -168,14 +167,14 @@ func (s *small) place(o *cluster.Options) {
 func (s *small) fill(leave uint64) {
 	s.t.Helper()
 	for _, d := range s.disks {
-		service.Check(s.t, d.Fill(leave))
+		fixture.Check(s.t, d.Fill(leave))
 	}
 }
 
 func (s *small) empty() {
 	s.t.Helper()
 	for _, d := range s.disks {
-		service.Check(s.t, d.Empty())
+		fixture.Check(s.t, d.Empty())
 	}
 }
 

@@ -11,7 +11,6 @@ import (
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"
-	"concordat/tests/service"
 )
 
 // Size of a history.
@@ -53,7 +52,7 @@ func runHistory(t *testing.T, seed uint64, p plan) {
 	l := &load.Clients{
 		Cluster: c, Recorder: rec, Seed: seed, Count: clients, Keys: registers, Pause: pause,
 	}
-	service.Check(t, l.Start(ctx))
+	fixture.Check(t, l.Start(ctx))
 	b := &breaker{t, c, rand.New(rand.NewPCG(seed, 2))}
 	var broken error
 	for _, f := range p.faults {

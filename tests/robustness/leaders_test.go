@@ -13,7 +13,6 @@ import (
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"
-	"concordat/tests/service"
 )
 
 // Kills the primary of a service under load, again and again, and replaces it by a new node with a
@@ -28,7 +27,7 @@ func TestLeadersKilledInARow(t *testing.T) {
 	l := &load.Clients{
 		Cluster: c, Recorder: rec, Seed: *firstSeed, Count: clients, Keys: registers, Pause: pause,
 	}
-	service.Check(t, l.Start(ctx))
+	fixture.Check(t, l.Start(ctx))
 	proofs := &proofs{
 		t: t, c: c, r: rand.New(rand.NewPCG(*firstSeed, 3)), taken: map[ledger.TxID][]byte{},
 	}

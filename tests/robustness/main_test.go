@@ -62,7 +62,7 @@ func workspace(t *testing.T) string {
 	t.Helper()
 	if *keepDir != "" {
 		dir := filepath.Join(*keepDir, filepath.Base(t.Name()))
-		service.Check(t, os.RemoveAll(dir))
+		fixture.Check(t, os.RemoveAll(dir))
 		return dir
 	}
 	parent := fixture.Must(os.MkdirTemp("", "concordat-robustness-"))(t)

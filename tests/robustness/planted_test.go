@@ -9,7 +9,6 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 var planted = flag.Bool("planted", false,
@@ -70,10 +69,10 @@ func (b *bug) overlay(t *testing.T) string {
 	}
 	dir := t.TempDir()
 	changed := filepath.Join(dir, "changed.go")
-	service.Check(t, os.WriteFile(changed, []byte(strings.Replace(string(text), b.old, b.new, 1)),
+	fixture.Check(t, os.WriteFile(changed, []byte(strings.Replace(string(text), b.old, b.new, 1)),
 		0o644))
 	list := fixture.Encode(t, map[string]any{"Replace": map[string]string{file: changed}})
 	overlay := filepath.Join(dir, "overlay.json")
-	service.Check(t, os.WriteFile(overlay, list, 0o644))
+	fixture.Check(t, os.WriteFile(overlay, list, 0o644))
 	return overlay
 }

@@ -59,7 +59,7 @@ func Served(t testing.TB, address string) *x509.Certificate {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(address, "https://"),
 		&tls.Config{InsecureSkipVerify: true})
-	Check(t, err)
+	fixture.Check(t, err)
 	defer c.Close()
 	return c.ConnectionState().PeerCertificates[0]
 }
@@ -69,17 +69,17 @@ func Raw(t testing.TB, url, request string) string {
 	t.Helper()
 	c, err := tls.Dial("tcp", strings.TrimPrefix(url, "https://"),
 		&tls.Config{InsecureSkipVerify: true, NextProtos: []string{"http/1.1"}})
-	Check(t, err)
+	fixture.Check(t, err)
 	defer c.Close()
-	Check(t, c.SetDeadline(time.Now().Add(Limit)))
+	fixture.Check(t, c.SetDeadline(time.Now().Add(Limit)))
 	_, err = io.WriteString(c, request)
-	Check(t, err)
+	fixture.Check(t, err)
 	var got bytes.Buffer
 	resp, err := http.ReadResponse(bufio.NewReader(io.TeeReader(c, &got)), nil)
-	Check(t, err)
+	fixture.Check(t, err)
 	defer resp.Body.Close()
 	_, err = io.Copy(io.Discard, resp.Body)
-	Check(t, err)
+	fixture.Check(t, err)
 	return got.String()
 }
 
@@ -97,7 +97,7 @@ func Ask(t testing.TB, c *http.Client, method, url string, header http.Header, b
 	t.Helper()
 	req, err := http.NewRequestWithContext(context.Background(), method, url,
 		strings.NewReader(body))
-	Check(t, err)
+	fixture.Check(t, err)
 	for name, values := range header {
 		req.Header[name] = values
 	}

@@ -6,6 +6,8 @@ import (
 	"os"
 	"slices"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // lasting is what several tests of a package share. Its cleanups run after the last test.
@@ -27,7 +29,7 @@ func (l *lasting) Cleanup(f func()) {
 func (l *lasting) TempDir() string {
 	l.Helper()
 	dir, err := os.MkdirTemp("", "concordat-test-")
-	Check(l, err)
+	fixture.Check(l, err)
 	l.Cleanup(func() { _ = os.RemoveAll(dir) })
 	return dir
 }

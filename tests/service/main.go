@@ -19,6 +19,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
 	"concordat/node/cli"
 )
 
@@ -53,7 +54,7 @@ func Binary(t testing.TB) string {
 		t.Fatal("TestMain does not call service.Main: a process would run these tests again")
 	}
 	path, err := os.Executable()
-	Check(t, err)
+	fixture.Check(t, err)
 	return path
 }
 
@@ -81,14 +82,6 @@ func Verify(t testing.TB, serviceCert string, dirs ...string) {
 	args := append([]string{"ledger", "verify", "--service-cert", serviceCert}, dirs...)
 	if code, out := Run(t, args...); code != 0 {
 		t.Errorf("ledger verify %s: exit code %d\n%s", dirs, code, out)
-	}
-}
-
-// Check ends the test on an error.
-func Check(t testing.TB, err error) {
-	t.Helper()
-	if err != nil {
-		t.Fatal(err)
 	}
 }
 

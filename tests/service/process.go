@@ -43,8 +43,8 @@ func Config(command map[string]any) map[string]any {
 func Launch(t testing.TB, binary, dir string, config map[string]any) *Process {
 	t.Helper()
 	text := fixture.Must(json.MarshalIndent(config, "", "  "))(t)
-	Check(t, os.MkdirAll(dir, 0o755))
-	Check(t, os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644))
+	fixture.Check(t, os.MkdirAll(dir, 0o755))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644))
 	log := fixture.Must(os.Create(filepath.Join(dir, "node.log")))(t)
 	defer log.Close() // the process has its own
 	p := &Process{
@@ -52,7 +52,7 @@ func Launch(t testing.TB, binary, dir string, config map[string]any) *Process {
 		exited: make(chan struct{}),
 	}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, log, log
-	Check(t, p.cmd.Start())
+	fixture.Check(t, p.cmd.Start())
 	go func() { // ends with the process
 		p.err = p.cmd.Wait()
 		close(p.exited)
@@ -78,7 +78,7 @@ func (p *Process) Log() string {
 // Signal sends a signal to the process.
 func (p *Process) Signal(s syscall.Signal) {
 	p.t.Helper()
-	Check(p.t, p.cmd.Process.Signal(s))
+	fixture.Check(p.t, p.cmd.Process.Signal(s))
 }
 
 // Kill ends the process as a power cut does.

@@ -46,7 +46,7 @@ type Service struct {
 func Start(t testing.TB, o Options) *Service {
 	t.Helper()
 	s, err := Try(t, o)
-	Check(t, err)
+	fixture.Check(t, err)
 	return s
 }
 
@@ -100,7 +100,7 @@ func (s *Service) Stop() { s.stop() }
 func (s *Service) Leader() *sandbox.Node {
 	s.Helper()
 	n, err := s.WaitHealthy(context.Background())
-	Check(s, err)
+	fixture.Check(s, err)
 	return n
 }
 
@@ -118,7 +118,7 @@ func (s *Service) Join() *sandbox.Node {
 	if err == nil {
 		err = s.WaitPart(s.Context(), n)
 	}
-	Check(s, err)
+	fixture.Check(s, err)
 	return n
 }
 
@@ -126,7 +126,7 @@ func (s *Service) Join() *sandbox.Node {
 func (s *Service) Pending() *sandbox.Node {
 	s.Helper()
 	n, err := s.Cluster.Pending(s.Context())
-	Check(s, err)
+	fixture.Check(s, err)
 	return n
 }
 
@@ -134,14 +134,14 @@ func (s *Service) Pending() *sandbox.Node {
 func (s *Service) Replace(old *sandbox.Node) *sandbox.Node {
 	s.Helper()
 	n, err := s.Cluster.Replace(s.Context(), old)
-	Check(s, err)
+	fixture.Check(s, err)
 	return n
 }
 
 // Pass makes the members accept actions. It also works while the test cleans up.
 func (s *Service) Pass(actions ...Action) {
 	s.Helper()
-	Check(s, s.Cluster.Pass(context.Background(), actions...))
+	fixture.Check(s, s.Cluster.Pass(context.Background(), actions...))
 }
 
 // Read returns a file of the consortium.
@@ -194,7 +194,7 @@ func (s *Service) Get(n *sandbox.Node, path string, v any) {
 	s.Helper()
 	c := s.Client(n)
 	defer c.Close()
-	Check(s, c.GetJSON(context.Background(), path, v))
+	fixture.Check(s, c.GetJSON(context.Background(), path, v))
 }
 
 // Addresses returns the addresses of a node's interfaces.
@@ -261,8 +261,8 @@ func Redirecting() map[string]any {
 func WriteApp(t testing.TB, endpoints, module string) string {
 	t.Helper()
 	dir := t.TempDir()
-	Check(t, os.Mkdir(filepath.Join(dir, "src"), 0o755))
-	Check(t, os.WriteFile(filepath.Join(dir, "app.json"), []byte(endpoints), 0o644))
-	Check(t, os.WriteFile(filepath.Join(dir, "src", "m.js"), []byte(module), 0o644))
+	fixture.Check(t, os.Mkdir(filepath.Join(dir, "src"), 0o755))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, "app.json"), []byte(endpoints), 0o644))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, "src", "m.js"), []byte(module), 0o644))
 	return dir
 }

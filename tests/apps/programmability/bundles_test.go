@@ -7,7 +7,6 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 func one(where, properties string) string {
@@ -128,7 +127,7 @@ func TestBackupsServeWhatIsInstalled(t *testing.T) {
 		"PUT", "/custom_endpoints", helloBundle()).Must(204).Text("")
 	for _, n := range nodes {
 		u := s.user("user0", n)
-		service.Check(t, u.WaitCommitted(t.Context(), installed.TxID()))
+		fixture.Check(t, u.WaitCommitted(t.Context(), installed.TxID()))
 		s.call(u, "GET", "/hello", "").Must(200).Text("hello no_auth")
 		s.call(u, "POST", "/sum", `{"a":1,"b":2}`).Must(200).Text(`{"sum":3}`)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -63,7 +64,7 @@ func TestPastStates(t *testing.T) {
 }`, map[string]string{"get /past": endpoint("past", "historical", "")}))
 	written := s.call(s.other, "PUT", "/records/a", "as it was").Must(204).Text("").TxID()
 	s.call(s.other, "PUT", "/records/a", "as it is").Must(204).Text("")
-	service.Check(t, s.nobody.WaitCommitted(t.Context(), written))
+	fixture.Check(t, s.nobody.WaitCommitted(t.Context(), written))
 	var a *answer
 	service.Wait(t, "the past state", func() bool {
 		a = s.call(s.nobody, "GET", "/past", "", "x-ms-ccf-transaction-id", written.String())

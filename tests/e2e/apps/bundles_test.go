@@ -127,7 +127,7 @@ func TestToolsRefuseBadBundles(t0 *testing.T) {
 	t := &tester{t0, shared(t0)}
 	bad := badBundles[0]
 	file := filepath.Join(t.TempDir(), "proposal.json")
-	service.Check(t, os.WriteFile(file, []byte(text(args{
+	fixture.Check(t, os.WriteFile(file, []byte(text(args{
 		"actions": []any{action("set_js_app", bad.args())},
 	})), 0o644))
 	app := service.WriteApp(t, `{"endpoints":`+bad.endpoints+`}`, bad.modules["m.js"])

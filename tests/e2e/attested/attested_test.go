@@ -203,7 +203,7 @@ func (w *world) lookFromOutside(nodes int) {
 		w.Errorf("%d nodes, pinned %+v", len(list), p.Code)
 	}
 	for _, e := range list {
-		service.Check(w, p.Allows(fixture.Must(pin.Verify(v, e))(w)))
+		fixture.Check(w, p.Allows(fixture.Must(pin.Verify(v, e))(w)))
 	}
 }
 
@@ -245,7 +245,7 @@ func TestMembersAcceptAFlawedPlatform(t *testing.T) {
 	case <-time.After(time.Second): // it asks several times
 	}
 	w.Pass(service.Action{Name: "set_intel_tcb_status", Args: vote})
-	service.Check(t, <-joined)
+	fixture.Check(t, <-joined)
 }
 
 // TestAServiceBeginsOnAFlawedPlatform: it does so only if its operator accepts the flaws, which the

@@ -35,7 +35,7 @@ func found(t *testing.T, more ...string) (*drill.Service, *drill.Node) {
 func hot(t *testing.T, s *drill.Service, n *drill.Node, to place, from ...string) (all answer) {
 	t.Helper()
 	meanwhile := to.command(t, "run", s.CertFile(), from...)
-	service.Check(t, meanwhile.Start())
+	fixture.Check(t, meanwhile.Start())
 	s.Load(n, 20)
 	all = meanwhile.well(t, meanwhile.Wait())
 	written := s.Written()

@@ -11,7 +11,6 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/ledger/sealed"
-	"concordat/tests/service"
 )
 
 // seal writes a file of several blocks into a folder, and returns its name and bytes.
@@ -44,7 +43,7 @@ func TestModelsInABucket(t *testing.T) {
 	s.overwrite(t, "x/models/"+name, file[:len(file)/2])
 	p.refuses(t, 4, name, "verify", cert)
 	p.refuses(t, 4, "go on without the model", "restore", cert, t.TempDir())
-	service.Check(t, s.RemoveObject(t.Context(), bucketName, "x/models/"+name,
+	fixture.Check(t, s.RemoveObject(t.Context(), bucketName, "x/models/"+name,
 		minio.RemoveObjectOptions{}))
 	p.refuses(t, 4, "its file is missing", "restore", cert, t.TempDir())
 

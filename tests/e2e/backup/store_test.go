@@ -64,7 +64,7 @@ func newStore(t *testing.T) *store {
 	s.Client = fixture.Must(minio.New(at.Host, &minio.Options{
 		Creds: credentials.NewStaticV4(storeID, storeSecret, ""),
 	}))(t)
-	service.Check(t, s.MakeBucket(t.Context(), bucketName, minio.MakeBucketOptions{}))
+	fixture.Check(t, s.MakeBucket(t.Context(), bucketName, minio.MakeBucketOptions{}))
 	return s
 }
 
@@ -108,7 +108,7 @@ func startServer(t *testing.T) string {
 		"AWS_SECRET_ACCESS_KEY="+storeSecret)
 	life := fixture.Must(server.StdinPipe())(t) // the server ends when it is closed
 	out := fixture.Must(server.StdoutPipe())(t)
-	service.Check(t, server.Start())
+	fixture.Check(t, server.Start())
 	t.Cleanup(func() { _, _ = life.Close(), server.Wait() })
 	return strings.TrimSpace(fixture.Must(bufio.NewReader(out).ReadString('\n'))(t)) // its address
 }

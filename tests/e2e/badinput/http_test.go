@@ -58,7 +58,7 @@ func (r *running) sign(typ, payload string, change func(*cose.RequestHeader)) []
 func (r *running) last() ledger.TxID {
 	a := fixture.Must(r.client.Do(r.Context(), http.MethodGet,
 		"/gov/service/info"+version, nil, nil))(r)
-	service.Check(r, a.Err())
+	fixture.Check(r, a.Err())
 	return a.TxID()
 }
 

@@ -9,6 +9,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/ledger/fixture"
 	"concordat/tests/service"
 )
 
@@ -31,5 +32,5 @@ func concordat(t *testing.T, dir string, args ...string) (stdout, stderr string,
 
 func write(t *testing.T, dir, name, text string) {
 	t.Helper()
-	service.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 }

@@ -37,7 +37,7 @@ func collect(t *testing.T) *evidence {
 	r := start(t)
 	write := fixture.Must(r.client.Do(t.Context(), http.MethodPost, "/app/log/private", nil,
 		[]byte(`{"id":1,"msg":"x"}`)))(t)
-	service.Check(t, write.Err())
+	fixture.Check(t, write.Err())
 	id := write.TxID()
 	r.settled()
 	e := &evidence{
@@ -73,7 +73,7 @@ func TestOfflineTools(t *testing.T) {
 func (e *evidence) badReceipts(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "receipt")
 	verify := func(b []byte) (string, int) {
-		service.Check(t, os.WriteFile(file, b, 0o644))
+		fixture.Check(t, os.WriteFile(file, b, 0o644))
 		_, errs, code := offline("receipt", "verify", file, "--service-cert", e.cert)
 		return errs, code
 	}
@@ -163,7 +163,7 @@ func (e *evidence) damagedLedgers(t *testing.T) {
 	dir := t.TempDir()
 	file := filepath.Join(dir, filepath.Base(chunks[0]))
 	check := func(what string, b []byte) {
-		service.Check(t, os.WriteFile(file, b, 0o644))
+		fixture.Check(t, os.WriteFile(file, b, 0o644))
 		out, errs, code := offline("ledger", "verify", dir, "--service-cert", e.cert)
 		if code != 4 && code != 1 || !strings.Contains(out+errs, filepath.Base(file)) {
 			t.Errorf("%s: exit code %d\n%s%s", what, code, out, errs)

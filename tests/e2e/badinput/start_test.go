@@ -13,7 +13,6 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
-	"concordat/tests/service"
 )
 
 const goodConfig = `{
@@ -51,7 +50,7 @@ func folder(t *testing.T) string {
 	write(t, dir, "lacking.js", strings.Replace(text, "export function resolve",
 		"function resolve", 1))
 	for _, d := range []string{"full", "adir", "strange"} {
-		service.Check(t, os.Mkdir(filepath.Join(dir, d), 0o755))
+		fixture.Check(t, os.Mkdir(filepath.Join(dir, d), 0o755))
 	}
 	write(t, filepath.Join(dir, "full"), "ledger_1", "")
 	write(t, filepath.Join(dir, "strange"), "notes", "")
@@ -62,7 +61,7 @@ func folder(t *testing.T) string {
 func certFrom(t *testing.T, from time.Time) string {
 	t.Helper()
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P384(), "tomorrow", keys.Days(from, 10))
-	service.Check(t, err)
+	fixture.Check(t, err)
 	return string(cert)
 }
 

@@ -92,7 +92,7 @@ func (w *world) renewalTakesEffectAtCommit(sessions []*session) {
 	leader, backups := w.Leader(), w.Backups()
 	before, self := w.served(leader, endorsed), w.served(leader, own)
 	for _, b := range backups {
-		service.Check(w, w.Pause(b))
+		fixture.Check(w, w.Pause(b))
 	}
 	args, want := window(time.Now().Add(-day), 200)
 	c, p := w.proposed(leader, action("set_node_certificate_validity",
@@ -104,9 +104,9 @@ func (w *world) renewalTakesEffectAtCommit(sessions []*session) {
 		w.Error("clients see a certificate that is not committed")
 	}
 	for _, b := range backups {
-		service.Check(w, w.Resume(b))
+		fixture.Check(w, w.Resume(b))
 	}
-	service.Check(w, c.WaitCommitted(w.Context(), p.TxID))
+	fixture.Check(w, c.WaitCommitted(w.Context(), p.TxID))
 	w.shows(leader, want)
 	for _, b := range backups {
 		if got := w.served(b, endorsed); got.NotAfter.Equal(want[1]) {
@@ -308,7 +308,7 @@ func (w *world) refusedToJoin(via *sandbox.Node) {
 	for name, text := range map[string]string{
 		"service_cert.pem": w.serviceCert(via), "config.json": string(config),
 	} {
-		service.Check(w, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
+		fixture.Check(w, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
 	cmd := service.Command(w, "node", "--config", "config.json")
 	cmd.Dir = dir
@@ -330,7 +330,7 @@ func (w *world) ready(n *sandbox.Node) {
 // replaceWith replaces a node by one that knows the service by its renewed certificate. The
 // replaced node was the primary. So now another one signs, also with a renewed certificate.
 func (w *world) replaceWith(renewed []byte) {
-	service.Check(w, os.WriteFile(w.File("service_cert.pem"), renewed, 0o644))
+	fixture.Check(w, os.WriteFile(w.File("service_cert.pem"), renewed, 0o644))
 	old := w.Leader()
 	w.Kill(old)
 	n := w.Replace(old)

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"concordat/ledger/fixture"
 	"concordat/node/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
@@ -70,7 +71,7 @@ func TestANodeJoinsWithTheCertificateBefore(t *testing.T) {
 	}
 	w.Get(w.Leader(), "/node/network", &network)
 	file = filepath.Join(t.TempDir(), "old.pem")
-	service.Check(t, os.WriteFile(file, []byte(network.Cert), 0o644))
+	fixture.Check(t, os.WriteFile(file, []byte(network.Cert), 0o644))
 	w.Pass(action("set_certificate_renewal", service.Args{}))
 	w.Says(w.Leader(), "the service has a new certificate")
 	time.Sleep(time.Until(ended[1].Add(time.Second)))

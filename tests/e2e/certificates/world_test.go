@@ -152,7 +152,7 @@ func (w *world) proposed(n *sandbox.Node, actions ...service.Action) (*client.Cl
 func (w *world) decide(n *sandbox.Node, actions ...service.Action) {
 	w.Helper()
 	c, p := w.proposed(n, actions...)
-	service.Check(w, c.WaitCommitted(w.Context(), p.TxID))
+	fixture.Check(w, c.WaitCommitted(w.Context(), p.TxID))
 }
 
 // session is one TLS connection that is never renewed.
@@ -182,7 +182,7 @@ func (w *world) send(s *session, method, path, body string) (int, string) {
 	if method == http.MethodPut {
 		req.Header.Set("X-Concordat-Wait", "committed")
 	}
-	service.Check(w, s.conn.SetDeadline(time.Now().Add(service.Limit)))
+	fixture.Check(w, s.conn.SetDeadline(time.Now().Add(service.Limit)))
 	err := req.Write(s.conn)
 	var resp *http.Response
 	if err == nil {

@@ -126,7 +126,7 @@ func (t *tester) withPending(f func(p *peer)) {
 	t.Helper()
 	n := t.On(t.T).Pending()
 	defer func() {
-		service.Check(t, syscall.Kill(n.PID(), syscall.SIGTERM))
+		fixture.Check(t, syscall.Kill(n.PID(), syscall.SIGTERM))
 		<-n.Exited()
 		t.remove(n.ID)
 	}()

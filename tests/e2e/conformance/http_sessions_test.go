@@ -185,7 +185,7 @@ func (t *tester) signal(p *peer, s syscall.Signal) {
 	t.Helper()
 	for _, n := range t.Nodes() {
 		if n.ID == p.id {
-			service.Check(t, syscall.Kill(n.PID(), s))
+			fixture.Check(t, syscall.Kill(n.PID(), s))
 			return
 		}
 	}

@@ -43,7 +43,7 @@ func loadMember(t testing.TB, name, prefix string) *member {
 func identity(t testing.TB, name string, curve elliptic.Curve, from time.Time) *member {
 	t.Helper()
 	key, cert, err := keys.NewIdentity(rand.Reader, curve, name, keys.Days(from, 30))
-	service.Check(t, err)
+	fixture.Check(t, err)
 	return &member{name: name, cert: cert, key: key, id: service.CertID(t, cert)}
 }
 

@@ -166,7 +166,7 @@ func (w *world) offline(receipt string) {
 	if python := drill.Validator(fixture.Root(w)); python != "" {
 		drill.JudgeLedgers(w, python, dirs...)
 		folder := w.TempDir()
-		service.Check(w, os.Rename(receipt, filepath.Join(folder, "receipt.json")))
+		fixture.Check(w, os.Rename(receipt, filepath.Join(folder, "receipt.json")))
 		drill.JudgeReceipts(w, python, cert, folder)
 	}
 }

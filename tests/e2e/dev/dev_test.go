@@ -99,14 +99,14 @@ func start(t *testing.T, args ...string) *world {
 		T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)}, app: filepath.Join(dir, "app"),
 		workspace: filepath.Join(dir, "workspace"),
 	}
-	service.Check(t, os.CopyFS(w.app, os.DirFS("../../../js-apps/sourcemap/testdata/shop")))
+	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../js-apps/sourcemap/testdata/shop")))
 	w.write("dist/app.json", endpoints)
 	w.write("dist/src/note.js", note("first"))
 	w.cmd = exec.Command(os.Args[0], append([]string{
 		"dev", "--workspace", w.workspace, "--http-port", "0", "--signature-delay", "100ms", w.app,
 	}, args...)...)
 	w.cmd.Stdout, w.cmd.Stderr = w.screen, w.screen
-	service.Check(t, w.cmd.Start())
+	fixture.Check(t, w.cmd.Start())
 	t.Cleanup(func() {
 		_ = w.cmd.Process.Signal(syscall.SIGINT)
 		if err := w.cmd.Wait(); err != nil {
@@ -121,7 +121,7 @@ func start(t *testing.T, args ...string) *world {
 
 func (w *world) write(name, text string) {
 	w.Helper()
-	service.Check(w, os.WriteFile(filepath.Join(w.app, name), []byte(text), 0o644))
+	fixture.Check(w, os.WriteFile(filepath.Join(w.app, name), []byte(text), 0o644))
 }
 
 // call sends a request and returns the status, the body and the transaction.
@@ -162,10 +162,10 @@ func TestReload(t *testing.T) {
 	w.answers("second")
 
 	// A compiler that empties its folder.
-	service.Check(t, os.RemoveAll(filepath.Join(w.app, "dist")))
+	fixture.Check(t, os.RemoveAll(filepath.Join(w.app, "dist")))
 	w.shows(`is refused; the old one still answers: .*no app\.json here or in dist`)
 	w.answers("second")
-	service.Check(t, os.CopyFS(filepath.Join(w.app, "dist"),
+	fixture.Check(t, os.CopyFS(filepath.Join(w.app, "dist"),
 		os.DirFS("../../../js-apps/sourcemap/testdata/shop/dist")))
 	w.write("dist/src/note.js", note("third"))
 	w.write("dist/app.json", endpoints)
@@ -312,16 +312,16 @@ func TestTheLastServiceIsDeleted(t *testing.T) {
 		T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)},
 		workspace: filepath.Join(t.TempDir(), "workspace"),
 	}
-	service.Check(t, os.MkdirAll(filepath.Join(w.workspace, "sandbox_0", "ledger"), 0o755))
+	fixture.Check(t, os.MkdirAll(filepath.Join(w.workspace, "sandbox_0", "ledger"), 0o755))
 	cmd := service.Command(t, "dev", "--workspace", w.workspace, "--http-port", "0", "--no-app")
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.Stdout, cmd.Stderr = w.screen, w.screen
-	service.Check(t, cmd.Start())
+	fixture.Check(t, cmd.Start())
 	w.shows(`^concordat dev: a new service: the last one in ` + regexp.QuoteMeta(w.workspace) +
 		`, with its ledger and keys, is deleted`)
 	w.shows("^concordat dev: making keys for 1 member and 1 user$")
-	service.Check(t, cmd.Process.Signal(os.Interrupt))
-	service.Check(t, cmd.Wait())
+	fixture.Check(t, cmd.Process.Signal(os.Interrupt))
+	fixture.Check(t, cmd.Wait())
 }
 
 // An application that cannot be deployed is refused before the workspace of the last service is
@@ -329,7 +329,7 @@ func TestTheLastServiceIsDeleted(t *testing.T) {
 func TestWorkspaceOutlivesMistakes(t *testing.T) {
 	w := &world{T: t, workspace: filepath.Join(t.TempDir(), "workspace")}
 	kept := filepath.Join(w.workspace, "sandbox_0", "ledger")
-	service.Check(t, os.MkdirAll(kept, 0o755))
+	fixture.Check(t, os.MkdirAll(kept, 0o755))
 	if code, out := w.again("nowhere"); code != 1 ||
 		out != "concordat: stat nowhere: no such file or directory\n" {
 		t.Errorf("exit code %d\n%s", code, out)
@@ -350,9 +350,9 @@ func TestInterruptedStart(t *testing.T) {
 			filepath.Join(t.TempDir(), "workspace"), "--http-port", "0")
 		cmd.Stdout, cmd.Stderr = w.screen, w.screen
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
-		service.Check(t, cmd.Start())
+		fixture.Check(t, cmd.Start())
 		w.shows("^concordat dev: " + at)
-		service.Check(t, syscall.Kill(-cmd.Process.Pid, syscall.SIGINT))
+		fixture.Check(t, syscall.Kill(-cmd.Process.Pid, syscall.SIGINT))
 		if err := cmd.Wait(); err != nil || strings.Contains(w.text.String(), "concordat: ") {
 			t.Errorf("interrupted at %q: %v\n%s", at, err, w.text.String())
 		}

@@ -15,7 +15,7 @@ import (
 func TestModels(t *testing.T) {
 	w := start(t)
 	model := string(fixture.File(t, "../../../js-apps/loans/models/loan-risk.onnx"))
-	service.Check(t, os.Mkdir(filepath.Join(w.app, "models"), 0o755))
+	fixture.Check(t, os.Mkdir(filepath.Join(w.app, "models"), 0o755))
 	w.write("models/risk.onnx", model)
 	first := w.shows(`model risk answers in version (\w+)$`)[1]
 	w.write("dist/src/note.js", `export function put() {
@@ -39,7 +39,7 @@ func TestModels(t *testing.T) {
 	w.answers(first)
 	w.write("models/risk.onnx", model+"\x32\x01x") // with a line of documentation
 	w.answers(w.shows(`model risk answers in version (\w+)$`)[1])
-	service.Check(t, os.Remove(filepath.Join(w.app, "models", "risk.onnx")))
+	fixture.Check(t, os.Remove(filepath.Join(w.app, "models", "risk.onnx")))
 	w.shows(`model risk is removed$`)
 	fixture.Equal(t, len(fixture.Must(w.user.Models(t.Context()))(t)), 0)
 }

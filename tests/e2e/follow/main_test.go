@@ -52,7 +52,7 @@ func (o *organisation) start(sources ...string) {
 	defer log.Close()
 	o.cmd = service.Command(o, o.args(sources...)...)
 	o.cmd.Stderr = log
-	service.Check(o, o.cmd.Start())
+	fixture.Check(o, o.cmd.Start())
 }
 
 // kill ends the follower as kill -9 does. It must not have ended by itself.
@@ -68,10 +68,10 @@ func (o *organisation) kill() {
 }
 
 func (o *organisation) stop() {
-	service.Check(o, o.cmd.Process.Signal(os.Interrupt))
+	fixture.Check(o, o.cmd.Process.Signal(os.Interrupt))
 	err := o.cmd.Wait()
 	o.cmd = nil
-	service.Check(o, err)
+	fixture.Check(o, err)
 }
 
 func (o *organisation) says(words string) {
@@ -119,7 +119,7 @@ func whole(t *testing.T, feed string) map[string]line {
 	lines, last := map[string]line{}, ledger.TxID{}
 	for text := range strings.Lines(feed) {
 		var l line
-		service.Check(t, json.Unmarshal([]byte(text), &l))
+		fixture.Check(t, json.Unmarshal([]byte(text), &l))
 		id := fixture.Must(ledger.ParseTxID(l.ID))(t)
 		if l.Kind != "loss" && id.Seqno != last.Seqno+1 || last.Seqno > 0 && l.After != last.String() {
 			t.Fatalf("after %v comes %.100s", last, text)

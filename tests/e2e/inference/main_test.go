@@ -70,7 +70,7 @@ func (w *world) vote(name string, file []byte, terms service.Args) string {
 // deploy also uploads it, and waits until the node that is asked has it.
 func (w *world) deploy(name string, file []byte, terms service.Args) string {
 	digest := w.vote(name, file, terms)
-	service.Check(w, w.As("member0", w.Leader()).UploadModel(w.Context(), name, digest,
+	fixture.Check(w, w.As("member0", w.Leader()).UploadModel(w.Context(), name, digest,
 		bytes.NewReader(file), int64(len(file))))
 	service.Wait(w, "the model", func() bool {
 		list, err := w.Client(w.at).Models(w.Context())

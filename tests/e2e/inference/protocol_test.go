@@ -144,7 +144,7 @@ func (w *world) proofs() {
 	replay(0, "is exact", model, asked,
 		saved(reclaimed(w, genuine, func(c *protocol.Claims) { c.Salt = strings.Repeat("0", 32) })))
 	receipt(4, claims)
-	service.Check(w, os.Remove(claims))
+	fixture.Check(w, os.Remove(claims))
 	replay(4, "", model, asked, saved(lie))
 	if _, err := os.Stat(claims); err == nil {
 		w.Error("the claims of a refused answer were written")

@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/tests/service"
 )
 
 // issuer is an HTTPS issuer of tokens with a CA of its own.
@@ -117,7 +116,7 @@ func (i *issuer) token(kid string, change func(claims map[string]any)) string {
 	text := b64([]byte(`{"alg":"ES256","kid":"`+kid+`"}`)) + "." + b64(payload)
 	digest := sha256.Sum256([]byte(text))
 	r, s, err := ecdsa.Sign(rand.Reader, key, digest[:])
-	service.Check(i, err)
+	fixture.Check(i, err)
 	return text + "." + b64(append(r.FillBytes(make([]byte, 32)), s.FillBytes(make([]byte, 32))...))
 }
 

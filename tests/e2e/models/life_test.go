@@ -45,7 +45,7 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 	s.Pass(second.vote("risk"))
 	first.answers(t, s.Client(backup), "risk", 1)
 	old := s.Leader()
-	service.Check(t, s.As("member0", old).UploadModel(t.Context(), "risk", second.digest,
+	fixture.Check(t, s.As("member0", old).UploadModel(t.Context(), "risk", second.digest,
 		bytes.NewReader(second.bytes), int64(len(second.bytes))))
 	s.Kill(old)
 	second.answers(t, s.Client(s.Leader()), "risk", 2)
@@ -66,7 +66,7 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 	second.answers(t, s.Client(joiner), "risk", 2)
 	file := holds(t, joiner.Dir, 2)[0]
 	good := fixture.File(t, file)
-	service.Check(t, os.Truncate(file, 100))
+	fixture.Check(t, os.Truncate(file, 100))
 	service.Wait(t, "the file is repaired", func() bool {
 		return bytes.Equal(fixture.File(t, file), good)
 	})
@@ -90,7 +90,7 @@ func TestAModelOutlivesItsNodes(t *testing.T) {
 func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
 	blocked := t.TempDir()
 	folder := filepath.Join(blocked, "models")
-	service.Check(t, os.WriteFile(folder, nil, 0o600))
+	fixture.Check(t, os.WriteFile(folder, nil, 0o600))
 	s := service.Start(t, service.Options{Nodes: 1, Adjust: func(node int, config map[string]any) {
 		if node > 0 {
 			config["models"] = map[string]any{"directory": folder}
@@ -112,7 +112,7 @@ func TestARetiredNodeStaysUntilItsModelIsCopied(t *testing.T) {
 		}
 		return len(s.Lines(n, "have to stay for now")) > 0
 	})
-	service.Check(t, os.Remove(folder))
+	fixture.Check(t, os.Remove(folder))
 	service.Wait(t, "the retired node is removable", removable)
 	s.Kill(old)
 	holds(t, blocked, 1)
@@ -140,7 +140,7 @@ func TestAnUploadOutlivesAnElection(t *testing.T) {
 	s.Pass(m.vote("risk"))
 	old, backup := s.Leader(), s.Backups()[0]
 	file := &halfway{Reader: bytes.NewReader(m.bytes), f: func() { s.Kill(old) }}
-	service.Check(t, s.As("member0", backup).UploadModel(t.Context(), "risk", m.digest, file,
+	fixture.Check(t, s.As("member0", backup).UploadModel(t.Context(), "risk", m.digest, file,
 		file.Size()))
 	for _, n := range s.Nodes() {
 		m.answers(t, s.Client(n), "risk", 1)
@@ -218,7 +218,7 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 	fixture.Decode(t, output(t, strings.Fields(draft)[1:]...), &trust)
 	s.Pass(trust.Actions...)
 	n, _ := s.Join(), s.Join()
-	service.Check(t, s.Pause(old))
+	fixture.Check(t, s.Pause(old))
 	service.Wait(t, "a new node is the primary", func() bool {
 		var network struct {
 			Primary string `json:"primary_id"`
@@ -226,7 +226,7 @@ func TestAServiceOfTheFirstReleaseGetsModels(t *testing.T) {
 		s.Get(n, "/node/network", &network)
 		return network.Primary != "" && network.Primary != old.ID
 	})
-	service.Check(t, s.Resume(old))
+	fixture.Check(t, s.Resume(old))
 	ends(t, 0, "is ready", as(s, "member0", n, "model", "upload", m.path)...)
 	m.answers(t, s.Client(n), "risk", 1)
 	list := fixture.Must(s.Client(n).Models(t.Context()))(t)

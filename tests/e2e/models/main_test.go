@@ -46,7 +46,7 @@ func newModel(t testing.TB, name, op string, step float32) *model {
 		Nodes:   []onnxtest.Node{{Op: op, In: secretText + " x", Out: "y"}},
 	}).Bytes()
 	m.digest = fmt.Sprintf("%x", sha256.Sum256(m.bytes))
-	service.Check(t, os.WriteFile(m.path, m.bytes, 0o600))
+	fixture.Check(t, os.WriteFile(m.path, m.bytes, 0o600))
 	return m
 }
 
@@ -109,7 +109,7 @@ func holds(t testing.TB, dir string, count int) (files []string) {
 // noPlainText looks through all files below a folder.
 func noPlainText(t testing.TB, dir string) {
 	t.Helper()
-	service.Check(t, filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
+	fixture.Check(t, filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
 		if err != nil || !e.Type().IsRegular() {
 			return nil // nodes rename files meanwhile
 		}

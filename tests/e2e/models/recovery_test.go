@@ -25,7 +25,7 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	}
 	member := filepath.Join(t.TempDir(), "member0")
 	key := member + "_privk.pem"
-	service.Check(t, os.WriteFile(key, s.Members[0].Key, 0o600))
+	fixture.Check(t, os.WriteFile(key, s.Members[0].Key, 0o600))
 	upload := func(n *drill.Node, m *model) {
 		t.Helper()
 		ends(t, 0, "is ready", "model", "upload", m.path, "--url", fixture.Must(n.URL())(t),
@@ -39,7 +39,7 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	first := s.Found()
 	s.Pass(first, s.Opening(), kept.vote("kept"), lost.vote("lost"),
 		newModel(t, "unsent", "Gather", 3).vote("unsent"))
-	service.Check(t, errors.Join(
+	fixture.Check(t, errors.Join(
 		os.WriteFile(member+"_cert.pem", fixture.File(t, s.File("member0_cert.pem")), 0o600),
 		os.WriteFile(member+"_enc_privk.pem", fixture.Must(s.Members[0].Encryption.PEM())(t), 0o600)))
 	upload(first, kept)
@@ -52,9 +52,9 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	backup(0, "model "+lost.digest, "restore", remote, restored)
 	noPlainText(t, restored)
 	file := holds(t, local, 2)[0]
-	service.Check(t, os.Truncate(file, 100))
+	fixture.Check(t, os.Truncate(file, 100))
 	backup(4, "damaged", "verify", local)
-	service.Check(t, os.Remove(file))
+	fixture.Check(t, os.Remove(file))
 	backup(4, "its file is missing", "verify", local)
 	backup(0, "copied the model", "run", local, "--ledger", filepath.Join(first.Dir, "ledger"))
 	backup(0, "is valid", "verify", local)
@@ -65,9 +65,9 @@ func TestModelsComeBackFromABackup(t *testing.T) {
 	whole := slices.Concat(rehearse, []string{"--member", member})
 	ends(t, 0, "models, not rehearsed", rehearse...)
 	file = fixture.Must(filepath.Glob(filepath.Join(restored, "models", lost.digest+"*")))(t)[0]
-	service.Check(t, os.Truncate(file, 100))
+	fixture.Check(t, os.Truncate(file, 100))
 	ends(t, 4, `no whole file of the model "lost" (`+filepath.Base(file)+"):", whole...)
-	service.Check(t, os.Remove(file))
+	fixture.Check(t, os.Remove(file))
 	ends(t, 0, "model lost "+lost.digest+": NO file", plan...)
 	ends(t, 0, "model kept "+kept.digest+": a file is in", plan...)
 	ends(t, 0, "models, proven", append(whole, "--models", filepath.Join(local, "models"))...)

@@ -61,7 +61,7 @@ func (w *world) verify() {
 
 func (w *world) copyLedger(from *sandbox.Node, dir string) {
 	w.Helper()
-	service.Check(w, cluster.CopyLedger(from, dir))
+	fixture.Check(w, cluster.CopyLedger(from, dir))
 }
 
 func TestNodesDieAndAreReplaced(t *testing.T) {
@@ -120,14 +120,14 @@ func (w *world) trouble(from *sandbox.Node, dir string) {
 			break
 		}
 	}
-	service.Check(w, syscall.Mkfifo(filepath.Join(dir, "ledger_902-903.committed"), 0o644))
+	fixture.Check(w, syscall.Mkfifo(filepath.Join(dir, "ledger_902-903.committed"), 0o644))
 	for name, content := range map[string]string{
 		"notes.txt": "mine", "set-aside": "a file, and no folder",
 		"ledger_900-901.committed": "no chunk", "folder/inside": "too",
 	} {
 		path := filepath.Join(dir, name)
-		service.Check(w, os.MkdirAll(filepath.Dir(path), 0o755))
-		service.Check(w, os.WriteFile(path, []byte(content), 0o644))
+		fixture.Check(w, os.MkdirAll(filepath.Dir(path), 0o755))
+		fixture.Check(w, os.WriteFile(path, []byte(content), 0o644))
 	}
 }
 
@@ -136,7 +136,7 @@ func flip(t testing.TB, path string) {
 	t.Helper()
 	b := fixture.File(t, path)
 	b[len(b)/2] ^= 1
-	service.Check(t, os.WriteFile(path, b, 0o644))
+	fixture.Check(t, os.WriteFile(path, b, 0o644))
 }
 
 // waiting adds a node that members do not trust yet, and returns when the primary knows that it has
@@ -197,7 +197,7 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 		before[n.ID] = service.Served(t, n.URL).NotAfter
 	}
 	from := time.Now().Add(-time.Hour).UTC().Format("060102150405Z")
-	service.Check(t, w.PassAt(t.Context(), w.Backups()[0], service.Action{
+	fixture.Check(t, w.PassAt(t.Context(), w.Backups()[0], service.Action{
 		Name: "set_all_nodes_certificate_validity",
 		Args: service.Args{"valid_from": from, "validity_period_days": 300},
 	}))
@@ -231,7 +231,7 @@ func TestDecisionsReachEveryNode(t *testing.T) {
 
 func (w *world) endsWell(n *sandbox.Node) {
 	w.Helper()
-	service.Check(w, syscall.Kill(n.PID(), syscall.SIGTERM))
+	fixture.Check(w, syscall.Kill(n.PID(), syscall.SIGTERM))
 	<-n.Exited()
 	fixture.Works(w, n.Err(), "node", n.Index, "ended badly")
 }
@@ -294,7 +294,7 @@ func TestAllNodesAreReplaced(t *testing.T) {
 		w.Replace(old)
 		w.removable(old)
 		w.Kill(old)
-		service.Check(t, os.RemoveAll(cluster.LedgerDir(old)))
+		fixture.Check(t, os.RemoveAll(cluster.LedgerDir(old)))
 	}
 	last := w.All()[5]
 	if first, err := filepath.Glob(filepath.Join(cluster.LedgerDir(last),

@@ -38,7 +38,7 @@ func TestAnUpgradeNodeByNode(t *testing.T) {
 		})
 		old, n := w.Nodes()[i], w.waiting()
 		w.shell(next.Commands[0] + " --submit" + signed)
-		service.Check(w, w.WaitPart(w.Context(), n))
+		fixture.Check(w, w.WaitPart(w.Context(), n))
 		w.Write(n, 5) // the old one still runs, but has no part in the service
 		w.Kill(old)
 		w.Write(w.Leader(), 5)
@@ -66,7 +66,7 @@ func TestTheOnlyNodeIsReplaced(t *testing.T) {
 	if !strings.Contains(out, "is accepted") {
 		t.Errorf("the member reads %q", out)
 	}
-	service.Check(w, w.WaitPart(w.Context(), n))
+	fixture.Check(w, w.WaitPart(w.Context(), n))
 	service.Wait(w, "the old node may be stopped", func() bool {
 		var removable struct {
 			Nodes []struct {
@@ -117,7 +117,7 @@ func (w *world) votes(text, file string) {
 func (w *world) shell(lines ...string) string {
 	w.Helper()
 	bin := filepath.Join(w.TempDir(), "concordat")
-	service.Check(w, os.Symlink(service.Binary(w), bin))
+	fixture.Check(w, os.Symlink(service.Binary(w), bin))
 	cmd := exec.CommandContext(w.Context(), "bash", "-c", "set -e\n"+strings.Join(lines, "\n"))
 	cmd.Dir = filepath.Dir(w.File("service_cert.pem"))
 	cmd.Env = append(os.Environ(), "PATH="+filepath.Dir(bin)+":"+os.Getenv("PATH"),

@@ -71,7 +71,7 @@ func collect(s *service.Service, name, path string, operations ...string) {
 		s.Errorf("%s: %s", name, problem)
 	}
 	if *documents != "" {
-		service.Check(s, os.WriteFile(filepath.Join(*documents, name+".json"), []byte(r.Body),
+		fixture.Check(s, os.WriteFile(filepath.Join(*documents, name+".json"), []byte(r.Body),
 			0o644))
 	}
 }

@@ -10,7 +10,6 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
-	"concordat/tests/service"
 )
 
 // Every ledger is lost, and one snapshot is left. Until the members' shares have proven it, the
@@ -112,7 +111,7 @@ func newest(t *testing.T, n *drill.Node) (path string) {
 		}
 	}
 	to := filepath.Join(t.TempDir(), filepath.Base(path))
-	service.Check(t, os.Rename(path, to))
+	fixture.Check(t, os.Rename(path, to))
 	return to
 }
 

@@ -129,7 +129,7 @@ func publicPart(t *testing.T, n *drill.Node, last ledger.TxID) {
 	var v struct {
 		Views []string `json:"view_history"`
 	}
-	service.Check(t, n.Get("/node/commit?view_history=true", &v))
+	fixture.Check(t, n.Get("/node/commit?view_history=true", &v))
 	want := ledger.TxID{View: last.View + 2, Seqno: last.Seqno + 1}
 	if len(v.Views) == 0 || v.Views[len(v.Views)-1] != want.String() {
 		t.Errorf("views begin at %v; the ledger ended at %s, so that the recovery should be %s",

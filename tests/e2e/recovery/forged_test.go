@@ -11,7 +11,6 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
-	"concordat/tests/service"
 )
 
 // Two nodes join while the service is being recovered. One has a ledger with another constitution,
@@ -23,7 +22,7 @@ func TestAJoinerFindsForgedFiles(t *testing.T) {
 	first := fallen(s, 45)
 	forgedIsNewest(t, s, first)
 	changed := t.TempDir()
-	service.Check(t, os.CopyFS(changed, os.DirFS(first.Files().Ledger)))
+	fixture.Check(t, os.CopyFS(changed, os.DirFS(first.Files().Ledger)))
 	replace(t, files(t, changed, "*.committed"), rule, otherRule)
 
 	n := s.Recover(drill.Copy{Ledger: first.Files().Ledger})
@@ -73,7 +72,7 @@ func forgedIsNewest(t *testing.T, s *drill.Service, n *drill.Node) {
 		if name, _ := snapshot.ParseName(filepath.Base(path)); name.Seqno <= s.Forged().Seqno {
 			continue
 		}
-		service.Check(t, os.Remove(path))
+		fixture.Check(t, os.Remove(path))
 	}
 }
 

@@ -9,7 +9,6 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
-	"concordat/tests/service"
 )
 
 // During the recovery members removed the keys that the new shares need. The node reports that,
@@ -74,7 +73,7 @@ func TestTheNewestSnapshotIsTheEnd(t *testing.T) {
 	ledger := t.TempDir()
 	for _, path := range files(t, first.Dir, "ledger", "*.committed") {
 		if name, ok := chunk.ParseName(filepath.Base(path)); ok && name.Last <= newest.Seqno {
-			service.Check(t, os.Link(path, filepath.Join(ledger, filepath.Base(path))))
+			fixture.Check(t, os.Link(path, filepath.Join(ledger, filepath.Base(path))))
 		}
 	}
 	n := s.Recover(drill.Copy{Ledger: ledger, Snapshots: first.Files().Snapshots})

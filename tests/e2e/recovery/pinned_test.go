@@ -19,7 +19,7 @@ func otherProgram(t *testing.T, binary string) string {
 	t.Helper()
 	b := fixture.File(t, binary)
 	name := filepath.Join(t.TempDir(), "other")
-	service.Check(t, os.WriteFile(name, append(b, "the operator's own"...), 0o700))
+	fixture.Check(t, os.WriteFile(name, append(b, "the operator's own"...), 0o700))
 	return name
 }
 
@@ -29,7 +29,7 @@ func handIn(s *drill.Service, pinned string, m *drill.Member, to *drill.Node) (i
 	url := fixture.Must(to.URL())(s)
 	encryption := fixture.Must(m.Encryption.PEM())(s)
 	key, opens := filepath.Join(s.Dir, m.Name+"_key.pem"), filepath.Join(s.Dir, m.Name+"_opens.pem")
-	service.Check(s, errors.Join(os.WriteFile(key, m.Key, 0o600),
+	fixture.Check(s, errors.Join(os.WriteFile(key, m.Key, 0o600),
 		os.WriteFile(opens, encryption, 0o600)))
 	return service.Run(s, "recover", "submit-share", "--url", url, "--service-cert", s.CertFile(),
 		"--pin", pinned, "--allow", "virtual",

@@ -98,7 +98,7 @@ func TestWithoutShares(t *testing.T) {
 	s.Load(first, 8)
 	before := sealedBy(t, first, 1)
 	old := filepath.Join(s.Dir, "old")
-	service.Check(t, os.CopyFS(old, os.DirFS(before)))
+	fixture.Check(t, os.CopyFS(old, os.DirFS(before)))
 	s.Pass(first, rekey)
 	s.Load(first, 8)
 	m.previous = sealedBy(t, first, 2)
@@ -143,7 +143,7 @@ func TestWithoutShares(t *testing.T) {
 func TestNobodyUnsealsForAForger(t *testing.T) {
 	s, _, first := fallenSealed(t)
 	forged := filepath.Join(s.Dir, "forged")
-	service.Check(t, os.CopyFS(forged, os.DirFS(first.Files().Ledger)))
+	fixture.Check(t, os.CopyFS(forged, os.DirFS(first.Files().Ledger)))
 	breakLastSeal(t, forged)
 	n := s.Recover(drill.Copy{Ledger: forged})
 	s.Decide(n)

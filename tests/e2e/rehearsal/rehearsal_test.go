@@ -108,7 +108,7 @@ func TestWhoComesDecidesWhatIsProven(t *testing.T) {
 func TestWhatWouldNotWork(t *testing.T) {
 	s, other := recorded(t, "trio_log"), recorded(t, "solo_js")
 	copied := filepath.Join(t.TempDir(), "copy")
-	service.Check(t, os.CopyFS(copied, os.DirFS(filepath.Join(s.dir, "ledger"))))
+	fixture.Check(t, os.CopyFS(copied, os.DirFS(filepath.Join(s.dir, "ledger"))))
 	files, err := filepath.Glob(filepath.Join(copied, "*.committed"))
 	if err != nil || len(files) < 2 {
 		t.Fatalf("%d files, %v", len(files), err)
@@ -160,12 +160,12 @@ func interrupted(t *testing.T, s recording, by syscall.Signal) {
 	t.Helper()
 	c, _, errs := command(t, s.dir, s.cert())
 	sandbox := c.Args[slices.Index(c.Args, "--sandbox")+1]
-	service.Check(t, c.Start())
+	fixture.Check(t, c.Start())
 	service.Wait(t, "a node is started", func() bool {
 		log, _ := filepath.Glob(filepath.Join(sandbox, "*", "node.log"))
 		return len(log) > 0
 	})
-	service.Check(t, c.Process.Signal(by))
+	fixture.Check(t, c.Process.Signal(by))
 	_ = c.Wait()
 	if code := c.ProcessState.ExitCode(); code != 3 ||
 		!strings.Contains(errs.String(), "interrupted") {

@@ -30,7 +30,7 @@ func TestEachPlaceDiesTwice(t *testing.T) {
 	l := &load.Clients{
 		Cluster: w.Cluster, Recorder: rec, Seed: 1, Count: 4, Keys: 5, Pause: 20 * time.Millisecond,
 	}
-	service.Check(t, l.Start(t.Context()))
+	fixture.Check(t, l.Start(t.Context()))
 	places := append(w.Nodes()[:0:0], w.Nodes()...)
 	for death := range 2 * len(places) {
 		place := &places[death%len(places)]
@@ -68,7 +68,7 @@ func (w *world) whole(nodes []*sandbox.Node, l *load.Clients, rec *history.Recor
 		return cmp.Compare(a.Seqno, b.Seqno)
 	})
 	for _, n := range nodes {
-		service.Check(w, w.Client(n).WaitCommitted(ctx, last))
+		fixture.Check(w, w.Client(n).WaitCommitted(ctx, last))
 		service.Wait(w, "a node that started from a snapshot gets what is before it", func() bool {
 			first, _ := filepath.Glob(filepath.Join(cluster.LedgerDir(n), "ledger_1-*"))
 			return len(first) > 0

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
+	"concordat/ledger/fixture"
 	"concordat/node/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
@@ -37,8 +38,8 @@ func (w *world) ended(n *sandbox.Node) {
 }
 
 // pause lets a node stand still, and resume lets it go on.
-func (w *world) pause(n *sandbox.Node)  { service.Check(w, w.Pause(n)) }
-func (w *world) resume(n *sandbox.Node) { service.Check(w, w.Resume(n)) }
+func (w *world) pause(n *sandbox.Node)  { fixture.Check(w, w.Pause(n)) }
+func (w *world) resume(n *sandbox.Node) { fixture.Check(w, w.Resume(n)) }
 
 // still is longer than two election timeouts of the sandbox. A node that stood still for less may
 // read its own removal when it wakes, and then goes on until its operator stops it.
@@ -130,7 +131,7 @@ func TestARemovedNodeIsNotReady(t *testing.T) {
 func (w *world) successor() *sandbox.Node {
 	w.Helper()
 	n := w.Pending()
-	service.Check(w, w.WaitPart(w.Context(), n))
+	fixture.Check(w, w.WaitPart(w.Context(), n))
 	return n
 }
 
@@ -192,7 +193,7 @@ func TestNodesReplaceDeadOnes(t *testing.T) {
 func run(t testing.TB, args ...string) string {
 	t.Helper()
 	out, err := service.Command(t, args...).Output()
-	service.Check(t, err)
+	fixture.Check(t, err)
 	return string(out)
 }
 

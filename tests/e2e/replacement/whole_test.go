@@ -54,7 +54,7 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 				w.hasWhole(n, false)
 			}
 
-			service.Check(t, os.CopyFS(filepath.Join(given.Dir, "old"), os.DirFS(files(w, dead))))
+			fixture.Check(t, os.CopyFS(filepath.Join(given.Dir, "old"), os.DirFS(files(w, dead))))
 			for _, n := range []*sandbox.Node{given, other} {
 				w.Says(n, "the ledger before the snapshot is complete")
 				w.hasWhole(n, true)

@@ -24,13 +24,13 @@ openssl pkeyutl -sign -inkey key.pem -in digest.$$ | openssl asn1parse -inform D
 func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	c := found(t)
 	alice, bob, carol := c.orgs[0], c.orgs[1], c.orgs[2]
-	service.Check(t, os.WriteFile(alice.file("vault"), []byte(vault), 0o700))
+	fixture.Check(t, os.WriteFile(alice.file("vault"), []byte(vault), 0o700))
 	fixture.Write(t, alice.file("locked"), "")
 	older, first := c.older()
 	withVault := []string{"--member-key", "", "--signer", "./vault"}
 	alice.follow(c.site(c.first), withVault...)
 	alice.says(3, "ALERT trouble", "--signer", "remembered up to 2.")
-	service.Check(t, os.Remove(alice.file("locked")))
+	fixture.Check(t, os.Remove(alice.file("locked")))
 	alice.remembers(c.first)
 	alice.says(0, "no alerts")
 	c.first.Kill()
@@ -52,7 +52,7 @@ func TestAMemoryWithAVaultNeverGoesBack(t *testing.T) {
 	memory := follow.MemoryIn(alice.dir()).File()
 	seen := string(fixture.File(t, memory))
 	for _, name := range []string{"ledger", "follow"} {
-		service.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))
+		fixture.Check(t, os.RemoveAll(filepath.Join(alice.dir(), name)))
 	}
 	c.Load(n, 20)
 	alice.follow(at, withVault...)

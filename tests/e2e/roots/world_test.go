@@ -140,7 +140,7 @@ func (o *org) follow(at site, more ...string) {
 	log := fixture.Must(os.Create(o.file("log")))(o.TB)
 	defer log.Close()
 	c.Stderr = log
-	service.Check(o.TB, c.Start())
+	fixture.Check(o.TB, c.Start())
 	o.follower = c
 	o.Cleanup(func() {
 		_ = c.Wait() // the end of the test killed it
@@ -154,7 +154,7 @@ func (o *org) log() string { return string(fixture.File(o.TB, o.file("log"))) }
 
 func (o *org) stop() {
 	if c := o.follower; c != nil {
-		service.Check(o.TB, c.Process.Signal(syscall.SIGTERM))
+		fixture.Check(o.TB, c.Process.Signal(syscall.SIGTERM))
 		if err := c.Wait(); err != nil {
 			o.Fatalf("the follower ended with %v:\n%s", err, o.log())
 		}

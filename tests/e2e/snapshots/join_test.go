@@ -186,7 +186,7 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 	flipped[len(b)/2] ^= 1
 	n, s = j.join(func(dir string, _ map[string]any) {
 		folder := filepath.Join(dir, "snapshots")
-		service.Check(t, os.MkdirAll(folder, 0o755))
+		fixture.Check(t, os.MkdirAll(folder, 0o755))
 		put := func(name snapshot.Name, b []byte) {
 			name.Committed = true
 			fixture.Write(t, filepath.Join(folder, name.String()), b)
@@ -199,9 +199,9 @@ func TestANodeJoinsFromASnapshot(t *testing.T) {
 		// newer than the ledger
 		put(snapshot.Name{Seqno: 900_000, Evidence: 900_001}, b)
 		// a folder, not a file
-		service.Check(t, os.Mkdir(filepath.Join(folder, "snapshot_1200_1300.committed"), 0o755))
+		fixture.Check(t, os.Mkdir(filepath.Join(folder, "snapshot_1200_1300.committed"), 0o755))
 		// from before and after the snapshot
-		service.Check(t, cluster.CopyLedger(j.node, dir))
+		fixture.Check(t, cluster.CopyLedger(j.node, dir))
 	})
 	if s.Startup < name.Seqno || j.begins(n) != 1 {
 		t.Errorf("in spite of trouble the node starts at %d, its files with %d",

@@ -123,7 +123,7 @@ func (w *world) settle() ledger.TxID {
 	a := fixture.Must(at.Do(w.Context(), http.MethodPost,
 		"/app/log/public", http.Header{"Content-Type": {"application/json"}},
 		[]byte(`{"id":0,"msg":"fence"}`)))(w)
-	service.Check(w, a.Err())
+	fixture.Check(w, a.Err())
 	for _, n := range w.Nodes() {
 		c := w.connect(n)
 		if status, err := w.status(c, a.TxID()); err != nil || status != "Committed" {

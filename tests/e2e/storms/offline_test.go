@@ -42,7 +42,7 @@ func readBook(t testing.TB, dir string) *book {
 		if e.Seqno != ledger.Seqno(i+1) {
 			t.Fatalf("%s: entry %d follows %d", dir, e.Seqno, i)
 		}
-		service.Check(t, b.note(e))
+		fixture.Check(t, b.note(e))
 	}
 	return b
 }

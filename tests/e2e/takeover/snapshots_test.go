@@ -47,7 +47,7 @@ func TestSnapshotsOfRecordedServices(t *testing.T) {
 					b := snapshot.NewBuilder(want.Seqno, entries[s.Seqno-1].Leaf(),
 						viewsAt(entries, s.Seqno))
 					tx := state.Begin()
-					service.Check(t, snapshots.Collect(context.Background(), tx, b))
+					fixture.Check(t, snapshots.Collect(context.Background(), tx, b))
 					tx.Release()
 					got := fixture.Must(b.Seal(key))(t)
 					if !bytes.Equal(got, s.Entry) {
@@ -106,7 +106,7 @@ func replayed(t *testing.T, entries []*ledger.Entry, chain *recovered.Secrets,
 			private...))
 		if e.Seqno%5 == 0 {
 			state.Commit(e.Seqno)
-			service.Check(t, state.Flush())
+			fixture.Check(t, state.Flush())
 		}
 	}
 	return state

@@ -14,6 +14,7 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
+	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/tests/service"
 )
@@ -65,7 +66,7 @@ func Adopt(t testing.TB, binary, dir string, members []*Member, identity []byte)
 
 func (s *Service) check(err error) {
 	s.Helper()
-	service.Check(s, err)
+	fixture.Check(s, err)
 }
 
 func (s *Service) write(name string, content []byte) string {
