@@ -32,6 +32,7 @@ type receiptFlags struct {
 	serviceCert, claims, digest, txid string
 	anchors                           string
 	require                           []string
+	inference                         bool
 }
 
 func (a *app) receiptVerifyCmd() *cobra.Command {
@@ -41,7 +42,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Short: "Check that a service committed a transaction",
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
-			"the receipt proves nothing. An answer of a model is proven only if the line \"inference\" says so.\n\n" +
+			"the receipt proves nothing. For an answer of a model, give --inference.\n\n" +
 			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
 			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
 		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +
@@ -56,6 +57,8 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		"file whose SHA-256 must be the claims digest in the receipt")
 	c.Flags().StringVar(&f.digest, "claims-digest", "",
 		"claims digest that must be in the receipt, in hex")
+	c.Flags().BoolVar(&f.inference, "inference", false,
+		"the claims must be those of an inference that a node computed")
 	c.Flags().StringVar(&f.txid, "transaction", "", "transaction id the receipt must be about")
 	c.Flags().StringSliceVar(&f.require, "require", nil,
 		"co-signatures that the receipt must carry: majority, mldsa")
@@ -71,6 +74,9 @@ func (f *receiptFlags) options() (o receipt.Options, err error) {
 			return o, usage("--claims-digest: want 64 hex digits")
 		}
 		o.ClaimsDigest = (*ledger.Digest)(b)
+	}
+	if f.inference && f.claims == "" && f.digest == "" {
+		return o, usage("--inference: name the claims with --claims-file or --claims-digest")
 	}
 	if f.txid != "" {
 		if o.TxID, err = ledger.ParseTxID(f.txid); err != nil {
@@ -139,6 +145,9 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	}
 	if err != nil {
 		return err
+	}
+	if f.inference && !v.Inference {
+		return refused(fmt.Errorf("%s: an application set these claims, and no model gave them", name))
 	}
 	out := verdict{
 		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),

@@ -37,7 +37,7 @@ func (a app) replayCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use: "replay [MODEL] REQUEST ANSWER", Short: "Compute an answer again, and compare every bit",
 		Long: "Checks that the claims of an answer name this model, this request and these outputs, and that the model computes\n" +
-			"exactly them. Then it writes the claims, for `concordat receipt verify --claims-file`: only that shows that the\n" +
+			"exactly them. Then it writes the claims, for `concordat receipt verify --inference`: only that shows that the\n" +
 			"service gave the answer. Exit code 4 means that they do not hold.\n\n" +
 			"Without the model, --ask lets a node compute. It does so for the model's callers and auditors, and only for an inference\n" +
 			"in its ledger. --pin names the file that `concordat attest verify --pin` wrote: the node must then run that code.",
@@ -130,7 +130,7 @@ func (f *replayFlags) keep(answer *protocol.Answer) error {
 func (r *replayed) write(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s is exact: %s computed the same bits\n", name, r.By)
 	fmt.Fprintf(w, "  model     %s\n  claims    %s\n", plain.Line(r.Model), r.ClaimsDigest)
-	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s\n",
+	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s --inference\n",
 		shell.Word(cmp.Or(r.ReceiptFile, "RECEIPT")), shell.Word(r.ClaimsFile))
 }
 

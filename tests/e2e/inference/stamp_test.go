@@ -42,7 +42,7 @@ func TestTheStampOfAnApplicationInGo(t *testing.T) {
 		proves(t, w.Cert(), receipt, claims)
 		// A client from whom the application keeps the claims has only their digest.
 		run(t, 0, "inference a node computed it", "receipt", "verify", file(t, "receipt", receipt),
-			"--service-cert", cert, "--claims-digest", digest)
+			"--service-cert", cert, "--claims-digest", digest, "--inference")
 	}
 
 	// Auditors have the digest from the records and from replay.
@@ -55,4 +55,14 @@ func TestTheStampOfAnApplicationInGo(t *testing.T) {
 	chosen := w.ask("user0", "POST /ask", claims).Must(200).TxID().String()
 	run(t, 4, "no model gave", "receipt", "verify", "--service-cert", cert, "--claims-file",
 		file(t, "claims", claims), file(t, "receipt", receiptOf(t, w.Cert(), w.at.URL, chosen)))
+
+	// Claims that only look like those of an inference are an application's own.
+	alike := " " + claims
+	chosen = w.ask("user0", "POST /ask", alike).Must(200).TxID().String()
+	verify := []string{
+		"receipt", "verify", file(t, "receipt", receiptOf(t, w.Cert(), w.at.URL, chosen)),
+		"--service-cert", cert, "--claims-file", file(t, "claims", alike),
+	}
+	run(t, 0, "is valid", verify...)
+	run(t, 4, "no model gave", append(verify, "--inference")...)
 }
