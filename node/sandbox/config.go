@@ -12,6 +12,7 @@ const (
 	rpcInterface  = "primary_rpc_interface"
 	configFile    = "config.json"
 	addressesFile = "rpc_addresses.json"
+	certFile      = "nodecert.pem" // the default of nodes
 	pidFile       = "node.pid"
 	logFile       = "node.log"
 )

@@ -97,7 +97,7 @@ func (s *Sandbox) adopt() error {
 	return nil
 }
 
-// replaced returns the id of the node to remove, "" for none. It finds the node by its address.
+// replaced returns the id of the node to remove, "" for none.
 func (s *Sandbox) replaced(ctx context.Context, index int) (string, error) {
 	if index < 0 {
 		return "", nil
@@ -113,7 +113,7 @@ func (s *Sandbox) replaced(ctx context.Context, index int) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	return idOf(ctx, c, s.nodes[index].address())
+	return idOf(ctx, c, s.nodes[index])
 }
 
 // propose writes the proposal. The certificate is valid from yesterday on, since clocks differ.

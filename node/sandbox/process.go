@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"concordat/ledger/keys"
 	"concordat/node/client"
 )
 
@@ -215,18 +216,27 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 	return out, nil
 }
 
-// idOf returns the id of the node at an address that is not retired.
-func idOf(ctx context.Context, c *client.Client, address string) (string, error) {
+// idOf returns the id of a node, if the service knows it and it is not retired. The id comes from
+// the node's certificate: its port may be that of a dead node, whose row is still there.
+func idOf(ctx context.Context, c *client.Client, n *Node) (string, error) {
+	text, err := os.ReadFile(filepath.Join(n.Dir, certFile))
+	if err != nil {
+		return "", err
+	}
+	cert, err := keys.ParseCertPEM(text)
+	if err != nil {
+		return "", err
+	}
 	group, err := Group(ctx, c)
 	if err != nil {
 		return "", err
 	}
 	for _, m := range group {
-		if m.Address == address && m.Status != "Retired" {
+		if m.ID == keys.CertKeyID(cert) && m.Status != "Retired" {
 			return m.ID, nil
 		}
 	}
-	return "", fmt.Errorf("the service knows no node at %s", address)
+	return "", fmt.Errorf("the service knows no node at %s", n.address())
 }
 
 func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
@@ -239,7 +249,7 @@ func (s *Sandbox) waitReady(ctx context.Context, n *Node, path string) error {
 		return err == nil && a.Status == http.StatusNoContent
 	})
 	if err == nil && n.ID == "" {
-		n.ID, err = idOf(ctx, c, n.address())
+		n.ID, err = idOf(ctx, c, n)
 	}
 	return err
 }

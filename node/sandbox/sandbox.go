@@ -191,7 +191,7 @@ func (s *Sandbox) Add(ctx context.Context, via *Node) (*Node, error) {
 		return n, err
 	}
 	return n, s.until(ctx, n, "join", func() bool {
-		n.ID, _ = idOf(ctx, c, n.address())
+		n.ID, _ = idOf(ctx, c, n)
 		return n.ID != ""
 	})
 }

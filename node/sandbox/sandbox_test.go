@@ -89,3 +89,26 @@ func TestANodeThatDoesNotStart(t *testing.T) {
 		t.Errorf("%v", err)
 	}
 }
+
+// A node that dies before it is trusted leaves its row. The next one may get the same port.
+func TestANodeAtThePortOfADeadOne(t *testing.T) {
+	o := options(t)
+	o.Nodes = 1
+	address := "127.0.0.1:0"
+	o.Adjust = func(_ int, config map[string]any) {
+		for _, x := range config["network"].(map[string]any)["rpc_interfaces"].(map[string]any) {
+			x.(map[string]any)["bind_address"] = address
+		}
+	}
+	s := fixture.Must(sandbox.Start(t.Context(), o))(t)
+	t.Cleanup(func() { _ = s.Stop() })
+	dead := fixture.Must(s.Add(t.Context(), s.Nodes()[0]))(t)
+	fixture.Check(t, fixture.Must(os.FindProcess(dead.PID()))(t).Kill())
+	<-dead.Exited()
+	address = strings.TrimPrefix(dead.URL, "https://")
+	next := fixture.Must(s.Add(t.Context(), s.Nodes()[0]))(t)
+	if next.URL != dead.URL || next.ID == dead.ID {
+		t.Errorf("the new node is %s at %s; the dead one was %s at %s", next.ID, next.URL, dead.ID,
+			dead.URL)
+	}
+}

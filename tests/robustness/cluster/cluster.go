@@ -319,10 +319,14 @@ const healthLimit = 90 * time.Second
 func (c *Cluster) WaitHealthy(ctx context.Context) (*sandbox.Node, error) {
 	ctx, cancel := context.WithTimeout(ctx, healthLimit)
 	defer cancel()
+	var why error
 	for {
-		leader, why := c.healthy(ctx)
-		if why == nil {
+		leader, err := c.healthy(ctx)
+		if err == nil {
 			return leader, nil
+		}
+		if why == nil || ctx.Err() == nil { // the end of the time would hide the reason
+			why = err
 		}
 		select {
 		case <-ctx.Done():
