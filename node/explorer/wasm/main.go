@@ -1,7 +1,7 @@
 //go:build js && wasm
 
-// The engine of the explorer inside a web page. The worker that starts it offers the dropped files
-// as a file system.
+// Command wasm is the engine of the explorer inside a web page. The worker that starts it offers
+// the dropped files as a file system.
 package main
 
 import (
