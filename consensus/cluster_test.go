@@ -48,8 +48,11 @@ type cluster struct {
 	net     *network
 	service *ecdsa.PrivateKey
 	keys    sync.Map // node id in signatures -> *ecdsa.PublicKey
-	nodes   []*member
 	tune    func(id uint64, c *consensus.Config)
+
+	// Only the test's goroutine changes nodes. Those of load read it in primary, under the lock.
+	mu    sync.Mutex
+	nodes []*member
 }
 
 type member struct {
@@ -137,7 +140,9 @@ func (c *cluster) start(id uint64, prepare func(*member, *consensus.Config)) *me
 		prepare(m, &cfg)
 	}
 	m.Replica = fixture.Must(consensus.Start(cfg))(t)
+	c.mu.Lock()
 	c.nodes = append(c.nodes, m)
+	c.mu.Unlock()
 	c.net.add(id, m.Replica)
 	t.Cleanup(m.stop)
 	return m
@@ -221,7 +226,10 @@ func (secretsOf) Announced(ledger.TxID, ledger.WriteSet) (core.Secret, bool) { r
 
 // primary returns the live node that accepts transactions in the highest view, nil for none.
 func (c *cluster) primary() (p *member) {
-	for _, m := range c.nodes {
+	c.mu.Lock()
+	nodes := c.nodes
+	c.mu.Unlock()
+	for _, m := range nodes {
 		if !m.stopped.Load() && m.CanReplicate() && (p == nil || m.View() > p.View()) {
 			p = m
 		}
