@@ -197,6 +197,5 @@ func (j *joining) backfill(ctx context.Context) {
 		case <-time.After(time.Second):
 		}
 	}
-	defer j.cluster.EndCopy()
-	j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt)
+	j.cluster.EndCopy(j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt))
 }

@@ -172,9 +172,9 @@ func (p *Past) rescan() {
 func (p *Past) DoubtLent() { p.lent.Doubt() }
 
 // EndCopy must be called when the copy is complete or was given up.
-func (p *Past) EndCopy() {
+func (p *Past) EndCopy(complete bool) {
 	p.rescan() // the copy leaves out what it saw in read-only directories
-	p.copy.End()
+	p.copy.End(complete)
 }
 
 // WholeLedger implements monitor.Node. Everybody may ask, and the answer takes a look at each file.
@@ -220,8 +220,8 @@ func (p *Past) heldLedger() membership.Holding {
 	// No copy begins before members open a recovered service. They may want to remove a node
 	// first, so it must not look as if a copy was under way.
 	waits := p.cfg.Recovery.Sealed() && !p.cfg.Open()
-	if missing && !waits && p.cfg.Fetches && p.copy.Under(p.cfg.Now()) {
-		return membership.Holding{Copying: true}
+	if missing && !waits && p.cfg.Fetches && !p.copy.Complete() { // names of files prove nothing
+		return membership.Holding{Copying: p.copy.Under(p.cfg.Now())}
 	}
 	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.archives())
 	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)

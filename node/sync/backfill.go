@@ -74,10 +74,12 @@ var ErrOther = errors.New("the entries of other nodes from before the snapshot d
 const fair = 3
 
 // Run completes the files. It returns when they are complete or ctx ends. It sets a damaged file
-// aside and fetches its entries. If a node sends wrong entries, it asks the next one. If that does
-// not help, all files here must be of another ledger, even if they fit each other.
+// aside and fetches its entries; in a read-only directory the operator must do the former. If a
+// node sends wrong entries, it asks the next one. If that does not help, all files here must be of
+// another ledger, even if they fit each other.
 func (c Backfill) Run(ctx context.Context) error {
 	wait := soon
+	var named []string // damaged files of archives that the log has named
 	for doubts := 0; ; {
 		err := complete(ctx, c)
 		bad := (*damaged)(nil)
@@ -85,7 +87,14 @@ func (c Backfill) Run(ctx context.Context) error {
 			bad, err = c.all(err)
 		}
 		switch {
-		case bad != nil || errors.As(err, &bad):
+		case errors.As(err, &bad) && bad.archived && ctx.Err() == nil:
+			if !slices.Equal(named, bad.paths) {
+				c.Log.Warn("a file in ledger.read_only_directories is damaged: remove it, or replace it by another node's; the copy of the ledger then goes on", "files", bad.paths, "because", bad.cause)
+				named, wait = bad.paths, soon
+			}
+			pause(ctx, wait)
+			wait = min(2*wait, patience)
+		case bad != nil && !bad.archived:
 			if err := bad.setAside(c.Log); err != nil {
 				return err
 			}
@@ -123,8 +132,9 @@ func (c *Backfill) all(cause error) (*damaged, error) {
 
 // damaged has ledger files of this node with wrong content.
 type damaged struct {
-	paths []string
-	cause error
+	paths    []string
+	archived bool // they are in read-only directories
+	cause    error
 }
 
 func (d *damaged) Error() string { return fmt.Sprintf("%v: %v", d.paths, d.cause) }
@@ -301,17 +311,15 @@ func (b *fill) again(s ledger.Seqno) (has bool) {
 	return has
 }
 
-// damaged returns the error for damaged files. Those in read-only directories must be replaced by
-// the operator.
+// damaged returns the error for damaged files. Those in read-only directories are blamed last.
 func (b *fill) damaged(paths []string, cause error) error {
 	own := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
 		return filepath.Dir(path) != filepath.Clean(b.Dir)
 	})
 	if len(own) == 0 {
-		return fmt.Errorf("ledger.read_only_directories: %v: replace it by another node's: %v",
-			paths, cause)
+		return &damaged{paths: paths, archived: true, cause: cause}
 	}
-	return &damaged{own, cause}
+	return &damaged{paths: own, cause: cause}
 }
 
 // blame returns an error that names the damaged files if a wrong root is their fault. That is so if

@@ -206,6 +206,40 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 	}
 }
 
+// A damaged file in a read-only directory cannot be set aside. The copy names it once, and goes on
+// when the operator has replaced or removed it.
+func TestAFileThatIsDamagedInAnArchive(t *testing.T) {
+	const name = "ledger_13-34.committed"
+	for _, replaced := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			w := recovered(t)
+			w.archive = t.TempDir()
+			good := filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), name)
+			for _, i := range w.other.Chunks() {
+				if i.Last <= 41 {
+					w.put(w.archive, i.Path)
+				}
+			}
+			bad := fixture.File(t, good)
+			bad[300] ^= 1
+			fixture.Write(t, filepath.Join(w.archive, name), bad)
+			done := make(chan error, 1)
+			go func() { done <- w.run() }()
+			time.Sleep(time.Hour)
+			synctest.Wait()
+			fixture.Equal(t, len(done), 0, "the copy has ended")
+			fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte(name)), 1, &w.said)
+			if fixture.Check(t, os.Remove(filepath.Join(w.archive, name))); replaced {
+				w.put(w.archive, good)
+			}
+			fixture.Check(t, <-done)
+			fixture.Equal(t, w.adopted, w.loaded.Origin.Last.Seqno)
+			_, err := os.Stat(filepath.Join(w.dir, name))
+			fixture.Equal(t, err != nil, replaced, "the file is fetched only if it is missing")
+		})
+	}
+}
+
 // The folder has files of another ledger, only at the beginning or everywhere. They fit each other,
 // but make another tree than that of the snapshot.
 func TestFilesOfAnotherLedgerHere(t *testing.T) {

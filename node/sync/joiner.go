@@ -194,8 +194,8 @@ type Past interface {
 }
 
 // Complete fetches the files from before the snapshot, once the node serves. They are needed if
-// this node is ever the only one left.
-func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) {
+// this node is ever the only one left. It reports whether they are all there, and proven.
+func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) bool {
 	err := Backfill{
 		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, From: p.Lost(), To: j.began,
 		Read: p.ReadLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt, Adopt: adopt, Log: j.Log,
@@ -203,4 +203,5 @@ func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Se
 	if err != nil && ctx.Err() == nil {
 		j.Log.Warn("the ledger before the snapshot could not be completed; reads of it go to other nodes", "err", err)
 	}
+	return err == nil
 }

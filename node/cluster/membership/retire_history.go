@@ -31,12 +31,18 @@ const patience = 2 * time.Minute
 // Copy tracks how a node gets the ledger before its snapshot. The zero value has not begun. It is
 // safe for concurrent use.
 type Copy struct {
-	over  atomic.Bool
-	since atomic.Int64 // when reading began to fail, in nanoseconds; 0 while it works
+	over, complete atomic.Bool
+	since          atomic.Int64 // when reading began to fail, in nanoseconds; 0 while it works
 }
 
 // End marks the copy as complete, or as given up.
-func (c *Copy) End() { c.over.Store(true) }
+func (c *Copy) End(complete bool) {
+	c.complete.Store(complete)
+	c.over.Store(true)
+}
+
+// Complete reports whether the copy has ended with all files proven.
+func (c *Copy) Complete() bool { return c.complete.Load() }
 
 // Read notes whether some node had the next part of the copy.
 func (c *Copy) Read(err error, now time.Time) {

@@ -88,8 +88,9 @@ func TestACopyWithoutHopeHoldsUpNobody(t *testing.T) {
 	want(true)
 	c.Read(none, now)
 	want(true)
-	c.End()
+	c.End(false)
 	want(false)
+	fixture.Equal(t, c.Complete(), false)
 }
 
 // The last node with the whole ledger leaves right after a question. A client that disconnects

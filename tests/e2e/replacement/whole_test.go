@@ -68,6 +68,37 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 	}
 }
 
+// The files that the operator gives to a node have a damaged one among them. The node must not say
+// that it has the whole ledger, or the operator would throw the good ones away.
+func TestADamagedFileOfADeadNode(t *testing.T) {
+	w := &world{service.Start(t, service.Options{
+		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
+			service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
+			if node == 1 {
+				service.Object(config, "command", "join")["fetch_ledger"] = false
+			}
+		},
+	})}
+	dead := w.Leader()
+	old := w.Put(dead, "old", "value")
+	w.snapshot(dead)
+	w.removable(w.Replace(dead), dead)
+	w.Kill(dead)
+	given, files := w.Join(), w.TempDir()
+	fixture.Check(t, os.CopyFS(files, os.DirFS(cluster.LedgerDir(dead))))
+	first := fixture.Must(filepath.Glob(filepath.Join(files, "ledger_1-*")))(t)[0]
+	good, bad := fixture.File(t, first), fixture.File(t, first)
+	bad[ledger.HeaderSize+8] ^= 1 // in the tag of the first entry
+	fixture.Write(t, first, bad)
+	fixture.Check(t, os.Rename(files, filepath.Join(given.Dir, "old")))
+
+	w.Says(given, "a file in ledger.read_only_directories is damaged")
+	w.hasWhole(given, false)
+	fixture.Write(t, filepath.Join(given.Dir, "old", filepath.Base(first)), good)
+	w.hasWhole(given, true)
+	w.proves(given, old)
+}
+
 // A node starts again on the files of the dead one, as a pod does on its volume. It keeps the whole
 // ledger, although no other node has it.
 func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
