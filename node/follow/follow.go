@@ -101,6 +101,7 @@ type Follower struct {
 	sources []*source
 	v       *verifier            // owned by the goroutine of Run
 	view    atomic.Pointer[view] // written by that goroutine
+	writing atomic.Bool          // that goroutine is keeping a step, and asks no source
 
 	mu struct {
 		sync.Mutex

@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -233,4 +234,66 @@ func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
 			}
 		})
 	}
+}
+
+// spinning is a file system that calls a function in the place of each sync of a ledger file.
+type spinning struct {
+	chunk.FS
+	sync func()
+}
+
+func (s spinning) Create(name string) (chunk.File, error) {
+	file, err := s.FS.Create(name)
+	if _, ok := chunk.ParseName(filepath.Base(name)); ok {
+		file = spinningFile{file, s.sync}
+	}
+	return file, err
+}
+
+type spinningFile struct {
+	chunk.File
+	sync func()
+}
+
+func (f spinningFile) Sync() error {
+	f.sync()
+	return nil
+}
+
+// After a loss of power the copy must have the remembered root, or it is refused as a backup.
+func TestTheCopyIsDurableBeforeItsRootIsRemembered(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	o := r.options(t, r.node("node"))
+	o.FS = spinning{o.FS, func() {
+		fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist, "a late sync")
+	}}
+	watched(t, o)
+	fixture.Equal(t, fixture.Must(MemoryIn(o.Dir).Root())(t).ID, r.end())
+}
+
+func TestASlowDiskIsNoFaultOfANode(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		node, said := r.node("node"), &strings.Builder{}
+		node.each = 3
+		o := r.options(t, node)
+		o.Log = slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		o.FS = renaming{o.FS, 5 * firstTurn}
+		f := opened(t, o)
+		running(t, f.Run)
+		reaches(t, f, r.end(), time.Hour)
+		synctest.Wait()
+		fixture.Equal(t, said.String(), "")
+	})
+}
+
+// renaming is a file system on which it takes long to complete a file.
+type renaming struct {
+	chunk.FS
+	takes time.Duration
+}
+
+func (r renaming) Rename(from, to string) error {
+	time.Sleep(r.takes)
+	return r.FS.Rename(from, to)
 }

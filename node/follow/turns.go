@@ -162,12 +162,17 @@ func (f *Follower) ended(s *source, err error) error {
 	return nil
 }
 
-// flush makes the ledger files durable now and then. The next write meets an error of it.
+// flush makes the ledger files durable now and then.
 func (f *Follower) flush(ctx context.Context) {
 	for pause(ctx, time.Second) {
-		if s := f.view.Load().store; s != nil {
-			_ = s.files.Sync()
-		}
+		f.sync()
+	}
+}
+
+// sync makes the ledger files durable up to the head. The next write meets an error of it.
+func (f *Follower) sync() {
+	if s := f.view.Load().store; s != nil {
+		_ = s.files.Sync()
 	}
 }
 
@@ -241,14 +246,14 @@ func (t *turns) give(ctx context.Context, s *source) error {
 func (t *turns) judge(ctx context.Context, s *source) *Fault {
 	for length := t.length; ; length = max(length/2, firstTurn) {
 		claimed, reached, rival := s.now().claim.Commit.Seqno, s.reached.Load(), t.best(s)
-		head := t.view.Load().last()
+		head, wrote := t.view.Load().last(), t.writing.Load()
 		if !t.wait(ctx, s, length) {
 			return nil
 		}
-		now := t.view.Load().last()
+		slow, now := wrote || t.writing.Load(), t.view.Load().last() // its own disk may be slow
 		switch {
-		case t.Progress().Trouble != "": // the follower itself is slow
-		case now == head && s.reached.Load() == reached && claimed > now:
+		case t.Progress().Trouble != "": // the follower itself cannot go on
+		case !slow && now == head && s.reached.Load() == reached && claimed > now:
 			return stalls(claimed)
 		case rival > now,
 			slices.ContainsFunc(t.sources, func(s *source) bool { return s.now().drops() }):

@@ -108,6 +108,8 @@ func (v *verifier) take(step []ledger.Entry, s *scout) error {
 		v.stream = audit.NewStream(v.Point)
 		return errStranger
 	}
+	v.writing.Store(true)
+	defer v.writing.Store(false)
 	v.torn = true
 	if err := v.keep(step, head); err != nil {
 		return err

@@ -212,6 +212,7 @@ func (k *keeper) remember(ctx context.Context) error {
 	}
 	root, errSeal := k.sealed(ctx, k.committed(ctx, root.WithLosses(losses)))
 	if text := root.Marshal(); old == nil || string(text) != string(old.Marshal()) {
+		k.f.sync() // after a loss of power, a copy that lacks the root would be no backup
 		if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
 			return err
 		}
