@@ -58,7 +58,7 @@ func (r *roots) adopt(t *merkle.Table) {
 	}
 }
 
-// trim drops the leaves that are no longer remembered. It comes before each use of oldest.
+// trim drops the leaves that are no longer remembered.
 func (r *roots) trim() {
 	for ; len(r.leaves) > rememberedRoots; r.leaves = r.leaves[1:] {
 		r.oldest.Append(r.leaves[0])

@@ -11,7 +11,7 @@ import (
 )
 
 // TestRoots: the root after each of the last entries is known, and no older one is, whether or not
-// the leaves were trimmed before.
+// the leaves were trimmed or saved before.
 func TestRoots(t *testing.T) {
 	const n = rememberedRoots
 	r, tree := newRoots(), merkle.New()
@@ -31,7 +31,11 @@ func TestRoots(t *testing.T) {
 		if entries < asked[0] {
 			continue
 		}
-		asked = asked[1:]
+		if asked = asked[1:]; len(asked) > 1 {
+			saving := New(nil)
+			saving.roots, saving.state.head = r, ledger.TxID{View: 2, Seqno: uint64(entries)}
+			r = fixture.Must(Resume(fixture.Must(saving.Save())(t), nil))(t).roots
+		}
 		for _, age := range []int{0, 1, n, n + 1} {
 			at := entries - age
 			if r.any(func(root ledger.Digest) bool { return root == after[at] }) != (age <= n) ||

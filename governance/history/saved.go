@@ -13,12 +13,12 @@ import (
 	"concordat/ledger/merkle"
 )
 
-// saved is a Reader as JSON.
+// saved is a Reader as a line of JSON. The leaves after Oldest follow that line as bytes, because
+// there are megabytes of them, and the reader waits while it is saved.
 type saved struct {
 	Head    ledger.TxID     `json:"head"`
 	Tables  []kv.MapBatch   `json:"tables"`
 	Oldest  []byte          `json:"oldest"` // a Merkle table whose peaks are roots.oldest
-	Leaves  []byte          `json:"leaves"` // after them, in order
 	Misses  int             `json:"misses"`
 	Summary Summary         `json:"summary"`
 	Cut     bool            `json:"cut"`
@@ -34,7 +34,6 @@ func (r *Reader) Begin() *kv.Tx { return r.state.store.Begin() }
 // Save returns the state of the reader, for Resume. It must be kept in a safe place: a change there
 // changes what the next reader believes.
 func (r *Reader) Save() ([]byte, error) {
-	r.roots.trim()
 	s := saved{
 		Head: r.state.head, Misses: r.roots.misses, Summary: r.summary, Cut: r.cut,
 		Signed: r.signed.id, Root: r.signed.root, Older: map[string]bool{},
@@ -42,10 +41,6 @@ func (r *Reader) Save() ([]byte, error) {
 	}
 	for nonce := range r.older {
 		s.Older[hex.EncodeToString([]byte(nonce))] = true
-	}
-	s.Leaves = make([]byte, 0, len(r.roots.leaves)*len(ledger.Digest{}))
-	for _, leaf := range r.roots.leaves {
-		s.Leaves = append(s.Leaves, leaf[:]...)
 	}
 	tx := r.Begin()
 	defer tx.Release()
@@ -59,6 +54,10 @@ func (r *Reader) Save() ([]byte, error) {
 		s.Tables = append(s.Tables, table)
 	}
 	b, err := json.Marshal(&s)
+	b = append(slices.Grow(b, 1+len(r.roots.leaves)*len(ledger.Digest{})), '\n')
+	for i := range r.roots.leaves {
+		b = append(b, r.roots.leaves[i][:]...)
+	}
 	return b, errors.Join(tx.Err(), err)
 }
 
@@ -66,9 +65,10 @@ func (r *Reader) Save() ([]byte, error) {
 func Resume(state []byte, replay Replayer) (*Reader, error) {
 	r := New(replay)
 	s := saved{Summary: r.summary}
-	err := json.Unmarshal(state, &s)
+	line, leaves, _ := bytes.Cut(state, []byte("\n"))
+	err := json.Unmarshal(line, &s)
 	if err == nil {
-		err = r.restore(&s)
+		err = r.restore(&s, leaves)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the saved history of governance: %w", err)
@@ -76,14 +76,14 @@ func Resume(state []byte, replay Replayer) (*Reader, error) {
 	return r, nil
 }
 
-func (r *Reader) restore(s *saved) error {
+func (r *Reader) restore(s *saved, leaves []byte) error {
 	oldest, err := merkle.ParseTable(s.Oldest)
 	if err != nil {
 		return err
 	}
 	r.roots = roots{hashed: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
 	size := len(ledger.Digest{})
-	for leaf := range slices.Chunk(s.Leaves[:len(s.Leaves)/size*size], size) {
+	for leaf := range slices.Chunk(leaves[:len(leaves)/size*size], size) {
 		r.roots.append(ledger.Digest(leaf))
 	}
 	if r.roots.size() != s.Head.Seqno+1 || s.Summary.States == nil {

@@ -148,15 +148,18 @@ func (c *Client) once(ctx context.Context, target string, r *request) (a *Answer
 	}
 	defer resp.Body.Close()
 	limit := cmp.Or(c.limit, maxAnswer)
-	got, err := io.ReadAll(io.LimitReader(resp.Body, int64(limit)+1))
-	if err != nil {
+	got := bytes.NewBuffer(make([]byte, 0, min(max(resp.ContentLength, 0), believed)+bytes.MinRead))
+	if _, err := got.ReadFrom(io.LimitReader(resp.Body, int64(limit)+1)); err != nil {
 		return nil, true, fmt.Errorf("%s %s: reading the answer: %w", r.method, r.path, err)
 	}
-	if len(got) > limit {
+	if got.Len() > limit {
 		return nil, true, fmt.Errorf("%s %s: the answer is over %d bytes", r.method, r.path, limit)
 	}
-	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: got}, true, nil
+	return &Answer{Status: resp.StatusCode, Header: resp.Header, Body: got.Bytes()}, true, nil
 }
+
+// believed bounds the memory that an answer gets for its announced length, before it has come.
+const believed = 2 << 20
 
 // distrust returns what to do if the certificates are the reason why there was no answer.
 func distrust(err error) string {

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -24,6 +25,8 @@ type store struct {
 	fs   chunk.FS
 	dir  string
 	old  catalog // the files that the writer has forgotten
+
+	scratch []byte // of append; empty
 }
 
 // take opens the ledger files to continue after a head, which may be nil.
@@ -86,7 +89,10 @@ func (s *store) append(entries []ledger.Entry) error {
 	for i := range entries {
 		size += len(entries[i].Raw)
 	}
-	run := make([]byte, 0, size)
+	run := slices.Grow(s.scratch, size)
+	if cap(run) <= backup.MaxAnswer {
+		s.scratch = run
+	}
 	for i := range entries {
 		run = append(run, entries[i].Raw...)
 	}
