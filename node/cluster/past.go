@@ -220,8 +220,8 @@ func (p *Past) heldLedger() membership.Holding {
 	// No copy begins before members open a recovered service. They may want to remove a node
 	// first, so it must not look as if a copy was under way.
 	waits := p.cfg.Recovery.Sealed() && !p.cfg.Open()
-	if missing && !waits && p.cfg.Fetches && !p.copy.Complete() { // names of files prove nothing
-		return membership.Holding{Copying: p.copy.Under(p.cfg.Now())}
+	if missing && p.cfg.Fetches && !p.copy.Complete() { // names of files prove nothing
+		return membership.Holding{Copying: !waits && p.copy.Under(p.cfg.Now())}
 	}
 	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.archives())
 	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)

@@ -3,7 +3,6 @@ package sync
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -65,6 +64,8 @@ type Backfill struct {
 	// Adopt makes the ledger use new complete files up to a seqno.
 	Adopt func(upTo ledger.Seqno) error
 	Log   *slog.Logger
+
+	warned map[string]time.Time // when the log last named some damaged files
 }
 
 // ErrOther is returned for entries that do not lead to the snapshot.
@@ -74,31 +75,29 @@ var ErrOther = errors.New("the entries of other nodes from before the snapshot d
 const fair = 3
 
 // Run completes the files. It returns when they are complete or ctx ends. It sets a damaged file
-// aside and fetches its entries; in a read-only directory the operator must do the former. If a
-// node sends wrong entries, it asks the next one. If that does not help, all files here must be of
-// another ledger, even if they fit each other.
+// aside and fetches its entries. If a node sends wrong entries, it asks the next one. If that does
+// not help, all files here must be of another ledger, even if they fit each other. Files that are
+// suspected together with one of an archive are left to the operator.
 func (c Backfill) Run(ctx context.Context) error {
 	wait := soon
-	var named []string // damaged files of archives that the log has named
+	c.warned = map[string]time.Time{}
 	for doubts := 0; ; {
+		before := c.look()
 		err := complete(ctx, c)
-		bad := (*damaged)(nil)
-		if errors.Is(err, ErrOther) && ctx.Err() == nil && doubts >= fair {
-			bad, err = c.all(err)
-		}
-		switch {
-		case errors.As(err, &bad) && bad.archived && ctx.Err() == nil:
-			if !slices.Equal(named, bad.paths) {
-				c.Log.Warn("a file in ledger.read_only_directories is damaged: remove it, or replace it by another node's; the copy of the ledger then goes on", "files", bad.paths, "because", bad.cause)
-				named, wait = bad.paths, soon
+		other := errors.Is(err, ErrOther) && ctx.Err() == nil
+		if other && doubts >= fair {
+			if old := c.old(); slices.ContainsFunc(old, c.archived) {
+				c.warn(&damaged{append([]string{c.Dir}, c.Archives...), err})
+			} else if len(old) > 0 {
+				err = &damaged{old, err}
 			}
-			pause(ctx, wait)
-			wait = min(2*wait, patience)
-		case bad != nil && !bad.archived:
-			if err := bad.setAside(c.Log); err != nil {
+		}
+		switch bad := (*damaged)(nil); {
+		case errors.As(err, &bad):
+			if err := c.mend(ctx, bad, before); err != nil {
 				return err
 			}
-		case errors.Is(err, ErrOther) && ctx.Err() == nil:
+		case other:
 			if doubts++; doubts == 1 {
 				c.Log.Warn("the ledger from before the snapshot came with errors; asking other nodes until it is right", "err", err)
 			}
@@ -109,44 +108,6 @@ func (c Backfill) Run(ctx context.Context) error {
 			return err
 		}
 	}
-}
-
-// all returns all files here from before the snapshot as damaged. It returns cause if there are
-// none.
-func (c *Backfill) all(cause error) (*damaged, error) {
-	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(c.Dir)
-	if err != nil {
-		return nil, err
-	}
-	d := &damaged{cause: cause}
-	for _, i := range dir.Chunks() {
-		if i.Last <= c.To.Last.Seqno {
-			d.paths = append(d.paths, i.Path)
-		}
-	}
-	if d.paths == nil {
-		return nil, cause
-	}
-	return d, nil
-}
-
-// damaged has ledger files of this node with wrong content.
-type damaged struct {
-	paths    []string
-	archived bool // they are in read-only directories
-	cause    error
-}
-
-func (d *damaged) Error() string { return fmt.Sprintf("%v: %v", d.paths, d.cause) }
-
-func (d *damaged) setAside(log *slog.Logger) error {
-	for _, path := range d.paths {
-		log.Warn("a ledger file from before the snapshot is damaged; it is set aside, and fetched from other nodes", "file", path, "because", d.cause)
-		if err := os.Rename(path, path+".ignored"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(d.cause, err)
-		}
-	}
-	return nil
 }
 
 // list returns the complete files here and in the archives.
@@ -250,6 +211,7 @@ func (b *fill) run(ctx context.Context) error {
 		case err != nil && ctx.Err() == nil:
 			b.Log.Debug("no node has the ledger before the snapshot now; trying again",
 				"from", next, "err", err)
+			b.warnOfUnreadable(err)
 			lost := time.Since(started) + wait // a silent node is asked for seconds
 			if alone < patience && alone+lost >= patience {
 				b.Log.Warn("no node has the ledger from before this one's snapshot: put any other copy into a folder of ledger.read_only_directories, or the service cannot be recovered without the snapshot", "from", next)
@@ -295,7 +257,7 @@ func (b *fill) own(first, last ledger.Seqno) error {
 		return nil
 	}
 	if bad := (*chunk.Error)(nil); errors.As(err, &bad) {
-		return b.damaged([]string{bad.File}, err)
+		return &damaged{[]string{bad.File}, err}
 	}
 	return err
 }
@@ -309,39 +271,6 @@ func (b *fill) again(s ledger.Seqno) (has bool) {
 		has, _ = b.has(s)
 	}
 	return has
-}
-
-// damaged returns the error for damaged files. Those in read-only directories are blamed last.
-func (b *fill) damaged(paths []string, cause error) error {
-	own := slices.DeleteFunc(slices.Clone(paths), func(path string) bool {
-		return filepath.Dir(path) != filepath.Clean(b.Dir)
-	})
-	if len(own) == 0 {
-		return &damaged{paths: paths, archived: true, cause: cause}
-	}
-	return &damaged{paths: own, cause: cause}
-}
-
-// blame returns an error that names the damaged files if a wrong root is their fault. That is so if
-// all entries since the previous signature came from files here, and none from another node. The
-// file with that signature may be damaged, too, because only the next root covers the signature's
-// flags.
-func (b *fill) blame(err error) error {
-	if forged := (*prefix.Forged)(nil); !errors.As(err, &forged) {
-		return err
-	}
-	err = fmt.Errorf("%w: %w", ErrOther, err)
-	good, bad := max(b.check.Mark().Last.Seqno, b.From.Last.Seqno+1), b.check.Last().Seqno+1
-	var paths []string
-	for _, i := range b.here.Chunks() {
-		if i.First <= good && good <= i.Last {
-			paths, good = append(paths, i.Path), i.Last+1
-		}
-		if good > bad {
-			return b.damaged(paths, err)
-		}
-	}
-	return err
 }
 
 // take checks an entry, and writes it unless a file has it.

@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,6 +39,7 @@ type world struct {
 	from    prefix.Origin // the ledger begins after it
 	said    bytes.Buffer  // warnings
 	archive string
+	alone   bool // the other node has nothing
 	// meanwhile is called once, when the other node is asked.
 	meanwhile func()
 }
@@ -75,12 +77,12 @@ func (w *world) read(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, err
 		time.Sleep(w.silence)
 		return nil, 0, errors.New("no other node is connected")
 	}
-	own, err := chunk.OpenDir(w.dir)
+	own, err := chunk.OpenDir(append([]string{w.dir}, chunk.Readable([]string{w.archive})...)...)
 	if err != nil {
 		return nil, 0, err
 	}
-	if raw, err := own.ReadEntry(first); err == nil {
-		return raw, first, nil
+	if raw, err := own.ReadEntry(first); err == nil || w.alone {
+		return raw, first, err
 	}
 	if f := w.meanwhile; f != nil {
 		w.meanwhile = nil
@@ -206,36 +208,56 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 	}
 }
 
-// A damaged file in a read-only directory cannot be set aside. The copy names it once, and goes on
-// when the operator has replaced or removed it.
+// A damaged file in a read-only directory cannot be set aside. The copy names it, leaves the good
+// files alone, fetches nothing twice, and goes on when the operator has replaced the file.
 func TestAFileThatIsDamagedInAnArchive(t *testing.T) {
-	const name = "ledger_13-34.committed"
-	for _, replaced := range []bool{true, false} {
-		synctest.Test(t, func(t *testing.T) {
-			w := recovered(t)
-			w.archive = t.TempDir()
-			good := filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), name)
-			for _, i := range w.other.Chunks() {
-				if i.Last <= 41 {
-					w.put(w.archive, i.Path)
+	const middle, last = "ledger_13-34.committed", "ledger_70-77.committed"
+	flip := func(at func(b []byte) int) func([]byte) []byte {
+		return func(b []byte) []byte { b[at(b)] ^= 1; return b }
+	}
+	early := flip(func([]byte) int { return 300 })
+	for name, c := range map[string]struct {
+		file, named string
+		harm        func([]byte) []byte
+		alone       bool // the node has all other files, and no other node has any
+	}{
+		"after a gap":      {middle, middle, flip(func(b []byte) int { return len(b) / 2 }), false},
+		"beside good ones": {middle, middle, early, true},
+		"cut short":        {middle, middle, func(b []byte) []byte { return b[:500] }, true},
+		"under no root": {
+			last, "archive", flip(func(b []byte) int { return lastEntry(t, b) + 8 }), true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := recovered(t)
+				w.archive, w.alone = filepath.Join(t.TempDir(), "archive"), c.alone
+				fixture.Check(t, os.Mkdir(w.archive, 0o755))
+				for _, i := range w.other.Chunks() {
+					if c.alone && i.Last <= 77 && filepath.Base(i.Path) != c.file {
+						w.put(w.dir, i.Path)
+					}
 				}
-			}
-			bad := fixture.File(t, good)
-			bad[300] ^= 1
-			fixture.Write(t, filepath.Join(w.archive, name), bad)
-			done := make(chan error, 1)
-			go func() { done <- w.run() }()
-			time.Sleep(time.Hour)
-			synctest.Wait()
-			fixture.Equal(t, len(done), 0, "the copy has ended")
-			fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte(name)), 1, &w.said)
-			if fixture.Check(t, os.Remove(filepath.Join(w.archive, name))); replaced {
+				good := filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), c.file)
+				fixture.Write(t, filepath.Join(w.archive, c.file), c.harm(fixture.File(t, good)))
+				done := make(chan error, 1)
+				go func() { done <- w.run() }()
+				time.Sleep(10*time.Minute + time.Millisecond)
+				synctest.Wait()
+				fixture.Equal(t, len(done), 0, "the copy has ended")
+				_, said, _ := strings.Cut(w.said.String(), "one of these files is damaged")
+				fixture.Equal(t, strings.Contains(said, c.named), true, &w.said)
+				fixture.Equal(t, strings.Contains(said, "one of these"), false, &w.said)
+				fixture.Equal(t, w.asked <= 12, true, w.asked, "entries were fetched")
+
+				fixture.Check(t, os.Remove(filepath.Join(w.archive, c.file)))
 				w.put(w.archive, good)
-			}
-			fixture.Check(t, <-done)
-			fixture.Equal(t, w.adopted, w.loaded.Origin.Last.Seqno)
-			_, err := os.Stat(filepath.Join(w.dir, name))
-			fixture.Equal(t, err != nil, replaced, "the file is fetched only if it is missing")
+				time.Sleep(2 * time.Minute)
+				synctest.Wait()
+				fixture.Equal(t, len(done), 1, "the copy has ended")
+				fixture.Check(t, <-done)
+				fixture.Equal(t, len(fixture.Must(filepath.Glob(w.dir+"/*.ignored"))(t)), 0)
+			})
 		})
 	}
 }

@@ -92,7 +92,7 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	fixture.Write(t, first, bad)
 	fixture.Check(t, os.Rename(files, filepath.Join(given.Dir, "old")))
 
-	w.Says(given, "a file in ledger.read_only_directories is damaged")
+	w.Says(given, "one of these files is damaged")
 	w.hasWhole(given, false)
 	fixture.Write(t, filepath.Join(given.Dir, "old", filepath.Base(first)), good)
 	w.hasWhole(given, true)
