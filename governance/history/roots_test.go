@@ -1,8 +1,11 @@
 package history
 
 import (
+	"bytes"
 	"crypto/sha256"
+	"encoding/base64"
 	"encoding/binary"
+	"fmt"
 	"testing"
 
 	"concordat/ledger"
@@ -44,6 +47,15 @@ func TestRoots(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestLeavesInTheJSONAreResumed(t *testing.T) {
+	r := New(nil)
+	r.roots.append(ledger.Digest{7})
+	r.state.head = ledger.TxID{View: 2, Seqno: 1}
+	line, leaves, _ := bytes.Cut(fixture.Must(r.Save())(t), []byte("\n"))
+	earlier := fmt.Appendf(nil, `{"leaves":%q,%s`, base64.StdEncoding.EncodeToString(leaves), line[1:])
+	fixture.Equal(t, fixture.Must(Resume(earlier, nil))(t).roots.now().Root(), r.roots.now().Root())
 }
 
 // TestOnlyAFittingTableIsAdopted: a table saves hashing, and never changes a root.

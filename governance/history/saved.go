@@ -18,7 +18,8 @@ import (
 type saved struct {
 	Head    ledger.TxID     `json:"head"`
 	Tables  []kv.MapBatch   `json:"tables"`
-	Oldest  []byte          `json:"oldest"` // a Merkle table whose peaks are roots.oldest
+	Oldest  []byte          `json:"oldest"`           // a Merkle table whose peaks are roots.oldest
+	Leaves  []byte          `json:"leaves,omitempty"` // where earlier versions had them
 	Misses  int             `json:"misses"`
 	Summary Summary         `json:"summary"`
 	Cut     bool            `json:"cut"`
@@ -68,7 +69,7 @@ func Resume(state []byte, replay Replayer) (*Reader, error) {
 	line, leaves, _ := bytes.Cut(state, []byte("\n"))
 	err := json.Unmarshal(line, &s)
 	if err == nil {
-		err = r.restore(&s, leaves)
+		err = r.restore(&s, slices.Concat(s.Leaves, leaves))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the saved history of governance: %w", err)
