@@ -166,15 +166,19 @@ func (s *stage) costs(pair [2]*service, rounds int, length time.Duration) error 
 	if err != nil {
 		return err
 	}
-	for _, x := range []struct {
+	for n, x := range []struct {
 		name    string
 		request func(key int) []byte
 		ratio   *float64
 	}{{"write", writeKey, &s.Write}, {"read", readKey, &s.Read}} {
+		// reads begin elsewhere than the writes did, whose keys are all in the cache now
+		from := func(keys int) func(conn, i int) []byte {
+			return anywhere(keys, func(key int) []byte { return x.request((key + n) % keys) })
+		}
 		d := &duel{row: row{name: fmt.Sprintf("%s, %d keys", x.name, s.Keys), limit: laws[0].limit}}
 		if err := d.run(pair, [2]row{
-			{request: anywhere(smallest, x.request), shapes: many},
-			{request: anywhere(s.Keys, x.request), shapes: many},
+			{request: from(smallest), shapes: many},
+			{request: from(s.Keys), shapes: many},
 		}, rounds, length); err != nil {
 			return err
 		}
