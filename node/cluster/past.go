@@ -159,6 +159,13 @@ func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.
 	return raw, to, err
 }
 
+// AskLent reads as ReadLent does, but only from other nodes.
+func (p *Past) AskLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+	raw, to, err := p.lent.AskRun(first, last, maxBytes)
+	p.copy.Read(err, p.cfg.Now())
+	return raw, to, err
+}
+
 // archives returns the read-only ledger directories that can be listed now.
 func (p *Past) archives() []string { return chunk.Readable(p.cfg.Files.Ledger[1:]) }
 

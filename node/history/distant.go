@@ -65,6 +65,11 @@ func (r *Distant) ReadRun(here Local, first, last ledger.Seqno, maxBytes int) ([
 	return r.elsewhere(first, last, maxBytes, err)
 }
 
+// AskRun does the same as ReadRun, without the local ledger.
+func (r *Distant) AskRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+	return r.elsewhere(first, last, maxBytes, chunk.ErrNotFound)
+}
+
 // elsewhere asks other nodes until one answers, beginning with the one that answered last.
 func (r *Distant) elsewhere(first, last ledger.Seqno, enough int, cause error) ([]byte,
 	ledger.Seqno, error) {

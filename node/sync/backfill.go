@@ -7,7 +7,6 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"slices"
 	"strconv"
 	"time"
 
@@ -32,6 +31,11 @@ const (
 	// patience is how long the nodes may fail before the log warns the operator. Perhaps no running
 	// node has those entries.
 	patience = 2 * time.Minute
+	// briefly is how long they may fail during an attempt without suspect files.
+	briefly = 2 * retry
+	// restFactor is how many times as long as failed attempts took the next one waits, at least. It
+	// fetches the same entries again.
+	restFactor = 4
 	// reportEvery is how many entries pass between two lines of the log.
 	reportEvery = 1 << 20
 )
@@ -54,8 +58,8 @@ type Backfill struct {
 	// where the node started.
 	From, To prefix.Origin
 	// Read returns about maxBytes of committed entries from first on, and the last seqno of them.
-	// They come from files here or from another node.
-	Read func(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	// They come from files here or from another node. Ask does the same without the files here.
+	Read, Ask func(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 	// Doubt makes the next call of Read ask another node first, because the last one sent wrong
 	// entries.
 	Doubt func()
@@ -65,7 +69,8 @@ type Backfill struct {
 	Adopt func(upTo ledger.Seqno) error
 	Log   *slog.Logger
 
-	warned map[string]time.Time // when the log last named some damaged files
+	suspects suspects
+	warned   map[string]time.Time // when the log last named some damaged files
 }
 
 // ErrOther is returned for entries that do not lead to the snapshot.
@@ -74,46 +79,53 @@ var ErrOther = errors.New("the entries of other nodes from before the snapshot d
 // fair is how many times the entries of other nodes are blamed before all files here are.
 const fair = 3
 
-// Run completes the files. It returns when they are complete or ctx ends. It sets a damaged file
-// aside and fetches its entries. If a node sends wrong entries, it asks the next one. If that does
-// not help, all files here must be of another ledger, even if they fit each other. Files that are
-// suspected together with one of an archive are left to the operator.
+// errAlone ends an attempt without the suspects, if no other node has their entries.
+var errAlone = errors.New("no other node has these entries")
+
+// Run completes the files. It returns when they are complete or ctx ends. If files seem damaged, it
+// tries without them. If a node sends wrong entries, it asks the next one. If that does not help,
+// all files here are suspects: they may be of another ledger, even if they fit each other. When
+// nothing is left to try, it begins again, because an operator may have replaced a file.
 func (c Backfill) Run(ctx context.Context) error {
-	wait := soon
 	c.warned = map[string]time.Time{}
+	c.trustAll()
+	wait, began := soon, time.Now()
 	for doubts := 0; ; {
-		before := c.look()
 		err := complete(ctx, c)
-		other := errors.Is(err, ErrOther) && ctx.Err() == nil
-		if other && doubts >= fair {
-			if old := c.old(); slices.ContainsFunc(old, c.archived) {
-				c.warn(&damaged{append([]string{c.Dir}, c.Archives...), err})
-			} else if len(old) > 0 {
-				err = &damaged{old, err}
-			}
-		}
-		switch bad := (*damaged)(nil); {
-		case errors.As(err, &bad):
-			if err := c.mend(ctx, bad, before); err != nil {
-				return err
-			}
-		case other:
-			if doubts++; doubts == 1 {
-				c.Log.Warn("the ledger from before the snapshot came with errors; asking other nodes until it is right", "err", err)
-			}
-			c.Doubt()
-			pause(ctx, wait)
-			wait = min(2*wait, patience)
-		default:
+		if err == nil || ctx.Err() != nil {
 			return err
 		}
+		if errors.Is(err, ErrOther) && doubts >= fair {
+			err = &damaged{c.old(), err}
+		}
+		rest := wait
+		switch bad := (*damaged)(nil); {
+		case errors.As(err, &bad) && len(bad.paths) > 0 && c.suspect(bad):
+			continue
+		case bad != nil || errors.Is(err, errAlone):
+			if c.suspects.last != nil {
+				c.warn(c.suspects.last)
+			}
+			c.trustAll()
+			rest = max(wait, restFactor*time.Since(began))
+		case !errors.Is(err, ErrOther):
+			return err
+		case doubts == 0:
+			c.Log.Warn("the ledger from before the snapshot came with errors; asking other nodes until it is right", "err", err)
+		}
+		if errors.Is(err, ErrOther) {
+			doubts++
+		}
+		c.Doubt()
+		pause(ctx, rest)
+		wait, began = min(2*wait, patience), time.Now()
 	}
 }
 
 // list returns the complete files here and in the archives.
 func (c *Backfill) list() (*chunk.Dir, error) {
 	dirs := append([]string{c.Dir}, chunk.Readable(c.Archives)...)
-	return chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
+	return chunk.DirOptions{FS: c.suspects, CommittedOnly: true}.Open(dirs...)
 }
 
 // complete makes one attempt to complete the files.
@@ -192,7 +204,11 @@ func (b *fill) run(ctx context.Context) error {
 		return v
 	})
 	b.check.PublicTo(b.To.Last.Seqno)
-	wait, alone := soon, time.Duration(0)
+	wait, alone, read := soon, time.Duration(0), b.Read
+	doubting := len(b.suspects.paths) > 0
+	if doubting {
+		read = b.Ask
+	}
 	for next := b.From.Last.Seqno + 1; next <= b.To.Last.Seqno; next = b.check.Last().Seqno + 1 {
 		has, to := b.has(next)
 		started := time.Now()
@@ -206,8 +222,10 @@ func (b *fill) run(ctx context.Context) error {
 			}
 			continue
 		}
-		raw, _, err := b.Read(next, to, pieceBytes)
+		raw, _, err := read(next, to, pieceBytes)
 		switch {
+		case err != nil && doubting && alone >= briefly:
+			return errAlone
 		case err != nil && ctx.Err() == nil:
 			b.Log.Debug("no node has the ledger before the snapshot now; trying again",
 				"from", next, "err", err)
@@ -236,7 +254,7 @@ func (b *fill) run(ctx context.Context) error {
 	}).Root() {
 		return ErrOther
 	}
-	return nil
+	return b.setAside()
 }
 
 var errEnough = errors.New("that is enough for now")

@@ -39,7 +39,7 @@ type world struct {
 	from    prefix.Origin // the ledger begins after it
 	said    bytes.Buffer  // warnings
 	archive string
-	alone   bool // the other node has nothing
+	begins  ledger.Seqno // the first entry that the other node has
 	// meanwhile is called once, when the other node is asked.
 	meanwhile func()
 }
@@ -72,17 +72,22 @@ func viewAt(views []ledger.Seqno) func(ledger.Seqno) (ledger.View, bool) {
 }
 
 // read implements Backfill.Read. It first looks into the files here.
-func (w *world) read(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
-	if w.deaf--; w.deaf >= 0 {
-		time.Sleep(w.silence)
-		return nil, 0, errors.New("no other node is connected")
-	}
+func (w *world) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, error) {
 	own, err := chunk.OpenDir(append([]string{w.dir}, chunk.Readable([]string{w.archive})...)...)
 	if err != nil {
 		return nil, 0, err
 	}
-	if raw, err := own.ReadEntry(first); err == nil || w.alone {
-		return raw, first, err
+	if raw, err := own.ReadEntry(first); err == nil {
+		return raw, first, nil
+	}
+	return w.ask(first, last, n)
+}
+
+// ask implements Backfill.Ask.
+func (w *world) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
+	if w.deaf--; w.deaf >= 0 || first < w.begins {
+		time.Sleep(w.silence)
+		return nil, 0, errors.New("no other node is connected")
 	}
 	if f := w.meanwhile; f != nil {
 		w.meanwhile = nil
@@ -104,7 +109,7 @@ func (w *world) runUntil(ctx context.Context) error {
 	}
 	return sync.Backfill{
 		Dir: w.dir, Archives: archives, NoSync: true, From: w.from, To: w.loaded.Origin,
-		Read: w.read, Log: slog.New(slog.NewTextHandler(&w.said,
+		Read: w.read, Ask: w.ask, Log: slog.New(slog.NewTextHandler(&w.said,
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
 		ViewAt: viewAt(w.loaded.Origin.Views),
 		Doubt:  func() { w.liars-- },
@@ -208,58 +213,115 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 	}
 }
 
-// A damaged file in a read-only directory cannot be set aside. The copy names it, leaves the good
-// files alone, fetches nothing twice, and goes on when the operator has replaced the file.
-func TestAFileThatIsDamagedInAnArchive(t *testing.T) {
+// harms are ways to damage the file ledger_13-34, or the last one before the snapshot.
+func harms(t *testing.T) map[string]harm {
 	const middle, last = "ledger_13-34.committed", "ledger_70-77.committed"
 	flip := func(at func(b []byte) int) func([]byte) []byte {
 		return func(b []byte) []byte { b[at(b)] ^= 1; return b }
 	}
-	early := flip(func([]byte) int { return 300 })
-	for name, c := range map[string]struct {
-		file, named string
-		harm        func([]byte) []byte
-		alone       bool // the node has all other files, and no other node has any
-	}{
-		"after a gap":      {middle, middle, flip(func(b []byte) int { return len(b) / 2 }), false},
-		"beside good ones": {middle, middle, early, true},
-		"cut short":        {middle, middle, func(b []byte) []byte { return b[:500] }, true},
-		"under no root": {
-			last, "archive", flip(func(b []byte) int { return lastEntry(t, b) + 8 }), true,
-		},
-	} {
-		t.Run(name, func(t *testing.T) {
-			synctest.Test(t, func(t *testing.T) {
-				w := recovered(t)
-				w.archive, w.alone = filepath.Join(t.TempDir(), "archive"), c.alone
-				fixture.Check(t, os.Mkdir(w.archive, 0o755))
-				for _, i := range w.other.Chunks() {
-					if c.alone && i.Last <= 77 && filepath.Base(i.Path) != c.file {
-						w.put(w.dir, i.Path)
-					}
-				}
-				good := filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), c.file)
-				fixture.Write(t, filepath.Join(w.archive, c.file), c.harm(fixture.File(t, good)))
-				done := make(chan error, 1)
-				go func() { done <- w.run() }()
-				time.Sleep(10*time.Minute + time.Millisecond)
-				synctest.Wait()
-				fixture.Equal(t, len(done), 0, "the copy has ended")
-				_, said, _ := strings.Cut(w.said.String(), "one of these files is damaged")
-				fixture.Equal(t, strings.Contains(said, c.named), true, &w.said)
-				fixture.Equal(t, strings.Contains(said, "one of these"), false, &w.said)
-				fixture.Equal(t, w.asked <= 12, true, w.asked, "entries were fetched")
+	return map[string]harm{
+		"early":         {middle, middle, flip(func([]byte) int { return 300 })},
+		"late":          {middle, middle, flip(func(b []byte) int { return len(b) * 3 / 4 })},
+		"cut short":     {middle, middle, func(b []byte) []byte { return b[:500] }},
+		"under no root": {last, "archive", flip(func(b []byte) int { return lastEntry(t, b) + 8 })},
+	}
+}
 
-				fixture.Check(t, os.Remove(filepath.Join(w.archive, c.file)))
+type harm struct {
+	file, named string
+	do          func([]byte) []byte
+}
+
+// harmed returns a node with a damaged file in its archive and all other files in its own folder,
+// or the other way round. It also returns the good file.
+func harmed(t *testing.T, h harm, inArchive bool) (w *world, good string) {
+	w = recovered(t)
+	w.archive = filepath.Join(t.TempDir(), "archive")
+	fixture.Check(t, os.Mkdir(w.archive, 0o755))
+	bad, rest := w.archive, w.dir
+	if !inArchive {
+		bad, rest = rest, bad
+	}
+	for _, i := range w.other.Chunks() {
+		if filepath.Base(i.Path) == h.file {
+			good = i.Path
+			fixture.Write(t, filepath.Join(bad, h.file), h.do(fixture.File(t, good)))
+		} else if i.Last <= 77 {
+			w.put(rest, i.Path)
+		}
+	}
+	return w, good
+}
+
+// waits checks that the copy does not end for a while. It then mends something, after which the
+// copy must end soon, with no file set aside.
+func (w *world) waits(mend func()) {
+	w.t.Helper()
+	done := make(chan error, 1)
+	go func() { done <- w.runUntil(w.t.Context()) }()
+	time.Sleep(30*time.Minute + time.Millisecond)
+	synctest.Wait()
+	fixture.Equal(w.t, len(done), 0, "the copy has ended")
+	fixture.Equal(w.t, len(fixture.Must(filepath.Glob(w.dir+"/*.ignored"))(w.t)), 0)
+	mend()
+	time.Sleep(3 * time.Minute)
+	synctest.Wait()
+	fixture.Equal(w.t, len(done), 1, "the copy has ended")
+	fixture.Check(w.t, <-done)
+	fixture.Equal(w.t, len(fixture.Must(filepath.Glob(w.dir+"/*.ignored"))(w.t)), 0)
+}
+
+// Another node's copy takes the place of a damaged file, on either side of an archive.
+func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
+	for name, h := range harms(t) {
+		for _, inArchive := range []bool{true, false} {
+			synctest.Test(t, func(t *testing.T) {
+				w, good := harmed(t, h, inArchive)
+				ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+				defer stop()
+				fixture.Check(t, w.runUntil(ctx), name, inArchive)
+				fixture.Equal(t, bytes.Equal(fixture.File(t, filepath.Join(w.dir, h.file)),
+					fixture.File(t, good)), true, name, inArchive)
+			})
+		}
+	}
+}
+
+// No other node has the ledger. The log names the damaged file once, the good files stay, and the
+// copy goes on when the operator has replaced it.
+func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
+	for name, h := range harms(t) {
+		synctest.Test(t, func(t *testing.T) {
+			w, good := harmed(t, h, true)
+			w.begins = 1000
+			w.waits(func() {
+				_, said, _ := strings.Cut(w.said.String(), "one of these files is damaged")
+				fixture.Equal(t, strings.Contains(said, h.named), true, name, &w.said)
+				fixture.Equal(t, strings.Contains(said, "one of these"), false, name, &w.said)
 				w.put(w.archive, good)
-				time.Sleep(2 * time.Minute)
-				synctest.Wait()
-				fixture.Equal(t, len(done), 1, "the copy has ended")
-				fixture.Check(t, <-done)
-				fixture.Equal(t, len(fixture.Must(filepath.Glob(w.dir+"/*.ignored"))(t)), 0)
 			})
 		})
 	}
+}
+
+// This node alone has the beginning, and the other one has a damaged file after that.
+func TestDamageOnAnotherNodeCostsNoFileHere(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := recovered(t)
+		for _, i := range w.other.Chunks() {
+			if i.Last < 13 {
+				w.put(w.dir, i.Path)
+			}
+		}
+		w.begins, w.liars, w.spoil = 13, 1<<30, func(s ledger.Seqno, raw []byte) []byte {
+			if s == 30 {
+				raw[ledger.HeaderSize] ^= 1
+			}
+			return raw
+		}
+		w.waits(func() { w.liars = 0 })
+		w.same()
+	})
 }
 
 // The folder has files of another ledger, only at the beginning or everywhere. They fit each other,

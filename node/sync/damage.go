@@ -3,10 +3,10 @@
 package sync
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,32 +63,69 @@ func (c *Backfill) old() (paths []string) {
 // archived reports whether a file is in a read-only directory.
 func (c *Backfill) archived(path string) bool { return filepath.Dir(path) != filepath.Clean(c.Dir) }
 
-// mend sets damaged files aside. If one of them is in an archive it waits for the operator instead,
-// because the others may be the only good copies.
-func (c *Backfill) mend(ctx context.Context, bad *damaged, before []fs.FileInfo) error {
-	if slices.ContainsFunc(bad.paths, c.archived) {
-		c.warn(bad)
-		c.await(ctx, before)
-		return ctx.Err()
+// suspects are the files that an attempt does without. They stay where they are until the ledger is
+// proven without them, because they may be good, and the only copies.
+type suspects struct {
+	chunk.Source
+	paths map[string]bool
+	last  *damaged // the newest reason
+}
+
+// List implements chunk.Source.
+func (s suspects) List(dir string) ([]string, error) {
+	names, err := s.Source.List(dir)
+	return slices.DeleteFunc(names, func(name string) bool {
+		return s.paths[filepath.Join(dir, name)]
+	}), err
+}
+
+// trustAll makes the next attempt use every file again.
+func (c *Backfill) trustAll() { c.suspects = suspects{Source: chunk.OS, paths: map[string]bool{}} }
+
+// suspect leaves files out of the next attempts, and reports whether any is new. Those of archives
+// come last, because an archive may have a good copy of the others.
+func (c *Backfill) suspect(bad *damaged) bool {
+	paths, before := slices.DeleteFunc(slices.Clone(bad.paths), c.archived), len(c.suspects.paths)
+	if len(paths) == 0 {
+		paths = bad.paths
 	}
-	for _, path := range bad.paths {
-		c.Log.Warn("a ledger file from before the snapshot is damaged; it is set aside, and fetched from other nodes", "file", path, "because", bad.cause)
+	for _, path := range paths {
+		c.suspects.paths[path] = true
+	}
+	c.suspects.last = bad
+	return len(c.suspects.paths) > before
+}
+
+// setAside renames the suspects, once the ledger is proven without them.
+func (c *Backfill) setAside() error {
+	for _, path := range slices.Sorted(maps.Keys(c.suspects.paths)) {
+		c.Log.Warn("a ledger file from before the snapshot may be damaged; a proven copy takes its place", "file", path, "because", c.suspects.last.cause)
+		if c.archived(path) {
+			continue
+		}
 		if err := os.Rename(path, path+".ignored"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return errors.Join(bad.cause, err)
+			return err
 		}
 	}
 	return nil
 }
 
-// remind is the time after which the log names damaged files again, and after which they are read
-// again although they look the same.
-const remind = time.Hour
+const (
+	// remind is the time after which the log names damaged files again.
+	remind = time.Hour
+	// maxNamed is the most files in one line of the log. For more it names the folders.
+	maxNamed = 4
+)
 
 // warn names files that the operator must look at.
 func (c *Backfill) warn(bad *damaged) {
-	if key := fmt.Sprint(bad.paths); time.Since(c.warned[key]) >= remind {
+	names := bad.paths
+	if len(names) > maxNamed {
+		names = append([]string{c.Dir}, c.Archives...)
+	}
+	if key := fmt.Sprint(names); time.Since(c.warned[key]) >= remind {
 		c.warned[key] = time.Now()
-		c.Log.Warn("the ledger before the snapshot cannot be completed, because one of these files is damaged: replace them by another node's, or move them away if a running node has them", "files", bad.paths, "because", bad.cause)
+		c.Log.Warn("the ledger before the snapshot cannot be completed, because one of these files is damaged, or one of another node: replace it by a good copy", "files", names, "because", bad.cause)
 	}
 }
 
@@ -102,28 +139,5 @@ func (c *Backfill) warnOfUnreadable(cause error) {
 	}
 	for _, bad := range list {
 		c.warn(&damaged{[]string{bad.File}, bad})
-	}
-}
-
-// look returns what the file system tells about the old files.
-func (c *Backfill) look() (list []fs.FileInfo) {
-	for _, path := range c.old() {
-		if info, err := os.Stat(path); err == nil { // else it is gone, and the list shows that
-			list = append(list, info)
-		}
-	}
-	return list
-}
-
-// await waits until the old files are not as before. An attempt fetches the whole ledger up to the
-// damage, so it is not repeated without a reason.
-func (c *Backfill) await(ctx context.Context, before []fs.FileInfo) {
-	same := func(a, b fs.FileInfo) bool {
-		return os.SameFile(a, b) && a.Size() == b.Size() && a.ModTime().Equal(b.ModTime())
-	}
-	for end := time.Now().Add(remind); ctx.Err() == nil && time.Until(end) > 0; {
-		if pause(ctx, retry); !slices.EqualFunc(before, c.look(), same) {
-			return
-		}
 	}
 }

@@ -187,8 +187,9 @@ func (j *Joiner) open(ctx context.Context, l *snapshots.Loaded) (*snapshot.Opene
 type Past interface {
 	// Lost returns the end of the part of the ledger that no node has, zero if there is none.
 	Lost() prefix.Origin
-	// ReadLent, DoubtLent and ViewAt are Read, Doubt and ViewAt of Backfill.
+	// ReadLent, AskLent, DoubtLent and ViewAt are Read, Ask, Doubt and ViewAt of Backfill.
 	ReadLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	AskLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 	DoubtLent()
 	ViewAt(ledger.Seqno) (ledger.View, bool)
 }
@@ -198,7 +199,8 @@ type Past interface {
 func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) bool {
 	err := Backfill{
 		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, From: p.Lost(), To: j.began,
-		Read: p.ReadLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt, Adopt: adopt, Log: j.Log,
+		Read: p.ReadLent, Ask: p.AskLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt,
+		Adopt: adopt, Log: j.Log,
 	}.Run(ctx)
 	if err != nil && ctx.Err() == nil {
 		j.Log.Warn("the ledger before the snapshot could not be completed; reads of it go to other nodes", "err", err)

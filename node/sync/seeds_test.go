@@ -65,7 +65,7 @@ func (g *gap) run() error {
 		time.AfterFunc(time.Duration(g.IntN(2000))*time.Millisecond, cancel)
 	}
 	return sync.Backfill{
-		Dir: g.dir, NoSync: true, To: g.sim.Snapshot, Read: g.read,
+		Dir: g.dir, NoSync: true, To: g.sim.Snapshot, Read: g.read, Ask: g.read,
 		Log:    fixture.Quiet,
 		ViewAt: viewAt(g.sim.Snapshot.Views),
 		Doubt:  func() {}, Adopt: func(upTo ledger.Seqno) error { g.adopted = upTo; return nil },
