@@ -31,8 +31,6 @@ const (
 	// patience is how long the nodes may fail before the log warns the operator. Perhaps no running
 	// node has those entries.
 	patience = 2 * time.Minute
-	// briefly is how long they may fail during an attempt without suspect files.
-	briefly = 2 * retry
 	// restFactor is how many times as long as failed attempts took the next one waits, at least. It
 	// fetches the same entries again.
 	restFactor = 4
@@ -79,42 +77,36 @@ var ErrOther = errors.New("the entries of other nodes from before the snapshot d
 // fair is how many times the entries of other nodes are blamed before all files here are.
 const fair = 3
 
-// errAlone ends an attempt without the suspects, if no other node has their entries.
-var errAlone = errors.New("no other node has these entries")
-
 // Run completes the files. It returns when they are complete or ctx ends. If files seem damaged, it
-// tries without them. If a node sends wrong entries, it asks the next one. If that does not help,
-// all files here are suspects: they may be of another ledger, even if they fit each other. When
-// nothing is left to try, it begins again, because an operator may have replaced a file.
+// prefers the entries of other nodes. If a node sends wrong entries, it asks the next one. If that
+// does not help, all files here are suspects: they may be of another ledger, even if they fit each
+// other. When nothing is left to try, it begins again, because a file may have been replaced.
 func (c Backfill) Run(ctx context.Context) error {
-	c.warned = map[string]time.Time{}
-	c.trustAll()
+	c.suspects, c.warned = noSuspects(c.Dir), map[string]time.Time{}
 	wait, began := soon, time.Now()
 	for doubts := 0; ; {
 		err := complete(ctx, c)
-		if err == nil || ctx.Err() != nil {
+		bad := (*damaged)(nil)
+		switch {
+		case ctx.Err() != nil:
 			return err
-		}
-		if errors.Is(err, ErrOther) && doubts >= fair {
-			err = &damaged{c.old(), err}
-		}
-		rest := wait
-		switch bad := (*damaged)(nil); {
-		case errors.As(err, &bad) && len(bad.paths) > 0 && c.suspect(bad):
-			continue
-		case bad != nil || errors.Is(err, errAlone):
-			if c.suspects.last != nil {
-				c.warn(c.suspects.last)
-			}
-			c.trustAll()
-			rest = max(wait, restFactor*time.Since(began))
+		case errors.As(err, &bad):
+			c.warn(bad.paths, bad.cause)
 		case !errors.Is(err, ErrOther):
 			return err
-		case doubts == 0:
-			c.Log.Warn("the ledger from before the snapshot came with errors; asking other nodes until it is right", "err", err)
+		case doubts >= fair:
+			bad = c.blameAll(err)
+		default:
+			if doubts++; doubts == 1 {
+				c.Log.Warn("the ledger from before the snapshot came with errors; asking other nodes until it is right", "err", err)
+			}
 		}
-		if errors.Is(err, ErrOther) {
-			doubts++
+		if bad != nil && c.suspects.add(bad.paths) {
+			continue
+		}
+		rest := wait
+		if bad != nil {
+			c.suspects, rest = noSuspects(c.Dir), max(wait, restFactor*time.Since(began))
 		}
 		c.Doubt()
 		pause(ctx, rest)
@@ -125,7 +117,7 @@ func (c Backfill) Run(ctx context.Context) error {
 // list returns the complete files here and in the archives.
 func (c *Backfill) list() (*chunk.Dir, error) {
 	dirs := append([]string{c.Dir}, chunk.Readable(c.Archives)...)
-	return chunk.DirOptions{FS: c.suspects, CommittedOnly: true}.Open(dirs...)
+	return chunk.DirOptions{FS: &c.suspects, CommittedOnly: true}.Open(dirs...)
 }
 
 // complete makes one attempt to complete the files.
@@ -136,7 +128,10 @@ func complete(ctx context.Context, c Backfill) error {
 	}
 	b := &fill{Backfill: c, here: dir, at: filepath.Join(c.Dir, Folder)}
 	if b.missing(b.From.Last.Seqno+1) == 0 {
-		return b.run(ctx) // these files were not checked yet
+		if err := b.run(ctx); err != nil { // these files were not checked yet
+			return err
+		}
+		return b.suspects.setAllAside()
 	}
 	if err := errors.Join(os.RemoveAll(b.at), os.MkdirAll(b.at, 0o755)); err != nil {
 		return err
@@ -204,11 +199,7 @@ func (b *fill) run(ctx context.Context) error {
 		return v
 	})
 	b.check.PublicTo(b.To.Last.Seqno)
-	wait, alone, read := soon, time.Duration(0), b.Read
-	doubting := len(b.suspects.paths) > 0
-	if doubting {
-		read = b.Ask
-	}
+	wait, alone := soon, time.Duration(0)
 	for next := b.From.Last.Seqno + 1; next <= b.To.Last.Seqno; next = b.check.Last().Seqno + 1 {
 		has, to := b.has(next)
 		started := time.Now()
@@ -222,10 +213,8 @@ func (b *fill) run(ctx context.Context) error {
 			}
 			continue
 		}
-		raw, _, err := read(next, to, pieceBytes)
+		raw, err := b.read(next, to)
 		switch {
-		case err != nil && doubting && alone >= briefly:
-			return errAlone
 		case err != nil && ctx.Err() == nil:
 			b.Log.Debug("no node has the ledger before the snapshot now; trying again",
 				"from", next, "err", err)
@@ -252,9 +241,20 @@ func (b *fill) run(ctx context.Context) error {
 	if mark.Last != b.To.Last || mark.Root() != (&prefix.Mark{
 		Peaks: b.To.Peaks, Leaf: b.To.LastLeaf,
 	}).Root() {
-		return ErrOther
+		return b.blameEnd()
 	}
-	return b.setAside()
+	return nil
+}
+
+// read returns entries of a gap. Those of a suspect come from there only if no other node has them.
+func (b *fill) read(first, last ledger.Seqno) (raw []byte, err error) {
+	if b.suspects.have(first) {
+		if raw, _, err = b.Ask(first, last, pieceBytes); err == nil {
+			return raw, nil
+		}
+	}
+	raw, _, err = b.Read(first, last, pieceBytes)
+	return raw, err
 }
 
 var errEnough = errors.New("that is enough for now")
@@ -348,9 +348,15 @@ func (b *fill) move() error {
 	}
 	for _, path := range names {
 		base := filepath.Base(path)
+		if err := b.suspects.setAside(base); err != nil {
+			return err
+		}
 		if err := os.Rename(path, filepath.Join(b.Dir, base)); err != nil {
 			return err
 		}
+	}
+	if err := b.suspects.setAllAside(); err != nil {
+		return err
 	}
 	if !b.NoSync {
 		if err := chunk.OS.SyncDir(b.Dir); err != nil {

@@ -39,6 +39,7 @@ type world struct {
 	from    prefix.Origin // the ledger begins after it
 	said    bytes.Buffer  // warnings
 	archive string
+	second  string       // another archive
 	begins  ledger.Seqno // the first entry that the other node has
 	// meanwhile is called once, when the other node is asked.
 	meanwhile func()
@@ -106,6 +107,9 @@ func (w *world) runUntil(ctx context.Context) error {
 	var archives []string
 	if w.archive != "" {
 		archives = []string{w.archive}
+	}
+	if w.second != "" {
+		archives = append(archives, w.second)
 	}
 	return sync.Backfill{
 		Dir: w.dir, Archives: archives, NoSync: true, From: w.from, To: w.loaded.Origin,
@@ -220,16 +224,16 @@ func harms(t *testing.T) map[string]harm {
 		return func(b []byte) []byte { b[at(b)] ^= 1; return b }
 	}
 	return map[string]harm{
-		"early":         {middle, middle, flip(func([]byte) int { return 300 })},
-		"late":          {middle, middle, flip(func(b []byte) int { return len(b) * 3 / 4 })},
-		"cut short":     {middle, middle, func(b []byte) []byte { return b[:500] }},
-		"under no root": {last, "archive", flip(func(b []byte) int { return lastEntry(t, b) + 8 })},
+		"early":         {middle, flip(func([]byte) int { return 300 })},
+		"late":          {middle, flip(func(b []byte) int { return len(b) * 3 / 4 })},
+		"cut short":     {middle, func(b []byte) []byte { return b[:500] }},
+		"under no root": {last, flip(func(b []byte) int { return lastEntry(t, b) + 8 })},
 	}
 }
 
 type harm struct {
-	file, named string
-	do          func([]byte) []byte
+	file string
+	do   func([]byte) []byte
 }
 
 // harmed returns a node with a damaged file in its archive and all other files in its own folder,
@@ -253,8 +257,8 @@ func harmed(t *testing.T, h harm, inArchive bool) (w *world, good string) {
 	return w, good
 }
 
-// waits checks that the copy does not end for a while. It then mends something, after which the
-// copy must end soon, with no file set aside.
+// waits checks that the copy does not end for a while, and sets no file aside. It then mends
+// something, after which the copy must end soon.
 func (w *world) waits(mend func()) {
 	w.t.Helper()
 	done := make(chan error, 1)
@@ -268,7 +272,6 @@ func (w *world) waits(mend func()) {
 	synctest.Wait()
 	fixture.Equal(w.t, len(done), 1, "the copy has ended")
 	fixture.Check(w.t, <-done)
-	fixture.Equal(w.t, len(fixture.Must(filepath.Glob(w.dir+"/*.ignored"))(w.t)), 0)
 }
 
 // Another node's copy takes the place of a damaged file, on either side of an archive.
@@ -277,6 +280,7 @@ func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
 		for _, inArchive := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
 				w, good := harmed(t, h, inArchive)
+				w.begins = 13 // so the file before the damaged one is the only copy
 				ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 				defer stop()
 				fixture.Check(t, w.runUntil(ctx), name, inArchive)
@@ -287,7 +291,7 @@ func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
 	}
 }
 
-// No other node has the ledger. The log names the damaged file once, the good files stay, and the
+// No other node has the ledger. The log names the damaged file, the good files stay, and the
 // copy goes on when the operator has replaced it.
 func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
 	for name, h := range harms(t) {
@@ -295,13 +299,41 @@ func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
 			w, good := harmed(t, h, true)
 			w.begins = 1000
 			w.waits(func() {
-				_, said, _ := strings.Cut(w.said.String(), "one of these files is damaged")
-				fixture.Equal(t, strings.Contains(said, h.named), true, name, &w.said)
-				fixture.Equal(t, strings.Contains(said, "one of these"), false, name, &w.said)
+				said := w.said.String()
+				fixture.Equal(t, strings.Contains(said, h.file), true, name, said)
+				fixture.Equal(t, strings.Count(said, "seems damaged") <= 2, true, name, said)
 				w.put(w.archive, good)
 			})
 		})
 	}
+}
+
+// The ledger reads the first archive that has a file, so a good copy in the second one is no mend.
+func TestADamagedArchiveHidesAGoodOne(t *testing.T) {
+	h := harms(t)["late"]
+	w, good := harmed(t, h, true)
+	w.second = t.TempDir()
+	w.put(w.second, good)
+	fixture.Check(t, w.run())
+	w.same()
+}
+
+// After a damaged file, an outage of the other node does not end the attempt.
+func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, _ := harmed(t, harms(t)["late"], false)
+		fixture.Check(t, os.Remove(filepath.Join(w.archive, "ledger_70-77.committed")))
+		seen := map[ledger.Seqno]int{}
+		w.liars, w.spoil = 1, func(s ledger.Seqno, raw []byte) []byte {
+			if seen[s]++; s == 72 {
+				w.deaf = 100
+			}
+			return raw
+		}
+		fixture.Check(t, w.run())
+		fixture.Equal(t, [...]int{seen[20], seen[72]}, [...]int{1, 1}, "times fetched")
+		fixture.Equal(t, strings.Count(w.said.String(), "no node has the ledger"), 1)
+	})
 }
 
 // This node alone has the beginning, and the other one has a damaged file after that.

@@ -3,15 +3,17 @@
 package sync
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"os"
 	"path/filepath"
 	"slices"
+	"sort"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/prefix"
 )
@@ -46,86 +48,112 @@ func (b *fill) blame(err error) error {
 	return err
 }
 
-// old returns the files from before the snapshot, here and in the archives.
-func (c *Backfill) old() (paths []string) {
-	dir, err := c.list()
-	if err != nil {
-		return nil // the next attempt meets the error
-	}
-	for _, i := range dir.Chunks() {
-		if i.Last <= c.To.Last.Seqno {
-			paths = append(paths, i.Path)
+// blameEnd returns the error for entries that fit all their signatures, and not the snapshot. No
+// signature covers the last of them.
+func (b *fill) blameEnd() error {
+	for _, i := range b.here.Chunks() {
+		if i.First <= b.To.Last.Seqno && b.To.Last.Seqno <= i.Last {
+			return &damaged{[]string{i.Path}, ErrOther}
 		}
 	}
-	return paths
+	return ErrOther
 }
 
-// archived reports whether a file is in a read-only directory.
-func (c *Backfill) archived(path string) bool { return filepath.Dir(path) != filepath.Clean(c.Dir) }
+// blameAll returns all files in the ledger directory from before the snapshot. Those of archives
+// are only named in the log, because a copy of them may not fit this disk.
+func (c *Backfill) blameAll(cause error) *damaged {
+	all := &damaged{cause: cause}
+	dir, err := c.list()
+	if err != nil || dir.Empty() || dir.First() > c.To.Last.Seqno {
+		return all // the next attempt meets the error
+	}
+	c.warn(append([]string{c.Dir}, c.Archives...), cause)
+	for _, i := range dir.Chunks() {
+		if i.Last <= c.To.Last.Seqno && filepath.Dir(i.Path) == c.suspects.dir {
+			all.paths = append(all.paths, i.Path)
+		}
+	}
+	return all
+}
 
-// suspects are the files that an attempt does without. They stay where they are until the ledger is
-// proven without them, because they may be good, and the only copies.
+// suspects are the files whose entries an attempt writes anew. They stay where they are until the
+// ledger is proven, because they may be good, and the only copies.
 type suspects struct {
 	chunk.Source
-	paths map[string]bool
-	last  *damaged // the newest reason
+	dir string // the ledger directory
+	// own and archived have the names there, and in any archive.
+	own, archived map[string]bool
+	files         []chunk.Name // all of them, in order
 }
 
-// List implements chunk.Source.
-func (s suspects) List(dir string) ([]string, error) {
+func noSuspects(dir string) suspects {
+	return suspects{
+		Source: chunk.OS, dir: filepath.Clean(dir),
+		own: map[string]bool{}, archived: map[string]bool{},
+	}
+}
+
+func (s *suspects) in(dir string) map[string]bool {
+	if filepath.Clean(dir) == s.dir {
+		return s.own
+	}
+	return s.archived
+}
+
+// List implements chunk.Source. It leaves the suspects out.
+func (s *suspects) List(dir string) ([]string, error) {
 	names, err := s.Source.List(dir)
-	return slices.DeleteFunc(names, func(name string) bool {
-		return s.paths[filepath.Join(dir, name)]
-	}), err
+	hidden := s.in(dir)
+	return slices.DeleteFunc(names, func(name string) bool { return hidden[name] }), err
 }
 
-// trustAll makes the next attempt use every file again.
-func (c *Backfill) trustAll() { c.suspects = suspects{Source: chunk.OS, paths: map[string]bool{}} }
-
-// suspect leaves files out of the next attempts, and reports whether any is new. Those of archives
-// come last, because an archive may have a good copy of the others.
-func (c *Backfill) suspect(bad *damaged) bool {
-	paths, before := slices.DeleteFunc(slices.Clone(bad.paths), c.archived), len(c.suspects.paths)
-	if len(paths) == 0 {
-		paths = bad.paths
-	}
+// add reports whether any of the files is a new suspect.
+func (s *suspects) add(paths []string) bool {
+	before := len(s.files)
 	for _, path := range paths {
-		c.suspects.paths[path] = true
+		dir, base := filepath.Split(path)
+		if n, ok := chunk.ParseName(base); ok && !s.in(dir)[base] {
+			s.in(dir)[base], s.files = true, append(s.files, n)
+		}
 	}
-	c.suspects.last = bad
-	return len(c.suspects.paths) > before
+	slices.SortFunc(s.files, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
+	return len(s.files) > before
 }
 
-// setAside renames the suspects, once the ledger is proven without them.
-func (c *Backfill) setAside() error {
-	for _, path := range slices.Sorted(maps.Keys(c.suspects.paths)) {
-		c.Log.Warn("a ledger file from before the snapshot may be damaged; a proven copy takes its place", "file", path, "because", c.suspects.last.cause)
-		if c.archived(path) {
-			continue
-		}
-		if err := os.Rename(path, path+".ignored"); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			return err
-		}
+// have reports whether an entry is in a suspect.
+func (s *suspects) have(seqno ledger.Seqno) bool {
+	i := sort.Search(len(s.files), func(i int) bool { return s.files[i].First > seqno })
+	return i > 0 && seqno <= s.files[i-1].Last
+}
+
+// setAside renames a file of the ledger directory, if it is a suspect.
+func (s *suspects) setAside(name string) error {
+	if !s.own[name] {
+		return nil
+	}
+	delete(s.own, name)
+	path := filepath.Join(s.dir, name)
+	if err := os.Rename(path, path+".ignored"); !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	return nil
 }
 
-const (
-	// remind is the time after which the log names damaged files again.
-	remind = time.Hour
-	// maxNamed is the most files in one line of the log. For more it names the folders.
-	maxNamed = 4
-)
-
-// warn names files that the operator must look at.
-func (c *Backfill) warn(bad *damaged) {
-	names := bad.paths
-	if len(names) > maxNamed {
-		names = append([]string{c.Dir}, c.Archives...)
+func (s *suspects) setAllAside() (err error) {
+	for name := range s.own {
+		err = errors.Join(err, s.setAside(name))
 	}
+	return err
+}
+
+// remind is the time after which the log names damaged files again.
+const remind = time.Hour
+
+// warn names files or folders that the operator may have to look at.
+func (c *Backfill) warn(names []string, cause error) {
 	if key := fmt.Sprint(names); time.Since(c.warned[key]) >= remind {
 		c.warned[key] = time.Now()
-		c.Log.Warn("the ledger before the snapshot cannot be completed, because one of these files is damaged, or one of another node: replace it by a good copy", "files", names, "because", bad.cause)
+		c.Log.Warn("a ledger file from before the snapshot seems damaged, and other nodes are asked for its entries; if none has them, replace it by a good copy", "among", names, "because", cause)
 	}
 }
 
@@ -138,6 +166,6 @@ func (c *Backfill) warnOfUnreadable(cause error) {
 		list = dir.Damaged()
 	}
 	for _, bad := range list {
-		c.warn(&damaged{[]string{bad.File}, bad})
+		c.warn([]string{bad.File}, bad)
 	}
 }

@@ -10,7 +10,7 @@ const source = "node/sync/backfill.go"
 
 // mutations are possible bugs. One run of TestSeeds must find each of them.
 var mutations = []mutant.Bug{
-	{"believe files that are here", source, "return b.run(ctx) // these", "return nil // these"},
+	{"believe files that are here", source, "b.run(ctx); err != nil { // these", "error(nil); err != nil { // these"},
 	{"believe the last entries", source, "b.To.Last || mark.Root() != (", "b.To.Last || false && mark.Root() != ("},
 }
 

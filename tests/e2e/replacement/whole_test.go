@@ -92,7 +92,7 @@ func TestADamagedFileOfADeadNode(t *testing.T) {
 	fixture.Write(t, first, bad)
 	fixture.Check(t, os.Rename(files, filepath.Join(given.Dir, "old")))
 
-	w.Says(given, "one of these files is damaged")
+	w.Says(given, "seems damaged")
 	w.hasWhole(given, false)
 	fixture.Write(t, filepath.Join(given.Dir, "old", filepath.Base(first)), good)
 	w.hasWhole(given, true)
