@@ -215,18 +215,15 @@ func TestConsensusAsRecorded(t *testing.T) {
 	w.node.standing = membership.Standing{
 		View: 2, Leadership: membership.Follower, Voters: voters, Since: 3,
 	}
-	body := recorded(t, "16-multinode.backup/node/consensus")
-	for was, is := range map[string]string{
-		"8dd8bb56a4d38fabc9858b43b37ba06b7d24209e0ec7556a95d655cb0835d19d": w.node.id,
-		"127.0.0.1:18139": "127.0.0.1:100",
-		"7964b868dcd407bb0786c0f257e8b2c4cd482ac134e4daa839ff34704d12fb9d": peers["127.0.0.1:201"],
-		"127.0.0.1:18119": "127.0.0.1:201",
-		"cdacb06b4f7341ba9c1704c0849b4a38f20e807928867c0944ec64051dcd4b4c": peers["127.0.0.1:202"],
-		"127.0.0.1:18159": "127.0.0.1:202",
-		"381":             "3",
-	} {
-		body = strings.ReplaceAll(body, was, is)
-	}
+	body := strings.NewReplacer( // in one pass, because a random id may have "381" in it
+		"8dd8bb56a4d38fabc9858b43b37ba06b7d24209e0ec7556a95d655cb0835d19d", w.node.id,
+		"127.0.0.1:18139", "127.0.0.1:100",
+		"7964b868dcd407bb0786c0f257e8b2c4cd482ac134e4daa839ff34704d12fb9d", peers["127.0.0.1:201"],
+		"127.0.0.1:18119", "127.0.0.1:201",
+		"cdacb06b4f7341ba9c1704c0849b4a38f20e807928867c0944ec64051dcd4b4c", peers["127.0.0.1:202"],
+		"127.0.0.1:18159", "127.0.0.1:202",
+		"381", "3",
+	).Replace(recorded(t, "16-multinode.backup/node/consensus"))
 	w.gets("/node/consensus", 200, canonical(t, body))
 
 	w.change(w.node.id, func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
