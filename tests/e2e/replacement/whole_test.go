@@ -33,14 +33,7 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := &world{service.Start(t, service.Options{
-				Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
-					service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
-					if node == 1 {
-						service.Object(config, "command", "join")["fetch_ledger"] = false
-					}
-				},
-			})}
+			w := withOldFolders(t)
 			dead := w.Leader()
 			old := w.Put(dead, "old", "value")
 			w.hasWhole(dead, true)
@@ -71,14 +64,7 @@ func TestTheLedgerOfADeadNode(t *testing.T) {
 // The files that the operator gives to a node have a damaged one among them. The node must not say
 // that it has the whole ledger, or the operator would throw the good ones away.
 func TestADamagedFileOfADeadNode(t *testing.T) {
-	w := &world{service.Start(t, service.Options{
-		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
-			service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
-			if node == 1 {
-				service.Object(config, "command", "join")["fetch_ledger"] = false
-			}
-		},
-	})}
+	w := withOldFolders(t)
 	dead := w.Leader()
 	old := w.Put(dead, "old", "value")
 	w.snapshot(dead)
@@ -124,6 +110,18 @@ func TestAVolumeKeepsTheWholeLedger(t *testing.T) {
 	w.Says(again, "the ledger before the snapshot is complete")
 	w.hasWhole(again, true)
 	w.proves(again, old)
+}
+
+// withOldFolders starts one node. All have the read-only folder "old", and node 1 never copies.
+func withOldFolders(t *testing.T) *world {
+	return &world{service.Start(t, service.Options{
+		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
+			service.Object(config, "ledger")["read_only_directories"] = []string{"old"}
+			if node == 1 {
+				service.Object(config, "command", "join")["fetch_ledger"] = false
+			}
+		},
+	})}
 }
 
 // snapshot writes, and waits until the primary has a snapshot after that.
