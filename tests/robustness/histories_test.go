@@ -82,8 +82,8 @@ func finish(ctx context.Context, t *testing.T, c *cluster.Cluster, l *load.Clien
 	fence := settle(ctx, t, c)
 	nodes := c.Nodes()
 	fixture.Works(t, c.Stop(), "the nodes ended badly")
-	if n := c.Net.Strangers(); n > 0 {
-		t.Errorf("%d connections came from no node's process", n)
+	if list := c.Net.Strangers(); len(list) > 0 {
+		t.Errorf("connections came from processes that are no nodes: %q", list)
 	}
 	final := compareLedgers(t, c, nodes, fence)
 	verifyLedgers(t, c, nodes[:1]) // the others have the same bytes

@@ -2,46 +2,61 @@ package proxy
 
 import (
 	"bufio"
+	"encoding/binary"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
+	"slices"
+	"strconv"
 	"strings"
-	"time"
 )
 
-// ownerOf returns which of some processes owns the socket that is bound to a local TCP port and
-// connected. It uses /proc/net/tcp and the processes' open files. gone reports that no process has
-// the socket any more, because it was closed or its process died.
-func ownerOf(port int, pids map[int]int) (pid int, gone bool) {
-	for range looks {
-		inodes, err := inodesOf(port)
-		if err != nil || len(inodes) == 0 {
-			return 0, true
-		}
-		if pid := holder(inodes, pids); pid != 0 {
-			return pid, false
-		}
-		time.Sleep(20 * time.Millisecond)
+// ownerOf returns the process that has the other end of a connection open, looking at the likely
+// ones first. It returns 0 if there is none: that end was closed, or its process is dying.
+func ownerOf(c net.Conn, likely []int) int {
+	socket := socketOf(c.RemoteAddr(), c.LocalAddr())
+	if socket == "" {
+		return 0
 	}
-	return 0, false
+	if pid := holder(socket, likely); pid != 0 {
+		return pid
+	}
+	return holder(socket, processes())
 }
 
-// looks is how often a socket may be there and seem to have no owner. A process may close it
-// between the two steps of a look. One that was killed shows no open files, and still has its
-// sockets for a while. Looks take longer on a busy machine, as these things do.
-const looks = 100
-
-// holder returns the process that has one of some sockets open, or 0.
-func holder(inodes map[string]bool, pids map[int]int) int {
-	for pid := range pids {
-		dir := fmt.Sprintf("/proc/%d/fd", pid)
-		files, err := os.ReadDir(dir)
-		if err != nil {
-			continue
+// socketOf returns the socket that connects two addresses, as /proc/PID/fd names it, or "". Both
+// must match, because connections to different addresses may have the same local port.
+func socketOf(local, remote net.Addr) string {
+	f, err := os.Open("/proc/net/tcp")
+	if err != nil {
+		return ""
+	}
+	defer f.Close()
+	ends := []string{listed(local), listed(remote)}
+	for sc := bufio.NewScanner(f); sc.Scan(); {
+		// sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode
+		fields := strings.Fields(sc.Text())
+		if len(fields) > 9 && slices.Equal(fields[1:3], ends) && fields[9] != "0" {
+			return "socket:[" + fields[9] + "]"
 		}
+	}
+	return ""
+}
+
+// listed returns an IPv4 address as /proc/net/tcp writes it.
+func listed(a net.Addr) string {
+	tcp := a.(*net.TCPAddr)
+	return fmt.Sprintf("%08X:%04X", binary.NativeEndian.Uint32(tcp.IP.To4()), tcp.Port)
+}
+
+// holder returns the first of some processes that has a socket open, or 0.
+func holder(socket string, pids []int) int {
+	for _, pid := range pids {
+		dir := fmt.Sprintf("/proc/%d/fd", pid)
+		files, _ := os.ReadDir(dir) // none if the process has ended
 		for _, f := range files {
-			to, err := os.Readlink(filepath.Join(dir, f.Name()))
-			if err == nil && inodes[to] {
+			if to, _ := os.Readlink(filepath.Join(dir, f.Name())); to == socket {
 				return pid
 			}
 		}
@@ -49,21 +64,13 @@ func holder(inodes map[string]bool, pids map[int]int) int {
 	return 0
 }
 
-// inodesOf returns the sockets with a local port, as /proc/PID/fd names them.
-func inodesOf(port int) (map[string]bool, error) {
-	f, err := os.Open("/proc/net/tcp")
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	suffix := fmt.Sprintf(":%04X", port)
-	found := map[string]bool{}
-	for sc := bufio.NewScanner(f); sc.Scan(); {
-		// sl local_address rem_address st tx:rx tr:when retrnsmt uid timeout inode
-		fields := strings.Fields(sc.Text())
-		if len(fields) > 9 && strings.HasSuffix(fields[1], suffix) && fields[9] != "0" {
-			found["socket:["+fields[9]+"]"] = true
+// processes returns the ids of all processes.
+func processes() (pids []int) {
+	entries, _ := os.ReadDir("/proc")
+	for _, e := range entries {
+		if pid, err := strconv.Atoi(e.Name()); err == nil {
+			pids = append(pids, pid)
 		}
 	}
-	return found, nil
+	return pids
 }

@@ -2,5 +2,7 @@
 
 package proxy
 
+import "net"
+
 // ownerOf does not work without /proc.
-func ownerOf(int, map[int]int) (pid int, gone bool) { return 0, false }
+func ownerOf(net.Conn, []int) int { return 0 }

@@ -3,8 +3,7 @@
 // can be held back or delayed, separately for each direction of each pair.
 //
 // Connections are encrypted, so they do not show from which node they come. The kernel does: the
-// port at the other end belongs to a socket, and the socket to one of our processes. That needs
-// Linux, but no privilege.
+// other end is a socket, which belongs to one of our processes. That needs Linux, but no privilege.
 //
 // A cut direction holds bytes back, like a network that loses every packet: neither end is
 // notified. When it heals, the held bytes arrive, unless the connections were reset, as by a
@@ -13,8 +12,13 @@ package proxy
 
 import (
 	"errors"
+	"fmt"
 	"io"
+	"maps"
 	"net"
+	"os"
+	"slices"
+	"strings"
 	"sync"
 	"time"
 )
@@ -25,7 +29,7 @@ type Net struct {
 	state     map[[2]int]*direction
 	nodes     map[int]*node
 	conns     map[*link]bool
-	strangers int
+	strangers []string
 	apart     time.Duration
 }
 
@@ -56,10 +60,14 @@ func Apart(by time.Duration) *Net {
 	return n
 }
 
+// host is the address of all proxies. It is not the nodes' own, so a proxy never gets the address
+// of a dead node, which clients and other proxies may still dial.
+const host = "127.0.0.2"
+
 // Listen opens the proxy of a node and returns the address to publish. It calls target for each
 // connection, because the node has not started yet. pid returns the id of its process.
 func (n *Net) Listen(id int, target func() (string, error), pid func() int) (string, error) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	l, err := net.Listen("tcp", host+":0")
 	if err != nil {
 		return "", err
 	}
@@ -83,7 +91,7 @@ func (n *Net) accept(id int, l net.Listener, target func() (string, error)) {
 // serve carries one connection.
 func (n *Net) serve(to int, c *net.TCPConn, target func() (string, error)) {
 	defer c.Close()
-	from, ok := n.dialer(c.RemoteAddr().(*net.TCPAddr).Port)
+	from, ok := n.dialer(c)
 	if !ok {
 		return
 	}
@@ -112,27 +120,30 @@ func (n *Net) serve(to int, c *net.TCPConn, target func() (string, error)) {
 	n.mu.Unlock()
 }
 
-// dialer returns the node whose process owns a local port.
-func (n *Net) dialer(port int) (int, bool) {
-	n.mu.Lock()
-	pids := map[int]int{}
-	for id, node := range n.nodes {
-		if pid := node.pid(); pid != 0 {
-			pids[pid] = id
-		}
-	}
-	n.mu.Unlock()
-	pid, gone := ownerOf(port, pids)
-	if gone {
-		return 0, false
-	}
-	id, ok := pids[pid]
-	if !ok {
+// dialer returns the node that opened a connection, if it still has it.
+func (n *Net) dialer(c net.Conn) (int, bool) {
+	pid := ownerOf(c, slices.Collect(maps.Keys(n.byProcess())))
+	id, ok := n.byProcess()[pid]
+	if !ok && pid != 0 {
+		command, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		n.mu.Lock()
-		n.strangers++
+		n.strangers = append(n.strangers, strings.ReplaceAll(string(command), "\x00", " "))
 		n.mu.Unlock()
 	}
 	return id, ok
+}
+
+// byProcess returns the nodes that have started, by the ids of their processes.
+func (n *Net) byProcess() map[int]int {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	ids := map[int]int{}
+	for id, node := range n.nodes {
+		if pid := node.pid(); pid != 0 {
+			ids[pid] = id
+		}
+	}
+	return ids
 }
 
 // link is one connection between two nodes.
@@ -320,12 +331,12 @@ func (n *Net) Reset(a, b int) {
 // Bytes returns the number of bytes that passed from one node to another.
 func (n *Net) Bytes(src, dst int) int64 { return n.of(src, dst).bytes }
 
-// Strangers returns the number of connections that came from no node's process. There should be
-// none, because no cut would stop them.
-func (n *Net) Strangers() int {
+// Strangers returns the command lines of the processes that connected and are no nodes. There
+// should be none, because no cut would stop them.
+func (n *Net) Strangers() []string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	return n.strangers
+	return slices.Clone(n.strangers)
 }
 
 // Close ends the network.

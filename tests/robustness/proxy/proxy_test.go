@@ -181,7 +181,7 @@ func TestResetEndsConnections(t *testing.T) {
 func TestStrangersDoNotPass(t *testing.T) {
 	w := newWorld(t, false)
 	fixture.Equal(t, w.hear(), "")
-	fixture.Equal(t, w.net.Strangers(), 1, "strangers")
+	fixture.Equal(t, strings.Join(w.net.Strangers(), "and"), os.Args[0]+" ", "strangers")
 	fixture.Equal(t, w.net.Bytes(1, 2), 0, "bytes passed")
 }
 
