@@ -63,6 +63,9 @@ type Progress struct {
 	// transactions from the head to there.
 	Target ledger.TxID
 	Lag    uint64
+	// Withheld is the furthest commit that sources claim and fail to send. It is 0 if more nodes
+	// are in order than there are such sources, so that one node of three raises no alert.
+	Withheld ledger.Seqno
 	// Idle is the time since the head moved, or since the follower started.
 	Idle time.Duration
 	// Trouble is what keeps the follower itself from going on, "" if nothing does.
@@ -106,7 +109,7 @@ func (f *Follower) Progress() Progress {
 			p.Target = now.claim.Commit
 		}
 	}
-	p.Lag = p.Target.Seqno - p.Head.Seqno
+	p.Lag, p.Withheld = p.Target.Seqno-p.Head.Seqno, f.withheld(v.last())
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	p.Trouble = f.mu.trouble
@@ -114,6 +117,24 @@ func (f *Follower) Progress() Progress {
 		p.Consumers = append(p.Consumers, *c)
 	}
 	return p
+}
+
+// withheld returns Progress.Withheld. A folder in order does not count, because a backup cannot
+// tell that the service has no more.
+func (f *Follower) withheld(head ledger.Seqno) (claimed ledger.Seqno) {
+	owing, sound := 0, 0
+	for _, s := range f.sources {
+		_, folder := s.Source.(*Folder)
+		if now := s.now(); now.fault() == nil && !folder {
+			sound++
+		} else if now.failed != nil && now.fault().passes() && now.claim.Commit.Seqno > head {
+			owing, claimed = owing+1, max(claimed, now.claim.Commit.Seqno)
+		}
+	}
+	if sound > owing {
+		return 0
+	}
+	return claimed
 }
 
 // troubled notes what keeps the follower from going on, and logs when that begins and ends.

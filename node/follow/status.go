@@ -92,7 +92,7 @@ func (r *reporter) step(ctx context.Context) {
 	p, c := r.f.Progress(), r.compared.Load()
 	s := &Status{
 		Verified: idText(p.Head), verified: p.Head.Seqno, Peers: c.peers,
-		Lag: max(p.Target.Seqno, c.ahead) - p.Head.Seqno,
+		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
 	}
 	if root := r.root.Load(); root != nil {
 		s.Remembered, s.remembered = root.ID.String(), root.ID.Seqno

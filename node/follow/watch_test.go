@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/governance/alert"
@@ -165,4 +167,31 @@ func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
 	refused(check, "lacks the root")
 	flip(t, fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0])
 	refused(check, "ledger_1-")
+}
+
+// Nodes claim commits, and none sends them. A backup does not speak against such a claim, but a
+// greater number of nodes does.
+func TestCommitsThatNoNodeSendsAlert(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	bad := func(how string) Source { return misbehave(t, r, how) }
+	empty := func() Source { return &Folder{Dirs: []string{t.TempDir()}} }
+	for i, c := range []struct {
+		sources []Source
+		alerts  int
+	}{
+		{[]Source{bad("hangs"), bad("empty"), bad("fails")}, 1},
+		{[]Source{bad("fails"), empty(), empty()}, 1},
+		{[]Source{bad("empty"), bad("fails"), bad("old")}, 1},
+		{[]Source{bad("empty"), bad("old"), bad("old")}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := opened(t, r.options(t, c.sources...))
+			w := fixture.Must(NewWatcher(f.o.Dir,
+				WatchOptions{Every: time.Hour, Patience: 30 * time.Second}))(t)
+			running(t, f.Run)
+			running(t, func(ctx context.Context) error { return w.Run(ctx, f) })
+			time.Sleep(time.Minute)
+			fixture.Equal(t, len(alerted(w.status.Load(), alert.Lag)), c.alerts, i)
+		})
+	}
 }
