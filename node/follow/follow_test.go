@@ -372,6 +372,19 @@ func TestAFullDiskAndAWrongClock(t *testing.T) {
 	})
 }
 
+// A follower in trouble blames no node, so trouble that stayed would keep it at one that stalls.
+func TestAFullDiskAtTheStart(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		o := r.options(t, r.node("node").upTo(2))
+		caughtUp(t, o).die()
+		d := o.FS.(*disk)
+		d.full.Store(true)
+		time.AfterFunc(time.Minute, func() { d.full.Store(false) })
+		fixture.Equal(t, opened(t, o).Progress().Trouble, "")
+	})
+}
+
 func TestOneFollowerForAFolder(t *testing.T) {
 	r := recorded(t, "rollback_trio")
 	o := r.options(t, r.node("node"))

@@ -46,6 +46,7 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 	if err := v.open(ctx, sealed); err != nil {
 		return nil, errors.Join(err, v.store.close())
 	}
+	f.troubled("") // it may have waited for room
 	return v, nil
 }
 
