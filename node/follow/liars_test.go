@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"os"
@@ -8,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,6 +34,55 @@ func TestAStallingNodeAfterAQuietHour(t *testing.T) {
 			reaches(t, f, r.signs[i], 10*time.Second)
 		}
 	})
+}
+
+// Another node keeps the turn. The fault of a liar ends when it sends the true entries, not before.
+func TestALieEndsWithTheTrueEntries(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	honest, joined := r.node("honest"), r.node("joined")
+	joined.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+		if from < r.end().Seqno {
+			return nil, errors.New("it began with a snapshot")
+		}
+		return honest.Entries(ctx, from, 0)
+	}
+	altered := r.altered(r.signs[2].Seqno+1, ledger.HeaderSize, 1)
+	for then, want := range map[*mock]FaultKind{
+		honest: "", joined: "", altered: Lies, misbehave(t, r, "garbage"): Lies,
+		misbehave(t, r, "empty"): Lies, misbehave(t, r, "fails"): Lies,
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			node, now := r.node("node"), atomic.Pointer[mock]{}
+			node.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+				return now.Load().Entries(ctx, from, 0)
+			}
+			now.Store(altered)
+			f := opened(t, r.options(t, node, honest))
+			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
+			now.Store(then)
+			f.sources[0].fail(f, stalls(1)) // a lesser fault does not take the place of the lie
+			for range 3 {
+				time.Sleep(compareEvery)
+				f.look(t.Context(), f.sources[0])
+			}
+			fixture.Equal(t, cmp.Or(f.sources[0].now().failed, &Fault{}).Kind, want, then.name)
+		})
+	}
+}
+
+// Members open a recovery, and the follower reads it from one node. The other one is in order too.
+func TestUndecidedEndsWithoutATurn(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
+	a, b := r.node("a").upTo(last+2), r.node("b").upTo(last+2)
+	o := r.options(t, a, b)
+	o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), scripts(t)
+	f := opened(t, o)
+	fixture.Fails(t, f.CatchUp(t.Context()), "b: it has a recovery that members have not opened")
+	a.upTo(len(r.signs))
+	b.upTo(len(r.signs))
+	f.sources[1].compared = time.Time{}
+	fixture.Check(t, f.CatchUp(t.Context()))
 }
 
 // A backup or a node of the old service does not bring back what the organisation gave up. Nor do

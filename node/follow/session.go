@@ -39,6 +39,7 @@ func (v *verifier) follow(ctx context.Context, from *source, until ledger.Seqno)
 			from.scout = nil
 		}
 		if err != nil {
+			from.ended = span{max(v.last(), 1), s.in.next()}
 			return err
 		}
 		if n < fullAnswer && until == 0 {

@@ -1,6 +1,7 @@
 package follow
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +33,7 @@ const (
 type source struct {
 	Source
 	scout   *scout        // owned by the goroutine of Run
+	ended   span          // what it sent in vain before its last fault; owned likewise
 	reached atomic.Uint64 // the newest signature that it sent, trusted or not
 
 	// Owned by the goroutine that looks at the source.
@@ -48,9 +50,13 @@ type standing struct {
 	looked  bool
 	seen    *Fault // by the last look; the source gets no turn meanwhile
 	failed  *Fault // in its last turn
+	owes    span   // what it must send again to end that fault, unless that passes
 	rest    time.Duration
 	restEnd time.Time
 }
+
+// span names the entries from one seqno to another.
+type span struct{ from, to ledger.Seqno }
 
 func (s *source) now() standing {
 	s.mu.Lock()
@@ -85,10 +91,14 @@ func (s *source) delivered(f *Follower, to ledger.Seqno) {
 	s.change(f, func(s *standing) { s.failed, s.rest = nil, 0 })
 }
 
-// fail notes the fault with which a turn ended.
+// fail notes the fault with which a turn ended. A source cannot hide a lie by an error.
 func (s *source) fail(f *Follower, fault *Fault) {
+	ended := s.ended
 	s.change(f, func(s *standing) {
-		s.failed, s.rest = fault, min(max(2*s.rest, firstRest), longestRest)
+		if s.failed == nil || !s.failed.Is(ErrRefused) || !fault.passes() {
+			s.failed, s.owes = fault, ended
+		}
+		s.rest = min(max(2*s.rest, firstRest), longestRest)
 		if fault.Kind == Undecided || fault.Kind == Unreachable {
 			s.rest = min(s.rest, lookPause) // a turn costs little, and this may end at any time
 		}
@@ -297,11 +307,15 @@ func (f *Follower) look(ctx context.Context, s *source) {
 	v, before := f.view.Load(), s.now()
 	claim, err := s.Claim(limited)
 	var seen *Fault
+	owes := before.owes
 	if err != nil {
 		claim, seen = before.claim, fault(Unreachable, "%v", err)
 	} else if before.seen != nil || s.same != v.store || time.Since(s.compared) >= compareEvery ||
 		claim.Began != before.claim.Began {
 		seen, s.compared, s.same = f.compare(limited, v, s, claim), time.Now(), v.store
+		if seen == nil && before.failed != nil && !before.failed.passes() {
+			owes = f.askAgain(limited, v, s, owes)
+		}
 	}
 	if ctx.Err() != nil || f.view.Load().store != v.store {
 		return
@@ -311,7 +325,45 @@ func (f *Follower) look(ctx context.Context, s *source) {
 		if s.failed != nil && s.failed.passes() && seen == nil && claim.Commit.Seqno <= v.last() {
 			s.failed = nil // it owes nothing
 		}
+		if s.failed == before.failed && owes != before.owes {
+			if s.owes = owes; owes.from > owes.to {
+				s.failed = nil
+			}
+		}
 	})
+}
+
+// askAgain asks a source for the entries among which it had a fault, and returns the rest after
+// those that equal the copy. So the fault can end without a turn, which would hold up the feed.
+func (f *Follower) askAgain(ctx context.Context, v *view, s *source, owes span) span {
+	for owes.from <= owes.to && v.last() > 0 && ctx.Err() == nil {
+		run, err := s.Entries(ctx, owes.from, f.o.MaxUnsigned)
+		switch {
+		case ctx.Err() != nil:
+		case err == nil && len(run) == 0 && owes.from > v.last():
+			owes.to = v.last() // it took back what the ledger does not have
+		case err != nil || len(run) == 0:
+			// it may be a new node without old files, and can show the newest entries instead
+			return span{v.last(), max(owes.to, v.last()+1)}
+		}
+		for len(run) > 0 && owes.from <= owes.to {
+			if owes.from > v.last() {
+				return owes
+			}
+			ours, err := f.transactions(v, owes.from, nil)
+			if err != nil {
+				return owes // compareAt tells of a copy that cannot be read
+			}
+			for i := owes.from - ours[0].ID.Seqno; i < uint64(len(ours)) && len(run) > 0; i++ {
+				var same bool
+				if run, same = bytes.CutPrefix(run, ours[i].Entry.Raw); !same {
+					return span{owes.from, max(owes.from, owes.to)}
+				}
+				owes.from++
+			}
+		}
+	}
+	return owes
 }
 
 // compare returns a fault if a source has another ledger than the copy. The newest signature that
