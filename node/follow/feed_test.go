@@ -189,6 +189,28 @@ func TestAFeedInAFile(t *testing.T) {
 	}
 }
 
+// After elections in a lost stretch the recovered service uses its ids again. The time in the last
+// line of a file tells which history that is of.
+func TestAFileIsToldOfALossOnce(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	f, name := caughtUp(t, r.options(t, r.node("node"))), filepath.Join(t.TempDir(), "feed")
+	whole, kept := printed(t, f, Feed{}), r.signs[2]
+	first := ledger.TxID{View: kept.View, Seqno: kept.Seqno + 1}
+	f.v.Losses = []Loss{{Kept: kept, First: first, Last: r.end()}}
+	f.v.publish()
+	f.end()
+	told := printed(t, f, Feed{After: r.end()})
+	fixture.Equal(t, parsed(t, told, r.end().String())[0].Kind, kindLoss, "an id alone")
+	old := strings.ReplaceAll(whole, `"signed_at":"2`, `"signed_at":"1`)
+	for has, want := range map[string]string{whole: whole, old: old + told} {
+		fixture.Write(t, name, has)
+		for range 2 {
+			fixture.Check(t, f.Append(t.Context(), name, Feed{}))
+			fixture.Equal(t, string(fixture.File(t, name)) == want, true, has == old)
+		}
+	}
+}
+
 func TestEvents(t *testing.T) {
 	r := recorded(t, "rollback_trio")
 	lines, node := slices.Collect(strings.Lines(r.wholeFeed(t))), r.node("node").upTo(1)

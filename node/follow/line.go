@@ -76,8 +76,14 @@ const linesBytes = 256 << 10
 // may be no lines. The bytes are reused.
 func (f *Follower) lines(ctx context.Context, at cursor, filter Filter,
 	send func([]byte, cursor) error) error {
+	return (&reading{Follower: f, after: at.Read}).lines(ctx, at, filter, send)
+}
+
+// lines is Follower.lines for a reader that is at the cursor.
+func (r *reading) lines(ctx context.Context, at cursor, filter Filter,
+	send func([]byte, cursor) error) error {
 	var b []byte
-	return f.Read(ctx, at.Read, func(list []Transaction) error {
+	return r.read(ctx, func(list []Transaction) error {
 		for i := range list {
 			t, before := &list[i], len(b)
 			if b, at.Read = filter.appendLine(b, t, at.Sent), t.ID; len(b) > before {
@@ -85,7 +91,7 @@ func (f *Follower) lines(ctx context.Context, at cursor, filter Filter,
 			}
 			// a consumer that is far from the head gets the lines of many runs at once
 			if len(b) < linesBytes &&
-				(i < len(list)-1 || len(b) > 0 && t.ID.Seqno < f.view.Load().last()) {
+				(i < len(list)-1 || len(b) > 0 && t.ID.Seqno < r.view.Load().last()) {
 				continue
 			}
 			if err := send(b, at); err != nil {

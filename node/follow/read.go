@@ -41,12 +41,15 @@ type Note struct {
 // follower has stopped and everything is read.
 func (f *Follower) Read(ctx context.Context, after ledger.TxID,
 	use func([]Transaction) error) error {
-	r := &reading{Follower: f, after: after}
+	return (&reading{Follower: f, after: after}).read(ctx, use)
+}
+
+func (r *reading) read(ctx context.Context, use func([]Transaction) error) error {
 	for ctx.Err() == nil {
-		v := f.view.Load()
+		v := r.view.Load()
 		list, err := r.next(v)
 		switch {
-		case err != nil && f.view.Load().store != v.store: // the copy was opened anew meanwhile
+		case err != nil && r.view.Load().store != v.store: // the copy was opened anew meanwhile
 		case err != nil:
 			return err
 		case len(list) > 0:
@@ -70,13 +73,16 @@ type reading struct {
 	*Follower
 	after   ledger.TxID
 	checked *store // the copy that is known to have `after`
+	past    int    // the number of losses before that copy; they did not take `after` back
 	list    []Transaction
 }
 
 // next returns the next transactions of a view, none if it has no more.
 func (r *reading) next(v *view) (list []Transaction, err error) {
 	if r.checked != v.store || v.store == nil {
-		if loss := v.lost(r.after); loss != nil {
+		// the newest loss made this copy, also if it took the place of an equal one in the list
+		later := v.Losses[min(r.past, max(len(v.Losses)-1, 0)):]
+		if loss := lost(later, r.after); loss != nil {
 			r.after = loss.Kept
 			return []Transaction{{ID: loss.Kept, Loss: loss}}, nil
 		}
@@ -86,7 +92,7 @@ func (r *reading) next(v *view) (list []Transaction, err error) {
 		if err := r.has(v, r.after); err != nil {
 			return nil, err
 		}
-		r.checked = v.store
+		r.checked, r.past = v.store, len(v.Losses)
 	}
 	if r.after.Seqno >= v.last() {
 		return nil, nil
@@ -99,11 +105,11 @@ func (r *reading) next(v *view) (list []Transaction, err error) {
 	return list, nil
 }
 
-// lost returns the loss that took a transaction back, nil if none did.
-func (s *state) lost(id ledger.TxID) *Loss {
-	for i := range s.Losses {
-		if s.Losses[i].has(id) {
-			return &s.Losses[i]
+// lost returns the first loss that may have taken a transaction back, nil if none did.
+func lost(losses []Loss, id ledger.TxID) *Loss {
+	for i := range losses {
+		if losses[i].has(id) {
+			return &losses[i]
 		}
 	}
 	return nil
@@ -112,7 +118,7 @@ func (s *state) lost(id ledger.TxID) *Loss {
 // has returns ErrUnknown if a view has another transaction in the place of one. A zero id and one
 // after the head pass.
 func (f *Follower) has(v *view, id ledger.TxID) error {
-	if id.IsZero() || id.Seqno > v.last() || v.lost(id) != nil {
+	if id.IsZero() || id.Seqno > v.last() || lost(v.Losses, id) != nil {
 		return nil
 	}
 	t, err := f.transaction(v, max(id.Seqno, 1))

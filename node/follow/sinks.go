@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -52,8 +53,14 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	at := cmp.Or(last, feed.After)
-	report := f.consumer(name, at)
-	err = f.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
+	report, r := f.consumer(name, at), &reading{Follower: f, after: at}
+	if v := f.view.Load(); lost(v.Losses, last) != nil && f.endsIn(v, file, size, last) {
+		r.checked, r.past = v.store, len(v.Losses)
+	}
+	err = r.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
+		if lost(f.view.Load().Losses, next.Sent) != nil {
+			f.sync() // after a loss of power, endsIn must find the line in the copy
+		}
 		_, err := file.WriteAt(lines, size)
 		for chunk.NoRoom(err) && ctx.Err() == nil {
 			report(at, err)
@@ -73,6 +80,22 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 		return fmt.Errorf("%w: take the lines that the ledger lacks out of %s, or name another file", err, name)
 	}
 	return err
+}
+
+// endsIn reports whether the last line of a feed is of the ledger in a view, although its id may be
+// that of a lost transaction. The recovered service signed at another time.
+func (f *Follower) endsIn(v *view, file chunk.File, size int64, id ledger.TxID) bool {
+	start, err := lineBefore(file, size-1)
+	if err != nil || id.Seqno > v.last() {
+		return false
+	}
+	line := make([]byte, min(size-start, 256)) // the time comes before any row
+	if _, err := file.ReadAt(line, start); err != nil {
+		return false
+	}
+	t, err := f.transaction(v, id.Seqno)
+	return err == nil && t.ID == id &&
+		bytes.Contains(line, []byte(`","signed_at":"`+t.Time.Format(time.RFC3339)))
 }
 
 // mend cuts a feed after its last good line, durably. It returns the size, and the id in that line.
