@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"concordat/governance/alert"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
@@ -239,7 +241,7 @@ func TestTheFollowerGoesOnWhileItSaves(t *testing.T) {
 // spinning is a file system that calls a function in the place of each sync of a ledger file.
 type spinning struct {
 	chunk.FS
-	sync func()
+	sync func() error
 }
 
 func (s spinning) Create(name string) (chunk.File, error) {
@@ -252,23 +254,46 @@ func (s spinning) Create(name string) (chunk.File, error) {
 
 type spinningFile struct {
 	chunk.File
-	sync func()
+	sync func() error
 }
 
-func (f spinningFile) Sync() error {
-	f.sync()
-	return nil
-}
+func (f spinningFile) Sync() error { return f.sync() }
 
 // After a loss of power the copy must have the remembered root, or it is refused as a backup.
 func TestTheCopyIsDurableBeforeItsRootIsRemembered(t *testing.T) {
 	r := recorded(t, "recover_twice_log")
 	o := r.options(t, r.node("node"))
-	o.FS = spinning{o.FS, func() {
+	o.FS = spinning{o.FS, func() error {
 		fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist, "a late sync")
+		return nil
 	}}
 	watched(t, o)
 	fixture.Equal(t, fixture.Must(MemoryIn(o.Dir).Root())(t).ID, r.end())
+}
+
+// After a failed sync the next one succeeds, and writes only what was written since.
+func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	o := r.options(t, r.node("node"))
+	var next error
+	o.FS = spinning{o.FS, func() (err error) {
+		err, next = next, nil
+		return err
+	}}
+	f := caughtUp(t, o)
+	next = syscall.EIO
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour, Patience: time.Hour}))(t)
+	fixture.Check(t, w.Run(t.Context(), f)) // it tries twice
+	fixture.Fails(t, fixture.Err(MemoryIn(o.Dir).Root()), os.ErrNotExist)
+	fixture.Alike(t, alerted(w.status.Load(), alert.Trouble), []string{"the memory"})
+	f.die()
+
+	open := fixture.Must(someChunks(1, newestFirst, func(chunk.Name) bool { return true },
+		f.Ledger()))(t)[0]
+	fs := &cached{FS: o.FS, name: filepath.Join(f.Ledger(), open.String())}
+	o.FS = fs
+	fixture.Equal(t, watched(t, o).Remembered, r.end().String())
+	fixture.Equal(t, fs.writes > 0 && fs.dirty == 0, true, "written again, and synced")
 }
 
 func TestASlowDiskIsNoFaultOfANode(t *testing.T) {

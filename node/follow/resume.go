@@ -108,6 +108,11 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 		v.o.Log.Warn("the end of the copy is set aside, and fetched again", "after", v.last(),
 			"to", to, "reason", end.Text)
 	}
+	if v.unsaved > 0 {
+		if err := v.store.rewrite(); err != nil {
+			return err
+		}
+	}
 	return v.store.take(v.Signed)
 }
 

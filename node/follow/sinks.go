@@ -59,7 +59,7 @@ func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err erro
 	}
 	err = r.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
 		if lost(f.view.Load().Losses, next.Sent) != nil {
-			f.sync() // after a loss of power, endsIn must find the line in the copy
+			_ = f.sync() // for endsIn after a loss of power; the follower meets an error itself
 		}
 		_, err := file.WriteAt(lines, size)
 		for chunk.NoRoom(err) && ctx.Err() == nil {

@@ -59,6 +59,33 @@ func (s *store) take(head *Signature) error {
 	return err
 }
 
+// rewrite writes the open files over themselves, durably. If a sync failed in an earlier run, their
+// bytes may be only in the system's cache, where no later sync looks for them.
+func (s *store) rewrite() error {
+	names, err := someChunks(passFiles, oldestFirst,
+		func(n chunk.Name) bool { return !n.Committed }, s.dir)
+	for i := 0; i < len(names) && err == nil; i++ {
+		err = s.rewriteFile(filepath.Join(s.dir, names[i].String()))
+	}
+	return err
+}
+
+func (s *store) rewriteFile(name string) error {
+	file, err := s.fs.OpenWrite(name)
+	if err != nil {
+		return err
+	}
+	size, err := file.Size()
+	block := make([]byte, blockBytes)
+	for at := int64(0); at < size && err == nil; at += blockBytes {
+		b := block[:min(size-at, blockBytes)]
+		if _, err = file.ReadAt(b, at); err == nil {
+			err = s.write(file, b, at)
+		}
+	}
+	return errors.Join(err, file.Sync(), file.Close())
+}
+
 // survey returns the last seqno of the files, and an error if one before a stretch is missing.
 func (s *store) survey(fs stretch) (ledger.Seqno, error) {
 	has, err := unbroken(s.dir, fs)

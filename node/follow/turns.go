@@ -175,15 +175,16 @@ func (f *Follower) ended(s *source, err error) error {
 // flush makes the ledger files durable now and then.
 func (f *Follower) flush(ctx context.Context) {
 	for pause(ctx, time.Second) {
-		f.sync()
+		_ = f.sync() // the next write meets the error
 	}
 }
 
-// sync makes the ledger files durable up to the head. The next write meets an error of it.
-func (f *Follower) sync() {
+// sync makes the ledger files durable up to the head. Once it has failed it always does.
+func (f *Follower) sync() error {
 	if s := f.view.Load().store; s != nil {
-		_ = s.files.Sync()
+		return s.files.Sync()
 	}
+	return nil
 }
 
 // acceptLoss gives up the end of the copy if a source has a recovered service that lacks it, and if

@@ -212,7 +212,10 @@ func (k *keeper) remember(ctx context.Context) error {
 	}
 	root, errSeal := k.sealed(ctx, k.committed(ctx, root.WithLosses(losses)))
 	if text := root.Marshal(); old == nil || string(text) != string(old.Marshal()) {
-		k.f.sync() // after a loss of power, a copy that lacks the root would be no backup
+		// after a loss of power, a copy that lacks the root would be no backup
+		if err := k.f.sync(); err != nil {
+			return fmt.Errorf("%w: %w", errUnsynced, err)
+		}
 		if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
 			return err
 		}
