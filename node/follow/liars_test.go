@@ -111,6 +111,18 @@ func TestLostTransactionsStayLost(t *testing.T) {
 	}
 }
 
+// Removing the state is the remedy for damage. It must not bring lost transactions back.
+func TestALossOutlastsTheState(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	o := r.options(t, r.node("old"))
+	f := caughtUp(t, o)
+	fixture.Check(t, errors.Join(f.lose(t.Context(), r.signs[2].Seqno+1), f.Close()))
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, ownFolder, stateName)))
+	f = opened(t, o)
+	fixture.Fails(t, f.CatchUp(t.Context()), "gave up")
+	fixture.Equal(t, f.Head().ID, r.signs[2])
+}
+
 // The recovery for which a loss was accepted is given up, and members open one from a whole copy.
 func TestALaterRecoveryBringsALossBack(t *testing.T) {
 	r := recorded(t, "recover_twice_log")
@@ -123,6 +135,9 @@ func TestALaterRecoveryBringsALossBack(t *testing.T) {
 	node.upTo(len(r.signs))
 	fixture.Check(t, f.CatchUp(t.Context()))
 	r.copied(t, f)
+	f.die()
+	fixture.Check(t, os.Remove(filepath.Join(o.Dir, ownFolder, stateName)))
+	r.copied(t, opened(t, o))
 }
 
 // A follower that stops within a recovery cannot check the members' votes again. It stops there if

@@ -31,6 +31,12 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 	}
 	if !sealed {
 		v.state = state{Epoch: rand.Text()}
+		if _, err := f.seal.read(lossesName, &v.Losses); errors.Is(err, errUnsealed) {
+			f.o.Log.Warn("accepted losses are forgotten: name no source that has the lost transactions",
+				"reason", err.Error())
+		} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+			return nil, err
+		}
 	}
 	if v.history = history.New(f.o.Replay); len(past) > 0 {
 		if v.history, err = history.Resume(past, f.o.Replay); err != nil {
@@ -194,6 +200,9 @@ func (f *Follower) lose(ctx context.Context, from ledger.Seqno) error {
 	s.Services = slices.DeleteFunc(slices.Clone(old.Services),
 		func(s service) bool { return s.Began >= from })
 	if err := f.v.settle(); errors.Is(err, errUnsynced) {
+		return err
+	}
+	if err := f.seal.write(lossesName, s.Losses, nil); err != nil {
 		return err
 	}
 	f.v.torn = true // its state must not replace this one

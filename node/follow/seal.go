@@ -30,6 +30,8 @@ const (
 	maxSealed = 1 << 30
 	// stateName is the file to resume from. Another format needs another name.
 	stateName = "state"
+	// lossesName has the losses of the state once more, because removing that is a remedy.
+	lossesName = "losses"
 )
 
 // errUnsealed: a file was not written with this key, or was changed.
