@@ -427,8 +427,8 @@ func (r *Replica) Opened() {
 	ring(r.wakeAppend)
 }
 
-// Adopt adds complete ledger files that have appeared in the directory. Their entries end at a
-// seqno before the point at which this node began.
+// Adopt uses the complete ledger files that the directory has now, up to a seqno. That seqno is not
+// after the point at which this node began.
 func (r *Replica) Adopt(upTo ledger.Seqno) error { return r.disk.Ledger.Adopt(upTo) }
 
 // Rescan takes in the files that were put into archives meanwhile. Any goroutine may call it.

@@ -3,6 +3,7 @@ package chunk_test
 import (
 	"bytes"
 	"errors"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -112,5 +113,24 @@ func TestTwoNodesReleaseTheSameFile(t *testing.T) {
 	}
 	if got := readDir(t, one); len(got) != len(files) {
 		t.Errorf("%d files are there, not %d", len(got), len(files))
+	}
+}
+
+// Files of another ledger are replaced by files with other names, here or in an archive.
+func TestAdoptForgetsFilesThatAreGone(t *testing.T) {
+	names, files := committed(t)
+	last := names[len(names)-1]
+	for _, inArchive := range []bool{false, true} {
+		dir, archive := t.TempDir(), t.TempDir()
+		const foreign = "ledger_13-34.committed"
+		fixture.Write(t, filepath.Join(dir, foreign),
+			fixture.File(t, fixture.Dir(t, "ccf-services", "recover_twice_log", "ledger", foreign)))
+		w := resumed(t, dir, last, chunk.Options{})
+		fixture.Check(t, os.Remove(filepath.Join(dir, foreign)))
+		copyFiles(t, map[bool]string{false: dir, true: archive}[inArchive], files)
+		fixture.Check(t, errors.Join(w.Adopt(last.Last), w.Rescan(archive)))
+		for seqno := range last.Last {
+			fixture.Must(w.ReadEntry(seqno + 1))(t)
+		}
 	}
 }

@@ -45,18 +45,24 @@ func Resume(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	return w, nil
 }
 
-// Adopt takes in complete files that have appeared in the directory, with entries up to a seqno.
-// That seqno must be before everything that is still being written. Any goroutine may call it.
+// Adopt makes the writer read entries up to a seqno from the complete files that the directory has
+// now, and forget those that are gone. That seqno must be before everything that is still being
+// written. Any goroutine may call it.
 func (w *Writer) Adopt(upTo ledger.Seqno) error {
+	w.adoptMu.Lock()
+	defer w.adoptMu.Unlock()
 	d, err := DirOptions{FS: w.fs, CommittedOnly: true}.Open(w.dir)
 	if err != nil {
 		return err
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	infos := slices.Clone(w.mu.done.infos)
+	kept := shelf{infos: slices.DeleteFunc(slices.Clone(w.mu.done.infos), func(i Info) bool {
+		return i.Last <= upTo && !i.Name.Recovery // the listing leaves those of a recovery out
+	})}
+	infos := kept.infos
 	for _, i := range d.infos {
-		if _, known := w.mu.done.find(i.First); !known && i.Last <= upTo {
+		if _, known := kept.find(i.First); !known && i.Last <= upTo {
 			infos = append(infos, i)
 		}
 	}
