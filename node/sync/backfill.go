@@ -31,7 +31,7 @@ const (
 	// patience is how long the nodes may fail before the log warns the operator. Perhaps no running
 	// node has those entries.
 	patience = 2 * time.Minute
-	// restFactor is how many times as long as failed attempts took the next one waits, at least. It
+	// restFactor is how many times as long as failed attempts worked the next one waits, at least. It
 	// fetches the same entries again.
 	restFactor = 4
 	// reportEvery is how many entries pass between two lines of the log.
@@ -63,12 +63,13 @@ type Backfill struct {
 	Doubt func()
 	// ViewAt returns the view of a seqno.
 	ViewAt func(ledger.Seqno) (ledger.View, bool)
-	// Adopt makes the ledger use new complete files up to a seqno.
+	// Adopt makes the ledger use the complete files that are now in Dir, up to a seqno.
 	Adopt func(upTo ledger.Seqno) error
 	Log   *slog.Logger
 
 	suspects suspects
 	warned   map[string]time.Time // when the log last named some damaged files
+	idle     time.Duration        // how long no node had the entries, since the last rest
 }
 
 // ErrOther is returned for entries that do not lead to the snapshot.
@@ -85,7 +86,7 @@ func (c Backfill) Run(ctx context.Context) error {
 	c.suspects, c.warned = noSuspects(c.Dir), map[string]time.Time{}
 	wait, began := soon, time.Now()
 	for doubts := 0; ; {
-		err := complete(ctx, c)
+		err := c.complete(ctx)
 		bad := (*damaged)(nil)
 		switch {
 		case ctx.Err() != nil:
@@ -106,11 +107,11 @@ func (c Backfill) Run(ctx context.Context) error {
 		}
 		rest := wait
 		if bad != nil {
-			c.suspects, rest = noSuspects(c.Dir), max(wait, restFactor*time.Since(began))
+			c.suspects, rest = noSuspects(c.Dir), max(wait, restFactor*(time.Since(began)-c.idle))
 		}
 		c.Doubt()
 		pause(ctx, rest)
-		wait, began = min(2*wait, patience), time.Now()
+		wait, began, c.idle = min(2*wait, patience), time.Now(), 0
 	}
 }
 
@@ -121,24 +122,21 @@ func (c *Backfill) list() (*chunk.Dir, error) {
 }
 
 // complete makes one attempt to complete the files.
-func complete(ctx context.Context, c Backfill) error {
+func (c *Backfill) complete(ctx context.Context) error {
 	dir, err := c.list()
 	if err != nil {
 		return err
 	}
 	b := &fill{Backfill: c, here: dir, at: filepath.Join(c.Dir, Folder)}
-	if b.missing(b.From.Last.Seqno+1) == 0 {
-		if err := b.run(ctx); err != nil { // these files were not checked yet
-			return err
-		}
-		return b.suspects.setAllAside()
-	}
-	if err := errors.Join(os.RemoveAll(b.at), os.MkdirAll(b.at, 0o755)); err != nil {
+	if err := os.RemoveAll(b.at); err != nil {
 		return err
 	}
-	c.Log.Info("fetching the ledger before the snapshot, in the background",
-		"up_to", c.To.Last.Seqno)
-	err = b.run(ctx)
+	fetches := b.missing(b.From.Last.Seqno+1) != 0
+	if fetches {
+		c.Log.Info("fetching the ledger before the snapshot, in the background",
+			"up_to", c.To.Last.Seqno)
+	}
+	err = b.run(ctx) // also checks the files that are here
 	if b.files != nil {
 		err = errors.Join(err, b.files.Close())
 	}
@@ -146,7 +144,7 @@ func complete(ctx context.Context, c Backfill) error {
 		err = b.move()
 	}
 	err = errors.Join(err, os.RemoveAll(b.at))
-	if err == nil {
+	if err == nil && fetches {
 		c.Log.Info("the ledger before the snapshot is complete")
 	}
 	return err
@@ -154,7 +152,7 @@ func complete(ctx context.Context, c Backfill) error {
 
 // fill is one attempt.
 type fill struct {
-	Backfill
+	*Backfill
 	here  *chunk.Dir
 	at    string
 	check *prefix.Prefix
@@ -224,7 +222,10 @@ func (b *fill) run(ctx context.Context) error {
 				b.Log.Warn("no node has the ledger from before this one's snapshot: put any other copy into a folder of ledger.read_only_directories, or the service cannot be recovered without the snapshot", "from", next)
 			}
 			pause(ctx, wait)
-			alone, wait = alone+lost, min(2*wait, retry)
+			alone, b.idle, wait = alone+lost, b.idle+lost, min(2*wait, retry)
+			if b.files == nil { // a gap that is half written must end where it was to end
+				b.again(next)
+			}
 			continue
 		case ctx.Err() != nil:
 			return ctx.Err()
@@ -281,7 +282,7 @@ func (b *fill) own(first, last ledger.Seqno) error {
 }
 
 // again lists the files again, and reports whether one of them has an entry. A file may have been
-// removed because an archive has a copy.
+// removed because an archive has a copy, or put back by the operator.
 func (b *fill) again(s ledger.Seqno) (has bool) {
 	here, err := b.list()
 	if err == nil {
@@ -340,7 +341,7 @@ func (b *fill) write(it chunk.Item, to ledger.Seqno) (err error) {
 	return end.Close()
 }
 
-// move moves the complete files into the ledger directory.
+// move moves the new files into the ledger directory, and sets the suspects aside.
 func (b *fill) move() error {
 	names, err := filepath.Glob(filepath.Join(b.at, "*", "*"))
 	if err != nil {

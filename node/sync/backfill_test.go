@@ -41,6 +41,7 @@ type world struct {
 	archive string
 	second  string       // another archive
 	begins  ledger.Seqno // the first entry that the other node has
+	blind   bool         // the ledger reads no file here, as before it adopts them
 	// meanwhile is called once, when the other node is asked.
 	meanwhile func()
 }
@@ -78,7 +79,7 @@ func (w *world) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, err
 	if err != nil {
 		return nil, 0, err
 	}
-	if raw, err := own.ReadEntry(first); err == nil {
+	if raw, err := own.ReadEntry(first); err == nil && !w.blind {
 		return raw, first, nil
 	}
 	return w.ask(first, last, n)
@@ -150,9 +151,11 @@ func TestTheLedgerBeforeASnapshot(t *testing.T) {
 		fixture.Fails(t, fixture.Err(os.Stat(filepath.Join(w.dir, sync.Folder))), os.ErrNotExist,
 			service, "the folder is left behind")
 		asked := w.asked
+		w.adopted = 0
 		if err := w.run(); err != nil || w.asked != asked {
 			t.Errorf("%s: what is complete is fetched again: %v", service, err)
 		}
+		fixture.Equal(t, w.adopted, w.loaded.Origin.Last.Seqno, "adopted with nothing to fetch")
 	}
 }
 
@@ -169,6 +172,26 @@ func TestALedgerThatLostItsPast(t *testing.T) {
 		t.Errorf("entries %d to %d are here, %d were asked for, %v", got.First(),
 			got.Last(), w.asked, err)
 	}
+}
+
+// Files from before that point may be their only copy, and nothing would take their place.
+func TestFilesOfTheLostPastStay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := begun(t, "solo_js", "snapshot_122_123.committed")
+		w.from = fixture.Must(snapshots.Load(fixture.Dir(t,
+			"ccf-services", "solo_js", "snapshots", "snapshot_60_61.committed"), 0))(t).Origin
+		w.putUpTo(w.dir, 60)
+		wrong := 4
+		w.liars, w.spoil = 1<<30, func(s ledger.Seqno, raw []byte) []byte {
+			if s == 70 && wrong > 0 {
+				wrong--
+				raw[ledger.HeaderSize] ^= 1
+			}
+			return raw
+		}
+		fixture.Check(t, w.run())
+		w.same()
+	})
 }
 
 // Files that are here stay, and prove their part of the tree.
@@ -270,7 +293,9 @@ func (w *world) waits(mend func()) {
 	mend()
 	time.Sleep(3 * time.Minute)
 	synctest.Wait()
-	fixture.Equal(w.t, len(done), 1, "the copy has ended")
+	if len(done) == 0 {
+		w.t.Fatal("the copy has not ended")
+	}
 	fixture.Check(w.t, <-done)
 }
 
@@ -308,6 +333,31 @@ func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
 	}
 }
 
+// The operator takes hours to find a copy, which is damaged too. That delays no later attempt.
+func TestWaitingIsNoWork(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		h := harms(t)["late"]
+		w, good := harmed(t, h, true)
+		w.begins = 1000
+		path := filepath.Join(w.archive, h.file)
+		bad := fixture.File(t, path)
+		time.AfterFunc(time.Minute+time.Millisecond, func() { fixture.Works(t, os.Remove(path)) })
+		time.AfterFunc(20*time.Minute+time.Millisecond, func() { fixture.Write(t, path, bad) })
+		w.waits(func() { w.put(w.archive, good) })
+	})
+}
+
+// A file that the operator puts into the ledger directory is found, and the ledger then uses it.
+func TestAMissingFileIsPutBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := recovered(t)
+		w.putUpTo(w.dir, 12)
+		w.begins, w.blind = 1000, true
+		w.waits(func() { w.putUpTo(w.dir, 77) })
+		fixture.Equal(t, w.adopted, 77)
+	})
+}
+
 // The ledger reads the first archive that has a file, so a good copy in the second one is no mend.
 func TestADamagedArchiveHidesAGoodOne(t *testing.T) {
 	h := harms(t)["late"]
@@ -340,11 +390,7 @@ func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
 func TestDamageOnAnotherNodeCostsNoFileHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
-		for _, i := range w.other.Chunks() {
-			if i.Last < 13 {
-				w.put(w.dir, i.Path)
-			}
-		}
+		w.putUpTo(w.dir, 12)
 		w.begins, w.liars, w.spoil = 13, 1<<30, func(s ledger.Seqno, raw []byte) []byte {
 			if s == 30 {
 				raw[ledger.HeaderSize] ^= 1
@@ -531,6 +577,15 @@ func TestAFileGoesMeanwhile(t *testing.T) {
 		}
 		w.put(w.dir, filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), gone))
 		w.same()
+	}
+}
+
+// putUpTo copies the recorded files up to a seqno into a folder.
+func (w *world) putUpTo(dir string, last ledger.Seqno) {
+	for _, i := range w.other.Chunks() {
+		if i.Last <= last {
+			w.put(dir, i.Path)
+		}
 	}
 }
 

@@ -59,7 +59,7 @@ func (b *fill) blameEnd() error {
 	return ErrOther
 }
 
-// blameAll returns all files in the ledger directory from before the snapshot. Those of archives
+// blameAll returns all files in the ledger directory that the copy can replace. Those of archives
 // are only named in the log, because a copy of them may not fit this disk.
 func (c *Backfill) blameAll(cause error) *damaged {
 	all := &damaged{cause: cause}
@@ -69,7 +69,8 @@ func (c *Backfill) blameAll(cause error) *damaged {
 	}
 	c.warn(append([]string{c.Dir}, c.Archives...), cause)
 	for _, i := range dir.Chunks() {
-		if i.Last <= c.To.Last.Seqno && filepath.Dir(i.Path) == c.suspects.dir {
+		if c.From.Last.Seqno < i.Last && i.Last <= c.To.Last.Seqno &&
+			filepath.Dir(i.Path) == c.suspects.dir {
 			all.paths = append(all.paths, i.Path)
 		}
 	}
