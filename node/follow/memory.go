@@ -168,6 +168,9 @@ func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
 		return nil, fmt.Errorf("%w: %w", backup.ErrRefused, err)
 	}
 	v, err := c.VerifyLedger(m.ledger)
+	if errors.Is(err, backup.ErrRefused) {
+		err = fmt.Errorf("%w; if the follower crashed, run it once, which needs no node", err)
+	}
 	if err != nil || root == nil {
 		return v, err
 	}

@@ -2,10 +2,12 @@ package follow
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -16,6 +18,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
+	"concordat/node/backup"
 )
 
 // cached is a file system that counts the writes to one file which are not durable.
@@ -288,9 +291,7 @@ func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
 	fixture.Alike(t, alerted(w.status.Load(), alert.Trouble), []string{"the memory"})
 	f.die()
 
-	open := fixture.Must(someChunks(1, newestFirst, func(chunk.Name) bool { return true },
-		f.Ledger()))(t)[0]
-	fs := &cached{FS: o.FS, name: filepath.Join(f.Ledger(), open.String())}
+	fs := &cached{FS: o.FS, name: openFile(t, f)}
 	o.FS = fs
 	fixture.Equal(t, watched(t, o).Remembered, r.end().String())
 	fixture.Equal(t, fs.writes > 0 && fs.dirty == 0, true, "written again, and synced")
@@ -321,4 +322,72 @@ type renaming struct {
 func (r renaming) Rename(from, to string) error {
 	time.Sleep(r.takes)
 	return r.FS.Rename(from, to)
+}
+
+// gone is a node that does not answer.
+type gone struct{ *mock }
+
+func (gone) Claim(context.Context) (Claim, error) { return Claim{}, errors.New("no route") }
+
+// asBackup verifies a follower's folder with the certificate in it.
+func asBackup(t *testing.T, o Options) error {
+	return fixture.Err(Verify(o.Dir, &backup.Check{ServiceCert: fixture.File(t, o.Dir, certName)}))
+}
+
+// runAlone runs a follower once while no node answers, as on the day of a recovery.
+func runAlone(t *testing.T, o Options) {
+	o.Sources, o.FS = []Source{gone{&mock{}}}, &disk{FS: chunk.OS}
+	f := opened(t, o)
+	fixture.Fails(t, f.CatchUp(t.Context()), "no route")
+	fixture.Check(t, f.Close())
+}
+
+// The ledger and the certificate cannot change in one step.
+func TestOneRunMendsAKillWithinARecovery(t *testing.T) {
+	r, again := recorded(t, "recover_twice_log"), scripts(t)
+	last := slices.IndexFunc(r.signs, func(id ledger.TxID) bool { return id.Seqno == 43 })
+	refused := 0
+	for dies := range int64(8) {
+		node := r.node("node").upTo(last + 1)
+		o := r.options(t, node)
+		o.ServiceCert, o.Replay = r.file(t, "service_cert_0.pem"), again
+		watched(t, o)
+		f, d := opened(t, o), o.FS.(*disk)
+		d.dies = d.changes.Load() + 1 + dies
+		node.upTo(len(r.signs))
+		fixture.Fails(t, f.CatchUp(t.Context()), errKilled)
+		f.die()
+		if err := asBackup(t, o); err != nil {
+			fixture.Fails(t, err, "run it once")
+			refused++
+		}
+		runAlone(t, o)
+		fixture.Check(t, asBackup(t, o))
+	}
+	fixture.Equal(t, refused > 0, true)
+}
+
+// A loss of power may leave zeros after the remembered root. Zeros in that root are damage.
+func TestOneRunMendsATornEnd(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	for _, damage := range []int{0, 100} {
+		o := r.options(t, r.node("node"))
+		f := caughtUp(t, o)
+		w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
+		fixture.Check(t, w.Run(t.Context(), f))
+		f.die()
+		name := openFile(t, f)
+		b := fixture.File(t, name)
+		fixture.Write(t, name, append(b[:len(b)-damage], make([]byte, 4096)...))
+		fixture.Fails(t, asBackup(t, o), "run it once")
+		runAlone(t, o)
+		fixture.Equal(t, asBackup(t, o) == nil, damage == 0, damage)
+	}
+}
+
+// openFile returns the newest ledger file.
+func openFile(t *testing.T, f *Follower) string {
+	names := fixture.Must(someChunks(1, newestFirst, func(chunk.Name) bool { return true },
+		f.Ledger()))(t)
+	return filepath.Join(f.Ledger(), names[0].String())
 }
