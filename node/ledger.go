@@ -124,7 +124,8 @@ func openState(o *Options, fatal func(error), again func(error) bool) (*kv.Store
 	if err != nil {
 		return nil, fmt.Errorf("ledger.state_directory: %w", err)
 	}
-	return kv.New(base, kv.Options{OnFatal: fatal}), nil
+	cache := int(o.Config.Ledger.StateCache.Bytes)
+	return kv.New(base, kv.Options{CacheBytes: cache, OnFatal: fatal}), nil
 }
 
 var syncModes = map[string]consensus.SyncMode{

@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// maxStateCache is within what the 32-bit offsets of the cache reach.
+const maxStateCache = 256 << 30
+
 // check refuses values that have the right type but make no sense.
 func (n *Node) check() error {
 	if len(n.Network.RPC) == 0 {
@@ -34,6 +37,9 @@ func (n *Node) check() error {
 	if n.Ledger.ChunkSize.Bytes == 0 || n.Ledger.ChunkSize.Bytes > math.MaxUint32 {
 		return fmt.Errorf("ledger.chunk_size: %s: want 1 byte to %d", n.Ledger.ChunkSize.Text,
 			uint32(math.MaxUint32))
+	}
+	if size := n.Ledger.StateCache; size.Bytes > maxStateCache {
+		return fmt.Errorf("ledger.state_cache_size: %s: want at most 256GB", size.Text)
 	}
 	if n.LedgerSignatures.TxCount == 0 {
 		return errors.New("ledger_signatures.tx_count: want at least 1")

@@ -244,6 +244,8 @@ type Ledger struct {
 	// Concordat's own: a directory for state that does not fit in memory. It is sealed under keys
 	// that exist only in memory. "" keeps all state in memory.
 	State string `key:"state_directory"`
+	// Concordat's own: memory for the values that were last written, or read from that directory.
+	StateCache Size `key:"state_cache_size"`
 	// Concordat's own: the free disk space below which operators are warned, and below which users
 	// may not write. Package node/upkeep defines the rules for a small disk.
 	FreeWarning Size `key:"free_space_warning"`

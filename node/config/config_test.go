@@ -153,6 +153,7 @@ func TestRefusals(t *testing.T) {
 		{top(`"ledger":{"chunk_size":true}`), "ledger.chunk_size: want a text with a unit, not true or false"},
 		{top(`"models":{"timeout":10}`), "models.timeout: 10µs: want at least 1ms"},
 		{top(`"models":{"threads":0}`), "models.threads: want 1 to"},
+		{top(`"ledger":{"state_cache_size":"1TB"}`), "ledger.state_cache_size: 1TB: want at most 256GB"},
 		{top(`"ledger":{"chunk_size":0}`), "ledger.chunk_size: 0: want 1 byte"},
 		{top(`"ledger":{"sync":"perhaps"}`), `ledger.sync: "perhaps": want one of commit, async, none`},
 		{top(`"ledger":[]`), "ledger: want an object, not a list"},

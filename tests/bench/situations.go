@@ -51,6 +51,13 @@ func situations() []place {
 		}},
 		{"seven nodes", setting{nodes: 7}, nil, []row{writes, waits(opCommitted, many...)}},
 	}
+	anyKey := func(name string, keys int, cache string) place {
+		return place{name, setting{nodes: 1, adjust: caching(cache)}, filled(keys), []row{
+			{name: opRead, shapes: many, request: anywhere(keys, readKey)},
+		}}
+	}
+	list = append(list, anyKey(fewKeys, 10_000, "256MB"), anyKey(manyKeys, 1_000_000, "256MB"),
+		anyKey(cachedKeys, 1_000_000, "512MB"))
 	for _, ms := range []int{1, 10, 50} { // for a round trip
 		list = append(list, place{
 			fmt.Sprintf("%d ms between three nodes", ms),
@@ -71,6 +78,8 @@ func situationRatios() []peers.Ratio {
 		{Name: "beside 10,000 idle connections / alone", Over: of(crowded, opWrite), Under: of(oneNode, opWrite)},
 		{Name: "by token / by certificate", Over: of(oneNode, byToken), Under: of(oneNode, opWrite)},
 		{Name: "forwarded / to the primary", Over: of(threeNodes, forwarded), Under: of(threeNodes, opWrite)},
+		{Name: "read of a million keys / of ten thousand", Over: of(manyKeys, opRead), Under: of(fewKeys, opRead)},
+		{Name: "the same with a cache of 512 MB", Over: of(cachedKeys, opRead), Under: of(fewKeys, opRead)},
 		{Name: "Small Bank / single writes", Over: of(oneNode, "Small Bank"), Under: of(oneNode, opWrite)},
 	}
 }
@@ -97,6 +106,20 @@ func signing(rate int) func(config map[string]any) {
 			"rate": rate, "burst": 1, "delay": fmt.Sprintf("%dms", 1000/rate), "tx_count": plenty,
 		}
 		config["consensus"].(map[string]any)["max_uncommitted_tx_count"] = plenty
+	}
+}
+
+// The services whose keys are read at random.
+const (
+	fewKeys    = "keys: ten thousand"
+	manyKeys   = "keys: a million"
+	cachedKeys = "keys: a million, a cache of 512 MB"
+)
+
+// caching gives a node's state a cache of a size.
+func caching(size string) func(config map[string]any) {
+	return func(config map[string]any) {
+		config["ledger"] = map[string]any{"state_cache_size": size}
 	}
 }
 
