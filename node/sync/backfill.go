@@ -31,8 +31,8 @@ const (
 	// patience is how long the nodes may fail before the log warns the operator. Perhaps no running
 	// node has those entries.
 	patience = 2 * time.Minute
-	// restFactor is how many times as long as failed attempts worked the next one waits, at least. It
-	// fetches the same entries again.
+	// restFactor is how many times as long as failed attempts worked the next one waits, at least.
+	// It fetches the same entries again.
 	restFactor = 4
 	// reportEvery is how many entries pass between two lines of the log.
 	reportEvery = 1 << 20
