@@ -85,7 +85,7 @@ func (w *Writer) writeSynced(c *openChunk, b []byte, offset int64) error {
 		err = io.ErrShortWrite
 	}
 	if err == nil && !w.noSync {
-		err = c.file.Sync()
+		err = c.sync()
 	}
 	if err != nil {
 		return w.fail(w.nameOf(c), offset, "complete", err)

@@ -8,8 +8,10 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
+	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -142,4 +144,44 @@ func TestAClosedFileSaysSo(t *testing.T) {
 	fixture.Check(t, f.Close())
 	fixture.Fails(t, f.Sync(), fs.ErrClosed, "sync")
 	fixture.Fails(t, fixture.Err(f.ReadAt(make([]byte, 1), 0)), fs.ErrClosed, "read")
+}
+
+// failsOnce is a disk with one file. Its first sync calls a function and fails, and later ones
+// succeed, as on Linux.
+type failsOnce struct {
+	chunk.FS
+	chunk.File
+	told   atomic.Bool
+	during func()
+}
+
+func (f *failsOnce) Create(name string) (_ chunk.File, err error) {
+	f.File, err = f.FS.Create(name)
+	return f, err
+}
+
+func (f *failsOnce) Sync() error {
+	if f.told.Swap(true) {
+		return nil
+	}
+	f.during()
+	return syscall.EIO
+}
+
+// Sync and Commit may sync one file at the same time. If one of them fails, both do.
+func TestTwoSyncsShareAnError(t *testing.T) {
+	for first := range 2 {
+		disk := &failsOnce{FS: chunk.OS}
+		w := fixture.Must(chunk.Open(t.TempDir(), chunk.Options{FS: disk}))(t)
+		fixture.Check(t, w.Append(makeEntry(rand.New(rand.NewPCG(1, 1)), 1, ledger.FlagChunkAfter)))
+		calls := []func() error{w.Sync, func() error { return w.Commit(1) }}
+		second := make(chan error, 1)
+		disk.during = func() {
+			go func() { second <- calls[1-first]() }()
+			time.Sleep(100 * time.Millisecond) // lets it overtake, if it can
+		}
+		fixture.Fails(t, calls[first](), syscall.EIO, first)
+		fixture.Fails(t, <-second, syscall.EIO, first)
+		_ = w.Close()
+	}
 }

@@ -76,6 +76,20 @@ type openChunk struct {
 	followed  bool  // a later chunk exists
 	dirty     bool  // written since the last sync
 	gone      bool  // removed or completed; file is closed
+
+	syncMu  sync.Mutex // held while the file is synced
+	syncErr error      // guarded by syncMu
+}
+
+// sync makes the file durable, and fails for good after an error. Linux tells an error to only one
+// of two syncs that run at once, and the other one would seem to have succeeded.
+func (c *openChunk) sync() error {
+	c.syncMu.Lock()
+	defer c.syncMu.Unlock()
+	if c.syncErr == nil {
+		c.syncErr = c.file.Sync()
+	}
+	return c.syncErr
 }
 
 func (c *openChunk) last() ledger.Seqno { return c.name.First + uint64(len(c.positions)) - 1 }
@@ -296,7 +310,7 @@ func (w *Writer) settle(c *openChunk) error {
 	if !dirty {
 		return nil
 	}
-	if err := c.file.Sync(); err != nil {
+	if err := c.sync(); err != nil {
 		return w.fail(w.nameOf(c), -1, "fsync", err)
 	}
 	return nil
@@ -340,7 +354,7 @@ func (w *Writer) Sync() error {
 	}
 	dirty, dirDirty := w.takeDirty()
 	for _, c := range dirty {
-		if err := c.file.Sync(); err != nil && !w.isGone(c, err) {
+		if err := c.sync(); err != nil && !w.isGone(c, err) {
 			return w.fail(w.nameOf(c), -1, "fsync", err)
 		}
 	}
@@ -433,7 +447,7 @@ func (w *Writer) cut(c *openChunk, to ledger.Seqno) error {
 	w.mu.Unlock()
 	err := c.file.Truncate(c.end)
 	if err == nil && !w.noSync {
-		err = c.file.Sync()
+		err = c.sync()
 	}
 	if err != nil {
 		return w.fail(c.name.String(), c.end, "truncate", err)
