@@ -47,8 +47,17 @@ func TestALieEndsWithTheTrueEntries(t *testing.T) {
 		return honest.Entries(ctx, from, 0)
 	}
 	altered := r.altered(r.signs[2].Seqno+1, ledger.HeaderSize, 1)
+	shaky, fails := r.node("errs now and then"), false
+	shaky.answer = func(ctx context.Context, from ledger.Seqno) ([]byte, error) {
+		if from < r.end().Seqno {
+			if fails = !fails; fails {
+				return nil, errors.New("connection reset")
+			}
+		}
+		return altered.Entries(ctx, from, 0)
+	}
 	for then, want := range map[*mock]FaultKind{
-		honest: "", joined: "", altered: Lies, misbehave(t, r, "garbage"): Lies,
+		honest: "", joined: "", altered: Lies, shaky: Lies, misbehave(t, r, "garbage"): Lies,
 		misbehave(t, r, "empty"): Lies, misbehave(t, r, "fails"): Lies,
 	} {
 		synctest.Test(t, func(t *testing.T) {
@@ -61,7 +70,7 @@ func TestALieEndsWithTheTrueEntries(t *testing.T) {
 			fixture.Fails(t, f.CatchUp(t.Context()), ErrRefused)
 			now.Store(then)
 			f.sources[0].fail(f, stalls(1)) // a lesser fault does not take the place of the lie
-			for range 3 {
+			for range 2 * misses {
 				time.Sleep(compareEvery)
 				f.look(t.Context(), f.sources[0])
 			}

@@ -29,6 +29,9 @@ const (
 	firstRest, longestRest = 100 * time.Millisecond, time.Minute
 )
 
+// misses is how often in a row a source must fail to send old entries to be taken to lack them.
+const misses = 3
+
 // source is a Source with what the follower knows about it.
 type source struct {
 	Source
@@ -39,6 +42,7 @@ type source struct {
 	// Owned by the goroutine that looks at the source.
 	compared time.Time
 	same     *store // the copy that it was compared with
+	missed   int    // answers in a row without the entries that it owes
 
 	mu sync.Mutex
 	standing
@@ -344,8 +348,13 @@ func (f *Follower) askAgain(ctx context.Context, v *view, s *source, owes span) 
 		case err == nil && len(run) == 0 && owes.from > v.last():
 			owes.to = v.last() // it took back what the ledger does not have
 		case err != nil || len(run) == 0:
+			if s.missed++; s.missed < misses {
+				return owes
+			}
 			// it may be a new node without old files, and can show the newest entries instead
 			return span{v.last(), max(owes.to, v.last()+1)}
+		default:
+			s.missed = 0
 		}
 		for len(run) > 0 && owes.from <= owes.to {
 			if owes.from > v.last() {
