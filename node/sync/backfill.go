@@ -218,12 +218,15 @@ func (b *fill) run(ctx context.Context) error {
 				"from", next, "err", err)
 			b.warnOfUnreadable(err)
 			lost := time.Since(started) + wait // a silent node is asked for seconds
+			if alone+lost >= patience && b.suspects.have(next) {
+				return &damaged{cause: err} // the next attempt sees whether it was replaced
+			}
 			if alone < patience && alone+lost >= patience {
 				b.Log.Warn("no node has the ledger from before this one's snapshot: put any other copy into a folder of ledger.read_only_directories, or the service cannot be recovered without the snapshot", "from", next)
 			}
 			pause(ctx, wait)
 			alone, b.idle, wait = alone+lost, b.idle+lost, min(2*wait, retry)
-			if b.files == nil { // a gap that is half written must end where it was to end
+			if b.files == nil && b.putBack(next) { // a gap that is half written must keep its end
 				b.again(next)
 			}
 			continue
@@ -290,6 +293,15 @@ func (b *fill) again(s ledger.Seqno) (has bool) {
 		has, _ = b.has(s)
 	}
 	return has
+}
+
+// putBack reports whether the ledger directory has a file with an entry, which Read cannot see.
+func (b *fill) putBack(s ledger.Seqno) bool {
+	dir, err := chunk.DirOptions{FS: &b.suspects, CommittedOnly: true}.Open(b.Dir)
+	if err == nil {
+		_, err = dir.ReadEntry(s)
+	}
+	return err == nil
 }
 
 // take checks an entry, and writes it unless a file has it.

@@ -347,14 +347,33 @@ func TestWaitingIsNoWork(t *testing.T) {
 	})
 }
 
-// A file that the operator puts into the ledger directory is found, and the ledger then uses it.
+// A file that the operator puts into the ledger directory is found, also after a damaged one.
 func TestAMissingFileIsPutBack(t *testing.T) {
+	for _, damaged := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, h := recovered(t), harms(t)["late"]
+			w.putUpTo(w.dir, 12)
+			w.begins, w.blind = 1000, true
+			if damaged {
+				time.AfterFunc(time.Minute+time.Millisecond, func() {
+					w.putUpTo(w.dir, 77)
+					path := filepath.Join(w.dir, h.file)
+					fixture.Write(t, path, h.do(fixture.File(t, path)))
+				})
+			}
+			w.waits(func() { w.putUpTo(w.dir, 77); time.Sleep(time.Minute) })
+			fixture.Equal(t, w.adopted, 77)
+		})
+	}
+}
+
+// Files that come into an archive while the node waits are copied, so the operator can take them.
+func TestAnArchiveIsFilledLater(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
-		w.putUpTo(w.dir, 12)
-		w.begins, w.blind = 1000, true
-		w.waits(func() { w.putUpTo(w.dir, 77) })
-		fixture.Equal(t, w.adopted, 77)
+		w.archive, w.begins = t.TempDir(), 1000
+		w.waits(func() { w.putUpTo(w.archive, 77) })
+		w.same()
 	})
 }
 

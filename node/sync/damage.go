@@ -152,7 +152,7 @@ const remind = time.Hour
 
 // warn names files or folders that the operator may have to look at.
 func (c *Backfill) warn(names []string, cause error) {
-	if key := fmt.Sprint(names); time.Since(c.warned[key]) >= remind {
+	if key := fmt.Sprint(names); len(names) > 0 && time.Since(c.warned[key]) >= remind {
 		c.warned[key] = time.Now()
 		c.Log.Warn("a ledger file from before the snapshot seems damaged, and other nodes are asked for its entries; if none has them, replace it by a good copy", "among", names, "because", cause)
 	}
