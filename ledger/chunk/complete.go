@@ -24,11 +24,27 @@ func (w *Writer) Commit(seqno ledger.Seqno) error {
 		return nil
 	}
 	w.committed = seqno
-	for len(w.mu.open) > 0 {
-		c := w.mu.open[0]
-		if !c.ended() || c.last() > seqno {
-			return nil
+	due, open := w.takeDue()
+	if w.background != nil {
+		return w.completeLater(due, open)
+	}
+	return w.completeAll(due)
+}
+
+// takeDue returns the chunks that have become ready to be completed, and the number of open ones.
+func (w *Writer) takeDue() (due []*openChunk, open int) {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	for _, c := range w.mu.open {
+		if !c.taken && c.ended() && c.last() <= w.committed {
+			c.taken, due = true, append(due, c)
 		}
+	}
+	return due, len(w.mu.open)
+}
+
+func (w *Writer) completeAll(due []*openChunk) error {
+	for _, c := range due {
 		if err := w.complete(c); err != nil {
 			return err
 		}
@@ -173,7 +189,7 @@ func (w *Writer) readDone(seqno ledger.Seqno) ([]byte, error) {
 // It removes the newest mark first. As long as one later file has no mark, the marks before it are
 // ignored (see DirOptions). So a crash in between takes away nothing that the service opened with.
 func (w *Writer) EndRecovery() error {
-	if err := w.usable(); err != nil {
+	if err := w.Wait(); err != nil {
 		return err
 	}
 	w.mu.Lock()

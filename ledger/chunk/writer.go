@@ -32,7 +32,7 @@ type Options struct {
 
 // Writer owns the chunk files of one directory.
 //
-// One goroutine calls Append, Commit, Truncate, EndRecovery and Close. Any goroutine may call
+// One goroutine calls Append, Commit, Truncate, EndRecovery, Wait and Close. Any goroutine may call
 // ReadEntry and Sync; one Sync runs at a time.
 //
 // The first disk error stops the writer for good: the content of the disk is then unknown, and
@@ -46,13 +46,16 @@ type Writer struct {
 	adoptMu sync.Mutex
 	// patience handles full disks, see WhenFull.
 	patience patience
+	// background is nil unless InBackground was called.
+	background func(error)
 
 	// Owned by the owning goroutine.
 	next      ledger.Seqno // seqno of the next entry
 	committed ledger.Seqno
-	maxFile   int64    // maxFileSize, smaller in tests
-	pieces    []piece  // scratch of Append
-	starts    []uint32 // likewise
+	completed chan struct{} // closed when the newest goroutine of the background has ended
+	maxFile   int64         // maxFileSize, smaller in tests
+	pieces    []piece       // scratch of Append
+	starts    []uint32      // likewise
 
 	// mu guards the fields that readers and Sync use. It is never held across a disk operation.
 	mu struct {
@@ -75,6 +78,7 @@ type openChunk struct {
 	flagged   bool  // the last entry carries FlagChunkAfter
 	followed  bool  // a later chunk exists
 	dirty     bool  // written since the last sync
+	taken     bool  // given to complete; only the owning goroutine uses this
 	gone      bool  // removed or completed; file is closed
 
 	syncMu  sync.Mutex // held while the file is synced
@@ -182,6 +186,13 @@ func (w *Writer) nameOf(c *openChunk) string {
 
 // current returns the newest open chunk, or nil.
 func (w *Writer) current() *openChunk {
+	w.mu.RLock()
+	defer w.mu.RUnlock()
+	return w.newest()
+}
+
+// newest is current for a caller that holds w.mu.
+func (w *Writer) newest() *openChunk {
 	if n := len(w.mu.open); n > 0 {
 		return w.mu.open[n-1]
 	}
@@ -298,7 +309,7 @@ func (w *Writer) write(p piece, b []byte, starts []uint32) error {
 // settle makes a file durable before the next one exists. A loss of power then shortens only the
 // newest file, and bytes missing in any other one are damage.
 func (w *Writer) settle(c *openChunk) error {
-	if w.noSync {
+	if w.noSync || w.background != nil {
 		return nil
 	}
 	w.syncMu.Lock()
@@ -336,7 +347,7 @@ func (w *Writer) create() (*openChunk, error) {
 	c.file = file
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if prev := w.current(); prev != nil {
+	if prev := w.newest(); prev != nil {
 		prev.followed = true
 	}
 	w.mu.open = append(w.mu.open, c)
@@ -392,7 +403,7 @@ func (w *Writer) isGone(c *openChunk, err error) bool {
 // one that holds `to`. Each step is durable before the next one. Otherwise a power cut could bring
 // back rolled-back entries beside new ones with the same seqnos in another file.
 func (w *Writer) Truncate(to ledger.Seqno) error {
-	switch err := w.usable(); {
+	switch err := w.Wait(); {
 	case err != nil:
 		return err
 	case to < w.committed:
@@ -423,7 +434,7 @@ func (w *Writer) Truncate(to ledger.Seqno) error {
 func (w *Writer) drop(c *openChunk) error {
 	w.mu.Lock()
 	w.mu.open = w.mu.open[:len(w.mu.open)-1]
-	if prev := w.current(); prev != nil {
+	if prev := w.newest(); prev != nil {
 		prev.followed = false
 	}
 	c.gone = true
@@ -455,8 +466,9 @@ func (w *Writer) cut(c *openChunk, to ledger.Seqno) error {
 	return nil
 }
 
-// Close closes the open files without completing or syncing them.
+// Close waits for the background, and closes the open files without completing or syncing them.
 func (w *Writer) Close() error {
+	await(w.completed)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var errs []error

@@ -3,7 +3,6 @@ package follow
 import (
 	"context"
 	"errors"
-	"log/slog"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -295,33 +294,6 @@ func TestNoRootIsRememberedAfterAFailedSync(t *testing.T) {
 	o.FS = fs
 	fixture.Equal(t, watched(t, o).Remembered, r.end().String())
 	fixture.Equal(t, fs.writes > 0 && fs.dirty == 0, true, "written again, and synced")
-}
-
-func TestASlowDiskIsNoFaultOfANode(t *testing.T) {
-	r := recorded(t, "rollback_trio")
-	synctest.Test(t, func(t *testing.T) {
-		node, said := r.node("node"), &strings.Builder{}
-		node.each = 3
-		o := r.options(t, node)
-		o.Log = slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
-		o.FS = renaming{o.FS, 5 * firstTurn}
-		f := opened(t, o)
-		running(t, f.Run)
-		reaches(t, f, r.end(), time.Hour)
-		synctest.Wait()
-		fixture.Equal(t, said.String(), "")
-	})
-}
-
-// renaming is a file system on which it takes long to complete a file.
-type renaming struct {
-	chunk.FS
-	takes time.Duration
-}
-
-func (r renaming) Rename(from, to string) error {
-	time.Sleep(r.takes)
-	return r.FS.Rename(from, to)
 }
 
 // gone is a node that does not answer.

@@ -53,6 +53,12 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 		return nil, errors.Join(err, v.store.close())
 	}
 	f.troubled("") // it may have waited for room
+	store := v.store
+	store.files.InBackground(func(err error) { // so that no consumer waits for a sync
+		if store.completed(err); err == nil {
+			f.troubled("")
+		}
+	})
 	return v, nil
 }
 

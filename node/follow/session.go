@@ -33,6 +33,9 @@ func (v *verifier) follow(ctx context.Context, from *source, until ledger.Seqno)
 	}
 	s.restart()
 	for ctx.Err() == nil && (until == 0 || v.last() < until) {
+		if err := v.store.broken.Load(); err != nil {
+			return *err
+		}
 		asked := time.Now()
 		n, err := s.fetch(ctx)
 		if f := (*Fault)(nil); errors.As(err, &f) && (f.Kind == Lies || f.Kind == Differs) {

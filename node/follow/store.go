@@ -9,6 +9,7 @@ import (
 	"path"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -25,6 +26,8 @@ type store struct {
 	fs   chunk.FS
 	dir  string
 	old  catalog // the files that the writer has forgotten
+	// broken is the error with which a file could not be completed.
+	broken atomic.Pointer[error]
 
 	scratch []byte // of append; empty
 }
@@ -55,6 +58,9 @@ func (s *store) take(head *Signature) error {
 	}
 	if head != nil && err == nil {
 		s.last, err = s.files.ReadEntry(last)
+	}
+	if head != nil && err == nil {
+		err = s.files.Commit(last - 1) // the last run may have ended before it completed a file
 	}
 	return err
 }
@@ -130,11 +136,11 @@ func (s *store) append(entries []ledger.Entry) error {
 	return nil
 }
 
-// complete gives the files that end before the head their final form. That waits for the disk.
-func (s *store) complete(head ledger.Seqno) error {
-	err := s.files.Commit(head - 1)
-	s.old.add(s.files.Forget())
-	return err
+// completed is called in the background, when the ended files before the head have their final form.
+func (s *store) completed(err error) {
+	if s.old.add(s.files.Forget()); err != nil {
+		s.broken.Store(&err)
+	}
 }
 
 // readOld reads entries from a file that the writer does not know.

@@ -156,7 +156,8 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 			faults = errors.Join(faults, fmt.Errorf("%s: %w", s, fault))
 		}
 	}
-	return cmp.Or(ctx.Err(), faults)
+	err := f.v.store.files.Wait()
+	return cmp.Or(ctx.Err(), err, faults)
 }
 
 // end tells readers that nothing more will come.

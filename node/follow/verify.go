@@ -127,8 +127,8 @@ func (v *verifier) take(step []ledger.Entry, s *scout) error {
 	if v.store.files == nil {
 		return nil
 	}
-	v.publish() // first, so that consumers do not wait for the disk
-	if err := v.store.complete(head.ID.Seqno); err != nil {
+	v.publish()
+	if err := v.store.files.Commit(head.ID.Seqno - 1); err != nil {
 		return err
 	}
 	return v.saveIfDue()

@@ -1,0 +1,44 @@
+package chunk
+
+// maxBehind is the number of open files above which Commit waits for the background.
+const maxBehind = 16
+
+// InBackground keeps Append and Commit from waiting for syncs. Append starts a file before the last
+// one is durable, and another goroutine completes files. That one calls done after the files of
+// each Commit, with the error if it failed. It also calls WhenFull's function.
+//
+// A loss of power can then shorten every file that was written since the last Sync, and leave a
+// gap. Recover takes a gap for damage, so this is for copies that can be fetched again.
+//
+// InBackground must be called before the owning goroutine goes on.
+func (w *Writer) InBackground(done func(error)) { w.background = done }
+
+// completeLater lets a goroutine complete chunks, after the one before it has ended.
+func (w *Writer) completeLater(due []*openChunk, open int) error {
+	if len(due) > 0 {
+		before, ended := w.completed, make(chan struct{})
+		w.completed = ended
+		go func() {
+			defer close(ended)
+			if await(before); w.usable() == nil {
+				w.background(w.completeAll(due))
+			}
+		}()
+	}
+	if open > maxBehind {
+		return w.Wait()
+	}
+	return nil
+}
+
+// Wait returns when the background has completed the files that are due, or has failed.
+func (w *Writer) Wait() error {
+	await(w.completed)
+	return w.usable()
+}
+
+func await(ended chan struct{}) {
+	if ended != nil {
+		<-ended
+	}
+}

@@ -1,0 +1,260 @@
+package follow
+
+import (
+	"context"
+	"log/slog"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+)
+
+// slowDisk is a file system on which each sync of a ledger file waits for a token. It knows how
+// many bytes of each file are durable.
+type slowDisk struct {
+	chunk.FS
+	tokens  chan struct{} // closed when the disk is fast
+	durable sync.Map      // by the name that a file had first
+}
+
+func slowed(o *Options) *slowDisk {
+	d := &slowDisk{FS: o.FS, tokens: make(chan struct{})}
+	o.FS = d
+	return d
+}
+
+func (d *slowDisk) Create(name string) (chunk.File, error) {
+	file, err := d.FS.Create(name)
+	if _, ok := chunk.ParseName(filepath.Base(name)); ok {
+		d.durable.Store(filepath.Base(name), int64(0))
+		file = slowFile{file, filepath.Base(name), d}
+	}
+	return file, err
+}
+
+type slowFile struct {
+	chunk.File
+	name string
+	disk *slowDisk
+}
+
+func (f slowFile) Sync() error {
+	size, err := f.Size()
+	<-f.disk.tokens
+	f.disk.durable.Store(f.name, size)
+	return err
+}
+
+// sync lets one sync end, if one waits.
+func (d *slowDisk) sync() {
+	select {
+	case d.tokens <- struct{}{}:
+	default:
+	}
+	synctest.Wait()
+}
+
+// cutPower turns a copy of the ledger files into what a loss of power may leave.
+func (d *slowDisk) cutPower(t *testing.T, dir string, chance *rand.Rand) {
+	for _, file := range fixture.Must(os.ReadDir(dir))(t) {
+		durable, open := d.durable.Load(file.Name())
+		if !open {
+			continue
+		}
+		name, safe := filepath.Join(dir, file.Name()), int(durable.(int64))
+		b := fixture.File(t, name)
+		at := safe + chance.IntN(len(b)-safe+1)
+		switch chance.IntN(5) {
+		case 0:
+			b = b[:safe]
+		case 1:
+			b = b[:at]
+		case 2:
+			clear(b[at:min(at+512, len(b))])
+		}
+		if fixture.Write(t, name, b); len(b) == 0 && chance.IntN(2) == 0 {
+			fixture.Check(t, os.Remove(name))
+		}
+	}
+}
+
+func finalFiles(t *testing.T, f *Follower) int {
+	return len(fixture.Must(someChunks(passFiles, oldestFirst, final, f.Ledger()))(t))
+}
+
+// fed runs a follower with one source, and returns its feed. Unlike Run it starts no sync itself.
+func fed(t *testing.T, f *Follower) (feed func() string) {
+	name := filepath.Join(t.TempDir(), "feed")
+	running(t, func(ctx context.Context) error { return f.v.follow(ctx, f.sources[0], 0) })
+	running(t, func(ctx context.Context) error { return f.Append(ctx, name, Feed{}) })
+	return func() string {
+		synctest.Wait()
+		return string(fixture.File(t, name))
+	}
+}
+
+func TestNoLineWaitsForASyncOfTheCopy(t *testing.T) {
+	r := recorded(t, "trio_log")
+	want, files := r.wholeFeed(t), finalFiles(t, caughtUp(t, r.options(t, r.node("node"))))
+	fixture.Equal(t, files > 2, true, "the ledger has several files")
+	synctest.Test(t, func(t *testing.T) {
+		node := r.node("node").upTo(1)
+		o := r.options(t, node)
+		d := slowed(&o)
+		f := opened(t, o)
+		feed, fast := fed(t, f), sync.OnceFunc(func() { close(d.tokens) })
+		defer fast()
+		for i, id := range r.signs {
+			node.upTo(i + 1)
+			reaches(t, f, id, PollPause+time.Millisecond)
+		}
+		fixture.Equal(t, feed(), want)
+		fixture.Equal(t, finalFiles(t, f), 0)
+		fast()
+		synctest.Wait()
+		fixture.Equal(t, finalFiles(t, f), files, "without a later transaction")
+		r.copied(t, f)
+	})
+}
+
+// A loss of power may shorten several files. One run without a node keeps the remembered root.
+func TestOneRunMendsSeveralTornFiles(t *testing.T) {
+	r := recorded(t, "trio_log")
+	want, gaps := r.wholeFeed(t), 0
+	for seed := range uint64(24) {
+		chance := rand.New(rand.NewPCG(seed, 0))
+		after := r.options(t, r.node("node"))
+		synctest.Test(t, func(t *testing.T) { r.losePower(t, after.Dir, chance) })
+		fixture.Must(MemoryIn(after.Dir).Root())(t, seed)
+		files := fixture.Must(chunk.OpenDir(filepath.Join(after.Dir, ledgerFolder)))(t)
+		if files.Walk(1, func(chunk.Item) error { return nil }) != nil {
+			gaps++
+		}
+		runAlone(t, after)
+		fixture.Check(t, asBackup(t, after), seed)
+		f := caughtUp(t, after)
+		r.copied(t, f)
+		fixture.Equal(t, printed(t, f, Feed{}), want, seed)
+	}
+	fixture.Equal(t, gaps >= 10, true, gaps)
+}
+
+// losePower follows on a slow disk, and copies what is left of the folder after a loss of power.
+func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
+	remembered := len(r.signs)/4 + chance.IntN(len(r.signs)/2)
+	node := r.node("node").upTo(remembered)
+	o := r.options(t, node)
+	watched(t, o)
+	d := slowed(&o)
+	f := opened(t, o)
+	defer close(d.tokens)
+	newest := openFile(t, f)
+	if n, _ := chunk.ParseName(filepath.Base(newest)); !n.Committed {
+		d.durable.Store(n.String(), int64(len(fixture.File(t, newest))))
+	}
+	fed(t, f)
+	for i := remembered; i < len(r.signs); i++ {
+		node.upTo(i + 1)
+		reaches(t, f, r.signs[i], time.Second)
+		if synctest.Wait(); chance.IntN(4) == 0 {
+			d.sync()
+		}
+	}
+	fixture.Check(t, os.CopyFS(to, os.DirFS(o.Dir)))
+	d.cutPower(t, filepath.Join(to, ledgerFolder), chance)
+}
+
+// Other followers and backups read only the files that have their final names.
+func TestOneRunCompletesTheFilesThatAKillLeftOpen(t *testing.T) {
+	r := recorded(t, "trio_log")
+	files := finalFiles(t, caughtUp(t, r.options(t, r.node("node"))))
+	o := r.options(t, r.node("node"))
+	o.FS = renaming{o.FS, func() error { return errKilled }}
+	f := opened(t, o)
+	fixture.Fails(t, f.CatchUp(t.Context()), errKilled)
+	f.die()
+	fixture.Equal(t, finalFiles(t, f), 0)
+	runAlone(t, o)
+	fixture.Equal(t, finalFiles(t, f), files)
+}
+
+// renaming is a file system that calls a function before it gives a file its final name.
+type renaming struct {
+	chunk.FS
+	before func() error
+}
+
+func (r renaming) Rename(from, to string) error {
+	if err := r.before(); err != nil {
+		return err
+	}
+	return r.FS.Rename(from, to)
+}
+
+func TestTheTroubleOfAFullDiskEndsWhileTheServiceIsIdle(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		var room atomic.Bool
+		o := r.options(t, r.node("node"))
+		o.FS = renaming{o.FS, func() error {
+			if !room.Load() {
+				return syscall.ENOSPC
+			}
+			return nil
+		}}
+		f := opened(t, o)
+		running(t, f.Run)
+		time.Sleep(time.Minute)
+		fixture.Equal(t, f.Head().ID, r.end())
+		fixture.Equal(t, strings.Contains(f.Progress().Trouble, "the disk is full"), true)
+		room.Store(true)
+		time.Sleep(2 * fullPause)
+		fixture.Equal(t, f.Progress().Trouble, "")
+	})
+}
+
+func TestAFileThatCannotBeCompletedIsAnError(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	o := r.options(t, r.node("node"))
+	o.FS = renaming{o.FS, func() error { return syscall.EIO }}
+	fixture.Fails(t, opened(t, o).CatchUp(t.Context()), syscall.EIO)
+	synctest.Test(t, func(t *testing.T) {
+		o.Dir = t.TempDir()
+		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+		defer stop()
+		fixture.Fails(t, opened(t, o).Run(ctx), syscall.EIO)
+	})
+}
+
+// slowWrites is a file system on which it takes long to begin a file.
+type slowWrites struct{ chunk.FS }
+
+func (s slowWrites) Create(name string) (chunk.File, error) {
+	time.Sleep(5 * firstTurn)
+	return s.FS.Create(name)
+}
+
+func TestASlowDiskIsNoFaultOfANode(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	synctest.Test(t, func(t *testing.T) {
+		node, said := r.node("node"), &strings.Builder{}
+		node.each = 3
+		o := r.options(t, node)
+		o.Log = slog.New(slog.NewTextHandler(said, &slog.HandlerOptions{Level: slog.LevelWarn}))
+		o.FS = slowWrites{o.FS}
+		f := opened(t, o)
+		running(t, f.Run)
+		reaches(t, f, r.end(), time.Hour)
+		synctest.Wait()
+		fixture.Equal(t, said.String(), "")
+	})
+}
