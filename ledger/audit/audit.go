@@ -37,8 +37,8 @@ const (
 	progressEvery = 16 << 20
 )
 
-// maxAttempts bounds how often an audit starts again because a running node renamed a file when its
-// entries were committed.
+// maxAttempts bounds how often an audit starts again because a running node removed a file, or
+// renamed one during the listing.
 const maxAttempts = 3
 
 // errGone: a file was there when the directory was listed, and is gone now.

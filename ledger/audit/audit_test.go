@@ -371,6 +371,30 @@ func TestDamagedDirectories(t *testing.T) {
 	}
 }
 
+// TestFilesThatAreCompletedMeanwhile: under load that happens in each attempt at a long ledger.
+func TestFilesThatAreCompletedMeanwhile(t *testing.T) {
+	service := fixture.Dir(t, "ccf-services", "recover_twice_log")
+	dir := t.TempDir()
+	fixture.Check(t, os.CopyFS(dir, os.DirFS(filepath.Join(service, "ledger"))))
+	o := Options{ServiceCert: options(t, service).ServiceCert}
+	want := audited(t, o, dir).LastSigned
+	open := func(path string) string { return strings.Split(filepath.Base(path), "-")[0] }
+	waiting := glob(t, dir, "ledger_[4-7]?-*.committed")[:maxAttempts]
+	for _, path := range waiting {
+		rename(t, dir, filepath.Base(path), open(path))
+	}
+	o.Seen = func(e Seen) {
+		if e.Seqno == 1 {
+			rename(t, dir, open(waiting[0]), filepath.Base(waiting[0]))
+			waiting = waiting[1:]
+		}
+	}
+	r := audited(t, o, dir)
+	fixture.Equal(t, r.OK(), true, r.Summary())
+	fixture.Equal(t, r.LastSigned, want)
+	fixture.Equal(t, len(waiting), maxAttempts-1, "one attempt")
+}
+
 func rename(t *testing.T, dir, from, to string) {
 	t.Helper()
 	if err := os.Rename(filepath.Join(dir, from), filepath.Join(dir, to)); err != nil {

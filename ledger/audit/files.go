@@ -26,6 +26,43 @@ type file struct {
 	size      int64
 }
 
+// open opens the file. If its writer has completed it since the listing, f gets the new name.
+func (f *file) open() (*os.File, error) {
+	handle, err := os.Open(f.path)
+	if errors.Is(err, os.ErrNotExist) && f.findCommitted() {
+		handle, err = os.Open(f.path)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("reading a ledger file: %w", gone(err))
+	}
+	return handle, nil
+}
+
+// findCommitted gives an open file the name that it has after its commit, if there is one.
+func (f *file) findCommitted() bool {
+	if f.committed {
+		return false
+	}
+	dir := filepath.Dir(f.path)
+	entries, _ := os.ReadDir(dir) // the caller reports that the file is gone
+	for _, e := range entries {
+		if now, ok := parseName(e.Name()); ok && now.committed && now.first == f.first {
+			now.path, now.size = filepath.Join(dir, now.name), f.size
+			*f = now
+			return true
+		}
+	}
+	return false
+}
+
+// gone marks an error that says that a listed file does not exist.
+func gone(err error) error {
+	if errors.Is(err, os.ErrNotExist) {
+		return fmt.Errorf("%w: %w", errGone, err)
+	}
+	return err
+}
+
 // Suffixes of chunk files.
 const (
 	prefixLedger    = "ledger_"
@@ -90,7 +127,7 @@ func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
 			}
 			info, err := e.Info()
 			if err != nil {
-				return nil, fmt.Errorf("listing a ledger directory: %w", err)
+				return nil, fmt.Errorf("listing a ledger directory: %w", gone(err))
 			}
 			f.path, f.size = filepath.Join(dir, e.Name()), info.Size()
 			found = append(found, f)

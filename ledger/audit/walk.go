@@ -109,14 +109,11 @@ type chunk struct {
 
 // file reads one file. begun is that file if it was opened early.
 func (w *walker) file(f *file, begun *early, v visitor, last bool) error {
-	c := &chunk{file: f, out: File{Path: f.path, First: f.first, Committed: f.committed}}
+	c := &chunk{file: f}
 	if begun == nil {
-		handle, err := os.Open(f.path)
-		if errors.Is(err, os.ErrNotExist) {
-			return fmt.Errorf("%w: %w", errGone, err)
-		}
+		handle, err := f.open()
 		if err != nil {
-			return fmt.Errorf("reading a ledger file: %w", err)
+			return err
 		}
 		defer handle.Close()
 		c.handle = handle
@@ -125,6 +122,7 @@ func (w *walker) file(f *file, begun *early, v visitor, last bool) error {
 		c.handle, c.begun = begun.handle, begun.line
 	}
 	defer func() { c.begun.close() }()
+	c.out = File{Path: f.path, First: f.first, Committed: f.committed}
 	v.begin(f)
 	if err := w.openChunk(c, last); err != nil {
 		return err
