@@ -11,7 +11,8 @@
 // which a primary ends chunks.
 //
 // The disk is not trusted: everything read is bounds-checked, and the caller must check tags and
-// digests to know that the bytes are the right ones. The package starts no goroutine.
+// digests to know that the bytes are the right ones.
+// The package starts no goroutine, unless InBackground asks for that.
 package chunk
 
 import (

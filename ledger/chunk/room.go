@@ -5,7 +5,7 @@ import (
 	"syscall"
 )
 
-// WhenFull sets what happens when a disk is full or a quota is used up. f is called on the
+// WhenFull sets what happens when a disk is full or a quota is used up. f is called on each
 // goroutine that writes, and returns true to repeat the step. Without f, or when it returns false,
 // the error stops the writer like any other.
 //

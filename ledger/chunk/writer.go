@@ -473,11 +473,10 @@ func (w *Writer) Close() error {
 	defer w.mu.Unlock()
 	var errs []error
 	for _, c := range w.mu.open {
-		if !c.gone {
-			c.gone = true
-			errs = append(errs, c.file.Close())
-		}
+		c.gone = true
+		errs = append(errs, c.file.Close())
 	}
+	w.mu.open = nil // a reader looks again for a file that is gone
 	if w.mu.failed == nil {
 		w.mu.failed = fs.ErrClosed
 	}

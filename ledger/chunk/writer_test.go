@@ -261,3 +261,13 @@ func TestWaitingForRoomMayEnd(t *testing.T) {
 	}
 	checkStopped(t, d, "after giving up")
 }
+
+// A follower closes its writer at an accepted loss, while consumers read.
+func TestAReadAfterCloseEnds(t *testing.T) {
+	d := newDriver(t, 1)
+	fixture.Check(t, d.w.Append(makeEntry(d.rng, 1, 0)))
+	fixture.Check(t, d.w.Close())
+	_, _, err := d.w.ReadRun(1, 1, 1<<20)
+	fixture.Fails(t, err, chunk.ErrNotFound)
+	fixture.Fails(t, fixture.Err(d.w.ReadEntry(1)), chunk.ErrNotFound)
+}
