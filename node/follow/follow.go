@@ -4,7 +4,8 @@
 // One goroutine, that of Run, reads entries from one source at a time, audits them (ledger/audit),
 // checks what members did (governance/history) and appends them to the copy. It then publishes a
 // view. Everything else reads views and the copy at its own pace, so no consumer holds up another
-// one or the follower. One more goroutine for each source compares it with the copy.
+// one or the follower. Syncs run in the background, so that consumers do not wait for them. One more
+// goroutine for each source compares it with the copy.
 //
 // The folder:
 //
@@ -102,6 +103,7 @@ type Follower struct {
 	v       *verifier            // owned by the goroutine of Run
 	view    atomic.Pointer[view] // written by that goroutine
 	writing atomic.Bool          // that goroutine is keeping a step, and asks no source
+	waiting atomic.Int32         // goroutines that wait for room on the disk
 
 	mu struct {
 		sync.Mutex

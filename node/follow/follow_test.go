@@ -354,6 +354,7 @@ func TestAFullDiskAndAWrongClock(t *testing.T) {
 		f := opened(t, o)
 		running(t, f.Run)
 		reaches(t, f, r.signs[1], time.Second)
+		synctest.Wait() // for the files that it completes
 		o.FS.(*disk).full.Store(true)
 		node.upTo(len(r.signs))
 		time.Sleep(time.Hour)

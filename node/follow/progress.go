@@ -137,10 +137,14 @@ func (f *Follower) withheld(head ledger.Seqno) (claimed ledger.Seqno) {
 	return claimed
 }
 
-// troubled notes what keeps the follower from going on, and logs when that begins and ends.
+// troubled notes what keeps the follower from going on, and logs when that begins and ends. It does
+// not end while another goroutine waits for room.
 func (f *Follower) troubled(text string) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	if text == "" && f.waiting.Load() > 0 {
+		return
+	}
 	if text != "" && f.mu.trouble == "" {
 		f.o.Log.Error("the follower cannot go on", "reason", text)
 	} else if text == "" && f.mu.trouble != "" {

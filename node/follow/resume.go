@@ -72,8 +72,7 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 	if err := os.MkdirAll(v.Ledger(), 0o755); err != nil {
 		return err
 	}
-	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
-	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
+	err := v.auditOwn(ctx)
 	var end *Fault
 	switch {
 	case err == nil:
@@ -98,6 +97,17 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 		return err
 	}
 	return v.save()
+}
+
+// auditOwn reads the follower's own files as far as they verify. A step is kept whole or not at all,
+// so after a bad one it goes on from signature to signature: the remembered root may be in that step.
+func (v *verifier) auditOwn(ctx context.Context) error {
+	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
+	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
+	if f := (*Fault)(nil); errors.As(err, &f) && f.Kind == Lies {
+		return v.follow(ctx, &source{Source: own, shortSteps: true}, math.MaxUint64)
+	}
+	return err
 }
 
 // cutAfterHead opens the files at the head. end is the reason why their audit ended. Entries after

@@ -33,8 +33,8 @@ func (v *verifier) follow(ctx context.Context, from *source, until ledger.Seqno)
 	}
 	s.restart()
 	for ctx.Err() == nil && (until == 0 || v.last() < until) {
-		if err := v.store.broken.Load(); err != nil {
-			return *err
+		if err := v.store.failure(); err != nil {
+			return err
 		}
 		asked := time.Now()
 		n, err := s.fetch(ctx)
@@ -90,7 +90,11 @@ func stalls(claimed ledger.Seqno) *Fault {
 // steps uses the entries that wait, as far as signatures cover them.
 func (s *session) steps() error {
 	for {
-		step := s.in.step(s.from.scout.target())
+		to := s.from.scout.target()
+		if to == 0 && s.from.shortSteps {
+			to = 1
+		}
+		step := s.in.step(to)
 		if step == nil {
 			return nil
 		}

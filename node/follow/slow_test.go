@@ -2,6 +2,7 @@ package follow
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"os"
@@ -14,15 +15,17 @@ import (
 	"testing/synctest"
 	"time"
 
+	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
 )
 
-// slowDisk is a file system on which each sync of a ledger file waits for a token. It knows how
-// many bytes of each file are durable.
+// slowDisk is a file system on which each sync of a ledger file waits for a token, once it is slow.
+// It knows how many bytes of each file are durable.
 type slowDisk struct {
 	chunk.FS
-	tokens  chan struct{} // closed when the disk is fast
+	slow    atomic.Bool
+	tokens  chan struct{} // closed when the disk is fast again
 	durable sync.Map      // by the name that a file had first
 }
 
@@ -49,7 +52,9 @@ type slowFile struct {
 
 func (f slowFile) Sync() error {
 	size, err := f.Size()
-	<-f.disk.tokens
+	if f.disk.slow.Load() {
+		<-f.disk.tokens
+	}
 	f.disk.durable.Store(f.name, size)
 	return err
 }
@@ -78,7 +83,7 @@ func (d *slowDisk) cutPower(t *testing.T, dir string, chance *rand.Rand) {
 			b = b[:safe]
 		case 1:
 			b = b[:at]
-		case 2:
+		case 2, 3:
 			clear(b[at:min(at+512, len(b))])
 		}
 		if fixture.Write(t, name, b); len(b) == 0 && chance.IntN(2) == 0 {
@@ -110,6 +115,7 @@ func TestNoLineWaitsForASyncOfTheCopy(t *testing.T) {
 		node := r.node("node").upTo(1)
 		o := r.options(t, node)
 		d := slowed(&o)
+		d.slow.Store(true)
 		f := opened(t, o)
 		feed, fast := fed(t, f), sync.OnceFunc(func() { close(d.tokens) })
 		defer fast()
@@ -153,14 +159,12 @@ func (r *recording) losePower(t *testing.T, to string, chance *rand.Rand) {
 	remembered := len(r.signs)/4 + chance.IntN(len(r.signs)/2)
 	node := r.node("node").upTo(remembered)
 	o := r.options(t, node)
-	watched(t, o)
 	d := slowed(&o)
-	f := opened(t, o)
+	f := caughtUp(t, o) // it seals no state, so the next start audits the remembered root again
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{Every: time.Hour}))(t)
+	fixture.Check(t, w.Run(t.Context(), f))
+	d.slow.Store(true)
 	defer close(d.tokens)
-	newest := openFile(t, f)
-	if n, _ := chunk.ParseName(filepath.Base(newest)); !n.Committed {
-		d.durable.Store(n.String(), int64(len(fixture.File(t, newest))))
-	}
 	fed(t, f)
 	for i := remembered; i < len(r.signs); i++ {
 		node.upTo(i + 1)
@@ -200,39 +204,85 @@ func (r renaming) Rename(from, to string) error {
 	return r.FS.Rename(from, to)
 }
 
-func TestTheTroubleOfAFullDiskEndsWhileTheServiceIsIdle(t *testing.T) {
-	r := recorded(t, "rollback_trio")
+// There is room for entries, but none for a longer name. The service is idle when room comes.
+func TestTheTroubleOfAFullDiskEndsWithItsCause(t *testing.T) {
+	r := recorded(t, "trio_log")
 	synctest.Test(t, func(t *testing.T) {
-		var room atomic.Bool
-		o := r.options(t, r.node("node"))
+		var full, room atomic.Bool
+		node := r.node("node").upTo(1)
+		o := r.options(t, node)
 		o.FS = renaming{o.FS, func() error {
-			if !room.Load() {
+			if full.Store(!room.Load()); full.Load() {
 				return syscall.ENOSPC
 			}
 			return nil
 		}}
 		f := opened(t, o)
 		running(t, f.Run)
-		time.Sleep(time.Minute)
-		fixture.Equal(t, f.Head().ID, r.end())
-		fixture.Equal(t, strings.Contains(f.Progress().Trouble, "the disk is full"), true)
+		for i, id := range r.signs {
+			node.upTo(i + 1)
+			reaches(t, f, id, time.Second)
+			synctest.Wait()
+			fixture.Equal(t, strings.Contains(f.Progress().Trouble, "disk is full"), full.Load(), id)
+		}
+		fixture.Equal(t, full.Load(), true)
 		room.Store(true)
 		time.Sleep(2 * fullPause)
 		fixture.Equal(t, f.Progress().Trouble, "")
 	})
 }
 
+// The disk fails a while after the follower has got the last entries.
 func TestAFileThatCannotBeCompletedIsAnError(t *testing.T) {
 	r := recorded(t, "rollback_trio")
-	o := r.options(t, r.node("node"))
-	o.FS = renaming{o.FS, func() error { return syscall.EIO }}
-	fixture.Fails(t, opened(t, o).CatchUp(t.Context()), syscall.EIO)
-	synctest.Test(t, func(t *testing.T) {
-		o.Dir = t.TempDir()
-		ctx, stop := context.WithTimeout(t.Context(), time.Minute)
+	runFor := func(f *Follower, d time.Duration) error {
+		ctx, stop := context.WithTimeout(context.Background(), d)
 		defer stop()
-		fixture.Fails(t, opened(t, o).Run(ctx), syscall.EIO)
-	})
+		return f.Run(ctx)
+	}
+	for name, run := range map[string]func(*Follower, *mock) error{
+		"once": func(f *Follower, _ *mock) error { return f.CatchUp(context.Background()) },
+		"idle": func(f *Follower, _ *mock) error { return runFor(f, time.Minute) },
+		"stopping": func(f *Follower, _ *mock) error {
+			return errors.Join(runFor(f, time.Second/2), f.Close())
+		},
+		"without a node": func(f *Follower, node *mock) error {
+			f.sources[0].Source = &fading{mock: node, at: time.Now().Add(time.Second / 2)}
+			return runFor(f, time.Minute)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				node := r.node("node")
+				o := r.options(t, node)
+				o.FS = renaming{o.FS, func() error {
+					time.Sleep(3 * time.Second / 2)
+					return syscall.EIO
+				}}
+				fixture.Fails(t, run(opened(t, o), node), syscall.EIO)
+			})
+		})
+	}
+}
+
+// fading is a node that does not answer after a time.
+type fading struct {
+	*mock
+	at time.Time
+}
+
+func (f *fading) Claim(ctx context.Context) (Claim, error) {
+	if time.Now().After(f.at) {
+		return gone{}.Claim(ctx)
+	}
+	return f.mock.Claim(ctx)
+}
+
+func (f *fading) Entries(ctx context.Context, from ledger.Seqno, limit int) ([]byte, error) {
+	if _, err := f.Claim(ctx); err != nil {
+		return nil, err
+	}
+	return f.mock.Entries(ctx, from, limit)
 }
 
 // slowWrites is a file system on which it takes long to begin a file.

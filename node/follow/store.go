@@ -136,11 +136,19 @@ func (s *store) append(entries []ledger.Entry) error {
 	return nil
 }
 
-// completed is called in the background, when the ended files before the head have their final form.
+// completed is called in the background, when files have got their final form.
 func (s *store) completed(err error) {
 	if s.old.add(s.files.Forget()); err != nil {
 		s.broken.Store(&err)
 	}
+}
+
+// failure returns the error of the background, nil if it had none.
+func (s *store) failure() error {
+	if err := s.broken.Load(); err != nil {
+		return *err
+	}
+	return nil
 }
 
 // readOld reads entries from a file that the writer does not know.
@@ -179,7 +187,7 @@ func (s *store) close() (err error) {
 	if s.files != nil {
 		err = s.files.Close()
 	}
-	return errors.Join(err, s.index.close())
+	return errors.Join(err, s.failure(), s.index.close())
 }
 
 // setAside takes everything after a seqno out of the ledger files of a follower's folder, and

@@ -35,9 +35,10 @@ const misses = 3
 // source is a Source with what the follower knows about it.
 type source struct {
 	Source
-	scout   *scout        // owned by the goroutine of Run
-	ended   span          // what it sent in vain before its last fault; owned likewise
-	reached atomic.Uint64 // the newest signature that it sent, trusted or not
+	shortSteps bool          // each of its signatures ends a step
+	scout      *scout        // owned by the goroutine of Run
+	ended      span          // what it sent in vain before its last fault; owned likewise
+	reached    atomic.Uint64 // the newest signature that it sent, trusted or not
 
 	// Owned by the goroutine that looks at the source.
 	compared time.Time
@@ -216,6 +217,9 @@ type turns struct {
 }
 
 func (t *turns) next(ctx context.Context) error {
+	if err := t.v.store.failure(); err != nil {
+		return err
+	}
 	if time.Since(t.asked) >= lookPause {
 		t.asked = time.Now()
 		for _, s := range t.sources {

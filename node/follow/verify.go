@@ -206,6 +206,8 @@ func (v *verifier) notes(step []ledger.Entry) ([]byte, error) {
 
 // full waits a while for room on the disk, and reports whether the follower still runs.
 func (v *verifier) full(err error) bool {
+	v.waiting.Add(1)
+	defer v.waiting.Add(-1)
 	v.troubled("the disk is full, and the follower waits for room: " + err.Error())
 	select {
 	case <-v.stopped:
