@@ -24,7 +24,8 @@ func TestTheBackgroundAgreesWithTheModel(t *testing.T) {
 				holds(t, d.w.ReadEntry, d.entries, when)
 				fixture.Check(t, d.w.Wait(), when)
 				d.compare(t, when)
-				holds(t, undamaged(t, d.fs.crash(d.rng), when).ReadEntry, d.entries[:d.durable], when)
+				after := undamaged(t, d.fs.crash(d.rng), when)
+				holds(t, after.ReadEntry, d.entries[:d.durable], when)
 			}
 		}
 		fixture.Check(t, d.w.Wait())

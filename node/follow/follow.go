@@ -4,8 +4,8 @@
 // One goroutine, that of Run, reads entries from one source at a time, audits them (ledger/audit),
 // checks what members did (governance/history) and appends them to the copy. It then publishes a
 // view. Everything else reads views and the copy at its own pace, so no consumer holds up another
-// one or the follower. Syncs run in the background, so that consumers do not wait for them. One more
-// goroutine for each source compares it with the copy.
+// one or the follower. Syncs run in the background, so that consumers do not wait for them. One
+// more goroutine for each source compares it with the copy.
 //
 // The folder:
 //

@@ -99,8 +99,8 @@ func (v *verifier) open(ctx context.Context, sealed bool) error {
 	return v.save()
 }
 
-// auditOwn reads the follower's own files as far as they verify. A step is kept whole or not at all,
-// so after a bad one it goes on from signature to signature: the remembered root may be in that step.
+// auditOwn reads the follower's own files as far as they verify. After a bad step it goes on from
+// signature to signature, because the remembered root may be in the good part of that step.
 func (v *verifier) auditOwn(ctx context.Context) error {
 	own := &Folder{Dirs: []string{v.Ledger()}, Uncommitted: true}
 	err := v.follow(ctx, &source{Source: own}, math.MaxUint64)
