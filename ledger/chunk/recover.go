@@ -267,7 +267,8 @@ func (w *Writer) adopt(info *Info, last ledger.Seqno) error {
 	}
 	w.mu.open = append(w.mu.open, c)
 	if info.Complete && keep == info.Entries() {
-		return nil // it has its table: only the name is missing
+		c.tabled = true // only the name is missing
+		return nil
 	}
 	return w.shorten(c)
 }

@@ -69,7 +69,7 @@ type Writer struct {
 	}
 }
 
-// openChunk is a chunk file without a positions table.
+// openChunk is a chunk file that does not have its final name.
 type openChunk struct {
 	name      Name
 	file      File
@@ -78,6 +78,7 @@ type openChunk struct {
 	flagged   bool  // the last entry carries FlagChunkAfter
 	followed  bool  // a later chunk exists
 	dirty     bool  // written since the last sync
+	tabled    bool  // it was taken over with its positions table
 	taken     bool  // given to complete; only the owning goroutine uses this
 	gone      bool  // removed or completed; file is closed
 
@@ -454,8 +455,14 @@ func (w *Writer) cut(c *openChunk, to ledger.Seqno) error {
 	w.mu.Lock()
 	c.end = int64(c.positions[keep])
 	c.positions = slices.Clip(c.positions[:keep])
-	c.flagged, c.dirty = false, true
+	tabled := c.tabled
+	c.flagged, c.followed, c.tabled, c.dirty = false, c.followed && !tabled, false, true
 	w.mu.Unlock()
+	if tabled {
+		if err := w.shorten(c); err != nil {
+			return err
+		}
+	}
 	err := c.file.Truncate(c.end)
 	if err == nil && !w.noSync {
 		err = c.sync()

@@ -100,10 +100,11 @@ type Follower struct {
 	lock    *os.File
 	seal    sealer
 	sources []*source
-	v       *verifier            // owned by the goroutine of Run
-	view    atomic.Pointer[view] // written by that goroutine
-	writing atomic.Bool          // that goroutine is keeping a step, and asks no source
-	waiting atomic.Int32         // goroutines that wait for room on the disk
+	v       *verifier                 // owned by the goroutine of Run
+	view    atomic.Pointer[view]      // written by that goroutine
+	writing atomic.Bool               // that goroutine is keeping a step, and asks no source
+	sealed  atomic.Pointer[Signature] // the head of the sealed state
+	waiting atomic.Int32              // goroutines that wait for room on the disk
 
 	mu struct {
 		sync.Mutex
@@ -199,6 +200,15 @@ func (f *Follower) Ledger() string { return filepath.Join(f.o.Dir, ledgerFolder)
 // Head returns the newest verified signature, nil if there is none. It goes back only after a loss
 // that the organisation accepted.
 func (f *Follower) Head() *Signature { return f.view.Load().Signed }
+
+// lasting returns the head if the next start will keep it without a source, else nil. The files
+// alone do not prove a scout's way, so there only a sealed head lasts.
+func (f *Follower) lasting() *Signature {
+	if v := f.view.Load(); v.Goal == nil || v.Signed == f.sealed.Load() {
+		return v.Signed
+	}
+	return nil
+}
 
 // Wait returns the head once it is after a seqno.
 func (f *Follower) Wait(ctx context.Context, after ledger.Seqno) (*Signature, error) {

@@ -53,6 +53,7 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 		return nil, errors.Join(err, v.store.close())
 	}
 	f.troubled("") // it may have waited for room
+	f.sealed.Store(v.Signed)
 	store := v.store
 	store.files.InBackground(func(err error) { // so that no consumer waits for a sync
 		if store.completed(err); err == nil {
@@ -129,6 +130,9 @@ func (v *verifier) cutAfterHead(end *Fault) error {
 		}
 		v.o.Log.Warn("the end of the copy is set aside, and fetched again", "after", v.last(),
 			"to", to, "reason", end.Text)
+	}
+	if err := v.store.reopen(v.last()); err != nil {
+		return err
 	}
 	if v.unsaved > 0 {
 		if err := v.store.rewrite(); err != nil {

@@ -65,6 +65,22 @@ func (s *store) take(head *Signature) error {
 	return err
 }
 
+// reopen takes the final name from a file that ends with the head, as it may when later files are
+// lost. The head must stay replaceable.
+func (s *store) reopen(head ledger.Seqno) error {
+	names, err := someChunks(1, oldestFirst,
+		func(n chunk.Name) bool { return final(n) && n.Last == head }, s.dir)
+	if err != nil || len(names) == 0 {
+		return err
+	}
+	open := chunk.Name{First: names[0].First}
+	err = s.fs.Rename(filepath.Join(s.dir, names[0].String()), filepath.Join(s.dir, open.String()))
+	if err != nil {
+		return err
+	}
+	return s.fs.SyncDir(s.dir)
+}
+
 // rewrite writes the open files over themselves, durably. If a sync failed in an earlier run, their
 // bytes may be only in the system's cache, where no later sync looks for them.
 func (s *store) rewrite() error {

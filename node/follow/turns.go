@@ -171,11 +171,12 @@ func (f *Follower) end() {
 // ended notes why a session ended. It returns an error that is no fault of the source.
 func (f *Follower) ended(s *source, err error) error {
 	var fault *Fault
-	if !errors.As(err, &fault) {
+	if errors.As(err, &fault) {
+		s.fail(f, fault)
+	} else if err != nil {
 		return err
 	}
-	s.fail(f, fault)
-	return nil
+	return f.v.saveOnTheWay()
 }
 
 // flush makes the ledger files durable now and then.

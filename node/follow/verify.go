@@ -245,6 +245,18 @@ func (v *verifier) save() error {
 	return v.settle()
 }
 
+// saveOnTheWay seals the state if a turn ended on a scout's way, so that the head can be
+// remembered. A full disk is waited for at the next step.
+func (v *verifier) saveOnTheWay() error {
+	if v.Goal == nil {
+		return nil
+	}
+	if err := v.save(); !chunk.NoRoom(err) || v.torn {
+		return err
+	}
+	return nil
+}
+
 // errUnsynced: the content of the disk is unknown, and a second attempt would prove nothing.
 var errUnsynced = errors.New("the copy cannot be made durable")
 
@@ -265,7 +277,11 @@ func (v *verifier) beginSave() {
 			done <- fmt.Errorf("%w: %w", errUnsynced, err)
 			return
 		}
-		done <- v.seal.write(stateName, &s, past)
+		err := v.seal.write(stateName, &s, past)
+		if err == nil {
+			v.sealed.Store(s.Signed)
+		}
+		done <- err
 	}()
 }
 

@@ -227,7 +227,7 @@ func (k *keeper) remember(ctx context.Context) error {
 // next returns the root to remember: that of the head if it continues the old one, else the old
 // one. A service that members have not opened yet may be given up, so its roots do not count.
 func (k *keeper) next(old *witness.Root, losses []*witness.Loss) (*witness.Root, error) {
-	head := k.f.Head()
+	head := k.f.lasting()
 	if head == nil || !k.open(head) ||
 		old != nil && old.ID == head.ID && old.Digest == head.Root {
 		return old, nil
