@@ -273,3 +273,18 @@ func TestRecoverKeepsWhatAgreesWithAnArchive(t *testing.T) {
 	}
 	holds(t, d.w.ReadEntry, d.entries)
 }
+
+// A follower replaces its newest signature, also in a file that lacks only its final name.
+func TestARollbackOpensAFileThatHasItsTable(t *testing.T) {
+	d := newDriver(t, 1)
+	d.entries = [][]byte{makeEntry(d.rng, 1, 0), makeEntry(d.rng, 2, ledger.FlagChunkAfter)}
+	fixture.Check(t, d.w.AppendCommitted(slices.Concat(d.entries...)))
+	fixture.Check(t, d.w.Close())
+	fixture.Check(t, d.fs.Rename(testDir+"/ledger_1-2.committed", testDir+"/ledger_1"))
+	d.w = fixture.Must(chunk.Continue(testDir, 2, chunk.Options{FS: d.fs}))(t)
+	fixture.Check(t, d.truncate(1))
+	d.compare(t, "after the rollback")
+	d.entries = append(d.entries, makeEntry(d.rng, 2, 0))
+	fixture.Check(t, d.w.Append(d.entries[1]))
+	d.compare(t, "with another entry")
+}
