@@ -7,13 +7,14 @@ GOVULNCHECK_VERSION := v1.9.0
 FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
+FLOOD      ?= 15s
 SKIPPED    := .cache/skipped
 export CGO_ENABLED ?= 0
 # Without paths in it a build is the same in every clone, and found in the cache there.
 export GOFLAGS ?= -trimpath
 
 .DEFAULT_GOAL := help
-.PHONY: browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-follow bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: dev-enclave image-sgx floods browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-follow bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
 
 help: ## list the targets
 	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
@@ -24,9 +25,9 @@ need-go:
 needs: need-go
 	@bash tests/run/needs
 
-build: need-go ## build bin/concordat, with the explorer's engine for web pages
+build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node
 	@GO=$(GO) node/explorer/build
-	@$(GO) build -trimpath -o $(BIN) ./node/cmd/concordat
+	@$(GO) build -trimpath -o $(dir $(BIN)) ./node/cmd/...
 
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
@@ -71,6 +72,15 @@ soak: storms ## what is run now and then, hours: 5000 simulations, half an hour 
 
 enclave: build ## a node for Intel SGX, signed, with its measurement: SIZE=small, medium or large (needs EGo)
 	@GO=$(GO) bash tests/run/enclave $(SIZE)
+
+dev-enclave: build ## the same as dev, with its nodes under EGo; in simulation where there is no SGX
+	@GO=$(GO) bash tests/run/dev-enclave $(SIZE) $(DEV_ARGS)
+
+image-sgx: build ## the container image of the signed enclave, as an OCI layout in dist/image-sgx (needs EGo)
+	@GO=$(GO) node/deploy/image-sgx $(SIZE)
+
+floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers: FLOOD=10m for the long form
+	$(GO) test ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
 
 fuzz: need-go ## every fuzz target for FUZZTIME (default 10s) each
 	@bash tests/run/fuzz $(FUZZTIME)
