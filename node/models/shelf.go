@@ -16,6 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
+	"concordat/node/outputs"
 )
 
 // shelf is the folder of sealed files.
@@ -191,7 +192,7 @@ func (s *shelf) begin(size int64) (*draft, error) {
 	if !s.cfg.Room(s.cfg.Dir, size) {
 		return nil, errNoRoom
 	}
-	f, err := os.CreateTemp(s.cfg.Dir, unfinished)
+	f, err := outputs.CreateReadable(s.cfg.Dir, unfinished) // as ledger files are, for backups
 	if err != nil {
 		return nil, fmt.Errorf("models.directory: %w", err)
 	}
@@ -212,9 +213,8 @@ func (d *draft) Write(p []byte) (int, error) {
 
 // publish makes the draft durable under its name, and has the shelf hold it.
 func (d *draft) publish(n sealed.Name) error {
-	const readable = 0o644 // as ledger files are, for backups
 	s := d.shelf
-	if err := errors.Join(d.file.Chmod(readable), d.file.Sync(), d.file.Close()); err != nil {
+	if err := errors.Join(d.file.Sync(), d.file.Close()); err != nil {
 		return err
 	}
 	if err := os.Rename(d.file.Name(), s.path(n)); err != nil {

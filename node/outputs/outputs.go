@@ -11,6 +11,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"concordat/ledger/chunk"
@@ -29,8 +30,8 @@ func Write(fs chunk.FS, path string, content []byte, mode os.FileMode) error {
 		return err
 	}
 	_, err = f.WriteAt(content, 0)
-	if real, ok := f.(interface{ Chmod(os.FileMode) error }); ok && mode != 0 && err == nil {
-		err = real.Chmod(mode)
+	if real, ok := f.(chmoder); ok && mode != 0 && err == nil {
+		err = setMode(real, mode)
 	}
 	if err == nil {
 		err = f.Sync()
@@ -43,6 +44,31 @@ func Write(fs chunk.FS, path string, content []byte, mode os.FileMode) error {
 		return err
 	}
 	return syncDir(fs, filepath.Dir(path))
+}
+
+type chmoder interface{ Chmod(os.FileMode) error }
+
+// setMode changes a file's mode, where the system can. EGo cannot: there the file keeps the mode
+// that it was created with.
+func setMode(f chmoder, mode os.FileMode) error {
+	if err := f.Chmod(mode); !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	return nil
+}
+
+// CreateReadable does what os.CreateTemp does for a pattern with a star, with the mode Readable.
+// Where modes cannot be changed, the umask applies.
+func CreateReadable(dir, pattern string) (*os.File, error) {
+	name := filepath.Join(dir, strings.Replace(pattern, "*", rand.Text(), 1))
+	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, Readable)
+	if err != nil {
+		return nil, err
+	}
+	if err := setMode(f, Readable); err != nil {
+		return nil, errors.Join(err, f.Close(), os.Remove(name))
+	}
+	return f, nil
 }
 
 // syncDir makes the names in a folder durable, where the system can. Some file systems refuse that

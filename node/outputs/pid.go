@@ -81,12 +81,12 @@ func is(f *os.File, path string) bool {
 
 // WritePID writes the id of this process, unless a running node has the file.
 func WritePID(path string) (*PID, error) {
-	f, err := os.CreateTemp(filepath.Dir(path), ".concordat-")
+	f, err := CreateReadable(filepath.Dir(path), ".concordat-*")
 	if err != nil {
 		return nil, err
 	}
 	_, err = f.WriteString(strconv.Itoa(os.Getpid()))
-	if err = errors.Join(err, f.Chmod(Readable), f.Sync()); err == nil {
+	if err = errors.Join(err, f.Sync()); err == nil {
 		Lock(f) // no other process knows this file
 		err = put(f.Name(), path)
 	}
