@@ -5,6 +5,7 @@ package device
 import (
 	"errors"
 	"fmt"
+	"os"
 	"slices"
 
 	"github.com/edgelesssys/ego/enclave"
@@ -13,7 +14,14 @@ import (
 // Enclave is the enclave that the process runs in. Only Open returns a usable one.
 type Enclave struct{ proven, debug bool }
 
-// Open checks that this is an enclave on real hardware: only there it can get a report about
+// UnderEGo reports whether EGo's runtime stands in for the kernel, on hardware or in simulation. It
+// proves nothing, and only tells what the process cannot count on: signals, faults, /proc.
+func UnderEGo() bool {
+	_, set := os.LookupEnv("OE_IS_ENCLAVE") // `ego sign` adds it to every manifest
+	return set
+}
+
+// OpenSGX checks that this is an enclave on real hardware: only there it can get a report about
 // itself. EGo's simulation cannot.
 func OpenSGX() (*Enclave, error) {
 	r, err := enclave.GetSelfReport()

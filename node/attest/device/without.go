@@ -5,7 +5,10 @@ package device
 // Enclave has no content in this build.
 type Enclave struct{}
 
-// Open fails: EGo is not compiled in.
+// UnderEGo is false: EGo is not compiled in.
+func UnderEGo() bool { return false }
+
+// OpenSGX fails: EGo is not compiled in.
 func OpenSGX() (*Enclave, error) { return nil, ErrNotBuilt }
 
 // Debug reports whether the operator can read the enclave's memory.

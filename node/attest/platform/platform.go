@@ -70,13 +70,19 @@ type Devices struct {
 // Machine returns the devices of the machine that the process runs on.
 func Machine() Devices {
 	return Devices{TSM: device.Kernel, Guest: device.OpenProcessor, Enclave: device.OpenSGX,
-		Root: os.DirFS("/"), CPUID: Processor, Program: func() (io.ReadCloser, error) {
-			path, err := os.Executable()
-			if err != nil {
-				return nil, err
-			}
-			return os.Open(path)
-		}}
+		Root: os.DirFS("/"), CPUID: Processor, Program: openProgram}
+}
+
+// openProgram opens the running executable. Under EGo that is not among the files.
+func openProgram() (io.ReadCloser, error) {
+	if device.UnderEGo() {
+		return io.NopCloser(device.LoadedProgram()), nil
+	}
+	path, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	return os.Open(path)
 }
 
 // reporter makes evidence with this report data.
