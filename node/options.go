@@ -21,6 +21,7 @@ import (
 	"concordat/node/endpoints"
 	"concordat/node/http/frontend"
 	"concordat/node/outputs"
+	"concordat/node/upkeep"
 )
 
 // Options are the configuration of a node, and what a configuration file cannot say.
@@ -46,6 +47,15 @@ type Options struct {
 	// JavaScript application did. It sees everything in the clear, so only nodes for development
 	// have one.
 	Observe func(*frontend.Context)
+	// ReadDisk returns size and free space of a folder's file system; nil for upkeep.Read.
+	ReadDisk func(dir string) (upkeep.Disk, error)
+}
+
+func (o *Options) readDisk(dir string) (upkeep.Disk, error) {
+	if o.ReadDisk == nil {
+		return upkeep.Read(dir)
+	}
+	return o.ReadDisk(dir)
 }
 
 // folder is where the paths of the configuration begin.

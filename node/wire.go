@@ -43,7 +43,7 @@ func (n *Node) wire() (err error) {
 	n.disks = upkeep.New(upkeep.Config{
 		Dirs: o.disks(), Limits: upkeep.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,
-		}, Read: upkeep.Read,
+		}, Read: o.readDisk,
 		Waits: func() bool { return n.ledger().NoRoom() }, Voters: n.cluster.Voters,
 		Ask: n.cluster.AskRoom, ID: n.ID(), Now: o.Now, Log: o.Log,
 	})

@@ -1,6 +1,6 @@
 // Package cli is the command line. It reads flags, files and the environment, calls the packages
 // that do the work, and turns their results into text or JSON and an exit code. Only this package,
-// those below it and main read flags and the environment.
+// those below it, node/run and main read flags and the environment.
 package cli
 
 import (

@@ -8,13 +8,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/dev"
+	"concordat/node/run"
 )
 
 // devNodeCmd runs a node that reports each request to `concordat dev`. It is a separate command. So
 // nothing in the configuration, the environment or the flags of `concordat node` can make a node
 // report requests.
 func (a *app) devNodeCmd() *cobra.Command {
-	var f nodeFlags
+	f := run.DefaultFlags()
 	var events uint
 	c := &cobra.Command{
 		Use:     "node --config FILE --events FD",
@@ -26,14 +27,13 @@ func (a *app) devNodeCmd() *cobra.Command {
 			return a.devNode(c.Context(), f, events)
 		},
 	}
-	c.Flags().StringVarP(&f.config, "config", "c", "", "configuration file")
+	c.Flags().StringVarP(&f.Config, "config", "c", "", "configuration file")
 	c.Flags().UintVar(&events, "events", 0,
 		"open file to write a line of JSON to for each request, with what it held")
-	f.level, f.timeout = "info", "0s"
 	return c
 }
 
-func (a *app) devNode(ctx context.Context, f nodeFlags, events uint) error {
+func (a *app) devNode(ctx context.Context, f run.Flags, events uint) error {
 	if events < 3 {
 		return usage("--events %d: want the number of an open file, 3 or more", events)
 	}
@@ -42,6 +42,7 @@ func (a *app) devNode(ctx context.Context, f nodeFlags, events uint) error {
 		return usage("--events %d: %w", events, err)
 	}
 	r := dev.Record(pipe)
-	f.observe = r.Observe
-	return errors.Join(a.node(ctx, f), r.Close())
+	p := a.process()
+	p.Observe = r.Observe
+	return errors.Join(a.node(ctx, p, f), r.Close())
 }

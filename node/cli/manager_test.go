@@ -16,7 +16,7 @@ func TestManager(t *testing.T) {
 	states := fixture.Must(net.ListenUnixgram("unixgram",
 		&net.UnixAddr{Name: "manager", Net: "unixgram"}))(t)
 	defer states.Close()
-	managed := map[string]string{managerSocket: "manager"}
+	managed := map[string]string{"NOTIFY_SOCKET": "manager"}
 
 	call(t, "keygen", "--name", "m", "--enc-key").Exits(exitOK)
 	constitution := call(t, "gov", "constitution").Out
@@ -30,8 +30,8 @@ func TestManager(t *testing.T) {
 	go func() {
 		got := callIn(t, managed, "node", "--config", "config.json")
 		ended <- got.Code
-		a := newApp(Stdio{}, func(name string) string { return managed[name] })
-		_ = a.tellManager("ended: " + got.Errs) // for a test that still waits for another state
+		// for a test that still waits for another state
+		_, _ = states.WriteTo([]byte("ended: "+got.Errs), states.LocalAddr())
 	}()
 	if got := next(t, states); got != "READY=1" {
 		t.Fatalf("the manager was told %q", got)

@@ -7,10 +7,12 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"concordat/node/run"
 )
 
 // Version is the version of this release.
-const Version = "0.1.0"
+const Version = run.Version
 
 // versionCmd prints more than --version, which is for programs.
 func (a *app) versionCmd() *cobra.Command {

@@ -9,13 +9,13 @@ import (
 	"io"
 	"net/http"
 	"os"
-	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
 	"concordat/ledger"
 	"concordat/node/client"
+	"concordat/node/run"
 )
 
 // Exit codes, the same for every command.
@@ -26,9 +26,6 @@ const (
 	ExitNotReady = 3 // not ready, or not committed
 	ExitRefused  = 4 // verification failed
 	ExitBehind   = 5 // a backup lacks more than it may
-	// ExitForGood is for service managers only: another start would fail in the same way. It is
-	// EX_CONFIG of sysexits.h, and no code with which Go ends a program.
-	ExitForGood = 78
 )
 
 // Stdio has the input and output of a command, so that tests can run it in process.
@@ -56,15 +53,8 @@ func (s *Sink) Write(b []byte) (int, error) {
 // Err returns the first failure.
 func (s *Sink) Err() error { return s.err }
 
-// EndSignals returns the signals that stop a command. If the command was started with nohup, to
-// outlive the terminal, a hangup is not one of them.
-func EndSignals() []os.Signal {
-	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
-	if !signal.Ignored(syscall.SIGHUP) {
-		end = append(end, syscall.SIGHUP)
-	}
-	return end
-}
+// EndSignals returns the signals that stop a command: those that stop a node.
+func EndSignals() []os.Signal { return run.EndSignals() }
 
 // App is one call of the binary, as its commands see it.
 type App struct {
@@ -73,37 +63,26 @@ type App struct {
 	Output string // "text", "json" or "id"
 }
 
-type coded struct {
-	code int
-	err  error
-}
-
-func (c *coded) Error() string { return c.err.Error() }
-func (c *coded) Unwrap() error { return c.err }
-
 // Usage returns an error about a command line that cannot be understood.
 func Usage(format string, args ...any) error { return Misused(fmt.Errorf(format, args...)) }
 
 // Misused marks any error as one of the command line.
-func Misused(err error) error { return &coded{ExitUsage, err} }
+func Misused(err error) error { return &run.ExitError{Code: ExitUsage, Err: err} }
 
 // NotReady marks an error as one that may pass later.
-func NotReady(err error) error { return &coded{ExitNotReady, err} }
+func NotReady(err error) error { return &run.ExitError{Code: ExitNotReady, Err: err} }
 
 // Refused marks an error as a failed verification.
-func Refused(err error) error { return &coded{ExitRefused, err} }
+func Refused(err error) error { return &run.ExitError{Code: ExitRefused, Err: err} }
 
 // Behind marks an error as that of a backup that lacks more than its limit.
-func Behind(err error) error { return &coded{ExitBehind, err} }
-
-// ForGood marks an error that another start would meet again.
-func ForGood(err error) error { return &coded{ExitForGood, err} }
+func Behind(err error) error { return &run.ExitError{Code: ExitBehind, Err: err} }
 
 // CodeOf returns the exit code of an error. A service that cannot be reached or is not open yet is
 // not ready: a later call may succeed.
 func CodeOf(err error) int {
-	if c, ok := errors.AsType[*coded](err); ok {
-		return c.code
+	if c, ok := errors.AsType[*run.ExitError](err); ok {
+		return c.Code
 	}
 	var s *client.ServiceError
 	unavailable := errors.As(err, &s) && s.Status == http.StatusServiceUnavailable

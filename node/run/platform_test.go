@@ -1,4 +1,4 @@
-package cli
+package run
 
 import (
 	"os"
@@ -26,11 +26,11 @@ func TestLoopsThatMakeWay(t *testing.T) {
 func TestANodeWithoutSignalsEndsWithItsPIDFile(t *testing.T) {
 	name := fixture.Save(t, "node.pid", "1")
 	stopped := make(chan struct{})
-	go whenGone(t.Context(), name, func() { close(stopped) })
+	go watchPIDFile(t.Context(), name, func() { close(stopped) })
 	select {
 	case <-stopped:
 		t.Fatal("the node ends while the file is there")
-	case <-time.After(goneInterval + goneInterval/2):
+	case <-time.After(pidPollInterval + pidPollInterval/2):
 	}
 	fixture.Check(t, os.Remove(name))
 	select {
@@ -38,5 +38,5 @@ func TestANodeWithoutSignalsEndsWithItsPIDFile(t *testing.T) {
 	case <-time.After(30 * time.Second):
 		t.Error("the node goes on without the file")
 	}
-	whenGone(t.Context(), "", nil) // no file is configured: returns at once
+	watchPIDFile(t.Context(), "", nil) // no file is configured: returns at once
 }

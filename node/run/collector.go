@@ -1,7 +1,7 @@
 // collector.go sets how often Go collects a node's garbage: rarely, as long as that does not take
 // much memory.
 
-package cli
+package run
 
 import (
 	"runtime"

@@ -1,6 +1,6 @@
 // manager.go talks to the service manager that started the node, as sd_notify(3) describes.
 
-package cli
+package run
 
 import (
 	"errors"
@@ -8,15 +8,14 @@ import (
 	"net"
 
 	"concordat/node"
-	"concordat/node/cli/shell"
 )
 
 // managerSocket is the variable that names the manager's socket. Without it there is no manager.
 const managerSocket = "NOTIFY_SOCKET"
 
-// tellManager sends a state: READY=1 when the node serves, STOPPING=1 when it ends.
-func (a *app) tellManager(state string) error {
-	name := a.Env(managerSocket)
+// notifyManager sends a state: READY=1 when the node serves, STOPPING=1 when it ends.
+func (p *Process) notifyManager(state string) error {
+	name := p.Getenv(managerSocket)
 	if name == "" {
 		return nil
 	}
@@ -32,19 +31,19 @@ func (a *app) tellManager(state string) error {
 	return nil
 }
 
-// forGood gives an error an exit code of its own if every start would meet it again. A manager then
-// leaves the node stopped. Elsewhere the exit code stays 1, as scripts know it.
-func (a *app) forGood(err error) error {
-	if a.Env(managerSocket) == "" {
+// permanent gives an error an exit code of its own if every start would meet it again. A manager
+// then leaves the node stopped. Elsewhere the exit code stays 1, as scripts know it.
+func (p *Process) permanent(err error) error {
+	if p.Getenv(managerSocket) == "" {
 		return err
 	}
-	return shell.ForGood(err)
+	return &ExitError{exitPermanent, err}
 }
 
 // startError judges an error of node.Start.
-func (a *app) startError(err error) error {
+func (p *Process) startError(err error) error {
 	if _, ok := errors.AsType[*node.HeldError](err); ok {
-		return a.forGood(err)
+		return p.permanent(err)
 	}
 	return err
 }

@@ -1,10 +1,8 @@
-package cli
+package run
 
 import (
 	"context"
 	"crypto/rand"
-	"errors"
-	"io/fs"
 	"log/slog"
 	"os"
 	"runtime/debug"
@@ -14,6 +12,7 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/js-apps/runtime/image"
+	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
@@ -21,17 +20,17 @@ import (
 
 // Limits for requests to a server of collateral.
 const (
-	usualTries = 3
-	mostTries  = 100
-	// patience is how long a request is repeated if the server refuses it as one too many. AMD's
-	// limits last for minutes, and a node that gives up would start again and ask once more.
-	patience = 3 * time.Minute
+	defaultTries = 3
+	maxTries     = 100
+	// throttleTimeout is how long a request is repeated if the server refuses it as one too many.
+	// AMD's limits last for minutes, and a node that gives up would start again and ask once more.
+	throttleTimeout = 3 * time.Minute
 )
 
-func (a *app) openPlatform(ctx context.Context, c *config.Node,
+func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	log *slog.Logger) (*platform.Platform, error) {
 	o := c.Attestation
-	tries := usualTries
+	tries := defaultTries
 	var servers []fetch.Server
 	for _, s := range o.Servers {
 		kind := fetch.Azure // as in CCF
@@ -39,30 +38,30 @@ func (a *app) openPlatform(ctx context.Context, c *config.Node,
 			kind = fetch.Kind(s.Type)
 		}
 		servers = append(servers, fetch.Server{Kind: kind, URL: s.URL})
-		tries = max(tries, int(min(s.Tries, mostTries)))
+		tries = max(tries, int(min(s.Tries, maxTries)))
 	}
 	devices := platform.Machine()
-	if a.program.Devices != nil {
-		devices = *a.program.Devices
+	if p.Devices != nil {
+		devices = *p.Devices
 	}
-	p, err := platform.Open(ctx, platform.Options{
+	machine, err := platform.Open(ctx, platform.Options{
 		Kind: platform.Kind(o.Platform), PolicyFile: o.PolicyFile, UVMFile: o.UVMFile,
 		EndorsementsFile: o.EndorsementsFile,
 		Servers:          servers, PCCS: o.PCCS, VirtualKey: o.VirtualSealingKey,
 		Fetch: &fetch.Fetcher{
-			Dir: o.Directory, Tries: tries, Patience: patience, Now: time.Now, Log: log,
+			Dir: o.Directory, Tries: tries, Patience: throttleTimeout, Now: time.Now, Log: log,
 		},
 		Devices: devices, Random: rand.Reader, Log: log, Getenv: os.Getenv,
 	})
 	if err != nil {
 		return nil, err
 	}
-	if p.Kind == platform.SGX {
+	if device.UnderEGo() {
 		endStuck(log)
 	} else if err := image.WatchWrites(); err != nil {
 		log.Info("calls of a large JavaScript application are slower on this machine: its kernel does not tell which memory a call wrote", "reason", err)
 	}
-	return p, nil
+	return machine, nil
 }
 
 // endStuck ends an enclave's node if one of its scripts cannot be stopped. Such a script keeps a
@@ -92,11 +91,11 @@ func makesWay(info *debug.BuildInfo) bool {
 // host can read. It is an error and not a warning, because the operator, against whom it protects,
 // reads the log. The kernel cannot write an enclave's memory anywhere, and the virtual platform is
 // for debugging.
-func (a *app) closeMemory(of platform.Kind) error {
+func (p *Process) closeMemory(of platform.Kind) error {
 	if of != platform.SNP && of != platform.TDX {
 		return nil
 	}
-	files := a.program.Kernel
+	files := p.Kernel
 	if files == nil {
 		files = os.DirFS("/")
 	}
@@ -104,26 +103,4 @@ func (a *app) closeMemory(of platform.Kind) error {
 		return err
 	}
 	return Undumped()
-}
-
-// goneInterval is how often the file is checked.
-const goneInterval = time.Second
-
-// whenGone ends an enclave's node when its PID file is removed. EGo delivers no signals: SIGTERM
-// would end the process at once, before the node can pass its role as primary to another one.
-func whenGone(ctx context.Context, name string, stop func()) {
-	if name == "" {
-		return
-	}
-	for {
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(goneInterval):
-		}
-		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
-			stop()
-			return
-		}
-	}
 }

@@ -1,0 +1,56 @@
+// ego.go makes up for what a process lacks under EGo: signals, and the truth about its disks.
+
+package run
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"time"
+
+	"concordat/node/attest/device"
+	"concordat/node/upkeep"
+)
+
+// pidPollInterval is how often the PID file is checked.
+const pidPollInterval = time.Second
+
+// watchPIDFile ends an enclave's node when its PID file is removed. EGo delivers no signals:
+// SIGTERM would end the process at once, before the node can pass its role as primary on.
+func watchPIDFile(ctx context.Context, name string, stop func()) {
+	if name == "" {
+		return
+	}
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-time.After(pidPollInterval):
+		}
+		if _, err := os.Stat(name); errors.Is(err, fs.ErrNotExist) {
+			stop()
+			return
+		}
+	}
+}
+
+// readDisk returns size and free space of a folder's file system.
+func (p *Process) readDisk(dir string) (upkeep.Disk, error) {
+	if !device.UnderEGo() {
+		return upkeep.Read(dir)
+	}
+	inEnclave, err := filepath.Abs(dir)
+	if err != nil {
+		return upkeep.Disk{}, err
+	}
+	return upkeep.Read(hostStatfsPath(p.Getenv("EDG_CWD"), inEnclave))
+}
+
+// hostStatfsPath returns the path for which EGo passes statfs on to the host. For all others it
+// answers with constants. Our manifests mount ./node of the host's working directory at /node, so
+// a path in the enclave is the same below that directory.
+func hostStatfsPath(hostDir, inEnclave string) string {
+	return filepath.Join("/edg/hostfs", filepath.Join("/", hostDir, inEnclave))
+}

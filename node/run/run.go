@@ -1,0 +1,135 @@
+// Package run runs one node as a process. It reads the configuration, opens the platform, starts
+// the node, and stops it on a signal. `concordat node` and concordat-node both use it.
+//
+// This package and all that it imports is the trusted code of an enclave, so it imports no tool.
+package run
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"log/slog"
+	"os"
+	"os/signal"
+	"syscall"
+	"time"
+
+	"concordat/node"
+	"concordat/node/attest"
+	"concordat/node/attest/device"
+	"concordat/node/attest/platform"
+	"concordat/node/config"
+	"concordat/node/endpoints/native"
+	"concordat/node/http/frontend"
+	"concordat/node/outputs"
+)
+
+// Version is the version of this release.
+const Version = "0.1.0"
+
+// Process is a process that runs a node.
+type Process struct {
+	Name           string       // of the executable, in help texts
+	App            native.Build // the application that is compiled in; nil for none
+	Stdout, Stderr io.Writer
+	Getenv         func(string) string
+	// Observe is node.Options.Observe. Only `concordat dev` sets it.
+	Observe func(*frontend.Context)
+	// Devices give access to the machine, Kernel has its folders /proc and /sys, and Verifiers
+	// verify other nodes. Nil means the real ones. They are for tests with made-up machines: no
+	// flag, file or variable sets them.
+	Devices   *platform.Devices
+	Kernel    fs.FS
+	Verifiers attest.Registry
+}
+
+// Serve runs a node until it is told to stop or fails.
+func (p *Process) Serve(ctx context.Context, s *Settings) error {
+	out := outputs.NewLog(p.Stderr)
+	defer func() { _ = out.Flush() }()
+	log := newLogger(out, s.Config.Logging.Format, s.level)
+	for _, i := range s.Idle {
+		log.Warn("configuration key has no effect in this version", "key", i.Key, "because", i.Why)
+	}
+	for _, warning := range s.Config.Warnings() {
+		log.Warn(warning)
+	}
+	return p.runNode(ctx, s.Config, log)
+}
+
+func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
+	if format == "Json" {
+		return slog.New(out.JSON(level))
+	}
+	return slog.New(out.Text(level))
+}
+
+func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger) error {
+	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" { // those take precedence
+		paceGarbage()
+	}
+	machine, err := p.openPlatform(ctx, c, log)
+	if err != nil {
+		return err
+	}
+	if err := p.closeMemory(machine.Kind); err != nil {
+		return err
+	}
+	signals := make(chan os.Signal, 2)
+	signal.Notify(signals, EndSignals()...)
+	defer signal.Stop(signals)
+	n, err := node.Start(node.Options{
+		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
+		Verifiers: p.Verifiers, Log: log, Now: time.Now, Random: rand.Reader,
+		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
+	})
+	if err != nil {
+		return p.startError(err)
+	}
+	log.Info("node started", "node_id", n.ID())
+	if err := p.notifyManager("READY=1"); err != nil {
+		return errors.Join(err, n.Stop())
+	}
+	if device.UnderEGo() {
+		var stop context.CancelFunc
+		ctx, stop = context.WithCancel(ctx)
+		defer stop()
+		go watchPIDFile(ctx, c.Output.PID, stop)
+	}
+	cause := waitForEnd(ctx, n, signals, c.IgnoreFirstTerm, log)
+	log.Info("node stopping")
+	return errors.Join(cause, p.notifyManager("STOPPING=1"), n.Stop())
+}
+
+// EndSignals returns the signals that stop a process. If it was started with nohup, to outlive the
+// terminal, a hangup is not one of them.
+func EndSignals() []os.Signal {
+	end := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !signal.Ignored(syscall.SIGHUP) {
+		end = append(end, syscall.SIGHUP)
+	}
+	return end
+}
+
+func waitForEnd(ctx context.Context, n *node.Node, signals <-chan os.Signal, ignoreFirst bool,
+	log *slog.Logger) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case err := <-n.Failed():
+			return fmt.Errorf("the node cannot go on: %w", err)
+		case s := <-signals:
+			if s == syscall.SIGTERM && ignoreFirst {
+				ignoreFirst = false
+				log.Info("first SIGTERM: no longer ready, still serving")
+				n.Notice()
+				continue
+			}
+			return nil
+		}
+	}
+}

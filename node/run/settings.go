@@ -1,0 +1,113 @@
+// settings.go turns flags, the environment and the configuration file into a node's settings.
+
+package run
+
+import (
+	"fmt"
+	"io"
+	"log/slog"
+	"os"
+	"strings"
+	"time"
+
+	"concordat/node/config"
+)
+
+// Flags has the values of a node's command line.
+type Flags struct {
+	Config        string
+	Set           []string // KEY=VALUE
+	LogLevel      string
+	ConfigTimeout string
+	Check         bool
+}
+
+// DefaultFlags returns the values of flags that are not given.
+func DefaultFlags() Flags { return Flags{LogLevel: "info", ConfigTimeout: "0s"} }
+
+// Settings is a valid configuration.
+type Settings struct {
+	Config *config.Node
+	Idle   []config.Idle // the keys without effect
+	file   string
+	level  slog.Level
+}
+
+// logLevels has CCF's names and numbers.
+var logLevels = map[string]slog.Level{
+	"trace": slog.LevelDebug - 4, "debug": slog.LevelDebug, "info": slog.LevelInfo,
+	"fail": slog.LevelError, "fatal": slog.LevelError + 4,
+	"0": slog.LevelDebug - 4, "1": slog.LevelDebug, "2": slog.LevelInfo, "3": slog.LevelError,
+	"4": slog.LevelError + 4,
+}
+
+// configPollInterval is how often a configuration file that is missing or invalid is read again.
+const configPollInterval = 100 * time.Millisecond
+
+// Load reads the configuration, and waits for it as long as the flags say.
+func (p *Process) Load(f Flags) (*Settings, error) {
+	if f.Config == "" {
+		return nil, usageError("--config is missing: name the configuration file")
+	}
+	level, ok := logLevels[strings.ToLower(f.LogLevel)]
+	if !ok {
+		return nil, usageError("--log-level %q: want trace, debug, info, fail or fatal", f.LogLevel)
+	}
+	timeout, err := config.ParseDuration(f.ConfigTimeout)
+	if err != nil {
+		return nil, usageError("--config-timeout: %w", err)
+	}
+	overrides, err := parseOverrides(f.Set)
+	if err != nil {
+		return nil, err
+	}
+	deadline := time.Now().Add(timeout.Duration)
+	for {
+		c, idle, err := p.readConfig(f.Config, overrides)
+		if err == nil {
+			return &Settings{Config: c, Idle: idle, file: f.Config, level: level}, nil
+		}
+		if time.Now().After(deadline) {
+			return nil, err
+		}
+		time.Sleep(configPollInterval)
+	}
+}
+
+func parseOverrides(pairs []string) (config.Overrides, error) {
+	overrides := config.Overrides{}
+	for _, pair := range pairs {
+		key, value, ok := strings.Cut(pair, "=")
+		if !ok {
+			return nil, usageError("--set %q: want KEY=VALUE", pair)
+		}
+		overrides[key] = value
+	}
+	return overrides, nil
+}
+
+func (p *Process) readConfig(name string,
+	overrides config.Overrides) (*config.Node, []config.Idle, error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, nil, err
+	}
+	c, idle, err := config.Read(text, config.Environment(os.Environ()), overrides)
+	if err != nil {
+		return nil, nil, p.permanent(fmt.Errorf("%s: %w", name, err))
+	}
+	return c, idle, nil
+}
+
+// PrintValid prints the result of --check. Warnings go to standard error, so that they do not
+// disturb scripts that read standard output.
+func (s *Settings) PrintValid(stdout, stderr io.Writer) error {
+	for _, i := range s.Idle {
+		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", i.Key, i.Why)
+	}
+	for _, warning := range s.Config.Warnings() {
+		fmt.Fprintf(stderr, "warning: %s\n", warning)
+	}
+	_, err := fmt.Fprintf(stdout, "%s is valid\n", s.file)
+	return err
+}
