@@ -17,7 +17,7 @@ type Enclave struct{ proven, debug bool }
 // UnderEGo reports whether EGo's runtime stands in for the kernel, on hardware or in simulation. It
 // proves nothing, and only tells what the process cannot count on: signals, faults, /proc.
 func UnderEGo() bool {
-	_, set := os.LookupEnv("OE_IS_ENCLAVE") // `ego sign` adds it to every manifest
+	_, set := os.LookupEnv("OE_IS_ENCLAVE") // EGo's runtime sets it, whatever the host says
 	return set
 }
 
