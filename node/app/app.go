@@ -13,7 +13,7 @@
 //
 // The resulting executable has concordat's whole command line: `notes --config FILE` runs a node
 // with the application, `notes dev` runs a service for development, and the tools of members and
-// auditors are included.
+// auditors are included. With the build tag nodeonly the executable is only a node, for enclaves.
 //
 // A handler runs inside a transaction on a snapshot. When two requests conflict, the later one runs
 // again from the start. So a handler should only read and write maps. Anything that must happen
@@ -27,19 +27,19 @@ import (
 	"os"
 
 	"concordat/ledger"
-	"concordat/node/cli"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 )
 
 // Main is the whole main function of an application: concordat's command line with the application
-// built in. It does not return. With a nil build it is concordat itself.
+// built in, or with the build tag nodeonly that of concordat-node. It does not return. With a nil
+// build it is concordat itself.
 func Main(name string, build func(*App) error) {
-	p := cli.Program{Name: name}
+	var app native.Build
 	if build != nil {
-		p.App = Build(build)
+		app = Build(build)
 	}
-	os.Exit(p.Main(os.Args[1:], cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}, os.Getenv))
+	os.Exit(runCommandLine(name, app))
 }
 
 // Build returns an application in the node's form, for tests that start nodes themselves.

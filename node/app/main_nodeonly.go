@@ -1,0 +1,16 @@
+//go:build nodeonly
+
+package app
+
+import (
+	"os"
+
+	"concordat/node/endpoints/native"
+	"concordat/node/run"
+)
+
+// runCommandLine runs the command line of concordat-node, and returns the exit code.
+func runCommandLine(name string, app native.Build) int {
+	p := run.Process{Name: name, App: app, Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv}
+	return p.Main(os.Args[1:])
+}

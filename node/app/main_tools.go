@@ -1,0 +1,16 @@
+//go:build !nodeonly
+
+package app
+
+import (
+	"os"
+
+	"concordat/node/cli"
+	"concordat/node/endpoints/native"
+)
+
+// runCommandLine runs concordat's whole command line, and returns the exit code.
+func runCommandLine(name string, app native.Build) int {
+	std := cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr}
+	return cli.Program{Name: name, App: app}.Main(os.Args[1:], std, os.Getenv)
+}

@@ -1,0 +1,63 @@
+package multinode
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/tests/service"
+)
+
+// buildProgram builds a package of this repository, and returns the path of the program.
+func buildProgram(t *testing.T, pkg, tags string) string {
+	t.Helper()
+	program := filepath.Join(t.TempDir(), filepath.Base(pkg))
+	build := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-buildvcs=false",
+		"-ldflags=-s -w", "-tags", tags, "-o", program, pkg)
+	build.Dir, build.Env = fixture.Root(t), append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("building %s: %v\n%s", pkg, err, out)
+	}
+	return program
+}
+
+// concordat-node founds a service, and `concordat node` joins it. Each is primary for a while.
+func TestBothProgramsServeInOneService(t *testing.T) {
+	whole := service.Binary(t)
+	w := start(t, service.Options{
+		Nodes: 1, Binary: buildProgram(t, "./node/cmd/concordat-node", ""), Later: whole,
+	})
+	founder := w.Leader()
+	digest := sha256.Sum256(fixture.File(t, whole))
+	w.Pass(service.Action{Name: "add_virtual_host_data", Args: service.Args{
+		"host_data": hex.EncodeToString(digest[:]),
+	}})
+	w.Join()
+	w.Write(w.Join(), 5)
+	w.Write(founder, 5)
+	fixture.Equal(t, w.ReadAll(), 10, "values")
+
+	w.Kill(founder)
+	w.Write(w.Leader(), 5)
+	fixture.Equal(t, w.ReadAll(), 15, "values")
+	w.verify()
+}
+
+// With the tag nodeonly, an application in Go serves its endpoints and has no tools.
+func TestANodeOnlyApplicationServes(t *testing.T) {
+	program := buildProgram(t, "./tests/apps/loans/cmd/loans", "nodeonly")
+	tool := exec.CommandContext(t.Context(), program, "keygen", "--help")
+	out, _ := tool.CombinedOutput()
+	fixture.Equal(t, tool.ProcessState.ExitCode(), 2, "exit code of a tool:", string(out))
+
+	s := service.Start(t, service.Options{Nodes: 1, Binary: program})
+	var document struct{ Paths map[string]any }
+	s.Get(s.Leader(), "/app/api", &document)
+	if document.Paths["/app/loans/{id}"] == nil {
+		t.Errorf("the node has the endpoints %v", document.Paths)
+	}
+}
