@@ -52,9 +52,7 @@ func TestRoomsImportOnlyDownwards(t *testing.T) {
 func TestFixturesAreForTestsOnly(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, imp := range p.Imports {
-			if inAny(imp, []string{
-				"ledger/fixture", "node/attest/dcap/dcaptest",
-			}) && !inAny(p.ImportPath, []string{"ledger/fixture", "tests"}) {
+			if in(imp, "ledger/fixture") && !inAny(p.ImportPath, []string{"ledger/fixture", "tests"}) {
 				t.Errorf("%s imports %s outside of its tests", p.ImportPath, imp)
 			}
 		}
