@@ -29,7 +29,9 @@ func LoadedProgram() io.Reader {
 func machineCode() []byte {
 	const maxCode = 1 << 30
 	here := reflect.ValueOf(machineCode).UnsafePointer()
-	outside := func(offset int) bool { return runtime.FuncForPC(uintptr(here)+uintptr(offset)) == nil }
+	outside := func(offset int) bool {
+		return runtime.FuncForPC(uintptr(here)+uintptr(offset)) == nil
+	}
 	before := sort.Search(maxCode, func(n int) bool { return outside(-n - 1) })
 	after := sort.Search(maxCode, outside)
 	return unsafe.Slice((*byte)(unsafe.Add(here, -before)), before+after)
