@@ -299,7 +299,8 @@ type crowd struct {
 
 const (
 	// A segment waits for more clients at most crowdTime. After their answers, the clients have
-	// returnEach for each of them and returnTime for all.
+	// returnEach for each of them and returnTime for all. With a clock of 4 ms steps that wait ends
+	// at the next step, or as always when the clients are back.
 	crowdTime  = 10 * time.Millisecond
 	returnTime = 3 * time.Millisecond
 	returnEach = 200 * time.Microsecond

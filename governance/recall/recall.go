@@ -23,10 +23,11 @@ import (
 const ballot = "vote"
 
 // A ballot that runs again gets a quarter of the time it had before, but at least leastTime, and
-// after maxRuns runs none. So the sum stays close to the first limit.
+// after maxRuns runs none. So the sum stays close to the first limit. With less than a step of the
+// coarsest clock, a ballot could time out as soon as it begins.
 const (
 	shrink    = 4
-	leastTime = time.Millisecond
+	leastTime = 4 * time.Millisecond
 	maxRuns   = 12
 )
 

@@ -113,8 +113,8 @@ func TestLessTimeEachRun(t *testing.T) {
 	}
 	const ms = time.Millisecond
 	want := append([]time.Duration{
-		0, 250 * ms, 62500 * time.Microsecond, 15625 * time.Microsecond, 3906250, 1 * ms,
-	}, slices.Repeat([]time.Duration{ms}, 6)...)
+		0, 250 * ms, 62500 * time.Microsecond, 15625 * time.Microsecond, 4 * ms, 4 * ms,
+	}, slices.Repeat([]time.Duration{4 * ms}, 6)...)
 	fixture.Alike(t, r.runs, want)
 	tx := s.store.Begin()
 	defer tx.Release()

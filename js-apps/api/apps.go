@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
+	"concordat/ledger/clock"
 )
 
 // Endpoint names the handler of a request.
@@ -95,11 +96,25 @@ const (
 // the script are in Response.Error.
 func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, req *Request,
 	h *Host) (*Response, error) {
-	start := time.Now()
+	start := clock.Now()
 	c := &call{ctx: ctx, host: h, req: req}
+	out, logMetrics, err := a.call(c, e, m, o)
+	if out == nil {
+		return nil, err
+	}
+	out.Duration = clock.Now() - start
+	if logMetrics {
+		c.log(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+e.Route+
+			", Status="+itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))
+	}
+	return out, err
+}
+
+// call runs a request on an interpreter, and reports whether its metrics are to be logged.
+func (a *Apps) call(c *call, e Endpoint, m ModuleSource, o Options) (*Response, bool, error) {
 	l, failure, err := a.acquire(e, m, o, c)
 	if err != nil || failure != nil {
-		return &Response{Error: failure}, err
+		return &Response{Error: failure}, false, err
 	}
 	out := &Response{}
 	err = l.it.serve(c, e, m, o, out)
@@ -109,22 +124,18 @@ func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, 
 	case errors.Is(err, runtime.ErrOverdue):
 		return &Response{Error: &Failure{
 			HTTPMessage: messageTimedOut, TimedOut: true, DropWrites: true,
-		}}, nil
+		}}, false, nil
 	case errors.Is(err, runtime.ErrCrashed):
 		c.log(slog.LevelError, "js", err.Error())
-		return &Response{Error: &Failure{HTTPMessage: messageCrashed, DropWrites: true}}, nil
+		return &Response{Error: &Failure{HTTPMessage: messageCrashed, DropWrites: true}}, false, nil
 	case err != nil:
-		return nil, err
+		return nil, false, err
 	}
 	out.ApplyWrites, out.Claims = c.applyWrites, c.claims
 	if out.Error != nil && out.Error.Details != nil && o.LogDetails {
 		c.log(slog.LevelError, "app", out.Error.Details.String())
 	}
-	if metrics && out.Error == nil {
-		c.log(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+e.Route+
-			", Status="+itoa(out.Status)+", ExecMilliseconds="+itoa(int(time.Since(start).Milliseconds())))
-	}
-	return out, nil
+	return out, metrics && out.Error == nil, nil
 }
 
 // serve loads the endpoint's module if necessary and calls the handler.

@@ -179,6 +179,8 @@ type Response struct {
 	ApplyWrites *bool
 	// Claims is the digest given to ccf.rpc.setClaimsDigest.
 	Claims *ledger.Digest
+	// Duration is how long the call took.
+	Duration time.Duration
 }
 
 // Failure is a request that ends in a 500 InternalError.

@@ -13,6 +13,8 @@ import (
 
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
+
+	"concordat/ledger/clock"
 )
 
 // Limits bound one Run.
@@ -66,7 +68,7 @@ type Isolate struct {
 
 	run struct {
 		ctx      context.Context
-		start    time.Time
+		start    time.Duration // a reading of package clock
 		limit    time.Duration
 		timedOut bool
 		canceled bool
@@ -183,6 +185,7 @@ func (i *Isolate) Close() {
 		return
 	}
 	i.dead = true
+	i.watch.stop()
 	dismiss(i)
 	i.arena.release()
 	i.scratch.unmap()
@@ -268,9 +271,9 @@ func (i *Isolate) enter(ctx context.Context, l Limits) {
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap)
 	lib.XJS_SetMaxStackSize(i.tls, i.rt, slotsFor(l.StackBytes))
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
-	i.run.ctx, i.run.start, i.run.limit = ctx, time.Now(), l.Time
+	i.run.ctx, i.run.start, i.run.limit = ctx, clock.Now(), l.Time
 	i.run.timedOut, i.run.canceled = false, false
-	i.watch.arm(i, l.Time)
+	i.watch.arm(i, i.run.start, l.Time)
 }
 
 // pollEvery is the engine's own number of branches and calls between two checks. It is set again at
@@ -300,8 +303,9 @@ const (
 // Extend gives the present Run the time d from now on, and some heap and stack, for describing the
 // exception that ended a script. The result of TimedOut does not change.
 func (i *Isolate) Extend(d time.Duration) {
-	i.run.limit = time.Since(i.run.start) + d
-	i.watch.arm(i, d)
+	now := clock.Now()
+	i.run.limit = now - i.run.start + d
+	i.watch.arm(i, now, d)
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
 	heap := max(at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
@@ -310,7 +314,7 @@ func (i *Isolate) Extend(d time.Duration) {
 }
 
 // Remaining returns the time that the present Run has left.
-func (i *Isolate) Remaining() time.Duration { return max(i.run.limit-time.Since(i.run.start), 0) }
+func (i *Isolate) Remaining() time.Duration { return max(i.run.limit-(clock.Now()-i.run.start), 0) }
 
 // Aside runs f for a host function. Its time does not count as the script's, and f has its own
 // limits.
@@ -320,8 +324,8 @@ func (i *Isolate) Aside(f func() error) error {
 		panic(ErrOverdue) // for Run: the memory was taken away
 	}
 	defer func() {
-		i.run.start, i.run.limit = time.Now(), left
-		i.watch.arm(i, left)
+		i.run.start, i.run.limit = clock.Now(), left
+		i.watch.arm(i, i.run.start, left)
 	}()
 	return f()
 }
@@ -354,7 +358,7 @@ func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 	switch {
 	case r.ctx == nil: // outside Run: constants are loaded at creation
 		return 0
-	case time.Since(r.start) > r.limit:
+	case clock.Now()-r.start > r.limit:
 		r.timedOut = true
 	case r.ctx.Err() != nil:
 		r.canceled = true

@@ -6,6 +6,8 @@ import (
 	"time"
 
 	lib "modernc.org/libquickjs"
+
+	"concordat/ledger/clock"
 )
 
 // Times of the watchdog: it first acts this long after the deadline, and then at this interval. The
@@ -31,8 +33,10 @@ type watchdog struct {
 	mu    sync.Mutex
 	timer *time.Timer
 	i     *Isolate // the watched one; nil for none
-	take  time.Time
-	pokes int
+	// Readings of package clock: the script's deadline, and when the timer fires (0 for never).
+	// The timer outlasts a script, since setting it for each one would read the clock.
+	deadline, fires time.Duration
+	pokes           int
 	// memory says which side uses the arena now.
 	memory atomic.Int32
 }
@@ -44,33 +48,45 @@ const (
 	taken
 )
 
-func (w *watchdog) arm(i *Isolate, limit time.Duration) {
+func (w *watchdog) arm(i *Isolate, now, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.i, w.pokes = i, 0
-	limit = min(limit, 1<<62) // a huge limit must not overflow
-	w.take = time.Now().Add(limit + takeGrace)
+	w.deadline = now + min(limit, 1<<62) // a huge limit must not overflow
+	if first := w.deadline + watchGrace; w.fires == 0 || w.fires > first {
+		w.schedule(now, first)
+	}
+}
+
+func (w *watchdog) schedule(now, fires time.Duration) {
+	w.fires = fires
 	if w.timer == nil {
-		w.timer = time.AfterFunc(limit+watchGrace, w.poke)
+		w.timer = time.AfterFunc(fires-now, w.poke)
 		return
 	}
-	w.timer.Reset(limit + watchGrace)
+	w.timer.Reset(fires - now)
 }
 
 func (w *watchdog) poke() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	w.fires = 0
 	if w.i == nil {
 		return
 	}
-	if w.pokes++; w.pokes > takePokes && time.Now().After(w.take) &&
+	now := clock.Now()
+	if first := w.deadline + watchGrace; now < first { // the timer was set for an earlier script
+		w.schedule(now, first)
+		return
+	}
+	if w.pokes++; w.pokes > takePokes && now > w.deadline+takeGrace &&
 		w.memory.CompareAndSwap(ofEngine, taken) {
 		w.i.arena.take()
 		w.i = nil
 		return
 	}
 	at[lib.TJSContext](w.i.ctx).Finterrupt_counter = 0
-	w.timer.Reset(watchPeriod)
+	w.schedule(now, now+watchPeriod)
 }
 
 // disarm returns once the watchdog can no longer affect the isolate. It reports whether the memory
@@ -79,8 +95,16 @@ func (w *watchdog) disarm() (took bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.i = nil
-	w.timer.Stop()
 	return w.memory.Load() == taken
+}
+
+// stop ends the timer, which would keep a closed isolate from being collected.
+func (w *watchdog) stop() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
 }
 
 // stuck is set if memory cannot be taken away.

@@ -7,13 +7,15 @@ import (
 	"math/bits"
 	"sync/atomic"
 	"time"
+
+	"concordat/ledger/clock"
 )
 
-// epoch is the start of Now. Without the wall clock, reading the time costs half.
-var epoch = time.Now()
+// Now is the monotonic clock of package clock.
+func Now() time.Duration { return clock.Now() }
 
-// Now is a monotonic clock.
-func Now() time.Duration { return time.Since(epoch) }
+// Time converts a reading of Now, for deadlines and differences.
+func Time(reading time.Duration) time.Time { return clock.Time(reading) }
 
 // Bounds of the buckets: 16 µs, 32 µs and so on, up to a minute.
 const (

@@ -7,7 +7,6 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger/jsondoc"
 	"concordat/node/http/frontend"
-	"concordat/node/metrics"
 )
 
 // codeJSException is the detail code of an exception shown to the caller.
@@ -45,12 +44,11 @@ func (a *App) call(c *frontend.Context, h *api.Host) error {
 		a.turns.wait(since(answered, read))
 	}
 	t := a.trace(c, e, req, h)
-	began := metrics.Now()
 	r, err := a.cfg.Apps.Call(c.Ctx, e, modules{c.Tx(), a}, o, req, h)
 	if err != nil {
 		return err
 	}
-	a.cfg.Scripts.Add(metrics.Now()-began, r.Error != nil)
+	a.cfg.Scripts.Add(r.Duration, r.Error != nil)
 	t.end(r)
 	a.keepWrites(c, r)
 	if r.Error != nil {

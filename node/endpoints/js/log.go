@@ -3,8 +3,8 @@ package js
 import (
 	"context"
 	"log/slog"
-	"time"
 
+	"concordat/ledger/clock"
 	"concordat/node/outputs"
 )
 
@@ -15,6 +15,6 @@ var ofRequests = outputs.Patient(context.Background())
 // would look up the source line in this program.
 func (a *App) log(level slog.Level, tag, msg string) {
 	if h := a.cfg.Log.Handler(); h.Enabled(ofRequests, level) {
-		_ = h.Handle(ofRequests, slog.NewRecord(time.Now(), level, "["+tag+"] "+msg, 0))
+		_ = h.Handle(ofRequests, slog.NewRecord(clock.Wall(), level, "["+tag+"] "+msg, 0))
 	}
 }

@@ -36,6 +36,9 @@ type conn struct {
 	since time.Time // when it began to wait
 
 	readArmed, writeArmed time.Time
+	// answered is the handler's reading of the clock at the end of its latest answer; 0 if it made
+	// none, or if the goroutine may have waited since.
+	answered time.Duration
 }
 
 const (
@@ -91,7 +94,7 @@ func (c *conn) serve(ctx context.Context) {
 			return
 		}
 		c.resp.Reset()
-		c.srv.cfg.Handler(ctx, c.sess, &c.req, &c.resp)
+		c.handle(ctx)
 		last := c.head.last()
 		c.resp.Close = c.resp.Close || last
 		if c.answer() != nil {
@@ -103,6 +106,26 @@ func (c *conn) serve(ctx context.Context) {
 		}
 		c.forget()
 	}
+}
+
+// handle runs the handler.
+func (c *conn) handle(ctx context.Context) {
+	heard := c.sess.Heard
+	c.answered = 0
+	c.srv.cfg.Handler(ctx, c.sess, &c.req, &c.resp)
+	if c.sess.Heard != heard && c.resp.Stream == nil && len(c.deferred) == 0 {
+		c.answered = c.sess.Heard
+	}
+}
+
+// now returns the time before a read or a write. Right after an answer that costs no reading.
+func (c *conn) now() time.Time {
+	reading := c.answered
+	if reading == 0 {
+		reading = metrics.Now()
+	}
+	c.answered = 0
+	return metrics.Time(reading)
 }
 
 // forget frees memory of answered requests: the client may be silent for long.
@@ -293,7 +316,7 @@ func (c *conn) input(p []byte) (int, error) {
 	if err := c.flushNow(); err != nil {
 		return 0, err
 	}
-	now := time.Now()
+	now := c.now()
 	if c.iface.Idle > 0 && now.Sub(c.readArmed) >= min(rearmEvery, c.iface.Idle/8) {
 		if err := c.nc.SetReadDeadline(now.Add(c.iface.Idle)); err != nil {
 			return 0, err
@@ -331,7 +354,7 @@ func (c *conn) flushNow() error {
 
 // send writes to the client, within the time that it has for reading.
 func (c *conn) send(p []byte) (int, error) {
-	now := time.Now()
+	now := c.now()
 	if now.Sub(c.writeArmed) >= rearmEvery {
 		if err := c.nc.SetWriteDeadline(now.Add(writeTimeout)); err != nil {
 			return 0, err

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/clock"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
@@ -215,7 +216,15 @@ func (m *Maker) digest(entry []byte) (d ledger.Digest) {
 // pacer slows background work down, so that requests need not wait for it. The work gets at most
 // half of the time, in stretches that are much shorter than a request over a network. Without
 // pauses, a goroutine on a busy node would keep a processor for ten milliseconds at a time.
-type pacer struct{ began time.Time }
+//
+// A coarse clock makes stretches and pauses one step long. So while the clock stands still, the
+// work yields its processor.
+type pacer struct {
+	now   func() time.Duration
+	sleep func(time.Duration)
+	yield func()
+	began time.Duration
+}
 
 // workTime is the length of a stretch, and restTime that of the pause after it.
 const (
@@ -223,14 +232,18 @@ const (
 	restTime = 500 * time.Microsecond
 )
 
-func newPacer() *pacer { return &pacer{began: time.Now()} }
+func newPacer() *pacer {
+	return &pacer{now: clock.Now, sleep: time.Sleep, yield: runtime.Gosched, began: clock.Now()}
+}
 
 func (p *pacer) pause() {
-	if time.Since(p.began) < workTime {
-		return
+	switch worked := p.now() - p.began; {
+	case worked == 0:
+		p.yield()
+	case worked >= workTime:
+		p.sleep(restTime)
+		p.began = p.now()
 	}
-	time.Sleep(restTime)
-	p.began = time.Now()
 }
 
 // viewsAt returns the part of a view history up to a seqno.
