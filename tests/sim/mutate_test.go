@@ -2,6 +2,8 @@ package sim
 
 import (
 	"cmp"
+	"maps"
+	"slices"
 	"testing"
 
 	"concordat/ledger/fixture/mutant"
@@ -98,8 +100,17 @@ var rare = map[string]string{
 
 // TestMutations proves that the seeds find bugs.
 func TestMutations(t *testing.T) {
-	for _, bug := range append(mutations, ruleMutations...) {
-		mutant.Gate(t, []mutant.Bug{bug}, "-test.run", "TestSeeds",
-			"-first", cmp.Or(rare[bug[0]], "1"), "-seeds", "200", "-enough", "1")
+	byFirstSeed := map[string][]mutant.Bug{}
+	for _, bug := range slices.Concat(mutations, ruleMutations) {
+		seed := cmp.Or(rare[bug[0]], "1")
+		byFirstSeed[seed] = append(byFirstSeed[seed], bug)
+	}
+	for _, seed := range slices.Sorted(maps.Keys(byFirstSeed)) {
+		count := "10" // the unchanged code runs all of them
+		if seed == "1" {
+			count = "200"
+		}
+		mutant.Gate(t, byFirstSeed[seed], "-test.run", "TestSeeds",
+			"-first", seed, "-seeds", count, "-enough", "1")
 	}
 }
