@@ -184,27 +184,25 @@ func TestALongLineIsReadOnce(t *testing.T) {
 // After an unfinished answer, the bytes of later answers are limited.
 func TestAnswersThatWaitHoldLittle(t *testing.T) {
 	const size, many = 256 << 10, 200
-	var made atomic.Int64
-	goOn := make(chan struct{})
+	var made, madeBeforeWait atomic.Int64
 	_, addr := serveOn(t, nodeInterface(),
 		func(_ context.Context, _ *Session, req *Request, resp *Response) {
 			if req.Target == "/late" {
-				resp.Later = func(*Response) { <-goOn }
+				resp.Later = func(*Response) { madeBeforeWait.Store(made.Load()) }
 				return
 			}
 			made.Add(1)
 			resp.Body = make([]byte, size)
 		})
 	c := send(t, addr, "GET /late HTTP/1.1\r\n\r\n"+strings.Repeat("GET / HTTP/1.1\r\n\r\n", many))
-	time.Sleep(200 * time.Millisecond)
-	if held := made.Load() * size; held > maxHeld+size {
-		t.Errorf("%d bytes are held, the limit is %d", held, maxHeld)
-	}
-	close(goOn)
 	for i := range 1 + many {
 		if a := c.read(); a.status != 200 || i > 0 && len(a.body) != size {
 			t.Fatalf("%d: %d with %d bytes", i, a.status, len(a.body))
 		}
+	}
+	// The connection runs no request while it waits in Later, so this is the most that it held.
+	if held := madeBeforeWait.Load() * size; held == 0 || held > maxHeld+size {
+		t.Errorf("%d bytes were held, want some, and at most %d", held, maxHeld+size)
 	}
 }
 
