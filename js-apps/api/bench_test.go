@@ -179,8 +179,11 @@ func resident() int {
 
 // Requests of every kind leave no memory in use.
 func TestNothingLeaks(t *testing.T) {
-	if testing.Short() || resident() == 0 {
-		t.Skip("needs /proc and some seconds")
+	if testing.Short() {
+		t.Skip("takes some seconds")
+	}
+	if resident() == 0 {
+		fixture.Missing(t, "/proc")
 	}
 	store := kv.NewMemory()
 	apps := api.AppsOf(t)

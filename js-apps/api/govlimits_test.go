@@ -243,7 +243,7 @@ func TestMemoryComesBack(t *testing.T) {
 	})
 	store := govStore(t)
 	if resident() == 0 {
-		t.Skip("needs /proc")
+		fixture.Missing(t, "/proc")
 	}
 	settled := func() int {
 		runtime.GC()

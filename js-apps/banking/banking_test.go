@@ -1,7 +1,7 @@
 package banking
 
 import (
-	"os"
+	"flag"
 	"os/exec"
 	"path/filepath"
 	"regexp"
@@ -41,14 +41,15 @@ func TestExports(t *testing.T) {
 	}
 }
 
+var typescript = flag.Bool("typescript", false, "build and test the sources; needs npm ci here")
+
 // npmTool returns a pinned tool, which `npm ci` installs.
 func npmTool(t *testing.T, name string) string {
 	t.Helper()
-	path := fixture.Must(filepath.Abs(filepath.Join("node_modules", ".bin", name)))(t)
-	if _, err := os.Stat(path); err != nil {
-		t.Skip("npm packages not installed: run npm ci here to include this test")
+	if !*typescript {
+		t.Skip("make npm runs this, with -typescript")
 	}
-	return path
+	return fixture.Must(filepath.Abs(filepath.Join("node_modules", ".bin", name)))(t)
 }
 
 // Building the sources gives the checked-in bundle.

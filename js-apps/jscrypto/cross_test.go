@@ -17,7 +17,7 @@ import (
 func openssl(t *testing.T, files map[string][]byte, args ...string) ([]byte, error) {
 	t.Helper()
 	if _, err := exec.LookPath("openssl"); err != nil {
-		t.Skip("openssl command not present")
+		fixture.Missing(t, "openssl")
 	}
 	dir := t.TempDir()
 	for name, content := range files {
@@ -103,7 +103,7 @@ for n in range(1, 41):
 func TestPythonKWP(t *testing.T) {
 	out, err := exec.Command("/usr/bin/python3", "-c", pythonKWP).Output()
 	if err != nil {
-		t.Skipf("python3 with cryptography not present: %v", err)
+		fixture.Missing(t, "python3 with cryptography:", err)
 	}
 	lines := strings.Fields(string(out))
 	if len(lines) != 40 {
@@ -136,7 +136,7 @@ func TestPythonEdDSA(t *testing.T) {
 	pair := fixture.Must(GenerateEdDSAKeyPair(rand.Reader, "curve25519"))(t)
 	out, err := exec.Command("/usr/bin/python3", "-c", pythonEdDSA, pair.PrivateKey).Output()
 	if err != nil {
-		t.Skipf("python3 with cryptography not present: %v", err)
+		fixture.Missing(t, "python3 with cryptography:", err)
 	}
 	ours, err := Sign(rand.Reader, SignAlgorithm{Name: "EdDSA"}, pair.PrivateKey, probeData)
 	if err != nil || hex.EncodeToString(ours) != strings.TrimSpace(string(out)) {

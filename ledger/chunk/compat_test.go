@@ -23,7 +23,7 @@ func services(t *testing.T) []string {
 		return !strings.Contains(dir, "ccf-services")
 	})
 	if len(dirs) == 0 {
-		t.Skip("no recorded services among the fixtures")
+		fixture.Missing(t, "recorded services")
 	}
 	return dirs
 }
@@ -147,9 +147,7 @@ func TestDirReadsFilesOfAServiceUnderWay(t *testing.T) {
 	} {
 		path := fixture.Dir(t, "ccf-services", c.dir)
 		d, err := chunk.DirOptions{Recovery: c.recovery}.Open(path)
-		if err != nil {
-			t.Skip(err)
-		}
+		fixture.Check(t, err, c.dir)
 		n := d.First()
 		err = d.Entries(func(seqno uint64, _ []byte) error {
 			fixture.Equal(t, seqno, n, c.dir, "after", n-1)

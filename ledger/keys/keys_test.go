@@ -207,7 +207,7 @@ func TestEndorsedIdentityKeepsTheOldKey(t *testing.T) {
 func TestOpenSSLAcceptsWhatIsIssued(t *testing.T) {
 	openssl, err := exec.LookPath("openssl")
 	if err != nil {
-		t.Skip("no openssl on the PATH")
+		fixture.Missing(t, "openssl")
 	}
 	dir := t.TempDir()
 	write := func(name string, text []byte) string {

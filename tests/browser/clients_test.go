@@ -77,7 +77,7 @@ func TestTheClientsOfTheManual(t *testing.T) {
 	} {
 		t.Run(c.program, func(t *testing.T) {
 			if _, err := exec.LookPath(c.program); err != nil {
-				t.Skipf("skipped: %s is not installed", c.program)
+				fixture.Missing(t, c.program)
 			}
 			fixture.Write(t, filepath.Join(dir, c.file), c.text)
 			run := exec.CommandContext(t.Context(), "bash", "-ec", c.line)

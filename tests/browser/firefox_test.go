@@ -53,7 +53,7 @@ user_pref("datareporting.policy.dataSubmissionEnabled", false);
 func TestFirefoxReportsTheSame(t *testing.T) {
 	firefox, err := exec.LookPath("firefox-esr")
 	if err != nil {
-		t.Skip("skipped: firefox-esr is not installed")
+		fixture.Missing(t, "firefox-esr")
 	}
 	from := fixture.Dir(t, "ccf-services", "solo_js")
 	dir, cert := site(t, from+"/ledger"), fixture.File(t, from+"/common/service_cert.pem")

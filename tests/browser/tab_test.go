@@ -40,7 +40,7 @@ func open(t testing.TB, address string) *tab {
 	t.Helper()
 	browser, err := exec.LookPath("chromium")
 	if err != nil {
-		t.Skip("skipped: chromium is not installed")
+		fixture.Missing(t, "chromium")
 	}
 	options := append(chromedp.DefaultExecAllocatorOptions[:],
 		chromedp.ExecPath(browser), chromedp.DisableGPU, chromedp.Flag("disable-quic", true),

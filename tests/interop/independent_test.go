@@ -151,7 +151,7 @@ func python(t *testing.T) string {
 	t.Helper()
 	p := drill.Validator(fixture.Root(t))
 	if p == "" {
-		t.Skip("there is no Python with the packages cryptography and cbor2: make interop installs them")
+		fixture.Missing(t, "Python with cryptography and cbor2, which tests/run/ccf-python installs")
 	}
 	return p
 }

@@ -15,7 +15,7 @@ var ways = map[string]func(t *testing.T) func(){
 
 func watching(t *testing.T, best bool) (end func()) {
 	if err := WatchWrites(); err != nil {
-		t.Skip(err)
+		fixture.Missing(t, err)
 	}
 	if !best {
 		pages.Store(&pagemap{fd: pages.Load().fd})

@@ -146,10 +146,6 @@ func certificates(t *tester) {
 		`, "x", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"].map((p) => ccf.crypto.isValidX509CertBundle(p))`, "[true,true,true,false,false,false]",
 		`[[`+own+`, `+own+`], [`+own+`, `+not+
 			`]].map(([c, r]) => ccf.crypto.isValidX509CertChain(c, r))`, "[true,false]")
-	paths := fixture.Glob(t.T, "js-probes/keys/*.pem")
-	if len(paths) == 0 {
-		t.Skip("the recorded keys are absent")
-	}
 	t.is("ccf.pemToId("+text(string(t.Read("user0_cert.pem")))+")", text(t.ids["user0"]))
 	t.throws(`ccf.pemToId("x")`, "InternalError: Failed to parse PEM")
 }

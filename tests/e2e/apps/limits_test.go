@@ -140,7 +140,7 @@ func (t *tester) resident() int {
 	t.Helper()
 	text, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", t.nodes[0].PID()))
 	if err != nil {
-		t.Skip("this system does not tell the memory of a process: ", err)
+		fixture.Missing(t.T, "the memory of a process:", err)
 	}
 	var kib int
 	for _, line := range strings.Split(string(text), "\n") {

@@ -78,7 +78,7 @@ func (s *store) answered(r *http.Response) error {
 	return nil
 }
 
-// binary is the server's program, which is built once. Without its modules there is none.
+// binary is the server's program, which is built once.
 var binary string
 
 func build(t *testing.T) {
@@ -87,14 +87,10 @@ func build(t *testing.T) {
 		return
 	}
 	to := filepath.Join(service.Lasting(t).TempDir(), "s3server")
-	for _, args := range [][]string{{"mod", "download"}, {"build", "-o", to, "."}} {
-		c := exec.Command("go", args...)
-		c.Dir = filepath.Join(fixture.Root(t), "tests", "s3server")
-		if out, err := c.CombinedOutput(); err != nil && args[0] == "mod" {
-			t.Skipf("the modules of the S3-compatible server cannot be had: %v: %s", err, out)
-		} else if err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
+	c := exec.Command("go", "build", "-o", to, ".")
+	c.Dir = filepath.Join(fixture.Root(t), "tests", "s3server")
+	if out, err := c.CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
 	binary = to
 }

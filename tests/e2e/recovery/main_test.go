@@ -84,7 +84,7 @@ func python(t *testing.T) string {
 	t.Helper()
 	p := drill.Validator(fixture.Root(t))
 	if p == "" {
-		t.Log("the public package ccf is not installed: make interop installs it")
+		t.Log("the public package ccf is not installed: tests/run/ccf-python installs it")
 	}
 	return p
 }

@@ -217,8 +217,7 @@ func TestWithThePublicTools(t *testing.T) {
 	p := python(t)
 	for _, tool := range []string{"jq", "curl", "openssl"} {
 		if _, err := exec.LookPath(tool); err != nil || p == "" {
-			t.Skipf("the public script needs the package ccf (make interop installs it) and %s: %v",
-				tool, err)
+			fixture.Missing(t, "the package ccf, which tests/run/ccf-python installs, or", tool)
 		}
 	}
 	s := consortium(t, 2, "", "")

@@ -56,7 +56,7 @@ func TestDisk(t *testing.T) {
 	cmd.Stderr = os.Stderr
 	d, err := Start(cmd)
 	if errors.Is(err, ErrUnsupported) {
-		t.Skip(err)
+		fixture.Missing(t, err)
 	}
 	fixture.Check(t, err)
 	answers := bufio.NewReader(out)
@@ -101,7 +101,7 @@ func TestKilledWhileItWaits(t *testing.T) {
 	fixture.Check(t, err)
 	d, err := Start(cmd)
 	if errors.Is(err, ErrUnsupported) {
-		t.Skip(err)
+		fixture.Missing(t, err)
 	}
 	fixture.Check(t, err)
 	d.Slow(time.Hour)

@@ -55,7 +55,7 @@ type world struct {
 func newWorld(t *testing.T, known bool) *world {
 	t.Helper()
 	if runtime.GOOS != "linux" {
-		t.Skip("the proxy tells processes apart by /proc")
+		fixture.Missing(t, "/proc, by which the proxy tells processes apart")
 	}
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	fixture.Check(t, err)
