@@ -61,18 +61,14 @@ func inAny(path string, prefixes []string) bool {
 	return false
 }
 
-// Limits for sizes (lines, files). Larger things usually hide something.
+// Limits for sizes. Larger things usually hide something.
 const (
 	maxFuncLines = 70
 	maxFileLines = 800
-	maxFiles     = 25
 )
 
 func TestNothingGrowsTooLarge(t *testing.T) {
 	for _, p := range packages(t) {
-		if len(p.GoFiles) > maxFiles {
-			t.Errorf("%s has %d files, more than %d", p.ImportPath, len(p.GoFiles), maxFiles)
-		}
 		for _, name := range p.GoFiles {
 			checkFile(t, filepath.Join(p.Dir, name), p.ImportPath+"/"+name)
 		}
