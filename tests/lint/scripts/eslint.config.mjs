@@ -1,0 +1,10 @@
+// ESLint's recommended rules, for pages, for Node.js and for applications.
+import js from "@eslint/js";
+import globals from "globals";
+
+const application = { ccf: "readonly", concordat: "readonly" };
+
+export default [
+  js.configs.recommended,
+  { languageOptions: { globals: { ...globals.browser, ...globals.node, ...application } } },
+];
