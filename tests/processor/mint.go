@@ -1,4 +1,4 @@
-// Package attesttest makes evidence for tests. It acts as Intel, AMD and a machine of each, under
+// Package processor makes evidence for tests. It acts as Intel, AMD and a machine of each, under
 // roots that only tests trust.
 package processor
 
