@@ -9,21 +9,34 @@ BASE       ?= origin/main
 SIZE       ?= small
 FLOOD      ?= 15s
 SKIPPED    := .cache/skipped
+# lint vets everything. go test would do a part of that again, for all dependencies.
+GOTEST     := $(GO) test -vet=off
 export CGO_ENABLED ?= 0
 # Without paths in it a build is the same in every clone, and found in the cache there.
 export GOFLAGS ?= -trimpath
 
+# The stages of make test, and those that make test-all adds. The first of them mostly wait for
+# processes. Beside them run those that only compute, and have no time limits. Floods run alone.
+QUICK      := needs-quick lint unit-quick e2e-quick race-quick compat
+WAITING    := e2e robustness planted
+COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick
+SERIAL     := race-rest race-service mutations-timed interop openapi oracle onnx models npm browser alerts deploy floods
+REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(SERIAL)
+
 .DEFAULT_GOAL := help
-.PHONY: dev-enclave image-sgx floods browser alerts recorded enclave flip help build dev test unit lint race fuzz bench bench-join bench-follow bench-peers bench-situations bench-growth bench-gate bench-onnx vuln interop openapi oracle onnx onnx-bits models npm compat robustness storms soak generate need-go clean image packages install deploy
+.PHONY: $(shell sed -n 's/^\([a-z][a-z0-9-]*\):.*/\1/p' $(MAKEFILE_LIST))
 
 help: ## list the targets
-	@grep -hE '^[a-z-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-10s %s\n", $$1, $$2}'
+	@grep -hE '^[a-z0-9-]+:.*## ' $(MAKEFILE_LIST) | sort | awk -F':.*## ' '{printf "  %-18s %s\n", $$1, $$2}'
 
 need-go:
 	@command -v $(GO) >/dev/null || { echo "make: Go 1.26 or newer is needed: install it from https://go.dev/dl and put it on PATH" >&2; exit 1; }
 
 needs: need-go
 	@bash tests/run/needs
+
+needs-quick: need-go
+	@bash tests/run/needs quick
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node
 	@GO=$(GO) node/explorer/build
@@ -32,43 +45,92 @@ build: need-go ## build bin/concordat, with the explorer's engine for web pages,
 dev: build ## run a one-node consortium with the banking app on it, until interrupted
 	@$(BIN) dev $(DEV_ARGS)
 
-test: recorded needs lint unit race mutations robustness compat interop openapi oracle onnx onnx-bits models npm browser alerts deploy vuln ## everything that must pass before a change lands
-	@n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "skipped: $$n tests and parts of tests, which need recordings that are not in the repository"
+test: recorded ## the tests to run for every change
+	@bash tests/run/stages $(QUICK)
+	@$(COUNT_SKIPPED)
+
+test-rest: recorded ## all the others
+	@bash tests/run/stages $(REST)
+	@$(COUNT_SKIPPED)
+
+test-all: recorded ## both: everything that must pass before a change lands
+	@bash tests/run/stages $(QUICK) $(REST)
+	@$(COUNT_SKIPPED)
+
+COUNT_SKIPPED = n=$$(ls $(SKIPPED) 2>/dev/null | wc -l); [ $$n = 0 ] || echo "skipped: $$n tests and parts of tests, which need recordings that are not in the repository"
 
 # Tests that were skipped for want of recordings left a mark each, on which go test's cache
 # depends. Once the recordings are there, they run.
 recorded:
 	@[ ! -d ../shared/fixtures ] || rm -rf $(SKIPPED)
 
-unit: need-go ## unit, simulation, transcript and end-to-end tests
-	$(GO) test -timeout 30m ./...
+unit: need-go ## go test ./...: unit, simulation, transcript and end-to-end tests
+	@bash tests/run/ccf-python >/dev/null
+	$(GOTEST) -timeout 30m ./...
+
+unit-quick: need-go ## the tests beside the code, rules, vectors, bad disks and the simulator
+	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages unit-quick)
+
+e2e-quick: need-go ## README and manuals line by line, nodes that die and are upgraded, enclaves
+	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages e2e-quick)
+
+e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
+	@bash tests/run/ccf-python >/dev/null
+	@$(GOTEST) -timeout 30m $$(bash tests/run/test-packages e2e)
+
+# tagged are the packages that have files for a build tag.
+tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
 
 lint: need-go ## gofmt, go vet (with the tag ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
 	$(GO) vet ./...
-	CGO_ENABLED=1 $(GO) vet -tags ego ./...
+	CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...
 
-race: need-go ## the concurrent packages under the race detector (needs a C compiler)
-	@bash tests/run/race
+lint-modules: need-go ## go vet and staticcheck in the folders that are modules of their own
+	@bash tests/run/lint-modules $(STATICCHECK_VERSION)
+
+lint-scripts: needs ## linters and type checkers for Python, shell and JavaScript
+	@bash tests/run/lint-scripts
+
+race: race-quick race-rest race-service ## all that runs under the race detector (needs a C compiler)
+
+race-quick: needs-quick
+	@bash tests/run/race quick
+
+race-rest: needs-quick
+	@bash tests/run/race rest
+
+race-service: needs-quick
+	@bash tests/run/race service
 
 flip: need-go ## change every byte of a recorded ledger and every bit of evidence, one at a time; each must be noticed (slow)
 	FLIP=all $(GO) test -timeout 3h -run 'Flipped|LastSignature' ./ledger/audit ./node/attest/snp
 
-mutations: need-go ## bugs put in on purpose: simulators, model and tests must catch each
-	$(GO) test ./governance/certs ./ledger/kv ./ledger/snapshot ./node/sync ./node/sync/catchup ./node/recovery/election ./node/cluster/membership ./tests/sim -run TestMutations -mutations -count=1 -timeout 30m
+mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch each
+
+mutations-virtual: need-go
+	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/sync ./node/recovery/election -run TestMutations -mutations -count=1 -timeout 60m
+
+# These tests use real time, or need both cores at once.
+mutations-timed: need-go
+	$(GOTEST) ./ledger/kv ./node/sync/catchup ./node/cluster/membership -run TestMutations -mutations -count=1 -timeout 30m
 
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load
-	$(GO) test ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)
+	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)
+
+planted: need-go ## bugs put into real nodes on purpose: a history must show each
+	$(GOTEST) ./tests/robustness -planted -run TestHarnessFindsPlantedBugs -count=1 -timeout 40m
 
 storms: need-go ## a rekey every second for a minute, a thousand proposals voted on at once: three real nodes
-	$(GO) test ./tests/e2e/storms -whole -count=1 -v -timeout 40m $(STORMS_ARGS)
+	$(GOTEST) ./tests/e2e/storms -whole -count=1 -v -timeout 40m $(STORMS_ARGS)
 
-soak: storms ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms
-	$(GO) test ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
-	$(GO) test ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
-	$(GO) test ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
-	$(GO) test ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
+soak: storms ## what is run now and then, hours: 5000 simulations, half an hour each of hostile scripts and of dying nodes, whole storms and floods
+	$(MAKE) floods FLOOD=10m
+	$(GOTEST) ./tests/sim -run TestSeeds -long -count=1 -v -timeout 5h
+	$(GOTEST) ./tests/robustness -processes -run 'TestDeaths$$' -deaths 30m -count=1 -v -timeout 1h $(ROBUSTNESS_ARGS)
+	$(GOTEST) ./js-apps/runtime -run '^$$' -fuzz '^FuzzLimits$$' -fuzztime 15m
+	$(GOTEST) ./js-apps/api -run '^$$' -fuzz '^FuzzArguments$$' -fuzztime 15m
 
 enclave: build ## a node for Intel SGX, signed, with its measurement: SIZE=small, medium or large (needs EGo)
 	@GO=$(GO) bash tests/run/enclave $(SIZE)
@@ -80,10 +142,14 @@ image-sgx: build ## the container image of the signed enclave, as an OCI layout 
 	@GO=$(GO) node/deploy/image-sgx $(SIZE)
 
 floods: need-go ## a node with 2 GiB lives through large writes, full heaps and unread answers: FLOOD=10m for the long form
-	$(GO) test ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
+	$(GOTEST) ./tests/e2e/floods -flood $(FLOOD) -count=1 -v -timeout 2h
 
 fuzz: need-go ## every fuzz target for FUZZTIME (default 10s) each
 	@bash tests/run/fuzz $(FUZZTIME)
+
+# The other stages run the seeds of all targets. This one shows that fuzzing itself works.
+fuzz-quick: need-go
+	@bash tests/run/fuzz 100x ./ledger/merkle
 
 bench: build ## ratios against a bare TLS echo, taken in one run
 	@$(GO) run ./tests/bench $(BENCH_ARGS)
@@ -132,10 +198,10 @@ onnx-bits: needs ## models give the same bits with AVX2, in plain Go and on emul
 models: need-go ## the manual for data scientists, with scikit-learn, Hugging Face and tritonclient
 	@bash tests/run/models
 
-npm: build ## applications of public npm packages answer on a node as on the polyfill of @microsoft/ccf-app
+npm: needs build ## applications of public npm packages answer on a node as on the polyfill of @microsoft/ccf-app
 	@bash tests/run/npm
 
-browser: need-go ## members, operators and auditors use the pages in Chromium
+browser: needs ## members, operators and auditors use the pages in Chromium
 	@bash tests/run/browser
 
 alerts: need-go ## Prometheus' own parser judges the alerts and the dashboard in docs/monitoring
@@ -157,7 +223,7 @@ install: build ## the program, its manual and its unit under PREFIX (default /us
 	@node/deploy/stage $(BIN) "$(DESTDIR)" "$(or $(PREFIX),/usr/local)"
 
 deploy: build ## packages, image and chart, tested with the tools that install them
-	@node/deploy/check
+	@bash tests/run/deploy
 
 generate: need-go ## regenerate what is generated
 	$(GO) generate ./...

@@ -183,7 +183,7 @@ func writeRecorded(all map[string]scores) error {
 
 // needPython finds or installs the modules that the replaying programs import.
 func needPython() error {
-	needs := exec.Command("bash", "tests/run/needs")
+	needs := exec.Command("bash", "tests/run/needs", "quick")
 	needs.Stdout, needs.Stderr = os.Stderr, os.Stderr
 	return needs.Run()
 }

@@ -1,0 +1,151 @@
+package lint
+
+import (
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+)
+
+// makeRule is what the Makefile says about a target.
+type makeRule struct {
+	prerequisites []string
+	recipe        string
+}
+
+var (
+	ruleText  = regexp.MustCompile(`(?m)^([a-z][a-z0-9-]*):([^#\n]*).*\n((?:\t.*\n)*)`)
+	stageName = regexp.MustCompile(`[\s"]([a-z][a-z0-9-]*)`)
+	comment   = regexp.MustCompile(`(?m)(^|\s)#.*`)
+)
+
+func makeRules(t *testing.T) map[string]makeRule {
+	rules := map[string]makeRule{}
+	makefile := string(fixture.File(t, fixture.Root(t), "Makefile"))
+	for _, m := range ruleText.FindAllStringSubmatch(makefile, -1) {
+		rules[m[1]] = makeRule{strings.Fields(m[2]), m[3]}
+	}
+	return rules
+}
+
+// stagesOf returns the stages that a target gives to tests/run/stages.
+func stagesOf(t *testing.T, target string) (stages []string) {
+	for _, line := range outputLines(t, "make", "--dry-run", target) {
+		if _, args, ok := strings.Cut(line, "tests/run/stages"); ok {
+			for _, m := range stageName.FindAllStringSubmatch(args, -1) {
+				stages = append(stages, m[1])
+			}
+		}
+	}
+	return stages
+}
+
+// reached returns the targets and scripts that these targets run, with their commands.
+func reached(t *testing.T, targets ...string) map[string]string {
+	rules, all, found := makeRules(t), scripts(t), map[string]string{}
+	var visit func(name, commands string)
+	visit = func(name, commands string) {
+		if _, ok := found[name]; ok {
+			return
+		}
+		found[name] = comment.ReplaceAllString(commands, "")
+		for _, target := range rules[name].prerequisites {
+			visit(target, rules[target].recipe)
+		}
+		for _, word := range strings.FieldsFunc(found[name], endsPath) {
+			if text, ok := all[word]; ok {
+				visit(word, text)
+			}
+		}
+	}
+	for _, target := range targets {
+		visit(target, rules[target].recipe)
+	}
+	return found
+}
+
+func endsPath(r rune) bool { return strings.ContainsRune(" \t\n\"'()@;|&", r) }
+
+func TestEachStageRunsOnce(t *testing.T) {
+	all, rules := stagesOf(t, "test-all"), makeRules(t)
+	fixture.Alike(t, all, append(stagesOf(t, "test"), stagesOf(t, "test-rest")...))
+	for i, stage := range all {
+		if rules[stage].recipe == "" {
+			t.Errorf("the stage %s is no target with a recipe", stage)
+		}
+		if slices.Contains(all[:i], stage) {
+			t.Errorf("the stage %s runs twice", stage)
+		}
+	}
+}
+
+func TestEveryTestPackageIsInAStage(t *testing.T) {
+	stageOf, stages := map[string]string{}, stagesOf(t, "test-all")
+	for _, line := range outputLines(t, "bash", "tests/run/test-packages") {
+		stage, dir, _ := strings.Cut(line, " ")
+		stageOf[dir] = stage
+	}
+	dirs := map[string]bool{}
+	for name := range repositoryFiles(t, "*_test.go", ":!*/testdata/*") {
+		dirs[path.Dir(name)] = true
+	}
+	commands := map[string]string{}
+	for _, stage := range stages {
+		run := reached(t, stage)
+		delete(run, "tests/run/test-packages") // it names them all
+		commands[stage] = strings.Join(slices.Collect(maps.Values(run)), "\n")
+	}
+	for dir := range dirs {
+		stage := stageOf[dir]
+		if !strings.Contains(commands[stage], "test-packages "+stage+")") &&
+			!strings.Contains(commands[stage], dir) {
+			t.Errorf("%s belongs to the stage %q, which does not run it", dir, stage)
+		}
+	}
+}
+
+// outsideTheStages has the targets and scripts that no stage names, by the reason.
+var outsideTheStages = map[string][]string{
+	"they run the stages": {".ci/run", "tests/run/stages", "test", "test-rest", "test-all", "recorded"},
+	"stages run the same, in parts or shorter": {
+		"unit", "race", "mutations", "fuzz", "flip", "storms", "soak",
+	},
+	"the end-to-end tests run the same command": {"dev"},
+	"the tests of node/deploy run their scripts": {
+		"image", "packages", "install", "node/deploy/images", "node/deploy/packages",
+		"node/deploy/source", "node/deploy/stage", "node/deploy/package/installed",
+		"node/deploy/package/removing",
+	},
+	"they need EGo": {"enclave", "dev-enclave", "image-sgx", "tests/run/enclave"},
+	"they measure, which needs a quiet machine": {
+		"bench", "bench-follow", "bench-gate", "bench-growth", "bench-join", "bench-onnx",
+		"bench-peers", "bench-situations", "tests/run/peers",
+	},
+	"they change the working copy": {"clean", "generate"},
+	"a test here runs it":          {"help"},
+}
+
+func TestEveryTargetAndScriptIsRun(t *testing.T) {
+	run := reached(t, stagesOf(t, "test-all")...)
+	excused := slices.Concat(slices.Collect(maps.Values(outsideTheStages))...)
+	all := slices.AppendSeq(slices.Collect(maps.Keys(makeRules(t))), maps.Keys(scripts(t)))
+	for _, name := range all {
+		if _, ok := run[name]; !ok && !slices.Contains(excused, name) {
+			t.Errorf("no stage runs %s, and outsideTheStages gives no reason", name)
+		}
+	}
+	for _, name := range excused {
+		if _, ok := run[name]; ok || !slices.Contains(all, name) {
+			t.Errorf("outsideTheStages has %s, which is gone or in a stage", name)
+		}
+	}
+}
+
+func TestHelpListsTargets(t *testing.T) {
+	help := strings.Join(outputLines(t, "make", "help"), "\n")
+	fixture.Contains(t, help, " test ", " test-all ", " e2e-quick ")
+}
