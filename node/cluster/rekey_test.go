@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -18,23 +19,24 @@ import (
 // book is a ledger that accepts transactions, or does not.
 type book struct {
 	store     *kv.Store
-	leads     bool
-	refuse    error
-	submitted int
+	leads     atomic.Bool
+	refuses   atomic.Bool
+	submitted atomic.Int64
 	applies   ledger.WriteSet // what a transaction writes
 }
 
-func (b *book) CanReplicate() bool { return b.leads }
+func (b *book) CanReplicate() bool { return b.leads.Load() }
 func (b *book) Begin() *kv.Tx      { return b.store.Begin() }
 func (b *book) Submit(tx *kv.Tx) (ledger.TxID, error) {
 	tx.Release()
-	if b.refuse == nil {
-		b.submitted++
-		if b.applies != nil {
-			b.store.Apply(ledger.TxID{View: 2, Seqno: 1}, b.applies)
-		}
+	if b.refuses.Load() {
+		return ledger.TxID{}, errors.New("conflict")
 	}
-	return ledger.TxID{View: 2, Seqno: 9}, b.refuse
+	b.submitted.Add(1)
+	if b.applies != nil {
+		b.store.Apply(ledger.TxID{View: 2, Seqno: 1}, b.applies)
+	}
+	return ledger.TxID{View: 2, Seqno: 9}, nil
 }
 
 // TestRekeyer: only the primary acts, when it is woken and there is a reason. A transaction that
@@ -49,25 +51,25 @@ func TestRekeyer(t *testing.T) {
 			return why, forbidden
 		}, slog.New(slog.NewTextHandler(&log, nil)))
 		go r.Run(t.Context(), b) // ends with the test
-		step := func(what string, change func(), want int) {
+		step := func(what string, change func(), want int64) {
 			t.Helper()
 			synctest.Wait()
 			change()
 			r.Wake()
 			synctest.Wait()
-			fixture.Equal(t, b.submitted, want, what, "new secrets")
+			fixture.Equal(t, b.submitted.Load(), want, what, "new secrets")
 		}
 		step("a backup", func() { why = "somebody left" }, 0)
-		step("the primary", func() { b.leads = true }, 1)
+		step("the primary", func() { b.leads.Store(true) }, 1)
 		step("without a reason", func() { why = "" }, 1)
-		step("a conflict", func() { why, b.refuse = "somebody left", errors.New("conflict") }, 1)
-		b.refuse = nil
+		step("a conflict", func() { why = "somebody left"; b.refuses.Store(true) }, 1)
+		b.refuses.Store(false)
 		time.Sleep(2 * rekeyAgain)
 		synctest.Wait()
-		if b.submitted < 2 {
+		if b.submitted.Load() < 2 {
 			t.Error("a conflict was not tried again")
 		}
-		count := b.submitted
+		count := b.submitted.Load()
 		for range 3 {
 			step("too few members", func() { forbidden = errors.New("too few members") }, count)
 		}
@@ -82,7 +84,8 @@ func TestRekeyer(t *testing.T) {
 // node. The same holds for a secret that was due while there was no primary.
 func TestElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &book{store: memory.Store(t), leads: true}
+		b := &book{store: memory.Store(t)}
+		b.leads.Store(true)
 		renew := func(tx *kv.Tx) (why string, err error) {
 			if !tx.Map("renewed").Has([]byte("k")) {
 				why = "somebody left"
@@ -93,16 +96,16 @@ func TestElections(t *testing.T) {
 		r := NewRekeyer(renew, fixture.Quiet)
 		r.Follow(b.store)
 		go r.Run(t.Context(), b) // ends with the test
-		for want := 1; want <= 3; want++ {
+		for want := int64(1); want <= 3; want++ {
 			time.Sleep(2 * rekeyAgain)
 			synctest.Wait()
-			if b.submitted != want {
-				t.Fatalf("%d new secrets, want %d", b.submitted, want)
+			if b.submitted.Load() != want {
+				t.Fatalf("%d new secrets, want %d", b.submitted.Load(), want)
 			}
-			b.leads = false
+			b.leads.Store(false)
 			b.store.Rollback(0)
 			synctest.Wait() // it sees that there is no primary
-			b.leads = true
+			b.leads.Store(true)
 		}
 
 	})
