@@ -81,10 +81,11 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
 
-lint: need-go ## gofmt, go vet (with the tag ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
+lint: need-go ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
 	$(GO) vet ./...
 	CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
+	$(GO) vet -tags nodeonly $(call tagged,nodeonly)
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...
 
 lint-modules: need-go ## go vet and staticcheck in the folders that are modules of their own
