@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"runtime/debug"
 
 	"concordat/node/http/frontend"
 )
@@ -41,7 +40,7 @@ func call(log *slog.Logger, where string, f func()) {
 	defer func() {
 		if p := recover(); p != nil {
 			log.Error("a commit callback panicked", "endpoint", where, "panic", fmt.Sprint(p),
-				"stack", string(debug.Stack()))
+				"stack", frontend.Stack())
 		}
 	}()
 	f()

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"time"
@@ -220,7 +219,7 @@ func (c *Context) handle() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			c.Frontend.log().Error("endpoint panicked", "endpoint", c.Endpoint.full,
-				"panic", fmt.Sprint(p), "stack", string(debug.Stack()))
+				"panic", fmt.Sprint(p), "stack", Stack())
 			err = Errorf(http.StatusInternalServerError, CodeInternalError, "Internal error.")
 		}
 	}()
