@@ -22,6 +22,7 @@ type Idle struct{ Key, Why string }
 type tag struct {
 	name, why                string
 	required, idle, nullable bool
+	path                     bool // it names a file or folder: see Folder.Confine
 	oneOf                    []string
 }
 
@@ -34,6 +35,8 @@ func parseTag(text string) tag {
 			t.required = true
 		case p == "idle":
 			t.idle = true
+		case p == "path":
+			t.path = true
 		case p == "nullable":
 			t.nullable = true
 		case strings.HasPrefix(p, "one of:"):

@@ -13,8 +13,8 @@ type Node struct {
 	Network           Network         `key:"network,required"`
 	Command           Command         `key:"command,required"`
 	NodeCertificate   NodeCertificate `key:"node_certificate"`
-	NodeDataFile      string          `key:"node_data_json_file"`
-	ServiceDataFile   string          `key:"service_data_json_file"`
+	NodeDataFile      string          `key:"node_data_json_file,path"`
+	ServiceDataFile   string          `key:"service_data_json_file,path"`
 	Operator          Operator        `key:"operator"`
 	Attestation       Attestation     `key:"attestation"`
 	Ledger            Ledger          `key:"ledger"`
@@ -24,7 +24,7 @@ type Node struct {
 	Consensus         Consensus       `key:"consensus"`
 	LedgerSignatures  Signatures      `key:"ledger_signatures"`
 	JWT               JWT             `key:"jwt"`
-	Output            Output          `key:"output_files"`
+	Output            Output          `key:"output_files,path"`
 	Cleanup           Cleanup         `key:"files_cleanup"`
 	PendingTimeout    Duration        `key:"pending_node_timeout"`
 	TickInterval      Duration        `key:"tick_interval,idle" why:"the node reads the machine's clock"`
@@ -118,14 +118,14 @@ type Target struct {
 
 // Operator is who runs the node. It is Concordat's own.
 type Operator struct {
-	Cert string `key:"certificate_file"`
-	Key  string `key:"private_key_file"`
+	Cert string `key:"certificate_file,path"`
+	Key  string `key:"private_key_file,path"`
 }
 
 // Command selects what the node does.
 type Command struct {
 	Type        string  `key:"type,required,one of:Start|Join|Recover"`
-	ServiceCert string  `key:"service_certificate_file"`
+	ServiceCert string  `key:"service_certificate_file,path"`
 	Start       Start   `key:"start"`
 	Join        Join    `key:"join"`
 	Recover     Recover `key:"recover"`
@@ -133,7 +133,7 @@ type Command struct {
 
 // Start creates a new service.
 type Start struct {
-	Constitution   []string      `key:"constitution_files"`
+	Constitution   []string      `key:"constitution_files,path"`
 	Members        []Member      `key:"members"`
 	Service        ServiceConfig `key:"service_configuration"`
 	CertDays       uint64        `key:"initial_service_certificate_validity_days"`
@@ -143,9 +143,9 @@ type Start struct {
 
 // Member is one of the first members of the consortium.
 type Member struct {
-	Cert          string `key:"certificate_file,required"`
-	EncryptionKey string `key:"encryption_public_key_file"`
-	Data          string `key:"data_json_file"`
+	Cert          string `key:"certificate_file,required,path"`
+	EncryptionKey string `key:"encryption_public_key_file,path"`
+	Data          string `key:"data_json_file,path"`
 	RecoveryRole  string `key:"recovery_role,one of:NonParticipant|Participant|Owner"`
 }
 
@@ -184,8 +184,8 @@ type Join struct {
 // Recover continues the ledger of a service that is gone.
 type Recover struct {
 	CertDays         uint64       `key:"initial_service_certificate_validity_days"`
-	PreviousIdentity string       `key:"previous_service_identity_file"`
-	PreviousSealed   string       `key:"previous_sealed_ledger_secret_location"`
+	PreviousIdentity string       `key:"previous_service_identity_file,path"`
+	PreviousSealed   string       `key:"previous_sealed_ledger_secret_location,path"`
 	Constitution     []string     `key:"constitution_files,idle" why:"the ledger has the constitution; members change it with set_constitution"`
 	SelfHealing      *SelfHealing `key:"self_healing_open"`
 }
@@ -219,12 +219,12 @@ type Attestation struct {
 	// Concordat's own: a server with Intel's collateral, and a folder that keeps all answers about
 	// this machine.
 	PCCS      string `key:"pccs_url"`
-	Directory string `key:"collateral_directory"`
+	Directory string `key:"collateral_directory,path"`
 	// Concordat's own: the first rows of the members' table of Intel platforms with flaws, by
 	// status.
 	IntelTCB map[string][]string `key:"intel_tcb_statuses"`
 	// Concordat's own: the key for sealing on the virtual platform. "" means no sealing.
-	VirtualSealingKey string `key:"virtual_sealing_key_file"`
+	VirtualSealingKey string `key:"virtual_sealing_key_file,path"`
 }
 
 // EndorsementServer has the certificates of AMD's processors.
@@ -236,14 +236,14 @@ type EndorsementServer struct {
 
 // Ledger has the settings of the ledger and of the state.
 type Ledger struct {
-	Directory string   `key:"directory"`
-	ReadOnly  []string `key:"read_only_directories"`
+	Directory string   `key:"directory,path"`
+	ReadOnly  []string `key:"read_only_directories,path"`
 	ChunkSize Size     `key:"chunk_size"`
 	// Concordat's own: what "committed" guarantees about this machine's disk.
 	Sync string `key:"sync,one of:commit|async|none"`
 	// Concordat's own: a directory for state that does not fit in memory. It is sealed under keys
 	// that exist only in memory. "" keeps all state in memory.
-	State string `key:"state_directory"`
+	State string `key:"state_directory,path"`
 	// Concordat's own: memory for the values that were last written, or read from that directory.
 	StateCache Size `key:"state_cache_size"`
 	// Concordat's own: the free disk space below which operators are warned, and below which users
@@ -258,11 +258,11 @@ type Ledger struct {
 
 // Snapshots has the settings for making snapshots. Nodes that join or recover use them.
 type Snapshots struct {
-	Directory string        `key:"directory"`
+	Directory string        `key:"directory,path"`
 	TxCount   uint64        `key:"tx_count"`
 	Interval  Duration      `key:"time_interval"` // 0 makes none by time
 	MinTx     uint64        `key:"min_tx_count"`  // makes one after more than this many transactions
-	ReadOnly  string        `key:"read_only_directory"`
+	ReadOnly  string        `key:"read_only_directory,path"`
 	Backup    SnapshotFetch `key:"backup_fetch"`
 }
 
@@ -277,8 +277,8 @@ type SnapshotFetch struct {
 
 // Models has the folders and limits for the models that members vote in. It is Concordat's own.
 type Models struct {
-	Directory string   `key:"directory"` // "" is the folder models beside the ledger's
-	ReadOnly  []string `key:"read_only_directories"`
+	Directory string   `key:"directory,path"` // "" is the folder models beside the ledger's
+	ReadOnly  []string `key:"read_only_directories,path"`
 	MaxFile   Size     `key:"max_file_size"`
 	Timeout   Duration `key:"timeout"`
 	Threads   uint64   `key:"threads"` // of one inference
@@ -338,13 +338,13 @@ type JWT struct {
 
 // Output names the files that a node writes when it starts. An empty name writes no file.
 type Output struct {
-	NodeCert     string `key:"node_certificate_file"`
-	PID          string `key:"pid_file"`
-	NodeAddress  string `key:"node_to_node_address_file"`
-	RPCAddresses string `key:"rpc_addresses_file"`
-	Sealed       string `key:"sealed_ledger_secret_location"`
+	NodeCert     string `key:"node_certificate_file,path"`
+	PID          string `key:"pid_file,path"`
+	NodeAddress  string `key:"node_to_node_address_file,path"`
+	RPCAddresses string `key:"rpc_addresses_file,path"`
+	Sealed       string `key:"sealed_ledger_secret_location,path"`
 	// Concordat's own: the proposal with which members trust a joining node.
-	Proposal string `key:"join_proposal_file"`
+	Proposal string `key:"join_proposal_file,path"`
 }
 
 // Memory has the sizes of CCF's ring buffers.

@@ -1,0 +1,148 @@
+// paths.go keeps the files that a configuration names inside the node's folder. The host of a
+// measured node writes its configuration. It could otherwise have the node publish or replace any
+// file of the machine.
+
+package config
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+)
+
+// keyedPath is a file or folder that a configuration names.
+type keyedPath struct{ key, name string }
+
+// paths returns the values of all keys with the option "path", and the folder of models if it
+// follows from the ledger's. Only a node that starts a service reads command.start.
+func (n *Node) paths() []keyedPath {
+	used := *n
+	if used.Command.Type != "Start" {
+		used.Command.Start = Start{}
+	}
+	if used.Models.Directory == "" {
+		used.Models.Directory = ModelsBeside(used.Ledger.Directory)
+	}
+	return pathsIn("", reflect.ValueOf(used), false)
+}
+
+func pathsIn(key string, v reflect.Value, isPath bool) (found []keyedPath) {
+	switch v.Kind() {
+	case reflect.String:
+		if isPath && v.String() != "" {
+			found = []keyedPath{{key, v.String()}}
+		}
+	case reflect.Pointer:
+		found = pathsIn(key, v.Elem(), isPath)
+	case reflect.Slice:
+		for i := range v.Len() {
+			found = append(found, pathsIn(fmt.Sprintf("%s[%d]", key, i), v.Index(i), isPath)...)
+		}
+	case reflect.Map:
+		for name, value := range v.Seq2() {
+			found = append(found, pathsIn(join(key, name.String()), value, isPath)...)
+		}
+	case reflect.Struct:
+		for field, value := range v.Fields() {
+			if t := parseTag(field.Tag.Get("key")); t.name != "" {
+				found = append(found, pathsIn(join(key, t.name), value, t.path)...)
+			}
+		}
+	}
+	return found
+}
+
+// OutsideError is the refusal of a path that leaves the node's folder.
+type OutsideError struct{ Key, Path, Folder string }
+
+func (e *OutsideError) Error() string {
+	return fmt.Sprintf("%s: %s leads out of the node's folder, which only the virtual platform allows: move or mount it below %s, and name it there without \"..\" or a link that leads out",
+		e.Key, e.Path, e.Folder)
+}
+
+// Confine returns an *OutsideError if a path of the configuration leaves the folder, by its name or
+// through a link. It also looks at the links in the folders that the configuration names. It cannot
+// see links that are made later: only a mount with nosymfollow stops those.
+func (f Folder) Confine(n *Node) error {
+	root, err := filepath.Abs(string(f))
+	if err == nil {
+		root, err = filepath.EvalSymlinks(root)
+	}
+	if err != nil {
+		return fmt.Errorf("the node's folder: %w: start the node in a folder that it can read", err)
+	}
+	for _, p := range n.paths() {
+		outside, err := findOutside(root, p.name)
+		if err != nil {
+			return fmt.Errorf("%s: %w: name a path that this node can follow", p.key, err)
+		}
+		if outside != "" {
+			return &OutsideError{Key: p.key, Path: outside, Folder: root}
+		}
+	}
+	return nil
+}
+
+// findOutside returns the name if it leaves root, else a link below it that does, else "".
+func findOutside(root, name string) (outside string, err error) {
+	if !isPlain(name) {
+		return name, nil
+	}
+	target, err := resolve(Folder(root).Path(name))
+	if err != nil {
+		return "", err
+	}
+	if !isBelow(root, target) {
+		return name, nil
+	}
+	err = filepath.WalkDir(target, func(path string, entry fs.DirEntry, err error) error {
+		if isUnlisted(err) || err == nil && entry.Type() != fs.ModeSymlink {
+			return nil
+		}
+		if err != nil {
+			return err
+		}
+		to, err := resolve(path)
+		if err == nil && !isBelow(root, to) {
+			outside = path
+			return fs.SkipAll
+		}
+		return err
+	})
+	return outside, err
+}
+
+// isUnlisted reports whether a folder does not exist yet, or is not the node's, as lost+found.
+func isUnlisted(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
+}
+
+// isPlain refuses a relative name that climbs out, and an absolute one with "..". The node cleans
+// only relative names before it uses them, and ".." after a link is the parent of its target.
+func isPlain(name string) bool {
+	if !filepath.IsAbs(name) {
+		return filepath.IsLocal(name)
+	}
+	return !slices.Contains(strings.Split(filepath.ToSlash(name), "/"), "..")
+}
+
+func isBelow(root, path string) bool {
+	relative, err := filepath.Rel(root, path)
+	return err == nil && filepath.IsLocal(relative)
+}
+
+// resolve follows the links in an absolute path whose last elements need not exist. A link to
+// nothing is an error, because writing through it would create its target.
+func resolve(path string) (string, error) {
+	path = filepath.Clean(path)
+	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
+		return filepath.EvalSymlinks(path)
+	}
+	parent, err := resolve(filepath.Dir(path))
+	return filepath.Join(parent, filepath.Base(path)), err
+}

@@ -1,0 +1,154 @@
+package config
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+)
+
+// azureFiles may be anywhere: Azure puts them there, and the node verifies their content.
+var azureFiles = []string{
+	"attestation.snp_security_policy_file", "attestation.snp_uvm_endorsements_file",
+	"attestation.snp_endorsements_file",
+}
+
+// otherTexts are the last parts of the keys whose text names no file.
+var otherTexts = []string{
+	"accepted_endpoints", "address", "addresses", "allowed_origins", "bind_address",
+	"intel_tcb_statuses", "interface", "issuer", "enabled_operator_features", "pccs_url",
+	"published_address", "reconfiguration_type", "service_subject_name", "subject",
+	"subject_alt_names", "subject_name", "target_rpc_address", "url",
+}
+
+// eachText calls visit for each key with an effect whose value is free text, or a list or map of
+// such. set gives that key one value, in the configuration that it gets.
+func eachText(of reflect.Type, key string, set func(*Node, func(reflect.Value)),
+	visit func(key string, set func(*Node, string))) {
+	below := func(step func(reflect.Value, func(reflect.Value))) func(*Node, func(reflect.Value)) {
+		return func(n *Node, fill func(reflect.Value)) {
+			set(n, func(v reflect.Value) { step(v, fill) })
+		}
+	}
+	switch of.Kind() {
+	case reflect.String:
+		visit(key, func(n *Node, text string) {
+			set(n, func(v reflect.Value) { v.SetString(text) })
+		})
+	case reflect.Pointer, reflect.Slice, reflect.Map:
+		eachText(of.Elem(), key, below(fillElement), visit)
+	case reflect.Struct:
+		for field := range of.Fields() {
+			t := parseTag(field.Tag.Get("key"))
+			if t.name == "" || t.name[0] == '-' || t.idle || t.oneOf != nil {
+				continue
+			}
+			step := func(v reflect.Value, fill func(reflect.Value)) {
+				fill(v.FieldByIndex(field.Index))
+			}
+			eachText(field.Type, join(key, t.name), below(step), visit)
+		}
+	}
+}
+
+// fillElement gives a pointer, a slice or a map one element.
+func fillElement(v reflect.Value, fill func(reflect.Value)) {
+	element := reflect.New(v.Type().Elem())
+	fill(element.Elem())
+	switch v.Kind() {
+	case reflect.Pointer:
+		v.Set(element)
+	case reflect.Slice:
+		v.Set(reflect.Append(v, element.Elem()))
+	default:
+		v.Set(reflect.MakeMap(v.Type()))
+		v.SetMapIndex(reflect.ValueOf("name"), element.Elem())
+	}
+}
+
+func starting() *Node {
+	n := Default()
+	n.Command.Type = "Start"
+	return &n
+}
+
+// A new key with text fails here until it has the option "path", or is listed in otherTexts.
+func TestEveryKeyThatNamesAFileIsConfined(t *testing.T) {
+	folder, confined := Folder(t.TempDir()), 0
+	whole := func(n *Node, fill func(reflect.Value)) { fill(reflect.ValueOf(n).Elem()) }
+	eachText(reflect.TypeFor[Node](), "", whole, func(key string, set func(*Node, string)) {
+		n := starting()
+		set(n, "../elsewhere")
+		err := folder.Confine(n)
+		last := key[strings.LastIndex(key, ".")+1:]
+		if slices.Contains(azureFiles, key) || slices.Contains(otherTexts, last) {
+			fixture.Works(t, err, key)
+			return
+		}
+		outside, ok := errors.AsType[*OutsideError](err)
+		if !ok || strings.ReplaceAll(outside.Key, "[0]", "") != key {
+			t.Errorf(`%s: %v: give the key the option "path", or list it in otherTexts`, key, err)
+		}
+		confined++
+	})
+	if confined < 25 {
+		t.Errorf("only %d keys were tried", confined)
+	}
+}
+
+// linkedFolder returns a node's folder with links, and the folder above it.
+func linkedFolder(t *testing.T) (folder, above string) {
+	above = fixture.Tree(t, t.TempDir(), map[string]string{
+		"secret.json": "{}", "other/x": "", "node2/x": "", "node/config/..data/data.json": "{}",
+		"node/archive/old/ledger_1": "",
+	})
+	for link, target := range map[string]string{
+		"node/config/data.json": "..data/data.json", // as Kubernetes mounts a ConfigMap
+		"node/out.json":         "../secret.json", "node/out": "../other",
+		"node/dangling": "../nothing", "node/loop": "loop", "alias": "node",
+		"node/archive/old/ledger_2": filepath.Join(above, "secret.json"),
+	} {
+		fixture.Check(t, os.Symlink(target, filepath.Join(above, link)))
+	}
+	return filepath.Join(above, "node"), above
+}
+
+func TestPathsStayInTheFolder(t *testing.T) {
+	folder, above := linkedFolder(t)
+	const out, unusable = "leads out of the node's folder", "name a path that this node can follow"
+	for name, want := range map[string]string{
+		"new": "", "new/deeper/file": "", "config": "", "config/data.json": "", "a/../b": "",
+		folder + "/config/data.json": "", folder + "/new/": "", above + "/alias/config": "",
+
+		"../secret.json": out, "a/../../secret.json": out, above + "/secret.json": out,
+		above + "/node2/x": out, "out.json": out, "out": out, "out/new/file": out,
+		folder + "/out/../secret.json": out, "archive": "archive/old/ledger_2 " + out,
+		"dangling": unusable, "dangling/file": unusable, "loop": unusable,
+	} {
+		for _, start := range []string{folder, above + "/alias"} {
+			n := starting()
+			n.Snapshots.ReadOnly = name
+			fixture.Verdict(t, Folder(start).Confine(n), want, name, "from", start)
+		}
+	}
+}
+
+func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
+	folder, n := Folder(t.TempDir()), starting()
+	n.Ledger.Directory = "."
+	fixture.Fails(t, folder.Confine(n), "models.directory: ../models leads out")
+	n.Models.Directory = "models"
+	fixture.Check(t, folder.Confine(n))
+}
+
+// Operators change only command.type when a founder joins again.
+func TestAJoiningNodeIgnoresTheFilesOfTheStart(t *testing.T) {
+	n := starting()
+	n.Command.Type, n.Command.Start.Constitution = "Join", []string{"../constitution.js"}
+	fixture.Check(t, Folder(t.TempDir()).Confine(n))
+}
