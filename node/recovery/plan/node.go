@@ -114,6 +114,8 @@ func (r *run) configure() error {
 			"directory": "ledger", "read_only_directories": archives,
 		},
 		"snapshots": snapshots,
+		// Only a virtual node may read the copy where it is, outside its own folder.
+		"attestation": map[string]any{"platform": "Virtual"},
 		"output_files": map[string]any{
 			"pid_file": "node.pid", "rpc_addresses_file": "rpc_addresses.json",
 		},
