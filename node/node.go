@@ -153,6 +153,7 @@ func (n *Node) prepare() (err error) {
 	if n.id, err = newIdentity(n.opts.Random, n.opts.Now(), options, n.opts.Platform); err != nil {
 		return err
 	}
+	n.opts.detachPlatform()
 	if n.operator, err = n.opts.operator(); err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ type Options struct {
 	Dir      string // relative paths of the configuration start here
 	Platform attest.Provider
 	// Sealer keeps secrets for later processes; nil where the platform cannot.
-	Sealer attest.Sealer
+	Sealer *attest.KeySealer
 	// Verifiers replace the default ones of the same format, as with other roots or collateral.
 	Verifiers attest.Registry
 	Log       *slog.Logger
@@ -44,8 +44,8 @@ type Options struct {
 	// App makes the application that is compiled in; nil for none.
 	App endpoints.Native
 	// Observe, if set, is called with every request and its answer. Context.Trace has what the
-	// JavaScript application did. It sees everything in the clear, so only nodes for development
-	// have one.
+	// JavaScript application did. It sees everything in the clear, so Start refuses it unless the
+	// platform is virtual.
 	Observe func(*frontend.Context)
 	// ReadDisk returns size and free space of a folder's file system; nil for upkeep.Read.
 	ReadDisk func(dir string) (upkeep.Disk, error)
@@ -208,6 +208,9 @@ func (o *Options) serviceConfig() tables.ServiceConfig {
 
 // check refuses options with which a node must not start.
 func (o *Options) check() error {
+	if err := o.checkHostLimits(); err != nil {
+		return err // before any path is used
+	}
 	if err := o.checkOutputs(); err != nil {
 		return err
 	}
@@ -219,8 +222,7 @@ func (o *Options) check() error {
 			return err
 		}
 	}
-	if o.Sealer == nil && (o.Config.Output.Sealed != "" ||
-		o.Config.Command.Recover.PreviousSealed != "") {
+	if o.Sealer == nil && o.seals() {
 		return errors.New("output_files.sealed_ledger_secret_location, command.recover.previous_sealed_ledger_secret_location: this platform cannot seal: leave them out and recover with the members' shares, or name attestation.virtual_sealing_key_file on the virtual platform")
 	}
 	return nil

@@ -72,3 +72,42 @@ func TestAKeyThatEverybodyKnowsSealsNothing(t *testing.T) {
 		t.Error("too much was sealed")
 	}
 }
+
+// counted counts the questions to a platform.
+type counted struct {
+	derived
+	calls *int
+}
+
+func (k counted) Newest() (key, info []byte, err error) {
+	*k.calls++
+	return k.derived.Newest()
+}
+
+func (k counted) Again(info []byte) ([]byte, error) {
+	*k.calls++
+	if string(info) == "too new" {
+		return nil, errors.New("the firmware refuses")
+	}
+	return k.derived.Again(info)
+}
+
+func TestADetachedSealerAsksThePlatformNoMore(t *testing.T) {
+	sealedUnder := func(info string) []byte {
+		s := attest.NewSealer(derived{1, []byte(info)}, rand.Reader)
+		return fixture.Must(s.Seal([]byte(info), nil))(t)
+	}
+	calls := 0
+	s := attest.NewSealer(counted{derived{1, []byte("now")}, &calls}, rand.Reader).Detach([][]byte{
+		sealedUnder("old"), sealedUnder("old"), sealedUnder("too new"), []byte("no box"),
+	})
+	fixture.Equal(t, calls, 3, "keys derived")
+
+	own := fixture.Must(s.Seal([]byte("now"), nil))(t)
+	for want, box := range map[string][]byte{"now": own, "old": sealedUnder("old")} {
+		fixture.Equal(t, string(fixture.Must(s.Unseal(box, nil))(t)), want)
+	}
+	fixture.Fails(t, fixture.Err(s.Unseal(sealedUnder("too new"), nil)), "the firmware refuses")
+	fixture.Fails(t, fixture.Err(s.Unseal(sealedUnder("older"), nil)), "start the node again")
+	fixture.Equal(t, calls, 3, "keys derived in the end")
+}

@@ -3,6 +3,7 @@ package recovery_test
 import (
 	"context"
 	crand "crypto/rand"
+	"crypto/sha256"
 	"errors"
 	"os"
 	"path/filepath"
@@ -37,6 +38,31 @@ func vault(t *testing.T) (v *recovery.Vault, newest secret.Link) {
 		fixture.Check(t, v.Store(service, l))
 	}
 	return v, newest
+}
+
+// firmware derives a key from each version, as SEV-SNP does.
+type firmware string
+
+func (f firmware) Newest() (key, info []byte, err error) {
+	key, err = f.Again([]byte(f))
+	return key, []byte(f), err
+}
+
+func (firmware) Again(info []byte) ([]byte, error) {
+	key := sha256.Sum256(info)
+	return key[:], nil
+}
+
+// A node derives its keys when it starts: also those of files from before an update.
+func TestTheBoxesNameTheKeysOfOlderFirmware(t *testing.T) {
+	v := &recovery.Vault{Dir: t.TempDir(), Sealer: attest.NewSealer(firmware("1"), crand.Reader)}
+	sealed := link(t, 42)
+	fixture.Check(t, v.Store(service, sealed))
+	fixture.Tree(t, v.Dir, map[string]string{"1.sealed.json": "damaged", "notes.txt": "{}"})
+	fixture.Equal(t, len(v.Boxes()), 1, "boxes")
+
+	v.Sealer = attest.NewSealer(firmware("2"), crand.Reader).Detach(v.Boxes())
+	fixture.Equal(t, fixture.Must(v.Open(service, 42))(t).Equal(sealed.Secret), true)
 }
 
 func TestASealedSecretComesBack(t *testing.T) {

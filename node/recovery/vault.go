@@ -161,6 +161,22 @@ func (v *Vault) open(b []byte, service string, start ledger.Seqno) (*secret.Secr
 	return secret.FromBytes(c.Key)
 }
 
+// Boxes returns the sealed part of each file. It leaves out what it cannot read: Open tells why.
+func (v *Vault) Boxes() (boxes [][]byte) {
+	names, _ := v.fs().List(v.Dir)
+	for _, name := range names {
+		if !strings.HasSuffix(name, suffix) {
+			continue
+		}
+		var f file
+		b, err := v.read(filepath.Join(v.Dir, filepath.Base(name)))
+		if err == nil && jsondoc.Unmarshal(b, &f) == nil {
+			boxes = append(boxes, f.Ciphertext)
+		}
+	}
+	return boxes
+}
+
 // missing returns an error that names the secrets that the folder has instead.
 func (v *Vault) missing(start ledger.Seqno) error {
 	names, err := v.fs().List(v.Dir)

@@ -8,6 +8,7 @@ import (
 	"net"
 
 	"concordat/node"
+	"concordat/node/config"
 )
 
 // managerSocket is the variable that names the manager's socket. Without it there is no manager.
@@ -42,7 +43,9 @@ func (p *Process) permanent(err error) error {
 
 // startError judges an error of node.Start.
 func (p *Process) startError(err error) error {
-	if _, ok := errors.AsType[*node.HeldError](err); ok {
+	_, held := errors.AsType[*node.HeldError](err)
+	_, outside := errors.AsType[*config.OutsideError](err)
+	if held || outside {
 		return p.permanent(err)
 	}
 	return err

@@ -78,6 +78,12 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	if err := p.closeMemory(machine.Kind); err != nil {
 		return err
 	}
+	if machine.Kind != platform.Virtual {
+		log.Info("a crash on this platform prints nothing, and has the exit code 2")
+		if err := discardCrashReports(); err != nil {
+			return err
+		}
+	}
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, EndSignals()...)
 	defer signal.Stop(signals)

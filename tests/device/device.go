@@ -41,6 +41,8 @@ type Machine struct {
 	Table []byte
 	// Busy is how many times the kernel first has to finish an earlier request.
 	Busy int
+	// Trace, if set, is told each use of the machine: "open", "close", "report" or "key".
+	Trace func(use string)
 
 	verifiers attest.Registry // nil means the processor's own
 
@@ -73,7 +75,10 @@ func New(t testing.TB, measurement string) *Machine {
 func (m *Machine) Devices() *platform.Devices {
 	d := platform.Machine()
 	d.TSM = func() (device.Files, error) { return m, nil }
-	d.Guest = func() (device.Processor, error) { return m, nil }
+	d.Guest = func() (device.Processor, error) {
+		m.trace("open")
+		return m, nil
+	}
 	return &d
 }
 
@@ -90,8 +95,15 @@ func (m *Machine) File() []byte {
 	return []byte(base64.StdEncoding.EncodeToString(m.Endorsements().PEM()))
 }
 
+func (m *Machine) trace(use string) {
+	if m.Trace != nil {
+		m.Trace(use)
+	}
+}
+
 // at makes evidence for a level.
 func (m *Machine) at(level uint32, data [64]byte) ([]byte, error) {
+	m.trace("report")
 	if level < m.Level {
 		return nil, syscall.EINVAL
 	}
@@ -119,6 +131,7 @@ func (m *Machine) Ioctl(command uintptr, req any) (uintptr, error) {
 		copy(r.RespData.(*linuxabi.SnpReportRespABI).Data[:], report)
 		return 0, err
 	case linuxabi.IocSnpGetDerivedKey:
+		m.trace("key")
 		ask := r.ReqData.(*linuxabi.SnpDerivedKeyReqABI)
 		if ask.Vmpl < m.Level {
 			return 0, syscall.EINVAL
@@ -131,8 +144,11 @@ func (m *Machine) Ioctl(command uintptr, req any) (uintptr, error) {
 	return 0, errors.New("the device does not know this command")
 }
 
-// Close does nothing, because the machine is shared.
-func (m *Machine) Close() error { return nil }
+// Close leaves the machine usable, because it is shared.
+func (m *Machine) Close() error {
+	m.trace("close")
+	return nil
+}
 
 // The methods below are the kernel's files (configfs-tsm): one folder for each request. Writing
 // inblob there makes outblob.

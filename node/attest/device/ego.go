@@ -24,6 +24,9 @@ func UnderEGo() bool {
 // OpenSGX checks that this is an enclave on real hardware: only there it can get a report about
 // itself. EGo's simulation cannot.
 func OpenSGX() (*Enclave, error) {
+	if err := CheckPremain(); err != nil {
+		return nil, err
+	}
 	r, err := enclave.GetSelfReport()
 	if err != nil {
 		return nil, fmt.Errorf("this process does not run in an SGX enclave: %w", err)

@@ -51,9 +51,10 @@ const (
 // whatever a policy in the host data allows, so any other container there gets the same keys. Do
 // not use them there.
 type Keys struct {
-	Device Processor
-	TCB    uint64 // current version: not newer than the committed one
-	Level  uint32 // the guest's own (VMPL): the processor makes no key for a more privileged one
+	// Open opens the device, for each key anew, so that the process keeps no descriptor of it.
+	Open  func() (Processor, error)
+	TCB   uint64 // current version: not newer than the committed one
+	Level uint32 // the guest's own (VMPL): the processor makes no key for a more privileged one
 }
 
 // Newest implements attest.SealingKeys. The key depends on the versions of the current firmware. So
@@ -73,8 +74,13 @@ func (k *Keys) Again(info []byte) ([]byte, error) {
 		GuestFieldSelect: selectPolicy | selectMeasurement | selectTCB, Vmpl: k.Level,
 		TCBVersion: binary.BigEndian.Uint64(info),
 	}
+	d, err := k.Open()
+	if err != nil {
+		return nil, fmt.Errorf("a key from %s: %w", Path, err)
+	}
+	defer d.Close()
 	answer := &linuxabi.SnpDerivedKeyRespABI{}
-	if err := do(k.Device, linuxabi.IocSnpGetDerivedKey, req, answer); err != nil {
+	if err := do(d, linuxabi.IocSnpGetDerivedKey, req, answer); err != nil {
 		return nil, fmt.Errorf("a key from %s: %w", Path, err)
 	}
 	return answer.Data[:], nil

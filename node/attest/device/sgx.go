@@ -11,10 +11,23 @@ package device
 import (
 	"bytes"
 	"errors"
+	"os"
 )
 
 // ErrNotBuilt is the error of Open when EGo is not compiled in.
 var ErrNotBuilt = errors.New("this program cannot run in an SGX enclave: build it with `make enclave`")
+
+var errPremain = errors.New("EDG_EGO_PREMAIN lets the host replace the measured files, variables and arguments: unset it, and start the node with `ego run`")
+
+// CheckPremain refuses a process that EGo started for MarbleRun. EGo then mounts all the host's
+// files, and takes files, variables and arguments from a server that the host names, under the same
+// measurement. That server can change the variable's value, but not remove it.
+func CheckPremain() error {
+	if _, set := os.LookupEnv("EDG_EGO_PREMAIN"); set {
+		return errPremain
+	}
+	return nil
+}
 
 // infoSize is the size of SGX's request for one key (sgx_key_request_t).
 const infoSize = 512

@@ -117,7 +117,7 @@ func (o *Options) snp(ctx context.Context, report reporter) (*Platform, error) {
 // the code that really runs. On Azure's container instances the measurement is that of Microsoft's
 // machine. Which containers run in it follows from the host data, which the processor does not mix
 // into keys: any other container there could open the boxes.
-func (o *Options) snpSealer(r *snp.Report, endorsed bool) attest.Sealer {
+func (o *Options) snpSealer(r *snp.Report, endorsed bool) *attest.KeySealer {
 	if r.Policy.Debug || r.Policy.Migration {
 		o.Log.Warn("the policy that this machine was started with lets others read or copy its memory: services refuse it, and it seals nothing")
 		return nil
@@ -131,8 +131,9 @@ func (o *Options) snpSealer(r *snp.Report, endorsed bool) attest.Sealer {
 		o.Log.Info("this platform seals nothing: "+device.Path+" cannot be opened", "err", err)
 		return nil
 	}
+	_ = d.Close() // nothing was asked
 	return attest.NewSealer(&device.Keys{
-		Device: d, TCB: binary.LittleEndian.Uint64(r.TCB[:]), Level: r.VMPL,
+		Open: o.Devices.Guest, TCB: binary.LittleEndian.Uint64(r.TCB[:]), Level: r.VMPL,
 	}, o.Random)
 }
 

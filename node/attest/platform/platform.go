@@ -92,11 +92,14 @@ type reporter func([64]byte) (*device.Answer, error)
 type Platform struct {
 	attest.Provider
 	Kind   Kind
-	Sealer attest.Sealer // nil where nothing can be sealed
+	Sealer *attest.KeySealer // nil where nothing can be sealed
 }
 
 // Open finds the platform. If the configuration names one, any other is an error.
 func Open(ctx context.Context, o Options) (*Platform, error) {
+	if err := device.CheckPremain(); err != nil {
+		return nil, err
+	}
 	switch o.Kind {
 	case Virtual:
 		return o.virtual()

@@ -80,6 +80,18 @@ func TestAMachineWithoutDevicesIsVirtual(t *testing.T) {
 	}
 }
 
+// The server that EGo asks with this variable may give it any value.
+func TestAProcessOfMarbleRunHasNoPlatform(t *testing.T) {
+	for _, value := range []string{"1", "0", ""} {
+		t.Setenv("EDG_EGO_PREMAIN", value)
+		for _, kind := range []platform.Kind{"", platform.SGX, platform.Virtual} {
+			o := on(nil)
+			o.Kind = kind
+			fixture.Fails(t, fixture.Err(platform.Open(t.Context(), o)), "EDG_EGO_PREMAIN", kind)
+		}
+	}
+}
+
 func TestADeviceThatCannotBeOpenedIsNoReasonToBeVirtual(t *testing.T) {
 	o := on(nil)
 	o.Devices.Guest = func() (machines.Processor, error) { return nil, os.ErrPermission }

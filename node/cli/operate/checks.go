@@ -48,6 +48,8 @@ type Machine struct {
 	// Listen binds an address until the checks are over.
 	Listen func(address string) error
 	Read   func(name string) ([]byte, error)
+	// Confine returns an error if a path of the configuration leaves the node's folder.
+	Confine func(*config.Node) error
 	// Collateral asks a server of Intel's collateral.
 	Collateral func(ctx context.Context, url string) error
 }
@@ -184,6 +186,13 @@ func checkPorts(_ context.Context, m *Machine, c *config.Node, say report) {
 // certificates.
 func checkFiles(_ context.Context, m *Machine, c *config.Node, say report) {
 	good := true
+	kind, err := m.Platform(platform.Kind(c.Attestation.Platform))
+	if err == nil && kind != platform.Virtual { // checkPlatform reports the error
+		if err := m.Confine(c); err != nil {
+			good = false
+			say(Fault, "%v", err)
+		}
+	}
 	if name := c.Output.PID; name != "" {
 		if err := m.Free(name); err != nil {
 			good = false

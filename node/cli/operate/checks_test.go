@@ -33,6 +33,7 @@ func healthy(t *testing.T) *Machine {
 		},
 		Free:       func(string) error { return nil },
 		Listen:     func(string) error { return nil },
+		Confine:    func(*config.Node) error { return nil },
 		Read:       func(string) ([]byte, error) { return cert, nil },
 		Collateral: func(context.Context, string) error { return nil },
 	}
@@ -78,6 +79,9 @@ func TestFindings(t *testing.T) {
 		}},
 		{"platform", Warning, "keep secrets only on", func(m *Machine, _ *config.Node) {
 			m.Platform = func(platform.Kind) (platform.Kind, error) { return platform.Virtual, nil }
+		}},
+		{"files", Fault, "broken", func(m *Machine, _ *config.Node) {
+			m.Confine = func(*config.Node) error { return broken }
 		}},
 		{"clock", Warning, "start a time service", func(m *Machine, _ *config.Node) {
 			m.Synchronised = func() (bool, bool) { return false, true }

@@ -97,10 +97,11 @@ func (p Program) machine(held *ports) *Machine {
 			return (&platform.Options{Kind: wanted, Devices: devices}).Find()
 		},
 		Now: time.Now, Synchronised: synchronised, Keep: keep,
-		Room:   func(dir string) (upkeep.Disk, error) { return upkeep.Read(existing(dir)) },
-		Free:   outputs.FreePID,
-		Listen: held.listen,
-		Read:   func(name string) ([]byte, error) { return saved.File(name, maxFile) },
+		Room:    func(dir string) (upkeep.Disk, error) { return upkeep.Read(existing(dir)) },
+		Free:    outputs.FreePID,
+		Listen:  held.listen,
+		Confine: config.Folder(".").Confine,
+		Read:    func(name string) ([]byte, error) { return saved.File(name, maxFile) },
 		Collateral: func(ctx context.Context, url string) error {
 			return (&fetch.Fetcher{Now: time.Now}).Reach(ctx, url)
 		},

@@ -6,6 +6,7 @@ package attested
 import (
 	"context"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"maps"
 	"os"
@@ -36,6 +37,9 @@ const (
 	swap = "SWAP_OF_THE_MACHINE" // the device that it swaps to, "" for none
 )
 
+// traced begins the lines in a node's log that tell each use of its machine.
+const traced = "machine: "
+
 func TestMain(m *testing.M) { service.Main(m, product) }
 
 // product runs a node on the machine that the variables name.
@@ -54,6 +58,7 @@ func product() {
 	if err != nil {
 		panic(err)
 	}
+	machine.Trace = func(use string) { fmt.Fprintln(os.Stderr, traced+use) }
 	verifiers := maps.Clone(machine.Verifiers())
 	if address := os.Getenv(both); address != "" {
 		others, err := device.StartTDX(address, device.NewModule)
@@ -86,15 +91,49 @@ func start(t *testing.T, nodes int, attestation map[string]any) *world {
 }
 
 // try does the same as start, for a service that may fail to start.
-func try(t *testing.T, nodes int, attestation map[string]any) (*world, error) {
+func try(t *testing.T, nodes int, attestation map[string]any,
+	changes ...func(config map[string]any)) (*world, error) {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "workspace")
 	s, err := service.Try(t, service.Options{
-		Dir: dir, App: service.Register, Nodes: nodes, Adjust: func(_ int, c map[string]any) {
+		Dir: dir, App: service.Register, Nodes: nodes, Adjust: func(node int, c map[string]any) {
 			c["attestation"] = attestation
+			moveFilesIn(t, filepath.Join(dir, "sandbox_"+strconv.Itoa(node)), c)
+			for _, change := range changes {
+				change(c)
+			}
 		},
 	})
 	return &world{s, dir}, err
+}
+
+// moveFilesIn gives a node copies of the files that the sandbox keeps beside the nodes' folders,
+// where only virtual nodes may read. The others get the founder's certificate through a link.
+func moveFilesIn(t *testing.T, dir string, config map[string]any) {
+	copyIn := func(name string) string {
+		text, err := os.ReadFile(filepath.Join(dir, name))
+		fixture.Works(t, errors.Join(err,
+			os.WriteFile(filepath.Join(dir, filepath.Base(name)), text, 0o644)))
+		return filepath.Base(name)
+	}
+	command := service.Object(config, "command")
+	cert := command["service_certificate_file"].(string)
+	if command["type"] != "Start" {
+		command["service_certificate_file"] = copyIn(cert)
+		return
+	}
+	command["service_certificate_file"] = filepath.Base(cert)
+	fixture.Works(t, os.Symlink(filepath.Join(dir, filepath.Base(cert)), filepath.Join(dir, cert)))
+	start := service.Object(command, "start")
+	constitution := start["constitution_files"].([]string)
+	for i, name := range constitution {
+		constitution[i] = copyIn(name)
+	}
+	for _, member := range start["members"].([]any) {
+		for key, name := range member.(map[string]any) {
+			member.(map[string]any)[key] = copyIn(name.(string))
+		}
+	}
 }
 
 // log returns the logs of all nodes, whether the service started or not.

@@ -1,0 +1,45 @@
+// platform.go closes a node against its host, which writes its arguments and its configuration, and
+// may run scripts of its own in it.
+
+package node
+
+import (
+	"errors"
+
+	"concordat/node/attest/virtual"
+	"concordat/node/recovery"
+)
+
+var errObserve = errors.New("only a node on the virtual platform reports its requests: run this one with `concordat node`")
+
+// checkHostLimits refuses what only the virtual platform allows. Every other provider of evidence
+// counts as a real platform.
+func (o *Options) checkHostLimits() error {
+	if _, isVirtual := o.Platform.(*virtual.Provider); isVirtual {
+		return nil
+	}
+	if o.Observe != nil {
+		return errObserve
+	}
+	return o.folder().Confine(o.Config)
+}
+
+// detachPlatform derives the sealing keys that the configuration needs, and drops the node's means
+// to get further keys or evidence. The identity must be made before, and no script has run yet.
+func (o *Options) detachPlatform() {
+	sealer := o.Sealer
+	o.Platform, o.Sealer = nil, nil
+	if !o.seals() {
+		return
+	}
+	var boxes [][]byte
+	if dir := o.path(o.Config.Command.Recover.PreviousSealed); dir != "" {
+		boxes = (&recovery.Vault{Dir: dir}).Boxes()
+	}
+	o.Sealer = sealer.Detach(boxes)
+}
+
+// seals reports whether the configuration has the node seal or unseal ledger secrets.
+func (o *Options) seals() bool {
+	return o.Config.Output.Sealed != "" || o.Config.Command.Recover.PreviousSealed != ""
+}
