@@ -28,7 +28,7 @@ const watchInterval = 250 * time.Millisecond
 
 type devFlags struct {
 	workspace, constitution, delay string
-	models                         string
+	models, enclave                string
 	nodes, members, users, port    int
 	noApp, noWatch, quiet          bool
 	inspect                        inspectFlags
@@ -75,6 +75,7 @@ func (a *app) devCmd() *cobra.Command {
 		"longest time between a write and the signature that covers it")
 	c.Flags().StringVar(&f.models, "models", "",
 		"folder with ONNX files to deploy (default: models in APP_DIR)")
+	c.Flags().StringVar(&f.enclave, "enclave", "", enclaveUsage)
 	c.Flags().BoolVar(&f.noApp, "no-app", false, "deploy no app")
 	c.Flags().BoolVar(&f.noWatch, "no-watch", false,
 		"do not propose the app again when its folder changes")
@@ -83,6 +84,21 @@ func (a *app) devCmd() *cobra.Command {
 	f.inspect.add(c.Flags())
 	c.AddCommand(a.devJoinCmd(), a.devNodeCmd())
 	return c
+}
+
+// enclaveUsage describes the flag --enclave.
+const enclaveUsage = "run nodes under EGo from this signed program; in simulation without SGX"
+
+// findEnclave returns the enclave that --enclave names, nil for none.
+func findEnclave(program string, l *dev.Live) (*sandbox.Enclave, error) {
+	if program == "" {
+		return nil, nil
+	}
+	e, err := sandbox.FindEnclave(program)
+	if err == nil && e.Simulation {
+		l.Remark("nodes run in EGo's simulation, without SGX")
+	}
+	return e, err
 }
 
 // devApp is the app to deploy: a folder, which is watched, or the banking app in the binary.
@@ -174,8 +190,12 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	started := time.Now()
 	l := dev.NewLive(a.Err, f.quiet, app.dir)
 	defer l.Close()
+	enclave, err := findEnclave(f.enclave, l)
+	if err != nil {
+		return err
+	}
 	s, err := sandbox.Start(ctx, sandbox.Options{
-		MaxBody:   sandbox.BundleSize,
+		MaxBody: sandbox.BundleSize, Enclave: enclave,
 		Workspace: f.workspace, App: l.Building(ctx, app.build), Nodes: f.nodes, Members: f.members,
 		Users: f.users, Port: f.port, Constitution: texts,
 		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.Follow,
@@ -269,8 +289,8 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 				"The app answers below %s/app. A browser has to trust %s/service_cert.pem first.\n",
 				s.URL, common)
 		}
-		fmt.Fprintf(w,
-			"Logs of the nodes are in %s. Requests, console output and exceptions are shown here.\n", filepath.Join(f.workspace, "sandbox_*", "node.log"))
+		fmt.Fprintf(w, "Logs of the nodes are in %s. %s\n",
+			filepath.Join(f.workspace, "sandbox_*", "node.log"), f.requestsHint())
 		if len(nodes) > 1 {
 			fmt.Fprintf(w, "Any %d of the %d nodes may die. Their processes:\n",
 				(len(nodes)-1)/2, len(nodes))
@@ -283,6 +303,14 @@ func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time
 			page)
 		fmt.Fprintf(w, "Stop with Ctrl-C.\n")
 	})
+}
+
+// requestsHint says where the developer sees requests.
+func (f *devFlags) requestsHint() string {
+	if f.enclave != "" {
+		return "Enclaves report no requests. Give `concordat dev join` the same --enclave."
+	}
+	return "Requests, console output and exceptions are shown here."
 }
 
 // watch calls look at intervals, which proposes what changed. It ends when it is interrupted, or

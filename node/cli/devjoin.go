@@ -19,6 +19,7 @@ import (
 
 type devJoinFlags struct {
 	workspace, delay string
+	enclave          string
 	replaces, port   int
 }
 
@@ -41,6 +42,7 @@ func (a *app) devJoinCmd() *cobra.Command {
 	c.Flags().IntVar(&f.port, "http-port", 0, "port to serve at; 0 lets the system choose")
 	c.Flags().StringVar(&f.delay, "signature-delay", "1000ms",
 		"longest time between a write and the signature that covers it")
+	c.Flags().StringVar(&f.enclave, "enclave", "", enclaveUsage)
 	return c
 }
 
@@ -67,9 +69,13 @@ func (a *app) devJoin(ctx context.Context, f devJoinFlags) error {
 	defer stop()
 	l := dev.NewLive(a.Err, false, "")
 	defer l.Close()
+	enclave, err := findEnclave(f.enclave, l)
+	if err != nil {
+		return err
+	}
 	j, err := sandbox.Join(ctx, sandbox.JoinOptions{
 		Workspace: f.workspace, Replaces: f.replaces, Port: f.port, Delay: f.delay, Binary: binary,
-		Progress: l.Remark, Observe: l.Follow,
+		Enclave: enclave, Progress: l.Remark, Observe: l.Follow,
 	})
 	if ctx.Err() != nil && j == nil {
 		l.Remark("stopped before the node could ask to join")

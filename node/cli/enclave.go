@@ -1,25 +1,31 @@
-// enclave.go has the commands for building a node for Intel SGX.
+// enclave.go has the commands for building and stopping a node for Intel SGX.
 
 package cli
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
+	"os"
+	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/node/attest/device"
 	"concordat/node/cli/shell"
+	"concordat/node/outputs"
 )
 
 type enclaveApp struct{ *shell.App }
 
 func enclaveCommand(of *shell.App) *cobra.Command {
 	return shell.Group(cobra.Command{
-		Use: "enclave", Short: "Build a node for Intel SGX",
+		Use: "enclave", Short: "Build and stop a node for Intel SGX",
 		Example: "  concordat enclave lint enclave.json",
-	}, enclaveApp{of}.lintCmd())
+	}, enclaveApp{of}.lintCmd(), enclaveApp{of}.stopCmd())
 }
 
 // lintResult is the output of enclave lint.
@@ -78,6 +84,62 @@ func (a enclaveApp) lint(name string, build device.Build) error {
 	}
 	if !out.Valid {
 		return shell.Refused(errManifest)
+	}
+	return nil
+}
+
+func (a enclaveApp) stopCmd() *cobra.Command {
+	var timeout time.Duration
+	c := &cobra.Command{
+		Use:   "stop PID_FILE",
+		Short: "Stop a node under EGo, and wait until it has stopped",
+		Long: "Signals do not reach an enclave: SIGTERM ends it before a primary can hand over. Such a node stops when its PID\n" +
+			"file is gone. This command removes the file and waits, for systemd's ExecStop and a pod's preStop. If no node\n" +
+			"has the file, there is nothing to stop.",
+		Example: "  concordat enclave stop node/node.pid",
+		Args:    shell.ExactArgs(1, "the node's PID file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			ctx, cancel := context.WithTimeout(c.Context(), timeout)
+			defer cancel()
+			return stopByPIDFile(ctx, args[0])
+		},
+	}
+	c.Flags().DurationVar(&timeout, "wait", 25*time.Second, "how long to wait for the node")
+	return c
+}
+
+const (
+	stopPollInterval = 50 * time.Millisecond
+	maxPIDFileBytes  = 32
+)
+
+// stopByPIDFile removes a node's PID file, and waits for the lock that the node holds on it. The
+// process id would not do: it may be that of another container, or be reused.
+func stopByPIDFile(ctx context.Context, name string) error {
+	f, err := os.Open(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	if outputs.Lock(f) { // the node has ended
+		return nil
+	}
+	text, err := io.ReadAll(io.LimitReader(f, maxPIDFileBytes))
+	if err != nil || len(text) == 0 || strings.Trim(string(text), "0123456789") != "" {
+		return fmt.Errorf("%s is no PID file: name that of output_files.pid_file", name)
+	}
+	if err := os.Remove(name); err != nil {
+		return err
+	}
+	for !outputs.Lock(f) {
+		select {
+		case <-ctx.Done():
+			return fmt.Errorf("the node with PID %s has not stopped: if it does not run under EGo, send it SIGTERM", text)
+		case <-time.After(stopPollInterval):
+		}
 	}
 	return nil
 }

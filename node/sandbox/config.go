@@ -56,17 +56,21 @@ func nodeConfig(command map[string]any, port int, delay, maxBody string) map[str
 	}
 }
 
-func serviceCertFile() string { return filepath.Join("..", commonDir, "service_cert.pem") }
+// commonFile returns the name by which a node finds a file of the consortium.
+func (s *Sandbox) commonFile(name string) string {
+	if s.opts.Enclave != nil { // it sees only its folder, which has a link
+		return filepath.Join(commonDir, name)
+	}
+	return filepath.Join("..", commonDir, name)
+}
 
 // foundingConfig returns the command of the first node.
 func (s *Sandbox) foundingConfig(string) (map[string]any, error) {
 	var members []any
 	for i := range s.opts.Members {
 		members = append(members, map[string]any{
-			"certificate_file": filepath.Join("..", commonDir,
-				fmt.Sprintf("member%d_cert.pem", i)),
-			"encryption_public_key_file": filepath.Join("..", commonDir,
-				fmt.Sprintf("member%d_enc_pubk.pem", i)),
+			"certificate_file":           s.commonFile(fmt.Sprintf("member%d_cert.pem", i)),
+			"encryption_public_key_file": s.commonFile(fmt.Sprintf("member%d_enc_pubk.pem", i)),
 		})
 	}
 	var files []string
@@ -75,11 +79,11 @@ func (s *Sandbox) foundingConfig(string) (map[string]any, error) {
 		if err := os.WriteFile(s.common(name), []byte(text), 0o644); err != nil {
 			return nil, err
 		}
-		files = append(files, filepath.Join("..", commonDir, name))
+		files = append(files, s.commonFile(name))
 	}
 	return map[string]any{
 		"type":                     "Start",
-		"service_certificate_file": serviceCertFile(),
+		"service_certificate_file": s.commonFile("service_cert.pem"),
 		"start": map[string]any{
 			"constitution_files": files, "members": members,
 			"service_configuration":                     map[string]any{"recovery_threshold": 1},
@@ -89,10 +93,10 @@ func (s *Sandbox) foundingConfig(string) (map[string]any, error) {
 }
 
 // joiningConfig returns the command of every further node.
-func joiningConfig(target string) map[string]any {
+func (s *Sandbox) joiningConfig(target string) map[string]any {
 	return map[string]any{
 		"type":                     "Join",
-		"service_certificate_file": serviceCertFile(),
+		"service_certificate_file": s.commonFile("service_cert.pem"),
 		"join": map[string]any{
 			"target_rpc_address": target, "retry_timeout": joinRetry, "follow_redirect": true,
 		},

@@ -18,6 +18,7 @@ type JoinOptions struct {
 	Port      int // of its HTTP interface; 0 lets the system choose
 	Delay     string
 	Binary    string
+	Enclave   *Enclave // as in Options
 	Progress  func(format string, args ...any)
 	Observe   func(n *Node, events io.Reader) // as in Options
 }
@@ -35,16 +36,19 @@ type Joiner struct {
 // Join starts a node in the next free folder of a workspace. It writes the proposal that adds it to
 // the service: to trust it, and to remove the node that it replaces.
 func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
-	ctx, cancel := context.WithTimeout(ctx, startLimit)
+	ctx, cancel := context.WithTimeout(ctx, startLimitOf(o.Enclave))
 	defer cancel()
 	s := &Sandbox{opts: Options{
 		Workspace: o.Workspace, Nodes: MaxNodes, SignatureDelay: o.Delay, Binary: o.Binary,
-		Progress: o.Progress,
-		Observe:  o.Observe, Adjust: ServeFiles,
+		Enclave: o.Enclave, Progress: o.Progress,
+		Observe: o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
 	if s.service, err = os.ReadFile(s.common("service_cert.pem")); err != nil {
 		return nil, fmt.Errorf("%s is no workspace of `concordat dev`: %w", o.Workspace, err)
+	}
+	if o.Enclave == nil && exists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {
+		return nil, fmt.Errorf("the nodes of %s run under EGo, and admit only their own code: name it with --enclave", o.Workspace)
 	}
 	if err := s.adopt(); err != nil {
 		return nil, err

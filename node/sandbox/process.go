@@ -70,12 +70,25 @@ func (s *Sandbox) launch(command func(dir string) (map[string]any, error)) (*Nod
 	}); err != nil {
 		return nil, err
 	}
-	n.cmd = exec.Command(s.opts.Binary, s.arguments()...)
+	if n.cmd, err = s.command(n.Dir); err != nil {
+		return nil, err
+	}
 	if err := s.run(n); err != nil {
 		return nil, err
 	}
 	s.nodes = append(s.nodes, n)
 	return n, nil
+}
+
+// command returns the command of the node in a folder.
+func (s *Sandbox) command(dir string) (*exec.Cmd, error) {
+	if s.opts.Enclave == nil {
+		return exec.Command(s.opts.Binary, s.arguments()...), nil
+	}
+	if err := os.Symlink(filepath.Join("..", commonDir), filepath.Join(dir, commonDir)); err != nil {
+		return nil, err
+	}
+	return s.opts.Enclave.Command(dir, "--config", configFile)
 }
 
 // eventsFD is the number of the first file in exec.Cmd.ExtraFiles, in the new process.
@@ -91,7 +104,7 @@ func (s *Sandbox) arguments() []string {
 
 // observe gives the process a pipe for its events. Call started when the process has it.
 func (s *Sandbox) observe(n *Node) (started func(), err error) {
-	if s.opts.Observe == nil {
+	if s.opts.Observe == nil || s.opts.Enclave != nil {
 		return func() {}, nil
 	}
 	r, w, err := os.Pipe()

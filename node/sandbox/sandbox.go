@@ -29,8 +29,10 @@ const MaxNodes = 7
 // Limits of a start, for each node.
 const (
 	startLimit = 30 * time.Second
-	stopLimit  = 15 * time.Second
-	poll       = 20 * time.Millisecond
+	// enclaveStartLimit is longer, since EGo first adds each page of the enclave's memory.
+	enclaveStartLimit = 10 * time.Minute
+	stopLimit         = 15 * time.Second
+	poll              = 20 * time.Millisecond
 )
 
 // Options configure a sandbox.
@@ -47,6 +49,8 @@ type Options struct {
 	Binary         string   // the node's executable
 	Progress       func(format string, args ...any)
 	NodeLog        io.Writer // of a single node; nil for node.log in its folder, as with several
+	// Enclave, if set, runs the nodes instead of Binary. They report nothing to Observe.
+	Enclave *Enclave
 	// Observe, if set, reads a node's reports about its requests until the node ends (package dev).
 	// It sees requests in the clear.
 	Observe func(n *Node, events io.Reader)
@@ -101,6 +105,13 @@ func Start(ctx context.Context, o Options) (*Sandbox, error) {
 	return s, nil
 }
 
+func startLimitOf(e *Enclave) time.Duration {
+	if e != nil {
+		return enclaveStartLimit
+	}
+	return startLimit
+}
+
 // count returns a number and a noun, in the right form.
 func count(n int, of string) string {
 	if n == 1 {
@@ -111,7 +122,8 @@ func count(n int, of string) string {
 
 // setUp does the operators' work first, then the consortium's.
 func (s *Sandbox) setUp(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, time.Duration(s.opts.Nodes)*startLimit)
+	timeout := time.Duration(s.opts.Nodes) * startLimitOf(s.opts.Enclave)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if err := s.found(ctx); err != nil {
 		return err
@@ -178,7 +190,7 @@ func (s *Sandbox) grow(ctx context.Context) error {
 func (s *Sandbox) Add(ctx context.Context, via *Node) (*Node, error) {
 	s.opts.Progress("starting node %d, which joins", len(s.nodes))
 	n, err := s.launch(func(dir string) (map[string]any, error) {
-		return joiningConfig(via.address()), nil
+		return s.joiningConfig(via.address()), nil
 	})
 	if err != nil {
 		return nil, err
@@ -299,7 +311,7 @@ func (s *Sandbox) Stop() error {
 	for _, n := range s.nodes {
 		if n.Alive() {
 			live = append(live, n)
-			_ = n.cmd.Process.Signal(os.Interrupt)
+			s.interrupt(n)
 		}
 	}
 	late := time.NewTimer(stopLimit)
@@ -319,6 +331,15 @@ func (s *Sandbox) Stop() error {
 	}
 	s.observers.Wait() // they end with the nodes
 	return errors.Join(errs...)
+}
+
+// interrupt asks a node to stop.
+func (s *Sandbox) interrupt(n *Node) {
+	if s.opts.Enclave != nil {
+		stopEnclave(n)
+		return
+	}
+	_ = n.cmd.Process.Signal(os.Interrupt)
 }
 
 func (s *Sandbox) common(name string) string {
