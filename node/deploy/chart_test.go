@@ -52,6 +52,36 @@ func TestChart(t *testing.T) {
 		c.must(t, "", "helm", "upgrade", "ledger", chart, "--namespace", "ledger", "--reuse-values",
 			"--values", filepath.Join(chart, values))
 		c.checkPod(t, "")
+		c.checkFolder(t, values == "values-sgx.yaml")
+	}
+}
+
+// checkFolder checks that a confidential node finds its files inside its folder, and that an
+// enclave is stopped by the PID file that it writes.
+func (c *cluster) checkFolder(t *testing.T, sgx bool) {
+	t.Helper()
+	get := func(kind, path string) string {
+		return c.must(t, "", "kubectl", "-n", "ledger", "get", kind, "ledger", "-o", "jsonpath="+path)
+	}
+	folder, command, preStop, pidFile := "/data", `["/usr/bin/concordat-node"]`, "", ""
+	if sgx {
+		folder, command, pidFile = "/data/node", "", "node.pid"
+		preStop = `["/usr/bin/concordat","enclave","stop","/data/node/node.pid"]`
+	}
+	for path, want := range map[string]string{
+		`volumeMounts[?(@.name=="data")].mountPath`:   folder,
+		`volumeMounts[?(@.name=="config")].mountPath`: folder + "/config",
+		"args[1]": "--config=config/config.json", "command": command,
+		"lifecycle.preStop.exec.command": preStop,
+	} {
+		if got := get("statefulset", "{.spec.template.spec.containers[0]."+path+"}"); got != want {
+			t.Errorf("%s is %q, want %q", path, got, want)
+		}
+	}
+	config := get("configmap", `{.data.config\.json}`)
+	if strings.Contains(config, `"/`) || !strings.Contains(config, `"config/service_cert.pem"`) ||
+		!strings.Contains(config, `"pid_file": "`+pidFile+`"`) {
+		t.Errorf("want relative paths and the PID file %q: %s", pidFile, config)
 	}
 }
 

@@ -25,7 +25,13 @@ func images(t *testing.T, repository string) (v1.Image, v1.Hash) {
 	if err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
-	named, err := layout.ImageIndexFromPath(filepath.Join(repository, "dist/image"))
+	return readLayout(t, filepath.Join(repository, "dist/image"))
+}
+
+// readLayout returns the first image of an OCI layout, and the digest of all.
+func readLayout(t *testing.T, dir string) (v1.Image, v1.Hash) {
+	t.Helper()
+	named, err := layout.ImageIndexFromPath(dir)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -71,6 +77,7 @@ func TestImage(t *testing.T) {
 	if !strings.Contains(out, "\ncommit ") {
 		t.Errorf("no commit is named: %s", out)
 	}
+	c.must(t, "", "runc", "exec", name, "/usr/bin/concordat-node", "--version")
 	c.must(t, "", "runc", "kill", name, "TERM")
 	<-container.Done()
 	if err := context.Cause(container); !errors.Is(err, context.Canceled) {
@@ -92,10 +99,10 @@ func sameInClone(t *testing.T, here v1.Hash) {
 	}
 }
 
-// bundle unpacks an image for runc, with the configuration of a node that founds a service.
-func (c *cluster) bundle(t *testing.T, image v1.Image, address string) {
+// unpack makes the folders etc and rootfs, the latter with the files of an image.
+func (c *cluster) unpack(t *testing.T, image v1.Image) (etc, root string) {
 	t.Helper()
-	etc, root := filepath.Join(c.dir, "etc"), filepath.Join(c.dir, "rootfs")
+	etc, root = filepath.Join(c.dir, "etc"), filepath.Join(c.dir, "rootfs")
 	for _, dir := range []string{etc, root} {
 		if err := os.Mkdir(dir, 0o755); err != nil {
 			t.Fatal(err)
@@ -108,6 +115,13 @@ func (c *cluster) bundle(t *testing.T, image v1.Image, address string) {
 	if out, err := unpack.CombinedOutput(); err != nil {
 		t.Fatalf("%v: %s", err, out)
 	}
+	return etc, root
+}
+
+// bundle unpacks an image for runc, with the configuration of a node that founds a service.
+func (c *cluster) bundle(t *testing.T, image v1.Image, address string) {
+	t.Helper()
+	etc, root := c.unpack(t, image)
 	c.write(t, "etc/config.json", `{"command": {"type": "Start", "service_certificate_file": "/data/s.pem",
 		"start": {"constitution_files": ["/etc/concordat/c.js"],
 			"members": [{"certificate_file": "/etc/concordat/m_cert.pem", "encryption_public_key_file": "/etc/concordat/m_enc_pubk.pem"}]}},

@@ -37,6 +37,9 @@ const tried = `(
 getent passwd concordat
 MANPAGER=cat man concordat-node | grep -c -- --config-timeout
 systemd-analyze verify concordat@alice.service
+install -D /bin/true /opt/ego/bin/ego
+systemd-analyze verify concordat-sgx@alice.service
+concordat-node --version
 cd "$(mktemp -d)"
 FIRST
 )

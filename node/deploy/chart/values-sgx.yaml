@@ -1,14 +1,13 @@
 # For machines with Intel SGX and Intel's device plugin. Written from documents: it never ran on one.
 #
-# The image must have EGo's runtime and the enclave that `make enclave SIZE=medium` signs. Its manifest
-# must map /data and /etc/concordat into the enclave. EGo delivers no signals, so a pod that is stopped
-# ends as if it were killed.
+# The image is that of `make image-sgx SIZE=medium`. Name it by its digest, or by the tag that the
+# command prints. For another size take the memory from docs/ENCLAVES.md.
 platform: SGX
-image: {repository: concordat-enclave}
+image: {repository: concordat-enclave, command: []}
 resources:
   requests: {cpu: "1", memory: 10Gi}
   limits:
     memory: 10Gi
     sgx.intel.com/enclave: 1
     sgx.intel.com/provision: 1
-    sgx.intel.com/epc: 8320Mi
+    sgx.intel.com/epc: 8448Mi

@@ -4,6 +4,7 @@
 # name that yours has into the limits. The node runs without root's rights, so the container runtime
 # must give it the device: containerd does with device_ownership_from_security_context = true.
 platform: SNP
+image: {command: [/usr/bin/concordat-node]}
 resources:
   requests: {cpu: "1", memory: 1Gi}
   limits: {memory: 4Gi, squat.ai/sev-guest: 1}

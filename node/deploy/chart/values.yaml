@@ -1,7 +1,8 @@
 # Nodes: 1, 3, 5 or 7. Until service.certificate is set, one pod runs, whatever this says.
 replicas: 3
 
-image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent}
+# command replaces the image's entry point: [/usr/bin/concordat-node] is a node without the tools.
+image: {repository: concordat, tag: "", digest: "", pullPolicy: IfNotPresent, command: []}
 
 # Virtual protects nothing from the operators of the cluster. values-snp.yaml and values-sgx.yaml
 # have what confidential machines need; neither has run on such a machine.

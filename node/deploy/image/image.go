@@ -2,8 +2,8 @@
 // architecture. The same programs and the same time give the same bytes, so everybody can build the
 // image again and compare its digest.
 //
-// There is no base image. The image holds the program, the roots by which it recognises servers of
-// the public web, and a user without rights. It has no shell.
+// There is no base image. The image holds the programs, the roots by which they recognise servers
+// of the public web, and a user without rights. It has no shell.
 package main
 
 import (
@@ -16,6 +16,8 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -35,33 +37,55 @@ func main() {
 	out := flag.String("out", "", "folder for the OCI layout, which must not exist")
 	version := flag.String("version", "", "name of the image in the layout")
 	seconds := flag.Int64("time", 0, "time of all files, in Unix seconds")
+	sgx := flag.String("sgx", "", "folder with a signed enclave, EGo and their libraries")
+	simulation := flag.Bool("simulation", false, "run that enclave in EGo's simulation")
 	flag.Parse()
-	digest, err := write(*out, *version, time.Unix(*seconds, 0).UTC(), flag.Args())
+	v, err := ordinary, error(nil)
+	if *sgx != "" {
+		v, err = sgxVariant(os.DirFS(*sgx), *simulation)
+	}
+	check(err)
+	digest, err := write(*out, *version, time.Unix(*seconds, 0).UTC(), v, flag.Args())
+	check(err)
+	fmt.Println(digest)
+}
+
+func check(err error) {
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "image:", err)
 		os.Exit(1)
 	}
-	fmt.Println(digest)
 }
 
-// write writes the layout and returns the digest of the image for all architectures. A program is
-// given as ARCHITECTURE=FILE.
-func write(out, version string, at time.Time, programs []string) (string, error) {
+// variant is what an image runs, and the files that it has beside the programs.
+type variant struct {
+	entrypoint, cmd, env []string
+	files                []file
+}
+
+var ordinary = variant{
+	entrypoint: []string{"/usr/bin/concordat"},
+	cmd:        []string{"node", "--config", "/etc/concordat/config.json"},
+}
+
+// write writes the layout and returns the digest of the image for all architectures. Programs are
+// given as ARCHITECTURE=FOLDER.
+func write(out, version string, at time.Time, v variant, programs []string) (string, error) {
 	if out == "" || version == "" || len(programs) == 0 {
-		return "", errors.New("want --out DIR --version NAME and ARCHITECTURE=FILE for each program")
+		return "", errors.New("want --out DIR --version NAME and ARCHITECTURE=FOLDER of the programs")
 	}
-	base, err := layer(at, baseFiles())
+	base, err := layer(at, merge(baseFiles(), v.files))
 	if err != nil {
 		return "", err
 	}
 	all := mutate.IndexMediaType(empty.Index, types.OCIImageIndex)
 	for _, p := range programs {
-		arch, file, _ := strings.Cut(p, "=")
-		program, err := os.ReadFile(file)
+		arch, dir, _ := strings.Cut(p, "=")
+		files, err := programFiles(dir)
 		if err != nil {
 			return "", err
 		}
-		image, err := one(arch, version, at, base, program)
+		image, err := one(arch, version, at, v, base, files)
 		if err != nil {
 			return "", err
 		}
@@ -83,11 +107,9 @@ func write(out, version string, at time.Time, programs []string) (string, error)
 }
 
 // one returns the image for one architecture.
-func one(arch, version string, at time.Time, base v1.Layer, program []byte) (v1.Image, error) {
-	top, err := layer(at, []file{
-		{name: "usr/", mode: 0o755}, {name: "usr/bin/", mode: 0o755},
-		{name: "usr/bin/concordat", mode: 0o755, data: program},
-	})
+func one(arch, version string, at time.Time, v variant, base v1.Layer,
+	programs []file) (v1.Image, error) {
+	top, err := layer(at, programs)
 	if err != nil {
 		return nil, err
 	}
@@ -104,9 +126,8 @@ func one(arch, version string, at time.Time, base v1.Layer, program []byte) (v1.
 	c.Architecture, c.OS, c.Created, c.History = arch, "linux", v1.Time{Time: at}, nil
 	c.Config = v1.Config{
 		User: fmt.Sprintf("%d:%d", user, user), WorkingDir: "/data", StopSignal: "SIGTERM",
-		Entrypoint: []string{"/usr/bin/concordat"},
-		Cmd:        []string{"node", "--config", "/etc/concordat/config.json"},
-		Env:        []string{"PATH=/usr/bin", "SSL_CERT_FILE=" + roots},
+		Entrypoint: v.entrypoint, Cmd: v.cmd,
+		Env: append([]string{"PATH=/usr/bin", "SSL_CERT_FILE=" + roots}, v.env...),
 		Labels: map[string]string{
 			"org.opencontainers.image.title":    "concordat",
 			"org.opencontainers.image.version":  version,
@@ -122,6 +143,33 @@ type file struct {
 	mode  int64
 	owner int
 	data  []byte
+}
+
+// programFiles returns the programs of a folder, in /usr/bin.
+func programFiles(dir string) ([]file, error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	files := []file{{name: "usr/", mode: 0o755}, {name: "usr/bin/", mode: 0o755}}
+	for _, e := range entries {
+		data, err := os.ReadFile(filepath.Join(dir, e.Name()))
+		if err != nil {
+			return nil, err
+		}
+		files = append(files, file{name: "usr/bin/" + e.Name(), mode: 0o755, data: data})
+	}
+	return files, nil
+}
+
+// merge adds files to a list, except those whose names it has.
+func merge(list, more []file) []file {
+	for _, f := range more {
+		if !slices.ContainsFunc(list, func(have file) bool { return have.name == f.name }) {
+			list = append(list, f)
+		}
+	}
+	return list
 }
 
 const roots = "/etc/ssl/certs/ca-certificates.crt"

@@ -45,9 +45,12 @@ spec:
         - name: node
           image: {{ include "image" . | quote }}
           imagePullPolicy: {{ .Values.image.pullPolicy }}
+          {{- with .Values.image.command }}
+          command: {{- toYaml . | nindent 12 }}
+          {{- end }}
           args:
             - node
-            - --config=/etc/concordat/config.json
+            - --config={{ include "files" . }}/config.json
             - --set=network.rpc_interfaces.main.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.rpc }}
             - --set=network.node_to_node_interface.published_address=$(POD_NAME).{{ include "pods" . }}:{{ .Values.ports.node }}
             - --set=node_certificate.subject_alt_names=["dNSName:$(POD_NAME).{{ include "pods" . }}","dNSName:{{ include "host" . }}","dNSName:localhost","iPAddress:127.0.0.1"]
@@ -55,6 +58,12 @@ spec:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
           workingDir: /data
+          {{- if eq .Values.platform "SGX" }}
+          # No signal reaches an enclave. The node hands over and stops when its PID file is gone.
+          lifecycle:
+            preStop:
+              exec: {command: [/usr/bin/concordat, enclave, stop, /data/node/node.pid]}
+          {{- end }}
           ports:
             - {name: rpc, containerPort: {{ .Values.ports.rpc }}}
             - {name: node, containerPort: {{ .Values.ports.node }}}
@@ -70,8 +79,10 @@ spec:
             capabilities: {drop: [ALL]}
           resources: {{- toYaml .Values.resources | nindent 12 }}
           volumeMounts:
-            - {name: data, mountPath: /data}
-            - {name: config, mountPath: /etc/concordat, readOnly: true}
+            - {name: data, mountPath: {{ include "folder" . }} }
+            - name: config
+              mountPath: {{ if ne .Values.platform "Virtual" }}{{ include "folder" . }}/{{ end }}{{ include "files" . }}
+              readOnly: true
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: config
