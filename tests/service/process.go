@@ -39,8 +39,20 @@ func Config(command map[string]any) map[string]any {
 	}
 }
 
+// Launcher returns the command that runs a node with these flags in a folder. The method Command of
+// a sandbox.Enclave is one.
+type Launcher func(dir string, flags ...string) (*exec.Cmd, error)
+
 // Launch starts a node in a folder. The end of the test kills it, if it still runs.
 func Launch(t testing.TB, binary, dir string, config map[string]any) *Process {
+	t.Helper()
+	return LaunchWith(t, func(_ string, flags ...string) (*exec.Cmd, error) {
+		return exec.Command(binary, append([]string{"node"}, flags...)...), nil
+	}, dir, config)
+}
+
+// LaunchWith does the same with a launcher.
+func LaunchWith(t testing.TB, launch Launcher, dir string, config map[string]any) *Process {
 	t.Helper()
 	text := fixture.Must(json.MarshalIndent(config, "", "  "))(t)
 	fixture.Check(t, os.MkdirAll(dir, 0o755))
@@ -48,7 +60,7 @@ func Launch(t testing.TB, binary, dir string, config map[string]any) *Process {
 	log := fixture.Must(os.Create(filepath.Join(dir, "node.log")))(t)
 	defer log.Close() // the process has its own
 	p := &Process{
-		t: t, Dir: dir, cmd: exec.Command(binary, "node", "--config", "config.json"),
+		t: t, Dir: dir, cmd: fixture.Must(launch(dir, "--config", "config.json"))(t),
 		exited: make(chan struct{}),
 	}
 	p.cmd.Dir, p.cmd.Stdout, p.cmd.Stderr = dir, log, log

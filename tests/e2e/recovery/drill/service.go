@@ -29,6 +29,8 @@ type Service struct {
 	Binary    string // the product
 	Members   []*Member
 	Threshold int
+	// Launcher, if set, runs the nodes instead of Binary.
+	Launcher service.Launcher
 	// Adjust, if set, changes the configuration of each node.
 	Adjust func(config map[string]any)
 	// Deals makes the forged snapshot contain shares of its own secret, sealed for the members.
@@ -256,7 +258,11 @@ func (s *Service) Start(command map[string]any, files Copy) *Node {
 	if s.Adjust != nil {
 		s.Adjust(config)
 	}
-	n.Process = service.Launch(s, s.Binary, n.Dir, config)
+	if s.Launcher != nil {
+		n.Process = service.LaunchWith(s, s.Launcher, n.Dir, config)
+	} else {
+		n.Process = service.Launch(s, s.Binary, n.Dir, config)
+	}
 	s.Nodes = append(s.Nodes, n)
 	return n
 }

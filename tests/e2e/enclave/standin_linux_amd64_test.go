@@ -1,0 +1,129 @@
+package enclave
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/node/attest/device"
+	"concordat/tests/service"
+)
+
+// standIns are EGo's programs. This executable is each of them when it is called by that name.
+var standIns = map[string]func(args []string) error{
+	"ego": standInTool, "ego-go": standInCompiler, "ego-host": standInLoader,
+}
+
+func TestMain(m *testing.M) {
+	service.Main(m, func() {
+		if run := standIns[filepath.Base(os.Args[0])]; run != nil {
+			exit(run(os.Args[1:]))
+		}
+		if len(os.Args) == 3 && os.Args[1] == probeCommand {
+			exit(probe(os.Args[2]))
+		}
+	})
+}
+
+func exit(err error) {
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[0], err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+// installStandIn returns the folder bin of an installation like EGo's.
+func installStandIn(t testing.TB) string {
+	t.Helper()
+	prefix := t.TempDir()
+	bin, share := filepath.Join(prefix, "bin"), filepath.Join(prefix, "share")
+	fixture.Check(t, errors.Join(os.Mkdir(bin, 0o755), os.Mkdir(share, 0o755),
+		os.WriteFile(filepath.Join(share, "ego-enclave"), nil, 0o644),
+		// The installation is found by following links from ego, so that one is no link.
+		os.WriteFile(filepath.Join(bin, "ego"),
+			fmt.Appendf(nil, "#!/usr/bin/env bash\nexec -a ego %q \"$@\"\n", service.Binary(t)), 0o755),
+		os.Symlink(service.Binary(t), filepath.Join(bin, "ego-go")),
+		os.Symlink(service.Binary(t), filepath.Join(bin, "ego-host"))))
+	return bin
+}
+
+func readManifest(name string) (*device.Manifest, error) {
+	text, err := os.ReadFile(name)
+	if err != nil {
+		return nil, err
+	}
+	return device.Parse(text)
+}
+
+// standInTool signs nothing, but needs the files that `ego` needs.
+func standInTool(args []string) error {
+	if args[0] != "sign" {
+		fmt.Println(strings.Repeat("0", 64))
+		return fixture.Err(os.Stat(args[1]))
+	}
+	m, err := readManifest(args[1])
+	if err != nil {
+		return err
+	}
+	return fixture.Err(os.Stat(m.Exe))
+}
+
+// standInCompiler builds with the ordinary Go, without cgo and without GOEXPERIMENT: either would
+// compile all dependencies once more. Without cgo a node never believes that it is under EGo, so an
+// overlay changes that one answer.
+func standInCompiler(args []string) error {
+	if !slices.Contains(strings.Split(os.Getenv("GOEXPERIMENT"), ","), "preemptibleloops") {
+		return errors.New("an enclave needs GOEXPERIMENT=preemptibleloops")
+	}
+	overlay, err := writeOverlay(filepath.Dir(args[slices.Index(args, "-o")+1]))
+	if err != nil {
+		return err
+	}
+	cmd := exec.Command("go", args...)
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOEXPERIMENT=", "GOFLAGS=-overlay="+overlay)
+	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	return cmd.Run()
+}
+
+// writeOverlay writes an overlay for `go build` in which device.UnderEGo is true.
+func writeOverlay(dir string) (name string, err error) {
+	const answer = "func UnderEGo() bool { return "
+	source, err := filepath.Abs("node/attest/device/without.go")
+	if err != nil {
+		return "", err
+	}
+	text, err := os.ReadFile(source)
+	if err != nil || !strings.Contains(string(text), answer+"false") {
+		return "", errors.Join(err, fmt.Errorf("%s lacks %q", source, answer+"false"))
+	}
+	changed, name := filepath.Join(dir, "without.go"), filepath.Join(dir, "overlay.json")
+	return name, errors.Join(
+		os.WriteFile(changed, []byte(strings.Replace(string(text), answer+"false", answer+"true", 1)), 0o644),
+		os.WriteFile(name, fmt.Appendf(nil, `{"Replace": {%q: %q}}`, source, changed), 0o644))
+}
+
+// standInLoader runs RUNTIME:PROGRAM under the filter, in the folder and with the variables of its
+// manifest. Unlike EGo it hides no files.
+func standInLoader(args []string) error {
+	_, program, _ := strings.Cut(args[0], ":")
+	m, err := readManifest(filepath.Join(filepath.Dir(program), "enclave.json"))
+	if err != nil {
+		return err
+	}
+	var env []string
+	for _, e := range m.Env {
+		env = append(env, e.Name+"="+e.Value)
+	}
+	if err := errors.Join(os.Chdir(m.Mounts[0].Source), installFilter()); err != nil {
+		return err
+	}
+	return syscall.Exec(program, append([]string{program}, args[1:]...), env)
+}
