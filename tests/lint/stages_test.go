@@ -120,7 +120,10 @@ var outsideTheStages = map[string][]string{
 		"node/deploy/source", "node/deploy/stage", "node/deploy/package/installed",
 		"node/deploy/package/removing",
 	},
-	"they need EGo": {"enclave", "dev-enclave", "image-sgx", "tests/run/enclave"},
+	"tests/e2e/enclave runs their scripts, as far as it can without EGo": {
+		"enclave", "dev-enclave", "image-sgx", "tests/run/enclave", "tests/run/dev-enclave",
+		"node/deploy/image-sgx",
+	},
 	"they measure, which needs a quiet machine": {
 		"bench", "bench-follow", "bench-gate", "bench-growth", "bench-join", "bench-onnx",
 		"bench-peers", "bench-situations", "tests/run/peers",
