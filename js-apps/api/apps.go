@@ -96,13 +96,13 @@ const (
 // the script are in Response.Error.
 func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, req *Request,
 	h *Host) (*Response, error) {
-	start := clock.Now()
+	start := clock.Recent()
 	c := &call{ctx: ctx, host: h, req: req}
 	out, logMetrics, err := a.call(c, e, m, o)
 	if out == nil {
 		return nil, err
 	}
-	out.Duration = clock.Now() - start
+	out.Duration = clock.Recent() - start
 	if logMetrics {
 		c.log(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+e.Route+
 			", Status="+itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))

@@ -22,9 +22,9 @@ func Now() time.Duration { return time.Since(epoch) }
 // wall clock.
 func Time(reading time.Duration) time.Time { return epoch.Add(reading) }
 
-// Wall returns the wall-clock time, mostly with one reading. If the system's clock is set, it
+// Wall returns the wall-clock time, mostly from Recent alone. If the system's clock is set, it
 // follows within anchorLifetime.
-func Wall() time.Time { return system.at(Now()) }
+func Wall() time.Time { return system.at(Recent()) }
 
 // anchorLifetime is how long wall-clock time is derived from one reading of the wall clock.
 const anchorLifetime = 100 * time.Millisecond

@@ -31,3 +31,34 @@ func TestReadingsAreOnTheClockOfPackageTime(t *testing.T) {
 		}
 	}
 }
+
+func TestACachedReadingLastsUntilItExpires(t *testing.T) {
+	var reads, expiries time.Duration
+	c := cache{
+		read:           func() time.Duration { reads++; return reads },
+		scheduleExpiry: func() { expiries++ },
+	}
+	for step := range time.Duration(3) {
+		if a, b := c.get(), c.get(); a != step+1 || b != a || expiries != reads {
+			t.Errorf("step %d: %d and %d, after %d readings and %d timers", step, a, b, reads, expiries)
+		}
+		c.expire()
+	}
+}
+
+// Without expiry this test would not end.
+func TestRecentAdvancesWithACache(t *testing.T) {
+	for shared.Load() == nil {
+		CacheReadings()
+	}
+	defer shared.Store(nil)
+	for range 3 {
+		before := Now()
+		for Recent() < before {
+			time.Sleep(time.Millisecond)
+		}
+		if recent, now := Recent(), Now(); recent > now {
+			t.Errorf("%s is after %s", recent, now)
+		}
+	}
+}

@@ -11,8 +11,8 @@ import (
 	"concordat/ledger/clock"
 )
 
-// Now is the monotonic clock of package clock.
-func Now() time.Duration { return clock.Now() }
+// Now is the monotonic clock of package clock. Under EGo it moves in steps.
+func Now() time.Duration { return clock.Recent() }
 
 // Time converts a reading of Now, for deadlines and differences.
 func Time(reading time.Duration) time.Time { return clock.Time(reading) }

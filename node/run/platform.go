@@ -12,6 +12,7 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/js-apps/runtime/image"
+	"concordat/ledger/clock"
 	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
@@ -58,6 +59,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	}
 	if device.UnderEGo() {
 		endStuck(log)
+		clock.CacheReadings()
 	} else if err := image.WatchWrites(); err != nil {
 		log.Info("calls of a large JavaScript application are slower on this machine: its kernel does not tell which memory a call wrote", "reason", err)
 	}

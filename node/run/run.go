@@ -15,8 +15,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
-	"time"
 
+	"concordat/ledger/clock"
 	"concordat/node"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
@@ -89,7 +89,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	defer signal.Stop(signals)
 	n, err := node.Start(node.Options{
 		Config: c, Dir: ".", Platform: machine.Provider, Sealer: machine.Sealer,
-		Verifiers: p.Verifiers, Log: log, Now: time.Now, Random: rand.Reader,
+		Verifiers: p.Verifiers, Log: log, Now: clock.Wall, Random: rand.Reader,
 		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
 	})
 	if err != nil {

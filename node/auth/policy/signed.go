@@ -3,6 +3,7 @@ package policy
 import (
 	"errors"
 	"net/http"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/js-apps/jwk"
@@ -25,7 +26,11 @@ func (bearer) Name() string { return nameJWT }
 
 func (p bearer) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	text, present := c.Req.Lookup("authorization")
-	id, failure := jwt.Authenticate(text, present, jwtTables{c.Tx()}, p.Now(), p.seen)
+	var now time.Time
+	if present { // otherwise it is refused without a reading of the clock
+		now = p.Now()
+	}
+	id, failure := jwt.Authenticate(text, present, jwtTables{c.Tx()}, now, p.seen)
 	switch {
 	case failure == nil:
 		return &frontend.Identity{
