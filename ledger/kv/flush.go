@@ -337,11 +337,7 @@ func (s *Store) trim(records []*record) {
 		s.mu.Unlock()
 	}
 	clear(f.keys)
-	bytes := int64(0)
-	for _, r := range records {
-		bytes += r.bytes
-	}
-	s.overlayBytes.Add(-bytes)
+	s.overlayBytes.Add(-bytesOf(records))
 	s.mu.Lock()
 	clear(s.mu.records[:len(records)])
 	s.mu.records = s.mu.records[len(records):]
@@ -423,7 +419,22 @@ func (s *Store) Load(id ledger.TxID, next func() (MapBatch, bool, error)) error 
 	return nil
 }
 
-// Stats are the figures for back-pressure and dashboards.
+// Backlog describes the writes that are only in memory.
+type Backlog struct {
+	Committed, Flushed ledger.Seqno
+	// OverlayBytes counts all of them, UncommittedBytes those that may still be rolled back.
+	OverlayBytes, UncommittedBytes int64
+}
+
+// Backlog returns the figures for back-pressure. It takes no lock, so each write may ask.
+func (s *Store) Backlog() Backlog {
+	return Backlog{
+		Committed: s.committed.Load(), Flushed: s.flushed.Load(),
+		OverlayBytes: s.overlayBytes.Load(), UncommittedBytes: s.uncommittedBytes.Load(),
+	}
+}
+
+// Stats are the figures for dashboards.
 type Stats struct {
 	Head, Committed, Flushed ledger.Seqno
 	OldestSnapshot           ledger.Seqno // Head when no transaction is active

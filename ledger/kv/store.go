@@ -66,6 +66,8 @@ type Store struct {
 		maps map[string]*mapState // never shrinks
 	}
 	overlayBytes atomic.Int64
+	// uncommittedBytes is the part of overlayBytes that may still be rolled back.
+	uncommittedBytes atomic.Int64
 
 	flusher flusher
 	failure struct {
@@ -293,6 +295,7 @@ func (s *Store) Apply(id ledger.TxID, ws ledger.WriteSet) {
 		s.unfilled = append(s.unfilled, id.Seqno)
 	}
 	s.overlayBytes.Add(r.bytes)
+	s.uncommittedBytes.Add(r.bytes)
 	s.head.Store(&r.head)
 	runHooks(s.applyHooks, id, ws)
 }
@@ -372,6 +375,7 @@ func (s *Store) Fill(id ledger.TxID, ws ledger.WriteSet) {
 	s.mu.Unlock()
 	s.unfilled = slices.DeleteFunc(s.unfilled, func(at ledger.Seqno) bool { return at == id.Seqno })
 	s.overlayBytes.Add(r.bytes - empty.bytes)
+	s.uncommittedBytes.Add(r.bytes - empty.bytes)
 	s.head.Store(&headState{id: h.id, epoch: epoch})
 	runHooks(s.applyHooks, id, ws)
 }
@@ -384,14 +388,11 @@ func (s *Store) Commit(to ledger.Seqno) {
 	if to == from {
 		return
 	}
-	var records []*record
-	if len(s.commitHooks) != 0 || len(s.committedHooks) != 0 {
-		s.mu.Lock()
-		first := s.mu.records[0].head.id.Seqno
-		// the flusher clears its own
-		records = slices.Clone(s.mu.records[from+1-first : to+1-first])
-		s.mu.Unlock()
-	}
+	s.mu.Lock()
+	first := s.mu.records[0].head.id.Seqno
+	records := slices.Clone(s.mu.records[from+1-first : to+1-first]) // the flusher clears its own
+	s.mu.Unlock()
+	s.uncommittedBytes.Add(-bytesOf(records))
 	s.committed.Store(to)
 	s.unfilled = slices.DeleteFunc(s.unfilled, func(at ledger.Seqno) bool { return at <= to })
 	for _, r := range records {
@@ -425,6 +426,7 @@ func (s *Store) Rollback(to ledger.Seqno) {
 	for i := len(gone) - 1; i >= 0; i-- {
 		gone[i].rollback(epoch)
 	}
+	s.uncommittedBytes.Add(-bytesOf(gone))
 	s.mu.dead = append(s.mu.dead, dead{epoch, gone})
 	s.mu.records = append([]*record(nil), s.mu.records[:keep]...)
 	s.mu.Unlock()
@@ -433,6 +435,13 @@ func (s *Store) Rollback(to ledger.Seqno) {
 		f(to)
 	}
 	s.flusher.wake()
+}
+
+func bytesOf(records []*record) (bytes int64) {
+	for _, r := range records {
+		bytes += r.bytes
+	}
+	return bytes
 }
 
 func (r *record) rollback(epoch uint64) {

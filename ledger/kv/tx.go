@@ -36,6 +36,7 @@ type core struct {
 	reads  readSet
 	arena  arena
 	writes int             // local writes in all maps
+	bytes  int64           // see Tx.Bytes; without the reads
 	ws     ledger.WriteSet // built; nil after a further write
 }
 
@@ -103,7 +104,7 @@ func (c *core) reset() {
 	c.maps = c.maps[:0]
 	c.reads.reset()
 	c.arena = arena{}
-	c.writes, c.ws, c.err = 0, nil, nil
+	c.writes, c.bytes, c.ws, c.err = 0, 0, nil, nil
 }
 
 func (m *mapTx) reset() {
@@ -142,6 +143,16 @@ func (t *Tx) Wrote() bool {
 		return t.done.wrote
 	}
 	return t.c.writes > 0
+}
+
+// readOverhead is the most that the read set takes for a key.
+const readOverhead = 64
+
+// Bytes estimates the memory of the transaction. It is at least what its writes take in the
+// overlay.
+func (t *Tx) Bytes() int64 {
+	c := t.live()
+	return c.bytes + readOverhead*int64(len(c.reads.list))
 }
 
 // Err returns an error if a read failed. Nothing that the transaction returned may then be trusted,
@@ -200,6 +211,7 @@ func (c *core) open(name string, handle *Map) {
 		m.name, m.salt = name, mapSalt(name)
 	}
 	m.handle = handle
+	c.bytes += int64(len(name) + versionOverhead)
 	if i < linearMaps {
 		return
 	}
@@ -231,11 +243,13 @@ func (m *mapTx) own(key []byte) *localWrite {
 // set records a write. value already belongs to the transaction.
 func (c *core) set(m *mapTx, key, value []byte, remove bool) {
 	c.ws = nil
+	c.bytes += int64(len(key) + len(value)) // the arena keeps replaced values too
 	if w := m.own(key); w != nil {
 		w.value, w.remove = value, remove
 		return
 	}
 	c.writes++
+	c.bytes += versionOverhead
 	m.local = append(m.local, localWrite{key: key, value: value, remove: remove})
 	if m.index == nil && len(m.local) <= linearWrites {
 		return
