@@ -172,6 +172,9 @@ type Config struct {
 	TailBytes, KeptSegments int
 	// FetchBytes bounds the entries that a follower fetches at once; 0 means MaxFetchBytes.
 	FetchBytes int
+	// Congested reports that this node has no memory for further entries; nil for never. A follower
+	// then drops those that come, and the leader sends them again.
+	Congested func() bool
 	// Tick is Raft's tick; ElectionTick and HeartbeatTick are numbers of ticks.
 	Tick                        time.Duration
 	ElectionTick, HeartbeatTick int

@@ -48,6 +48,26 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 	})
 }
 
+func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var congested atomic.Uint64
+		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
+			cfg.Congested = func() bool { return congested.Load() == id }
+		})
+		c.write(1)
+		m, view := c.follower(), c.primary().Last().View
+		congested.Store(m.id)
+		c.write(1)
+		before := m.Last()
+		c.write(20)
+		time.Sleep(time.Minute)
+		fixture.Equal(t, m.Last(), before)
+		congested.Store(0)
+		fixture.Equal(t, c.write(1).View, view, "the view")
+		c.agree()
+	})
+}
+
 func TestAFollowerCatchesUpByFetching(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, short)

@@ -98,6 +98,10 @@ func (r *Replica) Receive(m *Message) error {
 	if m.GetType() == raftpb.MsgTimeoutNow && r.leaving.Load() {
 		return nil // the peer remains the leader
 	}
+	if m.GetType() == raftpb.MsgApp && len(m.GetEntries()) > 0 &&
+		r.cfg.Congested != nil && r.cfg.Congested() {
+		return nil
+	}
 	err := ErrStopped // also after a broken invariant
 	r.locked(func(c *core.Core) { err = c.Step(m) })
 	return err
