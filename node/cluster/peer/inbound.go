@@ -209,6 +209,8 @@ func (m *Manager) answer(ctx context.Context, l *link, req []byte) error {
 
 // answerWhole sends an answer of Config.Answer in one write.
 func (m *Manager) answerWhole(ctx context.Context, l *link, k Kind, req []byte) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	text, err := m.whole(ctx, l, k, req)
 	switch {
 	case ctx.Err() != nil:

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"context"
 	"encoding/binary"
 	"runtime"
 	"slices"
@@ -26,7 +27,8 @@ type outbox struct {
 type letter struct {
 	kind    byte
 	number  uint32
-	payload []byte // owned by the outbox
+	payload []byte        // owned by the outbox
+	sent    chan struct{} // if set, it is closed when the last part is written
 }
 
 // maxPart is how many bytes of a long message are sent before the other messages get their turn.
@@ -51,6 +53,20 @@ func (o *outbox) put(l letter) {
 		case o.ready <- struct{}{}:
 		default:
 		}
+	}
+}
+
+// deliver queues a message. For a long one it waits until that is written, or ctx ends.
+func (o *outbox) deliver(ctx context.Context, l letter) {
+	if !l.long() {
+		o.put(l)
+		return
+	}
+	l.sent = make(chan struct{})
+	o.put(l)
+	select {
+	case <-l.sent:
+	case <-ctx.Done():
 	}
 }
 
@@ -101,6 +117,9 @@ func (o *outbox) send(left []letter) (rest []letter, err error) {
 		message := binary.LittleEndian.AppendUint32(make([]byte, 0, numberSize+len(part)), l.number)
 		if err := o.conn.Write(kind, append(message, part...)); err != nil {
 			return nil, err
+		}
+		if kind != wirePiece && l.sent != nil {
+			close(l.sent)
 		}
 	}
 	return rest, o.conn.Flush()

@@ -112,7 +112,8 @@ type Handler func(ctx context.Context, from *channel.Remote, level Level, req []
 	w ResponseWriter) error
 
 // Answerer answers calls of one kind whole. ctx ends when the caller gives up or loses its
-// admission. The answer is the manager's from then on, and the text of an error the caller's.
+// admission, and else once a long answer is sent. The answer is the manager's from then on, and the
+// text of an error the caller's.
 type Answerer func(ctx context.Context, from *channel.Remote, level Level,
 	req []byte) ([]byte, error)
 

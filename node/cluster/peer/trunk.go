@@ -192,8 +192,10 @@ func (t *trunk) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 	}
 	signs := t.signs.Load()
 	t.link.m.counts.made.Add(1)
-	t.out.put(letter{wireRequest, number, append(append(make([]byte, 0, 1+len(req)), byte(k)),
-		req...)})
+	t.out.put(letter{
+		kind: wireRequest, number: number,
+		payload: append(append(make([]byte, 0, 1+len(req)), byte(k)), req...),
+	})
 	select {
 	case err := <-c.done:
 		return c.answer, err
@@ -201,7 +203,7 @@ func (t *trunk) ask(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 		if t.signs.Load() == signs { // this path may drop everything, and a new connection work
 			t.doubt()
 		}
-		t.out.put(letter{wireRequest, number, nil})
+		t.out.put(letter{kind: wireRequest, number: number})
 		t.take(number)
 		return nil, fmt.Errorf("%w: %w", ErrInterrupted, context.Cause(ctx))
 	}

@@ -102,8 +102,8 @@ func (x *exchange) answer(number uint32, k Kind, req []byte) {
 	switch {
 	case c.ctx.Err() != nil: // the caller gave up, or this node stops: this is no answer
 	case err != nil:
-		x.out.put(letter{wireError, number, []byte(cut(err.Error()))})
+		x.out.put(letter{kind: wireError, number: number, payload: []byte(cut(err.Error()))})
 	default:
-		x.out.put(letter{wireEnd, number, text})
+		x.out.deliver(c.ctx, letter{kind: wireEnd, number: number, payload: text})
 	}
 }

@@ -187,10 +187,10 @@ func TestWhoGivesUpAtOnceIsHeard(t *testing.T) {
 	trunk := fixture.Must(a.m.trunk(t.Context(), p, b.at()))(t)
 	const calls = 2000
 	for i := range uint32(calls) {
-		trunk.out.put(letter{wireRequest, i, []byte{byte(KindForward), 'x'}})
-		trunk.out.put(letter{wireRequest, i, nil})
+		trunk.out.put(letter{kind: wireRequest, number: i, payload: []byte{byte(KindForward), 'x'}})
+		trunk.out.put(letter{kind: wireRequest, number: i})
 	}
-	trunk.out.put(letter{wireRequest, calls, []byte{byte(KindRoom)}})
+	trunk.out.put(letter{kind: wireRequest, number: calls, payload: []byte{byte(KindRoom)}})
 	fixture.Eventually(t, "the last call is answered",
 		func() bool { return trunk.signs.Load() > 0 })
 	fixture.Eventually(t, "all handlers end", func() bool { return len(started) == len(ended) })
@@ -211,13 +211,35 @@ const longAnswer = 32 << 20
 // request makes a call. The caller must hold the lock of the trunk.
 func (s *slow) request(number uint32, size int, answer *ask) {
 	s.open[number] = answer
-	s.out.put(letter{wireRequest, number, fmt.Appendf([]byte{byte(KindForward)}, "%d x", size)})
+	payload := fmt.Appendf([]byte{byte(KindForward)}, "%d x", size)
+	s.out.put(letter{kind: wireRequest, number: number, payload: payload})
 	s.calls++
 	fixture.Eventually(s.t, "the answer is ready", func() bool {
-		s.served.mu.Lock()
-		defer s.served.mu.Unlock()
-		return s.b.m.Metrics().CallsServed == s.calls && len(s.served.running) == 0
+		if s.b.m.Metrics().CallsServed != s.calls {
+			return false
+		}
+		out := s.served.out
+		out.mu.Lock()
+		defer out.mu.Unlock()
+		return !s.runs(number) || size > maxPart && out.long
 	})
+}
+
+// runs reports whether the context of a call is alive.
+func (s *slow) runs(number uint32) bool {
+	s.served.mu.Lock()
+	defer s.served.mu.Unlock()
+	_, ok := s.served.running[number]
+	return ok
+}
+
+// The memory of an answer is counted for as long as the context of its call lives.
+func TestACallLastsUntilItsLongAnswerIsSent(t *testing.T) {
+	s := newSlow(t)
+	fixture.Equal(t, s.runs(1000), true)
+	s.mu.Unlock()
+	fixture.Check(t, <-s.long.done)
+	fixture.Eventually(t, "the call ends", func() bool { return !s.runs(1000) })
 }
 
 // newSlow returns with the lock of the trunk. Nothing is read until the caller unlocks it.
@@ -264,7 +286,7 @@ func TestALongAnswerHoldsUpNoLaterOne(t *testing.T) {
 // The rest of a long answer is not sent after its caller gave up, because it would delay others.
 func TestNothingMoreLeavesForWhoGaveUp(t *testing.T) {
 	s, other := newSlow(t), &ask{done: make(chan error, 1)}
-	s.out.put(letter{wireRequest, 1000, nil})
+	s.out.put(letter{kind: wireRequest, number: 1000})
 	s.request(1001, longAnswer, other)
 	s.mu.Unlock()
 	if err := <-other.done; err != nil || len(other.answer) != longAnswer {
