@@ -117,7 +117,7 @@ func (a *Apps) call(c *call, e Endpoint, m ModuleSource, o Options) (*Response, 
 		return &Response{Error: failure}, false, err
 	}
 	out := &Response{}
-	err = l.it.serve(c, e, m, o, out)
+	err = l.it.serveMetered(c, e, m, o, out)
 	metrics := l.it.metrics
 	a.release(l, o)
 	switch {
@@ -136,6 +136,21 @@ func (a *Apps) call(c *call, e Endpoint, m ModuleSource, o Options) (*Response, 
 		c.log(slog.LevelError, "app", out.Error.Details.String())
 	}
 	return out, metrics && out.Error == nil, nil
+}
+
+// serveMetered serves a call within the memory that its host grants.
+func (it *interp) serveMetered(c *call, e Endpoint, m ModuleSource, o Options,
+	out *Response) error {
+	defer it.iso.SetMeter(nil)
+	if !it.iso.SetMeter(c.host.Meter) {
+		return runtime.ErrOverBudget
+	}
+	resettable := it.sealed
+	err := it.serve(c, e, m, o, out)
+	if it.iso.OverBudget() && !resettable {
+		it.close() // it was stopped in the middle of something
+	}
+	return err
 }
 
 // serve loads the endpoint's module if necessary and calls the handler.
@@ -252,7 +267,7 @@ func (it *interp) loadModule(name string, o Options) (m runtime.Value, complaint
 		return m, "Failed to execute " + name + ": " + it.describe(i.Exception()).Reason
 	}
 	if i.PromiseState(result) == runtime.Rejected && it.call.hostError == "" &&
-		!i.TimedOut() && !i.Canceled() {
+		!i.TimedOut() && !i.Canceled() && !i.OverBudget() {
 		it.logTopLevel(name, i.PromiseResult(result), o)
 	}
 	// The engine makes the object of exports at first use, and keeps it. Here it becomes part of

@@ -12,6 +12,7 @@ import (
 	"log/slog"
 	"time"
 
+	"concordat/js-apps/runtime"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 )
@@ -57,6 +58,10 @@ type Host struct {
 	Node NodeActions
 	// SNP serves snp_attestation.verifySnpAttestation.
 	SNP SNPVerifier
+
+	// Meter, when set, bounds the memory of an application's call beside its Limits. If it refuses,
+	// Call returns runtime.ErrOverBudget.
+	Meter runtime.Meter
 
 	// Touch, when set, is called before each operation on a table. The key is nil for operations on
 	// the whole table, and only valid during the call.

@@ -257,11 +257,17 @@ func (a *answer) body(result runtime.Value) bool {
 	}
 	contentType := typeJSON
 	if b, ok := bytesBody(i, v); ok {
+		if !i.ChargeHost(int64(len(b))) {
+			return false
+		}
 		a.out.Body, contentType = append([]byte{}, b...), typeBytes
 	} else if v.IsString() {
 		text, ok := cText(i, v)
 		if !ok {
 			return a.refuseBody("string")
+		}
+		if !i.ChargeHost(int64(len(text))) {
+			return false
 		}
 		a.out.Body, contentType = []byte(text), typeText
 	} else {
@@ -344,6 +350,9 @@ func (a *answer) header(name string, v runtime.Value) bool {
 	}
 	if len(a.out.Headers) == maxHeaders {
 		return a.refuse("more than " + itoa(maxHeaders) + " headers")
+	}
+	if !i.ChargeHost(int64(len(name) + len(text))) {
+		return false
 	}
 	if !ownHeaders[strings.ToLower(name)] {
 		a.out.Headers = append(a.out.Headers, Header{name, text})

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"sync/atomic"
 	"time"
 
 	"concordat/js-apps/runtime"
@@ -33,6 +34,9 @@ type interp struct {
 	code *codeCache
 	// loading has the source of the present call's modules.
 	loading loading
+	// parked is what an idle interpreter has added to parkedIn.
+	parked   int64
+	parkedIn *atomic.Int64
 	// buf is for values between a table and the script.
 	buf [valueBuffer]byte
 }
@@ -50,8 +54,9 @@ type call struct {
 	// nothing of the call is kept.
 	hostError string
 	tables    []table
-	written   int // bytes of keys and values
-	logged    int // bytes that console printed, or would have printed once the limit was reached
+	written   int   // bytes of keys and values
+	txBytes   int64 // of the transaction, as far as they were charged
+	logged    int   // bytes that console printed, or would have printed once the limit was reached
 	// inferUntil is when the inferences of the call must have ended; zero before the first.
 	inferUntil time.Time
 	// opened is the historical state that was used last.
@@ -93,7 +98,10 @@ func newInterp(gov bool, with extras, own Globals) (*interp, error) {
 // of returns the interpreter that called a host function.
 func of(i *runtime.Isolate) *interp { return i.State.(*interp) }
 
-func (it *interp) close() { it.iso.Close() }
+func (it *interp) close() {
+	it.unpark()
+	it.iso.Close()
+}
 
 // reset restores the state in which an interpreter was sealed.
 func (it *interp) reset() {

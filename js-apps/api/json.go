@@ -21,7 +21,9 @@ import (
 type jsonText struct {
 	i     *runtime.Isolate
 	bytes []byte
-	limit uint64 // of the script's heap, which would hold the text in the engine
+	// charged is the part of the capacity of bytes that the call's meter knows of.
+	charged int
+	limit   uint64 // of the script's heap, which would hold the text in the engine
 }
 
 // deepest is the depth of nested objects up to which jsonText encodes them. Deeper ones are left to
@@ -189,7 +191,10 @@ func (t *jsonText) byEngine(lead, name string, v runtime.Value) (written, ok boo
 // fits returns false, with the exception pending, when the text exceeds the script's remaining
 // heap. Objects that are members of many others make a text far larger than they are.
 func (t *jsonText) fits() bool {
-	if t.i.HeapBytes()+uint64(len(t.bytes)) <= t.limit {
+	grown := cap(t.bytes) - t.charged
+	t.charged = cap(t.bytes)
+	if t.i.HeapBytes()+uint64(len(t.bytes)) <= t.limit &&
+		(grown == 0 || t.i.ChargeHost(int64(grown))) {
 		return true
 	}
 	t.i.ThrowOutOfMemory()

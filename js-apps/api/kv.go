@@ -229,8 +229,22 @@ func guarded(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
 		if touch := it.call.host.Touch; touch != nil && h.state == nil {
 			touch(name, t.name, touched(i, argv))
 		}
+		if !it.chargeTx() { // up to the operation before
+			return i.ThrowOutOfMemory()
+		}
 		return f(i, it.call, this, t, argv)
 	}
+}
+
+// chargeTx counts what the transaction has grown by, which is outside the script's heap.
+func (it *interp) chargeTx() bool {
+	c := it.call
+	if c.host.Meter == nil || c.host.Tx == nil {
+		return true
+	}
+	before := c.txBytes
+	c.txBytes = c.host.Tx.Bytes()
+	return it.iso.ChargeHost(c.txBytes - before)
 }
 
 // touched returns the first argument, if it is a buffer.

@@ -8,6 +8,7 @@ import (
 	goruntime "runtime"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"concordat/js-apps/runtime"
 )
@@ -31,6 +32,10 @@ const (
 type Apps struct {
 	// Own must be set before the first call, and not changed afterwards.
 	Own Globals
+	// IdleBytes bounds the memory of interpreters between calls; 0 for none. It is set like Own.
+	IdleBytes int64
+
+	idleBytes atomic.Int64
 
 	copies int // of an interpreter that is kept for a key
 
@@ -184,6 +189,7 @@ func (a *Apps) atRest(ctx context.Context, g *generation, key imageKey) *interp 
 		if q := g.idle[key]; len(q) > 0 {
 			g.idle[key] = q[:len(q)-1]
 			g.idles--
+			q[len(q)-1].it.unpark()
 			return q[len(q)-1].it
 		}
 		done := g.building[key]
@@ -293,7 +299,9 @@ func (g *generation) claim(key string, o Options, h *Host) (*reusedEntry, *Failu
 		return nil, nil
 	}
 	g.recent.MoveToBack(e.at)
-	e.users++
+	if e.users++; e.it != nil {
+		e.it.unpark()
+	}
 	g.trim(o.CachedInterpreters)
 	return e, nil
 }
@@ -403,6 +411,8 @@ func (a *Apps) leaveEntry(g *generation, e *reusedEntry, drop bool) {
 	e.users--
 	if e.gone && e.users == 0 && e.it != nil {
 		e.it.close()
+	} else if e.users == 0 && e.it != nil {
+		a.park(e.it)
 	}
 	e.mu.Unlock()
 }
@@ -427,13 +437,15 @@ func (a *Apps) keep(l *lease) bool {
 	a.mu.clock++
 	g.idle[l.key] = append(g.idle[l.key], idleInterp{l.it, a.mu.clock})
 	if g.idles++; g.idles > maxIdle {
-		g.closeOldest()
+		g.closeOldest(l.it)
 	}
+	a.park(l.it)
 	return true
 }
 
-// closeOldest closes the interpreter that has been idle longest. The caller holds Apps.mu.
-func (g *generation) closeOldest() {
+// closeOldest closes the interpreter that has been idle longest, and returns false if there is none
+// but spared. The caller holds Apps.mu.
+func (g *generation) closeOldest(spared *interp) bool {
 	var key imageKey
 	oldest := uint64(math.MaxUint64)
 	for k, q := range g.idle {
@@ -442,9 +454,13 @@ func (g *generation) closeOldest() {
 		}
 	}
 	q := g.idle[key]
+	if len(q) == 0 || q[0].it == spared {
+		return false
+	}
 	q[0].it.close()
 	g.idle[key] = slices.Delete(q, 0, 1)
 	g.idles--
+	return true
 }
 
 // retire closes the idle interpreters. Those in use are closed when released.

@@ -54,6 +54,8 @@ type arena struct {
 	cap    int       // bound on mapped
 
 	sealed *sealedArena
+	// afford is asked before more is mapped; nil for no further bound.
+	afford func(bytes int) bool
 }
 
 // sealedArena is the state that reset restores.
@@ -64,6 +66,7 @@ type sealedArena struct {
 	free   [classes]uintptr
 	large  []mapping
 	image  *image.Image
+	bytes  int // of the image
 }
 
 // classOf returns the smallest class whose blocks have n bytes, header included.
@@ -124,7 +127,7 @@ func (a *arena) grow() bool {
 }
 
 func (a *arena) mapMore(n int) (mapping, bool) {
-	if a.mapped+n > a.cap {
+	if a.mapped+n > a.cap || a.afford != nil && !a.afford(n) {
 		return mapping{}, false
 	}
 	m, err := mapMemory(n)
@@ -205,6 +208,9 @@ func (a *arena) seal() error {
 	}
 	for _, l := range a.large {
 		memory = append(memory, l.mem)
+	}
+	for _, part := range memory {
+		s.bytes += len(part)
 	}
 	s.image = image.Keep(memory)
 	a.sealed = s

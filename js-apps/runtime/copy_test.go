@@ -146,7 +146,7 @@ func TestWhereMemoryCannotBeTaken(t *testing.T) {
 		source, limit = "'a'.repeat(4e6).indexOf('a'.repeat(2e6) + 'b')", 2*time.Second
 	}
 	if os.Getenv(inside) != "" {
-		WhenStuck(func() { os.Exit(ended) })
+		WhenStuck(takeGrace, func() { os.Exit(ended) })
 		go func() {
 			for {
 				runtime.GC()

@@ -17,6 +17,8 @@
 // is taken away. That is a fault (see below), which Run returns as ErrOverdue. In an enclave memory
 // cannot be taken away, and the process must end instead: see WhenStuck.
 //
+// A Meter bounds all memory of a call from outside: arena, stack, and what host functions hold.
+//
 // # Faults
 //
 // The translated engine is as unsafe as C. A fault inside it is a Go panic here: Run recovers it,

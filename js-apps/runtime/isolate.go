@@ -72,8 +72,10 @@ type Isolate struct {
 		limit    time.Duration
 		timedOut bool
 		canceled bool
+		polls    int // since the clock was read
 	}
-	watch watchdog
+	metering metering
+	watch    watchdog
 }
 
 // table finds isolates by the number that the engine has. Lookups take no lock; the slice is
@@ -139,7 +141,7 @@ func New() (i *Isolate, err error) {
 			i = nil
 		}
 	}()
-	i.arena.cap = arenaSlack + 2*maxHeapBytes
+	i.arena.cap, i.arena.afford = arenaSlack+2*maxHeapBytes, i.afford
 	i.rt = lib.XJS_NewRuntime2(i.tls, mallocFunctions, i.index)
 	if i.rt == 0 {
 		return i, ErrNoMemory
@@ -257,6 +259,8 @@ func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error)
 			i.dead, i.run.timedOut, err = true, true, ErrOverdue
 		case r != nil:
 			i.dead, err = true, fmt.Errorf("%w: %v", ErrCrashed, r)
+		case i.metering.refused:
+			err = ErrOverBudget
 		}
 		i.leave()
 	}()
@@ -272,13 +276,17 @@ func (i *Isolate) enter(ctx context.Context, l Limits) {
 	lib.XJS_SetMaxStackSize(i.tls, i.rt, slotsFor(l.StackBytes))
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
 	i.run.ctx, i.run.start, i.run.limit = ctx, clock.Now(), l.Time
-	i.run.timedOut, i.run.canceled = false, false
+	i.run.timedOut, i.run.canceled, i.run.polls = false, false, 0
 	i.watch.arm(i, i.run.start, l.Time)
 }
 
-// pollEvery is the engine's own number of branches and calls between two checks. It is set again at
-// each start, so that the result of a short request does not depend on earlier ones.
-const pollEvery = 10000
+const (
+	// pollEvery is the number of branches and calls between two checks of the stack's depth. It is
+	// set again at each start, so that the result of a request does not depend on earlier ones.
+	pollEvery = 250
+	// clockEvery is the number of those checks for each one of the time.
+	clockEvery = 40
+)
 
 func (i *Isolate) leave() {
 	if !i.dead {
@@ -306,6 +314,7 @@ func (i *Isolate) Extend(d time.Duration) {
 	now := clock.Now()
 	i.run.limit = now - i.run.start + d
 	i.watch.arm(i, now, d)
+	i.run.polls = 0
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
 	heap := max(at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
@@ -354,17 +363,32 @@ var interruptPointer = funcPointer(engineInterrupt)
 // branch itself.
 func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 	i := isolateAt(opaque)
-	r := &i.run
-	switch {
-	case r.ctx == nil: // outside Run: constants are loaded at creation
+	if i.run.ctx == nil { // outside Run: constants are loaded at creation
 		return 0
+	}
+	counter := &at[lib.TJSContext](i.ctx).Finterrupt_counter
+	if i.affordStack() && !i.mustStop() {
+		*counter = pollEvery
+		return 0
+	}
+	*counter = 0
+	return 1
+}
+
+// mustStop reports whether the time or the context has ended. Once one has, every poll checks.
+func (i *Isolate) mustStop() bool {
+	r := &i.run
+	if r.polls++; r.polls < clockEvery && !i.watch.overdue.Load() {
+		return false
+	}
+	switch {
 	case clock.Now()-r.start > r.limit:
 		r.timedOut = true
 	case r.ctx.Err() != nil:
 		r.canceled = true
 	default:
-		return 0
+		r.polls = 0
+		return false
 	}
-	at[lib.TJSContext](i.ctx).Finterrupt_counter = 0
-	return 1
+	return true
 }

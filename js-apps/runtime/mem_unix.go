@@ -3,11 +3,18 @@
 package runtime
 
 import (
+	"sync"
 	"syscall"
 	"unsafe"
 )
 
+// mapLock is held to map and unmap. EGo clears new memory under one lock, for which other threads
+// wait by spinning; here they sleep. A kernel takes one lock for these calls too.
+var mapLock sync.Mutex
+
 func mapMemory(n int) (mapping, error) {
+	mapLock.Lock()
+	defer mapLock.Unlock()
 	mem, err := syscall.Mmap(-1, 0, n, syscall.PROT_READ|syscall.PROT_WRITE,
 		syscall.MAP_ANON|syscall.MAP_PRIVATE)
 	if err != nil {
@@ -18,6 +25,8 @@ func mapMemory(n int) (mapping, error) {
 
 func (m mapping) unmap() {
 	if m.mem != nil {
+		mapLock.Lock()
+		defer mapLock.Unlock()
 		// It fails only for an address that was not mapped.
 		_ = syscall.Munmap(m.mem)
 	}

@@ -37,6 +37,8 @@ type watchdog struct {
 	// The timer outlasts a script, since setting it for each one would read the clock.
 	deadline, fires time.Duration
 	pokes           int
+	// overdue makes each poll of the engine check the time.
+	overdue atomic.Bool
 	// memory says which side uses the arena now.
 	memory atomic.Int32
 }
@@ -52,6 +54,7 @@ func (w *watchdog) arm(i *Isolate, now, limit time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.i, w.pokes = i, 0
+	w.overdue.Store(false)
 	w.deadline = now + min(limit, 1<<62) // a huge limit must not overflow
 	if first := w.deadline + watchGrace; w.fires == 0 || w.fires > first {
 		w.schedule(now, first)
@@ -79,12 +82,13 @@ func (w *watchdog) poke() {
 		w.schedule(now, first)
 		return
 	}
-	if w.pokes++; w.pokes > takePokes && now > w.deadline+takeGrace &&
+	if w.pokes++; w.pokes > takePokes && now > w.deadline+grace() &&
 		w.memory.CompareAndSwap(ofEngine, taken) {
 		w.i.arena.take()
 		w.i = nil
 		return
 	}
+	w.overdue.Store(true)
 	at[lib.TJSContext](w.i.ctx).Finterrupt_counter = 0
 	w.schedule(now, now+watchPeriod)
 }
@@ -108,17 +112,31 @@ func (w *watchdog) stop() {
 }
 
 // stuck is set if memory cannot be taken away.
-var stuck atomic.Pointer[func()]
+var stuck atomic.Pointer[stuckPolicy]
+
+type stuckPolicy struct {
+	grace time.Duration
+	end   func()
+}
 
 // WhenStuck sets a function for a script that does not end, instead of taking its memory away. In
 // an enclave mprotect has no effect and there are no faults, so the script would run for ever: end
-// must end the process.
-func WhenStuck(end func()) { stuck.Store(&end) }
+// must end the process. It is called when the script is overdue by grace, which must be far more
+// than a busy node keeps a harmless script from running.
+func WhenStuck(grace time.Duration, end func()) { stuck.Store(&stuckPolicy{grace, end}) }
+
+// grace returns how long after its deadline a script loses its memory, or counts as stuck.
+func grace() time.Duration {
+	if s := stuck.Load(); s != nil {
+		return s.grace
+	}
+	return takeGrace
+}
 
 // take makes the engine's next step a fault.
 func (a *arena) take() {
-	if end := stuck.Load(); end != nil {
-		(*end)()
+	if s := stuck.Load(); s != nil {
+		s.end()
 		return
 	}
 	a.forbid()

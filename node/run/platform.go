@@ -66,6 +66,10 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	return machine, nil
 }
 
+// stuckGrace is how long after its time limit a script counts as stuck. A busy enclave can keep a
+// harmless script from running for more than a second.
+const stuckGrace = 30 * time.Second
+
 // endStuck ends an enclave's node if one of its scripts cannot be stopped. Such a script keeps a
 // thread for ever. If its loops cannot be interrupted, it also blocks the garbage collector, which
 // stops all other threads. A node that has ended is replaced, but one that hangs is not.
@@ -74,7 +78,7 @@ func endStuck(log *slog.Logger) {
 	if !makesWay(info) {
 		log.Warn("this enclave was built without GOEXPERIMENT=preemptibleloops: a long built-in function of a script can block it; build it with `make enclave`")
 	}
-	runtime.WhenStuck(func() {
+	runtime.WhenStuck(stuckGrace, func() {
 		log.Error("a built-in function of a script did not end in time, and an enclave cannot stop it: this node ends itself; start it again, and bound the lengths of texts and lists that the application searches")
 		os.Exit(1)
 	})

@@ -1,0 +1,86 @@
+package runtime
+
+import (
+	"errors"
+
+	lib "modernc.org/libquickjs"
+)
+
+// Meter is told before a call takes more memory: all that it will then have, in bytes. If it
+// returns false the call ends, whatever the script catches, and Run returns ErrOverBudget.
+type Meter func(bytes int64) bool
+
+// ErrOverBudget means that the Meter refused memory. What the call did is incomplete, so an isolate
+// must be reset or closed.
+var ErrOverBudget = errors.New("the memory for scripts is used up")
+
+const (
+	// frameBytes is about the most that an engine frame takes of the goroutine's stack and of the
+	// engine's own.
+	frameBytes = 8 << 10
+	// meterStep is the unit in which memory is asked for, so that most calls ask once.
+	meterStep = 1 << 20
+)
+
+// metering counts the memory of one call.
+type metering struct {
+	meter   Meter
+	granted int64
+	frames  int   // the deepest stack seen
+	host    int64 // see ChargeHost
+	refused bool
+}
+
+// SetMeter begins to count a call, and reports whether the meter grants what the isolate has
+// already. With nil nothing is counted.
+func (i *Isolate) SetMeter(m Meter) bool {
+	i.metering = metering{meter: m}
+	return i.afford(0)
+}
+
+// Footprint returns the bytes that the isolate takes between two calls.
+func (i *Isolate) Footprint() int64 {
+	bytes := i.arena.mapped + scratchBytes
+	if s := i.arena.sealed; s != nil {
+		bytes += s.bytes
+	}
+	return int64(bytes)
+}
+
+// ChargeHost counts more memory that host functions hold for the call, outside the heap. After
+// false the function must throw.
+func (i *Isolate) ChargeHost(bytes int64) bool {
+	i.metering.host += bytes
+	return i.afford(0)
+}
+
+// OverBudget reports whether the meter has refused memory.
+func (i *Isolate) OverBudget() bool { return i.metering.refused }
+
+// afford asks the meter if the call needs more than it was granted, with so many further bytes.
+func (i *Isolate) afford(more int) bool {
+	m := &i.metering
+	if m.meter == nil || m.refused {
+		return !m.refused
+	}
+	need := i.Footprint() + int64(m.frames)*frameBytes + m.host + int64(more)
+	if need <= m.granted {
+		return true
+	}
+	need = (need/meterStep + 1) * meterStep
+	if m.refused = !m.meter(need); m.refused {
+		at[lib.TJSContext](i.ctx).Finterrupt_counter = 0 // the script ends at its next branch
+		return false
+	}
+	m.granted = need
+	return true
+}
+
+// affordStack counts the engine's stack, which grows without a call to the allocator.
+func (i *Isolate) affordStack() bool {
+	if frames := i.tls.StackSlots(); frames > i.metering.frames {
+		i.metering.frames = frames
+		return i.afford(0)
+	}
+	return !i.metering.refused
+}
