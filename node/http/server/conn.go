@@ -28,7 +28,7 @@ type conn struct {
 	req      Request
 	resp     Response
 	deferred []deferred // answers that are not finished, and all after them
-	held     int        // bytes of their bodies
+	held     int        // their bytes
 
 	claim claim     // of the request that is being read or answered
 	extra int       // claimed for buf
@@ -78,6 +78,7 @@ var (
 
 // serve runs requests until the connection ends.
 func (c *conn) serve(ctx context.Context) {
+	defer c.releaseUnsent()
 	for {
 		f, err := c.read()
 		if errors.Is(err, errFull) {
@@ -95,6 +96,8 @@ func (c *conn) serve(ctx context.Context) {
 		}
 		c.resp.Reset()
 		c.handle(ctx)
+		c.claim.release() // the client may never read the answer
+		c.req.Body = nil
 		last := c.head.last()
 		c.resp.Close = c.resp.Close || last
 		if c.answer() != nil {
@@ -128,10 +131,16 @@ func (c *conn) now() time.Time {
 	return metrics.Time(reading)
 }
 
+// releaseUnsent ends the leases of responses that the connection took with it.
+func (c *conn) releaseUnsent() {
+	for i := range c.deferred {
+		c.deferred[i].resp.release()
+	}
+}
+
 // forget frees memory of answered requests: the client may be silent for long.
 func (c *conn) forget() {
-	c.claim.release()
-	c.req.Body, c.resp.Body = nil, nil
+	c.resp.Body, c.resp.Stream = nil, nil
 	if c.head.pos > largeRead {
 		c.req = Request{}
 	}
@@ -146,7 +155,7 @@ func (c *conn) answer() error {
 		return c.write(&c.resp, a)
 	}
 	c.deferred = append(c.deferred, deferred{c.resp, a})
-	c.held += len(c.resp.Body)
+	c.held += c.resp.Size()
 	last := c.resp.Close
 	c.resp = Response{} // the queued one keeps its storage
 	if !last && len(c.deferred) < maxDeferred && c.held < maxHeld {
@@ -184,14 +193,15 @@ func (c *conn) settle() error {
 
 // write appends a finished response to the output.
 func (c *conn) write(resp *Response, a asked) error {
+	defer resp.release()
 	c.guard(resp)
 	if p := c.iface.CORS; p != nil {
 		p.mark(a.page, resp)
 	}
 	headOnly := a.head || bodiless(resp.Status)
-	c.out = appendResponse(c.out, resp, headOnly)
-	if resp.Stream != nil && !headOnly {
-		if err := c.stream(resp); err != nil {
+	c.out = appendResponse(c.out, resp, true)
+	if !headOnly {
+		if err := c.writeBody(resp); err != nil {
 			return err
 		}
 	}
@@ -201,6 +211,18 @@ func (c *conn) write(resp *Response, a asked) error {
 	}
 	if len(c.out) >= flushAt {
 		return c.flushNow()
+	}
+	return nil
+}
+
+// writeBody appends a small body to the output. A large one is sent without a copy.
+func (c *conn) writeBody(resp *Response) error {
+	if len(resp.Body) >= flushAt {
+		return c.sendPart(resp.Body)
+	}
+	c.out = append(c.out, resp.Body...)
+	if resp.Stream != nil {
+		return c.stream(resp)
 	}
 	return nil
 }

@@ -80,6 +80,7 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer mem.release()
 	var resp Response
 	resp.Reset()
+	defer resp.release()
 	page := ""
 	if p := iface.CORS; p != nil {
 		page = p.page(r.Method, r.Header.Get("origin"), r.Header.Get(requestMethod))
@@ -115,6 +116,9 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	if p := iface.CORS; p != nil {
 		p.mark(page, &resp)
+	}
+	if req != nil {
+		req.Body = nil // the client may never read the answer
 	}
 	mem.release()
 	sess.place.Answer()

@@ -32,6 +32,8 @@ type Limits struct {
 	HardCap    int   // above it, connections are closed at once
 	PerAddress int   // sessions of one address, answered 503 above it; SoftCap unless set
 	Unfinished int   // bytes of unanswered requests, beside a few KB that each connection has
+	// Reserve comes on top of Unfinished, for clients that have little of it.
+	Reserve    int
 	Streams    uint32
 	WindowSize uint32
 	FrameSize  uint32
@@ -65,7 +67,7 @@ func (i *Interface) open() {
 		l := &i.Limits
 		i.places = newPool(poolLimits{
 			Soft: l.SoftCap, Hard: l.HardCap, PerAddress: l.PerAddress, Memory: l.Unfinished,
-			Patience: i.patience,
+			Reserve: l.Reserve, Patience: i.patience,
 		})
 	}
 }
@@ -140,8 +142,8 @@ const (
 	largeRead   = 16 << 10 // a whole TLS record
 	initialBody = 64 << 10 // first allocation for a body that is not in the buffer yet
 	maxDeferred = 256      // answers of one connection that may wait for commit at the same time
-	// bytes of the bodies of such answers; above it, the next request waits for them
-	maxHeld = 1 << 20
+	// bytes of such answers; above it, the next request waits for them
+	maxHeld = 128 << 10
 	// answers to pipelined requests are sent when they reach this size, or earlier
 	flushAt = 64 << 10
 )

@@ -7,6 +7,7 @@ import (
 	"encoding/hex"
 	"encoding/pem"
 	"io"
+	"net/netip"
 	"sync/atomic"
 	"time"
 )
@@ -64,13 +65,34 @@ type Response struct {
 	// for HEAD, nor when the response is never sent. An error closes the connection.
 	Stream func(io.Writer) error
 
+	// Lease is the memory that was granted for this response; nil for none. The server releases it
+	// when the response is sent, or never will be.
+	Lease interface{ Release() }
+
 	length    int64
 	hasLength bool
 }
 
-// Reset makes the response an empty 200 again, keeping its storage.
+// Reset makes the response an empty 200 again, keeping its storage and its lease.
 func (r *Response) Reset() {
-	*r = Response{Status: 200, Fields: r.Fields[:0]}
+	*r = Response{Status: 200, Fields: r.Fields[:0], Lease: r.Lease}
+}
+
+// release ends the lease, and drops the memory that it was for.
+func (r *Response) release() {
+	if r.Lease != nil {
+		r.Lease.Release()
+		*r = Response{}
+	}
+}
+
+// Size returns the bytes of headers and body.
+func (r *Response) Size() int {
+	n := len(r.Body)
+	for i := range r.Fields {
+		n += len(r.Fields[i].Name) + len(r.Fields[i].Value)
+	}
+	return n
 }
 
 // Set replaces the header of that lower-case name, or appends it.
@@ -205,6 +227,14 @@ func (s *Session) Back() bool {
 		return s.place.Again()
 	}
 	return s.place.Resume()
+}
+
+// Origin returns the client's address, or its network with IPv6. It is zero without a connection.
+func (s *Session) Origin() netip.Prefix {
+	if s.place == nil {
+		return netip.Prefix{}
+	}
+	return s.place.from
 }
 
 // Recognised reports whether the session has had a request of a registered caller.

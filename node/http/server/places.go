@@ -1,6 +1,7 @@
 package server
 
 import (
+	"crypto/sha256"
 	"net"
 	"net/netip"
 	"sync"
@@ -13,6 +14,7 @@ type poolLimits struct {
 	Soft, Hard int // sessions: answered 503 above Soft, refused above Hard
 	PerAddress int // sessions of one address, answered 503 above it
 	Memory     int // bytes
+	Reserve    int // bytes beyond Memory; one client gets half of them at most
 	Patience   time.Duration
 }
 
@@ -45,14 +47,22 @@ type pool struct {
 	places map[*place]struct{}
 	used   [kinds]int
 	by     map[netip.Prefix]*[kinds]int // use of each address
-	peak   int
+	// byClient has the memory of each client.
+	byClient map[clientID]int
+	peak     int
+}
+
+// clientID is a TLS certificate's hash, or else an address.
+type clientID struct {
+	certificate [sha256.Size]byte
+	from        netip.Prefix
 }
 
 // newPool makes a pool.
 func newPool(lim poolLimits) *pool {
 	return &pool{
 		lim: lim, epoch: time.Now(), now: time.Now, places: map[*place]struct{}{},
-		by: map[netip.Prefix]*[kinds]int{},
+		by: map[netip.Prefix]*[kinds]int{}, byClient: map[clientID]int{},
 	}
 }
 
@@ -67,6 +77,7 @@ type place struct {
 	state atomic.Int64 // a time, shifted, and one of the states
 
 	// The pool's lock guards the rest.
+	client           clientID
 	uses             [kinds]int
 	running, sending int // streams
 }
@@ -95,6 +106,7 @@ func (p *pool) Enter(from net.Addr, closer func() error) (entered *place, over b
 	defer p.mu.Unlock()
 	now := p.now().Sub(p.epoch)
 	entered = &place{pool: p, from: origin(from), close: closer, began: now}
+	entered.client.from = entered.from
 	entered.set(waiting, now)
 	yielded = p.makeRoom(entered, sessions, 1, min(p.lim.Soft, p.lim.Hard))
 	if p.used[sessions] >= p.lim.Hard {
@@ -217,6 +229,19 @@ func (p *place) use(w resource, n int) {
 	if by[w] += n; *by == [kinds]int{} {
 		delete(p.pool.by, p.from)
 	}
+	if w == memory {
+		if p.pool.byClient[p.client] += n; p.pool.byClient[p.client] == 0 {
+			delete(p.pool.byClient, p.client)
+		}
+	}
+}
+
+// Identify names the session's client by its certificate, before the session takes memory.
+func (p *place) Identify(certificate []byte) {
+	c := clientID{certificate: sha256.Sum256(certificate)}
+	p.pool.mu.Lock()
+	defer p.pool.mu.Unlock()
+	p.client = c
 }
 
 // Take asks for n bytes of memory.
@@ -224,7 +249,11 @@ func (p *place) Take(n int) bool {
 	p.pool.mu.Lock()
 	defer p.pool.mu.Unlock()
 	p.pool.makeRoom(p, memory, n, p.pool.lim.Memory)
-	if p.uses[sessions] == 0 || p.pool.used[memory]+n > p.pool.lim.Memory {
+	limit := p.pool.lim.Memory
+	if reserve := p.pool.lim.Reserve; p.pool.byClient[p.client]+n <= reserve/2 {
+		limit += reserve
+	}
+	if p.uses[sessions] == 0 || p.pool.used[memory]+n > limit {
 		return false
 	}
 	p.use(memory, n)

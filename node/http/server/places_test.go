@@ -297,3 +297,21 @@ func TestStreamsThatMove(t *testing.T) {
 }
 
 func addrOf(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 1} }
+
+func TestTheReserveIsForClientsThatHaveLittle(t *testing.T) {
+	h := newHall(t, poolLimits{Soft: 10, Hard: 10, Memory: 60, Reserve: 20})
+	of := func(certificate string) *place {
+		p := h.enter("10.0.0.1")
+		p.Identify([]byte(certificate))
+		p.Known()
+		return p
+	}
+	first, second, other := of("a"), of("a"), of("b")
+	fixture.Equal(t, first.Take(60), true)
+	fixture.Equal(t, second.Take(1), false, "the same client")
+	fixture.Equal(t, other.Take(10), true, "another client")
+	fixture.Equal(t, other.Take(1), false, "more than half of the reserve")
+	first.Leave()
+	other.Leave()
+	fixture.Equal(t, len(h.byClient), 0, "clients that are remembered")
+}

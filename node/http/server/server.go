@@ -178,6 +178,9 @@ func (s *Server) run(ctx context.Context, nc net.Conn, iface *Interface, base *t
 	}
 	sess := NewSession(iface, nc.RemoteAddr().String(), peer)
 	sess.place = place
+	if peer != nil {
+		place.Identify(peer)
+	}
 	if iface.HTTP2 {
 		s.serveHTTP2(ctx, secure, sess, over)
 		return
