@@ -1,0 +1,187 @@
+//go:build linux
+
+package floods
+
+import (
+	"flag"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"syscall"
+	"testing"
+	"time"
+
+	"concordat/ledger/fixture"
+	"concordat/node/sandbox"
+	"concordat/tests/service"
+)
+
+var duration = flag.Duration("flood", 0, "how long each flood lasts; 0 runs none")
+
+// hardLimit counts all that a process has mapped for writing, used or not, as an enclave does. Go
+// ends a process that needs more.
+const hardLimit = 2 << 30
+
+func TestMain(m *testing.M) {
+	service.Main(m, func() {
+		limit := syscall.Rlimit{Cur: hardLimit, Max: hardLimit}
+		if err := syscall.Setrlimit(syscall.RLIMIT_DATA, &limit); err != nil {
+			panic(err)
+		}
+	})
+}
+
+func start(t *testing.T, nodes int) *service.Service {
+	if *duration == 0 {
+		t.Skip("run by `make floods`")
+	}
+	return service.Start(t, service.Options{
+		Nodes: nodes, Users: 2, App: "tests/e2e/floods/testdata/app",
+		ChunkSize: "5MB", Election: 5 * time.Second,
+		// Three nodes and 500 clients share the processors.
+		Adjust: func(_ int, config map[string]any) {
+			for name := range service.Interfaces(config) {
+				service.Object(service.Interfaces(config), name)["forwarding_timeout_ms"] = 30_000
+			}
+		},
+	})
+}
+
+// The floods follow each other on one node, so that each meets the heap that the others left.
+func TestANodeLivesThroughFloods(t *testing.T) {
+	s := start(t, 1)
+	n := s.Leader()
+	fixture.Equal(t, metric(s, n, "memory_budget_bytes"), hardLimit/4*3)
+	for _, c := range []struct {
+		name    string
+		loads   []load
+		refused string // the account that must run out, or the flood shows nothing
+	}{
+		{"large writes", []load{largeWrites}, ""},
+		{"full heaps", []load{fullHeaps}, "scripts"},
+		{"unread answers", []load{unreadAnswers(http.MethodGet)}, "answers"},
+		{"all at once", []load{largeWrites, fullHeaps, unreadAnswers(http.MethodGet)}, "scripts"},
+	} {
+		lives := t.Run(c.name, func(t *testing.T) {
+			s, series := s.On(t), fmt.Sprintf("memory_timeouts_total{account=%q}", c.refused)
+			var before float64
+			if c.refused != "" {
+				before = metric(s, n, series)
+			}
+			run(s, n, *duration, c.loads...)
+			if c.refused != "" && metric(s, n, series) == before {
+				t.Errorf("%s did not rise", series)
+			}
+		})
+		if !lives {
+			return
+		}
+	}
+}
+
+// A backup runs the scripts, which keeps its writes in memory, and relays the large answers.
+func TestAllNodesLiveThroughFloodsAtABackup(t *testing.T) {
+	s := start(t, 3)
+	run(s, s.Backups()[0], min(*duration, time.Minute), // three ledgers must fit on the disk
+		largeWrites, fullHeaps, unreadAnswers(http.MethodPost))
+	fixture.Equal(t, len(s.Backups()), 2, "backups that follow the primary")
+}
+
+func TestASnapshotThatDoesNotFitIsRefused(t *testing.T) {
+	s := start(t, 1)
+	n, c := s.Leader(), s.HTTP("user0")
+	value := string(make([]byte, 1_000_000))
+	grow := func(from, to int) {
+		for key := from; key < to; key++ {
+			service.Until(t, "a write", func() error {
+				r := service.Ask(t, c, http.MethodPut, n.URL+"/app/values/"+strconv.Itoa(key), nil, value)
+				if r.Status == http.StatusServiceUnavailable {
+					return fmt.Errorf("refused: %s", r.Body)
+				}
+				r.Must(http.StatusNoContent)
+				return nil
+			})
+		}
+		s.Pass(service.Action{Name: "trigger_snapshot"})
+	}
+	grow(0, 380) // the limit is 384 MiB
+	s.Says(n, "snapshot written", "bytes=380")
+	fixture.Equal(t, metric(s, n, "snapshot_too_large"), 0)
+	grow(380, 420)
+	s.Says(n, "a snapshot could not be made", "memory for one of 384 MiB")
+	fixture.Equal(t, metric(s, n, "snapshot_too_large"), 1)
+}
+
+// run floods a node as user0. Meanwhile members vote, and user1 is served.
+func run(s *service.Service, n *sandbox.Node, d time.Duration, loads ...load) {
+	f := newFlood(s, n)
+	defer f.stop()
+	for _, begin := range loads {
+		begin(f)
+	}
+	other, rounds := s.HTTP("user1"), 0
+	for end := time.Now().Add(d); time.Now().Before(end) && !s.Failed(); rounds++ {
+		time.Sleep(time.Second)
+		s.Pass(service.Action{Name: "set_user_data", Args: service.Args{
+			"user_id":   service.CertID(s, s.Read("user1_cert.pem")),
+			"user_data": service.Args{"round": rounds},
+		}})
+		service.Ask(s, other, http.MethodPut, n.URL+"/app/values/other", nil,
+			string(make([]byte, 100_000))).Must(http.StatusNoContent)
+		service.Ask(s, other, http.MethodGet, n.URL+"/app/bytes/1000000", nil, "").Must(http.StatusOK)
+		if len(s.Nodes()) == 1 {
+			removeOldChunks(s, n)
+		}
+	}
+	f.stop()
+	f.checkWrites()
+	s.Logf("%d votes passed; answers by status: %v", rounds, f.statuses)
+	for _, n := range s.Nodes() {
+		s.Logf("node %d: %s", n.Index, memoryOf(s, n))
+		for _, account := range []string{"scripts", "answers"} {
+			service.Wait(s, "all leases of "+account+" end", func() bool {
+				return metric(s, n, fmt.Sprintf("memory_used_bytes{account=%q}", account)) == 0
+			})
+		}
+	}
+}
+
+// removeOldChunks keeps a long flood from filling the disk.
+func removeOldChunks(t testing.TB, n *sandbox.Node) {
+	const kept = 600
+	first := func(path string) (seqno int) {
+		_, err := fmt.Sscanf(filepath.Base(path), "ledger_%d", &seqno)
+		fixture.Check(t, err)
+		return seqno
+	}
+	chunks := fixture.Must(filepath.Glob(filepath.Join(n.Dir, "ledger", "*.committed")))(t)
+	slices.SortFunc(chunks, func(a, b string) int { return first(a) - first(b) })
+	for _, path := range chunks[:max(len(chunks)-kept, 0)] {
+		fixture.Check(t, os.Remove(path))
+	}
+}
+
+// metric returns the value of one of a node's series.
+func metric(s *service.Service, n *sandbox.Node, series string) float64 {
+	s.Helper()
+	c := s.HTTP("")
+	defer c.CloseIdleConnections()
+	text := service.Ask(s, c, http.MethodGet, n.URL+"/node/metrics",
+		http.Header{"Accept": {"text/plain"}}, "").Must(http.StatusOK).Body
+	found := regexp.MustCompile(`(?m)^concordat_` + regexp.QuoteMeta(series) + ` (.*)$`).
+		FindStringSubmatch(text)
+	if found == nil {
+		s.Fatalf("there is no series %s", series)
+	}
+	return fixture.Must(strconv.ParseFloat(found[1], 64))(s)
+}
+
+// memoryOf returns the highest resident memory of a node, and what it has mapped now.
+func memoryOf(t testing.TB, n *sandbox.Node) []string {
+	status := fixture.File(t, "/proc", string(fixture.File(t, n.Dir, "node.pid")), "status")
+	return regexp.MustCompile(`Vm(HWM|Data):.*`).FindAllString(string(status), -1)
+}
