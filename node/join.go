@@ -94,6 +94,7 @@ func (j *joining) config() (syncing.Config, error) {
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",
+			Memory:   j.budget.Plan.StartSnapshot,
 			Attempts: int(min(c.FetchAttempts, maxFetchAttempts)),
 			Interval: c.FetchInterval.Duration, Log: j.opts.Log,
 		},

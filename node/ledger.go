@@ -118,14 +118,29 @@ func (o *Options) disks() []string {
 	return dirs
 }
 
-// openState makes the key-value store over its sealed files.
-func openState(o *Options, fatal func(error), again func(error) bool) (*kv.Store, error) {
-	base, err := store.Open(store.Options{Dir: o.stateDir(spillDir), Again: again})
+// openState makes the state and registers the hooks on it.
+func (n *Node) openState() (err error) {
+	if n.state, err = n.newState(); err != nil {
+		return err
+	}
+	n.budget.Watch(n.state)
+	n.follow()
+	n.state.Start()
+	return nil
+}
+
+// newState makes the key-value store over its sealed files.
+func (n *Node) newState() (*kv.Store, error) {
+	o := n.baseOptions()
+	o.Dir, o.Again = n.opts.stateDir(spillDir), func(err error) bool {
+		return chunk.NoRoom(err) && n.ledger() != nil &&
+			n.disks.AwaitRoom(n.life, n.state.Backlog().OverlayBytes)
+	}
+	base, err := store.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("ledger.state_directory: %w", err)
 	}
-	cache := int(o.Config.Ledger.StateCache.Bytes)
-	return kv.New(base, kv.Options{CacheBytes: cache, OnFatal: fatal}), nil
+	return kv.New(base, kv.Options{CacheBytes: n.stateCacheSize(), OnFatal: n.fatal}), nil
 }
 
 var syncModes = map[string]consensus.SyncMode{
@@ -148,6 +163,7 @@ func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Co
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},
 		Nodes: cluster.Changes, Caught: n.cluster.Caught,
 		Announced: n.rekeys.Announced, OnGroup: n.cluster.Regrouped, Meter: &n.measured,
+		FetchBytes: int(n.budget.Plan.CatchUp), Congested: n.budget.FlushLags,
 		Tick: tick, HeartbeatTick: heartbeat, ElectionTick: election,
 	}
 }

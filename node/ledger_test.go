@@ -6,15 +6,25 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/node/budget"
 	"concordat/node/config"
 )
 
-// The cache of a state of 2 MB grows up to ledger.state_cache_size.
+// The cache of a state of 2 MB grows up to ledger.state_cache_size. Only the default yields to the
+// cache's share of the memory.
 func TestTheSizeOfTheCache(t *testing.T) {
-	for size, full := range map[uint64]bool{1 << 20: true, 8 << 20: false, 0: false} {
+	const mib = 1 << 20
+	for size, full := range map[struct{ configured, share int64 }]bool{
+		{mib, 64 * mib}: true, {8 * mib, 64 * mib}: false, {0, 64 * mib}: false,
+		{256 * mib, mib}: true, {0, mib}: true, {8 * mib, mib}: false,
+	} {
 		c := config.Default()
-		c.Ledger.StateCache.Bytes = size
-		s := fixture.Must(openState(&Options{Config: &c, Dir: t.TempDir()}, nil, nil))(t)
+		c.Ledger.StateCache.Bytes = uint64(size.configured)
+		n := &Node{
+			opts:   Options{Config: &c, Dir: t.TempDir(), Log: fixture.Quiet},
+			budget: budget.New(budget.Plan{StateCache: size.share}),
+		}
+		s := fixture.Must(n.newState())(t)
 		tx := s.Begin()
 		for i := range 2000 {
 			tx.Map("m").Put(fmt.Append(nil, i), make([]byte, 1000))

@@ -27,6 +27,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
+	"concordat/node/budget"
 	"concordat/node/cluster"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
@@ -45,6 +46,8 @@ import (
 type Node struct {
 	opts Options
 	id   *identity
+	// budget divides the memory of the process.
+	budget *budget.Budget
 
 	verifiers attest.Registry // whose evidence this node can verify
 	ofPeers   attest.Registry // the same, of nodes that joined before
@@ -110,7 +113,7 @@ func Start(o Options) (*Node, error) {
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	n := &Node{opts: o, failed: make(chan error, 1)}
+	n := &Node{opts: o, budget: budget.New(budget.OfProcess()), failed: make(chan error, 1)}
 	n.life, n.end = context.WithCancel(context.Background())
 	n.stage.Store(operator.Initialized)
 	if err := n.start(); err != nil {
@@ -143,7 +146,7 @@ func (n *Node) start() error {
 // prepare makes what every node has, whether it starts, joins or recovers a service: addresses, an
 // identity of its own, and frontends that have no ledger yet.
 func (n *Node) prepare() (err error) {
-	if n.rpc, n.peer, err = endpoints.Bind(n.opts.Config); err != nil {
+	if n.rpc, n.peer, err = endpoints.Bind(n.opts.Config, n.budget.Plan.Requests); err != nil {
 		return err
 	}
 	options, err := n.opts.identity(n.rpc.Hosts())
@@ -207,19 +210,6 @@ func (n *Node) serviceIdentity(s *serviceIdentity, cert *x509.Certificate) {
 	n.serviceCert.Store(cert)
 	n.gov.ServiceKey, n.signer.service = s.key, s.key
 	n.signer.cose.Issuer, n.signer.cose.Subject = s.cose.Issuer, s.cose.Subject
-}
-
-// openState makes the state and registers the hooks on it.
-func (n *Node) openState() (err error) {
-	if n.state, err = openState(&n.opts, n.fatal, func(err error) bool {
-		return chunk.NoRoom(err) && n.ledger() != nil &&
-			n.disks.AwaitRoom(n.life, n.state.Stats().OverlayBytes)
-	}); err != nil {
-		return err
-	}
-	n.follow()
-	n.state.Start()
-	return nil
 }
 
 // replicate starts consensus after an origin, and lets the frontends use it. The writer is for a

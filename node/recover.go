@@ -93,8 +93,8 @@ func (r *rescue) facts() (s recovery.Start, err error) {
 	s = recovery.Start{
 		ServiceCert: string(r.id.service.cert), EndorsedCert: string(r.id.service.endorsed),
 		Dir: r.opts.path(l.Directory), Archives: r.opts.archives(), NoSync: l.Sync == "none",
-		Snapshots: r.opts.snapshotDirs(),
-		Accept:    r.id.flawed, Loaded: r.loaded, Signs: r.signAs,
+		Snapshots: r.opts.snapshotDirs(), SnapshotMemory: r.budget.Plan.StartSnapshot,
+		Accept: r.id.flawed, Loaded: r.loaded, Signs: r.signAs,
 	}
 	if s.Node, err = r.info(); err != nil {
 		return s, err

@@ -78,6 +78,9 @@ func (n shown) Disks() upkeep.Status { return n.disks.Status() }
 // StateSizes implements monitor.Node.
 func (n shown) StateSizes() kv.Stats { return n.state.Stats() }
 
+// SnapshotTooLarge implements monitor.Node.
+func (n shown) SnapshotTooLarge() bool { return n.snapshots.TooLarge() }
+
 // entries returns committed entries for followers.
 func (n *Node) entries(first, last ledger.Seqno, maxBytes int) ([][]byte, error) {
 	r := n.ledger()

@@ -37,6 +37,7 @@ func (n *Node) keepUp() {
 				Dirs:     n.opts.snapshotDirs()[:1],
 				Services: []*x509.Certificate{n.serviceCert.Load()},
 				MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
+				Memory:   n.snapshotMemory(),
 				Source:   &syncing.Others{Cluster: n.cluster, Self: n.ID()},
 				Attempts: int(min(b.Attempts, maxFetchAttempts)),
 				Interval: b.Interval.Duration, Log: n.opts.Log,

@@ -27,7 +27,7 @@ func (n *Node) wire() (err error) {
 	}
 	n.history = history.New(history.Config{
 		Reader: reader, Committed: n.cluster.Committed, Lost: lost,
-		SoftLimit: int(o.Config.HistoricalLimit.Bytes), Now: o.Now,
+		SoftLimit: n.historyCacheSize(), Now: o.Now,
 		Identities: history.NewIdentities(history.IdentitiesConfig{
 			State: n.cluster.Begin, Service: n.id.issuer, Read: reader.Public, Rand: o.Random,
 		}),
@@ -35,6 +35,7 @@ func (n *Node) wire() (err error) {
 	files := &snapshots.Files{Dir: o.path(o.Config.Snapshots.Directory)}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
+		Memory: n.snapshotMemory,
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,
@@ -73,7 +74,7 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			},
 			Topology: n.cluster, Forwarder: n.cluster, Interfaces: n.rpc.Rules(),
 			MaxUncommitted: o.Config.Consensus.MaxUncommitted, NoRoom: n.disks.Refuses,
-			Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
+			Budget: n.budget, Receipt: n.history.Receipt, Log: o.Log, Observe: o.Observe,
 			Welcome: endpoints.Welcome(n.rpc.Published,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
 		},

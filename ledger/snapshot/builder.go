@@ -86,6 +86,12 @@ func NewBuilder(seqno ledger.Seqno, leaf ledger.Digest, views []ledger.Seqno) *B
 	}
 }
 
+// Limit lowers the size of the largest entry from that of the format, and returns the result.
+func (b *Builder) Limit(bytes uint64) uint64 {
+	b.limit = min(b.limit, bytes)
+	return b.limit
+}
+
 // Map begins a map. Public maps come first, and the maps of one domain in ascending order of name.
 func (b *Builder) Map(name string, version ledger.Seqno) {
 	b.endMap()
@@ -114,6 +120,9 @@ func (b *Builder) Add(key, value []byte, version ledger.Seqno) {
 	case b.err != nil:
 	case b.large != nil:
 		b.fail(b.large.add(b.entry, key, value, version))
+		if !b.large.again && uint64(len(b.entry))+b.large.size > b.limit {
+			b.fail(ErrTooLarge)
+		}
 	case uint64(b.Size()+len(key)+len(value)) > b.limit:
 		b.fail(ErrTooLarge)
 	default:

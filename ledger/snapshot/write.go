@@ -11,8 +11,8 @@ import (
 	"concordat/ledger/secret"
 )
 
-// ErrTooLarge: the state does not fit into one entry.
-var ErrTooLarge = errors.New("the state does not fit a snapshot: at most 4 GiB")
+// ErrTooLarge means that the state does not fit into one entry, or is above Builder.Limit.
+var ErrTooLarge = errors.New("the state does not fit a snapshot")
 
 const (
 	entryVersion = 1

@@ -79,7 +79,7 @@ var codesNotRun = []string{
 	"TooManyPendingTransactions",
 	"TransactionCommitAttemptsExceedLimit",
 	"SessionCapExhausted", "TooManyUnfinishedRequests", "SessionConsistencyLost",
-	"ReconfigurationInProgress", "ReadNotConfirmed", "InsufficientStorage",
+	"ReconfigurationInProgress", "ReadNotConfirmed", "InsufficientStorage", "InsufficientMemory",
 }
 
 // textsNotRun are texts of CCF with the same meaning, for which it has no code.

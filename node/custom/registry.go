@@ -24,6 +24,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/node/app"
+	"concordat/node/budget"
 	"concordat/node/endpoints/js"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
@@ -88,7 +89,7 @@ func New(a *app.App, o Options) (*Registry, error) {
 	}
 	r.restrict = func(table string) Restriction { return narrow(o, table) }
 	apps := api.NewApps()
-	apps.Own = o.Globals
+	apps.Own, apps.IdleBytes = o.Globals, budget.OfProcess().IdleScripts
 	goruntime.SetFinalizer(apps, (*api.Apps).Close)
 	r.served = js.New(js.Config{
 		Apps: apps, Policies: r.host.Policies, AllOf: r.host.AllOf, Consensus: r.host.Consensus,

@@ -111,6 +111,7 @@ type Set struct {
 func New(c Config) (*Set, error) {
 	s := &Set{apps: api.NewApps(), models: newModels(&c)}
 	c.Files.Models = s.models
+	s.apps.IdleBytes = c.Frontend.Budget.Plan.IdleScripts
 	inference := &models.Service{
 		Store: s.models, History: c.History, Index: c.Index, Random: c.Random, Program: c.Version,
 		Slow: 2 * c.Settings.Models.Timeout.Duration,
@@ -145,6 +146,9 @@ func New(c Config) (*Set, error) {
 
 // Models returns the sealed files of models, for other nodes.
 func (s *Set) Models() cluster.Models { return s.models }
+
+// ModelMemory returns the bytes that the loaded models take.
+func (s *Set) ModelMemory() int64 { return s.models.Memory() }
 
 // Close ends the JavaScript interpreters.
 func (s *Set) Close() { s.apps.Close() }
@@ -242,6 +246,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
 			Ledger: c.Measured, Scripts: &s.scripts, Proposals: s.docket.Open,
+			Budget: c.Frontend.Budget,
 		}).Answer,
 		History: s.recorder.Answer,
 	}

@@ -3,9 +3,7 @@ package endpoints
 import (
 	"cmp"
 	"math"
-	"os"
 	"runtime"
-	"runtime/debug"
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/kernel"
@@ -26,7 +24,7 @@ func newModels(c *Config) *models.Store {
 		others = append(others, c.Folder.Path(name))
 	}
 	disk := upkeep.Limits{Reserve: file.Ledger.FreeReserve.Bytes}
-	memory := upkeep.Memory(os.DirFS("/"), debug.SetMemoryLimit(-1))
+	memory := c.Frontend.Budget.Plan.Limit
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, Room: disk.Room,
 		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: kernel.Fast(),

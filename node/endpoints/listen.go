@@ -64,8 +64,9 @@ func (l Listeners) Rules() map[string]*frontend.InterfaceRules {
 }
 
 // Bind binds all interfaces. This comes before a service exists, so that a port in use is an error
-// in time, and so that port 0 is replaced by a real number.
-func Bind(c *config.Node) (rpc Listeners, peer *PeerListener, err error) {
+// in time, and so that port 0 is replaced by a real number. The interfaces share requestBytes of
+// memory, unless they have a limit of their own.
+func Bind(c *config.Node, requestBytes int64) (rpc Listeners, peer *PeerListener, err error) {
 	defer func() {
 		if err != nil {
 			rpc.Close()
@@ -81,6 +82,7 @@ func Bind(c *config.Node) (rpc Listeners, peer *PeerListener, err error) {
 		l := &Listener{
 			Listener: ln, Name: name, iface: interfaceOf(name, &i, c), rules: rulesOf(&i),
 		}
+		shareMemory(&l.iface.Limits, int(requestBytes)/len(c.Network.RPC))
 		rpc = append(rpc, l)
 		if err := l.publish(&i, here); err != nil {
 			return rpc, nil, err
@@ -88,6 +90,14 @@ func Bind(c *config.Node) (rpc Listeners, peer *PeerListener, err error) {
 	}
 	peer, err = bindPeer(c.Network.NodeToNode, here)
 	return rpc, peer, err
+}
+
+// shareMemory gives an interface its memory for unanswered requests. A fourth is kept for clients
+// that have little. A body of the largest size always fits, in either part.
+func shareMemory(l *server.Limits, share int) {
+	if l.Unfinished == 0 {
+		l.Unfinished, l.Reserve = max(share/4*3, 2*l.Body.Bytes), max(share/4, 2*l.Body.Bytes)
+	}
 }
 
 func listenOn(what, address string) (net.Listener, error) {

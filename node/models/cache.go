@@ -3,6 +3,7 @@
 package models
 
 import (
+	"math"
 	"sync"
 
 	"concordat/js-apps/onnx"
@@ -98,6 +99,9 @@ func (c *cache) shrink(most int64) int64 {
 		delete(c.entries, oldest.digest)
 	}
 }
+
+// Memory returns the bytes that the loaded models take.
+func (s *Store) Memory() int64 { return s.loaded.shrink(math.MaxInt64) }
 
 // forget drops the unused models with some digests.
 func (c *cache) forget(gone func(digest string) bool) {

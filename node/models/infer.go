@@ -25,6 +25,9 @@ const (
 	maxKept       = 64 << 20 // bytes of outputs that are kept for a run after a conflict
 )
 
+// renderFactor is about how many times their size tensors take as JSON, and the other way round.
+const renderFactor = 4
+
 // Service answers the calls of models, over HTTP and from applications, and records them. It is
 // safe for concurrent use.
 type Service struct {
@@ -118,6 +121,9 @@ func (s *Service) infer(ctx context.Context, c *frontend.Context, v *Version,
 	if !ok {
 		outputs, err := s.compute(ctx, v, r)
 		if err != nil {
+			return nil, err
+		}
+		if err := c.ChargeAnswer(k.size + renderFactor*outputs.Size()); err != nil {
 			return nil, err
 		}
 		got = result{outputs, outputs.Digest()}

@@ -110,6 +110,9 @@ func request(c *frontend.Context) (*protocol.Request, error) {
 			frontend.CodeUnsupportedContentType,
 			"Compressed requests are not read: send the body as it is, with binary tensors if it is large.")
 	}
+	if err := c.ChargeAnswer(renderFactor * int64(len(c.Req.Body))); err != nil {
+		return nil, err // the tensors stay while the inference waits for its turn
+	}
 	r, err := protocol.ParseRequest(c.Req.Body, c.Req.Get(protocol.HeaderLength))
 	if err != nil {
 		return nil, invalid(err)

@@ -43,6 +43,8 @@ type Start struct {
 	NoSync   bool
 	// Snapshots are the folders of snapshots.
 	Snapshots []string
+	// SnapshotMemory is the size of the largest one that fits in memory; 0 for any.
+	SnapshotMemory int64
 	// Alone is nil if only members may reopen the service.
 	Alone *Alone
 
@@ -150,7 +152,10 @@ func (b *Beginning) startFromSnapshot(dir *chunk.Dir) (prefix.Origin, error) {
 		return prefix.Origin{}, err
 	}
 	for _, path := range list {
-		l, err := snapshots.Load(path, 0)
+		l, err := snapshots.LoadWithin(path, b.SnapshotMemory)
+		if errors.Is(err, snapshots.ErrNoMemory) { // an older one may lack committed transactions
+			return prefix.Origin{}, err
+		}
 		if err == nil {
 			err = b.vouched(dir, l)
 		}

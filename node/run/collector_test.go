@@ -9,18 +9,18 @@ import (
 
 func TestGarbageIsBounded(t *testing.T) {
 	for live, bound := range map[uint64]uint64{
-		100 << 20: 400 << 20, 1 << 30: garbage, 3 << 30: garbage, 100 << 30: 25 << 30,
+		100 << 20: 400 << 20, 1 << 30: maxGarbage, 3 << 30: maxGarbage, 100 << 30: 25 << 30,
 	} {
-		if got := live / 100 * uint64(percent(live)); got > bound || got < bound/2 {
+		if got := live / 100 * uint64(percent(live, maxGarbage)); got > bound || got < bound/2 {
 			t.Errorf("%d MiB live: %d %%, which is %d MiB of garbage; want up to %d", live>>20,
-				percent(live), got>>20, bound>>20)
+				percent(live, maxGarbage), got>>20, bound>>20)
 		}
 	}
 }
 
 // The percentage goes down when the live heap is large, and up again.
 func TestCollectionFollowsTheHeap(t *testing.T) {
-	paceGarbage()
+	paceGarbage(maxGarbage)
 	reaches := func(what string, ok func(uint64) bool) {
 		t.Helper()
 		fixture.Eventually(t, what, func() bool {

@@ -21,6 +21,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
+	"concordat/node/budget"
 	"concordat/node/config"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
@@ -68,9 +69,7 @@ func newLogger(out *outputs.Log, format string, level slog.Level) *slog.Logger {
 }
 
 func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger) error {
-	if os.Getenv("GOGC") == "" && os.Getenv("GOMEMLIMIT") == "" { // those take precedence
-		paceGarbage()
-	}
+	limitHeap(budget.OfProcess())
 	machine, err := p.openPlatform(ctx, c, log)
 	if err != nil {
 		return err

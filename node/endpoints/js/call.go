@@ -12,6 +12,9 @@ import (
 // codeJSException is the detail code of an exception shown to the caller.
 const codeJSException = "JSException"
 
+// leastScriptBytes is charged before an interpreter is made. It covers a small one.
+const leastScriptBytes = 3 << 20
+
 func (a *App) handle(c *frontend.Context) error {
 	return a.call(c, &api.Host{Tx: c.Tx(), Access: access(c)})
 }
@@ -42,6 +45,9 @@ func (a *App) call(c *frontend.Context, h *api.Host) error {
 	req := request(c)
 	if answered, read := c.Session.Answered, c.Began(); !a.turns.alone(answered, read) {
 		a.turns.wait(since(answered, read))
+	}
+	if h.Meter = c.ChargeScript; !h.Meter(leastScriptBytes) {
+		return nil // the request queues, and runs again
 	}
 	t := a.trace(c, e, req, h)
 	r, err := a.cfg.Apps.Call(c.Ctx, e, modules{c.Tx(), a}, o, req, h)

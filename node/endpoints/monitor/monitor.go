@@ -18,6 +18,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
+	"concordat/node/budget"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/endpoints/operator"
@@ -47,6 +48,8 @@ type Node interface {
 	Seen() preview.Nodes
 	Standing() membership.Standing
 	StateSizes() kv.Stats
+	// SnapshotTooLarge reports whether the newest snapshot that was due did not fit in memory.
+	SnapshotTooLarge() bool
 	// WholeLedger reports whether the files of this node begin with the first entry, without gaps.
 	WholeLedger() bool
 }
@@ -59,6 +62,7 @@ type Monitor struct {
 	TokenKeys *jwks.Refresher
 	Ledger    *metrics.Ledger
 	Scripts   *metrics.Scripts
+	Budget    *budget.Budget
 	// Proposals returns the number of open proposals.
 	Proposals func(*kv.Tx) int
 
@@ -247,6 +251,16 @@ func stateBytes(r *reading) []sample {
 	return []sample{
 		value(float64(s.OverlayBytes), "newest"), value(float64(s.CacheBytes), "cache"),
 		value(float64(s.FilterBytes), "filter"),
+	}
+}
+
+// accounts makes a series of the accounts of the memory budget.
+func accounts(f func(budget.Usage) float64) read {
+	return func(r *reading) (out []sample) {
+		for name, u := range r.Budget.Usage() {
+			out = append(out, value(f(u), name))
+		}
+		return out
 	}
 }
 

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"concordat/node/budget"
 	"concordat/node/endpoints/operator"
 	"concordat/node/metrics"
 )
@@ -38,6 +39,12 @@ var table = []series{
 	{"ledger_whole", "", "Whether this node has the files of the ledger from the first transaction on.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
+	{"snapshot_too_large", "", "Whether the newest snapshot that was due did not fit in memory.", flag(func(r *reading) bool { return r.Node.SnapshotTooLarge() })},
+
+	{"memory_budget_bytes", "", "The memory that the node divides.", count(func(r *reading) uint64 { return uint64(r.Budget.Plan.Total) })},
+	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accounts(func(u budget.Usage) float64 { return float64(u.Capacity) })},
+	{"memory_used_bytes", "account", "What requests have of that share.", accounts(func(u budget.Usage) float64 { return float64(u.Used) })},
+	{"memory_timeouts_total", "account", "Requests that waited for memory in vain.", accounts(func(u budget.Usage) float64 { return float64(u.Timeouts) })},
 
 	{"http_requests_total", "frontend,code", "Answers, by class of status.", requests},
 	{"http_request_duration_seconds", "frontend", "Time from a whole request to its answer.", requestTimes},

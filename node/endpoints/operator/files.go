@@ -234,6 +234,9 @@ func (h *handlers) entries(c *frontend.Context) error {
 		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
 			" here: ask /node/ledger_chunk for its file.")
 	}
+	if err := c.ChargeAnswer(int64(size)); err != nil {
+		return err
+	}
 	c.Resp.SetLength(int64(size))
 	c.Resp.Stream = func(to io.Writer) (err error) {
 		for i := 0; i < len(runs) && err == nil; i++ {

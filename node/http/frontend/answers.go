@@ -51,6 +51,10 @@ var endings = []ending{
 		"Too many transactions pending commit on the service.", ""},
 	{refusal.ErrNoRoom, atOnce, unavailable, CodeInsufficientStorage,
 		"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room.", "10"},
+	{errNoMemory, atOnce, unavailable, CodeInsufficientMemory,
+		"This node has no memory for the request now. Nothing of it was recorded: send it again.", "1"},
+	{errScriptTooBig, atOnce, http.StatusInternalServerError, CodeInternalError,
+		"The script needs more than the %v MiB that this node has for one: give the node more memory, or let the request do less.", ""},
 	{refusal.ErrReconfiguring, pauses, unavailable, CodeReconfigurationInProgress,
 		"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again.", "1"},
 	// Not a 400: the request succeeds once the nodes that are named have caught up or came back.

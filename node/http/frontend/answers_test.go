@@ -26,6 +26,8 @@ func TestEndings(t *testing.T) {
 		{refusal.ErrStopped, lost},
 		{refusal.ErrTooManyPending, `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`},
 		{refusal.ErrNoRoom, `503 retry-after=10 {"error":{"code":"InsufficientStorage","message":"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room."}}`},
+		{errNoMemory, `503 retry-after=1 {"error":{"code":"InsufficientMemory","message":"This node has no memory for the request now. Nothing of it was recorded: send it again."}}`},
+		{because{errScriptTooBig, []any{256}}, `500 {"error":{"code":"InternalError","message":"The script needs more than the 256 MiB that this node has for one: give the node more memory, or let the request do less."}}`},
 		{refusal.ErrReconfiguring, `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`},
 		{fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrStall), `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: this change would stop the service: it leaves no node; trust another node first. Then send it again."}}`},
 		{refusal.ErrInvalid, `503 {"error":{"code":"TransactionReplicationFailed","message":"The transaction was rolled back: send the request again."}}`},

@@ -54,6 +54,7 @@ type Context struct {
 	paused      time.Duration // time spent waiting for another change of the nodes
 	began       time.Duration // on the clock of package metrics
 	answers     *metrics.Answers
+	memory      *leases // nil until the request needs one
 }
 
 // Ledger returns the node's consensus, nil before the node has any.

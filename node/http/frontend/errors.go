@@ -104,6 +104,8 @@ const (
 	CodeReconfigurationInProgress = "ReconfigurationInProgress"
 	// CodeInsufficientStorage means that the disks of a majority of the nodes are nearly full.
 	CodeInsufficientStorage = "InsufficientStorage"
+	// CodeInsufficientMemory means that the request waited in vain for memory.
+	CodeInsufficientMemory = "InsufficientMemory"
 	// CodeReconfigurationRefused means that a change of the nodes would leave the service without a
 	// majority that works.
 	CodeReconfigurationRefused = "ReconfigurationRefused"

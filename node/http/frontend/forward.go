@@ -167,14 +167,14 @@ func (c *Context) relay(answer []byte) error {
 var forwardedInterface = &server.Interface{}
 
 // Forwarded answers a request that another node sent on to this one as the primary. An error means
-// that the request could not be decoded.
-func (f *Frontend) Forwarded(ctx context.Context, raw []byte) ([]byte, error) {
+// that the request could not be decoded. The answer's memory counts until call ends.
+func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	in, err := parseRequest(raw)
 	if err != nil {
 		return nil, err
 	}
 	// leaves time for the answer to travel back
-	ctx, cancel := context.WithTimeout(ctx, in.Budget-in.Budget/8)
+	ctx, cancel := context.WithTimeout(call, in.Budget-in.Budget/8)
 	defer cancel()
 	var peer []byte
 	if len(in.Peer) > 0 {
@@ -197,6 +197,9 @@ func (f *Frontend) Forwarded(ctx context.Context, raw []byte) ([]byte, error) {
 		c.Session.Learn(known)
 	}
 	f.serve(c)
+	if lease := c.Resp.Lease; lease != nil {
+		context.AfterFunc(call, lease.Release)
+	}
 	if c.Session.Recognised() && peer != nil { // unknown callers take no memory
 		if news := c.Session.Learned(known); news != nil {
 			f.clients.Put(peer, news)

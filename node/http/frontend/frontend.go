@@ -11,6 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/refusal"
+	"concordat/node/budget"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 )
@@ -61,6 +62,8 @@ type Config struct {
 	// NoRoom reports that the disks are too full for a write of this actor's endpoints; nil for
 	// never.
 	NoRoom func(actor string) bool
+	// Budget bounds the memory of requests; nil for no bound.
+	Budget *budget.Budget
 	// Receipt renders the receipt of a committed transaction, for answers that wait for it; nil
 	// when not offered. A signature transaction has no COSE receipt: receipt.ErrNoCOSE.
 	Receipt func(ctx context.Context, id ledger.TxID, f ReceiptFormat) ([]byte, error)
@@ -180,6 +183,7 @@ func (f *Frontend) serve(c *Context) {
 	a, local := f.dispatch(path)
 	c.Actor, c.Path, c.Local, c.Query = a.Name, path, local, parseQuery(query)
 	c.answers = &a.answers
+	defer c.holdAnswer()
 	var err error
 	if c.read, err = parseReading(c.Req); err != nil {
 		c.fail(err)

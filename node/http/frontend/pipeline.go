@@ -13,10 +13,17 @@ import (
 )
 
 // run is one attempt. It returns false when the request should run again: the transaction
-// conflicted, or what it read was rolled back.
+// conflicted, what it read was rolled back, or it has waited for memory.
 func (c *Context) run(a *actor) (done bool) {
 	defer c.release()
-	if err := c.execute(a); err != nil {
+	err := c.execute(a)
+	if c.lacksMemory() {
+		if err = c.awaitMemory(); err == nil {
+			return false
+		}
+	}
+	c.releaseRun()
+	if err != nil {
 		if errors.Is(err, refusal.ErrConflict) && !errors.Is(err, errFresh) {
 			c.Frontend.conflicts.Add(1)
 		}
@@ -100,6 +107,9 @@ func (c *Context) execute(a *actor) error {
 	c.pinView()
 	if err := c.handle(); err != nil {
 		return err
+	}
+	if c.lacksMemory() { // whatever the handler made of it
+		return errNoMemory
 	}
 	if err := c.sessionConsistent(); err != nil {
 		return err
@@ -332,6 +342,9 @@ func (c *Context) commit() error {
 	if err := c.Resp.Check(); err != nil { // before anything is written
 		return err
 	}
+	if err := c.ChargeAnswer(int64(c.Resp.Size())); err != nil {
+		return err
+	}
 	if !c.applies() || c.tx == nil {
 		return nil
 	}
@@ -399,12 +412,16 @@ func (c *Context) submit() (ledger.TxID, error) {
 	if full := c.Frontend.cfg.NoRoom; full != nil && full(c.Actor) {
 		return ledger.TxID{}, refusal.ErrNoRoom
 	}
+	if err := c.chargeWrites(); err != nil {
+		return ledger.TxID{}, err
+	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
 	c.opts.Awaited = c.awaited()
 	id, err := c.Ledger().Submit(tx, c.opts)
 	if err == nil {
 		c.written = id
+		c.holdWrites(id)
 	}
 	return id, err
 }

@@ -49,6 +49,8 @@ type Chooser struct {
 	// this setting, for errors.
 	MaxSize int64
 	SizeKey string
+	// Memory is the size of the largest snapshot that fits in memory; 0 for any.
+	Memory int64
 	// Source is nil if no snapshot may be fetched.
 	Source Source
 	// Attempts is how often the other nodes are asked, with a pause of Interval.
@@ -125,7 +127,7 @@ func (c *Chooser) local(notAfter ledger.Seqno) *Choice {
 		if c.refused[path] {
 			continue
 		}
-		l, err := Load(path, 0)
+		l, err := LoadWithin(path, c.Memory)
 		if err == nil {
 			var choice *Choice
 			if choice, err = c.use(l); err == nil {
@@ -264,6 +266,9 @@ func (c *Chooser) get(ctx context.Context, o Offer) (*Loaded, error) {
 	if o.Size > most {
 		return nil, fmt.Errorf("it has %d bytes, more than the limit of %d: see %s",
 			o.Size, most, c.SizeKey)
+	}
+	if err := fits(o.Size, c.Memory); err != nil {
+		return nil, err
 	}
 	begun := time.Now()
 	t := &transfer{

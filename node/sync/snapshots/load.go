@@ -47,6 +47,27 @@ func Load(path string, maxSize int64) (*Loaded, error) {
 	return parse(path, b)
 }
 
+// ErrNoMemory is wrapped for a snapshot that is not read, because it would not fit in memory.
+var ErrNoMemory = errors.New("this node has too little memory for the snapshot")
+
+// LoadWithin is Load for a node that has so much memory for it; 0 for any amount.
+func LoadWithin(path string, memory int64) (*Loaded, error) {
+	if info, err := os.Stat(path); err == nil { // Load reports the error
+		if err := fits(info.Size(), memory); err != nil {
+			return nil, fmt.Errorf("snapshot %s: %w", path, err)
+		}
+	}
+	return Load(path, 0)
+}
+
+func fits(size, memory int64) error {
+	if memory > 0 && size > memory {
+		return fmt.Errorf("%w: it has %d MiB, and %d fit: raise the node's memory limit",
+			ErrNoMemory, size>>20, memory>>20)
+	}
+	return nil
+}
+
 // parse reads the bytes of a snapshot file, and keeps them.
 func parse(path string, b []byte) (*Loaded, error) {
 	l := &Loaded{Path: path}

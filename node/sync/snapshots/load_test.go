@@ -251,3 +251,9 @@ func TestFindListsTheNewestFirst(t *testing.T) {
 		t.Errorf("a file as directory: %v, %v", got, err)
 	}
 }
+
+func TestASnapshotThatDoesNotFitInMemoryIsNotRead(t *testing.T) {
+	path := fixture.Save(t, "snapshot_5_9.committed", make([]byte, 101))
+	fixture.Fails(t, fixture.Err(LoadWithin(path, 100)), ErrNoMemory)
+	fixture.Fails(t, fixture.Err(LoadWithin(path, 101)), snapshot.ErrInvalid)
+}

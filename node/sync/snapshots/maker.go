@@ -46,6 +46,8 @@ type Config struct {
 	Ledger  Ledger
 	Secrets Secrets
 	Log     *slog.Logger
+	// Memory returns the size of the largest snapshot that fits in memory now; nil for any.
+	Memory func() int64
 }
 
 // Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
@@ -57,6 +59,8 @@ type Maker struct {
 	next  atomic.Pointer[Due] // the newest snapshot that is due
 	done  atomic.Bool         // true once Run has ended
 	rest  atomic.Int64        // time since start until which no snapshot by count is begun
+
+	tooLarge atomic.Bool
 }
 
 // Due is a committed signature transaction at which a snapshot is due.
@@ -99,6 +103,9 @@ func (m *Maker) Due(d Due) {
 // Resting reports whether snapshots are made only if they are asked for.
 func (m *Maker) Resting() bool { return int64(time.Since(m.start)) < m.rest.Load() }
 
+// TooLarge reports whether the newest snapshot was refused for its size.
+func (m *Maker) TooLarge() bool { return m.tooLarge.Load() }
+
 // Run makes the snapshots that are due until ctx ends.
 func (m *Maker) Run(ctx context.Context) {
 	defer func() {
@@ -120,6 +127,7 @@ func (m *Maker) Run(ctx context.Context) {
 		if size > largeSnapshot {
 			debug.FreeOSMemory()
 		}
+		m.tooLarge.Store(errors.Is(err, snapshot.ErrTooLarge))
 		switch {
 		case err == nil:
 			m.cfg.Log.Info("snapshot written", "file", name.String(), "bytes", size,
@@ -193,12 +201,28 @@ func (m *Maker) build(ctx context.Context, d *Due) ([]byte, error) {
 		return nil, fmt.Errorf("no ledger secret is known for %d", at)
 	}
 	b := snapshot.NewBuilder(at, leaf, viewsAt(m.cfg.Ledger.ViewHistory(), at))
+	limit := uint64(ledger.MaxEntrySize)
+	if m.cfg.Memory != nil {
+		limit = b.Limit(uint64(max(m.cfg.Memory(), 0)))
+	}
 	p := newPacer()
 	b.Pause = p.pause
-	if err := Collect(ctx, d.State, b); err != nil {
-		return nil, err
+	var entry []byte
+	if err = Collect(ctx, d.State, b); err == nil {
+		entry, err = b.Seal(key)
 	}
-	return b.Seal(key)
+	return entry, withLimit(err, limit)
+}
+
+// withLimit names the limit in the error of a snapshot that is too large.
+func withLimit(err error, limit uint64) error {
+	switch {
+	case !errors.Is(err, snapshot.ErrTooLarge):
+		return err
+	case limit < ledger.MaxEntrySize:
+		return fmt.Errorf("%w: this node has memory for one of %d MiB: give the nodes more, or new ones must read the ledger since the last snapshot", err, limit>>20)
+	}
+	return fmt.Errorf("%w: at most 4 GiB", err)
 }
 
 // digest hashes an entry, in pieces.

@@ -132,6 +132,19 @@ func (s *service) listed() []string {
 	return names
 }
 
+func TestASnapshotThatDoesNotFitInMemoryIsNotMade(t *testing.T) {
+	s := newService(t)
+	m := s.maker()
+	m.cfg.Memory = func() int64 { return 10 }
+	d := s.due(5, false)
+	s.gate <- struct{}{}
+	_, _, err := m.make(context.Background(), &d)
+	fixture.Fails(t, err, snapshot.ErrTooLarge)
+	fixture.Fails(t, err, "give the nodes more")
+	fixture.Equal(t, len(s.listed()), 0, "files")
+	s.unpinned()
+}
+
 func TestOneSnapshot(t *testing.T) {
 	s := newService(t)
 	m := s.maker()

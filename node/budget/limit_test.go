@@ -1,4 +1,4 @@
-package upkeep
+package budget
 
 import (
 	"math"
@@ -9,13 +9,15 @@ import (
 )
 
 func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
-	const none = math.MaxInt64
+	const none, mb = math.MaxInt64, 1 << 20
 	for _, c := range []struct {
 		files         map[string]string
 		runtime, want int64
 	}{
 		{nil, none, unknownMemory},
 		{nil, 5 * mb, 5 * mb},
+		{map[string]string{"proc/self/limits": "Max data size   3000   4000   bytes\n"}, none, 3000},
+		{map[string]string{"proc/self/limits": "Max data size  unlimited  unlimited  bytes\nMax stack size  8  8"}, 5 * mb, 5 * mb},
 		{map[string]string{"proc/meminfo": "MemTotal:    2048 kB\nMemFree: 1 kB\n"}, 5 * mb, 2 * mb},
 		{map[string]string{"sys/fs/cgroup/memory.max": "max\n"}, 5 * mb, 5 * mb},
 		{map[string]string{"sys/fs/cgroup/memory/memory.limit_in_bytes": "4096\n"}, none, 4096},
@@ -29,6 +31,6 @@ func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
 		for name, text := range c.files {
 			files[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		fixture.Equal(t, Memory(files, c.runtime), c.want, c.files)
+		fixture.Equal(t, planFor(files, c.runtime).Limit, c.want, c.files)
 	}
 }

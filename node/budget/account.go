@@ -1,0 +1,170 @@
+package budget
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+)
+
+// Caller tells the clients of a node apart. It is a hash of who they are.
+type Caller uint64
+
+// Account is one share of the memory, which requests lease. It is safe for concurrent use.
+//
+// A lease grows only while three rules hold, so that no caller can use up the others' share:
+//
+//  1. The caller's other leases have at most twice of what stays free. So one caller with many
+//     requests gets two thirds, each of two gets two fifths, and a newcomer always finds some.
+//  2. The caller has at most three fourths. A larger lease counts as three fourths: it is granted
+//     alone, so that what works on an idle node is never refused for ever.
+//  3. While callers wait, only the first of them may pass an eighth. They take turns.
+type Account struct {
+	capacity int64
+	backlog  *backlog // nil unless leases outlive their requests
+
+	mu struct {
+		sync.Mutex
+		used     int64
+		byCaller map[Caller]int64
+		waiters  map[Caller]int
+		queue    []Caller // the keys of waiters, in the order of their turns
+		timeouts uint64
+	}
+}
+
+// NewAccount returns an account of so many bytes.
+func NewAccount(capacity int64) *Account {
+	a := &Account{capacity: capacity}
+	a.mu.byCaller, a.mu.waiters = map[Caller]int64{}, map[Caller]int{}
+	return a
+}
+
+// Lease is what one request has of an account. It is used by one goroutine at a time.
+type Lease struct {
+	account *Account
+	caller  Caller
+	charged int64
+}
+
+// Lease returns an empty lease.
+func (a *Account) Lease(c Caller) Lease { return Lease{account: a, caller: c} }
+
+// Grow raises the lease to size bytes, if the rules allow it now. It never waits.
+func (l *Lease) Grow(size int64) bool {
+	a := l.account
+	if size = a.clamp(size); size <= l.charged || !a.Metered() {
+		return true
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.reap()
+	if !a.admits(l, size) {
+		return false
+	}
+	a.charge(l, size)
+	return true
+}
+
+// Settle sets the lease to the size of memory that exists already and cannot be given up.
+func (l *Lease) Settle(size int64) {
+	a := l.account
+	if size = a.clamp(size); size != l.charged {
+		a.mu.Lock()
+		defer a.mu.Unlock()
+		a.charge(l, size)
+	}
+}
+
+// Release returns all of the lease, which may grow again afterwards.
+func (l *Lease) Release() {
+	if l.charged > 0 {
+		l.Settle(0)
+	}
+}
+
+// Backoff of a waiting request. The first is not below the step of an enclave's clock.
+const (
+	minBackoff = 4 * time.Millisecond
+	maxBackoff = 64 * time.Millisecond
+)
+
+// Await queues until Grow succeeds, and returns false if ctx ends first. The request must hold no
+// other lease meanwhile: two that wait for each other's memory would both time out.
+func (l *Lease) Await(ctx context.Context, size int64) (granted bool) {
+	l.account.enqueue(l.caller)
+	defer func() { l.account.dequeue(l.caller, granted) }()
+	for backoff := minBackoff; !l.Grow(size); backoff = min(2*backoff, maxBackoff) {
+		select {
+		case <-time.After(backoff):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+func (a *Account) perCaller() int64 { return a.capacity / 4 * 3 }
+
+func (a *Account) clamp(size int64) int64 { return min(size, a.perCaller()) }
+
+// admits applies the three rules. The caller holds mu.
+func (a *Account) admits(l *Lease, size int64) bool {
+	others := a.mu.byCaller[l.caller] - l.charged
+	free := a.capacity - a.mu.used + l.charged - size
+	hasTurn := len(a.mu.queue) == 0 || a.mu.queue[0] == l.caller
+	return others <= 2*free && others+size <= a.perCaller() &&
+		(hasTurn || others+size <= a.capacity/8)
+}
+
+// charge sets the size of a lease. The caller holds mu.
+func (a *Account) charge(l *Lease, size int64) {
+	delta := size - l.charged
+	l.charged = size
+	a.mu.used += delta
+	if held := a.mu.byCaller[l.caller] + delta; held > 0 {
+		a.mu.byCaller[l.caller] = held
+	} else {
+		delete(a.mu.byCaller, l.caller)
+	}
+}
+
+func (a *Account) enqueue(c Caller) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.mu.waiters[c]++; a.mu.waiters[c] == 1 {
+		a.mu.queue = append(a.mu.queue, c)
+	}
+}
+
+// dequeue ends a wait, and with it the caller's turn.
+func (a *Account) dequeue(c Caller, granted bool) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if !granted {
+		a.mu.timeouts++
+	}
+	a.mu.queue = slices.DeleteFunc(a.mu.queue, func(other Caller) bool { return other == c })
+	if a.mu.waiters[c]--; a.mu.waiters[c] > 0 {
+		a.mu.queue = append(a.mu.queue, c)
+	} else {
+		delete(a.mu.waiters, c)
+	}
+}
+
+// Usage is the state of an account, for monitors.
+type Usage struct {
+	Used, Capacity int64
+	// Timeouts counts the requests that waited in vain.
+	Timeouts uint64
+}
+
+// Usage returns the present figures.
+func (a *Account) Usage() Usage {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if b := a.backlog; b != nil {
+		return Usage{Used: b.level(), Capacity: 2 * a.capacity, Timeouts: a.mu.timeouts}
+	}
+	return Usage{Used: a.mu.used, Capacity: a.capacity, Timeouts: a.mu.timeouts}
+}

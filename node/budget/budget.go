@@ -1,0 +1,59 @@
+package budget
+
+import (
+	"sync/atomic"
+
+	"concordat/ledger"
+	"concordat/ledger/kv"
+)
+
+// Budget has the plan and the accounts of one node.
+type Budget struct {
+	Plan Plan
+
+	Scripts, Answers, GovernanceAnswers *Account
+	Uncommitted, Unflushed              *Account
+
+	state atomic.Pointer[kv.Store]
+}
+
+// New opens the accounts of a plan. Those for writes are empty until Watch.
+func New(p Plan) *Budget {
+	b := &Budget{
+		Plan: p, Scripts: NewAccount(p.Scripts), Answers: NewAccount(p.Answers),
+		GovernanceAnswers: NewAccount(p.GovernanceAnswers),
+	}
+	b.Uncommitted = NewBacklog(p.Uncommitted,
+		func() int64 { return b.backlog().UncommittedBytes },
+		func() ledger.Seqno { return b.backlog().Committed })
+	b.Unflushed = NewBacklog(p.Unflushed,
+		func() int64 { return b.backlog().OverlayBytes },
+		func() ledger.Seqno { return b.backlog().Flushed })
+	return b
+}
+
+// Watch names the state whose writes are counted.
+func (b *Budget) Watch(state *kv.Store) { b.state.Store(state) }
+
+func (b *Budget) backlog() kv.Backlog {
+	if s := b.state.Load(); s != nil {
+		return s.Backlog()
+	}
+	return kv.Backlog{}
+}
+
+// FlushLags reports whether a backup must take no further entries. It counts only committed writes,
+// since the commit of the others may need further entries.
+func (b *Budget) FlushLags() bool {
+	now := b.backlog()
+	return now.OverlayBytes-now.UncommittedBytes > b.Plan.Unflushed
+}
+
+// Usage returns the figures of each account by its name.
+func (b *Budget) Usage() map[string]Usage {
+	return map[string]Usage{
+		"scripts": b.Scripts.Usage(), "answers": b.Answers.Usage(),
+		"governance_answers": b.GovernanceAnswers.Usage(),
+		"uncommitted":        b.Uncommitted.Usage(), "unflushed": b.Unflushed.Usage(),
+	}
+}

@@ -1,0 +1,70 @@
+// Package budget divides a node's memory limit among all that grows with load. In an enclave the
+// end of memory is the end of the node, so a request that does not fit waits briefly, and is then
+// refused. DESIGN.md has the reasons.
+//
+// A Plan has the shares. Caches and stores get theirs as a size. Requests draw on an Account, which
+// callers share fairly.
+//
+// Goroutines: none. A request waits on its own.
+package budget
+
+// Plan has the shares of a node's memory, in bytes.
+type Plan struct {
+	// Limit is the least of the machine's memory, the process's limits and GOMEMLIMIT.
+	Limit int64
+	// Total is what the shares are parts of. It leaves a fourth of a hard limit for fragmentation
+	// and for memory that Go does not know of.
+	Total int64
+
+	Scripts     int64 // running scripts of the application
+	IdleScripts int64 // interpreters between two calls
+	Requests    int64 // bodies of unanswered requests
+	Answers     int64 // answers of the application that are not sent yet
+	// GovernanceAnswers is the same for /gov and /node.
+	GovernanceAnswers int64
+	Uncommitted       int64 // the application's writes that wait for commit
+	Unflushed         int64 // writes that the state's base does not have yet
+	StateCache        int64
+	HistoryCache      int64
+	BlockCache        int64 // of the state's base
+	MemTable          int64 // of the state's base, which has up to four
+	CatchUp           int64 // entries that a lagging backup fetches at once
+	// Snapshot bounds a snapshot that the node makes or copies. Loaded models draw on it too.
+	Snapshot int64
+	// StartSnapshot bounds the snapshot that a node starts from, while nothing else takes memory.
+	StartSnapshot int64
+}
+
+// Shares that gain nothing from more memory.
+const (
+	// maxUncommitted is three fourths of what consensus accepts. The rest is for governance.
+	maxUncommitted = 48 << 20
+	maxBlockCache  = 64 << 20
+	maxMemTable    = 16 << 20
+	maxCatchUp     = 512 << 20
+	maxRequests    = 1 << 30
+)
+
+// minTotal keeps the shares useful below a GOMEMLIMIT that was only meant to save memory.
+const minTotal = 256 << 20
+
+// NewPlan divides the memory of a process. hard is the limit at which it dies, soft is GOMEMLIMIT.
+func NewPlan(hard, soft int64) Plan {
+	total := max(min(hard/4*3, soft), minTotal)
+	return Plan{
+		Limit: min(hard, soft), Total: total,
+		Scripts: total / 8, IdleScripts: total / 24,
+		Requests: min(total/16, maxRequests), Answers: total / 16, GovernanceAnswers: total / 48,
+		Uncommitted: min(total/32, maxUncommitted), Unflushed: total / 16,
+		StateCache: total / 16, HistoryCache: total / 16,
+		BlockCache: min(total/24, maxBlockCache), MemTable: min(total/96, maxMemTable),
+		CatchUp: min(total/8, maxCatchUp), Snapshot: total / 4,
+		StartSnapshot: max(min(hard, soft), minTotal) / 4 * 3,
+	}
+}
+
+// MaxScript returns the most that one script may take.
+func (p Plan) MaxScript() int64 { return p.Scripts + p.IdleScripts }
+
+// GoHeap returns the limit for Go's collector, which does not see the memory of scripts.
+func (p Plan) GoHeap() int64 { return p.Total - p.MaxScript() }

@@ -1,0 +1,50 @@
+package budget
+
+import (
+	"math"
+	"testing"
+
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+)
+
+func TestAHardLimitAndAnEnclaveOfTheSameSizeHaveTheSameShares(t *testing.T) {
+	hard, enclave := NewPlan(2<<30, math.MaxInt64), NewPlan(math.MaxInt64, 1536<<20)
+	enclave.Limit, enclave.StartSnapshot = hard.Limit, hard.StartSnapshot
+	fixture.Equal(t, enclave, hard)
+	// twice the default heap limit and the arena's slack
+	fixture.Equal(t, hard.MaxScript() >= 208<<20, true, "a script of the default size fits")
+}
+
+func TestAllSharesTogetherFit(t *testing.T) {
+	for limit := int64(512 << 20); limit <= 1<<40; limit *= 2 {
+		p := NewPlan(limit, math.MaxInt64)
+		sum := p.MaxScript() + p.Requests + p.Answers + p.GovernanceAnswers + p.Unflushed +
+			p.StateCache + p.HistoryCache + p.BlockCache + 4*p.MemTable + p.Snapshot
+		if sum > p.Total/8*7 {
+			t.Errorf("with %d MiB the shares are %d of %d", limit>>20, sum>>20, p.Total>>20)
+		}
+	}
+}
+
+func TestOnlyCommittedWritesHoldABackupBack(t *testing.T) {
+	b, state := New(Plan{Unflushed: 1000}), kv.NewMemory()
+	b.Watch(state)
+	write := func(seqno ledger.Seqno) {
+		tx := state.Begin()
+		defer tx.Release()
+		tx.Map("m").Put([]byte("k"), make([]byte, 1000))
+		state.Apply(ledger.TxID{View: 2, Seqno: seqno}, tx.WriteSet())
+	}
+	write(1)
+	write(2)
+	fixture.Equal(t, b.FlushLags(), false, "before commit")
+	state.Rollback(1)
+	fixture.Check(t, state.Flush())
+	state.Commit(1)
+	fixture.Equal(t, b.Uncommitted.Usage().Used, 0, "uncommitted bytes")
+	fixture.Equal(t, b.FlushLags(), true, "after commit")
+	fixture.Check(t, state.Flush())
+	fixture.Equal(t, b.FlushLags(), false, "after the flush")
+}
