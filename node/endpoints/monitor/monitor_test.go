@@ -25,6 +25,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
+	"concordat/node/budget"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/endpoints/operator"
@@ -49,6 +50,7 @@ func (process) PrimaryID() (string, bool)  { return ids[0], true }
 func (process) LastSigned() ledger.Seqno   { return 1 }
 func (process) StateSizes() kv.Stats       { return kv.Stats{OverlayBytes: 7} }
 func (process) WholeLedger() bool          { return true }
+func (process) SnapshotTooLarge() bool     { return true }
 func (process) Seen() preview.Nodes {
 	return preview.Nodes{Live: map[string]bool{ids[0]: true, ids[1]: true, ids[2]: false}}
 }
@@ -114,7 +116,10 @@ func ask(t *testing.T, l frontend.Ledger) string {
 		Node: process{}, Version: "1", Snapshots: &snapshots.Files{Dir: t.TempDir()},
 		TokenKeys: &jwks.Refresher{}, Ledger: &metrics.Ledger{}, Scripts: &metrics.Scripts{},
 		Proposals: func(*kv.Tx) int { return 3 },
+		Budget:    budget.New(budget.Plan{Total: 800, Scripts: 100}),
 	}
+	lease := m.Budget.Scripts.Lease(0)
+	lease.Grow(10)
 	m.Ledger.Committed(time.Millisecond)
 	m.Ledger.Kept(100, time.Millisecond)
 	m.Ledger.Primary()
@@ -162,7 +167,9 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		"replacements_left 7", "ledger_whole 1",
 		`certificate_expiry_timestamp_seconds{certificate="node"} 800`,
 		`certificate_expiry_timestamp_seconds{certificate="service"} 500`,
-		"token_key_refresh_failures_total 0",
+		"token_key_refresh_failures_total 0", "snapshot_too_large 1", "memory_budget_bytes 800",
+		`memory_share_bytes{account="scripts"} 100`, `memory_used_bytes{account="scripts"} 10`,
+		`memory_timeouts_total{account="unflushed"} 0`,
 	} {
 		if !strings.Contains(text, "\n"+prefix+want) {
 			t.Errorf("there is no %s%s", prefix, want)

@@ -255,5 +255,5 @@ func TestFindListsTheNewestFirst(t *testing.T) {
 func TestASnapshotThatDoesNotFitInMemoryIsNotRead(t *testing.T) {
 	path := fixture.Save(t, "snapshot_5_9.committed", make([]byte, 101))
 	fixture.Fails(t, fixture.Err(LoadWithin(path, 100)), ErrNoMemory)
-	fixture.Fails(t, fixture.Err(LoadWithin(path, 101)), snapshot.ErrInvalid)
+	fixture.Fails(t, fixture.Err(LoadWithin(path, 101)), "malformed snapshot")
 }

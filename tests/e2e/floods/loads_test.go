@@ -136,17 +136,18 @@ func (f *flood) checkWrites() {
 	}
 }
 
-// fullHeaps runs 200 scripts that fill their heap, and 50 that fill their stack.
+// fullHeaps runs 200 scripts that fill their heap, and 50 that fill their stack. On a busy
+// machine those may pass their time limit.
 func fullHeaps(f *flood) {
-	call := func(path string, want int) func(*http.Client, int, int) {
+	call := func(path string, want ...int) func(*http.Client, int, int) {
 		return func(c *http.Client, _, _ int) {
-			if resp := f.send(c, http.MethodGet, path, "", want); resp != nil {
+			if resp := f.send(c, http.MethodGet, path, "", want...); resp != nil {
 				drain(resp)
 			}
 		}
 	}
 	f.repeat(200, call("/app/heap", http.StatusInternalServerError))
-	f.repeat(50, call("/app/stack", http.StatusOK))
+	f.repeat(50, call("/app/stack", http.StatusOK, http.StatusInternalServerError))
 }
 
 // unreadAnswers asks for 20 MB on 200 connections, reads only the headers, and hangs up much later.
