@@ -97,7 +97,7 @@ func TestPartsMustContinueTheUpload(t *testing.T) {
 	}
 	w.nodes[0].answers("m", 2)
 	w.nodes[0].files(2)
-	w.now = w.now.Add(abandoned)
+	w.advance(abandoned)
 	w.settle()
 	w.nodes[0].files(1)
 }
@@ -160,7 +160,7 @@ func TestDamagedFilesAreFetchedAgain(t *testing.T) {
 		"cut":     func(_ *world, path string) { fixture.Check(t, os.Truncate(path, 9)) },
 		"rotten, a day later": func(w *world, path string) {
 			rot(t, path)
-			w.now = w.now.Add(checkEvery)
+			w.advance(checkEvery)
 		},
 		"rotten, and lent": func(w *world, path string) {
 			rot(t, path)
@@ -310,7 +310,7 @@ func TestRetiredNodesStayWhileANodeCannotStoreTheirFile(t *testing.T) {
 	n := w.join()
 	n.full = true
 	w.settle()
-	w.now = w.now.Add(patience)
+	w.advance(patience)
 	w.settle()
 	if !n.Fetching() {
 		t.Error("the only node with the file is removable")

@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -35,8 +36,11 @@ type world struct {
 	primary int
 	// stalled keeps new transactions from being committed.
 	stalled bool
-	now     time.Time
+	elapsed atomic.Int64 // nanoseconds; uploads read the clock in the background
 }
+
+func (w *world) now() time.Time          { return time.Unix(1e9, w.elapsed.Load()) }
+func (w *world) advance(d time.Duration) { w.elapsed.Add(int64(d)) }
 
 // testNode is a Store with its view of the world.
 type testNode struct {
@@ -49,7 +53,7 @@ type testNode struct {
 }
 
 func newWorld(t *testing.T, nodes int, change ...func(*Config)) *world {
-	w := &world{t: t, state: kv.NewMemory(), now: time.Unix(1e9, 0)}
+	w := &world{t: t, state: kv.NewMemory()}
 	t.Cleanup(func() { _ = w.state.Close() })
 	for range nodes {
 		w.join(change...)
@@ -67,7 +71,7 @@ func (w *world) join(change ...func(*Config)) *testNode {
 			AtOnce: 1, Threads: 1,
 		},
 		Fast: true, Ledger: func() frontend.Ledger { return n }, Nodes: n, Random: rand.Reader,
-		Now: func() time.Time { return w.now }, Log: slog.New(slog.NewTextHandler(&n.log, nil)),
+		Now: w.now, Log: slog.New(slog.NewTextHandler(&n.log, nil)),
 	}
 	for _, f := range change {
 		f(&cfg)
@@ -131,7 +135,7 @@ func (n *testNode) HoldsModel(_ context.Context, node, name string) bool {
 func (w *world) settle() {
 	w.t.Helper()
 	for range 3 {
-		w.now = w.now.Add(longestRetry)
+		w.advance(longestRetry)
 		for _, n := range w.nodes {
 			if n.work.Wait(); !n.dead {
 				fixture.Check(w.t, errors.Join(n.keep(w.t.Context()), n.lead(w.t.Context())))
