@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -32,12 +33,12 @@ type world struct {
 	adopted ledger.Seqno
 	asked   int           // number of entries that came from the other node
 	deaf    int           // number of questions without an answer, before the first answer
-	liars   int           // number of nodes that send wrong entries, before an honest one
+	liars   atomic.Int64  // number of nodes that send wrong entries, before an honest one
 	silence time.Duration // how long each of the questions without an answer takes
 	spoil   func(seqno ledger.Seqno, raw []byte) []byte
 	loaded  *snapshots.Loaded
 	from    prefix.Origin // the ledger begins after it
-	said    bytes.Buffer  // warnings
+	said    fixture.Log   // warnings
 	archive string
 	second  string       // another archive
 	begins  ledger.Seqno // the first entry that the other node has
@@ -96,7 +97,7 @@ func (w *world) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) 
 		f()
 	}
 	raw, err := w.other.ReadEntry(first)
-	if w.asked++; err == nil && w.liars > 0 {
+	if w.asked++; err == nil && w.liars.Load() > 0 {
 		raw = w.spoil(first, bytes.Clone(raw))
 	}
 	return raw, first, err
@@ -117,7 +118,7 @@ func (w *world) runUntil(ctx context.Context) error {
 		Read: w.read, Ask: w.ask, Log: slog.New(slog.NewTextHandler(&w.said,
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
 		ViewAt: viewAt(w.loaded.Origin.Views),
-		Doubt:  func() { w.liars-- },
+		Doubt:  func() { w.liars.Add(-1) },
 		Adopt:  func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
 	}.Run(ctx)
 }
@@ -182,7 +183,8 @@ func TestFilesOfTheLostPastStay(t *testing.T) {
 			"ccf-services", "solo_js", "snapshots", "snapshot_60_61.committed"), 0))(t).Origin
 		w.putUpTo(w.dir, 60)
 		wrong := 4
-		w.liars, w.spoil = 1<<30, func(s ledger.Seqno, raw []byte) []byte {
+		w.liars.Store(1 << 30)
+		w.spoil = func(s ledger.Seqno, raw []byte) []byte {
 			if s == 70 && wrong > 0 {
 				wrong--
 				raw[ledger.HeaderSize] ^= 1
@@ -233,7 +235,7 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 			fixture.Check(t, w.run())
 			w.same()
 			if _, err := os.Stat(filepath.Join(w.dir, name+".ignored")); err != nil ||
-				!bytes.Contains(w.said.Bytes(), []byte(name)) {
+				!strings.Contains(w.said.String(), name) {
 				t.Errorf("the damaged file: %v\n%s", err, &w.said)
 			}
 		})
@@ -393,7 +395,8 @@ func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
 		w, _ := harmed(t, harms(t)["late"], false)
 		fixture.Check(t, os.Remove(filepath.Join(w.archive, "ledger_70-77.committed")))
 		seen := map[ledger.Seqno]int{}
-		w.liars, w.spoil = 1, func(s ledger.Seqno, raw []byte) []byte {
+		w.liars.Store(1)
+		w.spoil = func(s ledger.Seqno, raw []byte) []byte {
 			if seen[s]++; s == 72 {
 				w.deaf = 100
 			}
@@ -410,13 +413,14 @@ func TestDamageOnAnotherNodeCostsNoFileHere(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		w.putUpTo(w.dir, 12)
-		w.begins, w.liars, w.spoil = 13, 1<<30, func(s ledger.Seqno, raw []byte) []byte {
+		w.liars.Store(1 << 30)
+		w.begins, w.spoil = 13, func(s ledger.Seqno, raw []byte) []byte {
 			if s == 30 {
 				raw[ledger.HeaderSize] ^= 1
 			}
 			return raw
 		}
-		w.waits(func() { w.liars = 0 })
+		w.waits(func() { w.liars.Store(0) })
 		w.same()
 	})
 }
@@ -496,7 +500,7 @@ func TestNobodyHasTheBeginning(t *testing.T) {
 			w := recovered(t)
 			w.deaf = deaf
 			fixture.Check(t, w.run())
-			if got := bytes.Count(w.said.Bytes(), []byte("read_only_directories")); got != want {
+			if got := strings.Count(w.said.String(), "read_only_directories"); got != want {
 				t.Errorf("after %d failures %d warnings:\n%s", deaf, got, &w.said)
 			}
 		})
@@ -510,7 +514,7 @@ func TestSilentNodesDoNotDelayTheWarning(t *testing.T) {
 			w := recovered(t)
 			w.deaf, w.silence = deaf, 30*time.Second
 			fixture.Check(t, w.run())
-			fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte("read_only_directories")), want,
+			fixture.Equal(t, strings.Count(w.said.String(), "read_only_directories"), want,
 				"warnings after", deaf, "failures")
 		})
 	}
@@ -550,7 +554,8 @@ func TestWhatIsNotThisLedger(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := recovered(t)
-				w.spoil, w.liars = spoil, 1<<30
+				w.spoil = spoil
+				w.liars.Store(1 << 30)
 				ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
 				defer cancel()
 				fixture.Fails(t, w.runUntil(ctx), fixture.AnyError, "it is taken")
@@ -558,9 +563,9 @@ func TestWhatIsNotThisLedger(t *testing.T) {
 				if err != nil || len(left) > 0 || w.adopted != 0 {
 					t.Errorf("%v is left, %v, adopted %d", left, err, w.adopted)
 				}
-				fixture.Equal(t, bytes.Count(w.said.Bytes(), []byte("came with errors")), 1,
+				fixture.Equal(t, strings.Count(w.said.String(), "came with errors"), 1,
 					"warnings", &w.said)
-				w.liars = 2
+				w.liars.Store(2)
 				fixture.Works(t, w.run(), "although the third node is right")
 				w.same()
 			})
@@ -591,7 +596,7 @@ func TestAFileGoesMeanwhile(t *testing.T) {
 			t.Fatalf("in an archive: %t: %v", lent, err)
 		}
 		if _, err := os.Stat(filepath.Join(w.dir, gone)); lent != errors.Is(err, os.ErrNotExist) ||
-			lent && w.said.Len() > 0 {
+			lent && w.said.String() != "" {
 			t.Errorf("in an archive: %t: %v\n%s", lent, err, &w.said)
 		}
 		w.put(w.dir, filepath.Join(filepath.Dir(w.other.Chunks()[0].Path), gone))
