@@ -6,5 +6,9 @@ const application = { ccf: "readonly", concordat: "readonly" };
 
 export default [
   js.configs.recommended,
-  { languageOptions: { globals: { ...globals.browser, ...globals.node, ...application } } },
+  {
+    languageOptions: { globals: { ...globals.browser, ...globals.node, ...application } },
+    // No file has all of these globals, so it may use their names.
+    rules: { "no-redeclare": ["error", { builtinGlobals: false }] },
+  },
 ];
