@@ -229,7 +229,7 @@ func guarded(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
 		if touch := it.call.host.Touch; touch != nil && h.state == nil {
 			touch(name, t.name, touched(i, argv))
 		}
-		if !it.chargeTx() { // up to the operation before
+		if !it.chargeTx() { // the overhead of the operation before
 			return i.ThrowOutOfMemory()
 		}
 		return f(i, it.call, this, t, argv)
@@ -242,9 +242,13 @@ func (it *interp) chargeTx() bool {
 	if c.host.Meter == nil || c.host.Tx == nil {
 		return true
 	}
-	before := c.txBytes
-	c.txBytes = c.host.Tx.Bytes()
-	return it.iso.ChargeHost(c.txBytes - before)
+	return it.chargeWrite(c.host.Tx.Bytes() - c.txBytes)
+}
+
+// chargeWrite counts bytes before the transaction takes them.
+func (it *interp) chargeWrite(bytes int64) bool {
+	it.call.txBytes += bytes
+	return it.iso.ChargeHost(bytes)
 }
 
 // touched returns the first argument, if it is a buffer.
@@ -444,18 +448,29 @@ func kvSet(i *runtime.Isolate, c *call, this runtime.Value, t *table,
 	if c.written += len(key) + len(value); c.written > maxWritten {
 		return i.Throw(runtime.RangeError, "A request can write at most "+itoa(maxWritten)+" bytes")
 	}
+	if !of(i).chargeWrite(int64(len(key) + len(value))) {
+		return i.ThrowOutOfMemory()
+	}
 	t.m.Put(key, value)
 	return runtime.Dup(this)
 }
 
-func kvDelete(_ *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
+func kvDelete(i *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
+	if !of(i).chargeWrite(int64(len(key))) {
+		return i.ThrowOutOfMemory()
+	}
 	t.m.Delete(key)
 	return runtime.Undefined
 }
 
-func kvClear(_ *runtime.Isolate, _ *call, _ runtime.Value, t *table,
+func kvClear(i *runtime.Isolate, _ *call, _ runtime.Value, t *table,
 	_ []runtime.Value) runtime.Value {
-	t.m.Clear()
+	i.Hold() // a refusal writes to the engine's memory, under the store's locks
+	cleared := t.m.ClearWithin(of(i).chargeWrite)
+	i.Release()
+	if !cleared {
+		return i.ThrowOutOfMemory()
+	}
 	return runtime.Undefined
 }
 

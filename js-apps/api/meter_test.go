@@ -1,11 +1,13 @@
 package api_test
 
 import (
+	"fmt"
 	"testing"
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime"
 	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 )
 
@@ -76,5 +78,32 @@ func TestIdleInterpretersStayWithinTheirMemory(t *testing.T) {
 		_, _, err := metered(t, apps, counter, nil, 1<<30)
 		fixture.Check(t, err)
 		fixture.Equal(t, apps.Idle(), 1, "the last one stays")
+	}
+}
+
+func TestTheMeterSeesTheLastOperationOnATable(t *testing.T) {
+	const limit = 16 << 20
+	store := memory.Store(t)
+	fill := store.Begin()
+	for n := range 40_000 {
+		fill.Map("m").Put(fmt.Appendf(nil, "%01000d", n), nil)
+	}
+	memory.Append(store, fill)
+	fill.Release()
+	for name, body := range map[string]string{
+		"clear": `ccf.kv.m.clear()`,
+		"set":   `const v = new ArrayBuffer(1e7); ccf.kv.m.set(v, v)`,
+	} {
+		apps, tx := api.NewApps(), store.Begin()
+		h := &api.Host{Tx: tx, Meter: func(bytes int64) bool { return bytes <= limit }}
+		r, err := apps.Call(t.Context(), api.Endpoint{Module: "/m.js", Function: "f"},
+			script("export function f() {"+body+"; return {} }"), api.DefaultOptions(),
+			&api.Request{}, h)
+		if tx.Bytes() > limit && err == nil && r.Error == nil {
+			t.Errorf("%s: the call succeeded with %d MiB of writes, within a meter of %d",
+				name, tx.Bytes()>>20, limit>>20)
+		}
+		tx.Release()
+		apps.Close()
 	}
 }

@@ -127,15 +127,25 @@ func keep(r Row) (key, value []byte) {
 }
 
 // Clear deletes every visible key. Depends on the whole map.
-func (m *Map) Clear() {
+func (m *Map) Clear() { m.ClearWithin(func(int64) bool { return true }) }
+
+// ClearWithin is Clear for a caller that counts memory: afford is told what each delete will add to
+// Tx.Bytes. If it refuses, nothing is deleted and the result is false.
+func (m *Map) ClearWithin(afford func(bytes int64) bool) bool {
 	c, mt := m.state()
 	mt.whole = true
 	var keys [][]byte
+	fits := true
 	c.scan(mt.name, nil, func(r Row) bool {
-		k, _ := c.arena.pair(r.Key, nil)
-		keys = append(keys, k)
-		return true
+		if fits = afford(int64(len(r.Key) + versionOverhead)); fits {
+			k, _ := c.arena.pair(r.Key, nil)
+			keys = append(keys, k)
+		}
+		return fits
 	})
+	if !fits {
+		return false
+	}
 	for i := range mt.local {
 		mt.local[i].value, mt.local[i].remove = nil, true
 	}
@@ -143,6 +153,7 @@ func (m *Map) Clear() {
 	for _, k := range keys {
 		c.set(mt, k, nil, true)
 	}
+	return true
 }
 
 // Size returns the number of visible keys. Its cost grows with the overlay and the transaction's
