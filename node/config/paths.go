@@ -61,7 +61,7 @@ func pathsIn(key string, v reflect.Value, isPath bool) (found []keyedPath) {
 type OutsideError struct{ Key, Path, Folder string }
 
 func (e *OutsideError) Error() string {
-	return fmt.Sprintf("%s: %s leads out of the node's folder, which only the virtual platform allows: move or mount it below %s, and name it there without \"..\" or a link that leads out",
+	return fmt.Sprintf("%s: %s leads out of the node's folder, which a measured node refuses: move or mount it below %s, and name it there without \"..\" or a link that leads out",
 		e.Key, e.Path, e.Folder)
 }
 

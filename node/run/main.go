@@ -59,6 +59,9 @@ func (p *Process) execute(args []string) error {
 	if line.Check {
 		return s.PrintValid(p.Stdout, p.Stderr)
 	}
+	if err := p.confineVirtual(s.Config); err != nil {
+		return p.startError(err)
+	}
 	return p.Serve(context.Background(), s)
 }
 

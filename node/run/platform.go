@@ -41,18 +41,16 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		servers = append(servers, fetch.Server{Kind: kind, URL: s.URL})
 		tries = max(tries, int(min(s.Tries, maxTries)))
 	}
-	devices := platform.Machine()
-	if p.Devices != nil {
-		devices = *p.Devices
-	}
+	path := config.Folder(".").Path // the names as Confine checks them
 	machine, err := platform.Open(ctx, platform.Options{
 		Kind: platform.Kind(o.Platform), PolicyFile: o.PolicyFile, UVMFile: o.UVMFile,
 		EndorsementsFile: o.EndorsementsFile,
-		Servers:          servers, PCCS: o.PCCS, VirtualKey: o.VirtualSealingKey,
+		Servers:          servers, PCCS: o.PCCS, VirtualKey: path(o.VirtualSealingKey),
 		Fetch: &fetch.Fetcher{
-			Dir: o.Directory, Tries: tries, Patience: throttleTimeout, Now: time.Now, Log: log,
+			Dir: path(o.Directory), Tries: tries, Patience: throttleTimeout,
+			Now: time.Now, Log: log,
 		},
-		Devices: devices, Random: rand.Reader, Log: log, Getenv: os.Getenv,
+		Devices: p.devices(), Random: rand.Reader, Log: log, Getenv: os.Getenv,
 	})
 	if err != nil {
 		return nil, err
@@ -64,6 +62,26 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 		log.Info("calls of a large JavaScript application are slower on this machine: its kernel does not tell which memory a call wrote", "reason", err)
 	}
 	return machine, nil
+}
+
+func (p *Process) devices() platform.Devices {
+	if p.Devices != nil {
+		return *p.Devices
+	}
+	return platform.Machine()
+}
+
+// confineVirtual keeps a virtual node in its folder if the machine can make evidence. The host of a
+// measured program writes attestation.platform too.
+func (p *Process) confineVirtual(c *config.Node) error {
+	if platform.Kind(c.Attestation.Platform) != platform.Virtual {
+		return nil // node.Start checks the paths of all other platforms
+	}
+	machine := platform.Options{Devices: p.devices()}
+	if kind, err := machine.Find(); err != nil || kind == platform.Virtual {
+		return nil
+	}
+	return config.Folder(".").Confine(c)
 }
 
 // stuckGrace is how long after its time limit a script counts as stuck. A busy enclave can keep a

@@ -24,6 +24,7 @@ import (
 	"concordat/node/attest/pin"
 	"concordat/node/cli"
 	"concordat/node/client"
+	"concordat/node/run"
 	"concordat/tests/device"
 	"concordat/tests/service"
 )
@@ -35,6 +36,8 @@ const (
 	// for a service on both: the address of the host of its TDX machines
 	both = "HOST_OF_THE_OTHERS"
 	swap = "SWAP_OF_THE_MACHINE" // the device that it swaps to, "" for none
+	// if set, the program is concordat-node
+	nodeOnly = "PROGRAM_OF_THE_MACHINE"
 )
 
 // traced begins the lines in a node's log that tell each use of its machine.
@@ -73,6 +76,13 @@ func product() {
 		maps.Copy(verifiers, snp.Verifiers())
 	}
 	kernel := fstest.MapFS{"proc/swaps": {Data: []byte("Filename\n" + os.Getenv(swap))}}
+	if os.Getenv(nodeOnly) != "" {
+		p := run.Process{
+			Name: "concordat-node", Stdout: os.Stdout, Stderr: os.Stderr, Getenv: os.Getenv,
+			Devices: machine.Devices(), Kernel: kernel, Verifiers: verifiers,
+		}
+		os.Exit(p.Main(os.Args[1:]))
+	}
 	p := cli.Program{
 		Name: "concordat", Devices: machine.Devices(), Kernel: kernel, Verifiers: verifiers,
 	}
