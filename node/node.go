@@ -81,8 +81,10 @@ type Node struct {
 	rekeyer   *cluster.Rekeyer
 	// snapshots makes snapshots while this node is the primary.
 	snapshots *snapshots.Maker
-	server    *server.Server
-	measured  endpoints.Measured
+	// snapshotSlot is held while a snapshot is in memory: the budget has room for one.
+	snapshotSlot sync.Mutex
+	server       *server.Server
+	measured     endpoints.Measured
 	// disks watches the free space of the disks, and says whose writes to refuse.
 	disks *upkeep.Watch
 	// recovery is this node's part in the recovery of a service.

@@ -49,25 +49,34 @@ func (n *Node) keepUp() {
 		every(min(interval, lookEvery), s.Ask)
 	}
 	if c.Snapshots.Backup.Enabled {
-		every(lookEvery, s.Copy)
+		every(lookEvery, func(ctx context.Context) {
+			n.snapshotSlot.Lock()
+			defer n.snapshotSlot.Unlock()
+			s.Copy(ctx)
+		})
 	}
 	if c.Cleanup.On() {
 		files := &upkeep.Files{
 			Snapshots: n.opts.snapshotDirs()[0], MaxSnaps: c.Cleanup.Snapshots,
 			Ledger: n.opts.path(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
 			Archives: n.opts.archives(),
-			Good: func(path string) error {
-				l, err := snapshots.Load(path, 0)
-				if err == nil {
-					err = l.Verify(n.serviceCert.Load())
-				}
-				return err
-			},
-			Release: r.Release, Log: n.opts.Log,
+			Good:     n.verifySnapshot,
+			Release:  r.Release, Log: n.opts.Log,
 		}
 		every(c.Cleanup.Interval.Duration, files.Clean)
 	}
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
 		n.goroutine(func(ctx context.Context) { n.cluster.Sweep(ctx, timeout) })
 	}
+}
+
+// verifySnapshot checks a snapshot's file.
+func (n *Node) verifySnapshot(path string) error {
+	n.snapshotSlot.Lock()
+	defer n.snapshotSlot.Unlock()
+	l, err := snapshots.LoadWithin(path, n.snapshotMemory())
+	if err != nil {
+		return err
+	}
+	return l.Verify(n.serviceCert.Load())
 }

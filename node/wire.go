@@ -35,7 +35,7 @@ func (n *Node) wire() (err error) {
 	files := &snapshots.Files{Dir: o.path(o.Config.Snapshots.Directory)}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
-		Memory: n.snapshotMemory,
+		Memory: n.snapshotMemory, Slot: &n.snapshotSlot,
 	})
 	n.index = index.New(index.Config{
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,

@@ -59,7 +59,7 @@ func NewPlan(hard, soft int64) Plan {
 		StateCache: total / 16, HistoryCache: total / 16,
 		BlockCache: min(total/24, maxBlockCache), MemTable: min(total/96, maxMemTable),
 		CatchUp: min(total/8, maxCatchUp), Snapshot: total / 4,
-		StartSnapshot: max(min(hard, soft), minTotal) / 4 * 3,
+		StartSnapshot: max(min(hard, soft), minTotal) / 3 * 2,
 	}
 }
 

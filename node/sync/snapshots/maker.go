@@ -10,6 +10,7 @@ import (
 	"runtime"
 	"runtime/debug"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -48,6 +49,8 @@ type Config struct {
 	Log     *slog.Logger
 	// Memory returns the size of the largest snapshot that fits in memory now; nil for any.
 	Memory func() int64
+	// Slot is held while a snapshot is in memory; nil if nothing else uses that memory.
+	Slot *sync.Mutex
 }
 
 // Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
@@ -165,6 +168,10 @@ func (m *Maker) make(ctx context.Context, d *Due) (name snapshot.Name, size int6
 // write writes the snapshot and submits its evidence. It does not wait for the commit.
 func (m *Maker) write(ctx context.Context, d *Due) (file *unfinished,
 	evidence ledger.TxID, err error) {
+	if slot := m.cfg.Slot; slot != nil {
+		slot.Lock()
+		defer slot.Unlock()
+	}
 	began := time.Since(m.start)
 	defer func() {
 		now := time.Since(m.start)

@@ -1,0 +1,40 @@
+package attested
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/snapshot"
+)
+
+// A node may have a snapshot that it passed over when it joined, or started from while idle.
+func TestTheCleanupReadsNoSnapshotThatDoesNotFit(t *testing.T) {
+	const limit, size = 256 << 20, 320 << 20
+	t.Setenv("GOMEMLIMIT", fmt.Sprint(limit))
+	w := fixture.Must(try(t, 1, map[string]any{"platform": "Virtual"}, func(c map[string]any) {
+		c["files_cleanup"] = map[string]any{"max_snapshots": 1, "interval": "1s"}
+	}))(t)
+	node := w.Leader()
+	dir := filepath.Join(node.Dir, "snapshots")
+	fixture.Check(t, os.MkdirAll(dir, 0o755))
+	large := filepath.Join(t.TempDir(), "large")
+	fixture.Check(t, os.WriteFile(large, nil, 0o644))
+	fixture.Check(t, os.Truncate(large, size))
+	newest := snapshot.Name{Seqno: 2000, Evidence: 2001, Committed: true}.String()
+	older := snapshot.Name{Seqno: 1000, Evidence: 1001, Committed: true}.String()
+	fixture.Check(t, os.Rename(large, filepath.Join(dir, newest)))
+	fixture.Check(t, os.WriteFile(filepath.Join(dir, older), nil, 0o644))
+	w.Says(node, "old files stay", newest)
+
+	status := fixture.File(t, "/proc", string(fixture.File(t, node.Dir, "node.pid")), "status")
+	_, line, _ := strings.Cut(string(status), "VmHWM:")
+	var kilobytes int
+	fixture.Must(fmt.Sscan(line, &kilobytes))(t)
+	if kilobytes<<10 > limit {
+		t.Errorf("the node took %d MiB, with a limit of %d", kilobytes>>10, limit>>20)
+	}
+}
