@@ -18,7 +18,7 @@ type Caller uint64
 //     requests gets two thirds, each of two gets two fifths, and a newcomer always finds some.
 //  2. The caller has at most three fourths. A larger lease counts as three fourths: it is granted
 //     alone, so that what works on an idle node is never refused for ever.
-//  3. While callers wait, only the first of them may pass an eighth. They take turns.
+//  3. The caller stays within an eighth while another one waits who has less. Equals take turns.
 type Account struct {
 	capacity int64
 	backlog  *backlog // nil unless leases outlive their requests
@@ -112,9 +112,21 @@ func (a *Account) clamp(size int64) int64 { return min(size, a.perCaller()) }
 func (a *Account) admits(l *Lease, size int64) bool {
 	others := a.mu.byCaller[l.caller] - l.charged
 	free := a.capacity - a.mu.used + l.charged - size
-	hasTurn := len(a.mu.queue) == 0 || a.mu.queue[0] == l.caller
 	return others <= 2*free && others+size <= a.perCaller() &&
-		(hasTurn || others+size <= a.capacity/8)
+		(others+size <= a.capacity/8 || a.hasTurn(l.caller, others))
+}
+
+// hasTurn reports whether no waiter comes before a caller who holds so much. The caller holds mu.
+func (a *Account) hasTurn(c Caller, held int64) bool {
+	ahead := true
+	for _, waiter := range a.mu.queue {
+		if waiter == c {
+			ahead = false
+		} else if theirs := a.mu.byCaller[waiter]; theirs < held || theirs == held && ahead {
+			return false
+		}
+	}
+	return true
 }
 
 // charge sets the size of a lease. The caller holds mu.

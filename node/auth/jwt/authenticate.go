@@ -20,6 +20,7 @@ import (
 // sorted members, as in the caller object.
 type Identity struct {
 	KeyIssuer string
+	Subject   string // the claim sub; "" if that is no text
 	Header    []byte
 	Payload   []byte
 }
@@ -83,7 +84,10 @@ func Authenticate(authorization string, present bool, tables jwk.Tables, now tim
 	}
 	for _, key := range list { // the reason of the last key is reported
 		if f = t.check(key, now); f == nil {
-			id := Identity{KeyIssuer: key.Issuer, Header: dump(t.header), Payload: dump(t.payload)}
+			id := Identity{
+				KeyIssuer: key.Issuer, Subject: t.subject(),
+				Header: dump(t.header), Payload: dump(t.payload),
+			}
 			seen.note(text, t, key, id)
 			return id.clone(), nil
 		}
@@ -127,7 +131,8 @@ func (s *Seen) note(text string, t *token, key jwk.Key, id Identity) {
 // clone returns a copy for the caller, since an application may write into it.
 func (id Identity) clone() *Identity {
 	return &Identity{
-		KeyIssuer: id.KeyIssuer, Header: bytes.Clone(id.Header), Payload: bytes.Clone(id.Payload),
+		KeyIssuer: id.KeyIssuer, Subject: id.Subject,
+		Header: bytes.Clone(id.Header), Payload: bytes.Clone(id.Payload),
 	}
 }
 
@@ -205,4 +210,11 @@ func firstPathSegment(raw string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+func (t *token) subject() string {
+	if text, ok := t.payload.Get("sub").Str(); ok {
+		return text
+	}
+	return ""
 }

@@ -69,6 +69,20 @@ func (s *signer) ask(t testing.TB, header, payload string) (int, string) {
 	return f.Status, f.Message
 }
 
+func TestTheSubjectIsThatOfTheTokenItself(t *testing.T) {
+	s, seen := newSigner(t), &Seen{}
+	for claims, want := range map[string]string{
+		`"act":{"sub":"portal"},"sub":"alice"`: "alice", `"act":{"sub":"portal"}`: "", `"sub":5`: "",
+	} {
+		token := "Bearer " + s.token(t, goodHeader, `{"iss":"i","exp":1900000000,`+claims+`}`)
+		for range 2 { // the second time it is remembered
+			id, failure := Authenticate(token, true, s.store, testNow, seen)
+			fixture.Equal(t, failure, nil)
+			fixture.Equal(t, id.Subject, want, claims)
+		}
+	}
+}
+
 func TestTimes(t *testing.T) {
 	const (
 		expired = "Current time 1800000000 is after token's Expiration Time (exp) claim "

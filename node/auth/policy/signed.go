@@ -35,7 +35,8 @@ func (p bearer) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	case failure == nil:
 		return &frontend.Identity{
 			Policy: nameJWT, JWT: &frontend.JWT{
-				KeyIssuer: id.KeyIssuer, Header: id.Header, Payload: id.Payload,
+				KeyIssuer: id.KeyIssuer, Subject: id.Subject,
+				Header: id.Header, Payload: id.Payload,
 			},
 		}, nil
 	case failure.Status == http.StatusUnauthorized:

@@ -50,6 +50,7 @@ type Context struct {
 	wait        wait
 	read        reading
 	forwarded   bool          // another node forwarded the request to this one
+	relayed     bool          // the answer is the primary's
 	pinned      bool          // this request gave the session its view
 	paused      time.Duration // time spent waiting for another change of the nodes
 	began       time.Duration // on the clock of package metrics

@@ -222,6 +222,7 @@ type Identity struct {
 // JWT is the content of a bearer token.
 type JWT struct {
 	KeyIssuer string
+	Subject   string // the claim sub; "" if there is none
 	Header    []byte // JSON with sorted keys
 	Payload   []byte
 }

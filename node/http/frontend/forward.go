@@ -141,6 +141,7 @@ func (c *Context) relay(answer []byte) error {
 			"The primary's answer cannot be read: %v", err)
 	}
 	c.Resp.Reset()
+	c.relayed = true
 	c.Resp.Status, c.Resp.Body, c.Resp.Close = in.Status, in.Body, in.Close
 	for _, f := range in.Fields {
 		c.Resp.Set(f.Name, f.Value)

@@ -1,7 +1,6 @@
 package frontend
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"hash/maphash"
@@ -66,23 +65,13 @@ func (c *Context) budgetCaller() budget.Caller {
 	}
 	switch {
 	case id == nil || !c.Session.Recognised():
-	case id.JWT != nil:
-		return budget.Caller(maphash.Bytes(callerSeed, subject(id.JWT.Payload)))
+	case id.JWT != nil && id.JWT.Subject != "":
+		subject := [2]string{id.JWT.KeyIssuer, id.JWT.Subject}
+		return budget.Caller(maphash.Comparable(callerSeed, subject))
 	case id.ID != "":
 		return budget.Caller(maphash.String(callerSeed, id.ID))
 	}
 	return budget.Caller(maphash.Comparable(callerSeed, c.Session.Origin()))
-}
-
-// subject finds the claim "sub" of a verified token without parsing it. A token without one stands
-// for itself.
-func subject(payload []byte) []byte {
-	_, rest, ok := bytes.Cut(payload, []byte(`"sub":"`))
-	if !ok {
-		return payload
-	}
-	sub, _, _ := bytes.Cut(rest, []byte(`"`))
-	return sub
 }
 
 func (m *leases) grow(l *budget.Lease, size int64) bool {
@@ -162,11 +151,8 @@ func (c *Context) awaitMemory() error {
 	c.letGo()
 	c.Kept, c.Trace, c.lastWrites, c.localCommit = nil, nil, nil, nil
 	c.Resp.Reset()
-	if lease == &m.script {
-		if size > limit {
-			return because{errScriptTooBig, []any{limit >> 20}}
-		}
-		size *= 2 // the script was not at its end; so all runs together cost twice the last one
+	if lease == &m.script && size > limit {
+		return because{errScriptTooBig, []any{limit >> 20}}
 	}
 	ctx, cancel := context.WithTimeout(c.Ctx, queueTimeout-m.queued)
 	defer cancel()
@@ -174,6 +160,9 @@ func (c *Context) awaitMemory() error {
 	granted := lease.Await(ctx, size)
 	if m.queued += time.Since(began); !granted {
 		return errNoMemory
+	}
+	if lease == &m.script {
+		lease.Grow(2 * size) // if it is free: the script was not at its end
 	}
 	return nil
 }
@@ -185,6 +174,10 @@ func (c *Context) holdAnswer() {
 	size := int64(c.Resp.Size())
 	if c.Frontend.cfg.Budget == nil || size <= freeAnswerBytes && c.memory == nil {
 		return
+	}
+	if c.relayed && c.Actor == appActor { // only the primary knows the caller so far
+		_ = c.authenticate(c.Endpoint.Auth) // one that is unknown here counts by address
+		c.release()
 	}
 	lease := &c.leases().answer
 	switch {
@@ -203,10 +196,10 @@ func (c *Context) holdAnswer() {
 }
 
 // dropAnswer replaces an answer for which there is no memory. Only one that certainly wrote nothing
-// asks the client to retry.
+// asks the client to retry. A backup cannot tell by the endpoint: the primary may have a newer one.
 func (c *Context) dropAnswer() {
 	id := c.Resp.Get(headerTxID)
-	if id == "" || c.Endpoint == nil || c.Endpoint.Mode != ReadWrite {
+	if id == "" || !c.relayed {
 		c.fail(errNoMemory)
 		return
 	}

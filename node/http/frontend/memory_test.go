@@ -1,7 +1,12 @@
 package frontend
 
 import (
+	"bufio"
 	"context"
+	"hash/maphash"
+	"io"
+	"net"
+	"net/http"
 	"strconv"
 	"strings"
 	"testing"
@@ -158,13 +163,141 @@ func TestALargeErrorIsChargedToo(t *testing.T) {
 }
 
 func TestTokensOfOneSubjectAreOneCaller(t *testing.T) {
-	caller := func(payload string) budget.Caller {
-		token := &JWT{Payload: []byte(payload)}
-		c := &Context{Session: &server.Session{}, Caller: &Identity{JWT: token}}
+	caller := func(token JWT) budget.Caller {
+		c := &Context{Session: &server.Session{}, Caller: &Identity{JWT: &token}}
 		c.Session.Recognise()
 		return c.budgetCaller()
 	}
-	alice := caller(`{"exp":1,"sub":"alice"}`)
-	fixture.Equal(t, caller(`{"exp":2,"sub":"alice"}`), alice)
-	fixture.Equal(t, caller(`{"exp":1,"sub":"bob"}`) == alice, false)
+	alice := caller(JWT{KeyIssuer: "a", Subject: "alice"})
+	fixture.Equal(t, caller(JWT{KeyIssuer: "a", Subject: "alice", Payload: []byte("{}")}), alice)
+	fixture.Equal(t, caller(JWT{KeyIssuer: "a", Subject: "bob"}) == alice, false)
+	fixture.Equal(t, caller(JWT{KeyIssuer: "b", Subject: "alice"}) == alice, false)
+}
+
+// Two registered users come from one address, as behind a load balancer.
+func TestUnreadAnswersOnABackupRefuseOnlyTheirCaller(t *testing.T) {
+	p := newPair(t, within(new(*budget.Budget)))
+	p.at = newWorld(t, within(new(*budget.Budget)))
+	as := func(user, target string) *server.Response {
+		s := server.NewSession(p.session.Interface, "", []byte("certificate of "+user))
+		return p.callOn(s, "POST", target, "", "x-user", user)
+	}
+	fixture.Equal(t, len(as("a", "/app/hungry?answer=5").Body), 5*mib)
+	if r := as("b", "/app/hungry?answer=2"); r.Status != 200 {
+		t.Errorf("another caller, whom a primary answers: %s", show(r))
+	}
+}
+
+// Twice the script's size does not fit beside its caller's other script, but its size does.
+func TestAQueuedScriptRunsOnceItFits(t *testing.T) {
+	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
+		own := b.Scripts.Lease(budget.Caller(maphash.String(callerSeed, "a")))
+		own.Grow(mib)
+		other := b.Scripts.Lease(0)
+		other.Grow(5 * mib)
+		time.AfterFunc(10*time.Millisecond, other.Release)
+		queued := w.as("a", "POST", "/app/hungry?script=3")
+		fixture.Equal(t, w.as("a", "POST", "/app/hungry?script=3").Status, 200, "without a queue")
+		fixture.Equal(t, queued.Status, 200, "there was room after 10 ms:", show(queued))
+	})
+}
+
+// The first answer waits for commit, and is sent only after the second handler has returned.
+func TestAPipelinedRequestDoesNotWaitForItsOwnConnection(t *testing.T) {
+	w := newWorld(t, func(c *Config) {
+		within(new(*budget.Budget))(c)
+		c.addToApp(Endpoint{
+			Verb: "POST", Path: "/first", Auth: []Policy{named{}}, After: AfterCommit,
+			Handler: func(c *Context) error {
+				c.Tx().Map("m").Put([]byte("k"), nil)
+				return c.Raw(200, "", make([]byte, 20<<10))
+			},
+		})
+	})
+	w.ledger.committed = 1 // it commits at once
+	s := server.NewServer(server.Config{Handler: w.front.Handle, Log: fixture.Quiet})
+	defer s.Close()
+	ln := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
+	go s.Serve(ln, &server.Interface{Name: "main", Authority: server.AuthorityUnsecured})
+	conn := fixture.Must(net.Dial("tcp", ln.Addr().String()))(t)
+	defer conn.Close()
+	in := bufio.NewReader(conn)
+	status := func() int {
+		r := fixture.Must(http.ReadResponse(in, nil))(t)
+		fixture.Must(io.Copy(io.Discard, r.Body))(t)
+		return r.StatusCode
+	}
+	const (
+		rest   = " HTTP/1.1\r\nhost: a\r\nx-user: a\r\n\r\n"
+		first  = "POST /app/first" + rest
+		second = "GET /app/hungry?answer=6" + rest
+	)
+	fixture.Must(io.WriteString(conn, second))(t)
+	fixture.Equal(t, status(), 200, "alone")
+	fixture.Must(io.WriteString(conn, first+second))(t)
+	fixture.Equal(t, status(), 200, "the first")
+	fixture.Equal(t, status(), 200, "the second, on an idle node")
+}
+
+// growing charges as a script does: a MiB at a time, with some work between.
+func growing(c *Context) error {
+	text, _ := c.Query.Lookup("to")
+	to, _ := strconv.Atoi(text)
+	for size := 1; size <= to && c.ChargeScript(int64(size*mib)); size++ {
+		time.Sleep(time.Millisecond)
+	}
+	return c.JSON(true)
+}
+
+// A caller that has any lease is not granted a large one. Its wait must not stop the others.
+func TestACallerAtItsOwnLimitDoesNotHoldUpOthers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := budget.New(budget.Plan{
+			Scripts: 192 * mib, Answers: mib, Uncommitted: mib, Unflushed: mib,
+		})
+		w := newWorld(t, func(c *Config) {
+			c.Budget = b
+			c.addToApp(Endpoint{
+				Verb: "GET", Path: "/grow", Mode: NoTx, Auth: []Policy{named{}}, Handler: growing,
+			})
+		})
+		fixture.Equal(t, w.as("b", "GET", "/app/grow?to=60").Status, 200, "alone")
+
+		small := b.Scripts.Lease(1)
+		small.Grow(3 * mib)
+		ctx, stop := context.WithCancel(t.Context())
+		defer stop()
+		go func() { // one request after the other, each of which waits in vain
+			for ctx.Err() == nil {
+				large := b.Scripts.Lease(1)
+				wait, cancel := context.WithTimeout(ctx, queueTimeout)
+				large.Await(wait, 144*mib)
+				cancel()
+			}
+		}()
+		time.Sleep(100 * time.Millisecond)
+		if r := w.as("b", "GET", "/app/grow?to=60"); r.Status != 200 {
+			t.Errorf("with %d of 192 MiB in use: %s", b.Scripts.Usage().Used/mib, show(r))
+		}
+	})
+}
+
+// Members have made an endpoint write, and the backup has not applied that yet.
+func TestABackupThatLagsDoesNotDenyAWrite(t *testing.T) {
+	with := func(mode Mode) func(*Config) {
+		return func(c *Config) {
+			within(new(*budget.Budget))(c)
+			c.addToApp(Endpoint{
+				Verb: "POST", Path: "/report", Mode: mode, Forwarding: ForwardAlways,
+				Auth: []Policy{named{}}, Handler: hungry,
+			})
+		}
+	}
+	p := newPair(t, with(ReadOnly))
+	p.at = newWorld(t, with(ReadWrite))
+	fixture.Equal(t, p.as("a", "POST", "/app/report?answer=5").Status, 200)
+	r := p.as("a", "POST", "/app/report?answer=5")
+	if last := p.at.ledger.Last(); r.Status == 503 && last.Seqno == 2 {
+		t.Errorf("the primary recorded %v, and the backup says: %s", last, show(r))
+	}
 }

@@ -156,9 +156,9 @@ func (c *conn) answer() error {
 	}
 	c.deferred = append(c.deferred, deferred{c.resp, a})
 	c.held += c.resp.Size()
-	last := c.resp.Close
-	c.resp = Response{} // the queued one keeps its storage
-	if !last && len(c.deferred) < maxDeferred && c.held < maxHeld {
+	urgent := c.resp.Close || c.resp.Lease != nil // the next request might wait for that lease
+	c.resp = Response{}                           // the queued one keeps its storage
+	if !urgent && len(c.deferred) < maxDeferred && c.held < maxHeld {
 		return nil
 	}
 	return c.settle()

@@ -39,8 +39,8 @@ func TestALeaseLastsUntilItsAnswerIsSentOrLost(t *testing.T) {
 	has(1, 1)
 	fixture.Equal(t, len(c.read().body), size)
 	has(1, 0)
-	c.send("GET /later HTTP/1.1\r\n\r\nGET /later HTTP/1.1\r\n\r\n")
-	has(3, 2)
+	c.send("GET /later HTTP/1.1\r\n\r\n")
+	has(2, 1)
 	fixture.Check(t, c.nc.Close())
-	has(3, 0)
+	has(2, 0)
 }
