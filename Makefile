@@ -8,6 +8,7 @@ FUZZTIME   ?= 10s
 BASE       ?= origin/main
 SIZE       ?= small
 FLOOD      ?= 15s
+STATICCHECK := .cache/staticcheck/staticcheck
 SKIPPED    := .cache/skipped
 # lint vets everything. go test would do a part of that again, for all dependencies.
 GOTEST     := $(GO) test -vet=off
@@ -31,6 +32,10 @@ help: ## list the targets
 
 need-go:
 	@command -v $(GO) >/dev/null || { echo "make: Go 1.26 or newer is needed: install it from https://go.dev/dl and put it on PATH" >&2; exit 1; }
+
+# One executable for all modules: its cache of results is valid for no other.
+need-staticcheck: need-go
+	@GOBIN="$(abspath $(dir $(STATICCHECK)))" $(GO) install honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION)
 
 needs: need-go
 	@bash tests/run/needs
@@ -81,15 +86,15 @@ e2e: need-go ## the other end-to-end tests, and those of the tests' own tools
 # tagged are the packages that have files for a build tag.
 tagged = $(sort $(addprefix ./,$(dir $(shell git grep -lE '^//go:build .*\b$(1)\b' -- '*.go'))))
 
-lint: need-go ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
+lint: need-staticcheck ## gofmt, go vet (with the tags nodeonly and ego too, which needs a C compiler), staticcheck; import rules are a test in tests/lint
 	@bad=$$(gofmt -l $$(git ls-files '*.go')); [ -z "$$bad" ] || { echo "gofmt these: $$bad" >&2; exit 1; }
 	$(GO) vet ./...
 	CGO_ENABLED=1 $(GO) vet -tags ego $(call tagged,ego)
 	$(GO) vet -tags nodeonly $(call tagged,nodeonly)
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@$(STATICCHECK_VERSION) ./...
+	$(STATICCHECK) ./...
 
-lint-modules: need-go ## go vet and staticcheck in the folders that are modules of their own
-	@bash tests/run/lint-modules $(STATICCHECK_VERSION)
+lint-modules: need-staticcheck ## go vet and staticcheck in the folders that are modules of their own
+	@bash tests/run/lint-modules $(STATICCHECK)
 
 lint-scripts: needs ## linters and type checkers for Python, shell and JavaScript
 	@bash tests/run/lint-scripts
