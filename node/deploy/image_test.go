@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/layout"
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
+
+	"concordat/ledger/fixture"
 )
 
 // images builds the image for amd64 in a copy of the repository.
@@ -59,7 +61,7 @@ func readLayout(t *testing.T, dir string) (v1.Image, v1.Hash) {
 func TestImage(t *testing.T) {
 	need(t, "runc")
 	if os.Geteuid() != 0 {
-		t.Skip("runc needs root")
+		fixture.Missing(t, "root, for runc")
 	}
 	image, digest := images(t, "../..")
 	t.Run("same in a clone", func(t *testing.T) { sameInClone(t, digest) })

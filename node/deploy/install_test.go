@@ -6,6 +6,8 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"concordat/ledger/fixture"
 )
 
 // section returns the shell blocks of docs/INSTALL.md under a heading.
@@ -62,7 +64,7 @@ func first(t *testing.T) string {
 func TestPackages(t *testing.T) {
 	need(t, "unshare", "dpkg", "apt-get", "rpm")
 	if os.Geteuid() != 0 || exec.Command("unshare", "--mount", "true").Run() != nil {
-		t.Skip("a copy of this machine's files needs root, and mounts of its own")
+		fixture.Missing(t, "root and a mount namespace, for a copy of this machine's files")
 	}
 	c := &cluster{dir: t.TempDir(), env: append(os.Environ(), "DEBIAN_FRONTEND=noninteractive")}
 	root, err := filepath.Abs("../..")

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"concordat/ledger/fixture"
 )
 
 // cluster is a real API server of Kubernetes, on loopback, with no machine behind it. It accepts or
@@ -61,12 +63,12 @@ func startCluster(t *testing.T) *cluster {
 	return c
 }
 
-// need skips a test that lacks a program.
+// need ends a test that lacks a program.
 func need(t *testing.T, programs ...string) {
 	t.Helper()
 	for _, name := range programs {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("%s is not installed: `make deploy` installs what it can", name)
+			fixture.Missing(t, name+": `make deploy` installs what it can")
 		}
 	}
 }
