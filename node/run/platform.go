@@ -58,6 +58,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	if device.UnderEGo() {
 		endStuck(log)
 		clock.CacheReadings()
+		limitThreads()
 	} else if err := image.WatchWrites(); err != nil {
 		log.Info("calls of a large JavaScript application are slower on this machine: its kernel does not tell which memory a call wrote", "reason", err)
 	}
