@@ -21,6 +21,14 @@ import (
 // script returns the command of a script of the repository, with more variables.
 func script(t testing.TB, env []string, args ...string) *exec.Cmd {
 	t.Helper()
+	// The cache of go test knows only the files that the test itself has read.
+	for _, name := range []string{
+		args[0], "tests/run/enclave", "node/cmd/concordat-node/main.go", "node/attest/device/ego.go",
+		"node/attest/device/small.json", "node/attest/device/medium.json",
+		"node/attest/device/large.json",
+	} {
+		fixture.File(t, fixture.Root(t), name)
+	}
 	cmd := exec.CommandContext(t.Context(), "bash", args...)
 	cmd.Dir = fixture.Root(t)
 	cmd.Env = append(append(os.Environ(), "BIN="+service.Binary(t), "APP=", "KEY="), env...)
