@@ -237,7 +237,11 @@ func TestWithoutMembers(t *testing.T) {
 	s.WaitOpen()
 	s.ReadNow(winner)
 	s.Load(winner, 3)
-	proveAndJudge(s, t, winner)
+	s.Prove(winner, s.Written(), python(t))
+	winner.Stop()
+	// The node keeps its vote beside the ledger's files, where the package ccf accepts no other.
+	fixture.Check(t, os.Remove(filepath.Join(winner.Files().Ledger, "self-healing-vote.json")))
+	judge(s, t, winner)
 }
 
 // TestAnotherLeadsBeforeItOpensAlone: nodes joined while this one waited for others, and one of
