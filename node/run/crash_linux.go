@@ -14,6 +14,8 @@ import (
 )
 
 // runtimeStderr is the file of descriptor 2. Without a reference, the collector would close it.
+//
+//lint:ignore U1000 it only keeps the file alive
 var runtimeStderr os.File
 
 // discardCrashReports moves os.Stderr to another descriptor, and discards what Go's runtime writes
