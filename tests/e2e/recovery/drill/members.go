@@ -254,6 +254,8 @@ func (s *Service) WaitOpen() {
 	for _, n := range s.Live() {
 		n.WaitStatus("Open")
 		n.WaitState("PartOfNetwork")
+		// The status shows before its commit, which opens the application.
+		s.until("the application opens", func() error { return n.Get("/app/commit", new(any)) })
 	}
 }
 
