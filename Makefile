@@ -18,10 +18,10 @@ export GOFLAGS ?= -trimpath
 
 # The stages of make test, and those that make test-all adds. The first of them mostly wait for
 # processes. Beside them run those that only compute, and have no time limits. Floods run alone.
-QUICK      := needs-quick lint unit-quick e2e-quick race-quick compat
+QUICK      := needs-quick lint unit-quick e2e-quick race-quick
 WAITING    := e2e robustness planted
 COMPUTING  := mutations-virtual lint-modules lint-scripts onnx-bits vuln fuzz-quick
-SERIAL     := race-rest race-service mutations-timed interop openapi oracle onnx models npm browser alerts deploy floods
+SERIAL     := compat race-rest race-service mutations-timed interop openapi oracle onnx models npm browser alerts deploy floods
 REST       := needs --background "$(COMPUTING)" $(WAITING) --wait $(SERIAL)
 
 .DEFAULT_GOAL := help
