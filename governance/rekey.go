@@ -36,15 +36,25 @@ func (n *Node) InForce(tx *kv.Tx) (secret.Link, error) {
 	return link, nil
 }
 
+// CheckRekey returns the reason why the state of tx allows no new ledger secret. Nodes and replays
+// both ask it, because a constitution may catch the error and continue.
+func CheckRekey(tx *kv.Tx) error {
+	service, _, err := tables.Service.Get(tx)
+	if err != nil {
+		return err
+	}
+	if service.Status != tables.ServiceOpen {
+		return shown("Could not rekey ledger")
+	}
+	_, _, err = shareHolders(tx)
+	return err
+}
+
 // rekey makes a new ledger secret, valid after this entry. Every trusted node gets it, it seals the
 // old one, and members get shares of it.
 func (n *Node) rekey(tx *kv.Tx) (*secret.Secret, error) {
-	service, _, err := tables.Service.Get(tx)
-	if err != nil {
+	if err := CheckRekey(tx); err != nil {
 		return nil, err
-	}
-	if service.Status != tables.ServiceOpen {
-		return nil, shown("Could not rekey ledger")
 	}
 	if n.Rekeys == nil {
 		return nil, errNoSecret

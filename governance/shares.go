@@ -68,19 +68,27 @@ func (h holders) check(threshold uint64) error {
 	return nil
 }
 
+// shareHolders returns the configuration and the members that get shares under it, or the reason
+// why they cannot.
+func shareHolders(tx *kv.Tx) (config tables.ServiceConfig, h holders, err error) {
+	if config, _, err = tables.Config.Get(tx); err != nil {
+		return config, h, err
+	}
+	if h, err = recoveryMembers(tx); err != nil {
+		return config, h, err
+	}
+	if err := h.check(config.RecoveryThreshold); err != nil {
+		return config, h, unmet{err}
+	}
+	return config, h, nil
+}
+
 // IssueShares splits a new wrapping key among the recovery members, and wraps the ledger secret
 // with it. previousStored is only given when the secret stays the same.
 func (n *Node) IssueShares(tx *kv.Tx, s *secret.Secret, previousStored *ledger.Seqno) error {
-	config, _, err := tables.Config.Get(tx)
+	config, h, err := shareHolders(tx)
 	if err != nil {
 		return err
-	}
-	h, err := recoveryMembers(tx)
-	if err != nil {
-		return err
-	}
-	if err := h.check(config.RecoveryThreshold); err != nil {
-		return unmet{err}
 	}
 	split, full, wrapping, err := n.split(tx, &config, max(len(h.participants), 1))
 	if err != nil {
@@ -132,8 +140,9 @@ func (n *Node) encryptShare(tx *kv.Tx, into map[string][]byte, id string, plain 
 	return nil
 }
 
-// refreshShares gives the recovery members new shares of the current secret.
-func (n *Node) refreshShares(tx *kv.Tx) error {
+// CheckRefresh returns the reason why the state of tx allows no new shares, as CheckRekey does for
+// a secret.
+func CheckRefresh(tx *kv.Tx) error {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil {
 		return err
@@ -142,6 +151,19 @@ func (n *Node) refreshShares(tx *kv.Tx) error {
 	// would lose the private ledger.
 	if service.Status != tables.ServiceOpen && service.Status != tables.ServiceOpening {
 		return errServiceStatus
+	}
+	_, _, err = shareHolders(tx)
+	return err
+}
+
+// refreshShares gives the recovery members new shares of the current secret.
+func (n *Node) refreshShares(tx *kv.Tx) error {
+	if err := CheckRefresh(tx); err != nil {
+		return err
+	}
+	service, _, err := tables.Service.Get(tx)
+	if err != nil {
+		return err
 	}
 	link, err := n.InForce(tx)
 	if err != nil {

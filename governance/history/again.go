@@ -115,7 +115,13 @@ func (x *entry) compare(c *change, a Answer) {
 	if a.State != tables.Accepted {
 		return
 	}
-	if _, recorded := x.ws.Single(tables.EncryptedSecretsTable); recorded != a.NewSecret {
+	x.compareSecrets(a)
+}
+
+// compareSecrets compares what only a node can write with what the proposal asks of it.
+func (x *entry) compareSecrets(a Answer) {
+	_, recorded := x.ws.Single(tables.EncryptedSecretsTable)
+	if recorded = recorded && !x.unsealed(); recorded != a.NewSecret {
 		x.wrong("%s", pick(recorded,
 			"the entry has a new ledger secret, which the proposal does not ask for",
 			"the proposal asks for a new ledger secret, the entry has none"))

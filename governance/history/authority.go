@@ -15,13 +15,14 @@ var byVote = []string{
 	tables.ModulesTable, tables.ModulesBytecode, tables.ModulesEngine, tables.EndpointsTable,
 	tables.JSRuntimeOptions, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal, tables.ModelsTable, tables.RootRecording,
+	tables.NodesReplacement,
 }
 
 // byVoteOrRecovery are the tables that the entry that recovers a service may write too.
 var byVoteOrRecovery = []string{
 	tables.NodesCodeIDs, tables.NodesVirtualMeasurements, tables.NodesVirtualHostData,
 	tables.NodesSNPMeasurements, tables.NodesSNPHostData,
-	tables.NodesSNPUVM, tables.NodesSNPTCB, tables.NodesIntelTCB, tables.NodesReplacement,
+	tables.NodesSNPUVM, tables.NodesSNPTCB, tables.NodesIntelTCB,
 }
 
 // unauthorised looks for changes that were not made by anybody with the right to make them.
@@ -170,7 +171,10 @@ func (x *entry) secrets() {
 	for _, r := range x.rows(tables.EncryptedSecretsTable) {
 		status := x.statusBefore()
 		recovers := status == tables.ServiceRecovering || status == tables.ServiceWaiting
-		if !recovers && !x.renewed(r.now) {
+		switch {
+		case recovers && !x.handsOutPast():
+			x.wrong("a recovery hands out a ledger secret that is not one of the past")
+		case !recovers && !x.renewed(r.now):
 			x.wrong("ledger secrets are handed out, but no proposal is accepted and no recovery goes on")
 		}
 	}
@@ -202,13 +206,7 @@ func (x *entry) renewed(row []byte) bool {
 
 // unattended: a node may reopen a service without members if they allowed that before, and if it
 // restores the old secrets in the same entry.
-func (x *entry) unattended(before, now tables.ServiceStatus) bool {
-	var kind string
-	x.cell(tables.LastRecoveryTypeTable, &kind)
-	_, handed := x.ws.Single(tables.EncryptedSecretsTable)
-	return x.config().UnattendedRecovery && before == tables.ServiceRecovering &&
-		now == tables.ServiceWaiting && handed && kind == tables.RecoveryTypeLocalUnsealing
-}
+func (x *entry) unattended() bool { return x.config().UnattendedRecovery && x.unsealed() }
 
 // serviceStatus: members open a service. The only other change of its status is the end of a
 // recovery.
@@ -218,7 +216,7 @@ func (x *entry) serviceStatus() {
 	}
 	before, now := x.service(x.old), x.service(x.now)
 	finished := before.Status == tables.ServiceWaiting && now.Status == tables.ServiceOpen
-	if before.Status != now.Status && !finished && !x.unattended(before.Status, now.Status) {
+	if before.Status != now.Status && !finished && !x.unattended() {
 		x.wrong("the service becomes %s, but no proposal is accepted", now.Status)
 	}
 	if before.Cert != now.Cert {

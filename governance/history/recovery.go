@@ -140,6 +140,34 @@ func (x *entry) secretEffect(r *row) {
 	}
 }
 
+// unsealed reports whether the entry reopens a service with the secrets that a node had sealed,
+// after a vote or without one. That node hands them out in the same entry.
+func (x *entry) unsealed() bool {
+	var kind string
+	x.cell(tables.LastRecoveryTypeTable, &kind)
+	return kind == tables.RecoveryTypeLocalUnsealing && x.handsOutPast() &&
+		x.statusBefore() == tables.ServiceRecovering &&
+		x.service(x.now).Status == tables.ServiceWaiting
+}
+
+// handsOutPast reports whether the entry hands out secrets, and only such as began before it. Nodes
+// would take one without a seqno, or with the next one, as the new secret in force.
+func (x *entry) handsOutPast() bool {
+	var parts map[string][]tables.NodeSecret
+	b, ok := x.ws.Single(tables.EncryptedSecretsTable)
+	if !ok || jsondoc.Unmarshal(b, &parts) != nil {
+		return false
+	}
+	for _, list := range parts {
+		for _, s := range list {
+			if s.Version == nil || *s.Version >= x.id.Seqno {
+				return false
+			}
+		}
+	}
+	return past(parts)
+}
+
 // past reports whether a row has secrets from before a recovery. Those have a seqno.
 func past(parts map[string][]tables.NodeSecret) bool {
 	for _, list := range parts {

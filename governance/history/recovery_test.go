@@ -52,6 +52,7 @@ func rescue(w *world, lie, lieAfter func(ws ledger.WriteSet) ledger.WriteSet) {
 		Last: ledger.TxID{View: w.view, Seqno: uint64(len(w.entries))}, Root: root,
 	}
 	w.view += 2
+	w.previous, w.cert = w.cert, c.ServiceCert
 	w.lie = lie
 	w.commit(c.Write)
 	w.lie = lieAfter
@@ -136,7 +137,7 @@ func TestRecoveryLies(t *testing.T) {
 			return service(t, ws, func(s *tables.ServiceInfo) { *s.RecoveryCount = 0 })
 		}, "recoveries are counted as 0, after 0"},
 		"the same key": {func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet {
-			return service(t, ws, func(s *tables.ServiceInfo) { s.Cert = w.cert })
+			return service(t, ws, func(s *tables.ServiceInfo) { s.Cert = w.previous })
 		}, "has the key of the one before"},
 		"a second node": {func(t *testing.T, _ *world, ws ledger.WriteSet) ledger.WriteSet {
 			return set(ws, tables.NodesInfo, strings.Repeat("d", 64), node(t, tables.NodeTrusted))
@@ -170,6 +171,9 @@ func TestRecoveryLies(t *testing.T) {
 			return set(ws, tables.Constitution, ledger.SingleKey,
 				[]byte(`"export function apply() {}"`))
 		}, tables.Constitution + " changes"},
+		"a rule for dead nodes": {func(_ *testing.T, _ *world, ws ledger.WriteSet) ledger.WriteSet {
+			return set(ws, tables.NodesReplacement, ledger.SingleKey, []byte(`{}`))
+		}, tables.NodesReplacement + " changes"},
 		"another threshold": {func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet {
 			return set(ws, tables.ServiceConfigTable, ledger.SingleKey,
 				[]byte(`{"recovery_threshold":9}`))

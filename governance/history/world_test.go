@@ -51,7 +51,9 @@ type world struct {
 	people  map[string]*person
 	cert    string
 	clock   uint64
-	secret  *secret.Secret
+	// previous is the certificate of the service before a recovery.
+	previous string
+	secret   *secret.Secret
 	// lie changes the next transaction that is written.
 	lie func(ws ledger.WriteSet) ledger.WriteSet
 }

@@ -28,12 +28,23 @@ func (n *recorded) missing(format string, args ...any) error {
 
 // TriggerLedgerRekey implements api.NodeActions.
 func (n *recorded) TriggerLedgerRekey() error {
+	// The conditions only explain a refusal: CCF has other ones.
+	if _, done := n.ws.Single(tables.HistoricalSecretTable); !done {
+		if err := governance.CheckRekey(n.tx); err != nil {
+			return err
+		}
+	}
 	n.rekeyed = true
 	return nil
 }
 
 // TriggerRecoverySharesRefresh implements api.NodeActions.
 func (n *recorded) TriggerRecoverySharesRefresh() error {
+	if _, done := n.ws.Single(tables.RecoverySharesTable); !done {
+		if err := governance.CheckRefresh(n.tx); err != nil {
+			return err
+		}
+	}
 	n.shared = true
 	return nil
 }
