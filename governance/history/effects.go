@@ -308,7 +308,9 @@ func (x *entry) sharesEffect(r *row) {
 		if b, ok := x.now(tables.MembersInfo, id); ok {
 			_ = jsondoc.Unmarshal(b, &m) // reported when it was written
 		}
-		if m.Status != tables.MemberActive {
+		// a later action of the same proposal may ask the member for a new acknowledgement
+		renewed := x.accepted && x.active(id) && m.Status == tables.MemberAccepted
+		if m.Status != tables.MemberActive && !renewed {
 			x.wrong("a recovery share is dealt to %s, who is no active member", short(id))
 		}
 	}
