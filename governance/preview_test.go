@@ -213,13 +213,13 @@ func TestPreviewGuards(t *testing.T) {
 			return bundle(action("remove_virtual_measurement",
 				map[string]any{"measurement": tables.VirtualMeasurement}))
 		}, want: []string{preview.LastMeasurementRemoved}},
-		"resolve throws":   {text: constitutionOf("throw new Error('never')"), want: []string{preview.ConstitutionRejects}},
-		"resolve is stuck": {text: constitutionOf("return 'Open'"), want: []string{preview.ConstitutionRejects}},
+		"resolve throws":   {text: constitutionOf("throw new Error('never')"), want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
+		"resolve is stuck": {text: constitutionOf("return 'Open'"), want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
 		"apply is broken": {text: func(*world) string {
 			return bundle(action("set_constitution",
-				map[string]any{"constitution": "export function validate(i) { return { valid: true } } export function resolve(p, id, votes) { return 'Accepted' } export function apply(p, id) { p.actions.map() }"}))
-		}, want: []string{preview.ConstitutionRejects}},
-		"resolve is fine": {text: constitutionOf("return votes.length > 2 ? 'Accepted' : 'Open'")},
+				map[string]any{"constitution": "export function validate(i) { return { valid: true } } export function resolve(p, id, votes) { return votes.length > 1 ? 'Accepted' : 'Open' } export function apply(p, id) { p.actions.map() }"}))
+		}, want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
+		"resolve is fine": {text: constitutionOf("return votes.length > 2 ? 'Accepted' : 'Open'"), want: []string{preview.ConstitutionChanged}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := shared // previews leave no trace

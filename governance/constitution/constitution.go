@@ -7,7 +7,9 @@
 package constitution
 
 import (
+	"crypto/sha256"
 	_ "embed"
+	"fmt"
 	"strconv"
 	"strings"
 )
@@ -110,3 +112,15 @@ func Default() string { return Join(Files()) }
 
 // Development returns the default constitution with the actions for virtual nodes.
 func Development() string { return Join(append(Files(), Virtual())) }
+
+// Identify returns the digest of a constitution, and says whether it is this program's default.
+func Identify(text string) string {
+	which := "not this program's default"
+	switch strings.TrimSpace(text) {
+	case strings.TrimSpace(Default()):
+		which = "this program's default"
+	case strings.TrimSpace(Development()):
+		which = "this program's default, with the actions for virtual nodes"
+	}
+	return fmt.Sprintf("SHA-256 %x (%s)", sha256.Sum256([]byte(text)), which)
+}

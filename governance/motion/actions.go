@@ -180,7 +180,7 @@ var table = []Action{
 	},
 
 	{
-		Name: "transition_service_to_open", Topic: Service, About: "Open the service to users",
+		Name: Opening, Topic: Service, About: "Open the service to users",
 		title: "Open the service",
 		tells: "Opens the service of {next_service_identity} to users.",
 		Fields: []Field{

@@ -25,7 +25,10 @@ type Step struct {
 // does: a member with another spelling is another member, and of two with one name the last one
 // counts. A text that is not a proposal in the form of the default constitution is no error,
 // because the service may have another constitution.
-func Read(text []byte) []Step {
+func Read(text []byte) []Step { return ReadWith(text, &Directory{}) }
+
+// ReadWith does the same as Read, and names the members, users and nodes that d knows.
+func ReadWith(text []byte, d *Directory) []Step {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return []Step{}
@@ -34,7 +37,7 @@ func Read(text []byte) []Step {
 	list := make([]Step, 0, len(items))
 	for _, item := range items {
 		name, _ := item.Get("name").Str()
-		list = append(list, describe(name, argsOf(item.Get("args"))))
+		list = append(list, describe(name, argsOf(item.Get("args")), d))
 	}
 	return list
 }
@@ -48,25 +51,29 @@ func argsOf(v jsondoc.Value) Args {
 	return m
 }
 
-func describe(name string, args Args) Step {
+func describe(name string, args Args, d *Directory) Step {
 	a := Find(name)
 	if a == nil {
 		return Step{name, clip(name, maxTitle),
 			"An action that the default constitution does not have, with " + args.json("") +
 				": read the service's constitution."}
 	}
-	return Step{name, a.fill(a.title, args, true), a.sentence(args)}
+	if name == Opening && args["previous_service_identity"] != nil {
+		return d.recovery(args)
+	}
+	return Step{name, a.fill(a.title, args, d, true), a.sentence(args, d)}
 }
 
 const dropsOthers = " All other open proposals are dropped."
 
-func (a *Action) sentence(args Args) string {
+func (a *Action) sentence(args Args, d *Directory) string {
 	s := ""
 	if a.tell != nil {
 		s = a.tell(args)
 	} else {
-		s = a.fill(a.tells, args, false)
+		s = a.fill(a.tells, args, d, false)
 	}
+	s += d.mentioned(a, args)
 	if a.subject != "" {
 		s = strings.TrimSuffix(s, ".") + a.perhaps()
 	}
@@ -90,7 +97,7 @@ func (s *Step) Tried() {
 
 // fill puts values into a text. {name} stands for an argument and {} for all of them, as JSON. A
 // part in [] is left out if its argument is not given.
-func (a *Action) fill(text string, args Args, brief bool) string {
+func (a *Action) fill(text string, args Args, d *Directory, brief bool) string {
 	var b strings.Builder
 	for text != "" {
 		i := strings.IndexAny(text, "{[")
@@ -102,9 +109,9 @@ func (a *Action) fill(text string, args Args, brief bool) string {
 		inner, rest, _ := strings.Cut(text[i+1:], end)
 		switch {
 		case end == "}":
-			b.WriteString(a.show(inner, args, brief))
+			b.WriteString(a.show(inner, args, d, brief))
 		case args.has(inner):
-			b.WriteString(a.fill(inner, args, brief))
+			b.WriteString(a.fill(inner, args, d, brief))
 		}
 		text = rest
 	}
@@ -119,7 +126,7 @@ func (v Args) has(part string) bool {
 }
 
 // show returns the value of an argument in words.
-func (a *Action) show(name string, args Args, brief bool) string {
+func (a *Action) show(name string, args Args, d *Directory, brief bool) string {
 	f := a.Field(name)
 	if f == nil {
 		return args.json("")
@@ -129,10 +136,7 @@ func (a *Action) show(name string, args Args, brief bool) string {
 	case Text, Name, Choice, Hex, Time:
 		s = args.text(name)
 	case ID:
-		s = plainID(args.text(name))
-		if brief {
-			return short(s)
-		}
+		return d.subject(f.Of, plainID(args.text(name)), brief)
 	case Certificate, Identity:
 		return args.cert(name, brief)
 	default:

@@ -140,7 +140,7 @@ func TestVotersAreToldWhatWouldNotHappen(t *testing.T) {
 		{"set_user", args{"cert": s.userPEM, "userdata": args{"role": "auditor"}}, preview.ArgumentUnknown, `Action 1, set_user, does not know the argument "userdata"`},
 		{"set_user", args{"cert": s.userPEM, "user_data": args{"role": "auditor"}}, "", ""},
 		{"trigger_snapshot", args{"at": 5}, preview.ArgumentUnknown, `"at"`},
-		{"remove_member", args{"member_id": strings.ToUpper(s.bob)}, "", ""},
+		{"remove_member", args{"member_id": strings.ToUpper(s.bob)}, preview.DecidesAlone, "Member alice"},
 		{"remove_member", args{"member_id": stranger}, preview.DoesNothing, "there is no member " + stranger},
 		{"remove_user", args{"user_id": s.user}, "", ""},
 		{"remove_user", args{"user_id": s.bob}, preview.DoesNothing, "there is no user " + s.bob},

@@ -42,6 +42,25 @@ const (
 	WithoutUse             = "WithoutUse"
 	MemberCannotSign       = "MemberCannotSign"
 	EndpointHidden         = "EndpointHidden"
+	CannotPass             = "CannotPass"
+	Recovery               = "Recovery"
+
+	// Fewer people could read or decide more.
+	RecoveryOwner       = "RecoveryOwner"
+	DecryptsAlone       = "DecryptsAlone"
+	ThresholdLowered    = "ThresholdLowered"
+	EncryptionKeyShared = "EncryptionKeyShared"
+	NodeSeals           = "NodeSeals"
+	UnattendedRecovery  = "UnattendedRecovery"
+	NodesWithoutVote    = "NodesWithoutVote"
+	WeakPlatform        = "WeakPlatform"
+	EndpointOpened      = "EndpointOpened"
+	EndpointWidened     = "EndpointWidened"
+	ModelOpened         = "ModelOpened"
+	ExceptionDetails    = "ExceptionDetails"
+	NameTaken           = "NameTaken"
+	DecidesAlone        = "DecidesAlone"
+	ConstitutionChanged = "ConstitutionChanged"
 )
 
 // soon is the shortest remaining validity of a new certificate without a warning.
@@ -74,7 +93,9 @@ func (r *rehearsal) guard() error {
 	r.guardNodes(after)
 	r.guardCertificates(after)
 	r.guardMeasurements(after)
-	return r.guardConstitution(after)
+	r.guardEndOfRecovery(after)
+	r.result.Warnings = append(r.result.Warnings, proposed(r.Tx).warnings()...)
+	return r.guardDeciders(after)
 }
 
 func (r *rehearsal) guardMembers(after *survey) {

@@ -180,6 +180,9 @@ func (r *rehearsal) resolve() error {
 		}
 		res.AfterYesOf = append(res.AfterYesOf, MemberOutcome{member, o})
 	}
+	if err := r.guardPassing(ballots, res); err != nil {
+		return err
+	}
 	return r.put(ballots)
 }
 

@@ -15,12 +15,18 @@ import (
 
 func (a app) activateCmd() *cobra.Command {
 	var f memberFlags
+	var dryRun bool
 	c := &cobra.Command{
-		Use:     "activate",
-		Short:   "Acknowledge the service's state, which makes an accepted member active",
-		Example: "  concordat gov activate --member-cert alice_cert.pem --member-key alice_privk.pem",
+		Use:   "activate",
+		Short: "Acknowledge the service's state, which makes an accepted member active",
+		Long: "Before it signs, it prints on standard error what you acknowledge: members, recovery threshold, nodes, constitution, and what was decided so far.\n" +
+			"--dry-run prints only that, and signs nothing.",
+		Example: "  concordat gov activate --dry-run\n  concordat gov activate --member-cert alice_cert.pem --member-key alice_privk.pem",
 		Args:    shell.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
+			if dryRun {
+				return a.printOverview(c.Context(), &f)
+			}
 			if f.inVault() {
 				return a.vaultActivate(c.Context(), &f)
 			}
@@ -31,6 +37,7 @@ func (a app) activateCmd() *cobra.Command {
 			if f.wait {
 				service.LearnNodes(c.Context())
 			}
+			a.brief(c.Context(), service)
 			id, err := service.Activate(c.Context(), m)
 			if err != nil {
 				return unfit(c.Context(), service, m.ID, err)
@@ -41,6 +48,8 @@ func (a app) activateCmd() *cobra.Command {
 	f.add(c, a.Env)
 	c.Flags().BoolVar(&f.update, "update", false,
 		"with --prepare: ask for a newer state digest, to be acknowledged next")
+	c.Flags().BoolVar(&dryRun, "dry-run", false,
+		"show what you would acknowledge, and sign nothing")
 	return c
 }
 

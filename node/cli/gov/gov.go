@@ -15,6 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/saved"
+	"concordat/node/briefing"
 	"concordat/node/cli/shell"
 	"concordat/node/client"
 )
@@ -107,7 +108,11 @@ func (a app) act(ctx context.Context, f *memberFlags,
 func (a app) settled(ctx context.Context, f *memberFlags, service *client.Client,
 	p *client.Proposal) error {
 	committed, waitErr := f.settle(ctx, service, p.TxID)
-	if err := a.printProposal(resultOfAct(p, committed)); err != nil {
+	result := resultOfAct(p, committed)
+	if waitErr == nil {
+		result.CannotPass = briefing.New(service).CannotPass(ctx, p)
+	}
+	if err := a.printProposal(result); err != nil {
 		return err
 	}
 	return waitErr
@@ -207,6 +212,7 @@ func (a app) submit(ctx context.Context, f *proposeFlags, name string, text []by
 	}
 	switch {
 	case f.prepare != "":
+		f.ifConnected(func(service *client.Client) { a.briefOpening(ctx, service, text) })
 		return a.prepare(&f.memberFlags, client.ProposeSigning(text))
 	case f.dryRun:
 		return explain(a.dryRun(ctx, &f.memberFlags, text), name, text)
@@ -214,6 +220,7 @@ func (a app) submit(ctx context.Context, f *proposeFlags, name string, text []by
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
 		// A constitution may accept a proposal without a ballot.
+		a.briefOpening(ctx, service, text)
 		yes, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, ballotYes)
 		if err != nil {
 			return nil, err
@@ -286,10 +293,12 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 		return shell.Usage("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
 	}
 	if f.prepare != "" {
+		f.ifConnected(func(service *client.Client) { a.briefVoter(ctx, service, id) })
 		return a.prepareBallot(&f.memberFlags, id, text)
 	}
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
+		a.briefVoter(ctx, service, id)
 		text, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, text)
 		if err != nil {
 			return nil, err
@@ -333,7 +342,7 @@ func (a app) constitutionCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "constitution",
 		Short: "Print the default constitution, or a service's with new actions",
-		Long: "The default constitution accepts a proposal when more than half of the active members voted for it.\n" +
+		Long: "The default constitution accepts a proposal when more than half of the active members voted for it. Until the service is open, all founders count.\n" +
 			"--upgrade prints the constitution of the service at --url, with the actions that this version adds. Nothing else in it changes.",
 		Example: "  concordat gov constitution > constitution.js\n" +
 			"  concordat gov constitution --upgrade > constitution.js && concordat gov new set_constitution --file constitution.js > upgrade.json",

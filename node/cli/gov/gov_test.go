@@ -79,8 +79,8 @@ var lines = [][]string{
 func TestCommandsWaitForCommit(t *testing.T) {
 	flags := pretendBy(t, &pretend{status: "Committed"})
 	for _, line := range lines {
-		flags.gov(t, line...).Exits(shell.ExitOK).SaysNothing().
-			Prints("transaction 2.9, committed)")
+		got := flags.gov(t, line...).Exits(shell.ExitOK).Prints("transaction 2.9, committed)")
+		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
 	flags.gov(t, "vote", "p1").Exits(shell.ExitOK).
 		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
@@ -112,8 +112,9 @@ func TestWaitThatEnds(t *testing.T) {
 func TestNoWait(t *testing.T) {
 	flags := append(pretendBy(t, &pretend{status: "Pending"}), "--wait=false")
 	for _, line := range lines {
-		flags.gov(t, line...).Exits(shell.ExitOK).SaysNothing().
+		got := flags.gov(t, line...).Exits(shell.ExitOK).
 			Prints("transaction 2.9, not committed yet)")
+		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
 }
 

@@ -18,6 +18,7 @@ type proposal struct {
 	*client.Proposal
 	Transaction string `json:"transaction_id,omitempty"`
 	Committed   *bool  `json:"committed,omitempty"`
+	CannotPass  string `json:"cannotPass,omitempty"`
 }
 
 // MadeID implements shell.Made.
@@ -41,6 +42,9 @@ func (p *proposal) write(w io.Writer) {
 	for _, member := range slices.Sorted(maps.Keys(p.VoteFailure)) {
 		fmt.Fprintf(w, ", %s failed: %s", shell.Short(member),
 			plain.Line(string(p.VoteFailure[member])))
+	}
+	if p.CannotPass != "" {
+		fmt.Fprint(w, ", ", plain.Line(p.CannotPass))
 	}
 	if p.Committed != nil {
 		fmt.Fprint(w, inTransaction(p.TxID, *p.Committed))

@@ -12,6 +12,7 @@ import (
 
 	"concordat/governance/motion"
 	"concordat/ledger/plain"
+	"concordat/node/briefing"
 	"concordat/node/cli/shell"
 	"concordat/node/client"
 )
@@ -57,7 +58,8 @@ const doesNothing = "DoesNothing"
 // listed is a proposal with its description.
 type listed struct {
 	client.Proposal
-	Actions []motion.Step `json:"actions"`
+	Actions    []motion.Step `json:"actions"`
+	CannotPass string        `json:"cannotPass,omitempty"`
 }
 
 func (a app) list(ctx context.Context, service *client.Client) error {
@@ -66,12 +68,13 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 		return err
 	}
 	list := make([]listed, 0, len(proposals)) // prints as [], not as null
+	brief := briefing.New(service)
 	for _, p := range proposals {
 		text, err := service.Actions(ctx, p.ID)
 		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
 			return err
 		}
-		list = append(list, listed{p, motion.Read(text)})
+		list = append(list, listed{p, brief.Steps(ctx, text), brief.CannotPass(ctx, &p)})
 	}
 	return a.Print(list, func(w io.Writer) {
 		if len(list) == 0 {
@@ -79,7 +82,7 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 				"There are no proposals: none is open, and the service remembers no closed one.")
 		}
 		for i := range list {
-			(&proposal{Proposal: &list[i].Proposal}).write(w)
+			(&proposal{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).write(w)
 			writeActions(w, list[i].Actions)
 		}
 	})
@@ -124,7 +127,8 @@ func (a app) show(ctx context.Context, service *client.Client, id string) error 
 		return err
 	}
 	d := &dossier{
-		Proposal: of.Proposal, ProposerName: of.Name(of.Proposer), Actions: motion.Read(of.Text),
+		Proposal: of.Proposal, ProposerName: of.Name(of.Proposer),
+		Actions: briefing.New(service).Steps(ctx, of.Text),
 		// lists print as [], not as null
 		Ballots: append([]client.Ballot{}, of.Ballots...), Warnings: []client.Warning{},
 		History: append([]client.Event{}, of.History...), of: of,
@@ -134,6 +138,9 @@ func (a app) show(ctx context.Context, service *client.Client, id string) error 
 	}
 	if of.Preview != nil {
 		d.tried(of.Preview)
+	}
+	if of.State == "Open" {
+		a.briefOpening(ctx, service, of.Text)
 	}
 	return a.Print(d, d.write)
 }

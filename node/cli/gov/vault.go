@@ -210,6 +210,7 @@ func (a app) vaultActivate(ctx context.Context, f *memberFlags) error {
 	if digest == "" {
 		return fmt.Errorf("the service has no state digest for member %s yet: ask for one first, with --update", member)
 	}
+	a.brief(ctx, service)
 	payload, err := json.Marshal(map[string]string{"stateDigest": digest})
 	if err != nil {
 		return err

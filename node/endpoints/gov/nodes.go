@@ -1,9 +1,12 @@
 package gov
 
 import (
+	"fmt"
+
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/node/attest/snp"
 	"concordat/node/http/frontend"
 )
 
@@ -20,6 +23,25 @@ type nodeView struct {
 	RetiredCommitted bool                     `json:"retiredCommitted"`
 	RPCInterfaces    map[string]interfaceView `json:"rpcInterfaces"`
 	Status           tables.NodeStatus        `json:"status"`
+	// Code and Operator are Concordat's own. A virtual node has its code in QuoteInfo.
+	Code     string `json:"code,omitempty"`
+	Operator string `json:"operator,omitempty"`
+}
+
+// codeOf identifies the code of a node on hardware. On SEV-SNP the measurement may be only that of
+// the cloud's machine, and the host data says what it starts.
+func codeOf(info *tables.NodeInfo) string {
+	switch info.QuoteInfo.Format {
+	case tables.QuoteVirtual:
+		return ""
+	case tables.QuoteSNP:
+		report, err := snp.ParseReport(info.QuoteInfo.Quote)
+		if err != nil {
+			return ""
+		}
+		return fmt.Sprintf("%x:%x", report.Measurement, report.HostData)
+	}
+	return info.CodeDigest
 }
 
 func viewNode(tx *kv.Tx, id string, info tables.NodeInfo) (nodeView, error) {
@@ -28,6 +50,7 @@ func viewNode(tx *kv.Tx, id string, info tables.NodeInfo) (nodeView, error) {
 		Certificate: cert, NodeData: orNull(info.NodeData), NodeID: id,
 		RetiredCommitted: info.RetiredCommitted,
 		RPCInterfaces:    map[string]interfaceView{}, Status: info.Status,
+		Code: codeOf(&info), Operator: info.Operator,
 	}
 	for name, b := range info.RPCInterfaces {
 		var i tables.Interface

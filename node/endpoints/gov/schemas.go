@@ -71,6 +71,7 @@ var schemas = object{
 	"ModuleList":   listOf("Module"),
 	"Node":         nodeSchema,
 	"NodeList":     listOf("Node"),
+	"Overview":     overviewSchema,
 	"Preview":      previewSchema,
 	"PreviewValue": previewValueSchema,
 	"Proposal":     proposalSchema,
@@ -130,9 +131,17 @@ var memberSchema = shape(object{
 
 var nodeSchema = shape(object{
 	"certificate?": text, "nodeData": free, "nodeId": id, "quoteInfo": object{"type": "object"},
-	"retiredCommitted": boolean,
-	"rpcInterfaces":    mapOf(shape(object{"protocol?": text, "publishedAddress": text})),
-	"status":           oneOf("Pending", "Trusted", "Retired"),
+	"code?": text, "operator?": id, "retiredCommitted": boolean,
+	"rpcInterfaces": mapOf(shape(object{"protocol?": text, "publishedAddress": text})),
+	"status":        oneOf("Pending", "Trusted", "Retired"),
+})
+
+var overviewSchema = shape(object{
+	"warnings": arrayOf(shape(object{"code": text, "text": text})),
+	"decided": arrayOf(shape(object{
+		"table": text, "more": number, "removed": boolean,
+		"rows": arrayOf(shape(object{"key": text, "seqno": number, "value": text})),
+	})),
 })
 
 var serviceSchema = shape(object{

@@ -1,0 +1,75 @@
+package preview
+
+import (
+	"strings"
+	"unicode"
+
+	"golang.org/x/text/unicode/norm"
+
+	"concordat/governance/motion"
+	"concordat/governance/tables"
+)
+
+// person is a member or a user.
+type person struct{ kind, id, name string }
+
+// checkNames warns of a new member or user whose name looks like that of another one, even of one
+// whom the same proposal removes.
+func (c *comparison) checkNames() {
+	if len(c.written(tables.MembersCerts))+len(c.written(tables.UsersCerts)) == 0 {
+		return
+	}
+	var added []person
+	first := map[string]person{} // by skeleton
+	for _, of := range [][2]string{{"member", tables.MembersCerts}, {"user", tables.UsersCerts}} {
+		for _, id := range c.keys(of[1]) {
+			p := person{of[0], id, c.nameOf(of[1], id)}
+			if _, existed := c.before(of[1], id); !existed {
+				added = append(added, p)
+			} else if _, taken := first[skeleton(p.name)]; !taken {
+				first[skeleton(p.name)] = p
+			}
+		}
+	}
+	for _, p := range added {
+		switch other, taken := first[skeleton(p.name)]; {
+		case !taken:
+			first[skeleton(p.name)] = p
+		case other.id != p.id && p.name != "":
+			c.warn(NameTaken,
+				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
+				p.kind, motion.Named(p.name, p.id), other.kind, motion.Named(other.name, other.id))
+		}
+	}
+}
+
+// skeleton returns the same text for names that are easily confused: it drops case, blanks, accents
+// and invisible characters, and replaces look-alike letters and digits.
+func skeleton(name string) string {
+	visible := strings.Map(func(r rune) rune {
+		if r == brailleBlank || unicode.In(r, unicode.C, unicode.M, unicode.Z,
+			unicode.Other_Default_Ignorable_Code_Point) {
+			return -1
+		}
+		return r
+	}, norm.NFKD.String(name))
+	return similarLatin.Replace(strings.ToLower(foreignLetters.Replace(visible)))
+}
+
+const brailleBlank = '\u2800'
+
+var (
+	// foreignLetters has the Cyrillic and Greek letters that look like Latin ones, and dashes.
+	foreignLetters = replacer("АВЕКМНОРСТУХЅІЈаеорсухѕіјһԁԛԝӏΑΒΕΖΗΙΚΜΝΟΡΤΥΧαικνορυıɡ‐‑‒–—−",
+		"ABEKMHOPCTYXSIJaeopcyxsijhdqwlABEZHIKMNOPTYXaikvopuig------")
+	similarLatin = strings.NewReplacer("0", "o", "1", "l", "i", "l", "|", "l", "rn", "m")
+)
+
+// replacer replaces each character of from by the byte at its position in to.
+func replacer(from, to string) *strings.Replacer {
+	var pairs []string
+	for i, r := range []rune(from) {
+		pairs = append(pairs, string(r), to[i:i+1])
+	}
+	return strings.NewReplacer(pairs...)
+}

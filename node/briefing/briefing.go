@@ -1,0 +1,141 @@
+// Package briefing puts into words what a member should know before it signs: whom a proposal is
+// about, whether it can still pass, and the state of a service that the member joins or opens. The
+// command line and the console share it. All of it is the word of the node that is asked.
+package briefing
+
+import (
+	"cmp"
+	"context"
+	"maps"
+	"regexp"
+	"slices"
+
+	"concordat/governance/motion"
+	"concordat/governance/preview"
+	"concordat/governance/tables"
+	"concordat/node/client"
+)
+
+// Briefing asks one service, and keeps the names that it learned. It is for one command or one
+// page, and not for concurrent use.
+type Briefing struct {
+	service   *client.Client
+	directory *motion.Directory // nil until a proposal needs it
+}
+
+// New returns a briefing that has asked nothing yet.
+func New(service *client.Client) *Briefing { return &Briefing{service: service} }
+
+// Steps describes the actions of a proposal, with the names of their members, users and nodes.
+// Where the service does not tell them, the ids stand alone.
+func (b *Briefing) Steps(ctx context.Context, text []byte) []motion.Step {
+	steps := motion.Read(text)
+	if !slices.ContainsFunc(steps, func(s motion.Step) bool { return s.NeedsDirectory() }) {
+		return steps
+	}
+	if b.directory == nil {
+		var s state
+		_ = s.read(ctx, b.service) // what could be read is used
+		b.directory = s.directory()
+	}
+	return motion.ReadWith(text, b.directory)
+}
+
+// Opens reports whether a proposal opens a service, new or recovered.
+func Opens(text []byte) bool {
+	return slices.ContainsFunc(motion.Read(text), func(s motion.Step) bool {
+		return s.Name == motion.Opening
+	})
+}
+
+// verdict matches the short form in the warning preview.CannotPass.
+var verdict = regexp.MustCompile(`cannot pass[^.]*`)
+
+// CannotPass returns words such as "cannot pass: 1 yes, 2 no, 2 needed" for an open proposal that
+// the constitution would not accept with any further votes. It returns "" for others, and if the
+// service cannot tell.
+func (b *Briefing) CannotPass(ctx context.Context, p *client.Proposal) string {
+	if p.State != string(tables.Open) || p.Ballots == 0 {
+		return ""
+	}
+	tried, err := b.service.Preview(ctx, p.ID)
+	if err != nil {
+		return ""
+	}
+	for _, w := range tried.Warnings {
+		if w.Code == preview.CannotPass {
+			return verdict.FindString(w.Text)
+		}
+	}
+	return ""
+}
+
+// apiVersion is the version of the governance API whose answers are read here.
+const apiVersion = "?api-version=2024-07-01"
+
+// state has the lists of a service.
+type state struct {
+	info    *client.ServiceInfo
+	members []client.MemberInfo
+	users   []client.UserInfo
+	nodes   struct{ Value []node }
+}
+
+type node struct {
+	client.NodeInfo
+	Code, Operator string
+	QuoteInfo      struct {
+		Format  tables.QuoteFormat
+		Details struct{ Measurement, HostData string } // of a virtual node
+	}
+}
+
+// read asks for all lists, and returns the first error.
+func (s *state) read(ctx context.Context, service *client.Client) error {
+	var errs [4]error
+	s.info, errs[0] = service.ServiceInfo(ctx)
+	s.members, errs[1] = service.Members(ctx)
+	s.users, errs[2] = service.Users(ctx)
+	errs[3] = service.GetJSON(ctx, "/gov/service/nodes"+apiVersion, &s.nodes)
+	return cmp.Or(errs[:]...)
+}
+
+func (s *state) directory() *motion.Directory {
+	d := &motion.Directory{
+		Members: map[string]string{}, Users: map[string]string{}, Nodes: map[string]motion.Node{},
+	}
+	for _, m := range s.members {
+		d.Members[m.ID] = client.NameIn(m.Cert)
+	}
+	for _, u := range s.users {
+		d.Users[u.ID] = client.NameIn(u.Cert)
+	}
+	for _, n := range s.nodes.Value {
+		d.Nodes[n.ID] = n.described()
+	}
+	if s.info.Status == string(tables.ServiceRecovering) {
+		d.Kept = preview.LastKept(s.info.Created)
+	}
+	return d
+}
+
+var platforms = map[tables.QuoteFormat]string{
+	tables.QuoteVirtual: "virtual", tables.QuoteSNP: "SEV-SNP", tables.QuoteSGX: "SGX",
+	tables.QuoteTDX: "TDX",
+}
+
+func (n *node) described() motion.Node {
+	d := motion.Node{
+		Operator: n.Operator, Platform: platforms[n.QuoteInfo.Format], Code: n.Code,
+		Trusted: n.Status == string(tables.NodeTrusted),
+	}
+	if virtual := n.QuoteInfo.Details; virtual.Measurement+virtual.HostData != "" {
+		d.Code = virtual.HostData + ":" + virtual.Measurement
+	}
+	for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
+		if address := n.Interfaces[name].Address; address != "" {
+			d.Addresses = append(d.Addresses, address)
+		}
+	}
+	return d
+}
