@@ -152,7 +152,9 @@ func (r *rehearsal) row(table string, w write) (Row, bool) {
 	if !w.remove {
 		row.New, after = r.render(w.value)
 	}
-	row.Lines = diff.Lines(before, after)
+	if row.Lines = diff.Lines(before, after); len(row.Lines) > MaxRowLines {
+		row.Lines, r.result.Truncated = append(row.Lines[:MaxRowLines], "@@ and more @@"), true
+	}
 	return row, true
 }
 

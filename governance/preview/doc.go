@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"concordat/governance"
-	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 )
@@ -32,7 +31,7 @@ const (
 	// MaxRows is the number of listed rows in all tables together.
 	MaxRows = 500
 	// MaxRowLines is the number of lines shown of one row.
-	MaxRowLines = diff.MaxLines
+	MaxRowLines = 120
 	// MaxLines is the number of lines shown of all rows together.
 	MaxLines = 4000
 	// maxValue is the size of a value that is shown in parts. Of a larger one, only size and digest

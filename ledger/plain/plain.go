@@ -4,22 +4,58 @@
 package plain
 
 import (
+	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
+	"unicode/utf16"
 	"unicode/utf8"
 )
 
-// Line returns s as one line. Everything that does not print is shown as its code.
-func Line(s string) string { return escape(s, "") }
+// Line returns s as one line. Everything that does not print is shown as its code, and a long run
+// of spaces, which would wrap to a line of its own, as their number.
+func Line(s string) string {
+	s = escape(s, "")
+	if !strings.Contains(s, "  ") && len(s) == utf8.RuneCountInString(s) {
+		return s
+	}
+	return longGap.ReplaceAllStringFunc(s, func(gap string) string {
+		return counted(utf8.RuneCountInString(gap), "space")
+	})
+}
 
-// Text does the same for a text that keeps its lines and tabs, such as a script.
+var longGap = regexp.MustCompile(`\p{Zs}{` + strconv.Itoa(maxIndent+1) + `,}`)
+
+// Text shows what does not print as its code in a text that keeps its lines and tabs.
 func Text(s string) string { return escape(s, "\n\t") }
+
+// prints reports whether a character is the space or leaves a mark. Unicode has letters and marks
+// that do not, and JavaScript allows some of them in names.
+func prints(r rune) bool {
+	const blankBraille = 0x2800
+	return unicode.IsPrint(r) && (r < utf8.RuneSelf || r != utf8.RuneError && r != blankBraille &&
+		!unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector))
+}
+
+// JSON returns a JSON text with the same value, in which what does not print is escaped.
+func JSON(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r < 0x7f || prints(r) || unicode.Is(unicode.Zs, r) {
+			out = utf8.AppendRune(out, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return out
+}
 
 func escape(s, keep string) string {
 	fine := func(r rune) bool { // French and Japanese have spaces of their own
-		return unicode.IsPrint(r) && r != utf8.RuneError ||
-			unicode.Is(unicode.Zs, r) || strings.ContainsRune(keep, r)
+		return prints(r) || unicode.Is(unicode.Zs, r) || strings.ContainsRune(keep, r)
 	}
 	if strings.IndexFunc(s, func(r rune) bool { return !fine(r) }) < 0 {
 		return s

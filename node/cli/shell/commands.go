@@ -47,12 +47,12 @@ func similar(c *cobra.Command, name string) []string {
 	return c.SuggestionsFor(name)
 }
 
-// plain matches texts without special characters for a shell.
-var plain = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+// unquoted matches texts without special characters for a shell.
+var unquoted = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
 
 // Word returns a text in a form that a shell reads as one word, for command lines that people copy.
 func Word(text string) string {
-	if plain.MatchString(text) {
+	if unquoted.MatchString(text) {
 		return text
 	}
 	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"

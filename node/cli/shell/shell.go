@@ -3,6 +3,7 @@
 package shell
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger"
+	"concordat/ledger/plain"
 	"concordat/node/client"
 	"concordat/node/run"
 )
@@ -112,11 +114,9 @@ func (a *App) Fail(command string, err error) int {
 		text += " The service is not ready yet: try again once GET /node/ready/gov answers 204"
 	}
 	if a.JSON() {
-		e := json.NewEncoder(a.Err)
-		e.SetEscapeHTML(false)
-		_ = e.Encode(map[string]any{"error": text, "exit_code": code})
+		_ = writeJSON(a.Err, map[string]any{"error": text, "exit_code": code}, "")
 	} else {
-		fmt.Fprintf(a.Err, "concordat: %s\n", text)
+		fmt.Fprintf(a.Err, "concordat: %s\n", plain.Text(text))
 	}
 	return code
 }
@@ -124,7 +124,7 @@ func (a *App) Fail(command string, err error) int {
 // Warn prints warnings on standard error.
 func (a *App) Warn(warnings ...string) {
 	for _, w := range warnings {
-		fmt.Fprintf(a.Err, "concordat: warning: %s\n", w)
+		fmt.Fprintf(a.Err, "concordat: warning: %s\n", plain.Text(w))
 	}
 }
 
@@ -163,13 +163,23 @@ func (a *App) Print(v any, text func(io.Writer)) error {
 		return err
 	}
 	if a.JSON() {
-		e := json.NewEncoder(a.Out)
-		e.SetEscapeHTML(false)
-		e.SetIndent("", "  ")
-		return e.Encode(v)
+		return writeJSON(a.Out, v, "  ")
 	}
 	text(a.Out)
 	return nil
+}
+
+// writeJSON writes a value so that none of its strings can steer a terminal.
+func writeJSON(w io.Writer, v any, indent string) error {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", indent)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(plain.JSON(b.Bytes()))
+	return err
 }
 
 // IDText returns a transaction id, or "" for none.
