@@ -77,7 +77,7 @@ type Answer struct {
 
 // Run asks until the node is trusted, refused, or ctx ends.
 func Run(ctx context.Context, c Config) (*Answer, error) {
-	a := &asker{Config: c, target: c.Target, http: newHTTP(&c)}
+	a := newAsker(c)
 	defer a.http.CloseIdleConnections()
 	for {
 		target := a.target
@@ -107,9 +107,13 @@ type asker struct {
 	// other nodes to ask, once the service knows this node: the target may die before members
 	// trust it
 	others []string
-	said   string // the last line of the log, which is not repeated
-	failed int    // attempts in a row that found no service
-	taken  int    // attempts at which another node had this one's address
+	logged map[string]string // the last event of each target, which is not logged again
+	failed int               // attempts in a row that found no service
+	taken  int               // attempts at which another node had this one's address
+}
+
+func newAsker(c Config) *asker {
+	return &asker{Config: c, target: c.Target, http: newHTTP(&c), logged: map[string]string{}}
 }
 
 func newHTTP(c *Config) *http.Client {
@@ -234,8 +238,8 @@ func (a *asker) redirect(location string) {
 			"location", location)
 		a.elsewhere()
 	default:
+		a.say("asking the primary", "primary", u.Host)
 		a.target = u.Host
-		a.say("asking the primary")
 	}
 }
 
@@ -335,13 +339,23 @@ func untrusted(err error) string {
 	return ""
 }
 
-// say logs a line, unless it equals the one before.
+// maxLogged bounds the targets whose last event is remembered.
+const maxLogged = 256
+
+// say logs an event, unless it is the last one of that target. Errors do not count as a change:
+// they differ by ports, and by the moment at which a connection broke.
 func (a *asker) say(text string, args ...any) {
-	line := fmt.Sprint(append([]any{text, a.target}, args...)...)
-	if line == a.said {
+	event := text
+	if len(args) > 0 && args[0] != "err" {
+		event += fmt.Sprint(args...)
+	}
+	if a.logged[a.target] == event {
 		return
 	}
-	a.said = line
+	if len(a.logged) == maxLogged {
+		clear(a.logged)
+	}
+	a.logged[a.target] = event
 	a.Log.Info("join: "+text, append([]any{"target", a.target}, args...)...)
 }
 

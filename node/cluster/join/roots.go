@@ -38,7 +38,7 @@ func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time
 
 // describe asks the target for /node/network until it answers, or is of no use for good.
 func describe(ctx context.Context, c Config) ([]byte, error) {
-	a := asker{Config: c, target: c.Target}
+	a := newAsker(c)
 	for {
 		body, err := get(ctx, &c, c.Target, "/node/network")
 		if err == nil {
