@@ -289,6 +289,15 @@ func (n *Node) Failed() <-chan error { return n.failed }
 // Notice tells the node that it will be stopped: it stops being ready.
 func (n *Node) Notice() { n.stopNotice.Store(true) }
 
+// CheckQuorum tells the other nodes that this one will stop. It returns an error if those that stay
+// are no quorum.
+func (n *Node) CheckQuorum(ctx context.Context) error {
+	if n.replica.Load() == nil {
+		return nil
+	}
+	return n.cluster.CheckQuorum(ctx)
+}
+
 // stopLimit is how long Stop waits until the transactions that were answered are committed.
 const stopLimit = 10 * time.Second
 

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 
 	"concordat/consensus"
 	"concordat/consensus/channel"
@@ -24,6 +25,8 @@ type Channels struct {
 	alone   func() bool // see Cluster.Alone
 	// changed wakes the goroutine that follows the table of nodes.
 	changed chan struct{}
+	// stopping is set once this node was told to stop. Its answers to pings say so.
+	stopping atomic.Bool
 
 	mu   sync.Mutex
 	list []peer.Address // the nodes that get messages

@@ -147,7 +147,9 @@ func New(cfg Config) (*Cluster, error) {
 		},
 		Dialed: c.refusals.dialed,
 		Serve:  answers{c}.handlers(),
-		Answer: map[peer.Kind]peer.Answerer{peer.KindForward: answers{c}.forward},
+		Answer: map[peer.Kind]peer.Answerer{
+			peer.KindForward: answers{c}.forward, peer.KindPing: c.answerPing,
+		},
 	})
 	return c, nil
 }

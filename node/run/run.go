@@ -124,10 +124,12 @@ func waitForEnd(ctx context.Context, n *node.Node, signals <-chan os.Signal, ign
 	for {
 		select {
 		case <-ctx.Done():
+			reportLostQuorum(context.WithoutCancel(ctx), n, log)
 			return nil
 		case err := <-n.Failed():
 			return fmt.Errorf("the node cannot go on: %w", err)
 		case s := <-signals:
+			reportLostQuorum(ctx, n, log)
 			if s == syscall.SIGTERM && ignoreFirst {
 				ignoreFirst = false
 				log.Info("first SIGTERM: no longer ready, still serving")
@@ -136,5 +138,12 @@ func waitForEnd(ctx context.Context, n *node.Node, signals <-chan os.Signal, ign
 			}
 			return nil
 		}
+	}
+}
+
+// reportLostQuorum logs an error if the service cannot go on without this node.
+func reportLostQuorum(ctx context.Context, n *node.Node, log *slog.Logger) {
+	if err := n.CheckQuorum(ctx); err != nil {
+		log.Error("stopping this node ends the quorum: it cannot rejoin as the same node, so the service needs a recovery unless enough other voters come back; see `concordat recover plan`", "err", err)
 	}
 }

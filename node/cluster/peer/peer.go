@@ -63,6 +63,7 @@ const (
 	KindModel Kind = 14
 	// request: the same; response: one byte if this node has a good copy, else nothing
 	KindHoldsModel Kind = 15
+	KindPing       Kind = 16 // response: one byte if this node is about to stop, else nothing
 )
 
 // level returns the level that the caller of a kind needs. Undeclared kinds need a voter.

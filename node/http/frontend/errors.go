@@ -47,7 +47,6 @@ type Detail struct {
 const (
 	CodeAuthorizationFailed               = "AuthorizationFailed"
 	CodeInternalError                     = "InternalError"
-	CodeNotImplemented                    = "NotImplemented"
 	CodeInvalidAuthenticationInfo         = "InvalidAuthenticationInfo"
 	CodeInvalidHeaderValue                = "InvalidHeaderValue"
 	CodeInvalidInput                      = "InvalidInput"

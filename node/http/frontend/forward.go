@@ -16,6 +16,10 @@ import (
 // defaultForwarding is CCF's default for forwarding_timeout_ms.
 const defaultForwarding = 3 * time.Second
 
+// maxForwarding bounds the wait for a primary that is alive. It is the largest
+// forwarding_timeout_ms. A slow endpoint gets its own time in addition.
+const maxForwarding = 10 * time.Minute
+
 // maxSlow bounds the requests to slow endpoints that a backup forwards at once. It is half of the
 // calls that package peer makes to one node, so that other requests always find room.
 const maxSlow = 32
@@ -44,18 +48,17 @@ func (c *Context) forward(r *rules, primary bool) (bool, error) {
 	return true, c.handOn(timeout)
 }
 
-// handOnSlow waits for one of the places of slow requests, and gives the primary more time.
+// handOnSlow waits for one of the places of slow requests.
 func (c *Context) handOnSlow(timeout time.Duration) error {
-	slow := c.Endpoint.Slow
 	c.release()
-	ctx, cancel := context.WithTimeout(c.Ctx, slow)
+	ctx, cancel := context.WithTimeout(c.Ctx, c.Endpoint.Slow)
 	defer cancel()
 	c.Session.Away()
 	select {
 	case c.Frontend.slow <- struct{}{}:
 		defer func() { <-c.Frontend.slow }()
 		if c.Session.Back() {
-			return c.handOn(timeout + slow + slow/7) // the primary may use seven eighths
+			return c.handOn(timeout)
 		}
 	case <-ctx.Done():
 		c.Session.Back()
@@ -63,12 +66,9 @@ func (c *Context) handOnSlow(timeout time.Duration) error {
 	return errManySlow
 }
 
-// handOn sends the request to the primary and answers with its response.
+// handOn sends the request to the primary and answers with its response. The timeout bounds the
+// primary's silence, not its work: a request has the time that it would have there.
 func (c *Context) handOn(timeout time.Duration) error {
-	if c.Req.HTTP2() {
-		return Errorf(http.StatusNotImplemented, CodeNotImplemented,
-			"Request cannot be forwarded to primary on HTTP/2 interface.")
-	}
 	c.pinView()
 	if err := c.sessionConsistent(); err != nil {
 		return err
@@ -81,21 +81,50 @@ func (c *Context) handOn(timeout time.Duration) error {
 		return Errorf(http.StatusServiceUnavailable, CodeInternalError,
 			"RPC could not be forwarded to unknown primary.")
 	}
-	out, err := c.outgoing(timeout).Marshal()
+	limit := maxForwarding + c.Endpoint.Slow
+	out, err := c.outgoing(limit).Marshal()
 	if err != nil {
 		return err
 	}
 	c.release() // the transaction is no longer used, and the answer may take long
 	c.Session.Forwards = true
-	ctx, cancel := context.WithTimeout(c.Ctx, timeout)
-	defer cancel()
+	forwarder := c.Frontend.cfg.Forwarder
+	ctx, cancel := context.WithCancelCause(c.Ctx)
+	defer cancel(nil)
+	watchdog := time.AfterFunc(timeout/2, func() {
+		cancel(pingPrimary(ctx, forwarder, id, timeout, limit))
+	})
+	defer watchdog.Stop()
 	c.Session.Away()
-	answer, err := c.Frontend.cfg.Forwarder.Forward(ctx, id, out)
+	answer, err := forwarder.Forward(ctx, id, out)
 	c.Session.Back() // if it fails, the client is gone and the answer is dropped
 	if err != nil {
-		return c.notForwarded(ctx, id, timeout, err)
+		return c.notForwarded(ctx, id, err)
 	}
 	return c.relay(answer)
+}
+
+// forwardingTimeout is the time after which a backup gave up waiting for the primary.
+type forwardingTimeout time.Duration
+
+// Error implements error.
+func (t forwardingTimeout) Error() string {
+	return fmt.Sprintf("no response was received after %dms", time.Duration(t).Milliseconds())
+}
+
+// pingPrimary runs once a forwarded request has waited for half of the timeout. It pings the
+// primary in each further half. It returns when one passed without an answer, or at the limit.
+func pingPrimary(ctx context.Context, f Forwarder, id string,
+	timeout, limit time.Duration) forwardingTimeout {
+	for waited := timeout; ; waited += timeout / 2 {
+		period, cancel := context.WithTimeout(ctx, timeout/2)
+		err := f.Ping(period, id)
+		<-period.Done()
+		cancel()
+		if err != nil || ctx.Err() != nil || waited+timeout/2 > limit {
+			return forwardingTimeout(waited)
+		}
+	}
 }
 
 func (c *Context) outgoing(budget time.Duration) *ForwardedRequest {
@@ -110,21 +139,20 @@ func (c *Context) outgoing(budget time.Duration) *ForwardedRequest {
 }
 
 // notForwarded answers when the primary did not. CCF's text for a timeout is not OData.
-func (c *Context) notForwarded(ctx context.Context, id string, timeout time.Duration,
-	cause error) error {
+func (c *Context) notForwarded(ctx context.Context, id string, cause error) error {
 	c.Frontend.log().Warn("forwarding a request", "primary", id, "err", cause)
+	timeout, timedOut := errors.AsType[forwardingTimeout](context.Cause(ctx))
 	switch {
 	case errors.Is(cause, refusal.ErrTooLargeToForward):
 		return cause
 	case errors.Is(cause, refusal.ErrNotSent):
 		return errNotForwarded
-	case !errors.Is(ctx.Err(), context.DeadlineExceeded):
+	case !timedOut:
 		return Errorf(http.StatusServiceUnavailable, CodeInternalError,
 			"The channel to the primary broke before its answer came: the request may have been executed.")
 	}
 	c.Resp.Reset()
-	text := fmt.Sprintf("Request was forwarded to node %s, but no response was received after %dms",
-		id, timeout.Milliseconds())
+	text := fmt.Sprintf("Request was forwarded to node %s, but %v", id, timeout)
 	if c.Endpoint.protocol != nil {
 		return Errorf(http.StatusGatewayTimeout, CodeInternalError,
 			"%s: ask the primary, or let the operators raise forwarding_timeout_ms.", text)
@@ -174,8 +202,8 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// leaves time for the answer to travel back
-	ctx, cancel := context.WithTimeout(call, in.Budget-in.Budget/8)
+	// The other node has answered 504 by then.
+	ctx, cancel := context.WithTimeout(call, in.Budget)
 	defer cancel()
 	var peer []byte
 	if len(in.Peer) > 0 {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/ledger/fixture"
@@ -56,6 +57,8 @@ func (p *pair) Forward(ctx context.Context, node string, raw []byte) ([]byte, er
 	return p.at.front.Forwarded(ctx, raw)
 }
 
+func (p *pair) Ping(context.Context, string) error { return refusal.ErrNotSent }
+
 func (p *pair) fresh() *server.Session {
 	return server.NewSession(p.session.Interface, "", []byte{0x30})
 }
@@ -72,7 +75,7 @@ func TestForwarding(t *testing.T) {
 		"200 x-ms-ccf-transaction-id=2.1 true", "a write")
 	r := p.seen
 	if r.Method != "POST" || r.Target != "/app/put?a=%20b" || string(r.Body) != "x" ||
-		len(r.Peer) != 1 || r.View != 2 || r.Budget != defaultForwarding {
+		len(r.Peer) != 1 || r.View != 2 || r.Budget != maxForwarding {
 		t.Errorf("what travelled: %+v", r)
 	}
 	if len(r.Fields) != 2 || r.Fields[1] != (server.Field{Name: "x-b"}) {
@@ -291,4 +294,51 @@ func TestReconfiguring(t *testing.T) {
 	}
 	resp = w.handle(ctx, w.session, put)
 	fixture.Equal(t, show(resp), want, "a node that stops")
+}
+
+// busyPrimary answers after a time, and stops answering pings at another.
+type busyPrimary struct {
+	work        time.Duration
+	silentAfter time.Time
+}
+
+func (b busyPrimary) Forward(ctx context.Context, _ string, _ []byte) ([]byte, error) {
+	select {
+	case <-time.After(b.work):
+		return (&ForwardedResponse{Status: 204, Length: -1}).Marshal()
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (b busyPrimary) Ping(ctx context.Context, _ string) error {
+	if time.Now().After(b.silentAfter) {
+		<-ctx.Done()
+	}
+	return ctx.Err()
+}
+
+func TestTheForwardingTimeoutBoundsSilenceAndNotWork(t *testing.T) {
+	const timedOut = "504 Request was forwarded to node node1, but no response was received after "
+	for _, tt := range []struct {
+		work, alive time.Duration
+		want        string
+		after       time.Duration
+	}{
+		{3500 * time.Millisecond, time.Hour, "204", 3500 * time.Millisecond},
+		{9 * time.Minute, time.Hour, "204", 9 * time.Minute},
+		{2900 * time.Millisecond, 0, "204", 2900 * time.Millisecond},
+		{time.Hour, 0, timedOut + "3000ms", 3 * time.Second},
+		{time.Hour, 5 * time.Second, timedOut + "7500ms", 7500 * time.Millisecond},
+		{time.Hour, time.Hour, timedOut + "600000ms", maxForwarding},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			start := time.Now()
+			p := newPair(t, func(c *Config) {
+				c.Forwarder = busyPrimary{tt.work, start.Add(tt.alive)}
+			})
+			fixture.Equal(t, p.askAnew("POST", "/app/put", "x"), tt.want, tt)
+			fixture.Equal(t, time.Since(start), tt.after, tt)
+		})
+	}
 }

@@ -36,7 +36,7 @@ const (
 // ForwardedRequest is one client's request on its way to the primary.
 type ForwardedRequest struct {
 	View   uint64        // that the session runs in; 0 when it is not pinned yet
-	Budget time.Duration // how long the receiving node waits for the answer, in whole milliseconds
+	Budget time.Duration // the longest wait of the receiving node, in whole milliseconds
 	Peer   []byte        // the client's TLS certificate as presented, DER; empty for none
 	Method string
 	Target string

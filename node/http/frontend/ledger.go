@@ -63,4 +63,6 @@ type Forwarder interface {
 	// Forward sends an encoded ForwardedRequest to a node and returns its ForwardedResponse,
 	// or an error when ctx ends or the channel fails.
 	Forward(ctx context.Context, nodeID string, req []byte) (answer []byte, err error)
+	// Ping returns an error unless a node shows that it is alive before ctx ends.
+	Ping(ctx context.Context, nodeID string) error
 }

@@ -61,8 +61,7 @@ func (c *Context) welcome(err error) bool {
 }
 
 // Limits of waiting for another change of the nodes, or for a node that has just begun to catch up.
-// A change takes a few round trips, more if a node that must take part is slow. The sum stays below
-// the time after which a node that forwarded the request gives up.
+// A change takes a few round trips, more if a node that must take part is slow.
 const (
 	firstPause = 10 * time.Millisecond
 	longPause  = 200 * time.Millisecond

@@ -315,15 +315,6 @@ func TestInterfaceRules(t *testing.T) {
 	}
 }
 
-func TestHTTP2CannotForward(t *testing.T) {
-	w := newWorld(t, nil)
-	w.ledger.backup = true
-	resp := w.handle(t.Context(), w.session,
-		&server.Request{Method: "POST", Target: "/app/put", Proto: "HTTP/2"})
-	fixture.Equal(t, show(resp),
-		`501 {"error":{"code":"NotImplemented","message":"Request cannot be forwarded to primary on HTTP/2 interface."}}`)
-}
-
 func TestWait(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
 		c.Receipt = func(_ context.Context, id ledger.TxID, _ ReceiptFormat) ([]byte, error) {

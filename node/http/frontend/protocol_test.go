@@ -82,7 +82,7 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	p := newPair(t, withProtocol(&offered))
 	p.at = newWorld(t, withProtocol(&offered))
 	fixture.Equal(t, string(p.call("POST", "/app/v2/m?later", "").Body), "guest")
-	fixture.Equal(t, p.seen.Budget, 9*time.Minute, "the interface's time, and that of the endpoint")
+	fixture.Equal(t, p.seen.Budget, maxForwarding+7*time.Minute, "with the time of the endpoint")
 	req := &server.Request{Method: "POST", Target: "/app/v2/m"}
 	var resp server.Response
 	resp.Reset()
@@ -94,6 +94,9 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 // narrow is a channel to a primary that has few places, as a real one. Requests to the protocol
 // keep theirs until they are given up.
 type narrow struct{ places chan struct{} }
+
+// Ping implements Forwarder.
+func (narrow) Ping(context.Context, string) error { return nil }
 
 // Forward implements Forwarder.
 func (n narrow) Forward(ctx context.Context, _ string, raw []byte) ([]byte, error) {

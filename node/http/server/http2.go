@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/net/http2"
@@ -69,6 +70,8 @@ type streams struct {
 	srv  *Server
 	conn *Session
 	over bool
+	// forwards is Session.Forwards of the connection, whose client must see its own writes.
+	forwards atomic.Bool
 }
 
 // ServeHTTP implements http.Handler.
@@ -103,7 +106,11 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		sess.place.Answer()
 		return
 	default:
+		sess.Forwards = h.forwards.Load()
 		h.srv.cfg.Handler(r.Context(), sess, req, &resp)
+		if sess.Forwards {
+			h.forwards.Store(true)
+		}
 		if later := resp.Later; later != nil {
 			sess.Away()
 			later(&resp)

@@ -44,8 +44,7 @@ func (r *Request) Get(name string) string {
 	return v
 }
 
-// HTTP2 reports whether the request came over HTTP/2, which has neither session consistency nor
-// forwarding.
+// HTTP2 reports whether the request came over HTTP/2, which has no session consistency.
 func (r *Request) HTTP2() bool { return r.Proto == protoHTTP2 }
 
 // Response is filled by a handler. The zero value, and the value after Reset, is an empty 200.

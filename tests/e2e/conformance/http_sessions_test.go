@@ -101,9 +101,7 @@ var sessionChecks = []check{
 		c := t.trusting(t, func(tr *http.Transport) { tr.ForceAttemptHTTP2 = true })
 		p := t.backup()
 		t.do(c, p, http.MethodPost, "https://"+p.interfaces["two"]+anonymous, nil,
-			[]byte(`{"id":80,"msg":"x"}`)).
-			Refused(501, "NotImplemented",
-				"Request cannot be forwarded to primary on HTTP/2 interface.")
+			[]byte(`{"id":80,"msg":"x"}`)).Must(200) // CCF answers 501
 		t.do(c, p, http.MethodGet, "https://"+p.interfaces["two"]+t.versioned("/gov/service/info"),
 			nil, nil).Must(200)
 		p = t.primary()

@@ -1,0 +1,83 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"concordat/consensus/channel"
+	"concordat/node/cluster/peer"
+)
+
+// quorumCheckTimeout bounds the wait for the answers of other voters. It delays a stop only if too
+// few answer.
+const quorumCheckTimeout = 2 * time.Second
+
+// CheckQuorum returns an error if the voters that stay when this node stops are no quorum. From now
+// on this node answers that it stops, so of two nodes that stop at once one sees the other.
+func (c *Cluster) CheckQuorum(ctx context.Context) error {
+	c.stopping.Store(true)
+	s := c.Standing()
+	for _, voters := range [][]string{s.Voters, s.Outgoing} {
+		if !slices.Contains(voters, c.id()) {
+			continue
+		}
+		quorum := len(voters)/2 + 1
+		if staying := c.countStaying(ctx, voters, quorum); staying < quorum {
+			return fmt.Errorf("%d of %d voters would be left, and the quorum is %d", staying,
+				len(voters), quorum)
+		}
+	}
+	return nil
+}
+
+// countStaying counts the other voters that answer and do not stop, up to enough.
+func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int) (staying int) {
+	ctx, cancel := context.WithTimeout(ctx, quorumCheckTimeout)
+	defer cancel()
+	stays := make(chan bool, len(voters))
+	for _, id := range voters {
+		go func() { // ends with ctx
+			if id == c.id() {
+				stays <- false
+				return
+			}
+			stopping, err := c.ping(ctx, id)
+			stays <- err == nil && !stopping
+		}()
+	}
+	for i := 0; i < len(voters) && staying < enough; i++ {
+		if <-stays {
+			staying++
+		}
+	}
+	return staying
+}
+
+// Ping implements frontend.Forwarder.
+func (c *Channels) Ping(ctx context.Context, nodeID string) error {
+	_, err := c.ping(ctx, nodeID)
+	return err
+}
+
+func (c *Channels) ping(ctx context.Context, nodeID string) (stopping bool, err error) {
+	a, ok := c.find(nodeID)
+	if !ok {
+		return false, channel.ErrUnknown
+	}
+	answer, err := c.manager.Ask(ctx, a, peer.KindPing, nil)
+	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
+		return false, nil // a node of an older release, which is alive
+	}
+	return len(answer) > 0, err
+}
+
+func (c *Channels) answerPing(context.Context, *channel.Remote, peer.Level,
+	[]byte) ([]byte, error) {
+	if c.stopping.Load() {
+		return []byte{1}, nil
+	}
+	return nil, nil
+}
