@@ -124,12 +124,12 @@ func TestModules(t *testing.T) {
 }
 
 // TestOtherSystems compiles the tools for macOS and Windows. One kind of processor is enough for
-// each, since Linux has both.
+// each, since Linux has both. Nothing runs the result, so it is not optimised.
 func TestOtherSystems(t *testing.T) {
 	c := &cluster{dir: "../.."}
 	for _, target := range []string{"darwin/arm64", "windows/amd64"} {
 		system, arch, _ := strings.Cut(target, "/")
 		c.env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch)
-		c.must(t, "", "go", "build", "./node/cli")
+		c.must(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/cli")
 	}
 }
