@@ -22,10 +22,11 @@ const (
 	// TypePreview asks what a proposal would do. CCF has no such type. It is a type of its own, so
 	// that the question cannot be turned into the proposal.
 	TypePreview = "preview"
-	// TypeRoot and TypeLoss are what a member says about the ledger: see ledger/witness. CCF has
-	// neither, and no endpoint of governance takes them for anything else.
-	TypeRoot = "ledger_root"
-	TypeLoss = "accepted_loss"
+	// These are what a member says about the ledger: see ledger/witness. CCF has none of them, and
+	// no endpoint of governance takes them for anything else.
+	TypeRoot        = "ledger_root"
+	TypeLoss        = "accepted_loss"
+	TypeCheckpoints = "ledger_checkpoints"
 )
 
 const (

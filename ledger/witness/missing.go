@@ -18,6 +18,7 @@ var ErrUnproven = errors.New("the service does not prove which ledger it continu
 type Heir struct {
 	// begin is the edge of its first own transaction. It stands for everything before.
 	begin *merkle.Branch
+	id    ledger.TxID // of that transaction
 	edges merkle.Edges
 }
 
@@ -39,7 +40,28 @@ func NewHeir(text, serviceCert []byte, edges merkle.Edges) (*Heir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
-	return &Heir{begin, edges}, nil
+	return &Heir{begin, v.TxID, edges}, nil
+}
+
+// Voted returns the checkpoint that a member keeps who helps to open the service with this key id.
+func (h *Heir) Voted(service string) Checkpoint {
+	return Checkpoint{service, h.id.Seqno, h.id, h.begin.Root(), true}
+}
+
+// Candidate returns what the service with this key id proves to an organisation with a root. own
+// are as for Root.Missing.
+func (h *Heir) Candidate(service string, r *Root, own merkle.Edges) *Candidate {
+	return &Candidate{
+		Service: service, Began: h.id.Seqno,
+		Missing: func() (*Gap, error) { return r.Missing(h, own) },
+		Tree: func(last ledger.Seqno) (ledger.Digest, error) {
+			tree, err := h.tree(last, own)
+			if err != nil {
+				return ledger.Digest{}, err
+			}
+			return tree.Root(), nil
+		},
+	}
 }
 
 // edge returns the proven edge of an inherited transaction, with the help of any source.

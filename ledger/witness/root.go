@@ -1,9 +1,10 @@
 // Package witness is what an organisation remembers of a ledger, and what follows from it.
 //
 // A Root is the service's signature over the ledger up to a point, signed once more by a member who
-// saw it. A recovered service must continue it (Root.Missing), or the member accepts a Loss. Two
-// roots that are not on one history make a Proof, and Proof.Judge tells a fork from what honest
-// services do. docs/spec/roots.md has the formats and the rules.
+// saw it. A Checkpoint is what the organisation knows beyond that, and could not verify. A
+// recovered service must continue both (Memory.Decide), or the member accepts a Loss. Two roots
+// that are not on one history make a Proof, and Proof.Judge tells a fork from what honest services
+// do. docs/spec/roots.md has the formats and the rules.
 //
 // The package is pure. It reads ledgers through merkle.Edges, and trusts nothing that they return.
 package witness
@@ -63,6 +64,8 @@ type rootFile struct {
 	Commit *commit        `json:"commit,omitempty"`
 	Member *Seal          `json:"member,omitempty"`
 	Losses []*Loss        `json:"losses,omitempty"`
+	// Unverified is missing if the organisation knows of nothing ahead of the root.
+	Unverified *unverified `json:"unverified,omitempty"`
 	// Earlier is the newest root with a commit, if this one has none.
 	Earlier *rootFile `json:"earlier,omitempty"`
 }
@@ -151,7 +154,9 @@ func (f rootFile) check() (*Root, error) {
 		return nil, invalid("it is no root of format %s", rootFormat)
 	}
 	r := &Root{Digest: f.End.Before().Root(), file: f}
-	steps := []func() error{r.checkService, r.checkBranches, r.checkMember, r.checkEarlier}
+	steps := []func() error{
+		r.checkService, r.checkBranches, r.checkMember, r.checkCheckpoints, r.checkEarlier,
+	}
 	for _, step := range steps {
 		if err := step(); err != nil {
 			return nil, err
@@ -239,7 +244,7 @@ func (r *Root) After(old *Root) *Root {
 		return r
 	}
 	with := *r
-	with.earlier = old.settled().WithLosses(nil) // the root itself has them
+	with.earlier = old.settled().WithLosses(nil).WithCheckpoints(nil) // the root itself has them
 	with.file.Earlier = &with.earlier.file
 	return &with
 }

@@ -228,6 +228,9 @@ func FuzzParse(f *testing.F) {
 	f.Add(text)
 	f.Add(p.Short.WithLosses([]*witness.Loss{loss}).Marshal())
 	f.Add(loss.Marshal())
+	seen := witness.Checkpoint{Service: p.Long.Service, Began: 1, ID: p.Long.ID}
+	f.Add(seen.Marshal())
+	f.Add(p.Short.WithCheckpoints([]witness.Checkpoint{seen}).Marshal())
 	f.Add(p.Long.Statement().Marshal())
 	f.Add([]byte(`{"format":"concordat/fork/v1","short":null,"long":{},"branch":null}`))
 	f.Fuzz(func(t *testing.T, text []byte) {
@@ -242,6 +245,9 @@ func FuzzParse(f *testing.F) {
 		if l, err := witness.ParseLoss(text); err == nil {
 			again := fixture.Must(witness.ParseLoss(l.Marshal()))(t)
 			fixture.Equal(t, string(again.Terms.Marshal()), string(l.Terms.Marshal()))
+		}
+		if c, err := witness.ParseCheckpoint(text); err == nil {
+			fixture.Equal(t, *fixture.Must(witness.ParseCheckpoint(c.Marshal()))(t), *c)
 		}
 		if s, _, err := witness.ParseStatement(text); err == nil {
 			fixture.Equal(t, string(s.Marshal()), string(text))

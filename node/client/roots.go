@@ -10,7 +10,8 @@ import (
 	"concordat/ledger/witness"
 )
 
-// Seal signs what a member says about a ledger. kind is cose.TypeRoot or cose.TypeLoss.
+// Seal signs what a member says about a ledger. kind is cose.TypeRoot, cose.TypeLoss or
+// cose.TypeCheckpoints.
 func (m *Member) Seal(ctx context.Context, kind string, payload []byte) (*witness.Seal, error) {
 	message, err := m.sign(ctx, Signing{Type: kind, Payload: payload}, time.Now())
 	if err != nil {

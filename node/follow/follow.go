@@ -12,7 +12,7 @@
 //	ledger/            the files of the ledger, as on a node
 //	service_cert.pem   of the service that signed last
 //	follow/            sealed: the state to resume from, the index, where webhooks are
-//	memory/            the Watcher's: the newest root, accepted losses, proofs of forks, the status
+//	memory/            the Watcher's: the newest root, checkpoints, losses, proofs of forks, the status
 //	aside/             ledger files that had to make room; the follower never removes them
 package follow
 
@@ -35,6 +35,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/ledger/witness"
 	"concordat/node/attest"
 	"concordat/node/outputs"
 )
@@ -110,6 +111,8 @@ type Follower struct {
 		sync.Mutex
 		trouble   string
 		consumers []*ConsumerProgress
+		// checkpoints are of what the follower knows to be ahead of its memory's root.
+		checkpoints []witness.Checkpoint
 	}
 }
 
@@ -158,7 +161,12 @@ func Open(ctx context.Context, o Options) (*Follower, error) {
 	for _, s := range o.Sources {
 		f.sources = append(f.sources, &source{Source: s})
 	}
-	var err error
+	root, err := MemoryIn(o.Dir).rootWithCheckpoints()
+	if err == nil {
+		f.addCheckpoints(root.Checkpoints()...)
+	} else if !errors.Is(err, os.ErrNotExist) {
+		return nil, damagedMemory(err)
+	}
 	if f.lock, err = claim(o.Dir); err != nil {
 		return nil, err
 	}

@@ -1,10 +1,12 @@
 package follow
 
 import (
+	"cmp"
 	"context"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"concordat/governance/tables"
@@ -58,13 +60,14 @@ func (g *Guard) Memories() (list []*Memory, err error) {
 }
 
 // Check returns an error unless the service is no recovery, proves that it continues each memory,
-// or lacks only what the member accepts to lose. It returns where that loss begins, or 0.
+// or lacks only what the member accepts to lose. It returns where that loss begins, or 0. Each
+// memory then has a checkpoint of the service, which may open while no follower looks.
 func (g *Guard) Check(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
 	status := tables.ServiceStatus(info.Status)
 	if (status == tables.ServiceOpen || status == tables.ServiceOpening) && g.about(info) == nil {
 		return 0, nil
 	}
-	return g.Hold(ctx, info)
+	return g.hold(ctx, info, !g.DryRun)
 }
 
 // about returns an error unless an answer is about the only service that can get the member's
@@ -82,8 +85,14 @@ func (g *Guard) about(info *client.ServiceInfo) error {
 	return nil
 }
 
-// Hold does the same as Check, also for a service that is open.
-func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (lost ledger.Seqno, err error) {
+// Hold does the same as Check, also for a service that is open. It is for a member who sends
+// nothing, so it leaves no checkpoint.
+func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (ledger.Seqno, error) {
+	return g.hold(ctx, info, false)
+}
+
+func (g *Guard) hold(ctx context.Context, info *client.ServiceInfo,
+	helps bool) (lost ledger.Seqno, err error) {
 	memories, err := g.Memories()
 	if err != nil {
 		return 0, err
@@ -104,6 +113,12 @@ func (g *Guard) Hold(ctx context.Context, info *client.ServiceInfo) (lost ledger
 			return 0, err
 		}
 		lost = max(lost, from)
+	}
+	for i := 0; helps && i < len(memories); i++ {
+		// a member may have no right to write there, and must still be able to vote
+		if err := memories[i].addCheckpoint(heir.Voted(service)); err != nil {
+			g.Say(fmt.Sprintf("warning: your memory cannot note that you help to open this service, so keep your follower running: %v", err))
+		}
 	}
 	return lost, nil
 }
@@ -133,52 +148,92 @@ func (g *Guard) heir(ctx context.Context, info *client.ServiceInfo) (*witness.He
 // ask holds the service against one memory.
 func (g *Guard) ask(ctx context.Context, m *Memory, heir *witness.Heir,
 	service string) (lost ledger.Seqno, err error) {
-	root, errRoot := m.Root()
+	root, errRoot := m.rootWithCheckpoints()
 	losses, err := m.Losses()
 	if err := errors.Join(errRoot, err); err != nil {
 		return 0, fmt.Errorf("the memory of your follower: %w", err)
 	}
-	if root.Service == service {
-		g.Say(fmt.Sprintf("your follower verified this service up to %s", root.ID))
-		return 0, nil
-	}
-	gap, err := root.Missing(heir, m.Edges())
+	d := root.Memory(losses).Decide(heir.Candidate(service, root, m.Edges()))
 	switch {
-	case err != nil:
-		return 0, fmt.Errorf("%w: ask a node that has the ledger files from %d on, or decide without your follower: --memory none", err, root.ID.Seqno-1)
-	case gap == nil:
-		g.Say(fmt.Sprintf("the service continues the ledger that your follower verified up to %s",
-			root.ID))
-		return 0, nil
+	case d.Err != nil:
+		return 0, fmt.Errorf("%w: ask a node that has the ledger files from %d on, or decide without your follower: --memory none", d.Err, root.ID.Seqno-1)
+	case d.Outcome != witness.Continues && g.Accept != d.From:
+		return 0, refuse(m, root, &d)
+	case d.Outcome == witness.Continues && len(d.Accepted) == 0:
+		g.Say(agreement(root, service))
 	}
-	if l := accepted(losses, root, service); l != nil && l.From <= gap.From {
-		g.Say(fmt.Sprintf("you accepted the loss of the transactions from %d to %d", l.From, l.To))
-		return l.From, nil
+	lost = d.From
+	for _, t := range d.Accepted {
+		g.Say(fmt.Sprintf("you accepted the loss of the transactions from %d to %d", t.From, t.To))
+		lost = min(cmp.Or(lost, t.From), t.From)
 	}
-	if g.Accept != gap.From {
-		return 0, turnedBack(m, root, gap)
+	for _, t := range d.Losses {
+		if t.At = cose.SecondsOf(time.Now()); t.Of == root.Service {
+			t.Earlier = root.Earlier(t.From, m.Walk())
+		}
+		if err := g.record(ctx, m, t); err != nil {
+			return 0, err
+		}
 	}
-	return gap.From, g.record(ctx, m, witness.Terms{
-		At: cose.SecondsOf(time.Now()), From: gap.From, Of: root.Service, Service: service,
-		To: root.ID.Seqno, Earlier: root.Earlier(gap.From, m.Walk()),
-	})
+	return lost, nil
+}
+
+// agreement returns the sentence for a service that lacks nothing. It tells the age of the root,
+// because a follower that was stopped or cut off knows nothing of what came later.
+func agreement(root *witness.Root, service string) string {
+	if root.Service == service {
+		return fmt.Sprintf("your follower verified this service up to %s", root.ID)
+	}
+	return fmt.Sprintf("the service continues the ledger that your follower verified up to %s, signed at %s; if the service ran after that, ask other members",
+		root.ID, time.Unix(int64(root.SignedAt), 0).UTC().Format(time.RFC3339))
+}
+
+// refusal is an ErrTurnedBack that has words of its own.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+func (refusal) Unwrap() error   { return ErrTurnedBack }
+
+// refuse returns the error that says what is missing, and how to go on.
+func refuse(m *Memory, root *witness.Root, d *witness.Decision) error {
+	first, title := fmt.Sprint(d.From), "this service does not continue all that your follower knows of"
+	advice := "Have the operator recover from a copy of that service, or give its transactions up"
+	var reasons []string
+	if d.Gap != nil {
+		id, text := describeGap(m, root, d.Gap)
+		if d.Gap.From == d.From {
+			first = id
+		}
+		title, reasons = ErrTurnedBack.Error(), append(reasons, text)
+	}
+	for _, c := range d.Lacks {
+		reasons = append(reasons, c.String()+", and this service does not show that it has that")
+	}
+	switch {
+	case len(d.Lacks) == 0:
+		advice = "Have the operator recover from a whole copy, such as your follower's, or give them up"
+	case d.Outcome == witness.CannotTell:
+		title = "your follower cannot tell whether this service drops committed transactions"
+		advice = "Ask other members whether that service opened. If it did, have the operator recover from a copy of it. If it did not, nothing is lost: go on"
+	}
+	return refusal(fmt.Sprintf("%s (%s): %s. Nothing was sent. %s with --accept-loss %s",
+		title, m.File(), strings.Join(reasons, "; "), advice, first))
 }
 
 // errFirst ends a walk at its first entry.
 var errFirst = errors.New("the first entry")
 
-// turnedBack returns the sentence that says what is missing.
-func turnedBack(m *Memory, root *witness.Root, gap *witness.Gap) error {
-	first := fmt.Sprint(gap.From)
-	what := fmt.Sprintf("transactions from %s to %s are missing or changed (only your follower's folder, with its ledger, tells exactly which)", first, root.ID)
-	if gap.Exact {
-		_ = m.Walk()(gap.From, func(e *ledger.Entry) error { // else the seqno alone names it
-			first = e.ID().String()
-			return errFirst
-		})
-		what = fmt.Sprintf("the transactions from %s to %s are missing", first, root.ID)
+// describeGap returns the name of the first missing transaction, and the words for all of them.
+func describeGap(m *Memory, root *witness.Root, gap *witness.Gap) (first, text string) {
+	first = fmt.Sprint(gap.From)
+	if !gap.Exact {
+		return first, fmt.Sprintf("transactions from %s to %s are missing or changed (only your follower's folder, with its ledger, tells exactly which)", first, root.ID)
 	}
-	return fmt.Errorf("%w (%s): %s. Nothing was sent. Have the operator recover from a whole copy, such as your follower's, or give them up with --accept-loss %s", ErrTurnedBack, m.File(), what, first)
+	_ = m.Walk()(gap.From, func(e *ledger.Entry) error { // else the seqno alone names it
+		first = e.ID().String()
+		return errFirst
+	})
+	return first, fmt.Sprintf("the transactions from %s to %s are missing", first, root.ID)
 }
 
 // record signs and keeps a loss, before anything is sent.

@@ -22,13 +22,16 @@ import (
 )
 
 // Names in a follower's folder. Only a Watcher writes the root, forks and status; only a Guard
-// writes losses. So they need no lock.
+// writes losses. Each has names of its own among the checkpoints, which the Watcher then moves into
+// the root's file. So they need no lock.
 const (
-	memoryFolder = "memory"
-	memoryRoot   = "root.json"
-	memoryStatus = "status.json"
-	memoryForks  = "forks"
-	memoryLosses = "losses"
+	memoryFolder       = "memory"
+	memoryRoot         = "root.json"
+	memoryStatus       = "status.json"
+	memoryForks        = "forks"
+	memoryLosses       = "losses"
+	memoryCheckpoints  = "checkpoints"
+	memoryAcknowledged = "acknowledged.json"
 )
 
 // Memory is where an organisation keeps how far it has seen the ledger.
@@ -62,6 +65,11 @@ func (m *Memory) forks() string { return filepath.Join(m.dir, memoryForks) }
 
 // Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
 func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
+
+// damagedMemory returns the error with which a follower refuses a memory that it cannot read.
+func damagedMemory(err error) error {
+	return fmt.Errorf("%w: the memory: %w: put a good copy of it there, or remove it to forget how far the ledger had come", ErrRefused, err)
+}
 
 // ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
 func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
@@ -114,16 +122,20 @@ func (m *Memory) Losses() (list []*witness.Loss, err error) {
 // accepted returns the loss with which a service may go on without the end of a root, or nil.
 func accepted(losses []*witness.Loss, r *witness.Root, service string) *witness.Loss {
 	for _, l := range losses {
-		if l.Service == service && l.Of == r.Service && l.To >= r.ID.Seqno {
+		if l.Service == service && l.Of == r.Service && l.From <= r.ID.Seqno && l.To >= r.ID.Seqno {
 			return l
 		}
 	}
 	return nil
 }
 
-// accept records a loss, and returns its file.
+// accept records a loss, and returns its file. A service may lack the ends of several others.
 func (m *Memory) accept(l *witness.Loss) (string, error) {
 	name := filepath.Join(memoryLosses, l.Service+".json")
+	if old, err := ReadChecked(filepath.Join(m.dir, name), witness.ParseLoss); err == nil &&
+		old.Of != l.Of {
+		name = filepath.Join(memoryLosses, l.Service+"-"+l.Of+".json")
+	}
 	return filepath.Join(m.dir, name), replaceFile(m.dir, name, l.Marshal())
 }
 
@@ -219,14 +231,18 @@ func RootsAt(path string) (roots []*witness.Root, err error) {
 	if err != nil {
 		return nil, err
 	}
-	files := []string{m.File()}
-	if _, err := os.Stat(m.File()); errors.Is(err, fs.ErrNotExist) {
-		if files, err = folderFiles(path, 1); err != nil {
-			return nil, err
-		}
+	if root, err := m.rootWithCheckpoints(); err == nil {
+		return []*witness.Root{root}, nil
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	files, err := folderFiles(path, 1)
+	if err != nil {
+		return nil, err
 	}
 	for _, file := range files {
-		if strings.HasPrefix(filepath.Base(file), forkPrefix) && file != path {
+		if strings.HasPrefix(filepath.Base(file), forkPrefix) ||
+			filepath.Base(filepath.Dir(file)) == memoryCheckpoints {
 			continue
 		}
 		r, err := ReadChecked(file, witness.Parse)

@@ -25,7 +25,7 @@ const (
 	Differs FaultKind = "differs"
 	// Undecided: it has a recovery that members have not opened.
 	Undecided FaultKind = "undecided"
-	// Drops: it has a recovery that lacks transactions which the follower verified.
+	// Drops: it has a recovery that lacks transactions which the follower verified, or knows of.
 	Drops FaultKind = "drops"
 )
 
@@ -71,11 +71,12 @@ type Progress struct {
 	// Trouble is what keeps the follower itself from going on, "" if nothing does.
 	Trouble string
 	// Discrepancies counts what the service signed although members did not decide it.
-	Discrepancies int
-	Evidence      []Evidence // of the trusted nodes
-	Losses        []Loss
-	Sources       []SourceProgress
-	Consumers     []ConsumerProgress
+	Discrepancies   int
+	LastDiscrepancy ledger.TxID // the newest transaction with one
+	Evidence        []Evidence  // of the trusted nodes
+	Losses          []Loss
+	Sources         []SourceProgress
+	Consumers       []ConsumerProgress
 }
 
 // SourceProgress tells how a source is doing.
@@ -97,7 +98,7 @@ func (f *Follower) Progress() Progress {
 	v := f.view.Load()
 	p := Progress{
 		Idle: time.Since(v.since), Discrepancies: v.Discrepancies, Evidence: v.Evidence,
-		Losses: v.Losses,
+		Losses: v.Losses, LastDiscrepancy: v.LastDiscrepancy,
 	}
 	if v.Signed != nil {
 		p.Head, p.Target = v.Signed.ID, v.Signed.ID

@@ -38,6 +38,11 @@ func (f *Follower) resume(ctx context.Context) (*verifier, error) {
 			return nil, err
 		}
 	}
+	if again, err := v.recount(); err != nil {
+		return nil, err
+	} else if again {
+		past = nil
+	}
 	if v.history = history.New(f.o.Replay); len(past) > 0 {
 		if v.history, err = history.Resume(past, f.o.Replay); err != nil {
 			return nil, err

@@ -93,6 +93,10 @@ func (v *verifier) explore(s *scout, step []ledger.Entry) error {
 	if s.lost = cmp.Or(s.lost, revived(v.Losses, step)); s.lost != nil && s.lost.signedAt(at) {
 		s.found, s.why = false, errLost
 	}
+	if !s.found && !errors.Is(s.why, errLost) && v.last() > 0 && !at.Recovers() &&
+		!v.knows(at.ServiceCert()) && at.Began() > v.last() {
+		v.addCheckpoints(checkpointAt(at))
+	}
 	share := wayShare
 	if s.history != nil {
 		share = recoveryShare

@@ -125,7 +125,11 @@ type state struct {
 	Runs, Notes   int64
 	Evidence      []Evidence // of the trusted nodes
 	Discrepancies int
-	Losses        []Loss
+	// LastDiscrepancy is the newest transaction with one. Revision is the replayRevision that
+	// counted them.
+	LastDiscrepancy ledger.TxID
+	Revision        int
+	Losses          []Loss
 	// Goal is set while the follower is on a way that a scout proved. No trusted service may have
 	// signed the head then, so the next scout could not prove the way again.
 	Goal *goal `json:",omitempty"`

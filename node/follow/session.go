@@ -3,6 +3,7 @@ package follow
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"concordat/ledger"
@@ -63,7 +64,7 @@ func (s *session) restart() {
 
 // fetch asks the source once, and uses the answer. It returns the size of the answer.
 func (s *session) fetch(ctx context.Context) (int, error) {
-	run, err := s.from.Entries(ctx, s.in.next(), s.o.MaxUnsigned)
+	run, err := s.entries(ctx)
 	switch {
 	case ctx.Err() != nil:
 		return 0, nil
@@ -81,6 +82,20 @@ func (s *session) fetch(ctx context.Context) (int, error) {
 		return fullAnswer, err
 	}
 	return len(run), refused
+}
+
+// entries asks the source for the next entries. A source may begin directly after the head, as one
+// does that was recovered from a snapshot alone. The head is then taken from the copy: the next
+// root shows whether the source continues it.
+func (s *session) entries(ctx context.Context) ([]byte, error) {
+	run, err := s.from.Entries(ctx, s.in.next(), s.o.MaxUnsigned)
+	if err == nil || ctx.Err() != nil || s.in.head == nil || len(s.in.entries) > 0 {
+		return run, err
+	}
+	if rest, _ := s.from.Entries(ctx, s.in.next()+1, s.o.MaxUnsigned); len(rest) > 0 {
+		return slices.Concat(s.in.head.Entry, rest), nil
+	}
+	return nil, err
 }
 
 func stalls(claimed ledger.Seqno) *Fault {

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/reader"
@@ -35,6 +36,7 @@ type Claim struct {
 	// Both are zero if the source does not tell.
 	Service []byte
 	Began   ledger.TxID
+	Open    bool // that service is open; false if the source does not tell
 }
 
 // Node is a node's interface with the operator feature LedgerChunkRead.
@@ -47,7 +49,7 @@ type Node struct {
 type nodeLine struct {
 	backup.Remote
 	service []byte
-	began   atomic.Pointer[ledger.TxID] // nil until the node was asked
+	opened  atomic.Pointer[Claim] // nil until the node said that its service is open
 }
 
 // NewNode returns the node at an address, which is expected to be of a service.
@@ -99,17 +101,27 @@ func (l *nodeLine) claim(ctx context.Context) (Claim, error) {
 	if err != nil {
 		return Claim{}, err
 	}
-	if l.began.Load() == nil {
-		var network struct {
-			Began string `json:"current_service_create_txid"`
-		}
-		if err := l.Client.GetJSON(ctx, "/node/network", &network); err != nil {
-			return Claim{}, err
-		}
-		began, _ := ledger.ParseTxID(network.Began) // old releases of CCF do not tell
-		l.began.Store(&began)
+	if c := l.opened.Load(); c != nil {
+		return Claim{Commit: commit, Service: l.service, Began: c.Began, Open: true}, nil
 	}
-	return Claim{Commit: commit, Service: l.service, Began: *l.began.Load()}, nil
+	var network struct {
+		Began  string               `json:"current_service_create_txid"`
+		Cert   string               `json:"service_certificate"`
+		Status tables.ServiceStatus `json:"service_status"`
+	}
+	if err := l.Client.GetJSON(ctx, "/node/network", &network); err != nil {
+		return Claim{}, err
+	}
+	c := Claim{Commit: commit, Service: l.service}
+	// a node that joins a recovery shows the old service until it has read the whole ledger
+	if keyID([]byte(network.Cert)) == keyID(l.service) {
+		c.Began, _ = ledger.ParseTxID(network.Began) // old releases of CCF do not tell
+		c.Open = network.Status == tables.ServiceOpen
+	}
+	if c.Open {
+		l.opened.Store(&c)
+	}
+	return c, nil
 }
 
 // Entries implements Source.

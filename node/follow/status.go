@@ -33,6 +33,8 @@ type Status struct {
 	Lag      uint64         `json:"lag"`
 	Sources  []SourceStatus `json:"sources"`
 	Peers    []*Peer        `json:"roots"`
+	// Discrepancies is nil if there are none. It also has those that were acknowledged.
+	Discrepancies *Discrepancies `json:"discrepancies,omitempty"`
 	alert.Board
 
 	verified, remembered ledger.Seqno
@@ -102,9 +104,13 @@ func (r *reporter) step(ctx context.Context) {
 			source.Name, idText(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
 		})
 	}
+	if p.Discrepancies > 0 {
+		s.Discrepancies = &Discrepancies{p.Discrepancies, p.LastDiscrepancy.String()}
+	}
 	sight := r.look(&p, s)
 	sight.Verified, sight.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
-	sight.Found = slices.Concat(sight.Found, *r.kept.Load(), c.alerts, found(&p))
+	sight.Found = slices.Concat(sight.Found, *r.kept.Load(), c.alerts, found(&p),
+		r.memory.discrepancyAlerts(s.Discrepancies))
 	if r.failed != nil {
 		sight.Found = append(sight.Found, alert.New(alert.Trouble, "status", "%v", r.failed))
 	}
@@ -201,9 +207,6 @@ func found(p *Progress) (list []alert.Alert) {
 		}
 	}
 	add(alert.Trouble, "the follower cannot go on", p.Trouble)
-	if p.Discrepancies > 0 {
-		add(alert.Trouble, "governance", fmt.Sprintf("%d times the service did what members had not decided; `concordat ledger show --governance` lists them", p.Discrepancies))
-	}
 	for _, e := range p.Evidence {
 		add(alert.Trouble, fmt.Sprintf("the evidence of node %.8s", e.Node), e.Fault)
 	}

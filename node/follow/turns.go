@@ -42,8 +42,9 @@ type source struct {
 
 	// Owned by the goroutine that looks at the source.
 	compared time.Time
-	same     *store // the copy that it was compared with
-	missed   int    // answers in a row without the entries that it owes
+	same     *store      // the copy that it was compared with
+	missed   int         // answers in a row without the entries that it owes
+	noted    ledger.TxID // its commit in the last checkpoint
 
 	mu sync.Mutex
 	standing
@@ -151,6 +152,11 @@ func (f *Follower) CatchUp(ctx context.Context) error {
 		if now := s.now(); now.seen == nil && now.claim.Commit.Seqno > 0 {
 			if err := f.ended(s, f.v.follow(ctx, s, now.claim.Commit.Seqno)); err != nil {
 				return err
+			}
+			if s.now().failed != nil {
+				limited, stop := context.WithTimeout(ctx, lookLimit)
+				f.noteClaim(limited, f.view.Load(), s, now.claim, true)
+				stop()
 			}
 		}
 		if fault := s.now().fault(); fault != nil {
@@ -324,9 +330,15 @@ func (f *Follower) look(ctx context.Context, s *source) {
 	} else if before.seen != nil || s.same != v.store || time.Since(s.compared) >= compareEvery ||
 		claim.Began != before.claim.Began {
 		seen, s.compared, s.same = f.compare(limited, v, s, claim), time.Now(), v.store
+		if seen == nil {
+			seen = f.dropsCheckpoint(limited, v, s, claim)
+		}
 		if seen == nil && before.failed != nil && !before.failed.passes() {
 			owes = f.askAgain(limited, v, s, owes)
 		}
+	}
+	if seen == nil || seen.Kind == Drops || seen.Kind == Lies { // else it has another ledger, or none
+		f.noteClaim(limited, v, s, claim, before.failed != nil || before.claim.Commit.Seqno > v.last())
 	}
 	if ctx.Err() != nil || f.view.Load().store != v.store {
 		return

@@ -194,6 +194,7 @@ func (v *verifier) notes(step []ledger.Entry) ([]byte, error) {
 		}
 		notes[step[i].Seqno] = &Note{Event: ev, Says: ev.Sentences, Nodes: v.evidence(step[i:])}
 		if v.Discrepancies += len(ev.Discrepancies); len(ev.Discrepancies) > 0 {
+			v.LastDiscrepancy = step[i].ID()
 			v.o.Log.Error("the service signed what members did not decide", "transaction", ev.ID,
 				"discrepancies", strings.Join(ev.Discrepancies, "; "))
 		}

@@ -59,7 +59,7 @@ func NewWatcher(dir string, o WatchOptions) (*Watcher, error) {
 	w.exchange.given = map[string]*witness.Root{}
 	root, err := w.memory.Root()
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w: the memory: %w: put a good copy of it there, or remove it to forget how far the ledger had come", ErrRefused, err)
+		return nil, damagedMemory(err)
 	}
 	w.root.Store(root)
 	w.kept.Store(new([]alert.Alert))
@@ -184,7 +184,11 @@ func (k *keeper) step(ctx context.Context) {
 		}
 	}
 	trouble("the memory", k.remember(ctx))
-	if root := k.root.Load(); root != nil && k.o.Member != nil {
+	root := k.root.Load()
+	if root != nil {
+		alerts = append(alerts, checkpointAlerts(root, k.f.Head())...)
+	}
+	if root != nil && k.o.Member != nil {
 		if !k.noted {
 			if k.o.Places == "" {
 				k.f.o.Log.Warn("without HOME your commands do not find this memory: give them --memory")
@@ -201,27 +205,48 @@ func (k *keeper) step(ctx context.Context) {
 // remember brings the memory to the follower's head. It writes a root also if the member's
 // signature or the commit evidence cannot be had, and tries for them again.
 func (k *keeper) remember(ctx context.Context) error {
-	losses, err := k.memory.Losses()
-	if err != nil {
+	losses, errLosses := k.memory.Losses()
+	loose, files, err := k.memory.looseCheckpoints()
+	if err := errors.Join(errLosses, err); err != nil {
 		return err
 	}
-	old := k.root.Load()
-	root, errNext := k.next(old, losses)
+	k.f.addCheckpoints(loose...)
+	root, errNext := k.next(k.root.Load(), losses)
 	if root == nil {
 		return errNext
 	}
-	root, errSeal := k.sealed(ctx, k.committed(ctx, root.WithLosses(losses)))
-	if text := root.Marshal(); old == nil || string(text) != string(old.Marshal()) {
-		// after a loss of power, a copy that lacks the root would be no backup
-		if err := k.f.sync(); err != nil {
-			return fmt.Errorf("%w: %w", errUnsynced, err)
-		}
-		if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
-			return err
-		}
-		k.root.Store(root)
+	root = k.committed(ctx, root.WithLosses(losses))
+	if errors.Is(errNext, ErrTurnedBack) {
+		_, err := k.write(ctx, root)
+		return errors.Join(errNext, err, k.keepBeside(loose))
 	}
-	return errors.Join(errNext, errSeal)
+	all := k.f.checkpoints()
+	pending := k.pending(root, losses, all)
+	written, err := k.write(ctx, root.WithCheckpoints(pending))
+	if written {
+		k.f.keepCheckpoints(all, pending)
+		err = errors.Join(err, removeMoved(files))
+	}
+	return errors.Join(errNext, err)
+}
+
+// write has the member sign a root, and reports whether the root's file has it now. It may do so
+// with an error, which is then about the signature.
+func (k *keeper) write(ctx context.Context, root *witness.Root) (written bool, err error) {
+	root, errSeal := k.sealed(ctx, root)
+	old, text := k.root.Load(), root.Marshal()
+	if old != nil && string(text) == string(old.Marshal()) {
+		return true, errSeal
+	}
+	// after a loss of power, a copy that lacks the root would be no backup
+	if err := k.f.sync(); err != nil {
+		return false, fmt.Errorf("%w: %w", errUnsynced, err)
+	}
+	if err := replaceFile(k.memory.dir, memoryRoot, text); err != nil {
+		return false, err
+	}
+	k.root.Store(root)
+	return true, errSeal
 }
 
 // next returns the root to remember: that of the head if it continues the old one, else the old
@@ -323,23 +348,33 @@ func (k *keeper) committed(ctx context.Context, root *witness.Root) *witness.Roo
 	return root
 }
 
-// sealed returns the root with the member's signature, or as it is with an error.
+// sealed returns the root with the member's signatures, or with those that it got and an error.
 func (k *keeper) sealed(ctx context.Context, root *witness.Root) (*witness.Root, error) {
 	m := k.o.Member
-	if m == nil || !m.Signs() || root.Member == m.ID {
+	if m == nil || !m.Signs() {
 		return root, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
-	seal, err := m.Seal(ctx, cose.TypeRoot, root.Statement().Marshal())
-	if err != nil {
-		return root, err
+	sign := func(kind string, payload []byte, add func(*witness.Seal) (*witness.Root, error)) error {
+		seal, err := m.Seal(ctx, kind, payload)
+		if err != nil {
+			return err
+		}
+		with, err := add(seal)
+		if err == nil {
+			root = with
+		}
+		return err
 	}
-	with, err := root.WithSeal(seal)
-	if err != nil {
-		return root, err
+	var err error
+	if root.Member != m.ID {
+		err = sign(cose.TypeRoot, root.Statement().Marshal(), root.WithSeal)
 	}
-	return with, nil
+	if payload := root.CheckpointsToSign(); payload != nil && err == nil {
+		err = sign(cose.TypeCheckpoints, payload, root.WithCheckpointsSeal)
+	}
+	return root, err
 }
 
 // recordPause is the least time between two roots that a follower sends to the ledger.

@@ -84,7 +84,7 @@ func Follow(of *shell.App) *cobra.Command {
 	}
 	f.add(c)
 	f.watch.add(c)
-	c.AddCommand(a.statusCmd())
+	c.AddCommand(a.statusCmd(), a.acknowledgeCmd())
 	return c
 }
 

@@ -1,5 +1,5 @@
 // watch.go has what a follower does for its organisation: the flags of its memory and alerts, and
-// the command that tells how it is doing.
+// the commands that tell how it is doing and acknowledge what it found.
 
 package recover
 
@@ -16,6 +16,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/alert"
+	"concordat/ledger"
 	"concordat/ledger/plain"
 	"concordat/ledger/witness"
 	"concordat/node/cli/shell"
@@ -107,6 +108,37 @@ func (a app) status(dir string, age time.Duration) error {
 	return nil
 }
 
+func (a app) acknowledgeCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "acknowledge DIR TRANSACTION_ID",
+		Short: "End the alert about discrepancies that you have looked at",
+		Long: "Records in DIR/memory that your organisation knows of all that the service did without the members' decision, up to\n" +
+			"the transaction that the alert names. The alert ends at the follower's next step, and begins again with the next\n" +
+			"discrepancy. The ledger and the feed keep them all.",
+		Example: "  concordat follow acknowledge copy 2.4711",
+		Args:    shell.ExactArgs(2, "the follower's folder and the transaction that its alert names"),
+		RunE:    func(_ *cobra.Command, args []string) error { return a.acknowledge(args[0], args[1]) },
+	}
+}
+
+func (a app) acknowledge(dir, transaction string) error {
+	id, err := ledger.ParseTxID(transaction)
+	if err != nil {
+		return shell.Usage("%q: %w", transaction, err)
+	}
+	found, err := follow.MemoryIn(dir).Acknowledge(id)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("no follower has run in %s: name the folder of its --to", dir)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(found, func(w io.Writer) {
+		fmt.Fprintf(w, "acknowledged %s, up to %s: the alert ends at the follower's next step\n",
+			count(uint64(found.Count), "discrepancy", "discrepancies"), id)
+	})
+}
+
 func writeStatus(w io.Writer, s *follow.Status) {
 	line := func(format string, args ...any) {
 		fmt.Fprintln(w, plain.Line(fmt.Sprintf(format, args...)))
@@ -124,6 +156,9 @@ func writeStatus(w io.Writer, s *follow.Status) {
 	}
 	for _, a := range s.Alerts {
 		line("ALERT %s, since %s: %s", a.Kind, a.Since.Format(time.RFC3339), a.Text)
+	}
+	if d := s.Discrepancies; d != nil {
+		line("%s, the newest in %s", count(uint64(d.Count), "discrepancy", "discrepancies"), d.Last)
 	}
 	if len(s.Alerts) == 0 {
 		line("no alerts")
