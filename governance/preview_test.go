@@ -414,7 +414,7 @@ func TestPreviewRendering(t *testing.T) {
 	}
 	a := rows[tables.ModulesTable+" /a.js"]
 	if a.New == nil || a.New.Kind != "text" || a.New.Size != len(long) ||
-		len(a.Lines) != preview.MaxRowLines+1 || a.Change != preview.Added {
+		len(a.Lines) != 5000 || r.Truncated || a.Change != preview.Added {
 		t.Errorf("%+v", a)
 	}
 	if b := rows[tables.ModulesTable+" /b.js"]; !slices.Equal(b.Lines,
@@ -437,8 +437,8 @@ func TestPreviewRendering(t *testing.T) {
 				"user_id": fmt.Sprintf("%064x", i), "user_data": map[string]any{"i": i},
 			}))
 	}
-	if r := w.tried(bundle(many...), preview.Nodes{}); !r.Truncated ||
-		len(r.Changes[0].Rows) != preview.MaxRows {
+	if r := w.tried(bundle(many...), preview.Nodes{}); !r.Omitted.Warnings || !r.Truncated ||
+		r.Warnings[0].Code != "Incomplete" || len(r.Changes[0].Rows) != len(many) {
 		t.Errorf("%v, %d rows", r.Truncated, len(r.Changes[0].Rows))
 	}
 }
@@ -458,8 +458,8 @@ func TestPreviewOfDeepData(t *testing.T) {
 	}
 	w.pass(set("1"))
 	lines := w.tried(bundle(set("2")), preview.Nodes{}).Changes[0].Rows[0].Lines
-	if text := strings.Join(lines, "\n"); len(text) > 1000 ||
-		strings.Count(text, "(JSON of 20") != 2 {
+	if text := strings.Join(lines, "\n"); len(text) > 50_000 ||
+		strings.Count(text, "1,1]") != 1 || strings.Count(text, "1,2]") != 1 {
 		t.Errorf("%.2000s", text)
 	}
 }
@@ -480,7 +480,7 @@ func TestNothingHidesANewMember(t *testing.T) {
 		"authn_policies": []any{"no_auth"}, "mode": "readonly", "openapi": map[string]any{},
 	}
 	paths := map[string]any{}
-	for i := range preview.MaxRows + 1 {
+	for i := range 2000 {
 		paths[fmt.Sprintf("/e%d", i)] = map[string]any{"get": op}
 	}
 	app := map[string]any{"modules": []any{map[string]any{

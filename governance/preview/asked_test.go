@@ -175,7 +175,8 @@ func TestManyArguments(t *testing.T) {
 	for i := range 100_000 {
 		many[fmt.Sprint(i)] = 1
 	}
-	if got := s.warnings("trigger_snapshot", many); len(got) != preview.MaxRows {
+	if got := s.warnings("trigger_snapshot", many); len(got) != 1+preview.MaxRows ||
+		got[0].Code != "Incomplete" {
 		t.Errorf("%d warnings", len(got))
 	}
 }

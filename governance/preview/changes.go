@@ -26,9 +26,10 @@ type Row struct {
 	Change Kind   `json:"change"`
 	Old    *Value `json:"old,omitempty"`
 	New    *Value `json:"new,omitempty"`
-	// Lines are the difference. They begin with +, - or a space, or with @@ where lines were left
-	// out.
+	// Lines are the difference, raw, in the form of package diff. No line is cut.
 	Lines []string `json:"lines"`
+	// Omitted is the number of lines after them for which there was no room.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 // Kind is the kind of a row's change.
@@ -47,53 +48,95 @@ type write struct {
 	remove     bool
 }
 
-// Minimum that is listed for each table of governance, so that a large application cannot hide a
-// new member.
 const (
-	minRows  = 16
-	minLines = 16 // for each of these rows
+	// minTableBytes is listed of each table of governance, so that a large application cannot hide
+	// a new member.
+	minTableBytes = 32 << 10
+	// rowBytes is what a row takes besides its key, values and lines, and lineBytes what a line
+	// takes besides its text.
+	rowBytes, lineBytes = 256, 8
 )
 
 // report lists the writes of the run.
 func (r *rehearsal) report() error {
-	rows, lines := 0, 0
+	left := MaxBytes
 	for _, m := range r.Tx.WriteSet() {
-		if hidden(m.Name) {
-			continue
-		}
-		if m.Name == tables.ProposalsInfoTable {
+		switch {
+		case hidden(m.Name):
+		case m.Name == tables.ProposalsInfoTable:
 			r.reportProposals(m)
-			continue
+		default:
+			room := min(left, MaxTableBytes)
+			if strings.HasPrefix(m.Name, "public:ccf.gov.") {
+				room = max(room, minTableBytes)
+			}
+			left -= r.reportTable(m, room)
 		}
-		t := TableChanges{Table: m.Name, Rows: []Row{}}
-		for _, w := range writesOf(m) {
-			if err := r.ctx.Err(); err != nil {
-				return err
-			}
-			row, ok := r.row(m.Name, w)
-			if !ok {
-				continue
-			}
-			least := strings.HasPrefix(m.Name, "public:ccf.gov.") && len(t.Rows) < minRows
-			if rows++; rows > MaxRows && !least {
-				r.result.Truncated = true
-				break
-			}
-			left := max(MaxLines-lines, 0)
-			if least {
-				left = max(left, minLines)
-			}
-			if len(row.Lines) > left {
-				row.Lines, r.result.Truncated = row.Lines[:left], true
-			}
-			lines += len(row.Lines)
-			t.Rows = append(t.Rows, row)
-		}
-		if len(t.Rows) > 0 {
-			r.result.Changes = append(r.result.Changes, t)
+		if err := r.ctx.Err(); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// reportTable lists the rows of a table that fit into room bytes, counts the others, and returns
+// the bytes that it used.
+func (r *rehearsal) reportTable(m ledger.MapWrites, room int) (used int) {
+	t, omitted := TableChanges{Table: m.Name}, 0
+	for _, w := range writesOf(m) {
+		old, had := r.Tx.Map(m.Name).Before(w.key)
+		switch {
+		case w.remove && !had, !w.remove && had && bytes.Equal(old, w.value):
+		case used+rowBytes+2*len(w.key) > room || r.ctx.Err() != nil:
+			omitted++
+		default:
+			row := r.row(m.Name, w, old, had)
+			used += row.fit(room - used)
+			t.Rows = append(t.Rows, row)
+		}
+	}
+	if len(t.Rows) > 0 {
+		r.result.Changes = append(r.result.Changes, t)
+	}
+	if omitted > 0 {
+		if r.result.Omitted.Rows == nil {
+			r.result.Omitted.Rows = map[string]int{}
+		}
+		r.result.Omitted.Rows[m.Name] = omitted
+	}
+	return used
+}
+
+// fit omits the lines for which there is no room, and returns the size of the row.
+func (row *Row) fit(room int) int {
+	size := rowBytes + len(row.Key) + row.Old.size() + row.New.size()
+	for i, line := range row.Lines {
+		if size+lineBytes+len(line) > room {
+			row.Omitted += len(row.Lines) - i
+			row.Lines = append([]string{}, row.Lines[:i]...) // a cached preview holds no others
+			break
+		}
+		size += lineBytes + len(line)
+	}
+	return size
+}
+
+// warnOfOmissions puts a warning first if anything is left out.
+func (r *Result) warnOfOmissions() {
+	r.Omitted.Warnings = r.Truncated // only guards have set it so far
+	missing := diff.Omissions{Warnings: r.Truncated}
+	for _, rows := range r.Omitted.Rows {
+		missing.Rows += rows
+	}
+	for _, t := range r.Changes {
+		for _, row := range t.Rows {
+			missing.Lines += row.Omitted
+		}
+	}
+	if text := missing.String(); text != "" {
+		r.Truncated = true
+		r.Warnings = slices.Insert(r.Warnings, 0, Warning{Code: diff.IncompleteCode, Text: text})
+	}
 }
 
 // hidden reports whether a table's rows tell members nothing. These are the texts of closed
@@ -133,29 +176,27 @@ func writesOf(m ledger.MapWrites) []write {
 	return list
 }
 
-// row compares a written row with the current one. It returns false when nothing changes.
-func (r *rehearsal) row(table string, w write) (Row, bool) {
-	old, had := r.Tx.Map(table).Before(w.key)
+// row compares a written row with the current one, which is old if the table had one.
+func (r *rehearsal) row(table string, w write, old []byte, had bool) Row {
 	row := Row{Key: keyText(w.key), Change: Changed}
-	switch {
-	case w.remove && !had, !w.remove && had && bytes.Equal(old, w.value):
-		return row, false
-	case w.remove:
-		row.Change = Removed
-	case !had:
+	var before, after shown
+	if had {
+		before = r.render(table, old)
+	} else {
 		row.Change = Added
 	}
-	var before, after []string
-	if had {
-		row.Old, before = r.render(old)
+	if w.remove {
+		row.Change = Removed
+	} else {
+		after = r.render(table, w.value)
 	}
-	if !w.remove {
-		row.New, after = r.render(w.value)
+	row.Old, row.New = before.value, after.value
+	row.Lines, row.Omitted = diff.Texts(before.text, after.text), before.omitted+after.omitted
+	if len(row.Lines)+row.Omitted == 0 {
+		// They differ in what is not rendered, such as blanks or the order of members.
+		row.Lines = diff.Texts(rawText(old), rawText(w.value))
 	}
-	if row.Lines = diff.Lines(before, after); len(row.Lines) > MaxRowLines {
-		row.Lines, r.result.Truncated = append(row.Lines[:MaxRowLines], "@@ and more @@"), true
-	}
-	return row, true
+	return row
 }
 
 func sortedKeys[K cmp.Ordered, V any](m map[K]V) []K { return slices.Sorted(maps.Keys(m)) }

@@ -28,12 +28,11 @@ const (
 	TimeLimit = 10 * time.Second
 	// MaxVoters is the number of members whose yes is tried, one at a time.
 	MaxVoters = 16
-	// MaxRows is the number of listed rows in all tables together.
+	// MaxRows is the number of warnings about single actions.
 	MaxRows = 500
-	// MaxRowLines is the number of lines shown of one row.
-	MaxRowLines = 120
-	// MaxLines is the number of lines shown of all rows together.
-	MaxLines = 4000
+	// MaxBytes bounds the listed rows of all tables together, and MaxTableBytes those of one table.
+	MaxBytes      = 4 << 20
+	MaxTableBytes = 1 << 20
 	// maxValue is the size of a value that is shown in parts. Of a larger one, only size and digest
 	// are shown.
 	maxValue = 2 << 20
@@ -83,8 +82,18 @@ type Result struct {
 	Effects    []Effect       `json:"effects"`
 	Drops      []string       `json:"drops"`
 	Changes    []TableChanges `json:"changes"`
-	// Truncated: there are more changes than listed.
-	Truncated bool `json:"truncated"`
+	// Truncated: something is left out. The first warning says so, and Omitted and the rows say
+	// what.
+	Truncated bool    `json:"truncated"`
+	Omitted   Omitted `json:"omitted"`
+}
+
+// Omitted is what a preview leaves out besides lines of the rows that it lists.
+type Omitted struct {
+	// Rows has the number of rows that are not listed, by table.
+	Rows map[string]int `json:"rows,omitempty"`
+	// Warnings: there may be more of them.
+	Warnings bool `json:"warnings,omitempty"`
 }
 
 // Resolution is the decision that the constitution would make.
@@ -130,5 +139,6 @@ func Run(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
 	if err != nil {
 		return nil, err
 	}
+	r.warnOfOmissions()
 	return r, nil
 }

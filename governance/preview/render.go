@@ -2,20 +2,23 @@ package preview
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/ecdsa"
 	"crypto/sha256"
 	"crypto/x509"
 	"encoding/hex"
-	"encoding/json"
 	"encoding/pem"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"concordat/governance/diff"
 	"concordat/governance/tables"
+	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
+	"concordat/ledger/plain"
 )
 
 // Value is one side of a row, in a form for people.
@@ -24,10 +27,10 @@ type Value struct {
 	Kind string `json:"kind"`
 	Size int    `json:"size"`
 	// SHA256 is the digest of the bytes.
-	SHA256       string        `json:"sha256"`
-	JSON         any           `json:"json,omitempty"` // with descriptions in place of certificates and long texts
-	Certificates []Certificate `json:"certificates,omitempty"`
-	Hex          string        `json:"hex,omitempty"` // the first bytes of a binary value
+	SHA256       string         `json:"sha256"`
+	JSON         jsondoc.Opaque `json:"json,omitempty"` // if small; certificates are described
+	Certificates []Certificate  `json:"certificates,omitempty"`
+	Hex          string         `json:"hex,omitempty"` // the first bytes of a binary value
 }
 
 // Certificate has the parts of a certificate that people compare.
@@ -40,143 +43,140 @@ type Certificate struct {
 }
 
 const (
-	maxHex      = 32  // bytes of a binary value that are shown
-	maxString   = 512 // bytes of a text inside JSON
+	hexLine     = 32 // bytes of a binary value in one line
 	maxJSON     = 32 << 10
-	maxNested   = 24 // levels of JSON: each line is indented by its level
-	maxCerts    = 16
 	pemHead     = "-----BEGIN "
 	keyStandsIn = "unchanged" // for a certificate that the stand-in key made
 )
 
+// size returns about how many bytes a value takes in a preview.
+func (v *Value) size() (n int) {
+	if v == nil {
+		return 0
+	}
+	for _, c := range v.Certificates {
+		n += rowBytes + len(c.Subject)
+	}
+	return n + len(v.JSON)
+}
+
 func keyText(key []byte) string {
-	if bytes.Equal(key, tables.Z8) {
+	switch {
+	case bytes.Equal(key, tables.Z8):
 		return ""
-	}
-	if s := string(key); printable(s) && len(s) <= diff.MaxWidth {
-		return s
-	}
-	if len(key) > maxHex {
-		return fmt.Sprintf("0x%x… (%d bytes)", key[:maxHex], len(key))
+	case isText(key):
+		return string(key)
 	}
 	return fmt.Sprintf("0x%x", key)
 }
 
-// printable reports whether bytes are a text.
-func printable(s string) bool {
-	return utf8.ValidString(s) && !strings.ContainsFunc(s, func(c rune) bool {
-		return c < 0x20 && c != '\n' && c != '\r' && c != '\t' || c == 0x7f
-	})
+// isText reports whether bytes are a text. A few control characters do not make them binary, or one
+// of them would hide the rest.
+func isText(b []byte) bool {
+	controls := 0
+	for _, c := range b {
+		if c < ' ' && c != '\n' && c != '\r' && c != '\t' {
+			controls++
+		}
+	}
+	return utf8.Valid(b) && controls <= len(b)/8
 }
 
-// render finds out the kind of a value, and returns it with its lines for people.
-func (r *rehearsal) render(b []byte) (*Value, []string) {
+// rawText returns bytes as they are if they are a text, and otherwise as hexadecimal lines.
+func rawText(b []byte) string {
+	if isText(b) {
+		return string(b)
+	}
+	var text strings.Builder
+	for line := range slices.Chunk(b, hexLine) {
+		fmt.Fprintf(&text, "%x\n", line)
+	}
+	return text.String()
+}
+
+// shown is a value with its text for people.
+type shown struct {
+	value   *Value
+	text    string
+	omitted int // lines of the value that the text lacks
+}
+
+// render finds out the kind of a value, and describes it.
+func (r *rehearsal) render(table string, b []byte) shown {
 	digest := sha256.Sum256(b)
 	v := &Value{Size: len(b), SHA256: hex.EncodeToString(digest[:])}
 	switch {
 	case bytes.Equal(b, tables.Z8):
 		v.Kind = "present"
-		return v, []string{"present"}
+		return shown{value: v, text: "present\n"}
+	case table == tables.ModulesBytecode: // compiled from the modules, and never run
+		return shown{value: v, text: v.binary(b)}
 	case len(b) > maxValue:
-		return v.binary(b)
+		return shown{v, v.binary(b), 1 + bytes.Count(b, []byte("\n"))}
 	}
-	if lines, ok := r.json(v, b); ok {
-		return v, lines
-	}
-	return r.text(v, string(b), b)
+	return shown{value: v, text: r.describe(v, table, b)}
 }
 
-// text renders a text: certificates, or lines.
-func (r *rehearsal) text(v *Value, s string, raw []byte) (*Value, []string) {
-	if certs := r.certificates(s); len(certs) > 0 {
-		v.Kind, v.Certificates = "certificate", certs
-		var lines []string
-		for _, c := range certs {
-			lines = append(lines, c.lines()...)
-		}
-		return v, lines
-	}
-	if !printable(s) {
-		return v.binary(raw)
-	}
+// describe returns all of a value as text. Code is returned byte for byte.
+func (r *rehearsal) describe(v *Value, table string, b []byte) string {
 	v.Kind = "text"
-	return v, strings.Split(strings.TrimSuffix(s, "\n"), "\n")
+	if table == tables.ModulesTable && utf8.Valid(b) {
+		return string(b)
+	}
+	doc, err := jsondoc.Parse(b)
+	s, isString := doc.Str()
+	switch {
+	case err != nil && !isText(b):
+		return v.binary(b) + rawText(b)
+	case err != nil:
+		s = string(b)
+	case !isString:
+		return r.json(v, doc)
+	case table == tables.Constitution:
+		return s
+	}
+	if v.Certificates = r.certificates(s); len(v.Certificates) > 0 {
+		v.Kind, s = "certificate", describeAll(v.Certificates, "\n", "\n")
+	}
+	return strings.TrimSuffix(s, "\n") + "\n"
 }
 
-func (v *Value) binary(b []byte) (*Value, []string) {
-	v.Kind, v.Hex = "binary", hex.EncodeToString(b[:min(len(b), maxHex)])
-	more := ""
-	if len(b) > maxHex {
-		more = "…"
-	}
-	return v, []string{fmt.Sprintf("%d bytes, SHA-256 %s: %s%s", v.Size, v.SHA256, v.Hex, more)}
+// binary returns a line with the size and the digest of a binary value.
+func (v *Value) binary(b []byte) string {
+	v.Kind, v.Hex = "binary", hex.EncodeToString(b[:min(len(b), hexLine)])
+	return fmt.Sprintf("%d bytes, SHA-256 %s\n", v.Size, v.SHA256)
 }
 
-// json renders a JSON document. A document that is a single string is rendered as that text,
-// because the constitution is stored so.
-func (r *rehearsal) json(v *Value, b []byte) ([]string, bool) {
-	d := json.NewDecoder(bytes.NewReader(b))
-	d.UseNumber()
-	var doc any
-	if d.Decode(&doc) != nil || d.More() {
-		return nil, false
-	}
-	if s, ok := doc.(string); ok {
-		_, lines := r.text(v, s, b)
-		return lines, true
-	}
-	doc = r.short(doc, 0)
-	var out bytes.Buffer
-	e := json.NewEncoder(&out)
-	e.SetEscapeHTML(false)
-	e.SetIndent("", "  ")
-	if e.Encode(doc) != nil {
-		return nil, false
-	}
+// json returns a document as indented lines.
+func (r *rehearsal) json(v *Value, doc jsondoc.Value) string {
+	doc, depth := r.readable(doc)
 	v.Kind = "json"
-	if out.Len() <= maxJSON {
-		v.JSON = doc
+	if compact := doc.Append(nil); len(compact) <= maxJSON && depth <= diff.MaxNested {
+		v.JSON = compact
 	}
-	return strings.Split(strings.TrimSuffix(out.String(), "\n"), "\n"), true
+	return strings.Join(diff.JSON(doc), "\n") + "\n"
 }
 
-// short replaces certificates, long texts and deeply nested values inside a document by
-// descriptions.
-func (r *rehearsal) short(doc any, level int) any {
-	switch d := doc.(type) {
-	case map[string]any:
-		if level == maxNested {
-			return nested(d)
-		}
-		for name, v := range d {
-			d[name] = r.short(v, level+1)
-		}
-	case []any:
-		if level == maxNested {
-			return nested(d)
-		}
-		for i, v := range d {
-			d[i] = r.short(v, level+1)
-		}
-	case string:
-		if certs := r.certificates(d); len(certs) > 0 {
-			texts := make([]string, len(certs))
-			for i, c := range certs {
-				texts[i] = strings.Join(c.lines(), ", ")
-			}
-			return strings.Join(texts, "; ")
-		}
-		if len(d) > maxString {
-			digest := sha256.Sum256([]byte(d))
-			return fmt.Sprintf("(text of %d bytes, SHA-256 %x)", len(d), digest)
-		}
+// readable returns a document with sorted members and described certificates, and its depth.
+func (r *rehearsal) readable(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
+	inner := func(v *jsondoc.Value) {
+		var below int
+		*v, below = r.readable(*v)
+		depth = max(depth, below+1)
 	}
-	return doc
-}
-
-func nested(doc any) string {
-	text, _ := json.Marshal(doc) // it was JSON
-	return fmt.Sprintf("(JSON of %d bytes, SHA-256 %x)", len(text), sha256.Sum256(text))
+	items, members := doc.Items(), doc.Members()
+	for i := range items {
+		inner(&items[i])
+	}
+	for i := range members {
+		inner(&members[i].Value)
+	}
+	slices.SortFunc(members, func(a, b jsondoc.Member) int { return cmp.Compare(a.Name, b.Name) })
+	s, _ := doc.Str()
+	if certs := r.certificates(s); len(certs) > 0 {
+		doc = jsondoc.Text(describeAll(certs, ", ", "; "))
+	}
+	return doc, depth
 }
 
 // certificates returns the certificates of a PEM text, or none if the text has anything else.
@@ -184,21 +184,31 @@ func (r *rehearsal) certificates(s string) (list []Certificate) {
 	if !strings.HasPrefix(s, pemHead) {
 		return nil
 	}
-	for rest := []byte(s); len(list) < maxCerts; {
-		var block *pem.Block
-		if block, rest = pem.Decode(rest); block == nil {
-			break
-		}
-		if block.Type != "CERTIFICATE" {
-			return nil
-		}
+	var again []byte
+	for block, rest := pem.Decode([]byte(s)); block != nil; block, rest = pem.Decode(rest) {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil
 		}
 		list = append(list, r.certificate(cert))
+		bare := &pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}
+		again = append(again, pem.EncodeToMemory(bare)...)
+	}
+	// The decoder skips whatever stands between and after the blocks.
+	unwrap := strings.NewReplacer("\n", "", "\r", "")
+	if unwrap.Replace(string(again)) != unwrap.Replace(s) {
+		return nil
 	}
 	return list
+}
+
+// describeAll joins the parts of each certificate by within, and the certificates by between.
+func describeAll(certs []Certificate, within, between string) string {
+	texts := make([]string, len(certs))
+	for i, c := range certs {
+		texts[i] = strings.Join(c.lines(), within)
+	}
+	return strings.Join(texts, between)
 }
 
 func (r *rehearsal) certificate(cert *x509.Certificate) Certificate {
@@ -215,7 +225,7 @@ func (r *rehearsal) certificate(cert *x509.Certificate) Certificate {
 }
 
 func (c Certificate) lines() []string {
-	lines := []string{"certificate of " + c.Subject}
+	lines := []string{"certificate of " + plain.Line(c.Subject)}
 	if c.ID != "" {
 		lines = append(lines, "id "+c.ID)
 	}

@@ -15,9 +15,12 @@ import (
 // Dossier is a proposal with everything that the service tells about it.
 type Dossier struct {
 	*Proposal
-	Text    []byte // as it was submitted
-	Members []MemberInfo
-	Ballots []Ballot
+	Text []byte // as it was submitted
+	// Unverified says why Text could not be checked against the id and the proposer's signature. It
+	// is "" if it was checked.
+	Unverified string
+	Members    []MemberInfo
+	Ballots    []Ballot
 	// Gone counts the ballots of members who were removed since. They do not count.
 	Gone    int
 	History []Event // empty from services of CCF, which have no history
@@ -46,8 +49,9 @@ const (
 	VoteFailed = "failed"
 )
 
-// Dossier asks for a proposal and everything around it.
-func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
+// Submitted asks for a proposal, its text and the members, and leaves the rest of the dossier
+// empty. It returns ErrNotSigned if the node shows another text than the id stands for.
+func (c *Client) Submitted(ctx context.Context, id string) (*Dossier, error) {
 	d := &Dossier{}
 	var err error
 	if d.Proposal, err = c.Proposal(ctx, id); err != nil {
@@ -59,6 +63,18 @@ func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
 	if d.Members, err = c.Members(ctx); err != nil {
 		return nil, err
 	}
+	if d.Unverified, err = c.verify(ctx, id, d); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Dossier asks for a proposal, as Submitted does, and for everything around it.
+func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
+	d, err := c.Submitted(ctx, id)
+	if err != nil {
+		return nil, err
+	}
 	if d.State == "Open" {
 		d.Preview, d.Untried = c.try(ctx, id)
 	}
@@ -67,6 +83,11 @@ func (c *Client) Dossier(ctx context.Context, id string) (*Dossier, error) {
 	}
 	d.History, _ = c.History(ctx, id)
 	return d, nil
+}
+
+// Incomplete reports whether the dossier of an open proposal lacks some of its effects.
+func (d *Dossier) Incomplete() bool {
+	return d.State == "Open" && (d.Preview == nil || d.Preview.Truncated)
 }
 
 // try returns the effects of a proposal, or why the service cannot tell them.

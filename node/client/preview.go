@@ -39,6 +39,14 @@ type Preview struct {
 		Rows  []PreviewRow `json:"rows"`
 	} `json:"changes"`
 	Truncated bool `json:"truncated"`
+	// Omitted is nil from nodes that cut lines and values without counting them.
+	Omitted *Omitted `json:"omitted,omitempty"`
+}
+
+// Omitted is what a preview leaves out besides lines of the rows that it lists.
+type Omitted struct {
+	Rows     map[string]int `json:"rows,omitempty"`     // how many are not listed, by table
+	Warnings bool           `json:"warnings,omitempty"` // there may be more of them
 }
 
 // Warning is something in a proposal that its voters may not have meant.
@@ -60,7 +68,9 @@ type PreviewRow struct {
 	Change string          `json:"change"`
 	Old    json.RawMessage `json:"old,omitempty"`
 	New    json.RawMessage `json:"new,omitempty"`
-	Lines  []string        `json:"lines"`
+	Lines  []string        `json:"lines"` // raw: they may have characters that do not print
+	// Omitted is the number of further lines, for which the preview had no room.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 // Preview asks for the effects of an open proposal.

@@ -260,6 +260,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		return seen
 	})
 	members.CheckRoots(cfg.Historical.SignedRoot)
+	members.ReadLedger(cfg.Historical)
 	members.ShowRefreshes(s.TokenKeys.Status)
 	return []frontend.Actor{
 		{Name: "node", Exempt: true, Endpoints: with(operator.Endpoints(cfg)), Info: frontend.Info{

@@ -26,6 +26,7 @@ type Handlers struct {
 	previews previews
 	look     func() preview.Nodes
 	signed   SignedRoots
+	stored   StoredLedger
 	turns    turns
 	floor    Floor
 	refusals refusals

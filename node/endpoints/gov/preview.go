@@ -52,7 +52,10 @@ func (h *Handlers) previewEndpoints() []frontend.Endpoint {
 	ask.Mode, ask.Forwarding = frontend.ReadOnly, frontend.ForwardNever
 	stored := read(proposals+"/{proposalId}/preview", h.previewStored)
 	stored.Forwarding = frontend.ForwardNever
-	return []frontend.Endpoint{ask, stored, read(proposals+"/{proposalId}/history", getHistory)}
+	signature := read(proposals+"/{proposalId}/signature", h.getSignature)
+	signature.Forwarding = frontend.ForwardNever
+	history := read(proposals+"/{proposalId}/history", getHistory)
+	return []frontend.Endpoint{ask, stored, signature, history}
 }
 
 // previewText previews a proposal that is not submitted yet.

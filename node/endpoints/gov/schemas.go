@@ -81,7 +81,8 @@ var schemas = object{
 			"what": text, "memberId?": id, "transactionId": text, "createdAt?": number,
 		})),
 	}),
-	"ProposalList": listOf("Proposal"),
+	"SignedProposal": shape(object{"request": text, "root": text}),
+	"ProposalList":   listOf("Proposal"),
 	"ProposalText": open(shape(object{"actions": arrayOf(open(shape(object{
 		"name": text, "args?": free,
 	})))})),
@@ -198,9 +199,10 @@ var previewSchema = shape(object{
 	"drops":    arrayOf(id),
 	"changes": arrayOf(shape(object{"table": text, "rows": arrayOf(shape(object{
 		"key": text, "change": oneOf("added", "removed", "changed"), "old?": ref("PreviewValue"),
-		"new?": ref("PreviewValue"), "lines": arrayOf(text),
+		"new?": ref("PreviewValue"), "lines": arrayOf(text), "omitted?": number,
 	}))})),
 	"truncated": boolean,
+	"omitted":   shape(object{"rows?": mapOf(number), "warnings?": boolean}),
 })
 
 var previewValueSchema = shape(object{

@@ -1,0 +1,139 @@
+package review
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"concordat/governance/motion"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/keys"
+)
+
+// Argument is a part of a proposal that the sentence about its action does not have in full.
+type Argument struct {
+	Action int    `json:"action"` // its number, from 1; 0 for what stands outside the actions
+	Name   string `json:"name"`
+	Text   string `json:"text,omitempty"` // raw
+	// Omitted is the number of lines of the text, if a view leaves it out.
+	Omitted int `json:"omitted,omitempty"`
+	// InDiff: the rows that Complete computes show it.
+	InDiff bool `json:"-"`
+}
+
+// Arguments returns all of a proposal that its steps do not say. A constitution may read any of it.
+func Arguments(text []byte, steps []motion.Step) []Argument {
+	code := CodeOf(text)
+	if code.Unreadable {
+		return []Argument{{Name: "text", Text: string(text)}}
+	}
+	doc, _ := jsondoc.Parse(text) // it is readable
+	list := besides(0, "", doc, "actions")
+	for i, action := range doc.Get("actions").Items() {
+		name, named := action.Get("name").Str()
+		args, given := action.Lookup("args")
+		if !named || given && !args.IsNull() && args.Kind() != jsondoc.Object {
+			list = append(list, argument(i+1, "action", action))
+			continue
+		}
+		list = append(list, besides(i+1, "beside args: ", action, "name", "args")...)
+		sentence := ""
+		if i < len(steps) {
+			sentence = steps[i].Sentence
+		}
+		list = append(list, unsaid(i+1, name, args, sentence)...)
+	}
+	for i := range list { // the rows show only the code that counts in the end
+		list[i].InDiff = list[i].InDiff && len(code.Unclear) == 0
+	}
+	return list
+}
+
+// unsaid returns the arguments of an action that its sentence lacks.
+func unsaid(action int, name string, args jsondoc.Value, sentence string) (list []Argument) {
+	if strings.Contains(sentence, sortedJSON(args)) {
+		return nil
+	}
+	for _, m := range args.Members() {
+		if files := codeArgument(action, name, m); files != nil {
+			list = append(list, files...)
+		} else if !says(sentence, name, m) {
+			list = append(list, argument(action, m.Name, m.Value))
+		}
+	}
+	return list
+}
+
+// argument returns a string of several lines as that text, and any other value as JSON.
+func argument(action int, name string, v jsondoc.Value) Argument {
+	text, _ := v.Str()
+	if !strings.Contains(text, "\n") {
+		text = string(v.Append(nil))
+	}
+	return Argument{Action: action, Name: name, Text: text}
+}
+
+// besides returns the members of an object but the known ones.
+func besides(action int, prefix string, v jsondoc.Value, known ...string) []Argument {
+	list := []Argument{}
+	for _, m := range v.Members() {
+		if !slices.Contains(known, m.Name) {
+			list = append(list, argument(action, prefix+m.Name, m.Value))
+		}
+	}
+	return list
+}
+
+// codeArgument returns a constitution, or the files of an application. It returns nil for other
+// arguments.
+func codeArgument(action int, name string, m jsondoc.Member) []Argument {
+	if script, ok := m.Value.Str(); ok && name == "set_constitution" && m.Name == "constitution" {
+		return []Argument{{Action: action, Name: m.Name, Text: script, InDiff: true}}
+	}
+	if name != "set_js_app" || m.Name != "bundle" || !isBundle(m.Value) {
+		return nil
+	}
+	metadata := m.Value.Get("metadata")
+	endpoints := indented(metadata.Get("endpoints"))
+	list := slices.Concat(besides(action, "bundle.", m.Value, "metadata", "modules"),
+		besides(action, "bundle.metadata.", metadata, "endpoints"),
+		[]Argument{{Action: action, Name: "endpoints", Text: endpoints, InDiff: true}})
+	for i, module := range m.Value.Get("modules").Items() {
+		file, _ := module.Get("name").Str()
+		source, _ := module.Get("module").Str()
+		list = append(list,
+			Argument{Action: action, Name: "module " + file, Text: source, InDiff: true})
+		list = append(list,
+			besides(action, fmt.Sprintf("bundle.modules[%d].", i), module, "name", "module")...)
+	}
+	return list
+}
+
+// says reports whether the sentence about an action has all of one of its arguments.
+func says(sentence, name string, m jsondoc.Member) bool {
+	action := motion.Find(name)
+	if action == nil || action.Field(m.Name) == nil {
+		return false
+	}
+	text, isString := m.Value.Str()
+	if cert, err := keys.ParseCertPEM([]byte(text)); err == nil &&
+		strings.Count(text, "-----BEGIN ") == 1 {
+		text = keys.CertID(cert.Raw)
+	}
+	if !isString {
+		text = sortedJSON(m.Value)
+	}
+	return strings.Contains(sentence, text)
+}
+
+// sortedJSON returns a value as sentences have it.
+func sortedJSON(v jsondoc.Value) string {
+	d := json.NewDecoder(bytes.NewReader(v.Append(nil)))
+	d.UseNumber()
+	var value any
+	_ = d.Decode(&value) // it was just written
+	text, _ := jsondoc.Plain(value)
+	return string(text)
+}

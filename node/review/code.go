@@ -1,0 +1,132 @@
+package review
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+
+	"concordat/governance/diff"
+	"concordat/ledger/jsondoc"
+)
+
+// Code is the code that a proposal leaves in force, as the default constitution reads its text.
+type Code struct {
+	Constitution *string // nil if the proposal sets none
+	App          *App    // nil if it neither sets nor removes the application
+	// Others names the actions that set no code.
+	Others []string
+	// Unclear lists code that a later part of the proposal replaces, or that has an unknown form.
+	Unclear []string
+	// Unreadable: the text is not a list of actions. A constitution may still accept it, since
+	// JavaScript reads JSON that is refused here, such as half of a surrogate pair.
+	Unreadable bool
+}
+
+// App is an application. One that is removed has nothing.
+type App struct {
+	Metadata  jsondoc.Value     // app.json
+	Modules   map[string]string // by name, which is the key of the row without its first slash
+	Endpoints map[string]string // as indented JSON, by the key of the row
+}
+
+// CodeOf reads the text of a proposal.
+func CodeOf(text []byte) *Code {
+	doc, err := jsondoc.Parse(text)
+	c := &Code{Unreadable: err != nil || doc.Get("actions").Kind() != jsondoc.Array}
+	for i, action := range doc.Get("actions").Items() {
+		name, _ := action.Get("name").Str()
+		args, again, known := action.Get("args"), false, true
+		switch name {
+		case "set_constitution":
+			var script string
+			if script, known = args.Get("constitution").Str(); known {
+				again, c.Constitution = c.Constitution != nil, &script
+			}
+		case "set_js_app":
+			if known = isBundle(args.Get("bundle")); known {
+				again = c.App != nil
+				c.App = c.readApp(args.Get("bundle"))
+			}
+		case "remove_js_app":
+			again, c.App = c.App != nil, &App{}
+		default:
+			c.Others = append(c.Others, name)
+		}
+		if again {
+			c.unclear("action %d replaces the code of an earlier action", i+1)
+		}
+		if !known {
+			c.unclear("action %d has code in an unknown form", i+1)
+		}
+	}
+	return c
+}
+
+func (c *Code) unclear(format string, args ...any) {
+	c.Unclear = append(c.Unclear, fmt.Sprintf(format, args...))
+}
+
+// isBundle reports whether a value has the form of an application.
+func isBundle(bundle jsondoc.Value) bool {
+	modules, paths := bundle.Get("modules"), bundle.Get("metadata").Get("endpoints")
+	ok := modules.Kind() == jsondoc.Array && paths.Kind() == jsondoc.Object
+	for _, m := range modules.Items() {
+		ok = ok && m.Get("name").Kind() == jsondoc.String && m.Get("module").Kind() == jsondoc.String
+	}
+	for _, path := range paths.Members() {
+		ok = ok && path.Value.Kind() == jsondoc.Object
+	}
+	return ok
+}
+
+// readApp reads a bundle. Of two modules or endpoints with one name, the last one counts.
+func (c *Code) readApp(bundle jsondoc.Value) *App {
+	a := &App{bundle.Get("metadata"), map[string]string{}, map[string]string{}}
+	put := func(rows map[string]string, what, key, text string) {
+		if _, twice := rows[key]; twice {
+			c.unclear("%s %q is given twice", what, diff.Cut(key))
+		}
+		rows[key] = text
+	}
+	for _, m := range bundle.Get("modules").Items() {
+		name, _ := m.Get("name").Str()
+		source, _ := m.Get("module").Str()
+		put(a.Modules, "module", name, source)
+	}
+	for _, path := range a.Metadata.Get("endpoints").Members() {
+		for _, verb := range path.Value.Members() {
+			put(a.Endpoints, "endpoint", strings.ToUpper(verb.Name)+" "+path.Name,
+				normalJSON(endpointRow(verb.Value)))
+		}
+	}
+	return a
+}
+
+// endpointRow returns an endpoint as it is stored: its module's name begins with a slash.
+func endpointRow(endpoint jsondoc.Value) []byte {
+	var row []jsondoc.Member
+	for _, m := range endpoint.Members() {
+		if name, ok := m.Value.Str(); ok && m.Name == "js_module" {
+			m.Value = jsondoc.Text("/" + name)
+		}
+		row = append(row, m)
+	}
+	return jsondoc.Fields(row...).Append(nil)
+}
+
+// normalJSON returns a document as indented lines, in one form for all spellings that JavaScript
+// reads as the same value. A text that is not JSON stays as it is.
+func normalJSON(text []byte) string {
+	var value any
+	if json.Unmarshal(text, &value) != nil {
+		return string(text)
+	}
+	sorted, _ := json.Marshal(value) // it was JSON
+	doc, err := jsondoc.Parse(sorted)
+	if err != nil {
+		return string(text)
+	}
+	return indented(doc)
+}
+
+func indented(doc jsondoc.Value) string { return strings.Join(diff.JSON(doc), "\n") + "\n" }

@@ -1,0 +1,129 @@
+package review
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+
+	"concordat/js-apps/bundle"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/saved"
+)
+
+// Comparison says how the code of a proposal differs from a member's own build.
+type Comparison struct {
+	Equal bool `json:"equal"`
+	// Compared names what the proposal sets: the constitution, the application, or both.
+	Compared []string `json:"compared"`
+	// Problems are reasons other than differences why the two are not equal.
+	Problems    []string     `json:"problems"`
+	Differences []Difference `json:"differences"`
+	// OtherActions names the actions that set no code. Equal says nothing about them.
+	OtherActions []string `json:"otherActions"`
+}
+
+// Difference is a file or an endpoint that is not the same in the build and in the proposal.
+type Difference struct {
+	What   string   `json:"what"` // file, module or endpoint
+	Name   string   `json:"name"`
+	Change string   `json:"change"` // extra, missing or different, in the proposal
+	Lines  []string `json:"lines"`  // from the build to the proposal, raw
+}
+
+// Compare compares the code of a proposal with a build. That is a folder with constitution.js or an
+// application, or the file of a constitution or a bundle. It is read as for a proposal.
+func Compare(text []byte, build string) (*Comparison, error) {
+	info, err := os.Stat(build)
+	if err != nil {
+		return nil, err
+	}
+	code := CodeOf(text)
+	c := &Comparison{
+		Compared: []string{}, Problems: append([]string{}, code.Unclear...),
+		Differences: []Difference{}, OtherActions: append([]string{}, code.Others...),
+	}
+	if code.Constitution != nil {
+		file := build
+		if info.IsDir() {
+			file = filepath.Join(build, constitutionFile)
+		}
+		if err := c.constitution(*code.Constitution, file); err != nil {
+			return nil, err
+		}
+	}
+	if code.App != nil {
+		c.app(code.App, build)
+	}
+	switch {
+	case code.Unreadable:
+		c.Problems = append(c.Problems, "the text is not a list of actions that can be read")
+	case len(c.Compared) == 0:
+		c.Problems = append(c.Problems, "the proposal sets no constitution and no application")
+	}
+	c.Equal = len(c.Problems)+len(c.Differences) == 0
+	return c, nil
+}
+
+func (c *Comparison) constitution(proposed, file string) error {
+	c.Compared = append(c.Compared, "constitution")
+	own := map[string]string{}
+	text, err := os.ReadFile(file)
+	if err == nil {
+		text, err = saved.Text(text)
+		own[constitutionFile] = string(text)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%s: %w", file, err)
+	}
+	c.add("file", own, map[string]string{constitutionFile: proposed})
+	return nil
+}
+
+func (c *Comparison) app(proposed *App, build string) {
+	c.Compared = append(c.Compared, "application")
+	own, err := builtApp(build)
+	if err != nil {
+		c.Problems = append(c.Problems,
+			"the proposal replaces the application, and none was built: "+err.Error())
+		return
+	}
+	c.add("module", own.Modules, proposed.Modules)
+	c.add("endpoint", own.Endpoints, proposed.Endpoints)
+	c.add("file", own.otherMetadata(), proposed.otherMetadata())
+}
+
+func builtApp(build string) (*App, error) {
+	b, err := bundle.Build(build)
+	if err != nil {
+		return nil, err
+	}
+	text, err := b.JSON()
+	if err != nil {
+		return nil, err
+	}
+	doc, err := jsondoc.Parse(text)
+	return new(Code).readApp(doc), err
+}
+
+// otherMetadata returns what app.json has besides the endpoints.
+func (a *App) otherMetadata() map[string]string {
+	var rest []jsondoc.Member
+	for _, m := range a.Metadata.Members() {
+		if m.Name != "endpoints" {
+			rest = append(rest, m)
+		}
+	}
+	return map[string]string{metadataFile: normalJSON(jsondoc.Fields(rest...).Append(nil))}
+}
+
+// inProposal names the change of a row from the point of view of the build.
+var inProposal = map[string]string{"added": "extra", "removed": "missing", "changed": "different"}
+
+func (c *Comparison) add(what string, own, proposed map[string]string) {
+	for _, row := range (table{old: own, new: proposed}).rows() {
+		c.Differences = append(c.Differences,
+			Difference{what, row.Key, inProposal[row.Change], row.Lines})
+	}
+}

@@ -1,0 +1,114 @@
+// Package review prepares what a member reads before a vote, and trusts a node as little as it can.
+// The text of a proposal is verified against its id by package client. From that text, this package
+// computes the changes of the constitution, the modules and the endpoints, writes them as files,
+// and compares them with the member's own build.
+//
+// The code in force, the ballots and the effects on other tables remain the node's word.
+package review
+
+import (
+	"context"
+	"regexp"
+	"slices"
+	"strings"
+
+	"concordat/governance/diff"
+	"concordat/governance/tables"
+	"concordat/node/client"
+)
+
+// Codes of the warnings that this package adds, besides diff.IncompleteCode.
+const (
+	// PreviewDiffers: the node's preview has other code than the text of the proposal.
+	PreviewDiffers = "PreviewDiffers"
+	// CodeUnclear: the proposal sets code twice, or in a form that cannot be read.
+	CodeUnclear = "CodeUnclear"
+)
+
+// Proposal returns the dossier of a proposal, with its preview completed.
+func Proposal(ctx context.Context, service *client.Client, id string) (*client.Dossier, error) {
+	d, err := service.Dossier(ctx, id)
+	if err != nil || d.Preview == nil {
+		return d, err
+	}
+	return d, Complete(ctx, service, d.Text, d.Preview)
+}
+
+// Complete replaces the rows of code in a node's preview by those that follow from the text of the
+// proposal, whole. If anything is still left out, the first warning says so and Truncated is set.
+func Complete(ctx context.Context, service *client.Client, text []byte, p *client.Preview) error {
+	code := CodeOf(text)
+	changed, err := code.tables(ctx, service)
+	if err != nil {
+		return err
+	}
+	first := []client.Warning{}
+	var differing []string
+	for _, t := range changed {
+		differing = append(differing, t.replaceIn(p)...)
+	}
+	missing := omissions(p)
+	if code.Unreadable {
+		missing = append(missing, unreadable)
+	}
+	if p.Truncated = len(missing) > 0; p.Truncated {
+		first = append(first,
+			client.Warning{Code: diff.IncompleteCode, Text: strings.Join(missing, " ")})
+	}
+	if len(differing) > 0 {
+		first = append(first, client.Warning{Code: PreviewDiffers, Text: "The node's preview and " +
+			"the text of the proposal disagree about " + some(differing) + ". The node is wrong, " +
+			"the constitution does more than the text says, or the state just changed: ask " +
+			"another node. Rows from the text come first, then the node's."})
+	}
+	if len(code.Unclear) > 0 {
+		first = append(first, client.Warning{Code: CodeUnclear, Text: some(code.Unclear) + "."})
+	}
+	p.Warnings = append(first, slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
+		return w.Code == diff.IncompleteCode
+	})...)
+	return nil
+}
+
+const unreadable = "The text is not a list of actions that this program can read, so its code " +
+	"was not checked: read the text itself."
+
+// some joins the first few of a list.
+func some(list []string) string {
+	const few = 5
+	if len(list) > few {
+		return strings.Join(list[:few], "; ") + "; and more"
+	}
+	return strings.Join(list, "; ")
+}
+
+// cutUncounted matches the lines in which a node that does not count omissions left something out.
+var cutUncounted = regexp.MustCompile(
+	`^@@ and more|… \(\d+ bytes\)$|\((text|JSON) of \d+ bytes, |^.\d+ bytes, SHA-256 .*…$`)
+
+// omissions returns the sentences that say what a preview lacks.
+func omissions(p *client.Preview) (sentences []string) {
+	var count diff.Omissions
+	cut := p.Truncated
+	for _, t := range p.Changes {
+		for _, row := range t.Rows {
+			count.Lines += max(row.Omitted, 0)
+			cut = cut || t.Table != tables.ModulesBytecode && (cutUncounted.MatchString(row.Key) ||
+				slices.ContainsFunc(row.Lines, cutUncounted.MatchString))
+		}
+	}
+	if p.Omitted == nil {
+		if !cut {
+			return nil
+		}
+		return []string{"This node, of an older version, cuts long rows and lists."}
+	}
+	count.Warnings = p.Omitted.Warnings
+	for _, rows := range p.Omitted.Rows {
+		count.Rows += max(rows, 0)
+	}
+	if text := count.String(); text != "" {
+		return []string{text}
+	}
+	return nil
+}
