@@ -13,6 +13,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/node/recovery/election"
+	"concordat/node/recovery/lineage"
 )
 
 // Alone has the settings for nodes that reopen the service without members. The members must have
@@ -56,28 +57,35 @@ func (b *Beginning) Reopen(ctx context.Context, last ledger.TxID) error {
 	return b.openAlone(ctx, vote)
 }
 
-// vote returns this node's part in the election of the node that goes on. It has the vote that the
-// node gave before a restart.
+// vote returns this node's part in the election of the node that goes on. It has the vote and the
+// veto from before a restart.
 func (b *Beginning) vote(last ledger.TxID) (*election.Vote, error) {
 	a, dir := b.Alone, b.Dir
-	self := election.Candidate{
-		Address: a.Address, Service: keys.CertKeyID(b.Previous), Created: governing.Behind(last),
-	}
-	others := election.Others(a.Addresses, self.Address)
-	self.Nodes, self.Members, self.Late = len(others)+1, b.members,
+	v := b.asker()
+	self := &v.Self
+	self.Service, self.Created = keys.CertKeyID(b.Previous), governing.Behind(last)
+	self.Key = lineage.KeyOf(b.ServiceCert)
+	self.Nodes, self.Members, self.Late = len(v.Others)+1, b.members,
 		election.Late(a.Addresses, self.Address, b.places)
-	var err error
-	self.Choice, err = election.Recorded(dir, self.Service)
+	record, err := election.ReadRecord(dir, self.Service)
+	self.Recall(record, b.left)
+	v.Save = func(r election.Record) error { return r.Write(dir) }
+	v.Show = func(shown election.Ballot) { b.ballot.Store(&shown) }
+	v.Over = func() bool {
+		s, err := b.service()
+		return err != nil || s.Status != tables.ServiceRecovering
+	}
+	return v, err
+}
+
+// asker returns as much of a Vote as it takes to ask the other nodes.
+func (b *Beginning) asker() *election.Vote {
+	a := b.Alone
 	return &election.Vote{
-		Self: self, Others: others, Retry: a.Retry, Limit: a.Limit, Minority: a.Minority,
-		Ask:  election.Network,
-		Cast: func(choice string) error { return election.Record(dir, self.Service, choice) },
-		Show: func(shown election.Ballot) { b.ballot.Store(&shown) },
-		Over: func() bool {
-			s, err := b.service()
-			return err != nil || s.Status != tables.ServiceRecovering
-		}, Log: b.Log,
-	}, err
+		Self:   election.Candidate{Address: a.Address, Known: election.Known{Services: b.services}},
+		Others: election.Others(a.Addresses, a.Address), Retry: a.Retry, Limit: a.Limit,
+		Minority: a.Minority, Ask: election.Network, Log: b.Log,
+	}
 }
 
 func goesOn(chosen election.Candidate) error {

@@ -24,6 +24,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
+	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/public"
 	"concordat/node/sync/snapshots"
 )
@@ -66,6 +67,9 @@ type Beginning struct {
 	// addresses for users.
 	members int
 	places  []string
+	// services are those of the ledger that is recovered. left is what the other files show.
+	services lineage.Lineage
+	left     *lineage.Leftovers
 }
 
 // Begin makes this node the one that begins the recovery. It must be called first.
@@ -80,9 +84,14 @@ func (r *Recovery) Begin(s Start) *Beginning {
 // Read reads the public part of the ledger into the state, and makes the ledger secret for the
 // entries of the new service.
 func (b *Beginning) Read(ctx context.Context) (*public.Result, error) {
+	b.services = b.ShowLineage(b.Previous, b.Dir, b.Archives)
 	res, err := b.read(ctx)
 	if err != nil {
+		b.warnOthers(ctx, err)
 		return nil, err
+	}
+	if err := b.traceServices(ctx); err != nil {
+		return nil, errors.Join(err, res.Files.Close())
 	}
 	last := res.Origin.Last
 	if d := res.Dropped; d.Entries > 0 || d.Torn != nil {

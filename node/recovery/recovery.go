@@ -108,6 +108,8 @@ type Recovery struct {
 	// see of its vote on which node does that.
 	alone  atomic.Pointer[election.Vote]
 	ballot atomic.Pointer[election.Ballot]
+	// known is what other nodes see of the services in this node's files.
+	known atomic.Pointer[election.Known]
 	// done is the last seqno that was read so far, and target the last one to read.
 	target, done atomic.Uint64
 }

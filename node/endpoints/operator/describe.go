@@ -49,12 +49,18 @@ var (
 	})
 	healingSchema = object(members{
 		"service": hash, "address": text, "nodes": count, "vote?": text, "waiting?": text,
+		"members?": count, "late?": flag, "reached?": TxID,
+		"veto?": object(members{"address": text, "opened": flag}),
+	})
+	lineageSchema = object(members{
+		"services?":     list(object(members{"recovery_count": count, "key_id?": hash})),
+		"named_key_id?": hash,
 	})
 	networkSchema = object(members{
 		"current_service_create_txid": orNull(TxID), "current_view": orNull(count),
 		"primary_id": orNull(hash), "recovery_count": count,
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
-		"self_healing?": healingSchema, "replacements?": object(members{
+		"lineage?": lineageSchema, "self_healing?": healingSchema, "replacements?": object(members{
 			"used": count, "left": count, "newest?": object(members{
 				"again?": count, "node_id": hash, "replaces": hash, "rule": count,
 				"silent_seconds": count, "used": count,
@@ -177,7 +183,7 @@ var documented = map[string]frontend.Doc{
 	"GET /state": answers(object(members{
 		"last_recovered_seqno?": count, "last_signed_seqno": count, "node_id": hash,
 		"recovery_target_seqno?": count, "self_healing?": healingSchema, "startup_seqno": count,
-		"stop_notice": flag,
+		"stop_notice": flag, "lineage?": lineageSchema,
 		"state": oneOf(string(Uninitialized), string(Initialized), string(Pending),
 			string(PartOfPublicNetwork), string(PartOfNetwork), string(ReadingPublicLedger),
 			string(ReadingPrivateLedger)),

@@ -53,6 +53,8 @@ type networkInfo struct {
 	Status      tables.ServiceStatus `json:"service_status"`
 	// Healing is beyond CCF. It is present only during a recovery without members.
 	Healing *election.Ballot `json:"self_healing,omitempty"`
+	// Lineage is beyond CCF. It is present until a node that joins or recovers is open.
+	Lineage *election.Known `json:"lineage,omitempty"`
 	// Replacements is beyond CCF. It is present while members allow them.
 	Replacements *Replacements `json:"replacements,omitempty"`
 	// Renewal is beyond CCF. It is present while members let the primary renew certificates.
@@ -114,6 +116,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	}
 	info := networkInfo{
 		Certificate: row.Cert, Data: row.ServiceData, Status: row.Status, Healing: h.Node.Healing(),
+		Lineage: h.Node.Lineage(),
 	}
 	if info.Replacements, err = ReplacementsOf(c.Tx()); err != nil {
 		return err

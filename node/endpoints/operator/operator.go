@@ -55,6 +55,8 @@ type Node interface {
 	// Healing is this node's part in the election of a node that reopens the service without
 	// members; nil outside such an election.
 	Healing() *election.Ballot
+	// Lineage tells such an election which services this node's files have; nil once it is open.
+	Lineage() *election.Known
 	SelfSignedCertPEM() string
 	Evidence() *attest.Evidence
 	// Ready reports whether the gov and app frontends are open.

@@ -48,6 +48,7 @@ func (h *handlers) getState(c *frontend.Context) error {
 	out := struct {
 		Recovered  *ledger.Seqno    `json:"last_recovered_seqno,omitempty"`
 		LastSigned ledger.Seqno     `json:"last_signed_seqno"`
+		Lineage    *election.Known  `json:"lineage,omitempty"` // beyond CCF
 		ID         string           `json:"node_id"`
 		Target     *ledger.Seqno    `json:"recovery_target_seqno,omitempty"`
 		Healing    *election.Ballot `json:"self_healing,omitempty"` // beyond CCF
@@ -55,8 +56,8 @@ func (h *handlers) getState(c *frontend.Context) error {
 		State      State            `json:"state"`
 		Stop       bool             `json:"stop_notice"`
 	}{
-		nil, h.Node.LastSigned(), h.Node.ID(), nil, h.Node.Healing(), h.Node.StartupSeqno(), state,
-		h.Node.StopNotice(),
+		nil, h.Node.LastSigned(), h.Node.Lineage(), h.Node.ID(), nil, h.Node.Healing(),
+		h.Node.StartupSeqno(), state, h.Node.StopNotice(),
 	}
 	if state == ReadingPublicLedger || state == ReadingPrivateLedger {
 		done, target := h.Node.Recovered()

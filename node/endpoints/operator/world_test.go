@@ -295,4 +295,5 @@ func (p *process) LastSigned() ledger.Seqno         { return p.signed }
 func (p *process) Disks() upkeep.Status             { return p.disks }
 func (p *process) StartupSeqno() ledger.Seqno       { return p.startup }
 func (p *process) Copying(context.Context) []string { return p.copying }
+func (p *process) Lineage() *election.Known         { return nil }
 func (p *process) Healing() *election.Ballot        { return p.healing }

@@ -1,6 +1,7 @@
 package election
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
@@ -14,7 +15,9 @@ import (
 	"time"
 	"unicode"
 
+	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/node/recovery/lineage"
 )
 
 // askLimit is how long to wait for an answer. A machine that is off may not even refuse the
@@ -32,7 +35,7 @@ func (v *Vote) ask(ctx context.Context, addresses []string) map[string]Candidate
 		asking.Go(func() {
 			if c, err := v.Ask(ctx, address); err == nil {
 				mu.Lock()
-				answers[address] = c
+				answers[address] = v.ofOwnService(c)
 				mu.Unlock()
 			}
 		})
@@ -41,17 +44,42 @@ func (v *Vote) ask(ctx context.Context, addresses []string) map[string]Candidate
 	return answers
 }
 
+// ofOwnService takes from an answer what it says about this node's new service. A node that joins
+// that service is neither a rival nor a reason for a veto.
+func (v *Vote) ofOwnService(c Candidate) Candidate {
+	switch key := v.Self.Key; {
+	case key == "":
+	case c.Key == key:
+		return Candidate{Address: c.Address, Created: c.Created}
+	case c.Named == key:
+		c.Named = ""
+	}
+	return c
+}
+
 // maxAnswer is the most bytes that are read of an answer. It has a certificate and the members'
 // data about the service.
 const maxAnswer = 1 << 20
 
-// Network asks a node over HTTP (GET /node/network). It accepts any certificate, because that of
-// the new service is not known yet.
-func Network(ctx context.Context, address string) (c Candidate, err error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet,
-		"https://"+address+"/node/network", http.NoBody)
+// Network asks a node over HTTP (GET /node/network, or /node/state if it has no ledger yet).
+func Network(ctx context.Context, address string) (Candidate, error) {
+	b, err := get(ctx, address, "/node/network")
+	if errors.Is(err, errNoLedger) {
+		b, err = get(ctx, address, "/node/state")
+	}
 	if err != nil {
-		return c, err
+		return Candidate{}, err
+	}
+	return parse(address, b)
+}
+
+var errNoLedger = errors.New("the node has no ledger yet")
+
+// get accepts any certificate, because that of the new service is not known yet.
+func get(ctx context.Context, address, path string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, http.NoBody)
+	if err != nil {
+		return nil, err
 	}
 	client := http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true, ForceAttemptHTTP2: true,
@@ -59,17 +87,16 @@ func Network(ctx context.Context, address string) (c Candidate, err error) {
 	}}
 	answer, err := client.Do(req)
 	if err != nil {
-		return c, err
+		return nil, err
 	}
 	defer func() { _ = answer.Body.Close() }() // only read
-	if answer.StatusCode != http.StatusOK {
-		return c, fmt.Errorf("%s answers %s", address, answer.Status)
+	switch answer.StatusCode {
+	case http.StatusOK:
+		return io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
+	case http.StatusNotFound:
+		return nil, errNoLedger
 	}
-	b, err := io.ReadAll(io.LimitReader(answer.Body, maxAnswer))
-	if err != nil {
-		return c, err
-	}
-	return parse(address, b)
+	return nil, fmt.Errorf("%s answers %s", address, answer.Status)
 }
 
 // Ballot is what a node shows about itself while it recovers a service that nodes may reopen
@@ -81,42 +108,74 @@ type Ballot struct {
 	Members int    `json:"members,omitempty"`
 	Late    bool   `json:"late,omitempty"`
 	Choice  string `json:"vote,omitempty"`
+	Reached string `json:"reached,omitempty"`
+	Veto    Veto   `json:"veto,omitzero"`
 	// Waiting is the present reason why members have to decide, "" for none.
 	Waiting string `json:"waiting,omitempty"`
 }
 
+// answer has the members of /node/network and /node/state that matter here.
+type answer struct {
+	Status     tables.ServiceStatus `json:"service_status"`
+	Cert       string               `json:"service_certificate"`
+	Created    string               `json:"current_service_create_txid"`
+	Recoveries uint64               `json:"recovery_count"`
+	Ballot     Ballot               `json:"self_healing"`
+	Known      *Known               `json:"lineage"`
+}
+
+// parse reads the answer of the node at an address.
 func parse(address string, b []byte) (c Candidate, err error) {
-	var network struct {
-		Status  string `json:"service_status"`
-		Created string `json:"current_service_create_txid"`
-		Ballot  Ballot `json:"self_healing"`
-	}
-	if err := json.Unmarshal(b, &network); err != nil {
+	var a answer
+	if err := json.Unmarshal(b, &a); err != nil {
 		return c, fmt.Errorf("%s: %w", address, err)
 	}
-	vote := &network.Ballot
+	vote := &a.Ballot
 	c = Candidate{
-		Address: address, Service: vote.Service, Nodes: vote.Nodes, Members: vote.Members,
-		Late: vote.Late, Choice: vote.Choice,
+		Address: cmp.Or(vote.Address, address), Service: vote.Service, Nodes: vote.Nodes,
+		Members: vote.Members, Late: vote.Late, Choice: vote.Choice, Veto: vote.Veto,
 	}
-	if vote.Address != "" {
-		c.Address = vote.Address
-	}
-	if !named(c.Address) || c.Choice != "" && !named(c.Choice) {
+	if !named(c.Address) || !namedOrNone(c.Choice) || !c.Veto.valid() {
 		return c, errors.New(address + " names nodes by what is no address")
 	}
-	if c.Created, err = ledger.ParseTxID(network.Created); err != nil {
+	if a.Known != nil && len(a.Known.Services) > lineage.Max {
+		return c, errors.New(address + " names too many services")
+	}
+	switch a.Status {
+	case tables.ServiceOpen:
+		c.Open, c.Serves = true, true
+	case tables.ServiceWaiting:
+		c.Open = true
+	case tables.ServiceRecovering:
+	default:
+		if a.Status != "" || a.Known == nil {
+			return c, errors.New(address + " neither has nor wants a service that was open")
+		}
+		return Candidate{Address: address, Known: *a.Known}, nil
+	}
+	c.Key, c.Services = lineage.KeyOf(a.Cert), a.services()
+	if c.Created, err = ledger.ParseTxID(a.Created); err == nil && vote.Reached != "" {
+		c.Reached, err = ledger.ParseTxID(vote.Reached)
+	}
+	if err != nil {
 		return c, fmt.Errorf("%s: %w", address, err)
 	}
-	switch {
-	case network.Status == "Open":
-		c.Open, c.Serves = true, true
-	case network.Status == "WaitingForRecoveryShares":
-		c.Open = true
-	case network.Status != "Recovering" || vote.Address == "":
-		return c, errors.New(address + " does not take part in the recovery of a service")
-	}
 	return c, nil
+}
+
+// services returns the opened services of a node with a ledger. The number of recoveries tells the
+// newest one, also on nodes of releases that show no lineage. It includes a recovery under way.
+func (a *answer) services() (l lineage.Lineage) {
+	if a.Known != nil {
+		l = a.Known.Services
+	}
+	if a.Status == tables.ServiceOpen {
+		return l.With(lineage.Service{Generation: a.Recoveries, Key: lineage.KeyOf(a.Cert)})
+	}
+	if a.Recoveries > 0 && (len(l) == 0 || l.Newest().Generation < a.Recoveries-1) {
+		return l.With(lineage.Service{Generation: a.Recoveries - 1, Key: a.Ballot.Service})
+	}
+	return l
 }
 
 // maxName is the longest accepted address in an answer, because it is written to logs.
@@ -127,3 +186,7 @@ func named(address string) bool {
 	return err == nil && len(address) <= maxName &&
 		!strings.ContainsFunc(address, func(r rune) bool { return !unicode.IsPrint(r) })
 }
+
+func namedOrNone(address string) bool { return address == "" || named(address) }
+
+func (v Veto) valid() bool { return v == Veto{} || named(v.Address) }

@@ -9,8 +9,13 @@
 // answer, or no node gets enough votes, members decide; meanwhile the node asks again. A node that
 // starts late finds the service open and gives way.
 //
+// A majority says nothing about a service that members opened meanwhile on fewer machines. So each
+// node also shows the services that its files have (Known). One that the ledger here lacks is a
+// Veto, whatever that node is doing. A veto is on the disk, and spreads to the other nodes.
+//
 // The answers are not proven, and need not be. They only decide which copy is used, not what is in
-// it, and the operator of the machines can withhold a ledger from a node anyway.
+// it, and the operator of the machines can withhold a ledger from a node anyway. A false veto
+// leaves the decision to the members.
 //
 // An operator can let a node go on with the answers that it has (Vote.Minority). Two nodes may then
 // go on at the same moment. They notice it, because each first shows that it reopens the service,
@@ -26,12 +31,15 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/node/recovery/lineage"
 )
 
-// Candidate is the answer of a node that recovers a service.
+// Candidate is the answer of a node. Service is "" if it takes no part in an election, and Created
+// is zero too if it has no ledger yet.
 type Candidate struct {
 	Address string      // the node's own name for itself, so that it counts once under two names
 	Service string      // the key of the old service
+	Key     string      // the key of the new service
 	Created ledger.TxID // the first transaction of the new service, after the end of the old one
 	Nodes   int         // number of configured addresses, with its own
 	Members int         // number of nodes in its ledger
@@ -39,6 +47,11 @@ type Candidate struct {
 	Choice  string      // address of the node that it voted for, "" for none yet
 	Open    bool        // it reopens the service, or has
 	Serves  bool        // it has reopened the service, and serves users
+	// Reached is what Created would be with the files that the node has set aside, zero for none.
+	// A node that joins a recovery moves the end of its ledger into files of that recovery.
+	Reached ledger.TxID
+	Veto    Veto
+	Known
 }
 
 // behind reports whether o is the better candidate. Addresses decide between equal ledgers.
@@ -46,10 +59,8 @@ func (c Candidate) behind(o Candidate) bool {
 	switch {
 	case c.Open != o.Open:
 		return o.Open
-	case c.Created.View != o.Created.View:
-		return c.Created.View < o.Created.View
-	case c.Created.Seqno != o.Created.Seqno:
-		return c.Created.Seqno < o.Created.Seqno
+	case c.Created != o.Created:
+		return lineage.Later(o.Created, c.Created)
 	}
 	return c.Address < o.Address
 }
@@ -66,8 +77,8 @@ type Vote struct {
 	Minority bool
 	// Ask asks the node at an address. After an error it is asked again.
 	Ask func(ctx context.Context, address string) (Candidate, error)
-	// Cast writes this node's vote to the disk.
-	Cast func(choice string) error
+	// Save writes this node's vote and veto to the disk.
+	Save func(Record) error
 	// Show is called with what other nodes may see from now on.
 	Show func(Ballot)
 	// Over reports whether members opened the service.
@@ -82,6 +93,7 @@ const (
 	tooFewAnswer = "more than half of the nodes have to answer, and fewer do"
 	nobodyGoesOn = "no node that answers goes on with the votes of more than half"
 	wasLate      = "the ledger here ends before this node was one of the service's, so it has no vote"
+	tooShort     = "a node once had a longer ledger than any that answers now"
 )
 
 // ErrOver is returned by Run when members opened the service.
@@ -112,32 +124,39 @@ func Late(list []string, own string, named []string) bool {
 // asks until there is one, members open the service, or ctx ends.
 func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 	v.show()
+	if v.Self.Veto != (Veto{}) { // it may be new, from the files here
+		if err := v.save(); err != nil {
+			return v.Self, err
+		}
+	}
 	limit := time.Now().Add(v.Limit)
 	for due := limit; ; {
 		r := v.look(ctx)
-		late := !time.Now().Before(limit)
-		switch {
-		case ctx.Err() != nil:
+		if ctx.Err() != nil {
 			return v.Self, ctx.Err()
+		}
+		if err := v.heed(r.veto); err != nil {
+			return v.Self, err
+		}
+		late, vetoed := !time.Now().Before(limit), r.veto != Veto{}
+		switch {
 		case r.best().Open:
 			return r.best(), nil
 		case v.Over():
 			return v.Self, ErrOver
+		case vetoed:
 		case v.elected(&r, late):
 			return v.Self, nil
-		}
-		if v.Self.Choice == "" && !v.Self.Late && r.quorum(len(r.heard)) &&
-			(late || len(r.silent) == 0) {
-			choice := r.choice().Address
-			if err := v.Cast(choice); err != nil {
+		case v.mayVote(&r, late):
+			v.Self.Choice, v.waiting, due = r.choice().Address, "", time.Now().Add(settling)
+			if err := v.save(); err != nil {
 				return v.Self, err
 			}
-			v.Self.Choice, v.waiting, due = choice, "", time.Now().Add(settling)
 			v.show()
 			continue
 		}
 		pause := v.Retry
-		if !time.Now().Before(due) {
+		if vetoed || !time.Now().Before(due) {
 			v.wait(&r)
 			pause = max(pause, calm)
 		}
@@ -153,23 +172,44 @@ func (v *Vote) elected(r *round, late bool) bool {
 	if r.quorum(len(r.heard)) {
 		return r.quorum(r.votes(v.Self.Address))
 	}
-	return v.Minority && late && r.best().Address == v.Self.Address
+	return v.Minority && late && !r.short() && r.best().Address == v.Self.Address
+}
+
+// mayVote reports whether this node casts its vote now.
+func (v *Vote) mayVote(r *round, late bool) bool {
+	return v.Self.Choice == "" && !v.Self.Late && r.quorum(len(r.heard)) && !r.short() &&
+		(late || len(r.silent) == 0)
+}
+
+func (v *Vote) save() error {
+	return v.Save(Record{Service: v.Self.Service, Choice: v.Self.Choice, Veto: v.Self.Veto})
 }
 
 func (v *Vote) show() {
 	s := &v.Self
-	v.Show(Ballot{
+	b := Ballot{
 		Service: s.Service, Address: s.Address, Nodes: s.Nodes, Members: s.Members, Late: s.Late,
-		Choice: s.Choice, Waiting: v.waiting,
-	})
+		Veto: s.Veto, Waiting: v.waiting,
+	}
+	if s.Veto == (Veto{}) { // else a node of a release that knows no vetoes would count the vote
+		b.Choice = s.Choice
+	}
+	if !s.Reached.IsZero() {
+		b.Reached = s.Reached.String()
+	}
+	v.Show(b)
 }
 
 // wait logs and shows why this node does not go on, once for each reason.
 func (v *Vote) wait(r *round) {
 	why := tooFewAnswer
 	switch {
+	case r.veto != Veto{}:
+		why = r.veto.Advice()
 	case v.Self.Late:
 		why = wasLate
+	case r.short():
+		why = tooShort
 	case r.quorum(len(r.heard)):
 		why = nobodyGoesOn
 	}
@@ -178,6 +218,10 @@ func (v *Vote) wait(r *round) {
 	}
 	v.waiting = why
 	v.show()
+	if r.veto != (Veto{}) {
+		v.Log.Warn("recovery: this node does not go on with the service alone: " + why)
+		return
+	}
 	v.Log.Warn("recovery: this node does not go on with the service alone: members open it, unless that changes",
 		"because", why, "silent", r.silent, "nodes", v.Self.Nodes, "vote", v.Self.Choice)
 }
@@ -187,16 +231,18 @@ type round struct {
 	heard  []Candidate // the nodes with a vote, each once, with this one
 	late   []string    // addresses of the nodes without a vote
 	silent []string    // addresses that did not answer
+	veto   Veto
 }
 
 func (v *Vote) look(ctx context.Context) round {
-	r := round{}
-	r.hear(v.Self)
 	answers := v.ask(ctx, v.Others)
+	r := round{veto: v.weigh(answers)}
+	r.hear(v.Self)
 	for _, address := range v.Others {
-		if c, ok := answers[address]; ok && (c.Open || c.Service == v.Self.Service) {
+		c, ok := answers[address]
+		if ok && (c.continues(v.Self.Services) || !c.Open && c.Service == v.Self.Service) {
 			r.hear(c)
-		} else { // the node is off, or recovers another service
+		} else { // the node is off, or has another service
 			r.silent = append(r.silent, address)
 		}
 	}
@@ -235,6 +281,15 @@ func (r *round) best() Candidate {
 			return -1
 		}
 		return 1
+	})
+}
+
+// short reports whether a node had more of the ledger than the best one has. That may have been
+// committed.
+func (r *round) short() bool {
+	best := r.best().Created
+	return slices.ContainsFunc(r.heard, func(c Candidate) bool {
+		return lineage.Later(c.Reached, best)
 	})
 }
 

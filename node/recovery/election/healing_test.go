@@ -12,6 +12,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/node/recovery/lineage"
 )
 
 func at(address string, view ledger.View, seqno ledger.Seqno) Candidate {
@@ -36,9 +37,10 @@ func TestOneServiceComesOfIt(t *testing.T) {
 				before, network := random.IntN(30),
 					rand.New(rand.NewPCG(uint64(round), uint64(10+i)))
 				v := &Vote{Self: self, Retry: 5 * time.Millisecond, Limit: time.Second}
+				v.Save, v.Show = func(Record) error { return nil }, func(Ballot) {}
 				var asking sync.Mutex
 				for _, o := range nodes {
-					if o != self {
+					if o.Address != self.Address {
 						v.Others = append(v.Others, o.Address)
 					}
 				}
@@ -82,30 +84,72 @@ func TestOneServiceComesOfIt(t *testing.T) {
 	}
 }
 
-func TestAnswersOfOthers(t *testing.T) {
-	const recovering = `{"service_status":"Recovering","current_service_create_txid":"4.12"`
+const (
+	begun      = `"current_service_create_txid":"4.12"`
+	recovering = `{"service_status":"Recovering",` + begun
+	asB        = `,"self_healing":{"service":"s","address":"b:1","nodes":3`
+)
+
+func answers() map[string]Candidate {
 	created := ledger.TxID{View: 4, Seqno: 12}
-	for text, want := range map[string]Candidate{
-		recovering + `,"self_healing":{"service":"s","address":"b:1","nodes":3}}`: {
-			Address: "b:1", Service: "s", Created: created, Nodes: 3,
+	known := func(generation uint64, key string) Known {
+		return Known{Services: lineage.Lineage{{Generation: generation, Key: key}}}
+	}
+	return map[string]Candidate{
+		recovering + asB + `}}`: {Address: "b:1", Service: "s", Created: created, Nodes: 3},
+		recovering + asB + `,"vote":"b:1","reached":"4.20","veto":{"address":"c:1","opened":true}}}`: {
+			Address: "b:1", Service: "s", Created: created, Nodes: 3, Choice: "b:1",
+			Reached: ledger.TxID{View: 4, Seqno: 20}, Veto: Veto{"c:1", true},
 		},
-		recovering + `,"self_healing":{"service":"s","address":"a:1","nodes":3,"vote":"b:1"}}`: {
-			Address: "a:1", Service: "s", Created: created, Nodes: 3, Choice: "b:1",
+		// Nodes of earlier releases show only the number of recoveries.
+		recovering + `,"recovery_count":2` + asB + `}}`: {
+			Address: "b:1", Service: "s", Created: created, Nodes: 3, Known: known(1, "s"),
 		},
-		`{"service_status":"Open","current_service_create_txid":"4.12"}`:                     {Address: "a:1", Created: created, Open: true, Serves: true},
-		`{"service_status":"WaitingForRecoveryShares","current_service_create_txid":"4.12"}`: {Address: "a:1", Created: created, Open: true},
-	} {
-		fixture.Gives(parse("a:1", []byte(text)))(t, want, text)
+		recovering + `,"recovery_count":3}`: {Address: "a:1", Created: created, Known: known(2, "")},
+		recovering + `,"recovery_count":1,"lineage":{"services":[{"recovery_count":1,"key_id":"k"}]}}`: {
+			Address: "a:1", Created: created, Known: known(1, "k"),
+		},
+		`{"service_status":"Open","recovery_count":1,` + begun + `}`: {
+			Address: "a:1", Created: created, Open: true, Serves: true, Known: known(1, ""),
+		},
+		`{"service_status":"WaitingForRecoveryShares","recovery_count":1,` + begun + `}`: {
+			Address: "a:1", Created: created, Open: true, Known: known(0, ""),
+		},
+		`{"state":"Pending","lineage":{"named_key_id":"k"}}`: {Address: "a:1", Known: Known{Named: "k"}},
+	}
+}
+
+func TestAnswersOfOthers(t *testing.T) {
+	for text, want := range answers() {
+		fixture.Same(t, fixture.Must(parse("a:1", []byte(text)))(t, text), want, text)
 	}
 	for _, text := range []string{``, `{}`, `{"service_status":"Recovering"}`,
 		`{"service_status":"Opening","current_service_create_txid":"2.1"}`, `[1]`,
-		recovering + `}`, // it has no ballot
 		recovering + `,"self_healing":{"service":"s","address":"b:1\nERROR"}}`,
-		recovering + `,"self_healing":{"service":"s","address":"b:1","vote":"` + strings.Repeat("b",
-			400) + `:1"}}`,
+		recovering + asB + `,"veto":{"address":"b:1\nERROR"}}}`,
+		recovering + asB + `,"reached":"far"}}`,
+		recovering + asB + `,"vote":"` + strings.Repeat("b", 400) + `:1"}}`,
+		`{"lineage":{"services":[{}` + strings.Repeat(",{}", lineage.Max) + `]}}`,
 	} {
 		if c, err := parse("a:1", []byte(text)); err == nil {
 			t.Errorf("%q: %v", text, c)
 		}
 	}
+}
+
+// Whatever a node answers, the veto that follows from it can be written and read again.
+func FuzzAnswer(f *testing.F) {
+	for text := range answers() {
+		f.Add([]byte(text))
+	}
+	f.Fuzz(func(t *testing.T, text []byte) {
+		c, err := parse("a:1", text)
+		if err != nil {
+			return
+		}
+		v := Vote{Self: Candidate{Address: "z:1", Service: "s", Known: Known{Services: second}}}
+		if veto := v.weigh(map[string]Candidate{"a:1": c}); !veto.valid() {
+			t.Errorf("%+v", veto)
+		}
+	})
 }

@@ -15,9 +15,10 @@ var mutations = []mutant.Bug{
 	{"who was on its way in counts", source, "c.Nodes-len(r.late)", "c.Nodes"},
 	{"votes come apart when another node comes", source, "if len(voted.heard) > 0 {", "if voted.heard == nil {"},
 	{"go on without a vote", source, "return r.quorum(r.votes(v.Self.Address))", "return r.best().Address == v.Self.Address"},
+	{"a veto is no reason to stop", source, "case vetoed:", "case false:"},
 }
 
 // TestMutations proves that the tests find these bugs.
 func TestMutations(t *testing.T) {
-	mutant.Gate(t, mutations, "-test.run", "TestWhatIsAMajority|TestNoTwoGoOn")
+	mutant.Gate(t, mutations, "-test.run", "TestWhatIsAMajority|TestNoTwoGoOn|TestVeto")
 }

@@ -11,68 +11,92 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// RecordName is the file with this node's vote. It is in the ledger directory, because a vote is
-// about that copy of the ledger.
-const RecordName = "self-healing-vote.json"
+// Names in the ledger directory. The record is there, because it is about that copy of the ledger.
+const (
+	// RecordName is the folder with this node's record. CCF's tools take any file beside the
+	// ledger's for a part of it, but no folder.
+	RecordName = "self-healing"
+	recordFile = "vote.json"
+	// OldRecordName is the file in which earlier releases kept the record.
+	OldRecordName = "self-healing-vote.json"
+)
 
 // maxRecord is the most bytes that are read of the file.
 const maxRecord = 4 << 10
 
-// record is a vote about the recovery of a service.
-type record struct {
+// Record is what a node must not forget during the recovery of a service.
+type Record struct {
 	Service string `json:"service"`
-	Choice  string `json:"vote"`
+	Choice  string `json:"vote,omitempty"`
+	Veto    Veto   `json:"veto,omitzero"`
 }
 
-// Recorded returns the vote that a node with this ledger directory gave earlier in the recovery of
-// the same service, "" for none.
-func Recorded(dir, service string) (choice string, err error) {
-	path := filepath.Join(dir, RecordName)
-	f, err := os.Open(path)
-	if errors.Is(err, os.ErrNotExist) {
-		return "", nil
+// ReadRecord returns what a node with this ledger directory wrote earlier in the recovery of the
+// same service. Without that, it has neither a vote nor a veto.
+func ReadRecord(dir, service string) (Record, error) {
+	for _, name := range []string{filepath.Join(RecordName, recordFile), OldRecordName} {
+		path := filepath.Join(dir, name)
+		switch r, err := readRecord(path); {
+		case errors.Is(err, os.ErrNotExist):
+		case err != nil:
+			return Record{}, fmt.Errorf("%s does not tell which node has the vote of this one (%w): let members open the service, or remove the file if no node went on with it", path, err)
+		case r.Service == service:
+			return r, nil
+		}
 	}
+	return Record{Service: service}, nil
+}
+
+func readRecord(path string) (r Record, err error) {
+	f, err := os.Open(path)
 	if err != nil {
-		return "", err
+		return r, err
 	}
 	defer func() { _ = f.Close() }() // only read
-	var r record
 	b, err := io.ReadAll(io.LimitReader(f, maxRecord))
 	if err == nil {
 		err = json.Unmarshal(b, &r)
 	}
-	if err == nil && (r.Service == "" || !named(r.Choice)) {
-		err = errors.New("it names no node")
+	if err == nil && (r.Service == "" || !namedOrNone(r.Choice) || !r.Veto.valid()) {
+		err = errors.New("it names no service, or no node")
 	}
-	if err != nil {
-		return "", fmt.Errorf("%s does not tell which node has the vote of this one (%w): let members open the service, or remove the file if no node went on with it", path, err)
-	}
-	if r.Service != service {
-		return "", nil
-	}
-	return r.Choice, nil
+	return r, err
 }
 
-// Record writes a vote to the disk. It replaces a vote about an earlier service.
-func Record(dir, service, choice string) error {
-	b, err := json.Marshal(record{service, choice})
+// Write puts the record on the disk. It replaces any other one, also of an earlier release.
+func (r Record) Write(dir string) error {
+	b, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	f, err := os.CreateTemp(dir, RecordName+".")
+	folder := filepath.Join(dir, RecordName)
+	if err := os.Mkdir(folder, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
+		return err
+	}
+	if err := errors.Join(replace(folder, b), chunk.OS.SyncDir(dir)); err != nil {
+		return err
+	}
+	if err := os.Remove(filepath.Join(dir, OldRecordName)); !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	return nil
+}
+
+func replace(folder string, content []byte) error {
+	f, err := os.CreateTemp(folder, recordFile+".")
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(b)
+	_, err = f.Write(content)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(dir, RecordName))
+		err = os.Rename(f.Name(), filepath.Join(folder, recordFile))
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
 		return err
 	}
-	return chunk.OS.SyncDir(dir)
+	return chunk.OS.SyncDir(folder)
 }

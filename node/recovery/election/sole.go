@@ -2,6 +2,8 @@ package election
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"time"
 )
 
@@ -12,7 +14,7 @@ const looks = 3
 // give way to, or Self. The caller must first show that it reopens the service, and call Sole
 // before that has any effect. All nodes do it in this order, so of two nodes at least the one that
 // asks later sees the other. The node with the shorter ledger ends. The other one waits for that,
-// but gives way if the first one serves users already.
+// but gives way if the first one serves users already. A veto that shows only now is an error.
 func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 	self := v.Self
 	self.Open = true
@@ -22,15 +24,16 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 		answers := v.ask(ctx, v.Others)
 		rival := Candidate{}
 		for _, c := range answers {
-			if c.Address == self.Address {
-				continue // this node, under another name
+			if !c.continues(self.Services) || c.Address == self.Address {
+				continue // no rival, or this node under another name
 			}
-			if c.Serves || c.Open && self.behind(c) {
-				return c, nil
+			if c.Serves || self.behind(c) {
+				return c, v.heed(v.weigh(answers))
 			}
-			if c.Open {
-				rival = c
-			}
+			rival = c
+		}
+		if err := v.heedBystanders(answers); err != nil {
+			return v.Self, err
 		}
 		if !rival.Open && (look >= looks || len(answers) == len(v.Others)) {
 			return v.Self, nil
@@ -41,9 +44,24 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 				return v.Self, ctx.Err()
 			}
 			if rival.Open {
-				return rival, nil // it stays: members opened it, or it cannot reach this node
+				// It stays: members opened it, or it cannot reach this node.
+				return rival, v.heed(v.weigh(answers))
 			}
 		case <-time.After(v.Retry):
 		}
 	}
+}
+
+// heedBystanders returns an error if an answer is a veto. That of a rival for the same service is
+// none yet, because the rival may still give way.
+func (v *Vote) heedBystanders(answers map[string]Candidate) error {
+	others := maps.Clone(answers)
+	maps.DeleteFunc(others, func(_ string, c Candidate) bool {
+		return c.continues(v.Self.Services) && !v.Self.Services.Lacks(c.Services)
+	})
+	veto := v.weigh(others)
+	if veto == (Veto{}) {
+		return nil
+	}
+	return errors.Join(errors.New("recovery: "+veto.Advice()), v.heed(veto))
 }

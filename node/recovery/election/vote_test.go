@@ -6,7 +6,6 @@ import (
 	"errors"
 	"log/slog"
 	"math/rand/v2"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
+	"concordat/node/recovery/lineage"
 	"concordat/tests/sim"
 )
 
@@ -40,6 +40,9 @@ type host struct {
 	minority bool
 	late     bool
 	disk     string // its vote
+	veto     Veto   // on its disk, too
+	services lineage.Lineage
+	left     lineage.Leftovers
 	shown    *Candidate
 	waiting  string
 	log      bytes.Buffer
@@ -58,7 +61,7 @@ func newSite(t *testing.T, seed uint64, lengths ...ledger.Seqno) *site {
 	for i, length := range lengths {
 		h := &host{
 			address: string(rune('a'+i)) + ":1", end: ledger.TxID{View: 4, Seqno: length},
-			nodes: len(lengths),
+			nodes: len(lengths), services: first,
 		}
 		s.hosts, s.names[h.address], list = append(s.hosts, h), h, append(list, h.address)
 	}
@@ -81,7 +84,9 @@ func (s *site) delay() { time.Sleep(time.Duration(s.chance(20)) * time.Milliseco
 func (s *site) up(h *host) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	h.stop, h.ended, h.gaveWay = cancel, make(chan struct{}), ""
-	self := Candidate{Address: h.address, Service: "lost", Created: h.end, Choice: h.disk}
+	self := Candidate{Address: h.address, Service: h.services.Newest().Key, Created: h.end}
+	self.Services = h.services
+	self.Recall(Record{Choice: h.disk, Veto: h.veto}, &h.left)
 	others := Others(h.list, h.address)
 	self.Nodes, self.Members, self.Late = len(others)+1, h.nodes, h.late
 	show := func(f func(c *Candidate)) {
@@ -102,17 +107,17 @@ func (s *site) up(h *host) {
 		Ask: func(ctx context.Context, address string) (Candidate, error) {
 			return s.ask(ctx, h, s.names[address])
 		},
-		Cast: func(choice string) error {
+		Save: func(r Record) error {
 			s.mu.Lock()
 			if ctx.Err() == nil {
-				h.disk = choice
+				h.disk, h.veto = r.Choice, r.Veto
 			}
 			s.mu.Unlock()
 			s.delay() // it may be stopped before another node sees the vote
 			return ctx.Err()
 		},
 		Show: func(b Ballot) {
-			show(func(c *Candidate) { c.Choice, h.waiting = b.Choice, b.Waiting })
+			show(func(c *Candidate) { c.Choice, c.Veto, h.waiting = b.Choice, b.Veto, b.Waiting })
 		},
 		Over: func() bool { return false }, Log: slog.New(slog.NewTextHandler(&h.log, nil)),
 	}
@@ -348,33 +353,36 @@ func TestNoTwoGoOn(t *testing.T) {
 	}
 }
 
-func TestAVoteOutlivesTheProcess(t *testing.T) {
+func TestARecordOutlivesTheProcess(t *testing.T) {
 	dir := t.TempDir()
-	read := func(service, want string) {
+	read := func(want Record) {
 		t.Helper()
-		fixture.Gives(Recorded(dir, service))(t, want, "of", service)
+		fixture.Gives(ReadRecord(dir, want.Service))(t, want)
 	}
-	read("first", "")
-	for _, service := range []string{"first", "second"} {
-		fixture.Check(t, Record(dir, service, "b:1"))
-		read(service, "b:1")
+	read(Record{Service: "first"})
+	fixture.Write(t, filepath.Join(dir, OldRecordName), `{"service":"first","vote":"c:1"}`)
+	read(Record{Service: "first", Choice: "c:1"})
+	for _, r := range []Record{
+		{Service: "first", Choice: "c:1", Veto: Veto{"a:1", true}},
+		{Service: "second", Veto: Veto{"a:1", false}},
+		{Service: "second", Choice: "b:1"},
+	} {
+		fixture.Check(t, r.Write(dir))
+		read(r)
 	}
-	read("first", "")
-	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
-		t.Errorf("%v, %v", left, err)
-	}
+	read(Record{Service: "first"})
+	path := filepath.Join(dir, RecordName, recordFile)
+	fixture.Alike(t, fixture.Find(t, dir, "*"), []string{filepath.Dir(path)})
+	fixture.Alike(t, fixture.Find(t, dir, "*", "*"), []string{path})
 	for _, text := range []string{
-		"", "{", `{"service":"second"}`, `{"vote":"b:1"}`,
+		"", "{", `{"vote":"b:1"}`, `{"service":"second","veto":{"opened":true}}`,
 		`{"service":"second","vote":"` + strings.Repeat("b", 1<<20) + `:1"}`,
 	} {
-		fixture.Write(t, filepath.Join(dir, RecordName), text)
-		if choice, err := Recorded(dir, "second"); !fixture.Says(err,
-			"let members open the service") {
-			t.Errorf("%.40q: %q, %v", text, choice, err)
-		}
+		fixture.Write(t, path, text)
+		fixture.Fails(t, fixture.Err(ReadRecord(dir, "second")), "let members open the service")
 	}
-	fixture.Fails(t, Record(filepath.Join(dir, "absent"), "first", "b:1"), fixture.AnyError,
-		"a vote that cannot be written counts")
+	fixture.Fails(t, Record{Service: "first", Choice: "b:1"}.Write(filepath.Join(dir, "absent")),
+		fixture.AnyError, "a vote that cannot be written counts")
 }
 
 // TestWhoWasOnItsWay: a node is late if its ledger names only other nodes of the list.

@@ -15,6 +15,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/node/cluster/membership"
+	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/public"
 	"concordat/node/sync/snapshots"
 )
@@ -67,6 +68,10 @@ type Copy struct {
 	// Alone is true if there is no ledger. A recovery then goes on after the newest snapshot.
 	Alone bool `json:"snapshot_alone,omitempty"`
 
+	// Services are those of the ledger. Left is what the other files in its folder show.
+	Services lineage.Lineage   `json:"-"`
+	Left     lineage.Leftovers `json:"-"`
+
 	files *chunk.Dir
 }
 
@@ -88,7 +93,19 @@ func survey(ctx context.Context, dir string, o *Options) (*Copy, error) {
 			return nil, err
 		}
 	}
-	return c, nil
+	return c, c.traceServices(ctx)
+}
+
+// traceServices finds the services in the files of a copy, as a node that recovers it does.
+func (c *Copy) traceServices(ctx context.Context) error {
+	c.Services = lineage.InLedger(c.files)
+	left, err := lineage.Beside(ctx, c.Ledger, c.files)
+	c.Left = *left
+	if s := c.Service; s != nil && (c.Usable || s.Recoveries >= c.Services.Newest().Generation) {
+		c.Left.Add(c.Services.Newest(), c.Ledger)
+		c.Services = c.Services.With(lineage.Service{Generation: s.Recoveries, Key: s.KeyID})
+	}
+	return err
 }
 
 // ledgerIn returns the folder with the chunks: dir itself, or its subfolder "ledger", as in a

@@ -18,6 +18,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/witness"
+	"concordat/node/recovery/lineage"
 )
 
 // Options has what the operator knows besides the copies.
@@ -78,7 +79,7 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 	if o.Now == nil {
 		o.Now = time.Now
 	}
-	p := &Plan{Warnings: []string{}, Safe: true}
+	var copies []*Copy
 	seen := map[string]bool{}
 	for _, dir := range dirs {
 		c, err := survey(ctx, dir, &o)
@@ -89,9 +90,9 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 			return nil, fmt.Errorf("%s is named twice: name each copy once", c.Ledger)
 		}
 		seen[c.Ledger] = true
-		p.Copies = append(p.Copies, c)
+		copies = append(copies, c)
 	}
-	p.choose()
+	p := Choose(copies)
 	if err := p.compare(); err != nil {
 		return nil, err
 	}
@@ -100,31 +101,48 @@ func Survey(ctx context.Context, dirs []string, o Options) (*Plan, error) {
 	return p, nil
 }
 
-// choose picks the copy with the newest last signature. The view counts first, because a primary
-// that was voted out may have signed entries with higher seqnos.
-func (p *Plan) choose() {
-	for _, c := range p.Copies {
-		if !c.Usable {
-			continue
-		}
-		if p.Best == nil || c.better(p.Best) {
+// Choose returns a plan with the best of some copies that were read, and with the warnings that
+// follow from their services. Survey goes on from there, with the files.
+func Choose(copies []*Copy) *Plan {
+	p := &Plan{Copies: copies, Warnings: []string{}, Safe: true}
+	for _, c := range copies {
+		if c.Usable && (p.Best == nil || c.better(p.Best)) {
 			p.Best = c
 		}
 	}
+	for _, c := range copies {
+		if p.Best != nil {
+			p.warnOfServices(c)
+		}
+	}
+	return p
 }
 
 // better reports whether a copy is better than another one. Any ledger is better than a snapshot
-// alone.
+// alone, and a later service than an earlier one. Then the newest last signature decides.
 func (c *Copy) better(than *Copy) bool {
 	if c.Alone != than.Alone {
 		return than.Alone
 	}
-	return newer(c.LastSigned, than.LastSigned) ||
+	if a, b := c.Services.Newest().Generation, than.Services.Newest().Generation; a != b {
+		return a > b
+	}
+	return lineage.Later(c.LastSigned, than.LastSigned) ||
 		c.LastSigned == than.LastSigned && c.First < than.First
 }
 
-func newer(a, b ledger.TxID) bool {
-	return a.View > b.View || a.View == b.View && a.Seqno > b.Seqno
+// warnOfServices warns of what a copy shows beyond the best one, usable or not.
+func (p *Plan) warnOfServices(c *Copy) {
+	best := p.Best
+	if best.Services.Lacks(c.Services) {
+		p.alarm("%s has a service that was opened by a recovery, and the best copy lacks it: recover from a copy of that service, with its certificate, or members have to accept the loss", c.Ledger)
+	}
+	if c.Left.Supersedes(best.Services) {
+		p.alarm("%s shows that a later service was opened, and the best copy lacks it: look for a copy of that service, or members have to accept the loss", c.Left.File)
+	}
+	if at := c.Left.Signed[best.Services.Newest().Key]; lineage.Later(at, best.LastSigned) {
+		p.alarm("files that %s has set aside are signed up to %s, and the best copy up to %s: look for a copy that goes further", c.Ledger, at, best.LastSigned)
+	}
 }
 
 // warn adds the warnings that follow from all copies together.

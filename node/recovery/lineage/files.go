@@ -1,0 +1,147 @@
+package lineage
+
+import (
+	"context"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/cose"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/receipt"
+	"concordat/ledger/snapshot"
+)
+
+// InLedger returns the services of a ledger. Each begins a file, so it reads one entry of each
+// file. They were all opened, because the files of a recovery have a mark until then.
+func InLedger(d *chunk.Dir) (l Lineage) {
+	for _, file := range d.Chunks() {
+		e, err := d.Parse(file.First)
+		if err != nil {
+			continue // the recovery reports damage
+		}
+		if row, ok := serviceRow(e); ok {
+			l = l.With(Of(row))
+		}
+	}
+	return l
+}
+
+func serviceRow(e *ledger.Entry) (row *tables.ServiceInfo, ok bool) {
+	text, ok := e.Public.Writes.Single(tables.ServiceInfoTable)
+	row = &tables.ServiceInfo{}
+	return row, ok && jsondoc.Unmarshal(text, row) == nil
+}
+
+// Leftovers is what a node's other files show: those of a recovery that seems unfinished, those
+// that were set aside or fetched in advance, and snapshots. A recovery does not read them.
+type Leftovers struct {
+	// Newest is the open service with the most recoveries, and File the place that shows it.
+	Newest Service
+	File   string
+	// Signed has the last signature transaction of each service, by the id of its key.
+	Signed map[string]ledger.TxID
+}
+
+// Supersedes reports whether the files show a later service than a ledger has. Another one of the
+// same generation does not count: its files stay for good on a machine that joined the service
+// which members kept.
+func (l *Leftovers) Supersedes(own Lineage) bool {
+	return l.Newest.Generation > own.Newest().Generation
+}
+
+// Beside reads the ledger files in and below a directory that are not part of its ledger d. It
+// reads each file as far as it can.
+func Beside(ctx context.Context, dir string, d *chunk.Dir) (*Leftovers, error) {
+	used := map[string]bool{}
+	for _, file := range slices.Concat(d.Chunks(), d.Covered()) {
+		used[filepath.Clean(file.Path)] = true
+	}
+	left := &Leftovers{Signed: map[string]ledger.TxID{}}
+	// With the separator, the directory may be a symbolic link.
+	root := filepath.Clean(dir) + string(filepath.Separator)
+	return left, filepath.WalkDir(root, func(path string, e fs.DirEntry, err error) error {
+		if err != nil {
+			return nil // as for lost+found
+		}
+		if name, ok := chunk.ParseName(e.Name()); ok && e.Type().IsRegular() && !used[path] {
+			left.read(single{path, chunk.Name{First: name.First}})
+		}
+		return ctx.Err()
+	})
+}
+
+func (l *Leftovers) read(file single) {
+	d, err := chunk.DirOptions{FS: file}.Open(filepath.Dir(file.path))
+	if err != nil || d.Last() == 0 {
+		return
+	}
+	_ = d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error { // it may be torn
+		if row, ok := serviceRow(e); ok {
+			l.note(row, file.path)
+		}
+		if key := signer(e); key != "" && Later(e.ID(), l.Signed[key]) {
+			l.Signed[key] = e.ID()
+		}
+		return nil
+	})
+}
+
+// AddSnapshot notes the service in a snapshot.
+func (l *Leftovers) AddSnapshot(s *snapshot.State, path string) {
+	for _, m := range s.Maps {
+		var row tables.ServiceInfo
+		if m.Name == tables.ServiceInfoTable && len(m.Items) == 1 &&
+			jsondoc.Unmarshal(m.Items[0].Value, &row) == nil {
+			l.note(&row, path)
+		}
+	}
+}
+
+func (l *Leftovers) note(row *tables.ServiceInfo, path string) {
+	if row.Status == tables.ServiceOpen {
+		l.Add(Of(row), path)
+	}
+}
+
+// Add notes that a file shows an opened service.
+func (l *Leftovers) Add(s Service, path string) {
+	if s.Generation > l.Newest.Generation {
+		l.Newest, l.File = s, path
+	}
+}
+
+// signer returns the id of the service's key in a signature transaction, "" for other entries.
+func signer(e *ledger.Entry) string {
+	row, ok := e.Public.Writes.Single(receipt.COSESignaturesTable)
+	if !ok {
+		return ""
+	}
+	message, err := receipt.ParseCOSERow(row)
+	if err != nil {
+		return ""
+	}
+	s, err := cose.ParseRoot(message)
+	if err != nil {
+		return ""
+	}
+	return s.Kid
+}
+
+// Later reports whether a ledger that ends with a is ahead of one of the same service that ends
+// with b. The view counts first, because a primary that was voted out may have gone on signing.
+func Later(a, b ledger.TxID) bool {
+	return a.View > b.View || a.View == b.View && a.Seqno > b.Seqno
+}
+
+// single is a directory with one file, under the name of an open chunk.
+type single struct {
+	path string
+	name chunk.Name
+}
+
+func (s single) Open(string) (chunk.File, error) { return chunk.OS.Open(s.path) }
+func (s single) List(string) ([]string, error)   { return []string{s.name.String()}, nil }

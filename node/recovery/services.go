@@ -1,0 +1,101 @@
+package recovery
+
+import (
+	"context"
+	"crypto/x509"
+	"path/filepath"
+
+	governing "concordat/governance/recovery"
+	"concordat/governance/tables"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/node/recovery/election"
+	"concordat/node/recovery/lineage"
+	"concordat/node/sync/snapshots"
+)
+
+// ShowLineage lets other nodes see the service that this one is told to join or recover, and the
+// services in its ledger files, which it returns. None of them then reopens an older service.
+func (r *Recovery) ShowLineage(named *x509.Certificate, dir string,
+	archives []string) (l lineage.Lineage) {
+	key := keys.CertKeyID(named)
+	r.known.Store(&election.Known{Named: key})
+	if d, err := openLedger(dir, archives); err == nil { // else joining or recovering reports it
+		l = lineage.InLedger(d)
+	}
+	r.known.Store(&election.Known{Named: key, Services: l.Short()})
+	return l
+}
+
+func openLedger(dir string, archives []string) (*chunk.Dir, error) {
+	return chunk.OpenDir(chunk.Readable(append([]string{dir}, archives...))...)
+}
+
+// Lineage returns what other nodes see of the services in this node's files. It returns nil once
+// the service is open, which says more.
+func (r *Recovery) Lineage() *election.Known {
+	if r.Open() {
+		return nil
+	}
+	return r.known.Load()
+}
+
+// traceServices completes the lineage from the ledger that was read, and looks for a later service
+// in this node's other files. It must be done before the node shows a ledger: see election.Veto.
+func (b *Beginning) traceServices(ctx context.Context) error {
+	tx := b.state.Begin()
+	row, _, err := tables.Service.Get(tx)
+	unattended := governing.Unattended(tx) == nil
+	tx.Release()
+	if err != nil {
+		return err
+	}
+	b.left = &lineage.Leftovers{}
+	if unattended {
+		if err := b.readLeftovers(ctx); err != nil {
+			return err
+		}
+	}
+	b.left.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
+	b.services = b.services.With(lineage.Of(&row))
+	shown := b.services
+	if b.left.Supersedes(shown) {
+		shown = shown.With(b.left.Newest)
+		b.Log.Warn("recovery: a later service was opened, and this recovery lacks it: stop this node, and recover from a ledger of that service",
+			"shown_by", b.left.File, "recovery_count", b.left.Newest.Generation)
+	}
+	b.known.Store(&election.Known{Services: shown.Short()})
+	return nil
+}
+
+// readLeftovers reads the ledger files that the recovery left out, and the snapshots that it
+// skipped.
+func (b *Beginning) readLeftovers(ctx context.Context) error {
+	d, err := openLedger(b.Dir, b.Archives)
+	if err != nil {
+		return err
+	}
+	if b.left, err = lineage.Beside(ctx, b.Dir, d); err != nil {
+		return err
+	}
+	list, err := snapshots.Find(b.Snapshots, 0)
+	for _, path := range list {
+		if from := b.from.Load(); from != nil && filepath.Base(from.Path) == filepath.Base(path) {
+			break
+		}
+		if l, err := snapshots.LoadWithin(path, b.SnapshotMemory); err == nil {
+			b.left.AddSnapshot(&l.Snapshot.State, path)
+		}
+	}
+	return err
+}
+
+// warnOthers delays the end of a node that cannot recover its ledger, while other nodes could
+// reopen an older service because it is silent.
+func (b *Beginning) warnOthers(ctx context.Context, why error) {
+	if b.Alone == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
+		return
+	}
+	b.Log.Error("recovery: this node cannot recover its ledger; it ends once the other nodes know of its service, so that they reopen no older one", "err", why)
+	b.asker().Warn(ctx)
+}
