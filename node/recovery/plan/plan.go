@@ -187,9 +187,10 @@ func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 	if r.Member != "" {
 		who = fmt.Sprintf("member %.8s", r.Member)
 	}
-	on, err := r.On(witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
+	edges := witness.EdgesOf(func(from ledger.Seqno, f func(*ledger.Entry) error) error {
 		return c.files.WalkParsed(from, func(e *ledger.Entry, _ chunk.Item) error { return f(e) })
-	}))
+	})
+	on, err := r.On(edges)
 	switch {
 	case r.ID.Seqno > c.LastSigned.Seqno:
 		p.alarm("%s verified the ledger up to %s, and the best copy lacks the transactions from %d on: take that follower's copy, or members have to accept the loss", who, r.ID, c.LastSigned.Seqno+1)
@@ -197,6 +198,11 @@ func (p *Plan) warnOfRoot(c *Copy, r *witness.Root) {
 		p.alarm("%s verified the ledger up to %s, and the best copy lacks the file to compare with: bring it (--archive)", who, r.ID)
 	case !on:
 		p.alarm("%s verified the ledger up to %s, and the best copy has another history: take that follower's copy", who, r.ID)
+	}
+	for _, seen := range r.Checkpoints() {
+		if on, _ := seen.On(edges); !on || seen.ID.Seqno > c.LastSigned.Seqno {
+			p.alarm("%s knows more than it verified: %s, and the best copy lacks that: take a copy of that service, or members have to accept the loss", who, seen)
+		}
 	}
 }
 
