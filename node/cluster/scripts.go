@@ -3,6 +3,7 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"time"
 
 	"concordat/js-apps/api"
 	"concordat/node/attest"
@@ -14,6 +15,17 @@ import (
 func ForScripts(r attest.Registry) api.SNPVerifier { return scripts{r[attest.FormatSNP]} }
 
 type scripts struct{ verifier attest.Verifier }
+
+// At implements api.TimedSNPVerifier.
+func (s scripts) At(now time.Time) api.SNPVerifier {
+	v, ok := s.verifier.(*snp.Verifier)
+	if !ok {
+		return s
+	}
+	timed := *v
+	timed.Now = func() time.Time { return now }
+	return scripts{&timed}
+}
 
 // VerifySNP implements api.SNPVerifier.
 func (s scripts) VerifySNP(evidence, endorsements, endorsedUVM []byte,
