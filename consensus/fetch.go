@@ -241,20 +241,26 @@ func (g *gathering) rate() float64 {
 	return float64(len(g.entries)) / 1e6 / max((g.now()-g.started).Seconds(), 1e-3)
 }
 
-// ReadRange returns committed entries from first on, back to back, for a peer that fetches. It
-// returns entries up to last, or up to the commit point here, about maxBytes but at least one. next
-// is the seqno after them. Bytes from files are not authenticated; the peer checks them.
+// ReadRange returns entries from first on, back to back, for a peer that fetches. It returns
+// entries up to last, or up to what the group has committed (core.Reached), about maxBytes but at
+// least one. next is the seqno after them. Bytes from files are not authenticated; the peer checks
+// them.
 func (r *Replica) ReadRange(first, last ledger.Seqno, maxBytes int) (entries []byte,
 	next ledger.Seqno, err error) {
-	runs, next, err := r.ReadRuns(first, last, maxBytes)
+	r.locked(func(c *core.Core) { last = c.LastForPeer(last) })
+	runs, next, err := r.readRuns(first, last, maxBytes)
 	return bytes.Join(runs, nil), next, err
 }
 
-// ReadRuns does the same as ReadRange without a copy. The runs follow each other, and must not be
-// changed.
+// ReadRuns is ReadRange for clients: it ends at Committed, and makes no copy. The runs follow each
+// other, and must not be changed.
 func (r *Replica) ReadRuns(first, last ledger.Seqno, maxBytes int) (runs [][]byte,
 	next ledger.Seqno, err error) {
-	r.locked(func(c *core.Core) { last = min(last, c.Reached().Seqno) })
+	return r.readRuns(first, min(last, r.Committed().Seqno), maxBytes)
+}
+
+func (r *Replica) readRuns(first, last ledger.Seqno, maxBytes int) (runs [][]byte,
+	next ledger.Seqno, err error) {
 	if first == 0 || first > last {
 		return nil, first, fmt.Errorf("%w: %d", ErrUncommitted, first)
 	}

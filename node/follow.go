@@ -58,10 +58,9 @@ func (n *Node) loaded() {
 	n.cluster.Loaded(tx)
 }
 
-// signed notes a committed signature transaction. With one of its first, a new primary refreshes
-// token keys.
+// signed notes a signature transaction that the group has committed, perhaps before clients may be
+// told so. With one of its first, a new primary refreshes token keys.
 func (n *Node) signed(id ledger.TxID, _ ledger.MapWrites) {
-	n.lastSigned.Store(id.Seqno)
 	n.history.Signed(id.Seqno)
 	if n.cluster.Signed() {
 		n.endpoints.TokenKeys.Wake()

@@ -97,7 +97,6 @@ type Node struct {
 
 	// Written by commit hooks, read by any goroutine.
 	appOpen    atomic.Bool
-	lastSigned atomic.Uint64
 	stopNotice atomic.Bool
 
 	failed chan error // holds the first fatal error

@@ -55,8 +55,9 @@ func (n shown) NodeAddress() string { return n.peer.Published }
 // JSMetrics implements operator.Node.
 func (n shown) JSMetrics(c *frontend.Context) (any, error) { return n.endpoints.JSMetrics(c) }
 
-// LastSigned implements operator.Node. It returns the newest committed signature transaction.
-func (n shown) LastSigned() ledger.Seqno { return n.lastSigned.Load() }
+// LastSigned implements operator.Node. It returns the newest committed signature transaction, which
+// the commit point always is.
+func (n shown) LastSigned() ledger.Seqno { return n.cluster.Committed().Seqno }
 
 // Service implements operator.Node. It returns nil while no node can join.
 func (n shown) Service() *membership.Service {

@@ -4,6 +4,9 @@ import (
 	"testing"
 
 	"concordat/consensus"
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/node/history"
 )
 
 // TestKeysDependOnWhatTheGroupCommitted and not on what clients are told. After an election a group
@@ -18,4 +21,12 @@ func TestKeysDependOnWhatTheGroupCommitted(t *testing.T) {
 	if got := (shown{f.Node, f.cluster, f.recovery}).Service().Committed; got != 1 {
 		t.Errorf("a new node gets the keys if its trust is committed up to %d, not 1", got)
 	}
+}
+
+// The hooks of the state run when the group has committed, which a loss of power can take back.
+func TestClientsAreNotToldOfWhatOnlyTheGroupCommitted(t *testing.T) {
+	f := newFollowing(t)
+	f.history = history.New(history.Config{})
+	f.signed(ledger.TxID{View: 2, Seqno: 7}, ledger.MapWrites{})
+	fixture.Equal(t, shown{f.Node, f.cluster, f.recovery}.LastSigned(), 0)
 }

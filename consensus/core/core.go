@@ -44,6 +44,8 @@ type Core struct {
 	commitIndex     uint64
 	reached, commit ledger.TxID
 	settling        []chan struct{} // of clients that wait until commit reaches reached
+	// unconfirmed is the index at which this node joined, until confirmOrigin sets it to 0.
+	unconfirmed uint64
 	// signature transactions where snapshots are due, between the two
 	due   []ledger.TxID
 	views views
@@ -133,7 +135,7 @@ func New(cfg Config) (*Core, error) {
 	c.point = c.tip
 	c.views.restore(o)
 	if o.Index > 0 {
-		c.group = o.Group
+		c.group, c.unconfirmed = o.Group, o.Index
 	} else {
 		c.commit = o.Last // the choice of a recovery, or nothing
 	}

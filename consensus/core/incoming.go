@@ -39,6 +39,7 @@ func (c *Core) Step(m *Message) error {
 	if c.releases(m) {
 		return nil
 	}
+	c.confirmOrigin(m)
 	err := c.rn.Step(m)
 	c.drain()
 	c.prepared = nil

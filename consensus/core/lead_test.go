@@ -227,7 +227,7 @@ func TestWhatAnElectionCommitsIsToldWhenItHolds(t *testing.T) {
 	n.apart(3)
 	first := n.nodes[1]
 	first.held["sign"] = true
-	reached := func() bool { return first.core.Reached().Seqno >= paid.Seqno }
+	reached := func() bool { return first.core.Reached().Covers(paid.Seqno) }
 	n.elect(1, []uint64{1, 2}, 200, func(*Message) bool { return !reached() })
 	for i := 0; i < 20 && !reached(); i++ {
 		n.tick(1, 0)

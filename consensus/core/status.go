@@ -2,6 +2,7 @@ package core
 
 import (
 	"go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 
 	"concordat/ledger"
 )
@@ -121,7 +122,7 @@ func (c *Core) untold(ref *segRef) {
 // with the newest view. Once the first signature transaction of the present view is committed, the
 // disks of every majority lead to it.
 func (c *Core) settle() {
-	if c.commit == c.reached {
+	if c.commit == c.reached || c.commitIndex == c.unconfirmed {
 		return
 	}
 	if s := c.rn.BasicStatus(); s.Lead == raft.None || s.GetTerm() != c.reached.View {
@@ -132,6 +133,16 @@ func (c *Core) settle() {
 	c.out.Done, c.out.Snapshots = append(c.out.Done, c.settling...),
 		append(c.out.Snapshots, c.due...)
 	c.settling, c.due = nil, nil
+}
+
+// confirmOrigin notes whether the leader of its own view has committed the point at which this node
+// joined. An election in a later view may have committed it instead. The leader of the old view can
+// still talk to this node then, which has never heard of the later one.
+func (c *Core) confirmOrigin(m *Message) {
+	fromLeader := m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat
+	if fromLeader && m.GetTerm() == c.reached.View && m.GetCommit() >= c.unconfirmed {
+		c.unconfirmed = 0
+	}
 }
 
 // forget drops the data for undoing entries that are committed and applied.
@@ -151,9 +162,19 @@ func (c *Core) Leads() bool { return c.leadTerm != 0 }
 // Committed returns the commit point that clients are told; zero when there is none.
 func (c *Core) Committed() ledger.TxID { return c.commit }
 
-// Reached returns the commit point for the group itself, which may be later. It decides which
-// entries peers get from each other, who votes, and who gets keys.
-func (c *Core) Reached() ledger.TxID { return c.reached }
+// Reached is the commit point for the group itself, which may be later than Committed. It decides
+// which entries peers get from each other, who votes, and who gets keys. A loss of power can take
+// it back, so it has no id and no seqno that a client could be told.
+type Reached struct{ last ledger.Seqno }
+
+// Covers reports whether the group has committed a seqno.
+func (r Reached) Covers(s ledger.Seqno) bool { return s <= r.last }
+
+// Reached returns the commit point for the group itself.
+func (c *Core) Reached() Reached { return Reached{c.reached.Seqno} }
+
+// LastForPeer returns the last entry up to a seqno that a peer may get.
+func (c *Core) LastForPeer(upTo ledger.Seqno) ledger.Seqno { return min(upTo, c.reached.Seqno) }
 
 // Last returns the last sequenced transaction.
 func (c *Core) Last() ledger.TxID {

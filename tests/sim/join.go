@@ -212,7 +212,7 @@ func (n *node) get(peer *node) {
 func (n *node) serve(to *node, first, last ledger.Seqno) (entries []byte, ok bool) {
 	w := n.w
 	if !n.running() || first <= n.base || n.pausedTo > w.now || w.apart(n, to) ||
-		last > n.core.Reached().Seqno || w.permille(w.loss) {
+		!n.core.Reached().Covers(last) || w.permille(w.loss) {
 		return nil, false
 	}
 	for s := first; s <= last; s++ {
@@ -287,7 +287,7 @@ func (w *world) caughtUp(id uint64) bool {
 		return false
 	}
 	has := uint64(len(n.written))
-	return has+uint64(50+w.rng.IntN(200)) >= l.core.Reached().Seqno
+	return !l.core.Reached().Covers(has + uint64(51+w.rng.IntN(200)))
 }
 
 // fetch gets the entries that raft does not send any more.
@@ -311,7 +311,7 @@ func (n *node) fetch(f *core.Fetch) {
 		peer := w.byID[f.Peer]
 		last := min(f.To.Last.Seqno, first+uint64(w.rng.IntN(300)))
 		if o := w.anyRunning(); (w.chance(4) || first <= peer.base) && o.base < first &&
-			o.core.Reached().Seqno >= last {
+			o.core.Reached().Covers(last) {
 			peer = o
 		}
 		got, ok := peer.serve(n, first, last)

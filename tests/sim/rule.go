@@ -187,7 +187,7 @@ func (s seat) hand(who *node) {
 	w.note("%s gets the keys, because of %v", who, trust)
 	w.stats.Admitted++
 	who.join.admitted = true
-	if at > s.core.Reached().Seqno {
+	if !s.core.Reached().Covers(at) {
 		w.finding("rule: %s gives the keys to %s before %v is committed", s, who, trust)
 	}
 	w.history.trusts[at] = trust
