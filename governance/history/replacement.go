@@ -3,6 +3,7 @@ package history
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -43,7 +44,21 @@ func (x *entry) replacement() string {
 			why)
 		return ""
 	}
+	x.remarkOnDifferences(&s)
 	return s.use.NodeID
+}
+
+// remarkOnDifferences names what members never saw of the new node. It is no discrepancy: primaries
+// of an earlier release compare only host, operator and code, and an entry does not name a release.
+func (x *entry) remarkOnDifferences(s *swap) {
+	fields, err := s.in.Differences(&s.out)
+	if err != nil {
+		fields = []string{"a field that cannot be read"}
+	}
+	if len(fields) > 0 {
+		x.remark("node %s differs from %s, whose place it takes, in %s: no member saw that, and only earlier releases allow it",
+			short(s.use.NodeID), short(s.use.Replaces), strings.Join(fields, ", "))
+	}
 }
 
 // readSwap reads the rule and the two nodes. It returns what is wrong with them, "" for nothing.

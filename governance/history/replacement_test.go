@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/ledger/fixture"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 )
@@ -158,6 +159,25 @@ func TestNodesThatDoNotFitThePlace(t *testing.T) {
 		c.in.Status = tables.NodeTrusted
 		w.commit(c.write)
 		w.reported(want)
+	}
+}
+
+// Primaries of an earlier release let in a node that differs from the dead one. Their ledgers stay
+// honest, and an auditor reads what differs.
+func TestANodeThatDiffersGetsARemark(t *testing.T) {
+	for seals, remarks := range map[bool]int{false: 0, true: 1} {
+		w, c := ruled(t, twoUses)
+		c.use.NodeID = strings.Repeat("e", 64)
+		c.in.Status, c.in.LedgerSecretSeqno = tables.NodePending, nil
+		c.in.WillLocallySealLedgerSecrets = seals
+		w.commit(func(tx *kv.Tx) error { return tables.Nodes.Put(tx, c.use.NodeID, c.in) })
+		c.in.Status = tables.NodeTrusted
+		w.commit(c.write)
+		events := fixture.Must(w.history(nil))(t)
+		said := strings.Join(events[len(events)-1].Remarks, "\n")
+		fixture.Equal(t, strings.Count(said, "whose place it takes"), remarks, said)
+		fixture.Equal(t, strings.Count(said, "in will_locally_seal_ledger_secrets:"), remarks, said)
+		fixture.Equal(t, len(discrepancies(events)), 0, discrepancies(events))
 	}
 }
 

@@ -39,13 +39,18 @@ type Replacement struct {
 // Place returns the host at which other nodes reach a node, and its operator. A node may take the
 // place of another one only if both are the same. The host is "" if the row has none.
 func (n *NodeInfo) Place() (host, operator string) {
+	return publishedHost(n.NodeToNodeInterface), n.Operator
+}
+
+// publishedHost returns the host at which others reach an interface, "" if it has none.
+func publishedHost(raw jsondoc.Opaque) string {
 	var i Interface
-	if jsondoc.Unmarshal(n.NodeToNodeInterface, &i) != nil {
-		return "", n.Operator
+	if jsondoc.Unmarshal(raw, &i) != nil {
+		return ""
 	}
 	if i.PublishedAddress == "" {
 		i.PublishedAddress = i.BindAddress
 	}
 	end := max(strings.LastIndexByte(i.PublishedAddress, ':'), 0)
-	return strings.ToLower(i.PublishedAddress[:end]), n.Operator
+	return strings.ToLower(i.PublishedAddress[:end])
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/pem"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"concordat/governance/tables"
@@ -74,7 +75,7 @@ func (s *Sight) choose(tx *kv.Tx) (c *replacement, why string, err error) {
 	for _, out := range dead {
 		for _, in := range x.ids {
 			if x.rows[in].Status == tables.NodePending && x.Ready(in) && x.vacant(out) &&
-				x.samePlace(out, in) && x.genuine(in) {
+				x.samePlace(out, in) && x.differences(out, in) == "" && x.genuine(in) {
 				return x.take(out, in), "", nil
 			}
 		}
@@ -100,11 +101,16 @@ func (x *choice) misfit(dead []string, in string) string {
 		host, _ := row.Place()
 		return host
 	}
+	place := slices.IndexFunc(dead, func(out string) bool { return x.samePlace(out, in) })
 	switch {
 	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):
 		return "no dead node has the host of its node_to_node_interface: publish the same one"
-	case !slices.ContainsFunc(dead, func(out string) bool { return x.samePlace(out, in) }):
+	case place < 0:
 		return "its operator is not that of the dead node, or the rule does not name it: check operator.certificate_file"
+	case !slices.ContainsFunc(dead, func(out string) bool {
+		return x.samePlace(out, in) && x.differences(out, in) == ""
+	}):
+		return fmt.Sprintf("it differs from the dead node in %s: configure it like that node, or let members trust it", x.differences(dead[place], in))
 	case !x.genuine(in):
 		return "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
 	}
@@ -241,6 +247,17 @@ func (x *choice) samePlace(out, in string) bool {
 		named = is.QuoteInfo.Format == tables.QuoteVirtual
 	}
 	return named && host != "" && host == newHost && operator == newOperator
+}
+
+// differences: members saw the row of the dead node, and never see that of the new one. It names
+// the fields that are not as they must be, "" for none.
+func (x *choice) differences(out, in string) string {
+	was, is := x.rows[out], x.rows[in]
+	fields, err := is.Differences(&was)
+	if err != nil {
+		return "a field that cannot be read"
+	}
+	return strings.Join(fields, ", ")
 }
 
 // genuine: the new node runs what a living node runs, and what is still in the tables of trusted

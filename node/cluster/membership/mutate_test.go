@@ -16,7 +16,7 @@ var mutations = []mutant.Bug{
 	{"more uses than allowed", choiceFile, "x.next.Used > x.rule.Uses", "x.next.Used > x.rule.Uses+1"},
 	{"half of the nodes are enough", choiceFile, "2*alive <= voters", "2*alive < voters"},
 	{"two changes at a time", choiceFile, "!Final(x.tx, id, x.Committed)", "!Final(x.tx, id, x.Committed+1)"},
-	{"any host", choiceFile, "host == newHost", "newHost != \"\""},
+	{"any row", choiceFile, "x.differences(out, in) == \"\" && x.genuine(in)", "x.genuine(in)"},
 	{"any operator of the rule", choiceFile, "operator == newOperator", "(named || operator == newOperator)"},
 	{"no operator on any platform", choiceFile, "named = is.QuoteInfo.Format == tables.QuoteVirtual", "named = true"},
 	{"new code", choiceFile, "x.lives(id) && x.runs(id, claims)", "x.lives(id)"},

@@ -173,6 +173,7 @@ func TestEachLimitAloneRefuses(t *testing.T) {
 		"evidence about another key": {func(w *ruled) {
 			w.rows["new"].PublicKey = w.rows["backup"].PublicKey
 		}, ""},
+		"it seals secrets":                      {func(w *ruled) { w.rows["new"].WillLocallySealLedgerSecrets = true }, ""},
 		"a machine that the rule does not name": {func(w *ruled) { w.rule.Machines = []string{"ab"} }, ""},
 		"the newest node has not settled": {func(w *ruled) {
 			w.last = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}
@@ -197,7 +198,10 @@ func TestAnOperatorReadsWhy(t *testing.T) {
 		"used up":      func(w *ruled, _ *Keeper) { w.rule.Uses = 0 },
 		"has the host": func(w *ruled, _ *Keeper) { w.rows["new"].NodeToNodeInterface = nil },
 		"its operator": func(w *ruled, _ *Keeper) { w.rows["new"].Operator = "other" },
-		"its code":     func(w *ruled, _ *Keeper) { w.code("new", "newer", nil) },
+		"differs from the dead node in node_data": func(w *ruled, _ *Keeper) {
+			w.rows["new"].NodeData = jsondoc.Opaque(`{"role":"admin"}`)
+		},
+		"its code": func(w *ruled, _ *Keeper) { w.code("new", "newer", nil) },
 		"long enough": func(w *ruled, k *Keeper) {
 			w.last, k.since = &tables.Replacement{NodeID: w.ids["backup"], Used: 1}, k.Now()
 		},
@@ -314,7 +318,7 @@ func (w *ruled) keeper() *Keeper {
 // All rows change together.
 func TestTheEntry(t *testing.T) {
 	w := newRuled(t)
-	w.rows["new"].CertificateSigningRequest = "CSR"
+	w.rows["new"].CertificateSigningRequest, w.rows["dead"].CertificateSigningRequest = "CSR", "CSR"
 	w.settle()
 	fixture.Check(t, w.keeper().replace(t.Context()))
 	tx := w.store.Begin()
