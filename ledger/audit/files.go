@@ -103,13 +103,13 @@ func parseSeqno(s string) (ledger.Seqno, bool) {
 // gather lists the chunk files of the directories in the order of the ledger. It leaves out files
 // that others replace, and reports them.
 func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
+	listings, err := listStable(dirs, os.ReadDir)
+	if err != nil {
+		return nil, fmt.Errorf("listing a ledger directory: %w", err)
+	}
 	var found []file
-	for _, dir := range dirs {
-		entries, err := os.ReadDir(dir)
-		if err != nil {
-			return nil, fmt.Errorf("listing a ledger directory: %w", err)
-		}
-		for _, e := range entries {
+	for i, dir := range dirs {
+		for _, e := range listings[i] {
 			f, ok := parseName(e.Name())
 			if !ok {
 				r.passOver(e.Name())
@@ -134,6 +134,31 @@ func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
 		}
 	}
 	return arrange(found, r)
+}
+
+// maxListings bounds how often directories are listed whose names keep changing.
+const maxListings = 16
+
+// listStable lists directories until two rounds have the same names, as package chunk does. One
+// listing can miss a file that a running node renames, or that is moved to another directory.
+func listStable(dirs []string, list func(string) ([]os.DirEntry, error)) (now [][]os.DirEntry,
+	err error) {
+	sameNames := func(a, b []os.DirEntry) bool {
+		return slices.EqualFunc(a, b, func(x, y os.DirEntry) bool { return x.Name() == y.Name() })
+	}
+	for range maxListings {
+		before := now
+		now = make([][]os.DirEntry, len(dirs))
+		for i, dir := range dirs {
+			if now[i], err = list(dir); err != nil {
+				return nil, err
+			}
+		}
+		if slices.EqualFunc(before, now, sameNames) {
+			break
+		}
+	}
+	return now, nil
 }
 
 // renamed finds the original name of a copied or downloaded file, as in "ledger_21 (1)". It uses no
