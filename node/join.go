@@ -13,6 +13,7 @@ import (
 	"concordat/node/endpoints/operator"
 	syncing "concordat/node/sync"
 	"concordat/node/sync/snapshots"
+	"concordat/node/upkeep"
 )
 
 // joining starts a node that joins a service.
@@ -91,6 +92,7 @@ func (j *joining) config() (syncing.Config, error) {
 		},
 		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
 		Dir: j.opts.path(l.Directory), Archives: j.opts.archives(), NoSync: l.Sync == "none",
+		Room: upkeep.Limits{Reserve: l.FreeReserve.Bytes}.Room,
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",
@@ -198,5 +200,7 @@ func (j *joining) backfill(ctx context.Context) {
 		case <-time.After(time.Second):
 		}
 	}
-	j.cluster.EndCopy(j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt))
+	if j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt) == nil {
+		j.cluster.Copied()
+	}
 }

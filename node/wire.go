@@ -113,9 +113,10 @@ func (n *Node) clusterConfig() cluster.Config {
 		},
 		Files: cluster.Files{Ledger: append([]string{n.opts.path(c.Ledger.Directory)},
 			n.opts.archives()...), Snapshots: n.opts.snapshotDirs()},
-		Models:   func() cluster.Models { return n.endpoints.Models() },
-		Fetches:  c.Command.Type == "Join" && c.Command.Join.FetchLedger,
-		Majority: c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
+		Models:        func() cluster.Models { return n.endpoints.Models() },
+		Fetches:       c.Command.Type == "Join" && c.Command.Join.FetchLedger,
+		KeptElsewhere: !c.Command.Join.FetchLedger,
+		Majority:      c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
 		Tick: tick, Election: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
 		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.fatal,
 	}

@@ -67,6 +67,8 @@ type Config struct {
 	Models func() Models
 	// Fetches is true if the node copies the ledger before the snapshot that it started from.
 	Fetches bool
+	// KeptElsewhere is true if the operator keeps the beginning of the ledger outside of the nodes.
+	KeptElsewhere bool
 	// Majority and MLDSA say which further signatures the node collects while it is the primary.
 	Majority, MLDSA bool
 
@@ -111,7 +113,7 @@ type Cluster struct {
 	cosigner *cosigning.Collector
 	retirer  *membership.Retirer // set before there is a ledger
 	keeper   *membership.Keeper  // likewise
-	led      bool                // at the last committed signature; owner: the commit hooks
+	led      ledger.View         // in which it led at the last signature; owner: commit hooks
 	parts    Parts               // set before other nodes can connect
 }
 
@@ -224,16 +226,31 @@ func (c *Cluster) Run(ctx context.Context) {
 }
 
 // Signed must be called for each committed signature transaction. It reports whether this node
-// became the primary, or stopped being it, since the last one. A new primary then completes the
-// retirements that an earlier one began.
+// became the primary, stopped being it, or was elected again since the last one. A new primary then
+// completes the retirements that an earlier one began.
 func (c *Cluster) Signed() (changed bool) {
 	r := c.cfg.Ledger()
-	leads := r != nil && r.CanReplicate()
-	if changed = leads != c.led; changed {
-		c.led = leads
+	if changed = r != nil && c.noteLeadership(r); changed {
 		c.retire()
 		c.WakeExpiry() // the primary watches more certificates
 	}
+	return changed
+}
+
+// role is the part of consensus that noteLeadership needs.
+type role interface {
+	CanReplicate() bool
+	Term() ledger.View
+}
+
+// noteLeadership notes the view in which this node leads, 0 for none, and reports whether it has
+// changed. A primary may lose and regain its role between two signatures.
+func (c *Cluster) noteLeadership(r role) (changed bool) {
+	var view ledger.View
+	if r.CanReplicate() {
+		view = r.Term()
+	}
+	changed, c.led = view != c.led, view
 	return changed
 }
 

@@ -4,6 +4,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 
@@ -38,11 +39,13 @@ func (c *Cluster) lender(node string) (peer.Address, bool) {
 	return peer.Address{}, false
 }
 
+var errNoAddress = fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
+
 // FetchModel writes a file of another node. The caller checks it.
 func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Writer) error {
 	a, ok := c.lender(node)
 	if !ok {
-		return fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
+		return errNoAddress
 	}
 	return c.Call(ctx, a, peer.KindModel, []byte(name), func(piece []byte) error {
 		_, err := to.Write(piece)
@@ -51,16 +54,20 @@ func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Write
 }
 
 // HoldsModel reports whether this node or a lender has a file. A node of an older release has none.
-func (c *Cluster) HoldsModel(ctx context.Context, node, name string) bool {
+// An error means that the node did not answer.
+func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, error) {
 	if node == c.id() {
-		return c.cfg.Models().Holds(name)
+		return c.cfg.Models().Holds(name), nil
 	}
 	a, ok := c.lender(node)
 	if !ok {
-		return false
+		return false, errNoAddress
 	}
 	answer, err := c.whole(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
-	return err == nil && len(answer) == 1
+	if errors.As(err, new(*peer.RemoteError)) {
+		return false, nil
+	}
+	return err == nil && len(answer) == 1, err
 }
 
 func (a answers) model(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,

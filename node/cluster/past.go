@@ -32,7 +32,7 @@ type Past struct {
 	// lent also reads from nodes that left the group. It is for the copy of the ledger before the
 	// snapshot.
 	lent    history.Distant
-	copy    membership.Copy
+	copied  atomic.Bool // that copy is complete and proven
 	holders membership.History
 	// looked has the last answer of WholeLedger, and how long it holds.
 	looked struct {
@@ -152,7 +152,6 @@ func (p *Past) Lost() (o prefix.Origin) {
 // next call also finds the files that the operator has put into a read-only directory.
 func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
 	raw, to, err := p.lent.ReadRun(p.cfg.Ledger(), first, last, maxBytes)
-	p.copy.Read(err, p.cfg.Now())
 	if err != nil {
 		p.rescan()
 	}
@@ -161,9 +160,7 @@ func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.
 
 // AskLent reads as ReadLent does, but only from other nodes.
 func (p *Past) AskLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
-	raw, to, err := p.lent.AskRun(first, last, maxBytes)
-	p.copy.Read(err, p.cfg.Now())
-	return raw, to, err
+	return p.lent.AskRun(first, last, maxBytes)
 }
 
 // archives returns the read-only ledger directories that can be listed now.
@@ -178,10 +175,10 @@ func (p *Past) rescan() {
 // DoubtLent makes ReadLent ask another node next, because the last one sent wrong entries.
 func (p *Past) DoubtLent() { p.lent.Doubt() }
 
-// EndCopy must be called when the copy is complete or was given up.
-func (p *Past) EndCopy(complete bool) {
+// Copied must be called when the copy is complete.
+func (p *Past) Copied() {
 	p.rescan() // the copy leaves out what it saw in read-only directories
-	p.copy.End(complete)
+	p.copied.Store(true)
 }
 
 // WholeLedger implements monitor.Node. Everybody may ask, and the answer takes a look at each file.
@@ -218,29 +215,41 @@ func (p *Past) holding(ctx context.Context, id string) (membership.Holding, erro
 // held returns which part of the ledger this node has, and whether it waits for files of models.
 func (p *Past) held() membership.Holding {
 	h := p.heldLedger()
+	h.Elsewhere = p.cfg.KeptElsewhere
 	h.Models = p.cfg.Models != nil && p.cfg.Models().Fetching()
 	return h
 }
 
 func (p *Past) heldLedger() membership.Holding {
-	missing := p.cfg.Ledger() == nil || p.StartupSeqno() > 0
-	// No copy begins before members open a recovered service. They may want to remove a node
-	// first, so it must not look as if a copy was under way.
-	waits := p.cfg.Recovery.Sealed() && !p.cfg.Open()
-	if missing && p.cfg.Fetches && !p.copy.Complete() { // names of files prove nothing
-		return membership.Holding{Copying: !waits && p.copy.Under(p.cfg.Now())}
+	r := p.cfg.Ledger()
+	if r == nil || p.cfg.Fetches && p.StartupSeqno() > 0 && !p.copied.Load() {
+		return membership.Holding{Copying: p.cfg.Fetches} // names of files prove nothing
 	}
+	return membership.Holding{Whole: p.hasAllFiles(r)}
+}
+
+// entrySource is the part of consensus that hasAllFiles needs.
+type entrySource interface {
+	Committed() ledger.TxID
+	ReadEntry(ledger.Seqno) ([]byte, error)
+}
+
+// hasAllFiles reports whether no file is missing, from the first entry to the file that grows.
+func (p *Past) hasAllFiles(r entrySource) bool {
 	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.archives())
 	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
 	if err != nil {
-		return membership.Holding{}
+		return false
 	}
 	next := p.Lost().Last.Seqno + 1
 	for _, file := range dir.Chunks() {
 		if file.First > next {
-			return membership.Holding{}
+			return false
 		}
-		next = file.Last + 1
+		next = max(next, file.Last+1)
 	}
-	return membership.Holding{Whole: next > p.StartupSeqno()}
+	if next <= r.Committed().Seqno { // the newest complete files may be missing, or all
+		_, err = r.ReadEntry(next)
+	}
+	return err == nil && next > p.StartupSeqno()
 }

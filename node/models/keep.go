@@ -93,13 +93,13 @@ func (s *Store) tend(ctx context.Context, n sealed.Name, size int64) {
 	if err == nil || ctx.Err() != nil {
 		return
 	}
-	elsewhere := s.heldBy(ctx, s.cfg.Nodes.Lenders(), 1, n)
+	elsewhere, silent := s.heldBy(ctx, s.cfg.Nodes.Lenders(), 1, n)
 	if now = s.cfg.Now(); c.failed == nil || c.elsewhere != elsewhere {
 		c.since = now
 		s.warnOfLack(n, elsewhere, err)
 	}
 	s.shelf.update(n, func(then *copyOf) {
-		then.failed, then.since, then.elsewhere = err, c.since, elsewhere
+		then.failed, then.since, then.elsewhere, then.silent = err, c.since, elsewhere, silent
 		then.retry = now.Add(min(max(now.Sub(c.since)/4, shortPause), longestRetry))
 	})
 }
@@ -251,12 +251,16 @@ func (s *Store) doubt(n sealed.Name) {
 	s.keeping.ring()
 }
 
-// Fetching reports whether this node lacks a file that it may still get from other nodes.
+// Fetching reports whether this node lacks a file that it may still get from other nodes. That is
+// so until all of them have answered that they do not have it.
 func (s *Store) Fetching() bool {
-	want, _ := s.named(stored.files) // without a ledger it knows of none
+	want, err := s.named(stored.files)
+	if err != nil {
+		return !errors.Is(err, errSealed) // without the private state it knows of none
+	}
 	for n := range want {
 		c, _ := s.shelf.get(n)
-		if c.held == nil && (!s.shelf.lost(n) || s.cfg.Now().Sub(c.since) < patience) {
+		if c.held == nil && (!s.shelf.lost(n) || c.silent || s.cfg.Now().Sub(c.since) < patience) {
 			return true
 		}
 	}

@@ -322,6 +322,20 @@ func TestRetiredNodesStayWhileANodeCannotStoreTheirFile(t *testing.T) {
 	}
 }
 
+func TestRetiredNodesStayWhileTheHolderOfAFileDoesNotAnswer(t *testing.T) {
+	w := newWorld(t, 1)
+	w.deploy("m", large)
+	n := w.join()
+	w.nodes[0].dead = true
+	w.settle()
+	w.advance(patience)
+	w.settle()
+	fixture.Equal(t, n.Fetching(), true, "it still needs the only node with the file")
+	w.nodes[0].dead = false
+	w.settle()
+	fixture.Equal(t, n.Fetching(), false, "it still fetches")
+}
+
 func TestASecondUploadThatWasLostIsGivenUp(t *testing.T) {
 	w := newWorld(t, 3)
 	w.deploy("m", large)

@@ -64,29 +64,42 @@ func (s *Store) settle(ctx context.Context, tx *kv.Tx, voted map[string]bool) (e
 // a change of the group that must be true of both groups.
 func (s *Store) onMajority(ctx context.Context, n sealed.Name) bool {
 	voters, outgoing, ok := s.cfg.Nodes.Voters()
-	most := func(nodes []string) bool { return s.heldBy(ctx, nodes, len(nodes)/2+1, n) }
+	most := func(nodes []string) bool {
+		held, _ := s.heldBy(ctx, nodes, len(nodes)/2+1, n)
+		return held
+	}
 	return ok && most(voters) && (len(outgoing) == 0 || most(outgoing))
 }
 
 // heldBy reports whether at least so many of the nodes have a file. It asks all at once, and does
-// not wait for those that it does not need.
-func (s *Store) heldBy(ctx context.Context, nodes []string, least int, n sealed.Name) bool {
+// not wait for those that it does not need. If too few have it, silent reports whether a node did
+// not answer.
+func (s *Store) heldBy(ctx context.Context, nodes []string, least int, n sealed.Name) (held,
+	silent bool) {
+	type answer struct {
+		holds bool
+		err   error
+	}
 	var asked sync.WaitGroup
 	defer asked.Wait()
 	ctx, cancel := context.WithTimeout(ctx, askLimit)
 	defer cancel()
-	answers := make(chan bool, len(nodes))
+	answers := make(chan answer, len(nodes))
 	for _, node := range nodes {
-		asked.Go(func() { answers <- s.cfg.Nodes.HoldsModel(ctx, node, n.String()) })
+		asked.Go(func() {
+			holds, err := s.cfg.Nodes.HoldsModel(ctx, node, n.String())
+			answers <- answer{holds, err}
+		})
 	}
 	copies := 0
 	for range nodes {
-		if <-answers {
+		a := <-answers
+		if silent = silent || a.err != nil; a.holds {
 			copies++
 		}
 		if copies >= least {
-			return true
+			return true, false
 		}
 	}
-	return false
+	return false, silent
 }

@@ -39,6 +39,8 @@ type copyOf struct {
 	// elsewhere is true if another node had the file after that attempt, which then failed for a
 	// reason such as a full disk.
 	elsewhere bool
+	// silent is true if a node did not answer then, and may have the file.
+	silent bool
 	// from is the seqno from which the ledger names the file. Only a later state can drop it.
 	from ledger.Seqno
 }

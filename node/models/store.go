@@ -54,7 +54,8 @@ type Nodes interface {
 	// FetchModel writes the file that a node has under that name.
 	FetchModel(ctx context.Context, node, name string, to io.Writer) error
 	// HoldsModel reports whether a node, which may be this one, has a file whole on its disk.
-	HoldsModel(ctx context.Context, node, name string) bool
+	// An error means that the node did not answer.
+	HoldsModel(ctx context.Context, node, name string) (bool, error)
 	// Voters returns the voting nodes and, during a change, those of the old group. ok is false
 	// unless this node is the primary.
 	Voters() (voters, outgoing []string, ok bool)

@@ -127,8 +127,11 @@ func (n *testNode) FetchModel(ctx context.Context, node, name string, to io.Writ
 	return n.w.node(node).Lend(ctx, name, to)
 }
 
-func (n *testNode) HoldsModel(_ context.Context, node, name string) bool {
-	return !n.w.node(node).dead && n.w.node(node).Holds(name)
+func (n *testNode) HoldsModel(_ context.Context, node, name string) (bool, error) {
+	if n.w.node(node).dead {
+		return false, errors.New("it does not answer")
+	}
+	return n.w.node(node).Holds(name), nil
 }
 
 // settle lets the living nodes do their work, until there is none left.

@@ -7,7 +7,7 @@ import (
 	"log/slog"
 	"os"
 	"path/filepath"
-	"strconv"
+	"syscall"
 	"time"
 
 	"concordat/ledger"
@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/reader"
 )
 
-// Folder is the folder in the ledger directory in which missing files are made. It is emptied at
-// the start.
+// Folder is the folder in the ledger directory in which missing files are made. It is removed when
+// the copy ends.
 const Folder = "backfill"
 
 const (
@@ -52,6 +52,10 @@ type Backfill struct {
 	Dir      string   // the ledger directory
 	Archives []string // read-only ledger directories, whose entries need not be fetched
 	NoSync   bool
+	FS       chunk.FS // writes the new files; nil means chunk.OS
+	// Room reports whether the disk of a folder keeps its reserve if it takes so many more bytes.
+	// Nil means that there is no reserve.
+	Room func(dir string, bytes int64) bool
 	// From is the end of the part of the ledger that no node has, zero if there is none. To is
 	// where the node started.
 	From, To prefix.Origin
@@ -68,8 +72,9 @@ type Backfill struct {
 	Log   *slog.Logger
 
 	suspects suspects
-	warned   map[string]time.Time // when the log last named some damaged files
-	idle     time.Duration        // how long no node had the entries, since the last rest
+	warned   map[string]time.Time // when the log last had a warning
+	idle     time.Duration        // how long the attempts only waited, since the last rest
+	resume   bool                 // the last attempt failed for a reason other than wrong entries
 }
 
 // ErrOther is returned for entries that do not lead to the snapshot.
@@ -78,10 +83,13 @@ var ErrOther = errors.New("the entries of other nodes from before the snapshot d
 // fair is how many times the entries of other nodes are blamed before all files here are.
 const fair = 3
 
-// Run completes the files. It returns when they are complete or ctx ends. If files seem damaged, it
-// prefers the entries of other nodes. If a node sends wrong entries, it asks the next one. If that
-// does not help, all files here are suspects: they may be of another ledger, even if they fit each
-// other. When nothing is left to try, it begins again, because a file may have been replaced.
+// Run completes the files. It returns when they are complete or ctx ends: no error ends it. After
+// an error of the disk or the system it retries with backoff, and keeps the files that it fetched.
+//
+// If files seem damaged, it prefers the entries of other nodes. If a node sends wrong entries, it
+// asks the next one. If that does not help, all files here are suspects: they may be of another
+// ledger, even if they fit each other. When nothing is left to try, it begins again, because a file
+// may have been replaced.
 func (c Backfill) Run(ctx context.Context) error {
 	c.suspects, c.warned = noSuspects(c.Dir), map[string]time.Time{}
 	wait, began := soon, time.Now()
@@ -89,12 +97,12 @@ func (c Backfill) Run(ctx context.Context) error {
 		err := c.complete(ctx)
 		bad := (*damaged)(nil)
 		switch {
-		case ctx.Err() != nil:
+		case err == nil || ctx.Err() != nil:
 			return err
 		case errors.As(err, &bad):
 			c.warn(bad.paths, bad.cause)
 		case !errors.Is(err, ErrOther):
-			return err
+			c.warnOfFailure(err)
 		case doubts >= fair:
 			bad = c.blameAll(err)
 		default:
@@ -123,29 +131,14 @@ func (c *Backfill) list() (*chunk.Dir, error) {
 
 // complete makes one attempt to complete the files.
 func (c *Backfill) complete(ctx context.Context) error {
-	dir, err := c.list()
-	if err != nil {
+	b := &fill{Backfill: c, at: filepath.Join(c.Dir, Folder)}
+	err := b.attempt(ctx)
+	wrong := errors.Is(err, ErrOther) || errors.As(err, new(*damaged))
+	if c.resume = err != nil && !wrong && ctx.Err() == nil; c.resume {
 		return err
 	}
-	b := &fill{Backfill: c, here: dir, at: filepath.Join(c.Dir, Folder)}
-	if err := os.RemoveAll(b.at); err != nil {
-		return err
-	}
-	fetches := b.missing(b.From.Last.Seqno+1) != 0
-	if fetches {
-		c.Log.Info("fetching the ledger before the snapshot, in the background",
-			"up_to", c.To.Last.Seqno)
-	}
-	err = b.run(ctx) // also checks the files that are here
-	if b.files != nil {
-		err = errors.Join(err, b.files.Close())
-	}
-	if err == nil {
-		err = b.move()
-	}
-	err = errors.Join(err, os.RemoveAll(b.at))
-	if err == nil && fetches {
-		c.Log.Info("the ledger before the snapshot is complete")
+	if left := os.RemoveAll(b.at); left != nil {
+		c.Log.Warn("a folder that the copy of the ledger no longer needs stays", "err", left)
 	}
 	return err
 }
@@ -155,10 +148,37 @@ type fill struct {
 	*Backfill
 	here  *chunk.Dir
 	at    string
+	kept  *chunk.Dir // the files in at that earlier attempts fetched
+	made  []string   // the files in at whose entries this attempt has checked
 	check *prefix.Prefix
 	gap   string // folder for the files of the present gap
 	files *chunk.Writer
 	buf   []byte // checked entries that are not written yet
+}
+
+func (b *fill) attempt(ctx context.Context) (err error) {
+	if b.here, err = b.list(); err != nil {
+		return err
+	}
+	if b.kept, err = b.listKept(); err != nil {
+		return err
+	}
+	fetches := b.missing(b.From.Last.Seqno+1) != 0
+	if fetches && !b.resume {
+		b.Log.Info("fetching the ledger before the snapshot, in the background",
+			"up_to", b.To.Last.Seqno)
+	}
+	err = b.run(ctx) // also checks the files that are here
+	if b.files != nil {
+		err = errors.Join(err, b.files.Close())
+	}
+	if err == nil {
+		err = b.move()
+	}
+	if err == nil && (fetches || b.resume) {
+		b.Log.Info("the ledger before the snapshot is complete")
+	}
+	return err
 }
 
 // missing returns the first seqno from s on that no file here has, 0 for none.
@@ -200,13 +220,11 @@ func (b *fill) run(ctx context.Context) error {
 	wait, alone := soon, time.Duration(0)
 	for next := b.From.Last.Seqno + 1; next <= b.To.Last.Seqno; next = b.check.Last().Seqno + 1 {
 		has, to := b.has(next)
-		started := time.Now()
-		if has {
-			if err := b.own(next, to); err != nil {
-				return b.blame(err)
-			}
-			pause(ctx, time.Since(started))
-			if ctx.Err() != nil {
+		started, idle := time.Now(), b.idle
+		if local, err := b.checkLocal(ctx, has, next, to); err != nil {
+			return b.blame(err)
+		} else if local {
+			if pause(ctx, time.Since(started)); ctx.Err() != nil {
 				return ctx.Err()
 			}
 			continue
@@ -234,12 +252,16 @@ func (b *fill) run(ctx context.Context) error {
 			return ctx.Err()
 		}
 		if _, err := reader.Run(raw, next, func(it chunk.Item) error {
-			return b.take(it, to, false)
+			if err := b.take(it); err != nil {
+				return err
+			}
+			return b.write(ctx, it, to)
 		}); err != nil {
 			return b.blame(err)
 		}
 		wait, alone = soon, 0
-		pause(ctx, time.Since(started)) // works only half of the time, because this is not urgent
+		// It works only half of the time, because this is not urgent. Waiting for room is no work.
+		pause(ctx, time.Since(started)-(b.idle-idle))
 	}
 	mark := b.check.Mark()
 	if mark.Last != b.To.Last || mark.Root() != (&prefix.Mark{
@@ -248,6 +270,15 @@ func (b *fill) run(ctx context.Context) error {
 		return b.blameEnd()
 	}
 	return nil
+}
+
+// checkLocal checks some entries from first on, if they need not be fetched.
+func (b *fill) checkLocal(ctx context.Context, has bool, first, last ledger.Seqno) (local bool,
+	err error) {
+	if has {
+		return true, b.own(first, last)
+	}
+	return b.reuse(ctx, first, last)
 }
 
 // read returns entries of a gap. Those of a suspect come from there only if no other node has them.
@@ -268,7 +299,7 @@ var errEnough = errors.New("that is enough for now")
 func (b *fill) own(first, last ledger.Seqno) error {
 	size := 0
 	err := b.here.Walk(first, func(it chunk.Item) error {
-		err := b.take(it, last, true)
+		err := b.take(it)
 		if size += len(it.Raw); err == nil && (it.Seqno == last || size >= pieceBytes) {
 			err = errEnough
 		}
@@ -278,7 +309,8 @@ func (b *fill) own(first, last ledger.Seqno) error {
 		b.again(b.check.Last().Seqno+1) {
 		return nil
 	}
-	if bad := (*chunk.Error)(nil); errors.As(err, &bad) {
+	noDescriptors := errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
+	if bad := (*chunk.Error)(nil); errors.As(err, &bad) && !noDescriptors {
 		return &damaged{[]string{bad.File}, err}
 	}
 	return err
@@ -304,8 +336,8 @@ func (b *fill) putBack(s ledger.Seqno) bool {
 	return err == nil
 }
 
-// take checks an entry, and writes it unless a file has it.
-func (b *fill) take(it chunk.Item, to ledger.Seqno, has bool) error {
+// take checks the next entry.
+func (b *fill) take(it chunk.Item) error {
 	if _, err := b.check.Entry(it.Raw); err != nil {
 		return err
 	}
@@ -313,70 +345,7 @@ func (b *fill) take(it chunk.Item, to ledger.Seqno, has bool) error {
 		b.Log.Info("fetching the ledger before the snapshot", "seqno", it.Seqno,
 			"of", b.To.Last.Seqno)
 	}
-	if has {
-		return nil
-	}
-	return b.write(it, to)
-}
-
-// write adds an entry to the files of the gap that ends at `to`.
-func (b *fill) write(it chunk.Item, to ledger.Seqno) (err error) {
-	at := it.Seqno
-	if b.files == nil {
-		b.gap = filepath.Join(b.at, strconv.FormatUint(at, 10))
-		if b.files, err = chunk.Open(b.gap, chunk.Options{
-			First: at, NoSync: b.NoSync,
-		}); err != nil {
-			return err
-		}
-	}
-	b.buf = append(b.buf, it.Raw...)
-	if len(b.buf) < pieceBytes && at != to {
-		return nil
-	}
-	err = b.files.AppendCommitted(b.buf)
-	b.buf = b.buf[:0]
-	if err != nil || at != to {
-		return err
-	}
-	err = errors.Join(b.files.Sync(), b.files.Close())
-	b.files = nil
-	if err != nil {
-		return err
-	}
-	// The entry after the gap may begin a new file, as the first one of a recovered service does.
-	// Then the last entry of the gap has no flag that ends the file, but Recover ends it.
-	end, err := chunk.Recover(b.gap, at, chunk.Options{NoSync: b.NoSync})
-	if err != nil {
-		return err
-	}
-	return end.Close()
-}
-
-// move moves the new files into the ledger directory, and sets the suspects aside.
-func (b *fill) move() error {
-	names, err := filepath.Glob(filepath.Join(b.at, "*", "*"))
-	if err != nil {
-		return err
-	}
-	for _, path := range names {
-		base := filepath.Base(path)
-		if err := b.suspects.setAside(base); err != nil {
-			return err
-		}
-		if err := os.Rename(path, filepath.Join(b.Dir, base)); err != nil {
-			return err
-		}
-	}
-	if err := b.suspects.setAllAside(); err != nil {
-		return err
-	}
-	if !b.NoSync {
-		if err := chunk.OS.SyncDir(b.Dir); err != nil {
-			return err
-		}
-	}
-	return b.Adopt(b.To.Last.Seqno)
+	return nil
 }
 
 func pause(ctx context.Context, d time.Duration) {

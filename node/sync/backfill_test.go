@@ -45,6 +45,7 @@ type world struct {
 	blind   bool         // the ledger reads no file here, as before it adopts them
 	// meanwhile is called once, when the other node is asked.
 	meanwhile func()
+	adjust    func(*sync.Backfill) // nil for none
 }
 
 func begun(t *testing.T, service, snapshot string) *world {
@@ -113,14 +114,18 @@ func (w *world) runUntil(ctx context.Context) error {
 	if w.second != "" {
 		archives = append(archives, w.second)
 	}
-	return sync.Backfill{
+	b := sync.Backfill{
 		Dir: w.dir, Archives: archives, NoSync: true, From: w.from, To: w.loaded.Origin,
 		Read: w.read, Ask: w.ask, Log: slog.New(slog.NewTextHandler(&w.said,
 			&slog.HandlerOptions{Level: slog.LevelWarn})),
 		ViewAt: viewAt(w.loaded.Origin.Views),
 		Doubt:  func() { w.liars.Add(-1) },
 		Adopt:  func(upTo ledger.Seqno) error { w.adopted = upTo; return nil },
-	}.Run(ctx)
+	}
+	if w.adjust != nil {
+		w.adjust(&b)
+	}
+	return b.Run(ctx)
 }
 
 // same compares the files up to the snapshot with those that CCF wrote.

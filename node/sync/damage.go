@@ -132,11 +132,11 @@ func (s *suspects) setAside(name string) error {
 	if !s.own[name] {
 		return nil
 	}
-	delete(s.own, name)
 	path := filepath.Join(s.dir, name)
-	if err := os.Rename(path, path+".ignored"); !errors.Is(err, fs.ErrNotExist) {
+	if err := os.Rename(path, path+".ignored"); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
+	delete(s.own, name)
 	return nil
 }
 
@@ -147,13 +147,28 @@ func (s *suspects) setAllAside() (err error) {
 	return err
 }
 
-// remind is the time after which the log names damaged files again.
+// remind is the time after which the log repeats a warning.
 const remind = time.Hour
+
+// due reports whether the log should have the warning with this key now.
+func (c *Backfill) due(key string) bool {
+	if time.Since(c.warned[key]) < remind {
+		return false
+	}
+	c.warned[key] = time.Now()
+	return true
+}
+
+// warnOfFailure logs an error that is not about the entries.
+func (c *Backfill) warnOfFailure(err error) {
+	if c.due("failure") {
+		c.Log.Warn("the copy of the ledger before the snapshot failed, and is retried: keep the nodes that have that ledger", "err", err)
+	}
+}
 
 // warn names files or folders that the operator may have to look at.
 func (c *Backfill) warn(names []string, cause error) {
-	if key := fmt.Sprint(names); len(names) > 0 && time.Since(c.warned[key]) >= remind {
-		c.warned[key] = time.Now()
+	if len(names) > 0 && c.due(fmt.Sprint(names)) {
 		c.Log.Warn("a ledger file from before the snapshot seems damaged, and other nodes are asked for its entries; if none has them, replace it by a good copy", "among", names, "because", cause)
 	}
 }

@@ -46,6 +46,7 @@ type Config struct {
 	Dir      string   // the ledger directory
 	Archives []string // read-only ones
 	NoSync   bool
+	Room     func(dir string, bytes int64) bool // as that of Backfill
 	// Snapshots says where snapshots are, and how to fetch them. Fetch allows that.
 	Snapshots snapshots.Chooser
 	Fetch     bool
@@ -195,15 +196,13 @@ type Past interface {
 }
 
 // Complete fetches the files from before the snapshot, once the node serves. They are needed if
-// this node is ever the only one left. It reports whether they are all there, and proven.
-func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) bool {
-	err := Backfill{
-		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, From: p.Lost(), To: j.began,
+// this node is ever the only one left. It returns nil when they are all there and proven, and an
+// error only when ctx has ended.
+func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) error {
+	return Backfill{
+		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, Room: j.Room,
+		From: p.Lost(), To: j.began,
 		Read: p.ReadLent, Ask: p.AskLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt,
 		Adopt: adopt, Log: j.Log,
 	}.Run(ctx)
-	if err != nil && ctx.Err() == nil {
-		j.Log.Warn("the ledger before the snapshot could not be completed; reads of it go to other nodes", "err", err)
-	}
-	return err == nil
 }

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"time"
 
@@ -76,8 +77,8 @@ type Retirer struct {
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	Group  func() Group
 	Log    *slog.Logger
-	// Retry is the pause after an attempt that failed or left a node waiting, if nothing wakes the
-	// Retirer earlier. 0 means a second.
+	// Retry is the pause after an attempt that failed or left a node waiting, and while this node
+	// does not lead, if nothing wakes the Retirer earlier. 0 means a second.
 	Retry time.Duration
 
 	wake chan struct{}
@@ -106,7 +107,7 @@ func (r *Retirer) Run(ctx context.Context) {
 	for {
 		var again <-chan time.Time
 		waiting, err := r.Complete()
-		if err != nil {
+		if err != nil && !errors.Is(err, errNotPrimary) {
 			r.Log.Info("completing retirements: trying again", "err", err)
 		}
 		if err != nil || waiting > 0 {
@@ -121,10 +122,13 @@ func (r *Retirer) Run(ctx context.Context) {
 	}
 }
 
-// Complete makes one attempt and returns the number of retired nodes that have to wait.
+var errNotPrimary = errors.New("this node is not the primary")
+
+// Complete makes one attempt and returns the number of retired nodes that have to wait. On a node
+// that is not the primary it fails.
 func (r *Retirer) Complete() (waiting int, err error) {
 	if !r.Ledger.CanReplicate() {
-		return 0, nil
+		return 0, errNotPrimary
 	}
 	committed := r.Ledger.Committed().Seqno // before Begin, see Final
 	tx := r.Ledger.Begin()

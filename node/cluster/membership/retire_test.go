@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/governance/tables"
@@ -195,4 +196,28 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	if failures.Load() < 3 {
 		t.Error("a failure was not tried again")
 	}
+}
+
+// Nothing wakes the Retirer of a primary that serves again in the same view, after a handover that
+// failed.
+func TestRetirerNoticesThatItLeads(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w, stays, goes := retiring(t)
+		p := &primary{world: w}
+		p.committed.Store(w.store.Head().Seqno)
+		stop := fixture.Background(t, NewRetirer(Retirer{
+			Ledger: p, Group: func() Group { return votes{ids: []uint64{stays.raft()}} },
+			Log: fixture.Quiet,
+			Submit: func(tx *kv.Tx) (ledger.TxID, error) {
+				defer tx.Release()
+				return memory.Append(w.store, tx), nil
+			},
+		}).Run)
+		synctest.Wait()
+		p.leads.Store(true)
+		time.Sleep(2 * time.Second)
+		stop()
+		row, _ := w.row(goes.id)
+		fixture.Equal(t, row.RetiredCommitted, true, "the retirement is complete")
+	})
 }

@@ -1,0 +1,73 @@
+package replacement
+
+import (
+	"bytes"
+	"errors"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/tests/robustness/disk"
+	"concordat/tests/service"
+)
+
+// The disk of a new node fills up while it copies the old ledger. The only node with that ledger is
+// not removable meanwhile, and the copy goes on by itself when there is room.
+func TestTheCopyOutlastsAFullDisk(t *testing.T) {
+	volume := t.TempDir()
+	small, err := disk.Mount(volume, "64m")
+	if errors.Is(err, disk.ErrNotAllowed) && os.Getenv(inNamespaces) == "" {
+		runInNamespaces(t)
+		return
+	}
+	if err != nil {
+		fixture.Missing(t, "the right to mount a small disk:", err)
+	}
+	t.Cleanup(func() { fixture.Works(t, small.Unmount()) })
+	fixture.Check(t, small.Fill(4<<20))
+	w := &world{service.Start(t, service.Options{
+		Nodes: 1, App: service.Register, Adjust: func(node int, config map[string]any) {
+			if node == 1 {
+				service.Object(config, "ledger")["directory"] = filepath.Join(volume, "ledger")
+			}
+		},
+	})}
+	old := w.Leader()
+	first := w.Put(old, "old", "value")
+	for range 30 {
+		w.Put(old, "large", strings.Repeat("x", 200<<10))
+	}
+	w.snapshot(old)
+	heir := w.Replace(old)
+	w.Says(heir, "waits for free space", "no space left on device")
+	w.Says(heir, "retirement complete")
+	w.Put(heir, "new", "value") // the reserve has room for it, and the retirement is committed
+	list := w.answers(heir, "/node/network/removable_nodes", "application/json", "nodes")
+	fixture.Equal(t, string(list), `{"nodes":[]}`, "removable")
+	w.Says(heir, "nodes that were removed have to stay")
+
+	fixture.Check(t, small.Empty())
+	w.removable(heir, old)
+	w.Kill(old)
+	w.proves(heir, first)
+}
+
+// inNamespaces is the variable that marks the process of runInNamespaces.
+const inNamespaces = "IN_NAMESPACES"
+
+// runInNamespaces runs this test again in a process that may mount.
+func runInNamespaces(t *testing.T) {
+	cmd := exec.CommandContext(t.Context(), service.Binary(t), "-test.run=^"+t.Name()+"$", "-test.v")
+	cmd.Env = append(os.Environ(), inNamespaces+"=1")
+	disk.Inside(cmd)
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil || bytes.Contains(out, []byte("--- SKIP")) {
+		fixture.Missing(t, "namespaces in which a user may mount:", err, string(out))
+	}
+	if err != nil || !bytes.Contains(out, []byte("--- PASS: "+t.Name())) {
+		t.Errorf("in namespaces of its own: %v\n%s", err, out)
+	}
+}
