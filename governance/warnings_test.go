@@ -174,6 +174,15 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 			warned(t, r.Warnings, c.want, c.text)
 		})
 	}
+	// An action that fails today, and may work at the deciding vote, hides nothing.
+	r := w.tried(bundle(action("transition_node_to_trusted",
+		object{"node_id": strings.Repeat("6", 64), "valid_from": "2026-01-01"}),
+		w.setMember("zed", object{"recovery_role": "Owner"}), action("trigger_snapshot", nil)),
+		preview.Nodes{})
+	fixture.Contains(t, r.Failure, "No such node")
+	fixture.Equal(t, len(r.Effects)+len(r.Changes), 0, r)
+	warned(t, r.Warnings, preview.RecoveryOwner)
+
 	// What a member could do before is no news.
 	alone := aliceAlone(t)
 	warned(t, alone.tried(bundle(named("member", "bob")), preview.Nodes{}).Warnings, "")

@@ -44,6 +44,7 @@ const (
 	EndpointHidden         = "EndpointHidden"
 	CannotPass             = "CannotPass"
 	Recovery               = "Recovery"
+	NotChecked             = "NotChecked"
 
 	// Fewer people could read or decide more.
 	RecoveryOwner       = "RecoveryOwner"

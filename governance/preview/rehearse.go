@@ -102,6 +102,7 @@ func (r *rehearsal) all() error {
 	}
 	if failure != "" {
 		r.result.Failure, r.result.Effects = failure, []Effect{}
+		r.guardParts()
 		return nil // nothing of it would remain
 	}
 	r.result.Applies = true

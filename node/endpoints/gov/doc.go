@@ -75,7 +75,7 @@ func (h *Handlers) Endpoints() []frontend.Endpoint {
 
 		read("/service/constitution", getConstitution),
 		read("/service/info", getInfo),
-		read("/service/overview", getOverview),
+		read("/service/overview", h.getOverview),
 		read("/service/members", listMembers),
 		read("/service/members/{memberId}", getMember),
 		read("/service/users", listUsers),
