@@ -18,7 +18,7 @@ type access struct {
 }
 
 // accessOf reads a row as the node that serves it does, so that no spelling can mean one thing here
-// and another there. It returns nil if the row is absent or serves nobody.
+// and another there. It returns nil if the row is absent or cannot be read.
 func accessOf(row []byte, _ bool) *access {
 	a := new(access)
 	if json.Unmarshal(row, a) != nil {

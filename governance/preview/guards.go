@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 )
@@ -72,6 +73,12 @@ func (r *rehearsal) warn(code, format string, args ...any) {
 		Warning{Code: code, Text: fmt.Sprintf(format, args...)})
 }
 
+// member returns the name of a member, with the short form of its id.
+func (r *rehearsal) member(id string) string {
+	pem, _ := tables.MemberCerts.Get(r.Tx, id)
+	return motion.Named(nameIn(pem), id)
+}
+
 // guard compares the state before and after.
 func (r *rehearsal) guard() error {
 	after, err := look(r.Tx)
@@ -110,10 +117,10 @@ func (r *rehearsal) guardMembers(after *survey) {
 		case !known:
 		case is.Status != tables.MemberActive:
 			r.warn(MemberDemoted,
-				"Member %s is active and would become %s: until it acknowledges the state again, it can neither propose nor vote, and holds no share.", id, is.Status)
+				"Member %s is active and would become %s: until it acknowledges the state again, it can neither propose nor vote, and holds no share.", r.member(id), is.Status)
 		case r.before.keys[id] && !after.keys[id]:
 			r.warn(EncryptionKeyLost,
-				"Member %s would lose its encryption key, and with it its recovery share.", id)
+				"Member %s would lose its encryption key, and with it its recovery share.", r.member(id))
 		}
 	}
 }
@@ -133,7 +140,7 @@ func (r *rehearsal) guardSigners(after *survey) {
 		}
 		if err != nil {
 			r.warn(MemberCannotSign,
-				"Member %s could never become active, propose or vote: nothing can be signed with the key of its certificate (%v). `concordat keygen` makes keys that fit.", id, err)
+				"Member %s could never become active, propose or vote: nothing can be signed with the key of its certificate (%v). `concordat keygen` makes keys that fit.", r.member(id), err)
 		}
 	}
 }
@@ -149,7 +156,7 @@ func (r *rehearsal) guardKeys(after *survey) {
 		}
 		if _, err := keys.ParseEncryptionPublicPEM([]byte(pem)); err != nil {
 			r.warn(EncryptionKeyUnusable,
-				"Member %s would get an encryption key for which no recovery share can be sealed, and could not become active: %v.", id, err)
+				"Member %s would get an encryption key for which no recovery share can be sealed, and could not become active: %v.", r.member(id), err)
 		}
 	}
 }

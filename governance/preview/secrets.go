@@ -8,14 +8,14 @@ import (
 	"concordat/ledger/keys"
 )
 
-// holder is whoever has one encryption key, and with it the shares of these members.
+// holder is the person who has one encryption key, and with it the shares of these members.
 type holder struct {
 	members      []string
 	participants uint64
 	owner        bool
 }
 
-// decrypts reports whether the holder needs nobody else to open the ledger.
+// decrypts reports whether the holder can open the ledger alone.
 func (h holder) decrypts(threshold uint64) bool {
 	return h.owner || h.participants >= max(threshold, 1)
 }

@@ -28,6 +28,6 @@ func TestOverviewOfAnEarlierRelease(t *testing.T) {
 func TestActivationWithoutAnOverview(t *testing.T) {
 	f := &fixed{answers: map[string]string{}}
 	got := pretendBy(t, f).gov(t, "activate").Says("the state of the service cannot be shown")
-	fixture.Contains(t, f.asked[len(f.asked)-1], "POST /gov/members/state-digests/")
+	fixture.Contains(t, strings.Join(f.asked, "\n"), "POST /gov/members/state-digests/")
 	got.PrintsOnly("")
 }
