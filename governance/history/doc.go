@@ -54,11 +54,14 @@ const (
 	Failed = "failed"
 )
 
-// Event describes what one transaction did in governance. All its text is safe to print: characters
-// that could steer a terminal are escaped.
+// Event describes what one transaction did in governance. All its text but Details is safe to
+// print: characters that could steer a terminal are escaped.
 type Event struct {
 	ID   string `json:"transaction_id"`
 	Kind Kind   `json:"kind"`
+	// Incomplete names the code and data that the lines of the event leave out. Details has them.
+	Incomplete string   `json:"incomplete,omitempty"`
+	Details    []Detail `json:"-"`
 	// MemberID is the member who made the request. Member is the name in that member's certificate.
 	MemberID string `json:"member_id,omitempty"`
 	Member   string `json:"member,omitempty"`

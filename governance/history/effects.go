@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"concordat/governance/tables"
+	"concordat/ledger"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 )
@@ -70,20 +71,42 @@ var effectsOf = []struct {
 	{tables.LastRecoveryTypeTable, (*entry).recoveryTypeEffect},
 }
 
-// effects describes every change of the tables above.
+// effects describes every change of the tables above, and every other one that a vote makes.
 func (x *entry) effects() {
 	for _, e := range effectsOf {
-		rows := x.rows(e.table)
-		if len(rows) > fewRows && (e.table == tables.EndpointsTable ||
-			e.table == tables.ModulesTable) {
-			x.manyRows(e.table, rows)
-			continue
-		}
-		for _, r := range rows {
-			e.tell(x, &r)
+		x.tableEffects(e.table, e.tell)
+	}
+	for _, m := range x.ws {
+		if _, known := tables.Find(m.Name); x.accepted && !known {
+			x.tableEffects(m.Name, item("table "+cutKey(m.Name)+": row", true))
 		}
 	}
 }
+
+// tableEffects tells the changed rows of a table. A row that its lines do not show in full becomes
+// a detail of the event.
+func (x *entry) tableEffects(table string, tell func(*entry, *row)) {
+	rows := x.rows(table)
+	if len(rows) > fewRows && (table == tables.EndpointsTable || table == tables.ModulesTable) {
+		x.manyRows(table, rows)
+		tell = func(*entry, *row) {}
+	}
+	var details []Detail
+	for _, r := range rows {
+		told := len(x.event.Effects)
+		tell(x, &r)
+		_, onlyNamed := detailTitles[table]
+		onlyNamed = onlyNamed && (x.accepted || x.id.Seqno == 1) && len(r.before)+len(r.now) > 0
+		if onlyNamed || len(r.key) > maxValue ||
+			slices.ContainsFunc(x.event.Effects[told:], truncated) {
+			details = append(details, r.detail(table))
+		}
+	}
+	x.details(details...)
+}
+
+// truncated reports whether printable may have cut a line.
+func truncated(line string) bool { return len(line) >= maxLine && strings.HasSuffix(line, "…") }
 
 // fewRows is the number of an application's rows that are named one by one.
 const fewRows = 4
@@ -101,7 +124,8 @@ func (x *entry) manyRows(table string, rows []row) {
 	}
 }
 
-// rows returns the rows of a table that really change.
+// rows returns the rows of a table that really change. Of an application's table, whose state is
+// not kept, it returns all that are written or removed.
 func (x *entry) rows(table string) []row {
 	m, _ := x.ws.Map(table)
 	var out []row
@@ -116,7 +140,7 @@ func (x *entry) rows(table string) []row {
 		out = append(out, row{string(w.Key), before, append([]byte{}, w.Value...)})
 	}
 	for _, k := range m.Removes {
-		if before, ok := x.old(table, string(k)); ok {
+		if before, ok := x.old(table, string(k)); ok || !framework(table) {
 			out = append(out, row{key: string(k), before: append([]byte{}, before...)})
 		}
 	}
@@ -186,6 +210,7 @@ func (x *entry) memberEffect(r *row) {
 	if string(before.MemberData) != string(now.MemberData) {
 		x.effect("member %s: data %s", x.memberName(r.key), now.MemberData)
 	}
+	x.otherFields("member "+x.memberName(r.key), r, "status", "recovery_role", "member_data")
 }
 
 func (x *entry) userEffect(r *row) {
@@ -218,6 +243,22 @@ func (x *entry) serviceEffect(r *row) {
 	if before.Status != now.Status {
 		x.effect("the service is %s", now.Status)
 	}
+	if kept := x.recoveryKeeps(); kept != "" {
+		x.effect("%s", kept)
+	}
+	x.otherFields("the service", r, "status", "cert")
+}
+
+// recoveryKeeps tells what is left of the previous service, if this entry has the vote that ends a
+// recovery.
+func (x *entry) recoveryKeeps() string {
+	before, now := x.service(x.old), x.service(x.now)
+	start, err := ledger.ParseTxID(now.CurrentServiceCreateTxID)
+	if !x.accepted || before.Status != tables.ServiceRecovering || now.Status == before.Status ||
+		err != nil {
+		return ""
+	}
+	return fmt.Sprintf("the recovery keeps the transactions up to seqno %d; any later ones of the previous service are lost", start.Seqno-1)
 }
 
 // restarted reports whether a recovery follows one that was never finished.
@@ -246,35 +287,56 @@ func (x *entry) constitutionEffect(r *row) {
 }
 
 func (x *entry) configEffect(r *row) {
-	before, _ := jsondoc.Parse(r.before)
-	now, err := jsondoc.Parse(r.now)
-	if err != nil {
+	if _, err := jsondoc.Parse(r.now); err != nil {
 		x.wrong("the service's configuration cannot be read: %v", err)
 		return
 	}
+	x.fields("configuration", r, nil)
+}
+
+// otherFields tells what a vote changes in a row, apart from the fields that were told already.
+func (x *entry) otherFields(subject string, r *row, told ...string) {
+	if x.accepted && r.before != nil {
+		x.fields(subject, r, told)
+	}
+}
+
+// fields tells the changes of a row that is a JSON object.
+func (x *entry) fields(subject string, r *row, except []string) {
+	before, _ := jsondoc.Parse(r.before) // absent, or reported when it was written
+	now, _ := jsondoc.Parse(r.now)
+	old := map[string]string{}
+	for _, m := range before.Members() {
+		old[m.Name] = string(m.Value.Append(nil))
+	}
 	for _, m := range now.Members() {
-		if old, ok := before.Lookup(m.Name); !ok ||
-			string(old.Append(nil)) != string(m.Value.Append(nil)) {
-			x.effect("configuration: %s is %s", m.Name, m.Value.Append(nil))
+		value := string(m.Value.Append(nil))
+		if value != old[m.Name] && !slices.Contains(except, m.Name) {
+			x.effect("%s: %s is %s", subject, m.Name, value)
+		}
+		delete(old, m.Name)
+	}
+	for _, name := range slices.Sorted(maps.Keys(old)) {
+		if !slices.Contains(except, name) {
+			x.effect("%s: %s is removed", subject, name)
 		}
 	}
 }
 
 func (x *entry) nodeEffect(r *row) {
 	var before, now tables.NodeInfo
+	if r.before != nil {
+		_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
+	}
 	if r.now == nil {
-		x.effect("node %s is removed", short(r.key))
+		x.effect("node %s is removed%s", short(r.key), theOne(x.aboutNode(&before)))
 		return
 	}
 	if !x.decode(tables.NodesInfo, r.key, r.now, &now) {
 		return
 	}
-	if r.before != nil {
-		_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
-	}
 	if before.Status != now.Status {
-		x.effect("node %s%s is %s", short(r.key),
-			pick(r.before == nil, address(&now), ""), now.Status)
+		x.effect("node %s is %s%s", short(r.key), now.Status, theOne(x.aboutNode(&now)))
 	}
 	if now.RetiredCommitted && !before.RetiredCommitted {
 		x.effect("node %s may be stopped: its retirement is committed", short(r.key))
@@ -282,13 +344,8 @@ func (x *entry) nodeEffect(r *row) {
 	if string(before.NodeData) != string(now.NodeData) {
 		x.effect("node %s: data %s", short(r.key), now.NodeData)
 	}
-}
-
-func address(n *tables.NodeInfo) string {
-	if n.PubHost == "" {
-		return ""
-	}
-	return " at " + n.PubHost + ":" + n.PubPort
+	x.otherFields("node "+short(r.key), r,
+		"status", "retired_committed", "node_data", "ledger_secret_seqno")
 }
 
 func (x *entry) nodeCertEffect(r *row) {

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"concordat/governance/tables"
+	"concordat/ledger"
 	"concordat/ledger/jsondoc"
 )
 
@@ -18,6 +19,9 @@ func (x *entry) sentences() []string {
 		list = append(list, x.proposalName()+" was accepted by "+votes)
 		for _, what := range x.decided() {
 			list = append(list, what+" by "+votes)
+		}
+		if kept := x.recoveryKeeps(); kept != "" {
+			list = append(list, kept)
 		}
 	} else if state == tables.Rejected {
 		list = append(list, x.proposalName()+" was rejected by "+x.tally(No))
@@ -36,7 +40,7 @@ func (x *entry) sentences() []string {
 // requested tells what the event's member did.
 func (x *entry) requested() []string {
 	ev := x.event
-	member := cmp.Or(ev.Member, "member "+short(ev.MemberID))
+	member := x.memberNames()(ev.MemberID)
 	switch ev.Kind {
 	case Genesis:
 		return []string{"the service was founded"}
@@ -60,16 +64,40 @@ func (x *entry) requested() []string {
 func (x *entry) proposalName() string {
 	text, _ := x.now(tables.ProposalsTable, x.event.Proposal)
 	doc, _ := jsondoc.Parse(text) // one of another form has no actions
-	var names []string
-	for _, item := range doc.Get("actions").Items() {
-		name, _ := item.Get("name").Str()
-		names = append(names, name)
-	}
 	name := "proposal " + short(x.event.Proposal)
-	if len(names) == 0 {
-		return name
+	if actions := doc.Get("actions").Items(); len(actions) > 0 {
+		name += " (" + actionNames(actions) + ")"
 	}
-	return name + " (" + cutKey(strings.Join(names, ", ")) + ")"
+	return name
+}
+
+// maxNames is the length of the list of actions in a sentence.
+const maxNames = 240
+
+// actionNames lists each kind of action once, so that many of one kind cannot hide another. It
+// counts those for which there is no room.
+func actionNames(actions []jsondoc.Value) string {
+	var names, list []string
+	counts := map[string]int{}
+	for _, action := range actions {
+		name, _ := action.Get("name").Str()
+		if counts[name]++; counts[name] == 1 {
+			names = append(names, name)
+		}
+	}
+	size, left := 0, len(actions)
+	for _, name := range names {
+		n := counts[name]
+		if n > 1 {
+			name = fmt.Sprintf("%d × %s", n, name)
+		}
+		if size += len(name + ", "); size > maxNames {
+			list = append(list, fmt.Sprintf("%d not listed", left))
+			break
+		}
+		list, left = append(list, name), left-n
+	}
+	return strings.Join(list, ", ")
 }
 
 // tally counts the votes of one kind, out of all members who could vote.
@@ -88,22 +116,86 @@ func (x *entry) tally(kind string) string {
 	return fmt.Sprintf("%d of %d votes", votes, active)
 }
 
-// decided tells what an accepted proposal did to members, users, nodes, rules and code.
-func (x *entry) decided() (list []string) {
-	for _, of := range [][2]string{{"member", tables.MembersCerts}, {"user", tables.UsersCerts}} {
-		for _, r := range x.rows(of[1]) {
-			name := cmp.Or(certName(r.now), certName(r.before), of[0]+" "+short(r.key))
-			list = append(list, name+" was "+r.verb("added as a "+of[0], "changed", "removed"))
+// memberNames returns a function that names members, also those whom this entry adds or removes. A
+// name that several of them have comes with the id.
+func (x *entry) memberNames() func(id string) string {
+	names, holders := map[string]string{}, map[string]int{}
+	for _, id := range (tables.Bytes{Name: tables.MembersCerts}).Keys(x.tx) {
+		names[id] = x.name(id)
+	}
+	for _, r := range x.rows(tables.MembersCerts) {
+		names[r.key] = cmp.Or(names[r.key], certName(r.now))
+	}
+	for _, name := range names {
+		holders[name]++
+	}
+	return func(id string) string {
+		name := names[id]
+		switch {
+		case name == "":
+			return "member " + short(id)
+		case holders[name] > 1:
+			return who(name, id)
+		}
+		return name
+	}
+}
+
+// decidedPeople tells who was added or removed, and who can now decrypt the ledger alone.
+func (x *entry) decidedPeople() (list []string) {
+	member := x.memberNames()
+	for _, r := range x.rows(tables.MembersCerts) {
+		list = append(list, member(r.key)+" was "+r.verb("added as a member", "changed", "removed"))
+	}
+	for _, r := range x.rows(tables.MembersInfo) {
+		var before, now tables.MemberInfo
+		// absent, or reported as an effect
+		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.now, &now)
+		if now.RecoveryRole == tables.Owner && before.RecoveryRole != tables.Owner {
+			list = append(list, member(r.key)+
+				" was made a recovery owner, who alone can decrypt the whole ledger,")
 		}
 	}
+	for _, r := range x.rows(tables.UsersCerts) { // there may be too many to compare their names
+		name := cmp.Or(certName(r.now), certName(r.before), "user "+short(r.key))
+		list = append(list, name+" was "+r.verb("added as a user", "changed", "removed"))
+	}
+	return list
+}
+
+// decidedRecovery tells whether fewer people are needed to reopen the ledger.
+func (x *entry) decidedRecovery() (list []string) {
+	before := x.config()
+	var now tables.ServiceConfig
+	row, _ := x.now(tables.ServiceConfigTable, ledger.SingleKey)
+	if jsondoc.Unmarshal(row, &now) != nil {
+		return nil // reported as an effect
+	}
+	if now.RecoveryThreshold < before.RecoveryThreshold {
+		list = append(list, fmt.Sprintf("the recovery threshold was lowered from %d to %d",
+			before.RecoveryThreshold, now.RecoveryThreshold))
+	}
+	if now.UnattendedRecovery && !before.UnattendedRecovery {
+		list = append(list, "recovery without members was allowed")
+	}
+	return list
+}
+
+// decided tells what an accepted proposal did to members, users, nodes, rules and code.
+func (x *entry) decided() []string {
+	list := append(x.decidedPeople(), x.decidedRecovery()...)
 	for _, r := range x.rows(tables.NodesInfo) {
 		var before, now tables.NodeInfo
 		// absent, or reported as an effect
 		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.now, &now)
-		if before.Status != now.Status {
-			status := cmp.Or(strings.ToLower(string(now.Status)), "removed")
-			list = append(list, "node "+short(r.key)+" was "+status)
+		if before.Status == now.Status {
+			continue
 		}
+		status := cmp.Or(strings.ToLower(string(now.Status)), "removed")
+		if r.now == nil {
+			now = before
+		}
+		list = append(list, "node "+short(r.key)+x.aboutNode(&now)+" was "+status)
 	}
 	if len(x.rows(tables.Constitution)) > 0 {
 		list = append(list, "the constitution was changed")

@@ -3,17 +3,21 @@ package history
 import (
 	"crypto/sha256"
 	"encoding/hex"
+	"encoding/pem"
 	"fmt"
+	"slices"
+	"strconv"
 	"strings"
 	"unicode/utf8"
 
+	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/plain"
 )
 
-// Limits of the text in an event. The ledger has all of it.
+// Limits of the lines of an event. Code and data that they leave out are among its details.
 const (
 	maxLine  = 400 // characters of an action, an effect or a finding
 	maxValue = 100 // of one argument
@@ -66,8 +70,8 @@ func who(name, id string) string {
 	return name + " (" + short(id) + ")"
 }
 
-func certName(pem []byte) string {
-	cert, err := keys.ParseCertPEM([]byte(strings.TrimRight(string(pem), "\x00")))
+func certName(text []byte) string {
+	cert, err := keys.ParseCertPEM([]byte(strings.TrimRight(string(text), "\x00")))
 	if err != nil {
 		return ""
 	}
@@ -77,54 +81,92 @@ func certName(pem []byte) string {
 	return printable(cert.Subject.CommonName)
 }
 
-// actionsOf returns the actions of a proposal, one line each.
-func (x *entry) actionsOf(text []byte) []string {
+// actionsOf returns the actions of a proposal, one line each. If these lines leave anything out,
+// the whole text becomes a detail of the event.
+func (x *entry) actionsOf(text []byte) (lines []string) {
 	doc, err := jsondoc.Parse(text)
-	list, ok := doc.Lookup("actions")
-	if err != nil || !ok {
-		return []string{fmt.Sprintf("%d bytes that are no proposal of the usual form", len(text))}
+	list := doc.Get("actions")
+	whole := len(doc.Members()) == 1
+	if err != nil || list.Kind() != jsondoc.Array {
+		lines = []string{fmt.Sprintf("%d bytes that are no proposal of the usual form", len(text))}
+		whole = false
 	}
-	var out []string
-	for _, item := range list.Items() {
-		name, _ := item.Get("name").Str()
-		line := name
-		for i, m := range item.Get("args").Members() {
-			if len(line) > maxLine {
-				break // no more is shown
-			}
-			line += pick(i == 0, " ", ", ") + m.Name + ": " + valueText(m.Value)
-		}
-		out = append(out, printable(line))
+	for _, action := range list.Items() {
+		line, complete := actionText(action)
+		lines, whole = append(lines, printable(line)), whole && complete
 	}
-	return out
+	if !whole {
+		x.details(Detail{Title: "the text of the proposal", New: motion.Layout(text) + "\n"})
+	}
+	return lines
 }
 
-// valueText returns the text of one argument. Long ones are replaced by what distinguishes them.
-func valueText(v jsondoc.Value) string {
+// actionText returns the line of an action, and whether it has all of the action.
+func actionText(action jsondoc.Value) (line string, whole bool) {
+	line, whole = action.Get("name").Str()
+	args := action.Get("args")
+	whole = whole && (args.IsNull() || args.Kind() == jsondoc.Object) &&
+		!slices.ContainsFunc(action.Members(), func(m jsondoc.Member) bool {
+			return m.Name != "name" && m.Name != "args"
+		})
+	line = quoted(line)
+	for i, m := range args.Members() {
+		if len(line) > maxLine {
+			break // no more is shown
+		}
+		value, complete := valueText(m.Value)
+		line += pick(i == 0, " ", ", ") + quoted(m.Name) + ": " + value
+		whole = whole && complete
+	}
+	return line, whole && len(line) <= maxLine
+}
+
+// quoted puts a text in quotes if it could be taken for several arguments.
+func quoted(s string) string {
+	if strings.Contains(s, ": ") || strings.HasPrefix(s, `"`) {
+		return strconv.Quote(s)
+	}
+	return s
+}
+
+// valueText returns the text of one argument, and whether it stands for all of it. A long one is
+// replaced by what distinguishes it.
+func valueText(v jsondoc.Value) (text string, whole bool) {
 	s, isText := v.Str()
+	if key := keyText(s); key != "" {
+		return key, true
+	}
+	if modules := v.Get("modules"); modules.Kind() == jsondoc.Array {
+		return fmt.Sprintf("%d modules, %d endpoints", len(modules.Items()),
+			len(v.Get("metadata").Get("endpoints").Members())), false
+	}
+	if !isText {
+		s = string(v.Append(nil))
+	}
 	switch {
-	case isText && strings.HasPrefix(s, "-----BEGIN CERTIFICATE"):
-		if cert, err := keys.ParseCertPEM([]byte(s)); err == nil {
-			return "certificate of " + who(certName([]byte(s)), keys.CertID(cert.Raw))
-		}
-	case isText && strings.HasPrefix(s, "-----BEGIN PUBLIC KEY"):
-		return "a public key"
-	case isText && len(s) <= maxValue:
-		return s
-	case v.Kind() == jsondoc.Object:
-		if modules := v.Get("modules"); modules.Kind() == jsondoc.Array {
-			return fmt.Sprintf("%d modules, %d endpoints", len(modules.Items()),
-				len(v.Get("metadata").Get("endpoints").Members()))
-		}
+	case len(s) > maxValue:
+		return fmt.Sprintf("%d bytes, %s", len(s), fingerprint([]byte(s))), false
+	case isText:
+		return quoted(s), true
 	}
-	b := v.Append(nil)
-	if isText {
-		b = []byte(s)
+	return s, true
+}
+
+// keyText describes a text that is one certificate or public key, and nothing else. It returns ""
+// for any other.
+func keyText(s string) string {
+	block, rest := pem.Decode([]byte(s))
+	if block == nil || !strings.HasPrefix(s, "-----BEGIN ") || len(block.Headers) > 0 ||
+		strings.Count(s, "-----BEGIN ") > 1 || strings.Trim(string(rest), "\x00\r\n") != "" {
+		return ""
 	}
-	if len(b) <= maxValue {
-		return string(b)
+	if block.Type == "PUBLIC KEY" {
+		return "a public key, " + fingerprint(block.Bytes)
 	}
-	return fmt.Sprintf("%d bytes, %s", len(b), fingerprint(b))
+	if cert, err := keys.ParseCertPEM([]byte(s)); err == nil {
+		return "certificate of " + who(certName([]byte(s)), keys.CertID(cert.Raw))
+	}
+	return ""
 }
 
 func fingerprint(b []byte) string {

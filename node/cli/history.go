@@ -3,11 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +15,6 @@ import (
 	"concordat/governance/diff"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
-	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
@@ -135,7 +134,6 @@ type historian struct {
 	to       ledger.Seqno
 	members  map[string]bool // whose events are wanted; nil for all
 	sum      historySummary
-	rules    string        // the current constitution
 	signed   *audit.Report // nil if no check of the signatures was requested
 }
 
@@ -171,7 +169,6 @@ func (h *historian) read(ctx context.Context, d *chunk.Dir) error {
 		if err != nil {
 			return &chunk.Error{File: it.File, Offset: it.Offset, Err: err}
 		}
-		changed := newRules(e, &h.rules)
 		if ev != nil && ev.Member != "" {
 			h.names[ev.MemberID] = ev.Member
 		}
@@ -181,12 +178,8 @@ func (h *historian) read(ctx context.Context, d *chunk.Dir) error {
 		if ev == nil || !h.wants(ev, e) && len(ev.Discrepancies) == 0 {
 			return nil
 		}
-		return h.out.put(ev, func(w io.Writer) {
-			h.event(w, ev)
-			for _, line := range changed {
-				fmt.Fprintf(w, "%12s%s\n", "", plain.Text(line))
-			}
-		})
+		shown := h.flags.event(ev)
+		return h.out.put(shown, func(w io.Writer) { h.write(w, shown) })
 	})
 	if err == nil && len(d.Damaged()) > 0 {
 		err = d.Damaged()[0]
@@ -204,18 +197,48 @@ func (h *historian) wants(ev *history.Event, e *ledger.Entry) bool {
 		(len(h.flags.tables) == 0 || slices.ContainsFunc(e.Public.Writes, touched))
 }
 
-// newRules returns how an entry changes the constitution, and keeps the new one. It returns nil if
-// the entry does not, or if it sets the first one.
-func newRules(e *ledger.Entry, rules *string) []string {
-	row, ok := e.Public.Writes.Single(tables.Constitution)
-	old, text := *rules, ""
-	if !ok || json.Unmarshal(row, &text) != nil {
-		return nil
+// Limits of the code and data that are printed for one event, without --full.
+const (
+	maxEventLines = 200
+	maxEventBytes = 32 << 10
+	maxBallot     = 120 // bytes of a script that is printed on one line
+)
+
+// shownEvent is an event with the code and data that its lines summarise. Its Incomplete names only
+// what is not among Diffs.
+type shownEvent struct {
+	*history.Event
+	Diffs   []history.Diff `json:"diffs,omitempty"`
+	omitted int            // lines
+}
+
+// event returns as much of an event as the flags ask for.
+func (f *showFlags) event(ev *history.Event) *shownEvent {
+	maxLines, maxBytes := maxEventLines, maxEventBytes
+	if f.full {
+		maxLines, maxBytes = math.MaxInt, math.MaxInt
 	}
-	if *rules = text; old == "" {
-		return nil
+	if len(ev.Ballot) > maxBallot {
+		ev.Details = append(ev.Details, history.Detail{Title: "the ballot", New: ev.Ballot + "\n"})
 	}
-	return diff.Texts(old, text)
+	diffs, omitted := history.Diffs(ev.Details, maxLines, maxBytes)
+	ev.Incomplete = omitted.Titles
+	return &shownEvent{ev, diffs, omitted.Lines}
+}
+
+// write prints an event. If it is incomplete, that comes first.
+func (h *historian) write(w io.Writer, s *shownEvent) {
+	if s.Incomplete != "" {
+		fmt.Fprintln(w, diff.Incomplete(s.omitted,
+			fmt.Sprintf("--full prints all of %s: %s", s.ID, s.Incomplete)))
+	}
+	h.event(w, s.Event)
+	for _, d := range s.Diffs {
+		fmt.Fprintf(w, "%10s%s:\n", "", d.Title)
+		for _, line := range d.Lines {
+			fmt.Fprintf(w, "%12s%s\n", "", line)
+		}
+	}
 }
 
 // member returns a name, which nothing proves, and enough of the id, which counts.
@@ -242,8 +265,8 @@ func (h *historian) event(w io.Writer, ev *history.Event) {
 	for i, action := range ev.Actions {
 		detail("%d. %s", i+1, action)
 	}
-	if ev.Ballot != "" && ev.Vote == "" {
-		detail("script: %s", brief(ev.Ballot))
+	if ev.Ballot != "" && ev.Vote == "" && len(ev.Ballot) <= maxBallot {
+		detail("script: %s", plain.Line(ev.Ballot))
 	}
 	if ev.State != "" && ev.State != "Open" {
 		detail("%s", ev.State+h.votes(ev))
@@ -274,18 +297,6 @@ func (h *historian) votes(ev *history.Event) string {
 		fmt.Fprintf(&b, "%s%s %s", separator, h.member(member), ev.Votes[member])
 	}
 	return b.String()
-}
-
-// maxBallot is the length of a script on one line.
-const maxBallot = 120
-
-// brief returns a script on one line.
-func brief(script string) string {
-	s := strings.Join(strings.Fields(script), " ")
-	if r := []rune(s); len(r) > maxBallot {
-		return string(r[:maxBallot]) + "…"
-	}
-	return s
 }
 
 func (s *historySummary) write(w io.Writer) {

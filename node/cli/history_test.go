@@ -37,6 +37,27 @@ func TestShowGovernance(t *testing.T) {
 	}
 }
 
+// TestShowGovernanceInFull: 2.156 proposes a constitution whose last line is new.
+func TestShowGovernanceInFull(t *testing.T) {
+	show := func(flags ...string) fixture.Ran {
+		return call(t, append([]string{
+			"ledger", "show", fixture.Dir(t, "ccf-services", "solo_js", "ledger"),
+			"--governance", "--transaction", "2.156",
+		}, flags...)...).Exits(exitOK)
+	}
+	short := show().Prints("--full prints all of 2.156: the text of the proposal\n").Out
+	if !strings.HasPrefix(short, "WARNING Incomplete: ") || strings.Contains(short, "// tail") {
+		t.Errorf("without --full: %.400s", short)
+	}
+	show("--output", "json").Prints(`"kind":"proposal","incomplete":"the text of the proposal"`)
+	for _, output := range []string{"text", "json"} {
+		full := show("--full", "--output", output).Prints("// tail").Out
+		if strings.Contains(full, "WARNING Incomplete") || strings.Contains(full, `"incomplete":`) {
+			t.Errorf("with --full: %.400s", full)
+		}
+	}
+}
+
 // TestShowGovernanceOfAService: without a certificate to check it, a ledger may be anybody's.
 func TestShowGovernanceOfAService(t *testing.T) {
 	dir, other := fixture.Dir(t, "ccf-services", "trio_log"),

@@ -13,6 +13,8 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/diff"
+	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
@@ -34,7 +36,7 @@ type showFlags struct {
 	transaction  string // instead of from and to
 	member       string
 	tables       []string
-	values       bool
+	values, full bool
 	recoveryKeys []string
 
 	governance, replay bool
@@ -59,7 +61,8 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			"decided. Each member's signature and each proposal's id are checked again, and each decision must fit its ballots.\n" +
 			"--replay also runs the constitution of the time, the ballots and the accepted proposals again. Each discrepancy is\n" +
 			"shown with its transaction, and the exit code is then 4. Without --service-cert all of the ledger could be forged, the\n" +
-			"members too.\n\n" +
+			"members too. Code and data that a vote changes are printed as differences. An event with more of them than fit a few\n" +
+			"screens begins with a warning, and --full prints all.\n\n" +
 			"--nodes verifies the evidence of every node that the service ever had, as of the time when it was endorsed, or of\n" +
 			"--at. --governance shows whether the members trusted that code. Exit code 4 means that some evidence does not verify.",
 		Example: "  concordat ledger show ledger --transaction 2.145 --service-cert service_cert.pem --recovery-key member0_enc_privk.pem\n  concordat ledger show ledger --table public:ccf.gov.proposals_info --values\n" +
@@ -94,6 +97,8 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 	c.Flags().StringArrayVar(&f.tables, "table", nil,
 		"only this table, and only entries that touch it; may be repeated")
 	c.Flags().BoolVar(&f.values, "values", false, "print keys and values")
+	c.Flags().BoolVar(&f.full, "full", false,
+		"leave nothing out: all code and data with --governance, and otherwise all keys and values")
 	c.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
 		"private encryption key of a member, to print private tables too; may be repeated")
 	c.Flags().BoolVar(&f.governance, "governance", false,
@@ -120,7 +125,7 @@ func (f *showFlags) settle() error {
 	case f.governance && (f.values || len(f.recoveryKeys) > 0):
 		return usage("--governance excludes --values and --recovery-key")
 	case f.transaction == "":
-		f.values = f.values || len(f.recoveryKeys) > 0
+		f.values = f.values || f.full || len(f.recoveryKeys) > 0
 		return f.ordered()
 	case f.from.text != "" || f.to.text != "":
 		return usage("--transaction excludes --from and --to")
@@ -235,9 +240,14 @@ func (l *entryList) put(v any, text func(io.Writer)) error {
 	if _, err := io.WriteString(l.w, separator); err != nil {
 		return err
 	}
-	e := json.NewEncoder(l.w)
+	var line bytes.Buffer
+	e := json.NewEncoder(&line)
 	e.SetEscapeHTML(false)
-	return e.Encode(v)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := l.w.Write(plain.JSON(line.Bytes()))
+	return err
 }
 
 func (l *entryList) end() (err error) {
@@ -283,7 +293,7 @@ func (v *viewer) diff(s *shownEntry, e *ledger.Entry) error {
 	i := slices.IndexFunc(s.Tables, func(t shownTable) bool {
 		return t.Name == tables.Constitution
 	})
-	if i < 0 || !v.flags.values || v.proof.doubts(e.Seqno) {
+	if i < 0 || !v.flags.values || v.flags.full || v.proof.doubts(e.Seqno) {
 		return nil
 	}
 	err := v.dir.WalkParsed(max(v.ruled+1, v.dir.First()),
@@ -291,14 +301,25 @@ func (v *viewer) diff(s *shownEntry, e *ledger.Entry) error {
 			if old.Seqno >= e.Seqno {
 				return errEnough
 			}
-			newRules(old, &v.rules)
+			v.rules = constitutionAfter(old, v.rules)
 			return nil
 		})
 	if err != nil && !errors.Is(err, errEnough) {
 		return err
 	}
-	s.Tables[i].changed, v.ruled = newRules(e, &v.rules), e.Seqno
+	old := v.rules
+	if v.rules, v.ruled = constitutionAfter(e, old), e.Seqno; old != "" && old != v.rules {
+		s.Tables[i].changed = diff.Visible(diff.Texts(old, v.rules))
+	}
 	return nil
+}
+
+// constitutionAfter returns the constitution after an entry, given the one before it.
+func constitutionAfter(e *ledger.Entry, before string) string {
+	if row, ok := e.Public.Writes.Single(tables.Constitution); ok {
+		return history.RowText(tables.Constitution, row)
+	}
+	return before
 }
 
 // signedBy are the tables that keep what members signed or sent, under the member's id.
@@ -391,9 +412,9 @@ func (s *shownEntry) write(w io.Writer) {
 		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", plain.Line(t.Name),
 			t.Writes, t.Removes)
 		for _, line := range t.changed {
-			fmt.Fprintf(w, "             %s\n", plain.Text(line))
+			fmt.Fprintf(w, "             %s\n", line)
 		}
-		if t.changed != nil {
+		if t.changed != nil && t.Writes+t.Removes == 1 {
 			continue
 		}
 		for _, k := range slices.Sorted(maps.Keys(t.Rows)) {

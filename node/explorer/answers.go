@@ -1,12 +1,6 @@
 package explorer
 
-import (
-	"fmt"
-	"unicode/utf8"
-
-	"concordat/governance/history"
-	"concordat/ledger/plain"
-)
+import "concordat/governance/history"
 
 // Overview is the verdict on the whole ledger.
 type Overview struct {
@@ -117,6 +111,8 @@ type Row struct {
 
 // Transaction is all that is known of one transaction.
 type Transaction struct {
+	// Incomplete says what the answer leaves out. FullTransaction leaves out nothing.
+	Incomplete string `json:"incomplete,omitempty"`
 	Row
 	Claims string `json:"claims_digest,omitempty"`
 	// Proof leads from the transaction to a signed root. It is nil if there is none yet.
@@ -158,8 +154,11 @@ type Change struct {
 	Now    *string `json:"now,omitempty"`
 	// Unknown: what was there before is too far back, or not proven.
 	Unknown bool `json:"before_unknown,omitempty"`
-	// Lines are the difference of a new constitution from the one before.
+	// Lines are the difference of a constitution or module from the one before.
 	Lines []string `json:"lines,omitempty"`
+
+	key         []byte
+	before, now *[]byte
 }
 
 // Hit is an answer to a search.
@@ -177,23 +176,4 @@ type Evidence struct {
 	Sentence   string `json:"sentence"`
 	ID         string `json:"transaction_id,omitempty"`
 	Claims     string `json:"claims_digest,omitempty"`
-}
-
-// maxText bounds the part of a value that an answer has.
-const maxText = 16 << 10
-
-// text returns what strangers wrote as text that is safe to show, and other bytes in hex.
-func text(b []byte) string {
-	cut := ""
-	if n := maxText; len(b) > n {
-		cut = fmt.Sprintf("… (%d bytes)", len(b))
-		for n > maxText-utf8.UTFMax && !utf8.RuneStart(b[n]) {
-			n--
-		}
-		b = b[:n]
-	}
-	if utf8.Valid(b) {
-		return plain.Text(string(b)) + cut
-	}
-	return fmt.Sprintf("0x%x", b) + cut
 }

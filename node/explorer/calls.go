@@ -18,17 +18,9 @@ func (x *Explorer) Calls() map[string]question {
 		"transactions": with(func(ctx context.Context, q Query) (any, error) {
 			return x.Transactions(ctx, q)
 		}),
-		"events": with(func(_ context.Context, q Query) (any, error) { return x.Events(q) }),
-		"transaction": with(func(ctx context.Context, id string) (any, error) {
-			at, err := ledger.ParseTxID(id)
-			if seqno, unreadable := strings.CutPrefix(id, "?."); unreadable {
-				at.Seqno, err = strconv.ParseUint(seqno, 10, 64)
-			}
-			if err != nil {
-				return nil, fmt.Errorf("%q is no transaction id: want one such as 2.145", id)
-			}
-			return x.Transaction(ctx, at)
-		}),
+		"events":           with(func(_ context.Context, q Query) (any, error) { return x.Events(q) }),
+		"transaction":      byID(x.Transaction),
+		"full_transaction": byID(x.FullTransaction),
 		"search": with(func(ctx context.Context, what string) (any, error) {
 			return x.Search(ctx, what)
 		}),
@@ -47,6 +39,20 @@ func with[A any](f func(context.Context, A) (any, error)) question {
 		}
 		return f(ctx, args)
 	}
+}
+
+// byID is a question about one transaction.
+func byID(f func(context.Context, ledger.TxID) (*Transaction, error)) question {
+	return with(func(ctx context.Context, id string) (any, error) {
+		at, err := ledger.ParseTxID(id)
+		if seqno, unreadable := strings.CutPrefix(id, "?."); unreadable {
+			at.Seqno, err = strconv.ParseUint(seqno, 10, 64)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%q is no transaction id: want one such as 2.145", id)
+		}
+		return f(ctx, at)
+	})
 }
 
 // file is a receipt or a snapshot that a person brought.

@@ -3,6 +3,7 @@ package explorer
 import (
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"concordat/governance/history"
@@ -65,7 +66,10 @@ func (s *survey) govern(ctx context.Context, seen *audit.Seen) error {
 	if ev == nil {
 		return err
 	}
-	ev.Ballot = text([]byte(ev.Ballot)) // it may have megabytes
+	// Code may have megabytes. The page of the transaction reads it from the ledger.
+	if ev.Details = nil; len(ev.Ballot) > maxText {
+		ev.Ballot, ev.Incomplete = "", "the ballot"+strings.TrimSuffix("; "+ev.Incomplete, "; ")
+	}
 	s.x.events = append(s.x.events, event{seen.Seqno, ev})
 	if ev.Member != "" {
 		s.x.names[ev.MemberID] = ev.Member

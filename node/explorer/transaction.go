@@ -1,14 +1,13 @@
 package explorer
 
 import (
+	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"math"
 	"time"
 
-	"concordat/governance/diff"
-	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/plain"
@@ -18,12 +17,19 @@ import (
 // ErrNoTransaction: the ledger has no such transaction.
 var ErrNoTransaction = errors.New("this ledger has no such transaction")
 
-// maxChanges bounds the rows in one answer.
-const maxChanges = 500
-
-// Transaction returns everything about one transaction, with the rows as they were before it. The
-// view may be 0, for an entry that cannot be read.
+// Transaction returns one transaction, with the rows as they were before it. The view may be 0, for
+// an entry that cannot be read. Of a large transaction it returns a part, and says so.
 func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transaction, error) {
+	return x.transaction(ctx, id, limits{maxChanges, maxText})
+}
+
+// FullTransaction is Transaction without limits.
+func (x *Explorer) FullTransaction(ctx context.Context, id ledger.TxID) (*Transaction, error) {
+	return x.transaction(ctx, id, limits{math.MaxInt, math.MaxInt})
+}
+
+func (x *Explorer) transaction(ctx context.Context, id ledger.TxID,
+	most limits) (*Transaction, error) {
 	e, err := x.entry(ctx, id.Seqno)
 	switch {
 	case err != nil:
@@ -39,18 +45,19 @@ func (x *Explorer) Transaction(ctx context.Context, id ledger.TxID) (*Transactio
 	if !e.Public.Claims.IsZero() {
 		t.Claims = e.Public.Claims.Hex()
 	}
-	t.add(e.Public.Writes)
+	t.add(e.Public.Writes, most.rows)
 	if err := x.before(ctx, t, e.Public.Writes); err != nil {
 		return nil, err
 	}
+	t.render(most.bytes)
 	t.Proof, err = x.prove(ctx, e)
 	return t, err
 }
 
 // add lists the changes of a write set.
-func (t *Transaction) add(ws ledger.WriteSet) {
-	change := func(table string, key []byte, now *string) {
-		if len(t.Changes) == maxChanges {
+func (t *Transaction) add(ws ledger.WriteSet, limit int) {
+	change := func(table string, key []byte, now *[]byte) {
+		if len(t.Changes) == limit {
 			t.More++
 			return
 		}
@@ -58,13 +65,12 @@ func (t *Transaction) add(ws ledger.WriteSet) {
 			key = nil
 		}
 		t.Changes = append(t.Changes, Change{
-			Table: plain.Line(table), Key: text(key), Now: now, Unknown: true,
+			Table: plain.Line(table), key: key, now: now, Unknown: true,
 		})
 	}
 	for _, m := range ws {
 		for _, w := range m.Writes {
-			now := text(w.Value)
-			change(m.Name, w.Key, &now)
+			change(m.Name, w.Key, &w.Value)
 		}
 		for _, key := range m.Removes {
 			change(m.Name, key, nil)
@@ -99,7 +105,7 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 	s := span{x.report.SoundFrom(t.Seqno), t.Seqno - 1}
 	next, err := x.walk(ctx, s, true, maxBlocks, func(_ ledger.Seqno, e *ledger.Entry) bool {
 		if e != nil {
-			found(wanted, e.Public.Writes, ws)
+			found(wanted, e.Public.Writes)
 		}
 		return len(wanted) > 0
 	})
@@ -111,8 +117,8 @@ func (x *Explorer) before(ctx context.Context, t *Transaction, ws ledger.WriteSe
 	return err
 }
 
-// found takes the rows out of wanted that an earlier transaction changed. now is the later one.
-func found(wanted map[rowKey]*Change, earlier, now ledger.WriteSet) {
+// found takes the rows out of wanted that an earlier transaction changed.
+func found(wanted map[rowKey]*Change, earlier ledger.WriteSet) {
 	take := func(table string, key []byte) (c *Change) {
 		if c = wanted[rowKey{table, string(key)}]; c != nil {
 			c.Unknown = false
@@ -122,28 +128,14 @@ func found(wanted map[rowKey]*Change, earlier, now ledger.WriteSet) {
 	}
 	for _, m := range earlier {
 		for _, w := range m.Writes {
-			c := take(m.Name, w.Key)
-			if c != nil {
-				c.Before = new(text(w.Value))
-			}
-			if c != nil && m.Name == tables.Constitution {
-				c.Lines = newRules(w.Value, now)
+			if c := take(m.Name, w.Key); c != nil {
+				c.before = new(bytes.Clone(w.Value)) // and not the whole block
 			}
 		}
 		for _, key := range m.Removes {
 			take(m.Name, key)
 		}
 	}
-}
-
-// newRules returns how a transaction changes the row of the constitution.
-func newRules(row []byte, ws ledger.WriteSet) []string {
-	var before, now string
-	next, _ := ws.Single(tables.Constitution)
-	if json.Unmarshal(row, &before) != nil || json.Unmarshal(next, &now) != nil {
-		return nil
-	}
-	return diff.Texts(before, now)
 }
 
 // prove returns the path from an entry to the next signed root that covers it, nil if there is

@@ -1,7 +1,7 @@
 // @ts-check
 // What members did, in order: proposals, ballots and what followed.
 
-import { Fault, html, useCall, useState } from "./shared/ui.js";
+import { Fault, Incomplete, html, useCall, useState } from "./shared/ui.js";
 import { Did, Sign } from "./transactions.js";
 
 /** @param {{id?: string}} p */
@@ -17,8 +17,16 @@ export function Events({ id = "" }) {
     <${Fault} text=${error} />
     ${data && !data.items?.length && html`<p>Nothing is recorded.</p>`}
     <ol class="list">
-      ${(data?.items ?? []).map((/** @type {any} */ e) => html`<li><a href="#/tx/${e.transaction_id}">${e.transaction_id}</a> <${Sign} of=${e.verdict} /> <${Did} of=${e} /></li>`)}
+      ${(data?.items ?? []).map((/** @type {any} */ e) => html`<${Item} of=${e} />`)}
     </ol>
     ${data?.next > 0 && html`<button onClick=${() => set(data.next)}>Go on</button>`}
   </section>`;
 }
+
+/** @param {{of: any}} p */
+const Item = ({ of: e }) =>
+  html`<li>
+    <a href="#/tx/${e.transaction_id}">${e.transaction_id}</a> <${Sign} of=${e.verdict} />
+    ${e.incomplete && html`<${Incomplete}>open the transaction to see ${e.incomplete}.<//>`}
+    <${Did} of=${e} />
+  </li>`;

@@ -1,7 +1,18 @@
 // @ts-check
 // The list of transactions, and one of them with its proof and its rows.
 
-import { Diff, Fault, Notice, Table, Text, html, useCall, useState } from "./shared/ui.js";
+import {
+  Code,
+  Diff,
+  Fault,
+  Incomplete,
+  Line,
+  Notice,
+  Table,
+  html,
+  useCall,
+  useState,
+} from "./shared/ui.js";
 
 const signs = /** @type {Record<string, string>} */ ({
   proven: "✓ proven",
@@ -57,7 +68,7 @@ export function Transactions() {
         head=${["Transaction", "What happened", "Proof", "Size"]}
         rows=${(data.items ?? []).map((/** @type {any} */ r) => [
           html`<a href="#/tx/${r.transaction_id}">${r.transaction_id}</a>`,
-          html`<${Text} text=${r.sentence} />`,
+          html`<${Line} text=${r.sentence} />`,
           html`<${Sign} of=${r.verdict} />`,
           `${r.size}\u00a0B`,
         ])}
@@ -89,7 +100,8 @@ export function Transactions() {
 
 /** @param {{id: string}} p */
 export function Transaction({ id }) {
-  const { data: t, error } = useCall("transaction", id);
+  const [full, setFull] = useState(false);
+  const { data: t, error } = useCall(full ? "full_transaction" : "transaction", id);
   if (!t)
     return html`<section>
       <h1>Transaction ${id}</h1>
@@ -97,8 +109,9 @@ export function Transaction({ id }) {
     </section>`;
   return html`<section>
     <h1>Transaction ${t.transaction_id}</h1>
+    ${t.incomplete && html`<${Incomplete}>${t.incomplete}. <button onClick=${() => setFull(true)}>Show all</button><//>`}
     <${Notice} kind=${t.verdict === "proven" ? "good" : t.verdict === "altered" ? "bad" : "care"}
-      ><${Sign} of=${t.verdict} />: <${Text} text=${t.sentence}
+      ><${Sign} of=${t.verdict} />: <${Line} text=${t.sentence}
     /><//>
     ${t.event && html`<${Did} of=${t.event} />`}
     <${Changes} of=${t} />
@@ -129,34 +142,37 @@ ${[
   </section>`;
 }
 
+/** Tables that record requests and secrets, and not what a vote changes. */
+const records =
+  /^public:ccf\.(internal\.|gov\.(cose_history|cose_recent_proposals|history|members\.acks)$)/;
+
 /** @param {{of: any}} p */
 function Changes({ of: t }) {
   return html`<div>
     ${t.changes?.length > 0 && html`<h2>What changed</h2>`}
     ${(t.changes ?? []).map(
       (/** @type {any} */ c) =>
-        html`<details open=${Boolean(c.lines)}>
+        html`<details open=${Boolean(c.lines || (t.event && !records.test(c.table)))}>
           <summary>
             <code>${c.table}</code>
-            <${Text} text=${c.key} /> ${c.now === undefined ? "was removed" : ""}
+            <${Line} text=${c.key} /> ${c.now === undefined ? "was removed" : ""}
           </summary>
           ${c.lines && html`<${Diff} lines=${c.lines} />`}
           ${
             !c.lines &&
             c.before !== undefined &&
             html`<h3>Before</h3>
-              <pre>${c.before}</pre>`
+              <${Code} text=${c.before} />`
           }
           ${
             !c.lines &&
             c.now !== undefined &&
             html`<h3>Now</h3>
-              <pre>${c.now}</pre>`
+              <${Code} text=${c.now} />`
           }
           ${c.before_unknown && html`<p class="soft">What was there before is too far back, or not proven.</p>`}
         </details>`,
     )}
-    ${t.more_changes > 0 && html`<p>${t.more_changes} more rows changed.</p>`}
     ${t.private_bytes > 0 && html`<p>It also has a private part of ${t.private_bytes} bytes. <code>concordat ledger show</code> opens it with members' recovery keys.</p>`}
   </div>`;
 }
@@ -173,16 +189,17 @@ export function Did({ of: e }) {
   ];
   return html`<div>
     <p>
-      ${e.kind}${e.member_id && html` by <${Text} text=${e.member || e.member_id.slice(0, 8)} />`}${e.signed_at && `, signed at ${e.signed_at} by that machine's clock`}${e.vote && `: ${e.vote}`}${e.state && `. The proposal is ${e.state}.`}
+      ${e.kind}${e.member_id && html` by <${Line} text=${e.member || e.member_id.slice(0, 8)} />`}${e.signed_at && `, signed at ${e.signed_at} by that machine's clock`}${e.vote && `: ${e.vote}`}${e.state && `. The proposal is ${e.state}.`}
       ${e.proposal_id && html` <a href="#/members/${e.proposal_id}">proposal ${e.proposal_id.slice(0, 8)}</a>`}
     </p>
+    ${e.ballot && !e.vote && html`<${Code} text=${e.ballot} />`}
     ${lists.map(
       ([title, list]) =>
         list &&
         html`<div>
           <strong>${title}</strong>
           <ul>
-            ${list.map((t) => html`<li><${Text} text=${t} /></li>`)}
+            ${list.map((t) => html`<li><${Line} text=${t} /></li>`)}
           </ul>
         </div>`,
     )}

@@ -152,19 +152,27 @@ export function useCall(name, args = null, seconds = 0) {
   return { data: state.of === of ? state.data : null, error: state.error, reload };
 }
 
+/** A character as its code. @param {string} c */
+const escaped = (c) => `\\u{${/** @type {number} */ (c.codePointAt(0)).toString(16)}}`;
+
+/** Characters that turn the direction in which the rest is read, hide it, or leave no ink. */
+const unprintable = /[^\p{L}\p{M}\p{N}\p{P}\p{S}\p{Zs}\n\t]|[\p{DI}\u2800]/gu;
+
 /**
- * Text of others with codes for what does not print, as in the terminal. Such characters turn the
- * direction in which the rest is read, or hide it.
+ * Text of others with codes for what does not print, as in the terminal. A long run of blanks is
+ * counted, so that it cannot push the rest out of sight.
  * @param {string} text
  */
 const plain = (text) =>
-  text.replace(
-    /[^\p{L}\p{M}\p{N}\p{P}\p{S}\p{Zs}\n\t]/gu,
-    (c) => `\\u{${/** @type {number} */ (c.codePointAt(0)).toString(16)}}`,
-  );
+  text
+    .replace(unprintable, escaped)
+    .replace(/[\p{Zs}\t]{42,}/gu, (run) => `⟨${run.length} spaces⟩`);
 
 /** Text from others, which may be written from right to left. @param {{text: string}} p */
 export const Text = ({ text }) => html`<bdi class="text">${text}</bdi>`;
+
+/** The same for a name or a sentence: it cannot begin a line of its own. @param {{text?: string}} p */
+export const Line = ({ text = "" }) => html`<${Text} text=${text.replaceAll("\n", "\\n")} />`;
 
 /** An id, shortened; the whole one is its title, and can be copied. @param {{id: string}} p */
 export const Id = ({ id }) => html`<span class="id" title=${id}>${id.slice(0, 8)}</span>`;
@@ -174,9 +182,7 @@ export const Id = ({ id }) => html`<span class="id" title=${id}>${id.slice(0, 8)
  * @param {{of: {id: string, name?: string}}} p
  */
 export const Who = ({ of }) =>
-  html`${of.name ? html`<${Text} text=${of.name.replaceAll("\n", "\\n")} /> ` : ""}<${Id}
-      id=${of.id}
-    />`;
+  html`${of.name ? html`<${Line} text=${of.name} /> ` : ""}<${Id} id=${of.id} />`;
 
 /** @param {{kind?: string, children?: unknown}} p */
 export const Notice = ({ kind = "", children }) =>
@@ -189,9 +195,19 @@ export const Fault = ({ text }) =>
 /** @type {Record<string, string>} */
 const changes = { "+": "added", "-": "removed" };
 
-/** The difference of two texts. @param {{lines: string[]}} p */
-export const Diff = ({ lines }) =>
-  html`<pre>${lines.map((l) => html`<div class=${changes[l[0]] ?? ""}>${l}</div>`)}</pre>`;
+/** @param {string} line */
+const diffLine = (line) => html`<div class=${changes[line[0]] ?? ""}>${line}</div>`;
+
+/** The difference of two texts. A line that wraps continues indented. @param {{lines: string[]}} p */
+export const Diff = ({ lines }) => html`<pre class="code">${lines.map(diffLine)}</pre>`;
+
+/** Code or data of others, in lines as those of a difference. @param {{text: string}} p */
+export const Code = ({ text }) =>
+  html`<pre class="code">${text.split("\n").map((l) => html`<div>${l}</div>`)}</pre>`;
+
+/** Says that a view leaves something out. It comes first. @param {{children?: unknown}} p */
+export const Incomplete = ({ children }) =>
+  html`<${Notice} kind="bad"><strong>⚠ Incomplete:</strong> ${children}<//>`;
 
 /** A word as a shell reads it. @param {string} text */
 export const quoted = (text) =>

@@ -1,0 +1,90 @@
+package explorer
+
+import (
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"concordat/governance/diff"
+	"concordat/governance/history"
+	"concordat/governance/motion"
+	"concordat/governance/tables"
+	"concordat/ledger/plain"
+)
+
+// Limits of the short form of a transaction.
+const (
+	maxChanges = 500
+	maxText    = 16 << 10 // bytes of one key, value or difference
+)
+
+// limits bound the rows of an answer, and the bytes of each.
+type limits struct{ rows, bytes int }
+
+// render makes the text of all changes, and says what the answer leaves out.
+func (t *Transaction) render(limit int) {
+	rows := t.More
+	for i := range t.Changes {
+		if whole := t.Changes[i].render(limit); !whole {
+			rows++
+		}
+	}
+	if rows > 0 {
+		t.Incomplete = fmt.Sprintf("%d of %d rows are truncated or not shown", rows,
+			len(t.Changes)+t.More)
+	}
+}
+
+// render makes the text of a change, and reports whether it shows all of it.
+func (c *Change) render(limit int) (whole bool) {
+	c.Key, whole = text(string(c.key), limit, plain.Exact)
+	wholeKey := whole
+	value := func(row *[]byte) *string {
+		if row == nil {
+			return nil
+		}
+		s, complete := text(readable(c.Table, *row), limit, listing)
+		whole = whole && complete
+		return &s
+	}
+	c.Before, c.Now = value(c.before), value(c.now)
+	if c.before == nil || c.now == nil ||
+		c.Table != tables.Constitution && c.Table != tables.ModulesTable {
+		return whole
+	}
+	lines := diff.Visible(diff.Texts(readable(c.Table, *c.before), readable(c.Table, *c.now)))
+	if _, omitted := diff.Shorten(lines, len(lines), limit); omitted > 0 || len(lines) == 0 {
+		return whole
+	}
+	c.Lines = lines
+	return wholeKey
+}
+
+// readable gives code that is stored inside JSON its lines.
+func readable(table string, row []byte) string {
+	switch table {
+	case tables.ProposalsTable:
+		return motion.Layout(row)
+	case tables.Constitution:
+		return history.RowText(table, row)
+	}
+	return string(row)
+}
+
+// text returns what strangers wrote as text that is safe to show, and other bytes in hex. whole is
+// false if it is longer than the limit.
+func text(s string, limit int, visible func(string) string) (shown string, whole bool) {
+	binary, cut := !utf8.ValidString(s), ""
+	if n := limit; len(s) > n {
+		for !binary && !utf8.RuneStart(s[n]) {
+			n--
+		}
+		s, cut = s[:n], fmt.Sprintf("… (%d bytes)", len(s))
+	}
+	if binary {
+		return fmt.Sprintf("0x%x", s) + cut, cut == ""
+	}
+	return visible(s) + cut, cut == ""
+}
+
+func listing(s string) string { return strings.Join(diff.Listing(s), "\n") }
