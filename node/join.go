@@ -113,6 +113,7 @@ const maxFetchAttempts = 1 << 20
 
 // join does everything from the request to the node's part in consensus.
 func (j *joining) join(ctx context.Context) error {
+	j.recovery.ShowLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
 	answer, err := j.joiner.Join(ctx)
 	if err != nil {
 		return err

@@ -169,6 +169,9 @@ func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 
 // elected reports whether this node goes on, by the votes or because of Minority.
 func (v *Vote) elected(r *round, late bool) bool {
+	if !v.Self.Reached.IsZero() {
+		return false // votes from before a restart were for the longer ledger
+	}
 	if r.quorum(len(r.heard)) {
 		return r.quorum(r.votes(v.Self.Address))
 	}

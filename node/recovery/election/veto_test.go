@@ -204,3 +204,14 @@ func TestANodeThatCannotRecoverWarns(t *testing.T) {
 		})
 	}
 }
+
+// a:1 got the votes, and then moved the end of its ledger into a recovery that never opened.
+func TestVetoOfVotesForALongerLedger(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t, 1, 5, 20, 10)
+		defer s.end()
+		s.hosts[0].left.Signed = map[string]ledger.TxID{"first": {View: 2, Seqno: 19}}
+		s.hosts[0].disk, s.hosts[2].disk = "a:1", "a:1"
+		fixture.Equal(t, s.restart(s.hosts...), "")
+	})
+}
