@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"time"
 
 	"concordat/governance/tables"
@@ -230,6 +229,10 @@ type Rehearsal struct {
 	Wrap func(api.NodeActions) api.NodeActions
 	// Recorded, if set, is the proposal's outcome on a ledger. Votes looks for an honest way to it.
 	Recorded *tables.ProposalInfo
+	// Caster is the member whose ballot is in the recorded request.
+	Caster string
+	// Unrepeated is set by Votes: the members whose ballots have their result from the ledger.
+	Unrepeated []string
 	// Past: the proposal was decided by an old release, which did not read back what it wrote.
 	Past bool
 }
@@ -237,60 +240,6 @@ type Rehearsal struct {
 // Validate asks the constitution whether the text is a valid proposal.
 func (r *Rehearsal) Validate(ctx context.Context, text string) error {
 	return r.Engine.Validate(ctx, r.Tx, text)
-}
-
-// Votes runs the ballots. Some runs cannot be repeated: on a busy service a ballot that reads
-// tables may have run out of time. And CCF and earlier releases counted ballots of removed members.
-// If only one of these explains the recorded outcome, Votes assumes that it happened.
-func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[string]bool,
-	map[string]tables.ScriptFailure, error) {
-	engine, looked := *r.Engine, looks{}
-	engine.Scripts = watched{r.Engine.Scripts, looked}
-	votes, failures, err := engine.collectVotes(ctx, r.Tx, p, text, membersOnly)
-	if err != nil || r.Recorded == nil || r.leads(ctx, p, text, votes) {
-		return votes, failures, err
-	}
-	late, why := maps.Clone(votes), maps.Clone(failures)
-	for voter := range votes {
-		if looked[p.ballotName(voter)] && (r.Recorded.State == tables.Open ||
-			r.Recorded.VoteFailures[voter].Reason == tooLong) {
-			delete(late, voter)
-			why[voter] = tables.ScriptFailure{Reason: tooLong}
-		}
-	}
-	if r.leads(ctx, p, text, late) {
-		return late, why, nil
-	}
-	all, why, err := r.Engine.collectVotes(ctx, r.Tx, p, text, everybody)
-	if err != nil || r.leads(ctx, p, text, all) {
-		return all, why, err
-	}
-	return votes, failures, nil
-}
-
-// leads reports whether these votes give the recorded outcome.
-func (r *Rehearsal) leads(ctx context.Context, p *Proposal, text string,
-	votes map[string]bool) bool {
-	state, err := r.Resolve(ctx, p, text, votes)
-	return err == nil && state == r.Recorded.State &&
-		(state == tables.Open || maps.Equal(votes, r.Recorded.FinalVotes))
-}
-
-// looks are the scripts that read tables, by name.
-type looks map[string]bool
-
-// watched notes which scripts read tables.
-type watched struct {
-	Scripts
-	looks looks
-}
-
-// Run implements Scripts.
-func (w watched) Run(ctx context.Context, s api.Script, args []any, h *api.Host,
-	l api.Limits) (api.Value, error) {
-	host := *h
-	host.Touch = func(string, string, []byte) { w.looks[s.Name] = true }
-	return w.Scripts.Run(ctx, s, args, &host, l)
 }
 
 // Resolve asks the constitution to decide on these votes. Only votes count for which p has a

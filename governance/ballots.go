@@ -51,7 +51,7 @@ func (e *Engine) Vote(ctx context.Context, tx *kv.Tx, req *auth.Request, proposa
 	if err := record(tx, req); err != nil {
 		return nil, err
 	}
-	return p, e.resolve(ctx, tx, p, string(text), flags)
+	return p, e.recording().resolve(ctx, tx, p, string(text), flags)
 }
 
 // parseBallot reads {"ballot":"<module>"}.

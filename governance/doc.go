@@ -41,6 +41,9 @@ type Engine struct {
 	// Docket follows the store's proposals. Without one they are read each time, and members may
 	// leave any number open.
 	Docket *docket.Docket
+
+	// records is set in the copy of an engine that serves one request.
+	records *records
 }
 
 // Flags are the requests of an action about the ledger files. They are fulfilled after the

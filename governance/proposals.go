@@ -42,7 +42,7 @@ func (e *Engine) Propose(ctx context.Context, tx *kv.Tx, root ledger.Digest, req
 	if err := e.room(tx, req.MemberID, 0); err != nil {
 		return nil, err
 	}
-	text := string(req.Payload)
+	e, text := e.recording(), string(req.Payload)
 	if err := e.Validate(ctx, tx, text); err != nil {
 		return nil, err
 	}
@@ -82,7 +82,7 @@ func (e *Engine) resolve(ctx context.Context, tx *kv.Tx, p *Proposal, text strin
 	if err != nil {
 		return err
 	}
-	state, err := e.decide(ctx, tx, p, text, votes)
+	state, err := e.decideWithout(ctx, tx, p, text, votes, e.records.abortedBallots())
 	if err != nil {
 		return err
 	}
@@ -91,10 +91,21 @@ func (e *Engine) resolve(ctx context.Context, tx *kv.Tx, p *Proposal, text strin
 		e.purge(tx, p.ID)
 		p.Info.FinalVotes, p.Info.VoteFailures = votes, failures
 	}
-	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil || state != tables.Accepted {
+	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil {
 		return err
 	}
-	err = e.apply(ctx, tx, p, text, &actions{node: e.Node, tx: tx, flags: flags, log: e.Log})
+	if state == tables.Accepted {
+		if err := e.carryOut(ctx, tx, p, text, flags); err != nil {
+			return err
+		}
+	}
+	return e.records.write(tx)
+}
+
+// carryOut applies an accepted proposal on a node.
+func (e *Engine) carryOut(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+	flags Flags) error {
+	err := e.apply(ctx, tx, p, text, &actions{node: e.Node, tx: tx, flags: flags, log: e.Log})
 	if err == nil {
 		err = e.readBack(tx, text)
 	}
@@ -148,6 +159,30 @@ func (e *Engine) collectVotes(ctx context.Context, tx *kv.Tx, p *Proposal, text 
 // order, but the same input always gives the same run.
 func (p *Proposal) voters() []string {
 	return slices.Sorted(maps.Keys(p.Info.Ballots))
+}
+
+// decideWithout decides without the ballots of some members, whose results nobody can check. The
+// proposal stays open unless the decision is the same if they all say yes, and if they all say no.
+// So the claim that a ballot could not be run may delay a decision, but never changes one.
+func (e *Engine) decideWithout(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+	votes map[string]bool, unknown []string) (tables.ProposalState, error) {
+	votes = maps.Clone(votes)
+	for _, voter := range unknown {
+		delete(votes, voter)
+	}
+	state, err := e.decide(ctx, tx, p, text, votes)
+	if err != nil || state == tables.Open || len(unknown) == 0 {
+		return state, err
+	}
+	for _, yes := range []bool{true, false} {
+		for _, voter := range unknown {
+			votes[voter] = yes
+		}
+		if other, err := e.decide(ctx, tx, p, text, votes); err != nil || other != state {
+			return tables.Open, err
+		}
+	}
+	return state, nil
 }
 
 // decide asks the constitution for the new state of the proposal.

@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"errors"
 	"fmt"
+	"regexp"
 	"strings"
 	"time"
 
@@ -38,26 +39,55 @@ func reason(s *api.ScriptError) string {
 // each is what a script may take longer for each byte of the proposal: it parses it.
 const each = 250 * time.Nanosecond
 
-// run calls one export, whose first argument is the proposal. Scripts that may write get the
-// actions of a. A time in most bounds this call below the limits of the service.
-func (e *Engine) run(ctx context.Context, tx *kv.Tx, s api.Script, args []any, a api.NodeActions,
-	most time.Duration) (api.Value, error) {
-	limits := e.scriptLimits(tx)
-	if text, ok := args[0].(string); ok {
-		limits.Time += time.Duration(len(text)) * each
+// Scripts are limited in steps, so that a replay stops them at the same point. A step is a branch
+// or a call. Limits of time remain as a backstop, because a built-in function can take long without
+// a step.
+const (
+	// stepTime converts the time of a ballot to steps. It is that of a plain loop.
+	stepTime = 40 * time.Nanosecond
+	// fastStepTime is for scripts that must be able to do whatever fitted into their time in CCF
+	// and earlier releases.
+	fastStepTime = 5 * time.Nanosecond
+	// replaySlowdown is how much slower than a node the machine of a replay may be.
+	replaySlowdown = 10
+)
+
+// limitsFor returns the limits of a script that parses this proposal.
+func (e *Engine) limitsFor(tx *kv.Tx, text string) api.Limits {
+	l := e.scriptLimits(tx)
+	l.Time += time.Duration(len(text)) * each
+	l.Steps = uint64(l.Time / fastStepTime)
+	return l
+}
+
+// run calls one export, with the inputs that the request has under key. Scripts that may write get
+// the actions of a.
+func (e *Engine) run(ctx context.Context, tx *kv.Tx, key string, s api.Script, args []any,
+	a api.NodeActions, limits api.Limits) (api.Value, error) {
+	r := e.records
+	host := &api.Host{
+		Tx: tx, Access: api.GovRO, SNP: e.SNP, Log: e.Log, Record: r.of(key),
+		Touch: func(string, string, []byte) { r.readTables[key] = true },
 	}
-	limits.Most = most
-	host := &api.Host{Tx: tx, Access: api.GovRO, SNP: e.SNP, Log: e.Log}
 	if a != nil {
 		if e.Node.Limit != nil {
 			a = e.Node.Limit(tx, a)
 		}
 		host.Access, host.Node = api.GovRW, a
 	}
+	if r.replay {
+		limits.Time, limits.Most = limits.Time*replaySlowdown, limits.Most*replaySlowdown
+	}
 	v, err := e.Scripts.Run(ctx, s, args, host, limits)
 	if stopped := ctx.Err(); stopped != nil {
 		// the caller gave up: that is no fault of the script, and no reason to count it as one
 		return v, stopped
+	}
+	if host.Record.Usage.Unrecorded {
+		r.unrecorded[key] = true
+	}
+	if _, failed := scriptError(err); err != nil && !failed && r.replay {
+		return v, fmt.Errorf("%w: %w", ErrNoVerdict, err)
 	}
 	if err == nil {
 		err = tx.Err()
@@ -97,13 +127,27 @@ func (e *Engine) constitution(ctx context.Context, tx *kv.Tx, export string, arg
 		return api.Value{}, refuse(Internal,
 			"No constitution is set - proposals cannot be evaluated")
 	}
-	v, err := e.run(ctx, tx, api.Script{
+	if e.records == nil { // a preview
+		e = e.recording()
+	}
+	proposal, _ := args[0].(string)
+	v, err := e.run(ctx, tx, export, api.Script{
 		Name: constitutionName, Source: text, Export: export, Fields: fields,
-	}, args, a, 0)
+	}, args, a, e.limitsFor(tx, proposal))
+	if aborted := e.records.of(export).Usage.Aborted; aborted && e.records.replay {
+		return v, ErrNoVerdict
+	} else if aborted && err == nil && !refuses(export, v) {
+		return v, &api.ScriptError{TimedOut: true} // it caught the error, which a replay would not get
+	}
 	if s, ok := scriptError(err); ok && s.Load {
 		return v, notLoaded(constitutionName, s)
 	}
 	return v, err
+}
+
+// refuses reports whether a result is that of validate for an invalid proposal.
+func refuses(export string, v api.Value) bool {
+	return export == "validate" && !v.Fields["valid"].Truthy
 }
 
 // Governs returns an error for a constitution that does not compile or lacks a function. With such
@@ -170,6 +214,30 @@ func patience(text string) time.Duration {
 	return 500*time.Millisecond + time.Duration(len(text))*each
 }
 
+// ballotLimits returns the limits of a ballot. Only a member's own new ballot may take as long as
+// any script.
+func (e *Engine) ballotLimits(tx *kv.Tx, p *Proposal, text, voter string,
+	who electorate) api.Limits {
+	l := e.limitsFor(tx, text)
+	switch {
+	case who == everybody, constant(p.Info.Ballots[voter]):
+	case voter == p.caster:
+		l.Steps = uint64(l.Time / stepTime)
+	default:
+		l.Steps, l.Most = uint64(patience(text)/stepTime), 2*patience(text)
+	}
+	return l
+}
+
+// constantBallot matches a plain yes or no, as the tools of members write it.
+var constantBallot = regexp.MustCompile(
+	`^\s*export\s+function\s+vote\s*\([\w\s,]*\)\s*\{\s*return +(true|false);?\s*\}\s*$`)
+
+// constant reports whether a ballot is a plain yes or no. No node may record that it aborted one.
+func constant(ballot string) bool {
+	return len(ballot) <= shortBallot && constantBallot.MatchString(ballot)
+}
+
 // ballotName is what stack traces call a ballot.
 func (p *Proposal) ballotName(voter string) string {
 	return tables.ProposalsInfoTable + "[" + p.ID + "].ballots[" + member(voter) + "]"
@@ -193,11 +261,17 @@ func (e *Engine) vote(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter s
 		Export: "vote",
 		Case:   &p.question,
 	}
-	most := patience(text)
-	if voter == p.caster || who == everybody {
-		most = 0
+	if e.records.aborted[voter] && constant(script.Source) {
+		delete(e.records.aborted, voter)
 	}
-	v, err := e.run(ctx, tx, script, []any{text, p.Info.ProposerID}, nil, most)
+	if e.records.aborted[voter] {
+		return false, &tables.ScriptFailure{Reason: tooLong}, nil
+	}
+	v, err := e.run(ctx, tx, voter, script, []any{text, p.Info.ProposerID}, nil,
+		e.ballotLimits(tx, p, text, voter, who))
+	if u := e.records.of(voter).Usage; (u.Aborted || u.OutOfHeap) && !e.records.replay {
+		err = e.abort(voter, script.Source, err)
+	}
 	if s, ok := scriptError(err); ok {
 		if s.Load && !s.TimedOut && !castBefore(tx, p.ID, voter) {
 			return false, nil, notLoaded(script.Name, s)
@@ -208,6 +282,19 @@ func (e *Engine) vote(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter s
 		return false, nil, err
 	}
 	return v.Truthy, nil, nil
+}
+
+// abort notes a ballot whose run depended on this machine, and returns its error. Even if it caught
+// the error, a replay might get another result. Where the heap ends differs between releases.
+func (e *Engine) abort(voter, ballot string, err error) error {
+	if constant(ballot) {
+		return refuse(Internal, "This node is too busy to count the ballots: try again.")
+	}
+	e.records.aborted[voter] = true
+	if err == nil {
+		return &api.ScriptError{Reason: "The ballot ran out of time or memory."}
+	}
+	return err
 }
 
 // castBefore tells whether the ballot is older than the transaction.

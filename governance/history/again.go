@@ -2,37 +2,97 @@ package history
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/cose"
+	"concordat/ledger/keys"
 )
 
+// sendingTime is how long after its signature a request may have reached the node.
+const sendingTime = time.Minute
+
 // replay runs the scripts again, on the state that the service had, and compares the results.
-func (x *entry) replay(c *change) {
+// Earlier releases did not record the time that scripts saw. It was soon after the signature.
+func (x *entry) replay(c *change, req *cose.Request) {
 	if x.r.replay == nil || x.event.Kind != Proposal && x.event.Kind != Ballot {
-		return
-	}
-	if x.stopped = x.ctx.Err(); x.stopped != nil {
 		return
 	}
 	text, _ := x.now(tables.ProposalsTable, c.id)
 	q := Question{
-		Tx: x.r.state.store.Begin(), New: c.isNew, Proposal: c.id, Text: string(text),
-		Info: c.before, Recorded: x.ws, Older: x.event.Signature == OlderForm,
+		New: c.isNew, Proposal: c.id, Text: string(text), Info: c.before, Recorded: x.ws,
+		Older: x.event.Signature == OlderForm, Time: x.signedTime(req),
 	}
-	defer q.Tx.Release()
 	q.Info.Ballots = c.after.Ballots
-	a, err := x.r.replay.Replay(x.ctx, q)
-	if err != nil {
-		if x.stopped = x.ctx.Err(); x.stopped == nil {
-			x.wrong("its scripts cannot be run again: %v", err)
-		}
-		return
+	if len(c.newBallots) > 0 {
+		q.Caster = c.newBallots[0]
 	}
+	x.cell(tables.ScriptInputsTable, &q.Inputs)
+	x.recordedTimes(q)
+	before := *x.event
+	a := x.ask(c, q)
+	if a.Assumed && !q.Older && len(x.event.Discrepancies) > len(before.Discrepancies) {
+		*x.event, q.Time = before, q.Time.Add(sendingTime)
+		x.ask(c, q)
+	}
+}
+
+// signedTime returns the time of the request's signature. The older form has none: then it is the
+// start of the service's certificate.
+func (x *entry) signedTime(req *cose.Request) time.Time {
+	if req != nil && req.HasCreatedAt {
+		return time.Unix(int64(min(req.CreatedAt, maxStamp)), 0)
+	}
+	if cert, err := keys.ParseCertPEM([]byte(x.service(x.old).Cert)); err == nil {
+		return cert.NotBefore
+	}
+	return time.Unix(0, 0)
+}
+
+// clockSkew is how far a recorded time may be from that of the request without a remark.
+const clockSkew = 24 * time.Hour
+
+// recordedTimes points out a node's clock that disagrees with the member's. The host sets it.
+func (x *entry) recordedTimes(q Question) {
+	for _, script := range slices.Sorted(maps.Keys(q.Inputs)) {
+		if ms := q.Inputs[script].Time; ms != nil &&
+			time.UnixMilli(*ms).Sub(q.Time).Abs() > clockSkew {
+			x.remark("scripts read the node's clock, which said %s: that is more than a day from the time of the member's signature",
+				time.UnixMilli(*ms).UTC().Format(time.RFC3339))
+			return
+		}
+	}
+}
+
+// ask puts one question to the replayer, and judges its answer.
+func (x *entry) ask(c *change, q Question) Answer {
+	if x.stopped = x.ctx.Err(); x.stopped != nil {
+		return Answer{}
+	}
+	q.Tx = x.r.state.store.Begin()
+	defer q.Tx.Release()
+	a, err := x.r.replay.Replay(x.ctx, q)
+	switch {
+	case err == nil:
+		x.judge(c, q, a)
+		return a
+	case x.ctx.Err() != nil:
+		x.stopped = x.ctx.Err()
+	case errors.Is(err, ErrNoVerdict):
+		x.stopped = fmt.Errorf("transaction %v: %w", x.id, err)
+	default:
+		x.wrong("its scripts cannot be run again: %v", err)
+	}
+	return Answer{}
+}
+
+func (x *entry) judge(c *change, q Question, a Answer) {
 	if why := a.Gone + a.Refused; q.Older && why != "" {
 		x.remark("not run again to the end: scripts of that release call a function that no longer exists (%s)",
 			firstLine(why))
@@ -97,10 +157,15 @@ func (x *entry) compare(c *change, a Answer) {
 			c.after.State, a.State)
 		return
 	}
+	for _, voter := range a.Unrepeated {
+		x.remark("the ballot of member %s cannot be repeated: it depends on a clock, random numbers or the limits of a machine. The other ballots %s",
+			short(voter), pick(a.State == tables.Open, "leave the proposal open", "decide alone"))
+	}
 	for _, voter := range slices.Sorted(maps.Keys(c.after.Ballots)) {
 		was, is := outcome(voter, c.after.FinalVotes, c.after.VoteFailures),
 			outcome(voter, a.Votes, a.Failures)
-		if x.event.Kind == Ballot && voter == x.event.MemberID && x.event.Vote == "" {
+		if x.event.Kind == Ballot && voter == x.event.MemberID && x.event.Vote == "" &&
+			!slices.Contains(a.Unrepeated, voter) {
 			x.event.Vote = is
 		}
 		if c.after.State != tables.Open && was != is {

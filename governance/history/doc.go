@@ -15,14 +15,6 @@
 // reading goes on.
 package history
 
-import (
-	"context"
-
-	"concordat/governance/tables"
-	"concordat/ledger"
-	"concordat/ledger/kv"
-)
-
 // Kind is the subject of an event.
 type Kind string
 
@@ -142,44 +134,4 @@ type Summary struct {
 	// Unproven counts decisions of old releases that could not be run again to the end.
 	Unproven      int `json:"decisions_not_run_again,omitempty"`
 	Discrepancies int `json:"discrepancies_found"`
-}
-
-// Question asks a Replayer what the scripts decide about a proposal.
-type Question struct {
-	// Tx sees the state on which the request was made. Writes to it are dropped.
-	Tx *kv.Tx
-	// New: the proposal is new, and must be validated first.
-	New      bool
-	Proposal string
-	Text     string
-	// Info is the proposal as it was when ballots were counted: open, and with this ballot.
-	Info tables.ProposalInfo
-	// Recorded is the whole entry.
-	Recorded ledger.WriteSet
-	// Older: the request has the older form, and the constitution of that time may call functions
-	// that no longer exist. Its decision still counts.
-	Older bool
-}
-
-// Answer is the result of the scripts.
-type Answer struct {
-	// Refused is the reason why the service would have refused the request, or "".
-	Refused string
-	// Gone is the error that stopped the constitution of an old release before or after its
-	// decision.
-	Gone     string
-	State    tables.ProposalState
-	Votes    map[string]bool
-	Failures map[string]tables.ScriptFailure
-	// Writes are all writes of the transaction, except those that only a node can make. It is nil
-	// for an accepted proposal that could not be carried out again.
-	Writes ledger.WriteSet
-	// NewSecret and NewShares: the proposal asked for them.
-	NewSecret, NewShares bool
-}
-
-// Replayer runs the constitution and ballots again, and carries out what they accept. An error is
-// about the run itself. Faults of scripts are in the answer.
-type Replayer interface {
-	Replay(ctx context.Context, q Question) (Answer, error)
 }

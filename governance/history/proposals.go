@@ -39,14 +39,13 @@ func (x *entry) proposals(req *cose.Request) {
 		if !x.accepted {
 			x.wrong("proposal %s is dropped, but no proposal is accepted", short(c.id))
 		}
-		x.r.summary.States[string(tables.Dropped)]++
 		x.event.Dropped = append(x.event.Dropped, printable(c.id))
 	}
 	x.forgotten()
 	x.texts(changes)
 	if subject != nil {
 		x.tell(subject)
-		x.replay(subject)
+		x.replay(subject, req)
 	}
 }
 
@@ -344,9 +343,6 @@ func (x *entry) tell(c *change) {
 	}
 	if ev.Kind == Ballot {
 		ev.Ballot = plain.Text(c.after.Ballots[ev.MemberID])
-	}
-	if c.after.State != tables.Open {
-		x.r.summary.States[ev.State]++
 	}
 	if c.after.State != tables.Accepted && c.after.State != tables.Rejected {
 		return

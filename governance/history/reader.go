@@ -109,6 +109,12 @@ func (r *Reader) count(ev *Event) {
 	if ev.Kind == Proposal {
 		s.Proposals++
 	}
+	if ev.State != "" && ev.State != string(tables.Open) {
+		s.States[ev.State]++
+	}
+	if len(ev.Dropped) > 0 {
+		s.States[string(tables.Dropped)] += len(ev.Dropped)
+	}
 	if ev.Replayed {
 		s.Replayed++
 	}

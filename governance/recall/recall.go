@@ -59,6 +59,7 @@ type answer struct {
 	args   []any
 	state  ledger.View
 	reads  map[read]ledger.Seqno // nil if unknown
+	record api.Record            // the inputs that it took, and its usage
 	value  api.Value
 	err    error
 	runs   int
@@ -83,15 +84,18 @@ func (s *Scripts) Run(ctx context.Context, script api.Script, args []any, h *api
 		a = &answer{script: script, args: args}
 		s.known[at] = a
 	}
-	if a.final || a.stands(h.Tx) {
-		return a.value, a.err
-	}
-	if script.Export == ballot && !a.shorten(&l) {
+	switch {
+	case a.final || a.stands(h.Tx):
+	case script.Export == ballot && !a.shorten(&l):
+		a.record.Usage.Aborted = true
 		a.final, a.value, a.err = true, api.Value{},
 			&api.ScriptError{Reason: "it reads data that changes all the time", TimedOut: true}
-		return a.value, a.err
+	default:
+		a.ask(ctx, s.runner, h, l)
 	}
-	a.ask(ctx, s.runner, h, l)
+	if h.Record != nil {
+		*h.Record = a.record
+	}
 	return a.value, a.err
 }
 
@@ -127,10 +131,15 @@ func (a *answer) ask(ctx context.Context, r Runner, h *api.Host, l api.Limits) {
 	a.runs++
 	a.value, a.err = r.Run(ctx, a.script, a.args, &watched, l)
 	a.reads = nil
+	if h.Record != nil {
+		a.record = *h.Record
+	}
+	// The end of its steps is an answer like any other: with other rows it may need fewer.
+	used := a.record.Usage
 	var s *api.ScriptError
 	failed := errors.As(a.err, &s)
 	switch {
-	case failed && s.TimedOut:
+	case used.Aborted, failed && s.TimedOut && !used.OutOfSteps:
 		a.final = a.script.Export == ballot
 	case a.err != nil && !failed, ctx.Err() != nil, len(touched) > maxReads:
 	default:

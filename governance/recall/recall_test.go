@@ -123,3 +123,33 @@ func TestLessTimeEachRun(t *testing.T) {
 		t.Errorf("after 12 runs: %v, %d runs", err, len(r.runs))
 	}
 }
+
+// counter is a runner whose scripts read the clock and a row, and run out of steps.
+type counter struct{ runs int64 }
+
+func (c *counter) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
+	_ api.Limits) (api.Value, error) {
+	c.runs++
+	h.Touch("get", "t", []byte("a"))
+	h.Record.Inputs.Time, h.Record.Usage.OutOfSteps = new(c.runs), true
+	return api.Value{}, &api.ScriptError{TimedOut: true}
+}
+
+// A kept answer comes with the inputs that gave it. The end of the steps is kept only as long as
+// the rows are the same, since a replay will count the steps on the new ones.
+func TestAnswersKeepTheirInputs(t *testing.T) {
+	s, scripts := newState(t), recall.For(&counter{})
+	for _, c := range []struct {
+		written string
+		time    int64
+	}{{"b", 1}, {"b", 1}, {"a", 2}} {
+		s.write(c.written)
+		tx := s.store.Begin()
+		h := &api.Host{Tx: tx, Access: api.GovRO, Record: &api.Record{}}
+		_, err := scripts.Run(t.Context(), api.Script{Export: "vote"}, nil, h, api.Limits{})
+		tx.Release()
+		if err == nil || *h.Record.Inputs.Time != c.time || h.Record.Usage.Aborted {
+			t.Errorf("%+v: %v, %+v", c, err, h.Record)
+		}
+	}
+}

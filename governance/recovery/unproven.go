@@ -22,7 +22,7 @@ var ErrUnproven = errors.New("this service is recovered from a snapshot alone, w
 // deciding are the tables that are needed to decide and to submit shares.
 var deciding = []string{
 	tables.ProposalsTable, tables.ProposalsInfoTable, tables.CoseHistoryTable,
-	tables.RecentProposalsTable, tables.HistoryTable,
+	tables.RecentProposalsTable, tables.HistoryTable, tables.ScriptInputsTable,
 	tables.MembersAcks, tables.LastRecoveryTypeTable, tables.SubmittedSharesTable,
 }
 

@@ -58,6 +58,7 @@ var (
 	Replaced         = Cell[Replacement]{ReplacementTable}
 	Renewed          = Cell[Renewal]{RenewalTable}
 	MemberRoots      = Rows[MemberRoot]{MemberRootsTable}
+	Inputs           = Cell[map[string]ScriptInputs]{ScriptInputsTable}
 	Endorsement      = Cell[IdentityEndorsement]{IdentityEndorsementTable}
 	LastRecoveryType = Cell[string]{LastRecoveryTypeTable}
 )

@@ -103,6 +103,9 @@ const (
 	// MemberRootsTable is Concordat's own. It has the newest root that each member recorded by the
 	// rule in RootRecording.
 	MemberRootsTable = internal + "concordat.member_roots"
+	// ScriptInputsTable is Concordat's own. An entry writes its row if the scripts of its request
+	// read the clock or random numbers, or if a ballot was aborted.
+	ScriptInputsTable = internal + "concordat.script_inputs"
 	// LostTreeTable is Concordat's own. It has the tree over all entries that were lost when the
 	// service was recovered from a snapshot alone, in the form of TreeTable. The ledger begins
 	// after it.

@@ -88,6 +88,7 @@ var All = []Table{
 	cellOf[Replacement](ReplacementTable, Native),
 	cellOf[Renewal](RenewalTable, Native),
 	rowsOf[MemberRoot](MemberRootsTable, Native),
+	cellOf[map[string]ScriptInputs](ScriptInputsTable, Native),
 	rawCell(LostTreeTable),
 	raw(legacyInternalValues),
 }

@@ -40,17 +40,22 @@ type Limits struct {
 	// Most, if set, bounds the whole time of a governance script, loading included. It may be below
 	// the floor of Time, since other requests wait for the script.
 	Most time.Duration
+	// Steps, if set, bounds the loading and the call of a governance script, each. Unlike the
+	// limits of time it ends a script at the same point on every machine.
+	Steps uint64
 }
 
 func (l Limits) engine() runtime.Limits {
-	return runtime.Limits{HeapBytes: l.HeapBytes, StackBytes: l.StackBytes, Time: l.Time}
+	return runtime.Limits{
+		HeapBytes: l.HeapBytes, StackBytes: l.StackBytes, Time: l.Time, Steps: l.Steps,
+	}
 }
 
 // atLeast raises each limit to that of floor.
 func (l Limits) atLeast(floor Limits) Limits {
 	return Limits{
 		max(l.HeapBytes, floor.HeapBytes), max(l.StackBytes, floor.StackBytes),
-		max(l.Time, floor.Time), l.Most,
+		max(l.Time, floor.Time), l.Most, l.Steps,
 	}
 }
 

@@ -5,7 +5,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"io"
-	"time"
 
 	"concordat/js-apps/jscrypto"
 	"concordat/js-apps/runtime"
@@ -115,7 +114,7 @@ func cryptoSign(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runti
 	if in.failed {
 		return runtime.Exception
 	}
-	return bufferOr(i)(jscrypto.Sign(rand.Reader, alg, key, data))
+	return resultOf(i, alg.Name)(jscrypto.Sign(rand.Reader, alg, key, data))
 }
 
 // bufferOr turns a result of package jscrypto into an ArrayBuffer or an exception.
@@ -206,7 +205,7 @@ func generateAES(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	if !ok {
 		return runtime.Exception
 	}
-	return bufferOr(i)(jscrypto.GenerateAESKey(rand.Reader, int64(bits)))
+	return randomBufferOr(i)(jscrypto.GenerateAESKey(rand.Reader, int64(bits)))
 }
 
 func generateRSA(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
@@ -237,9 +236,17 @@ func pairOr(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Value {
 		if err != nil {
 			return throwCrypto(i, err)
 		}
+		private, ok := recorded(i, []byte(p.PrivateKey))
+		if !ok {
+			return runtime.Exception
+		}
+		public, ok := recorded(i, []byte(p.PublicKey))
+		if !ok {
+			return runtime.Exception
+		}
 		obj := i.NewObject()
-		i.Set(obj, namePrivateKey, i.String(p.PrivateKey))
-		i.Set(obj, namePublicKey, i.String(p.PublicKey))
+		i.Set(obj, namePrivateKey, i.StringOf(private))
+		i.Set(obj, namePublicKey, i.StringOf(public))
 		return obj
 	}
 }
@@ -268,7 +275,7 @@ func wrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.
 	if in.failed {
 		return runtime.Exception
 	}
-	return bufferOr(i)(jscrypto.WrapKey(rand.Reader, key, wrapping, alg))
+	return resultOf(i, alg.Name)(jscrypto.WrapKey(rand.Reader, key, wrapping, alg))
 }
 
 func unwrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
@@ -294,7 +301,7 @@ func validChain(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runti
 	if in.failed {
 		return runtime.Exception
 	}
-	return runtime.Bool(jscrypto.IsValidX509CertChain(chain, trusted, time.Now()))
+	return runtime.Bool(jscrypto.IsValidX509CertChain(chain, trusted, of(i).call.now()))
 }
 
 var snpFunctions = []function{
@@ -339,6 +346,9 @@ func verifySNP(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	v := of(i).call.host.SNP
 	if v == nil {
 		return i.Throw(runtime.RangeError, "SEV-SNP attestations cannot be verified here")
+	}
+	if timed, ok := v.(TimedSNPVerifier); ok && of(i).call.host.Record != nil {
+		v = timed.At(of(i).call.now())
 	}
 	r, err := v.VerifySNP(evidence, endorsements, uvm, tcb)
 	if err != nil {

@@ -104,7 +104,7 @@ func (it *interp) installGlobals(gov bool) bool {
 		i.Set(global, nameCCF, runtime.Dup(it.ccf)) &&
 		i.Set(global, nameSNP, group(i, snpFunctions)) &&
 		installEntropy(i, global) &&
-		installClock(i, global) &&
+		(gov && installGovDate(i, global) || !gov && installClock(i, global)) &&
 		keepFunctions(i, gov)
 }
 
@@ -175,8 +175,11 @@ func installEntropy(i *runtime.Isolate, global runtime.Value) bool {
 	return i.Define(math, nameRandom, i.NewFunction(randomFunction, nameRandom, 0), flags)
 }
 
-// mathRandom returns a number with 52 bits of the system's entropy.
-func mathRandom(*runtime.Isolate, runtime.Value, []runtime.Value) runtime.Value {
+// mathRandom returns a number with 52 bits of the system's entropy, or from a recorded seed.
+func mathRandom(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
+	if c := of(i).call; c.host.Record != nil {
+		return runtime.Float(float64(c.seeded()>>12) / (1 << 52))
+	}
 	var b [8]byte
 	// crypto/rand.Read never fails: it ends the process instead.
 	_, _ = rand.Read(b[:])
@@ -190,12 +193,13 @@ var (
 
 // Values that an interpreter keeps for the host.
 const (
-	keptDate        = iota // the engine's own Date
-	keptNow                // and Date.now
-	keptSize               // the getter of KV handles
-	keptDenied             // replacements for the methods of KV handles of read-only tables
-	keptObjectProto        // Object.prototype
-	keptArrayProto         // Array.prototype
+	keptDate          = iota // the engine's own Date
+	keptNow                  // and Date.now
+	keptDateFunctions        // of the engine's own Date, for governance scripts
+	keptSize                 // the getter of KV handles
+	keptDenied               // replacements for the methods of KV handles of read-only tables
+	keptObjectProto          // Object.prototype
+	keptArrayProto           // Array.prototype
 
 	// Forms, from which objects are copied.
 	keptRequest

@@ -270,6 +270,7 @@ func compileModules(i *runtime.Isolate, names []string,
 	i.SetModules(c.source, c)
 	for _, name := range names {
 		if i.Remaining() == 0 {
+			i.Charge(runtime.Usage{Aborted: true})
 			return nil, errors.New("compiling takes longer than it may: try again when this machine has less to do")
 		}
 		if c.compiled[name] != nil {
@@ -363,18 +364,31 @@ func culprit(ctx context.Context, sources map[string][]byte, l Limits,
 	return found
 }
 
-// bare runs f for a governance script in an interpreter without any global of this package. It gets
-// the script's memory limit again, the script's remaining time, and more.
+// bare runs f for a governance script in an interpreter without ccf. It gets the script's memory
+// limit again, its inputs, its remaining steps and time, and more time.
 func bare(asking *runtime.Isolate, more time.Duration, f func(i *runtime.Isolate) error) error {
+	c := of(asking).call
 	i, err := runtime.New()
 	if err != nil {
+		asking.Charge(runtime.Usage{Aborted: true})
 		return err
 	}
 	defer i.Close()
+	i.State = &interp{iso: i, call: c}
 	limits := DefaultLimits.engine()
 	// the rest is for the calling script, to report the error
 	limits.Time = asking.Remaining()*9/10 + more
-	return i.Run(of(asking).call.ctx, limits, func() error { return f(i) })
+	limits.Steps = asking.StepsLeft() - asking.StepsLeft()/10
+	err = i.Run(c.ctx, limits, func() error {
+		global := i.Global()
+		defer i.Free(global)
+		if !installEntropy(i, global) || !installGovDate(i, global) {
+			return runtime.ErrNoMemory
+		}
+		return f(i)
+	})
+	asking.Charge(i.Usage())
+	return err
 }
 
 // shape has the requirements of validateConstitution for one export.

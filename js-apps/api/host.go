@@ -59,6 +59,9 @@ type Host struct {
 	// SNP serves snp_attestation.verifySnpAttestation.
 	SNP SNPVerifier
 
+	// Record, when set, has the time and the random values of a governance script.
+	Record *Record
+
 	// Meter, when set, bounds the memory of an application's call beside its Limits. If it refuses,
 	// Call returns runtime.ErrOverBudget.
 	Meter runtime.Meter
@@ -177,6 +180,11 @@ type NodeActions interface {
 type SNPVerifier interface {
 	// VerifySNP gets nil for uvm and tcb when the arguments are absent.
 	VerifySNP(evidence, endorsements, uvm []byte, endorsedTCB *string) (*SNPResult, error)
+}
+
+// TimedSNPVerifier is an SNPVerifier that can judge certificates as of a script's recorded time.
+type TimedSNPVerifier interface {
+	At(now time.Time) SNPVerifier
 }
 
 // SNPResult is a verified SEV-SNP report. Attestation is the raw report (1184 bytes), laid out as

@@ -47,6 +47,8 @@ type call struct {
 	host *Host
 	req  *Request // nil for scripts
 	gov  bool
+	// cursor is the position in the inputs of host.Record.
+	cursor cursor
 
 	applyWrites *bool
 	claims      *ledger.Digest

@@ -26,8 +26,8 @@ type Scripts struct {
 	floor Limits
 	mu    struct {
 		sync.Mutex
-		idle []idleScript               // sealed and reset, least recently used first
-		said [2]map[ledger.Digest]Value // results by Script.Case; the second map is the older one
+		idle []idleScript                // sealed and reset, least recently used first
+		said [2]map[ledger.Digest]result // results by Script.Case; the second map is the older one
 	}
 }
 
@@ -146,7 +146,7 @@ type ScriptError struct {
 	// Trace is the stack; HasTrace is false for values that are not an Error.
 	Trace    string
 	HasTrace bool
-	// TimedOut means that the time limit ended the call.
+	// TimedOut means that the limit of time or steps ended the call.
 	TimedOut bool
 	// Load means that the script was never called: it does not compile or has no such export.
 	Load bool
@@ -162,11 +162,17 @@ func (e *ScriptError) Error() string { return e.Reason }
 func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	l Limits) (Value, error) {
 	l = l.atLeast(s.floor)
+	used := new(Usage)
+	if h.Record != nil {
+		used = &h.Record.Usage
+		*used = Usage{}
+	}
 	var asked ledger.Digest
 	if sc.Case != nil {
 		asked = sc.question(h, l)
-		if v, ok := s.recall(asked); ok {
-			return v, nil
+		if said, ok := s.recall(asked); ok {
+			used.Steps, used.Duration = said.steps, said.duration
+			return said.Value, nil
 		}
 	}
 	x, err := s.take(sc, h.Access, l.room())
@@ -176,18 +182,10 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	it := x.it
 	r := scriptRun{it: it, script: sc, args: args, module: x.module}
 	it.call = &call{ctx: ctx, host: h, gov: true}
-	left := l.countdown()
-	if !it.sealed || it.bare {
-		err = it.iso.Run(ctx, left(), r.load)
-	}
-	if err == nil {
-		err = it.iso.Run(ctx, left(), r.call)
-	}
-	if err == nil && it.iso.Canceled() {
-		err = ctx.Err()
-	}
-	if err == nil && sc.Case != nil && !it.impure && !it.iso.TimedOut() {
-		s.remember(asked, r.result)
+	err = r.run(l, used)
+	if err == nil && sc.Case != nil && !it.impure && !it.iso.TimedOut() &&
+		!used.Aborted && !used.OutOfHeap {
+		s.remember(asked, result{r.result, used.Steps, used.Duration})
 	}
 	it.call = nil
 	if !it.bare {
@@ -207,7 +205,7 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 // time limit is not part of it, since a time-out gives no result.
 func (sc *Script) question(h *Host, l Limits) ledger.Digest {
 	all := sc.Case[:]
-	for _, n := range []uint64{uint64(h.Access), l.HeapBytes, l.StackBytes} {
+	for _, n := range []uint64{uint64(h.Access), l.HeapBytes, l.StackBytes, l.Steps} {
 		all = binary.BigEndian.AppendUint64(all, n)
 	}
 	for _, text := range append([]string{sc.Name, sc.Source, sc.Export}, sc.Fields...) {
@@ -224,8 +222,15 @@ const (
 	maxSaidText = 32
 )
 
+// result is a remembered value, and what it took.
+type result struct {
+	Value
+	steps    uint64
+	duration time.Duration
+}
+
 // recall returns a remembered result.
-func (s *Scripts) recall(asked ledger.Digest) (v Value, ok bool) {
+func (s *Scripts) recall(asked ledger.Digest) (v result, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v, ok = s.mu.said[0][asked]; ok {
@@ -238,7 +243,7 @@ func (s *Scripts) recall(asked ledger.Digest) (v Value, ok bool) {
 }
 
 // remember stores a result, if it is short.
-func (s *Scripts) remember(asked ledger.Digest, v Value) {
+func (s *Scripts) remember(asked ledger.Digest, v result) {
 	if len(v.Text) > maxSaidText || len(v.Fields) > 0 {
 		return
 	}
@@ -249,10 +254,10 @@ func (s *Scripts) remember(asked ledger.Digest, v Value) {
 
 // keep stores a result, and drops those that were not used while as many others were stored. The
 // caller holds mu.
-func (s *Scripts) keep(asked ledger.Digest, v Value) {
+func (s *Scripts) keep(asked ledger.Digest, v result) {
 	said := &s.mu.said
 	if said[0] == nil || len(said[0]) >= maxSaid {
-		said[0], said[1] = map[ledger.Digest]Value{}, said[0]
+		said[0], said[1] = map[ledger.Digest]result{}, said[0]
 	}
 	said[0][asked] = v
 }
@@ -278,6 +283,25 @@ type scriptRun struct {
 	args   []any
 	module runtime.Value
 	result Value
+}
+
+// run loads the script if that is needed, and calls it.
+func (r *scriptRun) run(l Limits, used *Usage) (err error) {
+	i, ctx := r.it.iso, r.it.call.ctx
+	start, left := time.Now(), l.countdown()
+	if !r.it.sealed || r.it.bare {
+		err = i.Run(ctx, left(), r.load)
+		used.Add(i.Usage())
+	}
+	if err == nil {
+		err = i.Run(ctx, left(), r.call)
+		used.Add(i.Usage())
+	}
+	used.Duration = time.Since(start)
+	if err == nil && i.Canceled() {
+		return ctx.Err()
+	}
+	return err
 }
 
 func (r *scriptRun) load() error {

@@ -17,6 +17,8 @@
 // is taken away. That is a fault (see below), which Run returns as ErrOverdue. In an enclave memory
 // cannot be taken away, and the process must end instead: see WhenStuck.
 //
+// A limit in steps is counted at the same checks, and does not depend on the machine: see Usage.
+//
 // A Meter bounds all memory of a call from outside: arena, stack, and what host functions hold.
 //
 // # Faults

@@ -22,6 +22,8 @@ type Limits struct {
 	HeapBytes  uint64
 	StackBytes uint64
 	Time       time.Duration
+	// Steps, if set, ends a script like Time, but at the same point on every machine: see Usage.
+	Steps uint64
 }
 
 // Bounds of the values in Limits.
@@ -73,6 +75,8 @@ type Isolate struct {
 		timedOut bool
 		canceled bool
 		polls    int // since the clock was read
+		maxSteps uint64
+		usage    Usage
 	}
 	metering metering
 	watch    watchdog
@@ -277,6 +281,7 @@ func (i *Isolate) enter(ctx context.Context, l Limits) {
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
 	i.run.ctx, i.run.start, i.run.limit = ctx, clock.Now(), l.Time
 	i.run.timedOut, i.run.canceled, i.run.polls = false, false, 0
+	i.run.maxSteps, i.run.usage = l.Steps, Usage{}
 	i.watch.arm(i, i.run.start, l.Time)
 }
 
@@ -292,7 +297,7 @@ func (i *Isolate) leave() {
 	if !i.dead {
 		lib.XJS_SetMemoryLimit(i.tls, i.rt, ^lib.Tsize_t(0))
 	}
-	i.run.ctx = nil
+	i.run.ctx, i.run.maxSteps = nil, 0
 }
 
 // slotsFor converts a stack limit. The smallest result is one frame, since the engine takes 0 for
@@ -315,6 +320,9 @@ func (i *Isolate) Extend(d time.Duration) {
 	i.run.limit = now - i.run.start + d
 	i.watch.arm(i, now, d)
 	i.run.polls = 0
+	if i.run.maxSteps != 0 {
+		i.run.maxSteps = i.run.usage.Steps + extendSteps
+	}
 	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
 	heap := max(at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
@@ -345,7 +353,7 @@ func (i *Isolate) HeapFull() bool {
 	return i.baseline > at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit
 }
 
-// TimedOut reports whether the time limit ended something in the last Run.
+// TimedOut reports whether the limit of time or steps ended something in the last Run.
 func (i *Isolate) TimedOut() bool { return i.run.timedOut }
 
 // Canceled reports whether the context of the last Run ended it.
@@ -367,7 +375,7 @@ func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 		return 0
 	}
 	counter := &at[lib.TJSContext](i.ctx).Finterrupt_counter
-	if i.affordStack() && !i.mustStop() {
+	if i.affordStack() && !i.mustStop() && !i.outOfSteps(*counter) {
 		*counter = pollEvery
 		return 0
 	}
@@ -383,6 +391,7 @@ func (i *Isolate) mustStop() bool {
 	}
 	switch {
 	case clock.Now()-r.start > r.limit:
+		r.usage.Aborted = r.usage.Aborted || !r.timedOut // the steps may have ended it before
 		r.timedOut = true
 	case r.ctx.Err() != nil:
 		r.canceled = true

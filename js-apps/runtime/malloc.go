@@ -28,15 +28,21 @@ var mallocFunctions = func() uintptr {
 
 func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 	s := at[lib.TJSMallocState](state)
+	i := isolateAt(s.Fopaque)
 	// The separate bound of the size keeps the sum from overflowing.
 	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit && !reserved(state, size) {
+		i.run.usage.OutOfHeap = true
 		return 0
 	}
-	a := &isolateAt(s.Fopaque).arena
-	p := a.alloc(int(size))
-	if p != 0 {
-		s.Fmalloc_count++
-		s.Fmalloc_size += lib.Tsize_t(blockSize(p)) + countedOverhead
+	p := i.arena.alloc(int(size))
+	if p == 0 {
+		i.run.usage.Aborted = true
+		return 0
+	}
+	s.Fmalloc_count++
+	s.Fmalloc_size += lib.Tsize_t(blockSize(p)) + countedOverhead
+	if size > smallBlock {
+		i.spend(uint64(size) / bytesPerStep)
 	}
 	return p
 }

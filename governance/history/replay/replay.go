@@ -7,7 +7,7 @@
 // The replay still checks that the scripts asked for them, and that a certificate is for the right
 // key.
 //
-// Scripts may read the clock, and may then decide otherwise today.
+// Scripts get the time and the random values that the entry records, and the node's limit in steps.
 package replay
 
 import (
@@ -38,19 +38,24 @@ func (r *Replayer) Close() { r.engine.Scripts.(*api.Scripts).Close() }
 // Replay implements history.Replayer.
 func (r *Replayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
 	node := &recorded{tx: q.Tx, ws: q.Recorded}
-	steps := governance.Rehearsal{Engine: r.engine, Tx: q.Tx, Recorded: outcome(q), Past: true,
-		Wrap: func(api.NodeActions) api.NodeActions {
-			return node
-		}}
+	steps := governance.Rehearsal{
+		Engine: r.engine.Replaying(q.Inputs, q.Time), Tx: q.Tx, Recorded: outcome(q),
+		Caster: q.Caster, Past: true,
+		Wrap: func(api.NodeActions) api.NodeActions { return node },
+	}
 	var a history.Answer
-	if err := decide(ctx, &steps, q, &a); err != nil {
-		return refused(err)
+	err := decide(ctx, &steps, q, &a)
+	switch {
+	case err != nil:
+		a, err = refused(err)
+	case node.err != nil:
+		a = history.Answer{Refused: node.err.Error()}
+	default:
+		a.NewSecret, a.NewShares = node.rekeyed, node.shared || node.rekeyed
+		a.Unrepeated = steps.Unrepeated
 	}
-	if node.err != nil {
-		return history.Answer{Refused: node.err.Error()}, nil
-	}
-	a.NewSecret, a.NewShares = node.rekeyed, node.shared || node.rekeyed
-	return a, nil
+	a.Assumed = steps.Engine.Assumed()
+	return a, err
 }
 
 // outcome returns the proposal after the entry, nil if that cannot be read.
@@ -82,7 +87,7 @@ func decide(ctx context.Context, steps *governance.Rehearsal, q history.Question
 		return err
 	}
 	p.Info.FinalVotes, p.Info.VoteFailures = a.Votes, a.Failures
-	if a.State, err = steps.Resolve(ctx, p, q.Text, a.Votes); err != nil {
+	if a.State, err = steps.Decide(ctx, p, q.Text, a.Votes); err != nil {
 		return err
 	}
 	if a.State == tables.Accepted {
@@ -110,6 +115,9 @@ func refused(err error) (history.Answer, error) {
 	var e *governance.Error
 	if errors.As(err, &e) {
 		return history.Answer{Refused: e.Message}, nil
+	}
+	if errors.Is(err, governance.ErrNoVerdict) {
+		err = history.ErrNoVerdict
 	}
 	return history.Answer{}, err
 }

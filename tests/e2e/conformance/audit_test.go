@@ -39,7 +39,7 @@ var documentedTables = strings.Fields(`gov.constitution gov.members.certs gov.me
 	gov.jwt.public_signing_key gov.jwt.public_signing_key_issuer internal.signatures internal.cose_signatures internal.tree
 	internal.recovery_shares internal.historical_encrypted_ledger_secret internal.encrypted_ledger_secrets internal.encrypted_submitted_shares
 	internal.snapshot_evidence internal.previous_service_last_signed_root internal.previous_service_identity_endorsement internal.last_recovery_type
-	internal.concordat.secret_outdated`) // the last one is Concordat's own: a node was forgotten before the ledger had a new secret
+	internal.concordat.secret_outdated internal.concordat.script_inputs`) // the last two are Concordat's own
 
 var auditChecks = []check{
 	{102, "ballots_votes_and_signatures", func(t *tester) {

@@ -1,0 +1,133 @@
+package api
+
+import (
+	"crypto/rand"
+	"crypto/sha256"
+	"encoding/binary"
+	"time"
+
+	"concordat/js-apps/runtime"
+)
+
+// Record makes a governance script repeatable. The script takes the time and random values from
+// Inputs. What it asks for and Inputs lack is made and added. So a later run with the same Inputs,
+// arguments and tables has the same result, unless one of the two is Aborted.
+type Record struct {
+	// Now is the clock for a missing time.
+	Now func() time.Time
+	// Replay: a missing seed stays empty, so that every replay sees the same numbers.
+	Replay bool
+	Inputs Inputs
+	// Usage describes the last run.
+	Usage Usage
+}
+
+// Inputs are all that a governance script learns from its machine. None of it is secret: such a
+// script reads and writes only public tables.
+type Inputs struct {
+	// Time is in milliseconds since 1970. It does not advance while the script runs.
+	Time *int64
+	// Seed determines the results of Math.random.
+	Seed []byte
+	// Results are those of randomized functions of ccf.crypto, in the order of the calls. They
+	// cannot come from the seed, because Go's cryptography uses only the system's random numbers.
+	Results [][]byte
+}
+
+// Usage describes one run of a governance script.
+type Usage struct {
+	runtime.Usage
+	Duration time.Duration
+	// Unrecorded: the script asked for an input that Inputs lacked.
+	Unrecorded bool
+	// LocalTime: it used a function whose result would depend on a time zone.
+	LocalTime bool
+}
+
+// Limits of Inputs.
+const (
+	seedBytes      = 16
+	maxResultBytes = 256 << 10
+)
+
+// cursor is how far a call has used its Inputs.
+type cursor struct {
+	randoms              uint64
+	results, resultBytes int
+}
+
+// now returns the time that the script sees.
+func (c *call) now() time.Time {
+	r := c.host.Record
+	if r == nil {
+		return time.Now()
+	}
+	if r.Inputs.Time == nil {
+		ms := r.Now().UnixMilli()
+		r.Inputs.Time, r.Usage.Unrecorded = &ms, true
+	}
+	return time.UnixMilli(*r.Inputs.Time)
+}
+
+// seeded returns the next random bits of a call that has a Record: SHA-256 of seed and counter.
+func (c *call) seeded() uint64 {
+	r := c.host.Record
+	if r.Inputs.Seed == nil {
+		r.Usage.Unrecorded = true
+		if !r.Replay {
+			r.Inputs.Seed = make([]byte, seedBytes)
+			_, _ = rand.Read(r.Inputs.Seed) // it never fails
+		}
+	}
+	var block [seedBytes + 8]byte
+	copy(block[:seedBytes], r.Inputs.Seed)
+	binary.BigEndian.PutUint64(block[seedBytes:], c.cursor.randoms)
+	c.cursor.randoms++
+	digest := sha256.Sum256(block[:])
+	return binary.BigEndian.Uint64(digest[:])
+}
+
+// recorded returns the recorded result in the place of a random one, or records that. !ok means
+// that an exception is pending.
+func recorded(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
+	c := of(i).call
+	r := c.host.Record
+	if r == nil {
+		return made, true
+	}
+	if c.cursor.resultBytes > maxResultBytes {
+		i.Throw(runtime.RangeError, "A governance script may make "+itoa(maxResultBytes)+
+			" bytes of keys and signatures")
+		return nil, false
+	}
+	if c.cursor.results == len(r.Inputs.Results) {
+		r.Inputs.Results, r.Usage.Unrecorded = append(r.Inputs.Results, made), true
+	}
+	result = r.Inputs.Results[c.cursor.results]
+	c.cursor.results++
+	c.cursor.resultBytes += len(result)
+	return result, true
+}
+
+// randomBufferOr is bufferOr for a result that differs from call to call.
+func randomBufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
+	return func(b []byte, err error) runtime.Value {
+		if err != nil {
+			return throwCrypto(i, err)
+		}
+		b, ok := recorded(i, b)
+		if !ok {
+			return runtime.Exception
+		}
+		return i.NewBuffer(b)
+	}
+}
+
+// resultOf returns the conversion for the result of an algorithm that signs or wraps.
+func resultOf(i *runtime.Isolate, algorithm string) func([]byte, error) runtime.Value {
+	switch algorithm {
+	case "HMAC", "EdDSA", "AES-KWP": // a replay can compute these
+		return bufferOr(i)
+	}
+	return randomBufferOr(i)
+}
