@@ -12,9 +12,9 @@ import (
 	"concordat/ledger/kv"
 )
 
-// conditional matches a ballot that may answer differently later, because it reads tables or the
-// clock. A member who hides that misleads others only about its own vote.
-var conditional = regexp.MustCompile(`\b(ccf|Date)\b`)
+// conditional matches a ballot that may answer differently later, because it reads tables, the
+// clock or random numbers. A member who hides that misleads others only about its own vote.
+var conditional = regexp.MustCompile(`\b(ccf|Date|random)\b`)
 
 // tally has the members by their vote. Undecided are those whose yes is still possible.
 type tally struct{ yes, no, undecided, inactive []string }
