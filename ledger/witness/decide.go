@@ -102,7 +102,8 @@ func (m *Memory) Decide(c *Candidate) Decision {
 	}
 	for _, point := range m.Pending(nil) {
 		if has, proven := c.has(point); !has {
-			lacking = append(lacking, lack{point, m.firstLost(point, c), nil, proven && !point.Voted})
+			certain := proven && !point.Voted
+			lacking = append(lacking, lack{point, m.firstLost(point, c), nil, certain})
 		}
 	}
 	d := Decision{Outcome: Continues}

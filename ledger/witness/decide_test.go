@@ -10,7 +10,6 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
 )
 
@@ -27,8 +26,8 @@ func (s *service) opened() (*service, witness.Checkpoint) {
 }
 
 // decide holds a service that was just recovered against a memory with this root.
-func decide(m *witness.Memory, root *witness.Root, s *service, edges merkle.Edges) witness.Decision {
-	return m.Decide(s.heir(edges).Candidate(s.signed().Service, root, nothing))
+func decide(m *witness.Memory, root *witness.Root, s *service) witness.Decision {
+	return m.Decide(s.heir(s.edges()).Candidate(s.signed().Service, root, nothing))
 }
 
 func TestAMemoryThatIsStuckDoesNotAgree(t *testing.T) {
@@ -66,15 +65,15 @@ func TestAMemoryThatIsStuckDoesNotAgree(t *testing.T) {
 	} {
 		next := c.copy.recovered()
 		m := root.WithCheckpoints([]witness.Checkpoint{c.knows}).Memory(nil)
-		d := decide(m, root, next, next.edges())
+		d := decide(m, root, next)
 		fixture.Equal(t, fmt.Sprint(d.Outcome, d.From, d.Err), fmt.Sprint(c.want, c.from, nil), name)
 		for _, terms := range d.Losses {
 			fixture.Must(witness.NewLoss(terms, nil))(t)
 		}
 		m.Losses = d.Losses
-		fixture.Equal(t, decide(m, root, next, next.edges()).Outcome, continues, name, "accepted")
+		fixture.Equal(t, decide(m, root, next).Outcome, continues, name, "accepted")
 		other := c.copy.recovered()
-		fixture.Equal(t, decide(m, root, other, other.edges()).Outcome, c.want, name, "for another")
+		fixture.Equal(t, decide(m, root, other).Outcome, c.want, name, "for another")
 	}
 }
 
@@ -85,7 +84,7 @@ func TestACheckpointNeedsProof(t *testing.T) {
 	c := next.heir(nothing).Candidate(next.signed().Service, root, nothing)
 	d := root.Memory(nil).Decide(c)
 	fixture.Fails(t, d.Err, witness.ErrUnproven)
-	fixture.Equal(t, fmt.Sprint(d.Outcome, d.Losses), fmt.Sprint(witness.CannotTell, []witness.Terms{}))
+	fixture.Equal(t, d.Outcome == witness.CannotTell && len(d.Losses) == 0, true, d)
 
 	c.Missing = func() (*witness.Gap, error) { return nil, nil }
 	d = root.WithCheckpoints([]witness.Checkpoint{open}).Memory(nil).Decide(c)
@@ -98,9 +97,10 @@ func TestALossCoversOnlyWhatWasKnownThen(t *testing.T) {
 	root, second, next := first.signed(), first.recovered(), first.recovered()
 	voted := second.heir(nothing).Voted(second.signed().Service)
 	m := root.WithCheckpoints([]witness.Checkpoint{voted}).Memory(nil)
-	m.Losses = decide(m, root, next, next.edges()).Losses
-	m.Unverified = witness.MergeCheckpoints(m.Unverified, second.write(4).checkpoint(voted.Began), voted)
-	fixture.Equal(t, decide(m, root, next, next.edges()).Outcome, witness.Loses)
+	m.Losses = decide(m, root, next).Losses
+	open := second.write(4).checkpoint(voted.Began)
+	m.Unverified = witness.MergeCheckpoints(m.Unverified, open, voted)
+	fixture.Equal(t, decide(m, root, next).Outcome, witness.Loses)
 }
 
 // Services are recovered from any state of any other, and the organisation hears of some in any
@@ -128,15 +128,16 @@ func TestAnyTreeOfRecoveries(t *testing.T) {
 		m := root.Memory(nil)
 		var heard []state
 		for _, i := range chance.Perm(len(states))[:1+chance.IntN(2)] {
-			heard = append(heard, states[i])
-			m.Unverified = witness.MergeCheckpoints(m.Unverified, states[i].checkpoint(states[i].began))
+			s := states[i]
+			heard = append(heard, s)
+			m.Unverified = witness.MergeCheckpoints(m.Unverified, s.checkpoint(s.began))
 		}
 		for i, from := range states {
 			lacks := slices.ContainsFunc(heard, func(s state) bool {
 				return from.last() < s.last() || !slices.Equal(from.entries[:s.last()], s.entries)
 			})
 			next := from.recovered()
-			fixture.Equal(t, decide(m, root, next, next.edges()).Outcome == witness.Loses, lacks, seed, i)
+			fixture.Equal(t, decide(m, root, next).Outcome == witness.Loses, lacks, seed, i)
 		}
 	}
 }

@@ -29,7 +29,8 @@ func checkpointAt(at *audit.Point) witness.Checkpoint {
 
 // addCheckpoints notes how far services have come. The Watcher makes that durable.
 func (f *Follower) addCheckpoints(list ...witness.Checkpoint) {
-	list = slices.DeleteFunc(slices.Clone(list), func(c witness.Checkpoint) bool { return !c.Valid() })
+	list = slices.DeleteFunc(slices.Clone(list),
+		func(c witness.Checkpoint) bool { return !c.Valid() })
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.mu.checkpoints = witness.MergeCheckpoints(f.mu.checkpoints, list...)
@@ -39,8 +40,10 @@ func (f *Follower) addCheckpoints(list ...witness.Checkpoint) {
 func (f *Follower) keepCheckpoints(of, pending []witness.Checkpoint) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.checkpoints = slices.DeleteFunc(slices.Clone(f.mu.checkpoints),
-		func(c witness.Checkpoint) bool { return slices.Contains(of, c) && !slices.Contains(pending, c) })
+	ended := func(c witness.Checkpoint) bool {
+		return slices.Contains(of, c) && !slices.Contains(pending, c)
+	}
+	f.mu.checkpoints = slices.DeleteFunc(slices.Clone(f.mu.checkpoints), ended)
 }
 
 // checkpoints returns a list that does not change.
@@ -155,7 +158,7 @@ func (m *Memory) looseCheckpoints() (list []witness.Checkpoint, files []string, 
 
 // rootWithCheckpoints reads the root, and gives it the checkpoints beside it.
 func (m *Memory) rootWithCheckpoints() (*witness.Root, error) {
-	loose, _, err := m.looseCheckpoints() // first, because a follower moves them into the root's file
+	loose, _, err := m.looseCheckpoints() // first, because a follower moves them into the root
 	if err != nil {
 		return nil, err
 	}

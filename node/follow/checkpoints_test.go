@@ -157,7 +157,8 @@ func TestASiblingIsNotFollowedInSilence(t *testing.T) {
 			fixture.Equal(t, len(alerted(s, c.kind)), 1, name, s.Alerts)
 			fixture.Equal(t, slices.Contains(known, lost), true, name)
 		}
-		fixture.Equal(t, len(fixture.Must(os.ReadDir(filepath.Join(m.dir, memoryCheckpoints)))(t)), 0)
+		loose := fixture.Must(os.ReadDir(filepath.Join(m.dir, memoryCheckpoints)))(t)
+		fixture.Equal(t, len(loose), 0, name)
 
 		fixture.Must(m.accept(fixture.Must(witness.NewLoss(witness.Terms{
 			From: lost.Began, To: lost.ID.Seqno, Of: lost.Service, Service: keyID(node.cert),

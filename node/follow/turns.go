@@ -337,8 +337,9 @@ func (f *Follower) look(ctx context.Context, s *source) {
 			owes = f.askAgain(limited, v, s, owes)
 		}
 	}
-	if seen == nil || seen.Kind == Drops || seen.Kind == Lies { // else it has another ledger, or none
-		f.noteClaim(limited, v, s, claim, before.failed != nil || before.claim.Commit.Seqno > v.last())
+	if seen == nil || seen.Kind == Drops || seen.Kind == Lies { // else it is not of this ledger
+		stuck := before.failed != nil || before.claim.Commit.Seqno > v.last()
+		f.noteClaim(limited, v, s, claim, stuck)
 	}
 	if ctx.Err() != nil || f.view.Load().store != v.store {
 		return

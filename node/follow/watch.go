@@ -356,7 +356,8 @@ func (k *keeper) sealed(ctx context.Context, root *witness.Root) (*witness.Root,
 	}
 	ctx, cancel := context.WithTimeout(ctx, signLimit)
 	defer cancel()
-	sign := func(kind string, payload []byte, add func(*witness.Seal) (*witness.Root, error)) error {
+	sign := func(kind string, payload []byte,
+		add func(*witness.Seal) (*witness.Root, error)) error {
 		seal, err := m.Seal(ctx, kind, payload)
 		if err != nil {
 			return err

@@ -117,7 +117,9 @@ func (a app) acknowledgeCmd() *cobra.Command {
 			"discrepancy. The ledger and the feed keep them all.",
 		Example: "  concordat follow acknowledge copy 2.4711",
 		Args:    shell.ExactArgs(2, "the follower's folder and the transaction that its alert names"),
-		RunE:    func(_ *cobra.Command, args []string) error { return a.acknowledge(args[0], args[1]) },
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.acknowledge(args[0], args[1])
+		},
 	}
 }
 

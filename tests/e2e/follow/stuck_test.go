@@ -120,6 +120,7 @@ func TestAFollowerFollowsARecoveryWithoutShares(t *testing.T) {
 	o.hasFeedTo(end)
 	o.hasStatus(0, "no alerts")
 	o.expect(0, "", "ledger", "show", o.file("copy/ledger"), "--governance", "--replay")
+	o.expect(1, "nothing to acknowledge", "follow", "acknowledge", o.file("copy"), end.String())
 }
 
 // One organisation follows the second service. The follower of another is stopped, and its member
