@@ -28,13 +28,13 @@ type signedProposal struct {
 // verify checks the text and the proposer of a dossier against the id that a ballot would name. It
 // returns why that is not possible, or ErrNotSigned if they do not match.
 func (c *Client) verify(ctx context.Context, id string, d *Dossier) (unverified string, err error) {
-	const unchecked = "The text was not checked against the proposer's signature: "
+	const unchecked = "The text was not checked against the proposer's signature. "
 	var signed signedProposal
 	err = c.GetJSON(ctx, "/gov/members/proposals/"+url.PathEscape(id)+"/signature"+govVersion,
 		&signed)
-	if _, refused := errors.AsType[*ServiceError](err); refused {
-		return unchecked + "this node does not give it, and may be of an older version (" +
-			err.Error() + ").", nil
+	if refusal, ok := errors.AsType[*ServiceError](err); ok {
+		return unchecked + "This node does not give it, and may be of an older version: " +
+			refusal.Message, nil
 	}
 	if err != nil {
 		return "", err
@@ -43,7 +43,7 @@ func (c *Client) verify(ctx context.Context, id string, d *Dossier) (unverified 
 	if err == nil {
 		i := slices.IndexFunc(d.Members, func(m MemberInfo) bool { return m.ID == d.Proposer })
 		if i < 0 {
-			return unchecked + "this node does not list the proposer as a member.", nil
+			return unchecked + "This node does not list the proposer as a member.", nil
 		}
 		err = verifyMember(request, d.Members[i].Cert)
 	}

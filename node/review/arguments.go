@@ -124,6 +124,8 @@ func says(sentence, name string, m jsondoc.Member) bool {
 	}
 	if !isString {
 		text = sortedJSON(m.Value)
+	} else if action.Field(m.Name).Kind == motion.ID {
+		text = motion.PlainID(text)
 	}
 	return strings.Contains(sentence, text)
 }

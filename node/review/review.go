@@ -61,13 +61,26 @@ func Complete(ctx context.Context, service *client.Client, text []byte, p *clien
 			"the constitution does more than the text says, or the state just changed: ask " +
 			"another node. Rows from the text come first, then the node's."})
 	}
-	if len(code.Unclear) > 0 {
-		first = append(first, client.Warning{Code: CodeUnclear, Text: some(code.Unclear) + "."})
-	}
+	first = append(first, code.unclearWarning()...)
 	p.Warnings = append(first, slices.DeleteFunc(p.Warnings, func(w client.Warning) bool {
 		return w.Code == diff.IncompleteCode
 	})...)
 	return nil
+}
+
+// Warnings says why the code may not be all that the proposal sets.
+func (c *Code) Warnings() []client.Warning {
+	if c.Unreadable {
+		return []client.Warning{{Code: diff.IncompleteCode, Text: unreadable}}
+	}
+	return c.unclearWarning()
+}
+
+func (c *Code) unclearWarning() []client.Warning {
+	if len(c.Unclear) == 0 {
+		return []client.Warning{}
+	}
+	return []client.Warning{{Code: CodeUnclear, Text: "In this proposal " + some(c.Unclear) + "."}}
 }
 
 const unreadable = "The text is not a list of actions that this program can read, so its code " +

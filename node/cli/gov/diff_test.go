@@ -27,6 +27,16 @@ func (f *fixed) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	fmt.Fprint(w, text)
 }
 
+// open adds an open proposal p1, as a node tells it that gives no signatures.
+func (f *fixed) open(text, preview string) {
+	const p1 = "/gov/members/proposals/p1"
+	f.answers[p1] = `{"proposalId":"p1","proposalState":"Open","proposerId":"m"}`
+	f.answers[p1+"/actions"], f.answers[p1+"/preview"] = text, preview
+	f.answers["/gov/service/members"] = `{"value":[]}`
+}
+
+const unverified = "WARNING Unverified: The text was not checked against the proposer's signature. This node does not give it, and may be of an older version: no such thing\n"
+
 const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":true,"applies":true,
 "resolution":{"now":{"state":"Open"},"afterYesOf":[{"memberId":"aaaaaaaaaaaa","state":"Accepted"}],"votes":{},"voteFailures":{}},
 "warnings":[{"code":"MemberDemoted","text":"Member x would be demoted."}],"effects":[{"name":"triggerSnapshot","text":"A snapshot."}],"drops":["p2"],
@@ -34,15 +44,16 @@ const previewed = `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","va
 
 // TestDiff: warnings come first, lines are unchanged, and no text can steer a terminal.
 func TestDiff(t *testing.T) {
-	f := &fixed{answers: map[string]string{"/gov/members/proposals/p1/preview": previewed}}
+	f := &fixed{answers: map[string]string{}}
+	f.open(`{"actions":[]}`, previewed)
 	flags := pretendBy(t, f)[:4]
 	got := flags.gov(t, "diff", "p1")
-	want := "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
-		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new\\x1b[31m\n"
+	want := unverified + "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
+		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new⟨U+001B⟩[31m\n"
 	got.Exits(shell.ExitOK).PrintsOnly(want)
 	var p struct{ Warnings []struct{ Code string } }
 	flags.gov(t, "diff", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&p)
-	fixture.Equal(t, p.Warnings[0].Code, "MemberDemoted", p)
+	fixture.Equal(t, p.Warnings[1].Code, "MemberDemoted", p)
 	flags.gov(t, "diff", "p9").Exits(shell.ExitError).Says("no such thing")
 }
 
@@ -96,6 +107,7 @@ func TestShowReadsLikeASentence(t *testing.T) {
 	want := `p1 Open: 4 ballots
 Proposed by aaaaaaaa…
 
+` + unverified + `
 Actions, which take effect together or not at all:
   1. remove_user: Removes user u1, if there is such a user.
   2. add_snp_measurement: Lets nodes join that show this snp measurement: {"measurement":"ab"}. All other open proposals are dropped.
@@ -180,10 +192,11 @@ func TestShowReadsWhatTheConstitutionReads(t *testing.T) {
 // The text of a proposer or voter cannot steer the terminal of its readers.
 func TestNobodySteersTheTerminal(t *testing.T) {
 	const evil = `\u001b[2J`
-	f := &fixed{answers: map[string]string{"/gov/members/proposals/p1/preview": `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":false,"refusal":"r` + evil + `","applies":false,"failure":"f` + evil + `",
-"resolution":{"now":{"failure":"n` + evil + `"},"afterYesOf":[],"votes":{},"voteFailures":{"m":{"reason":"v` + evil + `"}}},
-"warnings":[{"code":"NoLongerValid","text":"w` + evil + `"}],"effects":[],"drops":[],"changes":[],"truncated":false}`}}
-	got := pretendBy(t, f)[:4].gov(t, "diff", "p1")
+	f := &fixed{answers: map[string]string{}}
+	f.open(`{"actions":[]}`, `{"proposalId":"p1","proposerId":"m","transactionId":"2.9","valid":false,"refusal":"r`+evil+`","applies":false,"failure":"f`+evil+`",
+"resolution":{"now":{"failure":"n`+evil+`"},"afterYesOf":[],"votes":{},"voteFailures":{"m":{"reason":"v`+evil+`"}}},
+"warnings":[{"code":"NoLongerValid","text":"w`+evil+`"}],"effects":[],"drops":[],"changes":[],"truncated":false}`)
+	got := pretendBy(t, f)[:4].gov(t, "diff", "p1").Prints("Not valid: r")
 	for _, where := range []string{"r", "f", "n", "v", "w"} {
 		if strings.Contains(got.Out, where+"\x1b[2J") {
 			t.Errorf("an escape sequence passes at %q", where)

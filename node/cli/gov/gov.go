@@ -248,7 +248,8 @@ func (a app) voteCmd() *cobra.Command {
 		Use:   "vote PROPOSAL_ID",
 		Short: "Vote on an open proposal",
 		Long: "Votes for the proposal, or against it with --no. --ballot submits a script of your own, which exports vote(proposal, proposerId).\n" +
-			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do.",
+			"Look first: `concordat gov diff PROPOSAL_ID` shows what the proposal would do. If that cannot show all of it, or cannot\n" +
+			"verify it, a vote at a terminal asks before it signs anything but a no.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
 		Args:              f.unlessFinished(shell.ExactArgs(1, "the proposal's id")),
@@ -294,11 +295,17 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	if f.prepare != "" {
 		f.ifConnected(func(service *client.Client) { a.briefVoter(ctx, service, id) })
+		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
+			return err
+		}
 		return a.prepareBallot(&f.memberFlags, id, text)
 	}
 	return a.act(ctx, &f.memberFlags, func(service *client.Client,
 		m *client.Member) (*client.Proposal, error) {
 		a.briefVoter(ctx, service, id)
+		if err := a.confirmYes(ctx, &f.memberFlags, id, text); err != nil {
+			return nil, err
+		}
 		text, err := f.memory.Ballot(ctx, a.App, service, m.ID, m, text)
 		if err != nil {
 			return nil, err

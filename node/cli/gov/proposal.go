@@ -31,7 +31,7 @@ func resultOfAct(p *client.Proposal, committed bool) *proposal {
 func (a app) printProposal(p *proposal) error { return a.Print(p, p.write) }
 
 func (p *proposal) write(w io.Writer) {
-	fmt.Fprintf(w, "%s %s: %d ballots", p.ID, p.State, p.Ballots)
+	fmt.Fprintf(w, "%s %s: %d ballots", plain.Line(p.ID), plain.Line(p.State), p.Ballots)
 	for _, member := range slices.Sorted(maps.Keys(p.FinalVotes)) {
 		word := "no"
 		if p.FinalVotes[member] {

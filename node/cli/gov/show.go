@@ -1,7 +1,6 @@
 package gov
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"io"
@@ -10,25 +9,31 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/governance/diff"
 	"concordat/governance/motion"
 	"concordat/ledger/plain"
 	"concordat/node/briefing"
 	"concordat/node/cli/shell"
 	"concordat/node/client"
+	"concordat/node/review"
 )
 
 func (a app) showCmd() *cobra.Command {
 	var f shell.Service
-	var actions bool
+	var view showFlags
 	c := &cobra.Command{
 		Use:   "show [PROPOSAL_ID]",
 		Short: "Show a proposal, or list those the service remembers",
 		Long: "Shows what each action of a proposal is for, who proposed it, who voted how, and when, as far as the newest state tells.\n" +
+			"It verifies the text against the id and the proposer's signature. If it leaves out code or long arguments, its first line says so.\n" +
 			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
-		Example:           "  concordat gov show\n  concordat gov show 2f1a…\n  concordat gov show 2f1a… --actions",
+		Example:           "  concordat gov show\n  concordat gov show 2f1a…\n  concordat gov show 2f1a… --full\n  concordat gov show 2f1a… --extract ./proposed",
 		Args:              shell.AtMostOne("one proposal's id"),
 		ValidArgsFunction: proposals(&f, false),
 		RunE: func(c *cobra.Command, args []string) error {
+			if err := view.check(c, args); err != nil {
+				return err
+			}
 			service, err := f.Connect()
 			if err != nil {
 				return err
@@ -40,16 +45,49 @@ func (a app) showCmd() *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if actions {
-				return a.text(c.Context(), service, id)
-			}
-			return a.show(c.Context(), service, id)
+			return refusedIfNotSigned(a.showOne(c.Context(), service, id, view))
 		},
 	}
 	f.Add(c, a.Env)
 	f.AddExpired(c)
-	c.Flags().BoolVar(&actions, "actions", false, "print the proposal's text as it was submitted")
+	c.Flags().BoolVar(&view.actions, "actions", false,
+		"print the proposal's text as it was submitted")
+	c.Flags().BoolVar(&view.full, "full", false, "print all arguments, also code")
+	c.Flags().StringVar(&view.extract, "extract", "",
+		"write the proposal, its constitution and its application into this new folder")
 	return c
+}
+
+// showFlags choose what is shown of one proposal.
+type showFlags struct {
+	actions, full bool
+	extract       string
+}
+
+func (f *showFlags) check(c *cobra.Command, args []string) error {
+	switch extracts := c.Flags().Changed("extract"); {
+	case extracts && (len(args) == 0 || f.extract == ""):
+		return shell.Usage("--extract needs a proposal's id and a folder")
+	case extracts && (f.actions || f.full):
+		return shell.Usage("--extract excludes --actions and --full")
+	case f.full && len(args) == 0:
+		return shell.Usage("--full needs a proposal's id")
+	}
+	return nil
+}
+
+func (a app) showOne(ctx context.Context, service *client.Client, id string, f showFlags) error {
+	if !f.actions && f.extract == "" {
+		return a.show(ctx, service, id, f.full)
+	}
+	of, err := service.Submitted(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case f.actions:
+		return a.text(of)
+	}
+	return a.extract(of, f.extract)
 }
 
 // doesNothing is the code of the service's warning that an action would have no effect.
@@ -60,6 +98,8 @@ type listed struct {
 	client.Proposal
 	Actions    []motion.Step `json:"actions"`
 	CannotPass string        `json:"cannotPass,omitempty"`
+	// Omitted is the number of lines of arguments that the sentences lack.
+	Omitted int `json:"omitted,omitempty"`
 }
 
 func (a app) list(ctx context.Context, service *client.Client) error {
@@ -74,45 +114,48 @@ func (a app) list(ctx context.Context, service *client.Client) error {
 		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
 			return err
 		}
-		list = append(list, listed{p, brief.Steps(ctx, text), brief.CannotPass(ctx, &p)})
+		steps := brief.Steps(ctx, text)
+		omitted := shorten(review.Arguments(text, steps), 0, 0)
+		list = append(list, listed{p, steps, brief.CannotPass(ctx, &p), omitted})
 	}
-	return a.Print(list, func(w io.Writer) {
+	return a.PrintWrapped(list, func(w io.Writer) {
 		if len(list) == 0 {
 			fmt.Fprintln(w,
 				"There are no proposals: none is open, and the service remembers no closed one.")
 		}
 		for i := range list {
 			(&proposal{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).write(w)
-			writeActions(w, list[i].Actions)
+			if n := list[i].Omitted; n > 0 {
+				fmt.Fprintf(w, "  %s\n", diff.Incomplete(n, "See `concordat gov show ID --full`."))
+			}
+			writeActions(w, list[i].Actions, nil)
 		}
 	})
 }
 
-func writeActions(w io.Writer, actions []motion.Step) {
-	for i, action := range actions {
-		fmt.Fprintf(w, "  %d. %s: %s\n", i+1, plain.Line(action.Name), plain.Line(action.Sentence))
+// text prints the text of a proposal: byte for byte, unless it would steer a terminal.
+func (a app) text(of *client.Dossier) error {
+	writeWarnings(a.Err, withUnverified(nil, of))
+	text := string(of.Text)
+	if a.OnTerminal() {
+		text = strings.Join(diff.Listing(text), "\n")
 	}
-}
-
-func (a app) text(ctx context.Context, service *client.Client, id string) error {
-	text, err := service.Actions(ctx, id)
-	if err != nil {
-		return err
-	}
-	if !bytes.HasSuffix(text, []byte("\n")) {
-		text = append(text, '\n')
-	}
-	_, err = a.Out.Write(text)
+	_, err := fmt.Fprintln(a.Out, strings.TrimSuffix(text, "\n"))
 	return err
 }
 
 // dossier is the output for one proposal.
 type dossier struct {
 	*client.Proposal
-	ProposerName string          `json:"proposerName,omitempty"`
-	Actions      []motion.Step   `json:"actions"`
-	Ballots      []client.Ballot `json:"ballots"`
-	History      []client.Event  `json:"history"`
+	ProposerName string        `json:"proposerName,omitempty"`
+	Actions      []motion.Step `json:"actions"`
+	// Arguments are those that the sentences lack. Incomplete: some have no text here.
+	Arguments  []review.Argument `json:"arguments"`
+	Incomplete bool              `json:"incomplete"`
+	// Verified: the text is the one that the proposer signed under this id.
+	Verified bool            `json:"verified"`
+	Ballots  []client.Ballot `json:"ballots"`
+	History  []client.Event  `json:"history"`
 	// Warnings are the warnings of `gov diff`, while the proposal is open. Untried is the reason
 	// why there are none. Fails is the reason why it could not be carried out now.
 	Warnings []client.Warning `json:"warnings"`
@@ -121,8 +164,8 @@ type dossier struct {
 	of       *client.Dossier
 }
 
-func (a app) show(ctx context.Context, service *client.Client, id string) error {
-	of, err := service.Dossier(ctx, id)
+func (a app) show(ctx context.Context, service *client.Client, id string, full bool) error {
+	of, err := review.Proposal(ctx, service, id)
 	if err != nil {
 		return err
 	}
@@ -131,18 +174,32 @@ func (a app) show(ctx context.Context, service *client.Client, id string) error 
 		Actions: briefing.New(service).Steps(ctx, of.Text),
 		// lists print as [], not as null
 		Ballots: append([]client.Ballot{}, of.Ballots...), Warnings: []client.Warning{},
-		History: append([]client.Event{}, of.History...), of: of,
+		History: append([]client.Event{}, of.History...), of: of, Verified: of.Unverified == "",
 	}
 	if of.Untried != nil {
 		d.Untried = of.Untried.Error()
 	}
+	d.addArguments(full)
 	if of.Preview != nil {
 		d.tried(of.Preview)
 	}
+	d.Warnings = withUnverified(d.Warnings, of)
 	if of.State == "Open" {
 		a.briefOpening(ctx, service, of.Text)
 	}
-	return a.Print(d, d.write)
+	return a.PrintWrapped(d, d.write)
+}
+
+// addArguments adds what the sentences lack, and a first warning if that is not all of it.
+func (d *dossier) addArguments(full bool) {
+	if d.Arguments = review.Arguments(d.of.Text, d.Actions); full {
+		return
+	}
+	missing := diff.Omissions{Lines: shorten(d.Arguments, shortLines, shortBytes)}
+	if d.Incomplete = missing.Lines > 0; d.Incomplete {
+		d.Warnings = append(d.Warnings, client.Warning{Code: diff.IncompleteCode,
+			Text: missing.String() + " See `concordat gov diff`, or add --full."})
+	}
 }
 
 // tried adds the effects of the proposal, so that the text claims only what would really happen.
@@ -162,17 +219,25 @@ func (d *dossier) tried(p *client.Preview) {
 
 func (d *dossier) who(member string) string {
 	if name := d.of.Name(member); name != "" {
-		return plain.Line(name) + " (" + shell.Short(member) + ")"
+		return plain.Line(name + " (" + shell.Short(member) + ")")
 	}
-	return shell.Short(member)
+	return plain.Line(shell.Short(member))
 }
 
 func (d *dossier) write(w io.Writer) {
+	first := 0
+	for first < len(d.Warnings) && d.Warnings[first].Code == diff.IncompleteCode {
+		first++
+	}
+	writeWarnings(w, d.Warnings[:first])
 	(&proposal{Proposal: d.Proposal}).write(w)
 	fmt.Fprintf(w, "Proposed by %s\n", d.who(d.Proposer))
-	if len(d.Warnings) > 0 {
+	if d.Verified {
+		fmt.Fprintln(w, "Verified: the actions are what the proposer signed under this id.")
+	}
+	if len(d.Warnings) > first {
 		fmt.Fprintln(w)
-		writeWarnings(w, d.Warnings)
+		writeWarnings(w, d.Warnings[first:])
 	}
 	if d.Untried != "" {
 		fmt.Fprintf(w,
@@ -183,10 +248,10 @@ func (d *dossier) write(w io.Writer) {
 		fmt.Fprintf(w, "\nNothing of it would happen now, since it would fail: %s\n",
 			plain.Line(d.Fails))
 	}
-	if len(d.Actions) > 0 {
+	if len(d.Actions)+len(d.Arguments) > 0 {
 		fmt.Fprintln(w, "\nActions, which take effect together or not at all:")
 	}
-	writeActions(w, d.Actions)
+	writeActions(w, d.Actions, d.Arguments)
 	if len(d.Ballots)+d.of.Gone > 0 {
 		fmt.Fprintln(w, "\nBallots:")
 	}
@@ -200,7 +265,7 @@ func (d *dossier) write(w io.Writer) {
 		fmt.Fprintln(w, "\nHistory:")
 	}
 	for _, e := range d.History {
-		fmt.Fprintf(w, "  %s %s", e.TransactionID, e.What)
+		fmt.Fprintf(w, "  %s", plain.Line(e.TransactionID+" "+e.What))
 		if e.MemberID != "" {
 			fmt.Fprintf(w, " by %s", d.who(e.MemberID))
 		}
@@ -224,10 +289,5 @@ func writeBallot(w io.Writer, b *client.Ballot, who string) {
 		word += " (not counted: not an active member)"
 	}
 	fmt.Fprintf(w, "  %s: %s\n", who, word)
-	if b.Source == "" {
-		return
-	}
-	for line := range strings.SplitSeq(strings.TrimSuffix(b.Source, "\n"), "\n") {
-		fmt.Fprintf(w, "    | %s\n", plain.Text(line))
-	}
+	writeListing(w, "    ", b.Source)
 }
