@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
@@ -192,15 +191,9 @@ func (j *joining) joined(startup, end ledger.Seqno, publicOnly bool) {
 		"public_only", publicOnly)
 }
 
-// backfill fetches the ledger before the snapshot that the node started from.
+// backfill fetches the ledger before the snapshot that the node started from. It does not wait
+// until a recovered service is open: members may first remove the only node with that ledger.
 func (j *joining) backfill(ctx context.Context) {
-	for j.recovery.Under() { // the files bear the mark of a recovery
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(time.Second):
-		}
-	}
 	if j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt) == nil {
 		j.cluster.Copied()
 	}

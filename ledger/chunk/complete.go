@@ -192,6 +192,8 @@ func (w *Writer) EndRecovery() error {
 	if err := w.Wait(); err != nil {
 		return err
 	}
+	w.adoptMu.Lock() // Adopt copies the list whose names change here
+	defer w.adoptMu.Unlock()
 	w.mu.Lock()
 	w.mu.recovery = false
 	done, open := w.mu.done.infos, w.mu.open

@@ -42,7 +42,7 @@ type Writer struct {
 	dir    string
 	noSync bool
 	syncMu sync.Mutex // held by the running Sync
-	// adoptMu is held by the running Adopt, so that no older listing replaces a newer one.
+	// adoptMu is held by Adopt and EndRecovery, so that no older listing replaces a newer one.
 	adoptMu sync.Mutex
 	// patience handles full disks, see WhenFull.
 	patience patience
