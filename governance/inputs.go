@@ -33,7 +33,8 @@ type records struct {
 func (e *Engine) recording() *Engine {
 	one := *e
 	one.records = &records{
-		now: time.Now, scripts: map[string]*api.Record{}, aborted: map[string]bool{},
+		now:     func() time.Time { return time.Unix(0, 0) },
+		scripts: map[string]*api.Record{}, aborted: map[string]bool{},
 		readTables: map[string]bool{}, unrecorded: map[string]bool{},
 	}
 	if e.Node != nil && e.Node.Now != nil {

@@ -161,7 +161,7 @@ func (p *Proposal) voters() []string {
 	return slices.Sorted(maps.Keys(p.Info.Ballots))
 }
 
-// decideWithout decides without the ballots of some members, whose results nobody can check. The
+// decideWithout decides without the ballots of some members, whose results cannot be checked. The
 // proposal stays open unless the decision is the same if they all say yes, and if they all say no.
 // So the claim that a ballot could not be run may delay a decision, but never changes one.
 func (e *Engine) decideWithout(ctx context.Context, tx *kv.Tx, p *Proposal, text string,

@@ -43,9 +43,7 @@ const each = 250 * time.Nanosecond
 // or a call. Limits of time remain as a backstop, because a built-in function can take long without
 // a step.
 const (
-	// stepTime converts the time of a ballot to steps. It is that of a plain loop.
-	stepTime = 40 * time.Nanosecond
-	// fastStepTime is for scripts that must be able to do whatever fitted into their time in CCF
+	// fastStepTime replaces api.StepTime for scripts that must be able to do whatever fitted into their time in CCF
 	// and earlier releases.
 	fastStepTime = 5 * time.Nanosecond
 	// replaySlowdown is how much slower than a node the machine of a replay may be.
@@ -137,7 +135,8 @@ func (e *Engine) constitution(ctx context.Context, tx *kv.Tx, export string, arg
 	if aborted := e.records.of(export).Usage.Aborted; aborted && e.records.replay {
 		return v, ErrNoVerdict
 	} else if aborted && err == nil && !refuses(export, v) {
-		return v, &api.ScriptError{TimedOut: true} // it caught the error, which a replay would not get
+		// it caught the error, which a replay would not get
+		return v, &api.ScriptError{TimedOut: true}
 	}
 	if s, ok := scriptError(err); ok && s.Load {
 		return v, notLoaded(constitutionName, s)
@@ -222,9 +221,9 @@ func (e *Engine) ballotLimits(tx *kv.Tx, p *Proposal, text, voter string,
 	switch {
 	case who == everybody, constant(p.Info.Ballots[voter]):
 	case voter == p.caster:
-		l.Steps = uint64(l.Time / stepTime)
+		l.Steps = uint64(l.Time / api.StepTime)
 	default:
-		l.Steps, l.Most = uint64(patience(text)/stepTime), 2*patience(text)
+		l.Steps, l.Most = uint64(patience(text)/api.StepTime), 2*patience(text)
 	}
 	return l
 }

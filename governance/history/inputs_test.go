@@ -204,7 +204,11 @@ func TestBallotsOfEarlierReleases(t *testing.T) {
 		"a clock that is outvoted": {
 			[]string{ballot(fmt.Sprintf("return Date.now() > %d", nodeTime)), yes, yes}, true, "",
 		},
-		"a clock that agrees":  {[]string{ballot("return Date.now() > 1e12"), yes}, false, ""},
+		"a clock that agrees": {[]string{ballot("return Date.now() > 1e12"), yes}, false, ""},
+		"a wait that decides": {
+			[]string{ballot("for (const t = Date.now(); Date.now() - t < 490;); return true"), yes},
+			false, "",
+		},
 		"a clock that decides": {[]string{onNodeOnly, yes}, false, "it is Open"},
 		"slow, and outvoted":   {[]string{slow, yes, yes}, true, ""},
 		"slow, and still open": {[]string{slow, yes}, true, ""},
@@ -286,7 +290,7 @@ func (o *overloaded) Replay(context.Context, history.Question) (history.Answer, 
 	return history.Answer{}, history.ErrNoVerdict
 }
 
-// A machine that cannot finish a script accuses nobody, and can read the entry later.
+// A machine that cannot finish a script reports no discrepancy, and can read the entry later.
 func TestNoVerdict(t *testing.T) {
 	w := founded(t)
 	w.propose("alice", harmless)

@@ -301,7 +301,7 @@ func validChain(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runti
 	if in.failed {
 		return runtime.Exception
 	}
-	return runtime.Bool(jscrypto.IsValidX509CertChain(chain, trusted, of(i).call.now()))
+	return runtime.Bool(jscrypto.IsValidX509CertChain(chain, trusted, scriptTime(i)))
 }
 
 var snpFunctions = []function{
@@ -348,7 +348,7 @@ func verifySNP(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 		return i.Throw(runtime.RangeError, "SEV-SNP attestations cannot be verified here")
 	}
 	if timed, ok := v.(TimedSNPVerifier); ok && of(i).call.host.Record != nil {
-		v = timed.At(of(i).call.now())
+		v = timed.At(scriptTime(i))
 	}
 	r, err := v.VerifySNP(evidence, endorsements, uvm, tcb)
 	if err != nil {

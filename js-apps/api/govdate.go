@@ -88,7 +88,8 @@ func installGovDate(i *runtime.Isolate, global runtime.Value) bool {
 		i.Append(list, engineParse, i.Get(original, nameParse)) &&
 		i.Append(list, engineGetTime, i.GetText(proto, "getTime"))
 	for k, f := range dateFields {
-		ok = ok && i.Append(list, engineGetFullYear+k, i.GetText(proto, f.name[:3]+"UTC"+f.name[3:]))
+		twin := f.name[:3] + "UTC" + f.name[3:]
+		ok = ok && i.Append(list, engineGetFullYear+k, i.GetText(proto, twin))
 	}
 	for _, f := range govDateMethods {
 		ok = ok && i.Define(proto, f.name, i.NewFunction(f.id, f.name, f.args), hidden)
@@ -120,7 +121,7 @@ func firstArgument(args []runtime.Value) runtime.Value {
 
 func govNow(i *runtime.Isolate) time.Time {
 	of(i).impure = true
-	return of(i).call.now()
+	return scriptTime(i)
 }
 
 // noteLocalTime tells a replay that an earlier release may have got another result.

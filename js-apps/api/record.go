@@ -25,7 +25,7 @@ type Record struct {
 // Inputs are all that a governance script learns from its machine. None of it is secret: such a
 // script reads and writes only public tables.
 type Inputs struct {
-	// Time is in milliseconds since 1970. It does not advance while the script runs.
+	// Time is the first reading of the clock, in milliseconds since 1970.
 	Time *int64
 	// Seed determines the results of Math.random.
 	Seed []byte
@@ -53,11 +53,20 @@ const (
 // cursor is how far a call has used its Inputs.
 type cursor struct {
 	randoms              uint64
+	elapsed              time.Duration
 	results, resultBytes int
 }
 
-// now returns the time that the script sees.
-func (c *call) now() time.Time {
+// StepTime is about the time of a step in a plain loop.
+const StepTime = 40 * time.Nanosecond
+
+// clockTick is how far the recorded clock advances with each reading, which costs the steps of that
+// time. So a script that waits for the clock ends, or reaches its limit, as with a real one.
+const clockTick = 100 * time.Microsecond
+
+// scriptTime returns the time that the script sees.
+func scriptTime(i *runtime.Isolate) time.Time {
+	c := of(i).call
 	r := c.host.Record
 	if r == nil {
 		return time.Now()
@@ -66,7 +75,10 @@ func (c *call) now() time.Time {
 		ms := r.Now().UnixMilli()
 		r.Inputs.Time, r.Usage.Unrecorded = &ms, true
 	}
-	return time.UnixMilli(*r.Inputs.Time)
+	now := time.UnixMilli(*r.Inputs.Time).Add(c.cursor.elapsed)
+	c.cursor.elapsed += clockTick
+	i.Charge(runtime.Usage{Steps: uint64(clockTick / StepTime)})
+	return now
 }
 
 // seeded returns the next random bits of a call that has a Record: SHA-256 of seed and counter.

@@ -68,6 +68,20 @@ func TestRecordedInputsRepeat(t *testing.T) {
 	}
 }
 
+// A script that waits for the recorded clock uses the steps of that time.
+func TestWaitingForTheClock(t *testing.T) {
+	scripts := api.ScriptsOf(t)
+	limits := api.Limits{Steps: uint64(500 * time.Millisecond / api.StepTime)}
+	for ms, ends := range map[int]bool{490: true, 510: false} {
+		r := newRecord()
+		_, err := runRecorded(t, scripts, r, limits,
+			fmt.Sprintf("for (const t = Date.now(); Date.now() - t < %d;);", ms))
+		if (err == nil) != ends || r.Usage.OutOfSteps == ends {
+			t.Errorf("%d ms: %v, %+v", ms, err, r.Usage)
+		}
+	}
+}
+
 func TestRecordedResultsAreBounded(t *testing.T) {
 	r := newRecord()
 	_, err := runRecorded(t, api.ScriptsOf(t), r, api.Limits{},
