@@ -32,7 +32,8 @@ func setAside(dir string, kept []chunk.Info, why map[string]string,
 		return "", err
 	}
 	stay := map[string]bool{
-		asideFolder: true, prefetched: true, election.RecordName: true, election.OldRecordName: true,
+		asideFolder: true, prefetched: true,
+		election.RecordName: true, election.OldRecordName: true,
 	}
 	for _, k := range kept {
 		stay[filepath.Base(k.Path)] = true
