@@ -5,7 +5,6 @@ package plain
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode"
@@ -20,12 +19,19 @@ func Line(s string) string {
 	if !strings.Contains(s, "  ") && len(s) == utf8.RuneCountInString(s) {
 		return s
 	}
-	return longGap.ReplaceAllStringFunc(s, func(gap string) string {
-		return counted(utf8.RuneCountInString(gap), "space")
-	})
+	isSpace := func(r rune) bool { return unicode.Is(unicode.Zs, r) }
+	var b strings.Builder
+	for i := strings.IndexFunc(s, isSpace); i >= 0; i = strings.IndexFunc(s, isSpace) {
+		rest := strings.TrimLeftFunc(s[i:], isSpace)
+		gap := s[i : len(s)-len(rest)]
+		if n := utf8.RuneCountInString(gap); n > maxIndent {
+			gap = counted(n, "space")
+		}
+		b.WriteString(s[:i] + gap)
+		s = rest
+	}
+	return b.String() + s
 }
-
-var longGap = regexp.MustCompile(`\p{Zs}{` + strconv.Itoa(maxIndent+1) + `,}`)
 
 // Text shows what does not print as its code in a text that keeps its lines and tabs.
 func Text(s string) string { return escape(s, "\n\t") }
