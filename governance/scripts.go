@@ -43,8 +43,8 @@ const each = 250 * time.Nanosecond
 // or a call. Limits of time remain as a backstop, because a built-in function can take long without
 // a step.
 const (
-	// fastStepTime replaces api.StepTime for scripts that must be able to do whatever fitted into their time in CCF
-	// and earlier releases.
+	// fastStepTime replaces api.StepTime for scripts that must be able to do whatever fitted into
+	// their time in CCF and earlier releases.
 	fastStepTime = 5 * time.Nanosecond
 	// replaySlowdown is how much slower than a node the machine of a replay may be.
 	replaySlowdown = 10
