@@ -66,7 +66,8 @@ func TestAMemoryThatIsStuckDoesNotAgree(t *testing.T) {
 		next := c.copy.recovered()
 		m := root.WithCheckpoints([]witness.Checkpoint{c.knows}).Memory(nil)
 		d := decide(m, root, next)
-		fixture.Equal(t, fmt.Sprint(d.Outcome, d.From, d.Err), fmt.Sprint(c.want, c.from, nil), name)
+		fixture.Check(t, d.Err)
+		fixture.Equal(t, fmt.Sprint(d.Outcome, d.From), fmt.Sprint(c.want, c.from), name)
 		for _, terms := range d.Losses {
 			fixture.Must(witness.NewLoss(terms, nil))(t)
 		}

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -254,6 +255,38 @@ func TestASourceMayBeginAfterTheHead(t *testing.T) {
 	o.Dir = t.TempDir()
 	o.Sources = []Source{r.until(head.Seqno), r.from(head.Seqno + 1)} // as a node that joined there
 	r.copied(t, caughtUp(t, o))
+}
+
+// busy is a machine that fails to finish some scripts.
+type busy struct {
+	history.Replayer
+	atomic.Int32 // failures to come
+}
+
+func (b *busy) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
+	if b.Add(-1) >= 0 {
+		return history.Answer{}, history.ErrNoVerdict
+	}
+	return b.Replayer.Replay(ctx, q)
+}
+
+func TestAMachineThatIsBusyAccusesNoNode(t *testing.T) {
+	r, node, o := recoveredOnce(t)
+	machine := &busy{Replayer: o.Replay}
+	o.Replay, o.Sources = machine, []Source{node}
+	machine.Store(1)
+	f := opened(t, o)
+	fixture.Fails(t, f.CatchUp(t.Context()), "its recovery is not checked yet")
+	fixture.Equal(t, faultOf(f, "node"), Stalls)
+	fixture.Check(t, f.CatchUp(t.Context()))
+	r.copied(t, f)
+
+	machine.Store(1) // now in an entry of the trusted service
+	o.Dir = t.TempDir()
+	f = caughtUp(t, o)
+	r.copied(t, f)
+	p := f.Progress()
+	fixture.Equal(t, machine.Load() < 0 && p.Discrepancies == 0 && p.Trouble == "", true, p)
 }
 
 // accusing finds that no proposal had the votes.

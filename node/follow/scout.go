@@ -131,6 +131,9 @@ func (s *scout) read(e *ledger.Entry) error {
 		return nil
 	}
 	ev, err := s.history.Entry(context.Background(), e)
+	if errors.Is(err, history.ErrNoVerdict) { // that says nothing about the source
+		return fault(Stalls, "its recovery is not checked yet: %v", err)
+	}
 	if err != nil {
 		return fault(Lies, "%v", err)
 	}

@@ -149,6 +149,7 @@ func (s *session) keep(step []ledger.Entry) error {
 func (s *session) scout(step []ledger.Entry) error {
 	scout := s.from.scout
 	if err := s.explore(scout, step); err != nil {
+		s.from.scout = nil // it is in the middle of the step
 		return err
 	}
 	s.from.reached.Store(scout.head.ID.Seqno)

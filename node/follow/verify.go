@@ -23,7 +23,7 @@ const (
 	// again what came after the last one that ended.
 	saveBytes = 32 << 20
 	saveAfter = 5 * time.Minute
-	// fullPause is the time between two attempts to write to a full disk.
+	// fullPause is the time between two attempts to write to a full disk, or to run a script.
 	fullPause = time.Second
 )
 
@@ -184,8 +184,7 @@ func (v *verifier) writeCert(cert []byte) error {
 func (v *verifier) notes(step []ledger.Entry) ([]byte, error) {
 	notes := map[ledger.Seqno]*Note{}
 	for i := range len(step) - 1 {
-		// scripts have limits of their own, and an interrupted one would tear the history
-		ev, err := v.history.Entry(context.Background(), &step[i])
+		ev, err := v.event(&step[i])
 		if err != nil {
 			return nil, err
 		}
@@ -205,11 +204,27 @@ func (v *verifier) notes(step []ledger.Entry) ([]byte, error) {
 	return json.Marshal(notes)
 }
 
+// event gives an entry to the history. It retries while this machine cannot finish the scripts.
+func (v *verifier) event(e *ledger.Entry) (*history.Event, error) {
+	for {
+		// scripts have limits of their own, and an interrupted one would tear the history
+		ev, err := v.history.Entry(context.Background(), e)
+		if !errors.Is(err, history.ErrNoVerdict) || !v.waitToRetry(err.Error()) {
+			return ev, err
+		}
+	}
+}
+
 // full waits a while for room on the disk, and reports whether the follower still runs.
 func (v *verifier) full(err error) bool {
+	return v.waitToRetry("the disk is full, and the follower waits for room: " + err.Error())
+}
+
+// waitToRetry notes a trouble and waits a while. It reports whether the follower still runs.
+func (v *verifier) waitToRetry(trouble string) bool {
 	v.waiting.Add(1)
 	defer v.waiting.Add(-1)
-	v.troubled("the disk is full, and the follower waits for room: " + err.Error())
+	v.troubled(trouble)
 	select {
 	case <-v.stopped:
 		return false

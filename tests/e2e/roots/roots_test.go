@@ -122,7 +122,10 @@ func TestALossThatMembersAcceptIsRecordedAndIsNoFork(t *testing.T) {
 	alice.says(0, "no alerts", carol.ID[:8]+"…: accepted_loss")
 
 	// Carol was not asked. Her follower stays where it was until she decides.
-	carol.says(4, "ALERT turned_back")
+	carol.says(4, "ALERT turned_back", "and the ledger that this follower verified lacks that")
+	stuck := fixture.Must(follow.MemoryIn(carol.dir()).Root())(t)
+	fixture.Equal(t, len(stuck.Checkpoints()) > 0, true, "she has a checkpoint")
+	fixture.Equal(t, stuck.CheckpointsToSign() == nil, true, "she has signed it")
 	carol.acts(at, 4, "the transactions from "+first.String(), "roots", "check")
 	carol.acts(at, 0, "recorded in", "roots", "check", "--accept-loss", first.String())
 	carol.remembers(n)
