@@ -1,10 +1,12 @@
 package history
 
 import (
+	"cmp"
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
-	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
 )
@@ -14,29 +16,36 @@ var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteTDX: "TDX",
 }
 
-// aboutNode returns the words that follow a node's id, as voters saw them: its operator, address,
-// platform and code. The operator has a name if a member or user has the same certificate.
-func (x *entry) aboutNode(n *tables.NodeInfo) string {
-	node := motion.Node{
-		Operator: n.Operator, Addresses: addresses(n), Platform: platforms[n.QuoteInfo.Format],
-		Code: n.CodeDigest,
+// aboutNode returns the words that follow a node's id: its operator, address, platform and code.
+// The operator has a name if a member or user has the same certificate.
+func (x *entry) aboutNode(n *tables.NodeInfo) (about string) {
+	if n.Operator != "" {
+		user, _ := x.old(tables.UsersCerts, n.Operator)
+		about = " of operator " + who(cmp.Or(x.name(n.Operator), certName(user)), n.Operator)
 	}
+	if list := addresses(n); len(list) > 0 {
+		about += " at " + strings.Join(list, " and ")
+	}
+	code := n.CodeDigest
 	var virtual tables.VirtualQuote // all virtual nodes have one measurement
 	if n.QuoteInfo.Format == tables.QuoteVirtual &&
 		jsondoc.Unmarshal(n.QuoteInfo.Quote, &virtual) == nil {
-		node.Code = virtual.HostData
+		code = virtual.HostData
 	}
-	user, _ := x.old(tables.UsersCerts, n.Operator)
-	directory := motion.Directory{
-		Members: map[string]string{n.Operator: x.name(n.Operator)},
-		Users:   map[string]string{n.Operator: certName(user)},
-		Nodes:   map[string]motion.Node{"": node},
+	platform := cmp.Or(platforms[n.QuoteInfo.Format], "unknown platform")
+	return about + " (" + platform + pick(code == "", "", ", code "+shortened(code)) + ")"
+}
+
+// address returns what a node says of itself, short, and in quotes if it is more than one word.
+func address(text string) string {
+	if text = cutKey(text); strings.Contains(text, " ") {
+		return strconv.Quote(text)
 	}
-	return directory.About("")
+	return text
 }
 
 // maxAddresses is the number of a node's addresses that a line has room for.
-const maxAddresses = 3
+const maxAddresses = 2
 
 // addresses returns where clients reach a node. Rows of old releases have no interfaces.
 func addresses(n *tables.NodeInfo) (list []string) {
@@ -44,14 +53,11 @@ func addresses(n *tables.NodeInfo) (list []string) {
 		var i tables.Interface
 		if jsondoc.Unmarshal(n.RPCInterfaces[name], &i) == nil && i.PublishedAddress != "" &&
 			len(list) < maxAddresses {
-			list = append(list, i.PublishedAddress)
+			list = append(list, address(i.PublishedAddress))
 		}
 	}
 	if len(list) == 0 && n.PubHost != "" {
-		return []string{n.PubHost + ":" + n.PubPort}
+		return []string{address(n.PubHost + ":" + n.PubPort)}
 	}
 	return list
 }
-
-// theOne puts the words about a node at the end of a line.
-func theOne(about string) string { return pick(about == "", "", ": the one"+about) }

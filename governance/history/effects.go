@@ -329,14 +329,14 @@ func (x *entry) nodeEffect(r *row) {
 		_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
 	}
 	if r.now == nil {
-		x.effect("node %s is removed%s", short(r.key), theOne(x.aboutNode(&before)))
+		x.effect("node %s is removed: the one%s", short(r.key), x.aboutNode(&before))
 		return
 	}
 	if !x.decode(tables.NodesInfo, r.key, r.now, &now) {
 		return
 	}
 	if before.Status != now.Status {
-		x.effect("node %s is %s%s", short(r.key), now.Status, theOne(x.aboutNode(&now)))
+		x.effect("node %s is %s: the one%s", short(r.key), now.Status, x.aboutNode(&now))
 	}
 	if now.RetiredCommitted && !before.RetiredCommitted {
 		x.effect("node %s may be stopped: its retirement is committed", short(r.key))

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"concordat/governance/motion"
+	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
@@ -96,7 +96,7 @@ func (x *entry) actionsOf(text []byte) (lines []string) {
 		lines, whole = append(lines, printable(line)), whole && complete
 	}
 	if !whole {
-		x.details(Detail{Title: "the text of the proposal", New: motion.Layout(text) + "\n"})
+		x.details(Detail{Title: "the text of the proposal", New: diff.Layout(text) + "\n"})
 	}
 	return lines
 }

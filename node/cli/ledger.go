@@ -220,18 +220,20 @@ func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) er
 // one list, with one entry per line.
 type entryList struct {
 	w    io.Writer
+	wrap func(any, func(io.Writer)) error // prints text to w
 	json bool
 	any  bool
 }
 
-func (a *app) entries() *entryList { return &entryList{w: a.Out, json: a.output == "json"} }
+func (a *app) entries() *entryList {
+	return &entryList{w: a.Out, wrap: a.PrintWrapped, json: a.output == "json"}
+}
 
 func (l *entryList) put(v any, text func(io.Writer)) error {
 	first := !l.any
 	l.any = true
 	if !l.json {
-		text(l.w)
-		return nil
+		return l.wrap(v, text)
 	}
 	separator := ","
 	if first {

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"concordat/governance/motion"
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/plain"
+	"concordat/node/briefing"
 	"concordat/node/client"
 	"concordat/node/pages"
 )
@@ -87,9 +87,9 @@ func (c *Console) sign(ctx context.Context, what string, do func() error) error 
 }
 
 // about names a proposal by its text.
-func about(text []byte) string {
+func (c *Console) about(ctx context.Context, text []byte) string {
 	var titles []string
-	for _, s := range motion.Read(text) {
+	for _, s := range briefing.New(c.Service).Steps(ctx, text) {
 		titles = append(titles, s.Title)
 	}
 	return fmt.Sprintf("(%s), text %.16s", strings.Join(titles, "; "), digest(text))
@@ -100,18 +100,23 @@ type draft struct {
 	Text string `json:"text"`
 }
 
-func (c *Console) try(ctx context.Context, d draft) (p *client.Preview, err error) {
+func (c *Console) try(ctx context.Context, d draft) (*tried, error) {
 	text := []byte(d.Text)
-	err = c.sign(ctx, "ask what a proposal would do "+about(text), func() error {
+	var p *client.Preview
+	err := c.sign(ctx, "ask what a proposal would do "+c.about(ctx, text), func() (err error) {
 		p, err = c.Service.PreviewText(ctx, c.Member, text)
 		return err
 	})
-	return p, err
+	if err != nil {
+		return nil, err
+	}
+	return c.reviewed(ctx, text, p)
 }
 
 func (c *Console) propose(ctx context.Context, d draft) (*result, error) {
 	text := []byte(d.Text)
-	r, err := c.guarded(ctx, "propose "+about(text), "", func(string) (*client.Proposal, error) {
+	what := "propose " + c.about(ctx, text)
+	r, err := c.guarded(ctx, what, "", func(string) (*client.Proposal, error) {
 		return c.Service.Propose(ctx, c.Member, text)
 	})
 	if r != nil {
@@ -146,6 +151,8 @@ type cast struct {
 	named
 	Digest string `json:"digest"`
 	Yes    bool   `json:"yes"`
+	// Anyway: the member was asked about the doubts of the page, and still votes yes.
+	Anyway bool `json:"anyway"`
 }
 
 var errOtherText = errors.New("the service shows another text for this proposal than this page did: nothing was signed. Ask other members and the operators")
@@ -158,14 +165,36 @@ func (c *Console) vote(ctx context.Context, v cast) (*result, error) {
 	if digest(text) != v.Digest {
 		return nil, errOtherText
 	}
-	ballot, word := client.BallotNo, client.VoteNo
+	ballot, word, despite := client.BallotNo, client.VoteNo, ""
 	if v.Yes {
 		ballot, word = client.BallotYes, client.VoteYes
+		if despite, err = c.despite(ctx, v); err != nil {
+			return nil, err
+		}
 	}
-	what := fmt.Sprintf("vote %s on proposal %s %s", word, v.ID, about(text))
+	what := fmt.Sprintf("vote %s on proposal %s %s%s", word, v.ID, c.about(ctx, text), despite)
 	return c.guarded(ctx, what, ballot, func(ballot string) (*client.Proposal, error) {
 		return c.Service.Vote(ctx, c.Member, v.ID, ballot)
 	})
+}
+
+// despite refuses a yes for a proposal that is in doubt, unless the member was asked. It then
+// returns the doubts for the terminal.
+func (c *Console) despite(ctx context.Context, v cast) (string, error) {
+	d, err := c.proposal(ctx, v.named)
+	if err != nil {
+		return "", err
+	}
+	switch doubts := d.doubts.String(); {
+	case d.Digest != v.Digest:
+		return "", errOtherText
+	case doubts == "":
+		return "", nil
+	case !v.Anyway:
+		return "", fmt.Errorf("nothing was signed, since you may not have seen all: %s Open the proposal again", doubts)
+	default:
+		return ", despite this: " + doubts, nil
+	}
 }
 
 func (c *Console) withdraw(ctx context.Context, of named) (*result, error) {
@@ -240,7 +269,11 @@ func (c *Console) finish(ctx context.Context, b brought) (any, error) {
 	c.waiting.CompareAndSwap(p, nil)
 	switch p.Type {
 	case cose.TypePreview:
-		return json.RawMessage(a.Body), nil
+		preview := new(client.Preview)
+		if err := json.Unmarshal(a.Body, preview); err != nil {
+			return nil, fmt.Errorf("the service's answer: %w", err)
+		}
+		return c.reviewed(ctx, p.Payload, preview)
 	case cose.TypeAck:
 		return c.active(ctx, a.TxID())
 	case cose.TypeStateDigest: // the state is acknowledged by a second signature

@@ -7,6 +7,7 @@ import (
 
 	"concordat/governance/motion"
 	"concordat/js-apps/bundle"
+	"concordat/node/briefing"
 )
 
 // filled is a form as a person filled it in: the text of each field.
@@ -21,10 +22,12 @@ type composed struct {
 	Text   string        `json:"text"`
 	Digest string        `json:"digest"`
 	Steps  []motion.Step `json:"steps"`
+	// Summary describes the service that the proposal would open; "" if it opens none.
+	Summary string `json:"summary"`
 }
 
 // compose makes the text of a proposal from forms.
-func (c *Console) compose(_ context.Context, forms []filled) (*composed, error) {
+func (c *Console) compose(ctx context.Context, forms []filled) (*composed, error) {
 	type action struct {
 		Name string         `json:"name"`
 		Args map[string]any `json:"args"`
@@ -38,7 +41,12 @@ func (c *Console) compose(_ context.Context, forms []filled) (*composed, error) 
 		list = append(list, action{f.Name, args})
 	}
 	text, err := json.Marshal(map[string]any{"actions": list})
-	return &composed{string(text), digest(text), motion.Read(text)}, err
+	if err != nil {
+		return nil, err
+	}
+	summary, err := c.summaryFor(ctx, text)
+	steps := briefing.New(c.Service).Steps(ctx, text)
+	return &composed{string(text), digest(text), steps, summary}, err
 }
 
 // args reads the values as the command line does, and checks them.

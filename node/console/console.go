@@ -59,6 +59,7 @@ func (c *Console) Calls() map[string]pages.Call {
 		"vote":      c.signs(with(c.vote)),
 		"withdraw":  c.signs(with(c.withdraw)),
 		"activate":  c.signs(bare(c.activate)),
+		"summary":   bare(c.summary),
 		"finish":    c.signs(with(c.finish)),
 		"actions":   bare(c.actions),
 		"people":    bare(c.people),

@@ -98,8 +98,9 @@ func ask(t *testing.T, c *Console, name, args string, v any) error {
 	return nil
 }
 
+// voteFor returns a yes of a member who was asked: this service gives no signature to verify.
 func voteFor(text string) string {
-	return fmt.Sprintf(`{"id":"p","digest":%q,"yes":true}`, digest([]byte(text)))
+	return fmt.Sprintf(`{"id":"p","digest":%q,"yes":true,"anyway":true}`, digest([]byte(text)))
 }
 
 func TestAVoteIsForTheTextThatThePageShowed(t *testing.T) {

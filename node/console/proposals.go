@@ -1,15 +1,16 @@
 package console
 
 import (
-	"bytes"
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 
+	"concordat/governance/diff"
 	"concordat/governance/motion"
 	"concordat/ledger/plain"
+	"concordat/node/briefing"
 	"concordat/node/client"
+	"concordat/node/review"
 )
 
 // line is a proposal in a list.
@@ -21,6 +22,8 @@ type line struct {
 	Ballots  int           `json:"ballots"`
 	// Mine is how this member voted; "" for not yet.
 	Mine string `json:"mine"`
+	// CannotPass has the count of votes if no further ones could accept it.
+	CannotPass string `json:"cannotPass"`
 }
 
 func (c *Console) proposals(ctx context.Context) ([]line, error) {
@@ -32,7 +35,7 @@ func (c *Console) proposals(ctx context.Context) ([]line, error) {
 	if err != nil {
 		return nil, err
 	}
-	list := make([]line, 0, len(open))
+	list, brief := make([]line, 0, len(open)), briefing.New(c.Service)
 	for _, p := range open {
 		text, err := c.Service.Actions(ctx, p.ID)
 		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
@@ -40,7 +43,8 @@ func (c *Console) proposals(ctx context.Context) ([]line, error) {
 		}
 		l := line{
 			ID: p.ID, State: p.State, Proposer: find(members, p.Proposer),
-			Steps: motion.Read(text), Ballots: p.Ballots,
+			Steps: brief.Steps(ctx, text), Ballots: p.Ballots,
+			CannotPass: brief.CannotPass(ctx, &p),
 		}
 		if c.Member != nil && p.State == "Open" {
 			source, err := c.Service.Ballot(ctx, p.ID, c.Member.ID)
@@ -65,16 +69,19 @@ func find(members []client.MemberInfo, id string) *person {
 
 // detail is a proposal with everything that matters for a vote.
 type detail struct {
+	doubts
 	line
 	// Digest is that of the text, so that a vote counts for nothing else.
-	Digest  string          `json:"digest"`
-	Text    string          `json:"text"`
-	Votes   []vote          `json:"votes"`
-	Missing []*person       `json:"missing"` // active members who did not vote
-	Gone    int             `json:"gone"`
-	Preview *client.Preview `json:"preview"`
-	Untried string          `json:"untried"`
-	History []client.Event  `json:"history"`
+	Digest    string            `json:"digest"`
+	Text      string            `json:"text"`
+	Arguments []review.Argument `json:"arguments"`
+	Votes     []vote            `json:"votes"`
+	Missing   []*person         `json:"missing"` // active members who did not vote
+	Gone      int               `json:"gone"`
+	Preview   *client.Preview   `json:"preview"`
+	// Summary describes the service that the proposal would open; "" if it opens none.
+	Summary string         `json:"summary"`
+	History []client.Event `json:"history"`
 	// Decides tells what this member's yes would make of it; "" if that is unknown.
 	Decides  string            `json:"decides"`
 	Commands map[string]string `json:"commands"`
@@ -91,26 +98,48 @@ type named struct {
 }
 
 func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
-	p, err := c.Service.Dossier(ctx, of.ID)
+	p, err := review.Proposal(ctx, c.Service, of.ID)
 	if err != nil {
 		return nil, err
 	}
+	brief := briefing.New(c.Service)
 	d := &detail{
+		doubts: doubts{Unverified: p.Unverified},
 		line: line{
 			ID: p.ID, State: p.State, Proposer: find(p.Members, p.Proposer),
-			Steps: motion.Read(p.Text), Ballots: p.Proposal.Ballots,
+			Steps: brief.Steps(ctx, p.Text), Ballots: p.Proposal.Ballots,
+			CannotPass: brief.CannotPass(ctx, p.Proposal),
 		},
-		Digest: digest(p.Text), Text: indented(p.Text), Votes: []vote{}, Missing: []*person{},
+		Digest: digest(p.Text), Text: listing(diff.Layout(p.Text)),
 		Gone: p.Gone, Preview: p.Preview, History: p.History,
+		Decides: c.decides(p.Preview), Commands: c.commands(p.ID),
 	}
-	if p.Untried != nil {
-		d.Untried = p.Untried.Error()
+	d.Arguments = arguments(p, d.Steps)
+	d.addVotes(p, c.Member)
+	if p.State != "Open" {
+		return d, nil
 	}
+	if p.Preview == nil {
+		d.Incomplete = untried(p.Untried)
+	} else {
+		d.take(p.Preview)
+	}
+	if d.Summary, err = c.summaryFor(ctx, p.Text); err != nil {
+		d.Incomplete = sentences(d.Incomplete,
+			"The summary of the service could not be read: "+err.Error()+".")
+	}
+	return d, nil
+}
+
+// addVotes lists who has voted, and who has not. me may be nil.
+func (d *detail) addVotes(p *client.Dossier, me *client.Member) {
+	d.Votes, d.Missing = []vote{}, []*person{}
 	voted := map[string]bool{}
 	for _, b := range p.Ballots {
+		b.Source = listing(b.Source)
 		d.Votes = append(d.Votes, vote{find(p.Members, b.MemberID), b})
 		voted[b.MemberID] = true
-		if c.Member != nil && b.MemberID == c.Member.ID {
+		if me != nil && b.MemberID == me.ID {
 			d.Mine = b.Vote
 		}
 	}
@@ -119,23 +148,6 @@ func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
 			d.Missing = append(d.Missing, personOf(m))
 		}
 	}
-	d.Decides = c.decides(p.Preview)
-	d.Commands = c.commands(p.ID)
-	return d, nil
-}
-
-// maxIndented is how many lists and objects a text may have that is indented.
-const maxIndented = 100
-
-// indented changes only the blanks of a text that is JSON, and nothing of any other.
-func indented(text []byte) string {
-	var b bytes.Buffer
-	// the indentation of deep lists grows with the square of their length
-	if bytes.Count(text, []byte("["))+bytes.Count(text, []byte("{")) > maxIndented ||
-		json.Indent(&b, text, "", "  ") != nil {
-		return string(text)
-	}
-	return b.String()
 }
 
 func digest(text []byte) string {

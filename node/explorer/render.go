@@ -7,7 +7,6 @@ import (
 
 	"concordat/governance/diff"
 	"concordat/governance/history"
-	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/plain"
 )
@@ -64,7 +63,7 @@ func (c *Change) render(limit int) (whole bool) {
 func readable(table string, row []byte) string {
 	switch table {
 	case tables.ProposalsTable:
-		return motion.Layout(row)
+		return diff.Layout(row)
 	case tables.Constitution:
 		return history.RowText(table, row)
 	}

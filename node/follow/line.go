@@ -17,6 +17,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/plain"
 )
 
 // The kinds of lines. A loss passes every filter.
@@ -165,7 +166,7 @@ func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte
 	}
 	if t.Note != nil {
 		note, _ := json.Marshal(t.Note) // it was read from JSON
-		b = append(append(b, ','), note[1:len(note)-1]...)
+		b = append(append(b, ','), plain.JSON(note[1:len(note)-1])...)
 	}
 	return append(b, "}\n"...)
 }
@@ -233,12 +234,19 @@ func appendText(b, text []byte) []byte {
 			continue
 		}
 		r, size := utf8.DecodeRune(text[i:])
-		if r < utf8.RuneSelf || !unicode.IsPrint(r) {
+		if r < utf8.RuneSelf || !unicode.IsPrint(r) || invisible(r) {
 			b, done = appendEscape(append(b, text[done:i]...), r), i+size
 		}
 		i += size
 	}
 	return append(b, text[done:]...)
+}
+
+// invisible reports whether a character leaves no mark, although Unicode counts it as printable.
+func invisible(r rune) bool {
+	const blankBraille = 0x2800
+	return r == blankBraille ||
+		unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector)
 }
 
 func appendEscape(b []byte, r rune) []byte {

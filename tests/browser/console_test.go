@@ -175,6 +175,63 @@ func TestAnAppIsShownByItsFiles(t *testing.T) {
 	p.examine("console-app")
 }
 
+// TestNothingIsHiddenFromAVoter: long data, runs of blanks and line breaks in a name hide nothing.
+// A page that is incomplete says so first, and asks before a yes.
+func TestNothingIsHiddenFromAVoter(t *testing.T) {
+	s := service.Start(t, service.Options{Members: 2})
+	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), "carol\n\nNothing else changes.",
+		keys.Days(time.Now(), 9))
+	fixture.Check(t, err)
+	propose(s, 0, "set_user", service.Args{
+		"cert": string(cert), "user_data": service.Args{"a": strings.Repeat("x", 300), "role": "admin"},
+	})
+	rules := fixture.Must(s.Client(s.Leader()).Constitution(t.Context()))(t)
+	propose(s, 0, "set_constitution", service.Args{
+		"constitution": rules + "/* A comment. */" + strings.Repeat(" ", 300) + "var hidden = [" +
+			strings.Repeat("1,", 200) + "];\n",
+	})
+	p := console(s, "member1")
+	p.press("Add user")
+	p.see(`+    "role": "admin"`)
+	p.see("it is what the proposer signed")
+	if text := eval[string](p, "document.body.innerText"); strings.Contains(text, "\nNothing else") {
+		t.Errorf("a name has a line of its own:\n%s", text)
+	}
+	p.press("Proposals")
+	p.press("Replace the constitution")
+	p.see("+/* A comment. */⟨300 spaces⟩var hidden")
+
+	eval[bool](p, `{ const send = fetch; globalThis.fetch = async (to, how) => {
+		const answer = await send(to, how); if (to !== "/api/proposal") return answer;
+		return Response.json({...(await answer.json()), incomplete: "7 lines are not shown."}) }; true }`)
+	p.press("Vote yes")
+	p.see("Nothing was signed: see above")
+	text := eval[string](p, "document.querySelector('main section').innerText")
+	if !strings.HasPrefix(text, "⚠ Incomplete: 7 lines") {
+		t.Errorf("the page begins with %.100q", text)
+	}
+	p.press("Vote yes")
+	p.see("Do you vote for what this page cannot show?")
+	p.examine("console-incomplete")
+	p.press("Vote yes anyway")
+	p.see("Accepted.")
+}
+
+// TestANewMemberReadsTheSummary: it stands above the button that makes the member active.
+func TestANewMemberReadsTheSummary(t *testing.T) {
+	s := service.Start(t, service.Options{})
+	s.Pass(service.Action{
+		Name: "set_member", Args: service.Args{"cert": string(s.Read("user0_cert.pem"))},
+	})
+	p := console(s, "user0")
+	p.see("Recovery threshold:")
+	p.examine("console-activate")
+	p.press("Become active")
+	service.Wait(t, "the member is active", func() bool {
+		return !strings.Contains(eval[string](p, "document.body.innerText"), "You were accepted")
+	})
+}
+
 // TestTheKeyIsInAVault: the page gives the digest, and takes the signature that a vault made.
 func TestTheKeyIsInAVault(t *testing.T) {
 	s := service.Start(t, service.Options{Members: 2})

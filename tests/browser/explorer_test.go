@@ -115,6 +115,10 @@ func TestAPublishedLedger(t *testing.T) {
 	p.see("member1 (3c9bfef9): yes")
 	p.see("+// tail")
 	p.examine("explorer-rules")
+	eval[bool](p, `location.hash = "#/tx/2.156"; true`)
+	p.see("Incomplete:")
+	p.press("Show all")
+	p.see("// tail")
 	eval[bool](p, `location.hash = "#/tx/2.31"; true`)
 	p.see("concordat ledger show opens it")
 

@@ -1,7 +1,8 @@
 // @ts-check
 // The frame of the console: who is here, which service this is, and the pages.
 
-import { Act, Fault, Notice, Text, begin, html, useCall, useRoute } from "./shared/ui.js";
+import { Act, Fault, Line, Notice, begin, html, useCall, useRoute } from "./shared/ui.js";
+import { Summary } from "./effects.js";
 import { Alarm, Followers } from "./follower.js";
 import { New } from "./new.js";
 import { Nodes } from "./nodes.js";
@@ -38,7 +39,7 @@ function Console() {
         )}
       </nav>
       <span class="who soft"
-        >${me ? html`You are <${Text} text=${me.name || me.id.slice(0, 8)} />` : "You look, and sign nothing"}</span
+        >${me ? html`You are <${Line} text=${me.name || me.id.slice(0, 8)} />` : "You look, and sign nothing"}</span
       >
     </header>
     <main>
@@ -46,20 +47,31 @@ function Console() {
       ${Page !== Followers && html`<${Alarm} of=${followers.data} />`}
       ${service.data?.virtual && html`<${Notice} kind="care">⚠ This service runs on the virtual platform: its machines can read and change everything.<//>`}
       ${service.data && service.data.status !== "Open" && html`<${Notice}>The service is ${service.data.status}: it does not serve users yet.<//>`}
-      ${
-        me?.status === "Accepted" &&
-        html`<${Notice}
-          >You were accepted as a member, and your votes count once you acknowledge the service's
-          state.
-          <div class="acts">
-            <${Act} main act=${() => signed("activate").then(service.reload)}>Become active<//>
-          </div><//
-        >`
-      }
+      ${me?.status === "Accepted" && html`<${Activate} done=${service.reload} />`}
       <${Fault} text=${service.error} />
       ${(service.data || Page === Followers) && html`<${Page} key=${name + id} id=${id} me=${me} service=${service.data} />`}
     </main>
   </div>`;
+}
+
+/** Shows a new member the service, and only then the button. @param {{done: () => Promise<any>}} p */
+function Activate({ done }) {
+  const { data, error, reload } = useCall("summary");
+  const activate = async () => {
+    if ((await reload()) !== data)
+      throw new Error("Nothing was signed: the service has changed. Read the summary again.");
+    await signed("activate");
+    await done();
+  };
+  return html`<${Notice}
+    >You were accepted as a member, and your votes count once you acknowledge the service's state.
+    <${Fault} text=${error} />
+    ${
+      data &&
+      html`<${Summary} text=${data} />
+        <div class="acts"><${Act} main act=${activate}>Become active<//></div>`
+    }<//
+  >`;
 }
 
 begin(html`<${Console} />`);

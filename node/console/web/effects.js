@@ -1,9 +1,9 @@
 // @ts-check
 // What a proposal would change, and what is different since somebody looked.
 
-import { Diff, Id, Notice, Text, html } from "./shared/ui.js";
+import { Code, Diff, Id, Incomplete, Line, Notice, html } from "./shared/ui.js";
 
-/** Tables whose rows people read: what a row is. All others are shown as they are, below. */
+/** Tables whose rows people read: what a row is. All others go by their names. */
 const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.modules": "File of the application",
   "public:ccf.gov.endpoints": "Endpoint of the application",
@@ -14,35 +14,45 @@ const known = /** @type {Record<string, string>} */ ({
   "public:ccf.gov.constitution": "Constitution",
 });
 
-/** @param {{of: any, what?: string}} p */
-const Row = ({ of: r, what = "" }) =>
+/** @param {{of: any, table: string}} p */
+const Row = ({ of: r, table }) =>
   html`<div>
-    <h3>${what} <${Text} text=${r.key || (what ? "" : "the row")} /> is ${r.change}</h3>
+    <h3>
+      ${known[table] ?? html`<code><${Line} text=${table} /></code>`} <${Line} text=${r.key} /> is
+      ${r.change}
+    </h3>
+    ${r.omitted > 0 && html`<${Incomplete}>the last ${r.omitted} lines of this row are not shown.<//>`}
     <${Diff} lines=${r.lines ?? []} />
   </div>`;
 
-/** What would be different. @param {{of: any}} p */
+/** Code comes last, so that a long file cannot push a short row out of sight. @param {any} t */
+const rank = (t) => Number(/^public:ccf\.gov\.(modules|constitution)$/.test(t.table));
+
+/** What would be different. Nothing of it is folded away. @param {{of: any}} p */
 export function Effects({ of: p }) {
-  const raw = p.changes.filter((/** @type {any} */ t) => !known[t.table]);
+  const tables = [...p.changes].sort((a, b) => rank(a) - rank(b));
   return html`<section>
     <h2>What it would change</h2>
     <p class="soft">As tried on the state of transaction ${p.transactionId}.</p>
-    ${p.effects.map((/** @type {any} */ e) => html`<p><${Text} text=${e.text} /></p>`)}
+    ${p.effects.map((/** @type {any} */ e) => html`<p><${Line} text=${e.text} /></p>`)}
     ${p.drops.length > 0 && html`<${Notice} kind="care">Open proposals that would be dropped: ${p.drops.map((/** @type {string} */ id) => html`<${Id} id=${id} /> `)}<//>`}
-    ${p.applies && !p.changes.length && html`<p>No table would be different.</p>`}
-    ${p.changes.map((/** @type {any} */ t) => known[t.table] && t.rows.map((/** @type {any} */ r) => html`<${Row} of=${r} what=${known[t.table]} />`))}
-    ${raw.map(
-      (/** @type {any} */ t) =>
-        html`<details>
-          <summary>
-            <code>${t.table}</code>, ${t.rows.length} ${t.rows.length === 1 ? "row" : "rows"}
-          </summary>
-          ${t.rows.map((/** @type {any} */ r) => html`<${Row} of=${r} />`)}
-        </details>`,
-    )}
-    ${p.truncated && html`<p>More would change than is listed here.</p>`}
+    ${p.applies && !p.changes.length && !p.truncated && html`<p>No table would be different.</p>`}
+    ${tables.map((t) => t.rows.map((/** @type {any} */ r) => html`<${Row} of=${r} table=${t.table} />`))}
   </section>`;
 }
+
+/** The warnings of a preview. @param {{of: any}} p */
+export const Warnings = ({ of: p }) =>
+  html`<div>
+    ${p?.warnings.map((/** @type {any} */ w) => html`<${Notice} kind="care">⚠ <${Line} text=${w.text} /><//>`)}
+  </div>`;
+
+/** What a member agrees to by becoming active, or by opening the service. @param {{text: string}} p */
+export const Summary = ({ text }) =>
+  html`<section>
+    <h2>The service that you agree to</h2>
+    <${Code} text=${text.trimEnd()} />
+  </section>`;
 
 /**
  * What a voter should know about a proposal: sentences, each with all that it stands for. New lines
@@ -57,7 +67,9 @@ function facts(d) {
   const add = (/** @type {string} */ sentence, more = "") => all.set(sentence, more);
   add(`its text has the digest ${d.digest}`);
   if (d.decides) add(`with your yes it would be ${d.decides}`);
-  if (d.untried) add(`it could not be tried: ${d.untried}`);
+  if (d.incomplete) add(`this page is incomplete: ${d.incomplete}`);
+  if (d.unverified) add(d.unverified);
+  if (d.summary) add("it opens the service that is described below", d.summary);
   if (!p) return all;
   if (!p.valid) add(`it is not valid: ${p.refusal}`);
   if (p.failure) add(`it would fail: ${p.failure}`);

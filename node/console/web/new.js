@@ -1,8 +1,18 @@
 // @ts-check
 // A new proposal: actions by form, what they would do, then the signature.
 
-import { Act, Fault, Notice, Text, call, html, useCall, useState } from "./shared/ui.js";
-import { Effects } from "./effects.js";
+import {
+  Act,
+  Fault,
+  Incomplete,
+  Line,
+  Notice,
+  call,
+  html,
+  useCall,
+  useState,
+} from "./shared/ui.js";
+import { Effects, Summary, Warnings } from "./effects.js";
 import { signed } from "./vault.js";
 
 /** @typedef {{name: string, values: Record<string, string>}} Draft */
@@ -44,7 +54,7 @@ export function New() {
         ${made.steps.map(
           (/** @type {any} */ s, /** @type {number} */ i) =>
             html`<li>
-              <strong><${Text} text=${s.title} /></strong>. <${Text} text=${s.sentence} />
+              <strong><${Line} text=${s.title} /></strong>. <${Line} text=${s.sentence} />
               <button onClick=${() => keep(drafts.filter((_, j) => j !== i))}>Remove</button>
             </li>`,
         )}
@@ -56,25 +66,33 @@ export function New() {
       ${topics.map((t) => html`<optgroup label=${t}>${data.filter((/** @type {any} */ a) => a.topic === t).map((/** @type {any} */ a) => html`<option value=${a.name}>${a.about}</option>`)}</optgroup>`)}
     </select>
     ${action && html`<${Form} key=${name} of=${action} add=${add} />`}
+    ${drafts.length > 0 && html`<div class="acts"><${Act} act=${attempt}>What would it do?<//></div>`}
+    ${
+      preview &&
+      html`<div role="status">
+        ${preview.incomplete && html`<${Incomplete}><${Line} text=${preview.incomplete} /> You can vote on the page of the proposal.<//>`}
+        ${!preview.valid && html`<${Notice} kind="bad">✗ It would be refused: <${Line} text=${preview.refusal ?? ""} /><//>`}
+        ${preview.failure && html`<${Notice} kind="bad">✗ It would fail: <${Line} text=${preview.failure} /><//>`}
+        ${preview.unverified && html`<${Notice} kind="care">⚠ <${Line} text=${preview.unverified} /><//>`}
+        <${Effects} of=${preview} />
+        ${made.summary && html`<${Summary} text=${made.summary} />`}
+        <${Warnings} of=${preview} />
+      </div>`
+    }
     ${
       drafts.length > 0 &&
       html`<div class="acts">
-          <${Act} act=${attempt}>What would it do?<//>
-          <${Act} main disabled=${!preview} act=${submit(true)}>Propose, and vote yes<//>
+          <${Act}
+            main
+            disabled=${!preview || Boolean(preview.incomplete || preview.unverified)}
+            act=${submit(true)}
+            >Propose, and vote yes<//
+          >
           <${Act} disabled=${!preview} act=${submit(false)}>Propose only<//>
         </div>
         <p class="soft">
           ${preview ? html`You sign the text with the digest <code>${made.digest.slice(0, 16)}</code>. The terminal shows the same.` : "Look first at what it would do."}
         </p>`
-    }
-    ${
-      preview &&
-      html`<div role="status">
-        ${!preview.valid && html`<${Notice} kind="bad">✗ It would be refused: <${Text} text=${preview.refusal ?? ""} /><//>`}
-        ${preview.failure && html`<${Notice} kind="bad">✗ It would fail: <${Text} text=${preview.failure} /><//>`}
-        ${preview.warnings.map((/** @type {any} */ w) => html`<${Notice} kind="care">⚠ <${Text} text=${w.text} /><//>`)}
-        <${Effects} of=${preview} />
-      </div>`
     }
   </section>`;
 }

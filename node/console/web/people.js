@@ -1,7 +1,7 @@
 // @ts-check
 // Who belongs to the service.
 
-import { Fault, Id, Table, Text, html, useCall } from "./shared/ui.js";
+import { Fault, Id, Table, Line, html, useCall } from "./shared/ui.js";
 
 export function People() {
   const { data, error } = useCall("people", null, 30);
@@ -13,7 +13,7 @@ export function People() {
   /** @param {any[]} list @param {string[]} more */
   const rows = (list, more) =>
     list.map((p) => [
-      html`<${Text} text=${p.name || "–"} />`,
+      html`<${Line} text=${p.name || "–"} />`,
       html`<${Id} id=${p.id} />`,
       ...more.map((m) => p[m]),
     ]);

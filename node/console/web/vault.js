@@ -1,7 +1,7 @@
 // @ts-check
 // Signatures of keys that this program does not have: a person takes the request to the vault.
 
-import { Act, Text, call, html, useEffect, useState } from "./shared/ui.js";
+import { Act, Line, call, html, useEffect, useState } from "./shared/ui.js";
 
 /**
  * @typedef {{what: string, request: string, sign: {alg: number, value: string}, later: string}} Request
@@ -48,7 +48,7 @@ function Bring({ of, done, stop }) {
   const read = async (/** @type {any} */ e) => set(await e.target.files[0].text());
   return html`<dialog id="vault" aria-labelledby="vault-title" onCancel=${cancel}>
     <h2 id="vault-title">Sign this in your vault</h2>
-    <p><${Text} text=${of.what} /></p>
+    <p><${Line} text=${of.what} /></p>
     <ol>
       <li>
         Sign this digest. Its algorithm is that of COSE.
