@@ -284,8 +284,8 @@ func committed(c *frontend.Context) ledger.Seqno {
 	return 0
 }
 
-// getRemovable lists nodes whose retirement is complete, unless a remaining node still copies the
-// ledger from them.
+// getRemovable lists nodes whose retirement is complete, unless they may have the only copy of a
+// part of the ledger, or of a model.
 func (h *handlers) getRemovable(c *frontend.Context) error {
 	final := committed(c)
 	nodes := []nodeInfo{}

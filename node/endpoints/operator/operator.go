@@ -79,8 +79,7 @@ type Node interface {
 	CertificateWarnings() []certs.Warning
 	// Service returns what this node can give to one that joins; nil while it has nothing.
 	Service() *membership.Service
-	// Copying names the nodes that still copy the ledger from before their snapshots, while no
-	// remaining node has all of it.
+	// Copying names the nodes that may still need retired ones, for the ledger or for a model.
 	Copying(ctx context.Context) []string
 	// Group returns the voters; it is only called once the node has a ledger.
 	Group() membership.Group

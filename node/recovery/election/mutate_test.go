@@ -20,5 +20,6 @@ var mutations = []mutant.Bug{
 
 // TestMutations proves that the tests find these bugs.
 func TestMutations(t *testing.T) {
-	mutant.Gate(t, mutations, "-test.run", "TestWhatIsAMajority|TestNoTwoGoOn|TestVeto")
+	mutant.Gate(t, mutations, "-test.failfast", "-test.run",
+		"TestWhatIsAMajority|TestNoTwoGoOn|TestVeto")
 }
