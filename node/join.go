@@ -10,6 +10,7 @@ import (
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
 	"concordat/node/endpoints/operator"
+	"concordat/node/recovery/election"
 	syncing "concordat/node/sync"
 	"concordat/node/sync/snapshots"
 	"concordat/node/upkeep"
@@ -66,6 +67,7 @@ func (j *joining) request(startup *ledger.Seqno) ([]byte, error) {
 // begin starts joining in the background. Meanwhile the node serves what needs no ledger.
 func (j *joining) begin() error {
 	j.stage.Store(operator.Pending)
+	j.server.SetNotice(election.NoticePath, j.recovery.Notice)
 	j.goroutine(func(ctx context.Context) {
 		if err := j.join(ctx); err != nil && ctx.Err() == nil {
 			j.fatal(err)

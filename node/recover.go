@@ -10,6 +10,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/endpoints/operator"
 	"concordat/node/recovery"
+	"concordat/node/recovery/election"
 )
 
 // privateDir is the folder in ledger.state_directory for the private state while it is read.
@@ -118,6 +119,7 @@ func (r *rescue) signAs(issuer, subject string) {
 // begin starts the recovery in the background. Meanwhile the node serves what needs no ledger.
 func (r *rescue) begin() error {
 	r.stage.Store(operator.ReadingPublicLedger)
+	r.server.SetNotice(election.NoticePath, r.recovery.Notice)
 	r.goroutine(func(ctx context.Context) {
 		if err := r.goOn(ctx); err != nil && ctx.Err() == nil {
 			r.fatal(err)

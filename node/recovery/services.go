@@ -3,6 +3,7 @@ package recovery
 import (
 	"context"
 	"crypto/x509"
+	"encoding/json"
 	"path/filepath"
 
 	governing "concordat/governance/recovery"
@@ -38,6 +39,12 @@ func (r *Recovery) Lineage() *election.Known {
 		return nil
 	}
 	return r.known.Load()
+}
+
+// Notice returns the same as JSON, for a node that cannot serve /node/state yet.
+func (r *Recovery) Notice() []byte {
+	text, _ := json.Marshal(map[string]any{"lineage": r.Lineage()}) // texts and numbers cannot fail
+	return text
 }
 
 // traceServices completes the lineage from the ledger that was read, and looks for a later service

@@ -30,6 +30,7 @@ type Server struct {
 	wg     sync.WaitGroup // accept loops and connections
 
 	certs      certificates
+	notice     atomic.Pointer[notice]
 	streamTime time.Duration
 
 	mu struct {

@@ -48,6 +48,7 @@ func (s *Server) secure(nc net.Conn, iface *Interface, base *tls.Config) (net.Co
 		return nc, nil, true
 	}
 	if s.certs.of(iface.Authority) == nil {
+		s.tellNotice(nc)
 		return nil, nil, false
 	}
 	limit := handshakeTimeout

@@ -61,11 +61,17 @@ func (v *Vote) ofOwnService(c Candidate) Candidate {
 // data about the service.
 const maxAnswer = 1 << 20
 
-// Network asks a node over HTTP (GET /node/network, or /node/state if it has no ledger yet).
+// NoticePath is where a node shows its lineage, without TLS, until the service has endorsed its
+// certificate. A node that joins, or still reads its ledger, has no other way to answer.
+const NoticePath = "/node/lineage"
+
+// Network asks a node over HTTP. That is GET /node/network if it has a ledger.
 func Network(ctx context.Context, address string) (Candidate, error) {
-	b, err := get(ctx, address, "/node/network")
-	if errors.Is(err, errNoLedger) {
-		b, err = get(ctx, address, "/node/state")
+	b, err := get(ctx, "https://"+address+"/node/network")
+	if errors.Is(err, errNoLedger) { // the interface has a self-signed certificate
+		b, err = get(ctx, "https://"+address+"/node/state")
+	} else if err != nil {
+		b, err = get(ctx, "http://"+address+NoticePath)
 	}
 	if err != nil {
 		return Candidate{}, err
@@ -76,8 +82,8 @@ func Network(ctx context.Context, address string) (Candidate, error) {
 var errNoLedger = errors.New("the node has no ledger yet")
 
 // get accepts any certificate, because that of the new service is not known yet.
-func get(ctx context.Context, address, path string) ([]byte, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+address+path, http.NoBody)
+func get(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
 	if err != nil {
 		return nil, err
 	}
@@ -96,7 +102,7 @@ func get(ctx context.Context, address, path string) ([]byte, error) {
 	case http.StatusNotFound:
 		return nil, errNoLedger
 	}
-	return nil, fmt.Errorf("%s answers %s", address, answer.Status)
+	return nil, fmt.Errorf("%s answers %s", url, answer.Status)
 }
 
 // Ballot is what a node shows about itself while it recovers a service that nodes may reopen

@@ -1,0 +1,47 @@
+package server
+
+import (
+	"bufio"
+	"fmt"
+	"io"
+	"net"
+	"net/textproto"
+	"time"
+)
+
+// notice is the one answer of a Service interface that has no certificate yet.
+type notice struct {
+	request string // how the request for it begins
+	json    func() []byte
+}
+
+// maxNoticeRequest is the most bytes that are read of that request.
+const maxNoticeRequest = 1 << 10
+
+// SetNotice makes Service interfaces answer GET of one path until they have a certificate. They do
+// so without TLS, and without the handler, so the answer must be public and proves nothing.
+func (s *Server) SetNotice(path string, json func() []byte) {
+	s.notice.Store(&notice{"GET " + path + " ", json})
+}
+
+// tellNotice answers a request for the notice. Any other client only sees the connection end.
+func (s *Server) tellNotice(nc net.Conn) {
+	n := s.notice.Load()
+	if n == nil || nc.SetDeadline(time.Now().Add(handshakeTimeout)) != nil {
+		return
+	}
+	in := bufio.NewReader(io.LimitReader(nc, maxNoticeRequest))
+	if begin, _ := in.Peek(len(n.request)); string(begin) != n.request {
+		return
+	}
+	// Closing a connection with unread bytes resets it, and the client may lose the answer.
+	for lines := textproto.NewReader(in); ; {
+		if line, err := lines.ReadLine(); err != nil {
+			return
+		} else if line == "" {
+			break
+		}
+	}
+	body := n.json()
+	_, _ = fmt.Fprintf(nc, "HTTP/1.0 200 OK\r\ncontent-type: application/json\r\ncontent-length: %d\r\n\r\n%s", len(body), body)
+}

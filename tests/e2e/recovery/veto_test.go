@@ -1,0 +1,105 @@
+package recovery
+
+import (
+	"os"
+	"strings"
+	"testing"
+
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+	"concordat/node/recovery/election"
+	"concordat/tests/e2e/recovery/drill"
+)
+
+// After a power cut one machine of three is back, and members open the service there. Power fails
+// again. The other two are a majority of the first service, and must not reopen it: whatever the
+// machine with the second service does, and also when it is off again.
+func TestAnOlderServiceDoesNotOutvoteANewerOne(t *testing.T) {
+	s, m := sealing(t, 1, "", "")
+	cut := func() { // KillAll would give every later node a snapshot of the second service
+		for _, n := range s.Live() {
+			n.Kill()
+		}
+	}
+	first := open(s, 1)
+	s.Pass(first, unattended)
+	s.Load(first, 3)
+	m.previous = sealedBy(t, first, 1)
+	cut()
+	older := first.Files()
+	older.Identity = s.Cert
+
+	second := s.Recover(first.Files())
+	s.Pass(second, s.Opening())
+	s.WaitOpen()
+	s.Load(second, 3)
+	s.Unmarked(second)
+	second.WaitLog("snapshot written")
+	cut()
+	newer := second.Files()
+
+	a, b, c := free(t), free(t), free(t)
+	m.healing, m.minority = []string{a, b, c}, true
+	boot := func(address string, files drill.Copy) *drill.Node {
+		m.own = address
+		return s.TryRecover(files)
+	}
+	vetoed := func(n *drill.Node, why string) {
+		t.Helper()
+		n.WaitLog(why)
+		address := strings.TrimPrefix(fixture.Must(n.URL())(t), "https://")
+		shown := fixture.Must(election.Network(t.Context(), address))(t)
+		if shown.Open || shown.Choice != "" || shown.Veto.Address == "" {
+			t.Errorf("it shows %+v:\n%s", shown, n.Log())
+		}
+	}
+	const opened = " showed a service that was opened"
+
+	// a recovers the second service, and is off when b restarts and c starts.
+	na, nb := boot(a, newer), boot(b, older)
+	vetoed(nb, a+opened)
+	na.Kill()
+	nb.Kill()
+	again := nb.Files()
+	again.Identity = older.Identity
+	nb, nc := boot(b, again), boot(c, older)
+	vetoed(nb, a+opened)
+	vetoed(nc, a+opened)
+	cut()
+
+	// a is told to join the second service, and has no files.
+	m.own = a
+	s.Start(map[string]any{
+		"type": "Join", "service_certificate_file": s.CertFile(),
+		"join": map[string]any{"target_rpc_address": c},
+	}, drill.Copy{})
+	vetoed(boot(b, older), a+" showed a service that may have been opened")
+	cut()
+
+	// a still has the certificate of the first service in its configuration.
+	newer.Identity = older.Identity
+	na = boot(a, newer)
+	na.WaitLog("it ends once the other nodes know of its service")
+	vetoed(boot(b, older), a+opened)
+	vetoed(boot(c, older), a+opened)
+	fixture.Contains(t, na.Refused(), "the ledger is that of another service")
+	cut()
+
+	// Power failed on a before it took the marks off its files, so it recovers the first service.
+	// b has only a snapshot of the second.
+	mark(t, newer.Ledger, older.Ledger)
+	older.Snapshots, newer.Snapshots = newer.Snapshots, ""
+	na, nb = boot(a, newer), boot(b, older)
+	vetoed(na, a+opened)
+	vetoed(nb, b+opened)
+}
+
+// mark names the files that a ledger has beyond another one as those of an unfinished recovery.
+func mark(t *testing.T, dir, before string) {
+	chunks := fixture.Must(chunk.OpenDir(before))(t).Chunks()
+	for _, file := range fixture.Must(chunk.OpenDir(dir))(t).Chunks() {
+		if file.First > chunks[len(chunks)-1].First {
+			fixture.Check(t, os.Rename(file.Path, file.Path+".recovery"))
+		}
+	}
+}
