@@ -107,6 +107,7 @@ func TestVetoOfAnotherNode(t *testing.T) {
 				fixture.Equal(t, b.gaveWay == "a:1", c.givesWay, name, "is to be joined")
 				s.answers(a, nil)
 				fixture.Equal(t, s.restart(s.hosts[1:]...), "", name, "is silent")
+				fixture.Equal(t, s.restart(b), "", name, "and so is the third")
 				fixture.Contains(t, b.log.String(), Veto{"a:1", c.vetoes == always}.Advice())
 				fixture.Equal(t, s.restart(s.hosts...), want[c.vetoes == whileSilent], name)
 			})
