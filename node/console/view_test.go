@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/fixture"
 )
 
-// TestAYesForAnIncompletePageIsAskedFor: the page says what it lacks, and so does the terminal. A no
-// needs no question.
+// TestAYesForAnIncompletePageIsAskedFor: the page says what it lacks, and so does the terminal.
+// A no needs no question.
 func TestAYesForAnIncompletePageIsAskedFor(t *testing.T) {
 	const rows = `"valid":true,"applies":true,"changes":[{"table":"t","rows":[{"key":"k",%s}]}]`
 	for preview, want := range map[string]string{
