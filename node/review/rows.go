@@ -72,7 +72,8 @@ func (t table) rows() (rows []client.PreviewRow) {
 		case old == new:
 			continue
 		}
-		rows = append(rows, client.PreviewRow{Key: key, Change: change, Lines: diff.Texts(old, new)})
+		lines := diff.Texts(old, new)
+		rows = append(rows, client.PreviewRow{Key: key, Change: change, Lines: lines})
 	}
 	return rows
 }

@@ -236,6 +236,14 @@ func TestPreviewCannotHideCode(t *testing.T) {
 	startsWith(t, n.run("diff").Exits(shell.ExitError).Prints(shown), "WARNING Incomplete: ")
 }
 
+func TestShowSaysFirstThatAProposalWasNotTried(t *testing.T) {
+	n := newSignedNode(t)
+	n.propose(harmless)
+	startsWith(t, n.run("show"), n.id)
+	n.answers[n.path("/preview")] = "broken"
+	startsWith(t, n.run("show"), "WARNING Incomplete: The node did not try")
+}
+
 func TestOmittedRowsAreAnnouncedFirst(t *testing.T) {
 	n := newSignedNode(t)
 	n.propose(harmless)

@@ -149,7 +149,8 @@ type dossier struct {
 	*client.Proposal
 	ProposerName string        `json:"proposerName,omitempty"`
 	Actions      []motion.Step `json:"actions"`
-	// Arguments are those that the sentences lack. Incomplete: some have no text here.
+	// Arguments are those that the sentences lack. Incomplete: the first warning says what is
+	// left out.
 	Arguments  []review.Argument `json:"arguments"`
 	Incomplete bool              `json:"incomplete"`
 	// Verified: the text is the one that the proposer signed under this id.
@@ -177,12 +178,13 @@ func (a app) show(ctx context.Context, service *client.Client, id string, full b
 		History: append([]client.Event{}, of.History...), of: of, Verified: of.Unverified == "",
 	}
 	if of.Untried != nil {
-		d.Untried = of.Untried.Error()
+		d.Untried, d.Warnings = of.Untried.Error(), append(d.Warnings, untried(of.Untried))
 	}
 	d.addArguments(full)
 	if of.Preview != nil {
 		d.tried(of.Preview)
 	}
+	d.Incomplete = len(d.Warnings) > 0 && d.Warnings[0].Code == diff.IncompleteCode
 	d.Warnings = withUnverified(d.Warnings, of)
 	if of.State == "Open" {
 		a.briefOpening(ctx, service, of.Text)
@@ -196,7 +198,7 @@ func (d *dossier) addArguments(full bool) {
 		return
 	}
 	missing := diff.Omissions{Lines: shorten(d.Arguments, shortLines, shortBytes)}
-	if d.Incomplete = missing.Lines > 0; d.Incomplete {
+	if missing.Lines > 0 {
 		d.Warnings = append(d.Warnings, client.Warning{Code: diff.IncompleteCode,
 			Text: missing.String() + " See `concordat gov diff`, or add --full."})
 	}
@@ -238,11 +240,6 @@ func (d *dossier) write(w io.Writer) {
 	if len(d.Warnings) > first {
 		fmt.Fprintln(w)
 		writeWarnings(w, d.Warnings[first:])
-	}
-	if d.Untried != "" {
-		fmt.Fprintf(w,
-			"\nThe proposal could not be tried, so warnings may be missing here: %s\n",
-			plain.Line(d.Untried))
 	}
 	if d.Fails != "" {
 		fmt.Fprintf(w, "\nNothing of it would happen now, since it would fail: %s\n",
