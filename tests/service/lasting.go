@@ -11,13 +11,21 @@ import (
 )
 
 // lasting is what several tests of a package share. Its cleanups run after the last test.
-type lasting struct{ testing.TB }
+type lasting struct {
+	testing.TB
+	root string // of its temporary folders
+}
 
 // cleanups of all that is shared. Tests that share something run one after the other.
 var cleanups []func(testing.TB)
 
 // Lasting returns a t for something that lasts until all tests of the package have ended.
-func Lasting(t testing.TB) testing.TB { return &lasting{t} }
+func Lasting(t testing.TB) testing.TB {
+	t.Helper()
+	l := &lasting{TB: t, root: fixture.Must(os.MkdirTemp("", "concordat-test-"))(t)}
+	l.Cleanup(func() { _ = os.RemoveAll(l.root) })
+	return l
+}
 
 func (l *lasting) Cleanup(f func()) {
 	cleanups = append(cleanups, func(t testing.TB) {
@@ -28,10 +36,7 @@ func (l *lasting) Cleanup(f func()) {
 
 func (l *lasting) TempDir() string {
 	l.Helper()
-	dir, err := os.MkdirTemp("", "concordat-test-")
-	fixture.Check(l, err)
-	l.Cleanup(func() { _ = os.RemoveAll(dir) })
-	return dir
+	return fixture.Must(os.MkdirTemp(l.root, ""))(l)
 }
 
 func (l *lasting) Context() context.Context { return context.Background() }

@@ -47,9 +47,11 @@ func Main(m *testing.M, programs ...func()) {
 // Stdio returns the streams of this process.
 func Stdio() cli.Stdio { return cli.Stdio{In: os.Stdin, Out: os.Stdout, Err: os.Stderr} }
 
-// Binary returns the path of the product: this executable.
+// Binary returns the path of the product: this executable. The ledgers that its nodes leave in the
+// test's temporary folders are audited, replayed and followed when the test ends.
 func Binary(t testing.TB) string {
 	t.Helper()
+	auditAtEnd(t)
 	if os.Getenv(asProduct) == "" {
 		t.Fatal("TestMain does not call service.Main: a process would run these tests again")
 	}

@@ -54,6 +54,7 @@ func Launch(t testing.TB, binary, dir string, config map[string]any) *Process {
 // LaunchWith does the same with a launcher.
 func LaunchWith(t testing.TB, launch Launcher, dir string, config map[string]any) *Process {
 	t.Helper()
+	auditAtEnd(t)
 	text := fixture.Must(json.MarshalIndent(config, "", "  "))(t)
 	fixture.Check(t, os.MkdirAll(dir, 0o755))
 	fixture.Check(t, os.WriteFile(filepath.Join(dir, "config.json"), text, 0o644))

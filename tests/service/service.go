@@ -53,6 +53,7 @@ func Start(t testing.TB, o Options) *Service {
 // Try does the same, for a service that may fail to start.
 func Try(t testing.TB, o Options) (*Service, error) {
 	t.Helper()
+	auditAtEnd(t)
 	if o.Binary == "" {
 		o.Binary = Binary(t)
 	}

@@ -20,6 +20,7 @@ import (
 
 	"concordat/node/cli"
 	"concordat/node/client"
+	services "concordat/tests/service"
 )
 
 func TestMain(m *testing.M) {
@@ -38,6 +39,14 @@ func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata",
 		RequireExplicitExec: true,
+		Setup: func(env *testscript.Env) error {
+			env.Defer(func() {
+				if err := services.AuditLedgers(env.WorkDir); err != nil {
+					env.T().Fatal(err)
+				}
+			})
+			return nil
+		},
 		Cmds: map[string]func(ts *testscript.TestScript, neg bool, args []string){
 			"exit": exit, "json": isJSON, "mode": mode, "service": service, "fetch": fetch,
 			"flip": flip, "swap": swap, "ask": ask, "term": term,

@@ -102,7 +102,7 @@ func start(t *testing.T, args ...string) *world {
 	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../js-apps/sourcemap/testdata/shop")))
 	w.write("dist/app.json", endpoints)
 	w.write("dist/src/note.js", note("first"))
-	w.cmd = exec.Command(os.Args[0], append([]string{
+	w.cmd = exec.Command(service.Binary(t), append([]string{
 		"dev", "--workspace", w.workspace, "--http-port", "0", "--signature-delay", "100ms", w.app,
 	}, args...)...)
 	w.cmd.Stdout, w.cmd.Stderr = w.screen, w.screen
@@ -210,7 +210,7 @@ func TestTerminal(t *testing.T) {
 // inspect runs a transaction again in another terminal.
 func (w *world) inspect(args ...string) (code int, stdout, stderr string) {
 	w.Helper()
-	cmd := exec.Command(os.Args[0], append([]string{"dev", "--workspace", w.workspace, w.app},
+	cmd := exec.Command(service.Binary(t), append([]string{"dev", "--workspace", w.workspace, w.app},
 		args...)...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
@@ -346,7 +346,7 @@ func TestInterruptedStart(t *testing.T) {
 		"making keys", "starting the node$", "activating members", "proposing and voting",
 	} {
 		w := &world{T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)}}
-		cmd := exec.Command(os.Args[0], "dev", "--workspace",
+		cmd := exec.Command(service.Binary(t), "dev", "--workspace",
 			filepath.Join(t.TempDir(), "workspace"), "--http-port", "0")
 		cmd.Stdout, cmd.Stderr = w.screen, w.screen
 		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
