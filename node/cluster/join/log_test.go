@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/fixture"
 )
 
-// Attempts that fail in the same way are one event, also when the node asks several targets in turn.
+// Attempts that fail in the same way are one event, also with several targets in turn.
 func TestAnOutageIsLoggedOnce(t *testing.T) {
 	s := newService(t, today())
 	const attempts = 8
