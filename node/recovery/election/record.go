@@ -11,15 +11,9 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// Names in the ledger directory. The record is there, because it is about that copy of the ledger.
-const (
-	// RecordName is the folder with this node's record. CCF's tools take any file beside the
-	// ledger's for a part of it, but no folder.
-	RecordName = "self-healing"
-	recordFile = "vote.json"
-	// OldRecordName is the file in which earlier releases kept the record.
-	OldRecordName = "self-healing-vote.json"
-)
+// RecordName is the file with this node's record. It is in the ledger directory, because it is
+// about that copy of the ledger.
+const RecordName = "self-healing-vote.json"
 
 // maxRecord is the most bytes that are read of the file.
 const maxRecord = 4 << 10
@@ -34,15 +28,13 @@ type Record struct {
 // ReadRecord returns what a node with this ledger directory wrote earlier in the recovery of the
 // same service. Without that, it has neither a vote nor a veto.
 func ReadRecord(dir, service string) (Record, error) {
-	for _, name := range []string{filepath.Join(RecordName, recordFile), OldRecordName} {
-		path := filepath.Join(dir, name)
-		switch r, err := readRecord(path); {
-		case errors.Is(err, os.ErrNotExist):
-		case err != nil:
-			return Record{}, fmt.Errorf("%s does not tell which node has the vote of this one (%w): let members open the service, or remove the file if no node went on with it", path, err)
-		case r.Service == service:
-			return r, nil
-		}
+	path := filepath.Join(dir, RecordName)
+	switch r, err := readRecord(path); {
+	case errors.Is(err, os.ErrNotExist):
+	case err != nil:
+		return Record{}, fmt.Errorf("%s does not tell which node has the vote of this one (%w): let members open the service, or remove the file if no node went on with it", path, err)
+	case r.Service == service:
+		return r, nil
 	}
 	return Record{Service: service}, nil
 }
@@ -63,40 +55,26 @@ func readRecord(path string) (r Record, err error) {
 	return r, err
 }
 
-// Write puts the record on the disk. It replaces any other one, also of an earlier release.
+// Write puts the record on the disk. It replaces any other one.
 func (r Record) Write(dir string) error {
 	b, err := json.Marshal(r)
 	if err != nil {
 		return err
 	}
-	folder := filepath.Join(dir, RecordName)
-	if err := os.Mkdir(folder, 0o755); err != nil && !errors.Is(err, os.ErrExist) {
-		return err
-	}
-	if err := errors.Join(replace(folder, b), chunk.OS.SyncDir(dir)); err != nil {
-		return err
-	}
-	if err := os.Remove(filepath.Join(dir, OldRecordName)); !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return nil
-}
-
-func replace(folder string, content []byte) error {
-	f, err := os.CreateTemp(folder, recordFile+".")
+	f, err := os.CreateTemp(dir, RecordName+".")
 	if err != nil {
 		return err
 	}
-	_, err = f.Write(content)
+	_, err = f.Write(b)
 	if err == nil {
 		err = f.Sync()
 	}
 	if err = errors.Join(err, f.Close()); err == nil {
-		err = os.Rename(f.Name(), filepath.Join(folder, recordFile))
+		err = os.Rename(f.Name(), filepath.Join(dir, RecordName))
 	}
 	if err != nil {
 		_ = os.Remove(f.Name())
 		return err
 	}
-	return chunk.OS.SyncDir(folder)
+	return chunk.OS.SyncDir(dir)
 }

@@ -360,7 +360,7 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 		fixture.Gives(ReadRecord(dir, want.Service))(t, want)
 	}
 	read(Record{Service: "first"})
-	fixture.Write(t, filepath.Join(dir, OldRecordName), `{"service":"first","vote":"c:1"}`)
+	fixture.Write(t, filepath.Join(dir, RecordName), `{"service":"first","vote":"c:1"}`)
 	read(Record{Service: "first", Choice: "c:1"})
 	for _, r := range []Record{
 		{Service: "first", Choice: "c:1", Veto: Veto{"a:1", true}},
@@ -371,9 +371,8 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 		read(r)
 	}
 	read(Record{Service: "first"})
-	path := filepath.Join(dir, RecordName, recordFile)
-	fixture.Alike(t, fixture.Find(t, dir, "*"), []string{filepath.Dir(path)})
-	fixture.Alike(t, fixture.Find(t, dir, "*", "*"), []string{path})
+	path := filepath.Join(dir, "self-healing-vote.json") // operators know it by this name
+	fixture.Alike(t, fixture.Find(t, dir, "*"), []string{path})
 	for _, text := range []string{
 		"", "{", `{"vote":"b:1"}`, `{"service":"second","veto":{"opened":true}}`,
 		`{"service":"second","vote":"` + strings.Repeat("b", 1<<20) + `:1"}`,

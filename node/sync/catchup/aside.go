@@ -31,10 +31,7 @@ func setAside(dir string, kept []chunk.Info, why map[string]string,
 	if err != nil {
 		return "", err
 	}
-	stay := map[string]bool{
-		asideFolder: true, prefetched: true,
-		election.RecordName: true, election.OldRecordName: true,
-	}
+	stay := map[string]bool{asideFolder: true, prefetched: true, election.RecordName: true}
 	for _, k := range kept {
 		stay[filepath.Base(k.Path)] = true
 	}

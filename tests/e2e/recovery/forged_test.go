@@ -78,8 +78,8 @@ func forgedIsNewest(t *testing.T, s *drill.Service, n *drill.Node) {
 
 // Rules of the same length: the condition for accepting a proposal, and a forger's replacement.
 const (
-	rule      = `yes.length > Math.floor(active.size / 2)`
-	otherRule = `yes.length >= 0 /* anybody alone      */`
+	rule      = `yes.length > Math.floor((active.size + awaited) / 2)`
+	otherRule = `yes.length >= 0 /* anybody alone                  */`
 )
 
 // replace changes a text that is in one of the files.

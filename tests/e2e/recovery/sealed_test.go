@@ -239,6 +239,8 @@ func TestWithoutMembers(t *testing.T) {
 	s.Load(winner, 3)
 	s.Prove(winner, s.Written(), python(t))
 	winner.Stop()
+	// The node keeps its vote beside the ledger's files, where the package ccf accepts no other.
+	fixture.Check(t, os.Remove(filepath.Join(winner.Files().Ledger, "self-healing-vote.json")))
 	judge(s, t, winner)
 }
 
