@@ -52,8 +52,8 @@ func SkipAudit(t testing.TB, dir, reason string) {
 	fixture.Check(t, os.WriteFile(filepath.Join(dir, skipAuditFile), []byte(reason+"\n"), 0o644))
 }
 
-// AuditLedgers audits the ledgers of all nodes below a folder. For each service, it also replays and
-// follows the longest ledger that begins with the first entry.
+// AuditLedgers audits the ledgers of all nodes below a folder. For each service, it also replays
+// and follows the longest ledger that begins with the first entry.
 func AuditLedgers(root string) error {
 	dirs, err := nodeLedgers(root)
 	longest := map[string]nodeLedger{} // by the key of the service
@@ -172,7 +172,7 @@ func (l nodeLedger) services() (first string, voted bool, err error) {
 	return first, service.Status == tables.ServiceOpen && !unattended, err
 }
 
-// runCommand runs a command of the product in this process. It returns what that printed if it fails.
+// runCommand runs a command of the product in this process. An error has its output.
 func runCommand(args ...string) error {
 	var out, log bytes.Buffer
 	std := cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &log}

@@ -210,7 +210,7 @@ func TestTerminal(t *testing.T) {
 // inspect runs a transaction again in another terminal.
 func (w *world) inspect(args ...string) (code int, stdout, stderr string) {
 	w.Helper()
-	cmd := exec.Command(service.Binary(t), append([]string{"dev", "--workspace", w.workspace, w.app},
+	cmd := exec.Command(service.Binary(w), append([]string{"dev", "--workspace", w.workspace, w.app},
 		args...)...)
 	var out, errs strings.Builder
 	cmd.Stdout, cmd.Stderr = &out, &errs
