@@ -15,11 +15,15 @@ import (
 	"concordat/ledger/keys"
 )
 
-// sendingTime is how long after its signature a request may have reached the node.
-const sendingTime = time.Minute
+const (
+	// sendingTime is how long after its signature a request usually reaches the node, at most.
+	sendingTime = time.Minute
+	// afterAnyTimeLock stands for any longer delay, such as that of a request signed in a vault.
+	afterAnyTimeLock = 100 * 365 * 24 * time.Hour
+)
 
 // replay runs the scripts again, on the state that the service had, and compares the results.
-// Earlier releases did not record the time that scripts saw. It was soon after the signature.
+// Earlier releases did not record the time that scripts saw. It was after the signature.
 func (x *entry) replay(c *change, req *cose.Request) {
 	if x.r.replay == nil || x.event.Kind != Proposal && x.event.Kind != Ballot {
 		return
@@ -35,12 +39,31 @@ func (x *entry) replay(c *change, req *cose.Request) {
 	}
 	x.cell(tables.ScriptInputsTable, &q.Inputs)
 	x.recordedTimes(q)
+	x.askAtPossibleTimes(c, q)
+}
+
+// askAtPossibleTimes asks about an entry. If that fails for lack of a recorded time, it tries later
+// times, and keeps the first verdict unless one of them explains the entry.
+func (x *entry) askAtPossibleTimes(c *change, q Question) {
 	before := *x.event
-	a := x.ask(c, q)
-	if a.Assumed && !q.Older && len(x.event.Discrepancies) > len(before.Discrepancies) {
-		*x.event, q.Time = before, q.Time.Add(sendingTime)
-		x.ask(c, q)
+	before.Remarks = slices.Clip(before.Remarks) // each attempt appends to a copy
+	before.Discrepancies = slices.Clip(before.Discrepancies)
+	explained := func() bool { return len(x.event.Discrepancies) == len(before.Discrepancies) }
+	if a := x.ask(c, q); explained() || !a.Assumed || q.Older {
+		return
 	}
+	first, signed := *x.event, q.Time
+	for _, delay := range []time.Duration{sendingTime, afterAnyTimeLock} {
+		*x.event, q.Time = before, signed.Add(delay)
+		if x.ask(c, q); !explained() {
+			continue
+		}
+		if delay > sendingTime && x.stopped == nil {
+			x.remark("scripts read a clock that the entry does not record: they give this result only if the request arrived long after the member's signature")
+		}
+		return
+	}
+	*x.event = first
 }
 
 // signedTime returns the time of the request's signature. The older form has none: then it is the

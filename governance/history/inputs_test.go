@@ -307,3 +307,30 @@ func TestNoVerdict(t *testing.T) {
 	ev := fixture.Must(r.Entry(t.Context(), e))(t)
 	fixture.Alike(t, ev.Discrepancies, []string{"run again, the request is refused: asked again"})
 }
+
+// A request may reach a node long after its signature, as from a vault. An earlier release did not
+// record when, and its own replay saw a later time.
+func TestTimeLocksOfEarlierReleases(t *testing.T) {
+	const late = "long after the member's signature"
+	lock := func(w *world) int64 {
+		opens := time.Unix(int64(w.clock), 0).Add(time.Hour)
+		w.engine.Node.Now = func() time.Time { return opens.Add(time.Minute) }
+		return opens.UnixMilli()
+	}
+	t.Run("in a ballot", func(t *testing.T) {
+		w := founded(t)
+		p := w.cast(withoutInputs, nil, ballot(fmt.Sprintf("return Date.now() > %d", lock(w))), yes)
+		fixture.Equal(t, p.State, tables.Accepted)
+		fixture.Equal(t, w.remarked(late), true)
+	})
+	t.Run("in the constitution", func(t *testing.T) {
+		w := founded(t)
+		const head = "export function resolve(proposal, proposerId, votes, proposalId) {"
+		rules := strings.Replace(constitution.Default(), head,
+			head+fmt.Sprintf(`if (Date.now() < %d) return "Open";`, lock(w)), 1)
+		w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
+			w.quote(rules) + `}}]}`)
+		fixture.Equal(t, w.cast(withoutInputs, nil, yes, yes).State, tables.Accepted)
+		fixture.Equal(t, w.remarked(late), true)
+	})
+}
