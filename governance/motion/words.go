@@ -83,6 +83,11 @@ func (a *Action) sentence(args Args, d *Directory) string {
 	return s
 }
 
+// Tells reports whether the sentence about the action may have the value of this field by itself.
+func (a *Action) Tells(field string) bool {
+	return a.Field(field) != nil && (a.tell != nil || strings.Contains(a.tells, "{"+field+"}"))
+}
+
 // perhaps returns the end of the sentence for actions that may have no effect.
 func (a *Action) perhaps() string { return ", if there is such a " + a.subject + "." }
 

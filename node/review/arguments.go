@@ -53,13 +53,15 @@ func Arguments(text []byte, steps []motion.Step) []Argument {
 
 // unsaid returns the arguments of an action that its sentence lacks.
 func unsaid(action int, name string, args jsondoc.Value, sentence string) (list []Argument) {
-	if strings.Contains(sentence, sortedJSON(args)) {
+	all := sortedJSON(args)
+	if strings.Contains(sentence, all) {
 		return nil
 	}
+	truncated := strings.Contains(sentence, motion.Clip(all))
 	for _, m := range args.Members() {
 		if files := codeArgument(action, name, m); files != nil {
 			list = append(list, files...)
-		} else if !says(sentence, name, m) {
+		} else if truncated || !says(sentence, name, m) {
 			list = append(list, argument(action, m.Name, m.Value))
 		}
 	}
@@ -111,7 +113,8 @@ func codeArgument(action int, name string, m jsondoc.Member) []Argument {
 	return list
 }
 
-// says reports whether the sentence about an action has all of one of its arguments.
+// says reports whether the sentence about an action has all of one of its arguments. A short
+// value may be in it by chance, so it counts only if the sentence is about that argument.
 func says(sentence, name string, m jsondoc.Member) bool {
 	action := motion.Find(name)
 	if action == nil || action.Field(m.Name) == nil {
@@ -120,14 +123,14 @@ func says(sentence, name string, m jsondoc.Member) bool {
 	text, isString := m.Value.Str()
 	if cert, err := keys.ParseCertPEM([]byte(text)); err == nil &&
 		strings.Count(text, "-----BEGIN ") == 1 {
-		text = keys.CertID(cert.Raw)
+		return strings.Contains(sentence, keys.CertID(cert.Raw))
 	}
 	if !isString {
 		text = sortedJSON(m.Value)
 	} else if action.Field(m.Name).Kind == motion.ID {
 		text = motion.PlainID(text)
 	}
-	return strings.Contains(sentence, text)
+	return action.Tells(m.Name) && strings.Contains(sentence, text)
 }
 
 // sortedJSON returns a value as sentences have it.

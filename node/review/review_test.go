@@ -3,6 +3,7 @@ package review
 import (
 	"maps"
 	"slices"
+	"strings"
 	"testing"
 
 	"concordat/governance/motion"
@@ -36,4 +37,31 @@ func FuzzProposal(f *testing.F) {
 			}
 		}
 	})
+}
+
+// A value that occurs in a sentence for another reason is not said by it.
+func TestArgumentsThatASentenceHasByChance(t *testing.T) {
+	id, filler := strings.Repeat("91", 32), strings.Repeat("true 1 ", 50)
+	for _, c := range []struct{ action, args, want string }{
+		{"transition_node_to_trusted", `"node_id":"` + id + `","validity_period_days":9`,
+			"validity_period_days"},
+		{"set_jwt_issuer",
+			`"issuer":"https://true.example","auto_refresh":true,"ca_cert_bundle_name":"example"`,
+			"auto_refresh ca_cert_bundle_name"},
+		{"set_js_runtime_options", `"a":"` + filler + `","return_exception_details":true`,
+			"a return_exception_details"},
+		{"set_service_configuration", `"a":"` + filler + `","recovery_threshold":1`,
+			"a recovery_threshold"},
+		{"set_service_configuration", `"recovery_threshold":1`, ""},
+		{"set_user_data", `"user_id":"` + id + `","user_data":{"a":1}`, ""},
+	} {
+		text := []byte(`{"actions":[{"name":"` + c.action + `","args":{` + c.args + `}}]}`)
+		var names []string
+		for _, a := range Arguments(text, motion.Read(text)) {
+			names = append(names, a.Name)
+		}
+		if got := strings.Join(names, " "); got != c.want {
+			t.Errorf("%s: got %q, want %q", c.action, got, c.want)
+		}
+	}
 }
