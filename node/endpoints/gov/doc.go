@@ -30,6 +30,8 @@ type Handlers struct {
 	turns    turns
 	floor    Floor
 	refusals refusals
+	// overviews has a place for the one overview that is computed at a time.
+	overviews chan struct{}
 }
 
 // New returns the handlers over an engine. recovering reports whether this node is already reading
@@ -38,7 +40,7 @@ func New(engine *governance.Engine, recovering func() bool) *Handlers {
 	if recovering == nil {
 		recovering = func() bool { return false }
 	}
-	return &Handlers{engine: engine, recovering: recovering,
+	return &Handlers{engine: engine, recovering: recovering, overviews: make(chan struct{}, 1),
 		refreshed: func(string) (jwks.Status, bool) {
 			return jwks.Status{}, false
 		}}

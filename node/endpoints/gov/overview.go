@@ -5,13 +5,15 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// getOverview is Concordat's own. It reads all of governance, so it counts as a preview.
+// getOverview is Concordat's own. It reads all of governance, and anybody may ask. So callers wait
+// for their turn, and take no place of a preview: they cannot keep warnings from members.
 func (h *Handlers) getOverview(c *frontend.Context) error {
-	leave, err := h.previews.enter(memberOf(c, c.Tx()))
-	if err != nil {
-		return err
+	select {
+	case h.overviews <- struct{}{}:
+		defer func() { <-h.overviews }()
+	case <-c.Ctx.Done():
+		return c.Ctx.Err()
 	}
-	defer leave()
 	overview, err := preview.Summarise(c.Tx())
 	if err != nil {
 		return err

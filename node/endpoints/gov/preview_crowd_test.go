@@ -98,6 +98,26 @@ func TestACrowdDoesNotKeepMembersFromPreviews(t *testing.T) {
 	}
 }
 
+// Overviews and previews have separate places, so neither can keep callers from the other. Founders
+// who are not active yet count as any caller.
+func TestPreviewsDoNotKeepFoundersFromTheOverview(t *testing.T) {
+	scripts := api.NewScripts()
+	defer scripts.Close()
+	g := &gate{scripts, make(chan struct{}, 8), make(chan struct{})}
+	s := previewing(t, g)
+	yes := map[string]string{s.people["member1"].id: "export function vote() { return true; }"}
+	var all sync.WaitGroup
+	defer all.Wait()
+	defer close(g.open)
+	for _, path := range []string{s.stored("a", yes), s.stored("b", yes)} {
+		all.Go(func() { s.expect(s.get(path), 200) })
+		<-g.began
+	}
+	const many = 24
+	count := atOnce(many, func(int) int { return s.get("/gov/service/overview" + version).Status })
+	fixture.Equal(t, count[200], many, count)
+}
+
 // A preview is reused until a table of governance changes.
 func TestPreviewsAreKept(t *testing.T) {
 	s := newService(t)
