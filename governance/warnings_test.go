@@ -188,6 +188,32 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 	warned(t, alone.tried(bundle(named("member", "bob")), preview.Nodes{}).Warnings, "")
 }
 
+// The name of a path's parameter means nothing to callers.
+func TestARenamedParameterHidesNoWiderEndpoint(t *testing.T) {
+	w := openThree(t, 2)
+	w.pass(deploy(map[string][]any{"/keys/{id}/all": {"member_cert"}}))
+	for policy, want := range map[string]struct{ code, text string }{
+		"member_cert": {},
+		"user_cert":   {preview.EndpointWidened, "GET /keys/{key}/all"},
+		"no_auth":     {preview.EndpointOpened, "needs authentication today"},
+	} {
+		r := w.tried(bundle(deploy(map[string][]any{"/keys/{key}/all": {policy}})), preview.Nodes{})
+		warned(t, r.Warnings, want.code, want.text)
+	}
+}
+
+// JavaScript reads half of a surrogate pair, and the preview cannot split such a text into actions.
+func TestAFailingProposalThatCannotBeSplitSaysSo(t *testing.T) {
+	w := openThree(t, 2)
+	w.meet("zed", true)
+	r := w.tried(bundle(w.setMember("zed", object{"recovery_role": "Owner"}),
+		action("transition_node_to_trusted",
+			object{"node_id": strings.Repeat("6", 64), "valid_from": "2026-01-01"}),
+		`{"name":"trigger_snapshot","note":"\ud800"}`), preview.Nodes{})
+	fixture.Contains(t, r.Failure, "No such node")
+	warned(t, r.Warnings, preview.NotChecked)
+}
+
 func TestProposalsThatCannotPass(t *testing.T) {
 	const later = `export function vote() { return ccf.kv["public:ccf.gov.users.certs"].size > 0 }`
 	const throws = "export function vote() { throw 1 }"

@@ -3,6 +3,7 @@ package preview
 import (
 	"cmp"
 	"encoding/json"
+	"regexp"
 	"slices"
 
 	"concordat/governance/motion"
@@ -80,13 +81,30 @@ func widens(old, now map[credentials]bool) bool {
 	return false
 }
 
+// pathParameter matches a parameter in the key of an endpoint. Callers do not see its name.
+var pathParameter = regexp.MustCompile(`\{[^{}]*\}`)
+
+func routeOf(key string) string { return pathParameter.ReplaceAllString(key, "{}") }
+
+// removedEndpoints returns the endpoints that only the first state has, by route.
+func (c *comparison) removedEndpoints() map[string]*access {
+	removed := map[string]*access{}
+	for _, key := range sortedKeys(c.changes[tables.EndpointsTable]) {
+		if _, stays := c.after(tables.EndpointsTable, key); !stays {
+			removed[routeOf(key)] = accessOf(c.before(tables.EndpointsTable, key))
+		}
+	}
+	return removed
+}
+
 // checkEndpoints warns of endpoints that more callers could reach. Endpoints that were protected
 // come first, so that many new ones cannot hide them. All new ones share one warning, which keeps a
 // first deployment short.
 func (c *comparison) checkEndpoints() {
 	var opened, added, widened []string
+	removed := c.removedEndpoints()
 	for _, key := range c.written(tables.EndpointsTable) {
-		old := accessOf(c.before(tables.EndpointsTable, key))
+		old := cmp.Or(accessOf(c.before(tables.EndpointsTable, key)), removed[routeOf(key)])
 		now := accessOf(c.after(tables.EndpointsTable, key))
 		was, is, name := old.admitted(), now.admitted(), plain.Line(motion.Clip(key))
 		switch {

@@ -15,7 +15,11 @@ const partsTimeout = 2 * time.Second
 // rest.
 func (r *rehearsal) guardParts() {
 	doc, err := jsondoc.Parse([]byte(r.subject.Text))
-	if err != nil || len(r.asked) < 2 {
+	if err != nil {
+		r.warnNotChecked()
+		return
+	}
+	if len(r.asked) < 2 {
 		return // there are no other actions
 	}
 	whole := r.ctx
@@ -37,7 +41,11 @@ func (r *rehearsal) guardParts() {
 		}
 	}
 	if err != nil {
-		r.warn(NotChecked,
-			"The proposal fails today, and its actions could not all be tried one by one: warnings may be missing.")
+		r.warnNotChecked()
 	}
+}
+
+func (r *rehearsal) warnNotChecked() {
+	r.warn(NotChecked,
+		"The proposal fails today, and its actions could not all be tried one by one: warnings may be missing.")
 }
