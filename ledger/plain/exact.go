@@ -16,6 +16,13 @@ const (
 // brackets are the one that begins a marker, and those that look like it.
 const brackets = "⟨\u2329\u3008\u276c\u29fc"
 
+// likePunctuation are characters that look like ! " ' * / : ; < = > \ ` or |. They can fake the
+// end of a comment or a string, and JavaScript allows the letters among them in names.
+const likePunctuation = "\u01c0\u01c1\u01c3\u02b9\u02ba\u02bb\u02bc\u02c2\u02c3\u02c8\u02cb\u02d0" +
+	"\u02dd\u02ee\u037e\u0589\u05c3\u05f3\u05f4\u066d\u1400\u1433\u1438\u1735\u1fef\u2032\u2033" +
+	"\u2044\u204e\u2215\u2216\u2217\u2223\u2236\u2571\u2572\u2731\u27cb\u29f5\u29f8\u29f9\u2d51" +
+	"\u3003\ua4fd\ua4ff\ua789\ua78a\ua78b\ua78c\ufe61\ufe68\uff02\uff07\uff0a\uff0f\uff3c\uff40"
+
 // Exact returns code or data as one line, so that different texts give different lines. It writes
 // a marker for what the eye would miss: ⟨U+202E⟩, ⟨0xFF⟩ for a byte that is not UTF-8, ⟨LF⟩, ⟨CR⟩,
 // ⟨tab⟩, and ⟨300 spaces⟩ for a long run or one at the end. Backslashes stay, because code is full
@@ -67,13 +74,16 @@ func counted(n int, of string) string {
 }
 
 // misleads reports whether a character that prints could be taken for something else: the start of
-// a marker, an accent that is drawn over code, or a Cyrillic or Greek letter in a Latin word.
+// a marker, an accent that is drawn over code, punctuation of code, or a letter of a similar
+// alphabet in a Latin word.
 func misleads(before, r, after rune) bool {
 	latin := func(r rune) bool { return r < utf8.RuneSelf && unicode.IsLetter(r) }
 	switch {
+	case strings.ContainsRune(likePunctuation, r):
+		return true
 	case unicode.IsMark(r):
 		return before < utf8.RuneSelf || unicode.Is(unicode.Inherited, r) && unicode.IsMark(before)
-	case unicode.In(r, unicode.Cyrillic, unicode.Greek):
+	case unicode.In(r, unicode.Cyrillic, unicode.Greek, unicode.Armenian, unicode.Cherokee):
 		return latin(before) || latin(after)
 	}
 	return strings.ContainsRune(brackets, r)

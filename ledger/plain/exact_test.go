@@ -66,3 +66,17 @@ func FuzzExact(f *testing.F) {
 		fixture.Equal(t, Text(string(JSON(encoded))), string(JSON(encoded)), "all of it prints")
 	})
 }
+
+// Each of these makes code read as other code.
+func TestExactMarksWhatLooksLikeASCII(t *testing.T) {
+	for text, want := range map[string]string{
+		"if (role\u01c3= admin)":       "if (role⟨U+01C3⟩= admin)",
+		"/* a *\u2215 check(); /* */":  "/* a *⟨U+2215⟩ check(); /* */",
+		"log(\"a\u02ba); f(\u02bab\")": "log(\"a⟨U+02BA⟩); f(⟨U+02BA⟩b\")",
+		"/* a \uff0a/":                 "/* a ⟨U+FF0A⟩/",
+		"v\u0585te \u13aadmin":         "v⟨U+0585⟩te ⟨U+13AA⟩dmin",
+		"JSON形式、l’été — 5 € «a»":       "JSON形式、l’été — 5 € «a»",
+	} {
+		fixture.Equal(t, Exact(text), want)
+	}
+}
