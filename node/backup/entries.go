@@ -40,8 +40,10 @@ func (r *Remote) Entries(ctx context.Context, from ledger.Seqno, maxEntry int) (
 		if err != nil {
 			return nil, err
 		}
-		if a.Status != http.StatusNotFound {
-			return a.Body, a.Err()
+		if err := a.Err(); err == nil {
+			return a.Body, nil
+		} else if a.Status != http.StatusNotFound {
+			return nil, err
 		}
 		r.filesOnly.Store(unserved(a))
 	}

@@ -76,6 +76,15 @@ func TestEntriesOfAnInterfaceWithoutThem(t *testing.T) {
 	fixture.Fails(t, err, "add LedgerChunkRead")
 }
 
+func TestAnErrorIsNoEntry(t *testing.T) {
+	r := remote(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, `{"error":{"code":"SessionConsistencyLost"}}`, http.StatusInternalServerError)
+	})
+	run, err := r.Entries(t.Context(), 1, 1<<20)
+	fixture.Fails(t, err, "SessionConsistencyLost")
+	fixture.Equal(t, string(run), "")
+}
+
 // A follower counts the bytes of the entries that wait, so these must not hold on to more.
 func TestEntriesHoldNoOtherBytes(t *testing.T) {
 	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(named(t, "trio_log").ledger))(t)

@@ -92,7 +92,8 @@ func (s *session) entries(ctx context.Context) ([]byte, error) {
 	if err == nil || ctx.Err() != nil || s.in.head == nil || len(s.in.entries) > 0 {
 		return run, err
 	}
-	if rest, _ := s.from.Entries(ctx, s.in.next()+1, s.o.MaxUnsigned); len(rest) > 0 {
+	rest, failed := s.from.Entries(ctx, s.in.next()+1, s.o.MaxUnsigned)
+	if failed == nil && len(rest) > 0 {
 		return slices.Concat(s.in.head.Entry, rest), nil
 	}
 	return nil, err
