@@ -59,8 +59,8 @@ const (
 	RedirectToBackup  = Redirection(frontend.RedirectToBackup)
 )
 
-// Slow says that a handler may take this long, as one that asks large models does. A backup
-// forwards only a few such requests at once, so that they leave room for others.
+// Slow makes a backup that forwards a request wait this much longer than its interface says. It is
+// for handlers that ask large models.
 func Slow(d time.Duration) Option { return func(e *endpoint) { e.slow = max(d, 0) } }
 
 // Summary sets summary and description in the OpenAPI document.

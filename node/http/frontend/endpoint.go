@@ -75,8 +75,8 @@ type Endpoint struct {
 	Redirect   Redirect
 	Handler    func(*Context) error
 
-	// Slow is how long the handler may take. A backup forwards only a few such requests at
-	// once, and a further one waits that long for its turn.
+	// Slow is how long the handler may take. A backup that forwards the request waits for that
+	// time, too, and forwards only a few such requests at once.
 	Slow time.Duration
 	// NeedsRoot opens the transaction together with the Merkle root over exactly its snapshot
 	// (Context.Root): proposal ids are derived from it.

@@ -91,8 +91,9 @@ func (c *Context) handOn(timeout time.Duration) error {
 	forwarder := c.Frontend.cfg.Forwarder
 	ctx, cancel := context.WithCancelCause(c.Ctx)
 	defer cancel(nil)
-	watchdog := time.AfterFunc(timeout/2, func() {
-		cancel(pingPrimary(ctx, forwarder, id, timeout, limit))
+	unwatched := timeout/2 + c.Endpoint.Slow
+	watchdog := time.AfterFunc(unwatched, func() {
+		cancel(pingPrimary(ctx, forwarder, id, unwatched, timeout/2, limit))
 	})
 	defer watchdog.Stop()
 	c.Session.Away()
@@ -112,16 +113,16 @@ func (t forwardingTimeout) Error() string {
 	return fmt.Sprintf("no response was received after %dms", time.Duration(t).Milliseconds())
 }
 
-// pingPrimary runs once a forwarded request has waited for half of the timeout. It pings the
-// primary in each further half. It returns when one passed without an answer, or at the limit.
+// pingPrimary pings the primary once in each period, for a request that has waited for some time.
+// It returns when a period passed without an answer, or at the limit.
 func pingPrimary(ctx context.Context, f Forwarder, id string,
-	timeout, limit time.Duration) forwardingTimeout {
-	for waited := timeout; ; waited += timeout / 2 {
-		period, cancel := context.WithTimeout(ctx, timeout/2)
-		err := f.Ping(period, id)
-		<-period.Done()
+	waited, period, limit time.Duration) forwardingTimeout {
+	for {
+		ping, cancel := context.WithTimeout(ctx, period)
+		err := f.Ping(ping, id)
+		<-ping.Done()
 		cancel()
-		if err != nil || ctx.Err() != nil || waited+timeout/2 > limit {
+		if waited += period; err != nil || ctx.Err() != nil || waited+period > limit {
 			return forwardingTimeout(waited)
 		}
 	}
