@@ -61,10 +61,15 @@ func (e *Engine) Replaying(inputs map[string]tables.ScriptInputs, assumed time.T
 // Assumed reports whether a script of a replay needed an input that the entry does not record.
 func (e *Engine) Assumed() bool { return len(e.records.unrecorded) > 0 }
 
+// GeneratedKey reports whether carrying out the proposal generated a key, which no entry records.
+func (e *Engine) GeneratedKey() bool { return e.records.of("apply").Usage.Secret }
+
 // of returns the record of a script.
 func (r *records) of(script string) *api.Record {
 	if r.scripts[script] == nil {
-		r.scripts[script] = &api.Record{Now: r.now, Replay: r.replay}
+		r.scripts[script] = &api.Record{
+			Now: r.now, Replay: r.replay, KeepsSecrets: script == "apply",
+		}
 	}
 	return r.scripts[script]
 }

@@ -199,7 +199,7 @@ func (x *entry) compare(c *change, a Answer) {
 	if a.State == tables.Accepted && a.Writes == nil {
 		return
 	}
-	x.compareWrites(a.Writes)
+	x.compareWrites(a)
 	if a.State != tables.Accepted {
 		return
 	}
@@ -246,8 +246,13 @@ func incomparable(table string) bool {
 const internalPrefix = tables.FrameworkPublicPrefix + "internal."
 
 // compareWrites checks that an accepted proposal does what it says and nothing else.
-func (x *entry) compareWrites(again ledger.WriteSet) {
-	was, is := x.flat(x.ws), x.flat(again)
+func (x *entry) compareWrites(a Answer) {
+	was, is := x.flat(x.ws), x.flat(a.Writes)
+	if a.GeneratedKey {
+		x.remark("the constitution generated a secret key: the rows of its own tables cannot be repeated, and are not compared")
+		maps.DeleteFunc(was, inCustomTable)
+		maps.DeleteFunc(is, inCustomTable)
+	}
 	for _, key := range slices.Sorted(maps.Keys(was)) {
 		value, ok := is[key]
 		switch {
@@ -263,6 +268,13 @@ func (x *entry) compareWrites(again ledger.WriteSet) {
 			x.wrong("the proposal %s, the entry does not", rowText(key, is[key]))
 		}
 	}
+}
+
+// inCustomTable reports whether a row of flat is in a table that a constitution made up.
+func inCustomTable(row string, _ []byte) bool {
+	table, _, _ := strings.Cut(row, "\x00")
+	_, known := tables.Find(table)
+	return !known
 }
 
 // rowText names what a write set does to one row.

@@ -114,12 +114,35 @@ func TestConstitutionWithInputs(t *testing.T) {
 	rules := constitution.Default() + fmt.Sprintf(`
 actions.set("stamp", new Action(() => { if (Date.now() !== %d) throw new Error("late") }, () =>
   ccf.kv["public:ccf.gov.stamps"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(
-    [new Date(), Math.random(), ccf.crypto.generateEddsaKeyPair("curve25519").publicKey]))));`,
+    [new Date(), Math.random()]))));`,
 		nodeTime)
 	w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
 		w.quote(rules) + `}}]}`)
 	w.decide(`{"actions":[{"name":"stamp"}]}`)
 	w.believed()
+}
+
+// An action may generate a key, and store only the public half or a wrapped copy.
+func TestAGeneratedKeyStaysSecret(t *testing.T) {
+	for _, key := range []string{
+		`ccf.strToBuf(ccf.crypto.generateEddsaKeyPair("curve25519").publicKey)`,
+		`ccf.crypto.digest("SHA-256", ccf.crypto.generateAesKey(256))`,
+	} {
+		w := founded(t)
+		rules := constitution.Default() + `
+actions.set("key", new Action(() => {}, () =>
+  ccf.kv["public:ccf.gov.keys"].set(getSingletonKvKey(), ` + key + `)));`
+		w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
+			w.quote(rules) + `}}]}`)
+		w.decide(`{"actions":[{"name":"key"}]}`)
+		for _, raw := range w.entries {
+			e := fixture.Must(ledger.ParseEntry(raw))(t)
+			if row, ok := e.Public.Writes.Single(tables.ScriptInputsTable); ok {
+				t.Errorf("%v records %s", e.ID(), row)
+			}
+		}
+		fixture.Equal(t, w.remarked("generated a secret key"), true, key)
+	}
 }
 
 // stopping is a node whose clock stops every ballot with a mark. An earlier release recorded only

@@ -51,6 +51,8 @@ type Answer struct {
 	Unrepeated []string
 	// Assumed: a script needed an input that the entry does not record.
 	Assumed bool
+	// GeneratedKey: Writes may depend on a secret key, which was another one on the node.
+	GeneratedKey bool
 	// Writes are all writes of the transaction, except those that only a node can make. It is nil
 	// for an accepted proposal that could not be carried out again.
 	Writes ledger.WriteSet

@@ -205,6 +205,7 @@ func generateAES(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	if !ok {
 		return runtime.Exception
 	}
+	noteGeneratedKey(i)
 	return randomBufferOr(i)(jscrypto.GenerateAESKey(rand.Reader, int64(bits)))
 }
 
@@ -236,6 +237,7 @@ func pairOr(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Value {
 		if err != nil {
 			return throwCrypto(i, err)
 		}
+		noteGeneratedKey(i)
 		private, ok := recorded(i, []byte(p.PrivateKey))
 		if !ok {
 			return runtime.Exception

@@ -17,13 +17,15 @@ type Record struct {
 	Now func() time.Time
 	// Replay: a missing seed stays empty, so that every replay sees the same numbers.
 	Replay bool
-	Inputs Inputs
+	// KeepsSecrets: the script can write, so it may store a public or a wrapped key and rely on the
+	// rest being lost. Keys that it generates are not recorded, nor is any result after them.
+	KeepsSecrets bool
+	Inputs       Inputs
 	// Usage describes the last run.
 	Usage Usage
 }
 
-// Inputs are all that a governance script learns from its machine. None of it is secret: such a
-// script reads and writes only public tables.
+// Inputs are all that a governance script learns from its machine. None of it is secret.
 type Inputs struct {
 	// Time is the first reading of the clock, in milliseconds since 1970.
 	Time *int64
@@ -40,6 +42,8 @@ type Usage struct {
 	Duration time.Duration
 	// Unrecorded: the script asked for an input that Inputs lacked.
 	Unrecorded bool
+	// Secret: it generated a key that is not recorded, so another run gets another one.
+	Secret bool
 	// LocalTime: it used a function whose result would depend on a time zone.
 	LocalTime bool
 }
@@ -104,7 +108,7 @@ func (c *call) seeded() uint64 {
 func recorded(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
 	c := of(i).call
 	r := c.host.Record
-	if r == nil {
+	if r == nil || r.Usage.Secret {
 		return made, true
 	}
 	if c.cursor.resultBytes > maxResultBytes {
@@ -119,6 +123,13 @@ func recorded(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
 	c.cursor.results++
 	c.cursor.resultBytes += len(result)
 	return result, true
+}
+
+// noteGeneratedKey keeps a new key off the record of a script that keeps secrets.
+func noteGeneratedKey(i *runtime.Isolate) {
+	if r := of(i).call.host.Record; r != nil && r.KeepsSecrets {
+		r.Usage.Secret = true
+	}
 }
 
 // randomBufferOr is bufferOr for a result that differs from call to call.

@@ -54,7 +54,7 @@ func (r *Replayer) Replay(ctx context.Context, q history.Question) (history.Answ
 		a.NewSecret, a.NewShares = node.rekeyed, node.shared || node.rekeyed
 		a.Unrepeated = steps.Unrepeated
 	}
-	a.Assumed = steps.Engine.Assumed()
+	a.Assumed, a.GeneratedKey = steps.Engine.Assumed(), steps.Engine.GeneratedKey()
 	return a, err
 }
 
