@@ -89,7 +89,13 @@ func (c *Context) handOn(timeout time.Duration) error {
 	c.release() // the transaction is no longer used, and the answer may take long
 	c.Session.Forwards = true
 	forwarder := c.Frontend.cfg.Forwarder
-	ctx, cancel := context.WithCancelCause(c.Ctx)
+	ctx := c.Ctx
+	if c.Endpoint.Slow > 0 { // the primary stops the work of a call that is cancelled
+		var stop func()
+		ctx, stop = c.Session.UntilHangup(ctx)
+		defer stop()
+	}
+	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	unwatched := timeout/2 + c.Endpoint.Slow
 	watchdog := time.AfterFunc(unwatched, func() {

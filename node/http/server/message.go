@@ -178,6 +178,7 @@ type Session struct {
 	Answered time.Duration
 
 	place       *place // nil without a connection
+	conn        *conn  // nil but for HTTP/1.1
 	known       bool
 	peer        *x509.Certificate
 	peerErr     error

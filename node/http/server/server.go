@@ -244,11 +244,12 @@ func (b *backoff) wait(ctx context.Context) {
 }
 
 func newConn(s *Server, nc net.Conn, sess *Session) *conn {
-	return &conn{
+	sess.conn = &conn{
 		srv: s, iface: sess.Interface, nc: nc, sess: sess, lim: sess.Interface.Limits,
 		claim: claim{place: sess.place},
 		buf:   make([]byte, readBufferSize), out: make([]byte, 0, writeBufferSize), idle: true,
 	}
+	return sess.conn
 }
 
 // turnAway answers a session over the soft cap without reading a request.
