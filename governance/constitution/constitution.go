@@ -69,6 +69,12 @@ func (a *addition) in(constitution string) bool {
 	return strings.Contains(constitution, strconv.Quote(a.actions[0]))
 }
 
+// The line by which the first models.js differs from today's.
+const (
+	oldExecutors = `const EXECUTORS = ["concordat-onnx/1"];`
+	executors    = `const EXECUTORS = ["concordat-onnx/2", "concordat-onnx/1"];`
+)
+
 // Missing returns the actions that Upgrade adds to a service's constitution.
 func Missing(text string) (actions []string) {
 	for _, a := range additions {
@@ -76,12 +82,16 @@ func Missing(text string) (actions []string) {
 			actions = append(actions, a.actions...)
 		}
 	}
+	if strings.Contains(text, oldExecutors) {
+		actions = append(actions, "set_model for concordat-onnx/2")
+	}
 	return actions
 }
 
 // Upgrade returns a service's constitution with the actions of this version that it lacks and that
-// can follow any constitution. Nothing else in it changes.
+// can follow any constitution. Its set_model gets the newest executor. Nothing else in it changes.
 func Upgrade(text string) string {
+	text = strings.ReplaceAll(text, oldExecutors, executors)
 	for _, a := range additions {
 		if !a.in(text) {
 			text = strings.TrimRight(text, "\n") + "\n" + a.text

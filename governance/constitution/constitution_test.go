@@ -75,3 +75,9 @@ func TestUpgradesAddWhatIsMissing(t *testing.T) {
 		}
 	}
 }
+
+func TestAnUpgradeAddsTheNewExecutor(t *testing.T) {
+	released := strings.Replace(constitution.Default(), `"concordat-onnx/2", `, "", 1)
+	fixture.Alike(t, constitution.Missing(released), []string{"set_model for concordat-onnx/2"})
+	fixture.Equal(t, constitution.Upgrade(released) == constitution.Default(), true)
+}

@@ -163,7 +163,7 @@ var table = []Action{
 			{Name: "token_audience", Kind: Text, Example: "loans", About: "the audience that these tokens must name"},
 			{Name: "app", Kind: Switch, Default: "false", Example: "true", About: "the service's application may call it"},
 			{Name: "anyone", Kind: Switch, Default: "false", Example: "true", About: "anybody may call it, without credentials"},
-			{Name: "executor", Kind: Choice, Choices: []string{"concordat-onnx/1"}, Default: "concordat-onnx/1", Example: "concordat-onnx/1", About: "the arithmetic by which it is run"},
+			{Name: "executor", Kind: Choice, Choices: []string{"concordat-onnx/2", "concordat-onnx/1"}, Default: "concordat-onnx/2", Example: "concordat-onnx/2", About: "the arithmetic by which it is run"},
 			{Name: "record", Kind: Choice, Choices: []string{"digests", "tensors"}, Default: "digests", Example: "tensors", About: "what the ledger keeps of each call"},
 			{Name: "auditors", Flag: "auditor", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "erin_cert.pem", About: "a user or member who may read what was kept: an id or a certificate"},
 			{Name: "owner", Kind: ID, Of: "user", Default: "only members", Example: "carol_cert.pem", About: "a user who may upload the file"},

@@ -38,6 +38,9 @@ func setModel(v Args) string {
 	s := fmt.Sprintf("Lets the service run the file with the SHA-256 %s (%s bytes) as model %s, under the licence %s. %s",
 		clip(v.text("digest"), idDigits), clip(v.json("size"), maxTitle),
 		clip(v.text("name"), idDigits), v.json("licence"), modelCallers(v))
+	if v["executor"] == "concordat-onnx/1" {
+		s += " It is run by the older executor concordat-onnx/1, which answers some models wrongly."
+	}
 	if v["record"] == "tensors" {
 		s += " The inputs and outputs of all calls are kept, encrypted."
 	}

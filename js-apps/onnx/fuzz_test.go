@@ -104,7 +104,9 @@ func (d *dice) attribute(name string) any {
 		return several(d, d.float)
 	case has("alpha beta epsilon float threshold min max"):
 		return d.float()
-	case has("axes pads perm split starts ends strides dilations shape"),
+	case has("gamma bias lambd clip"):
+		return d.float()
+	case has("axes pads padding perm split starts ends strides dilations shape"),
 		has("int64s ints dimensions per_class"):
 		return several(d, d.int)
 	}

@@ -23,8 +23,11 @@ func Load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model
 	if size < 0 || size > MaxFileSize {
 		return nil, fmt.Errorf("%w: a file has at most %d bytes", ErrModel, MaxFileSize)
 	}
+	if limits.Executor != "" && !Supports(limits.Executor) {
+		return nil, fmt.Errorf("%w: this program has no executor %.40q", ErrModel, limits.Executor)
+	}
 	source := &watched{r: r}
-	m, err := load(ctx, source, size, &op.Budget{Limit: cmp.Or(limits.Memory, DefaultMemory)})
+	m, err := load(ctx, source, size, limits)
 	source.r = nil
 	switch {
 	case source.err != nil:
@@ -51,12 +54,13 @@ func (w *watched) ReadAt(p []byte, at int64) (int, error) {
 	return n, err
 }
 
-func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*Model, error) {
+func load(ctx context.Context, r io.ReaderAt, size int64, limits Limits) (*Model, error) {
+	budget := &op.Budget{Limit: cmp.Or(limits.Memory, DefaultMemory)}
 	f, err := file.Read(ctx, r, size, budget)
 	if err != nil {
 		return nil, err
 	}
-	m := &Model{opsets: f.Opsets}
+	m := &Model{opsets: f.Opsets, longestText: f.LongestText}
 	if m.operators, err = supported(f); err != nil {
 		return nil, err
 	}
@@ -71,7 +75,10 @@ func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*M
 	}
 	c := op.Compiler{
 		Context: ctx, Operators: operators, Opsets: f.Opsets, Rewrite: neural.Rewrite,
-		Budget: budget,
+		Budget: budget, V1: limits.Executor == Version1, UsesV2: f.Float16,
+	}
+	if c.V1 && f.Float16 {
+		return nil, fmt.Errorf("float16: %w", op.ErrNeedsV2)
 	}
 	if m.program, err = c.Compile(f.Graph); err != nil {
 		return nil, err
@@ -79,7 +86,7 @@ func load(ctx context.Context, r io.ReaderAt, size int64, budget *op.Budget) (*M
 	if err := m.describeOutputs(f.Graph, budget); err != nil {
 		return nil, err
 	}
-	m.memory = budget.Used - f.Parsed
+	m.memory, m.usesV2, m.examples = budget.Used-f.Parsed, c.UsesV2, c.Examples
 	return m, nil
 }
 

@@ -10,8 +10,14 @@ import (
 	"concordat/js-apps/onnx/tensor"
 )
 
-// Version names the arithmetic. A change to any bit of any result needs a new one.
-const Version = "concordat-onnx/1"
+// The executors, which name the arithmetic. A change to any bit of any result needs a new one.
+const (
+	Version  = "concordat-onnx/2" // the newest
+	Version1 = "concordat-onnx/1"
+)
+
+// Supports reports whether this program has an executor.
+func Supports(executor string) bool { return executor == Version || executor == Version1 }
 
 // Limits that hold unless others are given.
 const (
@@ -35,6 +41,8 @@ var (
 
 // Limits bound a model.
 type Limits struct {
+	// Executor limits it to the operators and the arithmetic of that version. "" is Version.
+	Executor string
 	// Memory is the most bytes that the model takes, also while it is loaded. 0 is DefaultMemory.
 	Memory int64
 }
@@ -57,6 +65,9 @@ type Port struct {
 	Labels *tensor.Tensor
 }
 
+// Example is a value that the model accepts in an input, where it refuses unknown categories.
+type Example = op.Example
+
 // Model is a loaded model. Any number of goroutines may run it at once.
 type Model struct {
 	inputs, outputs []Port
@@ -64,7 +75,21 @@ type Model struct {
 	memory          int64
 	opsets          map[string]int
 	program         *op.Program
+	usesV2          bool
+	longestText     int
+	examples        []Example
 }
+
+// DependsOnExecutor reports whether Version1 refuses the model, or may answer otherwise than
+// Version.
+func (m *Model) DependsOnExecutor() bool { return m.usesV2 }
+
+// LongestText returns the bytes of the longest string among the file's attributes and weights. No
+// label or category of the model is longer.
+func (m *Model) LongestText() int { return m.longestText }
+
+// Examples returns known categories for the inputs. The caller must not change the result.
+func (m *Model) Examples() []Example { return m.examples }
 
 // Inputs describes the inputs, all of which a run needs. The caller must not change the result.
 func (m *Model) Inputs() []Port { return m.inputs }

@@ -97,8 +97,8 @@ func TestLoadRefusesBadGraphs(t *testing.T) {
 		twoBases[strings.Replace(name, "target", "class", 1)] = value
 	}
 	for says, list := range map[string]nodes{
-		`not supported: "LSTM", "com.microsoft.Attention"`: {
-			node("LSTM", "x", "a", nil), node("com.microsoft.Attention", "a", "y", nil),
+		`not supported: "Loop", "com.microsoft.Attention"`: {
+			node("Loop", "x", "a", nil), node("com.microsoft.Attention", "a", "y", nil),
 		},
 		`not supported: "\x1b[2J"`: {node("\x1b[2J", "x", "y", nil)},
 		`Relu: it reads "a", which depends on a`: {
@@ -118,7 +118,7 @@ func TestLoadRefusesBadGraphs(t *testing.T) {
 		`Add: the attribute "broadcast"`:        {node("Add", "x x", "y", attrs{"broadcast": 1})},
 		`Flatten: the attribute axis has the`:   {node("Flatten", "x", "y", attrs{"axis": "1"})},
 		`Add: input 1 is int64`:                 {node("Add", "x i", "y", nil)},
-		`Cast: elements of float16`:             {node("Cast", "x", "y", attrs{"to": 10})},
+		`Cast: elements of bfloat16`:            {node("Cast", "x", "y", attrs{"to": 16})},
 		`ConstantOfShape: a tensor is over the`: {node("ConstantOfShape", "huge", "y", nil)},
 		`Gather: an index is out of range`:      {node("Gather", "i i", "y", nil)},
 		`Scan: it needs a body`:                 {node("Scan", "x", "y", nil)},

@@ -7,13 +7,15 @@ import (
 	"concordat/js-apps/onnx/neural"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/standard"
+	"concordat/js-apps/onnx/text"
 )
 
 // newestOpset has the last version of each domain that the operators were compared with. A later
 // one may give an operator another meaning.
 var newestOpset = map[string]int{op.Standard: 29, op.ML: 5}
 
-var operators = index(slices.Concat(standard.Operators, neural.Operators, ml.Operators))
+var operators = index(slices.Concat(
+	standard.Operators, neural.Operators, ml.Operators, text.Operators))
 
 func index(list []op.Operator) map[op.Key]*op.Operator {
 	byKey := make(map[op.Key]*op.Operator, len(list))

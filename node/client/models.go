@@ -30,6 +30,10 @@ type Model struct {
 	Default bool `json:"default"` // it answers calls that name no version
 	// Unavailable is why the node that was asked cannot answer with it now.
 	Unavailable string `json:"unavailable,omitempty"`
+	// BetterWith is the executor with which a new vote would correct some answers.
+	BetterWith string `json:"better_with,omitempty"`
+	// BetterUnchecked: the node has not loaded the model, so a new vote may also change nothing.
+	BetterUnchecked bool `json:"better_unchecked,omitempty"`
 }
 
 // Models lists all versions of all models, as one node sees them.

@@ -4,15 +4,15 @@ import (
 	"context"
 	"crypto/sha256"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
 
-	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/pack"
 	"concordat/ledger/plain"
-	"concordat/ledger/saved"
 )
 
 // Consortium votes models in and out.
@@ -91,7 +91,7 @@ func (m *Models) update(ctx context.Context, name string) (err error) {
 
 // deploy admits all users and members and the application, and lets all members read the tensors.
 func (m *Models) deploy(ctx context.Context, name string) (digest string, err error) {
-	file, err := saved.File(filepath.Join(m.dir, name+".onnx"), onnx.MaxFileSize)
+	file, err := readModel(filepath.Join(m.dir, name+".onnx"))
 	if err != nil {
 		return "", err
 	}
@@ -106,4 +106,16 @@ func (m *Models) deploy(ctx context.Context, name string) (digest string, err er
 		m.remark("model %s answers in version %s", name, digest)
 	}
 	return digest, err
+}
+
+// readModel returns a model with its external data as one file.
+func readModel(name string) ([]byte, error) {
+	f, err := pack.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	file := make([]byte, f.Size())
+	_, err = io.ReadFull(f, file)
+	return file, err
 }

@@ -9,22 +9,27 @@ import (
 	"concordat/js-apps/onnx"
 )
 
-// cache has the loaded models by digest, and those that this node refused to load.
+// cache has the loaded models by digest and executor, and those that this node refused to load.
 type cache struct {
 	// loading is held by the one load that runs, so that it may use all memory that is free.
 	loading chan struct{}
 
 	mu      sync.Mutex
-	entries map[string]*entry
+	entries map[modelID]*entry
 	clock   uint64 // counts uses
 }
 
+// modelID names a loaded model. Loading computes constants, so it depends on the executor.
+type modelID struct{ digest, executor string }
+
+func (v *Version) id() modelID { return modelID{v.Digest, v.Executor} }
+
 // entry is one model. The fields model and err are set before done is closed.
 type entry struct {
-	digest string
-	done   chan struct{}
-	model  *onnx.Model
-	err    error
+	id    modelID
+	done  chan struct{}
+	model *onnx.Model
+	err   error
 
 	// Guarded by the cache's lock.
 	users   int    // while there are any, the model stays in memory
@@ -33,15 +38,15 @@ type entry struct {
 	refusal error // err, if another attempt would end the same
 }
 
-func (c *cache) init() { c.loading, c.entries = make(chan struct{}, 1), map[string]*entry{} }
+func (c *cache) init() { c.loading, c.entries = make(chan struct{}, 1), map[modelID]*entry{} }
 
-// enter returns the entry of a digest, for one more user. If it is new, the caller must finish it.
-func (c *cache) enter(digest string) (e *entry, isNew bool) {
+// enter returns the entry of a model, for one more user. If it is new, the caller must finish it.
+func (c *cache) enter(id modelID) (e *entry, isNew bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e = c.entries[digest]; e == nil {
-		e, isNew = &entry{digest: digest, done: make(chan struct{})}, true
-		c.entries[digest] = e
+	if e = c.entries[id]; e == nil {
+		e, isNew = &entry{id: id, done: make(chan struct{})}, true
+		c.entries[id] = e
 	}
 	c.clock++
 	e.users, e.used = e.users+1, c.clock
@@ -63,20 +68,21 @@ func (c *cache) finish(e *entry, m *onnx.Model, err error, final bool) {
 		e.memory = max(m.Memory(), 1)
 	case final:
 		e.refusal = err
-	case c.entries[e.digest] == e:
-		delete(c.entries, e.digest)
+	case c.entries[e.id] == e:
+		delete(c.entries, e.id)
 	}
 	close(e.done)
 }
 
-// look reports whether a model is in memory, and why this node refused it if it did.
-func (c *cache) look(digest string) (loaded bool, refusal error) {
+// look returns a model if it is in memory, and why this node refused it if it did. The caller must
+// not run or keep the model.
+func (c *cache) look(id modelID) (loaded *onnx.Model, refusal error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if e := c.entries[digest]; e != nil {
-		return e.memory > 0, e.refusal
+	if e := c.entries[id]; e != nil {
+		return e.model, e.refusal
 	}
-	return false, nil
+	return nil, nil
 }
 
 // shrink drops unused models, the oldest first, until the rest takes at most so many bytes. It
@@ -96,7 +102,7 @@ func (c *cache) shrink(most int64) int64 {
 		if taken <= most || oldest == nil {
 			return taken
 		}
-		delete(c.entries, oldest.digest)
+		delete(c.entries, oldest.id)
 	}
 }
 
@@ -107,9 +113,9 @@ func (s *Store) Memory() int64 { return s.loaded.shrink(math.MaxInt64) }
 func (c *cache) forget(gone func(digest string) bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for digest, e := range c.entries {
-		if e.users == 0 && gone(digest) {
-			delete(c.entries, digest)
+	for id, e := range c.entries {
+		if e.users == 0 && gone(id.digest) {
+			delete(c.entries, id)
 		}
 	}
 }

@@ -21,7 +21,6 @@ import (
 // Bounds of one request, which an application may fill with many inferences.
 const (
 	maxInferences = 256
-	maxOutputs    = 32 << 20 // bytes of one inference; as JSON they take several times as much
 	maxKept       = 64 << 20 // bytes of outputs that are kept for a run after a conflict
 )
 
@@ -44,8 +43,7 @@ type Service struct {
 type Runner interface {
 	Ready(v *Version) error
 	Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error
-	Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
-		outputs ...string) (map[string]*tensor.Tensor, error)
+	Run(ctx context.Context, v *Version, job Job) error
 }
 
 // calls is what a request keeps of its inferences, in frontend.Context.Kept.
@@ -58,16 +56,20 @@ type calls struct {
 	attempt  int
 	count    int
 	rows     map[string][]byte // of RecordsTable, each without its last bracket
-	recorded int               // their bytes
+	recorded int64             // their bytes
 	claims   []ledger.Digest   // of the inferences in them
 }
 
 // question is all that decides a result.
-type question struct{ model, input, outputs string }
+type question struct {
+	model          modelID
+	input, outputs string
+}
 
 type result struct {
-	outputs protocol.Tensors
-	digest  string
+	outputs     protocol.Tensors
+	digest      string
+	longestText int // of the model
 }
 
 func callsOf(c *frontend.Context) *calls {
@@ -97,45 +99,52 @@ func (s *Service) Infer(ctx context.Context, c *frontend.Context, name string,
 	if err := r.Check(); err != nil {
 		return nil, invalid(err)
 	}
-	a, err := s.infer(ctx, c, v, r)
-	if err != nil {
-		return nil, err
-	}
-	a.Outputs = a.Outputs.Clone() // the request keeps them for the same question
-	return a, nil
+	var answer *protocol.Answer
+	err = s.infer(ctx, c, v, r, func(a *protocol.Answer) {
+		a.Outputs = a.Outputs.Clone() // the request keeps them for the same question
+		answer = a
+	})
+	return answer, err
 }
 
-// infer computes an answer with its claims, and records it in the request's transaction.
+// infer computes an answer with its claims, records it in the request's transaction, and passes it
+// to use. All of that happens within the inference's turn, unless the result is known.
 func (s *Service) infer(ctx context.Context, c *frontend.Context, v *Version,
-	r *protocol.Request) (*protocol.Answer, error) {
+	r *protocol.Request, use func(*protocol.Answer)) error {
 	k := callsOf(c)
 	if k.count++; k.count > maxInferences {
-		return nil, fmt.Errorf("one request may ask models %d times: send many rows in one tensor",
+		return fmt.Errorf("one request may ask models %d times: send many rows in one tensor",
 			maxInferences)
 	}
 	if err := recordable(c, v); err != nil {
-		return nil, err
-	}
-	q := question{v.Digest, r.Inputs.Digest(), strings.Join(r.Wanted(), "\xff")}
-	got, ok := k.results[q]
-	if !ok {
-		outputs, err := s.compute(ctx, v, r)
-		if err != nil {
-			return nil, err
-		}
-		if err := c.ChargeAnswer(k.size + renderFactor*outputs.Size()); err != nil {
-			return nil, err
-		}
-		got = result{outputs, outputs.Digest()}
-		k.keep(q, got)
+		return err
 	}
 	var salt protocol.Salt
 	if _, err := io.ReadFull(s.Random, salt[:]); err != nil {
-		return nil, fmt.Errorf("making a salt: %w", err)
+		return fmt.Errorf("making a salt: %w", err)
 	}
-	a := r.Answer(v.Name, v.Digest, got.outputs)
-	a.Claims = protocol.NewClaims(v.Digest, q.input, got.digest, salt).String()
-	return a, k.record(c, v, r, a)
+	q := question{v.id(), r.Inputs.Digest(), strings.Join(r.Wanted(), "\xff")}
+	conclude := func(got result) error {
+		claims := protocol.NewClaims(v.Digest, q.input, got.digest, salt)
+		claims.Executor = v.Executor
+		a := r.Answer(v.Name, v.Digest, got.outputs)
+		a.Claims = claims.String()
+		err := k.record(c, v, exchange{r, a, got.longestText})
+		if err == nil {
+			use(a)
+		}
+		return err
+	}
+	if got, ok := k.results[q]; ok {
+		return conclude(got)
+	}
+	return s.compute(ctx, c, v, r, func(got result) error {
+		if err := c.ChargeAnswer(k.size + renderFactor*got.outputs.Size()); err != nil {
+			return err
+		}
+		k.keep(q, got)
+		return conclude(got)
+	})
 }
 
 // keep remembers a result while there is room.
@@ -145,20 +154,28 @@ func (k *calls) keep(q question, r result) {
 	}
 }
 
-// compute runs a model.
-func (s *Service) compute(ctx context.Context, v *Version,
-	r *protocol.Request) (outputs protocol.Tensors, err error) {
-	outputs, err = s.Store.Run(ctx, v, r.Inputs, r.Wanted()...)
+// compute runs a model, and calls finish within its turn. It stops when the client hangs up.
+func (s *Service) compute(ctx context.Context, c *frontend.Context, v *Version,
+	r *protocol.Request, finish func(result) error) error {
+	ctx, stop := c.Session.UntilHangup(ctx)
+	defer stop()
+	err := s.Store.Run(ctx, v, Job{
+		Caller: c.Caller, Inputs: r.Inputs, Outputs: r.Wanted(),
+		Finish: func(m *onnx.Model, computed map[string]*tensor.Tensor) error {
+			outputs := protocol.Tensors(computed)
+			if outputs.Size() > protocol.MaxOutputs {
+				return invalid(protocol.ErrOutputsTooLarge)
+			}
+			if err := outputs.Check(); err != nil {
+				return err
+			}
+			return finish(result{outputs, outputs.Digest(), m.LongestText()})
+		},
+	})
 	if errors.Is(err, onnx.ErrInput) {
-		return nil, invalid(err)
+		return invalid(err)
 	}
-	if err != nil {
-		return nil, err
-	}
-	if outputs.Size() > maxOutputs {
-		return nil, invalid(fmt.Errorf("the outputs take more than %d MiB: send fewer rows, or name the outputs that you need", maxOutputs>>20))
-	}
-	return outputs, outputs.Check()
+	return err
 }
 
 func invalid(err error) error {

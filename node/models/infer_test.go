@@ -4,10 +4,12 @@ import (
 	"context"
 	"crypto/rand"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger"
@@ -24,10 +26,9 @@ type echo struct {
 	runs int
 }
 
-func (e *echo) Run(_ context.Context, _ *Version, inputs map[string]*tensor.Tensor,
-	_ ...string) (map[string]*tensor.Tensor, error) {
+func (e *echo) Run(_ context.Context, _ *Version, job Job) error {
 	e.runs++
-	return inputs, nil
+	return job.Finish(&onnx.Model{}, job.Inputs)
 }
 
 // conflicting is a ledger whose first transactions conflict. It keeps the one after them.
@@ -60,7 +61,7 @@ func newConflicting(t *testing.T, conflicts int) *conflicting {
 	defer tx.Release()
 	fixture.Check(t, tables.Models.Put(tx, "m", tables.Model{Versions: []tables.ModelVersion{{
 		Digest: strings.Repeat("0", 64), Callers: tables.Callers{Anyone: true, App: true},
-		Record: tables.RecordTensors,
+		Record: tables.RecordTensors, Executor: onnx.Version1,
 	}}}))
 	l.state.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
 	return l
@@ -88,6 +89,7 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 	a := fixture.Must(protocol.ParseAnswer(resp.Body, ""))(t)
 	fixture.Equal(t, runner.runs, 1)
 	fixture.Equal(t, a.Transaction, "2.2")
+	fixture.Equal(t, fixture.Must(protocol.ParseClaims(a.Claims))(t).Executor, onnx.Version1)
 	fixture.Equal(t, l.options, frontend.SubmitOptions{Claims: claimsDigest(a.Claims), Stamp: true})
 	rows, _ := l.writes.Map(RecordsTable)
 	var list []record
@@ -99,9 +101,12 @@ func TestAConflictComputesNothingAgain(t *testing.T) {
 
 func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
 	s := &Service{Store: &echo{}}
-	for size, want := range map[int]any{maxOutputs: nil, maxOutputs + 1: "400 InvalidInput: the outputs"} {
+	for size, want := range map[int]any{
+		protocol.MaxOutputs: nil, protocol.MaxOutputs + 1: "400 InvalidInput: the outputs",
+	} {
 		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(make([]int8, size)...)}}
-		if _, err := s.compute(t.Context(), &Version{}, r); want == nil {
+		c := &frontend.Context{Session: &server.Session{}}
+		if err := s.compute(t.Context(), c, &Version{}, r, func(result) error { return nil }); want == nil {
 			fixture.Check(t, err)
 		} else {
 			fixture.Fails(t, err, want)
@@ -113,4 +118,36 @@ func TestTheBearerOfATokenIsRecordedByIssuerAndSubject(t *testing.T) {
 	fixture.Equal(t, askerOf(&frontend.Identity{Policy: "jwt", JWT: &frontend.JWT{
 		KeyIssuer: "i", Payload: []byte(`{"aud":"a","sub":"s"}`),
 	}}), asker{Policy: "jwt", ID: "s", Issuer: "i"})
+}
+
+// recordOf returns the row that an inference of one tensor writes.
+func recordOf(t *testing.T, datatype string, elements int, data string) ([]byte, *server.Response) {
+	l, s := newConflicting(t, 0), &Service{Store: &echo{}, Random: rand.Reader}
+	resp := l.post(t, "/app/v2/models/m/infer", fmt.Sprintf(`{"parameters":{"receipt":"later"},
+		"inputs":[{"name":"x","datatype":%q,"shape":[%d],"data":[%s]}]}`, datatype, elements, data),
+		frontend.Actor{Name: "app", Protocol: s.Protocol(nil)})
+	rows, _ := l.writes.Map(RecordsTable)
+	if len(rows.Writes) == 0 {
+		return nil, resp
+	}
+	return rows.Writes[0].Value, resp
+}
+
+func TestTheSizeOfARecordDoesNotFollowItsValues(t *testing.T) {
+	for datatype, values := range map[string][2]string{
+		"BYTES": {`"positive"`, `"not detected"`}, "FP32": {"null", "-1.2345678e-10"},
+		"INT64": {"1", "-9223372036854775808"}, "BOOL": {"true", "false"},
+	} {
+		short, _ := recordOf(t, datatype, 1, values[0])
+		long, _ := recordOf(t, datatype, 1, values[1])
+		fixture.Equal(t, len(short), len(long), datatype)
+		fixture.Equal(t, json.Valid(short) && json.Valid(long), true, datatype)
+	}
+}
+
+func TestARecordThatWouldHoldUpConsensusIsRefused(t *testing.T) {
+	const elements = maxRecorded / 2 / 25 // of FP64, in request and answer
+	row, resp := recordOf(t, "FP64", elements, strings.Repeat("0,", elements-1)+"0")
+	fixture.Equal(t, resp.Status, 413)
+	fixture.Equal(t, len(row), 0)
 }

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
+	"concordat/js-apps/onnx"
 	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/sealed"
@@ -170,7 +171,7 @@ func TestDamagedFilesAreFetchedAgain(t *testing.T) {
 		},
 		"rotten, and loaded": func(w *world, path string) {
 			rot(t, path)
-			_, err := w.nodes[1].load(t.Context(), w.find("m", "").stored.Ready)
+			_, err := w.nodes[1].load(t.Context(), w.find("m", "").stored.Ready, onnx.Version)
 			fixture.Fails(t, err, sealed.ErrDamaged, "the load")
 		},
 	} {

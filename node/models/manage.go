@@ -39,6 +39,10 @@ type listed struct {
 	Default bool `json:"default"` // it answers calls that name no version
 	// Unavailable is why this node cannot answer with it now.
 	Unavailable string `json:"unavailable,omitempty"`
+	// BetterWith is the executor with which a new vote would correct some answers. Unless this node
+	// has the model in memory, it cannot tell, and BetterUnchecked is true.
+	BetterWith      string `json:"better_with,omitempty"`
+	BetterUnchecked bool   `json:"better_unchecked,omitempty"`
 }
 
 // list answers anybody, because the rows are public.
@@ -67,8 +71,12 @@ func (s *Store) describe(v, usual *Version) listed {
 		Name: v.Name, ModelVersion: v.ModelVersion, Ready: v.Ready(),
 		Default: v.Ready() && usual != nil && usual.Digest == v.Digest,
 	}
+	loaded, refusal := s.loaded.look(v.id())
+	if v.Executor == onnx.Version1 && (loaded == nil || loaded.DependsOnExecutor()) {
+		l.BetterWith, l.BetterUnchecked = onnx.Version, loaded == nil
+	}
 	var e *frontend.Error
-	if _, refusal := s.loaded.look(v.Digest); v.Ready() && refusal != nil {
+	if v.Ready() && refusal != nil {
 		l.Unavailable = "This node cannot run the model." // the reason may tell what is in it
 	} else if errors.As(s.Ready(v), &e) {
 		l.Unavailable = e.Message
@@ -110,7 +118,7 @@ func (s *Store) putPart(c *frontend.Context, v *Version) error {
 	case err != nil:
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidQueryParameterValue,
 			"The query parameter 'offset' must be the number of bytes before this part.")
-	case v.Executor != onnx.Version:
+	case !onnx.Supports(v.Executor):
 		return otherExecutor(v)
 	case v.Size < 1 || v.Size > s.cfg.Limits.File:
 		return frontend.Errorf(http.StatusBadRequest, CodeRefused,

@@ -23,8 +23,9 @@ import (
 // are read from the ledger, so the state does not grow. No request reads a row, so none conflicts.
 const RecordsTable = "ccf.internal.concordat.inferences"
 
-// maxRecorded bounds the records of one transaction.
-const maxRecorded = 64 << 20
+// maxRecorded bounds the records of one transaction. Consensus waits while an entry is encrypted,
+// written and replicated, and one of 60 MB can cost the primary its place.
+const maxRecorded = 16 << 20
 
 // record is what the ledger keeps of an inference. A row is a list of them.
 type record struct {
@@ -70,31 +71,59 @@ func recordable(c *frontend.Context, v *Version) error {
 		v.Name)
 }
 
+// exchange is a request with its answer.
+type exchange struct {
+	request     *protocol.Request
+	answer      *protocol.Answer
+	longestText int // of the model
+}
+
+// tensorMembers is what a record with tensors has beside their JSON.
+const tensorMembers = `,"request":,"answer":`
+
+func (e exchange) paddedSize() int64 {
+	return int64(len(tensorMembers)) + protocol.PaddedSize(e.request, e.answer, e.longestText)
+}
+
+// addTo adds request and answer to the JSON of a record, and pads that with blanks to a size. The
+// size of an entry is public, and must not follow the values.
+func (e exchange) addTo(rec []byte, size int64) ([]byte, error) {
+	answer, err := e.answer.MarshalJSON()
+	text := append(make([]byte, 0, size), rec[:len(rec)-1]...)
+	text = append(append(text, `,"request":`...), e.request.JSON()...)
+	text = append(append(text, `,"answer":`...), answer...)
+	for int64(len(text)) < size-1 {
+		text = append(text, ' ')
+	}
+	return append(text, '}'), err
+}
+
 // record adds an inference to the transaction, unless its endpoint cannot write.
-func (k *calls) record(c *frontend.Context, v *Version, r *protocol.Request,
-	a *protocol.Answer) (err error) {
+func (k *calls) record(c *frontend.Context, v *Version, e exchange) error {
 	if c.Endpoint.Mode != frontend.ReadWrite {
 		return nil
 	}
-	digest := claimsDigest(a.Claims)
-	rec := record{
+	digest := claimsDigest(e.answer.Claims)
+	text, err := json.Marshal(record{
 		ClaimsDigest: digest.Hex(), Caller: askerOf(c.Caller),
 		Endpoint: c.Endpoint.Verb + " " + c.Endpoint.FullPath(),
-	}
-	if v.Record == tables.RecordTensors {
-		rec.Request = r.JSON()
-		if rec.Answer, err = a.MarshalJSON(); err != nil {
-			return err
-		}
-	}
-	text, err := json.Marshal(rec)
+	})
 	if err != nil {
 		return err
 	}
-	if k.recorded += len(text); k.recorded > maxRecorded {
+	size := int64(len(text))
+	if v.Record == tables.RecordTensors {
+		size += e.paddedSize()
+	}
+	if k.recorded+size > maxRecorded {
 		return frontend.Errorf(http.StatusRequestEntityTooLarge, frontend.CodeRequestBodyTooLarge,
 			"The model %s records its tensors, at most %d MiB for a request: send fewer rows.",
 			v.Name, maxRecorded>>20)
+	}
+	if k.recorded += size; v.Record == tables.RecordTensors {
+		if text, err = e.addTo(text, size); err != nil {
+			return err
+		}
 	}
 	key := rowOf(v)
 	k.rows[key], k.claims = withItem(k.rows[key], text), append(k.claims, digest)

@@ -34,7 +34,7 @@ func unavailable(code, format string, args ...any) error {
 
 var (
 	errBusy = unavailable(CodeBusy,
-		"This node is busy with other models: ask again later, or ask another node.")
+		"This node is busy with other models: ask again later.")
 	errSealed = unavailable(CodeNotReady,
 		"This node has not read the private part of the ledger yet: ask again later.")
 	errSlow = unavailable(CodeRefused,
@@ -46,8 +46,8 @@ func (s *Store) Ready(v *Version) error {
 	if err := s.fit(v); err != nil {
 		return err
 	}
-	loaded, refusal := s.loaded.look(v.Digest)
-	if loaded || refusal != nil {
+	loaded, refusal := s.loaded.look(v.id())
+	if loaded != nil || refusal != nil {
 		return refusal
 	}
 	if c, _ := s.shelf.get(v.stored.Ready.Key.Name); c.held == nil {
@@ -59,7 +59,7 @@ func (s *Store) Ready(v *Version) error {
 // fit returns why this node cannot run a version, as far as the ledger tells.
 func (s *Store) fit(v *Version) error {
 	switch f := v.stored.Ready; {
-	case v.Executor != onnx.Version:
+	case !onnx.Supports(v.Executor):
 		return otherExecutor(v)
 	case f == nil && v.stored.Copying != nil:
 		return unavailable(CodeNotReady,
@@ -104,21 +104,34 @@ func (s *Store) Use(ctx context.Context, v *Version, f func(*onnx.Model) error) 
 	return f(e.model)
 }
 
-// Run computes the named outputs, or all. Inputs that do not fit are an onnx.ErrInput.
-func (s *Store) Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
-	outputs ...string) (map[string]*tensor.Tensor, error) {
+// Job is one inference.
+type Job struct {
+	Caller  *frontend.Identity // whose turn it takes
+	Inputs  map[string]*tensor.Tensor
+	Outputs []string // none is all
+	// Finish gets the outputs. It runs within the turn, since rendering can cost more than computing.
+	Finish func(m *onnx.Model, outputs map[string]*tensor.Tensor) error
+}
+
+// Run computes a job. Inputs that do not fit are an onnx.ErrInput.
+func (s *Store) Run(ctx context.Context, v *Version, job Job) error {
 	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
 	defer cancel()
 	e, err := s.acquire(waiting, v)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	defer s.loaded.leave(e)
-	if !take(waiting, s.turns) {
-		return nil, errBusy
+	caller := askerOf(job.Caller)
+	if !s.turns.take(waiting, caller) {
+		return errBusy
 	}
-	defer func() { <-s.turns }()
-	return s.compute(ctx, e.model, inputs, outputs)
+	defer s.turns.release(caller)
+	outputs, err := s.compute(ctx, e.model, job.Inputs, job.Outputs)
+	if err != nil {
+		return err
+	}
+	return job.Finish(e.model, outputs)
 }
 
 func (s *Store) compute(ctx context.Context, m *onnx.Model, inputs map[string]*tensor.Tensor,
@@ -159,12 +172,12 @@ func (s *Store) acquire(ctx context.Context, v *Version) (e *entry, err error) {
 	}
 	f := v.stored.Ready
 	for range 2 {
-		if loaded, _ := s.loaded.look(v.Digest); !loaded {
+		if loaded, _ := s.loaded.look(v.id()); loaded == nil {
 			if err := s.shelf.await(ctx, f.Key.Name); err != nil {
 				return nil, noCopy(err)
 			}
 		}
-		if e, err = s.load(ctx, f); !errors.Is(err, sealed.ErrDamaged) {
+		if e, err = s.load(ctx, f, v.Executor); !errors.Is(err, sealed.ErrDamaged) {
 			return e, err
 		}
 	}
@@ -173,9 +186,8 @@ func (s *Store) acquire(ctx context.Context, v *Version) (e *entry, err error) {
 
 // load returns the model in a file, which the caller must leave. The load goes on when ctx ends, so
 // that a large model answers a later request.
-func (s *Store) load(ctx context.Context, f *file) (*entry, error) {
-	digest := f.Key.Name.Content.Hex()
-	e, isNew := s.loaded.enter(digest)
+func (s *Store) load(ctx context.Context, f *file, executor string) (*entry, error) {
+	e, isNew := s.loaded.enter(modelID{f.Key.Name.Content.Hex(), executor})
 	if isNew && !s.start(func(ctx context.Context) { s.fill(ctx, e, f) }) {
 		s.loaded.finish(e, nil, errBusy, false)
 	}
@@ -202,14 +214,17 @@ func (e *entry) await(ctx context.Context) error {
 
 // fill loads the model of an entry. It takes a turn, because a load computes, too.
 func (s *Store) fill(ctx context.Context, e *entry, f *file) {
-	for _, places := range []chan struct{}{s.loaded.loading, s.turns} {
-		if !take(ctx, places) {
-			s.loaded.finish(e, nil, errBusy, false)
-			return
-		}
-		defer func() { <-places }()
+	if !take(ctx, s.loaded.loading) {
+		s.loaded.finish(e, nil, errBusy, false)
+		return
 	}
-	m, err := s.fitIn(ctx, f)
+	defer func() { <-s.loaded.loading }()
+	if !s.turns.take(ctx, loader) {
+		s.loaded.finish(e, nil, errBusy, false)
+		return
+	}
+	defer s.turns.release(loader)
+	m, err := s.fitIn(ctx, f, e.id.executor)
 	if errors.Is(err, sealed.ErrDamaged) {
 		s.doubt(f.Key.Name)
 	}
@@ -219,13 +234,13 @@ func (s *Store) fill(ctx context.Context, e *entry, f *file) {
 
 // fitIn loads a model into the memory that is free. If that is too little, it tries once more
 // without the models that are not in use.
-func (s *Store) fitIn(ctx context.Context, f *file) (*onnx.Model, error) {
+func (s *Store) fitIn(ctx context.Context, f *file, executor string) (*onnx.Model, error) {
 	limit := s.cfg.Limits.Memory
 	taken := s.loaded.shrink(limit - max(f.Memory, f.Key.Size))
-	m, err := s.read(ctx, f, limit-taken)
+	m, err := s.read(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
 	if errors.Is(err, onnx.ErrLimit) && taken > 0 {
 		taken = s.loaded.shrink(0)
-		m, err = s.read(ctx, f, limit-taken)
+		m, err = s.read(ctx, f, onnx.Limits{Executor: executor, Memory: limit - taken})
 	}
 	switch {
 	case errors.Is(err, sealed.ErrDamaged):
@@ -245,8 +260,8 @@ func (s *Store) fitIn(ctx context.Context, f *file) (*onnx.Model, error) {
 }
 
 // read loads a model from its sealed file, block by block.
-func (s *Store) read(ctx context.Context, f *file, memory int64) (m *onnx.Model, err error) {
-	if memory <= 0 {
+func (s *Store) read(ctx context.Context, f *file, limits onnx.Limits) (m *onnx.Model, err error) {
+	if limits.Memory <= 0 {
 		return nil, onnx.ErrLimit
 	}
 	onDisk, err := chunk.OS.Open(s.shelf.path(f.Key.Name))
@@ -265,5 +280,5 @@ func (s *Store) read(ctx context.Context, f *file, memory int64) (m *onnx.Model,
 	}()
 	ctx, cancel := context.WithTimeout(ctx, onnx.LoadTime)
 	defer cancel()
-	return onnx.Load(ctx, plain, f.Key.Size, onnx.Limits{Memory: memory})
+	return onnx.Load(ctx, plain, f.Key.Size, limits)
 }

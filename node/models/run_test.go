@@ -1,11 +1,15 @@
 package models
 
 import (
+	"context"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"concordat/governance/tables"
 	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/onnxtest"
+	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
@@ -124,7 +128,7 @@ func TestInferencesKeepTheirLimits(t *testing.T) {
 	w.deploy("m", large)
 	_, err := n.run("m", 100)
 	refusedWith(t, err, CodeMemory, "models.max_run_memory")
-	_, err = n.Run(t.Context(), w.find("m", ""), nil)
+	err = n.Run(t.Context(), w.find("m", ""), Job{})
 	fixture.Fails(t, err, onnx.ErrInput, "no input")
 
 	n.cfg.Limits.Time = time.Nanosecond
@@ -133,10 +137,10 @@ func TestInferencesKeepTheirLimits(t *testing.T) {
 		refusedWith(t, err, CodeTimeout, "models.timeout")
 		return nil
 	}))
-	n.turns <- struct{}{}
+	n.turns.take(t.Context(), loader)
 	_, err = n.run("m", 1)
 	refusedWith(t, err, CodeBusy, "busy")
-	<-n.turns
+	n.turns.release(loader)
 	n.cfg.Limits.Time = time.Minute
 	n.answers("m", 2)
 }
@@ -152,6 +156,72 @@ func TestNodesRefuseWhatTheyCannotRun(t *testing.T) {
 	neural.stored.Ready.Neural = true
 	fixture.Check(t, w.nodes[0].Ready(neural))
 	refusedWith(t, slow.Ready(neural), CodeRefused, "AVX2")
-	neural.Executor = "concordat-onnx/2"
-	refusedWith(t, w.nodes[0].Ready(neural), CodeRefused, "concordat-onnx/2")
+	neural.Executor = "concordat-onnx/3"
+	refusedWith(t, w.nodes[0].Ready(neural), CodeRefused, "concordat-onnx/3")
+}
+
+func TestOneFileAnswersWithTheExecutorOfEachVote(t *testing.T) {
+	w := newWorld(t, 1)
+	n := w.nodes[0]
+	counting := (&onnxtest.Model{ // the rows that are left of ten
+		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32}},
+		Outputs: []onnxtest.Port{{Name: "y"}},
+		Weights: map[string]*tensor.Tensor{"scales": tensor.Vector[float32](0.7, 1)},
+		Nodes: []onnxtest.Node{
+			{Op: "Resize", In: "x - scales", Out: "small"}, {Op: "Shape", In: "small", Out: "shape"},
+			{Op: "Cast", In: "shape", Out: "y", Attrs: map[string]any{"to": 1}},
+		},
+	}).Bytes()
+	w.deploy("new", counting)
+	w.deploy("plain", adding(1, 1))
+	for name, file := range map[string][]byte{"old": counting, "plain": adding(1, 1)} {
+		terms := termsOf(file)
+		terms.Executor = onnx.Version1
+		w.vote(name, terms)
+		fixture.Equal(t, n.describe(w.find(name, ""), nil).BetterUnchecked, true)
+	}
+	for name, want := range map[string]struct {
+		answer float32
+		better string
+	}{"old": {6, onnx.Version}, "new": {7, ""}, "plain": {1, ""}} {
+		fixture.Equal(t, fixture.Must(n.run(name, 10))(t), want.answer, name)
+		l := n.describe(w.find(name, ""), nil)
+		fixture.Equal(t, l.BetterWith, want.better, name)
+		fixture.Equal(t, l.BetterUnchecked, false, name)
+	}
+}
+
+func TestCallersTakeTurns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var all turns
+		all.init(1)
+		gone, leave := context.WithCancel(t.Context())
+		order, proceed := make(chan string, 8), make(chan struct{})
+		for _, id := range []string{"a", "a", "a", "gone", "b", "b", "c"} {
+			go func() {
+				ctx := t.Context()
+				if id == "gone" {
+					ctx = gone
+				}
+				if all.take(ctx, asker{ID: id}) {
+					order <- id
+					<-proceed
+					all.release(asker{ID: id})
+				}
+			}()
+			synctest.Wait()
+		}
+		leave()
+		synctest.Wait()
+		close(proceed)
+		synctest.Wait()
+		close(order)
+		got := ""
+		for id := range order {
+			got += id
+		}
+		fixture.Equal(t, got, "abcaba")
+		fixture.Equal(t, len(all.callers)+len(all.waiting), 0)
+		fixture.Equal(t, all.free, 1)
+	})
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/governance/tables"
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
@@ -22,8 +23,8 @@ const headerLater = "x-concordat-later"
 func (s *Service) Protocol(auth []frontend.Policy) *frontend.Protocol {
 	list := []frontend.Endpoint{
 		reader(http.MethodGet, "/v2", nil, s.about),
-		reader(http.MethodGet, "/v2/health/live", nil, healthy("live")),
-		reader(http.MethodGet, "/v2/health/ready", nil, healthy("ready")),
+		reader(http.MethodGet, "/v2/health/live", nil, live),
+		reader(http.MethodGet, "/v2/health/ready", nil, s.allReady),
 	}
 	slow := func(e frontend.Endpoint) frontend.Endpoint {
 		e.Slow = s.Slow
@@ -72,8 +73,22 @@ func (s *Service) about(c *frontend.Context) error {
 	})
 }
 
-func healthy(how string) func(*frontend.Context) error {
-	return func(c *frontend.Context) error { return c.JSON(map[string]bool{how: true}) }
+func live(c *frontend.Context) error { return c.JSON(map[string]bool{"live": true}) }
+
+// allReady says whether this node can answer with the default version of every model. It answers
+// anybody, so it gives no reason: that may tell what is in a model.
+func (s *Service) allReady(c *frontend.Context) (err error) {
+	tables.Models.Readable(c.Tx(), func(name string, m tables.Model) {
+		usual, _ := pick(c.Tx(), name, m, "") // there is none if all are on standby
+		if err == nil && usual != nil && s.Store.Ready(usual) != nil {
+			err = unavailable(CodeNotReady,
+				"Model %s is not ready on this node: `concordat model list` says why.", name)
+		}
+	})
+	if err != nil {
+		return err
+	}
+	return c.JSON(map[string]bool{"ready": true})
 }
 
 func (s *Service) ready(c *frontend.Context) error {
@@ -103,21 +118,44 @@ func (s *Service) metadata(c *frontend.Context) error {
 	})
 }
 
-// request reads the body.
-func request(c *frontend.Context) (*protocol.Request, error) {
+// admitBody checks that the body can be read, and counts the memory of its tensors. They stay while
+// the inference waits for its turn.
+func admitBody(c *frontend.Context) error {
 	if coding := c.Req.Get("content-encoding"); coding != "" && coding != "identity" {
-		return nil, frontend.Errorf(http.StatusUnsupportedMediaType,
+		return frontend.Errorf(http.StatusUnsupportedMediaType,
 			frontend.CodeUnsupportedContentType,
 			"Compressed requests are not read: send the body as it is, with binary tensors if it is large.")
 	}
-	if err := c.ChargeAnswer(renderFactor * int64(len(c.Req.Body))); err != nil {
-		return nil, err // the tensors stay while the inference waits for its turn
+	return c.ChargeAnswer(renderFactor * int64(len(c.Req.Body)))
+}
+
+// request reads the body.
+func request(c *frontend.Context) (*protocol.Request, error) {
+	if err := admitBody(c); err != nil {
+		return nil, err
 	}
-	r, err := protocol.ParseRequest(c.Req.Body, c.Req.Get(protocol.HeaderLength))
+	r, err := protocol.ParseClientRequest(c.Req.Body, c.Req.Get(protocol.HeaderLength))
 	if err != nil {
 		return nil, invalid(err)
 	}
 	return r, nil
+}
+
+// requestFor also reads a body without JSON, whose input only the model can name.
+func (s *Service) requestFor(c *frontend.Context, v *Version) (r *protocol.Request, err error) {
+	if c.Req.Get(protocol.HeaderLength) != "0" {
+		return request(c)
+	}
+	if err := admitBody(c); err != nil {
+		return nil, err
+	}
+	err = s.Store.Use(c.Ctx, v, func(m *onnx.Model) error {
+		if r, err = protocol.ParseRawRequest(c.Req.Body, m.Inputs()); err != nil {
+			return invalid(err)
+		}
+		return nil
+	})
+	return r, err
 }
 
 // answer runs a model, and binds the claims to the transaction that records it.
@@ -126,25 +164,23 @@ func (s *Service) answer(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	r, err := request(c)
+	r, err := s.requestFor(c, v)
 	if err != nil {
 		return err
 	}
-	a, err := s.infer(c.Ctx, c, v, r)
-	if err != nil {
-		return err
-	}
-	c.SetClaims(claimsDigest(a.Claims))
-	if r.Later {
-		c.Resp.Set(headerLater, "receipt")
-	}
-	c.OnLocalCommit(func(id ledger.TxID) error {
-		a.Transaction = id.String()
-		body, jsonLength := a.Body()
-		setBody(c.Resp, body, jsonLength)
-		return nil
+	return s.infer(c.Ctx, c, v, r, func(a *protocol.Answer) {
+		c.SetClaims(claimsDigest(a.Claims))
+		if r.Later {
+			c.Resp.Set(headerLater, "receipt")
+		}
+		prepared := a.Prepare()
+		c.OnLocalCommit(func(id ledger.TxID) error {
+			a.Transaction = id.String()
+			body, jsonLength := prepared()
+			setBody(c.Resp, body, jsonLength)
+			return nil
+		})
 	})
-	return nil
 }
 
 func setBody(resp *server.Response, body []byte, jsonLength string) {
@@ -186,8 +222,13 @@ func (s *Service) verify(c *frontend.Context) error {
 	if !slices.ContainsFunc(list, func(r record) bool { return r.ClaimsDigest == digest }) {
 		return c.JSON(protocol.Verdict{Reason: "the transaction has no inference with these claims"})
 	}
-	err = claims.Replay(v.Digest, r, func() (protocol.Tensors, error) {
-		return s.compute(c.Ctx, v, r)
+	v.Executor = claims.Executor // members may have voted for another one since
+	err = claims.Replay(v.Digest, r, func() (outputs protocol.Tensors, err error) {
+		err = s.compute(c.Ctx, c, v, r, func(got result) error {
+			outputs = got.outputs
+			return nil
+		})
+		return outputs, err
 	})
 	switch {
 	case errors.Is(err, protocol.ErrFalse):

@@ -67,8 +67,7 @@ type Store struct {
 	shelf   shelf   // the files
 	loaded  cache   // the models in memory
 	uploads uploads // those that are under way, on the primary
-	// turns has a token for each inference or load that runs.
-	turns chan struct{}
+	turns   turns   // of the inferences and loads
 	// keeping and leading wake the two goroutines of Serve.
 	keeping, leading bell
 	// whole is true once the state has its private part, which it lacks during a recovery.
@@ -85,9 +84,9 @@ type Store struct {
 // New makes a Store. It touches no file yet.
 func New(cfg Config) *Store {
 	s := &Store{
-		cfg: cfg, turns: make(chan struct{}, cfg.Limits.AtOnce),
-		keeping: make(bell, 1), leading: make(bell, 1),
+		cfg: cfg, keeping: make(bell, 1), leading: make(bell, 1),
 	}
+	s.turns.init(cfg.Limits.AtOnce)
 	s.shelf.init(&s.cfg)
 	s.loaded.init()
 	s.uploads.all = map[uploadID]*upload{}

@@ -122,7 +122,7 @@ func (s *Store) receive(v *Version, caller string, offset int64, part []byte) (p
 			"The next part begins at offset %d, not at %d.", now.Received, offset)
 	}
 	u := s.uploads.all[id]
-	if err := s.append(u, part); err != nil {
+	if err := s.append(u, part, v.Executor); err != nil {
 		s.uploads.remove(u)
 		return now, err
 	}
@@ -155,8 +155,8 @@ func (s *Store) begin(id uploadID) error {
 	return nil
 }
 
-// append seals a part. The last one starts the check.
-func (s *Store) append(u *upload, part []byte) error {
+// append seals a part. The last one starts the check, with an executor.
+func (s *Store) append(u *upload, part []byte, executor string) error {
 	if _, err := u.writer.Write(part); err != nil {
 		return err
 	}
@@ -169,7 +169,8 @@ func (s *Store) append(u *upload, part []byte) error {
 		return err
 	}
 	u.State = stateChecking
-	if !s.start(func(ctx context.Context) { s.conclude(u, s.admit(ctx, u.draft, key)) }) {
+	check := func(ctx context.Context) { s.conclude(u, s.admit(ctx, u.draft, key, executor)) }
+	if !s.start(check) {
 		return errBusy
 	}
 	return nil
@@ -177,7 +178,7 @@ func (s *Store) append(u *upload, part []byte) error {
 
 // admit loads an uploaded file, and writes its key to the ledger. The answer to the last part does
 // not wait for that, because a backup that forwarded it waits only for seconds.
-func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key) (err error) {
+func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key, executor string) (err error) {
 	s.shelf.expect(key.Name, unnamed)
 	defer func() {
 		if err != nil {
@@ -188,7 +189,7 @@ func (s *Store) admit(ctx context.Context, d *draft, key sealed.Key) (err error)
 		return err
 	}
 	f := &file{Key: key}
-	e, err := s.load(ctx, f)
+	e, err := s.load(ctx, f, executor)
 	if err != nil {
 		return err
 	}

@@ -30,7 +30,7 @@ func TestModelsManual(t *testing.T) {
 	first, rest, _ := strings.Cut(text, "## From Hugging Face")
 	download, end, _ := strings.Cut(rest, "## The end")
 	want := []string{
-		"risk.onnx can be run by concordat-onnx/1", "input     features FP32 [-1,4]",
+		"risk.onnx can be run by concordat-onnx/2", "input     features FP32 [-1,4]",
 		`"data":[0,0,0,0]`, `{"model_name":"risk"`, "Accepted: 2 ballots", "model risk is ready",
 		`"platform":"onnx_onnxv1"`, `"name":"probabilities"`, `{"error":"`, "features",
 		"probabilities [[0.", "beside them: model_name model_version outputs parameters receipt",

@@ -26,7 +26,7 @@ var pure = []string{
 	"governance/diff",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/file", "js-apps/onnx/op",
-	"js-apps/onnx/array", "js-apps/onnx/standard", "js-apps/onnx/ml",
+	"js-apps/onnx/array", "js-apps/onnx/standard", "js-apps/onnx/ml", "js-apps/onnx/text",
 }
 
 // outside lists packages that reach anything else than their arguments.

@@ -30,6 +30,7 @@ from sklearn import (
     svm,
     tree,
 )
+from sklearn.feature_extraction import text
 from sklearn.pipeline import make_pipeline
 
 import folder
@@ -158,6 +159,27 @@ def columns():
     folder.ask_oracle(sys.argv[1], "columns", converted, inputs)
 
 
+def texts():
+    words = "The loan was REPAID late, and a debt is settled; Köln o'clock x_1 2024".split()
+    rows = np.array([" ".join(np.random.choice(words, n % 9)) for n in range(60)], object)
+    types = [("text", data_types.StringTensorType([None, 1]))]
+    for name, vectorizer, options in [
+        ("counts", text.CountVectorizer(ngram_range=(1, 3)), {}),
+        ("tfidf", text.TfidfVectorizer(), {}),
+        ("tfidf_pairs", text.TfidfVectorizer(ngram_range=(2, 2), sublinear_tf=True), {}),
+        ("tfidf_stop", text.TfidfVectorizer(stop_words=["the", "is"], binary=True), {}),
+        ("tfidf_letters", text.TfidfVectorizer(analyzer="char", ngram_range=(1, 2)), {}),
+        ("tfidf_separators", text.TfidfVectorizer(), {"separators": [" ", "[,;']"]}),
+    ]:
+        model = make_pipeline(vectorizer, linear_model.LogisticRegression())
+        model.fit(rows[:40], THREE[:40])
+        options = {id(vectorizer): options | {"locale": "C.UTF-8"}}
+        converted = skl2onnx.convert_sklearn(
+            model, initial_types=types, options=options, target_opset=21
+        )
+        folder.ask_oracle(sys.argv[1], name, converted, {"text": rows[40:, None]})
+
+
 def boosters():
     types = [("X", booster_types.FloatTensorType([None, FEATURES]))]
     quiet = {"verbose": -1, "n_jobs": 1, **FEW}
@@ -176,4 +198,5 @@ def boosters():
 
 scikit_learn()
 columns()
+texts()
 boosters()

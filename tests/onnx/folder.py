@@ -10,6 +10,8 @@ from onnx import helper
 
 
 def encode(array):
+    if array.dtype == np.float16:  # the executor takes and gives it as float32
+        array = array.astype(np.float32)
     if array.dtype.kind in "OUS":
         texts = [v.decode() if isinstance(v, bytes) else str(v) for v in array.flat]
         return {"type": 8, "shape": array.shape, "texts": texts}
@@ -28,6 +30,8 @@ def write(folder, name, model, inputs, outputs, **more):
         "inputs": {name: encode(array) for name, array in inputs.items()},
         "outputs": {name: encode(array) for name, array in outputs.items()},
     }
+    if any(array.dtype == np.float16 for array in [*inputs.values(), *outputs.values()]):
+        more |= {"rtol": 1e-2, "atol": 2e-3}  # the expected outputs are rounded at each step
     (folder / f"{name}.json").write_text(json.dumps(case | more))
 
 

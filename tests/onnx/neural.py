@@ -76,9 +76,44 @@ def resizing():
     case("Resize", x, np.array([1, 1, 2, 3], np.float32), mode=one("nearest", "linear"), opset=10)
 
 
+def decoders():
+    rank, groups = one(1, 2, 2, 3), one(1, 1, 2)
+    x = floats(2, 3 * groups, *some([3, 4, 6], rank))
+    w = floats(3 * groups, one(1, 5), *some([3, 4], rank))
+    attrs = {"group": groups, "strides": some([2, 3], rank)}
+    attrs |= one(
+        {"auto_pad": one("SAME_UPPER", "SAME_LOWER", "VALID")},
+        {"pads": some([0, 1], 2 * rank), "output_padding": some([0, 1], rank)},
+        {"dilations": some([1, 2], rank)},
+    )
+    case("ConvTranspose", x, w, floats(groups * w.shape[1]), **attrs)
+    factors = floats(3 * groups), floats(3 * groups)
+    case("InstanceNormalization", x, *factors)
+    case("GroupNormalization", x, *factors, num_groups=one(1, 3))
+    case("PRelu", x, floats(3 * groups, *[1] * rank))
+
+
+def recurrent():
+    direction, size = one("forward", "reverse", "bidirectional"), one(1, 5, 18)
+    ways = 1 + (direction == "bidirectional")
+    x, lengths = floats(4, 3, 6), one(None, np.array(some([0, 1, 3, 4], 3), np.int32))
+    attrs = {"direction": direction, "hidden_size": size} | one({}, {}, {"clip": 0.7})
+
+    def inputs(gates):
+        weights = floats(ways, gates * size, 6) / 2, floats(ways, gates * size, size) / 4
+        return x, *weights, one(None, floats(ways, 2 * gates * size)), lengths, floats(ways, 3, size)
+
+    case("RNN", *inputs(1), outputs=2, **attrs)
+    case("GRU", *inputs(3), outputs=2, linear_before_reset=one(0, 1), **attrs)
+    case("LSTM", *inputs(4), floats(ways, 3, size), floats(ways, 3 * size), outputs=3, **attrs)
+
+
 if __name__ == "__main__":
     for _ in range(40):
         windows()
         products()
         lines()
         resizing()
+    for _ in range(20):
+        decoders()
+        recurrent()

@@ -3,7 +3,7 @@
 // constitution: `concordat gov constitution --upgrade` adds it to that of a service.
 {
   const models = () => ccf.kv["public:ccf.gov.concordat.models"];
-  const EXECUTORS = ["concordat-onnx/1"];
+  const EXECUTORS = ["concordat-onnx/2", "concordat-onnx/1"];
   const RECORDS = ["digests", "tensors"];
   const MAX_SIZE = 2 ** 31 - 1;
   const MAX_TEXT = 4096;

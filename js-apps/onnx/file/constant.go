@@ -4,7 +4,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 
+	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
 )
@@ -45,9 +47,10 @@ func constant(message field) (name string, c *op.Constant) {
 		return "", nil
 	}
 	c, err := e.constant(r)
-	if err != nil {
-		r.fail(fmt.Errorf("the weights %.64q: %w", name, err))
+	if err != nil && name != "" {
+		err = fmt.Errorf("the weights %.64q: %w", name, err)
 	}
+	r.fail(err)
 	return name, c
 }
 
@@ -82,13 +85,36 @@ func (e *elements) add(f field) {
 	e.from = f.number
 }
 
+var errExternal = errors.New("it has external data: make one file with `concordat model pack`, or export with external_data=False")
+
+// float16 widens elements of that type. Outside rawData, each has its bits in an integer.
+func (e *elements) float16(r *reader) (*op.Constant, error) {
+	switch e.from {
+	case rawData:
+		return op.StoredFloat16(r.budget, e.shape, r.file, e.raw.at, e.raw.end-e.raw.at)
+	case 0, fieldOf[tensor.Uint16]:
+	default:
+		return nil, errors.New("the elements are not float16")
+	}
+	for i, bits := range e.numbers {
+		e.numbers[i] = uint64(math.Float32bits(kernel.FromFloat16(uint16(bits))))
+	}
+	t, err := e.tensor(r, tensor.Float32)
+	if err != nil {
+		return nil, err
+	}
+	return op.Held(r.budget, t)
+}
+
 func (e *elements) constant(r *reader) (*op.Constant, error) {
-	typ, err := op.Type(e.code)
+	typ, err := r.elementType(e.code)
 	switch {
 	case e.external:
-		return nil, errors.New("external data is not supported: save the model as one file")
+		return nil, errExternal
 	case err != nil:
 		return nil, err
+	case e.code == op.Float16:
+		return e.float16(r)
 	case e.from != 0 && e.from != rawData && e.from != fieldOf[typ]:
 		return nil, fmt.Errorf("the elements are not %s", typ)
 	case e.raw != nil:

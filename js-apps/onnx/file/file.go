@@ -16,7 +16,11 @@ import (
 // Model is the content of a file.
 type Model struct {
 	Graph  *op.Source
-	Opsets map[string]int // of the domains op.Standard and op.ML
+	Opsets map[string]int // of the domains that have operators here
+	// Float16 is true if a tensor has that type. Graph has float32 in its place.
+	Float16 bool
+	// LongestText is the length of the longest string in an attribute or in weights.
+	LongestText int
 	// Parsed is the part of the budget that is free again once Graph is no longer referred to.
 	Parsed int64
 }
@@ -42,6 +46,7 @@ func Read(ctx context.Context, file io.ReaderAt, size int64, budget *op.Budget) 
 			m.opset(f)
 		}
 	}
+	m.Float16, m.LongestText = r.float16, r.longestText
 	if m.Parsed = r.parsed; m.Graph == nil {
 		r.fail(errMalformed)
 	}
@@ -59,7 +64,7 @@ func (m *Model) opset(message field) {
 			version = int(f.int())
 		}
 	}
-	if name == op.Standard || name == op.ML {
+	if name == op.Standard || name == op.ML || name == op.Microsoft {
 		m.Opsets[name] = max(m.Opsets[name], version)
 	}
 }
@@ -151,7 +156,7 @@ func attribute(message field, depth int) (name string, value any) {
 		case 3:
 			values[2] = f.int()
 		case 4:
-			values[3] = f.text()
+			values[3] = f.value()
 		case 5:
 			_, values[4] = constant(f)
 		case 6:
@@ -212,7 +217,7 @@ func tensorType(message field) (typ tensor.Type, shape tensor.Shape, err error) 
 		least[i] = max(d, 1)
 	}
 	if _, err = least.Len(); err == nil && code != 0 {
-		typ, err = op.Type(code)
+		typ, err = message.r.elementType(code)
 	}
 	return typ, shape, err
 }

@@ -9,6 +9,7 @@ import (
 	"math"
 
 	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
 )
 
 var errMalformed = errors.New("the file is not a whole ONNX model")
@@ -24,6 +25,9 @@ type reader struct {
 	budget *op.Budget
 	parsed int64 // bytes in budget that are garbage once the model is compiled
 	err    error
+
+	float16     bool // a tensor has that type
+	longestText int  // of the attributes and the weights
 }
 
 const windowSize = 16 << 10
@@ -167,7 +171,23 @@ func add[T any](r *reader, list []T, size int64, v T) []T {
 	return append(append(make([]T, 0, len(list)+more), list...), v)
 }
 
-func addText(list []string, f field) []string { return add(f.r, list, 16, f.text()) }
+// value is text for a string that the model may give or compare with, and not for a name.
+func (f field) value() string {
+	text := f.text()
+	f.r.longestText = max(f.r.longestText, len(text))
+	return text
+}
+
+func addText(list []string, f field) []string { return add(f.r, list, 16, f.value()) }
+
+// elementType returns the type in which elements with a number of ONNX are computed.
+func (r *reader) elementType(number int64) (tensor.Type, error) {
+	if number == op.Float16 {
+		r.float16 = true
+		return tensor.Float32, nil
+	}
+	return op.Type(number)
+}
 
 // addNumbers appends the numbers of a repeated field, which may be packed.
 func addNumbers[T any](list []T, f field, wire uint64, convert func(uint64) T) []T {

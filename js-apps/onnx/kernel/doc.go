@@ -1,4 +1,4 @@
-// Package kernel is the arithmetic of concordat-onnx/1 (docs/spec/onnx.md) on plain slices.
+// Package kernel is the arithmetic of the executors (docs/spec/onnx.md) on plain slices.
 //
 // Each function gives the same bits on every processor. It runs in assembly where there is AVX2
 // with FMA, and in plain Go elsewhere or with the build tag purego. Only the sign and the payload

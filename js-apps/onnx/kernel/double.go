@@ -48,6 +48,15 @@ func Exp64(x float64) float64 {
 	return math.Ldexp(p+1, k)
 }
 
+// Expm164 returns exp(x) - 1 for x ≤ 0, accurately also if x is tiny.
+func Expm164(x float64) float64 {
+	if x != x {
+		return x
+	}
+	p, k := expParts(max(x, -750))
+	return math.Ldexp(p, k) + (math.Ldexp(1, k) - 1)
+}
+
 // logRatio returns log((1+s) / (1-s)) for |s| < 0.18.
 func logRatio(s float64) float64 {
 	z, p := s*s, 1.0/23

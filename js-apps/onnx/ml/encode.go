@@ -189,7 +189,10 @@ func withDefault(n *op.Node, values *tensor.Tensor) (*tensor.Tensor, error) {
 func oneHotEncoder(n *op.Node) (op.Func, error) {
 	categories, lenient := needList(n, "cats_strings", "cats_int64s"), n.Bool("zeros", true)
 	x, err := newIndex(n, categories)
-	size := categories.Len()
+	size, unknown := categories.Len(), error(nil)
+	if !lenient {
+		unknown = unknownCategory(n, categories)
+	}
 	return func(c *op.Call) error {
 		found, err1 := x.find(c, -1)
 		dst, err2 := op.Make[float32](c, 0, append(c.Input(0).Shape(), size))
@@ -201,11 +204,24 @@ func oneHotEncoder(n *op.Node) (op.Func, error) {
 			if at >= 0 {
 				dst[i*size+int(at)] = 1
 			} else if !lenient {
-				return errors.New("a category is unknown")
+				return unknown
 			}
 		}
 		return nil
 	}, err
+}
+
+// unknownCategory returns the error for other values than the categories, and suggests the first.
+func unknownCategory(n *op.Node, categories *tensor.Tensor) error {
+	origins := n.Origins(0)
+	if texts := tensor.Data[string](categories); len(origins) == 1 && len(texts) > 0 {
+		n.Suggest(origins[0], tensor.Scalar(texts[0]))
+	} else if numbers := tensor.Data[int64](categories); len(origins) == 1 && len(numbers) > 0 {
+		n.Suggest(origins[0], tensor.Scalar(numbers[0]))
+	}
+	message := "a category is unknown" + origins.String()
+	n.Fail(n.Reserve(int64(len(message))))
+	return errors.New(message)
 }
 
 // zipMap gives its input as rows, not as a list of maps. Columns has the maps' keys.

@@ -121,6 +121,9 @@ func scaler(n *op.Node) (op.Func, error) {
 		return nil, err
 	}
 	offset, scale = repeated(offset, 0, size), repeated(scale, 1, size)
+	if n.Type(0) == tensor.Float64 && n.V2() {
+		return scaleDoubles(offset, scale, columns), nil
+	}
 	return func(c *op.Call) error {
 		shape := c.Input(0).Shape()
 		x, err1 := array.As[float32](c, c.Input(0))
@@ -135,6 +138,21 @@ func scaler(n *op.Node) (op.Func, error) {
 		}
 		return nil
 	}, nil
+}
+
+// scaleDoubles rounds only the result: a large offset would cancel all digits of a float32.
+func scaleDoubles(offset, scale []float32, columns int) op.Func {
+	return func(c *op.Call) error {
+		shape := c.Input(0).Shape()
+		dst, err := op.Make[float32](c, 0, shape)
+		if err := cmp.Or(fitsColumns(shape, columns), err); err != nil {
+			return err
+		}
+		for i, v := range tensor.Data[float64](c.Input(0)) {
+			dst[i] = float32((v - float64(offset[i%columns])) * float64(scale[i%columns]))
+		}
+		return nil
+	}
 }
 
 func repeated(list []float32, otherwise float32, size int) []float32 {

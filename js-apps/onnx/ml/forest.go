@@ -7,6 +7,7 @@ import (
 
 	"concordat/js-apps/onnx/array"
 	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/tensor"
 )
 
 // forest is trees in a form that is walked without a jump that depends on the data. Features are
@@ -22,6 +23,7 @@ type forest struct {
 	targets  int
 	combine  aggregate
 	simple   bool // each leaf has one vote, which is added
+	narrow   bool // features are integers, which are rounded to float32 first
 }
 
 // node leads to next if the rank in its column is at most limit, and otherwise to the node after
@@ -85,7 +87,7 @@ const (
 
 // scores returns scratch with each row's combined votes, in float64 and in the order of the trees.
 func (f *forest) scores(c *op.Call) (table[float64], error) {
-	x, err := tableOf[float64](c, 0)
+	x, err := f.input(c)
 	if err == nil && x.columns < f.features {
 		err = wrongFeatures(x.columns, f.features)
 	}
@@ -108,6 +110,19 @@ func (f *forest) scores(c *op.Call) (table[float64], error) {
 	})
 	f.settle(out.data)
 	return out, err
+}
+
+// input returns the features as they are compared.
+func (f *forest) input(c *op.Call) (table[float64], error) {
+	if !f.narrow {
+		return tableOf[float64](c, 0)
+	}
+	x, err := tableOf[float32](c, 0)
+	if err != nil {
+		return table[float64]{}, err
+	}
+	data, err := array.As[float64](c, tensor.Vector(x.data...))
+	return table[float64]{data, x.rows, x.columns}, err
 }
 
 func (f *forest) rank(ranks []int64, row []float64) {

@@ -80,7 +80,7 @@ func (s *sketch) plant(n *op.Node) (*forest, error) {
 	if err := n.Reserve(int64(4*s.leaves + 16*len(s.ballots) + 24*len(s.roots))); err != nil {
 		return nil, err
 	}
-	f := &forest{targets: s.targets, combine: s.combine}
+	f := &forest{targets: s.targets, combine: s.combine, narrow: !n.Type(0).IsFloat() && n.V2()}
 	f.columns = []column{{feature: -1}} // which leaves look at
 	p := &planter{s, f, n, make([]subtree, len(s.branches)), map[column]uint32{}}
 	for _, root := range s.roots {

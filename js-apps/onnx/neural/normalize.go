@@ -3,6 +3,7 @@ package neural
 import (
 	"cmp"
 	"errors"
+	"fmt"
 	"math"
 	"slices"
 
@@ -153,6 +154,54 @@ func (l layerNorm) run(c *op.Call) error {
 		}
 		if len(bias) > 0 {
 			kernel.Add(y, y, row(bias, i, width))
+		}
+	})
+}
+
+// groupNorm normalises groups of channels. InstanceNormalization has a group for each channel.
+type groupNorm struct {
+	groups   int  // 0 for as many as there are channels
+	perGroup bool // scale and bias have an element for each group, not for each channel
+	epsilon  float32
+}
+
+func buildGroupNorm(n *op.Node) (op.Func, error) {
+	wantAll(n, tensor.Float32)
+	wantFloat32(n, "stash_type")
+	g := groupNorm{groups: n.Int("num_groups", 0), epsilon: n.Float("epsilon", defaultEpsilon)}
+	if n.Op == "GroupNormalization" {
+		if g.perGroup = n.Opset < 21; g.groups < 1 {
+			return nil, errors.New("num_groups must be positive")
+		}
+	}
+	return g.run, nil
+}
+
+func (g groupNorm) run(c *op.Call) error {
+	shape, x := c.Input(0).Shape(), floats(c, 0)
+	if len(shape) < 2 || shape[1] == 0 || shape[1]%cmp.Or(g.groups, 1) != 0 {
+		return fmt.Errorf("the shape %s has no channels that the groups divide", shape)
+	}
+	groups, factors := cmp.Or(g.groups, shape[1]), shape[1]
+	if g.perGroup {
+		factors = groups
+	}
+	width, span := shape[1:].Product()/groups, shape[1:].Product()/factors
+	squares, errSquares := newRooms[float32](c, width)
+	out, errOut := op.Overwrite[float32](c, 0, shape)
+	err := cmp.Or(wantLen(c, 1, factors), wantLen(c, 2, factors), errSquares, errOut)
+	if err != nil || len(out) == 0 {
+		return err
+	}
+	scale, bias := floats(c, 1), floats(c, 2)
+	return each(c, len(x)/width, width, func(worker, i int) {
+		y := row(out, i, width)
+		_, variance := center(y, row(x, i, width), squares.of(worker))
+		kernel.DivScalar(y, y, sqrt(variance+g.epsilon))
+		for j := i * width / span; j < (i+1)*width/span; j++ {
+			y = row(out, j, span)
+			kernel.MulScalar(y, y, scale[j%factors])
+			kernel.AddScalar(y, y, bias[j%factors])
 		}
 	})
 }

@@ -14,14 +14,26 @@ import (
 )
 
 const (
-	windowAttrs = "auto_pad dilations kernel_shape pads strides "
-	convAttrs   = windowAttrs + "group"
-	resizeAttrs = "antialias axes coordinate_transformation_mode cubic_coeff_a exclude_outside " +
+	windowAttrs    = "auto_pad dilations kernel_shape pads strides "
+	convAttrs      = windowAttrs + "group"
+	recurrentAttrs = "activations clip direction hidden_size layout "
+	resizeAttrs    = "antialias axes coordinate_transformation_mode cubic_coeff_a exclude_outside " +
 		"extrapolation_value keep_aspect_ratio_policy mode nearest_mode"
 )
 
 // Operators are those of this package.
-var Operators = []op.Operator{
+var Operators = slices.Concat(operatorsV1, op.SinceV2(operatorsV2...))
+
+var operatorsV2 = []op.Operator{
+	{Name: "ConvTranspose", Since: 1, MinIn: 2, MaxIn: 3, Attrs: convAttrs + " output_padding output_shape", Build: buildConvTranspose},
+	{Name: "GroupNormalization", Since: 18, MinIn: 3, MaxIn: 3, Attrs: "epsilon num_groups stash_type", Build: buildGroupNorm},
+	{Name: "InstanceNormalization", Since: 6, MinIn: 3, MaxIn: 3, Attrs: "epsilon", Build: buildGroupNorm},
+	{Name: "RNN", Since: 7, MinIn: 3, MaxIn: 6, MaxOut: 2, Attrs: recurrentAttrs, Build: simpleCell.build},
+	{Name: "GRU", Since: 7, MinIn: 3, MaxIn: 6, MaxOut: 2, Attrs: recurrentAttrs + "linear_before_reset", Build: gruCell.build},
+	{Name: "LSTM", Since: 7, MinIn: 3, MaxIn: 8, MaxOut: 3, Attrs: recurrentAttrs + "input_forget", Build: lstmCell.build},
+}
+
+var operatorsV1 = []op.Operator{
 	{Name: "MatMul", Since: 1, MinIn: 2, MaxIn: 2, Build: buildMatMul},
 	{Name: "Gemm", Since: 7, MinIn: 2, MaxIn: 3, Attrs: "alpha beta transA transB", Build: buildGemm},
 	{Name: "Conv", Since: 1, MinIn: 2, MaxIn: 3, Attrs: convAttrs, Build: convolution{}.build},

@@ -19,6 +19,7 @@ type resize struct {
 	cubic                            float64
 	outside                          float32
 	scalesInput                      int
+	snaps                            bool // see snap
 }
 
 const (
@@ -36,7 +37,7 @@ func buildResize(n *op.Node) (op.Func, error) {
 		policy: choice(n, "keep_aspect_ratio_policy", "stretch", "not_larger", "not_smaller"),
 		axes:   n.Ints("axes"), cubic: float64(n.Float("cubic_coeff_a", -0.75)),
 		antialias: n.Bool("antialias", false), excludeOutside: n.Bool("exclude_outside", false),
-		outside: n.Float("extrapolation_value", 0), scalesInput: 2,
+		outside: n.Float("extrapolation_value", 0), scalesInput: 2, snaps: n.V2(),
 	}
 	if n.Opset < 11 {
 		r.transform, r.nearest, r.scalesInput = "asymmetric", oldNearest, 1
@@ -56,6 +57,23 @@ type stretch struct {
 	scale         float64
 	exact         float64 // out, before it was rounded
 	from, to      float64 // the region of interest, as fractions of the axis
+	tolerance     float64 // the relative error of scale, if it is made up for
+}
+
+// The relative errors of a scale that the model has as float32, and of one that follows from sizes.
+const (
+	scaleTolerance = 0x1p-24
+	sizeTolerance  = 0x1p-50
+)
+
+// snap returns the nearest multiple of 1/2 if only the rounding of the scale keeps x from it. 0.7
+// is a little less in float32, and 10 elements must still become 7.
+func (s stretch) snap(x float64) float64 {
+	near := float64(math.RoundToEven(float64(2*x)) * 0.5)
+	if math.Abs(x-near) <= float64(math.Abs(near)*s.tolerance) {
+		return near
+	}
+	return x
 }
 
 func (r resize) run(c *op.Call) error {
@@ -108,10 +126,13 @@ func (r resize) plan(c *op.Call) ([]stretch, error) {
 		s := &all[i]
 		if len(scales) > 0 {
 			s.scale = float64(scales[i])
-			s.exact = float64(s.scale * float64(s.in))
+			s.exact, s.tolerance = float64(s.scale*float64(s.in)), scaleTolerance
 		} else {
-			s.exact = float64(sizes[i])
+			s.exact, s.tolerance = float64(sizes[i]), sizeTolerance
 			s.scale = s.exact / float64(max(s.in, 1))
+		}
+		if !r.snaps {
+			s.tolerance = 0
 		}
 		if r.transform == crop {
 			s.from, s.to = float64(roi[i]), float64(roi[len(all)+i])
@@ -152,9 +173,10 @@ func (r resize) round(all []stretch, keepRatio bool) error {
 	}
 	for i := range all {
 		s := &all[i]
+		s.exact = s.snap(s.exact)
 		size := s.exact
 		if keepRatio {
-			s.scale, s.exact = common, float64(common*float64(s.in))
+			s.scale, s.exact = common, s.snap(float64(common*float64(s.in)))
 			size = s.exact + 0.5
 		}
 		if !(s.scale >= 0 && size <= tensor.MaxLen) {
@@ -170,12 +192,12 @@ func (r resize) position(s stretch, i int) float64 {
 	x, last := float64(i), float64(s.in-1)
 	switch r.transform {
 	case "asymmetric":
-		return x / s.scale
+		return s.snap(x / s.scale)
 	case "tf_half_pixel_for_nn":
-		return (x + 0.5) / s.scale
+		return s.snap((x + 0.5) / s.scale)
 	case "half_pixel_symmetric":
 		offset := float64(float64(s.in) / 2 * (1 - float64(s.out)/s.exact))
-		return offset + (x+0.5)/s.scale - 0.5
+		return s.snap(offset+(x+0.5)/s.scale) - 0.5
 	case "align_corners", crop:
 		if s.out > 1 {
 			return x*(s.to-s.from)*last/float64(s.out-1) + float64(s.from*last)
@@ -189,7 +211,7 @@ func (r resize) position(s stretch, i int) float64 {
 			return 0
 		}
 	}
-	return (x+0.5)/s.scale - 0.5
+	return s.snap((x+0.5)/s.scale) - 0.5
 }
 
 // along computes y from x, whose elements along the axis are inner apart.

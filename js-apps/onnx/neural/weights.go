@@ -30,6 +30,17 @@ func (w weights) matrix(i int) kernel.Matrix {
 	return kernel.Packed(w.data[i*kernel.PackedLen(w.k, w.n):], w.k, w.n)
 }
 
+// only returns one of the matrices.
+func (w weights) only(i int) weights {
+	w.count, w.data = 1, w.data[i*kernel.PackedLen(w.k, w.n):]
+	return w
+}
+
+// apply sets out to a w + bias, for one matrix and some rows of a.
+func (w weights) apply(c *op.Call, out, a []float32, rows int, bias []float32) error {
+	return product{grid: grid{1, rows, w.k, w.n}}.multiply(c, out, a, w, bias)
+}
+
 // pack packs input i for this run.
 func (l layout) pack(c *op.Call, i int) (weights, error) {
 	size := kernel.PackedLen(l.k, l.n)
@@ -106,15 +117,22 @@ func (r right[W]) get(c *op.Call, pack func(c *op.Call, input int) (W, error)) (
 
 // loadRight prepares input 1, whose layout follows from its shape.
 func loadRight(n *op.Node, layoutOf func(tensor.Shape) (layout, error)) (right[weights], error) {
-	r := right[weights]{input: 1}
-	constant := n.Constant(1)
+	return loadInput(n, 1, layoutOf)
+}
+
+// loadInput is loadRight for any input.
+func loadInput(
+	n *op.Node, i int, layoutOf func(tensor.Shape) (layout, error),
+) (right[weights], error) {
+	r := right[weights]{input: i}
+	constant := n.Constant(i)
 	if constant == nil || constant.Type != tensor.Float32 {
 		return r, nil
 	}
 	l, err := layoutOf(constant.Shape)
 	if err == nil {
 		r.shape = constant.Shape
-		r.packed, err = l.load(n, 1)
+		r.packed, err = l.load(n, i)
 	}
 	markDense(n, constant.Shape)
 	return r, err

@@ -17,14 +17,17 @@ type sliding struct {
 	ceil                             bool
 }
 
-func readSliding(n *op.Node) sliding {
-	list := func(name string, least int) []int {
-		values := n.Ints(name)
-		if len(values) > 0 && (slices.Min(values) < least || slices.Max(values) > tensor.MaxLen) {
-			n.Fail(fmt.Errorf("the attribute %s has a value that is too small or too large", name))
-		}
-		return values
+// sizes returns a list attribute whose values are from least to tensor.MaxLen.
+func sizes(n *op.Node, name string, least int) []int {
+	values := n.Ints(name)
+	if len(values) > 0 && (slices.Min(values) < least || slices.Max(values) > tensor.MaxLen) {
+		n.Fail(fmt.Errorf("the attribute %s has a value that is too small or too large", name))
 	}
+	return values
+}
+
+func readSliding(n *op.Node) sliding {
+	list := func(name string, least int) []int { return sizes(n, name, least) }
 	return sliding{
 		autoPad: choice(n, "auto_pad", "NOTSET", "VALID", "SAME_UPPER", "SAME_LOWER", ""),
 		kernel:  list("kernel_shape", 1), strides: list("strides", 1),
@@ -81,21 +84,31 @@ type window struct {
 	plane       int // the elements of a plane without padding
 }
 
+// fits reports whether a tensor, the size of a window and the attributes have the same axes.
+func (s sliding) fits(x, size tensor.Shape) bool {
+	rank := len(size)
+	has := func(list []int, n int) bool { return len(list) == 0 || len(list) == n }
+	return rank > 0 && len(x) == rank+2 && (len(s.kernel) == 0 || slices.Equal(s.kernel, size)) &&
+		has(s.strides, rank) && has(s.dilations, rank) && has(s.pads, 2*rank)
+}
+
+// track returns what the attributes say about axis i.
+func (s sliding) track(i, rank, kernel int) track {
+	return track{
+		kernel: kernel, before: cyclic(s.pads, i), after: cyclic(s.pads, rank+i),
+		stride: max(1, cyclic(s.strides, i)), dilation: max(1, cyclic(s.dilations, i)),
+	}
+}
+
 // over places a window of the given size on a tensor.
 func (s sliding) over(x, size tensor.Shape) (w window, err error) {
-	rank := len(size)
-	fits := func(list []int, n int) bool { return len(list) == 0 || len(list) == n }
-	if rank == 0 || len(x) != rank+2 || len(s.kernel) > 0 && !slices.Equal(s.kernel, size) ||
-		!fits(s.strides, rank) || !fits(s.dilations, rank) || !fits(s.pads, 2*rank) {
+	if !s.fits(x, size) {
 		return w, fmt.Errorf("the shape %s does not fit the window %s or its attributes", x, size)
 	}
-	for i := range rank {
-		t, err := s.place(track{
-			size: x[2+i], kernel: size[i],
-			stride: max(1, cyclic(s.strides, i)), dilation: max(1, cyclic(s.dilations, i)),
-			before: cyclic(s.pads, i), after: cyclic(s.pads, rank+i),
-		})
-		if err != nil {
+	for i := range size {
+		t := s.track(i, len(size), size[i])
+		t.size = x[2+i]
+		if t, err = s.place(t); err != nil {
 			return w, err
 		}
 		w.tracks, w.out = append(w.tracks, t), append(w.out, t.out)

@@ -64,9 +64,14 @@ func (m Model) Bytes() []byte { return m.File(m.Graph()) }
 
 // File returns a file with the model's opsets and any graph.
 func (m Model) File(graph Message) []byte {
-	return Message{}.Int(1, 10).Bytes(7, graph).
+	file := Message{}.Int(1, 10).Bytes(7, graph).
 		Bytes(8, Message{}.Int(2, int64(cmp.Or(m.Opset, 21)))).
 		Bytes(8, Message{}.text(1, "ai.onnx.ml").Int(2, int64(cmp.Or(m.MLOpset, 3))))
+	const microsoft = "com.microsoft"
+	if slices.ContainsFunc(m.Nodes, func(n Node) bool { return strings.HasPrefix(n.Op, microsoft) }) {
+		file = file.Bytes(8, Message{}.text(1, microsoft).Int(2, 1))
+	}
+	return file
 }
 
 // Graph returns the GraphProto.

@@ -17,6 +17,11 @@ type Compiler struct {
 	Opsets    map[string]int // by domain
 	Rewrite   Rewrite        // may be nil
 	Budget    *Budget
+	V1        bool // the executor is concordat-onnx/1
+
+	// What Compile has found out.
+	UsesV2   bool // the two executors treat a node differently
+	Examples []Example
 }
 
 // About the memory of a step and its Func, and that of each of its inputs and outputs.
@@ -196,6 +201,7 @@ func (n *Node) Body() *Program {
 		}
 		s.Inputs[i].Type = n.Type(i)
 	}
+	s.nested = true
 	body, err := n.compiler.Compile(s)
 	if n.Fail(err); n.err == nil {
 		n.body = body

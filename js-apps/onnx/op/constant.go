@@ -1,10 +1,13 @@
 package op
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
+	"math"
 
+	"concordat/js-apps/onnx/kernel"
 	"concordat/js-apps/onnx/tensor"
 )
 
@@ -28,6 +31,7 @@ type Constant struct {
 
 	file    io.ReaderAt // nil if the elements are in memory only
 	offset  int64
+	half    bool // the file has float16
 	loaded  *tensor.Tensor
 	budget  *Budget
 	counted int64 // bytes of loaded in budget
@@ -42,6 +46,17 @@ func Stored(
 		err = fmt.Errorf("%s %s does not have %d bytes", typ, shape, size)
 	}
 	return &Constant{Type: typ, Shape: shape, file: file, offset: offset, budget: b}, err
+}
+
+// StoredFloat16 is Stored for elements of float16, which it reads as float32.
+func StoredFloat16(
+	b *Budget, shape tensor.Shape, file io.ReaderAt, offset, size int64,
+) (*Constant, error) {
+	c, err := Stored(b, tensor.Float32, shape, file, offset, 2*size)
+	if c.half = true; err != nil {
+		err = fmt.Errorf("float16 %s does not have %d bytes", shape, size)
+	}
+	return c, err
 }
 
 // Held returns a constant whose elements are in memory, and counts them.
@@ -91,8 +106,16 @@ func (c *Constant) read(from int, into []byte) error {
 	if len(into) == 0 {
 		return nil
 	}
-	if n, err := c.file.ReadAt(into, c.offset+int64(from)*int64(c.Type.Size())); n < len(into) {
+	stored, size := into, c.Type.Size()
+	if c.half { // into the second half, from where widening overwrites only what it has read
+		stored, size = into[len(into)/2:], 2
+	}
+	if n, err := c.file.ReadAt(stored, c.offset+int64(from)*int64(size)); n < len(stored) {
 		return fmt.Errorf("reading weights: %w", err)
+	}
+	for i := 0; c.half && i < len(stored); i += 2 {
+		v := kernel.FromFloat16(binary.LittleEndian.Uint16(stored[i:]))
+		binary.LittleEndian.PutUint32(into[2*i:], math.Float32bits(v))
 	}
 	if c.Type == tensor.Bool {
 		for i, b := range into {

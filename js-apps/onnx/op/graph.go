@@ -13,8 +13,9 @@ type Value struct {
 	Constant *Constant // nil if it is known only in a run
 	Producer *Node     // nil for inputs and constants
 
-	reads int // by live nodes, and as an output of the graph
-	slot  int // its place in a run, from 1 on
+	port  *Port // of an input of the model
+	reads int   // by live nodes, and as an output of the graph
+	slot  int   // its place in a run, from 1 on
 }
 
 // Reads returns how often nodes read the value. An output of the graph counts as one more.

@@ -15,6 +15,8 @@ type Source struct {
 	Inputs, Outputs []Port
 	Constants       map[string]*Constant
 	Nodes           []*SourceNode
+
+	nested bool // it is the body of a node
 }
 
 // SourceNode is a node of a Source. An empty name stands for an input or output that is left out.
@@ -117,6 +119,9 @@ func (c *Compiler) link(s *Source) (*Graph, error) {
 			return nil, fmt.Errorf("the input %.64q has no type", p.Name)
 		}
 		v := &Value{Name: p.Name, Type: p.Type}
+		if !s.nested {
+			v.port = &p
+		}
 		l.graph.Inputs = append(l.graph.Inputs, v)
 		if err := l.define(p.Name, v); err != nil {
 			return nil, err
@@ -246,6 +251,8 @@ func (o *Operator) check(n *Node, outputs int) error {
 		needed = max(needed, len(n.Inputs))
 	}
 	switch since := max(o.Since, 1); {
+	case o.needsV2 && !n.V2():
+		return ErrNeedsV2
 	case n.Opset < since:
 		return fmt.Errorf("the model has opset %d, and %d or later is needed", n.Opset, since)
 	case len(n.Inputs) > max(o.MinIn, o.MaxIn):

@@ -43,6 +43,13 @@ func (n *Node) Fail(err error) {
 	}
 }
 
+// V2 reports whether the executor is concordat-onnx/2. Ask only where that changes the result: the
+// question marks the model as one that depends on its executor.
+func (n *Node) V2() bool {
+	n.compiler.UsesV2 = true
+	return !n.compiler.V1
+}
+
 // Input returns an input, or nil if it is left out.
 func (n *Node) Input(i int) *Value {
 	if i >= len(n.Inputs) {

@@ -15,8 +15,9 @@ import (
 
 // Domains of operators.
 const (
-	Standard = ""
-	ML       = "ai.onnx.ml"
+	Standard  = ""
+	ML        = "ai.onnx.ml"
+	Microsoft = "com.microsoft"
 )
 
 // Many is the MaxIn or MaxOut of an operator that takes or gives any number of tensors.
@@ -24,6 +25,9 @@ const Many = 1 << 20
 
 // ErrLimit is the error of a model or a run that needs more memory than it may have.
 var ErrLimit = errors.New("over the limit")
+
+// ErrNeedsV2 is the error for a part of a model that concordat-onnx/1 does not have.
+var ErrNeedsV2 = errors.New("it needs the executor concordat-onnx/2: vote for the model with that")
 
 // Operator describes an operator of ONNX in all versions from Since on.
 type Operator struct {
@@ -38,6 +42,16 @@ type Operator struct {
 	// Without it they have the type of the first input.
 	Results func(n *Node) []tensor.Type
 	Build   Build
+
+	needsV2 bool
+}
+
+// SinceV2 returns operators that concordat-onnx/1 refuses.
+func SinceV2(list ...Operator) []Operator {
+	for i := range list {
+		list[i].needsV2 = true
+	}
+	return list
 }
 
 // Build prepares a node once, while the model is loaded.
@@ -79,6 +93,9 @@ func Broadcast(a, b tensor.Shape) (tensor.Shape, error) {
 	return out, nil
 }
 
+// Float16 is ONNX's number for a type that concordat-onnx/2 reads and computes as float32.
+const Float16 = 10
+
 // unsupported names the most common of ONNX's other types.
 var unsupported = map[int64]string{10: "float16", 14: "complex64", 15: "complex128", 16: "bfloat16"}
 
@@ -88,7 +105,7 @@ func Type(number int64) (tensor.Type, error) {
 		return t, nil
 	}
 	if name := unsupported[number]; name != "" {
-		return 0, fmt.Errorf("elements of %s are not supported", name)
+		return 0, fmt.Errorf("elements of %s are not supported: export the model with float32", name)
 	}
 	return 0, fmt.Errorf("elements of type %d are not supported", number)
 }

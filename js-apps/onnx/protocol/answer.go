@@ -34,7 +34,14 @@ func (r *Request) Answer(model, version string, outputs Tensors) *Answer {
 
 // Body renders the answer as its request asked. jsonLength is the value for HeaderLength, "" if
 // all is JSON.
-func (a *Answer) Body() (body []byte, jsonLength string) { return join(a.render(a.order)) }
+func (a *Answer) Body() (body []byte, jsonLength string) { return a.Prepare()() }
+
+// Prepare does the costly part of Body: it renders all but the Proof. The function that it returns
+// adds the Proof as it is then.
+func (a *Answer) Prepare() func() (body []byte, jsonLength string) {
+	text, binary := a.render(a.order)
+	return func() ([]byte, string) { return join(append(a.Proof.append(text), '}'), binary) }
+}
 
 func join(text []byte, binary [][]byte) (body []byte, jsonLength string) {
 	if binary == nil {
@@ -50,9 +57,10 @@ func (a *Answer) MarshalJSON() ([]byte, error) {
 		order[i].Binary = false
 	}
 	text, _ := a.render(order)
-	return text, nil
+	return append(a.Proof.append(text), '}'), nil
 }
 
+// render writes the answer up to its Proof.
 func (a *Answer) render(order []Output) (text []byte, binary [][]byte) {
 	if order == nil {
 		order = a.Outputs.all(false)
@@ -62,8 +70,7 @@ func (a *Answer) render(order []Output) (text []byte, binary [][]byte) {
 	if a.ID != "" {
 		b = jsondoc.AppendString(append(b, `,"id":`...), a.ID)
 	}
-	b, binary = appendTensors(append(b, `,"outputs":`...), a.Outputs, order)
-	return append(a.Proof.append(b), '}'), binary
+	return appendTensors(append(b, `,"outputs":`...), a.Outputs, order)
 }
 
 // WithReceipt returns the results of Body with a JSON receipt as the last member.
@@ -85,6 +92,7 @@ func WithReceipt(body []byte, jsonLength string, receipt []byte) ([]byte, string
 // ParseAnswer reads an answer, as ParseRequest reads a request.
 func ParseAnswer(body []byte, jsonLength string) (*Answer, error) {
 	m, a := open(body, jsonLength), &Answer{}
+	m.answer = true
 	m.object(func(member string) {
 		switch member {
 		case "model_name":

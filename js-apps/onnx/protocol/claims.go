@@ -29,7 +29,7 @@ type Claims struct {
 	Salt     string `json:"salt"`
 }
 
-// NewClaims returns the claims of a run by this program's executor.
+// NewClaims returns the claims of a run by the newest executor.
 func NewClaims(model, input, output string, salt Salt) Claims {
 	return Claims{model, onnx.Version, input, output, hex.EncodeToString(salt[:])}
 }
@@ -127,12 +127,12 @@ func (c Claims) asked(r *Request) error {
 }
 
 // Replay checks the claims by computing again. run answers the request with the model of this
-// digest. It is called only if all else fits.
+// digest and the executor of the claims. It is called only if all else fits.
 func (c Claims) Replay(model string, r *Request, run func() (Tensors, error)) error {
 	if c.Model != model {
 		return untrue("they name the model %s, and this is %s", shown(c.Model), shown(model))
 	}
-	if c.Executor != onnx.Version {
+	if !onnx.Supports(c.Executor) {
 		return fmt.Errorf("the claims name the executor %s, and this program has %s: use a newer one",
 			shown(c.Executor), onnx.Version)
 	}

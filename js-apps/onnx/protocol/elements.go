@@ -126,6 +126,10 @@ func float[T tensor.Float](s *scanner) T {
 	switch string(w) {
 	case `NaN`, `"NaN"`:
 		return T(math.NaN())
+	case `null`:
+		if s.nullIsNaN {
+			return T(math.NaN())
+		}
 	case `Infinity`, `"Infinity"`:
 		return T(math.Inf(1))
 	case `-Infinity`, `"-Infinity"`:

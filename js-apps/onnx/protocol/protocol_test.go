@@ -56,6 +56,8 @@ func TestWrongRequestsSayWhatWasExpected(t *testing.T) {
 		`{}`:                                             `want "inputs"`,
 		`{"inputs":[]} x`:                                "want the end of the JSON",
 		`{"inputs":[],"inputs":[]}`:                      `"inputs" comes twice`,
+		`{"inputs":[],"Inputs":[]}`:                      `"Inputs" comes twice`,
+		`{"inputs":[{"Data":[1]}]}`:                      `"Data" must be written in lower case`,
 		`{"inputs":[{"name":"x"}]}`:                      "want name, datatype and shape",
 		`{"inputs":[],"outputs":[{}]}`:                   "a name of its own",
 		`{"x":` + strings.Repeat("[", 100):               "more than 64 levels",

@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"slices"
 
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger/jsondoc"
 )
 
@@ -43,8 +45,55 @@ type Output struct {
 }
 
 // ParseRequest reads a request. jsonLength is the value of HeaderLength, "" without that header.
+// It refuses null as an element: a script's JSON.stringify writes that for an infinity, too.
 func ParseRequest(body []byte, jsonLength string) (*Request, error) {
-	m, r := open(body, jsonLength), &Request{}
+	return open(body, jsonLength).request()
+}
+
+// ParseClientRequest is ParseRequest for the clients of the protocol, which send NaN as null.
+func ParseClientRequest(body []byte, jsonLength string) (*Request, error) {
+	m := open(body, jsonLength)
+	m.nullIsNaN = true
+	return m.request()
+}
+
+// ParseRawRequest reads a body without JSON, for which HeaderLength is 0. It is the binary data of
+// the model's only input, or one string without its length. It asks for all outputs as binary data.
+func ParseRawRequest(body []byte, inputs []onnx.Port) (*Request, error) {
+	if len(inputs) != 1 {
+		return nil, fmt.Errorf("%w: a request without JSON needs a model with one input", ErrRequest)
+	}
+	t, err := rawTensor(body, inputs[0])
+	if err != nil {
+		return nil, fmt.Errorf("%w: the input %s: %w", ErrRequest, shown(inputs[0].Name), err)
+	}
+	r := &Request{Inputs: Tensors{inputs[0].Name: t}, Binary: true}
+	if err := r.Check(); err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrRequest, err)
+	}
+	return r, nil
+}
+
+// rawTensor takes the one size that varies from the length of the data.
+func rawTensor(data []byte, p onnx.Port) (*tensor.Tensor, error) {
+	shape, varying := slices.Clone(p.Shape), slices.Index(p.Shape, -1)
+	if p.Shape == nil || slices.Contains(p.Shape[varying+1:], -1) {
+		return nil, errors.New("a request without JSON cannot tell more than one size")
+	}
+	if varying >= 0 {
+		shape[varying] = 1
+	}
+	if p.Type == tensor.String {
+		return tensor.New(shape, []string{string(data)})
+	}
+	if varying >= 0 {
+		shape[varying] = len(data) / max(shape.Product()*p.Type.Size(), 1)
+	}
+	return tensor.FromBytes(p.Type, shape, data)
+}
+
+func (m *message) request() (*Request, error) {
+	r := &Request{}
 	var asJSON map[string]bool
 	m.object(func(member string) {
 		switch member {

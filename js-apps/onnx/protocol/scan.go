@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"unicode/utf8"
 )
 
@@ -23,6 +24,9 @@ type scanner struct {
 	text []byte
 	at   int
 	err  error
+
+	nullIsNaN bool // in the data of floats
+	answer    bool // the text is an answer, whose members are all spelled as the service does
 }
 
 func (s *scanner) fail(format string, args ...any) {
@@ -79,14 +83,16 @@ func (s *scanner) between(open, end byte, what string, item func()) {
 func (s *scanner) list(item func()) { s.between('[', ']', "a list", item) }
 
 // object calls member at each value that is not null. It refuses a name that comes twice, since
-// two readers might take different ones.
+// two readers might take different ones. Some readers, such as encoding/json, ignore case.
 func (s *scanner) object(member func(name string)) {
 	seen := make([]string, 0, 8)
 	s.between('{', '}', "an object", func() {
 		name := s.name()
 		switch {
-		case slices.Contains(seen, name):
+		case containsFold(seen, name):
 			s.fail("the member %s comes twice", shown(name))
+		case s.miscased(name):
+			s.fail("the member %s must be written in lower case", shown(name))
 		case len(seen) == maxMembers:
 			s.fail("an object has more than %d members", maxMembers)
 		case bytes.HasPrefix(s.rest(), []byte("null")):
@@ -96,6 +102,23 @@ func (s *scanner) object(member func(name string)) {
 		}
 		seen = append(seen, name)
 	})
+}
+
+// answerMembers are the names that an answer has, at any level.
+var answerMembers = strings.Fields("model_name model_version id outputs parameters receipt " +
+	"name datatype shape data binary_data_size claims transaction_id")
+
+// miscased reports whether other readers would take a member for one that this one does not see.
+// In a request only data matters: it could stand beside binary data.
+func (s *scanner) miscased(name string) bool {
+	if !s.answer {
+		return name != "data" && strings.EqualFold(name, "data")
+	}
+	return !slices.Contains(answerMembers, name) && containsFold(answerMembers, name)
+}
+
+func containsFold(names []string, name string) bool {
+	return slices.ContainsFunc(names, func(have string) bool { return strings.EqualFold(have, name) })
 }
 
 func (s *scanner) rest() []byte {

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/js-apps/onnx"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 )
@@ -27,8 +28,10 @@ func TestTheExampleOfTheSpecification(t *testing.T) {
 	fixture.Decode(t, []byte(text), &example)
 	r := fixture.Must(ParseRequest(example.Request, ""))(t)
 	a := fixture.Must(ParseAnswer(example.Answer, ""))(t)
-	claims := NewClaims(fmt.Sprintf("%x", sha256.Sum256(nil)), r.Inputs.Digest(), a.Outputs.Digest(),
-		Salt{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}).String()
+	made := NewClaims(fmt.Sprintf("%x", sha256.Sum256(nil)), r.Inputs.Digest(), a.Outputs.Digest(),
+		Salt{0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15})
+	made.Executor = onnx.Version1
+	claims := made.String()
 	fixture.Equal(t, claims, example.Claims)
 	digest := ledger.Digest(sha256.Sum256([]byte(claims)))
 	fixture.Equal(t, digest.Hex(), example.Digest)

@@ -16,6 +16,13 @@ import (
 // MaxTensors bounds the inputs and the outputs of a message.
 const MaxTensors = 4096
 
+// MaxOutputs bounds the bytes of the outputs of one inference. As JSON they take several times as
+// much.
+const MaxOutputs = 32 << 20
+
+// ErrOutputsTooLarge is the error for outputs of more than MaxOutputs.
+var ErrOutputsTooLarge = fmt.Errorf("the outputs take more than %d MiB: send fewer rows, or name the outputs that you need", MaxOutputs>>20)
+
 // Tensors are the inputs or the outputs of a model, by name.
 type Tensors map[string]*tensor.Tensor
 
@@ -126,7 +133,7 @@ func (m *message) description() description {
 		case "data":
 			from := m.at
 			m.skip(0)
-			d.data = scanner{text: m.text[:m.at], at: from}
+			d.data = scanner{text: m.text[:m.at], at: from, nullIsNaN: m.nullIsNaN}
 		case "parameters":
 			m.parameter("binary_data_size", func() { d.binarySize = m.size() })
 		default:

@@ -14,7 +14,7 @@ import (
 
 // Operators lists the operators of this package.
 var Operators = slices.Concat(unaries, binaries, reductions, orders, shapes, moves, gathers,
-	sources, []op.Operator{scan})
+	sources, activations, []op.Operator{scan})
 
 // numeric builds the operators that compute in every type of numbers. Go cannot pass a generic
 // function on, so they are methods of one generic type, and the type is chosen in one place.

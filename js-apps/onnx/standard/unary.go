@@ -89,7 +89,7 @@ func each[T any](f func(T) T) func(dst, x []T) {
 	}
 }
 
-// widened applies a function that is exact in float32 too.
+// widened applies a function of float64, and rounds its result.
 func widened(f func(float64) float64) func(dst, x []float32) {
 	return each(func(v float32) float32 { return float32(f(float64(v))) })
 }
@@ -204,6 +204,9 @@ func (numbers[T]) clip(n *op.Node) op.Func {
 }
 
 func castType(n *op.Node) []tensor.Type {
+	if n.Int("to", 0) == op.Float16 && n.V2() {
+		return []tensor.Type{tensor.Float32}
+	}
 	to, err := op.Type(int64(n.Int("to", 0)))
 	n.Fail(err)
 	return []tensor.Type{to}
@@ -211,6 +214,9 @@ func castType(n *op.Node) []tensor.Type {
 
 func cast(n *op.Node) op.Func {
 	to := n.Outputs[0].Type
+	if n.Int("to", 0) == op.Float16 {
+		return castToFloat16
+	}
 	if to == n.Type(0) {
 		return identity
 	}
@@ -221,4 +227,17 @@ func cast(n *op.Node) op.Func {
 		}
 		return array.Convert(c, dst, c.Input(0))
 	}
+}
+
+func castToFloat16(c *op.Call) error {
+	x, err1 := array.As[float64](c, c.Input(0))
+	dst, err2 := op.Make[float32](c, 0, c.Input(0).Shape())
+	if err := cmp.Or(err1, err2); err != nil {
+		return err
+	}
+	return array.Map(c, dst, x, func(dst []float32, x []float64) {
+		for i, v := range x {
+			dst[i] = kernel.RoundToFloat16(v)
+		}
+	})
 }

@@ -52,6 +52,11 @@ func explain(err error, file string, text []byte) error {
 	if why := notProposal(text); why != "" && errors.As(err, &refused) {
 		return &told{fmt.Sprintf("%s: %s (%s)", file, why, untraced(err.Error())), err}
 	}
+	if errors.As(err, &refused) &&
+		strings.Contains(refused.Message, "executor must be one of concordat-onnx/1") {
+		return &told{untraced(err.Error()) +
+			": the service's constitution is older; members add the executor with `concordat gov constitution --upgrade`", err}
+	}
 	for _, action := range constitution.Missing("") {
 		if errors.As(err, &refused) &&
 			strings.Contains(refused.Message, action+": no such action") {

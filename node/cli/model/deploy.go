@@ -4,16 +4,11 @@ package model
 
 import (
 	"context"
-	"crypto/sha256"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -24,55 +19,6 @@ import (
 	"concordat/node/cli/shell"
 	"concordat/node/client"
 )
-
-// hashed is an open file with its digest.
-type hashed struct {
-	*os.File
-	digest string
-	size   int64
-}
-
-func openHashed(name string) (*hashed, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	h := sha256.New()
-	size, err := io.Copy(h, io.NewSectionReader(f, 0, onnx.MaxFileSize+1))
-	if err == nil && size > onnx.MaxFileSize {
-		err = fmt.Errorf("%s: a model has at most %d bytes", name, onnx.MaxFileSize)
-	}
-	if err != nil {
-		return nil, errors.Join(err, f.Close())
-	}
-	return &hashed{f, hex.EncodeToString(h.Sum(nil)), size}, nil
-}
-
-// load loads the model in the file, as a node would.
-func (f *hashed) load(ctx context.Context) (*onnx.Model, error) {
-	m, err := loadBounded(ctx, f, f.size)
-	if err != nil {
-		return nil, shell.Refused(fmt.Errorf("%s: %w", f.Name(), err))
-	}
-	return m, nil
-}
-
-// loadBounded keeps a small file from taking all time or memory here. Only the nodes know their own
-// limit of memory.
-func loadBounded(ctx context.Context, r io.ReaderAt, size int64) (*onnx.Model, error) {
-	bounded, cancel := context.WithTimeout(ctx, onnx.LoadTime)
-	defer cancel()
-	m, err := onnx.Load(bounded, r, size, onnx.Limits{Memory: onnx.DefaultMemory + 4*size})
-	if errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		err = fmt.Errorf("the model did not load within the %s that nodes give it", onnx.LoadTime)
-	}
-	return m, err
-}
-
-// modelName returns the file's name without its ending.
-func (f *hashed) modelName() string {
-	return strings.TrimSuffix(filepath.Base(f.Name()), filepath.Ext(f.Name()))
-}
 
 func (a app) proposeCmd() *cobra.Command {
 	c := gov.Action(a.App, "set_model")
@@ -85,23 +31,32 @@ func (a app) proposeCmd() *cobra.Command {
 	flags := c.Flags()
 	flags.Lookup("digest").Hidden, flags.Lookup("size").Hidden = true, true
 	flags.Lookup("name").Usage = "the model's name (default: that of the file, without its ending)"
-	c.PreRunE = func(c *cobra.Command, args []string) error { return describe(c, args[0]) }
+	c.PreRunE = func(c *cobra.Command, args []string) error { return a.describe(c, args[0]) }
 	return c
 }
 
 // describe sets the flags of set_model that follow from a file, if nodes would take it.
-func describe(c *cobra.Command, name string) error {
+func (a app) describe(c *cobra.Command, name string) error {
 	f, err := openHashed(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	if _, err := f.load(c.Context()); err != nil {
+	a.warnOfExternalData(f)
+	flags, executor := c.Flags(), ""
+	if flags.Changed("executor") {
+		executor = flags.Lookup("executor").Value.String()
+	}
+	m, err := a.load(c.Context(), f, executor)
+	if err != nil {
 		return err
 	}
-	flags := c.Flags()
+	// An older constitution would choose its own executor in silence. Named, the new one is refused.
+	if executor == "" && m.DependsOnExecutor() {
+		err = flags.Set("executor", onnx.Version)
+	}
 	if !flags.Changed("name") {
-		err = flags.Set("name", f.modelName())
+		err = errors.Join(err, flags.Set("name", f.modelName()))
 	}
 	return errors.Join(err, flags.Set("digest", f.digest),
 		flags.Set("size", strconv.FormatInt(f.size, 10)))
@@ -156,6 +111,7 @@ func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
 		return err
 	}
 	defer file.Close()
+	a.warnOfExternalData(file)
 	ctx, cancel := context.WithTimeout(ctx, f.timeout)
 	defer cancel()
 	model := f.name
@@ -232,5 +188,19 @@ func writeModels(w io.Writer, list []client.Model) {
 		fmt.Fprintf(w, "%s %s: %s\n  %d bytes, licence %q, callers %s\n", plain.Line(m.Name),
 			plain.Line(m.Digest), plain.Line(state), m.Size, m.Licence,
 			plain.Line(string(m.Callers)))
+		writeAdvice(w, m)
 	}
+}
+
+// writeAdvice says whether a new vote would answer better.
+func writeAdvice(w io.Writer, m client.Model) {
+	if m.BetterWith == "" {
+		return
+	}
+	condition := ""
+	if m.BetterUnchecked {
+		condition = ", if `concordat model inspect` says that it depends on the executor"
+	}
+	fmt.Fprintf(w, "  voted for %s: a new vote for %s would answer better%s\n",
+		plain.Line(m.Executor), plain.Line(m.BetterWith), condition)
 }

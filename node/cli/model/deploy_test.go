@@ -28,8 +28,8 @@ func TestALoadEndsWhenThatOfANodeWould(t *testing.T) {
 		Nodes:   []onnxtest.Node{{Op: "Abs", In: "x", Out: "y"}},
 	}).Bytes())
 	synctest.Test(t, func(t *testing.T) {
-		fixture.Must(loadBounded(t.Context(), file, file.Size()))(t)
-		_, err := loadBounded(t.Context(), slowFile{file}, file.Size())
+		fixture.Must(loadBounded(t.Context(), file, file.Size(), ""))(t)
+		_, err := loadBounded(t.Context(), slowFile{file}, file.Size(), "")
 		fixture.Contains(t, fmt.Sprint(err), "did not load within the 5m0s")
 	})
 }

@@ -19,6 +19,7 @@ func Command(of *shell.App) *cobra.Command {
 		Example: "  concordat model propose loan-risk.onnx --licence MIT --all-users --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat model upload loan-risk.onnx --member-cert alice_cert.pem --member-key alice_privk.pem",
 	},
-		a.inspectCmd(), a.runCmd(), a.proposeCmd(), a.uploadCmd(), a.listCmd(), a.replayCmd(),
+		a.inspectCmd(), a.runCmd(), a.packCmd(), a.proposeCmd(), a.uploadCmd(), a.listCmd(),
+		a.replayCmd(),
 	)
 }

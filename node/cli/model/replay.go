@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"net/url"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -75,11 +76,15 @@ type replayed struct {
 	ClaimsDigest string `json:"claims_digest"`
 	ClaimsFile   string `json:"claims_file"`
 	ReceiptFile  string `json:"receipt_file,omitempty"`
+	// Transaction is the one that the answer names. Only a receipt proves it.
+	Transaction string `json:"transaction_id,omitempty"`
+	// Unproven names the members of the answer that neither claims nor receipt cover.
+	Unproven []string `json:"unproven,omitempty"`
 }
 
 func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 	name := files[len(files)-1]
-	r, err := readMessage(a, files[len(files)-2], protocol.ParseRequest)
+	r, err := readMessage(a, files[len(files)-2], protocol.ParseClientRequest)
 	if err != nil {
 		return err
 	}
@@ -93,15 +98,15 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 	}
 	out := replayed{
 		Valid: true, By: "this program", Model: claims.Model, ClaimsFile: f.claims,
-		ReceiptFile:  f.receipt,
+		ReceiptFile: f.receipt, Transaction: answer.Transaction, Unproven: unproven(answer, f.ask),
 		ClaimsDigest: fmt.Sprintf("%x", sha256.Sum256([]byte(answer.Claims))),
 	}
-	switch err = claims.Cover(r, answer); {
+	switch err = cmp.Or(claims.Cover(r, answer), sameTransaction(answer)); {
 	case err != nil:
 	case f.ask:
 		out.By, err = "a node of the service", a.askNode(ctx, f, r, answer)
 	default:
-		err = f.recompute(ctx, files[0], r, claims)
+		err = a.recompute(ctx, f.memory, files[0], r, claims)
 	}
 	if errors.Is(err, protocol.ErrFalse) {
 		return shell.Refused(fmt.Errorf("%s: %w", name, err))
@@ -113,6 +118,35 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 		return err
 	}
 	return a.Print(out, func(w io.Writer) { out.write(w, name) })
+}
+
+// sameTransaction checks that an answer names the transaction of its own receipt. Whether that
+// receipt is valid is for `receipt verify` to say.
+func sameTransaction(answer *protocol.Answer) error {
+	var receipt struct {
+		Leaf struct {
+			Evidence string `json:"commit_evidence"`
+		} `json:"leaf_components"`
+	}
+	if answer.Receipt == nil || answer.Transaction == "" {
+		return nil
+	}
+	if json.Unmarshal(answer.Receipt, &receipt) != nil ||
+		!strings.HasPrefix(receipt.Leaf.Evidence, "ce:"+answer.Transaction+":") {
+		return fmt.Errorf("%w: the answer names another transaction than its receipt", protocol.ErrFalse)
+	}
+	return nil
+}
+
+// unproven lists what an answer says beside its claims. A node that is asked checks the name.
+func unproven(answer *protocol.Answer, asked bool) (members []string) {
+	if !asked {
+		members = append(members, "model_name")
+	}
+	if answer.ID != "" {
+		members = append(members, "id")
+	}
+	return members
 }
 
 // keep writes the files for `receipt verify`.
@@ -130,11 +164,19 @@ func (f *replayFlags) keep(answer *protocol.Answer) error {
 func (r *replayed) write(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s is exact: %s computed the same bits\n", name, r.By)
 	fmt.Fprintf(w, "  model     %s\n  claims    %s\n", plain.Line(r.Model), r.ClaimsDigest)
-	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s --inference\n",
+	if len(r.Unproven) > 0 {
+		fmt.Fprintf(w, "  unproven  %s: compare the model's digest with the vote\n",
+			strings.Join(r.Unproven, ", "))
+	}
+	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s --inference",
 		shell.Word(cmp.Or(r.ReceiptFile, "RECEIPT")), shell.Word(r.ClaimsFile))
+	if r.Transaction != "" {
+		fmt.Fprintf(w, " --transaction %s", shell.Word(plain.Line(r.Transaction)))
+	}
+	fmt.Fprintln(w)
 }
 
-func (f *replayFlags) recompute(ctx context.Context, model string, r *protocol.Request,
+func (a app) recompute(ctx context.Context, memory memoryFlag, model string, r *protocol.Request,
 	claims protocol.Claims) error {
 	file, err := openHashed(model)
 	if err != nil {
@@ -142,7 +184,11 @@ func (f *replayFlags) recompute(ctx context.Context, model string, r *protocol.R
 	}
 	defer file.Close()
 	return claims.Replay(file.digest, r, func() (protocol.Tensors, error) {
-		return f.memory.compute(ctx, file, r)
+		m, err := a.load(ctx, file, claims.Executor)
+		if err != nil {
+			return nil, err
+		}
+		return memory.compute(ctx, m, r)
 	})
 }
 

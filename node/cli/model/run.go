@@ -3,6 +3,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,13 +30,9 @@ func (m *memoryFlag) add(c *cobra.Command) {
 		"most MiB that the tensors of the run may take")
 }
 
-// compute answers a request with the model in a file.
-func (m memoryFlag) compute(ctx context.Context, f *hashed,
+// compute answers a request.
+func (m memoryFlag) compute(ctx context.Context, model *onnx.Model,
 	r *protocol.Request) (protocol.Tensors, error) {
-	model, err := f.load(ctx)
-	if err != nil {
-		return nil, err
-	}
 	outputs, err := model.Run(ctx, r.Inputs, onnx.Options{
 		Threads: runtime.GOMAXPROCS(0), Memory: int64(m) << 20, Outputs: r.Wanted(),
 	})
@@ -46,6 +43,8 @@ func (m memoryFlag) compute(ctx context.Context, f *hashed,
 		return nil, shell.Refused(err)
 	case err != nil:
 		return nil, err
+	case protocol.Tensors(outputs).Size() > protocol.MaxOutputs:
+		return nil, shell.Refused(protocol.ErrOutputsTooLarge)
 	}
 	return outputs, protocol.Tensors(outputs).Check()
 }
@@ -73,6 +72,7 @@ func readMessage[M any](a app, name string, parse func([]byte, string) (*M, erro
 
 func (a app) runCmd() *cobra.Command {
 	var memory memoryFlag
+	var executor string
 	c := &cobra.Command{
 		Use: "run MODEL REQUEST", Short: "Run a model on this machine, as a node would",
 		Long: "MODEL is an ONNX file. REQUEST is a file with a request of the Open Inference Protocol; - reads standard input. Prints\n" +
@@ -80,24 +80,29 @@ func (a app) runCmd() *cobra.Command {
 		Example: "  concordat model run loan-risk.onnx request.json",
 		Args:    shell.ExactArgs(2, "the model's ONNX file and the request's file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.run(c.Context(), memory, args[0], args[1])
+			return a.run(c.Context(), memory, executor, args[0], args[1])
 		},
 	}
 	memory.add(c)
+	addExecutorFlag(c, &executor)
 	return c
 }
 
-func (a app) run(ctx context.Context, memory memoryFlag, model, request string) error {
+func (a app) run(ctx context.Context, memory memoryFlag, executor, model, request string) error {
 	f, err := openHashed(model)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	r, err := readMessage(a, request, protocol.ParseRequest)
+	r, err := readMessage(a, request, protocol.ParseClientRequest)
 	if err != nil {
 		return err
 	}
-	outputs, err := memory.compute(ctx, f, r)
+	m, err := a.load(ctx, f, executor)
+	if err != nil {
+		return err
+	}
+	outputs, err := memory.compute(ctx, m, r)
 	if err != nil {
 		return err
 	}
@@ -119,10 +124,13 @@ type contents struct {
 	Inputs    []protocol.Port `json:"inputs"`
 	Outputs   []protocol.Port `json:"outputs"`
 	Operators []string        `json:"operators"`
+	Depends   bool            `json:"depends_on_executor"`
+	External  []string        `json:"external_data,omitempty"`
 }
 
 func (a app) inspectCmd() *cobra.Command {
 	var request bool
+	var executor string
 	c := &cobra.Command{
 		Use: "inspect MODEL", Short: "Show what a model takes and gives, and whether nodes can run it",
 		Long: "Loads an ONNX file as a node would. Prints the digest that members vote for, the inputs, outputs and operators, and the\n" +
@@ -131,29 +139,32 @@ func (a app) inspectCmd() *cobra.Command {
 			"  concordat model inspect loan-risk.onnx --request > request.json",
 		Args: shell.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.inspect(c.Context(), args[0], request)
+			return a.inspect(c.Context(), args[0], executor, request)
 		},
 	}
-	c.Flags().BoolVar(&request, "request", false, "print only a request of zeros that fits the model")
+	c.Flags().BoolVar(&request, "request", false,
+		"print only a request that fits the model, of zeros and known categories")
+	addExecutorFlag(c, &executor)
 	return c
 }
 
-func (a app) inspect(ctx context.Context, name string, request bool) error {
+func (a app) inspect(ctx context.Context, name, executor string, request bool) error {
 	f, err := openHashed(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
-	m, err := f.load(ctx)
+	m, err := a.load(ctx, f, executor)
 	if err != nil {
 		return err
 	}
 	if request {
-		return a.printZeros(m.Inputs())
+		return a.printZeros(m)
 	}
 	out := contents{
-		f.digest, f.size, onnx.Version, m.Memory(), m.NeedsFastKernels(),
+		f.digest, f.size, cmp.Or(executor, onnx.Version), m.Memory(), m.NeedsFastKernels(),
 		protocol.Ports(m.Inputs()), protocol.Ports(m.Outputs()), m.Operators(),
+		m.DependsOnExecutor(), f.External(),
 	}
 	return a.Print(out, func(w io.Writer) { out.write(w, name) })
 }
@@ -162,9 +173,15 @@ func (c *contents) write(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s can be run by %s\n", name, c.Executor)
 	fmt.Fprintf(w, "  digest    %s\n", c.Digest)
 	fmt.Fprintf(w, "  size      %d bytes, %d in memory\n", c.Size, c.Memory)
+	if len(c.External) > 0 {
+		fmt.Fprintf(w, "  packed    with the external data %q\n", c.External)
+	}
 	writePorts(w, "input", c.Inputs)
 	writePorts(w, "output", c.Outputs)
 	fmt.Fprintf(w, "  operators %s\n", plain.Line(strings.Join(c.Operators, " ")))
+	if c.Depends {
+		fmt.Fprintf(w, "  depends   on the executor: %s refuses it, or may answer wrongly\n", onnx.Version1)
+	}
 	if c.Neural {
 		fmt.Fprintln(w, "  served    only by nodes whose processor has AVX2 and FMA")
 	}
@@ -184,9 +201,9 @@ func writePorts(w io.Writer, kind string, ports []protocol.Port) {
 const maxZeros = 64 << 20
 
 // printZeros prints a request with 1 for each size that varies.
-func (a app) printZeros(ports []onnx.Port) error {
+func (a app) printZeros(m *onnx.Model) error {
 	r, total := protocol.Request{Inputs: protocol.Tensors{}}, int64(0)
-	for _, p := range ports {
+	for _, p := range m.Inputs() {
 		shape := slices.Clone(p.Shape)
 		for i, size := range shape {
 			if size < 0 {
@@ -201,6 +218,32 @@ func (a app) printZeros(ports []onnx.Port) error {
 			return err
 		}
 	}
+	for _, e := range m.Examples() {
+		suggest(r.Inputs[e.Input], e)
+	}
 	_, err := fmt.Fprintf(a.Out, "%s\n", r.JSON())
 	return err
+}
+
+// suggest writes an example into its column of an input.
+func suggest(t *tensor.Tensor, e onnx.Example) {
+	width := t.Shape()[max(t.Rank()-1, 0):].Product()
+	for _, text := range tensor.Data[string](e.Value) {
+		fillColumn(tensor.Data[string](t), width, e.Column, text)
+	}
+	for _, n := range tensor.Data[int64](e.Value) {
+		fillColumn(tensor.Data[int64](t), width, e.Column, n)
+		fillColumn(tensor.Data[int32](t), width, e.Column, int32(n))
+		fillColumn(tensor.Data[float32](t), width, e.Column, float32(n))
+		fillColumn(tensor.Data[float64](t), width, e.Column, float64(n))
+	}
+}
+
+// fillColumn sets a column of all rows, or all columns if it is negative.
+func fillColumn[T any](data []T, width, column int, v T) {
+	for i := range data {
+		if column < 0 || i%width == column {
+			data[i] = v
+		}
+	}
 }

@@ -40,6 +40,7 @@ func TestTheProtocolThroughABackup(t *testing.T) {
 	w.vote("risk", loanRisk(t), terms)
 	service.Wait(t, "the vote", func() bool { return w.ask("", "GET /v2", "").Status == 200 })
 	w.refused(w.ask("user0", infer, request), 503, "upload")
+	w.refused(w.ask("", "GET /v2/health/ready", ""), 503, "risk is not ready")
 	digest := w.deploy("risk", loanRisk(t), terms)
 	w.deploy("quiet", loanRisk(t), service.Args{"anyone": true, "auditors": terms["auditors"]})
 

@@ -18,6 +18,8 @@ type model struct {
 	inputs map[string]*tensor.Tensor
 	source *rand.PCG
 	values int
+
+	executor string
 }
 
 func newModel(opset int) *model {

@@ -19,6 +19,7 @@ import (
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/standard"
 	"concordat/js-apps/onnx/tensor"
+	"concordat/js-apps/onnx/text"
 )
 
 const table = "testdata/digests.txt"
@@ -28,7 +29,8 @@ var add = flag.Bool("add", false, "append the digests of new models to the table
 // digest runs a model, and hashes its outputs in order.
 func digest(t *testing.T, m *model, threads int) string {
 	file := m.Bytes()
-	loaded, err := onnx.Load(t.Context(), bytes.NewReader(file), int64(len(file)), onnx.Limits{})
+	loaded, err := onnx.Load(t.Context(), bytes.NewReader(file), int64(len(file)),
+		onnx.Limits{Executor: m.executor})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -44,14 +46,14 @@ func digest(t *testing.T, m *model, threads int) string {
 	return fmt.Sprintf("%x", hash.Sum(nil))
 }
 
-// A digest never changes: receipts name concordat-onnx/1, and auditors compute their outputs again.
+// A digest never changes: receipts name their executor, and auditors compute their outputs again.
 func TestOutputsHaveTheBitsOfTheTable(t *testing.T) {
-	text, err := os.ReadFile(table)
+	lines, err := os.ReadFile(table)
 	if err != nil {
 		t.Fatal(err)
 	}
 	all, want := models(), map[string]string{}
-	for line := range strings.Lines(string(text)) {
+	for line := range strings.Lines(string(lines)) {
 		sum, name, _ := strings.Cut(strings.TrimSpace(line), "  ")
 		if want[name] = sum; all[name] == nil {
 			t.Errorf("the model %q of the table is gone", name)
@@ -61,7 +63,7 @@ func TestOutputsHaveTheBitsOfTheTable(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			if *add && want[name] == "" {
 				want[name] = digest(t, all[name], 1)
-				text = fmt.Appendf(text, "%s  %s\n", want[name], name)
+				lines = fmt.Appendf(lines, "%s  %s\n", want[name], name)
 			}
 			for _, threads := range []int{1, 3} {
 				if got := digest(t, all[name], threads); got != want[name] {
@@ -71,7 +73,7 @@ func TestOutputsHaveTheBitsOfTheTable(t *testing.T) {
 		})
 	}
 	if *add {
-		if err := os.WriteFile(table, text, 0o644); err != nil {
+		if err := os.WriteFile(table, lines, 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -80,16 +82,16 @@ func TestOutputsHaveTheBitsOfTheTable(t *testing.T) {
 // exact are the operators that only move, compare or choose elements, and so cannot round.
 const exact = `
 	And ArrayFeatureExtractor Binarizer CategoryMapper Concat Constant ConstantOfShape Equal Expand
-	FeatureVectorizer Gather GatherElements GatherND Greater GreaterOrEqual Identity Imputer IsNaN
+	FeatureVectorizer Gather GatherElements GatherND Greater GreaterOrEqual Identity Imputer IsInf IsNaN
 	LabelEncoder Less LessOrEqual Not OneHot OneHotEncoder Or Pad Scan Shape Slice Split Squeeze
-	Tile Trilu Unsqueeze Where Xor ZipMap`
+	StringNormalizer Tile Tokenizer Trilu Unsqueeze Where Xor ZipMap`
 
 func TestEveryOperatorThatComputesIsInAModel(t *testing.T) {
 	var used []onnxtest.Node
 	for _, m := range models() {
 		used = append(used, m.Nodes...)
 	}
-	for _, o := range slices.Concat(standard.Operators, neural.Operators, ml.Operators) {
+	for _, o := range slices.Concat(standard.Operators, neural.Operators, ml.Operators, text.Operators) {
 		name := strings.TrimPrefix(o.Domain+"."+o.Name, ".")
 		if !slices.Contains(strings.Fields(exact), o.Name) &&
 			!slices.ContainsFunc(used, func(n onnxtest.Node) bool { return n.Op == name }) {

@@ -4,6 +4,7 @@ import (
 	"math"
 	"strings"
 
+	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
 )
 
@@ -15,6 +16,10 @@ func models() map[string]*model {
 	put := func(name string, opset int, build func(m *model)) {
 		all[name] = newModel(opset)
 		build(all[name])
+		all[name].executor = onnx.Version1
+		second := *all[name]
+		second.executor = onnx.Version
+		all[name+", second executor"] = &second
 	}
 	for _, typ := range []tensor.Type{tensor.Float32, tensor.Float64} {
 		for name, build := range map[string]func(*model, tensor.Type){
@@ -33,6 +38,14 @@ func models() map[string]*model {
 		"linear models": linearModels, "support vector machines": machines,
 	} {
 		put(name, 21, build)
+	}
+	for name, build := range map[string]func(*model){
+		"activations": activations, "recurrent networks": recurrent, "decoder": decoder,
+		"term frequencies": termFrequencies,
+	} {
+		all[name] = newModel(24)
+		all[name].executor = onnx.Version
+		build(all[name])
 	}
 	return all
 }

@@ -11,19 +11,22 @@ import (
 	"concordat/js-apps/onnx/neural"
 	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/standard"
+	"concordat/js-apps/onnx/text"
 )
 
 func read(t *testing.T, name string) string {
-	text, err := os.ReadFile("../../../" + name)
+	content, err := os.ReadFile("../../../" + name)
 	if err != nil {
 		t.Fatal(err)
 	}
-	return strings.Join(strings.Fields(string(text)), " ")
+	return strings.Join(strings.Fields(string(content)), " ")
 }
 
 func TestTheSpecificationListsAllOperators(t *testing.T) {
 	spec := read(t, "docs/spec/onnx.md")
-	for _, list := range [][]op.Operator{neural.Operators, standard.Operators, ml.Operators} {
+	for _, list := range [][]op.Operator{
+		neural.Operators, standard.Operators, ml.Operators, text.Operators,
+	} {
 		var names []string
 		for _, o := range list {
 			names = append(names, o.Name)

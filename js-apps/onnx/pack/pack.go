@@ -1,0 +1,171 @@
+// Package pack makes one ONNX file of a model and its external data, as PyTorch exports them. It
+// holds neither in memory. The same files always give the same bytes, and so the same digest.
+package pack
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"sort"
+	"strings"
+
+	"concordat/js-apps/onnx"
+)
+
+// maxFiles bounds the files of external data, which stay open.
+const maxFiles = 4096
+
+// File is a model as one file. A model without external data has the bytes of its own file.
+type File struct {
+	*io.SectionReader
+	name     string
+	model    *os.File
+	external map[string]*io.SectionReader // by location
+	opened   []io.Closer
+}
+
+// Open opens a model, and the external data that it names in its own folder or below.
+func Open(name string) (*File, error) {
+	model, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	f := &File{name: name, model: model, external: map[string]*io.SectionReader{}}
+	if err := f.pack(); err != nil {
+		return nil, errors.Join(fmt.Errorf("%s: %w", name, err), f.Close())
+	}
+	return f, nil
+}
+
+var errTooLarge = fmt.Errorf("a model has at most %d bytes", onnx.MaxFileSize)
+
+func (f *File) pack() error {
+	info, err := f.model.Stat()
+	switch {
+	case err != nil:
+		return err
+	case info.IsDir():
+		return errors.New("it is a directory")
+	case info.Size() > onnx.MaxFileSize:
+		return errTooLarge
+	}
+	parts, err := inline(io.NewSectionReader(f.model, 0, info.Size()), f.open)
+	if err != nil {
+		return err
+	}
+	if parts.size() > onnx.MaxFileSize {
+		return errTooLarge
+	}
+	f.SectionReader = parts.join()
+	return nil
+}
+
+// Name returns the name that Open was given.
+func (f *File) Name() string { return f.name }
+
+// External returns the sorted locations of the external data.
+func (f *File) External() []string { return slices.Sorted(maps.Keys(f.external)) }
+
+// Close closes all files.
+func (f *File) Close() error {
+	err := f.model.Close()
+	for _, c := range f.opened {
+		err = errors.Join(err, c.Close())
+	}
+	return err
+}
+
+// open returns a file of external data. The model chooses the location and may be a stranger's, so
+// neither a path nor a link may leave its folder.
+func (f *File) open(location string) (*io.SectionReader, error) {
+	location = path.Clean(location)
+	if data := f.external[location]; data != nil {
+		return data, nil
+	}
+	if len(f.external) == maxFiles {
+		return nil, fmt.Errorf("its external data is in more than %d files", maxFiles)
+	}
+	data, err := f.openBeside(location)
+	if pathError, ok := errors.AsType[*fs.PathError](err); ok {
+		err = pathError.Err // its text has the location unquoted
+	}
+	if err != nil {
+		return nil, fmt.Errorf("its external data %.80q: %w: copy that file into the model's folder, or export with external_data=False", location, err)
+	}
+	f.external[location] = data
+	return data, nil
+}
+
+func (f *File) openBeside(location string) (*io.SectionReader, error) {
+	if !fs.ValidPath(location) || strings.Contains("/"+location, "/.") {
+		return nil, errors.New("the path is hidden, or leaves the folder")
+	}
+	root, err := os.OpenRoot(filepath.Dir(f.name))
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	info, err := root.Stat(location)
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() { // opening a pipe would wait
+		return nil, errors.New("it is no regular file")
+	}
+	file, err := root.Open(location)
+	if err != nil {
+		return nil, err
+	}
+	f.opened = append(f.opened, file)
+	head := make([]byte, 1024)
+	if n, _ := file.ReadAt(head, 0); strings.Contains(string(head[:n]), "-----BEGIN ") {
+		return nil, errors.New("it is PEM, which may be a key, and no weights")
+	}
+	return io.NewSectionReader(file, 0, info.Size()), nil
+}
+
+// pieces are the parts of a file or a message, in order.
+type pieces []*io.SectionReader
+
+func (p pieces) size() (size int64) {
+	for _, piece := range p {
+		size += piece.Size()
+	}
+	return size
+}
+
+func (p pieces) join() *io.SectionReader {
+	j, size := joined{pieces: p}, int64(0)
+	for _, piece := range p {
+		size += piece.Size()
+		j.ends = append(j.ends, size)
+	}
+	return io.NewSectionReader(j, 0, size)
+}
+
+type joined struct {
+	pieces
+	ends []int64
+}
+
+// ReadAt implements io.ReaderAt.
+func (j joined) ReadAt(into []byte, at int64) (done int, err error) {
+	for done < len(into) {
+		i := sort.Search(len(j.ends), func(i int) bool { return j.ends[i] > at })
+		if i == len(j.ends) {
+			return done, io.EOF
+		}
+		part := into[done:][:min(int64(len(into)-done), j.ends[i]-at)]
+		n, err := j.pieces[i].ReadAt(part, at-j.ends[i]+j.pieces[i].Size())
+		if done, at = done+n, at+int64(n); n < len(part) {
+			return done, fmt.Errorf("reading a file of the model: %w", err)
+		}
+	}
+	return done, nil
+}

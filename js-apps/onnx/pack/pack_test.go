@@ -1,0 +1,99 @@
+package pack
+
+import (
+	"bytes"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/iotest"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/onnxtest"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/fixture"
+)
+
+type message = onnxtest.Message
+
+var weights = tensor.Vector[float32](9, 1, 2).Bytes()
+
+// adding returns a model that adds two weights, which have these further fields.
+func adding(fields message) []byte {
+	m := onnxtest.Model{
+		Inputs: []onnxtest.Port{{Name: "x", Type: tensor.Float32}}, Outputs: []onnxtest.Port{{Name: "y"}},
+		Nodes: []onnxtest.Node{{Op: "Add", In: "x w", Out: "y"}},
+	}
+	return m.File(m.Graph().Bytes(5, append(message{}.Int(1, 2).Int(2, 1).Bytes(8, []byte("w")), fields...)))
+}
+
+func external(pairs ...string) (m message) {
+	for i := 0; i < len(pairs); i += 2 {
+		m = m.Bytes(externalData, message{}.Bytes(1, []byte(pairs[i])).Bytes(2, []byte(pairs[i+1])))
+	}
+	return m.Int(dataLocation, 1)
+}
+
+// open writes a model into a folder with data, beside which there is more.
+func open(t *testing.T, model []byte) (*File, error) {
+	dir := filepath.Join(t.TempDir(), "models")
+	fixture.Check(t, os.MkdirAll(filepath.Join(dir, "sub"), 0o700))
+	for name, content := range map[string][]byte{
+		"m.onnx": model, "sub/m.data": weights, "../outside": weights, ".hidden": weights,
+		"key": []byte("-----BEGIN EC PRIVATE KEY-----"),
+	} {
+		fixture.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
+	}
+	fixture.Check(t, os.Symlink("../outside", filepath.Join(dir, "link")))
+	f, err := Open(filepath.Join(dir, "m.onnx"))
+	if err == nil {
+		t.Cleanup(func() { fixture.Check(t, f.Close()) })
+	}
+	return f, err
+}
+
+func TestExternalDataBecomesRawData(t *testing.T) {
+	want := adding(message{}.Bytes(rawData, weights[4:]))
+	for _, model := range [][]byte{
+		want, adding(external("location", "sub/m.data", "offset", "4")),
+		adding(external("length", "8", "offset", "4", "location", "./sub/m.data")),
+	} {
+		f := fixture.Must(open(t, model))(t)
+		fixture.Check(t, iotest.TestReader(f, want))
+		fixture.Must(onnx.Load(t.Context(), f, f.Size(), onnx.Limits{}))(t)
+	}
+}
+
+func TestOnlyWeightsInTheFolderArePacked(t *testing.T) {
+	for location, want := range map[string]string{
+		"../outside": "leaves the folder", "sub/../../outside": "leaves the folder",
+		"/outside": "leaves the folder", "": "leaves the folder", ".hidden": "hidden",
+		"link": "escapes", "sub": "no regular file", "gone": "external_data=False", "key": "PEM",
+	} {
+		_, err := open(t, adding(external("location", location)))
+		fixture.Fails(t, err, want, location)
+	}
+	for _, pair := range [][2]string{{"offset", "13"}, {"offset", "-1"}, {"length", "13"}, {"length", "x"}} {
+		_, err := open(t, adding(external("location", "sub/m.data", pair[0], pair[1])))
+		fixture.Fails(t, err, "is cut", pair)
+	}
+}
+
+// Packing what is packed changes nothing.
+func FuzzInline(f *testing.F) {
+	f.Add(adding(external("location", "a", "offset", "4", "length", "8")))
+	f.Add(adding(nil)[:30])
+	section := func(b []byte) *io.SectionReader {
+		return io.NewSectionReader(bytes.NewReader(b), 0, int64(len(b)))
+	}
+	data := func(string) (*io.SectionReader, error) { return section(weights), nil }
+	f.Fuzz(func(t *testing.T, model []byte) {
+		parts, err := inline(section(model), data)
+		if err != nil {
+			return
+		}
+		once := fixture.Must(io.ReadAll(parts.join()))(t)
+		twice := fixture.Must(inline(section(once), data))(t)
+		fixture.Alike(t, fixture.Must(io.ReadAll(twice.join()))(t), once)
+	})
+}
