@@ -78,7 +78,8 @@ func TestTheFirstExecutorKeepsItsWrongAnswers(t *testing.T) {
 		file := ofType(c.x.Type(), c.weights, c.node).Bytes()
 		fixture.Alike(t, answer(t, Version1, file, tensors{"x": c.x}), c.wrong, name)
 		fixture.Alike(t, answer(t, Version, file, tensors{"x": c.x}), c.right, name)
-		fixture.Equal(t, fixture.Must(loadWith(t, Version1, file))(t).DependsOnExecutor(), true, name)
+		m := fixture.Must(loadWith(t, Version1, file))(t)
+		fixture.Equal(t, m.DependsOnExecutor(), true, name)
 	}
 	fixture.Equal(t, mustLoad(t, graph(nil, node(regressor, "x", "y", split))).DependsOnExecutor(),
 		false, "a tree of floats")

@@ -106,7 +106,8 @@ func TestOutputsThatAreTooLargeAreNotRendered(t *testing.T) {
 	} {
 		r := &protocol.Request{Inputs: protocol.Tensors{"x": tensor.Vector(make([]int8, size)...)}}
 		c := &frontend.Context{Session: &server.Session{}}
-		if err := s.compute(t.Context(), c, &Version{}, r, func(result) error { return nil }); want == nil {
+		err := s.compute(t.Context(), c, &Version{}, r, func(result) error { return nil })
+		if want == nil {
 			fixture.Check(t, err)
 		} else {
 			fixture.Fails(t, err, want)

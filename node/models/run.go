@@ -109,7 +109,7 @@ type Job struct {
 	Caller  *frontend.Identity // whose turn it takes
 	Inputs  map[string]*tensor.Tensor
 	Outputs []string // none is all
-	// Finish gets the outputs. It runs within the turn, since rendering can cost more than computing.
+	// Finish gets the outputs. It runs within the turn: rendering can cost more than computing.
 	Finish func(m *onnx.Model, outputs map[string]*tensor.Tensor) error
 }
 

@@ -101,7 +101,8 @@ def recurrent():
 
     def inputs(gates):
         weights = floats(ways, gates * size, 6) / 2, floats(ways, gates * size, size) / 4
-        return x, *weights, one(None, floats(ways, 2 * gates * size)), lengths, floats(ways, 3, size)
+        bias = one(None, floats(ways, 2 * gates * size))
+        return x, *weights, bias, lengths, floats(ways, 3, size)
 
     case("RNN", *inputs(1), outputs=2, **attrs)
     case("GRU", *inputs(3), outputs=2, linear_before_reset=one(0, 1), **attrs)

@@ -68,7 +68,8 @@ func (m Model) File(graph Message) []byte {
 		Bytes(8, Message{}.Int(2, int64(cmp.Or(m.Opset, 21)))).
 		Bytes(8, Message{}.text(1, "ai.onnx.ml").Int(2, int64(cmp.Or(m.MLOpset, 3))))
 	const microsoft = "com.microsoft"
-	if slices.ContainsFunc(m.Nodes, func(n Node) bool { return strings.HasPrefix(n.Op, microsoft) }) {
+	inDomain := func(n Node) bool { return strings.HasPrefix(n.Op, microsoft) }
+	if slices.ContainsFunc(m.Nodes, inDomain) {
 		file = file.Bytes(8, Message{}.text(1, microsoft).Int(2, 1))
 	}
 	return file

@@ -21,8 +21,9 @@ var weights = tensor.Vector[float32](9, 1, 2).Bytes()
 // adding returns a model that adds two weights, which have these further fields.
 func adding(fields message) []byte {
 	m := onnxtest.Model{
-		Inputs: []onnxtest.Port{{Name: "x", Type: tensor.Float32}}, Outputs: []onnxtest.Port{{Name: "y"}},
-		Nodes: []onnxtest.Node{{Op: "Add", In: "x w", Out: "y"}},
+		Inputs:  []onnxtest.Port{{Name: "x", Type: tensor.Float32}},
+		Outputs: []onnxtest.Port{{Name: "y"}},
+		Nodes:   []onnxtest.Node{{Op: "Add", In: "x w", Out: "y"}},
 	}
 	return m.File(m.Graph().Bytes(5, append(message{}.Int(1, 2).Int(2, 1).Bytes(8, []byte("w")), fields...)))
 }

@@ -118,7 +118,7 @@ func (s *scanner) miscased(name string) bool {
 }
 
 func containsFold(names []string, name string) bool {
-	return slices.ContainsFunc(names, func(have string) bool { return strings.EqualFold(have, name) })
+	return slices.ContainsFunc(names, func(s string) bool { return strings.EqualFold(s, name) })
 }
 
 func (s *scanner) rest() []byte {

@@ -181,13 +181,14 @@ func (v *vectorizer) count(c *op.Call, counts []float32, row []int32) error {
 		for start := range row {
 			var p prefix
 			length := 1
-			for at := start; at < len(row) && length <= v.longest; at, length = at+skip+1, length+1 {
+			for at := start; at < len(row) && length <= v.longest; at += skip + 1 {
 				if p = v.trie[edge{p.number, row[at]}]; p.number == 0 {
 					break
 				}
 				if p.column >= 0 && length >= v.shortest && (length > 1 || skip == 0) {
 					counts[p.column]++
 				}
+				length++
 			}
 			if err := c.Work(length); err != nil {
 				return err

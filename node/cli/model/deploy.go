@@ -31,27 +31,46 @@ func (a app) proposeCmd() *cobra.Command {
 	flags := c.Flags()
 	flags.Lookup("digest").Hidden, flags.Lookup("size").Hidden = true, true
 	flags.Lookup("name").Usage = "the model's name (default: that of the file, without its ending)"
-	c.PreRunE = func(c *cobra.Command, args []string) error { return a.describe(c, args[0]) }
+	executor := &keptFlag{flagValue: flags.Lookup("executor").Value}
+	flags.Lookup("executor").Value = executor
+	c.PreRunE = func(c *cobra.Command, args []string) error {
+		return a.describe(c, args[0], executor.text)
+	}
 	return c
 }
 
+type flagValue interface {
+	String() string
+	Set(string) error
+	Type() string
+}
+
+// keptFlag remembers the text of a flag of an action, which does not give it back.
+type keptFlag struct {
+	flagValue
+	text string
+}
+
+// Set implements pflag.Value.
+func (k *keptFlag) Set(text string) error {
+	k.text = text
+	return k.flagValue.Set(text)
+}
+
 // describe sets the flags of set_model that follow from a file, if nodes would take it.
-func (a app) describe(c *cobra.Command, name string) error {
+func (a app) describe(c *cobra.Command, name, executor string) error {
 	f, err := openHashed(name)
 	if err != nil {
 		return err
 	}
 	defer f.Close()
 	a.warnOfExternalData(f)
-	flags, executor := c.Flags(), ""
-	if flags.Changed("executor") {
-		executor = flags.Lookup("executor").Value.String()
-	}
 	m, err := a.load(c.Context(), f, executor)
 	if err != nil {
 		return err
 	}
-	// An older constitution would choose its own executor in silence. Named, the new one is refused.
+	flags := c.Flags()
+	// An older constitution would choose its own executor in silence. It refuses a named new one.
 	if executor == "" && m.DependsOnExecutor() {
 		err = flags.Set("executor", onnx.Version)
 	}

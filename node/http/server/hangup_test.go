@@ -8,13 +8,14 @@ import (
 
 func TestAHandlerLearnsThatItsClientHungUp(t *testing.T) {
 	began, ended := make(chan struct{}), make(chan struct{})
-	_, addr := serveOn(t, nodeInterface(), func(ctx context.Context, s *Session, _ *Request, _ *Response) {
+	handler := func(ctx context.Context, s *Session, _ *Request, _ *Response) {
 		ctx, stop := s.UntilHangup(ctx)
 		defer stop()
 		close(began)
 		<-ctx.Done()
 		close(ended)
-	})
+	}
+	_, addr := serveOn(t, nodeInterface(), handler)
 	c := send(t, addr, "GET /slow HTTP/1.1\r\n\r\n")
 	<-began
 	c.nc.Close()
@@ -24,7 +25,7 @@ func TestAHandlerLearnsThatItsClientHungUp(t *testing.T) {
 // The watch ends by a deadline in the first request, and by the next request in the second.
 func TestAWatchedConnectionLosesNoRequest(t *testing.T) {
 	began := make(chan struct{}, 3)
-	_, addr := serveOn(t, nodeInterface(), func(ctx context.Context, s *Session, req *Request, resp *Response) {
+	handler := func(ctx context.Context, s *Session, req *Request, resp *Response) {
 		ctx, stop := s.UntilHangup(ctx)
 		defer stop()
 		began <- struct{}{}
@@ -32,7 +33,8 @@ func TestAWatchedConnectionLosesNoRequest(t *testing.T) {
 		if ctx.Err() == nil {
 			resp.Body = []byte(req.Method + req.Target)
 		}
-	})
+	}
+	_, addr := serveOn(t, nodeInterface(), handler)
 	c := send(t, addr, "GET /1 HTTP/1.1\r\n\r\n")
 	got := c.read().body
 	c.send("GET /2 HTTP/1.1\r\n\r\n")

@@ -132,6 +132,9 @@ func (w *world) proofs() {
 	replay(4, "not those of its claims", model, asked, saved(lie))
 	replay(4, "inputs of the request", model, file(w, "r", strings.Replace(request, "1.5", "1.6", 1)), answer)
 
+	moved := strings.Replace(text, `"transaction_id":"`, `"transaction_id":"1`, 1)
+	replay(4, "another transaction than its receipt", model, asked, file(w, "a", moved))
+
 	// Another model, even one that computes the same: it has one more line of documentation.
 	twin := append(loanRisk(w), "\x32\x01x"...)
 	replay(4, "they name the model", file(w, "twin.onnx", twin), asked, answer)
@@ -168,6 +171,9 @@ func (w *world) binary() {
 	if a.Input != b.Input || a.Output != b.Output || a.Salt == b.Salt {
 		w.Errorf("binary: %s\nJSON: %s", a, b)
 	}
+	raw := w.ask("user0", infer, body[len(head):], protocol.HeaderLength, "0").Must(200).
+		Has("content-type", "application/octet-stream")
+	fixture.Equal(w, claimsOf(w, answerOf(w, raw.Body).Claims).Input, a.Input, "a raw request")
 	claims := filepath.Join(w.TempDir(), "claims")
 	receipt := filepath.Join(w.TempDir(), "receipt")
 	run(w, 0, "is exact", "model", "replay", file(w, "m", loanRisk(w)), file(w, "r", body),

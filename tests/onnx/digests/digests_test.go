@@ -82,16 +82,17 @@ func TestOutputsHaveTheBitsOfTheTable(t *testing.T) {
 // exact are the operators that only move, compare or choose elements, and so cannot round.
 const exact = `
 	And ArrayFeatureExtractor Binarizer CategoryMapper Concat Constant ConstantOfShape Equal Expand
-	FeatureVectorizer Gather GatherElements GatherND Greater GreaterOrEqual Identity Imputer IsInf IsNaN
-	LabelEncoder Less LessOrEqual Not OneHot OneHotEncoder Or Pad Scan Shape Slice Split Squeeze
-	StringNormalizer Tile Tokenizer Trilu Unsqueeze Where Xor ZipMap`
+	FeatureVectorizer Gather GatherElements GatherND Greater GreaterOrEqual Identity Imputer IsInf
+	IsNaN LabelEncoder Less LessOrEqual Not OneHot OneHotEncoder Or Pad Scan Shape Slice Split
+	Squeeze StringNormalizer Tile Tokenizer Trilu Unsqueeze Where Xor ZipMap`
 
 func TestEveryOperatorThatComputesIsInAModel(t *testing.T) {
 	var used []onnxtest.Node
 	for _, m := range models() {
 		used = append(used, m.Nodes...)
 	}
-	for _, o := range slices.Concat(standard.Operators, neural.Operators, ml.Operators, text.Operators) {
+	all := slices.Concat(standard.Operators, neural.Operators, ml.Operators, text.Operators)
+	for _, o := range all {
 		name := strings.TrimPrefix(o.Domain+"."+o.Name, ".")
 		if !slices.Contains(strings.Fields(exact), o.Name) &&
 			!slices.ContainsFunc(used, func(n onnxtest.Node) bool { return n.Op == name }) {

@@ -21,11 +21,13 @@ func activations(m *model) {
 
 func recurrent(m *model) {
 	const steps, batch, features, size = 5, 3, 7, 19
-	x, lengths := m.input(m.floats(2, steps, batch, features)), m.input(tensor.Vector[int32](5, 2, 0))
+	x := m.input(m.floats(2, steps, batch, features))
+	lengths := m.input(tensor.Vector[int32](5, 2, 0))
 	state := m.input(m.floats(1, 2, batch, size))
 	inputs := func(gates int) []string {
 		return []string{
-			x, m.weight(m.floats(1, 2, gates*size, features)), m.weight(m.floats(1, 2, gates*size, size)),
+			x, m.weight(m.floats(1, 2, gates*size, features)),
+			m.weight(m.floats(1, 2, gates*size, size)),
 			m.weight(m.floats(1, 2, 2*gates*size)), lengths, state,
 		}
 	}
