@@ -25,7 +25,8 @@ func adding(fields message) []byte {
 		Outputs: []onnxtest.Port{{Name: "y"}},
 		Nodes:   []onnxtest.Node{{Op: "Add", In: "x w", Out: "y"}},
 	}
-	return m.File(m.Graph().Bytes(5, append(message{}.Int(1, 2).Int(2, 1).Bytes(8, []byte("w")), fields...)))
+	w := message{}.Int(1, 2).Int(2, 1).Bytes(8, []byte("w"))
+	return m.File(m.Graph().Bytes(5, append(w, fields...)))
 }
 
 func external(pairs ...string) (m message) {
