@@ -44,6 +44,15 @@ func (ws WriteSet) Single(name string) (value []byte, ok bool) {
 	return nil, false
 }
 
+// Only returns the value of the one row that ws writes to a map, under any key. It returns nil if
+// there are none or several.
+func (ws WriteSet) Only(name string) []byte {
+	if m, _ := ws.Map(name); len(m.Writes) == 1 {
+		return m.Writes[0].Value
+	}
+	return nil
+}
+
 // publicPrefix begins the names of maps whose content is in the ledger in the clear.
 const publicPrefix = "public:"
 

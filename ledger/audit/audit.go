@@ -8,10 +8,13 @@
 // header of a chunk are compared with the entries.
 //
 // No root covers the last signature transaction itself yet. Its tables are covered by their
-// signatures, and by rules that allow only one way to write them. Three things in it are not: its
-// two flag bits, its GCM tag and the digest of its commit evidence. The last two are checked when
-// the ledger secret is known. The report lists these bytes as Uncovered, and entries after the last
-// signature as Unsigned.
+// signatures, and by the rules of their format. Three things in it are not: its two flag bits, its
+// GCM tag and the digest of its commit evidence. The last two are checked when the ledger secret is
+// known. The report lists these bytes as Uncovered, and entries after the last signature as
+// Unsigned.
+//
+// It refuses only what a signature or a rule of the format contradicts. Bytes that merely differ
+// from those of known releases get a finding that is Odd.
 package audit
 
 import (

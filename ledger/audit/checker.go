@@ -258,7 +258,7 @@ func (c *checker) frame(e *ledger.Entry) {
 			p.MaxConflict)
 	}
 	if len(p.Writes) == 0 && len(e.Sealed) == 0 {
-		c.invalid(Form, "it changes nothing")
+		c.odd(Form, "it changes nothing")
 	}
 	if e.View != c.view {
 		c.report.Views = append(c.report.Views, ViewStart{View: e.View, First: e.Seqno})
@@ -278,7 +278,7 @@ func (c *checker) flags(e *ledger.Entry, signs bool) {
 		c.invalid(Chunk, "it orders the chunk to end, but is not a signature transaction")
 	}
 	if e.Header.Flags&ledger.FlagChunkBefore != 0 && !c.service.created(e.Seqno) {
-		c.invalid(Chunk,
+		c.odd(Chunk,
 			"it orders a new chunk before itself, but does not start a recovered service")
 	}
 }

@@ -11,7 +11,6 @@ import (
 	"sort"
 
 	"concordat/ledger"
-	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/saved"
@@ -146,18 +145,11 @@ func (c *checker) gave(content []byte) error {
 }
 
 func rootOf(b []byte) (ledger.Digest, error) {
-	if text, ok := receipt.JSON(b); ok {
-		r, err := receipt.Parse(text)
-		if err != nil {
-			return ledger.Digest{}, err
-		}
-		return r.Root(), nil
-	}
-	r, err := cose.ParseReceipt(b)
+	r, err := receipt.ParseEither(b)
 	if err != nil {
 		return ledger.Digest{}, err
 	}
-	return r.Proofs[0].Root(), nil
+	return r.Root(), nil
 }
 
 // evidenceAt is a snapshot that the ledger vouches for.
@@ -193,9 +185,10 @@ func (c *checker) snapshotEvidence(e *ledger.Entry) {
 	if _, ok := c.wanted.evidence[evidence.Hash]; ok {
 		c.wanted.evidence[evidence.Hash] = evidenceAt{id: e.ID(), version: evidence.Version}
 	}
+	if !bytes.Equal(evidence.Marshal(), row) {
+		c.unusual(snapshot.EvidenceTable)
+	}
 	switch {
-	case !bytes.Equal(evidence.Marshal(), row):
-		c.invalid(Form, "%s is not written as a service writes it", snapshot.EvidenceTable)
 	case e.Public.Type.HasClaims() && e.Public.Claims != evidence.Hash:
 		c.invalid(Form, "it vouches for snapshot %s but claims %s", evidence.Hash.Hex(),
 			e.Public.Claims.Hex())
@@ -244,7 +237,7 @@ func (w *wanted) snapshot(path string) error {
 
 // proof checks the receipt in the file.
 func (w *wanted) proof(x *wantedSnapshot, s *snapshot.Snapshot) {
-	r, err := receipt.Parse(s.Proof)
+	r, err := receipt.ParseEither(s.Proof)
 	switch {
 	case err != nil:
 		x.proof = err.Error()

@@ -91,12 +91,16 @@ func (c *checker) nodeInfo(id string, row []byte) {
 }
 
 func (c *checker) nodeRemoved(id string) {
+	// Since 7.0.13, a recovery by CCF removes the old nodes without retiring them.
+	recovers := c.service.created(c.id.Seqno) && c.service.status == recovering
 	n := c.nodes[id]
 	if n == nil || n.removed {
-		c.odd(Contradiction, "removes node %.64q, which is not there", id)
+		if !recovers {
+			c.odd(Contradiction, "removes node %.64q, which is not there", id)
+		}
 		return
 	}
-	if n.status == statusTrusted {
+	if n.status == statusTrusted && !recovers {
 		c.invalid(Contradiction, "removes node %.64s, which is still trusted", id)
 	}
 	n.removed = true
@@ -155,7 +159,7 @@ func (c *checker) memberTables(ws ledger.WriteSet) {
 				c.invalid(Request, "the signed request of member %.64q is not a JSON string", w.Key)
 				continue
 			}
-			if r := c.signedRequest(string(w.Key), message); r != nil {
+			if r := c.signedRequest(string(w.Key), message, ws.Only(proposalsTable)); r != nil {
 				c.proposal(ws, r)
 			}
 		}
@@ -169,7 +173,7 @@ func (c *checker) memberTables(ws ledger.WriteSet) {
 				c.invalid(Form, "the acknowledgement of member %.64q is not the JSON it should be",
 					w.Key)
 			} else if ack.Request != "" {
-				c.signedRequest(string(w.Key), ack.Request)
+				c.signedRequest(string(w.Key), ack.Request, nil)
 			}
 		}
 	}
@@ -189,20 +193,20 @@ func (c *checker) memberCert(id, text string) {
 	}
 	pub, err := keys.CertKey(cert)
 	if err != nil {
-		c.invalid(Form, "the certificate of member %s: %v", id, err)
+		c.odd(Form, "member %s can sign nothing that is checked here: %v", id, err)
 		return
 	}
 	c.members[id] = pub
 }
 
-// signedRequest checks one COSE message of a member.
-func (c *checker) signedRequest(member, text string) *cose.Request {
+// signedRequest checks one COSE message of a member. proposal is the one recorded beside it.
+func (c *checker) signedRequest(member, text string, proposal []byte) *cose.Request {
 	message, err := strictBase64.DecodeString(text)
 	if err != nil {
 		c.invalid(Request, "the signed request of member %.64q is not base64", member)
 		return nil
 	}
-	r, err := cose.ParseGov(message)
+	r, err := cose.ParseRecorded(message, proposal)
 	if err != nil {
 		c.invalid(Request, "the signed request of member %.64q: %v", member, err)
 		return nil

@@ -250,13 +250,8 @@ func (o *opened) privatePart(plain []byte) {
 		return
 	}
 	o.private = true
-	ws, err := ledger.ParseMaps(plain)
-	if err != nil {
+	if _, err := ledger.ParseMaps(plain); err != nil {
 		o.wrong = append(o.wrong, fmt.Sprintf("its private part: %v", err))
-		return
-	}
-	if !bytes.Equal(ledger.AppendMaps(nil, ws, false), plain) {
-		o.wrong = append(o.wrong, "its private part is not written as a service writes it")
 	}
 }
 

@@ -2,7 +2,9 @@ package audit
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"concordat/ledger"
 )
@@ -54,7 +56,19 @@ func (f Finding) String() string {
 	}
 	b.WriteString(": ")
 	b.WriteString(f.Text)
-	return b.String()
+	return oneLine(b.String())
+}
+
+// oneLine escapes a text with anything that does not print. Names of files and tables are chosen
+// by the party that is audited.
+func oneLine(s string) string {
+	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
+		return !strconv.IsPrint(r)
+	}) {
+		return s
+	}
+	quoted := strconv.Quote(s)
+	return quoted[1 : len(quoted)-1]
 }
 
 // File describes one chunk file.
@@ -218,7 +232,7 @@ func (r *Report) Summary() string {
 	}
 	if e := r.EndsEarly; e != nil {
 		fmt.Fprintf(&b, "ENDS EARLY: %s was left out, and seems to go on from %d\n",
-			e.File, e.First)
+			oneLine(e.File), e.First)
 	}
 	if r.Unsigned != nil {
 		fmt.Fprintf(&b, "NOT SIGNED: %v to %v, from byte %d of %s\n", r.Unsigned.First,

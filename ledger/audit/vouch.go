@@ -74,8 +74,11 @@ func (c *checker) settle(s *signedRoot) {
 	}
 }
 
-// voucher checks both signatures of a signature transaction and returns who vouches for it.
+// voucher checks the signatures of a signature transaction and returns who vouches for it.
 func (c *checker) voucher(e *ledger.Entry, s *signedRoot) Voucher {
+	if s.ServiceOnly {
+		return c.serviceAlone(s)
+	}
 	by := nobody
 	if c.nodeRow(e, s) {
 		by = c.nodeSignature(s)
@@ -88,6 +91,17 @@ func (c *checker) voucher(e *ledger.Entry, s *signedRoot) Voucher {
 	default:
 		return by
 	}
+}
+
+// serviceAlone checks a signature transaction that no node signed.
+func (c *checker) serviceAlone(s *signedRoot) Voucher {
+	if own, _ := c.coseSignature(s); own {
+		return ByService
+	}
+	if c.service.cert == nil && c.partial {
+		c.once(Signer, "signed by a service whose certificate is not at hand; later signatures cover it")
+	}
+	return nobody
 }
 
 // vouched notes a good signature in the current part.
@@ -245,15 +259,20 @@ func (c *checker) coseSignature(s *signedRoot) (own, good bool) {
 		return false, false
 	}
 	service := c.inForce()
+	exact := r.Exact(s.COSE)
 	switch {
-	case !r.Exact(s.COSE):
-		c.invalid(Form, "its COSE signature is not written as a service writes it")
+	case !exact && r.HasProofs():
+		c.invalid(Form, "its COSE signature is not written as a service writes it: it is a receipt")
 	case r.TxID != c.id:
 		c.invalid(Signature, "its COSE signature says it is of %v", r.TxID)
 	case service != nil:
 		good = c.coseVerifies(s, publicKey(service))
 	case !c.partial:
 		c.invalid(Signer, "a COSE signature before the ledger names its service")
+	}
+	if good && !exact {
+		s.extra = true
+		c.unusual("its COSE signature")
 	}
 	return good, good
 }

@@ -2,16 +2,18 @@
 // each Merkle root, receipts made from that, the endorsement of an older service identity, and the
 // signed requests of members and users.
 //
-// Writing is by hand, because ledgers and receipts are compared byte for byte, and CCF's order of
-// map entries is not the deterministic order of RFC 8949. Reading is strict and bounded: definite
-// lengths only, no duplicate labels, nothing after the end.
+// Writing is by hand, in the order of map entries that CCF had before 7.0.0, which earlier releases
+// of Concordat demand. Reading takes any order, and is strict and bounded: definite lengths only,
+// no duplicate labels, nothing after the end.
 //
 // The package is pure: times and randomness are arguments.
 package cose
 
 import (
+	"bytes"
 	"encoding/binary"
 	"errors"
+	"slices"
 
 	"github.com/fxamacker/cbor/v2"
 )
@@ -100,6 +102,22 @@ func appendBytes(dst, b []byte) []byte {
 
 func appendText(dst []byte, s string) []byte {
 	return append(appendHead(dst, majorText, uint64(len(s))), s...)
+}
+
+// mapOrder is the order in which the entries of a map are written.
+type mapOrder bool
+
+const (
+	asListed      mapOrder = false
+	deterministic mapOrder = true // RFC 8949 section 4.2.1, as CCF writes since 7.0.0
+)
+
+// appendMap writes a map of encoded entries, each a label and its value.
+func (o mapOrder) appendMap(dst []byte, entries ...[]byte) []byte {
+	if o == deterministic {
+		slices.SortFunc(entries, bytes.Compare)
+	}
+	return append(appendHead(dst, majorMap, uint64(len(entries))), slices.Concat(entries...)...)
 }
 
 // cursor walks over the items of a definite-length structure whose shape is known. After the first

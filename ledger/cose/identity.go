@@ -1,7 +1,6 @@
 package cose
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"fmt"
 	"io"
@@ -24,26 +23,21 @@ type Identity struct {
 
 // SignIdentity endorses a key. The bytes are in CCF's order: 1, 15, "ccf.v1".
 func SignIdentity(random io.Reader, key *keys.PrivateKey, id Identity) ([]byte, error) {
-	s := &Sign1{Protected: id.encode(Algorithm(key.Public().Curve))}
+	s := &Sign1{Protected: id.encode(Algorithm(key.Public().Curve), asListed)}
 	return sign(random, key, s, id.Key)
 }
 
-func (id *Identity) encode(alg int64) []byte {
-	b := appendHead(nil, majorMap, 3)
-	b = appendInt(appendInt(b, labelAlg), alg)
-	b = appendHead(appendInt(b, labelClaims), majorMap, 1)
-	b = appendHead(appendInt(b, claimIssuedAt), majorUint, id.IssuedAt)
-	n := uint64(1)
+func (id *Identity) encode(alg int64, o mapOrder) []byte {
+	epoch := [][]byte{appendText(appendText(nil, labelEpochStart), id.Start.String())}
 	if !id.End.IsZero() {
-		n = 3
+		epoch = append(epoch, appendText(appendText(nil, labelEpochEnd), id.End.String()),
+			appendBytes(appendText(nil, labelEpochRoot), id.EndRoot[:]))
 	}
-	b = appendHead(appendText(b, labelCCF), majorMap, n)
-	b = appendText(appendText(b, labelEpochStart), id.Start.String())
-	if !id.End.IsZero() {
-		b = appendText(appendText(b, labelEpochEnd), id.End.String())
-		b = appendBytes(appendText(b, labelEpochRoot), id.EndRoot[:])
-	}
-	return b
+	return o.appendMap(nil,
+		appendInt(appendInt(nil, labelAlg), alg),
+		o.appendMap(appendInt(nil, labelClaims),
+			appendHead(appendInt(nil, claimIssuedAt), majorUint, id.IssuedAt)),
+		o.appendMap(appendText(nil, labelCCF), epoch...))
 }
 
 // ParseIdentity reads an identity endorsement.
@@ -90,14 +84,12 @@ func (id *Identity) Verify(endorsing *ecdsa.PublicKey) error {
 	return id.Message.Verify(endorsing, nil)
 }
 
-// Exact reports whether the message is byte for byte what SignIdentity would
-// have written for these values and this signature.
+// Exact reports whether the message is byte for byte what a known release writes for these values
+// and this signature. Other bytes may be just as valid.
 func (id *Identity) Exact(message []byte) bool {
-	again := Sign1{
-		Protected: id.encode(id.Message.Alg()), Unprotected: []byte{majorMap << 5},
-		Payload: id.Key, Signature: id.Message.Signature,
-	}
-	return bytes.Equal(again.Marshal(), message)
+	return id.Message.exact(message, func(o mapOrder) []byte {
+		return id.encode(id.Message.Alg(), o)
+	})
 }
 
 // VerifyIdentities walks endorsements from the newest to the oldest, starting from the key of the

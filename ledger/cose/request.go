@@ -76,12 +76,24 @@ type Request struct {
 	Signature    []byte
 
 	attached bool // the payload is a byte string
+	detached bool // the payload is null
 	whole    bool // the outer array is exactly a COSE_Sign1
 	demands  bool // a critical parameter is not read
 }
 
 // ParseGov reads a member's request. Every error is a *DecodeError. Verify checks the signature.
 func ParseGov(b []byte) (*Request, error) { return parseRequest(b, true) }
+
+// ParseRecorded reads a member's request as a ledger records it. Since 7.0.17 CCF leaves out the
+// payload of a proposal, which is the text of the proposal that the same transaction records. A
+// request that has its own payload keeps it.
+func ParseRecorded(b, proposal []byte) (*Request, error) {
+	r, err := ParseGov(b)
+	if err == nil && r.detached && r.Type == TypeProposal && proposal != nil {
+		r.Payload, r.attached = proposal, true
+	}
+	return r, err
+}
 
 // ParseUser reads a user's request, whose message type and time are optional.
 func ParseUser(b []byte) (*Request, error) { return parseRequest(b, false) }
@@ -143,6 +155,7 @@ func (r *Request) readRest(c *cursor, length uint64) bool {
 	if r.attached = c.b[0]>>5 == majorBytes; r.attached {
 		r.Payload = c.bytes()
 	} else {
+		r.detached = c.b[0] == simpleNull
 		c.raw()
 	}
 	r.Signature = c.bytes()

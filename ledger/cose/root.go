@@ -1,7 +1,6 @@
 package cose
 
 import (
-	"bytes"
 	"crypto/ecdsa"
 	"fmt"
 	"io"
@@ -29,36 +28,33 @@ type RootSignature struct {
 	Message *Sign1
 }
 
-// SignRoot signs a Merkle root with the service key. The bytes are exactly those that CCF writes:
-// the same parameters, in the same order, in the shortest form. h.Alg and h.Kid are taken from the
-// key.
+// SignRoot signs a Merkle root with the service key. The bytes are exactly those that CCF wrote
+// before 7.0.0: the same parameters, in the same order, in the shortest form. h.Alg and h.Kid are
+// taken from the key.
 func SignRoot(random io.Reader, key *keys.PrivateKey, h RootHeader,
 	root ledger.Digest) ([]byte, error) {
 	h.Alg, h.Kid = Algorithm(key.Public().Curve), key.ID()
-	return sign(random, key, &Sign1{Protected: h.encode(), Detached: true}, root[:])
+	return sign(random, key, &Sign1{Protected: h.encode(asListed), Detached: true}, root[:])
 }
 
 // SecondsOf returns a time in the form that headers carry.
 func SecondsOf(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
 
-// encode writes the protected header in CCF's order: 1, 4, 395, 15, "ccf.v1",
-// and within the claims 6, 1, 2.
-func (h RootHeader) encode() []byte {
-	b := make([]byte, 0, 160+len(h.Issuer)+len(h.Subject))
-	b = appendHead(b, majorMap, 5)
-	b = appendInt(appendInt(b, labelAlg), h.Alg)
-	b = appendBytes(appendInt(b, labelKid), []byte(h.Kid))
-	b = appendInt(appendInt(b, labelVDS), vdsCCFLedgerHash)
-	b = appendHead(appendInt(b, labelClaims), majorMap, 3)
-	b = appendHead(appendInt(b, claimIssuedAt), majorUint, h.IssuedAt)
-	b = appendText(appendInt(b, claimIssuer), h.Issuer)
-	b = appendText(appendInt(b, claimSubject), h.Subject)
-	b = appendHead(appendText(b, labelCCF), majorMap, 1)
-	return appendText(appendText(b, labelTxID), h.TxID.String())
+// encode writes the protected header.
+func (h RootHeader) encode(o mapOrder) []byte {
+	return o.appendMap(nil,
+		appendInt(appendInt(nil, labelAlg), h.Alg),
+		appendBytes(appendInt(nil, labelKid), []byte(h.Kid)),
+		appendInt(appendInt(nil, labelVDS), vdsCCFLedgerHash),
+		o.appendMap(appendInt(nil, labelClaims),
+			appendHead(appendInt(nil, claimIssuedAt), majorUint, h.IssuedAt),
+			appendText(appendInt(nil, claimIssuer), h.Issuer),
+			appendText(appendInt(nil, claimSubject), h.Subject)),
+		o.appendMap(appendText(nil, labelCCF),
+			appendText(appendText(nil, labelTxID), h.TxID.String())))
 }
 
-// ParseRoot reads a ledger signature. It accepts headers in any order, since other writers may
-// order them differently. Exact checks the order.
+// ParseRoot reads a ledger signature. It accepts headers in any order.
 func ParseRoot(b []byte) (*RootSignature, error) {
 	s, err := ParseSign1(b)
 	if err != nil {
@@ -107,14 +103,16 @@ func parseRootHeader(m Header) (h RootHeader, err error) {
 	return h, nil
 }
 
-// Exact reports whether the message is byte for byte what SignRoot would have
-// written for these headers and this signature.
+// Exact reports whether the message is byte for byte what a known release writes for these headers
+// and this signature. Other bytes may be just as valid.
 func (r *RootSignature) Exact(message []byte) bool {
-	again := Sign1{
-		Protected: r.encode(), Unprotected: []byte{majorMap << 5}, Detached: true,
-		Signature: r.Message.Signature,
-	}
-	return bytes.Equal(again.Marshal(), message)
+	return r.Message.exact(message, r.encode)
+}
+
+// HasProofs reports whether the message is a receipt, and not the bare signature.
+func (r *RootSignature) HasProofs() bool {
+	unprotected, _ := parseHeader(r.Message.Unprotected)
+	return unprotected.Has(labelVDP)
 }
 
 // Verify checks that the service with this key signed the root, and that the

@@ -1,6 +1,7 @@
 package cose
 
 import (
+	"bytes"
 	"crypto/ecdsa"
 	"errors"
 	"fmt"
@@ -63,6 +64,15 @@ func (s *Sign1) Marshal() []byte {
 		b = appendBytes(b, s.Payload)
 	}
 	return appendBytes(b, s.Signature)
+}
+
+// exact reports whether message is s with the shortest heads, no unprotected header, and the given
+// protected header in one of the two orders.
+func (s *Sign1) exact(message []byte, protected func(mapOrder) []byte) bool {
+	bare := *s
+	bare.Unprotected = []byte{majorMap << 5}
+	return bytes.Equal(bare.Marshal(), message) && (bytes.Equal(s.Protected, protected(asListed)) ||
+		bytes.Equal(s.Protected, protected(deterministic)))
 }
 
 // Alg returns the algorithm of the protected header, 0 if there is none.

@@ -1,13 +1,13 @@
 package prefix
 
 import (
-	"bytes"
 	"encoding/json"
 	"fmt"
 	"slices"
 
 	"concordat/ledger"
 	"concordat/ledger/merkle"
+	"concordat/ledger/receipt"
 )
 
 // The tables of a signature transaction. It may write no others: CCF's nodes refuse a signature
@@ -227,38 +227,48 @@ func (p *Prefix) take(c *Checked, leaf ledger.Digest) {
 
 // Signs reports whether an entry is a signature transaction.
 func Signs(e *ledger.Entry) bool {
-	return slices.ContainsFunc(e.Public.Writes, func(w ledger.MapWrites) bool {
-		return w.Name == SignaturesTable
-	})
+	_, byNode := e.Public.Writes.Map(SignaturesTable) // under any key: checkSignature judges that
+	return byNode || receipt.IsSignature(e.Public.Writes)
 }
 
 // checkSignature compares the signed root with the computed one. The signatures themselves are
 // checked elsewhere, since that takes a millisecond.
 func checkSignature(e *ledger.Entry, root ledger.Digest) error {
+	for _, w := range e.Public.Writes {
+		switch {
+		case !receipt.SignatureRows(w):
+			return Refuse("the signature at %v writes more than one row of %s", e.ID(), w.Name)
+		case w.Name != SignaturesTable && w.Name != CoseSignaturesTable && w.Name != TreeTable:
+			return Refuse("the signature at %v writes %s", e.ID(), w.Name)
+		}
+	}
+	id, signed, err := Stated(e.Public.Writes)
+	if err != nil {
+		return Refuse("the signature at %v cannot be read: %v", e.ID(), err)
+	}
+	if len(e.Sealed) != 0 || id != e.ID() {
+		return Refuse("the signature at %v says that it signs %v", e.ID(), id)
+	}
+	if signed != root.Hex() {
+		return &Forged{What: fmt.Sprintf("the root signed at %v is not the root computed here",
+			e.ID()), Root: true}
+	}
+	return nil
+}
+
+// Stated returns the id and the root, in hex, that a signature transaction states. It reads nothing
+// else of a node's signature.
+func Stated(ws ledger.WriteSet) (ledger.TxID, string, error) {
+	b, byNode := ws.Single(SignaturesTable)
+	if !byNode {
+		id, root, err := receipt.SignedRoot(ws)
+		return id, root.Hex(), err
+	}
 	var row struct {
 		Root  string `json:"root"`
 		Seqno uint64 `json:"seqno"`
 		View  uint64 `json:"view"`
 	}
-	for _, w := range e.Public.Writes {
-		switch {
-		case len(w.Removes) > 0 || len(w.Writes) != 1 ||
-			!bytes.Equal(w.Writes[0].Key, SingletonKey):
-			return Refuse("the signature at %v writes more than one row of %s", e.ID(), w.Name)
-		case w.Name == SignaturesTable:
-			if err := json.Unmarshal(w.Writes[0].Value, &row); err != nil {
-				return Refuse("the signature at %v cannot be read: %v", e.ID(), err)
-			}
-		case w.Name != CoseSignaturesTable && w.Name != TreeTable:
-			return Refuse("the signature at %v writes %s", e.ID(), w.Name)
-		}
-	}
-	if len(e.Sealed) != 0 || row.Seqno != e.Seqno || row.View != e.View {
-		return Refuse("the signature at %v says that it signs %d.%d", e.ID(), row.View, row.Seqno)
-	}
-	if row.Root != root.Hex() {
-		return &Forged{What: fmt.Sprintf("the root signed at %v is not the root computed here",
-			e.ID()), Root: true}
-	}
-	return nil
+	err := json.Unmarshal(b, &row)
+	return ledger.TxID{View: row.View, Seqno: row.Seqno}, row.Root, err
 }

@@ -13,12 +13,16 @@ var (
 	ErrNotCovered = errors.New("the transaction is not in the tree of that signature")
 	ErrNoEvidence = errors.New("the commit evidence is not that of the transaction")
 	ErrNoCOSE     = errors.New("no COSE receipt")
+	ErrNoJSON     = errors.New("only the service signed the transaction, so it has no JSON receipt: ask for the COSE receipt")
 )
 
 // Build makes the JSON receipt of an entry from the signature transaction that covers it. evidence
 // is the commit evidence, which takes the ledger secret. It is ignored for entries that have none.
 // endorsements is empty unless the service was recovered since.
 func Build(e *ledger.Entry, evidence string, c *Covering, endorsements []string) (*Receipt, error) {
+	if c.ServiceOnly {
+		return nil, ErrNoJSON
+	}
 	if c.Node.Cert == "" {
 		return nil, fmt.Errorf("%w: the signature carries no certificate", ErrNotCovered)
 	}

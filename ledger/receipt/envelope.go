@@ -11,17 +11,19 @@ import (
 )
 
 // Envelope is the JSON that applications, and Azure confidential ledger, put around a receipt. The
-// receipt does not prove it.
+// receipt proves only the application claims in it.
 type Envelope struct {
 	// TxIDs are the transactions that it names. There should be at most one.
 	TxIDs []string
+	// claims are the application claims that come with the receipt; null if there are none.
+	claims jsondoc.Value
 }
 
 // azure maps the names in receipts of Azure confidential ledger to ours, where they differ.
 var azure = map[string]string{
 	"node_id": "nodeId", "leaf_components": "leafComponents", "claims_digest": "claimsDigest",
 	"commit_evidence": "commitEvidence", "write_set_digest": "writeSetDigest",
-	"service_endorsements": "serviceEndorsements",
+	"service_endorsements": "serviceEndorsements", "application_claims": "applicationClaims",
 }
 
 // errNotReady: the envelope has no receipt yet.
@@ -40,14 +42,21 @@ func JSON(b []byte) ([]byte, bool) {
 
 // unwrap takes a receipt out of its envelope, if it is in one.
 func unwrap(doc jsondoc.Value) (jsondoc.Value, *Envelope, error) {
-	inner := doc.Get("receipt")
+	names := &wireReader{}
+	inner, claims := doc.Get("receipt"), names.member(doc, "application_claims", jsondoc.Array)
+	if names.bad {
+		return doc, nil, ErrMalformed
+	}
 	if !doc.Get("signature").IsNull() || inner.IsNull() {
 		if state, ok := doc.Get("state").Str(); ok && state != "Ready" {
 			return doc, nil, errNotReady
 		}
-		return doc, nil, nil
+		if claims.IsNull() {
+			return doc, nil, nil
+		}
+		inner = doc
 	}
-	e := &Envelope{}
+	e := &Envelope{claims: claims}
 	for _, name := range []string{"transactionId", "transaction_id"} {
 		if id, ok := doc.Get(name).Str(); ok {
 			e.TxIDs = append(e.TxIDs, id)

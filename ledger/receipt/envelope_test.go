@@ -41,7 +41,7 @@ func TestReceiptsAsTheyAreHandedOut(t *testing.T) {
 		"in UTF-16":               {utf16Of(text), false},
 		"in UTF-16, without mark": {utf16Of(text)[2:], false},
 		"of Azure's spelling":     {camel(text), false},
-		"of Azure":                {`{"applicationClaims":[{"kind":"LedgerEntry"}],"receipt":` + camel(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
+		"of Azure":                {`{"applicationClaims":[],"receipt":` + camel(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
 		"of the banking app":      {banking, true},
 		"of it, in UTF-16":        {utf16Of(banking), true},
 	} {

@@ -123,6 +123,22 @@ func Parse(b []byte) (*Receipt, error) {
 	return r, r.readProof(w.Proof)
 }
 
+// ParseEither reads the leaf and the path in a receipt of either form. Of a COSE receipt the result
+// has nothing else.
+func ParseEither(b []byte) (*Receipt, error) {
+	if text, ok := JSON(b); ok {
+		return Parse(text)
+	}
+	r, err := cose.ParseReceipt(b)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrMalformed, err)
+	}
+	p := &r.Proofs[0]
+	return &Receipt{
+		Components: &Components{p.WriteSetDigest, p.CommitEvidence, &p.Claims}, Proof: p.Path,
+	}, nil
+}
+
 // unreadable tells why a text is not a JSON receipt.
 func unreadable(b []byte, err error) error {
 	if errors.Is(err, errNotReady) {

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"concordat/ledger"
@@ -13,8 +14,8 @@ import (
 	"concordat/ledger/merkle"
 )
 
-// The tables of a signature transaction. All have one row, under eight zero
-// bytes.
+// The tables of a signature transaction. All have a row under eight zero bytes. A service with
+// further identities has a row for each in COSESignaturesTable: see SignatureRows.
 const (
 	SignaturesTable     = "public:ccf.internal.signatures"
 	TreeTable           = "public:ccf.internal.tree"
@@ -49,9 +50,10 @@ type wireSignature struct {
 	View        uint64 `json:"view"`
 }
 
-// Unused reports whether the fields that CCF no longer uses are zero.
+// Unused reports whether the fields that CCF no longer uses are zero or absent.
 func (s *NodeSignature) Unused() bool {
-	return s.CommitSeqno == 0 && s.CommitView == 0 && s.Nonce == ledger.Digest{}.Hex()
+	return s.CommitSeqno == 0 && s.CommitView == 0 &&
+		(s.Nonce == "" || s.Nonce == ledger.Digest{}.Hex())
 }
 
 // OfCCF2 reports whether these fields name an earlier transaction, as CCF 2 wrote them: the one
@@ -99,30 +101,63 @@ func ParseNodeSignature(b []byte) (*NodeSignature, error) {
 // Covering is the content of a signature transaction. It is enough to make receipts for the
 // transactions in its tree.
 type Covering struct {
+	// Node has only Root and TxID if ServiceOnly is set.
 	Node *NodeSignature
+	// ServiceOnly: no node signed. Applications of CCF 7 may choose so.
+	ServiceOnly bool
+
 	COSE []byte // nil if the ledger has none
 	Tree *merkle.Table
 	// TreeRaw is the serialised tree as stored.
 	TreeRaw []byte
 }
 
-// IsSignature reports whether a write set is that of a signature transaction.
+// IsSignature reports whether a write set is that of a signature transaction: it has a node's
+// signature, or the service's with a tree.
 func IsSignature(ws ledger.WriteSet) bool {
-	_, ok := ws.Single(SignaturesTable)
-	return ok
+	has := func(table string) bool { _, ok := ws.Single(table); return ok }
+	return has(SignaturesTable) || has(COSESignaturesTable) && has(TreeTable)
+}
+
+// SignatureRows reports whether a signature transaction may make these changes to one of its
+// tables: its one row, and in COSESignaturesTable also rows of further identities, each under its
+// number of eight bytes.
+func SignatureRows(m ledger.MapWrites) bool {
+	if len(m.Removes) > 0 || len(m.Writes) == 0 || string(m.Writes[0].Key) != ledger.SingleKey {
+		return false
+	}
+	return !slices.ContainsFunc(m.Writes[1:], func(w ledger.Write) bool {
+		return m.Name != COSESignaturesTable || len(w.Key) != len(ledger.SingleKey)
+	})
+}
+
+// SignedRoot returns the id and the root that a signature transaction states. It verifies nothing.
+func SignedRoot(ws ledger.WriteSet) (id ledger.TxID, root ledger.Digest, err error) {
+	c := &Covering{}
+	if row, ok := ws.Single(SignaturesTable); ok {
+		c.Node, err = ParseNodeSignature(row)
+	} else {
+		c, err = ParseCovering(ws)
+	}
+	if err != nil {
+		return id, root, err
+	}
+	return c.Node.TxID, c.Node.Root, nil
 }
 
 // ParseCovering reads the tables of a signature transaction.
 func ParseCovering(ws ledger.WriteSet) (*Covering, error) {
-	node, signed := ws.Single(SignaturesTable)
 	tree, ok := ws.Single(TreeTable)
-	if !signed || !ok {
+	if !ok || !IsSignature(ws) {
 		return nil, ErrNotSignature
 	}
-	c := &Covering{TreeRaw: tree}
+	node, byNode := ws.Single(SignaturesTable)
+	c := &Covering{TreeRaw: tree, ServiceOnly: !byNode}
 	var err error
-	if c.Node, err = ParseNodeSignature(node); err != nil {
-		return nil, err
+	if byNode {
+		if c.Node, err = ParseNodeSignature(node); err != nil {
+			return nil, err
+		}
 	}
 	if c.Tree, err = merkle.ParseTable(tree); err != nil {
 		return nil, fmt.Errorf("%s: %w", TreeTable, err)
@@ -130,7 +165,35 @@ func ParseCovering(ws ledger.WriteSet) (*Covering, error) {
 	if row, ok := ws.Single(COSESignaturesTable); ok {
 		c.COSE, err = ParseCOSERow(row)
 	}
-	return c, err
+	if err != nil || byNode {
+		return c, err
+	}
+	own, err := cose.ParseRoot(c.COSE)
+	if err != nil {
+		return nil, err
+	}
+	c.Node = &NodeSignature{Root: c.Tree.Root(), TxID: own.TxID}
+	return c, nil
+}
+
+// LastSignature returns the rows of the signature transaction at a seqno, from the state after it.
+// A node's signature stays in the state after nodes have stopped signing, and is left out then.
+func LastSignature(at ledger.Seqno, row func(table string) []byte) (ws ledger.WriteSet) {
+	for _, table := range []string{COSESignaturesTable, SignaturesTable, TreeTable} {
+		value := row(table)
+		if value == nil {
+			continue
+		}
+		if table == SignaturesTable {
+			if n, err := ParseNodeSignature(value); err == nil && n.TxID.Seqno < at {
+				continue
+			}
+		}
+		ws = append(ws, ledger.MapWrites{
+			Name: table, Writes: []ledger.Write{{Key: []byte(ledger.SingleKey), Value: value}},
+		})
+	}
+	return ws
 }
 
 // ParseCOSERow reads the row of COSESignaturesTable, a JSON string with base64.

@@ -80,7 +80,7 @@ func (s *Snapshot) ProvenBy(n Name, raw []byte) error {
 		return fmt.Errorf("%w: the transaction at %d, which should prove it: %w",
 			ErrInvalid, n.Evidence, err)
 	}
-	r, err := receipt.Parse(s.Proof)
+	r, err := receipt.ParseEither(s.Proof)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -90,12 +90,13 @@ func (s *Snapshot) ProvenBy(n Name, raw []byte) error {
 	return s.Witness(n).Check(e)
 }
 
-// ProvenWith does the same as ProvenBy without the ledger, with the ledger secret of that time. It
-// writes the evidence transaction again, which must be the one that the receipt names, byte for
-// byte. It is not enough that the secret opens the snapshot: a forger of a snapshot can make up a
-// secret too, and give the members shares of it. Verify must have passed before.
+// ProvenWith proves the snapshot without the ledger, with the ledger secret of that time. It is not
+// enough that the secret opens the snapshot: a forger can make up a secret too, and give the
+// members shares of it. But the commit evidence in the receipt is an HMAC under the service's true
+// secret, so it proves the secret. The evidence transaction cannot be written again instead: that
+// of CCF 7 has a time that is nowhere else. Verify must have passed before.
 func (s *Snapshot) ProvenWith(n Name, key *secret.Secret) error {
-	r, err := receipt.Parse(s.Proof)
+	r, err := receipt.ParseEither(s.Proof)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -106,18 +107,13 @@ func (s *Snapshot) ProvenWith(n Name, key *secret.Secret) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	w := s.Witness(n)
-	row := ledger.MapWrites{
-		Name: EvidenceTable, Writes: []ledger.Write{{
-			Key: []byte(ledger.SingleKey), Value: w.Marshal(),
-		}},
+	evidence := ledger.CommitEvidence(id, key.CommitNonce(id))
+	if id.Seqno != n.Evidence || r.Components.CommitEvidence != evidence {
+		return fmt.Errorf("%w: no node proved it at %d with this ledger secret",
+			ErrInvalid, n.Evidence)
 	}
-	_, written, _, err := ledger.AppendEntry(nil, id, 0, w.Hash, ledger.WriteSet{row}, key)
-	if err != nil {
-		return fmt.Errorf("%w: %w", ErrInvalid, err)
+	if err := s.Check(key); err != nil {
+		return fmt.Errorf("%w: no node proved it: %w", ErrInvalid, err)
 	}
-	if id.Seqno != w.At || r.Components.WriteSetDigest != written {
-		return fmt.Errorf("%w: no node proved it at %d with this ledger secret", ErrInvalid, w.At)
-	}
-	return s.Check(key)
+	return nil
 }

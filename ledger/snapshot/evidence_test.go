@@ -134,8 +134,8 @@ func TestASecretProvesWithoutTheLedger(t *testing.T) {
 	}
 }
 
-// TestRecordedSnapshotsAreProvenByTheirSecrets: this code writes the evidence of CCF's nodes again,
-// with the same bytes.
+// TestRecordedSnapshotsAreProvenByTheirSecrets: this code computes the commit evidence as CCF's
+// nodes do.
 func TestRecordedSnapshotsAreProvenByTheirSecrets(t *testing.T) {
 	for _, path := range fixture.Glob(t, "ccf-services/*/snapshots/*.committed") {
 		service := filepath.Join(filepath.Dir(path), "..")

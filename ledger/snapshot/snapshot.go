@@ -1,10 +1,10 @@
 // Package snapshot reads, checks and writes snapshot files. A snapshot has the whole state of a
 // service at one signature transaction, so that a node need not replay the ledger before it.
 //
-// A file is one sealed entry followed by a JSON receipt. The entry's digest is the claims digest of
-// a later transaction, the evidence, and the receipt is of that transaction. So the signature of
-// the service covers the snapshot. Only the ledger entry shows that the transaction is evidence,
-// and not a claim of a client.
+// A file is one sealed entry followed by a receipt, JSON or COSE. The entry's digest is the claims
+// digest of a later transaction, the evidence, and the receipt is of that transaction. So the
+// signature of the service covers the snapshot. Only the ledger entry shows that the transaction is
+// evidence, and not a claim of a client.
 //
 // The package is pure: it works on bytes.
 package snapshot
@@ -102,7 +102,7 @@ type State struct {
 type Snapshot struct {
 	State               // with the public maps
 	Entry []byte        // the sealed entry alone
-	Proof []byte        // the JSON receipt, empty in a file still being written
+	Proof []byte        // the receipt, JSON or COSE; empty in a file still being written
 	entry *ledger.Entry // parsed frame
 	of    ledger.Digest // digest of the entry
 	room  []byte        // the sealed private maps, and the rest of the file after them
@@ -193,7 +193,7 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 	if len(bytes.TrimSpace(s.Proof)) == 0 {
 		return nil, fmt.Errorf("%w: it has no receipt", ErrInvalid)
 	}
-	r, err := receipt.Parse(s.Proof)
+	r, err := receipt.ParseEither(s.Proof)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
@@ -205,7 +205,7 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if v.Form != receipt.FormJSON || v.Claims != s.of {
+	if v.Claims != s.of {
 		return nil, fmt.Errorf("%w: its receipt is not about it", ErrInvalid)
 	}
 	if v.TxID.Seqno <= s.Seqno {
