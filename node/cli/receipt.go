@@ -17,6 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cosign"
 	"concordat/ledger/mldsa"
+	"concordat/ledger/plain"
 	"concordat/ledger/receipt"
 	"concordat/ledger/saved"
 	"concordat/node/credential"
@@ -43,6 +44,8 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
 			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
 			"the receipt proves nothing. For an answer of a model, give --inference.\n\n" +
+			"FILE may also be a transparent statement (SCITT), or a receipt with its application claims. Both are checked against\n" +
+			"the claims digest. --service-cert also takes the service's public key, or a set of its keys: PEM, JWK or COSE_Key.\n\n" +
 			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
 			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
 		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +
@@ -52,7 +55,7 @@ func (a *app) receiptVerifyCmd() *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error { return a.verifyReceipt(f, args[0]) },
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
-		"certificate of the service")
+		"certificate of the service, or its public key, or a set of its keys")
 	c.Flags().StringVar(&f.claims, "claims-file", "",
 		"file whose SHA-256 must be the claims digest in the receipt")
 	c.Flags().StringVar(&f.digest, "claims-digest", "",
@@ -123,7 +126,38 @@ type verdict struct {
 	Cosigned []string `json:"cosigned,omitempty"`
 	// Wrapped: the file has more than the receipt, and the receipt does not prove that.
 	Wrapped bool `json:"only_receipt_checked,omitempty"`
-	anchors string
+	// ApplicationClaims counts the claims that came with the receipt and are proven by it.
+	ApplicationClaims int `json:"application_claims,omitempty"`
+	// Statement: the file is a transparent statement, and the receipt is of that statement.
+	Statement bool `json:"transparent_statement,omitempty"`
+	anchors   string
+}
+
+// receiptVerifier checks receipts against one trust anchor.
+type receiptVerifier func(text []byte, o receipt.Options) (*receipt.Verdict, error)
+
+// trustAnchor reads the service's certificate, or else its keys.
+func trustAnchor(name string) (receiptVerifier, error) {
+	content, err := saved.File(name, receipt.MaxKeySet)
+	if err != nil {
+		return nil, err
+	}
+	cert, notCert := credential.Reader{}.CertIn(name, content)
+	if notCert == nil {
+		return func(text []byte, o receipt.Options) (*receipt.Verdict, error) {
+			return receipt.Verify(text, cert, o)
+		}, nil
+	}
+	trusted, err := receipt.ParseKeys(content)
+	if errors.Is(err, receipt.ErrNoKeys) {
+		return nil, notCert
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is neither a certificate nor a set of keys: %w", name, err)
+	}
+	return func(text []byte, o receipt.Options) (*receipt.Verdict, error) {
+		return receipt.VerifyWithKeys(text, trusted, o)
+	}, nil
 }
 
 func (a *app) verifyReceipt(f receiptFlags, name string) error {
@@ -135,7 +169,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return err
 	}
-	service, err := credential.Reader{}.Cert(f.serviceCert)
+	service, err := trustAnchor(f.serviceCert)
 	if err != nil {
 		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
 	}
@@ -153,6 +187,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
 		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
 		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
+		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement,
 	}
 	if v.Proves == receipt.ProvesTransaction {
 		out.Transaction = v.TxID.String()
@@ -162,16 +197,16 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	return a.print(out, func(w io.Writer) { out.write(w, name) })
+	return a.print(out, func(w io.Writer) { out.write(w, plain.Line(name)) })
 }
 
 // verify checks a receipt, and the claims if a file has them. Editors add line ends and other bytes
 // to a text. So it tries all texts from which the file may have been saved, and the digest shows
 // the right one.
-func (f *receiptFlags) verify(text, service []byte,
+func (f *receiptFlags) verify(text []byte, service receiptVerifier,
 	o receipt.Options) (*receipt.Verdict, string, error) {
 	if f.claims == "" {
-		v, err := receipt.Verify(text, service, o)
+		v, err := service(text, o)
 		return v, "", err
 	}
 	in, err := os.Open(f.claims)
@@ -187,13 +222,13 @@ func (f *receiptFlags) verify(text, service []byte,
 		if o.ClaimsDigest, err = digestOf(io.MultiReader(bytes.NewReader(claims), in)); err != nil {
 			return nil, "", err
 		}
-		v, err := receipt.Verify(text, service, o)
+		v, err := service(text, o)
 		return v, "", err
 	}
 	var first error
 	for reading, how := range saved.Readings(claims) {
 		o.Claims = append([]byte{}, reading...) // not nil, which would check nothing
-		v, err := receipt.Verify(text, service, o)
+		v, err := service(text, o)
 		if err == nil {
 			return v, how, nil
 		}
@@ -240,15 +275,28 @@ func (v *verdict) write(w io.Writer, name string) {
 	if v.Inference {
 		fmt.Fprintln(w, "  inference a node computed it in this transaction, and stamped its claims")
 	}
-	if v.Wrapped {
-		fmt.Fprintln(w, "  checked   only the receipt, not the rest of the file")
-	}
+	v.writeChecked(w)
 	for _, what := range v.Cosigned {
 		by := map[string]string{
 			"majority": "a majority of the nodes that were trusted",
 			"mldsa":    "the service's ML-DSA key",
 		}[what]
 		fmt.Fprintf(w, "  co-signed by %s, as %s knows\n", by, v.anchors)
+	}
+}
+
+// writeChecked tells what is proven of a file that has more than a receipt.
+func (v *verdict) writeChecked(w io.Writer) {
+	what := "only the receipt"
+	switch {
+	case v.Statement:
+		what = "the receipt and the statement"
+		fmt.Fprintln(w, "  statement the service registered it; its issuer's signature is not checked")
+	case v.ApplicationClaims > 0:
+		what = fmt.Sprintf("the receipt and its application claims (%d)", v.ApplicationClaims)
+	}
+	if v.Wrapped {
+		fmt.Fprintf(w, "  checked   %s, not the rest of the file\n", what)
 	}
 }
 

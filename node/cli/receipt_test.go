@@ -75,3 +75,17 @@ func TestReceiptVerifyRefusesACertificate(t *testing.T) {
 	}
 	verifyFile(t, r, service).Exits(exitRefused).Says("only nodes sign roots")
 }
+
+func TestReceiptsOfOtherServices(t *testing.T) {
+	verify := func(name, anchor string) fixture.Ran {
+		dir := fixture.Dir(t, "statements")
+		return call(t, "receipt", "verify", filepath.Join(dir, name),
+			"--service-cert", filepath.Join(dir, anchor))
+	}
+	verify("mst-uvm.transparent.cose", "mst-uvm.service.pem").Exits(exitOK).
+		Prints("the service registered it; its issuer's signature is not checked")
+	verify("acl-claims.answer.json", "acl-claims.service.pem").Exits(exitOK).
+		Prints("the receipt and its application claims (1), not the rest of the file")
+	verify("ccf7-a.receipt.cose", "ccf7-a.service-key.pem").Exits(exitOK).Prints("(COSE receipt)")
+	verify("mst-uvm.receipt.cose", "ccf7-a.service-key.pem").Exits(exitRefused)
+}

@@ -15,6 +15,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/plain"
 	"concordat/ledger/receipt"
 	"concordat/ledger/saved"
 	"concordat/ledger/secret"
@@ -42,7 +43,7 @@ func (a snapshotApp) verifyCmd() *cobra.Command {
 	c := &cobra.Command{
 		Use:   "verify FILE...",
 		Short: "Check that a service made a snapshot",
-		Long: "The receipt in the file must be of its content, be signed by a node that the service endorsed, and be of the transaction in\n" +
+		Long: "The receipt in the file must be of its content, be signed by the service or a node of it, and be of the transaction in\n" +
 			"the file's name. Clients of an application can get such a receipt too: so that transaction must be one that a node wrote for\n" +
 			"this snapshot. It is looked for in the folders of --ledger, in ../ledger and beside the file. The service's certificate is all\n" +
 			"that is trusted. Private tables stay sealed unless --ledger-secret names the file of the ledger secret (32 bytes in hex); one\n" +
@@ -215,11 +216,11 @@ func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
 
 func (r *snapshotReport) write(w io.Writer) {
 	if !r.Valid {
-		fmt.Fprintf(w, "%s is not valid: %s\n", r.File, r.Reason)
+		fmt.Fprintf(w, "%s is not valid: %s\n", plain.Line(r.File), plain.Line(r.Reason))
 		return
 	}
-	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", r.File, r.View,
-		r.Seqno, r.Evidence)
+	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", plain.Line(r.File),
+		r.View, r.Seqno, r.Evidence)
 	fmt.Fprintf(w, "  digest    %s\n  signed by %s\n  public    %d tables, %d keys\n", r.Digest,
 		r.SignedBy, r.Public.Tables, r.Public.Keys)
 	if r.Private != nil {

@@ -10,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/plain"
 	"concordat/node/cli/shell"
 	"concordat/node/credential"
 )
@@ -266,11 +267,11 @@ func findingsOf(r *audit.Report) []auditFinding {
 }
 
 func (x *auditFinding) write(w io.Writer) {
-	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, x.File, x.Offset)
+	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, plain.Line(x.File), x.Offset)
 	if x.TxID != "" {
 		fmt.Fprintf(w, " (entry %s)", x.TxID)
 	}
-	fmt.Fprintf(w, ": %s\n", x.Text)
+	fmt.Fprintf(w, ": %s\n", plain.Line(x.Text))
 }
 
 // folded is how many consequences of a cause are printed.
@@ -330,7 +331,7 @@ func (r *auditResult) write(w io.Writer) {
 		word, r.Entries, r.Files, r.First, r.Last, r.Signatures, r.COSESignatures)
 	r.writeVerdicts(w)
 	if r.EndsEarly != "" {
-		fmt.Fprintf(w, "  ends early: %s\n", r.EndsEarly)
+		fmt.Fprintf(w, "  ends early: %s\n", plain.Line(r.EndsEarly))
 	}
 	fmt.Fprintf(w, "  last signed %s, root %s\n", r.LastSigned, r.Root)
 	r.writeParts(w)
