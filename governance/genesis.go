@@ -5,6 +5,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"strings"
 
 	"concordat/governance/tables"
@@ -217,15 +218,11 @@ func (t *Trust) Write(tx *kv.Tx) error {
 	if err := t.writeSNPHost(tx); err != nil {
 		return err
 	}
-	for did, feeds := range t.UVM {
-		if err := tables.SNPUVM.Put(tx, did, feeds); err != nil {
-			return err
-		}
+	if err := t.writeUVM(tx); err != nil {
+		return err
 	}
-	for cpuid, version := range t.TCB {
-		if err := tables.SNPTCB.Put(tx, cpuid, version); err != nil {
-			return err
-		}
+	if err := t.writeTCB(tx); err != nil {
+		return err
 	}
 	for status, with := range t.IntelTCB {
 		if err := tables.IntelTCB.Put(tx, status, with); err != nil {
@@ -243,5 +240,41 @@ func (t *Trust) writeSNPHost(tx *kv.Tx) error {
 		hex.EncodeToString(digest[:]) != t.SNPHostData {
 		return errors.New("the security policy is not the one this node's report names as its host data")
 	}
+	if t.SNPPolicy == "" && tx.Map(tables.NodesSNPHostData).Has([]byte(t.SNPHostData)) {
+		return nil // the row may have the policy
+	}
 	return tables.SNPHosts.Put(tx, t.SNPHostData, t.SNPPolicy)
+}
+
+// writeUVM keeps the other feeds of a DID, and the lower of two versions of one feed. A row that
+// cannot be read admits no node, and is replaced.
+func (t *Trust) writeUVM(tx *kv.Tx) error {
+	for did, own := range t.UVM {
+		feeds := map[string]tables.UVMFeed{}
+		if stored, _, err := tables.SNPUVM.Get(tx, did); err == nil {
+			maps.Copy(feeds, stored)
+		}
+		for name, feed := range own {
+			if !feeds[name].Admits(feed.SVN) {
+				feeds[name] = feed
+			}
+		}
+		if err := tables.SNPUVM.Put(tx, did, feeds); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// writeTCB keeps a stored minimum that admits this node.
+func (t *Trust) writeTCB(tx *kv.Tx) error {
+	for cpuid, own := range t.TCB {
+		if least, ok, err := tables.SNPTCB.Get(tx, cpuid); err == nil && ok && least.Admits(own) {
+			continue
+		}
+		if err := tables.SNPTCB.Put(tx, cpuid, own); err != nil {
+			return err
+		}
+	}
+	return nil
 }

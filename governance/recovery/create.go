@@ -13,6 +13,7 @@
 package recovery
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 
@@ -63,6 +64,7 @@ func (c *Create) Write(tx *kv.Tx) error {
 	if err := c.writeService(tx); err != nil {
 		return err
 	}
+	dropIdentities(tx)
 	if err := retire(tx, c.NodeID); err != nil {
 		return err
 	}
@@ -113,6 +115,25 @@ func (c *Create) writeService(tx *kv.Tx) error {
 		RecoveryCount:                  &count, ServiceData: c.ServiceData,
 		Status: tables.ServiceRecovering,
 	})
+}
+
+// dropIdentities removes what CCF recorded of signing keys that the recovered service does not have.
+// Without rows in SigningIdentitiesTable, CCF takes the key of the service's certificate. The chain
+// of endorsements goes on only for that key.
+func dropIdentities(tx *kv.Tx) {
+	for _, table := range []string{tables.SigningIdentitiesTable, tables.IdentityEndorsementTable} {
+		m := tx.Map(table)
+		var gone [][]byte
+		m.ForEach(func(key, _ []byte) bool {
+			if table == tables.SigningIdentitiesTable || string(key) != ledger.SingleKey {
+				gone = append(gone, bytes.Clone(key))
+			}
+			return true
+		})
+		for _, key := range gone {
+			m.Delete(key)
+		}
+	}
 }
 
 // created returns the entry that made a service. Older releases did not record it; they named the

@@ -128,12 +128,11 @@ func Genuine(tx *kv.Tx, newest *secret.Secret, lastSignature []byte) error {
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrForged, err)
 	}
-	row, _ := e.Public.Writes.Single(tables.SignaturesTable)
-	signed, err := receipt.ParseNodeSignature(row)
+	_, signed, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrForged, err)
 	}
-	if signed.Root != root {
+	if signed != root {
 		return fmt.Errorf("%w: entry %v signs another root than the one that the service continues from",
 			ErrForged, e.ID())
 	}

@@ -116,5 +116,25 @@ const (
 	RecoveryTypeLocalUnsealing = "LOCAL_UNSEALING"
 )
 
+// Tables that only CCF writes. A service that moved here keeps their rows, and reads none.
+const (
+	// SigningIdentitiesTable has the service's signing keys, by type. A recovery empties it.
+	SigningIdentitiesTable  = "public:ccf.gov.service.signing_identities"
+	sealedRecoveryKeysTable = "public:ccf.gov.nodes.sealed_recovery_keys"
+	sealedSharesTable       = internal + "sealed_shares"
+	snapshotCreateTable     = internal + "snapshot_create"
+	snapshotStatusTable     = internal + "snapshot_status"
+)
+
+// OnlyInCCF reports whether a table is one of those.
+func OnlyInCCF(name string) bool {
+	switch name {
+	case SigningIdentitiesTable, sealedRecoveryKeysTable, sealedSharesTable, snapshotCreateTable,
+		snapshotStatusTable:
+		return true
+	}
+	return false
+}
+
 // Z8 is the key of single-value tables and the value of set members.
 var Z8 = []byte(ledger.SingleKey)

@@ -3,6 +3,7 @@ package tables
 import (
 	"encoding/base64"
 	"encoding/json"
+	"strconv"
 
 	"concordat/ledger/jsondoc"
 )
@@ -102,6 +103,20 @@ type TCBVersion struct {
 	TEE        *uint64 `json:"tee,omitempty"`
 }
 
+// Admits reports whether a machine's versions have the same fields as this minimum, and none is
+// lower.
+func (least TCBVersion) Admits(have TCBVersion) bool {
+	for _, f := range [][2]*uint64{
+		{have.BootLoader, least.BootLoader}, {have.TEE, least.TEE}, {have.SNP, least.SNP},
+		{have.Microcode, least.Microcode}, {have.FMC, least.FMC},
+	} {
+		if (f[0] == nil) != (f[1] == nil) || f[0] != nil && *f[0] < *f[1] {
+			return false
+		}
+	}
+	return true
+}
+
 // AcceptedTCB is a row of NodesIntelTCB. Machines of its status may join if no other security
 // advisories than these apply to them.
 type AcceptedTCB struct {
@@ -111,4 +126,12 @@ type AcceptedTCB struct {
 // UVMFeed is the lowest accepted version of one feed of a DID.
 type UVMFeed struct {
 	SVN string `json:"svn"`
+}
+
+// Admits reports whether a version reaches the feed's minimum. A minimum that is not a number is
+// never reached. So a wrong row shuts out one feed, and not every node as in CCF.
+func (f UVMFeed) Admits(svn string) bool {
+	have, err1 := strconv.ParseUint(svn, 10, 64)
+	least, err2 := strconv.ParseUint(f.SVN, 10, 64)
+	return err1 == nil && err2 == nil && have >= least
 }

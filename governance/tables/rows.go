@@ -98,6 +98,7 @@ const (
 type ServiceInfo struct {
 	Cert                           string         `json:"cert"`
 	CurrentServiceCreateTxID       string         `json:"current_service_create_txid,omitempty"`
+	PQCert                         jsondoc.Opaque `json:"pq_cert,omitempty"` // only in CCF 8
 	PreviousServiceIdentityVersion *uint64        `json:"previous_service_identity_version,omitempty"`
 	RecoveryCount                  *uint64        `json:"recovery_count,omitempty"`
 	ServiceData                    jsondoc.Opaque `json:"service_data,omitempty"`

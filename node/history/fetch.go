@@ -88,9 +88,9 @@ func (t *Transaction) Receipt() (*receipt.Receipt, error) {
 }
 
 // Certificates returns the service endorsements of the JSON receipt, none if the present service
-// signed.
+// signed, or if no node did.
 func (t *Transaction) Certificates() ([]string, error) {
-	if t.identities == nil {
+	if t.identities == nil || t.Cover.ServiceOnly {
 		return nil, nil
 	}
 	return t.identities.Certificates(t.ID, t.Cover.Node.Cert)

@@ -75,10 +75,12 @@ func (h *Handlers) findSignature(ctx context.Context, p *governance.Proposal,
 	if err := json.Unmarshal(row, &signed.Request); err != nil {
 		return nil, err
 	}
-	request, err := cose.ParseGov(signed.Request)
+	request, err := cose.ParseRecorded(signed.Request, written(writes, tables.ProposalsTable, p.ID))
 	if err != nil {
 		return nil, err
 	}
+	// with its payload, which CCF may have left out
+	signed.Request = cose.FinishGov(request.Protected, request.Payload, request.Signature)
 	digest := sha256.Sum256(request.Signature)
 	root, err := h.stored.FindRoot(ctx, seqno, func(root ledger.Digest) bool {
 		return governance.ProposalID(root, digest) == p.ID

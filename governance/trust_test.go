@@ -1,0 +1,37 @@
+package governance_test
+
+import (
+	"testing"
+
+	"concordat/governance"
+	"concordat/governance/tables"
+	"concordat/ledger/fixture"
+	"concordat/ledger/kv"
+)
+
+// The node that recovers a service shuts out no machine that members had allowed.
+func TestTrustKeepsWhatMembersAllowed(t *testing.T) {
+	type feeds = map[string]tables.UVMFeed
+	tcb := func(n uint64) tables.TCBVersion { return tables.TCBVersion{SNP: &n} }
+	state := kv.NewMemory()
+	defer state.Close()
+	tx := state.Begin()
+	defer tx.Release()
+	for _, trust := range []governance.Trust{{
+		TCB: map[string]tables.TCBVersion{"newer": tcb(5), "older": tcb(5)},
+		UVM: map[string]feeds{"did": {"other": {SVN: "7"}, "up": {SVN: "9"}, "down": {SVN: "100"}}},
+	}, {
+		TCB: map[string]tables.TCBVersion{"newer": tcb(6), "older": tcb(4)},
+		UVM: map[string]feeds{"did": {"up": {SVN: "100"}, "down": {SVN: "9"}}},
+	}} {
+		fixture.Check(t, trust.Write(tx))
+	}
+	for cpuid, want := range map[string]uint64{"newer": 5, "older": 4} {
+		got, _, err := tables.SNPTCB.Get(tx, cpuid)
+		fixture.Check(t, err)
+		fixture.Equal(t, *got.SNP, want, cpuid)
+	}
+	got, _, err := tables.SNPUVM.Get(tx, "did")
+	fixture.Check(t, err)
+	fixture.Same(t, got, feeds{"other": {SVN: "7"}, "up": {SVN: "9"}, "down": {SVN: "9"}})
+}
