@@ -214,7 +214,7 @@ type wantedSnapshot struct {
 
 // snapshot reads a whole snapshot file, and keeps what is compared later.
 func (w *wanted) snapshot(path string) error {
-	b, err := os.ReadFile(path)
+	b, err := saved.File(path, snapshot.MaxFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("a snapshot file: %w", err)
 	}

@@ -14,6 +14,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"math"
 	"strconv"
 	"strings"
 
@@ -25,6 +26,9 @@ import (
 // MaxViews bounds the view history that is read. Only the file's size bounds the number of maps,
 // because an application may have one for each user.
 const MaxViews = 1 << 20
+
+// MaxFile bounds a snapshot file that is read: one entry and a receipt.
+const MaxFile = min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1)
 
 var (
 	// ErrMalformed: the bytes are not a snapshot.

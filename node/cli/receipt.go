@@ -180,6 +180,9 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if err != nil {
 		return err
 	}
+	if f.inference && !v.Inference && f.claims == "" { // the digest may be the stamp itself
+		return refused(fmt.Errorf("%s: --claims-digest is the digest in the receipt itself, and a stamp cannot be checked without the claims or their SHA-256: give --claims-file, which `concordat model replay` writes", name))
+	}
 	if f.inference && !v.Inference {
 		return refused(fmt.Errorf("%s: an application set these claims, and no model gave them", name))
 	}

@@ -172,7 +172,7 @@ func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
 		r.Reason = fmt.Sprintf("%d bytes are more than any snapshot has", info.Size())
 		return r, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := saved.File(path, snapshot.MaxFile)
 	if err != nil {
 		return r, err
 	}
