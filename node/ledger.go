@@ -57,6 +57,9 @@ func (s snapshotLedger) Leaf(ctx context.Context,
 
 // Receipt implements snapshots.Ledger.
 func (s snapshotLedger) Receipt(ctx context.Context, id ledger.TxID) ([]byte, error) {
+	if s.opts.Config.Snapshots.Receipt == "cose" {
+		return s.history.Receipt(ctx, id, frontend.ReceiptCOSE)
+	}
 	return s.history.Receipt(ctx, id, frontend.ReceiptJSON)
 }
 

@@ -12,6 +12,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
+	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 )
 
@@ -258,7 +259,11 @@ func (x *entry) compareWrites(a Answer) {
 		switch {
 		case !ok:
 			x.wrong("the entry %s, which the proposal does not do", rowText(key, was[key]))
-		case !bytes.Equal(value, was[key]):
+		case bytes.Equal(value, was[key]):
+		case sameJSON(key, value, was[key]):
+			x.remark("the entry %s; carried out again, the proposal writes the same JSON in other bytes",
+				rowText(key, was[key]))
+		default:
 			x.wrong("the entry %s; carried out again, the proposal gives it another value",
 				rowText(key, was[key]))
 		}
@@ -275,6 +280,17 @@ func inCustomTable(row string, _ []byte) bool {
 	table, _, _ := strings.Cut(row, "\x00")
 	_, known := tables.Find(table)
 	return !known
+}
+
+// sameJSON reports whether two rows of a framework table of JSON differ only in blanks, escapes and
+// the order of members.
+func sameJSON(key string, a, b []byte) bool {
+	name, _, _ := strings.Cut(key, "\x00")
+	table, _ := tables.Find(name)
+	x, errA := jsondoc.Parse(a)
+	y, errB := jsondoc.Parse(b)
+	return table.Check != nil && errA == nil && errB == nil &&
+		bytes.Equal(x.Canonical().Append(nil), y.Canonical().Append(nil))
 }
 
 // rowText names what a write set does to one row.

@@ -42,6 +42,9 @@ func (x *entry) unauthorised() {
 	for _, table := range byVoteOrRecovery {
 		x.unasked(table)
 	}
+	if len(x.rows(tables.SigningIdentitiesTable)) > 0 {
+		x.remark("%s changes without a recovery", tables.SigningIdentitiesTable)
+	}
 	if x.renewal() {
 		return
 	}

@@ -11,6 +11,7 @@ import (
 	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
+	"concordat/ledger/prefix"
 	"concordat/ledger/receipt"
 )
 
@@ -186,28 +187,31 @@ func (x *entry) read() {
 // signedRoot returns the root in a signature transaction, and compares it with that of the entries.
 // If they differ, proposal ids prove nothing either.
 func (x *entry) signedRoot() string {
-	b, ok := x.ws.Single(receipt.SignaturesTable)
-	if !ok {
+	if !receipt.IsSignature(x.ws) {
 		return ""
 	}
-	var s tables.Signature
-	if err := jsondoc.Unmarshal(b, &s); err != nil {
-		x.wrong("the row of %s cannot be read: %v", receipt.SignaturesTable, err)
+	_, signed, err := prefix.Stated(x.ws)
+	if err != nil {
+		table := receipt.SignaturesTable
+		if _, byNode := x.ws.Single(table); !byNode {
+			table = receipt.COSESignaturesTable
+		}
+		x.wrong("the row of %s cannot be read: %v", table, err)
 		return ""
 	}
-	if root := x.r.roots.now().Root(); s.Root != root.Hex() && !x.r.cut {
+	if root := x.r.roots.now().Root(); signed != root.Hex() && !x.r.cut {
 		x.r.cut = true
 		x.wrong("it signs root %.64s, the entries before it have root %s: see ledger verify",
-			s.Root, root.Hex())
+			signed, root.Hex())
 	}
-	return s.Root
+	return signed
 }
 
 // documented looks for framework tables that no known version has.
 func (x *entry) documented() {
 	for i := range x.ws {
 		name := x.ws[i].Name
-		if _, known := tables.Find(name); framework(name) && !known {
+		if _, known := tables.Find(name); framework(name) && !known && !tables.OnlyInCCF(name) {
 			x.remark("the table %.200s is of the framework by its name, but not known", name)
 		}
 	}

@@ -90,8 +90,10 @@ func (x *entry) recoveredNodes() {
 			_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
 		}
 		if r.now == nil {
-			if before.Status != tables.NodePending {
-				x.wrong("node %s, which is %s, is removed by a recovery",
+			// Since 7.0.13 CCF removes all old nodes, each with its certificate.
+			_, endorsed := x.now(tables.NodesEndorsedCerts, r.key)
+			if before.Status != tables.NodePending && endorsed {
+				x.wrong("node %s, which is %s, is removed by a recovery, and its certificate stays",
 					short(r.key), before.Status)
 			}
 			continue

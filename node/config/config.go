@@ -264,6 +264,8 @@ type Snapshots struct {
 	MinTx     uint64        `key:"min_tx_count"`  // makes one after more than this many transactions
 	ReadOnly  string        `key:"read_only_directory,path"`
 	Backup    SnapshotFetch `key:"backup_fetch"`
+	// Receipt is the form of the receipt at the end of a snapshot. It is beyond CCF.
+	Receipt string `key:"receipt_format,one of:json|cose"`
 }
 
 // SnapshotFetch makes backups copy the snapshots of the primary.

@@ -25,7 +25,7 @@ func Default() Node {
 			StateCache: mustSize("256MB"),
 		},
 		Snapshots: Snapshots{
-			Directory: "snapshots", TxCount: 10000, MinTx: 2,
+			Directory: "snapshots", TxCount: 10000, MinTx: 2, Receipt: "json",
 			Backup: SnapshotFetch{
 				Attempts: 3, Interval: Duration{time.Second}, MaxSize: mustSize("200MB"),
 			},

@@ -98,16 +98,12 @@ func (in *intake) done(head *Signature) {
 
 // signatureIn returns what an entry says as a signature, or nil. It verifies nothing.
 func signatureIn(e *ledger.Entry) *Signature {
-	row, ok := e.Public.Writes.Single(receipt.SignaturesTable)
-	if !ok {
-		return nil
-	}
-	n, err := receipt.ParseNodeSignature(row)
+	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
 		return nil
 	}
 	made, _ := backup.SignedAt(e)
-	return &Signature{ID: e.ID(), Root: n.Root, Time: made, Entry: e.Raw}
+	return &Signature{ID: e.ID(), Root: root, Time: made, Entry: e.Raw}
 }
 
 // is reports whether an entry is this signature, apart from the bytes that no root covers yet.

@@ -2,7 +2,6 @@ package membership
 
 import (
 	"slices"
-	"strconv"
 	"strings"
 
 	"concordat/governance/tables"
@@ -104,18 +103,10 @@ func snpMeasured(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if err != nil {
 		return nil, err
 	}
-	if feed, ok := feeds[c.UVM.Feed]; ok && atLeast(c.UVM.SVN, feed.SVN) {
+	if feed, ok := feeds[c.UVM.Feed]; ok && feed.Admits(c.UVM.SVN) {
 		return nil, nil
 	}
 	return refuse(BadQuote, textUVM), nil
-}
-
-// atLeast compares version numbers. A minimum that is not a number is never reached. So a wrong row
-// shuts out one feed, and not every node as in CCF.
-func atLeast(have, least string) bool {
-	h, err1 := strconv.ParseUint(have, 10, 64)
-	l, err2 := strconv.ParseUint(least, 10, 64)
-	return err1 == nil && err2 == nil && h >= l
 }
 
 // firmware compares the versions below the code with the lowest ones that members accept. It
@@ -134,15 +125,8 @@ func firmware(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 		return nil, err
 	}
 	have, bad := TCBVersion(c.TCB)
-	if !ok || bad != nil {
+	if !ok || bad != nil || !least.Admits(have) {
 		return refuse(LowFirmware, unknown), nil
-	}
-	for _, f := range [][2]*uint64{
-		{have.BootLoader, least.BootLoader}, {have.TEE, least.TEE}, {have.SNP, least.SNP}, {have.Microcode, least.Microcode}, {have.FMC, least.FMC},
-	} {
-		if (f[0] == nil) != (f[1] == nil) || f[0] != nil && *f[0] < *f[1] {
-			return refuse(LowFirmware, unknown), nil
-		}
 	}
 	return nil, nil
 }

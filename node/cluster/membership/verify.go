@@ -57,12 +57,18 @@ func (s *Signatures) Verify(id ledger.TxID, root ledger.Digest, writes ledger.Wr
 }
 
 // VerifyPast does the same as Verify for an old ledger: releases of CCF before 5 wrote only the
-// signature of the node.
+// signature of the node, and CCF 7 may write only that of the service.
 func (s *Signatures) VerifyPast(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
-	if _, ok := writes.Single(receipt.COSESignaturesTable); ok {
+	_, byService := writes.Single(receipt.COSESignaturesTable)
+	_, byNode := writes.Single(receipt.SignaturesTable)
+	verify := s.node
+	switch {
+	case byService && byNode:
 		return s.Verify(id, root, writes)
+	case byService:
+		verify = s.service
 	}
-	if err := s.node(id, root, writes); err != nil {
+	if err := verify(id, root, writes); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrSignature, id, err)
 	}
 	return nil

@@ -110,6 +110,10 @@ func (h *handlers) getReceipt(c *frontend.Context) error {
 		return coseReceipt(c, t)
 	}
 	r, err := t.Receipt()
+	if errors.Is(err, receipt.ErrNoJSON) {
+		return notFound("There is no JSON receipt of transaction " + t.ID.String() +
+			": only the service signed it. Ask for the COSE receipt, with format=cose.")
+	}
 	if err != nil {
 		return fmt.Errorf("receipt of %s: %w", t.ID, err)
 	}

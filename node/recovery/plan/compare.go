@@ -84,15 +84,11 @@ func (c *Copy) signedAt(at ledger.Seqno) (signed, bool, error) {
 	if err != nil {
 		return signed{}, false, fmt.Errorf("%s, entry %d: %w", c.Ledger, at, err)
 	}
-	row, ok := e.Public.Writes.Single(receipt.SignaturesTable)
-	if !ok {
-		return signed{}, false, nil
-	}
-	s, err := receipt.ParseNodeSignature(row)
+	_, root, err := receipt.SignedRoot(e.Public.Writes)
 	if err != nil {
 		return signed{}, false, nil
 	}
-	return signed{e.ID(), s.Root}, true, nil
+	return signed{e.ID(), root}, true, nil
 }
 
 // fork finds the first entry that differs, by a binary search. After it all entries differ, because

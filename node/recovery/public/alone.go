@@ -5,11 +5,10 @@ import (
 	"fmt"
 
 	"concordat/governance/tables"
-	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
-	"concordat/ledger/prefix"
+	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 )
 
@@ -71,16 +70,10 @@ func (c *Config) plausible(tx *kv.Tx, self string) error {
 	if tables.EndorsedCerts.Has(tx, self) || tx.Map(tables.NodesInfo).Has([]byte(self)) {
 		return ErrForged
 	}
-	var signature ledger.WriteSet
-	for _, name := range []string{
-		prefix.CoseSignaturesTable, prefix.SignaturesTable, prefix.TreeTable,
-	} {
-		if row, ok := tx.Map(name).Get(tables.Z8); ok {
-			signature = append(signature, ledger.MapWrites{
-				Name: name, Writes: []ledger.Write{{Key: tables.Z8, Value: row}},
-			})
-		}
-	}
+	signature := receipt.LastSignature(c.Start.Last.Seqno, func(table string) []byte {
+		row, _ := tx.Map(table).Get(tables.Z8)
+		return row
+	})
 	if err := c.Verifier.VerifyPast(c.Start.Last, c.Start.Peaks.Root(), signature); err != nil {
 		return unusable("the snapshot at %d: %w: use another one", c.Start.Last.Seqno, err)
 	}

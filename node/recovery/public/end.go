@@ -10,6 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
@@ -36,7 +37,7 @@ type rest struct {
 }
 
 // isEnd decides whether a bad place is only the end of the ledger, because power was lost during a
-// write, or damage to committed entries. It is damage if a signature by a node of the service
+// write, or damage to committed entries. It is damage if a signature by the service or its node
 // follows. The exception is a hole before that signature, which shows that the disk never got all
 // bytes. Then nothing is lost: clients are told that a transaction is committed only after its
 // signature, and everything before that, is on the disk.
@@ -131,7 +132,15 @@ func (r *replay) signedBehind(x *rest) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if end := signatureIn(piece, service, r.check.Mark().Last.Seqno); end >= 0 {
+		after := r.check.Mark().Last.Seqno
+		end := signatureIn(piece, service, after)
+		if end >= 0 {
+			piece = piece[:end]
+		}
+		if proof, err := x.serviceSignatureIn(piece, at, service, after); err != nil || proof >= 0 {
+			return proof, err
+		}
+		if end >= 0 {
 			return at + int64(end), nil
 		}
 	}
@@ -166,6 +175,53 @@ func signatureIn(b []byte, service *x509.Certificate, after ledger.Seqno) int {
 			return from + start + end + 1
 		}
 	}
+}
+
+// serviceSignatureIn does the same for a signature transaction that only the service signed. Its
+// root is in its tree, so the whole entry is read. b is the part of the file from an offset on, and
+// the result is an offset in the file.
+func (x *rest) serviceSignatureIn(b []byte, offset int64, service *x509.Certificate,
+	after ledger.Seqno) (int64, error) {
+	name := sized(receipt.COSESignaturesTable)
+	for from := 0; ; from += len(name) {
+		i := bytes.Index(b[from:], name)
+		if i < 0 {
+			return -1, nil
+		}
+		from += i
+		start := from - firstNames[len(firstNames)-1]
+		if start < 0 {
+			continue // the window before had it
+		}
+		h, err := ledger.ParseHeader(b[start:])
+		if err != nil || h.Total() > uint64(min(maxSignature, x.size-offset-int64(start))) {
+			continue
+		}
+		raw, err := x.read(make([]byte, h.Total()), offset+int64(start))
+		if err != nil {
+			return 0, err
+		}
+		if byServiceAlone(raw, service, after) {
+			return offset + int64(start+len(raw)), nil
+		}
+	}
+}
+
+// maxSignature bounds a signature transaction that is searched for: one over two million entries.
+const maxSignature = 64 << 20
+
+func byServiceAlone(raw []byte, service *x509.Certificate, after ledger.Seqno) bool {
+	e, err := ledger.ParseEntry(raw)
+	if err != nil {
+		return false
+	}
+	c, err := receipt.ParseCovering(e.Public.Writes)
+	if err != nil || !c.ServiceOnly || c.Node.TxID.Seqno <= after {
+		return false
+	}
+	signature, err := cose.ParseRoot(c.COSE)
+	key, notEC := keys.CertKey(service)
+	return err == nil && notEC == nil && signature.Verify(key, c.Node.Root) == nil
 }
 
 func sized(name string) []byte {
@@ -238,14 +294,13 @@ func (r *replay) whole(e *ledger.Entry) error {
 			return fmt.Errorf("%v is a signature and writes %.64q", e.ID(), m.Name)
 		}
 	}
-	row, _ := writes.Single(prefix.SignaturesTable)
-	sig, err := receipt.ParseNodeSignature(row)
+	_, root, err := receipt.SignedRoot(writes)
 	if err != nil {
 		return err
 	}
 	if row, ok := writes.Single(prefix.TreeTable); ok {
 		tree, err := merkle.ParseTable(row)
-		if err == nil && tree.Root() != sig.Root {
+		if err == nil && tree.Root() != root {
 			err = fmt.Errorf("the tree at %v is not the one that is signed there", e.ID())
 		}
 		if err != nil {
@@ -256,5 +311,5 @@ func (r *replay) whole(e *ledger.Entry) error {
 	if err != nil || r.Service == nil || keys.CertKeyID(cert) != keys.CertKeyID(r.Service) {
 		return nil // judge returns a better error
 	}
-	return r.Verifier.VerifyPast(e.ID(), sig.Root, writes)
+	return r.Verifier.VerifyPast(e.ID(), root, writes)
 }

@@ -3,7 +3,6 @@ package snapshots
 import (
 	"bytes"
 	"crypto/x509"
-	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -144,17 +143,14 @@ func originOf(s *snapshot.Snapshot) (o prefix.Origin, err error) {
 		return o, fmt.Errorf("%w: its tree ends at %d, not before %d", snapshot.ErrMalformed,
 			peaks.Size()-1, s.Seqno)
 	}
-	var row struct {
-		Root  string
-		Seqno ledger.Seqno
-		View  ledger.View
-	}
-	if json.Unmarshal(single(s.Maps, prefix.SignaturesTable), &row) != nil ||
-		row.Seqno != s.Seqno || row.View != view {
+	id, signed, err := prefix.Stated(receipt.LastSignature(s.Seqno, func(table string) []byte {
+		return single(s.Maps, table)
+	}))
+	if err != nil || id != (ledger.TxID{View: view, Seqno: s.Seqno}) {
 		return o, fmt.Errorf("%w: its last signature is not %d.%d",
 			snapshot.ErrMalformed, view, s.Seqno)
 	}
-	if root := peaks.Root(); row.Root != root.Hex() {
+	if signed != peaks.Root().Hex() {
 		return o, fmt.Errorf("%w: its last signature is over another tree than the one that it holds", snapshot.ErrMalformed)
 	}
 	return prefix.Origin{
@@ -202,7 +198,7 @@ func Newest(l *Loaded, table string) (id ledger.TxID, w ledger.MapWrites) {
 }
 
 // Verify checks the receipt in the file. It must be for a transaction with the digest of exactly
-// these bytes as claims digest, and signed by a node whose certificate the service's key signed.
+// these bytes as claims digest, and signed by the service, or by a node that it endorsed.
 // The name of the file must fit, too.
 //
 // This does not prove that a node made the snapshot, because an application may let clients choose

@@ -32,7 +32,7 @@ type Ledger interface {
 	ViewHistory() []ledger.Seqno
 	// Leaf returns the Merkle leaf of a committed transaction.
 	Leaf(ctx context.Context, seqno ledger.Seqno) (ledger.Digest, error)
-	// Receipt returns the JSON receipt of a committed transaction.
+	// Receipt returns the receipt of a committed transaction, in the form that snapshots end with.
 	Receipt(ctx context.Context, id ledger.TxID) ([]byte, error)
 }
 

@@ -1,0 +1,166 @@
+package takeover
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"concordat/governance/constitution"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/ccf7"
+	"concordat/ledger/receipt"
+	"concordat/ledger/snapshot"
+	"concordat/node/sandbox"
+	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/service"
+)
+
+// released is a service in the newest form of CCF 7. It was recovered once, and changed to
+// signatures by the service alone, back, and again. Each write has its seqno as its value.
+type released struct {
+	*ccf7.Service
+	writes []ledger.TxID
+	certs  [][]byte // of the service at each write
+}
+
+func newReleased(t *testing.T) *released {
+	r := &released{Service: ccf7.New(t, constitution.Default(), ccf7.Form{SecondIdentity: true})}
+	for i := range 4 {
+		if r.COSEOnly = i%2 == 1; i == 2 {
+			r.Recover()
+		}
+		r.writes = append(r.writes, r.Put("records", "key", fmt.Sprint(r.Last.Seqno+1)))
+		r.certs = append(r.certs, r.Cert)
+		r.Sign()
+	}
+	r.Snapshot()
+	r.Stop()
+	return r
+}
+
+// reopen recovers the service here, and installs an application.
+func (r *released) reopen(t *testing.T, files drill.Copy) (*drill.Service, *drill.Node) {
+	s := drill.Adopt(t, service.Binary(t), t.TempDir(), drill.RecordedMembers(t, r.Dir), r.Cert)
+	s.Adjust = func(config map[string]any) {
+		sandbox.ServeFiles(0, config)
+		section, _ := config["snapshots"].(map[string]any)
+		if section == nil {
+			section = map[string]any{}
+		}
+		section["receipt_format"], config["snapshots"] = "cose", section
+	}
+	n := s.Recover(files)
+	s.ReopenWith(n)
+	s.Pass(n, drill.App())
+	c := fixture.Must(n.Client())(t)
+	defer c.Close()
+	got, _, err := n.Now(c, "records", "key")
+	fixture.Check(t, err)
+	fixture.Equal(t, string(got), fmt.Sprint(r.writes[len(r.writes)-1].Seqno))
+	return s, n
+}
+
+func succeeds(t *testing.T, args ...string) string {
+	t.Helper()
+	code, out := service.Run(t, args...)
+	if code != 0 {
+		t.Fatalf("%s: exit code %d\n%s", args, code, out)
+	}
+	return out
+}
+
+func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
+	t.Parallel()
+	r := newReleased(t)
+	cert := fixture.Save(t, "cert.pem", r.Cert)
+	succeeds(t, "ledger", "verify", r.Ledger(), "--service-cert", cert,
+		"--snapshot", fixture.Find(t, r.Snapshots(), "*")[0])
+	succeeds(t, "recover", "plan", r.Dir, "--service-cert", cert)
+
+	s, n := r.reopen(t, drill.Copy{Ledger: r.Ledger()})
+	r.checkPast(t, n)
+	s.Load(n, 2)
+	last := s.Written()[len(s.Written())-1].ID
+	feed := filepath.Join(t.TempDir(), "feed")
+	succeeds(t, "follow", fixture.Must(n.URL())(t), "--service-cert", s.CertFile(), "--once",
+		"--to", t.TempDir(), "--feed", feed, "--allow", "virtual")
+	fixture.Contains(t, fixture.File(t, feed), `"`+r.writes[1].String()+`"`, `"`+last.String()+`"`)
+
+	files := n.Files()
+	var made []string
+	fixture.Eventually(t, "a snapshot", func() bool {
+		made, _ = filepath.Glob(filepath.Join(files.Snapshots, "*.committed"))
+		return len(made) > 0
+	})
+	n.Stop()
+	own := fixture.Must(snapshot.Parse(fixture.File(t, made[0])))(t)
+	fixture.Equal(t, own.Proof[0], 0xd2, "a COSE receipt")
+	for _, m := range own.Maps {
+		if m.Name == tables.SigningIdentitiesTable && len(m.Items) > 0 ||
+			m.Name == tables.IdentityEndorsementTable && len(m.Items) != 1 ||
+			m.Name == tables.ServiceInfoTable && bytes.Contains(m.Items[0].Value, []byte("pq_cert")) {
+			t.Errorf("%s still has an identity of the service before", m.Name)
+		}
+	}
+	s.Verify(files.Ledger)
+	s.Backup(files.Ledger, files.Snapshots)
+	out := succeeds(t, "ledger", "show", files.Ledger, "--governance", "--replay")
+	if strings.Contains(out, "not known") || strings.Contains(out, "DISCREPANCY") {
+		t.Error(out)
+	}
+}
+
+// checkPast reads each old write, and its receipts. One that no node signed has no JSON receipt.
+func (r *released) checkPast(t *testing.T, n *drill.Node) {
+	c := fixture.Must(n.Client())(t)
+	defer c.Close()
+	for i, id := range r.writes {
+		got, _, err := n.Past(c, "records", "key", id)
+		fixture.Check(t, err)
+		fixture.Equal(t, string(got), fmt.Sprint(id.Seqno))
+		get := func(format string) (status int, body []byte) {
+			fixture.Eventually(t, "a receipt", func() bool {
+				a := fixture.Must(c.Do(t.Context(), http.MethodGet,
+					"/node/receipt?transaction_id="+id.String()+format, nil, nil))(t)
+				status, body = a.Status, a.Body
+				return status != http.StatusAccepted
+			})
+			return status, body
+		}
+		_, body := get("&format=cose")
+		fixture.Must(receipt.Verify(body, r.certs[i], receipt.Options{TxID: id}))(t)
+		status, _ := get("")
+		fixture.Equal(t, status, []int{http.StatusOK, http.StatusNotFound}[i%2], id)
+	}
+}
+
+// The snapshot still has the last signature of a node, which is older than the snapshot.
+func TestReleasedCCF7GoesOnFromASnapshotAlone(t *testing.T) {
+	t.Parallel()
+	r := newReleased(t)
+	r.reopen(t, drill.Copy{Ledger: t.TempDir(), Snapshots: r.Snapshots()})
+}
+
+// Damage in an open file is not the end of the ledger if the service signed after it.
+func TestDamageBeforeASignatureOfTheServiceAlone(t *testing.T) {
+	t.Parallel()
+	s := ccf7.New(t, constitution.Default(), ccf7.Form{COSEOnly: true})
+	s.Put("public:records", "key", "a value")
+	s.Sign()
+	cert := fixture.Save(t, "cert.pem", s.Cert)
+	succeeds(t, "recover", "plan", s.Dir, "--service-cert", cert)
+	open := filepath.Join(s.Ledger(), "ledger_3")
+	b := fixture.File(t, open)
+	b[bytes.Index(b, []byte("public:records"))-1] ^= 0x40 // the length of the name
+	fixture.Check(t, os.WriteFile(open, b, 0o600))
+	code, out := service.Run(t, "recover", "plan", s.Dir, "--service-cert", cert)
+	if code == 0 || !strings.Contains(out, "restore this file") {
+		t.Errorf("exit code %d\n%s", code, out)
+	}
+}
