@@ -117,7 +117,7 @@ func (c *Create) writeService(tx *kv.Tx) error {
 	})
 }
 
-// dropIdentities removes what CCF recorded of signing keys that the recovered service does not have.
+// dropIdentities removes what CCF recorded of signing keys that the recovered service lacks.
 // Without rows in SigningIdentitiesTable, CCF takes the key of the service's certificate. The chain
 // of endorsements goes on only for that key.
 func dropIdentities(tx *kv.Tx) {

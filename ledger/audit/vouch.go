@@ -99,7 +99,8 @@ func (c *checker) serviceAlone(s *signedRoot) Voucher {
 		return ByService
 	}
 	if c.service.cert == nil && c.partial {
-		c.once(Signer, "signed by a service whose certificate is not at hand; later signatures cover it")
+		c.once(Signer,
+			"signed by a service whose certificate is not at hand; later signatures cover it")
 	}
 	return nobody
 }

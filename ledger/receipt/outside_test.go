@@ -30,17 +30,20 @@ func TestTransparentStatements(t *testing.T) {
 		changed[at] ^= 1
 		fixture.Fails(t, fixture.Err(Verify(changed, cert, Options{})), "this statement has", at)
 	}
-	fixture.Fails(t, fixture.Err(Verify(whole, realFile(t, "acl-1.service.pem"), Options{})), ErrInvalid)
+	other := realFile(t, "acl-1.service.pem")
+	fixture.Fails(t, fixture.Err(Verify(whole, other, Options{})), ErrInvalid)
 	fixture.Fails(t, fixture.Err(Verify(whole, cert, Options{Claims: []byte("x")})), ErrInvalid)
 	fixture.Fails(t, fixture.Err(Verify(whole, cert, Options{Majority: true})), ErrInvalid)
 	for _, name := range []string{"mst-uvm.statement.cose", "cts-hashv-cwtclaims-b64url.cose"} {
-		fixture.Fails(t, fixture.Err(Verify(realFile(t, name), cert, Options{})), ErrMalformed, name)
+		fixture.Fails(t, fixture.Err(Verify(realFile(t, name), cert, Options{})),
+			ErrMalformed, name)
 	}
 
 	// The receipt of another service comes first.
 	m := fixture.Must(cose.ParseSign1(statement))(t)
 	m.Unprotected = slices.Concat([]byte{0xa1, 0x19, 0x01, 0x8a, 0x82},
-		byteString(realFile(t, "ccf7-a.receipt.cose")), byteString(realFile(t, "mst-uvm.receipt.cose")))
+		byteString(realFile(t, "ccf7-a.receipt.cose")),
+		byteString(realFile(t, "mst-uvm.receipt.cose")))
 	fixture.Equal(t, fixture.Must(Verify(m.Marshal(), cert, Options{}))(t).TxID, v.TxID)
 	key := fixture.Must(ParseKeys(realFile(t, "ccf7-a.service-key.pem")))(t)
 	fixture.Fails(t, fixture.Err(VerifyWithKeys(m.Marshal(), key, Options{})), "this statement has")
@@ -56,7 +59,8 @@ func TestApplicationClaims(t *testing.T) {
 	for old, new := range map[string]string{
 		"Hello world": "Hello World", "subledger:0": "subledger:1", "Jde/": "Jdf/",
 		"LedgerEntryV1": "LedgerEntryV2", `"LedgerEntry"`: `"Other"`, `"contents"`: `"content"`,
-		`"applicationClaims": [`: `"applicationClaims": [{"kind":"ClaimDigest","digest":{"protocol":"p","value":"00"}},`,
+		`"applicationClaims": [`: `"applicationClaims": [{"kind":"ClaimDigest",` +
+			`"digest":{"protocol":"p","value":"00"}},`,
 	} {
 		changed := bytes.Replace(answer, []byte(old), []byte(new), 1)
 		fixture.Fails(t, fixture.Err(Verify(changed, cert, Options{})), ErrInvalid, new)
@@ -105,7 +109,8 @@ func TestKeysInPlaceOfTheCertificate(t *testing.T) {
 			trusted := fixture.Must(ParseKeys(text))(t, form)
 			fixture.Must(VerifyWithKeys(realFile(t, name), trusted, o))(t, name, form)
 		}
-		fixture.Fails(t, fixture.Err(VerifyWithKeys(realFile(t, name), key[1:], o)), ErrInvalid, name)
+		fixture.Fails(t, fixture.Err(VerifyWithKeys(realFile(t, name), key[1:], o)),
+			ErrInvalid, name)
 	}
 	for _, text := range []string{"", "words", `{"keys":[]}`, "\x80"} {
 		fixture.Fails(t, fixture.Err(ParseKeys([]byte(text))), ErrNoKeys, text)

@@ -35,9 +35,10 @@ func TestSnapshotsOfReleasedCCF7(t *testing.T) {
 	fixture.Check(t, made.ProvenWith(name, service.Secret))
 
 	fixture.Must(forged.Verify(service.Cert, claimed, receipt.Options{}))(t)
+	claim := fixture.Must(files.ReadEntry(claimed.Evidence))(t)
 	other := fixture.Must(snapshot.Parse(slices.Concat(made.Entry, proof)))(t)
 	for about, err := range map[string]error{
-		"by its entry":    forged.ProvenBy(claimed, fixture.Must(files.ReadEntry(claimed.Evidence))(t)),
+		"by its entry":    forged.ProvenBy(claimed, claim),
 		"its own secret":  forged.ProvenWith(claimed, own),
 		"the true secret": forged.ProvenWith(claimed, service.Secret),
 		"another receipt": fixture.Err(other.Verify(service.Cert, claimed, receipt.Options{})),

@@ -294,7 +294,8 @@ func (v *verdict) writeChecked(w io.Writer) {
 	switch {
 	case v.Statement:
 		what = "the receipt and the statement"
-		fmt.Fprintln(w, "  statement the service registered it; its issuer's signature is not checked")
+		fmt.Fprintln(w,
+			"  statement the service registered it; its issuer's signature is not checked")
 	case v.ApplicationClaims > 0:
 		what = fmt.Sprintf("the receipt and its application claims (%d)", v.ApplicationClaims)
 	}

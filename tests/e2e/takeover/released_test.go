@@ -12,6 +12,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
 	"concordat/ledger/fixture/ccf7"
 	"concordat/ledger/receipt"
@@ -56,6 +57,9 @@ func (r *released) reopen(t *testing.T, files drill.Copy) (*drill.Service, *dril
 		section["receipt_format"], config["snapshots"] = "cose", section
 	}
 	n := s.Recover(files)
+	if files.Snapshots == "" {
+		r.checkProposal(t, n) // before the next vote, which makes the service forget it
+	}
 	s.ReopenWith(n)
 	s.Pass(n, drill.App())
 	c := fixture.Must(n.Client())(t)
@@ -104,7 +108,8 @@ func TestReleasedCCF7IsVerifiedTakenOverBackedUpAndFollowed(t *testing.T) {
 	for _, m := range own.Maps {
 		if m.Name == tables.SigningIdentitiesTable && len(m.Items) > 0 ||
 			m.Name == tables.IdentityEndorsementTable && len(m.Items) != 1 ||
-			m.Name == tables.ServiceInfoTable && bytes.Contains(m.Items[0].Value, []byte("pq_cert")) {
+			m.Name == tables.ServiceInfoTable &&
+				bytes.Contains(m.Items[0].Value, []byte("pq_cert")) {
 			t.Errorf("%s still has an identity of the service before", m.Name)
 		}
 	}
@@ -138,6 +143,15 @@ func (r *released) checkPast(t *testing.T, n *drill.Node) {
 		status, _ := get("")
 		fixture.Equal(t, status, []int{http.StatusOK, http.StatusNotFound}[i%2], id)
 	}
+}
+
+// checkProposal: members get the signed request of an old proposal with its payload.
+func (r *released) checkProposal(t *testing.T, n *drill.Node) {
+	var signed struct{ Request []byte }
+	fixture.Check(t, n.Get("/gov/members/proposals/"+r.Proposal+
+		"/signature?api-version=2024-07-01", &signed))
+	fixture.Contains(t, fixture.Must(cose.ParseGov(signed.Request))(t).Payload,
+		"transition_service_to_open")
 }
 
 // The snapshot still has the last signature of a node, which is older than the snapshot.
