@@ -4,6 +4,9 @@ import (
 	"errors"
 	"io"
 	"os"
+	"slices"
+
+	"concordat/ledger/saved"
 )
 
 // Source is the part of a file system that reading needs.
@@ -71,6 +74,7 @@ func (osFS) Remove(name string) error     { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
+	entries = slices.DeleteFunc(entries, saved.OfVolume)
 	names := make([]string, len(entries))
 	for i, e := range entries {
 		names[i] = e.Name()

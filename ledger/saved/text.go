@@ -8,8 +8,6 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"unicode/utf16"
 	"unicode/utf8"
 )
@@ -22,25 +20,6 @@ var (
 	markLittle4 = []byte{0xff, 0xfe, 0, 0}
 	markBig4    = []byte{0, 0, 0xfe, 0xff}
 )
-
-// File reads a file of at most limit bytes.
-func File(name string, limit int) ([]byte, error) {
-	f, err := os.Open(name)
-	if err != nil {
-		return nil, err
-	}
-	defer f.Close()
-	return Bounded(f, name, limit)
-}
-
-// Bounded reads everything, if it is at most limit bytes. name is for the error.
-func Bounded(r io.Reader, name string, limit int) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, int64(limit)+1))
-	if err == nil && len(b) > limit {
-		err = fmt.Errorf("%s is over %d bytes", name, limit)
-	}
-	return b, err
-}
 
 // Text returns a saved text in UTF-8, without a byte-order mark.
 func Text(b []byte) ([]byte, error) {

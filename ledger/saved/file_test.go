@@ -1,0 +1,14 @@
+package saved_test
+
+import (
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/saved"
+)
+
+func TestLastLineOfALongLog(t *testing.T) {
+	name := fixture.Save(t, "log", strings.Repeat("line\n", 1<<16)+"the cause\n\n")
+	fixture.Equal(t, fixture.Must(saved.LastLine(name))(t), "the cause")
+}
