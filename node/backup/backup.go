@@ -13,8 +13,8 @@
 // this machine, audits it (ledger/audit) as the continuation of the chunks before it, and only then
 // stores it. It writes backup.json after the files that it names. So a run that is interrupted at
 // any point leaves a backup that is whole up to some chunk, and the next run continues from there.
-// At its end a run reads the newest chunk back. Verify checks the rest of an old backup, and does
-// not trust backup.json.
+// At its end a run reads the newest chunk back, and looks for lost files. Verify checks the content
+// of an old backup, and does not trust backup.json.
 //
 // Neither the source nor the place of the backup is trusted, only the certificate of the service.
 package backup
@@ -112,6 +112,8 @@ type manifest struct {
 	Services []string `json:"services"`
 	// Models are the names of the files of models that were copied.
 	Models []string `json:"models,omitempty"`
+	// ChunkBytes is the size of all chunks up to Point, 0 if an earlier release copied some.
+	ChunkBytes int64 `json:"chunk_bytes,omitempty"`
 }
 
 // Progress tells how far a run is.
@@ -156,7 +158,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &run{Job: j, at: m.Point, services: m.Services, models: m.Models}
+	r := &run{Job: j, at: m.Point, services: m.Services, models: m.Models, chunkBytes: m.ChunkBytes}
 	r.result.Lag.Open = j.From.EndChunk(ctx)
 	r.target = j.From.Reach(ctx)
 	chunkErr := r.chunks(ctx)
@@ -174,7 +176,7 @@ func (j *Job) Run(ctx context.Context) (*Result, error) {
 	if err != nil {
 		return &r.result, err
 	}
-	err = errors.Join(r.snapshot(ctx), r.copyModels(ctx))
+	err = errors.Join(r.checkChunks(ctx), r.snapshot(ctx), r.copyModels(ctx))
 	r.result.Last, r.result.Root = r.at.Last, r.at.Root
 	r.result.Lag.Rest, r.result.Lag.Unknown = j.From.Rest(ctx, r.at.Last.Seqno)
 	return &r.result, err
@@ -217,10 +219,11 @@ type run struct {
 	saved   *audit.Point // the point that this run wrote to backup.json
 	unsaved int64
 	// services wrote the ledger, one after the other.
-	services []string
-	models   []string // as in the manifest
-	target   ledger.Seqno
-	result   Result
+	services   []string
+	models     []string // as in the manifest
+	chunkBytes int64    // likewise
+	target     ledger.Seqno
+	result     Result
 }
 
 func (r *run) chunks(ctx context.Context) error {
@@ -271,6 +274,9 @@ func (r *run) chunk(ctx context.Context, o Object, next ledger.Seqno) error {
 	if err := r.To.Put(ctx, ledgerFolder+"/"+n.String(), file); err != nil {
 		return err
 	}
+	if r.at == nil || r.chunkBytes > 0 {
+		r.chunkBytes += size
+	}
 	r.at, r.services = at, served(r.services, at)
 	r.result.Chunks++
 	r.result.Bytes += size
@@ -316,7 +322,7 @@ func (r *run) save(ctx context.Context) error {
 }
 
 func (r *run) saveManifest(ctx context.Context) error {
-	m := manifest{format, r.at.Last.String(), r.at, r.services, r.models}
+	m := manifest{format, r.at.Last.String(), r.at, r.services, r.models, r.chunkBytes}
 	b, err := json.MarshalIndent(m, "", " ")
 	if err != nil {
 		return err

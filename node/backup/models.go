@@ -55,25 +55,32 @@ func (r *run) copyModels(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	have, err := r.To.List(ctx, modelFolder)
+	stored, err := r.To.List(ctx, modelFolder)
 	if err != nil {
 		return err
+	}
+	var have []string
+	for _, o := range stored {
+		have = append(have, o.Name)
 	}
 	before := len(r.models)
 	for _, o := range list {
 		if _, ok := sealed.ParseName(o.Name); !ok {
 			continue
 		}
-		if !slices.ContainsFunc(have, func(x Object) bool { return x.Name == o.Name }) {
+		if !slices.Contains(have, o.Name) {
 			if failed := r.copyModel(ctx, o); failed != nil {
 				err = errors.Join(err, fmt.Errorf("%s: %w", o.Name, failed))
 				continue
 			}
-			have = append(have, o)
+			have = append(have, o.Name)
 		}
 		if !slices.Contains(r.models, o.Name) {
 			r.models = append(r.models, o.Name)
 		}
+	}
+	if err == nil {
+		err = checkModels(r.models, have)
 	}
 	if len(r.models) == before {
 		return err
@@ -140,11 +147,5 @@ func (p *pass) models(ctx context.Context, promised []string) error {
 		v.Models = append(v.Models, o.Name)
 	}
 	slices.Sort(v.Models)
-	for _, name := range promised {
-		if !slices.Contains(v.Models, name) {
-			return fmt.Errorf("%w: %s names the model %.140q, but its file is missing: %s",
-				ErrRefused, manifestName, name, withoutModel)
-		}
-	}
-	return nil
+	return checkModels(promised, v.Models)
 }

@@ -1,5 +1,5 @@
-// s3.go keeps backups in buckets of S3-compatible stores. It is the only file that imports the
-// client library.
+// s3.go keeps backups in buckets of S3-compatible stores. Only it and keys.go import the client
+// library.
 
 package backup
 
@@ -21,7 +21,6 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
-	"github.com/minio/minio-go/v7/pkg/credentials"
 )
 
 // Keys are the credentials for a store. They are never part of an error.
@@ -41,6 +40,8 @@ type Options struct {
 	Keys     Keys
 	// KeysFile is a file of credentials in the format of AWS's tools, used if Keys is empty.
 	KeysFile, Profile string
+	// VirtualHosted puts the bucket into the host's name, and not into the path.
+	VirtualHosted bool
 	// Silence is how long a request may wait without a byte sent or received. 0 means
 	// DefaultSilence.
 	Silence time.Duration
@@ -76,16 +77,17 @@ func Open(o Options) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
-	cred := credentials.NewStaticV4(o.Keys.ID, o.Keys.Secret, o.Keys.Token)
-	if o.Keys.ID == "" && o.KeysFile != "" {
-		cred = credentials.NewFileAWSCredentials(o.KeysFile, o.Profile)
-		if _, err := os.Stat(o.KeysFile); err != nil {
-			return nil, fmt.Errorf("the file of the store's credentials: %w", err)
-		}
+	cred, err := o.credentials()
+	if err != nil {
+		return nil, err
+	}
+	lookup := minio.BucketLookupAuto
+	if o.VirtualHosted {
+		lookup = minio.BucketLookupDNS
 	}
 	c, err := minio.New(u.Host, &minio.Options{
 		Creds: cred, Secure: u.Scheme == "https", Region: o.Region,
-		Transport: transport, MaxRetries: tries,
+		Transport: transport, MaxRetries: tries, BucketLookup: lookup,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the store at %s: %w", u.Host, err)
@@ -235,10 +237,27 @@ func (s *Bucket) has(ctx context.Context, name, sum string, size int64) (bool, e
 	} else if err != nil {
 		return false, err
 	}
-	if info.Size == size && info.UserMetadata[sumKey] == sum {
+	stored := info.UserMetadata[sumKey]
+	if stored == "" && info.Size == size { // tools that copy buckets may drop metadata
+		if stored, err = s.digest(ctx, name); err != nil {
+			return false, err
+		}
+	}
+	if info.Size == size && stored == sum {
 		return true, nil
 	}
 	return false, OtherContent("s3://" + s.bucket + "/" + s.prefix + name)
+}
+
+// digest reads an object, and returns its SHA-256 in hex.
+func (s *Bucket) digest(ctx context.Context, name string) (string, error) {
+	in, err := s.Open(ctx, name)
+	if err != nil {
+		return "", err
+	}
+	defer in.Close()
+	sum, _, err := sumOf(in)
+	return hex.EncodeToString(sum[:]), s.fail(name, err)
 }
 
 // Replace implements backup.Store.

@@ -38,8 +38,8 @@ func Backup(of *shell.App) *cobra.Command {
 }
 
 // placeHelp describes the places of backups.
-const placeHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from the environment\n" +
-	"(AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN) or from --s3-keys FILE, never from the command line."
+const placeHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
+	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
 
 type runFlags struct {
 	ledger, snapshots, models []string

@@ -4,13 +4,14 @@ import (
 	"cmp"
 	"fmt"
 	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"concordat/node/backup"
-
 	"concordat/node/cli/shell"
 	"concordat/node/credential"
 )
@@ -22,7 +23,7 @@ const electionLimit = 20 * time.Second
 type placeFlags struct {
 	endpoint, region, ca, keys, profile string
 	staging                             string
-	nodes                               bool
+	nodes, virtualHosted                bool
 }
 
 func (p *placeFlags) add(c *cobra.Command, env func(string) string, cert *string) {
@@ -35,11 +36,13 @@ func (p *placeFlags) add(c *cobra.Command, env func(string) string, cert *string
 		"address of the store, https://HOST:PORT; AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is the default")
 	f.StringVar(&p.region, "s3-region", cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")),
 		"region of the bucket; AWS_REGION is the default")
-	f.StringVar(&p.ca, "s3-ca", "",
-		"file of certificates to trust for the store instead of the system's")
-	f.StringVar(&p.keys, "s3-keys", env("AWS_SHARED_CREDENTIALS_FILE"),
+	f.StringVar(&p.ca, "s3-ca", env("AWS_CA_BUNDLE"),
+		"file of certificates to trust for the store instead of the system's; AWS_CA_BUNDLE is the default")
+	f.BoolVar(&p.virtualHosted, "s3-virtual-hosted", false,
+		"address the bucket as BUCKET.HOST, for stores that demand it")
+	f.StringVar(&p.keys, "s3-keys", "",
 		"file of the store's keys, as AWS's tools write it; AWS_SHARED_CREDENTIALS_FILE is the default")
-	f.StringVar(&p.profile, "s3-profile", env("AWS_PROFILE"), "which keys of that file")
+	f.StringVar(&p.profile, "s3-profile", "", "which keys of that file; AWS_PROFILE is the default")
 	f.StringVar(&p.staging, "staging", "",
 		"folder for temporary files, with room for the largest chunk and snapshot (default: the system's temporary folder)")
 }
@@ -56,6 +59,9 @@ func (p *placeFlags) temp() (string, error) {
 
 // open opens the place of a backup. To read from a directory, it must exist.
 func (p *placeFlags) open(env func(string) string, place string, write bool) (backup.Store, error) {
+	if withPassword.MatchString(place) {
+		return nil, shell.Usage("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
+	}
 	rest, ok := strings.CutPrefix(place, "s3://")
 	if !ok {
 		if strings.Contains(place, "://") {
@@ -74,13 +80,10 @@ func (p *placeFlags) open(env func(string) string, place string, write bool) (ba
 		return nil, shell.Usage("the address of the store is missing: name it with --s3-endpoint https://HOST:PORT")
 	}
 	o := backup.Options{
-		Endpoint: p.endpoint, Region: p.region, Bucket: bucket, Prefix: prefix, KeysFile: p.keys,
-		Profile: p.profile,
-		Keys: backup.Keys{
-			ID: env("AWS_ACCESS_KEY_ID"), Secret: env("AWS_SECRET_ACCESS_KEY"),
-			Token: env("AWS_SESSION_TOKEN"),
-		},
+		Endpoint: p.endpoint, Region: p.region, Bucket: bucket, Prefix: prefix,
+		VirtualHosted: p.virtualHosted,
 	}
+	p.chooseKeys(&o, env)
 	if o.Keys.ID == "" && o.KeysFile == "" {
 		return nil, shell.Usage("the store's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --s3-keys")
 	}
@@ -91,4 +94,23 @@ func (p *placeFlags) open(env func(string) string, place string, write bool) (ba
 		}
 	}
 	return backup.Open(o)
+}
+
+// withPassword matches an address of the form SCHEME://USER:PASSWORD@, which no error may repeat.
+var withPassword = regexp.MustCompile(`^\w+://[^/]*:.*@`)
+
+// chooseKeys has the order of AWS's tools: what the command line names, then keys in the
+// environment, then the file that the environment names.
+func (p *placeFlags) chooseKeys(o *backup.Options, env func(string) string) {
+	o.KeysFile = cmp.Or(p.keys, env("AWS_SHARED_CREDENTIALS_FILE"))
+	o.Profile = cmp.Or(p.profile, env("AWS_PROFILE"))
+	if home := env("HOME"); o.KeysFile == "" && p.profile != "" && home != "" {
+		o.KeysFile = filepath.Join(home, ".aws", "credentials")
+	}
+	if p.keys == "" && p.profile == "" {
+		o.Keys = backup.Keys{
+			ID: env("AWS_ACCESS_KEY_ID"), Secret: env("AWS_SECRET_ACCESS_KEY"),
+			Token: env("AWS_SESSION_TOKEN"),
+		}
+	}
 }

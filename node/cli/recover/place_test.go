@@ -8,6 +8,7 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/node/backup"
 )
 
 // TestOddAuthorities: lists of authorities may have certificates that are no longer accepted. The
@@ -25,4 +26,19 @@ func TestOddAuthorities(t *testing.T) {
 		_, err := f.open(env, "s3://bucket", true)
 		fixture.Verdict(t, err, want)
 	}
+}
+
+func TestNamedKeysComeBeforeTheEnvironment(t *testing.T) {
+	env := map[string]string{"AWS_ACCESS_KEY_ID": "id", "AWS_PROFILE": "env", "HOME": "home"}
+	for p, want := range map[placeFlags][3]string{
+		{}:             {"id", "", "env"},
+		{keys: "file"}: {"", "file", "env"},
+		{profile: "p"}: {"", filepath.Join("home", ".aws", "credentials"), "p"},
+	} {
+		var o backup.Options
+		p.chooseKeys(&o, func(name string) string { return env[name] })
+		fixture.Equal(t, [3]string{o.Keys.ID, o.KeysFile, o.Profile}, want)
+	}
+	_, err := new(placeFlags).open(nil, "s3://id:hid/den@bucket/a", false)
+	fixture.Equal(t, fixture.Says(err, "takes no keys") && !fixture.Says(err, "hid"), true, err)
 }
