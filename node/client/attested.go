@@ -138,12 +138,11 @@ type demander struct {
 
 // dial makes the transport's connections.
 func (d *demander) dial(ctx context.Context, network, address string) (net.Conn, error) {
-	dialer := tls.Dialer{Config: d.conf}
-	conn, err := dialer.DialContext(ctx, network, address)
+	conn, err := dialTLS(ctx, d.conf, network, address)
 	if err != nil {
 		return nil, err
 	}
-	key := conn.(*tls.Conn).ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo
+	key := conn.ConnectionState().PeerCertificates[0].RawSubjectPublicKeyInfo
 	if d.knows(key) {
 		return conn, nil
 	}
@@ -183,7 +182,7 @@ func ask(conn net.Conn, address string) (*Evidence, error) {
 		return nil, err
 	}
 	defer resp.Body.Close()
-	body, err := io.ReadAll(resp.Body)
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxEvidence))
 	var q quoteAnswer
 	switch {
 	case err != nil:

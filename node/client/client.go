@@ -1,6 +1,6 @@
 // Package client talks to a service over its public HTTP interface, as the tools of any consortium
 // would. It pins the service certificate, follows the primary, waits for commits and fetches
-// receipts.
+// receipts. It uses the proxy that HTTPS_PROXY and NO_PROXY name, but never for loopback.
 //
 // It imports no server code, so that programs with it stay small.
 package client
@@ -144,7 +144,7 @@ func newHTTP(conf *tls.Config, timeout time.Duration) *http.Client {
 		Timeout: timeout,
 		Transport: &http.Transport{
 			TLSClientConfig: conf, MaxIdleConnsPerHost: 64, IdleConnTimeout: idleTimeout,
-			ForceAttemptHTTP2: true,
+			ForceAttemptHTTP2: true, DialContext: dial,
 		},
 		CheckRedirect: func(*http.Request, []*http.Request) error {
 			return http.ErrUseLastResponse

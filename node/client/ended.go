@@ -37,8 +37,11 @@ func (t *timeless) dial(ctx context.Context, network, address string) (net.Conn,
 	conf.InsecureSkipVerify = true // it would check the time too; its other checks are done here
 	conf.VerifyConnection =
 		func(s tls.ConnectionState) error { return t.verify(s.PeerCertificates[0], host) }
-	dialer := tls.Dialer{Config: conf}
-	return dialer.DialContext(ctx, network, address)
+	conn, err := dialTLS(ctx, conf, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return conn, nil
 }
 
 func (t *timeless) verify(node *x509.Certificate, host string) error {

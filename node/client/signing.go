@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"strings"
 	"time"
 
 	"concordat/ledger/cose"
@@ -136,18 +135,9 @@ func MemberIDOf(cert []byte) (string, error) {
 // ErrSignature: the signature is not over the prepared request.
 var ErrSignature = errors.New("the signature does not verify: the member's key must sign the prepared request")
 
-// Sign adds a signature: JSON {"value": …}, with r and s one after the other in base64url. Vaults
-// answer in this form, and ccf_cose_sign1_finish reads it.
+// Sign adds a vault's answer: a signature in DER, or r and s one after the other. It may be bytes,
+// base64 or hex, alone or in the JSON of Azure, AWS, Google or HashiCorp's Vault.
 func (p *Prepared) Sign(signature []byte) (envelope []byte, err error) {
-	var s struct{ Value string }
-	if err := json.Unmarshal(signature, &s); err != nil || s.Value == "" {
-		return nil, errors.New(`the signature: want JSON {"value": "…"} with r and s in base64url`)
-	}
-	raw, err := base64.RawURLEncoding.DecodeString(strings.TrimRight(strings.NewReplacer("+",
-		"-", "/", "_").Replace(s.Value), "="))
-	if err != nil {
-		return nil, fmt.Errorf("the signature's value: %w", err)
-	}
 	parsed, err := keys.ParseCertPEM([]byte(p.Cert))
 	if err != nil {
 		return nil, fmt.Errorf("the prepared request: member certificate: %w", err)
@@ -156,15 +146,21 @@ func (p *Prepared) Sign(signature []byte) (envelope []byte, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the prepared request: member certificate: %w", err)
 	}
-	envelope = cose.FinishGov(p.Protected, p.Payload, raw)
-	m, err := cose.ParseGov(envelope)
+	list, err := parseSignature(signature, scalarSize(key))
 	if err != nil {
-		return nil, fmt.Errorf("the prepared request: %w", err)
+		return nil, err
 	}
-	if m.Verify(key) != nil {
-		return nil, ErrSignature
+	for _, s := range list {
+		envelope = cose.FinishGov(p.Protected, p.Payload, s.raw(scalarSize(key)))
+		m, err := cose.ParseGov(envelope)
+		if err != nil {
+			return nil, fmt.Errorf("the prepared request: %w", err)
+		}
+		if m.Verify(key) == nil {
+			return envelope, nil
+		}
 	}
-	return envelope, nil
+	return nil, ErrSignature
 }
 
 // Finish sends a prepared request with its signature.

@@ -1,0 +1,131 @@
+// dial.go connects to nodes, through the proxy that HTTPS_PROXY and NO_PROXY name. It makes the
+// tunnel itself, because a Transport with a Proxy would skip DialTLSContext, and so the check of a
+// node's evidence.
+
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"golang.org/x/net/proxy"
+)
+
+// maxProxyAnswer bounds the answer to CONNECT.
+const maxProxyAnswer = 64 << 10
+
+// proxyFor is a variable for tests, since net/http reads the environment only once.
+var proxyFor = http.ProxyFromEnvironment
+
+// dial returns a connection to HOST:PORT. Loopback is never reached through a proxy.
+func dial(ctx context.Context, network, address string) (net.Conn, error) {
+	target := &url.URL{Scheme: "https", Host: address}
+	via, err := proxyFor(&http.Request{URL: target})
+	if err != nil {
+		return nil, errors.New("HTTPS_PROXY: want http://HOST:PORT") // it may have a password
+	}
+	if via == nil || isLoopback(target.Hostname()) {
+		return new(net.Dialer).DialContext(ctx, network, address)
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	conn, err := dialThrough(ctx, via, address)
+	if err != nil {
+		return nil, fmt.Errorf("the proxy %s of HTTPS_PROXY (NO_PROXY exempts hosts): %w",
+			via.Host, err)
+	}
+	return conn, nil
+}
+
+func isLoopback(host string) bool {
+	name := strings.ToLower(strings.TrimSuffix(host, "."))
+	return strings.HasSuffix("."+name, ".localhost") || net.ParseIP(host).IsLoopback()
+}
+
+// dialTLS is dial with a handshake.
+func dialTLS(ctx context.Context, conf *tls.Config, network, address string) (*tls.Conn, error) {
+	conn, err := dial(ctx, network, address)
+	if err != nil {
+		return nil, err
+	}
+	return handshake(ctx, conn, conf, (&url.URL{Host: address}).Hostname())
+}
+
+// handshake closes the connection if it fails.
+func handshake(ctx context.Context, conn net.Conn, conf *tls.Config,
+	host string) (*tls.Conn, error) {
+	conf = conf.Clone()
+	conf.ServerName = host
+	secured := tls.Client(conn, conf)
+	if err := secured.HandshakeContext(ctx); err != nil {
+		_ = conn.Close() // the handshake's error is the cause
+		return nil, err
+	}
+	return secured, nil
+}
+
+func dialThrough(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	port := map[string]string{"http": "80", "https": "443"}[via.Scheme]
+	if port == "" {
+		return dialSOCKS(ctx, via, address)
+	}
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp",
+		net.JoinHostPort(via.Hostname(), cmp.Or(via.Port(), port)))
+	if err == nil && via.Scheme == "https" {
+		conn, err = handshake(ctx, conn, &tls.Config{MinVersion: tls.VersionTLS12}, via.Hostname())
+	}
+	if err != nil {
+		return nil, err
+	}
+	stop := context.AfterFunc(ctx, func() { _ = conn.Close() })
+	err = openTunnel(conn, via.User, address)
+	if !stop() {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = conn.Close() // the tunnel's error is the cause
+		return nil, err
+	}
+	return conn, nil
+}
+
+func dialSOCKS(ctx context.Context, via *url.URL, address string) (net.Conn, error) {
+	d, _ := proxy.FromURL(via, proxy.Direct) // nil for an unknown scheme
+	socks, ok := d.(proxy.ContextDialer)
+	if !ok {
+		return nil, errors.New("want http://, https:// or socks5://")
+	}
+	return socks.DialContext(ctx, "tcp", address)
+}
+
+// openTunnel sends CONNECT. A node sends nothing before the client does, so the buffer takes no
+// byte of the tunnel.
+func openTunnel(conn net.Conn, user *url.Userinfo, address string) error {
+	r := &http.Request{
+		Method: http.MethodConnect, URL: &url.URL{Opaque: address}, Host: address,
+		Header: http.Header{},
+	}
+	if user != nil {
+		password, _ := user.Password()
+		r.Header.Set("Proxy-Authorization",
+			"Basic "+base64.StdEncoding.EncodeToString([]byte(user.Username()+":"+password)))
+	}
+	if err := r.Write(conn); err != nil {
+		return err
+	}
+	a, err := http.ReadResponse(bufio.NewReader(io.LimitReader(conn, maxProxyAnswer)), r)
+	if err == nil && a.StatusCode/100 != 2 {
+		err = fmt.Errorf("it answered %d %s", a.StatusCode, http.StatusText(a.StatusCode))
+	}
+	return err
+}

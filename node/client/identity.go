@@ -1,0 +1,65 @@
+package client
+
+import (
+	"context"
+	"crypto"
+	"crypto/ecdsa"
+	"crypto/tls"
+	"encoding/asn1"
+	"encoding/base64"
+	"errors"
+	"io"
+
+	"concordat/ledger/cose"
+	"concordat/ledger/keys"
+)
+
+// VaultIdentity returns a client certificate whose key is in a vault. The signer is called once for
+// each connection, until the context ends.
+func VaultIdentity(ctx context.Context, cert []byte, by Signer) (*tls.Certificate, error) {
+	parsed, err := keys.ParseCertPEM(cert)
+	if err != nil {
+		return nil, err
+	}
+	key, err := keys.CertKey(parsed)
+	if err != nil {
+		return nil, err
+	}
+	scheme := map[int]tls.SignatureScheme{ // each with the hash that the vault expects for the curve
+		256: tls.ECDSAWithP256AndSHA256, 384: tls.ECDSAWithP384AndSHA384,
+		521: tls.ECDSAWithP521AndSHA512,
+	}[key.Params().BitSize]
+	return &tls.Certificate{
+		Certificate: [][]byte{parsed.Raw}, Leaf: parsed, PrivateKey: vaultKey{ctx, key, by},
+		SupportedSignatureAlgorithms: []tls.SignatureScheme{scheme},
+	}, nil
+}
+
+// vaultKey is a crypto.Signer, whose methods take no context.
+type vaultKey struct {
+	ctx    context.Context
+	public *ecdsa.PublicKey
+	sign   Signer
+}
+
+// Public implements crypto.Signer.
+func (k vaultKey) Public() crypto.PublicKey { return k.public }
+
+// Sign implements crypto.Signer.
+func (k vaultKey) Sign(_ io.Reader, digest []byte, _ crypto.SignerOpts) ([]byte, error) {
+	answer, err := k.sign(k.ctx,
+		&ToSign{cose.Algorithm(k.public.Curve), base64.StdEncoding.EncodeToString(digest)})
+	if err != nil {
+		return nil, err
+	}
+	list, err := parseSignature(answer, scalarSize(k.public))
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range list {
+		if ecdsa.Verify(k.public, digest, s.R, s.S) {
+			return asn1.Marshal(s)
+		}
+	}
+	return nil, errors.New("the signer's key is not that of the certificate")
+}
