@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"strings"
 	"sync"
 	"time"
 
@@ -63,10 +64,8 @@ func Serve(ctx context.Context, l net.Listener, routes http.Handler) error {
 func (f *Follower) Routes(token []byte) *http.ServeMux {
 	mux := http.NewServeMux()
 	places := make(chan struct{}, maxListeners)
-	bearer := append([]byte("Bearer "), token...)
 	mux.HandleFunc("GET /feed", func(w http.ResponseWriter, r *http.Request) {
-		shown := []byte(r.Header.Get("Authorization"))
-		if len(token) > 0 && subtle.ConstantTimeCompare(shown, bearer) != 1 {
+		if len(token) > 0 && subtle.ConstantTimeCompare(bearerToken(r), token) != 1 {
 			w.Header().Set("WWW-Authenticate", "Bearer")
 			http.Error(w, "send the token as Authorization: Bearer TOKEN", http.StatusUnauthorized)
 			return
@@ -82,6 +81,15 @@ func (f *Follower) Routes(token []byte) *http.ServeMux {
 	return mux
 }
 
+// bearerToken returns the token of a request. The scheme's case does not count (RFC 9110, 11.1).
+func bearerToken(r *http.Request) []byte {
+	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
+	if !strings.EqualFold(scheme, "Bearer") {
+		return nil
+	}
+	return []byte(strings.TrimLeft(token, " "))
+}
+
 // feedOf reads what a request asks for.
 func feedOf(r *http.Request) (feed Feed, err error) {
 	q := r.URL.Query()
@@ -90,7 +98,10 @@ func feedOf(r *http.Request) (feed Feed, err error) {
 			return feed, fmt.Errorf("%.40q is no parameter: want after, table or kind", name)
 		}
 	}
-	feed.Filter = Filter{Tables: q["table"], Kinds: q["kind"]}
+	feed.Filter = Filter{Tables: q["table"]}
+	for _, kinds := range q["kind"] {
+		feed.Kinds = append(feed.Kinds, strings.Split(kinds, ",")...)
+	}
 	if after := cmp.Or(r.Header.Get("Last-Event-ID"), q.Get("after")); after != "" {
 		feed.After, err = ledger.ParseTxID(after)
 	}

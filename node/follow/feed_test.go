@@ -173,9 +173,10 @@ func TestResumingAfterAnyTransaction(t *testing.T) {
 func TestAFeedInAFile(t *testing.T) {
 	r := recorded(t, "rollback_trio")
 	f := caughtUp(t, r.options(t, r.node("node")))
-	whole, name := printed(t, f, Feed{}), filepath.Join(t.TempDir(), "feed")
+	whole, name := printed(t, f, Feed{}), ""
 	first := strings.Index(whole, "\n")
 	for _, size := range []int{0, 3, 70, first, first + 1, first + 2, len(whole) - 1, len(whole)} {
+		name = filepath.Join(t.TempDir(), "feed") // an emptied file would count as rotated
 		fixture.Write(t, name, whole[:size])
 		fixture.Check(t, f.Append(t.Context(), name, Feed{}))
 		fixture.Equal(t, string(fixture.File(t, name)) == whole, true, size)

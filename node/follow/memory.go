@@ -17,6 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/merkle"
+	"concordat/ledger/saved"
 	"concordat/ledger/witness"
 	"concordat/node/backup"
 )
@@ -77,7 +78,11 @@ func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error)
 	if err != nil {
 		return nil, err
 	}
-	v, err := parse(text)
+	v, err := parse(saved.Loose(text))
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+		_, cause := saved.JSON(text)
+		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
+	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}

@@ -2,19 +2,14 @@ package follow
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"io"
-	"os"
-	"path/filepath"
 	"strings"
 	"time"
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/outputs"
 )
 
 // Print writes a feed until the context or the follower ends.
@@ -26,60 +21,6 @@ func (f *Follower) Print(ctx context.Context, to io.Writer, feed Feed) error {
 			}
 			return err
 		})
-}
-
-// Append writes a feed to a file until the context or the follower ends. If the file has lines, the
-// feed continues after the last whole one, and not after feed.After. Each write is durable before
-// it counts, so a loss of power can tear only the last one.
-func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err error) {
-	lock, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, 0o600)
-	if err != nil {
-		return err
-	}
-	defer lock.Close()
-	if !outputs.Lock(lock) {
-		return fmt.Errorf("another follower writes to %s: give this one a file of its own", name)
-	}
-	file, err := f.o.FS.OpenWrite(name)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, file.Close()) }()
-	size, last, err := mend(file)
-	if err == nil {
-		err = f.o.FS.SyncDir(filepath.Dir(name))
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", name, err)
-	}
-	at := cmp.Or(last, feed.After)
-	report, r := f.consumer(name, at), &reading{Follower: f, after: at}
-	if v := f.view.Load(); lost(v.Losses, last) != nil && f.endsIn(v, file, size, last) {
-		r.checked, r.past = v.store, len(v.Losses)
-	}
-	err = r.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
-		if lost(f.view.Load().Losses, next.Sent) != nil {
-			_ = f.sync() // for endsIn after a loss of power; the follower meets an error itself
-		}
-		_, err := file.WriteAt(lines, size)
-		for chunk.NoRoom(err) && ctx.Err() == nil {
-			report(at, err)
-			pause(ctx, fullPause)
-			_, err = file.WriteAt(lines, size)
-		}
-		if err == nil && len(lines) > 0 {
-			err = file.Sync()
-		}
-		if err == nil {
-			at, size = next.Read, size+int64(len(lines))
-		}
-		report(at, err)
-		return err
-	})
-	if errors.Is(err, ErrUnknown) && size > 0 {
-		return fmt.Errorf("%w: take the lines that the ledger lacks out of %s, or name another file", err, name)
-	}
-	return err
 }
 
 // endsIn reports whether the last line of a feed is of the ledger in a view, although its id may be

@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -48,6 +49,7 @@ type followFlags struct {
 	listen, tokenFile string
 	hooks             []string
 	hookSecret        string
+	hookBytes         uint32
 
 	watch watchFlags
 }
@@ -117,6 +119,8 @@ func (f *followFlags) add(c *cobra.Command) {
 		"post the feed to this address, until it answers 2xx; may be repeated")
 	flags.StringVar(&f.hookSecret, "webhook-secret", "",
 		"file with the secret that signs requests to webhooks")
+	flags.Uint32Var(&f.hookBytes, "webhook-max-bytes", 0,
+		"largest body of a request to a webhook, unless it is one line; 1 sends each line alone")
 	flags.StringVar(&f.listen, "listen", "",
 		"serve the feed at this address on loopback, as in 127.0.0.1:8500")
 	flags.StringVar(&f.tokenFile, "listen-token", "",
@@ -240,8 +244,13 @@ func (a app) consumers(f *followFlags) (tasks []task, err error) {
 		if err != nil {
 			return nil, shell.Misused(err)
 		}
+		hook.MaxBytes = int(min(f.hookBytes, math.MaxInt32))
 		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
-			return of.Post(ctx, hook, feed)
+			err := of.Post(ctx, hook, feed)
+			if errors.Is(err, follow.ErrGone) && !f.once {
+				return nil // the alert stays
+			}
+			return err
 		})
 	}
 	return tasks, nil
@@ -365,7 +374,7 @@ func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []tas
 			err := t(all, f)
 			if all.Err() != nil {
 				err = nil
-			} else if err != nil {
+			} else if err != nil && !errors.Is(err, follow.ErrGone) {
 				stop()
 			}
 			ended <- err

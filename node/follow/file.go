@@ -1,0 +1,208 @@
+// file.go writes the feed to a file that operators may rotate.
+
+package follow
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/node/outputs"
+)
+
+// Append writes a feed to a file until the context or the follower ends. If the file has or had
+// lines, the feed continues after the last whole one, and not after feed.After. Each write is
+// durable before it counts, so a loss of power can tear only the last one.
+func (f *Follower) Append(ctx context.Context, name string, feed Feed) (err error) {
+	w := &feedFile{Follower: f, name: name}
+	defer func() { err = errors.Join(err, w.close()) }()
+	if err := w.resume(); err != nil {
+		return err
+	}
+	at := cmp.Or(w.last, feed.After)
+	report, r := f.consumer(name, at), &reading{Follower: f, after: at}
+	if v := f.view.Load(); w.size > 0 && lost(v.Losses, w.last) != nil &&
+		f.endsIn(v, w.file, w.size, w.last) {
+		r.checked, r.past = v.store, len(v.Losses)
+	}
+	err = r.lines(ctx, cursor{at, at}, feed.Filter, func(lines []byte, next cursor) error {
+		if lost(f.view.Load().Losses, next.Sent) != nil {
+			_ = f.sync() // for endsIn after a loss of power; the follower meets an error itself
+		}
+		err := w.write(lines, next.Sent)
+		for chunk.NoRoom(err) && !errors.Is(err, errFeedSync) && ctx.Err() == nil {
+			report(at, err)
+			pause(ctx, fullPause)
+			err = w.write(lines, next.Sent)
+		}
+		if err == nil {
+			at = next.Read
+		}
+		report(at, err)
+		return err
+	})
+	w.saveCursor()
+	switch {
+	case errors.Is(err, ErrUnknown) && w.size > 0:
+		return fmt.Errorf("%w: take the lines that the ledger lacks out of %s, or name another file", err, name)
+	case errors.Is(err, ErrUnknown) && !w.last.IsZero():
+		return fmt.Errorf("%w: remove %s, and give the last line that the ledger has as --after",
+			err, name)
+	}
+	return err
+}
+
+// errFeedSync: a sync failed, and a retry would prove nothing.
+var errFeedSync = errors.New("the feed is not on the disk")
+
+// feedFile has the state of Append.
+type feedFile struct {
+	*Follower
+	name string
+	lock *os.File
+	file chunk.File
+	size int64 // of the whole lines in the file
+	// last is the id of the last line that was written, also if it was rotated away since. saved is
+	// the one in the follower's folder, from which a start on an empty file continues.
+	last, saved ledger.TxID
+	savedAt     time.Time
+	cursorName  string
+}
+
+// resume opens the file, and finds the last line. A name without a file begins a new feed.
+func (w *feedFile) resume() error {
+	path, err := filepath.Abs(w.name)
+	if err != nil {
+		return err
+	}
+	w.cursorName = fmt.Sprintf("feed-%.16s", w.seal.line("feed", []byte(path)))
+	if _, err = w.seal.read(w.cursorName, &w.saved); errors.Is(err, errUnsealed) {
+		w.o.Log.Warn("a file may get its feed again", "reason", err.Error())
+	} else if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return err
+	}
+	if _, err := os.Stat(w.name); errors.Is(err, os.ErrNotExist) && !w.saved.IsZero() {
+		w.saved = ledger.TxID{}
+		if err := w.seal.write(w.cursorName, w.saved, nil); err != nil {
+			return err
+		}
+	}
+	last, err := w.open()
+	if err == nil {
+		w.last = cmp.Or(last, w.saved)
+		w.saveCursor()
+	}
+	return err
+}
+
+// open locks the file that has the name now, and returns the id in its last line.
+func (w *feedFile) open() (last ledger.TxID, err error) {
+	if w.lock, err = os.OpenFile(w.name, os.O_RDWR|os.O_CREATE, 0o600); err != nil {
+		return last, err
+	}
+	if !outputs.Lock(w.lock) {
+		return last, fmt.Errorf("another follower writes to %s: give this one a file of its own",
+			w.name)
+	}
+	file, err := w.o.FS.OpenWrite(w.name)
+	if err != nil {
+		return last, err
+	}
+	w.file = file
+	if w.size, last, err = mend(file); err == nil {
+		err = w.o.FS.SyncDir(filepath.Dir(w.name))
+	}
+	if err != nil {
+		return last, fmt.Errorf("%s: %w", w.name, err)
+	}
+	return last, nil
+}
+
+func (w *feedFile) close() (err error) {
+	if w.file != nil {
+		err = w.file.Close()
+	}
+	if w.lock != nil {
+		err = errors.Join(err, w.lock.Close())
+	}
+	w.file, w.lock = nil, nil
+	return err
+}
+
+// write appends lines durably. last is the id in the last one.
+func (w *feedFile) write(lines []byte, last ledger.TxID) error {
+	if len(lines) > 0 {
+		if err := w.writeAtEnd(lines); err != nil {
+			return err
+		}
+		if err := w.file.Sync(); err != nil {
+			return fmt.Errorf("%w: %w", errFeedSync, err)
+		}
+		w.size, w.last = w.size+int64(len(lines)), last
+	}
+	if time.Since(w.savedAt) >= noteEvery {
+		w.saveCursor()
+	}
+	return nil
+}
+
+func (w *feedFile) writeAtEnd(lines []byte) error {
+	if err := w.followRotation(); err != nil {
+		return err
+	}
+	if _, err := w.file.WriteAt(lines, w.size); err != nil || w.size == 0 {
+		return err
+	}
+	// A truncation since the look at the size has left a hole before the lines, or an empty file.
+	// The lines are written again then; the rotated copy was made earlier, and rarely has them.
+	var first [1]byte
+	if n, err := w.file.ReadAt(first[:], 0); n == 0 && !errors.Is(err, io.EOF) || first[0] != 0 {
+		return err
+	}
+	if err := w.file.Truncate(0); err != nil {
+		return err
+	}
+	w.size = 0
+	_, err := w.file.WriteAt(lines, 0)
+	return err
+}
+
+// followRotation opens the file again if it was renamed, removed or truncated.
+func (w *feedFile) followRotation() error {
+	if w.file != nil {
+		held, err := w.lock.Stat()
+		if err != nil {
+			return err
+		}
+		named, err := os.Stat(w.name)
+		if err == nil && os.SameFile(held, named) && held.Size() >= w.size {
+			return nil
+		}
+	}
+	w.saveCursor()
+	if err := w.close(); err != nil {
+		return err
+	}
+	_, err := w.open()
+	if err != nil {
+		err = errors.Join(err, w.close()) // a retry opens it again
+	}
+	return err
+}
+
+// saveCursor records the last line. If that fails, a start on an empty file repeats more lines.
+func (w *feedFile) saveCursor() {
+	if w.last == w.saved {
+		return
+	}
+	if w.savedAt = time.Now(); w.seal.write(w.cursorName, w.last, nil) == nil {
+		w.saved = w.last
+	}
+}
