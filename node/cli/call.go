@@ -28,12 +28,12 @@ const sandboxFolder = "workspace/sandbox_common"
 const receiptLimit = 30 * time.Second
 
 type callFlags struct {
-	service           shell.Service
-	as, cert, key     string
-	method, data      string
-	headers           []string
-	committed, header bool
-	receipt           string
+	service               shell.Service
+	as, cert, key, signer string
+	method, data          string
+	headers               []string
+	committed, header     bool
+	receipt               string
 }
 
 func (a *app) callCmd() *cobra.Command {
@@ -58,6 +58,8 @@ func (a *app) callCmd() *cobra.Command {
 	c.Flags().StringVar(&f.as, "as", "", "name of the caller, e.g. user0 or member0")
 	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller, instead of --as")
 	c.Flags().StringVar(&f.key, "key", "", "private key of the caller, instead of --as")
+	c.Flags().StringVar(&f.signer, "signer", "",
+		"instead of --key: program that signs with a key in a vault, as for gov vote")
 	c.Flags().StringVarP(&f.method, "method", "X", "",
 		"method (default: POST with --data, otherwise GET)")
 	c.Flags().StringVarP(&f.data, "data", "d", "",
@@ -106,7 +108,7 @@ func (a *app) call(ctx context.Context, f *callFlags, path string) error {
 	if path = f.named(path); !strings.HasPrefix(path, "/") {
 		return usage("the path %q: want one like /app/commit", path)
 	}
-	c, err := f.connect()
+	c, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}
@@ -121,7 +123,7 @@ func (a *app) call(ctx context.Context, f *callFlags, path string) error {
 	}
 	failed := got.Err()
 	if f.header || a.JSON() || !said(failed) {
-		if err := a.print(r, func(w io.Writer) { f.write(w, r) }); err != nil {
+		if err := a.PrintData(r, func(w io.Writer) { f.write(w, r) }); err != nil {
 			return err
 		}
 	}
@@ -152,7 +154,7 @@ func (f *callFlags) write(w io.Writer, r *answer) {
 }
 
 // connect is a client that shows the certificate of who calls, if anybody is named.
-func (f *callFlags) connect() (*client.Client, error) {
+func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
 	if f.as != "" {
 		if f.cert != "" || f.key != "" {
 			return nil, usage("--as already names the certificate and the key: leave out --cert and --key")
@@ -160,9 +162,12 @@ func (f *callFlags) connect() (*client.Client, error) {
 		if f.as != filepath.Base(f.as) {
 			return nil, usage("--as %q: want a plain name, as user0", f.as)
 		}
-		f.cert, f.key = f.beside(f.as+"_cert.pem"), f.beside(f.as+"_privk.pem")
+		if f.cert = f.beside(f.as + "_cert.pem"); f.signer == "" {
+			f.key = f.beside(f.as + "_privk.pem")
+		}
 	}
-	return f.service.ConnectAs("caller", f.cert, f.key)
+	by := shell.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
+	return by.Connect(ctx, &f.service, "caller")
 }
 
 func (f *callFlags) beside(name string) string {

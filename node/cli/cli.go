@@ -85,6 +85,7 @@ func Main(args []string, std Stdio, env func(string) string) int {
 
 // Main runs one command line and returns its exit code.
 func (p Program) Main(args []string, std Stdio, env func(string) string) int {
+	std = std.Escaped()
 	out := &shell.Sink{Writer: std.Out}
 	std.Out = out
 	a := newApp(std, env)

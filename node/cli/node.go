@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/node/cli/operate"
+	"concordat/node/cli/shell"
 	"concordat/node/config"
 	"concordat/node/run"
 )
@@ -41,7 +42,8 @@ func (a *app) nodeCmd() *cobra.Command {
 // process returns this call of the binary as the process of a node.
 func (a *app) process() *run.Process {
 	return &run.Process{
-		Name: a.program.Name, App: a.program.App, Stdout: a.Out, Stderr: a.Err, Getenv: a.Env,
+		Name: a.program.Name, App: a.program.App, Getenv: a.Env,
+		Stdout: a.Out, Stderr: shell.Unescaped(a.Err),
 		Devices: a.program.Devices, Kernel: a.program.Kernel, Verifiers: a.program.Verifiers,
 	}
 }

@@ -362,7 +362,7 @@ func (a app) constitutionCmd() *cobra.Command {
 					return err
 				}
 			}
-			return a.Print(map[string]string{"constitution": text}, func(w io.Writer) {
+			return a.PrintData(map[string]string{"constitution": text}, func(w io.Writer) {
 				fmt.Fprintln(w, text)
 			})
 		},

@@ -32,7 +32,7 @@ func (f *vaultFlags) addFinish(c *cobra.Command) {
 	c.Flags().StringVar(&f.finish, "finish", "",
 		"send the request that --prepare wrote to this file")
 	c.Flags().StringVar(&f.signature, "signature", "",
-		"with --finish: file with the signature, JSON {\"value\": r and s in base64url}, or -")
+		"with --finish: file with the vault's answer, or -: DER, or r and s; as bytes, in base64, or in the vault's JSON")
 }
 
 func (f *vaultFlags) inVault() bool { return f.prepare != "" || f.finish != "" }
@@ -151,7 +151,7 @@ func (a app) prepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte
 		return nil, nil, shell.Usage("%s holds a %q: finish it with the command that prepared it",
 			f.finish, p.Type)
 	}
-	signature, err := a.ReadText(f.signature)
+	signature, err := a.ReadInput(f.signature)
 	return p, signature, err
 }
 

@@ -83,8 +83,9 @@ func (a app) describe(c *cobra.Command, name, executor string) error {
 
 type uploadFlags struct {
 	shell.Service
-	name, cert, key string
-	timeout         time.Duration
+	name    string
+	by      shell.Signer
+	timeout time.Duration
 }
 
 func (a app) uploadCmd() *cobra.Command {
@@ -104,23 +105,23 @@ func (a app) uploadCmd() *cobra.Command {
 	f.Add(c, a.Env)
 	c.Flags().StringVar(&f.name, "name", "",
 		"the model's name (default: the one that was voted with the file's digest)")
-	c.Flags().StringVar(&f.cert, "member-cert", "", "certificate of the member who uploads")
-	c.Flags().StringVar(&f.key, "member-key", "", "private key of that member")
-	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the owner, instead of a member's")
-	c.Flags().StringVar(&f.key, "key", "", "private key of the owner")
+	f.by.Add(c)
+	c.Flags().StringVar(&f.by.MemberCert, "cert", "",
+		"certificate of the owner, instead of a member's")
+	c.Flags().StringVar(&f.by.MemberKey, "key", "", "private key of the owner")
 	c.Flags().DurationVar(&f.timeout, "timeout", time.Hour, "how long all of it may take")
 	return c
 }
 
-func (f *uploadFlags) connect() (*client.Client, error) {
-	if f.cert == "" {
+func (f *uploadFlags) connect(ctx context.Context) (*client.Client, error) {
+	if f.by.MemberCert == "" {
 		return nil, shell.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
 	}
-	return f.ConnectAs("uploader", f.cert, f.key)
+	return f.by.Connect(ctx, &f.Service, "uploader")
 }
 
 func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
-	service, err := f.connect()
+	service, err := f.connect(ctx)
 	if err != nil {
 		return err
 	}

@@ -174,7 +174,7 @@ func checkPorts(_ context.Context, m *Machine, c *config.Node, say report) {
 	for _, key := range slices.Sorted(maps.Keys(addresses)) {
 		if err := m.Listen(addresses[key]); err != nil {
 			free = false
-			say(Fault, "%s: %v: choose another address, or stop what uses this one", key, err)
+			say(Fault, "%s: %v: %s", key, err, config.ListenAdvice(err))
 		}
 	}
 	if free {

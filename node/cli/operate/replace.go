@@ -21,10 +21,10 @@ import (
 
 type replaceFlags struct {
 	shell.Service
-	old, new  string
-	submit    bool
-	cert, key string
-	memory    shell.Memory
+	old, new string
+	submit   bool
+	by       shell.Signer
+	memory   shell.Memory
 }
 
 // replacer is one call of `concordat node replace`.
@@ -55,8 +55,7 @@ func ReplaceCommand(of *shell.App) *cobra.Command {
 	c.Flags().StringVar(&r.new, "new", "",
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
-	c.Flags().StringVar(&r.cert, "member-cert", "", "certificate of the member who signs")
-	c.Flags().StringVar(&r.key, "member-key", "", "private key of the member who signs")
+	r.by.Add(c)
 	return shell.MakesID(c)
 }
 
@@ -75,10 +74,10 @@ func (r *replacement) MadeID() string { return r.Submitted.ID }
 
 func (r *replacer) check() error {
 	switch {
-	case r.submit && (r.cert == "" || r.key == ""):
-		return shell.Usage("--submit needs --member-cert and --member-key: name the files of the member who signs")
-	case !r.submit && (r.cert != "" || r.key != ""):
-		return shell.Usage("--member-cert and --member-key are for --submit")
+	case r.submit && (r.by.MemberCert == "" || r.by.ByHand()):
+		return shell.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
+	case !r.submit && r.by != (shell.Signer{}):
+		return shell.Usage("--signer, --member-cert and --member-key are for --submit")
 	case !r.submit && r.Output == "id":
 		return shell.Usage("--output id prints the id of a submitted proposal: add --submit")
 	}
@@ -195,7 +194,7 @@ const ballotYes = "export function vote(proposal, proposerId) { return true; }"
 const commitLimit = 10 * time.Second
 
 func (r *replacer) propose(ctx context.Context, service *client.Client, out *replacement) error {
-	m, err := r.Member(r.cert, r.key)
+	m, err := r.by.Member(&r.Service)
 	if err != nil {
 		return err
 	}

@@ -1,12 +1,15 @@
 package recover
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"os/signal"
+	"slices"
+	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -17,6 +20,7 @@ import (
 type rehearseFlags struct {
 	planFlags
 	members []string
+	signers []string
 	sandbox string
 }
 
@@ -44,6 +48,8 @@ func (a app) rehearseCmd() *cobra.Command {
 	f.add(c)
 	c.Flags().StringArrayVar(&f.members, "member", nil,
 		"name of a member who takes part, with which the names of the key files begin; may be repeated")
+	c.Flags().StringArrayVar(&f.signers, "signer", nil,
+		"instead of NAME_privk.pem: program that signs with a key in a vault, as NAME=PROGRAM, or PROGRAM for every member; may be repeated")
 	c.Flags().StringVar(&f.sandbox, "sandbox", "",
 		"folder to make the sandbox in, with room for the service's state (default: the system's temporary folder)")
 	return c
@@ -60,7 +66,7 @@ func (a app) rehearse(ctx context.Context, f *rehearseFlags, dir string) error {
 	}
 	o.Survey.Progress = a.progress()
 	for _, name := range f.members {
-		m, err := plan.LoadMember(name)
+		m, err := f.member(name)
 		if err != nil {
 			return fmt.Errorf("--member %s: %w", name, err)
 		}
@@ -93,6 +99,29 @@ func (a app) rehearse(ctx context.Context, f *rehearseFlags, dir string) error {
 		return shell.NotReady(errors.New("a whole recovery needs more members (--member): see what was not rehearsed"))
 	}
 	return nil
+}
+
+// member loads a member, with the signer that has its name, or else with one that has none.
+func (f *rehearseFlags) member(name string) (*plan.Member, error) {
+	program := ""
+	for _, signer := range f.signers {
+		switch of, own, named := strings.Cut(signer, "="); {
+		case !named:
+			program = cmp.Or(program, signer)
+		case of == name:
+			program = own
+		case !slices.Contains(f.members, of):
+			return nil, shell.Usage("--signer %s: there is no --member %s", signer, of)
+		}
+	}
+	if program == "" {
+		return plan.LoadMember(name)
+	}
+	sign, err := shell.SignerProgram(program)
+	if err != nil {
+		return nil, err
+	}
+	return plan.LoadVaultMember(name, sign)
 }
 
 // onStep prints each step when it ends, for people who wait. The report has all steps again.

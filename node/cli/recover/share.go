@@ -29,12 +29,13 @@ const (
 
 type shareFlags struct {
 	shell.Service
-	cert, key, recoveryKey, share string
-	dryRun, wait, check           bool
-	timeout                       time.Duration
-	pin                           string
-	policy                        attest.Policy
-	memory                        shell.Memory
+	by                  shell.Signer
+	recoveryKey, share  string
+	dryRun, wait, check bool
+	timeout             time.Duration
+	pin                 string
+	policy              attest.Policy
+	memory              shell.Memory
 }
 
 // commitLimit is how long a command waits for commit by default.
@@ -55,7 +56,7 @@ func (a app) shareCmd() *cobra.Command {
 			"A service that does not prove that it continues the ledger as your follower verified it gets no share. The refusal\n" +
 			"names the missing transactions; --accept-loss gives them up.\n\n" +
 			"If the recovery key cannot leave its vault, open the share there (RSA-OAEP with SHA-256), and name the result with\n" +
-			"--share.\n\n" +
+			"--share. If the signing key cannot, name a program that signs with --signer: it sees only a digest.\n\n" +
 			"--dry-run opens the share and submits nothing. It works at any time, and shows whether this is the right recovery key.\n" +
 			"Exit code 3: the service takes no shares now. Exit code 4: the share does not fit, or transactions are missing.",
 		Example: "  concordat recover submit-share --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem\n" +
@@ -64,8 +65,7 @@ func (a app) shareCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
 	f.Service.Add(c, a.Env)
-	c.Flags().StringVar(&f.cert, "member-cert", "", "certificate of the member whose share it is")
-	c.Flags().StringVar(&f.key, "member-key", "", "private key of that member, which signs")
+	f.by.Add(c)
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
@@ -95,7 +95,8 @@ func (a app) checkCmd() *cobra.Command {
 		RunE:    func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
 	}
 	f.Service.Add(c, a.Env)
-	c.Flags().StringVar(&f.cert, "member-cert", "", "certificate of the member whose share it is")
+	c.Flags().StringVar(&f.by.MemberCert, "member-cert", "",
+		"certificate of the member whose share it is")
 	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
 		"private encryption key of that member, which opens the share")
 	c.Flags().StringVar(&f.share, "share", "",
@@ -107,10 +108,10 @@ func (a app) checkCmd() *cobra.Command {
 // misused checks only the flags.
 func (f *shareFlags) misused() error {
 	switch {
-	case f.cert == "":
+	case f.by.MemberCert == "":
 		return shell.Usage("--member-cert is missing: name the certificate of the member whose share it is")
-	case f.key == "" && !f.dryRun:
-		return shell.Usage("--member-key is needed to sign; --dry-run does without")
+	case f.by.ByHand() && !f.dryRun:
+		return shell.Usage("--member-key or --signer is needed to sign; --dry-run does without")
 	case (f.recoveryKey == "") == (f.share == ""):
 		return shell.Usage("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
 	case f.timeout <= 0:
@@ -204,13 +205,13 @@ func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
 // member returns the member whose share it is. If nothing is signed, only the certificate is
 // needed, and m is nil.
 func (f *shareFlags) member() (m *client.Member, id string, err error) {
-	if f.key != "" {
-		if m, err = f.Member(f.cert, f.key); err != nil {
+	if !f.by.ByHand() {
+		if m, err = f.by.Member(&f.Service); err != nil {
 			return nil, "", err
 		}
 		return m, m.ID, nil
 	}
-	cert, err := f.Credentials.Cert(f.cert)
+	cert, err := f.Credentials.Cert(f.by.MemberCert)
 	if err != nil {
 		return nil, "", fmt.Errorf("member certificate: %w", err)
 	}
@@ -280,7 +281,8 @@ func (a app) readShare(path string) ([]byte, error) {
 		return nil, fmt.Errorf("--share: %w", err)
 	}
 	// its errors show nothing of a secret
-	plain, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(saved.Loose(text))))
+	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(saved.Loose(text)))
+	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded)) // Azure has base64url
 	if err != nil {
 		return nil, shell.Usage("--share: want base64 of the opened share")
 	}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -187,6 +188,17 @@ func TestShareIsOpenedAndHandedIn(t *testing.T) {
 			t.Error("the share is printed")
 		}
 	}
+}
+
+func TestAShareIsSignedByTheSigner(t *testing.T) {
+	w := newWorld(t, 3, 2)
+	signer := w.write("sign", []byte("#!/bin/sh\ncat > \"$0.asked\"\nexit 7\n"))
+	fixture.Check(t, os.Chmod(signer, 0o755))
+	got := w.submit(0, "--member-key=", "--signer", signer).Exits(shell.ExitError)
+	fixture.Contains(t, got.Errs, "exit status 7. Nothing was sent")
+	var asked struct{ Value []byte }
+	fixture.Decode(t, fixture.File(t, signer+".asked"), &asked)
+	fixture.Equal(t, len(asked.Value) == 32 || len(asked.Value) == 48, true, "a digest")
 }
 
 // An operator can recover a service with a manipulated node, which would read the shares, also if

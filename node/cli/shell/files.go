@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/spf13/cobra"
 	"golang.org/x/term"
@@ -97,12 +96,12 @@ var errNobody = errors.New("there is no terminal to ask for it: name a file that
 // the input. Standard input may be a pipe while errors still go to a terminal.
 func askAt(w io.Writer, file string, places ...any) ([][]byte, error) {
 	for _, place := range places {
-		f, ok := place.(*os.File)
-		if !ok || !term.IsTerminal(int(f.Fd())) {
+		fd, ok := terminalOf(place)
+		if !ok {
 			continue
 		}
 		fmt.Fprintf(w, "Passphrase of %s: ", file)
-		phrase, err := term.ReadPassword(int(f.Fd()))
+		phrase, err := term.ReadPassword(fd)
 		fmt.Fprintln(w)
 		return [][]byte{phrase}, err
 	}

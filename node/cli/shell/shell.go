@@ -116,7 +116,7 @@ func (a *App) Fail(command string, err error) int {
 	if a.JSON() {
 		_ = writeJSON(a.Err, map[string]any{"error": text, "exit_code": code}, "")
 	} else {
-		fmt.Fprintf(a.Err, "concordat: %s\n", plain.Text(text))
+		fmt.Fprintf(a.Err, "concordat: %s\n", plain.Message(text))
 	}
 	return code
 }
@@ -124,7 +124,7 @@ func (a *App) Fail(command string, err error) int {
 // Warn prints warnings on standard error.
 func (a *App) Warn(warnings ...string) {
 	for _, w := range warnings {
-		fmt.Fprintf(a.Err, "concordat: warning: %s\n", plain.Text(w))
+		fmt.Fprintf(a.Err, "concordat: warning: %s\n", plain.Message(w))
 	}
 }
 
@@ -158,8 +158,13 @@ func (a *App) CheckOutput(c *cobra.Command) error {
 
 // Print writes v as JSON, or lets text write it for people, or writes its id alone.
 func (a *App) Print(v any, text func(io.Writer)) error {
+	return a.PrintData(v, func(w io.Writer) { text(escaper{w}) })
+}
+
+// PrintData is Print for data that a file or a pipe must get byte for byte.
+func (a *App) PrintData(v any, text func(io.Writer)) error {
 	if made, ok := v.(Made); ok && a.Output == "id" {
-		_, err := fmt.Fprintln(a.Out, made.MadeID())
+		_, err := fmt.Fprintln(a.Out, plain.Line(made.MadeID()))
 		return err
 	}
 	if a.JSON() {

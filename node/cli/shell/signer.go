@@ -50,12 +50,44 @@ func (s *Signer) Member(from *Service) (*client.Member, error) {
 	if s.Program == "" {
 		return client.VaultMember(cert, nil)
 	}
-	path, err := exec.LookPath(s.Program)
+	sign, err := SignerProgram(s.Program)
+	if err != nil {
+		return nil, err
+	}
+	return client.VaultMember(cert, sign)
+}
+
+// Connect makes a client that shows the certificate, for requests that the connection
+// authenticates. role is for errors.
+func (s *Signer) Connect(ctx context.Context, to *Service, role string) (*client.Client, error) {
+	switch {
+	case s.Program == "":
+		return to.ConnectAs(role, s.MemberCert, s.MemberKey)
+	case s.MemberKey != "" || s.MemberCert == "":
+		return nil, Usage("--signer needs the certificate of the %s, and no file of a key", role)
+	}
+	cert, err := to.Credentials.Cert(s.MemberCert)
+	if err != nil {
+		return nil, fmt.Errorf("%s certificate: %w", role, err)
+	}
+	sign, err := SignerProgram(s.Program)
+	if err != nil {
+		return nil, err
+	}
+	if to.Identity, err = client.VaultIdentity(ctx, cert, sign); err != nil {
+		return nil, fmt.Errorf("%s certificate: %w", role, err)
+	}
+	return to.Connect()
+}
+
+// SignerProgram returns the signer that runs a program.
+func SignerProgram(name string) (client.Signer, error) {
+	path, err := exec.LookPath(name)
 	if err != nil {
 		return nil, Usage("--signer %s: there is no such program. One with arguments needs a script",
-			s.Program)
+			name)
 	}
-	return client.VaultMember(cert, program(path).sign)
+	return program(path).sign, nil
 }
 
 // program is the path of a program that signs.

@@ -17,6 +17,9 @@ func terminalOf(stream any) (fd int, ok bool) {
 	if sink, is := stream.(*Sink); is {
 		stream = sink.Writer
 	}
+	if e, is := stream.(escaper); is {
+		stream = e.Writer
+	}
 	f, ok := stream.(*os.File)
 	if !ok {
 		return 0, false

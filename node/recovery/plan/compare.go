@@ -2,8 +2,10 @@ package plan
 
 import (
 	"bytes"
+	"crypto/sha256"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -163,9 +165,20 @@ func (c *Copy) differs(other *Copy) (from, to string) {
 }
 
 func sameContent(a, b string) bool {
-	x, errX := os.ReadFile(a)
-	y, errY := os.ReadFile(b)
+	x, errX := fileDigest(a)
+	y, errY := fileDigest(b)
 	return errX == nil && errY == nil && bytes.Equal(x, y)
+}
+
+func fileDigest(name string) ([]byte, error) {
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	h := sha256.New()
+	_, err = io.Copy(h, f)
+	return h.Sum(nil), err
 }
 
 // good returns the path of a committed file in the good part of a copy, "" if there is none.

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 
 	"concordat/ledger/keys"
+	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -26,7 +26,24 @@ func LoadMember(name string) (*Member, error) {
 	if err != nil {
 		return nil, err
 	}
-	text, err := os.ReadFile(name + "_enc_privk.pem")
+	return withRecoveryKey(m, name)
+}
+
+// LoadVaultMember is LoadMember for a member whose signing key is in a vault.
+func LoadVaultMember(name string, by client.Signer) (*Member, error) {
+	cert, err := saved.File(name+"_cert.pem", saved.MaxText)
+	if err != nil {
+		return nil, fmt.Errorf("member certificate: %w", err)
+	}
+	m, err := client.VaultMember(saved.Loose(cert), by)
+	if err != nil {
+		return nil, err
+	}
+	return withRecoveryKey(m, name)
+}
+
+func withRecoveryKey(m *client.Member, name string) (*Member, error) {
+	text, err := saved.File(name+"_enc_privk.pem", saved.MaxText)
 	if err != nil {
 		return nil, fmt.Errorf("the recovery key: %w", err)
 	}

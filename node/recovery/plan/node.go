@@ -16,6 +16,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
+	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -217,18 +218,17 @@ func (n *node) until(ctx context.Context, done func(context.Context) (bool, erro
 
 // lastWords returns the last line of the node's log, which usually names the error.
 func (n *node) lastWords() string {
-	text, err := os.ReadFile(filepath.Join(n.dir, "node.log"))
+	line, err := saved.LastLine(filepath.Join(n.dir, "node.log"))
 	if err != nil {
 		return err.Error()
 	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return strings.TrimPrefix(lines[len(lines)-1], "concordat: ")
+	return strings.TrimPrefix(line, "concordat: ")
 }
 
 // connect makes the client from the files that the node writes when it starts. It returns false
 // while they are missing.
 func (n *node) connect(context.Context) (bool, error) {
-	text, err := os.ReadFile(filepath.Join(n.dir, "rpc_addresses.json"))
+	text, err := saved.File(filepath.Join(n.dir, "rpc_addresses.json"), saved.MaxText)
 	if err != nil {
 		return false, nil
 	}
@@ -236,7 +236,7 @@ func (n *node) connect(context.Context) (bool, error) {
 	if json.Unmarshal(text, &addresses) != nil {
 		return false, nil // it is being written
 	}
-	cert, err := os.ReadFile(filepath.Join(n.dir, "service_cert.pem"))
+	cert, err := saved.File(filepath.Join(n.dir, "service_cert.pem"), saved.MaxText)
 	if err != nil {
 		return false, err
 	}
