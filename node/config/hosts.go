@@ -4,16 +4,19 @@
 package config
 
 import (
+	"errors"
 	"net"
 	"net/netip"
 	"os"
 	"regexp"
+	"syscall"
 )
 
 // Machine has the names and addresses of a machine.
 type Machine struct {
 	Host      string // "" if it has no name that fits a certificate
 	Addresses []netip.Addr
+	Err       error // why the addresses are unknown
 }
 
 // hostName matches names that certificates and addresses accept.
@@ -24,7 +27,8 @@ func Here() (m Machine) {
 	if name, err := os.Hostname(); err == nil && hostName.MatchString(name) {
 		m.Host = name
 	}
-	found, _ := net.InterfaceAddrs()
+	found, err := net.InterfaceAddrs()
+	m.Err = err
 	for _, a := range found {
 		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
 			m.Addresses = append(m.Addresses, prefix.Addr().Unmap())
@@ -80,4 +84,15 @@ func (m Machine) Hosts() []string {
 		}
 	}
 	return list
+}
+
+// ListenAdvice says what to do about an error of net.Listen.
+func ListenAdvice(err error) string {
+	switch {
+	case errors.Is(err, os.ErrPermission):
+		return "choose a port from 1024 on, or give the node the capability CAP_NET_BIND_SERVICE"
+	case errors.Is(err, syscall.EADDRNOTAVAIL):
+		return "choose another address, one of this machine; the one for clients is published_address"
+	}
+	return "choose another address, or stop what uses this one"
 }

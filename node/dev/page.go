@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"concordat/ledger/keys"
+	"concordat/ledger/saved"
 	"concordat/node/client"
 	"concordat/node/pages"
 )
@@ -115,7 +116,7 @@ func (p *Page) service(context.Context, struct{}) (*overview, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			text, err := os.ReadFile(name)
+			text, err := saved.File(name, saved.MaxText)
 			if err != nil {
 				return nil, err
 			}
@@ -286,7 +287,12 @@ func (p *Page) credential(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer root.Close()
-	return root.ReadFile(name)
+	f, err := root.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return saved.Bounded(f, name, saved.MaxText)
 }
 
 // news returns what happened from a number on. It waits a while for something.

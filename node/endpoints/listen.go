@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -73,6 +74,9 @@ func Bind(c *config.Node, requestBytes int64) (rpc Listeners, peer *PeerListener
 		}
 	}()
 	here := config.Here()
+	if err := checkPublishable(c, here); err != nil {
+		return nil, nil, err
+	}
 	for _, name := range slices.Sorted(maps.Keys(c.Network.RPC)) {
 		i := c.Network.RPC[name]
 		ln, err := listenOn("network.rpc_interfaces."+name, i.Bind)
@@ -100,10 +104,37 @@ func shareMemory(l *server.Limits, share int) {
 	}
 }
 
+// ErrUnknownAddress: a node would have to publish the address of its machine, and cannot find it.
+var ErrUnknownAddress = errors.New("this machine's addresses cannot be listed")
+
+// checkPublishable refuses an interface that would publish loopback only because the system hides
+// the machine's addresses.
+func checkPublishable(c *config.Node, here config.Machine) error {
+	if here.Err == nil {
+		return nil
+	}
+	check := func(key, bind, published string) error {
+		if !config.Everywhere(bind) || published != "" && !config.Everywhere(published) {
+			return nil
+		}
+		return fmt.Errorf("%s: %w (%w): set its published_address, or allow the node AF_NETLINK",
+			key, ErrUnknownAddress, here.Err)
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Network.RPC)) {
+		i := c.Network.RPC[name]
+		if err := check("network.rpc_interfaces."+name, i.Bind, i.Published); err != nil {
+			return err
+		}
+	}
+	peer := c.Network.NodeToNode
+	return check("network.node_to_node_interface", peer.Bind, peer.Published)
+}
+
 func listenOn(what, address string) (net.Listener, error) {
 	ln, err := net.Listen("tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("%s: cannot listen on %s: %w: choose another address, or stop what uses this one", what, address, err)
+		return nil, fmt.Errorf("%s: cannot listen on %s: %w: %s", what, address, err,
+			config.ListenAdvice(err))
 	}
 	return ln, nil
 }

@@ -1,6 +1,7 @@
 package endpoints
 
 import (
+	"errors"
 	"net/netip"
 	"slices"
 	"testing"
@@ -54,5 +55,19 @@ func TestPagesOfAnInterface(t *testing.T) {
 	}
 	if p := interfaceOf("main", &other, c).CORS; p != nil {
 		t.Errorf("%+v", p)
+	}
+}
+
+func TestLoopbackIsNotPublishedForAnUnknownAddress(t *testing.T) {
+	here := config.Machine{Err: errors.New("no netlink")}
+	for a, want := range map[[2]string]error{
+		{"0.0.0.0:1", ""}: ErrUnknownAddress, {"0.0.0.0:1", "0.0.0.0:2"}: ErrUnknownAddress,
+		{"0.0.0.0:1", "n0:1"}: nil, {"127.0.0.1:1", ""}: nil,
+	} {
+		var c config.Node
+		c.Network.NodeToNode = config.Address{Bind: a[0], Published: a[1]}
+		if err := checkPublishable(&c, here); !errors.Is(err, want) {
+			t.Errorf("%q: %v", a, err)
+		}
 	}
 }

@@ -69,7 +69,7 @@ func Compare(text []byte, build string) (*Comparison, error) {
 func (c *Comparison) constitution(proposed, file string) error {
 	c.Compared = append(c.Compared, "constitution")
 	own := map[string]string{}
-	text, err := os.ReadFile(file)
+	text, err := saved.File(file, maxConstitution)
 	if err == nil {
 		text, err = saved.Text(text)
 		own[constitutionFile] = string(text)
@@ -127,3 +127,6 @@ func (c *Comparison) add(what string, own, proposed map[string]string) {
 			Difference{what, row.Key, inProposal[row.Change], row.Lines})
 	}
 }
+
+// maxConstitution bounds the file of a constitution, far above what a proposal can have.
+const maxConstitution = 64 << 20

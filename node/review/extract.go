@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"concordat/ledger/plain"
+	"concordat/ledger/saved"
 )
 
 // Names of files, as in the folder of an application.
@@ -39,7 +40,8 @@ func Extract(dir string, text []byte) ([]File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, err
 	}
-	if entries, err := os.ReadDir(dir); err != nil || len(entries) > 0 {
+	entries, err := os.ReadDir(dir)
+	if err != nil || len(slices.DeleteFunc(entries, saved.OfVolume)) > 0 {
 		return nil, errors.Join(err, fmt.Errorf("%s must be empty: name a new folder", dir))
 	}
 	root, err := os.OpenRoot(dir)

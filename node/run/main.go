@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"concordat/ledger/plain"
 )
 
 const helpText = `Runs a node from the JSON configuration of a CCF 7 node (YAML works too), until SIGINT, SIGTERM or SIGHUP.
@@ -36,7 +38,7 @@ func (p *Process) Main(args []string) int {
 	if code == exitUsage {
 		text += fmt.Sprintf("; see `%s --help`", p.Name)
 	}
-	fmt.Fprintf(p.Stderr, "concordat: %s\n", text)
+	fmt.Fprintf(p.Stderr, "concordat: %s\n", plain.Message(text))
 	return code
 }
 

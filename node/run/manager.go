@@ -6,9 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 
 	"concordat/node"
 	"concordat/node/config"
+	"concordat/node/endpoints"
 )
 
 // managerSocket is the variable that names the manager's socket. Without it there is no manager.
@@ -45,7 +47,9 @@ func (p *Process) permanent(err error) error {
 func (p *Process) startError(err error) error {
 	_, held := errors.AsType[*node.HeldError](err)
 	_, outside := errors.AsType[*config.OutsideError](err)
-	if held || outside {
+	op, _ := errors.AsType[*net.OpError](err)
+	forbidden := op != nil && op.Op == "listen" && errors.Is(op, os.ErrPermission)
+	if held || outside || forbidden || errors.Is(err, endpoints.ErrUnknownAddress) {
 		return p.permanent(err)
 	}
 	return err

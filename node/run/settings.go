@@ -3,13 +3,17 @@
 package run
 
 import (
+	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"log/slog"
 	"os"
 	"strings"
 	"time"
 
+	"concordat/ledger/plain"
+	"concordat/ledger/saved"
 	"concordat/node/config"
 )
 
@@ -88,25 +92,27 @@ func parseOverrides(pairs []string) (config.Overrides, error) {
 
 func (p *Process) readConfig(name string,
 	overrides config.Overrides) (*config.Node, []config.Idle, error) {
-	text, err := os.ReadFile(name)
-	if err != nil {
+	text, err := saved.File(name, saved.MaxText)
+	if _, unread := errors.AsType[*fs.PathError](err); unread { // the file may yet appear
 		return nil, nil, err
+	} else if err != nil {
+		return nil, nil, p.permanent(err)
 	}
 	c, idle, err := config.Read(text, config.Environment(os.Environ()), overrides)
 	if err != nil {
 		return nil, nil, p.permanent(fmt.Errorf("%s: %w", name, err))
 	}
-	return c, idle, nil
+	return c, append(idle, duplicateKeys(text)...), nil
 }
 
 // PrintValid prints the result of --check. Warnings go to standard error, so that they do not
 // disturb scripts that read standard output.
 func (s *Settings) PrintValid(stdout, stderr io.Writer) error {
 	for _, i := range s.Idle {
-		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", i.Key, i.Why)
+		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", plain.Line(i.Key), i.Why)
 	}
 	for _, warning := range s.Config.Warnings() {
-		fmt.Fprintf(stderr, "warning: %s\n", warning)
+		fmt.Fprintf(stderr, "warning: %s\n", plain.Message(warning))
 	}
 	_, err := fmt.Fprintf(stdout, "%s is valid\n", s.file)
 	return err

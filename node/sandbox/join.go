@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"time"
+
+	"concordat/ledger/saved"
 )
 
 // JoinOptions describe a node that joins a service of an earlier Start.
@@ -44,7 +46,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 		Observe: o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
-	if s.service, err = os.ReadFile(s.common("service_cert.pem")); err != nil {
+	if s.service, err = saved.File(s.common("service_cert.pem"), saved.MaxText); err != nil {
 		return nil, fmt.Errorf("%s is no workspace of `concordat dev`: %w", o.Workspace, err)
 	}
 	if o.Enclave == nil && exists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {

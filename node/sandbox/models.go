@@ -7,8 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"os"
 
+	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -57,8 +57,8 @@ func (s *Sandbox) MemberIDs() (ids []string) {
 
 // firstMemberAt returns a client of a node that shows the first member's certificate.
 func (s *Sandbox) firstMemberAt(n *Node) (*client.Client, error) {
-	cert, noCert := os.ReadFile(s.common("member0_cert.pem"))
-	key, noKey := os.ReadFile(s.common("member0_privk.pem"))
+	cert, noCert := saved.File(s.common("member0_cert.pem"), saved.MaxText)
+	key, noKey := saved.File(s.common("member0_privk.pem"), saved.MaxText)
 	if err := errors.Join(noCert, noKey); err != nil {
 		return nil, err
 	}

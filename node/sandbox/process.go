@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"concordat/ledger/keys"
+	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -184,7 +185,7 @@ func (s *Sandbox) connect(ctx context.Context, n *Node) error {
 
 // addressIn returns the address at which the node of a folder serves clients.
 func addressIn(dir string) (string, error) {
-	b, err := os.ReadFile(filepath.Join(dir, addressesFile))
+	b, err := saved.File(filepath.Join(dir, addressesFile), saved.MaxText)
 	if err != nil {
 		return "", err
 	}
@@ -232,7 +233,7 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 // idOf returns the id of a node, if the service knows it and it is not retired. The id comes from
 // the node's certificate: its port may be that of a dead node, whose row is still there.
 func idOf(ctx context.Context, c *client.Client, n *Node) (string, error) {
-	text, err := os.ReadFile(filepath.Join(n.Dir, certFile))
+	text, err := saved.File(filepath.Join(n.Dir, certFile), saved.MaxText)
 	if err != nil {
 		return "", err
 	}
@@ -294,12 +295,11 @@ func (s *Sandbox) logOf(n *Node) string {
 		return ""
 	}
 	name := filepath.Join(n.Dir, logFile)
-	text, err := os.ReadFile(name)
+	line, err := saved.LastLine(name)
 	if err != nil {
 		return ": " + name
 	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	return ": " + name + "\n  " + lines[len(lines)-1]
+	return ": " + name + "\n  " + line
 }
 
 // Standing counts the voting nodes, and how many of them can be reached. It asks any live node for

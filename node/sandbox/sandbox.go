@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"concordat/js-apps/bundle"
+	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -169,7 +170,7 @@ func (s *Sandbox) found(ctx context.Context) error {
 	if err := s.connect(ctx, n); err != nil {
 		return err
 	}
-	if s.service, err = os.ReadFile(s.common("service_cert.pem")); err != nil {
+	if s.service, err = saved.File(s.common("service_cert.pem"), saved.MaxText); err != nil {
 		return err
 	}
 	s.URL = n.URL
@@ -231,7 +232,7 @@ type Action struct {
 func (s *Sandbox) openingActions() ([]Action, error) {
 	var list []Action
 	for i := range s.opts.Users {
-		cert, err := os.ReadFile(s.common(fmt.Sprintf("user%d_cert.pem", i)))
+		cert, err := saved.File(s.common(fmt.Sprintf("user%d_cert.pem", i)), saved.MaxText)
 		if err != nil {
 			return nil, err
 		}

@@ -21,6 +21,8 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
+
+	"concordat/ledger/saved"
 )
 
 // Limits.
@@ -252,7 +254,7 @@ func (f *Fetcher) kept(q question) *answer {
 // read returns the answer that is kept under a name, nil if there is none.
 func (f *Fetcher) read(name string) *answer {
 	var a answer
-	text, err := os.ReadFile(f.place(name))
+	text, err := saved.File(f.place(name), 2*maxBody+saved.MaxText) // base64, and headers
 	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != name {
 		return nil
 	}

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 
+	"concordat/ledger/saved"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/snp"
@@ -146,12 +147,9 @@ func (o *Options) file(what, name string) ([]byte, error) {
 		return nil, nil
 	}
 	path := os.Expand(name, o.Getenv)
-	text, err := os.ReadFile(path)
+	text, err := saved.File(path, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: name a file that this node can read", what, err)
-	}
-	if len(text) > maxFile {
-		return nil, fmt.Errorf("%s: %s has %d bytes, at most %d", what, path, len(text), maxFile)
 	}
 	decoded, err := base64.StdEncoding.DecodeString(string(bytes.TrimSpace(text)))
 	if err != nil || len(decoded) == 0 {

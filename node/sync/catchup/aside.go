@@ -9,6 +9,7 @@ import (
 	"strconv"
 
 	"concordat/ledger/chunk"
+	"concordat/ledger/saved"
 	"concordat/node/recovery/election"
 )
 
@@ -37,7 +38,7 @@ func setAside(dir string, kept []chunk.Info, why map[string]string,
 	}
 	for _, e := range entries {
 		name := e.Name()
-		if stay[name] {
+		if stay[name] || saved.OfVolume(e) {
 			continue
 		}
 		if folder == "" {

@@ -1,0 +1,45 @@
+package run
+
+import (
+	"bytes"
+	"encoding/json"
+	"strings"
+
+	"concordat/ledger/saved"
+	"concordat/node/config"
+)
+
+// duplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
+// them by itself.
+func duplicateKeys(file []byte) (list []config.Idle) {
+	text := saved.Loose(file)
+	if !json.Valid(text) { // which also bounds the depth
+		return nil
+	}
+	d := json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	var value func(path string)
+	value = func(path string) {
+		open, _ := d.Token() // a valid text has no errors
+		if _, nested := open.(json.Delim); !nested {
+			return
+		}
+		for seen := map[string]bool{}; d.More(); {
+			at := path
+			if open == json.Delim('{') {
+				token, _ := d.Token()
+				key, _ := token.(string)
+				if at = strings.TrimPrefix(path+"."+key, "."); seen[key] {
+					list = append(list, config.Idle{
+						Key: "the first " + at, Why: "the key is there twice, and the last one counts",
+					})
+				}
+				seen[key] = true
+			}
+			value(at)
+		}
+		_, _ = d.Token()
+	}
+	value("")
+	return list
+}

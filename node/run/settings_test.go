@@ -1,0 +1,31 @@
+package run
+
+import (
+	"net"
+	"os"
+	"syscall"
+	"testing"
+
+	"concordat/ledger/fixture"
+)
+
+func TestAHugeConfigurationIsRefused(t *testing.T) {
+	file := fixture.Save(t, "config.json", "")
+	fixture.Check(t, os.Truncate(file, 1<<30))
+	fixture.Contains(t, runMain(t, "manager", "-c", file).Exits(exitPermanent).Errs, "is over")
+}
+
+func TestDuplicateKeys(t *testing.T) {
+	var keys []string
+	for _, i := range duplicateKeys([]byte(`{"a":{"b":1,"c":[{"b":1e999},{"b":2}],"b":[]},"a":0}`)) {
+		keys = append(keys, i.Key)
+	}
+	fixture.Alike(t, keys, []string{"the first a.b", "the first a"})
+}
+
+func TestAForbiddenPortIsPermanent(t *testing.T) {
+	p := &Process{Getenv: func(string) string { return "manager" }}
+	for errno, want := range map[error]int{syscall.EACCES: exitPermanent, syscall.EADDRINUSE: 1} {
+		fixture.Equal(t, exitCode(p.startError(&net.OpError{Op: "listen", Err: errno})), want)
+	}
+}
