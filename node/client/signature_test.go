@@ -35,8 +35,8 @@ func TestAnswersOfVaults(t *testing.T) {
 		for _, b := range [][]byte{raw, asDER(t, raw)} {
 			text := base64.StdEncoding.EncodeToString(b)
 			for _, form := range []string{
-				string(b), hex.EncodeToString(b), text[:64] + "\n" + text[64:] + "\n", `"` + text + `"`,
-				"vault:v1:" + text, `{"kid":"k","value":"` + text + `"}`,
+				string(b), hex.EncodeToString(b), text[:64] + "\n" + text[64:] + "\n",
+				`"` + text + `"`, "vault:v1:" + text, `{"kid":"k","value":"` + text + `"}`,
 				`{"KeyId":"k","Signature":"` + text + `"}`, `{"signature":"` + text + `"}`,
 				`{"data":{"key_version":12,"signature":"vault:v12:` + text + `"}}`,
 			} {

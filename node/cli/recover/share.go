@@ -280,9 +280,9 @@ func (a app) readShare(path string) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("--share: %w", err)
 	}
-	// its errors show nothing of a secret
+	// Azure answers in base64url; the errors show nothing of a secret
 	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(saved.Loose(text)))
-	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded)) // Azure has base64url
+	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded))
 	if err != nil {
 		return nil, shell.Usage("--share: want base64 of the opened share")
 	}
