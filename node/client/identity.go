@@ -25,7 +25,7 @@ func VaultIdentity(ctx context.Context, cert []byte, by Signer) (*tls.Certificat
 	if err != nil {
 		return nil, err
 	}
-	scheme := map[int]tls.SignatureScheme{ // each with the hash that the vault expects for the curve
+	scheme := map[int]tls.SignatureScheme{ // with the hash that a vault expects for the curve
 		256: tls.ECDSAWithP256AndSHA256, 384: tls.ECDSAWithP384AndSHA384,
 		521: tls.ECDSAWithP521AndSHA512,
 	}[key.Params().BitSize]
