@@ -50,7 +50,9 @@ func (e *Engine) Replaying(inputs map[string]tables.ScriptInputs, assumed time.T
 	r := one.records
 	r.now, r.replay = func() time.Time { return assumed }, true
 	for script, in := range inputs {
-		r.of(script).Inputs = api.Inputs{Time: in.Time, Seed: in.Seed, Results: in.Results}
+		r.of(script).Inputs = api.Inputs{
+			Time: in.Time, Seed: in.Seed, Results: in.Results, WholeValues: in.WholeValues,
+		}
 		if in.Aborted {
 			r.aborted[script] = true
 		}
@@ -84,8 +86,10 @@ func (r *records) write(tx *kv.Tx) error {
 		switch in := record.Inputs; {
 		case r.aborted[script]:
 			row[script] = tables.ScriptInputs{Aborted: true}
-		case in.Time != nil || in.Seed != nil || in.Results != nil:
-			row[script] = tables.ScriptInputs{Time: in.Time, Seed: in.Seed, Results: in.Results}
+		case in.Time != nil || in.Seed != nil || in.Results != nil || in.WholeValues:
+			row[script] = tables.ScriptInputs{
+				Time: in.Time, Seed: in.Seed, Results: in.Results, WholeValues: in.WholeValues,
+			}
 		}
 	}
 	if len(row) == 0 {

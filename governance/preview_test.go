@@ -350,7 +350,8 @@ func TestPreviewTellsOfNewSecrets(t *testing.T) {
 			t.Errorf("%.100s: %s%s, want %q", text, told, r.Failure, want)
 		}
 	}
-	r := w.tried(bundle(set("no key")), preview.Nodes{})
+	const noKey = "-----BEGIN RSA PUBLIC KEY-----\nAAAA\n-----END RSA PUBLIC KEY-----\n"
+	r := w.tried(bundle(set(noKey)), preview.Nodes{})
 	if !slices.Contains(codes(r), preview.EncryptionKeyUnusable) {
 		t.Errorf("a text that is no key: %+v", r.Warnings)
 	}

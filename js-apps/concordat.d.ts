@@ -2,6 +2,14 @@
 // application's sources.
 
 declare namespace concordat {
+  /** The type of `request.searchParams`. */
+  interface SearchParams {
+    get(name: string): string | null;
+    getAll(name: string): string[];
+    has(name: string): boolean;
+    entries(): [string, string][];
+  }
+
   /** Only for endpoints that declare "indexed_maps". */
   namespace index {
     function getSeqnos(

@@ -23,7 +23,7 @@ import (
 )
 
 // TestActions is the catalogue: testdata/actions has one file per action. In the input, $NAME is a
-// certificate as a JSON string and @NAME an id. Commands:
+// certificate or key as a JSON string and @NAME an id. Commands:
 //
 //	act [status=STATUS] [without=TABLE]   what an action does with these arguments: it
 //	                                      is refused, it throws, or these are the rows it
@@ -45,8 +45,8 @@ func TestActions(t *testing.T) {
 			c := newConsortium(t, scripts)
 			got := c.play(d, ours, name)
 			if theirs != "" && !d.HasArg("ours") && name != "set_role_definition" {
-				fixture.Equal(t, newConsortium(t, scripts).play(d, theirs, name), got, d.Pos,
-					"a recorded CCF says otherwise")
+				fixture.Equal(t, newConsortium(t, scripts).play(d, theirs, name),
+					rawQuery.ReplaceAllString(got, ""), d.Pos, "a recorded CCF says otherwise")
 			}
 			return got
 		})
@@ -94,11 +94,14 @@ func newConsortium(t *testing.T, scripts *api.Scripts) *consortium {
 // introduce gives every person a certificate and a name.
 func (c *consortium) introduce(t testing.TB) {
 	t.Helper()
-	for _, name := range []string{"alice", "bob", "carol", "dave", "eve", "frank", "service"} {
+	for _, name := range []string{
+		"alice", "bob", "carol", "dave", "eve", "frank", "service", "root",
+	} {
 		c.certs[name] = string(fixture.File(t, "testdata/certs/"+name+".pem"))
 		parsed := fixture.Must(keys.ParseCertPEM([]byte(c.certs[name])))(t)
 		c.ids[name] = keys.CertID(parsed.Raw)
 	}
+	c.certs["rsakey"], c.certs["modulus"] = publicKey, modulus
 	for i, name := range []string{
 		"pending", "trusted", "retired", "bare", "self", "open", "accepted", "nobody",
 	} {

@@ -123,7 +123,7 @@ func good(t *testing.T, tx *kv.Tx) map[string][]args {
 			"log_exception_details": true, "return_exception_details": false,
 			"max_cached_interpreters": 4,
 		}},
-		"set_ca_cert_bundle": {{"name": "bundle", "cert_bundle": cert}}, "remove_ca_cert_bundle": {{"name": "bundle"}, {"name": "nope"}},
+		"set_ca_cert_bundle": {{"name": "bundle", "cert_bundle": service.Cert}}, "remove_ca_cert_bundle": {{"name": "bundle"}, {"name": "nope"}},
 		"remove_jwt_issuer": {{"issuer": "https://nobody.example.com"}},
 		"add_node_code":     {{"code_id": "cd"}}, "remove_node_code": {{"code_id": "cd"}},
 		"add_snp_measurement": {{"measurement": "ab"}}, "remove_snp_measurement": {{"measurement": "ab"}},
@@ -164,7 +164,9 @@ func good(t *testing.T, tx *kv.Tx) map[string][]args {
 	all["set_js_app"] = []args{{"bundle": bundle, "disable_bytecode_cache": true}}
 	issuer := args{
 		"issuer": "https://x.example.com", "auto_refresh": false, "ca_cert_bundle_name": "nope",
-		"jwks": args{"keys": []any{args{"kid": "k", "kty": "RSA", "n": "a", "e": "b"}}},
+		"jwks": args{"keys": []any{
+			args{"kid": "k", "kty": "EC", "x": "a", "y": "b", "crv": "P-256"},
+		}},
 	}
 	refreshed := with(issuer, "auto_refresh", true)
 	all["set_jwt_issuer"] = []args{issuer, refreshed}
@@ -234,8 +236,8 @@ func keySets() []any {
 			"kid": "k", "kty": "EC", "x": "a", "y": "b", "crv": v,
 		}}})
 		out = append(out, args{"keys": v}, args{"keys": []any{v}},
-			args{"keys": []any{args{"kid": v, "kty": "RSA", "n": "a", "e": "b"}}},
-			args{"keys": []any{args{"kid": "k", "kty": v, "n": "a", "e": "b"}}},
+			args{"keys": []any{args{"kid": v, "kty": "RSA", "n": modulus, "e": "b"}}},
+			args{"keys": []any{args{"kid": "k", "kty": v, "n": modulus, "e": "b"}}},
 			args{"keys": []any{args{"kid": "k", "kty": "RSA", "n": v, "e": "b"}}},
 			args{"keys": []any{args{"kid": "k", "kty": "EC", "x": v, "y": "b", "crv": "P-256"}}},
 			args{"keys": []any{args{"kid": "k", "kty": "RSA", "x5c": v}}},

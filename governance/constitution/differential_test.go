@@ -136,6 +136,13 @@ func apply(t *testing.T, scripts *api.Scripts, store *kv.Store, text, proposal s
 	return out
 }
 
+// rawQuery finds the row that only our constitution writes.
+var rawQuery = regexp.MustCompile(`\n(interpreter.flush|  ")? ?raw_query"? = "?true"?`)
+
+// stricter finds refusals that the recorded constitution does not have: those of CCF 7.0.5, and
+// one of a value that no node can read.
+var stricter = regexp.MustCompile(`must not be negative$|only root certificates|at least 2048 bits|does not fit the key|encryption_pub_key must be|(starting with https://|without query/fragment)$`)
+
 // pair is our constitution beside the one of a recorded CCF service.
 type pair struct {
 	store        *kv.Store
@@ -148,7 +155,8 @@ type pair struct {
 func (p *pair) both(t *testing.T,
 	f func(*testing.T, *api.Scripts, *kv.Store, string, string) string,
 	text string) (theirs, ours string) {
-	return f(t, p.scripts, p.store, p.theirs, text), f(t, p.scripts, p.store, p.ours, text)
+	return f(t, p.scripts, p.store, p.theirs, text),
+		rawQuery.ReplaceAllString(f(t, p.scripts, p.store, p.ours, text), "")
 }
 
 // sample is the number of odd actions for each one that is carried out. All are validated.
@@ -163,7 +171,7 @@ func proposal(t *testing.T, steps ...any) string {
 const batch = 40
 
 // Runs both constitutions on the same proposals over the same tables. They must accept the same,
-// refuse with the same words and write the same, except for negative limits of scripts.
+// refuse with the same words and write the same, but for stricter and rawQuery.
 func TestSameAsCCF(t *testing.T) {
 	p := pair{scripts: api.NewScripts(), ours: constitution.Development()}
 	p.store, p.theirs = recorded(t, "solo_js")
@@ -183,8 +191,10 @@ func (p *pair) compareOneByOne(t *testing.T, steps []any) {
 	for _, s := range steps {
 		text := proposal(t, s)
 		want, got := p.both(t, validate, text)
-		// CCF stores a value that no node can read
-		if got != want && !strings.HasSuffix(got, "must not be negative") {
+		optional := strings.Contains(want, "forwarding_required") && // since CCF 7.0.19
+			strings.HasPrefix(got, "true") && strings.Count(text, "forwarding_required") <
+			strings.Count(text, "js_function")
+		if got != want && !optional && !(stricter.MatchString(got) && want == "true ") {
 			t.Errorf("%.300s\n validate: %s\n     CCF's: %s", text, got, want)
 		}
 	}

@@ -23,7 +23,7 @@ actions.set("set_limits", new Action(
     checkEnum(args.limits.kind, ["a", "b"], "limits.kind");
     checkEntityId(args.limits.owner, "limits.owner");
     checkX509CertBundle(args.limits.cert, "limits.cert");
-    checkJwks({ keys: [{ kid: "k", kty: "RSA", n: "a", e: "b" }] }, "jwks");
+    checkJwks({ keys: [{ kid: "k", kty: "EC", x: "a", y: "b", crv: "P-256" }] }, "jwks");
     checkNone(args.limits.nothing);
     const { scheme, authority, path, query, fragment } = parseUrl("https://h:1/p?q#f");
     if ([scheme, authority, path, query, fragment].join() !== "https,h:1,/p,q,f") { throw new Error("url") }

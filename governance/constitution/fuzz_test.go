@@ -179,8 +179,6 @@ func FuzzBundle(f *testing.F) {
 				func(key string, row []byte) bool {
 					doc, err := jsondoc.Parse(row)
 					module, ok := doc.Get("js_module").Str()
-					// A table has names only up to a NUL, as in CCF.
-					module, _, _ = strings.Cut(module, "\x00")
 					if err != nil || !ok || !tx.Map("public:ccf.gov.modules").Has([]byte(module)) {
 						t.Fatalf("endpoint %q has module %q: %v in %s", key, module, err, row)
 					}

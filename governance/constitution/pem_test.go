@@ -27,7 +27,19 @@ var dressed = map[string]func(pem string) string{
 	},
 }
 
-const publicKey = "-----BEGIN PUBLIC KEY-----\nAAAA\n-----END PUBLIC KEY-----\n"
+const publicKey = `-----BEGIN PUBLIC KEY-----
+MIIBIjANBgkqhkiG9w0BAQEFAAOCAQ8AMIIBCgKCAQEAqjgU3zMb2qNTZ0Yud/Ta
+eP9fZT6WAsmub05fry72JAw/WdV0P5Y1oriV4FFC8Gc4A6yYZn/+L8qpZ8/JUBzd
+n/QDBEtpFzacvXqnf24jF+MsUPIxgqssC+HJkLMD/2IuNGC9+VlwVDsiyPPV1DXu
+cB8aE2Z6ZAY+oF9YfY1pnIcClHU2mxhnJsx48WXMHFq+j2k6NhvfSIFCWTx6LXdi
+i8h64iW/Dk2ligx8+cZmMUkxjs4TPvK88fwECOmsESUQjDWEDMaKhk8/UQAj8rfJ
+uWK6UTzy74k2ttuedDqTkxfznd3gGIM0LKObnPZej4dSr3D7snrEdOigdCe8TMeL
+QQIDAQAB
+-----END PUBLIC KEY-----
+`
+
+// modulus has 2048 bits.
+var modulus = "w" + strings.Repeat("A", 340) + "Q"
 
 // Text around a certificate does not matter, and the tables do not keep it.
 func TestCertificatesOfEveryTool(t *testing.T) {
@@ -42,8 +54,8 @@ func TestCertificatesOfEveryTool(t *testing.T) {
 		for _, x := range []struct{ action, args, want string }{
 			{"set_user", `{"cert":` + cert("frank") + `}`, "users.certs @frank = $frank\nusers.info @frank removed\n"},
 			{"set_member", `{"cert":` + cert("frank") + `}`, "members.certs @frank = $frank\n"},
-			{"set_member", `{"cert":` + cert("frank") + `,"encryption_pub_key":` + quote(dress(publicKey)) + `}`, "members.encryption_public_keys @frank = " + publicKey},
-			{"set_ca_cert_bundle", `{"name":"n","cert_bundle":` + cert("frank") + `}`, "tls.ca_cert_bundles n = $frank\n"},
+			{"set_member", `{"cert":` + cert("frank") + `,"encryption_pub_key":` + quote(dress(publicKey)) + `}`, "members.encryption_public_keys @frank = $rsakey\n"},
+			{"set_ca_cert_bundle", `{"name":"n","cert_bundle":` + cert("root") + `}`, "tls.ca_cert_bundles n = $root\n"},
 			{"transition_service_to_open", `{"next_service_identity":` + cert("service") + `,"previous_service_identity":` + cert("frank") + `}`, "node: open false $frank $service\n"},
 			{"assert_service_identity", `{"service_identity":` + cert("service") + `}`, "nothing\n"},
 			{"assert_service_identity", `{"service_identity":` + cert("frank") + `}`, "refused: Error: Service identity certificate mismatch\n"},

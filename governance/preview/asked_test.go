@@ -156,7 +156,7 @@ func TestVotersAreToldWhatWouldNotHappen(t *testing.T) {
 		{"set_member", args{"cert": dave}, "", ""},
 		{"set_member", args{"cert": foreign(t, rsaKey, rsaKey.Public())}, preview.MemberCannotSign, "elliptic-curve"},
 		{"set_member", args{"cert": foreign(t, private, public)}, preview.MemberCannotSign, "elliptic-curve"},
-		{"set_member", args{"cert": dave, "encryption_pub_key": string(ecKey.PublicPEM())}, preview.EncryptionKeyUnusable, "RSA"},
+		{"set_member", args{"cert": dave, "encryption_pub_key": strings.ReplaceAll(string(ecKey.PublicPEM()), "PUBLIC", "RSA PUBLIC")}, preview.EncryptionKeyUnusable, "RSA"},
 	} {
 		got := s.warnings(c.name, c.args)
 		is := func(w preview.Warning) bool {

@@ -45,6 +45,7 @@ const (
 	EndpointHidden         = "EndpointHidden"
 	CannotPass             = "CannotPass"
 	Recovery               = "Recovery"
+	NumberRounded          = "NumberRounded"
 	NotChecked             = "NotChecked"
 
 	// Fewer people could read or decide more.
@@ -92,6 +93,7 @@ func (r *rehearsal) guard() error {
 	}
 	r.guardSubjects()
 	r.guardCode()
+	r.guardNumbers()
 	r.guardMembers(after)
 	r.guardSigners(after)
 	r.guardKeys(after)
@@ -145,8 +147,8 @@ func (r *rehearsal) guardSigners(after *survey) {
 	}
 }
 
-// guardKeys warns if no share can be sealed for a new or changed member. The constitution accepts
-// any text as a key, and the member could then not become active.
+// guardKeys warns if no share can be sealed for a new or changed member. Older constitutions
+// accept any text as a key, and the member could then not become active.
 func (r *rehearsal) guardKeys(after *survey) {
 	for _, id := range sortedKeys(after.members) {
 		pem, ok := tables.MemberKeys.PEM(r.Tx, id)

@@ -12,4 +12,7 @@ type ScriptInputs struct {
 	Seed []byte `json:"seed,omitempty"`
 	// Time is the node's clock, in milliseconds since 1970.
 	Time *int64 `json:"time,omitempty"`
+	// WholeValues: the script passed a value that earlier releases cut at a NUL, or took in spite
+	// of its type, and this node did not.
+	WholeValues bool `json:"whole_values,omitempty"`
 }

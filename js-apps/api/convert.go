@@ -33,14 +33,27 @@ var convertFunctions = []function{
 	fn("tcbHexToPolicy", 2, exactly(2, tcbHexToPolicy)),
 }
 
-// cText returns ToString(v) up to its first NUL. CCF passes strings through C, and the bytes in
-// tables must be the same here.
-func cText(i *runtime.Isolate, v runtime.Value) (string, bool) {
+// textOf returns ToString(v); !ok means that an exception is pending.
+func textOf(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	s, ok := i.Text(v)
-	if k := strings.IndexByte(s, 0); k >= 0 {
-		s = s[:k]
+	return crossing(i, s), ok
+}
+
+// crossing returns a text as it leaves the script: whole, unless the script is a legacy one.
+func crossing(i *runtime.Isolate, s string) string {
+	if k := strings.IndexByte(s, 0); k >= 0 && legacyValues(i) {
+		return s[:k]
 	}
-	return s, ok
+	return s
+}
+
+// pemOf returns a key or a certificate. An object is refused: as a text, every buffer is the same.
+func pemOf(i *runtime.Isolate, v runtime.Value) (string, bool) {
+	if v.IsObject() && !legacyValues(i) {
+		i.Throw(runtime.TypeError, wantString)
+		return "", false
+	}
+	return textOf(i, v)
 }
 
 // arguments reads the arguments of a call in turn. After the first error, whose exception is then
@@ -62,7 +75,8 @@ func take[T any](a *arguments, n int, read func(*runtime.Isolate,
 	return out
 }
 
-func (a *arguments) text(n int) string  { return take(a, n, cText) }
+func (a *arguments) text(n int) string  { return take(a, n, textOf) }
+func (a *arguments) pem(n int) string   { return take(a, n, pemOf) }
 func (a *arguments) bytes(n int) []byte { return take(a, n, bytesOf) }
 func (a *arguments) json(n int) []byte  { return take(a, n, jsonOf) }
 func (a *arguments) days(n int) uint64  { return take(a, n, days) }
@@ -77,14 +91,14 @@ func strToBuf(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime
 	return textBuffer(i, args[0])
 }
 
-// textBuffer returns the UTF-8 of a string, up to its first NUL, as an ArrayBuffer.
+// textBuffer returns the UTF-8 of a string as an ArrayBuffer.
 func textBuffer(i *runtime.Isolate, v runtime.Value) runtime.Value {
 	var small [256]byte
 	b, ok := i.AppendText(small[:0], v)
 	if !ok {
 		return runtime.Exception
 	}
-	if k := bytes.IndexByte(b, 0); k >= 0 {
+	if k := bytes.IndexByte(b, 0); k >= 0 && legacyValues(i) {
 		b = b[:k]
 	}
 	return i.NewBuffer(b)
@@ -181,7 +195,7 @@ func enableMetricsLogging(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 }
 
 func pemToID(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	text, ok := cText(i, args[0])
+	text, ok := pemOf(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}
@@ -208,7 +222,7 @@ func tcbHexToPolicy(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) r
 	if in.failed {
 		return runtime.Exception
 	}
-	p, err := jscrypto.TCBHexToPolicy(cpuid, tcb)
+	p, err := jscrypto.SplitTCB(cpuid, tcb)
 	if err != nil {
 		return throwCrypto(i, err)
 	}

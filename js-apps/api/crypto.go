@@ -49,8 +49,9 @@ var cryptoFunctions = []function{
 	fn("wrapKey", 3, exactly(3, impurely(wrapKey))),
 	fn("unwrapKey", 3, exactly(3, unwrapKey)),
 	fn("digest", 2, exactly(2, cryptoDigest)),
-	fn("isValidX509CertBundle", 1, exactly(1, validBundle)),
+	fn("isValidX509CertBundle", 1, certificateTest(jscrypto.IsValidX509CertBundle)),
 	fn("isValidX509CertChain", 2, exactly(2, impurely(validChain))),
+	fn("isValidX509RootCACert", 1, certificateTest(jscrypto.IsValidX509RootCACert)),
 }
 
 // oneOrTwo refuses other numbers of arguments.
@@ -81,7 +82,7 @@ func field(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (string, bo
 	if v.IsException() {
 		return "", false
 	}
-	return cText(i, v)
+	return textOf(i, v)
 }
 
 // number returns a property that is a number, and 0 for any other value.
@@ -110,11 +111,27 @@ func signAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.SignAlgori
 
 func cryptoSign(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	in := arguments{i: i, values: args}
-	alg, key, data := take(&in, 0, signAlgorithm), in.text(1), in.bytes(2)
+	alg, readKey := take(&in, 0, signAlgorithm), pemOf
+	if alg.Name == "HMAC" {
+		readKey = hmacKey
+	}
+	key, data := take(&in, 1, readKey), in.bytes(2)
 	if in.failed {
 		return runtime.Exception
 	}
 	return resultOf(i, alg.Name)(jscrypto.Sign(rand.Reader, alg, key, data))
+}
+
+// hmacKey returns the bytes of a text, a buffer or a view.
+func hmacKey(i *runtime.Isolate, v runtime.Value) (string, bool) {
+	if v.IsString() || legacyValues(i) {
+		return textOf(i, v)
+	}
+	b, ok := v.Bytes()
+	if !ok {
+		i.Throw(runtime.TypeError, "The key of an HMAC must be a string, an ArrayBuffer or a view")
+	}
+	return string(b), ok
 }
 
 // bufferOr turns a result of package jscrypto into an ArrayBuffer or an exception.
@@ -129,7 +146,7 @@ func bufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
 
 func cryptoVerify(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	in := arguments{i: i, values: args}
-	alg, key, signature, data := take(&in, 0, signAlgorithm), in.text(1), in.bytes(2), in.bytes(3)
+	alg, key, signature, data := take(&in, 0, signAlgorithm), in.pem(1), in.bytes(2), in.bytes(3)
 	if in.failed {
 		return runtime.Exception
 	}
@@ -141,7 +158,7 @@ func cryptoVerify(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) run
 }
 
 func cryptoDigest(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	alg, ok := cText(i, args[0])
+	alg, ok := textOf(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}
@@ -157,7 +174,7 @@ func cryptoDigest(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) run
 func pemToJWK(form jscrypto.KeyForm) runtime.HostFunc {
 	return oneOrTwo(func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 		in := arguments{i: i, values: args}
-		pem, kid := in.text(0), (*string)(nil)
+		pem, kid := in.pem(0), (*string)(nil)
 		if len(args) == 2 {
 			text := in.text(1)
 			kid = &text
@@ -224,7 +241,7 @@ func generateRSA(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 // generatePair serves the generators that take the name of a curve.
 func generatePair(generate func(io.Reader, string) (jscrypto.KeyPair, error)) runtime.HostFunc {
 	return func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-		curve, ok := cText(i, args[0])
+		curve, ok := textOf(i, args[0])
 		if !ok {
 			return runtime.Exception
 		}
@@ -265,8 +282,12 @@ func wrapAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.WrapAlgori
 	if label.IsException() {
 		return alg, false
 	}
-	if b, ok := i.Buffer(label); ok {
+	b, ok := i.Buffer(label)
+	if ok {
 		alg.Label = append([]byte{}, b...)
+	} else if !label.IsUndefined() && !label.IsNull() && !legacyValues(i) {
+		i.Throw(runtime.TypeError, "label must be an ArrayBuffer")
+		return alg, false
 	}
 	return alg, true
 }
@@ -289,17 +310,21 @@ func unwrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	return bufferOr(i)(jscrypto.UnwrapKey(key, wrapping, alg))
 }
 
-func validBundle(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	text, ok := cText(i, args[0])
-	if !ok {
-		return runtime.Exception
-	}
-	return runtime.Bool(jscrypto.IsValidX509CertBundle(text))
+// certificateTest serves the functions that judge one text with certificates.
+func certificateTest(valid func(pem string) bool) runtime.HostFunc {
+	return exactly(1, func(i *runtime.Isolate, _ runtime.Value,
+		args []runtime.Value) runtime.Value {
+		text, ok := textOf(i, args[0])
+		if !ok {
+			return runtime.Exception
+		}
+		return runtime.Bool(valid(text))
+	})
 }
 
 func validChain(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	in := arguments{i: i, values: args}
-	chain, trusted := in.text(0), in.text(1)
+	chain, trusted := in.pem(0), in.pem(1)
 	if in.failed {
 		return runtime.Exception
 	}

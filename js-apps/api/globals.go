@@ -294,14 +294,14 @@ func console(level slog.Level) runtime.HostFunc {
 
 func consoleText(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	if !v.IsObject() || i.IsError(v) {
-		return cText(i, v)
+		return textOf(i, v)
 	}
 	s := i.Stringify(v)
 	defer i.Free(s)
 	if s.IsException() {
 		return "", false
 	}
-	return cText(i, s)
+	return textOf(i, s)
 }
 
 func (c *call) log(level slog.Level, tag, msg string) {

@@ -173,10 +173,11 @@ func timeValue(i *runtime.Isolate, args []runtime.Value) runtime.Value {
 
 // parseUTC implements Date.parse.
 func parseUTC(i *runtime.Isolate, v runtime.Value) runtime.Value {
-	text, ok := cText(i, v)
+	text, ok := i.Text(v)
 	if !ok {
 		return runtime.Exception
 	}
+	text, _, _ = strings.Cut(text, "\x00") // the engine reads no further
 	zoned := withZone(text)
 	if zoned != text {
 		noteLocalTime(i)

@@ -411,7 +411,7 @@ func validateConstitution(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	if !args[0].IsString() {
 		return i.Throw(runtime.TypeError, "constitution is not a string")
 	}
-	text, ok := cText(i, args[0])
+	text, ok := textOf(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}

@@ -30,6 +30,7 @@ var arity = map[string][2]int{
 	"ccf.crypto.generateAesKey": {1, 1}, "ccf.crypto.generateRsaKeyPair": {1, 2}, "ccf.crypto.generateEcdsaKeyPair": {1, 1},
 	"ccf.crypto.generateEddsaKeyPair": {1, 1}, "ccf.crypto.wrapKey": {3, 3}, "ccf.crypto.unwrapKey": {3, 3},
 	"ccf.crypto.isValidX509CertBundle": {1, 1}, "ccf.crypto.isValidX509CertChain": {2, 2},
+	"ccf.crypto.isValidX509RootCACert": {1, 1},
 }
 
 var applyArity = map[string][2]int{

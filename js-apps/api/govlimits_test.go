@@ -156,7 +156,7 @@ var odd = map[string]string{
 	"new (class X extends Error { name = 'Mine' })('m')":                     "Mine: m",
 	"'x'.repeat(3e6)":            "xxx",
 	"new Error('y'.repeat(3e6))": "Error: yyy",
-	"'a\\0b'":                    "a", "'\\ud800'": "\xed\xa0\x80", "new String('s')": `"s"`,
+	"'a\\0b'":                    "a\x00b", "'\\ud800'": "\xed\xa0\x80", "new String('s')": `"s"`,
 	"ccf.kv['public:ccf.gov.t']": `{"_map_name":"public:ccf.gov.t"}`,
 }
 

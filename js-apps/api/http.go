@@ -88,8 +88,20 @@ var (
 
 // keepForms makes the objects from which those of each request are copied.
 func keepForms(i *runtime.Isolate) bool {
-	return i.Keep(keptRequest, form(i, requestNames)) && i.Keep(keptCaller, form(i, callerNames)) &&
+	return i.Keep(keptRequest, requestForm(i)) &&
+		i.Keep(keptCaller, form(i, callerNames)) &&
 		i.Keep(keptBody, group(i, bodyFunctions)) && i.Keep(keptRPC, group(i, rpcFunctions))
+}
+
+// requestForm has searchParams, one object for all requests, which so costs them nothing. It is not
+// enumerable: code that copies or prints a request sees the same as in CCF.
+func requestForm(i *runtime.Isolate) runtime.Value {
+	obj := form(i, requestNames)
+	if obj.IsException() {
+		return obj
+	}
+	return whole(i, obj, i.Define(obj, nameSearchParams, group(i, searchFunctions),
+		runtime.Configurable|runtime.Writable))
 }
 
 func form(i *runtime.Isolate, names []runtime.Name) runtime.Value {
@@ -256,13 +268,13 @@ func (a *answer) body(result runtime.Value) bool {
 		return true
 	}
 	contentType := typeJSON
-	if b, ok := bytesBody(i, v); ok {
+	if b, ok := v.Bytes(); ok {
 		if !i.ChargeHost(int64(len(b))) {
 			return false
 		}
 		a.out.Body, contentType = append([]byte{}, b...), typeBytes
 	} else if v.IsString() {
-		text, ok := cText(i, v)
+		text, ok := textOf(i, v)
 		if !ok {
 			return a.refuseBody("string")
 		}
@@ -284,13 +296,6 @@ func (a *answer) body(result runtime.Value) bool {
 
 // usualBody is the first capacity for JSON answers; longer ones grow once.
 const usualBody = 64
-
-func bytesBody(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
-	if b, ok := i.TypedArray(v); ok {
-		return b, true
-	}
-	return i.Buffer(v)
-}
 
 // ownHeaders are set by the server, which ignores a handler's values for them.
 var ownHeaders = map[string]bool{
@@ -334,18 +339,15 @@ func (a *answer) header(name string, v runtime.Value) bool {
 		i.DropException()
 		return a.refuse("header value type")
 	}
-	text, ok := cText(i, v)
+	text, ok := textOf(i, v)
 	if !ok {
 		i.DropException()
 		return a.refuse("header value type")
 	}
-	if k := strings.IndexByte(name, 0); k >= 0 {
-		name = name[:k]
-	}
 	if !fieldName(name) {
 		return a.refuse("header name")
 	}
-	if strings.ContainsAny(text, "\r\n") {
+	if strings.ContainsAny(text, "\r\n\x00") {
 		return a.refuse("header value")
 	}
 	if len(a.out.Headers) == maxHeaders {
@@ -430,7 +432,7 @@ func (it *interp) describe(e runtime.Value) *Details {
 		d.Reason = shortened(it.printable(e))
 		return d
 	}
-	text, ok := cText(i, e)
+	text, ok := textOf(i, e)
 	if !ok {
 		i.DropException()
 		text = ""
@@ -445,7 +447,7 @@ func (it *interp) describe(e runtime.Value) *Details {
 	if stack.IsUndefined() {
 		return d
 	}
-	trace, ok := cText(i, stack)
+	trace, ok := textOf(i, stack)
 	if !ok {
 		i.DropException()
 	}
@@ -478,7 +480,7 @@ func (it *interp) printable(v runtime.Value) string {
 		i.DropException()
 		return ""
 	}
-	text, ok := cText(i, v)
+	text, ok := textOf(i, v)
 	if !ok {
 		i.DropException()
 		return ""

@@ -127,10 +127,12 @@ const valueBuffer = 1 << 10
 type Request struct {
 	Method string
 	// Path is the requested path, Route the matched template below /app, URL the path with "?" and
-	// the query if there is one. Query is percent-decoded.
+	// the query if there is one. Query is as sent, or percent-decoded as a whole.
 	Path, Route, URL, Query string
 	// RawQuery is the query as sent. Handlers only get it when it differs from Query.
 	RawQuery string
+	// SearchParams are the parameters of the query in their order, each decoded.
+	SearchParams []Param
 	// Hostname is the Host header, nil without one.
 	Hostname *string
 	// Headers have lower-case names in ascending order.
@@ -145,7 +147,7 @@ type Request struct {
 // Header is one header field.
 type Header struct{ Name, Value string }
 
-// Param is one path parameter.
+// Param is one parameter of path or query.
 type Param struct{ Name, Value string }
 
 // Caller is the identity that a policy found, or several for an all_of list.

@@ -280,7 +280,7 @@ func (it *interp) handleOf(this runtime.Value) (*handle, bool) {
 	if v.IsException() {
 		return nil, false
 	}
-	name, ok := cText(i, v)
+	name, ok := textOf(i, v)
 	if !ok {
 		return nil, false
 	}
@@ -313,7 +313,7 @@ func deniedReason(i *runtime.Isolate, this runtime.Value, prop runtime.Name) str
 	if !why.IsString() {
 		return ""
 	}
-	text, _ := cText(i, why)
+	text, _ := textOf(i, why)
 	return text
 }
 
@@ -328,9 +328,7 @@ func (it *interp) tables() runtime.Value {
 
 // tableNamed returns the handle for a name. A reserved name ends the call.
 func (it *interp) tableNamed(name string, open func(name string) (*handle, rights)) runtime.Value {
-	if k := strings.IndexByte(name, 0); k >= 0 {
-		name = name[:k]
-	}
+	name = crossing(it.iso, name)
 	if text, bad := reserved(name); bad {
 		return it.fatal(text)
 	}

@@ -69,10 +69,12 @@ type logLine struct{ Level, Tag, Line string }
 
 // Reasons shared by several differences.
 const (
-	newer   = "the engine is two years newer than CCF's"
-	interim = "a status below 200 is that of no answer"
-	words   = "the engine is two years newer than CCF's and words this error differently"
-	harness = "needs tables or receipts that this test has not"
+	newer    = "the engine is two years newer than CCF's"
+	interim  = "a status below 200 is that of no answer"
+	words    = "the engine is two years newer than CCF's and words this error differently"
+	nul      = "texts are not cut at a NUL"
+	unquoted = "errors do not quote what was given as a key"
+	harness  = "needs tables or receipts that this test has not"
 )
 
 // differences has the probes where this package differs on purpose; see js-apps/DESIGN.md.
@@ -113,6 +115,21 @@ var differences = map[string]string{
 	"rpc-claims/plain-receipt":                   harness,
 	"rpc-claims/signature-receipt":               harness,
 	"response-meta/h.cl":                         "the server knows the length of the body",
+	"request-fields/c034":                        "a request also has searchParams",
+	"exceptions-shown/c.nul-in":                  nul,
+	"conv/c.strToBuf-3":                          nul,
+	"crypto-sign/c.hmac-nul-key":                 nul,
+	"console/c022":                               nul,
+	"conv/c.pemToId-text":                        unquoted,
+	"conv/c.pemToId-num":                         unquoted,
+	"conv/c.pemToId-empty":                       unquoted,
+	"crypto-sign/c.eddsa-bad":                    unquoted,
+	"crypto-sign/c.ecdsa-bad":                    unquoted,
+	"crypto-sign/c.v-key-bad":                    unquoted,
+	"crypto-wrap/c.oaep-badpem":                  unquoted,
+	"conv/c.tcb-6":                               "Turin is known",
+	"crypto-sign/c.hmac-buf-key":                 "the key of an HMAC is the bytes of the buffer",
+	"crypto-wrap/c.oaep-label-str":               "a label that is no buffer is a TypeError",
 }
 
 // elsewhere has probes about other packages.

@@ -34,6 +34,25 @@ type Inputs struct {
 	// Results are those of randomized functions of ccf.crypto, in the order of the calls. They
 	// cannot come from the seed, because Go's cryptography uses only the system's random numbers.
 	Results [][]byte
+	// WholeValues: the script passed a value that earlier releases cut at a NUL, or took in spite
+	// of its type, and this node did not.
+	WholeValues bool
+}
+
+// legacyValues reports whether a value is converted as earlier releases and CCF 7.0.0 did. That is
+// so in the replay of a script that such a node ran. Call it only where the two ways differ: it
+// adds to the record.
+func legacyValues(i *runtime.Isolate) bool {
+	it, _ := i.State.(*interp) // nil while modules are only compiled
+	if it == nil || it.call == nil || it.call.host.Record == nil {
+		return false
+	}
+	it.impure = true // the result depends on the record, so it must not be remembered
+	r := it.call.host.Record
+	if !r.Replay {
+		r.Inputs.WholeValues = true
+	}
+	return !r.Inputs.WholeValues
 }
 
 // Usage describes one run of a governance script.

@@ -71,12 +71,12 @@ func TestRequestsHaveOneShape(t *testing.T) {
 		}
 		return string(out.Body)
 	}
-	// The properties of CCF's requests, with the flags of an assignment; rawQuery is Concordat's
-	// own.
+	// The properties of CCF's requests, with the flags of an assignment; searchParams and rawQuery
+	// are Concordat's own.
 	const flags = `["writable","enumerable","configurable"],{"writable":true,"enumerable":true,"configurable":true}`
 	first := show(&full, nil)
 	fixture.Contains(t, first,
-		`{"seen":{"names":["headers","query","path","method","hostname","route","url","params","body","caller","rawQuery"],"keys":["headers","query","path","method","hostname","route","url","params","body","caller"],`,
+		`{"seen":{"names":["headers","query","path","method","hostname","route","url","params","body","caller","searchParams","rawQuery"],"keys":["headers","query","path","method","hostname","route","url","params","body","caller"],`,
 		`"json":"{\"headers\":{\"host\":\"service.example\"},\"query\":\"q=A\",\"path\":\"/app/a/1\",\"method\":\"POST\",\"hostname\":\"service.example\",\"route\":\"/app/a/{id}\",\"url\":\"/app/a/1?q=%41\",`+
 			`\"params\":{\"id\":\"1\"},\"body\":{},\"caller\":{\"policy\":\"user_cert\",\"id\":\"ab\",\"data\":{\"isAdmin\":true},\"cert\":\"PEM\"}}"`,
 		`["path",`+flags+`,"/app/a/1"]`,

@@ -379,7 +379,7 @@ func (r *scriptRun) threw() error {
 func (it *interp) value(v runtime.Value, fields []string) Value {
 	i := it.iso
 	out := Value{Kind: i.TypeOf(v), Truthy: i.ToBool(v)}
-	if out.Text, out.HasText = cText(i, v); !out.HasText {
+	if out.Text, out.HasText = textOf(i, v); !out.HasText {
 		i.DropException()
 	}
 	if out.Kind != "object" {

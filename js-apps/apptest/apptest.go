@@ -135,9 +135,6 @@ func (a *App) submit(tx *kv.Tx) {
 func (a *App) Do(r Request) *Response {
 	a.t.Helper()
 	path, query, _ := strings.Cut(r.Target, "?")
-	if decoded, err := url.QueryUnescape(query); err == nil {
-		query = decoded
-	}
 	e, params := a.match(r.Method, path)
 	tx := a.store.Begin()
 	defer tx.Release()
@@ -183,7 +180,21 @@ func (a *App) request(r Request, e route, path, query string, params []api.Param
 	return &api.Request{
 		Method: r.Method, Path: "/app" + path, Route: "/app" + e.Path, URL: full, Query: query,
 		Headers: headers, Params: params, Body: []byte(r.Body), Caller: r.Caller,
+		SearchParams: a.searchParams(query),
 	}
+}
+
+func (a *App) searchParams(query string) (list []api.Param) {
+	for part := range strings.FieldsFuncSeq(query, func(c rune) bool { return c == '&' }) {
+		one, err := url.ParseQuery(part)
+		if err != nil {
+			a.t.Fatalf("query %q: %v", query, err)
+		}
+		for name := range one {
+			list = append(list, api.Param{Name: name, Value: one.Get(name)})
+		}
+	}
+	return list
 }
 
 // keeps reports whether writes are kept: for a 2xx, or as the handler chose.

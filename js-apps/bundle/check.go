@@ -187,12 +187,22 @@ var properties = []property{
 	{"js_function", false, "a text", isText},
 	{"authn_policies", false, "a list (an empty one leaves the endpoint open to everyone)", isList},
 	{"mode", false, "one of " + strings.Join(modes, ", "), oneOf(modes)},
-	{"forwarding_required", false, "one of " + strings.Join(forwardings, ", "), oneOf(forwardings)},
+	{"forwarding_required", true, "one of " + strings.Join(forwardings, ", "), oneOf(forwardings)},
 	{"redirection_strategy", true, "one of " + strings.Join(redirections, ", "), oneOf(redirections)},
 	{"openapi", true, "an object", isObjectOrNothing},
 	{"openapi_hidden", true, "true or false", isBool},
 	{"interpreter_reuse", true, `{"key": "a text"}`, isReuse},
 	{"await_promise", true, "true or false", isBool},
+	{"decode_query", true, "true or false", isBool},
+}
+
+// DefaultForwarding returns forwarding_required for an endpoint that leaves it out, from its
+// redirection_strategy, which is nil if that is left out too.
+func DefaultForwarding(redirection *string) string {
+	if redirection != nil && (*redirection == "none" || *redirection == "to_backup") {
+		return "never"
+	}
+	return "always"
 }
 
 func as[T any](value json.RawMessage) (*T, bool) {

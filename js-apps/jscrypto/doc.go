@@ -9,7 +9,7 @@
 //     Message its exact text. Texts are those of a CCF 7 node up to the
 //     words "OpenSSL error:"; a free explanation follows them.
 //   - Keys that are text in JavaScript are Go strings; ArrayBuffers are []byte.
-//     A key text is used whole: the binding cuts at NUL, if wanted.
+//     A key text is used whole, and no error quotes it.
 //   - Algorithm objects are small structs whose string fields have the
 //     property's ToString ("undefined" and "" are both simply unknown names).
 //   - Randomness and the clock are arguments, so that callers own them. Key
@@ -26,5 +26,5 @@
 //	sign                   Sign                  pubPemToJwk … (6)     PEMToJWK(KeyForm, …)
 //	verifySignature        VerifySignature       pubJwkToPem … (6)     JWKToPEM(KeyForm, …)
 //	digest                 Digest                ccf.pemToId           PEMToID
-//	                                             ccf.tcbHexToPolicy    TCBHexToPolicy
+//	isValidX509RootCACert  IsValidX509RootCACert ccf.tcbHexToPolicy    SplitTCB
 package jscrypto

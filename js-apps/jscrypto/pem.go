@@ -20,7 +20,6 @@ const (
 	maxPEMBytes    = 1 << 20 // a bundle of certificates
 	maxKeyPEMBytes = 1 << 15 // one key; twice what 16384 bits of RSA need
 	maxBundleCerts = 256
-	maxQuotedText  = 4096 // of a bad PEM text repeated in an error
 	// maxUsableRSABits is also OpenSSL's limit. Without it, one call with a modulus of a megabyte
 	// would take minutes.
 	maxUsableRSABits = 16384
@@ -36,14 +35,14 @@ var (
 	errInvalidRSA = errors.New("invalid RSA key")
 )
 
-// checkPEM refuses text without the beginning of a PEM block.
+// checkPEM refuses text without the beginning of a PEM block. The text may be a private key, so no
+// error quotes it.
 func checkPEM(text string) error {
 	if len(text) > maxPEMBytes {
 		return fmt.Errorf("PEM of %d bytes is over the limit of %d", len(text), maxPEMBytes)
 	}
 	if !strings.Contains(text, "-----BEGIN") {
-		return fmt.Errorf("PEM constructed with non-PEM data: %s",
-			text[:min(len(text), maxQuotedText)])
+		return errors.New("PEM constructed with non-PEM data")
 	}
 	return nil
 }

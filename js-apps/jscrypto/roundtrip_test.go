@@ -318,12 +318,12 @@ func TestJWKRefusals(t *testing.T) {
 }
 
 func TestTCBTurin(t *testing.T) {
-	p := fixture.Must(TCBHexToPolicy("00b00f11", "4800000001020304"))(t)
+	p := fixture.Must(SplitTCB("00b00f21", "4800000001020304"))(t)
 	got, _ := json.Marshal(p)
 	fixture.Equal(t, string(got),
 		`{"hexstring":"4800000001020304","microcode":72,"snp":1,"tee":2,"boot_loader":3,"fmc":4}`,
 		got)
-	if _, err := TCBHexToPolicy("00b00f11", "zz00000001020304"); kindOf(err) != HostError {
+	if _, err := SplitTCB("00b00f11", "zz00000001020304"); kindOf(err) != HostError {
 		t.Errorf("bad hex: %v", err)
 	}
 }

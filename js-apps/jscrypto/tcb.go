@@ -17,34 +17,9 @@ const (
 	familyZen5  = 0x1A // Turin
 )
 
-// scripted are the families and models that scripts can ask about, as in the recorded CCF, which is
-// wrong about Turin.
-var scripted = map[[2]uint32]bool{
-	{familyZen34, 0x01}: true, {familyZen34, 0x11}: true, {familyZen5, 0x01}: true,
-}
-
-// TCBHexToPolicy is SplitTCB for scripts, and only for the processors above. For others, members
-// give the versions by parts, with set_snp_minimum_tcb_version. Its failures are C++ exceptions in
-// CCF, hence HostError.
-func TCBHexToPolicy(cpuidHex, tcbHex string) (TCBPolicy, error) {
-	policy, err := SplitTCB(cpuidHex, tcbHex)
-	if err != nil {
-		return TCBPolicy{}, err
-	}
-	cpuid, err := decodeHex(cpuidHex, cpuidBytes)
-	if err != nil {
-		return TCBPolicy{}, err
-	}
-	if family, model := familyModel(binary.BigEndian.Uint32(cpuid)); !scripted[[2]uint32{
-		family, model,
-	}] {
-		return TCBPolicy{}, unsupported(family, model)
-	}
-	return policy, nil
-}
-
-// SplitTCB splits an SEV-SNP TCB version (AMD SEV-SNP ABI, TCB_VERSION) into components, by the
-// layout of the processor cpuidHex (AMD's revision guides for families 19h and 1Ah).
+// SplitTCB splits an SEV-SNP TCB version (AMD SEV-SNP ABI, TCB_VERSION) into components, by
+// the layout of the processor cpuidHex (AMD's revision guides for families 19h and 1Ah). Its
+// failures are C++ exceptions in CCF, hence HostError.
 func SplitTCB(cpuidHex, tcbHex string) (TCBPolicy, error) {
 	cpuid, err := decodeHex(cpuidHex, cpuidBytes)
 	if err != nil {
@@ -80,13 +55,12 @@ func familyModel(eax uint32) (family, model uint32) {
 }
 
 func decodeHex(s string, size int) ([]byte, error) {
-	if len(s)%2 != 0 {
-		return nil, hostErrorf("Input string '%s' is not of even length: %d",
-			s[:min(len(s), maxQuotedText)], len(s))
+	if len(s)%2 != 0 && len(s) < 2*size { // a longer text may be anything, and is not quoted
+		return nil, hostErrorf("Input string '%s' is not of even length: %d", s, len(s))
 	}
-	if len(s)/2 != size {
+	if len(s) != 2*size {
 		return nil, hostErrorf("Output container of size %d cannot fit decoded hex str %d",
-			size, len(s)/2)
+			size, (len(s)+1)/2)
 	}
 	b, err := hex.DecodeString(s)
 	if err != nil {

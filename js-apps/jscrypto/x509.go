@@ -53,6 +53,19 @@ func IsValidX509CertBundle(text string) bool {
 	return err == nil
 }
 
+// IsValidX509RootCACert reports whether text is one PEM certificate of an authority that has signed
+// it itself. Before version 3 there is no mark for authorities, and the signature is enough.
+func IsValidX509RootCACert(text string) bool {
+	certs, err := splitBundle(text)
+	if err != nil || len(certs) != 1 {
+		return false
+	}
+	c := certs[0]
+	signs := c.KeyUsage == 0 || c.KeyUsage&x509.KeyUsageCertSign != 0
+	return (c.IsCA || c.Version == 1) && signs && bytes.Equal(c.RawSubject, c.RawIssuer) &&
+		c.CheckSignature(c.SignatureAlgorithm, c.RawTBSCertificate, c.Signature) == nil
+}
+
 // IsValidX509CertChain reports whether the first certificate of chain leads, through the others of
 // chain, to one of trusted at the given time. A trusted intermediate is enough, even if it is the
 // first certificate itself. A user's certificate cannot vouch for itself (probes

@@ -93,6 +93,7 @@ func TestRange(t *testing.T) {
 	}
 	p.ready = true
 	const thrown = "Exception thrown while executing."
+	const noSeqno = `{"error":{"code":"InvalidQueryParameterValue","message":"from_seqno and to_seqno must be whole numbers"}}`
 	for query, want := range map[string]string{
 		"range?id=7":                          `{"entries":[{"seqno":1,"id":7,"msg":"m0"},{"seqno":2,"id":7,"msg":"m1"},{"seqno":3,"id":7,"msg":"m2"}]}`,
 		"range?id=7&from_seqno=2&to_seqno=2":  `{"entries":[{"seqno":2,"id":7,"msg":"m1"}]}`,
@@ -100,7 +101,8 @@ func TestRange(t *testing.T) {
 		"range?id=7&from_seqno=10&to_seqno=5": `{"error":{"code":"InvalidInput","msg":"to_seqno must be >= from_seqno"}}`,
 		"range?id=7&to_seqno=99999999":        `{"error":{"code":"InvalidInput","msg":"End of range must be committed"}}`,
 		"range":                               thrown,
-		"range?id=7&to_seqno=abc":             thrown,
+		"range?id=7&to_seqno=abc":             noSeqno,
+		"range?id=7&from_seqno=abc":           noSeqno,
 		"range?id=7&from_seqno=0&to_seqno=3":  thrown,
 		"sparse?id=7&seqnos=1,3":              `{"entries":[{"seqno":1,"id":7,"msg":"m0"},{"seqno":3,"id":7,"msg":"m2"}]}`,
 		"sparse?id=7&seqnos=1,x":              `{"error":{"code":"InvalidInput","msg":"seqnos must be a list of positive integers"}}`,

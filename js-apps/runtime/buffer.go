@@ -49,28 +49,52 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 	return view(p, size), true
 }
 
-// TypedArray returns the memory of a typed array. It is valid until the script runs again. If !ok,
-// no exception is pending.
-func (i *Isolate) TypedArray(v Value) (data []byte, ok bool) {
+// Bytes returns the memory of an ArrayBuffer, or the part that a typed array or DataView shows now.
+// It is empty if the buffer is detached or has become too short for the view, and valid until the
+// script runs again. For other values ok is false.
+func (v Value) Bytes() (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}
-	class := at[lib.TJSObject](v.ptr()).Fclass_id
-	if class < lib.EJS_CLASS_UINT8C_ARRAY || class > lib.EJS_CLASS_FLOAT64_ARRAY {
-		return nil, false
+	obj := at[lib.TJSObject](v.ptr())
+	switch class := obj.Fclass_id; {
+	case class == lib.EJS_CLASS_ARRAY_BUFFER, class == lib.EJS_CLASS_SHARED_ARRAY_BUFFER:
+		return bufferBytes(obj), true
+	case class == lib.EJS_CLASS_DATAVIEW:
+		return viewBytes(obj, 0), true
+	case class >= lib.EJS_CLASS_UINT8C_ARRAY && class <= lib.EJS_CLASS_FLOAT64_ARRAY:
+		return viewBytes(obj, elementShift[class]), true
 	}
-	out := i.tls.Alloc(16)
-	defer i.tls.Free(16)
-	b := Value(lib.XJS_GetTypedArrayBuffer(i.tls, i.ctx, lib.TJSValue(v), out, out+8, 0))
-	if b.IsException() {
-		i.DropException()
-		return nil, false
+	return nil, false
+}
+
+// elementShift is the binary logarithm of the size of an element, by the class of a typed array.
+var elementShift = [lib.EJS_CLASS_FLOAT64_ARRAY + 1]uint{
+	lib.EJS_CLASS_INT16_ARRAY: 1, lib.EJS_CLASS_UINT16_ARRAY: 1, lib.EJS_CLASS_FLOAT16_ARRAY: 1,
+	lib.EJS_CLASS_INT32_ARRAY: 2, lib.EJS_CLASS_UINT32_ARRAY: 2, lib.EJS_CLASS_FLOAT32_ARRAY: 2,
+	lib.EJS_CLASS_BIG_INT64_ARRAY: 3, lib.EJS_CLASS_BIG_UINT64_ARRAY: 3,
+	lib.EJS_CLASS_FLOAT64_ARRAY: 3,
+}
+
+func bufferBytes(obj *lib.TJSObject) []byte {
+	b := at[lib.TJSArrayBuffer](obj.Fu.Fopaque)
+	if b.Fdetached != 0 || b.Fbyte_length == 0 {
+		return nil
 	}
-	defer i.Free(b)
-	whole, ok := i.Buffer(b)
-	offset, size := *at[lib.Tsize_t](out), *at[lib.Tsize_t](out + 8)
-	if !ok || offset+size > uint64(len(whole)) {
-		return nil, false
+	return view(b.Fdata, int(b.Fbyte_length))
+}
+
+// viewBytes does not use the engine's own function: for a view that tracks the length of its
+// buffer, that gives the length at the time when the view was made.
+func viewBytes(obj *lib.TJSObject, shift uint) []byte {
+	v := at[lib.TJSTypedArray](obj.Fu.Fopaque)
+	whole := bufferBytes(at[lib.TJSObject](v.Fbuffer))
+	offset, size := int(v.Foffset), int(v.Flength)
+	if v.Ftrack_rab != 0 {
+		size = (len(whole) - offset) >> shift << shift
 	}
-	return whole[offset : offset+size], true
+	if size < 0 || offset+size > len(whole) {
+		return nil
+	}
+	return whole[offset : offset+size]
 }

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
+	"math/big"
 	"reflect"
 	"slices"
 	"strings"
@@ -169,7 +170,7 @@ func bindText[T any](at string, doc any, v reflect.Value, parse func(string) (T,
 	case string:
 		text = d
 	case json.Number:
-		text = d.String()
+		text = wholeNumber(d)
 	default:
 		return fmt.Errorf("%s: want a text with a unit, not %s", at, kindOf(doc))
 	}
@@ -179,6 +180,18 @@ func bindText[T any](at string, doc any, v reflect.Value, parse func(string) (T,
 	}
 	v.Set(reflect.ValueOf(parsed))
 	return nil
+}
+
+// wholeNumber writes 10000.0 and 1e4 as 10000. It leaves numbers that are not whole as they are.
+func wholeNumber(n json.Number) string {
+	const maxLength, maxExponentLength = 64, 3 // they bound the work
+	_, exponent, _ := strings.Cut(strings.ToLower(n.String()), "e")
+	if len(n) <= maxLength && len(exponent) <= maxExponentLength {
+		if r, ok := new(big.Rat).SetString(n.String()); ok && r.IsInt() {
+			return r.Num().String()
+		}
+	}
+	return n.String()
 }
 
 func bindScalar(at string, doc any, v reflect.Value) error {
@@ -198,7 +211,7 @@ func bindScalar(at string, doc any, v reflect.Value) error {
 			break
 		}
 		var n uint64
-		if err := json.Unmarshal([]byte(d), &n); err != nil {
+		if err := json.Unmarshal([]byte(wholeNumber(d)), &n); err != nil {
 			return fmt.Errorf("%s: %s: want a whole number, not below zero", at, d)
 		}
 		v.SetUint(n)

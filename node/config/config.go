@@ -50,6 +50,8 @@ type Node struct {
 type Network struct {
 	NodeToNode Address              `key:"node_to_node_interface,required"`
 	RPC        map[string]Interface `key:"rpc_interfaces,required"`
+	// Of CCF 7.0.22, where it has no effect either.
+	NodeToNodeTLS any `key:"node_to_node_tls_interface,idle" why:"connections at node_to_node_interface use TLS"`
 	// Of CCF 3 to 6.
 	ACME any `key:"acme,idle" why:"no certificates are fetched from authorities: put a proxy in front of the node"`
 }
@@ -92,7 +94,7 @@ type HTTP struct {
 	MaxStreams uint64 `key:"max_concurrent_streams_count"`
 	Window     Size   `key:"initial_window_size"`
 	MaxFrame   Size   `key:"max_frame_size"`
-	MaxTarget  Size   `key:"max_request_target_size,idle" why:"a request target may have 1 MB"`
+	MaxTarget  Size   `key:"max_request_target_size"`
 	// Concordat's own: memory for all unanswered requests together.
 	Unfinished Size `key:"max_unfinished_requests_size"`
 }
@@ -251,7 +253,7 @@ type Ledger struct {
 	FreeWarning Size `key:"free_space_warning"`
 	FreeReserve Size `key:"free_space_reserve"`
 
-	MaxTransaction Size `key:"max_transaction_size,idle" why:"the ledger's format and max_body_size of the interface set the limit"`
+	MaxTransaction Size `key:"max_transaction_size"`
 	MaxRead        Size `key:"max_read_size,idle" why:"the ledger is read in pieces of a fixed size"`
 	MaxPending     Size `key:"max_pending_append_bytes,idle" why:"consensus.max_uncommitted_tx_count holds writers back"`
 }

@@ -364,3 +364,12 @@ func TestCleanupIsOff(t *testing.T) {
 		}
 	}
 }
+
+func TestWholeNumbersInAnyNotation(t *testing.T) {
+	for text, want := range map[json.Number]string{
+		"10000.0": "10000", "1e4": "10000", "1.5E+1": "15", "1.5": "1.5", "1e9999": "1e9999",
+		"18446744073709551615.00": "18446744073709551615",
+	} {
+		fixture.Equal(t, wholeNumber(text), want)
+	}
+}

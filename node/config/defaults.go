@@ -85,6 +85,6 @@ func (h HTTP) OrDefault() HTTP {
 	if h.MaxFrame.Text != "" {
 		d.MaxFrame = h.MaxFrame
 	}
-	d.Unfinished = h.Unfinished
+	d.Unfinished, d.MaxTarget = h.Unfinished, h.MaxTarget
 	return d
 }

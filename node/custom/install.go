@@ -2,6 +2,8 @@ package custom
 
 import (
 	"bytes"
+	"cmp"
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"maps"
@@ -66,7 +68,10 @@ func (r *Registry) store(tx *kv.Tx, b *Bundle, code map[string][]byte) {
 	}
 	modules.Clear()
 	bytecode.Clear()
-	for _, m := range b.Modules {
+	order := tx.Map(r.order)
+	order.Clear()
+	for k, m := range b.Modules {
+		order.Put([]byte(m.Name), binary.BigEndian.AppendUint32(nil, uint32(k)))
 		modules.Put([]byte(m.Name), []byte(m.Module))
 		bytecode.Put([]byte(m.Name), code[m.Name])
 	}
@@ -188,7 +193,7 @@ func withModule(properties json.RawMessage, change func(string) string) (json.Ra
 	return jsondoc.Plain(p)
 }
 
-// Installed returns the present bundle, empty if there is none.
+// Installed returns the present bundle, with the modules in their order; empty if there is none.
 func (r *Registry) Installed(c *app.Ctx) (*Bundle, error) {
 	b := &Bundle{
 		Metadata: Metadata{map[string]map[string]json.RawMessage{}}, Modules: []bundle.Module{},
@@ -206,8 +211,11 @@ func (r *Registry) Installed(c *app.Ctx) (*Bundle, error) {
 		b.Modules = append(b.Modules, bundle.Module{Name: string(k), Module: string(v)})
 		return true
 	})
+	order := tx.Map(r.order) // empty after an installation by an earlier release
 	slices.SortFunc(b.Modules, func(x, y bundle.Module) int {
-		return strings.Compare(x.Name, y.Name)
+		first, _ := order.Get([]byte(x.Name))
+		second, _ := order.Get([]byte(y.Name))
+		return cmp.Or(bytes.Compare(first, second), strings.Compare(x.Name, y.Name))
 	})
 	return b, nil
 }

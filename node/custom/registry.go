@@ -64,6 +64,7 @@ type Registry struct {
 	input    string // the audited body
 	info     string // caller and endpoint
 	recent   string
+	order    string // the place of each module in its bundle
 	host     native.Host
 	restrict func(table string) Restriction
 }
@@ -85,7 +86,7 @@ func New(a *app.App, o Options) (*Registry, error) {
 			Flush: ns + "interpreter_flush", Options: ns + "runtime_options",
 		},
 		input: ns + "audit.input", info: ns + "audit.info", recent: ns + "recent_actions",
-		host: a.Host(),
+		order: ns + "modules_order", host: a.Host(),
 	}
 	r.restrict = func(table string) Restriction { return narrow(o, table) }
 	apps := api.NewApps()

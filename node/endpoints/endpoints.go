@@ -55,7 +55,7 @@ type Node interface {
 
 // Config has what the endpoints need.
 type Config struct {
-	// Frontend is complete except for the actors.
+	// Frontend is complete except for the actors and the limit of transactions.
 	Frontend   frontend.Config
 	Node       Node
 	Cluster    *cluster.Cluster
@@ -134,6 +134,7 @@ func New(c Config) (*Set, error) {
 	application, err := s.application(&c, policies, inference)
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
 	if err == nil {
+		c.Frontend.MaxTransaction = c.Settings.Ledger.MaxTransaction.Bytes
 		c.Frontend.Actors = s.actors(&c, application)
 		s.Frontend, err = frontend.New(c.Frontend)
 	}

@@ -246,6 +246,7 @@ func interfaceOf(name string, i *config.Interface, c *config.Node) *server.Inter
 		HTTP2: i.AppProtocol == "HTTP2", Hybrid: i.HybridKeyExchange == nil || *i.HybridKeyExchange,
 		Limits: server.Limits{
 			Body: limit(h.MaxBody), Header: limit(h.MaxHeader), Headers: int(h.MaxHeaders),
+			Target:  limit(h.MaxTarget),
 			SoftCap: capOr(i.SoftCap, config.DefaultSoftCap),
 			HardCap: capOr(i.HardCap, config.DefaultHardCap),
 			// 0 for httpd's defaults

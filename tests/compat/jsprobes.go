@@ -12,6 +12,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/node/sandbox"
 	"concordat/tests/compat/play"
+	"concordat/tests/compat/table"
 )
 
 // startLimit bounds the time until a new service serves.
@@ -57,8 +58,8 @@ func jsProbes(work string) (scores, []difference, error) {
 	}
 	var diffs []difference
 	for _, d := range result.Differences {
-		if len(d.Differs) == 1 && lengthless(d.Differs[0].What, d.Differs[0].Expected,
-			d.Differs[0].Got) {
+		if len(d.Differs) == 1 && (addedMember(d.Differs[0].Expected, d.Differs[0].Got) ||
+			lengthless(d.Differs[0].What, d.Differs[0].Expected, d.Differs[0].Got)) {
 			probe, _, _ := strings.Cut(d.ID, "/")
 			got[probe] = got[probe].more()
 			continue
@@ -72,6 +73,13 @@ func jsProbes(work string) (scores, []difference, error) {
 		diffs = append(diffs, difference{d.ID, text})
 	}
 	return got, diffs, nil
+}
+
+// addedMember reports a proposal without ballots that differs by table.AddedMember. The replaying
+// program gives only the beginning of each body, so the rest is not compared.
+func addedMember(expected, got any) bool {
+	before, after, found := strings.Cut(fmt.Sprint(got), `"`+table.AddedMember+`":[],`)
+	return found && strings.HasPrefix(fmt.Sprint(expected), before+strings.TrimSuffix(after, "…"))
 }
 
 // startSandbox starts a service without an app, under a constitution that accepts every proposal.

@@ -7,7 +7,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+
+	"concordat/tests/compat/table"
 )
 
 // constitutionFiles returns the files of the default one, in the order of the recordings.
@@ -42,10 +45,7 @@ func transcripts(work string) (scores, []difference, error) {
 		Differences []struct {
 			ID          string
 			Request     string
-			Differences []struct {
-				Where         string
-				Expected, Got any
-			}
+			Differences []mismatch
 		}
 	}
 	if err := readJSON(out, &result); err != nil {
@@ -57,21 +57,34 @@ func transcripts(work string) (scores, []difference, error) {
 	}
 	var diffs []difference
 	for _, d := range result.Differences {
-		if len(d.Differences) == 1 && lengthless(d.Differences[0].Where, d.Differences[0].Expected,
-			d.Differences[0].Got) {
+		d.Differences = slices.DeleteFunc(d.Differences, mismatch.ignored)
+		if len(d.Differences) == 0 {
 			group, _, _ := strings.Cut(d.ID, ".")
 			got[group] = got[group].more()
 			continue
 		}
-		text := d.Request
-		if len(d.Differences) > 0 {
-			first := d.Differences[0]
-			text += fmt.Sprintf(" (%s: expected %.160s, got %.160s)", first.Where,
-				fmt.Sprint(first.Expected), fmt.Sprint(first.Got))
-		}
+		first := d.Differences[0]
+		text := fmt.Sprintf("%s (%s: expected %.160s, got %.160s)", d.Request, first.Where,
+			fmt.Sprint(first.Expected), fmt.Sprint(first.Got))
 		diffs = append(diffs, difference{d.ID, text})
 	}
 	return got, diffs, nil
+}
+
+// mismatch is one place where an answer differs from the recorded one.
+type mismatch struct {
+	Where         string
+	Expected, Got any
+}
+
+// ignored reports a difference that does not count: see lengthless and table.AddedMember.
+func (m mismatch) ignored() bool {
+	if strings.HasPrefix(m.Where, "body-keys:") {
+		got := strings.Replace(fmt.Sprint(m.Got), " "+table.AddedMember, "", 1)
+		return got == fmt.Sprint(m.Expected)
+	}
+	return strings.HasSuffix(m.Where, "/"+table.AddedMember) ||
+		lengthless(m.Where, m.Expected, m.Got)
 }
 
 // replayed accepts the exit code for "some answers differ".

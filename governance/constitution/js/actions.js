@@ -129,8 +129,23 @@ function checkX509CertBundle(value, field) {
 }
 
 // One good key is enough: issuers publish keys of new kinds, and for encryption, beside it.
+// A weak RSA key or a repeated kid among the others refuses the set.
 // Returns what is wrong with each key, undefined for a good one.
 function checkJwks(jwks, field) {
+  const MIN_RSA_BITS = 2048;
+  const hexOf = (base64) => {
+    const alphabet = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/";
+    const digits = base64.replaceAll("-", "+").replaceAll("_", "/").replace(/[^A-Za-z0-9+/]/g, "");
+    const bits = digits.replace(/./g, (c) => alphabet.indexOf(c).toString(2).padStart(6, "0"));
+    return (bits.match(/.{8}/g) ?? []).map((byte) => parseInt(byte, 2).toString(16).padStart(2, "0")).join("");
+  };
+  // The RSA moduli of a key in hexadecimal: n, and that of its certificate (RFC 3279, 2.3.1).
+  const moduli = (jwk) => {
+    const info = /06092a864886f70d010101(?:0500)?03(?:82..|81)?..0030(?:82..|81)?..02(?:82(....)|81(..)|(..))/g;
+    const der = jwk.x5c ? hexOf(jwk.x5c[0]) : "";
+    const found = [...der.matchAll(info)].map((m) => der.substr(m.index + m[0].length, 2 * parseInt(m[1] ?? m[2] ?? m[3], 16)));
+    return typeof jwk.n === "string" && jwk.e ? [hexOf(jwk.n), ...found] : found;
+  };
   const check = (jwk, field) => {
     checkType(jwk.kid, "string", `${field}.kid`);
     checkType(jwk.kty, "string", `${field}.kty`);
@@ -153,6 +168,15 @@ function checkJwks(jwks, field) {
     if ((jwk.use ?? "sig") !== "sig" || (jwk.key_ops && !jwk.key_ops.includes("verify"))) {
       throw new Error(`${field} is not a key that verifies signatures`);
     }
+    const rsa = moduli(jwk).length > 0;
+    if (rsa ? jwk.kty !== "RSA" : jwk.kty === "RSA" || (!jwk.x5c && jwk.kty !== "EC")) {
+      throw new Error(`${field}.kty does not fit the key`);
+    }
+    const curves = { "P-256": /^ES256$/, "P-384": /^ES384$/, "P-521": /^ES512$/ };
+    const algorithms = { RSA: /^[RP]S(256|384|512)$/, EC: curves[jwk.crv] ?? /^ES/ };
+    if (jwk.alg !== undefined && algorithms[jwk.kty]?.test?.(jwk.alg) === false) {
+      throw new Error(`${field}.alg does not fit the key`);
+    }
   };
   const fault = (jwk, i) => {
     try {
@@ -167,6 +191,19 @@ function checkJwks(jwks, field) {
   if (faults.length > 0 && !faults.includes(undefined)) {
     throw faults[0];
   }
+  const kids = new Set();
+  jwks.keys.forEach((jwk, i) => {
+    if (faults[i] !== undefined) {
+      return;
+    }
+    if (moduli(jwk).some((n) => BigInt(`0x0${n}`).toString(2).length < MIN_RSA_BITS)) {
+      throw new Error(`${field}.keys[${i}] must have at least ${MIN_RSA_BITS} bits`);
+    }
+    if (kids.has(jwk.kid)) {
+      throw new Error(`${field}.keys[${i}].kid must be unique`);
+    }
+    kids.add(jwk.kid);
+  });
   return faults;
 }
 
@@ -185,10 +222,16 @@ function parseUrl(url) {
   const gov = (name) => ccf.kv[`public:ccf.gov.${name}`];
   const keyOf = (key) => (key === undefined ? getSingletonKvKey() : ccf.strToBuf(key));
 
+  // Integers beyond 2**53 stay as they are written, so that a row that is stored again has them.
+  const exact = (_, value, context) => (/^-?\d{16,}$/.test(context?.source) && !Number.isSafeInteger(value) ? JSON.rawJSON(context.source) : value);
+
   // JSON rows; without a key, the row of a single-row table.
   function get(table, key) {
     const row = gov(table).get(keyOf(key));
-    return row === undefined ? undefined : ccf.bufToJsonCompatible(row);
+    if (row === undefined) {
+      return undefined;
+    }
+    return table.endsWith(".info") ? JSON.parse(ccf.bufToStr(row), exact) : ccf.bufToJsonCompatible(row);
   }
 
   function put(table, key, value) {
@@ -272,6 +315,27 @@ function parseUrl(url) {
 
   const checkCerts = (pem, field) => checkX509CertBundle(tidy(pem), field);
 
+  // Nodes of the release before have no test for roots, and accept every certificate.
+  function checkRoots(pem, field) {
+    for (const cert of `${tidy(pem)}`.match(/-----BEGIN CERTIFICATE-----[^]*?-----END CERTIFICATE-----/g) ?? []) {
+      if (ccf.crypto.isValidX509RootCACert?.(cert) === false) {
+        throw new Error(`${field} must contain only root certificates: self-signed ones of authorities`);
+      }
+    }
+  }
+
+  function checkEncryptionKey(pem, field) {
+    checkType(pem, "string", field);
+    try {
+      // ccf.crypto does not read the form of PKCS #1, which the service takes too.
+      if (!pem.includes("-----BEGIN RSA PUBLIC KEY-----")) {
+        ccf.crypto.pubRsaPemToJwk(tidy(pem));
+      }
+    } catch {
+      throw new Error(`${field} must be a public RSA key in PEM format`);
+    }
+  }
+
   function checkValidity(args) {
     checkType(args.valid_from, "string", "valid_from");
     if (args.validity_period_days !== undefined) {
@@ -307,6 +371,9 @@ function parseUrl(url) {
         if (absent(args.encryption_pub_key)) {
           throw new Error("Cannot specify a recovery_role value when encryption_pub_key is not specified");
         }
+      }
+      if (!absent(args.encryption_pub_key)) {
+        checkEncryptionKey(args.encryption_pub_key, "encryption_pub_key");
       }
     },
     ({ cert, encryption_pub_key, member_data, recovery_role }) => {
@@ -540,7 +607,9 @@ function parseUrl(url) {
     checkType(op.js_module, "string", `${field}.js_module`);
     checkType(op.js_function, "string", `${field}.js_function`);
     checkEnum(op.mode, ["readwrite", "readonly", "historical"], `${field}.mode`);
-    checkEnum(op.forwarding_required, ["sometimes", "always", "never"], `${field}.forwarding_required`);
+    if (op.forwarding_required !== undefined) {
+      checkEnum(op.forwarding_required, ["sometimes", "always", "never"], `${field}.forwarding_required`);
+    }
     if (op.redirection_strategy !== undefined) {
       checkEnum(op.redirection_strategy, ["none", "to_primary", "to_backup"], `${field}.redirection_strategy`);
     }
@@ -591,6 +660,8 @@ function parseUrl(url) {
         ccf.refreshAppBytecodeCache();
       }
       put("interpreter.flush", undefined, true);
+      // request.query is the text as it was sent, as since CCF 7.0.10, unless an endpoint has decode_query.
+      put("interpreter.flush", "raw_query", true);
       for (const [url, operations] of Object.entries(bundle.metadata.endpoints)) {
         for (const [method, op] of Object.entries(operations)) {
           put("endpoints", `${method.toUpperCase()} ${url}`, { ...op, js_module: `/${op.js_module}` });
@@ -632,6 +703,7 @@ function parseUrl(url) {
     (args) => {
       checkType(args.name, "string", "name");
       checkCerts(args.cert_bundle, "cert_bundle");
+      checkRoots(args.cert_bundle, "cert_bundle");
     },
     ({ name, cert_bundle }) => put("tls.ca_cert_bundles", name, tidy(cert_bundle)),
   );
@@ -642,14 +714,14 @@ function parseUrl(url) {
     ({ name }) => drop("tls.ca_cert_bundles", name),
   );
 
-  // Keys are only fetched from where a certificate can vouch for the host.
-  function checkFetchable(issuer) {
+  // An issuer is named as OpenID Connect says, so that a certificate can vouch for its host.
+  function checkIssuer(issuer, when) {
     const { scheme, query, fragment } = parseUrl(issuer);
     if (scheme !== "https") {
-      throw new Error("issuer must be a URL starting with https:// if auto_refresh is true");
+      throw new Error(`issuer must be a URL starting with https://${when}`);
     }
     if (query || fragment) {
-      throw new Error("issuer must be a URL without query/fragment if auto_refresh is true");
+      throw new Error(`issuer must be a URL without query/fragment${when}`);
     }
   }
 
@@ -686,8 +758,8 @@ function parseUrl(url) {
         if (!args.ca_cert_bundle_name) {
           throw new Error("ca_cert_bundle_name is missing but required if auto_refresh is true");
         }
-        checkFetchable(args.issuer);
       }
+      checkIssuer(args.issuer, args.auto_refresh ? " if auto_refresh is true" : "");
     },
     ({ jwks, ...metadata }) => {
       const { issuer, auto_refresh, ca_cert_bundle_name } = metadata;

@@ -21,15 +21,10 @@ const SPARSE_LIMIT = 100;
 
 // ---- helpers --------------------------------------------------------------
 
+// request.searchParams is Concordat's own. CCF needs the query split by hand.
 function queryOf(request) {
-  const found = {};
-  for (const pair of request.query.split("&")) {
-    const at = pair.indexOf("=");
-    if (at > 0) {
-      found[pair.slice(0, at)] = pair.slice(at + 1);
-    }
-  }
-  return found;
+  const pairs = request.searchParams?.entries() ?? request.query.split("&").map((pair) => pair.split("="));
+  return Object.fromEntries(pairs);
 }
 
 function required(query, name) {
@@ -39,15 +34,12 @@ function required(query, name) {
   return query[name];
 }
 
-function integer(query, name, fallback) {
+// NaN for what is no sequence number.
+function seqnoIn(query, name, fallback) {
   if (query[name] === undefined) {
     return fallback;
   }
-  const value = Number(query[name]);
-  if (query[name] === "" || !Number.isInteger(value)) {
-    throw new Error(`Query parameter ${name} is not an integer`);
-  }
-  return value;
+  return /^\d{1,15}$/.test(query[name]) ? Number(query[name]) : NaN;
 }
 
 function table(base, query) {
@@ -367,9 +359,12 @@ function fetchPage(base, id, from, to) {
 function readRange(request, base, route) {
   const query = queryOf(request);
   const id = required(query, "id");
-  const from = integer(query, "from_seqno", 1);
+  const from = seqnoIn(query, "from_seqno", 1);
   const lastWrite = ccf.kv[base].getVersionOfPreviousWrite(ccf.strToBuf(id));
-  const to = integer(query, "to_seqno", lastWrite);
+  const to = seqnoIn(query, "to_seqno", lastWrite);
+  if (Number.isNaN(from) || Number.isNaN(to)) {
+    return failure(400, { code: "InvalidQueryParameterValue", message: "from_seqno and to_seqno must be whole numbers" });
+  }
   if (to === undefined) {
     return { body: { entries: [] } };
   }

@@ -135,12 +135,11 @@ func TestRosterFollowsTheTable(t *testing.T) {
 	if _, ok := m.Interface("other"); ok {
 		t.Error("an interface that is not there")
 	}
-	since := first.Since
 	at := w.change(stays.id, func(row *tables.NodeInfo) {
 		row.NodeData = jsondoc.Opaque(`"x"`)
 	})
-	if l := list(); l == first || l.Since != since {
-		t.Errorf("since %d, was %d: node data changes nobody's vote", l.Since, since)
+	if l := list(); l == first || l.Since != at.Seqno {
+		t.Errorf("since %d, want %d, as a node that joins now sees it", l.Since, at.Seqno)
 	} else if m, _ := l.ByID(stays.id); m.Written != at.Seqno {
 		t.Errorf("written %d", m.Written)
 	}

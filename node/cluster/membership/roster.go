@@ -69,7 +69,7 @@ type List struct {
 	Members []Member
 	byID    map[string]*Member
 	byRaft  map[uint64]*Member
-	// Since is the seqno of the newest change of the voting nodes, as far as this node saw.
+	// Since is the seqno of the newest write to the row of a voting node, the same on all nodes.
 	Since ledger.Seqno
 	// began is the entry with which the current service begins, 0 if the state does not tell.
 	began ledger.Seqno
@@ -124,44 +124,22 @@ func (r *Roster) At(tx *kv.Tx) *List {
 		return r.list
 	}
 	l := read(tx)
-	if !known {
-		l.Since = since(l, r.list, tx.Snapshot())
-		return l
+	l.Since = since(l)
+	if known {
+		r.at, r.list = at, l
 	}
-	l.Since = since(l, r.list, seqno)
-	r.at, r.list = at, l
 	return l
 }
 
-// since returns when the voting nodes of l came into force. before is the list known so far.
-func since(l, before *List, at ledger.Seqno) ledger.Seqno {
-	if before == nil {
-		newest := ledger.Seqno(0)
-		// a row that marks a retirement as complete is newer than the change
-		for i := range l.Members {
-			if m := &l.Members[i]; m.Row.Status == tables.NodeTrusted || m.Retiring() {
-				newest = max(newest, m.Written)
-			}
+// since returns the newest write to the row of a voting node. It depends only on the rows, so that
+// a node that joined by a snapshot agrees with those that saw every change.
+func since(l *List) (newest ledger.Seqno) {
+	for i := range l.Members {
+		if m := &l.Members[i]; m.Row.Status == tables.NodeTrusted || m.Retiring() {
+			newest = max(newest, m.Written)
 		}
-		return newest
 	}
-	if sameVoters(l, before) {
-		return before.Since
-	}
-	return at
-}
-
-func sameVoters(a, b *List) bool {
-	voters := func(l *List) string {
-		var s strings.Builder
-		for i := range l.Members {
-			if l.Members[i].Row.Status == tables.NodeTrusted {
-				s.WriteString(l.Members[i].ID)
-			}
-		}
-		return s.String()
-	}
-	return voters(a) == voters(b)
+	return newest
 }
 
 // began reads where the service begins. Rows of old releases do not tell.

@@ -26,8 +26,7 @@ type Standing struct {
 	// Voters is the group in force. During a change, Outgoing is the group before it, whose
 	// majority is needed as well.
 	Voters, Outgoing []string
-	// Since is the seqno of the transaction that made the group in force, as far as this node saw
-	// it.
+	// Since is that of the List.
 	Since ledger.Seqno
 	// Peers is how far others are: on a primary all that vote, and on every node those
 	// that reported how far they are while their members do not trust them yet.

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"concordat/governance/tables"
+	"concordat/js-apps/bundle"
 	"concordat/ledger/jsondoc"
 	"concordat/node/http/frontend"
 )
@@ -43,7 +44,10 @@ func (s stored) view() operation {
 		o.AuthnPolicies = jsondoc.Opaque("[]")
 	}
 	if o.ForwardingRequired == "" {
-		o.ForwardingRequired = "always"
+		o.ForwardingRequired = bundle.DefaultForwarding(&s.RedirectionStrategy)
+	}
+	if o.OpenAPI == nil {
+		o.OpenAPI = struct{}{}
 	}
 	if o.Mode == "" {
 		o.Mode = "readwrite"

@@ -65,6 +65,16 @@ func (d *differ) object(path string, got any, want map[string]any) {
 	for name, v := range want {
 		translated[d.translate(name)] = v
 	}
+	// what the releases of CCF 7 changed
+	if count, ok := g["ballotCount"].(float64); ok {
+		if voters, ok := g["ballotSubmitters"].([]any); !ok || len(voters) != int(count) {
+			d.differ(path+"/ballotSubmitters", g["ballotSubmitters"], "an id for each ballot")
+		}
+		translated["ballotSubmitters"] = g["ballotSubmitters"]
+	}
+	if v, ok := translated["openApi"]; ok && v == nil {
+		translated["openApi"] = map[string]any{}
+	}
 	for name := range g {
 		if _, ok := translated[name]; !ok {
 			d.differ(path+"/"+name, g[name], "nothing")

@@ -172,7 +172,7 @@ func (o op) success() object {
 
 func (o op) parameters() []object {
 	params := append([]object{{
-		"name": "api-version", "in": "query", "required": true, "schema": object{"type": "string"},
+		"name": "api-version", "in": "query", "required": false, "schema": object{"type": "string"},
 	}}, o.query...)
 	if strings.HasSuffix(o.result, "List") {
 		params = append(params, object{

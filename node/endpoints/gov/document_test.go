@@ -101,8 +101,8 @@ func TestErrorsAreInTheLog(t *testing.T) {
 	s := newService(t)
 	var lines []string
 	s.engine.Log = func(_ slog.Level, tag, msg string) { lines = append(lines, tag+": "+msg) }
-	s.get("/gov/service/info")
-	want := "gov: GET /service/info: 400 MissingApiVersionParameter: The api-version query parameter"
+	s.get("/gov/service/info?api-version=1")
+	want := "gov: GET /service/info: 400 UnsupportedApiVersionValue: Unsupported api-version"
 	if len(lines) != 1 || !strings.HasPrefix(lines[0], want) {
 		t.Errorf("%q", lines)
 	}

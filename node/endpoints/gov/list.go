@@ -61,7 +61,7 @@ func pageOf(c *frontend.Context) (p page, err error) {
 // next returns the link to the next page. It is absolute, as clients made from the description
 // expect. Without a host header the link has no host.
 func (p page) next(c *frontend.Context, last string) string {
-	version, _ := c.Query.Lookup("api-version")
+	version, _ := versionOf(c, allVersions) // the request was refused if it has a bad one
 	q := url.Values{
 		"api-version": {version}, paramPage: {strconv.Itoa(p.size)}, paramAfter: {base64.RawURLEncoding.EncodeToString([]byte(last))},
 	}

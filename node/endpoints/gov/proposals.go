@@ -3,7 +3,9 @@ package gov
 import (
 	"bytes"
 	"context"
+	"maps"
 	"net/http"
+	"slices"
 	"sync"
 
 	"concordat/governance"
@@ -18,18 +20,21 @@ import (
 )
 
 type proposalView struct {
-	BallotCount   int                             `json:"ballotCount"`
-	Failure       *tables.ScriptFailure           `json:"failure,omitempty"`
-	FinalVotes    map[string]bool                 `json:"finalVotes,omitzero"`
-	ProposalID    string                          `json:"proposalId"`
-	ProposalState tables.ProposalState            `json:"proposalState"`
-	ProposerID    string                          `json:"proposerId"`
-	VoteFailures  map[string]tables.ScriptFailure `json:"voteFailures,omitzero"`
+	BallotCount      int                             `json:"ballotCount"`
+	BallotSubmitters []string                        `json:"ballotSubmitters"`
+	Failure          *tables.ScriptFailure           `json:"failure,omitempty"`
+	FinalVotes       map[string]bool                 `json:"finalVotes,omitzero"`
+	ProposalID       string                          `json:"proposalId"`
+	ProposalState    tables.ProposalState            `json:"proposalState"`
+	ProposerID       string                          `json:"proposerId"`
+	VoteFailures     map[string]tables.ScriptFailure `json:"voteFailures,omitzero"`
 }
 
 func viewOf(p *governance.Proposal) proposalView {
+	voters := slices.AppendSeq([]string{}, maps.Keys(p.Info.Ballots)) // not null, in JSON
+	slices.Sort(voters)
 	return proposalView{
-		BallotCount: len(p.Info.Ballots), Failure: p.Info.Failure,
+		BallotCount: len(voters), BallotSubmitters: voters, Failure: p.Info.Failure,
 		FinalVotes: p.Info.FinalVotes, ProposalID: p.ID,
 		ProposalState: p.Info.State, ProposerID: p.Info.ProposerID,
 		VoteFailures: p.Info.VoteFailures,

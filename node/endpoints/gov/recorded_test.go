@@ -142,7 +142,7 @@ func TestRecordedGovernance(t *testing.T) {
 		"DEFAULT_VALIDATE": constitution.Files()[0].Text + "\n" +
 			constitution.Files()[1].Text + "\n",
 		"DEFAULT_ACTIONS":      "\n" + constitution.Files()[3].Text,
-		"DEFAULT_CONSTITUTION": constitution.Development(),
+		"DEFAULT_CONSTITUTION": founding,
 	}, old: map[string]string{}}
 	for name, person := range p.people {
 		p.values[name+"_id"] = person.id
@@ -179,6 +179,9 @@ func (p *replay) step(t *testing.T, r *record) bool {
 	}
 	if slices.ContainsFunc(skipped, func(s string) bool { return strings.Contains(r.ID, s) }) {
 		return false
+	}
+	if strings.Contains(string(r.RespBody.bytes()), "MissingApiVersionParameter") {
+		return false // it succeeds since CCF 7.0.13, and would change what follows
 	}
 	if r.ID == "07-actions.set_service_certificate_validity.network" {
 		p.values["service_cert2"] = jsonText(p.currentCert())

@@ -117,7 +117,8 @@ var schemas = object{
 }
 
 var proposalSchema = shape(object{
-	"ballotCount": number, "failure?": ref("ScriptFailure"),
+	"ballotCount": number, "ballotSubmitters": object{"type": "array", "items": id},
+	"failure?":    ref("ScriptFailure"),
 	"finalVotes?": mapOf(boolean), "proposalId": id,
 	"proposalState": oneOf("Open", "Accepted", "Withdrawn", "Rejected", "Failed", "Dropped"),
 	"proposerId":    id,

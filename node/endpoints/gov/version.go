@@ -14,6 +14,8 @@ type handlerFunc = func(*frontend.Context) error
 const (
 	versionPreview = "2023-06-01-preview"
 	version2024    = "2024-07-01"
+	// versionLatest stands for the newest version, as a request without one does.
+	versionLatest = "latest"
 )
 
 var (
@@ -33,14 +35,13 @@ func versioned(versions []string, handler handlerFunc) handlerFunc {
 
 func versionOf(c *frontend.Context, versions []string) (string, error) {
 	version, ok := c.Query.Lookup("api-version")
-	supported := strings.Join(versions, ", ")
-	if !ok {
-		return "", frontend.Errorf(http.StatusBadRequest, frontend.CodeMissingAPIVersionParameter,
-			"The api-version query parameter (?api-version=) is required for all requests. The supported api-versions are: %s", supported)
+	if !ok || version == versionLatest {
+		return versions[len(versions)-1], nil
 	}
 	if !slices.Contains(versions, version) {
 		return "", frontend.Errorf(http.StatusBadRequest, frontend.CodeUnsupportedAPIVersionValue,
-			"Unsupported api-version '%s'. The supported api-versions are: %s", version, supported)
+			"Unsupported api-version '%s'. The supported api-versions are: %s",
+			version, strings.Join(versions, ", "))
 	}
 	return version, nil
 }

@@ -128,8 +128,12 @@ func (a *App) routesIn(tx *kv.Tx, others func() []frontend.Endpoint) *frontend.R
 		return cached.routes
 	}
 	var list []frontend.Endpoint
+	rawQuery := tx.Map(a.cfg.Tables.Flush).Has(rawQueryKey)
 	m.ForEach(func(k, v []byte) bool {
 		if e, ok := a.endpoint(string(k), bytes.Clone(v)); ok {
+			if m, ok := e.Data.(*metadata); ok {
+				m.chooseQuery(rawQuery)
+			}
 			list = append(list, e)
 		}
 		return true

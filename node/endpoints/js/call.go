@@ -42,7 +42,7 @@ func (a *App) call(c *frontend.Context, h *api.Host) error {
 		ReuseKey: m.reuseKey(),
 		Await:    m.await(),
 	}
-	req := request(c)
+	req := request(c, m)
 	if answered, read := c.Session.Answered, c.Began(); !a.turns.alone(answered, read) {
 		a.turns.wait(since(answered, read))
 	}
@@ -105,11 +105,15 @@ func answer(c *frontend.Context, r *api.Response) {
 }
 
 // request builds the object the handler gets (docs/spec/javascript.md, The request).
-func request(c *frontend.Context) *api.Request {
+func request(c *frontend.Context, m *metadata) *api.Request {
 	r := &api.Request{
 		Method: c.Req.Method, Path: c.Path, Route: c.Endpoint.FullPath(), URL: c.Path,
-		Query: c.Query.Text, RawQuery: c.Query.Raw,
+		Query: m.query(&c.Query), RawQuery: c.Query.Raw,
 		Body: c.Req.Body, Caller: caller(c.Caller),
+	}
+	r.SearchParams = make([]api.Param, len(c.Query.Params))
+	for k, p := range c.Query.Params {
+		r.SearchParams[k] = api.Param(p)
 	}
 	if r.Query != "" {
 		r.URL += "?" + r.Query

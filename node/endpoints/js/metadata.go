@@ -32,6 +32,9 @@ type metadata struct {
 	indexed []string        // parsed Indexed
 	Models  json.RawMessage `json:"models"`
 	models  []string        // parsed Models
+	// DecodeQuery is Concordat's own too. It overrides the default of the deployment.
+	DecodeQuery  json.RawMessage `json:"decode_query"`
+	decodesQuery bool            // the choice in force
 }
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
@@ -44,6 +47,9 @@ func parseMetadata(row []byte) (*metadata, error) {
 	// app.json may leave the slash out; the table of modules has it
 	if m.Module != "" && m.Module[0] != '/' {
 		m.Module = "/" + m.Module
+	}
+	if m.Forwarding == "" {
+		m.Forwarding = bundle.DefaultForwarding(m.Redirect)
 	}
 	var reuse struct{ Key *string }
 	if json.Unmarshal(m.Reuse, &reuse) == nil {
@@ -59,8 +65,8 @@ var modes = map[string]frontend.Mode{
 }
 
 var forwardings = map[string]frontend.Forwarding{
-	"": frontend.ForwardAlways, "always": frontend.ForwardAlways,
-	"sometimes": frontend.ForwardSometimes, "never": frontend.ForwardNever,
+	"always": frontend.ForwardAlways, "sometimes": frontend.ForwardSometimes,
+	"never": frontend.ForwardNever,
 }
 
 // redirects has no entry for an absent strategy, which means to_primary whatever the forwarding
@@ -83,6 +89,25 @@ func (m *metadata) reuseKey() *string { return m.reuse }
 // await reports whether the node waits for promises. Any value except true has no effect, as if the
 // property were unknown.
 func (m *metadata) await() bool { return string(bytes.TrimSpace(m.Await)) == "true" }
+
+// rawQueryKey is a row of the table Flush. The default constitution writes it with each deployment,
+// and the handlers then get the query as sent, as since CCF 7.0.10. Applications that were deployed
+// without it were written for a query that is decoded as a whole.
+var rawQueryKey = []byte("raw_query")
+
+// chooseQuery decides in which form the handler gets the query.
+func (m *metadata) chooseQuery(rawByDefault bool) {
+	choice := string(bytes.TrimSpace(m.DecodeQuery))
+	m.decodesQuery = choice == "true" || choice != "false" && !rawByDefault
+}
+
+// query returns request.query.
+func (m *metadata) query(q *frontend.Query) string {
+	if m.decodesQuery {
+		return q.Text
+	}
+	return q.Raw
+}
 
 // endpoint turns a row into a route. A row that names unknown policies answers 500 whenever it is
 // called. Other rows are not affected.

@@ -20,6 +20,7 @@ func Common(cfg Config) []frontend.Endpoint {
 		get("/commit", some, frontend.NoTx, h.getCommit),
 		get("/tx", some, frontend.NoTx, h.getTx),
 		get("/receipt", some, frontend.ReadOnly, h.getReceipt),
+		get("/receipt/cose", some, frontend.ReadOnly, h.getCOSEReceipt),
 	})
 }
 
@@ -99,15 +100,20 @@ func (h *handlers) getTx(c *frontend.Context) error {
 	return c.JSON(map[string]string{"status": status, "transaction_id": id.String()})
 }
 
-func (h *handlers) getReceipt(c *frontend.Context) error {
+// queried finds the transaction that the query names, like history.Query.
+func (h *handlers) queried(c *frontend.Context) (*history.Transaction, error) {
 	touch(c)
 	text, _ := c.Query.Lookup("transaction_id")
-	t, err := history.Query(c, h.Historical, text)
+	return history.Query(c, h.Historical, text)
+}
+
+func (h *handlers) getReceipt(c *frontend.Context) error {
+	if form, _ := c.Query.Lookup("format"); form == "cose" {
+		return h.getCOSEReceipt(c)
+	}
+	t, err := h.queried(c)
 	if err != nil || t == nil {
 		return err
-	}
-	if form, ok := c.Query.Lookup("format"); ok && form == "cose" {
-		return coseReceipt(c, t)
 	}
 	r, err := t.Receipt()
 	if errors.Is(err, receipt.ErrNoJSON) {
@@ -142,8 +148,11 @@ func (h *handlers) cosignedReceipt(c *frontend.Context, t *history.Transaction,
 	return c.JSON(r)
 }
 
-// coseReceipt is beyond CCF, whose nodes leave COSE receipts to applications.
-func coseReceipt(c *frontend.Context, t *history.Transaction) error {
+func (h *handlers) getCOSEReceipt(c *frontend.Context) error {
+	t, err := h.queried(c)
+	if err != nil || t == nil {
+		return err
+	}
 	b, err := t.COSEReceipt()
 	if errors.Is(err, receipt.ErrNoCOSE) {
 		return notFound("There is no COSE receipt of transaction " + t.ID.String() +

@@ -169,6 +169,13 @@ var documented = map[string]frontend.Doc{
 			{Status: http.StatusAccepted, Description: "The transaction is being fetched: ask again", Media: "text/plain", Schema: text},
 		},
 	},
+	"GET /receipt/cose": {
+		Query: []frontend.QueryDoc{query("transaction_id", true, TxID)},
+		Also: []frontend.AnswerDoc{
+			{Status: http.StatusOK, Media: "application/cose", Schema: Schema{"type": "string", "format": "binary"}},
+			{Status: http.StatusAccepted, Description: "The transaction is being fetched: ask again", Media: "text/plain", Schema: text},
+		},
+	},
 
 	"GET /network": answers(networkSchema),
 	"GET /network/nodes": answers(nodesSchema, query("host", false, text),

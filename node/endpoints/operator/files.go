@@ -172,10 +172,11 @@ func (h *handlers) endChunk(c *frontend.Context) error {
 
 // findSnapshot redirects to the newest snapshot, on the primary, which makes them.
 func (h *handlers) findSnapshot(c *frontend.Context) error {
-	text, given := c.Query.Lookup("since")
-	since, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		since = 0 // as recorded
+	_, given := c.Query.Lookup("since")
+	released := c.HasFeature(featureSnapshots)
+	since, err := seqnoSince(c) // 7.0.0-dev5 takes anything else for 0
+	if err != nil && given && released {
+		return err
 	}
 	if !leads(c) {
 		if address, err := h.primaryAddress(c); err == nil {
@@ -187,7 +188,11 @@ func (h *handlers) findSnapshot(c *frontend.Context) error {
 				"This node is not the primary: ask the primary for its newest snapshot.")
 		}
 	}
-	name, ok, err := h.Files.Snapshots.Newest(since)
+	after := since
+	if released && since > 0 {
+		after-- // the releases include the snapshot of since
+	}
+	name, ok, err := h.Files.Snapshots.Newest(after)
 	switch {
 	case err != nil:
 		return err

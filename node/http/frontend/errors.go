@@ -83,6 +83,7 @@ const (
 	CodeSessionConsistencyLost            = "SessionConsistencyLost"
 	CodeNodeCannotHandleRequest           = "NodeCannotHandleRequest"
 	CodeNodeNotRetiredCommitted           = "NodeNotRetiredCommitted"
+	CodeTransactionTooLarge               = "TransactionTooLarge"
 	CodeMissingAPIVersionParameter        = "MissingApiVersionParameter"
 	CodeUnsupportedAPIVersionValue        = "UnsupportedApiVersionValue"
 	CodeInvalidQuote                      = "InvalidQuote"

@@ -59,6 +59,8 @@ type Config struct {
 	Interfaces map[string]*InterfaceRules
 	// MaxUncommitted is consensus.max_uncommitted_tx_count; 0 turns back-pressure off.
 	MaxUncommitted uint64
+	// MaxTransaction is ledger.max_transaction_size, for the writes of requests; 0 for no limit.
+	MaxTransaction uint64
 	// NoRoom reports that the disks are too full for a write of this actor's endpoints; nil for
 	// never.
 	NoRoom func(actor string) bool

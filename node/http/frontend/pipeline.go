@@ -411,6 +411,9 @@ func (c *Context) submit() (ledger.TxID, error) {
 	if full := c.Frontend.cfg.NoRoom; full != nil && full(c.Actor) {
 		return ledger.TxID{}, refusal.ErrNoRoom
 	}
+	if err := c.checkSize(); err != nil {
+		return ledger.TxID{}, err
+	}
 	if err := c.chargeWrites(); err != nil {
 		return ledger.TxID{}, err
 	}
@@ -423,4 +426,17 @@ func (c *Context) submit() (ledger.TxID, error) {
 		c.holdWrites(id)
 	}
 	return id, err
+}
+
+// checkSize refuses writes whose ledger entry would be over the operator's limit.
+func (c *Context) checkSize() error {
+	limit := c.Frontend.cfg.MaxTransaction
+	if limit == 0 {
+		return nil
+	}
+	if size := uint64(ledger.EntrySize(c.tx.WriteSet())); size > limit {
+		return Errorf(http.StatusRequestEntityTooLarge, CodeTransactionTooLarge,
+			"The transaction has %d bytes, and ledger.max_transaction_size is %d. Nothing of it was recorded: write less in one request.", size, limit)
+	}
+	return nil
 }

@@ -215,6 +215,14 @@ func TestDisksWithoutRoom(t *testing.T) {
 	fixture.Equal(t, strings.Join(refused, " "), "app app app", "asked for")
 }
 
+func TestMaxTransactionSize(t *testing.T) {
+	w := newWorld(t, func(c *Config) { c.MaxTransaction = 1000 })
+	fixture.Contains(t, w.ask("POST", "/app/put", strings.Repeat("x", 1000)), "413 ",
+		`"TransactionTooLarge"`)
+	fixture.Equal(t, w.ask("POST", "/app/put", strings.Repeat("x", 800)),
+		"200 x-ms-ccf-transaction-id=2.1 true", "the first entry")
+}
+
 func TestAuthentication(t *testing.T) {
 	w := newWorld(t, nil)
 	w.call("POST", "/app/put", "first") // the state needs an id

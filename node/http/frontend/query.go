@@ -9,9 +9,8 @@ type QueryParam struct {
 
 // Query is the decoded query of a request.
 type Query struct {
-	// as sent; split it first and decode then, and each value is as the client meant it
-	Raw    string
-	Text   string // the whole query, decoded, for the JavaScript API
+	Raw    string // as sent
+	Text   string // decoded as a whole; it must not be split, since a value may contain "&"
 	Params []QueryParam
 }
 
@@ -58,21 +57,20 @@ func unreserved(c byte) bool {
 		c == '.' || c == '_' || c == '~'
 }
 
-// parseQuery decodes the whole query first and splits it then, as CCF does: an encoded "&"
-// separates parameters.
+// parseQuery splits a query and then decodes the parts, so that no value can add a parameter.
 func parseQuery(raw string) Query {
 	if raw == "" {
 		return Query{}
 	}
 	q := Query{Raw: raw, Text: unescape(raw)}
-	for rest := q.Text; rest != ""; {
+	for rest := raw; rest != ""; {
 		var part string
 		part, rest, _ = strings.Cut(rest, "&")
 		if part == "" {
 			continue
 		}
 		name, value, _ := strings.Cut(part, "=")
-		q.Params = append(q.Params, QueryParam{name, value})
+		q.Params = append(q.Params, QueryParam{unescape(name), unescape(value)})
 	}
 	return q
 }

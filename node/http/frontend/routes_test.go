@@ -154,11 +154,12 @@ func TestQuery(t *testing.T) {
 	for raw, want := range map[string]string{
 		"":                       `""`,
 		"a=1&b=2":                `"a=1&b=2" a=1 b=2`,
-		"k=v%20w&e=%41+%26&k=2":  `"k=v w&e=A &&k=2" k=v w e=A  k=2`,
+		"k=v%20w&e=%41+%26&k=2":  `"k=v w&e=A &&k=2" k=v w e=A & k=2`,
 		"foo&bar=":               `"foo&bar=" foo= bar=`,
 		"x=%zz&y=%4":             `"x=%zz&y=%4" x=%zz y=%4`,
-		"a=1%26status%3DPending": `"a=1&status=Pending" a=1 status=Pending`,
-		"a=b=c":                  `"a=b=c" a=b=c`,
+		"a=1%26status%3DPending": `"a=1&status=Pending" a=1&status=Pending`,
+
+		"a=b=c": `"a=b=c" a=b=c`,
 	} {
 		q := parseQuery(raw)
 		got := fmt.Sprintf("%q", q.Text)
@@ -171,7 +172,7 @@ func TestQuery(t *testing.T) {
 
 // Decoding never grows a text, and does not change a text without escapes.
 func FuzzQuery(f *testing.F) {
-	for _, s := range []string{"", "a=1&b=2", "%41%zz%4", "+++", "%00", "a&&=&b"} {
+	for _, s := range []string{"", "a=1&b=2", "%41%zz%4", "+++", "%00", "%26a%26", "a&&=&b"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, raw string) {
@@ -179,12 +180,12 @@ func FuzzQuery(f *testing.F) {
 		if len(q.Text) > len(raw) || !strings.ContainsAny(raw, "%+") && q.Text != raw {
 			t.Fatalf("%q became %q", raw, q.Text)
 		}
+		if len(q.Params) > strings.Count(raw, "&")+1 {
+			t.Fatalf("%q gave %+v", raw, q.Params)
+		}
 		n := 0
 		for _, p := range q.Params {
 			n += len(p.Name) + len(p.Value)
-			if strings.Contains(p.Name, "=") || strings.Contains(p.Name+p.Value, "&") {
-				t.Fatalf("%q gave %+v", raw, p)
-			}
 			if v, ok := q.Lookup(p.Name); !ok ||
 				v != p.Value && q.Params[slices.IndexFunc(q.Params, func(o QueryParam) bool {
 					return o.Name == p.Name

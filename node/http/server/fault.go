@@ -18,6 +18,7 @@ type faultKind uint8
 const (
 	faultParsing faultKind = iota
 	faultHeader
+	faultTarget
 	faultBody
 	faultFull
 	faultCoding
@@ -120,6 +121,8 @@ func (f *fault) fill(resp *Response) {
 	switch f.kind {
 	case faultHeader:
 		odata(resp, 431, "RequestHeaderTooLarge", f.message)
+	case faultTarget:
+		odata(resp, 414, "RequestTargetTooLong", f.message)
 	case faultFull:
 		odata(resp, 503, "TooManyUnfinishedRequests", f.message)
 		resp.Set("retry-after", "1")
@@ -146,7 +149,7 @@ func (f *fault) count(c *counters) {
 	switch f.kind {
 	case faultParsing, faultCoding, faultExpectation:
 		c.parsing.Add(1)
-	case faultHeader:
+	case faultHeader, faultTarget:
 		c.headerTooLarge.Add(1)
 	case faultFull: // the request itself is right
 	default:

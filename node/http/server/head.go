@@ -59,7 +59,7 @@ func (h *head) parse(buf []byte, lim *Limits) (bool, *fault) {
 		if h.trickles(buf) {
 			return false, nil
 		}
-		if ok, f := h.requestLine(buf); !ok {
+		if ok, f := h.requestLine(buf, lim); !ok {
 			return false, endless(f, len(buf), maxTarget)
 		}
 		h.stage = stageFirstHeader
@@ -91,7 +91,7 @@ func (h *head) trickles(buf []byte) bool {
 
 // requestLine parses "METHOD target HTTP/1.1\r\n", where leading line ends are skipped and the
 // version may be missing (HTTP/0.9).
-func (h *head) requestLine(buf []byte) (bool, *fault) {
+func (h *head) requestLine(buf []byte, lim *Limits) (bool, *fault) {
 	i := h.pos
 	for i < len(buf) && (buf[i] == '\r' || buf[i] == '\n') {
 		i++
@@ -110,9 +110,15 @@ func (h *head) requestLine(buf []byte) (bool, *fault) {
 	from := i
 	i, ok, f = scanTarget(buf, i, connect)
 	if !ok {
+		if f == nil {
+			f = lim.checkTarget(len(buf) - from)
+		}
 		if f == nil && len(buf)-from > maxTarget {
 			f = &fault{kind: faultHeader, message: "Request target is too large"}
 		}
+		return false, f
+	}
+	if f := lim.checkTarget(i - from); f != nil {
 		return false, f
 	}
 	h.target = span{from, i}

@@ -117,7 +117,8 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			sess.Back() // the library knows whether the client is still there
 		}
 		if err := resp.Check(); err != nil {
-			h.srv.log().Error("handler made an invalid response", "target", req.Target, "err", err)
+			h.srv.log().Error("handler made an invalid response",
+				"interface", iface.Name, "err", err)
 			odata(&resp, 500, "InternalError", err.Error())
 		}
 	}
@@ -150,6 +151,9 @@ func fromHTTP2(r *http.Request, lim *Limits, mem *claim) (*Request, *fault) {
 	}
 	// a few bytes on the wire may be megabytes here, and would stay until the client has the answer
 	clear(r.Header)
+	if f := lim.checkTarget(len(req.Target)); f != nil {
+		return nil, f
+	}
 	if len(req.Fields) > lim.Headers {
 		return nil, tooManyHeaders(lim)
 	}
@@ -160,8 +164,7 @@ func fromHTTP2(r *http.Request, lim *Limits, mem *claim) (*Request, *fault) {
 			return nil, keyTooLarge(f.Name[:1+lim.Header.Bytes], lim)
 		}
 		if len(f.Value) > lim.Header.Bytes {
-			// CCF names the value here, not the header
-			return nil, valueTooLarge(f.Value[:1+lim.Header.Bytes], lim)
+			return nil, valueTooLarge(f.Name, lim) // CCF quotes the value, which may be a token
 		}
 	}
 	if r.ContentLength > int64(lim.Body.Bytes) {

@@ -27,6 +27,7 @@ type Limit struct {
 type Limits struct {
 	Body       Limit // one request body
 	Header     Limit // each header name and each header value
+	Target     Limit // path and query; a bound of 1 MiB holds whatever it says
 	Headers    int   // distinct header names
 	SoftCap    int   // above it, sessions are answered 503
 	HardCap    int   // above it, connections are closed at once
@@ -94,7 +95,7 @@ const (
 	writeTimeout     = 60 * time.Second // for a client that does not read its answers
 	// for an HTTP/2 stream without progress: enough for a handler and the wait for commit
 	streamTime = 4 * time.Minute
-	// CCF does not bound the request target separately; without a bound it would grow without end
+	// without Limits.Target, a request target would grow without end
 	maxTarget      = 1 << 20
 	longHeaders    = 8
 	ordinaryHeader = 1 << 10
@@ -108,6 +109,17 @@ const (
 	writeBufferSize       = 1 << 10
 	maxRetainedBufferSize = 16 << 10 // for answers; a larger buffer is freed when they are sent
 )
+
+// checkTarget refuses a request target of this length if it is over the operator's limit.
+func (l *Limits) checkTarget(length int) *fault {
+	if l.Target.Text == "" || length <= l.Target.Bytes {
+		return nil
+	}
+	return &fault{
+		kind:    faultTarget,
+		message: "HTTP request target is too long (max size allowed: " + l.Target.Text + ")",
+	}
+}
 
 func (l Limits) withDefaults() Limits {
 	or := func(v *int, d int) {

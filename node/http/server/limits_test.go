@@ -20,7 +20,10 @@ func TestLimits(t *testing.T) {
 	s, addr := serveOn(t, nodeInterface(), echo)
 	small := &Interface{
 		Name: "small", Authority: AuthorityNode,
-		Limits: Limits{Body: Limit{1024, "1KB"}, Header: Limit{512, "512B"}, Headers: 16},
+		Limits: Limits{
+			Body: Limit{1024, "1KB"}, Header: Limit{512, "512B"}, Headers: 16,
+			Target: Limit{100, "100B"},
+		},
 	}
 	smallAddr := listenOn(t, s, small)
 	header := func(name, value string) string {
@@ -63,6 +66,9 @@ func TestLimits(t *testing.T) {
 		{"small: body over", smallAddr, post(1025), 413, "(max size allowed: 1KB)"},
 		{"small: value at limit", smallAddr, header("x-a", h[:512]), 200, ""},
 		{"small: value over", smallAddr, header("x-a", h[:513]), 431, "(max size allowed: 512B)"},
+		{"small: target at limit", smallAddr, "GET /?" + h[:98] + " HTTP/1.1\r\n\r\n", 200, ""},
+		{"small: target over", smallAddr, "GET /?" + h[:99] + " HTTP/1.1\r\n\r\n", 414, "RequestTargetTooLong"},
+		{"small: target without end", smallAddr, "GET /" + h[:200], 414, "(max size allowed: 100B)"},
 		{"small: 16 headers", smallAddr, many(16, distinct), 200, ""},
 		{"small: 17 headers", smallAddr, many(17, distinct), 431, "(max number allowed: 16)"},
 		{"too many lines of one name", addr, many(maxHeaderLines+1, same), 431, "Request head is too large"},
@@ -88,7 +94,7 @@ func TestLimits(t *testing.T) {
 	m := s.Metrics().Interfaces
 	fixture.Equal(t, m["main"].Errors, Errors{Parsing: 0, HeaderTooLarge: 9, BodyTooLarge: 2},
 		"counters of main")
-	fixture.Equal(t, m["small"].Errors, Errors{Parsing: 0, HeaderTooLarge: 2, BodyTooLarge: 1},
+	fixture.Equal(t, m["small"].Errors, Errors{Parsing: 0, HeaderTooLarge: 4, BodyTooLarge: 1},
 		"counters of small")
 }
 

@@ -265,7 +265,7 @@ func TestHTTP2(t *testing.T) {
 	}
 	long := strings.Repeat("v", DefaultMaxHeader+1)
 	if resp, body := do("GET", "/x", nil, "x-a", long); resp.StatusCode != 431 ||
-		!strings.Contains(body, "Header value for '"+long+"' is too large") {
+		!strings.Contains(body, "Header value for 'x-a' is too large") {
 		t.Errorf("value over: %d %.100s", resp.StatusCode, body)
 	}
 	if got := s.Metrics().Interfaces["h2"]; got.Errors != (Errors{

@@ -275,7 +275,7 @@ func registerPublic(a *app.App) {
 	}, app.Auth(app.UserCOSESign1), app.Summary("The content of a signed request"),
 		text(http.StatusOK, "The content"))
 	a.Handle("GET", "/log/request_query", func(c *app.Ctx) error {
-		return c.Text(http.StatusOK, c.QueryText())
+		return c.Text(http.StatusOK, c.RawQuery())
 	}, app.Auth(app.NoAuth), app.ReadOnly(), app.Forward(app.ForwardNever),
 		app.Summary("The query as the application sees it"), text(http.StatusOK, "The query"))
 }

@@ -83,6 +83,13 @@ func TestNormalForm(t *testing.T) {
 		`"js_module":"lib/m.js"`, `"name":"/lib/m.js"`, `"name":"/lib/y.js"`)
 }
 
+func TestModulesKeepTheirOrder(t *testing.T) {
+	s := start(t, 1)
+	const installed = `{"metadata":{"endpoints":{}},"modules":[{"name":"/z.js","module":""},{"name":"/a.js","module":""}]}`
+	s.install(installed)
+	s.get("/custom_endpoints").Must(200).Text(installed)
+}
+
 // A template that matches every path hides none of them, so that something else can still be
 // installed.
 func TestEndpointsOfTheProgramStay(t *testing.T) {

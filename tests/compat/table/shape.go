@@ -20,6 +20,10 @@ type Shape any
 // variable replaces the names of members that are data: ids, numbers, addresses.
 const variable = "*"
 
+// AddedMember is in every proposal since CCF 7.0.2, and in no recording. It is not compared, or no
+// answer with a proposal would match, and other differences in them would not show.
+const AddedMember = "ballotSubmitters"
+
 var isData = regexp.MustCompile(`^([0-9a-f]{16,}|[0-9.]+|https?://.*)$`)
 
 // Judge makes an answer comparable.
@@ -148,7 +152,7 @@ func differs(at string, want, got Shape) string {
 
 func differsObject(at string, want, got map[string]any) string {
 	for name := range got {
-		if _, ok := want[name]; !ok && name != variable {
+		if _, ok := want[name]; !ok && name != variable && name != AddedMember {
 			return "body" + at + "/" + name + " is too much"
 		}
 	}

@@ -14,7 +14,7 @@ var globalChecks = []check{
 		t.is(`[...new Uint8Array(ccf.strToBuf("aé€😀"))]`,
 			"[97,195,169,226,130,172,240,159,152,128]",
 			`[...new Uint8Array(ccf.strToBuf("\ud800"))]`, "[237,160,128]",
-			`ccf.strToBuf("a\0b").byteLength`, "1",
+			`ccf.strToBuf("a\0b").byteLength`, "3",
 			`ccf.bufToStr(new Uint8Array([97, 0, 98]).buffer)`, `"a\0b"`,
 			`ccf.bufToStr(new Uint8Array([97, 255, 98]).buffer)`, `"a\ufffdb"`,
 			`ccf.bufToStr(ccf.strToBuf("")).length`, "0")

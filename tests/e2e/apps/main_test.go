@@ -31,7 +31,7 @@ const checklistSize = 76
 
 // differs are the checks whose answers here differ from the checklist's, as corrected by
 // recordings. The reasons are in docs/CCF_COMPATIBILITY.md.
-var differs = []int{12, 27, 28, 41, 56, 62, 65, 68, 72}
+var differs = []int{12, 16, 25, 27, 28, 41, 45, 56, 62, 65, 68, 72}
 
 // partly are checks that cannot be done completely yet, with the missing part.
 var partly = map[int]string{

@@ -42,9 +42,9 @@ var requestChecks = []check{
 				delete(got.Headers, h)
 			}
 			want := requestObject{
-				Headers: map[string]string{"host": host, "x-some": "Thing"}, Query: "x=1&y=a b",
+				Headers: map[string]string{"host": host, "x-some": "Thing"}, Query: "x=1&y=a%20b",
 				Path: "/app/echo/bar", Method: method,
-				Hostname: host, Route: "/app/echo/{foo}", URL: "/app/echo/bar?x=1&y=a b",
+				Hostname: host, Route: "/app/echo/{foo}", URL: "/app/echo/bar?x=1&y=a%20b",
 				Params: map[string]string{"foo": "bar"},
 				Body:   map[string]any{}, Caller: map[string]any{"policy": "no_auth"},
 			}

@@ -21,7 +21,7 @@ var responseChecks = []check{
 			{`"text"`, "text", plain}, {`""`, "", plain}, {`{ a: 1 }`, `{"a":1}`, document}, {`[1, "x"]`, `[1,"x"]`, document}, {`1.5`, "1.5", document},
 			{`null`, "null", document}, {`true`, "true", document}, {`ccf.strToBuf("bytes")`, "bytes", octets},
 			{`new Uint8Array(ccf.strToBuf("bytes"), 1, 3)`, "yte", octets}, {`new Uint16Array(2)`, "\x00\x00\x00\x00", octets}, {`new ArrayBuffer(0)`, "", octets},
-			{`new DataView(ccf.strToBuf("x"))`, "{}", document}, {`() => 1`, "undefined", document},
+			{`new DataView(ccf.strToBuf("x"))`, "x", octets}, {`() => 1`, "undefined", document},
 		} {
 			t.js("return { body: "+c[0]+" }").Must(200).Text(c[1]).Has("Content-Type", c[2])
 		}

@@ -188,10 +188,6 @@ func (r *running) signatures() []probe {
 			code: "InvalidAuthenticationInfo", text: "Content type is not set to application/cose",
 		},
 		probe{
-			name: "no version", path: "/gov/members/proposals:create", body: good, status: 400,
-			code: "MissingApiVersionParameter",
-		},
-		probe{
 			name: "strange version", path: "/gov/members/proposals:create?api-version=9",
 			body: good, status: 400, code: "UnsupportedApiVersionValue",
 		},

@@ -65,14 +65,14 @@ func (t *tester) life(version string, proposer, voter *peer) {
 		r := post(proposer, createPath+query,
 			t.handmade(m[0], t.full(m[0], cose.ES384), text)).Must(200)
 		id := r.Str("proposalId")
-		r.Is(openView(id, m[0], 0))
+		r.Is(openView(id, m[0]))
 		ballot := func(p *peer, m *member) *reply {
 			header := append(t.full(m, cose.ES384), pair{"ccf.gov.msg.proposal_id", id})
 			header[2].value = "ballot"
 			return post(p, ballotPath(id, m.id)+":submit"+query,
 				t.handmade(m, header, []byte(`{"ballot":"`+yes+`"}`)))
 		}
-		ballot(proposer, m[1]).Must(200).Is(openView(id, m[0], 1))
+		ballot(proposer, m[1]).Must(200).Is(openView(id, m[0], m[1]))
 		t.accepted(ballot(voter, m[0]))
 		for _, p := range t.peers {
 			t.getAt(p, "/gov/members/proposals/"+id+query).Must(200).Contains(`"Accepted"`)

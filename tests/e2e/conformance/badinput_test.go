@@ -189,7 +189,7 @@ func TestEndlessScripts(t *testing.T) {
 	})
 	id := tt.open()
 	tt.turnTo(tt.primary())
-	tt.vote(m[0], id, loop+yes).Must(200).Is(openView(id, m[0], 1))
+	tt.vote(m[0], id, loop+yes).Must(200).Is(openView(id, m[0], m[0]))
 	tt.withdraw(m[0], id).Must(200)
 }
 

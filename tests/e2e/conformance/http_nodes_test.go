@@ -142,7 +142,8 @@ func (t *tester) withPending(f func(p *peer)) {
 
 var govPageChecks = []check{
 	{46, "versions", func(t *tester) {
-		t.get("/gov/service/info").Refused(400, "MissingApiVersionParameter")
+		t.get("/gov/service/info").Must(200)
+		t.get("/gov/service/javascript-app?api-version=latest").Must(200)
 		t.get("/gov/service/info?api-version=1999").Refused(400, "UnsupportedApiVersionValue")
 	}},
 	{47, "application", func(t *tester) {

@@ -42,7 +42,10 @@ const (
 
 // differs has the checks, as CHECKLIST NUMBER, whose answers here differ from CCF's. The reasons
 // are in docs/CCF_COMPATIBILITY.md.
-var differs = []string{"governance 74", "governance 83", "http 5", "http 12", "http 62", "http 65"}
+var differs = []string{
+	"governance 1", "governance 74", "governance 83", "http 5", "http 12", "http 46", "http 62",
+	"http 65",
+}
 
 func runGroups(t *testing.T, groups []group) {
 	for _, g := range groups {

@@ -3,6 +3,7 @@ package conformance
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"concordat/governance/constitution"
@@ -12,9 +13,19 @@ import (
 
 var unknownID = strings.Repeat("0123456789abcdef", 4)
 
-func openView(id string, proposer *member, ballots int) string {
-	return fmt.Sprintf(`{"ballotCount":%d,"proposalId":%q,"proposalState":"Open","proposerId":%q}`,
-		ballots, id, proposer.id)
+func openView(id string, proposer *member, voters ...*member) string {
+	return fmt.Sprintf(`{%s,"proposalId":%q,"proposalState":"Open","proposerId":%q}`,
+		ballotsOf(voters...), id, proposer.id)
+}
+
+// ballotsOf returns the members of a proposal's JSON that tell who voted.
+func ballotsOf(voters ...*member) string {
+	var ids []string
+	for _, m := range voters {
+		ids = append(ids, `"`+m.id+`"`)
+	}
+	slices.Sort(ids)
+	return fmt.Sprintf(`"ballotCount":%d,"ballotSubmitters":[%s]`, len(ids), strings.Join(ids, ","))
 }
 
 var proposalChecks = []check{
@@ -38,7 +49,7 @@ var proposalChecks = []check{
 	}},
 	{20, "answer_to_a_proposal", func(t *tester) {
 		r := t.propose(t.members[1], harmless()).Must(200)
-		r.Is(openView(r.Str("proposalId"), t.members[1], 0))
+		r.Is(openView(r.Str("proposalId"), t.members[1]))
 	}},
 	{21, "proposal_and_actions_read_back", func(t *tester) {
 		text := " {\t\"actions\": [ {\"name\":\"remove_user\",\"args\":{\"user_id\":\"" +
@@ -62,7 +73,7 @@ var proposalChecks = []check{
 		t.withdraw(t.members[1], id).Refused(403, "AuthorizationFailed")
 		for range 2 {
 			r := t.withdraw(t.members[0], id).Must(200)
-			r.Is(strings.Replace(openView(id, t.members[0], 0), "Open", "Withdrawn", 1))
+			r.Is(strings.Replace(openView(id, t.members[0]), "Open", "Withdrawn", 1))
 		}
 		t.vote(t.members[0], id, yes).Refused(400, "ProposalNotOpen")
 	}},
@@ -76,12 +87,12 @@ var proposalChecks = []check{
 				cose.RequestHeader{Type: cose.TypeBallot, ProposalID: id},
 				[]byte(payload)).Refused(400, "InvalidInput")
 		}
-		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0], 0))
+		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
 	}},
 	{26, "the_same_ballot_again", func(t *tester) {
 		id := t.open()
 		for range 2 {
-			t.vote(t.members[1], id, yes).Must(200).Is(openView(id, t.members[0], 1))
+			t.vote(t.members[1], id, yes).Must(200).Is(openView(id, t.members[0], t.members[1]))
 		}
 		t.vote(t.members[1], id, no).Refused(400, "VoteAlreadyExists")
 	}},
@@ -104,18 +115,19 @@ var proposalChecks = []check{
 		} {
 			t.vote(t.members[0], id, ballot).Refused(500, "InternalError")
 		}
-		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0], 0))
+		t.gov("/gov/members/proposals/" + id).Is(openView(id, t.members[0]))
 	}},
 	{32, "majority_of_the_default_constitution", func(t *tester) {
 		id := t.open()
 		t.vote(t.members[0], id, no).Must(200)
 		t.vote(t.members[1], id, no).Must(200)
-		t.vote(t.members[2], id, yes).Must(200).Is(openView(id, t.members[0], 3))
+		t.vote(t.members[2], id, yes).Must(200).Is(openView(id, t.members[0],
+			t.members[:3]...))
 		id = t.open()
 		t.vote(t.members[0], id, yes).Must(200)
 		r := t.accepted(t.vote(t.members[1], id, yes))
-		r.Is(fmt.Sprintf(`{"ballotCount":2,"finalVotes":{%q:true,%q:true},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
-			t.members[0].id, t.members[1].id, id, t.members[0].id))
+		r.Is(fmt.Sprintf(`{%s,"finalVotes":{%q:true,%q:true},"proposalId":%q,"proposalState":"Accepted","proposerId":%q,"voteFailures":{}}`,
+			ballotsOf(t.members[:2]...), t.members[0].id, t.members[1].id, id, t.members[0].id))
 	}},
 	{37, "second_action_throws", func(t *tester) {
 		u := stranger(t, "user of a failed proposal")
@@ -142,8 +154,8 @@ var proposalChecks = []check{
 		id := t.open()
 		t.vote(t.members[0], id, yes).Must(200)
 		t.pass(action{"set_constitution", args{"constitution": constitution.Development()}})
-		t.gov("/gov/members/proposals/" + id).Is(strings.Replace(openView(id, t.members[0], 1),
-			"Open", "Dropped", 1))
+		t.gov("/gov/members/proposals/" + id).Is(strings.Replace(
+			openView(id, t.members[0], t.members[0]), "Open", "Dropped", 1))
 		t.vote(t.members[1], id, yes).Refused(400, "ProposalNotOpen", "dropped")
 	}},
 	{42, "constitutions_that_are_none", badConstitutions},
@@ -182,8 +194,8 @@ func ballotThrows(t *tester) {
 	m := t.members
 	t.vote(m[0], id,
 		`export function vote() { throw new Error("not my day"); }`).Must(200).Is(openView(id,
-		m[0], 1))
-	t.vote(m[1], id, yes).Must(200).Is(openView(id, m[0], 2))
+		m[0], m[0]))
+	t.vote(m[1], id, yes).Must(200).Is(openView(id, m[0], m[0], m[1]))
 	r := t.accepted(t.vote(m[2], id, yes))
 	r.At("Error: not my day", "voteFailures", m[0].id, "reason")
 	votes := fixture.Encode(t, r.Value("finalVotes"))

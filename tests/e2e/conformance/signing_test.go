@@ -77,7 +77,8 @@ func harmless() string {
 
 var signingChecks = []check{
 	{1, "no_api_version", func(t *tester) {
-		t.get("/gov/service/info").Refused(400, "MissingApiVersionParameter")
+		t.get("/gov/service/info").Must(200)
+		t.get("/gov/service/javascript-app?api-version=latest").Must(200)
 	}},
 	{2, "unknown_api_version", func(t *tester) {
 		t.get("/gov/service/info?api-version=2020-01-01").Refused(400,
@@ -175,11 +176,12 @@ var signingChecks = []check{
 		t.withdraw(t.members[0], short).Refused(400, "InvalidResourceName")
 	}},
 	{109, "authentication_before_version", func(t *tester) {
-		t.post(createPath, nil, []byte("nothing signed")).Refused(401, "InvalidAuthenticationInfo")
+		t.post(createPath+"?api-version=1999", nil,
+			[]byte("nothing signed")).Refused(401, "InvalidAuthenticationInfo")
 		m := t.members[0]
 		body := t.handmade(m, t.full(m, cose.ES384), []byte(harmless()))
-		t.post(createPath, http.Header{"Content-Type": {typeCOSE}}, body).Refused(400,
-			"MissingApiVersionParameter")
+		t.post(createPath+"?api-version=1999", http.Header{"Content-Type": {typeCOSE}},
+			body).Refused(400, "UnsupportedApiVersionValue")
 	}},
 }
 

@@ -43,7 +43,7 @@ var (
 		406, 200, "typed handlers in Go honour the accept header, as CCF's C++ applications do; answers of scripts go out as they are, as in CCF",
 	}
 	repeated = &difference{
-		200, 404, "of a parameter that comes twice the node takes the first, as CCF's C++ applications do; the sample in JavaScript, which splits the query itself, the last",
+		200, 404, "of a parameter that comes twice the node takes the first, as CCF's C++ applications do; the sample in JavaScript the last",
 	}
 	extra  = &difference{200, 404, "the issuer of COSE signatures is not told to scripts"}
 	policy = func(status int) *difference {
@@ -260,7 +260,8 @@ var historyRequests = []request{
 	get("/app/log/private/historical/range?id=99"),
 	get("/app/log/private/historical/range?id=20&from_seqno=5&to_seqno=4"),
 	get("/app/log/private/historical/range?id=20&to_seqno=99999999"),
-	get("/app/log/private/historical/range?id=20&from_seqno=x").differs(throws(400)),
+	get("/app/log/private/historical/range?id=20&from_seqno=x").differs(
+		&difference{400, 400, "each sample has its own words for a parameter that is no number"}),
 	get("/app/log/private/historical/range").differs(throws(400)),
 	get("/app/log/public/historical/range?id=21&from_seqno={seqno:h1}&to_seqno={seqno:h4}").polled(),
 	get("/app/log/private/historical/sparse?id=20&seqnos={seqno:h1},{seqno:h3}").polled(),

@@ -14,7 +14,8 @@ import (
 // During the recovery members removed the keys that the new shares need. The node reports that,
 // waits, and opens the service once members have corrected it.
 func TestMembersMendWhatKeepsTheServiceClosed(t *testing.T) {
-	for name, key := range map[string]any{"no keys": nil, "a bad key": "this is no key"} {
+	const badKey = "-----BEGIN RSA PUBLIC KEY-----\nAAAA\n-----END RSA PUBLIC KEY-----\n"
+	for name, key := range map[string]any{"no keys": nil, "a bad key": badKey} {
 		t.Run(name, func(t *testing.T) {
 			s := consortium(t, 2, "", "", "")
 			first := fallen(s, 6)

@@ -68,7 +68,7 @@ func (w *world) ask(method, url string, header ...string) *service.Reply {
 func (w *world) newest(after ledger.Seqno) (url string, name snapshot.Name) {
 	w.Helper()
 	service.Wait(w, fmt.Sprintf("a snapshot after %d", after), func() bool {
-		r := w.ask("GET", fmt.Sprintf("%s/node/snapshot?since=%d", w.node.URL, after))
+		r := w.ask("GET", fmt.Sprintf("%s/node/snapshot?since=%d", w.node.URL, after+1))
 		if r.Status == http.StatusNotFound {
 			r.Contains("This node has no committed snapshots since")
 			return false
