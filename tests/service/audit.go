@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -101,16 +103,82 @@ func nodeLedgers(root string) (dirs []string, err error) {
 	return dirs, err
 }
 
-// auditLedger audits what a node has. That may begin after a snapshot, and end without a signature.
+// auditLedger audits what a node has. That may end without a signature.
 func auditLedger(dir string) (*audit.Report, error) {
-	report, err := audit.Verify([]string{dir}, audit.Options{Partial: true})
+	var o audit.Options
+	files := dir
+	if tail := afterLastGap(dir); tail != nil {
+		var err error
+		if files, err = linkFiles(dir, tail); err != nil {
+			return nil, err
+		}
+		defer os.RemoveAll(files)
+		if o.ServiceCert, err = serviceCertOf(filepath.Dir(dir)); err != nil {
+			return nil, err
+		}
+		o.Partial = true
+	}
+	report, err := audit.Verify([]string{files}, o)
 	if err != nil {
 		return nil, fmt.Errorf("the audit of %s: %w", dir, err)
 	}
-	if report.Altered() {
+	if report.Altered() && report.Signatures > 0 {
 		return nil, fmt.Errorf("the audit of %s: %v", dir, report.Findings)
 	}
 	return report, nil
+}
+
+// afterLastGap returns the files after the last gap in a ledger, nil if it is whole. A node that
+// starts from a snapshot has such a gap until it has copied the older files.
+func afterLastGap(dir string) (tail []string) {
+	names := map[string]chunk.Name{}
+	list, _ := os.ReadDir(dir) // the audit reports an error
+	for _, e := range list {
+		if name, ok := chunk.ParseName(e.Name()); ok && !name.Ignored {
+			names[e.Name()] = name
+		}
+	}
+	byFirst := func(a, b string) int { return cmp.Compare(names[a].First, names[b].First) }
+	sorted := slices.SortedFunc(maps.Keys(names), byFirst)
+	next := ledger.Seqno(1) // 0 after a file whose name has no end
+	for i, file := range sorted {
+		name := names[file]
+		if next != 0 && name.First > next {
+			tail = sorted[i:]
+		}
+		if next = name.Last + 1; name.Last == 0 {
+			next = 0
+		}
+	}
+	return tail
+}
+
+// linkFiles returns a new folder with some files of another one.
+func linkFiles(dir string, files []string) (string, error) {
+	to, err := os.MkdirTemp(filepath.Dir(dir), "audit-")
+	for _, file := range files {
+		if err == nil {
+			err = os.Link(filepath.Join(dir, file), filepath.Join(to, file))
+		}
+	}
+	return to, err
+}
+
+// serviceCertOf reads the service's certificate that the configuration in a node's folder names.
+func serviceCertOf(nodeDir string) ([]byte, error) {
+	var config struct {
+		Command struct {
+			File string `json:"service_certificate_file"`
+		}
+	}
+	if text, err := os.ReadFile(filepath.Join(nodeDir, "config.json")); err == nil {
+		_ = json.Unmarshal(text, &config) // the default applies to any other configuration
+	}
+	path := cmp.Or(config.Command.File, "service_cert.pem")
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(nodeDir, path)
+	}
+	return os.ReadFile(path)
 }
 
 // nodeLedger is a ledger folder that passed the audit.
@@ -119,64 +187,83 @@ type nodeLedger struct {
 	report *audit.Report
 }
 
-// replayAndFollow runs the auditor's replay, and a follower that has the newest certificate. If
-// members opened all recoveries by vote, the certificate of the first service must do as well.
+// replayAndFollow runs the auditor's replay, a follower of the first service, and one of the newest
+// that was opened. A follower may stop at a recovery that members did not open by vote, but must
+// not refuse it.
 func (l nodeLedger) replayAndFollow() error {
 	scratch, err := os.MkdirTemp("", "concordat-audit-")
 	if err != nil {
 		return err
 	}
 	defer os.RemoveAll(scratch)
-	first, voted, err := l.services()
+	s, err := l.services()
 	if err != nil {
 		return err
 	}
-	certs := []string{l.report.Service.Cert}
-	if l.report.Services > 1 && voted {
-		certs = append(certs, first)
-	}
-	err = runCommand("ledger", "show", l.dir, "--governance", "--replay", "--allow-unproven")
-	for i, cert := range certs {
+	err = runCommand(0, "ledger", "show", l.dir, "--governance", "--replay", "--allow-unproven")
+	for i, cert := range slices.Compact([]string{s.first, cmp.Or(s.opened, s.first)}) {
+		tolerated := 0
+		if s.recovering || s.unattended && cert != s.opened {
+			tolerated = exitNotReady
+		}
 		to := filepath.Join(scratch, fmt.Sprint("follower", i))
 		err = errors.Join(err, os.WriteFile(to+".pem", []byte(cert), 0o644),
-			runCommand("follow", l.dir, "--uncommitted", "--once", "--accept-node-signatures",
-				"--service-cert", to+".pem", "--to", to))
+			runCommand(tolerated, "follow", l.dir, "--uncommitted", "--once",
+				"--accept-node-signatures", "--service-cert", to+".pem", "--to", to))
 	}
 	return err
 }
 
-// services returns the certificate of the first service. voted reports whether the newest one is
-// open, under a signature, and no recovery could go without a vote.
-func (l nodeLedger) services() (first string, voted bool, err error) {
+const exitNotReady = 3
+
+// services is what the signed part of a ledger says about its services.
+type services struct {
+	first      string // the certificate of the first one
+	opened     string // that of the newest recovered one that was open
+	recovering bool   // the newest one is recovered, and not open
+	unattended bool   // some recovery could go without a vote
+}
+
+func (l nodeLedger) services() (s services, err error) {
 	d, err := chunk.OpenDir(l.dir)
 	if err != nil {
-		return "", false, err
+		return s, err
 	}
-	var service tables.ServiceInfo
-	var config tables.ServiceConfig
-	unattended := false
-	err = d.WalkParsed(1, func(e *ledger.Entry, _ chunk.Item) (err error) {
+	err = d.WalkParsed(1, func(e *ledger.Entry, _ chunk.Item) error {
 		if e.Seqno > l.report.LastSigned.Seqno {
 			return nil
 		}
-		if row, ok := e.Public.Writes.Single(tables.ServiceInfoTable); ok {
-			err = json.Unmarshal(row, &service)
-			first = cmp.Or(first, service.Cert)
-		}
-		if row, ok := e.Public.Writes.Single(tables.ServiceConfigTable); ok {
-			err = errors.Join(err, json.Unmarshal(row, &config))
-			unattended = unattended || config.UnattendedRecovery
-		}
-		return err
+		return s.read(e.Public.Writes)
 	})
-	return first, service.Status == tables.ServiceOpen && !unattended, err
+	return s, err
 }
 
-// runCommand runs a command of the product in this process. An error has its output.
-func runCommand(args ...string) error {
+func (s *services) read(writes ledger.WriteSet) (err error) {
+	if row, ok := writes.Single(tables.ServiceInfoTable); ok {
+		var service tables.ServiceInfo
+		err = json.Unmarshal(row, &service)
+		s.first = cmp.Or(s.first, service.Cert)
+		recovered := service.PreviousServiceIdentityVersion != nil
+		s.recovering = recovered && service.Status != tables.ServiceOpen
+		if recovered && !s.recovering {
+			s.opened = service.Cert
+		}
+	}
+	if row, ok := writes.Single(tables.ServiceConfigTable); ok {
+		var config tables.ServiceConfig
+		err = errors.Join(err, json.Unmarshal(row, &config))
+		s.unattended = s.unattended || config.UnattendedRecovery
+	}
+	return err
+}
+
+// runCommand runs a command of the product in this process. It fails with the command's output,
+// unless the exit code is 0 or the tolerated one.
+func runCommand(tolerated int, args ...string) error {
 	var out, log bytes.Buffer
 	std := cli.Stdio{In: strings.NewReader(""), Out: &out, Err: &log}
-	if code := cli.Main(args, std, func(string) string { return "" }); code != 0 {
+	if code := cli.Main(args, std, func(string) string { return "" }); code != 0 &&
+		code != tolerated {
 		const tail = 6000
 		text := objections(out.String()) + log.String()
 		return fmt.Errorf("%s: exit code %d\n%s", strings.Join(args, " "), code,
