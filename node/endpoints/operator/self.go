@@ -56,8 +56,11 @@ func (h *handlers) getState(c *frontend.Context) error {
 		State      State            `json:"state"`
 		Stop       bool             `json:"stop_notice"`
 	}{
-		nil, h.Node.LastSigned(), h.Node.Lineage(), h.Node.ID(), nil, h.Node.Healing(),
+		nil, h.Node.LastSigned(), nil, h.Node.ID(), nil, h.Node.Healing(),
 		h.Node.StartupSeqno(), state, h.Node.StopNotice(),
+	}
+	if _, asked := c.Query.Lookup("lineage"); asked {
+		out.Lineage = h.Node.Lineage()
 	}
 	if state == ReadingPublicLedger || state == ReadingPrivateLedger {
 		done, target := h.Node.Recovered()

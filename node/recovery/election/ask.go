@@ -69,7 +69,7 @@ const NoticePath = "/node/lineage"
 func Network(ctx context.Context, address string) (Candidate, error) {
 	b, err := get(ctx, "https://"+address+"/node/network")
 	if errors.Is(err, errNoLedger) { // the interface has a self-signed certificate
-		b, err = get(ctx, "https://"+address+"/node/state")
+		b, err = get(ctx, "https://"+address+"/node/state?lineage=true")
 	} else if err != nil {
 		b, err = get(ctx, "http://"+address+NoticePath)
 	}
