@@ -186,6 +186,9 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		if a.Name == "add_snp_host_data" { // its two arguments belong together
 			good["security_policy"] = `""`
 		}
+		if a.Name == "set_ca_cert_bundle" { // only the constitution asks for roots
+			good["cert_bundle"] = quoted(cert(t, "root"))
+		}
 		try(good, "")
 		needed := maps.Clone(good)
 		for _, f := range a.Fields {
