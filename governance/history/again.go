@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -290,7 +291,19 @@ func sameJSON(key string, a, b []byte) bool {
 	x, errA := jsondoc.Parse(a)
 	y, errB := jsondoc.Parse(b)
 	return table.Check != nil && errA == nil && errB == nil &&
-		bytes.Equal(x.Canonical().Append(nil), y.Canonical().Append(nil))
+		bytes.Equal(x.Canonical().Append(nil), y.Canonical().Append(nil)) &&
+		maps.Equal(countTokens(a), countTokens(b))
+}
+
+// countTokens counts the tokens of valid JSON. They keep what the canonical form drops: the first
+// value of a repeated name, and the last digits of a long number.
+func countTokens(text []byte) map[json.Token]int {
+	counts, d := map[json.Token]int{}, json.NewDecoder(bytes.NewReader(text))
+	d.UseNumber()
+	for token, err := d.Token(); err == nil; token, err = d.Token() {
+		counts[token]++
+	}
+	return counts
 }
 
 // rowText names what a write set does to one row.
