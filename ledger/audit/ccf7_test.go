@@ -2,7 +2,9 @@ package audit
 
 import (
 	"crypto/rand"
+	"crypto/sha256"
 	"encoding/base64"
+	"slices"
 	"strings"
 	"testing"
 
@@ -173,4 +175,26 @@ func TestRequestsWithoutPayload(t *testing.T) {
 func TestAFindingIsOneLine(t *testing.T) {
 	f := Finding{File: "ledger_\nall signed\x1b[8m", Text: "left out"}
 	fixture.Equal(t, f.String(), `odd: ledger_\nall signed\x1b[8m: left out`)
+}
+
+// A client who chooses claims has the service register a signature as a statement, and gives that a
+// made-up proof. The receipt inside proves the statement, and nothing about that proof.
+func TestAStatementWithAMadeUpProofAccusesNoLedger(t *testing.T) {
+	s := ccf7.New(t, "export function apply() {}", ccf7.Form{})
+	m := fixture.Must(cose.ParseSign1(s.Register(ledger.Digest{1})))(t)
+	proof := fixture.Must(cose.ParseReceipt(m.Marshal()))(t).Proofs[0]
+	proof.Claims = ledger.Digest{2}
+	m.Unprotected = []byte{0xa0}
+	inner := s.Register(sha256.Sum256(m.Marshal()))
+	s.Stop()
+	m = fixture.Must(cose.ParseSign1(
+		fixture.Must(cose.BuildReceipt(m.Marshal(), proof.Marshal()))(t)))(t)
+	m.Unprotected = slices.Concat( // label 394 before the proof
+		[]byte{0xa2, 0x19, 0x01, 0x8a, 0x81, 0x59, byte(len(inner) >> 8), byte(len(inner))},
+		inner, m.Unprotected[1:])
+	name := fixture.Save(t, "receipt.cose", m.Marshal())
+	r := audited(t, Options{ServiceCert: s.Cert, Receipts: []string{name}}, s.Ledger())
+	if r.OK() || r.Altered() || !mentions(r, Unproven, "receipt.cose", "proves nothing") {
+		t.Error(r.Summary())
+	}
 }

@@ -2,6 +2,7 @@ package audit
 
 import (
 	"bytes"
+	"crypto/x509"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -134,12 +135,21 @@ func (c *checker) gave(content []byte) error {
 	if c.trusted == nil {
 		return nil
 	}
-	_, err := receipt.Verify(content, keys.CertPEM(c.trusted.Raw), receipt.Options{})
+	err := gaveReceipt(c.trusted, content)
 	for i := 0; err != nil && i < len(c.services); i++ {
-		if _, other := receipt.Verify(content, keys.CertPEM(c.services[i].Raw),
-			receipt.Options{}); other == nil {
+		if gaveReceipt(c.services[i], content) == nil {
 			return nil
 		}
+	}
+	return err
+}
+
+// gaveReceipt refuses a transparent statement: the receipt inside it does not cover the proof that
+// rootOf reads.
+func gaveReceipt(service *x509.Certificate, content []byte) error {
+	v, err := receipt.Verify(content, keys.CertPEM(service.Raw), receipt.Options{})
+	if err == nil && v.Statement {
+		return errors.New("it is a transparent statement, with a proof that nothing signs")
 	}
 	return err
 }
