@@ -3,6 +3,8 @@
 package pack
 
 import (
+	"bytes"
+	"encoding/asn1"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +22,9 @@ import (
 
 // maxFiles bounds the files of external data, which stay open.
 const maxFiles = 4096
+
+// maxKeyFile is how much of a file is searched for a key.
+const maxKeyFile = 64 << 10
 
 // File is a model as one file. A model without external data has the bytes of its own file.
 type File struct {
@@ -103,7 +108,7 @@ func (f *File) open(location string) (*io.SectionReader, error) {
 }
 
 func (f *File) openBeside(location string) (*io.SectionReader, error) {
-	if !fs.ValidPath(location) || strings.Contains("/"+location, "/.") {
+	if !fs.ValidPath(location) || hidden(location) {
 		return nil, errors.New("the path is hidden, or leaves the folder")
 	}
 	root, err := os.OpenRoot(filepath.Dir(f.name))
@@ -118,16 +123,48 @@ func (f *File) openBeside(location string) (*io.SectionReader, error) {
 	if !info.Mode().IsRegular() { // opening a pipe would wait
 		return nil, errors.New("it is no regular file")
 	}
+	if err := checkTarget(root.Name(), location); err != nil {
+		return nil, err
+	}
 	file, err := root.Open(location)
 	if err != nil {
 		return nil, err
 	}
 	f.opened = append(f.opened, file)
-	head := make([]byte, 1024)
-	if n, _ := file.ReadAt(head, 0); strings.Contains(string(head[:n]), "-----BEGIN ") {
-		return nil, errors.New("it is PEM, which may be a key, and no weights")
+	head := make([]byte, min(info.Size(), maxKeyFile))
+	if n, _ := file.ReadAt(head, 0); mayBeKey(head[:n]) {
+		return nil, errors.New("it is PEM or DER, which may be a key, and no weights")
 	}
 	return io.NewSectionReader(file, 0, info.Size()), nil
+}
+
+func hidden(location string) bool { return strings.Contains("/"+location, "/.") }
+
+// checkTarget refuses a location whose links lead to a hidden file.
+func checkTarget(dir, location string) error {
+	dir, err := filepath.EvalSymlinks(dir)
+	if err != nil {
+		return err
+	}
+	target, err := filepath.EvalSymlinks(filepath.Join(dir, location))
+	if err == nil {
+		target, err = filepath.Rel(dir, target)
+	}
+	if err == nil && hidden(filepath.ToSlash(target)) {
+		return errors.New("it is a link to a hidden file")
+	}
+	return err
+}
+
+// mayBeKey reports whether the beginning of a file has PEM, also in UTF-16, or is one sequence in
+// DER, as keys and PKCS #12 are.
+func mayBeKey(head []byte) bool {
+	const sequence, shortestKey = 0x30, 48
+	if bytes.Contains(bytes.ReplaceAll(head, []byte{0}, nil), []byte("-----BEGIN ")) {
+		return true
+	}
+	rest, err := asn1.Unmarshal(head, new(asn1.RawValue))
+	return err == nil && len(rest) == 0 && len(head) >= shortestKey && head[0] == sequence
 }
 
 // pieces are the parts of a file or a message, in order.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/iotest"
 
@@ -36,17 +37,22 @@ func external(pairs ...string) (m message) {
 	return m.Int(dataLocation, 1)
 }
 
+const pemKey = "-----BEGIN EC PRIVATE KEY-----"
+
 // open writes a model into a folder with data, beside which there is more.
 func open(t *testing.T, model []byte) (*File, error) {
 	dir := filepath.Join(t.TempDir(), "models")
 	fixture.Check(t, os.MkdirAll(filepath.Join(dir, "sub"), 0o700))
 	for name, content := range map[string][]byte{
 		"m.onnx": model, "sub/m.data": weights, "../outside": weights, ".hidden": weights,
-		"key": []byte("-----BEGIN EC PRIVATE KEY-----"),
+		"key": []byte(pemKey), "explained": []byte(strings.Repeat("a line\n", 1000) + pemKey),
+		"utf16": []byte("\xff\xfe" + strings.Join(strings.Split(pemKey, ""), "\x00") + "\x00"),
+		"der":   append([]byte{0x30, 0x81, 0xa4, 2, 1, 1}, make([]byte, 0xa4-3)...),
 	} {
 		fixture.Check(t, os.WriteFile(filepath.Join(dir, name), content, 0o600))
 	}
 	fixture.Check(t, os.Symlink("../outside", filepath.Join(dir, "link")))
+	fixture.Check(t, os.Symlink("../.hidden", filepath.Join(dir, "sub/link")))
 	f, err := Open(filepath.Join(dir, "m.onnx"))
 	if err == nil {
 		t.Cleanup(func() { fixture.Check(t, f.Close()) })
@@ -71,6 +77,7 @@ func TestOnlyWeightsInTheFolderArePacked(t *testing.T) {
 		"../outside": "leaves the folder", "sub/../../outside": "leaves the folder",
 		"/outside": "leaves the folder", "": "leaves the folder", ".hidden": "hidden",
 		"link": "escapes", "sub": "no regular file", "gone": "external_data=False", "key": "PEM",
+		"sub/link": "hidden", "explained": "PEM", "utf16": "PEM", "der": "DER",
 	} {
 		_, err := open(t, adding(external("location", location)))
 		fixture.Fails(t, err, want, location)
