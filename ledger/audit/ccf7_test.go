@@ -198,3 +198,17 @@ func TestAStatementWithAMadeUpProofAccusesNoLedger(t *testing.T) {
 		t.Error(r.Summary())
 	}
 }
+
+// Anybody can take the node's signature out of the last signature transaction.
+func TestANodeSignatureThatIsGoneIsUncovered(t *testing.T) {
+	f := newForge(t)
+	f.sign(nil)
+	for _, want := range []int{4, 3} { // the second signature covers the first
+		f.data()
+		f.add(f.signatureTables().serviceOnly()...)
+		r := f.auditWith(Options{ServiceCert: f.serviceCert})
+		if !r.OK() || len(r.Uncovered) != want {
+			t.Errorf("want %d uncovered parts:\n%s", want, r.Summary())
+		}
+	}
+}
