@@ -217,6 +217,7 @@ func TestAnAuditorFindsAChangedByte(t *testing.T) {
 	p.see("What followed")
 	p.examine("explorer-members")
 
+	service.SkipAudit(t, filepath.Dir(dir), "a byte is flipped")
 	flip(t, dir, changed.Seqno)
 	p = open(t, printed(t, "explore", dir, "--service-cert", cert))
 	p.see("✗ Altered")

@@ -136,6 +136,9 @@ func (p *tab) write(name, text string) {
 func (p *tab) choose(name, option string) {
 	p.Helper()
 	p.focus(name)
+	service.Wait(p, name+" has options", func() bool { // the page fetches them after it is shown
+		return eval[bool](p, "document.activeElement.options.length > 0")
+	})
 	p.do(chromedp.KeyEvent(kb.Home))
 	for range 80 {
 		if strings.HasPrefix(eval[string](p, "document.activeElement.selectedOptions[0].text"), option) {

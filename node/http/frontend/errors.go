@@ -84,7 +84,6 @@ const (
 	CodeNodeCannotHandleRequest           = "NodeCannotHandleRequest"
 	CodeNodeNotRetiredCommitted           = "NodeNotRetiredCommitted"
 	CodeTransactionTooLarge               = "TransactionTooLarge"
-	CodeMissingAPIVersionParameter        = "MissingApiVersionParameter"
 	CodeUnsupportedAPIVersionValue        = "UnsupportedApiVersionValue"
 	CodeInvalidQuote                      = "InvalidQuote"
 	CodeInvalidNodeState                  = "InvalidNodeState"
