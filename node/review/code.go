@@ -1,8 +1,10 @@
 package review
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strings"
 
 	"concordat/governance/diff"
@@ -114,19 +116,41 @@ func endpointRow(endpoint jsondoc.Value) []byte {
 	return jsondoc.Fields(row...).Append(nil)
 }
 
-// normalJSON returns a document as indented lines, in one form for all spellings that JavaScript
-// reads as the same value. A text that is not JSON stays as it is.
+// normalJSON returns a document as indented lines, in one form for all spellings that the default
+// constitution stores as the same value. A text that is not JSON stays as it is.
 func normalJSON(text []byte) string {
 	var value any
-	if json.Unmarshal(text, &value) != nil {
+	d := json.NewDecoder(bytes.NewReader(text))
+	if d.UseNumber(); !json.Valid(text) || d.Decode(&value) != nil {
 		return string(text)
 	}
-	sorted, _ := json.Marshal(value) // it was JSON
+	sorted, _ := json.Marshal(normalNumbers(value)) // it was JSON
 	doc, err := jsondoc.Parse(sorted)
 	if err != nil {
 		return string(text)
 	}
 	return indented(doc)
+}
+
+// normalNumbers turns the numbers in a decoded document into float64, except integers that this
+// would round.
+func normalNumbers(value any) any {
+	switch v := value.(type) {
+	case map[string]any:
+		for name := range v {
+			v[name] = normalNumbers(v[name])
+		}
+	case []any:
+		for i := range v {
+			v[i] = normalNumbers(v[i])
+		}
+	case json.Number:
+		f, err := v.Float64()
+		if err == nil && (math.Abs(f) < 1<<53 || strings.ContainsAny(string(v), ".eE")) {
+			return f
+		}
+	}
+	return value
 }
 
 func indented(doc jsondoc.Value) string { return strings.Join(diff.JSON(doc), "\n") + "\n" }
