@@ -2,11 +2,10 @@ package audit
 
 import (
 	"fmt"
-	"strconv"
 	"strings"
-	"unicode/utf8"
 
 	"concordat/ledger"
+	"concordat/ledger/plain"
 )
 
 // Severity is how serious a finding is.
@@ -56,19 +55,7 @@ func (f Finding) String() string {
 	}
 	b.WriteString(": ")
 	b.WriteString(f.Text)
-	return oneLine(b.String())
-}
-
-// oneLine escapes a text with anything that does not print. Names of files and tables are chosen
-// by the party that is audited.
-func oneLine(s string) string {
-	if utf8.ValidString(s) && !strings.ContainsFunc(s, func(r rune) bool {
-		return !strconv.IsPrint(r)
-	}) {
-		return s
-	}
-	quoted := strconv.Quote(s)
-	return quoted[1 : len(quoted)-1]
+	return plain.Line(b.String()) // the audited party chooses the names of files and tables
 }
 
 // File describes one chunk file.
@@ -232,7 +219,7 @@ func (r *Report) Summary() string {
 	}
 	if e := r.EndsEarly; e != nil {
 		fmt.Fprintf(&b, "ENDS EARLY: %s was left out, and seems to go on from %d\n",
-			oneLine(e.File), e.First)
+			plain.Line(e.File), e.First)
 	}
 	if r.Unsigned != nil {
 		fmt.Fprintf(&b, "NOT SIGNED: %v to %v, from byte %d of %s\n", r.Unsigned.First,
