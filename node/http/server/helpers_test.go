@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -32,7 +33,10 @@ func listenOn(t testing.TB, s *Server, iface *Interface) string {
 	go func() { done <- s.Serve(ln, iface) }()
 	t.Cleanup(func() {
 		s.Close() // never fails
-		fixture.Works(t, <-done, "Serve")
+		// A test that ends at once may close the server before Serve has begun.
+		if err := <-done; !errors.Is(err, errServerClosed) {
+			fixture.Works(t, err, "Serve")
+		}
 	})
 	return ln.Addr().String()
 }

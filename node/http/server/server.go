@@ -105,11 +105,13 @@ func (s *Server) Serve(ln net.Listener, iface *Interface) error {
 	}
 }
 
+var errServerClosed = errors.New("server is closed")
+
 func (s *Server) register(ln net.Listener, iface *Interface) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
-		return errors.New("server is closed")
+		return errServerClosed
 	}
 	if old, ok := s.mu.ifaces[iface.Name]; ok && old != iface {
 		return fmt.Errorf("interface %q is served already", iface.Name)
