@@ -73,7 +73,7 @@ func LaunchWith(t testing.TB, launch Launcher, dir string, config map[string]any
 	t.Cleanup(func() {
 		p.Kill()
 		if t.Failed() {
-			t.Logf("%s says:\n%s", filepath.Base(dir), p.Log())
+			t.Logf("%s (%v) says:\n%s", filepath.Base(dir), p.cmd.ProcessState, p.Log())
 		}
 	})
 	return p

@@ -44,6 +44,9 @@ func serviceLives(t *testing.T, e *sandbox.Enclave) {
 	s.Add(first, drill.Copy{})
 	s.Pass(first, drill.App(), s.Opening())
 	s.WaitOpen()
+	for _, n := range s.Nodes {
+		n.Signal(syscall.SIGPIPE) // as a write to a connection that the peer has closed does
+	}
 	s.Load(s.Leader(), 30)
 	s.Prove(s.Leader(), s.Written(), "")
 	model := uploadModel(t, s)

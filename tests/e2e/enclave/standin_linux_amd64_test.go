@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"os/signal"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,6 +123,8 @@ func standInLoader(args []string) error {
 	for _, e := range m.Env {
 		env = append(env, e.Name+"="+e.Value)
 	}
+	// EGo's loader ignores it too. The node cannot, since its own rt_sigaction has no effect.
+	signal.Ignore(syscall.SIGPIPE)
 	if err := errors.Join(os.Chdir(m.Mounts[0].Source), installFilter()); err != nil {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 
 	"concordat/governance/constitution"
@@ -304,7 +305,7 @@ func (s *Service) Leader() (leader *Node) {
 			ids[v.Primary] = true
 		}
 		if len(ids) != 1 || leader == nil {
-			return fmt.Errorf("primaries %v", maps.Keys(ids))
+			return fmt.Errorf("primaries %v", slices.Sorted(maps.Keys(ids)))
 		}
 		return nil
 	})
