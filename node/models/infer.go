@@ -43,7 +43,9 @@ type Service struct {
 type Runner interface {
 	Ready(v *Version) error
 	Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error
-	Run(ctx context.Context, v *Version, job Job) error
+	RunJob(ctx context.Context, v *Version, job Job) error
+	Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
+		outputs ...string) (map[string]*tensor.Tensor, error)
 }
 
 // calls is what a request keeps of its inferences, in frontend.Context.Kept.
@@ -159,7 +161,7 @@ func (s *Service) compute(ctx context.Context, c *frontend.Context, v *Version,
 	r *protocol.Request, finish func(result) error) error {
 	ctx, stop := c.Session.UntilHangup(ctx)
 	defer stop()
-	err := s.Store.Run(ctx, v, Job{
+	err := s.Store.RunJob(ctx, v, Job{
 		Caller: c.Caller, Inputs: r.Inputs, Outputs: r.Wanted(),
 		Finish: func(m *onnx.Model, computed map[string]*tensor.Tensor) error {
 			outputs := protocol.Tensors(computed)

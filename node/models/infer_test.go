@@ -26,7 +26,7 @@ type echo struct {
 	runs int
 }
 
-func (e *echo) Run(_ context.Context, _ *Version, job Job) error {
+func (e *echo) RunJob(_ context.Context, _ *Version, job Job) error {
 	e.runs++
 	return job.Finish(&onnx.Model{}, job.Inputs)
 }

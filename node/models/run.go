@@ -113,8 +113,22 @@ type Job struct {
 	Finish func(m *onnx.Model, outputs map[string]*tensor.Tensor) error
 }
 
-// Run computes a job. Inputs that do not fit are an onnx.ErrInput.
-func (s *Store) Run(ctx context.Context, v *Version, job Job) error {
+// Run computes the named outputs, or all, for an anonymous caller. Applications in Go reach it
+// through app.App.Host.
+func (s *Store) Run(ctx context.Context, v *Version, inputs map[string]*tensor.Tensor,
+	outputs ...string) (results map[string]*tensor.Tensor, err error) {
+	err = s.RunJob(ctx, v, Job{
+		Inputs: inputs, Outputs: outputs,
+		Finish: func(_ *onnx.Model, computed map[string]*tensor.Tensor) error {
+			results = computed
+			return nil
+		},
+	})
+	return results, err
+}
+
+// RunJob computes a job. Inputs that do not fit are an onnx.ErrInput.
+func (s *Store) RunJob(ctx context.Context, v *Version, job Job) error {
 	waiting, cancel := context.WithTimeout(ctx, s.cfg.Limits.Time)
 	defer cancel()
 	e, err := s.acquire(waiting, v)

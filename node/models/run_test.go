@@ -128,7 +128,7 @@ func TestInferencesKeepTheirLimits(t *testing.T) {
 	w.deploy("m", large)
 	_, err := n.run("m", 100)
 	refusedWith(t, err, CodeMemory, "models.max_run_memory")
-	err = n.Run(t.Context(), w.find("m", ""), Job{})
+	err = n.RunJob(t.Context(), w.find("m", ""), Job{})
 	fixture.Fails(t, err, onnx.ErrInput, "no input")
 
 	n.cfg.Limits.Time = time.Nanosecond

@@ -247,15 +247,11 @@ func zeros(t *testing.T, rows int) map[string]*tensor.Tensor {
 
 // run returns the first number that the default version makes of so many zeros.
 func (n *testNode) run(name string, rows int) (float32, error) {
-	var first float32
-	err := n.Run(n.w.t.Context(), n.w.find(name, ""), Job{
-		Inputs: zeros(n.w.t, rows),
-		Finish: func(_ *onnx.Model, out map[string]*tensor.Tensor) error {
-			first = tensor.Data[float32](out["y"])[0]
-			return nil
-		},
-	})
-	return first, err
+	out, err := n.Run(n.w.t.Context(), n.w.find(name, ""), zeros(n.w.t, rows))
+	if err != nil {
+		return 0, err
+	}
+	return tensor.Data[float32](out["y"])[0], nil
 }
 
 func (n *testNode) answers(name string, want float32) {

@@ -23,7 +23,7 @@ import (
 	"concordat/tests/revision"
 )
 
-var writeAPI = flag.Bool("write-api", false, "write the exported names of the first release again")
+var writeAPI = flag.Bool("write-api", false, "write the exported names of the releases again")
 
 // built lists the packages that other people's programs are built with.
 var built = []string{
@@ -41,7 +41,7 @@ var changed = map[string]string{
 
 // What is exported by the packages that others build on, and by the types that they need for it, is
 // still there as it was. Names may be added.
-func TestProgramsOfTheFirstReleaseCompile(t *testing.T) {
+func TestReleasedAPIIsUnchanged(t *testing.T) {
 	if *writeAPI {
 		writeReleased(t)
 	}
@@ -59,17 +59,23 @@ func TestProgramsOfTheFirstReleaseCompile(t *testing.T) {
 
 func writeReleased(t *testing.T) {
 	t.Helper()
+	lines := releasedExports(t, revision.First)
+	maps.Copy(lines, releasedExports(t, revision.Second))
+	fixture.Write(t, apiFile, strings.Join(slices.Sorted(maps.Keys(lines)), "\n")+"\n")
+}
+
+func releasedExports(t *testing.T, release string) map[string]bool {
+	t.Helper()
 	dir := t.TempDir()
 	archive := filepath.Join(t.TempDir(), "source.tar")
 	for _, args := range [][]string{{
-		"git", "-C", fixture.Root(t), "archive", "-o", archive, revision.First,
+		"git", "-C", fixture.Root(t), "archive", "-o", archive, release,
 	}, {"tar", "-xf", archive, "-C", dir}} {
 		if out, err := exec.Command(args[0], args[1:]...).CombinedOutput(); err != nil {
 			t.Fatalf("%s: %v: %s", args[0], err, out)
 		}
 	}
-	lines := slices.Sorted(maps.Keys(exports(t, dir)))
-	fixture.Write(t, apiFile, strings.Join(lines, "\n")+"\n")
+	return exports(t, dir)
 }
 
 // exports lists what the packages export, a name a line. Packages have their names there,

@@ -11,8 +11,11 @@ import (
 	"strings"
 )
 
-// First is the first release. What works with it works with every later one.
-const First = "01415f1f1de0"
+// The releases. What works with one of them works with every later version.
+const (
+	First  = "01415f1f1de0"
+	Second = "109eb085420d"
+)
 
 // Build builds a package of a revision, once, and returns the path of the program. root is that of
 // this working copy.
