@@ -1,7 +1,6 @@
 package drill
 
 import (
-	"bytes"
 	"crypto/rand"
 	"encoding/json"
 	"errors"
@@ -11,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"testing"
 
 	"concordat/governance/tables"
 	"concordat/ledger/fixture"
@@ -46,7 +46,7 @@ func (s *Service) Forge(joining ...*Node) {
 	}
 	f := &forgery{stranger: NewMembers(s.TB, "")[0]}
 	key := fixture.Must(secret.Generate(rand.Reader))(s)
-	forged := f.change(state)
+	forged := f.change(s, state)
 	if len(joining) > 0 {
 		forged.Maps = s.announce(forged.Maps, key, joining)
 	}
@@ -91,13 +91,14 @@ func (s *Service) newestState() *snapshot.State {
 }
 
 // change gives the stranger control of the service.
-func (f *forgery) change(s *snapshot.State) *snapshot.State {
+func (f *forgery) change(t testing.TB, s *snapshot.State) *snapshot.State {
 	for i := range s.Maps {
 		m := &s.Maps[i]
 		switch m.Name {
 		case tables.Constitution:
-			m.Items[0].Value = bytes.Replace(m.Items[0].Value,
-				[]byte(`yes > Math.floor(active / 2)`), []byte(`true`), 1)
+			var source string
+			fixture.Decode(t, m.Items[0].Value, &source)
+			m.Items[0].Value = fixture.Encode(t, source+"\nresolve = () => 'Accepted';\n")
 		case tables.MembersCerts:
 			m.Items = append(m.Items, snapshot.Item{
 				Key: []byte(f.stranger.ID), Value: f.stranger.Cert, Version: m.Version,
