@@ -39,7 +39,7 @@ type Service struct {
 	Slow time.Duration
 }
 
-// Runner is the part of a Store that a Service uses.
+// Runner is the part of a Store that a Service uses, and that applications in Go reach through it.
 type Runner interface {
 	Ready(v *Version) error
 	Use(ctx context.Context, v *Version, f func(*onnx.Model) error) error
