@@ -44,7 +44,7 @@ needs-quick: need-go
 	@bash tests/run/needs quick
 
 build: need-go ## build bin/concordat, with the explorer's engine for web pages, and bin/concordat-node
-	@GO=$(GO) node/explorer/build
+	@GO=$(GO) node/tools/explorer/build
 	@$(GO) build -trimpath -o $(dir $(BIN)) ./node/cmd/...
 
 dev: build ## run a one-node consortium with the banking app on it, until interrupted

@@ -5,8 +5,8 @@ package app
 import (
 	"os"
 
-	"concordat/node/cli"
 	"concordat/node/endpoints/native"
+	"concordat/node/tools/cli"
 )
 
 // runCommandLine runs concordat's whole command line, and returns the exit code.

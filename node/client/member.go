@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
-	"concordat/node/credential"
+	"concordat/node/client/credential"
 )
 
 // govVersion is the version of the governance API that this client uses.

@@ -130,6 +130,6 @@ func TestOtherSystems(t *testing.T) {
 	for _, target := range []string{"darwin/arm64", "windows/amd64"} {
 		system, arch, _ := strings.Cut(target, "/")
 		c.env = append(os.Environ(), "GOOS="+system, "GOARCH="+arch)
-		c.must(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/cli")
+		c.must(t, "", "go", "build", "-gcflags=all=-N -l -dwarf=false", "./node/tools/cli")
 	}
 }

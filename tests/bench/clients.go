@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 	"concordat/tests/bench/patience"
 )
 

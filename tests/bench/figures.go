@@ -12,8 +12,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/client/load"
-	"concordat/node/sandbox"
+	"concordat/node/tools/load"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
 )

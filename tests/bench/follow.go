@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/node/client/load"
-	"concordat/node/sandbox"
+	"concordat/node/tools/load"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
 )

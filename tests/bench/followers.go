@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/node/follow"
+	"concordat/node/tools/follow"
 	"concordat/tests/bench/app"
 )
 

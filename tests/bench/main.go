@@ -24,7 +24,7 @@ import (
 	"slices"
 	"time"
 
-	"concordat/node/cli"
+	"concordat/node/tools/cli"
 	"concordat/tests/bench/app"
 	"concordat/tests/bench/peers"
 )

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/client/load"
 	"concordat/node/history"
+	"concordat/node/tools/load"
 )
 
 func withTx(path, id string) []byte {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 	"concordat/tests/bench/machine"
 	"concordat/tests/bench/peers"
 )

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/explorer"
+	"concordat/node/tools/explorer"
 	"concordat/tests/service"
 )
 

@@ -16,7 +16,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/node/explorer"
+	"concordat/node/tools/explorer"
 	"concordat/tests/service"
 )
 

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/compat/play"
 	"concordat/tests/compat/table"
 )

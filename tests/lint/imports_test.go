@@ -19,16 +19,16 @@ var rooms = []struct {
 	{"node", []string{"tests"}},
 	{"node/client", []string{"consensus", "governance", "js-apps", "ledger/store", "ledger/kv", "node/http/server", "node/http/frontend"}},
 	{"node/app", []string{"consensus", "governance", "node/http/server", "node/endpoints/operator", "node/endpoints/gov"}},
-	{"node/endpoints/native", []string{"consensus", "governance", "js-apps", "node/http/server", "node/endpoints/operator", "node/endpoints/gov", "node/cli"}},
-	{"node/cluster", []string{"node/http/server", "node/http/frontend", "node/endpoints", "node/auth", "node/recovery", "node/config", "node/cli"}},
+	{"node/endpoints/native", []string{"consensus", "governance", "js-apps", "node/http/server", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
+	{"node/cluster", []string{"node/http/server", "node/http/frontend", "node/endpoints", "node/auth", "node/recovery", "node/config", "node/tools/cli"}},
 	{"governance/certs", []string{"consensus", "js-apps", "node"}},
 	{"node/history/index", []string{"consensus", "js-apps", "governance", "node/http/server", "node/http/frontend", "node/endpoints/operator"}},
 	{"node/recovery/private", []string{"governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator"}},
 	{"node/auth/jwks", []string{"consensus", "node/http/server", "node/endpoints/gov", "node/endpoints/operator"}},
 	{"node/custom", []string{"consensus", "node/http/server", "node/endpoints/gov", "node/endpoints/operator"}},
-	{"node/recovery/plan", []string{"js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/endpoints/gov", "node/cli"}},
-	{"node/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/cli"}},
-	{"node/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/cli"}},
+	{"node/recovery/plan", []string{"js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
+	{"node/tools/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/tools/cli"}},
+	{"node/tools/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/tools/cli"}},
 	{"node/http/server", []string{"ledger", "consensus", "governance", "js-apps"}},
 }
 
@@ -66,17 +66,17 @@ var owners = map[string]string{
 	"go.etcd.io/raft":                "consensus",
 	"modernc.org/libquickjs":         "js-apps/runtime",
 	"modernc.org/libc":               "js-apps/runtime",
-	"github.com/spf13/cobra":         "node/cli",
+	"github.com/spf13/cobra":         "node/tools/cli",
 	"gopkg.in/yaml.v3":               "node/config",
 	"github.com/golang-jwt/jwt":      "node/auth/jwt",
 	"golang.org/x/net/http2":         "node/http/server",
 	"github.com/fxamacker/cbor":      "ledger/cose",
-	"github.com/minio/minio-go":      "node/backup",
+	"github.com/minio/minio-go":      "node/tools/backup",
 	"github.com/google/go-sev-guest": "node/attest",
-	"github.com/smallstep/pkcs7":     "node/credential",
-	"github.com/youmark/pkcs8":       "node/credential",
-	"software.sslmate.com":           "node/credential",
-	"golang.org/x/term":              "node/cli/shell",
+	"github.com/smallstep/pkcs7":     "node/client/credential",
+	"github.com/youmark/pkcs8":       "node/client/credential",
+	"software.sslmate.com":           "node/client/credential",
+	"golang.org/x/term":              "node/tools/cli/shell",
 	"github.com/prometheus":          "node/metrics",
 	// One wrapper for each part that is used of circl.
 	"github.com/cloudflare/circl/sign":          "ledger/mldsa",
@@ -104,7 +104,9 @@ var light = map[string][]string{
 	// Tells a history without running scripts again. Its package replay, which runs them, is as
 	// heavy as they are.
 	"governance/history": {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},
-	"node/explorer":      {"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org"},
+	"node/tools/explorer": {
+		"go.etcd.io/raft", "net/http", "github.com/cockroachdb/pebble", "modernc.org",
+	},
 }
 
 func TestAuditorsToolsStayLight(t *testing.T) {

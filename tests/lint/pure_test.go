@@ -20,7 +20,7 @@ var pure = []string{
 	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/p384", "ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/plain", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/sha", "ledger/share", "ledger/snapshot",
-	"ledger/witness", "governance/alert",
+	"ledger/witness", "node/tools/follow/alert",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
 	"governance/diff",

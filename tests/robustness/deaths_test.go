@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"

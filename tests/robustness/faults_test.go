@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 )
 

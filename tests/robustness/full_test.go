@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/node/upkeep"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"

@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
-	"concordat/node/cli"
+	"concordat/node/tools/cli"
 )
 
 // audited has the temporary folders of the running tests whose ledgers will be audited.

@@ -20,7 +20,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/node/cli"
+	"concordat/node/tools/cli"
 )
 
 // asProduct is the variable that makes a test's executable run as the product.

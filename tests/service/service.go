@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 )
 

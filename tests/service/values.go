@@ -11,7 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 )
 

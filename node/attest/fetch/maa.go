@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"concordat/node/attest/maa"
+	"concordat/node/tools/maa"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
 
-	"concordat/node/cli"
+	"concordat/node/tools/cli"
 )
 
 func main() {

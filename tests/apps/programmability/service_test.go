@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/app"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

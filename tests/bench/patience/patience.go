@@ -6,8 +6,8 @@ import (
 	"bytes"
 	"fmt"
 
-	"concordat/node/client/load"
 	"concordat/node/history"
+	"concordat/node/tools/load"
 )
 
 // Poll makes a caller from a connection whose requests are writes. It sends one at a time, and

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // answers is a server that answers questions about 2.7 with these bodies, one after another.

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // CometBFT is CometBFT with its own key-value application, and without a pause between blocks.

@@ -8,7 +8,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 var (

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // Uses the standard library's HTTP/2 as a server. It answers like gRPC: a message, and a trailer

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/net/http2/hpack"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // Immudb is immudb with signed states. Its replicas have no TLS: they cannot connect to a primary

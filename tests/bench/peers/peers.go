@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // Sizes of written data, as everywhere in this benchmark.

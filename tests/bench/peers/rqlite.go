@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 )
 
 // Rqlite is rqlite with TLS for clients.

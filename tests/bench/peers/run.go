@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/node/client/load"
+	"concordat/node/tools/load"
 	"concordat/tests/bench/machine"
 )
 

@@ -12,7 +12,7 @@ import (
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

@@ -22,9 +22,9 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/pin"
-	"concordat/node/cli"
 	"concordat/node/client"
 	"concordat/node/run"
+	"concordat/node/tools/cli"
 	"concordat/tests/device"
 	"concordat/tests/service"
 )

@@ -19,7 +19,7 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

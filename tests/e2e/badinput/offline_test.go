@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/cli"
+	"concordat/node/tools/cli"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

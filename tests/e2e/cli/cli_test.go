@@ -18,8 +18,8 @@ import (
 
 	"github.com/rogpeppe/go-internal/testscript"
 
-	"concordat/node/cli"
 	"concordat/node/client"
+	"concordat/node/tools/cli"
 	services "concordat/tests/service"
 )
 

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cosign"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"

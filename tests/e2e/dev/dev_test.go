@@ -99,7 +99,7 @@ func start(t *testing.T, args ...string) *world {
 		T: t, screen: &screen{t: t, wrote: make(chan struct{}, 1)}, app: filepath.Join(dir, "app"),
 		workspace: filepath.Join(dir, "workspace"),
 	}
-	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../js-apps/sourcemap/testdata/shop")))
+	fixture.Check(t, os.CopyFS(w.app, os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop")))
 	w.write("dist/app.json", endpoints)
 	w.write("dist/src/note.js", note("first"))
 	w.cmd = exec.Command(service.Binary(t), append([]string{
@@ -166,7 +166,7 @@ func TestReload(t *testing.T) {
 	w.shows(`is refused; the old one still answers: .*no app\.json here or in dist`)
 	w.answers("second")
 	fixture.Check(t, os.CopyFS(filepath.Join(w.app, "dist"),
-		os.DirFS("../../../js-apps/sourcemap/testdata/shop/dist")))
+		os.DirFS("../../../node/tools/dev/sourcemap/testdata/shop/dist")))
 	w.write("dist/src/note.js", note("third"))
 	w.write("dist/app.json", endpoints)
 	w.shows(`^concordat dev: note\.js: deployed in `)

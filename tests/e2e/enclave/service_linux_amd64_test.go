@@ -14,7 +14,7 @@ import (
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

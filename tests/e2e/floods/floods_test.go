@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

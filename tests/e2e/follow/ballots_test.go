@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

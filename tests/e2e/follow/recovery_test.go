@@ -13,8 +13,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/fixture"
-	"concordat/node/follow"
-	"concordat/node/sandbox"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

@@ -16,7 +16,7 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger/fixture"
 	"concordat/node/app"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/apps/loans"
 	"concordat/tests/service"
 )

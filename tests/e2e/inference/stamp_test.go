@@ -9,7 +9,7 @@ import (
 
 	"concordat/ledger/fixture"
 	"concordat/node/app"
-	"concordat/node/explorer"
+	"concordat/node/tools/explorer"
 	"concordat/tests/service"
 )
 

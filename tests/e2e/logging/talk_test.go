@@ -18,7 +18,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

@@ -16,7 +16,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/ledger/fixture"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/revision"
 	"concordat/tests/service"
 )

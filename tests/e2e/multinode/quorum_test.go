@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

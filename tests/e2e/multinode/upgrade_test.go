@@ -10,7 +10,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/revision"
 	"concordat/tests/service"
 )

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

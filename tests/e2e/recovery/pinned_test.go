@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/cli/shell"
+	"concordat/node/tools/cli/shell"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

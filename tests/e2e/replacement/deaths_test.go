@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/history"
 	"concordat/tests/robustness/load"

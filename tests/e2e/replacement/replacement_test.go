@@ -12,7 +12,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger/fixture"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

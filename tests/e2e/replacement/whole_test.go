@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger/fixture"
-	"concordat/node/follow"
+	"concordat/node/tools/follow"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

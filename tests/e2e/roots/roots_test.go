@@ -15,8 +15,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/node/client"
-	"concordat/node/console"
-	"concordat/node/follow"
+	"concordat/node/tools/console"
+	"concordat/node/tools/follow"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

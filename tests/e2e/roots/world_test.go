@@ -17,7 +17,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
-	"concordat/node/follow"
+	"concordat/node/tools/follow"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

@@ -19,8 +19,8 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/sandbox"
 	"concordat/node/sync/snapshots"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

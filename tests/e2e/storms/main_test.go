@@ -16,7 +16,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

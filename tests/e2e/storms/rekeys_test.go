@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/service"
 )
 

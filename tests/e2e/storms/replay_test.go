@@ -10,7 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/fixture"
 	"concordat/ledger/jsondoc"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/robustness/cluster"
 )
 

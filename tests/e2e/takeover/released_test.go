@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/fixture/ccf7"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/service"
 )

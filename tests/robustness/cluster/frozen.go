@@ -8,7 +8,7 @@ import (
 	"syscall"
 	"time"
 
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 )
 
 // Frozen runs f while a process is paused, so that none of its files appears, disappears or is

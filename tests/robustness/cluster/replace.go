@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/node/sandbox"
+	"concordat/node/tools/sandbox"
 )
 
 // replaceLimit bounds the time for joining, the proposal and the catch-up of a new node.

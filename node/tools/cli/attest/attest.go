@@ -1,0 +1,241 @@
+// Package attest has the commands that verify evidence: recorded in files, shown by a running
+// service, or kept on a ledger.
+package attest
+
+import (
+	"crypto/x509"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/attest"
+	"concordat/node/attest/dcap"
+	"concordat/node/attest/snp"
+	"concordat/node/attest/virtual"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/maa"
+)
+
+type app struct{ *shell.App }
+
+// Command returns `concordat attest`.
+func Command(of *shell.App) *cobra.Command {
+	a := app{of}
+	return shell.Group(cobra.Command{
+		Use: "attest", Short: "Verify what code and machine a node runs on",
+		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem\n" +
+			"  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json",
+	}, a.checkCmd(), a.verifyCmd())
+}
+
+// Policy lists what a person accepts in addition to production code on an up-to-date platform.
+// Every command that verifies evidence has its flags.
+type Policy struct {
+	at     string
+	allow  []string
+	issuer string // of tokens
+	// keys returns the issuer's keys if no file has them.
+	keys func(id string) (*maa.Key, error)
+
+	revoked []*x509.RevocationList // AMD's
+
+	// renew fetches Intel's current collateral. Nil means to use the collateral in the evidence.
+	renew func(dcap.Need) ([]byte, error)
+}
+
+// Values of --allow, in addition to Intel's words for platforms that are not up to date.
+const (
+	allowDebug   = "debug"
+	allowExpired = "expired-collateral"
+	allowVLEK    = "vlek"
+	allowVirtual = "virtual"
+)
+
+// Add declares the flags.
+func (p *Policy) Add(c *cobra.Command) {
+	var words []string
+	for _, s := range dcap.Statuses {
+		if s != dcap.UpToDate && s != dcap.Revoked {
+			words = append(words, string(s))
+		}
+	}
+	c.Flags().StringVar(&p.at, "at", "",
+		"check certificates and collateral as of this time, e.g. 2026-06-20T00:00:00Z (default: now)")
+	c.Flags().StringSliceVar(&p.allow, "allow", nil,
+		"also accept these, separated by commas: debug, expired-collateral, vlek (a key of the cloud instead of the chip's), virtual, "+
+			strings.Join(words, ", "))
+}
+
+// time returns a function that gives the time of --at, or the current time.
+func (p *Policy) time() (func() time.Time, error) {
+	if p.at == "" {
+		return time.Now, nil
+	}
+	t, err := time.Parse(time.RFC3339, p.at)
+	if err != nil {
+		return nil, shell.Usage("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
+	}
+	return func() time.Time { return t }, nil
+}
+
+// registry returns the verifiers for the policy. A given clock takes precedence over the flag's.
+func (p *Policy) registry(now func() time.Time) (attest.Registry, error) {
+	if now == nil {
+		var err error
+		if now, err = p.time(); err != nil {
+			return nil, err
+		}
+	}
+	intel := dcap.Policy{Debug: p.allows(allowDebug), Expired: p.allows(allowExpired)}
+	for _, word := range p.allow {
+		switch word {
+		case allowDebug, allowExpired, allowVLEK, allowVirtual:
+		default:
+			if s := dcap.Status(word); s == dcap.Revoked || !slices.Contains(dcap.Statuses, s) {
+				return nil, shell.Usage("--allow %q: see --help for what may be allowed", word)
+			}
+			intel.Statuses = append(intel.Statuses, dcap.Status(word))
+		}
+	}
+	v, err := dcap.New(dcap.Options{Now: now, Policy: intel})
+	if err != nil {
+		return nil, err
+	}
+	var ofIntel attest.Verifier = v
+	if p.renew != nil {
+		ofIntel = renewed{v, p.renew}
+	}
+	r := attest.Registry{
+		attest.FormatSGX: ofIntel, attest.FormatTDX: ofIntel,
+		attest.FormatSNP: &snp.Verifier{
+			Now: now, AllowDebug: p.allows(allowDebug), AllowVLEK: p.allows(allowVLEK),
+			AllowExpired: p.allows(allowExpired), CRLs: p.revoked,
+		},
+	}
+	if p.allows(allowVirtual) {
+		r[attest.FormatVirtual] = virtual.Verifier{}
+	}
+	return r, nil
+}
+
+func (p *Policy) allows(word string) bool { return slices.Contains(p.allow, word) }
+
+// Demand reads a saved pin, and returns a function that accepts only nodes with its code.
+func (p *Policy) Demand(file string) (func(*client.Evidence) error, error) {
+	expected, err := readPin(file)
+	if err != nil {
+		return nil, err
+	}
+	r, err := p.registry(nil)
+	if err != nil {
+		return nil, err
+	}
+	return expected.Demand(r), nil
+}
+
+// claims is attest.Claims in its printed form.
+type claims struct {
+	Format      attest.Format  `json:"format"`
+	Measurement string         `json:"measurement"`
+	HostData    string         `json:"host_data,omitempty"`
+	ReportData  string         `json:"report_data,omitempty"`
+	Debug       bool           `json:"debug"`
+	TCB         *versions      `json:"tcb,omitempty"`
+	Status      string         `json:"tcb_status,omitempty"`
+	Advisories  []string       `json:"advisories,omitempty"`
+	Expires     *time.Time     `json:"expires,omitempty"`
+	Enclave     *enclaveClaims `json:"enclave,omitempty"`
+	Machine     *machineClaims `json:"machine,omitempty"`
+	UVM         *uvmClaims     `json:"uvm,omitempty"`
+}
+
+type versions struct {
+	CPUID   string `json:"cpuid"`
+	Version string `json:"version"`
+}
+
+type enclaveClaims struct {
+	Signer    string `json:"signer"`
+	ProductID uint16 `json:"product_id"`
+	SVN       uint16 `json:"security_version"`
+}
+
+type machineClaims struct {
+	MRTD      string    `json:"mrtd"`
+	RTMR      [4]string `json:"rtmr"`
+	ServiceTD string    `json:"service_td"`
+}
+
+type uvmClaims struct {
+	DID  string `json:"did"`
+	Feed string `json:"feed"`
+	SVN  string `json:"svn"`
+}
+
+func shown(c *attest.Claims) *claims {
+	out := &claims{
+		Format: c.Format, Measurement: c.Measurement, HostData: c.HostData, Debug: c.Debug,
+		Status: c.Status, Advisories: c.Advisories,
+	}
+	if c.ReportData != [64]byte{} { // an endorsement alone has none
+		out.ReportData = fmt.Sprintf("%x", c.ReportData)
+	}
+	if !c.Expires.IsZero() {
+		out.Expires = &c.Expires
+	}
+	if t := c.TCB; t != nil {
+		out.TCB = &versions{t.CPUID, t.Version}
+	}
+	if e := c.Enclave; e != nil {
+		out.Enclave = &enclaveClaims{e.Signer, e.ProductID, e.SVN}
+	}
+	if m := c.Machine; m != nil {
+		out.Machine = &machineClaims{m.MRTD, m.RTMR, m.ServiceTD}
+	}
+	if u := c.UVM; u != nil {
+		out.UVM = &uvmClaims{u.DID, u.Feed, u.SVN}
+	}
+	return out
+}
+
+// write prints the values that people compare.
+func (c *claims) write(w io.Writer) {
+	line := func(name, text string) {
+		if text != "" {
+			fmt.Fprintf(w, "  %-12s %s\n", name, text)
+		}
+	}
+	line("platform", string(c.Format))
+	line("measurement", c.Measurement)
+	line("host data", c.HostData)
+	line("report data", c.ReportData)
+	if c.Debug {
+		line("DEBUG", "the operator can read the memory of this code")
+	}
+	if m := c.Machine; m != nil && !(&attest.MachineClaims{RTMR: m.RTMR}).Booted() {
+		line("ANY KERNEL",
+			"the firmware did not measure it: the operator can start another under the same measurement")
+	}
+	if e := c.Enclave; e != nil {
+		line("enclave", fmt.Sprintf("signer %s, product %d, security version %d", e.Signer,
+			e.ProductID, e.SVN))
+	}
+	if u := c.UVM; u != nil {
+		line("machine by", fmt.Sprintf("%s, %s, version %s", u.DID, u.Feed, u.SVN))
+		if !snp.Known(&attest.UVMClaims{DID: u.DID, Feed: u.Feed, SVN: u.SVN}) {
+			line("", "this is not Microsoft, and anybody can endorse a machine: check that you trust this issuer")
+		}
+	}
+	if t := c.TCB; t != nil {
+		line("versions", t.Version+" on "+t.CPUID)
+	}
+	line("status", strings.Join(append([]string{c.Status}, c.Advisories...), " "))
+	if c.Expires != nil {
+		line("until", c.Expires.UTC().Format(time.RFC3339))
+	}
+}

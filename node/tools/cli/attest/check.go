@@ -1,0 +1,243 @@
+package attest
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/saved"
+	"concordat/node/attest"
+	"concordat/node/attest/dcap"
+	"concordat/node/attest/fetch"
+	"concordat/node/attest/snp"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/maa"
+)
+
+type checkFlags struct {
+	format, evidence string
+	collateral       []string
+	cache            string
+	policy           Policy
+}
+
+func (a app) checkCmd() *cobra.Command {
+	var f checkFlags
+	c := &cobra.Command{
+		Use:   "check --format FORMAT --evidence FILE",
+		Short: "Verify recorded evidence, offline",
+		Long: "Verifies a quote or report up to the vendor's root key, which is built in, and prints what it proves. Exit code 4\n" +
+			"means that the evidence does not verify.\n\n" +
+			"--collateral names the files that belong to the evidence, in any order:\n" +
+			"sgx, tdx: Open Enclave's endorsements, a dump of Intel's library, or TCB info, QE identity, issuer chains and lists of\n" +
+			"revoked certificates, each in a file.\n" +
+			"snp: the three certificates (PEM) and, if there are any, AMD's list of revoked ones (DER) and the UVM endorsement.\n" +
+			"uvm: the report that is endorsed, or nothing.\n" +
+			"maa: the issuer's keys (JWKS). Without this file they are fetched from ISSUER/certs, where ISSUER is the address in\n" +
+			"--issuer, never one from the token. Nothing else is fetched.",
+		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem --collateral uvm.cose\n" +
+			"  concordat attest check --format tdx --evidence quote.bin --collateral collateral.bin --at 2026-06-20T00:00:00Z --allow OutOfDate --output json\n" +
+			"  concordat attest check --format maa --evidence token.jwt --issuer https://sharedeus.eus.attest.azure.net",
+		Args: shell.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error { return a.check(c.Context(), f) },
+	}
+	c.Flags().StringVar(&f.format, "format", "",
+		"sgx, tdx, snp, uvm, maa or virtual (proves nothing)")
+	c.Flags().StringVar(&f.evidence, "evidence", "",
+		"file of the quote, report, endorsement or token")
+	c.Flags().StringArrayVar(&f.collateral, "collateral", nil,
+		"file that belongs to the evidence, such as certificates; may be repeated")
+	f.policy.Add(c)
+	c.Flags().StringVar(&f.policy.issuer, "issuer", "",
+		"with maa: address of the service that signed the token, e.g. https://sharedeus.eus.attest.azure.net;\nwith uvm and snp: issuer of the machine's endorsement (did:x509:...), if it is not Microsoft")
+	c.Flags().StringVar(&f.cache, "cache", "",
+		"with maa: folder that keeps fetched keys for a day; anybody who can write there can forge tokens")
+	return c
+}
+
+// maxEvidence bounds each file, in bytes.
+const maxEvidence = 64 << 20
+
+// tries is the number of attempts to get an issuer's keys.
+const tries = 3
+
+func (a app) check(ctx context.Context, f checkFlags) error {
+	if f.evidence == "" {
+		return shell.Usage("--evidence is missing: name the file of the quote, report, endorsement or token")
+	}
+	if _, err := f.policy.registry(nil); err != nil { // not all formats read the flags
+		return err
+	}
+	evidence, err := saved.File(f.evidence, maxEvidence)
+	if err != nil {
+		return fmt.Errorf("--evidence: %w", err)
+	}
+	var collateral [][]byte
+	for _, name := range f.collateral {
+		b, err := saved.File(name, maxEvidence)
+		if err != nil {
+			return fmt.Errorf("--collateral: %w", err)
+		}
+		collateral = append(collateral, b)
+	}
+	verify, ok := checks[f.format]
+	if !ok {
+		return shell.Usage("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
+	}
+	fetcher := &fetch.Fetcher{
+		Dir: f.cache, Tries: tries, Now: time.Now, Log: slog.New(slog.NewTextHandler(a.Err, nil)),
+	}
+	f.policy.keys = fetcher.TokenKeys(ctx, f.policy.issuer)
+	c, err := verify(&f.policy, evidence, collateral)
+	if err != nil {
+		return err
+	}
+	if err := f.policy.endorser(c.UVM); err != nil {
+		return shell.Refused(err)
+	}
+	out := shown(c)
+	return a.Print(out, func(w io.Writer) {
+		fmt.Fprintln(w, "the evidence verifies:")
+		out.write(w)
+	})
+}
+
+// endorser returns an error if the endorser of a machine is neither the one that the user names nor
+// Microsoft. An endorsement itself names the authority under which it verifies.
+func (p *Policy) endorser(c *attest.UVMClaims) error {
+	if c == nil || p.issuer == c.DID || p.issuer == "" && snp.Known(c) {
+		return nil
+	}
+	return fmt.Errorf("the machine is endorsed by %q as %.64q, version %s, and not by %s: anybody can make such an endorsement; if you expect this one, name it with --issuer",
+		c.DID, c.Feed, c.SVN, cmp.Or(p.issuer, "Microsoft"))
+}
+
+// check verifies evidence with its collateral. A fault in the command line is returned as it is,
+// and evidence that does not verify as shell.Refused.
+type check func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
+
+var checks = map[string]check{
+	"sgx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
+		return checkIntel(p, attest.FormatSGX, dcap.SGX, e, c)
+	},
+	"tdx": func(p *Policy, e []byte, c [][]byte) (*attest.Claims, error) {
+		return checkIntel(p, attest.FormatTDX, dcap.TDX, e, c)
+	},
+	"snp": checkSNP,
+	"uvm": checkUVM,
+	"maa": checkMAA,
+	// For development nodes: anybody can write such evidence.
+	"virtual": func(p *Policy, e []byte, _ [][]byte) (*attest.Claims, error) {
+		return verified(p, &attest.Evidence{Format: attest.FormatVirtual, Quote: e})
+	},
+}
+
+// verified adds the exit code to the error of a verifier.
+func verified(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
+	r, err := p.registry(nil)
+	if err != nil {
+		return nil, err
+	}
+	c, err := r.Verify(e)
+	if err != nil {
+		return nil, shell.Refused(err)
+	}
+	return c, nil
+}
+
+func checkIntel(p *Policy, format attest.Format, tee dcap.TEE, evidence []byte,
+	files [][]byte) (*attest.Claims, error) {
+	endorsements, err := gather(tee, files)
+	if err != nil {
+		return nil, err
+	}
+	return verified(p, &attest.Evidence{
+		Format: format, Quote: evidence, Endorsements: endorsements,
+	})
+}
+
+func checkSNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+	e := &attest.Evidence{Format: attest.FormatSNP, Quote: evidence}
+	for _, b := range files {
+		if _, err := snp.ParseEndorsements(b); err == nil {
+			e.Endorsements = b
+		} else if list, err := x509.ParseRevocationList(b); err == nil {
+			p.revoked = append(p.revoked, list)
+		} else if e.UVMEndorsements == nil {
+			e.UVMEndorsements = b
+		} else {
+			return nil, shell.Usage("--collateral: only one file can be the UVM endorsement; the others must be certificates or a list of revoked ones")
+		}
+	}
+	if e.Endorsements == nil {
+		return nil, shell.Usage("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
+	}
+	return verified(p, e)
+}
+
+// checkUVM verifies an endorsement alone, or also that it is about a report.
+func checkUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
+	c, measurement, err := snp.Open(evidence)
+	if err != nil {
+		return nil, shell.Refused(err)
+	}
+	for _, b := range files {
+		r, err := snp.ParseReport(b)
+		if err != nil {
+			return nil, shell.Usage("--collateral: want the report that was endorsed: %w", err)
+		}
+		if string(r.Measurement[:]) != string(measurement) {
+			return nil, shell.Refused(snp.ErrMeasurement)
+		}
+	}
+	return &attest.Claims{
+		Format: attest.FormatSNP, Measurement: fmt.Sprintf("%x", measurement), UVM: c,
+	}, nil
+}
+
+func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
+	if p.issuer == "" || len(files) > 1 {
+		return nil, shell.Usage("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
+	}
+	find := p.keys
+	if len(files) == 0 && !strings.HasPrefix(p.issuer, "https://") {
+		return nil, shell.Usage("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
+	}
+	if len(files) == 1 {
+		text, err := saved.JSON(files[0])
+		if err != nil {
+			return nil, shell.Usage("--collateral: %w", err)
+		}
+		keys, err := maa.ParseKeys(text)
+		if err != nil {
+			return nil, shell.Usage("--collateral: %w", err)
+		}
+		find = keys.Find
+	}
+	now, err := p.time()
+	if err != nil {
+		return nil, err
+	}
+	if token, err = saved.Text(token); err != nil {
+		return nil, shell.Refused(fmt.Errorf("the token: %w", err))
+	}
+	v := &maa.Verifier{Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.allows(allowDebug)}
+	c, err := v.Verify(&attest.Evidence{Format: attest.FormatMAA, Quote: bytes.TrimSpace(token)})
+	if errors.Is(err, fetch.ErrKeys) {
+		// not %w: its advice is for services
+		return nil, shell.NotReady(fmt.Errorf("%v: try again, or name a file with them as --collateral", err))
+	}
+	if err != nil {
+		return nil, shell.Refused(err)
+	}
+	return c, nil
+}

@@ -1,0 +1,72 @@
+package attest
+
+import (
+	"bytes"
+	"crypto/x509"
+	"encoding/json"
+	"encoding/pem"
+	"strings"
+
+	"concordat/node/attest/dcap"
+	"concordat/node/tools/cli/shell"
+)
+
+// gather makes one set of collateral from files, in any form in which they were saved: one file
+// with everything, or Intel's documents one by one. It verifies nothing.
+func gather(tee dcap.TEE, files [][]byte) ([]byte, error) {
+	if len(files) == 1 {
+		if _, err := dcap.ParseCollateral(files[0]); err == nil {
+			return files[0], nil
+		}
+	}
+	s := &dcap.Set{}
+	for _, b := range files {
+		if !place(s, b) {
+			return nil, shell.Usage("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
+		}
+	}
+	return s.Marshal(tee), nil
+}
+
+// place finds out the type of a document.
+func place(s *dcap.Set, b []byte) bool {
+	var doc struct {
+		TCBInfo  json.RawMessage `json:"tcbInfo"`
+		Identity json.RawMessage `json:"enclaveIdentity"`
+	}
+	text := bytes.TrimSpace(b)
+	if json.Unmarshal(text, &doc) == nil {
+		switch {
+		case doc.TCBInfo != nil:
+			s.TCBInfo = text
+		case doc.Identity != nil:
+			s.QEIdentity = text
+		default:
+			return false
+		}
+		return true
+	}
+	if block, _ := pem.Decode(text); block != nil && block.Type == "CERTIFICATE" {
+		s.TCBInfoChain, s.QEIdentityChain = text, text // the same key signs both
+		return true
+	}
+	return placeList(s, b)
+}
+
+// placeList distinguishes the root's list from that of the authority below it.
+func placeList(s *dcap.Set, b []byte) bool {
+	der := b
+	if block, _ := pem.Decode(b); block != nil {
+		der = block.Bytes
+	}
+	list, err := x509.ParseRevocationList(der)
+	if err != nil {
+		return false
+	}
+	if strings.Contains(list.Issuer.CommonName, "Root") {
+		s.RootCRL = b
+	} else {
+		s.PCKCRL = b
+	}
+	return true
+}

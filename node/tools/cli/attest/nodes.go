@@ -1,0 +1,206 @@
+package attest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"slices"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/keys"
+	"concordat/ledger/receipt"
+	"concordat/node/attest"
+	"concordat/node/attest/pin"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// keptNode has the ledger's data about one node.
+type keptNode struct {
+	first ledger.TxID // the entry with its evidence
+	row   tables.NodeInfo
+	cert  []byte    // the first one signed by the service; nil if it was never trusted
+	at    time.Time // of the first signature after it; zero if none has a time
+}
+
+// shownNode is its printed form.
+type shownNode struct {
+	ID     string            `json:"node_id"`
+	TxID   string            `json:"transaction_id"`
+	Status tables.NodeStatus `json:"status"`
+	At     time.Time         `json:"verified_at"` // the time for which the evidence was verified
+	Valid  bool              `json:"valid"`
+	Reason string            `json:"reason,omitempty"`
+	Claims *claims           `json:"claims,omitempty"`
+}
+
+// errNodes is printed after the nodes, which have all details.
+var errNodes = errors.New("the evidence of some nodes does not verify")
+
+// Nodes verifies the evidence of each node that a ledger ever had, again and offline. Collateral
+// ends within weeks. So unless the policy names a time, evidence is verified as of the next
+// signature after it. The time in the node's certificate is no help, because members choose it.
+func Nodes(of *shell.App, p *Policy, dirs []string) error {
+	kept, err := readNodes(dirs)
+	if err != nil {
+		return err
+	}
+	list := []shownNode{}
+	bad := 0
+	for id, n := range kept {
+		s, err := p.judge(id, n)
+		if err != nil {
+			return err
+		}
+		if !s.Valid {
+			bad++
+		}
+		list = append(list, *s)
+	}
+	slices.SortFunc(list, func(a, b shownNode) int {
+		return cmp.Compare(kept[a.ID].first.Seqno, kept[b.ID].first.Seqno)
+	})
+	if err := of.Print(list, func(w io.Writer) {
+		for i := range list {
+			list[i].write(w)
+		}
+	}); err != nil {
+		return err
+	}
+	if bad > 0 {
+		return shell.Refused(fmt.Errorf("%w: %d of %d", errNodes, bad, len(list)))
+	}
+	return nil
+}
+
+// readNodes collects the rows of all nodes.
+func readNodes(dirs []string) (map[string]*keptNode, error) {
+	d, err := chunk.OpenDir(dirs...)
+	if err != nil {
+		return nil, err
+	}
+	nodes := map[string]*keptNode{}
+	err = d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error {
+		return follow(nodes, e)
+	})
+	return nodes, err
+}
+
+// follow reads the rows of an entry and then its certificates. In the first entry of a service the
+// certificates come before the rows.
+func follow(nodes map[string]*keptNode, e *ledger.Entry) error {
+	for id, value := range written(e, tables.NodesInfo) {
+		var row tables.NodeInfo
+		if err := jsondoc.Unmarshal(value, &row); err != nil {
+			return fmt.Errorf("entry %s: the row of node %.64s: %w", e.ID(), id, err)
+		}
+		if nodes[id] == nil {
+			nodes[id] = &keptNode{first: e.ID()}
+		}
+		nodes[id].row = row
+	}
+	for id, cert := range written(e, tables.NodesEndorsedCerts) {
+		if n := nodes[id]; n != nil && n.cert == nil {
+			n.cert = cert
+		}
+	}
+	if at, ok := receipt.SignedAt(e.Public.Writes); ok {
+		for _, n := range nodes {
+			if n.at.IsZero() {
+				n.at = at
+			}
+		}
+	}
+	return nil
+}
+
+// written returns the writes of an entry to a public map.
+func written(e *ledger.Entry, name string) iter.Seq2[string, []byte] {
+	return func(yield func(string, []byte) bool) {
+		for _, m := range e.Public.Writes {
+			for _, w := range m.Writes {
+				if m.Name == name && !yield(string(w.Key), w.Value) {
+					return
+				}
+			}
+		}
+	}
+}
+
+// judge verifies one node. An error is about the command line.
+func (p *Policy) judge(id string, n *keptNode) (*shownNode, error) {
+	at := time.Now()
+	if !n.at.IsZero() {
+		at = n.at
+	} else if cert, err := keys.ParseCertPEM(n.cert); err == nil {
+		at = cert.NotBefore
+	}
+	at, registry, err := p.asOf(at)
+	if err != nil {
+		return nil, err
+	}
+	s := &shownNode{ID: id, TxID: n.first.String(), Status: n.row.Status, At: at.UTC()}
+	c, err := verifyRow(registry, id, &n.row)
+	if err != nil {
+		s.Reason = err.Error()
+		return s, nil
+	}
+	s.Valid, s.Claims = true, shown(c)
+	return s, nil
+}
+
+// asOf returns the verifiers for a time, and that time. The one of --at takes precedence.
+func (p *Policy) asOf(at time.Time) (time.Time, attest.Registry, error) {
+	if p.at != "" {
+		now, err := p.time()
+		if err != nil {
+			return at, nil, err
+		}
+		at = now()
+	}
+	registry, err := p.registry(func() time.Time { return at })
+	return at, registry, err
+}
+
+// Check returns an error if the flags cannot be understood.
+func (p *Policy) Check() error {
+	_, _, err := p.asOf(time.Now())
+	return err
+}
+
+// Node verifies the evidence in the row of a node as of a time, or as of now if that is zero.
+func (p *Policy) Node(id string, row *tables.NodeInfo, at time.Time) (*attest.Claims, error) {
+	_, registry, err := p.asOf(cmp.Or(at, time.Now()))
+	if err != nil {
+		return nil, err
+	}
+	return verifyRow(registry, id, row)
+}
+
+func verifyRow(registry attest.Registry, id string, row *tables.NodeInfo) (*attest.Claims, error) {
+	q := &row.QuoteInfo
+	c, err := pin.Verify(registry, &client.Evidence{
+		NodeID: id, Format: string(q.Format), Quote: q.Quote, Endorsements: q.Endorsements,
+		UVMEndorsements: q.UVMEndorsements,
+	})
+	if errors.Is(err, attest.ErrFormat) && q.Format == tables.QuoteVirtual {
+		err = errors.New("virtual evidence proves nothing: --allow virtual accepts it")
+	}
+	return c, err
+}
+
+func (s *shownNode) write(w io.Writer) {
+	fmt.Fprintf(w, "node %s, %s, since %s: ", s.ID, s.Status, s.TxID)
+	if !s.Valid {
+		fmt.Fprintf(w, "NOT verified: %s\n", s.Reason)
+		return
+	}
+	fmt.Fprintf(w, "verified as of %s\n", s.At.Format(time.RFC3339))
+	s.Claims.write(w)
+}

@@ -1,0 +1,239 @@
+package attest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/keys"
+	"concordat/ledger/saved"
+	"concordat/node/attest"
+	"concordat/node/attest/fetch"
+	"concordat/node/attest/pin"
+	"concordat/node/client"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/shell"
+)
+
+type verifyFlags struct {
+	cert, pin, pccs string
+	recovered       bool
+	policy          Policy
+}
+
+const verifyLimit = time.Minute
+
+func (a app) verifyCmd() *cobra.Command {
+	var f verifyFlags
+	c := &cobra.Command{
+		Use:   "verify URL",
+		Short: "Verify a running service from outside, and pin it",
+		Long: "Connects to a node and verifies its evidence up to the vendor's root. The evidence must be about the key of this\n" +
+			"connection. Then it verifies the evidence of all other nodes that the members trust. It prints what code they run, and\n" +
+			"the certificate of their service. With --service-cert, that service must have endorsed the node. Exit code 4 means\n" +
+			"that the service is refused.\n\n" +
+			"These nodes cannot prove who had the service's key before them: `concordat ledger show DIR --nodes` verifies every\n" +
+			"node that the ledger ever had.\n\n" +
+			"--pin names a file. If it does not exist, code, versions and certificate are written to it. If it exists, the service\n" +
+			"must still match it. Check the measurements before you pin them: only you know which code you expect.\n\n" +
+			"--recovered is for members, before they vote to open a recovered service. That service has a new certificate. Every\n" +
+			"node that has its secrets, removed nodes too, must run the pinned code.",
+		Example: "  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json\n" +
+			"  concordat attest verify https://127.0.0.1:8000 --service-cert service_cert.pem --allow virtual --output json\n" +
+			"  concordat attest verify https://127.0.0.1:8000 --recovered --service-cert new_service_cert.pem --pin service.pin.json",
+		Args: shell.ExactArgs(1, "the address of a node"),
+		RunE: func(c *cobra.Command, args []string) error {
+			ctx, cancel := context.WithTimeout(c.Context(), verifyLimit)
+			defer cancel()
+			return a.verify(ctx, f, args[0])
+		},
+	}
+	c.Flags().StringVar(&f.cert, "service-cert", "",
+		"certificate of the service, if you have it from somebody you trust")
+	c.Flags().StringVar(&f.pin, "pin", "",
+		"file with the expected code, versions and certificate; it is written if it does not exist")
+	c.Flags().BoolVar(&f.recovered, "recovered", false,
+		"the service was recovered after it was pinned: check it against the pinned code and --service-cert")
+	f.policy.Add(c)
+	c.Flags().StringVar(&f.pccs, "pccs", "",
+		"check Intel's machines with today's collateral from this address, e.g. "+fetch.PCS+";\nthe collateral that nodes show is from their start, and expires after 30 days")
+	return c
+}
+
+// verifiedNode is the printed form of a node.
+type verifiedNode struct {
+	ID string `json:"node_id"`
+	*claims
+}
+
+// verifiedService is the output of the command.
+type verifiedService struct {
+	Service string         `json:"service_certificate"`
+	ID      string         `json:"service_id"` // digest of the service's key
+	Nodes   []verifiedNode `json:"nodes"`
+	Pinned  string         `json:"pinned,omitempty"` // the written file
+}
+
+func (a app) verify(ctx context.Context, f verifyFlags, url string) error {
+	expected, err := f.expected()
+	if err != nil {
+		return err
+	}
+	if f.recovered && (expected == nil || f.cert == "") {
+		return shell.Usage("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
+	}
+	cert, err := f.service(ctx, url, expected)
+	if err != nil {
+		return err
+	}
+	if f.pccs != "" {
+		f.policy.renew = today(ctx, &fetch.Fetcher{Now: time.Now, Tries: tries}, f.pccs)
+	}
+	registry, err := f.policy.registry(nil)
+	if err != nil {
+		return err
+	}
+	seen := &pin.Pin{Service: string(cert)}
+	list := (*client.Client).Nodes
+	if f.recovered {
+		expected.Service, list = seen.Service, (*client.Client).Holders
+	}
+	out, err := look(ctx, url, registry, seen, expected, list)
+	if err != nil {
+		return err
+	}
+	if f.pin != "" && expected == nil {
+		if err := write(f.pin, seen); err != nil {
+			return err
+		}
+		out.Pinned = f.pin
+	}
+	return a.Print(out, out.write)
+}
+
+// expected returns the content of the pin, nil if there is none yet.
+func (f *verifyFlags) expected() (*pin.Pin, error) {
+	if f.pin == "" {
+		return nil, nil
+	}
+	p, err := readPin(f.pin)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	return p, err
+}
+
+// maxPin bounds the file with a pin, in bytes.
+const maxPin = 1 << 20
+
+func readPin(file string) (*pin.Pin, error) {
+	text, err := saved.JSONFile(file, maxPin)
+	if err != nil {
+		return nil, fmt.Errorf("--pin: %w", err)
+	}
+	p, err := pin.Parse(text)
+	if err != nil {
+		return nil, fmt.Errorf("--pin: %s: %w", file, err)
+	}
+	return p, nil
+}
+
+// service returns the certificate under which nodes must be endorsed: the user's or the pinned one.
+// Without either it is the one that the node shows, which the node's evidence then covers.
+func (f *verifyFlags) service(ctx context.Context, url string, expected *pin.Pin) ([]byte, error) {
+	switch {
+	case f.cert != "":
+		cert, err := credential.Reader{}.Cert(f.cert)
+		if err != nil {
+			return nil, fmt.Errorf("--service-cert: %w", err)
+		}
+		return cert, nil
+	case expected != nil:
+		return []byte(expected.Service), nil
+	}
+	return client.ServiceOf(ctx, url)
+}
+
+// lister asks a service for the evidence of its nodes.
+type lister func(*client.Client, context.Context) ([]*client.Evidence, error)
+
+// look verifies all nodes. It verifies the answering node first, before it asks that node anything
+// else.
+func look(ctx context.Context, url string, v attest.Verifier, seen, expected *pin.Pin,
+	list lister) (*verifiedService, error) {
+	cert, err := keys.ParseCertPEM([]byte(seen.Service))
+	if err != nil {
+		return nil, fmt.Errorf("the service's certificate: %w", err)
+	}
+	out := &verifiedService{Service: seen.Service, ID: keys.CertKeyID(cert)}
+	if expected != nil {
+		if pinned, err := keys.ParseCertPEM([]byte(expected.Service)); err != nil ||
+			keys.CertKeyID(pinned) != out.ID {
+			return nil, shell.Refused(errors.New("--service-cert is of another service than the pinned one"))
+		}
+	}
+	judge := func(e *client.Evidence) (*attest.Claims, error) {
+		c, err := pin.Verify(v, e)
+		if err == nil && expected != nil {
+			err = expected.Allows(c)
+		}
+		return c, err
+	}
+	c, err := client.New(client.Options{URL: url, ServiceCert: []byte(seen.Service),
+		Demand: func(e *client.Evidence) error {
+			_, err := judge(e)
+			return err
+		}})
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	nodes, err := list(c, ctx)
+	if errors.Is(err, client.ErrEvidence) || errors.Is(err, client.ErrNoLeader) {
+		return nil, refused(err)
+	}
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range nodes {
+		claims, err := judge(e)
+		if err != nil {
+			return nil, refused(fmt.Errorf("node %s: %w", shell.Short(e.NodeID), err))
+		}
+		if err := seen.Add(claims); err != nil {
+			return nil, refused(fmt.Errorf("node %s: %w", shell.Short(e.NodeID), err))
+		}
+		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, shown(claims)})
+	}
+	return out, nil
+}
+
+func write(name string, p *pin.Pin) error {
+	text, err := json.MarshalIndent(p, "", "  ")
+	if err != nil {
+		return err
+	}
+	if err := os.WriteFile(name, append(text, '\n'), 0o644); err != nil {
+		return fmt.Errorf("--pin: %w", err)
+	}
+	return nil
+}
+
+func (s *verifiedService) write(w io.Writer) {
+	fmt.Fprintf(w, "the evidence of the service's nodes verifies (%d)\n  service      %s\n",
+		len(s.Nodes), s.ID)
+	for _, n := range s.Nodes {
+		fmt.Fprintf(w, "node %s\n", n.ID)
+		n.claims.write(w)
+	}
+	if s.Pinned != "" {
+		fmt.Fprintf(w, "pinned in %s: later runs check the service against it\n", s.Pinned)
+	}
+}

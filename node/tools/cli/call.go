@@ -1,0 +1,249 @@
+package cli
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/keys"
+	"concordat/ledger/saved"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// sandboxFolder has the certificates of the service that `concordat dev` runs here.
+const sandboxFolder = "workspace/sandbox_common"
+
+// receiptLimit is how long a call waits for its receipt.
+const receiptLimit = 30 * time.Second
+
+type callFlags struct {
+	service               shell.Service
+	as, cert, key, signer string
+	method, data          string
+	headers               []string
+	committed, header     bool
+	receipt               string
+}
+
+func (a *app) callCmd() *cobra.Command {
+	f := &callFlags{}
+	c := &cobra.Command{
+		Use:   "call PATH",
+		Short: "Send a request to a service, as a user or a member",
+		Long: "Prints the body of the answer. Follows redirections to other nodes. An answer outside 2xx is an error.\n" +
+			"--as NAME signs in with NAME_cert.pem and NAME_privk.pem beside the service's certificate. {NAME} in PATH and\n" +
+			"--data stands for the id of NAME's certificate there. Without --service-cert the certificate is service_cert.pem\n" +
+			"here, or that of the service which `concordat dev` runs here.",
+		Example: "  concordat call /app/commit\n" +
+			"  concordat call '/app/accounts/{user0}/main' --as member0 --method PUT\n" +
+			"  concordat call /app/log/private --as user0 --data '{\"id\":1,\"msg\":\"hello\"}' --receipt receipt.json",
+		Args: exactArgs(1, "a path, e.g. /app/commit"),
+		RunE: func(c *cobra.Command, args []string) error {
+			f.find(c.Flags().Changed("service-cert"))
+			return a.call(c.Context(), f, args[0])
+		},
+	}
+	f.service.Add(c, a.Env)
+	c.Flags().StringVar(&f.as, "as", "", "name of the caller, e.g. user0 or member0")
+	c.Flags().StringVar(&f.cert, "cert", "", "certificate of the caller, instead of --as")
+	c.Flags().StringVar(&f.key, "key", "", "private key of the caller, instead of --as")
+	c.Flags().StringVar(&f.signer, "signer", "",
+		"instead of --key: program that signs with a key in a vault, as for gov vote")
+	c.Flags().StringVarP(&f.method, "method", "X", "",
+		"method (default: POST with --data, otherwise GET)")
+	c.Flags().StringVarP(&f.data, "data", "d", "",
+		"body, sent as JSON if no header says otherwise; @FILE reads it from a file")
+	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil,
+		"header, as 'name: value'; may be given several times")
+	c.Flags().BoolVarP(&f.header, "include", "i", false, "print status and headers before the body")
+	c.Flags().BoolVar(&f.committed, "committed", false,
+		"wait until the transaction is committed")
+	c.Flags().StringVar(&f.receipt, "receipt", "",
+		"write the receipt of the transaction to this file")
+	return shell.MakesID(c)
+}
+
+// find looks for the certificate of the sandbox where no other is named or there.
+func (f *callFlags) find(named bool) {
+	if _, err := os.Stat(f.service.Cert); named || err == nil {
+		return
+	}
+	if other := filepath.Join(filepath.FromSlash(sandboxFolder), f.service.Cert); exists(other) {
+		f.service.Cert = other
+	}
+}
+
+func exists(file string) bool {
+	_, err := os.Stat(file)
+	return err == nil
+}
+
+// answer is the result of a call.
+type answer struct {
+	Status  int         `json:"status"`
+	TxID    string      `json:"transaction_id,omitempty"`
+	Headers http.Header `json:"headers"`
+	Body    string      `json:"body"`
+}
+
+// MadeID implements shell.Made.
+func (r *answer) MadeID() string { return r.TxID }
+
+func (a *app) call(ctx context.Context, f *callFlags, path string) error {
+	header, body, err := f.request()
+	if err != nil {
+		return err
+	}
+	if path = f.named(path); !strings.HasPrefix(path, "/") {
+		return usage("the path %q: want one like /app/commit", path)
+	}
+	c, err := f.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	got, err := c.Do(ctx, f.method, path, header, body)
+	if err != nil {
+		return err
+	}
+	r := &answer{
+		Status: got.Status, TxID: shell.IDText(got.TxID()), Headers: got.Header,
+		Body: string(got.Body),
+	}
+	failed := got.Err()
+	if f.header || a.JSON() || !said(failed) {
+		if err := a.PrintData(r, func(w io.Writer) { f.write(w, r) }); err != nil {
+			return err
+		}
+	}
+	if failed != nil || f.receipt == "" {
+		return failed
+	}
+	return f.keepReceipt(ctx, c, got)
+}
+
+// said reports whether an error has the reason that the answer gave. Applications have errors of
+// their own form, whose reason is only in the body.
+func said(err error) bool {
+	var s *client.ServiceError
+	return errors.As(err, &s) && s.Message != ""
+}
+
+// write prints an answer for people: the body ends with a line's end.
+func (f *callFlags) write(w io.Writer, r *answer) {
+	if f.header {
+		fmt.Fprintf(w, "%d %s\n", r.Status, http.StatusText(r.Status))
+		_ = r.Headers.Write(w) // what fails is seen at the end
+		fmt.Fprintln(w)
+	}
+	fmt.Fprint(w, r.Body)
+	if r.Body != "" && !strings.HasSuffix(r.Body, "\n") {
+		fmt.Fprintln(w)
+	}
+}
+
+// connect is a client that shows the certificate of who calls, if anybody is named.
+func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
+	if f.as != "" {
+		if f.cert != "" || f.key != "" {
+			return nil, usage("--as already names the certificate and the key: leave out --cert and --key")
+		}
+		if f.as != filepath.Base(f.as) {
+			return nil, usage("--as %q: want a plain name, as user0", f.as)
+		}
+		if f.cert = f.beside(f.as + "_cert.pem"); f.signer == "" {
+			f.key = f.beside(f.as + "_privk.pem")
+		}
+	}
+	by := shell.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
+	return by.Connect(ctx, &f.service, "caller")
+}
+
+func (f *callFlags) beside(name string) string {
+	return filepath.Join(filepath.Dir(f.service.Cert), name)
+}
+
+// request is what the flags say of headers and body.
+func (f *callFlags) request() (http.Header, []byte, error) {
+	header := http.Header{}
+	for _, line := range f.headers {
+		name, value, ok := strings.Cut(line, ":")
+		if !ok || strings.TrimSpace(name) == "" {
+			return nil, nil, usage("--header %q: want 'name: value'", line)
+		}
+		header.Add(strings.TrimSpace(name), strings.TrimSpace(value))
+	}
+	if f.committed {
+		header.Set("x-concordat-wait", "committed")
+	}
+	var body []byte
+	if name, ok := strings.CutPrefix(f.data, "@"); ok {
+		var err error
+		if body, err = saved.File(name, maxBody); err != nil {
+			return nil, nil, fmt.Errorf("--data: %w", err)
+		}
+	} else if f.data != "" {
+		body = []byte(f.named(f.data))
+	}
+	if f.method == "" {
+		f.method = http.MethodGet
+		if f.data != "" {
+			f.method = http.MethodPost
+		}
+	}
+	if f.data != "" && header.Get("content-type") == "" {
+		header.Set("content-type", "application/json")
+	}
+	return header, body, nil
+}
+
+// person is a name in braces, of somebody whose certificate may lie beside the service's.
+var person = regexp.MustCompile(`\{[\pL\pN_-]+\}`)
+
+// named replaces names by ids. A name without a certificate file stays as it is.
+func (f *callFlags) named(text string) string {
+	return person.ReplaceAllStringFunc(text, func(name string) string {
+		file := f.beside(name[1:len(name)-1] + "_cert.pem")
+		if !exists(file) {
+			return name
+		}
+		pem, err := f.service.Credentials.Cert(file)
+		if err != nil {
+			return name
+		}
+		cert, err := keys.ParseCertPEM(pem)
+		if err != nil {
+			return name
+		}
+		return keys.CertID(cert.Raw)
+	})
+}
+
+// keepReceipt waits until the transaction has a receipt, and writes it.
+func (f *callFlags) keepReceipt(ctx context.Context, c *client.Client, of *client.Answer) error {
+	id := of.TxID()
+	if id.IsZero() {
+		return fmt.Errorf("the answer names no transaction, so it has no receipt")
+	}
+	ctx, cancel := context.WithTimeout(ctx, receiptLimit)
+	defer cancel()
+	if err := c.WaitCommitted(ctx, id); err != nil {
+		return shell.NotReady(err)
+	}
+	r, err := c.Receipt(ctx, id)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(f.receipt, append(bytes.TrimSpace(r), '\n'), 0o644)
+}

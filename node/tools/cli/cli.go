@@ -1,0 +1,208 @@
+// Package cli is the command line. It reads flags, files and the environment, calls the packages
+// that do the work, and turns their results into text or JSON and an exit code. Only this package,
+// those below it, node/run and main read flags and the environment.
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+
+	"github.com/spf13/cobra"
+
+	evidence "concordat/node/attest"
+	"concordat/node/attest/platform"
+	"concordat/node/tools/cli/attest"
+
+	"concordat/node/endpoints/native"
+	"concordat/node/tools/cli/browse"
+	"concordat/node/tools/cli/gov"
+	"concordat/node/tools/cli/model"
+	"concordat/node/tools/cli/operate"
+	"concordat/node/tools/cli/recover"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/sandbox"
+)
+
+// Short names for parts of package shell.
+const (
+	exitOK       = shell.ExitOK
+	exitError    = shell.ExitError
+	exitUsage    = shell.ExitUsage
+	exitNotReady = shell.ExitNotReady
+	exitRefused  = shell.ExitRefused
+)
+
+var (
+	usage      = shell.Usage
+	refused    = shell.Refused
+	exactArgs  = shell.ExactArgs
+	atLeastOne = shell.AtLeastOne
+	atMostOne  = shell.AtMostOne
+)
+
+// Stdio has the input and output of a command.
+type Stdio = shell.Stdio
+
+// Program is an executable with this command line: concordat itself, or an application in Go that
+// includes all of concordat.
+type Program struct {
+	Name string       // of the executable, in help and version
+	App  native.Build // nil for concordat itself
+	// Devices give access to the machine, Kernel has its folders /proc and /sys, and Verifiers
+	// verify other nodes. Nil means the real ones. They are for tests with made-up machines: no
+	// flag, file or variable sets them.
+	Devices   *platform.Devices
+	Kernel    fs.FS
+	Verifiers evidence.Registry
+}
+
+// name is the placeholder for the program's name in help texts.
+const name = "concordat"
+
+// app is one call of the binary.
+type app struct {
+	*shell.App
+	program Program
+	output  string // App.Output, once the command line was parsed
+	started bool   // the command line was parsed and the command runs
+}
+
+func newApp(std Stdio, env func(string) string) *app {
+	return &app{App: &shell.App{Stdio: std, Env: env}, program: Program{Name: name}}
+}
+
+// Commands returns the whole command line of concordat, for programs that describe it.
+func Commands() *cobra.Command {
+	return newApp(Stdio{}, func(string) string { return "" }).root()
+}
+
+// Main runs one command line of concordat and returns its exit code.
+func Main(args []string, std Stdio, env func(string) string) int {
+	return Program{Name: name}.Main(args, std, env)
+}
+
+// Main runs one command line and returns its exit code.
+func (p Program) Main(args []string, std Stdio, env func(string) string) int {
+	std = std.Escaped()
+	out := &shell.Sink{Writer: std.Out}
+	std.Out = out
+	a := newApp(std, env)
+	a.program = p
+	root := a.root()
+	root.SetArgs(asNodeCommand(args))
+	root.SetIn(std.In)
+	root.SetOut(std.Out)
+	root.SetErr(std.Err)
+	ran, err := root.ExecuteC()
+	if err == nil {
+		err = out.Err()
+	}
+	if err == nil {
+		return exitOK
+	}
+	if !a.started { // errors of cobra itself are misuse of the command line
+		a.Output = askedOutput(args)
+		err = shell.Misused(err)
+	}
+	if errors.Is(err, sandbox.ErrNotInTime) {
+		err = shell.NotReady(err)
+	}
+	return a.Fail(ran.CommandPath(), err)
+}
+
+// askedOutput looks for --output in a command line that could not be parsed.
+func askedOutput(args []string) string {
+	for i, arg := range args {
+		if arg == "--output=json" || arg == "--output" && i+1 < len(args) && args[i+1] == "json" {
+			return "json"
+		}
+	}
+	return "text"
+}
+
+// asNodeCommand lets the binary replace the executable of a CCF application: `concordat --config
+// FILE` means `concordat node --config FILE`.
+func asNodeCommand(args []string) []string {
+	if len(args) == 0 {
+		return args
+	}
+	switch args[0] {
+	case "-c", "--config", "--check", "--log-level", "--config-timeout", "--set":
+		return append([]string{"node"}, args...)
+	}
+	for _, prefix := range []string{"--config=", "--log-level=", "--config-timeout=", "--set="} {
+		if len(args[0]) > len(prefix) && args[0][:len(prefix)] == prefix {
+			return append([]string{"node"}, args...)
+		}
+	}
+	return args
+}
+
+func (a *app) root() *cobra.Command {
+	var version bool
+	program := a.program.Name
+	long := "Organisations share one service. They need not trust each other, nor the operators of the machines.\nStart with `" + program + " dev`."
+	if a.program.App != nil {
+		long += "\nThe nodes of this executable serve the application " + program +
+			", which is compiled in; everything else is concordat's."
+	}
+	root := a.group(program, "A confidential consortium ledger", long,
+		"  concordat dev --members 3 js-apps/banking\n  concordat --config config.json")
+	help := root.RunE
+	root.RunE = func(c *cobra.Command, args []string) error {
+		if version {
+			return a.print(map[string]string{"version": Version}, func(w io.Writer) {
+				fmt.Fprintf(w, "concordat %s\n", Version)
+			})
+		}
+		return help(c, args)
+	}
+	root.SilenceUsage, root.SilenceErrors = true, true
+	root.Flags().BoolVarP(&version, "version", "v", false, "print the version")
+	root.PersistentFlags().StringVar(&a.Output,
+		"output", "text",
+		"how to print the result: text or json; id prints only the id of what was made")
+	shell.AddPassphrases(root)
+	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
+		a.started, a.output = true, a.Output
+		return a.CheckOutput(c)
+	}
+	root.AddCommand(
+		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), browse.Console(a.App),
+		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), browse.Explore(a.App),
+		a.receiptCmd(), snapshotCommand(a.App), recover.Backup(a.App), recover.Command(a.App),
+		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
+		operate.UpgradeCommand(a.App), recover.Follow(a.App), recover.Roots(a.App), a.versionCmd(),
+	)
+	root.SetHelpCommand(helpCmd(root))
+	return root
+}
+
+// group returns a command that only has other commands.
+func (a *app) group(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
+	return shell.Group(cobra.Command{Use: use, Short: short, Long: long, Example: example},
+		commands...)
+}
+
+func helpCmd(root *cobra.Command) *cobra.Command {
+	return &cobra.Command{
+		Use:     "help [COMMAND]...",
+		Short:   "Say what a command does",
+		Example: "  concordat help gov propose",
+		RunE: func(_ *cobra.Command, args []string) error {
+			c, rest, err := root.Find(args)
+			if err != nil {
+				return shell.Misused(err)
+			}
+			if len(rest) > 0 {
+				return shell.Misused(shell.UnknownCommand(c, rest[0]))
+			}
+			return c.Help()
+		},
+	}
+}
+
+// print writes v as JSON, or calls text to write it for people.
+func (a *app) print(v any, text func(io.Writer)) error { return a.Print(v, text) }

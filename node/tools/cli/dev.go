@@ -1,0 +1,382 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math"
+	"os"
+	"os/signal"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/constitution"
+	"concordat/js-apps/banking"
+	"concordat/js-apps/bundle"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/dev"
+	"concordat/node/tools/sandbox"
+)
+
+// watchInterval is how often dev checks whether the app's folder changed.
+const watchInterval = 250 * time.Millisecond
+
+type devFlags struct {
+	workspace, constitution, delay string
+	models, enclave                string
+	nodes, members, users, port    int
+	noApp, noWatch, quiet          bool
+	inspect                        inspectFlags
+}
+
+func (a *app) devCmd() *cobra.Command {
+	var f devFlags
+	c := &cobra.Command{
+		Use:   "dev [APP_DIR]",
+		Short: "Run a service for development: nodes, members, users, an open service, an app",
+		Long: "Starts nodes on this machine's loopback, makes members and users, lets the members activate, propose and vote\n" +
+			"over the public interface, deploys the app of APP_DIR (a folder with app.json and src/) or the banking app, and opens the service.\n" +
+			"The app is proposed again whenever its folder changes. Credentials are in WORKSPACE/sandbox_common.\n" +
+			"Each file APP_DIR/models/NAME.onnx is voted in and uploaded as the model NAME, and again when it changes.\n" +
+			"The terminal shows each request, what the app printed, and its exceptions at the lines of their sources: source maps\n" +
+			"are read from the app's folder. Each node is a process of its own, in WORKSPACE/sandbox_0 and so on, with its log in\n" +
+			"node.log there; any minority of --nodes N may be killed, and the service goes on. `concordat dev join` brings a new one.\n" +
+			"--inspect TXID runs the request of a committed transaction again, on the tables as they were, with the console on.\n" +
+			"--table NAME prints the rows of a table as they are, while the service runs or after it ended.\n" +
+			"The platform is virtual: nothing is protected from this machine, and the workspace keeps requests in the clear.",
+		Example: "  concordat dev js-apps/banking\n  concordat dev --members 3 --http-port 8443 my-app\n  concordat dev --nodes 3\n" +
+			"  concordat dev --inspect 2.31\n  concordat dev --table notes",
+		Args: atMostOne("the app's folder"),
+		RunE: func(c *cobra.Command, args []string) error {
+			switch {
+			case c.Flags().Changed("inspect"):
+				return a.inspect(c.Context(), f, shell.Credentials(c), args)
+			case c.Flags().Changed("table"):
+				return a.table(c.Context(), f, shell.Credentials(c))
+			}
+			return a.dev(c.Context(), f, args)
+		},
+	}
+	c.Flags().StringVar(&f.workspace, "workspace", "workspace",
+		"folder for credentials, ledger and log; an earlier sandbox in it is replaced")
+	c.Flags().IntVar(&f.nodes, "nodes", 1, "number of nodes, 1 to 7")
+	c.Flags().IntVar(&f.members, "members", 1, "number of members")
+	c.Flags().IntVar(&f.users, "users", 1, "number of users")
+	c.Flags().IntVar(&f.port, "http-port", 8000,
+		"port to serve at, the next node has the next; 0 lets the system choose")
+	c.Flags().StringVar(&f.constitution, "constitution", "",
+		"comma-separated files instead of the default constitution")
+	c.Flags().StringVar(&f.delay, "signature-delay", "1000ms",
+		"longest time between a write and the signature that covers it")
+	c.Flags().StringVar(&f.models, "models", "",
+		"folder with ONNX files to deploy (default: models in APP_DIR)")
+	c.Flags().StringVar(&f.enclave, "enclave", "", enclaveUsage)
+	c.Flags().BoolVar(&f.noApp, "no-app", false, "deploy no app")
+	c.Flags().BoolVar(&f.noWatch, "no-watch", false,
+		"do not propose the app again when its folder changes")
+	c.Flags().BoolVar(&f.quiet, "quiet", false,
+		"show only requests that failed or printed something")
+	f.inspect.add(c.Flags())
+	c.AddCommand(a.devJoinCmd(), a.devNodeCmd())
+	return c
+}
+
+// enclaveUsage describes the flag --enclave.
+const enclaveUsage = "run nodes under EGo from this signed program; in simulation without SGX"
+
+// findEnclave returns the enclave that --enclave names, nil for none.
+func findEnclave(program string, l *dev.Live) (*sandbox.Enclave, error) {
+	if program == "" {
+		return nil, nil
+	}
+	e, err := sandbox.FindEnclave(program)
+	if err == nil && e.Simulation {
+		l.Remark("nodes run in EGo's simulation, without SGX")
+	}
+	return e, err
+}
+
+// devApp is the app to deploy: a folder, which is watched, or the banking app in the binary.
+type devApp struct {
+	dir   string // "" if it is not a folder
+	build func() (*bundle.Bundle, error)
+}
+
+func (f *devFlags) app(args []string) (devApp, error) {
+	switch {
+	case f.noApp && len(args) > 0:
+		return devApp{}, usage("--no-app and APP_DIR exclude each other")
+	case f.noApp:
+		return devApp{}, nil
+	case len(args) > 0:
+		return devApp{args[0], func() (*bundle.Bundle, error) { return bundle.Build(args[0]) }}, nil
+	}
+	return devApp{build: func() (*bundle.Bundle, error) { return bundle.Read(banking.App()) }}, nil
+}
+
+// application returns the app that dev deploys. With a compiled-in application that is nothing,
+// unless a folder was named.
+func (a *app) application(f *devFlags, args []string) (devApp, error) {
+	f.noApp = f.noApp || a.program.App != nil && len(args) == 0
+	return f.app(args)
+}
+
+func (a *app) constitution(f *devFlags) ([]string, error) {
+	var texts []string
+	if f.constitution == "" {
+		for _, file := range append(constitution.Files(), constitution.Virtual()) {
+			texts = append(texts, file.Text)
+		}
+		return texts, nil
+	}
+	for _, name := range strings.Split(f.constitution, ",") {
+		b, err := a.ReadText(name)
+		if err != nil {
+			return nil, err
+		}
+		texts = append(texts, string(b))
+	}
+	return texts, nil
+}
+
+func (f *devFlags) check() error {
+	switch {
+	case f.nodes < 1 || f.nodes > sandbox.MaxNodes:
+		return usage("--nodes %d: want 1 to %d", f.nodes, sandbox.MaxNodes)
+	case f.members < 1:
+		return usage("--members %d: a service needs at least one member", f.members)
+	case f.users < 0:
+		return usage("--users %d: want 0 or more", f.users)
+	case f.port < 0 || f.port+f.nodes-1 > math.MaxUint16:
+		return usage("--http-port %d: want 0 to %d", f.port, math.MaxUint16-f.nodes+1)
+	}
+	if info, err := os.Stat(f.models); f.models != "" && (err != nil || !info.IsDir()) {
+		return usage("--models %s: want a folder with ONNX files", f.models)
+	}
+	return nil
+}
+
+// modelsIn returns the folder with the models to deploy, "" for none.
+func (f *devFlags) modelsIn(app devApp) string {
+	if f.models == "" && app.dir != "" {
+		return filepath.Join(app.dir, "models")
+	}
+	return f.models
+}
+
+func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	app, err := a.application(&f, args)
+	if err != nil {
+		return err
+	}
+	texts, err := a.constitution(&f)
+	if err != nil {
+		return err
+	}
+	binary, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(ctx, shell.EndSignals()...)
+	defer stop()
+	started := time.Now()
+	l := dev.NewLive(a.Err, f.quiet, app.dir)
+	defer l.Close()
+	enclave, err := findEnclave(f.enclave, l)
+	if err != nil {
+		return err
+	}
+	s, err := sandbox.Start(ctx, sandbox.Options{
+		MaxBody: sandbox.BundleSize, Enclave: enclave,
+		Workspace: f.workspace, App: l.Building(ctx, app.build), Nodes: f.nodes, Members: f.members,
+		Users: f.users, Port: f.port, Constitution: texts,
+		SignatureDelay: f.delay, Binary: binary, Progress: l.Remark, Observe: l.Follow,
+		Adjust: sandbox.ServeFiles,
+	})
+	if ctx.Err() != nil && s == nil {
+		l.Remark("stopped before the service was open")
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	models := dev.NewModels(f.modelsIn(app), s, l.Remark)
+	models.Look(ctx)
+	page, err := f.page(s, l).Serve(ctx)
+	if err == nil {
+		err = a.printServing(s, f, app, time.Since(started), page)
+	}
+	if err != nil {
+		return errors.Join(err, s.Stop())
+	}
+	err = a.watch(ctx, s, l, func() {
+		if f.noWatch {
+			return
+		}
+		if models.Look(ctx); app.dir != "" {
+			l.Look(ctx, s.Deploy)
+		}
+	})
+	return errors.Join(err, s.Stop())
+}
+
+// page returns the developer's page of a service.
+func (f *devFlags) page(s *sandbox.Sandbox, l *dev.Live) *dev.Page {
+	// what was named with --inspect does not concern the page
+	own := devFlags{workspace: f.workspace, inspect: inspectFlags{patience: f.inspect.patience}}
+	return &dev.Page{
+		Live: l, Credentials: filepath.Join(f.workspace, "sandbox_common"),
+		URL: func() (string, error) {
+			n, err := s.Alive()
+			if err != nil {
+				return "", err
+			}
+			return n.URL, nil
+		},
+		Again: func(ctx context.Context, id string) (*dev.Rerun, error) {
+			return own.again(ctx, credential.Reader{}, id)
+		},
+		Table: func(ctx context.Context, name string) (*dev.Table, error) {
+			dirs, pems, err := own.longest(credential.Reader{})
+			if err != nil {
+				return nil, err
+			}
+			return dev.ReadTable(ctx, dirs, pems, name)
+		},
+	}
+}
+
+// served is a node, as dev shows it.
+type served struct {
+	URL  string `json:"url"`
+	PID  int    `json:"pid"`
+	ID   string `json:"node_id"`
+	Curl string `json:"curl"`
+}
+
+func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time.Duration,
+	page string) error {
+	common := filepath.Join(f.workspace, "sandbox_common")
+	word := shell.Word(common)
+	var nodes []served
+	for _, n := range s.Nodes() {
+		curl := fmt.Sprintf("curl --cacert %s/service_cert.pem %s/node/network", word, n.URL)
+		if app.build != nil && f.users > 0 {
+			curl = fmt.Sprintf("curl --cacert %s/service_cert.pem --cert %s/user0_cert.pem --key %s/user0_privk.pem %s/app/commit", word, word, word, n.URL)
+		}
+		nodes = append(nodes, served{URL: n.URL, PID: n.PID(), ID: n.ID, Curl: curl})
+	}
+	result := map[string]any{
+		"url": s.URL, "credentials": common, "curl": nodes[0].Curl, "app": app.dir, "nodes": nodes,
+		"page": page,
+	}
+	return a.print(result, func(w io.Writer) {
+		fmt.Fprintf(w, "Serving at %s\n", s.URL)
+		fmt.Fprintf(w, "Started in %.1f s. Credentials are in %s. Try:\n", took.Seconds(), common)
+		for _, n := range nodes {
+			fmt.Fprintf(w, "  %s\n", n.Curl)
+		}
+		if app.build != nil {
+			fmt.Fprintf(w,
+				"The app answers below %s/app. A browser has to trust %s/service_cert.pem first.\n",
+				s.URL, common)
+		}
+		fmt.Fprintf(w, "Logs of the nodes are in %s. %s\n",
+			filepath.Join(f.workspace, "sandbox_*", "node.log"), f.requestsHint())
+		if len(nodes) > 1 {
+			fmt.Fprintf(w, "Any %d of the %d nodes may die. Their processes:\n",
+				(len(nodes)-1)/2, len(nodes))
+			for k, n := range nodes {
+				fmt.Fprintf(w, "  node %d  PID %d  %s\n", k, n.PID, n.URL)
+			}
+		}
+		fmt.Fprintf(w,
+			"Open this address in a browser to send requests, and to see what they do:\n  %s\n",
+			page)
+		fmt.Fprintf(w, "Stop with Ctrl-C.\n")
+	})
+}
+
+// requestsHint says where the developer sees requests.
+func (f *devFlags) requestsHint() string {
+	if f.enclave != "" {
+		return "Enclaves report no requests. Give `concordat dev join` the same --enclave."
+	}
+	return "Requests, console output and exceptions are shown here."
+}
+
+// watch calls look at intervals, which proposes what changed. It ends when it is interrupted, or
+// when nodes died and the rest is no majority.
+func (a *app) watch(ctx context.Context, s *sandbox.Sandbox, l *dev.Live, look func()) error {
+	tick := time.NewTicker(watchInterval)
+	defer tick.Stop()
+	died := deaths(ctx, s.Nodes())
+	for {
+		select {
+		case <-ctx.Done():
+			l.Remark("stopping")
+			return nil
+		case n := <-died:
+			if goesOn, err := mourn(ctx, s, l, n); !goesOn {
+				return err
+			}
+		case <-tick.C:
+			look()
+		}
+	}
+}
+
+// deaths yields each node when it has ended.
+func deaths(ctx context.Context, nodes []*sandbox.Node) <-chan *sandbox.Node {
+	died := make(chan *sandbox.Node)
+	for _, n := range nodes {
+		go func() { // ends with the node or with dev
+			select {
+			case <-n.Exited():
+			case <-ctx.Done():
+				return
+			}
+			select {
+			case died <- n:
+			case <-ctx.Done():
+			}
+		}()
+	}
+	return died
+}
+
+// mourn reports that a node ended, and whether the service goes on without it. Nodes that joined
+// later count too, although dev did not start them.
+func mourn(ctx context.Context, s *sandbox.Sandbox, l *dev.Live,
+	n *sandbox.Node) (goesOn bool, err error) {
+	if len(s.Nodes()) == 1 {
+		l.Remark("the node ended")
+		return false, n.Err()
+	}
+	l.Remark("node %d (PID %d) ended: %s", n.Index, n.PID(), howEnded(n.Err()))
+	voters, reached, err := s.Standing(ctx)
+	switch {
+	case err != nil:
+		return false, err
+	case reached > voters/2:
+		l.Remark("the service goes on with %d of %d nodes; replace a dead one: concordat dev join --replaces NUMBER", reached, voters)
+		return true, nil
+	}
+	return false, fmt.Errorf("%d of %d nodes live, which is no majority: the service cannot go on",
+		reached, voters)
+}
+
+func howEnded(err error) string {
+	if err == nil {
+		return "it was told to stop"
+	}
+	return err.Error()
+}

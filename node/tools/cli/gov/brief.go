@@ -1,0 +1,69 @@
+package gov
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/cli/shell"
+)
+
+// briefTimeout bounds the questions for an overview.
+const briefTimeout = 20 * time.Second
+
+// brief prints the overview of the service on standard error, since scripts read standard output.
+// If the node does not give it, the member is told so, and the command goes on.
+func (a app) brief(ctx context.Context, service *client.Client) {
+	ctx, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	text, err := briefing.New(service).Overview(ctx)
+	if err != nil {
+		text = "WARNING: the state of the service cannot be shown: " + plain.Line(err.Error()) + "\n"
+	}
+	fmt.Fprintln(a.Err, text)
+}
+
+// briefOpening prints the overview if the proposal opens the service.
+func (a app) briefOpening(ctx context.Context, service *client.Client, text []byte) {
+	if briefing.Opens(text) {
+		a.brief(ctx, service)
+	}
+}
+
+// briefVoter does the same for a proposal that is submitted. If its text cannot be read, the vote
+// itself reports why.
+func (a app) briefVoter(ctx context.Context, service *client.Client, id string) {
+	asking, cancel := context.WithTimeout(ctx, briefTimeout)
+	defer cancel()
+	if text, err := service.Actions(asking, id); err == nil {
+		a.briefOpening(ctx, service, text)
+	}
+}
+
+// ifConnected calls do if the flags name a service. A request can be prepared without one.
+func (f *memberFlags) ifConnected(do func(*client.Client)) {
+	if service, err := f.Connect(); err == nil {
+		defer service.Close()
+		do(service)
+	}
+}
+
+// printOverview prints the overview as the result of a command.
+func (a app) printOverview(ctx context.Context, f *memberFlags) error {
+	if f.inVault() {
+		return shell.Usage("--dry-run signs nothing: it excludes --prepare and --finish")
+	}
+	service, err := f.Connect()
+	if err != nil {
+		return err
+	}
+	text, err := briefing.New(service).Overview(ctx)
+	if err != nil {
+		return err
+	}
+	return a.Print(map[string]string{"overview": text}, func(w io.Writer) { fmt.Fprint(w, text) })
+}

@@ -1,0 +1,251 @@
+package gov
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/diff"
+	"concordat/governance/motion"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/review"
+)
+
+func (a app) diffCmd() *cobra.Command {
+	var f shell.Service
+	var build string
+	var full bool
+	c := &cobra.Command{
+		Use:   "diff PROPOSAL_ID",
+		Short: "Show what an open proposal would do",
+		Long: "The service tries the proposal on its newest state, as if it were accepted, and keeps nothing of it. Shown are warnings first,\n" +
+			"then what the constitution would decide, what the nodes would do, which other open proposals would be dropped, and the rows of\n" +
+			"tables that would be different. Exit code 4 means that it could not be carried out now.\n" +
+			"The proposal's text is verified against its id and the proposer's signature. Changes of code are computed from it, and never cut.\n" +
+			"--against compares that code with your own build instead. Exit code 4 means that they differ, and 3 that the text could not be verified.",
+		Example:           "  concordat gov diff 2f1a…\n  concordat gov diff 2f1a… --against ./checkout",
+		Args:              shell.ExactArgs(1, "the proposal's id"),
+		ValidArgsFunction: proposals(&f, true),
+		RunE: func(c *cobra.Command, args []string) error {
+			service, err := f.Connect()
+			if err != nil {
+				return err
+			}
+			id, err := proposalID(c.Context(), &f, args[0])
+			if err != nil {
+				return err
+			}
+			of, err := service.Submitted(c.Context(), id)
+			if err != nil {
+				return refusedIfNotSigned(err)
+			}
+			if c.Flags().Changed("against") {
+				return a.against(of, build)
+			}
+			return a.diff(c.Context(), service, of, id, full)
+		},
+	}
+	f.Add(c, a.Env)
+	f.AddExpired(c)
+	c.Flags().StringVar(&build, "against", "",
+		"your own build: a folder with an application or constitution.js, or the file of a bundle or a constitution")
+	c.Flags().BoolVar(&full, "full", false, "also print the proposed code that does not change")
+	return c
+}
+
+// effects is the output of `gov diff` and of a dry run, which has only the preview.
+type effects struct {
+	*client.Preview
+	Verified  *bool             `json:"verified,omitempty"`
+	Actions   []motion.Step     `json:"actions,omitempty"`
+	Arguments []review.Argument `json:"arguments,omitempty"`
+}
+
+// diff prints what an open proposal asks for, and its effects. If the node does not try it, its
+// code is still printed, and the command fails.
+func (a app) diff(ctx context.Context, service *client.Client, of *client.Dossier,
+	id string, full bool) error {
+	p, whyUntried := service.Preview(ctx, id)
+	if whyUntried != nil && of.State != "Open" {
+		return whyUntried
+	} else if whyUntried != nil {
+		p = &client.Preview{Valid: true}
+	}
+	if err := review.Complete(ctx, service, of.Text, p); err != nil {
+		return err
+	}
+	if whyUntried != nil {
+		p.Truncated, p.Warnings = true, slices.Insert(p.Warnings, 0, untried(whyUntried))
+	}
+	p.ProposalID, p.ProposerID, p.Warnings = id, of.Proposer, withUnverified(p.Warnings, of)
+	steps := briefing.New(service).Steps(ctx, of.Text)
+	arguments := slices.DeleteFunc(review.Arguments(of.Text, steps),
+		func(a review.Argument) bool { return a.InDiff && !full })
+	err := a.printEffects(&effects{p, new(of.Unverified == ""), steps, arguments})
+	return cmp.Or(whyUntried, err)
+}
+
+// dryRun asks for the effects of a proposal that is not submitted.
+func (a app) dryRun(ctx context.Context, f *memberFlags, text []byte) error {
+	service, m, err := f.open()
+	if err != nil {
+		return err
+	}
+	p, err := service.PreviewText(ctx, m, text)
+	if err != nil {
+		return err
+	}
+	if why := notProposal(text); !p.Valid && why != "" {
+		p.Refusal = why + " (" + untraced(p.Refusal) + ")"
+	}
+	if p.Applies {
+		if err := review.Complete(ctx, service, text, p); err != nil {
+			return err
+		}
+	}
+	return a.printEffects(&effects{Preview: p})
+}
+
+// printEffects prints the effects, and fails if the proposal would.
+func (a app) printEffects(p *effects) error {
+	if err := a.PrintWrapped(p, p.write); err != nil {
+		return err
+	}
+	switch {
+	case !p.Valid && !p.Applies && p.Failure == "":
+		return shell.Refused(errors.New("the proposal would be refused"))
+	case !p.Applies:
+		return shell.Refused(errors.New("the proposal could not be carried out"))
+	}
+	return nil
+}
+
+func (p *effects) write(w io.Writer) {
+	writeWarnings(w, p.Warnings)
+	if len(p.Warnings) > 0 {
+		fmt.Fprintln(w)
+	}
+	if len(p.Actions)+len(p.Arguments) > 0 {
+		fmt.Fprintln(w, "The proposal asks for:")
+		writeActions(w, p.Actions, p.Arguments)
+		fmt.Fprintln(w)
+	}
+	p.writeOutcome(w)
+	writeResolution(w, p.Preview)
+	for _, e := range p.Effects {
+		fmt.Fprintf(w, "\n%s\n", plain.Line(e.Text))
+	}
+	if len(p.Drops) > 0 {
+		fmt.Fprintf(w, "\nOpen proposals that would be dropped: %s\n",
+			plain.Line(strings.Join(p.Drops, ", ")))
+	}
+	writeChanges(w, p.Preview)
+	if p.Verified != nil && *p.Verified {
+		fmt.Fprintln(w, "\n"+verified)
+	}
+}
+
+// verified says what was checked of a proposal, and what was not.
+const verified = "Verified: the actions and their code are what the proposer signed under this id.\n" +
+	"The state in force, the ballots and all other effects are as the node tells them."
+
+func (p *effects) writeOutcome(w io.Writer) {
+	if p.ProposalID == "" {
+		fmt.Fprint(w, "If this were proposed and accepted")
+	} else {
+		fmt.Fprintf(w, "If proposal %s were accepted", plain.Line(p.ProposalID))
+	}
+	if p.TransactionID != "" {
+		fmt.Fprintf(w, ", on the state of transaction %s", plain.Line(p.TransactionID))
+	}
+	fmt.Fprintln(w, ":")
+	if !p.Valid {
+		fmt.Fprintf(w, "\nNot valid: %s\n", withMargin(p.Refusal))
+	}
+	if p.Failure != "" {
+		fmt.Fprintf(w,
+			"\nIt would fail: %s\nNothing of it would be kept, and the deciding vote would not count.\n", withMargin(p.Failure))
+	}
+}
+
+// withMargin returns a script's message, in which a proposer may have put line breaks, so that its
+// further lines cannot pass for those of the command.
+func withMargin(message string) string { return strings.Join(diff.Listing(message), "\n    | ") }
+
+func writeWarnings(w io.Writer, list []client.Warning) {
+	for _, warning := range list {
+		fmt.Fprintf(w, "WARNING %s: %s\n", plain.Line(warning.Code), plain.Line(warning.Text))
+	}
+}
+
+func writeResolution(w io.Writer, p *client.Preview) {
+	if p.Resolution == nil {
+		return
+	}
+	fmt.Fprintf(w, "\nWith today's votes: %s\n", outcome(p.Resolution.Now))
+	for member, failure := range p.Resolution.Failures {
+		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", plain.Line(shell.Short(member)),
+			plain.Line(string(failure)))
+	}
+	for _, o := range p.Resolution.AfterYesOf {
+		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", plain.Line(shell.Short(o.MemberID)),
+			outcome(o.Outcome))
+	}
+}
+
+func outcome(o client.Outcome) string {
+	if o.Failure != "" {
+		return "fails: " + withMargin(o.Failure)
+	}
+	return plain.Line(o.State)
+}
+
+func writeChanges(w io.Writer, p *client.Preview) {
+	if p.Applies && len(p.Changes) == 0 && !p.Truncated {
+		fmt.Fprintln(w, "\nNo table would be different.")
+	}
+	for _, t := range p.Changes {
+		fmt.Fprintf(w, "\n%s\n", plain.Exact(t.Table))
+		for _, r := range t.Rows {
+			fmt.Fprintf(w, "  %s is %s\n", keyOf(r), plain.Line(r.Change))
+			writeLines(w, r.Lines)
+			if r.Omitted > 0 {
+				fmt.Fprintf(w, "  @@ %s @@\n", diff.Omissions{Lines: r.Omitted})
+			}
+		}
+	}
+	if p.Omitted == nil {
+		return
+	}
+	for _, table := range slices.Sorted(maps.Keys(p.Omitted.Rows)) {
+		fmt.Fprintf(w, "\nOf %s: %s\n", plain.Exact(table),
+			diff.Omissions{Rows: p.Omitted.Rows[table]})
+	}
+}
+
+// keyOf returns the key of a row so that it cannot pass for a line of a difference.
+func keyOf(r client.PreviewRow) string {
+	switch {
+	case r.Key == "":
+		return "the row"
+	case strings.IndexAny(r.Key, `+- @\"`) == 0:
+		return `"` + plain.Exact(r.Key) + `"`
+	}
+	return plain.Exact(r.Key)
+}
+
+func writeLines(w io.Writer, difference []string) {
+	for _, line := range diff.Visible(difference) {
+		fmt.Fprintf(w, "  %s\n", line)
+	}
+}

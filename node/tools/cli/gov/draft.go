@@ -1,0 +1,179 @@
+package gov
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/motion"
+	"concordat/node/tools/cli/shell"
+)
+
+func (a app) draftCmd() *cobra.Command {
+	var f shell.Service
+	c := &cobra.Command{
+		Use:   "draft [ACTION [NAME=VALUE]...]...",
+		Short: "Write a proposal of actions with arguments as NAME=VALUE",
+		Long: "Prints the JSON of a proposal, which `concordat gov propose -` submits. `concordat gov new` does the same with flags.\n" +
+			"Without arguments it lists the actions and their arguments. CERTIFICATE, KEY, FILE and JSON_FILE stand for the name of a\n" +
+			"file; several FILEs are joined in their order. An ID may be shortened as the commands print it, and the service is asked\n" +
+			"for the rest. A TIME may be a date; the default is today.",
+		Example: "  concordat gov draft set_user cert=erin_cert.pem user_data='{\"role\":\"auditor\"}' > set_user.json\n" +
+			"  concordat gov draft set_constitution constitution=validate.js constitution=apply.js constitution=resolve.js constitution=actions.js\n" +
+			"  concordat gov draft transition_node_to_trusted node_id=2f1a… | concordat gov propose - --member-cert alice_cert.pem --member-key alice_privk.pem",
+		RunE: func(c *cobra.Command, args []string) error {
+			if len(args) == 0 {
+				return a.listActions()
+			}
+			d := &drafter{reader: reader{a, c.Context(), &f}}
+			if err := d.read(args); err != nil {
+				return err
+			}
+			return a.write(d.actions...)
+		},
+	}
+	f.Add(c, a.Env)
+	return c
+}
+
+func (a app) listActions() error {
+	list := each(motion.Actions(), func(m motion.Action) string { return m.Usage() })
+	slices.Sort(list)
+	return a.Print(list, func(w io.Writer) { fmt.Fprintln(w, strings.Join(list, "\n")) })
+}
+
+// drafted is an action as proposals have it. Args is nil for an action that takes none. For all
+// others it is an object, also if it is empty.
+type drafted struct {
+	Name string         `json:"name"`
+	Args map[string]any `json:"args,omitzero"`
+}
+
+func draftOf(action *motion.Action) *drafted {
+	if len(action.Fields) == 0 {
+		return &drafted{Name: action.Name}
+	}
+	return &drafted{action.Name, map[string]any{}}
+}
+
+// write prints a proposal.
+func (a app) write(actions ...*drafted) error {
+	e := json.NewEncoder(a.Out)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", "  ")
+	return e.Encode(map[string]any{"actions": actions})
+}
+
+// drafter makes actions from the words of a command line.
+type drafter struct {
+	reader
+	actions []*drafted
+}
+
+func (d *drafter) read(words []string) error {
+	for _, word := range words {
+		name, value, isArgument := strings.Cut(word, "=")
+		switch {
+		case !isArgument:
+			action := motion.Find(word)
+			if action == nil {
+				return shell.Usage("there is no action %q: `concordat gov draft` lists them", word)
+			}
+			if err := d.finish(); err != nil {
+				return err
+			}
+			d.actions = append(d.actions, draftOf(action))
+		case len(d.actions) == 0:
+			return shell.Usage("want the name of an action before %q", name)
+		default:
+			if err := d.argument(d.actions[len(d.actions)-1], name, value); err != nil {
+				return err
+			}
+		}
+	}
+	return d.finish()
+}
+
+// finish checks whether the last action has all its arguments.
+func (d *drafter) finish() error {
+	if len(d.actions) == 0 {
+		return nil
+	}
+	last := d.actions[len(d.actions)-1]
+	action := motion.Find(last.Name)
+	for _, f := range action.Fields {
+		_, given := last.Args[f.Name]
+		switch {
+		case given || !f.Needed:
+		case f.Kind == motion.Time:
+			last.Args[f.Name] = today()
+		default:
+			return shell.Usage("%s needs %s: write `%s`", last.Name, f.Name, action.Usage())
+		}
+	}
+	return nil
+}
+
+func (d *drafter) argument(of *drafted, name, value string) error {
+	action := motion.Find(of.Name)
+	f := action.Field(name)
+	if f == nil {
+		return shell.Usage("%s has no argument %q: write `%s`", of.Name, name, action.Usage())
+	}
+	v, err := d.value(f, value)
+	if err != nil {
+		return fmt.Errorf("%s: %w", name, err)
+	}
+	if before, twice := of.Args[name]; twice {
+		if f.Kind != motion.Script {
+			return shell.Usage("%s is given twice", name)
+		}
+		v = fmt.Sprintf("%s\n%s", before, v)
+	}
+	of.Args[name] = v
+	return nil
+}
+
+func (d *drafter) value(f *motion.Field, text string) (any, error) {
+	switch f.Form() {
+	case "JSON":
+		if !json.Valid([]byte(text)) {
+			return nil, shell.Usage(`%q is not JSON, as true, 3, "text" and {"role":"auditor"} are (a shell needs '' around the last two)`, text)
+		}
+		return json.RawMessage(text), nil
+	case "JSON_FILE":
+		b, err := d.ReadJSON(text)
+		return json.RawMessage(b), err
+	case "TIME":
+		return instant(text), nil
+	case "ID":
+		return d.id(f, text)
+	case "TEXT":
+		return text, nil
+	case "FILE":
+		if text == "" {
+			return "", nil
+		}
+	}
+	return d.file(f, text)
+}
+
+var date = regexp.MustCompile(`^\d{4}-\d\d-\d\d$`)
+
+// instant returns a time in the form that every service accepts. A date alone means its first
+// second.
+func instant(text string) string {
+	if text = strings.TrimSpace(text); date.MatchString(text) {
+		text += "T00:00:00Z"
+	}
+	return text
+}
+
+// today is the default for the start of a certificate.
+func today() string { return instant(time.Now().UTC().Format(time.DateOnly)) }

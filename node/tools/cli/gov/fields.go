@@ -1,0 +1,129 @@
+package gov
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+
+	"concordat/governance/motion"
+	"concordat/js-apps/bundle"
+	"concordat/ledger/keys"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// reader reads what people name for the fields of actions: files, and ids that may be short.
+type reader struct {
+	app
+	ctx     context.Context
+	service *shell.Service
+}
+
+// file returns the content of a file, in the form in which proposals have it.
+func (r *reader) file(f *motion.Field, name string) (string, error) {
+	var b []byte
+	var err error
+	switch f.Kind {
+	case motion.Script:
+		b, err = r.ReadText(name)
+	case motion.KeySet:
+		b, err = r.ReadJSON(name)
+	case motion.Application:
+		var app *bundle.Bundle
+		if app, err = bundle.Build(name); err == nil {
+			b, err = app.JSON()
+		}
+	default:
+		return r.pem(f, name)
+	}
+	return string(b), err
+}
+
+// pem returns the part of a file that goes into a proposal: only the certificates or the public
+// key. A private key beside them would be on the ledger for ever.
+func (r *reader) pem(f *motion.Field, name string) (string, error) {
+	b, err := r.ReadInput(name)
+	if err != nil {
+		return "", err
+	}
+	if f.Kind != motion.Key {
+		b, err = r.service.Credentials.CertIn(name, b)
+		return string(b), err
+	}
+	if b, err = r.service.Credentials.PublicKeyIn(name, b); err != nil {
+		return "", err
+	}
+	if _, err = keys.ParseEncryptionPublicPEM(b); err != nil {
+		return "", fmt.Errorf("%s: %w", name, err)
+	}
+	return string(b), nil
+}
+
+// id returns a whole id. Members, users and operators may also be named by their certificate.
+func (r *reader) id(f *motion.Field, written string) (string, error) {
+	id, isWhole := whole(written)
+	switch {
+	case !isWhole:
+		return r.completed(f.Of, id)
+	case len(id) == idDigits:
+		return id, nil
+	case f.Of != "node":
+		cert, err := r.service.Credentials.Cert(written)
+		if err == nil {
+			return client.MemberIDOf(cert)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return "", err
+		}
+	}
+	return "", shell.Usage("%q is no id: `concordat gov members`, `users` and `nodes` list them",
+		written)
+}
+
+// completed asks the service for the rest of an id.
+func (r *reader) completed(what, start string) (string, error) {
+	if what == "operator" {
+		return "", shell.Usage("%s… is only the beginning of an id", start)
+	}
+	people, err := r.people(what)
+	if err != nil {
+		return "", err
+	}
+	return complete(what, start, idsOf(people, func(p person) string { return p.id }))
+}
+
+// person is a member, user, node or proposal in a list to choose from.
+type person struct{ id, about string }
+
+// people asks the service for its members, users or nodes.
+func (r *reader) people(what string) ([]person, error) {
+	service, err := r.service.Connect()
+	if err != nil {
+		return nil, err
+	}
+	switch what {
+	case "member":
+		list, err := service.Members(r.ctx)
+		return each(list, func(m client.MemberInfo) person {
+			return person{m.ID, strings.TrimSpace(client.NameIn(m.Cert) + " " + m.Status)}
+		}), err
+	case "user":
+		list, err := service.Users(r.ctx)
+		return each(list, func(u client.UserInfo) person {
+				return person{u.ID, client.NameIn(u.Cert)}
+			}),
+			err
+	}
+	list, err := service.Machines(r.ctx)
+	return each(list, func(n client.NodeInfo) person { return person{n.ID, n.Status} }), err
+}
+
+func each[T, U any](list []T, f func(T) U) []U {
+	out := make([]U, len(list))
+	for i, v := range list {
+		out[i] = f(v)
+	}
+	return out
+}

@@ -1,0 +1,97 @@
+package gov
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/review"
+)
+
+// extracted is the output of `gov show --extract`.
+type extracted struct {
+	Warnings []client.Warning `json:"warnings"`
+	Verified bool             `json:"verified"`
+	Files    []review.File    `json:"files"`
+}
+
+// extract writes the files of a proposal.
+func (a app) extract(of *client.Dossier, dir string) error {
+	files, err := review.Extract(dir, of.Text)
+	if err != nil {
+		return err
+	}
+	warnings := withUnverified(review.CodeOf(of.Text).Warnings(), of)
+	x := extracted{warnings, of.Unverified == "", files}
+	return a.PrintWrapped(x, func(w io.Writer) {
+		writeWarnings(w, x.Warnings)
+		for _, f := range files {
+			fmt.Fprint(w, plain.Line(filepath.Join(dir, f.Path)))
+			if f.Module != nil {
+				fmt.Fprintf(w, " is the module %s", plain.Exact(*f.Module))
+			}
+			fmt.Fprintln(w)
+		}
+	})
+}
+
+// compared is the output of `gov diff --against`.
+type compared struct {
+	Warnings []client.Warning `json:"warnings"`
+	Verified bool             `json:"verified"`
+	*review.Comparison
+}
+
+// otherActions is the code of the warning that a proposal does more than set the compared code.
+const otherActions = "OtherActions"
+
+// against compares the code of a proposal with a build, and fails unless they are equal.
+func (a app) against(of *client.Dossier, build string) error {
+	comparison, err := review.Compare(of.Text, build)
+	if err != nil {
+		return err
+	}
+	c := compared{withUnverified([]client.Warning{}, of), of.Unverified == "", comparison}
+	if len(c.OtherActions) > 0 && len(c.Compared) > 0 {
+		names := slices.Compact(slices.Sorted(slices.Values(c.OtherActions)))
+		c.Warnings = append(c.Warnings, client.Warning{Code: otherActions,
+			Text: "The proposal also has " + strings.Join(names, ", ") +
+				", which a build says nothing about: read `concordat gov diff` without --against."})
+	}
+	if err := a.PrintWrapped(c, func(w io.Writer) { c.write(w, build) }); err != nil {
+		return err
+	}
+	switch {
+	case !c.Equal:
+		return shell.Refused(errors.New("the proposal's code is not that of your build"))
+	case !c.Verified:
+		return shell.NotReady(errors.New("the code that this node shows is that of your build, but it could not be verified: ask another node"))
+	}
+	return nil
+}
+
+func (c *compared) write(w io.Writer, build string) {
+	writeWarnings(w, c.Warnings)
+	if c.Equal {
+		fmt.Fprintf(w, "Identical to your build in %s: the %s.\n", plain.Line(build),
+			strings.Join(c.Compared, " and the "))
+		return
+	}
+	fmt.Fprintf(w, "The proposal differs from your build in %s:\n", plain.Line(build))
+	for _, problem := range c.Problems {
+		fmt.Fprintf(w, "  %s\n", plain.Line(problem))
+	}
+	for _, d := range c.Differences {
+		fmt.Fprintf(w, "  %s %s is %s\n", d.What, plain.Exact(d.Name), d.Change)
+	}
+	for _, d := range c.Differences {
+		fmt.Fprintf(w, "\n%s %s, from your build to the proposal\n", d.What, plain.Exact(d.Name))
+		writeLines(w, d.Lines)
+	}
+}

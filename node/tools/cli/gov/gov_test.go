@@ -1,0 +1,165 @@
+package gov_test
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/ledger/fixture"
+	"concordat/ledger/fixture/pki"
+	"concordat/ledger/keys"
+	"concordat/node/tools/cli"
+	"concordat/node/tools/cli/shell"
+)
+
+// call runs one command line in process.
+func call(t *testing.T, args ...string) fixture.Ran {
+	return fixture.Command(t, args, func(out, errs io.Writer) int {
+		return cli.Main(args, cli.Stdio{In: strings.NewReader(""), Out: out, Err: errs},
+			func(string) string { return "" })
+	})
+}
+
+// target has the flags that name a service: four for the service, then those of a member.
+type target []string
+
+// gov runs a command of `concordat gov` against the service.
+func (flags target) gov(t *testing.T, args ...string) fixture.Ran {
+	return call(t, slices.Concat([]string{"gov"}, args, flags)...)
+}
+
+// pretend is a service with the answers that a test needs, in the words of the real one.
+type pretend struct {
+	status string // of every transaction, in the answer of /node/tx
+	refuse string // "STATUS CODE MESSAGE" for everything under /gov, or ""
+}
+
+func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	proposal := `{"ballotCount":1,"finalVotes":{"b":false,"aaaaaaaaaaaa":true},"proposalId":"p1","proposalState":"Accepted","proposerId":"m"}`
+	switch {
+	case strings.HasPrefix(r.URL.Path, "/gov") && p.refuse != "":
+		var status int
+		var code, message string
+		_, _ = fmt.Sscanf(p.refuse, "%d %s %q", &status, &code, &message)
+		w.WriteHeader(status)
+		fmt.Fprintf(w, `{"error":{"code":%q,"message":%q}}`, code, message)
+	case r.URL.Path == "/node/tx":
+		fmt.Fprintf(w, `{"status":%q,"transaction_id":"2.9"}`, p.status)
+	case strings.HasSuffix(r.URL.Path, ":ack"):
+		w.Header().Set("x-ms-ccf-transaction-id", "2.9")
+		w.WriteHeader(http.StatusNoContent)
+	case r.Method == http.MethodGet && r.URL.Path == "/gov/members/proposals":
+		fmt.Fprint(w, `{"value":[]}`)
+	default:
+		if r.Method == http.MethodPost {
+			w.Header().Set("x-ms-ccf-transaction-id", "2.9")
+		}
+		fmt.Fprint(w, proposal)
+	}
+}
+
+// pretendBy starts a service, and makes the keys of alice, who signs the commands.
+func pretendBy(t *testing.T, h http.Handler) target {
+	dir := t.TempDir()
+	call(t, "keygen", "--name", "alice", "--dir", dir).Exits(shell.ExitOK)
+	return append(pki.Flags(t, h.ServeHTTP), "--member-cert", filepath.Join(dir, "alice_cert.pem"),
+		"--member-key", filepath.Join(dir, "alice_privk.pem"))
+}
+
+// lines are the commands that change something.
+var lines = [][]string{
+	{"vote", "p1"}, {"vote", "p1", "--no"}, {"withdraw", "p1"}, {"activate"},
+}
+
+func TestCommandsWaitForCommit(t *testing.T) {
+	flags := pretendBy(t, &pretend{status: "Committed"})
+	for _, line := range lines {
+		got := flags.gov(t, line...).Exits(shell.ExitOK).Prints("transaction 2.9, committed)")
+		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
+	}
+	flags.gov(t, "vote", "p1").Exits(shell.ExitOK).
+		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
+}
+
+// TestWaitThatEnds: exit code 3 means that the transaction exists and is not committed. The result
+// is printed all the same.
+func TestWaitThatEnds(t *testing.T) {
+	for status, want := range map[string]string{
+		"Pending": "transaction 2.9 is not committed after 50ms: it may still commit",
+		"Unknown": "transaction 2.9 is not committed after 50ms",
+		"Invalid": "2.9: the transaction was discarded and will never commit; submit it again",
+	} {
+		flags := append(pretendBy(t, &pretend{status: status}), "--timeout", "50ms", "--output",
+			"json")
+		for _, line := range lines {
+			var result struct {
+				Transaction string `json:"transaction_id"`
+				Committed   *bool
+			}
+			flags.gov(t, line...).Exits(shell.ExitNotReady).Says(want).Decode(&result)
+			if result.Transaction != "2.9" || result.Committed == nil || *result.Committed {
+				t.Errorf("%s, %v: %+v", status, line, result)
+			}
+		}
+	}
+}
+
+func TestNoWait(t *testing.T) {
+	flags := append(pretendBy(t, &pretend{status: "Pending"}), "--wait=false")
+	for _, line := range lines {
+		got := flags.gov(t, line...).Exits(shell.ExitOK).
+			Prints("transaction 2.9, not committed yet)")
+		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
+	}
+}
+
+// TestServiceRefuses: "not now" gives exit code 3, and "no" gives 1.
+func TestServiceRefuses(t *testing.T) {
+	for refuse, want := range map[string]int{
+		`404 FrontendNotOpen "Frontend is not open."`:                  shell.ExitNotReady,
+		`503 TransactionReplicationFailed "Transaction was not sent."`: shell.ExitNotReady,
+		`503 TooManyPendingTransactions "Too many."`:                   shell.ExitNotReady,
+		`404 ProposalNotFound "Could not find proposal p1."`:           shell.ExitError,
+		`403 AuthorizationFailed "Member is not active."`:              shell.ExitError,
+		`500 InternalError "Broken."`:                                  shell.ExitError,
+	} {
+		flags := pretendBy(t, &pretend{status: "Committed", refuse: refuse})
+		for _, line := range append(lines, []string{"show"}, []string{"show", "p1"}) {
+			as := flags
+			if line[0] == "show" {
+				as = flags[:4]
+			}
+			words := strings.SplitN(refuse, " ", 3)
+			as.gov(t, line...).Exits(want).PrintsOnly("").
+				Says(words[1], strings.Trim(words[2], `"`))
+		}
+	}
+}
+
+func TestNothingListens(t *testing.T) {
+	s := httptest.NewTLSServer(http.NotFoundHandler())
+	cert := fixture.Save(t, "c.pem", keys.CertPEM(s.Certificate().Raw))
+	s.Close()
+	call(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(shell.ExitNotReady).
+		Says("connection refused")
+}
+
+// A service with another certificate is an error, and waiting does not help.
+func TestForeignService(t *testing.T) {
+	flags := pretendBy(t, &pretend{})
+	dir := t.TempDir()
+	call(t, "keygen", "--name", "other", "--dir", dir).Exits(shell.ExitOK)
+	call(t, "gov", "show", "--url", flags[1], "--service-cert",
+		filepath.Join(dir, "other_cert.pem")).Exits(shell.ExitError).Says("certificate")
+}
+
+func TestEmptyListIsAList(t *testing.T) {
+	flags := pretendBy(t, &pretend{})
+	call(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
+		Exits(shell.ExitOK).PrintsOnly("[]\n")
+}

@@ -1,0 +1,69 @@
+package gov
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"concordat/governance/motion"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// idDigits is the length of ids: SHA-256 in hexadecimal digits.
+const idDigits = 64
+
+// whole reads an id as people write it: in upper case, with colons, or cut short as the commands
+// print it. isWhole is false for a short one. A text that is no id stays unchanged, and the service
+// reports it.
+func whole(written string) (id string, isWhole bool) {
+	id = motion.PlainID(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(written),
+		"…"), "..."))
+	if id == "" || strings.Trim(id, "0123456789abcdef") != "" || len(id) > idDigits {
+		return written, true
+	}
+	return id, len(id) == idDigits
+}
+
+// complete returns the only id that begins with start.
+func complete(what, start string, all []string) (string, error) {
+	var found []string
+	for _, id := range all {
+		if strings.HasPrefix(id, start) {
+			found = append(found, id)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return "", fmt.Errorf("the service has no %s whose id begins with %s", what, start)
+	case 1:
+		return found[0], nil
+	}
+	return "", fmt.Errorf("the ids of %d %ss begin with %s: give more characters",
+		len(found), what, start)
+}
+
+// proposalID completes the id of a proposal. It asks the service only if the id is short.
+func proposalID(ctx context.Context, f *shell.Service, written string) (string, error) {
+	id, isWhole := whole(written)
+	if isWhole {
+		return id, nil
+	}
+	service, err := f.Connect()
+	if err != nil {
+		return "", err
+	}
+	list, err := service.Proposals(ctx)
+	if err != nil {
+		return "", err
+	}
+	return complete("proposal", id, idsOf(list, func(p client.Proposal) string { return p.ID }))
+}
+
+func idsOf[T any](list []T, id func(T) string) []string {
+	ids := make([]string, len(list))
+	for i, v := range list {
+		ids[i] = id(v)
+	}
+	return ids
+}

@@ -1,0 +1,330 @@
+package gov
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/motion"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/plain"
+	"concordat/node/tools/cli/shell"
+)
+
+// maker is `concordat gov new`. All its commands share the flags of the member who signs.
+type maker struct {
+	app
+	flags proposeFlags
+	addTo string
+}
+
+func (a app) newCmd() *cobra.Command {
+	m := &maker{app: a}
+	actions := motion.Actions()
+	c := shell.Group(cobra.Command{
+		Use:   "new",
+		Short: "Propose something, without writing JSON",
+		Long: "Each command is an action that members can vote on. With --member-cert and --member-key it submits the proposal; --vote also\n" +
+			"votes for it. Without them it prints the proposal, for `concordat gov propose`. --add-to gathers several actions in one file.\n" +
+			"With --output json it lists the actions and their fields, for programs.",
+		Example: "  concordat gov new set_user --cert carol_cert.pem --data role=teller --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
+			"  concordat gov new transition_node_to_trusted --node 2f1a… > trust.json",
+	}, each(actions, func(action motion.Action) *cobra.Command { return m.command(&action) })...)
+	for _, topic := range motion.Topics() {
+		c.AddGroup(&cobra.Group{ID: string(topic), Title: string(topic) + ":"})
+	}
+	m.addFlags(c)
+	c.PersistentFlags().AddFlagSet(c.Flags())
+	list := c.RunE
+	c.RunE = func(c *cobra.Command, args []string) error {
+		if a.JSON() { // for programs that make forms
+			return a.Print(actions, nil)
+		}
+		return list(c, args)
+	}
+	return c
+}
+
+// Action returns the command of `concordat gov new` for one action, to stand in another group.
+func Action(of *shell.App, name string) *cobra.Command {
+	m := &maker{app: app{of}}
+	c := m.command(motion.Find(name))
+	c.GroupID = ""
+	m.addFlags(c)
+	return c
+}
+
+// addFlags declares the flags that say what becomes of the action.
+func (m *maker) addFlags(c *cobra.Command) {
+	m.flags.Service.Add(c, m.Env)
+	m.flags.AddExpired(c)
+	m.flags.addKeys(c)
+	m.flags.addPrepare(c)
+	m.flags.addOwn(c, m.Env)
+	c.Flags().StringVar(&m.addTo, "add-to", "",
+		"add the action to the proposal in this file, which is made if there is none, or to standard input for -; nothing is submitted")
+}
+
+// command returns the command for one action, with a flag for each field.
+func (m *maker) command(action *motion.Action) *cobra.Command {
+	example := "  concordat gov new " + action.Name
+	given := make([]words, len(action.Fields))
+	c := &cobra.Command{
+		Use: action.Name, Short: action.About, GroupID: string(action.Topic),
+		Args: func(_ *cobra.Command, args []string) error {
+			if len(args) > 0 {
+				return fmt.Errorf("%q belongs to no flag: write `%s`", args[0],
+					strings.TrimSpace(example))
+			}
+			return nil
+		},
+		RunE: func(c *cobra.Command, _ []string) error { return m.run(c.Context(), action, given) },
+	}
+	c.Flags().SortFlags = false
+	for i := range action.Fields {
+		f := &action.Fields[i]
+		given[i].field = f
+		flag := c.Flags().VarPF(&given[i], f.Flag, "", help(f))
+		if f.Kind == motion.Switch {
+			flag.NoOptDefVal = "true"
+		}
+		if f.Needed && f.Default == "" {
+			example += " --" + f.Flag + " " + f.Example
+		}
+		m.completes(c, f)
+	}
+	c.Example = example
+	if action.Drops {
+		c.Long = action.About + ".\nAll other open proposals are dropped when this one is accepted."
+	}
+	return shell.MakesID(c)
+}
+
+// words are what the command line has for one field.
+type words struct {
+	field *motion.Field
+	list  []string
+}
+
+// placeholders stand for the values of flags in help texts.
+var placeholders = map[motion.Kind]string{
+	motion.Number: "NUMBER", motion.Switch: "bool", motion.Hex: "HEX", motion.ID: "ID",
+	motion.Time: "DAY", motion.List: "TEXT,…", motion.HexList: "HEX,…", motion.Data: "NAME=VALUE",
+	motion.Numbers: "NAME=NUMBER,…", motion.Certificate: "FILE", motion.Identity: "FILE",
+	motion.Key: "FILE", motion.Script: "FILE", motion.KeySet: "FILE", motion.Application: "DIR",
+}
+
+// String implements pflag.Value.
+func (w *words) String() string { return "" }
+
+// Set implements pflag.Value.
+func (w *words) Set(word string) error {
+	w.list = append(w.list, word)
+	return nil
+}
+
+// Type implements pflag.Value.
+func (w *words) Type() string {
+	if p := placeholders[w.field.Kind]; p != "" {
+		return p
+	}
+	return "TEXT"
+}
+
+// help returns the text of a field's flag.
+func help(f *motion.Field) string {
+	text := f.About
+	if f.Kind == motion.Choice {
+		text += ": " + strings.Join(f.Choices, ", ")
+	}
+	if f.Kind == motion.Data {
+		text += ", as " + f.Example + "; may be repeated, or be one JSON object"
+	}
+	switch {
+	case f.Default != "":
+		text += " (default: " + f.Default + ")"
+	case f.Needed:
+		text += " (needed)"
+	}
+	return text
+}
+
+func (m *maker) run(ctx context.Context, action *motion.Action, given []words) error {
+	made, err := m.make(ctx, action, given)
+	if err != nil {
+		return err
+	}
+	text, err := jsondoc.Plain(map[string]any{"actions": []*drafted{made}})
+	if err != nil {
+		return err
+	}
+	f := &m.flags
+	signed := f.by != (shell.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
+		m.Output == "id"
+	switch {
+	case m.addTo != "" && signed:
+		return shell.Usage("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
+	case signed:
+		return m.submit(ctx, f, action.Name, text)
+	}
+	if err := m.examine(ctx, f, action.Name, text); err != nil {
+		return err
+	}
+	if m.addTo != "" {
+		return m.gather(text)
+	}
+	return m.write(made)
+}
+
+// make returns the action that the flags describe.
+func (m *maker) make(ctx context.Context, action *motion.Action, given []words) (*drafted, error) {
+	made := draftOf(action)
+	for i := range given {
+		if err := m.answer(ctx, made, &given[i]); err != nil {
+			return nil, err
+		}
+	}
+	args, err := jsondoc.Plain(made.Args)
+	if err != nil {
+		return nil, err
+	}
+	if fault := action.Check(args); fault != nil {
+		return nil, shell.Usage("--%s: %s", fault.Field.Flag, fault.Why)
+	}
+	return made, nil
+}
+
+// answer puts the value of one field into an action.
+func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
+	f := w.field
+	r := &reader{m.app, ctx, &m.flags.Service}
+	if len(w.list) == 0 {
+		switch {
+		case !f.Needed:
+			return nil
+		case f.Kind == motion.Time:
+			made.Args[f.Name] = today()
+			return nil
+		case f.Kind == motion.Identity:
+			w.list = []string{m.flags.Service.Cert}
+		case f.Kind == motion.Script && f.Default != "":
+			made.Args[f.Name] = ""
+			return nil
+		default:
+			return shell.Usage("--%s is missing: %s", f.Flag, f.About)
+		}
+	}
+	list := make([]string, len(w.list))
+	for i, word := range w.list {
+		var err error
+		if list[i], err = r.content(f, word); err != nil {
+			return fmt.Errorf("--%s: %w", f.Flag, err)
+		}
+	}
+	v, err := f.Parse(list...)
+	if err != nil {
+		return shell.Usage("--%s: %w", f.Flag, err)
+	}
+	made.Args[f.Name] = v
+	return nil
+}
+
+// content returns what a word on the command line stands for.
+func (r *reader) content(f *motion.Field, word string) (string, error) {
+	switch f.Kind {
+	case motion.Certificate, motion.Identity, motion.Key, motion.Script, motion.KeySet,
+		motion.Application:
+		return r.file(f, word)
+	case motion.ID:
+		return r.id(f, word)
+	case motion.HexList:
+		if f.Of == "" {
+			return word, nil
+		}
+		ids := strings.Split(word, ",")
+		for i := range ids {
+			var err error
+			if ids[i], err = r.id(f, ids[i]); err != nil {
+				return "", err
+			}
+		}
+		return strings.Join(ids, ","), nil
+	}
+	return word, nil
+}
+
+// gather adds the actions of a proposal to those in a file.
+func (m *maker) gather(text []byte) error {
+	old, err := m.ReadJSON(m.addTo)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		old = []byte(`{"actions":[]}`)
+	case err != nil:
+		return err
+	}
+	if why := notProposal(old); why != "" {
+		return fmt.Errorf("--add-to: %s: %s", m.addTo, why)
+	}
+	var all bytes.Buffer
+	if err := json.Indent(&all, joined(old, text), "", "  "); err != nil {
+		return err
+	}
+	all.WriteByte('\n')
+	if m.addTo == "-" {
+		_, err := m.Out.Write(all.Bytes())
+		return err
+	}
+	if err := os.WriteFile(m.addTo, all.Bytes(), 0o644); err != nil {
+		return err
+	}
+	steps := motion.Read(all.Bytes())
+	return m.Print(map[string]any{"file": m.addTo, "actions": steps}, func(w io.Writer) {
+		fmt.Fprintf(w, "%s proposes:\n", m.addTo)
+		for i, step := range steps {
+			fmt.Fprintf(w, "  %d. %s\n", i+1, plain.Line(step.Title))
+		}
+	})
+}
+
+// joined returns the first proposal with the actions of the second one after its own.
+func joined(first, second []byte) []byte {
+	doc, _ := jsondoc.Parse(first) // both are proposals
+	more, _ := jsondoc.Parse(second)
+	members := doc.Members()
+	for i := range members {
+		if members[i].Name == "actions" {
+			members[i].Value = jsondoc.List(append(members[i].Value.Items(),
+				more.Get("actions").Items()...)...)
+		}
+	}
+	return jsondoc.Fields(members...).Append(nil)
+}
+
+// completes tells shells what can follow the flag of a field.
+func (m *maker) completes(c *cobra.Command, f *motion.Field) {
+	const plain = cobra.ShellCompDirectiveNoFileComp
+	complete := cobra.FixedCompletions(nil, plain)
+	switch f.Kind {
+	case motion.Choice:
+		complete = cobra.FixedCompletions(f.Choices, plain)
+	case motion.Application:
+		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
+	case motion.Certificate, motion.Identity, motion.Key, motion.Script, motion.KeySet:
+		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
+	case motion.ID:
+		complete = asking(func(ctx context.Context) ([]person, error) {
+			return (&reader{m.app, ctx, &m.flags.Service}).people(f.Of)
+		})
+	}
+	if err := c.RegisterFlagCompletionFunc(f.Flag, complete); err != nil {
+		panic(err) // the flag was just made
+	}
+}

@@ -1,0 +1,103 @@
+package gov
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"text/tabwriter"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/motion"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+func (a app) membersCmd() *cobra.Command {
+	return registry(a, "members", []string{"ID", "STATUS", "NAME", "RECOVERY", "DATA"},
+		(*client.Client).Members, func(m client.MemberInfo) []string {
+			return []string{m.ID, m.Status, client.NameIn(m.Cert), m.Role, data(m.Data)}
+		})
+}
+
+func (a app) usersCmd() *cobra.Command {
+	return registry(a, "users", []string{"ID", "NAME", "DATA"}, (*client.Client).Users,
+		func(u client.UserInfo) []string {
+			var row struct {
+				Data json.RawMessage `json:"user_data"`
+			}
+			// a constitution may keep something else there, which is left out
+			_ = json.Unmarshal(u.Data, &row)
+			return []string{u.ID, client.NameIn(u.Cert), data(row.Data)}
+		})
+}
+
+func (a app) nodesCmd() *cobra.Command {
+	return registry(a, "nodes", []string{"ID", "STATUS", "ADDRESSES", "DATA"},
+		(*client.Client).Machines, func(n client.NodeInfo) []string {
+			var at []string
+			for _, name := range slices.Sorted(maps.Keys(n.Interfaces)) {
+				at = append(at, n.Interfaces[name].Address)
+			}
+			return []string{n.ID, n.Status, strings.Join(at, ","), data(n.Data)}
+		})
+}
+
+// registry returns a command that lists members, users or nodes of the service.
+func registry[T any](a app, what string, head []string,
+	ask func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
+	var f shell.Service
+	c := &cobra.Command{
+		Use:     what,
+		Short:   "List the service's " + what,
+		Example: "  concordat gov " + what,
+		Args:    shell.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error {
+			service, err := f.Connect()
+			if err != nil {
+				return err
+			}
+			list, err := ask(service, c.Context())
+			if err != nil {
+				return err
+			}
+			if list == nil {
+				list = []T{} // prints as [], not as null
+			}
+			return a.Print(list, func(w io.Writer) {
+				if len(list) == 0 {
+					fmt.Fprintf(w, "The service has no %s.\n", what)
+					return
+				}
+				t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
+				fmt.Fprintln(t, strings.Join(head, "\t"))
+				for _, v := range list {
+					cells := row(v)
+					for i, cell := range cells {
+						cells[i] = plain.Line(cell)
+					}
+					fmt.Fprintln(t, strings.Join(cells, "\t"))
+				}
+				_ = t.Flush() // w keeps the error
+			})
+		},
+	}
+	f.Add(c, a.Env)
+	f.AddExpired(c)
+	return c
+}
+
+// data returns what members keep about somebody, on one line.
+func data(text json.RawMessage) string {
+	var b bytes.Buffer
+	if len(text) == 0 || string(text) == "null" || json.Compact(&b, text) != nil {
+		return ""
+	}
+	return motion.Clip(b.String())
+}

@@ -1,0 +1,290 @@
+package gov
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/diff"
+	"concordat/governance/motion"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/review"
+)
+
+func (a app) showCmd() *cobra.Command {
+	var f shell.Service
+	var view showFlags
+	c := &cobra.Command{
+		Use:   "show [PROPOSAL_ID]",
+		Short: "Show a proposal, or list those the service remembers",
+		Long: "Shows what each action of a proposal is for, who proposed it, who voted how, and when, as far as the newest state tells.\n" +
+			"It verifies the text against the id and the proposer's signature. If it leaves out code or long arguments, its first line says so.\n" +
+			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
+		Example:           "  concordat gov show\n  concordat gov show 2f1a…\n  concordat gov show 2f1a… --full\n  concordat gov show 2f1a… --extract ./proposed",
+		Args:              shell.AtMostOne("one proposal's id"),
+		ValidArgsFunction: proposals(&f, false),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := view.check(c, args); err != nil {
+				return err
+			}
+			service, err := f.Connect()
+			if err != nil {
+				return err
+			}
+			if len(args) == 0 {
+				return a.list(c.Context(), service)
+			}
+			id, err := proposalID(c.Context(), &f, args[0])
+			if err != nil {
+				return err
+			}
+			return refusedIfNotSigned(a.showOne(c.Context(), service, id, view))
+		},
+	}
+	f.Add(c, a.Env)
+	f.AddExpired(c)
+	c.Flags().BoolVar(&view.actions, "actions", false,
+		"print the proposal's text as it was submitted")
+	c.Flags().BoolVar(&view.full, "full", false, "print all arguments, also code")
+	c.Flags().StringVar(&view.extract, "extract", "",
+		"write the proposal, its constitution and its application into this new folder")
+	return c
+}
+
+// showFlags choose what is shown of one proposal.
+type showFlags struct {
+	actions, full bool
+	extract       string
+}
+
+func (f *showFlags) check(c *cobra.Command, args []string) error {
+	switch extracts := c.Flags().Changed("extract"); {
+	case extracts && (len(args) == 0 || f.extract == ""):
+		return shell.Usage("--extract needs a proposal's id and a folder")
+	case extracts && (f.actions || f.full):
+		return shell.Usage("--extract excludes --actions and --full")
+	case f.full && len(args) == 0:
+		return shell.Usage("--full needs a proposal's id")
+	}
+	return nil
+}
+
+func (a app) showOne(ctx context.Context, service *client.Client, id string, f showFlags) error {
+	if !f.actions && f.extract == "" {
+		return a.show(ctx, service, id, f.full)
+	}
+	of, err := service.Submitted(ctx, id)
+	switch {
+	case err != nil:
+		return err
+	case f.actions:
+		return a.text(of)
+	}
+	return a.extract(of, f.extract)
+}
+
+// doesNothing is the code of the service's warning that an action would have no effect.
+const doesNothing = "DoesNothing"
+
+// listed is a proposal with its description.
+type listed struct {
+	client.Proposal
+	Actions    []motion.Step `json:"actions"`
+	CannotPass string        `json:"cannotPass,omitempty"`
+	// Omitted is the number of lines of arguments that the sentences lack.
+	Omitted int `json:"omitted,omitempty"`
+}
+
+func (a app) list(ctx context.Context, service *client.Client) error {
+	proposals, err := service.Proposals(ctx)
+	if err != nil {
+		return err
+	}
+	list := make([]listed, 0, len(proposals)) // prints as [], not as null
+	brief := briefing.New(service)
+	for _, p := range proposals {
+		text, err := service.Actions(ctx, p.ID)
+		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
+			return err
+		}
+		steps := brief.Steps(ctx, text)
+		omitted := shorten(review.Arguments(text, steps), 0, 0)
+		list = append(list, listed{p, steps, brief.CannotPass(ctx, &p), omitted})
+	}
+	return a.PrintWrapped(list, func(w io.Writer) {
+		if len(list) == 0 {
+			fmt.Fprintln(w,
+				"There are no proposals: none is open, and the service remembers no closed one.")
+		}
+		for i := range list {
+			(&proposal{Proposal: &list[i].Proposal, CannotPass: list[i].CannotPass}).write(w)
+			if n := list[i].Omitted; n > 0 {
+				fmt.Fprintf(w, "  %s\n", diff.Incomplete(n, "See `concordat gov show ID --full`."))
+			}
+			writeActions(w, list[i].Actions, nil)
+		}
+	})
+}
+
+// text prints the text of a proposal: byte for byte, unless it would steer a terminal.
+func (a app) text(of *client.Dossier) error {
+	writeWarnings(a.Err, withUnverified(nil, of))
+	text := string(of.Text)
+	if a.OnTerminal() {
+		text = strings.Join(diff.Listing(text), "\n")
+	}
+	_, err := fmt.Fprintln(a.Out, strings.TrimSuffix(text, "\n"))
+	return err
+}
+
+// dossier is the output for one proposal.
+type dossier struct {
+	*client.Proposal
+	ProposerName string        `json:"proposerName,omitempty"`
+	Actions      []motion.Step `json:"actions"`
+	// Arguments are those that the sentences lack. Incomplete: the first warning says what is
+	// left out.
+	Arguments  []review.Argument `json:"arguments"`
+	Incomplete bool              `json:"incomplete"`
+	// Verified: the text is the one that the proposer signed under this id.
+	Verified bool            `json:"verified"`
+	Ballots  []client.Ballot `json:"ballots"`
+	History  []client.Event  `json:"history"`
+	// Warnings are the warnings of `gov diff`, while the proposal is open. Untried is the reason
+	// why there are none. Fails is the reason why it could not be carried out now.
+	Warnings []client.Warning `json:"warnings"`
+	Untried  string           `json:"untried,omitempty"`
+	Fails    string           `json:"fails,omitempty"`
+	of       *client.Dossier
+}
+
+func (a app) show(ctx context.Context, service *client.Client, id string, full bool) error {
+	of, err := review.Proposal(ctx, service, id)
+	if err != nil {
+		return err
+	}
+	d := &dossier{
+		Proposal: of.Proposal, ProposerName: of.Name(of.Proposer),
+		Actions: briefing.New(service).Steps(ctx, of.Text),
+		// lists print as [], not as null
+		Ballots: append([]client.Ballot{}, of.Ballots...), Warnings: []client.Warning{},
+		History: append([]client.Event{}, of.History...), of: of, Verified: of.Unverified == "",
+	}
+	if of.Untried != nil {
+		d.Untried, d.Warnings = of.Untried.Error(), append(d.Warnings, untried(of.Untried))
+	}
+	d.addArguments(full)
+	if of.Preview != nil {
+		d.tried(of.Preview)
+	}
+	d.Incomplete = len(d.Warnings) > 0 && d.Warnings[0].Code == diff.IncompleteCode
+	d.Warnings = withUnverified(d.Warnings, of)
+	if of.State == "Open" {
+		a.briefOpening(ctx, service, of.Text)
+	}
+	return a.PrintWrapped(d, d.write)
+}
+
+// addArguments adds what the sentences lack, and a first warning if that is not all of it.
+func (d *dossier) addArguments(full bool) {
+	if d.Arguments = review.Arguments(d.of.Text, d.Actions); full {
+		return
+	}
+	missing := diff.Omissions{Lines: shorten(d.Arguments, shortLines, shortBytes)}
+	if missing.Lines > 0 {
+		d.Warnings = append(d.Warnings, client.Warning{Code: diff.IncompleteCode,
+			Text: missing.String() + " See `concordat gov diff`, or add --full."})
+	}
+}
+
+// tried adds the effects of the proposal, so that the text claims only what would really happen.
+func (d *dossier) tried(p *client.Preview) {
+	d.Warnings, d.Fails = append(d.Warnings, p.Warnings...), untraced(p.Failure)
+	for i := range d.Actions {
+		if p.Applies {
+			d.Actions[i].Tried()
+		}
+	}
+	for _, w := range p.Warnings {
+		if w.Code == doesNothing && w.Action > 0 && w.Action <= len(d.Actions) {
+			d.Actions[w.Action-1].Sentence = "Does nothing: see the warning."
+		}
+	}
+}
+
+func (d *dossier) who(member string) string {
+	if name := d.of.Name(member); name != "" {
+		return plain.Line(name + " (" + shell.Short(member) + ")")
+	}
+	return plain.Line(shell.Short(member))
+}
+
+func (d *dossier) write(w io.Writer) {
+	first := 0
+	for first < len(d.Warnings) && d.Warnings[first].Code == diff.IncompleteCode {
+		first++
+	}
+	writeWarnings(w, d.Warnings[:first])
+	(&proposal{Proposal: d.Proposal}).write(w)
+	fmt.Fprintf(w, "Proposed by %s\n", d.who(d.Proposer))
+	if d.Verified {
+		fmt.Fprintln(w, "Verified: the actions are what the proposer signed under this id.")
+	}
+	if len(d.Warnings) > first {
+		fmt.Fprintln(w)
+		writeWarnings(w, d.Warnings[first:])
+	}
+	if d.Fails != "" {
+		fmt.Fprintf(w, "\nNothing of it would happen now, since it would fail: %s\n",
+			plain.Line(d.Fails))
+	}
+	if len(d.Actions)+len(d.Arguments) > 0 {
+		fmt.Fprintln(w, "\nActions, which take effect together or not at all:")
+	}
+	writeActions(w, d.Actions, d.Arguments)
+	if len(d.Ballots)+d.of.Gone > 0 {
+		fmt.Fprintln(w, "\nBallots:")
+	}
+	for _, b := range d.Ballots {
+		writeBallot(w, &b, d.who(b.MemberID))
+	}
+	if d.of.Gone > 0 {
+		fmt.Fprintf(w, "  %d of members who were removed since: not counted\n", d.of.Gone)
+	}
+	if len(d.History) > 0 {
+		fmt.Fprintln(w, "\nHistory:")
+	}
+	for _, e := range d.History {
+		fmt.Fprintf(w, "  %s", plain.Line(e.TransactionID+" "+e.What))
+		if e.MemberID != "" {
+			fmt.Fprintf(w, " by %s", d.who(e.MemberID))
+		}
+		if e.CreatedAt != nil {
+			fmt.Fprintf(w, ", signed at %s by its clock",
+				time.Unix(int64(*e.CreatedAt), 0).UTC().Format(time.RFC3339))
+		}
+		fmt.Fprintln(w)
+	}
+}
+
+func writeBallot(w io.Writer, b *client.Ballot, who string) {
+	word := b.Vote
+	switch b.Vote {
+	case client.VoteScript:
+		word = "decides by a script"
+	case client.VoteFailed:
+		word = "failed: " + plain.Line(b.Failure)
+	}
+	if b.Void {
+		word += " (not counted: not an active member)"
+	}
+	fmt.Fprintf(w, "  %s: %s\n", who, word)
+	writeListing(w, "    ", b.Source)
+}

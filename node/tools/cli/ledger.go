@@ -1,0 +1,429 @@
+package cli
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/diff"
+	"concordat/governance/history"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/plain"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/shell"
+)
+
+func (a *app) ledgerCmd() *cobra.Command {
+	return a.group("ledger", "Check and read ledger directories, offline", "",
+		"  concordat ledger verify ledger --service-cert service_cert.pem",
+		a.ledgerVerifyCmd(), a.ledgerShowCmd())
+}
+
+type showFlags struct {
+	from, to     point
+	transaction  string // instead of from and to
+	member       string
+	tables       []string
+	values, full bool
+	recoveryKeys []string
+
+	governance, replay bool
+	serviceCert        string
+	nodeSigned         bool // with serviceCert
+	unproven           bool // with replay
+	nodes              bool
+	policy             attest.Policy // with nodes
+}
+
+func (a *app) ledgerShowCmd() *cobra.Command {
+	var f showFlags
+	c := &cobra.Command{
+		Use:   "show DIR...",
+		Short: "Print a ledger's entries, or what members did",
+		Long: "Prints one line for each entry: transaction id, file and offset, size, and the tables it touches. --values prints the\n" +
+			"rows too. Private tables are encrypted, and only their size shows. With the recovery keys of as many members as the\n" +
+			"threshold says, their rows are printed like others. Keys stay on this machine.\n\n" +
+			"With --service-cert or --recovery-key the ledger is audited first, and each entry is printed with a verdict. Exit code 4\n" +
+			"means that an entry was altered or is not proven, and 3 that the one of --transaction is not signed yet.\n\n" +
+			"--governance prints what members did instead: every proposal, ballot, withdrawal and acknowledgement, and what was\n" +
+			"decided. Each member's signature and each proposal's id are checked again, and each decision must fit its ballots.\n" +
+			"--replay also runs the constitution of the time, the ballots and the accepted proposals again. Each discrepancy is\n" +
+			"shown with its transaction, and the exit code is then 4. Without --service-cert all of the ledger could be forged, the\n" +
+			"members too. Code and data that a vote changes are printed as differences. An event with more of them than fit a few\n" +
+			"screens begins with a warning, and --full prints all.\n\n" +
+			"--nodes verifies the evidence of every node that the service ever had, as of the time when it was endorsed, or of\n" +
+			"--at. --governance shows whether the members trusted that code. Exit code 4 means that some evidence does not verify.",
+		Example: "  concordat ledger show ledger --transaction 2.145 --service-cert service_cert.pem --recovery-key member0_enc_privk.pem\n  concordat ledger show ledger --table public:ccf.gov.proposals_info --values\n" +
+			"  concordat ledger show ledger --governance --replay --service-cert service_cert.pem\n  concordat ledger show ledger --nodes --allow virtual",
+		Args: atLeastOne("the ledger's directories"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if f.nodes {
+				return attest.Nodes(a.App, &f.policy, args)
+			}
+			if err := f.settle(); err != nil {
+				return err
+			}
+			if f.governance {
+				return a.showGovernance(c.Context(), f, args)
+			}
+			err := a.showLedger(f, shell.Credentials(c), args)
+			if f.transaction != "" && err != nil && damaged(err) {
+				err = refused(fmt.Errorf("%s was altered, or an entry near it: %w",
+					f.transaction, err))
+			}
+			return err
+		},
+	}
+	c.Flags().Var(&f.from, "from",
+		"first entry to print: a seqno, a transaction id, or a time as in 2026-03 or 2026-03-01 (UTC)")
+	c.Flags().Var(&f.to, "to",
+		"last entry to print, in the same forms; a day or month counts whole")
+	c.Flags().StringVar(&f.transaction, "transaction", "",
+		"only this transaction, with its rows, as in 2.145")
+	c.Flags().StringVar(&f.member, "member", "",
+		"only what this member did: the name in the certificate, or the first eight digits of the id")
+	c.Flags().StringArrayVar(&f.tables, "table", nil,
+		"only this table, and only entries that touch it; may be repeated")
+	c.Flags().BoolVar(&f.values, "values", false, "print keys and values")
+	c.Flags().BoolVar(&f.full, "full", false,
+		"leave nothing out: all code and data with --governance, and otherwise all keys and values")
+	c.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
+		"private encryption key of a member, to print private tables too; may be repeated")
+	c.Flags().BoolVar(&f.governance, "governance", false,
+		"print and check what members did, from the first entry on")
+	c.Flags().BoolVar(&f.replay, "replay", false,
+		"with --governance: run the constitution and the ballots again")
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
+		"certificate of the service that must have signed the ledger")
+	c.Flags().BoolVar(&f.nodeSigned, "accept-node-signatures", false,
+		"with --service-cert: accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
+	c.Flags().BoolVar(&f.unproven, "allow-unproven", false,
+		"with --replay: accept decisions of old releases that cannot be run again")
+	c.Flags().BoolVar(&f.nodes, "nodes", false,
+		"verify the evidence of all nodes about their code and machine")
+	f.policy.Add(c)
+	return c
+}
+
+// settle checks the flags against each other.
+func (f *showFlags) settle() error {
+	switch {
+	case f.replay && !f.governance:
+		return usage("--replay needs --governance")
+	case f.governance && (f.values || len(f.recoveryKeys) > 0):
+		return usage("--governance excludes --values and --recovery-key")
+	case f.transaction == "":
+		f.values = f.values || f.full || len(f.recoveryKeys) > 0
+		return f.ordered()
+	case f.from.text != "" || f.to.text != "":
+		return usage("--transaction excludes --from and --to")
+	}
+	if _, err := ledger.ParseTxID(f.transaction); err != nil {
+		return usage("--transaction %q: %w", f.transaction, err)
+	}
+	f.values = true
+	return errors.Join(f.from.Set(f.transaction), f.to.Set(f.transaction))
+}
+
+// shownEntry is one entry in the output of ledger show.
+type shownEntry struct {
+	ID      string       `json:"transaction_id"`
+	File    string       `json:"file"`
+	Offset  int64        `json:"offset"`
+	Size    int          `json:"size"`
+	Flags   uint8        `json:"flags,omitempty"`
+	Claims  string       `json:"claims_digest,omitempty"`
+	Private int          `json:"private_bytes"`
+	Verdict string       `json:"verdict,omitempty"`
+	Tables  []shownTable `json:"tables"`
+	says    string       // the verdict in words
+}
+
+type shownTable struct {
+	Name    string            `json:"name"`
+	Writes  int               `json:"writes"`
+	Removes int               `json:"removes"`
+	Rows    map[string]string `json:"rows,omitempty"`
+	Removed []string          `json:"removed,omitempty"` // keys
+	changed []string          // lines of the constitution, for people
+}
+
+// errEnough ends a walk early.
+var errEnough = errors.New("enough")
+
+// viewer prints the entries that the flags ask for.
+type viewer struct {
+	flags   showFlags
+	dir     *chunk.Dir
+	members map[string]bool // whose requests are wanted; nil for all entries
+	proof   *proof          // nil if nothing is to be verified
+	rules   string          // the constitution after the entry ruled, "" if that is unknown
+	ruled   ledger.Seqno
+}
+
+func (a *app) showLedger(f showFlags, files credential.Reader, dirs []string) error {
+	d, err := chunk.OpenDir(dirs...)
+	if err != nil {
+		return err
+	}
+	from, to, err := f.span(d)
+	if err != nil {
+		return err
+	}
+	v := &viewer{flags: f, dir: d}
+	if v.members, err = membersNamed(d, f.member); err != nil {
+		return err
+	}
+	if f.serviceCert != "" || len(f.recoveryKeys) > 0 {
+		if v.proof, err = a.prove(&f, files, dirs, from, min(to, d.Last())); err != nil {
+			return err
+		}
+	}
+	out := a.entries()
+	err = d.WalkParsed(from, func(e *ledger.Entry, it chunk.Item) error {
+		if it.Seqno > to {
+			return errEnough
+		}
+		v.proof.read(e)
+		shown, err := v.entry(e, it)
+		if shown == nil || err != nil {
+			return err
+		}
+		return out.put(shown, shown.write)
+	})
+	if errors.Is(err, errEnough) {
+		err = nil
+	}
+	if err == nil && !out.any && !out.json {
+		fmt.Fprintln(a.Err,
+			"concordat: no entry to show: the folders hold none in this range, or none with a public table of this name (others are encrypted)")
+	}
+	if err = errors.Join(err, out.end()); err == nil && v.proof != nil {
+		err = v.proof.verdict(f.transaction)
+	}
+	return err
+}
+
+// entryList prints entries one at a time, because a ledger does not fit in memory. As JSON it is
+// one list, with one entry per line.
+type entryList struct {
+	w    io.Writer
+	wrap func(any, func(io.Writer)) error // prints text to w
+	json bool
+	any  bool
+}
+
+func (a *app) entries() *entryList {
+	return &entryList{w: a.Out, wrap: a.PrintWrapped, json: a.output == "json"}
+}
+
+func (l *entryList) put(v any, text func(io.Writer)) error {
+	first := !l.any
+	l.any = true
+	if !l.json {
+		return l.wrap(v, text)
+	}
+	separator := ","
+	if first {
+		separator = "[\n"
+	}
+	if _, err := io.WriteString(l.w, separator); err != nil {
+		return err
+	}
+	var line bytes.Buffer
+	e := json.NewEncoder(&line)
+	e.SetEscapeHTML(false)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := l.w.Write(plain.JSON(line.Bytes()))
+	return err
+}
+
+func (l *entryList) end() (err error) {
+	switch {
+	case l.json && l.any:
+		_, err = io.WriteString(l.w, "]\n")
+	case l.json:
+		_, err = io.WriteString(l.w, "[]\n")
+	}
+	return err
+}
+
+// entry returns what to print of an entry, nil for nothing.
+func (v *viewer) entry(e *ledger.Entry, it chunk.Item) (*shownEntry, error) {
+	s := &shownEntry{
+		ID: e.ID().String(), File: it.File, Offset: it.Offset, Size: len(it.Raw),
+		Flags: uint8(e.Header.Flags), Private: len(e.Sealed), Tables: []shownTable{},
+	}
+	if !e.Public.Claims.IsZero() {
+		s.Claims = e.Public.Claims.Hex()
+	}
+	writes, err := v.proof.writes(e)
+	if err != nil {
+		return nil, &chunk.Error{File: it.File, Offset: it.Offset, Err: err}
+	}
+	wanted := len(v.flags.tables) == 0
+	for _, m := range writes {
+		if len(v.flags.tables) == 0 || slices.Contains(v.flags.tables, m.Name) {
+			wanted = true
+			s.Tables = append(s.Tables, v.flags.table(&m))
+		}
+	}
+	if !wanted || v.members != nil && (e.Seqno == 1 || !actedIn(e.Public.Writes, v.members)) {
+		return nil, nil
+	}
+	s.Verdict, s.says = v.proof.of(e.Seqno)
+	return s, v.diff(s, e)
+}
+
+// diff replaces a new constitution by its difference from the one before, for people. After an
+// altered entry it stays whole: a difference from a forged text would hide what was changed.
+func (v *viewer) diff(s *shownEntry, e *ledger.Entry) error {
+	i := slices.IndexFunc(s.Tables, func(t shownTable) bool {
+		return t.Name == tables.Constitution
+	})
+	if i < 0 || !v.flags.values || v.flags.full || v.proof.doubts(e.Seqno) {
+		return nil
+	}
+	err := v.dir.WalkParsed(max(v.ruled+1, v.dir.First()),
+		func(old *ledger.Entry, _ chunk.Item) error {
+			if old.Seqno >= e.Seqno {
+				return errEnough
+			}
+			v.rules = constitutionAfter(old, v.rules)
+			return nil
+		})
+	if err != nil && !errors.Is(err, errEnough) {
+		return err
+	}
+	old := v.rules
+	if v.rules, v.ruled = constitutionAfter(e, old), e.Seqno; old != "" && old != v.rules {
+		s.Tables[i].changed = diff.Visible(diff.Texts(old, v.rules))
+	}
+	return nil
+}
+
+// constitutionAfter returns the constitution after an entry, given the one before it.
+func constitutionAfter(e *ledger.Entry, before string) string {
+	if row, ok := e.Public.Writes.Single(tables.Constitution); ok {
+		return history.RowText(tables.Constitution, row)
+	}
+	return before
+}
+
+// signedBy are the tables that keep what members signed or sent, under the member's id.
+var signedBy = []string{
+	tables.CoseHistoryTable, tables.HistoryTable, tables.MembersAcks, tables.SubmittedSharesTable,
+}
+
+// actedIn reports whether an entry has a request of one of these members.
+func actedIn(ws ledger.WriteSet, members map[string]bool) bool {
+	for _, name := range signedBy {
+		m, _ := ws.Map(name)
+		if slices.ContainsFunc(m.Writes, func(w ledger.Write) bool {
+			return members[string(w.Key)]
+		}) {
+			return true
+		}
+	}
+	return false
+}
+
+// fewDigits is how much of a member's id is enough to name it.
+const fewDigits = 8
+
+// membersNamed returns the ids of the members that a person means: nil for everybody.
+func membersNamed(d *chunk.Dir, who string) (map[string]bool, error) {
+	if who == "" {
+		return nil, nil
+	}
+	who, found := strings.TrimSuffix(who, "…"), map[string]bool{}
+	err := d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error {
+		m, _ := e.Public.Writes.Map(tables.MembersCerts)
+		for _, w := range m.Writes {
+			id := string(w.Key)
+			cert, err := keys.ParseCertPEM(bytes.TrimRight(w.Value, "\x00"))
+			if len(who) >= fewDigits && strings.HasPrefix(id, who) ||
+				err == nil && cert.Subject.CommonName == who {
+				found[id] = true
+			}
+		}
+		return nil
+	})
+	if err == nil && len(found) == 0 {
+		err = fmt.Errorf("these files name no member %q: give the name in the certificate, or at least %d digits of the id", who, fewDigits)
+	}
+	return found, err
+}
+
+func (f *showFlags) table(m *ledger.MapWrites) shownTable {
+	t := shownTable{Name: m.Name, Writes: len(m.Writes), Removes: len(m.Removes)}
+	if !f.values {
+		return t
+	}
+	t.Rows = map[string]string{}
+	for _, w := range m.Writes {
+		t.Rows[printable(w.Key)] = printable(w.Value)
+	}
+	for _, key := range m.Removes {
+		t.Removed = append(t.Removed, printable(key))
+	}
+	return t
+}
+
+// printable returns text unchanged, and other bytes in hex.
+func printable(b []byte) string {
+	if utf8.Valid(b) && !hasControl(b) {
+		return string(b)
+	}
+	return fmt.Sprintf("0x%x", b)
+}
+
+func hasControl(b []byte) bool {
+	for _, c := range b {
+		if c < 0x20 && c != '\n' && c != '\r' && c != '\t' {
+			return true
+		}
+	}
+	return false
+}
+
+func (s *shownEntry) write(w io.Writer) {
+	fmt.Fprintf(w, "%-10s %s+%d, %d bytes", s.ID, s.File, s.Offset, s.Size)
+	if s.Private > 0 {
+		fmt.Fprintf(w, ", %d private", s.Private)
+	}
+	fmt.Fprintln(w)
+	if s.says != "" {
+		fmt.Fprintf(w, "           %s\n", s.says)
+	}
+	for _, t := range s.Tables {
+		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", plain.Line(t.Name),
+			t.Writes, t.Removes)
+		for _, line := range t.changed {
+			fmt.Fprintf(w, "             %s\n", line)
+		}
+		if t.changed != nil && t.Writes+t.Removes == 1 {
+			continue
+		}
+		for _, k := range slices.Sorted(maps.Keys(t.Rows)) {
+			fmt.Fprintf(w, "             %s = %s\n", plain.Line(k), plain.Line(t.Rows[k]))
+		}
+		for _, k := range t.Removed {
+			fmt.Fprintf(w, "             %s is removed\n", plain.Line(k))
+		}
+	}
+}

@@ -1,0 +1,25 @@
+// Package model is `concordat model`, the commands that bring models into a service and run them.
+package model
+
+import (
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/shell"
+)
+
+// app is the call of the program that runs a command of this package.
+type app struct{ *shell.App }
+
+// Command returns `concordat model` with all its commands.
+func Command(of *shell.App) *cobra.Command {
+	a := app{of}
+	return shell.Group(cobra.Command{
+		Use: "model", Short: "Bring ONNX models into a service, and check their answers",
+		Long: "Members vote a model in by the digest of its file. Then the file is uploaded, and the nodes keep it encrypted.",
+		Example: "  concordat model propose loan-risk.onnx --licence MIT --all-users --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
+			"  concordat model upload loan-risk.onnx --member-cert alice_cert.pem --member-key alice_privk.pem",
+	},
+		a.inspectCmd(), a.runCmd(), a.packCmd(), a.proposeCmd(), a.uploadCmd(), a.listCmd(),
+		a.replayCmd(),
+	)
+}

@@ -1,0 +1,249 @@
+// run.go has the commands that run a model on this machine.
+
+package model
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"runtime"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/js-apps/onnx"
+	"concordat/js-apps/onnx/protocol"
+	"concordat/js-apps/onnx/tensor"
+	"concordat/ledger/plain"
+	"concordat/ledger/saved"
+	"concordat/node/tools/cli/shell"
+)
+
+// memoryFlag is the memory for the tensors of a run, in MiB.
+type memoryFlag uint32
+
+func (m *memoryFlag) add(c *cobra.Command) {
+	c.Flags().Uint32Var((*uint32)(m), "memory", onnx.DefaultMemory>>20,
+		"most MiB that the tensors of the run may take")
+}
+
+// compute answers a request.
+func (m memoryFlag) compute(ctx context.Context, model *onnx.Model,
+	r *protocol.Request) (protocol.Tensors, error) {
+	outputs, err := model.Run(ctx, r.Inputs, onnx.Options{
+		Threads: runtime.GOMAXPROCS(0), Memory: int64(m) << 20, Outputs: r.Wanted(),
+	})
+	switch {
+	case errors.Is(err, onnx.ErrLimit):
+		return nil, fmt.Errorf("%w: raise --memory, or send fewer rows", err)
+	case errors.Is(err, onnx.ErrInput):
+		return nil, shell.Refused(err)
+	case err != nil:
+		return nil, err
+	case protocol.Tensors(outputs).Size() > protocol.MaxOutputs:
+		return nil, shell.Refused(protocol.ErrOutputsTooLarge)
+	}
+	return outputs, protocol.Tensors(outputs).Check()
+}
+
+// maxMessage bounds the file of a request or an answer. The largest outputs that a node gives take
+// several hundred MiB as JSON.
+const maxMessage = 1 << 30
+
+// readMessage reads a request or an answer from a file, with or without binary data.
+func readMessage[M any](a app, name string, parse func([]byte, string) (*M, error)) (*M, error) {
+	body, err := a.ReadAtMost(name, maxMessage)
+	if err != nil {
+		return nil, err
+	}
+	length := protocol.JSONLength(body)
+	if length == "" {
+		body = saved.Loose(body)
+	}
+	m, err := parse(body, length)
+	if err != nil {
+		return nil, shell.Refused(fmt.Errorf("%s: %w", name, err))
+	}
+	return m, nil
+}
+
+func (a app) runCmd() *cobra.Command {
+	var memory memoryFlag
+	var executor string
+	c := &cobra.Command{
+		Use: "run MODEL REQUEST", Short: "Run a model on this machine, as a node would",
+		Long: "MODEL is an ONNX file. REQUEST is a file with a request of the Open Inference Protocol; - reads standard input. Prints\n" +
+			"the answer as JSON, with the same bits as a node's. Exit code 4 means that the model or the request is refused.",
+		Example: "  concordat model run loan-risk.onnx request.json",
+		Args:    shell.ExactArgs(2, "the model's ONNX file and the request's file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.run(c.Context(), memory, executor, args[0], args[1])
+		},
+	}
+	memory.add(c)
+	addExecutorFlag(c, &executor)
+	return c
+}
+
+func (a app) run(ctx context.Context, memory memoryFlag, executor, model, request string) error {
+	f, err := openHashed(model)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	r, err := readMessage(a, request, protocol.ParseClientRequest)
+	if err != nil {
+		return err
+	}
+	m, err := a.load(ctx, f, executor)
+	if err != nil {
+		return err
+	}
+	outputs, err := memory.compute(ctx, m, r)
+	if err != nil {
+		return err
+	}
+	answer := r.Answer(f.modelName(), f.digest, outputs)
+	text, err := answer.MarshalJSON()
+	if err != nil {
+		return err
+	}
+	return a.Print(answer, func(w io.Writer) { fmt.Fprintf(w, "%s\n", text) })
+}
+
+// contents is the output of inspect.
+type contents struct {
+	Digest    string          `json:"digest"`
+	Size      int64           `json:"size"`
+	Executor  string          `json:"executor"`
+	Memory    int64           `json:"memory"`
+	Neural    bool            `json:"needs_avx2"`
+	Inputs    []protocol.Port `json:"inputs"`
+	Outputs   []protocol.Port `json:"outputs"`
+	Operators []string        `json:"operators"`
+	Depends   bool            `json:"depends_on_executor"`
+	External  []string        `json:"external_data,omitempty"`
+}
+
+func (a app) inspectCmd() *cobra.Command {
+	var request bool
+	var executor string
+	c := &cobra.Command{
+		Use: "inspect MODEL", Short: "Show what a model takes and gives, and whether nodes can run it",
+		Long: "Loads an ONNX file as a node would. Prints the digest that members vote for, the inputs, outputs and operators, and the\n" +
+			"memory that it takes. A size of -1 varies. Exit code 4 means that nodes would refuse the model.",
+		Example: "  concordat model inspect loan-risk.onnx\n" +
+			"  concordat model inspect loan-risk.onnx --request > request.json",
+		Args: shell.ExactArgs(1, "the model's ONNX file"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.inspect(c.Context(), args[0], executor, request)
+		},
+	}
+	c.Flags().BoolVar(&request, "request", false,
+		"print only a request that fits the model, of zeros and known categories")
+	addExecutorFlag(c, &executor)
+	return c
+}
+
+func (a app) inspect(ctx context.Context, name, executor string, request bool) error {
+	f, err := openHashed(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	m, err := a.load(ctx, f, executor)
+	if err != nil {
+		return err
+	}
+	if request {
+		return a.printZeros(m)
+	}
+	out := contents{
+		f.digest, f.size, cmp.Or(executor, onnx.Version), m.Memory(), m.NeedsFastKernels(),
+		protocol.Ports(m.Inputs()), protocol.Ports(m.Outputs()), m.Operators(),
+		m.DependsOnExecutor(), f.External(),
+	}
+	return a.Print(out, func(w io.Writer) { out.write(w, name) })
+}
+
+func (c *contents) write(w io.Writer, name string) {
+	fmt.Fprintf(w, "%s can be run by %s\n", name, c.Executor)
+	fmt.Fprintf(w, "  digest    %s\n", c.Digest)
+	fmt.Fprintf(w, "  size      %d bytes, %d in memory\n", c.Size, c.Memory)
+	if len(c.External) > 0 {
+		fmt.Fprintf(w, "  packed    with the external data %q\n", c.External)
+	}
+	writePorts(w, "input", c.Inputs)
+	writePorts(w, "output", c.Outputs)
+	fmt.Fprintf(w, "  operators %s\n", plain.Line(strings.Join(c.Operators, " ")))
+	if c.Depends {
+		fmt.Fprintf(w, "  depends   on the executor: %s refuses it, or may answer wrongly\n", onnx.Version1)
+	}
+	if c.Neural {
+		fmt.Fprintln(w, "  served    only by nodes whose processor has AVX2 and FMA")
+	}
+}
+
+func writePorts(w io.Writer, kind string, ports []protocol.Port) {
+	for _, p := range ports {
+		shape := p.Shape.String()
+		if p.Shape == nil {
+			shape = "of any shape"
+		}
+		fmt.Fprintf(w, "  %-9s %s %s %s\n", kind, plain.Line(p.Name), protocol.Datatype(p.Type), shape)
+	}
+}
+
+// maxZeros bounds the bytes of the tensors that inspect makes from the shapes in a file.
+const maxZeros = 64 << 20
+
+// printZeros prints a request with 1 for each size that varies.
+func (a app) printZeros(m *onnx.Model) error {
+	r, total := protocol.Request{Inputs: protocol.Tensors{}}, int64(0)
+	for _, p := range m.Inputs() {
+		shape := slices.Clone(p.Shape)
+		for i, size := range shape {
+			if size < 0 {
+				shape[i] = 1
+			}
+		}
+		size, err := tensor.Size(p.Type, shape)
+		if total += size; err != nil || total > maxZeros {
+			return fmt.Errorf("the inputs take more than %d MiB: write the request yourself", maxZeros>>20)
+		}
+		if r.Inputs[p.Name], err = tensor.Zeros(p.Type, shape); err != nil {
+			return err
+		}
+	}
+	for _, e := range m.Examples() {
+		suggest(r.Inputs[e.Input], e)
+	}
+	_, err := fmt.Fprintf(a.Out, "%s\n", r.JSON())
+	return err
+}
+
+// suggest writes an example into its column of an input.
+func suggest(t *tensor.Tensor, e onnx.Example) {
+	width := t.Shape()[max(t.Rank()-1, 0):].Product()
+	for _, text := range tensor.Data[string](e.Value) {
+		fillColumn(tensor.Data[string](t), width, e.Column, text)
+	}
+	for _, n := range tensor.Data[int64](e.Value) {
+		fillColumn(tensor.Data[int64](t), width, e.Column, n)
+		fillColumn(tensor.Data[int32](t), width, e.Column, int32(n))
+		fillColumn(tensor.Data[float32](t), width, e.Column, float32(n))
+		fillColumn(tensor.Data[float64](t), width, e.Column, float64(n))
+	}
+}
+
+// fillColumn sets a column of all rows, or all columns if it is negative.
+func fillColumn[T any](data []T, width, column int, v T) {
+	for i := range data {
+		if column < 0 || i%width == column {
+			data[i] = v
+		}
+	}
+}

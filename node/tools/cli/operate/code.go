@@ -1,0 +1,138 @@
+package operate
+
+import (
+	"context"
+	"encoding/hex"
+	"fmt"
+	"maps"
+	"os"
+	"slices"
+	"strings"
+
+	"concordat/node/attest"
+	"concordat/node/attest/snp"
+	"concordat/node/attest/virtual"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// Code identifies a program as the evidence of its nodes does. A part that is not known is "".
+type Code struct {
+	Measurement string `json:"measurement,omitempty"`
+	HostData    string `json:"host_data,omitempty"`
+}
+
+// is reports whether a node with other code runs this, as far as this is known.
+func (c Code) is(other Code) bool {
+	return (c.Measurement == "" || c.Measurement == other.Measurement) &&
+		(c.HostData == "" || c.HostData == other.HostData)
+}
+
+// listing says how members name the code that may join on one platform.
+type listing struct {
+	name string
+	// measurement and host are the ends of the actions that add and remove a part of the code, with
+	// the argument for it; "" if members do not name that part.
+	measurement, host string
+	more              string // that an action takes to add host data
+	listed            func(p *client.JoinPolicy) (measurements, hosts []string)
+}
+
+// listings has the platforms that a service can run on. All programs on the virtual one have the
+// same measurement.
+var listings = map[attest.Format]*listing{
+	attest.FormatVirtual: {
+		"the virtual platform", "", "virtual_host_data host_data=", "",
+		func(p *client.JoinPolicy) ([]string, []string) { return nil, p.Virtual.HostData },
+	},
+	attest.FormatSNP: {
+		"AMD SEV-SNP", "snp_measurement measurement=", "snp_host_data host_data=",
+		" security_policy=",
+		func(p *client.JoinPolicy) ([]string, []string) {
+			return p.SNP.Measurements, slices.Sorted(maps.Keys(p.SNP.HostData))
+		},
+	},
+	attest.FormatSGX: {"Intel SGX", "node_code code_id=", "", "", ofIntel},
+	attest.FormatTDX: {"Intel TDX", "node_code code_id=", "", "", ofIntel},
+}
+
+func ofIntel(p *client.JoinPolicy) ([]string, []string) { return p.SGX.Measurements, nil }
+
+// running returns the platform of a service's nodes, and the code of each. The service verified
+// their evidence when they joined. Here it only tells them apart.
+func running(ctx context.Context, c *client.Client) (*listing, map[string]Code, error) {
+	var answer struct {
+		Quotes []struct {
+			ID          string        `json:"node_id"`
+			Format      attest.Format `json:"format"`
+			Measurement string        `json:"measurement"`
+			Raw         []byte        `json:"raw"`
+		}
+	}
+	if err := c.GetJSON(ctx, "/node/quotes", &answer); err != nil {
+		return nil, nil, err
+	}
+	on, code := map[attest.Format]bool{}, map[string]Code{}
+	for _, q := range answer.Quotes {
+		on[q.Format] = true
+		code[q.ID] = Code{q.Measurement, hostData(q.Format, q.Raw)}
+	}
+	formats := slices.Sorted(maps.Keys(on))
+	if len(formats) != 1 || listings[formats[0]] == nil {
+		return nil, nil,
+			fmt.Errorf("the nodes run on several platforms (%q), and a plan is for one: upgrade the nodes of each as docs/OPERATOR.md says", formats)
+	}
+	return listings[formats[0]], code, nil
+}
+
+// hostData reads it from evidence, "" if there is none.
+func hostData(format attest.Format, raw []byte) string {
+	switch format {
+	case attest.FormatVirtual:
+		if c, err := (virtual.Verifier{}).Verify(&attest.Evidence{
+			Format: format, Quote: raw,
+		}); err == nil {
+			return c.HostData
+		}
+	case attest.FormatSNP:
+		if r, err := snp.ParseReport(raw); err == nil {
+			return hex.EncodeToString(r.HostData[:])
+		}
+	}
+	return ""
+}
+
+// wanted returns the code of the new program: what the flags say, or on the virtual platform the
+// digest of the file.
+func (f *planFlags) wanted(on *listing, program string) (Code, error) {
+	c := Code{strings.ToLower(f.measurement), strings.ToLower(f.host)}
+	switch {
+	case c.Measurement != "" && on.measurement == "":
+		return c, shell.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", on.name)
+	case c.HostData != "" && on.host == "":
+		return c, shell.Usage("--host-data is not for nodes on %s: name --measurement", on.name)
+	case c != Code{}:
+		return c, nil
+	case on != listings[attest.FormatVirtual]:
+		return c, shell.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", on.name)
+	}
+	return digest(program)
+}
+
+// digest returns the code of a program on the virtual platform.
+func digest(program string) (Code, error) {
+	file, err := os.Open(program)
+	if err != nil {
+		return Code{}, err
+	}
+	defer func() { _ = file.Close() }() // only read
+	p, err := virtual.New(file)
+	if err != nil {
+		return Code{}, err
+	}
+	e, err := p.Attest(attest.ReportData{})
+	if err != nil {
+		return Code{}, err
+	}
+	return Code{HostData: e.HostData}, nil
+}

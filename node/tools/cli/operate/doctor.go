@@ -1,0 +1,168 @@
+// Package operate has the commands for people who run nodes: `concordat doctor` examines a machine
+// before a node starts there, `concordat node replace` puts a new node in the place of a dead one,
+// and `concordat upgrade plan` says what to do for a new version.
+//
+// checks.go has the checks of a machine, as rows of a table. They see it only through Machine.
+package operate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/saved"
+	"concordat/node/attest/fetch"
+	"concordat/node/attest/platform"
+	"concordat/node/config"
+	"concordat/node/outputs"
+	"concordat/node/tools/cli/shell"
+	"concordat/node/upkeep"
+)
+
+// Program has what the command shares with `concordat node`.
+type Program struct {
+	*shell.App
+	// Config reads a configuration file, with overrides as KEY=VALUE.
+	Config func(name string, set []string) (*config.Node, error)
+	// Devices of the machine; nil for the real ones.
+	Devices *platform.Devices
+}
+
+// Command returns `concordat doctor`.
+func (p Program) Command() *cobra.Command {
+	var name string
+	var set []string
+	c := &cobra.Command{
+		Use:   "doctor",
+		Short: "Examine this machine before a node starts on it",
+		Long: "Checks the platform, the clock and the disk. With a configuration file it also checks that its addresses are free, that its files can be read,\n" +
+			"and that its certificates are valid for long enough. It asks another machine only if the configuration names a server of its own for Intel's collateral.\n" +
+			"The exit code is 1 if something keeps a node from starting.",
+		Example: "  concordat doctor\n  concordat doctor --config config.json --output json",
+		Args:    shell.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error {
+			return p.examine(c.Context(), name, set)
+		},
+	}
+	c.Flags().StringVarP(&name, "config", "c", "", "configuration file of the node")
+	c.Flags().StringArrayVar(&set, "set", nil,
+		"override one key, as with `concordat node`; may be repeated")
+	return c
+}
+
+func (p Program) examine(ctx context.Context, name string, set []string) error {
+	var c *config.Node
+	if name != "" {
+		var err error
+		if c, err = p.Config(name, set); err != nil {
+			return err
+		}
+	} else if len(set) > 0 {
+		return shell.Usage("--set changes a configuration file: name it with --config")
+	}
+	var held ports
+	defer held.close()
+	found := Examine(ctx, p.machine(&held), c)
+	ready := !slices.ContainsFunc(found, func(f Finding) bool { return f.State == Fault })
+	if err := p.Print(map[string]any{"findings": found, "ready": ready}, func(w io.Writer) {
+		for _, f := range found {
+			fmt.Fprintf(w, "%-8s %-13s %s\n", f.State, f.About, f.Message)
+		}
+	}); err != nil || ready {
+		return err
+	}
+	return errFaults
+}
+
+// maxFile bounds each file that is read, in bytes.
+const maxFile = 64 << 20
+
+// machine asks the machine that the process runs on.
+func (p Program) machine(held *ports) *Machine {
+	devices := platform.Machine()
+	if p.Devices != nil {
+		devices = *p.Devices
+	}
+	return &Machine{
+		Platform: func(wanted platform.Kind) (platform.Kind, error) {
+			return (&platform.Options{Kind: wanted, Devices: devices}).Find()
+		},
+		Now: time.Now, Synchronised: synchronised, Keep: keep,
+		Room:    func(dir string) (upkeep.Disk, error) { return upkeep.Read(existing(dir)) },
+		Free:    outputs.FreePID,
+		Listen:  held.listen,
+		Confine: config.Folder(".").Confine,
+		Read:    func(name string) ([]byte, error) { return saved.File(name, maxFile) },
+		Collateral: func(ctx context.Context, url string) error {
+			return (&fetch.Fetcher{Now: time.Now}).Reach(ctx, url)
+		},
+	}
+}
+
+// ports are the addresses that were free. They stay bound until the end, so that an address that
+// the configuration has twice is found.
+type ports []net.Listener
+
+func (p *ports) listen(address string) error {
+	l, err := net.Listen("tcp", address)
+	if err == nil {
+		*p = append(*p, l)
+	}
+	return err
+}
+
+func (p *ports) close() {
+	for _, l := range *p {
+		_ = l.Close() // nothing was accepted
+	}
+}
+
+// existing returns the first folder at or above a path that exists.
+func existing(dir string) string {
+	for {
+		if _, err := os.Stat(dir); !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
+			return dir
+		}
+		dir = filepath.Dir(dir)
+	}
+}
+
+// Writes of keep. Half of them may be slower than the result.
+const (
+	writes = 15
+	block  = 4096
+)
+
+// keep writes and syncs a file that has no name, so that nothing of it stays.
+func keep(dir string) (time.Duration, error) {
+	f, err := os.CreateTemp(existing(dir), ".doctor-")
+	if err != nil {
+		return 0, err
+	}
+	defer f.Close()
+	if err := os.Remove(f.Name()); err != nil {
+		return 0, err
+	}
+	var took []time.Duration
+	for range writes {
+		began := time.Now()
+		if _, err := f.Write(make([]byte, block)); err != nil {
+			return 0, err
+		}
+		if err := f.Sync(); err != nil {
+			return 0, err
+		}
+		took = append(took, time.Since(began))
+	}
+	slices.Sort(took)
+	return took[writes/2], nil
+}

@@ -1,0 +1,133 @@
+package operate
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/motion"
+	"concordat/governance/tables"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/cli/shell"
+)
+
+// Node is a node of a service, as the primary sees it.
+type Node struct {
+	ID      string            `json:"node_id"`
+	Status  tables.NodeStatus `json:"status"`
+	Primary bool              `json:"primary"`
+	// Address is the first of those that clients use.
+	Address string `json:"address"`
+	// Silent is the time since the primary last heard of the node, in milliseconds. It is nil if it
+	// never did.
+	Silent *int64 `json:"last_received_ms"`
+	// Behind is how many committed transactions the node lacks.
+	Behind *uint64 `json:"behind"`
+	// Operator is the id of the operator who signed for the node, if one did.
+	Operator string `json:"operator,omitempty"`
+}
+
+// nodesOf asks a service for its nodes.
+func nodesOf(ctx context.Context, c *client.Client) ([]*Node, error) {
+	var rows struct {
+		Nodes []struct {
+			Node
+			Interfaces map[string]struct {
+				Published string `json:"published_address"`
+				Bind      string `json:"bind_address"`
+			} `json:"rpc_interfaces"`
+		}
+	}
+	if err := c.GetJSON(ctx, "/node/network/nodes", &rows); err != nil {
+		return nil, err
+	}
+	var lag struct{ Nodes []Node }
+	if err := c.GetJSON(ctx, "/node/network/lag", &lag); err != nil {
+		return nil, err
+	}
+	var list []*Node
+	for _, row := range rows.Nodes {
+		n := row.Node
+		for _, name := range slices.Sorted(maps.Keys(row.Interfaces)) {
+			at := row.Interfaces[name]
+			if n.Address == "" {
+				n.Address = orElse(at.Published, at.Bind)
+			}
+		}
+		if i := slices.IndexFunc(lag.Nodes, func(l Node) bool { return l.ID == n.ID }); i >= 0 {
+			l := &lag.Nodes[i]
+			n.Silent, n.Behind, n.Operator = l.Silent, l.Behind, l.Operator
+		}
+		list = append(list, &n)
+	}
+	return list, nil
+}
+
+func orElse(text, otherwise string) string {
+	if text == "" {
+		return otherwise
+	}
+	return text
+}
+
+// patience is how long a node may be silent before it counts as dead: two election timeouts, by
+// default.
+const patience = 10 * time.Second
+
+func (n *Node) silent() time.Duration {
+	if n.Silent == nil {
+		return 0
+	}
+	return time.Duration(*n.Silent) * time.Millisecond
+}
+
+// dead reports whether members trust a node that the primary has not heard of lately.
+func (n *Node) dead() bool { return n.Status == tables.NodeTrusted && n.silent() >= patience }
+
+// waits reports whether a node asks to join and runs.
+func (n *Node) waits() bool {
+	return n.Status == tables.NodePending && n.Silent != nil && n.Behind != nil &&
+		n.silent() < patience
+}
+
+// follows reports whether a node may take the place of another one without being named. Anybody
+// with the right code can ask to join, with any address. Only an operator's signature tells whose
+// node it is.
+func (n *Node) follows(old *Node) bool { return old.Operator == "" || n.Operator == old.Operator }
+
+func (n *Node) host() string {
+	host, _, err := net.SplitHostPort(n.Address)
+	if err != nil {
+		return n.Address
+	}
+	return strings.ToLower(host)
+}
+
+// String names a node in a sentence. Anybody who asks to join chooses an address, which must not
+// steer a terminal.
+func (n *Node) String() string {
+	return plain.Line(shell.Short(n.ID) + " at " + n.Address)
+}
+
+// named returns the only node of a list whose id begins as written. what describes the list.
+func named(list []*Node, what, written string) (*Node, error) {
+	start := motion.PlainID(strings.TrimRight(written, "….\n "))
+	switch found := only(list, func(n *Node) bool { return strings.HasPrefix(n.ID, start) }); {
+	case len(found) == 0:
+		return nil, fmt.Errorf("no node that %s has an id that begins with %q: `concordat gov nodes` lists them", what, written)
+	case len(found) > 1:
+		return nil, fmt.Errorf("the ids of %d nodes begin with %q: give more characters",
+			len(found), written)
+	default:
+		return found[0], nil
+	}
+}
+
+func only(list []*Node, is func(*Node) bool) []*Node {
+	return slices.DeleteFunc(slices.Clone(list), func(n *Node) bool { return !is(n) })
+}

@@ -1,0 +1,234 @@
+package operate
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/tables"
+	"concordat/node/client"
+	"concordat/node/cluster/join"
+	"concordat/node/tools/cli/shell"
+)
+
+type replaceFlags struct {
+	shell.Service
+	old, new string
+	submit   bool
+	by       shell.Signer
+	memory   shell.Memory
+}
+
+// replacer is one call of `concordat node replace`.
+type replacer struct {
+	*shell.App
+	replaceFlags
+}
+
+// ReplaceCommand returns `concordat node replace`.
+func ReplaceCommand(of *shell.App) *cobra.Command {
+	r := replacer{App: of}
+	c := &cobra.Command{
+		Use:   "replace",
+		Short: "Write the proposal that puts a new node in the place of a dead one",
+		Long: "Asks the service which node is dead and which one waits to join, and prints one proposal that removes the first and\n" +
+			"trusts the second. With --submit and a member's key it is proposed, with that member's vote. Exit code 3 means that no\n" +
+			"node is dead, or that none waits.",
+		Example: "  concordat node replace > replace.json\n" +
+			"  concordat node replace --submit --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
+			"  concordat node replace --old 2f1a… --new 9c07…",
+		Args: shell.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
+	}
+	r.Add(c, of.Env)
+	r.AddExpired(c)
+	r.memory.Add(c, of.Env)
+	c.Flags().StringVar(&r.old, "old", "", "the node that leaves; default: the one that is dead")
+	c.Flags().StringVar(&r.new, "new", "",
+		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
+	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
+	r.by.Add(c)
+	return shell.MakesID(c)
+}
+
+// replacement is the output of the command.
+type replacement struct {
+	Old      *Node           `json:"old"`
+	New      *Node           `json:"new"`
+	Proposal json.RawMessage `json:"proposal"`
+	// Submitted is the proposal as the service has it; nil without --submit.
+	Submitted   *client.Proposal `json:"submitted,omitempty"`
+	Transaction string           `json:"transaction_id,omitempty"`
+}
+
+// MadeID implements shell.Made.
+func (r *replacement) MadeID() string { return r.Submitted.ID }
+
+func (r *replacer) check() error {
+	switch {
+	case r.submit && (r.by.MemberCert == "" || r.by.ByHand()):
+		return shell.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
+	case !r.submit && r.by != (shell.Signer{}):
+		return shell.Usage("--signer, --member-cert and --member-key are for --submit")
+	case !r.submit && r.Output == "id":
+		return shell.Usage("--output id prints the id of a submitted proposal: add --submit")
+	}
+	return nil
+}
+
+func (r *replacer) run(ctx context.Context) error {
+	if err := r.check(); err != nil {
+		return err
+	}
+	service, err := r.Connect()
+	if err != nil {
+		return err
+	}
+	nodes, err := nodesOf(ctx, service)
+	if err != nil {
+		return err
+	}
+	out, err := pair(nodes, r.old, r.new)
+	if err != nil {
+		return err
+	}
+	if out.Proposal, err = join.For(out.New.ID, []string{out.Old.ID}, time.Now()); err != nil {
+		return err
+	}
+	if !r.submit {
+		if !r.JSON() {
+			fmt.Fprintln(r.Err, out.explain()) // standard output has only the proposal
+		}
+		return r.Print(out, func(w io.Writer) { _, _ = w.Write(out.Proposal) })
+	}
+	return r.propose(ctx, service, out)
+}
+
+// pair finds the node that leaves and the one that takes its place.
+func pair(nodes []*Node, leaves, comes string) (out *replacement, err error) {
+	out = &replacement{}
+	trusted := only(nodes, func(n *Node) bool { return n.Status == tables.NodeTrusted })
+	waiting := only(nodes, (*Node).waits)
+	if comes != "" {
+		if out.New, err = named(waiting, "waits", comes); err != nil {
+			return nil, err
+		}
+		waiting = []*Node{out.New}
+	}
+	if leaves != "" {
+		out.Old, err = named(trusted, "members trust", leaves)
+	} else {
+		out.Old, err = dead(trusted, waiting)
+	}
+	if err == nil && out.New == nil {
+		out.New, err = successor(waiting, out.Old)
+	}
+	return out, err
+}
+
+// dead returns the node that has been silent for longest. Those at whose host a node waits come
+// first.
+func dead(trusted, waiting []*Node) (*Node, error) {
+	found := only(trusted, (*Node).dead)
+	if len(found) == 0 {
+		return nil, shell.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", patience.Seconds()))
+	}
+	if awaited := only(found, func(old *Node) bool {
+		return len(atHostOf(old, waiting)) > 0
+	}); len(awaited) > 0 {
+		found = awaited
+	}
+	return slices.MaxFunc(found, func(a, b *Node) int { return cmp.Compare(*a.Silent, *b.Silent) }),
+		nil
+}
+
+// atHostOf returns the nodes that wait at the host of another one, and may follow it.
+func atHostOf(old *Node, waiting []*Node) []*Node {
+	return only(waiting, func(n *Node) bool { return n.follows(old) && n.host() == old.host() })
+}
+
+// successor returns the node that waits for the place of another one.
+func successor(waiting []*Node, old *Node) (*Node, error) {
+	here := atHostOf(old, waiting)
+	if len(here) == 0 {
+		here = only(waiting, func(n *Node) bool { return n.follows(old) })
+	}
+	switch {
+	case len(here) == 0 && len(waiting) > 0:
+		return nil, shell.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
+	case len(here) == 0:
+		return nil, shell.NotReady(fmt.Errorf("no node waits for the place of %s: start one with the command Join, and try again", old))
+	case len(here) == 1:
+		return here[0], nil
+	}
+	var names []string
+	for _, n := range here {
+		names = append(names, n.String())
+	}
+	return nil, fmt.Errorf("several nodes wait (%s): name the one that is to take the place of %s with --new",
+		strings.Join(names, ", "), old)
+}
+
+// explain says what the proposal does, for people.
+func (r *replacement) explain() string {
+	why := "is to leave"
+	if r.Old.dead() {
+		why = fmt.Sprintf("was not heard of for %.0f seconds", r.Old.silent().Seconds())
+	}
+	return fmt.Sprintf("Node %s %s. Node %s waits, and lacks %d transactions. This proposal puts it in the place of the other; members submit it with `concordat gov propose FILE --vote`:",
+		r.Old, why, r.New, *r.New.Behind)
+}
+
+// ballotYes is the vote of the member who proposes.
+const ballotYes = "export function vote(proposal, proposerId) { return true; }"
+
+// commitLimit is how long the command waits until the service has committed the proposal.
+const commitLimit = 10 * time.Second
+
+func (r *replacer) propose(ctx context.Context, service *client.Client, out *replacement) error {
+	m, err := r.by.Member(&r.Service)
+	if err != nil {
+		return err
+	}
+	service.LearnNodes(ctx) // the node that is asked may be the one that leaves
+	yes, err := r.memory.Ballot(ctx, r.App, service, m.ID, m, ballotYes)
+	if err != nil {
+		return err
+	}
+	p, err := service.Propose(ctx, m, out.Proposal)
+	if err == nil && p.State == string(tables.Open) {
+		p, err = service.Vote(ctx, m, p.ID, yes)
+	}
+	if err != nil {
+		return err
+	}
+	out.Submitted, out.Transaction = p, shell.IDText(p.TxID)
+	ctx, cancel := context.WithTimeout(ctx, commitLimit)
+	defer cancel()
+	waited := service.WaitCommitted(ctx, p.TxID)
+	if errors.Is(waited, context.DeadlineExceeded) {
+		waited = shell.NotReady(waited)
+	}
+	return errors.Join(r.Print(out, out.write), waited)
+}
+
+// write tells what became of the submitted proposal.
+func (r *replacement) write(w io.Writer) {
+	p := r.Submitted
+	if p.State == string(tables.Accepted) {
+		fmt.Fprintf(w, "Node %s takes the place of node %s: proposal %s is accepted.\n",
+			r.New, r.Old, p.ID)
+		return
+	}
+	fmt.Fprintf(w,
+		"Node %s is to take the place of node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
+		r.New, r.Old, p.ID, p.State, p.Ballots, shell.Short(p.ID), p.ID)
+}

@@ -1,0 +1,145 @@
+package operate
+
+import (
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"concordat/governance/motion"
+	"concordat/governance/tables"
+	"concordat/ledger/fixture"
+	"concordat/node/attest"
+	"concordat/node/tools/cli/shell"
+)
+
+// summary returns the plan in short: what is done in lower case, one letter a step.
+func (s *sight) summary() string {
+	var out strings.Builder
+	for _, step := range s.plan() {
+		letter := "M"
+		if step.Who == operators {
+			letter = "O"
+		}
+		if step.Done {
+			letter = strings.ToLower(letter)
+		}
+		out.WriteString(letter)
+	}
+	return out.String()
+}
+
+// TestPlans follows an upgrade from the first vote to the last.
+func TestPlans(t *testing.T) {
+	const old, fresh = "01d", "4e3"
+	nodes := []*Node{
+		at("a", "a.example:1", tables.NodeTrusted, 0),
+		at("b", "b.example:1", tables.NodeTrusted, 1),
+		at("c", "c.example:1", tables.NodeTrusted, 1),
+		at("d", "d.example:1", tables.NodePending, 0),
+	}
+	nodes[0].Primary = true
+	s := &sight{
+		on: listings[attest.FormatVirtual], code: Code{HostData: fresh}, hosts: []string{old},
+		missing: []string{"set_x"}, nodes: nodes,
+		runs: map[string]Code{
+			nodes[0].ID: {"", old}, nodes[1].ID: {"", old}, nodes[2].ID: {"", old},
+		},
+	}
+	want := func(summary string, texts ...string) {
+		t.Helper()
+		all := fmt.Sprint(s.plan())
+		if got := s.summary(); got != summary {
+			t.Errorf("%s, want %s: %s", got, summary, all)
+		}
+		for _, text := range texts {
+			_, rest, found := strings.Cut(all, text)
+			if !found {
+				t.Errorf("no %q in this order: %v", text, s.plan())
+			}
+			all = rest
+		}
+	}
+	want("MMOOOM", "add_virtual_host_data host_data=4e3",
+		"set_x", "Stop node bbbb", "Stop node cccc",
+		"Stop node aaaa", "remove_virtual_host_data host_data=01d")
+	s.hosts, s.missing = append(s.hosts, fresh), nil
+	want("mmOOOM")
+	s.runs[nodes[1].ID] = s.code
+	want("mmoOOM", "bbbbbbbb… at b.example:1 runs the new code")
+	dead := int64(60_000)
+	nodes[2].Silent = &dead
+	want("mmOoOM", "Node cccc", "is dead", "bbbb", "Stop node aaaa")
+	s.nodes = nodes[:2]
+	want("mmoOM", "beside node aaaa")
+	s.runs[nodes[0].ID] = s.code
+	want("mmooM")
+	s.hosts = s.hosts[1:]
+	want("mmoom")
+}
+
+// TestWhatTheNewCodeIs: a file tells it on the virtual platform only.
+func TestWhatTheNewCodeIs(t *testing.T) {
+	program := fixture.Save(t, "program", "abc")
+	const digest = "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"
+	for _, l := range []struct {
+		on    attest.Format
+		flags planFlags
+		want  Code
+	}{
+		{attest.FormatVirtual, planFlags{}, Code{"", digest}},
+		{attest.FormatVirtual, planFlags{host: "AB"}, Code{"", "ab"}},
+		{attest.FormatVirtual, planFlags{measurement: "ab"}, Code{}},
+		{attest.FormatSNP, planFlags{}, Code{}},
+		{attest.FormatSNP, planFlags{measurement: "AB", host: "cd"}, Code{"ab", "cd"}},
+		{attest.FormatSGX, planFlags{measurement: "ab"}, Code{"ab", ""}},
+		{attest.FormatTDX, planFlags{host: "ab"}, Code{}},
+	} {
+		got, err := l.flags.wanted(listings[l.on], program)
+		if misused := shell.CodeOf(err) == shell.ExitUsage; misused != (l.want == Code{}) ||
+			err == nil && got != l.want {
+			t.Errorf("%s, %+v: %v, %v", l.on, l.flags, got, err)
+		}
+	}
+	fixture.Fails(t,
+		fixture.Err((&planFlags{}).wanted(listings[attest.FormatVirtual], program+"2")),
+		os.ErrNotExist, "no such program")
+}
+
+// Each action exists, and takes the arguments that the plan gives.
+func TestPlansNameRealActions(t *testing.T) {
+	for format, on := range listings {
+		s := &sight{
+			on: on, code: Code{"ab", "ab"}, measurements: []string{"cd"}, hosts: []string{"cd"},
+		}
+		if on.measurement == "" {
+			s.code.Measurement, s.measurements = "", nil
+		}
+		if on.host == "" {
+			s.code.HostData, s.hosts = "", nil
+		}
+		for _, step := range []Step{s.trust(), s.distrust()} {
+			var takes []motion.Field
+			known := true
+			for _, word := range strings.Fields(step.Commands[0])[3:] {
+				name, _, argument := strings.Cut(word, "=")
+				switch {
+				case word == ">":
+					takes, known = nil, true
+				case argument:
+					known = slices.ContainsFunc(takes, func(f motion.Field) bool {
+						return f.Name == name
+					})
+				case !strings.HasSuffix(word, ".json"):
+					if known = motion.Find(word) != nil; known {
+						takes = motion.Find(word).Fields
+					}
+				}
+				if !known {
+					t.Errorf("%s: %s: what is %s?", format, step.Commands[0], word)
+				}
+			}
+		}
+	}
+}

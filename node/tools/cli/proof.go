@@ -1,0 +1,189 @@
+// proof.go proves single entries by an audit of their ledger, and snapshots by a single entry.
+
+package cli
+
+import (
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/chunk"
+	"concordat/ledger/snapshot"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/shell"
+)
+
+// proof is an audit of the ledger whose entries are printed.
+type proof struct {
+	report  *audit.Report
+	trusted bool // the service's certificate was given
+	worst   audit.Verdict
+	shown   bool
+	// audited and printed are digests over the leaves of the entries, as they were read for each.
+	audited, printed ledger.Digest
+}
+
+var (
+	errNotProven = errors.New("not every entry shown is proven: `concordat ledger verify` says why")
+	errNotSigned = errors.New("is not signed yet, so nothing proves that it will stay: ask again with a newer copy of the ledger")
+)
+
+// prove audits a ledger. Older files may be missing.
+func (a *app) prove(f *showFlags, keys credential.Reader, dirs []string, from,
+	to ledger.Seqno) (*proof, error) {
+	v := verifyFlags{
+		serviceCert: f.serviceCert, recoveryKeys: f.recoveryKeys,
+		nodes: f.nodeSigned, partial: true,
+	}
+	o, err := v.options(keys)
+	if err != nil {
+		return nil, err
+	}
+	p := &proof{trusted: f.serviceCert != "", worst: audit.Proven}
+	o.Progress = a.auditProgress()
+	o.Seen = func(s audit.Seen) {
+		if s.Seqno >= from && s.Seqno <= to {
+			p.audited = chained(p.audited, s.Leaf)
+		}
+	}
+	r, err := audit.Verify(dirs, o)
+	if err != nil {
+		return nil, err
+	}
+	if len(f.recoveryKeys) > 0 && len(r.SecretsKnown) == 0 {
+		return nil, closed(r)
+	}
+	p.report = r
+	return p, nil
+}
+
+// chained adds a leaf to a digest over leaves.
+func chained(all, leaf ledger.Digest) ledger.Digest {
+	return sha256.Sum256(append(all[:], leaf[:]...))
+}
+
+// read notes that an entry is read again, to be printed.
+func (p *proof) read(e *ledger.Entry) {
+	if p != nil {
+		p.printed = chained(p.printed, e.Leaf())
+	}
+}
+
+// closed returns why the recovery keys open nothing.
+func closed(r *audit.Report) error {
+	why := "the ledger holds no recovery shares"
+	if i := slices.IndexFunc(r.Findings, func(f audit.Finding) bool {
+		return f.Kind == audit.Private
+	}); i >= 0 {
+		why = r.Findings[i].Text
+	}
+	return fmt.Errorf("%s: name the keys of as many members as the threshold says, each with --recovery-key", why)
+}
+
+// writes returns what an entry wrote, with its private part if that can be opened.
+func (p *proof) writes(e *ledger.Entry) (ledger.WriteSet, error) {
+	public := e.Public.Writes
+	if p == nil {
+		return public, nil
+	}
+	private, err := p.report.Open(e)
+	if errors.Is(err, audit.ErrNoSecret) {
+		err = nil // its size shows
+	}
+	return slices.Concat(public, private), err
+}
+
+// of returns the verdict on an entry, as one word and in a sentence.
+func (p *proof) of(seqno ledger.Seqno) (word, sentence string) {
+	if p == nil {
+		return "", ""
+	}
+	v := p.report.Of(seqno)
+	if !p.shown || severe[v] > severe[p.worst] {
+		p.worst, p.shown = v, true
+	}
+	if v == audit.Proven && !p.trusted {
+		return "consistent",
+			"as it was signed, but by whom is not checked: name the service's certificate with --service-cert"
+	}
+	return v.String(), verdicts[v]
+}
+
+// doubts reports whether an entry before this one may say something else than was signed.
+func (p *proof) doubts(before ledger.Seqno) bool {
+	return p != nil && p.report.SoundFrom(before) > p.report.First.Seqno
+}
+
+var severe = map[audit.Verdict]int{
+	audit.Proven: 0, audit.Unsigned: 1, audit.Unknown: 2, audit.Altered: 3,
+}
+
+var verdicts = map[audit.Verdict]string{
+	audit.Proven:   "proven: this is what the service signed",
+	audit.Unsigned: "not signed yet",
+	audit.Unknown:  "NOT proven",
+	audit.Altered:  "ALTERED: this is not what was signed",
+}
+
+// verdict returns the error for the entries that were printed.
+func (p *proof) verdict(transaction string) error {
+	switch {
+	case p.printed != p.audited:
+		return errChanged
+	case severe[p.worst] >= severe[audit.Unknown]:
+		return refused(errNotProven)
+	case p.worst == audit.Unsigned && transaction != "":
+		return shell.NotReady(fmt.Errorf("%s %w", transaction, errNotSigned))
+	}
+	return nil
+}
+
+// ledgers are folders that may have the transaction that proves a snapshot. Any copy of the
+// transaction will do, because the receipt fixes each of its bytes.
+type ledgers struct {
+	named []string
+	open  map[string]*chunk.Dir // nil for a folder without a ledger
+}
+
+// near returns the named folders, and those where nodes usually have their ledger.
+func (l *ledgers) near(file string) []string {
+	dir := filepath.Dir(file)
+	return append(l.named[:len(l.named):len(l.named)], filepath.Join(dir, "..", "ledger"), dir)
+}
+
+// prove looks for the transaction that proves a snapshot.
+func (l *ledgers) prove(file string, n snapshot.Name, s *snapshot.Snapshot) error {
+	err := fmt.Errorf("%w: its receipt alone is not enough, since clients of an application can get such receipts too: name the folder with ledger entry %d with --ledger, or the ledger secret with --ledger-secret",
+		snapshot.ErrInvalid, n.Evidence)
+	for _, dir := range l.near(file) {
+		raw := l.entry(dir, n.Evidence)
+		if raw == nil {
+			continue
+		}
+		if err = s.ProvenBy(n, raw); err == nil {
+			return nil
+		}
+	}
+	return err
+}
+
+// entry returns an entry, nil if the folder does not have it.
+func (l *ledgers) entry(dir string, at ledger.Seqno) []byte {
+	d, known := l.open[dir]
+	if !known {
+		d, _ = chunk.OpenDir(dir)
+		l.open[dir] = d
+	}
+	if d == nil {
+		return nil
+	}
+	raw, err := d.ReadEntry(at)
+	if err != nil {
+		return nil
+	}
+	return raw
+}

@@ -1,0 +1,447 @@
+package cli
+
+import (
+	"bytes"
+	"cmp"
+	"crypto/sha256"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/cosign"
+	"concordat/ledger/mldsa"
+	"concordat/ledger/plain"
+	"concordat/ledger/receipt"
+	"concordat/ledger/saved"
+	"concordat/node/client/credential"
+)
+
+func (a *app) receiptCmd() *cobra.Command {
+	return a.group("receipt", "Check receipts, offline", "",
+		"  concordat receipt verify receipt.json --service-cert service_cert.pem",
+		a.receiptVerifyCmd(), a.receiptAnchorsCmd())
+}
+
+type receiptFlags struct {
+	serviceCert, claims, digest, txid string
+	anchors                           string
+	require                           []string
+	inference                         bool
+}
+
+func (a *app) receiptVerifyCmd() *cobra.Command {
+	var f receiptFlags
+	c := &cobra.Command{
+		Use:   "verify FILE",
+		Short: "Check that a service committed a transaction",
+		Long: "FILE is a receipt, JSON or COSE; - reads standard input. The service's certificate is all that is trusted. The first\n" +
+			"line says what is proven. A receipt that names no transaction proves less than one that does. Exit code 4 means that\n" +
+			"the receipt proves nothing. For an answer of a model, give --inference.\n\n" +
+			"FILE may also be a transparent statement (SCITT), or a receipt with its application claims. Both are checked against\n" +
+			"the claims digest. --service-cert also takes the service's public key, or a set of its keys: PEM, JWK or COSE_Key.\n\n" +
+			"Every node holds the key of that certificate. --require asks for further signatures: majority, by most of the nodes\n" +
+			"that were trusted, and mldsa, by the service's post-quantum key. Both are checked against --anchors.",
+		Example: "  concordat receipt verify receipt.json --service-cert service_cert.pem\n" +
+			"  concordat receipt verify receipt.json --service-cert service_cert.pem --require majority,mldsa --anchors anchors.json\n" +
+			"  concordat receipt verify receipt.cose --service-cert service_cert.pem --claims-file statement.txt",
+		Args: exactArgs(1, "the receipt's file, or -"),
+		RunE: func(_ *cobra.Command, args []string) error { return a.verifyReceipt(f, args[0]) },
+	}
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
+		"certificate of the service, or its public key, or a set of its keys")
+	c.Flags().StringVar(&f.claims, "claims-file", "",
+		"file whose SHA-256 must be the claims digest in the receipt")
+	c.Flags().StringVar(&f.digest, "claims-digest", "",
+		"claims digest that must be in the receipt, in hex")
+	c.Flags().BoolVar(&f.inference, "inference", false,
+		"the claims must be those of an inference that a node computed")
+	c.Flags().StringVar(&f.txid, "transaction", "", "transaction id the receipt must be about")
+	c.Flags().StringSliceVar(&f.require, "require", nil,
+		"co-signatures that the receipt must carry: majority, mldsa")
+	c.Flags().StringVar(&f.anchors, "anchors", "anchors.json",
+		"file with the anchors that verify co-signatures")
+	return c
+}
+
+func (f *receiptFlags) options() (o receipt.Options, err error) {
+	if f.digest != "" {
+		b, err := hex.DecodeString(f.digest)
+		if err != nil || len(b) != len(ledger.Digest{}) {
+			return o, usage("--claims-digest: want 64 hex digits")
+		}
+		o.ClaimsDigest = (*ledger.Digest)(b)
+	}
+	if f.inference && f.claims == "" && f.digest == "" {
+		return o, usage("--inference: name the claims with --claims-file or --claims-digest")
+	}
+	if f.txid != "" {
+		if o.TxID, err = ledger.ParseTxID(f.txid); err != nil {
+			return o, usage("--transaction %q: %w", f.txid, err)
+		}
+	}
+	return o, f.required(&o)
+}
+
+// required reads the values of --require.
+func (f *receiptFlags) required(o *receipt.Options) (err error) {
+	for _, what := range f.require {
+		switch what {
+		case "majority":
+			o.Majority = true
+		case "mldsa":
+			o.Quantum = true
+		default:
+			return usage("--require %q: want majority or mldsa", what)
+		}
+	}
+	if len(f.require) > 0 {
+		o.Anchors, err = readAnchors(f.anchors)
+	}
+	return err
+}
+
+// verdict is the output of receipt verify.
+type verdict struct {
+	Valid       bool           `json:"valid"`
+	Form        string         `json:"form"`
+	Proves      receipt.Proves `json:"proves"`
+	Transaction string         `json:"transaction_id,omitempty"`
+	Digest      string         `json:"digest,omitempty"`
+	Root        string         `json:"root"`
+	SignedBy    string         `json:"signed_by"`
+	Older       int            `json:"older_identities,omitempty"`
+	Claims      string         `json:"claims_digest,omitempty"`
+	// ClaimsRead is the difference between the claims and their file, "" if there is none.
+	ClaimsRead string `json:"claims_read,omitempty"`
+	// Inference: the claims are those of an inference that a node computed.
+	Inference bool `json:"inference,omitempty"`
+	// Cosigned has the co-signatures that --require demanded and that were found.
+	Cosigned []string `json:"cosigned,omitempty"`
+	// Wrapped: the file has more than the receipt, and the receipt does not prove that.
+	Wrapped bool `json:"only_receipt_checked,omitempty"`
+	// ApplicationClaims counts the claims that came with the receipt and are proven by it.
+	ApplicationClaims int `json:"application_claims,omitempty"`
+	// Statement: the file is a transparent statement, and the receipt is of that statement.
+	Statement bool `json:"transparent_statement,omitempty"`
+	anchors   string
+}
+
+// receiptVerifier checks receipts against one trust anchor.
+type receiptVerifier func(text []byte, o receipt.Options) (*receipt.Verdict, error)
+
+// trustAnchor reads the service's certificate, or else its keys.
+func trustAnchor(name string) (receiptVerifier, error) {
+	content, err := saved.File(name, receipt.MaxKeySet)
+	if err != nil {
+		return nil, err
+	}
+	cert, notCert := credential.Reader{}.CertIn(name, content)
+	if notCert == nil {
+		return func(text []byte, o receipt.Options) (*receipt.Verdict, error) {
+			return receipt.Verify(text, cert, o)
+		}, nil
+	}
+	trusted, err := receipt.ParseKeys(content)
+	if errors.Is(err, receipt.ErrNoKeys) {
+		return nil, notCert
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s is neither a certificate nor a set of keys: %w", name, err)
+	}
+	return func(text []byte, o receipt.Options) (*receipt.Verdict, error) {
+		return receipt.VerifyWithKeys(text, trusted, o)
+	}, nil
+}
+
+func (a *app) verifyReceipt(f receiptFlags, name string) error {
+	o, err := f.options()
+	if err != nil {
+		return err
+	}
+	text, err := a.ReadInput(name)
+	if err != nil {
+		return err
+	}
+	service, err := trustAnchor(f.serviceCert)
+	if err != nil {
+		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
+	}
+	v, how, err := f.verify(text, service, o)
+	if errors.Is(err, receipt.ErrInvalid) || errors.Is(err, receipt.ErrMalformed) {
+		return refused(fmt.Errorf("%s: %w", name, err))
+	}
+	if err != nil {
+		return err
+	}
+	if f.inference && !v.Inference && f.claims == "" { // the digest may be the stamp itself
+		return refused(fmt.Errorf("%s: --claims-digest is the digest in the receipt itself, and a stamp cannot be checked without the claims or their SHA-256: give --claims-file, which `concordat model replay` writes", name))
+	}
+	if f.inference && !v.Inference {
+		return refused(fmt.Errorf("%s: an application set these claims, and no model gave them", name))
+	}
+	out := verdict{
+		Valid: true, Form: string(v.Form), Proves: v.Proves, Root: v.Root.Hex(),
+		SignedBy: v.SignedBy, Older: v.Older, Cosigned: f.require, anchors: f.anchors,
+		ClaimsRead: how, Inference: v.Inference, Wrapped: v.Wrapped,
+		ApplicationClaims: v.ApplicationClaims, Statement: v.Statement,
+	}
+	if v.Proves == receipt.ProvesTransaction {
+		out.Transaction = v.TxID.String()
+	} else {
+		out.Digest = v.Digest.Hex()
+	}
+	if !v.Claims.IsZero() {
+		out.Claims = v.Claims.Hex()
+	}
+	return a.print(out, func(w io.Writer) { out.write(w, plain.Line(name)) })
+}
+
+// verify checks a receipt, and the claims if a file has them. Editors add line ends and other bytes
+// to a text. So it tries all texts from which the file may have been saved, and the digest shows
+// the right one.
+func (f *receiptFlags) verify(text []byte, service receiptVerifier,
+	o receipt.Options) (*receipt.Verdict, string, error) {
+	if f.claims == "" {
+		v, err := service(text, o)
+		return v, "", err
+	}
+	in, err := os.Open(f.claims)
+	if err != nil {
+		return nil, "", err
+	}
+	defer in.Close()
+	claims, err := io.ReadAll(io.LimitReader(in, maxClaims+1))
+	if err != nil {
+		return nil, "", err
+	}
+	if len(claims) > maxClaims {
+		if o.ClaimsDigest, err = digestOf(io.MultiReader(bytes.NewReader(claims), in)); err != nil {
+			return nil, "", err
+		}
+		v, err := service(text, o)
+		return v, "", err
+	}
+	var first error
+	for reading, how := range saved.Readings(claims) {
+		o.Claims = append([]byte{}, reading...) // not nil, which would check nothing
+		v, err := service(text, o)
+		if err == nil {
+			return v, how, nil
+		}
+		if first == nil {
+			first = err
+		}
+	}
+	return nil, "", first
+}
+
+// maxClaims is the largest file of claims that may be a text from an editor. A longer one counts
+// unchanged.
+const maxClaims = 16 << 20
+
+func digestOf(in io.Reader) (*ledger.Digest, error) {
+	h := sha256.New()
+	_, err := io.Copy(h, in)
+	return (*ledger.Digest)(h.Sum(nil)), err
+}
+
+// sentences tell what is proven, and no more.
+var sentences = map[receipt.Proves]string{
+	receipt.ProvesTransaction: "the service committed transaction %s",
+	receipt.ProvesDigest:      "digest %s is under a root that a node of the service signed; the receipt names no transaction",
+	receipt.ProvesSignature:   "a node of the service signed digest %s, as it signs roots; the receipt names no transaction",
+}
+
+func (v *verdict) write(w io.Writer, name string) {
+	fmt.Fprintf(w, "%s is valid: "+sentences[v.Proves]+"\n", name, v.Transaction+v.Digest)
+	if v.Proves != receipt.ProvesSignature {
+		fmt.Fprintf(w, "  root      %s\n", v.Root)
+	}
+	fmt.Fprintf(w, "  signed by %s (%s receipt)\n", v.SignedBy, v.Form)
+	if v.Older > 0 {
+		fmt.Fprintln(w,
+			"  endorsed  by the service before its recovery: the receipt depends on the keys of that time")
+	}
+	if v.Claims != "" {
+		fmt.Fprintf(w, "  claims    %s\n", v.Claims)
+	}
+	if v.ClaimsRead != "" {
+		fmt.Fprintf(w, "            which is the digest of the file of the claims %s\n", v.ClaimsRead)
+	}
+	if v.Inference {
+		fmt.Fprintln(w, "  inference a node computed it in this transaction, and stamped its claims")
+	}
+	v.writeChecked(w)
+	for _, what := range v.Cosigned {
+		by := map[string]string{
+			"majority": "a majority of the nodes that were trusted",
+			"mldsa":    "the service's ML-DSA key",
+		}[what]
+		fmt.Fprintf(w, "  co-signed by %s, as %s knows\n", by, v.anchors)
+	}
+}
+
+// writeChecked tells what is proven of a file that has more than a receipt.
+func (v *verdict) writeChecked(w io.Writer) {
+	what := "only the receipt"
+	switch {
+	case v.Statement:
+		what = "the receipt and the statement"
+		fmt.Fprintln(w,
+			"  statement the service registered it; its issuer's signature is not checked")
+	case v.ApplicationClaims > 0:
+		what = fmt.Sprintf("the receipt and its application claims (%d)", v.ApplicationClaims)
+	}
+	if v.Wrapped {
+		fmt.Fprintf(w, "  checked   %s, not the rest of the file\n", what)
+	}
+}
+
+// anchorsFlags name the anchors and the key that the auditor has already.
+type anchorsFlags struct{ known, mldsa string }
+
+func (a *app) receiptAnchorsCmd() *cobra.Command {
+	var f anchorsFlags
+	c := &cobra.Command{
+		Use:   "anchors FILE",
+		Short: "Show the anchors of co-signatures, and check new ones against old ones",
+		Long: "Anchors verify co-signatures. FILE is the answer of a node to GET /node/service/anchors: which nodes were trusted and\n" +
+			"since when, and the service's ML-DSA key. Get it once in a way that you trust, and compare it with the files of other\n" +
+			"members. Check later files against it with --known, and replace it if they follow from it. Exit code 4 means that they\n" +
+			"do not.\n\n" +
+			"Nodes vouch for later nodes, but not for an ML-DSA key. If the service got its first one since then, compare its id\n" +
+			"with the other members, and name it with --mldsa-key.",
+		Example: "  concordat receipt anchors anchors.json\n  concordat receipt anchors newer.json --known anchors.json",
+		Args:    exactArgs(1, "the file with the anchors"),
+		RunE:    func(_ *cobra.Command, args []string) error { return a.showAnchors(args[0], &f) },
+	}
+	c.Flags().StringVar(&f.known, "known", "",
+		"anchors that are trusted already, which these must follow from")
+	c.Flags().StringVar(&f.mldsa, "mldsa-key", "",
+		"id of the ML-DSA key that these must have, as other members know it")
+	return c
+}
+
+func readAnchors(name string) (*cosign.Anchors, error) {
+	text, err := saved.File(name, cosign.MaxAnchors)
+	if err != nil {
+		return nil, fmt.Errorf("the anchors: %w: take them from GET /node/service/anchors of a service that you trust, and name them with --anchors", err)
+	}
+	if text, err = saved.JSON(text); err != nil {
+		return nil, refused(fmt.Errorf("%s: %w", name, err))
+	}
+	anchors, err := cosign.ParseAnchors(text)
+	if errors.Is(err, cosign.ErrMalformed) || errors.Is(err, mldsa.ErrKey) {
+		err = refused(fmt.Errorf("%s: %w", name, err))
+	}
+	return anchors, err
+}
+
+// anchorsView is the output of receipt anchors.
+type anchorsView struct {
+	Follows bool        `json:"follows_known,omitempty"`
+	MLDSA   string      `json:"mldsa_key_id,omitempty"`
+	Groups  []groupView `json:"groups"`
+}
+
+type groupView struct {
+	From string `json:"from"`
+	// To is the last signature that the group co-signed, if another group follows.
+	To    string   `json:"to,omitempty"`
+	Nodes []string `json:"nodes"`
+}
+
+func groupsOf(anchors *cosign.Anchors) (groups []groupView) {
+	for i, h := range anchors.Handovers {
+		if i > 0 && slices.Equal(anchors.Handovers[i-1].Nodes, h.Nodes) {
+			groups[len(groups)-1].To = h.Last().String()
+			continue
+		}
+		groups = append(groups, groupView{From: h.First().String(), Nodes: h.Nodes})
+	}
+	return groups
+}
+
+func (a *app) showAnchors(name string, f *anchorsFlags) error {
+	anchors, err := readAnchors(name)
+	if err != nil {
+		return err
+	}
+	out := anchorsView{Follows: f.known != ""}
+	if anchors.MLDSA != nil {
+		out.MLDSA = anchors.MLDSA.ID()
+	}
+	if f.mldsa != "" && !strings.EqualFold(f.mldsa, out.MLDSA) {
+		return refused(fmt.Errorf("%s: its ML-DSA key is %s, not the one you named", name,
+			cmp.Or(out.MLDSA, "missing")))
+	}
+	if f.known != "" {
+		if err := f.follows(anchors, name); err != nil {
+			return err
+		}
+	}
+	out.Groups = groupsOf(anchors)
+	return a.print(out, func(w io.Writer) { out.write(w, name, f) })
+}
+
+// follows checks newer anchors against those that the auditor trusts. A first ML-DSA key is only
+// accepted if the auditor has named it.
+func (f *anchorsFlags) follows(newer *cosign.Anchors, name string) error {
+	old, err := readAnchors(f.known)
+	if err != nil {
+		return err
+	}
+	if old.MLDSA == nil && f.mldsa != "" {
+		old.MLDSA = newer.MLDSA
+	}
+	if err = newer.Follows(old); errors.Is(err, cosign.ErrFirstKey) {
+		err = fmt.Errorf("%w: compare the id with what other members have, and name it with --mldsa-key", err)
+	}
+	if err != nil {
+		return refused(fmt.Errorf("%s does not follow from %s: %w", name, f.known, err))
+	}
+	return nil
+}
+
+func (v *anchorsView) write(w io.Writer, name string, f *anchorsFlags) {
+	if v.Follows {
+		fmt.Fprintf(w,
+			"%s follows from %s: a majority of each group of nodes vouched for the next one\n",
+			name, f.known)
+	}
+	if v.MLDSA != "" {
+		fmt.Fprintf(w, "ML-DSA key %s%s\n", v.MLDSA, f.vouched())
+	}
+	for _, g := range v.Groups {
+		fmt.Fprintf(w, "from %s%s: %d trusted nodes\n", g.From,
+			prefixed(" to ", g.To), len(g.Nodes))
+		for _, id := range g.Nodes {
+			fmt.Fprintf(w, "  %s\n", id)
+		}
+	}
+}
+
+func prefixed(prefix, text string) string {
+	if text == "" {
+		return ""
+	}
+	return prefix + text
+}
+
+// vouched returns why the ML-DSA key is trusted.
+func (f *anchorsFlags) vouched() string {
+	switch {
+	case f.mldsa != "":
+		return ", as you named it"
+	case f.known != "":
+		return ", as in " + f.known
+	}
+	return ""
+}

@@ -1,0 +1,229 @@
+// snapshot.go has the commands that check snapshot files, offline.
+
+package cli
+
+import (
+	"bytes"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/plain"
+	"concordat/ledger/receipt"
+	"concordat/ledger/saved"
+	"concordat/ledger/secret"
+	"concordat/ledger/snapshot"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/shell"
+)
+
+type snapshotApp struct{ *shell.App }
+
+func snapshotCommand(of *shell.App) *cobra.Command {
+	return shell.Group(cobra.Command{
+		Use: "snapshot", Short: "Check snapshots, offline",
+		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem",
+	}, snapshotApp{of}.verifyCmd())
+}
+
+type snapshotFlags struct {
+	serviceCert, secret string
+	ledger              []string
+}
+
+func (a snapshotApp) verifyCmd() *cobra.Command {
+	var f snapshotFlags
+	c := &cobra.Command{
+		Use:   "verify FILE...",
+		Short: "Check that a service made a snapshot",
+		Long: "The receipt in the file must be of its content, be signed by the service or a node of it, and be of the transaction in\n" +
+			"the file's name. Clients of an application can get such a receipt too: so that transaction must be one that a node wrote for\n" +
+			"this snapshot. It is looked for in the folders of --ledger, in ../ledger and beside the file. The service's certificate is all\n" +
+			"that is trusted. Private tables stay sealed unless --ledger-secret names the file of the ledger secret (32 bytes in hex); one\n" +
+			"that opens them proves the snapshot without the ledger. Whether the state is what the ledger says is for ledger verify --snapshot.\n" +
+			"Exit code 4 means that a file proves nothing.",
+		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem\n" +
+			"  concordat snapshot verify snapshots/*.committed --output json",
+		Args: shell.AtLeastOne("the snapshot's file"),
+		RunE: func(_ *cobra.Command, args []string) error { return a.verify(f, args) },
+	}
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
+		"certificate of the service")
+	c.Flags().StringArrayVar(&f.ledger, "ledger", nil,
+		"folder with the ledger file that has the transaction in the snapshot's name; may be repeated")
+	c.Flags().StringVar(&f.secret, "ledger-secret", "",
+		"file of the ledger secret, to check private tables too")
+	return c
+}
+
+// snapshotReport is the output for one file.
+type snapshotReport struct {
+	File     string          `json:"file"`
+	Valid    bool            `json:"valid"`
+	Reason   string          `json:"reason,omitempty"`
+	Seqno    ledger.Seqno    `json:"seqno,omitempty"`
+	Evidence string          `json:"evidence,omitempty"`
+	Digest   string          `json:"digest,omitempty"`
+	SignedBy string          `json:"signed_by,omitempty"`
+	Public   *snapshotCounts `json:"public,omitempty"`
+	Private  *snapshotCounts `json:"private,omitempty"`
+	View     ledger.View     `json:"view,omitempty"`
+}
+
+// snapshotCounts are the counts of one domain.
+type snapshotCounts struct {
+	Tables int `json:"tables"`
+	Keys   int `json:"keys"`
+}
+
+func countRows(maps []snapshot.Map) *snapshotCounts {
+	c := &snapshotCounts{Tables: len(maps)}
+	for i := range maps {
+		c.Keys += len(maps[i].Items)
+	}
+	return c
+}
+
+func (a snapshotApp) verify(f snapshotFlags, names []string) error {
+	service, err := credential.Reader{}.Cert(f.serviceCert)
+	if err != nil {
+		return fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
+	}
+	key, err := f.key()
+	if err != nil {
+		return err
+	}
+	for _, dir := range f.ledger {
+		if _, err := os.ReadDir(dir); err != nil {
+			return fmt.Errorf("--ledger: %w", err)
+		}
+	}
+	v := snapshotVerifier{
+		service: service, key: key, ledgers: ledgers{
+			named: f.ledger, open: map[string]*chunk.Dir{},
+		},
+	}
+	reports := make([]snapshotReport, 0, len(names))
+	bad := 0
+	for _, name := range names {
+		r, err := v.check(name)
+		if err != nil {
+			return err
+		}
+		if !r.Valid {
+			bad++
+		}
+		reports = append(reports, r)
+	}
+	if err := a.Print(reports, func(w io.Writer) {
+		for i := range reports {
+			reports[i].write(w)
+		}
+	}); err != nil {
+		return err
+	}
+	if bad > 0 {
+		return shell.Refused(fmt.Errorf("%d of %d snapshots prove nothing", bad, len(names)))
+	}
+	return nil
+}
+
+func (f *snapshotFlags) key() (*secret.Secret, error) {
+	if f.secret == "" {
+		return nil, nil
+	}
+	text, err := saved.File(f.secret, maxSecretFile)
+	if err != nil {
+		return nil, fmt.Errorf("--ledger-secret: %w", err)
+	}
+	b, err := hex.DecodeString(string(bytes.TrimSpace(saved.Loose(text))))
+	if err != nil || len(b) != secret.Size {
+		return nil, shell.Usage("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
+	}
+	return secret.FromBytes(b)
+}
+
+// maxSecretFile bounds the file with a ledger secret, in bytes.
+const maxSecretFile = 1 << 10
+
+// snapshotVerifier has what snapshots are checked against.
+type snapshotVerifier struct {
+	service []byte
+	key     *secret.Secret // nil if unknown
+	ledgers ledgers
+}
+
+// check checks one file. An error is about the environment; what is wrong with the file is in the
+// report.
+func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
+	r := snapshotReport{File: path}
+	info, err := os.Stat(path)
+	if err != nil {
+		return r, err
+	}
+	if info.Size() > ledger.MaxEntrySize+receipt.MaxReceipt {
+		r.Reason = fmt.Sprintf("%d bytes are more than any snapshot has", info.Size())
+		return r, nil
+	}
+	b, err := saved.File(path, snapshot.MaxFile)
+	if err != nil {
+		return r, err
+	}
+	if err := v.look(&r, b); err != nil {
+		if !errors.Is(err, snapshot.ErrMalformed) && !errors.Is(err, snapshot.ErrInvalid) {
+			err = fmt.Errorf("%w: check that --ledger-secret was the one in force at %d", err, r.Seqno)
+		}
+		r.Reason = err.Error()
+		return r, nil
+	}
+	r.Valid = true
+	return r, nil
+}
+
+func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
+	s, err := snapshot.Parse(b)
+	if err != nil {
+		return err
+	}
+	file := filepath.Base(r.File)
+	name, ok := snapshot.ParseName(file)
+	if !ok {
+		return fmt.Errorf("%w: %s is not the name of a snapshot", snapshot.ErrInvalid, file)
+	}
+	verdict, err := s.Verify(v.service, name, receipt.Options{})
+	if err != nil {
+		return err
+	}
+	r.Seqno, r.Evidence, r.Digest, r.SignedBy = s.Seqno, verdict.TxID.String(),
+		s.Digest().Hex(), verdict.SignedBy
+	r.View, r.Public = ledger.View(len(s.Views)), countRows(s.Maps)
+	if v.key == nil {
+		return v.ledgers.prove(r.File, name, s)
+	}
+	private, err := s.Private(v.key)
+	if err == nil {
+		r.Private = countRows(private)
+	}
+	return err
+}
+
+func (r *snapshotReport) write(w io.Writer) {
+	if !r.Valid {
+		fmt.Fprintf(w, "%s is not valid: %s\n", plain.Line(r.File), plain.Line(r.Reason))
+		return
+	}
+	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", plain.Line(r.File),
+		r.View, r.Seqno, r.Evidence)
+	fmt.Fprintf(w, "  digest    %s\n  signed by %s\n  public    %d tables, %d keys\n", r.Digest,
+		r.SignedBy, r.Public.Tables, r.Public.Keys)
+	if r.Private != nil {
+		fmt.Fprintf(w, "  private   %d tables, %d keys\n", r.Private.Tables, r.Private.Keys)
+	}
+}

@@ -1,0 +1,379 @@
+package cli
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/audit"
+	"concordat/ledger/plain"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/shell"
+)
+
+type verifyFlags struct {
+	serviceCert  string
+	recoveryKeys []string
+	snapshots    []string
+	receipts     []string
+	atLeast      string
+	partial      bool
+	committed    bool
+	nodes        bool
+	most         int
+}
+
+func (a *app) ledgerVerifyCmd() *cobra.Command {
+	var f verifyFlags
+	c := &cobra.Command{
+		Use:   "verify DIR...",
+		Short: "Check a ledger, byte by byte",
+		Long: "Reads the chunk files of a ledger, also of one that CCF wrote, recomputes every digest and root, and checks every\n" +
+			"signature and certificate. With --service-cert, valid means that this service signed the ledger. With members' recovery\n" +
+			"keys, as many as the threshold asks, private tables are opened and checked too. A finding names file and offset.\n" +
+			"Exit code 4 means that the ledger was altered, is incomplete, or is not proven to be the service's; a part that is not\n" +
+			"signed yet is reported, not refused. CCF before version 6 did not sign as the service: --accept-node-signatures.",
+		Example: "  concordat ledger verify ledger --service-cert service_cert.pem\n" +
+			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
+		Args: atLeastOne("the ledger's directories"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.verifyLedger(f, shell.Credentials(c), args)
+		},
+	}
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
+		"certificate of the service that the ledger must belong to")
+	c.Flags().StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
+		"private encryption key of a member; may be repeated")
+	c.Flags().StringArrayVar(&f.snapshots, "snapshot", nil,
+		"snapshot file to check against the ledger; may be repeated")
+	c.Flags().StringArrayVar(&f.receipts, "receipt", nil,
+		"receipt whose transaction must be in the ledger, which shows a fork or a cut; may be repeated")
+	c.Flags().StringVar(&f.atLeast, "at-least", "",
+		"transaction id up to which the ledger must be signed, which shows a cut")
+	c.Flags().BoolVar(&f.partial, "partial", false,
+		"older chunks are archived elsewhere: start at the first file there is")
+	c.Flags().BoolVar(&f.committed, "committed-only", false,
+		"leave out files that are not marked as committed")
+	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
+		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6: anybody with such a node's key could have written it")
+	c.Flags().IntVar(&f.most, "max-findings", 0,
+		"stop listing after so many findings (0: the default)")
+	return c
+}
+
+func (f *verifyFlags) options(keys credential.Reader) (o audit.Options, err error) {
+	o = audit.Options{
+		Snapshots: f.snapshots, Receipts: f.receipts, Partial: f.partial,
+		CommittedOnly: f.committed, NodeSignatures: f.nodes, MaxFindings: f.most,
+	}
+	if f.serviceCert != "" {
+		if o.ServiceCert, err = keys.Cert(f.serviceCert); err != nil {
+			return o, fmt.Errorf("the service's certificate: %w", err)
+		}
+	}
+	if f.atLeast != "" {
+		if o.AtLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
+			return o, usage("--at-least %q: %w", f.atLeast, err)
+		}
+	}
+	for _, name := range f.recoveryKeys {
+		key, err := keys.Key(name)
+		if err != nil {
+			return o, fmt.Errorf("a member's recovery key: %w", err)
+		}
+		o.RecoveryKeys = append(o.RecoveryKeys, key)
+	}
+	return o, nil
+}
+
+// auditResult is the output of ledger verify.
+type auditResult struct {
+	Valid          bool            `json:"valid"`
+	Entries        uint64          `json:"entries"`
+	Signatures     int             `json:"signatures"`
+	COSESignatures int             `json:"cose_signatures"`
+	Files          int             `json:"files"`
+	First          string          `json:"first"`
+	Last           string          `json:"last"`
+	LastSigned     string          `json:"last_signed"`
+	Root           string          `json:"signed_root"`
+	ServiceStatus  string          `json:"service_status,omitempty"`
+	Services       int             `json:"services"`
+	SignedBy       string          `json:"signed_by"`
+	Parts          []auditPart     `json:"parts"`
+	Opened         uint64          `json:"entries_opened"`
+	Private        uint64          `json:"private_entries_opened"`
+	Requests       int             `json:"member_requests"`
+	Receipts       int             `json:"receipts"`
+	Findings       []auditFinding  `json:"findings"`
+	Verdicts       []verdictOn     `json:"verdicts"`
+	Unsigned       string          `json:"unsigned,omitempty"`
+	Torn           string          `json:"torn,omitempty"`
+	EndsEarly      string          `json:"ends_early,omitempty"`
+	Uncovered      []uncoveredByte `json:"uncovered,omitempty"`
+	// For the text: whether something is wrong, and whether the service is trusted.
+	altered, trusted bool
+}
+
+// auditPart is the stretch that one service wrote, and who vouches for it.
+type auditPart struct {
+	Service  string `json:"service"`
+	First    string `json:"first"`
+	Signed   string `json:"last_signed,omitempty"`
+	SignedBy string `json:"signed_by,omitempty"`
+}
+
+type auditFinding struct {
+	Severity string `json:"severity"`
+	Kind     string `json:"kind"`
+	File     string `json:"file"`
+	Offset   int64  `json:"offset"`
+	TxID     string `json:"transaction_id,omitempty"`
+	Text     string `json:"text"`
+	// Follows is the place in the list of the finding that explains this one, counted from 0.
+	Follows *int `json:"follows,omitempty"`
+}
+
+// verdictOn is the verdict on a run of entries.
+type verdictOn struct {
+	First   uint64 `json:"first"`
+	Last    uint64 `json:"last"`
+	Verdict string `json:"verdict"`
+}
+
+type uncoveredByte struct {
+	File   string `json:"file"`
+	Offset int64  `json:"offset"`
+	Length int64  `json:"length"`
+	What   string `json:"what"`
+}
+
+// Errors printed after the findings, which have all details.
+var (
+	errRefused   = errors.New("the ledger is not valid: see the findings")
+	errNotTheirs = errors.New("nothing wrong was found in the ledger, but not everything that was asked for is proven: see the findings. " +
+		"Where signatures of its nodes suffice, add --accept-node-signatures; without --service-cert the ledger is checked against itself alone")
+)
+
+func (a *app) verifyLedger(f verifyFlags, keys credential.Reader, dirs []string) error {
+	o, err := f.options(keys)
+	if err != nil {
+		return err
+	}
+	o.Progress = a.auditProgress()
+	r, err := audit.Verify(dirs, o)
+	if errors.Is(err, audit.ErrNoLedger) {
+		return fmt.Errorf("%w in %s: name the folder with the files ledger_…", err,
+			strings.Join(dirs, ", "))
+	}
+	if err != nil {
+		return err
+	}
+	out := resultOf(r, o.ServiceCert != nil)
+	if err := a.print(out, func(w io.Writer) { out.write(w) }); err != nil {
+		return err
+	}
+	switch {
+	case r.Altered():
+		return refused(errRefused)
+	case !out.Valid:
+		return refused(errNotTheirs)
+	}
+	return nil
+}
+
+// progressStep is the number of bytes between two lines of progress.
+const progressStep = 64 << 20
+
+// auditProgress reports on long audits.
+func (a *app) auditProgress() func(audit.Progress) {
+	next := int64(progressStep)
+	return func(p audit.Progress) {
+		if p.Read < next {
+			return
+		}
+		next = p.Read + progressStep
+		fmt.Fprintf(a.Err, "verified %d of %d MiB, up to seqno %d\n", p.Read>>20,
+			p.Total>>20, p.Seqno)
+	}
+}
+
+func idText(id ledger.TxID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+func resultOf(r *audit.Report, trusted bool) *auditResult {
+	out := &auditResult{
+		Valid: r.OK(), Entries: r.Entries, Signatures: r.Signatures,
+		COSESignatures: r.COSESignatures, Files: len(r.Files),
+		First: idText(r.First), Last: idText(r.Last), LastSigned: idText(r.LastSigned),
+		Root:          r.SignedRoot.Hex(),
+		ServiceStatus: r.Service.Status, Services: r.Services, Opened: r.Opened,
+		Private: r.PrivateEntries, Requests: r.Requests, Receipts: r.Receipts,
+	}
+	out.SignedBy, out.Parts, out.altered, out.trusted = r.SignedBy.String(), []auditPart{},
+		r.Altered(), trusted
+	for _, p := range r.Parts {
+		out.Parts = append(out.Parts, auditPart{
+			p.KeyID, idText(p.First), idText(p.Signed), p.By.String(),
+		})
+	}
+	out.Findings, out.Verdicts = findingsOf(r), []verdictOn{}
+	for _, s := range r.Stretches() {
+		out.Verdicts = append(out.Verdicts, verdictOn{s.First, s.Last, s.Verdict.String()})
+	}
+	if s := r.Unsigned; s != nil {
+		out.Unsigned = fmt.Sprintf("%s to %s, in %s from offset %d", s.First,
+			s.Last, s.File, s.Offset)
+	}
+	if t := r.Torn; t != nil {
+		out.Torn = fmt.Sprintf("%d bytes of an unfinished entry, in %s at offset %d",
+			t.Bytes, t.File, t.Offset)
+	}
+	if e := r.EndsEarly; e != nil {
+		out.EndsEarly =
+			fmt.Sprintf("%s was left out because of its name, and seems to continue from %d: rename it to %s, and verify again", e.File, e.First, e.Proper)
+	}
+	for _, u := range r.Uncovered {
+		out.Uncovered = append(out.Uncovered, uncoveredByte{u.File, u.Offset, u.Length, u.What})
+	}
+	return out
+}
+
+// findingsOf lists causes, each before what follows from it.
+func findingsOf(r *audit.Report) []auditFinding {
+	list, cause := []auditFinding{}, 0
+	for i, x := range r.Findings {
+		f := auditFinding{
+			Severity: x.Severity.String(), Kind: x.Kind.String(), File: x.File, Offset: x.Offset,
+			TxID: idText(x.TxID), Text: x.Text,
+		}
+		if x.Follows == nil {
+			cause = i
+		} else {
+			at := cause
+			f.Follows = &at
+		}
+		list = append(list, f)
+	}
+	return list
+}
+
+func (x *auditFinding) write(w io.Writer) {
+	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, plain.Line(x.File), x.Offset)
+	if x.TxID != "" {
+		fmt.Fprintf(w, " (entry %s)", x.TxID)
+	}
+	fmt.Fprintf(w, ": %s\n", plain.Line(x.Text))
+}
+
+// folded is how many consequences of a cause are printed.
+const folded = 3
+
+func (r *auditResult) writeFindings(w io.Writer) {
+	for i, list := 0, r.Findings; i < len(list); {
+		list[i].write(w)
+		end := i + 1
+		for ; end < len(list) && list[end].Follows != nil; end++ {
+			if end-i <= folded {
+				io.WriteString(w, "  therefore ")
+				list[end].write(w)
+			}
+		}
+		if more := end - i - 1 - folded; more > 0 {
+			fmt.Fprintf(w, "  and %d more that follow from it (--output json lists them)\n", more)
+		}
+		i = end
+	}
+}
+
+// manyVerdicts is how many stretches are printed.
+const manyVerdicts = 8
+
+// writeVerdicts tells what is proven in a ledger that is not good as a whole.
+func (r *auditResult) writeVerdicts(w io.Writer) {
+	if r.Valid || len(r.Verdicts) == 0 {
+		return
+	}
+	var list []string
+	for _, v := range r.Verdicts[:min(len(r.Verdicts), manyVerdicts)] {
+		text := fmt.Sprint(v.First)
+		if v.Last != v.First {
+			text += fmt.Sprintf(" to %d", v.Last)
+		}
+		list = append(list, text+" "+v.Verdict)
+	}
+	if more := len(r.Verdicts) - manyVerdicts; more > 0 {
+		list = append(list, fmt.Sprintf("and %d more stretches", more))
+	}
+	fmt.Fprintf(w, "  entries %s\n", strings.Join(list, ", "))
+}
+
+func (r *auditResult) write(w io.Writer) {
+	r.writeFindings(w)
+	word := "valid"
+	switch {
+	case r.altered:
+		word = "NOT valid"
+	case !r.Valid:
+		word = "NOT proven"
+	case r.EndsEarly != "":
+		word = "valid, but ENDS EARLY"
+	}
+	fmt.Fprintf(w, "the ledger is %s: %d entries in %d files, %s to %s, %d signatures (%d COSE)\n",
+		word, r.Entries, r.Files, r.First, r.Last, r.Signatures, r.COSESignatures)
+	r.writeVerdicts(w)
+	if r.EndsEarly != "" {
+		fmt.Fprintf(w, "  ends early: %s\n", plain.Line(r.EndsEarly))
+	}
+	fmt.Fprintf(w, "  last signed %s, root %s\n", r.LastSigned, r.Root)
+	r.writeParts(w)
+	if r.Opened > 0 {
+		fmt.Fprintf(w,
+			"  opened with the recovered ledger secrets: %d entries, %d of them with private tables\n", r.Opened, r.Private)
+	}
+	fmt.Fprintf(w, "  signed requests of members checked: %d\n", r.Requests)
+	if r.Receipts > 0 {
+		fmt.Fprintf(w, "  receipts that are of this ledger: %d\n", r.Receipts)
+	}
+	if r.Unsigned != "" {
+		fmt.Fprintf(w, "  not signed yet: %s\n", r.Unsigned)
+	}
+	if r.Torn != "" {
+		fmt.Fprintf(w, "  torn: %s\n", r.Torn)
+	}
+	for _, u := range r.Uncovered {
+		fmt.Fprintf(w,
+			"  not provable without the ledger secret or a later signature: %d bytes at offset %d of %s (%s)\n", u.Length, u.Offset, u.File, u.What)
+	}
+}
+
+// vouchers are the words for the signers.
+var vouchers = map[string]string{
+	audit.ByService.String():   "the service itself",
+	audit.ByNode.String():      "a node that the service endorsed",
+	audit.ByNamedNode.String(): "a node that only the ledger names",
+}
+
+// writeParts writes who vouches for each part of the ledger.
+func (r *auditResult) writeParts(w io.Writer) {
+	if !r.trusted {
+		fmt.Fprintln(w,
+			"  not checked whose ledger this is: name the service's certificate with --service-cert")
+	} else if r.Valid {
+		fmt.Fprintf(w, "  signed last by %s, which vouches for all before it\n",
+			vouchers[r.SignedBy])
+	}
+	for _, p := range r.Parts[:max(len(r.Parts)-1, 0)] {
+		fmt.Fprintf(w,
+			"  from %s on written by service %.16s…, signed up to %s by %s, then recovered\n",
+			p.First, p.Service, p.Signed, vouchers[p.SignedBy])
+	}
+}

@@ -1,0 +1,94 @@
+package console
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+
+	"concordat/governance/motion"
+	"concordat/js-apps/bundle"
+	"concordat/node/tools/briefing"
+)
+
+// filled is a form as a person filled it in: the text of each field.
+type filled struct {
+	Name   string            `json:"name"`
+	Values map[string]string `json:"values"`
+}
+
+// composed is the text of a proposal, with what it is for. Pages get and send texts as strings,
+// since they would round the numbers in JSON.
+type composed struct {
+	Text   string        `json:"text"`
+	Digest string        `json:"digest"`
+	Steps  []motion.Step `json:"steps"`
+	// Summary describes the service that the proposal would open; "" if it opens none.
+	Summary string `json:"summary"`
+}
+
+// compose makes the text of a proposal from forms.
+func (c *Console) compose(ctx context.Context, forms []filled) (*composed, error) {
+	type action struct {
+		Name string         `json:"name"`
+		Args map[string]any `json:"args"`
+	}
+	list := make([]action, 0, len(forms))
+	for _, f := range forms {
+		args, err := f.args()
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, action{f.Name, args})
+	}
+	text, err := json.Marshal(map[string]any{"actions": list})
+	if err != nil {
+		return nil, err
+	}
+	summary, err := c.summaryFor(ctx, text)
+	steps := briefing.New(c.Service).Steps(ctx, text)
+	return &composed{string(text), digest(text), steps, summary}, err
+}
+
+// args reads the values as the command line does, and checks them.
+func (f *filled) args() (map[string]any, error) {
+	a := motion.Find(f.Name)
+	if a == nil {
+		return nil, fmt.Errorf("there is no action %q", f.Name)
+	}
+	var args map[string]any // null for actions without arguments
+	if len(a.Fields) > 0 {
+		args = map[string]any{}
+	}
+	for name, text := range f.Values {
+		field := a.Field(name)
+		if field == nil {
+			return nil, fmt.Errorf("%s has no field %q", f.Name, name)
+		}
+		value, err := read(field, text)
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		args[name] = value
+	}
+	text, err := json.Marshal(args)
+	if err != nil {
+		return nil, err
+	}
+	if fault := a.Check(text); fault != nil {
+		return nil, fault
+	}
+	return args, nil
+}
+
+// read reads one value. An application is named by its folder on this machine.
+func read(f *motion.Field, text string) (any, error) {
+	if f.Kind != motion.Application {
+		return f.Parse(text)
+	}
+	app, err := bundle.Build(text)
+	if err != nil {
+		return nil, err
+	}
+	built, err := app.JSON()
+	return json.RawMessage(built), err
+}

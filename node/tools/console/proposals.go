@@ -1,0 +1,185 @@
+package console
+
+import (
+	"context"
+	"crypto/sha256"
+	"encoding/hex"
+
+	"concordat/governance/diff"
+	"concordat/governance/motion"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/tools/briefing"
+	"concordat/node/tools/review"
+)
+
+// line is a proposal in a list.
+type line struct {
+	ID       string        `json:"id"`
+	State    string        `json:"state"`
+	Proposer *person       `json:"proposer"`
+	Steps    []motion.Step `json:"steps"`
+	Ballots  int           `json:"ballots"`
+	// Mine is how this member voted; "" for not yet.
+	Mine string `json:"mine"`
+	// CannotPass has the count of votes if no further ones could accept it.
+	CannotPass string `json:"cannotPass"`
+}
+
+func (c *Console) proposals(ctx context.Context) ([]line, error) {
+	open, err := c.Service.Proposals(ctx)
+	if err != nil {
+		return nil, err
+	}
+	members, err := c.Service.Members(ctx)
+	if err != nil {
+		return nil, err
+	}
+	list, brief := make([]line, 0, len(open)), briefing.New(c.Service)
+	for _, p := range open {
+		text, err := c.Service.Actions(ctx, p.ID)
+		if err != nil && !client.NotThere(err) { // it may have been forgotten meanwhile
+			return nil, err
+		}
+		l := line{
+			ID: p.ID, State: p.State, Proposer: find(members, p.Proposer),
+			Steps: brief.Steps(ctx, text), Ballots: p.Ballots,
+			CannotPass: brief.CannotPass(ctx, &p),
+		}
+		if c.Member != nil && p.State == "Open" {
+			source, err := c.Service.Ballot(ctx, p.ID, c.Member.ID)
+			if err != nil && !client.NotThere(err) {
+				return nil, err
+			}
+			l.Mine = client.ReadBallot(source)
+		}
+		list = append(list, l)
+	}
+	return list, nil
+}
+
+func find(members []client.MemberInfo, id string) *person {
+	for _, m := range members {
+		if m.ID == id {
+			return personOf(m)
+		}
+	}
+	return &person{ID: id}
+}
+
+// detail is a proposal with everything that matters for a vote.
+type detail struct {
+	doubts
+	line
+	// Digest is that of the text, so that a vote counts for nothing else.
+	Digest    string            `json:"digest"`
+	Text      string            `json:"text"`
+	Arguments []review.Argument `json:"arguments"`
+	Votes     []vote            `json:"votes"`
+	Missing   []*person         `json:"missing"` // active members who did not vote
+	Gone      int               `json:"gone"`
+	Preview   *client.Preview   `json:"preview"`
+	// Summary describes the service that the proposal would open; "" if it opens none.
+	Summary string         `json:"summary"`
+	History []client.Event `json:"history"`
+	// Decides tells what this member's yes would make of it; "" if that is unknown.
+	Decides  string            `json:"decides"`
+	Commands map[string]string `json:"commands"`
+}
+
+type vote struct {
+	Member *person `json:"member"`
+	client.Ballot
+}
+
+// named has the id of a proposal.
+type named struct {
+	ID string `json:"id"`
+}
+
+func (c *Console) proposal(ctx context.Context, of named) (*detail, error) {
+	p, err := review.Proposal(ctx, c.Service, of.ID)
+	if err != nil {
+		return nil, err
+	}
+	brief := briefing.New(c.Service)
+	d := &detail{
+		doubts: doubts{Unverified: p.Unverified},
+		line: line{
+			ID: p.ID, State: p.State, Proposer: find(p.Members, p.Proposer),
+			Steps: brief.Steps(ctx, p.Text), Ballots: p.Proposal.Ballots,
+			CannotPass: brief.CannotPass(ctx, p.Proposal),
+		},
+		Digest: digest(p.Text), Text: listing(diff.Layout(p.Text)),
+		Gone: p.Gone, Preview: p.Preview, History: p.History,
+		Decides: c.decides(p.Preview), Commands: c.commands(p.ID),
+	}
+	d.Arguments = arguments(p, d.Steps)
+	d.addVotes(p, c.Member)
+	if p.State != "Open" {
+		return d, nil
+	}
+	if p.Preview == nil {
+		d.Incomplete = untried(p.Untried)
+	} else {
+		d.take(p.Preview)
+	}
+	if d.Summary, err = c.summaryFor(ctx, p.Text); err != nil {
+		d.Incomplete = sentences(d.Incomplete,
+			"The summary of the service could not be read: "+err.Error()+".")
+	}
+	return d, nil
+}
+
+// addVotes lists who has voted, and who has not. me may be nil.
+func (d *detail) addVotes(p *client.Dossier, me *client.Member) {
+	d.Votes, d.Missing = []vote{}, []*person{}
+	voted := map[string]bool{}
+	for _, b := range p.Ballots {
+		b.Source = listing(b.Source)
+		d.Votes = append(d.Votes, vote{find(p.Members, b.MemberID), b})
+		voted[b.MemberID] = true
+		if me != nil && b.MemberID == me.ID {
+			d.Mine = b.Vote
+		}
+	}
+	for _, m := range p.Members {
+		if m.Status == "Active" && !voted[m.ID] {
+			d.Missing = append(d.Missing, personOf(m))
+		}
+	}
+}
+
+func digest(text []byte) string {
+	sum := sha256.Sum256(text)
+	return hex.EncodeToString(sum[:])
+}
+
+// decides returns nothing for a proposal that would fail: the deciding vote would not count.
+func (c *Console) decides(p *client.Preview) string {
+	if c.Member == nil || p == nil || p.Resolution == nil || p.Failure != "" {
+		return ""
+	}
+	for _, o := range p.Resolution.AfterYesOf {
+		if o.MemberID == c.Member.ID {
+			return o.State
+		}
+	}
+	return ""
+}
+
+// commands do the same as the buttons of a proposal.
+func (c *Console) commands(id string) map[string]string {
+	id = plain.Word(id) // a node wrote it
+	return map[string]string{
+		"yes":      "concordat gov vote " + id + c.Place + c.Signer,
+		"no":       "concordat gov vote " + id + " --no" + c.Place + c.Signer,
+		"withdraw": "concordat gov withdraw " + id + c.Place + c.Signer,
+		"look":     "concordat gov diff " + id + c.Place,
+	}
+}
+
+// actions are the forms of new proposals.
+func (c *Console) actions(context.Context) ([]motion.Action, error) {
+	return motion.Actions(), nil
+}

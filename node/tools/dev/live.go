@@ -1,0 +1,188 @@
+// Package dev is the developer's view of a running development service. It shows the requests that
+// nodes report, in a terminal and on a page, and keeps those that wrote. It proposes the
+// application again when its folder changed, and runs a transaction again from the ledger.
+package dev
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"concordat/js-apps/bundle"
+	"concordat/node/tools/dev/sourcemap"
+	"concordat/node/tools/sandbox"
+)
+
+// Live is the developer's view of one service. Close it after the service stopped.
+type Live struct {
+	dir     string // of the application, "" if it has no folder
+	printer *Printer
+	build   func() (*bundle.Bundle, error)
+	warned  string // the last warning about the application; used by the building goroutine
+	news    news   // for the page
+
+	mu       sync.Mutex
+	deployed *bundle.Bundle
+	watcher  *Watcher
+}
+
+// NewLive prints to w. quiet leaves out requests that succeeded and printed nothing.
+func NewLive(w io.Writer, quiet bool, dir string) *Live {
+	return &Live{dir: dir, printer: NewPrinter(w, quiet)}
+}
+
+// Close prints what is left.
+func (l *Live) Close() { l.printer.Close() }
+
+// Remark prints a line about the service.
+func (l *Live) Remark(format string, args ...any) {
+	l.printer.Remark(format, args...)
+	l.news.add(piece{at: time.Now(), remark: fmt.Sprintf(format, args...)})
+}
+
+// Building wraps build and remembers its last result, so that later changes are compared with what
+// Start deploys.
+func (l *Live) Building(ctx context.Context,
+	build func() (*bundle.Bundle, error)) func() (*bundle.Bundle, error) {
+	if build == nil {
+		return nil
+	}
+	l.build = func() (*bundle.Bundle, error) { return l.checked(ctx, build) }
+	return func() (*bundle.Bundle, error) {
+		b, err := l.build()
+		if err == nil {
+			l.runs(b)
+		}
+		return b, err
+	}
+}
+
+// checked refuses an application with an endpoint that cannot be called, and prints each warning
+// about the others once.
+func (l *Live) checked(ctx context.Context,
+	build func() (*bundle.Bundle, error)) (*bundle.Bundle, error) {
+	b, err := build()
+	if err != nil {
+		return nil, err
+	}
+	warnings, err := b.Handlers(ctx)
+	if err != nil {
+		return nil, err
+	}
+	text := strings.Join(warnings, "\n")
+	if text != l.warned {
+		for _, w := range warnings {
+			l.Remark("warning: %s", w)
+		}
+	}
+	l.warned = text
+	return b, nil
+}
+
+// runs records which application answers from now on.
+func (l *Live) runs(b *bundle.Bundle) {
+	l.mu.Lock()
+	l.deployed = b
+	if l.watcher != nil {
+		l.watcher.Deployed(b)
+	}
+	l.mu.Unlock()
+	if l.dir != "" {
+		l.printer.Maps(Maps(l.dir, b))
+	}
+}
+
+// Maps returns the source maps of a bundle that was built from a folder.
+func Maps(dir string, b *bundle.Bundle) *sourcemap.Files {
+	sources := map[string]string{}
+	for _, m := range b.Modules {
+		sources[m.Name] = m.Module
+	}
+	return sourcemap.Load(dir, sources)
+}
+
+// Follow is for sandbox.Options.Observe: it prints and keeps a node's events.
+func (l *Live) Follow(n *sandbox.Node, events io.Reader) {
+	j, err := Create(n.Dir, DefaultBytes)
+	if err != nil {
+		l.Remark("requests are not kept for --inspect: %v", err)
+	}
+	err = Read(events, func(e *Event) {
+		if j != nil {
+			if err := j.Add(e); err != nil {
+				l.Remark("requests are no longer kept for --inspect: %v", err)
+				_ = j.Close()
+				j = nil
+			}
+		}
+		e.Call = nil // it may be large, and is not printed
+		l.printer.Event(e)
+		l.news.add(piece{at: e.Time, event: e, maps: l.printer.maps.Load()})
+	})
+	if err != nil {
+		l.Remark("node %d: %v; its requests are not shown any more", n.Index, err)
+		_, _ = io.Copy(io.Discard, events)
+	}
+	if j != nil {
+		_ = j.Close()
+	}
+}
+
+// Look proposes the application if its folder changed and is stable. The old application answers
+// until members have accepted the new one, and stays if they do not.
+func (l *Live) Look(ctx context.Context, deploy func(context.Context, *bundle.Bundle) error) {
+	l.mu.Lock()
+	if l.watcher == nil {
+		l.watcher = NewWatch(func() string { return Stamp(l.dir) }, l.build, l.deployed)
+	}
+	step, ok := l.watcher.Look()
+	l.mu.Unlock()
+	switch {
+	case !ok:
+	case step.Err != nil:
+		l.Remark("the changed app is refused; the old one still answers: %s",
+			l.files(step.Err.Error()))
+	case step.Bundle == nil:
+		l.Remark("the folder has the deployed app again")
+	default:
+		l.propose(ctx, step, deploy)
+	}
+}
+
+func (l *Live) propose(ctx context.Context, step Step,
+	deploy func(context.Context, *bundle.Bundle) error) {
+	start := time.Now()
+	changes := Summary(step.Changes)
+	err := deploy(ctx, step.Bundle)
+	if err != nil {
+		if ctx.Err() != nil {
+			return // the interruption is reported elsewhere
+		}
+		reason := Maps(l.dir, step.Bundle).Trace(err.Error())
+		l.Remark("the changed app (%s) is refused; the old one still answers: %s", changes, reason)
+		return
+	}
+	l.runs(step.Bundle)
+	l.Remark("%s: deployed in %.2f s; the new app answers", changes, time.Since(start).Seconds())
+}
+
+// files replaces module names by file names in the reason why there is no bundle. Source maps
+// cannot be used, since those of the present application are older than the modules.
+func (l *Live) files(reason string) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	sources := map[string]string{}
+	for _, m := range l.deployed.Modules {
+		sources[m.Name] = ""
+	}
+	return sourcemap.Load(l.dir, sources).Trace(reason)
+}
+
+// JournalDirs returns the folders of a workspace's nodes, which have their journals.
+func JournalDirs(workspace string) ([]string, error) {
+	return filepath.Glob(filepath.Join(workspace, "sandbox_[0-9]*"))
+}

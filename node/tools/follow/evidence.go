@@ -1,0 +1,58 @@
+package follow
+
+import (
+	"slices"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/jsondoc"
+	"concordat/ledger/plain"
+	"concordat/node/tools/backup"
+)
+
+// Evidence is what the evidence of a node showed when the service began to trust it.
+type Evidence struct {
+	Node        string `json:"node_id"`
+	Format      string `json:"format"`
+	Measurement string `json:"measurement,omitempty"`
+	HostData    string `json:"host_data,omitempty"`
+	TCBStatus   string `json:"tcb_status,omitempty"`
+	Debug       bool   `json:"debug,omitempty"`
+	Fault       string `json:"fault,omitempty"` // why it does not verify
+}
+
+// evidence verifies the nodes that become trusted in the first of some entries, and forgets those
+// that no longer are. The entries reach to a signature.
+func (v *verifier) evidence(entries []ledger.Entry) (found []Evidence) {
+	m, _ := entries[0].Public.Writes.Map(tables.NodesInfo)
+	for _, w := range m.Writes {
+		id := plain.Line(string(w.Key))
+		same := func(e Evidence) bool { return e.Node == id }
+		var row tables.NodeInfo
+		if jsondoc.Unmarshal(w.Value, &row) != nil || row.Status != tables.NodeTrusted {
+			v.Evidence = slices.DeleteFunc(slices.Clone(v.Evidence), same)
+		} else if v.o.Verify != nil && !slices.ContainsFunc(v.Evidence, same) {
+			found = append(found, v.judge(id, &row, entries))
+		}
+	}
+	v.Evidence = append(slices.Clip(v.Evidence), found...)
+	return found
+}
+
+func (v *verifier) judge(id string, row *tables.NodeInfo, entries []ledger.Entry) Evidence {
+	var at time.Time
+	for i, signs := 0, false; !signs; i++ {
+		at, signs = backup.SignedAt(&entries[i])
+	}
+	e := Evidence{Node: id, Format: plain.Line(string(row.QuoteInfo.Format))}
+	c, err := v.o.Verify(id, row, at)
+	if err != nil {
+		e.Fault = plain.Line(err.Error())
+		v.o.Log.Warn("the evidence of a trusted node does not verify", "node", id,
+			"transaction", entries[0].ID().String(), "reason", e.Fault)
+		return e
+	}
+	e.Measurement, e.HostData, e.TCBStatus, e.Debug = c.Measurement, c.HostData, c.Status, c.Debug
+	return e
+}

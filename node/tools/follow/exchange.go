@@ -1,0 +1,411 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"net/http"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/merkle"
+	"concordat/ledger/plain"
+	"concordat/ledger/witness"
+	"concordat/node/tools/follow/alert"
+)
+
+// Standings of another follower's root, beside the findings of package witness.
+const (
+	Agrees     witness.Finding = "agrees"
+	Ahead      witness.Finding = "ahead" // the other side can compare
+	Unreadable witness.Finding = "unreadable"
+)
+
+// Peer is what a file of another follower showed.
+type Peer struct {
+	From   string `json:"from"`
+	Member string `json:"member_id,omitempty"`
+	Root   string `json:"transaction_id,omitempty"`
+	witness.Verdict
+	// Proof is the file with the proof of a fork.
+	Proof string `json:"proof,omitempty"`
+
+	seqno ledger.Seqno // of a root of the same service that is ahead
+	proof *witness.Proof
+	alert bool
+}
+
+// Confront compares a memory's root with another one. edges are those of its ledger.
+func Confront(own, other *witness.Root, edges merkle.Edges, t *witness.Trust) (*Peer, error) {
+	p := &Peer{Member: other.Member, Root: other.ID.String()}
+	say := func(f witness.Finding, text string) (*Peer, error) {
+		p.Verdict = witness.Verdict{Finding: f, Text: text}
+		return p, nil
+	}
+	if !t.Knows(other) {
+		return say(witness.Stranger, "neither this service nor a known member signed it")
+	}
+	proof, err := own.Compare(other, edges)
+	switch {
+	case errors.Is(err, witness.ErrAhead) && other.Service == own.Service:
+		p.seqno = other.ID.Seqno
+		return say(Ahead, "it is further than this follower")
+	case errors.Is(err, witness.ErrAhead):
+		p.alert = !t.GaveUp(other)
+		return say(Ahead, fmt.Sprintf("it is further, and of another service (%.8s): its follower can compare the two", other.Service))
+	case err != nil:
+		return nil, err
+	case proof == nil:
+		return agrees(other), nil
+	}
+	return p.judge(proof, t), nil
+}
+
+func agrees(r *witness.Root) *Peer {
+	return &Peer{
+		Member: r.Member, Root: r.ID.String(),
+		Verdict: witness.Verdict{Finding: Agrees, Text: "it is on this ledger"},
+	}
+}
+
+// judge says what a proof means. Strangers cannot raise alerts, and a loss raises none for the
+// organisation that accepted it.
+func (p *Peer) judge(proof *witness.Proof, t *witness.Trust) *Peer {
+	p.Verdict = proof.Judge(t)
+	switch p.Finding {
+	case witness.Fork:
+		p.proof, p.alert = proof, true
+	case witness.Uncommitted, witness.OtherLedger: // a fork looks so if parts are left out
+		p.alert = true
+	case witness.Lost:
+		p.alert = !slices.Contains(t.Accepted, p.Loss)
+	}
+	return p
+}
+
+// Evidence returns the content of the file that proves a fork, nil if there is none.
+func (p *Peer) Evidence() []byte {
+	if p.proof == nil {
+		return nil
+	}
+	return p.proof.Marshal()
+}
+
+// comparison is the result of one exchange.
+type comparison struct {
+	peers  []*Peer
+	alerts []alert.Alert
+	ahead  ledger.Seqno // the furthest root of this service
+}
+
+// exchange gives the memory to other followers, and compares theirs.
+type exchange struct {
+	*Watcher
+	given map[string]*witness.Root // by folder
+	files map[string]*received     // of the last step, by place
+}
+
+// received is the content of a file of somebody else: a root, a proof, or an error.
+type received struct {
+	sum   ledger.Digest
+	root  *witness.Root
+	proof *witness.Proof
+	err   error
+	under string // the service whose ledger was found to have the root
+}
+
+// maxPeers bounds the rows of a status.
+const maxPeers = 100
+
+func (x *exchange) step(ctx context.Context) {
+	own := x.root.Load()
+	if own == nil {
+		return
+	}
+	c := &comparison{}
+	files := x.gather(ctx, own, c)
+	if ctx.Err() != nil {
+		return
+	}
+	trust := x.trust(own, files)
+	for _, from := range slices.Sorted(maps.Keys(files)) {
+		t, r := trust, files[from]
+		if r.proof != nil && filepath.Dir(from) == x.memory.forks() {
+			t = asBefore(trust, r.proof)
+		}
+		if p := x.compare(own, from, r, t); p != nil {
+			x.note(c, p, own, t, from)
+		}
+	}
+	slices.SortStableFunc(c.peers, func(a, b *Peer) int { return rank(a) - rank(b) })
+	c.peers, x.files = c.peers[:min(len(c.peers), maxPeers)], files
+	x.compared.Store(c)
+}
+
+// rank puts the files of strangers last.
+func rank(p *Peer) int {
+	if p.Finding == witness.Stranger || p.Finding == Unreadable {
+		return 1
+	}
+	return 0
+}
+
+func (c *comparison) trouble(place string, err error) {
+	if err != nil {
+		c.alerts = append(c.alerts, alert.New(alert.Trouble, place, "roots at %s: %v", place, err))
+	}
+}
+
+// gather gives the own root, and reads those of all places and the proofs that were kept.
+func (x *exchange) gather(ctx context.Context, own *witness.Root,
+	c *comparison) map[string]*received {
+	files := map[string]*received{}
+	forks := x.memory.forks()
+	if err := x.readFolder(forks, own, files); !errors.Is(err, fs.ErrNotExist) {
+		c.trouble(forks, err)
+	}
+	for _, place := range x.o.Exchanges {
+		if u, err := url.Parse(place); err == nil && u.Host != "" {
+			name := u.Scheme + "://" + u.Host + u.Path // the rest may be a secret
+			text, err := fetchRoot(ctx, place)
+			files[name] = x.parse(name, text, err)
+			c.trouble(name, files[name].err)
+			continue
+		}
+		c.trouble(place, errors.Join(x.give(place, own), x.readFolder(place, own, files)))
+	}
+	return files
+}
+
+// maxFolderBytes bounds what is read of one folder in each step, and so what stays in memory.
+const maxFolderBytes = 8 << 20
+
+// readFolder adds the files of others in a folder.
+func (x *exchange) readFolder(dir string, own *witness.Root, files map[string]*received) error {
+	list, err := folderFiles(dir, 1)
+	left := maxFolderBytes
+	for _, file := range list {
+		if own.Member != "" && filepath.Dir(file) == filepath.Join(dir, own.Member) {
+			continue
+		}
+		text, errRead := readUpTo(file, witness.MaxFile)
+		if left -= len(text); left < 0 {
+			return fmt.Errorf("its files have more than %d bytes: not all are read", maxFolderBytes)
+		}
+		files[file] = x.parse(file, text, errRead)
+	}
+	return err
+}
+
+// give writes a signed root into the member's own folder below a shared one.
+func (x *exchange) give(shared string, own *witness.Root) error {
+	if own.Member == "" {
+		return nil
+	}
+	dir := filepath.Join(shared, own.Member)
+	if _, err := os.Stat(filepath.Join(dir, memoryRoot)); err == nil && x.given[shared] == own {
+		return nil
+	}
+	if _, err := os.Stat(shared); err != nil { // a new one would be shared with no one
+		return err
+	}
+	err := replaceFile(dir, memoryRoot, own.Marshal())
+	if err == nil {
+		x.given[shared] = own
+	}
+	return err
+}
+
+// parse checks a file that was read, unless it is as it was.
+func (x *exchange) parse(from string, text []byte, err error) *received {
+	if err != nil {
+		return &received{err: err}
+	}
+	sum := sha256.Sum256(text)
+	if old := x.files[from]; old != nil && old.sum == sum {
+		return old
+	}
+	r := &received{sum: sum}
+	if strings.HasPrefix(filepath.Base(from), forkPrefix) {
+		r.proof, r.err = witness.ParseProof(text)
+	} else {
+		r.root, r.err = witness.Parse(text)
+	}
+	return r
+}
+
+// fetchRoot reads a root over HTTP. It follows no redirection, so that another organisation cannot
+// point this follower at addresses in its own network.
+func fetchRoot(ctx context.Context, address string) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, askLimit)
+	defer cancel()
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, address, nil)
+	if err != nil {
+		return nil, errors.New("it is no address")
+	}
+	c := http.Client{CheckRedirect: func(*http.Request, []*http.Request) error {
+		return http.ErrUseLastResponse
+	}}
+	answer, err := c.Do(req)
+	if err != nil {
+		return nil, cmp.Or(errors.Unwrap(err), err) // without the address
+	}
+	defer answer.Body.Close()
+	if answer.StatusCode != http.StatusOK {
+		return nil, fmt.Errorf("it answered %d", answer.StatusCode)
+	}
+	return io.ReadAll(io.LimitReader(answer.Body, witness.MaxFile+1))
+}
+
+// trust returns what the verified ledger and the memory say about services, members and losses.
+func (x *exchange) trust(own *witness.Root, files map[string]*received) *witness.Trust {
+	t := TrustOf(own)
+	x.f.State(func(tx *kv.Tx) {
+		tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
+			if m.Status == tables.MemberActive {
+				t.Members = append(t.Members, id)
+			}
+		})
+		if cert, ok, _ := tables.PreviousIdentity.Get(tx); ok {
+			t.Services = append(t.Services, keyID([]byte(cert)))
+		}
+	})
+	for _, s := range x.f.view.Load().Services {
+		t.Services = append(t.Services, s.KeyID)
+	}
+	for _, r := range files {
+		if r.root != nil {
+			t.Losses = append(t.Losses, r.root.Losses()...)
+		}
+	}
+	return t
+}
+
+// asBefore returns the trust with which the follower found a proof that it kept. Members and
+// services change, above all after a fork, and the proof holds all the same.
+func asBefore(now *witness.Trust, p *witness.Proof) *witness.Trust {
+	t := *now
+	t.Services, t.Members = slices.Clip(t.Services), slices.Clip(t.Members)
+	if !slices.Contains(t.Services, p.Short.Service) { // one of the two was known
+		t.Services = append(t.Services, p.Long.Service)
+	}
+	for _, r := range []*witness.Root{p.Short, p.Long} {
+		switch {
+		case t.Knows(r):
+		case r.Member != "":
+			t.Members = append(t.Members, r.Member)
+		default:
+			t.Services = append(t.Services, r.Service)
+		}
+	}
+	return &t
+}
+
+// TrustOf returns what an organisation knows by its own root.
+func TrustOf(own *witness.Root) *witness.Trust {
+	t := &witness.Trust{
+		Services: []string{own.Service}, Members: []string{own.Member}, Accepted: own.Losses(),
+	}
+	for _, l := range own.Losses() {
+		t.Services = append(t.Services, l.Services()...)
+	}
+	return t
+}
+
+// compare returns what a file shows, nil if the copy cannot tell just now.
+func (x *exchange) compare(own *witness.Root, from string, r *received, t *witness.Trust) *Peer {
+	p := &Peer{}
+	switch {
+	case r.err != nil:
+		p.Finding, p.Text = Unreadable, plain.Line(fmt.Sprintf("%.200v", r.err))
+	case r.proof != nil:
+		p.judge(r.proof, t)
+	case t.Knows(r.root) && x.has(r, own):
+		p = agrees(r.root)
+	default:
+		var err error
+		if p, err = Confront(own, r.root, x.edges(), t); err != nil {
+			return nil
+		}
+	}
+	p.From = plain.Line(from)
+	return p
+}
+
+// has reports whether a root is in the copy. That takes one read, where a proof takes many.
+func (x *exchange) has(r *received, own *witness.Root) bool {
+	if r.under != own.Service {
+		if on, _ := r.root.On(x.edges()); on { // Confront meets the error again
+			r.under = own.Service
+		}
+	}
+	return r.under == own.Service
+}
+
+// note adds a peer to the comparison, and keeps the proof of a fork.
+func (x *exchange) note(c *comparison, p *Peer, own *witness.Root, t *witness.Trust, from string) {
+	c.ahead = max(c.ahead, p.seqno)
+	if p.proof == nil {
+		kind := alert.OtherRoot
+		if p.Loss != nil && slices.Contains(p.Loss.Services(), own.Service) {
+			kind = alert.TurnedBack // others gave up what this follower has
+		}
+		member := ""
+		if slices.Contains(t.Members, p.Member) { // strangers can sign as many others
+			member = p.Member
+		}
+		if c.peers = append(c.peers, p); p.alert {
+			c.alerts = append(c.alerts, alert.New(kind, member, "%s: %s", p.From, p.Text))
+		}
+		return
+	}
+	name, dirs := proofName(p.proof, t), []string{x.memory.forks()}
+	if filepath.Dir(from) == dirs[0] {
+		name = filepath.Base(from)
+	}
+	for shared := range x.given {
+		dirs = append(dirs, filepath.Join(shared, own.Member))
+	}
+	p.Proof = filepath.Join(dirs[0], name)
+	for _, dir := range dirs {
+		c.trouble(dir, keepProof(dir, name, p.proof, t))
+	}
+	if from != p.Proof {
+		c.peers = append(c.peers, p)
+	}
+	c.alerts = append(c.alerts, alert.New(alert.Fork, name,
+		"FORK: %s. The proof is %s: keep it, and tell the other members", p.Text, p.Proof))
+}
+
+// proofName returns the name of a proof's file. There is one for each pair of members, so that
+// others cannot fill the disk.
+func proofName(p *witness.Proof, t *witness.Trust) string {
+	pair := []string{"service", "service"}
+	for i, r := range []*witness.Root{p.Short, p.Long} {
+		if r.Member != "" && slices.Contains(t.Members, r.Member) {
+			pair[i] = r.Member[:8]
+		}
+	}
+	slices.Sort(pair)
+	return forkPrefix + strings.Join(pair, "-") + ".json"
+}
+
+// keepProof writes a proof, unless the file has one that still holds.
+func keepProof(dir, name string, p *witness.Proof, t *witness.Trust) error {
+	old, err := ReadChecked(filepath.Join(dir, name), witness.ParseProof)
+	if err == nil && old.Judge(t).Finding == witness.Fork {
+		return nil
+	}
+	return replaceFile(dir, name, p.Marshal())
+}

@@ -1,0 +1,316 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+
+	"concordat/ledger"
+	"concordat/ledger/merkle"
+	"concordat/ledger/saved"
+	"concordat/ledger/witness"
+	"concordat/node/tools/backup"
+)
+
+// Names in a follower's folder. Only a Watcher writes the root, forks and status; only a Guard
+// writes losses. Each has names of its own among the checkpoints, which the Watcher then moves into
+// the root's file. So they need no lock.
+const (
+	memoryFolder       = "memory"
+	memoryRoot         = "root.json"
+	memoryStatus       = "status.json"
+	memoryForks        = "forks"
+	memoryLosses       = "losses"
+	memoryCheckpoints  = "checkpoints"
+	memoryAcknowledged = "acknowledged.json"
+)
+
+// Memory is where an organisation keeps how far it has seen the ledger.
+type Memory struct {
+	dir, root string // folder, and the name of the root's file in it
+	ledger    string // folder of the follower's copy, "" for none
+}
+
+// MemoryIn returns the memory in a follower's folder.
+func MemoryIn(dir string) *Memory {
+	return &Memory{filepath.Join(dir, memoryFolder), memoryRoot, filepath.Join(dir, ledgerFolder)}
+}
+
+// MemoryAt returns the memory that a person names: a follower's folder, or the file of a root.
+func MemoryAt(path string) (*Memory, error) {
+	info, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return nil, err
+	case info.IsDir():
+		return MemoryIn(path), nil
+	}
+	return &Memory{dir: filepath.Dir(path), root: filepath.Base(path)}, nil
+}
+
+// File returns the path of the root.
+func (m *Memory) File() string { return filepath.Join(m.dir, m.root) }
+
+// forks returns the folder of the proofs that the follower found.
+func (m *Memory) forks() string { return filepath.Join(m.dir, memoryForks) }
+
+// Root reads the newest root. The error is fs.ErrNotExist if there is none yet.
+func (m *Memory) Root() (*witness.Root, error) { return ReadChecked(m.File(), witness.Parse) }
+
+// damagedMemory returns the error with which a follower refuses a memory that it cannot read.
+func damagedMemory(err error) error {
+	return fmt.Errorf("%w: the memory: %w: put a good copy of it there, or remove it to forget how far the ledger had come", ErrRefused, err)
+}
+
+// ReadChecked reads a root, a loss or a proof from a file that anybody may have written.
+func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error) {
+	text, err := readUpTo(path, witness.MaxFile)
+	if err != nil {
+		return nil, err
+	}
+	v, err := parse(saved.Loose(text))
+	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
+		_, cause := saved.JSON(text)
+		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return v, nil
+}
+
+// readUpTo reads one byte more of a file than its parser takes. It does not wait for a pipe.
+func readUpTo(path string, limit int64) ([]byte, error) {
+	f, err := os.OpenFile(path, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	if info, err := f.Stat(); err != nil || !info.Mode().IsRegular() {
+		return nil, cmp.Or(err, fmt.Errorf("%s is not a file", path))
+	}
+	return io.ReadAll(io.LimitReader(f, limit+1))
+}
+
+// replaceFile writes a file durably. A reader finds the old or the new content, whole.
+func replaceFile(dir, name string, content []byte) error {
+	return backup.Dir(dir).Replace(context.Background(), name, content)
+}
+
+// Losses reads the losses that the organisation accepted, the oldest first.
+func (m *Memory) Losses() (list []*witness.Loss, err error) {
+	files, err := folderFiles(filepath.Join(m.dir, memoryLosses), 0)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, file := range files {
+		l, err := ReadChecked(file, witness.ParseLoss)
+		if err != nil {
+			return nil, err
+		}
+		list = append(list, l)
+	}
+	slices.SortFunc(list, func(a, b *witness.Loss) int { return cmp.Compare(a.At, b.At) })
+	return list, err
+}
+
+// accepted returns the loss with which a service may go on without the end of a root, or nil.
+func accepted(losses []*witness.Loss, r *witness.Root, service string) *witness.Loss {
+	for _, l := range losses {
+		if l.Service == service && l.Of == r.Service && l.From <= r.ID.Seqno && l.To >= r.ID.Seqno {
+			return l
+		}
+	}
+	return nil
+}
+
+// accept records a loss, and returns its file. A service may lack the ends of several others.
+func (m *Memory) accept(l *witness.Loss) (string, error) {
+	name := filepath.Join(memoryLosses, l.Service+".json")
+	if old, err := ReadChecked(filepath.Join(m.dir, name), witness.ParseLoss); err == nil &&
+		old.Of != l.Of {
+		name = filepath.Join(memoryLosses, l.Service+"-"+l.Of+".json")
+	}
+	return filepath.Join(m.dir, name), replaceFile(m.dir, name, l.Marshal())
+}
+
+// AcceptsLoss reports whether the organisation accepted that a service goes on without the
+// transactions from a seqno on. It is for Options.AcceptsLoss.
+func (m *Memory) AcceptsLoss(service string, from ledger.Seqno) bool {
+	r, errRoot := m.Root()
+	losses, err := m.Losses()
+	if errRoot != nil || err != nil {
+		return false
+	}
+	l := accepted(losses, r, service)
+	return l != nil && l.From <= from
+}
+
+// errNoCopy: the memory is a root alone.
+var errNoCopy = errors.New("the follower's copy of the ledger is not here")
+
+// Walk reads the follower's copy. It opens only a few files at a time.
+func (m *Memory) Walk() witness.Walk {
+	if m.ledger == "" {
+		return func(ledger.Seqno, func(*ledger.Entry) error) error { return errNoCopy }
+	}
+	return shelves{dirs: []string{m.ledger}}.walk
+}
+
+// Edges returns the edges of the follower's copy.
+func (m *Memory) Edges() merkle.Edges { return witness.EdgesOf(m.Walk()) }
+
+// Owns reports whether a folder is a follower's.
+func Owns(dir string) bool {
+	_, err := os.Stat(filepath.Join(dir, ownFolder, lockName))
+	return err == nil
+}
+
+// Verify audits a follower's folder as a backup. Its ledger must have the remembered root, or the
+// last files could be missing.
+func Verify(dir string, c *backup.Check) (*backup.Verdict, error) {
+	m := MemoryIn(dir)
+	root, err := m.Root() // first, because the follower may run
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w: %w", backup.ErrRefused, err)
+	}
+	v, err := c.VerifyLedger(m.ledger)
+	if errors.Is(err, backup.ErrRefused) {
+		err = fmt.Errorf("%w; if the follower crashed, run it once, which needs no node", err)
+	}
+	if err != nil || root == nil {
+		return v, err
+	}
+	if on, _ := root.On(m.Edges()); !on || v.Last.Seqno < root.ID.Seqno {
+		return nil, fmt.Errorf("%w: the ledger here ends at %s, and lacks the root at %s in %s: let the follower catch up, or tell you why it cannot", backup.ErrRefused, v.Last, root.ID, m.File())
+	}
+	return v, nil
+}
+
+// maxFolderFiles bounds the names that are read of one folder, and the files found in all.
+const maxFolderFiles = 1024
+
+// folderFiles returns the JSON files in a folder, and in its folders down to a depth. With an error
+// it returns those that it found.
+func folderFiles(dir string, depth int) (files []string, err error) {
+	f, err := os.OpenFile(dir, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	entries, err := f.ReadDir(maxFolderFiles + 1)
+	if errors.Is(err, io.EOF) {
+		return nil, nil
+	}
+	for _, e := range entries {
+		switch path := filepath.Join(dir, e.Name()); {
+		case strings.HasPrefix(e.Name(), ".") || len(files) > maxFolderFiles:
+		case e.IsDir() && depth > 0:
+			below, errBelow := folderFiles(path, depth-1)
+			files, err = append(files, below...), cmp.Or(err, errBelow)
+		case e.Type().IsRegular() && strings.HasSuffix(path, ".json"):
+			files = append(files, path)
+		}
+	}
+	if max(len(entries), len(files)) > maxFolderFiles {
+		err = fmt.Errorf("%s has more than %d files: not all are read", dir, maxFolderFiles)
+	}
+	slices.Sort(files)
+	return files, err
+}
+
+// RootsAt reads the roots at a place that a person names: the file of one, a follower's folder, or
+// a folder in which followers exchange theirs.
+func RootsAt(path string) (roots []*witness.Root, err error) {
+	m, err := MemoryAt(path)
+	if err != nil {
+		return nil, err
+	}
+	if root, err := m.rootWithCheckpoints(); err == nil {
+		return []*witness.Root{root}, nil
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
+	}
+	files, err := folderFiles(path, 1)
+	if err != nil {
+		return nil, err
+	}
+	for _, file := range files {
+		if strings.HasPrefix(filepath.Base(file), forkPrefix) ||
+			filepath.Base(filepath.Dir(file)) == memoryCheckpoints {
+			continue
+		}
+		r, err := ReadChecked(file, witness.Parse)
+		if err != nil {
+			return nil, err
+		}
+		roots = append(roots, r)
+	}
+	if len(roots) == 0 {
+		return nil, fmt.Errorf("%s has no root", path)
+	}
+	return roots, nil
+}
+
+// forkPrefix begins the names of proofs.
+const forkPrefix = "fork-"
+
+// Places is the folder in which followers note where their memories are, so that a member's
+// commands find them unasked. "" is none.
+type Places string
+
+// Note records that a follower's folder is a member's.
+func (p Places) Note(member, dir string) error {
+	dir, err := filepath.Abs(dir)
+	if err != nil || p == "" {
+		return err
+	}
+	name := fmt.Sprintf("%.8x.json", sha256.Sum256([]byte(dir)))
+	return replaceFile(filepath.Join(string(p), member), name, placeText(dir))
+}
+
+// Of returns the folders of a member's followers. One that is gone is an error, because it may be
+// a disk that is not mounted.
+func (p Places) Of(member string) (dirs []string, err error) {
+	if p == "" {
+		return nil, nil
+	}
+	notes, err := folderFiles(filepath.Join(string(p), member), 0)
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // as in HOME=/dev/null
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("looking for your followers: %w: name one with --memory, or none", err)
+	}
+	for _, note := range notes {
+		dir, err := ReadChecked(note, parsePlace)
+		if err == nil {
+			_, err = os.Stat(MemoryIn(*dir).File())
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the memory of your follower: %w: bring it back, or name another with --memory, or remove %s", err, note)
+		}
+		dirs = append(dirs, *dir)
+	}
+	return dirs, nil
+}
+
+func placeText(dir string) []byte {
+	text, _ := json.Marshal(dir) // a text cannot fail
+	return append(text, '\n')
+}
+
+func parsePlace(text []byte) (dir *string, err error) {
+	dir = new(string)
+	return dir, json.Unmarshal(text, dir)
+}

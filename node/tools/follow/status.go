@@ -1,0 +1,343 @@
+package follow
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"sort"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/plain"
+	"concordat/node/client"
+	"concordat/node/metrics"
+	"concordat/node/tools/follow/alert"
+)
+
+// Status is how a follower is doing, for people and their monitors.
+type Status struct {
+	At time.Time `json:"at"`
+	// Verified is the end of the copy, and Remembered the root in the memory. "" is none.
+	Verified   string `json:"verified"`
+	Remembered string `json:"remembered"`
+	// Recorded is the seqno of the member's root on the ledger, 0 for none.
+	Recorded ledger.Seqno   `json:"recorded_on_ledger"`
+	Lag      uint64         `json:"lag"`
+	Sources  []SourceStatus `json:"sources"`
+	Peers    []*Peer        `json:"roots"`
+	// Discrepancies is nil if there are none. It also has those that were acknowledged.
+	Discrepancies *Discrepancies `json:"discrepancies,omitempty"`
+	alert.Board
+
+	verified, remembered ledger.Seqno
+}
+
+// SourceStatus is how a source is doing.
+type SourceStatus struct {
+	Name   string `json:"name"`
+	Commit string `json:"commit,omitempty"`
+	Fault  string `json:"fault,omitempty"`
+}
+
+// StatusAge is the age from which on a status is of a follower that does not run.
+const StatusAge = time.Minute
+
+// maxStatus bounds the file of a status. It has room for the longest names that others can give
+// their files in a shared folder.
+const maxStatus = 8 << 20
+
+// Status reads what the follower last wrote about itself.
+func (m *Memory) Status() (*Status, error) {
+	file, s := filepath.Join(m.dir, memoryStatus), new(Status)
+	text, err := readUpTo(file, maxStatus)
+	if err != nil {
+		return nil, err
+	}
+	if err := json.Unmarshal(text, s); err != nil {
+		return nil, fmt.Errorf("%s: %w", file, err)
+	}
+	s.Peers = slices.DeleteFunc(s.Peers, func(p *Peer) bool { return p == nil })
+	return s, nil
+}
+
+// Stale reports whether a status is too old, or from the future.
+func (s *Status) Stale(now time.Time, age time.Duration) bool { return now.Sub(s.At).Abs() > age }
+
+// reporter raises alerts, and writes the status.
+type reporter struct {
+	*Watcher
+	board   alert.Board
+	written time.Time
+	content string // of the file, without its time
+	failed  error  // the last write
+}
+
+// resume takes the alerts of an earlier run. Without them the follower starts with none.
+func (r *reporter) resume() {
+	if old, err := r.memory.Status(); err == nil {
+		r.board = old.Board
+		r.board.Pause(time.Since(old.At))
+	}
+	r.board.Patience = r.o.Patience
+	r.status.Store(&Status{At: time.Now(), Board: r.board})
+}
+
+func (r *reporter) step(ctx context.Context) {
+	p, c := r.f.Progress(), r.compared.Load()
+	s := &Status{
+		Verified: idText(p.Head), verified: p.Head.Seqno, Peers: c.peers,
+		Lag: max(p.Target.Seqno, p.Withheld, c.ahead) - p.Head.Seqno,
+	}
+	if root := r.root.Load(); root != nil {
+		s.Remembered, s.remembered = root.ID.String(), root.ID.Seqno
+	}
+	for _, source := range p.Sources {
+		s.Sources = append(s.Sources, SourceStatus{
+			source.Name, idText(source.Commit), cmp.Or(source.Fault, &Fault{}).Text,
+		})
+	}
+	if p.Discrepancies > 0 {
+		s.Discrepancies = &Discrepancies{p.Discrepancies, p.LastDiscrepancy.String()}
+	}
+	sight := r.look(&p, s)
+	sight.Verified, sight.Committed = s.verified, max(s.verified+s.Lag, s.remembered)
+	sight.Found = slices.Concat(sight.Found, *r.kept.Load(), c.alerts, found(&p),
+		r.memory.discrepancyAlerts(s.Discrepancies))
+	if r.failed != nil {
+		sight.Found = append(sight.Found, alert.New(alert.Trouble, "status", "%v", r.failed))
+	}
+	if sight.Led = r.led(ctx); errors.Is(ctx.Err(), context.Canceled) {
+		return
+	}
+	s.At = time.Now()
+	r.log(r.board.See(sight, alert.Now{Wall: s.At, Run: metrics.Now()}))
+	s.Board = r.board
+	r.status.Store(s)
+	r.failed = r.write(s)
+}
+
+func idText(id ledger.TxID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+// look reads the tables.
+func (r *reporter) look(p *Progress, s *Status) (sight *alert.Sight) {
+	var evidence []alert.Evidence
+	v := r.f.view.Load()
+	recent, err := r.recent(v, p.Head.Seqno)
+	for i, e := range slices.Concat(recent, p.Evidence) {
+		evidence = append(evidence, alert.Evidence{
+			Node: e.Node, Measurement: e.Measurement, HostData: e.HostData, Flaw: flaw(&e),
+			Format: tables.QuoteFormat(e.Format), Recent: i < len(recent),
+		})
+	}
+	r.f.State(func(tx *kv.Tx) {
+		sight = alert.Look(tx, r.member(), evidence)
+		row, _, _ := tables.MemberRoots.Get(tx, r.member()) // the audit reports a bad row
+		s.Recorded = row.Seqno
+	})
+	if err != nil { // the next look reads the same transactions again
+		sight.Nodes = alert.Nodes{}
+	}
+	if err != nil && r.f.view.Load().store == v.store { // else the copy was opened anew meanwhile
+		sight.Found = append(sight.Found, alert.New(alert.Trouble, "nodes", "%v", err))
+	}
+	return sight
+}
+
+// recent returns the nodes that became trusted since the last look, up to a signature. Some may be
+// gone again, with the secrets that they got. It reads only the runs that have notes.
+func (r *reporter) recent(v *view, head ledger.Seqno) (nodes []Evidence, err error) {
+	for from := r.board.KnownAt + 1; r.board.Known != nil && from < min(head, v.last()); {
+		before, _, err := v.store.find(from, v.Runs)
+		var next record
+		i := sort.Search(int(v.Runs), func(i int) bool {
+			at, errAt := v.store.record(int64(i))
+			if err = cmp.Or(err, errAt); at.notesEnd > before.notesEnd {
+				next = at
+			}
+			return at.notesEnd > before.notesEnd
+		})
+		if err != nil || i == int(v.Runs) || next.end <= from || next.end > head {
+			return nodes, err
+		}
+		list, err := r.f.transactions(v, next.end-1, nil)
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range list {
+			if t.Note != nil && t.ID.Seqno >= from {
+				nodes = append(nodes, t.Note.Nodes...)
+			}
+		}
+		from = next.end
+	}
+	return nodes, nil
+}
+
+func flaw(e *Evidence) string {
+	switch {
+	case e.Fault != "":
+		return "its evidence does not verify"
+	case e.Debug:
+		return "its enclave can be debugged"
+	case e.TCBStatus != "" && e.TCBStatus != "UpToDate":
+		return "its platform is " + e.TCBStatus
+	}
+	return ""
+}
+
+// found returns alerts about the follower's own progress. One node that does not answer is none,
+// because the others are enough.
+func found(p *Progress) (list []alert.Alert) {
+	add := func(kind alert.Kind, subject, text string) {
+		if text != "" {
+			list = append(list, alert.New(kind, subject, "%s: %s", subject, text))
+		}
+	}
+	add(alert.Trouble, "the follower cannot go on", p.Trouble)
+	for _, e := range p.Evidence {
+		add(alert.Trouble, fmt.Sprintf("the evidence of node %.8s", e.Node), e.Fault)
+	}
+	for _, s := range p.Sources {
+		switch {
+		case s.Fault == nil || s.Fault.passes():
+		case s.Fault.Kind == Drops:
+			add(alert.TurnedBack, s.Name, s.Fault.Text)
+		default:
+			add(alert.Trouble, s.Name, s.Fault.Text)
+		}
+	}
+	for _, c := range p.Consumers {
+		add(alert.Trouble, c.Name, c.Trouble)
+	}
+	return list
+}
+
+// led reports whether a node of the service is open and knows a primary. Folders cannot tell.
+func (r *reporter) led(ctx context.Context) bool {
+	service := r.f.o.ServiceCert
+	if head := r.f.Head(); head != nil {
+		service = head.Service
+	}
+	if _, some := r.nodes(keyID(service)); !some {
+		return true
+	}
+	return r.askAny(ctx, keyID(service), func(ctx context.Context, c *client.Client) error {
+		var network struct {
+			Primary string               `json:"primary_id"`
+			Status  tables.ServiceStatus `json:"service_status"`
+		}
+		err := c.GetJSON(ctx, "/node/network", &network)
+		if err == nil && (network.Primary == "" || network.Status != tables.ServiceOpen) {
+			err = client.ErrNoLeader
+		}
+		return err
+	}) == nil
+}
+
+func (r *reporter) log(raised, ended []alert.Alert) {
+	for _, a := range raised {
+		level := slog.LevelWarn
+		if a.Kind.Grave() {
+			level = slog.LevelError
+		}
+		r.f.o.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text", a.Text)
+	}
+	for _, a := range ended {
+		r.f.o.Log.Info("alert ended", "kind", a.Kind, "text", plain.Line(a.Text))
+	}
+}
+
+// write replaces the file if more than its times has changed, or if it would soon be stale.
+func (r *reporter) write(s *Status) error {
+	content := fmt.Sprint(s.Verified, s.Remembered, s.Recorded, s.Lag, s.Sources)
+	for _, a := range s.Alerts {
+		content += a.Text
+	}
+	for _, p := range s.Peers {
+		content += p.Root + p.Text
+	}
+	if content == r.content && time.Since(r.written) < StatusAge/6 &&
+		!s.Stale(r.written.Round(0), StatusAge/6) {
+		return nil
+	}
+	text, err := json.Marshal(s)
+	if err == nil {
+		err = replaceFile(r.memory.dir, memoryStatus, append(text, '\n'))
+	}
+	if err == nil {
+		r.content, r.written = content, s.At
+	}
+	return err
+}
+
+// Handle adds the routes GET /root, /status and /metrics. They show nothing private.
+func (w *Watcher) Handle(mux *http.ServeMux) *http.ServeMux {
+	serve := func(path string, answer func(*http.Request) (kind string, body []byte, err error)) {
+		mux.HandleFunc("GET "+path, func(to http.ResponseWriter, r *http.Request) {
+			kind, body, err := answer(r)
+			if err != nil {
+				http.Error(to, err.Error(), http.StatusServiceUnavailable)
+				return
+			}
+			to.Header().Set("Content-Type", kind)
+			_, _ = to.Write(body) // the client has gone
+		})
+	}
+	serve("/root", func(*http.Request) (string, []byte, error) {
+		if root := w.root.Load(); root != nil {
+			return "application/json", root.Marshal(), nil
+		}
+		return "", nil, errors.New("this follower has no root yet")
+	})
+	serve("/status", func(*http.Request) (string, []byte, error) {
+		text, err := json.Marshal(w.status.Load())
+		return "application/json", text, err
+	})
+	serve("/metrics", func(r *http.Request) (string, []byte, error) {
+		format := cmp.Or(metrics.Format(r.Header.Get("Accept")), metrics.Format("text/plain"))
+		text, err := metrics.Write(format, w.status.Load().series())
+		return format, text, err
+	})
+	return mux
+}
+
+// series returns the status for Prometheus.
+func (s *Status) series() []metrics.Series {
+	gauge := func(name, help string, value uint64) metrics.Series {
+		return metrics.Series{
+			Name: "concordat_follower_" + name, Help: help,
+			Samples: []metrics.Sample{{Value: float64(value)}},
+		}
+	}
+	alerts := metrics.Series{
+		Name: "concordat_follower_alerts", Help: "Alerts that hold.", Labels: []string{"kind"},
+	}
+	for _, kind := range alert.Kinds() {
+		sample := metrics.Sample{Labels: []string{string(kind)}}
+		for _, a := range s.Alerts {
+			if a.Kind == kind {
+				sample.Value++
+			}
+		}
+		alerts.Samples = append(alerts.Samples, sample)
+	}
+	return []metrics.Series{
+		alerts,
+		gauge("verified_seqno", "Newest signature that the follower verified.", s.verified),
+		gauge("remembered_seqno", "Signature in the follower's memory.", s.remembered),
+		gauge("lag_transactions", "Committed transactions that are not verified yet.", s.Lag),
+	}
+}

@@ -1,0 +1,197 @@
+package follow
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/fixture"
+	"concordat/ledger/witness"
+	"concordat/node/attest"
+	"concordat/node/client"
+	"concordat/node/tools/backup"
+	"concordat/node/tools/follow/alert"
+)
+
+// watched runs a follower and its watcher once, as --once does, and reads the status.
+func watched(t *testing.T, o Options, shared ...string) *Status {
+	t.Helper()
+	f := fixture.Must(Open(t.Context(), o))(t)
+	fixture.Check(t, f.CatchUp(t.Context()))
+	w := fixture.Must(NewWatcher(o.Dir, WatchOptions{
+		Exchanges: shared, Every: time.Hour, Patience: time.Hour,
+	}))(t)
+	fixture.Check(t, w.Run(t.Context(), f))
+	fixture.Check(t, f.Close())
+	return fixture.Must(MemoryIn(o.Dir).Status())(t)
+}
+
+func alerted(s *Status, kind alert.Kind) (subjects []string) {
+	for _, a := range s.Alerts {
+		if a.Kind == kind {
+			subjects = append(subjects, a.Subject)
+		}
+	}
+	return subjects
+}
+
+// changed returns a root with one member of its file replaced, or removed with nil.
+func changed(t *testing.T, r *witness.Root, member string, value any) []byte {
+	var file map[string]any
+	fixture.Decode(t, r.Marshal(), &file)
+	file[member] = value
+	return fixture.Must(json.Marshal(file))(t)
+}
+
+func certOf(t *testing.T, r *witness.Root) string {
+	var file struct {
+		Cert string `json:"service_cert"`
+	}
+	fixture.Decode(t, r.Marshal(), &file)
+	return file.Cert
+}
+
+func TestOpenCountsOnlyForTheServiceThatGetsTheVote(t *testing.T) {
+	m, p := MemoryIn(t.TempDir()), someFork(t)
+	fixture.Check(t, replaceFile(m.dir, memoryRoot, p.Short.Marshal()))
+	old, next := certOf(t, p.Short), certOf(t, p.Long)
+	check := func(memory, trusted, shown string) error {
+		g := &Guard{Memory: memory, ServiceCert: []byte(trusted)}
+		_, err := g.Check(t.Context(), &client.ServiceInfo{Status: "Open", Certificate: shown})
+		return err
+	}
+	// A node that joins a recovery shows the old service until it has read the whole ledger.
+	fixture.Fails(t, check(m.File(), next, old), witness.ErrUnproven)
+	// With both certificates, the old service could answer and the new one get the vote.
+	fixture.Fails(t, check(m.File(), old+next, old), "of several services")
+	fixture.Check(t, check(m.File(), old+old, old))
+	fixture.Check(t, check("", old+next, next))
+}
+
+func TestJunkInASharedFolderLeavesTheStatusReadable(t *testing.T) {
+	r, shared := recorded(t, "trio_log"), t.TempDir()
+	dir := filepath.Join(shared, strings.Repeat("<", 250))
+	fixture.Check(t, os.Mkdir(dir, 0o700))
+	for i := range 2 * maxPeers {
+		fixture.Write(t, filepath.Join(dir, fmt.Sprint(strings.Repeat("<", 240), i, ".json")), "{")
+	}
+	fixture.Equal(t, len(watched(t, r.options(t, r.node("node")), shared).Peers), maxPeers)
+}
+
+func TestASharedFolderCannotFillTheFollowersMemory(t *testing.T) {
+	r, shared, p := recorded(t, "trio_log"), t.TempDir(), someFork(t)
+	padded := changed(t, p.Short, "service_cert", certOf(t, p.Short)+strings.Repeat(" ", 60_000))
+	for i := range maxFolderBytes/len(padded) + 1 {
+		fixture.Write(t, filepath.Join(shared, fmt.Sprint(i, ".json")), padded)
+	}
+	s := watched(t, r.options(t, r.node("node")), shared)
+	fixture.Equal(t, fmt.Sprint(alerted(s, alert.Trouble)), "["+shared+"]")
+}
+
+// The member on whose word a proof rests is likely to be removed, and the service to be recovered.
+func TestAKeptProofAlertsUntilItIsTakenOut(t *testing.T) {
+	r, p := recorded(t, "trio_log"), someFork(t)
+	o, name := r.options(t, r.node("node")), forkPrefix+"a-b.json"
+	watched(t, o)
+	forks := MemoryIn(o.Dir).forks()
+	fixture.Check(t, replaceFile(forks, name, p.Marshal()))
+	fixture.Equal(t, fmt.Sprint(alerted(watched(t, o), alert.Fork)), "["+name+"]")
+
+	shared := filepath.Join(t.TempDir(), "shared") // there anybody may have made it
+	fixture.Check(t, os.Rename(forks, shared))
+	fixture.Equal(t, len(alerted(watched(t, o, shared), alert.Fork)), 0)
+}
+
+// No signature covers the branch that tells which ledger a root is of.
+func TestARootThatHidesItsLedgerAlerts(t *testing.T) {
+	p := someFork(t)
+	bare := func(r *witness.Root) *witness.Root {
+		return fixture.Must(witness.Parse(changed(t, r, "first", nil)))(t)
+	}
+	trust := TrustOf(p.Short)
+	trust.Members = append(trust.Members, p.Long.Member)
+	ahead := fixture.Must(Confront(p.Short, bare(p.Long), nil, trust))(t)
+	fixture.Equal(t, fmt.Sprint(ahead.Finding, " ", ahead.alert), "ahead true")
+	p.Short = bare(p.Short)
+	behind := new(Peer).judge(p, trust)
+	fixture.Equal(t, fmt.Sprint(behind.Finding, " ", behind.alert), "other_ledger true")
+}
+
+func TestANodeThatCameAndWentMeanwhileAlerts(t *testing.T) {
+	r := recorded(t, "trio_log")
+	node := r.node("node")
+	o, asked := r.options(t, node), []string{}
+	o.Verify = func(id string, _ *tables.NodeInfo, _ time.Time) (*attest.Claims, error) {
+		asked = append(asked, id)
+		return &attest.Claims{Measurement: id}, nil
+	}
+	node.upTo(1)
+	fixture.Equal(t, len(alerted(watched(t, o), alert.Code)), 0)
+	asked = nil
+	node.upTo(len(r.signs))
+	got := alerted(watched(t, o), alert.Code)
+	slices.Sort(asked)
+	fixture.Equal(t, fmt.Sprint(got), fmt.Sprint(asked))
+	fixture.Equal(t, len(opened(t, o).Progress().Evidence), len(asked)-1, "one is retired")
+}
+
+func TestAFollowersFolderIsVerifiedAsABackup(t *testing.T) {
+	r := recorded(t, "recover_twice_log")
+	o := r.options(t, r.node("node"))
+	fixture.Equal(t, Owns(o.Dir), false)
+	watched(t, o)
+	fixture.Equal(t, Owns(o.Dir), true)
+	check, dir := &backup.Check{ServiceCert: o.ServiceCert}, filepath.Join(o.Dir, ledgerFolder)
+	fixture.Equal(t, fixture.Must(Verify(o.Dir, check))(t).Last, r.end())
+	refused := func(c *backup.Check, words string) {
+		t.Helper()
+		_, err := Verify(o.Dir, c)
+		fixture.Fails(t, err, backup.ErrRefused)
+		fixture.Fails(t, err, words)
+	}
+	refused(&backup.Check{ServiceCert: []byte(certOf(t, someFork(t).Short))}, "service")
+	later := ledger.TxID{View: r.end().View, Seqno: r.end().Seqno + 1}
+	refused(&backup.Check{ServiceCert: o.ServiceCert, AtLeast: later}, later.String())
+	files := fixture.Must(chunk.Continue(dir, r.signs[len(r.signs)-2].Seqno, chunk.Options{}))(t)
+	fixture.Check(t, files.Close())
+	refused(check, "lacks the root")
+	flip(t, fixture.Must(filepath.Glob(filepath.Join(dir, "ledger_1-*")))(t)[0])
+	refused(check, "ledger_1-")
+}
+
+// Nodes claim commits, and none sends them. A backup does not speak against such a claim, but a
+// greater number of nodes does.
+func TestCommitsThatNoNodeSendsAlert(t *testing.T) {
+	r := recorded(t, "rollback_trio")
+	bad := func(how string) Source { return misbehave(t, r, how) }
+	empty := func() Source { return &Folder{Dirs: []string{t.TempDir()}} }
+	for i, c := range []struct {
+		sources []Source
+		alerts  int
+	}{
+		{[]Source{bad("hangs"), bad("empty"), bad("fails")}, 1},
+		{[]Source{bad("fails"), empty(), empty()}, 1},
+		{[]Source{bad("empty"), bad("fails"), bad("old")}, 1},
+		{[]Source{bad("empty"), bad("old"), bad("old")}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := opened(t, r.options(t, c.sources...))
+			w := fixture.Must(NewWatcher(f.o.Dir,
+				WatchOptions{Every: time.Hour, Patience: 30 * time.Second}))(t)
+			running(t, f.Run)
+			running(t, func(ctx context.Context) error { return w.Run(ctx, f) })
+			time.Sleep(time.Minute)
+			fixture.Equal(t, len(alerted(w.status.Load(), alert.Lag)), c.alerts, i)
+		})
+	}
+}
