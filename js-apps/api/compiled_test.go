@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"concordat/js-apps/codecache"
+	"concordat/js-apps/api/internal/codecache"
 	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 )

@@ -5,7 +5,7 @@ import (
 	"context"
 	"sync"
 
-	"concordat/js-apps/codecache"
+	"concordat/js-apps/api/internal/codecache"
 	"concordat/js-apps/runtime"
 )
 

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/js-apps/onnx/internal/op"
 	"concordat/js-apps/onnx/onnxtest"
-	"concordat/js-apps/onnx/op"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger/fixture"
 )

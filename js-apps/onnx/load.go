@@ -11,10 +11,10 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"concordat/js-apps/onnx/file"
-	"concordat/js-apps/onnx/ml"
-	"concordat/js-apps/onnx/neural"
-	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/internal/file"
+	"concordat/js-apps/onnx/internal/ml"
+	"concordat/js-apps/onnx/internal/neural"
+	"concordat/js-apps/onnx/internal/op"
 	"concordat/js-apps/onnx/tensor"
 )
 

@@ -6,7 +6,7 @@ import (
 	"errors"
 	"time"
 
-	"concordat/js-apps/onnx/op"
+	"concordat/js-apps/onnx/internal/op"
 	"concordat/js-apps/onnx/tensor"
 )
 
@@ -105,6 +105,9 @@ func (m *Model) Opsets() map[string]int { return m.opsets }
 
 // Memory returns the bytes that the model takes between runs.
 func (m *Model) Memory() int64 { return m.memory }
+
+// Fast reports whether this processor has the vector kernels.
+func Fast() bool { return kernel.Fast() }
 
 // NeedsFastKernels reports whether the model is too slow to serve without the vector kernels.
 func (m *Model) NeedsFastKernels() bool { return m.program.Dense }

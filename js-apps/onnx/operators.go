@@ -3,11 +3,11 @@ package onnx
 import (
 	"slices"
 
-	"concordat/js-apps/onnx/ml"
-	"concordat/js-apps/onnx/neural"
-	"concordat/js-apps/onnx/op"
-	"concordat/js-apps/onnx/standard"
-	"concordat/js-apps/onnx/text"
+	"concordat/js-apps/onnx/internal/ml"
+	"concordat/js-apps/onnx/internal/neural"
+	"concordat/js-apps/onnx/internal/op"
+	"concordat/js-apps/onnx/internal/standard"
+	"concordat/js-apps/onnx/internal/text"
 )
 
 // newestOpset has the last version of each domain that the operators were compared with. A later

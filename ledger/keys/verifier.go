@@ -13,7 +13,7 @@ import (
 	"golang.org/x/crypto/cryptobyte"
 	"golang.org/x/crypto/cryptobyte/asn1"
 
-	"concordat/ledger/keys/p384"
+	"concordat/ledger/keys/internal/p384"
 )
 
 const (

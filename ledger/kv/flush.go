@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"concordat/ledger"
-	"concordat/ledger/kv/keyset"
+	"concordat/ledger/kv/internal/keyset"
 )
 
 // flusher moves committed write sets to the base and trims the overlay.

@@ -3,7 +3,7 @@ package kv
 import (
 	"hash/maphash"
 
-	"concordat/ledger/kv/keyset"
+	"concordat/ledger/kv/internal/keyset"
 )
 
 // linearReads is the number of reads up to which a scan is faster than a table.

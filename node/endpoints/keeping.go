@@ -6,7 +6,6 @@ import (
 	"runtime"
 
 	"concordat/js-apps/onnx"
-	"concordat/js-apps/onnx/kernel"
 	"concordat/node/config"
 	"concordat/node/models"
 	"concordat/node/upkeep"
@@ -27,7 +26,7 @@ func newModels(c *Config) *models.Store {
 	memory := c.Frontend.Budget.Plan.Limit
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, Room: disk.Room,
-		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: kernel.Fast(),
+		Limits: modelLimits(m, memory, runtime.GOMAXPROCS(0)), Fast: onnx.Fast(),
 		Ledger: c.Frontend.Ledger, Nodes: c.Cluster, Random: c.Random, Now: c.Now, Log: c.Log,
 	})
 }

@@ -61,7 +61,7 @@ func TestFixturesAreForTestsOnly(t *testing.T) {
 
 // owners names the one folder that may import each dependency.
 var owners = map[string]string{
-	"filippo.io/nistec":              "ledger/keys/p384",
+	"filippo.io/nistec":              "ledger/keys/internal/p384",
 	"github.com/cockroachdb/pebble":  "ledger/store",
 	"go.etcd.io/raft":                "consensus",
 	"modernc.org/libquickjs":         "js-apps/runtime",

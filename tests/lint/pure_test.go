@@ -17,7 +17,8 @@ import (
 // pure lists packages that get time, randomness and bytes as arguments, so that a test or a
 // simulation controls everything in them.
 var pure = []string{
-	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/p384", "ledger/cosign",
+	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/internal/p384",
+	"ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/plain", "ledger/prefix", "ledger/receipt",
 	"ledger/sealed", "ledger/secret", "ledger/sha", "ledger/share", "ledger/snapshot",
 	"ledger/witness", "node/tools/follow/alert",
@@ -25,8 +26,9 @@ var pure = []string{
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
 	"governance/diff",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
-	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/file", "js-apps/onnx/op",
-	"js-apps/onnx/array", "js-apps/onnx/standard", "js-apps/onnx/ml", "js-apps/onnx/text",
+	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/internal/file", "js-apps/onnx/internal/op",
+	"js-apps/onnx/internal/array", "js-apps/onnx/internal/standard", "js-apps/onnx/internal/ml",
+	"js-apps/onnx/internal/text",
 }
 
 // outside lists packages that reach anything else than their arguments.
