@@ -14,7 +14,7 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Measures a private write of 256 bytes without its execution: 64 goroutines on all processors,

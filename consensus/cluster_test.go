@@ -20,9 +20,9 @@ import (
 	"concordat/consensus/core"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // nodesTable has the voters in these tests: eight bytes of raft id, and "yes" or "no".

@@ -10,7 +10,7 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // smallDisk writes half of each write and creates no file while it is full.

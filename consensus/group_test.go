@@ -12,8 +12,8 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
 )
 
 func TestThreeAndFiveNodesAgree(t *testing.T) {

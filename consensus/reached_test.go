@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"concordat/consensus"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A node that has joined and heard of no leader has entries that the group committed. It does not

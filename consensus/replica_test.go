@@ -16,9 +16,9 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // signer signs like a node, with two keys on P-384.

@@ -13,9 +13,9 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // tree returns the tree over the ledger up to a seqno, from ReadEntry.

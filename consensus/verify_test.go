@@ -9,7 +9,7 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // slowFS is a disk that reports when it syncs.

@@ -10,7 +10,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/consensus"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // messages has about one of each kind.

@@ -12,13 +12,13 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
 )
 
 // audit checks what an auditor can demand of every governance ledger.

@@ -19,13 +19,13 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // lost is the service before the last disaster, for comparison.

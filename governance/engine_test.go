@@ -14,8 +14,8 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // trio is a service of three active members with a given constitution.

@@ -8,10 +8,10 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // founding reads the first entry that a CCF service wrote.

@@ -12,8 +12,8 @@ import (
 	"concordat/governance/tables"
 	bundles "concordat/js-apps/bundle"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // manyOpen is the number of proposals that a hostile or careless member leaves open.

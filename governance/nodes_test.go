@@ -10,10 +10,10 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // joinCmd writes the rows of nodes that ask an open service to join.

@@ -15,9 +15,9 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 var noon = validity.NotBefore.Add(12 * time.Hour)

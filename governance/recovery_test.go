@@ -12,9 +12,9 @@ import (
 	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
 )
 
 // recovering is a world whose service has lost its nodes. Its members still have shares of the old

@@ -9,10 +9,10 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
 )
 
 const rekeyProposal = `{"actions":[{"name":"trigger_ledger_rekey"}]}`

@@ -6,9 +6,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // holder is one node's chain of ledger secrets.

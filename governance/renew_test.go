@@ -8,9 +8,9 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // renew does the primary's work after a decision is committed, and returns the reason.

@@ -15,9 +15,9 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // window is a simple model of the replay window: the timestamps and digests of the newest

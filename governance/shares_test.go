@@ -15,10 +15,10 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
 )
 
 // admit returns a proposal that registers somebody.

@@ -15,8 +15,8 @@ import (
 	"concordat/governance"
 	"concordat/governance/auth"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // Plays the meetings of a consortium: who proposes and votes what, and the results. Commands:

@@ -5,8 +5,8 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // The node that recovers a service shuts out no machine that members had allowed.

@@ -9,9 +9,9 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // store is an action that writes any row, as actions of other constitutions may.

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // The worked example of the format: transaction 2.17 of a ledger that CCF wrote, 195 bytes, with

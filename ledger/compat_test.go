@@ -10,10 +10,10 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/merkle"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 // Every entry that CCF wrote opens with secrets restored from the members' keys, and our encoder

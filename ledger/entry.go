@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 
-	"concordat/ledger/sha"
+	"concordat/ledger/base/sha"
 )
 
 // EntryType is the first byte of an entry's public domain.

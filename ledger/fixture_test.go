@@ -7,9 +7,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 // The tables these tests look into.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // sample makes an entry that uses every part of the layout.

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/budget"
 	"concordat/node/config"
+	"concordat/tests/fixture"
 )
 
 // The cache of a state of 2 MB grows up to ledger.state_cache_size. Only the default yields to the

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/config"
+	"concordat/tests/fixture"
 )
 
 func TestANewVolumeIsEmpty(t *testing.T) {

@@ -7,9 +7,6 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
@@ -20,6 +17,9 @@ import (
 	"concordat/node/history/index"
 	"concordat/node/http/server"
 	"concordat/node/recovery"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/pki"
 )
 
 var testStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

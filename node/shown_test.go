@@ -5,8 +5,8 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/history"
+	"concordat/tests/fixture"
 )
 
 // TestKeysDependOnWhatTheGroupCommitted and not on what clients are told. After an election a group

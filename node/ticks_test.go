@@ -7,10 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/config"
 	"concordat/node/endpoints"
+	"concordat/tests/fixture"
 )
 
 // Heartbeats keep the configured distance, and an election timeout has enough ticks for two backups

@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // halfway returns a dialling side that has finished TLS. It has the node's key, so everything so

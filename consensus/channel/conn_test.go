@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // counted counts what reaches the network.

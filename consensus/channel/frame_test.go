@@ -9,7 +9,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func newReader(b []byte, frame, message int) *frameReader {

@@ -14,9 +14,9 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // Shows which nodes are admitted, and how others are refused and counted.

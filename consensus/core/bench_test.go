@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // noState is a store without any cost, so that only consensus is measured.

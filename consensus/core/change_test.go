@@ -11,8 +11,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
 )
 
 // changeGroup submits a transaction that gives votes to nodes, or removes those of negative ones.

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // threeNodes starts three nodes. The first leads, and every request of a core is carried out at

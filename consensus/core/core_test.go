@@ -16,8 +16,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // breaks runs f, which must break an invariant, and returns its message.

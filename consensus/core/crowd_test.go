@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // clients wait for commit, and write again each time they are answered.

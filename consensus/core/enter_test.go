@@ -3,7 +3,7 @@ package core
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // others3 lets the first two nodes go on without the third, until it needs entries that they no

@@ -9,8 +9,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/prefix"
+	"concordat/tests/fixture"
 )
 
 // fellBehind returns three nodes. The third needs entries that the leader no longer has. The offer

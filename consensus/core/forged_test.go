@@ -14,8 +14,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // fingerprint returns all parts of a core that a refused message must not change.

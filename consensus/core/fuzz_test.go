@@ -8,7 +8,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // recorded returns the messages of a run that has everything: elections, entries, a change of the

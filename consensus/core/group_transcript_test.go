@@ -10,8 +10,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
 )
 
 // Replays testdata/group: runs of several nodes with all their messages, except heartbeats while

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 type oneSecret struct{ *secret.Secret }

@@ -4,8 +4,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
 )
 
 func TestALeaderKnowsHowFarItsPeersAre(t *testing.T) {

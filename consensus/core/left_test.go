@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func isVote(m *Message) bool {

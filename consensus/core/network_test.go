@@ -13,8 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/prefix"
+	"concordat/tests/fixture"
 )
 
 // nodesTable has a row for each node: its raft id, and whether it votes.

@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Facts about the raft library: the log, and its disk.

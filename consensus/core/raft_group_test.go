@@ -9,7 +9,7 @@ import (
 	"go.etcd.io/raft/v3/tracker"
 	"google.golang.org/protobuf/proto"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Facts about the raft library: configurations, and snapshots as pointers.

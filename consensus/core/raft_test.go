@@ -12,7 +12,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The tests in this file and in raft_*_test.go are about the raft library alone. They check the

@@ -9,9 +9,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // rekeyTable announces a ledger secret: all its bytes are that of the value.

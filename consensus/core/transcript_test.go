@@ -11,7 +11,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Replays testdata/segment: runs of one node's segments, one command a paragraph.

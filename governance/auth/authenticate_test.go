@@ -10,9 +10,9 @@ import (
 	"concordat/governance/auth"
 	"concordat/governance/tables"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // member has a certificate that expired long ago. Governance does not ask a clock that the host

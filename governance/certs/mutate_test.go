@@ -3,7 +3,7 @@ package certs
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const renewalFile = "governance/certs/renewal.go"

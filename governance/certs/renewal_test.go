@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // ruled is an open service with one node, whose certificates are of the same days.

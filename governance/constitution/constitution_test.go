@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // TestDefaultsPassTheirOwnCheck: members can propose the constitutions that we ship.

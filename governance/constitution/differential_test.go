@@ -12,9 +12,9 @@ import (
 	"concordat/governance/constitution"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // recorded replays the public tables of a recorded service, and returns them with the constitution

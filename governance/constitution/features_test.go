@@ -6,7 +6,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // addOn is a file that members add after CCF's actions. It calls the helpers by name, and has

@@ -17,10 +17,10 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // recordedProposals returns the texts of the proposals of all recorded ledgers.

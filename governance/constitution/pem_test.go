@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // dressed are the ways in which tools write one certificate.

@@ -8,7 +8,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/governance/motion"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // colons returns an id as `openssl x509 -fingerprint` prints it.

@@ -10,8 +10,8 @@ import (
 	"concordat/governance/docket"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // state is a table of proposals that a docket follows.

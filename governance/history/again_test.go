@@ -4,7 +4,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The bytes of a module or of an application's row are its meaning, even if they look like JSON.

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // byVote are the tables that only an accepted proposal may write, apart from the entry that founds

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 var platforms = map[tables.QuoteFormat]string{

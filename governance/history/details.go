@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/plain"
 )
 

@@ -11,7 +11,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // passed returns the events of a proposal with these actions, and of the vote that accepts it.

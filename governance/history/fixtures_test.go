@@ -13,7 +13,7 @@ import (
 	"concordat/governance/history/replay"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // ledgers returns all recorded ledger directories.

@@ -11,7 +11,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Offsets in an entry, see ledger.ParseEntry.

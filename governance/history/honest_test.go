@@ -11,10 +11,10 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 func (w *world) decide(text string) {

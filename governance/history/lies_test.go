@@ -12,9 +12,9 @@ import (
 	"concordat/governance/history/replay"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/tests/fixture"
 )
 
 // meeting plays the whole life of some proposals. If a lie is given, it spoils the transaction

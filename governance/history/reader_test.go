@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/history"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestApplicationTransactionsCostLittle: nearly all entries of a ledger are the application's. For

@@ -12,11 +12,11 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // A node may take the place of a dead one without a vote, under a rule that members voted before.

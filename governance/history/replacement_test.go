@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // The nodes of these tests.

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // TestRoots: the root after each of the last entries is known, and no older one is, whether or not

@@ -12,9 +12,9 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // replayed returns the events of the world's ledger, with its scripts run again.

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // sentences tells the event in words. Members and users appear under the names in their

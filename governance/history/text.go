@@ -10,9 +10,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"concordat/governance/diff"
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/plain"
 )

@@ -7,9 +7,9 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/witness"
+	"concordat/tests/fixture"
 )
 
 // witnessing is an open service that knows what it signed.

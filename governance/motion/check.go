@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/governance/motion"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func digits(digit string) string { return strings.Repeat(digit, 64) }

@@ -21,9 +21,9 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // Forms and help texts leave nothing empty. A test of the constitution compares the table with its

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Parse returns the value for a proposal from what people write: one text or several, since a field

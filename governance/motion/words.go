@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 

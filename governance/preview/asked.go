@@ -7,10 +7,10 @@ import (
 	"strings"
 
 	"concordat/governance/constitution"
-	"concordat/governance/diff"
 	"concordat/governance/motion"
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 )
 
 // asked is an action of the proposal, as its voters understand it.

@@ -21,10 +21,10 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 var validity = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)

@@ -7,10 +7,10 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 )
 
 // TableChanges are the rows of a table that would change.

@@ -9,7 +9,7 @@ import (
 	"concordat/governance/constitution"
 	"concordat/governance/motion"
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // partsTimeout bounds the runs of guardParts together.

@@ -5,7 +5,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestRoundedNumber(t *testing.T) {

@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 func TestRowsHideNothing(t *testing.T) {

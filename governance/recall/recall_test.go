@@ -9,8 +9,8 @@ import (
 	"concordat/governance/recall"
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // reader is a runner whose scripts read one row of a table, or all of it.

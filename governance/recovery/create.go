@@ -20,7 +20,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 )
 

@@ -15,14 +15,14 @@ import (
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/fixture/recovered"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/recovered"
 )
 
 // recorded is the ledger of a CCF service, one entry after the other.

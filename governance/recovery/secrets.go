@@ -9,7 +9,7 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"

@@ -7,9 +7,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/tests/fixture"
 )
 
 func ledgers(t *testing.T) []string {

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"sort"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 )
 

@@ -1,6 +1,6 @@
 package tables
 
-import "concordat/ledger/jsondoc"
+import "concordat/ledger/base/jsondoc"
 
 // Handles of the governance tables.
 var (

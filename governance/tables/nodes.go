@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"strconv"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // NodeStatus is the status of a node in the service.

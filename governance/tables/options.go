@@ -3,7 +3,7 @@ package tables
 import (
 	"math"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // RuntimeOptions is the row of JSRuntimeOptions, with the limits of applications' scripts. Numbers

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 

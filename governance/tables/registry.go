@@ -1,6 +1,6 @@
 package tables
 
-import "concordat/ledger/jsondoc"
+import "concordat/ledger/base/jsondoc"
 
 // Writer tells who may have written a row last, which decides the form of its JSON.
 type Writer uint8

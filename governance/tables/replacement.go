@@ -3,7 +3,7 @@ package tables
 import (
 	"strings"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // ReplacementRule is the row of NodesReplacement, as members voted it.

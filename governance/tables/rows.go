@@ -1,7 +1,7 @@
 package tables
 
 import (
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // MemberStatus is the status of a member.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"slices"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 

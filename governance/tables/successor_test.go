@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // fill gives a field a value that is not its zero.

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 // Endpoint names the handler of a request.

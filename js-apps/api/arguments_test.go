@@ -9,8 +9,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // argumentsScript calls host functions as the bytes of the body say: each byte chooses a function,

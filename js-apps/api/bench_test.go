@@ -14,8 +14,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // The benchmarked endpoint: four modules, a request with headers and a caller,

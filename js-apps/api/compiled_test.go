@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/js-apps/api/internal/codecache"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // Interpreters reuse modules that governance compiled as a check. A module that differs by a byte

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Wherever the memory ends while a request is made, nothing of it stays, and no script gets a part

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // arity has the arguments of every function that governance sees: fewest and most. The first two

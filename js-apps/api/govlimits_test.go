@@ -12,9 +12,9 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // greedy has ways in which a ballot or a constitution can run for ever. Each runs at the top level

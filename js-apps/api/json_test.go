@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/js-apps/runtime"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // answers are bodies whose JSON must equal that of JSON.stringify. Each is encoded twice.

@@ -9,9 +9,9 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // access is the matrix of docs/spec/javascript.md, written independently: what each kind of script

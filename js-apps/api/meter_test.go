@@ -6,9 +6,9 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // metered calls a module's function f within so many bytes, and returns the most that it was

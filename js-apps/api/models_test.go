@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // fakeModels answers as the name of the model says.

@@ -6,8 +6,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // pastStates has three states of a table. Each is opened when a script uses it.

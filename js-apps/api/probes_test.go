@@ -16,8 +16,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // These tests replay the recorded answers of a running CCF node against this package alone. The

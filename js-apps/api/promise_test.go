@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // awaitScript has a handler for each way in which a promise can end, or not end.

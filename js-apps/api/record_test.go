@@ -13,7 +13,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/runtime"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var recordedTime = time.Date(2031, 5, 6, 7, 8, 9, 0, time.UTC)

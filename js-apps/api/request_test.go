@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // showing answers with all that a script can see of a request's shape, and then changes the

@@ -7,8 +7,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // restrictions are those of a programmable service. The callback restricts no tables of governance,

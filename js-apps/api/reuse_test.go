@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // A key has several interpreters. While requests use all of them, another request with that key

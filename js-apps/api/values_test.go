@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // bodyOf returns the body of the answer of a handler with these statements.

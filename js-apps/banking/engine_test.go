@@ -7,7 +7,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/apptest"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

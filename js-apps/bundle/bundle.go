@@ -13,7 +13,7 @@ import (
 	"encoding/json"
 	"sort"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Module is one source file. Name is its path below src, with forward slashes.

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const goodEndpoint = `{"js_module":"m.js","js_function":"f","forwarding_required":"never","mode":"readonly","authn_policies":[]}`

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestRespondAfter(t *testing.T) {

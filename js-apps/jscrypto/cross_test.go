@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // openssl runs the command-line tool on files in a new folder. It is an independent implementation

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // seedPEM adds every recorded key and certificate, if present.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The recorded probes of a running CCF node are the contract. Each case of a probe is either

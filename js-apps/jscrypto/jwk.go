@@ -12,7 +12,7 @@ import (
 	"errors"
 	"math/big"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // maxJWKBytes bounds the JSON text of one key.

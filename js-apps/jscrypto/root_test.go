@@ -5,8 +5,8 @@ import (
 	"crypto/x509/pkix"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 func TestRootCertificates(t *testing.T) {

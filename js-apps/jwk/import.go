@@ -9,7 +9,7 @@ import (
 	"sort"
 	"strings"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // MaxKeys bounds the keys of one set, so that the transaction of a proposal has a bounded size.

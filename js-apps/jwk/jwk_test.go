@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // tables is a store of plain maps. It iterates in order of the keys.

@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"slices"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Table names, newest layout first. Ledgers from before 6.0 have certificates instead of public

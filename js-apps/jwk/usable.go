@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Usable returns the keys of a published set that can verify tokens here, and the reasons why it

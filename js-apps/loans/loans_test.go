@@ -8,7 +8,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/apptest"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestTheDebtsAtAllBanksDecide(t *testing.T) {

@@ -11,7 +11,7 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/js-apps/apptest"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // transcript is one recorded request and its answer.

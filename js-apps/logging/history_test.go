@@ -12,7 +12,7 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/apptest"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // past is a history in memory. Unlike a node's, its states are whole stores; the tests below write

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func load(t *testing.T) *bundle.Bundle {

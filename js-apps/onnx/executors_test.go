@@ -11,7 +11,7 @@ import (
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func loadWith(t *testing.T, executor string, file []byte) (*Model, error) {

@@ -14,7 +14,7 @@ import (
 	"concordat/js-apps/onnx/internal/op"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const fuzzMemory = 1 << 20

@@ -9,7 +9,7 @@ import (
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func heap() int64 {

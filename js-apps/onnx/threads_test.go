@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Each piece is one task. The whole is cut into tasks that end in the middle of pieces.

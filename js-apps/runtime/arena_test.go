@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestSizeClassesHoldWhatTheyAreFor(t *testing.T) {

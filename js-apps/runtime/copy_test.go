@@ -12,7 +12,7 @@ import (
 
 	lib "modernc.org/libquickjs"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // hostile has scripts that try to exceed their limits. Each must end in time, within its memory,

@@ -14,7 +14,7 @@ import (
 	"modernc.org/libc"
 	lib "modernc.org/libquickjs"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 // Limits bound one Run.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var generous = Limits{HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: 5 * time.Second}

@@ -7,7 +7,7 @@ import (
 
 	lib "modernc.org/libquickjs"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 // Times of the watchdog: it first acts this long after the deadline, and then at this interval. The

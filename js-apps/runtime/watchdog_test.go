@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 // The timer outlasts a script. It must not act early on the next one, nor be late for it.

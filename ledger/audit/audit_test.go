@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 func TestRecordedLedgersAreAccepted(t *testing.T) {

@@ -10,11 +10,11 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/ccf7"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/ccf7"
 )
 
 // The released forms have no finding, also where a service changes between them.

@@ -7,10 +7,10 @@ import (
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // TestCosignatures: a statement on the ledger must be about roots that the ledger has, and signed

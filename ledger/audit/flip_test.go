@@ -7,7 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // flips is the number of bytes that the short run changes. FLIP=all changes every one.

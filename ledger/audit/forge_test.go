@@ -14,12 +14,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // forge writes ledgers for tests, honest or not.

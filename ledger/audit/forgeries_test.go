@@ -11,10 +11,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
 )
 
 var update = flag.Bool("update", false, "write the forged ledgers of tests/vectors again")

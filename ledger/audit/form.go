@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"slices"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // form.go tells a value that is only written in another way from one that breaks its format.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func write(t testing.TB, name string, b []byte) {

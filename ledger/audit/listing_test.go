@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A file that is moved while the directories are listed is in none of the first listings.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // TestNodesRenewedForYears: members may renew a node's certificate any number of times. The newest

@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // TestSnapshotsThatOnlyTheTailVouchesFor: somebody who can write to the folder appends an entry to

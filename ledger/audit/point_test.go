@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestFileByFile audits every recorded ledger one committed chunk at a time. Between two chunks it

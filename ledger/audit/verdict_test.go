@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestOneChangedByteIsOneCause changes one byte of an entry at a time. That entry is not proven any

@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The files are the same as without the background, and a power cut takes nothing that was synced.

@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // chunkSize is the chunk size in the configuration of the recorded services: "20KB".

@@ -15,7 +15,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Each disk operation of a scenario fails once, in every way it can. The writer names the file and

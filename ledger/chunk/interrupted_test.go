@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // cutAt cuts the power at the n-th operation from now on. met reports whether it came to that.

@@ -13,7 +13,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // copyFiles puts files of a fixture into a directory that may change.

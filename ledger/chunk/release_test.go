@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // hooked calls a function once, when a file has been opened.

@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Takes a recorded ledger apart and continues it, as a node does that has only some of its files.

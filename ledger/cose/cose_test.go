@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 func serviceCerts(t *testing.T, service string) []*x509.Certificate {

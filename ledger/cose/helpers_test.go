@@ -5,8 +5,8 @@ import (
 	"crypto/rand"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 func newKey(t testing.TB, c elliptic.Curve) *keys.PrivateKey {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/mldsa"
 )
 

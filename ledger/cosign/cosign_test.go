@@ -9,11 +9,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/mldsa"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // nodes returns keys in byte order of their ids.

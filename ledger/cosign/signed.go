@@ -9,7 +9,7 @@ import (
 	"sort"
 
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/mldsa"
 )

@@ -20,7 +20,7 @@ import (
 	"testing/iotest"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var start = time.Date(2026, 11, 23, 17, 24, 50, 123, time.UTC)

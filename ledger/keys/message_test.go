@@ -8,7 +8,7 @@ import (
 	"crypto/sha256"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func flipped(b []byte, at int) []byte {

@@ -14,7 +14,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // warmVerifier returns a Verifier that has its table, if its curve has tables.

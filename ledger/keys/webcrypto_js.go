@@ -5,7 +5,7 @@ import (
 	"crypto/ecdsa"
 	"syscall/js"
 
-	"concordat/ledger/sha"
+	"concordat/ledger/base/sha"
 )
 
 // inBrowser: signatures go to WebCrypto first, which is many times as fast as WebAssembly.

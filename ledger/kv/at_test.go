@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // past is a simple copy of a state: map name and key to value and version, and map versions.

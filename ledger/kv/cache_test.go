@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A cache may forget, but its answers must be the newest values.

@@ -3,7 +3,7 @@ package kv
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // One transaction reads something that another one writes after the snapshot of the first: does it

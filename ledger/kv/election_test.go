@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // beginIn does the same as Begin, with a core of a chosen shard.

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func one(name, key, value string) ledger.WriteSet {

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // twins are two stores. One had everything from the start; the other got the private side of the

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/store"
+	"concordat/tests/fixture"
 )
 
 const (

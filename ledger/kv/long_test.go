@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // history is a store beside plain maps. It has far more keys than fit into its table, its cache and

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A failing run prints its seed. -kv.seed N runs only that seed.

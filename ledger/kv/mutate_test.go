@@ -3,7 +3,7 @@ package kv_test
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 // mutations are bugs that TestSerial must find, each within eight runs: how its workers meet

@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/store"
+	"concordat/tests/fixture"
 )
 
 // The seed fixes what each worker does, but not how the workers meet.

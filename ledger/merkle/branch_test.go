@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // grown returns the leaves of a tree, and the tree before each of them and after the last.

@@ -15,7 +15,7 @@ import (
 	"math/bits"
 
 	"concordat/ledger"
-	"concordat/ledger/sha"
+	"concordat/ledger/base/sha"
 )
 
 // node returns the digest of an inner node.

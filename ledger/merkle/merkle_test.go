@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 func digest(n int) (d ledger.Digest) {

@@ -6,7 +6,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestStrangersTextIsPlain(t *testing.T) {

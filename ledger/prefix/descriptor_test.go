@@ -6,8 +6,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/prefix"
+	"concordat/tests/fixture"
 )
 
 func descriptor() prefix.Descriptor {

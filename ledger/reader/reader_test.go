@@ -10,8 +10,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/reader"
+	"concordat/tests/fixture"
 )
 
 func folder(t *testing.T) *chunk.Dir {

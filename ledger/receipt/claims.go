@@ -11,7 +11,7 @@ import (
 	"slices"
 
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // claims.go computes the claims digest from the application claims of Azure confidential ledger.

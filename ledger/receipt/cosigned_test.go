@@ -10,10 +10,10 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/mldsa"
+	"concordat/tests/fixture"
 )
 
 // quorum is a test service with three nodes that co-sign, and what a verifier keeps of it. The

@@ -6,7 +6,7 @@ import (
 	"fmt"
 
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/saved"
 )
 

@@ -15,9 +15,9 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // found is a signature that a forger gets without a key: the signed digest, and a certificate for

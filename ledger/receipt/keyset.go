@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"time"
 
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/saved"
 )

@@ -10,8 +10,8 @@ import (
 	"testing"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // outside_test.go has statements and receipts of real services.

@@ -15,9 +15,9 @@ import (
 	"fmt"
 
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/merkle"
 	"concordat/ledger/saved"
 )

@@ -14,9 +14,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 // recorded returns the recorded JSON receipts.

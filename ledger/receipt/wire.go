@@ -3,8 +3,8 @@ package receipt
 import (
 	"encoding/json"
 
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
-	"concordat/ledger/jsondoc"
 )
 
 // wire is the JSON form. Fields are in the byte order of their keys, because receipts are compared

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/saved"
+	"concordat/tests/fixture"
 )
 
 func TestLastLineOfALongLog(t *testing.T) {

@@ -7,8 +7,8 @@ import (
 	"testing"
 	"unicode/utf16"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/saved"
+	"concordat/tests/fixture"
 )
 
 // wide returns a text in UTF-16, without a mark.

@@ -13,8 +13,8 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/sealed"
+	"concordat/tests/fixture"
 )
 
 // seal writes a content in parts of one size.

@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 func chainOf(t testing.TB, starts ...ledger.Seqno) (*secret.Chain,

@@ -12,8 +12,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // counter is a predictable source of "randomness".

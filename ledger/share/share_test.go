@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
 )
 
 // source is a repeatable source of randomness.

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestVerifiableShares(t *testing.T) {

@@ -7,11 +7,11 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/ccf7"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/ccf7"
 )
 
 // A snapshot of CCF 7 has a COSE receipt, and evidence that cannot be written again. A client with

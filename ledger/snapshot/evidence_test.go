@@ -10,12 +10,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
+	"concordat/tests/fixture/recovered"
 )
 
 // TestAClaimIsNoEvidence: both files have a receipt of the service. A node made only one of them,

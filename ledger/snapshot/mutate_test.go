@@ -3,7 +3,7 @@ package snapshot_test
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const source = "ledger/snapshot/evidence.go"

@@ -13,9 +13,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // secretAt returns the ledger secret of a recorded service at a seqno.

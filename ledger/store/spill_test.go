@@ -15,8 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 func txid(seqno uint64) ledger.TxID { return ledger.TxID{View: 2, Seqno: seqno} }

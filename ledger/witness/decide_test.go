@@ -9,8 +9,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/witness"
+	"concordat/tests/fixture"
 )
 
 // checkpoint returns how far the service has come. began is its first transaction.

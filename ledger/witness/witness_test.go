@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 	"concordat/ledger/witness"
+	"concordat/tests/fixture"
 )
 
 // history returns a service, and a copy of it at each of its signatures.

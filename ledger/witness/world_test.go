@@ -10,12 +10,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/witness"
+	"concordat/tests/fixture"
 )
 
 var window = keys.Days(time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC), 365)

@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
 )
 

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"math"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Codec converts keys or values to the bytes of a table. The codecs here write the same bytes as

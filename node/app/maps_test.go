@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // encoded returns the encoding of a value, and checks that it decodes to the same value.

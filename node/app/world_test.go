@@ -11,13 +11,13 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/auth/policy"
 	"concordat/node/endpoints/native"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // testLedger sequences transactions on a store in memory. The test decides whether they are

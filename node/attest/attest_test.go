@@ -7,9 +7,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
 )
 
 var registry = attest.Registry{attest.FormatVirtual: virtual.Verifier{}}

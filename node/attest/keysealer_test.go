@@ -6,8 +6,8 @@ import (
 	"errors"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
 )
 
 // derived derives a key from the info, as SNP does from a TCB version.

@@ -14,10 +14,10 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 // Anybody can ask to join, with self-made certificates. Checking a signature by the longest key

@@ -7,9 +7,9 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
 )
 
 // echo is a platform whose quotes are their report data after Open Enclave's header.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // takeAll leases pieces for a caller until one is refused.

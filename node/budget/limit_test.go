@@ -5,7 +5,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {

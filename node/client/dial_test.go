@@ -19,7 +19,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // testNode is on loopback. Its certificate also has 0.0.0.0, which is this machine but no loopback.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // told answers each path under /gov/ with a text. Others are unknown, as in a service of CCF that

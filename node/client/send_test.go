@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // service has a certificate that all test nodes share.

@@ -13,9 +13,9 @@ import (
 	"net/http/httptest"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 func asDER(t testing.TB, raw []byte) []byte {

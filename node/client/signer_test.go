@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // TestAVaultSigns: the service gets a request that verifies, and nothing if the vault refuses or

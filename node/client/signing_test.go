@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 var (

@@ -9,9 +9,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // A client that has any certificate of the service's key accepts nodes endorsed under another one.

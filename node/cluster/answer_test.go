@@ -8,13 +8,13 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/peer"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // An election can undo trust that is not committed, but a key cannot be taken back.

@@ -6,9 +6,9 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // life is a node that looks at its service every second. Two seconds alone are too long.

@@ -7,11 +7,11 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/node/attest"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 func recorded(t testing.TB, parts ...string) []byte {

@@ -15,10 +15,10 @@ import (
 
 	"concordat/consensus"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // When a certificate is committed, the self-signed one changes, too. Operators see both at once,

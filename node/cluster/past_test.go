@@ -7,8 +7,8 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/cluster/membership"
+	"concordat/tests/fixture"
 )
 
 func pastIn(dir string) *Past {

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // book is a ledger that accepts transactions, or does not.

@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"path/filepath"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/saved"
 )
 

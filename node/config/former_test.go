@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Reads files in the form of CCF 2 to 6. They are accepted, and each key that no longer has an

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/config"
+	"concordat/tests/fixture"
 )
 
 func addresses(list ...string) (out []netip.Addr) {

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // azureFiles may be anywhere: Azure puts them there, and the node verifies their content.

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/app"
 	"concordat/node/endpoints/native"
+	"concordat/tests/fixture"
 )
 
 func TestNamespaces(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/saved"
 	"concordat/node/app"

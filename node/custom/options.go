@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/app"
 )
 

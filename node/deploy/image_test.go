@@ -16,7 +16,7 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/mutate"
 	"github.com/google/go-containerregistry/pkg/v1/validate"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // images builds the image for amd64 in a copy of the repository.

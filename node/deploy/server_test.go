@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // cluster is a real API server of Kubernetes, on loopback, with no machine behind it. It accepts or

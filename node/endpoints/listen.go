@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/config"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 type counting struct {

@@ -6,10 +6,10 @@ import (
 	"testing"
 
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
 )
 
 // state appends a transaction with co-signatures of some signature transactions.

@@ -13,12 +13,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/node/history"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // facts about a recorded service come from tools other than this package.

@@ -15,15 +15,15 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/node/history"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/recovered"
 )
 
 // succession is a recorded ledger of CCF, continued by a service of this project that recovered it.

@@ -9,10 +9,10 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // book is a ledger in memory: entries from seqno 1 on, with a signature transaction after each

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 	"concordat/node/history"
+	"concordat/tests/fixture"
 )
 
 // A proposal's id has the root of any earlier state, also of one several signatures back.

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 // Now is the monotonic clock of package clock. Under EGo it moves in steps.

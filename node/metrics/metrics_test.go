@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestBucketsHoldWhatIsUpToTheirBound(t *testing.T) {

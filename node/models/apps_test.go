@@ -9,8 +9,8 @@ import (
 
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 // asking runs a handler of an application once, and once more for each conflict. It returns the

@@ -13,11 +13,11 @@ import (
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // echo is a Runner whose outputs are its inputs.

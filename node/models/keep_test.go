@@ -9,10 +9,10 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/onnx"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/sealed"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 // large has three blocks.

@@ -13,7 +13,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/history"
 	"concordat/node/http/frontend"
 )

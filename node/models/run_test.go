@@ -10,9 +10,9 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 func TestWhichVersionAnswersByDefault(t *testing.T) {

@@ -22,10 +22,10 @@ import (
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 // world is a service whose nodes share one state. A test runs their rounds itself.

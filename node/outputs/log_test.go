@@ -14,7 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // paper records each write.

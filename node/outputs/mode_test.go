@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // chmodFails is a file system whose files cannot change their mode.

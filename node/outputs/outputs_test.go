@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/outputs"
+	"concordat/tests/fixture"
 )
 
 func put(t *testing.T, path, text string) {

@@ -11,10 +11,10 @@ import (
 	governing "concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // What a node has of the ledger, and what it can give to a joining node, before, while and after it

@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
 	"concordat/node/recovery"
+	"concordat/tests/fixture"
 )
 
 func machine(t *testing.T) attest.Sealer {

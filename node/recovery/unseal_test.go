@@ -12,16 +12,16 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/notary"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/notary"
+	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/recovered"
 )
 
 // TestWhatASnapshotNeedsWithoutMembers: to a machine that unseals without members, the receipt in a

@@ -11,8 +11,8 @@ import (
 	"strings"
 
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/outputs"

@@ -4,7 +4,7 @@ import (
 	"runtime"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestGarbageIsBounded(t *testing.T) {

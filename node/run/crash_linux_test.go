@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Each crash is a process of its own. It has the most talkative GOTRACEBACK that dumps no core.

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestNoDumps runs in a process of its own, because nothing can undo this.

@@ -4,7 +4,7 @@ import (
 	"io"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestSpellingsOfFlags(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"testing/fstest"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const header = "Filename\t\t\t\tType\t\tSize\t\tUsed\t\tPriority\n"

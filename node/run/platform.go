@@ -12,7 +12,7 @@ import (
 
 	"concordat/js-apps/runtime"
 	"concordat/js-apps/runtime/image"
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 	"concordat/node/attest/device"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"

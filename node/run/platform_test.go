@@ -4,7 +4,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestLoopsThatMakeWay(t *testing.T) {

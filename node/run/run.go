@@ -16,7 +16,7 @@ import (
 	"os/signal"
 	"syscall"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 	"concordat/node"
 	"concordat/node/attest"
 	"concordat/node/attest/device"

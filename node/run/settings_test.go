@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestAHugeConfigurationIsRefused(t *testing.T) {

@@ -3,7 +3,7 @@ package run
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestThreadsFollowTheCoresWithinTheManifest(t *testing.T) {

@@ -16,12 +16,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
 	"concordat/ledger/receipt"
 	"concordat/node/sync"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
 )
 
 // world has a node that started from a recorded snapshot, and another node with the whole ledger

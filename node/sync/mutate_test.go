@@ -3,7 +3,7 @@ package sync_test
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const source = "node/sync/backfill.go"

@@ -8,11 +8,11 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
 )
 
 // The newest rekey may have come after this node was trusted. The snapshot says at which seqno. But

@@ -14,8 +14,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/sync"
+	"concordat/tests/fixture"
 	"concordat/tests/sim"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // kept has a node's folders with a recorded ledger and its snapshots, and an archive.

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 )
 

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestSnapshotsByTime(t *testing.T) {

@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const mb = 1 << 20

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

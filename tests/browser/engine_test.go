@@ -11,8 +11,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/explorer"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

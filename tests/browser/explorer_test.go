@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/explorer"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -14,7 +14,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // visitor does in the page what a person does, and tells the server what came of it.

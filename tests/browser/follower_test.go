@@ -6,9 +6,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -17,8 +17,8 @@ import (
 
 	"github.com/chromedp/chromedp"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

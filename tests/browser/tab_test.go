@@ -21,7 +21,7 @@ import (
 	"github.com/chromedp/chromedp"
 	"github.com/chromedp/chromedp/kb"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

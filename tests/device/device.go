@@ -20,11 +20,11 @@ import (
 
 	"github.com/google/go-sev-guest/client/linuxabi"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

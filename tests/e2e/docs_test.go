@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // manuals are the pages for each audience, with the expected output of their lines, in order.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Runs the README's walk-through line by line, in a copy of the working tree, with another port to

@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/node/recovery/public"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"
 )
 

@@ -11,10 +11,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/recovery/public"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
 	"concordat/tests/sim/simfs"
 )
 

@@ -10,8 +10,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"
 )
 

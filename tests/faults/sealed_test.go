@@ -8,10 +8,10 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
 	"concordat/node/attest/virtual"
 	secrets "concordat/node/recovery"
+	"concordat/tests/fixture"
 	"concordat/tests/sim/simfs"
 )
 

@@ -12,12 +12,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/node/cluster/membership"
 	"concordat/node/recovery/public"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"
 )
 

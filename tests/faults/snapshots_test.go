@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 	"concordat/tests/sim/simfs"
 )
 

@@ -14,13 +14,13 @@ import (
 	"concordat/governance"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // world is the small service in the examples of the specification. It is made of constants, so that

@@ -14,10 +14,10 @@ import (
 	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
 	"concordat/node/endpoints/gov"
 	"concordat/node/endpoints/operator"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 var update = flag.Bool("update", false, "write the examples into the pages of docs/spec")

@@ -52,7 +52,7 @@ func TestRoomsImportOnlyDownwards(t *testing.T) {
 func TestFixturesAreForTestsOnly(t *testing.T) {
 	for _, p := range packages(t) {
 		for _, imp := range p.Imports {
-			if in(imp, "ledger/fixture") && !inAny(p.ImportPath, []string{"ledger/fixture", "tests"}) {
+			if in(imp, "tests/fixture") && !inAny(p.ImportPath, []string{"tests/fixture", "tests"}) {
 				t.Errorf("%s imports %s outside of its tests", p.ImportPath, imp)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

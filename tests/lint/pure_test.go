@@ -11,20 +11,20 @@ import (
 	"strconv"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // pure lists packages that get time, randomness and bytes as arguments, so that a test or a
 // simulation controls everything in them.
 var pure = []string{
-	"ledger", "ledger/cose", "ledger/jsondoc", "ledger/keys", "ledger/keys/internal/p384",
+	"ledger", "ledger/cose", "ledger/base/jsondoc", "ledger/keys", "ledger/keys/internal/p384",
 	"ledger/cosign",
 	"ledger/mldsa", "ledger/merkle", "ledger/plain", "ledger/prefix", "ledger/receipt",
-	"ledger/sealed", "ledger/secret", "ledger/sha", "ledger/share", "ledger/snapshot",
+	"ledger/sealed", "ledger/secret", "ledger/base/sha", "ledger/share", "ledger/snapshot",
 	"ledger/witness", "node/tools/follow/alert",
 	"consensus/core", "governance", "governance/auth", "governance/docket", "governance/preview",
 	"governance/recall", "governance/tables", "js-apps/jwk", "governance/certs", "governance/motion",
-	"governance/diff",
+	"ledger/base/diff",
 	"js-apps/onnx/protocol", "node/attest/dcap", "node/attest/snp",
 	"js-apps/onnx", "js-apps/onnx/tensor", "js-apps/onnx/internal/file", "js-apps/onnx/internal/op",
 	"js-apps/onnx/internal/array", "js-apps/onnx/internal/standard", "js-apps/onnx/internal/ml",

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // mayReadWhole are the files and folders that read nothing of a user's choice.
 var mayReadWhole = []string{
-	"tests", "ledger/fixture",
+	"tests", "tests/fixture",
 	"node/deploy",              // builds images of our own programs
 	"node/attest/snp/chain.go", // embedded files
 	// files of the kernel

@@ -7,7 +7,7 @@ import (
 	"regexp"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const sampleStages = `

@@ -10,12 +10,12 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // maySkip are the files and folders whose skips are right without a flag.
 var maySkip = []string{
-	"ledger/fixture/skip.go",
+	"tests/fixture/skip.go",
 	"node/deploy",                               // tests/run/deploy fails if one of them skips
 	"js-apps/runtime/image/watch_linux_test.go", // a test of code that older kernels never run
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // makeRule is what the Makefile says about a target.

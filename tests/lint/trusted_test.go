@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var updateTrusted = flag.Bool("update", false, "write "+trustedFile+" again")

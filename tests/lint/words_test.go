@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // hard are words that made readers read a sentence twice. docs/GLOSSARY.md has better ones.

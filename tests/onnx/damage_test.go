@@ -14,7 +14,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var rounds = flag.Int("rounds", 40, "how often each case is damaged")

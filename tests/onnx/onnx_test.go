@@ -17,7 +17,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

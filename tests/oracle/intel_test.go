@@ -14,8 +14,8 @@ import (
 	"github.com/google/go-tdx-guest/verify"
 	"github.com/oasisprotocol/oasis-core/go/common/sgx/pcs"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
+	"concordat/tests/fixture"
 )
 
 // verifier returns an error unless a quote is good, by the documents in the set.

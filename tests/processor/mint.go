@@ -18,10 +18,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
+	"concordat/tests/fixture"
 )
 
 // Authority is a certificate with its key.

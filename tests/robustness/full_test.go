@@ -13,10 +13,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
 	"concordat/node/upkeep"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
 	"concordat/tests/robustness/history"

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var planted = flag.Bool("planted", false,

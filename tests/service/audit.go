@@ -19,8 +19,8 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli"
+	"concordat/tests/fixture"
 )
 
 // audited has the temporary folders of the running tests whose ledgers will be audited.

@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // HTTP returns a client that trusts only the service and follows no redirections. It has the

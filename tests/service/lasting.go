@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // lasting is what several tests of a package share. Its cleanups run after the last test.

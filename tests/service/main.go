@@ -19,8 +19,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli"
+	"concordat/tests/fixture"
 )
 
 // asProduct is the variable that makes a test's executable run as the product.

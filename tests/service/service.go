@@ -10,10 +10,10 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 )
 

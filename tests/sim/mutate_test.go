@@ -6,7 +6,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const coreDir, simDir = "consensus/core/", "tests/sim/"

@@ -13,7 +13,7 @@ import (
 	"concordat/consensus/core"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"

@@ -15,13 +15,13 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
+	"concordat/tests/fixture/recovered"
 )
 
 type list = []any

@@ -16,12 +16,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // update makes new vectors. Keys and signatures are random, so all of them change.

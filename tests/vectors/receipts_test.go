@@ -11,12 +11,12 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 func treeOf(leaves ...ledger.Digest) merkle.Frontier {

@@ -13,12 +13,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 // vector has a function for each fact about a ledger of CCF's test data, which computes it here.

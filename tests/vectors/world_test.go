@@ -11,11 +11,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 type chunkFile struct {

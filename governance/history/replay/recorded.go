@@ -8,7 +8,7 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/jwk"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 )

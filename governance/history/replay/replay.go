@@ -18,7 +18,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Replayer implements history.Replayer.

@@ -12,7 +12,7 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 type message = onnxtest.Message

@@ -11,7 +11,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // ClaimsVersion names the form of the claims and of the digests in them.

@@ -8,7 +8,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestNullIsNaNOnlyInTheFloatsOfAClient(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // datatype is a type of the protocol, with its elements in JSON.

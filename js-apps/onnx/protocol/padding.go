@@ -2,7 +2,7 @@ package protocol
 
 import (
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // widest is the length of the longest element of each type in JSON.

@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func input(datatype, shape, data string) string {

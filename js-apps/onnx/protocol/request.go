@@ -12,7 +12,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // HeaderLength is the header with the length of the JSON in a body that has binary data after it.

@@ -10,7 +10,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The example's digests were made from the words of the page, by a program in another language.

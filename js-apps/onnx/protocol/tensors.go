@@ -10,7 +10,7 @@ import (
 	"unicode/utf8"
 
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // MaxTensors bounds the inputs and the outputs of a message.

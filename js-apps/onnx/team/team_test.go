@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestEachTaskRunsOnceAndNoWorkerTwiceAtATime(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestShapesCannotOverflow(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // memory maps some sequences of pages and fills them.

@@ -4,7 +4,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // ways are the ways to learn which pages were written. Each returns a function that ends it.

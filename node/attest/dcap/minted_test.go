@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

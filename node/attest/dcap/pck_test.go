@@ -7,8 +7,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // recorded returns the chain of certificates of a recorded quote.

@@ -6,7 +6,7 @@ import (
 	"encoding/binary"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // short returns an SGX quote of the least length, with signatures of zeros.

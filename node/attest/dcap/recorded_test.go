@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

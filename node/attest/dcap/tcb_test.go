@@ -5,7 +5,7 @@ import (
 	"slices"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Checks the table that Intel's own library uses (QVL, convergence of statuses).

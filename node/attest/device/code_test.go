@@ -10,7 +10,7 @@ import (
 	"testing"
 	"unsafe"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestLoadedProgramHasTheCodeOfItsFile: the bytes are those of the executable, so they are the same

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func read(t testing.TB, size string) *Manifest {

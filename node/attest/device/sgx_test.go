@@ -3,7 +3,7 @@ package device
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Holds for builds with and without EGo: a test never runs in one.

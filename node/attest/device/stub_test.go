@@ -5,7 +5,7 @@ package device
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestWithoutTheTagThereIsNoEGo(t *testing.T) {

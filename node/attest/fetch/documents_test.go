@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 )
 
 // TestACacheAsIntelSetsItUp: it has a self-made certificate, and a path in its address. It may name

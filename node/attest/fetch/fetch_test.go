@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 // server answers like AMD's and Azure's servers, for one processor. fail is the number of failures

@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
+	"concordat/tests/fixture"
 )
 
 // Kept collateral replaces a new request for a day. After that it is used only if the server does

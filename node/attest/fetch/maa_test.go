@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/fetch"
+	"concordat/tests/fixture"
 )
 
 // issuer publishes its keys as Azure does. The certificate of its server is also that of its

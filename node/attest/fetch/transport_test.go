@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Checks the choice, without any request.

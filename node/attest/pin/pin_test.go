@@ -11,14 +11,14 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/attest/snp"
 	"concordat/node/client"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // node is a server with a service's certificate, and evidence of a machine.

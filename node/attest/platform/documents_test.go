@@ -10,12 +10,12 @@ import (
 	"testing/fstest"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	machines "concordat/node/attest/device"
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 )
 
 // Without a device for evidence, the error says what is missing. Such a machine is virtual only if

@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
 	machines "concordat/node/attest/device"
@@ -25,6 +24,7 @@ import (
 	"concordat/node/attest/platform"
 	"concordat/node/attest/snp"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

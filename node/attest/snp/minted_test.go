@@ -5,9 +5,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

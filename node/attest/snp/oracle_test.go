@@ -9,9 +9,9 @@ import (
 	"github.com/google/go-sev-guest/proto/sevsnp"
 	"github.com/google/go-sev-guest/verify"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 // secondOpinion returns the result of go-sev-guest's own verifier, with AMD's roots and without a

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 // recordedAt is a time at which the recorded certificates are valid. They begin in 2025 and 2026

@@ -9,8 +9,8 @@ import (
 	"github.com/google/go-sev-guest/abi"
 	"github.com/google/go-sev-guest/verify/testdata"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // TestARecordedTurinProcessor: there is no public report of one, but there are certificates.

@@ -18,9 +18,9 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 // signer endorses machines with its own certificates.

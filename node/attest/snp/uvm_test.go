@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 )
 
 const (

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
 )
 
 func TestWhoHasTheKeyFileUnseals(t *testing.T) {

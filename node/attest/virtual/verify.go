@@ -7,7 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/attest"
 )
 

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
 )
 
 func TestQuotesAreReadStrictly(t *testing.T) {

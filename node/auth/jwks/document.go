@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/jwk"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // wellKnown is the path of an issuer's OpenID document (OpenID Connect Discovery 1.0, 4).

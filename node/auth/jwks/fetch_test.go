@@ -8,8 +8,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 func TestKeysFollowTheIssuer(t *testing.T) {

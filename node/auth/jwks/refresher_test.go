@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // The result is stored only if the decision of members under which it was fetched still holds.

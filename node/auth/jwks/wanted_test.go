@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/auth/jwt"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // shop is a refresher of some issuers with a clock of its own. It records which issuers it asks,

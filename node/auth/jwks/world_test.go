@@ -17,11 +17,11 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/pki"
 )
 
 // issuer is an HTTPS issuer. Handlers may be replaced while it runs.

@@ -15,7 +15,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/jwk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The registered key alone decides how a signature is verified: RSA with PKCS #1 v1.5, or ECDSA

@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/js-apps/jwk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // remembered is shared by all recordings: a token that was accepted once changes no later answer.

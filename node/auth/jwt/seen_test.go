@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"concordat/js-apps/jwk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // world has what a verdict depends on, beside the token.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Challenge is the www-authenticate header of this policy's 401.

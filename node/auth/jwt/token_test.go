@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/js-apps/jwk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const testTime = 1_800_000_000

@@ -16,12 +16,12 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // state is a ledger with fixed content, for transactions that only read.

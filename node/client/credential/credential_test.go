@@ -13,9 +13,9 @@ import (
 
 	"software.sslmate.com/src/go-pkcs12"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client/credential"
+	"concordat/tests/fixture"
 )
 
 // data returns a file that openssl wrote: one key and its certificate, in many forms. phrase is the

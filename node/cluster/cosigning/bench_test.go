@@ -8,10 +8,10 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/mldsa"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // signing has the keys of a group of nodes, and does their work for a signature transaction.

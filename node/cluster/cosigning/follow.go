@@ -5,8 +5,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/mldsa"
 	"concordat/ledger/receipt"

@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"concordat/governance/tables"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cosign"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/mldsa"
 )
 

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The primary that the target named dies while members decide about trust. The target, then a

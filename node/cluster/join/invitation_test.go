@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/cluster/join"
+	"concordat/tests/fixture"
 )
 
 var now = time.Date(2026, 12, 22, 21, 0, 0, 0, time.UTC)

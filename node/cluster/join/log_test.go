@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Attempts that fail in the same way are one event, also with several targets in turn.

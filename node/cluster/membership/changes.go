@@ -3,7 +3,7 @@ package membership
 import (
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Change is the change of one node's row by a transaction.

@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // place is a machine that starts its node again when it has died.

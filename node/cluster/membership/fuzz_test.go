@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // recordedBodies adds the recorded exchanges of joining nodes as seeds.

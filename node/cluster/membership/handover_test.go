@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 // handedOver sends the request of a node that offers a key, and returns the answer's bytes.

@@ -9,12 +9,12 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // The nodes that CCF refused get the same answers here.

@@ -3,7 +3,7 @@ package membership
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const choiceFile, keeperFile = "node/cluster/membership/choice.go",

@@ -8,10 +8,10 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
 )
 
 func (w *world) admit(n *node) (level Level, err error) {

@@ -6,7 +6,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/jscrypto"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"

@@ -5,9 +5,9 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
 )
 
 // The texts with which evidence is refused.

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Retired nodes stay until a node says that it has the whole ledger, or that its operator keeps the

@@ -7,10 +7,10 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

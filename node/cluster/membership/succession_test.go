@@ -11,13 +11,13 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // ruled has two living nodes, a dead one, and a node that waits in its place.

@@ -9,10 +9,10 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // signed makes the tables of a signature transaction.

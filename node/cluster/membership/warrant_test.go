@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/tests/fixture"
 )
 
 func newOperator(t *testing.T, name string) *Operator {

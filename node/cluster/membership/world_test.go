@@ -10,15 +10,15 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/pki"
 )
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Measures the throughput of Raft messages of one size, without handshakes.

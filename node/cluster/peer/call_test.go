@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // serving makes a node that answers calls of these kinds.

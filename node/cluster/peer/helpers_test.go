@@ -12,10 +12,10 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
+	"concordat/tests/fixture"
 )
 
 // node is one node of the tests: a manager, and what its functions were called with.

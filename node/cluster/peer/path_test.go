@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // path is the network between nodes. While it is cut, written data disappears and no data arrives,

@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestMessagesBetweenThreeNodes(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"concordat/consensus/channel"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // answering makes a node that answers forwarded requests with whole answers.

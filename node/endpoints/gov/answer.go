@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/governance"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/js-apps/bundle"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
 )
 

@@ -5,10 +5,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 // TestEveryEndpointIsDescribed: in each version, the published description and the endpoints are

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/node/auth/jwks"
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 // TestRefreshesAreShown: the node that attempted them shows them, for issuers that are refreshed.

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // manyUsers is a realistic number for a large service.

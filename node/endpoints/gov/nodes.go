@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/node/attest/snp"
 	"concordat/node/http/frontend"

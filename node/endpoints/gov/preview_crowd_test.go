@@ -11,12 +11,12 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/secret"
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // gate stops ballots until it is opened.

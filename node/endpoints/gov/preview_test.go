@@ -5,8 +5,8 @@ import (
 	"testing"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 type previewed struct {

@@ -12,7 +12,7 @@ import (
 	"concordat/governance/auth"
 	"concordat/governance/recall"
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/http/frontend"

@@ -9,9 +9,9 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // record is one recorded exchange with a CCF service.

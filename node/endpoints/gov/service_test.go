@@ -17,11 +17,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
@@ -30,6 +27,9 @@ import (
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/pki"
 )
 
 // Names of node and host in the recorded service.

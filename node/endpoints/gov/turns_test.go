@@ -13,10 +13,10 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/endpoints/gov"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // The number of scripts that one member can run at a time is limited.

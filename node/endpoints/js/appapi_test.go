@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/fixture"
 	"concordat/node/auth/policy"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 func TestOptions(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/http/frontend"
 )
 

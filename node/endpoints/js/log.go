@@ -4,7 +4,7 @@ import (
 	"context"
 	"log/slog"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 	"concordat/node/outputs"
 )
 

@@ -3,8 +3,8 @@ package js
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 func TestFormOfTheQuery(t *testing.T) {

@@ -8,10 +8,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
+	"concordat/tests/fixture"
 )
 
 // TestHistory: each moment has what came since the one before, and a node without a ledger has some

@@ -19,8 +19,7 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
@@ -34,6 +33,7 @@ import (
 	"concordat/node/metrics"
 	"concordat/node/sync/snapshots"
 	"concordat/node/upkeep"
+	"concordat/tests/fixture"
 )
 
 // Ids of nodes, which no label may have.

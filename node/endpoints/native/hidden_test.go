@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 var compiled = []frontend.Endpoint{

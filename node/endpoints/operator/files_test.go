@@ -14,12 +14,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
 )
 
 // withFiles returns a world with twelve entries in an open chunk; a signature covers ten of them.

@@ -5,7 +5,7 @@ import (
 	"net/http"
 	"slices"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"

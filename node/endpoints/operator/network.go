@@ -9,7 +9,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"

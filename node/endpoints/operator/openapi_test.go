@@ -6,9 +6,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 type scheme struct{ name string }

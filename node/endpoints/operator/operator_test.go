@@ -12,11 +12,11 @@ import (
 
 	"concordat/governance/certs"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/upkeep"
+	"concordat/tests/fixture"
 )
 
 func TestJoinOverHTTP(t *testing.T) {

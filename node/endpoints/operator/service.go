@@ -7,7 +7,7 @@ import (
 	"strconv"
 
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/auth/jwks"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/http/frontend"

@@ -13,10 +13,7 @@ import (
 	"concordat/governance/certs"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
@@ -29,6 +26,9 @@ import (
 	"concordat/node/http/server"
 	"concordat/node/recovery/election"
 	"concordat/node/upkeep"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
+	"concordat/tests/fixture/pki"
 )
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // world is a ledger in memory whose commits an index follows.

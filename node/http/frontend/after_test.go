@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // afterWorld has endpoints that answer after commit, and answers with bodies of several kinds.

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // Each cause has one answer, however often it was wrapped on its way here.

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // pages returns a function that sends requests as a browser does for a page. header has what the

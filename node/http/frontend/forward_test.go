@@ -9,9 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 type pair struct {

@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 func requests() []*ForwardedRequest {

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // serve runs a frontend on a plain socket. It returns a function that sends bytes and returns all

@@ -10,11 +10,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // testLedger sequences transactions on a store in memory and commits when the test says so.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Compares every recorded accept header on an endpoint that answers JSON.

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 func TestLinearizableRead(t *testing.T) {

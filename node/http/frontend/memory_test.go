@@ -13,9 +13,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/budget"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 const mib = 1 << 20

@@ -5,8 +5,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/metrics"
+	"concordat/tests/fixture"
 )
 
 // answered returns the number of an actor's answers by class.

@@ -10,9 +10,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 const notFound = `{"error":{"code":"ResourceNotFound","message":`

@@ -9,9 +9,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/refusal"
 	"concordat/node/http/server"
+	"concordat/tests/fixture"
 )
 
 // withProtocol gives the application a protocol below /v2, and an endpoint of its own there.

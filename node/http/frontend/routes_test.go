@@ -9,7 +9,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Replays the recorded calls about path templates against the application's table at the time.

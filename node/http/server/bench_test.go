@@ -15,8 +15,8 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // BenchmarkEchoTLS measures the same exchange against this package and against net/http in one run:

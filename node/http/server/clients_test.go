@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // dialogue sends parts one after another, each when the expected text has arrived. It returns all

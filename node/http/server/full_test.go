@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // dialFrom connects to the server from another loopback address, as another client.

@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // counted keeps what is written to it, and counts the calls.

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // serveOn starts a server with one interface and returns its address.

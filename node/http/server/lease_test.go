@@ -5,7 +5,7 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 type countedLease struct{ open *atomic.Int64 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestLimits checks each limit at its value and one above, with the default limits and with limits

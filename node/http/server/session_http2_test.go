@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A client that wrote through a backup must see its writes, so the later streams of its connection

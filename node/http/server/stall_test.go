@@ -14,7 +14,7 @@ import (
 	"golang.org/x/net/http2"
 	"golang.org/x/net/http2/hpack"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // pipes is a listener for connections within the process.

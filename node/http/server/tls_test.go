@@ -22,8 +22,8 @@ import (
 
 	"golang.org/x/net/http2"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 type observedTLS struct {

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/recovery/lineage"
+	"concordat/tests/fixture"
 )
 
 func at(address string, view ledger.View, seqno ledger.Seqno) Candidate {

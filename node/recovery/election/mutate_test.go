@@ -3,7 +3,7 @@ package election
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const source = "node/recovery/election/healing.go"

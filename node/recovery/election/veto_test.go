@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/recovery/lineage"
+	"concordat/tests/fixture"
 )
 
 // Ledgers: three services after each other, another successor of the first, and a stranger's.

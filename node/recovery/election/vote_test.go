@@ -15,8 +15,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/recovery/lineage"
+	"concordat/tests/fixture"
 	"concordat/tests/sim"
 )
 

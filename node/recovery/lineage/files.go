@@ -8,9 +8,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 )

@@ -9,8 +9,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // twice copies the ledger of a service that CCF recovered twice, and returns its services.

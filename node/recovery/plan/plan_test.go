@@ -12,10 +12,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
+	"concordat/tests/fixture/pki"
 )
 
 // service returns the folder and the last certificate of a recorded service.

@@ -7,12 +7,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
+	"concordat/tests/fixture"
 )
 
 const (

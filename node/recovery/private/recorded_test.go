@@ -9,11 +9,11 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/node/recovery/private"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 )
 
 // Reads every recorded ledger, and puts its private part below the public one. The ledgers have

@@ -9,10 +9,10 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // graft runs the replay, and puts the result below a store that knows only the public part of the

@@ -8,12 +8,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // world has a ledger, and a store with all its transactions.

@@ -9,8 +9,6 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
@@ -18,6 +16,8 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
 	"concordat/node/recovery/public"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 const (

@@ -16,11 +16,11 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
 	"concordat/node/recovery/public"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // world has a copy of a recorded ledger and an empty state.

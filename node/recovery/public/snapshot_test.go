@@ -12,14 +12,14 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/recovery/public"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 // beginning prepares a recovery of the notary's ledger that starts from a snapshot, genuine or not.

@@ -14,7 +14,7 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // onMessage is a log that calls a function when it gets a message.

@@ -16,8 +16,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/prefix"
+	"concordat/tests/fixture"
 )
 
 func TestEmptyDirectory(t *testing.T) {

@@ -3,7 +3,7 @@ package catchup
 import (
 	"testing"
 
-	"concordat/ledger/fixture/mutant"
+	"concordat/tests/fixture/mutant"
 )
 
 const unprovenFile = "node/sync/catchup/unproven.go"

@@ -11,8 +11,6 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
 	"concordat/ledger/prefix"
@@ -20,6 +18,8 @@ import (
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 // forge changes the first public value that it finds. It knows values by their repeated bytes.

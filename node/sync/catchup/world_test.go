@@ -16,11 +16,11 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/kv"
 	"concordat/ledger/prefix"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // signer makes empty signatures, because a catch-up checks roots and no signatures.

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // others implements Source with the recorded snapshots of a service.

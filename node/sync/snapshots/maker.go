@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/clock"
+	"concordat/ledger/base/clock"
 )
 
 func TestThePacerMakesWayWithFineAndCoarseClocks(t *testing.T) {

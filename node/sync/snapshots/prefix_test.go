@@ -11,8 +11,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // writeChunks writes 20 entries. The first 8 of them fill a chunk.

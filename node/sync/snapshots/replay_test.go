@@ -9,10 +9,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // Replays each recorded ledger, and makes a snapshot wherever CCF made one. The entries must have

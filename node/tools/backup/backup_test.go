@@ -12,7 +12,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // service is a recorded service, with its folders.

@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestARunFindsALostChunk(t *testing.T) {

@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // olderNode serves ledger files as CCF does, at most so many bytes in an answer.

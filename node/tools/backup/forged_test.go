@@ -12,9 +12,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 // A forger who has only the certificate of the service writes a consistent ledger that names it.

@@ -13,8 +13,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // open returns the ledger file of a recorded service that still grew, and its first seqno.

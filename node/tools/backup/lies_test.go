@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // honest returns a ledger of three chunks, and a backup of it.

@@ -8,7 +8,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestFilesMayVanishWhileModelsAreListed(t *testing.T) {

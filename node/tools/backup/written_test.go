@@ -13,12 +13,12 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // written is a test ledger that is consistent in itself, by an unknown service. Each signature ends

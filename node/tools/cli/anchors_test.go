@@ -8,9 +8,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/mldsa"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // anchorsFile writes anchors with one group of nodes, and an ML-DSA key unless it is nil.

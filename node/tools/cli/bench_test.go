@@ -8,8 +8,8 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // benchCall runs the command against the server that the flags name.

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // echo answers with what it got, and refuses /refused.

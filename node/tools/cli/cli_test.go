@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // call runs one command line in process.

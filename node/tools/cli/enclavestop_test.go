@@ -6,8 +6,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/outputs"
+	"concordat/tests/fixture"
 )
 
 func TestEnclaveStopRemovesOnlyThePIDFileOfARunningNode(t *testing.T) {

@@ -9,11 +9,11 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // proven returns a receipt about claims, and the certificate of the service that gave it.

@@ -12,11 +12,11 @@ import (
 	"strings"
 	"time"
 
-	"concordat/governance/diff"
 	"concordat/governance/history"
 	"concordat/governance/history/replay"
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/chunk"
 	"concordat/ledger/plain"
 	"concordat/node/attest"

@@ -9,8 +9,8 @@ import (
 	"testing"
 
 	"concordat/governance/history"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // TestShowGovernance prints a recorded ledger, for people and for programs.

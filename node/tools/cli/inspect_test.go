@@ -4,7 +4,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // An auditor has no recorded requests, and sees what the ledger has.

@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/diff"
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/ledger/plain"

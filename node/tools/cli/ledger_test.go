@@ -13,8 +13,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/client/credential"
+	"concordat/tests/fixture"
 )
 
 // TestShowLedgerFromWhereverPeopleSay: by seqno, transaction id and time, for each end separately.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestManager: a node tells its service manager when it serves and when it ends. An error that each

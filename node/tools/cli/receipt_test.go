@@ -6,11 +6,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/merkle"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // recordedReceipt returns a receipt of a recorded service, and the certificate to check it.

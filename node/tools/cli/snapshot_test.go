@@ -8,8 +8,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 func callSnapshot(t *testing.T, args ...string) fixture.Ran {

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 )
 
 // The operator chooses the names of the files that an auditor checks.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestVerifyPrintsTheCauseFirst damages the row of the only node in the first entry. Most later

@@ -4,7 +4,7 @@ import (
 	"runtime/debug"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestCommitOfConcordat: an application in a module of its own names the commit of concordat, not

@@ -17,9 +17,9 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // service is a pretended one that answers each path under /gov/members with a text, and keeps what

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // machines start pretended nodes of one service. Each answers with a text for its history, or has

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/motion"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/plain"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestAYesForAnIncompletePageIsAskedFor: the page says what it lacks, and so does the terminal.

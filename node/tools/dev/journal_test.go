@@ -8,8 +8,8 @@ import (
 
 	"concordat/js-apps/api"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/dev"
+	"concordat/tests/fixture"
 )
 
 func event(seqno uint64, body string) *dev.Event {

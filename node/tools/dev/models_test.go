@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // voters note what they are asked, and refuse files that say "bad".

@@ -11,8 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 func TestNews(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestARunningNodeRenamesAFile: it does so between the listing and the reading of its folder.

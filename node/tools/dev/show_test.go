@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/dev"
 	"concordat/node/tools/dev/sourcemap"
+	"concordat/tests/fixture"
 )
 
 var at = time.Date(2026, 11, 24, 14, 3, 22, 118e6, time.UTC)

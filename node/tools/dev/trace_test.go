@@ -14,11 +14,11 @@ import (
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/endpoints/js"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/tools/dev"
+	"concordat/tests/fixture"
 )
 
 // request returns a finished request as the frontend passes it to an observer.

@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/dev"
+	"concordat/tests/fixture"
 )
 
 func app(files ...string) *bundle.Bundle {

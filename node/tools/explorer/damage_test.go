@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestNothingIsProvenWithoutTheCertificate: an empty field of a page is no certificate either.

@@ -14,8 +14,8 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/merkle"
+	"concordat/tests/fixture"
 )
 
 var ctx = context.Background()

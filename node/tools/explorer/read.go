@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/sha"
+	"concordat/ledger/base/sha"
 )
 
 // A block ends at this many entries or bytes. A question looks at maxBlocks before it answers.

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"concordat/governance/diff"
 	"concordat/governance/history"
 	"concordat/governance/tables"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/plain"
 )
 

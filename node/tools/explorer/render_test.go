@@ -9,7 +9,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestAShortTransactionSaysSo: the full one has the end of a long value, and the last row.

@@ -15,9 +15,9 @@ import (
 	"concordat/governance/history"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
+	"concordat/tests/fixture"
 )
 
 // telling is a node that says which service it is of, as real ones do.

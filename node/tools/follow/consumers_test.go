@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // rotations move the lines out of a feed's file, as logrotate does.

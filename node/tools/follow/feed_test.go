@@ -23,8 +23,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // line is a line of the feed, as a consumer reads it.

@@ -8,8 +8,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 )
 
 // manyFiles writes a ledger with two entries in each file.

@@ -23,10 +23,10 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/tests/fixture"
 )
 
 // Every ledger that CCF wrote is followed from its files, with its newest certificate alone.

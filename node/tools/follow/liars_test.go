@@ -17,7 +17,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The turns of a node that stalls grow long while the service is idle. They end all the same once

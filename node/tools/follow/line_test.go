@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 func TestInvisibleCharactersAreEscaped(t *testing.T) {

@@ -11,8 +11,8 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/witness"
+	"concordat/tests/fixture"
 )
 
 func someFork(t *testing.T) *witness.Proof {

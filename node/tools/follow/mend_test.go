@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // ledgerFiles returns the content of a follower's ledger files, by their names.

@@ -15,9 +15,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
+	"concordat/tests/fixture"
 )
 
 // cached is a file system that counts the writes to one file which are not durable.

@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // slowDisk is a file system on which each sync of a ledger file waits for a token, once it is slow.

@@ -15,12 +15,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/witness"
 	"concordat/node/attest"
 	"concordat/node/client"
 	"concordat/node/tools/backup"
 	"concordat/node/tools/follow/alert"
+	"concordat/tests/fixture"
 )
 
 // watched runs a follower and its watcher once, as --once does, and reads the status.

@@ -16,8 +16,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
 )
 
 // recording is a ledger that CCF wrote.

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // stalls is a server that answers at once, except for one answer.

@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"time"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Bounds of a key set.

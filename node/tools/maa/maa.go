@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/node/attest"
 )
 

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/tools/maa"
+	"concordat/tests/fixture"
 )
 
 // There is no public token of Azure's. This issuer writes them as Azure documents them.

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"concordat/governance/motion"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
 

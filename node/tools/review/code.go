@@ -7,8 +7,8 @@ import (
 	"math"
 	"strings"
 
-	"concordat/governance/diff"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 )
 
 // Code is the code that a proposal leaves in force, as the default constitution reads its text.

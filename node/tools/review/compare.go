@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/saved"
 )
 

@@ -3,7 +3,7 @@ package review
 import (
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The default constitution stores long integers as they are written, and other numbers as

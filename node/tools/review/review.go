@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/tables"
+	"concordat/ledger/base/diff"
 	"concordat/node/client"
 )
 

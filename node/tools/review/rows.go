@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/tables"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/plain"
 	"concordat/node/client"
 )

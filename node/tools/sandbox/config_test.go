@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // TestSandboxesAreVirtual: even on confidential machines. A node would need servers for its

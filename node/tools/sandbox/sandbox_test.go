@@ -8,9 +8,9 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 )
 
 // TestMain makes this program the nodes' executable too.

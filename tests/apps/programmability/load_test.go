@@ -7,7 +7,7 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -11,8 +11,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/load"
+	"concordat/tests/fixture"
 )
 
 // Uses the standard library's HTTP/2 as a server. It answers like gRPC: a message, and a trailer

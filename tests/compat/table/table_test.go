@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/compat/table"
+	"concordat/tests/fixture"
 )
 
 // `go run ./tests/compat -tabulate` makes the table again.

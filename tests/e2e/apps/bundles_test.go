@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

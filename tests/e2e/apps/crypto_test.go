@@ -16,8 +16,8 @@ import (
 	"math/big"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 )
 
 // The node's own functions that convert between texts and bytes.

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 const (

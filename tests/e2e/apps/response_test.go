@@ -5,8 +5,8 @@ import (
 	"encoding/hex"
 	"encoding/json"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
 )
 
 const (

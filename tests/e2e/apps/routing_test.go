@@ -1,7 +1,7 @@
 package apps
 
 import (
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

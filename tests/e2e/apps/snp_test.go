@@ -3,7 +3,7 @@ package apps
 import (
 	"encoding/hex"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // amdEvidence gives scripts the evidence of a real machine on Azure.

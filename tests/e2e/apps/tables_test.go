@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // fresh defines h, a handle of an empty table, and b, which turns texts into bytes.

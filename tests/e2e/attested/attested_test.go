@@ -19,13 +19,13 @@ import (
 	"testing/fstest"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
 	"concordat/node/run"
 	"concordat/node/tools/cli"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

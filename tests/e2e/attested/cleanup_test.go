@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 )
 
 // A node may have a snapshot that it passed over when it joined, or started from while idle.

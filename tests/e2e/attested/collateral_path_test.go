@@ -6,8 +6,8 @@ import (
 	"strconv"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

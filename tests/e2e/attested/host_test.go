@@ -10,8 +10,8 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -9,8 +9,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/sealed"
+	"concordat/tests/fixture"
 )
 
 // seal writes a file of several blocks into a folder, and returns its name and bytes.

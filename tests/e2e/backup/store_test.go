@@ -19,7 +19,7 @@ import (
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // The error names the fault, and nothing is half done.

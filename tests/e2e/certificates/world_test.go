@@ -16,10 +16,10 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 	"concordat/tests/service"
 )
 

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"strings"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // jwk returns an RSA key of a token issuer. Different n give different keys.

@@ -11,9 +11,9 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Any node refuses wrong requests of members and strangers clearly, with the right code, and

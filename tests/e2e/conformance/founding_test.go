@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

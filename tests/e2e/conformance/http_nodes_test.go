@@ -9,7 +9,7 @@ import (
 	"strings"
 	"syscall"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

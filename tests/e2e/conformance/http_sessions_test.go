@@ -9,7 +9,7 @@ import (
 	"syscall"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -11,8 +11,8 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

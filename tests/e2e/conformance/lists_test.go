@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/e2e/checklist"
+	"concordat/tests/fixture"
 )
 
 // Sizes of the checklists.

@@ -10,13 +10,13 @@ import (
 	"time"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
 	"concordat/node/cluster/membership"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 	"concordat/tests/service"
 )
 

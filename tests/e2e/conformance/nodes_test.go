@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 	"concordat/tests/service"
 )
 

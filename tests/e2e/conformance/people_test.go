@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // shares returns every member's encrypted share, as the service serves it.

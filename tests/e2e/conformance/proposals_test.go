@@ -8,7 +8,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var unknownID = strings.Repeat("0123456789abcdef", 4)

@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // proposeScript proposes as the first member.

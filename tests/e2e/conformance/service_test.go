@@ -12,8 +12,8 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/tests/e2e/apicheck"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

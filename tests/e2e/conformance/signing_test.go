@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // pair is an entry of a protected header, in the order of the header.

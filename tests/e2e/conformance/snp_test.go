@@ -2,7 +2,7 @@ package conformance
 
 import (
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // recordedMachine fills the tables of AMD SEV-SNP for a real machine on Azure, in the order in

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

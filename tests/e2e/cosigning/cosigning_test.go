@@ -13,9 +13,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cosign"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

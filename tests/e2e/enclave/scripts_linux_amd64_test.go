@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -13,9 +13,9 @@ import (
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

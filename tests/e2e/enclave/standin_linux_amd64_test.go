@@ -12,8 +12,8 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest/device"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -12,8 +12,8 @@ import (
 	"sync"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

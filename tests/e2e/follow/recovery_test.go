@@ -12,10 +12,10 @@ import (
 	"concordat/governance/history/replay"
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/follow"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

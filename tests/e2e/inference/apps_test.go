@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"concordat/js-apps/onnx/protocol"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

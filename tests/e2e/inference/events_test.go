@@ -10,7 +10,7 @@ import (
 
 	"concordat/js-apps/onnx/protocol"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

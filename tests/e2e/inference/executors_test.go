@@ -8,7 +8,7 @@ import (
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

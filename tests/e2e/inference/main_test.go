@@ -14,10 +14,10 @@ import (
 
 	jsloans "concordat/js-apps/loans"
 	"concordat/js-apps/onnx/protocol"
-	"concordat/ledger/fixture"
 	"concordat/node/app"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/apps/loans"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -17,7 +17,7 @@ import (
 
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -7,8 +7,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

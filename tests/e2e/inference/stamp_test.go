@@ -7,9 +7,9 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/app"
 	"concordat/node/tools/explorer"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -20,7 +20,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // issuer is an HTTPS issuer of tokens with a CA of its own.

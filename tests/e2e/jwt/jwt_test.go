@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	ccfreceipt "concordat/ledger/receipt"
 	"concordat/node/http/frontend"
+	"concordat/tests/fixture"
 )
 
 func TestConformance(t *testing.T) {

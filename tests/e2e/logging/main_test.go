@@ -9,11 +9,11 @@ import (
 	"os"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/app"
 	"concordat/tests/apps/logging"
 	"concordat/tests/e2e/apicheck"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

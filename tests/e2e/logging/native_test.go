@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Tests what only the application in Go can do, as clients of CCF's C++ sample use it.

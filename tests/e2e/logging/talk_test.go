@@ -17,8 +17,8 @@ import (
 	"sync"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -14,9 +14,9 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/revision"
 	"concordat/tests/service"
 )

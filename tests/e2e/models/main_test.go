@@ -15,8 +15,8 @@ import (
 
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

@@ -8,7 +8,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -4,8 +4,8 @@ import (
 	"net/http"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -12,10 +12,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/app"
 	"concordat/tests/apps/logging"
 	"concordat/tests/apps/programmability"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

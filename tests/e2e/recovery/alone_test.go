@@ -7,9 +7,9 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 )
 
 // Every ledger is lost, and one snapshot is left. Until the members' shares have proven it, the

@@ -10,9 +10,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 )
 
 // Two nodes join while the service is being recovered. One has a ledger with another constitution,

@@ -6,9 +6,9 @@ import (
 	"os"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/app"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/ledger/snapshot"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 )
 
 // During the recovery members removed the keys that the new shares need. The node reports that,

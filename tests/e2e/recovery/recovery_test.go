@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 )
 
 // Goes through two disasters. Three nodes are killed while users write. The service is recovered

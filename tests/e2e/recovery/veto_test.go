@@ -6,9 +6,9 @@ import (
 	"testing"
 
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
 	"concordat/node/recovery/election"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 )
 
 // After a power cut one machine of three is back, and members open the service there. Power fails

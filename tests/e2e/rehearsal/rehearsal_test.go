@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/node/tools/console"
 	"concordat/node/tools/follow"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -14,13 +14,13 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/notary"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/sync/snapshots"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/notary"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

@@ -8,7 +8,7 @@ import (
 
 	"concordat/ledger/audit"
 	"concordat/ledger/chunk"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

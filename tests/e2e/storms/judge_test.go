@@ -8,8 +8,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // The replay accepts a correct account of a proposal, and none with a single fault.

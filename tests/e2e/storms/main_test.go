@@ -14,9 +14,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/service"
 )

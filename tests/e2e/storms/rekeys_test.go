@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

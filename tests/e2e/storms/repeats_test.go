@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 // bodyLimit is the default limit for a body on an interface.

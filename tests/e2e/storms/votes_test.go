@@ -11,8 +11,8 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

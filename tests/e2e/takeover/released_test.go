@@ -13,12 +13,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/ccf7"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/ccf7"
 	"concordat/tests/service"
 )
 

@@ -9,12 +9,12 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 	"concordat/node/sync/snapshots"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 	"concordat/tests/service"
 )
 

@@ -8,10 +8,10 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/recovered"
 	"concordat/ledger/prefix"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/recovered"
 	"concordat/tests/service"
 )
 

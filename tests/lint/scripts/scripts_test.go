@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var tools = flag.String("tools", "", "the folder in which tests/run/lint-scripts has the checkers")

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // writer is the variable that makes this program write to a file and print the result.

@@ -6,7 +6,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // connect returns both ends of a new connection from a port. 0 is any port.

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // dialTo is the variable that makes this program a client, which sends its input to an address and

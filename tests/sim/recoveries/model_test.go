@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

@@ -11,9 +11,9 @@ import (
 	"testing"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/receipt"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	tests "concordat/tests/service"
 )
 

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/tests/e2e/recovery/drill"
+	"concordat/tests/fixture"
 	"concordat/tests/revision"
 )
 

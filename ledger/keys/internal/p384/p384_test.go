@@ -15,7 +15,7 @@ import (
 
 	"filippo.io/nistec"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 var (

@@ -9,11 +9,11 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
 

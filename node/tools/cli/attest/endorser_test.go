@@ -13,10 +13,10 @@ import (
 	"github.com/fxamacker/cbor/v2"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/node/attest/snp"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // endorse makes an endorsement of a machine that looks like Microsoft's, under a made-up authority.

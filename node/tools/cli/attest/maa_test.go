@@ -13,8 +13,8 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // token returns an issuer's statement about an SGX enclave.

@@ -11,8 +11,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/chunk"
-	"concordat/ledger/jsondoc"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
 	"concordat/node/attest"

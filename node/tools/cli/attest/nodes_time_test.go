@@ -7,10 +7,10 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest/dcap"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // Members give a new node a certificate that begins a day earlier, because clocks differ

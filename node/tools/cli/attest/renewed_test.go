@@ -7,12 +7,12 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/tools/cli/shell"
 	"concordat/tests/device"
+	"concordat/tests/fixture"
 )
 
 // TestCollateralOfToday: a node shows the collateral that it fetched when it started, which ends

@@ -9,12 +9,12 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // service is a node with virtual evidence of a program.

@@ -5,8 +5,8 @@ import (
 	"io"
 	"strings"
 
-	"concordat/governance/diff"
 	"concordat/governance/motion"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/plain"
 	"concordat/node/tools/review"
 )

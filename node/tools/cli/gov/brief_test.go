@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // A node of an earlier release has no overview, and no text of a node can add a line.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"slices"
 
-	"concordat/governance/diff"
+	"concordat/ledger/base/diff"
 	"concordat/node/client"
 	"concordat/node/tools/cli/shell"
 	"concordat/node/tools/review"

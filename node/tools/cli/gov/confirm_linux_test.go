@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // atTerminal runs a command whose input and errors are at a terminal, where a line was typed.

@@ -12,8 +12,8 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/diff"
 	"concordat/governance/motion"
+	"concordat/ledger/base/diff"
 	"concordat/ledger/plain"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // fixed answers paths with fixed texts, and notes the requests.

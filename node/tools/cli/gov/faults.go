@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/saved"
 	"concordat/node/client"
 )

@@ -11,9 +11,9 @@ import (
 	"github.com/youmark/pkcs8"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // utf16Of returns a text as PowerShell saves it.

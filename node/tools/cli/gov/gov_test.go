@@ -10,11 +10,11 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // call runs one command line in process.

@@ -14,7 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/governance/motion"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/plain"
 	"concordat/node/tools/cli/shell"
 )

@@ -14,9 +14,9 @@ import (
 
 	"concordat/governance/motion"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // desk is a folder with the files that flags name.

@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // people is a service with two members whose ids have the same beginning, a user and a node.

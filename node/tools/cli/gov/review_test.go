@@ -16,12 +16,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/patch"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/client"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/patch"
+	"concordat/tests/fixture/pki"
 )
 
 type object = map[string]any

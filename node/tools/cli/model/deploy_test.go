@@ -10,7 +10,7 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/onnxtest"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // slowFile takes longer than a load may.

@@ -10,12 +10,12 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
 	"concordat/node/upkeep"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)

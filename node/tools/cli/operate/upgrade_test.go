@@ -9,9 +9,9 @@ import (
 
 	"concordat/governance/motion"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/node/attest"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 // summary returns the plan in short: what is done in lower case, one letter a step.

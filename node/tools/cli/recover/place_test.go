@@ -6,9 +6,9 @@ import (
 	"testing"
 	"time"
 
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/node/tools/backup"
+	"concordat/tests/fixture"
 )
 
 // TestOddAuthorities: lists of authorities may have certificates that are no longer accepted. The

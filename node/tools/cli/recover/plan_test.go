@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
 )
 
 func TestPlanForPeople(t *testing.T) {

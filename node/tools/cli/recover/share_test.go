@@ -15,14 +15,14 @@ import (
 	"time"
 
 	"concordat/ledger/cose"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/pki"
 	"concordat/ledger/keys"
 	"concordat/ledger/share"
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/attest/virtual"
 	"concordat/node/tools/cli/shell"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/pki"
 )
 
 // pretend is a service in recovery that counts what it receives.

@@ -4,7 +4,7 @@ import (
 	"os/exec"
 	"testing"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // A shell reads the original text.

@@ -5,8 +5,8 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/ledger/fixture"
 	"concordat/node/client"
+	"concordat/tests/fixture"
 )
 
 func script(t *testing.T, text string) program {

@@ -9,8 +9,8 @@ import (
 
 	"concordat/js-apps/apptest"
 	"concordat/js-apps/bundle"
-	"concordat/ledger/fixture"
 	"concordat/node/tools/dev/sourcemap"
+	"concordat/tests/fixture"
 )
 
 // sources returns the modules of an application, as in a deployment.

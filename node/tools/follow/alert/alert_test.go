@@ -8,10 +8,10 @@ import (
 
 	"concordat/governance/certs"
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/memory"
 	"concordat/ledger/keys"
 	"concordat/node/tools/follow/alert"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/memory"
 )
 
 // watch is a board with its clocks, and a follower that has caught up.

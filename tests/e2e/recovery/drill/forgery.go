@@ -13,11 +13,11 @@ import (
 	"testing"
 
 	"concordat/governance/tables"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
 	"concordat/ledger/secret"
 	"concordat/ledger/share"
 	"concordat/ledger/snapshot"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

@@ -15,8 +15,8 @@ import (
 	"testing"
 
 	"concordat/governance/constitution"
-	"concordat/ledger/fixture"
 	"concordat/ledger/keys"
+	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
 

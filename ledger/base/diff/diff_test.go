@@ -6,11 +6,11 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/governance/diff"
-	"concordat/ledger/fixture"
-	"concordat/ledger/fixture/patch"
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/diff"
+	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/plain"
+	"concordat/tests/fixture"
+	"concordat/tests/fixture/patch"
 )
 
 // checkPair checks the promises of the package for two texts.

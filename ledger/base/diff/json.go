@@ -3,7 +3,7 @@ package diff
 import (
 	"strings"
 
-	"concordat/ledger/jsondoc"
+	"concordat/ledger/base/jsondoc"
 )
 
 // MaxNested is the number of levels of JSON that are indented. What is deeper stays on one line,

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"concordat/ledger/fixture"
+	"concordat/tests/fixture"
 )
 
 // Compares documents with the output of the native writer.
