@@ -116,11 +116,11 @@ flip: need-go ## change every byte of a recorded ledger and every bit of evidenc
 mutations: mutations-virtual mutations-timed ## bugs put in on purpose: simulators, model and tests must catch each
 
 mutations-virtual: need-go
-	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/sync ./node/recovery/election -run TestMutations -mutations -count=1 -timeout 60m
+	$(GOTEST) ./tests/sim ./governance/certs ./ledger/snapshot ./node/transfer ./node/recovery/election -run TestMutations -mutations -count=1 -timeout 60m
 
 # These tests use real time, or need both cores at once.
 mutations-timed: need-go
-	$(GOTEST) ./ledger/kv ./node/sync/catchup ./node/cluster/membership -run TestMutations -mutations -count=1 -timeout 30m
+	$(GOTEST) ./ledger/kv ./node/transfer/catchup ./node/cluster/membership -run TestMutations -mutations -count=1 -timeout 30m
 
 robustness: need-go ## services of 3 and 5 real processes, killed, stopped, cut off and without disks, under load
 	$(GOTEST) ./tests/robustness -processes -count=1 -timeout 40m $(ROBUSTNESS_ARGS)

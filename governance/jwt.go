@@ -4,12 +4,12 @@ import (
 	"errors"
 	"log/slog"
 
+	"concordat/governance/jwtkeys"
 	"concordat/governance/tables"
-	"concordat/js-apps/jwk"
 	"concordat/ledger/kv"
 )
 
-// jwtTables passes a transaction to the pure functions of package jwk.
+// jwtTables passes a transaction to the pure functions of package jwtkeys.
 type jwtTables struct{ tx *kv.Tx }
 
 func (t jwtTables) Get(table, key string) ([]byte, bool) {
@@ -28,13 +28,13 @@ var (
 
 // SetJWTPublicSigningKeys implements ccf.setJwtPublicSigningKeys.
 func (a *actions) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
-	changes, err := jwk.Import(issuer, jwks, jwtTables{a.tx})
+	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{a.tx})
 	return a.change(changes, err, errSetKeys)
 }
 
 // RemoveJWTPublicSigningKeys implements ccf.removeJwtPublicSigningKeys.
 func (a *actions) RemoveJWTPublicSigningKeys(issuer string) error {
-	changes, err := jwk.Remove(issuer, jwtTables{a.tx})
+	changes, err := jwtkeys.Remove(issuer, jwtTables{a.tx})
 	return a.change(changes, err, errRemoveKeys)
 }
 
@@ -42,7 +42,7 @@ func (a *actions) RemoveJWTPublicSigningKeys(issuer string) error {
 // are those of ccf.setJwtPublicSigningKeys. Rows that would not change are not written. After an
 // error the transaction must be dropped.
 func ImportJWTKeys(tx *kv.Tx, issuer string, jwks []byte) error {
-	changes, err := jwk.Import(issuer, jwks, jwtTables{tx})
+	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{tx})
 	if err != nil {
 		return err
 	}
@@ -50,7 +50,7 @@ func ImportJWTKeys(tx *kv.Tx, issuer string, jwks []byte) error {
 	return nil
 }
 
-func storeKeys(tx *kv.Tx, changes []jwk.Change) {
+func storeKeys(tx *kv.Tx, changes []jwtkeys.Change) {
 	for _, c := range changes {
 		table := tables.Bytes{Name: c.Table}
 		if c.Value == nil {
@@ -61,7 +61,7 @@ func storeKeys(tx *kv.Tx, changes []jwk.Change) {
 	}
 }
 
-func (a *actions) change(changes []jwk.Change, err, shown error) error {
+func (a *actions) change(changes []jwtkeys.Change, err, shown error) error {
 	if err != nil {
 		if a.log != nil {
 			a.log(slog.LevelError, "gov", err.Error())

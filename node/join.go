@@ -11,15 +11,15 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/endpoints/operator"
 	"concordat/node/recovery/election"
-	syncing "concordat/node/sync"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
+	"concordat/node/transfer"
 	"concordat/node/upkeep"
 )
 
 // joining starts a node that joins a service.
 type joining struct {
 	*Node
-	joiner *syncing.Joiner
+	joiner *transfer.Joiner
 }
 
 // identify reads what a joining node needs before its request.
@@ -47,7 +47,7 @@ func (j *joining) identify() error {
 		return err
 	}
 	c, err := j.config()
-	j.joiner = syncing.NewJoiner(c)
+	j.joiner = transfer.NewJoiner(c)
 	return err
 }
 
@@ -77,13 +77,13 @@ func (j *joining) begin() error {
 }
 
 // config returns the configuration of the syncing.Joiner.
-func (j *joining) config() (syncing.Config, error) {
+func (j *joining) config() (transfer.Config, error) {
 	c, l := &j.opts.Config.Command.Join, &j.opts.Config.Ledger
 	self, err := j.id.certificate(j.id.selfSigned)
 	if err != nil {
-		return syncing.Config{}, err
+		return transfer.Config{}, err
 	}
-	return syncing.Config{
+	return transfer.Config{
 		Ask: join.Config{
 			Target: c.Target, Identity: *self, Retry: c.Retry.Duration,
 			FollowRedirect: c.FollowRedirect, Log: j.opts.Log,

@@ -16,7 +16,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
 	"concordat/node/http/frontend"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/node/upkeep"
 )
 

@@ -38,7 +38,7 @@ import (
 	"concordat/node/http/server"
 	"concordat/node/outputs"
 	"concordat/node/recovery"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/node/upkeep"
 )
 

@@ -14,8 +14,8 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/tables"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
@@ -245,7 +245,7 @@ func (o *Options) checkEmpty() error {
 		return fmt.Errorf("ledger.directory: %w: name a folder that is empty or does not exist",
 			err)
 	}
-	if entries = slices.DeleteFunc(entries, saved.OfVolume); len(entries) == 0 {
+	if entries = slices.DeleteFunc(entries, textfile.OfVolume); len(entries) == 0 {
 		return nil
 	}
 	if !slices.ContainsFunc(entries, func(e os.DirEntry) bool {

@@ -8,8 +8,8 @@ import (
 	"concordat/consensus"
 	"concordat/ledger"
 	"concordat/ledger/kv"
-	syncing "concordat/node/sync"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
+	"concordat/node/transfer"
 	"concordat/node/upkeep"
 )
 
@@ -38,7 +38,7 @@ func (n *Node) keepUp() {
 				Services: []*x509.Certificate{n.serviceCert.Load()},
 				MaxSize:  int64(b.MaxSize.Bytes), SizeKey: "snapshots.backup_fetch.max_size",
 				Memory:   n.snapshotMemory(),
-				Source:   &syncing.Others{Cluster: n.cluster, Self: n.ID()},
+				Source:   &transfer.Others{Cluster: n.cluster, Self: n.ID()},
 				Attempts: int(min(b.Attempts, maxFetchAttempts)),
 				Interval: b.Interval.Duration, Log: n.opts.Log,
 			}

@@ -13,7 +13,7 @@ import (
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/node/upkeep"
 )
 

@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/governance/motion"
 	"concordat/tests/fixture"
 )
 
@@ -62,7 +62,7 @@ func TestActionsAreListed(t *testing.T) {
 	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	var listed []string
-	for _, action := range motion.Actions() {
+	for _, action := range action.Actions() {
 		listed = append(listed, action.Name)
 		for _, f := range action.Fields {
 			if !strings.Contains(withRoles(), f.Name) {
@@ -83,7 +83,7 @@ func TestActionsAreListed(t *testing.T) {
 	defer tx.Release()
 	for name, examples := range good(t, tx) {
 		for argument := range examples[0] {
-			if argument != "a" && motion.Find(name).Field(argument) == nil {
+			if argument != "a" && action.Find(name).Field(argument) == nil {
 				t.Errorf("%s takes %s too", name, argument)
 			}
 		}

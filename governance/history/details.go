@@ -7,8 +7,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/plain"
 )
 
 // Detail is code or data that the lines of an event only summarise. Old and New are raw: Diffs
@@ -36,7 +36,7 @@ func (r *row) detail(table string) Detail {
 	if r.key != ledger.SingleKey {
 		title += " " + r.key
 	}
-	return Detail{plain.Line(title), RowText(table, r.before), RowText(table, r.now)}
+	return Detail{escape.Line(title), RowText(table, r.before), RowText(table, r.now)}
 }
 
 // RowText returns a row as the text that people compare. It is raw, and has all of the row.

@@ -7,9 +7,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/cose"
-	"concordat/ledger/plain"
 )
 
 // change is the change of one proposal by an entry.
@@ -342,7 +342,7 @@ func (x *entry) tell(c *change) {
 		ev.Actions = x.actionsOf(text)
 	}
 	if ev.Kind == Ballot {
-		ev.Ballot = plain.Text(c.after.Ballots[ev.MemberID])
+		ev.Ballot = escape.Text(c.after.Ballots[ev.MemberID])
 	}
 	if c.after.State != tables.Accepted && c.after.State != tables.Rejected {
 		return

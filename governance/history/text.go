@@ -12,9 +12,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/ledger/plain"
 )
 
 // Limits of the lines of an event. Code and data that they leave out are among its details.
@@ -37,7 +37,7 @@ func printable(s string) string {
 	if len(s) > maxLine {
 		s = cutText(s, maxLine)
 	}
-	return plain.Line(s)
+	return escape.Line(s)
 }
 
 // cutText shortens s to at most n bytes, at a character, and marks the cut.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
 	"concordat/ledger/base/jsondoc"
@@ -53,7 +53,7 @@ func (r *rehearsal) remark(a *asked, code, format string, args ...any) {
 func (r *rehearsal) guardArguments() {
 	ours, looked := constitution.Development()+constitution.Roles().Text, 0
 	for _, a := range r.asked {
-		action := motion.Find(a.name)
+		action := action.Find(a.name)
 		for _, m := range a.args.Members() {
 			if action == nil || action.Field(m.Name) != nil {
 				continue
@@ -104,8 +104,8 @@ func (r *rehearsal) guardSubjects() {
 			continue
 		}
 		key := written
-		if motion.Find(a.name).Fields[0].Kind == motion.ID {
-			key = motion.PlainID(written)
+		if action.Find(a.name).Fields[0].Kind == action.ID {
+			key = action.PlainID(written)
 		}
 		switch there, same := r.compare(s, key); {
 		case !there && !same: // a row is stored all the same
@@ -143,8 +143,8 @@ func (r *rehearsal) guardCode() {
 			a.name) {
 			continue
 		}
-		written, _ := a.args.Get(motion.Find(a.name).Fields[0].Name).Str()
-		if plain := motion.PlainID(written); plain != written &&
+		written, _ := a.args.Get(action.Find(a.name).Fields[0].Name).Str()
+		if plain := action.PlainID(written); plain != written &&
 			strings.Trim(plain, "0123456789abcdef") == "" {
 			r.remark(&a, WithoutUse,
 				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.Cut(plain))

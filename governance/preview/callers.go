@@ -6,9 +6,9 @@ import (
 	"regexp"
 	"slices"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // access is the part of an endpoint's row that says who may call what.
@@ -106,7 +106,7 @@ func (c *comparison) checkEndpoints() {
 	for _, key := range c.written(tables.EndpointsTable) {
 		old := cmp.Or(accessOf(c.before(tables.EndpointsTable, key)), removed[routeOf(key)])
 		now := accessOf(c.after(tables.EndpointsTable, key))
-		was, is, name := old.admitted(), now.admitted(), plain.Line(motion.Clip(key))
+		was, is, name := old.admitted(), now.admitted(), escape.Line(action.Clip(key))
 		switch {
 		case is[0] && old != nil && !was[0]:
 			opened = append(opened, name)
@@ -136,18 +136,18 @@ func (c *comparison) checkModels() {
 		isOpen, readers := modelAccess(now)
 		if isOpen && !wasOpen {
 			c.warn(ModelOpened, "Anybody could call model %s, without authentication.",
-				motion.Label(name))
+				action.Label(name))
 		}
 		var names []string
 		for _, id := range sortedKeys(readers) {
 			if !oldReaders[id] {
-				names = append(names, motion.Named(cmp.Or(c.nameOf(tables.UsersCerts, id),
+				names = append(names, action.Named(cmp.Or(c.nameOf(tables.UsersCerts, id),
 					c.nameOf(tables.MembersCerts, id)), id))
 			}
 		}
 		if len(names) > 0 {
 			c.warn(ModelOpened, "The inputs and outputs of all calls of model %s could be read by %s.",
-				motion.Label(name), listed(names))
+				action.Label(name), listed(names))
 		}
 	}
 }

@@ -6,8 +6,8 @@ import (
 	"maps"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
@@ -155,7 +155,7 @@ func nameIn(pem []byte) string {
 }
 
 func (c *comparison) member(id string) string {
-	return motion.Named(c.nameOf(tables.MembersCerts, id), id)
+	return action.Named(c.nameOf(tables.MembersCerts, id), id)
 }
 
 // warnings runs all checks.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 )
@@ -77,7 +77,7 @@ func (r *rehearsal) warn(code, format string, args ...any) {
 // member returns the name of a member, with the short form of its id.
 func (r *rehearsal) member(id string) string {
 	pem, _ := tables.MemberCerts.Get(r.Tx, id)
-	return motion.Named(nameIn(pem), id)
+	return action.Named(nameIn(pem), id)
 }
 
 // guard compares the state before and after.

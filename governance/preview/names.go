@@ -6,7 +6,7 @@ import (
 
 	"golang.org/x/text/unicode/norm"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
 )
 
@@ -38,7 +38,7 @@ func (c *comparison) checkNames() {
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
 				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
-				p.kind, motion.Named(p.name, p.id), other.kind, motion.Named(other.name, other.id))
+				p.kind, action.Named(p.name, p.id), other.kind, action.Named(other.name, other.id))
 		}
 	}
 }

@@ -8,7 +8,7 @@ import (
 	"unicode/utf8"
 
 	"concordat/governance"
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/recovery"
 	"concordat/governance/tables"
 	"concordat/ledger"
@@ -93,7 +93,7 @@ func decided(tx *kv.Tx, m kv.MapInfo) DecidedTable {
 			t.More++
 		default:
 			key := strings.TrimPrefix(string(row.Key), single)
-			t.Rows = append(t.Rows, DecidedRow{motion.Clip(key), row.Version, summary(row.Value)})
+			t.Rows = append(t.Rows, DecidedRow{action.Clip(key), row.Version, summary(row.Value)})
 		}
 		return true
 	})
@@ -103,7 +103,7 @@ func decided(tx *kv.Tx, m kv.MapInfo) DecidedTable {
 func summary(value []byte) string {
 	switch name := nameIn(value); {
 	case name != "":
-		return "certificate of " + motion.Label(name)
+		return "certificate of " + action.Label(name)
 	case string(value) == single:
 		return "present"
 	case len(value) <= maxDecidedValue && utf8.Valid(value):

@@ -16,9 +16,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
-	"concordat/ledger/plain"
 )
 
 // Value is one side of a row, in a form for people.
@@ -225,7 +225,7 @@ func (r *rehearsal) certificate(cert *x509.Certificate) Certificate {
 }
 
 func (c Certificate) lines() []string {
-	lines := []string{"certificate of " + plain.Line(c.Subject)}
+	lines := []string{"certificate of " + escape.Line(c.Subject)}
 	if c.ID != "" {
 		lines = append(lines, "id "+c.ID)
 	}

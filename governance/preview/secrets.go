@@ -3,7 +3,7 @@ package preview
 import (
 	"slices"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 )
@@ -91,7 +91,7 @@ func (c *comparison) checkSealing() {
 	for _, id := range c.written(tables.NodesInfo) {
 		if old, now := rowsOf[tables.NodeInfo](c, tables.NodesInfo, id); seals(now) && !seals(old) {
 			c.warn(NodeSeals,
-				"Node %s seals the ledger secret on its own disk: that machine could recover the whole private ledger without any recovery share.", motion.Named("", id))
+				"Node %s seals the ledger secret on its own disk: that machine could recover the whole private ledger without any recovery share.", action.Named("", id))
 		}
 	}
 	old, now := rowsOf[tables.ServiceConfig](c, tables.ServiceConfigTable, single)
@@ -116,7 +116,7 @@ func (c *comparison) checkPlatforms() {
 		old, now := rowsOf[tables.NodeInfo](c, tables.NodesInfo, id)
 		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&
 			now.QuoteInfo.Format == tables.QuoteVirtual && c.hasHardware() {
-			c.warn(WeakPlatform, "Node %s runs %s", motion.Named("", id), unprotected)
+			c.warn(WeakPlatform, "Node %s runs %s", action.Named("", id), unprotected)
 		}
 	}
 	for _, status := range c.written(tables.NodesIntelTCB) {
@@ -124,14 +124,14 @@ func (c *comparison) checkPlatforms() {
 		if now != nil && (old == nil || !subset(now.Advisories, old.Advisories)) {
 			c.warn(WeakPlatform,
 				"Nodes could join on Intel platforms with known vulnerabilities, of status %s.",
-				motion.Label(status))
+				action.Label(status))
 		}
 	}
 	for _, cpuid := range c.written(tables.NodesSNPTCB) {
 		if lowerFirmware(rowsOf[tables.TCBVersion](c, tables.NodesSNPTCB, cpuid)) {
 			c.warn(WeakPlatform,
 				"Nodes could join with older AMD SEV-SNP firmware than today, on processors %s.",
-				motion.Label(cpuid))
+				action.Label(cpuid))
 		}
 	}
 }

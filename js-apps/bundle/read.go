@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"concordat/js-apps/api"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Limits of a bundle. The largest known applications (two hundred modules of an npm tree, 1.6 MB)
@@ -115,7 +115,7 @@ func Parse(r io.Reader) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = saved.JSON(text); err != nil {
+	if text, err = textfile.JSON(text); err != nil {
 		return nil, err
 	}
 	var b Bundle
@@ -135,7 +135,7 @@ func Read(app fs.FS) (*Bundle, error) {
 	if err != nil {
 		return nil, err
 	}
-	if b.Metadata, err = saved.JSON(metadata); err != nil {
+	if b.Metadata, err = textfile.JSON(metadata); err != nil {
 		return nil, inFile(metadataFile, err)
 	}
 	if b.Modules, err = readModules(app); err != nil {
@@ -241,7 +241,7 @@ func readFile(app fs.FS, name string, limit int) ([]byte, error) {
 	if err != nil {
 		return nil, inFile(name, err)
 	}
-	text, err = saved.Text(text)
+	text, err = textfile.Text(text)
 	return text, inFile(name, err)
 }
 
@@ -264,5 +264,5 @@ func misplaced(text []byte, err error) error {
 	if !errors.As(err, &kind) {
 		return err
 	}
-	return fmt.Errorf("%s: %w", saved.Place(text, int(kind.Offset)-1), err)
+	return fmt.Errorf("%s: %w", textfile.Place(text, int(kind.Offset)-1), err)
 }

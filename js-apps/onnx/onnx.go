@@ -6,6 +6,7 @@ import (
 	"errors"
 	"time"
 
+	"concordat/js-apps/onnx/internal/kernel"
 	"concordat/js-apps/onnx/internal/op"
 	"concordat/js-apps/onnx/tensor"
 )

@@ -12,9 +12,9 @@ import (
 	"sort"
 
 	"concordat/ledger"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/ledger/receipt"
-	"concordat/ledger/saved"
 	"concordat/ledger/snapshot"
 )
 
@@ -41,7 +41,7 @@ func newWanted(o Options) (*wanted, error) {
 		leaves: map[ledger.Seqno]signedLeaf{},
 	}
 	for _, path := range o.Receipts {
-		b, err := saved.File(path, 16*receipt.MaxReceipt) // too long is a finding, not an error
+		b, err := textfile.File(path, 16*receipt.MaxReceipt) // too long is a finding, not an error
 		if err != nil {
 			return nil, fmt.Errorf("reading a receipt: %w", err)
 		}
@@ -224,7 +224,7 @@ type wantedSnapshot struct {
 
 // snapshot reads a whole snapshot file, and keeps what is compared later.
 func (w *wanted) snapshot(path string) error {
-	b, err := saved.File(path, snapshot.MaxFile)
+	b, err := textfile.File(path, snapshot.MaxFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("a snapshot file: %w", err)
 	}

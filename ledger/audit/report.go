@@ -5,7 +5,7 @@ import (
 	"strings"
 
 	"concordat/ledger"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // Severity is how serious a finding is.
@@ -55,7 +55,7 @@ func (f Finding) String() string {
 	}
 	b.WriteString(": ")
 	b.WriteString(f.Text)
-	return plain.Line(b.String()) // the audited party chooses the names of files and tables
+	return escape.Line(b.String()) // the audited party chooses the names of files and tables
 }
 
 // File describes one chunk file.
@@ -219,7 +219,7 @@ func (r *Report) Summary() string {
 	}
 	if e := r.EndsEarly; e != nil {
 		fmt.Fprintf(&b, "ENDS EARLY: %s was left out, and seems to go on from %d\n",
-			plain.Line(e.File), e.First)
+			escape.Line(e.File), e.First)
 	}
 	if r.Unsigned != nil {
 		fmt.Fprintf(&b, "NOT SIGNED: %v to %v, from byte %d of %s\n", r.Unsigned.First,

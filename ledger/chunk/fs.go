@@ -6,7 +6,7 @@ import (
 	"os"
 	"slices"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Source is the part of a file system that reading needs.
@@ -74,7 +74,7 @@ func (osFS) Remove(name string) error     { return os.Remove(name) }
 
 func (osFS) List(dir string) ([]string, error) {
 	entries, err := os.ReadDir(dir)
-	entries = slices.DeleteFunc(entries, saved.OfVolume)
+	entries = slices.DeleteFunc(entries, textfile.OfVolume)
 	names := make([]string, len(entries))
 	for i, e := range entries {
 		names[i] = e.Name()

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Envelope is the JSON that applications, and Azure confidential ledger, put around a receipt. The
@@ -35,7 +35,7 @@ func JSON(b []byte) ([]byte, bool) {
 	if len(text) > 0 && text[0] == '{' && (len(text) == 1 || text[1] != 0) {
 		return text, true
 	}
-	text, err := saved.Text(b)
+	text, err := textfile.Text(b)
 	text = bytes.TrimSpace(text)
 	return text, err == nil && len(text) > 0 && text[0] == '{'
 }

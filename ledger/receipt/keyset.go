@@ -11,9 +11,9 @@ import (
 	"time"
 
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 )
 
 // MaxKeySet bounds a file of keys, in bytes.
@@ -32,7 +32,7 @@ func ParseKeys(b []byte) (list []*ecdsa.PublicKey, err error) {
 		list, err = jwkSet(text)
 	} else if key, notDER := keys.ParseSPKI(b); notDER == nil {
 		list = append(list, key)
-	} else if list = pemKeys(saved.Loose(b)); list == nil && len(b) > 0 && isCBORList(b[0]) {
+	} else if list = pemKeys(textfile.Loose(b)); list == nil && len(b) > 0 && isCBORList(b[0]) {
 		list, err = cose.ParseKeySet(b)
 	}
 	if err == nil && len(list) == 0 {

@@ -16,10 +16,10 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
 	"concordat/ledger/cosign"
 	"concordat/ledger/merkle"
-	"concordat/ledger/saved"
 )
 
 // Limits of what is read.
@@ -144,7 +144,7 @@ func unreadable(b []byte, err error) error {
 	if errors.Is(err, errNotReady) {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	if _, cause := saved.JSON(b); cause != nil {
+	if _, cause := textfile.JSON(b); cause != nil {
 		return fmt.Errorf("%w: not the JSON of a receipt: %w", ErrMalformed, cause)
 	}
 	return fmt.Errorf("%w: not the JSON of a receipt", ErrMalformed)

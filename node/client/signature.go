@@ -15,7 +15,7 @@ import (
 	"regexp"
 	"strings"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 var errSignatureForm = errors.New(`the signature: want DER, or r and s one after the other: as bytes, in base64 or hex, or in JSON {"value": "…"}`)
@@ -68,7 +68,7 @@ var (
 
 // signatureText returns the encoded signature in an answer, without white space.
 func signatureText(answer []byte) string {
-	answer = saved.Loose(answer)
+	answer = textfile.Loose(answer)
 	var in struct {
 		Value, Result string // Azure
 		Signature     string // AWS, Google, Azure's command line

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // answers answers the questions of other nodes.

@@ -5,7 +5,7 @@ import (
 	"path/filepath"
 
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Folder is where the relative paths of a configuration begin.
@@ -31,9 +31,9 @@ const RemedyFile = "name a file that this node can read"
 // Text reads a file that the configuration names under the key what, as any editor may have saved
 // it. An error ends with the remedy.
 func (f Folder) Text(what, name, remedy string) ([]byte, error) {
-	b, err := saved.File(f.Path(name), maxNamed)
+	b, err := textfile.File(f.Path(name), maxNamed)
 	if err == nil {
-		b, err = saved.Text(b)
+		b, err = textfile.Text(b)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: %s", what, err, remedy)
@@ -50,7 +50,7 @@ func (f Folder) JSON(what, name string) (jsondoc.Opaque, error) {
 	if err != nil {
 		return nil, err
 	}
-	if _, err := saved.JSON(b); err != nil {
+	if _, err := textfile.JSON(b); err != nil {
 		return nil, fmt.Errorf("%s: %s is not valid JSON: %w", what, name, err)
 	}
 	return jsondoc.Canonical(b)

@@ -15,7 +15,7 @@ import (
 
 	"gopkg.in/yaml.v3"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // maxFile bounds a configuration file, in bytes.
@@ -88,7 +88,7 @@ func Read(text []byte, overrides ...Overrides) (*Node, []Idle, error) {
 
 // decode reads JSON if the text looks like it, else YAML.
 func decode(file []byte) (map[string]any, error) {
-	text, err := saved.Text(file)
+	text, err := textfile.Text(file)
 	if err != nil {
 		return nil, fmt.Errorf("the configuration is neither JSON nor YAML in a known encoding: %w",
 			err)
@@ -97,7 +97,7 @@ func decode(file []byte) (map[string]any, error) {
 	// YAML never begins with a slash or a backtick, and people write comments
 	if trimmed := bytes.TrimLeft(text, " \t\r\n"); len(trimmed) > 0 &&
 		strings.IndexByte("{/`", trimmed[0]) >= 0 {
-		if _, err := saved.JSON(text); err != nil {
+		if _, err := textfile.JSON(text); err != nil {
 			return nil, fmt.Errorf("the configuration is not valid JSON: %w", err)
 		}
 		d := json.NewDecoder(bytes.NewReader(text))

@@ -15,8 +15,8 @@ import (
 	"concordat/js-apps/api"
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/kv"
-	"concordat/ledger/saved"
 	"concordat/node/app"
 	"concordat/node/http/frontend"
 )
@@ -104,7 +104,7 @@ func (r *Registry) keepsPaths(c *app.Ctx, b *Bundle) error {
 // leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module stays
 // unchanged, since clients compare it with what they installed.
 func parse(body []byte) (*Bundle, error) {
-	body = saved.Loose(body)
+	body = textfile.Loose(body)
 	var b Bundle
 	switch err := json.Unmarshal(body, &b); {
 	case err != nil:

@@ -26,7 +26,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/recovery/lineage"
 	"concordat/node/recovery/public"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // Start has what the node that begins a recovery knows before it reads the ledger.

@@ -24,7 +24,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/recovery/election"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // Config has what a Recovery needs.

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/recovery/election"
 	"concordat/node/recovery/lineage"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // ShowLineage lets other nodes see the service that this one is told to join or recover, and the

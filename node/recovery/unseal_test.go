@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/cluster/membership"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 	"concordat/tests/fixture/notary"

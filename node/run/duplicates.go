@@ -5,14 +5,14 @@ import (
 	"encoding/json"
 	"strings"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/config"
 )
 
 // duplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
 // them by itself.
 func duplicateKeys(file []byte) (list []config.Idle) {
-	text := saved.Loose(file)
+	text := textfile.Loose(file)
 	if !json.Valid(text) { // which also bounds the depth
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 const helpText = `Runs a node from the JSON configuration of a CCF 7 node (YAML works too), until SIGINT, SIGTERM or SIGHUP.
@@ -38,7 +38,7 @@ func (p *Process) Main(args []string) int {
 	if code == exitUsage {
 		text += fmt.Sprintf("; see `%s --help`", p.Name)
 	}
-	fmt.Fprintf(p.Stderr, "concordat: %s\n", plain.Message(text))
+	fmt.Fprintf(p.Stderr, "concordat: %s\n", escape.Message(text))
 	return code
 }
 

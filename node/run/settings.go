@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/plain"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
 	"concordat/node/config"
 )
 
@@ -92,7 +92,7 @@ func parseOverrides(pairs []string) (config.Overrides, error) {
 
 func (p *Process) readConfig(name string,
 	overrides config.Overrides) (*config.Node, []config.Idle, error) {
-	text, err := saved.File(name, saved.MaxText)
+	text, err := textfile.File(name, textfile.MaxText)
 	if _, unread := errors.AsType[*fs.PathError](err); unread { // the file may yet appear
 		return nil, nil, err
 	} else if err != nil {
@@ -109,10 +109,10 @@ func (p *Process) readConfig(name string,
 // disturb scripts that read standard output.
 func (s *Settings) PrintValid(stdout, stderr io.Writer) error {
 	for _, i := range s.Idle {
-		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", plain.Line(i.Key), i.Why)
+		fmt.Fprintf(stderr, "warning: %s has no effect: %s\n", escape.Line(i.Key), i.Why)
 	}
 	for _, warning := range s.Config.Warnings() {
-		fmt.Fprintf(stderr, "warning: %s\n", plain.Message(warning))
+		fmt.Fprintf(stderr, "warning: %s\n", escape.Message(warning))
 	}
 	_, err := fmt.Fprintf(stdout, "%s is valid\n", s.file)
 	return err

@@ -15,7 +15,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // Files are the snapshots and ledger files of a node, and the numbers of them to keep. One

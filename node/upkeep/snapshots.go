@@ -9,7 +9,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // Ledger is consensus as Snapshots needs it.

@@ -13,7 +13,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
 	"concordat/node/recovery/public"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/sim/simfs"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/ledger/cosign"
 	"concordat/node/endpoints/gov"
@@ -133,7 +133,7 @@ func TestNothingIsMissing(t *testing.T) {
 	for _, table := range []string{cosign.Table, cosign.HandoverTable, cosign.KeyTable} {
 		want(p["governance.md"], short.Replace(table)+"`", "table")
 	}
-	for _, action := range motion.Actions() {
+	for _, action := range action.Actions() {
 		want(p["governance.md"], action.Name+"`", "action")
 	}
 	for _, file := range []string{"node/http/frontend/errors.go", "governance/errors.go"} {

@@ -26,7 +26,7 @@ var rooms = []struct {
 	{"node/recovery/private", []string{"governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator"}},
 	{"node/auth/jwks", []string{"consensus", "node/http/server", "node/endpoints/gov", "node/endpoints/operator"}},
 	{"node/custom", []string{"consensus", "node/http/server", "node/endpoints/gov", "node/endpoints/operator"}},
-	{"node/recovery/plan", []string{"js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
+	{"node/tools/recoveryplan", []string{"js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/endpoints/gov", "node/tools/cli"}},
 	{"node/tools/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/tools/cli"}},
 	{"node/tools/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/tools/cli"}},
 	{"node/http/server", []string{"ledger", "consensus", "governance", "js-apps"}},
@@ -76,7 +76,7 @@ var owners = map[string]string{
 	"github.com/smallstep/pkcs7":     "node/client/credential",
 	"github.com/youmark/pkcs8":       "node/client/credential",
 	"software.sslmate.com":           "node/client/credential",
-	"golang.org/x/term":              "node/tools/cli/shell",
+	"golang.org/x/term":              "node/tools/cli/cmdutil",
 	"github.com/prometheus":          "node/metrics",
 	// One wrapper for each part that is used of circl.
 	"github.com/cloudflare/circl/sign":          "ledger/mldsa",

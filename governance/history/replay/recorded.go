@@ -5,8 +5,8 @@ import (
 	"fmt"
 
 	"concordat/governance"
+	"concordat/governance/jwtkeys"
 	"concordat/governance/tables"
-	"concordat/js-apps/jwk"
 	"concordat/ledger"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
@@ -156,7 +156,7 @@ func (n *recorded) putService(service tables.ServiceInfo, status tables.ServiceS
 	return tables.Service.Put(n.tx, service)
 }
 
-// jwtTables passes the transaction to package jwk.
+// jwtTables passes the transaction to package jwtkeys.
 type jwtTables struct{ tx *kv.Tx }
 
 func (t jwtTables) Get(table, key string) ([]byte, bool) {
@@ -175,17 +175,17 @@ var (
 
 // SetJWTPublicSigningKeys implements api.NodeActions.
 func (n *recorded) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
-	changes, err := jwk.Import(issuer, jwks, jwtTables{n.tx})
+	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{n.tx})
 	return n.change(changes, err, errSetKeys)
 }
 
 // RemoveJWTPublicSigningKeys implements api.NodeActions.
 func (n *recorded) RemoveJWTPublicSigningKeys(issuer string) error {
-	changes, err := jwk.Remove(issuer, jwtTables{n.tx})
+	changes, err := jwtkeys.Remove(issuer, jwtTables{n.tx})
 	return n.change(changes, err, errRemoveKeys)
 }
 
-func (n *recorded) change(changes []jwk.Change, err, shown error) error {
+func (n *recorded) change(changes []jwtkeys.Change, err, shown error) error {
 	if err != nil {
 		return shown
 	}

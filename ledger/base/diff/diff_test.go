@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/plain"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/patch"
 )
@@ -19,7 +19,7 @@ func checkPair(t *testing.T, old, new string, maxLines, maxBytes int) {
 	fixture.Equal(t, patch.Apply(t, old, lines), new)
 	fixture.Equal(t, len(lines) == 0, old == new)
 	for _, line := range diff.Visible(lines) {
-		fixture.Equal(t, plain.Line(line), line, "all of it prints, in one line")
+		fixture.Equal(t, escape.Line(line), line, "all of it prints, in one line")
 	}
 	shown, omitted := diff.Shorten(lines, maxLines, maxBytes)
 	fixture.Alike(t, shown, lines[:len(lines)-omitted])

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 const (
@@ -19,7 +19,7 @@ const (
 const lineEnds = "\r\u2028\u2029"
 
 // Visible returns the lines of a difference as people are to see them, and leaves nothing out. Each
-// keeps its sign, and the rest is marked by plain.Exact. A run of blank lines is counted. Where a
+// keeps its sign, and the rest is marked by escape.Exact. A run of blank lines is counted. Where a
 // long line replaces another, a note says in which part they differ.
 func Visible(lines []string) []string {
 	out := []string{}
@@ -29,7 +29,7 @@ func Visible(lines []string) []string {
 			sign, text = text[:1], text[1:]
 		}
 		if n := blankRun(lines[i:], text); n > maxRepeats {
-			out = append(out, fmt.Sprintf("%s%s⟨%d blank lines⟩", sign, plain.Exact(text), n))
+			out = append(out, fmt.Sprintf("%s%s⟨%d blank lines⟩", sign, escape.Exact(text), n))
 			i += n - 1
 			continue
 		}
@@ -69,7 +69,7 @@ func appendRows(out []string, sign, text string) []string {
 		if i := strings.IndexAny(text, lineEnds); i >= 0 {
 			rest = strings.TrimLeft(text[i:], lineEnds)
 		}
-		if out = append(out, start+plain.Exact(text[:len(text)-len(rest)])); rest == "" {
+		if out = append(out, start+escape.Exact(text[:len(text)-len(rest)])); rest == "" {
 			return out
 		}
 		text = rest
@@ -101,8 +101,8 @@ func appendNote(out, before []string, new string) []string {
 	if len(old)+len(new) > 2*MaxWidth {
 		return out
 	}
-	return append(out, `\ between them was: `+plain.Exact(old),
-		`\ between them is:  `+plain.Exact(new))
+	return append(out, `\ between them was: `+escape.Exact(old),
+		`\ between them is:  `+escape.Exact(new))
 }
 
 // Shorten returns the first lines that fit both limits, and the number of the others. It never cuts

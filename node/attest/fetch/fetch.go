@@ -22,7 +22,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Limits.
@@ -254,7 +254,7 @@ func (f *Fetcher) kept(q question) *answer {
 // read returns the answer that is kept under a name, nil if there is none.
 func (f *Fetcher) read(name string) *answer {
 	var a answer
-	text, err := saved.File(f.place(name), 2*maxBody+saved.MaxText) // base64, and headers
+	text, err := textfile.File(f.place(name), 2*maxBody+textfile.MaxText) // base64, and headers
 	if err != nil || json.Unmarshal(text, &a) != nil || a.URL != name {
 		return nil
 	}

@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"os"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
 	"concordat/node/attest/device"
 	"concordat/node/attest/snp"
@@ -147,7 +147,7 @@ func (o *Options) file(what, name string) ([]byte, error) {
 		return nil, nil
 	}
 	path := os.Expand(name, o.Getenv)
-	text, err := saved.File(path, maxFile)
+	text, err := textfile.File(path, maxFile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w: name a file that this node can read", what, err)
 	}

@@ -9,7 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
 )
 
@@ -22,7 +22,7 @@ type keyFile struct{ key []byte }
 // NewSealer seals under the key in a file, which it makes if there is none. The boxes are not
 // protected from anybody who can read that file.
 func NewSealer(path string, random io.Reader) (*attest.KeySealer, error) {
-	key, err := saved.File(path, saved.MaxText)
+	key, err := textfile.File(path, textfile.MaxText)
 	if errors.Is(err, os.ErrNotExist) {
 		key, err = makeKey(path, random)
 	}
@@ -51,7 +51,7 @@ func makeKey(path string, random io.Reader) ([]byte, error) {
 		return nil, err
 	}
 	if err := os.Link(f.Name(), path); errors.Is(err, os.ErrExist) {
-		return saved.File(path, saved.MaxText) // another node of this machine was faster
+		return textfile.File(path, textfile.MaxText) // another node of this machine was faster
 	} else if err != nil {
 		return nil, err
 	}

@@ -6,7 +6,7 @@ import (
 	"net/url"
 	"strings"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/ledger/base/jsondoc"
 )
 
@@ -86,18 +86,18 @@ func parseDocument(body []byte) (*document, error) {
 // alone.
 func sameIssuer(named, published string) bool {
 	named, published = strings.TrimSuffix(named, "/"), strings.TrimSuffix(published, "/")
-	host, _ := jwk.Host(named)
+	host, _ := jwtkeys.Host(named)
 	if strings.HasSuffix(host, ".b2clogin.com") || strings.HasSuffix(host, ".ciamlogin.com") {
 		return strings.HasPrefix(published, "https://"+host+"/")
 	}
-	if named == published || !jwk.Entra(host) {
+	if named == published || !jwtkeys.Entra(host) {
 		return named == published
 	}
 	root := "https://" + host + "/"
 	tenant, version, _ := strings.Cut(strings.TrimPrefix(named, root), "/")
 	id, same, _ := strings.Cut(strings.TrimPrefix(published, root), "/")
 	return strings.HasPrefix(published, root) && version == same &&
-		(id == jwk.AnyTenant || !isID(tenant))
+		(id == jwtkeys.AnyTenant || !isID(tenant))
 }
 
 // isID reports whether a tenant is named by its id, a UUID.

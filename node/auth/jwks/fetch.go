@@ -11,8 +11,8 @@ import (
 	"net/url"
 	"time"
 
-	"concordat/js-apps/jwk"
-	"concordat/ledger/saved"
+	"concordat/governance/jwtkeys"
+	"concordat/ledger/base/textfile"
 )
 
 // Limits of the work and memory that an issuer can cost this node.
@@ -81,7 +81,7 @@ func fetch(ctx context.Context, client *http.Client, i Issuer) ([]byte, error) {
 	if err != nil || d.Issuer == "" {
 		return jwks, err
 	}
-	if jwks, err = jwk.WithIssuer(jwks, d.Issuer); err != nil {
+	if jwks, err = jwtkeys.WithIssuer(jwks, d.Issuer); err != nil {
 		return nil, fmt.Errorf("the key set at %s %w", place(d.JWKS), err)
 	}
 	return jwks, nil
@@ -135,7 +135,7 @@ func get(ctx context.Context, client *http.Client, at *url.URL, bundle string) (
 	if len(body) > MaxBody {
 		return nil, fmt.Errorf("the answer of %s is over the limit of %d bytes", place(at), MaxBody)
 	}
-	if body, err = saved.Text(body); err != nil { // a served file may have a byte-order mark
+	if body, err = textfile.Text(body); err != nil { // a served file may have a byte-order mark
 		return nil, fmt.Errorf("the answer of %s: %w", place(at), err)
 	}
 	return body, nil

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/ledger"
 )
 
@@ -147,7 +147,7 @@ func (r *Refresher) refresh(ctx context.Context, l Ledger, s source) {
 	jwks, err := r.cfg.Fetch(ctx, s.Issuer)
 	if err == nil {
 		var passed []string
-		jwks, passed, err = jwk.Usable(jwks)
+		jwks, passed, err = jwtkeys.Usable(jwks)
 		r.passOver(s.URL, passed)
 	}
 	if err == nil {

@@ -4,7 +4,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 )
 
 // Metrics counts refreshes of single issuers since this node started. While none is running,
@@ -49,7 +49,7 @@ func (r *Refresher) keep(list []source) {
 	kept, soon := make(map[string]Status, len(list)), make(map[string]*early, len(list))
 	for _, s := range list {
 		if soon[s.URL] = r.mu.early[s.URL]; soon[s.URL] == nil {
-			host, _ := jwk.Host(s.URL) // without a host it is never wanted
+			host, _ := jwtkeys.Host(s.URL) // without a host it is never wanted
 			soon[s.URL] = &early{host: host}
 		}
 		if was, ok := r.mu.status[s.URL]; ok {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/node/auth/jwt"
 	"concordat/node/http/frontend"
 )
@@ -49,7 +49,7 @@ func (w watched) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 // another name on the same host: tokens of Microsoft Entra name one tenant of many. Want does not
 // wait, and does nothing for issuers that members did not name.
 func (r *Refresher) Want(issuer string) {
-	host, ok := jwk.Host(issuer)
+	host, ok := jwtkeys.Host(issuer)
 	if !ok {
 		return
 	}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/ledger/keys"
 )
 
@@ -52,8 +52,8 @@ type Seen struct {
 
 // accepted is an accepted token with the key that verified it.
 type accepted struct {
-	token token   // only the parts that inForce needs
-	key   jwk.Key // its row is in Seen
+	token token       // only the parts that inForce needs
+	key   jwtkeys.Key // its row is in Seen
 	id    Identity
 }
 
@@ -62,7 +62,7 @@ const maxRow = 4 << 10
 
 // Authenticate checks the authorization header of a request; present is false when the request has
 // none. Exactly one of the results is nil. Without seen, nothing is remembered.
-func Authenticate(authorization string, present bool, tables jwk.Tables, now time.Time,
+func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now time.Time,
 	seen *Seen) (*Identity, *Failure) {
 	text, f := bearer(authorization, present)
 	if f != nil {
@@ -75,7 +75,7 @@ func Authenticate(authorization string, present bool, tables jwk.Tables, now tim
 	if f != nil {
 		return nil, f
 	}
-	list, err := jwk.Lookup(tables, t.kid)
+	list, err := jwtkeys.Lookup(tables, t.kid)
 	if err != nil {
 		return nil, internal("%v", err)
 	}
@@ -97,7 +97,7 @@ func Authenticate(authorization string, present bool, tables jwk.Tables, now tim
 
 // again accepts a known token if it is still valid. It returns nil otherwise, and the whole check
 // then gives the verdict and its reason.
-func (s *Seen) again(text string, tables jwk.Tables, now time.Time) *Identity {
+func (s *Seen) again(text string, tables jwtkeys.Tables, now time.Time) *Identity {
 	if s == nil {
 		return nil
 	}
@@ -105,7 +105,7 @@ func (s *Seen) again(text string, tables jwk.Tables, now time.Time) *Identity {
 	if !ok {
 		return nil
 	}
-	row, ok := tables.Get(jwk.KeysTable, a.token.kid)
+	row, ok := tables.Get(jwtkeys.KeysTable, a.token.kid)
 	if !ok || !bytes.Equal(row, a.key.Row) || a.token.inForce(a.key, now) != nil {
 		return nil
 	}
@@ -113,7 +113,7 @@ func (s *Seen) again(text string, tables jwk.Tables, now time.Time) *Identity {
 }
 
 // note remembers an accepted token, except under keys of the older tables, which are rare.
-func (s *Seen) note(text string, t *token, key jwk.Key, id Identity) {
+func (s *Seen) note(text string, t *token, key jwtkeys.Key, id Identity) {
 	if s == nil || key.Row == nil || len(key.Row) > maxRow {
 		return
 	}
@@ -137,7 +137,7 @@ func (id Identity) clone() *Identity {
 }
 
 // check applies one key in the recorded order: signature, nbf, exp, constraint.
-func (t *token) check(key jwk.Key, now time.Time) *Failure {
+func (t *token) check(key jwtkeys.Key, now time.Time) *Failure {
 	if err := verify(key.Public, t.signed, t.signature); err != nil {
 		return refuse("Signature verification failed")
 	}
@@ -148,7 +148,7 @@ func (t *token) check(key jwk.Key, now time.Time) *Failure {
 }
 
 // inForce checks what can change: the time, and the row of the key.
-func (t *token) inForce(key jwk.Key, now time.Time) *Failure {
+func (t *token) inForce(key jwtkeys.Key, now time.Time) *Failure {
 	unix := uint64(max(now.Unix(), 0))
 	if t.claims.hasNBF && unix < t.claims.nbf {
 		return refuse("Current time %d is before token's Not Before (nbf) claim optional(%d)",
@@ -186,13 +186,13 @@ func verify(pub crypto.PublicKey, signed string, signature []byte) error {
 // constraint, and a tid claim is refused: only Entra defines it, and it would look like a checked
 // tenant without being one.
 func (c claims) satisfy(constraint string) bool {
-	if host, ok := jwk.Host(constraint); !ok || !jwk.Entra(host) {
+	if host, ok := jwtkeys.Host(constraint); !ok || !jwtkeys.Entra(host) {
 		return c.tid == nil && c.iss == constraint
 	}
 	if c.tid == nil {
 		return false
 	}
-	if strings.Replace(constraint, jwk.AnyTenant, *c.tid, 1) != c.iss {
+	if strings.Replace(constraint, jwtkeys.AnyTenant, *c.tid, 1) != c.iss {
 		return false
 	}
 	tenant, ok := firstPathSegment(c.iss)

@@ -14,7 +14,7 @@ import (
 	"encoding/pem"
 	"testing"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/tests/fixture"
 )
 
@@ -24,7 +24,7 @@ import (
 func TestTheKeyChoosesTheAlgorithm(t *testing.T) {
 	rsaKey := fixture.Must(rsa.GenerateKey(rand.Reader, 2048))(t)
 	ecKey := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	store := tables{jwk.KeysTable: {
+	store := tables{jwtkeys.KeysTable: {
 		"rsa": entry(t, &rsaKey.PublicKey), "ec": entry(t, &ecKey.PublicKey),
 	}}
 	pkcs := func(text string) []byte { return sign(t, rsaKey, text, crypto.SHA256) }
@@ -96,7 +96,9 @@ func TestTheKeyChoosesTheAlgorithm(t *testing.T) {
 func entry(t *testing.T, pub any) []byte {
 	t.Helper()
 	spki := fixture.Must(x509.MarshalPKIXPublicKey(pub))(t)
-	return fixture.Must(jwk.MarshalEntries([]jwk.Entry{{PublicKey: spki, Issuer: "issuer"}}))(t)
+	return fixture.Must(jwtkeys.MarshalEntries([]jwtkeys.Entry{
+		{PublicKey: spki, Issuer: "issuer"},
+	}))(t)
 }
 
 func sign(t *testing.T, key crypto.Signer, text string, opts crypto.SignerOpts) []byte {
@@ -114,10 +116,10 @@ func TestSeveralIssuersWithOneKid(t *testing.T) {
 		return fixture.Must(x509.MarshalPKIXPublicKey(&k.PublicKey))(t)
 	}
 	one, two := "https://one.example", "https://two.example"
-	row := fixture.Must(jwk.MarshalEntries([]jwk.Entry{
+	row := fixture.Must(jwtkeys.MarshalEntries([]jwtkeys.Entry{
 		{PublicKey: public(other.key), Issuer: "other"}, {PublicKey: public(s.key), Issuer: "first", Constraint: &one}, {PublicKey: public(s.key), Issuer: "second", Constraint: &two},
 	}))(t)
-	store := tables{jwk.KeysTable: {"k": row}}
+	store := tables{jwtkeys.KeysTable: {"k": row}}
 	for iss, want := range map[string]string{
 		one: "first", two: "second",
 		"https://three.example": "Kid k failed issuer constraint validation https://two.example",

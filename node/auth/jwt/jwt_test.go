@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/tests/fixture"
 )
 
@@ -42,15 +42,15 @@ type action struct {
 func (t tables) apply(tt *testing.T, actions []action) {
 	tt.Helper()
 	for _, a := range actions {
-		var changes []jwk.Change
+		var changes []jwtkeys.Change
 		var err error
 		switch a.Name {
 		case "set_jwt_issuer", "set_jwt_public_signing_keys":
 			if a.Args.JWKS != nil {
-				changes, err = jwk.Import(a.Args.Issuer, a.Args.JWKS, t)
+				changes, err = jwtkeys.Import(a.Args.Issuer, a.Args.JWKS, t)
 			}
 		case "remove_jwt_issuer":
-			changes, err = jwk.Remove(a.Args.Issuer, t)
+			changes, err = jwtkeys.Remove(a.Args.Issuer, t)
 		}
 		if err != nil {
 			tt.Logf("%s: %v", a.Name, err)

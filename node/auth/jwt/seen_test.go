@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/tests/fixture"
 )
 
@@ -19,16 +19,16 @@ type world struct {
 }
 
 // row stores keys under the kid that all tokens here have.
-func (w world) row(t *testing.T, entries ...jwk.Entry) {
+func (w world) row(t *testing.T, entries ...jwtkeys.Entry) {
 	t.Helper()
-	b := fixture.Must(jwk.MarshalEntries(entries))(t)
-	w.store[jwk.KeysTable]["k"] = b
+	b := fixture.Must(jwtkeys.MarshalEntries(entries))(t)
+	w.store[jwtkeys.KeysTable]["k"] = b
 }
 
-func (s *signer) entry(t *testing.T, issuer string, constraint *string) jwk.Entry {
+func (s *signer) entry(t *testing.T, issuer string, constraint *string) jwtkeys.Entry {
 	t.Helper()
-	list := fixture.Must(jwk.ParseEntries(s.store[jwk.KeysTable]["k"]))(t)
-	return jwk.Entry{PublicKey: list[0].PublicKey, Issuer: issuer, Constraint: constraint}
+	list := fixture.Must(jwtkeys.ParseEntries(s.store[jwtkeys.KeysTable]["k"]))(t)
+	return jwtkeys.Entry{PublicKey: list[0].PublicKey, Issuer: issuer, Constraint: constraint}
 }
 
 // An accepted token is refused in the next request after its key, its issuer or its time has ended.
@@ -38,19 +38,19 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 	token := "Bearer " + a.token(t, goodHeader,
 		`{"iss":"https://i.example","exp":1900000000,"nbf":1700000000}`)
 	right, wrong := "https://i.example", "https://other.example"
-	start := func() world { return world{tables{jwk.KeysTable: {}}, testTime} }
+	start := func() world { return world{tables{jwtkeys.KeysTable: {}}, testTime} }
 	for name, c := range map[string]struct {
 		change func(*world)
 		want   string // "" is accepted
 	}{
 		"nothing":                {func(*world) {}, ""},
 		"another key":            {func(w *world) { w.row(t, b.entry(t, "i", nil)) }, forged},
-		"the key is gone":        {func(w *world) { delete(w.store[jwk.KeysTable], "k") }, "JWT signing key not found for kid k"},
+		"the key is gone":        {func(w *world) { delete(w.store[jwtkeys.KeysTable], "k") }, "JWT signing key not found for kid k"},
 		"the issuer has no keys": {func(w *world) { w.row(t) }, "JWT signing key not found for kid k"},
 		"one more key":           {func(w *world) { w.row(t, b.entry(t, "j", nil), a.entry(t, "i", nil)) }, ""},
 		"a constraint":           {func(w *world) { w.row(t, a.entry(t, "i", &wrong)) }, "Kid k failed issuer constraint validation " + wrong},
 		"one that it satisfies":  {func(w *world) { w.row(t, a.entry(t, "i", &right)) }, ""},
-		"an unreadable row":      {func(w *world) { w.store[jwk.KeysTable]["k"] = []byte("{") }, `jwt signing key "k": jwt key row: unexpected end of JSON input`},
+		"an unreadable row":      {func(w *world) { w.store[jwtkeys.KeysTable]["k"] = []byte("{") }, `jwt signing key "k": jwt key row: unexpected end of JSON input`},
 		"its end":                {func(w *world) { w.now = 1_900_000_000 }, "Current time 1900000000 is after token's Expiration Time (exp) claim 1900000000"},
 		"a clock set back":       {func(w *world) { w.now = 1 }, "Current time 1 is before token's Not Before (nbf) claim optional(1700000000)"},
 	} {
@@ -92,16 +92,16 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 		list = append(list, s.token(t, `{"alg":"ES256","kid":"k","crit":["b64"]}`,
 			goodPayload))
 	}
-	w, seen, accepted := world{tables{jwk.KeysTable: {}, jwk.LegacyKeyTable: {}}, testTime},
+	w, seen, accepted := world{tables{jwtkeys.KeysTable: {}, jwtkeys.LegacyKeyTable: {}}, testTime},
 		new(Seen), 0
 	for range 100 {
 		switch random.IntN(4) {
 		case 0:
 			w.now = testTime + random.Int64N(10)
 		case 1:
-			delete(w.store[jwk.KeysTable], "k")
+			delete(w.store[jwtkeys.KeysTable], "k")
 		default:
-			var entries []jwk.Entry
+			var entries []jwtkeys.Entry
 			for range random.IntN(3) {
 				entries = append(entries, signers[random.IntN(2)].entry(t,
 					"issuer", constraints[random.IntN(3)]))
@@ -113,7 +113,7 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 			got, reason := Authenticate("Bearer "+token, true, w.store, time.Unix(w.now, 0), seen)
 			if !reflect.DeepEqual(got, plain) || !reflect.DeepEqual(reason, why) {
 				t.Fatalf("%.40s at %d with %s: %v %v, without a memory %v %v", token, w.now,
-					w.store[jwk.KeysTable]["k"], got, reason, plain, why)
+					w.store[jwtkeys.KeysTable]["k"], got, reason, plain, why)
 			}
 			if got != nil {
 				accepted++
@@ -153,7 +153,7 @@ func TestOnlyAcceptedTokensAreRemembered(t *testing.T) {
 		if _, ok := seen.tokens.Get([]byte(c.token)); ok != c.remembered {
 			t.Errorf("%.60s: remembered %v", c.token, ok)
 		}
-		if want := (map[string]int{jwk.KeysTable: 3}); c.remembered &&
+		if want := (map[string]int{jwtkeys.KeysTable: 3}); c.remembered &&
 			!maps.Equal(store.reads, want) {
 			t.Errorf("three requests read %v, want %v", store.reads, want)
 		}
@@ -176,7 +176,7 @@ func TestTokensOfOneKeyShareItsRow(t *testing.T) {
 		remembered, _ := seen.tokens.Get([]byte(token))
 		rows[&remembered.key.Row[0]] = true
 	}
-	if len(rows) != 1 || rows[&a.store[jwk.KeysTable]["k"][0]] {
+	if len(rows) != 1 || rows[&a.store[jwtkeys.KeysTable]["k"][0]] {
 		t.Errorf("two tokens hold %d rows, want one that is the memory's own", len(rows))
 	}
 }

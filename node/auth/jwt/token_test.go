@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/js-apps/jwk"
+	"concordat/governance/jwtkeys"
 	"concordat/tests/fixture"
 )
 
@@ -32,10 +32,10 @@ func signerOn(t testing.TB, curve elliptic.Curve, constraint *string) *signer {
 	t.Helper()
 	key := fixture.Must(ecdsa.GenerateKey(curve, rand.Reader))(t)
 	spki := fixture.Must(x509.MarshalPKIXPublicKey(&key.PublicKey))(t)
-	row := fixture.Must(jwk.MarshalEntries([]jwk.Entry{{
+	row := fixture.Must(jwtkeys.MarshalEntries([]jwtkeys.Entry{{
 		PublicKey: spki, Issuer: "issuer", Constraint: constraint,
 	}}))(t)
-	return &signer{key, tables{jwk.KeysTable: {"k": row}}}
+	return &signer{key, tables{jwtkeys.KeysTable: {"k": row}}}
 }
 
 func (s *signer) token(t testing.TB, header, payload string) string {
@@ -241,7 +241,7 @@ func TestHeaderShapes(t *testing.T) {
 
 func TestBrokenRow(t *testing.T) {
 	s := newSigner(t)
-	s.store[jwk.KeysTable]["k"] = []byte("{")
+	s.store[jwtkeys.KeysTable]["k"] = []byte("{")
 	if status, _ := s.ask(t, goodHeader,
 		goodPayload); status != http.StatusInternalServerError {
 		t.Errorf("status %d", status)

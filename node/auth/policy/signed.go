@@ -5,8 +5,8 @@ import (
 	"net/http"
 	"time"
 
+	"concordat/governance/jwtkeys"
 	"concordat/governance/tables"
-	"concordat/js-apps/jwk"
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
@@ -58,7 +58,7 @@ func (bearer) Security() *frontend.SecurityScheme {
 // jwtTables reads the key tables in the request's transaction; a node without a ledger has none.
 type jwtTables struct{ tx *kv.Tx }
 
-// Get implements jwk.Tables.
+// Get implements jwtkeys.Tables.
 func (t jwtTables) Get(table, key string) ([]byte, bool) {
 	if t.tx == nil {
 		return nil, false
@@ -66,14 +66,14 @@ func (t jwtTables) Get(table, key string) ([]byte, bool) {
 	return t.tx.Map(table).Get([]byte(key))
 }
 
-// ForEach implements jwk.Tables.
+// ForEach implements jwtkeys.Tables.
 func (t jwtTables) ForEach(table string, f func(key string, value []byte) bool) {
 	if t.tx != nil {
 		t.tx.Map(table).ForEach(func(k, v []byte) bool { return f(string(k), v) })
 	}
 }
 
-var _ jwk.Tables = jwtTables{}
+var _ jwtkeys.Tables = jwtTables{}
 
 // UserCOSE admits requests whose body is a COSE_Sign1 by a registered user. The validity of the
 // user's certificate is not checked, as in CCF.

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // maxFile bounds a file with certificates and keys, in bytes.
@@ -45,7 +45,7 @@ const (
 // Cert returns all certificates of a file, and nothing else in it, as PEM. If the file also has a
 // private key, the certificate of that key comes first.
 func (r Reader) Cert(name string) ([]byte, error) {
-	b, err := saved.File(name, maxFile)
+	b, err := textfile.File(name, maxFile)
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (r Reader) Pair(whose, certFile, keyFile string) (cert, key []byte, err err
 }
 
 func (r Reader) open(name string, secrets bool) ([]*pem.Block, error) {
-	b, err := saved.File(name, maxFile)
+	b, err := textfile.File(name, maxFile)
 	if err != nil {
 		return nil, err
 	}

@@ -15,7 +15,7 @@ import (
 
 	"github.com/smallstep/pkcs7"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // blocksOf reads a file of any form as if it were PEM.
@@ -26,7 +26,7 @@ func blocksOf(b []byte) ([]*pem.Block, error) {
 	if label := labelOf(b); label != "" {
 		return plain([]*pem.Block{{Type: label, Bytes: b}})
 	}
-	text := saved.Loose(b) // the text around PEM may be in any encoding
+	text := textfile.Loose(b) // the text around PEM may be in any encoding
 	blocks := decode(text)
 	if len(blocks) == 0 {
 		blocks = decodeBent(text)

@@ -25,7 +25,7 @@ import (
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/metrics"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/node/upkeep"
 )
 

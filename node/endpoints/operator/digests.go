@@ -9,7 +9,7 @@ import (
 	"strings"
 	"sync"
 
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // digests computes digests of files and of their parts. Any client can ask for them with a few

@@ -15,7 +15,7 @@ import (
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // Operator features of an interface (docs/CCF_COMPATIBILITY.md).

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 )
 

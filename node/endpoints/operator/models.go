@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/sealed"
 	"concordat/node/http/frontend"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 )
 
 // ModelFiles has the sealed files of models.

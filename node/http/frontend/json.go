@@ -10,7 +10,7 @@ import (
 	"strings"
 
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/http/server"
 )
 
@@ -28,7 +28,7 @@ func (c *Context) Decode(v any) error {
 	if c.Req.Method == http.MethodGet || len(body) == 0 {
 		body = []byte("{}")
 	}
-	body = saved.Loose(body)
+	body = textfile.Loose(body)
 	if err := json.Unmarshal(body, v); err != nil {
 		return InvalidInput(body, err)
 	}

@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/recovery/public"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"
 )

@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
 	"concordat/ledger/receipt"
-	"concordat/ledger/saved"
 	"concordat/ledger/snapshot"
 )
 
@@ -129,7 +129,7 @@ func entry(dir string, at ledger.Seqno) (*ledger.Entry, error) {
 // checkSnapshot verifies a snapshot by its receipt, which must be by one of the services that wrote
 // the ledger. It returns the digest of the snapshot.
 func checkSnapshot(file string, n snapshot.Name, services []string) (ledger.Digest, error) {
-	b, err := saved.File(file, min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1))
+	b, err := textfile.File(file, min(ledger.MaxEntrySize+receipt.MaxReceipt, math.MaxInt-1))
 	if err != nil {
 		return ledger.Digest{}, err
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // maxKeysFile bounds a file of credentials.
@@ -36,11 +36,11 @@ func (k Keys) static() (*credentials.Credentials, error) {
 }
 
 func fileCredentials(name, profile string) (*credentials.Credentials, error) {
-	text, err := saved.File(name, maxKeysFile)
+	text, err := textfile.File(name, maxKeysFile)
 	if err != nil {
 		return nil, err
 	}
-	section, err := findProfile(saved.Loose(text), profile)
+	section, err := findProfile(textfile.Loose(text), profile)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", name, err)
 	}
@@ -58,7 +58,7 @@ func findProfile(text []byte, profile string) (*ini.Section, error) {
 	file, err := ini.Load(text)
 	if bad, ok := errors.AsType[ini.ErrDelimiterNotFound](err); ok {
 		return nil, fmt.Errorf("%s: want NAME = VALUE",
-			saved.Place(text, bytes.Index(text, []byte(bad.Line))))
+			textfile.Place(text, bytes.Index(text, []byte(bad.Line))))
 	}
 	if err != nil { // it would quote the line
 		return nil, errors.New("want a line [PROFILE], and lines NAME = VALUE after it")

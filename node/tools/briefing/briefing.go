@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"slices"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/node/client"
@@ -20,7 +20,7 @@ import (
 // page, and not for concurrent use.
 type Briefing struct {
 	service   *client.Client
-	directory *motion.Directory // nil until a proposal needs it
+	directory *action.Directory // nil until a proposal needs it
 }
 
 // New returns a briefing that has asked nothing yet.
@@ -28,9 +28,9 @@ func New(service *client.Client) *Briefing { return &Briefing{service: service} 
 
 // Steps describes the actions of a proposal, with the names of their members, users and nodes.
 // Where the service does not tell them, the ids stand alone.
-func (b *Briefing) Steps(ctx context.Context, text []byte) []motion.Step {
-	steps := motion.Read(text)
-	if !slices.ContainsFunc(steps, func(s motion.Step) bool { return s.NeedsDirectory() }) {
+func (b *Briefing) Steps(ctx context.Context, text []byte) []action.Step {
+	steps := action.Read(text)
+	if !slices.ContainsFunc(steps, func(s action.Step) bool { return s.NeedsDirectory() }) {
 		return steps
 	}
 	if b.directory == nil {
@@ -38,13 +38,13 @@ func (b *Briefing) Steps(ctx context.Context, text []byte) []motion.Step {
 		_ = s.read(ctx, b.service) // what could be read is used
 		b.directory = s.directory()
 	}
-	return motion.ReadWith(text, b.directory)
+	return action.ReadWith(text, b.directory)
 }
 
 // Opens reports whether a proposal opens a service, new or recovered.
 func Opens(text []byte) bool {
-	return slices.ContainsFunc(motion.Read(text), func(s motion.Step) bool {
-		return s.Name == motion.Opening
+	return slices.ContainsFunc(action.Read(text), func(s action.Step) bool {
+		return s.Name == action.Opening
 	})
 }
 
@@ -100,9 +100,9 @@ func (s *state) read(ctx context.Context, service *client.Client) error {
 	return cmp.Or(errs[:]...)
 }
 
-func (s *state) directory() *motion.Directory {
-	d := &motion.Directory{
-		Members: map[string]string{}, Users: map[string]string{}, Nodes: map[string]motion.Node{},
+func (s *state) directory() *action.Directory {
+	d := &action.Directory{
+		Members: map[string]string{}, Users: map[string]string{}, Nodes: map[string]action.Node{},
 	}
 	for _, m := range s.members {
 		d.Members[m.ID] = client.NameIn(m.Cert)
@@ -124,8 +124,8 @@ var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteTDX: "TDX",
 }
 
-func (n *node) described() motion.Node {
-	d := motion.Node{
+func (n *node) described() action.Node {
+	d := action.Node{
 		Operator: n.Operator, Platform: platforms[n.QuoteInfo.Format], Code: n.Code,
 		Trusted: n.Status == string(tables.NodeTrusted),
 	}

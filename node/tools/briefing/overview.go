@@ -7,11 +7,11 @@ import (
 	"fmt"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/constitution"
-	"concordat/governance/motion"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 )
 
@@ -19,7 +19,7 @@ import (
 type page struct{ strings.Builder }
 
 func (p *page) line(format string, args ...any) {
-	p.WriteString(plain.Line(fmt.Sprintf(format, args...)) + "\n")
+	p.WriteString(escape.Line(fmt.Sprintf(format, args...)) + "\n")
 }
 
 // Overview returns the lines that a member reads before it becomes active or votes to open the
@@ -61,7 +61,7 @@ func (p *page) members(s *state) {
 		if m.Status != string(tables.MemberActive) {
 			status = "not active yet"
 		}
-		p.line("  %s (id %s): %s, recovery role %s%s", motion.Label(client.NameIn(m.Cert)), m.ID,
+		p.line("  %s (id %s): %s, recovery role %s%s", action.Label(client.NameIn(m.Cert)), m.ID,
 			status, m.Role, withData(m.Data))
 	}
 	p.line("Recovery threshold: %d", s.info.Configuration.RecoveryThreshold)
@@ -75,7 +75,7 @@ func withData(data json.RawMessage) string {
 	return ", data " + b.String()
 }
 
-func (p *page) nodes(s *state, d *motion.Directory) {
+func (p *page) nodes(s *state, d *action.Directory) {
 	opening := s.info.Status == string(tables.ServiceOpening)
 	if opening {
 		p.line("Nodes (until the service is open, one that joins is trusted without a vote):")
@@ -117,9 +117,9 @@ func (p *page) decided(o *preview.Overview) {
 }
 
 // withoutOverview adds what nodes of earlier releases and of CCF can tell.
-func (p *page) withoutOverview(s *state, d *motion.Directory) {
+func (p *page) withoutOverview(s *state, d *action.Directory) {
 	for _, u := range s.users {
-		p.line("User %s%s", motion.Named(d.Users[u.ID], u.ID), withData(u.Data))
+		p.line("User %s%s", action.Named(d.Users[u.ID], u.ID), withData(u.Data))
 	}
 	if d.Kept != "" {
 		p.line("WARNING %s: This is a recovery. It keeps the transactions up to %s.",

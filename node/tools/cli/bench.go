@@ -17,16 +17,16 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/load"
 )
 
-type benchApp struct{ *shell.App }
+type benchApp struct{ *cmdutil.App }
 
 type benchFlags struct {
-	service     shell.Service
+	service     cmdutil.Service
 	cert, key   string // of the user
 	method      string
 	data        string
@@ -39,7 +39,7 @@ type benchFlags struct {
 	keys        int
 }
 
-func benchCommand(of *shell.App) *cobra.Command {
+func benchCommand(of *cmdutil.App) *cobra.Command {
 	var f benchFlags
 	c := &cobra.Command{
 		Use:   "bench PATH",
@@ -52,7 +52,7 @@ func benchCommand(of *shell.App) *cobra.Command {
 			"Writes are real: they stay on the ledger for good. Use a service made for it, like that of `concordat dev`.",
 		Example: "  concordat bench /app/log/private --user-cert user0_cert.pem --user-key user0_privk.pem --data '{\"id\":{n},\"msg\":\"hello\"}'\n" +
 			"  concordat bench /app/commit --rate 500 --duration 30s --output json",
-		Args: shell.ExactArgs(1, "the path to ask for"),
+		Args: cmdutil.ExactArgs(1, "the path to ask for"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return benchApp{of}.run(c.Context(), f, args[0])
 		},
@@ -86,21 +86,21 @@ const (
 func (f *benchFlags) check() error {
 	switch {
 	case f.connections < 1 || f.connections > mostConnections:
-		return shell.Usage("--connections %d: want 1 to %d", f.connections, mostConnections)
+		return cmdutil.Usage("--connections %d: want 1 to %d", f.connections, mostConnections)
 	case f.pipeline < 1 || f.pipeline > mostPipelined:
-		return shell.Usage("--pipeline %d: want 1 to %d", f.pipeline, mostPipelined)
+		return cmdutil.Usage("--pipeline %d: want 1 to %d", f.pipeline, mostPipelined)
 	case f.pipeline > 1 && f.rate != 0:
-		return shell.Usage("--rate and --pipeline exclude each other")
+		return cmdutil.Usage("--rate and --pipeline exclude each other")
 	case f.rate < 0:
-		return shell.Usage("--rate %g: want more than 0", f.rate)
+		return cmdutil.Usage("--rate %g: want more than 0", f.rate)
 	case f.duration <= 0:
-		return shell.Usage("--duration %s: want more than 0", f.duration)
+		return cmdutil.Usage("--duration %s: want more than 0", f.duration)
 	case f.keys < 1:
-		return shell.Usage("--keys %d: want more than 0", f.keys)
+		return cmdutil.Usage("--keys %d: want more than 0", f.keys)
 	case (f.cert == "") != (f.key == ""):
-		return shell.Usage("--user-cert and --user-key are needed together")
+		return cmdutil.Usage("--user-cert and --user-key are needed together")
 	case f.wait != "" && f.wait != "committed" && f.wait != "committed+receipt":
-		return shell.Usage("--wait %q: want committed or committed+receipt", f.wait)
+		return cmdutil.Usage("--wait %q: want committed or committed+receipt", f.wait)
 	}
 	return nil
 }
@@ -177,11 +177,11 @@ const maxBody = 64 << 20
 func (f *benchFlags) request(path string) (func(n int) []byte, error) {
 	u, err := url.ParseRequestURI(strings.ReplaceAll(path, "{n}", "0"))
 	if err != nil || u.IsAbs() || strings.ContainsAny(path, " \r\n") {
-		return nil, shell.Usage("the path %q: want one like /app/commit", path)
+		return nil, cmdutil.Usage("the path %q: want one like /app/commit", path)
 	}
 	body := []byte(f.data)
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
-		if body, err = saved.File(name, maxBody); err != nil {
+		if body, err = textfile.File(name, maxBody); err != nil {
 			return nil, fmt.Errorf("--data: %w", err)
 		}
 	}
@@ -200,7 +200,7 @@ func (f *benchFlags) request(path string) (func(n int) []byte, error) {
 		head += "x-concordat-wait: " + f.wait + "\r\n"
 	}
 	if strings.ContainsAny(method+f.contentType, "\r\n") {
-		return nil, shell.Usage("--method and --content-type must be a single line")
+		return nil, cmdutil.Usage("--method and --content-type must be a single line")
 	}
 	return func(n int) []byte {
 		number := fmt.Sprint(n % f.keys)
@@ -271,7 +271,7 @@ func (f *benchFlags) target() (*tls.Config, string, error) {
 	text, _, _ := strings.Cut(f.service.URL, ",")
 	u, err := url.Parse(text)
 	if err != nil || u.Scheme != "https" || u.Port() == "" {
-		return nil, "", shell.Usage("--url %q: want https://HOST:PORT", text)
+		return nil, "", cmdutil.Usage("--url %q: want https://HOST:PORT", text)
 	}
 	pem, err := f.service.Credentials.Cert(f.service.Cert)
 	if err != nil {

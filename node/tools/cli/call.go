@@ -15,10 +15,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // sandboxFolder has the certificates of the service that `concordat dev` runs here.
@@ -28,7 +28,7 @@ const sandboxFolder = "workspace/sandbox_common"
 const receiptLimit = 30 * time.Second
 
 type callFlags struct {
-	service               shell.Service
+	service               cmdutil.Service
 	as, cert, key, signer string
 	method, data          string
 	headers               []string
@@ -71,7 +71,7 @@ func (a *app) callCmd() *cobra.Command {
 		"wait until the transaction is committed")
 	c.Flags().StringVar(&f.receipt, "receipt", "",
 		"write the receipt of the transaction to this file")
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 // find looks for the certificate of the sandbox where no other is named or there.
@@ -97,7 +97,7 @@ type answer struct {
 	Body    string      `json:"body"`
 }
 
-// MadeID implements shell.Made.
+// MadeID implements cmdutil.Made.
 func (r *answer) MadeID() string { return r.TxID }
 
 func (a *app) call(ctx context.Context, f *callFlags, path string) error {
@@ -118,7 +118,7 @@ func (a *app) call(ctx context.Context, f *callFlags, path string) error {
 		return err
 	}
 	r := &answer{
-		Status: got.Status, TxID: shell.IDText(got.TxID()), Headers: got.Header,
+		Status: got.Status, TxID: cmdutil.IDText(got.TxID()), Headers: got.Header,
 		Body: string(got.Body),
 	}
 	failed := got.Err()
@@ -166,7 +166,7 @@ func (f *callFlags) connect(ctx context.Context) (*client.Client, error) {
 			f.key = f.beside(f.as + "_privk.pem")
 		}
 	}
-	by := shell.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
+	by := cmdutil.Signer{MemberCert: f.cert, MemberKey: f.key, Program: f.signer}
 	return by.Connect(ctx, &f.service, "caller")
 }
 
@@ -190,7 +190,7 @@ func (f *callFlags) request() (http.Header, []byte, error) {
 	var body []byte
 	if name, ok := strings.CutPrefix(f.data, "@"); ok {
 		var err error
-		if body, err = saved.File(name, maxBody); err != nil {
+		if body, err = textfile.File(name, maxBody); err != nil {
 			return nil, nil, fmt.Errorf("--data: %w", err)
 		}
 	} else if f.data != "" {
@@ -239,7 +239,7 @@ func (f *callFlags) keepReceipt(ctx context.Context, c *client.Client, of *clien
 	ctx, cancel := context.WithTimeout(ctx, receiptLimit)
 	defer cancel()
 	if err := c.WaitCommitted(ctx, id); err != nil {
-		return shell.NotReady(err)
+		return cmdutil.NotReady(err)
 	}
 	r, err := c.Receipt(ctx, id)
 	if err != nil {

@@ -16,34 +16,34 @@ import (
 	"concordat/node/tools/cli/attest"
 
 	"concordat/node/endpoints/native"
-	"concordat/node/tools/cli/browse"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
 	"concordat/node/tools/cli/model"
 	"concordat/node/tools/cli/operate"
-	"concordat/node/tools/cli/recover"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/recovery"
+	"concordat/node/tools/cli/web"
 	"concordat/node/tools/sandbox"
 )
 
-// Short names for parts of package shell.
+// Short names for parts of package cmdutil.
 const (
-	exitOK       = shell.ExitOK
-	exitError    = shell.ExitError
-	exitUsage    = shell.ExitUsage
-	exitNotReady = shell.ExitNotReady
-	exitRefused  = shell.ExitRefused
+	exitOK       = cmdutil.ExitOK
+	exitError    = cmdutil.ExitError
+	exitUsage    = cmdutil.ExitUsage
+	exitNotReady = cmdutil.ExitNotReady
+	exitRefused  = cmdutil.ExitRefused
 )
 
 var (
-	usage      = shell.Usage
-	refused    = shell.Refused
-	exactArgs  = shell.ExactArgs
-	atLeastOne = shell.AtLeastOne
-	atMostOne  = shell.AtMostOne
+	usage      = cmdutil.Usage
+	refused    = cmdutil.Refused
+	exactArgs  = cmdutil.ExactArgs
+	atLeastOne = cmdutil.AtLeastOne
+	atMostOne  = cmdutil.AtMostOne
 )
 
 // Stdio has the input and output of a command.
-type Stdio = shell.Stdio
+type Stdio = cmdutil.Stdio
 
 // Program is an executable with this command line: concordat itself, or an application in Go that
 // includes all of concordat.
@@ -63,14 +63,14 @@ const name = "concordat"
 
 // app is one call of the binary.
 type app struct {
-	*shell.App
+	*cmdutil.App
 	program Program
 	output  string // App.Output, once the command line was parsed
 	started bool   // the command line was parsed and the command runs
 }
 
 func newApp(std Stdio, env func(string) string) *app {
-	return &app{App: &shell.App{Stdio: std, Env: env}, program: Program{Name: name}}
+	return &app{App: &cmdutil.App{Stdio: std, Env: env}, program: Program{Name: name}}
 }
 
 // Commands returns the whole command line of concordat, for programs that describe it.
@@ -86,7 +86,7 @@ func Main(args []string, std Stdio, env func(string) string) int {
 // Main runs one command line and returns its exit code.
 func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	std = std.Escaped()
-	out := &shell.Sink{Writer: std.Out}
+	out := &cmdutil.Sink{Writer: std.Out}
 	std.Out = out
 	a := newApp(std, env)
 	a.program = p
@@ -104,10 +104,10 @@ func (p Program) Main(args []string, std Stdio, env func(string) string) int {
 	}
 	if !a.started { // errors of cobra itself are misuse of the command line
 		a.Output = askedOutput(args)
-		err = shell.Misused(err)
+		err = cmdutil.Misused(err)
 	}
 	if errors.Is(err, sandbox.ErrNotInTime) {
-		err = shell.NotReady(err)
+		err = cmdutil.NotReady(err)
 	}
 	return a.Fail(ran.CommandPath(), err)
 }
@@ -164,17 +164,18 @@ func (a *app) root() *cobra.Command {
 	root.PersistentFlags().StringVar(&a.Output,
 		"output", "text",
 		"how to print the result: text or json; id prints only the id of what was made")
-	shell.AddPassphrases(root)
+	cmdutil.AddPassphrases(root)
 	root.PersistentPreRunE = func(c *cobra.Command, _ []string) error {
 		a.started, a.output = true, a.Output
 		return a.CheckOutput(c)
 	}
 	root.AddCommand(
-		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), browse.Console(a.App),
-		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), browse.Explore(a.App),
-		a.receiptCmd(), snapshotCommand(a.App), recover.Backup(a.App), recover.Command(a.App),
+		a.nodeCmd(), a.devCmd(), a.keygenCmd(), gov.Command(a.App), web.Console(a.App),
+		a.appCmd(), model.Command(a.App), a.callCmd(), a.ledgerCmd(), web.Explore(a.App),
+		a.receiptCmd(), snapshotCommand(a.App), recovery.Backup(a.App), recovery.Command(a.App),
 		attest.Command(a.App), enclaveCommand(a.App), benchCommand(a.App), a.doctorCmd(),
-		operate.UpgradeCommand(a.App), recover.Follow(a.App), recover.Roots(a.App), a.versionCmd(),
+		operate.UpgradeCommand(a.App), recovery.Follow(a.App), recovery.Roots(a.App),
+		a.versionCmd(),
 	)
 	root.SetHelpCommand(helpCmd(root))
 	return root
@@ -182,7 +183,7 @@ func (a *app) root() *cobra.Command {
 
 // group returns a command that only has other commands.
 func (a *app) group(use, short, long, example string, commands ...*cobra.Command) *cobra.Command {
-	return shell.Group(cobra.Command{Use: use, Short: short, Long: long, Example: example},
+	return cmdutil.Group(cobra.Command{Use: use, Short: short, Long: long, Example: example},
 		commands...)
 }
 
@@ -194,10 +195,10 @@ func helpCmd(root *cobra.Command) *cobra.Command {
 		RunE: func(_ *cobra.Command, args []string) error {
 			c, rest, err := root.Find(args)
 			if err != nil {
-				return shell.Misused(err)
+				return cmdutil.Misused(err)
 			}
 			if len(rest) > 0 {
-				return shell.Misused(shell.UnknownCommand(c, rest[0]))
+				return cmdutil.Misused(cmdutil.UnknownCommand(c, rest[0]))
 			}
 			return c.Help()
 		},

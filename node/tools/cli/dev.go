@@ -18,7 +18,7 @@ import (
 	"concordat/js-apps/banking"
 	"concordat/js-apps/bundle"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/dev"
 	"concordat/node/tools/sandbox"
 )
@@ -55,9 +55,9 @@ func (a *app) devCmd() *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			switch {
 			case c.Flags().Changed("inspect"):
-				return a.inspect(c.Context(), f, shell.Credentials(c), args)
+				return a.inspect(c.Context(), f, cmdutil.Credentials(c), args)
 			case c.Flags().Changed("table"):
-				return a.table(c.Context(), f, shell.Credentials(c))
+				return a.table(c.Context(), f, cmdutil.Credentials(c))
 			}
 			return a.dev(c.Context(), f, args)
 		},
@@ -185,7 +185,7 @@ func (a *app) dev(ctx context.Context, f devFlags, args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, shell.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
 	defer stop()
 	started := time.Now()
 	l := dev.NewLive(a.Err, f.quiet, app.dir)
@@ -265,7 +265,7 @@ type served struct {
 func (a *app) printServing(s *sandbox.Sandbox, f devFlags, app devApp, took time.Duration,
 	page string) error {
 	common := filepath.Join(f.workspace, "sandbox_common")
-	word := shell.Word(common)
+	word := cmdutil.Word(common)
 	var nodes []served
 	for _, n := range s.Nodes() {
 		curl := fmt.Sprintf("curl --cacert %s/service_cert.pem %s/node/network", word, n.URL)

@@ -12,7 +12,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/dev"
 	"concordat/node/tools/sandbox"
 )
@@ -65,7 +65,7 @@ func (a *app) devJoin(ctx context.Context, f devJoinFlags) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(ctx, shell.EndSignals()...)
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
 	defer stop()
 	l := dev.NewLive(a.Err, false, "")
 	defer l.Close()
@@ -105,9 +105,9 @@ func (a *app) devJoin(ctx context.Context, f devJoinFlags) error {
 }
 
 func (a *app) printJoining(f devJoinFlags, j *sandbox.Joiner) error {
-	common := shell.Word(filepath.Join(f.workspace, "sandbox_common"))
+	common := cmdutil.Word(filepath.Join(f.workspace, "sandbox_common"))
 	propose := fmt.Sprintf("concordat gov propose %s --vote --url %s --service-cert %s/service_cert.pem --member-cert %s/member0_cert.pem --member-key %s/member0_privk.pem",
-		shell.Word(j.Proposal), j.Via, common, common, common)
+		cmdutil.Word(j.Proposal), j.Via, common, common, common)
 	result := map[string]any{
 		"url": j.URL, "pid": j.PID(), "node_id": j.ID, "proposal": j.Proposal, "propose": propose,
 	}

@@ -16,13 +16,13 @@ import (
 
 	"concordat/node/attest/device"
 	"concordat/node/outputs"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
-type enclaveApp struct{ *shell.App }
+type enclaveApp struct{ *cmdutil.App }
 
-func enclaveCommand(of *shell.App) *cobra.Command {
-	return shell.Group(cobra.Command{
+func enclaveCommand(of *cmdutil.App) *cobra.Command {
+	return cmdutil.Group(cobra.Command{
 		Use: "enclave", Short: "Build and stop a node for Intel SGX",
 		Example: "  concordat enclave lint enclave.json",
 	}, enclaveApp{of}.lintCmd(), enclaveApp{of}.stopCmd())
@@ -47,7 +47,7 @@ func (a enclaveApp) lintCmd() *cobra.Command {
 			"that would let the host in, and those that are wrong for a node: memory, threads, the folder of the ledger. `make\n" +
 			"enclave` runs this check first. Exit code 4 means errors; with warnings alone it is 0.",
 		Example: "  concordat enclave lint enclave.json\n  concordat enclave lint enclave.json --large-heap --output json",
-		Args:    shell.ExactArgs(1, "the manifest"),
+		Args:    cmdutil.ExactArgs(1, "the manifest"),
 		RunE:    func(_ *cobra.Command, args []string) error { return a.lint(args[0], build) },
 	}
 	c.Flags().BoolVar(&build.LargeHeap, "large-heap", false,
@@ -62,7 +62,7 @@ func (a enclaveApp) lint(name string, build device.Build) error {
 	}
 	m, err := device.Parse(text)
 	if err != nil {
-		return shell.Refused(fmt.Errorf("%s: %w", name, err))
+		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	out := lintResult{
 		Valid: true, Memory: m.EPC(), Findings: append([]device.Finding{},
@@ -83,7 +83,7 @@ func (a enclaveApp) lint(name string, build device.Build) error {
 		return err
 	}
 	if !out.Valid {
-		return shell.Refused(errManifest)
+		return cmdutil.Refused(errManifest)
 	}
 	return nil
 }
@@ -97,7 +97,7 @@ func (a enclaveApp) stopCmd() *cobra.Command {
 			"file is gone. This command removes the file and waits, for systemd's ExecStop and a pod's preStop. If no node\n" +
 			"has the file, there is nothing to stop.",
 		Example: "  concordat enclave stop node/node.pid",
-		Args:    shell.ExactArgs(1, "the node's PID file"),
+		Args:    cmdutil.ExactArgs(1, "the node's PID file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), timeout)
 			defer cancel()

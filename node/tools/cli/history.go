@@ -17,12 +17,12 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/audit"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
-	"concordat/ledger/plain"
 	"concordat/node/attest"
 	"concordat/node/client/credential"
 	"concordat/node/cluster"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // Errors printed after the history, which tell where to look.
@@ -244,9 +244,9 @@ func (h *historian) write(w io.Writer, s *shownEvent) {
 // member returns a name, which nothing proves, and enough of the id, which counts.
 func (h *historian) member(id string) string {
 	if name := h.names[id]; name != "" {
-		return name + " (" + shell.Short(id) + ")"
+		return name + " (" + cmdutil.Short(id) + ")"
 	}
-	return shell.Short(id)
+	return cmdutil.Short(id)
 }
 
 // event prints an event: the heading, and one line for each detail.
@@ -266,7 +266,7 @@ func (h *historian) event(w io.Writer, ev *history.Event) {
 		detail("%d. %s", i+1, action)
 	}
 	if ev.Ballot != "" && ev.Vote == "" && len(ev.Ballot) <= maxBallot {
-		detail("script: %s", plain.Line(ev.Ballot))
+		detail("script: %s", escape.Line(ev.Ballot))
 	}
 	if ev.State != "" && ev.State != "Open" {
 		detail("%s", ev.State+h.votes(ev))
@@ -275,7 +275,7 @@ func (h *historian) event(w io.Writer, ev *history.Event) {
 		}
 	}
 	for _, id := range ev.Dropped {
-		detail("proposal %s is dropped", shell.Short(id))
+		detail("proposal %s is dropped", cmdutil.Short(id))
 	}
 	for _, list := range []struct {
 		lines []string

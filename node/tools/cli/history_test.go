@@ -9,7 +9,7 @@ import (
 	"testing"
 
 	"concordat/governance/history"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -93,7 +93,7 @@ func TestShowGovernanceOfOldReleases(t *testing.T) {
 // request.
 func TestUnprovenDecisions(t *testing.T) {
 	h := &historian{sum: historySummary{Summary: history.Summary{Unproven: 1}}}
-	if err := h.verdict(nil); !errors.Is(err, errUnproven) || shell.CodeOf(err) != exitRefused {
+	if err := h.verdict(nil); !errors.Is(err, errUnproven) || cmdutil.CodeOf(err) != exitRefused {
 		t.Errorf("%v", err)
 	}
 	h.flags.unproven = true

@@ -12,10 +12,10 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
-	"concordat/ledger/plain"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/dev"
 	"concordat/node/tools/dev/sourcemap"
 )
@@ -123,7 +123,7 @@ func (a *app) table(ctx context.Context, f devFlags, keys credential.Reader) err
 	}
 	return a.print(rows, func(w io.Writer) {
 		for _, r := range rows {
-			fmt.Fprintf(w, "%s = %s\n", plain.Line(r.Key), plain.Line(r.Value))
+			fmt.Fprintf(w, "%s = %s\n", escape.Line(r.Key), escape.Line(r.Value))
 		}
 	})
 }
@@ -197,7 +197,7 @@ func patiently(ctx context.Context, o dev.Options, ledgers [][]string,
 			return nil, last
 		}
 		if time.Now().After(end) {
-			return nil, shell.NotReady(last)
+			return nil, cmdutil.NotReady(last)
 		}
 		select {
 		case <-ctx.Done():

@@ -13,7 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger/keys"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // identityDays is the validity of a certificate made by keygen.
@@ -48,7 +48,7 @@ func (a *app) keygenCmd() *cobra.Command {
 		"identity curve: secp256r1, secp384r1 or secp521r1")
 	c.Flags().BoolVar(&f.encryption, "enc-key", false,
 		"also make an encryption pair for a recovery share")
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 type keygenResult struct {
@@ -56,7 +56,7 @@ type keygenResult struct {
 	Files []string `json:"files"`
 }
 
-// MadeID implements shell.Made.
+// MadeID implements cmdutil.Made.
 func (r keygenResult) MadeID() string { return r.ID }
 
 func (a *app) keygen(f keygenFlags) error {

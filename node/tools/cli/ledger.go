@@ -17,12 +17,12 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/chunk"
 	"concordat/ledger/keys"
-	"concordat/ledger/plain"
 	"concordat/node/client/credential"
 	"concordat/node/tools/cli/attest"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 func (a *app) ledgerCmd() *cobra.Command {
@@ -78,7 +78,7 @@ func (a *app) ledgerShowCmd() *cobra.Command {
 			if f.governance {
 				return a.showGovernance(c.Context(), f, args)
 			}
-			err := a.showLedger(f, shell.Credentials(c), args)
+			err := a.showLedger(f, cmdutil.Credentials(c), args)
 			if f.transaction != "" && err != nil && damaged(err) {
 				err = refused(fmt.Errorf("%s was altered, or an entry near it: %w",
 					f.transaction, err))
@@ -248,7 +248,7 @@ func (l *entryList) put(v any, text func(io.Writer)) error {
 	if err := e.Encode(v); err != nil {
 		return err
 	}
-	_, err := l.w.Write(plain.JSON(line.Bytes()))
+	_, err := l.w.Write(escape.JSON(line.Bytes()))
 	return err
 }
 
@@ -411,7 +411,7 @@ func (s *shownEntry) write(w io.Writer) {
 		fmt.Fprintf(w, "           %s\n", s.says)
 	}
 	for _, t := range s.Tables {
-		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", plain.Line(t.Name),
+		fmt.Fprintf(w, "           %s: %d writes, %d removes\n", escape.Line(t.Name),
 			t.Writes, t.Removes)
 		for _, line := range t.changed {
 			fmt.Fprintf(w, "             %s\n", line)
@@ -420,10 +420,10 @@ func (s *shownEntry) write(w io.Writer) {
 			continue
 		}
 		for _, k := range slices.Sorted(maps.Keys(t.Rows)) {
-			fmt.Fprintf(w, "             %s = %s\n", plain.Line(k), plain.Line(t.Rows[k]))
+			fmt.Fprintf(w, "             %s = %s\n", escape.Line(k), escape.Line(t.Rows[k]))
 		}
 		for _, k := range t.Removed {
-			fmt.Fprintf(w, "             %s is removed\n", plain.Line(k))
+			fmt.Fprintf(w, "             %s is removed\n", escape.Line(k))
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 
 	"concordat/node/config"
 	"concordat/node/run"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/operate"
-	"concordat/node/tools/cli/shell"
 )
 
 func (a *app) nodeCmd() *cobra.Command {
@@ -43,7 +43,7 @@ func (a *app) nodeCmd() *cobra.Command {
 func (a *app) process() *run.Process {
 	return &run.Process{
 		Name: a.program.Name, App: a.program.App, Getenv: a.Env,
-		Stdout: a.Out, Stderr: shell.Unescaped(a.Err),
+		Stdout: a.Out, Stderr: cmdutil.Unescaped(a.Err),
 		Devices: a.program.Devices, Kernel: a.program.Kernel, Verifiers: a.program.Verifiers,
 	}
 }

@@ -14,7 +14,7 @@ import (
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // proof is an audit of the ledger whose entries are printed.
@@ -137,7 +137,7 @@ func (p *proof) verdict(transaction string) error {
 	case severe[p.worst] >= severe[audit.Unknown]:
 		return refused(errNotProven)
 	case p.worst == audit.Unsigned && transaction != "":
-		return shell.NotReady(fmt.Errorf("%s %w", transaction, errNotSigned))
+		return cmdutil.NotReady(fmt.Errorf("%s %w", transaction, errNotSigned))
 	}
 	return nil
 }

@@ -15,11 +15,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/cosign"
 	"concordat/ledger/mldsa"
-	"concordat/ledger/plain"
 	"concordat/ledger/receipt"
-	"concordat/ledger/saved"
 	"concordat/node/client/credential"
 )
 
@@ -138,7 +138,7 @@ type receiptVerifier func(text []byte, o receipt.Options) (*receipt.Verdict, err
 
 // trustAnchor reads the service's certificate, or else its keys.
 func trustAnchor(name string) (receiptVerifier, error) {
-	content, err := saved.File(name, receipt.MaxKeySet)
+	content, err := textfile.File(name, receipt.MaxKeySet)
 	if err != nil {
 		return nil, err
 	}
@@ -200,7 +200,7 @@ func (a *app) verifyReceipt(f receiptFlags, name string) error {
 	if !v.Claims.IsZero() {
 		out.Claims = v.Claims.Hex()
 	}
-	return a.print(out, func(w io.Writer) { out.write(w, plain.Line(name)) })
+	return a.print(out, func(w io.Writer) { out.write(w, escape.Line(name)) })
 }
 
 // verify checks a receipt, and the claims if a file has them. Editors add line ends and other bytes
@@ -229,7 +229,7 @@ func (f *receiptFlags) verify(text []byte, service receiptVerifier,
 		return v, "", err
 	}
 	var first error
-	for reading, how := range saved.Readings(claims) {
+	for reading, how := range textfile.Readings(claims) {
 		o.Claims = append([]byte{}, reading...) // not nil, which would check nothing
 		v, err := service(text, o)
 		if err == nil {
@@ -330,11 +330,11 @@ func (a *app) receiptAnchorsCmd() *cobra.Command {
 }
 
 func readAnchors(name string) (*cosign.Anchors, error) {
-	text, err := saved.File(name, cosign.MaxAnchors)
+	text, err := textfile.File(name, cosign.MaxAnchors)
 	if err != nil {
 		return nil, fmt.Errorf("the anchors: %w: take them from GET /node/service/anchors of a service that you trust, and name them with --anchors", err)
 	}
-	if text, err = saved.JSON(text); err != nil {
+	if text, err = textfile.JSON(text); err != nil {
 		return nil, refused(fmt.Errorf("%s: %w", name, err))
 	}
 	anchors, err := cosign.ParseAnchors(text)

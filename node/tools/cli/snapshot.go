@@ -14,20 +14,20 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/chunk"
-	"concordat/ledger/plain"
 	"concordat/ledger/receipt"
-	"concordat/ledger/saved"
 	"concordat/ledger/secret"
 	"concordat/ledger/snapshot"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
-type snapshotApp struct{ *shell.App }
+type snapshotApp struct{ *cmdutil.App }
 
-func snapshotCommand(of *shell.App) *cobra.Command {
-	return shell.Group(cobra.Command{
+func snapshotCommand(of *cmdutil.App) *cobra.Command {
+	return cmdutil.Group(cobra.Command{
 		Use: "snapshot", Short: "Check snapshots, offline",
 		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem",
 	}, snapshotApp{of}.verifyCmd())
@@ -51,7 +51,7 @@ func (a snapshotApp) verifyCmd() *cobra.Command {
 			"Exit code 4 means that a file proves nothing.",
 		Example: "  concordat snapshot verify snapshots/snapshot_60_61.committed --service-cert service_cert.pem\n" +
 			"  concordat snapshot verify snapshots/*.committed --output json",
-		Args: shell.AtLeastOne("the snapshot's file"),
+		Args: cmdutil.AtLeastOne("the snapshot's file"),
 		RunE: func(_ *cobra.Command, args []string) error { return a.verify(f, args) },
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "service_cert.pem",
@@ -130,7 +130,7 @@ func (a snapshotApp) verify(f snapshotFlags, names []string) error {
 		return err
 	}
 	if bad > 0 {
-		return shell.Refused(fmt.Errorf("%d of %d snapshots prove nothing", bad, len(names)))
+		return cmdutil.Refused(fmt.Errorf("%d of %d snapshots prove nothing", bad, len(names)))
 	}
 	return nil
 }
@@ -139,13 +139,13 @@ func (f *snapshotFlags) key() (*secret.Secret, error) {
 	if f.secret == "" {
 		return nil, nil
 	}
-	text, err := saved.File(f.secret, maxSecretFile)
+	text, err := textfile.File(f.secret, maxSecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("--ledger-secret: %w", err)
 	}
-	b, err := hex.DecodeString(string(bytes.TrimSpace(saved.Loose(text))))
+	b, err := hex.DecodeString(string(bytes.TrimSpace(textfile.Loose(text))))
 	if err != nil || len(b) != secret.Size {
-		return nil, shell.Usage("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
+		return nil, cmdutil.Usage("--ledger-secret: want a file with %d hex digits", 2*secret.Size)
 	}
 	return secret.FromBytes(b)
 }
@@ -172,7 +172,7 @@ func (v *snapshotVerifier) check(path string) (snapshotReport, error) {
 		r.Reason = fmt.Sprintf("%d bytes are more than any snapshot has", info.Size())
 		return r, nil
 	}
-	b, err := saved.File(path, snapshot.MaxFile)
+	b, err := textfile.File(path, snapshot.MaxFile)
 	if err != nil {
 		return r, err
 	}
@@ -216,10 +216,10 @@ func (v *snapshotVerifier) look(r *snapshotReport, b []byte) error {
 
 func (r *snapshotReport) write(w io.Writer) {
 	if !r.Valid {
-		fmt.Fprintf(w, "%s is not valid: %s\n", plain.Line(r.File), plain.Line(r.Reason))
+		fmt.Fprintf(w, "%s is not valid: %s\n", escape.Line(r.File), escape.Line(r.Reason))
 		return
 	}
-	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", plain.Line(r.File),
+	fmt.Fprintf(w, "%s is valid: the state at %d.%d, proven by %s\n", escape.Line(r.File),
 		r.View, r.Seqno, r.Evidence)
 	fmt.Fprintf(w, "  digest    %s\n  signed by %s\n  public    %d tables, %d keys\n", r.Digest,
 		r.SignedBy, r.Public.Tables, r.Public.Keys)

@@ -10,9 +10,9 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 type verifyFlags struct {
@@ -41,7 +41,7 @@ func (a *app) ledgerVerifyCmd() *cobra.Command {
 			"  concordat ledger verify ledger --recovery-key member0_enc_privk.pem --recovery-key member1_enc_privk.pem",
 		Args: atLeastOne("the ledger's directories"),
 		RunE: func(c *cobra.Command, args []string) error {
-			return a.verifyLedger(f, shell.Credentials(c), args)
+			return a.verifyLedger(f, cmdutil.Credentials(c), args)
 		},
 	}
 	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
@@ -267,11 +267,11 @@ func findingsOf(r *audit.Report) []auditFinding {
 }
 
 func (x *auditFinding) write(w io.Writer) {
-	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, plain.Line(x.File), x.Offset)
+	fmt.Fprintf(w, "%s: %s, offset %d", x.Severity, escape.Line(x.File), x.Offset)
 	if x.TxID != "" {
 		fmt.Fprintf(w, " (entry %s)", x.TxID)
 	}
-	fmt.Fprintf(w, ": %s\n", plain.Line(x.Text))
+	fmt.Fprintf(w, ": %s\n", escape.Line(x.Text))
 }
 
 // folded is how many consequences of a cause are printed.
@@ -331,7 +331,7 @@ func (r *auditResult) write(w io.Writer) {
 		word, r.Entries, r.Files, r.First, r.Last, r.Signatures, r.COSESignatures)
 	r.writeVerdicts(w)
 	if r.EndsEarly != "" {
-		fmt.Fprintf(w, "  ends early: %s\n", plain.Line(r.EndsEarly))
+		fmt.Fprintf(w, "  ends early: %s\n", escape.Line(r.EndsEarly))
 	}
 	fmt.Fprintf(w, "  last signed %s, root %s\n", r.LastSigned, r.Root)
 	r.writeParts(w)

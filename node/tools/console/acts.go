@@ -9,18 +9,18 @@ import (
 	"time"
 
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/cose"
-	"concordat/ledger/plain"
 	"concordat/node/client"
-	"concordat/node/pages"
 	"concordat/node/tools/briefing"
+	"concordat/node/tools/webui"
 )
 
 var errNoMember = errors.New("no member is known here: start `concordat console` with --member-cert, and --member-key or --signer")
 
 // signs is a call that needs a signature. If a person has to bring it, the page gets the request
 // instead of an answer.
-func (c *Console) signs(call pages.Call) pages.Call {
+func (c *Console) signs(call webui.Call) webui.Call {
 	return func(ctx context.Context, args json.RawMessage) (any, error) {
 		if c.Member == nil {
 			return nil, errNoMember
@@ -74,7 +74,7 @@ func (c *Console) errand(p *pending) (*errand, error) {
 // sign and send it.
 func (c *Console) sign(ctx context.Context, what string, do func() error) error {
 	if c.Signing != nil {
-		if err := c.Signing(ctx, plain.Line(what)); err != nil {
+		if err := c.Signing(ctx, escape.Line(what)); err != nil {
 			return err
 		}
 	}

@@ -5,7 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/js-apps/bundle"
 	"concordat/node/tools/briefing"
 )
@@ -21,7 +21,7 @@ type filled struct {
 type composed struct {
 	Text   string        `json:"text"`
 	Digest string        `json:"digest"`
-	Steps  []motion.Step `json:"steps"`
+	Steps  []action.Step `json:"steps"`
 	// Summary describes the service that the proposal would open; "" if it opens none.
 	Summary string `json:"summary"`
 }
@@ -51,7 +51,7 @@ func (c *Console) compose(ctx context.Context, forms []filled) (*composed, error
 
 // args reads the values as the command line does, and checks them.
 func (f *filled) args() (map[string]any, error) {
-	a := motion.Find(f.Name)
+	a := action.Find(f.Name)
 	if a == nil {
 		return nil, fmt.Errorf("there is no action %q", f.Name)
 	}
@@ -81,8 +81,8 @@ func (f *filled) args() (map[string]any, error) {
 }
 
 // read reads one value. An application is named by its folder on this machine.
-func read(f *motion.Field, text string) (any, error) {
-	if f.Kind != motion.Application {
+func read(f *action.Field, text string) (any, error) {
+	if f.Kind != action.Application {
 		return f.Parse(text)
 	}
 	app, err := bundle.Build(text)

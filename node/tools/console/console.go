@@ -12,8 +12,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/pages"
 	"concordat/node/tools/follow"
+	"concordat/node/tools/webui"
 )
 
 //go:embed web
@@ -47,9 +47,9 @@ type Console struct {
 	waiting atomic.Pointer[pending]
 }
 
-// Calls returns the table for package pages.
-func (c *Console) Calls() map[string]pages.Call {
-	return map[string]pages.Call{
+// Calls returns the table for package webui.
+func (c *Console) Calls() map[string]webui.Call {
+	return map[string]webui.Call{
 		"service":   bare(c.service),
 		"proposals": bare(c.proposals),
 		"proposal":  with(c.proposal),
@@ -70,12 +70,12 @@ func (c *Console) Calls() map[string]pages.Call {
 }
 
 // bare is a call without arguments.
-func bare[R any](f func(context.Context) (R, error)) pages.Call {
+func bare[R any](f func(context.Context) (R, error)) webui.Call {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) { return f(ctx) }
 }
 
 // with is a call with arguments of a fixed form.
-func with[A, R any](f func(context.Context, A) (R, error)) pages.Call {
+func with[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
 		if err := json.Unmarshal(text, &args); err != nil {

@@ -5,9 +5,9 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/review"
@@ -18,7 +18,7 @@ type line struct {
 	ID       string        `json:"id"`
 	State    string        `json:"state"`
 	Proposer *person       `json:"proposer"`
-	Steps    []motion.Step `json:"steps"`
+	Steps    []action.Step `json:"steps"`
 	Ballots  int           `json:"ballots"`
 	// Mine is how this member voted; "" for not yet.
 	Mine string `json:"mine"`
@@ -170,7 +170,7 @@ func (c *Console) decides(p *client.Preview) string {
 
 // commands do the same as the buttons of a proposal.
 func (c *Console) commands(id string) map[string]string {
-	id = plain.Word(id) // a node wrote it
+	id = escape.Word(id) // a node wrote it
 	return map[string]string{
 		"yes":      "concordat gov vote " + id + c.Place + c.Signer,
 		"no":       "concordat gov vote " + id + " --no" + c.Place + c.Signer,
@@ -180,6 +180,6 @@ func (c *Console) commands(id string) map[string]string {
 }
 
 // actions are the forms of new proposals.
-func (c *Console) actions(context.Context) ([]motion.Action, error) {
-	return motion.Actions(), nil
+func (c *Console) actions(context.Context) ([]action.Action, error) {
+	return action.Actions(), nil
 }

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
 	"concordat/node/tools/review"
@@ -43,7 +43,7 @@ func (d *doubts) take(p *client.Preview) {
 	for _, t := range p.Changes {
 		for i := range t.Rows {
 			row := &t.Rows[i]
-			row.Key, row.Lines = plain.Exact(row.Key), diff.Visible(row.Lines)
+			row.Key, row.Lines = escape.Exact(row.Key), diff.Visible(row.Lines)
 		}
 	}
 }
@@ -77,11 +77,11 @@ func untried(why error) string {
 func listing(text string) string { return strings.Join(diff.Listing(text), "\n") }
 
 // arguments returns what neither the steps of a proposal nor the rows of its preview show.
-func arguments(of *client.Dossier, steps []motion.Step) []review.Argument {
+func arguments(of *client.Dossier, steps []action.Step) []review.Argument {
 	list := []review.Argument{}
 	for _, a := range review.Arguments(of.Text, steps) {
 		if !a.InDiff || of.Preview == nil {
-			a.Name, a.Text = plain.Exact(a.Name), listing(a.Text)
+			a.Name, a.Text = escape.Exact(a.Name), listing(a.Text)
 			list = append(list, a)
 		}
 	}

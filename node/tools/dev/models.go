@@ -12,7 +12,7 @@ import (
 	"strings"
 
 	"concordat/js-apps/onnx/pack"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // Consortium votes models in and out.
@@ -66,7 +66,7 @@ func (m *Models) Look(ctx context.Context) {
 			continue
 		}
 		if err := m.update(ctx, name); err != nil && ctx.Err() == nil {
-			m.remark("model %s is not changed: %s", plain.Line(name), plain.Line(err.Error()))
+			m.remark("model %s is not changed: %s", escape.Line(name), escape.Line(err.Error()))
 		}
 	}
 	m.handled = m.seen

@@ -18,10 +18,10 @@ import (
 	"slices"
 	"strings"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/client"
-	"concordat/node/pages"
+	"concordat/node/tools/webui"
 )
 
 //go:embed web
@@ -47,11 +47,11 @@ func (p *Page) Serve(ctx context.Context) (address string, err error) {
 	if err != nil {
 		return "", err
 	}
-	var s *pages.Server
-	o := pages.Options{Files: files, Calls: p.calls(), Notice: func(text string) {
+	var s *webui.Server
+	o := webui.Options{Files: files, Calls: p.calls(), Notice: func(text string) {
 		p.Live.printer.Remark("%s:\n  %s", text, s.Address())
 	}}
-	if s, err = pages.Listen(o); err != nil {
+	if s, err = webui.Listen(o); err != nil {
 		return "", err
 	}
 	go func() { // ends with the context
@@ -62,8 +62,8 @@ func (p *Page) Serve(ctx context.Context) (address string, err error) {
 	return s.Address(), nil
 }
 
-func (p *Page) calls() map[string]pages.Call {
-	return map[string]pages.Call{
+func (p *Page) calls() map[string]webui.Call {
+	return map[string]webui.Call{
 		"service":   call(p.service),
 		"endpoints": call(p.endpoints),
 		"send":      call(p.send),
@@ -74,7 +74,7 @@ func (p *Page) calls() map[string]pages.Call {
 }
 
 // call reads the arguments of a method.
-func call[A, R any](f func(context.Context, A) (R, error)) pages.Call {
+func call[A, R any](f func(context.Context, A) (R, error)) webui.Call {
 	return func(ctx context.Context, text json.RawMessage) (any, error) {
 		var args A
 		if len(text) > 0 {
@@ -116,7 +116,7 @@ func (p *Page) service(context.Context, struct{}) (*overview, error) {
 			return nil, err
 		}
 		for _, name := range names {
-			text, err := saved.File(name, saved.MaxText)
+			text, err := textfile.File(name, textfile.MaxText)
 			if err != nil {
 				return nil, err
 			}
@@ -292,7 +292,7 @@ func (p *Page) credential(name string) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return saved.Bounded(f, name, saved.MaxText)
+	return textfile.Bounded(f, name, textfile.MaxText)
 }
 
 // news returns what happened from a number on. It waits a while for something.

@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"concordat/ledger/audit"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
 )
@@ -99,5 +99,5 @@ func (x *Explorer) service() []byte {
 }
 
 func refuted(err error) *Evidence {
-	return &Evidence{Sentence: plain.Line(err.Error())}
+	return &Evidence{Sentence: escape.Line(err.Error())}
 }

@@ -10,7 +10,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 )
 
@@ -112,7 +112,7 @@ func (x *Explorer) row(seqno ledger.Seqno, e *ledger.Entry) Row {
 	}
 	r.ID, r.Size, r.Private = e.ID().String(), len(e.Raw), len(e.Sealed)
 	for _, m := range e.Public.Writes {
-		r.Tables = append(r.Tables, plain.Line(m.Name))
+		r.Tables = append(r.Tables, escape.Line(m.Name))
 	}
 	own := slices.ContainsFunc(r.Tables, func(name string) bool {
 		return strings.HasPrefix(name, tables.FrameworkPublicPrefix)

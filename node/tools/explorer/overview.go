@@ -5,7 +5,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // Overview returns the verdict on the whole ledger.
@@ -67,8 +67,8 @@ func (x *Explorer) discrepancies(o *Overview) {
 
 func finding(f *audit.Finding) Finding {
 	return Finding{
-		Severity: f.Severity.String(), Kind: f.Kind.String(), File: plain.Line(f.File),
-		Offset: f.Offset, ID: id(f.TxID), Text: plain.Line(f.Text),
+		Severity: f.Severity.String(), Kind: f.Kind.String(), File: escape.Line(f.File),
+		Offset: f.Offset, ID: id(f.TxID), Text: escape.Line(f.Text),
 	}
 }
 
@@ -93,10 +93,10 @@ func (x *Explorer) open() []string {
 	}
 	if e := r.EndsEarly; e != nil {
 		add("What is in %s: it was left out for its name, and seems to continue the ledger from %d.",
-			plain.Line(e.File), e.First)
+			escape.Line(e.File), e.First)
 	}
 	if x.ends != "" {
-		add("All of governance: %s.", plain.Line(x.ends))
+		add("All of governance: %s.", escape.Line(x.ends))
 	}
 	return list
 }

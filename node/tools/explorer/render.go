@@ -8,7 +8,7 @@ import (
 	"concordat/governance/history"
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // Limits of the short form of a transaction.
@@ -36,7 +36,7 @@ func (t *Transaction) render(limit int) {
 
 // render makes the text of a change, and reports whether it shows all of it.
 func (c *Change) render(limit int) (whole bool) {
-	c.Key, whole = text(string(c.key), limit, plain.Exact)
+	c.Key, whole = text(string(c.key), limit, escape.Exact)
 	wholeKey := whole
 	value := func(row *[]byte) *string {
 		if row == nil {

@@ -10,7 +10,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/receipt"
 )
 
@@ -65,7 +65,7 @@ func (t *Transaction) add(ws ledger.WriteSet, limit int) {
 			key = nil
 		}
 		t.Changes = append(t.Changes, Change{
-			Table: plain.Line(table), key: key, now: now, Unknown: true,
+			Table: escape.Line(table), key: key, now: now, Unknown: true,
 		})
 	}
 	for _, m := range ws {

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/plain"
-	"concordat/node/pages"
+	"concordat/ledger/base/escape"
+	"concordat/node/tools/webui"
 )
 
 const (
@@ -42,7 +42,7 @@ func Serve(ctx context.Context, l net.Listener, routes http.Handler) error {
 	s := &http.Server{
 		ReadHeaderTimeout: 10 * time.Second, IdleTimeout: time.Minute, MaxHeaderBytes: 64 << 10,
 		BaseContext: func(net.Listener) context.Context { return ctx },
-		Handler: pages.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		Handler: webui.Guard(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			// the guard lets other pages read, and relies on browsers to hide the answer
 			if site := r.Header.Get("Sec-Fetch-Site"); r.Header.Get("Origin") != "" ||
 				site != "" && site != "none" {
@@ -111,7 +111,7 @@ func feedOf(r *http.Request) (feed Feed, err error) {
 func (f *Follower) events(w http.ResponseWriter, r *http.Request) {
 	feed, err := feedOf(r)
 	if err != nil {
-		http.Error(w, plain.Line(err.Error()), http.StatusBadRequest)
+		http.Error(w, escape.Line(err.Error()), http.StatusBadRequest)
 		return
 	}
 	if err := f.has(f.view.Load(), feed.After); errors.Is(err, ErrUnknown) {
@@ -131,7 +131,7 @@ func (f *Follower) events(w http.ResponseWriter, r *http.Request) {
 	})
 	if err := f.Print(ctx, out, feed); err != nil && ctx.Err() == nil {
 		// the consumer may be gone
-		_ = out.send([]byte("event: refused\ndata: " + plain.Line(err.Error()) + "\n\n"))
+		_ = out.send([]byte("event: refused\ndata: " + escape.Line(err.Error()) + "\n\n"))
 	}
 }
 

@@ -6,8 +6,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/plain"
 	"concordat/node/tools/backup"
 )
 
@@ -27,7 +27,7 @@ type Evidence struct {
 func (v *verifier) evidence(entries []ledger.Entry) (found []Evidence) {
 	m, _ := entries[0].Public.Writes.Map(tables.NodesInfo)
 	for _, w := range m.Writes {
-		id := plain.Line(string(w.Key))
+		id := escape.Line(string(w.Key))
 		same := func(e Evidence) bool { return e.Node == id }
 		var row tables.NodeInfo
 		if jsondoc.Unmarshal(w.Value, &row) != nil || row.Status != tables.NodeTrusted {
@@ -45,10 +45,10 @@ func (v *verifier) judge(id string, row *tables.NodeInfo, entries []ledger.Entry
 	for i, signs := 0, false; !signs; i++ {
 		at, signs = backup.SignedAt(&entries[i])
 	}
-	e := Evidence{Node: id, Format: plain.Line(string(row.QuoteInfo.Format))}
+	e := Evidence{Node: id, Format: escape.Line(string(row.QuoteInfo.Format))}
 	c, err := v.o.Verify(id, row, at)
 	if err != nil {
-		e.Fault = plain.Line(err.Error())
+		e.Fault = escape.Line(err.Error())
 		v.o.Log.Warn("the evidence of a trusted node does not verify", "node", id,
 			"transaction", entries[0].ID().String(), "reason", e.Fault)
 		return e

@@ -18,9 +18,9 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
 	"concordat/ledger/merkle"
-	"concordat/ledger/plain"
 	"concordat/ledger/witness"
 	"concordat/node/tools/follow/alert"
 )
@@ -328,7 +328,7 @@ func (x *exchange) compare(own *witness.Root, from string, r *received, t *witne
 	p := &Peer{}
 	switch {
 	case r.err != nil:
-		p.Finding, p.Text = Unreadable, plain.Line(fmt.Sprintf("%.200v", r.err))
+		p.Finding, p.Text = Unreadable, escape.Line(fmt.Sprintf("%.200v", r.err))
 	case r.proof != nil:
 		p.judge(r.proof, t)
 	case t.Knows(r.root) && x.has(r, own):
@@ -339,7 +339,7 @@ func (x *exchange) compare(own *witness.Root, from string, r *received, t *witne
 			return nil
 		}
 	}
-	p.From = plain.Line(from)
+	p.From = escape.Line(from)
 	return p
 }
 

@@ -17,7 +17,7 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // The kinds of lines. A loss passes every filter.
@@ -166,7 +166,7 @@ func (f Filter) appendLine(dst []byte, t *Transaction, after ledger.TxID) []byte
 	}
 	if t.Note != nil {
 		note, _ := json.Marshal(t.Note) // it was read from JSON
-		b = append(append(b, ','), plain.JSON(note[1:len(note)-1])...)
+		b = append(append(b, ','), escape.JSON(note[1:len(note)-1])...)
 	}
 	return append(b, "}\n"...)
 }

@@ -16,8 +16,8 @@ import (
 	"syscall"
 
 	"concordat/ledger"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/merkle"
-	"concordat/ledger/saved"
 	"concordat/ledger/witness"
 	"concordat/node/tools/backup"
 )
@@ -78,9 +78,9 @@ func ReadChecked[T any](path string, parse func([]byte) (*T, error)) (*T, error)
 	if err != nil {
 		return nil, err
 	}
-	v, err := parse(saved.Loose(text))
+	v, err := parse(textfile.Loose(text))
 	if _, syntax := errors.AsType[*json.SyntaxError](err); syntax {
-		_, cause := saved.JSON(text)
+		_, cause := textfile.JSON(text)
 		err = fmt.Errorf("%w: %w", witness.ErrInvalid, cmp.Or(cause, err))
 	}
 	if err != nil {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"concordat/ledger"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // FaultKind tells what is wrong with a source.
@@ -43,7 +43,7 @@ const maxFault = 600
 
 func fault(kind FaultKind, format string, args ...any) *Fault {
 	text := fmt.Sprintf(format, args...)
-	return &Fault{Kind: kind, Text: plain.Line(text[:min(len(text), maxFault)])}
+	return &Fault{Kind: kind, Text: escape.Line(text[:min(len(text), maxFault)])}
 }
 
 func (f *Fault) Error() string { return f.Text }
@@ -165,7 +165,7 @@ func (f *Follower) consumer(name string, at ledger.TxID) func(at ledger.TxID, tr
 		defer f.mu.Unlock()
 		before := c.Trouble
 		if c.At, c.Trouble = at, ""; trouble != nil {
-			c.Trouble = plain.Line(trouble.Error())
+			c.Trouble = escape.Line(trouble.Error())
 		}
 		if trouble != nil && before == "" {
 			f.o.Log.Warn("a consumer waits", "consumer", name, "reason", c.Trouble)

@@ -17,7 +17,7 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/audit"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/tools/backup"
 )
 
@@ -39,10 +39,10 @@ var errUnsealed = errors.New("it does not have the seal of this follower")
 
 // SealKey returns the key in a file, which it makes if it is missing.
 func SealKey(name string) ([]byte, error) {
-	key, err := saved.File(name, maxKey)
+	key, err := textfile.File(name, maxKey)
 	if errors.Is(err, os.ErrNotExist) {
 		if err = newKey(name); err == nil {
-			key, err = saved.File(name, maxKey)
+			key, err = textfile.File(name, maxKey)
 		}
 	}
 	return bytes.TrimSpace(key), err
@@ -100,7 +100,7 @@ func (s sealer) write(name string, v any, more []byte) error {
 // read is the reverse of write. It parses nothing before it has checked the seal.
 func (s sealer) read(name string, v any) (more []byte, err error) {
 	file := filepath.Join(s.dir, ownFolder, name)
-	b, err := saved.File(file, maxSealed)
+	b, err := textfile.File(file, maxSealed)
 	if err != nil {
 		return nil, err
 	}

@@ -15,8 +15,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/kv"
-	"concordat/ledger/plain"
 	"concordat/node/client"
 	"concordat/node/metrics"
 	"concordat/node/tools/follow/alert"
@@ -256,7 +256,7 @@ func (r *reporter) log(raised, ended []alert.Alert) {
 		r.f.o.Log.Log(context.Background(), level, "alert", "kind", a.Kind, "text", a.Text)
 	}
 	for _, a := range ended {
-		r.f.o.Log.Info("alert ended", "kind", a.Kind, "text", plain.Line(a.Text))
+		r.f.o.Log.Info("alert ended", "kind", a.Kind, "text", escape.Line(a.Text))
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/keys"
 )
@@ -24,21 +24,21 @@ type Argument struct {
 }
 
 // Arguments returns all of a proposal that its steps do not say. A constitution may read any of it.
-func Arguments(text []byte, steps []motion.Step) []Argument {
+func Arguments(text []byte, steps []action.Step) []Argument {
 	code := CodeOf(text)
 	if code.Unreadable {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
 	doc, _ := jsondoc.Parse(text) // it is readable
 	list := besides(0, "", doc, "actions")
-	for i, action := range doc.Get("actions").Items() {
-		name, named := action.Get("name").Str()
-		args, given := action.Lookup("args")
+	for i, item := range doc.Get("actions").Items() {
+		name, named := item.Get("name").Str()
+		args, given := item.Lookup("args")
 		if !named || given && !args.IsNull() && args.Kind() != jsondoc.Object {
-			list = append(list, argument(i+1, "action", action))
+			list = append(list, argument(i+1, "action", item))
 			continue
 		}
-		list = append(list, besides(i+1, "beside args: ", action, "name", "args")...)
+		list = append(list, besides(i+1, "beside args: ", item, "name", "args")...)
 		sentence := ""
 		if i < len(steps) {
 			sentence = steps[i].Sentence
@@ -52,37 +52,37 @@ func Arguments(text []byte, steps []motion.Step) []Argument {
 }
 
 // unsaid returns the arguments of an action that its sentence lacks.
-func unsaid(action int, name string, args jsondoc.Value, sentence string) (list []Argument) {
+func unsaid(position int, name string, args jsondoc.Value, sentence string) (list []Argument) {
 	all := sortedJSON(args)
 	if strings.Contains(sentence, all) {
 		return nil
 	}
-	truncated := strings.Contains(sentence, motion.Clip(all))
+	truncated := strings.Contains(sentence, action.Clip(all))
 	for _, m := range args.Members() {
-		if files := codeArgument(action, name, m); files != nil {
+		if files := codeArgument(position, name, m); files != nil {
 			list = append(list, files...)
 		} else if truncated || !says(sentence, name, m) {
-			list = append(list, argument(action, m.Name, m.Value))
+			list = append(list, argument(position, m.Name, m.Value))
 		}
 	}
 	return list
 }
 
 // argument returns a string of several lines as that text, and any other value as JSON.
-func argument(action int, name string, v jsondoc.Value) Argument {
+func argument(position int, name string, v jsondoc.Value) Argument {
 	text, _ := v.Str()
 	if !strings.Contains(text, "\n") {
 		text = string(v.Append(nil))
 	}
-	return Argument{Action: action, Name: name, Text: text}
+	return Argument{Action: position, Name: name, Text: text}
 }
 
 // besides returns the members of an object but the known ones.
-func besides(action int, prefix string, v jsondoc.Value, known ...string) []Argument {
+func besides(position int, prefix string, v jsondoc.Value, known ...string) []Argument {
 	list := []Argument{}
 	for _, m := range v.Members() {
 		if !slices.Contains(known, m.Name) {
-			list = append(list, argument(action, prefix+m.Name, m.Value))
+			list = append(list, argument(position, prefix+m.Name, m.Value))
 		}
 	}
 	return list
@@ -90,25 +90,25 @@ func besides(action int, prefix string, v jsondoc.Value, known ...string) []Argu
 
 // codeArgument returns a constitution, or the files of an application. It returns nil for other
 // arguments.
-func codeArgument(action int, name string, m jsondoc.Member) []Argument {
+func codeArgument(position int, name string, m jsondoc.Member) []Argument {
 	if script, ok := m.Value.Str(); ok && name == "set_constitution" && m.Name == "constitution" {
-		return []Argument{{Action: action, Name: m.Name, Text: script, InDiff: true}}
+		return []Argument{{Action: position, Name: m.Name, Text: script, InDiff: true}}
 	}
 	if name != "set_js_app" || m.Name != "bundle" || !isBundle(m.Value) {
 		return nil
 	}
 	metadata := m.Value.Get("metadata")
 	endpoints := indented(metadata.Get("endpoints"))
-	list := slices.Concat(besides(action, "bundle.", m.Value, "metadata", "modules"),
-		besides(action, "bundle.metadata.", metadata, "endpoints"),
-		[]Argument{{Action: action, Name: "endpoints", Text: endpoints, InDiff: true}})
+	list := slices.Concat(besides(position, "bundle.", m.Value, "metadata", "modules"),
+		besides(position, "bundle.metadata.", metadata, "endpoints"),
+		[]Argument{{Action: position, Name: "endpoints", Text: endpoints, InDiff: true}})
 	for i, module := range m.Value.Get("modules").Items() {
 		file, _ := module.Get("name").Str()
 		source, _ := module.Get("module").Str()
 		list = append(list,
-			Argument{Action: action, Name: "module " + file, Text: source, InDiff: true})
+			Argument{Action: position, Name: "module " + file, Text: source, InDiff: true})
 		list = append(list,
-			besides(action, fmt.Sprintf("bundle.modules[%d].", i), module, "name", "module")...)
+			besides(position, fmt.Sprintf("bundle.modules[%d].", i), module, "name", "module")...)
 	}
 	return list
 }
@@ -116,8 +116,8 @@ func codeArgument(action int, name string, m jsondoc.Member) []Argument {
 // says reports whether the sentence about an action has all of one of its arguments. A short
 // value may be in it by chance, so it counts only if the sentence is about that argument.
 func says(sentence, name string, m jsondoc.Member) bool {
-	action := motion.Find(name)
-	if action == nil || action.Field(m.Name) == nil {
+	spec := action.Find(name)
+	if spec == nil || spec.Field(m.Name) == nil {
 		return false
 	}
 	text, isString := m.Value.Str()
@@ -127,10 +127,10 @@ func says(sentence, name string, m jsondoc.Member) bool {
 	}
 	if !isString {
 		text = sortedJSON(m.Value)
-	} else if action.Field(m.Name).Kind == motion.ID {
-		text = motion.PlainID(text)
+	} else if spec.Field(m.Name).Kind == action.ID {
+		text = action.PlainID(text)
 	}
-	return action.Tells(m.Name) && strings.Contains(sentence, text)
+	return spec.Tells(m.Name) && strings.Contains(sentence, text)
 }
 
 // sortedJSON returns a value as sentences have it.

@@ -9,7 +9,7 @@ import (
 
 	"concordat/js-apps/bundle"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // Comparison says how the code of a proposal differs from a member's own build.
@@ -69,9 +69,9 @@ func Compare(text []byte, build string) (*Comparison, error) {
 func (c *Comparison) constitution(proposed, file string) error {
 	c.Compared = append(c.Compared, "constitution")
 	own := map[string]string{}
-	text, err := saved.File(file, maxConstitution)
+	text, err := textfile.File(file, maxConstitution)
 	if err == nil {
-		text, err = saved.Text(text)
+		text, err = textfile.Text(text)
 		own[constitutionFile] = string(text)
 	}
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/ledger/plain"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
 )
 
 // Names of files, as in the folder of an application.
@@ -41,7 +41,7 @@ func Extract(dir string, text []byte) ([]File, error) {
 		return nil, err
 	}
 	entries, err := os.ReadDir(dir)
-	if err != nil || len(slices.DeleteFunc(entries, saved.OfVolume)) > 0 {
+	if err != nil || len(slices.DeleteFunc(entries, textfile.OfVolume)) > 0 {
 		return nil, errors.Join(err, fmt.Errorf("%s must be empty: name a new folder", dir))
 	}
 	root, err := os.OpenRoot(dir)
@@ -86,7 +86,7 @@ func (x *extraction) writeApp(a *App) error {
 // they would not be read, and editors and git take their settings from them.
 func isPath(name string) bool {
 	odd := func(part string) bool { return part == "" || part[0] == '.' }
-	return len(name) <= maxPath && filepath.IsLocal(name) && plain.Exact(name) == name &&
+	return len(name) <= maxPath && filepath.IsLocal(name) && escape.Exact(name) == name &&
 		!strings.ContainsAny(name, `\:`) && !slices.ContainsFunc(strings.Split(name, "/"), odd)
 }
 

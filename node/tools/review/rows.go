@@ -11,8 +11,8 @@ import (
 
 	"concordat/governance/tables"
 	"concordat/ledger/base/diff"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/plain"
 	"concordat/node/client"
 )
 
@@ -108,7 +108,7 @@ func (t table) replaceIn(p *client.Preview) (differing []string) {
 		delete(p.Omitted.Rows, t.name)
 	}
 	for _, key := range slices.Sorted(maps.Keys(disputed)) {
-		differing = append(differing, strings.TrimSpace(t.name+" "+plain.Exact(diff.Cut(key))))
+		differing = append(differing, strings.TrimSpace(t.name+" "+escape.Exact(diff.Cut(key))))
 	}
 	return differing
 }

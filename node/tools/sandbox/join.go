@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 )
 
 // JoinOptions describe a node that joins a service of an earlier Start.
@@ -46,7 +46,7 @@ func Join(ctx context.Context, o JoinOptions) (*Joiner, error) {
 		Observe: o.Observe, Adjust: ServeFiles,
 	}}
 	var err error
-	if s.service, err = saved.File(s.common("service_cert.pem"), saved.MaxText); err != nil {
+	if s.service, err = textfile.File(s.common("service_cert.pem"), textfile.MaxText); err != nil {
 		return nil, fmt.Errorf("%s is no workspace of `concordat dev`: %w", o.Workspace, err)
 	}
 	if o.Enclave == nil && exists(filepath.Join(nodeDir(o.Workspace, 0), mountSource)) {

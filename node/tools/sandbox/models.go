@@ -8,7 +8,7 @@ import (
 	"fmt"
 	"maps"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 )
 
@@ -57,8 +57,8 @@ func (s *Sandbox) MemberIDs() (ids []string) {
 
 // firstMemberAt returns a client of a node that shows the first member's certificate.
 func (s *Sandbox) firstMemberAt(n *Node) (*client.Client, error) {
-	cert, noCert := saved.File(s.common("member0_cert.pem"), saved.MaxText)
-	key, noKey := saved.File(s.common("member0_privk.pem"), saved.MaxText)
+	cert, noCert := textfile.File(s.common("member0_cert.pem"), textfile.MaxText)
+	key, noKey := textfile.File(s.common("member0_privk.pem"), textfile.MaxText)
 	if err := errors.Join(noCert, noKey); err != nil {
 		return nil, err
 	}

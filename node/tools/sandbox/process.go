@@ -15,8 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -185,7 +185,7 @@ func (s *Sandbox) connect(ctx context.Context, n *Node) error {
 
 // addressIn returns the address at which the node of a folder serves clients.
 func addressIn(dir string) (string, error) {
-	b, err := saved.File(filepath.Join(dir, addressesFile), saved.MaxText)
+	b, err := textfile.File(filepath.Join(dir, addressesFile), textfile.MaxText)
 	if err != nil {
 		return "", err
 	}
@@ -233,7 +233,7 @@ func Group(ctx context.Context, c *client.Client) ([]Member, error) {
 // idOf returns the id of a node, if the service knows it and it is not retired. The id comes from
 // the node's certificate: its port may be that of a dead node, whose row is still there.
 func idOf(ctx context.Context, c *client.Client, n *Node) (string, error) {
-	text, err := saved.File(filepath.Join(n.Dir, certFile), saved.MaxText)
+	text, err := textfile.File(filepath.Join(n.Dir, certFile), textfile.MaxText)
 	if err != nil {
 		return "", err
 	}
@@ -295,7 +295,7 @@ func (s *Sandbox) logOf(n *Node) string {
 		return ""
 	}
 	name := filepath.Join(n.Dir, logFile)
-	line, err := saved.LastLine(name)
+	line, err := textfile.LastLine(name)
 	if err != nil {
 		return ": " + name
 	}

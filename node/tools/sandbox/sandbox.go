@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"concordat/js-apps/bundle"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 )
 
@@ -170,7 +170,7 @@ func (s *Sandbox) found(ctx context.Context) error {
 	if err := s.connect(ctx, n); err != nil {
 		return err
 	}
-	if s.service, err = saved.File(s.common("service_cert.pem"), saved.MaxText); err != nil {
+	if s.service, err = textfile.File(s.common("service_cert.pem"), textfile.MaxText); err != nil {
 		return err
 	}
 	s.URL = n.URL
@@ -232,7 +232,7 @@ type Action struct {
 func (s *Sandbox) openingActions() ([]Action, error) {
 	var list []Action
 	for i := range s.opts.Users {
-		cert, err := saved.File(s.common(fmt.Sprintf("user%d_cert.pem", i)), saved.MaxText)
+		cert, err := textfile.File(s.common(fmt.Sprintf("user%d_cert.pem", i)), textfile.MaxText)
 		if err != nil {
 			return nil, err
 		}

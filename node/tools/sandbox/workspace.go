@@ -13,8 +13,8 @@ import (
 	"syscall"
 	"time"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/client"
 )
 
@@ -48,7 +48,7 @@ func claimWorkspace(dir string) error {
 	if err != nil {
 		return err
 	}
-	entries = slices.DeleteFunc(entries, saved.OfVolume)
+	entries = slices.DeleteFunc(entries, textfile.OfVolume)
 	for _, e := range entries {
 		if _, ok := nodeOf(e.Name()); !ok && e.Name() != commonDir {
 			return fmt.Errorf("workspace %s holds %s, which no sandbox made: name another --workspace", dir, e.Name())
@@ -69,7 +69,7 @@ func claimWorkspace(dir string) error {
 // killed node leaves both files. Another process may have its number or its port by now, but hardly
 // both.
 func running(dir string) (pid int, address string) {
-	text, err := saved.File(filepath.Join(dir, pidFile), saved.MaxText)
+	text, err := textfile.File(filepath.Join(dir, pidFile), textfile.MaxText)
 	if err != nil {
 		return 0, ""
 	}

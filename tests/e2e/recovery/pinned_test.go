@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/e2e/recovery/drill"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
@@ -47,7 +47,7 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 	url := fixture.Must(first.URL())(t)
 	pinned := filepath.Join(s.Dir, "service.pin.json")
 	if code, out := service.Run(s, "attest", "verify", url, "--service-cert", s.CertFile(),
-		"--allow", "virtual", "--pin", pinned); code != shell.ExitOK {
+		"--allow", "virtual", "--pin", pinned); code != cmdutil.ExitOK {
 		t.Fatal(out)
 	}
 	s.KillAll()
@@ -62,11 +62,11 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 		url := fixture.Must(known.URL())(t)
 		code, out := service.Run(s, "attest", "verify", url,
 			"--recovered", "--service-cert", s.CertFile(), "--allow", "virtual", "--pin", pinned)
-		if code != want || want != shell.ExitOK && !strings.Contains(out, shell.Short(his.ID)) {
+		if code != want || want != cmdutil.ExitOK && !strings.Contains(out, cmdutil.Short(his.ID)) {
 			t.Errorf("before the vote: %d %s", code, out)
 		}
 	}
-	look(shell.ExitRefused)
+	look(cmdutil.ExitRefused)
 	var list struct{ Quotes []map[string]any }
 	if err := known.Get("/node/quotes?retired=true", &list); err != nil ||
 		!slices.ContainsFunc(list.Quotes, func(q map[string]any) bool {
@@ -80,7 +80,7 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 		t.Helper()
 		s.Leader()
 		code, out := handIn(s, pinned, s.Members[0], known)
-		if code != shell.ExitRefused || !strings.Contains(out, shell.Short(his.ID)) ||
+		if code != cmdutil.ExitRefused || !strings.Contains(out, cmdutil.Short(his.ID)) ||
 			!strings.Contains(out, "not submitted") {
 			t.Errorf("%d %s", code, out)
 		}
@@ -97,12 +97,12 @@ func TestAShareReachesOnlyPinnedNodes(t *testing.T) {
 
 	n := s.Recover(first.Files())
 	known = s.Add(n, drill.Copy{})
-	look(shell.ExitOK)
+	look(cmdutil.ExitOK)
 	s.Decide(n)
 	known.WaitStatus("WaitingForRecoveryShares")
 	s.Leader()
 	for _, m := range s.Members[:2] {
-		if code, out := handIn(s, pinned, m, known); code != shell.ExitOK {
+		if code, out := handIn(s, pinned, m, known); code != cmdutil.ExitOK {
 			t.Fatalf("%s: %d %s", m.Name, code, out)
 		}
 	}

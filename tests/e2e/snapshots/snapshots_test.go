@@ -17,7 +17,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/node/tools/sandbox"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/notary"

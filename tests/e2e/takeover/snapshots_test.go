@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/receipt"
 	"concordat/ledger/snapshot"
-	"concordat/node/sync/snapshots"
+	"concordat/node/snapshots"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/recovered"
 	"concordat/tests/service"

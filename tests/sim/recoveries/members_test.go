@@ -8,7 +8,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/witness"
 	"concordat/node/recovery/lineage"
-	"concordat/node/recovery/plan"
+	"concordat/node/tools/recoveryplan"
 )
 
 // follower is the state of a member's follower.
@@ -207,15 +207,15 @@ func (w *world) choose(address string) (*tx, kind) {
 // survey makes a plan, with the certificate of one of the copies or with none.
 func (w *world) survey(found []disk) *tx {
 	named, unnamed := pick(w, found).end.service, w.oneIn(2)
-	var copies []*plan.Copy
+	var copies []*recoveryplan.Copy
 	for _, d := range found {
-		c := &plan.Copy{Usable: unnamed || d.end.service == named, LastSigned: d.end.id}
+		c := &recoveryplan.Copy{Usable: unnamed || d.end.service == named, LastSigned: d.end.id}
 		if w.without != planServices {
 			c.Services, c.Left = d.end.service.lineage, d.leftovers()
 		}
 		copies = append(copies, c)
 	}
-	p := plan.Choose(copies)
+	p := recoveryplan.Choose(copies)
 	best := found[slices.Index(copies, p.Best)].end
 	if p.Safe {
 		w.judgePlan(best, found)

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 
-	"concordat/js-apps/onnx/team"
+	"concordat/js-apps/onnx/internal/parallel"
 	"concordat/js-apps/onnx/tensor"
 )
 
@@ -52,9 +52,9 @@ func (c *Call) Work(operations int) error {
 	return c.Err()
 }
 
-// Parallel calls f for the tasks 0..count-1 on the threads of the run, as team.Run does.
+// Parallel calls f for the tasks 0..count-1 on the threads of the run, as parallel.Run does.
 func (c *Call) Parallel(count int, f func(worker, task int)) error {
-	return team.Run(c.ctx, c.Threads, count, f)
+	return parallel.Run(c.ctx, c.Threads, count, f)
 }
 
 // TaskElements is the size of a task that goes element by element. It takes some microseconds: long

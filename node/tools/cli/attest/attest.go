@@ -17,16 +17,16 @@ import (
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/maa"
 )
 
-type app struct{ *shell.App }
+type app struct{ *cmdutil.App }
 
 // Command returns `concordat attest`.
-func Command(of *shell.App) *cobra.Command {
+func Command(of *cmdutil.App) *cobra.Command {
 	a := app{of}
-	return shell.Group(cobra.Command{
+	return cmdutil.Group(cobra.Command{
 		Use: "attest", Short: "Verify what code and machine a node runs on",
 		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem\n" +
 			"  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json",
@@ -78,7 +78,7 @@ func (p *Policy) time() (func() time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, p.at)
 	if err != nil {
-		return nil, shell.Usage("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
+		return nil, cmdutil.Usage("--at %q: want a time as 2026-06-20T00:00:00Z", p.at)
 	}
 	return func() time.Time { return t }, nil
 }
@@ -97,7 +97,7 @@ func (p *Policy) registry(now func() time.Time) (attest.Registry, error) {
 		case allowDebug, allowExpired, allowVLEK, allowVirtual:
 		default:
 			if s := dcap.Status(word); s == dcap.Revoked || !slices.Contains(dcap.Statuses, s) {
-				return nil, shell.Usage("--allow %q: see --help for what may be allowed", word)
+				return nil, cmdutil.Usage("--allow %q: see --help for what may be allowed", word)
 			}
 			intel.Statuses = append(intel.Statuses, dcap.Status(word))
 		}

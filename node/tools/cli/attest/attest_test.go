@@ -12,7 +12,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/processor"
 )
@@ -20,8 +20,8 @@ import (
 // run runs one command line in process.
 func run(t *testing.T, args ...string) fixture.Ran {
 	return fixture.Command(t, args, func(out, errs io.Writer) int {
-		a := &shell.App{
-			Stdio: shell.Stdio{Out: out, Err: errs}, Env: func(string) string { return "" },
+		a := &cmdutil.App{
+			Stdio: cmdutil.Stdio{Out: out, Err: errs}, Env: func(string) string { return "" },
 			Output: "json",
 		}
 		c := Command(a)
@@ -30,7 +30,7 @@ func run(t *testing.T, args ...string) fixture.Ran {
 		if err := c.Execute(); err != nil {
 			return a.Fail("attest", err)
 		}
-		return shell.ExitOK
+		return cmdutil.ExitOK
 	})
 }
 
@@ -68,9 +68,9 @@ func TestRecordedEvidence(t *testing.T) {
 			args = append(args, "--collateral", filepath.Join(dir, name))
 		}
 		if c.reason == "" {
-			run(t, args...).Exits(shell.ExitOK).Prints(c.says).Decode(new(any))
+			run(t, args...).Exits(cmdutil.ExitOK).Prints(c.says).Decode(new(any))
 		} else {
-			run(t, args...).Exits(shell.ExitRefused).Says(c.reason).PrintsOnly("")
+			run(t, args...).Exits(cmdutil.ExitRefused).Says(c.reason).PrintsOnly("")
 		}
 	}
 }
@@ -82,7 +82,7 @@ func TestAListOfRevokedCertificates(t *testing.T) {
 	list := fixture.Must(p.CRL(nil, from))(t)
 	name, dir := fixture.Save(t, "crl", list.Raw), fixture.Dir(t, "attestation", "snp")
 	run(t, "check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral",
-		filepath.Join(dir, "npm.pem"), "--collateral", name).Exits(shell.ExitRefused).
+		filepath.Join(dir, "npm.pem"), "--collateral", name).Exits(cmdutil.ExitRefused).
 		Says("none of the lists")
 }
 
@@ -91,8 +91,10 @@ func TestVirtualEvidence(t *testing.T) {
 	p := fixture.Must(virtual.New(strings.NewReader("code")))(t)
 	e := fixture.Must(p.Attest(attest.ReportData{7}))(t)
 	name := fixture.Save(t, "evidence.bin", e.Quote)
-	run(t, "check", "--format=virtual", "--evidence", name).Exits(shell.ExitRefused).PrintsOnly("")
-	run(t, "check", "--format=virtual", "--evidence", name, "--allow=virtual").Exits(shell.ExitOK).
+	run(t, "check", "--format=virtual", "--evidence", name).Exits(cmdutil.ExitRefused).
+		PrintsOnly("")
+	run(t, "check", "--format=virtual", "--evidence", name, "--allow=virtual").
+		Exits(cmdutil.ExitOK).
 		Prints(`"report_data": "07`)
 }
 
@@ -105,14 +107,14 @@ func TestRecordedEnclaves(t *testing.T) {
 			"check", "--format=sgx", "--evidence", quote, "--collateral", endorsements,
 			"--allow", "SWHardeningNeeded,ConfigurationNeeded,ConfigurationAndSWHardeningNeeded,OutOfDate,OutOfDateConfigurationNeeded",
 		}
-		run(t, args...).Exits(shell.ExitRefused)
+		run(t, args...).Exits(cmdutil.ExitRefused)
 		args = append(args, "--allow=expired-collateral")
 		got := run(t, args...)
-		if got.Code == shell.ExitRefused && strings.Contains(got.Errs, "debug") {
+		if got.Code == cmdutil.ExitRefused && strings.Contains(got.Errs, "debug") {
 			debug++
 			got = run(t, append(args, "--allow=debug")...)
 		}
-		got.Exits(shell.ExitOK)
+		got.Exits(cmdutil.ExitOK)
 	}
 	if debug == 0 {
 		t.Error("no debug enclave was refused")
@@ -136,7 +138,7 @@ func TestCommandLinesThatMakeNoSense(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", uvm, "--at=yesterday"},
 		{"check", "--format=snp", "--evidence", report, "--collateral", chain, "--collateral", uvm, "--collateral", uvm},
 	} {
-		got := run(t, args...).Exits(shell.ExitUsage).PrintsOnly("")
+		got := run(t, args...).Exits(cmdutil.ExitUsage).PrintsOnly("")
 		if got.Errs == "" {
 			t.Errorf("%+v %+v", args, got)
 		}
@@ -148,7 +150,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 	dirs := []string{fixture.Dir(t, "ccf-services", "trio_log", "ledger")}
 	for _, allow := range []bool{false, true} {
 		var out, errs bytes.Buffer
-		a := &shell.App{Stdio: shell.Stdio{Out: &out, Err: &errs}, Output: "json"}
+		a := &cmdutil.App{Stdio: cmdutil.Stdio{Out: &out, Err: &errs}, Output: "json"}
 		p := &Policy{}
 		if allow {
 			p.allow = []string{allowVirtual}
@@ -168,7 +170,7 @@ func TestNodesOfRecordedLedgers(t *testing.T) {
 				t.Errorf("node %s, which joined long ago, is judged as of now", n.ID)
 			}
 		}
-		if allow != (err == nil) || !allow && shell.CodeOf(err) != shell.ExitRefused {
+		if allow != (err == nil) || !allow && cmdutil.CodeOf(err) != cmdutil.ExitRefused {
 			t.Errorf("allowed %v: %v", allow, err)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/snp"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/maa"
 )
 
@@ -47,7 +47,7 @@ func (a app) checkCmd() *cobra.Command {
 		Example: "  concordat attest check --format snp --evidence report.bin --collateral chain.pem --collateral uvm.cose\n" +
 			"  concordat attest check --format tdx --evidence quote.bin --collateral collateral.bin --at 2026-06-20T00:00:00Z --allow OutOfDate --output json\n" +
 			"  concordat attest check --format maa --evidence token.jwt --issuer https://sharedeus.eus.attest.azure.net",
-		Args: shell.ExactArgs(0, "no arguments"),
+		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return a.check(c.Context(), f) },
 	}
 	c.Flags().StringVar(&f.format, "format", "",
@@ -72,18 +72,18 @@ const tries = 3
 
 func (a app) check(ctx context.Context, f checkFlags) error {
 	if f.evidence == "" {
-		return shell.Usage("--evidence is missing: name the file of the quote, report, endorsement or token")
+		return cmdutil.Usage("--evidence is missing: name the file of the quote, report, endorsement or token")
 	}
 	if _, err := f.policy.registry(nil); err != nil { // not all formats read the flags
 		return err
 	}
-	evidence, err := saved.File(f.evidence, maxEvidence)
+	evidence, err := textfile.File(f.evidence, maxEvidence)
 	if err != nil {
 		return fmt.Errorf("--evidence: %w", err)
 	}
 	var collateral [][]byte
 	for _, name := range f.collateral {
-		b, err := saved.File(name, maxEvidence)
+		b, err := textfile.File(name, maxEvidence)
 		if err != nil {
 			return fmt.Errorf("--collateral: %w", err)
 		}
@@ -91,7 +91,7 @@ func (a app) check(ctx context.Context, f checkFlags) error {
 	}
 	verify, ok := checks[f.format]
 	if !ok {
-		return shell.Usage("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
+		return cmdutil.Usage("--format %q: want sgx, tdx, snp, uvm, maa or virtual", f.format)
 	}
 	fetcher := &fetch.Fetcher{
 		Dir: f.cache, Tries: tries, Now: time.Now, Log: slog.New(slog.NewTextHandler(a.Err, nil)),
@@ -102,7 +102,7 @@ func (a app) check(ctx context.Context, f checkFlags) error {
 		return err
 	}
 	if err := f.policy.endorser(c.UVM); err != nil {
-		return shell.Refused(err)
+		return cmdutil.Refused(err)
 	}
 	out := shown(c)
 	return a.Print(out, func(w io.Writer) {
@@ -122,7 +122,7 @@ func (p *Policy) endorser(c *attest.UVMClaims) error {
 }
 
 // check verifies evidence with its collateral. A fault in the command line is returned as it is,
-// and evidence that does not verify as shell.Refused.
+// and evidence that does not verify as cmdutil.Refused.
 type check func(p *Policy, evidence []byte, collateral [][]byte) (*attest.Claims, error)
 
 var checks = map[string]check{
@@ -149,7 +149,7 @@ func verified(p *Policy, e *attest.Evidence) (*attest.Claims, error) {
 	}
 	c, err := r.Verify(e)
 	if err != nil {
-		return nil, shell.Refused(err)
+		return nil, cmdutil.Refused(err)
 	}
 	return c, nil
 }
@@ -175,11 +175,11 @@ func checkSNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error
 		} else if e.UVMEndorsements == nil {
 			e.UVMEndorsements = b
 		} else {
-			return nil, shell.Usage("--collateral: only one file can be the UVM endorsement; the others must be certificates or a list of revoked ones")
+			return nil, cmdutil.Usage("--collateral: only one file can be the UVM endorsement; the others must be certificates or a list of revoked ones")
 		}
 	}
 	if e.Endorsements == nil {
-		return nil, shell.Usage("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
+		return nil, cmdutil.Usage("--collateral: name the file with the processor's certificates (VCEK, ASK and ARK in PEM)")
 	}
 	return verified(p, e)
 }
@@ -188,15 +188,15 @@ func checkSNP(p *Policy, evidence []byte, files [][]byte) (*attest.Claims, error
 func checkUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error) {
 	c, measurement, err := snp.Open(evidence)
 	if err != nil {
-		return nil, shell.Refused(err)
+		return nil, cmdutil.Refused(err)
 	}
 	for _, b := range files {
 		r, err := snp.ParseReport(b)
 		if err != nil {
-			return nil, shell.Usage("--collateral: want the report that was endorsed: %w", err)
+			return nil, cmdutil.Usage("--collateral: want the report that was endorsed: %w", err)
 		}
 		if string(r.Measurement[:]) != string(measurement) {
-			return nil, shell.Refused(snp.ErrMeasurement)
+			return nil, cmdutil.Refused(snp.ErrMeasurement)
 		}
 	}
 	return &attest.Claims{
@@ -206,20 +206,20 @@ func checkUVM(_ *Policy, evidence []byte, files [][]byte) (*attest.Claims, error
 
 func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 	if p.issuer == "" || len(files) > 1 {
-		return nil, shell.Usage("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
+		return nil, cmdutil.Usage("a token needs --issuer with the address of the service that signed it, and at most one --collateral, with the issuer's keys")
 	}
 	find := p.keys
 	if len(files) == 0 && !strings.HasPrefix(p.issuer, "https://") {
-		return nil, shell.Usage("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
+		return nil, cmdutil.Usage("--issuer %q: keys are only fetched from https:// addresses: name one, or a file with the keys as --collateral", p.issuer)
 	}
 	if len(files) == 1 {
-		text, err := saved.JSON(files[0])
+		text, err := textfile.JSON(files[0])
 		if err != nil {
-			return nil, shell.Usage("--collateral: %w", err)
+			return nil, cmdutil.Usage("--collateral: %w", err)
 		}
 		keys, err := maa.ParseKeys(text)
 		if err != nil {
-			return nil, shell.Usage("--collateral: %w", err)
+			return nil, cmdutil.Usage("--collateral: %w", err)
 		}
 		find = keys.Find
 	}
@@ -227,17 +227,17 @@ func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 	if err != nil {
 		return nil, err
 	}
-	if token, err = saved.Text(token); err != nil {
-		return nil, shell.Refused(fmt.Errorf("the token: %w", err))
+	if token, err = textfile.Text(token); err != nil {
+		return nil, cmdutil.Refused(fmt.Errorf("the token: %w", err))
 	}
 	v := &maa.Verifier{Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.allows(allowDebug)}
 	c, err := v.Verify(&attest.Evidence{Format: attest.FormatMAA, Quote: bytes.TrimSpace(token)})
 	if errors.Is(err, fetch.ErrKeys) {
 		// not %w: its advice is for services
-		return nil, shell.NotReady(fmt.Errorf("%v: try again, or name a file with them as --collateral", err))
+		return nil, cmdutil.NotReady(fmt.Errorf("%v: try again, or name a file with them as --collateral", err))
 	}
 	if err != nil {
-		return nil, shell.Refused(err)
+		return nil, cmdutil.Refused(err)
 	}
 	return c, nil
 }

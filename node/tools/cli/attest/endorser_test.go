@@ -14,7 +14,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/node/attest/snp"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -53,10 +53,10 @@ func TestAnybodyCanEndorseAMachine(t *testing.T) {
 		{"check", "--format=uvm", "--evidence", forged, "--collateral", filepath.Join(dir, "npm.bin")},
 		{"check", "--format=snp", "--evidence", filepath.Join(dir, "npm.bin"), "--collateral", filepath.Join(dir, "npm.pem"), "--collateral", forged},
 	} {
-		run(t, args...).Exits(shell.ExitRefused).PrintsOnly("").Says(did, "--issuer")
-		run(t, append(args, "--issuer", did+":other")...).Exits(shell.ExitRefused)
-		run(t, append(args, "--issuer", did)...).Exits(shell.ExitOK).Prints(did)
+		run(t, args...).Exits(cmdutil.ExitRefused).PrintsOnly("").Says(did, "--issuer")
+		run(t, append(args, "--issuer", did+":other")...).Exits(cmdutil.ExitRefused)
+		run(t, append(args, "--issuer", did)...).Exits(cmdutil.ExitOK).Prints(did)
 	}
 	run(t, "check", "--format=uvm", "--evidence", filepath.Join(dir, "npm.uvm.cose"), "--issuer",
-		did).Exits(shell.ExitRefused)
+		did).Exits(cmdutil.ExitRefused)
 }

@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"concordat/node/attest/dcap"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // gather makes one set of collateral from files, in any form in which they were saved: one file
@@ -22,7 +22,7 @@ func gather(tee dcap.TEE, files [][]byte) ([]byte, error) {
 	s := &dcap.Set{}
 	for _, b := range files {
 		if !place(s, b) {
-			return nil, shell.Usage("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
+			return nil, cmdutil.Usage("--collateral: one of the files is not a document of Intel's: want TCB info, QE identity, an issuer chain (PEM) or a list of revoked certificates")
 		}
 	}
 	return s.Marshal(tee), nil

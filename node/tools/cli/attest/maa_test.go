@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -61,14 +61,14 @@ func TestKeysOfTheIssuerAreFetched(t *testing.T) {
 			Exits(code).Shows(want)
 		fixture.Equal(t, asked, times, what, "times asked")
 	}
-	check("fetched", s.URL, s.URL, shell.ExitOK, 1, strings.Repeat("ab", 32))
-	check("kept", s.URL, s.URL, shell.ExitOK, 1, strings.Repeat("ab", 32))
-	check("another issuer's token", s.URL, "https://other.example", shell.ExitRefused, 1,
+	check("fetched", s.URL, s.URL, cmdutil.ExitOK, 1, strings.Repeat("ab", 32))
+	check("kept", s.URL, s.URL, cmdutil.ExitOK, 1, strings.Repeat("ab", 32))
+	check("another issuer's token", s.URL, "https://other.example", cmdutil.ExitRefused, 1,
 		"another provider")
 	check("an issuer that does not answer",
-		"https://127.0.0.1:1", "https://127.0.0.1:1", shell.ExitNotReady, 1, "--collateral")
-	check("no issuer", "", s.URL, shell.ExitUsage, 1, "--issuer")
-	check("without TLS", "http://127.0.0.1:1", s.URL, shell.ExitUsage, 1, "https://")
+		"https://127.0.0.1:1", "https://127.0.0.1:1", cmdutil.ExitNotReady, 1, "--collateral")
+	check("no issuer", "", s.URL, cmdutil.ExitUsage, 1, "--issuer")
+	check("without TLS", "http://127.0.0.1:1", s.URL, cmdutil.ExitUsage, 1, "https://")
 	key = thief
-	check("another key", s.URL, s.URL, shell.ExitRefused, 1, "not signed by the provider")
+	check("another key", s.URL, s.URL, cmdutil.ExitRefused, 1, "not signed by the provider")
 }

@@ -18,7 +18,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // keptNode has the ledger's data about one node.
@@ -46,7 +46,7 @@ var errNodes = errors.New("the evidence of some nodes does not verify")
 // Nodes verifies the evidence of each node that a ledger ever had, again and offline. Collateral
 // ends within weeks. So unless the policy names a time, evidence is verified as of the next
 // signature after it. The time in the node's certificate is no help, because members choose it.
-func Nodes(of *shell.App, p *Policy, dirs []string) error {
+func Nodes(of *cmdutil.App, p *Policy, dirs []string) error {
 	kept, err := readNodes(dirs)
 	if err != nil {
 		return err
@@ -74,7 +74,7 @@ func Nodes(of *shell.App, p *Policy, dirs []string) error {
 		return err
 	}
 	if bad > 0 {
-		return shell.Refused(fmt.Errorf("%w: %d of %d", errNodes, bad, len(list)))
+		return cmdutil.Refused(fmt.Errorf("%w: %d of %d", errNodes, bad, len(list)))
 	}
 	return nil
 }

@@ -10,7 +10,7 @@ import (
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // renewed verifies evidence of Intel's machines with newer collateral than that in the evidence.
@@ -58,7 +58,7 @@ func today(ctx context.Context, f *fetch.Fetcher, from string) func(dcap.Need) (
 // refused returns the error for a node that does not verify, unless the server was at fault.
 func refused(err error) error {
 	if errors.Is(err, errToday) || errors.Is(err, client.ErrNoLeader) {
-		return shell.NotReady(err)
+		return cmdutil.NotReady(err)
 	}
-	return shell.Refused(err)
+	return cmdutil.Refused(err)
 }

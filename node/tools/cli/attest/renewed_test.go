@@ -10,7 +10,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/dcap"
 	"concordat/node/attest/fetch"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/device"
 	"concordat/tests/fixture"
 )
@@ -37,7 +37,7 @@ func TestCollateralOfToday(t *testing.T) {
 	for from, c := range map[string]struct {
 		code int
 		want string
-	}{"": {shell.ExitRefused, "expired at"}, pccs.URL: {}, down.URL: {shell.ExitNotReady, "--pccs"}} {
+	}{"": {cmdutil.ExitRefused, "expired at"}, pccs.URL: {}, down.URL: {cmdutil.ExitNotReady, "--pccs"}} {
 		p := &Policy{at: "2026-06-20T00:00:00Z", allow: []string{"OutOfDate"}}
 		if from != "" {
 			p.renew = today(t.Context(), &fetch.Fetcher{Now: time.Now}, from)
@@ -47,7 +47,7 @@ func TestCollateralOfToday(t *testing.T) {
 			_, err := r.Verify(old)
 			if (err == nil) != (c.want == "") ||
 				err != nil && (!strings.Contains(err.Error(), c.want) ||
-					shell.CodeOf(refused(err)) != c.code) {
+					cmdutil.CodeOf(refused(err)) != c.code) {
 				t.Errorf("from %q: %v, want %q", from, err, c.want)
 			}
 		}

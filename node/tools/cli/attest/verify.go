@@ -12,14 +12,14 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
-	"concordat/ledger/saved"
 	"concordat/node/attest"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/pin"
 	"concordat/node/client"
 	"concordat/node/client/credential"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 type verifyFlags struct {
@@ -48,7 +48,7 @@ func (a app) verifyCmd() *cobra.Command {
 		Example: "  concordat attest verify https://127.0.0.1:8000 --pin service.pin.json\n" +
 			"  concordat attest verify https://127.0.0.1:8000 --service-cert service_cert.pem --allow virtual --output json\n" +
 			"  concordat attest verify https://127.0.0.1:8000 --recovered --service-cert new_service_cert.pem --pin service.pin.json",
-		Args: shell.ExactArgs(1, "the address of a node"),
+		Args: cmdutil.ExactArgs(1, "the address of a node"),
 		RunE: func(c *cobra.Command, args []string) error {
 			ctx, cancel := context.WithTimeout(c.Context(), verifyLimit)
 			defer cancel()
@@ -87,7 +87,7 @@ func (a app) verify(ctx context.Context, f verifyFlags, url string) error {
 		return err
 	}
 	if f.recovered && (expected == nil || f.cert == "") {
-		return shell.Usage("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
+		return cmdutil.Usage("--recovered needs --pin with a file from before the disaster, and --service-cert with the new certificate")
 	}
 	cert, err := f.service(ctx, url, expected)
 	if err != nil {
@@ -134,7 +134,7 @@ func (f *verifyFlags) expected() (*pin.Pin, error) {
 const maxPin = 1 << 20
 
 func readPin(file string) (*pin.Pin, error) {
-	text, err := saved.JSONFile(file, maxPin)
+	text, err := textfile.JSONFile(file, maxPin)
 	if err != nil {
 		return nil, fmt.Errorf("--pin: %w", err)
 	}
@@ -176,7 +176,7 @@ func look(ctx context.Context, url string, v attest.Verifier, seen, expected *pi
 	if expected != nil {
 		if pinned, err := keys.ParseCertPEM([]byte(expected.Service)); err != nil ||
 			keys.CertKeyID(pinned) != out.ID {
-			return nil, shell.Refused(errors.New("--service-cert is of another service than the pinned one"))
+			return nil, cmdutil.Refused(errors.New("--service-cert is of another service than the pinned one"))
 		}
 	}
 	judge := func(e *client.Evidence) (*attest.Claims, error) {
@@ -205,10 +205,10 @@ func look(ctx context.Context, url string, v attest.Verifier, seen, expected *pi
 	for _, e := range nodes {
 		claims, err := judge(e)
 		if err != nil {
-			return nil, refused(fmt.Errorf("node %s: %w", shell.Short(e.NodeID), err))
+			return nil, refused(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
 		}
 		if err := seen.Add(claims); err != nil {
-			return nil, refused(fmt.Errorf("node %s: %w", shell.Short(e.NodeID), err))
+			return nil, refused(fmt.Errorf("node %s: %w", cmdutil.Short(e.NodeID), err))
 		}
 		out.Nodes = append(out.Nodes, verifiedNode{e.NodeID, shown(claims)})
 	}

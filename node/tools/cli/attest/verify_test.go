@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -39,13 +39,13 @@ func TestAServiceIsPinned(t *testing.T) {
 	valid := keys.Days(time.Now().Add(-time.Hour), 2)
 	ours, other := pki.Service(t, valid), pki.Service(t, valid)
 	s, file := service(t, ours, "program"), filepath.Join(t.TempDir(), "pin.json")
-	run(t, "verify", s.URL, "--pin", file).Exits(shell.ExitRefused).Says("not accepted")
+	run(t, "verify", s.URL, "--pin", file).Exits(cmdutil.ExitRefused).Says("not accepted")
 	var seen struct {
 		ID     string `json:"service_id"`
 		Pinned string
 		Nodes  []struct{ Measurement string }
 	}
-	run(t, "verify", s.URL, "--allow=virtual", "--pin", file).Exits(shell.ExitOK).Decode(&seen)
+	run(t, "verify", s.URL, "--allow=virtual", "--pin", file).Exits(cmdutil.ExitOK).Decode(&seen)
 	if seen.ID != ours.Key.ID() ||
 		seen.Pinned != file || len(seen.Nodes) != 1 ||
 		seen.Nodes[0].Measurement != virtual.Measurement {
@@ -61,11 +61,12 @@ func TestAServiceIsPinned(t *testing.T) {
 		"a service in between": {service(t, other, "program"), "does not belong to the service"},
 	} {
 		got := run(t, "verify", c.server.URL, "--allow=virtual", "--pin", file).Says(c.want)
-		fixture.Equal(t, got.Code == shell.ExitOK, c.want == "", name, got)
+		fixture.Equal(t, got.Code == cmdutil.ExitOK, c.want == "", name, got)
 	}
 	for _, args := range [][]string{
 		{"--pin", file}, {"--service-cert", file}, {"--service-cert", file, "--pin", file + ".new"},
 	} {
-		run(t, append([]string{"verify", s.URL, "--recovered"}, args...)...).Exits(shell.ExitUsage)
+		run(t, append([]string{"verify", s.URL, "--recovered"}, args...)...).
+			Exits(cmdutil.ExitUsage)
 	}
 }

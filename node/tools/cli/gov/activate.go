@@ -10,7 +10,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 func (a app) activateCmd() *cobra.Command {
@@ -22,7 +22,7 @@ func (a app) activateCmd() *cobra.Command {
 		Long: "Before it signs, it prints on standard error what you acknowledge: members, recovery threshold, nodes, constitution, and what was decided so far.\n" +
 			"--dry-run prints only that, and signs nothing.",
 		Example: "  concordat gov activate --dry-run\n  concordat gov activate --member-cert alice_cert.pem --member-key alice_privk.pem",
-		Args:    shell.ExactArgs(0, "no arguments"),
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			if dryRun {
 				return a.printOverview(c.Context(), &f)

@@ -5,9 +5,9 @@ import (
 	"io"
 	"strings"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/tools/review"
 )
 
@@ -35,12 +35,12 @@ func shorten(arguments []review.Argument, maxLines, maxBytes int) (omitted int) 
 
 // writeActions writes the sentence of each action, and below it the arguments that belong to it.
 // These are in the order of their actions.
-func writeActions(w io.Writer, actions []motion.Step, arguments []review.Argument) {
+func writeActions(w io.Writer, actions []action.Step, arguments []review.Argument) {
 	for number := range len(actions) + 1 {
 		if number > 0 {
 			action := actions[number-1]
-			fmt.Fprintf(w, "  %d. %s: %s\n", number, plain.Exact(action.Name),
-				plain.Line(action.Sentence))
+			fmt.Fprintf(w, "  %d. %s: %s\n", number, escape.Exact(action.Name),
+				escape.Line(action.Sentence))
 		}
 		for ; len(arguments) > 0 && arguments[0].Action == number; arguments = arguments[1:] {
 			writeArgument(w, arguments[0])
@@ -49,12 +49,12 @@ func writeActions(w io.Writer, actions []motion.Step, arguments []review.Argumen
 }
 
 func writeArgument(w io.Writer, a review.Argument) {
-	fmt.Fprintf(w, "     %s:", plain.Exact(a.Name))
+	fmt.Fprintf(w, "     %s:", escape.Exact(a.Name))
 	switch {
 	case a.Omitted > 0:
 		fmt.Fprintf(w, " %s\n", diff.Omissions{Lines: a.Omitted})
 	case !a.InDiff && !strings.ContainsAny(a.Text, "\n\r\u2028\u2029"):
-		fmt.Fprintf(w, " %s\n", plain.Exact(a.Text))
+		fmt.Fprintf(w, " %s\n", escape.Exact(a.Text))
 	default:
 		fmt.Fprintln(w)
 		writeListing(w, "     ", a.Text)

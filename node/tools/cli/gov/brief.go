@@ -6,10 +6,10 @@ import (
 	"io"
 	"time"
 
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // briefTimeout bounds the questions for an overview.
@@ -22,7 +22,7 @@ func (a app) brief(ctx context.Context, service *client.Client) {
 	defer cancel()
 	text, err := briefing.New(service).Overview(ctx)
 	if err != nil {
-		text = "WARNING: the state of the service cannot be shown: " + plain.Line(err.Error()) + "\n"
+		text = "WARNING: the state of the service cannot be shown: " + escape.Line(err.Error()) + "\n"
 	}
 	fmt.Fprintln(a.Err, text)
 }
@@ -55,7 +55,7 @@ func (f *memberFlags) ifConnected(do func(*client.Client)) {
 // printOverview prints the overview as the result of a command.
 func (a app) printOverview(ctx context.Context, f *memberFlags) error {
 	if f.inVault() {
-		return shell.Usage("--dry-run signs nothing: it excludes --prepare and --finish")
+		return cmdutil.Usage("--dry-run signs nothing: it excludes --prepare and --finish")
 	}
 	service, err := f.Connect()
 	if err != nil {

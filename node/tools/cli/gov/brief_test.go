@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -17,7 +17,7 @@ func TestOverviewOfAnEarlierRelease(t *testing.T) {
 	f.answers["/gov/service/nodes"] = `{"value":[{"nodeId":"n","status":"Trusted\nMembers:",
 		"operator":"` + id("0b") + `","code":"` + id("c0de") + `",
 		"quoteInfo":{"format":"OE_SGX_v1"},"rpcInterfaces":{"a":{"publishedAddress":"a\u001b:1"}}}]}`
-	got := pretendBy(t, f)[:4].gov(t, "activate", "--dry-run").Exits(shell.ExitOK).Prints(
+	got := pretendBy(t, f)[:4].gov(t, "activate", "--dry-run").Exits(cmdutil.ExitOK).Prints(
 		"Recovery threshold: 2\n", "(not this program's default)\n", "User 77000000…, data",
 		`  n of operator 0b000000… at "a\x1b:1" (SGX, code c0de0000…): Trusted\nMembers:`+"\n",
 		"keeps the transactions up to 2.57", "cannot list what else was decided")

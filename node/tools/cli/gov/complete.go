@@ -7,9 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
-	"concordat/ledger/plain"
-	"concordat/node/tools/cli/shell"
+	"concordat/governance/action"
+	"concordat/ledger/base/escape"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 const (
@@ -25,13 +25,13 @@ func asking(list func(context.Context) ([]person, error)) cobra.CompletionFunc {
 		ctx, cancel := context.WithTimeout(context.Background(), askingLimit)
 		defer cancel()
 		found, _ := list(ctx)
-		return each(found, func(p person) string { return p.id + "\t" + plain.Line(p.about) }),
+		return each(found, func(p person) string { return p.id + "\t" + escape.Line(p.about) }),
 			cobra.ShellCompDirectiveNoFileComp
 	}
 }
 
 // proposals offers the ids of proposals with their titles: all of them, or only open ones.
-func proposals(f *shell.Service, open bool) cobra.CompletionFunc {
+func proposals(f *cmdutil.Service, open bool) cobra.CompletionFunc {
 	offer := asking(func(ctx context.Context) (found []person, err error) {
 		service, err := f.Connect()
 		if err != nil {
@@ -46,7 +46,7 @@ func proposals(f *shell.Service, open bool) cobra.CompletionFunc {
 			if err != nil {
 				return found, err
 			}
-			titles := each(motion.Read(text), func(s motion.Step) string { return s.Title })
+			titles := each(action.Read(text), func(s action.Step) string { return s.Title })
 			found = append(found, person{p.ID, p.State + ": " + strings.Join(titles, "; ")})
 		}
 		return found, err

@@ -7,7 +7,7 @@ import (
 
 	"concordat/ledger/base/diff"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/review"
 )
 
@@ -44,7 +44,7 @@ func (a app) confirmYes(ctx context.Context, f *memberFlags, id, ballot string) 
 	doubts, err := doubtsAbout(ctx, f, id)
 	switch {
 	case errors.Is(err, client.ErrNotSigned):
-		return shell.Refused(err)
+		return cmdutil.Refused(err)
 	case err != nil && f.prepare == "":
 		return err
 	case err != nil: // a request can be prepared without a service
@@ -84,7 +84,7 @@ func doubtsAbout(ctx context.Context, f *memberFlags, id string) ([]client.Warni
 // refusedIfNotSigned gives a text that fails verification the exit code for that.
 func refusedIfNotSigned(err error) error {
 	if errors.Is(err, client.ErrNotSigned) {
-		return shell.Refused(err)
+		return cmdutil.Refused(err)
 	}
 	return err
 }

@@ -12,7 +12,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"concordat/node/tools/cli"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -68,7 +68,7 @@ func TestYesAtATerminalAsksIfTheViewIsNotWhole(t *testing.T) {
 	}
 	asked, signed := vote("", append([]string{"--no"}, n.flags...)...)
 	fixture.Equal(t, !asked && signed, true, "a no")
-	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(shell.ExitOK).SaysNothing()
+	n.flags[:6].gov(t, "vote", n.id, "--prepare", request).Exits(cmdutil.ExitOK).SaysNothing()
 
 	n.answers[n.path("/actions")] = harmless
 	check("y", false, false)

@@ -12,17 +12,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/review"
 )
 
 func (a app) diffCmd() *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	var build string
 	var full bool
 	c := &cobra.Command{
@@ -34,7 +34,7 @@ func (a app) diffCmd() *cobra.Command {
 			"The proposal's text is verified against its id and the proposer's signature. Changes of code are computed from it, and never cut.\n" +
 			"--against compares that code with your own build instead. Exit code 4 means that they differ, and 3 that the text could not be verified.",
 		Example:           "  concordat gov diff 2f1a…\n  concordat gov diff 2f1a… --against ./checkout",
-		Args:              shell.ExactArgs(1, "the proposal's id"),
+		Args:              cmdutil.ExactArgs(1, "the proposal's id"),
 		ValidArgsFunction: proposals(&f, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			service, err := f.Connect()
@@ -67,7 +67,7 @@ func (a app) diffCmd() *cobra.Command {
 type effects struct {
 	*client.Preview
 	Verified  *bool             `json:"verified,omitempty"`
-	Actions   []motion.Step     `json:"actions,omitempty"`
+	Actions   []action.Step     `json:"actions,omitempty"`
 	Arguments []review.Argument `json:"arguments,omitempty"`
 }
 
@@ -123,9 +123,9 @@ func (a app) printEffects(p *effects) error {
 	}
 	switch {
 	case !p.Valid && !p.Applies && p.Failure == "":
-		return shell.Refused(errors.New("the proposal would be refused"))
+		return cmdutil.Refused(errors.New("the proposal would be refused"))
 	case !p.Applies:
-		return shell.Refused(errors.New("the proposal could not be carried out"))
+		return cmdutil.Refused(errors.New("the proposal could not be carried out"))
 	}
 	return nil
 }
@@ -143,11 +143,11 @@ func (p *effects) write(w io.Writer) {
 	p.writeOutcome(w)
 	writeResolution(w, p.Preview)
 	for _, e := range p.Effects {
-		fmt.Fprintf(w, "\n%s\n", plain.Line(e.Text))
+		fmt.Fprintf(w, "\n%s\n", escape.Line(e.Text))
 	}
 	if len(p.Drops) > 0 {
 		fmt.Fprintf(w, "\nOpen proposals that would be dropped: %s\n",
-			plain.Line(strings.Join(p.Drops, ", ")))
+			escape.Line(strings.Join(p.Drops, ", ")))
 	}
 	writeChanges(w, p.Preview)
 	if p.Verified != nil && *p.Verified {
@@ -163,10 +163,10 @@ func (p *effects) writeOutcome(w io.Writer) {
 	if p.ProposalID == "" {
 		fmt.Fprint(w, "If this were proposed and accepted")
 	} else {
-		fmt.Fprintf(w, "If proposal %s were accepted", plain.Line(p.ProposalID))
+		fmt.Fprintf(w, "If proposal %s were accepted", escape.Line(p.ProposalID))
 	}
 	if p.TransactionID != "" {
-		fmt.Fprintf(w, ", on the state of transaction %s", plain.Line(p.TransactionID))
+		fmt.Fprintf(w, ", on the state of transaction %s", escape.Line(p.TransactionID))
 	}
 	fmt.Fprintln(w, ":")
 	if !p.Valid {
@@ -184,7 +184,7 @@ func withMargin(message string) string { return strings.Join(diff.Listing(messag
 
 func writeWarnings(w io.Writer, list []client.Warning) {
 	for _, warning := range list {
-		fmt.Fprintf(w, "WARNING %s: %s\n", plain.Line(warning.Code), plain.Line(warning.Text))
+		fmt.Fprintf(w, "WARNING %s: %s\n", escape.Line(warning.Code), escape.Line(warning.Text))
 	}
 }
 
@@ -194,11 +194,11 @@ func writeResolution(w io.Writer, p *client.Preview) {
 	}
 	fmt.Fprintf(w, "\nWith today's votes: %s\n", outcome(p.Resolution.Now))
 	for member, failure := range p.Resolution.Failures {
-		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", plain.Line(shell.Short(member)),
-			plain.Line(string(failure)))
+		fmt.Fprintf(w, "  the ballot of %s fails: %s\n", escape.Line(cmdutil.Short(member)),
+			escape.Line(string(failure)))
 	}
 	for _, o := range p.Resolution.AfterYesOf {
-		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", plain.Line(shell.Short(o.MemberID)),
+		fmt.Fprintf(w, "  and one more yes, of %s: %s\n", escape.Line(cmdutil.Short(o.MemberID)),
 			outcome(o.Outcome))
 	}
 }
@@ -207,7 +207,7 @@ func outcome(o client.Outcome) string {
 	if o.Failure != "" {
 		return "fails: " + withMargin(o.Failure)
 	}
-	return plain.Line(o.State)
+	return escape.Line(o.State)
 }
 
 func writeChanges(w io.Writer, p *client.Preview) {
@@ -215,9 +215,9 @@ func writeChanges(w io.Writer, p *client.Preview) {
 		fmt.Fprintln(w, "\nNo table would be different.")
 	}
 	for _, t := range p.Changes {
-		fmt.Fprintf(w, "\n%s\n", plain.Exact(t.Table))
+		fmt.Fprintf(w, "\n%s\n", escape.Exact(t.Table))
 		for _, r := range t.Rows {
-			fmt.Fprintf(w, "  %s is %s\n", keyOf(r), plain.Line(r.Change))
+			fmt.Fprintf(w, "  %s is %s\n", keyOf(r), escape.Line(r.Change))
 			writeLines(w, r.Lines)
 			if r.Omitted > 0 {
 				fmt.Fprintf(w, "  @@ %s @@\n", diff.Omissions{Lines: r.Omitted})
@@ -228,7 +228,7 @@ func writeChanges(w io.Writer, p *client.Preview) {
 		return
 	}
 	for _, table := range slices.Sorted(maps.Keys(p.Omitted.Rows)) {
-		fmt.Fprintf(w, "\nOf %s: %s\n", plain.Exact(table),
+		fmt.Fprintf(w, "\nOf %s: %s\n", escape.Exact(table),
 			diff.Omissions{Rows: p.Omitted.Rows[table]})
 	}
 }
@@ -239,9 +239,9 @@ func keyOf(r client.PreviewRow) string {
 	case r.Key == "":
 		return "the row"
 	case strings.IndexAny(r.Key, `+- @\"`) == 0:
-		return `"` + plain.Exact(r.Key) + `"`
+		return `"` + escape.Exact(r.Key) + `"`
 	}
-	return plain.Exact(r.Key)
+	return escape.Exact(r.Key)
 }
 
 func writeLines(w io.Writer, difference []string) {

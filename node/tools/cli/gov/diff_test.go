@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -50,11 +50,11 @@ func TestDiff(t *testing.T) {
 	got := flags.gov(t, "diff", "p1")
 	want := unverified + "WARNING MemberDemoted: Member x would be demoted.\n\nIf proposal p1 were accepted, on the state of transaction 2.9:\n\nWith today's votes: Open\n" +
 		"  and one more yes, of aaaaaaaa…: Accepted\n\nA snapshot.\n\nOpen proposals that would be dropped: p2\n\npublic:ccf.gov.users.info\n  k is changed\n  -old\n  +new⟨U+001B⟩[31m\n"
-	got.Exits(shell.ExitOK).PrintsOnly(want)
+	got.Exits(cmdutil.ExitOK).PrintsOnly(want)
 	var p struct{ Warnings []struct{ Code string } }
-	flags.gov(t, "diff", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&p)
+	flags.gov(t, "diff", "p1", "--output", "json").Exits(cmdutil.ExitOK).Decode(&p)
 	fixture.Equal(t, p.Warnings[1].Code, "MemberDemoted", p)
-	flags.gov(t, "diff", "p9").Exits(shell.ExitError).Says("no such thing")
+	flags.gov(t, "diff", "p9").Exits(cmdutil.ExitError).Says("no such thing")
 }
 
 // TestDryRun: a proposal that would be refused, or would fail, gives exit code 4 and the reason.
@@ -64,9 +64,9 @@ func TestDryRun(t *testing.T) {
 		code      int
 		out, errs string
 	}{
-		previewed: {shell.ExitOK, "WARNING MemberDemoted", ""},
-		`{"transactionId":"2.9","valid":false,"refusal":"no such action","applies":false}`: {shell.ExitRefused, "Not valid: no such action", "would be refused"},
-		`{"transactionId":"2.9","valid":true,"applies":false,"failure":"Error: no"}`:       {shell.ExitRefused, "It would fail: Error: no", "could not be carried out"},
+		previewed: {cmdutil.ExitOK, "WARNING MemberDemoted", ""},
+		`{"transactionId":"2.9","valid":false,"refusal":"no such action","applies":false}`: {cmdutil.ExitRefused, "Not valid: no such action", "would be refused"},
+		`{"transactionId":"2.9","valid":true,"applies":false,"failure":"Error: no"}`:       {cmdutil.ExitRefused, "It would fail: Error: no", "could not be carried out"},
 	} {
 		f := &fixed{answers: map[string]string{"/gov/members/proposals:preview": answer}}
 		flags := pretendBy(t, f)
@@ -83,10 +83,10 @@ func TestBundleIsCheckedHere(t *testing.T) {
 	text := filepath.Join(t.TempDir(), "p.json")
 	proposal := `{"actions":[{"name":"trigger_snapshot"},{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{"/a":{"get":{"js_module":"nosuch.js"}}}},"modules":[]}}}]}`
 	fixture.Write(t, text, proposal)
-	flags.gov(t, "propose", text, "--dry-run").Exits(shell.ExitError).
+	flags.gov(t, "propose", text, "--dry-run").Exits(cmdutil.ExitError).
 		Says("the application in action 1: ", "--unchecked")
 	fixture.Equal(t, len(f.asked), 0, f.asked)
-	flags.gov(t, "propose", text, "--dry-run", "--unchecked").Exits(shell.ExitOK)
+	flags.gov(t, "propose", text, "--dry-run", "--unchecked").Exits(cmdutil.ExitOK)
 }
 
 // TestShowReadsLikeASentence: actions, ballots and history of a proposal, also from a service that
@@ -125,7 +125,7 @@ Ballots:
 History:
   2.7 proposed by aaaaaaaa…, signed at 1970-01-01T00:00:00Z by its clock
 `
-	got.Exits(shell.ExitOK).PrintsOnly(want)
+	got.Exits(cmdutil.ExitOK).PrintsOnly(want)
 	delete(f.answers, "/gov/members/proposals/p1/history")
 	var d struct {
 		ProposalState string
@@ -133,7 +133,7 @@ History:
 		Ballots       []struct{ Vote, Source string }
 		History       []any
 	}
-	flags.gov(t, "show", "p1", "--output", "json").Exits(shell.ExitOK).Decode(&d)
+	flags.gov(t, "show", "p1", "--output", "json").Exits(cmdutil.ExitOK).Decode(&d)
 	if d.ProposalState != "Open" || len(d.Actions) != 3 || len(d.Ballots) != 3 || d.History == nil {
 		t.Errorf("%+v", d)
 	}
@@ -154,7 +154,7 @@ func TestVoteThatEndsTheSession(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	got := flags.gov(t, "vote", "p1").Exits(shell.ExitOK).SaysNothing().
+	got := flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).SaysNothing().
 		Prints("transaction 2.9, committed")
 	fixture.Equal(t, lost, 0, got)
 }
@@ -168,7 +168,7 @@ func TestVoteOnANodeThatGoes(t *testing.T) {
 		}
 		p.ServeHTTP(w, r)
 	}))
-	flags.gov(t, "vote", "p1").Exits(shell.ExitNotReady).Prints("not committed yet").
+	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitNotReady).Prints("not committed yet").
 		Says("the service recorded it as transaction 2.9", "--url")
 }
 

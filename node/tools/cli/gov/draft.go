@@ -11,12 +11,12 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
-	"concordat/node/tools/cli/shell"
+	"concordat/governance/action"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 func (a app) draftCmd() *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	c := &cobra.Command{
 		Use:   "draft [ACTION [NAME=VALUE]...]...",
 		Short: "Write a proposal of actions with arguments as NAME=VALUE",
@@ -43,7 +43,7 @@ func (a app) draftCmd() *cobra.Command {
 }
 
 func (a app) listActions() error {
-	list := each(motion.Actions(), func(m motion.Action) string { return m.Usage() })
+	list := each(action.Actions(), func(m action.Action) string { return m.Usage() })
 	slices.Sort(list)
 	return a.Print(list, func(w io.Writer) { fmt.Fprintln(w, strings.Join(list, "\n")) })
 }
@@ -55,11 +55,11 @@ type drafted struct {
 	Args map[string]any `json:"args,omitzero"`
 }
 
-func draftOf(action *motion.Action) *drafted {
-	if len(action.Fields) == 0 {
-		return &drafted{Name: action.Name}
+func draftOf(spec *action.Action) *drafted {
+	if len(spec.Fields) == 0 {
+		return &drafted{Name: spec.Name}
 	}
-	return &drafted{action.Name, map[string]any{}}
+	return &drafted{spec.Name, map[string]any{}}
 }
 
 // write prints a proposal.
@@ -81,16 +81,17 @@ func (d *drafter) read(words []string) error {
 		name, value, isArgument := strings.Cut(word, "=")
 		switch {
 		case !isArgument:
-			action := motion.Find(word)
-			if action == nil {
-				return shell.Usage("there is no action %q: `concordat gov draft` lists them", word)
+			spec := action.Find(word)
+			if spec == nil {
+				return cmdutil.Usage("there is no action %q: `concordat gov draft` lists them",
+					word)
 			}
 			if err := d.finish(); err != nil {
 				return err
 			}
-			d.actions = append(d.actions, draftOf(action))
+			d.actions = append(d.actions, draftOf(spec))
 		case len(d.actions) == 0:
-			return shell.Usage("want the name of an action before %q", name)
+			return cmdutil.Usage("want the name of an action before %q", name)
 		default:
 			if err := d.argument(d.actions[len(d.actions)-1], name, value); err != nil {
 				return err
@@ -106,33 +107,33 @@ func (d *drafter) finish() error {
 		return nil
 	}
 	last := d.actions[len(d.actions)-1]
-	action := motion.Find(last.Name)
-	for _, f := range action.Fields {
+	spec := action.Find(last.Name)
+	for _, f := range spec.Fields {
 		_, given := last.Args[f.Name]
 		switch {
 		case given || !f.Needed:
-		case f.Kind == motion.Time:
+		case f.Kind == action.Time:
 			last.Args[f.Name] = today()
 		default:
-			return shell.Usage("%s needs %s: write `%s`", last.Name, f.Name, action.Usage())
+			return cmdutil.Usage("%s needs %s: write `%s`", last.Name, f.Name, spec.Usage())
 		}
 	}
 	return nil
 }
 
 func (d *drafter) argument(of *drafted, name, value string) error {
-	action := motion.Find(of.Name)
-	f := action.Field(name)
+	spec := action.Find(of.Name)
+	f := spec.Field(name)
 	if f == nil {
-		return shell.Usage("%s has no argument %q: write `%s`", of.Name, name, action.Usage())
+		return cmdutil.Usage("%s has no argument %q: write `%s`", of.Name, name, spec.Usage())
 	}
 	v, err := d.value(f, value)
 	if err != nil {
 		return fmt.Errorf("%s: %w", name, err)
 	}
 	if before, twice := of.Args[name]; twice {
-		if f.Kind != motion.Script {
-			return shell.Usage("%s is given twice", name)
+		if f.Kind != action.Script {
+			return cmdutil.Usage("%s is given twice", name)
 		}
 		v = fmt.Sprintf("%s\n%s", before, v)
 	}
@@ -140,11 +141,11 @@ func (d *drafter) argument(of *drafted, name, value string) error {
 	return nil
 }
 
-func (d *drafter) value(f *motion.Field, text string) (any, error) {
+func (d *drafter) value(f *action.Field, text string) (any, error) {
 	switch f.Form() {
 	case "JSON":
 		if !json.Valid([]byte(text)) {
-			return nil, shell.Usage(`%q is not JSON, as true, 3, "text" and {"role":"auditor"} are (a shell needs '' around the last two)`, text)
+			return nil, cmdutil.Usage(`%q is not JSON, as true, 3, "text" and {"role":"auditor"} are (a shell needs '' around the last two)`, text)
 		}
 		return json.RawMessage(text), nil
 	case "JSON_FILE":

@@ -7,7 +7,7 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/client"
 )
 
@@ -17,7 +17,7 @@ const shape = `a proposal is {"actions":[{"name":…,"args":{…}}]}; ` +
 // notProposal returns why a text is not a proposal in the form of the default constitution, "" if
 // it is one.
 func notProposal(text []byte) string {
-	if _, err := saved.JSON(text); err != nil {
+	if _, err := textfile.JSON(text); err != nil {
 		return "it is not JSON: " + err.Error()
 	}
 	doc, err := jsondoc.Parse(text)

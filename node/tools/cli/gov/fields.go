@@ -7,30 +7,30 @@ import (
 	"io/fs"
 	"strings"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/js-apps/bundle"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // reader reads what people name for the fields of actions: files, and ids that may be short.
 type reader struct {
 	app
 	ctx     context.Context
-	service *shell.Service
+	service *cmdutil.Service
 }
 
 // file returns the content of a file, in the form in which proposals have it.
-func (r *reader) file(f *motion.Field, name string) (string, error) {
+func (r *reader) file(f *action.Field, name string) (string, error) {
 	var b []byte
 	var err error
 	switch f.Kind {
-	case motion.Script:
+	case action.Script:
 		b, err = r.ReadText(name)
-	case motion.KeySet:
+	case action.KeySet:
 		b, err = r.ReadJSON(name)
-	case motion.Application:
+	case action.Application:
 		var app *bundle.Bundle
 		if app, err = bundle.Build(name); err == nil {
 			b, err = app.JSON()
@@ -43,12 +43,12 @@ func (r *reader) file(f *motion.Field, name string) (string, error) {
 
 // pem returns the part of a file that goes into a proposal: only the certificates or the public
 // key. A private key beside them would be on the ledger for ever.
-func (r *reader) pem(f *motion.Field, name string) (string, error) {
+func (r *reader) pem(f *action.Field, name string) (string, error) {
 	b, err := r.ReadInput(name)
 	if err != nil {
 		return "", err
 	}
-	if f.Kind != motion.Key {
+	if f.Kind != action.Key {
 		b, err = r.service.Credentials.CertIn(name, b)
 		return string(b), err
 	}
@@ -62,7 +62,7 @@ func (r *reader) pem(f *motion.Field, name string) (string, error) {
 }
 
 // id returns a whole id. Members, users and operators may also be named by their certificate.
-func (r *reader) id(f *motion.Field, written string) (string, error) {
+func (r *reader) id(f *action.Field, written string) (string, error) {
 	id, isWhole := whole(written)
 	switch {
 	case !isWhole:
@@ -78,14 +78,14 @@ func (r *reader) id(f *motion.Field, written string) (string, error) {
 			return "", err
 		}
 	}
-	return "", shell.Usage("%q is no id: `concordat gov members`, `users` and `nodes` list them",
+	return "", cmdutil.Usage("%q is no id: `concordat gov members`, `users` and `nodes` list them",
 		written)
 }
 
 // completed asks the service for the rest of an id.
 func (r *reader) completed(what, start string) (string, error) {
 	if what == "operator" {
-		return "", shell.Usage("%s… is only the beginning of an id", start)
+		return "", cmdutil.Usage("%s… is only the beginning of an id", start)
 	}
 	people, err := r.people(what)
 	if err != nil {

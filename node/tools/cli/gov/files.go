@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/review"
 )
 
@@ -32,9 +32,9 @@ func (a app) extract(of *client.Dossier, dir string) error {
 	return a.PrintWrapped(x, func(w io.Writer) {
 		writeWarnings(w, x.Warnings)
 		for _, f := range files {
-			fmt.Fprint(w, plain.Line(filepath.Join(dir, f.Path)))
+			fmt.Fprint(w, escape.Line(filepath.Join(dir, f.Path)))
 			if f.Module != nil {
-				fmt.Fprintf(w, " is the module %s", plain.Exact(*f.Module))
+				fmt.Fprintf(w, " is the module %s", escape.Exact(*f.Module))
 			}
 			fmt.Fprintln(w)
 		}
@@ -69,9 +69,9 @@ func (a app) against(of *client.Dossier, build string) error {
 	}
 	switch {
 	case !c.Equal:
-		return shell.Refused(errors.New("the proposal's code is not that of your build"))
+		return cmdutil.Refused(errors.New("the proposal's code is not that of your build"))
 	case !c.Verified:
-		return shell.NotReady(errors.New("the code that this node shows is that of your build, but it could not be verified: ask another node"))
+		return cmdutil.NotReady(errors.New("the code that this node shows is that of your build, but it could not be verified: ask another node"))
 	}
 	return nil
 }
@@ -79,19 +79,19 @@ func (a app) against(of *client.Dossier, build string) error {
 func (c *compared) write(w io.Writer, build string) {
 	writeWarnings(w, c.Warnings)
 	if c.Equal {
-		fmt.Fprintf(w, "Identical to your build in %s: the %s.\n", plain.Line(build),
+		fmt.Fprintf(w, "Identical to your build in %s: the %s.\n", escape.Line(build),
 			strings.Join(c.Compared, " and the "))
 		return
 	}
-	fmt.Fprintf(w, "The proposal differs from your build in %s:\n", plain.Line(build))
+	fmt.Fprintf(w, "The proposal differs from your build in %s:\n", escape.Line(build))
 	for _, problem := range c.Problems {
-		fmt.Fprintf(w, "  %s\n", plain.Line(problem))
+		fmt.Fprintf(w, "  %s\n", escape.Line(problem))
 	}
 	for _, d := range c.Differences {
-		fmt.Fprintf(w, "  %s %s is %s\n", d.What, plain.Exact(d.Name), d.Change)
+		fmt.Fprintf(w, "  %s %s is %s\n", d.What, escape.Exact(d.Name), d.Change)
 	}
 	for _, d := range c.Differences {
-		fmt.Fprintf(w, "\n%s %s, from your build to the proposal\n", d.What, plain.Exact(d.Name))
+		fmt.Fprintf(w, "\n%s %s, from your build to the proposal\n", d.What, escape.Exact(d.Name))
 		writeLines(w, d.Lines)
 	}
 }

@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -44,17 +44,17 @@ func TestProposalsAreSignedAsTheFileSays(t *testing.T) {
 		"UTF-16": utf16Of(text),
 	} {
 		signed = nil
-		flags.gov(t, "propose", fixture.Save(t, "p.json", b)).Exits(shell.ExitOK)
+		flags.gov(t, "propose", fixture.Save(t, "p.json", b)).Exits(cmdutil.ExitOK)
 		fixture.Equal(t, string(signed), text, what)
 	}
 	// A service's own constitution may accept proposals that are not JSON.
 	const other = "add Bob // please"
 	signed = nil
-	flags.gov(t, "propose", fixture.Save(t, "p.txt", other)).Exits(shell.ExitOK)
+	flags.gov(t, "propose", fixture.Save(t, "p.txt", other)).Exits(cmdutil.ExitOK)
 	fixture.Equal(t, string(signed), other, "another form")
 	signed = nil
 	flags.gov(t, "propose", fixture.Save(t, "p.json", utf16Of(text)), "--unchecked").
-		Exits(shell.ExitOK)
+		Exits(cmdutil.ExitOK)
 	fixture.Alike(t, signed, utf16Of(text), "unchecked")
 }
 
@@ -69,12 +69,12 @@ func TestKeysWithAPassphrase(t *testing.T) {
 		phrases, want string
 		code          int
 	}{
-		"right":             {"correct horse", "", shell.ExitOK},
-		"of Windows":        {string(utf16Of("correct horse\r\n")), "", shell.ExitOK},
-		"one of several":    {"another\n\ncorrect horse\n", "", shell.ExitOK},
-		"wrong":             {"hunter2\n", file + ": the passphrase does not open it", shell.ExitError},
-		"with a blank more": {"correct horse \n", "the passphrase does not open it", shell.ExitError},
-		"none":              {"\n", "0 lines with a passphrase: want 1 to 16", shell.ExitError},
+		"right":             {"correct horse", "", cmdutil.ExitOK},
+		"of Windows":        {string(utf16Of("correct horse\r\n")), "", cmdutil.ExitOK},
+		"one of several":    {"another\n\ncorrect horse\n", "", cmdutil.ExitOK},
+		"wrong":             {"hunter2\n", file + ": the passphrase does not open it", cmdutil.ExitError},
+		"with a blank more": {"correct horse \n", "the passphrase does not open it", cmdutil.ExitError},
+		"none":              {"\n", "0 lines with a passphrase: want 1 to 16", cmdutil.ExitError},
 	} {
 		got := flags.gov(t, "vote", "p1", "--passphrase-file",
 			fixture.Save(t, "phrase", tt.phrases)).Exits(tt.code).Says(tt.want)
@@ -86,13 +86,15 @@ func TestKeysWithAPassphrase(t *testing.T) {
 	const windows = "J\xfcrgen"
 	sealed = fixture.Must(pkcs8.MarshalPrivateKey(key.ECDSA(), []byte(windows), nil))(t)
 	fixture.Write(t, file, sealed)
-	for phrase, want := range map[string]int{windows: shell.ExitOK, "J\xfcrg": shell.ExitError} {
+	for phrase, want := range map[string]int{
+		windows: cmdutil.ExitOK, "J\xfcrg": cmdutil.ExitError,
+	} {
 		got := flags.gov(t, "vote", "p1", "--passphrase-file",
 			fixture.Save(t, "phrase", phrase+"\n")).Exits(want)
 		if strings.Contains(got.Errs, "0xfc") {
 			t.Errorf("%+v %+v", phrase, got)
 		}
 	}
-	flags.gov(t, "vote", "p1").Exits(shell.ExitError).
+	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitError).
 		Says(file + ": it is encrypted with a passphrase: there is no terminal to ask for it: name a file that holds it with --passphrase-file")
 }

@@ -13,19 +13,19 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/ledger"
+	"concordat/ledger/base/textfile"
 	"concordat/ledger/cose"
-	"concordat/ledger/saved"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // memberFlags name the signing member, and the time to wait for commit.
 type memberFlags struct {
-	shell.Service
+	cmdutil.Service
 	vaultFlags
-	by      shell.Signer
-	memory  shell.Memory // only for proposals and ballots
+	by      cmdutil.Signer
+	memory  cmdutil.Memory // only for proposals and ballots
 	wait    bool
 	timeout time.Duration
 }
@@ -54,9 +54,9 @@ func (f *memberFlags) open() (*client.Client, *client.Member, error) {
 	switch {
 	case f.by.MemberCert == "" || f.by.ByHand():
 		return nil, nil,
-			shell.Usage("--member-cert and --member-key are missing: name the files of the member who signs")
+			cmdutil.Usage("--member-cert and --member-key are missing: name the files of the member who signs")
 	case f.timeout <= 0:
-		return nil, nil, shell.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+		return nil, nil, cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
 	}
 	m, err := f.by.Member(&f.Service)
 	if err != nil {
@@ -78,10 +78,10 @@ func (f *memberFlags) settle(ctx context.Context, service *client.Client,
 	switch {
 	case errors.Is(err, context.DeadlineExceeded):
 		return false,
-			shell.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, ask again with a longer --timeout", id, f.timeout))
+			cmdutil.NotReady(fmt.Errorf("transaction %s is not committed after %s: it may still commit, ask again with a longer --timeout", id, f.timeout))
 	case err != nil && !errors.Is(err, client.ErrInvalid):
 		return false,
-			shell.NotReady(fmt.Errorf("the service recorded it as transaction %s, but does not tell whether that is committed: %w. Ask another node with --url", id, err))
+			cmdutil.NotReady(fmt.Errorf("the service recorded it as transaction %s, but does not tell whether that is committed: %w. Ask another node with --url", id, err))
 	}
 	return err == nil, err
 }
@@ -119,12 +119,12 @@ func (a app) settled(ctx context.Context, f *memberFlags, service *client.Client
 }
 
 // app is the call of the program that runs a command of this package.
-type app struct{ *shell.App }
+type app struct{ *cmdutil.App }
 
 // Command returns `concordat gov` with all its commands.
-func Command(of *shell.App) *cobra.Command {
+func Command(of *cmdutil.App) *cobra.Command {
 	a := app{of}
-	return shell.Group(cobra.Command{
+	return cmdutil.Group(cobra.Command{
 		Use: "gov", Short: "Govern a service as one of its members",
 		Long: "Members change a service by signed proposals and votes. Nothing here needs a TLS client certificate: the signature counts.\n" +
 			"Commands that change something return once the service has committed it. Exit code 3 means that it has not yet, or is not ready.",
@@ -145,14 +145,14 @@ func (a app) proposeCmd() *cobra.Command {
 		Example: "  concordat gov propose set_user.json --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat gov propose set_user.json --dry-run --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat app proposal js-apps/banking | concordat gov propose - --vote --member-cert alice_cert.pem --member-key alice_privk.pem",
-		Args: f.unlessFinished(shell.ExactArgs(1, "the proposal's file, or -")),
+		Args: f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's file, or -")),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.propose(c.Context(), &f, args)
 		},
 	}
 	f.add(c, a.Env)
 	f.addOwn(c, a.Env)
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 type proposeFlags struct {
@@ -171,7 +171,8 @@ func (f *proposeFlags) addOwn(c *cobra.Command, env func(string) string) {
 
 func (f *proposeFlags) fit() error {
 	if f.dryRun && (f.vote || f.inVault()) {
-		return shell.Usage("--dry-run submits nothing: it excludes --vote, --prepare and --finish")
+		return cmdutil.Usage(
+			"--dry-run submits nothing: it excludes --vote, --prepare and --finish")
 	}
 	return nil
 }
@@ -189,7 +190,7 @@ func (a app) propose(ctx context.Context, f *proposeFlags, args []string) error 
 	}
 	if !f.unchecked {
 		// a text that is not JSON may still be a proposal for the service's constitution
-		text = saved.Loose(text)
+		text = textfile.Loose(text)
 	}
 	return a.submit(ctx, f, args[0], text)
 }
@@ -252,7 +253,7 @@ func (a app) voteCmd() *cobra.Command {
 			"verify it, a vote at a terminal asks before it signs anything but a no.",
 		Example: "  concordat gov vote 2f1a… --member-cert bob_cert.pem --member-key bob_privk.pem\n" +
 			"  concordat gov vote 2f1a… --prepare vote.request --member-cert bob_cert.pem > to_sign.json",
-		Args:              f.unlessFinished(shell.ExactArgs(1, "the proposal's id")),
+		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
 		ValidArgsFunction: proposals(&f.Service, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.vote(c.Context(), &f, args)
@@ -262,7 +263,7 @@ func (a app) voteCmd() *cobra.Command {
 	f.memory.Add(c, a.Env)
 	c.Flags().BoolVar(&f.no, "no", false, "vote against")
 	c.Flags().StringVar(&f.ballot, "ballot", "", "file with a ballot script")
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 type voteFlags struct {
@@ -281,7 +282,7 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	if f.ballot != "" {
 		if f.no {
-			return shell.Usage("--no and --ballot exclude each other")
+			return cmdutil.Usage("--no and --ballot exclude each other")
 		}
 		b, err := a.ReadText(f.ballot)
 		if err != nil {
@@ -291,7 +292,7 @@ func (a app) vote(ctx context.Context, f *voteFlags, args []string) error {
 	}
 	id, isWhole := whole(args[0])
 	if !isWhole { // somebody may have made another proposal with the same beginning
-		return shell.Usage("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
+		return cmdutil.Usage("a vote is signed for one proposal: give its whole id, as `concordat gov show` prints it")
 	}
 	if f.prepare != "" {
 		f.ifConnected(func(service *client.Client) { a.briefVoter(ctx, service, id) })
@@ -320,7 +321,7 @@ func (a app) withdrawCmd() *cobra.Command {
 		Use:               "withdraw PROPOSAL_ID",
 		Short:             "Take back your own open proposal",
 		Example:           "  concordat gov withdraw 2f1a… --member-cert alice_cert.pem --member-key alice_privk.pem",
-		Args:              f.unlessFinished(shell.ExactArgs(1, "the proposal's id")),
+		Args:              f.unlessFinished(cmdutil.ExactArgs(1, "the proposal's id")),
 		ValidArgsFunction: proposals(&f.Service, true),
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.finish != "" {
@@ -340,11 +341,11 @@ func (a app) withdrawCmd() *cobra.Command {
 		},
 	}
 	f.add(c, a.Env)
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 func (a app) constitutionCmd() *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	var upgrade bool
 	c := &cobra.Command{
 		Use:   "constitution",
@@ -353,7 +354,7 @@ func (a app) constitutionCmd() *cobra.Command {
 			"--upgrade prints the constitution of the service at --url, with the actions that this version adds. Nothing else in it changes.",
 		Example: "  concordat gov constitution > constitution.js\n" +
 			"  concordat gov constitution --upgrade > constitution.js && concordat gov new set_constitution --file constitution.js > upgrade.json",
-		Args: shell.ExactArgs(0, "no arguments"),
+		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			text := constitution.Default()
 			if upgrade {
@@ -375,7 +376,7 @@ func (a app) constitutionCmd() *cobra.Command {
 }
 
 // upgraded returns the constitution of a service, with the actions that it lacks.
-func upgraded(ctx context.Context, f *shell.Service) (string, error) {
+func upgraded(ctx context.Context, f *cmdutil.Service) (string, error) {
 	service, err := f.Connect()
 	if err != nil {
 		return "", err

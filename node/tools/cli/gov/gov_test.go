@@ -12,7 +12,7 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/tools/cli"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -66,7 +66,7 @@ func (p *pretend) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 // pretendBy starts a service, and makes the keys of alice, who signs the commands.
 func pretendBy(t *testing.T, h http.Handler) target {
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "alice", "--dir", dir).Exits(shell.ExitOK)
+	call(t, "keygen", "--name", "alice", "--dir", dir).Exits(cmdutil.ExitOK)
 	return append(pki.Flags(t, h.ServeHTTP), "--member-cert", filepath.Join(dir, "alice_cert.pem"),
 		"--member-key", filepath.Join(dir, "alice_privk.pem"))
 }
@@ -79,10 +79,10 @@ var lines = [][]string{
 func TestCommandsWaitForCommit(t *testing.T) {
 	flags := pretendBy(t, &pretend{status: "Committed"})
 	for _, line := range lines {
-		got := flags.gov(t, line...).Exits(shell.ExitOK).Prints("transaction 2.9, committed)")
+		got := flags.gov(t, line...).Exits(cmdutil.ExitOK).Prints("transaction 2.9, committed)")
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
-	flags.gov(t, "vote", "p1").Exits(shell.ExitOK).
+	flags.gov(t, "vote", "p1").Exits(cmdutil.ExitOK).
 		PrintsOnly("p1 Accepted: 1 ballots, aaaaaaaa… yes, b no (transaction 2.9, committed)\n")
 }
 
@@ -101,7 +101,7 @@ func TestWaitThatEnds(t *testing.T) {
 				Transaction string `json:"transaction_id"`
 				Committed   *bool
 			}
-			flags.gov(t, line...).Exits(shell.ExitNotReady).Says(want).Decode(&result)
+			flags.gov(t, line...).Exits(cmdutil.ExitNotReady).Says(want).Decode(&result)
 			if result.Transaction != "2.9" || result.Committed == nil || *result.Committed {
 				t.Errorf("%s, %v: %+v", status, line, result)
 			}
@@ -112,7 +112,7 @@ func TestWaitThatEnds(t *testing.T) {
 func TestNoWait(t *testing.T) {
 	flags := append(pretendBy(t, &pretend{status: "Pending"}), "--wait=false")
 	for _, line := range lines {
-		got := flags.gov(t, line...).Exits(shell.ExitOK).
+		got := flags.gov(t, line...).Exits(cmdutil.ExitOK).
 			Prints("transaction 2.9, not committed yet)")
 		fixture.Equal(t, got.Errs != "", line[0] == "activate", got) // it prints the overview
 	}
@@ -121,12 +121,12 @@ func TestNoWait(t *testing.T) {
 // TestServiceRefuses: "not now" gives exit code 3, and "no" gives 1.
 func TestServiceRefuses(t *testing.T) {
 	for refuse, want := range map[string]int{
-		`404 FrontendNotOpen "Frontend is not open."`:                  shell.ExitNotReady,
-		`503 TransactionReplicationFailed "Transaction was not sent."`: shell.ExitNotReady,
-		`503 TooManyPendingTransactions "Too many."`:                   shell.ExitNotReady,
-		`404 ProposalNotFound "Could not find proposal p1."`:           shell.ExitError,
-		`403 AuthorizationFailed "Member is not active."`:              shell.ExitError,
-		`500 InternalError "Broken."`:                                  shell.ExitError,
+		`404 FrontendNotOpen "Frontend is not open."`:                  cmdutil.ExitNotReady,
+		`503 TransactionReplicationFailed "Transaction was not sent."`: cmdutil.ExitNotReady,
+		`503 TooManyPendingTransactions "Too many."`:                   cmdutil.ExitNotReady,
+		`404 ProposalNotFound "Could not find proposal p1."`:           cmdutil.ExitError,
+		`403 AuthorizationFailed "Member is not active."`:              cmdutil.ExitError,
+		`500 InternalError "Broken."`:                                  cmdutil.ExitError,
 	} {
 		flags := pretendBy(t, &pretend{status: "Committed", refuse: refuse})
 		for _, line := range append(lines, []string{"show"}, []string{"show", "p1"}) {
@@ -145,7 +145,7 @@ func TestNothingListens(t *testing.T) {
 	s := httptest.NewTLSServer(http.NotFoundHandler())
 	cert := fixture.Save(t, "c.pem", keys.CertPEM(s.Certificate().Raw))
 	s.Close()
-	call(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(shell.ExitNotReady).
+	call(t, "gov", "show", "--url", s.URL, "--service-cert", cert).Exits(cmdutil.ExitNotReady).
 		Says("connection refused")
 }
 
@@ -153,13 +153,13 @@ func TestNothingListens(t *testing.T) {
 func TestForeignService(t *testing.T) {
 	flags := pretendBy(t, &pretend{})
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "other", "--dir", dir).Exits(shell.ExitOK)
+	call(t, "keygen", "--name", "other", "--dir", dir).Exits(cmdutil.ExitOK)
 	call(t, "gov", "show", "--url", flags[1], "--service-cert",
-		filepath.Join(dir, "other_cert.pem")).Exits(shell.ExitError).Says("certificate")
+		filepath.Join(dir, "other_cert.pem")).Exits(cmdutil.ExitError).Says("certificate")
 }
 
 func TestEmptyListIsAList(t *testing.T) {
 	flags := pretendBy(t, &pretend{})
 	call(t, "gov", "show", "--url", flags[1], "--service-cert", flags[3], "--output", "json").
-		Exits(shell.ExitOK).PrintsOnly("[]\n")
+		Exits(cmdutil.ExitOK).PrintsOnly("[]\n")
 }

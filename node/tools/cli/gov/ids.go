@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"strings"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // idDigits is the length of ids: SHA-256 in hexadecimal digits.
@@ -17,7 +17,7 @@ const idDigits = 64
 // print it. isWhole is false for a short one. A text that is no id stays unchanged, and the service
 // reports it.
 func whole(written string) (id string, isWhole bool) {
-	id = motion.PlainID(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(written),
+	id = action.PlainID(strings.TrimSuffix(strings.TrimSuffix(strings.TrimSpace(written),
 		"…"), "..."))
 	if id == "" || strings.Trim(id, "0123456789abcdef") != "" || len(id) > idDigits {
 		return written, true
@@ -44,7 +44,7 @@ func complete(what, start string, all []string) (string, error) {
 }
 
 // proposalID completes the id of a proposal. It asks the service only if the id is short.
-func proposalID(ctx context.Context, f *shell.Service, written string) (string, error) {
+func proposalID(ctx context.Context, f *cmdutil.Service, written string) (string, error) {
 	id, isWhole := whole(written)
 	if isWhole {
 		return id, nil

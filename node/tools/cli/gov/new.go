@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
+	"concordat/ledger/base/escape"
 	"concordat/ledger/base/jsondoc"
-	"concordat/ledger/plain"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // maker is `concordat gov new`. All its commands share the flags of the member who signs.
@@ -28,8 +28,8 @@ type maker struct {
 
 func (a app) newCmd() *cobra.Command {
 	m := &maker{app: a}
-	actions := motion.Actions()
-	c := shell.Group(cobra.Command{
+	actions := action.Actions()
+	c := cmdutil.Group(cobra.Command{
 		Use:   "new",
 		Short: "Propose something, without writing JSON",
 		Long: "Each command is an action that members can vote on. With --member-cert and --member-key it submits the proposal; --vote also\n" +
@@ -37,8 +37,8 @@ func (a app) newCmd() *cobra.Command {
 			"With --output json it lists the actions and their fields, for programs.",
 		Example: "  concordat gov new set_user --cert carol_cert.pem --data role=teller --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat gov new transition_node_to_trusted --node 2f1a… > trust.json",
-	}, each(actions, func(action motion.Action) *cobra.Command { return m.command(&action) })...)
-	for _, topic := range motion.Topics() {
+	}, each(actions, func(spec action.Action) *cobra.Command { return m.command(&spec) })...)
+	for _, topic := range action.Topics() {
 		c.AddGroup(&cobra.Group{ID: string(topic), Title: string(topic) + ":"})
 	}
 	m.addFlags(c)
@@ -54,9 +54,9 @@ func (a app) newCmd() *cobra.Command {
 }
 
 // Action returns the command of `concordat gov new` for one action, to stand in another group.
-func Action(of *shell.App, name string) *cobra.Command {
+func Action(of *cmdutil.App, name string) *cobra.Command {
 	m := &maker{app: app{of}}
-	c := m.command(motion.Find(name))
+	c := m.command(action.Find(name))
 	c.GroupID = ""
 	m.addFlags(c)
 	return c
@@ -74,11 +74,11 @@ func (m *maker) addFlags(c *cobra.Command) {
 }
 
 // command returns the command for one action, with a flag for each field.
-func (m *maker) command(action *motion.Action) *cobra.Command {
-	example := "  concordat gov new " + action.Name
-	given := make([]words, len(action.Fields))
+func (m *maker) command(spec *action.Action) *cobra.Command {
+	example := "  concordat gov new " + spec.Name
+	given := make([]words, len(spec.Fields))
 	c := &cobra.Command{
-		Use: action.Name, Short: action.About, GroupID: string(action.Topic),
+		Use: spec.Name, Short: spec.About, GroupID: string(spec.Topic),
 		Args: func(_ *cobra.Command, args []string) error {
 			if len(args) > 0 {
 				return fmt.Errorf("%q belongs to no flag: write `%s`", args[0],
@@ -86,14 +86,14 @@ func (m *maker) command(action *motion.Action) *cobra.Command {
 			}
 			return nil
 		},
-		RunE: func(c *cobra.Command, _ []string) error { return m.run(c.Context(), action, given) },
+		RunE: func(c *cobra.Command, _ []string) error { return m.run(c.Context(), spec, given) },
 	}
 	c.Flags().SortFlags = false
-	for i := range action.Fields {
-		f := &action.Fields[i]
+	for i := range spec.Fields {
+		f := &spec.Fields[i]
 		given[i].field = f
 		flag := c.Flags().VarPF(&given[i], f.Flag, "", help(f))
-		if f.Kind == motion.Switch {
+		if f.Kind == action.Switch {
 			flag.NoOptDefVal = "true"
 		}
 		if f.Needed && f.Default == "" {
@@ -102,24 +102,24 @@ func (m *maker) command(action *motion.Action) *cobra.Command {
 		m.completes(c, f)
 	}
 	c.Example = example
-	if action.Drops {
-		c.Long = action.About + ".\nAll other open proposals are dropped when this one is accepted."
+	if spec.Drops {
+		c.Long = spec.About + ".\nAll other open proposals are dropped when this one is accepted."
 	}
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 // words are what the command line has for one field.
 type words struct {
-	field *motion.Field
+	field *action.Field
 	list  []string
 }
 
 // placeholders stand for the values of flags in help texts.
-var placeholders = map[motion.Kind]string{
-	motion.Number: "NUMBER", motion.Switch: "bool", motion.Hex: "HEX", motion.ID: "ID",
-	motion.Time: "DAY", motion.List: "TEXT,…", motion.HexList: "HEX,…", motion.Data: "NAME=VALUE",
-	motion.Numbers: "NAME=NUMBER,…", motion.Certificate: "FILE", motion.Identity: "FILE",
-	motion.Key: "FILE", motion.Script: "FILE", motion.KeySet: "FILE", motion.Application: "DIR",
+var placeholders = map[action.Kind]string{
+	action.Number: "NUMBER", action.Switch: "bool", action.Hex: "HEX", action.ID: "ID",
+	action.Time: "DAY", action.List: "TEXT,…", action.HexList: "HEX,…", action.Data: "NAME=VALUE",
+	action.Numbers: "NAME=NUMBER,…", action.Certificate: "FILE", action.Identity: "FILE",
+	action.Key: "FILE", action.Script: "FILE", action.KeySet: "FILE", action.Application: "DIR",
 }
 
 // String implements pflag.Value.
@@ -140,12 +140,12 @@ func (w *words) Type() string {
 }
 
 // help returns the text of a field's flag.
-func help(f *motion.Field) string {
+func help(f *action.Field) string {
 	text := f.About
-	if f.Kind == motion.Choice {
+	if f.Kind == action.Choice {
 		text += ": " + strings.Join(f.Choices, ", ")
 	}
-	if f.Kind == motion.Data {
+	if f.Kind == action.Data {
 		text += ", as " + f.Example + "; may be repeated, or be one JSON object"
 	}
 	switch {
@@ -157,8 +157,8 @@ func help(f *motion.Field) string {
 	return text
 }
 
-func (m *maker) run(ctx context.Context, action *motion.Action, given []words) error {
-	made, err := m.make(ctx, action, given)
+func (m *maker) run(ctx context.Context, spec *action.Action, given []words) error {
+	made, err := m.make(ctx, spec, given)
 	if err != nil {
 		return err
 	}
@@ -167,15 +167,15 @@ func (m *maker) run(ctx context.Context, action *motion.Action, given []words) e
 		return err
 	}
 	f := &m.flags
-	signed := f.by != (shell.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
+	signed := f.by != (cmdutil.Signer{}) || f.prepare != "" || f.vote || f.dryRun ||
 		m.Output == "id"
 	switch {
 	case m.addTo != "" && signed:
-		return shell.Usage("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
+		return cmdutil.Usage("--add-to submits nothing: leave out the member's flags, and propose %s when it is complete", m.addTo)
 	case signed:
-		return m.submit(ctx, f, action.Name, text)
+		return m.submit(ctx, f, spec.Name, text)
 	}
-	if err := m.examine(ctx, f, action.Name, text); err != nil {
+	if err := m.examine(ctx, f, spec.Name, text); err != nil {
 		return err
 	}
 	if m.addTo != "" {
@@ -185,8 +185,8 @@ func (m *maker) run(ctx context.Context, action *motion.Action, given []words) e
 }
 
 // make returns the action that the flags describe.
-func (m *maker) make(ctx context.Context, action *motion.Action, given []words) (*drafted, error) {
-	made := draftOf(action)
+func (m *maker) make(ctx context.Context, spec *action.Action, given []words) (*drafted, error) {
+	made := draftOf(spec)
 	for i := range given {
 		if err := m.answer(ctx, made, &given[i]); err != nil {
 			return nil, err
@@ -196,8 +196,8 @@ func (m *maker) make(ctx context.Context, action *motion.Action, given []words) 
 	if err != nil {
 		return nil, err
 	}
-	if fault := action.Check(args); fault != nil {
-		return nil, shell.Usage("--%s: %s", fault.Field.Flag, fault.Why)
+	if fault := spec.Check(args); fault != nil {
+		return nil, cmdutil.Usage("--%s: %s", fault.Field.Flag, fault.Why)
 	}
 	return made, nil
 }
@@ -210,16 +210,16 @@ func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
 		switch {
 		case !f.Needed:
 			return nil
-		case f.Kind == motion.Time:
+		case f.Kind == action.Time:
 			made.Args[f.Name] = today()
 			return nil
-		case f.Kind == motion.Identity:
+		case f.Kind == action.Identity:
 			w.list = []string{m.flags.Service.Cert}
-		case f.Kind == motion.Script && f.Default != "":
+		case f.Kind == action.Script && f.Default != "":
 			made.Args[f.Name] = ""
 			return nil
 		default:
-			return shell.Usage("--%s is missing: %s", f.Flag, f.About)
+			return cmdutil.Usage("--%s is missing: %s", f.Flag, f.About)
 		}
 	}
 	list := make([]string, len(w.list))
@@ -231,21 +231,21 @@ func (m *maker) answer(ctx context.Context, made *drafted, w *words) error {
 	}
 	v, err := f.Parse(list...)
 	if err != nil {
-		return shell.Usage("--%s: %w", f.Flag, err)
+		return cmdutil.Usage("--%s: %w", f.Flag, err)
 	}
 	made.Args[f.Name] = v
 	return nil
 }
 
 // content returns what a word on the command line stands for.
-func (r *reader) content(f *motion.Field, word string) (string, error) {
+func (r *reader) content(f *action.Field, word string) (string, error) {
 	switch f.Kind {
-	case motion.Certificate, motion.Identity, motion.Key, motion.Script, motion.KeySet,
-		motion.Application:
+	case action.Certificate, action.Identity, action.Key, action.Script, action.KeySet,
+		action.Application:
 		return r.file(f, word)
-	case motion.ID:
+	case action.ID:
 		return r.id(f, word)
-	case motion.HexList:
+	case action.HexList:
 		if f.Of == "" {
 			return word, nil
 		}
@@ -285,11 +285,11 @@ func (m *maker) gather(text []byte) error {
 	if err := os.WriteFile(m.addTo, all.Bytes(), 0o644); err != nil {
 		return err
 	}
-	steps := motion.Read(all.Bytes())
+	steps := action.Read(all.Bytes())
 	return m.Print(map[string]any{"file": m.addTo, "actions": steps}, func(w io.Writer) {
 		fmt.Fprintf(w, "%s proposes:\n", m.addTo)
 		for i, step := range steps {
-			fmt.Fprintf(w, "  %d. %s\n", i+1, plain.Line(step.Title))
+			fmt.Fprintf(w, "  %d. %s\n", i+1, escape.Line(step.Title))
 		}
 	})
 }
@@ -309,17 +309,17 @@ func joined(first, second []byte) []byte {
 }
 
 // completes tells shells what can follow the flag of a field.
-func (m *maker) completes(c *cobra.Command, f *motion.Field) {
+func (m *maker) completes(c *cobra.Command, f *action.Field) {
 	const plain = cobra.ShellCompDirectiveNoFileComp
 	complete := cobra.FixedCompletions(nil, plain)
 	switch f.Kind {
-	case motion.Choice:
+	case action.Choice:
 		complete = cobra.FixedCompletions(f.Choices, plain)
-	case motion.Application:
+	case action.Application:
 		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveFilterDirs)
-	case motion.Certificate, motion.Identity, motion.Key, motion.Script, motion.KeySet:
+	case action.Certificate, action.Identity, action.Key, action.Script, action.KeySet:
 		complete = cobra.FixedCompletions(nil, cobra.ShellCompDirectiveDefault)
-	case motion.ID:
+	case action.ID:
 		complete = asking(func(ctx context.Context) ([]person, error) {
 			return (&reader{m.app, ctx, &m.flags.Service}).people(f.Of)
 		})

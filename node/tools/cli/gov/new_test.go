@@ -12,10 +12,10 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/cose"
 	"concordat/node/tools/cli"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -23,7 +23,7 @@ import (
 func desk(t *testing.T) string {
 	t.Helper()
 	dir := t.TempDir()
-	call(t, "keygen", "--name", "erin", "--dir", dir, "--enc-key").Exits(shell.ExitOK)
+	call(t, "keygen", "--name", "erin", "--dir", dir, "--enc-key").Exits(cmdutil.ExitOK)
 	return fixture.Tree(t, dir, map[string]string{
 		"a.js": "a", "b.js": "b", "jwks.json": `{"keys":[]}`,
 		"app/src/m.js": "export function f() {}",
@@ -35,28 +35,28 @@ func desk(t *testing.T) string {
 func TestNewMakesEveryAction(t *testing.T) {
 	dir := desk(t)
 	flags := pretendBy(t, people())[:4]
-	values := map[motion.Kind]string{
-		motion.Text: "https://x.example", motion.Switch: "true", motion.Name: "a-1",
-		motion.ID: id("2f1a"), motion.Time: "2026-01-31", motion.List: "a,b",
-		motion.Data:        "role=teller",
-		motion.Numbers:     "boot_loader=4,tee=0,snp=22,microcode=213",
-		motion.Certificate: dir + "/erin_cert.pem", motion.Identity: dir + "/erin_cert.pem",
-		motion.Key: dir + "/erin_enc_pubk.pem", motion.Script: "",
-		motion.KeySet:      dir + "/jwks.json",
-		motion.Application: dir + "/app",
+	values := map[action.Kind]string{
+		action.Text: "https://x.example", action.Switch: "true", action.Name: "a-1",
+		action.ID: id("2f1a"), action.Time: "2026-01-31", action.List: "a,b",
+		action.Data:        "role=teller",
+		action.Numbers:     "boot_loader=4,tee=0,snp=22,microcode=213",
+		action.Certificate: dir + "/erin_cert.pem", action.Identity: dir + "/erin_cert.pem",
+		action.Key: dir + "/erin_enc_pubk.pem", action.Script: "",
+		action.KeySet:      dir + "/jwks.json",
+		action.Application: dir + "/app",
 	}
-	for _, a := range motion.Actions() {
+	for _, a := range action.Actions() {
 		line := []string{"new", a.Name}
 		for _, f := range a.Fields {
 			value := values[f.Kind]
 			switch f.Kind {
-			case motion.Number:
+			case action.Number:
 				value = strconv.Itoa(max(f.Least, 1))
-			case motion.Choice:
+			case action.Choice:
 				value = f.Choices[0]
-			case motion.Hex, motion.HexList:
+			case action.Hex, action.HexList:
 				value = strings.Repeat("AB", max(f.Digits, 64)/2)[:max(f.Digits, 8)]
-			case motion.Script:
+			case action.Script:
 				value = dir + "/a.js"
 			}
 			if f.Name == "security_policy" {
@@ -70,7 +70,7 @@ func TestNewMakesEveryAction(t *testing.T) {
 				Args map[string]any
 			}
 		}
-		flags.gov(t, line...).Exits(shell.ExitOK).Decode(&made)
+		flags.gov(t, line...).Exits(cmdutil.ExitOK).Decode(&made)
 		if len(made.Actions) != 1 || made.Actions[0].Name != a.Name ||
 			len(made.Actions[0].Args) != len(a.Fields) {
 			t.Errorf("%+v", line)
@@ -96,12 +96,12 @@ func TestNewWritesWhatIsMeant(t *testing.T) {
 		words := append([]string{"new"},
 			strings.Fields(strings.ReplaceAll(line, "DIR", dir))...)
 		var v any
-		flags.gov(t, words...).Exits(shell.ExitOK).Decode(&v)
+		flags.gov(t, words...).Exits(cmdutil.ExitOK).Decode(&v)
 		fixture.Equal(t, encoded(v), want, line)
 	}
 	// a member is also known by the certificate
 	got := flags.gov(t, "new", "remove_user", "--user", dir+"/erin_cert.pem")
-	if steps := motion.Read([]byte(got.Out)); len(steps) != 1 ||
+	if steps := action.Read([]byte(got.Out)); len(steps) != 1 ||
 		strings.Contains(steps[0].Sentence, "erin") ||
 		len(steps[0].Sentence) < 64 {
 		t.Errorf("%s%s", got.Out, got.Errs)
@@ -153,14 +153,14 @@ func TestNewSubmits(t *testing.T) {
 		}
 		real.ServeHTTP(w, r)
 	}))
-	flags.gov(t, "new", "trigger_snapshot", "--vote").Exits(shell.ExitOK).Prints("p1 Accepted")
+	flags.gov(t, "new", "trigger_snapshot", "--vote").Exits(cmdutil.ExitOK).Prints("p1 Accepted")
 	if len(signed) != 2 || signed[0] != `{"actions":[{"name":"trigger_snapshot"}]}` ||
 		!strings.HasSuffix(asked[1], ":submit") {
 		t.Errorf("%+v %+v", signed, asked)
 	}
 	request := filepath.Join(t.TempDir(), "request")
 	got := call(t, "gov", "new", "trigger_snapshot", "--prepare", request, "--member-cert",
-		flags[5]).Exits(shell.ExitOK).Prints(`"value"`)
+		flags[5]).Exits(cmdutil.ExitOK).Prints(`"value"`)
 	fixture.Equal(t, len(signed), 2, "for a vault", got)
 }
 
@@ -169,7 +169,7 @@ func TestNewGathersActions(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "p.json")
 	for i, line := range []string{"trigger_snapshot", "set_recovery_threshold --threshold 2"} {
 		words := append([]string{"gov", "new", "--add-to", file}, strings.Fields(line)...)
-		got := call(t, words...).Exits(shell.ExitOK).Prints("1. Make a snapshot\n")
+		got := call(t, words...).Exits(cmdutil.ExitOK).Prints("1. Make a snapshot\n")
 		fixture.Equal(t, strings.Count(got.Out, "\n"), i+2, line, got)
 		if i == 0 {
 			text := strings.Replace(string(fixture.File(t, file)), "{", `{"note": "<ours>", `, 1)
@@ -180,7 +180,7 @@ func TestNewGathersActions(t *testing.T) {
 	cli.Main([]string{"gov", "new", "trigger_ledger_chunk", "--add-to", "-"}, cli.Stdio{
 		In: bytes.NewReader(fixture.File(t, file)), Out: &piped, Err: io.Discard,
 	}, func(string) string { return "" })
-	if steps := motion.Read(piped.Bytes()); len(steps) != 3 ||
+	if steps := action.Read(piped.Bytes()); len(steps) != 3 ||
 		steps[2].Name != "trigger_ledger_chunk" {
 		t.Errorf("from standard input: %s", &piped)
 	}
@@ -217,15 +217,15 @@ func TestNewCompletes(t *testing.T) {
 				words = append(words, word)
 			}
 		}
-		call(t, words...).Exits(shell.ExitOK).Prints(want)
+		call(t, words...).Exits(cmdutil.ExitOK).Prints(want)
 	}
 }
 
 // TestNewListsFields: programs get the actions with all that a form needs.
 func TestNewListsFields(t *testing.T) {
-	var list []motion.Action
-	call(t, "gov", "new", "--output", "json").Exits(shell.ExitOK).Decode(&list)
-	if len(list) != len(motion.Actions()) || list[0].Fields[0].Flag == "" {
+	var list []action.Action
+	call(t, "gov", "new", "--output", "json").Exits(cmdutil.ExitOK).Decode(&list)
+	if len(list) != len(action.Actions()) || list[0].Fields[0].Flag == "" {
 		t.Errorf("%+v", list)
 	}
 }
@@ -239,7 +239,7 @@ func TestFieldsHideNoFlag(t *testing.T) {
 	if len(shared) < 10 {
 		t.Errorf("shared are only %v", shared)
 	}
-	for _, a := range motion.Actions() {
+	for _, a := range action.Actions() {
 		if found, _, _ := c.Find([]string{a.Name}); found == (*cobra.Command)(nil) ||
 			found.Name() != a.Name {
 			t.Errorf("there is no command %s", a.Name)

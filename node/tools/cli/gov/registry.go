@@ -13,10 +13,10 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
-	"concordat/ledger/plain"
+	"concordat/governance/action"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 func (a app) membersCmd() *cobra.Command {
@@ -52,12 +52,12 @@ func (a app) nodesCmd() *cobra.Command {
 // registry returns a command that lists members, users or nodes of the service.
 func registry[T any](a app, what string, head []string,
 	ask func(*client.Client, context.Context) ([]T, error), row func(T) []string) *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	c := &cobra.Command{
 		Use:     what,
 		Short:   "List the service's " + what,
 		Example: "  concordat gov " + what,
-		Args:    shell.ExactArgs(0, "no arguments"),
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			service, err := f.Connect()
 			if err != nil {
@@ -80,7 +80,7 @@ func registry[T any](a app, what string, head []string,
 				for _, v := range list {
 					cells := row(v)
 					for i, cell := range cells {
-						cells[i] = plain.Line(cell)
+						cells[i] = escape.Line(cell)
 					}
 					fmt.Fprintln(t, strings.Join(cells, "\t"))
 				}
@@ -99,5 +99,5 @@ func data(text json.RawMessage) string {
 	if len(text) == 0 || string(text) == "null" || json.Compact(&b, text) != nil {
 		return ""
 	}
-	return motion.Clip(b.String())
+	return action.Clip(b.String())
 }

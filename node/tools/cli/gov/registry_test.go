@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"concordat/ledger/keys"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -43,7 +43,7 @@ func TestRegistry(t *testing.T) {
 		"users":   id("77") + "        {\"role\":\"auditor\\u001b[2J\"}\n",
 		"nodes":   id("99") + "  Pending  a:1,b:2    \n",
 	} {
-		flags.gov(t, what).Exits(shell.ExitOK).Prints(want)
+		flags.gov(t, what).Exits(cmdutil.ExitOK).Prints(want)
 		var list []map[string]any
 		flags.gov(t, what, "--output", "json").Decode(&list)
 		if len(list) == 0 {
@@ -85,17 +85,17 @@ func TestShowSaysWhatWouldHappen(t *testing.T) {
 	flags := pretendBy(t, people())[:4]
 	got := flags.gov(t, "show")
 	if want := id("ab") +
-		" Open: 0 ballots\n  1. remove_member: Removes member x, if there is such a member.\n"; got.Code != shell.ExitOK || !strings.HasPrefix(got.Out, want) {
+		" Open: 0 ballots\n  1. remove_member: Removes member x, if there is such a member.\n"; got.Code != cmdutil.ExitOK || !strings.HasPrefix(got.Out, want) {
 		t.Errorf("%d %s %s", got.Code, got.Errs, got.Out)
 	}
-	flags.gov(t, "show", "AB00…").Exits(shell.ExitOK).
+	flags.gov(t, "show", "AB00…").Exits(cmdutil.ExitOK).
 		Prints("\nWARNING DoesNothing: Action 1 would do nothing.\n\nActions, which take effect together or not at all:\n" +
 			"  1. remove_member: Does nothing: see the warning.\n  2. remove_user: Removes user " +
 			id("fe") + ".\n")
 	f := people()
 	f.answers["/gov/members/proposals/"+id("ab")+"/preview"] =
 		`{"valid":true,"applies":false,"failure":"Failed to apply(): Error: too few\nTrace:     at apply"}`
-	pretendBy(t, f)[:4].gov(t, "show", id("ab")).Exits(shell.ExitOK).
+	pretendBy(t, f)[:4].gov(t, "show", id("ab")).Exits(cmdutil.ExitOK).
 		Prints("since it would fail: Failed to apply(): Error: too few\n")
 }
 
@@ -105,7 +105,7 @@ func TestShortIDs(t *testing.T) {
 	flags := pretendBy(t, f)
 	f.answers["/gov/members/proposals/"+id("ab")+":withdraw"] =
 		f.answers["/gov/members/proposals/"+id("ab")]
-	flags.gov(t, "withdraw", "ab", "--wait=false").Exits(shell.ExitOK)
+	flags.gov(t, "withdraw", "ab", "--wait=false").Exits(cmdutil.ExitOK)
 	for line, want := range map[string]string{
 		"vote ab":                           "give its whole id",
 		"show ee00":                         "the service has no proposal whose id begins with ee00",
@@ -150,7 +150,8 @@ func TestDraft(t *testing.T) {
 			`{"actions":[{"args":{"recovery_threshold":2},"name":"set_recovery_threshold"},{"args":{"member_id":"` + id("2f1a") + `"},"name":"remove_member"}]}`},
 	} {
 		var v any
-		got := flags.gov(t, append([]string{"draft"}, c.line...)...).Exits(shell.ExitOK).Decode(&v)
+		got := flags.gov(t, append([]string{"draft"}, c.line...)...).Exits(cmdutil.ExitOK).
+			Decode(&v)
 		if encoded(v) != c.want || strings.Contains(got.Out, `\u003c`) {
 			t.Errorf("got %s\nwant %s", got.Out, c.want)
 		}
@@ -171,7 +172,7 @@ func TestDraft(t *testing.T) {
 		flags.gov(t, append([]string{"draft"}, strings.Fields(line)...)...).Fails().PrintsOnly("").
 			Says(want)
 	}
-	call(t, "gov", "draft").Exits(shell.ExitOK).
+	call(t, "gov", "draft").Exits(cmdutil.ExitOK).
 		Prints("\nset_user cert=CERTIFICATE [user_data=JSON]\n")
 }
 
@@ -198,7 +199,7 @@ func TestWhatIsNoProposal(t *testing.T) {
 		`{"actions":[{"name":"set_user","args":{"cert":"-----BEGIN EC PRIVATE KEY-----\n"}}]}`: "cert in action 1 holds a private key",
 	} {
 		fixture.Write(t, path, text)
-		got := flags.gov(t, "propose", path).Exits(shell.ExitError).Says(want)
+		got := flags.gov(t, "propose", path).Exits(cmdutil.ExitError).Says(want)
 		if want != "the service answered 500" && strings.Contains(got.Errs, "at validate") {
 			t.Errorf("%+v %+v", text, got)
 		}
@@ -211,8 +212,8 @@ func TestKeyThatGetsNoShare(t *testing.T) {
 	flags := pretendBy(t, f)
 	text := fixture.File(t, flags[5])
 	cert := pki.Parse(t, text)
-	flags.gov(t, "activate").Exits(shell.ExitError).Says("no such thing")
+	flags.gov(t, "activate").Exits(cmdutil.ExitError).Says("no such thing")
 	f.answers["/gov/service/members"] = `{"value":[{"memberId":"` + keys.CertID(cert.Raw) +
 		`","publicEncryptionKey":"-----BEGIN PUBLIC KEY-----"}]}`
-	flags.gov(t, "activate").Exits(shell.ExitError).Says("`concordat keygen --enc-key` makes one")
+	flags.gov(t, "activate").Exits(cmdutil.ExitError).Says("`concordat keygen --enc-key` makes one")
 }

@@ -18,7 +18,7 @@ import (
 	"concordat/ledger/cose"
 	"concordat/ledger/keys"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/patch"
 	"concordat/tests/fixture/pki"
@@ -118,7 +118,7 @@ func TestFullViewsAreLosslessAndShorterOnesSaySo(t *testing.T) {
 		t.Log("seed", seed)
 		old, want := n.proposeRandomCode(patch.NewGenerator(seed))
 		var p client.Preview
-		n.run("diff", "--output", "json").Exits(shell.ExitOK).Decode(&p)
+		n.run("diff", "--output", "json").Exits(cmdutil.ExitOK).Decode(&p)
 		for _, table := range p.Changes {
 			for _, row := range table.Rows {
 				if old[row.Key] = patch.Apply(t, old[row.Key], row.Lines); row.Change == "removed" {
@@ -210,7 +210,7 @@ func TestNodeThatShowsAnotherProposalIsRefused(t *testing.T) {
 			{"diff"}, {"diff", "--against", "."}, {"show"}, {"show", "--actions"},
 			{"show", "--extract", dir},
 		} {
-			n.run(args[0], args[1:]...).Exits(shell.ExitRefused).PrintsOnly("").
+			n.run(args[0], args[1:]...).Exits(cmdutil.ExitRefused).PrintsOnly("").
 				Says(want, "Do not vote")
 		}
 	}
@@ -233,7 +233,7 @@ func TestPreviewCannotHideCode(t *testing.T) {
 		startsWith(t, n.run("diff").Prints(shown, "Verified: "), "WARNING PreviewDiffers: ")
 	}
 	delete(n.answers, n.path("/preview"))
-	startsWith(t, n.run("diff").Exits(shell.ExitError).Prints(shown), "WARNING Incomplete: ")
+	startsWith(t, n.run("diff").Exits(cmdutil.ExitError).Prints(shown), "WARNING Incomplete: ")
 }
 
 func TestShowSaysFirstThatAProposalWasNotTried(t *testing.T) {
@@ -274,7 +274,7 @@ func TestShowHasWhatItsSentencesLack(t *testing.T) {
 	// JavaScript reads half of a surrogate pair
 	n.propose(`{"actions":[{"name":"remove_member","args":{"member_id":"ab"}}],"x":"\ud800"}`)
 	startsWith(t, n.run("show").Prints("remove_member"), "WARNING Incomplete: ")
-	n.run("diff", "--against", ".").Exits(shell.ExitRefused)
+	n.run("diff", "--against", ".").Exits(cmdutil.ExitRefused)
 }
 
 func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
@@ -298,7 +298,7 @@ func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
 			Module *string
 		}
 	}
-	n.run("show", "--extract", dir, "--output", "json").Exits(shell.ExitOK).Decode(&x)
+	n.run("show", "--extract", dir, "--output", "json").Exits(cmdutil.ExitOK).Decode(&x)
 	got := map[string]string{}
 	for _, f := range x.Files {
 		name := f.Path
@@ -316,7 +316,7 @@ func TestExtractKeepsEveryModuleInsideTheFolder(t *testing.T) {
 	fixture.Same(t, got, want)
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(outer))(t)), 1)
 	fixture.Equal(t, len(fixture.Must(os.ReadDir(filepath.Join(dir, "src")))(t)), 2, "a.js and lib")
-	n.run("show", "--extract", dir).Exits(shell.ExitError).Says("must be empty")
+	n.run("show", "--extract", dir).Exits(cmdutil.ExitError).Says("must be empty")
 }
 
 func TestAgainst(t *testing.T) {
@@ -339,10 +339,10 @@ func TestAgainst(t *testing.T) {
 		"WARNING OtherActions":                  {same, {"name": "set_member"}},
 	} {
 		n.propose(proposalOf(t, actions...))
-		n.run("diff", "--against", build).Exits(shell.ExitOK).Prints("Identical", want)
+		n.run("diff", "--against", build).Exits(cmdutil.ExitOK).Prints("Identical", want)
 	}
 	delete(n.answers, n.path("/signature"))
-	n.run("diff", "--against", build).Exits(shell.ExitNotReady).Prints("WARNING Unverified")
+	n.run("diff", "--against", build).Exits(cmdutil.ExitNotReady).Prints("WARNING Unverified")
 	for want, actions := range map[string][]object{
 		"module m.js is different":          {setApp(own, "m.js", source+" ")},
 		"module x.js is extra":              {setApp(own, "m.js", source, "x.js", "")},
@@ -356,6 +356,6 @@ func TestAgainst(t *testing.T) {
 		"sets no constitution":              {{"name": "trigger_snapshot"}},
 	} {
 		n.propose(proposalOf(t, actions...))
-		n.run("diff", "--against", build).Exits(shell.ExitRefused).Prints("differs", want)
+		n.run("diff", "--against", build).Exits(cmdutil.ExitRefused).Prints("differs", want)
 	}
 }

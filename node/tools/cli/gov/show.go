@@ -9,17 +9,17 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/ledger/base/diff"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/briefing"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/review"
 )
 
 func (a app) showCmd() *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	var view showFlags
 	c := &cobra.Command{
 		Use:   "show [PROPOSAL_ID]",
@@ -28,7 +28,7 @@ func (a app) showCmd() *cobra.Command {
 			"It verifies the text against the id and the proposer's signature. If it leaves out code or long arguments, its first line says so.\n" +
 			"A service forgets closed proposals when the next one closes; the ledger keeps them for ever.",
 		Example:           "  concordat gov show\n  concordat gov show 2f1a…\n  concordat gov show 2f1a… --full\n  concordat gov show 2f1a… --extract ./proposed",
-		Args:              shell.AtMostOne("one proposal's id"),
+		Args:              cmdutil.AtMostOne("one proposal's id"),
 		ValidArgsFunction: proposals(&f, false),
 		RunE: func(c *cobra.Command, args []string) error {
 			if err := view.check(c, args); err != nil {
@@ -67,11 +67,11 @@ type showFlags struct {
 func (f *showFlags) check(c *cobra.Command, args []string) error {
 	switch extracts := c.Flags().Changed("extract"); {
 	case extracts && (len(args) == 0 || f.extract == ""):
-		return shell.Usage("--extract needs a proposal's id and a folder")
+		return cmdutil.Usage("--extract needs a proposal's id and a folder")
 	case extracts && (f.actions || f.full):
-		return shell.Usage("--extract excludes --actions and --full")
+		return cmdutil.Usage("--extract excludes --actions and --full")
 	case f.full && len(args) == 0:
-		return shell.Usage("--full needs a proposal's id")
+		return cmdutil.Usage("--full needs a proposal's id")
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ const doesNothing = "DoesNothing"
 // listed is a proposal with its description.
 type listed struct {
 	client.Proposal
-	Actions    []motion.Step `json:"actions"`
+	Actions    []action.Step `json:"actions"`
 	CannotPass string        `json:"cannotPass,omitempty"`
 	// Omitted is the number of lines of arguments that the sentences lack.
 	Omitted int `json:"omitted,omitempty"`
@@ -148,7 +148,7 @@ func (a app) text(of *client.Dossier) error {
 type dossier struct {
 	*client.Proposal
 	ProposerName string        `json:"proposerName,omitempty"`
-	Actions      []motion.Step `json:"actions"`
+	Actions      []action.Step `json:"actions"`
 	// Arguments are those that the sentences lack. Incomplete: the first warning says what is
 	// left out.
 	Arguments  []review.Argument `json:"arguments"`
@@ -221,9 +221,9 @@ func (d *dossier) tried(p *client.Preview) {
 
 func (d *dossier) who(member string) string {
 	if name := d.of.Name(member); name != "" {
-		return plain.Line(name + " (" + shell.Short(member) + ")")
+		return escape.Line(name + " (" + cmdutil.Short(member) + ")")
 	}
-	return plain.Line(shell.Short(member))
+	return escape.Line(cmdutil.Short(member))
 }
 
 func (d *dossier) write(w io.Writer) {
@@ -243,7 +243,7 @@ func (d *dossier) write(w io.Writer) {
 	}
 	if d.Fails != "" {
 		fmt.Fprintf(w, "\nNothing of it would happen now, since it would fail: %s\n",
-			plain.Line(d.Fails))
+			escape.Line(d.Fails))
 	}
 	if len(d.Actions)+len(d.Arguments) > 0 {
 		fmt.Fprintln(w, "\nActions, which take effect together or not at all:")
@@ -262,7 +262,7 @@ func (d *dossier) write(w io.Writer) {
 		fmt.Fprintln(w, "\nHistory:")
 	}
 	for _, e := range d.History {
-		fmt.Fprintf(w, "  %s", plain.Line(e.TransactionID+" "+e.What))
+		fmt.Fprintf(w, "  %s", escape.Line(e.TransactionID+" "+e.What))
 		if e.MemberID != "" {
 			fmt.Fprintf(w, " by %s", d.who(e.MemberID))
 		}
@@ -280,7 +280,7 @@ func writeBallot(w io.Writer, b *client.Ballot, who string) {
 	case client.VoteScript:
 		word = "decides by a script"
 	case client.VoteFailed:
-		word = "failed: " + plain.Line(b.Failure)
+		word = "failed: " + escape.Line(b.Failure)
 	}
 	if b.Void {
 		word += " (not counted: not an active member)"

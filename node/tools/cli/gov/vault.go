@@ -11,7 +11,7 @@ import (
 
 	"concordat/ledger/cose"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // vaultFlags are for members whose key never leaves a vault. One call prepares the request and
@@ -44,7 +44,7 @@ func (f *vaultFlags) unlessFinished(check cobra.PositionalArgs) cobra.Positional
 		if f.finish == "" {
 			return check(c, args)
 		}
-		return shell.ExactArgs(0, "no arguments with --finish")(c, args)
+		return cmdutil.ExactArgs(0, "no arguments with --finish")(c, args)
 	}
 }
 
@@ -54,7 +54,7 @@ func (f *vaultFlags) time() (time.Time, error) {
 	}
 	t, err := time.Parse(time.RFC3339, f.createdAt)
 	if err != nil {
-		return t, shell.Usage("--created-at %q: want a time as in 2026-01-31T12:00:00Z",
+		return t, cmdutil.Usage("--created-at %q: want a time as in 2026-01-31T12:00:00Z",
 			f.createdAt)
 	}
 	return t, nil
@@ -63,11 +63,11 @@ func (f *vaultFlags) time() (time.Time, error) {
 func (f *memberFlags) memberCert() ([]byte, error) {
 	switch {
 	case f.finish != "":
-		return nil, shell.Usage("--prepare and --finish exclude each other")
+		return nil, cmdutil.Usage("--prepare and --finish exclude each other")
 	case f.by.MemberCert == "":
-		return nil, shell.Usage("--member-cert is missing: name the certificate of the member who signs")
+		return nil, cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
 	case !f.by.ByHand():
-		return nil, shell.Usage("--member-key and --prepare exclude each other: with a key at hand, just leave out --prepare")
+		return nil, cmdutil.Usage("--member-key and --prepare exclude each other: with a key at hand, just leave out --prepare")
 	}
 	cert, err := f.Credentials.Cert(f.by.MemberCert)
 	if err != nil {
@@ -128,12 +128,12 @@ func (a app) prepareBallot(f *memberFlags, id, ballot string) error {
 func (a app) prepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte, error) {
 	switch {
 	case f.prepare != "":
-		return nil, nil, shell.Usage("--prepare and --finish exclude each other")
+		return nil, nil, cmdutil.Usage("--prepare and --finish exclude each other")
 	case f.signature == "":
 		return nil, nil,
-			shell.Usage("--signature is missing: name the file with the signature from the vault")
+			cmdutil.Usage("--signature is missing: name the file with the signature from the vault")
 	case f.wait && f.timeout <= 0:
-		return nil, nil, shell.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+		return nil, nil, cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
 	}
 	text, err := a.ReadText(f.finish)
 	if err != nil {
@@ -148,7 +148,7 @@ func (a app) prepared(f *memberFlags, kinds ...string) (*client.Prepared, []byte
 		known = known || p.Type == kind
 	}
 	if !known {
-		return nil, nil, shell.Usage("%s holds a %q: finish it with the command that prepared it",
+		return nil, nil, cmdutil.Usage("%s holds a %q: finish it with the command that prepared it",
 			f.finish, p.Type)
 	}
 	signature, err := a.ReadInput(f.signature)

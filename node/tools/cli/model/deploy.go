@@ -14,10 +14,10 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/onnx"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/tools/cli/gov"
-	"concordat/node/tools/cli/shell"
 )
 
 func (a app) proposeCmd() *cobra.Command {
@@ -27,7 +27,7 @@ func (a app) proposeCmd() *cobra.Command {
 		"With --member-cert and --member-key it submits the proposal; --vote also votes for it. Without them it prints the proposal.\n" +
 		"Exit code 4 means that nodes would refuse the model."
 	c.Example = "  concordat model propose loan-risk.onnx --licence Apache-2.0 --user carol_cert.pem --vote --member-cert alice_cert.pem --member-key alice_privk.pem"
-	c.Args = shell.ExactArgs(1, "the model's ONNX file")
+	c.Args = cmdutil.ExactArgs(1, "the model's ONNX file")
 	flags := c.Flags()
 	flags.Lookup("digest").Hidden, flags.Lookup("size").Hidden = true, true
 	flags.Lookup("name").Usage = "the model's name (default: that of the file, without its ending)"
@@ -82,9 +82,9 @@ func (a app) describe(c *cobra.Command, name, executor string) error {
 }
 
 type uploadFlags struct {
-	shell.Service
+	cmdutil.Service
 	name    string
-	by      shell.Signer
+	by      cmdutil.Signer
 	timeout time.Duration
 }
 
@@ -97,7 +97,7 @@ func (a app) uploadCmd() *cobra.Command {
 			"Exit code 3 means that the model is not ready in time, 4 that it is refused.",
 		Example: "  concordat model upload loan-risk.onnx --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat model upload loan-risk.onnx --cert carol_cert.pem --key carol_privk.pem",
-		Args: shell.ExactArgs(1, "the model's ONNX file"),
+		Args: cmdutil.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.upload(c.Context(), &f, args[0])
 		},
@@ -115,7 +115,7 @@ func (a app) uploadCmd() *cobra.Command {
 
 func (f *uploadFlags) connect(ctx context.Context) (*client.Client, error) {
 	if f.by.MemberCert == "" {
-		return nil, shell.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
+		return nil, cmdutil.Usage("say who uploads: --member-cert and --member-key of a member, or --cert and --key of the model's owner")
 	}
 	return f.by.Connect(ctx, &f.Service, "uploader")
 }
@@ -143,15 +143,15 @@ func (a app) upload(ctx context.Context, f *uploadFlags, name string) error {
 	}
 	switch {
 	case errors.Is(err, client.ErrModelRefused):
-		return shell.Refused(err)
+		return cmdutil.Refused(err)
 	case errors.Is(err, context.DeadlineExceeded):
-		return shell.NotReady(fmt.Errorf("the model is not ready after %s: %w: run the command again to go on", f.timeout, err))
+		return cmdutil.NotReady(fmt.Errorf("the model is not ready after %s: %w: run the command again to go on", f.timeout, err))
 	case err != nil:
 		return err
 	}
 	out := map[string]any{"name": model, "digest": file.digest, "size": file.size, "ready": true}
 	return a.Print(out, func(w io.Writer) {
-		fmt.Fprintf(w, "model %s is ready in version %s\n", plain.Line(model), file.digest)
+		fmt.Fprintf(w, "model %s is ready in version %s\n", escape.Line(model), file.digest)
 	})
 }
 
@@ -165,17 +165,17 @@ func nameOf(ctx context.Context, service *client.Client, file *hashed) (string, 
 		return m.Digest == file.digest && m.Size == file.size
 	})
 	if i < 0 {
-		return "", shell.Refused(fmt.Errorf("members have not voted for %s, which has the SHA-256 %s and %d bytes: propose it with `concordat model propose`", file.Name(), file.digest, file.size))
+		return "", cmdutil.Refused(fmt.Errorf("members have not voted for %s, which has the SHA-256 %s and %d bytes: propose it with `concordat model propose`", file.Name(), file.digest, file.size))
 	}
 	return list[i].Name, nil
 }
 
 func (a app) listCmd() *cobra.Command {
-	var f shell.Service
+	var f cmdutil.Service
 	c := &cobra.Command{
 		Use: "list", Short: "List the models of a service, and whether they are ready",
 		Example: "  concordat model list --url https://127.0.0.1:8000",
-		Args:    shell.ExactArgs(0, "no arguments"),
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			service, err := f.Connect()
 			if err != nil {
@@ -205,9 +205,9 @@ func writeModels(w io.Writer, list []client.Model) {
 		case m.Default:
 			state = "ready, answers by default"
 		}
-		fmt.Fprintf(w, "%s %s: %s\n  %d bytes, licence %q, callers %s\n", plain.Line(m.Name),
-			plain.Line(m.Digest), plain.Line(state), m.Size, m.Licence,
-			plain.Line(string(m.Callers)))
+		fmt.Fprintf(w, "%s %s: %s\n  %d bytes, licence %q, callers %s\n", escape.Line(m.Name),
+			escape.Line(m.Digest), escape.Line(state), m.Size, m.Licence,
+			escape.Line(string(m.Callers)))
 		writeAdvice(w, m)
 	}
 }
@@ -222,5 +222,5 @@ func writeAdvice(w io.Writer, m client.Model) {
 		condition = ", if `concordat model inspect` says that it depends on the executor"
 	}
 	fmt.Fprintf(w, "  voted for %s: a new vote for %s would answer better%s\n",
-		plain.Line(m.Executor), plain.Line(m.BetterWith), condition)
+		escape.Line(m.Executor), escape.Line(m.BetterWith), condition)
 }

@@ -18,7 +18,7 @@ import (
 
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/pack"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // hashed is an open model, packed with its external data, and its digest.
@@ -70,7 +70,7 @@ func (a app) load(ctx context.Context, f *hashed, executor string) (*onnx.Model,
 		<-warned
 	}
 	if err != nil {
-		return nil, shell.Refused(fmt.Errorf("%s: %w", f.Name(), err))
+		return nil, cmdutil.Refused(fmt.Errorf("%s: %w", f.Name(), err))
 	}
 	return m, nil
 }
@@ -101,7 +101,7 @@ func (a app) packCmd() *cobra.Command {
 		Long: "PyTorch writes the weights of MODEL into a second file beside it. The other commands read both as one, and name it by one\n" +
 			"digest. This command writes that file, for auditors and other tools. PACKED must not exist yet.",
 		Example: "  concordat model pack net.onnx net-packed.onnx",
-		Args:    shell.ExactArgs(2, "the model's ONNX file and the file to write"),
+		Args:    cmdutil.ExactArgs(2, "the model's ONNX file and the file to write"),
 		RunE:    func(_ *cobra.Command, args []string) error { return a.pack(args[0], args[1]) },
 	}
 }

@@ -4,16 +4,16 @@ package model
 import (
 	"github.com/spf13/cobra"
 
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // app is the call of the program that runs a command of this package.
-type app struct{ *shell.App }
+type app struct{ *cmdutil.App }
 
 // Command returns `concordat model` with all its commands.
-func Command(of *shell.App) *cobra.Command {
+func Command(of *cmdutil.App) *cobra.Command {
 	a := app{of}
-	return shell.Group(cobra.Command{
+	return cmdutil.Group(cobra.Command{
 		Use: "model", Short: "Bring ONNX models into a service, and check their answers",
 		Long: "Members vote a model in by the digest of its file. Then the file is uploaded, and the nodes keep it encrypted.",
 		Example: "  concordat model propose loan-risk.onnx --licence MIT --all-users --vote --member-cert alice_cert.pem --member-key alice_privk.pem\n" +

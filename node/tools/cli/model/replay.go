@@ -18,14 +18,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"concordat/js-apps/onnx/protocol"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
 	"concordat/node/tools/cli/attest"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 type replayFlags struct {
-	shell.Service
+	cmdutil.Service
 	memory                      memoryFlag
 	claims, receipt             string
 	ask                         bool
@@ -46,9 +46,10 @@ func (a app) replayCmd() *cobra.Command {
 			"  concordat model replay request.json answer.json --ask --cert carol_cert.pem --key carol_privk.pem --pin service.pin.json",
 		Args: func(c *cobra.Command, args []string) error {
 			if f.ask {
-				return shell.ExactArgs(2, "the files of request and answer")(c, args)
+				return cmdutil.ExactArgs(2, "the files of request and answer")(c, args)
 			}
-			return shell.ExactArgs(3, "the files of model, request and answer (or --ask)")(c, args)
+			return cmdutil.ExactArgs(3, "the files of model, request and answer (or --ask)")(c,
+				args)
 		},
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.replay(c.Context(), &f, args)
@@ -94,7 +95,7 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 	}
 	claims, err := protocol.ParseClaims(answer.Claims)
 	if err != nil {
-		return shell.Refused(fmt.Errorf("%s: %w", name, err))
+		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	out := replayed{
 		Valid: true, By: "this program", Model: claims.Model, ClaimsFile: f.claims,
@@ -109,7 +110,7 @@ func (a app) replay(ctx context.Context, f *replayFlags, files []string) error {
 		err = a.recompute(ctx, f.memory, files[0], r, claims)
 	}
 	if errors.Is(err, protocol.ErrFalse) {
-		return shell.Refused(fmt.Errorf("%s: %w", name, err))
+		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	if err != nil {
 		return err
@@ -163,15 +164,15 @@ func (f *replayFlags) keep(answer *protocol.Answer) error {
 
 func (r *replayed) write(w io.Writer, name string) {
 	fmt.Fprintf(w, "%s is exact: %s computed the same bits\n", name, r.By)
-	fmt.Fprintf(w, "  model     %s\n  claims    %s\n", plain.Line(r.Model), r.ClaimsDigest)
+	fmt.Fprintf(w, "  model     %s\n  claims    %s\n", escape.Line(r.Model), r.ClaimsDigest)
 	if len(r.Unproven) > 0 {
 		fmt.Fprintf(w, "  unproven  %s: compare the model's digest with the vote\n",
 			strings.Join(r.Unproven, ", "))
 	}
 	fmt.Fprintf(w, "Now check the receipt: concordat receipt verify %s --claims-file %s --inference",
-		shell.Word(cmp.Or(r.ReceiptFile, "RECEIPT")), shell.Word(r.ClaimsFile))
+		cmdutil.Word(cmp.Or(r.ReceiptFile, "RECEIPT")), cmdutil.Word(r.ClaimsFile))
 	if r.Transaction != "" {
-		fmt.Fprintf(w, " --transaction %s", shell.Word(plain.Line(r.Transaction)))
+		fmt.Fprintf(w, " --transaction %s", cmdutil.Word(escape.Line(r.Transaction)))
 	}
 	fmt.Fprintln(w)
 }
@@ -206,7 +207,7 @@ func (a app) askNode(ctx context.Context, f *replayFlags, r *protocol.Request,
 	answer *protocol.Answer) error {
 	r.Claims, r.Transaction = answer.Claims, cmp.Or(f.transaction, answer.Transaction)
 	if r.Transaction == "" {
-		return shell.Usage("the answer names no transaction: name it with --transaction")
+		return cmdutil.Usage("the answer names no transaction: name it with --transaction")
 	}
 	service, err := f.connect()
 	if err != nil {
@@ -238,11 +239,11 @@ func verdictOf(got *client.Answer) error {
 	err := json.Unmarshal(got.Body, &said)
 	switch {
 	case said.Error != "":
-		return &client.ServiceError{Status: got.Status, Message: plain.Line(said.Error)}
+		return &client.ServiceError{Status: got.Status, Message: escape.Line(said.Error)}
 	case err != nil || got.Status != http.StatusOK:
 		return cmp.Or(got.Err(), errors.New("the node's answer is no verdict"))
 	case !said.Verified:
-		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalse, plain.Line(said.Reason))
+		return fmt.Errorf("%w: the node says: %s", protocol.ErrFalse, escape.Line(said.Reason))
 	}
 	return nil
 }

@@ -17,9 +17,9 @@ import (
 	"concordat/js-apps/onnx"
 	"concordat/js-apps/onnx/protocol"
 	"concordat/js-apps/onnx/tensor"
-	"concordat/ledger/plain"
-	"concordat/ledger/saved"
-	"concordat/node/tools/cli/shell"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/base/textfile"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // memoryFlag is the memory for the tensors of a run, in MiB.
@@ -40,11 +40,11 @@ func (m memoryFlag) compute(ctx context.Context, model *onnx.Model,
 	case errors.Is(err, onnx.ErrLimit):
 		return nil, fmt.Errorf("%w: raise --memory, or send fewer rows", err)
 	case errors.Is(err, onnx.ErrInput):
-		return nil, shell.Refused(err)
+		return nil, cmdutil.Refused(err)
 	case err != nil:
 		return nil, err
 	case protocol.Tensors(outputs).Size() > protocol.MaxOutputs:
-		return nil, shell.Refused(protocol.ErrOutputsTooLarge)
+		return nil, cmdutil.Refused(protocol.ErrOutputsTooLarge)
 	}
 	return outputs, protocol.Tensors(outputs).Check()
 }
@@ -61,11 +61,11 @@ func readMessage[M any](a app, name string, parse func([]byte, string) (*M, erro
 	}
 	length := protocol.JSONLength(body)
 	if length == "" {
-		body = saved.Loose(body)
+		body = textfile.Loose(body)
 	}
 	m, err := parse(body, length)
 	if err != nil {
-		return nil, shell.Refused(fmt.Errorf("%s: %w", name, err))
+		return nil, cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	return m, nil
 }
@@ -78,7 +78,7 @@ func (a app) runCmd() *cobra.Command {
 		Long: "MODEL is an ONNX file. REQUEST is a file with a request of the Open Inference Protocol; - reads standard input. Prints\n" +
 			"the answer as JSON, with the same bits as a node's. Exit code 4 means that the model or the request is refused.",
 		Example: "  concordat model run loan-risk.onnx request.json",
-		Args:    shell.ExactArgs(2, "the model's ONNX file and the request's file"),
+		Args:    cmdutil.ExactArgs(2, "the model's ONNX file and the request's file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.run(c.Context(), memory, executor, args[0], args[1])
 		},
@@ -137,7 +137,7 @@ func (a app) inspectCmd() *cobra.Command {
 			"memory that it takes. A size of -1 varies. Exit code 4 means that nodes would refuse the model.",
 		Example: "  concordat model inspect loan-risk.onnx\n" +
 			"  concordat model inspect loan-risk.onnx --request > request.json",
-		Args: shell.ExactArgs(1, "the model's ONNX file"),
+		Args: cmdutil.ExactArgs(1, "the model's ONNX file"),
 		RunE: func(c *cobra.Command, args []string) error {
 			return a.inspect(c.Context(), args[0], executor, request)
 		},
@@ -178,7 +178,7 @@ func (c *contents) write(w io.Writer, name string) {
 	}
 	writePorts(w, "input", c.Inputs)
 	writePorts(w, "output", c.Outputs)
-	fmt.Fprintf(w, "  operators %s\n", plain.Line(strings.Join(c.Operators, " ")))
+	fmt.Fprintf(w, "  operators %s\n", escape.Line(strings.Join(c.Operators, " ")))
 	if c.Depends {
 		fmt.Fprintf(w, "  depends   on the executor: %s refuses it, or may answer wrongly\n", onnx.Version1)
 	}
@@ -193,7 +193,7 @@ func writePorts(w io.Writer, kind string, ports []protocol.Port) {
 		if p.Shape == nil {
 			shape = "of any shape"
 		}
-		fmt.Fprintf(w, "  %-9s %s %s %s\n", kind, plain.Line(p.Name), protocol.Datatype(p.Type), shape)
+		fmt.Fprintf(w, "  %-9s %s %s %s\n", kind, escape.Line(p.Name), protocol.Datatype(p.Type), shape)
 	}
 }
 

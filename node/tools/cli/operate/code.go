@@ -13,7 +13,7 @@ import (
 	"concordat/node/attest/snp"
 	"concordat/node/attest/virtual"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // Code identifies a program as the evidence of its nodes does. A part that is not known is "".
@@ -108,13 +108,13 @@ func (f *planFlags) wanted(on *listing, program string) (Code, error) {
 	c := Code{strings.ToLower(f.measurement), strings.ToLower(f.host)}
 	switch {
 	case c.Measurement != "" && on.measurement == "":
-		return c, shell.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", on.name)
+		return c, cmdutil.Usage("--measurement is not for nodes on %s: name the program's file, or --host-data", on.name)
 	case c.HostData != "" && on.host == "":
-		return c, shell.Usage("--host-data is not for nodes on %s: name --measurement", on.name)
+		return c, cmdutil.Usage("--host-data is not for nodes on %s: name --measurement", on.name)
 	case c != Code{}:
 		return c, nil
 	case on != listings[attest.FormatVirtual]:
-		return c, shell.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", on.name)
+		return c, cmdutil.Usage("the nodes run on %s, where a file does not tell what members must trust: name --measurement or --host-data, as `concordat attest check` prints them", on.name)
 	}
 	return digest(program)
 }

@@ -19,18 +19,18 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/ledger/saved"
+	"concordat/ledger/base/textfile"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
 	"concordat/node/config"
 	"concordat/node/outputs"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/node/upkeep"
 )
 
 // Program has what the command shares with `concordat node`.
 type Program struct {
-	*shell.App
+	*cmdutil.App
 	// Config reads a configuration file, with overrides as KEY=VALUE.
 	Config func(name string, set []string) (*config.Node, error)
 	// Devices of the machine; nil for the real ones.
@@ -48,7 +48,7 @@ func (p Program) Command() *cobra.Command {
 			"and that its certificates are valid for long enough. It asks another machine only if the configuration names a server of its own for Intel's collateral.\n" +
 			"The exit code is 1 if something keeps a node from starting.",
 		Example: "  concordat doctor\n  concordat doctor --config config.json --output json",
-		Args:    shell.ExactArgs(0, "no arguments"),
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error {
 			return p.examine(c.Context(), name, set)
 		},
@@ -67,7 +67,7 @@ func (p Program) examine(ctx context.Context, name string, set []string) error {
 			return err
 		}
 	} else if len(set) > 0 {
-		return shell.Usage("--set changes a configuration file: name it with --config")
+		return cmdutil.Usage("--set changes a configuration file: name it with --config")
 	}
 	var held ports
 	defer held.close()
@@ -101,7 +101,7 @@ func (p Program) machine(held *ports) *Machine {
 		Free:    outputs.FreePID,
 		Listen:  held.listen,
 		Confine: config.Folder(".").Confine,
-		Read:    func(name string) ([]byte, error) { return saved.File(name, maxFile) },
+		Read:    func(name string) ([]byte, error) { return textfile.File(name, maxFile) },
 		Collateral: func(ctx context.Context, url string) error {
 			return (&fetch.Fetcher{Now: time.Now}).Reach(ctx, url)
 		},

@@ -9,11 +9,11 @@ import (
 	"strings"
 	"time"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 	"concordat/node/client"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 // Node is a node of a service, as the primary sees it.
@@ -111,12 +111,12 @@ func (n *Node) host() string {
 // String names a node in a sentence. Anybody who asks to join chooses an address, which must not
 // steer a terminal.
 func (n *Node) String() string {
-	return plain.Line(shell.Short(n.ID) + " at " + n.Address)
+	return escape.Line(cmdutil.Short(n.ID) + " at " + n.Address)
 }
 
 // named returns the only node of a list whose id begins as written. what describes the list.
 func named(list []*Node, what, written string) (*Node, error) {
-	start := motion.PlainID(strings.TrimRight(written, "….\n "))
+	start := action.PlainID(strings.TrimRight(written, "….\n "))
 	switch found := only(list, func(n *Node) bool { return strings.HasPrefix(n.ID, start) }); {
 	case len(found) == 0:
 		return nil, fmt.Errorf("no node that %s has an id that begins with %q: `concordat gov nodes` lists them", what, written)

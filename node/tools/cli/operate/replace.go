@@ -16,25 +16,25 @@ import (
 	"concordat/governance/tables"
 	"concordat/node/client"
 	"concordat/node/cluster/join"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 type replaceFlags struct {
-	shell.Service
+	cmdutil.Service
 	old, new string
 	submit   bool
-	by       shell.Signer
-	memory   shell.Memory
+	by       cmdutil.Signer
+	memory   cmdutil.Memory
 }
 
 // replacer is one call of `concordat node replace`.
 type replacer struct {
-	*shell.App
+	*cmdutil.App
 	replaceFlags
 }
 
 // ReplaceCommand returns `concordat node replace`.
-func ReplaceCommand(of *shell.App) *cobra.Command {
+func ReplaceCommand(of *cmdutil.App) *cobra.Command {
 	r := replacer{App: of}
 	c := &cobra.Command{
 		Use:   "replace",
@@ -45,7 +45,7 @@ func ReplaceCommand(of *shell.App) *cobra.Command {
 		Example: "  concordat node replace > replace.json\n" +
 			"  concordat node replace --submit --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
 			"  concordat node replace --old 2f1a… --new 9c07…",
-		Args: shell.ExactArgs(0, "no arguments"),
+		Args: cmdutil.ExactArgs(0, "no arguments"),
 		RunE: func(c *cobra.Command, _ []string) error { return r.run(c.Context()) },
 	}
 	r.Add(c, of.Env)
@@ -56,7 +56,7 @@ func ReplaceCommand(of *shell.App) *cobra.Command {
 		"the node that takes its place; default: the one of the same operator that waits, at the same host if there are several")
 	c.Flags().BoolVar(&r.submit, "submit", false, "propose it as a member, and vote for it")
 	r.by.Add(c)
-	return shell.MakesID(c)
+	return cmdutil.MakesID(c)
 }
 
 // replacement is the output of the command.
@@ -69,17 +69,17 @@ type replacement struct {
 	Transaction string           `json:"transaction_id,omitempty"`
 }
 
-// MadeID implements shell.Made.
+// MadeID implements cmdutil.Made.
 func (r *replacement) MadeID() string { return r.Submitted.ID }
 
 func (r *replacer) check() error {
 	switch {
 	case r.submit && (r.by.MemberCert == "" || r.by.ByHand()):
-		return shell.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
-	case !r.submit && r.by != (shell.Signer{}):
-		return shell.Usage("--signer, --member-cert and --member-key are for --submit")
+		return cmdutil.Usage("--submit needs --member-cert and --member-key or --signer: name the files of the member who signs")
+	case !r.submit && r.by != (cmdutil.Signer{}):
+		return cmdutil.Usage("--signer, --member-cert and --member-key are for --submit")
 	case !r.submit && r.Output == "id":
-		return shell.Usage("--output id prints the id of a submitted proposal: add --submit")
+		return cmdutil.Usage("--output id prints the id of a submitted proposal: add --submit")
 	}
 	return nil
 }
@@ -139,7 +139,7 @@ func pair(nodes []*Node, leaves, comes string) (out *replacement, err error) {
 func dead(trusted, waiting []*Node) (*Node, error) {
 	found := only(trusted, (*Node).dead)
 	if len(found) == 0 {
-		return nil, shell.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", patience.Seconds()))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node is dead: the primary heard of each one in the last %.0f seconds. Try again in a moment, or name the node that is to leave with --old", patience.Seconds()))
 	}
 	if awaited := only(found, func(old *Node) bool {
 		return len(atHostOf(old, waiting)) > 0
@@ -163,9 +163,9 @@ func successor(waiting []*Node, old *Node) (*Node, error) {
 	}
 	switch {
 	case len(here) == 0 && len(waiting) > 0:
-		return nil, shell.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node that waits is of the operator of %s: start one with that operator's key and try again, or name another with --new", old))
 	case len(here) == 0:
-		return nil, shell.NotReady(fmt.Errorf("no node waits for the place of %s: start one with the command Join, and try again", old))
+		return nil, cmdutil.NotReady(fmt.Errorf("no node waits for the place of %s: start one with the command Join, and try again", old))
 	case len(here) == 1:
 		return here[0], nil
 	}
@@ -210,12 +210,12 @@ func (r *replacer) propose(ctx context.Context, service *client.Client, out *rep
 	if err != nil {
 		return err
 	}
-	out.Submitted, out.Transaction = p, shell.IDText(p.TxID)
+	out.Submitted, out.Transaction = p, cmdutil.IDText(p.TxID)
 	ctx, cancel := context.WithTimeout(ctx, commitLimit)
 	defer cancel()
 	waited := service.WaitCommitted(ctx, p.TxID)
 	if errors.Is(waited, context.DeadlineExceeded) {
-		waited = shell.NotReady(waited)
+		waited = cmdutil.NotReady(waited)
 	}
 	return errors.Join(r.Print(out, out.write), waited)
 }
@@ -230,5 +230,5 @@ func (r *replacement) write(w io.Writer) {
 	}
 	fmt.Fprintf(w,
 		"Node %s is to take the place of node %s: proposal %s is %s with %d ballots. The other members look at it with `concordat gov diff %s`, and vote with\n  concordat gov vote %s\n",
-		r.New, r.Old, p.ID, p.State, p.Ballots, shell.Short(p.ID), p.ID)
+		r.New, r.Old, p.ID, p.State, p.Ballots, cmdutil.Short(p.ID), p.ID)
 }

@@ -13,22 +13,22 @@ import (
 
 	"concordat/governance/constitution"
 	"concordat/governance/tables"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 )
 
 type planFlags struct {
-	shell.Service
+	cmdutil.Service
 	measurement, host string
 }
 
 // planner is one call of `concordat upgrade plan`.
 type planner struct {
-	*shell.App
+	*cmdutil.App
 	planFlags
 }
 
 // UpgradeCommand returns `concordat upgrade`.
-func UpgradeCommand(of *shell.App) *cobra.Command {
+func UpgradeCommand(of *cmdutil.App) *cobra.Command {
 	p := planner{App: of}
 	c := &cobra.Command{
 		Use:   "plan [PROGRAM]",
@@ -37,7 +37,7 @@ func UpgradeCommand(of *shell.App) *cobra.Command {
 			"vote and what operators do, so that the service never stops. It changes nothing: run it again after each step.",
 		Example: "  concordat upgrade plan\n  concordat upgrade plan ./concordat-new --output json\n" +
 			"  concordat upgrade plan --measurement 5fee…",
-		Args: shell.AtMostOne("the new program"),
+		Args: cmdutil.AtMostOne("the new program"),
 		RunE: func(c *cobra.Command, args []string) error { return p.run(c.Context(), args) },
 	}
 	p.Add(c, of.Env)
@@ -45,7 +45,7 @@ func UpgradeCommand(of *shell.App) *cobra.Command {
 	c.Flags().StringVar(&p.measurement, "measurement", "",
 		"of the new code, on SEV-SNP, SGX or TDX")
 	c.Flags().StringVar(&p.host, "host-data", "", "of the new code, on SEV-SNP")
-	return shell.Group(cobra.Command{
+	return cmdutil.Group(cobra.Command{
 		Use: "upgrade", Short: "Upgrade a service without downtime",
 		Example: "  concordat upgrade plan",
 	}, c)
@@ -169,10 +169,10 @@ func (s *sight) order(n *Node) int {
 func (s *sight) trust() Step {
 	var actions []string
 	if m := s.code.Measurement; m != "" && !slices.Contains(s.measurements, m) {
-		actions = append(actions, "add_"+s.on.measurement+shell.Word(m))
+		actions = append(actions, "add_"+s.on.measurement+cmdutil.Word(m))
 	}
 	if h := s.code.HostData; h != "" && !slices.Contains(s.hosts, h) {
-		actions = append(actions, "add_"+s.on.host+shell.Word(h)+s.on.more)
+		actions = append(actions, "add_"+s.on.host+cmdutil.Word(h)+s.on.more)
 	}
 	if len(actions) == 0 {
 		return Step{members, true, "The new code may join.", nil}
@@ -214,7 +214,7 @@ func (s *sight) replace(n *Node, of int) Step {
 		how = "Start the new program beside node %s with the command Join, have members accept this proposal, and stop the old node when GET /node/network/removable_nodes names it:"
 	}
 	return Step{operators, false, fmt.Sprintf(how, n), []string{
-		"concordat node replace --old " + shell.Word(n.ID),
+		"concordat node replace --old " + cmdutil.Word(n.ID),
 	}}
 }
 
@@ -223,12 +223,12 @@ func (s *sight) distrust() Step {
 	var actions []string
 	for _, m := range s.measurements {
 		if s.code.Measurement != "" && m != s.code.Measurement {
-			actions = append(actions, "remove_"+s.on.measurement+shell.Word(m))
+			actions = append(actions, "remove_"+s.on.measurement+cmdutil.Word(m))
 		}
 	}
 	for _, h := range s.hosts {
 		if s.code.HostData != "" && h != s.code.HostData {
-			actions = append(actions, "remove_"+s.on.host+shell.Word(h))
+			actions = append(actions, "remove_"+s.on.host+cmdutil.Word(h))
 		}
 	}
 	if len(actions) == 0 {

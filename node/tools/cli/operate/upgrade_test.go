@@ -7,10 +7,10 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/governance/motion"
+	"concordat/governance/action"
 	"concordat/governance/tables"
 	"concordat/node/attest"
-	"concordat/node/tools/cli/shell"
+	"concordat/node/tools/cli/cmdutil"
 	"concordat/tests/fixture"
 )
 
@@ -97,7 +97,7 @@ func TestWhatTheNewCodeIs(t *testing.T) {
 		{attest.FormatTDX, planFlags{host: "ab"}, Code{}},
 	} {
 		got, err := l.flags.wanted(listings[l.on], program)
-		if misused := shell.CodeOf(err) == shell.ExitUsage; misused != (l.want == Code{}) ||
+		if misused := cmdutil.CodeOf(err) == cmdutil.ExitUsage; misused != (l.want == Code{}) ||
 			err == nil && got != l.want {
 			t.Errorf("%s, %+v: %v, %v", l.on, l.flags, got, err)
 		}
@@ -120,7 +120,7 @@ func TestPlansNameRealActions(t *testing.T) {
 			s.code.HostData, s.hosts = "", nil
 		}
 		for _, step := range []Step{s.trust(), s.distrust()} {
-			var takes []motion.Field
+			var takes []action.Field
 			known := true
 			for _, word := range strings.Fields(step.Commands[0])[3:] {
 				name, _, argument := strings.Cut(word, "=")
@@ -128,12 +128,12 @@ func TestPlansNameRealActions(t *testing.T) {
 				case word == ">":
 					takes, known = nil, true
 				case argument:
-					known = slices.ContainsFunc(takes, func(f motion.Field) bool {
+					known = slices.ContainsFunc(takes, func(f action.Field) bool {
 						return f.Name == name
 					})
 				case !strings.HasSuffix(word, ".json"):
-					if known = motion.Find(word) != nil; known {
-						takes = motion.Find(word).Fields
+					if known = action.Find(word) != nil; known {
+						takes = action.Find(word).Fields
 					}
 				}
 				if !known {

@@ -14,7 +14,7 @@ import (
 
 	"concordat/governance/certs"
 	"concordat/ledger"
-	"concordat/ledger/plain"
+	"concordat/ledger/base/escape"
 )
 
 // Kind is what an alert is about.
@@ -58,7 +58,7 @@ type Alert struct {
 // New returns an alert that holds as long as each Sight has it.
 func New(kind Kind, subject, format string, args ...any) Alert {
 	return Alert{
-		Kind: kind, Subject: plain.Line(subject), Text: plain.Line(fmt.Sprintf(format, args...)),
+		Kind: kind, Subject: escape.Line(subject), Text: escape.Line(fmt.Sprintf(format, args...)),
 	}
 }
 

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"strings"
 
+	"concordat/governance/action"
 	"concordat/governance/certs"
-	"concordat/governance/motion"
 	"concordat/governance/tables"
 	"concordat/ledger/kv"
 )
@@ -84,7 +84,7 @@ func (s *Sight) waiting(tx *kv.Tx, member string) {
 		}
 		text, _ := tables.Proposals.Get(tx, id)
 		var titles []string
-		for _, sentence := range motion.Read(text) {
+		for _, sentence := range action.Read(text) {
 			titles = append(titles, sentence.Title)
 		}
 		s.Waiting[id] = fmt.Sprintf("%.200s", strings.Join(titles, "; "))

@@ -1,0 +1,540 @@
+package action
+
+// Fields that several actions have.
+var (
+	memberID = Field{
+		Name: "member_id", Flag: "member", Kind: ID, Of: "member", Needed: true, Example: "2f1a…",
+		About: "the member's id or certificate",
+	}
+	userID = Field{
+		Name: "user_id", Flag: "user", Kind: ID, Of: "user", Needed: true, Example: "2f1a…",
+		About: "the user's id or certificate",
+	}
+	nodeID = Field{
+		Name: "node_id", Flag: "node", Kind: ID, Of: "node", Needed: true, Example: "2f1a…",
+		About: "the node's id",
+	}
+	from = Field{
+		Name: "valid_from", Flag: "from", Kind: Time, Needed: true, Default: "today",
+		Example: "2026-01-31", About: "first day of the certificate",
+	}
+	days = Field{
+		Name: "validity_period_days", Flag: "days", Kind: Number, Least: 1,
+		Default: "as long as the service allows", Example: "90",
+		About: "how many days the certificate is valid",
+	}
+	issuer = Field{
+		Name: "issuer", Kind: Text, Needed: true, Example: "https://issuer.example",
+		About: "the issuer's address, as its tokens name it",
+	}
+	bundle = Field{
+		Name: "name", Kind: Text, Needed: true, Example: "issuers",
+		About: "the name of the certificates",
+	}
+	cpuid = Field{
+		Name: "cpuid", Kind: Hex, Digits: 8, Needed: true, Example: "00a00f11",
+		About: "the kind of processor",
+	}
+	status = Field{
+		Name: "status", Kind: Choice, Choices: flawed, Needed: true, Example: "SWHardeningNeeded",
+		About: "what Intel says of the platform",
+	}
+)
+
+// flawed are Intel's words for platforms that members may accept.
+var flawed = []string{
+	"SWHardeningNeeded", "ConfigurationNeeded", "ConfigurationAndSWHardeningNeeded", "OutOfDate",
+	"OutOfDateConfigurationNeeded",
+}
+
+const (
+	maxThreshold = 254
+	daySeconds   = 86400
+)
+
+// table has every action of the default constitution and of the files that add to it.
+var table = []Action{
+	{
+		Name: "set_member", Topic: People,
+		About: "Add a member, or replace a member's keys and data",
+		title: "Add member {cert}", tell: setMember, check: checkMember,
+		Fields: []Field{
+			{Name: "cert", Kind: Certificate, Needed: true, Example: "dave_cert.pem", About: "the member's certificate"},
+			{Name: "encryption_pub_key", Flag: "encryption-key", Kind: Key, Default: "no recovery share", Example: "dave_enc_pubk.pem", About: "public key for which the member's recovery share is sealed"},
+			{Name: "member_data", Flag: "data", Kind: Data, Example: "organisation=Dave", About: "public data about the member"},
+			{Name: "recovery_role", Kind: Choice, Choices: []string{"NonParticipant", "Participant", "Owner"}, Default: "Participant with an encryption key", Example: "Owner", About: "an Owner recovers the service alone"},
+		},
+	},
+	{
+		Name: "remove_member", Topic: People, About: "Remove a member", subject: "member",
+		title: "Remove member {member_id}", tells: "Removes member {member_id}.",
+		Fields: []Field{memberID},
+	},
+	{
+		Name: "set_member_data", Topic: People, About: "Replace what is kept about a member",
+		title: "Set the data of member {member_id}",
+		tells: "Sets the data of member {member_id} to {member_data}.",
+		Fields: []Field{
+			memberID,
+			{Name: "member_data", Flag: "data", Kind: Data, Needed: true, Example: "organisation=Dave", About: "public data about the member"},
+		},
+	},
+	{
+		Name: "set_user", Topic: People, About: "Add a user, or replace a user's data",
+		title: "Add user {cert}",
+		tells: "Makes the holder of {cert} a user[ with the data {user_data}].",
+		Fields: []Field{
+			{Name: "cert", Kind: Certificate, Needed: true, Example: "carol_cert.pem", About: "the user's certificate"},
+			{Name: "user_data", Flag: "data", Kind: Data, Example: "role=teller", About: "public data about the user, which the application can read"},
+		},
+	},
+	{
+		Name: "remove_user", Topic: People, About: "Remove a user", subject: "user",
+		title: "Remove user {user_id}", tells: "Removes user {user_id}.", Fields: []Field{userID},
+	},
+	{
+		Name: "set_user_data", Topic: People,
+		About: "Replace what is kept about a user", subject: "user",
+		title: "Set the data of user {user_id}",
+		tells: "Sets the data of user {user_id} to {user_data}.",
+		Fields: []Field{
+			userID,
+			{Name: "user_data", Flag: "data", Kind: Data, Default: "no data", Example: "role=teller", About: "public data about the user, which the application can read"},
+		},
+	},
+	{
+		Name: "set_role_definition", Topic: People,
+		About: "Define a role of an application's users",
+		title: "Define role {role}", tells: "Defines role {role} as {actions}.",
+		Fields: []Field{
+			{Name: "role", Kind: Text, Needed: true, Example: "teller", About: "the role's name"},
+			{Name: "actions", Flag: "action", Kind: List, Needed: true, Example: "/transfer", About: "what the role may do"},
+		},
+	},
+
+	{
+		Name: "set_js_app", Topic: Apps,
+		About: "Deploy an application, in place of the present one",
+		title: "Deploy an application", tell: setApp,
+		Fields: []Field{
+			{Name: "bundle", Flag: "app", Kind: Application, Needed: true, Example: "js-apps/banking", About: "the application's folder"},
+			{Name: "disable_bytecode_cache", Kind: Switch, Default: "false", Example: "true", About: "compile the application at each start of a node"},
+		},
+	},
+	{
+		Name: "remove_js_app", Topic: Apps, About: "Remove the application; its tables stay",
+		title: "Remove the application",
+		tells: "Removes the application: none of its endpoints answers any more.",
+	},
+	{
+		Name: "refresh_js_app_bytecode_cache", Topic: Apps, About: "Compile the application anew",
+		title: "Compile the application anew",
+		tells: "Compiles the application anew; nothing else changes.",
+	},
+	{
+		Name: "set_js_runtime_options", Topic: Apps,
+		About: "Limit what the application's scripts may use",
+		title: "Set the limits of scripts",
+		tells: "Sets the limits of the application's scripts to {}.",
+		Fields: []Field{
+			{Name: "max_heap_bytes", Kind: Number, Needed: true, Example: "104857600", About: "memory for one request"},
+			{Name: "max_stack_bytes", Kind: Number, Needed: true, Example: "1048576", About: "memory for calls within calls"},
+			{Name: "max_execution_time_ms", Kind: Number, Needed: true, Example: "1000", About: "time for one request, in milliseconds"},
+			{Name: "log_exception_details", Kind: Switch, Default: "false", Example: "true", About: "write exceptions to the nodes' logs"},
+			{Name: "return_exception_details", Kind: Switch, Default: "false", Example: "true", About: "answer clients with exceptions"},
+			{Name: "max_cached_interpreters", Kind: Number, Default: "10", Example: "10", About: "interpreters that a node keeps ready"},
+		},
+	},
+
+	{
+		Name: "set_model", Topic: Models,
+		About: "Vote a version of a model in, or change its terms",
+		title: "Set model {name}", tell: setModel, check: checkModel,
+		Fields: []Field{
+			modelName,
+			{Name: "digest", Kind: Hex, Digits: idDigits, Needed: true, Example: "37e7…", About: "the SHA-256 of the ONNX file"},
+			{Name: "size", Kind: Number, Least: 1, Most: maxModelSize, Needed: true, Example: "2186105", About: "the bytes of that file"},
+			{Name: "licence", Kind: Text, Needed: true, Example: "Apache-2.0", About: "the terms under which the consortium uses the model"},
+			{Name: "users", Flag: "user", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "carol_cert.pem", About: "a user who may call it: an id or a certificate"},
+			{Name: "all_users", Kind: Switch, Default: "false", Example: "true", About: "every user may call it"},
+			{Name: "members", Flag: "member", Kind: HexList, Digits: idDigits, Of: "member", Default: "none", Example: "alice_cert.pem", About: "a member who may call it: an id or a certificate"},
+			{Name: "all_members", Kind: Switch, Default: "false", Example: "true", About: "every active member may call it"},
+			{Name: "token_issuer", Kind: Text, Default: "none", Example: "https://issuer.example", About: "bearers of this issuer's tokens may call it; see set_jwt_issuer"},
+			{Name: "token_audience", Kind: Text, Example: "loans", About: "the audience that these tokens must name"},
+			{Name: "app", Kind: Switch, Default: "false", Example: "true", About: "the service's application may call it"},
+			{Name: "anyone", Kind: Switch, Default: "false", Example: "true", About: "anybody may call it, without credentials"},
+			{Name: "executor", Kind: Choice, Choices: []string{"concordat-onnx/2", "concordat-onnx/1"}, Default: "concordat-onnx/2", Example: "concordat-onnx/2", About: "the arithmetic by which it is run"},
+			{Name: "record", Kind: Choice, Choices: []string{"digests", "tensors"}, Default: "digests", Example: "tensors", About: "what the ledger keeps of each call"},
+			{Name: "auditors", Flag: "auditor", Kind: HexList, Digits: idDigits, Of: "user", Default: "none", Example: "erin_cert.pem", About: "a user or member who may read what was kept: an id or a certificate"},
+			{Name: "owner", Kind: ID, Of: "user", Default: "only members", Example: "carol_cert.pem", About: "a user who may upload the file"},
+			{Name: "standby", Kind: Switch, Default: "false", Example: "true", About: "answer only calls that name this version"},
+		},
+	},
+	{
+		Name: "remove_model", Topic: Models, About: "Remove a model, or one of its versions",
+		title: "Remove model {name}", tell: removeModel, subject: "model",
+		Fields: []Field{
+			modelName,
+			{Name: "digest", Kind: Hex, Digits: idDigits, Default: "all versions", Example: "37e7…", About: "the version to remove"},
+		},
+	},
+
+	{
+		Name: Opening, Topic: Service, About: "Open the service to users",
+		title: "Open the service",
+		tells: "Opens the service of {next_service_identity} to users.",
+		Fields: []Field{
+			{Name: "next_service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service to open"},
+			{Name: "previous_service_identity", Flag: "previous-identity", Kind: Certificate, Example: "old_service_cert.pem", About: "certificate of the service that is recovered; needed in a recovery"},
+		},
+	},
+	{
+		Name: "assert_service_identity", Topic: Service,
+		About: "Make the proposal void on any other service",
+		title: "Only on one service",
+		tells: "Does nothing itself. The proposal is invalid on any service but that of {service_identity}.",
+		Fields: []Field{
+			{Name: "service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service"},
+		},
+	},
+	{
+		Name: "set_constitution", Topic: Service,
+		About: "Replace the rules of the service", Drops: true,
+		title: "Replace the constitution", tells: "Replaces the constitution.",
+		Fields: []Field{
+			{Name: "constitution", Flag: "file", Kind: Script, Needed: true, Example: "constitution.js", About: "the new constitution; several files are joined in their order"},
+		},
+	},
+	{
+		Name: "set_service_configuration", Topic: Service, About: "Change settings of the service",
+		title: "Change settings of the service", tell: setConfiguration,
+		Fields: []Field{
+			{Name: "reconfiguration_type", Kind: Text, Example: "OneTransaction", About: "for services of CCF; no effect here"},
+			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Least: 1, Most: maxThreshold, Example: "2", About: "how many recovery shares open the ledger"},
+			{Name: "recent_cose_proposals_window_size", Flag: "proposals-window", Kind: Number, Least: 1, Most: 10000, Example: "100", About: "how many recent proposals a new one is compared with"},
+			{Name: "unattended_recovery", Kind: Switch, Default: "false", Example: "true", About: "nodes reopen the service after a disaster, without members"},
+			{Name: "verifiable_shares", Kind: Switch, Default: "false", Example: "true", About: "deal recovery shares that their members can check"},
+		},
+	},
+	{
+		Name: "trigger_ledger_chunk", Topic: Service, About: "End the present file of the ledger",
+		title: "End the ledger chunk", tells: "Ends the ledger chunk.",
+	},
+	{
+		Name: "trigger_snapshot", Topic: Service, About: "Make a snapshot",
+		title: "Make a snapshot", tells: "Makes a snapshot at the next signature.",
+	},
+
+	{
+		Name: "set_recovery_threshold", Topic: Secrets,
+		About: "Say how many recovery shares open the ledger",
+		title: "Recover with {recovery_threshold} shares",
+		tells: "Makes {recovery_threshold} recovery shares enough to recover the service, and issues new ones.",
+		Fields: []Field{
+			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Needed: true, Least: 1, Most: maxThreshold, Example: "2", About: "how many shares it takes"},
+		},
+	},
+	{
+		Name: "trigger_recovery_shares_refresh", Topic: Secrets, About: "Deal new recovery shares",
+		title: "Deal new recovery shares",
+		tells: "Issues new recovery shares; the old ones open nothing written from then on.",
+	},
+	{
+		Name: "trigger_ledger_rekey", Topic: Secrets, About: "Make a new ledger secret",
+		title: "Make a new ledger secret",
+		tells: "Encrypts what is written from then on under a new ledger secret.",
+	},
+
+	{
+		Name: "transition_node_to_trusted", Topic: Nodes,
+		About:  "Let a node take part that asked to join",
+		title:  "Trust node {node_id}",
+		tells:  "Lets node {node_id} take part: it gets the ledger secret, and votes.",
+		Fields: []Field{nodeID, from, days},
+	},
+	{
+		Name: "remove_node", Topic: Nodes, About: "Take a node out of the service", subject: "node",
+		title: "Remove node {node_id}", tells: "Takes node {node_id} out of the service.",
+		Fields: []Field{nodeID},
+	},
+	{
+		Name: "set_node_data", Topic: Nodes, About: "Replace what is kept about a node",
+		title: "Set the data of node {node_id}",
+		tells: "Sets the data of node {node_id} to {node_data}.",
+		Fields: []Field{
+			nodeID,
+			{Name: "node_data", Flag: "data", Kind: Data, Default: "no data", Example: "rack=7", About: "public data about the node"},
+		},
+	},
+	{
+		Name: "set_node_replacement", Topic: Nodes,
+		About: "Let new nodes take the places of dead ones without a vote", Drops: true,
+		title: "Replace dead nodes without a vote",
+		tells: "Lets new nodes take the places of dead ones without a vote, by the rule {}: same operator, host and code.",
+		Fields: []Field{
+			{Name: "silent_seconds", Kind: Number, Least: 1, Most: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
+			{Name: "uses", Kind: Number, Least: 1, Most: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
+			{Name: "settle_seconds", Kind: Number, Least: 1, Most: daySeconds, Default: "60", Example: "60", About: "how long a new node must have lived before the next replacement"},
+			{Name: "operators", Flag: "operator", Kind: HexList, Digits: idDigits, Of: "operator", Default: "any, for virtual nodes only", Example: "operator_cert.pem", About: "whose nodes this is for: an id or a certificate"},
+			{Name: "machines", Flag: "machine", Kind: HexList, Default: "any", Example: "0a1b…", About: "identity of a processor on which a new node may run"},
+			{Name: "certificate_days", Kind: Number, Least: 1, Most: 3650, Default: "90", Example: "90", About: "how many days a new node's certificate is valid"},
+		},
+	},
+	{
+		Name: "remove_node_replacement", Topic: Nodes,
+		About: "Vote on each new node again", Drops: true,
+		title: "No replacement without a vote",
+		tells: "Lets no more nodes take the places of dead ones without a vote.",
+	},
+
+	{
+		Name: "set_root_recording", Topic: Service,
+		About: "Let members record on the ledger how far they verified it",
+		title: "Record members' roots",
+		tells: "Lets members record on the ledger the roots that they verified, by the rule {}.",
+		Fields: []Field{
+			{Name: "every", Kind: Number, Least: 10, Most: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
+		},
+	},
+	{
+		Name: "remove_root_recording", Topic: Service, About: "Record no more roots of members",
+		title: "No roots of members",
+		tells: "Lets members record no more roots on the ledger.",
+	},
+
+	{
+		Name: "set_node_certificate_validity", Topic: Certificates,
+		About:  "Renew the certificate of one node",
+		title:  "Renew the certificate of node {node_id}",
+		tells:  "Gives node {node_id} a new certificate" + validity + ".",
+		Fields: []Field{nodeID, from, days},
+	},
+	{
+		Name: "set_all_nodes_certificate_validity", Topic: Certificates,
+		About:  "Renew the certificates of all nodes",
+		title:  "Renew the certificates of all nodes",
+		tells:  "Gives every trusted node a new certificate" + validity + ".",
+		Fields: []Field{from, days},
+	},
+	{
+		Name: "set_service_certificate_validity", Topic: Certificates,
+		About:  "Renew the certificate of the service",
+		title:  "Renew the certificate of the service",
+		tells:  "Gives the service a new certificate for the same key" + validity + ".",
+		Fields: []Field{from, days},
+	},
+	{
+		Name: "set_certificate_renewal", Topic: Certificates, About: "Let the service renew certificates without a vote",
+		title: "Renew certificates without a vote", check: checkRenewal,
+		tells: "Lets the service renew certificates that end without a vote, by the rule {}: same key and names.",
+		Fields: []Field{
+			{Name: "days_left", Kind: Number, Least: 1, Most: 1825, Default: "30", Example: "30", About: "how many days before its end a certificate is renewed"},
+			{Name: "node_days", Kind: Number, Least: 2, Most: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},
+			{Name: "service_days", Kind: Number, Least: 2, Most: 3650, Default: "365", Example: "365", About: "how many days the service's new certificate is valid"},
+		},
+	},
+	{
+		Name: "remove_certificate_renewal", Topic: Certificates, About: "Vote on each new certificate again",
+		title: "No renewal without a vote",
+		tells: "Lets the service renew no more certificates without a vote.",
+	},
+
+	{
+		Name: "set_jwt_issuer", Topic: Tokens, About: "Accept tokens of an issuer",
+		title: "Accept tokens of {issuer}", tells: "Accepts tokens of {issuer}.",
+		check: checkIssuer,
+		Fields: []Field{
+			issuer,
+			{Name: "auto_refresh", Kind: Switch, Default: "false", Example: "true", About: "the service fetches the issuer's keys itself"},
+			{Name: "ca_cert_bundle_name", Flag: "ca", Kind: Text, Example: "issuers", About: "name of the certificates that vouch for the issuer's web server; see set_ca_cert_bundle"},
+			{Name: "jwks", Flag: "keys", Kind: KeySet, Example: "jwks.json", About: "the issuer's keys, a JSON Web Key Set"},
+		},
+	},
+	{
+		Name: "set_jwt_public_signing_keys", Topic: Tokens, About: "Replace the keys of an issuer",
+		title: "Set the keys of {issuer}",
+		tells: "Sets the keys with which {issuer} signs tokens.",
+		Fields: []Field{
+			issuer,
+			{Name: "jwks", Flag: "keys", Kind: KeySet, Needed: true, Example: "jwks.json", About: "the issuer's keys, a JSON Web Key Set"},
+		},
+	},
+	{
+		Name: "remove_jwt_issuer", Topic: Tokens, About: "Accept no more tokens of an issuer",
+		title:  "Accept no tokens of {issuer}",
+		tells:  "Accepts no tokens of {issuer} any more.",
+		Fields: []Field{issuer},
+	},
+	{
+		Name: "set_ca_cert_bundle", Topic: Tokens,
+		About: "Trust certificates of issuers' web servers",
+		title: "Trust the certificates {name}",
+		tells: "Trusts {cert_bundle} under the name {name}.",
+		Fields: []Field{
+			bundle,
+			{Name: "cert_bundle", Flag: "cert", Kind: Certificate, Needed: true, Example: "ca_cert.pem", About: "the certificates"},
+		},
+	},
+	{
+		Name: "remove_ca_cert_bundle", Topic: Tokens,
+		About:  "Trust certificates of issuers' web servers no longer",
+		title:  "Forget the certificates {name}",
+		tells:  "Forgets the certificates under the name {name}.",
+		Fields: []Field{bundle},
+	},
+
+	{
+		Name: "add_snp_measurement", Topic: Code, About: "List code for AMD SEV-SNP", Drops: true,
+		title: "Admit code on AMD SEV-SNP",
+		tells: "Lets nodes join that show this snp measurement: {}.",
+		Fields: []Field{
+			{Name: "measurement", Kind: Hex, Needed: true, Example: "4c2f…", About: "the measurement as concordat attest check prints it"},
+		},
+	},
+	{
+		Name: "remove_snp_measurement", Topic: Code,
+		About: "Take code for AMD SEV-SNP off the list",
+		title: "Admit code on AMD SEV-SNP no longer",
+		tells: "Lets no more nodes join that show this snp measurement: {}.",
+		Fields: []Field{
+			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
+		},
+	},
+	{
+		Name: "add_snp_host_data", Topic: Code,
+		About: "List a policy for AMD SEV-SNP: what hosts may start", Drops: true,
+		title: "Admit a policy on AMD SEV-SNP", check: checkPolicy,
+		tells: "Lets nodes join that show this snp host data: {}.",
+		Fields: []Field{
+			{Name: "host_data", Kind: Hex, Needed: true, Example: "73973b…", About: "the digest of the policy"},
+			{Name: "security_policy", Flag: "policy", Kind: Script, Needed: true, Default: "unknown", Example: "policy.rego", About: "the policy's text"},
+		},
+	},
+	{
+		Name: "remove_snp_host_data", Topic: Code,
+		About: "Take a policy for AMD SEV-SNP off the list",
+		title: "Admit a policy on AMD SEV-SNP no longer",
+		tells: "Lets no more nodes join that show this snp host data: {}.",
+		Fields: []Field{
+			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the digest as it is listed"},
+		},
+	},
+	{
+		Name: "add_snp_uvm_endorsement", Topic: Code,
+		About: "List a builder of the machines of Azure's containers", Drops: true,
+		title: "Admit machines of {feed}",
+		tells: "Lets nodes join that show this snp uvm endorsement: {}.",
+		Fields: []Field{
+			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
+			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
+			{Name: "svn", Kind: Text, Needed: true, Example: "101", About: "the lowest version"},
+		},
+	},
+	{
+		Name: "remove_snp_uvm_endorsement", Topic: Code,
+		About: "Take a builder of such machines off the list",
+		title: "Admit machines of {feed} no longer",
+		tells: "Lets no more nodes join that show this snp uvm endorsement: {}.",
+		Fields: []Field{
+			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
+			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
+		},
+	},
+	{
+		Name: "set_snp_minimum_tcb_version_hex", Topic: Code,
+		About: "Ask for firmware on AMD SEV-SNP, by its version", Drops: true,
+		title: "Ask for firmware on AMD SEV-SNP",
+		tells: "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
+		Fields: []Field{
+			cpuid,
+			{Name: "tcb_version", Kind: Hex, Digits: 16, Needed: true, Example: "d315000000000004", About: "the lowest version"},
+		},
+	},
+	{
+		Name: "set_snp_minimum_tcb_version", Topic: Code,
+		About: "Ask for firmware on AMD SEV-SNP, part by part", Drops: true,
+		title: "Ask for firmware on AMD SEV-SNP",
+		tells: "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
+		Fields: []Field{
+			cpuid,
+			{Name: "tcb_version", Kind: Numbers, Choices: []string{"boot_loader", "tee", "snp", "microcode"}, Needed: true, Example: "boot_loader=4,tee=0,snp=22,microcode=213", About: "the lowest version of each part"},
+		},
+	},
+	{
+		Name: "remove_snp_minimum_tcb_version", Topic: Code,
+		About:  "Let no more nodes join on a kind of AMD's processors",
+		title:  "Admit processors {cpuid} no longer",
+		tells:  "Lets no more nodes join on AMD SEV-SNP processors of kind {cpuid}.",
+		Fields: []Field{cpuid},
+	},
+	{
+		Name: "add_node_code", Topic: Code, About: "List code for Intel SGX and TDX", Drops: true,
+		title: "Admit code on Intel's platforms",
+		tells: "Lets nodes join that show this node code: {}.",
+		Fields: []Field{
+			{Name: "code_id", Flag: "code", Kind: Hex, Needed: true, Example: "4c2f…", About: "the code as concordat attest check prints it"},
+		},
+	},
+	{
+		Name: "remove_node_code", Topic: Code,
+		About: "Take code for Intel SGX and TDX off the list",
+		title: "Admit code on Intel's platforms no longer",
+		tells: "Lets no more nodes join that show this node code: {}.",
+		Fields: []Field{
+			{Name: "code_id", Flag: "code", Kind: Text, Needed: true, Example: "4c2f…", About: "the code as it is listed"},
+		},
+	},
+	{
+		Name: "set_intel_tcb_status", Topic: Code,
+		About: "Accept platforms of Intel that have flaws", Drops: true,
+		title: "Accept {status} of Intel",
+		tells: "Lets nodes join on Intel's platforms of status {status}, if no other flaws than these are known of them: {advisories}.",
+		Fields: []Field{
+			status,
+			{Name: "advisories", Flag: "advisory", Kind: List, Needed: true, Example: "INTEL-SA-00615", About: "a flaw that the platform may have"},
+		},
+	},
+	{
+		Name: "remove_intel_tcb_status", Topic: Code,
+		About:  "Accept platforms of Intel with a flaw no longer",
+		title:  "Accept {status} of Intel no longer",
+		tells:  "Lets no more nodes join on Intel's platforms of status {status}.",
+		Fields: []Field{status},
+	},
+	{
+		Name: "add_virtual_measurement", Topic: Code,
+		About: "List code for nodes without protection", Drops: true,
+		title: "Admit code on the virtual platform",
+		tells: "Lets nodes join that show this virtual measurement: {}.",
+		Fields: []Field{
+			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement that the node shows"},
+		},
+	},
+	{
+		Name: "remove_virtual_measurement", Topic: Code,
+		About: "Take code for nodes without protection off the list",
+		title: "Admit code on the virtual platform no longer",
+		tells: "Lets no more nodes join that show this virtual measurement: {}.",
+		Fields: []Field{
+			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
+		},
+	},
+	{
+		Name: "add_virtual_host_data", Topic: Code,
+		About: "List host data for nodes without protection", Drops: true,
+		title: "Admit host data on the virtual platform",
+		tells: "Lets nodes join that show this virtual host data: {}.",
+		Fields: []Field{
+			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data that the node shows"},
+		},
+	},
+	{
+		Name: "remove_virtual_host_data", Topic: Code,
+		About: "Take host data for nodes without protection off the list",
+		title: "Admit host data on the virtual platform no longer",
+		tells: "Lets no more nodes join that show this virtual host data: {}.",
+		Fields: []Field{
+			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data as it is listed"},
+		},
+	},
+}

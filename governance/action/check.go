@@ -1,0 +1,259 @@
+package action
+
+import (
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"concordat/ledger/base/jsondoc"
+	"concordat/ledger/keys"
+)
+
+// Fault says what is wrong with the value of a field.
+type Fault struct {
+	Field *Field
+	Why   string
+}
+
+// Error implements error.
+func (f *Fault) Error() string { return f.Field.Name + ": " + f.Why }
+
+// Check returns the first fault in the JSON of an action's arguments, or nil. What passes here, the
+// default constitution accepts, as far as that depends neither on the state of the service nor on
+// JavaScript in it.
+func (a *Action) Check(text []byte) *Fault {
+	doc, err := jsondoc.Parse(text)
+	want := jsondoc.Object
+	if len(a.Fields) == 0 {
+		want = jsondoc.Null
+	}
+	if err != nil || doc.Kind() != want {
+		return &Fault{&Field{Name: "args"}, "want " + want.String()}
+	}
+	args := argsOf(doc)
+	for name := range args {
+		if a.Field(name) == nil {
+			return &Fault{
+				&Field{Name: name}, a.Name + " has no such argument: write `" + a.Usage() + "`",
+			}
+		}
+	}
+	for i := range a.Fields {
+		f := &a.Fields[i]
+		value, given := args[f.Name]
+		why := ""
+		switch {
+		case given:
+			why = f.check(value)
+		case f.Needed:
+			why = "it is missing: " + f.About
+		}
+		if why != "" {
+			return &Fault{f, why}
+		}
+	}
+	if a.check != nil {
+		if name, why := a.check(args); why != "" {
+			return &Fault{a.Field(name), why}
+		}
+	}
+	return nil
+}
+
+// check returns what is wrong with a value, "" if nothing is.
+func (f *Field) check(value any) string {
+	switch v := value.(type) {
+	case string:
+		return f.checkText(v)
+	case json.Number:
+		return f.checkNumber(v)
+	case []any:
+		return f.checkList(v)
+	case map[string]any:
+		return f.checkObject(v)
+	case bool:
+		if f.Kind == Switch {
+			return ""
+		}
+	}
+	return "want " + f.wants()
+}
+
+// wants returns the form of a value, for errors.
+func (f *Field) wants() string {
+	switch f.Kind {
+	case Choice:
+		return "one of " + strings.Join(f.Choices, ", ")
+	case Name:
+		return "at most 64 letters, digits, '.', '_' and '-', with a letter or digit first"
+	case Number:
+		return f.bounds()
+	case Switch:
+		return "true or false"
+	case Hex, HexList:
+		if f.Digits > 0 {
+			return fmt.Sprintf("%d hexadecimal digits", f.Digits)
+		}
+		return "hexadecimal digits, two for each byte"
+	case ID:
+		return fmt.Sprintf("an id of %d hexadecimal digits", idDigits)
+	case Time:
+		return "a day, as 2026-01-31, or a time, as 2026-01-31T12:00:00Z"
+	case List:
+		return "a list of texts"
+	case Data:
+		return "names with values, as in role=teller"
+	case Numbers:
+		return "a whole number for each of " + strings.Join(f.Choices, ", ")
+	case Certificate, Identity:
+		return "a certificate"
+	case Key:
+		return "a public RSA key"
+	case Application:
+		return "an application: modules, and metadata with endpoints"
+	case KeySet:
+		return `a JSON Web Key Set, {"keys":[…]}`
+	}
+	return "a text"
+}
+
+func (f *Field) bounds() string {
+	if f.Most == 0 {
+		return fmt.Sprintf("a whole number from %d on", f.Least)
+	}
+	return fmt.Sprintf("a whole number from %d to %d", f.Least, f.Most)
+}
+
+func (f *Field) checkText(s string) string {
+	good := false
+	switch f.Kind {
+	case Text, Script:
+		good = true
+	case Name:
+		good = validName.MatchString(s)
+	case Choice:
+		good = slices.Contains(f.Choices, s)
+	case Hex:
+		good = isHex(s, f.Digits) && s == strings.ToLower(s)
+	case ID:
+		good = isHex(PlainID(s), idDigits)
+	case Time:
+		good = s != ""
+	case Certificate, Identity:
+		if _, err := keys.ParseCertPEM([]byte(s)); err != nil {
+			return err.Error()
+		}
+		return ""
+	case Key:
+		if _, err := keys.ParseEncryptionPublicPEM([]byte(s)); err != nil {
+			return err.Error()
+		}
+		return ""
+	}
+	if !good {
+		return "want " + f.wants()
+	}
+	return ""
+}
+
+// isHex reports whether s has whole bytes as hexadecimal digits, and so many if digits is not 0.
+func isHex(s string, digits int) bool {
+	_, err := hex.DecodeString(s)
+	return err == nil && s != "" && (digits == 0 || len(s) == digits)
+}
+
+func (f *Field) checkNumber(n json.Number) string {
+	whole, err := strconv.Atoi(n.String())
+	if f.Kind != Number || err != nil || whole < f.Least || f.Most > 0 && whole > f.Most {
+		return "want " + f.wants()
+	}
+	return ""
+}
+
+func (f *Field) checkList(list []any) string {
+	if f.Kind != List && (f.Kind != HexList || len(list) == 0) {
+		return "want " + f.wants()
+	}
+	for _, v := range list {
+		s, isText := v.(string)
+		if !isText || f.Kind == HexList && !isHex(PlainID(s), f.Digits) {
+			return fmt.Sprintf("%v: want %s", v, f.wants())
+		}
+	}
+	return ""
+}
+
+func (f *Field) checkObject(object map[string]any) string {
+	good := false
+	switch f.Kind {
+	case Data:
+		good = true
+	case Numbers:
+		good = len(object) == len(f.Choices)
+		for _, name := range f.Choices {
+			n, _ := object[name].(json.Number)
+			_, err := strconv.ParseUint(n.String(), 10, 32)
+			good = good && err == nil
+		}
+	case KeySet:
+		_, good = object["keys"].([]any)
+	case Application:
+		metadata, _ := object["metadata"].(map[string]any)
+		_, endpoints := metadata["endpoints"].(map[string]any)
+		_, modules := object["modules"].([]any)
+		good = endpoints && modules
+	}
+	if !good {
+		return "want " + f.wants()
+	}
+	return ""
+}
+
+func checkMember(v Args) (field, why string) {
+	if v["recovery_role"] != nil && v["encryption_pub_key"] == nil {
+		return "recovery_role", "only a member with an encryption key can have one"
+	}
+	return "", ""
+}
+
+func checkIssuer(v Args) (field, why string) {
+	if v["auto_refresh"] != true {
+		return "", ""
+	}
+	if name, _ := v["ca_cert_bundle_name"].(string); name == "" {
+		return "ca_cert_bundle_name",
+			"it is missing: name the certificates that vouch for the server with the keys"
+	}
+	if s, _ := v["issuer"].(string); !strings.HasPrefix(s, "https://") ||
+		strings.ContainsAny(s, "?#") {
+		return "issuer",
+			"keys are fetched only from an address that begins with https:// and has no ? or #"
+	}
+	return "", ""
+}
+
+func checkPolicy(v Args) (field, why string) {
+	policy, _ := v["security_policy"].(string)
+	digest := sha256.Sum256([]byte(policy))
+	if want := hex.EncodeToString(digest[:]); policy != "" && v["host_data"] != want {
+		return "host_data", "the digest of the policy is " + want
+	}
+	return "", ""
+}
+
+func checkRenewal(v Args) (field, why string) {
+	days := func(name string, usual int) int {
+		if n, given := v[name].(json.Number); given {
+			usual, _ = strconv.Atoi(n.String()) // it was checked before
+		}
+		return usual
+	}
+	if 2*days("days_left", 30) > min(days("node_days", 90), days("service_days", 365)) {
+		return "days_left", "want at most half of the days for which certificates are valid"
+	}
+	return "", ""
+}

@@ -1,0 +1,182 @@
+package action
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"concordat/ledger/base/escape"
+)
+
+// Directory has what a service knows about ids, so that sentences can name their subjects. Nothing
+// proves a name, so the id always stays in the sentence. The zero value knows nothing.
+type Directory struct {
+	// Members and Users have the names in their certificates, by id.
+	Members, Users map[string]string
+	Nodes          map[string]Node
+	// Kept is the last transaction of the previous service during a recovery, otherwise "".
+	Kept string
+}
+
+// Node is a node, as voters recognise it. Fields that are unknown are empty.
+type Node struct {
+	// Operator is the id of its operator's certificate.
+	Operator  string
+	Addresses []string
+	Platform  string
+	// Code identifies what it runs.
+	Code    string
+	Trusted bool
+}
+
+// simpleName matches names that cannot be mistaken for the words around them.
+var simpleName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@:-]*$`)
+
+// Label returns a name that a stranger chose, for use in a sentence: short, on one line, and in
+// quotes unless it is one plain word.
+func Label(name string) string {
+	if name = clip(name, maxTitle); simpleName.MatchString(name) {
+		return escape.Line(name)
+	}
+	return escape.Line(strconv.Quote(name))
+}
+
+// Named returns a name with the short form of its id, or only the id if there is no name.
+func Named(name, id string) string {
+	if name == "" {
+		return escape.Line(short(id))
+	}
+	return Label(name) + " (" + escape.Line(short(id)) + ")"
+}
+
+// name returns the name of a member, user or operator. A certificate has one name, whichever of
+// them has it.
+func (d *Directory) name(id string) string { return cmp.Or(d.Members[id], d.Users[id]) }
+
+// subject returns the words for the member, user or node of an id.
+func (d *Directory) subject(of, id string, brief bool) string {
+	name, shown := d.name(id), id
+	if brief {
+		shown = short(id)
+	}
+	switch {
+	case of == "node" && brief:
+		return shown + d.Nodes[id].at()
+	case of == "node":
+		return shown + d.About(id)
+	case name == "":
+		return shown
+	case brief:
+		return Label(name) + " " + shown
+	}
+	return Label(name) + " (id " + id + ")"
+}
+
+// About returns what follows the id of a node: " of west at 10.0.0.3:8000 (virtual, same code)".
+func (d *Directory) About(id string) string {
+	n, s := d.Nodes[id], ""
+	if n.Operator != "" {
+		s = " of operator " + Named(d.name(n.Operator), n.Operator)
+	}
+	s += n.at()
+	facts := slices.DeleteFunc([]string{n.Platform, d.code(id)},
+		func(fact string) bool { return fact == "" })
+	if len(facts) > 0 {
+		s += " (" + strings.Join(facts, ", ") + ")"
+	}
+	return s
+}
+
+func (n Node) at() string {
+	if len(n.Addresses) == 0 {
+		return ""
+	}
+	labels := make([]string, len(n.Addresses))
+	for i, address := range n.Addresses {
+		if labels[i] = Label(address); simpleAddress.MatchString(address) {
+			labels[i] = address
+		}
+	}
+	return " at " + strings.Join(labels, " and ")
+}
+
+// simpleAddress matches a host and port, which are shown whole.
+var simpleAddress = regexp.MustCompile(`^[A-Za-z0-9._:\[\]-]{1,260}$`)
+
+// code compares the code of a node with that of the other trusted nodes.
+func (d *Directory) code(id string) string {
+	n := d.Nodes[id]
+	if n.Code == "" {
+		return ""
+	}
+	others, same := 0, 0
+	for otherID, other := range d.Nodes {
+		if otherID == id || !other.Trusted {
+			continue
+		}
+		if others++; other.Platform == n.Platform && other.Code == n.Code {
+			same++
+		}
+	}
+	code := "code " + escape.Line(short(n.Code))
+	switch {
+	case others == 0:
+		return code
+	case same == others:
+		return "same code"
+	case same == 0:
+		return "different " + code + ", which no other trusted node runs"
+	}
+	return fmt.Sprintf("%s, as on %d of %d other trusted nodes", code, same, others)
+}
+
+// mentioned returns a sentence with the names of those whom an action lists by id, or "".
+func (d *Directory) mentioned(a *Action, args Args) string {
+	known := map[string]bool{}
+	for _, f := range a.Fields {
+		if f.Of == "" || strings.Contains(a.tells, "{"+f.Name+"}") {
+			continue
+		}
+		values, isList := args[f.Name].([]any)
+		if !isList {
+			values = []any{args[f.Name]}
+		}
+		for _, value := range values {
+			if text, _ := value.(string); d.name(plainID(text)) != "" {
+				known[plainID(text)] = true
+			}
+		}
+	}
+	var list []string
+	for _, id := range slices.Sorted(maps.Keys(known)) {
+		list = append(list, Named(d.name(id), id))
+	}
+	if len(list) == 0 {
+		return ""
+	}
+	return " It names " + strings.Join(list, ", ") + "."
+}
+
+// NeedsDirectory reports whether a Directory can add anything to the sentence of a step.
+func (s *Step) NeedsDirectory() bool {
+	a := Find(s.Name)
+	return a != nil && (a.Name == Opening ||
+		slices.ContainsFunc(a.Fields, func(f Field) bool { return f.Of != "" }))
+}
+
+// Opening is the action that opens a service, new or recovered.
+const Opening = "transition_service_to_open"
+
+// recovery describes the opening of a recovered service.
+func (d *Directory) recovery(args Args) Step {
+	s := "Ends a recovery: the service of " + args.cert("previous_service_identity", false) +
+		" continues as that of " + args.cert("next_service_identity", false) + "."
+	if d.Kept != "" {
+		s += " Transactions up to " + d.Kept + " are kept, and any later ones are lost."
+	}
+	return Step{Opening, "Open the service after a recovery", s}
+}

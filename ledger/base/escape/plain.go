@@ -1,0 +1,90 @@
+// Package escape makes text that strangers wrote safe to show, in a terminal and on a page. Members
+// choose their names, proposals and data. Such text must not steer a terminal, look like further
+// lines of the program, or turn the direction in which the rest is read.
+package escape
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"unicode"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Line returns s as one line. Everything that does not print is shown as its code, and a long run
+// of spaces, which would wrap to a line of its own, as their number.
+func Line(s string) string {
+	s = escape(s, "")
+	if !strings.Contains(s, "  ") && len(s) == utf8.RuneCountInString(s) {
+		return s
+	}
+	isSpace := func(r rune) bool { return unicode.Is(unicode.Zs, r) }
+	var b strings.Builder
+	for i := strings.IndexFunc(s, isSpace); i >= 0; i = strings.IndexFunc(s, isSpace) {
+		rest := strings.TrimLeftFunc(s[i:], isSpace)
+		gap := s[i : len(s)-len(rest)]
+		if n := utf8.RuneCountInString(gap); n > maxIndent {
+			gap = counted(n, "space")
+		}
+		b.WriteString(s[:i] + gap)
+		s = rest
+	}
+	return b.String() + s
+}
+
+// Text shows what does not print as its code in a text that keeps its lines and tabs.
+func Text(s string) string { return escape(s, "\n\t") }
+
+// prints reports whether a character is the space or leaves a mark. Unicode has letters and marks
+// that do not, and JavaScript allows some of them in names.
+func prints(r rune) bool {
+	const blankBraille = 0x2800
+	return unicode.IsPrint(r) && (r < utf8.RuneSelf || r != utf8.RuneError && r != blankBraille &&
+		!unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector))
+}
+
+// JSON returns a JSON text with the same value, in which what does not print is escaped.
+func JSON(text []byte) []byte {
+	out := make([]byte, 0, len(text))
+	for _, r := range string(text) {
+		if r < 0x7f || prints(r) || unicode.Is(unicode.Zs, r) {
+			out = utf8.AppendRune(out, r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			out = fmt.Appendf(out, `\u%04x`, unit)
+		}
+	}
+	return out
+}
+
+func escape(s, keep string) string {
+	fine := func(r rune) bool { // French and Japanese have spaces of their own
+		return prints(r) || unicode.Is(unicode.Zs, r) || strings.ContainsRune(keep, r)
+	}
+	if strings.IndexFunc(s, func(r rune) bool { return !fine(r) }) < 0 {
+		return s
+	}
+	var b strings.Builder
+	for _, r := range s {
+		if fine(r) {
+			b.WriteRune(r)
+		} else {
+			q := strconv.QuoteRuneToASCII(r)
+			b.WriteString(q[1 : len(q)-1])
+		}
+	}
+	return b.String()
+}
+
+// Word returns s so that a shell reads it as one word, for commands that people copy.
+func Word(s string) string {
+	if s != "" && strings.Trim(s, wordLetters) == "" {
+		return s
+	}
+	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
+}
+
+// wordLetters mean nothing special to a shell.
+const wordLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@+="

@@ -1,0 +1,99 @@
+package textfile
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+)
+
+// JSON returns the text of a JSON document. An error names the place of the mistake, and the cause
+// if it is a common one.
+func JSON(b []byte) ([]byte, error) {
+	text, err := Text(b)
+	if err != nil {
+		return nil, err
+	}
+	var doc json.RawMessage
+	var syntax *json.SyntaxError
+	if err = json.Unmarshal(text, &doc); !errors.As(err, &syntax) {
+		return text, err
+	}
+	at := min(max(int(syntax.Offset)-1, 0), len(text))
+	if strings.HasPrefix(syntax.Error(), "unexpected end") {
+		at = len(bytes.TrimRight(text, blank))
+	}
+	at, cause := mistake(text, at, syntax)
+	return nil, fmt.Errorf("%s: %s", Place(text, at), cause)
+}
+
+// JSONFile does the same as JSON, for a file of at most limit bytes.
+func JSONFile(name string, limit int) ([]byte, error) {
+	b, err := File(name, limit)
+	if err != nil {
+		return nil, err
+	}
+	if b, err = JSON(b); err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return b, nil
+}
+
+// blank has the characters that may be between the tokens of JSON.
+const blank = " \t\r\n"
+
+// mistake returns the place of a common mistake, and a description.
+func mistake(text []byte, at int, syntax error) (int, string) {
+	before := bytes.TrimRight(text[:at], blank)
+	said := syntax.Error()
+	switch rest := text[at:]; {
+	case len(bytes.TrimLeft(text, blank)) == 0:
+		return at, "it is empty"
+	case len(bytes.TrimLeft(rest, blank)) == 0:
+		return at, "it ends too early: a brace, a bracket or a quotation mark is not closed, or the rest is missing"
+	case strings.Contains(said, "in string literal"):
+		return at, `a text has a line end or a tab in it: write \n or \t instead`
+	case strings.Contains(said, "in string escape code"), strings.Contains(said, `in \u`):
+		return at, `a backslash stands alone: write \\ for one`
+	case strings.Contains(said, "after top-level value"):
+		return at, "it goes on after its closing brace or bracket"
+	case bytes.HasSuffix(before, []byte(",")) && (rest[0] == '}' || rest[0] == ']'):
+		return len(before) - 1, "the comma before the closing bracket is one too many"
+	default:
+		return at, character(rest, said)
+	}
+}
+
+// character describes a character that does not belong there.
+func character(rest []byte, said string) string {
+	c, _ := utf8.DecodeRune(rest)
+	switch c {
+	case '/', '#':
+		return "a comment, and JSON has none: leave it out"
+	case '\'', '“', '”', '„', '‘', '’', '«', '»':
+		return fmt.Sprintf(`a text begins with %c: write "`, c)
+	case '\u00a0', '\u200b', '\u2028', '\ufeff':
+		return fmt.Sprintf("an invisible character, U+%04X: write a blank or nothing", c)
+	case '`':
+		return "a mark of Markdown: leave out the lines with ```"
+	case 'T', 'F', 'N', 'I':
+		if bytes.HasPrefix(rest, []byte("NaN")) || c == 'I' {
+			return "JSON has no NaN and no Infinity: write null or another number"
+		}
+		return "write true, false and null in small letters"
+	case '<':
+		return "it is a web page or XML, not JSON"
+	case '=':
+		return "write : between a name and its value"
+	case '"', '{', '[':
+		if strings.Contains(said, "after ") {
+			return "a comma is missing before it"
+		}
+	}
+	if strings.Contains(said, "beginning of object key") {
+		return `a name has no quotation marks: write "name"`
+	}
+	return said
+}

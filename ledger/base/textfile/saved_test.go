@@ -1,0 +1,165 @@
+package textfile_test
+
+import (
+	"bytes"
+	"encoding/binary"
+	"os"
+	"testing"
+	"unicode/utf16"
+
+	"concordat/ledger/base/textfile"
+	"concordat/tests/fixture"
+)
+
+// wide returns a text in UTF-16, without a mark.
+func wide(text string, order binary.AppendByteOrder) (b []byte) {
+	for _, unit := range utf16.Encode([]rune(text)) {
+		b = order.AppendUint16(b, unit)
+	}
+	return b
+}
+
+// forms returns one text in all the ways in which editors save it.
+func forms(text string) map[string][]byte {
+	little, big := wide(text, binary.LittleEndian), wide(text, binary.BigEndian)
+	return map[string][]byte{
+		"UTF-8":                      []byte(text),
+		"UTF-8 with a mark":          append([]byte("\xef\xbb\xbf"), text...),
+		"UTF-16 LE":                  append([]byte("\xff\xfe"), little...),
+		"UTF-16 BE":                  append([]byte("\xfe\xff"), big...),
+		"UTF-16 LE without its mark": little,
+		"UTF-16 BE without its mark": big,
+	}
+}
+
+const document = "{\r\n  \"name\": \"Jürgen 😀\"\r\n}\r\n"
+
+func TestTextIsTheSameInEveryEncoding(t *testing.T) {
+	for what, b := range forms(document) {
+		if got, err := textfile.Text(b); err != nil || string(got) != document {
+			t.Errorf("%s: %q, %v", what, got, err)
+		}
+		if got, err := textfile.JSON(b); err != nil || string(got) != document {
+			t.Errorf("%s as JSON: %q, %v", what, got, err)
+		}
+	}
+	for _, as := range []string{"", "a", "{}", "a\r\n\nb", "a certificate\n\x00"} {
+		if got, err := textfile.Text([]byte(as)); err != nil || string(got) != as {
+			t.Errorf("%q is now %q, %v", as, got, err)
+		}
+	}
+}
+
+func TestLooseLeavesWhatItCannotRead(t *testing.T) {
+	for what, b := range forms(document) {
+		fixture.Equal(t, string(textfile.Loose(b)), document, what)
+	}
+	for _, as := range []string{"", "{", "{}", "a\xff", "\xff\xfea", "\xfc{}"} {
+		fixture.Equal(t, string(textfile.Loose([]byte(as))), as, "is now")
+	}
+}
+
+func TestTextSaysWhatCannotBeRead(t *testing.T) {
+	for what, tt := range map[string]struct{ text, want string }{
+		"Windows-1252":          {"a\nJ\xfcrgen", "line 2 has byte 0xfc, which is not UTF-8: save it as UTF-8"},
+		"UTF-32":                {"\xff\xfe\x00\x00a\x00\x00\x00", "it is UTF-32: save it as UTF-8"},
+		"half a UTF-16":         {"\xff\xfea\x00b", "ends within a character"},
+		"half a surrogate pair": {"\xff\xfea\x00\n\x00\x3d\xd8b\x00", "half a character in line 2"},
+		"a surrogate at the end": {
+			"\xff\xfea\x00\x3d\xd8", "half a character in line 1",
+		},
+		"bytes":        {"\x89PNG\x00\x00\xff", "it is no text"},
+		"wide numbers": {"\x01\x00\x00\x00\x02\x00", "it is no text"},
+	} {
+		if got, err := textfile.Text([]byte(tt.text)); !fixture.Says(err, tt.want) {
+			t.Errorf("%s: %q, %v, want %q", what, got, err, tt.want)
+		}
+	}
+}
+
+func TestJSONNamesPlaceAndCause(t *testing.T) {
+	for text, want := range map[string]string{
+		"":                              "line 1, column 1: it is empty",
+		" \n":                           "it is empty",
+		`{"a": [1, 2`:                   "line 1, column 12: it ends too early",
+		"{\n  \"ü\": 1, // one\n}":      "line 2, column 11: a comment",
+		"{\"a\": 1 /* one */}":          "line 1, column 9: a comment",
+		"# one\n{}":                     "line 1, column 1: a comment",
+		"{\n \"a\": 1,\n}":              "line 2, column 8: the comma before the closing bracket is one too many",
+		`[1, 2, ]`:                      "line 1, column 6: the comma",
+		`{'a': 1}`:                      `column 2: a text begins with ': write "`,
+		`{“a”: 1}`:                      `column 2: a text begins with “: write "`,
+		"{\u00a0\"a\": 1}":              "column 2: an invisible character, U+00A0",
+		`{a: 1}`:                        "column 2: a name has no quotation marks",
+		`{"a": 1 "b": 2}`:               "column 9: a comma is missing before it",
+		`{"a": True}`:                   "column 7: write true, false and null in small letters",
+		`{"a": NaN}`:                    "column 7: JSON has no NaN",
+		"```json\n{}\n```":              "line 1, column 1: a mark of Markdown",
+		`{"a" = 1}`:                     "column 6: write :",
+		`{"a": "C:\data"}`:              `column 11: a backslash stands alone: write \\ for one`,
+		"{\"cert\": \"-----BEGIN\nM\"}": `line 1, column 21: a text has a line end or a tab in it: write \n`,
+		`{} {}`:                         "column 4: it goes on after its closing brace",
+		"<!DOCTYPE html>":               "column 1: it is a web page or XML",
+		`{"a": x}`:                      "column 7: invalid character 'x'",
+	} {
+		if got, err := textfile.JSON([]byte(text)); !fixture.Says(err, want) {
+			t.Errorf("%s\n got %q, %v\nwant %s", text, got, err, want)
+		}
+	}
+}
+
+func TestReadingsFindTheTextBehindAFile(t *testing.T) {
+	const claim = "paid 30\nto Jürgen"
+	for _, tt := range []struct{ file, text, how string }{
+		{claim, claim, ""},
+		{claim + "\n", claim, "without its last line end"},
+		{claim + "\r\n", claim, "without its last line end"},
+		{claim + " ", claim, "without the blanks and blank lines at its end"},
+		{claim + "  \n\n", claim, "without the blanks and blank lines at its end"},
+		{claim, claim + "\n", "with a last line end"},
+		{"\xef\xbb\xbf" + claim, claim, "in UTF-8 and without a byte-order mark"},
+		{"\xef\xbb\xbf" + claim + "\n", claim, "in UTF-8 and without a byte-order mark, without its last line end"},
+		{"paid 30\r\nto Jürgen", claim, "with line ends as on Linux"},
+		{"paid 30\r\nto Jürgen\r\n", claim, "with line ends as on Linux, without its last line end"},
+		{"\xff\xfe" + string(wide("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
+	} {
+		found := false
+		for text, how := range textfile.Readings([]byte(tt.file)) {
+			if string(text) == tt.text {
+				found = true
+				fixture.Equal(t, how, tt.how, tt.file)
+				break
+			}
+		}
+		if !found {
+			t.Errorf("%q does not lead to %q", tt.file, tt.text)
+		}
+	}
+	for text := range textfile.Readings([]byte("\x89\xff")) {
+		fixture.Equal(t, string(text), "\x89\xff", "bytes that are no text are read as", text)
+	}
+}
+
+func TestFilesAreBounded(t *testing.T) {
+	name := fixture.Save(t, "long", bytes.Repeat([]byte("a"), 11))
+	if b, err := textfile.File(name, 11); err != nil || len(b) != 11 {
+		t.Errorf("%d bytes, %v", len(b), err)
+	}
+	fixture.Fails(t, fixture.Err(textfile.File(name, 10)), "is over 10 bytes", "a longer one")
+	fixture.Fails(t, fixture.Err(textfile.File(name+"x", 10)), os.ErrNotExist, "none")
+}
+
+func FuzzJSON(f *testing.F) {
+	for _, b := range forms(document) {
+		f.Add(b)
+	}
+	f.Fuzz(func(t *testing.T, b []byte) {
+		text, err := textfile.JSON(b)
+		if err != nil {
+			return
+		}
+		if again, err := textfile.JSON(text); err != nil || !bytes.Equal(again, text) {
+			t.Errorf("%q is read as %q, and that as %q, %v", b, text, again, err)
+		}
+	})
+}

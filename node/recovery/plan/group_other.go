@@ -1,8 +1,0 @@
-//go:build !unix
-
-package plan
-
-import "syscall"
-
-// ownGroup changes nothing, since nodes run on Linux only.
-func ownGroup() *syscall.SysProcAttr { return nil }

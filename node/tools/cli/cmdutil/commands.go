@@ -1,0 +1,89 @@
+package cmdutil
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// Group returns a command that only has other commands. The caller fills in the long text and the
+// example of its help.
+func Group(head cobra.Command, commands ...*cobra.Command) *cobra.Command {
+	c := &head
+	c.Args = func(c *cobra.Command, args []string) error {
+		if len(args) > 0 {
+			return UnknownCommand(c, args[0])
+		}
+		return nil
+	}
+	c.RunE = func(c *cobra.Command, _ []string) error { return c.Help() }
+	c.AddCommand(commands...)
+	return c
+}
+
+// UnknownCommand returns the error for a command that c does not have, with similar ones that it
+// has.
+func UnknownCommand(c *cobra.Command, name string) error {
+	text := fmt.Sprintf("%s has no command %q", c.CommandPath(), name)
+	like := similar(c, name)
+	if len(like) == 0 { // people leave out the group: verify for ledger verify
+		for _, group := range c.Commands() {
+			for _, found := range similar(group, name) {
+				like = append(like, group.Name()+" "+found)
+			}
+		}
+	}
+	if len(like) > 0 {
+		text += fmt.Sprintf(" (did you mean %s?)", strings.Join(like, " or "))
+	}
+	return errors.New(text)
+}
+
+func similar(c *cobra.Command, name string) []string {
+	c.SuggestionsMinimumDistance = 2
+	return c.SuggestionsFor(name)
+}
+
+// unquoted matches texts without special characters for a shell.
+var unquoted = regexp.MustCompile(`^[\pL\pN_@%+=:,./-]+$`)
+
+// Word returns a text in a form that a shell reads as one word, for command lines that people copy.
+func Word(text string) string {
+	if unquoted.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
+}
+
+// ExactArgs does the same check as cobra's, with our own text.
+func ExactArgs(n int, what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) != n {
+			return fmt.Errorf("want %s, not %d arguments", what, len(args))
+		}
+		return nil
+	}
+}
+
+// AtLeastOne demands one argument or more.
+func AtLeastOne(what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) == 0 {
+			return fmt.Errorf("want %s", what)
+		}
+		return nil
+	}
+}
+
+// AtMostOne demands one argument or none.
+func AtMostOne(what string) cobra.PositionalArgs {
+	return func(_ *cobra.Command, args []string) error {
+		if len(args) > 1 {
+			return fmt.Errorf("want at most %s, not %d arguments", what, len(args))
+		}
+		return nil
+	}
+}

@@ -1,0 +1,109 @@
+package cmdutil
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"golang.org/x/term"
+
+	"concordat/ledger/base/textfile"
+	"concordat/node/client/credential"
+)
+
+// maxInput bounds a member's input file. The service's own limit is lower.
+const maxInput = 64 << 20
+
+// ReadInput reads a file, or standard input for -, without any change.
+func (a *App) ReadInput(path string) ([]byte, error) { return a.ReadAtMost(path, maxInput) }
+
+// ReadAtMost does the same as ReadInput with another limit.
+func (a *App) ReadAtMost(path string, limit int) ([]byte, error) {
+	if path == "-" {
+		return textfile.Bounded(a.In, "standard input", limit)
+	}
+	return textfile.File(path, limit)
+}
+
+// ReadText does the same as ReadInput for a text, in whatever encoding it was saved.
+func (a *App) ReadText(path string) ([]byte, error) { return a.read(path, textfile.Text) }
+
+// ReadJSON does the same as ReadInput for a JSON document. Plain UTF-8 comes back byte for byte.
+func (a *App) ReadJSON(path string) ([]byte, error) { return a.read(path, textfile.JSON) }
+
+func (a *App) read(path string, as func([]byte) ([]byte, error)) ([]byte, error) {
+	b, err := a.ReadInput(path)
+	if err != nil {
+		return nil, err
+	}
+	text, err := as(b)
+	if err != nil {
+		return nil, Refused(fmt.Errorf("%s: %w", path, err))
+	}
+	return text, nil
+}
+
+// passphraseFlag is the name of a flag that all commands have.
+const passphraseFlag = "passphrase-file"
+
+// AddPassphrases declares the flag for all commands below c.
+func AddPassphrases(c *cobra.Command) {
+	c.PersistentFlags().String(passphraseFlag,
+		"", "file with the passphrase of an encrypted private key, or with several, one a line; without it the terminal asks")
+}
+
+// Credentials returns the reader for the certificates and private keys that a command's flags name.
+func Credentials(c *cobra.Command) credential.Reader {
+	return credential.Reader{Ask: func(file string) ([][]byte, error) {
+		if f := c.Flag(passphraseFlag); f != nil && f.Value.String() != "" {
+			return passphrasesIn(f.Value.String())
+		}
+		return askAt(c.ErrOrStderr(), file, c.InOrStdin(), c.ErrOrStderr())
+	}}
+}
+
+// Limits for a file with passphrases. Trying one takes a while, on purpose.
+const (
+	maxPassphrases = 16
+	maxPhraseFile  = 64 << 10
+)
+
+func passphrasesIn(name string) (phrases [][]byte, err error) {
+	b, err := textfile.File(name, maxPhraseFile)
+	if err != nil {
+		return nil, err
+	}
+	// a passphrase may have any bytes, and no error shows one
+	for line := range bytes.Lines(textfile.Loose(b)) {
+		if line = bytes.TrimRight(line, "\r\n"); len(line) > 0 {
+			phrases = append(phrases, line)
+		}
+	}
+	if n := len(phrases); n == 0 || n > maxPassphrases {
+		return nil, fmt.Errorf("--%s: %s has %d lines with a passphrase: want 1 to %d",
+			passphraseFlag, name, n, maxPassphrases)
+	}
+	return phrases, nil
+}
+
+// errNobody: a passphrase is needed, and there is no terminal to ask for it.
+var errNobody = errors.New("there is no terminal to ask for it: name a file that holds it with --" +
+	passphraseFlag)
+
+// askAt asks for a passphrase at the first of the places that is a terminal, which does not show
+// the input. Standard input may be a pipe while errors still go to a terminal.
+func askAt(w io.Writer, file string, places ...any) ([][]byte, error) {
+	for _, place := range places {
+		fd, ok := terminalOf(place)
+		if !ok {
+			continue
+		}
+		fmt.Fprintf(w, "Passphrase of %s: ", file)
+		phrase, err := term.ReadPassword(fd)
+		fmt.Fprintln(w)
+		return [][]byte{phrase}, err
+	}
+	return nil, errNobody
+}

@@ -1,0 +1,87 @@
+package cmdutil
+
+import (
+	"crypto/tls"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client"
+	"concordat/node/client/credential"
+)
+
+// Service names the service to use. Every command that talks to a service has its flags.
+type Service struct {
+	URL, Cert string
+	Expired   bool // certificates whose time is over are good enough
+	// Identity is the certificate that the client shows; nil for none.
+	Identity *tls.Certificate
+	// Credentials reads the files that the command names.
+	Credentials credential.Reader
+	// Demand checks the evidence of a node before anything is sent to it. Nil checks nothing.
+	Demand func(*client.Evidence) error
+}
+
+// Add declares the flags.
+func (s *Service) Add(c *cobra.Command, env func(string) string) {
+	url := env("CONCORDAT_URL")
+	if url == "" {
+		url = "https://127.0.0.1:8000"
+	}
+	s.Credentials = Credentials(c)
+	c.Flags().StringVar(&s.URL, "url", url,
+		"address of the service, or of several of its nodes, separated by commas; CONCORDAT_URL is the default if set")
+	c.Flags().StringVar(&s.Cert, "service-cert", "service_cert.pem", "certificate of the service")
+}
+
+// AddExpired declares the flag of commands with which members renew certificates.
+func (s *Service) AddExpired(c *cobra.Command) {
+	c.Flags().BoolVar(&s.Expired, "expired", false,
+		"accept expired certificates of the service and the node, to renew them")
+}
+
+// electionLimit is how long a command waits until its nodes have a primary: a few times the default
+// length of an election.
+const electionLimit = 20 * time.Second
+
+// Connect makes a client that trusts only the service's certificate.
+func (s *Service) Connect() (*client.Client, error) {
+	cert, err := s.Credentials.Cert(s.Cert)
+	if err != nil {
+		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
+	}
+	o := client.Options{
+		URL: s.URL, ServiceCert: cert, Expired: s.Expired, Identity: s.Identity, Demand: s.Demand,
+	}
+	if strings.Contains(s.URL, ",") {
+		o.Retry = electionLimit
+	}
+	return client.New(o)
+}
+
+// ConnectAs does the same for a client that shows a certificate, unless both names of files are
+// empty. role is for errors.
+func (s *Service) ConnectAs(role, certFile, keyFile string) (*client.Client, error) {
+	if certFile == "" && keyFile == "" {
+		return s.Connect()
+	}
+	cert, key, err := s.Credentials.Pair(role, certFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	if s.Identity, err = client.Identity(cert, key); err != nil {
+		return nil, err
+	}
+	return s.Connect()
+}
+
+// Member returns the signing member, from the files of certificate and private key.
+func (s *Service) Member(certFile, keyFile string) (*client.Member, error) {
+	cert, key, err := s.Credentials.Pair("member", certFile, keyFile)
+	if err != nil {
+		return nil, err
+	}
+	return client.NewMember(cert, key)
+}

@@ -1,0 +1,204 @@
+// Package cmdutil is shared by all commands: their input and output, the printing of results as
+// text or JSON, and the exit codes of errors. It knows no command.
+package cmdutil
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/node/client"
+	"concordat/node/run"
+)
+
+// Exit codes, the same for every command.
+const (
+	ExitOK       = 0
+	ExitError    = 1
+	ExitUsage    = 2
+	ExitNotReady = 3 // not ready, or not committed
+	ExitRefused  = 4 // verification failed
+	ExitBehind   = 5 // a backup lacks more than it may
+)
+
+// Stdio has the input and output of a command, so that tests can run it in process.
+type Stdio struct {
+	In  io.Reader
+	Out io.Writer
+	Err io.Writer
+}
+
+// Sink remembers that a write failed. Text for people takes many small writes, which are not
+// checked one by one. But a redirected file that is incomplete must be an error.
+type Sink struct {
+	io.Writer
+	err error
+}
+
+func (s *Sink) Write(b []byte) (int, error) {
+	n, err := s.Writer.Write(b)
+	if s.err == nil {
+		s.err = err
+	}
+	return n, err
+}
+
+// Err returns the first failure.
+func (s *Sink) Err() error { return s.err }
+
+// EndSignals returns the signals that stop a command: those that stop a node.
+func EndSignals() []os.Signal { return run.EndSignals() }
+
+// App is one call of the binary, as its commands see it.
+type App struct {
+	Stdio
+	Env    func(string) string
+	Output string // "text", "json" or "id"
+}
+
+// Usage returns an error about a command line that cannot be understood.
+func Usage(format string, args ...any) error { return Misused(fmt.Errorf(format, args...)) }
+
+// Misused marks any error as one of the command line.
+func Misused(err error) error { return &run.ExitError{Code: ExitUsage, Err: err} }
+
+// NotReady marks an error as one that may pass later.
+func NotReady(err error) error { return &run.ExitError{Code: ExitNotReady, Err: err} }
+
+// Refused marks an error as a failed verification.
+func Refused(err error) error { return &run.ExitError{Code: ExitRefused, Err: err} }
+
+// Behind marks an error as that of a backup that lacks more than its limit.
+func Behind(err error) error { return &run.ExitError{Code: ExitBehind, Err: err} }
+
+// CodeOf returns the exit code of an error. A service that cannot be reached or is not open yet is
+// not ready: a later call may succeed.
+func CodeOf(err error) int {
+	if c, ok := errors.AsType[*run.ExitError](err); ok {
+		return c.Code
+	}
+	var s *client.ServiceError
+	unavailable := errors.As(err, &s) && s.Status == http.StatusServiceUnavailable
+	if unavailable || isNotOpen(err) || errors.Is(err, syscall.ECONNREFUSED) ||
+		errors.Is(err, client.ErrInvalid) {
+		return ExitNotReady
+	}
+	return ExitError
+}
+
+func isNotOpen(err error) bool {
+	var s *client.ServiceError
+	return errors.As(err, &s) && s.Code == "FrontendNotOpen"
+}
+
+// Fail prints the error once, in the requested form, and returns the exit code. command is the
+// command line's words, for the hint to the help.
+func (a *App) Fail(command string, err error) int {
+	code := CodeOf(err)
+	text := err.Error()
+	switch {
+	case code == ExitUsage:
+		text += fmt.Sprintf("; see `%s --help`", command)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		text += ": is the service running there? Name its address with --url"
+	case isNotOpen(err):
+		text += " The service is not ready yet: try again once GET /node/ready/gov answers 204"
+	}
+	if a.JSON() {
+		_ = writeJSON(a.Err, map[string]any{"error": text, "exit_code": code}, "")
+	} else {
+		fmt.Fprintf(a.Err, "concordat: %s\n", escape.Message(text))
+	}
+	return code
+}
+
+// Warn prints warnings on standard error.
+func (a *App) Warn(warnings ...string) {
+	for _, w := range warnings {
+		fmt.Fprintf(a.Err, "concordat: warning: %s\n", escape.Message(w))
+	}
+}
+
+// JSON reports whether results are wanted as JSON.
+func (a *App) JSON() bool { return a.Output == "json" }
+
+// Made is a result that has an id: a proposal, a key, a transaction.
+type Made interface{ MadeID() string }
+
+// makes marks commands whose result is Made.
+const makes = "makes"
+
+// MakesID lets a command print only the id of what it made.
+func MakesID(c *cobra.Command) *cobra.Command {
+	c.Annotations = map[string]string{makes: "id"}
+	return c
+}
+
+// CheckOutput refuses what --output does not know, before the command does anything.
+func (a *App) CheckOutput(c *cobra.Command) error {
+	switch {
+	case a.Output == "text", a.JSON():
+		return nil
+	case a.Output != "id":
+		return Usage("--output %q: want text, json or id", a.Output)
+	case c.Annotations[makes] == "":
+		return Usage("--output id: %s creates nothing that has an id", c.CommandPath())
+	}
+	return nil
+}
+
+// Print writes v as JSON, or lets text write it for people, or writes its id alone.
+func (a *App) Print(v any, text func(io.Writer)) error {
+	return a.PrintData(v, func(w io.Writer) { text(escaper{w}) })
+}
+
+// PrintData is Print for data that a file or a pipe must get byte for byte.
+func (a *App) PrintData(v any, text func(io.Writer)) error {
+	if made, ok := v.(Made); ok && a.Output == "id" {
+		_, err := fmt.Fprintln(a.Out, escape.Line(made.MadeID()))
+		return err
+	}
+	if a.JSON() {
+		return writeJSON(a.Out, v, "  ")
+	}
+	text(a.Out)
+	return nil
+}
+
+// writeJSON writes a value so that none of its strings can steer a terminal.
+func writeJSON(w io.Writer, v any, indent string) error {
+	var b bytes.Buffer
+	e := json.NewEncoder(&b)
+	e.SetEscapeHTML(false)
+	e.SetIndent("", indent)
+	if err := e.Encode(v); err != nil {
+		return err
+	}
+	_, err := w.Write(escape.JSON(b.Bytes()))
+	return err
+}
+
+// IDText returns a transaction id, or "" for none.
+func IDText(id ledger.TxID) string {
+	if id.IsZero() {
+		return ""
+	}
+	return id.String()
+}
+
+// Short returns the part of an id that people compare.
+func Short(id string) string {
+	if len(id) <= 8 {
+		return id
+	}
+	return id[:8] + "…"
+}

@@ -1,0 +1,136 @@
+package cmdutil
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client"
+)
+
+// Signer names the member who signs, and where the key is.
+type Signer struct {
+	MemberCert, MemberKey string
+	// Program signs with a key in a vault. It reads the digest as JSON from its standard input, and
+	// writes the signature. No part of either is an argument, which other users could see.
+	Program string
+}
+
+// Add declares the flags.
+func (s *Signer) Add(c *cobra.Command) {
+	c.Flags().StringVar(&s.MemberCert, "member-cert", "", "certificate of the member who signs")
+	c.Flags().StringVar(&s.MemberKey, "member-key", "", "private key of the member who signs")
+	c.Flags().StringVar(&s.Program, "signer", "",
+		"instead of --member-key: program that signs with a key in a vault. It reads what --prepare prints, and writes what --signature takes")
+}
+
+// ByHand reports whether a person has to bring each signature.
+func (s *Signer) ByHand() bool { return s.MemberKey == "" && s.Program == "" }
+
+// Member returns the signing member.
+func (s *Signer) Member(from *Service) (*client.Member, error) {
+	switch {
+	case s.MemberKey != "" && s.Program != "":
+		return nil, Usage("--member-key and --signer exclude each other: name the place of the key")
+	case s.MemberKey != "":
+		return from.Member(s.MemberCert, s.MemberKey)
+	}
+	cert, err := from.Credentials.Cert(s.MemberCert)
+	if err != nil {
+		return nil, fmt.Errorf("member certificate: %w", err)
+	}
+	if s.Program == "" {
+		return client.VaultMember(cert, nil)
+	}
+	sign, err := SignerProgram(s.Program)
+	if err != nil {
+		return nil, err
+	}
+	return client.VaultMember(cert, sign)
+}
+
+// Connect makes a client that shows the certificate, for requests that the connection
+// authenticates. role is for errors.
+func (s *Signer) Connect(ctx context.Context, to *Service, role string) (*client.Client, error) {
+	switch {
+	case s.Program == "":
+		return to.ConnectAs(role, s.MemberCert, s.MemberKey)
+	case s.MemberKey != "" || s.MemberCert == "":
+		return nil, Usage("--signer needs the certificate of the %s, and no file of a key", role)
+	}
+	cert, err := to.Credentials.Cert(s.MemberCert)
+	if err != nil {
+		return nil, fmt.Errorf("%s certificate: %w", role, err)
+	}
+	sign, err := SignerProgram(s.Program)
+	if err != nil {
+		return nil, err
+	}
+	if to.Identity, err = client.VaultIdentity(ctx, cert, sign); err != nil {
+		return nil, fmt.Errorf("%s certificate: %w", role, err)
+	}
+	return to.Connect()
+}
+
+// SignerProgram returns the signer that runs a program.
+func SignerProgram(name string) (client.Signer, error) {
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return nil, Usage("--signer %s: there is no such program. One with arguments needs a script",
+			name)
+	}
+	return program(path).sign, nil
+}
+
+// program is the path of a program that signs.
+type program string
+
+const (
+	// maxSignature bounds what a program may answer.
+	maxSignature = 1 << 16
+	// signerGrace is how long a program that was ended may keep its pipes.
+	signerGrace = 5 * time.Second
+)
+
+// sign runs the program. It may ask the person for a PIN at the terminal, so that no time ends it.
+func (p program) sign(ctx context.Context, s *client.ToSign) ([]byte, error) {
+	text, err := json.Marshal(s)
+	if err != nil {
+		return nil, err
+	}
+	var answer bounded
+	c := exec.CommandContext(ctx, string(p))
+	c.Stdin, c.Stdout, c.Stderr = bytes.NewReader(append(text, '\n')), &answer, os.Stderr
+	c.WaitDelay = signerGrace
+	// A program whose answer is refused may die of the closed pipe. That is not the cause.
+	if err := c.Run(); err != nil {
+		err = cmp.Or(answer.err, err)
+		return nil, fmt.Errorf("--signer %s: %w. Nothing was sent", string(p), err)
+	}
+	return answer.text, nil
+}
+
+// bounded keeps the answer of a program.
+type bounded struct {
+	text []byte
+	err  error
+}
+
+var errLongSignature = errors.New("its answer is too long for a signature")
+
+func (b *bounded) Write(p []byte) (int, error) {
+	if len(b.text)+len(p) > maxSignature {
+		b.err = errLongSignature
+		return 0, b.err
+	}
+	b.text = append(b.text, p...)
+	return len(p), nil
+}

@@ -1,0 +1,116 @@
+package cmdutil
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+	"unicode/utf8"
+
+	"golang.org/x/term"
+)
+
+// terminalOf returns the descriptor of a stream that is a terminal.
+func terminalOf(stream any) (fd int, ok bool) {
+	if sink, is := stream.(*Sink); is {
+		stream = sink.Writer
+	}
+	if e, is := stream.(escaper); is {
+		stream = e.Writer
+	}
+	f, ok := stream.(*os.File)
+	if !ok {
+		return 0, false
+	}
+	return int(f.Fd()), term.IsTerminal(int(f.Fd()))
+}
+
+// OnTerminal reports whether results go to a terminal.
+func (a *App) OnTerminal() bool {
+	_, ok := terminalOf(a.Out)
+	return ok
+}
+
+// CanAsk reports whether a person would see a question and could answer it.
+func (a *App) CanAsk() bool {
+	_, in := terminalOf(a.In)
+	_, out := terminalOf(a.Err)
+	return in && out
+}
+
+// Confirm asks a question on standard error. Any answer but y or yes is a no.
+func (a *App) Confirm(ctx context.Context, question string) bool {
+	fmt.Fprintf(a.Err, "%s [y/N] ", question)
+	answer := make(chan string, 1)
+	go func() { // ends with the line, or with the program
+		line, _ := bufio.NewReader(a.In).ReadString('\n')
+		answer <- strings.ToLower(strings.TrimSpace(line))
+	}()
+	select {
+	case word := <-answer:
+		return word == "y" || word == "yes"
+	case <-ctx.Done():
+		return false
+	}
+}
+
+// continued begins the further rows of a line that is too long for the terminal.
+const continued = "  ↪ "
+
+// minColumns is the narrowest terminal for which lines are wrapped.
+const minColumns = 20
+
+// PrintWrapped is Print for text that others wrote. On a terminal it wraps long lines itself and
+// marks their further rows, so that the end of a line cannot pass for a line of its own.
+func (a *App) PrintWrapped(v any, text func(io.Writer)) error {
+	return a.Print(v, func(w io.Writer) {
+		var all strings.Builder
+		text(&all)
+		columns := 0
+		if fd, ok := terminalOf(a.Out); ok {
+			columns, _, _ = term.GetSize(fd)
+		}
+		fmt.Fprint(w, wrap(all.String(), columns))
+	})
+}
+
+// wrap breaks lines at a number of columns, after a space if one is near.
+func wrap(text string, columns int) string {
+	if columns < minColumns {
+		return text
+	}
+	var out strings.Builder
+	for line := range strings.Lines(text) {
+		for room := columns; ; room = columns - utf8.RuneCountInString(continued) {
+			end := fitting(line, room)
+			if out.WriteString(line[:end]); end == len(line) {
+				break
+			}
+			out.WriteString("\n" + continued)
+			line = line[end:]
+		}
+	}
+	return out.String()
+}
+
+// fitting returns the length of the first row of a line. A character that may be wide counts twice.
+func fitting(line string, room int) int {
+	const firstWide = 0x1100
+	space := 0
+	for i, r := range strings.TrimSuffix(line, "\n") {
+		if room--; r >= firstWide {
+			room--
+		}
+		if room < 0 && space > i/2 {
+			return space
+		} else if room < 0 {
+			return i
+		}
+		if r == ' ' {
+			space = i + 1
+		}
+	}
+	return len(line)
+}

@@ -1,0 +1,381 @@
+// backup.go has the commands that copy a service's files to a safe place, check the copies, and
+// restore them.
+
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/signal"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/certs"
+	"concordat/ledger"
+	"concordat/node/client"
+	"concordat/node/client/credential"
+	"concordat/node/config"
+	"concordat/node/tools/backup"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+)
+
+// Backup returns `concordat backup` with all its commands.
+func Backup(of *cmdutil.App) *cobra.Command {
+	a := app{of}
+	return cmdutil.Group(cobra.Command{
+		Use: "backup", Short: "Copy a service's ledger and snapshots to a safe place, verified",
+		Long: "A backup is a directory, or a bucket of an S3-compatible store, with the same layout as a node's folders. Only new\n" +
+			"files are copied. Each chunk is first audited as the continuation of the chunks before it, so everything in a backup\n" +
+			"is valid.",
+		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots\n" +
+			"  concordat backup verify /mnt/backup\n  concordat backup restore /mnt/backup restored",
+	}, a.runCmd(), a.verifyCmd(), a.restoreCmd())
+}
+
+// placeHelp describes the places of backups.
+const placeHelp = "A backup's place is a directory, or s3://BUCKET/PREFIX with --s3-endpoint. The store's keys come from --s3-keys FILE\n" +
+	"or --s3-profile, or else from the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_SESSION_TOKEN)."
+
+type runFlags struct {
+	ledger, snapshots, models []string
+	url, cert                 string
+	place                     placeFlags
+	limits                    limits
+}
+
+func (a app) runCmd() *cobra.Command {
+	var f runFlags
+	c := &cobra.Command{
+		Use:   "run PLACE",
+		Short: "Copy new chunks and the newest snapshot",
+		Long: "Copies committed chunks, the newest snapshot and models, from the folders of a node (--ledger, --snapshots) or over HTTP from\n" +
+			"a node's interface with the operator features LedgerChunkRead and SnapshotRead (--url). The node may be running. Files\n" +
+			"that the service did not write are not copied, and the exit code is 4. Earlier copies stay. After an interruption, run\n" +
+			"the command again to continue. A model's file is encrypted, and is checked only against the digest in its name.\n\n" +
+			"A backup has only complete ledger files, so it lacks the transactions of the file that still grows. If the interface\n" +
+			"allows it (LedgerChunkCreate), a run with --url has the node complete that file first. The last lines say what the\n" +
+			"backup lacks. If that is more than --max-missing or --max-age allows, the exit code is 5.\n\n" + placeHelp,
+		Example: "  concordat backup run /mnt/backup --ledger ledger --snapshots snapshots --service-cert service_cert.pem\n" +
+			"  concordat backup run s3://backups/banking --s3-endpoint https://s3.example:9000 --url https://127.0.0.1:8000 --max-age 24h",
+		Args: cmdutil.ExactArgs(1, "the place of the backup"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.limits.check(c); err != nil {
+				return err
+			}
+			return a.run(c.Context(), &f, args[0])
+		},
+	}
+	c.Flags().StringArrayVar(&f.ledger, "ledger", nil,
+		"ledger directory of the node, and its read-only ones; may be repeated")
+	c.Flags().StringArrayVar(&f.snapshots, "snapshots", nil,
+		"snapshot directory of the node; may be repeated")
+	c.Flags().StringArrayVar(&f.models, "models", nil,
+		"directory of the node's models; may be repeated (default: models beside the first --ledger)")
+	c.Flags().StringVar(&f.url, "url", a.Env("CONCORDAT_URL"),
+		"address of a node to copy from, or of several, separated by commas; CONCORDAT_URL is the default if set")
+	f.place.add(c, a.Env, &f.cert)
+	f.limits.add(c)
+	return c
+}
+
+func (a app) run(ctx context.Context, f *runFlags, place string) error {
+	to, err := f.place.open(a.Env, place, true)
+	if err != nil {
+		return err
+	}
+	cert, err := readCert(f.cert)
+	if err != nil {
+		return err
+	}
+	staging, err := f.place.temp()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staging)
+	from, done, err := a.source(f, cert, staging)
+	if err != nil {
+		return coded(err)
+	}
+	defer done()
+	ctx, stop := interruptible(ctx)
+	defer stop()
+	j := &backup.Job{
+		From: from, To: to, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
+		OnProgress: a.copied("copied"),
+	}
+	r, err := j.Run(ctx)
+	if err != nil {
+		if r != nil && r.Chunks > 0 {
+			err = fmt.Errorf("%w (%d chunks were copied before; the next run continues after them)",
+				err, r.Chunks)
+		}
+		return coded(err)
+	}
+	now := time.Now()
+	out := &ran{
+		place, r.Last.String(), r.Root.Hex(), r.Chunks, r.Bytes, r.Snapshot,
+		r.Waiting, r.Models, newBehind(&r.Lag),
+	}
+	err = a.Print(out, func(w io.Writer) {
+		out.write(w)
+		tell(w, &r.Lag, now)
+	})
+	return errors.Join(err, f.limits.judge(&r.Lag, now))
+}
+
+// interruptible makes a long run end between two files.
+func interruptible(ctx context.Context) (context.Context, context.CancelFunc) {
+	if ctx == nil {
+		ctx = context.Background()
+	}
+	return signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+}
+
+// source opens the files to copy.
+func (a app) source(f *runFlags, cert []byte, staging string) (from backup.Source,
+	done func(), err error) {
+	if len(f.ledger) > 0 {
+		folders, err := backup.OpenFolders(f.ledger, f.snapshots)
+		if err != nil {
+			return nil, nil, err
+		}
+		folders.NodeSignatures, folders.ModelDirs = f.place.nodes, f.models
+		if len(f.models) == 0 {
+			folders.ModelDirs = []string{config.ModelsBeside(f.ledger[0])}
+		}
+		return folders, func() {}, folders.Signed(staging, cert)
+	}
+	if f.url == "" {
+		return nil, nil, cmdutil.Usage("say what to copy: --ledger DIR of a node, or --url of one")
+	}
+	c, err := client.New(client.Options{URL: f.url, ServiceCert: cert, Retry: electionLimit})
+	if err != nil {
+		return nil, nil, err
+	}
+	waits := func(d time.Duration) {
+		fmt.Fprintf(a.Err,
+			"the node ended a ledger file for a backup a moment ago: waiting %s until it does so again\n", certs.Span(d))
+	}
+	return &backup.Remote{Client: c, Waits: waits}, c.Close, nil
+}
+
+func readCert(name string) ([]byte, error) {
+	cert, err := credential.Reader{}.Cert(name)
+	if err != nil {
+		return nil, fmt.Errorf("the service's certificate: %w: name it with --service-cert", err)
+	}
+	return cert, nil
+}
+
+// coded adds the exit code to an error.
+func coded(err error) error {
+	switch {
+	case errors.Is(err, backup.ErrRefused):
+		return cmdutil.Refused(err)
+	case errors.Is(err, context.Canceled):
+		return cmdutil.NotReady(fmt.Errorf("interrupted: run the command again to go on: %w", err))
+	}
+	return err
+}
+
+// progressStep is the number of bytes between two lines of progress.
+const progressStep = 64 << 20
+
+func (a app) copied(verb string) func(backup.Progress) {
+	next := int64(progressStep)
+	return func(p backup.Progress) {
+		if p.Bytes < next {
+			return
+		}
+		next = p.Bytes + progressStep
+		of := ""
+		if p.Target > 0 {
+			of = fmt.Sprintf(" of %d", p.Target)
+		}
+		fmt.Fprintf(a.Err, "%s %d MiB in %d chunks, up to seqno %d%s\n", verb, p.Bytes>>20,
+			p.Chunks, p.Seqno, of)
+	}
+}
+
+// ran is the output of backup run.
+type ran struct {
+	Place    string   `json:"place"`
+	Last     string   `json:"last"`
+	Root     string   `json:"root"`
+	Chunks   int      `json:"chunks_copied"`
+	Bytes    int64    `json:"bytes_copied"`
+	Snapshot string   `json:"snapshot_copied,omitempty"`
+	Waiting  string   `json:"snapshot_waiting,omitempty"`
+	Models   []string `json:"models_copied,omitempty"`
+	behind
+}
+
+func (r *ran) write(w io.Writer) {
+	fmt.Fprintf(w, "the backup reaches %s: %d chunks copied, %d bytes\n  root %s\n", r.Last,
+		r.Chunks, r.Bytes, r.Root)
+	if r.Snapshot != "" {
+		fmt.Fprintf(w, "  copied %s\n", r.Snapshot)
+	}
+	for _, name := range r.Models {
+		fmt.Fprintf(w, "  copied the model %.64s\n", name)
+	}
+	if r.Waiting != "" {
+		fmt.Fprintf(w, "  %s is not copied yet: the backup lacks the chunks up to it\n", r.Waiting)
+	}
+}
+
+// checkFlags are the flags of the commands that read a backup.
+type checkFlags struct {
+	place         placeFlags
+	cert, atLeast string
+}
+
+func (f *checkFlags) add(c *cobra.Command, env func(string) string) {
+	f.place.add(c, env, &f.cert)
+	c.Flags().StringVar(&f.atLeast, "at-least", "",
+		"id of a transaction known to be committed, which the backup must hold")
+}
+
+func (a app) verifyCmd() *cobra.Command {
+	var f checkFlags
+	c := &cobra.Command{
+		Use:   "verify PLACE",
+		Short: "Read a backup and audit all of it",
+		Long: "Audits every chunk from the first entry on, as ledger verify does, and every snapshot, and compares them with\n" +
+			"backup.json. A backup whose last chunks are missing is refused. Exit code 4 means that the backup was altered or is\n" +
+			"incomplete. PLACE may also be the folder of a follower, whose ledger must then reach to the root that it remembers.\n\n" +
+			"Anybody who can write to the backup can replace all of it by an older state, which is valid in itself. --at-least\n" +
+			"names a transaction that must be there, for instance the last one that backup run printed.\n\n" + placeHelp,
+		Example: "  concordat backup verify /mnt/backup --service-cert service_cert.pem --at-least 2.4711",
+		Args:    cmdutil.ExactArgs(1, "the place of the backup"),
+		RunE: func(c *cobra.Command, args []string) error {
+			return a.check(c.Context(), &f, args[0],
+				func(ctx context.Context, k *backup.Check) (*checked, error) {
+					v, err := verify(ctx, k, args[0])
+					return verdict(args[0], "", v), err
+				})
+		},
+	}
+	f.add(c, a.Env)
+	return c
+}
+
+// verify audits a backup, or a follower's folder.
+func verify(ctx context.Context, k *backup.Check, place string) (*backup.Verdict, error) {
+	if !follow.Owns(place) {
+		return k.Verify(ctx)
+	}
+	var v *backup.Verdict
+	done := make(chan error, 1)
+	go func() { // the audit cannot be interrupted, and writes nothing
+		var err error
+		v, err = follow.Verify(place, k)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return v, err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (a app) restoreCmd() *cobra.Command {
+	var f checkFlags
+	c := &cobra.Command{
+		Use:   "restore PLACE DIR",
+		Short: "Restore a backup, to recover the service from it",
+		Long: "Writes DIR/ledger, DIR/snapshots, DIR/models and DIR/service_cert.pem, each file after it was audited. service_cert.pem is written\n" +
+			"last: if it exists, the folder is complete. After an interruption, run the same command again to continue.\n\n" + placeHelp,
+		Example: "  concordat backup restore /mnt/backup restored --service-cert service_cert.pem",
+		Args:    cmdutil.ExactArgs(2, "the place of the backup and a folder"),
+		RunE: func(c *cobra.Command, args []string) error {
+			if follow.Owns(args[0]) {
+				return cmdutil.Usage("%s is a follower's folder, which needs no restoring: check it with backup verify, and copy its ledger and service_cert.pem", args[0])
+			}
+			return a.check(c.Context(), &f, args[0],
+				func(ctx context.Context, k *backup.Check) (*checked, error) {
+					v, err := k.Restore(ctx, args[1])
+					return verdict(args[0], args[1], v), err
+				})
+		},
+	}
+	f.add(c, a.Env)
+	return c
+}
+
+func (a app) check(ctx context.Context, f *checkFlags, place string,
+	do func(context.Context, *backup.Check) (*checked, error)) error {
+	var atLeast ledger.TxID
+	if f.atLeast != "" {
+		var err error
+		if atLeast, err = ledger.ParseTxID(f.atLeast); err != nil {
+			return cmdutil.Usage("--at-least %q: %w", f.atLeast, err)
+		}
+	}
+	from, err := f.place.open(a.Env, place, false)
+	if err != nil {
+		return err
+	}
+	cert, err := readCert(f.cert)
+	if err != nil {
+		return err
+	}
+	staging, err := f.place.temp()
+	if err != nil {
+		return err
+	}
+	defer os.RemoveAll(staging)
+	ctx, stop := interruptible(ctx)
+	defer stop()
+	out, err := do(ctx, &backup.Check{
+		From: from, Staging: staging, ServiceCert: cert, NodeSignatures: f.place.nodes,
+		AtLeast: atLeast, OnProgress: a.copied("verified"),
+	})
+	if err != nil {
+		return coded(err)
+	}
+	return a.Print(out, func(w io.Writer) { out.write(w) })
+}
+
+// checked is the output of backup verify and backup restore.
+type checked struct {
+	Place     string       `json:"place"`
+	Valid     bool         `json:"valid"`
+	Folder    string       `json:"restored_to,omitempty"`
+	Last      string       `json:"last"`
+	Root      string       `json:"root"`
+	Chunks    int          `json:"chunks"`
+	Bytes     int64        `json:"bytes"`
+	Entries   ledger.Seqno `json:"entries"`
+	Snapshots []string     `json:"snapshots"`
+	Models    []string     `json:"models,omitempty"`
+}
+
+func verdict(place, folder string, v *backup.Verdict) *checked {
+	if v == nil {
+		return nil
+	}
+	return &checked{
+		place, true, folder, v.Last.String(), v.Root.Hex(), v.Chunks, v.Bytes, v.Entries,
+		append([]string{}, v.Snapshots...), v.Models,
+	}
+}
+
+func (c *checked) write(w io.Writer) {
+	fmt.Fprintf(w,
+		"the backup is valid: %d entries in %d chunks, up to %s, and %d snapshots; %d bytes\n  root %s\n",
+		c.Entries, c.Chunks, c.Last, len(c.Snapshots), c.Bytes, c.Root)
+	for _, name := range c.Models {
+		fmt.Fprintf(w, "  model %.64s\n", name)
+	}
+	if c.Folder != "" {
+		fmt.Fprintf(w,
+			"restored to %s: recover from it with ledger.directory and snapshots.directory there, and its service_cert.pem as the previous identity\n", c.Folder)
+	}
+}

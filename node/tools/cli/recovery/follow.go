@@ -1,0 +1,408 @@
+// follow.go has the command that keeps a verified copy of a running ledger, and feeds consumers.
+
+package recovery
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"math"
+	"net"
+	"os"
+	"path/filepath"
+	"runtime/debug"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/governance/history/replay"
+	"concordat/ledger"
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/keys"
+	evidence "concordat/node/attest"
+	"concordat/node/client/credential"
+	"concordat/node/cluster"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+)
+
+// followerGarbage is how many percent of the live heap may be garbage. A follower is meant for a
+// small machine, and most of its heap is bytes that cost the collector little.
+const followerGarbage = 50
+
+type followFlags struct {
+	cert, dir, sealKey string
+	nodeSigned         bool
+	uncommitted, once  bool
+	maxUnsigned        int // MiB
+	recoveryKeys       []string
+	policy             attest.Policy
+
+	filter            follow.Filter
+	after, feed       string
+	listen, tokenFile string
+	hooks             []string
+	hookSecret        string
+	hookBytes         uint32
+
+	watch watchFlags
+}
+
+// Follow returns `concordat follow`.
+func Follow(of *cmdutil.App) *cobra.Command {
+	a := app{of}
+	var f followFlags
+	c := &cobra.Command{
+		Use:   "follow SOURCE[,SOURCE]...",
+		Short: "Keep a verified copy of a running ledger, and tell what happens",
+		Long: "Reads the ledger while it grows, from nodes whose interface has the operator feature LedgerChunkRead, or from folders\n" +
+			"of ledger files. It trusts none of them. It checks signatures, Merkle roots, members' decisions and nodes' evidence,\n" +
+			"and keeps the ledger in DIR/ledger, from which a service can be recovered. After an interruption, run the same\n" +
+			"command again to continue. It follows a recovered service if members opened it, and if it has all that was verified.\n\n" +
+			"The feed has a line of JSON for each committed transaction. It goes to a file or standard output (--feed), to\n" +
+			"webhooks (--webhook), and to programs of this machine as Server-Sent Events (--listen, GET /feed).\n\n" +
+			"The newest root goes to DIR/memory, signed by the member. That member's commands then give no vote and no share to\n" +
+			"a recovered service that lacks it. With --roots, followers compare their roots and prove forks. Alerts go to the log,\n" +
+			"to `concordat follow status`, and to GET /metrics at --listen.\n\n" +
+			"With --once, exit code 4 means that a source has something else than the service signed or the follower verified,\n" +
+			"and 3 that a source was not read to its end.",
+		Example: "  concordat follow https://127.0.0.1:8000,https://127.0.0.1:8001 --service-cert service_cert.pem --to copy --feed -\n" +
+			"  concordat follow ledger --to copy --once --feed feed.jsonl --kind governance",
+		Args: cmdutil.AtLeastOne("the addresses of nodes, or folders of ledger files"),
+		RunE: func(c *cobra.Command, args []string) error {
+			ctx, stop := interruptible(c.Context())
+			defer stop()
+			if a.Env("GOGC") == "" {
+				defer debug.SetGCPercent(debug.SetGCPercent(followerGarbage))
+			}
+			return a.follow(ctx, &f, cmdutil.Credentials(c), args)
+		},
+	}
+	f.add(c)
+	f.watch.add(c)
+	c.AddCommand(a.statusCmd(), a.acknowledgeCmd())
+	return c
+}
+
+func (f *followFlags) add(c *cobra.Command) {
+	flags := c.Flags()
+	flags.StringVar(&f.cert, "service-cert", "service_cert.pem",
+		"certificate of the service, or of one that it was recovered from")
+	flags.StringVar(&f.dir, "to", "", "the follower's folder, for the copy and its own files")
+	flags.StringVar(&f.sealKey, "seal-key", "",
+		"file with the key that seals the follower's own files, made if it is missing (default: DIR.key, beside the folder)")
+	flags.BoolVar(&f.nodeSigned, "accept-node-signatures", false,
+		"accept a ledger that only nodes of the service sign, as CCF wrote it before version 6")
+	flags.BoolVar(&f.uncommitted, "uncommitted", false,
+		"in folders, also read what is signed in files that are not committed; only for a service that has stopped")
+	flags.BoolVar(&f.once, "once", false, "end when the sources have nothing more")
+	flags.IntVar(&f.maxUnsigned, "max-unsigned", follow.DefaultMaxUnsigned>>20,
+		"MiB of entries that may wait in memory for their signature")
+	flags.StringArrayVar(&f.recoveryKeys, "recovery-key", nil,
+		"private encryption key of a member; with as many as the threshold says, the feed has private rows too; may be repeated")
+	f.policy.Add(c)
+	flags.StringVar(&f.feed, "feed", "",
+		"append the feed to this file, after its last line; - is standard output")
+	flags.StringVar(&f.after, "after", "",
+		"begin the feed after this transaction, for standard output and for a file or webhook that has had no line yet")
+	flags.StringArrayVar(&f.filter.Tables, "table", nil,
+		"feed only this table, or those that begin like NAME*; may be repeated")
+	flags.StringSliceVar(&f.filter.Kinds, "kind", nil,
+		"feed only these kinds of transactions, separated by commas: app, governance, service, signature")
+	flags.StringArrayVar(&f.hooks, "webhook", nil,
+		"post the feed to this address, until it answers 2xx; may be repeated")
+	flags.StringVar(&f.hookSecret, "webhook-secret", "",
+		"file with the secret that signs requests to webhooks")
+	flags.Uint32Var(&f.hookBytes, "webhook-max-bytes", 0,
+		"largest body of a request to a webhook, unless it is one line; 1 sends each line alone")
+	flags.StringVar(&f.listen, "listen", "",
+		"serve the feed at this address on loopback, as in 127.0.0.1:8500")
+	flags.StringVar(&f.tokenFile, "listen-token", "",
+		"file with a token that consumers at --listen must show; needed with --recovery-key")
+}
+
+// maxUnsignedMiB bounds --max-unsigned, so that the bytes fit an int everywhere.
+const maxUnsignedMiB = 2047
+
+// check compares the flags with each other.
+func (f *followFlags) check() error {
+	switch {
+	case f.dir == "":
+		return cmdutil.Usage("say where the copy goes: --to DIR")
+	case f.maxUnsigned < 32 || f.maxUnsigned > maxUnsignedMiB:
+		return cmdutil.Usage("--max-unsigned %d: want 32 to %d", f.maxUnsigned, maxUnsignedMiB)
+	case len(f.hooks) > 0 && f.hookSecret == "":
+		return cmdutil.Usage("--webhook needs --webhook-secret FILE")
+	case f.listen != "" && f.once:
+		return cmdutil.Usage("--listen excludes --once")
+	case f.listen != "" && len(f.recoveryKeys) > 0 && f.tokenFile == "":
+		return cmdutil.Usage("--listen with --recovery-key needs --listen-token FILE: otherwise every user of this machine could read private rows")
+	}
+	if err := f.filter.Check(); err != nil {
+		return cmdutil.Usage("--kind: %w", err)
+	}
+	return f.policy.Check()
+}
+
+// options reads the files that the flags name.
+func (f *followFlags) options(files credential.Reader,
+	args []string) (o follow.Options, err error) {
+	o = follow.Options{
+		Dir: f.dir, NodeSignatures: f.nodeSigned, MaxUnsigned: f.maxUnsigned << 20,
+		Verify: f.policy.Node,
+	}
+	if o.ServiceCert, err = readCert(f.cert); err != nil {
+		return o, err
+	}
+	for name := range strings.SplitSeq(strings.Join(args, ","), ",") {
+		s, err := f.source(strings.TrimSpace(name), o.ServiceCert)
+		if err != nil {
+			return o, err
+		}
+		o.Sources = append(o.Sources, s)
+	}
+	for _, name := range f.recoveryKeys {
+		pem, err := files.Key(name)
+		if err != nil {
+			return o, fmt.Errorf("a member's recovery key: %w", err)
+		}
+		key, err := keys.ParseEncryptionKeyPEM(pem)
+		if err != nil {
+			return o, fmt.Errorf("%s: %w", name, err)
+		}
+		o.RecoveryKeys = append(o.RecoveryKeys, key)
+	}
+	o.SealKey, err = f.key()
+	return o, err
+}
+
+func (f *followFlags) source(name string, cert []byte) (follow.Source, error) {
+	if strings.Contains(name, "://") {
+		n, err := follow.NewNode(name, cert)
+		if err != nil {
+			return nil, cmdutil.Misused(err)
+		}
+		return n, nil
+	}
+	if info, err := os.Stat(name); err != nil || !info.IsDir() {
+		return nil, cmdutil.Usage("%q is no folder of ledger files, and no address as https://HOST:PORT", name)
+	}
+	return &follow.Folder{Dirs: []string{name}, Uncommitted: f.uncommitted}, nil
+}
+
+func (f *followFlags) key() ([]byte, error) {
+	name := f.sealKey
+	if name == "" {
+		dir, err := filepath.Abs(f.dir)
+		if err == nil {
+			err = os.MkdirAll(filepath.Dir(dir), 0o755)
+		}
+		if err != nil {
+			return nil, err
+		}
+		name = dir + ".key"
+	}
+	key, err := follow.SealKey(name)
+	if err != nil {
+		return nil, fmt.Errorf("the key for sealing: %w: name another file with --seal-key", err)
+	}
+	return key, nil
+}
+
+// task is something that runs beside the follower. It ends with the context.
+type task func(context.Context, *follow.Follower) error
+
+// consumers returns the tasks that pass the feed on. They also end when the follower has ended and
+// they have passed on everything.
+func (a app) consumers(f *followFlags) (tasks []task, err error) {
+	feed := follow.Feed{Filter: f.filter}
+	if f.after != "" {
+		if feed.After, err = ledger.ParseTxID(f.after); err != nil {
+			return nil, cmdutil.Usage("--after %q: %w", f.after, err)
+		}
+	}
+	if f.feed != "" {
+		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
+			if f.feed == "-" {
+				return of.Print(ctx, stoppable{ctx, a.Out}, feed)
+			}
+			return of.Append(ctx, f.feed, feed)
+		})
+	}
+	for _, address := range f.hooks {
+		secret, err := secretIn("--webhook-secret", f.hookSecret)
+		if err != nil {
+			return nil, err
+		}
+		hook, err := follow.NewHook(address, secret)
+		if err != nil {
+			return nil, cmdutil.Misused(err)
+		}
+		hook.MaxBytes = int(min(f.hookBytes, math.MaxInt32))
+		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
+			err := of.Post(ctx, hook, feed)
+			if errors.Is(err, follow.ErrGone) && !f.once {
+				return nil // the alert stays
+			}
+			return err
+		})
+	}
+	return tasks, nil
+}
+
+// stoppable gives up a write when its context ends, because a pipe may stay full for ever.
+type stoppable struct {
+	ctx context.Context
+	to  io.Writer
+}
+
+func (s stoppable) Write(b []byte) (int, error) {
+	done := make(chan error, 1)
+	go func() {
+		_, err := s.to.Write(b)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return len(b), err
+	case <-s.ctx.Done():
+	}
+	select { // a reader that is only slow still gets whole lines
+	case <-done:
+	case <-time.After(time.Second):
+	}
+	return 0, s.ctx.Err()
+}
+
+// maxSecret bounds a file with a token or a secret.
+const maxSecret = 1 << 10
+
+func secretIn(flag, name string) ([]byte, error) {
+	secret, err := textfile.File(name, maxSecret)
+	if secret = bytes.TrimSpace(secret); err == nil && len(secret) == 0 {
+		err = fmt.Errorf("%s is empty", name)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", flag, err)
+	}
+	return secret, nil
+}
+
+// listener opens the address of --listen, and reads the token. Both may be nil.
+func (f *followFlags) listener() (l net.Listener, token []byte, err error) {
+	if f.listen == "" {
+		return nil, nil, nil
+	}
+	if f.tokenFile != "" {
+		if token, err = secretIn("--listen-token", f.tokenFile); err != nil {
+			return nil, nil, err
+		}
+	}
+	if l, err = follow.Listen(f.listen); err != nil {
+		return nil, nil, fmt.Errorf("--listen: %w", err)
+	}
+	return l, token, nil
+}
+
+func (a app) follow(ctx context.Context, f *followFlags, files credential.Reader,
+	args []string) error {
+	if err := f.check(); err != nil {
+		return err
+	}
+	tasks, err := a.consumers(f)
+	if err != nil {
+		return err
+	}
+	o, err := f.options(files, args)
+	if err != nil {
+		return err
+	}
+	watching, err := a.watchOptions(&f.watch, files)
+	if err != nil {
+		return err
+	}
+	watcher, err := follow.NewWatcher(f.dir, watching)
+	if err != nil {
+		return followCode(err)
+	}
+	o.AcceptsLoss, tasks = follow.MemoryIn(f.dir).AcceptsLoss, append(tasks, watcher.Run)
+	l, token, err := f.listener()
+	if err != nil {
+		return err
+	}
+	if l != nil {
+		defer l.Close()
+		tasks = append(tasks, func(ctx context.Context, of *follow.Follower) error {
+			o.Log.Info("serving the feed", "url", "http://"+l.Addr().String()+"/feed")
+			return follow.Serve(ctx, l, watcher.Handle(of.Routes(token)))
+		})
+	}
+	scripts := replay.New()
+	defer scripts.Close()
+	scripts.VerifySNP(cluster.ForScripts(cluster.Verifiers(evidence.FormatSNP, time.Now)))
+	o.Replay, o.Log = scripts, a.logger()
+	follower, err := follow.Open(ctx, o)
+	if err == nil {
+		err = errors.Join(runFollower(ctx, follower, f.once, tasks), follower.Close())
+		if head := follower.Head(); head != nil {
+			o.Log.Info("verified", "up_to", head.ID.String(), "root", head.Root.Hex())
+		}
+	}
+	return followCode(err)
+}
+
+func (a app) logger() *slog.Logger {
+	if a.JSON() {
+		return slog.New(slog.NewJSONHandler(a.Err, nil))
+	}
+	return slog.New(slog.NewTextHandler(a.Err, nil))
+}
+
+// runFollower runs a follower and its tasks until one of them fails, or the context ends.
+func runFollower(ctx context.Context, f *follow.Follower, once bool, tasks []task) error {
+	all, stop := context.WithCancel(ctx)
+	defer stop()
+	ended := make(chan error)
+	for _, t := range tasks {
+		go func() {
+			err := t(all, f)
+			if all.Err() != nil {
+				err = nil
+			} else if err != nil && !errors.Is(err, follow.ErrGone) {
+				stop()
+			}
+			ended <- err
+		}()
+	}
+	var err error
+	if once {
+		err = f.CatchUp(all)
+	} else {
+		err = f.Run(all)
+		stop()
+	}
+	for range tasks {
+		err = cmp.Or(<-ended, err)
+	}
+	if once {
+		return cmp.Or(err, ctx.Err())
+	}
+	return err
+}
+
+// followCode adds the exit code to an error.
+func followCode(err error) error {
+	switch {
+	case errors.Is(err, follow.ErrRefused):
+		return cmdutil.Refused(err)
+	case errors.As(err, new(*follow.Fault)):
+		return cmdutil.NotReady(err)
+	}
+	return coded(err)
+}

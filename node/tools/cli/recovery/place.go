@@ -1,0 +1,116 @@
+package recovery
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/client/credential"
+	"concordat/node/tools/backup"
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// electionLimit is how long a run waits while the nodes have no primary.
+const electionLimit = 20 * time.Second
+
+// placeFlags are the settings of a backup's place, besides its name.
+type placeFlags struct {
+	endpoint, region, ca, keys, profile string
+	staging                             string
+	nodes, virtualHosted                bool
+}
+
+func (p *placeFlags) add(c *cobra.Command, env func(string) string, cert *string) {
+	f := c.Flags()
+	f.StringVar(cert, "service-cert", "service_cert.pem", "certificate of the service as it is now")
+	f.BoolVar(&p.nodes, "accept-node-signatures", false,
+		"accept a ledger that only nodes of the service signed last, as CCF wrote it before version 6")
+	f.StringVar(&p.endpoint, "s3-endpoint",
+		cmp.Or(env("AWS_ENDPOINT_URL_S3"), env("AWS_ENDPOINT_URL")),
+		"address of the store, https://HOST:PORT; AWS_ENDPOINT_URL_S3 or AWS_ENDPOINT_URL is the default")
+	f.StringVar(&p.region, "s3-region", cmp.Or(env("AWS_REGION"), env("AWS_DEFAULT_REGION")),
+		"region of the bucket; AWS_REGION is the default")
+	f.StringVar(&p.ca, "s3-ca", env("AWS_CA_BUNDLE"),
+		"file of certificates to trust for the store instead of the system's; AWS_CA_BUNDLE is the default")
+	f.BoolVar(&p.virtualHosted, "s3-virtual-hosted", false,
+		"address the bucket as BUCKET.HOST, for stores that demand it")
+	f.StringVar(&p.keys, "s3-keys", "",
+		"file of the store's keys, as AWS's tools write it; AWS_SHARED_CREDENTIALS_FILE is the default")
+	f.StringVar(&p.profile, "s3-profile", "", "which keys of that file; AWS_PROFILE is the default")
+	f.StringVar(&p.staging, "staging", "",
+		"folder for temporary files, with room for the largest chunk and snapshot (default: the system's temporary folder)")
+}
+
+// temp makes a folder for this run's temporary files.
+func (p *placeFlags) temp() (string, error) {
+	dir, err := os.MkdirTemp(p.staging, "concordat-backup-")
+	if err != nil {
+		return "", fmt.Errorf("a folder for temporary files: %w: name another with --staging",
+			err)
+	}
+	return dir, nil
+}
+
+// open opens the place of a backup. To read from a directory, it must exist.
+func (p *placeFlags) open(env func(string) string, place string, write bool) (backup.Store, error) {
+	if withPassword.MatchString(place) {
+		return nil, cmdutil.Usage("the place of a backup takes no keys: write s3://BUCKET/PREFIX, and name the keys with --s3-keys")
+	}
+	rest, ok := strings.CutPrefix(place, "s3://")
+	if !ok {
+		if strings.Contains(place, "://") {
+			return nil, cmdutil.Usage("%q: want a directory or s3://BUCKET/PREFIX", place)
+		}
+		if _, err := os.Stat(place); err != nil && !write {
+			return nil, fmt.Errorf("the backup: %w", err)
+		}
+		return backup.Dir(place), nil
+	}
+	bucket, prefix, _ := strings.Cut(rest, "/")
+	if bucket == "" {
+		return nil, cmdutil.Usage("%q names no bucket: want s3://BUCKET/PREFIX", place)
+	}
+	if p.endpoint == "" {
+		return nil, cmdutil.Usage("the address of the store is missing: name it with --s3-endpoint https://HOST:PORT")
+	}
+	o := backup.Options{
+		Endpoint: p.endpoint, Region: p.region, Bucket: bucket, Prefix: prefix,
+		VirtualHosted: p.virtualHosted,
+	}
+	p.chooseKeys(&o, env)
+	if o.Keys.ID == "" && o.KeysFile == "" {
+		return nil, cmdutil.Usage("the store's keys are missing: set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or name a file with --s3-keys")
+	}
+	if p.ca != "" {
+		var err error
+		if o.CA, err = (credential.Reader{}).Authorities(p.ca); err != nil {
+			return nil, fmt.Errorf("the certificates of the store's authority: %w", err)
+		}
+	}
+	return backup.Open(o)
+}
+
+// withPassword matches an address of the form SCHEME://USER:PASSWORD@, which no error may repeat.
+var withPassword = regexp.MustCompile(`^\w+://[^/]*:.*@`)
+
+// chooseKeys has the order of AWS's tools: what the command line names, then keys in the
+// environment, then the file that the environment names.
+func (p *placeFlags) chooseKeys(o *backup.Options, env func(string) string) {
+	o.KeysFile = cmp.Or(p.keys, env("AWS_SHARED_CREDENTIALS_FILE"))
+	o.Profile = cmp.Or(p.profile, env("AWS_PROFILE"))
+	if home := env("HOME"); o.KeysFile == "" && p.profile != "" && home != "" {
+		o.KeysFile = filepath.Join(home, ".aws", "credentials")
+	}
+	if p.keys == "" && p.profile == "" {
+		o.Keys = backup.Keys{
+			ID: env("AWS_ACCESS_KEY_ID"), Secret: env("AWS_SECRET_ACCESS_KEY"),
+			Token: env("AWS_SESSION_TOKEN"),
+		}
+	}
+}

@@ -1,0 +1,319 @@
+package recovery
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/keys"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/recoveryplan"
+)
+
+type planFlags struct {
+	serviceCert                          string
+	atLeast, archives, snapshots, models []string
+	nodes                                bool
+}
+
+func (a app) planCmd() *cobra.Command {
+	var f planFlags
+	c := &cobra.Command{
+		Use:   "plan DIR...",
+		Short: "Say which copy of a ledger to recover from",
+		Long: "Reads copies of one service's ledger, each in a folder of its own (a node's folder, or one with chunk files), as a recovery\n" +
+			"would read them, and changes nothing. It says which copy is best, what would be lost, where copies differ or are damaged,\n" +
+			"and what a recovery needs: the previous service's certificate, members' shares, a snapshot.\n" +
+			"Name the certificate that clients know the service by: without it each copy is taken for what it says it is.\n\n" +
+			"Exit code 4: no copy can be used, or going on would lose what is known to be committed.",
+		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
+			"  concordat recover plan backup/ledger --service-cert service_cert.pem --at-least 2.4711 --output json",
+		Args: cmdutil.AtLeastOne("the folders of the copies"),
+		RunE: func(c *cobra.Command, args []string) error { return a.plan(c.Context(), &f, args) },
+	}
+	f.add(c)
+	return c
+}
+
+// add declares the flags for what is known besides the copies.
+func (f *planFlags) add(c *cobra.Command) {
+	c.Flags().StringVar(&f.serviceCert, "service-cert", "",
+		"certificate of the service that is to be recovered")
+	c.Flags().StringArrayVar(&f.atLeast, "at-least", nil,
+		"what is known to be committed: a transaction's id, a follower's folder or root file, or a shared folder of roots; may be repeated")
+	c.Flags().BoolVar(&f.nodes, "accept-node-signatures", false,
+		"take a copy that only a node signed last, as CCF wrote it before version 6")
+	c.Flags().StringArrayVar(&f.archives, "archive", nil,
+		"folder with further committed chunk files, for every copy; may be repeated")
+	c.Flags().StringArrayVar(&f.snapshots, "snapshots", nil,
+		"folder with further snapshots, for every copy; may be repeated")
+	c.Flags().StringArrayVar(&f.models, "models", nil,
+		"folder with further files of models, for every copy; may be repeated")
+}
+
+func (f *planFlags) options() (o recoveryplan.Options, err error) {
+	o = recoveryplan.Options{
+		Archives: f.archives, Snapshots: f.snapshots, Models: f.models, NodeSignatures: f.nodes,
+	}
+	for _, known := range f.atLeast {
+		if err := addKnown(&o, known); err != nil {
+			return o, err
+		}
+	}
+	if f.serviceCert == "" {
+		return o, nil
+	}
+	text, err := credential.Reader{}.Cert(f.serviceCert)
+	if err != nil {
+		return o, fmt.Errorf("the service's certificate: %w", err)
+	}
+	if o.Service, err = keys.ParseCertPEM(text); err != nil {
+		return o, fmt.Errorf("the service's certificate: %s: %w", f.serviceCert, err)
+	}
+	o.ServiceText = string(text)
+	return o, nil
+}
+
+// addKnown adds a value of --at-least. Of several ids the highest counts.
+func addKnown(o *recoveryplan.Options, known string) error {
+	if id, err := ledger.ParseTxID(known); err == nil || known == "" {
+		if id.Seqno > o.AtLeast.Seqno {
+			o.AtLeast = id
+		}
+		return nil
+	}
+	if _, err := os.Stat(known); err != nil {
+		return cmdutil.Usage("--at-least %q: %w, or the place of roots", known, ledger.ErrTxID)
+	}
+	roots, err := follow.RootsAt(known)
+	if err != nil {
+		return fmt.Errorf("--at-least: %w", err)
+	}
+	o.Roots = append(o.Roots, roots...)
+	return nil
+}
+
+// errNoPlan follows a plan that must not be carried out as it is.
+var errNoPlan = errors.New("do not recover yet: see the warnings")
+
+func (a app) plan(ctx context.Context, f *planFlags, dirs []string) error {
+	o, err := f.options()
+	if err != nil {
+		return err
+	}
+	o.Progress = a.progress()
+	p, err := recoveryplan.Survey(ctx, dirs, o)
+	if err != nil {
+		return err
+	}
+	v := planOf(p)
+	v.Checked = o.Service != nil
+	if err := a.Print(v, func(w io.Writer) { writePlan(w, p, v.Checked) }); err != nil {
+		return err
+	}
+	if !p.Safe {
+		return cmdutil.Refused(errNoPlan)
+	}
+	return nil
+}
+
+// progressEvery is the time between two lines about a long survey.
+const progressEvery = 2 * time.Second
+
+func (a app) progress() func(string, ledger.Seqno, ledger.Seqno) {
+	said := time.Now()
+	return func(copy string, done, target ledger.Seqno) {
+		if time.Since(said) < progressEvery {
+			return
+		}
+		said = time.Now()
+		fmt.Fprintf(a.Err, "reading %s: %d of %d\n", copy, done, target)
+	}
+}
+
+type planView struct {
+	Best     string     `json:"best,omitempty"` // the ledger folder of the best copy
+	Safe     bool       `json:"safe"`
+	Checked  bool       `json:"service_checked"` // with a given certificate
+	Warnings []string   `json:"warnings"`
+	Copies   []copyView `json:"copies"`
+}
+
+type copyView struct {
+	*recoveryplan.Copy
+	LastSigned string `json:"last_signed,omitempty"`
+	Root       string `json:"root,omitempty"`
+}
+
+func planOf(p *recoveryplan.Plan) *planView {
+	v := &planView{Safe: p.Safe, Warnings: p.Warnings}
+	if p.Best != nil {
+		v.Best = p.Best.Ledger
+	}
+	for _, c := range p.Copies {
+		cv := copyView{Copy: c, LastSigned: cmdutil.IDText(c.LastSigned)}
+		if cv.LastSigned != "" {
+			cv.Root = c.Root.Hex()
+		}
+		v.Copies = append(v.Copies, cv)
+	}
+	return v
+}
+
+func writePlan(w io.Writer, p *recoveryplan.Plan, checked bool) {
+	for _, c := range p.Copies {
+		writeCopy(w, c)
+	}
+	if p.Best != nil {
+		writeNeeds(w, p.Best, checked)
+	}
+	for _, text := range p.Warnings {
+		fmt.Fprintf(w, "WARNING: %s\n", text)
+	}
+	if p.Safe {
+		fmt.Fprintf(w,
+			"next: copy these files, try with `concordat recover rehearse`, and start a node with command.type Recover on the copy\n")
+	}
+}
+
+func writeCopy(w io.Writer, c *recoveryplan.Copy) {
+	fmt.Fprintf(w, "%s: %s\n", c.Ledger, standing(c))
+	if c.Alone {
+		fmt.Fprintf(w, "  no ledger files\n")
+	} else {
+		fmt.Fprintf(w, "  %d files, %d KiB, entries %d to %d; signed up to %s\n", c.Files,
+			c.Bytes>>10, c.First, c.Last, or(cmdutil.IDText(c.LastSigned), "nothing"))
+	}
+	if !c.Usable {
+		fmt.Fprintf(w, "  NOT usable: %s\n", c.Reason)
+	}
+	if c.Repair != "" {
+		fmt.Fprintf(w, "  repair: %s\n", c.Repair)
+	}
+	if c.Dropped > 0 && c.Usable {
+		fmt.Fprintf(w,
+			"  dropped: %s after the last signature, which no client was told are committed\n",
+			count(c.Dropped, "entry", "entries"))
+	}
+	if c.Torn != "" {
+		fmt.Fprintf(w, "  dropped: half an entry that was being written (%s)\n", c.Torn)
+	}
+	if len(c.Unfinished) > 0 {
+		fmt.Fprintf(w, "  set aside: %s of a recovery that did not end: %s\n",
+			count(uint64(len(c.Unfinished)), "file", "files"), strings.Join(c.Unfinished, ", "))
+	}
+	if d := c.Divergence; d != nil && d.Here != d.Best {
+		fmt.Fprintf(w, "  differs from the best copy from %d on: %s here, %s there\n",
+			d.Seqno, d.Here, d.Best)
+	} else if d != nil {
+		fmt.Fprintf(w, "  differs from the best copy from %s on\n", d.Here)
+	}
+	for _, s := range c.Snapshots {
+		if s.Read && !c.Foreign() {
+			fmt.Fprintf(w, "  snapshot of %d: %s\n", s.Seqno, or(s.Reason, "usable"))
+		}
+	}
+	writeModels(w, c.Models)
+}
+
+func writeModels(w io.Writer, models []recoveryplan.Model) {
+	for _, m := range models {
+		where := "NO file: unless it was never uploaded, take it from another copy"
+		if len(m.Files) > 0 {
+			where = "a file is in " + filepath.Dir(m.Files[0])
+		}
+		fmt.Fprintf(w, "  model %s %s: %s\n", escape.Line(m.Name), escape.Line(m.Digest), where)
+	}
+}
+
+func standing(c *recoveryplan.Copy) string {
+	switch {
+	case c.Foreign():
+		return "the ledger of another service"
+	case !c.Usable:
+		return "damaged or incomplete"
+	case c.Relation == recoveryplan.Best:
+		return "the best copy"
+	case c.Relation == recoveryplan.Same:
+		return "as good as the best copy"
+	case c.Relation == recoveryplan.Behind:
+		return fmt.Sprintf("good, but it lacks %s of the best copy",
+			count(c.Missing, "transaction", "transactions"))
+	case c.Relation == recoveryplan.Diverged:
+		return "another history than the best copy's"
+	}
+	return "good, and not comparable with the best copy"
+}
+
+func writeNeeds(w io.Writer, c *recoveryplan.Copy, checked bool) {
+	fmt.Fprintf(w,
+		"recover from %s: what is signed up to %s is kept, the new service begins with %d.%d\n",
+		c.Ledger, c.LastSigned, c.LastSigned.View+2, c.LastSigned.Seqno+1)
+	s := c.Service
+	if s == nil {
+		return
+	}
+	fmt.Fprintf(w, "  previous service: %s, %s, %s\n", s.Subject, s.Status,
+		recoveries(s.Recoveries))
+	fmt.Fprintf(w, "    certificate SHA-256 %s\n", s.Fingerprint)
+	if !checked {
+		fmt.Fprintf(w,
+			"    not checked that this is your service: name its certificate with --service-cert, or compare the line above\n")
+	}
+	if c.Shares == nil {
+		return
+	}
+	fmt.Fprintf(w, "  recovery shares needed: %d of %d\n", c.Shares.Threshold,
+		c.Shares.Participants())
+	for _, h := range c.Shares.Holders {
+		owner := ""
+		if h.Owner {
+			owner = ": an owner, whose share is enough"
+		}
+		fmt.Fprintf(w, "    member %s%s%s\n", cmdutil.Short(h.MemberID), owner, dataOf(h))
+	}
+}
+
+// maxData bounds the shown part of a member's data.
+const maxData = 80
+
+func dataOf(h recoveryplan.Holder) string {
+	if len(h.Data) == 0 || string(h.Data) == "null" || len(h.Data) > maxData ||
+		slices.ContainsFunc(h.Data, func(b byte) bool { return b < ' ' }) {
+		return ""
+	}
+	return " " + string(h.Data)
+}
+
+func recoveries(n uint64) string {
+	if n == 0 {
+		return "never recovered"
+	}
+	return "recovered " + count(n, "time", "times")
+}
+
+func count(n uint64, one, many string) string {
+	if n == 1 {
+		return "1 " + one
+	}
+	return fmt.Sprintf("%d %s", n, many)
+}
+
+func or(s, otherwise string) string {
+	if s == "" {
+		return otherwise
+	}
+	return s
+}

@@ -1,0 +1,25 @@
+// Package recovery is `concordat recover`, the commands for a service that lost its nodes, and
+// `concordat backup`, which prepares for that.
+package recovery
+
+import (
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// app is the call of the program that runs a command of this package.
+type app struct{ *cmdutil.App }
+
+// Command returns `concordat recover` with all its commands.
+func Command(of *cmdutil.App) *cobra.Command {
+	a := app{of}
+	return cmdutil.Group(cobra.Command{
+		Use: "recover", Short: "Get a service back that lost its nodes",
+		Long: "A service that lost most of its nodes comes back from one copy of its ledger and the recovery shares of its members.\n" +
+			"The node itself is started with `concordat node` and command.type Recover; docs/OPERATOR.md goes through it step by step.",
+		Example: "  concordat recover plan node0 node1 node2 --service-cert service_cert.pem\n" +
+			"  concordat recover rehearse backup --service-cert service_cert.pem\n" +
+			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
+	}, a.planCmd(), a.rehearseCmd(), a.checkCmd(), a.shareCmd())
+}

@@ -1,0 +1,409 @@
+package recovery
+
+import (
+	"context"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/keys"
+	"concordat/ledger/share"
+	"concordat/node/client"
+	"concordat/node/tools/cli/attest"
+	"concordat/node/tools/cli/cmdutil"
+)
+
+// Statuses of a service.
+const (
+	statusWaiting = "WaitingForRecoveryShares"
+	statusOpen    = "Open"
+	statusOpening = "Opening"
+)
+
+type shareFlags struct {
+	cmdutil.Service
+	by                  cmdutil.Signer
+	recoveryKey, share  string
+	dryRun, wait, check bool
+	timeout             time.Duration
+	pin                 string
+	policy              attest.Policy
+	memory              cmdutil.Memory
+}
+
+// commitLimit is how long a command waits for commit by default.
+const commitLimit = 10 * time.Second
+
+func (a app) shareCmd() *cobra.Command {
+	var f shareFlags
+	c := &cobra.Command{
+		Use:   "submit-share",
+		Short: "Submit a member's recovery share",
+		Long: "Reads the member's share from the service, opens it with the member's recovery key, and submits it, signed by the\n" +
+			"member. It says how many more shares are needed.\n\n" +
+			"The share is sent only to the service whose certificate is in --service-cert: make sure that members voted to open\n" +
+			"that one. The operator of the recovering node can read the share, unless the node is in an enclave. --pin names the\n" +
+			"file that `concordat attest verify --pin` wrote before the disaster. The share is then sent only if every node with\n" +
+			"the secrets of the recovery, removed nodes too, proves that it runs that code. Nodes that members trust later get the\n" +
+			"secrets too.\n\n" +
+			"A service that does not prove that it continues the ledger as your follower verified it gets no share. The refusal\n" +
+			"names the missing transactions; --accept-loss gives them up.\n\n" +
+			"If the recovery key cannot leave its vault, open the share there (RSA-OAEP with SHA-256), and name the result with\n" +
+			"--share. If the signing key cannot, name a program that signs with --signer: it sees only a digest.\n\n" +
+			"--dry-run opens the share and submits nothing. It works at any time, and shows whether this is the right recovery key.\n" +
+			"Exit code 3: the service takes no shares now. Exit code 4: the share does not fit, or transactions are missing.",
+		Example: "  concordat recover submit-share --member-cert alice_cert.pem --member-key alice_privk.pem --recovery-key alice_enc_privk.pem\n" +
+			"  concordat recover submit-share --dry-run --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
+		Args: cmdutil.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
+	}
+	f.Service.Add(c, a.Env)
+	f.by.Add(c)
+	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
+		"private encryption key of that member, which opens the share")
+	c.Flags().StringVar(&f.share, "share", "",
+		"file with the share in base64, opened elsewhere, or -; instead of --recovery-key")
+	c.Flags().StringVar(&f.pin, "pin", "",
+		"file that says which code all nodes must run; the certificate in it does not count, since a recovered service has a new one")
+	f.policy.Add(c)
+	f.memory.Add(c, a.Env)
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "open the share and submit nothing")
+	c.Flags().BoolVar(&f.wait, "wait", true, "wait until the service committed the transaction")
+	c.Flags().DurationVar(&f.timeout, "timeout", commitLimit,
+		"how long to wait for the commit; exit code 3 if that was not long enough")
+	return c
+}
+
+func (a app) checkCmd() *cobra.Command {
+	f := shareFlags{dryRun: true, check: true}
+	c := &cobra.Command{
+		Use:   "check-share",
+		Short: "Check the recovery share that the service dealt to a member",
+		Long: "Opens the member's share with the member's recovery key, and checks it against the commitments on the ledger. These\n" +
+			"are the same for all members, so any shares that pass lead to one key. Nothing is submitted. Only verifiable shares\n" +
+			"can be checked, which a service deals when members set verifiable_shares. Exit code 3: the service deals CCF's shares.\n" +
+			"Exit code 4: the share is wrong.",
+		Example: "  concordat recover check-share --member-cert alice_cert.pem --recovery-key alice_enc_privk.pem",
+		Args:    cmdutil.ExactArgs(0, "no arguments"),
+		RunE:    func(c *cobra.Command, _ []string) error { return a.submitShare(c.Context(), &f) },
+	}
+	f.Service.Add(c, a.Env)
+	c.Flags().StringVar(&f.by.MemberCert, "member-cert", "",
+		"certificate of the member whose share it is")
+	c.Flags().StringVar(&f.recoveryKey, "recovery-key", "",
+		"private encryption key of that member, which opens the share")
+	c.Flags().StringVar(&f.share, "share", "",
+		"file with the share in base64, opened elsewhere, or -; instead of --recovery-key")
+	f.timeout = commitLimit
+	return c
+}
+
+// misused checks only the flags.
+func (f *shareFlags) misused() error {
+	switch {
+	case f.by.MemberCert == "":
+		return cmdutil.Usage("--member-cert is missing: name the certificate of the member whose share it is")
+	case f.by.ByHand() && !f.dryRun:
+		return cmdutil.Usage("--member-key or --signer is needed to sign; --dry-run does without")
+	case (f.recoveryKey == "") == (f.share == ""):
+		return cmdutil.Usage("one of --recovery-key and --share is needed: the key that opens the share, or the opened share")
+	case f.timeout <= 0:
+		return cmdutil.Usage("--timeout %s: want more than 0, or --wait=false", f.timeout)
+	}
+	return nil
+}
+
+// shareReport is the output of submit-share.
+type shareReport struct {
+	MemberID  string `json:"member_id"`
+	Kind      string `json:"kind"`
+	Status    string `json:"service_status"`
+	DryRun    bool   `json:"dry_run"`
+	Checked   bool   `json:"checked"`
+	Threshold int    `json:"recovery_threshold"`
+	Submitted int    `json:"submitted"`
+	Missing   int    `json:"missing"`
+	Message   string `json:"message,omitempty"`
+	TxID      string `json:"transaction_id,omitempty"`
+	Committed bool   `json:"committed"`
+}
+
+func (a app) submitShare(ctx context.Context, f *shareFlags) error {
+	if err := f.misused(); err != nil {
+		return err
+	}
+	m, id, err := f.member()
+	if err != nil {
+		return err
+	}
+	if f.pin != "" {
+		if f.Demand, err = f.policy.Demand(f.pin); err != nil {
+			return err
+		}
+	}
+	service, err := f.Connect()
+	if err != nil {
+		return err
+	}
+	info, err := service.ServiceInfo(ctx)
+	if errors.Is(err, client.ErrEvidence) {
+		return cmdutil.Refused(err)
+	}
+	if err != nil {
+		return err
+	}
+	out := &shareReport{
+		MemberID: id, Status: info.Status, DryRun: f.dryRun,
+		Threshold: info.Configuration.RecoveryThreshold,
+	}
+	if err := takesShares(info.Status); err != nil && !f.dryRun {
+		return err
+	}
+	if err := a.guard(ctx, f, service, info, id, m); err != nil {
+		return err
+	}
+	dealt, err := service.EncryptedShare(ctx, id)
+	if err != nil {
+		return noShare(err, id)
+	}
+	plain, err := a.openShare(f, dealt.Share, id)
+	if err != nil {
+		return err
+	}
+	if out.Checked, err = fits(plain, dealt.Commitments, id); err != nil {
+		return err
+	}
+	if f.check && !out.Checked {
+		return cmdutil.NotReady(errors.New("the recovery key opens the share, but the service deals shares of CCF's format, which cannot be checked: members turn verifiable ones on with set_service_configuration and verifiable_shares"))
+	}
+	out.Kind = kindOf(plain)
+	if f.dryRun {
+		return a.Print(out, out.write)
+	}
+	return a.handIn(ctx, f, service, m, plain, out)
+}
+
+// guard asks the memory of the member's follower, before the share is opened.
+func (a app) guard(ctx context.Context, f *shareFlags, service *client.Client,
+	info *client.ServiceInfo, id string, m *client.Member) error {
+	g, err := f.memory.Guard(a.App, service, id)
+	if err != nil || g == nil || f.check {
+		return err
+	}
+	g.Member, g.DryRun = m, f.dryRun
+	_, err = g.Check(ctx, info)
+	return cmdutil.Guarded(err)
+}
+
+// member returns the member whose share it is. If nothing is signed, only the certificate is
+// needed, and m is nil.
+func (f *shareFlags) member() (m *client.Member, id string, err error) {
+	if !f.by.ByHand() {
+		if m, err = f.by.Member(&f.Service); err != nil {
+			return nil, "", err
+		}
+		return m, m.ID, nil
+	}
+	cert, err := f.Credentials.Cert(f.by.MemberCert)
+	if err != nil {
+		return nil, "", fmt.Errorf("member certificate: %w", err)
+	}
+	id, err = client.MemberIDOf(cert)
+	return nil, id, err
+}
+
+// takesShares returns the reason why a service accepts no share now.
+func takesShares(status string) error {
+	switch status {
+	case statusWaiting:
+		return nil
+	case statusOpen:
+		return cmdutil.NotReady(errors.New("the service is open: there is nothing to recover (--dry-run tries a share at any time)"))
+	case statusOpening:
+		return cmdutil.NotReady(errors.New("the service is new and was never open: there is nothing to recover"))
+	}
+	return cmdutil.NotReady(fmt.Errorf("the service is %s: members must accept transition_service_to_open, with the previous and the next service's certificate, before it takes shares", status))
+}
+
+// openShare returns the member's decrypted share. It is never printed.
+func (a app) openShare(f *shareFlags, sealed []byte, id string) ([]byte, error) {
+	if f.share != "" {
+		return a.readShare(f.share)
+	}
+	text, err := f.Credentials.Key(f.recoveryKey)
+	if err != nil {
+		return nil, fmt.Errorf("the recovery key: %w", err)
+	}
+	key, err := keys.ParseEncryptionKeyPEM(text)
+	if err != nil {
+		return nil, fmt.Errorf("the recovery key: %w", err)
+	}
+	plain, err := key.Decrypt(sealed)
+	if err != nil {
+		return nil, cmdutil.Refused(fmt.Errorf("%s does not open the share of member %s: name the private part of the encryption key that the service has of this member", f.recoveryKey, cmdutil.Short(id)))
+	}
+	return plain, sized(plain)
+}
+
+// noShare returns the reason why there is no share.
+func noShare(err error, id string) error {
+	var refused *client.ServiceError
+	if errors.As(err, &refused) && refused.Status == http.StatusNotFound &&
+		refused.Code == "ResourceNotFound" {
+		return cmdutil.Refused(fmt.Errorf("member %s has no recovery share: shares are for active members with an encryption key", cmdutil.Short(id)))
+	}
+	return err
+}
+
+// fits checks a verifiable share. Other shares cannot be checked.
+func fits(plain, commitments []byte, id string) (checked bool, err error) {
+	if len(commitments) == 0 {
+		return false, nil
+	}
+	if err := share.Verify(plain, commitments); err != nil {
+		return false,
+			cmdutil.Refused(fmt.Errorf("the share of member %s is wrong: %w: if it is the one that the service shows, have members vote for trigger_recovery_shares_refresh, and ask why", cmdutil.Short(id), err))
+	}
+	return true, nil
+}
+
+// readShare reads a share that was decrypted elsewhere.
+func (a app) readShare(path string) ([]byte, error) {
+	text, err := a.ReadInput(path)
+	if err != nil {
+		return nil, fmt.Errorf("--share: %w", err)
+	}
+	// Azure answers in base64url; the errors show nothing of a secret
+	encoded := strings.NewReplacer("-", "+", "_", "/", "=", "").Replace(string(textfile.Loose(text)))
+	plain, err := base64.RawStdEncoding.DecodeString(strings.TrimSpace(encoded))
+	if err != nil {
+		return nil, cmdutil.Usage("--share: want base64 of the opened share")
+	}
+	return plain, sized(plain)
+}
+
+// legacySize is the length of the shares of CCF before 4.0.9.
+const legacySize = 113
+
+func sized(plain []byte) error {
+	if len(plain) != share.Size && len(plain) != share.VerifiableSize && len(plain) != legacySize {
+		return cmdutil.Refused(fmt.Errorf("the opened share has %d bytes: want %d, %d of a verifiable one, or %d of a ledger older than CCF 4.0.9", len(plain), share.Size, share.VerifiableSize, legacySize))
+	}
+	return nil
+}
+
+func kindOf(plain []byte) string {
+	switch {
+	case len(plain) == legacySize:
+		return "share of an old release"
+	case share.IsFull(plain):
+		return "full key of an owner"
+	}
+	return "share"
+}
+
+func (a app) handIn(ctx context.Context, f *shareFlags, service *client.Client, m *client.Member,
+	plain []byte, out *shareReport) error {
+	if f.Demand == nil {
+		fmt.Fprintln(a.Err,
+			"warning: this node can read your share, and its code was not checked; --pin FILE does that, with the file that `concordat attest verify URL --pin FILE` wrote before the disaster")
+	} else if err := readers(ctx, service, f.Demand); err != nil {
+		return err
+	}
+	s, err := service.SubmitShare(ctx, m, plain)
+	if err != nil {
+		return explain(err)
+	}
+	out.Submitted, out.Threshold, out.Missing, out.Message = s.Submitted, s.Threshold,
+		s.Missing(), s.Message
+	out.TxID = cmdutil.IDText(s.TxID)
+	var waitErr error
+	if f.wait && !s.TxID.IsZero() {
+		waitErr = settle(ctx, f, service, s)
+		out.Committed = waitErr == nil
+	}
+	return errors.Join(a.Print(out, out.write), waitErr)
+}
+
+// readers checks every node that could read the share against the pin. The asked node passes the
+// share on to the primary, and the submitted share is on the ledger under a secret that all nodes
+// have. This is the last check, because nodes may join as long as members vote.
+func readers(ctx context.Context, service *client.Client,
+	demand func(*client.Evidence) error) error {
+	nodes, err := service.Holders(ctx)
+	if errors.Is(err, client.ErrNoLeader) {
+		return cmdutil.NotReady(err)
+	}
+	for i := 0; err == nil && i < len(nodes); i++ {
+		if err = demand(nodes[i]); err != nil {
+			err = fmt.Errorf("%w: node %s: %w", client.ErrEvidence,
+				cmdutil.Short(nodes[i].NodeID), err)
+		}
+	}
+	if errors.Is(err, client.ErrEvidence) {
+		return cmdutil.Refused(fmt.Errorf("the share was not submitted, since other code than the pinned one could read it: %w: have the operator recover again, with nodes that all run the pinned code", err))
+	}
+	return err
+}
+
+// explain turns the refusals of a service into advice for a member.
+func explain(err error) error {
+	var s *client.ServiceError
+	if !errors.As(err, &s) {
+		return err
+	}
+	switch {
+	case s.Status == http.StatusInternalServerError &&
+		strings.Contains(s.Message, "Failed to initiate private recovery"):
+		return cmdutil.Refused(fmt.Errorf("%w The shares submitted so far do not open the ledger, and the service dropped them all: every member must check the share with --dry-run and submit it again", err))
+	case s.Code == "NodeAlreadyRecovering":
+		return cmdutil.NotReady(fmt.Errorf("%w It has enough shares, and opens when it has read its private ledger: this one is not needed", err))
+	}
+	return err
+}
+
+func settle(ctx context.Context, f *shareFlags, service *client.Client,
+	s *client.Submission) error {
+	ctx, cancel := context.WithTimeout(ctx, f.timeout)
+	defer cancel()
+	err := service.WaitCommitted(ctx, s.TxID)
+	if err == nil || errors.Is(err, client.ErrInvalid) {
+		return err
+	}
+	return cmdutil.NotReady(fmt.Errorf("the share was taken as transaction %s, which may not be committed yet: %w; submitting it again does no harm", s.TxID, err))
+}
+
+func (r *shareReport) write(w io.Writer) {
+	who := cmdutil.Short(r.MemberID)
+	if r.DryRun {
+		fmt.Fprintf(w, "the recovery key opens the %s of member %s; nothing was submitted\n",
+			r.Kind, who)
+		if r.Checked {
+			fmt.Fprintln(w,
+				"  it is right: it fits the commitments on the ledger, which are the same for all members")
+		}
+		fmt.Fprintf(w, "  the service is %s; its recovery takes %d shares\n", r.Status, r.Threshold)
+		return
+	}
+	committed := "not committed yet"
+	if r.Committed {
+		committed = "committed"
+	}
+	fmt.Fprintf(w, "the %s of member %s was taken (transaction %s, %s)\n", r.Kind,
+		who, r.TxID, committed)
+	switch {
+	case r.Missing > 0:
+		fmt.Fprintf(w, "  %d of %d shares are here: %d more needed\n", r.Submitted,
+			r.Threshold, r.Missing)
+	default:
+		fmt.Fprintln(w,
+			"  no more shares are needed: the service reads its private ledger and then opens")
+	}
+}

@@ -1,0 +1,176 @@
+// watch.go has what a follower does for its organisation: the flags of its memory and alerts, and
+// the commands that tell how it is doing and acknowledge what it found.
+
+package recovery
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger"
+	"concordat/ledger/base/escape"
+	"concordat/ledger/witness"
+	"concordat/node/client/credential"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/follow"
+	"concordat/node/tools/follow/alert"
+)
+
+type watchFlags struct {
+	by cmdutil.Signer
+	follow.WatchOptions
+}
+
+func (f *watchFlags) add(c *cobra.Command) {
+	f.by.Add(c)
+	c.Flags().StringArrayVar(&f.Exchanges, "roots", nil,
+		"shared folder in which followers exchange their roots, or the address of another one's root; may be repeated")
+	c.Flags().DurationVar(&f.Every, "remember-every", time.Second,
+		"time between two roots in the memory, each with a signature of the member, and between two exchanges")
+	c.Flags().DurationVar(&f.Patience, "alert-after", 30*time.Second,
+		"how long the service may have no primary, and the follower may lag")
+}
+
+// watchOptions checks the flags, and reads the member's files.
+func (a app) watchOptions(f *watchFlags,
+	files credential.Reader) (o follow.WatchOptions, err error) {
+	o = f.WatchOptions
+	o.Places = a.Places()
+	for _, place := range o.Exchanges {
+		u, err := url.Parse(place)
+		if strings.Contains(place, "://") &&
+			(err != nil || u.Host == "" || u.Scheme != "http" && u.Scheme != "https") {
+			return o, cmdutil.Usage("--roots: want a folder, or an address that begins with http:// or https://")
+		}
+	}
+	switch {
+	case o.Every <= 0 || o.Patience <= 0:
+		return o, cmdutil.Usage("--remember-every and --alert-after: want more than 0")
+	case f.by.MemberCert != "":
+		o.Member, err = f.by.Member(&cmdutil.Service{Credentials: files})
+	case !f.by.ByHand():
+		err = cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs")
+	}
+	return o, err
+}
+
+func (a app) statusCmd() *cobra.Command {
+	var age time.Duration
+	c := &cobra.Command{
+		Use:   "status DIR",
+		Short: "Say how a follower is doing, with an exit code for cron",
+		Long: "Prints how far the follower in DIR has come, what other followers' roots showed, and its alerts. It only reads.\n\n" +
+			"Exit code 4: a fork, a service that lacks verified transactions, or weaker evidence. Exit code 5: the follower lags, or\n" +
+			"does not run. Exit code 3: any other alert.",
+		Example: "  concordat follow status copy",
+		Args:    cmdutil.ExactArgs(1, "the follower's folder"),
+		RunE:    func(_ *cobra.Command, args []string) error { return a.status(args[0], age) },
+	}
+	c.Flags().DurationVar(&age, "max-age", follow.StatusAge,
+		"how long ago the follower may have run last; for one that cron starts with --once")
+	return c
+}
+
+func (a app) status(dir string, age time.Duration) error {
+	s, err := follow.MemoryIn(dir).Status()
+	if errors.Is(err, fs.ErrNotExist) {
+		return cmdutil.Behind(fmt.Errorf("no follower has run in %s: name the folder of its --to", dir))
+	}
+	if err != nil {
+		return err
+	}
+	if err := a.Print(s, func(w io.Writer) { writeStatus(w, s) }); err != nil {
+		return err
+	}
+	has := func(is func(alert.Kind) bool) bool {
+		return slices.ContainsFunc(s.Alerts, func(a alert.Alert) bool { return is(a.Kind) })
+	}
+	some := errors.New("the follower has " + count(uint64(len(s.Alerts)), "alert", "alerts"))
+	switch {
+	case has(alert.Kind.Grave):
+		return cmdutil.Refused(some)
+	case s.Stale(time.Now(), age):
+		return cmdutil.Behind(fmt.Errorf("the follower does not run: it last wrote at %s; start it again",
+			s.At.UTC().Format(time.RFC3339)))
+	case has(func(k alert.Kind) bool { return k == alert.Lag }):
+		return cmdutil.Behind(some)
+	case len(s.Alerts) > 0:
+		return cmdutil.NotReady(some)
+	}
+	return nil
+}
+
+func (a app) acknowledgeCmd() *cobra.Command {
+	return &cobra.Command{
+		Use:   "acknowledge DIR TRANSACTION_ID",
+		Short: "End the alert about discrepancies that you have looked at",
+		Long: "Records in DIR/memory that your organisation knows of all that the service did without the members' decision, up to\n" +
+			"the transaction that the alert names. The alert ends at the follower's next step, and begins again with the next\n" +
+			"discrepancy. The ledger and the feed keep them all.",
+		Example: "  concordat follow acknowledge copy 2.4711",
+		Args:    cmdutil.ExactArgs(2, "the follower's folder and the transaction that its alert names"),
+		RunE: func(_ *cobra.Command, args []string) error {
+			return a.acknowledge(args[0], args[1])
+		},
+	}
+}
+
+func (a app) acknowledge(dir, transaction string) error {
+	id, err := ledger.ParseTxID(transaction)
+	if err != nil {
+		return cmdutil.Usage("%q: %w", transaction, err)
+	}
+	found, err := follow.MemoryIn(dir).Acknowledge(id)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("no follower has run in %s: name the folder of its --to", dir)
+	}
+	if err != nil {
+		return err
+	}
+	return a.Print(found, func(w io.Writer) {
+		fmt.Fprintf(w, "acknowledged %s, up to %s: the alert ends at the follower's next step\n",
+			count(uint64(found.Count), "discrepancy", "discrepancies"), id)
+	})
+}
+
+func writeStatus(w io.Writer, s *follow.Status) {
+	line := func(format string, args ...any) {
+		fmt.Fprintln(w, escape.Line(fmt.Sprintf(format, args...)))
+	}
+	line("verified up to %s, remembered up to %s, %s to go", or(s.Verified, "nothing"),
+		or(s.Remembered, "nothing"), count(s.Lag, "transaction", "transactions"))
+	if s.Recorded > 0 {
+		line("your root of %d is recorded on the ledger", s.Recorded)
+	}
+	for _, source := range s.Sources {
+		line("source %s: %s", source.Name, or(source.Fault, "committed "+or(source.Commit, "nothing")))
+	}
+	for _, p := range s.Peers {
+		line("%s", peerLine(p))
+	}
+	for _, a := range s.Alerts {
+		line("ALERT %s, since %s: %s", a.Kind, a.Since.Format(time.RFC3339), a.Text)
+	}
+	if d := s.Discrepancies; d != nil {
+		line("%s, the newest in %s", count(uint64(d.Count), "discrepancy", "discrepancies"), d.Last)
+	}
+	if len(s.Alerts) == 0 {
+		line("no alerts")
+	}
+}
+
+func peerLine(p *follow.Peer) string {
+	who := p.From
+	if p.Root != "" && p.Member != "" && p.Finding != witness.Stranger {
+		who = fmt.Sprintf("root %s of member %s", p.Root, cmdutil.Short(p.Member))
+	}
+	return fmt.Sprintf("%s: %s: %s", who, p.Finding, p.Text)
+}

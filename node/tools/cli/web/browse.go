@@ -1,0 +1,42 @@
+// Package web has the commands that serve pages for a browser on this machine.
+package web
+
+import (
+	"bufio"
+	"context"
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/webui"
+)
+
+// app is the call of the program that runs a command of this package.
+type app struct{ *cmdutil.App }
+
+// Console returns `concordat console`.
+func Console(of *cmdutil.App) *cobra.Command { return app{of}.consoleCmd() }
+
+// Explore returns `concordat explore`.
+func Explore(of *cmdutil.App) *cobra.Command { return app{of}.exploreCmd() }
+
+// serve serves pages until the person ends it. Each Enter prints a new address.
+func (a app) serve(ctx context.Context, s *webui.Server) error {
+	return a.serveWith(ctx, s, func(string) bool { return false })
+}
+
+// serveWith does the same, and shows each line first to answers, which reports whether it was meant
+// for them.
+func (a app) serveWith(ctx context.Context, s *webui.Server, answers func(line string) bool) error {
+	fmt.Fprintf(a.Out, "Open this address in a browser on this machine. It works once; Enter prints a new one, Ctrl-C ends.\n  %s\n",
+		s.Address())
+	go func() {
+		for lines := bufio.NewScanner(a.In); lines.Scan(); {
+			if !answers(lines.Text()) {
+				fmt.Fprintf(a.Out, "  %s\n", s.Address())
+			}
+		}
+	}()
+	return s.Serve(ctx)
+}

@@ -1,0 +1,104 @@
+package web
+
+import (
+	"context"
+	"fmt"
+	"os/signal"
+
+	"github.com/spf13/cobra"
+
+	"concordat/ledger/base/escape"
+	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/console"
+	"concordat/node/tools/webui"
+)
+
+// consoleFlags name the service, the member, and the port of the pages.
+type consoleFlags struct {
+	cmdutil.Service
+	by      cmdutil.Signer
+	memory  cmdutil.Memory
+	confirm bool
+	port    int
+}
+
+func (a app) consoleCmd() *cobra.Command {
+	var f consoleFlags
+	c := &cobra.Command{
+		Use:   "console",
+		Short: "Open pages in a browser, to govern a service and to look after its nodes",
+		Long: "Serves pages on this machine only, for one browser, until Ctrl-C. With a member's certificate and key they vote and propose;\n" +
+			"the key stays in this program, and the terminal shows what it signs. --signer names a program that signs with a key in a vault.\n" +
+			"With the certificate alone, the pages give each request as a file and take its signature. Without a certificate they only look.\n" +
+			"The printed address works once. Press Enter for a new one. From another machine, use `ssh -L`.",
+		Example: "  concordat console --member-cert alice_cert.pem --member-key alice_privk.pem\n" +
+			"  concordat console --member-cert alice_cert.pem --signer ./sign-in-vault --confirm\n  concordat console",
+		Args: cmdutil.ExactArgs(0, "no arguments"),
+		RunE: func(c *cobra.Command, _ []string) error { return a.console(c.Context(), &f) },
+	}
+	f.Add(c, a.Env)
+	f.AddExpired(c)
+	f.by.Add(c)
+	f.memory.Add(c, a.Env)
+	c.Flags().BoolVar(&f.confirm, "confirm", false, "ask in this terminal before anything is signed")
+	c.Flags().IntVar(&f.port, "port", 0, "port of the pages on 127.0.0.1; 0 takes a free one")
+	return c
+}
+
+func (a app) console(ctx context.Context, f *consoleFlags) error {
+	if f.by.MemberCert == "" && !f.by.ByHand() {
+		return cmdutil.Usage("--member-cert is missing: name the certificate of the member who signs, or leave out the key to look only")
+	}
+	say := func(text string) { fmt.Fprintln(a.Err, text) }
+	terminal := &questions{say: say}
+	c := &console.Console{Signing: terminal.tell}
+	if f.confirm {
+		c.Signing = terminal.ask
+	}
+	var err error
+	if c.Service, err = f.Connect(); err != nil {
+		return err
+	}
+	c.Service.LearnNodes(ctx)
+	if f.by.MemberCert != "" {
+		if c.Member, err = f.by.Member(&f.Service); err != nil {
+			return err
+		}
+	}
+	if c.Guard, err = f.memory.Guard(a.App, c.Service, ""); err != nil {
+		return err
+	}
+	if c.Guard != nil && c.Member != nil {
+		c.Guard.Member, c.Guard.MemberID = c.Member, c.Member.ID
+	}
+	c.Place = flagged("url", f.URL) + flagged("service-cert", f.Cert)
+	c.Signer = f.signer()
+	s, err := webui.Listen(webui.Options{
+		Port: f.port, Files: console.Files(), Calls: c.Calls(), Notice: say,
+		Attended: c.Member != nil,
+	})
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(ctx, cmdutil.EndSignals()...)
+	defer stop()
+	go c.Watch(ctx)
+	return a.serveWith(ctx, s, terminal.answer)
+}
+
+// signer returns the flags with which `concordat gov` signs as the pages do.
+func (f *consoleFlags) signer() string {
+	member := flagged("member-cert", f.by.MemberCert)
+	switch {
+	case f.by.MemberCert == "":
+		return ""
+	case f.by.MemberKey != "":
+		return member + flagged("member-key", f.by.MemberKey)
+	case f.by.Program != "":
+		return member + flagged("signer", f.by.Program)
+	}
+	return member + " --prepare member.request"
+}
+
+// flagged returns a flag as a shell reads it, to be copied from a page.
+func flagged(name, value string) string { return " --" + name + " " + escape.Word(value) }

@@ -1,0 +1,302 @@
+package recoveryplan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/keys"
+	"concordat/ledger/kv"
+	"concordat/ledger/receipt"
+	"concordat/node/cluster/membership"
+	"concordat/node/recovery/lineage"
+	"concordat/node/recovery/public"
+	"concordat/node/snapshots"
+)
+
+// Copy describes one copy of the ledger.
+type Copy struct {
+	Dir    string `json:"dir"`    // the folder that the operator named
+	Ledger string `json:"ledger"` // the folder with the chunks
+	// Usable is true if a recovery would begin. Otherwise Reason says why not. If a file is the
+	// reason, File and Offset name the place.
+	Usable bool   `json:"usable"`
+	Reason string `json:"reason,omitempty"`
+	File   string `json:"file,omitempty"`
+	Offset int64  `json:"offset,omitempty"`
+
+	Files int          `json:"files"`
+	Bytes int64        `json:"bytes"`
+	First ledger.Seqno `json:"first"`
+	Last  ledger.Seqno `json:"last"`
+	// Committed is the last seqno that is committed according to the names of the files.
+	Committed ledger.Seqno `json:"committed_files_to"`
+	// LastSigned is the last transaction that a recovery keeps. In a copy that is not usable, it is
+	// the last good signature. Root is the signed root there.
+	LastSigned ledger.TxID   `json:"-"`
+	Root       ledger.Digest `json:"-"`
+	// Dropped is the number of entries after LastSigned. Torn is the place of an entry that was cut
+	// off.
+	Dropped uint64 `json:"dropped"`
+	Torn    string `json:"torn,omitempty"`
+	// Unfinished has the files of a recovery that did not end. The next recovery sets them aside.
+	Unfinished []string `json:"unfinished,omitempty"`
+
+	Relation Relation `json:"relation"`
+	// Missing is how many more transactions the best copy has.
+	Missing    uint64      `json:"missing,omitempty"`
+	Divergence *Divergence `json:"divergence,omitempty"`
+	// Repair says which file to take from which other copy.
+	Repair string `json:"repair,omitempty"`
+
+	// NodeSigned is true if the last signature is by a node alone, and not by the service itself.
+	// OwnSigned is the last signature by the service, zero for none.
+	NodeSigned bool        `json:"signed_by_node_alone,omitempty"`
+	OwnSigned  ledger.TxID `json:"-"`
+
+	Service   *Service    `json:"service,omitempty"`
+	Shares    *Shares     `json:"shares,omitempty"`
+	Snapshots []*Snapshot `json:"snapshots"`
+	Models    []Model     `json:"models,omitempty"`
+
+	// Alone is true if there is no ledger. A recovery then goes on after the newest snapshot.
+	Alone bool `json:"snapshot_alone,omitempty"`
+
+	// Services are those of the ledger. Left is what the other files in its folder show.
+	Services lineage.Lineage   `json:"-"`
+	Left     lineage.Leftovers `json:"-"`
+
+	files *chunk.Dir
+}
+
+func survey(ctx context.Context, dir string, o *Options) (*Copy, error) {
+	c := &Copy{Dir: dir, Relation: Unknown, Snapshots: []*Snapshot{}}
+	var err error
+	if c.Ledger, err = ledgerIn(dir); err != nil {
+		return nil, err
+	}
+	if err := c.list(o.Archives); err != nil {
+		return nil, err
+	}
+	steps := []func(context.Context, *Options) error{c.check, c.findSnapshots}
+	if c.needsSnapshot() {
+		steps[0], steps[1] = steps[1], steps[0]
+	}
+	for _, step := range steps {
+		if err := step(ctx, o); err != nil {
+			return nil, err
+		}
+	}
+	return c, c.traceServices(ctx)
+}
+
+// traceServices finds the services in the files of a copy, as a node that recovers it does.
+func (c *Copy) traceServices(ctx context.Context) error {
+	c.Services = lineage.InLedger(c.files)
+	left, err := lineage.Beside(ctx, c.Ledger, c.files)
+	c.Left = *left
+	if s := c.Service; s != nil && (c.Usable || s.Recoveries >= c.Services.Newest().Generation) {
+		c.Left.Add(c.Services.Newest(), c.Ledger)
+		c.Services = c.Services.With(lineage.Service{Generation: s.Recoveries, Key: s.KeyID})
+	}
+	return err
+}
+
+// ledgerIn returns the folder with the chunks: dir itself, or its subfolder "ledger", as in a
+// node's folder. If there are no chunks, a folder with a snapshot is enough.
+func ledgerIn(dir string) (string, error) {
+	for _, d := range []string{dir, filepath.Join(dir, "ledger")} {
+		names, err := os.ReadDir(d)
+		if err != nil && (d == dir || !errors.Is(err, os.ErrNotExist)) {
+			return "", err
+		}
+		for _, e := range names {
+			if _, ok := chunk.ParseName(e.Name()); ok {
+				return filepath.Clean(d), nil
+			}
+		}
+	}
+	if list, err := snapshots.Find([]string{dir, filepath.Join(dir, "snapshots")}, 0); err == nil &&
+		len(list) > 0 {
+		return filepath.Clean(dir), nil
+	}
+	return "", fmt.Errorf("%s holds no ledger files: name a folder with files ledger_…, or a node's folder", dir)
+}
+
+// list reads the names and sizes of the files.
+func (c *Copy) list(archives []string) (err error) {
+	if c.files, err = chunk.OpenDir(append([]string{c.Ledger}, archives...)...); err != nil {
+		return err
+	}
+	for _, i := range c.files.Chunks() {
+		c.Files++
+		c.Bytes += i.Size
+		if i.Committed {
+			c.Committed = i.Last
+		}
+	}
+	c.First, c.Last, c.Alone = c.files.First(), c.files.Last(), c.files.Empty()
+	names, err := os.ReadDir(c.Ledger)
+	for _, e := range names {
+		if n, ok := chunk.ParseName(e.Name()); ok && n.Recovery && !n.Ignored {
+			c.Unfinished = append(c.Unfinished, e.Name())
+		}
+	}
+	return err
+}
+
+// check reads the copy with the code of a real recovery.
+func (c *Copy) check(ctx context.Context, o *Options) error {
+	state := kv.NewMemory()
+	defer state.Close()
+	conf := public.Config{
+		Dir: c.Ledger, Archives: o.Archives, State: framework{state, c}, Service: o.Service,
+		Log: o.Log, Now: o.Now,
+		ServiceCert: func() string { return certIn(state) },
+		Verifier:    verifier{state, o, c},
+	}
+	if c.needsSnapshot() {
+		s := c.newestSnapshot()
+		if s != nil && c.Alone {
+			return c.goOnAlone(s, state, o)
+		}
+		if s != nil {
+			conf.Start, conf.Witness = s.loaded.Origin, s.loaded.Snapshot.Witness(s.loaded.Name)
+			if err := s.fill(state); err != nil {
+				return err
+			}
+		}
+	}
+	if o.Progress != nil {
+		conf.OnProgress = func(done, target ledger.Seqno) { o.Progress(c.Ledger, done, target) }
+	}
+	res, err := public.Check(ctx, conf)
+	if err != nil && !errors.Is(err, public.ErrUnusable) {
+		return err
+	}
+	c.Usable = err == nil
+	c.blame(err)
+	if res == nil || res.Origin.Last.IsZero() {
+		return nil
+	}
+	c.LastSigned, c.Root, c.Dropped = res.Origin.Last, res.Root, res.Dropped.Entries
+	if t := res.Dropped.Torn; t != nil && c.Usable {
+		c.Torn = fmt.Sprintf("%s, offset %d", t.File, t.Offset)
+	}
+	if err := c.describe(state, o); err != nil {
+		return err
+	}
+	if c.Foreign() && c.File == "" {
+		c.Reason = "it is of another service than the certificate given"
+	}
+	return nil
+}
+
+// goOnAlone describes the snapshot after which a recovery without a ledger goes on.
+func (c *Copy) goOnAlone(s *Snapshot, state *kv.Store, o *Options) error {
+	if err := s.fill(state); err != nil {
+		return err
+	}
+	begin := &s.loaded.Origin
+	c.Usable, c.LastSigned, c.Root = true, begin.Last, begin.Peaks.Root()
+	return c.describe(state, o)
+}
+
+// Foreign reports whether the copy is the ledger of another service than the operator named.
+func (c *Copy) Foreign() bool { return !c.Usable && c.Service != nil && c.Service.Other }
+
+// blame sets the reason why a copy is not usable, without the words that begin all such errors.
+func (c *Copy) blame(err error) {
+	if err == nil {
+		return
+	}
+	c.Reason = strings.TrimPrefix(err.Error(), public.ErrUnusable.Error()+": ")
+	if at, ok := errors.AsType[*chunk.Error](err); ok {
+		c.File, c.Offset = at.File, at.Offset
+	}
+}
+
+// needsSnapshot reports whether the copy lacks the first transactions.
+func (c *Copy) needsSnapshot() bool { return c.First > 1 || c.Alone }
+
+// holds reports whether a transaction is in the signed part of the copy.
+func (c *Copy) holds(id ledger.TxID) bool {
+	if id.Seqno > c.LastSigned.Seqno {
+		return false
+	}
+	raw, err := c.files.ReadEntry(id.Seqno)
+	if err != nil {
+		return id.Seqno < c.First || c.Alone // it may be in an archive elsewhere
+	}
+	e, err := ledger.ParseEntry(raw)
+	return err == nil && e.ID() == id
+}
+
+// framework is a state that keeps only the tables that a survey reads, so that the tables of an
+// application need no memory.
+type framework struct {
+	*kv.Store
+	copy *Copy
+}
+
+var kept = map[string]bool{
+	tables.ServiceInfoTable: true, tables.ServiceConfigTable: true, tables.MembersInfo: true,
+	tables.MembersEncryption: true, tables.ModelsTable: true,
+	tables.MembersCerts: true, tables.RecoverySharesTable: true,
+}
+
+// Apply implements recovery.State.
+func (f framework) Apply(id ledger.TxID, ws ledger.WriteSet) {
+	var few ledger.WriteSet
+	if _, ok := ws.Single(receipt.COSESignaturesTable); ok {
+		f.copy.OwnSigned = id
+	}
+	if _, ok := ws.Map(tables.PreviousServiceIdentityTable); ok {
+		f.copy.OwnSigned = ledger.TxID{} // a new service begins here
+	}
+	for _, m := range ws {
+		if kept[m.Name] {
+			few = append(few, m)
+		}
+	}
+	f.Store.Apply(id, few)
+}
+
+// certIn returns the service's certificate in a state.
+func certIn(state *kv.Store) string {
+	tx := state.Begin()
+	defer tx.Release()
+	s, _, err := tables.Service.Get(tx)
+	if err != nil {
+		return ""
+	}
+	return s.Cert
+}
+
+// verifier checks the last signature with the certificate that the operator named, or else with the
+// one in the ledger.
+type verifier struct {
+	state *kv.Store
+	o     *Options
+	copy  *Copy
+}
+
+// VerifyPast implements recovery.Verifier.
+func (v verifier) VerifyPast(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+	cert := v.o.Service
+	if cert == nil {
+		var err error
+		if cert, err = keys.ParseCertPEM([]byte(certIn(v.state))); err != nil {
+			return err
+		}
+	}
+	_, own := writes.Single(receipt.COSESignaturesTable) // as the verifier below reads it
+	v.copy.NodeSigned = !own
+	return (&membership.Signatures{Service: cert}).VerifyPast(id, root, writes)
+}

@@ -1,0 +1,264 @@
+package recoveryplan
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/chunk"
+	"concordat/node/client"
+)
+
+const (
+	poll = 50 * time.Millisecond
+	// stopLimit is how long a node may take to end.
+	stopLimit = 30 * time.Second
+	// validDays is the validity of the certificates, which only the rehearsal uses.
+	validDays = 2
+	rpc       = "rehearsal"
+)
+
+// node is the process that recovers the copy.
+type node struct {
+	dir    string
+	cmd    *exec.Cmd
+	exited chan struct{} // closed when the process has ended
+	*client.Client
+}
+
+// public starts a node with the copy, and waits until a new service goes on after it.
+func (r *run) public(ctx context.Context) (string, bool, error) {
+	if err := r.configure(); err != nil {
+		return "", false, err
+	}
+	n, err := start(r.Binary, r.Sandbox)
+	if err != nil {
+		return "", false, err
+	}
+	r.node = n
+	if err := n.until(ctx, n.connect); err != nil {
+		return "", false, err
+	}
+	if err := n.until(ctx, r.reaches("PartOfPublicNetwork")); err != nil {
+		return "", false, err
+	}
+	first := ledger.TxID{
+		View: r.report.Copy.LastSigned.View + 2, Seqno: r.report.Copy.LastSigned.Seqno + 1,
+	}
+	if err := n.WaitCommitted(ctx, first); err != nil {
+		return "", false, err
+	}
+	return fmt.Sprintf("a node read the public ledger, and a service with a new identity continues after it with %s", first), false, nil
+}
+
+// configure writes the node's configuration, and copies the files that the node will change.
+func (r *run) configure() error {
+	c := r.report.Copy
+	from, err := filepath.Abs(c.Ledger)
+	if err != nil {
+		return err
+	}
+	own := filepath.Join(r.Sandbox, "ledger")
+	if err := os.Mkdir(own, 0o700); err != nil {
+		return err
+	}
+	if err := copyOpen(from, own); err != nil {
+		return err
+	}
+	archives := []string{from}
+	for _, dir := range r.Survey.Archives {
+		if dir, err = filepath.Abs(dir); err != nil {
+			return err
+		}
+		archives = append(archives, dir)
+	}
+	snapshots := map[string]any{"directory": "snapshots"}
+	for _, s := range c.Snapshots {
+		if s.Usable {
+			if snapshots["read_only_directory"],
+				err = filepath.Abs(filepath.Dir(s.Path)); err != nil {
+				return err
+			}
+			break
+		}
+	}
+	if err := os.WriteFile(filepath.Join(r.Sandbox, "previous.pem"), []byte(c.Service.Certificate),
+		0o600); err != nil {
+		return err
+	}
+	text, err := json.MarshalIndent(map[string]any{
+		"network": map[string]any{
+			"node_to_node_interface": map[string]any{"bind_address": "127.0.0.1:0"},
+			"rpc_interfaces": map[string]any{rpc: map[string]any{
+				"bind_address": "127.0.0.1:0",
+				// for the list of the files of models
+				"enabled_operator_features": []string{"LedgerChunkRead"},
+			}},
+		},
+		"command": map[string]any{"type": "Recover", "recover": map[string]any{
+			"previous_service_identity_file":            "previous.pem",
+			"initial_service_certificate_validity_days": validDays,
+		}},
+		"node_certificate": map[string]any{"initial_validity_days": validDays},
+		"ledger": map[string]any{
+			"directory": "ledger", "read_only_directories": archives,
+		},
+		"snapshots": snapshots,
+		// Only a virtual node may read the copy where it is, outside its own folder.
+		"attestation": map[string]any{"platform": "Virtual"},
+		"output_files": map[string]any{
+			"pid_file": "node.pid", "rpc_addresses_file": "rpc_addresses.json",
+		},
+		"jwt": map[string]any{"key_refresh_interval": "1000h"}, // asks no token issuer
+	}, "", "  ")
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(filepath.Join(r.Sandbox, "config.json"), text, 0o600)
+}
+
+// copyOpen copies the files that are not committed, because a recovery cuts and renames them.
+func copyOpen(from, to string) error {
+	list, err := os.ReadDir(from)
+	if err != nil {
+		return err
+	}
+	for _, e := range list {
+		if n, ok := chunk.ParseName(e.Name()); !ok || n.Committed && !n.Recovery {
+			continue
+		}
+		in, err := os.Open(filepath.Join(from, e.Name()))
+		if err != nil {
+			return err
+		}
+		out, err := os.OpenFile(filepath.Join(to, e.Name()),
+			os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
+		if err == nil {
+			_, err = io.Copy(out, in)
+			err = errors.Join(err, out.Close())
+		}
+		if err := errors.Join(err, in.Close()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func start(binary, dir string) (*node, error) {
+	log, err := os.Create(filepath.Join(dir, "node.log"))
+	if err != nil {
+		return nil, err
+	}
+	defer log.Close() // the process has its own handle
+	n := &node{
+		dir: dir, exited: make(chan struct{}),
+		cmd: exec.Command(binary, "node", "--config", "config.json"),
+	}
+	n.cmd.Dir, n.cmd.Stdout, n.cmd.Stderr = dir, log, log
+	// Such variables would override the configuration file. They may name the folders of a node
+	// that runs on this machine.
+	n.cmd.Env = slices.DeleteFunc(os.Environ(), func(v string) bool {
+		return strings.HasPrefix(v, "CONCORDAT_")
+	})
+	// With a process group of its own, the node gets no interrupt from the terminal. The rehearsal
+	// gets it, and ends the node.
+	n.cmd.SysProcAttr = ownGroup()
+	if err := n.cmd.Start(); err != nil {
+		return nil, fmt.Errorf("starting the node: %w", err)
+	}
+	go func() { // ends with the process
+		_ = n.cmd.Wait()
+		close(n.exited)
+	}()
+	return n, nil
+}
+
+func (n *node) stop() error {
+	if n.Client != nil {
+		n.Close()
+	}
+	_ = n.cmd.Process.Signal(syscall.SIGTERM)
+	select {
+	case <-n.exited:
+		return nil
+	case <-time.After(stopLimit):
+		_ = n.cmd.Process.Kill()
+		<-n.exited
+		return errors.New("the node did not stop in time and was killed")
+	}
+}
+
+// until calls done again and again until it returns true. It returns an error if the node ends.
+func (n *node) until(ctx context.Context, done func(context.Context) (bool, error)) error {
+	for {
+		ok, err := done(ctx)
+		if ok || err != nil {
+			return err
+		}
+		select {
+		case <-n.exited:
+			return fmt.Errorf("the node ended: %s", n.lastWords())
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(poll):
+		}
+	}
+}
+
+// lastWords returns the last line of the node's log, which usually names the error.
+func (n *node) lastWords() string {
+	line, err := textfile.LastLine(filepath.Join(n.dir, "node.log"))
+	if err != nil {
+		return err.Error()
+	}
+	return strings.TrimPrefix(line, "concordat: ")
+}
+
+// connect makes the client from the files that the node writes when it starts. It returns false
+// while they are missing.
+func (n *node) connect(context.Context) (bool, error) {
+	text, err := textfile.File(filepath.Join(n.dir, "rpc_addresses.json"), textfile.MaxText)
+	if err != nil {
+		return false, nil
+	}
+	var addresses map[string]string
+	if json.Unmarshal(text, &addresses) != nil {
+		return false, nil // it is being written
+	}
+	cert, err := textfile.File(filepath.Join(n.dir, "service_cert.pem"), textfile.MaxText)
+	if err != nil {
+		return false, err
+	}
+	n.Client, err = client.New(client.Options{URL: "https://" + addresses[rpc], ServiceCert: cert})
+	return err == nil, err
+}
+
+// reaches returns a function that reports whether the node is in a state. It also reports the
+// node's progress.
+func (r *run) reaches(state string) func(context.Context) (bool, error) {
+	return func(ctx context.Context) (bool, error) {
+		var now struct {
+			State  string       `json:"state"`
+			Done   ledger.Seqno `json:"last_recovered_seqno"`
+			Target ledger.Seqno `json:"recovery_target_seqno"`
+		}
+		if err := r.node.GetJSON(ctx, "/node/state", &now); err != nil {
+			return false, nil // it does not serve yet
+		}
+		if r.OnProgress != nil && now.Target > 0 {
+			r.OnProgress(now.State, now.Done, now.Target)
+		}
+		return now.State == state, nil
+	}
+}

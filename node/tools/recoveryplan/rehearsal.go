@@ -1,0 +1,203 @@
+// rehearsal.go tries a whole recovery on a copy of a ledger, before a real one is needed. A
+// real node recovers the service from the files, in its own folder and on loopback. Members who
+// take part with their keys vote and submit their recovery shares. Each step is timed. Steps for
+// which members are missing are left out, and the report says so.
+//
+// Nothing can take the place of the members. A recovered service accepts only the members in its
+// ledger, and only their shares open the private state. If there was a way around that for
+// rehearsals, an attacker could use it, too.
+//
+// The copy is read in place and never changed. Only the files that were still open are copied,
+// because a recovery changes them.
+
+package recoveryplan
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"time"
+
+	"concordat/ledger"
+)
+
+// ErrFailed is returned if a real recovery with this copy, or with a member's keys, would fail. The
+// report names the failed step.
+var ErrFailed = errors.New("the rehearsal failed")
+
+// Options says what to rehearse, and with which members.
+type Rehearsal struct {
+	// Dir is the folder of the copy. Survey has the options for its survey.
+	Dir    string
+	Survey Options
+	// Members are the members who take part.
+	Members []*Member
+	// Binary is the path of the program that runs the node.
+	Binary string
+	// Sandbox is an empty folder with enough free space for the node's files.
+	Sandbox string
+	// OnStep is called after each step, and OnProgress now and then with the node's progress.
+	OnStep     func(Step)
+	OnProgress func(what string, done, target ledger.Seqno)
+}
+
+// Outcome is the result of a step.
+type Outcome string
+
+// The outcomes.
+const (
+	Proven       Outcome = "proven"
+	Failed       Outcome = "failed"
+	NotRehearsed Outcome = "not rehearsed"
+)
+
+// Step is one part of a recovery.
+type Step struct {
+	Name    string  `json:"name"`
+	Outcome Outcome `json:"outcome"`
+	Text    string  `json:"text"`
+	Seconds float64 `json:"seconds"`
+}
+
+// Report is the result of a rehearsal.
+type Report struct {
+	Copy  *Copy
+	Steps []Step
+	// Untouched is true if names, sizes and times of the copy's files did not change.
+	Untouched bool
+}
+
+// Complete reports whether all steps were rehearsed and succeeded.
+func (r *Report) Complete() bool {
+	for _, s := range r.Steps {
+		if s.Outcome != Proven {
+			return false
+		}
+	}
+	return true
+}
+
+// run is a rehearsal under way.
+type run struct {
+	*Rehearsal
+	report *Report
+	before string // names, sizes and times of the copy's files at the start
+	node   *node
+}
+
+// step is one step of a rehearsal. If it returns left, it was not fully rehearsed, and text says
+// why. Then all later steps are left out, too.
+type step struct {
+	name string
+	do   func(*run, context.Context) (text string, left bool, err error)
+}
+
+// modelStep is only for services with models.
+const modelStep = "models"
+
+var steps = []step{
+	{"files", (*run).files},
+	{"public recovery", (*run).public},
+	{"members' votes", (*run).votes},
+	{"recovery shares", (*run).shares},
+	{"private recovery", (*run).private},
+	{modelStep, (*run).models},
+}
+
+// Run does a rehearsal. With an error, it returns the report of the steps up to there, too.
+func Run(ctx context.Context, o Rehearsal) (*Report, error) {
+	r := &run{Rehearsal: &o, report: &Report{}}
+	err := r.all(ctx)
+	if r.node != nil {
+		err = errors.Join(err, r.node.stop())
+	}
+	if r.report.Copy == nil {
+		return r.report, err
+	}
+	after, lieErr := lie(r.report.Copy.Ledger)
+	r.report.Untouched = lieErr == nil && after == r.before
+	if err == nil && !r.report.Untouched {
+		err = fmt.Errorf("%w: files in %s changed meanwhile: rehearse with a copy that nobody writes to", ErrFailed, r.report.Copy.Ledger)
+	}
+	return r.report, errors.Join(err, lieErr)
+}
+
+func (r *run) all(ctx context.Context) error {
+	why := ""
+	for _, s := range steps {
+		if s.name == modelStep && len(r.report.Copy.Models) == 0 {
+			continue
+		}
+		if why != "" {
+			r.end(Step{Name: s.name, Outcome: NotRehearsed, Text: why})
+			continue
+		}
+		began := time.Now()
+		text, left, err := s.do(r, ctx)
+		took := Step{
+			Name: s.name, Outcome: Proven, Text: text, Seconds: time.Since(began).Seconds(),
+		}
+		switch {
+		case ctx.Err() != nil:
+			return ctx.Err()
+		case r.report.Copy == nil: // the folder cannot be read, or has no copy
+			return err
+		case err != nil:
+			took.Outcome, took.Text = Failed, err.Error()
+			r.end(took)
+			return fmt.Errorf("%w at the %s: %w", ErrFailed, s.name, err)
+		case left:
+			took.Outcome, why = NotRehearsed, "it comes after what was left out"
+		}
+		r.end(took)
+	}
+	return nil
+}
+
+func (r *run) end(s Step) {
+	r.report.Steps = append(r.report.Steps, s)
+	if r.OnStep != nil {
+		r.OnStep(s)
+	}
+}
+
+// files reads the copy as `recover plan` does.
+func (r *run) files(ctx context.Context) (string, bool, error) {
+	p, err := Survey(ctx, []string{r.Dir}, r.Survey)
+	if err != nil {
+		return "", false, err
+	}
+	c := p.Copies[0]
+	if r.before, err = lie(c.Ledger); err != nil {
+		return "", false, err
+	}
+	r.report.Copy = c
+	switch {
+	case !c.Usable:
+		return "", false, errors.New(c.Reason)
+	case !p.Safe:
+		return "", false, errors.New(p.Warnings[0])
+	case c.Service == nil:
+		return "", false, errors.New("the ledger names no service")
+	}
+	return fmt.Sprintf("%d files are whole, and signed up to %s", c.Files, c.LastSigned), false, nil
+}
+
+// lie lists names, sizes and times of the files in a folder.
+func lie(dir string) (string, error) {
+	var text strings.Builder
+	err := filepath.WalkDir(dir, func(path string, e os.DirEntry, err error) error {
+		if err != nil || e.IsDir() {
+			return err
+		}
+		i, err := e.Info()
+		if err == nil {
+			fmt.Fprintf(&text, "%s %d %s\n", path, i.Size(), i.ModTime())
+		}
+		return err
+	})
+	return text.String(), err
+}

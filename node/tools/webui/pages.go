@@ -1,0 +1,161 @@
+// Package webui serves web pages to the one person who started the program: on loopback only, and
+// only to a browser that has the code from the terminal. What a page may make the program do is a
+// table of calls. The pages themselves are plain files.
+package webui
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+)
+
+// Call answers a page. It gets JSON and returns what is sent as JSON.
+type Call func(ctx context.Context, args json.RawMessage) (any, error)
+
+// Options describe what is served.
+type Options struct {
+	// Port is that on 127.0.0.1; 0 takes a free one. There is no way to serve other machines.
+	Port int
+	// Files are the application's own pages; those of this package are in the folder shared.
+	Files fs.FS
+	Calls map[string]Call
+	// Notice tells the person at the terminal what happened; it may be nil.
+	Notice func(text string)
+	// Attended ends the access of a page that only asks by itself, while its person is away. Pages
+	// that sign need this; those that people only watch do not.
+	Attended bool
+}
+
+// Limits of a request.
+const (
+	maxBody     = 64 << 20 // an application with its modules
+	maxEntrance = 1 << 10  // of a request without a key
+	headTimeout = 10 * time.Second
+	// idleLimit ends the access of a page that was left open.
+	idleLimit = 30 * time.Minute
+)
+
+// aloneHeader marks a call before which the person did nothing since the last one.
+const aloneHeader = "X-Alone"
+
+// Server serves the pages. It is safe for concurrent use.
+type Server struct {
+	Options
+	listener net.Listener
+	entry    *entry
+}
+
+// Listen opens the port. Serve answers at it.
+func Listen(o Options) (*Server, error) {
+	l, err := net.Listen("tcp", net.JoinHostPort("127.0.0.1", strconv.Itoa(o.Port)))
+	if err != nil {
+		return nil, fmt.Errorf("the pages have no port: %w. Name another one", err)
+	}
+	return &Server{Options: o, listener: l, entry: newEntry()}, nil
+}
+
+// Address returns an address with a new code. It opens the pages once, for one browser.
+func (s *Server) Address() string {
+	return fmt.Sprintf("http://%s/#enter=%s", s.listener.Addr(), s.entry.code())
+}
+
+// Serve answers until the context ends.
+func (s *Server) Serve(ctx context.Context) error {
+	server := &http.Server{
+		Handler: s.handler(), ReadHeaderTimeout: headTimeout,
+		BaseContext: func(net.Listener) context.Context { return ctx },
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	if err := server.Serve(s.listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}
+
+func (s *Server) handler() http.Handler {
+	mux := http.NewServeMux()
+	// without a cache, since another version of the program has other pages
+	mux.Handle("GET /shared/", http.FileServerFS(Shared()))
+	mux.Handle("GET /", http.FileServerFS(s.Files))
+	mux.HandleFunc("POST /api/enter", s.enter)
+	mux.HandleFunc("POST /api/{call}", s.call)
+	return Guard(mux)
+}
+
+// enter gives the key for all calls to a page that has the code.
+func (s *Server) enter(w http.ResponseWriter, r *http.Request) {
+	var asked struct{ Code string }
+	if !read(w, r, maxEntrance, &asked) {
+		return
+	}
+	key, err := s.entry.exchange(asked.Code)
+	if errors.Is(err, errUsedCode) { // other users of the machine can send any other code
+		s.notify("A page was refused: " + err.Error())
+	}
+	if err != nil {
+		refuse(w, http.StatusForbidden, err)
+		return
+	}
+	reply(w, map[string]string{"key": key})
+}
+
+func (s *Server) notify(text string) {
+	if s.Notice != nil {
+		s.Notice(text)
+	}
+}
+
+func (s *Server) call(w http.ResponseWriter, r *http.Request) {
+	key, _ := strings.CutPrefix(r.Header.Get("Authorization"), "Bearer ")
+	use := !s.Attended || r.Header.Get(aloneHeader) == ""
+	if err := s.entry.check(key, use); err != nil {
+		refuse(w, http.StatusUnauthorized, err)
+		return
+	}
+	call := s.Calls[r.PathValue("call")]
+	if call == nil {
+		refuse(w, http.StatusNotFound, fmt.Errorf("there is no call %q", r.PathValue("call")))
+		return
+	}
+	var args json.RawMessage
+	if !read(w, r, maxBody, &args) {
+		return
+	}
+	answer, err := call(r.Context(), args)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, err)
+		return
+	}
+	reply(w, answer)
+}
+
+// read reads the JSON of a request, or refuses it.
+func read(w http.ResponseWriter, r *http.Request, limit int64, v any) bool {
+	text, err := io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
+	if err == nil && len(text) > 0 {
+		err = json.Unmarshal(text, v)
+	}
+	if err != nil {
+		refuse(w, http.StatusBadRequest, fmt.Errorf("the request cannot be read: %w", err))
+	}
+	return err == nil
+}
+
+func refuse(w http.ResponseWriter, status int, err error) {
+	w.Header().Set("Content-Type", "application/json")
+	w.WriteHeader(status)
+	_ = json.NewEncoder(w).Encode(map[string]string{"error": err.Error()})
+}
+
+func reply(w http.ResponseWriter, v any) {
+	w.Header().Set("Content-Type", "application/json")
+	_ = json.NewEncoder(w).Encode(v)
+}

@@ -1,0 +1,208 @@
+// Package transfer fetches the ledger of a service for a node that joins it.
+//
+// A Joiner asks to join. While members vote on the node, it already fetches the ledger (packages
+// catchup and snapshots). Once the node is trusted, it brings state and files to the end of the
+// ledger. Later it completes the files from before the snapshot (Backfill). Others asks the other
+// nodes. The packages below check what they send, at the latest when it is used.
+//
+// Goroutines: those of Joiner.Join and of questions to several nodes, which end with the call.
+package transfer
+
+import (
+	"context"
+	"crypto/x509"
+	"log/slog"
+	"sync"
+	"time"
+
+	"concordat/governance"
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/ledger/prefix"
+	"concordat/ledger/snapshot"
+	"concordat/node/cluster/join"
+	"concordat/node/cluster/membership"
+	"concordat/node/cluster/peer"
+	"concordat/node/snapshots"
+	"concordat/node/transfer/catchup"
+)
+
+// Config has what a Joiner needs.
+type Config struct {
+	// Ask says which node to ask. The Joiner sets its fields Request and Roots.
+	Ask join.Config
+	// Request returns the request to join. It names the seqno where the node starts; with nil, the
+	// service chooses it.
+	Request func(startup *ledger.Seqno) ([]byte, error)
+	// Waits is called when the node at target answers that members must trust this one first. It
+	// must return when its context ends.
+	Waits func(ctx context.Context, c join.Config, target string)
+
+	NodeID  string
+	Service func() *x509.Certificate // a certificate of the service
+	Cluster Cluster
+
+	Dir      string   // the ledger directory
+	Archives []string // read-only ones
+	NoSync   bool
+	Room     func(dir string, bytes int64) bool // as that of Backfill
+	// Snapshots says where snapshots are, and how to fetch them. Fetch allows that.
+	Snapshots snapshots.Chooser
+	Fetch     bool
+
+	State  *kv.Store
+	Rekeys *governance.Rekeys
+	// Loaded is called when a snapshot has filled the state, which calls no hooks. Sealed is that
+	// snapshot if its private part cannot be opened yet, else nil.
+	Loaded func(sealed *snapshots.Loaded)
+
+	Log *slog.Logger
+	Now func() time.Time
+}
+
+// Joiner joins a service, and fetches its ledger.
+type Joiner struct {
+	Config
+	others Others
+	began  prefix.Origin
+}
+
+// NewJoiner returns a Joiner that has not asked any node yet.
+func NewJoiner(c Config) *Joiner {
+	return &Joiner{Config: c, others: Others{Cluster: c.Cluster, Self: c.NodeID}}
+}
+
+// Join asks to join until the service accepts this node. While members vote on it, the node fetches
+// the ledger and reports its progress.
+func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
+	c, err := j.question(ctx)
+	if err != nil {
+		return nil, err
+	}
+	waiting, stop := context.WithCancel(ctx)
+	var running sync.WaitGroup
+	var once sync.Once
+	j.others.ask = c
+	c.Pending = func(target string) {
+		once.Do(func() {
+			j.others.targets = []string{target, c.Target}
+			running.Go(func() { j.prefetch(waiting) })
+			running.Go(func() { j.Waits(waiting, j.others.ask, target) })
+		})
+	}
+	answer, err := join.Run(ctx, c)
+	stop()
+	running.Wait()
+	return answer, err
+}
+
+// question returns the whole request. A node that fetches a snapshot leaves the seqno where it
+// starts open, because it will start from a snapshot of the other nodes.
+func (j *Joiner) question(ctx context.Context) (c join.Config, err error) {
+	var startup *ledger.Seqno
+	if !j.Fetch {
+		startup = new(ledger.Seqno)
+		if choice := j.chooser().Choose(ctx, ^ledger.Seqno(0)); choice != nil {
+			*startup = choice.Name.Seqno
+		}
+	}
+	c = j.Ask
+	c.Roots = join.Roots(ctx, c, j.Service(), j.Now())
+	c.Request, err = j.Request(startup)
+	return c, err
+}
+
+func (j *Joiner) prefetch(ctx context.Context) {
+	p := &catchup.Prefetch{
+		Dir: j.Dir, Source: &j.others, Snapshots: j.chooser(), Log: j.Log, Report: j.others.report,
+	}
+	p.Run(ctx)
+}
+
+// chooser returns a Chooser for snapshots of the service. It searches this node's directories and,
+// unless the configuration forbids it, other nodes.
+func (j *Joiner) chooser() *snapshots.Chooser {
+	c := j.Snapshots
+	c.Services = []*x509.Certificate{j.Service()}
+	if j.Fetch {
+		c.Source = &j.others
+	}
+	return &c
+}
+
+// CatchUp brings state and files to the end of the ledger. The service must trust this node
+// already: s is the answer of the node at target.
+func (j *Joiner) CatchUp(ctx context.Context, target string,
+	s *membership.Network) (*catchup.Result, error) {
+	j.others.targets = []string{target, j.others.ask.Target}
+	var sealed *snapshots.Loaded
+	c := catchup.Config{
+		Dir: j.Dir, NoSync: j.NoSync, Archives: j.Archives, Self: peer.RaftID(j.NodeID),
+		Secrets: Secrets{j.Rekeys}, State: j.State, Source: &j.others, Snapshots: j.chooser(),
+		Loaded: func(o prefix.Origin) {
+			j.began = o
+			j.Loaded(sealed)
+		}, Log: j.Log, Now: j.Now,
+	}
+	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.Opened, error) {
+		if s.PublicOnly && l.Name.Seqno <= s.LastRecovered {
+			err := j.others.vouch(ctx, l, s.LastRecovered)
+			if err == nil {
+				sealed = l
+			}
+			return nil, err
+		}
+		sealed = nil
+		return j.open(ctx, l)
+	}
+	if s.PublicOnly {
+		c.PublicOnly, c.PublicTo = true, s.LastRecovered
+		// The existing snapshots were made by the old service.
+		previous, err := join.Previous(ctx, j.others.ask, target)
+		if err != nil {
+			j.Log.Warn("the service does not say which one it continues, so no snapshot of that one can be used", "err", err)
+		} else {
+			c.Snapshots.Services = append(c.Snapshots.Services, previous)
+		}
+	}
+	return catchup.Run(ctx, c)
+}
+
+// open opens the private maps of a snapshot.
+func (j *Joiner) open(ctx context.Context, l *snapshots.Loaded) (*snapshot.Opened, error) {
+	o := snapshots.Opening{
+		Known: j.Rekeys.Secrets, Table: tables.EncryptedSecretsTable, Announced: j.Rekeys.Announced,
+	}
+	o.Entry = func(at ledger.Seqno, good func([]byte) error) error {
+		return j.others.entry(ctx, at, good)
+	}
+	key, err := o.Secret(l)
+	if err != nil {
+		return nil, err
+	}
+	return l.Snapshot.Open(key)
+}
+
+// Past is the ledger before the snapshot that a node started from.
+type Past interface {
+	// Lost returns the end of the part of the ledger that no node has, zero if there is none.
+	Lost() prefix.Origin
+	// ReadLent, AskLent, DoubtLent and ViewAt are Read, Ask, Doubt and ViewAt of Backfill.
+	ReadLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	AskLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
+	DoubtLent()
+	ViewAt(ledger.Seqno) (ledger.View, bool)
+}
+
+// Complete fetches the files from before the snapshot, once the node serves. They are needed if
+// this node is ever the only one left. It returns nil when they are all there and proven, and an
+// error only when ctx has ended.
+func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) error {
+	return Backfill{
+		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, Room: j.Room,
+		From: p.Lost(), To: j.began,
+		Read: p.ReadLent, Ask: p.AskLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt,
+		Adopt: adopt, Log: j.Log,
+	}.Run(ctx)
+}
