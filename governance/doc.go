@@ -15,7 +15,6 @@ import (
 	"context"
 	"log/slog"
 
-	"concordat/governance/docket"
 	"concordat/js-apps/api"
 	"concordat/ledger/kv"
 )
@@ -40,7 +39,7 @@ type Engine struct {
 	Accepted func(ctx context.Context, tx *kv.Tx)
 	// Docket follows the store's proposals. Without one they are read each time, and members may
 	// leave any number open.
-	Docket *docket.Docket
+	Docket *ProposalIndex
 
 	// records is set in the copy of an engine that serves one request.
 	records *records

@@ -8,8 +8,6 @@ import (
 	"slices"
 
 	"concordat/governance/auth"
-	"concordat/governance/docket"
-	"concordat/governance/readback"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -223,7 +221,7 @@ func (e *Engine) apply(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 
 // readBack returns an error if an accepted proposal wrote rows that the service could not use.
 func (e *Engine) readBack(tx *kv.Tx, text string) error {
-	if err := readback.Check(tx, text, e.Node.Now()); err != nil {
+	if err := checkWrites(tx, text, e.Node.Now()); err != nil {
 		return failed("Failed to apply(): "+err.Error(), "")
 	}
 	return nil
@@ -234,7 +232,7 @@ func (e *Engine) readBack(tx *kv.Tx, text string) error {
 // forgotten the next time.
 func (e *Engine) purge(tx *kv.Tx, keep string) {
 	var closed []string
-	e.docket().Each(tx, func(id string, r *docket.Row) {
+	e.docket().Each(tx, func(id string, r *IndexedProposal) {
 		if !r.Open && id != keep {
 			closed = append(closed, id)
 		}
@@ -250,11 +248,11 @@ func (e *Engine) purge(tx *kv.Tx, keep string) {
 }
 
 // docket returns the docket of the node, or a new one for this call.
-func (e *Engine) docket() *docket.Docket {
+func (e *Engine) docket() *ProposalIndex {
 	if e.Docket != nil {
 		return e.Docket
 	}
-	return new(docket.Docket)
+	return new(ProposalIndex)
 }
 
 // Limits for the open proposals of one member. Each counts with the size of its ballots, and with
@@ -272,7 +270,7 @@ func (e *Engine) room(tx *kv.Tx, proposer string, more int) error {
 		return nil
 	}
 	count, held := 0, more+eachHolds
-	e.Docket.Each(tx, func(_ string, r *docket.Row) {
+	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open && r.Proposer == proposer {
 			count++
 			held += r.Size + eachHolds
@@ -303,7 +301,7 @@ func (e *Engine) roomForBallot(tx *kv.Tx, voter string, p *Proposal, size int) e
 		return nil
 	}
 	held := size
-	e.Docket.Each(tx, func(_ string, r *docket.Row) {
+	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
 			held += r.Size
 		}

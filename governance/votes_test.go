@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"concordat/governance"
-	"concordat/governance/recall"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger/cose"
@@ -155,7 +154,7 @@ func (b *busy) pass(d time.Duration) {
 func (b *busy) insist(name, proposal, ballot string) (p *governance.Proposal, err error) {
 	w := b.w
 	engine := *w.engine
-	engine.Scripts = recall.For(b)
+	engine.Scripts = governance.NewScriptCache(b)
 	payload := field(w.t, "ballot", ballot)
 	attempt := func() (done bool) {
 		tx := w.store.Begin()

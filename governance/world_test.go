@@ -19,7 +19,6 @@ import (
 	"concordat/governance"
 	"concordat/governance/auth"
 	"concordat/governance/constitution"
-	"concordat/governance/docket"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
 	"concordat/ledger"
@@ -148,7 +147,7 @@ func newWorld(t testing.TB) *world {
 		Log: func(_ slog.Level, tag, msg string) {
 			fmt.Fprintf(&w.console, "[%s] %s\n", tag, msg)
 		},
-		Docket: new(docket.Docket),
+		Docket: new(governance.ProposalIndex),
 	}
 	w.store.OnApply(tables.ProposalsInfoTable, w.engine.Docket.Applied)
 	w.store.OnRollback(w.engine.Docket.RolledBack)

@@ -7,13 +7,13 @@ import (
 
 	"concordat/ledger"
 	"concordat/ledger/keys"
+	"concordat/node/capacity"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
 	"concordat/node/endpoints/operator"
 	"concordat/node/recovery/election"
 	"concordat/node/snapshots"
 	"concordat/node/transfer"
-	"concordat/node/upkeep"
 )
 
 // joining starts a node that joins a service.
@@ -93,7 +93,7 @@ func (j *joining) config() (transfer.Config, error) {
 		},
 		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
 		Dir: j.opts.path(l.Directory), Archives: j.opts.archives(), NoSync: l.Sync == "none",
-		Room: upkeep.Limits{Reserve: l.FreeReserve.Bytes}.Room,
+		Room: capacity.Limits{Reserve: l.FreeReserve.Bytes}.Room,
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",

@@ -12,12 +12,12 @@ import (
 	"concordat/ledger/kv"
 	"concordat/ledger/secret"
 	"concordat/ledger/store"
+	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
 	"concordat/node/http/frontend"
 	"concordat/node/snapshots"
-	"concordat/node/upkeep"
 )
 
 // snapshotLedger is consensus as snapshots use it.
@@ -67,7 +67,7 @@ func (s snapshotLedger) Receipt(ctx context.Context, id ledger.TxID) ([]byte, er
 // service is being recovered, because the state has no private part then. Nor does a snapshot that
 // was not asked for take the last free space of the disk.
 func (s snapshotLedger) due(d consensus.SnapshotDue) {
-	if s.recovery.Under() || !d.Forced && s.disks.Status().State >= upkeep.Reserve {
+	if s.recovery.Under() || !d.Forced && s.disks.Status().State >= capacity.Reserve {
 		d.State.Release()
 		return
 	}

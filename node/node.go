@@ -28,6 +28,7 @@ import (
 	"concordat/ledger/secret"
 	"concordat/node/attest"
 	"concordat/node/budget"
+	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/join"
 	"concordat/node/cluster/membership"
@@ -39,7 +40,6 @@ import (
 	"concordat/node/outputs"
 	"concordat/node/recovery"
 	"concordat/node/snapshots"
-	"concordat/node/upkeep"
 )
 
 // Node is one running node.
@@ -86,7 +86,7 @@ type Node struct {
 	server       *server.Server
 	measured     endpoints.Measured
 	// disks watches the free space of the disks, and says whose writes to refuse.
-	disks *upkeep.Watch
+	disks *capacity.Watch
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
 	// keeper seals ledger secrets for this machine; nil if that is not configured.

@@ -17,12 +17,12 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/ledger/keys"
 	"concordat/node/attest"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/config"
 	"concordat/node/endpoints"
 	"concordat/node/http/frontend"
 	"concordat/node/outputs"
-	"concordat/node/upkeep"
 )
 
 // Options are the configuration of a node, and what a configuration file cannot say.
@@ -48,13 +48,13 @@ type Options struct {
 	// JavaScript application did. It sees everything in the clear, so Start refuses it unless the
 	// platform is virtual.
 	Observe func(*frontend.Context)
-	// ReadDisk returns size and free space of a folder's file system; nil for upkeep.Read.
-	ReadDisk func(dir string) (upkeep.Disk, error)
+	// ReadDisk returns size and free space of a folder's file system; nil for capacity.Read.
+	ReadDisk func(dir string) (capacity.Disk, error)
 }
 
-func (o *Options) readDisk(dir string) (upkeep.Disk, error) {
+func (o *Options) readDisk(dir string) (capacity.Disk, error) {
 	if o.ReadDisk == nil {
-		return upkeep.Read(dir)
+		return capacity.Read(dir)
 	}
 	return o.ReadDisk(dir)
 }

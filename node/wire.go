@@ -6,6 +6,7 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/endpoints"
 	"concordat/node/endpoints/operator"
@@ -14,7 +15,6 @@ import (
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/snapshots"
-	"concordat/node/upkeep"
 )
 
 // wire makes the frontends and the server, and connects them with the ledger.
@@ -41,8 +41,8 @@ func (n *Node) wire() (err error) {
 		Dir: o.stateDir(indexDir), Committed: n.cluster.Committed, Read: n.history.Writes,
 		Log: o.Log, Lost: lost,
 	})
-	n.disks = upkeep.New(upkeep.Config{
-		Dirs: o.disks(), Limits: upkeep.Limits{
+	n.disks = capacity.New(capacity.Config{
+		Dirs: o.disks(), Limits: capacity.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,
 		}, Read: o.readDisk,
 		Waits: func() bool { return n.ledger().NoRoom() }, Voters: n.cluster.Voters,

@@ -8,10 +8,10 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/ledger/refusal"
+	"concordat/node/capacity"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/upkeep"
 )
 
 // whole asks a node and returns its whole answer. If that has more than most bytes, it returns the
@@ -91,7 +91,7 @@ func (c *Channels) WantTokenKeys(ctx context.Context, issuer string) error {
 const maxRoom = 1024
 
 // AskRoom asks a node for the free space of its disks, for package upkeep.
-func (c *Channels) AskRoom(ctx context.Context, id string) (r upkeep.Report, err error) {
+func (c *Channels) AskRoom(ctx context.Context, id string) (r capacity.Report, err error) {
 	a, ok := c.find(id)
 	if !ok {
 		return r, fmt.Errorf("%w: its address is not known", peer.ErrNotSent)

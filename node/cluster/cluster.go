@@ -27,10 +27,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/node/capacity"
 	"concordat/node/cluster/cosigning"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/upkeep"
 )
 
 // Config has what a Cluster needs from its own node. What changes while the node runs is a
@@ -105,9 +105,9 @@ type Cluster struct {
 	Past
 	Expiry
 
-	progress membership.Progress // of the nodes that are not trusted yet
-	waiting  upkeep.Pending      // when these nodes were last heard of
-	retired  upkeep.Pending      // since when this node knows that their retirement is complete
+	progress membership.Progress     // of the nodes that are not trusted yet
+	waiting  membership.PendingNodes // when these nodes were last heard of
+	retired  membership.PendingNodes // since when this node knows that their retirement is complete
 	contact  contact
 	refusals refusals
 	cosigner *cosigning.Collector
@@ -162,7 +162,7 @@ type Parts struct {
 		// Forwarded answers a request that another node passed on.
 		Forwarded(ctx context.Context, request []byte) ([]byte, error)
 	}
-	Disks interface{ Status() upkeep.Status }
+	Disks interface{ Status() capacity.Status }
 	// TokenKeys fetches the keys of an issuer that another node lacks.
 	TokenKeys interface{ Want(issuer string) }
 	// Origin answers which code began a recovery.

@@ -12,7 +12,7 @@ import (
 
 	"concordat/consensus/channel"
 	"concordat/governance/tables"
-	"concordat/node/upkeep"
+	"concordat/ledger/base/retry"
 )
 
 // contact tells whether this node still takes part in its service. A node that stood still or was
@@ -157,7 +157,7 @@ func (c *Cluster) keepContact(ctx context.Context) {
 // knock asks at the addresses of the other nodes while this one is alone. All of them may have been
 // replaced, and then no node that it knows can tell it of its removal.
 func (c *Cluster) knock(ctx context.Context) {
-	upkeep.Every(ctx, c.contact.limit, func(ctx context.Context) {
+	retry.Every(ctx, c.contact.limit, func(ctx context.Context) {
 		var answers []error
 		for _, a := range c.addresses() {
 			if c.Alone() {

@@ -8,9 +8,9 @@ import (
 	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/kv"
 	"concordat/node/cluster/membership"
-	"concordat/node/upkeep"
 )
 
 // How long the rows of a retired node are kept after its retirement is complete, and how often the
@@ -23,7 +23,7 @@ const (
 // forgetRetired removes the rows of nodes that retired long ago. Where machines are replaced every
 // day, no operator does it. Each node counts the time, so that a new primary knows it too.
 func (c *Cluster) forgetRetired(ctx context.Context) {
-	upkeep.Every(ctx, buryEvery, func(ctx context.Context) {
+	retry.Every(ctx, buryEvery, func(ctx context.Context) {
 		r := c.cfg.Ledger()
 		old := c.retired.Silent(c.cfg.Now(), completed(c.Members()), keepRetired)
 		if len(old) == 0 || !r.CanReplicate() || !c.cfg.Open() || len(c.Copying(ctx)) > 0 {

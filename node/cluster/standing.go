@@ -8,9 +8,9 @@ import (
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
-	"concordat/node/upkeep"
 )
 
 // leaderships has the API's names for the roles in raft.
@@ -117,7 +117,7 @@ const sweepEvery = time.Minute
 // Sweep removes the rows of nodes that asked to join and were then silent for the timeout. It works
 // until ctx ends.
 func (c *Cluster) Sweep(ctx context.Context, timeout time.Duration) {
-	upkeep.Every(ctx, min(timeout, sweepEvery), func(context.Context) { c.sweep(timeout) })
+	retry.Every(ctx, min(timeout, sweepEvery), func(context.Context) { c.sweep(timeout) })
 }
 
 func (c *Cluster) sweep(timeout time.Duration) {
@@ -127,8 +127,8 @@ func (c *Cluster) sweep(timeout time.Duration) {
 		return
 	}
 	tx := r.Begin()
-	gone := c.waiting.Silent(c.cfg.Now(), upkeep.Waiting(tx), timeout)
-	removed, err := upkeep.Remove(tx, gone)
+	gone := c.waiting.Silent(c.cfg.Now(), membership.PendingNodeIDs(tx), timeout)
+	removed, err := membership.RemovePendingNodes(tx, gone)
 	if err != nil || len(removed) == 0 {
 		tx.Release()
 		return

@@ -16,7 +16,6 @@ import (
 	"time"
 
 	"concordat/governance"
-	"concordat/governance/docket"
 	"concordat/governance/preview"
 	"concordat/governance/tables"
 	"concordat/js-apps/api"
@@ -98,7 +97,7 @@ type Set struct {
 	models *models.Store
 	apps   *api.Apps
 	app    *js.App
-	docket docket.Docket // the proposals of governance
+	docket governance.ProposalIndex // the proposals of governance
 	// scripts measures the application.
 	scripts metrics.Scripts
 	// recorder keeps a day of what the node counted.

@@ -6,9 +6,9 @@ import (
 	"runtime"
 
 	"concordat/js-apps/onnx"
+	"concordat/node/capacity"
 	"concordat/node/config"
 	"concordat/node/models"
-	"concordat/node/upkeep"
 )
 
 // newModels makes the store of models as the configuration says.
@@ -22,7 +22,7 @@ func newModels(c *Config) *models.Store {
 	for _, name := range m.ReadOnly {
 		others = append(others, c.Folder.Path(name))
 	}
-	disk := upkeep.Limits{Reserve: file.Ledger.FreeReserve.Bytes}
+	disk := capacity.Limits{Reserve: file.Ledger.FreeReserve.Bytes}
 	memory := c.Frontend.Budget.Plan.Limit
 	return models.New(models.Config{
 		Dir: dir, ReadOnly: others, Room: disk.Room,

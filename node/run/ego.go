@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"concordat/node/attest/device"
-	"concordat/node/upkeep"
+	"concordat/node/capacity"
 )
 
 // pidPollInterval is how often the PID file is checked.
@@ -37,15 +37,15 @@ func watchPIDFile(ctx context.Context, name string, stop func()) {
 }
 
 // readDisk returns size and free space of a folder's file system.
-func (p *Process) readDisk(dir string) (upkeep.Disk, error) {
+func (p *Process) readDisk(dir string) (capacity.Disk, error) {
 	if !device.UnderEGo() {
-		return upkeep.Read(dir)
+		return capacity.Read(dir)
 	}
 	inEnclave, err := filepath.Abs(dir)
 	if err != nil {
-		return upkeep.Disk{}, err
+		return capacity.Disk{}, err
 	}
-	return upkeep.Read(hostStatfsPath(p.Getenv("EDG_CWD"), inEnclave))
+	return capacity.Read(hostStatfsPath(p.Getenv("EDG_CWD"), inEnclave))
 }
 
 // hostStatfsPath returns the path for which EGo passes statfs on to the host. For all others it

@@ -30,6 +30,7 @@ var rooms = []struct {
 	{"node/tools/backup", []string{"consensus", "governance", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints/operator", "node/tools/cli"}},
 	{"node/tools/follow", []string{"consensus", "js-apps", "node/http/server", "node/http/frontend", "node/endpoints", "node/tools/cli"}},
 	{"node/http/server", []string{"ledger", "consensus", "governance", "js-apps"}},
+	{"ledger/base", []string{"ledger/chunk", "ledger/keys", "ledger/kv", "ledger/store"}},
 }
 
 func TestRoomsImportOnlyDownwards(t *testing.T) {
@@ -47,15 +48,22 @@ func TestRoomsImportOnlyDownwards(t *testing.T) {
 	}
 }
 
-// TestFixturesAreForTestsOnly: only test files may import fixtures. Folders that only tests use are
-// below tests.
-func TestFixturesAreForTestsOnly(t *testing.T) {
+// Outside node/tools, only the programs that ship the whole command line import from it.
+func TestOnlyProgramsImportTools(t *testing.T) {
+	allowed := []string{"node/tools", "node/app", "node/deploy", "tests"}
+	seen := false
 	for _, p := range packages(t) {
 		for _, imp := range p.Imports {
-			if in(imp, "tests/fixture") && !inAny(p.ImportPath, []string{"tests/fixture", "tests"}) {
-				t.Errorf("%s imports %s outside of its tests", p.ImportPath, imp)
+			if !in(imp, "node/tools") {
+				continue
+			}
+			if seen = true; !inAny(p.ImportPath, allowed) {
+				t.Errorf("%s imports %s: code of the node must not need tools", p.ImportPath, imp)
 			}
 		}
+	}
+	if !seen {
+		t.Error("nothing imports node/tools: this test checks the wrong folder")
 	}
 }
 
@@ -67,7 +75,7 @@ var owners = map[string]string{
 	"modernc.org/libquickjs":         "js-apps/runtime",
 	"modernc.org/libc":               "js-apps/runtime",
 	"github.com/spf13/cobra":         "node/tools/cli",
-	"gopkg.in/yaml.v3":               "node/config",
+	"go.yaml.in/yaml":                "node/config",
 	"github.com/golang-jwt/jwt":      "node/auth/jwt",
 	"golang.org/x/net/http2":         "node/http/server",
 	"github.com/fxamacker/cbor":      "ledger/cose",

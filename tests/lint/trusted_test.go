@@ -113,15 +113,10 @@ func missingFrom(list, wanted []string) []string {
 	})
 }
 
-// toolPackages are folders that a node does not need. node/tools/explorer embeds the engine of its
-// pages.
+// toolPackages are folders that a node does not need. Those outside node/tools have released import
+// paths, or belong to one that has.
 var toolPackages = []string{
-	"node/tools/cli", "node/client", "node/tools/console", "node/tools/explorer",
-	"node/tools/webui",
-	"node/tools/dev",
-	"node/tools/sandbox", "node/tools/follow", "node/tools/backup", "node/client/credential",
-	"node/tools/recoveryplan",
-	"node/attest/pin", "ledger/audit", "governance/history",
+	"node/tools", "node/client", "node/attest/pin", "ledger/audit", "governance/history",
 	"github.com/spf13/cobra", "github.com/spf13/pflag", "github.com/minio/minio-go",
 }
 

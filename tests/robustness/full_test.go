@@ -13,9 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"concordat/node/capacity"
 	"concordat/node/client"
 	"concordat/node/tools/sandbox"
-	"concordat/node/upkeep"
 	"concordat/tests/fixture"
 	"concordat/tests/robustness/cluster"
 	"concordat/tests/robustness/disk"
@@ -84,27 +84,27 @@ func runSmall(t *testing.T, reserve string, happens func(*small, context.Context
 func (s *small) surprise(ctx context.Context) {
 	s.fill(0)
 	s.wait(ctx, "a majority fails to write", s.mostWait)
-	s.wait(ctx, "the service knows", func() error { return s.service(ctx, upkeep.Full) })
+	s.wait(ctx, "the service knows", func() error { return s.service(ctx, capacity.Full) })
 	s.refused(ctx)
 	time.Sleep(3 * s.c.Election()) // no node may give up
-	s.wait(ctx, "it still does", func() error { return s.service(ctx, upkeep.Full) })
+	s.wait(ctx, "it still does", func() error { return s.service(ctx, capacity.Full) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
-		return s.service(ctx, upkeep.Ample)
+		return s.service(ctx, capacity.Ample)
 	})
 }
 
 // decline leaves only the reserve: users cannot write, and members can govern.
 func (s *small) decline(ctx context.Context) {
 	s.fill(intoReserve)
-	s.wait(ctx, "the reserve is reached", func() error { return s.service(ctx, upkeep.Reserve) })
+	s.wait(ctx, "the reserve is reached", func() error { return s.service(ctx, capacity.Reserve) })
 	s.refused(ctx)
 	fixture.Works(s.t, s.c.Pass(ctx, sandbox.Action{Name: "trigger_ledger_chunk"}),
 		"members cannot govern")
-	s.wait(ctx, "it still is", func() error { return s.service(ctx, upkeep.Reserve) })
+	s.wait(ctx, "it still is", func() error { return s.service(ctx, capacity.Reserve) })
 	s.empty()
 	s.wait(ctx, "the service takes writes again", func() error {
-		return s.service(ctx, upkeep.Ample)
+		return s.service(ctx, capacity.Ample)
 	})
 }
 
@@ -224,9 +224,9 @@ func (s *small) mostWait() error {
 }
 
 // service compares the primary's report about a majority's disks with the expected levels.
-func (s *small) service(ctx context.Context, want ...upkeep.Level) error {
+func (s *small) service(ctx context.Context, want ...capacity.Level) error {
 	var m struct {
-		Disks upkeep.Status `json:"disks"`
+		Disks capacity.Status `json:"disks"`
 	}
 	leader, err := s.c.Leader(ctx)
 	if err != nil {

@@ -1,7 +1,6 @@
 package fetch_test
 
 import (
-	"errors"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -36,8 +35,8 @@ func TestACacheAsIntelSetsItUp(t *testing.T) {
 		string(got.TCBInfoChain) != string(set.TCBInfoChain) {
 		t.Errorf("%v: %q", err, got)
 	}
-	if _, err := fetcher("").TokenKeys(t.Context(), s.URL)("key"); !errors.Is(err,
-		fetch.ErrKeys) || !strings.Contains(err.Error(), "certificate") {
+	_, _, err := fetcher("").Get(t.Context(), s.URL, time.Hour, nil)
+	if err == nil || !strings.Contains(err.Error(), "certificate") {
 		t.Errorf("keys that nobody signed, from a server that nobody vouches for: %v", err)
 	}
 }

@@ -1,6 +1,6 @@
 // Package fetch gets what is needed beside evidence: certificates of AMD's chips, and Intel's
 // statements about its platforms. The vendor signs all of that and other packages verify it, so it
-// may come from any server or folder. Only the keys of token issuers are not signed: see TokenKeys.
+// may come from any server or folder. Only the keys of token issuers are not signed: see Get.
 //
 // Vendors limit the number of requests, and a node that starts without an answer cannot join. So
 // answers are kept in a folder, requests are repeated with growing pauses, and an old answer is
@@ -99,6 +99,17 @@ type answer struct {
 	At     time.Time `json:"at"`
 	Header string    `json:"header,omitempty"`
 	Body   []byte    `json:"body"`
+}
+
+// Get returns a document that only TLS authenticates, and its age, which is below maxAge. It
+// follows no redirect. check refuses a body, so that it is not cached.
+func (f *Fetcher) Get(ctx context.Context, url string, maxAge time.Duration,
+	check func([]byte) error) (body []byte, age time.Duration, err error) {
+	a, err := f.get(ctx, question{url: url, keep: maxAge, check: check, unsigned: true})
+	if err != nil {
+		return nil, 0, err
+	}
+	return a.Body, f.Now().Sub(a.At), nil
 }
 
 // get returns a fresh answer from the folder, else one from the server, else an old one from the

@@ -10,7 +10,6 @@ import (
 
 	"concordat/governance"
 	"concordat/governance/auth"
-	"concordat/governance/recall"
 	"concordat/governance/tables"
 	"concordat/ledger/base/jsondoc"
 	"concordat/ledger/kv"
@@ -56,7 +55,7 @@ func lasting(c *frontend.Context) context.Context { return context.WithoutCancel
 
 // kept has what one request keeps while it runs again after conflicts.
 type kept struct {
-	scripts *recall.Scripts
+	scripts *governance.ScriptCache
 	speaker *Speaker
 }
 
@@ -70,7 +69,7 @@ func (k *kept) Done() {
 func (h *Handlers) keptOf(c *frontend.Context) *kept {
 	k, again := c.Kept.(*kept)
 	if !again {
-		k = &kept{scripts: recall.For(h.engine.Scripts)}
+		k = &kept{scripts: governance.NewScriptCache(h.engine.Scripts)}
 		c.Kept = k
 	}
 	return k

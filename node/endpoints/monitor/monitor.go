@@ -19,6 +19,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
 	"concordat/node/budget"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/endpoints/operator"
@@ -26,7 +27,6 @@ import (
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 	"concordat/node/snapshots"
-	"concordat/node/upkeep"
 )
 
 // Node is the part of the process that monitors see.
@@ -38,7 +38,7 @@ type Node interface {
 	PrimaryID() (id string, ok bool)
 	LastSigned() ledger.Seqno
 	Sessions() server.Metrics
-	Disks() upkeep.Status
+	Disks() capacity.Status
 	// Traffic has the counters of the channels to other nodes.
 	Traffic() peer.Metrics
 	// Certificates are those that this node watches.

@@ -25,6 +25,7 @@ import (
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
 	"concordat/node/budget"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/cluster/peer"
 	"concordat/node/endpoints/operator"
@@ -32,7 +33,6 @@ import (
 	"concordat/node/http/server"
 	"concordat/node/metrics"
 	"concordat/node/snapshots"
-	"concordat/node/upkeep"
 	"concordat/tests/fixture"
 )
 
@@ -59,8 +59,8 @@ func (process) Sessions() server.Metrics {
 		"main": {Active: 4, Refused: 5},
 	}}
 }
-func (process) Disks() upkeep.Status {
-	return upkeep.Status{Report: upkeep.Report{Disk: upkeep.Disk{Free: 1000, Size: 2000}}}
+func (process) Disks() capacity.Status {
+	return capacity.Status{Report: capacity.Report{Disk: capacity.Disk{Free: 1000, Size: 2000}}}
 }
 func (process) Traffic() peer.Metrics {
 	return peer.Metrics{SentBytes: 6, Dropped: map[string]uint64{"gap": 2}}

@@ -14,13 +14,13 @@ import (
 	"concordat/ledger"
 	"concordat/node/attest"
 	"concordat/node/auth/jwks"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/history"
 	"concordat/node/history/index"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/recovery/election"
-	"concordat/node/upkeep"
 )
 
 // State is a step of a node's life, as in /node/state.
@@ -74,7 +74,7 @@ type Node interface {
 	// nil while there are none.
 	PeerMetrics() any
 	// Disks returns the free space of the disks.
-	Disks() upkeep.Status
+	Disks() capacity.Status
 	// CertificateWarnings returns warnings about the certificates that this node watches.
 	CertificateWarnings() []certs.Warning
 	// Service returns what this node can give to one that joins; nil while it has nothing.

@@ -14,8 +14,8 @@ import (
 	"concordat/governance/tables"
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
-	"concordat/node/upkeep"
 	"concordat/tests/fixture"
 )
 
@@ -358,8 +358,8 @@ func TestMetricsOfDisks(t *testing.T) {
 	if r := w.get("/node/metrics"); strings.Contains(string(r.Body), "disks") {
 		t.Errorf("nobody knows how much room there is, but %s", r.Body)
 	}
-	w.node.disks.Disk = upkeep.Disk{Free: 1, Size: 100}
-	w.node.disks.State = upkeep.Reserve
+	w.node.disks.Disk = capacity.Disk{Free: 1, Size: 100}
+	w.node.disks.State = capacity.Reserve
 	fixture.Contains(t, w.get("/node/metrics").Body,
 		`"disks":{"free_bytes":1,"size_bytes":100,"state":"reserve"}`)
 }

@@ -14,10 +14,10 @@ import (
 	"concordat/ledger/keys"
 	"concordat/ledger/kv"
 	"concordat/node/auth/jwks"
+	"concordat/node/capacity"
 	"concordat/node/http/frontend"
 	"concordat/node/metrics"
 	"concordat/node/recovery/election"
-	"concordat/node/upkeep"
 )
 
 func (h *handlers) self() []frontend.Endpoint {
@@ -111,7 +111,7 @@ func (h *handlers) getMetrics(c *frontend.Context) error {
 		}
 	}
 	m := map[string]any{"sessions": h.Node.Sessions()}
-	if d := h.Node.Disks(); d.Size != 0 || d.State != upkeep.Ample {
+	if d := h.Node.Disks(); d.Size != 0 || d.State != capacity.Ample {
 		m["disks"] = d // beyond CCF
 	}
 	if peers := h.Node.PeerMetrics(); peers != nil {

@@ -21,11 +21,11 @@ import (
 	"concordat/node/attest"
 	"concordat/node/attest/virtual"
 	"concordat/node/auth/policy"
+	"concordat/node/capacity"
 	"concordat/node/cluster/membership"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/recovery/election"
-	"concordat/node/upkeep"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/memory"
 	"concordat/tests/fixture/pki"
@@ -88,7 +88,7 @@ type process struct {
 	signed    ledger.Seqno
 	startup   ledger.Seqno
 	stranger  bool // a stranger began the recovery
-	disks     upkeep.Status
+	disks     capacity.Status
 	healing   *election.Ballot
 	copying   []string
 }
@@ -292,7 +292,7 @@ func (m *machine) request(t *testing.T) []byte {
 }
 
 func (p *process) LastSigned() ledger.Seqno         { return p.signed }
-func (p *process) Disks() upkeep.Status             { return p.disks }
+func (p *process) Disks() capacity.Status           { return p.disks }
 func (p *process) StartupSeqno() ledger.Seqno       { return p.startup }
 func (p *process) Copying(context.Context) []string { return p.copying }
 func (p *process) Lineage() *election.Known         { return nil }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"concordat/node/attest/device"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
+	"concordat/node/tools/manifest"
 )
 
 type enclaveApp struct{ *cmdutil.App }
@@ -30,16 +30,16 @@ func enclaveCommand(of *cmdutil.App) *cobra.Command {
 
 // lintResult is the output of enclave lint.
 type lintResult struct {
-	Valid    bool             `json:"valid"`
-	Memory   int              `json:"protected_memory_mib"`
-	Findings []device.Finding `json:"findings"`
+	Valid    bool               `json:"valid"`
+	Memory   int                `json:"protected_memory_mib"`
+	Findings []manifest.Finding `json:"findings"`
 }
 
 // errManifest is printed after the findings, which have all details.
 var errManifest = errors.New("do not sign a node with this manifest: see the findings")
 
 func (a enclaveApp) lintCmd() *cobra.Command {
-	var build device.Build
+	var build manifest.Build
 	c := &cobra.Command{
 		Use:   "lint FILE",
 		Short: "Check the manifest of an enclave before it is signed",
@@ -55,21 +55,21 @@ func (a enclaveApp) lintCmd() *cobra.Command {
 	return c
 }
 
-func (a enclaveApp) lint(name string, build device.Build) error {
+func (a enclaveApp) lint(name string, build manifest.Build) error {
 	text, err := a.ReadJSON(name)
 	if err != nil {
 		return err
 	}
-	m, err := device.Parse(text)
+	m, err := manifest.Parse(text)
 	if err != nil {
 		return cmdutil.Refused(fmt.Errorf("%s: %w", name, err))
 	}
 	out := lintResult{
-		Valid: true, Memory: m.EPC(), Findings: append([]device.Finding{},
-			device.Lint(m, build)...),
+		Valid: true, Memory: m.EPC(), Findings: append([]manifest.Finding{},
+			manifest.Lint(m, build)...),
 	}
 	for _, f := range out.Findings {
-		out.Valid = out.Valid && f.Severity != device.Error
+		out.Valid = out.Valid && f.Severity != manifest.Error
 	}
 	if err := a.Print(out, func(w io.Writer) {
 		for _, f := range out.Findings {

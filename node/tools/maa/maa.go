@@ -34,7 +34,7 @@ type Verifier struct {
 	Now func() time.Time
 	// Issuer is the provider's address, such as https://sharedeus.eus.attest.azure.net.
 	Issuer string
-	// Keys finds a key of the provider: Keys.Find for a key set, fetch.Fetcher.TokenKeys for the
+	// Keys finds a key of the provider: Keys.Find for a key set, FetchKeys for the
 	// published keys.
 	Keys func(id string) (*Key, error)
 	// AllowDebug accepts code whose memory the operator can read.

@@ -12,7 +12,7 @@ import (
 	"syscall"
 	"testing"
 
-	"concordat/node/attest/device"
+	"concordat/node/tools/manifest"
 	"concordat/tests/fixture"
 	"concordat/tests/service"
 )
@@ -56,12 +56,12 @@ func installStandIn(t testing.TB) string {
 	return bin
 }
 
-func readManifest(name string) (*device.Manifest, error) {
+func readManifest(name string) (*manifest.Manifest, error) {
 	text, err := os.ReadFile(name)
 	if err != nil {
 		return nil, err
 	}
-	return device.Parse(text)
+	return manifest.Parse(text)
 }
 
 // standInTool signs nothing, but needs the files that `ego` needs.

@@ -96,7 +96,7 @@ func (a app) check(ctx context.Context, f checkFlags) error {
 	fetcher := &fetch.Fetcher{
 		Dir: f.cache, Tries: tries, Now: time.Now, Log: slog.New(slog.NewTextHandler(a.Err, nil)),
 	}
-	f.policy.keys = fetcher.TokenKeys(ctx, f.policy.issuer)
+	f.policy.keys = maa.FetchKeys(ctx, fetcher, f.policy.issuer)
 	c, err := verify(&f.policy, evidence, collateral)
 	if err != nil {
 		return err
@@ -232,7 +232,7 @@ func checkMAA(p *Policy, token []byte, files [][]byte) (*attest.Claims, error) {
 	}
 	v := &maa.Verifier{Now: now, Issuer: p.issuer, Keys: find, AllowDebug: p.allows(allowDebug)}
 	c, err := v.Verify(&attest.Evidence{Format: attest.FormatMAA, Quote: bytes.TrimSpace(token)})
-	if errors.Is(err, fetch.ErrKeys) {
+	if errors.Is(err, maa.ErrKeys) {
 		// not %w: its advice is for services
 		return nil, cmdutil.NotReady(fmt.Errorf("%v: try again, or name a file with them as --collateral", err))
 	}

@@ -11,8 +11,8 @@ import (
 	"concordat/ledger/keys"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
+	"concordat/node/capacity"
 	"concordat/node/config"
-	"concordat/node/upkeep"
 )
 
 // State says how bad a finding is.
@@ -42,7 +42,7 @@ type Machine struct {
 	// Keep returns how long the disk of a folder takes to keep a few bytes.
 	Keep func(dir string) (time.Duration, error)
 	// Room returns a zero Disk where the free space is unknown.
-	Room func(dir string) (upkeep.Disk, error)
+	Room func(dir string) (capacity.Disk, error)
 	// Free returns an error if a node that runs has this PID file.
 	Free func(pid string) error
 	// Listen binds an address until the checks are over.
@@ -142,9 +142,9 @@ func checkDisk(_ context.Context, m *Machine, c *config.Node, say report) {
 
 func checkSpace(_ context.Context, m *Machine, c *config.Node, say report) {
 	disk, err := m.Room(folder(c))
-	limits := upkeep.Limits{}
+	limits := capacity.Limits{}
 	if c != nil {
-		limits = upkeep.Limits{
+		limits = capacity.Limits{
 			Warning: c.Ledger.FreeWarning.Bytes, Reserve: c.Ledger.FreeReserve.Bytes,
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"concordat/ledger/keys"
 	"concordat/node/attest/platform"
+	"concordat/node/capacity"
 	"concordat/node/config"
-	"concordat/node/upkeep"
 	"concordat/tests/fixture"
 	"concordat/tests/fixture/pki"
 )
@@ -28,8 +28,8 @@ func healthy(t *testing.T) *Machine {
 		Now:          func() time.Time { return now.Add(time.Hour) },
 		Synchronised: func() (bool, bool) { return true, true },
 		Keep:         func(string) (time.Duration, error) { return time.Millisecond, nil },
-		Room: func(string) (upkeep.Disk, error) {
-			return upkeep.Disk{Free: 8 << 30, Size: 9 << 30}, nil
+		Room: func(string) (capacity.Disk, error) {
+			return capacity.Disk{Free: 8 << 30, Size: 9 << 30}, nil
 		},
 		Free:       func(string) error { return nil },
 		Listen:     func(string) error { return nil },
@@ -98,7 +98,7 @@ func TestFindings(t *testing.T) {
 		{"space", Warning, "only 4.0 GB are free", room(4<<30 - 1)},
 		{"space", Fault, "refuses writes", room(1<<30 - 1)},
 		{"space", Warning, "watch the disk yourself", func(m *Machine, _ *config.Node) {
-			m.Room = func(string) (upkeep.Disk, error) { return upkeep.Disk{}, nil }
+			m.Room = func(string) (capacity.Disk, error) { return capacity.Disk{}, nil }
 		}},
 		{"ports", Fault, "network.rpc_interfaces.main: broken", func(m *Machine, _ *config.Node) {
 			m.Listen = func(address string) error {
@@ -140,8 +140,8 @@ func TestFindings(t *testing.T) {
 
 func room(free uint64) func(*Machine, *config.Node) {
 	return func(m *Machine, _ *config.Node) {
-		m.Room = func(string) (upkeep.Disk, error) {
-			return upkeep.Disk{Free: free, Size: 9 << 30}, nil
+		m.Room = func(string) (capacity.Disk, error) {
+			return capacity.Disk{Free: free, Size: 9 << 30}, nil
 		}
 	}
 }

@@ -22,10 +22,10 @@ import (
 	"concordat/ledger/base/textfile"
 	"concordat/node/attest/fetch"
 	"concordat/node/attest/platform"
+	"concordat/node/capacity"
 	"concordat/node/config"
 	"concordat/node/outputs"
 	"concordat/node/tools/cli/cmdutil"
-	"concordat/node/upkeep"
 )
 
 // Program has what the command shares with `concordat node`.
@@ -97,7 +97,7 @@ func (p Program) machine(held *ports) *Machine {
 			return (&platform.Options{Kind: wanted, Devices: devices}).Find()
 		},
 		Now: time.Now, Synchronised: synchronised, Keep: keep,
-		Room:    func(dir string) (upkeep.Disk, error) { return upkeep.Read(existing(dir)) },
+		Room:    func(dir string) (capacity.Disk, error) { return capacity.Read(existing(dir)) },
 		Free:    outputs.FreePID,
 		Listen:  held.listen,
 		Confine: config.Folder(".").Confine,

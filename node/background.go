@@ -7,10 +7,11 @@ import (
 
 	"concordat/consensus"
 	"concordat/ledger"
+	"concordat/ledger/base/retry"
 	"concordat/ledger/kv"
+	"concordat/node/capacity"
 	"concordat/node/snapshots"
 	"concordat/node/transfer"
-	"concordat/node/upkeep"
 )
 
 // lookEvery is how often the node checks whether timed work is due.
@@ -20,17 +21,19 @@ const lookEvery = time.Second
 func (n *Node) keepUp() {
 	c, r := n.opts.Config, n.ledger()
 	every := func(pause time.Duration, f func(context.Context)) {
-		n.goroutine(func(ctx context.Context) { upkeep.Every(ctx, pause, f) })
+		n.goroutine(func(ctx context.Context) { retry.Every(ctx, pause, f) })
 	}
-	s := upkeep.Snapshots{
+	s := snapshots.Scheduler{
 		Ledger: r, Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			return r.Submit(tx, consensus.SubmitOptions{ForceSnapshot: true})
 		},
 		Able: func() bool {
-			return n.appOpen.Load() && n.disks.Status().State < upkeep.Reserve &&
+			return n.appOpen.Load() && n.disks.Status().State < capacity.Reserve &&
 				!n.snapshots.Resting()
 		},
-		Timer: upkeep.Timer{Interval: c.Snapshots.Interval.Duration, MinTx: c.Snapshots.MinTx},
+		Timer: snapshots.IntervalTimer{
+			Interval: c.Snapshots.Interval.Duration, MinTx: c.Snapshots.MinTx,
+		},
 		Copies: func() *snapshots.Chooser {
 			b := &c.Snapshots.Backup
 			return &snapshots.Chooser{
@@ -46,24 +49,24 @@ func (n *Node) keepUp() {
 		Now: n.opts.Now, Log: n.opts.Log,
 	}
 	if interval := c.Snapshots.Interval.Duration; interval > 0 {
-		every(min(interval, lookEvery), s.Ask)
+		every(min(interval, lookEvery), s.RequestIfDue)
 	}
 	if c.Snapshots.Backup.Enabled {
 		every(lookEvery, func(ctx context.Context) {
 			n.snapshotSlot.Lock()
 			defer n.snapshotSlot.Unlock()
-			s.Copy(ctx)
+			s.FetchNewest(ctx)
 		})
 	}
 	if c.Cleanup.On() {
-		files := &upkeep.Files{
+		files := &snapshots.Pruner{
 			Snapshots: n.opts.snapshotDirs()[0], MaxSnaps: c.Cleanup.Snapshots,
 			Ledger: n.opts.path(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
 			Archives: n.opts.archives(),
 			Good:     n.verifySnapshot,
 			Release:  r.Release, Log: n.opts.Log,
 		}
-		every(c.Cleanup.Interval.Duration, files.Clean)
+		every(c.Cleanup.Interval.Duration, files.Prune)
 	}
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
 		n.goroutine(func(ctx context.Context) { n.cluster.Sweep(ctx, timeout) })

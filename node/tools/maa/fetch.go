@@ -1,4 +1,4 @@
-package fetch
+package maa
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"concordat/node/tools/maa"
+	"concordat/node/attest/fetch"
 )
 
 const (
@@ -22,43 +22,41 @@ const (
 // ErrKeys means that an issuer's keys could not be fetched. The token itself may be valid.
 var ErrKeys = errors.New("the keys of the token's issuer cannot be fetched")
 
-// TokenKeys returns a source of keys for a maa.Verifier: those that the issuer publishes. The keys
+// FetchKeys returns a source of keys for a Verifier: those that the issuer publishes. The keys
 // are not signed. Trust in them rests on TLS to the issuer's server, under the roots of
 // Fetcher.HTTP, and redirections are not followed. An attacker who can write to Fetcher.Dir can
 // replace them too.
-func (f *Fetcher) TokenKeys(ctx context.Context, issuer string) func(id string) (*maa.Key, error) {
-	return func(id string) (*maa.Key, error) {
-		key, age, err := f.tokenKey(ctx, issuer, id, keepKeys)
+func FetchKeys(ctx context.Context, f *fetch.Fetcher, issuer string) func(id string) (*Key, error) {
+	return func(id string) (*Key, error) {
+		key, age, err := fetchKey(ctx, f, issuer, id, keepKeys)
 		if err != nil && age >= askAgain {
-			key, _, err = f.tokenKey(ctx, issuer, id, askAgain)
+			key, _, err = fetchKey(ctx, f, issuer, id, askAgain)
 		}
 		return key, err
 	}
 }
 
-// tokenKey finds a key among those that are at most this old, and returns their age.
-func (f *Fetcher) tokenKey(ctx context.Context, issuer, id string, keep time.Duration) (*maa.Key,
-	time.Duration, error) {
+// fetchKey finds a key among those that are at most this old, and returns their age.
+func fetchKey(ctx context.Context, f *fetch.Fetcher, issuer, id string,
+	keep time.Duration) (*Key, time.Duration, error) {
 	at, err := url.Parse(issuer)
 	if err != nil || at.Scheme != "https" || at.Host == "" {
 		return nil, 0, fmt.Errorf("%w: its address has the form https://HOST, not %.200q",
 			ErrKeys, issuer)
 	}
-	a, err := f.get(ctx, question{
-		url: at.JoinPath("certs").String(), keep: keep, check: keySet, unsigned: true,
-	})
+	body, age, err := f.Get(ctx, at.JoinPath("certs").String(), keep, keySet)
 	if err != nil {
 		return nil, 0, fmt.Errorf("%w: %w", ErrKeys, err)
 	}
-	keys, err := maa.ParseKeys(a.Body)
+	keys, err := ParseKeys(body)
 	if err != nil {
 		return nil, 0, err
 	}
 	key, err := keys.Find(id)
-	return key, f.Now().Sub(a.At), err
+	return key, age, err
 }
 
 func keySet(body []byte) error {
-	_, err := maa.ParseKeys(body)
+	_, err := ParseKeys(body)
 	return err
 }

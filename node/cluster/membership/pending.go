@@ -1,4 +1,4 @@
-package upkeep
+package membership
 
 import (
 	"sync"
@@ -9,15 +9,15 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Pending remembers when each node that waits for the members' vote was last heard of. The zero
-// value is ready. It is safe for concurrent use.
-type Pending struct {
+// PendingNodes remembers when each node that waits for the members' vote was last heard of. The
+// zero value is ready. It is safe for concurrent use.
+type PendingNodes struct {
 	mu    sync.Mutex
 	heard map[string]time.Time
 }
 
 // Heard notes a sign of life of a node that has a row.
-func (p *Pending) Heard(id string, at time.Time) {
+func (p *PendingNodes) Heard(id string, at time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.heard == nil {
@@ -30,7 +30,7 @@ func (p *Pending) Heard(id string, at time.Time) {
 
 // Lately reports whether a node was heard of within this time. One that waits and that this node
 // never heard of counts from now on, because an earlier primary may have heard of it.
-func (p *Pending) Lately(id string, waits bool, now time.Time, within time.Duration) bool {
+func (p *PendingNodes) Lately(id string, waits bool, now time.Time, within time.Duration) bool {
 	p.mu.Lock()
 	at, ok := p.heard[id]
 	p.mu.Unlock()
@@ -43,7 +43,8 @@ func (p *Pending) Lately(id string, waits bool, now time.Time, within time.Durat
 
 // Silent returns the waiting nodes that were not heard of for this long. A node that this one never
 // heard of counts from now on, because an earlier primary may have heard of it.
-func (p *Pending) Silent(now time.Time, waiting []string, timeout time.Duration) (gone []string) {
+func (p *PendingNodes) Silent(now time.Time, waiting []string,
+	timeout time.Duration) (gone []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	heard := map[string]time.Time{}
@@ -62,14 +63,14 @@ func (p *Pending) Silent(now time.Time, waiting []string, timeout time.Duration)
 
 // Forget forgets everything. A node that is not the primary calls it, because its knowledge would
 // be outdated when it becomes one.
-func (p *Pending) Forget() {
+func (p *PendingNodes) Forget() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	clear(p.heard)
 }
 
-// Waiting returns the nodes about which members have not decided, by their rows.
-func Waiting(tx *kv.Tx) (ids []string) {
+// PendingNodeIDs returns the nodes about which members have not decided, by their rows.
+func PendingNodeIDs(tx *kv.Tx) (ids []string) {
 	tables.Bytes{Name: tables.NodesInfo}.Each(tx, func(id string, value []byte) bool {
 		var row tables.NodeInfo
 		if jsondoc.Unmarshal(value, &row) == nil && row.Status == tables.NodePending {
@@ -80,9 +81,9 @@ func Waiting(tx *kv.Tx) (ids []string) {
 	return ids
 }
 
-// Remove deletes the rows of nodes that still wait. The transaction depends on the rows that it
-// read, so that an earlier vote wins.
-func Remove(tx *kv.Tx, ids []string) (removed []string, err error) {
+// RemovePendingNodes deletes the rows of nodes that still wait. The transaction depends on the rows
+// that it read, so that an earlier vote wins.
+func RemovePendingNodes(tx *kv.Tx, ids []string) (removed []string, err error) {
 	for _, id := range ids {
 		row, ok, err := tables.Nodes.Get(tx, id)
 		if err != nil {

@@ -1,9 +1,8 @@
-// manifest.go reads and checks the manifest of an SGX enclave under EGo (enclave.json). `ego sign`
-// makes from it what the processor measures: the size of the memory, and the files and variables
-// that come from the host. Lint finds faults that keep the enclave from starting, make it unsafe,
-// or leave a node too little memory.
-
-package device
+// Package manifest reads and checks the manifest of an SGX enclave under EGo (enclave.json). `ego
+// sign` makes from it what the processor measures: the size of the memory, and the files and
+// variables that come from the host. Lint finds faults that keep the enclave from starting, make it
+// unsafe, or leave a node too little memory.
+package manifest
 
 import (
 	"bytes"

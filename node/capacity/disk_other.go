@@ -1,6 +1,6 @@
 //go:build !linux
 
-package upkeep
+package capacity
 
 // Read returns nothing, because the free space is unknown on this system.
 func Read(string) (Disk, error) { return Disk{}, nil }

@@ -1,4 +1,4 @@
-package upkeep
+package capacity
 
 import (
 	"bytes"

@@ -1,4 +1,4 @@
-package docket_test
+package governance_test
 
 import (
 	"fmt"
@@ -7,23 +7,23 @@ import (
 	"strings"
 	"testing"
 
-	"concordat/governance/docket"
+	"concordat/governance"
 	"concordat/governance/tables"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/tests/fixture"
 )
 
-// state is a table of proposals that a docket follows.
-type state struct {
+// indexFixture is a table of proposals that a docket follows.
+type indexFixture struct {
 	*testing.T
 	store *kv.Store
-	docket.Docket
+	governance.ProposalIndex
 	seqno ledger.Seqno
 }
 
-func newState(t *testing.T) *state {
-	s := &state{T: t, store: kv.NewMemory()}
+func newIndexFixture(t *testing.T) *indexFixture {
+	s := &indexFixture{T: t, store: kv.NewMemory()}
 	t.Cleanup(func() { _ = s.store.Close() })
 	s.store.OnApply(tables.ProposalsInfoTable, s.Applied)
 	s.store.OnRollback(s.RolledBack)
@@ -31,7 +31,7 @@ func newState(t *testing.T) *state {
 }
 
 // put writes a proposal of a member, or removes it if the state is "".
-func (s *state) put(id, proposer string, p tables.ProposalState) {
+func (s *indexFixture) put(id, proposer string, p tables.ProposalState) {
 	s.Helper()
 	tx := s.store.Begin()
 	defer tx.Release()
@@ -46,14 +46,14 @@ func (s *state) put(id, proposer string, p tables.ProposalState) {
 }
 
 // holds compares the docket's list, for tx or for the newest state.
-func (s *state) holds(tx *kv.Tx, want ...string) {
+func (s *indexFixture) holds(tx *kv.Tx, want ...string) {
 	s.Helper()
 	if tx == nil {
 		tx = s.store.Begin()
 		defer tx.Release()
 	}
 	got := map[string]bool{}
-	s.Each(tx, func(id string, r *docket.Row) {
+	s.Each(tx, func(id string, r *governance.IndexedProposal) {
 		got[fmt.Sprintf("%s %.1s %t", id, r.Proposer, r.Open)] = true
 	})
 	fixture.Alike(s, slices.Sorted(maps.Keys(got)), want)
@@ -61,7 +61,7 @@ func (s *state) holds(tx *kv.Tx, want ...string) {
 
 // The docket knows the rows from before the first question, later ones, and rollbacks.
 func TestFollowing(t *testing.T) {
-	s := newState(t)
+	s := newIndexFixture(t)
 	s.holds(nil)
 	s.put("a", "1", tables.Open)
 	s.put("b", "2", tables.Accepted)
@@ -79,7 +79,7 @@ func TestFollowing(t *testing.T) {
 
 // A transaction that began before the last changes does not make the docket forget them.
 func TestBegunTooEarly(t *testing.T) {
-	s := newState(t)
+	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)
 	early := s.store.Begin()
 	defer early.Release()
@@ -94,7 +94,7 @@ func TestBegunTooEarly(t *testing.T) {
 
 // A transaction that still sees rolled-back rows does not bring them into the docket.
 func TestBegunBeforeARollback(t *testing.T) {
-	s := newState(t)
+	s := newIndexFixture(t)
 	s.put("a", "1", tables.Accepted)
 	s.put("a", "1", "")
 	s.put("b", "2", tables.Open)
@@ -110,7 +110,7 @@ func TestBegunBeforeARollback(t *testing.T) {
 
 // Others may change proposals while a transaction reads the docket.
 func TestNoDependency(t *testing.T) {
-	s := newState(t)
+	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)
 	tx := s.store.Begin()
 	defer tx.Release()

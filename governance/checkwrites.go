@@ -1,6 +1,4 @@
-// Package readback checks the rows that an accepted proposal wrote, before they count. A row that
-// the service cannot read could keep members from deciding anything again.
-package readback
+package governance
 
 import (
 	"errors"
@@ -16,34 +14,36 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Check returns an error if the service could not read what tx writes, or if clients could no
-// longer connect. text is the proposal. A row that was no better before may stay, because its JSON
-// members may be corrected one at a time.
-func Check(tx *kv.Tx, text string, now time.Time) error {
+// checkWrites checks the rows that an accepted proposal wrote, before they count: a row that the
+// service cannot read could keep members from deciding anything again. It returns an error if the
+// service could not read what tx writes, or if clients could no longer connect. text is the
+// proposal. A row that was no better before may stay, because its JSON members may be corrected one
+// at a time.
+func checkWrites(tx *kv.Tx, text string, now time.Time) error {
 	for _, m := range tx.WriteSet() {
 		for _, w := range m.Writes {
 			err := tables.Read(m.Name, w.Value)
 			if err == nil {
-				err = inTime(tx, m.Name, w, now)
+				err = checkValidityDates(tx, m.Name, w, now)
 			} else if before, was := tx.Map(m.Name).Before(w.Key); was &&
 				tables.Read(m.Name, before) != nil {
 				err = nil
 			}
 			if err != nil {
 				return fmt.Errorf("%sthe service could not use what this proposal leaves in %s: %w",
-					culprit(text, err), m.Name, err)
+					blameAction(text, err), m.Name, err)
 			}
 		}
 	}
 	return nil
 }
 
-// farAhead is how far in the future the start of a certificate counts as a mistake.
-const farAhead = 365 * 24 * time.Hour
+// maxFutureValidity is how far in the future the start of a certificate counts as a mistake.
+const maxFutureValidity = 365 * 24 * time.Hour
 
-// inTime refuses a new certificate of the service or a node that has expired, or that begins after
-// farAhead. It would be in use at once, and clients would refuse it.
-func inTime(tx *kv.Tx, table string, w ledger.Write, now time.Time) error {
+// checkValidityDates refuses a new certificate of the service or a node that has expired, or that
+// begins after maxFutureValidity. It would be in use at once, and clients would refuse it.
+func checkValidityDates(tx *kv.Tx, table string, w ledger.Write, now time.Time) error {
 	text := string(w.Value)
 	switch table {
 	case tables.ServiceInfoTable:
@@ -69,7 +69,7 @@ func inTime(tx *kv.Tx, table string, w ledger.Write, now time.Time) error {
 			Problem: "has a certificate that ended at " + stamp(cert.NotAfter) + ", and it is " +
 				stamp(now) + " now: choose a later valid_from or more validity_period_days",
 		}
-	case cert.NotBefore.After(now.Add(farAhead)):
+	case cert.NotBefore.After(now.Add(maxFutureValidity)):
 		return &tables.Fault{
 			Problem: "has a certificate that is not valid before " + stamp(cert.NotBefore) +
 				", and it is " + stamp(now) + " now: choose an earlier valid_from",
@@ -78,9 +78,9 @@ func inTime(tx *kv.Tx, table string, w ledger.Write, now time.Time) error {
 	return nil
 }
 
-// culprit names the action that caused a fault, if its arguments show it: the only action, or the
-// first one with an argument of that name.
-func culprit(text string, err error) string {
+// blameAction names the action that caused a fault, if its arguments show it: the only action, or
+// the first one with an argument of that name.
+func blameAction(text string, err error) string {
 	doc, bad := jsondoc.Parse([]byte(text))
 	if bad != nil {
 		return ""
@@ -93,19 +93,19 @@ func culprit(text string, err error) string {
 	list := doc.Get("actions").Items()
 	for _, action := range list {
 		if name, _ := action.Get("name").Str(); len(list) == 1 ||
-			argument != "" && mentions(action.Get("args"), argument) {
+			argument != "" && jsonContains(action.Get("args"), argument) {
 			return name + ": "
 		}
 	}
 	return ""
 }
 
-// mentions reports whether a value has a member with that name, at any depth.
-func mentions(v jsondoc.Value, name string) bool {
+// jsonContains reports whether a value has a member with that name, at any depth.
+func jsonContains(v jsondoc.Value, name string) bool {
 	return slices.ContainsFunc(v.Members(), func(m jsondoc.Member) bool {
-		return m.Name == name || mentions(m.Value, name)
+		return m.Name == name || jsonContains(m.Value, name)
 	}) ||
 		slices.ContainsFunc(v.Items(), func(item jsondoc.Value) bool {
-			return mentions(item, name)
+			return jsonContains(item, name)
 		})
 }

@@ -6,13 +6,13 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/node/attest"
+	"concordat/node/capacity"
 	"concordat/node/cluster"
 	"concordat/node/cluster/membership"
 	"concordat/node/endpoints/operator"
 	"concordat/node/http/frontend"
 	"concordat/node/http/server"
 	"concordat/node/recovery"
-	"concordat/node/upkeep"
 )
 
 // shown is a node as the endpoints for operators see it.
@@ -74,7 +74,7 @@ func (n shown) Service() *membership.Service {
 }
 
 // Disks implements operator.Node.
-func (n shown) Disks() upkeep.Status { return n.disks.Status() }
+func (n shown) Disks() capacity.Status { return n.disks.Status() }
 
 // StateSizes implements monitor.Node.
 func (n shown) StateSizes() kv.Stats { return n.state.Stats() }

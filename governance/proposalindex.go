@@ -1,10 +1,4 @@
-// Package docket lists the proposals without reading their rows each time. A row holds the
-// proposal's ballots, which can be large, and members may leave many proposals open.
-//
-// The list tells which closed proposals can be forgotten, and how much space each member's open
-// ones take. That space needs a limit: an accepted proposal that drops all others has to read and
-// write every one of them, and without a limit it could not be decided in time.
-package docket
+package governance
 
 import (
 	"bytes"
@@ -16,26 +10,33 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Docket follows the table of proposals through hooks of the store. It is safe for concurrent use.
-// The zero value is ready.
-type Docket struct {
+// ProposalIndex lists the proposals without reading their rows each time. A row holds the
+// proposal's ballots, which can be large, and members may leave many proposals open.
+//
+// The list tells which closed proposals can be forgotten, and how much space each member's open
+// ones take. That space needs a limit: an accepted proposal that drops all others has to read and
+// write every one of them, and without a limit it could not be decided in time.
+//
+// It follows the table of proposals through hooks of the store. It is safe for
+// concurrent use. The zero value is ready.
+type ProposalIndex struct {
 	mu sync.Mutex
 	// sheet is nil until the first question, and after a rollback.
-	sheet *sheet
+	sheet *indexSnapshot
 	// last is the newest transaction that touched the table.
 	last ledger.Seqno
 }
 
-// sheet holds rows by id. If whole, it has all of them. Otherwise it has those written after since,
-// with nil for each removed one.
-type sheet struct {
-	rows  map[string]*Row
+// indexSnapshot holds rows by id. If whole, it has all of them. Otherwise it has those written
+// after since, with nil for each removed one.
+type indexSnapshot struct {
+	rows  map[string]*IndexedProposal
 	whole bool
 	since ledger.Seqno
 }
 
-// Row describes one proposal.
-type Row struct {
+// IndexedProposal describes one proposal.
+type IndexedProposal struct {
 	// Open is false if the proposal is closed, or may be.
 	Open bool
 	// Proposer is set only for open proposals.
@@ -45,7 +46,7 @@ type Row struct {
 }
 
 // Applied is the hook for writes to tables.ProposalsInfoTable.
-func (d *Docket) Applied(id ledger.TxID, w ledger.MapWrites) {
+func (d *ProposalIndex) Applied(id ledger.TxID, w ledger.MapWrites) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.last = id.Seqno
@@ -53,7 +54,7 @@ func (d *Docket) Applied(id ledger.TxID, w ledger.MapWrites) {
 		return
 	}
 	for _, write := range w.Writes {
-		d.sheet.rows[string(write.Key)] = rowOf(write.Value)
+		d.sheet.rows[string(write.Key)] = indexedProposalOf(write.Value)
 	}
 	for _, key := range w.Removes {
 		if d.sheet.rows[string(key)] = nil; d.sheet.whole {
@@ -63,7 +64,7 @@ func (d *Docket) Applied(id ledger.TxID, w ledger.MapWrites) {
 }
 
 // RolledBack is the hook for rollbacks.
-func (d *Docket) RolledBack(ledger.Seqno) {
+func (d *ProposalIndex) RolledBack(ledger.Seqno) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.sheet, d.last = nil, 0
@@ -71,11 +72,11 @@ func (d *Docket) RolledBack(ledger.Seqno) {
 
 // Each visits the current proposals, which may be slightly newer or older than tx. It adds no
 // dependency to tx, which it reads only if this is the first question.
-func (d *Docket) Each(tx *kv.Tx, f func(id string, r *Row)) {
+func (d *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.sheet == nil {
-		d.sheet = &sheet{rows: map[string]*Row{}, since: d.last}
+		d.sheet = &indexSnapshot{rows: map[string]*IndexedProposal{}, since: d.last}
 	}
 	rows := d.sheet.rows
 	if !d.sheet.whole {
@@ -87,8 +88,8 @@ func (d *Docket) Each(tx *kv.Tx, f func(id string, r *Row)) {
 }
 
 // Open returns the number of open proposals. Like Each, it may be slightly newer or older than tx.
-func (d *Docket) Open(tx *kv.Tx) (n int) {
-	d.Each(tx, func(_ string, r *Row) {
+func (d *ProposalIndex) Open(tx *kv.Tx) (n int) {
+	d.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
 			n++
 		}
@@ -98,11 +99,11 @@ func (d *Docket) Open(tx *kv.Tx) (n int) {
 
 // complete adds the rows written before the sheet began. The caller holds mu, which is released
 // meanwhile, so that hooks do not wait until a whole table is read.
-func (d *Docket) complete(s *sheet, tx *kv.Tx) map[string]*Row {
+func (d *ProposalIndex) complete(s *indexSnapshot, tx *kv.Tx) map[string]*IndexedProposal {
 	d.mu.Unlock()
-	read := map[string]*Row{}
+	read := map[string]*IndexedProposal{}
 	tx.Map(tables.ProposalsInfoTable).Glance(func(key, value []byte) bool {
-		read[string(key)] = rowOf(value)
+		read[string(key)] = indexedProposalOf(value)
 		return true
 	})
 	d.mu.Lock()
@@ -110,7 +111,7 @@ func (d *Docket) complete(s *sheet, tx *kv.Tx) map[string]*Row {
 		return read // good for once
 	}
 	maps.Copy(read, s.rows)
-	maps.DeleteFunc(read, func(_ string, r *Row) bool { return r == nil })
+	maps.DeleteFunc(read, func(_ string, r *IndexedProposal) bool { return r == nil })
 	s.rows, s.whole = read, true
 	return read
 }
@@ -122,17 +123,17 @@ var (
 	proposer = []byte(`"proposer_id":"`)
 )
 
-// idLength is the length of a member's id.
-const idLength = 64
+// proposalIDLength is the length of a member's id.
+const proposalIDLength = 64
 
-func rowOf(value []byte) *Row {
-	r := &Row{Size: len(value)}
+func indexedProposalOf(value []byte) *IndexedProposal {
+	r := &IndexedProposal{Size: len(value)}
 	rest, open := bytes.CutSuffix(value, openEnd)
 	if r.Open = open; !open {
 		return r
 	}
 	rest = bytes.TrimSuffix(rest, []byte(`",`))
-	if at := len(rest) - idLength; at >= 0 && bytes.HasSuffix(rest[:at], proposer) {
+	if at := len(rest) - proposalIDLength; at >= 0 && bytes.HasSuffix(rest[:at], proposer) {
 		r.Proposer = string(rest[at:])
 	}
 	return r

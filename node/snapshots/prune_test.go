@@ -1,4 +1,4 @@
-package upkeep
+package snapshots
 
 import (
 	"bytes"
@@ -13,23 +13,23 @@ import (
 	"concordat/tests/fixture"
 )
 
-// kept has a node's folders with a recorded ledger and its snapshots, and an archive.
-type kept struct {
-	*Files
+// prunerFixture has a node's folders with a recorded ledger and its snapshots, and an archive.
+type prunerFixture struct {
+	*Pruner
 	t       *testing.T
 	log     bytes.Buffer
 	archive string
 }
 
-func newKept(t *testing.T) *kept {
+func newPrunerFixture(t *testing.T) *prunerFixture {
 	service, dir := fixture.Dir(t, "ccf-services", "trio_log"), t.TempDir()
-	k := &kept{t: t, archive: filepath.Join(dir, "archive")}
+	k := &prunerFixture{t: t, archive: filepath.Join(dir, "archive")}
 	for _, name := range []string{"ledger", "snapshots"} {
 		fixture.Check(t,
 			os.CopyFS(filepath.Join(dir, name), os.DirFS(filepath.Join(service, name))))
 	}
 	fixture.Check(t, os.CopyFS(k.archive, os.DirFS(filepath.Join(service, "ledger"))))
-	k.Files = &Files{
+	k.Pruner = &Pruner{
 		Snapshots: filepath.Join(dir, "snapshots"), Ledger: filepath.Join(dir, "ledger"),
 		Archives: []string{filepath.Join(dir, "nosuch"), k.archive},
 		Good:     func(string) error { return nil },
@@ -44,24 +44,24 @@ func newKept(t *testing.T) *kept {
 	return k
 }
 
-func (k *kept) count(dir string) int { return len(fixture.Find(k.t, dir, "*.committed")) }
+func (k *prunerFixture) count(dir string) int { return len(fixture.Find(k.t, dir, "*.committed")) }
 
 // TestOldSnapshotsGo: old snapshots are removed, but none while the newest is not good.
 func TestOldSnapshotsGo(t *testing.T) {
-	k := newKept(t)
+	k := newPrunerFixture(t)
 	all := k.count(k.Snapshots)
-	k.Clean(t.Context())
+	k.Prune(t.Context())
 	k.MaxSnaps = new(uint64(2))
 	bad := errors.New("damaged")
 	k.Good = func(string) error { return bad }
-	k.Clean(t.Context())
-	k.Clean(t.Context())
+	k.Prune(t.Context())
+	k.Prune(t.Context())
 	if n := k.count(k.Snapshots); n != all ||
 		strings.Count(k.log.String(), "because=damaged") != 1 {
 		t.Errorf("%d of %d are left behind a damaged one\n%s", n, all, &k.log)
 	}
 	k.Good = func(string) error { return nil }
-	k.Clean(t.Context())
+	k.Prune(t.Context())
 	if _, err := os.Stat(filepath.Join(k.Snapshots, "snapshot_115_116.committed")); err != nil ||
 		k.count(k.Snapshots) != 2 {
 		t.Errorf("%d are left, the newest: %v\n%s", k.count(k.Snapshots), err, &k.log)
@@ -70,10 +70,10 @@ func TestOldSnapshotsGo(t *testing.T) {
 
 // Only files from before the newest snapshot are removed.
 func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
-	k := newKept(t)
+	k := newPrunerFixture(t)
 	before := k.chunks()
 	k.MaxChunks = new(uint64(0))
-	k.Clean(t.Context())
+	k.Prune(t.Context())
 	after := k.chunks()
 	if len(after) == 0 || len(after) == len(before) || after[0].First > 115 || after[0].Last < 115 {
 		t.Errorf("left: %v of %v\n%s", after, before, &k.log)
@@ -85,41 +85,41 @@ func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
 
 // TestLedgerFilesWithoutACopyStay tries files that only look like copies.
 func TestLedgerFilesWithoutACopyStay(t *testing.T) {
-	first := func(k *kept) string { return k.chunks()[0].String() }
-	for name, spoil := range map[string]func(k *kept) error{
-		"no archive": func(k *kept) error { k.Archives = nil; return nil },
-		"the same folder": func(k *kept) error {
+	first := func(k *prunerFixture) string { return k.chunks()[0].String() }
+	for name, spoil := range map[string]func(k *prunerFixture) error{
+		"no archive": func(k *prunerFixture) error { k.Archives = nil; return nil },
+		"the same folder": func(k *prunerFixture) error {
 			k.Archives = []string{k.Ledger + "/."}
 			return nil
 		},
-		"a link to the folder": func(k *kept) error {
+		"a link to the folder": func(k *prunerFixture) error {
 			k.Archives = []string{k.Ledger + "-link"}
 			return os.Symlink(k.Ledger, k.Ledger+"-link")
 		},
-		"a link to the file": func(k *kept) error {
+		"a link to the file": func(k *prunerFixture) error {
 			path := filepath.Join(k.archive, first(k))
 			return errors.Join(os.Remove(path), os.Symlink(filepath.Join(k.Ledger, first(k)), path))
 		},
-		"shorter": func(k *kept) error {
+		"shorter": func(k *prunerFixture) error {
 			return os.Truncate(filepath.Join(k.archive, first(k)), 100)
 		},
-		"longer": func(k *kept) error {
+		"longer": func(k *prunerFixture) error {
 			b, err := os.ReadFile(filepath.Join(k.archive, first(k)))
 			return errors.Join(err, os.WriteFile(filepath.Join(k.archive, first(k)),
 				append(b, 0), 0o600))
 		},
-		"another byte": func(k *kept) error {
+		"another byte": func(k *prunerFixture) error {
 			b, err := os.ReadFile(filepath.Join(k.archive, first(k)))
 			b[len(b)/2] ^= 1
 			return errors.Join(err, os.WriteFile(filepath.Join(k.archive, first(k)), b, 0o600))
 		},
-		"no snapshot": func(k *kept) error { return os.RemoveAll(k.Snapshots) },
+		"no snapshot": func(k *prunerFixture) error { return os.RemoveAll(k.Snapshots) },
 	} {
-		k := newKept(t)
+		k := newPrunerFixture(t)
 		k.MaxChunks = new(uint64(1))
 		want := first(k)
 		fixture.Check(t, spoil(k))
-		k.Clean(t.Context())
+		k.Prune(t.Context())
 		if _, err := os.Stat(filepath.Join(k.Ledger, want)); err != nil {
 			t.Errorf("%s: %v\n%s", name, err, &k.log)
 		}

@@ -11,7 +11,7 @@
 // and some file systems do not know their free space. Then writes can still fail, and consensus
 // waits until there is space. Here that counts as a full disk.
 
-package upkeep
+package capacity
 
 import (
 	"cmp"

@@ -1,4 +1,4 @@
-package recall_test
+package governance_test
 
 import (
 	"context"
@@ -6,20 +6,20 @@ import (
 	"testing"
 	"time"
 
-	"concordat/governance/recall"
+	"concordat/governance"
 	"concordat/js-apps/api"
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/tests/fixture"
 )
 
-// reader is a runner whose scripts read one row of a table, or all of it.
-type reader struct {
+// keyReadingRunner is a runner whose scripts read one row of a table, or all of it.
+type keyReadingRunner struct {
 	key  []byte
 	runs []time.Duration // the time limit of each run
 }
 
-func (r *reader) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
+func (r *keyReadingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	r.runs = append(r.runs, l.Most)
 	if h.Touch != nil {
@@ -28,21 +28,21 @@ func (r *reader) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 	return api.Value{Truthy: true}, nil
 }
 
-// state is a table that changes between the runs of a request.
-type state struct {
+// cacheFixture is a table that changes between the runs of a request.
+type cacheFixture struct {
 	*testing.T
 	store *kv.Store
 	seqno ledger.Seqno
 }
 
-func newState(t *testing.T) *state {
-	s := &state{T: t, store: kv.NewMemory()}
+func newCacheFixture(t *testing.T) *cacheFixture {
+	s := &cacheFixture{T: t, store: kv.NewMemory()}
 	t.Cleanup(func() { _ = s.store.Close() })
 	s.write("a")
 	return s
 }
 
-func (s *state) write(key string) {
+func (s *cacheFixture) write(key string) {
 	tx := s.store.Begin()
 	defer tx.Release()
 	tx.Map("t").Put([]byte(key), nil)
@@ -52,7 +52,8 @@ func (s *state) write(key string) {
 
 // run is one run of a request, with one script. It reports whether the request would conflict with
 // a change of the row.
-func (s *state) run(scripts *recall.Scripts, script api.Script, arg string, access api.Access,
+func (s *cacheFixture) run(scripts *governance.ScriptCache, script api.Script, arg string,
+	access api.Access,
 	row string) (depends bool) {
 	s.Helper()
 	tx := s.store.Begin()
@@ -90,11 +91,11 @@ func TestAnswersStand(t *testing.T) {
 		"still no row":         {"none", "b", script, "x", api.GovRO, 1},
 		"all of a quiet table": {"", "", script, "x", api.GovRO, 1},
 	} {
-		s, r := newState(t), &reader{}
+		s, r := newCacheFixture(t), &keyReadingRunner{}
 		if c.key != "" {
 			r.key = []byte(c.key)
 		}
-		scripts := recall.For(r)
+		scripts := governance.NewScriptCache(r)
 		s.run(scripts, script, "x", c.access, c.written)
 		depends := s.run(scripts, c.next, c.arg, c.access, max(c.key, "a"))
 		fixture.Equal(t, len(r.runs), c.runs, name, "runs")
@@ -106,8 +107,8 @@ func TestAnswersStand(t *testing.T) {
 
 // The time limits of a ballot whose answers never stay valid.
 func TestLessTimeEachRun(t *testing.T) {
-	s, r := newState(t), &reader{key: []byte("a")}
-	scripts := recall.For(r)
+	s, r := newCacheFixture(t), &keyReadingRunner{key: []byte("a")}
+	scripts := governance.NewScriptCache(r)
 	for range 12 {
 		s.run(scripts, api.Script{Export: "vote"}, "", api.GovRO, "a")
 	}
@@ -124,10 +125,10 @@ func TestLessTimeEachRun(t *testing.T) {
 	}
 }
 
-// counter is a runner whose scripts read the clock and a row, and run out of steps.
-type counter struct{ runs int64 }
+// countingRunner is a runner whose scripts read the clock and a row, and run out of steps.
+type countingRunner struct{ runs int64 }
 
-func (c *counter) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
+func (c *countingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 	_ api.Limits) (api.Value, error) {
 	c.runs++
 	h.Touch("get", "t", []byte("a"))
@@ -138,7 +139,7 @@ func (c *counter) Run(_ context.Context, _ api.Script, _ []any, h *api.Host,
 // A kept answer comes with the inputs that gave it. The end of the steps is kept only as long as
 // the rows are the same, since a replay will count the steps on the new ones.
 func TestAnswersKeepTheirInputs(t *testing.T) {
-	s, scripts := newState(t), recall.For(&counter{})
+	s, scripts := newCacheFixture(t), governance.NewScriptCache(&countingRunner{})
 	for _, c := range []struct {
 		written string
 		time    int64

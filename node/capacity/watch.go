@@ -1,4 +1,8 @@
-package upkeep
+// Package capacity watches the free space on the disks of a service's nodes, and decides whose
+// writes the service still takes.
+//
+// Goroutines: only the caller's. Watch.Run is one, ended by its context.
+package capacity
 
 import (
 	"context"

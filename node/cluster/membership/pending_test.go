@@ -1,4 +1,4 @@
-package upkeep
+package membership
 
 import (
 	"testing"
@@ -7,34 +7,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestSnapshotsByTime(t *testing.T) {
-	timer := &Timer{Interval: time.Hour, MinTx: 2}
-	start := time.Unix(0, 0)
-	for i, c := range []struct {
-		minutes      int
-		newest, last uint64
-		leads, want  bool
-	}{
-		{0, 10, 100, true, false},    // its age is unknown
-		{59, 10, 100, true, false},   //
-		{60, 10, 100, false, false},  // another node is primary
-		{61, 10, 12, true, false},    // only its own evidence came since
-		{62, 10, 13, true, true},     // late, but as soon as there is a transaction
-		{63, 10, 14, true, false},    // it is being made
-		{122, 10, 14, true, true},    // and failed
-		{130, 150, 200, true, false}, // a newer one, by count
-		{189, 150, 200, true, false}, //
-		{190, 150, 200, true, true},  //
-	} {
-		if got := timer.Due(start.Add(time.Duration(c.minutes)*time.Minute), c.newest, c.last,
-			c.leads); got != c.want {
-			t.Errorf("%d: due is %v after %d minutes", i, got, c.minutes)
-		}
-	}
-}
-
 func TestNodesThatAreGone(t *testing.T) {
-	var p Pending
+	var p PendingNodes
 	at := func(minutes int) time.Time {
 		return time.Unix(0, 0).Add(time.Duration(minutes) * time.Minute)
 	}
@@ -59,7 +33,7 @@ func TestNodesThatAreGone(t *testing.T) {
 // TestAWaitingNodeKeepsItsAddressAfterAnElection: the new primary never heard of it. Otherwise
 // anybody could ask for the address then, and the waiting node would lose its row.
 func TestAWaitingNodeKeepsItsAddressAfterAnElection(t *testing.T) {
-	var p Pending
+	var p PendingNodes
 	now := time.Unix(1000, 0)
 	for _, c := range []struct {
 		id    string

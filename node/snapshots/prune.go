@@ -1,4 +1,4 @@
-package upkeep
+package snapshots
 
 import (
 	"cmp"
@@ -15,12 +15,12 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/chunk"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
 )
 
-// Files are the snapshots and ledger files of a node, and the numbers of them to keep. One
-// goroutine calls Clean.
-type Files struct {
+// Pruner removes the snapshots and ledger files that exceed a node's retention limits. It removes
+// nothing without proof: a snapshot only if a newer one is whole and was made by this service, and
+// a ledger file only if another folder has the same bytes. One goroutine calls Prune.
+type Pruner struct {
 	Snapshots string  // the folder
 	MaxSnaps  *uint64 // nil for all
 	Ledger    string
@@ -39,9 +39,9 @@ type Files struct {
 // maxRelease bounds the ledger files of one call of Clean, because each is read twice.
 const maxRelease = 100
 
-// Clean removes the files beyond the numbers to keep, oldest first.
-func (f *Files) Clean(ctx context.Context) {
-	paths, err := snapshots.Find([]string{f.Snapshots}, 0)
+// Prune removes the files beyond the numbers to keep, oldest first.
+func (f *Pruner) Prune(ctx context.Context) {
+	paths, err := Find([]string{f.Snapshots}, 0)
 	if err != nil {
 		f.warn("snapshots.directory", err)
 	}
@@ -62,12 +62,12 @@ func (f *Files) Clean(ctx context.Context) {
 
 // needed reports whether there is anything to remove. Without it a snapshot would be read for
 // nothing.
-func (f *Files) needed(snaps int) bool {
+func (f *Pruner) needed(snaps int) bool {
 	return f.MaxSnaps != nil && uint64(snaps) > *f.MaxSnaps ||
 		f.MaxChunks != nil && uint64(len(f.chunks())) > *f.MaxChunks
 }
 
-func (f *Files) warn(what string, err error) {
+func (f *Pruner) warn(what string, err error) {
 	if f.said == nil {
 		f.said = map[string]bool{}
 	}
@@ -77,7 +77,7 @@ func (f *Files) warn(what string, err error) {
 	}
 }
 
-func (f *Files) proven(path string) bool {
+func (f *Pruner) proven(path string) bool {
 	if f.good == path {
 		return true
 	}
@@ -89,7 +89,7 @@ func (f *Files) proven(path string) bool {
 	return true
 }
 
-func (f *Files) removeSnapshots(paths []string) {
+func (f *Pruner) removeSnapshots(paths []string) {
 	for _, path := range paths {
 		if err := os.Remove(path); err != nil {
 			f.warn(path, err)
@@ -100,7 +100,7 @@ func (f *Files) removeSnapshots(paths []string) {
 }
 
 // chunks returns the committed ledger files, oldest first.
-func (f *Files) chunks() (list []chunk.Name) {
+func (f *Pruner) chunks() (list []chunk.Name) {
 	names, err := chunk.OS.List(f.Ledger)
 	if err != nil {
 		f.warn(f.Ledger, err)
@@ -117,7 +117,7 @@ func (f *Files) chunks() (list []chunk.Name) {
 
 // spare returns the oldest ledger files beyond the number to keep. It returns only files that end
 // before the newest snapshot and that an archive has.
-func (f *Files) spare(ctx context.Context, newest ledger.Seqno) (files []chunk.Name) {
+func (f *Pruner) spare(ctx context.Context, newest ledger.Seqno) (files []chunk.Name) {
 	if f.MaxChunks == nil {
 		return nil
 	}
@@ -142,7 +142,7 @@ func (f *Files) spare(ctx context.Context, newest ledger.Seqno) (files []chunk.N
 	return files
 }
 
-func (f *Files) release(files []chunk.Name) {
+func (f *Pruner) release(files []chunk.Name) {
 	var there []string
 	for _, dir := range f.Archives {
 		if _, err := os.Stat(dir); err == nil {
@@ -160,7 +160,7 @@ func (f *Files) release(files []chunk.Name) {
 var errNoCopy = errors.New("none of ledger.read_only_directories has the same file")
 
 // copied finds a file with the same bytes in an archive.
-func (f *Files) copied(name string) error {
+func (f *Pruner) copied(name string) error {
 	here, err := os.Stat(f.Ledger)
 	if err != nil {
 		return err
@@ -171,8 +171,8 @@ func (f *Files) copied(name string) error {
 		if bad != nil || os.SameFile(here, there) { // another name of the same folder is not a copy
 			continue
 		}
-		if bad = same(filepath.Join(f.Ledger, name), filepath.Join(dir, name)); bad == nil {
-			bad = durable(dir)
+		if bad = compareFiles(filepath.Join(f.Ledger, name), filepath.Join(dir, name)); bad == nil {
+			bad = syncFile(dir)
 		}
 		if bad == nil {
 			return nil
@@ -184,9 +184,9 @@ func (f *Files) copied(name string) error {
 	return err
 }
 
-// same compares a file with its copy. The copy must be on the disk, because it will soon be the
-// only one.
-func same(path, other string) error {
+// compareFiles compares a file with its copy. The copy must be on the disk, because it will soon be
+// the only one.
+func compareFiles(path, other string) error {
 	if info, err := os.Lstat(other); err != nil || !info.Mode().IsRegular() {
 		return errors.Join(err, errNoCopy)
 	}
@@ -200,15 +200,15 @@ func same(path, other string) error {
 		return err
 	}
 	defer b.Close()
-	if err := equal(a, b, other); err != nil {
+	if err := compareReaders(a, b, other); err != nil {
 		return err
 	}
-	return durable(other)
+	return syncFile(other)
 }
 
-// durable waits until a file or a folder is on the disk. A read-only file system has nothing to
+// syncFile waits until a file or a folder is on the disk. A read-only file system has nothing to
 // write, and may return an error that says so.
-func durable(path string) error {
+func syncFile(path string) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -221,8 +221,8 @@ func durable(path string) error {
 	return nil
 }
 
-// equal compares two files to their ends.
-func equal(a, b io.Reader, name string) error {
+// compareReaders compares two files to their ends.
+func compareReaders(a, b io.Reader, name string) error {
 	const piece = 256 << 10
 	x, y := make([]byte, piece), make([]byte, piece)
 	for {
@@ -231,7 +231,7 @@ func equal(a, b io.Reader, name string) error {
 		if n != m || string(x[:n]) != string(y[:m]) {
 			return fmt.Errorf("%s has other bytes", name)
 		}
-		endA, endB := ended(errA), ended(errB)
+		endA, endB := isEOF(errA), isEOF(errB)
 		switch {
 		case endA && endB:
 			return nil
@@ -243,4 +243,4 @@ func equal(a, b io.Reader, name string) error {
 	}
 }
 
-func ended(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }
+func isEOF(err error) bool { return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) }

@@ -1,6 +1,7 @@
-package fetch_test
+package maa_test
 
 import (
+	"context"
 	"encoding/base64"
 	"errors"
 	"fmt"
@@ -12,12 +13,13 @@ import (
 	"time"
 
 	"concordat/node/attest/fetch"
+	"concordat/node/tools/maa"
 	"concordat/tests/fixture"
 )
 
-// issuer publishes its keys as Azure does. The certificate of its server is also that of its
+// keyServer publishes its keys as Azure does. The certificate of its server is also that of its
 // signing key.
-type issuer struct {
+type keyServer struct {
 	*httptest.Server
 	asked  int
 	status int
@@ -26,8 +28,15 @@ type issuer struct {
 	to     string // target of a redirection
 }
 
-func publish(t *testing.T) *issuer {
-	s := &issuer{status: http.StatusOK, kid: "k1"}
+func newFetcher(dir string) *fetch.Fetcher {
+	return &fetch.Fetcher{
+		Dir: dir, Tries: 3, Now: time.Now,
+		Pause: func(context.Context, time.Duration) error { return nil },
+	}
+}
+
+func publish(t *testing.T) *keyServer {
+	s := &keyServer{status: http.StatusOK, kid: "k1"}
 	s.Server = httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		s.asked++
 		if r.URL.Path != "/certs" {
@@ -47,7 +56,7 @@ func publish(t *testing.T) *issuer {
 // every such token does.
 func TestKeysOfWhoSignsTokens(t *testing.T) {
 	s, now, dir := publish(t), time.Now(), t.TempDir()
-	f := fetcher(dir)
+	f := newFetcher(dir)
 	f.HTTP, f.Now = s.Client(), func() time.Time { return now }
 	for _, step := range []struct {
 		name   string
@@ -72,7 +81,7 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 		if step.change != nil {
 			step.change()
 		}
-		key, err := f.TokenKeys(t.Context(), s.URL+"/")(step.wanted)
+		key, err := maa.FetchKeys(t.Context(), f, s.URL+"/")(step.wanted)
 		if (err == nil) != step.ok || (key != nil) != step.ok || s.asked != step.asked {
 			t.Errorf("%s: %v, asked %d times, want %d", step.name, err, s.asked, step.asked)
 		}
@@ -90,39 +99,39 @@ func TestKeysOfWhoSignsTokens(t *testing.T) {
 func TestKeysOfNobodyElse(t *testing.T) {
 	other := publish(t)
 	for name, c := range map[string]struct {
-		change func(*issuer, *fetch.Fetcher) (address string)
+		change func(*keyServer, *fetch.Fetcher) (address string)
 		want   string
 		asked  int
 	}{
-		"sent elsewhere": {func(s *issuer, _ *fetch.Fetcher) string {
+		"sent elsewhere": {func(s *keyServer, _ *fetch.Fetcher) string {
 			s.status, s.to = http.StatusFound, other.URL+"/certs"
 			return s.URL
 		}, "302 Found", 1},
-		"without end": {func(s *issuer, _ *fetch.Fetcher) string {
+		"without end": {func(s *keyServer, _ *fetch.Fetcher) string {
 			s.more = strings.Repeat(" ", 1<<20)
 			return s.URL
 		}, "the answer is over 1048576 bytes", 1},
-		"no keys": {func(s *issuer, _ *fetch.Fetcher) string {
+		"no keys": {func(s *keyServer, _ *fetch.Fetcher) string {
 			s.more = "<html>"
 			return s.URL
 		}, "a key set is an object", 1},
-		"a certificate of a root that nobody trusts": {func(s *issuer, f *fetch.Fetcher) string {
+		"a certificate of a root that nobody trusts": {func(s *keyServer, f *fetch.Fetcher) string {
 			f.HTTP = nil
 			return s.URL
 		}, "certificate", 0},
-		"without TLS": {func(s *issuer, _ *fetch.Fetcher) string { return strings.Replace(s.URL, "https", "http", 1) }, "https://HOST", 0},
-		"no address":  {func(*issuer, *fetch.Fetcher) string { return "" }, "https://HOST", 0},
-		"nobody there": {func(s *issuer, _ *fetch.Fetcher) string {
+		"without TLS": {func(s *keyServer, _ *fetch.Fetcher) string { return strings.Replace(s.URL, "https", "http", 1) }, "https://HOST", 0},
+		"no address":  {func(*keyServer, *fetch.Fetcher) string { return "" }, "https://HOST", 0},
+		"nobody there": {func(s *keyServer, _ *fetch.Fetcher) string {
 			s.Close()
 			return s.URL
 		}, "refused", 0},
 	} {
 		s, dir := publish(t), t.TempDir()
-		f := fetcher(dir)
+		f := newFetcher(dir)
 		f.HTTP = s.Client()
 		address := c.change(s, f)
-		key, err := f.TokenKeys(t.Context(), address)("k1")
-		if key != nil || !errors.Is(err, fetch.ErrKeys) || !strings.Contains(err.Error(), c.want) ||
+		key, err := maa.FetchKeys(t.Context(), f, address)("k1")
+		if key != nil || !errors.Is(err, maa.ErrKeys) || !strings.Contains(err.Error(), c.want) ||
 			s.asked != c.asked {
 			t.Errorf("%s: %v, asked %d times; want %q and %d", name, err, s.asked, c.want, c.asked)
 		}

@@ -1,4 +1,4 @@
-package upkeep
+package snapshots
 
 import (
 	"context"
@@ -9,27 +9,26 @@ import (
 	"concordat/ledger"
 	"concordat/ledger/kv"
 	"concordat/ledger/snapshot"
-	"concordat/node/snapshots"
 )
 
-// Ledger is consensus as Snapshots needs it.
-type Ledger interface {
+// SchedulerLedger is consensus as Snapshots needs it.
+type SchedulerLedger interface {
 	CanReplicate() bool
 	Committed() ledger.TxID
 	Last() ledger.TxID
 	Begin() *kv.Tx
 }
 
-// Snapshots keeps a node's snapshots new. The primary asks for them, and a backup fetches copies.
-type Snapshots struct {
-	Ledger Ledger
+// Scheduler keeps a node's snapshots new. The primary asks for them, and a backup fetches copies.
+type Scheduler struct {
+	Ledger SchedulerLedger
 	// Submit sequences a transaction that asks for a snapshot, and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	// Able reports whether this node has free space and time for another snapshot.
 	Able  func() bool
-	Timer Timer
+	Timer IntervalTimer
 	// Copies returns the Chooser that fetches snapshots from other nodes.
-	Copies func() *snapshots.Chooser
+	Copies func() *Chooser
 	Now    func() time.Time
 	Log    *slog.Logger
 
@@ -38,7 +37,7 @@ type Snapshots struct {
 
 // newest returns the seqno of the newest snapshot with evidence in the ledger, and the seqno of
 // that evidence.
-func (s *Snapshots) newest() (at, evidence ledger.Seqno) {
+func (s *Scheduler) newest() (at, evidence ledger.Seqno) {
 	tx := s.Ledger.Begin()
 	defer tx.Release()
 	table := tx.Map(snapshot.EvidenceTable)
@@ -51,9 +50,9 @@ func (s *Snapshots) newest() (at, evidence ledger.Seqno) {
 	return at, evidence
 }
 
-// Ask asks for a snapshot if the newest one is too old. As with snapshots by count, it does not
-// when the disk is nearly full or the node would do nothing but write snapshots.
-func (s *Snapshots) Ask(context.Context) {
+// RequestIfDue asks for a snapshot if the newest one is too old. As with snapshots by count, it
+// does not when the disk is nearly full or the node would do nothing but write snapshots.
+func (s *Scheduler) RequestIfDue(context.Context) {
 	newest, _ := s.newest()
 	if !s.Timer.Due(s.Now(), newest, s.Ledger.Last().Seqno, s.Ledger.CanReplicate() && s.Able()) {
 		return
@@ -70,8 +69,8 @@ func (s *Snapshots) Ask(context.Context) {
 	}
 }
 
-// Copy fetches the newest snapshot on a backup, unless it tried that one before.
-func (s *Snapshots) Copy(ctx context.Context) {
+// FetchNewest fetches the newest snapshot on a backup, unless it tried that one before.
+func (s *Scheduler) FetchNewest(ctx context.Context) {
 	at, evidence := s.newest()
 	if at <= s.tried || evidence > s.Ledger.Committed().Seqno || s.Ledger.CanReplicate() {
 		return
@@ -80,4 +79,28 @@ func (s *Snapshots) Copy(ctx context.Context) {
 		s.Log.Warn("a snapshot could not be copied; the next one will be", "seqno", at, "err", err)
 	}
 	s.tried = at
+}
+
+// IntervalTimer tells when a snapshot is due by time. One goroutine uses it.
+type IntervalTimer struct {
+	Interval time.Duration
+	// MinTx is the number of transactions after a snapshot that need no new one.
+	MinTx ledger.Seqno
+
+	newest ledger.Seqno // the newest snapshot at the last call
+	since  time.Time    // when this node learned of it, or asked for another one
+}
+
+// Due reports whether to ask for a snapshot now. Its arguments are the seqnos of the newest
+// snapshot and of the newest transaction. Backups call it too, so that a new primary knows the age
+// of the newest snapshot.
+func (t *IntervalTimer) Due(now time.Time, newest, last ledger.Seqno, leads bool) bool {
+	if newest != t.newest || t.since.IsZero() {
+		t.newest, t.since = newest, now
+	}
+	if !leads || now.Sub(t.since) < t.Interval || last <= newest+t.MinTx {
+		return false
+	}
+	t.since = now
+	return true
 }

@@ -1,4 +1,4 @@
-package device
+package manifest
 
 import (
 	"strings"
@@ -9,7 +9,7 @@ import (
 
 func read(t testing.TB, size string) *Manifest {
 	t.Helper()
-	text := fixture.File(t, size+".json")
+	text := fixture.File(t, fixture.Root(t), "node/attest/device", size+".json")
 	return fixture.Must(Parse(text))(t)
 }
 
