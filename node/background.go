@@ -14,14 +14,14 @@ import (
 	"concordat/node/transfer"
 )
 
-// lookEvery is how often the node checks whether timed work is due.
-const lookEvery = time.Second
+// snapshotPollInterval is how often the node checks whether timed work is due.
+const snapshotPollInterval = time.Second
 
-// keepUp starts the timed work that is configured.
-func (n *Node) keepUp() {
-	c, r := n.opts.Config, n.ledger()
-	every := func(pause time.Duration, f func(context.Context)) {
-		n.goroutine(func(ctx context.Context) { retry.Every(ctx, pause, f) })
+// startBackgroundJobs starts the timed work that is configured.
+func (n *Node) startBackgroundJobs() {
+	c, r := n.opts.Config, n.currentReplica()
+	every := func(interval time.Duration, f func(context.Context)) {
+		n.goBackground(func(ctx context.Context) { retry.Every(ctx, interval, f) })
 	}
 	s := snapshots.Scheduler{
 		Ledger: r, Submit: func(tx *kv.Tx) (ledger.TxID, error) {
@@ -49,10 +49,10 @@ func (n *Node) keepUp() {
 		Now: n.opts.Now, Log: n.opts.Log,
 	}
 	if interval := c.Snapshots.Interval.Duration; interval > 0 {
-		every(min(interval, lookEvery), s.RequestIfDue)
+		every(min(interval, snapshotPollInterval), s.RequestIfDue)
 	}
 	if c.Snapshots.Backup.Enabled {
-		every(lookEvery, func(ctx context.Context) {
+		every(snapshotPollInterval, func(ctx context.Context) {
 			n.snapshotSlot.Lock()
 			defer n.snapshotSlot.Unlock()
 			s.FetchNewest(ctx)
@@ -61,15 +61,15 @@ func (n *Node) keepUp() {
 	if c.Cleanup.On() {
 		files := &snapshots.Pruner{
 			Snapshots: n.opts.snapshotDirs()[0], MaxSnaps: c.Cleanup.Snapshots,
-			Ledger: n.opts.path(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
-			Archives: n.opts.archives(),
+			Ledger: n.opts.resolvePath(c.Ledger.Directory), MaxChunks: c.Cleanup.Chunks,
+			Archives: n.opts.archiveDirs(),
 			Good:     n.verifySnapshot,
 			Release:  r.Release, Log: n.opts.Log,
 		}
 		every(c.Cleanup.Interval.Duration, files.Prune)
 	}
 	if timeout := c.PendingTimeout.Duration; timeout > 0 {
-		n.goroutine(func(ctx context.Context) { n.cluster.Sweep(ctx, timeout) })
+		n.goBackground(func(ctx context.Context) { n.cluster.Sweep(ctx, timeout) })
 	}
 }
 

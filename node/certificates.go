@@ -13,32 +13,32 @@ import (
 	"concordat/node/http/server"
 )
 
-// certificates serves this node's certificates: the one that the service endorsed, as the ledger
+// certManager serves this node's certificates: the one that the service endorsed, as the ledger
 // has it, and the self-signed one, which gets the same validity.
-type certificates struct {
-	id     *identity
-	signer *signer
+type certManager struct {
+	id     *nodeIdentity
+	signer *rootSigner
 	server *server.Server
 	random io.Reader
 	// options shape a self-signed certificate, and shows says whether an interface serves it.
-	options func() (identityOptions, error)
-	shows   bool
-	fatal   func(error)
+	options          func() (identityOptions, error)
+	servesSelfSigned bool
+	fatal            func(error)
 
 	selfSigned atomic.Pointer[string] // PEM
 	// endorsed is true once a certificate by the service is committed: the service surely exists.
 	endorsed atomic.Bool
 }
 
-// follow registers the hooks for a new certificate of this node in the ledger.
-func (c *certificates) follow(state *kv.Store) {
-	state.OnApply(tables.NodesEndorsedCerts, c.applied)
-	state.OnCommit(tables.NodesEndorsedCerts, c.committed)
-	state.OnRollback(func(ledger.Seqno) { c.rolledBack(state) })
+// registerHooks registers the hooks for a new certificate of this node in the ledger.
+func (c *certManager) registerHooks(state *kv.Store) {
+	state.OnApply(tables.NodesEndorsedCerts, c.onApply)
+	state.OnCommit(tables.NodesEndorsedCerts, c.onCommit)
+	state.OnRollback(func(ledger.Seqno) { c.onRollback(state) })
 }
 
-// own returns this node's row in a map's writes.
-func (c *certificates) own(w ledger.MapWrites) ([]byte, bool) {
+// findOwnRow returns this node's row in a map's writes.
+func (c *certManager) findOwnRow(w ledger.MapWrites) ([]byte, bool) {
 	for _, write := range w.Writes {
 		if string(write.Key) == c.id.node.ID() {
 			return write.Value, true
@@ -47,32 +47,32 @@ func (c *certificates) own(w ledger.MapWrites) ([]byte, bool) {
 	return nil, false
 }
 
-// applied makes signatures show the newest certificate.
-func (c *certificates) applied(_ ledger.TxID, w ledger.MapWrites) {
-	if pem, ok := c.own(w); ok {
-		c.signer.show(pem)
+// onApply makes signatures show the newest certificate.
+func (c *certManager) onApply(_ ledger.TxID, w ledger.MapWrites) {
+	if pem, ok := c.findOwnRow(w); ok {
+		c.signer.setEndorsedCert(pem)
 	}
 }
 
-// rolledBack makes signatures show the previous certificate again if the newest one was never
+// onRollback makes signatures show the previous certificate again if the newest one was never
 // committed: auditors accept only certificates that the ledger has.
-func (c *certificates) rolledBack(state *kv.Store) {
+func (c *certManager) onRollback(state *kv.Store) {
 	tx := state.Begin()
 	defer tx.Release()
 	if pem, ok := tables.EndorsedCerts.PEM(tx, c.id.node.ID()); ok {
-		c.signer.show([]byte(pem))
+		c.signer.setEndorsedCert([]byte(pem))
 	}
 }
 
-// committed serves the committed certificate. The first time it also opens governance, since the
+// onCommit serves the committed certificate. The first time it also opens governance, since the
 // service surely exists now. After that it renews the self-signed certificate to the same validity
 // (docs/spec/governance.md, Nodes).
-func (c *certificates) committed(_ ledger.TxID, w ledger.MapWrites) {
-	pem, ok := c.own(w)
+func (c *certManager) onCommit(_ ledger.TxID, w ledger.MapWrites) {
+	pem, ok := c.findOwnRow(w)
 	if !ok {
 		return
 	}
-	cert, err := c.id.certificate(pem)
+	cert, err := c.id.tlsCertificate(pem)
 	if err != nil {
 		c.fatal(fmt.Errorf("serving the endorsed certificate: %w", err))
 		return
@@ -85,7 +85,7 @@ func (c *certificates) committed(_ ledger.TxID, w ledger.MapWrites) {
 	}
 }
 
-func (c *certificates) renewSelfSigned(endorsed []byte) error {
+func (c *certManager) renewSelfSigned(endorsed []byte) error {
 	like, err := keys.ParseCertPEM(endorsed)
 	if err != nil {
 		return err
@@ -95,15 +95,15 @@ func (c *certificates) renewSelfSigned(endorsed []byte) error {
 		return err
 	}
 	pem, err := keys.NodeSelfCert(c.random, c.id.node, o.nodeSubject, o.sans,
-		keys.WindowOf(like), c.id.shown...)
+		keys.WindowOf(like), c.id.clientExtensions...)
 	if err != nil {
 		return err
 	}
 	return c.serveSelfSigned(pem)
 }
 
-func (c *certificates) serveSelfSigned(pem []byte) error {
-	cert, err := c.id.certificate(pem)
+func (c *certManager) serveSelfSigned(pem []byte) error {
+	cert, err := c.id.tlsCertificate(pem)
 	if err != nil {
 		return err
 	}
@@ -113,17 +113,17 @@ func (c *certificates) serveSelfSigned(pem []byte) error {
 	return nil
 }
 
-// served returns the self-signed certificate, "" if no interface serves it.
-func (c *certificates) served() string {
-	if !c.shows {
+// servedSelfSigned returns the self-signed certificate, "" if no interface serves it.
+func (c *certManager) servedSelfSigned() string {
+	if !c.servesSelfSigned {
 		return ""
 	}
 	return *c.selfSigned.Load()
 }
 
-// certificate returns a certificate of the node's key for TLS. It has only the leaf, because
+// tlsCertificate returns a certificate of the node's key for TLS. It has only the leaf, because
 // clients have the service's certificate already.
-func (id *identity) certificate(pem []byte) (*tls.Certificate, error) {
+func (id *nodeIdentity) tlsCertificate(pem []byte) (*tls.Certificate, error) {
 	cert, err := keys.ParseCertPEM(pem)
 	if err != nil {
 		return nil, err

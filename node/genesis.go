@@ -14,12 +14,12 @@ import (
 	"concordat/node/endpoints/operator"
 )
 
-// founding starts a node that makes a new service.
-type founding struct{ *Node }
+// genesisStarter starts a node that makes a new service.
+type genesisStarter struct{ *Node }
 
-// found makes the service, with this node as its only one.
-func (n *founding) found() error {
-	options, err := n.opts.identity(n.rpc.Hosts())
+// createService makes the service, with this node as its only one.
+func (n *genesisStarter) createService() error {
+	options, err := n.opts.identityOptions(n.rpc.Hosts())
 	if err != nil {
 		return err
 	}
@@ -29,14 +29,14 @@ func (n *founding) found() error {
 	if err := n.makeService(options); err != nil {
 		return err
 	}
-	genesis, err := n.genesis()
+	genesis, err := n.buildGenesis()
 	if err != nil {
 		return err
 	}
 	if err := genesis.Check(); err != nil {
 		return err
 	}
-	if err := governance.Governs(n.life, genesis.Constitution); err != nil {
+	if err := governance.Governs(n.ctx, genesis.Constitution); err != nil {
 		return fmt.Errorf("command.start.constitution_files: %w", err)
 	}
 	first, err := secret.Generate(n.opts.Random)
@@ -49,8 +49,8 @@ func (n *founding) found() error {
 	if err := n.openState(); err != nil {
 		return err
 	}
-	if err := n.replicate(consensus.Origin{}, nil, func(r *consensus.Replica) error {
-		return write(r, genesis, n.endpoints.Genesis)
+	if err := n.startReplica(consensus.Origin{}, nil, func(r *consensus.Replica) error {
+		return submitGenesis(r, genesis, n.endpoints.Genesis)
 	}); err != nil {
 		return err
 	}
@@ -58,7 +58,7 @@ func (n *founding) found() error {
 	return nil
 }
 
-func (n *founding) makeService(o identityOptions) error {
+func (n *genesisStarter) makeService(o identityOptions) error {
 	service, err := n.id.makeService(n.opts.Random, n.opts.Now(), o)
 	if err != nil {
 		return fmt.Errorf("making the service's identity: %w", err)
@@ -67,13 +67,13 @@ func (n *founding) makeService(o identityOptions) error {
 	if err != nil {
 		return err
 	}
-	n.serviceIdentity(service, cert)
-	n.signer.show(service.endorsed)
+	n.setServiceIdentity(service, cert)
+	n.signer.setEndorsedCert(service.endorsed)
 	return nil
 }
 
-// write sequences the genesis transaction, with the claims digest of the application.
-func write(r *consensus.Replica, g *governance.Genesis,
+// submitGenesis sequences the genesis transaction, with the claims digest of the application.
+func submitGenesis(r *consensus.Replica, g *governance.Genesis,
 	claims func(constitution string) ledger.Digest) error {
 	tx := r.Begin()
 	if err := g.Write(tx); err != nil {
@@ -95,31 +95,31 @@ func write(r *consensus.Replica, g *governance.Genesis,
 	return nil
 }
 
-// genesis collects the content of the service's first transaction.
-func (n *founding) genesis() (*governance.Genesis, error) {
+// buildGenesis collects the content of the service's first transaction.
+func (n *genesisStarter) buildGenesis() (*governance.Genesis, error) {
 	o := &n.opts
-	members, err := o.members()
+	members, err := o.readMembers()
 	if err != nil {
 		return nil, err
 	}
-	text, err := o.constitution()
+	text, err := o.readConstitution()
 	if err != nil {
 		return nil, err
 	}
-	serviceData, err := o.folder().JSON("service_data_json_file", o.Config.ServiceDataFile)
+	serviceData, err := o.configDir().JSON("service_data_json_file", o.Config.ServiceDataFile)
 	if err != nil {
 		return nil, err
 	}
-	info, err := n.info()
+	info, err := n.buildNodeInfo()
 	if err != nil {
 		return nil, err
 	}
 	info.Status = tables.NodeTrusted
-	trust, err := n.id.trust(o.Config.Attestation.IntelTCB)
+	trust, err := n.id.initialTrust(o.Config.Attestation.IntelTCB)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.id.flawed(trust.IntelTCB[n.id.claims.Status]); err != nil {
+	if err := n.id.checkTCBAccepted(trust.IntelTCB[n.id.claims.Status]); err != nil {
 		return nil, err
 	}
 	return &governance.Genesis{
@@ -130,9 +130,9 @@ func (n *founding) genesis() (*governance.Genesis, error) {
 	}, nil
 }
 
-// trust returns what may join the new service: this node's own code, and the platforms that its
-// configuration names.
-func (id *identity) trust(accepted map[string][]string) (governance.Trust, error) {
+// initialTrust returns what may join the new service: this node's own code, and the platforms that
+// its configuration names.
+func (id *nodeIdentity) initialTrust(accepted map[string][]string) (governance.Trust, error) {
 	t, err := cluster.Trust(id.claims, id.evidence.SecurityPolicy)
 	if err != nil {
 		return t, err
@@ -143,8 +143,8 @@ func (id *identity) trust(accepted map[string][]string) (governance.Trust, error
 	return t, nil
 }
 
-// flawed refuses to begin a service on a machine that could not join it.
-func (id *identity) flawed(row tables.AcceptedTCB) error {
+// checkTCBAccepted refuses to begin a service on a machine that could not join it.
+func (id *nodeIdentity) checkTCBAccepted(row tables.AcceptedTCB) error {
 	need := membership.Unaccepted(row, id.claims)
 	if need == nil {
 		return nil
@@ -153,9 +153,9 @@ func (id *identity) flawed(row tables.AcceptedTCB) error {
 	return fmt.Errorf("this machine is %s: a service begins on it only if attestation.intel_tcb_statuses accepts that, with {%q: %s}%s", status, status, need, id.claims.Machine.Mend())
 }
 
-// info returns this node's own row of nodes.info.
-func (n *Node) info() (tables.NodeInfo, error) {
-	data, err := n.opts.folder().JSON("node_data_json_file", n.opts.Config.NodeDataFile)
+// buildNodeInfo returns this node's own row of nodes.info.
+func (n *Node) buildNodeInfo() (tables.NodeInfo, error) {
+	data, err := n.opts.configDir().JSON("node_data_json_file", n.opts.Config.NodeDataFile)
 	if err != nil {
 		return tables.NodeInfo{}, err
 	}
@@ -173,7 +173,7 @@ func (n *Node) info() (tables.NodeInfo, error) {
 			UVMEndorsements: ev.UVMEndorsements, EndorsedTCB: ev.EndorsedTCB,
 		},
 		Status:                       tables.NodePending,
-		WillLocallySealLedgerSecrets: n.keeper != nil,
+		WillLocallySealLedgerSecrets: n.secretSealer != nil,
 	}
 	if n.operator != nil {
 		info.Operator = n.operator.ID

@@ -9,27 +9,27 @@ import (
 	"concordat/ledger/keys"
 )
 
-// follow registers what the node does when the ledger changes: open a frontend, show another
+// registerHooks registers what the node does when the ledger changes: open a frontend, show another
 // certificate, learn another ledger secret.
-func (n *Node) follow() {
-	n.certificates.follow(n.state)
-	n.state.OnCommit(tables.ServiceInfoTable, n.serviceCommitted)
+func (n *Node) registerHooks() {
+	n.certificates.registerHooks(n.state)
+	n.state.OnCommit(tables.ServiceInfoTable, n.onServiceCommitted)
 	n.state.OnApply(tables.EncryptedSecretsTable, n.rekeys.Applied)
 	n.recovery.Follow(n.state)
 	n.state.OnCommit(tables.HistoricalSecretTable, func(ledger.TxID, ledger.MapWrites) {
-		n.keeper.Wake()
+		n.secretSealer.Wake()
 	})
 	n.state.OnRollback(n.secrets.Rollback)
-	n.state.OnCommit(tables.SignaturesTable, n.signed)
+	n.state.OnCommit(tables.SignaturesTable, n.onSignatureCommitted)
 	n.state.OnEveryCommit(n.index.Committed)
 	n.endpoints.Follow(n.state)
 	n.cluster.Follow(n.state, n.history.Stated)
 	n.rekeyer.Follow(n.state)
 }
 
-// loaded does the work of the hooks for a state that came from a snapshot, which calls none.
-// Changes after the snapshot come through the hooks.
-func (n *Node) loaded() {
+// onSnapshotLoaded does the work of the hooks for a state that came from a snapshot, which calls
+// none. Changes after the snapshot come through the hooks.
+func (n *Node) onSnapshotLoaded() {
 	head := n.state.Head()
 	tx := n.state.Begin()
 	defer tx.Release()
@@ -47,29 +47,29 @@ func (n *Node) loaded() {
 		n.secrets.Settle()
 	}
 	if w, _, ok := row(tables.NodesEndorsedCerts, n.ID()); ok {
-		n.certificates.applied(head, w)
-		n.certificates.committed(head, w)
+		n.certificates.onApply(head, w)
+		n.certificates.onCommit(head, w)
 	}
 	if w, _, ok := row(tables.ServiceInfoTable, ledger.SingleKey); ok {
-		n.serviceCommitted(head, w)
+		n.onServiceCommitted(head, w)
 	}
-	n.signed(head, ledger.MapWrites{})
+	n.onSignatureCommitted(head, ledger.MapWrites{})
 	n.endpoints.Loaded()
 	n.cluster.Loaded(tx)
 }
 
-// signed notes a signature transaction that the group has committed, perhaps before clients may be
-// told so. With one of its first, a new primary refreshes token keys.
-func (n *Node) signed(id ledger.TxID, _ ledger.MapWrites) {
+// onSignatureCommitted notes a signature transaction that the group has committed, perhaps before
+// clients may be told so. With one of its first, a new primary refreshes token keys.
+func (n *Node) onSignatureCommitted(id ledger.TxID, _ ledger.MapWrites) {
 	n.history.Signed(id.Seqno)
 	if n.cluster.Signed() {
 		n.endpoints.TokenKeys.Wake()
 	}
 }
 
-// serviceCommitted opens the application once the service is open under its
+// onServiceCommitted opens the application once the service is open under its
 // current key.
-func (n *Node) serviceCommitted(_ ledger.TxID, w ledger.MapWrites) {
+func (n *Node) onServiceCommitted(_ ledger.TxID, w ledger.MapWrites) {
 	for _, write := range w.Writes {
 		var row struct{ Cert, Status string }
 		if err := json.Unmarshal(write.Value, &row); err != nil {
@@ -82,8 +82,9 @@ func (n *Node) serviceCommitted(_ ledger.TxID, w ledger.MapWrites) {
 		if row.Status == string(tables.ServiceOpen) &&
 			keys.CertKeyID(cert) == n.id.service.key.ID() {
 			n.appOpen.Store(true)
-			if r := n.ledger(); r != nil {
-				n.goroutine(func(context.Context) { r.Opened() }) // not here, inside of consensus
+			if r := n.currentReplica(); r != nil {
+				// not here, inside of consensus
+				n.goBackground(func(context.Context) { r.Opened() })
 			}
 		}
 	}

@@ -16,17 +16,17 @@ import (
 	"concordat/node/config"
 )
 
-// identity has the keys and certificates that a node makes for itself when it starts, and those of
-// the service, which it makes or gets. It is only in memory and ends with the process. Only the
+// nodeIdentity has the keys and certificates that a node makes for itself when it starts, and those
+// of the service, which it makes or gets. It is only in memory and ends with the process. Only the
 // certificates are written to files.
-type identity struct {
-	node       *keys.PrivateKey
-	encryption *keys.EncryptionKey
-	selfSigned []byte // PEM, valid from start
-	csr        []byte // PEM
-	evidence   *attest.Evidence
-	claims     *attest.Claims   // what other nodes will read in the evidence
-	shown      []pkix.Extension // evidence in self-signed certificates, for clients
+type nodeIdentity struct {
+	node             *keys.PrivateKey
+	encryption       *keys.EncryptionKey
+	selfSigned       []byte // PEM, valid from start
+	csr              []byte // PEM
+	evidence         *attest.Evidence
+	claims           *attest.Claims   // what other nodes will read in the evidence
+	clientExtensions []pkix.Extension // evidence in self-signed certificates, for clients
 	// handover opens what a service hands to this node when it joins.
 	handover *membership.Handover
 
@@ -34,7 +34,7 @@ type identity struct {
 	service *serviceIdentity
 }
 
-// serviceIdentity has the keys and certificate that all nodes of a service share, and the
+// setServiceIdentity has the keys and certificate that all nodes of a service share, and the
 // certificate that the service gave this node.
 type serviceIdentity struct {
 	key      *keys.PrivateKey
@@ -43,8 +43,8 @@ type serviceIdentity struct {
 	cose     config.COSE
 }
 
-// issuer returns the present service as the issuer of certificates.
-func (id *identity) issuer() (keys.Issuer, error) {
+// serviceIssuer returns the present service as the issuer of certificates.
+func (id *nodeIdentity) serviceIssuer() (keys.Issuer, error) {
 	cert, err := keys.ParseCertPEM(id.service.cert)
 	return keys.Issuer{Key: id.service.key, Cert: cert}, err
 }
@@ -62,15 +62,15 @@ type identityOptions struct {
 
 // newIdentity makes the keys and certificates of a node.
 func newIdentity(random io.Reader, now time.Time, o identityOptions,
-	platform attest.Provider) (*identity, error) {
-	id := &identity{}
+	platform attest.Provider) (*nodeIdentity, error) {
+	id := &nodeIdentity{}
 	if err := id.makeNode(random, now, o, platform); err != nil {
 		return nil, fmt.Errorf("making the node's identity: %w", err)
 	}
 	return id, nil
 }
 
-func (id *identity) makeNode(random io.Reader, now time.Time, o identityOptions,
+func (id *nodeIdentity) makeNode(random io.Reader, now time.Time, o identityOptions,
 	platform attest.Provider) (err error) {
 	if id.node, err = keys.Generate(o.curve, random); err != nil {
 		return err
@@ -87,15 +87,16 @@ func (id *identity) makeNode(random io.Reader, now time.Time, o identityOptions,
 	if id.evidence, err = platform.Attest(attest.BindKey(id.node.SPKI())); err != nil {
 		return err
 	}
-	if id.shown, err = attest.ClientExtensions(platform, id.evidence, id.node.SPKI()); err != nil {
+	if id.clientExtensions, err = attest.ClientExtensions(platform, id.evidence,
+		id.node.SPKI()); err != nil {
 		return err
 	}
 	id.selfSigned, err = keys.NodeSelfCert(random, id.node, o.nodeSubject, o.sans,
-		keys.Days(now, o.nodeDays), id.shown...)
+		keys.Days(now, o.nodeDays), id.clientExtensions...)
 	return err
 }
 
-func (id *identity) makeService(random io.Reader, now time.Time,
+func (id *nodeIdentity) makeService(random io.Reader, now time.Time,
 	o identityOptions) (s *serviceIdentity, err error) {
 	s = &serviceIdentity{cose: o.cose}
 	if s.key, err = keys.Generate(o.curve, random); err != nil {
@@ -114,9 +115,9 @@ func (id *identity) makeService(random io.Reader, now time.Time,
 	return s, err
 }
 
-// signer signs roots with the node's and the service's key. It shows the newest certificate that
-// the service endorsed.
-type signer struct {
+// rootSigner signs roots with the node's and the service's key. It shows the newest certificate
+// that the service endorsed.
+type rootSigner struct {
 	random   io.Reader
 	now      func() time.Time
 	node     *keys.PrivateKey
@@ -127,7 +128,7 @@ type signer struct {
 }
 
 // SignNode implements consensus.Signer: the root itself is the digest.
-func (s *signer) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (s *rootSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 	der, err := s.node.SignDigestDER(s.random, root[:])
 	if err != nil {
 		return consensus.NodeSignature{}, err
@@ -136,18 +137,18 @@ func (s *signer) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 }
 
 // SignService implements consensus.Signer.
-func (s *signer) SignService(root ledger.Digest, id ledger.TxID) ([]byte, error) {
+func (s *rootSigner) SignService(root ledger.Digest, id ledger.TxID) ([]byte, error) {
 	return s.cose.Sign(s.random, s.service, s.now(), id, root)
 }
 
-// show makes signatures and channels show a certificate of this node.
-func (s *signer) show(pem []byte) {
+// setEndorsedCert makes signatures and channels show a certificate of this node.
+func (s *rootSigner) setEndorsedCert(pem []byte) {
 	text := string(pem)
 	s.endorsed.Store(&text)
 }
 
-// shown returns this node's newest certificate by the service.
-func (s *signer) shown() []byte {
+// endorsedCert returns this node's newest certificate by the service.
+func (s *rootSigner) endorsedCert() []byte {
 	if text := s.endorsed.Load(); text != nil {
 		return []byte(*text)
 	}

@@ -16,16 +16,16 @@ import (
 	"concordat/node/transfer"
 )
 
-// joining starts a node that joins a service.
-type joining struct {
+// joinStarter starts a node that joins a service.
+type joinStarter struct {
 	*Node
 	joiner *transfer.Joiner
 }
 
-// identify reads what a joining node needs before its request.
-func (j *joining) identify() error {
+// prepareJoin reads what a joining node needs before its request.
+func (j *joinStarter) prepareJoin() error {
 	const what = "command.service_certificate_file"
-	text, err := j.opts.folder().Text(what, j.opts.Config.Command.ServiceCert,
+	text, err := j.opts.configDir().Text(what, j.opts.Config.Command.ServiceCert,
 		"copy the service's certificate there (GET /node/network shows it)")
 	if err != nil {
 		return err
@@ -39,20 +39,20 @@ func (j *joining) identify() error {
 	if j.opts.Config.ServiceDataFile != "" {
 		j.opts.Log.Warn("service_data_json_file has no effect on a node that joins")
 	}
-	if _, err = j.request(nil); err != nil {
+	if _, err = j.encodeJoinRequest(nil); err != nil {
 		return err
 	}
 	// before the members are asked to trust a node that cannot start
 	if err := j.openState(); err != nil {
 		return err
 	}
-	c, err := j.config()
+	c, err := j.joinerConfig()
 	j.joiner = transfer.NewJoiner(c)
 	return err
 }
 
-func (j *joining) request(startup *ledger.Seqno) ([]byte, error) {
-	info, err := j.info()
+func (j *joinStarter) encodeJoinRequest(startup *ledger.Seqno) ([]byte, error) {
+	info, err := j.buildNodeInfo()
 	if err != nil {
 		return nil, err
 	}
@@ -64,22 +64,22 @@ func (j *joining) request(startup *ledger.Seqno) ([]byte, error) {
 	return j.id.handover.Encode(&info, startup, warrant)
 }
 
-// begin starts joining in the background. Meanwhile the node serves what needs no ledger.
-func (j *joining) begin() error {
+// startJoin starts joining in the background. Meanwhile the node serves what needs no ledger.
+func (j *joinStarter) startJoin() error {
 	j.stage.Store(operator.Pending)
 	j.server.SetNotice(election.NoticePath, j.recovery.Notice)
-	j.goroutine(func(ctx context.Context) {
-		if err := j.join(ctx); err != nil && ctx.Err() == nil {
-			j.fatal(err)
+	j.goBackground(func(ctx context.Context) {
+		if err := j.runJoin(ctx); err != nil && ctx.Err() == nil {
+			j.reportFatal(err)
 		}
 	})
 	return nil
 }
 
-// config returns the configuration of the syncing.Joiner.
-func (j *joining) config() (transfer.Config, error) {
+// joinerConfig returns the configuration of the syncing.Joiner.
+func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 	c, l := &j.opts.Config.Command.Join, &j.opts.Config.Ledger
-	self, err := j.id.certificate(j.id.selfSigned)
+	self, err := j.id.tlsCertificate(j.id.selfSigned)
 	if err != nil {
 		return transfer.Config{}, err
 	}
@@ -88,12 +88,14 @@ func (j *joining) config() (transfer.Config, error) {
 			Target: c.Target, Identity: *self, Retry: c.Retry.Duration,
 			FollowRedirect: c.FollowRedirect, Log: j.opts.Log,
 		},
-		Request: j.request, Waits: func(ctx context.Context, c join.Config, target string) {
+		Request: j.encodeJoinRequest, Waits: func(ctx context.Context, c join.Config,
+			target string) {
 			j.invitation.Write(ctx, c, target, j.ID(), j.peer.Published)
 		},
 		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
-		Dir: j.opts.path(l.Directory), Archives: j.opts.archives(), NoSync: l.Sync == "none",
-		Room: capacity.Limits{Reserve: l.FreeReserve.Bytes}.Room,
+		Dir: j.opts.resolvePath(l.Directory), Archives: j.opts.archiveDirs(),
+		NoSync: l.Sync == "none",
+		Room:   capacity.Limits{Reserve: l.FreeReserve.Bytes}.Room,
 		Snapshots: snapshots.Chooser{
 			Dirs: j.opts.snapshotDirs(), MaxSize: int64(c.FetchMax.Bytes),
 			SizeKey:  "command.join.fetch_snapshot_max_size",
@@ -103,7 +105,7 @@ func (j *joining) config() (transfer.Config, error) {
 		},
 		Fetch: c.FetchSnapshot, State: j.state, Rekeys: j.rekeys,
 		Loaded: func(sealed *snapshots.Loaded) {
-			j.loaded()
+			j.onSnapshotLoaded()
 			j.recovery.BeganWith(sealed)
 		}, Log: j.opts.Log, Now: j.opts.Now,
 	}, nil
@@ -112,8 +114,8 @@ func (j *joining) config() (transfer.Config, error) {
 // maxFetchAttempts keeps the number within an int on every platform.
 const maxFetchAttempts = 1 << 20
 
-// join does everything from the request to the node's part in consensus.
-func (j *joining) join(ctx context.Context) error {
+// runJoin does everything from the request to the node's part in consensus.
+func (j *joinStarter) runJoin(ctx context.Context) error {
 	j.recovery.ShowLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
 	answer, err := j.joiner.Join(ctx)
 	if err != nil {
@@ -124,7 +126,7 @@ func (j *joining) join(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("joining at %s: %w", answer.Target, err)
 	}
-	if err := j.takeIn(a.Network); err != nil {
+	if err := j.installNetworkInfo(a.Network); err != nil {
 		return fmt.Errorf("joining at %s: %w", answer.Target, err)
 	}
 	j.opts.Log.Info("the service trusts this node; catching up with its ledger",
@@ -134,19 +136,19 @@ func (j *joining) join(ctx context.Context) error {
 		return err
 	}
 	j.cluster.BeganAt(result.Startup)
-	if err := j.replicate(result.Origin, result.Files, nil); err != nil {
+	if err := j.startReplica(result.Origin, result.Files, nil); err != nil {
 		return err
 	}
 	j.cluster.MeetPrimary(ctx)
 	if j.recovery.Under() && !j.recovery.AskOrigin(ctx) {
-		j.goroutine(j.recovery.LearnOrigin)
+		j.goBackground(j.recovery.LearnOrigin)
 	}
-	j.joined(result.Startup, result.Origin.Last.Seqno, a.Network.PublicOnly)
+	j.finishJoin(result.Startup, result.Origin.Last.Seqno, a.Network.PublicOnly)
 	return nil
 }
 
-// takeIn gives the node the secrets and the identity of the service that trusts it.
-func (j *joining) takeIn(s *membership.Network) error {
+// installNetworkInfo gives the node the secrets and the identity of the service that trusts it.
+func (j *joinStarter) installNetworkInfo(s *membership.Network) error {
 	if s == nil {
 		return errors.New("the answer makes this node trusted, but says nothing about the service")
 	}
@@ -170,33 +172,33 @@ func (j *joining) takeIn(s *membership.Network) error {
 	if s.COSE != nil {
 		identity.cose.Issuer, identity.cose.Subject = s.COSE.Issuer, s.COSE.Subject
 	}
-	j.serviceIdentity(identity, cert)
-	j.signer.show(identity.endorsed)
+	j.setServiceIdentity(identity, cert)
+	j.signer.setEndorsedCert(identity.endorsed)
 	if s.PublicOnly {
 		j.recovery.Seal(s.LastRecovered)
 	}
 	return nil
 }
 
-// joined ends joining: the node takes part in consensus. While the service is being recovered, it
-// has only the public part of the ledger.
-func (j *joining) joined(startup, end ledger.Seqno, publicOnly bool) {
+// finishJoin ends joining: the node takes part in consensus. While the service is being recovered,
+// it has only the public part of the ledger.
+func (j *joinStarter) finishJoin(startup, end ledger.Seqno, publicOnly bool) {
 	stage := operator.PartOfNetwork
 	if publicOnly {
 		stage = operator.PartOfPublicNetwork
 	}
 	j.stage.CompareAndSwap(operator.Pending, stage) // the private part may be on its way
 	if startup > 0 && j.opts.Config.Command.Join.FetchLedger {
-		j.goroutine(j.backfill)
+		j.goBackground(j.backfillLedger)
 	}
 	j.opts.Log.Info("this node is part of the service", "seqno", end, "snapshot", startup,
 		"public_only", publicOnly)
 }
 
-// backfill fetches the ledger before the snapshot that the node started from. It does not wait
-// until a recovered service is open: members may first remove the only node with that ledger.
-func (j *joining) backfill(ctx context.Context) {
-	if j.joiner.Complete(ctx, j.cluster, j.ledger().Adopt) == nil {
+// backfillLedger fetches the ledger before the snapshot that the node started from. It does not
+// wait until a recovered service is open: members may first remove the only node with that ledger.
+func (j *joinStarter) backfillLedger(ctx context.Context) {
+	if j.joiner.Complete(ctx, j.cluster, j.currentReplica().Adopt) == nil {
 		j.cluster.Copied()
 	}
 }

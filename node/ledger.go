@@ -24,26 +24,26 @@ import (
 type snapshotLedger struct{ *Node }
 
 // Begin implements snapshots.Ledger.
-func (s snapshotLedger) Begin() *kv.Tx { return s.ledger().Begin() }
+func (s snapshotLedger) Begin() *kv.Tx { return s.currentReplica().Begin() }
 
 // SubmitEvidence implements snapshots.Ledger.
 func (s snapshotLedger) SubmitEvidence(tx *kv.Tx, digest ledger.Digest) (ledger.TxID, error) {
-	return s.ledger().Submit(tx, consensus.SubmitOptions{Claims: digest})
+	return s.currentReplica().Submit(tx, consensus.SubmitOptions{Claims: digest})
 }
 
 // WaitCommitted implements snapshots.Ledger.
 func (s snapshotLedger) WaitCommitted(ctx context.Context, id ledger.TxID) error {
-	return s.ledger().WaitCommitted(ctx, id)
+	return s.currentReplica().WaitCommitted(ctx, id)
 }
 
 // CanReplicate implements snapshots.Ledger. It is false while the node has no ledger.
 func (s snapshotLedger) CanReplicate() bool {
-	r := s.ledger()
+	r := s.currentReplica()
 	return r != nil && r.CanReplicate()
 }
 
 // ViewHistory implements snapshots.Ledger.
-func (s snapshotLedger) ViewHistory() []ledger.Seqno { return s.ledger().ViewHistory() }
+func (s snapshotLedger) ViewHistory() []ledger.Seqno { return s.currentReplica().ViewHistory() }
 
 // Leaf implements snapshots.Ledger.
 func (s snapshotLedger) Leaf(ctx context.Context,
@@ -63,10 +63,10 @@ func (s snapshotLedger) Receipt(ctx context.Context, id ledger.TxID) ([]byte, er
 	return s.history.Receipt(ctx, id, frontend.ReceiptJSON)
 }
 
-// due hands the state at a signature transaction to the snapshots.Maker. It does not while a
-// service is being recovered, because the state has no private part then. Nor does a snapshot that
-// was not asked for take the last free space of the disk.
-func (s snapshotLedger) due(d consensus.SnapshotDue) {
+// onSnapshotDue hands the state at a signature transaction to the snapshots.Maker. It does not
+// while a service is being recovered, because the state has no private part then. Nor does a
+// snapshot that was not asked for take the last free space of the disk.
+func (s snapshotLedger) onSnapshotDue(d consensus.SnapshotDue) {
 	if s.recovery.Under() || !d.Forced && s.disks.Status().State >= capacity.Reserve {
 		d.State.Release()
 		return
@@ -74,8 +74,8 @@ func (s snapshotLedger) due(d consensus.SnapshotDue) {
 	s.snapshots.Due(snapshots.Due(d))
 }
 
-// ledger returns the node's replica, nil before it takes part in consensus.
-func (n *Node) ledger() *consensus.Replica { return n.replica.Load() }
+// currentReplica returns the node's replica, nil before it takes part in consensus.
+func (n *Node) currentReplica() *consensus.Replica { return n.replica.Load() }
 
 // spillDir is the folder in ledger.state_directory for the files of the state. It is emptied at
 // each start. Other files beside it are not the node's and stay.
@@ -86,17 +86,17 @@ const indexDir = "index"
 
 // stateDir returns a folder in ledger.state_directory, "" if that is not configured.
 func (o *Options) stateDir(name string) string {
-	dir := o.path(o.Config.Ledger.State)
+	dir := o.resolvePath(o.Config.Ledger.State)
 	if dir == "" {
 		return ""
 	}
 	return filepath.Join(dir, name)
 }
 
-// archives returns the read-only ledger directories.
-func (o *Options) archives() (dirs []string) {
+// archiveDirs returns the read-only ledger directories.
+func (o *Options) archiveDirs() (dirs []string) {
 	for _, dir := range o.Config.Ledger.ReadOnly {
-		dirs = append(dirs, o.path(dir))
+		dirs = append(dirs, o.resolvePath(dir))
 	}
 	return dirs
 }
@@ -104,17 +104,17 @@ func (o *Options) archives() (dirs []string) {
 // snapshotDirs returns the folders of snapshots. New ones go into the first.
 func (o *Options) snapshotDirs() []string {
 	s := &o.Config.Snapshots
-	dirs := []string{o.path(s.Directory)}
+	dirs := []string{o.resolvePath(s.Directory)}
 	if s.ReadOnly != "" {
-		dirs = append(dirs, o.path(s.ReadOnly))
+		dirs = append(dirs, o.resolvePath(s.ReadOnly))
 	}
 	return dirs
 }
 
-// disks returns the folders whose disks the node watches. The folder of snapshots is not among
-// them: a node works without new snapshots.
-func (o *Options) disks() []string {
-	dirs := []string{o.path(o.Config.Ledger.Directory)}
+// watchedDirs returns the folders whose disks the node watches. The folder of snapshots is not
+// among them: a node works without new snapshots.
+func (o *Options) watchedDirs() []string {
+	dirs := []string{o.resolvePath(o.Config.Ledger.Directory)}
 	if dir := o.stateDir(""); dir != "" {
 		dirs = append(dirs, dir)
 	}
@@ -127,7 +127,7 @@ func (n *Node) openState() (err error) {
 		return err
 	}
 	n.budget.Watch(n.state)
-	n.follow()
+	n.registerHooks()
 	n.state.Start()
 	return nil
 }
@@ -136,14 +136,14 @@ func (n *Node) openState() (err error) {
 func (n *Node) newState() (*kv.Store, error) {
 	o := n.baseOptions()
 	o.Dir, o.Again = n.opts.stateDir(spillDir), func(err error) bool {
-		return chunk.NoRoom(err) && n.ledger() != nil &&
-			n.disks.AwaitRoom(n.life, n.state.Backlog().OverlayBytes)
+		return chunk.NoRoom(err) && n.currentReplica() != nil &&
+			n.disks.AwaitRoom(n.ctx, n.state.Backlog().OverlayBytes)
 	}
 	base, err := store.Open(o)
 	if err != nil {
 		return nil, fmt.Errorf("ledger.state_directory: %w", err)
 	}
-	return kv.New(base, kv.Options{CacheBytes: n.stateCacheSize(), OnFatal: n.fatal}), nil
+	return kv.New(base, kv.Options{CacheBytes: n.stateCacheSize(), OnFatal: n.reportFatal}), nil
 }
 
 var syncModes = map[string]consensus.SyncMode{
@@ -151,18 +151,18 @@ var syncModes = map[string]consensus.SyncMode{
 }
 
 func (n *Node) replicaConfig(c *config.Node, secrets *secret.Chain) consensus.Config {
-	tick, heartbeat, election := ticks(&c.Consensus)
+	tick, heartbeat, election := raftTicks(&c.Consensus)
 	return consensus.Config{
-		ID: n.cluster.RaftID(), Dir: n.opts.path(c.Ledger.Directory), Store: n.state,
+		ID: n.cluster.RaftID(), Dir: n.opts.resolvePath(c.Ledger.Directory), Store: n.state,
 		Secrets: secrets, Signer: n.signer,
 		ChunkSize: c.Ledger.ChunkSize.Bytes, Sync: syncModes[c.Ledger.Sync],
 		SigTxCount:      int(min(c.LedgerSignatures.TxCount, maxSigTxCount)),
 		SigDelay:        c.LedgerSignatures.Delay.Duration,
 		SigRate:         signatureRate(&c.LedgerSignatures),
 		SigBurst:        int(min(c.LedgerSignatures.Burst, maxSigTxCount)),
-		SnapshotTxCount: c.Snapshots.TxCount, OnSnapshotDue: snapshotLedger{n}.due,
+		SnapshotTxCount: c.Snapshots.TxCount, OnSnapshotDue: snapshotLedger{n}.onSnapshotDue,
 		MaxUncommittedTx: int(min(c.Consensus.MaxUncommitted, maxSigTxCount)),
-		Log:              n.opts.Log, OnFatal: n.fatal,
+		Log:              n.opts.Log, OnFatal: n.reportFatal,
 		Transport: n.cluster, Verifier: &membership.Signatures{Service: n.serviceCert.Load()},
 		Nodes: cluster.Changes, Caught: n.cluster.Caught,
 		Announced: n.rekeys.Announced, OnGroup: n.cluster.Regrouped, Meter: &n.measured,
@@ -184,11 +184,11 @@ func signatureRate(c *config.Signatures) float64 {
 // of ticks, so that two nodes seldom start an election at the same time.
 const minElectionTicks = 20
 
-// ticks turns the timeouts of the configuration into raft's: heartbeats come with
+// raftTicks turns the timeouts of the configuration into raft's: heartbeats come with
 // message_timeout, and the tick is that or a part of it. Raft waits once to twice its
 // election timeout; three quarters of the configured one make that 0.75 to 1.5 of it,
 // about one on average of the first of two backups.
-func ticks(c *config.Consensus) (tick time.Duration, heartbeat, election int) {
+func raftTicks(c *config.Consensus) (tick time.Duration, heartbeat, election int) {
 	message, timeout := c.MessageTimeout.Duration, c.ElectionTimeout.Duration*3/4
 	heartbeat = int(max(1, (minElectionTicks*message+timeout-1)/timeout))
 	tick = max(message/time.Duration(heartbeat), time.Millisecond)
@@ -201,7 +201,7 @@ const maxSigTxCount = 1 << 30
 // makeFolders makes the folder of snapshots, so that other programs can read it even while it is
 // empty.
 func (o *Options) makeFolders() error {
-	if dir := o.path(o.Config.Snapshots.Directory); dir != "" {
+	if dir := o.resolvePath(o.Config.Snapshots.Directory); dir != "" {
 		if err := chunk.OS.MkdirAll(dir); err != nil {
 			o.Log.Warn("snapshots.directory cannot be made, so there will be no snapshots",
 				"err", err)

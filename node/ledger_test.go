@@ -12,7 +12,7 @@ import (
 
 // The cache of a state of 2 MB grows up to ledger.state_cache_size. Only the default yields to the
 // cache's share of the memory.
-func TestTheSizeOfTheCache(t *testing.T) {
+func TestCacheSize(t *testing.T) {
 	const mib = 1 << 20
 	for size, full := range map[struct{ configured, share int64 }]bool{
 		{mib, 64 * mib}: true, {8 * mib, 64 * mib}: false, {0, 64 * mib}: false,

@@ -6,7 +6,7 @@
 // from here: they read no configuration file, flag or environment variable.
 //
 // Goroutines: one for each listening interface (the server's, ended by Close), those that
-// Node.goroutine starts and release waits for (joining, the other nodes, the expiry of
+// Node.goBackground starts and release waits for (joining, the other nodes, the expiry of
 // certificates, token keys), and those of consensus and ledger/kv, which their package comments
 // list.
 package node
@@ -45,12 +45,12 @@ import (
 // Node is one running node.
 type Node struct {
 	opts Options
-	id   *identity
+	id   *nodeIdentity
 	// budget divides the memory of the process.
 	budget *budget.Budget
 
-	verifiers attest.Registry // whose evidence this node can verify
-	ofPeers   attest.Registry // the same, of nodes that joined before
+	verifiers     attest.Registry // whose evidence this node can verify
+	peerVerifiers attest.Registry // the same, of nodes that joined before
 
 	peer  *endpoints.PeerListener
 	rpc   endpoints.Listeners
@@ -62,8 +62,8 @@ type Node struct {
 
 	state        *kv.Store
 	secrets      *secret.Chain
-	signer       *signer
-	certificates *certificates
+	signer       *rootSigner
+	certificates *certManager
 	rekeys       *governance.Rekeys
 	gov          *governance.Node
 	// cluster connects this node with the other nodes.
@@ -89,8 +89,8 @@ type Node struct {
 	disks *capacity.Watch
 	// recovery is this node's part in the recovery of a service.
 	recovery *recovery.Recovery
-	// keeper seals ledger secrets for this machine; nil if that is not configured.
-	keeper *recovery.Keeper
+	// secretSealer seals ledger secrets for this machine; nil if that is not configured.
+	secretSealer *recovery.Keeper
 
 	// stage is the node's state, as operators see it.
 	stage atomic.Value // operator.State
@@ -99,11 +99,11 @@ type Node struct {
 	appOpen    atomic.Bool
 	stopNotice atomic.Bool
 
-	failed chan error // holds the first fatal error
-	once   sync.Once
-	// life ends with the node; background counts what runs until then.
-	life       context.Context
-	end        context.CancelFunc
+	failed   chan error // holds the first fatal error
+	stopOnce sync.Once
+	// ctx ends with the node; background counts what runs until then.
+	ctx        context.Context
+	cancel     context.CancelFunc
 	background sync.WaitGroup
 }
 
@@ -111,31 +111,31 @@ type Node struct {
 // node that starts a new service has sequenced the genesis transaction. A node that joins or
 // recovers one goes on with that in the background, and shows its state in GET /node/state.
 func Start(o Options) (*Node, error) {
-	if err := o.check(); err != nil {
+	if err := o.validateStart(); err != nil {
 		return nil, err
 	}
 	n := &Node{opts: o, budget: budget.New(budget.OfProcess()), failed: make(chan error, 1)}
-	n.life, n.end = context.WithCancel(context.Background())
+	n.ctx, n.cancel = context.WithCancel(context.Background())
 	n.stage.Store(operator.Initialized)
 	if err := n.start(); err != nil {
-		return nil, errors.Join(err, n.release(context.Background()),
+		return nil, errors.Join(err, n.shutdownComponents(context.Background()),
 			n.files.End(n.replica.Load() != nil))
 	}
 	return n, nil
 }
 
 func (n *Node) start() error {
-	begin, then := (&founding{n}).found, func() error { return nil }
+	begin, then := (&genesisStarter{n}).createService, func() error { return nil }
 	switch n.opts.Config.Command.Type {
 	case "Join":
-		j := &joining{Node: n}
-		begin, then = j.identify, j.begin
+		j := &joinStarter{Node: n}
+		begin, then = j.prepareJoin, j.startJoin
 	case "Recover":
-		r := &rescue{founding: founding{n}}
-		begin, then = r.identify, r.begin
+		r := &recoveryStarter{genesisStarter: genesisStarter{n}}
+		begin, then = r.prepareRecovery, r.startRecovery
 	}
 	for _, step := range []func() error{
-		n.prepare, begin, n.opts.makeFolders, n.writeOutputs, n.serve, then,
+		n.initComponents, begin, n.opts.makeFolders, n.writeOutputs, n.startServers, then,
 	} {
 		if err := step(); err != nil {
 			return err
@@ -144,13 +144,13 @@ func (n *Node) start() error {
 	return nil
 }
 
-// prepare makes what every node has, whether it starts, joins or recovers a service: addresses, an
-// identity of its own, and frontends that have no ledger yet.
-func (n *Node) prepare() (err error) {
+// initComponents makes what every node has, whether it starts, joins or recovers a service:
+// addresses, an identity of its own, and frontends that have no ledger yet.
+func (n *Node) initComponents() (err error) {
 	if n.rpc, n.peer, err = endpoints.Bind(n.opts.Config, n.budget.Plan.Requests); err != nil {
 		return err
 	}
-	options, err := n.opts.identity(n.rpc.Hosts())
+	options, err := n.opts.identityOptions(n.rpc.Hosts())
 	if err != nil {
 		return err
 	}
@@ -158,13 +158,13 @@ func (n *Node) prepare() (err error) {
 		return err
 	}
 	n.opts.detachPlatform()
-	if n.operator, err = n.opts.operator(); err != nil {
+	if n.operator, err = n.opts.loadOperator(); err != nil {
 		return err
 	}
 	n.verifiers = cluster.Verifiers(n.id.evidence.Format, n.opts.Now)
-	n.ofPeers = cluster.Joined(n.id.evidence.Format, n.opts.Now)
+	n.peerVerifiers = cluster.Joined(n.id.evidence.Format, n.opts.Now)
 	maps.Copy(n.verifiers, n.opts.Verifiers)
-	maps.Copy(n.ofPeers, n.opts.Verifiers)
+	maps.Copy(n.peerVerifiers, n.opts.Verifiers)
 	if n.id.claims, err = n.verifiers.Verify(n.id.evidence); err != nil {
 		return fmt.Errorf("other nodes would refuse this one: %w", err)
 	}
@@ -175,48 +175,50 @@ func (n *Node) prepare() (err error) {
 	}
 	n.recovery = recovery.New(n.recoveryConfig())
 	n.rekeyer = cluster.NewRekeyer(n.gov.Renew, n.opts.Log)
-	if dir := n.opts.path(n.opts.Config.Output.Sealed); dir != "" {
-		n.keeper = recovery.NewKeeper(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
+	if dir := n.opts.resolvePath(n.opts.Config.Output.Sealed); dir != "" {
+		n.secretSealer = recovery.NewKeeper(&recovery.Vault{Dir: dir, Sealer: n.opts.Sealer},
 			n.recovery.ToSeal, n.opts.Log)
 	}
-	n.signer = &signer{random: n.opts.Random, now: n.opts.Now, node: n.id.node, nodeID: n.ID()}
-	n.certificates = &certificates{
+	n.signer = &rootSigner{random: n.opts.Random, now: n.opts.Now, node: n.id.node, nodeID: n.ID()}
+	n.certificates = &certManager{
 		id: n.id, signer: n.signer, random: n.opts.Random,
-		options: func() (identityOptions, error) { return n.opts.identity(n.rpc.Hosts()) },
-		shows:   n.rpc.SelfSigned(), fatal: n.fatal,
+		options: func() (identityOptions, error) {
+			return n.opts.identityOptions(n.rpc.Hosts())
+		},
+		servesSelfSigned: n.rpc.SelfSigned(), fatal: n.reportFatal,
 	}
 	if n.cluster, err = cluster.New(n.clusterConfig()); err != nil {
 		return err
 	}
 	n.recovery.Cluster = n.cluster
-	if err := n.wire(); err != nil {
+	if err := n.wireEndpoints(); err != nil {
 		return err
 	}
 	n.certificates.server = n.server
 	return n.certificates.serveSelfSigned(n.id.selfSigned)
 }
 
-// goroutine runs f until it returns; ctx ends with the node.
-func (n *Node) goroutine(f func(ctx context.Context)) {
+// goBackground runs f until it returns; ctx ends with the node.
+func (n *Node) goBackground(f func(ctx context.Context)) {
 	n.background.Add(1)
 	go func() {
 		defer n.background.Done()
-		f(n.life)
+		f(n.ctx)
 	}()
 }
 
-// serviceIdentity sets the keys of the service, which this node made or got.
-func (n *Node) serviceIdentity(s *serviceIdentity, cert *x509.Certificate) {
+// setServiceIdentity sets the keys of the service, which this node made or got.
+func (n *Node) setServiceIdentity(s *serviceIdentity, cert *x509.Certificate) {
 	n.id.service = s
 	n.serviceCert.Store(cert)
 	n.gov.ServiceKey, n.signer.service = s.key, s.key
 	n.signer.cose.Issuer, n.signer.cose.Subject = s.cose.Issuer, s.cose.Subject
 }
 
-// replicate starts consensus after an origin, and lets the frontends use it. The writer is for a
+// startReplica starts consensus after an origin, and lets the frontends use it. The writer is for a
 // node that has ledger files already; it is nil for a new service. Begin, unless nil, writes the
 // first entry before a frontend can write one.
-func (n *Node) replicate(origin consensus.Origin, files *chunk.Writer,
+func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	begin func(*consensus.Replica) error) error {
 	c := n.replicaConfig(n.opts.Config, n.secrets)
 	c.Origin, c.Ledger = origin, files
@@ -227,55 +229,55 @@ func (n *Node) replicate(origin consensus.Origin, files *chunk.Writer,
 	n.cluster.TakePart(replica)
 	if begin != nil {
 		if err := begin(replica); err != nil {
-			return errors.Join(err, replica.Stop(n.life))
+			return errors.Join(err, replica.Stop(n.ctx))
 		}
 	}
 	n.replica.Store(replica)
 	if n.appOpen.Load() {
 		replica.Opened() // the hook ran while there was no replica
 	}
-	n.goroutine(n.disks.Run)
-	n.goroutine(n.cluster.Run)
-	n.goroutine(func(ctx context.Context) {
+	n.goBackground(n.disks.Run)
+	n.goBackground(n.cluster.Run)
+	n.goBackground(func(ctx context.Context) {
 		n.recovery.AwaitNames(ctx)
 		n.endpoints.TokenKeys.Run(ctx, endpoints.KeyLedger{Replica: replica})
 	})
-	n.goroutine(func(ctx context.Context) {
+	n.goBackground(func(ctx context.Context) {
 		n.rekeyer.Run(ctx, endpoints.KeyLedger{Replica: replica})
 	})
 	if n.recovery.Under() {
-		n.goroutine(n.recoverPrivate)
+		n.goBackground(n.recoverPrivate)
 		return nil
 	}
-	n.followApps()
+	n.startFullStateJobs()
 	return nil
 }
 
-// followApps starts the work that needs the whole state, with its private maps.
-func (n *Node) followApps() {
-	n.goroutine(n.snapshots.Run)
-	n.keepUp()
-	if n.keeper != nil {
-		n.goroutine(n.keeper.Run)
+// startFullStateJobs starts the work that needs the whole state, with its private maps.
+func (n *Node) startFullStateJobs() {
+	n.goBackground(n.snapshots.Run)
+	n.startBackgroundJobs()
+	if n.secretSealer != nil {
+		n.goBackground(n.secretSealer.Run)
 	}
-	n.goroutine(n.index.Run)
-	n.goroutine(n.cluster.Cosign)
-	n.goroutine(func(ctx context.Context) { n.endpoints.Run(ctx, n.state.Begin) })
+	n.goBackground(n.index.Run)
+	n.goBackground(n.cluster.Cosign)
+	n.goBackground(func(ctx context.Context) { n.endpoints.Run(ctx, n.state.Begin) })
 }
 
-// serve starts the servers on the bound listeners.
-func (n *Node) serve() error {
+// startServers starts the servers on the bound listeners.
+func (n *Node) startServers() error {
 	n.cluster.Listen(n.peer, cluster.Parts{
 		Frontend: n.endpoints, Disks: n.disks, TokenKeys: n.endpoints.TokenKeys,
 		Origin: n.recovery.ServeOrigin,
 	})
-	n.goroutine(n.cluster.WatchCertificates)
-	n.rpc.Serve(n.server, n.fatal)
+	n.goBackground(n.cluster.WatchCertificates)
+	n.rpc.Serve(n.server, n.reportFatal)
 	return nil
 }
 
-// fatal keeps the first reason why the node cannot go on, for Failed.
-func (n *Node) fatal(err error) {
+// reportFatal keeps the first reason why the node cannot go on, for Failed.
+func (n *Node) reportFatal(err error) {
 	select {
 	case n.failed <- err:
 	default:
@@ -297,21 +299,21 @@ func (n *Node) CheckQuorum(ctx context.Context) error {
 	return n.cluster.CheckQuorum(ctx)
 }
 
-// stopLimit is how long Stop waits until the transactions that were answered are committed.
-const stopLimit = 10 * time.Second
+// stopTimeout is how long Stop waits until the transactions that were answered are committed.
+const stopTimeout = 10 * time.Second
 
 // Stop ends the node in order: first the requests, then the ledger, then the state.
 func (n *Node) Stop() (err error) {
-	n.once.Do(func() {
-		ctx, cancel := context.WithTimeout(context.Background(), stopLimit)
+	n.stopOnce.Do(func() {
+		ctx, cancel := context.WithTimeout(context.Background(), stopTimeout)
 		defer cancel()
-		err = errors.Join(n.release(ctx), n.files.End(n.replica.Load() != nil))
+		err = errors.Join(n.shutdownComponents(ctx), n.files.End(n.replica.Load() != nil))
 	})
 	return err
 }
 
-// release ends and closes what was started so far.
-func (n *Node) release(ctx context.Context) error {
+// shutdownComponents ends and closes what was started so far.
+func (n *Node) shutdownComponents(ctx context.Context) error {
 	var errs []error
 	if r := n.replica.Load(); r != nil {
 		r.Leave()
@@ -320,7 +322,7 @@ func (n *Node) release(ctx context.Context) error {
 		errs = append(errs, n.server.Close())
 	}
 	n.rpc.Close()
-	n.end()
+	n.cancel()
 	n.background.Wait()
 	if r := n.replica.Load(); r != nil {
 		errs = append(errs, r.Stop(ctx)) // needs the channels, to make another node primary

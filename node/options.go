@@ -59,11 +59,11 @@ func (o *Options) readDisk(dir string) (capacity.Disk, error) {
 	return o.ReadDisk(dir)
 }
 
-// folder is where the paths of the configuration begin.
-func (o *Options) folder() config.Folder { return config.Folder(o.Dir) }
+// configDir is where the paths of the configuration begin.
+func (o *Options) configDir() config.Folder { return config.Folder(o.Dir) }
 
-// path resolves a path of the configuration.
-func (o *Options) path(name string) string { return o.folder().Path(name) }
+// resolvePath resolves a path of the configuration.
+func (o *Options) resolvePath(name string) string { return o.configDir().Path(name) }
 
 // Remedies for a file that cannot be read, for error messages.
 const (
@@ -71,33 +71,33 @@ const (
 	remedyMember       = "name a file that this node can read (members make theirs with `concordat keygen`)"
 )
 
-// operator reads who runs the node, nil if the configuration does not say.
-func (o *Options) operator() (*membership.Operator, error) {
+// loadOperator reads who runs the node, nil if the configuration does not say.
+func (o *Options) loadOperator() (*membership.Operator, error) {
 	c := o.Config.Operator
 	if c.Cert == "" {
 		return nil, nil
 	}
-	cert, err := o.folder().Text("operator.certificate_file", c.Cert, config.RemedyFile)
+	cert, err := o.configDir().Text("operator.certificate_file", c.Cert, config.RemedyFile)
 	if err != nil {
 		return nil, err
 	}
-	key, err := o.folder().Text("operator.private_key_file", c.Key, config.RemedyFile)
+	key, err := o.configDir().Text("operator.private_key_file", c.Key, config.RemedyFile)
 	if err != nil {
 		return nil, err
 	}
 	return membership.ParseOperator(cert, key)
 }
 
-// curve returns the curve of the node's and the service's key.
-func (o *Options) curve() elliptic.Curve {
+// keyCurve returns the curve of the node's and the service's key.
+func (o *Options) keyCurve() elliptic.Curve {
 	if o.Config.NodeCertificate.Curve == "Secp256R1" {
 		return elliptic.P256()
 	}
 	return elliptic.P384()
 }
 
-// identity returns the settings for certificates.
-func (o *Options) identity(hosts []string) (identityOptions, error) {
+// identityOptions returns the settings for certificates.
+func (o *Options) identityOptions(hosts []string) (identityOptions, error) {
 	c := o.Config
 	if _, err := keys.ParseSubject(c.NodeCertificate.Subject); err != nil {
 		return identityOptions{}, fmt.Errorf("node_certificate.subject_name: %w", err)
@@ -105,16 +105,16 @@ func (o *Options) identity(hosts []string) (identityOptions, error) {
 	if _, err := keys.ParseSubject(c.Command.Start.ServiceSubject); err != nil {
 		return identityOptions{}, fmt.Errorf("command.start.service_subject_name: %w", err)
 	}
-	sans, err := o.sans(hosts)
+	sans, err := o.subjectAltNames(hosts)
 	return identityOptions{
-		curve: o.curve(), nodeSubject: c.NodeCertificate.Subject, sans: sans,
+		curve: o.keyCurve(), nodeSubject: c.NodeCertificate.Subject, sans: sans,
 		nodeDays:       int(c.NodeCertificate.Days),
 		serviceSubject: c.Command.Start.ServiceSubject, serviceDays: int(c.Command.Start.CertDays),
 	}, err
 }
 
-// sans returns the configured names, or else the hosts by which clients connect.
-func (o *Options) sans(hosts []string) ([]keys.SAN, error) {
+// subjectAltNames returns the configured names, or else the hosts by which clients connect.
+func (o *Options) subjectAltNames(hosts []string) ([]keys.SAN, error) {
 	var list []keys.SAN
 	for _, text := range o.Config.NodeCertificate.SANs {
 		s, err := keys.ParseSAN(text)
@@ -134,11 +134,11 @@ func (o *Options) sans(hosts []string) ([]keys.SAN, error) {
 	return list, nil
 }
 
-// constitution joins the configured files, with one line end between them.
-func (o *Options) constitution() (string, error) {
+// readConstitution joins the configured files, with one line end between them.
+func (o *Options) readConstitution() (string, error) {
 	var texts []string
 	for _, name := range o.Config.Command.Start.Constitution {
-		b, err := o.folder().Text("command.start.constitution_files", name, remedyConstitution)
+		b, err := o.configDir().Text("command.start.constitution_files", name, remedyConstitution)
 		if err != nil {
 			return "", err
 		}
@@ -147,25 +147,25 @@ func (o *Options) constitution() (string, error) {
 	return strings.Join(texts, "\n"), nil
 }
 
-// members reads the files of the members that a new service starts with.
-func (o *Options) members() ([]governance.FoundingMember, error) {
+// readMembers reads the files of the members that a new service starts with.
+func (o *Options) readMembers() ([]governance.FoundingMember, error) {
 	var list []governance.FoundingMember
 	for i, m := range o.Config.Command.Start.Members {
 		what := fmt.Sprintf("command.start.members[%d]", i)
-		cert, err := o.folder().Text(what+".certificate_file", m.Cert, remedyMember)
+		cert, err := o.configDir().Text(what+".certificate_file", m.Cert, remedyMember)
 		if err != nil {
 			return nil, err
 		}
 		f := governance.FoundingMember{Name: m.Cert, CertPEM: string(cert)}
 		if m.EncryptionKey != "" {
-			key, err := o.folder().Text(what+".encryption_public_key_file", m.EncryptionKey, remedyMember)
+			key, err := o.configDir().Text(what+".encryption_public_key_file", m.EncryptionKey, remedyMember)
 			if err != nil {
 				return nil, err
 			}
 			// As in CCF, the role of a member without an encryption key is ignored.
 			f.EncryptionKey, f.Role = string(key), tables.RecoveryRole(m.RecoveryRole)
 		}
-		if f.Data, err = o.folder().JSON(what+".data_json_file", m.Data); err != nil {
+		if f.Data, err = o.configDir().JSON(what+".data_json_file", m.Data); err != nil {
 			return nil, err
 		}
 		if err := o.checkClock(what, &f); err != nil {
@@ -207,8 +207,8 @@ func (o *Options) serviceConfig() tables.ServiceConfig {
 	return c
 }
 
-// check refuses options with which a node must not start.
-func (o *Options) check() error {
+// validateStart refuses options with which a node must not start.
+func (o *Options) validateStart() error {
 	if err := o.checkHostLimits(); err != nil {
 		return err // before any path is used
 	}
@@ -216,14 +216,14 @@ func (o *Options) check() error {
 		return err
 	}
 	if err := o.checkPID(); err != nil {
-		return err // before checkEmpty, whose advice would be wrong while a node runs here
+		return err // before checkLedgerDirEmpty, whose advice would be wrong while a node runs here
 	}
 	if o.Config.Command.Type == "Start" {
-		if err := o.checkEmpty(); err != nil {
+		if err := o.checkLedgerDirEmpty(); err != nil {
 			return err
 		}
 	}
-	if o.Sealer == nil && o.seals() {
+	if o.Sealer == nil && o.usesSealing() {
 		return errors.New("output_files.sealed_ledger_secret_location, command.recover.previous_sealed_ledger_secret_location: this platform cannot seal: leave them out and recover with the members' shares, or name attestation.virtual_sealing_key_file on the virtual platform")
 	}
 	return nil
@@ -235,11 +235,11 @@ type HeldError struct{ reason string }
 
 func (e *HeldError) Error() string { return e.reason }
 
-// checkEmpty refuses to start a new service in a ledger directory with files. They would mix with
-// the new ledger. Perhaps the operator only started a machine again, and wants no new service. A
-// node that joins uses the files that it finds.
-func (o *Options) checkEmpty() error {
-	dir := o.path(o.Config.Ledger.Directory)
+// checkLedgerDirEmpty refuses to start a new service in a ledger directory with files. They would
+// mix with the new ledger. Perhaps the operator only started a machine again, and wants no new
+// service. A node that joins uses the files that it finds.
+func (o *Options) checkLedgerDirEmpty() error {
+	dir := o.resolvePath(o.Config.Ledger.Directory)
 	entries, err := os.ReadDir(dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("ledger.directory: %w: name a folder that is empty or does not exist",
@@ -276,7 +276,7 @@ func (o *Options) checkOutputs() error {
 		if f.name == "" {
 			continue
 		}
-		path := o.path(f.name)
+		path := o.resolvePath(f.name)
 		if info, err := os.Stat(filepath.Dir(path)); err != nil || !info.IsDir() {
 			return fmt.Errorf("%s: %s is not in a folder that exists: make the folder, or name another file", f.what, f.name)
 		}
@@ -292,7 +292,7 @@ func (o *Options) checkPID() error {
 	if o.Config.Output.PID == "" {
 		return nil
 	}
-	if err := outputs.FreePID(o.path(o.Config.Output.PID)); err != nil {
+	if err := outputs.FreePID(o.resolvePath(o.Config.Output.PID)); err != nil {
 		return fmt.Errorf("output_files.pid_file: %w", err)
 	}
 	return nil

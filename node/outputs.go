@@ -14,7 +14,7 @@ import (
 func (n *Node) writeOutputs() error {
 	out := n.opts.Config.Output
 	if out.PID != "" {
-		if err := n.files.Claim(n.opts.path(out.PID)); err != nil {
+		if err := n.files.Claim(n.opts.resolvePath(out.PID)); err != nil {
 			return fmt.Errorf("output_files.pid_file: %w", err)
 		}
 	}
@@ -23,7 +23,7 @@ func (n *Node) writeOutputs() error {
 		service, cert = n.opts.Config.Command.ServiceCert, s.cert
 	}
 	if service != "" {
-		kept, err := n.files.Replace(n.opts.path(service))
+		kept, err := n.files.Replace(n.opts.resolvePath(service))
 		if err != nil {
 			return fmt.Errorf("command.service_certificate_file: keeping the certificate of another service: %w", err)
 		}
@@ -33,8 +33,8 @@ func (n *Node) writeOutputs() error {
 	}
 	if out.Proposal != "" && n.opts.Config.Command.Type == "Join" {
 		n.invitation = &join.Invitation{
-			Name: out.Proposal, File: n.opts.path(out.Proposal),
-			Certificate: n.opts.path(out.NodeCert), Now: n.opts.Now, Log: n.opts.Log,
+			Name: out.Proposal, File: n.opts.resolvePath(out.Proposal),
+			Certificate: n.opts.resolvePath(out.NodeCert), Now: n.opts.Now, Log: n.opts.Log,
 		}
 	}
 	n.invitation.Remember()
@@ -42,7 +42,7 @@ func (n *Node) writeOutputs() error {
 	for _, l := range n.rpc {
 		addresses[l.Name] = l.Addr().String()
 	}
-	return n.opts.write([]output{
+	return n.opts.writeOutputFiles([]outputFile{
 		{"output_files.node_certificate_file", out.NodeCert, n.id.selfSigned},
 		{"command.service_certificate_file", service, cert},
 		{"output_files.node_to_node_address_file", out.NodeAddress, map[string]string{"node_to_node_interface": n.peer.Bind}},
@@ -50,13 +50,13 @@ func (n *Node) writeOutputs() error {
 	})
 }
 
-// output is a file that the configuration may name. Its content is bytes, or a value for JSON.
-type output struct {
-	what, name string
-	content    any
+// outputFile is a file that the configuration may name. Its content is bytes, or a value for JSON.
+type outputFile struct {
+	configKey, name string
+	content         any
 }
 
-func (o *Options) write(files []output) (err error) {
+func (o *Options) writeOutputFiles(files []outputFile) (err error) {
 	for _, f := range files {
 		if f.name == "" {
 			continue
@@ -67,8 +67,9 @@ func (o *Options) write(files []output) (err error) {
 				return err
 			}
 		}
-		if err := outputs.Write(chunk.OS, o.path(f.name), content, outputs.Readable); err != nil {
-			return fmt.Errorf("%s: %w", f.what, err)
+		if err := outputs.Write(chunk.OS, o.resolvePath(f.name), content, outputs.Readable); err !=
+			nil {
+			return fmt.Errorf("%s: %w", f.configKey, err)
 		}
 	}
 	return nil

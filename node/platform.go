@@ -21,7 +21,7 @@ func (o *Options) checkHostLimits() error {
 	if o.Observe != nil {
 		return errObserve
 	}
-	return o.folder().Confine(o.Config)
+	return o.configDir().Confine(o.Config)
 }
 
 // detachPlatform derives the sealing keys that the configuration needs, and drops the node's means
@@ -29,17 +29,17 @@ func (o *Options) checkHostLimits() error {
 func (o *Options) detachPlatform() {
 	sealer := o.Sealer
 	o.Platform, o.Sealer = nil, nil
-	if !o.seals() {
+	if !o.usesSealing() {
 		return
 	}
 	var boxes [][]byte
-	if dir := o.path(o.Config.Command.Recover.PreviousSealed); dir != "" {
+	if dir := o.resolvePath(o.Config.Command.Recover.PreviousSealed); dir != "" {
 		boxes = (&recovery.Vault{Dir: dir}).Boxes()
 	}
 	o.Sealer = sealer.Detach(boxes)
 }
 
-// seals reports whether the configuration has the node seal or unseal ledger secrets.
-func (o *Options) seals() bool {
+// usesSealing reports whether the configuration has the node seal or unseal ledger secrets.
+func (o *Options) usesSealing() bool {
 	return o.Config.Output.Sealed != "" || o.Config.Command.Recover.PreviousSealed != ""
 }

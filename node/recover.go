@@ -20,27 +20,27 @@ func (n *Node) recoveryConfig() recovery.Config {
 	c := recovery.Config{
 		NodeID: n.ID(), SPKI: n.id.node.SPKI(), Encryption: n.id.encryption, Claims: n.id.claims,
 		Gov: n.gov, PrivateDir: n.opts.stateDir(privateDir), Log: n.opts.Log,
-		Ledger: n.ledger, Open: n.appOpen.Load, Fatal: n.fatal,
-		Evidence: n.ofPeers,
+		Ledger: n.currentReplica, Open: n.appOpen.Load, Fatal: n.reportFatal,
+		Evidence: n.peerVerifiers,
 	}
-	if dir := n.opts.path(n.opts.Config.Command.Recover.PreviousSealed); dir != "" {
+	if dir := n.opts.resolvePath(n.opts.Config.Command.Recover.PreviousSealed); dir != "" {
 		c.Sealed = &recovery.Vault{Dir: dir, Sealer: n.opts.Sealer}
 	}
 	return c
 }
 
-// rescue starts a node that begins a recovery. It makes a new service, as founding does.
-type rescue struct {
-	founding
-	beginning *recovery.Beginning
+// recoveryStarter starts a node that begins a recovery. It makes a new service, as founding does.
+type recoveryStarter struct {
+	genesisStarter
+	publicRecovery *recovery.Beginning
 }
 
-// identify reads the certificate of the old service, which the operator named, and makes the
+// prepareRecovery reads the certificate of the old service, which the operator named, and makes the
 // identity of the new one.
-func (r *rescue) identify() error {
+func (r *recoveryStarter) prepareRecovery() error {
 	const what = "command.recover.previous_service_identity_file"
 	c := &r.opts.Config.Command.Recover
-	text, err := r.opts.folder().Text(what, c.PreviousIdentity,
+	text, err := r.opts.configDir().Text(what, c.PreviousIdentity,
 		"name the certificate of the service whose ledger is recovered")
 	if err != nil {
 		return err
@@ -49,11 +49,11 @@ func (r *rescue) identify() error {
 	if err != nil {
 		return fmt.Errorf("%s: %s: %w: name the certificate of the service whose ledger is recovered", what, c.PreviousIdentity, err)
 	}
-	alone, err := r.alone()
+	alone, err := r.selfHealingConfig()
 	if err != nil {
 		return err
 	}
-	options, err := r.opts.identity(r.rpc.Hosts())
+	options, err := r.opts.identityOptions(r.rpc.Hosts())
 	if err != nil {
 		return err
 	}
@@ -62,17 +62,18 @@ func (r *rescue) identify() error {
 		return err
 	}
 	// This comes before the ledger's files are changed, so that a mistake leaves them as they are.
-	start, err := r.facts()
+	start, err := r.recoveryInputs()
 	if err != nil {
 		return err
 	}
 	start.Previous, start.Alone = previous, alone
-	r.beginning = r.recovery.Begin(start)
+	r.publicRecovery = r.recovery.Begin(start)
 	return r.openState()
 }
 
-// alone returns how this node may reopen the service without members, nil if it may not.
-func (r *rescue) alone() (*recovery.Alone, error) {
+// selfHealingConfig returns how this node may reopen the service without members, nil if it may
+// not.
+func (r *recoveryStarter) selfHealingConfig() (*recovery.Alone, error) {
 	heal := r.opts.Config.Command.Recover.SelfHealing
 	if heal == nil {
 		return nil, nil
@@ -88,63 +89,65 @@ func (r *rescue) alone() (*recovery.Alone, error) {
 	return nil, fmt.Errorf("command.recover.self_healing_open.addresses: %v: this node's published address is not among them: add it", heal.Addresses)
 }
 
-// facts collects what the recovery starts with.
-func (r *rescue) facts() (s recovery.Start, err error) {
+// recoveryInputs collects what the recovery starts with.
+func (r *recoveryStarter) recoveryInputs() (s recovery.Start, err error) {
 	l := &r.opts.Config.Ledger
 	s = recovery.Start{
 		ServiceCert: string(r.id.service.cert), EndorsedCert: string(r.id.service.endorsed),
-		Dir: r.opts.path(l.Directory), Archives: r.opts.archives(), NoSync: l.Sync == "none",
+		Dir: r.opts.resolvePath(l.Directory), Archives: r.opts.archiveDirs(),
+		NoSync:    l.Sync == "none",
 		Snapshots: r.opts.snapshotDirs(), SnapshotMemory: r.budget.Plan.StartSnapshot,
-		Accept: r.id.flawed, Loaded: r.loaded, Signs: r.signAs,
+		Accept: r.id.checkTCBAccepted, Loaded: r.onSnapshotLoaded, Signs: r.setCOSEIdentity,
 	}
-	if s.Node, err = r.info(); err != nil {
+	if s.Node, err = r.buildNodeInfo(); err != nil {
 		return s, err
 	}
 	s.Node.Status = tables.NodeTrusted
-	if s.ServiceData, err = r.opts.folder().JSON("service_data_json_file",
+	if s.ServiceData, err = r.opts.configDir().JSON("service_data_json_file",
 		r.opts.Config.ServiceDataFile); err != nil {
 		return s, err
 	}
-	s.Trust, err = r.id.trust(r.opts.Config.Attestation.IntelTCB)
+	s.Trust, err = r.id.initialTrust(r.opts.Config.Attestation.IntelTCB)
 	return s, err
 }
 
-// signAs takes over the issuer and subject that the old service signed with.
-func (r *rescue) signAs(issuer, subject string) {
+// setCOSEIdentity takes over the issuer and subject that the old service signed with.
+func (r *recoveryStarter) setCOSEIdentity(issuer, subject string) {
 	s := r.id.service
 	s.cose.Issuer, s.cose.Subject = issuer, subject
 	r.signer.cose.Issuer, r.signer.cose.Subject = issuer, subject
 }
 
-// begin starts the recovery in the background. Meanwhile the node serves what needs no ledger.
-func (r *rescue) begin() error {
+// startRecovery starts the recovery in the background. Meanwhile the node serves what needs no
+// ledger.
+func (r *recoveryStarter) startRecovery() error {
 	r.stage.Store(operator.ReadingPublicLedger)
 	r.server.SetNotice(election.NoticePath, r.recovery.Notice)
-	r.goroutine(func(ctx context.Context) {
-		if err := r.goOn(ctx); err != nil && ctx.Err() == nil {
-			r.fatal(err)
+	r.goBackground(func(ctx context.Context) {
+		if err := r.recoverPublic(ctx); err != nil && ctx.Err() == nil {
+			r.reportFatal(err)
 		}
 	})
 	return nil
 }
 
-// goOn reads the public part of the ledger and makes a new service after it.
-func (r *rescue) goOn(ctx context.Context) error {
-	read, err := r.beginning.Read(ctx)
+// recoverPublic reads the public part of the ledger and makes a new service after it.
+func (r *recoveryStarter) recoverPublic(ctx context.Context) error {
+	read, err := r.publicRecovery.Read(ctx)
 	if err != nil {
 		return err
 	}
-	r.cluster.BeganAt(r.beginning.Startup(read))
+	r.cluster.BeganAt(r.publicRecovery.Startup(read))
 	last := read.Origin.Last
-	err = r.replicate(read.Origin, read.Files, func(replica *consensus.Replica) error {
-		return r.beginning.Write(replica, read)
+	err = r.startReplica(read.Origin, read.Files, func(replica *consensus.Replica) error {
+		return r.publicRecovery.Write(replica, read)
 	})
 	if err != nil {
 		return err
 	}
 	r.opts.Log.Info("recovery: the public ledger is read, and a new service continues after it; members open it next", "last_signed", last.String())
 	r.stage.Store(operator.PartOfPublicNetwork)
-	return r.beginning.Reopen(ctx, last)
+	return r.publicRecovery.Reopen(ctx, last)
 }
 
 // recoverPrivate waits for the old ledger secrets, then reads the private part of the ledger into
@@ -156,13 +159,13 @@ func (n *Node) recoverPrivate(ctx context.Context) {
 	n.stage.Store(operator.ReadingPrivateLedger)
 	if err := n.recovery.ReadPrivate(ctx); err != nil {
 		if ctx.Err() == nil {
-			n.fatal(err)
+			n.reportFatal(err)
 		}
 		return
 	}
 	n.stage.Store(operator.PartOfNetwork)
 	n.index.Anew() // so far it has only public maps
 	n.opts.Log.Info("recovery: the private ledger is read; this node is part of the service")
-	n.followApps()
+	n.startFullStateJobs()
 	n.recovery.OpenService(ctx)
 }

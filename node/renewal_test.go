@@ -24,24 +24,24 @@ import (
 
 var testStart = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-// following is the part of a node that follows the tables, without consensus.
-type following struct {
+// renewalFixture is the part of a node that follows the tables, without consensus.
+type renewalFixture struct {
 	*testing.T
 	*Node
 	service keys.Issuer
 }
 
-func newFollowing(t *testing.T) *following {
+func newRenewalFixture(t *testing.T) *renewalFixture {
 	t.Helper()
-	f := &following{T: t, service: pki.Service(t, keys.Days(testStart, 90)).Issuer}
-	id := &identity{node: pki.Key(t)}
+	f := &renewalFixture{T: t, service: pki.Service(t, keys.Days(testStart, 90)).Issuer}
+	id := &nodeIdentity{node: pki.Key(t)}
 	f.Node = &Node{
 		opts: Options{Config: &config.Node{}, Log: fixture.Quiet,
 			Now: func() time.Time {
 				return testStart
 			}, Random: rand.Reader},
 		id: id, state: memory.Store(t),
-		secrets: &secret.Chain{}, signer: &signer{},
+		secrets: &secret.Chain{}, signer: &rootSigner{},
 		endpoints: &endpoints.Set{},
 		server:    server.NewServer(server.Config{}),
 		index:     &index.Index{},               // no application declares a map
@@ -54,15 +54,15 @@ func newFollowing(t *testing.T) *following {
 	f.cluster = fixture.Must(cluster.New(cluster.Config{ // there are no other nodes
 		Key: id.node, Evidence: &attest.Evidence{Format: attest.FormatVirtual, Quote: []byte("{}")},
 		Window: keys.Days(testStart, 1), Random: rand.Reader,
-		Ledger: f.ledger, Now: f.opts.Now, Log: f.opts.Log,
+		Ledger: f.currentReplica, Now: f.opts.Now, Log: f.opts.Log,
 	}))(t)
 	t.Cleanup(func() { _ = f.cluster.Close() })
-	f.certificates = &certificates{
+	f.certificates = &certManager{
 		id: id, signer: f.signer, server: f.server, random: rand.Reader,
-		options: func() (identityOptions, error) { return f.opts.identity(nil) },
+		options: func() (identityOptions, error) { return f.opts.identityOptions(nil) },
 		fatal:   func(err error) { t.Error(err) },
 	}
-	f.follow()
+	f.registerHooks()
 	id.selfSigned = fixture.Must(keys.NodeSelfCert(rand.Reader, id.node, "CN=Node", nil,
 		keys.Days(testStart, 1)))(t)
 	fixture.Check(t, f.certificates.serveSelfSigned(id.selfSigned))
@@ -71,7 +71,7 @@ func newFollowing(t *testing.T) *following {
 }
 
 // endorse sequences a certificate for the node, valid for some days, and returns it.
-func (f *following) endorse(days int) string {
+func (f *renewalFixture) endorse(days int) string {
 	f.Helper()
 	pem := fixture.Must(keys.EndorseNode(rand.Reader, f.id.csr, f.service,
 		keys.Days(testStart, days)))(f.T)
@@ -79,8 +79,8 @@ func (f *following) endorse(days int) string {
 	return string(pem)
 }
 
-// daysOf returns the validity of a certificate in days.
-func (f *following) daysOf(pem string) int {
+// validityDays returns the validity of a certificate in days.
+func (f *renewalFixture) validityDays(pem string) int {
 	f.Helper()
 	cert := pki.Parse(f.T, pem)
 	return int((cert.NotAfter.Sub(cert.NotBefore) + time.Second) / (24 * time.Hour))
@@ -90,14 +90,14 @@ func (f *following) daysOf(pem string) int {
 // clients see it once it is committed, and the self-signed one follows, except the
 // first time.
 func TestRenewalTakesEffectInSteps(t *testing.T) {
-	f := newFollowing(t)
+	f := newRenewalFixture(t)
 	wants := func(when, signs string, gov bool, self int) {
 		t.Helper()
-		if got := string(f.signer.shown()); got != signs {
+		if got := string(f.signer.endorsedCert()); got != signs {
 			t.Errorf("%s: signatures show a certificate of %d days, want %d", when,
-				f.daysOf(got), f.daysOf(signs))
+				f.validityDays(got), f.validityDays(signs))
 		}
-		got := f.daysOf(*f.certificates.selfSigned.Load())
+		got := f.validityDays(*f.certificates.selfSigned.Load())
 		if f.certificates.endorsed.Load() != gov || got != self {
 			t.Errorf("%s: governance open %v, self-signed certificate of %d days; want %v, %d",
 				when, f.certificates.endorsed.Load(), got, gov, self)
@@ -116,16 +116,17 @@ func TestRenewalTakesEffectInSteps(t *testing.T) {
 // Signatures no longer show a certificate that an election undid. Auditors accept only certificates
 // that the ledger has.
 func TestRenewalRolledBack(t *testing.T) {
-	f := newFollowing(t)
+	f := newRenewalFixture(t)
 	kept := f.endorse(10)
 	f.state.Commit(1)
-	if undone := f.endorse(20); string(f.signer.shown()) != undone {
+	if undone := f.endorse(20); string(f.signer.endorsedCert()) != undone {
 		t.Fatal("signatures do not show the newest certificate")
 	}
 	f.state.Rollback(1)
-	if got := string(f.signer.shown()); got != kept {
-		t.Errorf("signatures show a certificate of %d days, which is on no ledger", f.daysOf(got))
+	if got := string(f.signer.endorsedCert()); got != kept {
+		t.Errorf("signatures show a certificate of %d days, which is on no ledger",
+			f.validityDays(got))
 	}
-	fixture.Equal(t, f.daysOf(*f.certificates.selfSigned.Load()), 1,
+	fixture.Equal(t, f.validityDays(*f.certificates.selfSigned.Load()), 1,
 		"days of the self-signed certificate")
 }

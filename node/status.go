@@ -15,53 +15,55 @@ import (
 	"concordat/node/recovery"
 )
 
-// shown is a node as the endpoints for operators see it.
-type shown struct {
+// operatorView is a node as the endpoints for operators see it.
+type operatorView struct {
 	*Node
 	*cluster.Cluster
 	*recovery.Recovery
 }
 
 // State implements operator.Node.
-func (n shown) State() operator.State { return n.stage.Load().(operator.State) }
+func (n operatorView) State() operator.State { return n.stage.Load().(operator.State) }
 
 // StopNotice implements operator.Node.
-func (n shown) StopNotice() bool { return n.stopNotice.Load() }
+func (n operatorView) StopNotice() bool { return n.stopNotice.Load() }
 
 // SelfSignedCertPEM implements operator.Node.
-func (n shown) SelfSignedCertPEM() string { return *n.certificates.selfSigned.Load() }
+func (n operatorView) SelfSignedCertPEM() string { return *n.certificates.selfSigned.Load() }
 
 // Evidence implements operator.Node.
-func (n shown) Evidence() *attest.Evidence { return n.id.evidence }
+func (n operatorView) Evidence() *attest.Evidence { return n.id.evidence }
 
 // Ready implements operator.Node. A node without a primary would serve old state.
-func (n shown) Ready(actor string) bool {
+func (n operatorView) Ready(actor string) bool {
 	return n.certificates.endorsed.Load() && !n.cluster.Alone() &&
 		(actor != "app" || n.appOpen.Load())
 }
 
 // Own implements operator.Node.
-func (n shown) Own() tables.NodeInfo {
-	info, _ := n.info() // no error: the node would not have started
+func (n operatorView) Own() tables.NodeInfo {
+	info, _ := n.buildNodeInfo() // no error: the node would not have started
 	return info
 }
 
 // Sessions implements operator.Node.
-func (n shown) Sessions() server.Metrics { return n.server.Metrics() }
+func (n operatorView) Sessions() server.Metrics { return n.server.Metrics() }
 
 // NodeAddress implements operator.Node.
-func (n shown) NodeAddress() string { return n.peer.Published }
+func (n operatorView) NodeAddress() string { return n.peer.Published }
 
 // JSMetrics implements operator.Node.
-func (n shown) JSMetrics(c *frontend.Context) (any, error) { return n.endpoints.JSMetrics(c) }
+func (n operatorView) JSMetrics(c *frontend.Context) (any, error) {
+	return n.endpoints.JSMetrics(c)
+}
 
 // LastSigned implements operator.Node. It returns the newest committed signature transaction, which
 // the commit point always is.
-func (n shown) LastSigned() ledger.Seqno { return n.cluster.Committed().Seqno }
+func (n operatorView) LastSigned() ledger.Seqno { return n.cluster.Committed().Seqno }
 
 // Service implements operator.Node. It returns nil while no node can join.
-func (n shown) Service() *membership.Service {
-	if n.ledger() == nil || n.Closed() {
+func (n operatorView) Service() *membership.Service {
+	if n.currentReplica() == nil || n.Closed() {
 		return nil
 	}
 	s := n.id.service
@@ -74,17 +76,17 @@ func (n shown) Service() *membership.Service {
 }
 
 // Disks implements operator.Node.
-func (n shown) Disks() capacity.Status { return n.disks.Status() }
+func (n operatorView) Disks() capacity.Status { return n.disks.Status() }
 
 // StateSizes implements monitor.Node.
-func (n shown) StateSizes() kv.Stats { return n.state.Stats() }
+func (n operatorView) StateSizes() kv.Stats { return n.state.Stats() }
 
 // SnapshotTooLarge implements monitor.Node.
-func (n shown) SnapshotTooLarge() bool { return n.snapshots.TooLarge() }
+func (n operatorView) SnapshotTooLarge() bool { return n.snapshots.TooLarge() }
 
-// entries returns committed entries for followers.
-func (n *Node) entries(first, last ledger.Seqno, maxBytes int) ([][]byte, error) {
-	r := n.ledger()
+// readCommittedEntries returns committed entries for followers.
+func (n *Node) readCommittedEntries(first, last ledger.Seqno, maxBytes int) ([][]byte, error) {
+	r := n.currentReplica()
 	if r == nil {
 		return nil, consensus.ErrUncommitted
 	}

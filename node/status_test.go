@@ -13,20 +13,20 @@ import (
 // may need the vote of a new node before it can tell clients anything, and without the keys that
 // node cannot vote.
 func TestKeysDependOnWhatTheGroupCommitted(t *testing.T) {
-	f := newFollowing(t)
+	f := newRenewalFixture(t)
 	f.endorse(9)
 	f.state.Commit(1)
 	f.id.service = &serviceIdentity{key: f.service.Key}
 	f.replica.Store(&consensus.Replica{}) // it has told clients nothing
-	if got := (shown{f.Node, f.cluster, f.recovery}).Service().Committed; got != 1 {
+	if got := (operatorView{f.Node, f.cluster, f.recovery}).Service().Committed; got != 1 {
 		t.Errorf("a new node gets the keys if its trust is committed up to %d, not 1", got)
 	}
 }
 
 // The hooks of the state run when the group has committed, which a loss of power can take back.
 func TestClientsAreNotToldOfWhatOnlyTheGroupCommitted(t *testing.T) {
-	f := newFollowing(t)
+	f := newRenewalFixture(t)
 	f.history = history.New(history.Config{})
-	f.signed(ledger.TxID{View: 2, Seqno: 7}, ledger.MapWrites{})
-	fixture.Equal(t, shown{f.Node, f.cluster, f.recovery}.LastSigned(), 0)
+	f.onSignatureCommitted(ledger.TxID{View: 2, Seqno: 7}, ledger.MapWrites{})
+	fixture.Equal(t, operatorView{f.Node, f.cluster, f.recovery}.LastSigned(), 0)
 }

@@ -29,7 +29,7 @@ func TestTicks(t *testing.T) {
 			MessageTimeout:  config.Duration{Duration: tt.message},
 			ElectionTimeout: config.Duration{Duration: tt.election},
 		}
-		tick, heartbeat, election := ticks(&c)
+		tick, heartbeat, election := raftTicks(&c)
 		if tick < time.Millisecond || heartbeat < 1 || election <= heartbeat {
 			t.Errorf("%v: tick %v, heartbeat %d, election %d", tt, tick, heartbeat, election)
 		}
@@ -70,7 +70,7 @@ func TestNodesThatNeverJoined(t *testing.T) {
 		fixture.Check(t, err)
 		n := &Node{
 			opts: Options{Config: &c, Dir: dir, Log: fixture.Quiet},
-			id:   &identity{selfSigned: cert}, peer: &endpoints.PeerListener{},
+			id:   &nodeIdentity{selfSigned: cert}, peer: &endpoints.PeerListener{},
 		}
 		fixture.Check(t, n.writeOutputs())
 		t.Cleanup(func() { _ = n.files.End(false) })

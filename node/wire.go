@@ -17,8 +17,8 @@ import (
 	"concordat/node/snapshots"
 )
 
-// wire makes the frontends and the server, and connects them with the ledger.
-func (n *Node) wire() (err error) {
+// wireEndpoints makes the frontends and the server, and connects them with the ledger.
+func (n *Node) wireEndpoints() (err error) {
 	o := &n.opts
 	lost := func() ledger.Seqno { return n.cluster.Lost().Last.Seqno }
 	reader := history.Reader{
@@ -29,10 +29,11 @@ func (n *Node) wire() (err error) {
 		Reader: reader, Committed: n.cluster.Committed, Lost: lost,
 		SoftLimit: n.historyCacheSize(), Now: o.Now,
 		Identities: history.NewIdentities(history.IdentitiesConfig{
-			State: n.cluster.Begin, Service: n.id.issuer, Read: reader.Public, Rand: o.Random,
+			State: n.cluster.Begin, Service: n.id.serviceIssuer, Read: reader.Public,
+			Rand: o.Random,
 		}),
 	})
-	files := &snapshots.Files{Dir: o.path(o.Config.Snapshots.Directory)}
+	files := &snapshots.Files{Dir: o.resolvePath(o.Config.Snapshots.Directory)}
 	n.snapshots = snapshots.NewMaker(snapshots.Config{
 		Files: files, Ledger: snapshotLedger{n}, Secrets: n.secrets, Log: o.Log,
 		Memory: n.snapshotMemory, Slot: &n.snapshotSlot,
@@ -42,10 +43,10 @@ func (n *Node) wire() (err error) {
 		Log: o.Log, Lost: lost,
 	})
 	n.disks = capacity.New(capacity.Config{
-		Dirs: o.disks(), Limits: capacity.Limits{
+		Dirs: o.watchedDirs(), Limits: capacity.Limits{
 			Warning: o.Config.Ledger.FreeWarning.Bytes, Reserve: o.Config.Ledger.FreeReserve.Bytes,
 		}, Read: o.readDisk,
-		Waits: func() bool { return n.ledger().NoRoom() }, Voters: n.cluster.Voters,
+		Waits: func() bool { return n.currentReplica().NoRoom() }, Voters: n.cluster.Voters,
 		Ask: n.cluster.AskRoom, ID: n.ID(), Now: o.Now, Log: o.Log,
 	})
 	if n.endpoints, err = endpoints.New(n.endpointsConfig(files)); err != nil {
@@ -61,12 +62,12 @@ func (n *Node) wire() (err error) {
 // the ledger says so and this node has caught up with it.
 func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 	o := &n.opts
-	chunks := snapshots.NewChunks(o.path(o.Config.Ledger.Directory))
-	chunks.Archives = o.archives()
+	chunks := snapshots.NewChunks(o.resolvePath(o.Config.Ledger.Directory))
+	chunks.Archives = o.archiveDirs()
 	return endpoints.Config{
 		Frontend: frontend.Config{
 			Ledger: func() frontend.Ledger {
-				r := n.ledger()
+				r := n.currentReplica()
 				if r == nil {
 					return nil
 				}
@@ -78,15 +79,16 @@ func (n *Node) endpointsConfig(files *snapshots.Files) endpoints.Config {
 			Welcome: endpoints.Welcome(n.rpc.Published,
 				func(i *server.Interface) *x509.Certificate { return n.server.Certificate(i) }),
 		},
-		Node: shown{n, n.cluster, n.recovery}, Cluster: n.cluster, Governance: n.gov,
+		Node: operatorView{n, n.cluster, n.recovery}, Cluster: n.cluster, Governance: n.gov,
 		Verifiers: n.verifiers, History: n.history, Index: n.index,
 		Files: &operator.FileStore{
-			Snapshots: files, Ledger: chunks, Published: n.rpc.Published, Entries: n.entries,
+			Snapshots: files, Ledger: chunks, Published: n.rpc.Published,
+			Entries: n.readCommittedEntries,
 		},
-		Version: o.Version, Measured: &n.measured, Settings: o.Config, Folder: o.folder(),
-		Governs: func() bool { return n.certificates.endorsed.Load() && n.ledger() != nil },
+		Version: o.Version, Measured: &n.measured, Settings: o.Config, Folder: o.configDir(),
+		Governs: func() bool { return n.certificates.endorsed.Load() && n.currentReplica() != nil },
 		Applies: func() bool {
-			return n.appOpen.Load() && n.ledger() != nil && !n.recovery.Under()
+			return n.appOpen.Load() && n.currentReplica() != nil && !n.recovery.Under()
 		},
 		Unsealing: func() bool { return n.stage.Load() == operator.ReadingPrivateLedger },
 		Endpoints: o.AppEndpoints, App: o.App,
@@ -101,24 +103,26 @@ const channelDays = 3650
 
 func (n *Node) clusterConfig() cluster.Config {
 	c := n.opts.Config
-	tick, _, _ := ticks(&c.Consensus)
+	tick, _, _ := raftTicks(&c.Consensus)
 	return cluster.Config{
 		Key: n.id.node, Evidence: n.id.evidence,
-		Window: keys.Days(n.opts.Now().Add(-clockTolerance), channelDays), Verifiers: n.ofPeers,
-		Joining: n.verifiers, Secret: n.secretInForce, Endorse: n.endorse, Issuer: n.id.issuer,
-		Endorsed: n.signer.shown, SelfSigned: n.certificates.served,
-		Ledger: n.ledger, Service: n.serviceCert.Load, Open: n.appOpen.Load,
+		Window:    keys.Days(n.opts.Now().Add(-clockTolerance), channelDays),
+		Verifiers: n.peerVerifiers,
+		Joining:   n.verifiers, Secret: n.secretInForce, Endorse: n.endorseCSR,
+		Issuer:   n.id.serviceIssuer,
+		Endorsed: n.signer.endorsedCert, SelfSigned: n.certificates.servedSelfSigned,
+		Ledger: n.currentReplica, Service: n.serviceCert.Load, Open: n.appOpen.Load,
 		Recovery: cluster.Recovery{
 			Unproven: n.recovery.Unproven, Creates: n.recovery.Begins, Sealed: n.recovery.Under,
 		},
-		Files: cluster.Files{Ledger: append([]string{n.opts.path(c.Ledger.Directory)},
-			n.opts.archives()...), Snapshots: n.opts.snapshotDirs()},
+		Files: cluster.Files{Ledger: append([]string{n.opts.resolvePath(c.Ledger.Directory)},
+			n.opts.archiveDirs()...), Snapshots: n.opts.snapshotDirs()},
 		Models:        func() cluster.Models { return n.endpoints.Models() },
 		Fetches:       c.Command.Type == "Join" && c.Command.Join.FetchLedger,
 		KeptElsewhere: !c.Command.Join.FetchLedger,
 		Majority:      c.LedgerSignatures.Majority, MLDSA: c.LedgerSignatures.MLDSA,
 		Tick: tick, Election: c.Consensus.ElectionTimeout.Duration, Random: n.opts.Random,
-		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.fatal,
+		Now: n.opts.Now, Log: n.opts.Log, Fatal: n.reportFatal,
 	}
 }
 
@@ -128,9 +132,9 @@ func (n *Node) secretInForce(tx *kv.Tx) (ledger.Seqno, error) {
 	return link.Start, err
 }
 
-// endorse returns a certificate of the service for a node's request.
-func (n *Node) endorse(csr string, days int) ([]byte, error) {
-	issuer, err := n.id.issuer()
+// endorseCSR returns a certificate of the service for a node's request.
+func (n *Node) endorseCSR(csr string, days int) ([]byte, error) {
+	issuer, err := n.id.serviceIssuer()
 	if err != nil {
 		return nil, err
 	}

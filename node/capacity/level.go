@@ -23,16 +23,16 @@ type Level uint8
 
 // The levels, in order.
 const (
-	Ample   Level = iota
-	Low           // operators are warned
-	Reserve       // only members, nodes and the service itself may write
-	Full          // only the service itself
-	silent        // a node that does not answer
+	Ample       Level = iota
+	Low               // operators are warned
+	Reserve           // only members, nodes and the service itself may write
+	Full              // only the service itself
+	unreachable       // a node that does not answer
 )
 
 var levels = []string{"ample", "low", "reserve", "full", "silent"}
 
-func (l Level) String() string { return levels[min(l, silent)] }
+func (l Level) String() string { return levels[min(l, unreachable)] }
 
 // MarshalText implements encoding.TextMarshaler.
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
@@ -40,7 +40,7 @@ func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 // UnmarshalText implements encoding.TextUnmarshaler. An unknown word, from a later version, refuses
 // no writes.
 func (l *Level) UnmarshalText(text []byte) error {
-	*l = Level(max(0, slices.Index(levels[:silent], string(text))))
+	*l = Level(max(0, slices.Index(levels[:unreachable], string(text))))
 	return nil
 }
 
@@ -57,24 +57,24 @@ type Limits struct{ Warning, Reserve uint64 }
 // Largest parts of a disk that the limits may take, and the part of the reserve that is only for
 // the service. That is some megabytes, for signatures of a kilobyte or two.
 const (
-	warningPart = 10
-	reservePart = 50
-	lastPart    = 8
+	warningDivisor = 10
+	reserveDivisor = 50
+	fullDivisor    = 8
 )
 
-func (l Limits) reserve(d Disk) uint64 { return min(l.Reserve, d.Size/reservePart) }
+func (l Limits) reserveBytes(d Disk) uint64 { return min(l.Reserve, d.Size/reserveDivisor) }
 
 // Of returns how full a disk is.
 func (l Limits) Of(d Disk) Level {
-	reserve := l.reserve(d)
+	reserve := l.reserveBytes(d)
 	switch {
 	case d.Size == 0:
 		return Ample
-	case d.Free < reserve/lastPart:
+	case d.Free < reserve/fullDivisor:
 		return Full
 	case d.Free < reserve:
 		return Reserve
-	case d.Free < min(l.Warning, d.Size/warningPart):
+	case d.Free < min(l.Warning, d.Size/warningDivisor):
 		return Low
 	}
 	return Ample
@@ -84,12 +84,12 @@ func (l Limits) Of(d Disk) Level {
 // the free space is unknown, a write will tell.
 func (l Limits) Room(dir string, bytes int64) bool {
 	d, err := Read(dir)
-	return err != nil || d.Size == 0 || d.Free >= l.reserve(d)+uint64(bytes)
+	return err != nil || d.Size == 0 || d.Free >= l.reserveBytes(d)+uint64(bytes)
 }
 
-// next returns the level after another one. The level improves only with an eighth more free space
-// than the limit, so that a disk at a limit does not switch all the time.
-func (l Limits) next(before Level, d Disk) Level {
+// levelWithHysteresis returns the level after another one. The level improves only with an eighth
+// more free space than the limit, so that a disk at a limit does not switch all the time.
+func (l Limits) levelWithHysteresis(before Level, d Disk) Level {
 	now := l.Of(d)
 	if now < before {
 		d.Free -= d.Free / 8
@@ -98,9 +98,9 @@ func (l Limits) next(before Level, d Disk) Level {
 	return now
 }
 
-// majority returns the best level for which more than half of some nodes have that level or a
+// majorityLevel returns the best level for which more than half of some nodes have that level or a
 // better one.
-func majority(nodes []Level) Level {
+func majorityLevel(nodes []Level) Level {
 	if len(nodes) == 0 {
 		return Ample
 	}

@@ -54,36 +54,36 @@ type Watch struct {
 	service atomic.Uint32 // the Level that decides about writes
 
 	// Owned by the goroutine that runs.
-	heard  map[string]answer
-	warned time.Time
+	lastReports map[string]timedReport
+	lastWarning time.Time
 }
 
-type answer struct {
+type timedReport struct {
 	Report
 	at time.Time
 }
 
 const (
-	every = time.Second
-	// patience is how long a node's last report counts. After that the node counts as gone.
-	patience = 10 * time.Second
-	// again is the time between two reminders for operators.
-	again = 24 * time.Hour
+	pollInterval = time.Second
+	// reportTTL is how long a node's last report counts. After that the node counts as gone.
+	reportTTL = 10 * time.Second
+	// reminderInterval is the time between two reminders for operators.
+	reminderInterval = 24 * time.Hour
 )
 
 // New makes a Watch that has no reports yet and refuses no writes.
 func New(cfg Config) *Watch {
-	w := &Watch{cfg: cfg, heard: map[string]answer{}}
+	w := &Watch{cfg: cfg, lastReports: map[string]timedReport{}}
 	w.status.Store(&Status{})
 	return w
 }
 
 // Run checks the disks each second until ctx ends.
 func (w *Watch) Run(ctx context.Context) {
-	tick := time.NewTicker(every)
+	tick := time.NewTicker(pollInterval)
 	defer tick.Stop()
 	for {
-		w.look(ctx)
+		w.pollDisks(ctx)
 		select {
 		case <-ctx.Done():
 			return
@@ -102,33 +102,33 @@ func (w *Watch) Refuses(frontend string) bool {
 // Status returns the newest status.
 func (w *Watch) Status() Status { return *w.status.Load() }
 
-func (w *Watch) look(ctx context.Context) {
-	s := Status{Report: w.own()}
-	w.warn(s.Report)
+func (w *Watch) pollDisks(ctx context.Context) {
+	s := Status{Report: w.localReport()}
+	w.logLocalLevel(s.Report)
 	service := Ample
 	if voters, outgoing, ok := w.cfg.Voters(); ok {
-		w.ask(ctx, voters, outgoing)
-		service = max(w.of(voters, s.State), w.of(outgoing, s.State))
-		if service == silent { // no majority answers: that is not about disks
+		w.pollPeers(ctx, voters, outgoing)
+		service = max(w.groupLevel(voters, s.State), w.groupLevel(outgoing, s.State))
+		if service == unreachable { // no majority answers: that is not about disks
 			service = Ample
 		}
-		s.Service, s.Nodes = &service, w.reports()
+		s.Service, s.Nodes = &service, w.peerReports()
 	} else {
-		clear(w.heard)
+		clear(w.lastReports)
 	}
 	w.status.Store(&s)
-	w.decide(service)
+	w.setServiceLevel(service)
 }
 
-// own returns the report about the fullest disk of this node.
-func (w *Watch) own() (r Report) {
+// localReport returns the report about the fullest disk of this node.
+func (w *Watch) localReport() (r Report) {
 	before := w.Status().State
 	for i, dir := range w.cfg.Dirs {
 		d, err := w.cfg.Read(dir)
 		if err != nil {
 			continue // no folder yet, or unknown: a write will tell
 		}
-		if l := w.cfg.Limits.next(before, d); i == 0 || l > r.State ||
+		if l := w.cfg.Limits.levelWithHysteresis(before, d); i == 0 || l > r.State ||
 			l == r.State && d.Free < r.Free {
 			r = Report{d, l}
 		}
@@ -139,25 +139,25 @@ func (w *Watch) own() (r Report) {
 	return r
 }
 
-// warn warns the operator when a disk of this node fills up, and then once a day.
-func (w *Watch) warn(r Report) {
+// logLocalLevel warns the operator when a disk of this node fills up, and then once a day.
+func (w *Watch) logLocalLevel(r Report) {
 	before, now := w.Status().State, w.cfg.Now()
 	switch {
 	case r.State == Ample && before != Ample:
 		w.cfg.Log.Info("the disk has room again", "free_bytes", r.Free)
-	case r.State > before, r.State != Ample && now.Sub(w.warned) >= again:
-		w.warned = now
+	case r.State > before, r.State != Ample && now.Sub(w.lastWarning) >= reminderInterval:
+		w.lastWarning = now
 		w.cfg.Log.Warn("the disk fills up: make room, or let members replace this node by one with a larger disk",
 			"free_bytes", r.Free, "size_bytes", r.Size, "state", r.State.String())
 	}
 }
 
-// ask gets the reports of the other nodes, all at the same time.
-func (w *Watch) ask(ctx context.Context, groups ...[]string) {
-	ctx, cancel := context.WithTimeout(ctx, every)
+// pollPeers gets the reports of the other nodes, all at the same time.
+func (w *Watch) pollPeers(ctx context.Context, groups ...[]string) {
+	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
 	var mu sync.Mutex // guards heard
-	var asked sync.WaitGroup
+	var wg sync.WaitGroup
 	seen := map[string]bool{w.cfg.ID: true}
 	for _, group := range groups {
 		for _, id := range group {
@@ -165,52 +165,52 @@ func (w *Watch) ask(ctx context.Context, groups ...[]string) {
 				continue
 			}
 			seen[id] = true
-			asked.Go(func() {
+			wg.Go(func() {
 				r, err := w.cfg.Ask(ctx, id)
 				if err != nil {
 					return
 				}
 				mu.Lock()
 				defer mu.Unlock()
-				w.heard[id] = answer{r, w.cfg.Now()}
+				w.lastReports[id] = timedReport{r, w.cfg.Now()}
 			})
 		}
 	}
-	asked.Wait()
-	for id, a := range w.heard {
-		if !seen[id] || w.cfg.Now().Sub(a.at) > patience {
-			delete(w.heard, id)
+	wg.Wait()
+	for id, a := range w.lastReports {
+		if !seen[id] || w.cfg.Now().Sub(a.at) > reportTTL {
+			delete(w.lastReports, id)
 		}
 	}
 }
 
-// of returns how full the disks of a majority are.
-func (w *Watch) of(group []string, own Level) Level {
+// groupLevel returns how full the disks of a majority are.
+func (w *Watch) groupLevel(group []string, own Level) Level {
 	var list []Level
 	for _, id := range group {
-		a, ok := w.heard[id]
+		a, ok := w.lastReports[id]
 		switch {
 		case id == w.cfg.ID:
 			list = append(list, own)
 		case ok:
 			list = append(list, a.State)
 		default:
-			list = append(list, silent)
+			list = append(list, unreachable)
 		}
 	}
-	return majority(list)
+	return majorityLevel(list)
 }
 
-func (w *Watch) reports() map[string]Report {
+func (w *Watch) peerReports() map[string]Report {
 	m := map[string]Report{}
-	for id, a := range w.heard {
+	for id, a := range w.lastReports {
 		m[id] = a.Report
 	}
 	return m
 }
 
-// decide sets whose writes are accepted from now on, and logs a change.
-func (w *Watch) decide(service Level) {
+// setServiceLevel sets whose writes are accepted from now on, and logs a change.
+func (w *Watch) setServiceLevel(service Level) {
 	before := Level(w.service.Swap(uint32(service)))
 	switch {
 	case service >= Reserve && service != before:
@@ -223,8 +223,8 @@ func (w *Watch) decide(service Level) {
 }
 
 const (
-	// stallPause is how long a writer waits for free space before it tries again.
-	stallPause = 250 * time.Millisecond
+	// diskFullRetryDelay is how long a writer waits for free space before it tries again.
+	diskFullRetryDelay = 250 * time.Millisecond
 	// maxUnwritten is the most bytes that may wait in memory meanwhile.
 	maxUnwritten = 1 << 30
 )
@@ -232,16 +232,16 @@ const (
 // AwaitRoom is for a writer of state that found the disk full. It waits a while, as consensus does,
 // and reports whether to try again. Waiting costs only memory. That grows only while other nodes
 // go on.
-func (w *Watch) AwaitRoom(ctx context.Context, unwritten int64) (again bool) {
+func (w *Watch) AwaitRoom(ctx context.Context, unwritten int64) (retry bool) {
 	if unwritten > maxUnwritten {
 		return false
 	}
 	w.stalled.Add(1)
 	defer w.stalled.Add(-1)
-	pause := time.NewTimer(stallPause)
-	defer pause.Stop()
+	timer := time.NewTimer(diskFullRetryDelay)
+	defer timer.Stop()
 	select {
-	case <-pause.C:
+	case <-timer.C:
 		return true
 	case <-ctx.Done():
 		return false

@@ -44,8 +44,8 @@ func TestLevels(t *testing.T) {
 	}
 }
 
-// world is a group of nodes. n1 is the node under test.
-type world struct {
+// testEnv is a group of nodes. n1 is the node under test.
+type testEnv struct {
 	*Watch
 	t        *testing.T
 	disks    map[string]Disk // by folder
@@ -59,8 +59,8 @@ type world struct {
 	log      bytes.Buffer
 }
 
-func newWorld(t *testing.T, voters ...string) *world {
-	w := &world{
+func newTestEnv(t *testing.T, voters ...string) *testEnv {
+	w := &testEnv{
 		t: t, voters: voters, disks: map[string]Disk{"ledger": {500 * mb, 1000 * mb}},
 		others: map[string]Level{}, broken: map[string]bool{}, now: time.Unix(1e9, 0),
 	}
@@ -92,25 +92,25 @@ func newWorld(t *testing.T, voters ...string) *world {
 }
 
 // free sets the free space of the ledger's disk, in MB, and checks a second later.
-func (w *world) free(megabytes uint64) {
+func (w *testEnv) free(megabytes uint64) {
 	w.disks["ledger"] = Disk{megabytes * mb, 1000 * mb}
 	w.tick(time.Second)
 }
 
-func (w *world) tick(d time.Duration) {
+func (w *testEnv) tick(d time.Duration) {
 	w.now = w.now.Add(d)
-	w.look(context.Background())
+	w.pollDisks(context.Background())
 }
 
 // then checks a second later whose writes are refused.
-func (w *world) then(when, want string) {
+func (w *testEnv) then(when, want string) {
 	w.t.Helper()
 	w.tick(time.Second)
 	w.refuses(when, want)
 }
 
 // refuses checks whose writes are refused: "", "users" or "all".
-func (w *world) refuses(when, want string) {
+func (w *testEnv) refuses(when, want string) {
 	w.t.Helper()
 	got := ""
 	if w.Refuses("app") {
@@ -125,7 +125,7 @@ func (w *world) refuses(when, want string) {
 }
 
 func TestAMajorityDecidesWhoseWritesAreTaken(t *testing.T) {
-	const dead = silent
+	const dead = unreachable
 	for _, c := range []struct {
 		own    uint64 // MB free
 		others []Level
@@ -148,7 +148,7 @@ func TestAMajorityDecidesWhoseWritesAreTaken(t *testing.T) {
 		for i := range c.others {
 			ids = append(ids, fmt.Sprintf("n%d", i+2))
 		}
-		w := newWorld(t, ids...)
+		w := newTestEnv(t, ids...)
 		for i, l := range c.others {
 			if w.others[ids[i+1]] = l; l == dead {
 				delete(w.others, ids[i+1])
@@ -160,8 +160,8 @@ func TestAMajorityDecidesWhoseWritesAreTaken(t *testing.T) {
 }
 
 // While the group changes, both the old and the new one must have free space.
-func TestBothGroupsOfAChangeNeedRoom(t *testing.T) {
-	w := newWorld(t, "n1", "n2", "n3")
+func TestJointGroupsBothNeedFreeSpace(t *testing.T) {
+	w := newTestEnv(t, "n1", "n2", "n3")
 	w.others = map[string]Level{"n2": Ample, "n3": Full, "n4": Full, "n5": Ample}
 	w.outgoing = []string{"n1", "n3", "n4"}
 	w.then("n3 and n4 are full", "all")
@@ -171,8 +171,8 @@ func TestBothGroupsOfAChangeNeedRoom(t *testing.T) {
 	w.then("the change is over", "")
 }
 
-func TestRoomComesBack(t *testing.T) {
-	w := newWorld(t, "n1")
+func TestWritesResumeWithFreeSpace(t *testing.T) {
+	w := newTestEnv(t, "n1")
 	for _, c := range []struct {
 		free uint64
 		want string
@@ -197,20 +197,20 @@ func TestRoomComesBack(t *testing.T) {
 
 // A node that misses one or two questions counts with its last report. A lost node does not.
 func TestALostNodeIsForgotten(t *testing.T) {
-	w := newWorld(t, "n1", "n2", "n3")
+	w := newTestEnv(t, "n1", "n2", "n3")
 	delete(w.others, "n3")
 	w.others["n2"] = Reserve
 	w.then("n3 never answered", "users")
 	w.others["n3"] = Ample
 	w.then("n3 answers", "")
 	delete(w.others, "n3")
-	w.tick(patience)
+	w.tick(reportTTL)
 	w.refuses("n3 is silent for a while", "")
 	w.then("n3 is gone", "users")
 }
 
-func TestOperatorsAreTold(t *testing.T) {
-	w := newWorld(t, "n1", "n2")
+func TestLowSpaceIsLogged(t *testing.T) {
+	w := newTestEnv(t, "n1", "n2")
 	lines := func(want ...string) {
 		t.Helper()
 		got := strings.Split(strings.TrimSuffix(w.log.String(), "\n"), "\n")
@@ -234,7 +234,7 @@ func TestOperatorsAreTold(t *testing.T) {
 	lines("WARN fills up")
 	w.free(98)
 	lines()
-	w.tick(again)
+	w.tick(reminderInterval)
 	lines("WARN fills up")
 	w.others["n2"] = Full
 	w.free(10)
@@ -273,11 +273,11 @@ func TestReadKnowsThisDisk(t *testing.T) {
 	}
 }
 
-// TestAWriterWithoutRoom: state that cannot be written waits in memory, up to a limit. Meanwhile
-// the disk counts as full.
-func TestAWriterWithoutRoom(t *testing.T) {
+// TestWriterWaitsForFreeSpace: state that cannot be written waits in memory, up to a limit.
+// Meanwhile the disk counts as full.
+func TestWriterWaitsForFreeSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w := newWorld(t, "n1")
+		w := newTestEnv(t, "n1")
 		ctx, stop := context.WithCancel(t.Context())
 		again := make(chan bool, 1)
 		wait := func() {

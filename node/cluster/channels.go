@@ -19,10 +19,10 @@ import (
 
 // Channels carries messages of consensus and questions to the nodes of the group.
 type Channels struct {
-	cfg     *Config
-	nodes   *Nodes
-	manager *peer.Manager
-	alone   func() bool // see Cluster.Alone
+	cfg        *Config
+	nodes      *Nodes
+	manager    *peer.Manager
+	isIsolated func() bool // see Cluster.Alone
 	// changed wakes the goroutine that follows the table of nodes.
 	changed chan struct{}
 	// stopping is set once this node was told to stop. Its answers to pings say so.
@@ -35,10 +35,10 @@ type Channels struct {
 // Close ends all channels, and waits for the calls on them.
 func (c *Channels) Close() error { return c.manager.Close() }
 
-// admit decides what the node at the other end of a channel may do. Before this node has the
+// admitPeer decides what the node at the other end of a channel may do. Before this node has the
 // tables, a certificate by the service is enough. This node then uses only answers that it can
 // check itself.
-func (c *Channels) admit(r *channel.Remote) (peer.Level, error) {
+func (c *Channels) admitPeer(r *channel.Remote) (peer.Level, error) {
 	if c.cfg.Ledger() == nil {
 		if r.EndorsedBy(c.cfg.Service()) {
 			return peer.LevelVoter, nil
@@ -64,7 +64,7 @@ func (c *Channels) admit(r *channel.Remote) (peer.Level, error) {
 			}
 			return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrRetired, err)
 		}
-		if c.alone() { // its tables are old, and "unknown" may end a newer node
+		if c.isIsolated() { // its tables are old, and "unknown" may end a newer node
 			return peer.LevelNone, err
 		}
 		return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrUnknown, err)
@@ -76,9 +76,9 @@ func (c *Channels) admit(r *channel.Remote) (peer.Level, error) {
 	return peer.LevelNone, channel.ErrForbidden
 }
 
-// deliver passes a message to consensus. While this node is catching up, it drops messages: the
-// primary sends them again.
-func (c *Channels) deliver(from uint64, payload []byte) error {
+// deliverRaftMessage passes a message to consensus. While this node is catching up, it drops
+// messages: the primary sends them again.
+func (c *Channels) deliverRaftMessage(from uint64, payload []byte) error {
 	m, err := consensus.UnmarshalMessage(payload)
 	if err != nil {
 		return err
@@ -117,7 +117,7 @@ func (c *Channels) Send(messages []*consensus.Message) {
 // Fetch implements consensus.Transport.
 func (c *Channels) Fetch(ctx context.Context, to uint64, first, last ledger.Seqno,
 	f func([]byte) error) error {
-	for _, a := range c.addresses() {
+	for _, a := range c.peerAddresses() {
 		if a.RaftID == to {
 			return c.Entries(ctx, a, first, last, f)
 		}
@@ -139,15 +139,15 @@ func (c *Channels) Call(ctx context.Context, a peer.Address, k peer.Kind, reques
 	return c.manager.Call(ctx, a, k, request, f)
 }
 
-func (c *Channels) addresses() []peer.Address {
+func (c *Channels) peerAddresses() []peer.Address {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.list
 }
 
-// find returns the address of a node of the group.
-func (c *Channels) find(id string) (peer.Address, bool) {
-	for _, a := range c.addresses() {
+// findAddress returns the address of a node of the group.
+func (c *Channels) findAddress(id string) (peer.Address, bool) {
+	for _, a := range c.peerAddresses() {
 		if a.NodeID == id {
 			return a, true
 		}
@@ -163,8 +163,8 @@ func (c *Channels) Wake() {
 	}
 }
 
-// follow keeps the channels in step with the table of nodes.
-func (c *Channels) follow(ctx context.Context) {
+// syncPeers keeps the channels in step with the table of nodes.
+func (c *Channels) syncPeers(ctx context.Context) {
 	for {
 		list := c.nodes.Peers()
 		c.mu.Lock()

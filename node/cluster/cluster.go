@@ -105,16 +105,17 @@ type Cluster struct {
 	Past
 	Expiry
 
-	progress membership.Progress     // of the nodes that are not trusted yet
-	waiting  membership.PendingNodes // when these nodes were last heard of
-	retired  membership.PendingNodes // since when this node knows that their retirement is complete
-	contact  contact
-	refusals refusals
-	cosigner *cosigning.Collector
-	retirer  *membership.Retirer // set before there is a ledger
-	keeper   *membership.Keeper  // likewise
-	led      ledger.View         // in which it led at the last signature; owner: commit hooks
-	parts    Parts               // set before other nodes can connect
+	progress     membership.Progress     // of the nodes that are not trusted yet
+	pendingNodes membership.PendingNodes // when these nodes were last heard of
+	// since when this node knows that their retirement is complete
+	retired     membership.PendingNodes
+	contact     contactTracker
+	refusals    refusalTracker
+	cosigner    *cosigning.Collector
+	retirer     *membership.Retirer // set before there is a ledger
+	replacer    *membership.Keeper  // likewise
+	primaryView ledger.View         // in which it led at the last signature; owner: commit hooks
+	parts       Parts               // set before other nodes can connect
 }
 
 // New makes the channels to other nodes, and sends nothing yet. The caller must call Close.
@@ -127,30 +128,30 @@ func New(cfg Config) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{cfg: cfg, contact: contact{limit: 2 * cfg.Election}}
+	c := &Cluster{cfg: cfg, contact: contactTracker{timeout: 2 * cfg.Election}}
 	c.Nodes.cfg, c.Channels.cfg, c.Past.cfg = &c.cfg, &c.cfg, &c.cfg
-	c.Channels.nodes, c.alone, c.changed = &c.Nodes, c.Alone, make(chan struct{}, 1)
-	c.Past.open(&c.Nodes, &c.Channels)
+	c.Channels.nodes, c.isIsolated, c.changed = &c.Nodes, c.Alone, make(chan struct{}, 1)
+	c.Past.initReaders(&c.Nodes, &c.Channels)
 	c.Expiry.cfg, c.Expiry.nodes, c.wake = &c.cfg, &c.Nodes, make(chan struct{}, 1)
 	c.cosigner = cosigning.New(cosigning.Config{
 		Majority: cfg.Majority, MLDSA: cfg.MLDSA, Register: &cosign.Register{}, Key: cfg.Key,
-		Random: cfg.Random, Log: cfg.Log, Ask: c.askAll,
+		Random: cfg.Random, Log: cfg.Log, Ask: c.broadcastCosigning,
 		Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 			return cfg.Ledger().Submit(tx, consensus.SubmitOptions{})
 		},
 	})
 	c.manager = peer.New(peer.Config{
-		Identity: identity, Evidence: cfg.Verifiers, Log: cfg.Log, Admit: c.admit,
-		Deliver: c.deliver,
+		Identity: identity, Evidence: cfg.Verifiers, Log: cfg.Log, Admit: c.admitPeer,
+		Deliver: c.deliverRaftMessage,
 		Unreachable: func(to uint64) {
 			if r := cfg.Ledger(); r != nil {
 				r.Unreachable(to)
 			}
 		},
-		Dialed: c.refusals.dialed,
-		Serve:  answers{c}.handlers(),
+		Dialed: c.refusals.recordDial,
+		Serve:  peerServer{c}.streamHandlers(),
 		Answer: map[peer.Kind]peer.Answerer{
-			peer.KindForward: answers{c}.forward, peer.KindPing: c.answerPing,
+			peer.KindForward: peerServer{c}.handleForward, peer.KindPing: c.handlePing,
 		},
 	})
 	return c, nil
@@ -181,8 +182,8 @@ func (c *Cluster) Follow(state *kv.Store, stated func(ledger.Seqno)) {
 	c.state = state
 	state.OnApply(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.Wake() })
 	state.OnRollback(func(ledger.Seqno) { c.Wake() })
-	state.OnCommit(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.retire() })
-	c.Expiry.follow(state)
+	state.OnCommit(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.wakeRetirer() })
+	c.Expiry.registerHooks(state)
 	c.cosigner.Follow(state, stated)
 }
 
@@ -205,8 +206,8 @@ func (c *Cluster) TakePart(r *consensus.Replica) {
 	c.retirer = membership.NewRetirer(membership.Retirer{
 		Ledger: r, Group: group, Log: c.cfg.Log, Submit: submit,
 	})
-	c.keeper = &membership.Keeper{KeeperConfig: membership.KeeperConfig{
-		Ledger: r, Group: group, Submit: submit, Look: c.look, Meet: c.meet,
+	c.replacer = &membership.Keeper{KeeperConfig: membership.KeeperConfig{
+		Ledger: r, Group: group, Submit: submit, Look: c.observeNodes, Meet: c.probeCandidate,
 		Secret: c.cfg.Secret, Endorse: c.cfg.Endorse, Now: c.cfg.Now, Log: c.cfg.Log,
 	}}
 }
@@ -217,11 +218,11 @@ func (c *Cluster) TakePart(r *consensus.Replica) {
 func (c *Cluster) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	for _, f := range []func(context.Context){
-		c.retirer.Run, c.keeper.Run, c.keepContact, c.knock, c.forgetRetired,
+		c.retirer.Run, c.replacer.Run, c.monitorContact, c.probeWhileIsolated, c.pruneRetired,
 	} {
 		work.Go(func() { f(ctx) })
 	}
-	c.Channels.follow(ctx)
+	c.Channels.syncPeers(ctx)
 	work.Wait()
 }
 
@@ -230,32 +231,32 @@ func (c *Cluster) Run(ctx context.Context) {
 // completes the retirements that an earlier one began.
 func (c *Cluster) Signed() (changed bool) {
 	r := c.cfg.Ledger()
-	if changed = r != nil && c.noteLeadership(r); changed {
-		c.retire()
+	if changed = r != nil && c.updatePrimaryView(r); changed {
+		c.wakeRetirer()
 		c.WakeExpiry() // the primary watches more certificates
 	}
 	return changed
 }
 
-// role is the part of consensus that noteLeadership needs.
-type role interface {
+// raftRole is the part of consensus that updatePrimaryView needs.
+type raftRole interface {
 	CanReplicate() bool
 	Term() ledger.View
 }
 
-// noteLeadership notes the view in which this node leads, 0 for none, and reports whether it has
+// updatePrimaryView notes the view in which this node leads, 0 for none, and reports whether it has
 // changed. A primary may lose and regain its role between two signatures.
-func (c *Cluster) noteLeadership(r role) (changed bool) {
+func (c *Cluster) updatePrimaryView(r raftRole) (changed bool) {
 	var view ledger.View
 	if r.CanReplicate() {
 		view = r.Term()
 	}
-	changed, c.led = view != c.led, view
+	changed, c.primaryView = view != c.primaryView, view
 	return changed
 }
 
-// retire makes the primary check whether it can complete a retirement.
-func (c *Cluster) retire() {
+// wakeRetirer makes the primary check whether it can complete a retirement.
+func (c *Cluster) wakeRetirer() {
 	if c.cfg.Ledger() != nil {
 		c.retirer.Wake()
 	}
@@ -264,7 +265,7 @@ func (c *Cluster) retire() {
 // Regrouped must be called when the group of voting nodes changes.
 func (c *Cluster) Regrouped(consensus.Group) {
 	c.Wake()
-	c.retire()
+	c.wakeRetirer()
 }
 
 // Changes returns the changes of the voting nodes in a transaction, for consensus.

@@ -11,57 +11,58 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// life is a node that looks at its service every second. Two seconds alone are too long.
-type life struct {
-	contact
+// contactFixture is a node that looks at its service every second. Two seconds alone are too long.
+type contactFixture struct {
+	contactTracker
 	now time.Time
 }
 
-// newLife returns a node with which all was well for ten seconds.
-func newLife() *life {
-	l := &life{contact: contact{limit: 2 * time.Second}, now: time.Unix(9, 0)}
-	l.goOn(10, well)
+// newContactFixture returns a node with which all was well for ten seconds.
+func newContactFixture() *contactFixture {
+	l := &contactFixture{contactTracker: contactTracker{timeout: 2 * time.Second}, now: time.Unix(9,
+		0)}
+	l.advance(10, well)
 	return l
 }
 
-// goOn lets some seconds pass. It reports whether the node found that it was removed.
-func (l *life) goOn(seconds int, s sight) (removed bool) {
+// advance lets some seconds pass. It reports whether the node found that it was removed.
+func (l *contactFixture) advance(seconds int, s contactObservation) (removed bool) {
 	for range seconds {
 		l.now = l.now.Add(time.Second)
 		s.at = l.now
-		removed = removed || l.look(s)
+		removed = removed || l.detectRemoval(s)
 	}
 	return removed
 }
 
 var (
-	well    = sight{primary: true}
-	cutOff  = sight{}
-	refused = sight{refused: true}
+	well    = contactObservation{hasPrimary: true}
+	cutOff  = contactObservation{}
+	refused = contactObservation{refused: true}
 )
 
-func TestANodeThatWasRemovedWhileItStoodStill(t *testing.T) {
-	l := newLife()
+func TestRemovedWhileStalled(t *testing.T) {
+	l := newContactFixture()
 	l.now = l.now.Add(time.Minute) // the process was stopped
 	// what its sockets still had: messages of the primary, and perhaps its own retirement
-	if l.goOn(1, sight{primary: true, retired: true}) {
+	if l.advance(1, contactObservation{hasPrimary: true, retired: true}) {
 		t.Error("it ends before anybody says that it was removed")
 	}
-	if !l.goOn(1, sight{primary: true, retired: true, refused: true}) {
+	if !l.advance(1, contactObservation{hasPrimary: true, retired: true, refused: true}) {
 		t.Error("it goes on")
 	}
 }
 
-func TestANodeThatWasRemovedWhileItWasCutOff(t *testing.T) {
-	l := newLife()
-	l.goOn(1, cutOff)
-	if l.alone.Load() {
+func TestRemovedWhilePartitioned(t *testing.T) {
+	l := newContactFixture()
+	l.advance(1, cutOff)
+	if l.isolated.Load() {
 		t.Error("it is alone at once")
 	}
-	if l.goOn(10, cutOff) || !l.alone.Load() {
+	if l.advance(10, cutOff) || !l.isolated.Load() {
 		t.Error("without a primary it is ready, or ends")
 	}
-	if !l.goOn(1, refused) {
+	if !l.advance(1, refused) {
 		t.Error("it goes on")
 	}
 }
@@ -69,30 +70,30 @@ func TestANodeThatWasRemovedWhileItWasCutOff(t *testing.T) {
 // TestANodeThatWasRemovedInOrder: its operator stops it, when no other node needs its ledger any
 // more.
 func TestANodeThatWasRemovedInOrder(t *testing.T) {
-	l := newLife()
-	l.goOn(1, sight{primary: true, retired: true})
-	if l.goOn(100, sight{retired: true, refused: true}) {
+	l := newContactFixture()
+	l.advance(1, contactObservation{hasPrimary: true, retired: true})
+	if l.advance(100, contactObservation{retired: true, refused: true}) {
 		t.Error("it ends by itself")
 	}
-	if !l.alone.Load() {
+	if !l.isolated.Load() {
 		t.Error("it is still ready")
 	}
 }
 
 // A pause has no consequences later.
 func TestANodeThatComesBack(t *testing.T) {
-	for name, pause := range map[string]func(*life){
-		"stood still": func(l *life) { l.now = l.now.Add(time.Minute) },
-		"cut off":     func(l *life) { l.goOn(60, cutOff) },
+	for name, pause := range map[string]func(*contactFixture){
+		"stood still": func(l *contactFixture) { l.now = l.now.Add(time.Minute) },
+		"cut off":     func(l *contactFixture) { l.advance(60, cutOff) },
 	} {
-		l := newLife()
+		l := newContactFixture()
 		pause(l)
-		l.goOn(10, well)
-		if l.alone.Load() {
+		l.advance(10, well)
+		if l.isolated.Load() {
 			t.Errorf("%s: it is alone for ever", name)
 		}
-		l.goOn(1, sight{primary: true, retired: true})
-		if l.goOn(10, sight{retired: true, refused: true}) {
+		l.advance(1, contactObservation{hasPrimary: true, retired: true})
+		if l.advance(10, contactObservation{retired: true, refused: true}) {
 			t.Errorf("%s: a removal long after that ends it", name)
 		}
 	}
@@ -100,16 +101,16 @@ func TestANodeThatComesBack(t *testing.T) {
 
 // TestARemovalThatAnElectionUndid does not count as one that the node saw.
 func TestARemovalThatAnElectionUndid(t *testing.T) {
-	l := newLife()
-	l.goOn(1, sight{primary: true, retired: true})
-	l.goOn(10, well)
+	l := newContactFixture()
+	l.advance(1, contactObservation{hasPrimary: true, retired: true})
+	l.advance(10, well)
 	l.now = l.now.Add(time.Minute) // it stood still, and was removed meanwhile
-	if !l.goOn(2, sight{primary: true, refused: true}) {
+	if !l.advance(2, contactObservation{hasPrimary: true, refused: true}) {
 		t.Error("it goes on")
 	}
 }
 
-func TestWhoSaysThatANodeWasRemoved(t *testing.T) {
+func TestRefusalsThatIndicateRemoval(t *testing.T) {
 	says := func(r channel.Reason) error {
 		return &channel.Fault{Reason: channel.ReasonByPeer, Err: errors.New("no"), Said: r}
 	}
@@ -134,22 +135,22 @@ func TestWhoSaysThatANodeWasRemoved(t *testing.T) {
 			}}, false,
 		},
 	} {
-		var r refusals
+		var r refusalTracker
 		for id, err := range c.said {
-			r.dialed(id, err)
+			r.recordDial(id, err)
 		}
-		fixture.Equal(t, r.removed(c.others), c.want, name)
+		fixture.Equal(t, r.indicateRemoval(c.others), c.want, name)
 		for id := range c.said {
-			r.dialed(id, nil)
+			r.recordDial(id, nil)
 		}
-		if r.removed(c.others) {
+		if r.indicateRemoval(c.others) {
 			t.Errorf("%s: a connection does not clear it", name)
 		}
 	}
 }
 
-// TestWhatNodesAtTheOldAddressesSay counts like the word of the others, if they are of the service.
-func TestWhatNodesAtTheOldAddressesSay(t *testing.T) {
+// TestRefusalsOfSuccessors counts like the word of the others, if they are of the service.
+func TestRefusalsOfSuccessors(t *testing.T) {
 	service := pki.Service(t, keys.Days(time.Now(), 1)).Cert
 	says := func(id string, why channel.Reason) error {
 		by := &channel.Remote{NodeID: id, Endorsed: service} // it has the service's signature
@@ -170,10 +171,10 @@ func TestWhatNodesAtTheOldAddressesSay(t *testing.T) {
 		"not of the service":    {[]error{says("stranger", retired)}, false},
 		"connected meanwhile":   {[]error{says("a", unknown), says("b", unknown)}, false},
 	} {
-		var r refusals
-		r.knocked(c.answers, service)
-		fixture.Equal(t, r.removed([]string{"a", "b"}), c.want, name)
-		if r.knocked(nil, service); r.removed([]string{"a", "b"}) {
+		var r refusalTracker
+		r.recordProbes(c.answers, service)
+		fixture.Equal(t, r.indicateRemoval([]string{"a", "b"}), c.want, name)
+		if r.recordProbes(nil, service); r.indicateRemoval([]string{"a", "b"}) {
 			t.Errorf("%s: it is never forgotten", name)
 		}
 	}

@@ -19,17 +19,17 @@ import (
 // so only a node that itself has nothing better accepts it. Intel machines pass with any flaws:
 // members decide about those, and membership.Check reads their table.
 func Verifiers(own attest.Format, now func() time.Time) attest.Registry {
-	return verifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable()})
+	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable()})
 }
 
 // Joined returns the verifiers for nodes that have a row already. Intel's statements about their
 // platforms end 30 days after they joined, but nodes run and connect again for longer. So
 // statements that have ended are accepted here.
 func Joined(own attest.Format, now func() time.Time) attest.Registry {
-	return verifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable(), Expired: true})
+	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable(), Expired: true})
 }
 
-func verifiers(own attest.Format, now func() time.Time, p dcap.Policy) attest.Registry {
+func newVerifiers(own attest.Format, now func() time.Time, p dcap.Policy) attest.Registry {
 	intel, err := dcap.New(dcap.Options{Now: now, Policy: p})
 	if err != nil {
 		panic("evidence: " + err.Error()) // both policies are constants here

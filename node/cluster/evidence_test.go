@@ -18,7 +18,7 @@ func recorded(t testing.TB, parts ...string) []byte {
 	return fixture.Read(t, append([]string{"attestation"}, parts...)...)
 }
 
-func TestWhatScriptsLearn(t *testing.T) {
+func TestScriptVerifierResults(t *testing.T) {
 	v := cluster.ForScripts(cluster.Verifiers(attest.FormatVirtual, time.Now))
 	report, chain, uvm := recorded(t, "snp", "npm.bin"), recorded(t, "snp", "npm.pem"),
 		recorded(t, "snp", "npm.uvm.cose")
@@ -65,7 +65,7 @@ func TestVirtualEvidenceIsForVirtualNodes(t *testing.T) {
 
 // A channel that breaks after a month must reconnect. A node that wants to join must show evidence
 // that is valid now.
-func TestNodesOutliveWhatIntelSaid(t *testing.T) {
+func TestJoinedNodesOutliveCollateral(t *testing.T) {
 	now := func() time.Time { return time.Date(2025, 6, 1, 0, 0, 0, 0, time.UTC) }
 	sgx := func(i string) *attest.Evidence {
 		return &attest.Evidence{
@@ -120,7 +120,7 @@ func TestMembersDecideOnFlaws(t *testing.T) {
 	refused("does not contain node's public key hash")
 }
 
-func TestWhatNobodyCanAccept(t *testing.T) {
+func TestUnacceptableTCBStatuses(t *testing.T) {
 	for _, status := range []string{"UpToDate", "Revoked", "", "outofdate"} {
 		if rows, err := cluster.Accepted(map[string][]string{status: nil}); err == nil {
 			t.Errorf("%q: %v", status, rows)

@@ -14,18 +14,18 @@ import (
 // Expiry warns of certificates that end soon. While this node is the primary, it renews them if
 // members voted a rule for that. A node whose certificate has expired goes on serving.
 type Expiry struct {
-	cfg   *Config
-	nodes *Nodes
-	list  atomic.Pointer[[]certs.Certificate] // those that are watched
-	wake  chan struct{}
-	said  string // why the last renewal failed; owned by WatchCertificates
+	cfg       *Config
+	nodes     *Nodes
+	list      atomic.Pointer[[]certs.Certificate] // those that are watched
+	wake      chan struct{}
+	lastError string // why the last renewal failed; owned by WatchCertificates
 }
 
-// expiryEvery is the time between two checks of the certificates.
-const expiryEvery = time.Minute
+// expiryCheckInterval is the time between two checks of the certificates.
+const expiryCheckInterval = time.Minute
 
-// follow wakes the watch when one of the certificates in the state changes.
-func (e *Expiry) follow(state *kv.Store) {
+// registerHooks wakes the watch when one of the certificates in the state changes.
+func (e *Expiry) registerHooks(state *kv.Store) {
 	for _, name := range certs.Tables {
 		state.OnCommit(name, func(ledger.TxID, ledger.MapWrites) { e.WakeExpiry() })
 	}
@@ -34,12 +34,12 @@ func (e *Expiry) follow(state *kv.Store) {
 // WatchCertificates checks the certificates until ctx ends. It needs no ledger. It is one
 // goroutine.
 func (e *Expiry) WatchCertificates(ctx context.Context) {
-	tick := time.NewTicker(expiryEvery)
+	tick := time.NewTicker(expiryCheckInterval)
 	defer tick.Stop()
 	var journal certs.Journal
 	for {
-		e.renew()
-		list := e.certificates()
+		e.renewDue()
+		list := e.listCertificates()
 		e.list.Store(&list)
 		journal.Log(e.cfg.Log, list, e.cfg.Now())
 		select {
@@ -59,31 +59,31 @@ func (e *Expiry) WakeExpiry() {
 	}
 }
 
-// certificates returns the certificates that this node watches. While it catches up, its tables are
-// old, and it does not use them.
-func (e *Expiry) certificates() (list []certs.Certificate) {
+// listCertificates returns the certificates that this node watches. While it catches up, its tables
+// are old, and it does not use them.
+func (e *Expiry) listCertificates() (list []certs.Certificate) {
 	r := e.cfg.Ledger()
 	if r != nil {
 		tx := e.nodes.state.Begin()
-		list = certs.Look(tx, e.nodes.id(), r.CanReplicate())
+		list = certs.Look(tx, e.nodes.selfID(), r.CanReplicate())
 		tx.Release()
 	}
 	if pem := e.cfg.SelfSigned(); pem != "" {
 		if cert, err := keys.ParseCertPEM([]byte(pem)); err == nil {
 			own := certs.Certificate{
-				Kind: certs.SelfSigned, Name: e.nodes.id(), Member: r != nil,
+				Kind: certs.SelfSigned, Name: e.nodes.selfID(), Member: r != nil,
 				Window: keys.WindowOf(cert),
 			}
-			own.Renews = renewedWith(list, own)
+			own.Renews = selfSignedRenewal(list, own)
 			list = append(list, own)
 		}
 	}
 	return list
 }
 
-// renewedWith returns when the rule renews a self-signed certificate: with the node's other one, if
-// both end at the same time.
-func renewedWith(list []certs.Certificate, own certs.Certificate) time.Duration {
+// selfSignedRenewal returns when the rule renews a self-signed certificate: with the node's other
+// one, if both end at the same time.
+func selfSignedRenewal(list []certs.Certificate, own certs.Certificate) time.Duration {
 	for _, c := range list {
 		if c.Kind == certs.Node && c.Name == own.Name &&
 			c.Window.NotAfter.Equal(own.Window.NotAfter) {

@@ -23,7 +23,7 @@ import (
 
 // When a certificate is committed, the self-signed one changes, too. Operators see both at once,
 // and not only after the next timed check.
-func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
+func TestCertificatesAreCheckedOnChange(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		state := memory.Store(t)
 		key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
@@ -39,7 +39,7 @@ func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
 			Now:        time.Now, Log: fixture.Quiet,
 		}
 		e := &Expiry{cfg: cfg, nodes: &Nodes{cfg: cfg, state: state}, wake: make(chan struct{}, 1)}
-		e.follow(state)
+		e.registerHooks(state)
 		show(time.Now())
 		go e.WatchCertificates(t.Context()) // ends with the test
 		synctest.Wait()
@@ -58,13 +58,13 @@ func TestCertificatesAreLookedAtWhenTheyChange(t *testing.T) {
 	})
 }
 
-// TestWhyNothingIsRenewedIsSaidOnce: it is tried again each minute, and a new reason is news.
-func TestWhyNothingIsRenewedIsSaidOnce(t *testing.T) {
+// TestRenewalErrorIsLoggedOnce: it is tried again each minute, and a new reason is news.
+func TestRenewalErrorIsLoggedOnce(t *testing.T) {
 	var out bytes.Buffer
 	e := &Expiry{cfg: &Config{Log: slog.New(slog.NewTextHandler(&out, nil))}}
 	a, b := errors.New("reason a"), errors.New("reason b")
 	for _, err := range []error{a, a, b, nil, b} {
-		e.complain(err)
+		e.logRenewalError(err)
 	}
 	if got := out.String(); strings.Count(got, "reason a") != 1 ||
 		strings.Count(got, "reason b") != 2 {
@@ -72,8 +72,8 @@ func TestWhyNothingIsRenewedIsSaidOnce(t *testing.T) {
 	}
 }
 
-// TestRetiredNodesAreForgotten: only those whose complete retirement is committed, with both rows.
-func TestRetiredNodesAreForgotten(t *testing.T) {
+// TestRetiredNodesArePruned: only those whose complete retirement is committed, with both rows.
+func TestRetiredNodesArePruned(t *testing.T) {
 	n := &Nodes{state: memory.Store(t)}
 	memory.Write(n.state, func(tx *kv.Tx) {
 		for id, row := range map[string]tables.NodeInfo{
@@ -86,13 +86,14 @@ func TestRetiredNodesAreForgotten(t *testing.T) {
 			fixture.Check(t, tables.Nodes.Put(tx, id, row))
 		}
 	})
-	fixture.Same(t, completed(n.Members()), []string{"retired"}, "completed are")
+	fixture.Same(t, fullyRetiredIDs(n.Members()), []string{"retired"}, "completed are")
 	all := []string{"trusted", "pending", "retiring", "retired", "gone"}
 	memory.Write(n.state, func(tx *kv.Tx) {
-		if ids, err := forget(tx, all, 0); err != nil || len(ids) > 0 || tx.Wrote() {
+		if ids, err := removeRetiredRows(tx, all, 0); err != nil || len(ids) > 0 || tx.Wrote() {
 			t.Errorf("before it is committed: %v, %v", ids, err)
 		}
-		fixture.Same(t, fixture.Must(forget(tx, all, 1))(t), []string{"retired"}, "forgotten")
+		fixture.Same(t, fixture.Must(removeRetiredRows(tx, all, 1))(t), []string{"retired"},
+			"forgotten")
 	})
 	tx := n.state.Begin()
 	defer tx.Release()

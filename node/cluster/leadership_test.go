@@ -26,6 +26,6 @@ func TestAPrimaryNoticesThatItWasElectedAgain(t *testing.T) {
 		{fixedRole{false, 2}, false}, {fixedRole{true, 3}, true}, {fixedRole{true, 3}, false},
 		{fixedRole{true, 5}, true}, {fixedRole{false, 6}, true}, {fixedRole{false, 7}, false},
 	} {
-		fixture.Equal(t, c.noteLeadership(step.fixedRole), step.changed, step)
+		fixture.Equal(t, c.updatePrimaryView(step.fixedRole), step.changed, step)
 	}
 }

@@ -24,14 +24,14 @@ type Models interface {
 // Lenders returns the ids of the other nodes that may have files: first the group, then nodes that
 // left it.
 func (c *Cluster) Lenders() (ids []string) {
-	for _, a := range c.lenders() {
+	for _, a := range c.sourceAddresses() {
 		ids = append(ids, a.NodeID)
 	}
 	return ids
 }
 
-func (c *Cluster) lender(node string) (peer.Address, bool) {
-	for _, a := range c.lenders() {
+func (c *Cluster) findSource(node string) (peer.Address, bool) {
+	for _, a := range c.sourceAddresses() {
 		if a.NodeID == node {
 			return a, true
 		}
@@ -43,7 +43,7 @@ var errNoAddress = fmt.Errorf("%w: its address is not known", peer.ErrNotSent)
 
 // FetchModel writes a file of another node. The caller checks it.
 func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Writer) error {
-	a, ok := c.lender(node)
+	a, ok := c.findSource(node)
 	if !ok {
 		return errNoAddress
 	}
@@ -56,29 +56,29 @@ func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Write
 // HoldsModel reports whether this node or a lender has a file. A node of an older release has none.
 // An error means that the node did not answer.
 func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, error) {
-	if node == c.id() {
+	if node == c.selfID() {
 		return c.cfg.Models().Holds(name), nil
 	}
-	a, ok := c.lender(node)
+	a, ok := c.findSource(node)
 	if !ok {
 		return false, errNoAddress
 	}
-	answer, err := c.whole(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
+	answer, err := c.callBuffered(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
 	if errors.As(err, new(*peer.RemoteError)) {
 		return false, nil
 	}
 	return err == nil && len(answer) == 1, err
 }
 
-func (a answers) model(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,
+func (s peerServer) handleModel(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,
 	w peer.ResponseWriter) error {
-	return a.cfg.Models().Lend(ctx, string(name), w)
+	return s.cfg.Models().Lend(ctx, string(name), w)
 }
 
-func (a answers) holdsModel(_ context.Context, _ *channel.Remote, _ peer.Level, name []byte,
+func (s peerServer) handleHasModel(_ context.Context, _ *channel.Remote, _ peer.Level, name []byte,
 	w peer.ResponseWriter) error {
-	if !a.cfg.Models().Holds(string(name)) {
+	if !s.cfg.Models().Holds(string(name)) {
 		return nil
 	}
-	return write(w, []byte{1}, nil)
+	return writeResponse(w, []byte{1}, nil)
 }

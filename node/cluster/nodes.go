@@ -20,10 +20,10 @@ type Nodes struct {
 	roster membership.Roster
 }
 
-func (n *Nodes) id() string { return n.cfg.Key.ID() }
+func (n *Nodes) selfID() string { return n.cfg.Key.ID() }
 
 // RaftID returns this node's id in consensus.
-func (n *Nodes) RaftID() uint64 { return peer.RaftID(n.id()) }
+func (n *Nodes) RaftID() uint64 { return peer.RaftID(n.selfID()) }
 
 // MembersAt returns the nodes that a transaction reads.
 func (n *Nodes) MembersAt(tx *kv.Tx) *membership.List { return n.roster.At(tx) }
@@ -42,39 +42,39 @@ func (n *Nodes) Peers() (list []peer.Address) {
 		return nil // see admit
 	}
 	members := n.Members()
-	if _, known := members.ByID(n.id()); !known && n.cfg.Recovery.Creates() {
+	if _, known := members.ByID(n.selfID()); !known && n.cfg.Recovery.Creates() {
 		return nil // these are the nodes of the old service
 	}
-	for _, m := range members.Peers(n.id()) {
+	for _, m := range members.Peers(n.selfID()) {
 		if _, _, err := net.SplitHostPort(m.Address); err == nil && m.RaftID != 0 {
-			list = append(list, addressOf(m))
+			list = append(list, peerAddress(m))
 		}
 	}
 	return list
 }
 
-func addressOf(m *membership.Member) peer.Address {
+func peerAddress(m *membership.Member) peer.Address {
 	return peer.Address{NodeID: m.ID, RaftID: m.RaftID, Address: m.Address}
 }
 
-// maxFormer is how many retired nodes are asked for the old part of the ledger. There may be rows
-// of many more, long gone.
-const maxFormer = 8
+// maxRetiredSources is how many retired nodes are asked for the old part of the ledger. There may
+// be rows of many more, long gone.
+const maxRetiredSources = 8
 
-// former returns the nodes that left the group, the last one first.
-func (n *Nodes) former() (list []peer.Address) {
-	var former []membership.Member
+// retiredAddresses returns the nodes that left the group, the last one first.
+func (n *Nodes) retiredAddresses() (list []peer.Address) {
+	var retired []membership.Member
 	for _, m := range n.Members().Members {
 		if m.Row.Status == tables.NodeRetired && !m.Retiring() &&
-			m.Address != "" && m.ID != n.id() {
-			former = append(former, m)
+			m.Address != "" && m.ID != n.selfID() {
+			retired = append(retired, m)
 		}
 	}
-	slices.SortFunc(former, func(a, b membership.Member) int {
+	slices.SortFunc(retired, func(a, b membership.Member) int {
 		return cmp.Compare(b.Written, a.Written)
 	})
-	for _, m := range former[:min(len(former), maxFormer)] {
-		list = append(list, addressOf(&m))
+	for _, m := range retired[:min(len(retired), maxRetiredSources)] {
+		list = append(list, peerAddress(&m))
 	}
 	return list
 }
@@ -90,11 +90,11 @@ func (n *Nodes) Voters() (voters, outgoing []string, ok bool) {
 		return nil, nil, false
 	}
 	g, list := r.Group(), n.Members()
-	return names(list, g.Voters), names(list, g.Outgoing), true
+	return toNodeIDs(list, g.Voters), toNodeIDs(list, g.Outgoing), true
 }
 
-// names returns the ids of the nodes with these raft ids, in the same order.
-func names(l *membership.List, raft []uint64) (ids []string) {
+// toNodeIDs returns the ids of the nodes with these raft ids, in the same order.
+func toNodeIDs(l *membership.List, raft []uint64) (ids []string) {
 	for _, id := range raft {
 		if name := l.NodeID(id); name != "" {
 			ids = append(ids, name)
@@ -113,7 +113,7 @@ func (n *Nodes) PrimaryID() (string, bool) {
 	case 0:
 		return "", false
 	case n.RaftID():
-		return n.id(), true
+		return n.selfID(), true
 	default:
 		id := n.Members().NodeID(leader)
 		return id, id != ""

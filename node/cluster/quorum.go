@@ -21,7 +21,7 @@ func (c *Cluster) CheckQuorum(ctx context.Context) error {
 	c.stopping.Store(true)
 	s := c.Standing()
 	for _, voters := range [][]string{s.Voters, s.Outgoing} {
-		if !slices.Contains(voters, c.id()) {
+		if !slices.Contains(voters, c.selfID()) {
 			continue
 		}
 		quorum := len(voters)/2 + 1
@@ -40,11 +40,11 @@ func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int)
 	stays := make(chan bool, len(voters))
 	for _, id := range voters {
 		go func() { // ends with ctx
-			if id == c.id() {
+			if id == c.selfID() {
 				stays <- false
 				return
 			}
-			stopping, err := c.ping(ctx, id)
+			stopping, err := c.pingNode(ctx, id)
 			stays <- err == nil && !stopping
 		}()
 	}
@@ -58,12 +58,12 @@ func (c *Cluster) countStaying(ctx context.Context, voters []string, enough int)
 
 // Ping implements frontend.Forwarder.
 func (c *Channels) Ping(ctx context.Context, nodeID string) error {
-	_, err := c.ping(ctx, nodeID)
+	_, err := c.pingNode(ctx, nodeID)
 	return err
 }
 
-func (c *Channels) ping(ctx context.Context, nodeID string) (stopping bool, err error) {
-	a, ok := c.find(nodeID)
+func (c *Channels) pingNode(ctx context.Context, nodeID string) (stopping bool, err error) {
+	a, ok := c.findAddress(nodeID)
 	if !ok {
 		return false, channel.ErrUnknown
 	}
@@ -74,7 +74,7 @@ func (c *Channels) ping(ctx context.Context, nodeID string) (stopping bool, err 
 	return len(answer) > 0, err
 }
 
-func (c *Channels) answerPing(context.Context, *channel.Remote, peer.Level,
+func (c *Channels) handlePing(context.Context, *channel.Remote, peer.Level,
 	[]byte) ([]byte, error) {
 	if c.stopping.Load() {
 		return []byte{1}, nil

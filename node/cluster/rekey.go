@@ -11,8 +11,9 @@ import (
 	"concordat/ledger/kv"
 )
 
-// entitling are the tables that say who has a right to the ledger secret, and who holds it.
-var entitling = []string{
+// rekeyTriggerTables are the tables that say who has a right to the ledger secret, and who holds
+// it.
+var rekeyTriggerTables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.MembersInfo, tables.MembersEncryption,
 	tables.RecoverySharesTable, tables.SecretOutdatedTable,
 }
@@ -32,10 +33,10 @@ type Renew func(*kv.Tx) (why string, err error)
 // Rekeyer keeps the ledger secret with whom the members chose: while this node is the
 // primary, it replaces the secret when somebody who can open it has lost the right to it.
 type Rekeyer struct {
-	renew Renew
-	log   *slog.Logger
-	wake  chan struct{}
-	said  string // the last reason why it could not be done; owned by Run
+	renew     Renew
+	log       *slog.Logger
+	wake      chan struct{}
+	lastError string // the last reason why it could not be done; owned by Run
 }
 
 // NewRekeyer returns a Rekeyer; Run makes it work.
@@ -46,7 +47,7 @@ func NewRekeyer(renew Renew, log *slog.Logger) *Rekeyer {
 // Follow wakes the Rekeyer when the state changes, also by a rollback: an election can take back a
 // new secret.
 func (r *Rekeyer) Follow(state *kv.Store) {
-	for _, table := range entitling {
+	for _, table := range rekeyTriggerTables {
 		state.OnApply(table, func(ledger.TxID, ledger.MapWrites) { r.Wake() })
 	}
 	state.OnRollback(func(ledger.Seqno) { r.Wake() })
@@ -60,36 +61,36 @@ func (r *Rekeyer) Wake() {
 	}
 }
 
-// rekeyAgain is the pause after a transaction that was not sequenced, and while this node does
+// rekeyRetryDelay is the pause after a transaction that was not sequenced, and while this node does
 // not lead: nothing says when it does, or does again.
-const rekeyAgain = time.Second
+const rekeyRetryDelay = time.Second
 
-var errNotLeading = errors.New("another node leads")
+var errNotPrimary = errors.New("another node leads")
 
 // Run works until ctx ends. It is one goroutine.
 func (r *Rekeyer) Run(ctx context.Context, l Sequencer) {
 	for {
-		var again <-chan time.Time
-		if err := r.look(l); err != nil {
-			if !errors.Is(err, errNotLeading) {
+		var retryTimer <-chan time.Time
+		if err := r.rekeyIfNeeded(l); err != nil {
+			if !errors.Is(err, errNotPrimary) {
 				r.log.Info("replacing the ledger secret: trying again", "err", err)
 			}
-			again = time.After(rekeyAgain)
+			retryTimer = time.After(rekeyRetryDelay)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.wake:
-		case <-again:
+		case <-retryTimer:
 		}
 	}
 }
 
-// look makes one attempt. What the tables forbid is no error: a change of them wakes
+// rekeyIfNeeded makes one attempt. What the tables forbid is no error: a change of them wakes
 // the Rekeyer again.
-func (r *Rekeyer) look(l Sequencer) error {
+func (r *Rekeyer) rekeyIfNeeded(l Sequencer) error {
 	if !l.CanReplicate() {
-		return errNotLeading
+		return errNotPrimary
 	}
 	tx := l.Begin()
 	why, err := r.renew(tx)
@@ -98,26 +99,26 @@ func (r *Rekeyer) look(l Sequencer) error {
 	}
 	if err != nil || why == "" {
 		tx.Release()
-		r.complain(why, err)
+		r.logBlocked(why, err)
 		return nil
 	}
 	id, err := l.Submit(tx)
 	if err != nil {
 		return err
 	}
-	r.said = ""
+	r.lastError = ""
 	r.log.Info("the ledger has a new secret", "why", why, "tx", id.String())
 	return nil
 }
 
-// complain logs once what members have to correct.
-func (r *Rekeyer) complain(why string, err error) {
+// logBlocked logs once what members have to correct.
+func (r *Rekeyer) logBlocked(why string, err error) {
 	if err == nil {
-		r.said = ""
+		r.lastError = ""
 		return
 	}
-	if text := err.Error(); text != r.said {
-		r.said = text
+	if text := err.Error(); text != r.lastError {
+		r.lastError = text
 		r.log.Error("the ledger needs a new secret and cannot get one yet: members have to mend this with a proposal (set_member, or set_recovery_threshold)", "why", why, "err", err)
 	}
 }

@@ -16,8 +16,8 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-// book is a ledger that accepts transactions, or does not.
-type book struct {
+// fakeSequencer is a ledger that accepts transactions, or does not.
+type fakeSequencer struct {
 	store     *kv.Store
 	leads     atomic.Bool
 	refuses   atomic.Bool
@@ -25,9 +25,9 @@ type book struct {
 	applies   ledger.WriteSet // what a transaction writes
 }
 
-func (b *book) CanReplicate() bool { return b.leads.Load() }
-func (b *book) Begin() *kv.Tx      { return b.store.Begin() }
-func (b *book) Submit(tx *kv.Tx) (ledger.TxID, error) {
+func (b *fakeSequencer) CanReplicate() bool { return b.leads.Load() }
+func (b *fakeSequencer) Begin() *kv.Tx      { return b.store.Begin() }
+func (b *fakeSequencer) Submit(tx *kv.Tx) (ledger.TxID, error) {
 	tx.Release()
 	if b.refuses.Load() {
 		return ledger.TxID{}, errors.New("conflict")
@@ -43,7 +43,7 @@ func (b *book) Submit(tx *kv.Tx) (ledger.TxID, error) {
 // was not sequenced is tried again. A fault that members have to correct is logged once.
 func TestRekeyer(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &book{store: memory.Store(t)}
+		b := &fakeSequencer{store: memory.Store(t)}
 		var why string
 		var forbidden error
 		var log bytes.Buffer
@@ -64,7 +64,7 @@ func TestRekeyer(t *testing.T) {
 		step("without a reason", func() { why = "" }, 1)
 		step("a conflict", func() { why = "somebody left"; b.refuses.Store(true) }, 1)
 		b.refuses.Store(false)
-		time.Sleep(2 * rekeyAgain)
+		time.Sleep(2 * rekeyRetryDelay)
 		synctest.Wait()
 		if b.submitted.Load() < 2 {
 			t.Error("a conflict was not tried again")
@@ -84,7 +84,7 @@ func TestRekeyer(t *testing.T) {
 // node. The same holds for a secret that was due while there was no primary.
 func TestElections(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := &book{store: memory.Store(t)}
+		b := &fakeSequencer{store: memory.Store(t)}
 		b.leads.Store(true)
 		renew := func(tx *kv.Tx) (why string, err error) {
 			if !tx.Map("renewed").Has([]byte("k")) {
@@ -97,7 +97,7 @@ func TestElections(t *testing.T) {
 		r.Follow(b.store)
 		go r.Run(t.Context(), b) // ends with the test
 		for want := int64(1); want <= 3; want++ {
-			time.Sleep(2 * rekeyAgain)
+			time.Sleep(2 * rekeyRetryDelay)
 			synctest.Wait()
 			if b.submitted.Load() != want {
 				t.Fatalf("%d new secrets, want %d", b.submitted.Load(), want)

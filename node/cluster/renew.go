@@ -6,16 +6,16 @@ import (
 	"concordat/governance/tables"
 )
 
-// renew renews the certificates whose time has come by the rule of the members, if this node is the
-// primary.
-func (e *Expiry) renew() {
+// renewDue renews the certificates whose time has come by the rule of the members, if this node is
+// the primary.
+func (e *Expiry) renewDue() {
 	r := e.cfg.Ledger()
 	if r == nil || !r.CanReplicate() {
 		return
 	}
 	issuer, err := e.cfg.Issuer()
 	if err != nil {
-		e.complain(err)
+		e.logRenewalError(err)
 		return
 	}
 	tx := r.Begin()
@@ -25,17 +25,17 @@ func (e *Expiry) renew() {
 	}
 	if err != nil || done == nil {
 		tx.Release()
-		e.complain(err)
+		e.logRenewalError(err)
 		return
 	}
 	id, err := r.Submit(tx, consensus.SubmitOptions{})
-	e.complain(err)
+	e.logRenewalError(err)
 	if err == nil {
-		e.tell(done, id.String())
+		e.logRenewal(done, id.String())
 	}
 }
 
-func (e *Expiry) tell(done *tables.Renewal, tx string) {
+func (e *Expiry) logRenewal(done *tables.Renewal, tx string) {
 	e.cfg.Log.Info("certificates are renewed by the rule of the members",
 		"nodes", done.Nodes, "service", done.Service, "tx", tx)
 	if done.Service {
@@ -43,16 +43,16 @@ func (e *Expiry) tell(done *tables.Renewal, tx string) {
 	}
 }
 
-// complain logs why certificates are not renewed, unless it did so before. It is tried again each
-// minute.
-func (e *Expiry) complain(err error) {
+// logRenewalError logs why certificates are not renewed, unless it did so before. It is tried again
+// each minute.
+func (e *Expiry) logRenewalError(err error) {
 	text := ""
 	if err != nil {
 		text = err.Error()
 	}
-	if text != e.said && text != "" {
+	if text != e.lastError && text != "" {
 		e.cfg.Log.Warn("certificates are not renewed by the rule of the members: trying again",
 			"err", text)
 	}
-	e.said = text
+	e.lastError = text
 }

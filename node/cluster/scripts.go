@@ -12,23 +12,23 @@ import (
 
 // ForScripts returns the verifier for snp_attestation.verifySnpAttestation. It reads no table: a
 // script decides itself about a measurement.
-func ForScripts(r attest.Registry) api.SNPVerifier { return scripts{r[attest.FormatSNP]} }
+func ForScripts(r attest.Registry) api.SNPVerifier { return scriptVerifier{r[attest.FormatSNP]} }
 
-type scripts struct{ verifier attest.Verifier }
+type scriptVerifier struct{ verifier attest.Verifier }
 
 // At implements api.TimedSNPVerifier.
-func (s scripts) At(now time.Time) api.SNPVerifier {
+func (s scriptVerifier) At(now time.Time) api.SNPVerifier {
 	v, ok := s.verifier.(*snp.Verifier)
 	if !ok {
 		return s
 	}
 	timed := *v
 	timed.Now = func() time.Time { return now }
-	return scripts{&timed}
+	return scriptVerifier{&timed}
 }
 
 // VerifySNP implements api.SNPVerifier.
-func (s scripts) VerifySNP(evidence, endorsements, endorsedUVM []byte,
+func (s scriptVerifier) VerifySNP(evidence, endorsements, endorsedUVM []byte,
 	endorsedTCB *string) (*api.SNPResult, error) {
 	e := &attest.Evidence{
 		Format: attest.FormatSNP, Quote: evidence, Endorsements: endorsements,

@@ -25,8 +25,8 @@ func (c *Cluster) Standing() membership.Standing {
 	list := c.Members()
 	g := r.Group()
 	s := membership.Standing{
-		View: r.Term(), Leadership: leaderships[r.Role()], Voters: names(list, g.Voters),
-		Outgoing: names(list, g.Outgoing), Since: list.Since,
+		View: r.Term(), Leadership: leaderships[r.Role()], Voters: toNodeIDs(list, g.Voters),
+		Outgoing: toNodeIDs(list, g.Outgoing), Since: list.Since,
 	}
 	if s.Leadership == "" {
 		s.Leadership = membership.NoLeadership
@@ -44,7 +44,7 @@ func (c *Cluster) Standing() membership.Standing {
 		if !voting[p.NodeID] {
 			s.Peers = append(s.Peers, membership.Distance{
 				NodeID: p.NodeID, Seqno: p.Seqno, Silent: now.Sub(p.At),
-				Unfit: c.keeper.Unfit(p.NodeID),
+				Unfit: c.replacer.Unfit(p.NodeID),
 			})
 		}
 	}
@@ -56,10 +56,10 @@ func (c *Cluster) Standing() membership.Standing {
 func (c *Cluster) Seen() preview.Nodes {
 	seen := preview.Nodes{Now: c.cfg.Now()}
 	var known bool
-	if seen.Primary, known = c.PrimaryID(); !known || seen.Primary != c.id() {
+	if seen.Primary, known = c.PrimaryID(); !known || seen.Primary != c.selfID() {
 		return seen
 	}
-	seen.Live = map[string]bool{c.id(): true}
+	seen.Live = map[string]bool{c.selfID(): true}
 	for _, p := range c.Standing().Peers {
 		seen.Live[p.NodeID] = p.Silent < c.cfg.Election
 	}
@@ -79,55 +79,57 @@ const (
 // service is not open yet, a node needs no report: it had no time to send one, and its request to
 // join shows that it runs.
 func (c *Cluster) Caught(id uint64) bool {
-	var held ledger.Seqno
+	var reported ledger.Seqno
 	alive := !c.cfg.Open()
 	for _, r := range c.progress.List() {
 		if peer.RaftID(r.NodeID) == id {
-			held, alive = r.Seqno, alive || c.manager.Connected(r.NodeID) &&
+			reported, alive = r.Seqno, alive || c.manager.Connected(r.NodeID) &&
 				c.cfg.Now().Sub(r.At) <= maxSilence
 		}
 	}
 	committed := c.state.Committed()
-	return alive && (held >= committed || committed-held <= maxLag)
+	return alive && (reported >= committed || committed-reported <= maxLag)
 }
 
 // CaughtUp is Caught for a node id instead of a raft id.
 func (c *Cluster) CaughtUp(id string) bool { return c.Caught(peer.RaftID(id)) }
 
-// asks is how long a node that asked to join counts as running. It asks again every second, unless
-// its operator chose another time.
-const asks = 10 * time.Second
+// joinRequestTTL is how long a node that asked to join counts as running. It asks again every
+// second, unless its operator chose another time.
+const joinRequestTTL = 10 * time.Second
 
 // Runs reports whether a node is this one, is connected, or asked to join a moment ago.
 func (c *Cluster) Runs(id string) bool {
-	if id == c.id() || c.manager.Connected(id) {
+	if id == c.selfID() || c.manager.Connected(id) {
 		return true
 	}
 	m, known := c.Members().ByID(id)
 	waits := known && m.Row.Status == tables.NodePending
-	return c.waiting.Lately(id, waits, c.cfg.Now(), asks)
+	return c.pendingNodes.Lately(id, waits, c.cfg.Now(), joinRequestTTL)
 }
 
 // Heard notes a sign of life of a node that waits for the members' trust.
-func (c *Cluster) Heard(id string) { c.waiting.Heard(id, c.cfg.Now()) }
+func (c *Cluster) Heard(id string) { c.pendingNodes.Heard(id, c.cfg.Now()) }
 
-// sweepEvery is the longest time between two searches for nodes that never joined.
-const sweepEvery = time.Minute
+// prunePendingInterval is the longest time between two searches for nodes that never joined.
+const prunePendingInterval = time.Minute
 
 // Sweep removes the rows of nodes that asked to join and were then silent for the timeout. It works
 // until ctx ends.
 func (c *Cluster) Sweep(ctx context.Context, timeout time.Duration) {
-	retry.Every(ctx, min(timeout, sweepEvery), func(context.Context) { c.sweep(timeout) })
+	retry.Every(ctx, min(timeout, prunePendingInterval), func(context.Context) {
+		c.prunePendingOnce(timeout)
+	})
 }
 
-func (c *Cluster) sweep(timeout time.Duration) {
+func (c *Cluster) prunePendingOnce(timeout time.Duration) {
 	r := c.cfg.Ledger()
 	if !r.CanReplicate() || !c.cfg.Open() {
-		c.waiting.Forget()
+		c.pendingNodes.Forget()
 		return
 	}
 	tx := r.Begin()
-	gone := c.waiting.Silent(c.cfg.Now(), membership.PendingNodeIDs(tx), timeout)
+	gone := c.pendingNodes.Silent(c.cfg.Now(), membership.PendingNodeIDs(tx), timeout)
 	removed, err := membership.RemovePendingNodes(tx, gone)
 	if err != nil || len(removed) == 0 {
 		tx.Release()
@@ -143,22 +145,22 @@ func (c *Cluster) sweep(timeout time.Duration) {
 
 // How long a joining node waits for the primary, and how often it checks.
 const (
-	meetLimit = 2 * time.Second
-	meetEvery = 5 * time.Millisecond
+	awaitPrimaryTimeout  = 2 * time.Second
+	awaitPrimaryInterval = 5 * time.Millisecond
 )
 
 // MeetPrimary waits until the node has heard from the primary, and so knows what is committed.
 // Before that, it can neither pass on writes nor report a transaction as committed. The wait has a
 // limit, because the group may have no primary. This node can vote for one meanwhile.
 func (c *Cluster) MeetPrimary(ctx context.Context) {
-	limit := time.After(meetLimit)
+	deadline := time.After(awaitPrimaryTimeout)
 	for c.Committed().IsZero() {
 		select {
 		case <-ctx.Done():
 			return
-		case <-limit:
+		case <-deadline:
 			return
-		case <-time.After(meetEvery):
+		case <-time.After(awaitPrimaryInterval):
 		}
 	}
 }

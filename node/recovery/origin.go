@@ -22,35 +22,36 @@ import (
 
 // What a node knows about the code that began the recovery.
 const (
-	stranger int32 = iota // nothing
-	alike                 // it is the same as its own
-	accepted              // also, the old service would have accepted it: see Beginning.mayBegin
+	originUnknown  int32 = iota // nothing
+	originSameCode              // it is the same as its own
+	// also, the old service would have accepted it: see Beginning.checkPlatform
+	originAccepted
 )
 
 var errOrigin = errors.New("no node with the code of this one vouches for how this recovery began")
 
-// originEvery is the pause before a joining node asks all others again. originLimit is the time for
-// asking them all.
+// originRetryDelay is the pause before a joining node asks all others again. originTimeout is the
+// time for asking them all.
 const (
-	originEvery = time.Second
-	originLimit = 5 * time.Second
+	originRetryDelay = time.Second
+	originTimeout    = 5 * time.Second
 )
 
-func (r *Recovery) knowOrigin(onTerms bool) {
-	if onTerms {
-		r.origin.Store(accepted)
+func (r *Recovery) setOrigin(accepted bool) {
+	if accepted {
+		r.origin.Store(originAccepted)
 	} else {
-		r.origin.Store(alike)
+		r.origin.Store(originSameCode)
 	}
 }
 
 // Vouched reports whether this node knows that its own code began the recovery. It is true if no
 // recovery is under way.
-func (r *Recovery) Vouched() bool { return !r.Under() || r.origin.Load() != stranger }
+func (r *Recovery) Vouched() bool { return !r.Under() || r.origin.Load() != originUnknown }
 
 // AskOrigin asks the other nodes which code began the recovery. It returns false if none knows yet.
 func (r *Recovery) AskOrigin(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, originLimit)
+	ctx, cancel := context.WithTimeout(ctx, originTimeout)
 	defer cancel()
 	for _, a := range r.Cluster.Peers() {
 		if !r.runsThisCode(a.NodeID) {
@@ -59,13 +60,13 @@ func (r *Recovery) AskOrigin(ctx context.Context) bool {
 		err := r.Cluster.Call(ctx, a, peer.KindOrigin, []byte(r.Gov.ServiceKey.ID()),
 			func(answer []byte) error {
 				if len(answer) == 1 {
-					r.knowOrigin(answer[0] == 1)
+					r.setOrigin(answer[0] == 1)
 				} else {
-					r.origin.Store(stranger)
+					r.origin.Store(originUnknown)
 				}
 				return nil
 			})
-		if err == nil && r.origin.Load() != stranger {
+		if err == nil && r.origin.Load() != originUnknown {
 			return true
 		}
 	}
@@ -78,7 +79,7 @@ func (r *Recovery) LearnOrigin(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(originEvery):
+		case <-time.After(originRetryDelay):
 		}
 	}
 }
@@ -105,11 +106,11 @@ func (r *Recovery) runsThisCode(id string) bool {
 func (r *Recovery) ServeOrigin(_ context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
 	known := r.origin.Load()
-	if known == stranger || string(req) != r.Gov.ServiceKey.ID() {
+	if known == originUnknown || string(req) != r.Gov.ServiceKey.ID() {
 		return errOrigin
 	}
 	terms := byte(0)
-	if known == accepted {
+	if known == originAccepted {
 		terms = 1
 	}
 	_, err := w.Write([]byte{terms})

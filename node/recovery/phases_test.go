@@ -39,7 +39,7 @@ func TestASecretIsHandedOver(t *testing.T) {
 	wants := func(when string, want standing) {
 		t.Helper()
 		ended, end := context.WithCancel(t.Context())
-		if end(); r.phase.Load() == opened {
+		if end(); r.phase.Load() == phaseReadingPrivate {
 			ended = t.Context()
 		}
 		fixture.Equal(t, standing{r.Under(), r.PublicOnly(), r.Closed(), r.Handed(ended)},

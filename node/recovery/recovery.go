@@ -69,18 +69,19 @@ type Cluster interface {
 	Wake()
 }
 
-// phase is how much of the recovered ledger this node has.
-type phase = int32
+// recoveryPhase is how much of the recovered ledger this node has.
+type recoveryPhase = int32
 
 const (
-	// whole: all of it, or there is no recovery.
-	whole phase = iota
-	// unproven: the public part, from a snapshot that may be forged.
-	unproven
-	// sealed: the public part.
-	sealed
-	// opened: the public part, and the secrets for the private part, which is being read.
-	opened
+	// phaseComplete: all of it, or there is no recovery.
+	phaseComplete recoveryPhase = iota
+	// phaseUnproven: the public part, from a snapshot that may be forged.
+	phaseUnproven
+	// phasePublicOnly: the public part.
+	phasePublicOnly
+	// phaseReadingPrivate: the public part, and the secrets for the private part, which is being
+	// read.
+	phaseReadingPrivate
 )
 
 // Recovery is a node's part in the recovery of a service. Every node has one, also without a
@@ -89,71 +90,74 @@ type Recovery struct {
 	Config
 	state *kv.Store
 	phase atomic.Int32
-	// handed is closed when the phase becomes opened.
-	handed chan struct{}
+	// secretsReceived is closed when the phase becomes opened.
+	secretsReceived chan struct{}
 
 	// These are set before the node takes part in consensus. last is the end of the old service's
 	// ledger. cert is the certificate of the new service if this node begins the recovery. bare is
 	// true if it began with a snapshot and without a ledger. only is true if no other node can
 	// start from that snapshot, so that others can join only after the next one.
-	last       ledger.Seqno
-	cert       string
-	bare, only bool
+	last                              ledger.Seqno
+	cert                              string
+	snapshotOnly, snapshotUnshareable bool
 
-	// from is the snapshot that the public state came from, nil for none.
-	from atomic.Pointer[snapshots.Loaded]
+	// startSnapshot is the snapshot that the public state came from, nil for none.
+	startSnapshot atomic.Pointer[snapshots.Loaded]
 	// origin is what this node knows about the code that began the recovery.
 	origin atomic.Int32
-	// alone is set when this node reopens the service without members. ballot is what other nodes
-	// see of its vote on which node does that.
-	alone  atomic.Pointer[election.Vote]
-	ballot atomic.Pointer[election.Ballot]
-	// known is what other nodes see of the services in this node's files.
-	known atomic.Pointer[election.Known]
+	// selfHealingVote is set when this node reopens the service without members. ballot is what
+	// other nodes see of its vote on which node does that.
+	selfHealingVote atomic.Pointer[election.Vote]
+	ballot          atomic.Pointer[election.Ballot]
+	// advertised is what other nodes see of the services in this node's files.
+	advertised atomic.Pointer[election.Known]
 	// done is the last seqno that was read so far, and target the last one to read.
 	target, done atomic.Uint64
 }
 
 // New returns the Recovery of a node that takes part in none yet.
-func New(c Config) *Recovery { return &Recovery{Config: c, handed: make(chan struct{})} }
+func New(c Config) *Recovery { return &Recovery{Config: c, secretsReceived: make(chan struct{})} }
 
 // Follow registers what the Recovery does when the state changes.
 func (r *Recovery) Follow(state *kv.Store) {
 	r.state = state
-	state.OnCommit(tables.EncryptedSecretsTable, r.handedOver)
+	state.OnCommit(tables.EncryptedSecretsTable, r.onSecretsCommitted)
 }
 
 // Seal says that the state has only its public part up to last, the end of the old service's
 // ledger. It must be called before the node takes part in consensus.
 func (r *Recovery) Seal(last ledger.Seqno) {
 	r.last = last
-	r.Gov.Recover = r.unseal
-	if r.bare {
-		r.Gov.Limit = r.limit
-		r.phase.Store(unproven)
+	r.Gov.Recover = r.unsealWithShares
+	if r.snapshotOnly {
+		r.Gov.Limit = r.restrictActions
+		r.phase.Store(phaseUnproven)
 		return
 	}
 	if r.Sealed != nil {
-		r.Gov.Unseal = r.unsealHere
+		r.Gov.Unseal = r.unsealLocally
 	}
-	r.phase.Store(sealed)
+	r.phase.Store(phasePublicOnly)
 }
 
 // BeganWith sets the snapshot that the public state came from, nil for none.
-func (r *Recovery) BeganWith(l *snapshots.Loaded) { r.from.Store(l) }
+func (r *Recovery) BeganWith(l *snapshots.Loaded) { r.startSnapshot.Store(l) }
 
 // Under reports whether a recovery is under way, so that the state has only its public part.
-func (r *Recovery) Under() bool { return r.phase.Load() != whole }
+func (r *Recovery) Under() bool { return r.phase.Load() != phaseComplete }
 
 // Unproven reports whether the state comes from a snapshot that may be forged.
-func (r *Recovery) Unproven() bool { return r.phase.Load() == unproven }
+func (r *Recovery) Unproven() bool { return r.phase.Load() == phaseUnproven }
 
 // Begins reports whether this node begins the recovery. Until it has made the new service, its
 // tables are those of the old one.
 func (r *Recovery) Begins() bool { return r.cert != "" }
 
 // PublicOnly reports whether a node that joins now gets no ledger secrets for entries up to Last.
-func (r *Recovery) PublicOnly() bool { p := r.phase.Load(); return p == unproven || p == sealed }
+func (r *Recovery) PublicOnly() bool {
+	p := r.phase.Load()
+	return p == phaseUnproven || p == phasePublicOnly
+}
 
 // Last returns the end of the old service's ledger.
 func (r *Recovery) Last() ledger.Seqno { return r.last }
@@ -161,10 +165,13 @@ func (r *Recovery) Last() ledger.Seqno { return r.last }
 // Closed reports whether no node can join now. There are two reasons. While the transaction that
 // hands out the old secrets is not committed, a joining node would get them neither from it nor
 // from this node. And no other node can start from a snapshot that only this node may use.
-func (r *Recovery) Closed() bool { return r.Under() && (r.only || r.handing()) }
+func (r *Recovery) Closed() bool {
+	return r.Under() && (r.snapshotUnshareable || r.isHandoverPending())
+}
 
-// handing reports whether a transaction that hands out the old secrets waits for its commit.
-func (r *Recovery) handing() bool {
+// isHandoverPending reports whether a transaction that hands out the old secrets waits for its
+// commit.
+func (r *Recovery) isHandoverPending() bool {
 	if !r.PublicOnly() {
 		return false
 	}
@@ -177,7 +184,7 @@ func (r *Recovery) handing() bool {
 // AwaitNames waits until the tables cannot be from a forged snapshot, or ctx ends. Before that, the
 // hosts that they name must not be contacted.
 func (r *Recovery) AwaitNames(ctx context.Context) {
-	if r.bare {
+	if r.snapshotOnly {
 		r.Handed(ctx)
 	}
 }
@@ -185,7 +192,7 @@ func (r *Recovery) AwaitNames(ctx context.Context) {
 // Handed waits until this node has the old ledger secrets. It returns false if ctx ends first.
 func (r *Recovery) Handed(ctx context.Context) bool {
 	select {
-	case <-r.handed:
+	case <-r.secretsReceived:
 		return true
 	case <-ctx.Done():
 		return false
@@ -195,7 +202,7 @@ func (r *Recovery) Handed(ctx context.Context) bool {
 // Recovered returns the last seqno that was read so far, and the last one to read.
 func (r *Recovery) Recovered() (done, target ledger.Seqno) { return r.done.Load(), r.target.Load() }
 
-func (r *Recovery) progress(done, target ledger.Seqno) {
+func (r *Recovery) setProgress(done, target ledger.Seqno) {
 	r.done.Store(done)
 	r.target.Store(target)
 }
@@ -209,8 +216,8 @@ func (r *Recovery) Healing() *election.Ballot {
 	return r.ballot.Load()
 }
 
-// service returns the row about the service in the newest state.
-func (r *Recovery) service() (tables.ServiceInfo, error) {
+// readServiceInfo returns the row about the service in the newest state.
+func (r *Recovery) readServiceInfo() (tables.ServiceInfo, error) {
 	tx := r.state.Begin()
 	defer tx.Release()
 	info, _, err := tables.Service.Get(tx)

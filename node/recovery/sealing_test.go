@@ -127,7 +127,7 @@ func TestWhatIsNotTheNewestSecretOfThisMachine(t *testing.T) {
 	}
 }
 
-func TestAKeeperSealsEachSecretOnce(t *testing.T) {
+func TestSealerSealsEachSecretOnce(t *testing.T) {
 	v := &recovery.Vault{Dir: t.TempDir(), Sealer: machine(t)}
 
 	secrets := []*secret.Link{nil, new(link(t, 1)), new(link(t, 1)), new(link(t, 9))}

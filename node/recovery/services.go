@@ -20,11 +20,11 @@ import (
 func (r *Recovery) ShowLineage(named *x509.Certificate, dir string,
 	archives []string) (l lineage.Lineage) {
 	key := keys.CertKeyID(named)
-	r.known.Store(&election.Known{Named: key})
+	r.advertised.Store(&election.Known{Named: key})
 	if d, err := openLedger(dir, archives); err == nil { // else joining or recovering reports it
 		l = lineage.InLedger(d)
 	}
-	r.known.Store(&election.Known{Named: key, Services: l.Short()})
+	r.advertised.Store(&election.Known{Named: key, Services: l.Short()})
 	return l
 }
 
@@ -38,7 +38,7 @@ func (r *Recovery) Lineage() *election.Known {
 	if r.Open() {
 		return nil
 	}
-	return r.known.Load()
+	return r.advertised.Load()
 }
 
 // Notice returns the same as JSON, for a node that cannot serve /node/state yet.
@@ -47,9 +47,10 @@ func (r *Recovery) Notice() []byte {
 	return text
 }
 
-// traceServices completes the lineage from the ledger that was read, and looks for a later service
-// in this node's other files. It must be done before the node shows a ledger: see election.Veto.
-func (b *Beginning) traceServices(ctx context.Context) error {
+// completeLineage completes the lineage from the ledger that was read, and looks for a later
+// service in this node's other files. It must be done before the node shows a ledger: see
+// election.Veto.
+func (b *Beginning) completeLineage(ctx context.Context) error {
 	tx := b.state.Begin()
 	row, _, err := tables.Service.Get(tx)
 	unattended := governing.Unattended(tx) == nil
@@ -57,21 +58,21 @@ func (b *Beginning) traceServices(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	b.left = &lineage.Leftovers{}
+	b.leftovers = &lineage.Leftovers{}
 	if unattended {
 		if err := b.readLeftovers(ctx); err != nil {
 			return err
 		}
 	}
-	b.left.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
+	b.leftovers.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
 	b.services = b.services.With(lineage.Of(&row))
 	shown := b.services
-	if b.left.Supersedes(shown) {
-		shown = shown.With(b.left.Newest)
+	if b.leftovers.Supersedes(shown) {
+		shown = shown.With(b.leftovers.Newest)
 		b.Log.Warn("recovery: a later service was opened, and this recovery lacks it: stop this node, and recover from a ledger of that service",
-			"shown_by", b.left.File, "recovery_count", b.left.Newest.Generation)
+			"shown_by", b.leftovers.File, "recovery_count", b.leftovers.Newest.Generation)
 	}
-	b.known.Store(&election.Known{Services: shown.Short()})
+	b.advertised.Store(&election.Known{Services: shown.Short()})
 	return nil
 }
 
@@ -82,27 +83,28 @@ func (b *Beginning) readLeftovers(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if b.left, err = lineage.Beside(ctx, b.Dir, d); err != nil {
+	if b.leftovers, err = lineage.Beside(ctx, b.Dir, d); err != nil {
 		return err
 	}
 	list, err := snapshots.Find(b.Snapshots, 0)
 	for _, path := range list {
-		if from := b.from.Load(); from != nil && filepath.Base(from.Path) == filepath.Base(path) {
+		if from := b.startSnapshot.Load(); from != nil && filepath.Base(from.Path) ==
+			filepath.Base(path) {
 			break
 		}
 		if l, err := snapshots.LoadWithin(path, b.SnapshotMemory); err == nil {
-			b.left.AddSnapshot(&l.Snapshot.State, path)
+			b.leftovers.AddSnapshot(&l.Snapshot.State, path)
 		}
 	}
 	return err
 }
 
-// warnOthers delays the end of a node that cannot recover its ledger, while other nodes could
+// awaitPeerVetoes delays the end of a node that cannot recover its ledger, while other nodes could
 // reopen an older service because it is silent.
-func (b *Beginning) warnOthers(ctx context.Context, why error) {
+func (b *Beginning) awaitPeerVetoes(ctx context.Context, why error) {
 	if b.Alone == nil || b.services.Newest().Generation == 0 || ctx.Err() != nil {
 		return
 	}
 	b.Log.Error("recovery: this node cannot recover its ledger; it ends once the other nodes know of its service, so that they reopen no older one", "err", why)
-	b.asker().Warn(ctx)
+	b.newPoller().Warn(ctx)
 }

@@ -16,31 +16,31 @@ import (
 // Guard returns the ledger with the limits that apply to the frontends now.
 func (r *Recovery) Guard(l frontend.Ledger) frontend.Ledger {
 	if r.Unproven() {
-		return asking{l, r}
+		return restrictedLedger{l, r}
 	}
 	return l
 }
 
-// asking is the ledger for frontends while the state is not proven.
-type asking struct {
+// restrictedLedger is the ledger for frontends while the state is not proven.
+type restrictedLedger struct {
 	frontend.Ledger
 	recovery *Recovery
 }
 
 // Submit implements frontend.Ledger.
-func (a asking) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
-	if a.recovery.Unproven() { // the shares in this transaction may have proven it
-		if err := governing.Asks(tx.WriteSet(), a.recovery.cert); err != nil {
+func (l restrictedLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
+	if l.recovery.Unproven() { // the shares in this transaction may have proven it
+		if err := governing.Asks(tx.WriteSet(), l.recovery.cert); err != nil {
 			tx.Release()
 			return ledger.TxID{}, frontend.Errorf(http.StatusForbidden,
 				frontend.CodeFrontendNotOpen, "%s", err.Error())
 		}
 	}
-	return a.Ledger.Submit(tx, o)
+	return l.Ledger.Submit(tx, o)
 }
 
-// limit implements governance.Node.Limit.
-func (r *Recovery) limit(tx *kv.Tx, a api.NodeActions) api.NodeActions {
+// restrictActions implements governance.Node.Limit.
+func (r *Recovery) restrictActions(tx *kv.Tx, a api.NodeActions) api.NodeActions {
 	if r.Unproven() {
 		return governing.Asking(tx, a)
 	}

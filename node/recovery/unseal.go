@@ -16,23 +16,23 @@ import (
 	"concordat/node/snapshots"
 )
 
-// unseal implements governance.Node.Recover. It opens the ledger secrets with the members' recovery
-// shares, and hands them to the nodes in this transaction. When that is committed, the nodes begin
-// to read the private part of the ledger.
-func (r *Recovery) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
-	links, err := governing.Unseal(tx, shares, threshold, r.sealedRow)
+// unsealWithShares implements governance.Node.Recover. It opens the ledger secrets with the
+// members' recovery shares, and hands them to the nodes in this transaction. When that is
+// committed, the nodes begin to read the private part of the ledger.
+func (r *Recovery) unsealWithShares(tx *kv.Tx, shares [][]byte, threshold int) error {
+	links, err := governing.Unseal(tx, shares, threshold, r.readSecretRow)
 	if err != nil {
 		r.Log.Warn("recovery: the shares do not open the ledger secret", "err", err)
 		return err
 	}
-	return r.hand(tx, links)
+	return r.distributeSecrets(tx, links)
 }
 
-// hand gives the secrets, oldest first, to the nodes that are trusted now. First it checks that the
-// ledger, which names these nodes, was written with these secrets.
-func (r *Recovery) hand(tx *kv.Tx, links []secret.Link) error {
-	if r.bare {
-		if err := r.proveBeginning(links); err != nil {
+// distributeSecrets gives the secrets, oldest first, to the nodes that are trusted now. First it
+// checks that the ledger, which names these nodes, was written with these secrets.
+func (r *Recovery) distributeSecrets(tx *kv.Tx, links []secret.Link) error {
+	if r.snapshotOnly {
+		if err := r.proveLoneSnapshot(links); err != nil {
 			return err
 		}
 		return governing.Hand(tx, links, r.Gov.Rand)
@@ -44,27 +44,28 @@ func (r *Recovery) hand(tx *kv.Tx, links []secret.Link) error {
 	if err := governing.Genuine(tx, links[len(links)-1].Secret, last); err != nil {
 		return err
 	}
-	if err := r.opensBeginning(links); err != nil {
+	if err := r.verifyStartSnapshot(links); err != nil {
 		return err
 	}
 	return governing.Hand(tx, links, r.Gov.Rand)
 }
 
-// opensBeginning checks that the snapshot that the state came from was made with the ledger secret
-// of its time. Otherwise the state may be forged, also the list of trusted nodes.
-func (r *Recovery) opensBeginning(links []secret.Link) error {
-	from := r.from.Load()
+// verifyStartSnapshot checks that the snapshot that the state came from was made with the ledger
+// secret of its time. Otherwise the state may be forged, also the list of trusted nodes.
+func (r *Recovery) verifyStartSnapshot(links []secret.Link) error {
+	from := r.startSnapshot.Load()
 	if from == nil {
 		return nil
 	}
-	if why := byItsSecret(from, links, from.Snapshot.Check); why != nil {
+	if why := checkWithSnapshotSecret(from, links, from.Snapshot.Check); why != nil {
 		return fmt.Errorf("the state began with %s, which was not made with the ledger secret of %d, so nobody gets the secrets: recover again without that file: %w", from.Path, from.Origin.Last.Seqno, why)
 	}
 	return nil
 }
 
-// byItsSecret calls check with the ledger secret that was valid at a snapshot.
-func byItsSecret(l *snapshots.Loaded, links []secret.Link, check func(*secret.Secret) error) error {
+// checkWithSnapshotSecret calls check with the ledger secret that was valid at a snapshot.
+func checkWithSnapshotSecret(l *snapshots.Loaded, links []secret.Link,
+	check func(*secret.Secret) error) error {
 	for _, link := range slices.Backward(links) {
 		if link.Start <= l.Origin.Last.Seqno {
 			return check(link.Secret)
@@ -73,15 +74,15 @@ func byItsSecret(l *snapshots.Loaded, links []secret.Link, check func(*secret.Se
 	return errors.New("no ledger secret of its time is known")
 }
 
-// proveBeginning checks with the ledger secret that a node made the snapshot, for a recovery
+// proveLoneSnapshot checks with the ledger secret that a node made the snapshot, for a recovery
 // without a ledger. If the check fails, the recovery ends before this node has given any secret
 // away.
-func (r *Recovery) proveBeginning(links []secret.Link) error {
+func (r *Recovery) proveLoneSnapshot(links []secret.Link) error {
 	if !r.Unproven() {
 		return nil
 	}
-	from := r.from.Load()
-	why := byItsSecret(from, links, func(s *secret.Secret) error {
+	from := r.startSnapshot.Load()
+	why := checkWithSnapshotSecret(from, links, func(s *secret.Secret) error {
 		return from.Snapshot.ProvenWith(from.Name, s)
 	})
 	if why != nil {
@@ -89,18 +90,18 @@ func (r *Recovery) proveBeginning(links []secret.Link) error {
 		r.Fatal(err)
 		return err
 	}
-	r.phase.CompareAndSwap(unproven, sealed)
+	r.phase.CompareAndSwap(phaseUnproven, phasePublicOnly)
 	r.Cluster.Wake()
 	r.Log.Info("recovery: the ledger secret proves the snapshot", "file", from.Path)
 	return nil
 }
 
-// unsealHere implements governance.Node.Unseal with the secret that this machine sealed for the old
-// service. It logs a failure; the members can then submit their recovery shares.
-func (r *Recovery) unsealHere(tx *kv.Tx) error {
-	links, err := r.sealedHere(tx)
+// unsealLocally implements governance.Node.Unseal with the secret that this machine sealed for the
+// old service. It logs a failure; the members can then submit their recovery shares.
+func (r *Recovery) unsealLocally(tx *kv.Tx) error {
+	links, err := r.openLocalSecrets(tx)
 	if err == nil {
-		err = r.hand(tx, links)
+		err = r.distributeSecrets(tx, links)
 	}
 	if err != nil {
 		r.Log.Warn("recovery: this machine does not unseal the ledger secret; members submit their shares instead", "err", err)
@@ -108,8 +109,8 @@ func (r *Recovery) unsealHere(tx *kv.Tx) error {
 	return err
 }
 
-func (r *Recovery) sealedHere(tx *kv.Tx) ([]secret.Link, error) {
-	if r.origin.Load() != accepted {
+func (r *Recovery) openLocalSecrets(tx *kv.Tx) ([]secret.Link, error) {
+	if r.origin.Load() != originAccepted {
 		return nil, errOrigin
 	}
 	newest, _, err := governing.Newest(tx)
@@ -128,18 +129,18 @@ func (r *Recovery) sealedHere(tx *kv.Tx) ([]secret.Link, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.mayHaveBegun(tx, s, newest.Start); err != nil {
+	if err := r.checkUnattendedSnapshot(tx, s, newest.Start); err != nil {
 		return nil, err
 	}
-	return governing.Older(tx, s, r.sealedRow)
+	return governing.Older(tx, s, r.readSecretRow)
 }
 
-// mayHaveBegun checks the snapshot that the state came from. Its receipt is not enough, because an
-// attacker who once got the keys of a node can make one. Members who submit shares can check the
-// state first, but no person does that here. So either the ledger must name this snapshot as its
-// newest, or the snapshot must be made with the newest ledger secret.
-func (r *Recovery) mayHaveBegun(tx *kv.Tx, s *secret.Secret, start ledger.Seqno) error {
-	from := r.from.Load()
+// checkUnattendedSnapshot checks the snapshot that the state came from. Its receipt is not enough,
+// because an attacker who once got the keys of a node can make one. Members who submit shares can
+// check the state first, but no person does that here. So either the ledger must name this snapshot
+// as its newest, or the snapshot must be made with the newest ledger secret.
+func (r *Recovery) checkUnattendedSnapshot(tx *kv.Tx, s *secret.Secret, start ledger.Seqno) error {
+	from := r.startSnapshot.Load()
 	if from == nil {
 		return nil
 	}
@@ -153,8 +154,8 @@ func (r *Recovery) mayHaveBegun(tx *kv.Tx, s *secret.Secret, start ledger.Seqno)
 	return from.Snapshot.Check(s)
 }
 
-// sealedRow reads the row with an older ledger secret from the entry that stored it.
-func (r *Recovery) sealedRow(stored ledger.Seqno) ([]byte, error) {
+// readSecretRow reads the row with an older ledger secret from the entry that stored it.
+func (r *Recovery) readSecretRow(stored ledger.Seqno) ([]byte, error) {
 	raw, err := r.Cluster.ReadEntry(stored)
 	if errors.Is(err, chunk.ErrNotFound) {
 		return nil, fmt.Errorf("%w: %w", governing.ErrNotHere, err)
@@ -173,9 +174,9 @@ func (r *Recovery) sealedRow(stored ledger.Seqno) ([]byte, error) {
 	return row, nil
 }
 
-// handedOver takes the old ledger secrets that were encrypted for this node. It can then read the
-// private part of the ledger.
-func (r *Recovery) handedOver(_ ledger.TxID, w ledger.MapWrites) {
+// onSecretsCommitted takes the old ledger secrets that were encrypted for this node. It can then
+// read the private part of the ledger.
+func (r *Recovery) onSecretsCommitted(_ ledger.TxID, w ledger.MapWrites) {
 	if !r.Under() {
 		return
 	}
@@ -196,8 +197,8 @@ func (r *Recovery) handedOver(_ ledger.TxID, w ledger.MapWrites) {
 			}
 		}
 		r.Gov.Secrets.Settle()
-		if r.phase.CompareAndSwap(sealed, opened) {
-			close(r.handed)
+		if r.phase.CompareAndSwap(phasePublicOnly, phaseReadingPrivate) {
+			close(r.secretsReceived)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func TestWhatASnapshotNeedsWithoutMembers(t *testing.T) {
 		if c.named {
 			tx.Map(tables.SnapshotEvidenceTable).Put(tables.Z8, evidence)
 		}
-		if err := r.mayHaveBegun(tx, c.secret, c.start); (err == nil) != c.good {
+		if err := r.checkUnattendedSnapshot(tx, c.secret, c.start); (err == nil) != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
 		tx.Release()
@@ -117,7 +117,7 @@ func TestWhatMembersHadNotAccepted(t *testing.T) {
 				return nil
 			},
 		})
-		if err := b.mayBegin(); err != nil || (r.origin.Load() == accepted) != c.own {
+		if err := b.checkPlatform(); err != nil || (r.origin.Load() == originAccepted) != c.own {
 			t.Errorf("%s: vouches %v, %v", name, r.origin.Load(), err)
 		}
 	}
@@ -152,7 +152,7 @@ func TestNobodyGetsSecretsAfterAForgedSnapshot(t *testing.T) {
 			from := fixture.Must(snapshots.Load(c.file.Put(t, t.TempDir()), 0))(t)
 			r.BeganWith(from)
 		}
-		if err := r.opensBeginning(c.links); (err == nil) != c.good {
+		if err := r.verifyStartSnapshot(c.links); (err == nil) != c.good {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

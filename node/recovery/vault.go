@@ -34,50 +34,52 @@ type Vault struct {
 	FS     chunk.FS // nil: the operating system's
 }
 
-const suffix = ".sealed.json"
+const sealedSuffix = ".sealed.json"
 
 // maxFile is much larger than any sealed secret.
 const maxFile = 64 << 10
 
-// file is the content of a file. The bytes of Label, exactly as they are, are the associated data
-// of the ciphertext.
-type file struct {
+// sealedFile is the content of a file. The bytes of Label, exactly as they are, are the associated
+// data of the ciphertext.
+type sealedFile struct {
 	Label      string `json:"aad_text"`
 	Ciphertext []byte `json:"ciphertext"`
 }
 
-// label names the sealed secret.
-type label struct {
+// sealedLabel names the sealed secret.
+type sealedLabel struct {
 	Service string       `json:"service,omitempty"` // id of its key; CCF's files do not have it
 	TCB     string       `json:"tcb_version,omitempty"`
 	Version ledger.Seqno `json:"version,omitempty"`
 }
 
-// content is the sealed part: a ledger secret in CCF's format.
-type content struct {
+// sealedContent is the sealed part: a ledger secret in CCF's format.
+type sealedContent struct {
 	PreviousStored *ledger.Seqno `json:"previous_secret_stored_version,omitempty"`
 	Key            []byte        `json:"raw_key"`
 }
 
-func (v *Vault) fs() chunk.FS {
+func (v *Vault) fileSystem() chunk.FS {
 	if v.FS == nil {
 		return chunk.OS
 	}
 	return v.FS
 }
 
-func (v *Vault) path(start ledger.Seqno) string {
-	return filepath.Join(v.Dir, strconv.FormatUint(start, 10)+suffix)
+func (v *Vault) secretPath(start ledger.Seqno) string {
+	return filepath.Join(v.Dir, strconv.FormatUint(start, 10)+sealedSuffix)
 }
 
 // Store seals a secret of a service. It replaces a file for the same seqno, which may be from an
 // attempt that failed.
 func (v *Vault) Store(service string, l secret.Link) error {
-	text, err := jsondoc.Marshal(label{Service: service, Version: l.Start})
+	text, err := jsondoc.Marshal(sealedLabel{Service: service, Version: l.Start})
 	if err != nil {
 		return err
 	}
-	plain, err := jsondoc.Marshal(content{PreviousStored: l.PreviousStored, Key: l.Secret.Bytes()})
+	plain, err := jsondoc.Marshal(sealedContent{
+		PreviousStored: l.PreviousStored, Key: l.Secret.Bytes(),
+	})
 	if err != nil {
 		return err
 	}
@@ -86,36 +88,36 @@ func (v *Vault) Store(service string, l secret.Link) error {
 	if err != nil {
 		return fmt.Errorf("sealing the ledger secret from %d: %w", l.Start, err)
 	}
-	b, err := jsondoc.Marshal(file{Label: string(text), Ciphertext: sealed})
+	b, err := jsondoc.Marshal(sealedFile{Label: string(text), Ciphertext: sealed})
 	if err != nil {
 		return err
 	}
-	if err := v.fs().MkdirAll(v.Dir); err != nil {
+	if err := v.fileSystem().MkdirAll(v.Dir); err != nil {
 		return err
 	}
-	return outputs.Write(v.fs(), v.path(l.Start), b, 0)
+	return outputs.Write(v.fileSystem(), v.secretPath(l.Start), b, 0)
 }
 
 // Open returns the secret of a service that is valid from a seqno on. Only the newest secret of a
 // ledger is useful: it opens all older ones, and no older one opens it. So no other file is tried.
 func (v *Vault) Open(service string, start ledger.Seqno) (*secret.Secret, error) {
-	path := v.path(start)
-	b, err := v.read(path)
+	path := v.secretPath(start)
+	b, err := v.readFile(path)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, v.missing(start)
+		return nil, v.missingError(start)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrRefused, path, err)
 	}
-	s, err := v.open(b, service, start)
+	s, err := v.unsealFile(b, service, start)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s: %w", ErrRefused, path, err)
 	}
 	return s, nil
 }
 
-func (v *Vault) read(path string) ([]byte, error) {
-	f, err := v.fs().Open(path)
+func (v *Vault) readFile(path string) ([]byte, error) {
+	f, err := v.fileSystem().Open(path)
 	if err != nil {
 		return nil, err
 	}
@@ -132,12 +134,12 @@ func (v *Vault) read(path string) ([]byte, error) {
 	return b, err
 }
 
-func (v *Vault) open(b []byte, service string, start ledger.Seqno) (*secret.Secret, error) {
-	var f file
+func (v *Vault) unsealFile(b []byte, service string, start ledger.Seqno) (*secret.Secret, error) {
+	var f sealedFile
 	if err := jsondoc.Unmarshal(b, &f); err != nil {
 		return nil, fmt.Errorf("it is damaged: %w", err)
 	}
-	var l label
+	var l sealedLabel
 	if err := jsondoc.Unmarshal([]byte(f.Label), &l); err != nil {
 		return nil, fmt.Errorf("it is damaged: %w", err)
 	}
@@ -153,7 +155,7 @@ func (v *Vault) open(b []byte, service string, start ledger.Seqno) (*secret.Secr
 		return nil, err
 	}
 	defer clear(plain)
-	var c content
+	var c sealedContent
 	if json.Unmarshal(plain, &c) != nil { // its error is left out, because it may quote the secret
 		return nil, errors.New("what it seals is no ledger secret")
 	}
@@ -163,13 +165,13 @@ func (v *Vault) open(b []byte, service string, start ledger.Seqno) (*secret.Secr
 
 // Boxes returns the sealed part of each file. It leaves out what it cannot read: Open tells why.
 func (v *Vault) Boxes() (boxes [][]byte) {
-	names, _ := v.fs().List(v.Dir)
+	names, _ := v.fileSystem().List(v.Dir)
 	for _, name := range names {
-		if !strings.HasSuffix(name, suffix) {
+		if !strings.HasSuffix(name, sealedSuffix) {
 			continue
 		}
-		var f file
-		b, err := v.read(filepath.Join(v.Dir, filepath.Base(name)))
+		var f sealedFile
+		b, err := v.readFile(filepath.Join(v.Dir, filepath.Base(name)))
 		if err == nil && jsondoc.Unmarshal(b, &f) == nil {
 			boxes = append(boxes, f.Ciphertext)
 		}
@@ -177,15 +179,15 @@ func (v *Vault) Boxes() (boxes [][]byte) {
 	return boxes
 }
 
-// missing returns an error that names the secrets that the folder has instead.
-func (v *Vault) missing(start ledger.Seqno) error {
-	names, err := v.fs().List(v.Dir)
+// missingError returns an error that names the secrets that the folder has instead.
+func (v *Vault) missingError(start ledger.Seqno) error {
+	names, err := v.fileSystem().List(v.Dir)
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("%w: %w", ErrRefused, err)
 	}
 	var there []ledger.Seqno
 	for _, name := range names {
-		number, ok := strings.CutSuffix(filepath.Base(name), suffix)
+		number, ok := strings.CutSuffix(filepath.Base(name), sealedSuffix)
 		if at, err := strconv.ParseUint(number, 10, 64); ok && err == nil {
 			there = append(there, at)
 		}

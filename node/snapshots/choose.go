@@ -58,7 +58,7 @@ type Chooser struct {
 	Interval time.Duration
 	Log      *slog.Logger
 
-	refused map[string]bool // the snapshots that have a warning in the log
+	rejected map[string]bool // the snapshots that have a warning in the log
 }
 
 // Choice is a snapshot to start from.
@@ -67,13 +67,13 @@ type Choice struct {
 	Private *snapshot.Opened // the private maps, as Open returned them
 }
 
-// worthFetching is how many more transactions a snapshot of another node must have than the newest
+// minFetchGain is how many more transactions a snapshot of another node must have than the newest
 // one here. Fewer entries are applied within a second or two.
-const worthFetching = 50_000
+const minFetchGain = 50_000
 
 // Choose returns the newest usable snapshot up to a seqno; nil if there is none.
 func (c *Chooser) Choose(ctx context.Context, notAfter ledger.Seqno) *Choice {
-	best := c.local(notAfter)
+	best := c.newestLocal(notAfter)
 	have := ledger.Seqno(0)
 	if best != nil {
 		have = best.Name.Seqno
@@ -84,17 +84,17 @@ func (c *Chooser) Choose(ctx context.Context, notAfter ledger.Seqno) *Choice {
 	if best != nil { // frees its memory before another one is fetched
 		best.Loaded, best.Private = nil, nil
 	}
-	if fetched := c.fetch(ctx, have, notAfter); fetched != nil {
+	if fetched := c.fetchNewest(ctx, have, notAfter); fetched != nil {
 		return fetched
 	}
 	if best != nil && ctx.Err() == nil {
-		return c.local(notAfter)
+		return c.newestLocal(notAfter)
 	}
 	return nil
 }
 
-// enough returns the seqno after which a snapshot of another node is worth fetching.
-func enough(have ledger.Seqno, offers []Offer) ledger.Seqno {
+// fetchThreshold returns the seqno after which a snapshot of another node is worth fetching.
+func fetchThreshold(have ledger.Seqno, offers []Offer) ledger.Seqno {
 	reach := have == 0
 	for _, o := range offers {
 		reach = reach || o.Begins <= have+1
@@ -102,53 +102,53 @@ func enough(have ledger.Seqno, offers []Offer) ledger.Seqno {
 	if have == 0 || !reach { // no snapshot here, or no node has the ledger after it
 		return have
 	}
-	return have + worthFetching
+	return have + minFetchGain
 }
 
-// warn logs once that a snapshot cannot be used.
-func (c *Chooser) warn(what string, err error) {
-	if c.refused == nil {
-		c.refused = map[string]bool{}
+// rejectOnce logs once that a snapshot cannot be used.
+func (c *Chooser) rejectOnce(what string, err error) {
+	if c.rejected == nil {
+		c.rejected = map[string]bool{}
 	}
-	if !c.refused[what] {
-		c.refused[what] = true
+	if !c.rejected[what] {
+		c.rejected[what] = true
 		c.Log.Warn("a snapshot cannot be used; trying the next one, or else the whole ledger",
 			"file", what, "because", err)
 	}
 }
 
-// local returns the newest usable snapshot in the directories.
-func (c *Chooser) local(notAfter ledger.Seqno) *Choice {
+// newestLocal returns the newest usable snapshot in the directories.
+func (c *Chooser) newestLocal(notAfter ledger.Seqno) *Choice {
 	paths, err := Find(c.Dirs, notAfter)
 	if err != nil {
-		c.warn("snapshots.directory, snapshots.read_only_directory", err)
+		c.rejectOnce("snapshots.directory, snapshots.read_only_directory", err)
 	}
 	for _, path := range paths {
-		if c.refused[path] {
+		if c.rejected[path] {
 			continue
 		}
 		l, err := LoadWithin(path, c.Memory)
 		if err == nil {
 			var choice *Choice
-			if choice, err = c.use(l); err == nil {
+			if choice, err = c.verifyAndOpen(l); err == nil {
 				return choice
 			}
 		}
-		c.warn(path, err)
+		c.rejectOnce(path, err)
 	}
 	return nil
 }
 
-// use verifies and opens a snapshot.
-func (c *Chooser) use(l *Loaded) (*Choice, error) {
-	if err := c.verify(l); err != nil {
+// verifyAndOpen verifies and opens a snapshot.
+func (c *Chooser) verifyAndOpen(l *Loaded) (*Choice, error) {
+	if err := c.verifyReceipt(l); err != nil {
 		return nil, err
 	}
-	return c.open(l)
+	return c.openPrivate(l)
 }
 
-// verify checks that one of the services made the snapshot.
-func (c *Chooser) verify(l *Loaded) error {
+// verifyReceipt checks that one of the services made the snapshot.
+func (c *Chooser) verifyReceipt(l *Loaded) error {
 	err := errors.New("no identity of a service is known to verify it with")
 	for _, service := range c.Services {
 		if err = l.Verify(service); err == nil {
@@ -158,7 +158,7 @@ func (c *Chooser) verify(l *Loaded) error {
 	return err
 }
 
-func (c *Chooser) open(l *Loaded) (*Choice, error) {
+func (c *Chooser) openPrivate(l *Loaded) (*Choice, error) {
 	choice := &Choice{Loaded: l}
 	var err error
 	if c.Open != nil {
@@ -167,43 +167,43 @@ func (c *Chooser) open(l *Loaded) (*Choice, error) {
 	return choice, err
 }
 
-// take fetches a snapshot, and keeps it if it is usable. It writes the file first, because opening
-// the snapshot may overwrite its bytes in memory.
-func (c *Chooser) take(ctx context.Context, o Offer) (*Choice, error) {
-	l, err := c.get(ctx, o)
+// fetchAndStore fetches a snapshot, and keeps it if it is usable. It writes the file first, because
+// opening the snapshot may overwrite its bytes in memory.
+func (c *Chooser) fetchAndStore(ctx context.Context, o Offer) (*Choice, error) {
+	l, err := c.downloadOffer(ctx, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := c.verify(l); err != nil {
+	if err := c.verifyReceipt(l); err != nil {
 		return nil, err
 	}
-	file := c.write(l)
-	choice, err := c.open(l)
+	file := c.writePending(l)
+	choice, err := c.openPrivate(l)
 	if err == nil {
-		c.keep(l, file)
+		c.commitFile(l, file)
 	} else if file != nil {
-		err = errors.Join(err, file.abandon())
+		err = errors.Join(err, file.abort())
 	}
 	return choice, err
 }
 
-// fetch fetches the newest usable snapshot of the other nodes that is worth fetching.
-func (c *Chooser) fetch(ctx context.Context, have, notAfter ledger.Seqno) *Choice {
+// fetchNewest fetches the newest usable snapshot of the other nodes that is worth fetching.
+func (c *Chooser) fetchNewest(ctx context.Context, have, notAfter ledger.Seqno) *Choice {
 	for attempt := 1; ctx.Err() == nil; attempt++ {
 		offers, err := c.Source.Offers(ctx, notAfter)
-		for _, o := range c.fitting(offers, enough(have, offers), notAfter) {
-			choice, bad := c.take(ctx, o)
-			var lost *lostError
+		for _, o := range c.usableOffers(offers, fetchThreshold(have, offers), notAfter) {
+			choice, bad := c.fetchAndStore(ctx, o)
+			var lost *interruptedError
 			switch {
 			case bad == nil:
 				return choice
 			case ctx.Err() != nil:
 				return nil
 			case errors.As(bad, &lost):
-				c.Log.Warn("fetching a snapshot failed", "file", o.label(), "err", lost.err)
+				c.Log.Warn("fetching a snapshot failed", "file", o.displayName(), "err", lost.err)
 				err = lost.err
 			default:
-				c.warn(o.label(), bad)
+				c.rejectOnce(o.displayName(), bad)
 			}
 		}
 		if err == nil || attempt >= c.Attempts {
@@ -217,17 +217,17 @@ func (c *Chooser) fetch(ctx context.Context, have, notAfter ledger.Seqno) *Choic
 	return nil
 }
 
-func (o *Offer) label() string { return o.Name + " of " + o.From }
+func (o *Offer) displayName() string { return o.Name + " of " + o.From }
 
 // maxOffers is the most offers that are considered in one attempt.
 const maxOffers = 64
 
-// fitting returns the useful offers, newest first.
-func (c *Chooser) fitting(offers []Offer, after, notAfter ledger.Seqno) (list []Offer) {
+// usableOffers returns the useful offers, newest first.
+func (c *Chooser) usableOffers(offers []Offer, after, notAfter ledger.Seqno) (list []Offer) {
 	for _, o := range offers[:min(len(offers), maxOffers)] {
 		n, ok := snapshot.ParseName(o.Name)
 		if ok && n.Committed && n.String() == o.Name && n.Seqno > after && n.Seqno <= notAfter &&
-			o.Size > 0 && !c.refused[o.label()] {
+			o.Size > 0 && !c.rejected[o.displayName()] {
 			list = append(list, o)
 		}
 	}
@@ -235,9 +235,9 @@ func (c *Chooser) fitting(offers []Offer, after, notAfter ledger.Seqno) (list []
 		an, _ := snapshot.ParseName(a.Name)
 		bn, _ := snapshot.ParseName(b.Name)
 		switch {
-		case newer(an, bn):
+		case isNewer(an, bn):
 			return -1
-		case newer(bn, an):
+		case isNewer(bn, an):
 			return 1
 		}
 		return 0
@@ -245,127 +245,128 @@ func (c *Chooser) fitting(offers []Offer, after, notAfter ledger.Seqno) (list []
 	return list
 }
 
-// firstBytes is the most memory that is allocated for an offer before any byte has come. It grows
-// with the received bytes.
-const firstBytes = 1 << 20
+// initialBufferBytes is the most memory that is allocated for an offer before any byte has come. It
+// grows with the received bytes.
+const initialBufferBytes = 1 << 20
 
-// reportEvery is the time between two lines of the log.
-const reportEvery = 2 * time.Second
+// progressLogInterval is the time between two lines of the log.
+const progressLogInterval = 2 * time.Second
 
-// lostError is the error of a transfer that ended early. Another attempt may succeed.
-type lostError struct{ err error }
+// interruptedError is the error of a transfer that ended early. Another attempt may succeed.
+type interruptedError struct{ err error }
 
-func (e *lostError) Error() string { return e.err.Error() }
+func (e *interruptedError) Error() string { return e.err.Error() }
 
-// get fetches the bytes of a snapshot and parses them.
-func (c *Chooser) get(ctx context.Context, o Offer) (*Loaded, error) {
-	most := c.MaxSize
-	if most <= 0 || most > maxFile {
-		most = maxFile
+// downloadOffer fetches the bytes of a snapshot and parses them.
+func (c *Chooser) downloadOffer(ctx context.Context, o Offer) (*Loaded, error) {
+	maxBytes := c.MaxSize
+	if maxBytes <= 0 || maxBytes > maxFile {
+		maxBytes = maxFile
 	}
-	if o.Size > most {
+	if o.Size > maxBytes {
 		return nil, fmt.Errorf("it has %d bytes, more than the limit of %d: see %s",
-			o.Size, most, c.SizeKey)
+			o.Size, maxBytes, c.SizeKey)
 	}
-	if err := fits(o.Size, c.Memory); err != nil {
+	if err := checkMemory(o.Size, c.Memory); err != nil {
 		return nil, err
 	}
 	begun := time.Now()
-	t := &transfer{
-		Offer: o, log: c.Log, begun: begun, due: begun.Add(reportEvery),
-		b: make([]byte, 0, min(o.Size, firstBytes)),
+	t := &downloadBuffer{
+		Offer: o, log: c.Log, begun: begun, nextLog: begun.Add(progressLogInterval),
+		b: make([]byte, 0, min(o.Size, initialBufferBytes)),
 	}
 	for attempt := 1; ; attempt++ {
 		had := len(t.b)
-		err := c.Source.Bytes(ctx, o, int64(had), t.take)
+		err := c.Source.Bytes(ctx, o, int64(had), t.appendPiece)
 		if err == nil && int64(len(t.b)) != o.Size {
 			err = fmt.Errorf("it has %d bytes, and %d were offered", len(t.b), o.Size)
 		}
 		if err == nil {
 			break
 		}
-		if attempt >= c.Attempts || len(t.b) == had || errors.Is(err, errLonger) {
-			return nil, &lostError{err}
+		if attempt >= c.Attempts || len(t.b) == had || errors.Is(err, errOversized) {
+			return nil, &interruptedError{err}
 		}
 	}
-	l, err := parse(filepath.Join(c.Dirs[0], o.Name), t.b)
+	l, err := parseSnapshot(filepath.Join(c.Dirs[0], o.Name), t.b)
 	if err != nil {
 		return nil, err
 	}
 	l.raw = t.b
-	c.Log.Info("a snapshot was fetched", "file", o.label(), "bytes", len(t.b),
+	c.Log.Info("a snapshot was fetched", "file", o.displayName(), "bytes", len(t.b),
 		"took", time.Since(begun).Round(time.Millisecond))
 	return l, nil
 }
 
-// transfer collects the received bytes. Its memory grows with them, up to the offered size.
-type transfer struct {
+// downloadBuffer collects the received bytes. Its memory grows with them, up to the offered size.
+type downloadBuffer struct {
 	Offer
-	b          []byte
-	log        *slog.Logger
-	begun, due time.Time
-	moved      sweeper // each piece becomes garbage
+	b              []byte
+	log            *slog.Logger
+	begun, nextLog time.Time
+	gc             gcTrigger // each piece becomes garbage
 }
 
-func (t *transfer) take(piece []byte) error {
-	if int64(len(t.b)+len(piece)) > t.Size {
-		return errLonger
+func (d *downloadBuffer) appendPiece(piece []byte) error {
+	if int64(len(d.b)+len(piece)) > d.Size {
+		return errOversized
 	}
-	if cap(t.b)-len(t.b) < len(piece) {
-		size := t.Size // memory for the whole file, once an eighth of it has come
-		if int64(len(t.b)) < t.Size/8 {
-			size = min(size, 2*int64(cap(t.b))+int64(len(piece)))
+	if cap(d.b)-len(d.b) < len(piece) {
+		size := d.Size // memory for the whole file, once an eighth of it has come
+		if int64(len(d.b)) < d.Size/8 {
+			size = min(size, 2*int64(cap(d.b))+int64(len(piece)))
 		}
-		t.b = append(room(size)[:0], t.b...)
+		d.b = append(allocBuffer(size)[:0], d.b...)
 	}
-	t.b = append(t.b, piece...)
-	t.moved.add(len(piece))
-	if now := time.Now(); now.After(t.due) {
-		t.due = now.Add(reportEvery)
-		t.log.Info("fetching a snapshot", "file", t.label(), "bytes", len(t.b), "of", t.Size,
-			"mb_per_second", int(float64(len(t.b))/now.Sub(t.begun).Seconds()/1e6))
+	d.b = append(d.b, piece...)
+	d.gc.countBytes(len(piece))
+	if now := time.Now(); now.After(d.nextLog) {
+		d.nextLog = now.Add(progressLogInterval)
+		d.log.Info("fetching a snapshot", "file", d.displayName(), "bytes", len(d.b), "of", d.Size,
+			"mb_per_second", int(float64(len(d.b))/now.Sub(d.begun).Seconds()/1e6))
 	}
 	return nil
 }
 
-var errLonger = errors.New("it is longer than the size that was offered")
+var errOversized = errors.New("it is longer than the size that was offered")
 
-// unusable is added to the name of an unusable file that a fetched one replaces.
-const unusable = ".unusable"
+// unusableSuffix is added to the name of an unusable file that a fetched one replaces.
+const unusableSuffix = ".unusable"
 
-// write writes a fetched and verified snapshot to the first directory, under an unfinished name. A
-// file with that name is a part that an earlier node left when it ended. If the snapshot cannot be
-// written, write returns nil, and the node uses the snapshot without the file.
-func (c *Chooser) write(l *Loaded) *unfinished {
+// writePending writes a fetched and verified snapshot to the first directory, under an unfinished
+// name. A file with that name is a part that an earlier node left when it ended. If the snapshot
+// cannot be written, write returns nil, and the node uses the snapshot without the file.
+func (c *Chooser) writePending(l *Loaded) *pendingFile {
 	raw, files, part := l.raw, &Files{Dir: c.Dirs[0], FS: c.FS}, l.Name
 	l.raw, part.Committed = nil, false
-	_ = files.fs().Remove(files.path(part.String())) // if that fails, create returns an error
-	u, err := files.create(l.Name, raw)
+	// if that fails, create returns an error
+	_ = files.fileSystem().Remove(files.filePath(part.String()))
+	u, err := files.createPending(l.Name, raw)
 	if err != nil {
-		c.unwritten(l, err)
+		c.logWriteFailure(l, err)
 		return nil
 	}
 	return u
 }
 
-func (c *Chooser) unwritten(l *Loaded, err error) {
+func (c *Chooser) logWriteFailure(l *Loaded, err error) {
 	c.Log.Warn("a fetched snapshot is used, but cannot be written to the disk",
 		"file", l.Path, "err", err)
 }
 
-// keep gives the file its final name, for the next start and for other nodes.
-func (c *Chooser) keep(l *Loaded, file *unfinished) {
+// commitFile gives the file its final name, for the next start and for other nodes.
+func (c *Chooser) commitFile(l *Loaded, file *pendingFile) {
 	if file == nil {
 		return
 	}
 	if _, err := os.Lstat(l.Path); err == nil { // an unusable file, kept for the operator
-		if err := os.Rename(l.Path, l.Path+unusable); err != nil {
+		if err := os.Rename(l.Path, l.Path+unusableSuffix); err != nil {
 			c.Log.Warn("a snapshot that cannot be used has the name of the fetched one, and cannot be replaced",
-				"file", l.Path, "err", errors.Join(err, file.abandon()))
+				"file", l.Path, "err", errors.Join(err, file.abort()))
 			return
 		}
 	}
-	if _, err := file.finish(nil); err != nil {
-		c.unwritten(l, err)
+	if _, err := file.commit(nil); err != nil {
+		c.logWriteFailure(l, err)
 	}
 }

@@ -18,8 +18,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// others implements Source with the recorded snapshots of a service.
-type others struct {
+// fakeSource implements Source with the recorded snapshots of a service.
+type fakeSource struct {
 	files  map[string][]byte
 	begins ledger.Seqno
 	offers func([]Offer) ([]Offer, error)
@@ -28,7 +28,7 @@ type others struct {
 	sent   []int64 // the offset of each call of Bytes
 }
 
-func (o *others) Offers(_ context.Context, notAfter ledger.Seqno) (list []Offer, err error) {
+func (o *fakeSource) Offers(_ context.Context, notAfter ledger.Seqno) (list []Offer, err error) {
 	o.asked++
 	for name, b := range o.files {
 		if n, _ := snapshot.ParseName(name); n.Seqno <= notAfter {
@@ -43,7 +43,7 @@ func (o *others) Offers(_ context.Context, notAfter ledger.Seqno) (list []Offer,
 	return list, nil
 }
 
-func (o *others) Bytes(_ context.Context, offer Offer, offset int64,
+func (o *fakeSource) Bytes(_ context.Context, offer Offer, offset int64,
 	f func([]byte) error) (err error) {
 	o.sent = append(o.sent, offset)
 	b := o.files[offer.Name][offset:]
@@ -61,9 +61,9 @@ func (o *others) Bytes(_ context.Context, offer Offer, offset int64,
 }
 
 // trio returns a Chooser without snapshots, and other nodes with four recorded ones.
-func trio(t *testing.T) (*Chooser, *others, *bytes.Buffer) {
+func trio(t *testing.T) (*Chooser, *fakeSource, *bytes.Buffer) {
 	service := fixture.Dir(t, "ccf-services", "trio_log")
-	o := &others{files: map[string][]byte{}, begins: 1}
+	o := &fakeSource{files: map[string][]byte{}, begins: 1}
 	for _, name := range []string{
 		"snapshot_115_116.committed", "snapshot_15_16.committed", "snapshot_52_53.committed",
 		"snapshot_70_71.committed",
@@ -131,7 +131,7 @@ func TestWhatADeadNodeLeftIsNotInTheWay(t *testing.T) {
 }
 
 // Each kind of unusable snapshot leads to one warning.
-func TestTroubleWithSnapshots(t *testing.T) {
+func TestUnusableSnapshots(t *testing.T) {
 	c, o, log := trio(t)
 	foreign := fixture.File(t, fixture.Dir(t,
 		"ccf-services", "solo_js", "snapshots", "snapshot_122_123.committed"))
@@ -156,28 +156,30 @@ func TestTroubleWithSnapshots(t *testing.T) {
 		t.Errorf("the damaged one is not replaced: %v", err)
 	}
 	if b, err := os.ReadFile(filepath.Join(c.Dirs[0],
-		"snapshot_115_116.committed"+unusable)); err != nil || !bytes.Equal(b, flipped) {
+		"snapshot_115_116.committed"+unusableSuffix)); err != nil || !bytes.Equal(b, flipped) {
 		t.Errorf("the damaged one is gone: %v", err)
 	}
 }
 
 // Lets other nodes offer and send wrong things.
-func TestOthersCannotBeTrusted(t *testing.T) {
+func TestPeersAreNotTrusted(t *testing.T) {
 	const newest = "snapshot_115_116.committed"
 	for name, c := range map[string]struct {
-		spoil func(c *Chooser, o *others)
+		spoil func(c *Chooser, o *fakeSource)
 		want  ledger.Seqno
 		log   string
 	}{
-		"another service": {func(c *Chooser, _ *others) { c.Services = nil }, 0, "no identity"},
-		"flipped":         {func(_ *Chooser, o *others) { o.files[newest][9999] ^= 1 }, 70, newest},
-		"shorter": {func(_ *Chooser, o *others) {
+		"another service": {func(c *Chooser, _ *fakeSource) { c.Services = nil }, 0, "no identity"},
+		"flipped": {func(_ *Chooser, o *fakeSource) {
+			o.files[newest][9999] ^= 1
+		}, 70, newest},
+		"shorter": {func(_ *Chooser, o *fakeSource) {
 			o.cut = func(_ int, b []byte) ([]byte, error) { return b[:len(b)/2], nil }
 		}, 0, "were offered"},
-		"longer": {func(_ *Chooser, o *others) {
+		"longer": {func(_ *Chooser, o *fakeSource) {
 			o.cut = func(_ int, b []byte) ([]byte, error) { return append(bytes.Clone(b), 1), nil }
 		}, 0, "longer than the size"},
-		"lost once": {func(_ *Chooser, o *others) {
+		"lost once": {func(_ *Chooser, o *fakeSource) {
 			o.cut = func(attempt int, b []byte) ([]byte, error) {
 				if attempt == 1 {
 					return b[:20_000], errors.New("lost")
@@ -185,8 +187,8 @@ func TestOthersCannotBeTrusted(t *testing.T) {
 				return b, nil
 			}
 		}, 115, ""},
-		"too long": {func(c *Chooser, o *others) { c.MaxSize = int64(len(o.files[newest])) - 1 }, 15, "more than the limit"},
-		"huge": {func(_ *Chooser, o *others) {
+		"too long": {func(c *Chooser, o *fakeSource) { c.MaxSize = int64(len(o.files[newest])) - 1 }, 15, "more than the limit"},
+		"huge": {func(_ *Chooser, o *fakeSource) {
 			o.offers = func(l []Offer) ([]Offer, error) {
 				for i := range l {
 					l[i].Size = math.MaxInt64
@@ -194,7 +196,7 @@ func TestOthersCannotBeTrusted(t *testing.T) {
 				return l, nil
 			}
 		}, 0, "more than the limit"},
-		"names": {func(_ *Chooser, o *others) {
+		"names": {func(_ *Chooser, o *fakeSource) {
 			o.offers = func(l []Offer) ([]Offer, error) {
 				for i := range l {
 					l[i].Name = []string{
@@ -204,14 +206,14 @@ func TestOthersCannotBeTrusted(t *testing.T) {
 				return l, nil
 			}
 		}, 0, ""},
-		"renamed": {func(_ *Chooser, o *others) {
+		"renamed": {func(_ *Chooser, o *fakeSource) {
 			o.files["snapshot_114_116.committed"] = o.files[newest]
 			delete(o.files, newest)
 		}, 70, "it is of 115"},
-		"no answer": {func(_ *Chooser, o *others) {
+		"no answer": {func(_ *Chooser, o *fakeSource) {
 			o.offers = func([]Offer) ([]Offer, error) { return nil, errors.New("nobody there") }
 		}, 0, ""},
-		"not opened": {func(c *Chooser, _ *others) {
+		"not opened": {func(c *Chooser, _ *fakeSource) {
 			c.Open = func(*Loaded) (*snapshot.Opened, error) { return nil, errors.New("no secret") }
 		}, 0, "no secret"},
 	} {
@@ -235,11 +237,12 @@ func TestOthersCannotBeTrusted(t *testing.T) {
 
 // Memory grows with the received bytes, and not with the size that was offered.
 func TestAnOfferAllocatesNothing(t *testing.T) {
-	tr := &transfer{
-		Offer: Offer{Size: maxFile}, b: make([]byte, 0, firstBytes),
-		log: slog.New(slog.DiscardHandler), due: time.Now().Add(time.Hour),
+	tr := &downloadBuffer{
+		Offer: Offer{Size: maxFile}, b: make([]byte, 0, initialBufferBytes),
+		log: slog.New(slog.DiscardHandler), nextLog: time.Now().Add(time.Hour),
 	}
-	if err := tr.take(make([]byte, 2*firstBytes)); err != nil || cap(tr.b) > 5*firstBytes {
+	if err := tr.appendPiece(make([]byte, 2*initialBufferBytes)); err != nil ||
+		cap(tr.b) > 5*initialBufferBytes {
 		t.Errorf("%d bytes are allocated, %v", cap(tr.b), err)
 	}
 	c, o, _ := trio(t)

@@ -19,29 +19,29 @@ type Chunks struct {
 
 	mu struct {
 		sync.Mutex
-		lists map[string]listing
+		lists map[string]dirListing
 	}
 }
 
-// listing has the chunks of a directory, and the time of its last change.
-type listing struct {
+// dirListing has the chunks of a directory, and the time of its last change.
+type dirListing struct {
 	changed time.Time
 	names   []chunk.Name
 }
 
-// settled is how old the last change of a directory must be to keep its listing. A later change
-// then surely has another time.
-const settled = time.Second
+// minListingAge is how old the last change of a directory must be to keep its listing. A later
+// change then surely has another time.
+const minListingAge = time.Second
 
 // NewChunks returns the Chunks of some directories, which need not exist yet.
 func NewChunks(dirs ...string) *Chunks {
 	c := &Chunks{dirs: dirs}
-	c.mu.lists = map[string]listing{}
+	c.mu.lists = map[string]dirListing{}
 	return c
 }
 
-// list returns the names of the chunks in a directory.
-func (c *Chunks) list(dir string) ([]chunk.Name, error) {
+// listChunks returns the names of the chunks in a directory.
+func (c *Chunks) listChunks(dir string) ([]chunk.Name, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	info, err := os.Stat(dir)
@@ -65,8 +65,8 @@ func (c *Chunks) list(dir string) ([]chunk.Name, error) {
 			names = append(names, n)
 		}
 	}
-	if time.Since(changed) > settled {
-		c.mu.lists[dir] = listing{changed, names}
+	if time.Since(changed) > minListingAge {
+		c.mu.lists[dir] = dirListing{changed, names}
 	}
 	return names, nil
 }

@@ -20,11 +20,11 @@ func (c *Chooser) Copy(ctx context.Context, at ledger.Seqno) error {
 	for attempt := 1; ; attempt++ {
 		offers, err := c.Source.Offers(ctx, at)
 		err = cmp.Or(err, errNotOffered)
-		for _, o := range c.fitting(offers, at-1, at) {
+		for _, o := range c.usableOffers(offers, at-1, at) {
 			if _, there := os.Lstat(filepath.Join(c.Dirs[0], o.Name)); there == nil {
 				return nil
 			}
-			if _, err = c.take(ctx, o); err == nil {
+			if _, err = c.fetchAndStore(ctx, o); err == nil {
 				return nil
 			}
 		}

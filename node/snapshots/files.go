@@ -31,19 +31,19 @@ type Files struct {
 	FS  chunk.FS // nil: the operating system's
 }
 
-func (f *Files) fs() chunk.FS {
+func (f *Files) fileSystem() chunk.FS {
 	if f.FS == nil {
 		return chunk.OS
 	}
 	return f.FS
 }
 
-func (f *Files) path(name string) string { return filepath.Join(f.Dir, name) }
+func (f *Files) filePath(name string) string { return filepath.Join(f.Dir, name) }
 
 // Newest returns the committed snapshot with the highest seqno, if that is after the given one.
 // Empty files and other names do not count.
 func (f *Files) Newest(after ledger.Seqno) (best snapshot.Name, ok bool, err error) {
-	names, err := f.fs().List(f.Dir)
+	names, err := f.fileSystem().List(f.Dir)
 	if errors.Is(err, os.ErrNotExist) {
 		return best, false, nil
 	}
@@ -52,22 +52,22 @@ func (f *Files) Newest(after ledger.Seqno) (best snapshot.Name, ok bool, err err
 	}
 	for _, s := range names {
 		n, is := snapshot.ParseName(s)
-		if !is || !n.Committed || n.Seqno <= after || n.String() != s || ok && !newer(n, best) {
+		if !is || !n.Committed || n.Seqno <= after || n.String() != s || ok && !isNewer(n, best) {
 			continue
 		}
-		if f.there(s) {
+		if f.isServable(s) {
 			best, ok = n, true
 		}
 	}
 	return best, ok, nil
 }
 
-func newer(a, b snapshot.Name) bool {
+func isNewer(a, b snapshot.Name) bool {
 	return a.Seqno > b.Seqno || a.Seqno == b.Seqno && a.Evidence > b.Evidence
 }
 
-// there reports whether a file can be served.
-func (f *Files) there(name string) bool {
+// isServable reports whether a file can be served.
+func (f *Files) isServable(name string) bool {
 	file, err := f.Open(name)
 	return err == nil && file.Close() == nil
 }
@@ -78,7 +78,7 @@ func (f *Files) Open(name string) (*File, error) {
 	if !ok || !n.Committed || n.String() != name {
 		return nil, ErrNotFound
 	}
-	return openFile(f.fs(), f.path(name))
+	return openFile(f.fileSystem(), f.filePath(name))
 }
 
 // File is an open file whose content no longer changes.
@@ -124,7 +124,7 @@ func (c *Chunks) OpenChunk(name string) (*File, error) {
 // ChunkOf returns the name of the committed chunk that has a seqno.
 func (c *Chunks) ChunkOf(seqno ledger.Seqno) (string, error) {
 	for _, dir := range slices.Concat(c.dirs, c.Archives) {
-		names, err := c.list(dir)
+		names, err := c.listChunks(dir)
 		if err != nil {
 			return "", err
 		}
@@ -137,28 +137,28 @@ func (c *Chunks) ChunkOf(seqno ledger.Seqno) (string, error) {
 	return "", ErrNotFound
 }
 
-// unfinished is a snapshot file that has no receipt yet.
-type unfinished struct {
+// pendingFile is a snapshot file that has no receipt yet.
+type pendingFile struct {
 	files *Files
 	name  snapshot.Name
 	file  chunk.File
 	size  int64
 }
 
-// create writes the entry of a snapshot to a new file. It never overwrites a file.
-func (f *Files) create(name snapshot.Name, entry []byte) (*unfinished, error) {
-	fs := f.fs()
+// createPending writes the entry of a snapshot to a new file. It never overwrites a file.
+func (f *Files) createPending(name snapshot.Name, entry []byte) (*pendingFile, error) {
+	fs := f.fileSystem()
 	if err := fs.MkdirAll(f.Dir); err != nil {
 		return nil, err
 	}
 	name.Committed = false
-	file, err := fs.Create(f.path(name.String()))
+	file, err := fs.Create(f.filePath(name.String()))
 	if err != nil {
 		return nil, err
 	}
-	u := &unfinished{files: f, name: name, file: file}
+	u := &pendingFile{files: f, name: name, file: file}
 	if err := u.append(entry); err != nil {
-		return nil, errors.Join(err, u.abandon())
+		return nil, errors.Join(err, u.abort())
 	}
 	return u, nil
 }
@@ -170,50 +170,52 @@ const (
 	syncPiece  = 8 << 20
 )
 
-func (u *unfinished) append(b []byte) error {
+func (f *pendingFile) append(b []byte) error {
 	p, behind := newPacer(), 0
 	for piece := range slices.Chunk(b, writePiece) {
-		if _, err := u.file.WriteAt(piece, u.size); err != nil {
+		if _, err := f.file.WriteAt(piece, f.size); err != nil {
 			return err
 		}
-		u.size += int64(len(piece))
+		f.size += int64(len(piece))
 		if behind += len(piece); behind >= syncPiece {
 			behind = 0
-			if err := u.file.Sync(); err != nil {
+			if err := f.file.Sync(); err != nil {
 				return err
 			}
 		}
-		p.pause()
+		p.throttle()
 	}
 	return nil
 }
 
-// finish adds the receipt, and gives the file its final name once everything is on the disk.
-func (u *unfinished) finish(receipt []byte) (snapshot.Name, error) {
-	err := u.append(receipt)
+// commit adds the receipt, and gives the file its final name once everything is on the disk.
+func (f *pendingFile) commit(receipt []byte) (snapshot.Name, error) {
+	err := f.append(receipt)
 	if err == nil {
-		err = u.file.Sync()
+		err = f.file.Sync()
 	}
 	if err != nil {
-		return u.name, errors.Join(err, u.abandon())
+		return f.name, errors.Join(err, f.abort())
 	}
-	if err := u.file.Close(); err != nil {
-		return u.name, errors.Join(err, u.remove())
+	if err := f.file.Close(); err != nil {
+		return f.name, errors.Join(err, f.remove())
 	}
-	final := u.name
+	final := f.name
 	final.Committed = true
-	if file, err := u.files.fs().Open(u.files.path(final.String())); err == nil {
+	if file, err := f.files.fileSystem().Open(f.files.filePath(final.String())); err == nil {
 		return final, errors.Join(fmt.Errorf("%s is there already", final),
-			file.Close(), u.remove())
+			file.Close(), f.remove())
 	}
-	if err := u.files.fs().Rename(u.files.path(u.name.String()),
-		u.files.path(final.String())); err != nil {
-		return final, errors.Join(err, u.remove())
+	if err := f.files.fileSystem().Rename(f.files.filePath(f.name.String()),
+		f.files.filePath(final.String())); err != nil {
+		return final, errors.Join(err, f.remove())
 	}
-	return final, u.files.fs().SyncDir(u.files.Dir)
+	return final, f.files.fileSystem().SyncDir(f.files.Dir)
 }
 
-// abandon removes the file.
-func (u *unfinished) abandon() error { return errors.Join(u.file.Close(), u.remove()) }
+// abort removes the file.
+func (f *pendingFile) abort() error { return errors.Join(f.file.Close(), f.remove()) }
 
-func (u *unfinished) remove() error { return u.files.fs().Remove(u.files.path(u.name.String())) }
+func (f *pendingFile) remove() error {
+	return f.files.fileSystem().Remove(f.files.filePath(f.name.String()))
+}

@@ -43,7 +43,7 @@ func Load(path string, maxSize int64) (*Loaded, error) {
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %s: %w", path, err)
 	}
-	return parse(path, b)
+	return parseSnapshot(path, b)
 }
 
 // ErrNoMemory is wrapped for a snapshot that is not read, because it would not fit in memory.
@@ -52,14 +52,14 @@ var ErrNoMemory = errors.New("this node has too little memory for the snapshot")
 // LoadWithin is Load for a node that has so much memory for it; 0 for any amount.
 func LoadWithin(path string, memory int64) (*Loaded, error) {
 	if info, err := os.Stat(path); err == nil { // Load reports the error
-		if err := fits(info.Size(), memory); err != nil {
+		if err := checkMemory(info.Size(), memory); err != nil {
 			return nil, fmt.Errorf("snapshot %s: %w", path, err)
 		}
 	}
 	return Load(path, 0)
 }
 
-func fits(size, memory int64) error {
+func checkMemory(size, memory int64) error {
 	if memory > 0 && size > memory {
 		return fmt.Errorf("%w: it has %d MiB, and %d fit: raise the node's memory limit",
 			ErrNoMemory, size>>20, memory>>20)
@@ -67,8 +67,8 @@ func fits(size, memory int64) error {
 	return nil
 }
 
-// parse reads the bytes of a snapshot file, and keeps them.
-func parse(path string, b []byte) (*Loaded, error) {
+// parseSnapshot reads the bytes of a snapshot file, and keeps them.
+func parseSnapshot(path string, b []byte) (*Loaded, error) {
 	l := &Loaded{Path: path}
 	var ok bool
 	if l.Name, ok = snapshot.ParseName(filepath.Base(path)); !ok || !l.Name.Committed {
@@ -76,7 +76,7 @@ func parse(path string, b []byte) (*Loaded, error) {
 	}
 	var err error
 	if l.Snapshot, err = snapshot.Parse(b); err == nil {
-		l.Origin, err = originOf(l.Snapshot)
+		l.Origin, err = deriveOrigin(l.Snapshot)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("snapshot %s: %w", path, err)
@@ -109,32 +109,33 @@ func readWhole(path string, maxSize int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	b := room(info.Size())
+	b := allocBuffer(info.Size())
 	_, err = io.ReadFull(f, b)
 	return b, err
 }
 
-// large is the size from which on room collects garbage first.
-const large = 64 << 20
+// freeMemoryThreshold is the size from which on room collects garbage first.
+const freeMemoryThreshold = 64 << 20
 
-// room allocates memory for the bytes of a snapshot. If they are many, it frees unused memory
-// first. That may have the previous snapshot, and there may not be enough memory for two.
-func room(size int64) []byte {
-	if size >= large {
+// allocBuffer allocates memory for the bytes of a snapshot. If they are many, it frees unused
+// memory first. That may have the previous snapshot, and there may not be enough memory for two.
+func allocBuffer(size int64) []byte {
+	if size >= freeMemoryThreshold {
 		debug.FreeOSMemory()
 	}
 	return make([]byte, size)
 }
 
-// originOf checks that the parts of a snapshot fit each other. It returns where the ledger goes on.
-func originOf(s *snapshot.Snapshot) (o prefix.Origin, err error) {
+// deriveOrigin checks that the parts of a snapshot fit each other. It returns where the ledger goes
+// on.
+func deriveOrigin(s *snapshot.Snapshot) (o prefix.Origin, err error) {
 	view := ledger.View(len(s.Views))
 	if s.Seqno == 0 || view == 0 || view > ledger.MaxView || s.Views[0] != 1 ||
 		!slices.IsSorted(s.Views) || s.Views[view-1] > s.Seqno {
 		return o, fmt.Errorf("%w: its views are not those of a ledger up to %d",
 			snapshot.ErrMalformed, s.Seqno)
 	}
-	table, err := merkle.ParseTable(single(s.Maps, prefix.TreeTable))
+	table, err := merkle.ParseTable(singletonRow(s.Maps, prefix.TreeTable))
 	if err != nil {
 		return o, fmt.Errorf("%w: its tree: %w", snapshot.ErrMalformed, err)
 	}
@@ -144,7 +145,7 @@ func originOf(s *snapshot.Snapshot) (o prefix.Origin, err error) {
 			peaks.Size()-1, s.Seqno)
 	}
 	id, signed, err := prefix.Stated(receipt.LastSignature(s.Seqno, func(table string) []byte {
-		return single(s.Maps, table)
+		return singletonRow(s.Maps, table)
 	}))
 	if err != nil || id != (ledger.TxID{View: view, Seqno: s.Seqno}) {
 		return o, fmt.Errorf("%w: its last signature is not %d.%d",
@@ -159,8 +160,8 @@ func originOf(s *snapshot.Snapshot) (o prefix.Origin, err error) {
 	}, nil
 }
 
-// single returns the row of a table with a single row, nil if there is none.
-func single(maps []snapshot.Map, name string) []byte {
+// singletonRow returns the row of a table with a single row, nil if there is none.
+func singletonRow(maps []snapshot.Map, name string) []byte {
 	i := slices.IndexFunc(maps, func(m snapshot.Map) bool { return m.Name == name })
 	if i < 0 {
 		return nil
@@ -227,55 +228,55 @@ const (
 // Fill puts the public maps of a snapshot into an empty state, and the private ones that
 // Snapshot.Open returned, nil for none. Meanwhile it frees the memory of the private ones.
 func (l *Loaded) Fill(state State, private *snapshot.Opened) error {
-	f := &filling{
+	f := &batchIterator{
 		public: l.Snapshot.Maps, private: private, items: make([]snapshot.Item, 0, fillRows),
 	}
-	if err := state.Load(l.Origin.Last, f.next); err != nil {
+	if err := state.Load(l.Origin.Last, f.nextBatch); err != nil {
 		return fmt.Errorf("snapshot %s: %w", l.Path, err)
 	}
 	return nil
 }
 
-// filling returns the maps in pieces.
-type filling struct {
+// batchIterator returns the maps in pieces.
+type batchIterator struct {
 	public  []snapshot.Map // the maps that are left
 	at      int            // the next item of the first map
 	private *snapshot.Opened
 	items   []snapshot.Item
 	rows    []kv.Row
-	moved   sweeper
+	gc      gcTrigger
 }
 
-func (f *filling) next() (kv.MapBatch, bool, error) {
-	m, ok := f.part()
+func (it *batchIterator) nextBatch() (kv.MapBatch, bool, error) {
+	m, ok := it.nextMapPart()
 	if !ok {
 		return kv.MapBatch{}, false, nil
 	}
-	f.rows = f.rows[:0]
+	it.rows = it.rows[:0]
 	for _, item := range m.Items {
-		f.moved.add(len(item.Key) + len(item.Value))
-		f.rows = append(f.rows, kv.Row(item))
+		it.gc.countBytes(len(item.Key) + len(item.Value))
+		it.rows = append(it.rows, kv.Row(item))
 	}
-	return kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}, Puts: f.rows}, true, nil
+	return kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}, Puts: it.rows}, true, nil
 }
 
-// part returns the next piece of a map. The pieces before it are in the state already.
-func (f *filling) part() (m snapshot.Map, ok bool) {
-	if len(f.public) == 0 {
-		if f.private == nil {
+// nextMapPart returns the next piece of a map. The pieces before it are in the state already.
+func (it *batchIterator) nextMapPart() (m snapshot.Map, ok bool) {
+	if len(it.public) == 0 {
+		if it.private == nil {
 			return m, false
 		}
-		release(f.private.Used())
-		return f.private.Next(f.items, fillBytes)
+		releasePages(it.private.Used())
+		return it.private.Next(it.items, fillBytes)
 	}
-	m = f.public[0]
-	from, size := f.at, 0
-	for ; f.at < len(m.Items) && f.at-from < fillRows && size < fillBytes; f.at++ {
-		size += len(m.Items[f.at].Key) + len(m.Items[f.at].Value)
+	m = it.public[0]
+	from, size := it.at, 0
+	for ; it.at < len(m.Items) && it.at-from < fillRows && size < fillBytes; it.at++ {
+		size += len(m.Items[it.at].Key) + len(m.Items[it.at].Value)
 	}
-	m.Items = m.Items[from:f.at]
-	if f.at == len(f.public[0].Items) {
-		f.public, f.at = f.public[1:], 0
+	m.Items = m.Items[from:it.at]
+	if it.at == len(it.public[0].Items) {
+		it.public, it.at = it.public[1:], 0
 	}
 	return m, true
 }
@@ -284,11 +285,11 @@ func (f *filling) part() (m snapshot.Map, ok bool) {
 // those after notAfter, unless that is 0. A directory that does not exist has none. If one cannot
 // be read, Find returns an error together with the snapshots in the others.
 func Find(dirs []string, notAfter ledger.Seqno) ([]string, error) {
-	type candidate struct {
+	type namedPath struct {
 		name snapshot.Name
 		path string
 	}
-	var all []candidate
+	var all []namedPath
 	var failed error
 	for _, dir := range dirs {
 		names, err := os.ReadDir(dir)
@@ -303,15 +304,15 @@ func Find(dirs []string, notAfter ledger.Seqno) ([]string, error) {
 			path := filepath.Join(dir, e.Name())
 			if info, err := os.Stat(path); err == nil &&
 				info.Mode().IsRegular() && info.Size() > 0 {
-				all = append(all, candidate{n, path})
+				all = append(all, namedPath{n, path})
 			}
 		}
 	}
-	slices.SortStableFunc(all, func(a, b candidate) int {
+	slices.SortStableFunc(all, func(a, b namedPath) int {
 		switch {
-		case newer(a.name, b.name):
+		case isNewer(a.name, b.name):
 			return -1
-		case newer(b.name, a.name):
+		case isNewer(b.name, a.name):
 			return 1
 		}
 		return 0

@@ -210,7 +210,7 @@ func TestPartsOfASnapshotMustFit(t *testing.T) {
 		change(&l.Snapshot.State)
 		b, err := snapshot.Seal(&l.Snapshot.State, nil, key)
 		fixture.Check(t, err)
-		_, err = parse(file, b)
+		_, err = parseSnapshot(file, b)
 		if name == "" && err == nil {
 			continue
 		}

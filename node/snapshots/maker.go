@@ -56,12 +56,12 @@ type Config struct {
 // Maker makes snapshots, one at a time. It works only on the primary, which alone can write the
 // evidence.
 type Maker struct {
-	cfg   Config
-	start time.Time
-	wake  chan struct{}
-	next  atomic.Pointer[Due] // the newest snapshot that is due
-	done  atomic.Bool         // true once Run has ended
-	rest  atomic.Int64        // time since start until which no snapshot by count is begun
+	cfg           Config
+	start         time.Time
+	wake          chan struct{}
+	next          atomic.Pointer[Due] // the newest snapshot that is due
+	done          atomic.Bool         // true once Run has ended
+	cooldownUntil atomic.Int64        // time since start until which no snapshot by count is begun
 
 	tooLarge atomic.Bool
 }
@@ -78,10 +78,10 @@ func NewMaker(cfg Config) *Maker {
 	return &Maker{cfg: cfg, start: time.Now(), wake: make(chan struct{}, 1)}
 }
 
-// restFactor is how long no snapshot is begun by count after the last one, as a multiple of the
+// cooldownFactor is how long no snapshot is begun by count after the last one, as a multiple of the
 // time that the last one took. Without it, a node with a large state and many transactions would do
 // nothing but write snapshots.
-const restFactor = 10
+const cooldownFactor = 10
 
 // Due asks for a snapshot, and takes over its state. It never blocks. If several become due while
 // one is being made, only the newest of them is made.
@@ -99,12 +99,12 @@ func (m *Maker) Due(d Due) {
 	default:
 	}
 	if m.done.Load() {
-		m.drop()
+		m.dropQueued()
 	}
 }
 
 // Resting reports whether snapshots are made only if they are asked for.
-func (m *Maker) Resting() bool { return int64(time.Since(m.start)) < m.rest.Load() }
+func (m *Maker) Resting() bool { return int64(time.Since(m.start)) < m.cooldownUntil.Load() }
 
 // TooLarge reports whether the newest snapshot was refused for its size.
 func (m *Maker) TooLarge() bool { return m.tooLarge.Load() }
@@ -113,7 +113,7 @@ func (m *Maker) TooLarge() bool { return m.tooLarge.Load() }
 func (m *Maker) Run(ctx context.Context) {
 	defer func() {
 		m.done.Store(true)
-		m.drop()
+		m.dropQueued()
 	}()
 	for {
 		select {
@@ -126,7 +126,7 @@ func (m *Maker) Run(ctx context.Context) {
 			continue
 		}
 		start := time.Now()
-		name, size, err := m.make(ctx, d)
+		name, size, err := m.makeSnapshot(ctx, d)
 		if size > largeSnapshot {
 			debug.FreeOSMemory()
 		}
@@ -145,28 +145,29 @@ func (m *Maker) Run(ctx context.Context) {
 // than twice that size, and the next garbage collection may be far away.
 const largeSnapshot = 256 << 20
 
-func (m *Maker) drop() {
+func (m *Maker) dropQueued() {
 	if d := m.next.Swap(nil); d != nil {
 		d.State.Release()
 	}
 }
 
-// make writes one snapshot, waits for its receipt and finishes the file.
-func (m *Maker) make(ctx context.Context, d *Due) (name snapshot.Name, size int64, err error) {
-	file, evidence, err := m.write(ctx, d)
+// makeSnapshot writes one snapshot, waits for its receipt and finishes the file.
+func (m *Maker) makeSnapshot(ctx context.Context,
+	d *Due) (name snapshot.Name, size int64, err error) {
+	file, evidence, err := m.writeAndSubmit(ctx, d)
 	if err != nil {
 		return name, 0, err
 	}
-	receipt, err := m.receipt(ctx, evidence)
+	receipt, err := m.awaitReceipt(ctx, evidence)
 	if err != nil {
-		return name, 0, errors.Join(err, file.abandon())
+		return name, 0, errors.Join(err, file.abort())
 	}
-	name, err = file.finish(receipt)
+	name, err = file.commit(receipt)
 	return name, file.size, err
 }
 
-// write writes the snapshot and submits its evidence. It does not wait for the commit.
-func (m *Maker) write(ctx context.Context, d *Due) (file *unfinished,
+// writeAndSubmit writes the snapshot and submits its evidence. It does not wait for the commit.
+func (m *Maker) writeAndSubmit(ctx context.Context, d *Due) (file *pendingFile,
 	evidence ledger.TxID, err error) {
 	if slot := m.cfg.Slot; slot != nil {
 		slot.Lock()
@@ -175,28 +176,30 @@ func (m *Maker) write(ctx context.Context, d *Due) (file *unfinished,
 	began := time.Since(m.start)
 	defer func() {
 		now := time.Since(m.start)
-		m.rest.Store(int64(now + restFactor*(now-began)))
+		m.cooldownUntil.Store(int64(now + cooldownFactor*(now-began)))
 	}()
-	entry, err := m.build(ctx, d)
+	entry, err := m.buildEntry(ctx, d)
 	if err != nil {
 		return nil, evidence, err
 	}
-	digest := m.digest(entry)
+	digest := m.hashEntry(entry)
 	tx := m.cfg.Ledger.Begin()
 	tx.Map(snapshot.EvidenceTable).Put([]byte(ledger.SingleKey),
 		snapshot.Evidence{Hash: digest, Version: d.ID.Seqno}.Marshal())
 	if evidence, err = m.cfg.Ledger.SubmitEvidence(tx, digest); err != nil {
 		return nil, evidence, fmt.Errorf("writing the evidence: %w", err)
 	}
-	if file, err = m.cfg.Files.create(snapshot.Name{Seqno: d.ID.Seqno, Evidence: evidence.Seqno},
+	if file, err = m.cfg.Files.createPending(snapshot.Name{
+		Seqno: d.ID.Seqno, Evidence: evidence.Seqno,
+	},
 		entry); err != nil {
 		return nil, evidence, fmt.Errorf("snapshots.directory: %w", err)
 	}
 	return file, evidence, nil
 }
 
-// build makes the entry of the snapshot, and releases the state.
-func (m *Maker) build(ctx context.Context, d *Due) ([]byte, error) {
+// buildEntry makes the entry of the snapshot, and releases the state.
+func (m *Maker) buildEntry(ctx context.Context, d *Due) ([]byte, error) {
 	defer d.State.Release()
 	at := d.ID.Seqno
 	leaf, err := m.cfg.Ledger.Leaf(ctx, at)
@@ -213,7 +216,7 @@ func (m *Maker) build(ctx context.Context, d *Due) ([]byte, error) {
 		limit = b.Limit(uint64(max(m.cfg.Memory(), 0)))
 	}
 	p := newPacer()
-	b.Pause = p.pause
+	b.Pause = p.throttle
 	var entry []byte
 	if err = Collect(ctx, d.State, b); err == nil {
 		entry, err = b.Seal(key)
@@ -232,13 +235,13 @@ func withLimit(err error, limit uint64) error {
 	return fmt.Errorf("%w: at most 4 GiB", err)
 }
 
-// digest hashes an entry, in pieces.
-func (m *Maker) digest(entry []byte) (d ledger.Digest) {
+// hashEntry hashes an entry, in pieces.
+func (m *Maker) hashEntry(entry []byte) (d ledger.Digest) {
 	const piece = 256 << 10
 	p, h := newPacer(), sha256.New()
 	for part := range slices.Chunk(entry, piece) {
 		h.Write(part)
-		p.pause()
+		p.throttle()
 	}
 	h.Sum(d[:0])
 	return d
@@ -257,22 +260,22 @@ type pacer struct {
 	began time.Duration
 }
 
-// workTime is the length of a stretch, and restTime that of the pause after it.
+// workSlice is the length of a stretch, and sleepSlice that of the pause after it.
 const (
-	workTime = 500 * time.Microsecond
-	restTime = 500 * time.Microsecond
+	workSlice  = 500 * time.Microsecond
+	sleepSlice = 500 * time.Microsecond
 )
 
 func newPacer() *pacer {
 	return &pacer{now: clock.Now, sleep: time.Sleep, yield: runtime.Gosched, began: clock.Now()}
 }
 
-func (p *pacer) pause() {
+func (p *pacer) throttle() {
 	switch worked := p.now() - p.began; {
 	case worked == 0:
 		p.yield()
-	case worked >= workTime:
-		p.sleep(restTime)
+	case worked >= workSlice:
+		p.sleep(sleepSlice)
 		p.began = p.now()
 	}
 }
@@ -291,16 +294,16 @@ func viewsAt(history []ledger.Seqno, at ledger.Seqno) []ledger.Seqno {
 func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	list := state.Maps()
 	slices.SortStableFunc(list, func(x, y kv.MapInfo) int { // public maps first
-		return cmp.Compare(domain(x), domain(y))
+		return cmp.Compare(domainOrder(x), domainOrder(y))
 	})
-	var read sweeper
+	var read gcTrigger
 	for _, m := range list {
 		b.Map(m.Name, m.Version)
 		for again := true; again; again = b.Again() {
 			n := 0
 			state.Map(m.Name).ForEachVersion(func(r kv.Row) bool {
 				b.Add(r.Key, r.Value, r.Version)
-				read.add(len(r.Key) + len(r.Value))
+				read.countBytes(len(r.Key) + len(r.Value))
 				if n++; n%64 == 0 && b.Pause != nil {
 					b.Pause()
 				}
@@ -314,30 +317,30 @@ func Collect(ctx context.Context, state *kv.Tx, b *snapshot.Builder) error {
 	return nil
 }
 
-func domain(m kv.MapInfo) int {
+func domainOrder(m kv.MapInfo) int {
 	if ledger.IsPublic(m.Name) {
 		return 0
 	}
 	return 1
 }
 
-// sweeper collects garbage while a large state is read or filled. Each row needs memory for a block
-// of the base for a moment. With a snapshot of gigabytes in memory, the next collection would come
-// very late.
-type sweeper int
+// gcTrigger collects garbage while a large state is read or filled. Each row needs memory for a
+// block of the base for a moment. With a snapshot of gigabytes in memory, the next collection would
+// come very late.
+type gcTrigger int
 
-// sweepEvery is how much of a state is handled between two collections.
-const sweepEvery = 16 << 20
+// gcIntervalBytes is how much of a state is handled between two collections.
+const gcIntervalBytes = 16 << 20
 
-func (s *sweeper) add(size int) {
-	if *s += sweeper(size); *s > sweepEvery {
+func (s *gcTrigger) countBytes(size int) {
+	if *s += gcTrigger(size); *s > gcIntervalBytes {
 		*s = 0
 		runtime.GC()
 	}
 }
 
-// receipt waits until the evidence is committed, and returns its receipt.
-func (m *Maker) receipt(ctx context.Context, evidence ledger.TxID) ([]byte, error) {
+// awaitReceipt waits until the evidence is committed, and returns its receipt.
+func (m *Maker) awaitReceipt(ctx context.Context, evidence ledger.TxID) ([]byte, error) {
 	if err := m.cfg.Ledger.WaitCommitted(ctx, evidence); err != nil {
 		return nil, fmt.Errorf("the evidence %s: %w", evidence, err)
 	}

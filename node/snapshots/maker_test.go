@@ -138,7 +138,7 @@ func TestASnapshotThatDoesNotFitInMemoryIsNotMade(t *testing.T) {
 	m.cfg.Memory = func() int64 { return 10 }
 	d := s.due(5, false)
 	s.gate <- struct{}{}
-	_, _, err := m.make(context.Background(), &d)
+	_, _, err := m.makeSnapshot(context.Background(), &d)
 	fixture.Fails(t, err, snapshot.ErrTooLarge)
 	fixture.Fails(t, err, "give the nodes more")
 	fixture.Equal(t, len(s.listed()), 0, "files")
@@ -150,13 +150,13 @@ func TestOneSnapshot(t *testing.T) {
 	m := s.maker()
 	d := s.due(5, false)
 	s.gate <- struct{}{}
-	name, size, err := m.make(context.Background(), &d)
+	name, size, err := m.makeSnapshot(context.Background(), &d)
 	fixture.Check(t, err)
 	if got := s.listed(); !slices.Equal(got, []string{"snapshot_5_9.committed"}) ||
 		name.String() != got[0] {
 		t.Errorf("%v %v", got, name)
 	}
-	b := fixture.File(t, s.files.path(name.String()))
+	b := fixture.File(t, s.files.filePath(name.String()))
 	p, err := snapshot.Parse(b)
 	if err != nil || int64(len(b)) != size || string(p.Proof) != `{"receipt":1}` ||
 		p.Digest() != s.claims || s.claims != sha256.Sum256(p.Entry) {
@@ -187,7 +187,7 @@ func TestAFailedSnapshotLeavesNothing(t *testing.T) {
 		spoil(s)
 		d := s.due(5, false)
 		s.gate <- struct{}{}
-		if _, _, err := s.maker().make(context.Background(), &d); !errors.Is(err, broken) &&
+		if _, _, err := s.maker().makeSnapshot(context.Background(), &d); !errors.Is(err, broken) &&
 			!errors.Is(err, errFault) {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -205,13 +205,13 @@ func TestNoFileIsOverwritten(t *testing.T) {
 	for _, there := range []string{"snapshot_5_9", "snapshot_5_9.committed"} {
 		s := newService(t)
 		fixture.Check(t, errors.Join(os.MkdirAll(s.files.Dir, 0o755),
-			os.WriteFile(s.files.path(there), []byte("mine"), 0o644)))
+			os.WriteFile(s.files.filePath(there), []byte("mine"), 0o644)))
 		d := s.due(5, false)
 		s.gate <- struct{}{}
-		if _, _, err := s.maker().make(context.Background(), &d); err == nil {
+		if _, _, err := s.maker().makeSnapshot(context.Background(), &d); err == nil {
 			t.Errorf("%s was in the way and nobody said so", there)
 		}
-		if b, err := os.ReadFile(s.files.path(there)); err != nil || string(b) != "mine" ||
+		if b, err := os.ReadFile(s.files.filePath(there)); err != nil || string(b) != "mine" ||
 			len(s.listed()) != 1 {
 			t.Errorf("%s: %q %v %v", there, b, s.listed(), err)
 		}
@@ -242,21 +242,21 @@ func TestTheNewestIsNext(t *testing.T) {
 	}
 }
 
-func TestOnlyThePrimaryMakesSnapshotsAndItRests(t *testing.T) {
+func TestOnlyThePrimaryMakesSnapshotsWithCooldown(t *testing.T) {
 	s := newService(t)
 	m := s.maker()
 	s.backup = true
 	m.Due(s.due(2, true))
 	s.unpinned()
 	s.backup = false
-	m.rest.Store(1 << 62)
+	m.cooldownUntil.Store(1 << 62)
 	m.Due(s.due(2, false))
 	s.unpinned()
 	m.Due(s.due(2, true))
 	if m.next.Load() == nil {
 		t.Error("what somebody asks for is left out")
 	}
-	m.drop()
+	m.dropQueued()
 }
 
 func TestNewest(t *testing.T) {
@@ -271,7 +271,7 @@ func TestNewest(t *testing.T) {
 		"snapshot_0700_701.committed":    "x",
 		"snapshot_800_801.committed_803": "x", "ledger_1-1000.committed": "x", "other": "x",
 	} {
-		fixture.Write(t, f.path(name), content)
+		fixture.Write(t, f.filePath(name), content)
 	}
 	for after, want := range map[ledger.Seqno]string{
 		0: "snapshot_90_91.committed", 89: "snapshot_90_91.committed", 90: "",

@@ -7,7 +7,7 @@ import (
 	"concordat/ledger/base/clock"
 )
 
-func TestThePacerMakesWayWithFineAndCoarseClocks(t *testing.T) {
+func TestPacerYieldsWithFineAndCoarseClocks(t *testing.T) {
 	const piece = 100 * time.Microsecond
 	for _, step := range []time.Duration{time.Nanosecond, clock.CoarseStep} {
 		var now, worked, stretch, longest time.Duration
@@ -19,10 +19,10 @@ func TestThePacerMakesWayWithFineAndCoarseClocks(t *testing.T) {
 		for now < time.Second {
 			now, worked, stretch = now+piece, worked+piece, stretch+piece
 			longest = max(longest, stretch)
-			p.pause()
+			p.throttle()
 		}
 		share := float64(worked) / float64(now)
-		if share < 0.45 || share > 0.51 || longest > workTime {
+		if share < 0.45 || share > 0.51 || longest > workSlice {
 			t.Errorf("steps of %s: the work had %.2f of the time, up to %s at once", step, share, longest)
 		}
 	}

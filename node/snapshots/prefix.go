@@ -20,7 +20,7 @@ func (c *Chunks) PrefixOf(seqno, signed ledger.Seqno) (string, error) {
 		return "", ErrNotFound
 	}
 	for _, dir := range c.dirs {
-		names, err := c.list(dir)
+		names, err := c.listChunks(dir)
 		if err != nil {
 			return "", err
 		}
@@ -46,7 +46,7 @@ func (c *Chunks) OpenPrefix(name string, signed ledger.Seqno) (*File, error) {
 		return nil, ErrNotFound
 	}
 	for _, dir := range c.dirs {
-		names, err := c.list(dir)
+		names, err := c.listChunks(dir)
 		if err != nil {
 			return nil, err
 		}
@@ -61,7 +61,7 @@ func (c *Chunks) OpenPrefix(name string, signed ledger.Seqno) (*File, error) {
 			if err != nil {
 				return nil, err
 			}
-			return cut(file, n)
+			return buildPrefixChunk(file, n)
 		}
 	}
 	return nil, ErrNotFound
@@ -70,8 +70,8 @@ func (c *Chunks) OpenPrefix(name string, signed ledger.Seqno) (*File, error) {
 // chunkHeader is the size of the header of a chunk. It says where the chunk's table begins.
 const chunkHeader = 8
 
-// cut makes a complete chunk from the first entries of a file.
-func cut(file *File, n chunk.Name) (*File, error) {
+// buildPrefixChunk makes a complete chunk from the first entries of a file.
+func buildPrefixChunk(file *File, n chunk.Name) (*File, error) {
 	in := bufio.NewReaderSize(io.NewSectionReader(file, chunkHeader, file.Size-chunkHeader),
 		copyAhead)
 	var table strings.Builder
@@ -93,7 +93,7 @@ func cut(file *File, n chunk.Name) (*File, error) {
 		end += int64(h.Total())
 	}
 	head := string(binary.LittleEndian.AppendUint64(nil, uint64(end)))
-	parts := pieces{
+	parts := multiReaderAt{
 		{strings.NewReader(head), chunkHeader},
 		{io.NewSectionReader(file, chunkHeader, end-chunkHeader), end - chunkHeader},
 		{strings.NewReader(table.String()), int64(table.Len())},
@@ -103,14 +103,14 @@ func cut(file *File, n chunk.Name) (*File, error) {
 
 const copyAhead = 256 << 10
 
-// pieces are several parts that are read as one file.
-type pieces []struct {
+// multiReaderAt are several parts that are read as one file.
+type multiReaderAt []struct {
 	io.ReaderAt
 	size int64
 }
 
 // ReadAt implements io.ReaderAt.
-func (p pieces) ReadAt(b []byte, at int64) (n int, err error) {
+func (p multiReaderAt) ReadAt(b []byte, at int64) (n int, err error) {
 	for _, part := range p {
 		if at >= part.size {
 			at -= part.size

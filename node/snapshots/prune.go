@@ -32,78 +32,78 @@ type Pruner struct {
 	Release func(files []chunk.Name, archives ...string) error
 	Log     *slog.Logger
 
-	good string          // the last snapshot that was found good
-	said map[string]bool // what the log has already
+	lastVerified string          // the last snapshot that was found good
+	warned       map[string]bool // what the log has already
 }
 
 // maxRelease bounds the ledger files of one call of Clean, because each is read twice.
 const maxRelease = 100
 
 // Prune removes the files beyond the numbers to keep, oldest first.
-func (f *Pruner) Prune(ctx context.Context) {
-	paths, err := Find([]string{f.Snapshots}, 0)
+func (p *Pruner) Prune(ctx context.Context) {
+	paths, err := Find([]string{p.Snapshots}, 0)
 	if err != nil {
-		f.warn("snapshots.directory", err)
+		p.warnOnce("snapshots.directory", err)
 	}
-	if len(paths) == 0 || !f.needed(len(paths)) {
+	if len(paths) == 0 || !p.exceedsRetention(len(paths)) {
 		return
 	}
-	if !f.proven(paths[0]) { // the others, and the ledger after them, may be needed
+	if !p.isVerified(paths[0]) { // the others, and the ledger after them, may be needed
 		return
 	}
-	if f.MaxSnaps != nil && *f.MaxSnaps > 0 && uint64(len(paths)) > *f.MaxSnaps {
-		f.removeSnapshots(paths[*f.MaxSnaps:])
+	if p.MaxSnaps != nil && *p.MaxSnaps > 0 && uint64(len(paths)) > *p.MaxSnaps {
+		p.removeSnapshots(paths[*p.MaxSnaps:])
 	}
 	newest, _ := snapshot.ParseName(filepath.Base(paths[0]))
-	if files := f.spare(ctx, newest.Seqno); len(files) > 0 {
-		f.release(files)
+	if files := p.prunableChunks(ctx, newest.Seqno); len(files) > 0 {
+		p.releaseChunks(files)
 	}
 }
 
-// needed reports whether there is anything to remove. Without it a snapshot would be read for
-// nothing.
-func (f *Pruner) needed(snaps int) bool {
-	return f.MaxSnaps != nil && uint64(snaps) > *f.MaxSnaps ||
-		f.MaxChunks != nil && uint64(len(f.chunks())) > *f.MaxChunks
+// exceedsRetention reports whether there is anything to remove. Without it a snapshot would be read
+// for nothing.
+func (p *Pruner) exceedsRetention(snaps int) bool {
+	return p.MaxSnaps != nil && uint64(snaps) > *p.MaxSnaps ||
+		p.MaxChunks != nil && uint64(len(p.committedChunks())) > *p.MaxChunks
 }
 
-func (f *Pruner) warn(what string, err error) {
-	if f.said == nil {
-		f.said = map[string]bool{}
+func (p *Pruner) warnOnce(what string, err error) {
+	if p.warned == nil {
+		p.warned = map[string]bool{}
 	}
-	if !f.said[what] {
-		f.said[what] = true
-		f.Log.Warn("old files stay", "file", what, "because", err)
+	if !p.warned[what] {
+		p.warned[what] = true
+		p.Log.Warn("old files stay", "file", what, "because", err)
 	}
 }
 
-func (f *Pruner) proven(path string) bool {
-	if f.good == path {
+func (p *Pruner) isVerified(path string) bool {
+	if p.lastVerified == path {
 		return true
 	}
-	if err := f.Good(path); err != nil {
-		f.warn(path, err)
+	if err := p.Good(path); err != nil {
+		p.warnOnce(path, err)
 		return false
 	}
-	f.good = path
+	p.lastVerified = path
 	return true
 }
 
-func (f *Pruner) removeSnapshots(paths []string) {
+func (p *Pruner) removeSnapshots(paths []string) {
 	for _, path := range paths {
 		if err := os.Remove(path); err != nil {
-			f.warn(path, err)
+			p.warnOnce(path, err)
 			continue
 		}
-		f.Log.Info("an old snapshot is removed", "file", path)
+		p.Log.Info("an old snapshot is removed", "file", path)
 	}
 }
 
-// chunks returns the committed ledger files, oldest first.
-func (f *Pruner) chunks() (list []chunk.Name) {
-	names, err := chunk.OS.List(f.Ledger)
+// committedChunks returns the committed ledger files, oldest first.
+func (p *Pruner) committedChunks() (list []chunk.Name) {
+	names, err := chunk.OS.List(p.Ledger)
 	if err != nil {
-		f.warn(f.Ledger, err)
+		p.warnOnce(p.Ledger, err)
 	}
 	for _, s := range names {
 		if n, ok := chunk.ParseName(s); ok && n.Committed && !n.Recovery &&
@@ -115,63 +115,63 @@ func (f *Pruner) chunks() (list []chunk.Name) {
 	return list
 }
 
-// spare returns the oldest ledger files beyond the number to keep. It returns only files that end
-// before the newest snapshot and that an archive has.
-func (f *Pruner) spare(ctx context.Context, newest ledger.Seqno) (files []chunk.Name) {
-	if f.MaxChunks == nil {
+// prunableChunks returns the oldest ledger files beyond the number to keep. It returns only files
+// that end before the newest snapshot and that an archive has.
+func (p *Pruner) prunableChunks(ctx context.Context, newest ledger.Seqno) (files []chunk.Name) {
+	if p.MaxChunks == nil {
 		return nil
 	}
-	all := f.chunks()
-	if uint64(len(all)) <= *f.MaxChunks {
+	all := p.committedChunks()
+	if uint64(len(all)) <= *p.MaxChunks {
 		return nil
 	}
 	var without error // the first file without a copy: one line in the log is enough
-	for _, n := range all[:uint64(len(all))-*f.MaxChunks] {
+	for _, n := range all[:uint64(len(all))-*p.MaxChunks] {
 		if n.Last >= newest || len(files) == maxRelease || ctx.Err() != nil {
 			break
 		}
-		if err := f.copied(n.String()); err != nil {
+		if err := p.checkArchived(n.String()); err != nil {
 			without = cmp.Or(without, fmt.Errorf("%s: %w", n, err))
 			continue
 		}
 		files = append(files, n)
 	}
 	if without != nil {
-		f.warn(f.Ledger, without)
+		p.warnOnce(p.Ledger, without)
 	}
 	return files
 }
 
-func (f *Pruner) release(files []chunk.Name) {
+func (p *Pruner) releaseChunks(files []chunk.Name) {
 	var there []string
-	for _, dir := range f.Archives {
+	for _, dir := range p.Archives {
 		if _, err := os.Stat(dir); err == nil {
 			there = append(there, dir)
 		}
 	}
-	if err := f.Release(files, there...); err != nil {
-		f.warn(f.Ledger, err)
+	if err := p.Release(files, there...); err != nil {
+		p.warnOnce(p.Ledger, err)
 		return
 	}
-	f.Log.Info("ledger files are removed that a read-only directory has", "from", files[0].String(),
+	p.Log.Info("ledger files are removed that a read-only directory has", "from", files[0].String(),
 		"to", files[len(files)-1].String(), "files", len(files))
 }
 
 var errNoCopy = errors.New("none of ledger.read_only_directories has the same file")
 
-// copied finds a file with the same bytes in an archive.
-func (f *Pruner) copied(name string) error {
-	here, err := os.Stat(f.Ledger)
+// checkArchived finds a file with the same bytes in an archive.
+func (p *Pruner) checkArchived(name string) error {
+	here, err := os.Stat(p.Ledger)
 	if err != nil {
 		return err
 	}
 	err = errNoCopy
-	for _, dir := range f.Archives {
+	for _, dir := range p.Archives {
 		there, bad := os.Stat(dir)
 		if bad != nil || os.SameFile(here, there) { // another name of the same folder is not a copy
 			continue
 		}
-		if bad = compareFiles(filepath.Join(f.Ledger, name), filepath.Join(dir, name)); bad == nil {
+		if bad = compareFiles(filepath.Join(p.Ledger, name), filepath.Join(dir, name)); bad == nil {
 			bad = syncFile(dir)
 		}
 		if bad == nil {

@@ -46,8 +46,8 @@ func newPrunerFixture(t *testing.T) *prunerFixture {
 
 func (k *prunerFixture) count(dir string) int { return len(fixture.Find(k.t, dir, "*.committed")) }
 
-// TestOldSnapshotsGo: old snapshots are removed, but none while the newest is not good.
-func TestOldSnapshotsGo(t *testing.T) {
+// TestOldSnapshotsArePruned: old snapshots are removed, but none while the newest is not good.
+func TestOldSnapshotsArePruned(t *testing.T) {
 	k := newPrunerFixture(t)
 	all := k.count(k.Snapshots)
 	k.Prune(t.Context())
@@ -69,12 +69,12 @@ func TestOldSnapshotsGo(t *testing.T) {
 }
 
 // Only files from before the newest snapshot are removed.
-func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
+func TestArchivedLedgerFilesArePruned(t *testing.T) {
 	k := newPrunerFixture(t)
-	before := k.chunks()
+	before := k.committedChunks()
 	k.MaxChunks = new(uint64(0))
 	k.Prune(t.Context())
-	after := k.chunks()
+	after := k.committedChunks()
 	if len(after) == 0 || len(after) == len(before) || after[0].First > 115 || after[0].Last < 115 {
 		t.Errorf("left: %v of %v\n%s", after, before, &k.log)
 	}
@@ -85,7 +85,7 @@ func TestLedgerFilesGoWhenAnArchiveHasThem(t *testing.T) {
 
 // TestLedgerFilesWithoutACopyStay tries files that only look like copies.
 func TestLedgerFilesWithoutACopyStay(t *testing.T) {
-	first := func(k *prunerFixture) string { return k.chunks()[0].String() }
+	first := func(k *prunerFixture) string { return k.committedChunks()[0].String() }
 	for name, spoil := range map[string]func(k *prunerFixture) error{
 		"no archive": func(k *prunerFixture) error { k.Archives = nil; return nil },
 		"the same folder": func(k *prunerFixture) error {

@@ -43,7 +43,7 @@ func ParseRange(header string, size int64, inclusive bool) (Window, error) {
 	}
 	switch {
 	case first != "":
-		return w.between(first, last, header, size, inclusive)
+		return w.parseBounds(first, last, header, size, inclusive)
 	case last != "":
 		offset, ok := leadingNumber(last)
 		if !ok {
@@ -58,7 +58,8 @@ func ParseRange(header string, size int64, inclusive bool) (Window, error) {
 	return w, rangeError("Invalid range: Must contain range-start or range-end")
 }
 
-func (w Window) between(first, last, header string, size int64, inclusive bool) (Window, error) {
+func (w Window) parseBounds(first, last, header string, size int64,
+	inclusive bool) (Window, error) {
 	var ok bool
 	if w.Start, ok = leadingNumber(first); !ok {
 		return w, rangeError("Unable to parse start of range value %s in %s", first, header)

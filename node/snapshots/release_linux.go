@@ -6,9 +6,9 @@ import (
 	"unsafe"
 )
 
-// release gives the pages of b back to the system. Their content is not needed any more. The
+// releasePages gives the pages of b back to the system. Their content is not needed any more. The
 // garbage collector cannot do that, because other parts of the same memory may still be in use.
-func release(b []byte) {
+func releasePages(b []byte) {
 	page := os.Getpagesize()
 	if skip := int(-uintptr(unsafe.Pointer(unsafe.SliceData(b))) & uintptr(page-1)); skip < len(b) {
 		b = b[skip:]

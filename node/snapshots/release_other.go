@@ -2,5 +2,5 @@
 
 package snapshots
 
-// release does nothing: the garbage collector frees the memory later.
-func release([]byte) {}
+// releasePages does nothing: the garbage collector frees the memory later.
+func releasePages([]byte) {}

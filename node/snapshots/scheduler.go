@@ -32,12 +32,12 @@ type Scheduler struct {
 	Now    func() time.Time
 	Log    *slog.Logger
 
-	tried ledger.Seqno // the newest snapshot that Copy fetched, or failed to; owner: Copy
+	lastAttempted ledger.Seqno // the newest snapshot that Copy fetched, or failed to; owner: Copy
 }
 
-// newest returns the seqno of the newest snapshot with evidence in the ledger, and the seqno of
-// that evidence.
-func (s *Scheduler) newest() (at, evidence ledger.Seqno) {
+// newestEvidence returns the seqno of the newest snapshot with evidence in the ledger, and the
+// seqno of that evidence.
+func (s *Scheduler) newestEvidence() (at, evidence ledger.Seqno) {
 	tx := s.Ledger.Begin()
 	defer tx.Release()
 	table := tx.Map(snapshot.EvidenceTable)
@@ -53,7 +53,7 @@ func (s *Scheduler) newest() (at, evidence ledger.Seqno) {
 // RequestIfDue asks for a snapshot if the newest one is too old. As with snapshots by count, it
 // does not when the disk is nearly full or the node would do nothing but write snapshots.
 func (s *Scheduler) RequestIfDue(context.Context) {
-	newest, _ := s.newest()
+	newest, _ := s.newestEvidence()
 	if !s.Timer.Due(s.Now(), newest, s.Ledger.Last().Seqno, s.Ledger.CanReplicate() && s.Able()) {
 		return
 	}
@@ -71,14 +71,14 @@ func (s *Scheduler) RequestIfDue(context.Context) {
 
 // FetchNewest fetches the newest snapshot on a backup, unless it tried that one before.
 func (s *Scheduler) FetchNewest(ctx context.Context) {
-	at, evidence := s.newest()
-	if at <= s.tried || evidence > s.Ledger.Committed().Seqno || s.Ledger.CanReplicate() {
+	at, evidence := s.newestEvidence()
+	if at <= s.lastAttempted || evidence > s.Ledger.Committed().Seqno || s.Ledger.CanReplicate() {
 		return
 	}
 	if err := s.Copies().Copy(ctx, at); err != nil && ctx.Err() == nil {
 		s.Log.Warn("a snapshot could not be copied; the next one will be", "seqno", at, "err", err)
 	}
-	s.tried = at
+	s.lastAttempted = at
 }
 
 // IntervalTimer tells when a snapshot is due by time. One goroutine uses it.
@@ -94,11 +94,11 @@ type IntervalTimer struct {
 // Due reports whether to ask for a snapshot now. Its arguments are the seqnos of the newest
 // snapshot and of the newest transaction. Backups call it too, so that a new primary knows the age
 // of the newest snapshot.
-func (t *IntervalTimer) Due(now time.Time, newest, last ledger.Seqno, leads bool) bool {
+func (t *IntervalTimer) Due(now time.Time, newest, last ledger.Seqno, isPrimary bool) bool {
 	if newest != t.newest || t.since.IsZero() {
 		t.newest, t.since = newest, now
 	}
-	if !leads || now.Sub(t.since) < t.Interval || last <= newest+t.MinTx {
+	if !isPrimary || now.Sub(t.since) < t.Interval || last <= newest+t.MinTx {
 		return false
 	}
 	t.since = now

@@ -24,9 +24,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// world has a node that started from a recorded snapshot, and another node with the whole ledger
+// testEnv has a node that started from a recorded snapshot, and another node with the whole ledger
 // that CCF wrote.
-type world struct {
+type testEnv struct {
 	t       *testing.T
 	other   *chunk.Dir
 	dir     string
@@ -48,9 +48,9 @@ type world struct {
 	adjust    func(*transfer.Backfill) // nil for none
 }
 
-func begun(t *testing.T, service, snapshot string) *world {
+func begun(t *testing.T, service, snapshot string) *testEnv {
 	t.Helper()
-	w := &world{t: t, dir: t.TempDir()}
+	w := &testEnv{t: t, dir: t.TempDir()}
 	dir := fixture.Dir(t, "ccf-services", service)
 	w.loaded = fixture.Must(snapshots.Load(filepath.Join(dir, "snapshots", snapshot), 0))(t)
 	w.other = fixture.Must(chunk.OpenDir(filepath.Join(dir, "ledger")))(t)
@@ -58,7 +58,7 @@ func begun(t *testing.T, service, snapshot string) *world {
 }
 
 // recovered begins at 77, in a ledger with two recoveries.
-func recovered(t *testing.T) *world {
+func recovered(t *testing.T) *testEnv {
 	return begun(t, "recover_twice_log",
 		"snapshot_77_78.committed")
 }
@@ -76,7 +76,7 @@ func viewAt(views []ledger.Seqno) func(ledger.Seqno) (ledger.View, bool) {
 }
 
 // read implements Backfill.Read. It first looks into the files here.
-func (w *world) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, error) {
+func (w *testEnv) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, error) {
 	own, err := chunk.OpenDir(append([]string{w.dir}, chunk.Readable([]string{w.archive})...)...)
 	if err != nil {
 		return nil, 0, err
@@ -88,7 +88,7 @@ func (w *world) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, err
 }
 
 // ask implements Backfill.Ask.
-func (w *world) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
+func (w *testEnv) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 	if w.deaf--; w.deaf >= 0 || first < w.begins {
 		time.Sleep(w.silence)
 		return nil, 0, errors.New("no other node is connected")
@@ -104,9 +104,9 @@ func (w *world) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) 
 	return raw, first, err
 }
 
-func (w *world) run() error { return w.runUntil(context.Background()) }
+func (w *testEnv) run() error { return w.runUntil(context.Background()) }
 
-func (w *world) runUntil(ctx context.Context) error {
+func (w *testEnv) runUntil(ctx context.Context) error {
 	var archives []string
 	if w.archive != "" {
 		archives = []string{w.archive}
@@ -129,7 +129,7 @@ func (w *world) runUntil(ctx context.Context) error {
 }
 
 // same compares the files up to the snapshot with those that CCF wrote.
-func (w *world) same() (files int) {
+func (w *testEnv) same() (files int) {
 	w.t.Helper()
 	for _, i := range w.other.Chunks() {
 		if i.Last > w.loaded.Origin.Last.Seqno {
@@ -248,13 +248,13 @@ func TestAFileThatIsDamagedHere(t *testing.T) {
 	}
 }
 
-// harms are ways to damage the file ledger_13-34, or the last one before the snapshot.
-func harms(t *testing.T) map[string]harm {
+// damageCases are ways to damage the file ledger_13-34, or the last one before the snapshot.
+func damageCases(t *testing.T) map[string]damageCase {
 	const middle, last = "ledger_13-34.committed", "ledger_70-77.committed"
 	flip := func(at func(b []byte) int) func([]byte) []byte {
 		return func(b []byte) []byte { b[at(b)] ^= 1; return b }
 	}
-	return map[string]harm{
+	return map[string]damageCase{
 		"early":         {middle, flip(func([]byte) int { return 300 })},
 		"late":          {middle, flip(func(b []byte) int { return len(b) * 3 / 4 })},
 		"cut short":     {middle, func(b []byte) []byte { return b[:500] }},
@@ -262,14 +262,14 @@ func harms(t *testing.T) map[string]harm {
 	}
 }
 
-type harm struct {
+type damageCase struct {
 	file string
 	do   func([]byte) []byte
 }
 
 // harmed returns a node with a damaged file in its archive and all other files in its own folder,
 // or the other way round. It also returns the good file.
-func harmed(t *testing.T, h harm, inArchive bool) (w *world, good string) {
+func harmed(t *testing.T, h damageCase, inArchive bool) (w *testEnv, good string) {
 	w = recovered(t)
 	w.archive = filepath.Join(t.TempDir(), "archive")
 	fixture.Check(t, os.Mkdir(w.archive, 0o755))
@@ -290,7 +290,7 @@ func harmed(t *testing.T, h harm, inArchive bool) (w *world, good string) {
 
 // waits checks that the copy does not end for a while, and sets no file aside. It then mends
 // something, after which the copy must end soon.
-func (w *world) waits(mend func()) {
+func (w *testEnv) waits(mend func()) {
 	w.t.Helper()
 	done := make(chan error, 1)
 	go func() { done <- w.runUntil(w.t.Context()) }()
@@ -309,7 +309,7 @@ func (w *world) waits(mend func()) {
 
 // Another node's copy takes the place of a damaged file, on either side of an archive.
 func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
-	for name, h := range harms(t) {
+	for name, h := range damageCases(t) {
 		for _, inArchive := range []bool{true, false} {
 			synctest.Test(t, func(t *testing.T) {
 				w, good := harmed(t, h, inArchive)
@@ -327,7 +327,7 @@ func TestDamageBesideAnArchiveIsRepaired(t *testing.T) {
 // No other node has the ledger. The log names the damaged file, the good files stay, and the
 // copy goes on when the operator has replaced it.
 func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
-	for name, h := range harms(t) {
+	for name, h := range damageCases(t) {
 		synctest.Test(t, func(t *testing.T) {
 			w, good := harmed(t, h, true)
 			w.begins = 1000
@@ -344,7 +344,7 @@ func TestTheOnlyCopyHasADamagedFile(t *testing.T) {
 // The operator takes hours to find a copy, which is damaged too. That delays no later attempt.
 func TestWaitingIsNoWork(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		h := harms(t)["late"]
+		h := damageCases(t)["late"]
 		w, good := harmed(t, h, true)
 		w.begins = 1000
 		path := filepath.Join(w.archive, h.file)
@@ -359,7 +359,7 @@ func TestWaitingIsNoWork(t *testing.T) {
 func TestAMissingFileIsPutBack(t *testing.T) {
 	for _, damaged := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
-			w, h := recovered(t), harms(t)["late"]
+			w, h := recovered(t), damageCases(t)["late"]
 			w.putUpTo(w.dir, 12)
 			w.begins, w.blind = 1000, true
 			if damaged {
@@ -387,7 +387,7 @@ func TestAnArchiveIsFilledLater(t *testing.T) {
 
 // The ledger reads the first archive that has a file, so a good copy in the second one is no mend.
 func TestADamagedArchiveHidesAGoodOne(t *testing.T) {
-	h := harms(t)["late"]
+	h := damageCases(t)["late"]
 	w, good := harmed(t, h, true)
 	w.second = t.TempDir()
 	w.put(w.second, good)
@@ -398,7 +398,7 @@ func TestADamagedArchiveHidesAGoodOne(t *testing.T) {
 // After a damaged file, an outage of the other node does not end the attempt.
 func TestAGapAfterDamageIsWaitedFor(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		w, _ := harmed(t, harms(t)["late"], false)
+		w, _ := harmed(t, damageCases(t)["late"], false)
 		fixture.Check(t, os.Remove(filepath.Join(w.archive, "ledger_70-77.committed")))
 		seen := map[ledger.Seqno]int{}
 		w.liars.Store(1)
@@ -449,7 +449,7 @@ func TestFilesOfAnotherLedgerHere(t *testing.T) {
 }
 
 // plant writes a ledger up to a seqno, with other values and the roots that fit them.
-func (w *world) plant(to ledger.Seqno) {
+func (w *testEnv) plant(to ledger.Seqno) {
 	w.t.Helper()
 	tree := merkle.New()
 	for _, i := range w.other.Chunks() {
@@ -486,7 +486,7 @@ func lastEntry(t *testing.T, file []byte) int {
 
 // A node that has just joined may not reach any other node yet. The others may be gone a few
 // seconds later.
-func TestAskedAgainSoon(t *testing.T) {
+func TestFirstRetryIsQuick(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := recovered(t)
 		w.deaf = 3
@@ -535,7 +535,7 @@ func TestAnArchiveThatIsNotThere(t *testing.T) {
 }
 
 // Wrong entries from a node change nothing, and the next node is asked.
-func TestWhatIsNotThisLedger(t *testing.T) {
+func TestForeignEntriesAreRefused(t *testing.T) {
 	for name, spoil := range map[string]func(ledger.Seqno, []byte) []byte{
 		"a bit": func(s ledger.Seqno, raw []byte) []byte {
 			if s == 30 {
@@ -611,7 +611,7 @@ func TestAFileGoesMeanwhile(t *testing.T) {
 }
 
 // putUpTo copies the recorded files up to a seqno into a folder.
-func (w *world) putUpTo(dir string, last ledger.Seqno) {
+func (w *testEnv) putUpTo(dir string, last ledger.Seqno) {
 	for _, i := range w.other.Chunks() {
 		if i.Last <= last {
 			w.put(dir, i.Path)
@@ -620,7 +620,7 @@ func (w *world) putUpTo(dir string, last ledger.Seqno) {
 }
 
 // put copies a recorded file into a folder.
-func (w *world) put(dir, path string) {
+func (w *testEnv) put(dir, path string) {
 	w.t.Helper()
 	fixture.Write(w.t, filepath.Join(dir, filepath.Base(path)), fixture.File(w.t, path))
 }

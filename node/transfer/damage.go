@@ -18,31 +18,31 @@ import (
 	"concordat/ledger/prefix"
 )
 
-// damaged has ledger files of this node. At least one of them has wrong content.
-type damaged struct {
+// damagedFilesError has ledger files of this node. At least one of them has wrong content.
+type damagedFilesError struct {
 	paths []string
 	cause error
 }
 
-func (d *damaged) Error() string { return fmt.Sprintf("%v: %v", d.paths, d.cause) }
+func (d *damagedFilesError) Error() string { return fmt.Sprintf("%v: %v", d.paths, d.cause) }
 
-// blame returns an error that names the damaged files if a wrong root is their fault. That is so if
-// all entries since the previous signature came from files here, and none from another node. The
-// file with that signature may be damaged, too, because only the next root covers the signature's
-// flags.
-func (b *fill) blame(err error) error {
+// blameFiles returns an error that names the damaged files if a wrong root is their fault. That is
+// so if all entries since the previous signature came from files here, and none from another node.
+// The file with that signature may be damaged, too, because only the next root covers the
+// signature's flags.
+func (b *backfillAttempt) blameFiles(err error) error {
 	if forged := (*prefix.Forged)(nil); !errors.As(err, &forged) {
 		return err
 	}
 	err = fmt.Errorf("%w: %w", ErrOther, err)
 	good, bad := max(b.check.Mark().Last.Seqno, b.From.Last.Seqno+1), b.check.Last().Seqno+1
 	var paths []string
-	for _, i := range b.here.Chunks() {
+	for _, i := range b.local.Chunks() {
 		if i.First <= good && good <= i.Last {
 			paths, good = append(paths, i.Path), i.Last+1
 		}
 		if good > bad {
-			return &damaged{paths, err}
+			return &damagedFilesError{paths, err}
 		}
 	}
 	return err
@@ -50,10 +50,10 @@ func (b *fill) blame(err error) error {
 
 // blameEnd returns the error for entries that fit all their signatures, and not the snapshot. No
 // signature covers the last of them.
-func (b *fill) blameEnd() error {
-	for _, i := range b.here.Chunks() {
+func (b *backfillAttempt) blameEnd() error {
+	for _, i := range b.local.Chunks() {
 		if i.First <= b.To.Last.Seqno && b.To.Last.Seqno <= i.Last {
-			return &damaged{[]string{i.Path}, ErrOther}
+			return &damagedFilesError{[]string{i.Path}, ErrOther}
 		}
 	}
 	return ErrOther
@@ -61,13 +61,13 @@ func (b *fill) blameEnd() error {
 
 // blameAll returns all files in the ledger directory that the copy can replace. Those of archives
 // are only named in the log, because a copy of them may not fit this disk.
-func (c *Backfill) blameAll(cause error) *damaged {
-	all := &damaged{cause: cause}
-	dir, err := c.list()
+func (c *Backfill) blameAll(cause error) *damagedFilesError {
+	all := &damagedFilesError{cause: cause}
+	dir, err := c.listChunks()
 	if err != nil || dir.Empty() || dir.First() > c.To.Last.Seqno {
 		return all // the next attempt meets the error
 	}
-	c.warn(append([]string{c.Dir}, c.Archives...), cause)
+	c.warnOfDamage(append([]string{c.Dir}, c.Archives...), cause)
 	for _, i := range dir.Chunks() {
 		if c.From.Last.Seqno < i.Last && i.Last <= c.To.Last.Seqno &&
 			filepath.Dir(i.Path) == c.suspects.dir {
@@ -77,9 +77,9 @@ func (c *Backfill) blameAll(cause error) *damaged {
 	return all
 }
 
-// suspects are the files whose entries an attempt writes anew. They stay where they are until the
+// suspectSet are the files whose entries an attempt writes anew. They stay where they are until the
 // ledger is proven, because they may be good, and the only copies.
-type suspects struct {
+type suspectSet struct {
 	chunk.Source
 	dir string // the ledger directory
 	// own and archived have the names there, and in any archive.
@@ -87,14 +87,14 @@ type suspects struct {
 	files         []chunk.Name // all of them, in order
 }
 
-func noSuspects(dir string) suspects {
-	return suspects{
+func newSuspectSet(dir string) suspectSet {
+	return suspectSet{
 		Source: chunk.OS, dir: filepath.Clean(dir),
 		own: map[string]bool{}, archived: map[string]bool{},
 	}
 }
 
-func (s *suspects) in(dir string) map[string]bool {
+func (s *suspectSet) namesIn(dir string) map[string]bool {
 	if filepath.Clean(dir) == s.dir {
 		return s.own
 	}
@@ -102,33 +102,33 @@ func (s *suspects) in(dir string) map[string]bool {
 }
 
 // List implements chunk.Source. It leaves the suspects out.
-func (s *suspects) List(dir string) ([]string, error) {
+func (s *suspectSet) List(dir string) ([]string, error) {
 	names, err := s.Source.List(dir)
-	hidden := s.in(dir)
+	hidden := s.namesIn(dir)
 	return slices.DeleteFunc(names, func(name string) bool { return hidden[name] }), err
 }
 
 // add reports whether any of the files is a new suspect.
-func (s *suspects) add(paths []string) bool {
+func (s *suspectSet) add(paths []string) bool {
 	before := len(s.files)
 	for _, path := range paths {
 		dir, base := filepath.Split(path)
-		if n, ok := chunk.ParseName(base); ok && !s.in(dir)[base] {
-			s.in(dir)[base], s.files = true, append(s.files, n)
+		if n, ok := chunk.ParseName(base); ok && !s.namesIn(dir)[base] {
+			s.namesIn(dir)[base], s.files = true, append(s.files, n)
 		}
 	}
 	slices.SortFunc(s.files, func(a, b chunk.Name) int { return cmp.Compare(a.First, b.First) })
 	return len(s.files) > before
 }
 
-// have reports whether an entry is in a suspect.
-func (s *suspects) have(seqno ledger.Seqno) bool {
+// coversSeqno reports whether an entry is in a suspect.
+func (s *suspectSet) coversSeqno(seqno ledger.Seqno) bool {
 	i := sort.Search(len(s.files), func(i int) bool { return s.files[i].First > seqno })
 	return i > 0 && seqno <= s.files[i-1].Last
 }
 
-// setAside renames a file of the ledger directory, if it is a suspect.
-func (s *suspects) setAside(name string) error {
+// quarantine renames a file of the ledger directory, if it is a suspect.
+func (s *suspectSet) quarantine(name string) error {
 	if !s.own[name] {
 		return nil
 	}
@@ -140,19 +140,19 @@ func (s *suspects) setAside(name string) error {
 	return nil
 }
 
-func (s *suspects) setAllAside() (err error) {
+func (s *suspectSet) quarantineAll() (err error) {
 	for name := range s.own {
-		err = errors.Join(err, s.setAside(name))
+		err = errors.Join(err, s.quarantine(name))
 	}
 	return err
 }
 
-// remind is the time after which the log repeats a warning.
-const remind = time.Hour
+// warningInterval is the time after which the log repeats a warning.
+const warningInterval = time.Hour
 
-// due reports whether the log should have the warning with this key now.
-func (c *Backfill) due(key string) bool {
-	if time.Since(c.warned[key]) < remind {
+// shouldWarn reports whether the log should have the warning with this key now.
+func (c *Backfill) shouldWarn(key string) bool {
+	if time.Since(c.warned[key]) < warningInterval {
 		return false
 	}
 	c.warned[key] = time.Now()
@@ -161,14 +161,14 @@ func (c *Backfill) due(key string) bool {
 
 // warnOfFailure logs an error that is not about the entries.
 func (c *Backfill) warnOfFailure(err error) {
-	if c.due("failure") {
+	if c.shouldWarn("failure") {
 		c.Log.Warn("the copy of the ledger before the snapshot failed, and is retried: keep the nodes that have that ledger", "err", err)
 	}
 }
 
-// warn names files or folders that the operator may have to look at.
-func (c *Backfill) warn(names []string, cause error) {
-	if len(names) > 0 && c.due(fmt.Sprint(names)) {
+// warnOfDamage names files or folders that the operator may have to look at.
+func (c *Backfill) warnOfDamage(names []string, cause error) {
+	if len(names) > 0 && c.shouldWarn(fmt.Sprint(names)) {
 		c.Log.Warn("a ledger file from before the snapshot seems damaged, and other nodes are asked for its entries; if none has them, replace it by a good copy", "among", names, "because", cause)
 	}
 }
@@ -178,10 +178,10 @@ func (c *Backfill) warnOfUnreadable(cause error) {
 	var list []*chunk.Error
 	if bad := (*chunk.Error)(nil); errors.As(cause, &bad) && !errors.Is(bad, fs.ErrNotExist) {
 		list = append(list, bad)
-	} else if dir, err := c.list(); err == nil {
+	} else if dir, err := c.listChunks(); err == nil {
 		list = dir.Damaged()
 	}
 	for _, bad := range list {
-		c.warn([]string{bad.File}, bad)
+		c.warnOfDamage([]string{bad.File}, bad)
 	}
 }

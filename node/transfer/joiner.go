@@ -64,31 +64,31 @@ type Config struct {
 // Joiner joins a service, and fetches its ledger.
 type Joiner struct {
 	Config
-	others Others
-	began  prefix.Origin
+	source      Others
+	startOrigin prefix.Origin
 }
 
 // NewJoiner returns a Joiner that has not asked any node yet.
 func NewJoiner(c Config) *Joiner {
-	return &Joiner{Config: c, others: Others{Cluster: c.Cluster, Self: c.NodeID}}
+	return &Joiner{Config: c, source: Others{Cluster: c.Cluster, Self: c.NodeID}}
 }
 
 // Join asks to join until the service accepts this node. While members vote on it, the node fetches
 // the ledger and reports its progress.
 func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
-	c, err := j.question(ctx)
+	c, err := j.buildJoinConfig(ctx)
 	if err != nil {
 		return nil, err
 	}
 	waiting, stop := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	var once sync.Once
-	j.others.ask = c
+	j.source.joinConfig = c
 	c.Pending = func(target string) {
 		once.Do(func() {
-			j.others.targets = []string{target, c.Target}
-			running.Go(func() { j.prefetch(waiting) })
-			running.Go(func() { j.Waits(waiting, j.others.ask, target) })
+			j.source.targets = []string{target, c.Target}
+			running.Go(func() { j.prefetchLedger(waiting) })
+			running.Go(func() { j.Waits(waiting, j.source.joinConfig, target) })
 		})
 	}
 	answer, err := join.Run(ctx, c)
@@ -97,13 +97,13 @@ func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
 	return answer, err
 }
 
-// question returns the whole request. A node that fetches a snapshot leaves the seqno where it
-// starts open, because it will start from a snapshot of the other nodes.
-func (j *Joiner) question(ctx context.Context) (c join.Config, err error) {
+// buildJoinConfig returns the whole request. A node that fetches a snapshot leaves the seqno where
+// it starts open, because it will start from a snapshot of the other nodes.
+func (j *Joiner) buildJoinConfig(ctx context.Context) (c join.Config, err error) {
 	var startup *ledger.Seqno
 	if !j.Fetch {
 		startup = new(ledger.Seqno)
-		if choice := j.chooser().Choose(ctx, ^ledger.Seqno(0)); choice != nil {
+		if choice := j.newChooser().Choose(ctx, ^ledger.Seqno(0)); choice != nil {
 			*startup = choice.Name.Seqno
 		}
 	}
@@ -113,20 +113,21 @@ func (j *Joiner) question(ctx context.Context) (c join.Config, err error) {
 	return c, err
 }
 
-func (j *Joiner) prefetch(ctx context.Context) {
+func (j *Joiner) prefetchLedger(ctx context.Context) {
 	p := &catchup.Prefetch{
-		Dir: j.Dir, Source: &j.others, Snapshots: j.chooser(), Log: j.Log, Report: j.others.report,
+		Dir: j.Dir, Source: &j.source, Snapshots: j.newChooser(), Log: j.Log,
+		Report: j.source.reportProgress,
 	}
 	p.Run(ctx)
 }
 
-// chooser returns a Chooser for snapshots of the service. It searches this node's directories and,
-// unless the configuration forbids it, other nodes.
-func (j *Joiner) chooser() *snapshots.Chooser {
+// newChooser returns a Chooser for snapshots of the service. It searches this node's directories
+// and, unless the configuration forbids it, other nodes.
+func (j *Joiner) newChooser() *snapshots.Chooser {
 	c := j.Snapshots
 	c.Services = []*x509.Certificate{j.Service()}
 	if j.Fetch {
-		c.Source = &j.others
+		c.Source = &j.source
 	}
 	return &c
 }
@@ -135,31 +136,31 @@ func (j *Joiner) chooser() *snapshots.Chooser {
 // already: s is the answer of the node at target.
 func (j *Joiner) CatchUp(ctx context.Context, target string,
 	s *membership.Network) (*catchup.Result, error) {
-	j.others.targets = []string{target, j.others.ask.Target}
+	j.source.targets = []string{target, j.source.joinConfig.Target}
 	var sealed *snapshots.Loaded
 	c := catchup.Config{
 		Dir: j.Dir, NoSync: j.NoSync, Archives: j.Archives, Self: peer.RaftID(j.NodeID),
-		Secrets: Secrets{j.Rekeys}, State: j.State, Source: &j.others, Snapshots: j.chooser(),
+		Secrets: Secrets{j.Rekeys}, State: j.State, Source: &j.source, Snapshots: j.newChooser(),
 		Loaded: func(o prefix.Origin) {
-			j.began = o
+			j.startOrigin = o
 			j.Loaded(sealed)
 		}, Log: j.Log, Now: j.Now,
 	}
 	c.Snapshots.Open = func(l *snapshots.Loaded) (*snapshot.Opened, error) {
 		if s.PublicOnly && l.Name.Seqno <= s.LastRecovered {
-			err := j.others.vouch(ctx, l, s.LastRecovered)
+			err := j.source.verifySnapshotEvidence(ctx, l, s.LastRecovered)
 			if err == nil {
 				sealed = l
 			}
 			return nil, err
 		}
 		sealed = nil
-		return j.open(ctx, l)
+		return j.openSnapshot(ctx, l)
 	}
 	if s.PublicOnly {
 		c.PublicOnly, c.PublicTo = true, s.LastRecovered
 		// The existing snapshots were made by the old service.
-		previous, err := join.Previous(ctx, j.others.ask, target)
+		previous, err := join.Previous(ctx, j.source.joinConfig, target)
 		if err != nil {
 			j.Log.Warn("the service does not say which one it continues, so no snapshot of that one can be used", "err", err)
 		} else {
@@ -169,13 +170,13 @@ func (j *Joiner) CatchUp(ctx context.Context, target string,
 	return catchup.Run(ctx, c)
 }
 
-// open opens the private maps of a snapshot.
-func (j *Joiner) open(ctx context.Context, l *snapshots.Loaded) (*snapshot.Opened, error) {
+// openSnapshot opens the private maps of a snapshot.
+func (j *Joiner) openSnapshot(ctx context.Context, l *snapshots.Loaded) (*snapshot.Opened, error) {
 	o := snapshots.Opening{
 		Known: j.Rekeys.Secrets, Table: tables.EncryptedSecretsTable, Announced: j.Rekeys.Announced,
 	}
-	o.Entry = func(at ledger.Seqno, good func([]byte) error) error {
-		return j.others.entry(ctx, at, good)
+	o.Entry = func(at ledger.Seqno, verify func([]byte) error) error {
+		return j.source.fetchEntry(ctx, at, verify)
 	}
 	key, err := o.Secret(l)
 	if err != nil {
@@ -201,7 +202,7 @@ type Past interface {
 func (j *Joiner) Complete(ctx context.Context, p Past, adopt func(upTo ledger.Seqno) error) error {
 	return Backfill{
 		Dir: j.Dir, Archives: j.Archives, NoSync: j.NoSync, Room: j.Room,
-		From: p.Lost(), To: j.began,
+		From: p.Lost(), To: j.startOrigin,
 		Read: p.ReadLent, Ask: p.AskLent, Doubt: p.DoubtLent, ViewAt: p.ViewAt,
 		Adopt: adopt, Log: j.Log,
 	}.Run(ctx)

@@ -10,7 +10,7 @@ const source = "node/transfer/backfill.go"
 
 // mutations are possible bugs. One run of TestSeeds must find each of them.
 var mutations = []mutant.Bug{
-	{"believe files that are here", source, "err = b.run(ctx) //", "if fetches { err = b.run(ctx) } //"},
+	{"believe files that are here", source, "err = b.verifyAndFetch(ctx) //", "if fetches { err = b.verifyAndFetch(ctx) } //"},
 	{"believe the last entries", source, "b.To.Last || mark.Root() != (", "b.To.Last || false && mark.Root() != ("},
 }
 

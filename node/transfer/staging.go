@@ -19,12 +19,12 @@ import (
 	"concordat/ledger/chunk"
 )
 
-// listKept returns the complete files of earlier attempts, and removes all others.
-func (b *fill) listKept() (*chunk.Dir, error) {
+// listStaged returns the complete files of earlier attempts, and removes all others.
+func (b *backfillAttempt) listStaged() (*chunk.Dir, error) {
 	if !b.resume {
-		return &chunk.Dir{}, os.RemoveAll(b.at)
+		return &chunk.Dir{}, os.RemoveAll(b.stagingDir)
 	}
-	gaps, err := pathsIn(b.at)
+	gaps, err := pathsIn(b.stagingDir)
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return nil, err
 	}
@@ -55,32 +55,33 @@ func pathsIn(dir string) (paths []string, err error) {
 	return paths, err
 }
 
-// reuse checks the file of an earlier attempt with which the gap from first to last begins, if
-// there is one. A file that fails the check is removed, so that its entries are fetched again.
-func (b *fill) reuse(ctx context.Context, first, last ledger.Seqno) (found bool, err error) {
+// reuseStaged checks the file of an earlier attempt with which the gap from first to last begins,
+// if there is one. A file that fails the check is removed, so that its entries are fetched again.
+func (b *backfillAttempt) reuseStaged(ctx context.Context,
+	first, last ledger.Seqno) (found bool, err error) {
 	if b.files != nil {
 		return false, nil
 	}
-	kept := b.kept.Chunks()
-	i := slices.IndexFunc(kept, func(i chunk.Info) bool { return i.First == first })
-	if i < 0 || kept[i].Last > last {
+	staged := b.staged.Chunks()
+	i := slices.IndexFunc(staged, func(i chunk.Info) bool { return i.First == first })
+	if i < 0 || staged[i].Last > last {
 		return false, nil
 	}
-	err = b.kept.Walk(first, func(it chunk.Item) error {
-		if err := b.take(it); err != nil || it.Seqno < kept[i].Last {
+	err = b.staged.Walk(first, func(it chunk.Item) error {
+		if err := b.verifyEntry(it); err != nil || it.Seqno < staged[i].Last {
 			return errors.Join(err, ctx.Err())
 		}
-		return errEnough
+		return errStopWalk
 	})
-	if !errors.Is(err, errEnough) {
-		return true, errors.Join(err, os.Remove(kept[i].Path))
+	if !errors.Is(err, errStopWalk) {
+		return true, errors.Join(err, os.Remove(staged[i].Path))
 	}
-	b.made = append(b.made, kept[i].Path)
+	b.verified = append(b.verified, staged[i].Path)
 	return true, nil
 }
 
-// write adds an entry to the files of the gap that ends at `to`.
-func (b *fill) write(ctx context.Context, it chunk.Item, to ledger.Seqno) error {
+// stageEntry adds an entry to the files of the gap that ends at `to`.
+func (b *backfillAttempt) stageEntry(ctx context.Context, it chunk.Item, to ledger.Seqno) error {
 	if b.files == nil {
 		if err := b.beginGap(ctx, it.Seqno); err != nil {
 			return err
@@ -91,7 +92,7 @@ func (b *fill) write(ctx context.Context, it chunk.Item, to ledger.Seqno) error 
 		return nil
 	}
 	for b.Room != nil && !b.Room(b.Dir, int64(len(b.buf))) {
-		if !b.awaitRoom(ctx, errReserve) {
+		if !b.awaitFreeSpace(ctx, errReserve) {
 			return ctx.Err()
 		}
 	}
@@ -105,32 +106,32 @@ func (b *fill) write(ctx context.Context, it chunk.Item, to ledger.Seqno) error 
 
 var errReserve = fmt.Errorf("%w beyond ledger.free_space_reserve", syscall.ENOSPC)
 
-// roomEvery is the time between two attempts to write to a full disk.
-const roomEvery = time.Second
+// diskFullRetryDelay is the time between two attempts to write to a full disk.
+const diskFullRetryDelay = time.Second
 
-// awaitRoom pauses a write to a full disk, and reports whether to repeat it.
-func (b *fill) awaitRoom(ctx context.Context, cause error) (again bool) {
-	if b.due("room") {
+// awaitFreeSpace pauses a write to a full disk, and reports whether to repeat it.
+func (b *backfillAttempt) awaitFreeSpace(ctx context.Context, cause error) (retry bool) {
+	if b.shouldWarn("room") {
 		b.Log.Warn("the copy of the ledger before the snapshot waits for free space: make room, and keep the nodes that have that ledger", "err", cause)
 	}
-	pause(ctx, roomEvery)
-	b.idle += roomEvery
+	sleep(ctx, diskFullRetryDelay)
+	b.idle += diskFullRetryDelay
 	return ctx.Err() == nil
 }
 
-func (b *fill) beginGap(ctx context.Context, first ledger.Seqno) (err error) {
-	b.gap = filepath.Join(b.at, strconv.FormatUint(first, 10))
+func (b *backfillAttempt) beginGap(ctx context.Context, first ledger.Seqno) (err error) {
+	b.gap = filepath.Join(b.stagingDir, strconv.FormatUint(first, 10))
 	if err := os.RemoveAll(b.gap); err != nil {
 		return err
 	}
 	b.files, err = chunk.Open(b.gap, chunk.Options{FS: b.FS, First: first, NoSync: b.NoSync})
 	if err == nil {
-		b.files.WhenFull(func(err error) bool { return b.awaitRoom(ctx, err) })
+		b.files.WhenFull(func(err error) bool { return b.awaitFreeSpace(ctx, err) })
 	}
 	return err
 }
 
-func (b *fill) endGap(last ledger.Seqno) error {
+func (b *backfillAttempt) endGap(last ledger.Seqno) error {
 	err := errors.Join(b.files.Sync(), b.files.Close())
 	b.files = nil
 	if err != nil {
@@ -143,22 +144,22 @@ func (b *fill) endGap(last ledger.Seqno) error {
 		return err
 	}
 	paths, err := pathsIn(b.gap)
-	b.made = append(b.made, paths...)
+	b.verified = append(b.verified, paths...)
 	return errors.Join(err, end.Close())
 }
 
-// move moves the new files into the ledger directory, and sets the suspects aside.
-func (b *fill) move() error {
-	for _, path := range b.made {
+// installStaged moves the new files into the ledger directory, and sets the suspects aside.
+func (b *backfillAttempt) installStaged() error {
+	for _, path := range b.verified {
 		base := filepath.Base(path)
-		if err := b.suspects.setAside(base); err != nil {
+		if err := b.suspects.quarantine(base); err != nil {
 			return err
 		}
 		if err := os.Rename(path, filepath.Join(b.Dir, base)); err != nil {
 			return err
 		}
 	}
-	if err := b.suspects.setAllAside(); err != nil {
+	if err := b.suspects.quarantineAll(); err != nil {
 		return err
 	}
 	if !b.NoSync {

@@ -58,12 +58,12 @@ func (f faultyFile) WriteAt(b []byte, at int64) (int, error) {
 func (f faultyFile) Sync() error { return f.fault("sync", f.name) }
 
 // failWith lets the changes of the new files fail as fault says.
-func (w *world) failWith(fault func(op, name string) error) {
+func (w *testEnv) failWith(fault func(op, name string) error) {
 	w.adjust = func(b *transfer.Backfill) { b.FS, b.NoSync = faultyFS{chunk.OS, fault}, false }
 }
 
 // completes runs the copy to its end, and checks the result.
-func (w *world) completes(about ...any) {
+func (w *testEnv) completes(about ...any) {
 	w.t.Helper()
 	ctx, cancel := context.WithTimeout(w.t.Context(), time.Hour)
 	defer cancel()
@@ -71,7 +71,7 @@ func (w *world) completes(about ...any) {
 	w.whole()
 }
 
-func (w *world) whole() {
+func (w *testEnv) whole() {
 	w.t.Helper()
 	w.same()
 	fixture.Equal(w.t, w.adopted, w.loaded.Origin.Last.Seqno, "adopted")
@@ -134,8 +134,8 @@ func TestTheCopyKeepsWhatItFetched(t *testing.T) {
 }
 
 // The disk that failed may have damaged what it took before.
-func TestKeptFilesAreCheckedAgain(t *testing.T) {
-	for name, h := range harms(t) {
+func TestStagedFilesAreVerifiedAgain(t *testing.T) {
+	for name, h := range damageCases(t) {
 		if h.file != "ledger_13-34.committed" {
 			continue // the last file is not kept
 		}

@@ -30,14 +30,14 @@ import (
 
 // Times of the rounds.
 const (
-	// pause is the time between two rounds. Each co-signature costs a node a signature, so under
-	// load one round covers several signature transactions.
-	pause = 250 * time.Millisecond
-	// patience is how long a round waits for a majority of nodes, and then for slower ones.
-	patience = 2 * time.Second
-	grace    = 20 * time.Millisecond
-	// again is the pause after a round that failed.
-	again = time.Second
+	// roundInterval is the time between two rounds. Each co-signature costs a node a signature, so
+	// under load one round covers several signature transactions.
+	roundInterval = 250 * time.Millisecond
+	// roundTimeout is how long a round waits for a majority of nodes, and then for slower ones.
+	roundTimeout     = 2 * time.Second
+	stragglerTimeout = 20 * time.Millisecond
+	// retryDelay is the pause after a round that failed.
+	retryDelay = time.Second
 )
 
 // Ledger is the part of consensus that a Collector needs.
@@ -74,11 +74,11 @@ type Config struct {
 // Collector gathers signatures while its node is the primary, and keeps the ML-DSA key
 // on every node.
 type Collector struct {
-	cfg     Config
-	wake    chan struct{}
-	quantum atomic.Pointer[mldsa.PrivateKey]
-	known   keys.Verifiers // of the other nodes
-	failed  bool           // the last round failed, so that the log has it once
+	cfg      Config
+	wake     chan struct{}
+	mldsaKey atomic.Pointer[mldsa.PrivateKey]
+	peerKeys keys.Verifiers // of the other nodes
+	failed   bool           // the last round failed, so that the log has it once
 }
 
 // New returns a Collector. It works while Run runs.
@@ -95,15 +95,15 @@ func (c *Collector) Wake() {
 // Run works until ctx ends.
 func (c *Collector) Run(ctx context.Context, l Ledger) {
 	for {
-		busy, err := c.step(ctx, l)
-		wait := pause
+		busy, err := c.runRound(ctx, l)
+		wait := roundInterval
 		switch {
-		case errors.Is(err, errSought):
-			wait = 10 * again // no request waits for the key here
+		case errors.Is(err, errKeyUnavailable):
+			wait = 10 * retryDelay // no request waits for the key here
 		case err != nil:
-			wait = again
+			wait = retryDelay
 		}
-		c.report(ctx, err)
+		c.logFirstFailure(ctx, err)
 		if busy || err != nil {
 			if !sleep(ctx, wait) {
 				return
@@ -118,9 +118,9 @@ func (c *Collector) Run(ctx context.Context, l Ledger) {
 	}
 }
 
-// report logs the first of several failures in a row.
-func (c *Collector) report(ctx context.Context, err error) {
-	if err != nil && !c.failed && !errors.Is(err, errSought) && ctx.Err() == nil {
+// logFirstFailure logs the first of several failures in a row.
+func (c *Collector) logFirstFailure(ctx context.Context, err error) {
+	if err != nil && !c.failed && !errors.Is(err, errKeyUnavailable) && ctx.Err() == nil {
 		c.cfg.Log.Warn("co-signatures: trying again each second; receipts lack them meanwhile",
 			"err", err)
 	}
@@ -136,9 +136,9 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// step does the work that is due, and reports whether there was any.
-func (c *Collector) step(ctx context.Context, l Ledger) (busy bool, err error) {
-	if err := c.keepKey(ctx, l); err != nil {
+// runRound does the work that is due, and reports whether there was any.
+func (c *Collector) runRound(ctx context.Context, l Ledger) (busy bool, err error) {
+	if err := c.ensureKey(ctx, l); err != nil {
 		return false, err
 	}
 	if !l.CanReplicate() || !c.cfg.Majority && !c.cfg.MLDSA {
@@ -148,19 +148,19 @@ func (c *Collector) step(ctx context.Context, l Ledger) (busy bool, err error) {
 	if !due {
 		return false, nil
 	}
-	before, err := newest(l)
+	before, err := latestStatement(l)
 	if err != nil {
 		return true, err
 	}
-	signed, err := c.gather(ctx, s, before)
+	signed, err := c.collectSignatures(ctx, s, before)
 	if err != nil {
 		return true, err
 	}
-	return true, c.write(ctx, l, signed, before)
+	return true, c.writeStatement(ctx, l, signed, before)
 }
 
-// newest returns the last statement on the ledger, nil if there is none.
-func newest(l Ledger) (*cosign.Signed, error) {
+// latestStatement returns the last statement on the ledger, nil if there is none.
+func latestStatement(l Ledger) (*cosign.Signed, error) {
 	tx := l.Begin()
 	defer tx.Release()
 	row, ok := tx.Map(cosign.Table).Get(tables.Z8)
@@ -170,8 +170,8 @@ func newest(l Ledger) (*cosign.Signed, error) {
 	return cosign.Parse(row)
 }
 
-// gather signs a statement, and waits for the signatures of others.
-func (c *Collector) gather(ctx context.Context, s *cosign.Statement,
+// collectSignatures signs a statement, and waits for the signatures of others.
+func (c *Collector) collectSignatures(ctx context.Context, s *cosign.Statement,
 	before *cosign.Signed) (*cosign.Signed, error) {
 	signed := &cosign.Signed{Statement: *s}
 	if err := c.cfg.Register.Check(s); err != nil {
@@ -183,7 +183,7 @@ func (c *Collector) gather(ctx context.Context, s *cosign.Statement,
 	}
 	signed.Add(own)
 	if c.cfg.MLDSA {
-		if signed.MLDSA, err = cosign.SignMLDSA(c.quantum.Load(), s); err != nil {
+		if signed.MLDSA, err = cosign.SignMLDSA(c.mldsaKey.Load(), s); err != nil {
 			return nil, err
 		}
 	}
@@ -194,14 +194,15 @@ func (c *Collector) gather(ctx context.Context, s *cosign.Statement,
 	if before != nil {
 		groups = append(groups, before.Nodes) // these nodes vouch for a new group
 	}
-	c.askOthers(ctx, signed, groups)
+	c.requestSignatures(ctx, signed, groups)
 	return signed, signed.Complete(s.Nodes)
 }
 
-// askOthers adds the signatures of other nodes. It stops when a majority of each group has signed
-// and a moment has passed, or when patience ends.
-func (c *Collector) askOthers(ctx context.Context, signed *cosign.Signed, groups [][]string) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+// requestSignatures adds the signatures of other nodes. It stops when a majority of each group has
+// signed and a moment has passed, or when patience ends.
+func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed,
+	groups [][]string) {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	request, err := jsondoc.Marshal(&cosign.Signed{Statement: signed.Statement})
 	if err != nil {
@@ -209,19 +210,19 @@ func (c *Collector) askOthers(ctx context.Context, signed *cosign.Signed, groups
 	}
 	c.cfg.Ask(ctx, AskSignature, request, func(answer []byte) {
 		var n cosign.NodeSignature
-		if jsondoc.Unmarshal(answer, &n) != nil || !n.Valid(&signed.Statement, &c.known) {
+		if jsondoc.Unmarshal(answer, &n) != nil || !n.Valid(&signed.Statement, &c.peerKeys) {
 			c.cfg.Log.Warn("another node answered with an invalid co-signature")
 			return
 		}
 		signed.Add(n)
 		if signed.Complete(groups...) == nil {
-			time.AfterFunc(grace, cancel)
+			time.AfterFunc(stragglerTimeout, cancel)
 		}
 	})
 }
 
-// write puts a signed statement on the ledger.
-func (c *Collector) write(ctx context.Context, l Ledger, s *cosign.Signed,
+// writeStatement puts a signed statement on the ledger.
+func (c *Collector) writeStatement(ctx context.Context, l Ledger, s *cosign.Signed,
 	before *cosign.Signed) error {
 	row, err := jsondoc.Marshal(s)
 	if err != nil {
@@ -230,18 +231,18 @@ func (c *Collector) write(ctx context.Context, l Ledger, s *cosign.Signed,
 	tx := l.Begin()
 	tx.Map(cosign.Table).Put(tables.Z8, row)
 	if before == nil || !slices.Equal(before.Nodes, s.Nodes) {
-		err = handover(tx, before, s)
+		err = writeHandover(tx, before, s)
 	}
 	if err != nil {
 		tx.Release()
 		return err
 	}
-	return c.submit(ctx, l, tx)
+	return c.submitAndWait(ctx, l, tx)
 }
 
-// handover records the first statement of a group, and the last one of the group before, which may
-// have ended long ago.
-func handover(tx *kv.Tx, statements ...*cosign.Signed) error {
+// writeHandover records the first statement of a group, and the last one of the group before, which
+// may have ended long ago.
+func writeHandover(tx *kv.Tx, statements ...*cosign.Signed) error {
 	for _, s := range statements {
 		if s == nil {
 			continue
@@ -255,7 +256,7 @@ func handover(tx *kv.Tx, statements ...*cosign.Signed) error {
 	return nil
 }
 
-func (c *Collector) submit(ctx context.Context, l Ledger, tx *kv.Tx) error {
+func (c *Collector) submitAndWait(ctx context.Context, l Ledger, tx *kv.Tx) error {
 	id, err := c.cfg.Submit(tx)
 	if err != nil {
 		return err

@@ -46,7 +46,7 @@ func newGroup(t *testing.T, n int, majority, quantum bool) *group {
 		m.Collector = New(Config{
 			Majority: majority, MLDSA: quantum, Register: &cosign.Register{}, Key: key,
 			Random: rand.Reader,
-			Log:    fixture.Quiet, Ask: m.ask, Submit: g.submit,
+			Log:    fixture.Quiet, Ask: m.broadcast, Submit: g.submit,
 		})
 		m.Follow(m.state, func(s ledger.Seqno) {
 			if m == g.nodes[0] {
@@ -72,7 +72,8 @@ func (m *member) WaitCommitted(context.Context, ledger.TxID) error {
 	return nil
 }
 
-func (m *member) ask(ctx context.Context, q Question, request []byte, f func([]byte)) (silent int) {
+func (m *member) broadcast(ctx context.Context, q Question, request []byte,
+	f func([]byte)) (silent int) {
 	for _, other := range m.g.nodes {
 		if other == m {
 			continue
@@ -137,7 +138,7 @@ func (g *group) commit(ws ledger.WriteSet) ledger.TxID {
 
 func (g *group) step(m *member) (busy bool) {
 	g.Helper()
-	return fixture.Must(m.step(g.Context(), m))(g)
+	return fixture.Must(m.runRound(g.Context(), m))(g)
 }
 
 func (g *group) anchors() *cosign.Anchors {
@@ -150,7 +151,7 @@ func (g *group) anchors() *cosign.Anchors {
 // newest returns the last statement, nil if there is none.
 func (g *group) newest() *cosign.Signed {
 	g.Helper()
-	return fixture.Must(newest(g.nodes[0]))(g)
+	return fixture.Must(latestStatement(g.nodes[0]))(g)
 }
 
 func TestAMajoritySigns(t *testing.T) {
@@ -174,7 +175,7 @@ func TestAMajoritySigns(t *testing.T) {
 	g.nodes[2].lies = true
 	g.put("w")
 	before := g.seqno
-	if _, err := first.step(t.Context(), first); !errors.Is(err, cosign.ErrRefused) ||
+	if _, err := first.runRound(t.Context(), first); !errors.Is(err, cosign.ErrRefused) ||
 		g.seqno != before {
 		t.Fatalf("without a majority: %v", err)
 	}
@@ -226,20 +227,20 @@ func TestTheKeyOutlivesItsMaker(t *testing.T) {
 		t.Fatal("the next primary signs with another key")
 	}
 	late := g.nodes[2]
-	late.quantum.Store(nil)
-	g.nodes[1].quantum.Store(nil)
-	if _, err := late.step(t.Context(), late); !errors.Is(err, errSilent) {
+	late.mldsaKey.Store(nil)
+	g.nodes[1].mldsaKey.Store(nil)
+	if _, err := late.runRound(t.Context(), late); !errors.Is(err, errPeersUnreachable) {
 		t.Fatalf("while a node that may have the key is silent: %v", err)
 	}
 	g.nodes[0].silent = false
-	g.nodes[0].quantum.Store(nil)
+	g.nodes[0].mldsaKey.Store(nil)
 	g.step(late)
 	if g.anchors().MLDSA.ID() == key {
 		t.Fatal("the key is one that nobody has")
 	}
 }
 
-func TestOffMeansNothing(t *testing.T) {
+func TestDisabledWritesNothing(t *testing.T) {
 	g := newGroup(t, 2, false, false)
 	if g.step(g.nodes[0]) || g.newest() != nil || g.seqno != 2 {
 		t.Fatal("something was written")
@@ -252,7 +253,7 @@ func TestOffMeansNothing(t *testing.T) {
 }
 
 // A backup learns of a commit later than the primary.
-func TestAnAnswerWaits(t *testing.T) {
+func TestSigningWaitsForCommit(t *testing.T) {
 	g := newGroup(t, 2, true, false)
 	s := &cosign.Signed{Statement: cosign.Statement{Roots: []cosign.Root{{ID: ledger.TxID{
 		View: 2, Seqno: 4,

@@ -15,41 +15,41 @@ import (
 var keyRow = tables.Cell[string]{Name: cosign.KeyTable}
 
 var (
-	// errSilent: another node may hold the key, so none is made.
-	errSilent = errors.New("the service has an ML-DSA key that this node does not hold, and not every other node answers")
-	// errSought: this node does not have the key yet, and does not sign with it.
-	errSought = errors.New("no other node gave this one the service's ML-DSA key")
+	// errPeersUnreachable: another node may hold the key, so none is made.
+	errPeersUnreachable = errors.New("the service has an ML-DSA key that this node does not hold, and not every other node answers")
+	// errKeyUnavailable: this node does not have the key yet, and does not sign with it.
+	errKeyUnavailable = errors.New("no other node gave this one the service's ML-DSA key")
 )
 
-// keepKey makes this node get the service's ML-DSA key, if there is one, so that the key lives as
+// ensureKey makes this node get the service's ML-DSA key, if there is one, so that the key lives as
 // long as any node. Like the service's own key it exists only in the memory of all nodes. The
 // ledger would keep it sealed under keys that a quantum computer breaks.
 //
 // The first primary that signs with the key makes it. When every node that had it is gone, as after
 // a disaster, the next primary makes another one.
-func (c *Collector) keepKey(ctx context.Context, l Ledger) error {
+func (c *Collector) ensureKey(ctx context.Context, l Ledger) error {
 	published, err := publishedKey(l)
 	if err != nil {
 		return err
 	}
-	leads := c.cfg.MLDSA && l.CanReplicate()
+	signsAsPrimary := c.cfg.MLDSA && l.CanReplicate()
 	if published == nil {
-		if leads {
+		if signsAsPrimary {
 			return c.makeKey(ctx, l)
 		}
 		return nil
 	}
-	if own := c.quantum.Load(); own != nil && own.Public().ID() == published.ID() {
+	if own := c.mldsaKey.Load(); own != nil && own.Public().ID() == published.ID() {
 		return nil
 	}
 	silent, found := c.fetchKey(ctx, published)
 	switch {
 	case found:
 		return nil
-	case !leads:
-		return errSought
+	case !signsAsPrimary:
+		return errKeyUnavailable
 	case silent > 0:
-		return errSilent
+		return errPeersUnreachable
 	}
 	return c.makeKey(ctx, l)
 }
@@ -68,7 +68,7 @@ func publishedKey(l Ledger) (*mldsa.PublicKey, error) {
 // fetchKey asks the other nodes for the key, and counts those that did not answer.
 func (c *Collector) fetchKey(ctx context.Context,
 	published *mldsa.PublicKey) (silent int, found bool) {
-	ctx, cancel := context.WithTimeout(ctx, patience)
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
 	silent = c.cfg.Ask(ctx, AskSeed, nil, func(answer []byte) {
 		if len(answer) != mldsa.SeedSize {
@@ -76,7 +76,7 @@ func (c *Collector) fetchKey(ctx context.Context,
 		}
 		key := mldsa.FromSeed([mldsa.SeedSize]byte(answer))
 		if key.Public().ID() == published.ID() {
-			c.quantum.Store(key)
+			c.mldsaKey.Store(key)
 			found = true
 			cancel()
 		}
@@ -95,8 +95,8 @@ func (c *Collector) makeKey(ctx context.Context, l Ledger) error {
 		tx.Release()
 		return err
 	}
-	c.quantum.Store(key) // others may ask as soon as they see the row
-	if err := c.submit(ctx, l, tx); err != nil {
+	c.mldsaKey.Store(key) // others may ask as soon as they see the row
+	if err := c.submitAndWait(ctx, l, tx); err != nil {
 		return err
 	}
 	c.cfg.Log.Info("the service has a new ML-DSA key: anybody who checks receipts with it needs new anchors", "key", key.Public().ID())
@@ -105,7 +105,7 @@ func (c *Collector) makeKey(ctx context.Context, l Ledger) error {
 
 // Seed answers AskSeed. Only nodes that vote may ask.
 func (c *Collector) Seed() []byte {
-	key := c.quantum.Load()
+	key := c.mldsaKey.Load()
 	if key == nil {
 		return nil
 	}
@@ -113,29 +113,29 @@ func (c *Collector) Seed() []byte {
 	return seed[:]
 }
 
-// answerWait is how long a node waits to learn that a root is committed. It learns that at most one
-// heartbeat after the primary, unless it is cut off.
-const answerWait = time.Second
+// commitWaitTimeout is how long a node waits to learn that a root is committed. It learns that at
+// most one heartbeat after the primary, unless it is cut off.
+const commitWaitTimeout = time.Second
 
 // Answer answers AskSignature with the signature of this node, if this node knows everything in the
 // statement to be true.
 func (c *Collector) Answer(ctx context.Context, request []byte) ([]byte, error) {
-	asked, err := cosign.Parse(request)
+	requested, err := cosign.Parse(request)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, answerWait)
+	ctx, cancel := context.WithTimeout(ctx, commitWaitTimeout)
 	defer cancel()
-	for err = c.cfg.Register.Check(&asked.Statement); errors.Is(err, cosign.ErrAhead); err =
-		c.cfg.Register.Check(&asked.Statement) {
-		if !sleep(ctx, answerWait/100) {
+	for err = c.cfg.Register.Check(&requested.Statement); errors.Is(err, cosign.ErrAhead); err =
+		c.cfg.Register.Check(&requested.Statement) {
+		if !sleep(ctx, commitWaitTimeout/100) {
 			return nil, err
 		}
 	}
 	if err != nil {
 		return nil, err
 	}
-	signature, err := cosign.Sign(c.cfg.Random, c.cfg.Key, &asked.Statement)
+	signature, err := cosign.Sign(c.cfg.Random, c.cfg.Key, &requested.Statement)
 	if err != nil {
 		return nil, errors.New("this node cannot sign")
 	}

@@ -18,7 +18,7 @@ func TestAPrimaryThatDies(t *testing.T) {
 	s := newService(t, today())
 	dead := "127.0.0.1:1" // no process listens there
 	target := s.node(t, answers(points(308, "https://"+dead+"/node/join"), says(200, trusted)))
-	takenIn(t, s.config(t, target), target)
+	trustedResponse(t, s.config(t, target), target)
 }
 
 // pending starts a node that lists itself and another one. It answers Pending once, and then so.
@@ -40,7 +40,7 @@ func TestATargetThatDies(t *testing.T) {
 	s := newService(t, today())
 	other := s.node(t, answers(says(200, trusted)))
 	target := s.pending(t, other, func(http.ResponseWriter) { panic(http.ErrAbortHandler) })
-	takenIn(t, s.config(t, target), other)
+	trustedResponse(t, s.config(t, target), other)
 }
 
 // A node that is cut off from the others does not know this one, and never learns of it. Whatever
@@ -54,7 +54,7 @@ func TestANodeThatIsCutOff(t *testing.T) {
 			s := newService(t, today())
 			other := s.node(t, answers(useless))
 			target := s.pending(t, other, says(200, trusted))
-			takenIn(t, s.config(t, target), target)
+			trustedResponse(t, s.config(t, target), target)
 		})
 	}
 }
@@ -67,7 +67,8 @@ func TestAServiceThatIsGone(t *testing.T) {
 		"too few nodes":  says(503, "no primary"),
 	} {
 		for attempts, want := range map[int]int{
-			logEvery - 1: 0, logEvery: 1, 3 * logEvery: 1, logEvery * logEvery: 2,
+			warnAfterFailures - 1: 0, warnAfterFailures: 1, 3 * warnAfterFailures: 1,
+			warnAfterFailures * warnAfterFailures: 2,
 		} {
 			s := newService(t, today())
 			answer := slices.Repeat([]func(http.ResponseWriter){gone}, attempts)

@@ -24,17 +24,17 @@ import (
 	"concordat/node/outputs"
 )
 
-// document has the parts of a proposal that are written and read here.
-type document struct {
-	Actions []action `json:"actions"`
+// proposalDoc has the parts of a proposal that are written and read here.
+type proposalDoc struct {
+	Actions []proposalAction `json:"actions"`
 }
 
-type action struct {
-	Name string `json:"name"`
-	Args args   `json:"args"`
+type proposalAction struct {
+	Name string     `json:"name"`
+	Args actionArgs `json:"args"`
 }
 
-type args struct {
+type actionArgs struct {
 	Node string `json:"node_id"`
 	From string `json:"valid_from,omitempty"`
 }
@@ -42,11 +42,13 @@ type args struct {
 // For returns the proposal that trusts a node and removes others. The node's certificate is valid
 // as long as the service allows, which may be a day. It begins an hour ago, because clocks differ.
 func For(node string, gone []string, now time.Time) ([]byte, error) {
-	d := document{[]action{{
-		"transition_node_to_trusted", args{node, now.Add(-time.Hour).UTC().Format("060102150405Z")},
+	d := proposalDoc{[]proposalAction{{
+		"transition_node_to_trusted", actionArgs{
+			node, now.Add(-time.Hour).UTC().Format("060102150405Z"),
+		},
 	}}}
 	for _, id := range gone {
-		d.Actions = append(d.Actions, action{"remove_node", args{Node: id}})
+		d.Actions = append(d.Actions, proposalAction{"remove_node", actionArgs{Node: id}})
 	}
 	text, err := json.MarshalIndent(d, "", "  ")
 	return append(text, '\n'), err
@@ -117,8 +119,8 @@ func (i *Invitation) Known() {
 // maxFile is more than a certificate or a proposal made here takes.
 const maxFile = 64 << 10
 
-// noted is the ending of the file that Note writes beside the proposal.
-const noted = ".former"
+// formerSuffix is the ending of the file that Note writes beside the proposal.
+const formerSuffix = ".former"
 
 // Note keeps the ids of former nodes until Done. A node overwrites the certificate of the one
 // before, and may end before the service knows it and there is a new proposal.
@@ -127,12 +129,12 @@ func Note(proposal string, former []string) error {
 	if err != nil || len(former) == 0 {
 		return err
 	}
-	return outputs.Write(chunk.OS, proposal+noted, text, outputs.Readable)
+	return outputs.Write(chunk.OS, proposal+formerSuffix, text, outputs.Readable)
 }
 
 // Done removes the note, because the service knows this node.
 func Done(proposal string) error {
-	if err := os.Remove(proposal + noted); !errors.Is(err, os.ErrNotExist) {
+	if err := os.Remove(proposal + formerSuffix); !errors.Is(err, os.ErrNotExist) {
 		return err
 	}
 	return nil
@@ -144,15 +146,15 @@ func Done(proposal string) error {
 func Former(certificate, proposal string) []string {
 	ids := map[string]bool{}
 	var before []string
-	if json.Unmarshal(read(proposal+noted), &before) == nil {
+	if json.Unmarshal(readBounded(proposal+formerSuffix), &before) == nil {
 		for _, id := range before {
 			ids[id] = true
 		}
-	} else if cert, err := keys.ParseCertPEM(read(certificate)); err == nil {
+	} else if cert, err := keys.ParseCertPEM(readBounded(certificate)); err == nil {
 		ids[keys.CertKeyID(cert)] = true
 	}
-	var d document
-	if json.Unmarshal(read(proposal), &d) == nil {
+	var d proposalDoc
+	if json.Unmarshal(readBounded(proposal), &d) == nil {
 		for _, a := range d.Actions {
 			ids[a.Args.Node] = true
 		}
@@ -160,7 +162,7 @@ func Former(certificate, proposal string) []string {
 	return slices.Sorted(maps.Keys(ids))
 }
 
-func read(name string) []byte {
+func readBounded(name string) []byte {
 	f, err := chunk.OS.Open(name)
 	if err != nil {
 		return nil
@@ -179,18 +181,18 @@ func Gone(ctx context.Context, former []string, voting map[string]string,
 	own string) (list []string) {
 	for _, id := range former {
 		address, votes := voting[id]
-		if votes && (address == own || !anybodyAnswers(ctx, address)) {
+		if votes && (address == own || !isListening(ctx, address)) {
 			list = append(list, id)
 		}
 	}
 	return list
 }
 
-// patience bounds the wait for an answer of a machine that is gone.
-const patience = 2 * time.Second
+// dialTimeout bounds the wait for an answer of a machine that is gone.
+const dialTimeout = 2 * time.Second
 
-func anybodyAnswers(ctx context.Context, address string) bool {
-	d := net.Dialer{Timeout: patience}
+func isListening(ctx context.Context, address string) bool {
+	d := net.Dialer{Timeout: dialTimeout}
 	c, err := d.DialContext(ctx, "tcp", address)
 	if err != nil {
 		return false

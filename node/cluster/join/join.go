@@ -34,8 +34,8 @@ import (
 const (
 	// MaxAnswer bounds an answer. A service that was rekeyed ten thousand times sends about a
 	// megabyte of secrets.
-	MaxAnswer = 4 << 20
-	timeout   = 10 * time.Second
+	MaxAnswer      = 4 << 20
+	requestTimeout = 10 * time.Second
 )
 
 // Statuses in an answer.
@@ -77,15 +77,15 @@ type Answer struct {
 
 // Run asks until the node is trusted, refused, or ctx ends.
 func Run(ctx context.Context, c Config) (*Answer, error) {
-	a := newAsker(c)
+	a := newJoinClient(c)
 	defer a.http.CloseIdleConnections()
 	for {
 		target := a.target
-		answer, err := a.ask(ctx)
-		if err != nil && ctx.Err() == nil && slices.Contains(a.others, target) {
+		answer, err := a.sendRequest(ctx)
+		if err != nil && ctx.Err() == nil && slices.Contains(a.fallbacks, target) {
 			// the operator did not name that node
-			a.say("this node cannot help: asking another one", "err", err.Error())
-			a.elsewhere()
+			a.logOnce("this node cannot help: asking another one", "err", err.Error())
+			a.rotateTarget()
 			err = nil
 		}
 		if answer != nil || err != nil {
@@ -99,26 +99,28 @@ func Run(ctx context.Context, c Config) (*Answer, error) {
 	}
 }
 
-// asker is one call of Run.
-type asker struct {
+// joinClient is one call of Run.
+type joinClient struct {
 	Config
 	http   *http.Client
 	target string
 	// other nodes to ask, once the service knows this node: the target may die before members
 	// trust it
-	others []string
-	logged map[string]string // the last event of each target, which is not logged again
-	failed int               // attempts in a row that found no service
-	taken  int               // attempts at which another node had this one's address
+	fallbacks        []string
+	logged           map[string]string // the last event of each target, which is not logged again
+	failures         int               // attempts in a row that found no service
+	addressConflicts int               // attempts at which another node had this one's address
 }
 
-func newAsker(c Config) *asker {
-	return &asker{Config: c, target: c.Target, http: newHTTP(&c), logged: map[string]string{}}
+func newJoinClient(c Config) *joinClient {
+	return &joinClient{
+		Config: c, target: c.Target, http: newHTTPClient(&c), logged: map[string]string{},
+	}
 }
 
-func newHTTP(c *Config) *http.Client {
+func newHTTPClient(c *Config) *http.Client {
 	return &http.Client{
-		Timeout: timeout,
+		Timeout: requestTimeout,
 		Transport: &http.Transport{TLSClientConfig: &tls.Config{
 			// in older versions the server chooses the kind of digest that is signed
 			RootCAs: c.Roots, Certificates: []tls.Certificate{c.Identity},
@@ -130,164 +132,167 @@ func newHTTP(c *Config) *http.Client {
 	}
 }
 
-// ask makes one attempt. If it returns neither an answer nor an error, try again.
-func (a *asker) ask(ctx context.Context) (*Answer, error) {
-	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+a.target+"/node/join",
-		bytes.NewReader(a.Request))
+// sendRequest makes one attempt. If it returns neither an answer nor an error, try again.
+func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.target+"/node/join",
+		bytes.NewReader(c.Request))
 	if err != nil {
 		return nil, fmt.Errorf("command.join.target_rpc_address: %w", err)
 	}
 	req.Header.Set("content-type", "application/json")
-	resp, err := a.http.Do(req)
+	resp, err := c.http.Do(req)
 	if err != nil {
-		return nil, a.unreached(ctx, err)
+		return nil, c.handleTransportError(ctx, err)
 	}
 	defer resp.Body.Close()
 	body, err := io.ReadAll(io.LimitReader(resp.Body, MaxAnswer+1))
 	switch {
 	case err != nil:
-		return nil, a.unreached(ctx, err)
+		return nil, c.handleTransportError(ctx, err)
 	case len(body) > MaxAnswer:
 		return nil, &Refused{
-			a.target, resp.StatusCode,
+			c.target, resp.StatusCode,
 			fmt.Sprintf("its answer is over %d bytes, so it is no answer to a join request",
 				MaxAnswer),
 		}
 	}
-	return a.judge(ctx, resp, body)
+	return c.handleResponse(ctx, resp, body)
 }
 
-// judge decides what an answer means.
-func (a *asker) judge(ctx context.Context, resp *http.Response, body []byte) (*Answer, error) {
+// handleResponse decides what an answer means.
+func (c *joinClient) handleResponse(ctx context.Context, resp *http.Response,
+	body []byte) (*Answer, error) {
 	switch status := resp.StatusCode; {
 	case status == http.StatusOK:
-		return a.accepted(ctx, body)
+		return c.handleOK(ctx, body)
 	case status == http.StatusTemporaryRedirect || status == http.StatusPermanentRedirect:
-		a.redirect(resp.Header.Get("location"))
+		c.handleRedirect(resp.Header.Get("location"))
 		return nil, nil
 	case status/100 == 4:
-		return nil, a.refused(status, reason(body))
+		return nil, c.handleRefusal(status, errorMessage(body))
 	default:
-		a.say("the service cannot accept this node yet",
-			"answer", strconv.Itoa(status)+" "+reason(body))
-		a.inVain()
-		a.elsewhere()
+		c.logOnce("the service cannot accept this node yet",
+			"answer", strconv.Itoa(status)+" "+errorMessage(body))
+		c.countFailure()
+		c.rotateTarget()
 		return nil, nil
 	}
 }
 
-// maxTaken is how often a node asks although another one has its address. A node that died holds
-// its address for a moment, also when the machine has started the next one.
-const maxTaken = 30
+// maxAddressConflicts is how often a node asks although another one has its address. A node that
+// died holds its address for a moment, also when the machine has started the next one.
+const maxAddressConflicts = 30
 
-// codeTaken begins the reason of a refusal because of the address.
-const codeTaken = "NodeAlreadyExists:"
+// codeAddressConflict begins the reason of a refusal because of the address.
+const codeAddressConflict = "NodeAlreadyExists:"
 
-// refused returns the final error for a 4xx, or nil to ask again.
-func (a *asker) refused(status int, reason string) error {
-	if strings.HasPrefix(reason, codeTaken) && a.taken < maxTaken {
-		a.taken++
-		a.say("the service still counts on the node that had this address: asking again",
+// handleRefusal returns the final error for a 4xx, or nil to ask again.
+func (c *joinClient) handleRefusal(status int, reason string) error {
+	if strings.HasPrefix(reason, codeAddressConflict) && c.addressConflicts < maxAddressConflicts {
+		c.addressConflicts++
+		c.logOnce("the service still counts on the node that had this address: asking again",
 			"answer", reason)
 		return nil
 	}
-	return &Refused{a.target, status, reason}
+	return &Refused{c.target, status, reason}
 }
 
-// accepted reads a 200.
-func (a *asker) accepted(ctx context.Context, body []byte) (*Answer, error) {
+// handleOK reads a 200.
+func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Answer, error) {
 	var head struct {
 		Status string `json:"node_status"`
 	}
 	if err := json.Unmarshal(body, &head); err != nil {
 		return nil, &Refused{
-			a.target, http.StatusOK, "its answer is not JSON, so this is not a node of a service",
+			c.target, http.StatusOK, "its answer is not JSON, so this is not a node of a service",
 		}
 	}
-	a.failed = 0
+	c.failures = 0
 	switch head.Status {
 	case statusTrusted:
-		return &Answer{a.target, body}, nil
+		return &Answer{c.target, body}, nil
 	case statusPending:
-		a.say("the service knows this node; its members must trust it (transition_node_to_trusted)")
-		if a.Pending != nil {
-			a.Pending(a.target)
+		c.logOnce(
+			"the service knows this node; its members must trust it (transition_node_to_trusted)")
+		if c.Pending != nil {
+			c.Pending(c.target)
 		}
-		if list, err := places(ctx, &a.Config, a.target); err == nil {
-			a.others = list
+		if list, err := fetchRPCAddresses(ctx, &c.Config, c.target); err == nil {
+			c.fallbacks = list
 		}
-		a.elsewhere() // this node may be cut off from the primary
+		c.rotateTarget() // this node may be cut off from the primary
 		return nil, nil
 	}
 	return nil, &Refused{
-		a.target, http.StatusOK,
+		c.target, http.StatusOK,
 		fmt.Sprintf("it says that this node is %.20q, which is neither Pending nor Trusted",
 			head.Status),
 	}
 }
 
-// redirect sends the next attempt to the address in the answer.
-func (a *asker) redirect(location string) {
+// handleRedirect sends the next attempt to the address in the answer.
+func (c *joinClient) handleRedirect(location string) {
 	u, err := url.Parse(location)
 	switch {
-	case !a.FollowRedirect:
-		a.say("the target is not the primary and command.join.follow_redirect is off: asking it again", "primary", location)
-		a.elsewhere()
+	case !c.FollowRedirect:
+		c.logOnce("the target is not the primary and command.join.follow_redirect is off: asking it again", "primary", location)
+		c.rotateTarget()
 	case err != nil || u.Scheme != "https" || u.Port() == "":
-		a.say("the target names a primary that cannot be reached: asking it again",
+		c.logOnce("the target names a primary that cannot be reached: asking it again",
 			"location", location)
-		a.elsewhere()
+		c.rotateTarget()
 	default:
-		a.say("asking the primary", "primary", u.Host)
-		a.target = u.Host
+		c.logOnce("asking the primary", "primary", u.Host)
+		c.target = u.Host
 	}
 }
 
-// unreached decides about failures below HTTP. Those of TLS are final, and others may pass.
-func (a *asker) unreached(ctx context.Context, err error) error {
+// handleTransportError decides about failures below HTTP. Those of TLS are final, and others may
+// pass.
+func (c *joinClient) handleTransportError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	if text := untrusted(err); text != "" {
-		return fmt.Errorf("joining at %s: %s", a.target, text)
+	if text := permanentTLSFailure(err); text != "" {
+		return fmt.Errorf("joining at %s: %s", c.target, text)
 	}
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err
 	}
-	a.say("the service cannot be reached: trying again", "err", err.Error())
-	a.inVain()
-	a.elsewhere()
+	c.logOnce("the service cannot be reached: trying again", "err", err.Error())
+	c.countFailure()
+	c.rotateTarget()
 	return nil
 }
 
-// logEvery is the number of failed attempts before a warning. The next warning comes after ten
-// times as many.
-const logEvery = 10
+// warnAfterFailures is the number of failed attempts before a warning. The next warning comes after
+// ten times as many.
+const warnAfterFailures = 10
 
-// inVain counts attempts that found no service. It tells an operator whose nodes all went down at
-// once what to do, because a service that is gone never answers.
-func (a *asker) inVain() {
-	a.failed++
-	for n := a.failed; n%logEvery == 0; {
-		if n /= logEvery; n == 1 {
-			a.Log.Warn("join: no node accepts this one, and it keeps asking; if more than half of the service's nodes stopped, even to start again, the service has ended: start the one with the best copy of the ledger, which `concordat recover plan` finds, with command.type Recover, and the others with Join",
-				"target", a.target, "attempts", a.failed)
+// countFailure counts attempts that found no service. It tells an operator whose nodes all went
+// down at once what to do, because a service that is gone never answers.
+func (c *joinClient) countFailure() {
+	c.failures++
+	for n := c.failures; n%warnAfterFailures == 0; {
+		if n /= warnAfterFailures; n == 1 {
+			c.Log.Warn("join: no node accepts this one, and it keeps asking; if more than half of the service's nodes stopped, even to start again, the service has ended: start the one with the best copy of the ledger, which `concordat recover plan` finds, with command.type Recover, and the others with Join",
+				"target", c.target, "attempts", c.failures)
 		}
 	}
 }
 
-// elsewhere sends the next attempt to another node, in turn. Any node that is not cut off can tell
-// whether this one is trusted. The configured target is one of them, and the only one until the
-// service knows this node.
-func (a *asker) elsewhere() {
-	all := append([]string{a.Target}, a.others...)
-	at := slices.Index(all, a.target)
-	a.target = all[(at+1)%len(all)]
+// rotateTarget sends the next attempt to another node, in turn. Any node that is not cut off can
+// tell whether this one is trusted. The configured target is one of them, and the only one until
+// the service knows this node.
+func (c *joinClient) rotateTarget() {
+	all := append([]string{c.Target}, c.fallbacks...)
+	at := slices.Index(all, c.target)
+	c.target = all[(at+1)%len(all)]
 }
 
-// places returns the other nodes' addresses for the interface that the target is on.
-func places(ctx context.Context, c *Config, target string) (list []string, err error) {
-	body, err := get(ctx, c, target, "/node/network/nodes?status=Trusted")
+// fetchRPCAddresses returns the other nodes' addresses for the interface that the target is on.
+func fetchRPCAddresses(ctx context.Context, c *Config, target string) (list []string, err error) {
+	body, err := httpGet(ctx, c, target, "/node/network/nodes?status=Trusted")
 	if err != nil {
 		return nil, err
 	}
@@ -320,8 +325,9 @@ func places(ctx context.Context, c *Config, target string) (list []string, err e
 // alertInternal is the TLS alert of a node that has no certificate to show yet.
 const alertInternal tls.AlertError = 80
 
-// untrusted returns why a TLS failure is final. It returns "" if it may pass, or is not about TLS.
-func untrusted(err error) string {
+// permanentTLSFailure returns why a TLS failure is final. It returns "" if it may pass, or is not
+// about TLS.
+func permanentTLSFailure(err error) string {
 	var unverified *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError
 	var record tls.RecordHeaderError
@@ -342,28 +348,28 @@ func untrusted(err error) string {
 // maxLogged bounds the targets whose last event is remembered.
 const maxLogged = 256
 
-// say logs an event, unless it is the last one of that target. Errors do not count as a change:
+// logOnce logs an event, unless it is the last one of that target. Errors do not count as a change:
 // they differ by ports, and by the moment at which a connection broke.
-func (a *asker) say(text string, args ...any) {
+func (c *joinClient) logOnce(text string, args ...any) {
 	event := text
 	if len(args) > 0 && args[0] != "err" {
 		event += fmt.Sprint(args...)
 	}
-	if a.logged[a.target] == event {
+	if c.logged[c.target] == event {
 		return
 	}
-	if len(a.logged) == maxLogged {
-		clear(a.logged)
+	if len(c.logged) == maxLogged {
+		clear(c.logged)
 	}
-	a.logged[a.target] = event
-	a.Log.Info("join: "+text, append([]any{"target", a.target}, args...)...)
+	c.logged[c.target] = event
+	c.Log.Info("join: "+text, append([]any{"target", c.target}, args...)...)
 }
 
 // maxReason bounds the text that is quoted from an answer.
 const maxReason = 500
 
-// reason returns the service's own message, or the start of the body.
-func reason(body []byte) string {
+// errorMessage returns the service's own message, or the start of the body.
+func errorMessage(body []byte) string {
 	var odata struct {
 		Error struct{ Code, Message string }
 	}
@@ -382,7 +388,7 @@ const maxGroup = 1 << 20
 
 // Group asks a node for the node-to-node addresses of the voting nodes, by node id.
 func Group(ctx context.Context, c Config, target string) (map[string]string, error) {
-	body, err := get(ctx, &c, target, "/node/config")
+	body, err := httpGet(ctx, &c, target, "/node/config")
 	if err != nil {
 		return nil, err
 	}
@@ -401,7 +407,7 @@ func Group(ctx context.Context, c Config, target string) (map[string]string, err
 // node answers inside TLS, under the service's own certificate.
 func Previous(ctx context.Context, c Config, target string) (*x509.Certificate, error) {
 	const path = "/node/service/previous_identity"
-	body, err := get(ctx, &c, target, path)
+	body, err := httpGet(ctx, &c, target, path)
 	if err != nil {
 		return nil, err
 	}
@@ -418,9 +424,9 @@ func Previous(ctx context.Context, c Config, target string) (*x509.Certificate, 
 	return cert, nil
 }
 
-// get asks a node for something public.
-func get(ctx context.Context, c *Config, target, path string) ([]byte, error) {
-	client := newHTTP(c)
+// httpGet asks a node for something public.
+func httpGet(ctx context.Context, c *Config, target, path string) ([]byte, error) {
+	client := newHTTPClient(c)
 	defer client.CloseIdleConnections()
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, "https://"+target+path, nil)
 	if err != nil {
@@ -437,7 +443,7 @@ func get(ctx context.Context, c *Config, target, path string) ([]byte, error) {
 	}
 	if resp.StatusCode != http.StatusOK {
 		return nil, fmt.Errorf("GET https://%s%s: %d %s", target, path,
-			resp.StatusCode, reason(body))
+			resp.StatusCode, errorMessage(body))
 	}
 	return body, nil
 }

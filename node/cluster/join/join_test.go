@@ -53,8 +53,8 @@ func run(t *testing.T, c Config) (*Answer, error) {
 	return Run(ctx, c)
 }
 
-// takenIn expects that the node joins by way of this address.
-func takenIn(t *testing.T, c Config, by string) {
+// trustedResponse expects that the node joins by way of this address.
+func trustedResponse(t *testing.T, c Config, by string) {
 	t.Helper()
 	fixture.Equal(t, fixture.Must(run(t, c))(t).Target, by)
 }
@@ -88,7 +88,7 @@ func points(status int, to string) func(http.ResponseWriter) {
 const trusted = `{"node_status":"Trusted","network_info":{}}`
 
 // A backup names the primary. The primary is busy, then knows the node, and finally trusts it.
-func TestWholeWay(t *testing.T) {
+func TestJoinEndToEnd(t *testing.T) {
 	s := newService(t, today())
 	var got []byte
 	var caller *x509.Certificate
@@ -125,8 +125,8 @@ func TestWholeWay(t *testing.T) {
 	}
 }
 
-// TestFinal: these answers end the node, with a sentence that gives the reason.
-func TestFinal(t *testing.T) {
+// TestPermanentRefusals: these answers end the node, with a sentence that gives the reason.
+func TestPermanentRefusals(t *testing.T) {
 	s := newService(t, today())
 	for name, tt := range map[string]struct {
 		answer func(http.ResponseWriter)
@@ -187,8 +187,8 @@ func TestTLSFailures(t *testing.T) {
 	}
 }
 
-// TestACertificateThatHasEnded names the service by its key. The present one must be valid.
-func TestACertificateThatHasEnded(t *testing.T) {
+// TestExpiredServiceCertificate names the service by its key. The present one must be valid.
+func TestExpiredServiceCertificate(t *testing.T) {
 	s, other := newService(t, today()), newService(t, today())
 	ended := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, s.Key, s.Cert,
 		keys.Days(time.Now().Add(-72*time.Hour), 1)))(t))
@@ -228,7 +228,7 @@ func listen(t *testing.T, f func(net.Conn)) string {
 }
 
 // The node does not give up on a failure that may pass.
-func TestTriesAgain(t *testing.T) {
+func TestRetriesTransientFailures(t *testing.T) {
 	s := newService(t, today())
 	good := s.node(t, answers(says(200, trusted)))
 	for name, first := range map[string]func(http.ResponseWriter){
@@ -242,14 +242,14 @@ func TestTriesAgain(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			target := s.node(t, answers(first, says(200, trusted)))
-			takenIn(t, s.config(t, target), target)
+			trustedResponse(t, s.config(t, target), target)
 		})
 	}
 	t.Run("redirects are off", func(t *testing.T) {
 		target := s.node(t, answers(points(308, "https://"+good+"/node/join"), says(200, trusted)))
 		c := s.config(t, target)
 		c.FollowRedirect = false
-		takenIn(t, c, target)
+		trustedResponse(t, c, target)
 	})
 	t.Run("nobody there yet", func(t *testing.T) {
 		l := fixture.Must(net.Listen("tcp", "127.0.0.1:0"))(t)
@@ -305,7 +305,9 @@ func TestAnswersAreNotPrinted(t *testing.T) {
 func TestTheNodeBeforeHoldsTheAddress(t *testing.T) {
 	held := says(400,
 		`{"error":{"code":"NodeAlreadyExists","message":"A node with the same address"}}`)
-	for times, joins := range map[int]bool{3: true, maxTaken: true, maxTaken + 1: false} {
+	for times, joins := range map[int]bool{
+		3: true, maxAddressConflicts: true, maxAddressConflicts + 1: false,
+	} {
 		s := newService(t, today())
 		answer := append(slices.Repeat([]func(http.ResponseWriter){held}, times),
 			says(200, trusted))
@@ -328,7 +330,7 @@ func TestHandshakesAreNoRoots(t *testing.T) {
 		id := pki.Host(t, "Node", nil).TLS()
 		roots := x509.NewCertPool()
 		roots.AddCert(srv.Certificate())
-		resp, err := newHTTP(&Config{Roots: roots, Identity: id}).Get(srv.URL)
+		resp, err := newHTTPClient(&Config{Roots: roots, Identity: id}).Get(srv.URL)
 		if err == nil {
 			resp.Body.Close()
 		}

@@ -24,7 +24,7 @@ func TestAnOutageIsLoggedOnce(t *testing.T) {
 	var log bytes.Buffer
 	c := s.config(t, target)
 	c.Log = slog.New(slog.NewTextHandler(&log, nil))
-	takenIn(t, c, target)
+	trustedResponse(t, c, target)
 	for text, want := range map[string]int{
 		"asking the primary": 1, "cannot be reached": 1, "503 no primary": 1, "503 busy": 1,
 	} {

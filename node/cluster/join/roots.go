@@ -16,35 +16,35 @@ import (
 // If the target has no such certificate, Run refuses it and says why.
 func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time) *x509.CertPool {
 	if !now.After(given.NotAfter) {
-		return pool(given)
+		return newCertPool(given)
 	}
 	c.Log.Warn("join: command.service_certificate_file has ended: asking the target for the service's present certificate; put that into the file")
 	byKey := *given
 	byKey.NotAfter = now.AddDate(100, 0, 0)
-	c.Roots = pool(&byKey)
-	body, err := describe(ctx, c)
+	c.Roots = newCertPool(&byKey)
+	body, err := fetchNetworkInfo(ctx, c)
 	var network struct {
 		Cert string `json:"service_certificate"`
 	}
 	if err != nil || json.Unmarshal(body, &network) != nil {
-		return pool(given)
+		return newCertPool(given)
 	}
 	present, err := keys.ParseCertPEM([]byte(network.Cert))
 	if err != nil || keys.CertKeyID(present) != keys.CertKeyID(given) {
-		return pool(given)
+		return newCertPool(given)
 	}
-	return pool(present)
+	return newCertPool(present)
 }
 
-// describe asks the target for /node/network until it answers, or is of no use for good.
-func describe(ctx context.Context, c Config) ([]byte, error) {
-	a := newAsker(c)
+// fetchNetworkInfo asks the target for /node/network until it answers, or is of no use for good.
+func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
+	a := newJoinClient(c)
 	for {
-		body, err := get(ctx, &c, c.Target, "/node/network")
+		body, err := httpGet(ctx, &c, c.Target, "/node/network")
 		if err == nil {
 			return body, nil
 		}
-		if err := a.unreached(ctx, err); err != nil {
+		if err := a.handleTransportError(ctx, err); err != nil {
 			return nil, err
 		}
 		select {
@@ -54,7 +54,7 @@ func describe(ctx context.Context, c Config) ([]byte, error) {
 	}
 }
 
-func pool(cert *x509.Certificate) *x509.CertPool {
+func newCertPool(cert *x509.Certificate) *x509.CertPool {
 	p := x509.NewCertPool()
 	p.AddCert(cert)
 	return p

@@ -48,7 +48,7 @@ func Admit(tx *kv.Tx, v attest.Verifier, p *Peer) (Level, error) {
 	case !ok:
 		return Refused, fmt.Errorf("%w: %s has no row in %s", ErrPeer, p.NodeID, tables.NodesInfo)
 	}
-	level := levelOf(&row)
+	level := admissionLevel(&row)
 	if level == Refused {
 		return Refused, fmt.Errorf("%w: %s is retired", ErrPeer, p.NodeID)
 	}
@@ -62,13 +62,13 @@ func Admit(tx *kv.Tx, v attest.Verifier, p *Peer) (Level, error) {
 	if !claims.BoundTo(p.SPKI) {
 		return Refused, fmt.Errorf("%w: evidence of %s is about another key", ErrPeer, p.NodeID)
 	}
-	if err := sameCode(v, &row.QuoteInfo, row.CodeDigest, claims, p); err != nil {
+	if err := checkSameCode(v, &row.QuoteInfo, row.CodeDigest, claims, p); err != nil {
 		return Refused, err
 	}
 	return level, nil
 }
 
-func levelOf(row *tables.NodeInfo) Level {
+func admissionLevel(row *tables.NodeInfo) Level {
 	switch {
 	case row.Status == tables.NodeTrusted,
 		row.Status == tables.NodeRetired && !row.RetiredCommitted:
@@ -79,9 +79,9 @@ func levelOf(row *tables.NodeInfo) Level {
 	return Refused
 }
 
-// sameCode compares the evidence with that of the row. It must be the same quote, or a newer one
-// about the same code and host.
-func sameCode(v attest.Verifier, q *tables.QuoteInfo, digest string,
+// checkSameCode compares the evidence with that of the row. It must be the same quote, or a newer
+// one about the same code and host.
+func checkSameCode(v attest.Verifier, q *tables.QuoteInfo, digest string,
 	c *attest.Claims, p *Peer) error {
 	if string(q.Format) != string(c.Format) {
 		return fmt.Errorf("%w: %s is on another platform than its row says", ErrPeer, p.NodeID)

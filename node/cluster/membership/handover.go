@@ -26,11 +26,11 @@ import (
 // Handover is the private half of a joining node's offer.
 type Handover struct {
 	key   hpke.PrivateKey
-	offer offer
+	offer keyOffer
 }
 
-// offer is the public half, as the request has it.
-type offer struct {
+// keyOffer is the public half, as the request has it.
+type keyOffer struct {
 	Key       []byte `json:"key"`       // X-Wing
 	Signature []byte `json:"signature"` // by the node's key: ECDSA, DER, over digest
 }
@@ -52,7 +52,7 @@ func NewHandover(random io.Reader, node *keys.PrivateKey) (*Handover, error) {
 	if err != nil {
 		return nil, fmt.Errorf("a key for the secrets of the service: %w", err)
 	}
-	return &Handover{key, offer{public, signature}}, nil
+	return &Handover{key, keyOffer{public, signature}}, nil
 }
 
 // offerDigest returns a digest that cannot be a Merkle root, which the same key signs too: a root
@@ -67,15 +67,16 @@ func handoverInfo(service, node string) []byte {
 	return []byte("concordat/ledger-secret/v1\x00" + service + "\x00" + node)
 }
 
-// by returns the offered key, if the node with this certificate signed the offer.
-func (o *offer) by(cert *x509.Certificate) (hpke.PublicKey, error) {
+// verifyKey returns the offered key, if the node with this certificate signed the offer.
+func (o *keyOffer) verifyKey(cert *x509.Certificate) (hpke.PublicKey, error) {
 	node, err := keys.CertKey(cert)
 	if err != nil || !keys.VerifyDigestDER(node, offerDigest(o.Key), o.Signature) {
-		return nil, refuse(BadKey, "The key in %s is not signed by the joining node.", offerName)
+		return nil, newRefusal(BadKey, "The key in %s is not signed by the joining node.",
+			offerName)
 	}
 	key, err := hpke.MLKEM768X25519().NewPublicKey(o.Key)
 	if err != nil {
-		return nil, refuse(BadKey, "The key in %s is no X-Wing key.", offerName)
+		return nil, newRefusal(BadKey, "The key in %s is no X-Wing key.", offerName)
 	}
 	return key, nil
 }
@@ -84,17 +85,17 @@ func (o *offer) by(cert *x509.Certificate) (hpke.PublicKey, error) {
 // operator's warrant if there is one.
 func (h *Handover) Encode(info *tables.NodeInfo, startup *ledger.Seqno,
 	w *Warrant) ([]byte, error) {
-	return encode(info, startup, &h.offer, w)
+	return encodeRequest(info, startup, &h.offer, w)
 }
 
 // ParseAnswer reads the answer of a service to this node, sealed or not.
 func (h *Handover) ParseAnswer(body []byte, service, node string) (*Answer, error) {
-	return parseAnswer(body, func(sealed []byte) ([]byte, error) {
-		return h.open(service, node, sealed)
+	return parseResponse(body, func(sealed []byte) ([]byte, error) {
+		return h.openSealed(service, node, sealed)
 	})
 }
 
-func (h *Handover) open(service, node string, sealed []byte) ([]byte, error) {
+func (h *Handover) openSealed(service, node string, sealed []byte) ([]byte, error) {
 	secret, err := hpke.Open(h.key, hpke.HKDFSHA256(), hpke.AES256GCM(),
 		handoverInfo(service, node), sealed)
 	if err != nil {
@@ -111,14 +112,14 @@ func (a *Answer) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error)
 	if req.offer == nil {
 		return a.Encode()
 	}
-	key, err := req.offer.by(cert)
+	key, err := req.offer.verifyKey(cert)
 	if err != nil {
 		return nil, err
 	}
 	if a.Network == nil {
 		return a.Encode()
 	}
-	w, err := a.wire()
+	w, err := a.toWire()
 	if err != nil {
 		return nil, err
 	}
@@ -135,21 +136,21 @@ func (a *Answer) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error)
 	return jsondoc.Marshal(w)
 }
 
-// unseal puts the sealed content into its place in a plain answer.
-func (w *wireAnswer) unseal(open func([]byte) ([]byte, error)) error {
+// unsealNetwork puts the sealed content into its place in a plain answer.
+func (w *wireResponse) unsealNetwork(open func([]byte) ([]byte, error)) error {
 	if len(w.Sealed) == 0 {
 		return nil
 	}
 	if open == nil || w.Network != nil {
-		return badAnswer("it has sealed secrets that nobody asked for")
+		return badResponse("it has sealed secrets that nobody asked for")
 	}
 	secret, err := open(w.Sealed)
 	if err != nil {
-		return badAnswer(err.Error())
+		return badResponse(err.Error())
 	}
 	w.Network = &wireNetwork{}
 	if jsondoc.Unmarshal(secret, w.Network) != nil {
-		return badAnswer("what was sealed in it is not the JSON of a service's secrets")
+		return badResponse("what was sealed in it is not the JSON of a service's secrets")
 	}
 	return nil
 }

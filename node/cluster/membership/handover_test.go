@@ -16,15 +16,15 @@ import (
 )
 
 // handedOver sends the request of a node that offers a key, and returns the answer's bytes.
-func (w *world) handedOver(n *node, h *Handover) []byte {
+func (w *testEnv) handedOver(n *node, h *Handover) []byte {
 	w.t.Helper()
 	req := fixture.Must(ParseRequest(fixture.Must(h.Encode(&n.info, nil, nil))(w.t)))(w.t)
-	a := fixture.Must(w.ask(req, n.cert, true))(w.t)
+	a := fixture.Must(w.requestJoin(req, n.cert, true))(w.t)
 	return fixture.Must(a.EncodeFor(req, n.cert))(w.t)
 }
 
 func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpening), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	service, id := w.give.Key.ID(), n.id
 	body := w.handedOver(n, h)
@@ -63,7 +63,7 @@ func TestSecretsAreSealedForTheNodeThatAsks(t *testing.T) {
 
 // TestServicesThatKnowNothingOfIt: CCF's answers are not sealed inside TLS.
 func TestServicesThatKnowNothingOfIt(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpening), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpening), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	a := w.joined(n, true)
 	got := fixture.Must(h.ParseAnswer(fixture.Must(a.Encode())(t), w.give.Key.ID(), n.id))(t)
@@ -73,11 +73,11 @@ func TestServicesThatKnowNothingOfIt(t *testing.T) {
 }
 
 func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
-	w, n, thief := newWorld(t, tables.ServiceOpening), newNode(t, here),
+	w, n, thief := newTestEnv(t, tables.ServiceOpening), newNode(t, here),
 		newNode(t, "127.0.0.1:2")
 	h := fixture.Must(NewHandover(rand.Reader, thief.key))(t)
 	req := fixture.Must(ParseRequest(fixture.Must(h.Encode(&n.info, nil, nil))(t)))(t)
-	a := fixture.Must(w.ask(req, n.cert, true))(t)
+	a := fixture.Must(w.requestJoin(req, n.cert, true))(t)
 	_, err := a.EncodeFor(req, n.cert)
 	w.refused(err, BadKey, "")
 	for _, bad := range []string{
@@ -95,7 +95,7 @@ func TestAnOfferOfSomebodyElseIsRefused(t *testing.T) {
 
 // The node waits for the members' vote, and asks again with the same key.
 func TestAnOpenServiceSealsToo(t *testing.T) {
-	w, n := newWorld(t, tables.ServiceOpen), newNode(t, here)
+	w, n := newTestEnv(t, tables.ServiceOpen), newNode(t, here)
 	h := fixture.Must(NewHandover(rand.Reader, n.key))(t)
 	service, id := w.give.Key.ID(), n.id
 	if a := fixture.Must(h.ParseAnswer(w.handedOver(n, h), service,

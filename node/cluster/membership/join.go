@@ -60,7 +60,7 @@ type Caller struct {
 // committed.
 func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, error) {
 	if req.Startup != nil && *req.Startup < s.Startup {
-		return nil, refuse(StartupOld,
+		return nil, newRefusal(StartupOld,
 			"Node requested to join from seqno %d which is older than this node startup seqno %d. A snapshot at least as recent as %d must be used instead.",
 			*req.Startup, s.Startup, s.Startup)
 	}
@@ -69,21 +69,21 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 		return nil, err
 	}
 	if !ok {
-		return nil, refuse(NoService, "No service is available to accept new node.")
+		return nil, newRefusal(NoService, "No service is available to accept new node.")
 	}
 	if _, err := keys.CertKey(by.Cert); err != nil {
-		return nil, refuse(BadKey, "%v", err)
+		return nil, newRefusal(BadKey, "%v", err)
 	}
-	c := &candidate{
-		Joins: j, tx: tx, service: service, give: s, req: req, cert: by.Cert,
+	c := &joinAttempt{
+		Joins: j, tx: tx, service: service, local: s, req: req, cert: by.Cert,
 		id: keys.CertKeyID(by.Cert),
 	}
-	answer, err := c.known()
+	answer, err := c.respondIfKnown()
 	if answer == nil && err == nil {
 		if !by.Primary {
-			return nil, refuse(NotPrimary, "Node is not primary; cannot handle write")
+			return nil, newRefusal(NotPrimary, "Node is not primary; cannot handle write")
 		}
-		answer, err = c.add()
+		answer, err = c.addNode()
 	}
 	if err == nil && answer.Status == tables.NodePending && j.Waits != nil {
 		j.Waits(c.id)
@@ -91,66 +91,67 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 	return answer, err
 }
 
-// candidate is one request that is being decided.
-type candidate struct {
+// joinAttempt is one request that is being decided.
+type joinAttempt struct {
 	*Joins
 	tx      *kv.Tx
 	service tables.ServiceInfo
-	give    *Service
+	local   *Service
 	req     *Request
 	cert    *x509.Certificate
 	id      string
-	// before are nodes that asked to join at the same address, and do not run any more or have to
-	// give it up.
-	before []string
+	// staleRows are nodes that asked to join at the same address, and do not run any more or have
+	// to give it up.
+	staleRows []string
 }
 
-// early reports whether nodes are trusted without a vote. That is so before members open the
-// service, and during a recovery, when no data of others is at risk.
-func (c *candidate) early() bool {
+// trustsWithoutVote reports whether nodes are trusted without a vote. That is so before members
+// open the service, and during a recovery, when no data of others is at risk.
+func (c *joinAttempt) trustsWithoutVote() bool {
 	return c.service.Status == tables.ServiceOpening || c.service.Status == tables.ServiceRecovering
 }
 
-// waits reports whether a node must first be Pending. It then waits for the members' vote or, if it
-// needs no vote, until it has fetched a long ledger.
-func (c *candidate) waits() bool {
-	return !c.early() || c.give.Caught != nil && !c.give.Caught(c.id)
+// mustWait reports whether a node must first be Pending. It then waits for the members' vote or, if
+// it needs no vote, until it has fetched a long ledger.
+func (c *joinAttempt) mustWait() bool {
+	return !c.trustsWithoutVote() || c.local.Caught != nil && !c.local.Caught(c.id)
 }
 
-// known answers a node that has a row. It returns nil for one that has to be added.
-func (c *candidate) known() (*Answer, error) {
+// respondIfKnown answers a node that has a row. It returns nil for one that has to be added.
+func (c *joinAttempt) respondIfKnown() (*Answer, error) {
 	row, ok, err := tables.Nodes.Get(c.tx, c.id)
 	if err != nil || !ok {
 		return nil, err
 	}
 	switch {
-	case row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.give.Committed):
+	case row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.local.Committed):
 		// An election may still undo the trust, and the service's key cannot be taken back.
 		return &Answer{Status: tables.NodePending, NodeID: c.id}, nil
 	case row.Status == tables.NodeTrusted:
 		a := &Answer{Status: tables.NodeTrusted}
-		if !c.early() {
+		if !c.trustsWithoutVote() {
 			a.NodeID = c.id
 		}
 		pem, _ := tables.EndorsedCerts.PEM(c.tx, c.id)
-		a.Network, err = c.network(row.LedgerSecretSeqno, pem)
+		a.Network, err = c.buildNetwork(row.LedgerSecretSeqno, pem)
 		return a, err
-	case row.Status == tables.NodePending && c.waits():
+	case row.Status == tables.NodePending && c.mustWait():
 		return &Answer{Status: tables.NodePending, NodeID: c.id}, nil
 	case row.Status == tables.NodePending:
 		return nil, nil // it has the ledger now, or is known from before the disaster: starts over
 	}
-	return nil, refuse(BadState, "Joining node is not in expected state (%s).",
+	return nil, newRefusal(BadState, "Joining node is not in expected state (%s).",
 		strings.ToUpper(string(row.Status)))
 }
 
-// network returns what a trusted node gets. The last secret is the one that was in force when
+// buildNetwork returns what a trusted node gets. The last secret is the one that was in force when
 // members trusted the node. Later ones reach it through the ledger.
-func (c *candidate) network(upTo *ledger.Seqno, endorsed string) (*Network, error) {
+func (c *joinAttempt) buildNetwork(upTo *ledger.Seqno, endorsed string) (*Network, error) {
 	n := &Network{
-		COSE: c.give.COSE, Endorsed: endorsed, ServiceCert: c.service.Cert, ServiceKey: c.give.Key,
-		LastRecovered: c.give.LastRecovered, Secrets: c.give.Secrets.Links(),
-		PublicOnly: c.give.PublicOnly, ServiceStatus: c.service.Status,
+		COSE: c.local.COSE, Endorsed: endorsed, ServiceCert: c.service.Cert,
+		ServiceKey:    c.local.Key,
+		LastRecovered: c.local.LastRecovered, Secrets: c.local.Secrets.Links(),
+		PublicOnly: c.local.PublicOnly, ServiceStatus: c.service.Status,
 	}
 	if upTo == nil {
 		return n, nil
@@ -164,40 +165,40 @@ func (c *candidate) network(upTo *ledger.Seqno, endorsed string) (*Network, erro
 	return nil, fmt.Errorf("this node has no ledger secret that starts at seqno %d, up to which node %s was trusted with them", *upTo, c.id)
 }
 
-// add checks an unknown node and writes its row.
-func (c *candidate) add() (*Answer, error) {
-	if err := c.unique(); err != nil {
+// addNode checks an unknown node and writes its row.
+func (c *joinAttempt) addNode() (*Answer, error) {
+	if err := c.checkUnique(); err != nil {
 		return nil, err
 	}
 	claims, err := c.Evidence.Verify(&c.req.Evidence)
 	if errors.Is(err, attest.ErrUVM) {
-		return nil, refuse(BadQuote, textUVM)
+		return nil, newRefusal(BadQuote, textUVM)
 	}
 	if err != nil {
 		// only the joining node should know why, and it can check that itself
-		return nil, refuse(BadQuote, textUnverified)
+		return nil, newRefusal(BadQuote, textUnverified)
 	}
 	if err := Check(c.tx, claims, c.cert.RawSubjectPublicKeyInfo); err != nil {
 		return nil, err
 	}
-	if err := c.ownCSR(); err != nil {
+	if err := c.checkCSR(); err != nil {
 		return nil, err
 	}
-	row := c.row(claims)
-	if row.Operator, err = c.operator(); err != nil {
+	row := c.pendingRow(claims)
+	if row.Operator, err = c.verifyWarrant(); err != nil {
 		return nil, err
 	}
-	for _, id := range c.before {
+	for _, id := range c.staleRows {
 		tables.Nodes.Delete(c.tx, id) // nobody would ever trust it
 	}
-	if c.waits() {
+	if c.mustWait() {
 		return &Answer{Status: row.Status, NodeID: c.id}, tables.Nodes.Put(c.tx, c.id, row)
 	}
-	return c.trust(row)
+	return c.addTrusted(row)
 }
 
-// row returns the row of a new node in nodes.info, as CCF's native code writes it.
-func (c *candidate) row(claims *attest.Claims) tables.NodeInfo {
+// pendingRow returns the row of a new node in nodes.info, as CCF's native code writes it.
+func (c *joinAttempt) pendingRow(claims *attest.Claims) tables.NodeInfo {
 	row := c.req.Info
 	row.CodeDigest = CodeDigest(claims)
 	row.PublicKey = string(keys.PublicPEM(c.cert.RawSubjectPublicKeyInfo))
@@ -213,16 +214,17 @@ func CodeDigest(c *attest.Claims) string {
 	return c.Measurement
 }
 
-// trust adds a node as Trusted at once. Its certificate gets the validity of its self-signed one.
-func (c *candidate) trust(row tables.NodeInfo) (*Answer, error) {
-	latest, ok := c.give.Secrets.Latest()
+// addTrusted adds a node as Trusted at once. Its certificate gets the validity of its self-signed
+// one.
+func (c *joinAttempt) addTrusted(row tables.NodeInfo) (*Answer, error) {
+	latest, ok := c.local.Secrets.Latest()
 	if !ok {
 		return nil, fmt.Errorf("node %s asks to join, but this node has no ledger secret to give",
 			c.id)
 	}
 	c.tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8) // a rekey meanwhile is a conflict
 	row.Status, row.LedgerSecretSeqno = tables.NodeTrusted, &latest.Start
-	endorsed, err := c.endorse(row.CertificateSigningRequest)
+	endorsed, err := c.endorseCSR(row.CertificateSigningRequest)
 	if err != nil {
 		return nil, err
 	}
@@ -232,11 +234,11 @@ func (c *candidate) trust(row tables.NodeInfo) (*Answer, error) {
 	if endorsed != "" {
 		tables.EndorsedCerts.Put(c.tx, c.id, []byte(endorsed))
 	}
-	network, err := c.network(nil, endorsed)
+	network, err := c.buildNetwork(nil, endorsed)
 	return &Answer{Status: row.Status, NodeID: c.id, Network: network}, err
 }
 
-func (c *candidate) endorse(csr string) (string, error) {
+func (c *joinAttempt) endorseCSR(csr string) (string, error) {
 	if csr == "" {
 		return "", nil
 	}
@@ -244,41 +246,41 @@ func (c *candidate) endorse(csr string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("the service's certificate: %w", err)
 	}
-	pem, err := keys.EndorseNode(c.Rand, []byte(csr), keys.Issuer{Key: c.give.Key, Cert: cert},
+	pem, err := keys.EndorseNode(c.Rand, []byte(csr), keys.Issuer{Key: c.local.Key, Cert: cert},
 		keys.WindowOf(c.cert))
 	if err != nil {
-		return "", refuse(BadCSR, "%v", err)
+		return "", newRefusal(BadCSR, "%v", err)
 	}
 	return string(pem), nil
 }
 
-// ownCSR refuses a certificate request for another key, and one that cannot be read. It would
+// checkCSR refuses a certificate request for another key, and one that cannot be read. It would
 // otherwise fail later, after members have trusted the node.
-func (c *candidate) ownCSR() error {
+func (c *joinAttempt) checkCSR() error {
 	if c.req.Info.CertificateSigningRequest == "" {
 		return nil
 	}
 	csr, err := keys.ParseCSR([]byte(c.req.Info.CertificateSigningRequest))
 	if err != nil {
-		return refuse(BadCSR, "%v", err)
+		return newRefusal(BadCSR, "%v", err)
 	}
 	if !keys.CSRIsFor(csr, c.cert.RawSubjectPublicKeyInfo) {
-		return refuse(BadCSR, "Public key in CSR does not match TLS client identity.")
+		return newRefusal(BadCSR, "Public key in CSR does not match TLS client identity.")
 	}
 	return nil
 }
 
-// unique refuses an address that another node has, and a Raft identity that is taken or cannot be
-// used. Such an identity takes luck, or 2^64 tries on average. A restart helps, because it makes
+// checkUnique refuses an address that another node has, and a Raft identity that is taken or cannot
+// be used. Such an identity takes luck, or 2^64 tries on average. A restart helps, because it makes
 // another key.
-func (c *candidate) unique() error {
+func (c *joinAttempt) checkUnique() error {
 	raft, ok := RaftID(c.id)
 	if !ok {
-		return refuse(AlreadyExists,
+		return newRefusal(AlreadyExists,
 			"Node %s has an id that consensus reserves: restart it, so that it makes another key.",
 			c.id)
 	}
-	address := placeOf(c.req.Info.NodeToNodeInterface)
+	address := comparableAddress(c.req.Info.NodeToNodeInterface)
 	var clash error
 	tables.Bytes{Name: tables.NodesInfo}.Each(c.tx, func(id string, value []byte) bool {
 		var row tables.NodeInfo
@@ -286,37 +288,37 @@ func (c *candidate) unique() error {
 		switch {
 		case id == c.id:
 		case other == raft:
-			clash = refuse(AlreadyExists,
+			clash = newRefusal(AlreadyExists,
 				"Node n[%s] has the same consensus identity as n[%s]: restart it, so that it makes another key.", c.id, id)
 		case jsondoc.Unmarshal(value, &row) != nil || row.Status == tables.NodeRetired:
-		case placeOf(row.NodeToNodeInterface) != address:
-		case (c.Runs == nil || c.Runs(id)) && !c.displaces(&row):
-			clash = refuse(AlreadyExists,
+		case comparableAddress(row.NodeToNodeInterface) != address:
+		case (c.Runs == nil || c.Runs(id)) && !c.displacesPending(&row):
+			clash = newRefusal(AlreadyExists,
 				"A node with the same published node address %s already exists (node id: n[%s]).",
 				address, id)
 		case row.Status == tables.NodePending:
-			c.before = append(c.before, id)
+			c.staleRows = append(c.staleRows, id)
 		}
 		return clash == nil
 	})
-	return c.orLater(clash)
+	return c.retryableUnderRule(clash)
 }
 
-// displaces reports whether a node that waits has to give up its address to this one. Under a rule
-// for dead nodes, it has to if this one's operator holds the place, and not its own. Anybody can
-// ask to join at the address of a dead node, and would keep its operator's next node out.
-func (c *candidate) displaces(row *tables.NodeInfo) bool {
+// displacesPending reports whether a node that waits has to give up its address to this one. Under
+// a rule for dead nodes, it has to if this one's operator holds the place, and not its own. Anybody
+// can ask to join at the address of a dead node, and would keep its operator's next node out.
+func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
 	rule, ruled, err := tables.ReplacingNodes.Get(c.tx)
 	if err != nil || !ruled || row.Status != tables.NodePending {
 		return false
 	}
-	operator, err := c.operator()
-	return err == nil && slices.Contains(rule.Operators, operator) && c.holds(operator) &&
-		!c.holds(row.Operator)
+	operator, err := c.verifyWarrant()
+	return err == nil && slices.Contains(rule.Operators, operator) && c.operatorHasSeat(operator) &&
+		!c.operatorHasSeat(row.Operator)
 }
 
-// holds reports whether an operator has a trusted node at this one's host.
-func (c *candidate) holds(operator string) (holds bool) {
+// operatorHasSeat reports whether an operator has a trusted node at this one's host.
+func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
 	host, _ := c.req.Info.Place()
 	tables.Nodes.Readable(c.tx, func(_ string, n tables.NodeInfo) {
 		at, of := n.Place()
@@ -325,9 +327,9 @@ func (c *candidate) holds(operator string) (holds bool) {
 	return holds
 }
 
-// orLater lets a node ask again whose place another one has, if members set a rule for that: the
-// other one may be dead, and the service does not know it yet.
-func (c *candidate) orLater(clash error) error {
+// retryableUnderRule lets a node ask again whose place another one has, if members set a rule for
+// that: the other one may be dead, and the service does not know it yet.
+func (c *joinAttempt) retryableUnderRule(clash error) error {
 	if r, ok := clash.(*Refusal); ok && tables.Bytes(tables.ReplacingNodes).Has(c.tx,
 		string(tables.Z8)) {
 		r.Reason = NotYet
@@ -335,9 +337,9 @@ func (c *candidate) orLater(clash error) error {
 	return clash
 }
 
-// placeOf returns only the published address, as CCF compares it. If a node publishes none, it is
-// the address that it binds to.
-func placeOf(raw jsondoc.Opaque) string {
+// comparableAddress returns only the published address, as CCF compares it. If a node publishes
+// none, it is the address that it binds to.
+func comparableAddress(raw jsondoc.Opaque) string {
 	var i tables.Interface
 	if jsondoc.Unmarshal(raw, &i) != nil {
 		return ""

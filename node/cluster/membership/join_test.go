@@ -31,8 +31,8 @@ func TestRecordedRefusals(t *testing.T) {
 			for _, status := range []tables.ServiceStatus{
 				tables.ServiceOpen, tables.ServiceOpening,
 			} {
-				w := newWorld(t, status)
-				_, err := w.ask(req, cert, true)
+				w := newTestEnv(t, status)
+				_, err := w.requestJoin(req, cert, true)
 				w.refused(err, reason, r.message(t))
 			}
 		})
@@ -62,7 +62,7 @@ func TestRecordedBadRequests(t *testing.T) {
 }
 
 // Checks each bound with a value just above it.
-func TestRequestsThatAreTooMuch(t *testing.T) {
+func TestOversizedRequests(t *testing.T) {
 	for name, spoil := range map[string]func(n *node){
 		"interfaces": func(n *node) {
 			for i := range maxInterfaces {
@@ -129,10 +129,11 @@ func TestRecordedAnswers(t *testing.T) {
 }
 
 func TestRowsOfRecordedJoins(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	r := exchange(t, "trio_log/wire/1_join_open_unknown_node.json")
 	cert := certificate(t, "trio_log/common/fakenode_cert.pem")
-	answer := fixture.Must(w.ask(fixture.Must(ParseRequest(r.Request.Body))(t), cert, true))(t)
+	answer := fixture.Must(w.requestJoin(fixture.Must(ParseRequest(r.Request.Body))(t), cert,
+		true))(t)
 	fixture.Equal(t, string(fixture.Must(answer.Encode())(t)), r.Response.BodyText, "answer")
 	var got []byte
 	w.read(func(tx *kv.Tx) { got, _ = tx.Map(tables.NodesInfo).Get([]byte(answer.NodeID)) })
@@ -141,7 +142,7 @@ func TestRowsOfRecordedJoins(t *testing.T) {
 
 func TestOpeningTrustsAtOnce(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpening, tables.ServiceRecovering} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		a := w.joined(n, true)
 		if a.Status != tables.NodeTrusted || a.NodeID != n.id || a.Network == nil ||
@@ -174,7 +175,7 @@ func TestOpeningTrustsAtOnce(t *testing.T) {
 
 func TestOpenLeavesItToTheMembers(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceWaiting} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		for range 2 {
 			a := w.joined(n, true)
@@ -202,13 +203,13 @@ func TestSecretsWaitForTheCommit(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{
 		tables.ServiceOpen, tables.ServiceOpening, tables.ServiceRecovering,
 	} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		w.joined(n, true)
 		w.give.Committed = w.store.Head().Seqno
 		w.trust(n.id, 1)
 		for _, primary := range []bool{true, false} {
-			a := fixture.Must(w.askUncommitted(n.request(t, nil), n.cert, primary))(t)
+			a := fixture.Must(w.requestJoinUncommitted(n.request(t, nil), n.cert, primary))(t)
 			if a.Status != tables.NodePending || a.NodeID != n.id || a.Network != nil {
 				t.Errorf("%s, before the commit: %s %v", status, a.Status, a.Network != nil)
 			}
@@ -223,7 +224,7 @@ func TestSecretsWaitForTheCommit(t *testing.T) {
 // ledger. Until then it may fetch the ledger.
 func TestALongLedgerIsFetchedFirst(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpening, tables.ServiceRecovering} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		caught := false
 		w.give.Caught = func(id string) bool { return caught && id == n.id }
@@ -235,7 +236,7 @@ func TestALongLedgerIsFetchedFirst(t *testing.T) {
 			}
 		}
 		caught = true
-		_, err := w.ask(n.request(t, nil), n.cert, false)
+		_, err := w.requestJoin(n.request(t, nil), n.cert, false)
 		w.refused(err, NotPrimary, "")
 		a := w.joined(n, true)
 		if row, _ := w.row(n.id); a.Status != tables.NodeTrusted || a.Network == nil ||
@@ -247,32 +248,32 @@ func TestALongLedgerIsFetchedFirst(t *testing.T) {
 
 func TestBackupsSendToThePrimary(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceOpening} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
-		_, err := w.ask(n.request(t, nil), n.cert, false)
+		_, err := w.requestJoin(n.request(t, nil), n.cert, false)
 		w.refused(err, NotPrimary, "Node is not primary; cannot handle write")
 	}
 }
 
 func TestStartupSeqnoComesFirst(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	w.give.Startup = 15
 	n := newNode(t, here)
 	old, same := ledger.Seqno(1), ledger.Seqno(15)
 	for _, primary := range []bool{true, false} {
-		_, err := w.ask(n.request(t, &old), n.cert, primary)
+		_, err := w.requestJoin(n.request(t, &old), n.cert, primary)
 		r := exchange(t, "trio_log/wire/9_join_startup_seqno_old_to_node2.json")
 		w.refused(err, StartupOld, r.message(t))
 	}
-	fixture.Must(w.ask(n.request(t, &same), n.cert, true))(t)
-	if _, err := w.ask(n.request(t, &old), n.cert, true); err == nil {
+	fixture.Must(w.requestJoin(n.request(t, &same), n.cert, true))(t)
+	if _, err := w.requestJoin(n.request(t, &old), n.cert, true); err == nil {
 		t.Error("a node that is known may start from too far back")
 	}
 	w.joined(n, true)
 }
 
 func TestSecretsEndWhereTheNodeWasTrusted(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
 	w.joined(n, true)
 	w.addSecret(45, new(ledger.Seqno(44)))
@@ -283,13 +284,13 @@ func TestSecretsEndWhereTheNodeWasTrusted(t *testing.T) {
 		t.Errorf("secrets %v", a.Network.Secrets)
 	}
 	w.trust(n.id, 46)
-	if _, err := w.ask(n.request(t, nil), n.cert, true); err == nil {
+	if _, err := w.requestJoin(n.request(t, nil), n.cert, true); err == nil {
 		t.Error("secrets were given although none starts where the node was trusted")
 	}
 }
 
-func TestPlacesAreUnique(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+func TestAddressesAreUnique(t *testing.T) {
+	w := newTestEnv(t, tables.ServiceOpen)
 	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
 	second.quote("untrusted", trustedHost, attest.ReportData{}) // the address is checked first
@@ -305,8 +306,8 @@ func TestPlacesAreUnique(t *testing.T) {
 }
 
 // The next node on that machine may take it before members have removed the row.
-func TestThePlaceOfADeadNode(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+func TestAddressOfADeadNode(t *testing.T) {
+	w := newTestEnv(t, tables.ServiceOpen)
 	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
 	w.set(first, tables.NodeTrusted)
@@ -330,7 +331,7 @@ func TestThePlaceOfADeadNode(t *testing.T) {
 }
 
 func TestRaftIdentitiesAreUnique(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
 	twin := n.id[:16] + strings.Repeat("0", 48)
 	w.put(func(tx *kv.Tx) {
@@ -354,14 +355,14 @@ func TestRaftIdentitiesAreUnique(t *testing.T) {
 }
 
 func TestClientCertificateMustBeANodes(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
-	_, err := w.ask(n.request(t, nil), &x509.Certificate{}, true)
+	_, err := w.requestJoin(n.request(t, nil), &x509.Certificate{}, true)
 	w.refused(err, BadKey, "")
 }
 
 func TestNoServiceYet(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	w.put(func(tx *kv.Tx) { tx.Map(tables.ServiceInfoTable).Delete(tables.Z8) })
 	n := newNode(t, here)
 	w.refuses(n, NoService, "No service is available to accept new node.")
@@ -369,7 +370,7 @@ func TestNoServiceYet(t *testing.T) {
 
 func TestBadCSR(t *testing.T) {
 	for _, status := range []tables.ServiceStatus{tables.ServiceOpen, tables.ServiceOpening} {
-		w := newWorld(t, status)
+		w := newTestEnv(t, status)
 		n := newNode(t, here)
 		n.info.CertificateSigningRequest =
 			"-----BEGIN CERTIFICATE REQUEST-----\nAAAA\n-----END CERTIFICATE REQUEST-----\n"
@@ -384,7 +385,7 @@ func TestBadCSR(t *testing.T) {
 
 // No way to print an answer shows its secrets.
 func TestAnswersNeverPrint(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpening)
+	w := newTestEnv(t, tables.ServiceOpening)
 	n := newNode(t, here)
 	a := w.joined(n, true)
 	asJSON, _ := json.Marshal(a)
@@ -401,13 +402,13 @@ func TestAnswersNeverPrint(t *testing.T) {
 }
 
 func TestParseAnswerRefuses(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpening)
+	w := newTestEnv(t, tables.ServiceOpening)
 	n := newNode(t, here)
 	a := w.joined(n, true)
 	good := string(fixture.Must(a.Encode())(t))
 	parsed := fixture.Must(ParseAnswer([]byte(good)))(t)
 	fixture.Equal(t, len(fixture.Must(parsed.Network.Chain())(t).Links()), 1, "chain")
-	other := newWorld(t, tables.ServiceOpening)
+	other := newTestEnv(t, tables.ServiceOpening)
 	otherKey, _ := json.Marshal(string(fixture.Must(other.give.Key.PEM())(t)))
 	ownKey, _ := json.Marshal(string(fixture.Must(w.give.Key.PEM())(t)))
 	for name, body := range map[string]string{

@@ -14,7 +14,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func (w *world) admit(n *node) (level Level, err error) {
+func (w *testEnv) admit(n *node) (level Level, err error) {
 	w.read(func(tx *kv.Tx) {
 		level, err = Admit(tx, w.joins.Evidence,
 			&Peer{NodeID: n.id, SPKI: n.key.SPKI(), Evidence: n.evidence()})
@@ -27,7 +27,7 @@ func (w *world) admit(n *node) (level Level, err error) {
 }
 
 func TestPeersByStatus(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
 	expect := func(want Level) {
 		t.Helper()
@@ -51,7 +51,7 @@ func TestPeersByStatus(t *testing.T) {
 }
 
 func TestPeersMustShowWhatTheyWereAcceptedFor(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpening)
+	w := newTestEnv(t, tables.ServiceOpening)
 	n, other := newNode(t, here), newNode(t, "127.0.0.1:2")
 	w.joined(n, true)
 	own := attest.BindKey(n.key.SPKI())
@@ -143,7 +143,7 @@ func TestRosterFollowsTheTable(t *testing.T) {
 	} else if m, _ := l.ByID(stays.id); m.Written != at.Seqno {
 		t.Errorf("written %d", m.Written)
 	}
-	w.complete(w.store.Head().Seqno, votes{})
+	w.complete(w.store.Head().Seqno, fakeGroup{})
 	if peers := list().Peers(stays.id); len(peers) != 0 {
 		t.Errorf("peers %v", peers)
 	}
@@ -158,7 +158,7 @@ func TestRosterFollowsTheTable(t *testing.T) {
 
 // A seqno can occur twice, with different states.
 func TestRosterAfterARollback(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	r := &Roster{}
 	a, b := newNode(t, here), newNode(t, "127.0.0.1:2")
 	start := w.store.Head().Seqno

@@ -12,19 +12,19 @@ import (
 // PendingNodes remembers when each node that waits for the members' vote was last heard of. The
 // zero value is ready. It is safe for concurrent use.
 type PendingNodes struct {
-	mu    sync.Mutex
-	heard map[string]time.Time
+	mu       sync.Mutex
+	lastSeen map[string]time.Time
 }
 
 // Heard notes a sign of life of a node that has a row.
 func (p *PendingNodes) Heard(id string, at time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.heard == nil {
-		p.heard = map[string]time.Time{}
+	if p.lastSeen == nil {
+		p.lastSeen = map[string]time.Time{}
 	}
-	if at.After(p.heard[id]) {
-		p.heard[id] = at
+	if at.After(p.lastSeen[id]) {
+		p.lastSeen[id] = at
 	}
 }
 
@@ -32,7 +32,7 @@ func (p *PendingNodes) Heard(id string, at time.Time) {
 // never heard of counts from now on, because an earlier primary may have heard of it.
 func (p *PendingNodes) Lately(id string, waits bool, now time.Time, within time.Duration) bool {
 	p.mu.Lock()
-	at, ok := p.heard[id]
+	at, ok := p.lastSeen[id]
 	p.mu.Unlock()
 	if !ok && waits {
 		p.Heard(id, now)
@@ -49,7 +49,7 @@ func (p *PendingNodes) Silent(now time.Time, waiting []string,
 	defer p.mu.Unlock()
 	heard := map[string]time.Time{}
 	for _, id := range waiting {
-		at, ok := p.heard[id]
+		at, ok := p.lastSeen[id]
 		if !ok {
 			at = now
 		}
@@ -57,7 +57,7 @@ func (p *PendingNodes) Silent(now time.Time, waiting []string,
 			gone = append(gone, id)
 		}
 	}
-	p.heard = heard
+	p.lastSeen = heard
 	return gone
 }
 
@@ -66,7 +66,7 @@ func (p *PendingNodes) Silent(now time.Time, waiting []string,
 func (p *PendingNodes) Forget() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	clear(p.heard)
+	clear(p.lastSeen)
 }
 
 // PendingNodeIDs returns the nodes about which members have not decided, by their rows.

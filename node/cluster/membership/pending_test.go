@@ -20,7 +20,7 @@ func TestNodesThatAreGone(t *testing.T) {
 	}
 	p.Heard("trusted long ago", at(0))
 	silent(0, 0, "a", "b")
-	fixture.Equal(t, len(p.heard), 2, "nodes are remembered")
+	fixture.Equal(t, len(p.lastSeen), 2, "nodes are remembered")
 	p.Heard("a", at(30))
 	p.Heard("a", at(20)) // by another goroutine
 	silent(59, 0, "a", "b")

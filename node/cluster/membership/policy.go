@@ -12,43 +12,43 @@ import (
 	"concordat/node/attest/dcap"
 )
 
-// trusted names the tables in which members list trusted code.
-type trusted struct {
-	measured func(tx *kv.Tx, c *attest.Claims) (*Refusal, error)
-	host     func(tx *kv.Tx, hostData string) bool // nil if host data is not checked
+// platformPolicy names the tables in which members list trusted code.
+type platformPolicy struct {
+	checkMeasurement func(tx *kv.Tx, c *attest.Claims) (*Refusal, error)
+	allowsHostData   func(tx *kv.Tx, hostData string) bool // nil if host data is not checked
 }
 
 // platforms lists the platforms that a service can trust. CCF 7 verifies no evidence of Intel's,
 // but its members still have a table for SGX code. Here it is for SGX and TDX.
-var platforms = map[attest.Format]trusted{
+var platforms = map[attest.Format]platformPolicy{
 	attest.FormatVirtual: {
-		measured: func(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
-			return listed(tx, tables.VirtualMeasure, c.Measurement)
+		checkMeasurement: func(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+			return checkListed(tx, tables.VirtualMeasure, c.Measurement)
 		},
-		host: tables.VirtualHosts.Has,
+		allowsHostData: tables.VirtualHosts.Has,
 	},
 	attest.FormatSNP: {
-		measured: snpMeasured,
-		host:     tables.Bytes(tables.SNPHosts).Has,
+		checkMeasurement: checkSNPMeasurement,
+		allowsHostData:   tables.Bytes(tables.SNPHosts).Has,
 	},
-	attest.FormatSGX: {measured: codeListed},
-	attest.FormatTDX: {measured: machineListed, host: nothing},
+	attest.FormatSGX: {checkMeasurement: checkCodeID},
+	attest.FormatTDX: {checkMeasurement: checkTDXMachine, allowsHostData: isZeroHostData},
 }
 
-func codeListed(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
-	return listed(tx, tables.CodeIDs, c.Measurement)
+func checkCodeID(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+	return checkListed(tx, tables.CodeIDs, c.Measurement)
 }
 
-func machineListed(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+func checkTDXMachine(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if c.Machine == nil || !c.Machine.Booted() {
-		return refuse(BadQuote, "Quote does not say which kernel the machine runs"), nil
+		return newRefusal(BadQuote, "Quote does not say which kernel the machine runs"), nil
 	}
-	return codeListed(tx, c)
+	return checkCodeID(tx, c)
 }
 
-// nothing reports whether host data is empty. For a TDX machine (MRCONFIGID) members have no table
-// with other values.
-func nothing(_ *kv.Tx, hostData string) bool { return strings.Trim(hostData, "0") == "" }
+// isZeroHostData reports whether host data is empty. For a TDX machine (MRCONFIGID) members have no
+// table with other values.
+func isZeroHostData(_ *kv.Tx, hostData string) bool { return strings.Trim(hostData, "0") == "" }
 
 // Check checks verified evidence against the tables, in CCF's order: host data, the measurement or
 // its endorsement, firmware, and last whether the evidence is about this key (SPKI DER). The error
@@ -56,25 +56,27 @@ func nothing(_ *kv.Tx, hostData string) bool { return strings.Trim(hostData, "0"
 func Check(tx *kv.Tx, c *attest.Claims, spki []byte) error {
 	p, known := platforms[c.Format]
 	if !known {
-		return refuse(BadQuote, textUnverified)
+		return newRefusal(BadQuote, textUnverified)
 	}
 	switch {
-	case p.host == nil:
+	case p.allowsHostData == nil:
 	case c.HostData == "":
-		return refuse(BadQuote, "Quote does not contain trusted host data")
-	case !p.host(tx, c.HostData):
-		return refuse(BadQuote, "Quote host data is not authorised")
+		return newRefusal(BadQuote, "Quote does not contain trusted host data")
+	case !p.allowsHostData(tx, c.HostData):
+		return newRefusal(BadQuote, "Quote host data is not authorised")
 	}
-	if r, err := p.measured(tx, c); r != nil || err != nil {
+	if r, err := p.checkMeasurement(tx, c); r != nil || err != nil {
 		return orError(r, err)
 	}
-	for _, below := range []func(*kv.Tx, *attest.Claims) (*Refusal, error){firmware, intelStatus} {
+	for _, below := range []func(*kv.Tx, *attest.Claims) (*Refusal, error){
+		checkSNPFirmware, checkIntelStatus,
+	} {
 		if r, err := below(tx, c); r != nil || err != nil {
 			return orError(r, err)
 		}
 	}
 	if !c.BoundTo(spki) {
-		return refuse(BadQuote, "Quote report data does not contain node's public key hash")
+		return newRefusal(BadQuote, "Quote report data does not contain node's public key hash")
 	}
 	return nil
 }
@@ -86,18 +88,19 @@ func orError(r *Refusal, err error) error {
 	return err
 }
 
-func listed(tx *kv.Tx, t tables.Rows[string], measurement string) (*Refusal, error) {
+func checkListed(tx *kv.Tx, t tables.Rows[string], measurement string) (*Refusal, error) {
 	status, _, err := t.Get(tx, measurement)
 	if err != nil || status == tables.AllowedToJoin {
 		return nil, err
 	}
-	return refuse(BadQuote, "Quote does not contain known enclave measurement"), nil
+	return newRefusal(BadQuote, "Quote does not contain known enclave measurement"), nil
 }
 
-// snpMeasured checks the endorser of the utility VM if there is one, and the measurement otherwise.
-func snpMeasured(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+// checkSNPMeasurement checks the endorser of the utility VM if there is one, and the measurement
+// otherwise.
+func checkSNPMeasurement(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if c.UVM == nil {
-		return listed(tx, tables.SNPMeasure, c.Measurement)
+		return checkListed(tx, tables.SNPMeasure, c.Measurement)
 	}
 	feeds, _, err := tables.SNPUVM.Get(tx, c.UVM.DID)
 	if err != nil {
@@ -106,19 +109,19 @@ func snpMeasured(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if feed, ok := feeds[c.UVM.Feed]; ok && feed.Admits(c.UVM.SVN) {
 		return nil, nil
 	}
-	return refuse(BadQuote, textUVM), nil
+	return newRefusal(BadQuote, textUVM), nil
 }
 
-// firmware compares the versions below the code with the lowest ones that members accept. It
-// refuses a processor that is not listed, and one whose fields differ from the row's. CCF has no
+// checkSNPFirmware compares the versions below the code with the lowest ones that members accept.
+// It refuses a processor that is not listed, and one whose fields differ from the row's. CCF has no
 // text of its own for either.
-func firmware(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+func checkSNPFirmware(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if c.Format != attest.FormatSNP {
 		return nil, nil
 	}
 	const unknown = "Unknown quote verification error"
 	if c.TCB == nil {
-		return refuse(LowFirmware, unknown), nil
+		return newRefusal(LowFirmware, unknown), nil
 	}
 	least, ok, err := tables.SNPTCB.Get(tx, c.TCB.CPUID)
 	if err != nil {
@@ -126,14 +129,14 @@ func firmware(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	}
 	have, bad := TCBVersion(c.TCB)
 	if !ok || bad != nil || !least.Admits(have) {
-		return refuse(LowFirmware, unknown), nil
+		return newRefusal(LowFirmware, unknown), nil
 	}
 	return nil, nil
 }
 
-// intelStatus refuses an Intel machine with flaws that members did not accept. CCF has no such
+// checkIntelStatus refuses an Intel machine with flaws that members did not accept. CCF has no such
 // nodes, and so no text. Ours says what to vote.
-func intelStatus(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
+func checkIntelStatus(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	row, _, err := tables.IntelTCB.Get(tx, c.Status)
 	if err != nil {
 		return nil, err
@@ -142,7 +145,7 @@ func intelStatus(tx *kv.Tx, c *attest.Claims) (*Refusal, error) {
 	if need == nil {
 		return nil, nil
 	}
-	return refuse(LowFirmware,
+	return newRefusal(LowFirmware,
 		"The platform is %s, not %s: members have to accept that first, with set_intel_tcb_status {\"status\":%q,\"advisories\":%s}%s",
 		c.Status, dcap.UpToDate, c.Status, need, c.Machine.Mend()), nil
 }

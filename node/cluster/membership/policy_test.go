@@ -114,7 +114,7 @@ func TestPolicy(t *testing.T) {
 			badFirmware},
 		"another key": {func(c *attest.Claims) { c.ReportData = [64]byte{} }, badKey},
 	} {
-		w := newWorld(t, tables.ServiceOpen)
+		w := newTestEnv(t, tables.ServiceOpen)
 		w.put(func(tx *kv.Tx) {
 			fixture.Check(t, tables.SNPHosts.Put(tx, host, ""))
 			fixture.Check(t, tables.SNPMeasure.Put(tx, measurement, tables.AllowedToJoin))
@@ -144,7 +144,7 @@ func TestPolicy(t *testing.T) {
 
 // A service on real hardware does not accept it.
 func TestVirtualEvidenceNeedsAVerifier(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	w.joins.Evidence = attest.Registry{}
 	n := newNode(t, here)
 	w.refuses(n, BadQuote, "Quote could not be verified")

@@ -31,7 +31,7 @@ type Request struct {
 	// Startup is the seqno from which the node starts, nil for null.
 	Startup *ledger.Seqno
 	// offer is a key to seal the answer for, nil if the node has none.
-	offer *offer
+	offer *keyOffer
 	// warrant says whose node it is, nil if it does not say.
 	warrant *Warrant
 }
@@ -57,74 +57,74 @@ func ParseRequest(body []byte) (*Request, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{}
-	req := r.request(part{value: doc})
+	r := &requestParser{}
+	req := r.parseRequest(jsonField{value: doc})
 	if r.err != nil {
 		return nil, r.err
 	}
 	return req, nil
 }
 
-// reader reads a request. It keeps the first mistake.
-type reader struct{ err *FormError }
+// requestParser reads a request. It keeps the first mistake.
+type requestParser struct{ err *FormError }
 
-// part is a value and its place in the request.
-type part struct {
-	at    string
+// jsonField is a value and its place in the request.
+type jsonField struct {
+	path  string
 	value jsondoc.Value
 }
 
-func (r *reader) fail(at, format string, args ...any) {
+func (r *requestParser) fail(at, format string, args ...any) {
 	if r.err == nil {
 		r.err = &FormError{At: at, Problem: fmt.Sprintf(format, args...)}
 	}
 }
 
-func below(at, name string) string {
+func joinPath(at, name string) string {
 	if at == "" {
 		return name
 	}
 	return at + "/" + name
 }
 
-// field returns a required member of an object.
-func (r *reader) field(p part, name string) part {
-	out := part{at: below(p.at, name)}
+// requiredField returns a required member of an object.
+func (r *requestParser) requiredField(p jsonField, name string) jsonField {
+	out := jsonField{path: joinPath(p.path, name)}
 	if p.value.Kind() != jsondoc.Object {
-		r.fail(p.at, "Expected object, found: %s", p.value.Canonical().Append(nil))
+		r.fail(p.path, "Expected object, found: %s", p.value.Canonical().Append(nil))
 		return out
 	}
 	v, ok := p.value.Lookup(name)
 	if !ok {
-		r.fail(p.at, "Missing required field '%s' in object: %s", name,
+		r.fail(p.path, "Missing required field '%s' in object: %s", name,
 			p.value.Canonical().Append(nil))
 	}
 	out.value = v
 	return out
 }
 
-// text returns a string, which must not be longer than most.
-func (r *reader) text(p part, most int) string {
+// boundedString returns a string, which must not be longer than most.
+func (r *requestParser) boundedString(p jsonField, maxBytes int) string {
 	s, ok := p.value.Str()
 	if !ok {
-		r.fail(p.at, "type must be string, but is %s", p.value.Kind())
+		r.fail(p.path, "type must be string, but is %s", p.value.Kind())
 	}
-	if len(s) > most {
-		r.fail(p.at, "at most %d bytes are allowed, not %d", most, len(s))
+	if len(s) > maxBytes {
+		r.fail(p.path, "at most %d bytes are allowed, not %d", maxBytes, len(s))
 	}
 	return s
 }
 
-// optional returns the text of a member that may be missing or null.
-func (r *reader) optional(p part, name string, most int) string {
+// optionalString returns the text of a member that may be missing or null.
+func (r *requestParser) optionalString(p jsonField, name string, maxBytes int) string {
 	v, ok := p.value.Lookup(name)
 	if !ok || v.IsNull() {
 		return ""
 	}
-	return r.text(part{below(p.at, name), v}, most)
+	return r.boundedString(jsonField{joinPath(p.path, name), v}, maxBytes)
 }
 
-func (r *reader) base64(at, text string) []byte {
+func (r *requestParser) decodeBase64(at, text string) []byte {
 	b, err := base64.StdEncoding.DecodeString(text)
 	if err != nil {
 		r.fail(at, "the text is not base64")
@@ -132,17 +132,19 @@ func (r *reader) base64(at, text string) []byte {
 	return b
 }
 
-func (r *reader) request(p part) *Request {
+func (r *requestParser) parseRequest(p jsonField) *Request {
 	req := &Request{}
-	network := r.field(p, "node_info_network")
-	r.network(network, &req.Info)
-	req.Info.QuoteInfo = r.quote(r.field(p, "quote_info"))
-	req.Info.EncryptionPubKey = r.text(r.field(p, "public_encryption_key"), keys.MaxPEM)
-	req.Startup = r.startup(r.field(p, "startup_seqno"))
+	network := r.requiredField(p, "node_info_network")
+	r.parseNetwork(network, &req.Info)
+	req.Info.QuoteInfo = r.parseQuote(r.requiredField(p, "quote_info"))
+	req.Info.EncryptionPubKey = r.boundedString(r.requiredField(p, "public_encryption_key"),
+		keys.MaxPEM)
+	req.Startup = r.parseStartupSeqno(r.requiredField(p, "startup_seqno"))
 	if r.err != nil {
 		return nil
 	}
-	req.Info.CertificateSigningRequest = r.optional(p, "certificate_signing_request", keys.MaxPEM)
+	req.Info.CertificateSigningRequest = r.optionalString(p, "certificate_signing_request",
+		keys.MaxPEM)
 	if v := p.value.Get("node_data"); !v.IsNull() {
 		req.Info.NodeData = v.Canonical().Append(nil)
 	}
@@ -150,7 +152,7 @@ func (r *reader) request(p part) *Request {
 		// With such a key on the ledger every later rekey would fail.
 		r.fail("public_encryption_key", "%v", err)
 	}
-	req.offer, req.warrant = r.handover(p), r.warrant(p)
+	req.offer, req.warrant = r.parseKeyOffer(p), r.parseWarrant(p)
 	req.Evidence = *EvidenceOf(&req.Info.QuoteInfo)
 	return req
 }
@@ -163,79 +165,82 @@ func EvidenceOf(q *tables.QuoteInfo) *attest.Evidence {
 	}
 }
 
-// handover reads the offer of a key for the answer. CCF's nodes send none.
-func (r *reader) handover(p part) *offer {
+// parseKeyOffer reads the offer of a key for the answer. CCF's nodes send none.
+func (r *requestParser) parseKeyOffer(p jsonField) *keyOffer {
 	v, ok := p.value.Lookup(offerName)
 	if !ok || v.IsNull() {
 		return nil
 	}
-	at := part{offerName, v}
+	at := jsonField{offerName, v}
 	const maxKey = 4 << 10
-	return &offer{
-		Key: r.base64(below(offerName, "key"), r.text(r.field(at, "key"), maxKey)),
-		Signature: r.base64(below(offerName, "signature"),
-			r.text(r.field(at, "signature"), 2*maxSignature)),
+	return &keyOffer{
+		Key: r.decodeBase64(joinPath(offerName, "key"), r.boundedString(r.requiredField(at, "key"),
+			maxKey)),
+		Signature: r.decodeBase64(joinPath(offerName, "signature"),
+			r.boundedString(r.requiredField(at, "signature"), 2*maxSignature)),
 	}
 }
 
-// startup reads a seqno or null.
-func (r *reader) startup(p part) *ledger.Seqno {
+// parseStartupSeqno reads a seqno or null.
+func (r *requestParser) parseStartupSeqno(p jsonField) *ledger.Seqno {
 	if p.value.IsNull() {
 		return nil
 	}
 	var n ledger.Seqno
 	if err := jsondoc.Unmarshal(p.value.Append(nil), &n); err != nil {
-		r.fail(p.at, "type must be number, but is %s", p.value.Kind())
+		r.fail(p.path, "type must be number, but is %s", p.value.Kind())
 	}
 	return &n
 }
 
-// network reads the addresses of a node.
-func (r *reader) network(p part, info *tables.NodeInfo) {
-	peer := r.field(p, "node_to_node_interface")
-	rpc := r.field(p, "rpc_interfaces")
+// parseNetwork reads the addresses of a node.
+func (r *requestParser) parseNetwork(p jsonField, info *tables.NodeInfo) {
+	peer := r.requiredField(p, "node_to_node_interface")
+	rpc := r.requiredField(p, "rpc_interfaces")
 	if r.err == nil && rpc.value.Kind() != jsondoc.Object {
-		r.fail(rpc.at, "Expected object, found: %s", rpc.value.Canonical().Append(nil))
+		r.fail(rpc.path, "Expected object, found: %s", rpc.value.Canonical().Append(nil))
 	}
 	if r.err != nil {
 		return
 	}
-	info.NodeToNodeInterface = r.place(peer)
+	info.NodeToNodeInterface = r.parseInterface(peer)
 	members := rpc.value.Canonical().Members()
 	if len(members) > maxInterfaces {
-		r.fail(rpc.at, "at most %d interfaces are allowed, not %d", maxInterfaces, len(members))
+		r.fail(rpc.path, "at most %d interfaces are allowed, not %d", maxInterfaces, len(members))
 		return
 	}
 	info.RPCInterfaces = map[string]jsondoc.Opaque{}
 	for _, m := range members {
 		if len(m.Name) > maxName {
-			r.fail(rpc.at, "the name of an interface has at most %d bytes", maxName)
+			r.fail(rpc.path, "the name of an interface has at most %d bytes", maxName)
 			return
 		}
-		info.RPCInterfaces[m.Name] = r.place(part{below(rpc.at, m.Name), m.Value})
+		info.RPCInterfaces[m.Name] = r.parseInterface(jsonField{
+			joinPath(rpc.path, m.Name), m.Value,
+		})
 	}
 	if v := p.value.Get("will_locally_seal_ledger_secrets"); v.Kind() == jsondoc.Bool {
 		info.WillLocallySealLedgerSecrets = string(v.Append(nil)) == "true"
 	}
-	legacy(info, rpcFirst(members))
+	fillLegacyAddresses(info, firstInterface(members))
 }
 
-// place reads one interface, which is kept as the joining node wrote it.
-func (r *reader) place(p part) jsondoc.Opaque {
-	r.text(r.field(p, "bind_address"), maxAddress)
-	r.optional(p, "published_address", maxAddress)
+// parseInterface reads one interface, which is kept as the joining node wrote it.
+func (r *requestParser) parseInterface(p jsonField) jsondoc.Opaque {
+	r.boundedString(r.requiredField(p, "bind_address"), maxAddress)
+	r.optionalString(p, "published_address", maxAddress)
 	return p.value.Canonical().Append(nil)
 }
 
-func rpcFirst(members []jsondoc.Member) jsondoc.Value {
+func firstInterface(members []jsondoc.Member) jsondoc.Value {
 	if len(members) == 0 {
 		return jsondoc.Value{}
 	}
 	return members[0].Value
 }
 
-// legacy fills the members that readers of older releases know.
-func legacy(info *tables.NodeInfo, first jsondoc.Value) {
+// fillLegacyAddresses fills the members that readers of older releases know.
+func fillLegacyAddresses(info *tables.NodeInfo, first jsondoc.Value) {
 	published := func(v jsondoc.Value) string { s, _ := v.Get("published_address").Str(); return s }
 	peer, err := jsondoc.Parse(info.NodeToNodeInterface)
 	if err != nil {
@@ -264,32 +269,33 @@ var formats = map[string]bool{
 	string(tables.QuoteTDX): true,
 }
 
-func (r *reader) quote(p part) (q tables.QuoteInfo) {
-	format := r.field(p, "format")
-	name := r.text(format, maxName)
+func (r *requestParser) parseQuote(p jsonField) (q tables.QuoteInfo) {
+	format := r.requiredField(p, "format")
+	name := r.boundedString(format, maxName)
 	if r.err == nil && !formats[name] {
-		r.fail(format.at, "%s is not convertible to QuoteFormat", format.value.Append(nil))
+		r.fail(format.path, "%s is not convertible to QuoteFormat", format.value.Append(nil))
 	}
-	quote, endorsements := r.field(p, "quote"), r.field(p, "endorsements")
+	quote, endorsements := r.requiredField(p, "quote"), r.requiredField(p, "endorsements")
 	if r.err != nil {
 		return q
 	}
 	const encoded = (maxQuote + 2) / 3 * 4
 	q.Format = tables.QuoteFormat(name)
-	q.Quote = r.base64(quote.at, r.text(quote, encoded))
-	q.Endorsements = r.base64(endorsements.at, r.text(endorsements, encoded))
-	q.UVMEndorsements = r.base64(below(p.at, "uvm_endorsements"),
-		r.optional(p, "uvm_endorsements", encoded))
-	q.EndorsedTCB = r.optional(p, "endorsed_tcb", maxName)
+	q.Quote = r.decodeBase64(quote.path, r.boundedString(quote, encoded))
+	q.Endorsements = r.decodeBase64(endorsements.path, r.boundedString(endorsements, encoded))
+	q.UVMEndorsements = r.decodeBase64(joinPath(p.path, "uvm_endorsements"),
+		r.optionalString(p, "uvm_endorsements", encoded))
+	q.EndorsedTCB = r.optionalString(p, "endorsed_tcb", maxName)
 	return q
 }
 
 // Encode writes the request of a node with this row, as CCF's nodes write it.
 func Encode(info *tables.NodeInfo, startup *ledger.Seqno) ([]byte, error) {
-	return encode(info, startup, nil, nil)
+	return encodeRequest(info, startup, nil, nil)
 }
 
-func encode(info *tables.NodeInfo, startup *ledger.Seqno, o *offer, w *Warrant) ([]byte, error) {
+func encodeRequest(info *tables.NodeInfo, startup *ledger.Seqno, o *keyOffer,
+	w *Warrant) ([]byte, error) {
 	network := map[string]any{
 		"node_to_node_interface": info.NodeToNodeInterface, "rpc_interfaces": info.RPCInterfaces,
 		"nodehost": info.NodeHost, "nodeport": info.NodePort, "pubhost": info.PubHost,

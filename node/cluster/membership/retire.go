@@ -32,12 +32,12 @@ func Final(tx *kv.Tx, id string, committed ledger.Seqno) bool {
 // must be committed, and no group in force may need its vote. The operator may stop the node once
 // the mark is committed too. It returns the marked nodes.
 func CompleteRetirements(tx *kv.Tx, committed ledger.Seqno, g Group) ([]string, error) {
-	marked, _, err := retirements(tx, committed, g)
+	marked, _, err := markRetirements(tx, committed, g)
 	return marked, err
 }
 
-// retirements does the same, and counts the retired nodes that have to wait.
-func retirements(tx *kv.Tx, committed ledger.Seqno, g Group) (marked []string,
+// markRetirements does the same, and counts the retired nodes that have to wait.
+func markRetirements(tx *kv.Tx, committed ledger.Seqno, g Group) (marked []string,
 	waiting int, err error) {
 	tables.Bytes{Name: tables.NodesInfo}.Each(tx, func(id string, value []byte) bool {
 		var row tables.NodeInfo
@@ -105,19 +105,19 @@ func (r *Retirer) Wake() {
 // Run works until ctx ends. It is one goroutine.
 func (r *Retirer) Run(ctx context.Context) {
 	for {
-		var again <-chan time.Time
+		var retryTimer <-chan time.Time
 		waiting, err := r.Complete()
 		if err != nil && !errors.Is(err, errNotPrimary) {
 			r.Log.Info("completing retirements: trying again", "err", err)
 		}
 		if err != nil || waiting > 0 {
-			again = time.After(r.Retry)
+			retryTimer = time.After(r.Retry)
 		}
 		select {
 		case <-ctx.Done():
 			return
 		case <-r.wake:
-		case <-again:
+		case <-retryTimer:
 		}
 	}
 }
@@ -132,7 +132,7 @@ func (r *Retirer) Complete() (waiting int, err error) {
 	}
 	committed := r.Ledger.Committed().Seqno // before Begin, see Final
 	tx := r.Ledger.Begin()
-	ids, waiting, err := retirements(tx, committed, r.Group())
+	ids, waiting, err := markRetirements(tx, committed, r.Group())
 	if err == nil {
 		err = tx.Err()
 	}

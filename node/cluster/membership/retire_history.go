@@ -35,29 +35,29 @@ type History struct {
 	Now func() time.Time
 	Log *slog.Logger
 
-	mu      sync.Mutex
-	at      time.Time // of the newest answers
-	of      []string  // the nodes that were asked
-	copying []string  // the result
-	said    string    // the last line of the log
+	mu          sync.Mutex
+	polledAt    time.Time // of the newest answers
+	polledNodes []string  // the nodes that were asked
+	copying     []string  // the result
+	lastLogged  string    // the last line of the log
 }
 
 const (
-	// fresh is how long answers of the same nodes are kept, because clients may ask this node
+	// reportTTL is how long answers of the same nodes are kept, because clients may ask this node
 	// often.
-	fresh = time.Second
-	// askLimit bounds one round of questions.
-	askLimit = 2 * time.Second
+	reportTTL = time.Second
+	// pollTimeout bounds one round of questions.
+	pollTimeout = 2 * time.Second
 )
 
 // Copying returns the nodes that may still need the retired ones, for the ledger or for a model.
 func (h *History) Copying(ctx context.Context, trusted []string) []string {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if slices.Equal(h.of, trusted) && h.Now().Sub(h.at) < fresh {
+	if slices.Equal(h.polledNodes, trusted) && h.Now().Sub(h.polledAt) < reportTTL {
 		return h.copying
 	}
-	r := h.ask(ctx, trusted)
+	r := h.pollNodes(ctx, trusted)
 	lacking := slices.Concat(r.copying, r.silent)
 	switch {
 	case r.whole:
@@ -66,25 +66,26 @@ func (h *History) Copying(ctx context.Context, trusted []string) []string {
 		lacking = trusted
 	}
 	lacking = slices.Concat(lacking, r.fetching)
-	h.at, h.of, h.copying = h.Now(), trusted, slices.Compact(slices.Sorted(slices.Values(lacking)))
-	h.say(r)
+	h.polledAt, h.polledNodes, h.copying = h.Now(), trusted,
+		slices.Compact(slices.Sorted(slices.Values(lacking)))
+	h.logChange(r)
 	return h.copying
 }
 
-// reports has the answers of all remaining nodes.
-type reports struct {
+// reportSummary has the answers of all remaining nodes.
+type reportSummary struct {
 	whole, elsewhere          bool // some node says so
 	copying, silent, fetching []string
 }
 
-func (h *History) ask(ctx context.Context, trusted []string) (r reports) {
+func (h *History) pollNodes(ctx context.Context, trusted []string) (r reportSummary) {
 	// If a client disconnects, the nodes must not look as if they were off.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), askLimit)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), pollTimeout)
 	defer cancel()
-	answers, failed := make([]Holding, len(trusted)), make([]error, len(trusted))
+	reports, failed := make([]Holding, len(trusted)), make([]error, len(trusted))
 	var all sync.WaitGroup
 	for i, id := range trusted {
-		all.Go(func() { answers[i], failed[i] = h.Ask(ctx, id) })
+		all.Go(func() { reports[i], failed[i] = h.Ask(ctx, id) })
 	}
 	all.Wait()
 	for i, id := range trusted {
@@ -92,19 +93,19 @@ func (h *History) ask(ctx context.Context, trusted []string) (r reports) {
 			r.silent = append(r.silent, id)
 			continue
 		}
-		r.whole, r.elsewhere = r.whole || answers[i].Whole, r.elsewhere || answers[i].Elsewhere
-		if answers[i].Copying {
+		r.whole, r.elsewhere = r.whole || reports[i].Whole, r.elsewhere || reports[i].Elsewhere
+		if reports[i].Copying {
 			r.copying = append(r.copying, id)
 		}
-		if answers[i].Models {
+		if reports[i].Models {
 			r.fetching = append(r.fetching, id)
 		}
 	}
 	return r
 }
 
-// say logs a change, for operators who want to wipe a machine.
-func (h *History) say(r reports) {
+// logChange logs a change, for operators who want to wipe a machine.
+func (h *History) logChange(r reportSummary) {
 	level, text := slog.LevelWarn, ""
 	switch {
 	case len(r.fetching) > 0 || !r.whole && len(r.copying) > 0:
@@ -117,8 +118,8 @@ func (h *History) say(r reports) {
 	default:
 		text = "no node has the ledger from its first entry on, and none copies it: keep the ledger files of nodes that were removed"
 	}
-	if text != h.said && text != "" {
+	if text != h.lastLogged && text != "" {
 		h.Log.Log(context.Background(), level, text, "nodes", h.copying)
 	}
-	h.said = text
+	h.lastLogged = text
 }

@@ -16,7 +16,7 @@ import (
 
 // Retired nodes stay until a node says that it has the whole ledger, or that its operator keeps the
 // beginning elsewhere. No time changes that.
-func TestWhoStillNeedsThoseThatLeft(t *testing.T) {
+func TestNodesThatNeedRetiredOnes(t *testing.T) {
 	whole, copies, part := Holding{Whole: true}, Holding{Copying: true}, Holding{}
 	elsewhere, off := Holding{Elsewhere: true}, errors.New("no connection")
 	type answers map[string]any
@@ -73,7 +73,7 @@ func TestWhoStillNeedsThoseThatLeft(t *testing.T) {
 
 // The last node with the whole ledger leaves right after a question. A client that disconnects
 // changes nothing.
-func TestAnswersCountForTheNodesThatGaveThem(t *testing.T) {
+func TestReportsAreCachedPerNodeSet(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	h := History{Now: func() time.Time { return now }, Log: fixture.Quiet}
 	h.Ask = func(ctx context.Context, id string) (Holding, error) {

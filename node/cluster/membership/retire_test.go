@@ -16,16 +16,16 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-type votes struct {
+type fakeGroup struct {
 	joint bool
 	ids   []uint64
 }
 
-func (v votes) Joint() bool        { return v.joint }
-func (v votes) Has(id uint64) bool { return slices.Contains(v.ids, id) }
+func (v fakeGroup) Joint() bool        { return v.joint }
+func (v fakeGroup) Has(id uint64) bool { return slices.Contains(v.ids, id) }
 
-func retiring(t *testing.T) (w *world, stays, goes *node) {
-	w = newWorld(t, tables.ServiceOpening)
+func retiring(t *testing.T) (w *testEnv, stays, goes *node) {
+	w = newTestEnv(t, tables.ServiceOpening)
 	stays, goes = newNode(t, here), newNode(t, "127.0.0.1:2")
 	for _, n := range []*node{stays, goes} {
 		w.joined(n, true)
@@ -36,7 +36,7 @@ func retiring(t *testing.T) (w *world, stays, goes *node) {
 
 func (n *node) raft() uint64 { id, _ := RaftID(n.id); return id }
 
-func (w *world) complete(committed ledger.Seqno, g Group) (ids []string) {
+func (w *testEnv) complete(committed ledger.Seqno, g Group) (ids []string) {
 	w.put(func(tx *kv.Tx) {
 		var err error
 		ids, err = CompleteRetirements(tx, committed, g)
@@ -51,13 +51,13 @@ func (w *world) complete(committed ledger.Seqno, g Group) (ids []string) {
 func TestRetirementCompletesWhenNobodyNeedsTheNode(t *testing.T) {
 	w, stays, goes := retiring(t)
 	head := w.store.Head().Seqno
-	without, with := votes{ids: []uint64{stays.raft()}},
-		votes{ids: []uint64{stays.raft(), goes.raft()}}
+	without, with := fakeGroup{ids: []uint64{stays.raft()}},
+		fakeGroup{ids: []uint64{stays.raft(), goes.raft()}}
 	for name, c := range map[string]struct {
 		committed ledger.Seqno
-		group     votes
+		group     fakeGroup
 	}{
-		"not committed": {head - 1, without}, "still in the group": {head, with}, "the group is changing": {head, votes{true, without.ids}},
+		"not committed": {head - 1, without}, "still in the group": {head, with}, "the group is changing": {head, fakeGroup{true, without.ids}},
 	} {
 		if ids := w.complete(c.committed, c.group); len(ids) != 0 {
 			t.Errorf("%s: marked %v", name, ids)
@@ -90,7 +90,7 @@ func TestSinceIsTheSameOnANodeThatCameLater(t *testing.T) {
 	since(&old)
 	w.set(stays, tables.NodeTrusted)
 	want := since(&old)
-	w.complete(w.store.Head().Seqno, votes{ids: []uint64{stays.raft()}})
+	w.complete(w.store.Head().Seqno, fakeGroup{ids: []uint64{stays.raft()}})
 	if a, b := since(&old), since(&Roster{}); a != want || b != want {
 		t.Errorf("since %d on an old node, %d on a new one, want %d", a, b, want)
 	}
@@ -98,7 +98,7 @@ func TestSinceIsTheSameOnANodeThatCameLater(t *testing.T) {
 
 func TestRemovableOnlyWhenTheMarkIsCommitted(t *testing.T) {
 	w, stays, goes := retiring(t)
-	w.complete(w.store.Head().Seqno, votes{ids: []uint64{stays.raft()}})
+	w.complete(w.store.Head().Seqno, fakeGroup{ids: []uint64{stays.raft()}})
 	head := w.store.Head().Seqno
 	w.read(func(tx *kv.Tx) {
 		for _, n := range []*node{stays, goes} {
@@ -128,9 +128,9 @@ func TestMarkIsWrittenAsRecorded(t *testing.T) {
 	if len(rows) < 2 {
 		t.Fatalf("the recorded ledger has %d rows of %s", len(rows), node)
 	}
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	at := w.put(func(tx *kv.Tx) { tx.Map(tables.NodesInfo).Put([]byte(id), rows[len(rows)-2]) })
-	w.complete(at.Seqno, votes{})
+	w.complete(at.Seqno, fakeGroup{})
 	w.read(func(tx *kv.Tx) {
 		if got, _ := tx.Map(tables.NodesInfo).Get([]byte(id)); !bytes.Equal(got,
 			rows[len(rows)-1]) {
@@ -141,7 +141,7 @@ func TestMarkIsWrittenAsRecorded(t *testing.T) {
 
 // primary plays consensus for a Retirer.
 type primary struct {
-	*world
+	*testEnv
 	leads     atomic.Bool
 	committed atomic.Uint64
 }
@@ -152,9 +152,9 @@ func (p *primary) Begin() *kv.Tx          { return p.store.Begin() }
 
 func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	w, stays, goes := retiring(t)
-	p := &primary{world: w}
-	group := atomic.Pointer[votes]{}
-	group.Store(&votes{ids: []uint64{stays.raft(), goes.raft()}})
+	p := &primary{testEnv: w}
+	group := atomic.Pointer[fakeGroup]{}
+	group.Store(&fakeGroup{ids: []uint64{stays.raft(), goes.raft()}})
 	done, failures := make(chan ledger.TxID), atomic.Int32{}
 	r := NewRetirer(Retirer{
 		Ledger: p, Group: func() Group { return *group.Load() },
@@ -173,7 +173,7 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 	for _, step := range []func(){
 		func() { p.committed.Store(w.store.Head().Seqno) },
 		func() { p.leads.Store(true) },
-		func() { group.Store(&votes{ids: []uint64{stays.raft()}}) },
+		func() { group.Store(&fakeGroup{ids: []uint64{stays.raft()}}) },
 	} {
 		select {
 		case id := <-done:
@@ -200,13 +200,13 @@ func TestRetirerWorksWhenItIsWoken(t *testing.T) {
 
 // Nothing wakes the Retirer of a primary that serves again in the same view, after a handover that
 // failed.
-func TestRetirerNoticesThatItLeads(t *testing.T) {
+func TestRetirerNoticesBecomingPrimary(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w, stays, goes := retiring(t)
-		p := &primary{world: w}
+		p := &primary{testEnv: w}
 		p.committed.Store(w.store.Head().Seqno)
 		stop := fixture.Background(t, NewRetirer(Retirer{
-			Ledger: p, Group: func() Group { return votes{ids: []uint64{stays.raft()}} },
+			Ledger: p, Group: func() Group { return fakeGroup{ids: []uint64{stays.raft()}} },
 			Log: fixture.Quiet,
 			Submit: func(tx *kv.Tx) (ledger.TxID, error) {
 				defer tx.Release()

@@ -32,7 +32,7 @@ func (m *Member) Interface(name string) (string, bool) {
 	if !ok {
 		return "", false
 	}
-	return publishedIn(raw)
+	return publishedAddress(raw)
 }
 
 // Published returns the published addresses of all its RPC interfaces.
@@ -47,12 +47,12 @@ func (m *Member) Published() (list []string) {
 
 // AddressOf returns the address of a node for other nodes, "" if its row has none.
 func AddressOf(row *tables.NodeInfo) string {
-	address, _ := publishedIn(row.NodeToNodeInterface)
+	address, _ := publishedAddress(row.NodeToNodeInterface)
 	return address
 }
 
-// publishedIn reads the published address of an interface. The default is the bound address.
-func publishedIn(raw jsondoc.Opaque) (string, bool) {
+// publishedAddress reads the published address of an interface. The default is the bound address.
+func publishedAddress(raw jsondoc.Opaque) (string, bool) {
 	var i tables.Interface
 	if len(raw) == 0 || jsondoc.Unmarshal(raw, &i) != nil {
 		return "", false
@@ -71,8 +71,9 @@ type List struct {
 	byRaft  map[uint64]*Member
 	// Since is the seqno of the newest write to the row of a voting node, the same on all nodes.
 	Since ledger.Seqno
-	// began is the entry with which the current service begins, 0 if the state does not tell.
-	began ledger.Seqno
+	// serviceStart is the entry with which the current service begins, 0 if the state does not
+	// tell.
+	serviceStart ledger.Seqno
 }
 
 // ByID finds a node.
@@ -97,7 +98,7 @@ func (l *List) Peers(self string) []*Member {
 	for i := range l.Members {
 		m := &l.Members[i]
 		if m.ID != self && m.Address != "" &&
-			(m.Row.Status == tables.NodeTrusted || m.Retiring() && m.Written > l.began) {
+			(m.Row.Status == tables.NodeTrusted || m.Retiring() && m.Written > l.serviceStart) {
 			peers = append(peers, m)
 		}
 	}
@@ -123,17 +124,17 @@ func (r *Roster) At(tx *kv.Tx) *List {
 	if known && r.list != nil && r.at == at {
 		return r.list
 	}
-	l := read(tx)
-	l.Since = since(l)
+	l := readNodeList(tx)
+	l.Since = lastVoterWrite(l)
 	if known {
 		r.at, r.list = at, l
 	}
 	return l
 }
 
-// since returns the newest write to the row of a voting node. It depends only on the rows, so that
-// a node that joined by a snapshot agrees with those that saw every change.
-func since(l *List) (newest ledger.Seqno) {
+// lastVoterWrite returns the newest write to the row of a voting node. It depends only on the rows,
+// so that a node that joined by a snapshot agrees with those that saw every change.
+func lastVoterWrite(l *List) (newest ledger.Seqno) {
 	for i := range l.Members {
 		if m := &l.Members[i]; m.Row.Status == tables.NodeTrusted || m.Retiring() {
 			newest = max(newest, m.Written)
@@ -142,8 +143,8 @@ func since(l *List) (newest ledger.Seqno) {
 	return newest
 }
 
-// began reads where the service begins. Rows of old releases do not tell.
-func began(tx *kv.Tx) ledger.Seqno {
+// readServiceStart reads where the service begins. Rows of old releases do not tell.
+func readServiceStart(tx *kv.Tx) ledger.Seqno {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil {
 		return 0
@@ -152,10 +153,13 @@ func began(tx *kv.Tx) ledger.Seqno {
 	return id.Seqno
 }
 
-// read leaves out rows that cannot be read, so that a fault in one node's row does not hide the
-// others.
-func read(tx *kv.Tx) *List {
-	l := &List{byID: map[string]*Member{}, byRaft: map[uint64]*Member{}, began: began(tx)}
+// readNodeList leaves out rows that cannot be read, so that a fault in one node's row does not hide
+// the others.
+func readNodeList(tx *kv.Tx) *List {
+	l := &List{
+		byID: map[string]*Member{}, byRaft: map[uint64]*Member{},
+		serviceStart: readServiceStart(tx),
+	}
 	table := tx.Map(tables.NodesInfo)
 	tables.Bytes{Name: tables.NodesInfo}.Each(tx, func(id string, value []byte) bool {
 		m := Member{ID: id}

@@ -33,7 +33,7 @@ func TestRecordedEvidenceOfSNP(t *testing.T) {
 	}
 	v := &snp.Verifier{Now: time.Now}
 	claims := fixture.Must(v.Verify(e))(t)
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	w.joins.Evidence = attest.Registry{attest.FormatSNP: v}
 	joiner := newNode(t, "127.0.0.1:1000").bring(e)
 
@@ -79,7 +79,7 @@ func TestANodeOnSNPJoins(t *testing.T) {
 		p := fixture.Must(processor.NewVendor(product, false, now))(t)
 		p.Measurement[0], p.HostData[0] = 7, 8
 		v := &snp.Verifier{Now: func() time.Time { return now }, Roots: p.Roots()}
-		w := newWorld(t, tables.ServiceOpen)
+		w := newTestEnv(t, tables.ServiceOpen)
 		w.joins.Evidence = attest.Registry{attest.FormatSNP: v}
 		joiner := newNode(t, "127.0.0.1:1000")
 		e := fixture.Must(p.Attest(attest.BindKey(joiner.key.SPKI())))(t)
@@ -90,7 +90,7 @@ func TestANodeOnSNPJoins(t *testing.T) {
 			fixture.Check(t, tables.SNPMeasure.Put(tx, claims.Measurement, tables.AllowedToJoin))
 			fixture.Check(t, tables.SNPTCB.Put(tx, claims.TCB.CPUID, version))
 		})
-		answer, err := w.ask(joiner.bring(e).request(t, nil), joiner.cert, true)
+		answer, err := w.requestJoin(joiner.bring(e).request(t, nil), joiner.cert, true)
 		if err != nil || answer.Status != tables.NodePending {
 			t.Errorf("%s: %+v, %v", product, answer, err)
 			continue
@@ -108,7 +108,7 @@ func TestANodeOnSNPJoins(t *testing.T) {
 
 // admits checks the channel of a node. It accepts the same evidence and a newer one of the node,
 // but not that of other code.
-func (w *world) admits(v attest.Verifier, id string, n *node, p *processor.Processor) {
+func (w *testEnv) admits(v attest.Verifier, id string, n *node, p *processor.Processor) {
 	w.t.Helper()
 	for name, c := range map[string]struct {
 		change func(p *processor.Processor)

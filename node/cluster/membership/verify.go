@@ -31,11 +31,11 @@ type Signatures struct {
 	keys keys.Verifiers // of the service and of nodes
 
 	mu    sync.Mutex
-	nodes map[[sha256.Size]byte]signer // by digest of the certificate's text
+	nodes map[[sha256.Size]byte]endorsedKey // by digest of the certificate's text
 }
 
-// signer is a node that the service endorsed.
-type signer struct {
+// endorsedKey is a node that the service endorsed.
+type endorsedKey struct {
 	id  string
 	key *ecdsa.PublicKey
 }
@@ -47,10 +47,10 @@ const maxSigners = 256
 // Verify implements consensus.Verifier. root is the root that this node computed, and id that of
 // the signature transaction.
 func (s *Signatures) Verify(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
-	if err := s.node(id, root, writes); err != nil {
+	if err := s.verifyNodeSignature(id, root, writes); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrSignature, id, err)
 	}
-	if err := s.service(id, root, writes); err != nil {
+	if err := s.verifyServiceSignature(id, root, writes); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrSignature, id, err)
 	}
 	return nil
@@ -61,12 +61,12 @@ func (s *Signatures) Verify(id ledger.TxID, root ledger.Digest, writes ledger.Wr
 func (s *Signatures) VerifyPast(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
 	_, byService := writes.Single(receipt.COSESignaturesTable)
 	_, byNode := writes.Single(receipt.SignaturesTable)
-	verify := s.node
+	verify := s.verifyNodeSignature
 	switch {
 	case byService && byNode:
 		return s.Verify(id, root, writes)
 	case byService:
-		verify = s.service
+		verify = s.verifyServiceSignature
 	}
 	if err := verify(id, root, writes); err != nil {
 		return fmt.Errorf("%w: %s: %w", ErrSignature, id, err)
@@ -74,7 +74,8 @@ func (s *Signatures) VerifyPast(id ledger.TxID, root ledger.Digest, writes ledge
 	return nil
 }
 
-func (s *Signatures) node(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+func (s *Signatures) verifyNodeSignature(id ledger.TxID, root ledger.Digest,
+	writes ledger.WriteSet) error {
 	row, ok := writes.Single(receipt.SignaturesTable)
 	if !ok {
 		return errors.New("it has no node signature")
@@ -89,7 +90,7 @@ func (s *Signatures) node(id ledger.TxID, root ledger.Digest, writes ledger.Writ
 	case sig.Root != root:
 		return errors.New("its node signature is over another root")
 	}
-	who, err := s.signer(sig.Cert)
+	who, err := s.verifyEndorsement(sig.Cert)
 	if err != nil {
 		return err
 	}
@@ -102,11 +103,11 @@ func (s *Signatures) node(id ledger.TxID, root ledger.Digest, writes ledger.Writ
 	return nil
 }
 
-// signer reads a node's certificate and checks that the service endorsed its key. It ignores the
-// dates, because a ledger outlives them, as in CCF.
-func (s *Signatures) signer(pem string) (signer, error) {
+// verifyEndorsement reads a node's certificate and checks that the service endorsed its key. It
+// ignores the dates, because a ledger outlives them, as in CCF.
+func (s *Signatures) verifyEndorsement(pem string) (endorsedKey, error) {
 	if len(pem) > keys.MaxPEM {
-		return signer{}, errors.New("its certificate is too long")
+		return endorsedKey{}, errors.New("its certificate is too long")
 	}
 	digest := sha256.Sum256([]byte(pem))
 	s.mu.Lock()
@@ -117,26 +118,28 @@ func (s *Signatures) signer(pem string) (signer, error) {
 	}
 	cert, err := keys.ParseCertPEM([]byte(pem))
 	if err != nil {
-		return signer{}, err
+		return endorsedKey{}, err
 	}
 	key, err := keys.CertKey(cert)
 	if err != nil {
-		return signer{}, err
+		return endorsedKey{}, err
 	}
 	if err := cert.CheckSignatureFrom(s.Service); err != nil {
-		return signer{}, fmt.Errorf("the service did not endorse the node's certificate: %w", err)
+		return endorsedKey{}, fmt.Errorf("the service did not endorse the node's certificate: %w",
+			err)
 	}
-	who = signer{keys.CertKeyID(cert), key}
+	who = endorsedKey{keys.CertKeyID(cert), key}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.nodes) >= maxSigners || s.nodes == nil {
-		s.nodes = map[[sha256.Size]byte]signer{}
+		s.nodes = map[[sha256.Size]byte]endorsedKey{}
 	}
 	s.nodes[digest] = who
 	return who, nil
 }
 
-func (s *Signatures) service(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+func (s *Signatures) verifyServiceSignature(id ledger.TxID, root ledger.Digest,
+	writes ledger.WriteSet) error {
 	row, ok := writes.Single(receipt.COSESignaturesTable)
 	if !ok {
 		return errors.New("it has no COSE signature")

@@ -21,7 +21,7 @@ type signed struct {
 	cose []byte
 }
 
-func sign(t testing.TB, w *world, n *node, id ledger.TxID, root ledger.Digest) *signed {
+func sign(t testing.TB, w *testEnv, n *node, id ledger.TxID, root ledger.Digest) *signed {
 	t.Helper()
 	cert := w.identity.Endorse(t, n.key, keys.Days(now, 1)).PEM
 	return &signed{
@@ -44,7 +44,7 @@ func (s *signed) writes() ledger.WriteSet {
 }
 
 func TestSignaturesOfTheService(t *testing.T) {
-	w, other := newWorld(t, tables.ServiceOpen), newWorld(t, tables.ServiceOpen)
+	w, other := newTestEnv(t, tables.ServiceOpen), newTestEnv(t, tables.ServiceOpen)
 	n, stranger := newNode(t, here), newNode(t, "127.0.0.1:2")
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	v := &Signatures{Service: w.cert}
@@ -92,7 +92,7 @@ func TestSignaturesOfTheService(t *testing.T) {
 }
 
 func TestSignaturesSurviveARenewedServiceCertificate(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	n := newNode(t, here)
 	renewed := pki.Parse(t, fixture.Must(keys.RenewServiceCert(rand.Reader, w.give.Key, w.cert,
 		keys.Days(now, 300)))(t))
@@ -102,13 +102,13 @@ func TestSignaturesSurviveARenewedServiceCertificate(t *testing.T) {
 }
 
 func TestSignersAreBounded(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+	w := newTestEnv(t, tables.ServiceOpen)
 	v := &Signatures{Service: w.cert}
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 
 	for range maxSigners + 3 {
 		pem := w.identity.Endorse(t, key, keys.Days(now, 1)).PEM
-		fixture.Must(v.signer(string(pem)))(t)
+		fixture.Must(v.verifyEndorsement(string(pem)))(t)
 		if len(v.nodes) > maxSigners {
 			t.Fatalf("%d certificates are remembered", len(v.nodes))
 		}
@@ -116,7 +116,7 @@ func TestSignersAreBounded(t *testing.T) {
 }
 
 func BenchmarkVerifySignature(b *testing.B) {
-	w := newWorld(b, tables.ServiceOpen)
+	w := newTestEnv(b, tables.ServiceOpen)
 	n := newNode(b, here)
 	id, root := ledger.TxID{View: 2, Seqno: 9}, ledger.Digest{1}
 	v, writes := &Signatures{Service: w.cert}, sign(b, w, n, id, root).writes()

@@ -66,35 +66,36 @@ func (o *Operator) Sign(random io.Reader, service, node string,
 	return &Warrant{o.certificate, signature}, err
 }
 
-// warrant reads the operator's signature. CCF's nodes send none.
-func (r *reader) warrant(p part) *Warrant {
+// parseWarrant reads the operator's signature. CCF's nodes send none.
+func (r *requestParser) parseWarrant(p jsonField) *Warrant {
 	v, ok := p.value.Lookup(warrantName)
 	if !ok || v.IsNull() {
 		return nil
 	}
-	at := part{warrantName, v}
+	at := jsonField{warrantName, v}
 	return &Warrant{
-		Certificate: r.text(r.field(at, "certificate"), keys.MaxPEM),
-		Signature: r.base64(below(warrantName, "signature"),
-			r.text(r.field(at, "signature"), 2*maxSignature)),
+		Certificate: r.boundedString(r.requiredField(at, "certificate"), keys.MaxPEM),
+		Signature: r.decodeBase64(joinPath(warrantName, "signature"),
+			r.boundedString(r.requiredField(at, "signature"), 2*maxSignature)),
 	}
 }
 
-// operator returns the id of the operator who signed for the node, or "".
-func (c *candidate) operator() (string, error) {
+// verifyWarrant returns the id of the operator who signed for the node, or "".
+func (c *joinAttempt) verifyWarrant() (string, error) {
 	w := c.req.warrant
 	if w == nil {
 		return "", nil
 	}
 	cert, err := keys.ParseCertPEM([]byte(w.Certificate))
 	if err != nil {
-		return "", refuse(BadWarrant, "The operator's certificate cannot be read: %v", err)
+		return "", newRefusal(BadWarrant, "The operator's certificate cannot be read: %v", err)
 	}
 	key, err := keys.CertKey(cert)
 	host, _ := c.req.Info.Place()
-	if err != nil || !keys.VerifyDigestDER(key, warrantDigest(c.give.Key.ID(), c.id, host),
+	if err != nil || !keys.VerifyDigestDER(key, warrantDigest(c.local.Key.ID(), c.id, host),
 		w.Signature) {
-		return "", refuse(BadWarrant, "The operator did not sign for this node at host %s.", host)
+		return "", newRefusal(BadWarrant, "The operator did not sign for this node at host %s.",
+			host)
 	}
 	return keys.CertID(cert.Raw), nil
 }

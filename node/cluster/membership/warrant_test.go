@@ -20,36 +20,36 @@ func newOperator(t *testing.T, name string) *Operator {
 }
 
 // The row names the operator only if that one signed for this node, at this host, of this service.
-func TestWhoseNodeItIs(t *testing.T) {
+func TestWarrantNamesTheOperator(t *testing.T) {
 	o := newOperator(t, "operator")
 	for name, c := range map[string]struct {
-		sign func(w *world, n *node) (*Warrant, error)
+		sign func(w *testEnv, n *node) (*Warrant, error)
 		ok   bool
 	}{
-		"signed": {func(w *world, n *node) (*Warrant, error) {
+		"signed": {func(w *testEnv, n *node) (*Warrant, error) {
 			return o.Sign(rand.Reader, w.give.Key.ID(), n.id, &n.info)
 		}, true},
-		"for another service": {func(w *world, n *node) (*Warrant, error) {
+		"for another service": {func(w *testEnv, n *node) (*Warrant, error) {
 			return o.Sign(rand.Reader, n.id, n.id, &n.info)
 		}, false},
-		"for another node": {func(w *world, n *node) (*Warrant, error) {
+		"for another node": {func(w *testEnv, n *node) (*Warrant, error) {
 			return o.Sign(rand.Reader, w.give.Key.ID(), w.give.Key.ID(), &n.info)
 		}, false},
-		"for another host": {func(w *world, n *node) (*Warrant, error) {
+		"for another host": {func(w *testEnv, n *node) (*Warrant, error) {
 			return o.Sign(rand.Reader, w.give.Key.ID(), n.id, &newNode(t, "10.0.0.2:1").info)
 		}, false},
-		"by another operator": {func(w *world, n *node) (*Warrant, error) {
+		"by another operator": {func(w *testEnv, n *node) (*Warrant, error) {
 			s, err := newOperator(t, "other").Sign(rand.Reader, w.give.Key.ID(),
 				n.id, &n.info)
 			s.Certificate = o.certificate
 			return s, err
 		}, false},
-		"with no certificate": {func(*world, *node) (*Warrant, error) { return &Warrant{"x", []byte{1}}, nil }, false},
+		"with no certificate": {func(*testEnv, *node) (*Warrant, error) { return &Warrant{"x", []byte{1}}, nil }, false},
 	} {
-		w, n := newWorld(t, tables.ServiceOpen), newNode(t, here)
+		w, n := newTestEnv(t, tables.ServiceOpen), newNode(t, here)
 		s := fixture.Must(c.sign(w, n))(t)
-		req := fixture.Must(ParseRequest(fixture.Must(encode(&n.info, nil, nil, s))(t)))(t)
-		_, err := w.ask(req, n.cert, true)
+		req := fixture.Must(ParseRequest(fixture.Must(encodeRequest(&n.info, nil, nil, s))(t)))(t)
+		_, err := w.requestJoin(req, n.cert, true)
 		if !c.ok {
 			w.refused(err, BadWarrant, "")
 			continue
@@ -75,8 +75,8 @@ func TestOperatorsWithoutFittingFiles(t *testing.T) {
 }
 
 // The place is of a node that may be found dead in a moment.
-func TestANodeAsksAgainUnderTheRule(t *testing.T) {
-	w := newWorld(t, tables.ServiceOpen)
+func TestAddressConflictIsRetryableUnderTheRule(t *testing.T) {
+	w := newTestEnv(t, tables.ServiceOpen)
 	w.joins.Runs = func(string) bool { return true }
 	first, second := newNode(t, here), newNode(t, here)
 	w.joined(first, true)
@@ -88,7 +88,7 @@ func TestANodeAsksAgainUnderTheRule(t *testing.T) {
 
 // Anybody with the right code can ask to join at any address. That must not keep the operator's
 // next node out.
-func TestAStrangerInADeadNodesPlace(t *testing.T) {
+func TestForeignOperatorAtADeadNodesAddress(t *testing.T) {
 	o, other := newOperator(t, "operator"), newOperator(t, "other")
 	for name, c := range map[string]struct {
 		stranger, next *Operator
@@ -101,7 +101,7 @@ func TestAStrangerInADeadNodesPlace(t *testing.T) {
 		"another operator":            {nil, other, false},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := newWorld(t, tables.ServiceOpen)
+			w := newTestEnv(t, tables.ServiceOpen)
 			w.joins.Runs = func(string) bool { return true }
 			w.put(func(tx *kv.Tx) {
 				fixture.Check(t, tables.ReplacingNodes.Put(tx, tables.ReplacementRule{
@@ -111,8 +111,8 @@ func TestAStrangerInADeadNodesPlace(t *testing.T) {
 				dead.info.Status, dead.info.Operator = tables.NodeTrusted, o.ID
 				fixture.Check(t, tables.Nodes.Put(tx, dead.key.ID(), dead.info))
 			})
-			fixture.Check(t, w.askFor(c.stranger))
-			if err := w.askFor(c.next); !c.ok {
+			fixture.Check(t, w.requestJoinFor(c.stranger))
+			if err := w.requestJoinFor(c.next); !c.ok {
 				w.refused(err, NotYet, "")
 			} else {
 				fixture.Check(t, err)
@@ -121,11 +121,11 @@ func TestAStrangerInADeadNodesPlace(t *testing.T) {
 	}
 }
 
-// askFor asks for a new node of an operator, always at the same address.
-func (w *world) askFor(o *Operator) error {
+// requestJoinFor asks for a new node of an operator, always at the same address.
+func (w *testEnv) requestJoinFor(o *Operator) error {
 	n := newNode(w.t, "10.0.0.3:7")
 	s := fixture.Must(o.Sign(rand.Reader, w.give.Key.ID(), n.id, &n.info))(w.t)
-	req := fixture.Must(ParseRequest(fixture.Must(encode(&n.info, nil, nil, s))(w.t)))(w.t)
-	_, err := w.ask(req, n.cert, true)
+	req := fixture.Must(ParseRequest(fixture.Must(encodeRequest(&n.info, nil, nil, s))(w.t)))(w.t)
+	_, err := w.requestJoin(req, n.cert, true)
 	return err
 }

@@ -54,6 +54,6 @@ func BenchmarkConnect(b *testing.B) {
 	from, to := newNode(b, nil), newNode(b, nil)
 	for b.Loop() {
 		l := fixture.Must(from.m.dial(context.Background(), to.at(), purposeCall))(b)
-		from.m.abandon(l)
+		from.m.closeConn(l)
 	}
 }

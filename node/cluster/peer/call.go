@@ -11,58 +11,58 @@ import (
 	"concordat/consensus/channel"
 )
 
-// pool holds the call connections to one node. It counts those in use, and keeps idle ones for a
-// while. Each call has a connection to itself. So a slow call does not delay others, and a caller
+// connPool holds the call connections to one node. It counts those in use, and keeps idle ones for
+// a while. Each call has a connection to itself. So a slow call does not delay others, and a caller
 // gives up by closing the connection.
-type pool struct {
-	places chan struct{} // one for each call that runs
-	users  int           // calls that run or wait; guarded by the manager's lock
+type connPool struct {
+	slots chan struct{} // one for each call that runs
+	users int           // calls that run or wait; guarded by the manager's lock
 
-	mu    sync.Mutex
-	idle  []*caller // the most recently used last
-	trunk *trunk    // of short calls; nil before the first
+	mu   sync.Mutex
+	idle []*callConn // the most recently used last
+	mux  *muxConn    // of short calls; nil before the first
 }
 
-// caller is the calling side of a connection. One goroutine reads from it until it ends.
-type caller struct {
-	link    *link
-	results chan result // not read while the connection is idle
-	gone    chan struct{}
-	close   func()
-	used    time.Time
+// callConn is the calling side of a connection. One goroutine reads from it until it ends.
+type callConn struct {
+	link     *admittedConn
+	results  chan readResult // not read while the connection is idle
+	closed   chan struct{}
+	close    func()
+	lastUsed time.Time
 }
 
-type result struct {
+type readResult struct {
 	kind    byte
 	payload []byte
 	err     error
 }
 
-func (m *Manager) newCaller(ctx context.Context, a Address) (*caller, error) {
+func (m *Manager) dialCallConn(ctx context.Context, a Address) (*callConn, error) {
 	l, err := m.dial(ctx, a, purposeCall)
 	if err != nil {
 		return nil, err
 	}
-	l.conn.SetStall(callStall)
-	c := &caller{link: l, results: make(chan result), gone: make(chan struct{})}
+	l.conn.SetStall(callStallTimeout)
+	c := &callConn{link: l, results: make(chan readResult), closed: make(chan struct{})}
 	c.close = sync.OnceFunc(func() {
-		close(c.gone)
-		m.abandon(l)
+		close(c.closed)
+		m.closeConn(l)
 	})
-	if !m.start(c.read) {
+	if !m.goTracked(c.readLoop) {
 		c.close()
 		return nil, ErrClosed
 	}
 	return c, nil
 }
 
-func (c *caller) read() {
+func (c *callConn) readLoop() {
 	for {
-		var r result
+		var r readResult
 		r.kind, r.payload, r.err = c.link.conn.Read()
 		select {
 		case c.results <- r:
-		case <-c.gone:
+		case <-c.closed:
 			return
 		case <-c.link.m.ctx.Done():
 			c.close()
@@ -74,23 +74,23 @@ func (c *caller) read() {
 	}
 }
 
-// stale reports whether something happened to an idle connection.
-func (c *caller) stale() bool {
+// isStale reports whether something happened to an idle connection.
+func (c *callConn) isStale() bool {
 	select {
 	case <-c.results:
 		return true
 	default:
-		return c.link.severed.Load() != 0
+		return c.link.abortReason.Load() != 0
 	}
 }
 
-// enter finds the pool of a node. Call leave when the call has ended.
-func (m *Manager) enter(a Address) (p *pool, leave func()) {
+// acquirePool finds the pool of a node. Call leave when the call has ended.
+func (m *Manager) acquirePool(a Address) (p *connPool, release func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	key := a.NodeID + "@" + a.Address
 	if p = m.pools[key]; p == nil {
-		p = &pool{places: make(chan struct{}, m.limits.Calls)}
+		p = &connPool{slots: make(chan struct{}, m.limits.Calls)}
 		m.pools[key] = p
 	}
 	p.users++
@@ -101,33 +101,34 @@ func (m *Manager) enter(a Address) (p *pool, leave func()) {
 	}
 }
 
-// place waits until one more call to a node may run. leave must be called when it has ended.
-func (m *Manager) place(ctx context.Context, a Address) (p *pool, leave func(), err error) {
-	p, out := m.enter(a)
+// acquireSlot waits until one more call to a node may run. leave must be called when it has ended.
+func (m *Manager) acquireSlot(ctx context.Context,
+	a Address) (p *connPool, release func(), err error) {
+	p, releasePool := m.acquirePool(a)
 	select {
-	case p.places <- struct{}{}:
-		leave = func() { <-p.places; out() }
+	case p.slots <- struct{}{}:
+		release = func() { <-p.slots; releasePool() }
 	case <-ctx.Done():
-		out()
+		releasePool()
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotSent, context.Cause(ctx))
 	case <-m.ctx.Done():
-		leave = out
+		release = releasePool
 	}
 	if m.ctx.Err() != nil {
-		leave()
+		release()
 		return nil, nil, fmt.Errorf("%w: %w", ErrNotSent, ErrClosed)
 	}
-	return p, leave, nil
+	return p, release, nil
 }
 
-// kept takes an idle connection that still works; nil when there is none.
-func (p *pool) kept() *caller {
+// takeIdle takes an idle connection that still works; nil when there is none.
+func (p *connPool) takeIdle() *callConn {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for len(p.idle) > 0 {
 		c := p.idle[len(p.idle)-1]
 		p.idle = p.idle[:len(p.idle)-1]
-		if !c.stale() {
+		if !c.isStale() {
 			return c
 		}
 		c.close()
@@ -135,42 +136,43 @@ func (p *pool) kept() *caller {
 	return nil
 }
 
-func (p *pool) keep(c *caller) {
+func (p *connPool) putIdle(c *callConn) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	c.used = time.Now()
+	c.lastUsed = time.Now()
 	p.idle = append(p.idle, c)
 }
 
-// expire removes the connections that were not used since before. It reports whether none is left.
-func (p *pool) expire(before time.Time) (expired []func(), empty bool) {
+// expireIdle removes the connections that were not used since before. It reports whether none is
+// left.
+func (p *connPool) expireIdle(before time.Time) (expired []func(), empty bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if t := p.trunk; t != nil && t.unused(before) {
-		p.trunk = nil
+	if t := p.mux; t != nil && t.isIdleSince(before) {
+		p.mux = nil
 		if t.link != nil {
-			expired = append(expired, func() { t.end(errUnused) })
+			expired = append(expired, func() { t.closeWithError(errUnused) })
 		}
 	}
 	n := 0
-	for n < len(p.idle) && p.idle[n].used.Before(before) {
+	for n < len(p.idle) && p.idle[n].lastUsed.Before(before) {
 		n++
 	}
 	for _, c := range p.idle[:n] {
 		expired = append(expired, c.close)
 	}
-	p.idle = append([]*caller(nil), p.idle[n:]...)
-	return expired, len(p.idle) == 0 && p.trunk == nil
+	p.idle = append([]*callConn(nil), p.idle[n:]...)
+	return expired, len(p.idle) == 0 && p.mux == nil
 }
 
 var errUnused = errors.New("nobody used the connection")
 
-// sweep closes idle call connections and forgets nodes that are not called any more.
-func (m *Manager) sweep(now time.Time) {
+// closeIdleConns closes idle call connections and forgets nodes that are not called any more.
+func (m *Manager) closeIdleConns(now time.Time) {
 	var expired []func()
 	m.mu.Lock()
 	for key, p := range m.pools {
-		old, empty := p.expire(now.Add(-m.limits.CallIdle))
+		old, empty := p.expireIdle(now.Add(-m.limits.CallIdle))
 		expired = append(expired, old...)
 		if empty && p.users == 0 {
 			delete(m.pools, key)
@@ -195,23 +197,23 @@ func (m *Manager) Call(ctx context.Context, a Address, k Kind, req []byte,
 		return fmt.Errorf("a request of %d bytes to another node, at most %d", len(req),
 			m.limits.MaxRequest)
 	}
-	p, leave, err := m.place(ctx, a)
+	p, release, err := m.acquireSlot(ctx, a)
 	if err != nil {
 		return err
 	}
-	defer leave()
-	c := p.kept()
+	defer release()
+	c := p.takeIdle()
 	if c == nil {
-		if c, err = m.newCaller(ctx, a); err != nil {
+		if c, err = m.dialCallConn(ctx, a); err != nil {
 			return fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
 	}
 	m.counts.made.Add(1)
 	stop := context.AfterFunc(ctx, func() { _ = c.link.conn.Close() })
-	err = c.call(k, req, f)
+	err = c.roundTrip(k, req, f)
 	var answered *RemoteError
 	if stop() && (err == nil || errors.As(err, &answered)) {
-		p.keep(c)
+		p.putIdle(c)
 		return err
 	}
 	c.close()
@@ -221,20 +223,20 @@ func (m *Manager) Call(ctx context.Context, a Address, k Kind, req []byte,
 	return err
 }
 
-// call sends a request and reads its response to the end.
-func (c *caller) call(k Kind, req []byte, f func([]byte) error) error {
+// roundTrip sends a request and reads its response to the end.
+func (c *callConn) roundTrip(k Kind, req []byte, f func([]byte) error) error {
 	message := append(make([]byte, 0, 1+len(req)), byte(k))
 	err := c.link.conn.Write(wireRequest, append(message, req...))
 	if err == nil {
 		err = c.link.conn.Flush()
 	}
 	if err != nil { // the last bytes were not sent, so the other node lacks the whole request
-		return fmt.Errorf("%w: %w", ErrNotSent, c.link.err(err))
+		return fmt.Errorf("%w: %w", ErrNotSent, c.link.explainError(err))
 	}
 	for {
-		r, err := c.next()
+		r, err := c.nextMessage()
 		if err != nil {
-			return fmt.Errorf("%w: %w", ErrInterrupted, c.link.err(err))
+			return fmt.Errorf("%w: %w", ErrInterrupted, c.link.explainError(err))
 		}
 		switch r.kind {
 		case wirePiece:
@@ -253,16 +255,16 @@ func (c *caller) call(k Kind, req []byte, f func([]byte) error) error {
 	}
 }
 
-func (c *caller) next() (result, error) {
+func (c *callConn) nextMessage() (readResult, error) {
 	select {
 	case r := <-c.results:
-		if r.err == nil && c.link.dropped() {
-			return r, errHungUp
+		if r.err == nil && c.link.dropIfAborted() {
+			return r, errPeerClosed
 		}
 		return r, r.err
-	case <-c.gone:
-		return result{}, errHungUp
+	case <-c.closed:
+		return readResult{}, errPeerClosed
 	case <-c.link.m.ctx.Done():
-		return result{}, ErrClosed
+		return readResult{}, ErrClosed
 	}
 }

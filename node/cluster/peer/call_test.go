@@ -216,16 +216,16 @@ func TestTooManyServedAreTurnedAway(t *testing.T) {
 func TestAConnectionThatDiedWhileIdle(t *testing.T) {
 	a, b := newNode(t, nil), serving(t, map[Kind]Handler{KindDescriptor: echo})
 	fixture.Must(a.call(b.at(), KindDescriptor, "x"))(t)
-	for _, l := range b.m.connected() {
+	for _, l := range b.m.listConns() {
 		_ = l.conn.Close()
 	}
 	b.settles(0, "b has forgotten the connection")
-	p, leave := a.m.enter(b.at())
+	p, leave := a.m.acquirePool(b.at())
 	defer leave()
 	fixture.Eventually(t, "a has noticed", func() bool {
-		c := p.kept()
+		c := p.takeIdle()
 		if c != nil {
-			p.keep(c)
+			p.putIdle(c)
 		}
 		return c == nil
 	})

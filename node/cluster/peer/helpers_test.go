@@ -161,8 +161,8 @@ func (n *node) call(a Address, k Kind, req string) ([]string, error) {
 	return collect(n.t.Context(), n.m, a, k, req)
 }
 
-// ask makes a short call.
-func (n *node) ask(to *node, req string) ([]byte, error) {
+// callUnary makes a short call.
+func (n *node) callUnary(to *node, req string) ([]byte, error) {
 	return n.m.Ask(n.t.Context(), to.at(), KindForward, []byte(req))
 }
 

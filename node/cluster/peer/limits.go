@@ -29,39 +29,39 @@ const (
 const (
 	maxUrgent     = 1 << 20 // bytes of an urgent message
 	maxPending    = 4 << 10 // bytes of a request from a node that is not trusted yet
-	maxLifeSign   = 64      // bytes of an answer on a connection for sending
+	maxPong       = 64      // bytes of an answer on a connection for sending
 	maxErrorText  = 1 << 10
 	batchBytes    = 1 << 20 // messages taken from a queue at once
 	batchMessages = 256
 	// a caller may take this long for a piece, because it may write to a slow disk
-	callStall       = time.Minute
-	steadyAfter     = 2 * time.Second // a connection that lasted this long was good
-	maxAcceptPauses = 100 * time.Millisecond
+	callStallTimeout  = time.Minute
+	backoffResetAfter = 2 * time.Second // a connection that lasted this long was good
+	acceptRetryDelay  = 100 * time.Millisecond
 )
 
 // withDefaults fills the fields that are zero.
 func (l Limits) withDefaults() Limits {
-	set(&l.Handshakes, 128)
-	set(&l.HandshakesPerHost, 32)
-	set(&l.UrgentMessages, 4096)
-	set(&l.UrgentBytes, 8<<20)
-	set(&l.BulkMessages, 4096)
-	set(&l.BulkBytes, 64<<20)
-	set(&l.Calls, 64)
-	set(&l.Serving, 128)
-	set(&l.Short, 512)
-	set(&l.MaxRequest, 64<<20)
-	set(&l.Dial, 2*time.Second)
-	set(&l.BackoffMin, 50*time.Millisecond)
-	set(&l.BackoffMax, time.Second)
-	set(&l.Ping, time.Second)
-	set(&l.PingTimeout, 3*time.Second)
-	set(&l.CallIdle, 20*time.Second)
-	set(&l.Readmit, 5*time.Second)
+	setDefault(&l.Handshakes, 128)
+	setDefault(&l.HandshakesPerHost, 32)
+	setDefault(&l.UrgentMessages, 4096)
+	setDefault(&l.UrgentBytes, 8<<20)
+	setDefault(&l.BulkMessages, 4096)
+	setDefault(&l.BulkBytes, 64<<20)
+	setDefault(&l.Calls, 64)
+	setDefault(&l.Serving, 128)
+	setDefault(&l.Short, 512)
+	setDefault(&l.MaxRequest, 64<<20)
+	setDefault(&l.Dial, 2*time.Second)
+	setDefault(&l.BackoffMin, 50*time.Millisecond)
+	setDefault(&l.BackoffMax, time.Second)
+	setDefault(&l.Ping, time.Second)
+	setDefault(&l.PingTimeout, 3*time.Second)
+	setDefault(&l.CallIdle, 20*time.Second)
+	setDefault(&l.Readmit, 5*time.Second)
 	return l
 }
 
-func set[T int | time.Duration](field *T, value T) {
+func setDefault[T int | time.Duration](field *T, value T) {
 	if *field == 0 {
 		*field = value
 	}

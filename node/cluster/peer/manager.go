@@ -30,26 +30,27 @@ type Manager struct {
 	metrics channel.Metrics
 	counts  struct{ sent, sentBytes, received, receivedBytes, made, served atomic.Uint64 }
 
-	ctx    context.Context
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	again  chan struct{} // ask for admission now
+	ctx        context.Context
+	cancel     context.CancelFunc
+	wg         sync.WaitGroup
+	readmitNow chan struct{} // ask for admission now
 
 	mu        sync.Mutex
 	closed    bool
 	listeners []net.Listener
-	peers     map[uint64]*peer  // by Raft id
-	raftIDs   map[string]uint64 // of the peers, by node id
-	links     map[*link]struct{}
-	pools     map[string]*pool // of call connections, by node and address
+	peers     map[uint64]*raftPeer // by Raft id
+	raftIDs   map[string]uint64    // of the peers, by node id
+	conns     map[*admittedConn]struct{}
+	pools     map[string]*connPool // of call connections, by node and address
 }
 
 // New makes a manager that neither listens nor dials yet. Close must be called.
 func New(c Config) *Manager {
 	m := &Manager{
-		cfg: c, limits: c.Limits.withDefaults(), log: c.Log, again: make(chan struct{}, 1),
-		peers: map[uint64]*peer{}, raftIDs: map[string]uint64{}, links: map[*link]struct{}{},
-		pools: map[string]*pool{},
+		cfg: c, limits: c.Limits.withDefaults(), log: c.Log, readmitNow: make(chan struct{}, 1),
+		peers: map[uint64]*raftPeer{}, raftIDs: map[string]uint64{},
+		conns: map[*admittedConn]struct{}{},
+		pools: map[string]*connPool{},
 	}
 	if m.log == nil {
 		m.log = slog.New(slog.DiscardHandler)
@@ -65,12 +66,12 @@ func New(c Config) *Manager {
 	}
 	m.gate = channel.NewGate(m.limits.Handshakes, m.limits.HandshakesPerHost)
 	m.ctx, m.cancel = context.WithCancel(context.Background())
-	m.start(m.watch)
+	m.goTracked(m.maintenanceLoop)
 	return m
 }
 
-// start runs f on a goroutine that Close waits for. After Close it does nothing.
-func (m *Manager) start(f func()) bool {
+// goTracked runs f on a goroutine that Close waits for. After Close it does nothing.
+func (m *Manager) goTracked(f func()) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.closed {
@@ -89,7 +90,7 @@ func (m *Manager) Listen(l net.Listener) {
 		return
 	}
 	m.listeners = append(m.listeners, l)
-	m.wg.Go(func() { m.accept(l) })
+	m.wg.Go(func() { m.acceptLoop(l) })
 }
 
 // Close ends all connections and waits for every goroutine of the manager,
@@ -105,7 +106,7 @@ func (m *Manager) Close() error {
 		}
 	}
 	m.listeners = nil
-	for l := range m.links {
+	for l := range m.conns {
 		_ = l.conn.Close() // its goroutine removes it
 	}
 	m.mu.Unlock()
@@ -121,14 +122,14 @@ func (m *Manager) SetPeers(list []Address) {
 	if m.closed {
 		return
 	}
-	wanted := m.wanted(list)
+	wanted := m.indexByRaftID(list)
 	for id, p := range m.peers {
 		if a, ok := wanted[id]; !ok || a != p.address {
 			p.stop()
 			delete(m.peers, id)
 			delete(m.raftIDs, p.address.NodeID)
 			if !ok || a.NodeID != p.address.NodeID {
-				m.cutOff(p.address.NodeID)
+				m.abortRaftConns(p.address.NodeID)
 			}
 		}
 	}
@@ -139,14 +140,14 @@ func (m *Manager) SetPeers(list []Address) {
 		}
 	}
 	select {
-	case m.again <- struct{}{}:
+	case m.readmitNow <- struct{}{}:
 	default: // it will run soon anyway
 	}
 }
 
-// wanted returns the list by Raft id. If two nodes have one Raft id, which cannot be caused on
-// purpose, the first stays.
-func (m *Manager) wanted(list []Address) map[uint64]Address {
+// indexByRaftID returns the list by Raft id. If two nodes have one Raft id, which cannot be caused
+// on purpose, the first stays.
+func (m *Manager) indexByRaftID(list []Address) map[uint64]Address {
 	out := make(map[uint64]Address, len(list))
 	for _, a := range list {
 		if a.NodeID == m.self || a.NodeID == "" {
@@ -162,11 +163,11 @@ func (m *Manager) wanted(list []Address) map[uint64]Address {
 	return out
 }
 
-// cutOff ends the Raft connections of a node that left the list. The caller holds the lock.
-func (m *Manager) cutOff(nodeID string) {
-	for l := range m.links {
+// abortRaftConns ends the Raft connections of a node that left the list. The caller holds the lock.
+func (m *Manager) abortRaftConns(nodeID string) {
+	for l := range m.conns {
 		if l.remote().NodeID == nodeID && l.remote().Purpose != purposeCall {
-			l.cut(channel.ReasonRetired)
+			l.abort(channel.ReasonRetired)
 		}
 	}
 }
@@ -196,15 +197,15 @@ func (m *Manager) Send(to uint64, urgent bool, payload []byte) {
 	case len(payload) > m.maxMessage():
 		m.metrics.Drop(channel.ReasonOversize)
 	case urgent && len(payload) <= maxUrgent:
-		p.urgent.put(payload)
+		p.urgent.push(payload)
 	default:
-		p.bulk.put(payload)
+		p.bulk.push(payload)
 	}
 }
 
-// watch repeats the admission of every connected node, periodically and when the list of peers
-// changed. So a retired node is cut off.
-func (m *Manager) watch() {
+// maintenanceLoop repeats the admission of every connected node, periodically and when the list of
+// peers changed. So a retired node is cut off.
+func (m *Manager) maintenanceLoop() {
 	ticker := time.NewTicker(m.limits.Readmit)
 	defer ticker.Stop()
 	for {
@@ -212,26 +213,27 @@ func (m *Manager) watch() {
 		case <-m.ctx.Done():
 			return
 		case <-ticker.C:
-		case <-m.again:
+		case <-m.readmitNow:
 		}
-		for _, l := range m.connected() {
-			m.readmit(l)
+		for _, l := range m.listConns() {
+			m.recheckAdmission(l)
 		}
-		m.sweep(time.Now())
+		m.closeIdleConns(time.Now())
 	}
 }
 
-func (m *Manager) readmit(l *link) {
-	level, err := m.admit(l.remote())
+func (m *Manager) recheckAdmission(l *admittedConn) {
+	level, err := m.checkAdmission(l.remote())
 	if err != nil {
-		l.cut(channel.AdmissionReason(err))
+		l.abort(channel.AdmissionReason(err))
 		return
 	}
 	l.setLevel(level)
 }
 
-// admit calls the node's Admit, and checks the level against the purpose of the connection.
-func (m *Manager) admit(r *channel.Remote) (Level, error) {
+// checkAdmission calls the node's Admit, and checks the level against the purpose of the
+// connection.
+func (m *Manager) checkAdmission(r *channel.Remote) (Level, error) {
 	if m.cfg.Admit == nil {
 		return LevelNone, errors.New("this node admits nobody")
 	}
@@ -249,8 +251,8 @@ func (m *Manager) admit(r *channel.Remote) (Level, error) {
 	return level, nil
 }
 
-// config returns the configuration of one connection. Admit's level is stored in level.
-func (m *Manager) config(level *Level) *channel.Config {
+// channelConfig returns the configuration of one connection. Admit's level is stored in level.
+func (m *Manager) channelConfig(level *Level) *channel.Config {
 	return &channel.Config{
 		Identity: m.cfg.Identity, Limits: m.limits.Channel, Metrics: &m.metrics,
 		Evidence: func(ext []byte) (channel.Claims, error) {
@@ -261,7 +263,7 @@ func (m *Manager) config(level *Level) *channel.Config {
 			return c, nil
 		},
 		Admit: func(r *channel.Remote) (err error) {
-			*level, err = m.admit(r)
+			*level, err = m.checkAdmission(r)
 			return err
 		},
 	}
@@ -272,7 +274,7 @@ func (m *Manager) config(level *Level) *channel.Config {
 func (m *Manager) Connected(nodeID string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for l := range m.links {
+	for l := range m.conns {
 		if r := l.remote(); !r.Dialed && r.NodeID == nodeID {
 			return true
 		}
@@ -280,11 +282,11 @@ func (m *Manager) Connected(nodeID string) bool {
 	return false
 }
 
-func (m *Manager) connected() []*link {
+func (m *Manager) listConns() []*admittedConn {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	out := make([]*link, 0, len(m.links))
-	for l := range m.links {
+	out := make([]*admittedConn, 0, len(m.conns))
+	for l := range m.conns {
 		out = append(out, l)
 	}
 	return out
@@ -297,7 +299,7 @@ func (m *Manager) Metrics() Metrics {
 		SentMessages: m.counts.sent.Load(), SentBytes: m.counts.sentBytes.Load(),
 		ReceivedMessages: m.counts.received.Load(), ReceivedBytes: m.counts.receivedBytes.Load(),
 		CallsMade: m.counts.made.Load(), CallsServed: m.counts.served.Load(),
-		Connections: len(m.connected()),
+		Connections: len(m.listConns()),
 	}
 }
 
@@ -306,7 +308,7 @@ func (m *Manager) Metrics() Metrics {
 func (m *Manager) Knock(ctx context.Context, address string) error {
 	l, err := m.dial(ctx, Address{Address: address}, purposeCall)
 	if err == nil {
-		m.abandon(l)
+		m.closeConn(l)
 	}
 	return err
 }

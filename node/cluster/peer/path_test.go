@@ -137,7 +137,7 @@ func TestStrangersCannotExhaustTheListener(t *testing.T) {
 
 // When a call is given up and nothing came over its trunk since it began, the next one gets a new
 // trunk. Calls that still wait on the old one may.
-func TestAShortCallWithoutASign(t *testing.T) {
+func TestUnaryCallOnASilentPath(t *testing.T) {
 	var p path
 	a := newNode(t, func(c *Config) { c.Dial = p.dial })
 	started, goOn := make(chan struct{}), make(chan struct{})

@@ -66,8 +66,8 @@ const (
 	KindPing       Kind = 16 // response: one byte if this node is about to stop, else nothing
 )
 
-// level returns the level that the caller of a kind needs. Undeclared kinds need a voter.
-func (k Kind) level() Level {
+// requiredLevel returns the level that the caller of a kind needs. Undeclared kinds need a voter.
+func (k Kind) requiredLevel() Level {
 	switch k {
 	case KindDescriptor, KindEntries, KindProgress, KindSnapshots, KindSnapshot:
 		return LevelPending

@@ -159,16 +159,16 @@ func TestQueuesDropTheRightEnd(t *testing.T) {
 		purpose byte
 		want    string
 	}{{purposeUrgent, "45"}, {purposeBulk, "12"}} {
-		l := newLane(m, Address{}, c.purpose, bounds{messages: 100, bytes: 2})
+		l := newSendQueue(m, Address{}, c.purpose, queueLimits{messages: 100, bytes: 2})
 		for _, s := range []string{"1", "2", "3", "4", "5"} {
-			l.put([]byte(s))
+			l.push([]byte(s))
 		}
-		batch, lost := l.take()
+		batch, lost := l.popBatch()
 		if got := string(bytes.Join(batch, nil)); got != c.want || !lost {
 			t.Errorf("purpose %d keeps %q, lost %v; want %q", c.purpose, got, lost, c.want)
 		}
-		l.put([]byte("long"))
-		if batch, _ := l.take(); len(batch) != 1 || l.bytes != 0 {
+		l.push([]byte("long"))
+		if batch, _ := l.popBatch(); len(batch) != 1 || l.bytes != 0 {
 			t.Errorf("a message above the bound does not fit into an empty queue")
 		}
 	}
@@ -279,8 +279,8 @@ func TestFramesBehindTheCutAreCounted(t *testing.T) {
 	b.rule(a, LevelNone, channel.ErrRetired)
 	b.m.SetPeers(nil)
 	fixture.Eventually(t, "the bulk connection is cut", func() bool {
-		for _, l := range b.m.connected() {
-			if l.remote().Purpose == purposeBulk && l.severed.Load() != 0 {
+		for _, l := range b.m.listConns() {
+			if l.remote().Purpose == purposeBulk && l.abortReason.Load() != 0 {
 				return true
 			}
 		}
@@ -339,7 +339,7 @@ func TestOnlyTheNodeThatWasDialledWillDo(t *testing.T) {
 	}
 }
 
-func TestWithoutVerifiersNobodyIsBelieved(t *testing.T) {
+func TestWithoutVerifiersNoPeerIsAdmitted(t *testing.T) {
 	a := newNode(t, nil)
 	b := newNode(t, func(c *Config) { c.Evidence = nil })
 	a.knows(b)
@@ -418,7 +418,7 @@ func TestCloseLeavesNothingBehind(t *testing.T) {
 	fixture.Eventually(t, "all goroutines have ended", func() bool {
 		return runtime.NumGoroutine() <= before
 	})
-	fixture.Equal(t, len(a.m.links)+len(b.m.links), 0, "connections are left")
+	fixture.Equal(t, len(a.m.conns)+len(b.m.conns), 0, "connections are left")
 }
 
 // TestRaftID: it is the first eight bytes of a node id, except for values that Raft reserves.

@@ -21,7 +21,7 @@ func at(address string, view ledger.View, seqno ledger.Seqno) Candidate {
 
 // Three nodes reopen the service at about the same time, before they heard of each other. In any
 // order of their steps, one goes on.
-func TestOneServiceComesOfIt(t *testing.T) {
+func TestExactlyOneServiceResults(t *testing.T) {
 	for round := range 300 {
 		synctest.Test(t, func(t *testing.T) {
 			random := rand.New(rand.NewPCG(uint64(round), 1))
@@ -119,9 +119,9 @@ func answers() map[string]Candidate {
 	}
 }
 
-func TestAnswersOfOthers(t *testing.T) {
+func TestParseResponses(t *testing.T) {
 	for text, want := range answers() {
-		fixture.Same(t, fixture.Must(parse("a:1", []byte(text)))(t, text), want, text)
+		fixture.Same(t, fixture.Must(parseCandidate("a:1", []byte(text)))(t, text), want, text)
 	}
 	for _, text := range []string{``, `{}`, `{"service_status":"Recovering"}`,
 		`{"service_status":"Opening","current_service_create_txid":"2.1"}`, `[1]`,
@@ -131,7 +131,7 @@ func TestAnswersOfOthers(t *testing.T) {
 		recovering + asB + `,"vote":"` + strings.Repeat("b", 400) + `:1"}}`,
 		`{"lineage":{"services":[{}` + strings.Repeat(",{}", lineage.Max) + `]}}`,
 	} {
-		if c, err := parse("a:1", []byte(text)); err == nil {
+		if c, err := parseCandidate("a:1", []byte(text)); err == nil {
 			t.Errorf("%q: %v", text, c)
 		}
 	}
@@ -143,12 +143,12 @@ func FuzzAnswer(f *testing.F) {
 		f.Add([]byte(text))
 	}
 	f.Fuzz(func(t *testing.T, text []byte) {
-		c, err := parse("a:1", text)
+		c, err := parseCandidate("a:1", text)
 		if err != nil {
 			return
 		}
 		v := Vote{Self: Candidate{Address: "z:1", Service: "s", Known: Known{Services: second}}}
-		if veto := v.weigh(map[string]Candidate{"a:1": c}); !veto.valid() {
+		if veto := v.computeVeto(map[string]Candidate{"a:1": c}); !veto.isValid() {
 			t.Errorf("%+v", veto)
 		}
 	})

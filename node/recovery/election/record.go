@@ -49,7 +49,7 @@ func readRecord(path string) (r Record, err error) {
 	if err == nil {
 		err = json.Unmarshal(b, &r)
 	}
-	if err == nil && (r.Service == "" || !namedOrNone(r.Choice) || !r.Veto.valid()) {
+	if err == nil && (r.Service == "" || !isAddressOrEmpty(r.Choice) || !r.Veto.isValid()) {
 		err = errors.New("it names no service, or no node")
 	}
 	return r, err

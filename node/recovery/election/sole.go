@@ -7,8 +7,9 @@ import (
 	"time"
 )
 
-// looks is how often Sole asks a node that does not answer. A busy machine may miss one question.
-const looks = 3
+// maxSolePolls is how often Sole asks a node that does not answer. A busy machine may miss one
+// question.
+const maxSolePolls = 3
 
 // Sole checks that no other node reopens the service, too. It returns the node that this one must
 // give way to, or Self. The caller must first show that it reopens the service, and call Sole
@@ -20,22 +21,22 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 	self.Open = true
 	limited, cancel := context.WithTimeout(ctx, v.Limit)
 	defer cancel()
-	for look := 1; ; look++ {
-		answers := v.ask(ctx, v.Others)
+	for attempt := 1; ; attempt++ {
+		responses := v.pollNodes(ctx, v.Others)
 		rival := Candidate{}
-		for _, c := range answers {
-			if !c.continues(self.Services) || c.Address == self.Address {
+		for _, c := range responses {
+			if !c.continuesLineage(self.Services) || c.Address == self.Address {
 				continue // no rival, or this node under another name
 			}
-			if c.Serves || self.behind(c) {
-				return c, v.heed(v.weigh(answers))
+			if c.Serves || self.ranksBelow(c) {
+				return c, v.setVeto(v.computeVeto(responses))
 			}
 			rival = c
 		}
-		if err := v.heedBystanders(answers); err != nil {
+		if err := v.checkBystanderVetoes(responses); err != nil {
 			return v.Self, err
 		}
-		if !rival.Open && (look >= looks || len(answers) == len(v.Others)) {
+		if !rival.Open && (attempt >= maxSolePolls || len(responses) == len(v.Others)) {
 			return v.Self, nil
 		}
 		select {
@@ -45,23 +46,23 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 			}
 			if rival.Open {
 				// It stays: members opened it, or it cannot reach this node.
-				return rival, v.heed(v.weigh(answers))
+				return rival, v.setVeto(v.computeVeto(responses))
 			}
 		case <-time.After(v.Retry):
 		}
 	}
 }
 
-// heedBystanders returns an error if an answer is a veto. That of a rival for the same service is
-// none yet, because the rival may still give way.
-func (v *Vote) heedBystanders(answers map[string]Candidate) error {
-	others := maps.Clone(answers)
+// checkBystanderVetoes returns an error if an answer is a veto. That of a rival for the same
+// service is none yet, because the rival may still give way.
+func (v *Vote) checkBystanderVetoes(responses map[string]Candidate) error {
+	others := maps.Clone(responses)
 	maps.DeleteFunc(others, func(_ string, c Candidate) bool {
-		return c.continues(v.Self.Services) && !v.Self.Services.Lacks(c.Services)
+		return c.continuesLineage(v.Self.Services) && !v.Self.Services.Lacks(c.Services)
 	})
-	veto := v.weigh(others)
+	veto := v.computeVeto(others)
 	if veto == (Veto{}) {
 		return nil
 	}
-	return errors.Join(errors.New("recovery: "+veto.Advice()), v.heed(veto))
+	return errors.Join(errors.New("recovery: "+veto.Advice()), v.setVeto(veto))
 }

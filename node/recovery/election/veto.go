@@ -52,8 +52,8 @@ func (c *Candidate) Recall(r Record, left *lineage.Leftovers) {
 	}
 }
 
-// against returns the veto that follows from what another node shows about itself.
-func (c Candidate) against(own lineage.Lineage) Veto {
+// vetoAgainst returns the veto that follows from what another node shows about itself.
+func (c Candidate) vetoAgainst(own lineage.Lineage) Veto {
 	if own.Unrelated(c.Services) {
 		return Veto{}
 	}
@@ -65,23 +65,23 @@ func (c Candidate) against(own lineage.Lineage) Veto {
 	return Veto{}
 }
 
-// continues reports whether the service of an open node can have all of a ledger. Only then may the
-// operator be told to join it.
-func (c Candidate) continues(own lineage.Lineage) bool {
+// continuesLineage reports whether the service of an open node can have all of a ledger. Only then
+// may the operator be told to join it.
+func (c Candidate) continuesLineage(own lineage.Lineage) bool {
 	return c.Open && !c.Services.Lacks(own)
 }
 
-// weigh returns this node's veto after a round of answers. Of several vetoes it keeps one that
-// stays, or else the one that it had.
-func (v *Vote) weigh(answers map[string]Candidate) (veto Veto) {
+// computeVeto returns this node's veto after a round of answers. Of several vetoes it keeps one
+// that stays, or else the one that it had.
+func (v *Vote) computeVeto(responses map[string]Candidate) (veto Veto) {
 	cleared := map[string]bool{v.Self.Address: true}
 	vetoes := []Veto{v.Self.Veto}
-	for _, address := range slices.Sorted(maps.Keys(answers)) {
-		c := answers[address]
+	for _, address := range slices.Sorted(maps.Keys(responses)) {
+		c := responses[address]
 		if c.Address == v.Self.Address {
 			continue // this node, under another name
 		}
-		own := c.against(v.Self.Services)
+		own := c.vetoAgainst(v.Self.Services)
 		none := own == Veto{} && !c.Created.IsZero()
 		cleared[address], cleared[c.Address] = none, none
 		if vetoes = append(vetoes, own); c.Service == v.Self.Service {
@@ -99,14 +99,14 @@ func (v *Vote) weigh(answers map[string]Candidate) (veto Veto) {
 	return veto
 }
 
-// heed shows a veto, or its end, and writes it to the disk.
-func (v *Vote) heed(veto Veto) error {
+// setVeto shows a veto, or its end, and writes it to the disk.
+func (v *Vote) setVeto(veto Veto) error {
 	if veto == v.Self.Veto {
 		return nil
 	}
 	v.Self.Veto, v.waiting = veto, ""
-	v.show()
-	return v.save()
+	v.publishBallot()
+	return v.persistRecord()
 }
 
 // Warn is for a node that cannot recover its ledger. It waits until no other node can reopen an
@@ -114,7 +114,7 @@ func (v *Vote) heed(veto Veto) error {
 func (v *Vote) Warn(ctx context.Context) {
 	safe := map[string]bool{}
 	for {
-		for address, c := range v.ask(ctx, v.Others) {
+		for address, c := range v.pollNodes(ctx, v.Others) {
 			if c.Open {
 				return
 			}
@@ -128,7 +128,7 @@ func (v *Vote) Warn(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(calm):
+		case <-time.After(slowPollInterval):
 		}
 	}
 }

@@ -45,7 +45,7 @@ func serves(l lineage.Lineage) Candidate {
 }
 
 // restart starts some machines again, and returns those that have gone on a minute later.
-func (s *site) restart(hosts ...*host) string {
+func (s *simCluster) restart(hosts ...*host) string {
 	s.end()
 	for _, h := range hosts {
 		s.up(h)
@@ -54,7 +54,7 @@ func (s *site) restart(hosts ...*host) string {
 }
 
 // answers lets a machine that runs no election show something, or nothing.
-func (s *site) answers(h *host, c *Candidate) {
+func (s *simCluster) answers(h *host, c *Candidate) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	h.shown = c
@@ -92,7 +92,7 @@ func TestVetoOfAnotherNode(t *testing.T) {
 	} {
 		for _, minority := range []bool{false, true} {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, 1, 10, 12, 11)
+				s := newSimCluster(t, 1, 10, 12, 11)
 				defer s.end()
 				for _, h := range s.hosts {
 					h.services, h.minority = c.own, minority
@@ -123,7 +123,7 @@ func TestVetoSpreads(t *testing.T) {
 		"in its files":  func(h *host) { h.left.Add(second.Newest(), "set-aside") },
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newSite(t, 1, 10, 11, 12, 13, 14)
+			s := newSimCluster(t, 1, 10, 11, 12, 13, 14)
 			defer s.end()
 			e := s.hosts[4]
 			e.disk = "d:1"
@@ -140,13 +140,13 @@ func TestVetoSpreads(t *testing.T) {
 // b:1 had the end of the ledger, and moved it into the files of a recovery that never opened.
 func TestVetoOfALongerLedger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, 1, 20, 5, 10)
+		s := newSimCluster(t, 1, 20, 5, 10)
 		defer s.end()
 		b := s.hosts[1]
 		b.left.Signed = map[string]ledger.TxID{"first": {View: 2, Seqno: 19}}
 		s.hosts[2].minority = true
 		fixture.Equal(t, s.restart(s.hosts[1:]...), "")
-		fixture.Equal(t, b.waiting, tooShort)
+		fixture.Equal(t, b.waiting, reasonLedgerTooShort)
 		fixture.Equal(t, s.restart(s.hosts...), "a:1")
 	})
 }
@@ -209,7 +209,7 @@ func TestANodeThatCannotRecoverWarns(t *testing.T) {
 // a:1 got the votes, and then moved the end of its ledger into a recovery that never opened.
 func TestVetoOfVotesForALongerLedger(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, 1, 5, 20, 10)
+		s := newSimCluster(t, 1, 5, 20, 10)
 		defer s.end()
 		s.hosts[0].left.Signed = map[string]ledger.TxID{"first": {View: 2, Seqno: 19}}
 		s.hosts[0].disk, s.hosts[2].disk = "a:1", "a:1"

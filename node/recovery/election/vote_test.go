@@ -20,9 +20,9 @@ import (
 	"concordat/tests/sim"
 )
 
-// site has several machines after a power cut. Each has a copy of the ledger, and its vote on the
-// disk.
-type site struct {
+// simCluster has several machines after a power cut. Each has a copy of the ledger, and its vote on
+// the disk.
+type simCluster struct {
 	t      *testing.T
 	mu     sync.Mutex
 	random *rand.Rand
@@ -51,9 +51,9 @@ type host struct {
 	gaveWay  string
 }
 
-// newSite makes a machine for each length of a ledger: a:1, b:1 and so on.
-func newSite(t *testing.T, seed uint64, lengths ...ledger.Seqno) *site {
-	s := &site{
+// newSimCluster makes a machine for each length of a ledger: a:1, b:1 and so on.
+func newSimCluster(t *testing.T, seed uint64, lengths ...ledger.Seqno) *simCluster {
+	s := &simCluster{
 		t: t, random: rand.New(rand.NewPCG(seed, 7)), names: map[string]*host{},
 		cut: map[[2]*host]bool{},
 	}
@@ -72,16 +72,16 @@ func newSite(t *testing.T, seed uint64, lengths ...ledger.Seqno) *site {
 }
 
 // chance returns a random number below n.
-func (s *site) chance(n int) int {
+func (s *simCluster) chance(n int) int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.random.IntN(n)
 }
 
-func (s *site) delay() { time.Sleep(time.Duration(s.chance(20)) * time.Millisecond) }
+func (s *simCluster) delay() { time.Sleep(time.Duration(s.chance(20)) * time.Millisecond) }
 
 // up starts a node, which reads its vote from the disk.
-func (s *site) up(h *host) {
+func (s *simCluster) up(h *host) {
 	ctx, cancel := context.WithCancel(s.t.Context())
 	h.stop, h.ended, h.gaveWay = cancel, make(chan struct{}), ""
 	self := Candidate{Address: h.address, Service: h.services.Newest().Key, Created: h.end}
@@ -105,7 +105,7 @@ func (s *site) up(h *host) {
 		Self: self, Others: others, Retry: 10 * time.Millisecond, Limit: 2 * time.Second,
 		Minority: h.minority,
 		Ask: func(ctx context.Context, address string) (Candidate, error) {
-			return s.ask(ctx, h, s.names[address])
+			return s.poll(ctx, h, s.names[address])
 		},
 		Save: func(r Record) error {
 			s.mu.Lock()
@@ -142,7 +142,7 @@ func (s *site) up(h *host) {
 	}()
 }
 
-func (s *site) down(h *host) {
+func (s *simCluster) down(h *host) {
 	if h.stop != nil {
 		h.stop()
 		<-h.ended
@@ -150,7 +150,7 @@ func (s *site) down(h *host) {
 	}
 }
 
-func (s *site) ask(ctx context.Context, from, to *host) (Candidate, error) {
+func (s *simCluster) poll(ctx context.Context, from, to *host) (Candidate, error) {
 	s.delay()
 	s.mu.Lock()
 	shown, cut := to.shown, s.cut[[2]*host{from, to}]
@@ -167,7 +167,7 @@ func (s *site) ask(ctx context.Context, from, to *host) (Candidate, error) {
 }
 
 // after lets time pass, and returns the nodes that went on until then.
-func (s *site) after(d time.Duration) []string {
+func (s *simCluster) after(d time.Duration) []string {
 	time.Sleep(d)
 	synctest.Wait()
 	s.mu.Lock()
@@ -175,7 +175,7 @@ func (s *site) after(d time.Duration) []string {
 	return slices.Clone(s.on)
 }
 
-func (s *site) end() {
+func (s *simCluster) end() {
 	for _, h := range s.hosts {
 		s.down(h)
 	}
@@ -185,14 +185,14 @@ func (s *site) end() {
 // on. The third one gives way, although its ledger is the longest.
 func TestTheFirstMachineWaitsForAMajority(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newSite(t, 1, 10, 12, 13)
+		s := newSimCluster(t, 1, 10, 12, 13)
 		defer s.end()
 		s.up(s.hosts[0])
 		if on := s.after(time.Hour); len(on) > 0 {
 			t.Errorf("without a majority %v goes on", on)
 		}
-		if h := s.hosts[0]; h.waiting != tooFewAnswer ||
-			strings.Count(h.log.String(), tooFewAnswer) != 1 ||
+		if h := s.hosts[0]; h.waiting != reasonNoQuorum ||
+			strings.Count(h.log.String(), reasonNoQuorum) != 1 ||
 			!strings.Contains(h.log.String(), `silent="[b:1 c:1]"`) {
 			t.Errorf("it shows %q and logs:\n%s", h.waiting, &h.log)
 		}
@@ -213,63 +213,67 @@ func TestWhatIsAMajority(t *testing.T) {
 	type ends = []ledger.Seqno
 	for name, c := range map[string]struct {
 		lengths []ledger.Seqno
-		change  func(s *site)
+		change  func(s *simCluster)
 		want    string
 	}{
 		"one node":      {ends{10}, nil, "a:1"},
 		"two nodes":     {ends{10, 11}, nil, "b:1"},
-		"one of two":    {ends{10, 11}, func(s *site) { s.hosts = s.hosts[:1] }, ""},
+		"one of two":    {ends{10, 11}, func(s *simCluster) { s.hosts = s.hosts[:1] }, ""},
 		"equal ledgers": {ends{10, 10, 9}, nil, "b:1"},
 		"all of five":   {ends{10, 14, 13, 12, 11}, nil, "b:1"},
-		"two of five": {ends{10, 14, 13, 12, 11}, func(s *site) { s.hosts = s.hosts[:2] },
+		"two of five": {ends{10, 14, 13, 12, 11}, func(s *simCluster) { s.hosts = s.hosts[:2] },
 			""},
 		"itself listed twice": {ends{10, 11},
-			func(s *site) {
+			func(s *simCluster) {
 				s.hosts = s.hosts[:1]
 				s.hosts[0].list = []string{"a:1", "a:1",
 					"b:1"}
 			}, ""},
-		"itself under another name": {ends{10, 11}, func(s *site) {
+		"itself under another name": {ends{10, 11}, func(s *simCluster) {
 			s.names["A:1"] = s.hosts[0]
 			s.hosts = s.hosts[:1]
 			s.hosts[0].list = []string{"a:1", "A:1"}
 		}, ""},
-		"only itself, of three in the ledger": {ends{10, 11, 12}, func(s *site) {
+		"only itself, of three in the ledger": {ends{10, 11, 12}, func(s *simCluster) {
 			s.hosts = s.hosts[:1]
 			s.hosts[0].list = []string{"a:1"}
 		}, ""},
-		"the other one knows of more": {ends{10, 11}, func(s *site) { s.hosts[0].nodes = 4 }, ""},
-		"only itself, as its operator says": {ends{10, 11, 12}, func(s *site) {
+		"the other one knows of more": {ends{10, 11}, func(s *simCluster) {
+			s.hosts[0].nodes = 4
+		}, ""},
+		"only itself, as its operator says": {ends{10, 11, 12}, func(s *simCluster) {
 			s.hosts = s.hosts[:1]
 			s.hosts[0].minority = true
 		}, "a:1"},
-		"two of five, as their operators say": {ends{10, 14, 13, 12, 11}, func(s *site) {
+		"two of five, as their operators say": {ends{10, 14, 13, 12, 11}, func(s *simCluster) {
 			s.hosts = s.hosts[:2]
 			s.hosts[0].minority, s.hosts[1].minority = true, true
 		}, "b:1"},
-		"one came when all was lost": {ends{10, 12, 11}, func(s *site) { s.hosts[1].late = true },
+		"one came when all was lost": {ends{10, 12, 11}, func(s *simCluster) {
+			s.hosts[1].late = true
+		},
 			"c:1"},
-		"the only one, and one that came": {ends{10, 11}, func(s *site) {
+		"the only one, and one that came": {ends{10, 11}, func(s *simCluster) {
 			s.hosts[0].nodes, s.hosts[1].nodes, s.hosts[1].late = 1, 1, true
 		}, "a:1"},
-		"two came, and the third does not answer": {ends{10, 11, 12}, func(s *site) {
+		"two came, and the third does not answer": {ends{10, 11, 12}, func(s *simCluster) {
 			s.hosts = s.hosts[:2]
 			s.hosts[0].late, s.hosts[1].late = true, true
 		}, ""},
 		"a vote for one that does not come": {ends{10, 11, 12},
-			func(s *site) { s.hosts = s.hosts[:2]; s.hosts[0].disk = "c:1" }, ""},
+			func(s *simCluster) { s.hosts = s.hosts[:2]; s.hosts[0].disk = "c:1" }, ""},
 		"a vote for one that comes": {ends{10, 11, 12},
-			func(s *site) { s.hosts = s.hosts[:2]; s.hosts[1].disk = "a:1" }, "a:1"},
-		"votes that came apart, and one more": {ends{10, 11, 12}, func(s *site) {
+			func(s *simCluster) { s.hosts = s.hosts[:2]; s.hosts[1].disk = "a:1" }, "a:1"},
+		"votes that came apart, and one more": {ends{10, 11, 12}, func(s *simCluster) {
 			s.hosts[0].disk, s.hosts[1].disk = "a:1", "b:1"
 		}, "b:1"},
-		"votes that came apart, and none more": {ends{10, 11, 12}, func(s *site) {
+		"votes that came apart, and none more": {ends{10, 11, 12}, func(s *simCluster) {
 			s.hosts[0].disk, s.hosts[1].disk, s.hosts[2].disk = "a:1", "b:1", "c:1"
 		}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				s := newSite(t, 1, c.lengths...)
+				s := newSimCluster(t, 1, c.lengths...)
 				defer s.end()
 				if c.change != nil {
 					c.change(s)
@@ -287,9 +291,9 @@ func TestWhatIsAMajority(t *testing.T) {
 	}
 }
 
-// trouble starts and restarts machines and cuts connections, n times. Then it ends all faults, and
-// returns the nodes that have gone on a minute later.
-func (s *site) trouble(n int) []string {
+// injectFaults starts and restarts machines and cuts connections, n times. Then it ends all faults,
+// and returns the nodes that have gone on a minute later.
+func (s *simCluster) injectFaults(n int) []string {
 	for range n {
 		h, o := s.hosts[s.chance(len(s.hosts))], s.hosts[s.chance(len(s.hosts))]
 		switch s.chance(4) {
@@ -326,9 +330,9 @@ func TestNoTwoGoOn(t *testing.T) {
 			for i := range lengths {
 				lengths[i] = 10 + (seed*7+uint64(i)*5)%4
 			}
-			s := newSite(t, seed, lengths...)
+			s := newSimCluster(t, seed, lengths...)
 			defer s.end()
-			on := s.trouble(60)
+			on := s.injectFaults(60)
 			votes := map[string]int{}
 			most := 0
 			for _, h := range s.hosts {
@@ -384,8 +388,8 @@ func TestARecordOutlivesTheProcess(t *testing.T) {
 		fixture.AnyError, "a vote that cannot be written counts")
 }
 
-// TestWhoWasOnItsWay: a node is late if its ledger names only other nodes of the list.
-func TestWhoWasOnItsWay(t *testing.T) {
+// TestLateNodes: a node is late if its ledger names only other nodes of the list.
+func TestLateNodes(t *testing.T) {
 	list := []string{"a:1", "b:1", "c:1"}
 	for _, c := range []struct {
 		named []string
@@ -413,7 +417,7 @@ func TestWhatWasToldOutlivesABlackout(t *testing.T) {
 		}
 		blackouts++
 		synctest.Test(t, func(t *testing.T) {
-			s := newSite(t, seed, make([]ledger.Seqno, len(left.Copies))...)
+			s := newSimCluster(t, seed, make([]ledger.Seqno, len(left.Copies))...)
 			defer s.end()
 			has := map[string]bool{}
 			s.hosts = s.hosts[:0]
@@ -430,7 +434,7 @@ func TestWhatWasToldOutlivesABlackout(t *testing.T) {
 					late++
 				}
 			}
-			on := s.trouble(20)
+			on := s.injectFaults(20)
 			if len(on) > 1 {
 				t.Errorf("seed %d: %v go on", seed, on)
 			}

@@ -68,22 +68,22 @@ func Beside(ctx context.Context, dir string, d *chunk.Dir) (*Leftovers, error) {
 			return nil // as for lost+found
 		}
 		if name, ok := chunk.ParseName(e.Name()); ok && e.Type().IsRegular() && !used[path] {
-			left.read(single{path, chunk.Name{First: name.First}})
+			left.scanFile(singleFileDir{path, chunk.Name{First: name.First}})
 		}
 		return ctx.Err()
 	})
 }
 
-func (l *Leftovers) read(file single) {
+func (l *Leftovers) scanFile(file singleFileDir) {
 	d, err := chunk.DirOptions{FS: file}.Open(filepath.Dir(file.path))
 	if err != nil || d.Last() == 0 {
 		return
 	}
 	_ = d.WalkParsed(d.First(), func(e *ledger.Entry, _ chunk.Item) error { // it may be torn
 		if row, ok := serviceRow(e); ok {
-			l.note(row, file.path)
+			l.addIfOpen(row, file.path)
 		}
-		if key := signer(e); key != "" && Later(e.ID(), l.Signed[key]) {
+		if key := signingKeyID(e); key != "" && Later(e.ID(), l.Signed[key]) {
 			l.Signed[key] = e.ID()
 		}
 		return nil
@@ -96,12 +96,12 @@ func (l *Leftovers) AddSnapshot(s *snapshot.State, path string) {
 		var row tables.ServiceInfo
 		if m.Name == tables.ServiceInfoTable && len(m.Items) == 1 &&
 			jsondoc.Unmarshal(m.Items[0].Value, &row) == nil {
-			l.note(&row, path)
+			l.addIfOpen(&row, path)
 		}
 	}
 }
 
-func (l *Leftovers) note(row *tables.ServiceInfo, path string) {
+func (l *Leftovers) addIfOpen(row *tables.ServiceInfo, path string) {
 	if row.Status == tables.ServiceOpen {
 		l.Add(Of(row), path)
 	}
@@ -114,8 +114,9 @@ func (l *Leftovers) Add(s Service, path string) {
 	}
 }
 
-// signer returns the id of the service's key in a signature transaction, "" for other entries.
-func signer(e *ledger.Entry) string {
+// signingKeyID returns the id of the service's key in a signature transaction, "" for other
+// entries.
+func signingKeyID(e *ledger.Entry) string {
 	row, ok := e.Public.Writes.Single(receipt.COSESignaturesTable)
 	if !ok {
 		return ""
@@ -137,11 +138,11 @@ func Later(a, b ledger.TxID) bool {
 	return a.View > b.View || a.View == b.View && a.Seqno > b.Seqno
 }
 
-// single is a directory with one file, under the name of an open chunk.
-type single struct {
+// singleFileDir is a directory with one file, under the name of an open chunk.
+type singleFileDir struct {
 	path string
 	name chunk.Name
 }
 
-func (s single) Open(string) (chunk.File, error) { return chunk.OS.Open(s.path) }
-func (s single) List(string) ([]string, error)   { return []string{s.name.String()}, nil }
+func (s singleFileDir) Open(string) (chunk.File, error) { return chunk.OS.Open(s.path) }
+func (s singleFileDir) List(string) ([]string, error)   { return []string{s.name.String()}, nil }

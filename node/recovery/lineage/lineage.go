@@ -50,7 +50,7 @@ const Max = 64
 
 // With returns the lineage up to a service, which replaces any of its generation or a later one.
 func (l Lineage) With(s Service) Lineage {
-	at, _ := l.find(s.Generation)
+	at, _ := l.findGeneration(s.Generation)
 	return append(l[:at:at], s)
 }
 
@@ -77,7 +77,7 @@ func (l Lineage) Has(key string) bool {
 
 // Unrelated reports whether two ledgers are known to have different founding services.
 func (l Lineage) Unrelated(other Lineage) bool {
-	return len(other) > 0 && other[0].Generation == 0 && l.differs(other[0])
+	return len(other) > 0 && other[0].Generation == 0 && l.hasOtherKey(other[0])
 }
 
 // Lacks reports whether the newest service of another ledger is missing in this one: it is a
@@ -86,16 +86,16 @@ func (l Lineage) Unrelated(other Lineage) bool {
 func (l Lineage) Lacks(other Lineage) bool {
 	s := other.Newest()
 	return s.Generation > 0 && !l.Unrelated(other) &&
-		(s.Generation > l.Newest().Generation || l.differs(s))
+		(s.Generation > l.Newest().Generation || l.hasOtherKey(s))
 }
 
-// differs reports whether the lineage has another key in the generation of a service.
-func (l Lineage) differs(s Service) bool {
-	at, ok := l.find(s.Generation)
+// hasOtherKey reports whether the lineage has another key in the generation of a service.
+func (l Lineage) hasOtherKey(s Service) bool {
+	at, ok := l.findGeneration(s.Generation)
 	return ok && s.Key != "" && l[at].Key != "" && l[at].Key != s.Key
 }
 
-func (l Lineage) find(generation uint64) (at int, ok bool) {
+func (l Lineage) findGeneration(generation uint64) (at int, ok bool) {
 	return slices.BinarySearchFunc(l, generation, func(s Service, g uint64) int {
 		return cmp.Compare(s.Generation, g)
 	})

@@ -17,8 +17,8 @@ package private
 const (
 	// blockBytes is how much of the ledger is read at once.
 	blockBytes = 1 << 20
-	// foldBytes is how much private data is collected in memory before it is written.
-	foldBytes = 32 << 20
+	// maxBufferBytes is how much private data is collected in memory before it is written.
+	maxBufferBytes = 32 << 20
 	// rowOverhead is an estimate of the memory that a row needs besides its bytes.
 	rowOverhead = 160
 	// partRows and partBytes limit the pieces in which the live state gets the shadow.

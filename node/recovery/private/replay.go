@@ -45,7 +45,7 @@ type Replay struct {
 	// goroutine of Run.
 	OnProgress func(done, target ledger.Seqno)
 
-	foldBytes int // 0 is the usual
+	maxBufferBytes int // 0 is the usual
 }
 
 // From is a verified snapshot.
@@ -54,8 +54,8 @@ type From struct {
 	Maps   []snapshot.Map // the private ones
 }
 
-// start returns where the replay begins.
-func (r *Replay) start() (o prefix.Origin) {
+// startOrigin returns where the replay begins.
+func (r *Replay) startOrigin() (o prefix.Origin) {
 	if r.Snapshot != nil {
 		o = r.Snapshot.Origin
 	}
@@ -65,7 +65,7 @@ func (r *Replay) start() (o prefix.Origin) {
 // Run reads the ledger and returns the Shadow, which the caller must close. After an error, or the
 // end of ctx, only empty files remain in Dir, which the next Run removes.
 func (r *Replay) Run(ctx context.Context) (*Shadow, error) {
-	if err := r.check(); err != nil {
+	if err := r.checkPreconditions(); err != nil {
 		return nil, err
 	}
 	base, err := store.Open(store.Options{Dir: r.Dir, Bulk: true})
@@ -73,15 +73,15 @@ func (r *Replay) Run(ctx context.Context) (*Shadow, error) {
 		return nil, fmt.Errorf("private recovery: %w", err)
 	}
 	s := &Shadow{base: base, at: r.Last}
-	if err := r.fill(ctx, s); err != nil {
+	if err := r.fillShadow(ctx, s); err != nil {
 		return nil, fmt.Errorf("private recovery: %w", errors.Join(err, s.Close()))
 	}
 	return s, nil
 }
 
-// check returns an error, before anything is read, if the replay cannot succeed.
-func (r *Replay) check() error {
-	first, last := r.start().Last.Seqno+1, r.Last.Seqno
+// checkPreconditions returns an error, before anything is read, if the replay cannot succeed.
+func (r *Replay) checkPreconditions() error {
+	first, last := r.startOrigin().Last.Seqno+1, r.Last.Seqno
 	if first > last+1 {
 		return fmt.Errorf("private recovery: the snapshot is of %d, and the replay is to end at %d: begin with an older one", first-1, last)
 	}
@@ -100,50 +100,50 @@ func (r *Replay) check() error {
 	}
 }
 
-func (r *Replay) fill(ctx context.Context, s *Shadow) error {
+func (r *Replay) fillShadow(ctx context.Context, s *Shadow) error {
 	ctx, stop := context.WithCancel(ctx)
 	var all sync.WaitGroup
 	defer all.Wait()
 	defer stop()
-	w := newWriter(s, cmp.Or(r.foldBytes, foldBytes))
+	w := newShadowWriter(s, cmp.Or(r.maxBufferBytes, maxBufferBytes))
 	if r.Snapshot != nil {
 		for i := range r.Snapshot.Maps {
-			if err := w.load(ctx, &r.Snapshot.Maps[i]); err != nil {
+			if err := w.loadSnapshotMap(ctx, &r.Snapshot.Maps[i]); err != nil {
 				return err
 			}
 		}
 	}
-	all.Go(func() { w.run() })
-	err := r.replay(ctx, w)
+	all.Go(func() { w.writeLoop() })
+	err := r.replayEntries(ctx, w)
 	if err = errors.Join(err, w.finish(err == nil)); err != nil {
 		return err
 	}
 	return ctx.Err()
 }
 
-// replay checks all entries in order, and passes their changes to the writer.
-func (r *Replay) replay(ctx context.Context, w *writer) error {
-	o := r.start()
+// replayEntries checks all entries in order, and passes their changes to the writer.
+func (r *Replay) replayEntries(ctx context.Context, w *shadowWriter) error {
+	o := r.startOrigin()
 	chain := prefix.New(o, r.Secrets, 0, r.ViewAt)
-	err := reader.Read(ctx, r.source(o.Last.Seqno+1), r.Secrets, func(e *reader.Entry) error {
+	err := reader.Read(ctx, r.entrySource(o.Last.Seqno+1), r.Secrets, func(e *reader.Entry) error {
 		c, err := chain.Next(e.Prepared)
 		if err != nil {
 			return err
 		}
-		w.fold.add(c.Entry.Seqno, c.Writes)
+		w.buffer.addWriteSet(c.Entry.Seqno, c.Writes)
 		if r.OnProgress != nil {
 			r.OnProgress(c.Entry.Seqno, r.Last.Seqno)
 		}
-		return w.next(ctx)
+		return w.flushIfFull(ctx)
 	})
 	if err != nil {
 		return err
 	}
-	return r.judge(chain)
+	return r.verifyEnd(chain)
 }
 
-// source reads the entries from a seqno on.
-func (r *Replay) source(first ledger.Seqno) reader.Source {
+// entrySource reads the entries from a seqno on.
+func (r *Replay) entrySource(first ledger.Seqno) reader.Source {
 	return func(_ context.Context, f func(chunk.Item) error) error {
 		for last := r.Last.Seqno; first <= last; {
 			raw, next, err := r.Entries(first, last, blockBytes)
@@ -167,8 +167,8 @@ func (r *Replay) source(first ledger.Seqno) reader.Source {
 	}
 }
 
-// judge compares the end of the ledger with what the node knows about it.
-func (r *Replay) judge(chain *prefix.Prefix) error {
+// verifyEnd compares the end of the ledger with what the node knows about it.
+func (r *Replay) verifyEnd(chain *prefix.Prefix) error {
 	switch {
 	case chain.Last() != r.Last:
 		return fmt.Errorf("%w: it ends with %v, and this node committed %v: restore the ledger files from another copy", ErrRoot, chain.Last(), r.Last)

@@ -17,7 +17,7 @@ import (
 
 // graft runs the replay, and puts the result below a store that knows only the public part of the
 // ledger up to r.
-func (w *world) graft(r *Replay, behind ledger.Seqno) *kv.Store {
+func (w *testEnv) graft(r *Replay, behind ledger.Seqno) *kv.Store {
 	w.t.Helper()
 	s := w.late(behind)
 	held := s.BeginAt(r.Last)
@@ -29,7 +29,7 @@ func (w *world) graft(r *Replay, behind ledger.Seqno) *kv.Store {
 	return s
 }
 
-func (w *world) same(s *kv.Store, when string) {
+func (w *testEnv) same(s *kv.Store, when string) {
 	w.t.Helper()
 	a, b := w.store.Begin(), s.Begin()
 	defer a.Release()
@@ -41,7 +41,7 @@ func (w *world) same(s *kv.Store, when string) {
 
 func TestReplayedStateIsThatOfTheLedger(t *testing.T) {
 	for seed := range uint64(60) {
-		w := newWorld(t, seed)
+		w := newTestEnv(t, seed)
 		w.grow(40)
 		behind := w.last()
 		snapshot := w.from()
@@ -49,7 +49,7 @@ func TestReplayedStateIsThatOfTheLedger(t *testing.T) {
 		w.addSecret(w.last() + 1)
 		w.grow(w.rng.IntN(20))
 		r := w.replay()
-		r.foldBytes = 1 << w.rng.IntN(16) // from one fold for each block to a single one
+		r.maxBufferBytes = 1 << w.rng.IntN(16) // from one fold for each block to a single one
 		if w.rng.IntN(2) == 0 {
 			r.Dir = t.TempDir()
 		}
@@ -66,7 +66,7 @@ func TestReplayedStateIsThatOfTheLedger(t *testing.T) {
 
 // With a snapshot of the last transaction, there is nothing to read.
 func TestReplayOfNothing(t *testing.T) {
-	w := newWorld(t, 1)
+	w := newTestEnv(t, 1)
 	w.grow(20)
 	r := w.replay()
 	r.Snapshot = w.from()
@@ -74,8 +74,8 @@ func TestReplayOfNothing(t *testing.T) {
 	w.same(w.graft(r, w.last()), "grafted")
 }
 
-func TestProgressIsTold(t *testing.T) {
-	w := newWorld(t, 1)
+func TestProgressIsReported(t *testing.T) {
+	w := newTestEnv(t, 1)
 	w.grow(200)
 	r := w.replay()
 	var told []ledger.Seqno
@@ -109,7 +109,7 @@ func refused(t *testing.T, r *Replay) error {
 }
 
 func TestEveryAlteredBitIsRefused(t *testing.T) {
-	w := newWorld(t, 5)
+	w := newTestEnv(t, 5)
 	w.grow(60)
 	for range 200 {
 		at := w.rng.IntN(len(w.entries))
@@ -122,36 +122,36 @@ func TestEveryAlteredBitIsRefused(t *testing.T) {
 	}
 }
 
-func TestLedgersThatAreNotThis(t *testing.T) {
+func TestForeignLedgersAreRefused(t *testing.T) {
 	broken := errors.New("ledger_1-20.committed: offset 77: input/output error")
 	forged := func(err error) bool { return errors.As(err, new(*prefix.Forged)) }
 	root := func(err error) bool { return errors.Is(err, ErrRoot) }
 	for name, c := range map[string]struct {
-		spoil func(w *world, r *Replay)
+		spoil func(w *testEnv, r *Replay)
 		want  func(error) bool
 		says  string
 	}{
 		"swapped": {
-			spoil: func(w *world, _ *Replay) {
+			spoil: func(w *testEnv, _ *Replay) {
 				w.entries[7], w.entries[8] = w.entries[8], w.entries[7]
 			},
 			want: forged,
 			says: "the entry at 8 says that it is",
 		},
 		"cut short": {
-			spoil: func(w *world, _ *Replay) { w.entries[9] = w.entries[9][:40] },
+			spoil: func(w *testEnv, _ *Replay) { w.entries[9] = w.entries[9][:40] },
 			want:  forged, says: "cannot be read",
 		},
 		"another root": {
-			spoil: func(_ *world, r *Replay) { r.Root[3]++ },
+			spoil: func(_ *testEnv, r *Replay) { r.Root[3]++ },
 			want:  root, says: "another copy",
 		},
 		"another last view": {
-			spoil: func(_ *world, r *Replay) { r.Last.View++ },
+			spoil: func(_ *testEnv, r *Replay) { r.Last.View++ },
 			want:  root, says: "it ends with",
 		},
 		"a view that is not known": {
-			spoil: func(w *world, r *Replay) {
+			spoil: func(w *testEnv, r *Replay) {
 				r.ViewAt = func(s ledger.Seqno) ledger.View {
 					return w.viewAt(s) + ledger.View(s/15)
 				}
@@ -159,7 +159,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			want: forged, says: "is known for it",
 		},
 		"another secret": {
-			spoil: func(w *world, r *Replay) {
+			spoil: func(w *testEnv, r *Replay) {
 				chain := &secret.Chain{}
 				_ = chain.Add(1, newSecret(t, 99), nil)
 				r.Secrets = prefix.Known{Chain: chain}
@@ -167,7 +167,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			want: forged, says: "not authentic",
 		},
 		"a disk that fails": {
-			spoil: func(w *world, r *Replay) {
+			spoil: func(w *testEnv, r *Replay) {
 				r.Entries = func(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, error) {
 					if first > 20 {
 						return nil, 0, broken
@@ -179,7 +179,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			says: "ledger_1-20.committed: offset 77",
 		},
 		"fewer entries than said": {
-			spoil: func(w *world, r *Replay) {
+			spoil: func(w *testEnv, r *Replay) {
 				r.Entries = func(first, last ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 					return w.entries[first-1], last + 1, nil
 				}
@@ -187,7 +187,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			says: "where 4",
 		},
 		"nothing": {
-			spoil: func(_ *world, r *Replay) {
+			spoil: func(_ *testEnv, r *Replay) {
 				r.Entries = func(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 					return nil, first, nil
 				}
@@ -195,7 +195,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			says: "the ledger gave entries",
 		},
 		"a snapshot of later": {
-			spoil: func(_ *world, r *Replay) {
+			spoil: func(_ *testEnv, r *Replay) {
 				r.Snapshot = &From{Origin: prefix.Origin{Last: ledger.TxID{
 					View: 2, Seqno: r.Last.Seqno + 1,
 				}}}
@@ -203,7 +203,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 			says: "begin with an older one",
 		},
 	} {
-		w := newWorld(t, 11)
+		w := newTestEnv(t, 11)
 		w.grow(40)
 		r := w.replay()
 		c.spoil(w, r)
@@ -215,7 +215,7 @@ func TestLedgersThatAreNotThis(t *testing.T) {
 }
 
 func TestSecretsThatDoNotReachBack(t *testing.T) {
-	w := newWorld(t, 2)
+	w := newTestEnv(t, 2)
 	w.grow(30)
 	older := w.from()
 	w.addSecret(w.last() + 1)
@@ -241,12 +241,12 @@ func TestSecretsThatDoNotReachBack(t *testing.T) {
 }
 
 func TestACancelledReplayEnds(t *testing.T) {
-	w := newWorld(t, 2)
+	w := newTestEnv(t, 2)
 	w.grow(200)
 	for _, when := range []ledger.Seqno{0, 1, 50, w.last()} {
 		ctx, cancel := context.WithCancel(t.Context())
 		r := w.replay()
-		r.foldBytes = 1
+		r.maxBufferBytes = 1
 		r.OnProgress = func(done, _ ledger.Seqno) {
 			if done >= when {
 				cancel()

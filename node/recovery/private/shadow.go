@@ -34,7 +34,7 @@ func (s *Shadow) Graft(into *kv.Store) error {
 		return err
 	}
 	defer view.Close() //nolint:errcheck // a view holds nothing that could be lost
-	next, stop := iter.Pull2(parts(view))
+	next, stop := iter.Pull2(mapBatches(view))
 	defer stop()
 	return into.Graft(func() (kv.MapBatch, bool, error) {
 		part, err, ok := next()
@@ -42,8 +42,8 @@ func (s *Shadow) Graft(into *kv.Store) error {
 	})
 }
 
-// parts yields all maps in pieces. A piece is valid only until the next one.
-func parts(view kv.View) iter.Seq2[kv.MapBatch, error] {
+// mapBatches yields all maps in pieces. A piece is valid only until the next one.
+func mapBatches(view kv.View) iter.Seq2[kv.MapBatch, error] {
 	return func(yield func(kv.MapBatch, error) bool) {
 		var list []kv.MapBatch
 		err := view.Maps(func(name string, row kv.MapRow) bool {
@@ -51,8 +51,8 @@ func parts(view kv.View) iter.Seq2[kv.MapBatch, error] {
 			return true
 		})
 		for i := 0; i < len(list) && err == nil; i++ {
-			p := piece{part: list[i], yield: yield}
-			if err = view.Scan(list[i].Name, p.add); err == nil && !p.stopped {
+			p := batchBuilder{part: list[i], yield: yield}
+			if err = view.Scan(list[i].Name, p.addRow); err == nil && !p.stopped {
 				p.flush()
 			}
 			if p.stopped {
@@ -65,41 +65,41 @@ func parts(view kv.View) iter.Seq2[kv.MapBatch, error] {
 	}
 }
 
-// piece collects rows of one map.
-type piece struct {
+// batchBuilder collects rows of one map.
+type batchBuilder struct {
 	part    kv.MapBatch
 	memory  []byte
 	yield   func(kv.MapBatch, error) bool
 	stopped bool
 }
 
-func (p *piece) add(row kv.Row) bool {
-	row.Key, row.Value = p.keep(row.Key), p.keep(row.Value)
-	p.part.Puts = append(p.part.Puts, row)
-	if len(p.part.Puts) == partRows || len(p.memory) >= partBytes {
-		p.flush()
+func (bb *batchBuilder) addRow(row kv.Row) bool {
+	row.Key, row.Value = bb.copyBytes(row.Key), bb.copyBytes(row.Value)
+	bb.part.Puts = append(bb.part.Puts, row)
+	if len(bb.part.Puts) == partRows || len(bb.memory) >= partBytes {
+		bb.flush()
 	}
-	return !p.stopped
+	return !bb.stopped
 }
 
-// keep returns a copy of b. Earlier copies stay valid when the memory grows.
-func (p *piece) keep(b []byte) []byte {
-	n := len(p.memory)
-	p.memory = append(p.memory, b...)
-	return p.memory[n:len(p.memory):len(p.memory)]
+// copyBytes returns a copy of b. Earlier copies stay valid when the memory grows.
+func (bb *batchBuilder) copyBytes(b []byte) []byte {
+	n := len(bb.memory)
+	bb.memory = append(bb.memory, b...)
+	return bb.memory[n:len(bb.memory):len(bb.memory)]
 }
 
-func (p *piece) flush() {
-	p.stopped = !p.yield(p.part, nil)
-	p.part.Puts, p.memory = p.part.Puts[:0], p.memory[:0]
+func (bb *batchBuilder) flush() {
+	bb.stopped = !bb.yield(bb.part, nil)
+	bb.part.Puts, bb.memory = bb.part.Puts[:0], bb.memory[:0]
 }
 
-// writer writes folds to the shadow's base. While one is written, the next one is filled.
-type writer struct {
+// shadowWriter writes folds to the shadow's base. While one is written, the next one is filled.
+type shadowWriter struct {
 	s        *Shadow
-	limit    int   // size of a full fold, in bytes
-	fold     *fold // owner: the replay
-	work     chan *fold
+	limit    int           // size of a full fold, in bytes
+	buffer   *changeBuffer // owner: the replay
+	work     chan *changeBuffer
 	done     chan struct{}
 	err      error                   // may be read once done is closed
 	versions map[string]ledger.Seqno // of the maps in the base; owner: run
@@ -107,15 +107,16 @@ type writer struct {
 	buf      []byte
 }
 
-func newWriter(s *Shadow, limit int) *writer {
-	return &writer{
-		s: s, limit: limit, fold: newFold(nil), work: make(chan *fold), done: make(chan struct{}),
+func newShadowWriter(s *Shadow, limit int) *shadowWriter {
+	return &shadowWriter{
+		s: s, limit: limit, buffer: newChangeBuffer(nil), work: make(chan *changeBuffer),
+		done:     make(chan struct{}),
 		versions: map[string]ledger.Seqno{},
 	}
 }
 
-// load writes a map of a snapshot, before run begins.
-func (w *writer) load(ctx context.Context, m *snapshot.Map) error {
+// loadSnapshotMap writes a map of a snapshot, before run begins.
+func (w *shadowWriter) loadSnapshotMap(ctx context.Context, m *snapshot.Map) error {
 	w.versions[m.Name] = m.Version
 	part := kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}}
 	for items, first := m.Items, true; first || len(items) > 0; first = false {
@@ -135,15 +136,15 @@ func (w *writer) load(ctx context.Context, m *snapshot.Map) error {
 	return nil
 }
 
-// next passes the fold to run if it is full, and begins another one.
-func (w *writer) next(ctx context.Context) error {
-	if w.fold.bytes < w.limit {
+// flushIfFull passes the fold to run if it is full, and begins another one.
+func (w *shadowWriter) flushIfFull(ctx context.Context) error {
+	if w.buffer.bytes < w.limit {
 		return nil
 	}
-	next := w.fold.following()
+	next := w.buffer.newSuccessor()
 	select {
-	case w.work <- w.fold:
-		w.fold = next
+	case w.work <- w.buffer:
+		w.buffer = next
 		return nil
 	case <-w.done:
 		return w.err
@@ -153,10 +154,10 @@ func (w *writer) next(ctx context.Context) error {
 }
 
 // finish ends run. If wanted, it writes the last fold first.
-func (w *writer) finish(wanted bool) error {
+func (w *shadowWriter) finish(wanted bool) error {
 	if wanted {
 		select {
-		case w.work <- w.fold:
+		case w.work <- w.buffer:
 		case <-w.done:
 		}
 	}
@@ -165,19 +166,19 @@ func (w *writer) finish(wanted bool) error {
 	return w.err
 }
 
-func (w *writer) run() {
+func (w *shadowWriter) writeLoop() {
 	defer close(w.done)
 	for f := range w.work {
-		if w.err = w.write(f); w.err != nil {
+		if w.err = w.writeBuffer(f); w.err != nil {
 			return
 		}
 	}
 }
 
-func (w *writer) write(f *fold) error {
+func (w *shadowWriter) writeBuffer(f *changeBuffer) error {
 	w.batch = w.batch[:0]
 	for _, m := range f.maps {
-		version, err := w.version(m)
+		version, err := w.mapVersion(m)
 		if err != nil {
 			return err
 		}
@@ -185,7 +186,7 @@ func (w *writer) write(f *fold) error {
 		part := kv.MapBatch{
 			Name: m.name, Row: kv.MapRow{Version: version}, Puts: make([]kv.Row, 0, len(m.rows)),
 		}
-		m.sorted(func(row *foldRow) {
+		m.forEachSorted(func(row *rowChange) {
 			if row.remove {
 				part.Deletes = append(part.Deletes, row.Key)
 			} else {
@@ -201,12 +202,12 @@ func (w *writer) write(f *fold) error {
 	return err
 }
 
-// version returns the version of a map after a fold. That is the seqno of the last write, or of the
-// last removal of a key that existed.
-func (w *writer) version(m *foldMap) (ledger.Seqno, error) {
+// mapVersion returns the version of a map after a fold. That is the seqno of the last write, or of
+// the last removal of a key that existed.
+func (w *shadowWriter) mapVersion(m *mapChanges) (ledger.Seqno, error) {
 	version := max(m.version, w.versions[m.name])
-	for i := len(m.unsure) - 1; i >= 0; i-- {
-		row := &m.unsure[i]
+	for i := len(m.unconfirmedRemoves) - 1; i >= 0; i-- {
+		row := &m.unconfirmedRemoves[i]
 		var had bool
 		var err error
 		if w.buf, _, had, err = w.s.base.Get(w.buf[:0], m.name, row.Key); err != nil || had {

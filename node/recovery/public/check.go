@@ -12,16 +12,16 @@ import (
 // takes the service that the ledger names, which proves less. With ErrUnusable, the result still
 // tells up to where the ledger is good: the last signature before the damage.
 func Check(ctx context.Context, c Config) (*Result, error) {
-	r := &replay{Config: c}
-	err := r.open()
+	r := &ledgerReplay{Config: c}
+	err := r.openLedger()
 	if err == nil {
-		err = r.read(ctx)
+		err = r.replayEntries(ctx)
 	}
 	if err == nil {
-		err = r.trustItself()
+		err = r.useLedgerServiceCert()
 	}
 	if err == nil {
-		err = r.judge()
+		err = r.verifyEnd()
 	}
 	if err != nil && !errors.Is(err, ErrUnusable) || r.check == nil {
 		return nil, err
@@ -34,14 +34,14 @@ func Check(ctx context.Context, c Config) (*Result, error) {
 	return res, errors.Join(err, r.State.Flush())
 }
 
-// trustItself takes the service that the ledger names, if the operator named none.
-func (r *replay) trustItself() error {
+// useLedgerServiceCert takes the service that the ledger names, if the operator named none.
+func (r *ledgerReplay) useLedgerServiceCert() error {
 	if r.Service != nil || r.signed.Entry == nil {
 		return nil
 	}
 	cert, err := keys.ParseCertPEM([]byte(r.ServiceCert()))
 	if err != nil {
-		return unusable("the ledger names no service: %w", err)
+		return unusableError("the ledger names no service: %w", err)
 	}
 	r.Service = cert
 	return nil

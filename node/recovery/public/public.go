@@ -86,54 +86,54 @@ type Dropped struct {
 // changed on the disk.
 var ErrUnusable = errors.New("this ledger cannot be recovered as it is")
 
-func unusable(format string, args ...any) error {
+func unusableError(format string, args ...any) error {
 	return fmt.Errorf("%w: %w", ErrUnusable, fmt.Errorf(format, args...))
 }
 
 // Public reads the public part of the ledger into the state, and prepares the files for the new
 // service.
 func Public(ctx context.Context, c Config) (*Result, error) {
-	r := &replay{Config: c}
-	if err := r.open(); err != nil {
+	r := &ledgerReplay{Config: c}
+	if err := r.openLedger(); err != nil {
 		return nil, err
 	}
-	if err := r.read(ctx); err != nil {
+	if err := r.replayEntries(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.judge(); err != nil {
+	if err := r.verifyEnd(); err != nil {
 		return nil, err
 	}
-	return r.takeOver()
+	return r.truncateAndReopen()
 }
 
-// replay is one pass over the files.
-type replay struct {
+// ledgerReplay is one pass over the files.
+type ledgerReplay struct {
 	Config
-	dir    *chunk.Dir
-	check  *prefix.Prefix
-	into   reader.Into
-	signed prefix.Checked // the last signature
-	denied error          // why the ledger does not prove the snapshot, nil if it does
-	failed error          // why the state cannot be written, nil if it can
-	said   time.Time
+	dir        *chunk.Dir
+	check      *prefix.Prefix
+	into       reader.Into
+	signed     prefix.Checked // the last signature
+	witnessErr error          // why the ledger does not prove the snapshot, nil if it does
+	applyErr   error          // why the state cannot be written, nil if it can
+	lastLogged time.Time
 
 	tail       string // the file that may lack its end, "" if all files are complete
 	signedFile string // the file with the last signature, and where that ends
 	signedEnd  int64
-	cut        *chunk.Error // where the ledger ends, if that is within an entry
+	tornAt     *chunk.Error // where the ledger ends, if that is within an entry
 }
 
-func (r *replay) open() (err error) {
+func (r *ledgerReplay) openLedger() (err error) {
 	o := chunk.DirOptions{}
 	if r.FS != nil {
 		o.FS = r.FS
 	}
 	if r.dir, err = o.Open(append([]string{r.Dir}, r.Archives...)...); err != nil {
-		return unusable("%w: name the folder that holds it as ledger.directory", err)
+		return unusableError("%w: name the folder that holds it as ledger.directory", err)
 	}
 	for _, bad := range r.dir.Damaged() {
-		if r.matters(bad) {
-			return unusable("%w: restore this file from another copy of the ledger", bad)
+		if r.mayHaveCommitted(bad) {
+			return unusableError("%w: restore this file from another copy of the ledger", bad)
 		}
 	}
 	if list := r.dir.Chunks(); len(list) > 0 && !list[len(list)-1].Committed {
@@ -142,11 +142,12 @@ func (r *replay) open() (err error) {
 	after := r.Start.Last.Seqno
 	switch first := r.dir.First(); {
 	case r.dir.Last() == 0:
-		return unusable("%s holds no ledger: name the folder that does as ledger.directory", r.Dir)
+		return unusableError("%s holds no ledger: name the folder that does as ledger.directory",
+			r.Dir)
 	case r.dir.Last() < after:
-		return unusable("the snapshot is of %d, and the ledger in %s ends at %d: bring the files up to there and after it, or an older snapshot", after, r.Dir, r.dir.Last())
+		return unusableError("the snapshot is of %d, and the ledger in %s ends at %d: bring the files up to there and after it, or an older snapshot", after, r.Dir, r.dir.Last())
 	case first > after+1:
-		return unusable("the ledger in %s begins with %d: bring the files from %d on, or a newer snapshot", r.Dir, first, after+1)
+		return unusableError("the ledger in %s begins with %d: bring the files from %d on, or a newer snapshot", r.Dir, first, after+1)
 	}
 	// Views are taken from the entries. That is safe, because nothing is used before a signed root
 	// covers it.
@@ -169,15 +170,15 @@ func Vouched(d *chunk.Dir, name snapshot.Name, s *snapshot.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	if !signedBehind(d, name.Evidence) {
+	if !hasSignatureAfter(d, name.Evidence) {
 		return fmt.Errorf("the ledger has no signature after %d, where it is proven", name.Evidence)
 	}
 	return nil
 }
 
-// signedBehind reports whether a signature follows a seqno, or damage, which the replay checks. In
-// the newest file, if that is open, a bad entry counts as the end of the ledger.
-func signedBehind(d *chunk.Dir, at ledger.Seqno) bool {
+// hasSignatureAfter reports whether a signature follows a seqno, or damage, which the replay
+// checks. In the newest file, if that is open, a bad entry counts as the end of the ledger.
+func hasSignatureAfter(d *chunk.Dir, at ledger.Seqno) bool {
 	err := d.WalkParsed(at+1, func(e *ledger.Entry, _ chunk.Item) error {
 		if prefix.Signs(e) {
 			return errSigned
@@ -194,14 +195,16 @@ func signedBehind(d *chunk.Dir, at ledger.Seqno) bool {
 
 var errSigned = errors.New("a signature is here")
 
-// matters reports whether a file that cannot be read may have committed entries. An open file
-// without any entry has none.
-func (r *replay) matters(bad *chunk.Error) bool { return !errors.Is(bad.Err, chunk.ErrTorn) }
+// mayHaveCommitted reports whether a file that cannot be read may have committed entries. An open
+// file without any entry has none.
+func (r *ledgerReplay) mayHaveCommitted(bad *chunk.Error) bool {
+	return !errors.Is(bad.Err, chunk.ErrTorn)
+}
 
-func (r *replay) read(ctx context.Context) error {
+func (r *ledgerReplay) replayEntries(ctx context.Context) error {
 	from := reader.Folder(r.dir, r.Start.Last.Seqno+1)
 	err := reader.Read(ctx, from, nil, func(e *reader.Entry) error {
-		if err := r.take(e); err != nil {
+		if err := r.applyEntry(e); err != nil {
 			return &chunk.Error{File: e.File, Offset: e.Offset, Err: err}
 		}
 		if r.check.Mark().Last.Seqno == e.Seqno {
@@ -215,24 +218,24 @@ func (r *replay) read(ctx context.Context) error {
 		return nil
 	case ctx.Err() != nil:
 		return ctx.Err()
-	case r.failed != nil:
-		return r.failed // the ledger is not the reason
+	case r.applyErr != nil:
+		return r.applyErr // the ledger is not the reason
 	case errors.Is(err, chunk.ErrGap) && r.dir.Torn() != nil:
 		err = errors.Join(r.dir.Torn(), err) // names the file that ends too early
-	case errors.As(err, &bad) && r.isEnd(bad):
-		r.cut = bad
+	case errors.As(err, &bad) && r.isTornTail(bad):
+		r.tornAt = bad
 		return nil
 	}
-	if other := r.alsoInDoubt(bad); other != "" {
-		return unusable("%w: restore this file from another copy of the ledger, and %s, whose last entry is under the same root", err, other)
+	if other := r.otherSuspectFile(bad); other != "" {
+		return unusableError("%w: restore this file from another copy of the ledger, and %s, whose last entry is under the same root", err, other)
 	}
-	return unusable("%w: restore this file from another copy of the ledger", err)
+	return unusableError("%w: restore this file from another copy of the ledger", err)
 }
 
-// alsoInDoubt returns a second file that may have the damage after a wrong root. A signature's own
-// bytes are covered only by the next root. So it is the file with the signature before the wrong
-// root, or "" if that is the same file.
-func (r *replay) alsoInDoubt(bad *chunk.Error) string {
+// otherSuspectFile returns a second file that may have the damage after a wrong root. A signature's
+// own bytes are covered only by the next root. So it is the file with the signature before the
+// wrong root, or "" if that is the same file.
+func (r *ledgerReplay) otherSuspectFile(bad *chunk.Error) string {
 	forged := (*prefix.Forged)(nil)
 	if bad == nil || r.signedFile == bad.File || !errors.As(bad, &forged) || !forged.Root {
 		return ""
@@ -240,17 +243,17 @@ func (r *replay) alsoInDoubt(bad *chunk.Error) string {
 	return r.signedFile
 }
 
-// take checks one entry and applies it to the state.
-func (r *replay) take(next *reader.Entry) error {
+// applyEntry checks one entry and applies it to the state.
+func (r *ledgerReplay) applyEntry(next *reader.Entry) error {
 	e, err := next.Parsed()
 	if err == nil && next.File == r.tail {
-		err = r.whole(e)
+		err = r.verifySignatureEntry(e)
 	}
 	if err != nil {
 		return err
 	}
 	if e.Seqno == r.Witness.At {
-		r.denied = r.Witness.Check(e) // judge returns it, once a signature covers the entry
+		r.witnessErr = r.Witness.Check(e) // judge returns it, once a signature covers the entry
 	}
 	c, err := r.check.Next(next.Prepared)
 	if err != nil {
@@ -259,68 +262,68 @@ func (r *replay) take(next *reader.Entry) error {
 	if c.Signature {
 		r.signed = c
 	}
-	r.progress(e.Seqno)
-	r.failed = r.into.Apply(&c)
-	return r.failed
+	r.reportProgress(e.Seqno)
+	r.applyErr = r.into.Apply(&c)
+	return r.applyErr
 }
 
-// progressEvery is the time between two lines of the log.
-const progressEvery = 2 * time.Second
+// progressLogInterval is the time between two lines of the log.
+const progressLogInterval = 2 * time.Second
 
-func (r *replay) progress(done ledger.Seqno) {
+func (r *ledgerReplay) reportProgress(done ledger.Seqno) {
 	if done%1024 != 0 {
 		return
 	}
 	if r.OnProgress != nil {
 		r.OnProgress(done, r.dir.Last())
 	}
-	if now := r.Now(); now.Sub(r.said) > progressEvery {
-		if !r.said.IsZero() {
+	if now := r.Now(); now.Sub(r.lastLogged) > progressLogInterval {
+		if !r.lastLogged.IsZero() {
 			r.Log.Info("recovery: reading the public ledger", "seqno", done, "of", r.dir.Last())
 		}
-		r.said = now
+		r.lastLogged = now
 	}
 }
 
-// judge checks that the ledger up to the last signature is whole, and by the service that the
+// verifyEnd checks that the ledger up to the last signature is whole, and by the service that the
 // operator named.
-func (r *replay) judge() error {
+func (r *ledgerReplay) verifyEnd() error {
 	last := r.check.Mark().Last
-	committed := r.committed()
+	committed := r.lastCommitted()
 	switch {
 	case last.IsZero():
-		return unusable("the ledger in %s holds no signature, so nothing in it was ever committed: start a new service", r.Dir)
+		return unusableError("the ledger in %s holds no signature, so nothing in it was ever committed: start a new service", r.Dir)
 	case r.signed.Entry == nil:
-		return unusable("no signature follows the snapshot at %d: bring the files after it, or an older snapshot", r.Start.Last.Seqno)
+		return unusableError("no signature follows the snapshot at %d: bring the files after it, or an older snapshot", r.Start.Last.Seqno)
 	case last.Seqno < r.Witness.At:
-		return unusable("the ledger is signed up to %v, and the snapshot at %d is proven at %d: bring the files up to there, or an older snapshot", last, r.Start.Last.Seqno, r.Witness.At)
-	case r.denied != nil:
-		return unusable("the state began with a snapshot at %d that the ledger does not know: %w: take it out of the folder of snapshots", r.Start.Last.Seqno, r.denied)
+		return unusableError("the ledger is signed up to %v, and the snapshot at %d is proven at %d: bring the files up to there, or an older snapshot", last, r.Start.Last.Seqno, r.Witness.At)
+	case r.witnessErr != nil:
+		return unusableError("the state began with a snapshot at %d that the ledger does not know: %w: take it out of the folder of snapshots", r.Start.Last.Seqno, r.witnessErr)
 	case committed > last.Seqno:
-		return unusable("%s says that entries up to %d are committed, and the last signature is %v: restore this file from another copy of the ledger", r.Dir, committed, last)
+		return unusableError("%s says that entries up to %d are committed, and the last signature is %v: restore this file from another copy of the ledger", r.Dir, committed, last)
 	}
-	if torn := r.torn(); torn != nil && r.cut == nil && !r.isEnd(torn) {
-		return unusable("%w: what follows there was signed, so this is damage: restore this file from another copy of the ledger", torn)
+	if torn := r.tornEnd(); torn != nil && r.tornAt == nil && !r.isTornTail(torn) {
+		return unusableError("%w: what follows there was signed, so this is damage: restore this file from another copy of the ledger", torn)
 	}
 	cert, err := keys.ParseCertPEM([]byte(r.ServiceCert()))
 	if err != nil {
-		return unusable("the ledger names no service: %w", err)
+		return unusableError("the ledger names no service: %w", err)
 	}
 	if keys.CertKeyID(cert) != keys.CertKeyID(r.Service) {
-		return unusable("the ledger is that of another service than the certificate in command.recover.previous_service_identity_file: if it was recovered already and a node of it runs, join that with command.type Join; else name the certificate of the service that wrote it")
+		return unusableError("the ledger is that of another service than the certificate in command.recover.previous_service_identity_file: if it was recovered already and a node of it runs, join that with command.type Join; else name the certificate of the service that wrote it")
 	}
-	err = r.whole(r.signed.Entry)
+	err = r.verifySignatureEntry(r.signed.Entry)
 	if err == nil {
 		err = r.Verifier.VerifyPast(last, r.signed.Root, r.signed.Writes)
 	}
 	if err != nil {
-		return unusable("%w: use another copy of the ledger", err)
+		return unusableError("%w: use another copy of the ledger", err)
 	}
 	return nil
 }
 
-// committed returns the last seqno that is committed according to the names of the files.
-func (r *replay) committed() (last ledger.Seqno) {
+// lastCommitted returns the last seqno that is committed according to the names of the files.
+func (r *ledgerReplay) lastCommitted() (last ledger.Seqno) {
 	for _, i := range r.dir.Chunks() {
 		if i.Committed {
 			last = i.Last
@@ -329,22 +332,22 @@ func (r *replay) committed() (last ledger.Seqno) {
 	return last
 }
 
-// torn returns where the ledger ends, if that is within an entry. Only the newest file counts. An
-// earlier one that the next file follows without a gap has all its entries, and after them a part
-// of its table.
-func (r *replay) torn() *chunk.Error {
-	if r.cut != nil {
-		return r.cut
+// tornEnd returns where the ledger ends, if that is within an entry. Only the newest file counts.
+// An earlier one that the next file follows without a gap has all its entries, and after them a
+// part of its table.
+func (r *ledgerReplay) tornEnd() *chunk.Error {
+	if r.tornAt != nil {
+		return r.tornAt
 	}
 	list := r.dir.Chunks()
 	return list[len(list)-1].Torn
 }
 
-func (r *replay) takeOver() (*Result, error) {
+func (r *ledgerReplay) truncateAndReopen() (*Result, error) {
 	o := r.check.Origin()
 	o.View = o.Last.View + 2
 	res := &Result{Root: r.signed.Root}
-	res.Dropped.Entries, res.Dropped.Torn = r.check.Last().Seqno-o.Last.Seqno, r.torn()
+	res.Dropped.Entries, res.Dropped.Torn = r.check.Last().Seqno-o.Last.Seqno, r.tornEnd()
 	r.State.Rollback(o.Last.Seqno)
 	if err := r.State.Flush(); err != nil {
 		return nil, err

@@ -23,15 +23,15 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// world has a copy of a recorded ledger and an empty state.
-type world struct {
+// testEnv has a copy of a recorded ledger and an empty state.
+type testEnv struct {
 	t      *testing.T
 	dir    string
 	state  *kv.Store
 	config public.Config
 }
 
-func recorded(t *testing.T, service string) *world {
+func recorded(t *testing.T, service string) *testEnv {
 	w := open(t, fixture.Dir(t, service, "ledger"))
 	w.previous(certificate(t, service, "service_cert.pem"))
 	return w
@@ -42,9 +42,9 @@ func certificate(t *testing.T, service, name string) *x509.Certificate {
 }
 
 // open makes a world without a service certificate.
-func open(t *testing.T, ledgerDir string) *world {
+func open(t *testing.T, ledgerDir string) *testEnv {
 	t.Helper()
-	w := &world{t: t, dir: t.TempDir(), state: kv.NewMemory()}
+	w := &testEnv{t: t, dir: t.TempDir(), state: kv.NewMemory()}
 	w.state.Start()
 	t.Cleanup(func() { _ = w.state.Close() })
 	fixture.Check(t, os.CopyFS(w.dir, os.DirFS(ledgerDir)))
@@ -55,11 +55,11 @@ func open(t *testing.T, ledgerDir string) *world {
 	return w
 }
 
-func (w *world) previous(cert *x509.Certificate) {
+func (w *testEnv) previous(cert *x509.Certificate) {
 	w.config.Service, w.config.Verifier = cert, &membership.Signatures{Service: cert}
 }
 
-func (w *world) serviceCert() string {
+func (w *testEnv) serviceCert() string {
 	tx := w.state.Begin()
 	defer tx.Release()
 	info, _, err := tables.Service.Get(tx)
@@ -68,7 +68,7 @@ func (w *world) serviceCert() string {
 }
 
 // recover runs Public, and closes the files.
-func (w *world) recover() (*public.Result, error) {
+func (w *testEnv) recover() (*public.Result, error) {
 	r, err := public.Public(context.Background(), w.config)
 	if err == nil {
 		w.t.Cleanup(func() { _ = r.Files.Close() })
@@ -152,18 +152,18 @@ func TestTornTail(t *testing.T) {
 // The error names the place and a remedy, and the folder stays as it was.
 func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 	const service, middle = "ccf-services/recover_twice_log", "ledger_13-34.committed"
-	remove := func(name string) func(*testing.T, *world) {
-		return func(t *testing.T, w *world) {
+	remove := func(name string) func(*testing.T, *testEnv) {
+		return func(t *testing.T, w *testEnv) {
 			fixture.Check(t, os.Remove(filepath.Join(w.dir, name)))
 		}
 	}
-	write := func(name string, content func(old []byte) []byte) func(*testing.T, *world) {
-		return func(t *testing.T, w *world) {
+	write := func(name string, content func(old []byte) []byte) func(*testing.T, *testEnv) {
+		return func(t *testing.T, w *testEnv) {
 			path := filepath.Join(w.dir, name)
 			fixture.Write(t, path, content(fixture.File(t, path)))
 		}
 	}
-	flip := func(name string, at int) func(*testing.T, *world) {
+	flip := func(name string, at int) func(*testing.T, *testEnv) {
 		return write(name, func(b []byte) []byte {
 			b[at] ^= 4
 			return b
@@ -171,11 +171,11 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 	}
 	foreign := fixture.Read(t, "ccf-services/solo_js", "ledger", "ledger_1-2.committed")
 	for name, c := range map[string]struct {
-		harm func(*testing.T, *world)
+		harm func(*testing.T, *testEnv)
 		says string
 	}{
 		"a chunk cut short": {write(middle, func(b []byte) []byte { return b[:len(b)-9] }), middle},
-		"two chunks swapped": {func(t *testing.T, w *world) {
+		"two chunks swapped": {func(t *testing.T, w *testEnv) {
 			a, b := filepath.Join(w.dir, middle),
 				filepath.Join(w.dir, "ledger_35-39.committed")
 			x, y := fixture.File(t, a), fixture.File(t, b)
@@ -192,10 +192,10 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 			binary.LittleEndian.PutUint64(b, 10<<30)
 			return b
 		}), middle},
-		"another service": {func(t *testing.T, w *world) {
+		"another service": {func(t *testing.T, w *testEnv) {
 			w.previous(certificate(t, "ccf-services/solo_js", "service_cert.pem"))
 		}, "another service"},
-		"the service before": {func(t *testing.T, w *world) {
+		"the service before": {func(t *testing.T, w *testEnv) {
 			w.previous(certificate(t, service, "service_cert_0.pem"))
 		}, "another service"},
 		"a missing chunk":          {remove(middle), "ledger_35-39.committed"},
@@ -203,8 +203,8 @@ func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 		"a bit in a chunk":         {flip(middle, 2000), middle},
 		"a bit in the open chunk":  {flip("ledger_78", 3000), "ledger_78"},
 		"a bit in a table":         {flip(middle, 3), middle},
-		"an empty folder":          {func(t *testing.T, w *world) { w.config.Dir = t.TempDir() }, "holds no ledger"},
-		"a folder that is missing": {func(t *testing.T, w *world) { w.config.Dir = filepath.Join(w.dir, "none") }, "ledger.directory"},
+		"an empty folder":          {func(t *testing.T, w *testEnv) { w.config.Dir = t.TempDir() }, "holds no ledger"},
+		"a folder that is missing": {func(t *testing.T, w *testEnv) { w.config.Dir = filepath.Join(w.dir, "none") }, "ledger.directory"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := recorded(t, service)

@@ -23,7 +23,7 @@ import (
 )
 
 // beginning prepares a recovery of the notary's ledger that starts from a snapshot, genuine or not.
-func beginning(t *testing.T, s *notary.Service, f *notary.File) (*world, *snapshots.Loaded) {
+func beginning(t *testing.T, s *notary.Service, f *notary.File) (*testEnv, *snapshots.Loaded) {
 	t.Helper()
 	l, err := snapshots.Load(f.Put(t, t.TempDir()), 0)
 	if err == nil {
@@ -204,17 +204,17 @@ func trusted(t *testing.T, l *snapshots.Loaded) string {
 	return ""
 }
 
-// full is a state that cannot write any more.
-type full struct{ public.State }
+// fullDiskState is a state that cannot write any more.
+type fullDiskState struct{ public.State }
 
 var errFull = errors.New("no room for the state")
 
-func (full) Flush() error { return errFull }
+func (fullDiskState) Flush() error { return errFull }
 
 // The operator must not look for another copy of a good ledger.
 func TestAFailingStateIsNoDamage(t *testing.T) {
 	w := open(t, large(t))
-	w.config.State = full{w.state}
+	w.config.State = fullDiskState{w.state}
 	if _, err := w.recover(); !errors.Is(err, errFull) || errors.Is(err, public.ErrUnusable) {
 		t.Errorf("%v", err)
 	}

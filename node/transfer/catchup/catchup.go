@@ -33,11 +33,11 @@ import (
 const (
 	// writeBytes is how many bytes are appended to the files at once.
 	writeBytes = 1 << 20
-	// closeEnough is how many entries the node may lag when it starts to follow the group. Raft's
+	// maxLag is how many entries the node may lag when it starts to follow the group. Raft's
 	// log has many more.
-	closeEnough = 10_000
-	// retryPause is the pause after a question that did not help.
-	retryPause = 200 * time.Millisecond
+	maxLag = 10_000
+	// retryDelay is the pause after a question that did not help.
+	retryDelay = 200 * time.Millisecond
 )
 
 // State is the node's state; *kv.Store is one.
@@ -92,66 +92,66 @@ type Result struct {
 // Run catches up. It asks again for the end of the ledger until it is close to it, and until this
 // node has a vote in the group.
 func Run(ctx context.Context, c Config) (*Result, error) {
-	r := &run{Config: c, meter: newMeter(&c), into: reader.Into{State: c.State}}
+	r := &syncer{Config: c, meter: newProgressMeter(&c), into: reader.Into{State: c.State}}
 	if c.PublicOnly {
-		r.unproven = &unproven{}
+		r.unproven = &unprovenLog{}
 	}
-	d, err := r.descriptor(ctx)
+	d, err := r.fetchDescriptor(ctx)
 	if err != nil {
 		return nil, err
 	}
-	r.to = d
-	if err := r.begin(ctx); err != nil {
+	r.target = d
+	if err := r.chooseStart(ctx); err != nil {
 		return nil, err
 	}
-	if err := r.local(ctx); err != nil {
+	if err := r.adoptLocalFiles(ctx); err != nil {
 		return nil, err
 	}
 	for {
-		if err := r.reach(ctx); err != nil {
+		if err := r.syncToTarget(ctx); err != nil {
 			return nil, errors.Join(err, r.files.Close())
 		}
-		before := r.to.Last.Seqno
-		if r.to, err = r.descriptor(ctx); err != nil {
+		before := r.target.Last.Seqno
+		if r.target, err = r.fetchDescriptor(ctx); err != nil {
 			return nil, errors.Join(err, r.files.Close())
 		}
-		if r.unproven == nil && r.to.Group.Has(c.Self) && r.to.Last.Seqno <= before+closeEnough {
+		if r.unproven == nil && r.target.Group.Has(c.Self) && r.target.Last.Seqno <= before+maxLag {
 			break
 		}
-		if r.to.Last.Seqno == before {
-			r.wait(ctx)
+		if r.target.Last.Seqno == before {
+			r.awaitVote(ctx)
 		}
 	}
-	if err := r.reach(ctx); err != nil {
+	if err := r.syncToTarget(ctx); err != nil {
 		return nil, errors.Join(err, r.files.Close())
 	}
 	return r.finish()
 }
 
-// begin starts from a snapshot, if there is one, or else from the first entry.
-func (r *run) begin(ctx context.Context) error {
+// chooseStart starts from a snapshot, if there is one, or else from the first entry.
+func (r *syncer) chooseStart(ctx context.Context) error {
 	if r.Snapshots != nil {
-		choice := r.Snapshots.Choose(ctx, r.to.Last.Seqno)
+		choice := r.Snapshots.Choose(ctx, r.target.Last.Seqno)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		if choice != nil {
 			r.origin, r.start, r.applied = choice.Origin, choice.Name.Seqno, choice.Name.Seqno
 			if r.unproven != nil && r.start < r.PublicTo {
-				r.unproven.beginWith(choice)
-			} else if err := r.fill(choice); err != nil {
+				r.unproven.setSnapshot(choice)
+			} else if err := r.loadSnapshot(choice); err != nil {
 				return err
 			}
 		}
 	}
-	r.goOn(r.origin)
+	r.resetTo(r.origin)
 	return nil
 }
 
-// fill puts a snapshot into the state.
-func (r *run) fill(c *snapshots.Choice) error {
+// loadSnapshot puts a snapshot into the state.
+func (r *syncer) loadSnapshot(c *snapshots.Choice) error {
 	if err := c.Fill(r.State, c.Private); err != nil {
-		return &ownError{err}
+		return &localError{err}
 	}
 	r.Log.Info("catch-up: starting from a snapshot", "file", c.Path, "seqno", r.start)
 	if r.Loaded != nil {
@@ -160,61 +160,61 @@ func (r *run) fill(c *snapshots.Choice) error {
 	return nil
 }
 
-// wait waits until this node has a vote. The transaction that gives it one is on its way, or was
-// lost in an election and will be repeated.
-func (r *run) wait(ctx context.Context) {
+// awaitVote waits until this node has a vote. The transaction that gives it one is on its way, or
+// was lost in an election and will be repeated.
+func (r *syncer) awaitVote(ctx context.Context) {
 	if !r.waiting {
 		r.waiting = true
 		r.Log.Info("catch-up: the ledger is complete; waiting until this node has a vote",
-			"seqno", r.to.Last.Seqno)
+			"seqno", r.target.Last.Seqno)
 	}
-	pause(ctx)
+	sleepBeforeRetry(ctx)
 }
 
-// run is one catch-up.
-type run struct {
+// syncer is one catch-up.
+type syncer struct {
 	Config
-	meter *meter
-	into  reader.Into
-	check *prefix.Prefix
-	to    prefix.Descriptor
-	files *chunk.Writer
-	cache []*cabinet   // directories that may have missing entries
-	start ledger.Seqno // the seqno of the snapshot that the state came from
+	meter  *progressMeter
+	into   reader.Into
+	check  *prefix.Prefix
+	target prefix.Descriptor
+	files  *chunk.Writer
+	caches []*cacheDir  // directories that may have missing entries
+	start  ledger.Seqno // the seqno of the snapshot that the state came from
 	// origin is where the ledger goes on after that snapshot, or the beginning of the ledger.
 	origin   prefix.Origin
-	unproven *unproven // nil once tags prove the entries
+	unproven *unprovenLog // nil once tags prove the entries
 
 	// No tag covers the flags of an entry. Only the next signed root does, also for the flags of a
 	// signature transaction. So every bit is certain only up to sure, the signature before the last
 	// checked one, which is signed. Entries after sure are in held. If they do not fit, they are
 	// fetched again from another source.
-	sure, signed prefix.Origin
-	held         []byte
-	sureBytes    int          // the length of the part of held up to signed
-	applied      ledger.Seqno // may be after sure, because tags prove the content
+	confirmed, signed prefix.Origin
+	unconfirmed       []byte
+	signedBytes       int          // the length of the part of held up to signed
+	applied           ledger.Seqno // may be after sure, because tags prove the content
 
 	buffer []byte // entries that are written to the files next
 
-	doubted bool   // the end was fetched again since it last led to the group's root
-	waiting bool   // the log says that this node waits for a vote
-	said    string // the last failure that was logged
+	refetched bool   // the end was fetched again since it last led to the group's root
+	waiting   bool   // the log says that this node waits for a vote
+	lastError string // the last failure that was logged
 }
 
-// nobodyAhead is how many answers by nodes with a shorter ledger this node needs to go on where it
-// is.
-const nobodyAhead = 20
+// maxLaggingResponses is how many answers by nodes with a shorter ledger this node needs to go on
+// where it is.
+const maxLaggingResponses = 20
 
-// descriptor asks until a node of the group names an end of the ledger that is not before this
+// fetchDescriptor asks until a node of the group names an end of the ledger that is not before this
 // node's. If none does, it returns the present end: the node that named that may have failed, and
 // the others need this node's vote to get as far.
-func (r *run) descriptor(ctx context.Context) (prefix.Descriptor, error) {
+func (r *syncer) fetchDescriptor(ctx context.Context) (prefix.Descriptor, error) {
 	for behind := 0; ; {
 		d, err := r.Source.Descriptor(ctx)
-		if err == nil && d.Last.Seqno < r.to.Last.Seqno {
-			err = fmt.Errorf("the member is at %v, this node at %v", d.Last, r.to.Last)
-			if behind++; behind >= nobodyAhead && r.to.Group.Has(r.Self) {
-				return r.to, nil
+		if err == nil && d.Last.Seqno < r.target.Last.Seqno {
+			err = fmt.Errorf("the member is at %v, this node at %v", d.Last, r.target.Last)
+			if behind++; behind >= maxLaggingResponses && r.target.Group.Has(r.Self) {
+				return r.target, nil
 			}
 		}
 		if err == nil {
@@ -223,173 +223,179 @@ func (r *run) descriptor(ctx context.Context) (prefix.Descriptor, error) {
 		if ctx.Err() != nil {
 			return d, ctx.Err()
 		}
-		if text := err.Error(); text != r.said {
-			r.said = text
+		if text := err.Error(); text != r.lastError {
+			r.lastError = text
 			r.Log.Info("catch-up: no member says yet where the ledger ends; asking again",
 				"err", text)
 		}
-		pause(ctx)
+		sleepBeforeRetry(ctx)
 	}
 }
 
-// reach brings all entries up to the descriptor into the state and the files.
-func (r *run) reach(ctx context.Context) error {
-	r.meter.target(r.to.Last.Seqno)
-	for r.next() <= r.to.Last.Seqno {
-		if found, err := r.fromCache(ctx); err != nil {
+// syncToTarget brings all entries up to the descriptor into the state and the files.
+func (r *syncer) syncToTarget(ctx context.Context) error {
+	r.meter.setTarget(r.target.Last.Seqno)
+	for r.nextSeqno() <= r.target.Last.Seqno {
+		if found, err := r.readFromCaches(ctx); err != nil {
 			return err
 		} else if found {
 			continue
 		}
-		if err := r.fetch(ctx); err != nil {
+		if err := r.fetchFromPeer(ctx); err != nil {
 			return err
 		}
 	}
 	mark := r.check.Mark()
-	if mark.Last == r.to.Last && mark.Root() == r.to.Root {
-		r.settle()
-		return r.write()
+	if mark.Last == r.target.Last && mark.Root() == r.target.Root {
+		r.confirmAll()
+		return r.flushConfirmed()
 	}
-	if r.unproven != nil && !r.unproven.twice {
-		if err := r.again(errors.New("it does not make the root that the group has")); err != nil {
+	if r.unproven != nil && !r.unproven.restarted {
+		if err := r.restartFromOrigin(
+			errors.New("it does not make the root that the group has")); err != nil {
 			return err
 		}
-		return r.reach(ctx)
+		return r.syncToTarget(ctx)
 	}
-	if last := r.sure.Last; !r.doubted && last != r.to.Last { // only the last flags may be wrong
-		r.doubt()
-		r.doubted = true
-		return r.reach(ctx)
+	// only the last flags may be wrong
+	if last := r.confirmed.Last; !r.refetched && last != r.target.Last {
+		r.discardUnconfirmed()
+		r.refetched = true
+		return r.syncToTarget(ctx)
 	}
-	return fmt.Errorf("the entries up to %v are authentic, but do not make the root that the group has: another service uses these keys, or a member is broken", r.to.Last)
+	return fmt.Errorf("the entries up to %v are authentic, but do not make the root that the group has: another service uses these keys, or a member is broken", r.target.Last)
 }
 
-// next returns the first seqno that was not checked yet.
-func (r *run) next() ledger.Seqno { return r.check.Last().Seqno + 1 }
+// nextSeqno returns the first seqno that was not checked yet.
+func (r *syncer) nextSeqno() ledger.Seqno { return r.check.Last().Seqno + 1 }
 
-// goOn makes an origin the end of the certain entries, and forgets all later ones.
-func (r *run) goOn(o prefix.Origin) {
-	r.check = r.checkFrom(o)
-	r.sure, r.signed, r.held, r.sureBytes = o, o, nil, 0
+// resetTo makes an origin the end of the certain entries, and forgets all later ones.
+func (r *syncer) resetTo(o prefix.Origin) {
+	r.check = r.newChecker(o)
+	r.confirmed, r.signed, r.unconfirmed, r.signedBytes = o, o, nil, 0
 	if r.unproven != nil {
-		r.unproven.forget(o.Last.Seqno)
+		r.unproven.truncateAfter(o.Last.Seqno)
 	}
 }
 
-func (r *run) checkFrom(o prefix.Origin) *prefix.Prefix {
-	check := prefix.New(o, r.Secrets, 0, func(s ledger.Seqno) ledger.View { return r.to.ViewAt(s) })
+func (r *syncer) newChecker(o prefix.Origin) *prefix.Prefix {
+	check := prefix.New(o, r.Secrets, 0, func(s ledger.Seqno) ledger.View {
+		return r.target.ViewAt(s)
+	})
 	check.PublicTo(r.PublicTo)
 	return check
 }
 
-// doubt forgets the entries that are not certain. They are not taken from the directories again.
-func (r *run) doubt() {
-	if len(r.held) == 0 {
+// discardUnconfirmed forgets the entries that are not certain. They are not taken from the
+// directories again.
+func (r *syncer) discardUnconfirmed() {
+	if len(r.unconfirmed) == 0 {
 		return
 	}
 	r.Log.Info("catch-up: entries that no signature proves are fetched again from other nodes",
-		"from", r.sure.Last.Seqno+1, "up_to", r.next()-1)
-	for _, c := range r.cache {
+		"from", r.confirmed.Last.Seqno+1, "up_to", r.nextSeqno()-1)
+	for _, c := range r.caches {
 		c.bad = true
 	}
-	r.goOn(r.sure)
+	r.resetTo(r.confirmed)
 }
 
-// settle makes all checked entries certain.
-func (r *run) settle() {
-	r.buffer = append(r.buffer, r.held...)
+// confirmAll makes all checked entries certain.
+func (r *syncer) confirmAll() {
+	r.buffer = append(r.buffer, r.unconfirmed...)
 	o := r.check.Origin()
-	r.sure, r.signed, r.held, r.sureBytes, r.doubted = o, o, nil, 0, false
+	r.confirmed, r.signed, r.unconfirmed, r.signedBytes, r.refetched = o, o, nil, 0, false
 }
 
-// prove checks an entry and applies it, unless it was applied before or is not proven yet.
-func (r *run) prove(e *reader.Entry) (signs bool, err error) {
+// verifyAndApply checks an entry and applies it, unless it was applied before or is not proven yet.
+func (r *syncer) verifyAndApply(e *reader.Entry) (signs bool, err error) {
 	c, err := r.check.Next(e.Prepared)
 	if err != nil {
 		return false, err
 	}
 	if r.unproven != nil {
-		r.unproven.note(&c, r.check)
-		r.meter.add(e.Seqno, len(e.Raw))
+		r.unproven.recordEntry(&c, r.check)
+		r.meter.countEntry(e.Seqno, len(e.Raw))
 		return c.Signature, nil
 	}
-	return c.Signature, r.apply(&c)
+	return c.Signature, r.applyOnce(&c)
 }
 
-// apply applies an entry to the state, unless that was done before.
-func (r *run) apply(c *prefix.Checked) error {
+// applyOnce applies an entry to the state, unless that was done before.
+func (r *syncer) applyOnce(c *prefix.Checked) error {
 	if c.Entry.Seqno <= r.applied {
 		return nil
 	}
 	r.applied = c.Entry.Seqno
-	r.meter.add(r.applied, len(c.Entry.Raw))
+	r.meter.countEntry(r.applied, len(c.Entry.Raw))
 	if err := r.into.Apply(c); err != nil {
-		return &ownError{err}
+		return &localError{err}
 	}
 	return nil
 }
 
-// take checks one entry. If it is a signature, older entries become certain and go into the files.
-func (r *run) take(e *reader.Entry) error {
-	signs, err := r.prove(e)
+// ingestEntry checks one entry. If it is a signature, older entries become certain and go into the
+// files.
+func (r *syncer) ingestEntry(e *reader.Entry) error {
+	signs, err := r.verifyAndApply(e)
 	if err != nil {
 		return err
 	}
-	r.held = append(r.held, e.Raw...)
+	r.unconfirmed = append(r.unconfirmed, e.Raw...)
 	if !signs {
 		return nil
 	}
-	r.buffer = append(r.buffer, r.held[:r.sureBytes]...)
-	r.held = append(r.held[:0], r.held[r.sureBytes:]...)
-	r.sure, r.signed, r.sureBytes = r.signed, r.check.Origin(), len(r.held)
+	r.buffer = append(r.buffer, r.unconfirmed[:r.signedBytes]...)
+	r.unconfirmed = append(r.unconfirmed[:0], r.unconfirmed[r.signedBytes:]...)
+	r.confirmed, r.signed, r.signedBytes = r.signed, r.check.Origin(), len(r.unconfirmed)
 	if r.unproven != nil && r.signed.Last.Seqno > r.PublicTo {
-		return r.proven()
+		return r.applyProven()
 	}
 	if len(r.buffer) >= writeBytes {
-		return r.write()
+		return r.flushConfirmed()
 	}
 	return nil
 }
 
-// write appends the certain entries to the files, and marks them as committed, as all entries up to
-// the descriptor are. So the files are completed as on every other node.
-func (r *run) write() error {
+// flushConfirmed appends the certain entries to the files, and marks them as committed, as all
+// entries up to the descriptor are. So the files are completed as on every other node.
+func (r *syncer) flushConfirmed() error {
 	if len(r.buffer) == 0 {
 		return nil
 	}
 	err := r.files.AppendCommitted(r.buffer)
 	r.buffer = r.buffer[:0]
 	if err != nil {
-		return ofDisk(err)
+		return diskError(err)
 	}
 	return nil
 }
 
-// ownError is a failure of this node itself, for which another source would not help.
-type ownError struct{ error }
+// localError is a failure of this node itself, for which another source would not help.
+type localError struct{ error }
 
 // Unwrap returns the cause.
-func (e *ownError) Unwrap() error { return e.error }
+func (e *localError) Unwrap() error { return e.error }
 
-func ofDisk(err error) error { return &ownError{fmt.Errorf("ledger.directory: %w", err)} }
+func diskError(err error) error { return &localError{fmt.Errorf("ledger.directory: %w", err)} }
 
 // finish makes state and files durable, and returns the result.
-func (r *run) finish() (*Result, error) {
+func (r *syncer) finish() (*Result, error) {
 	if err := errors.Join(r.files.Sync(), r.State.Flush()); err != nil {
-		return nil, errors.Join(ofDisk(err), r.files.Close())
+		return nil, errors.Join(diskError(err), r.files.Close())
 	}
-	for _, c := range r.cache {
-		c.tidy()
+	for _, c := range r.caches {
+		c.removeCopied()
 	}
 	o := r.check.Origin()
-	o.Index, o.Term, o.Group = r.to.Index, r.to.Term, r.to.Group
-	r.meter.done()
+	o.Index, o.Term, o.Group = r.target.Index, r.target.Term, r.target.Group
+	r.meter.logCompletion()
 	return &Result{Origin: o, Files: r.files, Startup: r.start}, nil
 }
 
-func pause(ctx context.Context) {
+func sleepBeforeRetry(ctx context.Context) {
 	select {
 	case <-ctx.Done():
-	case <-time.After(retryPause):
+	case <-time.After(retryDelay):
 	}
 }

@@ -56,7 +56,7 @@ func firstChunk(t *testing.T, dir string) string {
 
 // Changes one byte in a directory, at many places. The node still joins with the right ledger, and
 // keeps the changed file, so that the operator can examine it.
-func TestAnyByte(t *testing.T) {
+func TestAnyAlteredByte(t *testing.T) {
 	m := newMember(t, 7, 60)
 	names := fixture.Must(os.ReadDir(m.dir))(t)
 	tried := 0
@@ -90,7 +90,7 @@ func TestAnyByte(t *testing.T) {
 }
 
 // Puts foreign files into a directory.
-func TestTrouble(t *testing.T) {
+func TestDamagedDirectories(t *testing.T) {
 	m, foreign := newMember(t, 7, 200), newMember(t, 8, 200)
 
 	for name, put := range map[string]func(t *testing.T, j *joiner){
@@ -195,7 +195,7 @@ func nthChunk(t *testing.T, dir string, n int) string {
 }
 
 // A file with the right entries, but with another end than on the other nodes, is not kept.
-func TestOtherCut(t *testing.T) {
+func TestOtherChunkBoundaries(t *testing.T) {
 	m := newMember(t, 7, 200)
 	j := newJoiner(t, m)
 	w := fixture.Must(chunk.Open(j.dir, chunk.Options{NoSync: true}))(t)
@@ -345,7 +345,7 @@ func TestPrefetch(t *testing.T) {
 				!unknown {
 				t.Errorf("%d entries were fetched again: %v\n%s", m.fetched(), m.asked, j.log)
 			}
-			if exists(filepath.Join(j.dir, prefetched)) {
+			if pathExists(filepath.Join(j.dir, prefetchDir)) {
 				t.Error("the prefetched copy is still there")
 			}
 		})

@@ -14,8 +14,8 @@ import (
 	"concordat/node/snapshots"
 )
 
-// prefetchPause is the pause between two requests for new entries, and between two reports.
-const prefetchPause = 500 * time.Millisecond
+// prefetchInterval is the pause between two requests for new entries, and between two reports.
+const prefetchInterval = 500 * time.Millisecond
 
 // maxProbes is how many existing files are compared with the group's ledger before a prefetch
 // starts from the first entry.
@@ -38,12 +38,12 @@ type Prefetch struct {
 // can check only the format of the entries. The function Run checks everything later. Errors are
 // only logged, because the node can join without a prefetch.
 func (p *Prefetch) Run(ctx context.Context) {
-	f := &prefetch{Prefetch: p}
+	f := &prefetchState{Prefetch: p}
 	defer f.close()
 	for ctx.Err() == nil {
-		if err := f.step(ctx); err != nil && ctx.Err() == nil {
-			if text := err.Error(); text != f.said {
-				f.said = text
+		if err := f.fetchNewEntries(ctx); err != nil && ctx.Err() == nil {
+			if text := err.Error(); text != f.lastError {
+				f.lastError = text
 				p.Log.Info("prefetch: waiting", "err", err)
 			}
 		}
@@ -52,31 +52,31 @@ func (p *Prefetch) Run(ctx context.Context) {
 		}
 		select {
 		case <-ctx.Done():
-		case <-time.After(prefetchPause):
+		case <-time.After(prefetchInterval):
 		}
 	}
 }
 
-type prefetch struct {
+type prefetchState struct {
 	*Prefetch
-	files *chunk.Writer
-	said  string
+	files     *chunk.Writer
+	lastError string
 }
 
-func (f *prefetch) close() {
+func (f *prefetchState) close() {
 	if f.files != nil {
 		_ = f.files.Close() // errors do no harm, because the files are checked before use
 	}
 }
 
-// step fetches the entries up to the end that a node of the group names.
-func (f *prefetch) step(ctx context.Context) error {
+// fetchNewEntries fetches the entries up to the end that a node of the group names.
+func (f *prefetchState) fetchNewEntries(ctx context.Context) error {
 	d, err := f.Source.Descriptor(ctx)
 	if err != nil {
 		return err
 	}
 	if f.files == nil {
-		if err := f.open(ctx, d.Last.Seqno); err != nil {
+		if err := f.openFiles(ctx, d.Last.Seqno); err != nil {
 			return err
 		}
 	}
@@ -84,14 +84,14 @@ func (f *prefetch) step(ctx context.Context) error {
 	if first > d.Last.Seqno {
 		return nil
 	}
-	begun, due, size := time.Now(), time.Now().Add(reportEvery), 0
+	begun, due, size := time.Now(), time.Now().Add(progressLogInterval), 0
 	return f.Source.Entries(ctx, first, d.Last.Seqno, func(piece []byte) error {
 		if err := f.files.AppendCommitted(piece); err != nil {
 			return err
 		}
 		size += len(piece)
 		if now := time.Now(); now.After(due) {
-			due = now.Add(reportEvery)
+			due = now.Add(progressLogInterval)
 			held := f.files.Next() - 1
 			seconds := now.Sub(begun).Seconds()
 			f.Log.Info("prefetch", "seqno", held, "target", d.Last.Seqno,
@@ -104,14 +104,14 @@ func (f *prefetch) step(ctx context.Context) error {
 	})
 }
 
-// open begins after the entries that the ledger directory already has of the group's ledger. It
-// sets an earlier prefetch aside.
-func (f *prefetch) open(ctx context.Context, end ledger.Seqno) error {
-	waiting := filepath.Join(f.Dir, prefetched)
-	if exists(waiting) {
-		folder, err := newFolder(f.Dir)
+// openFiles begins after the entries that the ledger directory already has of the group's ledger.
+// It sets an earlier prefetch aside.
+func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
+	waiting := filepath.Join(f.Dir, prefetchDir)
+	if pathExists(waiting) {
+		folder, err := newQuarantineDir(f.Dir)
 		if err == nil {
-			err = os.Rename(waiting, filepath.Join(folder, prefetched))
+			err = os.Rename(waiting, filepath.Join(folder, prefetchDir))
 		}
 		if err != nil {
 			return err
@@ -125,7 +125,7 @@ func (f *prefetch) open(ctx context.Context, end ledger.Seqno) error {
 			f.Log.Info("prefetch: the ledger is needed after a snapshot only", "file", choice.Path)
 		}
 	}
-	held, err := f.probe(ctx, after, end)
+	held, err := f.findCommonEnd(ctx, after, end)
 	if err != nil {
 		return err
 	}
@@ -137,10 +137,11 @@ func (f *prefetch) open(ctx context.Context, end ledger.Seqno) error {
 	return err
 }
 
-// probe finds the last complete file that is the same as in the group's ledger. It compares only
-// the last entries of some files. If these are the same, those before them most likely are, too,
-// and they are checked later anyway. Files from before a snapshot are not needed.
-func (f *prefetch) probe(ctx context.Context, after, end ledger.Seqno) (ledger.Seqno, error) {
+// findCommonEnd finds the last complete file that is the same as in the group's ledger. It compares
+// only the last entries of some files. If these are the same, those before them most likely are,
+// too, and they are checked later anyway. Files from before a snapshot are not needed.
+func (f *prefetchState) findCommonEnd(ctx context.Context,
+	after, end ledger.Seqno) (ledger.Seqno, error) {
 	d, err := chunk.DirOptions{CommittedOnly: true}.Open(f.Dir)
 	if err != nil {
 		return after, nil

@@ -213,14 +213,14 @@ func TestASnapshotThatTheLedgerDoesNotKnow(t *testing.T) {
 }
 
 // Uses a ledger so long that only a part of it is in memory at a time.
-func TestInStretches(t *testing.T) {
+func TestReplayByCheckpoints(t *testing.T) {
 	m := newMemberWith(t, 7, 30_000, 1<<20, 500)
 	d := fixture.Must(chunk.OpenDir(m.dir))(t)
 	size := int64(0)
 	for _, i := range d.Chunks() {
 		size += i.Size
 	}
-	if size < 2*stretchBytes {
+	if size < 2*checkpointBytes {
 		t.Fatalf("the ledger has %d bytes only", size)
 	}
 	newJoiner(t, m).recovering(t, m, m.Committed().Seqno-600).run(t, m)

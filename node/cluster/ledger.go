@@ -1,0 +1,256 @@
+package cluster
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/kv"
+	"concordat/ledger/merkle"
+	"concordat/ledger/prefix"
+	"concordat/node/cluster/membership"
+	"concordat/node/cluster/peer"
+	"concordat/node/history"
+)
+
+// Past reads the committed ledger. Entries that this node lacks come from other nodes. While the
+// node has no ledger yet, a Past has nothing.
+type Past struct {
+	cfg      *Config
+	nodes    *Nodes
+	channels *Channels
+	// startup is the seqno of the snapshot that this node started from, 0 for none.
+	startup     atomic.Uint64
+	groupReader history.Distant
+	// backfillReader also reads from nodes that left the group. It is for the copy of the ledger
+	// before the snapshot.
+	backfillReader history.Distant
+	backfilled     atomic.Bool // that copy is complete and proven
+	coverage       membership.History
+	// wholeCache has the last answer of WholeLedger, and how long it holds.
+	wholeCache struct {
+		sync.Mutex
+		whole bool
+		until time.Time
+	}
+}
+
+func (p *Past) initReaders(n *Nodes, c *Channels) {
+	p.nodes, p.channels = n, c
+	p.bindReader(&p.groupReader, c.peerAddresses)
+	p.bindReader(&p.backfillReader, p.sourceAddresses)
+	p.coverage.Ask, p.coverage.Now, p.coverage.Log = p.fetchReport, p.cfg.Now, p.cfg.Log
+}
+
+// bindReader makes a reader ask the nodes of a list for entries.
+func (p *Past) bindReader(r *history.Distant, nodes func() []peer.Address) {
+	r.Others = func() int { return len(nodes()) }
+	r.Ask = func(ctx context.Context, other int, first, last ledger.Seqno, enough int,
+		f func([]byte) error) error {
+		list := nodes()
+		if other >= len(list) {
+			return fmt.Errorf("%w: the group is smaller now", peer.ErrNotSent)
+		}
+		req := binary.LittleEndian.AppendUint64(nil, first)
+		req = binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(req, last),
+			uint64(enough))
+		return p.channels.Call(ctx, list[other], peer.KindEntries, req, f)
+	}
+}
+
+// sourceAddresses returns the nodes that may have the ledger before this node's snapshot: first the
+// group, then nodes that left it. The receiver checks the entries that they send.
+func (p *Past) sourceAddresses() []peer.Address {
+	return slices.Concat(p.channels.peerAddresses(), p.nodes.retiredAddresses())
+}
+
+// StartupSeqno implements operator.Node. It returns the seqno of the snapshot that this node
+// started from, 0 for none.
+func (p *Past) StartupSeqno() ledger.Seqno { return p.startup.Load() }
+
+// BeganAt sets the StartupSeqno.
+func (p *Past) BeganAt(snapshot ledger.Seqno) { p.startup.Store(snapshot) }
+
+// Begin starts a transaction on the newest state. It returns nil while the node has no ledger.
+func (p *Past) Begin() *kv.Tx {
+	if r := p.cfg.Ledger(); r != nil {
+		return r.Begin()
+	}
+	return nil
+}
+
+// ReadEntry implements history.Source.
+func (p *Past) ReadEntry(s ledger.Seqno) ([]byte, error) {
+	if r := p.cfg.Ledger(); r != nil {
+		return p.groupReader.ReadEntry(r, s)
+	}
+	return nil, fmt.Errorf("%w: this node has no ledger yet", chunk.ErrNotFound)
+}
+
+// ReadRun implements history.Runs.
+func (p *Past) ReadRun(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+	if r := p.cfg.Ledger(); r != nil {
+		return p.groupReader.ReadRun(r, first, last, maxBytes)
+	}
+	return nil, 0, fmt.Errorf("%w: this node has no ledger yet", chunk.ErrNotFound)
+}
+
+// ViewAt returns the view of a committed seqno.
+func (p *Past) ViewAt(s ledger.Seqno) (ledger.View, bool) {
+	if r := p.cfg.Ledger(); r != nil {
+		return r.ViewAt(s)
+	}
+	return 0, false
+}
+
+// TxStatus returns the status of a transaction. The node must have a ledger.
+func (p *Past) TxStatus(id ledger.TxID) string { return p.cfg.Ledger().TxStatus(id) }
+
+// Committed returns the newest committed transaction, zero if there is none.
+func (p *Past) Committed() ledger.TxID {
+	if r := p.cfg.Ledger(); r != nil {
+		return r.Committed()
+	}
+	return ledger.TxID{}
+}
+
+// NewestSecretRow returns the seqno at which the newest row with an older ledger secret was
+// written.
+func (p *Past) NewestSecretRow() (at ledger.Seqno) {
+	if tx := p.Begin(); tx != nil {
+		at, _ = tx.Map(tables.HistoricalSecretTable).Version(tables.Z8)
+		tx.Release()
+	}
+	return at
+}
+
+// Lost returns the end of the part of the ledger that no node has, because the service was
+// recovered from a snapshot alone. It returns zero if that never happened.
+func (p *Past) Lost() (o prefix.Origin) {
+	tx := p.Begin()
+	if tx == nil {
+		return o
+	}
+	defer tx.Release()
+	row, _ := tx.Map(tables.LostTreeTable).Get(tables.Z8)
+	if tree, err := merkle.ParseTable(row); err == nil {
+		o.Last.Seqno, o.Peaks = tree.From, tree.Peaks()
+		o.Last.View, _ = p.ViewAt(tree.From)
+		o.LastLeaf, _ = tree.Leaf(tree.From)
+	}
+	return o
+}
+
+// ReadLent reads entries for the copy of the ledger before the snapshot. If no node has them, the
+// next call also finds the files that the operator has put into a read-only directory.
+func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+	raw, to, err := p.backfillReader.ReadRun(p.cfg.Ledger(), first, last, maxBytes)
+	if err != nil {
+		p.rescanArchives()
+	}
+	return raw, to, err
+}
+
+// AskLent reads as ReadLent does, but only from other nodes.
+func (p *Past) AskLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
+	return p.backfillReader.AskRun(first, last, maxBytes)
+}
+
+// readableArchives returns the read-only ledger directories that can be listed now.
+func (p *Past) readableArchives() []string { return chunk.Readable(p.cfg.Files.Ledger[1:]) }
+
+func (p *Past) rescanArchives() {
+	if err := p.cfg.Ledger().Rescan(p.readableArchives()...); err != nil {
+		p.cfg.Log.Debug("a read-only ledger directory cannot be listed", "err", err)
+	}
+}
+
+// DoubtLent makes ReadLent ask another node next, because the last one sent wrong entries.
+func (p *Past) DoubtLent() { p.backfillReader.Doubt() }
+
+// Copied must be called when the copy is complete.
+func (p *Past) Copied() {
+	p.rescanArchives() // the copy leaves out what it saw in read-only directories
+	p.backfilled.Store(true)
+}
+
+// WholeLedger implements monitor.Node. Everybody may ask, and the answer takes a look at each file.
+// So an answer is kept for a hundred times as long as it took.
+func (p *Past) WholeLedger() bool {
+	p.wholeCache.Lock()
+	defer p.wholeCache.Unlock()
+	if began := p.cfg.Now(); !began.Before(p.wholeCache.until) {
+		p.wholeCache.whole = p.localLedgerReport().Whole
+		p.wholeCache.until = began.Add(min(100*p.cfg.Now().Sub(began), time.Minute))
+	}
+	return p.wholeCache.whole
+}
+
+// Copying implements operator.Node.
+func (p *Past) Copying(ctx context.Context) []string {
+	var trusted []string
+	for _, m := range p.nodes.Members().Members {
+		if m.Row.Status == tables.NodeTrusted {
+			trusted = append(trusted, m.ID)
+		}
+	}
+	return p.coverage.Copying(ctx, trusted)
+}
+
+// fetchReport returns which part of the ledger a node of the group has.
+func (p *Past) fetchReport(ctx context.Context, id string) (membership.Holding, error) {
+	if id == p.nodes.selfID() {
+		return p.localReport(), nil
+	}
+	return p.channels.fetchLedgerReport(ctx, id)
+}
+
+// localReport returns which part of the ledger this node has, and whether it waits for files of
+// models.
+func (p *Past) localReport() membership.Holding {
+	h := p.localLedgerReport()
+	h.Elsewhere = p.cfg.KeptElsewhere
+	h.Models = p.cfg.Models != nil && p.cfg.Models().Fetching()
+	return h
+}
+
+func (p *Past) localLedgerReport() membership.Holding {
+	r := p.cfg.Ledger()
+	if r == nil || p.cfg.Fetches && p.StartupSeqno() > 0 && !p.backfilled.Load() {
+		return membership.Holding{Copying: p.cfg.Fetches} // names of files prove nothing
+	}
+	return membership.Holding{Whole: p.hasAllFiles(r)}
+}
+
+// entrySource is the part of consensus that hasAllFiles needs.
+type entrySource interface {
+	Committed() ledger.TxID
+	ReadEntry(ledger.Seqno) ([]byte, error)
+}
+
+// hasAllFiles reports whether no file is missing, from the first entry to the file that grows.
+func (p *Past) hasAllFiles(r entrySource) bool {
+	dirs := slices.Concat(p.cfg.Files.Ledger[:1], p.readableArchives())
+	dir, err := chunk.DirOptions{CommittedOnly: true}.Open(dirs...)
+	if err != nil {
+		return false
+	}
+	next := p.Lost().Last.Seqno + 1
+	for _, file := range dir.Chunks() {
+		if file.First > next {
+			return false
+		}
+		next = max(next, file.Last+1)
+	}
+	if next <= r.Committed().Seqno { // the newest complete files may be missing, or all
+		_, err = r.ReadEntry(next)
+	}
+	return err == nil && next > p.StartupSeqno()
+}

@@ -1,0 +1,306 @@
+package membership
+
+import (
+	"encoding/pem"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+	"concordat/node/attest"
+)
+
+// Sight is what the primary knows of the nodes at one moment, beside the tables.
+type Sight struct {
+	// Committed was read before the transaction began, see Final.
+	Committed ledger.Seqno
+	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
+	Silent map[string]time.Duration
+	// Ready reports whether a node that is not trusted yet runs and has nearly the whole ledger.
+	Ready func(id string) bool
+	// Election is the time after which a silent node counts as gone.
+	Election time.Duration
+	// Age is the time since this node learned of the newest replacement.
+	Age time.Duration
+	// Joining verifies the evidence of nodes that want to join, Joined that of nodes that did.
+	Joining, Joined attest.Verifier
+
+	// ineligible is set by choose: why each node that waits does not get the place of a dead one.
+	ineligible map[string]string
+}
+
+// maxSeatBackoff bounds the wait for a place where one node dies after the other. After this time
+// an unsettled node no longer holds up the other places either.
+const maxSeatBackoff = time.Hour
+
+// seatChange is a node that may take the place of another one.
+type seatChange struct {
+	tables.Replacement
+	days            int // validity of the new node's certificate
+	newRow, deadRow tables.NodeInfo
+}
+
+// replacementSearch is the search for a change. Each of its methods is one of the limits that no
+// vote takes away, or a state of a place.
+type replacementSearch struct {
+	*Sight
+	tx   *kv.Tx
+	rule tables.ReplacementRule
+	last tables.Replacement // the newest use of any rule
+	next tables.Replacement
+	rows map[string]tables.NodeInfo
+	ids  []string // of rows, in order
+}
+
+// chooseReplacement returns the next change, or nil. If a node is dead and keeps its place, why
+// says for what members have to do something.
+func (s *Sight) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, err error) {
+	x := &replacementSearch{Sight: s, tx: tx, rows: map[string]tables.NodeInfo{}}
+	if ruled, err := x.loadTables(); err != nil || !ruled {
+		return nil, "", err
+	}
+	dead := x.deadNodes()
+	if len(dead) == 0 || !x.allRowsCommitted() {
+		return nil, "", nil
+	}
+	for _, limit := range []func() string{
+		x.requireOpenService, x.requireUsesLeft, x.requireLiveMajority,
+	} {
+		if why = limit(); why != "" {
+			x.recordReasons(func(string) string { return why })
+			return nil, why, nil
+		}
+	}
+	for _, out := range dead {
+		for _, in := range x.ids {
+			if x.rows[in].Status == tables.NodePending && x.Ready(in) && x.isSeatAvailable(out) &&
+				x.matchesSeat(out, in) && x.rowDifferences(out, in) == "" && x.runsTrustedCode(in) {
+				return x.newSeatChange(out, in), "", nil
+			}
+		}
+	}
+	x.recordReasons(func(in string) string { return x.ineligibleReason(dead, in) })
+	return nil, x.uncoveredReason(dead), nil
+}
+
+// recordReasons notes a reason for each node that waits and is ready.
+func (x *replacementSearch) recordReasons(why func(id string) string) {
+	x.ineligible = map[string]string{}
+	for _, id := range x.ids {
+		if x.rows[id].Status == tables.NodePending && x.Ready(id) {
+			x.ineligible[id] = why(id)
+		}
+	}
+}
+
+// ineligibleReason says why a node takes none of these places.
+func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
+	hostOf := func(id string) string {
+		row := x.rows[id]
+		host, _ := row.Place()
+		return host
+	}
+	place := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
+	switch {
+	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):
+		return "no dead node has the host of its node_to_node_interface: publish the same one"
+	case place < 0:
+		return "its operator is not that of the dead node, or the rule does not name it: check operator.certificate_file"
+	case !slices.ContainsFunc(dead, func(out string) bool {
+		return x.matchesSeat(out, in) && x.rowDifferences(out, in) == ""
+	}):
+		return fmt.Sprintf("it differs from the dead node in %s: configure it like that node, or let members trust it", x.rowDifferences(dead[place], in))
+	case !x.runsTrustedCode(in):
+		return "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
+	}
+	return "the node that last took a place has not lived for long enough: wait"
+}
+
+// uncoveredReason says which dead node the rule is not for. No new node ever takes its place.
+func (x *replacementSearch) uncoveredReason(dead []string) string {
+	for _, id := range dead {
+		if operator := x.rows[id].Operator; len(x.rule.Operators) > 0 &&
+			!slices.Contains(x.rule.Operators, operator) {
+			return fmt.Sprintf("it is not for the operator %q of node %s: members have to remove that node", operator, id)
+		}
+	}
+	return ""
+}
+
+// loadTables reads the tables, and reports whether there is a rule in force.
+func (x *replacementSearch) loadTables() (ruled bool, err error) {
+	if x.rule, ruled, err = tables.ReplacingNodes.Get(x.tx); err != nil || !ruled {
+		return false, err
+	}
+	since, _ := x.tx.Map(tables.NodesReplacement).Version(tables.Z8)
+	if x.last, _, err = tables.Replaced.Get(x.tx); err != nil || since > x.Committed {
+		return false, err
+	}
+	x.next = tables.Replacement{Rule: since, Used: 1}
+	if x.last.Rule == since {
+		x.next.Used = x.last.Used + 1
+	}
+	return true, tables.Nodes.Each(x.tx, func(id string, row tables.NodeInfo) bool {
+		x.rows[id], x.ids = row, append(x.ids, id)
+		return true
+	})
+}
+
+// deadNodes returns the voting nodes that were silent for the time of the rule, the longest first.
+func (x *replacementSearch) deadNodes() (ids []string) {
+	for _, id := range x.ids {
+		silent, votes := x.Silent[id]
+		if votes && x.rows[id].Status == tables.NodeTrusted && silent >= x.silenceTimeout() {
+			ids = append(ids, id)
+		}
+	}
+	slices.SortStableFunc(ids, func(a, b string) int {
+		return int(x.Silent[b]/time.Second) - int(x.Silent[a]/time.Second)
+	})
+	return ids
+}
+
+// silenceTimeout is longer than an election timeout. A node that stands still counts as silent for
+// just that time, until it stood still for longer.
+func (x *replacementSearch) silenceTimeout() time.Duration {
+	return max(time.Duration(x.rule.SilentSeconds)*time.Second, x.Election+time.Nanosecond)
+}
+
+// allRowsCommitted: one change at a time. The one before must be committed, or an election may undo
+// it.
+func (x *replacementSearch) allRowsCommitted() bool {
+	return !slices.ContainsFunc(x.ids, func(id string) bool {
+		return !Final(x.tx, id, x.Committed)
+	})
+}
+
+// requireOpenService: while a service is recovered, members decide.
+func (x *replacementSearch) requireOpenService() string {
+	service, _, err := tables.Service.Get(x.tx)
+	if err != nil || service.Status != tables.ServiceOpen {
+		return "the service is not open"
+	}
+	return ""
+}
+
+// requireUsesLeft: uses are counted on the ledger, where no clock can stretch them.
+func (x *replacementSearch) requireUsesLeft() string {
+	if x.next.Used > x.rule.Uses {
+		return "all uses of the rule are used up: members have to vote set_node_replacement again, or trust a node themselves"
+	}
+	return ""
+}
+
+// requireLiveMajority: more than half of the old group must live. Consensus asks for that, too.
+func (x *replacementSearch) requireLiveMajority() string {
+	voters, alive := 0, 0
+	for _, id := range x.ids {
+		if x.rows[id].Status == tables.NodeTrusted {
+			voters++
+		}
+		if x.isAlive(id) {
+			alive++
+		}
+	}
+	if 2*alive <= voters {
+		return "half of the nodes or more are silent"
+	}
+	return ""
+}
+
+func (x *replacementSearch) isAlive(id string) bool {
+	silent, votes := x.Silent[id]
+	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.Election
+}
+
+// isSeatAvailable reports whether a dead node's place can be taken now. The newest node must have
+// settled first. If it died before that, its own place waits twice as long each time.
+func (x *replacementSearch) isSeatAvailable(out string) bool {
+	if x.newestHasSettled() {
+		return true
+	}
+	if out != x.last.NodeID {
+		return x.Age >= maxSeatBackoff
+	}
+	wait := x.silenceTimeout()
+	for range min(x.last.Again+1, 32) {
+		wait = min(2*wait, max(maxSeatBackoff, x.silenceTimeout()))
+	}
+	return x.Silent[out] >= wait
+}
+
+// newestHasSettled reports whether the newest node lived long enough. One that votes no more held
+// its place until members removed it.
+func (x *replacementSearch) newestHasSettled() bool {
+	silent, votes := x.Silent[x.last.NodeID]
+	return !votes || x.Age-silent >= time.Duration(x.rule.SettleSeconds)*time.Second
+}
+
+// matchesSeat: no operator gains a place from another one. Without operators, the rule is for the
+// virtual platform alone, because anybody can start the same code on a genuine machine.
+func (x *replacementSearch) matchesSeat(out, in string) bool {
+	was, is := x.rows[out], x.rows[in]
+	host, operator := was.Place()
+	newHost, newOperator := is.Place()
+	named := slices.Contains(x.rule.Operators, operator)
+	if len(x.rule.Operators) == 0 {
+		named = is.QuoteInfo.Format == tables.QuoteVirtual
+	}
+	return named && host != "" && host == newHost && operator == newOperator
+}
+
+// rowDifferences: members saw the row of the dead node, and never see that of the new one. It names
+// the fields that are not as they must be, "" for none.
+func (x *replacementSearch) rowDifferences(out, in string) string {
+	was, is := x.rows[out], x.rows[in]
+	fields, err := is.Differences(&was)
+	if err != nil {
+		return "a field that cannot be read"
+	}
+	return strings.Join(fields, ", ")
+}
+
+// runsTrustedCode: the new node runs what a living node runs, and what is still in the tables of
+// trusted code, on a machine that the rule allows.
+func (x *replacementSearch) runsTrustedCode(in string) bool {
+	row := x.rows[in]
+	claims, err := x.Joining.Verify(EvidenceOf(&row.QuoteInfo))
+	block, _ := pem.Decode([]byte(row.PublicKey))
+	if err != nil || block == nil || Check(x.tx, claims, block.Bytes) != nil {
+		return false
+	}
+	if x.rule.Machines != nil && (claims.TCB == nil || claims.TCB.Chip == "" ||
+		!slices.Contains(x.rule.Machines, claims.TCB.Chip)) {
+		return false
+	}
+	return slices.ContainsFunc(x.ids, func(id string) bool {
+		return x.isAlive(id) && x.runsSameCode(id, claims)
+	})
+}
+
+// runsSameCode reports whether a voting node runs this code, with the same host data.
+func (x *replacementSearch) runsSameCode(id string, code *attest.Claims) bool {
+	row := x.rows[id]
+	if row.CodeDigest != CodeDigest(code) {
+		return false
+	}
+	claims, err := x.Joined.Verify(EvidenceOf(&row.QuoteInfo))
+	return err == nil && claims.Format == code.Format && claims.HostData == code.HostData &&
+		claims.Measurement == code.Measurement
+}
+
+func (x *replacementSearch) newSeatChange(out, in string) *seatChange {
+	c := &seatChange{
+		Replacement: x.next, days: int(x.rule.CertificateDays), newRow: x.rows[in],
+		deadRow: x.rows[out],
+	}
+	c.NodeID, c.Replaces = in, out
+	c.SilentSeconds = uint64(x.Silent[out] / time.Second)
+	if out == x.last.NodeID && !x.newestHasSettled() {
+		c.Again = x.last.Again + 1
+	}
+	return c
+}

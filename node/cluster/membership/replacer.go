@@ -1,0 +1,208 @@
+package membership
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/ledger/kv"
+)
+
+// KeeperConfig has what a Keeper needs from its own node.
+type KeeperConfig struct {
+	Ledger Sequencer
+	// Submit sequences a transaction and releases it.
+	Submit func(*kv.Tx) (ledger.TxID, error)
+	Group  func() Group
+	// Look returns what the primary sees. The Keeper sets Committed and Age.
+	Look func() Sight
+	// Meet connects to a node at an address. The error is nil only if the node with this id
+	// answers.
+	Meet func(ctx context.Context, id, address string) error
+	// Secret returns the start of the ledger secret in force, as the transaction sees it.
+	Secret func(*kv.Tx) (ledger.Seqno, error)
+	// Endorse returns a certificate of the service for a node's request.
+	Endorse func(csr string, days int) ([]byte, error)
+	Now     func() time.Time
+	Log     *slog.Logger
+}
+
+// Keeper lets a node take the place of a dead one without a vote, while this node is the primary.
+// It follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
+// Sight.chooseReplacement decides, from the tables and from what the primary sees.
+//
+// The host of the primary controls its clock and its network, so it can make a living node look
+// dead. Then a node of the same operator, with the same code, takes the place early. How often is
+// counted on the ledger.
+//
+// The fields are owned by the goroutine of Run.
+type Keeper struct {
+	KeeperConfig
+	newest     string    // the newest node that took a place, as far as this node knows
+	since      time.Time // when this node learned of it
+	lastLogged string    // the last line of the log, which is not repeated
+	// unreachable are new nodes that did not answer. Others come first, and then all are tried
+	// again.
+	unreachable map[string]bool
+	// ineligible is that of the last look. Any goroutine may read it.
+	ineligible atomic.Pointer[map[string]string]
+}
+
+// Unfit returns why a node that waits does not get the place of a dead one. It is "" while no node
+// is dead, or there is no rule. Any goroutine may call it.
+func (k *Keeper) Unfit(id string) string {
+	if all := k.ineligible.Load(); all != nil {
+		return (*all)[id]
+	}
+	return ""
+}
+
+// replaceCheckInterval is the time between two looks. A look reads a few rows.
+const replaceCheckInterval = time.Second
+
+// Run checks until ctx ends.
+func (k *Keeper) Run(ctx context.Context) {
+	tick := time.NewTicker(replaceCheckInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			k.Check(ctx)
+		}
+	}
+}
+
+// Check replaces one dead node, if this node is the primary and there is one to replace. Backups
+// count the time since the newest replacement too, so that a new primary knows it.
+func (k *Keeper) Check(ctx context.Context) {
+	k.trackLastReplacement()
+	if !k.Ledger.CanReplicate() || k.Group().Joint() {
+		k.ineligible.Store(nil)
+		return
+	}
+	if err := k.replaceOne(ctx); err != nil && ctx.Err() == nil {
+		k.logOnce("a dead node cannot be replaced yet: trying again", "err", err.Error())
+	}
+}
+
+// trackLastReplacement notes when the newest replacement was made.
+func (k *Keeper) trackLastReplacement() {
+	tx := k.Ledger.Begin()
+	defer tx.Release()
+	if last, _, err := tables.Replaced.Get(tx); err == nil &&
+		(last.NodeID != k.newest || k.since.IsZero()) {
+		k.newest, k.since = last.NodeID, k.Now()
+	}
+}
+
+// planReplacement begins a transaction and finds the next change. It releases the transaction if
+// there is none.
+func (k *Keeper) planReplacement() (*kv.Tx, *seatChange, error) {
+	s := k.Look()
+	s.Committed, s.Age = k.Ledger.Committed().Seqno, k.Now().Sub(k.since)
+	ready := s.Ready
+	s.Ready = func(id string) bool { return !k.unreachable[id] && ready(id) }
+	tx := k.Ledger.Begin()
+	c, why, err := s.chooseReplacement(tx)
+	if err == nil {
+		err = tx.Err()
+	}
+	if why != "" {
+		k.logOnce("a node is dead, and the rule of the members does not replace it", "because", why)
+	}
+	if c == nil || err != nil {
+		k.publishReasons(s.ineligible)
+		tx.Release()
+		return nil, nil, err
+	}
+	return tx, c, nil
+}
+
+// publishReasons hands the reasons of a look to Unfit, with those of nodes that were not met.
+func (k *Keeper) publishReasons(reasons map[string]string) {
+	for id := range k.unreachable {
+		if reasons != nil {
+			reasons[id] = "the primary does not reach it at the published_address of its node_to_node_interface"
+		}
+	}
+	k.ineligible.Store(&reasons)
+}
+
+// replaceOne makes one change, if there is one to make. It meets the new node before it begins the
+// transaction that it writes, because a node can take long to answer.
+func (k *Keeper) replaceOne(ctx context.Context) error {
+	tx, first, err := k.planReplacement()
+	if err != nil || first == nil {
+		k.unreachable = nil
+		return err
+	}
+	tx.Release()
+	if err := k.Meet(ctx, first.NodeID, AddressOf(&first.newRow)); err != nil {
+		if k.unreachable == nil {
+			k.unreachable = map[string]bool{}
+		}
+		k.unreachable[first.NodeID] = true
+		k.publishReasons(map[string]string{})
+		return err
+	}
+	tx, c, err := k.planReplacement()
+	if err != nil || c == nil {
+		return err
+	}
+	if c.NodeID != first.NodeID {
+		tx.Release()
+		return nil // the next look meets that one
+	}
+	if err := k.writeReplacement(tx, c); err != nil {
+		tx.Release()
+		return err
+	}
+	id, err := k.Submit(tx)
+	if err != nil {
+		return err
+	}
+	k.lastLogged = ""
+	k.Log.Warn("a node takes the place of a dead one, by the rule of the members",
+		"node", c.NodeID, "replaces", c.Replaces, "silent_seconds", c.SilentSeconds,
+		"use", c.Used, "tx", id.String())
+	return nil
+}
+
+// writeReplacement makes the change. The rows of both nodes change together, so the group keeps its
+// size.
+func (k *Keeper) writeReplacement(tx *kv.Tx, c *seatChange) error {
+	tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8) // a rekey meanwhile is a conflict
+	secret, err := k.Secret(tx)
+	if err != nil {
+		return err
+	}
+	c.deadRow.Status = tables.NodeRetired
+	c.newRow.Status, c.newRow.LedgerSecretSeqno = tables.NodeTrusted, &secret
+	if c.newRow.CertificateSigningRequest != "" {
+		pem, err := k.Endorse(c.newRow.CertificateSigningRequest, c.days)
+		if err != nil {
+			return err
+		}
+		tables.EndorsedCerts.Put(tx, c.NodeID, pem)
+	}
+	if err := tables.Nodes.Put(tx, c.Replaces, c.deadRow); err != nil {
+		return err
+	}
+	if err := tables.Nodes.Put(tx, c.NodeID, c.newRow); err != nil {
+		return err
+	}
+	return tables.Replaced.Put(tx, c.Replacement)
+}
+
+// logOnce logs a line, unless it equals the one before.
+func (k *Keeper) logOnce(text, name, value string) {
+	if line := text + value; line != k.lastLogged {
+		k.lastLogged = line
+		k.Log.Warn(text, name, value)
+	}
+}

@@ -1,0 +1,131 @@
+package peer
+
+import (
+	"context"
+	"fmt"
+	"sync/atomic"
+
+	"concordat/consensus/channel"
+)
+
+// admittedConn is a connection that was admitted, in either direction.
+type admittedConn struct {
+	m           *Manager
+	conn        *channel.Conn
+	level       atomic.Uint32
+	abortReason atomic.Int32              // why it was cut, plus one
+	muxServer   atomic.Pointer[muxServer] // once it is a trunk that this node serves
+}
+
+func (l *admittedConn) remote() *channel.Remote { return l.conn.Remote() }
+
+// setLevel sets what the node may do now, and how much it may send.
+func (l *admittedConn) setLevel(level Level) {
+	l.level.Store(uint32(level))
+	r := l.remote()
+	switch {
+	case r.Dialed && r.Purpose != purposeCall:
+		l.conn.Limit(maxPong)
+	case r.Dialed || r.Purpose == purposeBulk:
+		l.conn.Limit(l.m.maxMessage())
+	case r.Purpose == purposeUrgent:
+		l.conn.Limit(maxUrgent)
+	case level >= LevelVoter:
+		l.conn.Limit(l.m.limits.MaxRequest + 1)
+	default:
+		l.conn.Limit(maxPending)
+	}
+}
+
+func (l *admittedConn) hasLevel(level Level) bool { return Level(l.level.Load()) >= level }
+
+// abort ends the connection for good. Messages that still come out of it are dropped, and counted
+// under the same reason.
+func (l *admittedConn) abort(r channel.Reason) {
+	if l.abortReason.CompareAndSwap(0, int32(r)+1) {
+		l.m.metrics.Drop(r)
+		l.m.log.Warn("connection with another node cut", "node", l.remote().NodeID,
+			"from", l.remote().Address, "reason", r.String())
+	}
+	_ = l.conn.Close()
+}
+
+// dropIfAborted reports whether the connection was cut, and counts its message as dropped.
+func (l *admittedConn) dropIfAborted() bool {
+	why := l.abortReason.Load()
+	if why == 0 {
+		return false
+	}
+	l.m.metrics.Drop(channel.Reason(why - 1))
+	return true
+}
+
+// explainError returns why the connection was cut, or the error with which it ended.
+func (l *admittedConn) explainError(err error) error {
+	if why := l.abortReason.Load(); why != 0 {
+		return fmt.Errorf("this node cut the connection: %s", channel.Reason(why-1))
+	}
+	return err
+}
+
+// registerConn registers an admitted connection. A newer connection replaces an older one of the
+// same node, because the node may have moved.
+func (m *Manager) registerConn(conn *channel.Conn, level Level) (*admittedConn, error) {
+	l := &admittedConn{m: m, conn: conn}
+	l.setLevel(level)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.closed {
+		_ = conn.Close()
+		return nil, ErrClosed
+	}
+	if !l.remote().Dialed {
+		m.enforceConnLimits(l)
+	}
+	m.conns[l] = struct{}{}
+	return l, nil
+}
+
+// enforceConnLimits bounds the accepted connections of one node: one urgent, one bulk, and a number
+// of calls.
+func (m *Manager) enforceConnLimits(l *admittedConn) {
+	r, calls := l.remote(), 0
+	for other := range m.conns {
+		o := other.remote()
+		if o.Dialed || o.NodeID != r.NodeID || o.Purpose != r.Purpose {
+			continue
+		}
+		if calls++; r.Purpose != purposeCall {
+			other.abort(channel.ReasonReplaced)
+		}
+	}
+	if r.Purpose == purposeCall && calls >= m.limits.Serving {
+		l.abort(channel.ReasonBusy)
+	}
+}
+
+// closeConn closes a connection and forgets it.
+func (m *Manager) closeConn(l *admittedConn) {
+	_ = l.conn.Close()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	delete(m.conns, l)
+}
+
+func (m *Manager) dial(ctx context.Context, a Address, purpose byte) (*admittedConn, error) {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(m.ctx, cancel)()
+	dialing, giveUp := context.WithTimeout(ctx, m.limits.Dial)
+	defer giveUp()
+	nc, err := m.cfg.Dial(dialing, a.Address)
+	if err != nil {
+		return nil, fmt.Errorf("dialling %s: %w", a.Address, err)
+	}
+	var level Level
+	conn, err := channel.Dial(ctx, nc, m.channelConfig(&level), a.NodeID, purpose)
+	if err != nil {
+		return nil, fmt.Errorf("connecting to %s: %w", a.Address, err)
+	}
+	return m.registerConn(conn, level)
+}

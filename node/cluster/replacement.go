@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"concordat/node/cluster/membership"
+	"concordat/node/cluster/peer"
+)
+
+// connectedSilenceFactor is how much longer a silent node keeps its place while its connection
+// stands. The process may stand still, and go on in a moment.
+const connectedSilenceFactor = 4
+
+// observeNodes returns what this node, as the primary, sees of the others.
+func (c *Cluster) observeNodes() membership.Sight {
+	silent := map[string]time.Duration{c.selfID(): 0}
+	voting := map[string]bool{}
+	s := c.Standing()
+	for _, id := range s.Voters {
+		voting[id] = true
+	}
+	for _, p := range s.Peers {
+		if !voting[p.NodeID] || p.NodeID == c.selfID() {
+			continue
+		}
+		silent[p.NodeID] = p.Silent
+		if c.manager.Connected(p.NodeID) && p.Silent >= c.cfg.Election {
+			silent[p.NodeID] = max(p.Silent/connectedSilenceFactor, c.cfg.Election)
+		}
+	}
+	return membership.Sight{
+		Silent: silent, Ready: c.CaughtUp, Election: c.cfg.Election,
+		Joining: c.cfg.Joining, Joined: c.cfg.Verifiers,
+	}
+}
+
+// candidateProbeTimeout bounds the wait for a node that is to take a place.
+const candidateProbeTimeout = 5 * time.Second
+
+// probeCandidate asks a node at its published address for anything. The channel proves the node's
+// key. A refusal is an answer, too.
+func (c *Cluster) probeCandidate(ctx context.Context, id, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, candidateProbeTimeout)
+	defer cancel()
+	_, err := c.callBuffered(ctx, peer.Address{NodeID: id, Address: address}, peer.KindRoom, nil,
+		maxDiskReport,
+		errTooLong)
+	if refused := (*peer.RemoteError)(nil); errors.As(err, &refused) {
+		return nil
+	}
+	return err
+}

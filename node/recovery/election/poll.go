@@ -1,0 +1,199 @@
+package election
+
+import (
+	"cmp"
+	"context"
+	"crypto/tls"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"time"
+	"unicode"
+
+	"concordat/governance/tables"
+	"concordat/ledger"
+	"concordat/node/recovery/lineage"
+)
+
+// pollTimeout is how long to wait for an answer. A machine that is off may not even refuse the
+// connection.
+const pollTimeout = time.Second
+
+// pollNodes asks all nodes at the same time, and returns the answers by address.
+func (v *Vote) pollNodes(ctx context.Context, addresses []string) map[string]Candidate {
+	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var wg sync.WaitGroup
+	responses := map[string]Candidate{}
+	for _, address := range addresses {
+		wg.Go(func() {
+			if c, err := v.Ask(ctx, address); err == nil {
+				mu.Lock()
+				responses[address] = v.maskOwnService(c)
+				mu.Unlock()
+			}
+		})
+	}
+	wg.Wait()
+	return responses
+}
+
+// maskOwnService takes from an answer what it says about this node's new service. A node that joins
+// that service is neither a rival nor a reason for a veto.
+func (v *Vote) maskOwnService(c Candidate) Candidate {
+	switch key := v.Self.Key; {
+	case key == "":
+	case c.Key == key:
+		return Candidate{Address: c.Address, Created: c.Created}
+	case c.Named == key:
+		c.Named = ""
+	}
+	return c
+}
+
+// maxResponse is the most bytes that are read of an answer. It has a certificate and the members'
+// data about the service.
+const maxResponse = 1 << 20
+
+// NoticePath is where a node shows its lineage, without TLS, until the service has endorsed its
+// certificate. A node that joins, or still reads its ledger, has no other way to answer.
+const NoticePath = "/node/lineage"
+
+// Network asks a node over HTTP. That is GET /node/network if it has a ledger.
+func Network(ctx context.Context, address string) (Candidate, error) {
+	b, err := httpGet(ctx, "https://"+address+"/node/network")
+	if errors.Is(err, errNoLedger) { // the interface has a self-signed certificate
+		b, err = httpGet(ctx, "https://"+address+"/node/state?lineage=true")
+	} else if err != nil {
+		b, err = httpGet(ctx, "http://"+address+NoticePath)
+	}
+	if err != nil {
+		return Candidate{}, err
+	}
+	return parseCandidate(address, b)
+}
+
+var errNoLedger = errors.New("the node has no ledger yet")
+
+// httpGet accepts any certificate, because that of the new service is not known yet.
+func httpGet(ctx context.Context, url string) ([]byte, error) {
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, url, http.NoBody)
+	if err != nil {
+		return nil, err
+	}
+	client := http.Client{Transport: &http.Transport{
+		DisableKeepAlives: true, ForceAttemptHTTP2: true,
+		TLSClientConfig: &tls.Config{MinVersion: tls.VersionTLS12, InsecureSkipVerify: true},
+	}}
+	resp, err := client.Do(req)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = resp.Body.Close() }() // only read
+	switch resp.StatusCode {
+	case http.StatusOK:
+		return io.ReadAll(io.LimitReader(resp.Body, maxResponse))
+	case http.StatusNotFound:
+		return nil, errNoLedger
+	}
+	return nil, fmt.Errorf("%s answers %s", url, resp.Status)
+}
+
+// Ballot is what a node shows about itself while it recovers a service that nodes may reopen
+// without members (self_healing in the answers of /node/network and /node/state).
+type Ballot struct {
+	Service string `json:"service"`
+	Address string `json:"address"`
+	Nodes   int    `json:"nodes"`
+	Members int    `json:"members,omitempty"`
+	Late    bool   `json:"late,omitempty"`
+	Choice  string `json:"vote,omitempty"`
+	Reached string `json:"reached,omitempty"`
+	Veto    Veto   `json:"veto,omitzero"`
+	// Waiting is the present reason why members have to decide, "" for none.
+	Waiting string `json:"waiting,omitempty"`
+}
+
+// nodeResponse has the members of /node/network and /node/state that matter here.
+type nodeResponse struct {
+	Status     tables.ServiceStatus `json:"service_status"`
+	Cert       string               `json:"service_certificate"`
+	Created    string               `json:"current_service_create_txid"`
+	Recoveries uint64               `json:"recovery_count"`
+	Ballot     Ballot               `json:"self_healing"`
+	Known      *Known               `json:"lineage"`
+}
+
+// parseCandidate reads the answer of the node at an address.
+func parseCandidate(address string, b []byte) (c Candidate, err error) {
+	var a nodeResponse
+	if err := json.Unmarshal(b, &a); err != nil {
+		return c, fmt.Errorf("%s: %w", address, err)
+	}
+	vote := &a.Ballot
+	c = Candidate{
+		Address: cmp.Or(vote.Address, address), Service: vote.Service, Nodes: vote.Nodes,
+		Members: vote.Members, Late: vote.Late, Choice: vote.Choice, Veto: vote.Veto,
+	}
+	if !isAddress(c.Address) || !isAddressOrEmpty(c.Choice) || !c.Veto.isValid() {
+		return c, errors.New(address + " names nodes by what is no address")
+	}
+	if a.Known != nil && len(a.Known.Services) > lineage.Max {
+		return c, errors.New(address + " names too many services")
+	}
+	switch a.Status {
+	case tables.ServiceOpen:
+		c.Open, c.Serves = true, true
+	case tables.ServiceWaiting:
+		c.Open = true
+	case tables.ServiceRecovering:
+	default:
+		if a.Status != "" || a.Known == nil {
+			return c, errors.New(address + " neither has nor wants a service that was open")
+		}
+		return Candidate{Address: address, Known: *a.Known}, nil
+	}
+	c.Key, c.Services = lineage.KeyOf(a.Cert), a.openedServices()
+	if c.Created, err = ledger.ParseTxID(a.Created); err == nil && vote.Reached != "" {
+		c.Reached, err = ledger.ParseTxID(vote.Reached)
+	}
+	if err != nil {
+		return c, fmt.Errorf("%s: %w", address, err)
+	}
+	return c, nil
+}
+
+// openedServices returns the opened services of a node with a ledger. The number of recoveries
+// tells the newest one, also on nodes of releases that show no lineage. It includes a recovery
+// under way.
+func (a *nodeResponse) openedServices() (l lineage.Lineage) {
+	if a.Known != nil {
+		l = a.Known.Services
+	}
+	if a.Status == tables.ServiceOpen {
+		return l.With(lineage.Service{Generation: a.Recoveries, Key: lineage.KeyOf(a.Cert)})
+	}
+	if a.Recoveries > 0 && (len(l) == 0 || l.Newest().Generation < a.Recoveries-1) {
+		return l.With(lineage.Service{Generation: a.Recoveries - 1, Key: a.Ballot.Service})
+	}
+	return l
+}
+
+// maxAddress is the longest accepted address in an answer, because it is written to logs.
+const maxAddress = 300
+
+func isAddress(address string) bool {
+	_, _, err := net.SplitHostPort(address)
+	return err == nil && len(address) <= maxAddress &&
+		!strings.ContainsFunc(address, func(r rune) bool { return !unicode.IsPrint(r) })
+}
+
+func isAddressOrEmpty(address string) bool { return address == "" || isAddress(address) }
+
+func (v Veto) isValid() bool { return v == Veto{} || isAddress(v.Address) }

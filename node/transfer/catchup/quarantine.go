@@ -1,0 +1,92 @@
+package catchup
+
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"os"
+	"path/filepath"
+	"strconv"
+
+	"concordat/ledger/base/textfile"
+	"concordat/ledger/chunk"
+	"concordat/node/recovery/election"
+)
+
+// Folders inside a ledger directory. Readers of a ledger ignore them.
+const (
+	// quarantineDir has the files that could not be used, in one numbered folder for each start.
+	quarantineDir = "set-aside"
+	// prefetchDir has entries that were fetched before they could be checked.
+	prefetchDir = "prefetched"
+)
+
+// maxQuarantineDirs limits the search for a free number.
+const maxQuarantineDirs = 1 << 20
+
+// quarantineFiles moves everything but the kept files into a new folder, and logs it. It returns ""
+// if there was nothing to move.
+func quarantineFiles(dir string, kept []chunk.Info, why map[string]string,
+	log *slog.Logger) (folder string, err error) {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return "", err
+	}
+	stay := map[string]bool{quarantineDir: true, prefetchDir: true, election.RecordName: true}
+	for _, k := range kept {
+		stay[filepath.Base(k.Path)] = true
+	}
+	for _, e := range entries {
+		name := e.Name()
+		if stay[name] || textfile.OfVolume(e) {
+			continue
+		}
+		if folder == "" {
+			if folder, err = newQuarantineDir(dir); err != nil {
+				return "", err
+			}
+		}
+		if err := os.Rename(filepath.Join(dir, name), filepath.Join(folder, name)); err != nil {
+			if _, ledger := chunk.ParseName(name); ledger {
+				return "", err // the node will need this name for a new file
+			}
+			log.Warn("catch-up: a file that is not of this ledger cannot be moved, and stays",
+				"file", name, "err", err)
+			continue
+		}
+		log.Warn("catch-up: set aside", "file", name, "folder", folder,
+			"because", quarantineReason(name, why))
+	}
+	return folder, nil
+}
+
+func quarantineReason(name string, why map[string]string) string {
+	if text, ok := why[name]; ok {
+		return text
+	}
+	if _, ok := chunk.ParseName(name); ok {
+		return "the files before it are not all there, or do not fit the service's ledger"
+	}
+	return "it is no ledger file"
+}
+
+// newQuarantineDir makes the next numbered folder.
+func newQuarantineDir(dir string) (string, error) {
+	above := filepath.Join(dir, quarantineDir)
+	if info, err := os.Lstat(above); err == nil && !info.IsDir() { // another file has the name
+		if err := os.Rename(above, above+".file"); err != nil {
+			return "", err
+		}
+	}
+	for n := 1; n < maxQuarantineDirs; n++ {
+		path := filepath.Join(dir, quarantineDir, strconv.Itoa(n))
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return "", err
+		}
+		err := os.Mkdir(path, 0o755)
+		if !errors.Is(err, fs.ErrExist) {
+			return path, err
+		}
+	}
+	return "", fs.ErrExist
+}

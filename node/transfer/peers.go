@@ -1,0 +1,260 @@
+package transfer
+
+import (
+	"context"
+	"encoding/binary"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"sync"
+	"time"
+
+	"concordat/ledger"
+	"concordat/ledger/chunk"
+	"concordat/ledger/prefix"
+	"concordat/ledger/snapshot"
+	"concordat/node/cluster/join"
+	"concordat/node/cluster/peer"
+	"concordat/node/snapshots"
+)
+
+// Cluster reaches the other nodes that this one has read about in the ledger.
+type Cluster interface {
+	Peers() []peer.Address
+	Call(ctx context.Context, to peer.Address, k peer.Kind, request []byte,
+		f func(piece []byte) error) error
+}
+
+// Others asks the nodes of the service for the ledger and its snapshots. It knows the nodes that
+// another node names, and those in the tables, as far as this node has read them. It is for one
+// goroutine at a time.
+type Others struct {
+	Cluster
+	Self string // id of this node
+
+	joinConfig join.Config
+	targets    []string // RPC addresses of nodes that name the others
+	known      []peer.Address
+	cursor     int // index in known of the node to ask next
+}
+
+// nextPeer returns the node to ask next. When all were asked, it looks for more nodes.
+func (o *Others) nextPeer(ctx context.Context) (peer.Address, error) {
+	if o.cursor >= len(o.known) {
+		if err := o.discoverPeers(ctx); err != nil && len(o.known) == 0 {
+			return peer.Address{}, err
+		}
+		o.cursor = 0
+	}
+	if len(o.known) == 0 {
+		return peer.Address{}, errors.New("no node of the service is known that has the ledger")
+	}
+	return o.known[o.cursor], nil
+}
+
+func (o *Others) discoverPeers(ctx context.Context) error {
+	found := map[string]peer.Address{}
+	for _, a := range o.Peers() {
+		found[a.NodeID] = a
+	}
+	var failed error
+	for _, target := range o.targets {
+		group, err := join.Group(ctx, o.joinConfig, target)
+		for id, address := range group {
+			if id != o.Self {
+				found[id] = peer.Address{NodeID: id, RaftID: peer.RaftID(id), Address: address}
+			}
+		}
+		if failed = err; err == nil {
+			break
+		}
+	}
+	if len(found) > 0 {
+		o.known = o.known[:0]
+		for _, a := range found {
+			o.known = append(o.known, a)
+		}
+		// A random order spreads the joining nodes over the others.
+		rand.Shuffle(len(o.known), func(i, k int) {
+			o.known[i], o.known[k] = o.known[k], o.known[i]
+		})
+	}
+	return failed
+}
+
+// callNext asks one node. If that fails, the next question goes to another node.
+func (o *Others) callNext(ctx context.Context, f func(a peer.Address) error) error {
+	a, err := o.nextPeer(ctx)
+	if err != nil {
+		return err
+	}
+	if err := f(a); err != nil {
+		o.cursor++
+		return fmt.Errorf("%s: %w", a.Address, err)
+	}
+	return nil
+}
+
+// reportTimeout limits the time for one report. The next one comes soon.
+const reportTimeout = 2 * time.Second
+
+// reportProgress tells all nodes how far this one is, because any of them may be the next primary.
+func (o *Others) reportProgress(ctx context.Context, seqno ledger.Seqno) {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	req := binary.LittleEndian.AppendUint64(nil, seqno)
+	var all sync.WaitGroup
+	for _, a := range o.known {
+		all.Go(func() {
+			_ = o.Call(ctx, a, peer.KindProgress, req, func([]byte) error { return nil })
+		})
+	}
+	all.Wait()
+}
+
+// maxDescriptor limits the size of a descriptor. It has some kilobytes after thousands of
+// elections.
+const maxDescriptor = 4 << 20
+
+// Descriptor implements catchup.Source.
+func (o *Others) Descriptor(ctx context.Context) (d prefix.Descriptor, err error) {
+	err = o.callNext(ctx, func(a peer.Address) error {
+		var text []byte
+		err := o.Call(ctx, a, peer.KindDescriptor, nil, func(piece []byte) error {
+			if text = append(text, piece...); len(text) > maxDescriptor {
+				return prefix.ErrDescriptor
+			}
+			return nil
+		})
+		if err == nil {
+			d, err = prefix.ParseDescriptor(text)
+		}
+		return err
+	})
+	if err == nil {
+		o.cursor++ // this node may lag, so the next question goes to another one
+	}
+	return d, err
+}
+
+// Entries implements catchup.Source.
+func (o *Others) Entries(ctx context.Context, first, last ledger.Seqno,
+	f func([]byte) error) error {
+	return o.callNext(ctx, func(a peer.Address) error {
+		next := first
+		req := binary.LittleEndian.AppendUint64(nil, first)
+		err := o.Call(ctx, a, peer.KindEntries, binary.LittleEndian.AppendUint64(req, last),
+			func(piece []byte) error {
+				n, _ := chunk.Count(piece) // the receiver checks the entries
+				next += n
+				return f(piece)
+			})
+		if err == nil && next <= last {
+			err = fmt.Errorf("its ledger ends at %d", next-1)
+		}
+		return err
+	})
+}
+
+// verifySnapshotEvidence checks a snapshot of a service that is being recovered, whose ledger
+// secret this node does not have. The ledger up to last, the end of the old service, must have the
+// transaction that proves the snapshot.
+func (o *Others) verifySnapshotEvidence(ctx context.Context, l *snapshots.Loaded,
+	last ledger.Seqno) error {
+	at := l.Name.Evidence
+	if at > last {
+		return fmt.Errorf("%w: the service was recovered from a ledger that ends at %d, before the transaction at %d, which should prove it", snapshot.ErrInvalid, last, at)
+	}
+	return o.fetchEntry(ctx, at, func(raw []byte) error { return l.Snapshot.ProvenBy(l.Name, raw) })
+}
+
+// maxEntryAttempts is how many times nodes are asked for one entry. If one does not have it or
+// sends a wrong one, the next node is asked.
+const maxEntryAttempts = 5
+
+// fetchEntry asks for one entry until a node has a good one.
+func (o *Others) fetchEntry(ctx context.Context, at ledger.Seqno,
+	verify func(raw []byte) error) (err error) {
+	for range maxEntryAttempts {
+		if err = o.Entries(ctx, at, at, verify); err == nil || ctx.Err() != nil {
+			break
+		}
+	}
+	return err
+}
+
+// maxOffers limits the bytes of an answer about snapshots, and offersTimeout the wait for it.
+const (
+	maxOffers     = 64 << 10
+	offersTimeout = 5 * time.Second
+)
+
+// Offers implements snapshots.Source. It asks all nodes at the same time.
+func (o *Others) Offers(ctx context.Context,
+	notAfter ledger.Seqno) (list []snapshots.Offer, err error) {
+	if err := o.discoverPeers(ctx); err != nil && len(o.known) == 0 {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, offersTimeout)
+	defer cancel()
+	var mu sync.Mutex
+	var all sync.WaitGroup
+	for _, a := range o.known {
+		all.Go(func() {
+			offers, bad := o.fetchOffers(ctx, a, notAfter)
+			mu.Lock()
+			defer mu.Unlock()
+			list, err = append(list, offers...), errors.Join(err, bad)
+		})
+	}
+	all.Wait()
+	return list, err
+}
+
+// offersResponse is a node's answer about its snapshots.
+type offersResponse struct {
+	Begins    ledger.Seqno `json:"begins"` // the first entry it can read
+	Snapshots []struct {
+		Name string `json:"name"`
+		Size int64  `json:"size"`
+	} `json:"snapshots"`
+}
+
+func (o *Others) fetchOffers(ctx context.Context, a peer.Address,
+	notAfter ledger.Seqno) ([]snapshots.Offer, error) {
+	var text []byte
+	err := o.Call(ctx, a, peer.KindSnapshots, binary.LittleEndian.AppendUint64(nil, notAfter),
+		func(piece []byte) error {
+			if text = append(text, piece...); len(text) > maxOffers {
+				return errors.New("its list of snapshots is too long")
+			}
+			return nil
+		})
+	var answer offersResponse
+	if err == nil {
+		err = json.Unmarshal(text, &answer)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", a.Address, err)
+	}
+	list := make([]snapshots.Offer, len(answer.Snapshots))
+	for i, s := range answer.Snapshots {
+		list[i] = snapshots.Offer{
+			Name: s.Name, Size: s.Size, From: a.Address, Begins: answer.Begins,
+		}
+	}
+	return list, nil
+}
+
+// Bytes implements snapshots.Source.
+func (o *Others) Bytes(ctx context.Context, offer snapshots.Offer, offset int64,
+	f func([]byte) error) error {
+	req := append(binary.LittleEndian.AppendUint64(nil, uint64(offset)), offer.Name...)
+	for _, a := range o.known {
+		if a.Address == offer.From {
+			return o.Call(ctx, a, peer.KindSnapshot, req, f)
+		}
+	}
+	return fmt.Errorf("%s is not known any more", offer.From)
+}
