@@ -14,10 +14,11 @@ import (
 	"concordat/node/transfer"
 )
 
-// snapshotPollInterval is how often the node checks whether timed work is due.
+// snapshotPollInterval is how often the node checks whether to request or fetch a snapshot.
 const snapshotPollInterval = time.Second
 
-// startBackgroundJobs starts the timed work that is configured.
+// startBackgroundJobs starts the configured periodic jobs: snapshots by time, copies of snapshots
+// on a backup, pruning of files, and pruning of pending nodes.
 func (n *Node) startBackgroundJobs() {
 	c, r := n.opts.Config, n.currentReplica()
 	every := func(interval time.Duration, f func(context.Context)) {

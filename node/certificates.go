@@ -20,7 +20,8 @@ type certManager struct {
 	signer *rootSigner
 	server *server.Server
 	random io.Reader
-	// options shape a self-signed certificate, and shows says whether an interface serves it.
+	// options shape a self-signed certificate, and servesSelfSigned says whether an interface
+	// serves it.
 	options          func() (identityOptions, error)
 	servesSelfSigned bool
 	fatal            func(error)
@@ -47,14 +48,14 @@ func (c *certManager) findOwnRow(w ledger.MapWrites) ([]byte, bool) {
 	return nil, false
 }
 
-// onApply makes signatures show the newest certificate.
+// onApply makes signatures carry the newest certificate.
 func (c *certManager) onApply(_ ledger.TxID, w ledger.MapWrites) {
 	if pem, ok := c.findOwnRow(w); ok {
 		c.signer.setEndorsedCert(pem)
 	}
 }
 
-// onRollback makes signatures show the previous certificate again if the newest one was never
+// onRollback makes signatures carry the previous certificate again if the newest one was never
 // committed: auditors accept only certificates that the ledger has.
 func (c *certManager) onRollback(state *kv.Store) {
 	tx := state.Begin()

@@ -9,8 +9,8 @@ import (
 	"concordat/ledger/keys"
 )
 
-// registerHooks registers what the node does when the ledger changes: open a frontend, show another
-// certificate, learn another ledger secret.
+// registerHooks registers what the node does when the ledger changes: open a frontend, present
+// another certificate, learn another ledger secret.
 func (n *Node) registerHooks() {
 	n.certificates.registerHooks(n.state)
 	n.state.OnCommit(tables.ServiceInfoTable, n.onServiceCommitted)
@@ -27,7 +27,7 @@ func (n *Node) registerHooks() {
 	n.rekeyer.Follow(n.state)
 }
 
-// onSnapshotLoaded does the work of the hooks for a state that came from a snapshot, which calls
+// onSnapshotLoaded runs the work of the hooks for a state that came from a snapshot, which calls
 // none. Changes after the snapshot come through the hooks.
 func (n *Node) onSnapshotLoaded() {
 	head := n.state.Head()

@@ -115,8 +115,8 @@ func (id *nodeIdentity) makeService(random io.Reader, now time.Time,
 	return s, err
 }
 
-// rootSigner signs roots with the node's and the service's key. It shows the newest certificate
-// that the service endorsed.
+// rootSigner signs roots with the node's and the service's key. Its signatures carry the newest
+// certificate that the service endorsed.
 type rootSigner struct {
 	random   io.Reader
 	now      func() time.Time
@@ -141,7 +141,7 @@ func (s *rootSigner) SignService(root ledger.Digest, id ledger.TxID) ([]byte, er
 	return s.cose.Sign(s.random, s.service, s.now(), id, root)
 }
 
-// setEndorsedCert makes signatures and channels show a certificate of this node.
+// setEndorsedCert makes signatures and channels present a certificate of this node.
 func (s *rootSigner) setEndorsedCert(pem []byte) {
 	text := string(pem)
 	s.endorsed.Store(&text)

@@ -76,7 +76,7 @@ func (j *joinStarter) startJoin() error {
 	return nil
 }
 
-// joinerConfig returns the configuration of the syncing.Joiner.
+// joinerConfig returns the configuration of the transfer.Joiner.
 func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 	c, l := &j.opts.Config.Command.Join, &j.opts.Config.Ledger
 	self, err := j.id.tlsCertificate(j.id.selfSigned)
@@ -147,7 +147,7 @@ func (j *joinStarter) runJoin(ctx context.Context) error {
 	return nil
 }
 
-// installNetworkInfo gives the node the secrets and the identity of the service that trusts it.
+// installNetworkInfo installs the secrets and the identity of the service that trusts it.
 func (j *joinStarter) installNetworkInfo(s *membership.Network) error {
 	if s == nil {
 		return errors.New("the answer makes this node trusted, but says nothing about the service")

@@ -6,8 +6,8 @@
 // from here: they read no configuration file, flag or environment variable.
 //
 // Goroutines: one for each listening interface (the server's, ended by Close), those that
-// Node.goBackground starts and release waits for (joining, the other nodes, the expiry of
-// certificates, token keys), and those of consensus and ledger/kv, which their package comments
+// Node.goBackground starts and shutdownComponents waits for (joining, the other nodes, the expiry
+// of certificates, token keys), and those of consensus and ledger/kv, which their package comments
 // list.
 package node
 
@@ -81,7 +81,7 @@ type Node struct {
 	rekeyer   *cluster.Rekeyer
 	// snapshots makes snapshots while this node is the primary.
 	snapshots *snapshots.Maker
-	// snapshotSlot is held while a snapshot is in memory: the budget has room for one.
+	// snapshotSlot is held while a snapshot is in memory: the budget allows for one.
 	snapshotSlot sync.Mutex
 	server       *server.Server
 	measured     endpoints.Measured
@@ -92,7 +92,15 @@ type Node struct {
 	// secretSealer seals ledger secrets for this machine; nil if that is not configured.
 	secretSealer *recovery.Keeper
 
-	// stage is the node's state, as operators see it.
+	// stage is the node's state, as operators see it. It begins as Initialized and only moves
+	// forward:
+	//
+	//	Start:   PartOfNetwork
+	//	Join:    Pending -> PartOfNetwork
+	//	Recover: ReadingPublicLedger -> PartOfPublicNetwork -> ReadingPrivateLedger -> PartOfNetwork
+	//
+	// A node that joins a recovery goes from Pending to PartOfPublicNetwork, or straight to
+	// ReadingPrivateLedger if it gets the old secrets first.
 	stage atomic.Value // operator.State
 
 	// Written by commit hooks, read by any goroutine.
@@ -216,7 +224,7 @@ func (n *Node) setServiceIdentity(s *serviceIdentity, cert *x509.Certificate) {
 }
 
 // startReplica starts consensus after an origin, and lets the frontends use it. The writer is for a
-// node that has ledger files already; it is nil for a new service. Begin, unless nil, writes the
+// node that has ledger files already; it is nil for a new service. begin, unless nil, writes the
 // first entry before a frontend can write one.
 func (n *Node) startReplica(origin consensus.Origin, files *chunk.Writer,
 	begin func(*consensus.Replica) error) error {
@@ -276,7 +284,7 @@ func (n *Node) startServers() error {
 	return nil
 }
 
-// reportFatal keeps the first reason why the node cannot go on, for Failed.
+// reportFatal records the first reason why the node cannot go on, for Failed.
 func (n *Node) reportFatal(err error) {
 	select {
 	case n.failed <- err:
@@ -299,7 +307,7 @@ func (n *Node) CheckQuorum(ctx context.Context) error {
 	return n.cluster.CheckQuorum(ctx)
 }
 
-// stopTimeout is how long Stop waits until the transactions that were answered are committed.
+// stopTimeout is how long Stop waits until the transactions that were acknowledged are committed.
 const stopTimeout = 10 * time.Second
 
 // Stop ends the node in order: first the requests, then the ledger, then the state.
@@ -312,7 +320,7 @@ func (n *Node) Stop() (err error) {
 	return err
 }
 
-// shutdownComponents ends and closes what was started so far.
+// shutdownComponents stops and closes what was started so far.
 func (n *Node) shutdownComponents(ctx context.Context) error {
 	var errs []error
 	if r := n.replica.Load(); r != nil {

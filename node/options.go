@@ -44,7 +44,7 @@ type Options struct {
 	AppEndpoints []frontend.Endpoint
 	// App makes the application that is compiled in; nil for none.
 	App endpoints.Native
-	// Observe, if set, is called with every request and its answer. Context.Trace has what the
+	// Observe, if set, is called with every request and its response. Context.Trace has what the
 	// JavaScript application did. It sees everything in the clear, so Start refuses it unless the
 	// platform is virtual.
 	Observe func(*frontend.Context)

@@ -29,7 +29,8 @@ func (n *Node) recoveryConfig() recovery.Config {
 	return c
 }
 
-// recoveryStarter starts a node that begins a recovery. It makes a new service, as founding does.
+// recoveryStarter starts a node that begins a recovery. It makes a new service, as genesisStarter
+// does.
 type recoveryStarter struct {
 	genesisStarter
 	publicRecovery *recovery.Beginning

@@ -1,16 +1,3 @@
-// room.go watches the free space of the nodes' disks, and decides whose writes a service still
-// accepts.
-//
-// All nodes hold the same ledger, so disks of one size fill at the same time. Before that happens
-// the primary refuses the writes of users. It leaves a reserve for members, who can then still
-// replace nodes, and for the writes of the service itself. A majority decides: a service must go on
-// while more than half of its nodes work. So one small disk, or one node with a false report, must
-// not stop it.
-//
-// A timer reads the free space, and a request only reads one number. Other programs fill disks too,
-// and some file systems do not know their free space. Then writes can still fail, and consensus
-// waits until there is space. Here that counts as a full disk.
-
 package capacity
 
 import (
@@ -18,7 +5,8 @@ import (
 	"slices"
 )
 
-// Level tells how full a disk is.
+// Level tells how full a disk is. Each poll derives it from the free space. It gets worse as soon
+// as a limit is crossed, and better only with a margin (levelWithHysteresis).
 type Level uint8
 
 // The levels, in order.

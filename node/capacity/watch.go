@@ -1,7 +1,17 @@
 // Package capacity watches the free space on the disks of a service's nodes, and decides whose
 // writes the service still takes.
 //
-// Goroutines: only the caller's. Watch.Run is one, ended by its context.
+// All nodes hold the same ledger, so disks of one size fill at the same time. Before that happens
+// the primary refuses the writes of users. It leaves a reserve for members, who can then still
+// replace nodes, and for the writes of the service itself. A majority decides: a service must go on
+// while more than half of its nodes work. So one small disk, or one node with a false report, must
+// not stop it.
+//
+// A timer reads the free space, and a request only reads one number. Other programs fill disks too,
+// and some file systems do not know their free space. Then writes can still fail, and consensus
+// waits until there is space. Here that counts as a full disk.
+//
+// Goroutines: only the caller's. Monitor.Run is one, ended by its context.
 package capacity
 
 import (
@@ -12,7 +22,7 @@ import (
 	"time"
 )
 
-// Config has what a Watch needs.
+// Config has what a Monitor needs.
 type Config struct {
 	Dirs   []string // the first is that of the ledger
 	Limits Limits
@@ -23,8 +33,7 @@ type Config struct {
 	// Voters returns the ids of the voting nodes and, during a change of the group, also those of
 	// the old group. ok is false unless this node is the primary.
 	Voters func() (voters, outgoing []string, ok bool)
-	// Ask returns the report of another node. It is zero for a node that does not know the
-	// question.
+	// Ask fetches the report of another node. It is zero for a node that does not know the request.
 	Ask func(ctx context.Context, id string) (Report, error)
 	ID  string
 	Now func() time.Time
@@ -46,14 +55,14 @@ type Status struct {
 	Nodes   map[string]Report `json:"nodes,omitempty"`
 }
 
-// Watch follows the disks of a node and, while it is the primary, those of the others.
+// Watch polls the disks of a node and, while it is the primary, those of the others.
 type Watch struct {
 	cfg     Config
 	status  atomic.Pointer[Status]
-	stalled atomic.Int32  // number of writers that wait in AwaitRoom
+	stalled atomic.Int32  // number of writers that wait in AwaitFreeSpace
 	service atomic.Uint32 // the Level that decides about writes
 
-	// Owned by the goroutine that runs.
+	// Owned by the goroutine of Run.
 	lastReports map[string]timedReport
 	lastWarning time.Time
 }
@@ -71,7 +80,7 @@ const (
 	reminderInterval = 24 * time.Hour
 )
 
-// New makes a Watch that has no reports yet and refuses no writes.
+// New makes a Monitor that has no reports yet and refuses no writes.
 func New(cfg Config) *Watch {
 	w := &Watch{cfg: cfg, lastReports: map[string]timedReport{}}
 	w.status.Store(&Status{})
@@ -152,11 +161,11 @@ func (w *Watch) logLocalLevel(r Report) {
 	}
 }
 
-// pollPeers gets the reports of the other nodes, all at the same time.
+// pollPeers fetches the reports of the other nodes, all at the same time.
 func (w *Watch) pollPeers(ctx context.Context, groups ...[]string) {
 	ctx, cancel := context.WithTimeout(ctx, pollInterval)
 	defer cancel()
-	var mu sync.Mutex // guards heard
+	var mu sync.Mutex // guards lastReports
 	var wg sync.WaitGroup
 	seen := map[string]bool{w.cfg.ID: true}
 	for _, group := range groups {

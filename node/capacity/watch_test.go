@@ -195,7 +195,7 @@ func TestWritesResumeWithFreeSpace(t *testing.T) {
 	w.then("nobody knows how much room there is", "")
 }
 
-// A node that misses one or two questions counts with its last report. A lost node does not.
+// A node that misses one or two requests counts with its last report. A lost node does not.
 func TestALostNodeIsForgotten(t *testing.T) {
 	w := newTestEnv(t, "n1", "n2", "n3")
 	delete(w.others, "n3")
@@ -281,7 +281,7 @@ func TestWriterWaitsForFreeSpace(t *testing.T) {
 		ctx, stop := context.WithCancel(t.Context())
 		again := make(chan bool, 1)
 		wait := func() {
-			go func() { again <- w.AwaitRoom(ctx, 1) }() // ends with the pause or stop
+			go func() { again <- w.AwaitRoom(ctx, 1) }() // ends with the delay or stop
 			synctest.Wait()
 		}
 		wait()

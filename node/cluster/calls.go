@@ -14,7 +14,7 @@ import (
 	"concordat/node/cluster/peer"
 )
 
-// callBuffered asks a node and returns its whole answer. If that has more than most bytes, it
+// callBuffered calls a node and returns its whole response. If that has more than maxBytes, it
 // returns the error tooLong.
 func (c *Channels) callBuffered(ctx context.Context, a peer.Address, k peer.Kind, request []byte,
 	maxBytes int,
@@ -48,7 +48,7 @@ func (c *Channels) Forward(ctx context.Context, nodeID string,
 	return c.manager.Ask(ctx, a, peer.KindForward, req)
 }
 
-// broadcastCosigning sends the same question to all other nodes at the same time, for package
+// broadcastCosigning sends the same request to all other nodes at the same time, for package
 // cosigning.
 func (c *Channels) broadcastCosigning(ctx context.Context, q cosigning.Question, request []byte,
 	f func([]byte)) (silent int) {
@@ -92,7 +92,7 @@ func (c *Channels) WantTokenKeys(ctx context.Context, issuer string) error {
 // maxDiskReport is the largest accepted report about the disks of another node.
 const maxDiskReport = 1024
 
-// AskRoom asks a node for the free space of its disks, for package upkeep.
+// AskRoom asks a node for the free space of its disks, for package capacity.
 func (c *Channels) AskRoom(ctx context.Context, id string) (r capacity.Report, err error) {
 	a, ok := c.findAddress(id)
 	if !ok {
@@ -102,7 +102,7 @@ func (c *Channels) AskRoom(ctx context.Context, id string) (r capacity.Report, e
 	return r, err
 }
 
-// maxLedgerReport is the largest accepted answer to peer.KindHolding.
+// maxLedgerReport is the largest accepted response to peer.KindLedgerReport.
 const maxLedgerReport = 1 << 10
 
 // fetchLedgerReport asks a node which part of the ledger it has.
@@ -117,8 +117,8 @@ func (c *Channels) fetchLedgerReport(ctx context.Context,
 	return h, err
 }
 
-// fetchJSON asks a node about itself and stores the answer in said. A node of an older release does
-// not know the question; said then stays as it was.
+// fetchJSON sends a request without a body, and decodes the response into out. A node of an older
+// release does not know the request; out then stays as it was.
 func (c *Channels) fetchJSON(ctx context.Context, a peer.Address, k peer.Kind, maxBytes int,
 	tooLong error, out any) error {
 	text, err := c.callBuffered(ctx, a, k, nil, maxBytes, tooLong)

@@ -17,15 +17,15 @@ import (
 	"concordat/node/cluster/peer"
 )
 
-// Channels carries messages of consensus and questions to the nodes of the group.
+// Channels carries messages of consensus and requests to the nodes of the group.
 type Channels struct {
 	cfg        *Config
 	nodes      *Nodes
 	manager    *peer.Manager
-	isIsolated func() bool // see Cluster.Alone
-	// changed wakes the goroutine that follows the table of nodes.
+	isIsolated func() bool // see Cluster.IsIsolated
+	// changed wakes syncPeers.
 	changed chan struct{}
-	// stopping is set once this node was told to stop. Its answers to pings say so.
+	// stopping is set once this node was told to stop. Its responses to pings say so.
 	stopping atomic.Bool
 
 	mu   sync.Mutex
@@ -59,7 +59,7 @@ func (c *Channels) admitPeer(r *channel.Remote) (peer.Level, error) {
 	switch {
 	case err != nil:
 		if m, ok := c.nodes.MembersAt(tx).ByID(r.NodeID); ok && m.Row.Status == tables.NodeRetired {
-			if peer.Asked(r) { // this node copies the ledger from it: see lenders
+			if peer.Asked(r) { // this node copies the ledger from it: see sourceAddresses
 				return peer.LevelPending, nil
 			}
 			return peer.LevelNone, fmt.Errorf("%w: %w", channel.ErrRetired, err)
@@ -133,7 +133,7 @@ func (c *Channels) Entries(ctx context.Context, from peer.Address, first, last l
 		binary.LittleEndian.AppendUint64(req, last), f)
 }
 
-// Call sends a question of any kind to a node. It passes the answer to f in pieces.
+// Call sends a request of any kind to a node. It passes the response to f in pieces.
 func (c *Channels) Call(ctx context.Context, a peer.Address, k peer.Kind, request []byte,
 	f func(piece []byte) error) error {
 	return c.manager.Call(ctx, a, k, request, f)
@@ -155,7 +155,7 @@ func (c *Channels) findAddress(id string) (peer.Address, bool) {
 	return peer.Address{}, false
 }
 
-// Wake makes follow read the table of nodes again. It never blocks.
+// Wake makes syncPeers read the table of nodes again. It never blocks.
 func (c *Channels) Wake() {
 	select {
 	case c.changed <- struct{}{}:

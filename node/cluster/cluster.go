@@ -1,5 +1,5 @@
 // Package cluster connects a node with the other nodes of its service. It knows the nodes, keeps
-// the channels to them, asks them questions, and answers theirs.
+// the channels to them, sends them requests, and handles theirs.
 //
 // The rules are in the packages below. Package membership says which nodes are admitted, vote and
 // retire, and package peer has the connections. A Cluster applies the rules to the state and the
@@ -56,7 +56,7 @@ type Config struct {
 	// Recovery tells about a recovery of the service.
 	Recovery Recovery
 	// Secret returns the start of the ledger secret in force, and Endorse a certificate of the
-	// service for a node's request. A node that takes the place of a dead one needs both.
+	// service for a node's request. A node that takes the seat of a dead one needs both.
 	Secret  func(*kv.Tx) (ledger.Seqno, error)
 	Endorse func(csr string, days int) ([]byte, error)
 	// Issuer returns the present service, which signs renewed certificates.
@@ -108,14 +108,15 @@ type Cluster struct {
 	progress     membership.Progress     // of the nodes that are not trusted yet
 	pendingNodes membership.PendingNodes // when these nodes were last heard of
 	// since when this node knows that their retirement is complete
-	retired     membership.PendingNodes
-	contact     contactTracker
-	refusals    refusalTracker
-	cosigner    *cosigning.Collector
-	retirer     *membership.Retirer // set before there is a ledger
-	replacer    *membership.Keeper  // likewise
-	primaryView ledger.View         // in which it led at the last signature; owner: commit hooks
-	parts       Parts               // set before other nodes can connect
+	retired  membership.PendingNodes
+	contact  contactTracker
+	refusals refusalTracker
+	cosigner *cosigning.Collector
+	retirer  *membership.Retirer // set before there is a ledger
+	replacer *membership.Keeper  // likewise
+	// in which it was the primary at the last signature; owner: commit hooks
+	primaryView ledger.View
+	parts       Parts // set before other nodes can connect
 }
 
 // New makes the channels to other nodes, and sends nothing yet. The caller must call Close.
@@ -157,7 +158,7 @@ func New(cfg Config) (*Cluster, error) {
 	return c, nil
 }
 
-// Parts are the parts of this node that answer questions of other nodes.
+// Parts are the parts of this node that answer requests of other nodes.
 type Parts struct {
 	Frontend interface {
 		// Forwarded answers a request that another node passed on.
@@ -177,7 +178,7 @@ func (c *Cluster) Listen(l net.Listener, p Parts) {
 }
 
 // Follow registers what the Cluster does when the state changes. It must be called before Listen.
-// Stated is called with the seqno of each signature transaction that has further signatures.
+// stated is called with the seqno of each signature transaction that has further signatures.
 func (c *Cluster) Follow(state *kv.Store, stated func(ledger.Seqno)) {
 	c.state = state
 	state.OnApply(tables.NodesInfo, func(ledger.TxID, ledger.MapWrites) { c.Wake() })
@@ -187,7 +188,7 @@ func (c *Cluster) Follow(state *kv.Store, stated func(ledger.Seqno)) {
 	c.cosigner.Follow(state, stated)
 }
 
-// Loaded does the work of the hooks of Follow for a state that came from a snapshot.
+// Loaded does the work of the hooks of RegisterHooks for a state that came from a snapshot.
 func (c *Cluster) Loaded(tx *kv.Tx) {
 	c.cosigner.Loaded(tx)
 	c.Wake()
@@ -244,8 +245,8 @@ type raftRole interface {
 	Term() ledger.View
 }
 
-// updatePrimaryView notes the view in which this node leads, 0 for none, and reports whether it has
-// changed. A primary may lose and regain its role between two signatures.
+// updatePrimaryView notes the view in which this node is the primary, 0 for none, and reports
+// whether it has changed. A primary may lose and regain its role between two signatures.
 func (c *Cluster) updatePrimaryView(r raftRole) (changed bool) {
 	var view ledger.View
 	if r.CanReplicate() {

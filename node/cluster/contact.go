@@ -15,19 +15,29 @@ import (
 	"concordat/ledger/base/retry"
 )
 
-// contactTracker tells whether this node still takes part in its service. A node that stood still
-// or was cut off may have been removed meanwhile. It cannot read that on the ledger, because the
-// others no longer send to it, but they refuse its connections.
+// contactTracker detects that this node was removed while it took no part in its service. A node
+// that was stalled or partitioned cannot read that on the ledger, because the others no longer send
+// to it, but they refuse its connections.
+//
+// Each observation moves it between three states:
+//
+//	attached -> isolated     no primary for the timeout, or the process was stalled that long
+//	isolated -> rejoining    it has a primary again; detached stays set
+//	rejoining -> isolated    as from attached
+//	rejoining -> attached    it has had a primary for the timeout, and is not retired
+//
+// Invariant: refusals end only a detached node, and never one that saw its own retirement while it
+// was attached.
 type contactTracker struct {
 	timeout time.Duration // without a primary
-	// isolated: there was no primary for the limit, so what this node would serve is old.
+	// isolated: there was no primary for the timeout, so what this node would serve is old.
 	isolated atomic.Bool
 
-	// The rest is owned by the goroutine that calls look.
-	lastObserved       time.Time // the last look
-	lastContact        time.Time // the last look with a primary
-	lastWithoutContact time.Time // the last look alone or without a primary
-	// it stood still or had no primary for the limit, and has not come back yet
+	// The rest is owned by the goroutine that calls detectRemoval.
+	lastObserved       time.Time // the last observation
+	lastContact        time.Time // the last observation with a primary
+	lastWithoutContact time.Time // the last observation while isolated or without a primary
+	// it was stalled or had no primary for the timeout, and has not come back yet
 	detached      bool
 	sawRetirement bool // it saw its own retirement while it took part
 }
@@ -40,8 +50,9 @@ type contactObservation struct {
 	refused    bool // others say that it was removed
 }
 
-// detectRemoval reports whether the node was removed while it was apart. A node that was removed
-// before the eyes of its operator goes on: others may still copy the ledger from it.
+// detectRemoval records an observation, and reports whether the node was removed while it was
+// detached. A node that saw its own retirement keeps running: others may still copy the ledger from
+// it.
 func (c *contactTracker) detectRemoval(s contactObservation) (removed bool) {
 	if c.lastObserved.IsZero() {
 		c.lastObserved, c.lastContact = s.at, s.at
@@ -96,8 +107,8 @@ func (r *refusalTracker) recordDial(id string, err error) {
 	}
 }
 
-// recordProbes notes the answers at all addresses of the others, in place of those before. Any node
-// may answer there, so only one with a certificate of the service counts.
+// recordProbes records the results of probing all addresses of the others, in place of those
+// before. Any node may answer there, so only one with a certificate of the service counts.
 func (r *refusalTracker) recordProbes(results []error, service *x509.Certificate) {
 	successors := map[string]channel.Reason{}
 	for _, err := range results {
@@ -133,14 +144,13 @@ func (r *refusalTracker) indicateRemoval(others []string) bool {
 	return unknownTo > 0 && unknownTo >= min(len(others), (len(others)+1)/2+1)
 }
 
-// observationsPerTimeout is how often a node looks at its service in the time for which it may be
-// alone.
+// observationsPerTimeout is how many observations a node makes within contactTracker.timeout.
 const observationsPerTimeout = 8
 
 // Alone reports whether this node had no primary for two election timeouts. It is then not ready.
 func (c *Cluster) Alone() bool { return c.contact.isolated.Load() }
 
-// monitorContact ends the node if it was removed while it stood still or was cut off.
+// monitorContact ends the node if it was removed while it was stalled or partitioned.
 func (c *Cluster) monitorContact(ctx context.Context) {
 	tick := time.NewTicker(max(c.contact.timeout/observationsPerTimeout, time.Millisecond))
 	defer tick.Stop()
@@ -157,8 +167,8 @@ func (c *Cluster) monitorContact(ctx context.Context) {
 	}
 }
 
-// probeWhileIsolated asks at the addresses of the other nodes while this one is alone. All of them
-// may have been replaced, and then no node that it knows can tell it of its removal.
+// probeWhileIsolated connects to the addresses of the other nodes while this one is isolated. All
+// of them may have been replaced, and then no node that it knows can tell it of its removal.
 func (c *Cluster) probeWhileIsolated(ctx context.Context) {
 	retry.Every(ctx, c.contact.timeout, func(ctx context.Context) {
 		var results []error
@@ -193,7 +203,7 @@ func (c *Cluster) hasPrimary(retired bool) bool {
 	return r.Leader() != 0 && (!retired || r.Group().Has(c.RaftID()))
 }
 
-// wasReplaced reports whether another node took this one's place by the rule of the members. No
+// wasReplaced reports whether another node took this one's seat by the rule of the members. No
 // operator knows of it, so the node need not wait for one.
 func (c *Cluster) wasReplaced() bool {
 	tx := c.state.Begin()

@@ -11,7 +11,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// contactFixture is a node that looks at its service every second. Two seconds alone are too long.
+// contactFixture is a node that observes its service every second. Two seconds without a primary
+// are too long.
 type contactFixture struct {
 	contactTracker
 	now time.Time
@@ -80,7 +81,7 @@ func TestANodeThatWasRemovedInOrder(t *testing.T) {
 	}
 }
 
-// A pause has no consequences later.
+// A stall has no consequences later.
 func TestANodeThatComesBack(t *testing.T) {
 	for name, pause := range map[string]func(*contactFixture){
 		"stood still": func(l *contactFixture) { l.now = l.now.Add(time.Minute) },

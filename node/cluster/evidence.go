@@ -17,14 +17,14 @@ import (
 
 // Verifiers returns the verifiers of a node on this platform. Anybody can write virtual evidence,
 // so only a node that itself has nothing better accepts it. Intel machines pass with any flaws:
-// members decide about those, and membership.Check reads their table.
+// members decide about those, and membership.CheckPolicy reads their table.
 func Verifiers(own attest.Format, now func() time.Time) attest.Registry {
 	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable()})
 }
 
 // Joined returns the verifiers for nodes that have a row already. Intel's statements about their
-// platforms end 30 days after they joined, but nodes run and connect again for longer. So
-// statements that have ended are accepted here.
+// platforms expire 30 days after they joined, but nodes run and connect again for longer. So
+// expired statements are accepted here.
 func Joined(own attest.Format, now func() time.Time) attest.Registry {
 	return newVerifiers(own, now, dcap.Policy{Statuses: dcap.Acceptable(), Expired: true})
 }

@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Expiry warns of certificates that end soon. While this node is the primary, it renews them if
+// Expiry warns of certificates that expire soon. While this node is the primary, it renews them if
 // members voted a rule for that. A node whose certificate has expired goes on serving.
 type Expiry struct {
 	cfg       *Config
@@ -82,7 +82,7 @@ func (e *Expiry) listCertificates() (list []certs.Certificate) {
 }
 
 // selfSignedRenewal returns when the rule renews a self-signed certificate: with the node's other
-// one, if both end at the same time.
+// one, if both expire at the same time.
 func selfSignedRenewal(list []certs.Certificate, own certs.Certificate) time.Duration {
 	for _, c := range list {
 		if c.Kind == certs.Node && c.Name == own.Name &&

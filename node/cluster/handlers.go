@@ -18,7 +18,7 @@ import (
 	"concordat/node/snapshots"
 )
 
-// peerServer answers the questions of other nodes.
+// peerServer handles the requests of other nodes.
 type peerServer struct{ *Cluster }
 
 func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
@@ -34,7 +34,7 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 	}
 }
 
-// writeResponse sends an answer, or returns err if there is none.
+// writeResponse sends a response, or returns err if there is none.
 func writeResponse(w peer.ResponseWriter, answer []byte, err error) error {
 	if err == nil {
 		_, err = w.Write(answer)
@@ -42,7 +42,7 @@ func writeResponse(w peer.ResponseWriter, answer []byte, err error) error {
 	return err
 }
 
-// errNoLedger is the answer to nodes that ask before this one has a ledger.
+// errNoLedger is the response to nodes that ask before this one has a ledger.
 var errNoLedger = errors.New("this node is joining and has no ledger to read yet: ask another one")
 
 func (s peerServer) handleDescriptor(_ context.Context, _ *channel.Remote, _ peer.Level, _ []byte,
@@ -95,13 +95,13 @@ func (s peerServer) handleEntries(ctx context.Context, _ *channel.Remote, _ peer
 	return ctx.Err()
 }
 
-// Offered is a node's answer about its newest snapshots.
+// Offered is a node's response about its newest snapshots.
 type Offered struct {
 	Begins    ledger.Seqno      `json:"begins"` // the first entry it can read
 	Snapshots []OfferedSnapshot `json:"snapshots"`
 }
 
-// OfferedSnapshot is one snapshot of an Offered.
+// OfferedSnapshot is one snapshot of a SnapshotList.
 type OfferedSnapshot struct {
 	Name string `json:"name"`
 	Size int64  `json:"size"`
@@ -185,7 +185,7 @@ func (s peerServer) handleProgress(_ context.Context, from *channel.Remote, _ pe
 	return nil
 }
 
-// handleForward answers a request that another node passed on. It returns the whole answer at once,
+// handleForward handles a request that another node passed on. It returns the whole answer at once,
 // so that such calls can share a connection.
 func (s peerServer) handleForward(ctx context.Context, _ *channel.Remote, _ peer.Level,
 	req []byte) ([]byte, error) {
@@ -231,7 +231,7 @@ var errTrustUncommitted = errors.New(
 // the trust in that node must be committed, so that no election can undo it.
 func (s peerServer) handleMLDSASeed(_ context.Context, from *channel.Remote, _ peer.Level, _ []byte,
 	w peer.ResponseWriter) error {
-	committed := s.state.Committed() // before Begin, see membership.Final
+	committed := s.state.Committed() // before Begin, see membership.IsRowCommitted
 	tx := s.state.Begin()
 	defer tx.Release()
 	row, ok, err := tables.Nodes.Get(tx, from.NodeID)

@@ -21,7 +21,7 @@ import (
 )
 
 // Past reads the committed ledger. Entries that this node lacks come from other nodes. While the
-// node has no ledger yet, a Past has nothing.
+// node has no ledger yet, it has nothing to read.
 type Past struct {
 	cfg      *Config
 	nodes    *Nodes
@@ -29,12 +29,12 @@ type Past struct {
 	// startup is the seqno of the snapshot that this node started from, 0 for none.
 	startup     atomic.Uint64
 	groupReader history.Distant
-	// backfillReader also reads from nodes that left the group. It is for the copy of the ledger
+	// backfillReader also reads from nodes that left the group. It is for backfill of the ledger
 	// before the snapshot.
 	backfillReader history.Distant
-	backfilled     atomic.Bool // that copy is complete and proven
+	backfilled     atomic.Bool // backfill is complete and verified
 	coverage       membership.History
-	// wholeCache has the last answer of WholeLedger, and how long it holds.
+	// wholeCache has the last result of WholeLedger, and its expiry.
 	wholeCache struct {
 		sync.Mutex
 		whole bool
@@ -148,7 +148,7 @@ func (p *Past) Lost() (o prefix.Origin) {
 	return o
 }
 
-// ReadLent reads entries for the copy of the ledger before the snapshot. If no node has them, the
+// ReadLent reads entries for backfill of the ledger before the snapshot. If no node has them, the
 // next call also finds the files that the operator has put into a read-only directory.
 func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
 	raw, to, err := p.backfillReader.ReadRun(p.cfg.Ledger(), first, last, maxBytes)
@@ -158,7 +158,7 @@ func (p *Past) ReadLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.
 	return raw, to, err
 }
 
-// AskLent reads as ReadLent does, but only from other nodes.
+// AskLent reads as ReadBackfill does, but only from other nodes.
 func (p *Past) AskLent(first, last ledger.Seqno, maxBytes int) ([]byte, ledger.Seqno, error) {
 	return p.backfillReader.AskRun(first, last, maxBytes)
 }
@@ -172,17 +172,17 @@ func (p *Past) rescanArchives() {
 	}
 }
 
-// DoubtLent makes ReadLent ask another node next, because the last one sent wrong entries.
+// DoubtLent makes ReadBackfill ask another node next, because the last one sent wrong entries.
 func (p *Past) DoubtLent() { p.backfillReader.Doubt() }
 
-// Copied must be called when the copy is complete.
+// Copied must be called when backfill is complete.
 func (p *Past) Copied() {
-	p.rescanArchives() // the copy leaves out what it saw in read-only directories
+	p.rescanArchives() // backfill leaves out what it saw in read-only directories
 	p.backfilled.Store(true)
 }
 
-// WholeLedger implements monitor.Node. Everybody may ask, and the answer takes a look at each file.
-// So an answer is kept for a hundred times as long as it took.
+// WholeLedger implements monitor.Node. Everybody may ask, and the result takes a check of each
+// file. So it is cached for a hundred times as long as it took.
 func (p *Past) WholeLedger() bool {
 	p.wholeCache.Lock()
 	defer p.wholeCache.Unlock()

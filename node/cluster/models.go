@@ -14,7 +14,7 @@ import (
 
 // Models has the sealed files of this node.
 type Models interface {
-	// Holds reports whether the node has a good copy of a file, and Lend writes it.
+	// Holds reports whether the node has a good copy of a file, and SendFile writes it.
 	Holds(name string) bool
 	Lend(ctx context.Context, name string, to io.Writer) error
 	// Fetching reports whether the node lacks a file that it may still get from others.
@@ -53,8 +53,8 @@ func (c *Cluster) FetchModel(ctx context.Context, node, name string, to io.Write
 	})
 }
 
-// HoldsModel reports whether this node or a lender has a file. A node of an older release has none.
-// An error means that the node did not answer.
+// HoldsModel reports whether this node or another one has a file. A node of an older release has
+// none. An error means that the node did not answer.
 func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, error) {
 	if node == c.selfID() {
 		return c.cfg.Models().Holds(name), nil

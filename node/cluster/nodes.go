@@ -39,7 +39,7 @@ func (n *Nodes) Members() *membership.List {
 // retirement is complete.
 func (n *Nodes) Peers() (list []peer.Address) {
 	if n.cfg.Recovery.Unproven() {
-		return nil // see admit
+		return nil // see admitPeer
 	}
 	members := n.Members()
 	if _, known := members.ByID(n.selfID()); !known && n.cfg.Recovery.Creates() {

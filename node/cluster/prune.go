@@ -14,7 +14,7 @@ import (
 )
 
 // How long the rows of a retired node are kept after its retirement is complete, and how often the
-// primary looks for such rows.
+// primary prunes such rows.
 const (
 	retiredRowTTL        = 24 * time.Hour
 	pruneRetiredInterval = time.Minute
@@ -29,7 +29,7 @@ func (c *Cluster) pruneRetired(ctx context.Context) {
 		if len(old) == 0 || !r.CanReplicate() || !c.cfg.Open() || len(c.Copying(ctx)) > 0 {
 			return
 		}
-		committed := r.Committed().Seqno // before Begin, see membership.Final
+		committed := r.Committed().Seqno // before Begin, see membership.IsRowCommitted
 		tx := r.Begin()
 		removed, err := removeRetiredRows(tx, old, committed)
 		if err == nil {

@@ -11,8 +11,8 @@ import (
 	"concordat/node/cluster/peer"
 )
 
-// quorumCheckTimeout bounds the wait for the answers of other voters. It delays a stop only if too
-// few answer.
+// quorumCheckTimeout bounds the wait for the responses of other voters. It delays a stop only if
+// too few answer.
 const quorumCheckTimeout = 2 * time.Second
 
 // CheckQuorum returns an error if the voters that stay when this node stops are no quorum. From now

@@ -30,7 +30,7 @@ type Sequencer interface {
 // is needed.
 type Renew func(*kv.Tx) (why string, err error)
 
-// Rekeyer keeps the ledger secret with whom the members chose: while this node is the
+// Rekeyer confines the ledger secret to those whom the members chose: while this node is the
 // primary, it replaces the secret when somebody who can open it has lost the right to it.
 type Rekeyer struct {
 	renew     Renew
@@ -61,8 +61,8 @@ func (r *Rekeyer) Wake() {
 	}
 }
 
-// rekeyRetryDelay is the pause after a transaction that was not sequenced, and while this node does
-// not lead: nothing says when it does, or does again.
+// rekeyRetryDelay is the delay after a transaction that was not sequenced, and while this node is
+// not the primary: no hook reports when it becomes one.
 const rekeyRetryDelay = time.Second
 
 var errNotPrimary = errors.New("another node leads")

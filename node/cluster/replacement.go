@@ -9,8 +9,8 @@ import (
 	"concordat/node/cluster/peer"
 )
 
-// connectedSilenceFactor is how much longer a silent node keeps its place while its connection
-// stands. The process may stand still, and go on in a moment.
+// connectedSilenceFactor is how much longer a silent node keeps its seat while it is still
+// connected. The process may be stalled, and resume in a moment.
 const connectedSilenceFactor = 4
 
 // observeNodes returns what this node, as the primary, sees of the others.
@@ -36,11 +36,11 @@ func (c *Cluster) observeNodes() membership.Sight {
 	}
 }
 
-// candidateProbeTimeout bounds the wait for a node that is to take a place.
+// candidateProbeTimeout bounds the wait for a node that is to take a seat.
 const candidateProbeTimeout = 5 * time.Second
 
-// probeCandidate asks a node at its published address for anything. The channel proves the node's
-// key. A refusal is an answer, too.
+// probeCandidate sends a request to a node at its published address. The channel proves the node's
+// key, so an error response counts as success, too.
 func (c *Cluster) probeCandidate(ctx context.Context, id, address string) error {
 	ctx, cancel := context.WithTimeout(ctx, candidateProbeTimeout)
 	defer cancel()

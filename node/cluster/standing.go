@@ -91,7 +91,7 @@ func (c *Cluster) Caught(id uint64) bool {
 	return alive && (reported >= committed || committed-reported <= maxLag)
 }
 
-// CaughtUp is Caught for a node id instead of a raft id.
+// CaughtUp is CaughtUpByRaftID for a node id.
 func (c *Cluster) CaughtUp(id string) bool { return c.Caught(peer.RaftID(id)) }
 
 // joinRequestTTL is how long a node that asked to join counts as running. It asks again every
@@ -151,7 +151,7 @@ const (
 
 // MeetPrimary waits until the node has heard from the primary, and so knows what is committed.
 // Before that, it can neither pass on writes nor report a transaction as committed. The wait has a
-// limit, because the group may have no primary. This node can vote for one meanwhile.
+// timeout, because the group may have no primary. This node can vote for one meanwhile.
 func (c *Cluster) MeetPrimary(ctx context.Context) {
 	deadline := time.After(awaitPrimaryTimeout)
 	for c.Committed().IsZero() {

@@ -17,20 +17,22 @@ import (
 // The first node could write anything into the tables, also other members, before a second node
 // joined. So a members' vote proves nothing to a node that unseals ledger secrets, unless it knows
 // that the first node ran the same code as itself. It asks the first node, or one that asked
-// before. The channel proves that the answer is by a node with that code: its key is the one in
+// before. The channel proves that the response is by a node with that code: its key is the one in
 // the node's evidence.
 
-// What a node knows about the code that began the recovery.
+// What a node knows about the code that began the recovery. The first node knows it in
+// checkPlatform, and the others learn it in ProbeOrigin. Only with originAccepted does a node
+// unseal ledger secrets itself.
 const (
 	originUnknown  int32 = iota // nothing
 	originSameCode              // it is the same as its own
-	// also, the old service would have accepted it: see Beginning.checkPlatform
+	// also, the old service would have accepted it: see PublicRecovery.checkPlatform
 	originAccepted
 )
 
 var errOrigin = errors.New("no node with the code of this one vouches for how this recovery began")
 
-// originRetryDelay is the pause before a joining node asks all others again. originTimeout is the
+// originRetryDelay is the delay before a joining node asks all others again. originTimeout is the
 // time for asking them all.
 const (
 	originRetryDelay = time.Second
@@ -102,7 +104,7 @@ func (r *Recovery) runsThisCode(id string) bool {
 		c.Debug == own.Debug
 }
 
-// ServeOrigin answers the question of AskOrigin.
+// ServeOrigin handles the request of ProbeOrigin.
 func (r *Recovery) ServeOrigin(_ context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
 	known := r.origin.Load()

@@ -17,7 +17,7 @@ import (
 )
 
 // ReadPrivate reads the private part of the ledger into the state. The node must have the old
-// ledger secrets. It returns an error if another node goes on with the service.
+// ledger secrets. It returns an error if another node continues the service.
 func (r *Recovery) ReadPrivate(ctx context.Context) error {
 	if err := r.checkSoleOpener(ctx); err != nil {
 		return err
@@ -89,7 +89,7 @@ func (r *Recovery) openPrivateSnapshot() (*private.From, error) {
 	return &private.From{Origin: from.Origin, Maps: maps}, nil
 }
 
-// openRetryInterval is the pause between two attempts to open the service.
+// openRetryInterval is the delay between two attempts to open the service.
 const openRetryInterval = 50 * time.Millisecond
 
 // openBlockedError is a reason in the tables why the service cannot be opened.
@@ -156,7 +156,7 @@ func (r *Recovery) lastOldSecret() (newest secret.Link) {
 }
 
 // ToSeal returns the newest ledger secret of an open service, once it is committed, and the id of
-// the service. A Keeper seals it for the next recovery.
+// the service. A SecretSealer seals it for the next recovery.
 func (r *Recovery) ToSeal(ctx context.Context) (service string, l *secret.Link, err error) {
 	tx, err := r.pinCommitted(ctx)
 	if err != nil {

@@ -63,11 +63,11 @@ type Beginning struct {
 	*Recovery
 	Start
 	create governing.Create
-	// oldNodeCount is how many trusted nodes the old service had at its end. places has their
-	// addresses for users.
+	// oldNodeCount is how many trusted nodes the old service had at its end. oldRPCAddresses has
+	// their addresses for users.
 	oldNodeCount    int
 	oldRPCAddresses []string
-	// services are those of the ledger that is recovered. left is what the other files show.
+	// services are those of the ledger that is recovered. leftovers is what the other files show.
 	services  lineage.Lineage
 	leftovers *lineage.Leftovers
 }

@@ -1,10 +1,10 @@
 // Package recovery recovers a service that lost more than half of its nodes.
 //
-// One node begins (Beginning): it reads the public part of the ledger and makes a new service after
-// it. Other nodes join that service. Each node has a Recovery. It gets the old ledger secrets once
-// members submit enough recovery shares, or a machine unseals the secret that it sealed earlier.
-// Then it reads the private part of the ledger. A Keeper seals new ledger secrets for the next
-// recovery.
+// One node begins (PublicRecovery): it reads the public part of the ledger and makes a new service
+// after it. Other nodes join that service. Each node has a Recovery. It gets the old ledger secrets
+// once members submit enough recovery shares, or a machine unseals the secret that it sealed
+// earlier. Then it reads the private part of the ledger. A SecretSealer seals new ledger secrets
+// for the next recovery.
 //
 // No goroutine outlives the call that started it. Package node runs the calls that wait.
 package recovery
@@ -70,6 +70,15 @@ type Cluster interface {
 }
 
 // recoveryPhase is how much of the recovered ledger this node has.
+//
+//	phaseComplete -> phasePublicOnly         EnterPublicOnly
+//	phaseComplete -> phaseUnproven           the same, with a snapshot and no ledger
+//	phaseUnproven -> phasePublicOnly         the members' shares prove the snapshot
+//	phasePublicOnly -> phaseReadingPrivate   the handover of the old secrets is committed
+//	phaseReadingPrivate -> phaseComplete     ReadPrivate has filled the state
+//
+// Invariant: this node hands out no secret in phaseUnproven, and only in phaseComplete may the
+// private part of the state be used.
 type recoveryPhase = int32
 
 const (
@@ -90,13 +99,14 @@ type Recovery struct {
 	Config
 	state *kv.Store
 	phase atomic.Int32
-	// secretsReceived is closed when the phase becomes opened.
+	// secretsReceived is closed when the phase becomes phaseReadingPrivate.
 	secretsReceived chan struct{}
 
 	// These are set before the node takes part in consensus. last is the end of the old service's
-	// ledger. cert is the certificate of the new service if this node begins the recovery. bare is
-	// true if it began with a snapshot and without a ledger. only is true if no other node can
-	// start from that snapshot, so that others can join only after the next one.
+	// ledger. cert is the certificate of the new service if this node begins the recovery.
+	// snapshotOnly is true if it began with a snapshot and without a ledger. snapshotUnshareable is
+	// true if no other node can start from that snapshot, so that others can join only after the
+	// next one.
 	last                              ledger.Seqno
 	cert                              string
 	snapshotOnly, snapshotUnshareable bool
@@ -124,7 +134,7 @@ func (r *Recovery) Follow(state *kv.Store) {
 	state.OnCommit(tables.EncryptedSecretsTable, r.onSecretsCommitted)
 }
 
-// Seal says that the state has only its public part up to last, the end of the old service's
+// Seal records that the state has only its public part up to last, the end of the old service's
 // ledger. It must be called before the node takes part in consensus.
 func (r *Recovery) Seal(last ledger.Seqno) {
 	r.last = last
@@ -153,7 +163,8 @@ func (r *Recovery) Unproven() bool { return r.phase.Load() == phaseUnproven }
 // tables are those of the old one.
 func (r *Recovery) Begins() bool { return r.cert != "" }
 
-// PublicOnly reports whether a node that joins now gets no ledger secrets for entries up to Last.
+// PublicOnly reports whether a node that joins now gets no ledger secrets for entries up to
+// LastRecovered.
 func (r *Recovery) PublicOnly() bool {
 	p := r.phase.Load()
 	return p == phaseUnproven || p == phasePublicOnly

@@ -20,13 +20,14 @@ type Keeper struct {
 	lastSealed ledger.Seqno
 }
 
-// NewKeeper returns a Keeper that does nothing before Run.
+// NewKeeper returns a SecretSealer that does nothing before Run.
 func NewKeeper(v *Vault, newest func(context.Context) (string, *secret.Link, error),
 	log *slog.Logger) *Keeper {
 	return &Keeper{Vault: v, Newest: newest, Log: log, wake: make(chan struct{}, 1)}
 }
 
-// Wake makes the Keeper check for a new secret. It never blocks. A nil Keeper does nothing.
+// Wake makes the SecretSealer check for a new secret. It never blocks. A nil SecretSealer does
+// nothing.
 func (k *Keeper) Wake() {
 	if k == nil {
 		return
@@ -37,7 +38,7 @@ func (k *Keeper) Wake() {
 	}
 }
 
-// sealRetryDelay is how long a Keeper waits after a failure.
+// sealRetryDelay is how long a SecretSealer waits after a failure.
 const sealRetryDelay = 10 * time.Second
 
 // Run seals secrets until ctx ends. If a secret cannot be sealed, it only logs a warning, because

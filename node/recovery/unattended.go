@@ -78,7 +78,7 @@ func (b *Beginning) newElection(last ledger.TxID) (*election.Vote, error) {
 	return v, err
 }
 
-// newPoller returns as much of a Vote as it takes to ask the other nodes.
+// newPoller returns as much of a Vote as it takes to poll the other nodes.
 func (b *Beginning) newPoller() *election.Vote {
 	a := b.Alone
 	return &election.Vote{
@@ -93,7 +93,7 @@ func otherElectedError(chosen election.Candidate) error {
 }
 
 // checkSoleOpener returns an error if another node also reopened the service alone at the same
-// moment, and goes on with it.
+// moment, and continues it.
 func (r *Recovery) checkSoleOpener(ctx context.Context) error {
 	vote := r.selfHealingVote.Load()
 	if vote == nil {
@@ -144,7 +144,7 @@ func (b *Beginning) tryOpenUnattended(ctx context.Context, vote *election.Vote) 
 	return b.Ledger().WaitCommitted(ctx, id)
 }
 
-// isTransient reports whether a transaction failed for a reason that may soon be gone.
+// isTransient reports whether a transaction failed for a transient reason.
 func isTransient(err error) bool {
 	return slices.ContainsFunc([]error{
 		consensus.ErrConflict, consensus.ErrNotPrimary, consensus.ErrTooManyPending,

@@ -30,7 +30,7 @@ type Source interface {
 	// Offers asks all reachable nodes for their newest snapshots up to a seqno. With an error, a
 	// node that did not answer may have more.
 	Offers(ctx context.Context, notAfter ledger.Seqno) ([]Offer, error)
-	// Bytes asks for an offered file from an offset on. It passes the bytes to f in pieces, in
+	// Bytes fetches an offered file from an offset on. It passes the bytes to f in pieces, in
 	// order.
 	Bytes(ctx context.Context, o Offer, offset int64, f func(piece []byte) error) error
 }
@@ -53,7 +53,7 @@ type Chooser struct {
 	Memory int64
 	// Source is nil if no snapshot may be fetched.
 	Source Source
-	// Attempts is how often the other nodes are asked, with a pause of Interval.
+	// Attempts is how often the other nodes are asked, with a delay of Interval.
 	Attempts int
 	Interval time.Duration
 	Log      *slog.Logger
@@ -105,7 +105,7 @@ func fetchThreshold(have ledger.Seqno, offers []Offer) ledger.Seqno {
 	return have + minFetchGain
 }
 
-// rejectOnce logs once that a snapshot cannot be used.
+// rejectOnce marks a snapshot as unusable, and logs that once.
 func (c *Chooser) rejectOnce(what string, err error) {
 	if c.rejected == nil {
 		c.rejected = map[string]bool{}
@@ -167,8 +167,8 @@ func (c *Chooser) openPrivate(l *Loaded) (*Choice, error) {
 	return choice, err
 }
 
-// fetchAndStore fetches a snapshot, and keeps it if it is usable. It writes the file first, because
-// opening the snapshot may overwrite its bytes in memory.
+// fetchAndStore fetches a snapshot, and stores it if it is usable. It writes the file first,
+// because opening the snapshot may overwrite its bytes in memory.
 func (c *Chooser) fetchAndStore(ctx context.Context, o Offer) (*Choice, error) {
 	l, err := c.downloadOffer(ctx, o)
 	if err != nil {
@@ -339,7 +339,7 @@ const unusableSuffix = ".unusable"
 func (c *Chooser) writePending(l *Loaded) *pendingFile {
 	raw, files, part := l.raw, &Files{Dir: c.Dirs[0], FS: c.FS}, l.Name
 	l.raw, part.Committed = nil, false
-	// if that fails, create returns an error
+	// if that fails, createPending returns an error
 	_ = files.fileSystem().Remove(files.filePath(part.String()))
 	u, err := files.createPending(l.Name, raw)
 	if err != nil {

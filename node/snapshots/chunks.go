@@ -29,7 +29,7 @@ type dirListing struct {
 	names   []chunk.Name
 }
 
-// minListingAge is how old the last change of a directory must be to keep its listing. A later
+// minListingAge is how old the last change of a directory must be to cache its listing. A later
 // change then surely has another time.
 const minListingAge = time.Second
 

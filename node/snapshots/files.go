@@ -1,9 +1,12 @@
-// Package snapshots makes, keeps, finds and serves a node's snapshot files.
+// Package snapshots makes, fetches, finds, serves and prunes a node's snapshot files.
 //
 // Only the primary makes snapshots, at signature transactions that consensus chooses. It pins the
 // state there and writes it on a separate goroutine. Then it proves the snapshot by a transaction
 // with the snapshot's digest as claims digest. The file gets its final name when it has the receipt
 // of that transaction and is on the disk.
+//
+// A Scheduler requests snapshots by time, and fetches copies on a backup. A Pruner removes old
+// snapshots, and ledger files that an archive has.
 //
 // The folders are not trusted. So each reader of a snapshot must check it (package
 // ledger/snapshot).
@@ -137,7 +140,8 @@ func (c *Chunks) ChunkOf(seqno ledger.Seqno) (string, error) {
 	return "", ErrNotFound
 }
 
-// pendingFile is a snapshot file that has no receipt yet.
+// pendingFile is a snapshot file that does not have its final name yet. It ends with commit, which
+// syncs and renames it, or with abort, which removes it. So a file with a final name is complete.
 type pendingFile struct {
 	files *Files
 	name  snapshot.Name

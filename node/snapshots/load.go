@@ -114,7 +114,7 @@ func readWhole(path string, maxSize int64) ([]byte, error) {
 	return b, err
 }
 
-// freeMemoryThreshold is the size from which on room collects garbage first.
+// freeMemoryThreshold is the size from which on allocBuffer collects garbage first.
 const freeMemoryThreshold = 64 << 20
 
 // allocBuffer allocates memory for the bytes of a snapshot. If they are many, it frees unused

@@ -248,11 +248,11 @@ func (m *Maker) hashEntry(entry []byte) (d ledger.Digest) {
 }
 
 // pacer slows background work down, so that requests need not wait for it. The work gets at most
-// half of the time, in stretches that are much shorter than a request over a network. Without
-// pauses, a goroutine on a busy node would keep a processor for ten milliseconds at a time.
+// half of the time, in slices that are much shorter than a request over a network. Without sleeps,
+// a goroutine on a busy node would keep a processor for ten milliseconds at a time.
 //
-// A coarse clock makes stretches and pauses one step long. So while the clock stands still, the
-// work yields its processor.
+// A coarse clock makes slices and sleeps one step long. So while the clock stands still, the work
+// yields its processor.
 type pacer struct {
 	now   func() time.Duration
 	sleep func(time.Duration)
@@ -260,7 +260,7 @@ type pacer struct {
 	began time.Duration
 }
 
-// workSlice is the length of a stretch, and sleepSlice that of the pause after it.
+// workSlice is the length of a slice of work, and sleepSlice that of the sleep after it.
 const (
 	workSlice  = 500 * time.Microsecond
 	sleepSlice = 500 * time.Microsecond

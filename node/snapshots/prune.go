@@ -32,11 +32,11 @@ type Pruner struct {
 	Release func(files []chunk.Name, archives ...string) error
 	Log     *slog.Logger
 
-	lastVerified string          // the last snapshot that was found good
+	lastVerified string          // the last snapshot that was verified
 	warned       map[string]bool // what the log has already
 }
 
-// maxRelease bounds the ledger files of one call of Clean, because each is read twice.
+// maxRelease bounds the ledger files of one call of Prune, because each is read twice.
 const maxRelease = 100
 
 // Prune removes the files beyond the numbers to keep, oldest first.

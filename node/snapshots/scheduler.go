@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// SchedulerLedger is consensus as Snapshots needs it.
+// SchedulerLedger is consensus as a Scheduler needs it.
 type SchedulerLedger interface {
 	CanReplicate() bool
 	Committed() ledger.TxID
@@ -32,7 +32,8 @@ type Scheduler struct {
 	Now    func() time.Time
 	Log    *slog.Logger
 
-	lastAttempted ledger.Seqno // the newest snapshot that Copy fetched, or failed to; owner: Copy
+	// the newest snapshot that FetchNewest, its owner, fetched or failed to
+	lastAttempted ledger.Seqno
 }
 
 // newestEvidence returns the seqno of the newest snapshot with evidence in the ledger, and the

@@ -23,13 +23,13 @@ const Folder = "backfill"
 const (
 	// pieceBytes is how many bytes of the ledger are requested at once.
 	pieceBytes = 1 << 20
-	// minBackoff is the first pause after all nodes failed to answer. It is short, because a node
-	// that has just joined is not connected to all others yet. Each later pause is twice as long,
-	// up to retry.
+	// minBackoff is the first delay after all nodes failed to answer. It is short, because a node
+	// that has just joined is not connected to all others yet. Each later delay is twice as long,
+	// up to maxFetchBackoff.
 	minBackoff      = 100 * time.Millisecond
 	maxFetchBackoff = 5 * time.Second
 	// unavailableTimeout is how long the nodes may fail before the log warns the operator. Perhaps
-	// no running node has those entries.
+	// no running node has those entries. It also bounds the backoff between attempts.
 	unavailableTimeout = 2 * time.Minute
 	// cooldownFactor is how many times as long as failed attempts worked the next one waits, at
 	// least. It fetches the same entries again.
@@ -60,7 +60,7 @@ type Backfill struct {
 	// where the node started.
 	From, To prefix.Origin
 	// Read returns about maxBytes of committed entries from first on, and the last seqno of them.
-	// They come from files here or from another node. Ask does the same without the files here.
+	// They come from files here or from another node. Fetch does the same without the files here.
 	Read, Ask func(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 	// Doubt makes the next call of Read ask another node first, because the last one sent wrong
 	// entries.
@@ -73,7 +73,7 @@ type Backfill struct {
 
 	suspects suspectSet
 	warned   map[string]time.Time // when the log last had a warning
-	idle     time.Duration        // how long the attempts only waited, since the last rest
+	idle     time.Duration        // how long the attempts only waited, since the last backoff
 	resume   bool                 // the last attempt failed for a reason other than wrong entries
 }
 
@@ -145,13 +145,22 @@ func (c *Backfill) tryOnce(ctx context.Context) error {
 	return err
 }
 
-// backfillAttempt is one attempt.
+// backfillAttempt is one pass over the ledger before the snapshot. The goroutine of Backfill.Run
+// owns it. What Run does next depends on how it ends:
+//
+//	all entries verified    the staged files are installed; Run returns
+//	damaged local files     they become suspects; retry, with backoff if none of them is new
+//	ErrMismatch             retry at another node; after maxPeerMismatches, suspect all files
+//	any other error         retry with backoff, and reuse the staged files
+//
+// Invariant: no file enters the ledger directory, and no suspect is quarantined, before all entries
+// make the root of the snapshot.
 type backfillAttempt struct {
 	*Backfill
 	local      *chunk.Dir
 	stagingDir string
-	staged     *chunk.Dir // the files in at that earlier attempts fetched
-	verified   []string   // the files in at whose entries this attempt has checked
+	staged     *chunk.Dir // the files in stagingDir that earlier attempts fetched
+	verified   []string   // the files in stagingDir whose entries this attempt has checked
 	check      *prefix.Prefix
 	gap        string // folder for the files of the present gap
 	files      *chunk.Writer
@@ -198,7 +207,7 @@ func (b *backfillAttempt) firstMissing(s ledger.Seqno) ledger.Seqno {
 }
 
 // hasLocal reports whether a file here has an entry. It also returns the last seqno for which the
-// answer is the same.
+// response is the same.
 func (b *backfillAttempt) hasLocal(s ledger.Seqno) (has bool, to ledger.Seqno) {
 	to = b.To.Last.Seqno
 	for _, i := range b.local.Chunks() {
@@ -265,7 +274,8 @@ func (b *backfillAttempt) verifyAndFetch(ctx context.Context) error {
 			return b.blameFiles(err)
 		}
 		backoff, unavailable = minBackoff, 0
-		// It works only half of the time, because this is not urgent. Waiting for room is no work.
+		// It works only half of the time, because this is not urgent. Waiting for free space is no
+		// work.
 		sleep(ctx, time.Since(started)-(b.idle-idle))
 	}
 	mark := b.check.Mark()

@@ -32,9 +32,9 @@ type testEnv struct {
 	dir     string
 	adopted ledger.Seqno
 	asked   int           // number of entries that came from the other node
-	deaf    int           // number of questions without an answer, before the first answer
+	deaf    int           // number of requests without a response, before the first answer
 	liars   atomic.Int64  // number of nodes that send wrong entries, before an honest one
-	silence time.Duration // how long each of the questions without an answer takes
+	silence time.Duration // how long each of the requests without a response takes
 	spoil   func(seqno ledger.Seqno, raw []byte) []byte
 	loaded  *snapshots.Loaded
 	from    prefix.Origin // the ledger begins after it
@@ -87,7 +87,7 @@ func (w *testEnv) read(first, last ledger.Seqno, n int) ([]byte, ledger.Seqno, e
 	return w.ask(first, last, n)
 }
 
-// ask implements Backfill.Ask.
+// ask implements Backfill.Fetch.
 func (w *testEnv) ask(first, _ ledger.Seqno, _ int) ([]byte, ledger.Seqno, error) {
 	if w.deaf--; w.deaf >= 0 || first < w.begins {
 		time.Sleep(w.silence)

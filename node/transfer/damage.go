@@ -65,7 +65,7 @@ func (c *Backfill) blameAll(cause error) *damagedFilesError {
 	all := &damagedFilesError{cause: cause}
 	dir, err := c.listChunks()
 	if err != nil || dir.Empty() || dir.First() > c.To.Last.Seqno {
-		return all // the next attempt meets the error
+		return all // the next attempt gets the error
 	}
 	c.warnOfDamage(append([]string{c.Dir}, c.Archives...), cause)
 	for _, i := range dir.Chunks() {
@@ -127,7 +127,7 @@ func (s *suspectSet) coversSeqno(seqno ledger.Seqno) bool {
 	return i > 0 && seqno <= s.files[i-1].Last
 }
 
-// quarantine renames a file of the ledger directory, if it is a suspect.
+// quarantine adds ".ignored" to the name of a file in the ledger directory, if it is a suspect.
 func (s *suspectSet) quarantine(name string) error {
 	if !s.own[name] {
 		return nil

@@ -2,10 +2,10 @@
 //
 // A Joiner asks to join. While members vote on the node, it already fetches the ledger (packages
 // catchup and snapshots). Once the node is trusted, it brings state and files to the end of the
-// ledger. Later it completes the files from before the snapshot (Backfill). Others asks the other
-// nodes. The packages below check what they send, at the latest when it is used.
+// ledger. Later it completes the files from before the snapshot (Backfill). A PeerSource calls the
+// other nodes. The packages below check what they send, at the latest when it is used.
 //
-// Goroutines: those of Joiner.Join and of questions to several nodes, which end with the call.
+// Goroutines: those of Joiner.Join and of requests to several nodes, which end with the call.
 package transfer
 
 import (
@@ -53,7 +53,7 @@ type Config struct {
 
 	State  *kv.Store
 	Rekeys *governance.Rekeys
-	// Loaded is called when a snapshot has filled the state, which calls no hooks. Sealed is that
+	// Loaded is called when a snapshot has filled the state, which calls no hooks. sealed is that
 	// snapshot if its private part cannot be opened yet, else nil.
 	Loaded func(sealed *snapshots.Loaded)
 
@@ -133,7 +133,7 @@ func (j *Joiner) newChooser() *snapshots.Chooser {
 }
 
 // CatchUp brings state and files to the end of the ledger. The service must trust this node
-// already: s is the answer of the node at target.
+// already: s is the response of the node at target.
 func (j *Joiner) CatchUp(ctx context.Context, target string,
 	s *membership.Network) (*catchup.Result, error) {
 	j.source.targets = []string{target, j.source.joinConfig.Target}
@@ -189,7 +189,8 @@ func (j *Joiner) openSnapshot(ctx context.Context, l *snapshots.Loaded) (*snapsh
 type Past interface {
 	// Lost returns the end of the part of the ledger that no node has, zero if there is none.
 	Lost() prefix.Origin
-	// ReadLent, AskLent, DoubtLent and ViewAt are Read, Ask, Doubt and ViewAt of Backfill.
+	// ReadLent, FetchBackfill, RotateBackfillSource and ViewAt are Read, Fetch, RotateSource and
+	// ViewAt of Backfill.
 	ReadLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 	AskLent(first, last ledger.Seqno, maxBytes int) (raw []byte, to ledger.Seqno, err error)
 	DoubtLent()

@@ -83,7 +83,7 @@ func (o *Others) discoverPeers(ctx context.Context) error {
 	return failed
 }
 
-// callNext asks one node. If that fails, the next question goes to another node.
+// callNext asks one node. If that fails, the next request goes to another node.
 func (o *Others) callNext(ctx context.Context, f func(a peer.Address) error) error {
 	a, err := o.nextPeer(ctx)
 	if err != nil {
@@ -133,7 +133,7 @@ func (o *Others) Descriptor(ctx context.Context) (d prefix.Descriptor, err error
 		return err
 	})
 	if err == nil {
-		o.cursor++ // this node may lag, so the next question goes to another one
+		o.cursor++ // this node may lag, so the next request goes to another one
 	}
 	return d, err
 }
@@ -173,7 +173,7 @@ func (o *Others) verifySnapshotEvidence(ctx context.Context, l *snapshots.Loaded
 // sends a wrong one, the next node is asked.
 const maxEntryAttempts = 5
 
-// fetchEntry asks for one entry until a node has a good one.
+// fetchEntry requests one entry until one passes verify.
 func (o *Others) fetchEntry(ctx context.Context, at ledger.Seqno,
 	verify func(raw []byte) error) (err error) {
 	for range maxEntryAttempts {
@@ -184,7 +184,7 @@ func (o *Others) fetchEntry(ctx context.Context, at ledger.Seqno,
 	return err
 }
 
-// maxOffers limits the bytes of an answer about snapshots, and offersTimeout the wait for it.
+// maxOffers limits the bytes of a response about snapshots, and offersTimeout the wait for it.
 const (
 	maxOffers     = 64 << 10
 	offersTimeout = 5 * time.Second
@@ -212,7 +212,7 @@ func (o *Others) Offers(ctx context.Context,
 	return list, err
 }
 
-// offersResponse is a node's answer about its snapshots.
+// offersResponse is a node's response about its snapshots.
 type offersResponse struct {
 	Begins    ledger.Seqno `json:"begins"` // the first entry it can read
 	Snapshots []struct {

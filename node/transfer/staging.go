@@ -109,7 +109,7 @@ var errReserve = fmt.Errorf("%w beyond ledger.free_space_reserve", syscall.ENOSP
 // diskFullRetryDelay is the time between two attempts to write to a full disk.
 const diskFullRetryDelay = time.Second
 
-// awaitFreeSpace pauses a write to a full disk, and reports whether to repeat it.
+// awaitFreeSpace delays a write to a full disk, and reports whether to repeat it.
 func (b *backfillAttempt) awaitFreeSpace(ctx context.Context, cause error) (retry bool) {
 	if b.shouldWarn("room") {
 		b.Log.Warn("the copy of the ledger before the snapshot waits for free space: make room, and keep the nodes that have that ledger", "err", cause)
@@ -148,7 +148,7 @@ func (b *backfillAttempt) endGap(last ledger.Seqno) error {
 	return errors.Join(err, end.Close())
 }
 
-// installStaged moves the new files into the ledger directory, and sets the suspects aside.
+// installStaged moves the new files into the ledger directory, and quarantines the suspects.
 func (b *backfillAttempt) installStaged() error {
 	for _, path := range b.verified {
 		base := filepath.Base(path)

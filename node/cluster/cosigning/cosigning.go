@@ -33,10 +33,11 @@ const (
 	// roundInterval is the time between two rounds. Each co-signature costs a node a signature, so
 	// under load one round covers several signature transactions.
 	roundInterval = 250 * time.Millisecond
-	// roundTimeout is how long a round waits for a majority of nodes, and then for slower ones.
+	// roundTimeout is how long a round waits for a majority of nodes, and stragglerTimeout how long
+	// it then waits for slower ones.
 	roundTimeout     = 2 * time.Second
 	stragglerTimeout = 20 * time.Millisecond
-	// retryDelay is the pause after a round that failed.
+	// retryDelay is the delay after a round that failed.
 	retryDelay = time.Second
 )
 
@@ -47,12 +48,12 @@ type Ledger interface {
 	WaitCommitted(ctx context.Context, id ledger.TxID) error
 }
 
-// Question is a question to another node.
+// Question is the kind of a request to another node.
 type Question uint8
 
-// The questions.
+// The requests.
 const (
-	AskSignature Question = iota // with a statement; the answer is the node's signature
+	AskSignature Question = iota // with a statement; the response is the node's signature
 	AskSeed                      // the seed of the service's ML-DSA key, empty if the node has none
 )
 
@@ -64,15 +65,15 @@ type Config struct {
 	Key             *keys.PrivateKey // the node's own
 	Random          io.Reader
 	Log             *slog.Logger
-	// Ask asks every other node at the same time. It passes their answers to f one by one, until
-	// all have come or ctx ends. It returns the number of nodes that did not answer.
+	// Ask sends a request to every other node at the same time. It passes their responses to f one
+	// by one, until all have come or ctx ends. It returns the number of nodes that did not answer.
 	Ask func(ctx context.Context, q Question, request []byte, f func(answer []byte)) (silent int)
 	// Submit sequences a transaction and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 }
 
-// Collector gathers signatures while its node is the primary, and keeps the ML-DSA key
-// on every node.
+// Collector gathers signatures while its node is the primary, and holds the ML-DSA key on every
+// node. Any goroutine may read mldsaKey; failed is owned by Run.
 type Collector struct {
 	cfg      Config
 	wake     chan struct{}
@@ -136,7 +137,7 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// runRound does the work that is due, and reports whether there was any.
+// runRound gathers and writes the signatures that are due, and reports whether there was any.
 func (c *Collector) runRound(ctx context.Context, l Ledger) (busy bool, err error) {
 	if err := c.ensureKey(ctx, l); err != nil {
 		return false, err
@@ -192,14 +193,14 @@ func (c *Collector) collectSignatures(ctx context.Context, s *cosign.Statement,
 	}
 	groups := [][]string{s.Nodes}
 	if before != nil {
-		groups = append(groups, before.Nodes) // these nodes vouch for a new group
+		groups = append(groups, before.Nodes) // these nodes endorse a new group
 	}
 	c.requestSignatures(ctx, signed, groups)
 	return signed, signed.Complete(s.Nodes)
 }
 
 // requestSignatures adds the signatures of other nodes. It stops when a majority of each group has
-// signed and a moment has passed, or when patience ends.
+// signed and stragglerTimeout has passed, or after roundTimeout.
 func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed,
 	groups [][]string) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// Follow updates the register with every commit. stated is called for each statement.
+// Follow updates the register with every commit. onStatement is called for each statement.
 func (c *Collector) Follow(state *kv.Store, onStatement func(ledger.Seqno)) {
 	state.OnCommit(tables.NodesInfo, func(_ ledger.TxID, w ledger.MapWrites) {
 		c.onNodesCommitted(w)

@@ -103,7 +103,7 @@ func (c *Collector) makeKey(ctx context.Context, l Ledger) error {
 	return nil
 }
 
-// Seed answers AskSeed. Only nodes that vote may ask.
+// Seed returns the response to RequestSeed. Only nodes that vote may ask.
 func (c *Collector) Seed() []byte {
 	key := c.mldsaKey.Load()
 	if key == nil {
@@ -117,8 +117,8 @@ func (c *Collector) Seed() []byte {
 // most one heartbeat after the primary, unless it is cut off.
 const commitWaitTimeout = time.Second
 
-// Answer answers AskSignature with the signature of this node, if this node knows everything in the
-// statement to be true.
+// Answer responds to RequestSignature with the signature of this node, if this node knows
+// everything in the statement to be true.
 func (c *Collector) Answer(ctx context.Context, request []byte) ([]byte, error) {
 	requested, err := cosign.Parse(request)
 	if err != nil {

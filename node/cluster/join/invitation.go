@@ -77,7 +77,7 @@ func (i *Invitation) Remember() {
 	}
 }
 
-// Write writes it, for a node at an address.
+// Write writes the proposal, for a node at an address.
 func (i *Invitation) Write(ctx context.Context, c Config, target, node, address string) {
 	if i == nil {
 		return
@@ -105,7 +105,7 @@ func (i *Invitation) Write(ctx context.Context, c Config, target, node, address 
 	}
 }
 
-// Known ends what Remember noted: from now on the files of this node tell enough.
+// Known removes what RecordFormer noted: from now on the files of this node tell enough.
 func (i *Invitation) Known() {
 	if i == nil {
 		return
@@ -119,11 +119,11 @@ func (i *Invitation) Known() {
 // maxFile is more than a certificate or a proposal made here takes.
 const maxFile = 64 << 10
 
-// formerSuffix is the ending of the file that Note writes beside the proposal.
+// formerSuffix is the ending of the file that SaveFormer writes beside the proposal.
 const formerSuffix = ".former"
 
-// Note keeps the ids of former nodes until Done. A node overwrites the certificate of the one
-// before, and may end before the service knows it and there is a new proposal.
+// Note persists the ids of former nodes until ClearFormer. A node overwrites the certificate of the
+// one before, and may end before the service knows it and there is a new proposal.
 func Note(proposal string, former []string) error {
 	text, err := json.Marshal(former)
 	if err != nil || len(former) == 0 {
@@ -188,7 +188,7 @@ func Gone(ctx context.Context, former []string, voting map[string]string,
 	return list
 }
 
-// dialTimeout bounds the wait for an answer of a machine that is gone.
+// dialTimeout bounds the wait for a response of a machine that is gone.
 const dialTimeout = 2 * time.Second
 
 func isListening(ctx context.Context, address string) bool {

@@ -3,9 +3,9 @@
 // which members trust the node.
 //
 // The only trusted root is the key of the service certificate that the operator provides. The node
-// shows its own self-signed certificate. A 4xx answer ends the attempt for good, as in CCF, because
-// asking again would not change it. Only the node before at the same address may be forgotten
-// meanwhile. After any failure that may pass it tries again, with a pause.
+// shows its own self-signed certificate. A 4xx response is permanent, as in CCF, because a retry
+// would not change it. Only the node before at the same address may be forgotten meanwhile. After a
+// transient failure it retries, with a delay.
 //
 // It starts no goroutines.
 package join
@@ -32,13 +32,13 @@ import (
 
 // Limits of one answer and of the wait for it.
 const (
-	// MaxAnswer bounds an answer. A service that was rekeyed ten thousand times sends about a
+	// MaxAnswer bounds a response. A service that was rekeyed ten thousand times sends about a
 	// megabyte of secrets.
 	MaxAnswer      = 4 << 20
 	requestTimeout = 10 * time.Second
 )
 
-// Statuses in an answer.
+// Statuses in a response.
 const (
 	statusTrusted = "Trusted"
 	statusPending = "Pending"
@@ -50,7 +50,7 @@ type Config struct {
 	Roots          *x509.CertPool  // holds the service certificate
 	Identity       tls.Certificate // self-signed, of the node's key
 	Request        []byte          // body of /node/join
-	Retry          time.Duration   // pause between two attempts
+	Retry          time.Duration   // delay between two attempts
 	FollowRedirect bool
 	Log            *slog.Logger
 	// Pending is called each time that a node answers that the service knows this node, but members
@@ -58,7 +58,7 @@ type Config struct {
 	Pending func(target string)
 }
 
-// Refused is an answer that would not change by asking again.
+// Refused is a response that would not change by asking again.
 type Refused struct {
 	Target string
 	Status int
@@ -69,7 +69,7 @@ func (e *Refused) Error() string {
 	return fmt.Sprintf("%s refuses this node (%d): %s", e.Target, e.Status, e.Reason)
 }
 
-// Answer is the body of the answer that lets the node join, and its sender.
+// Answer is the body of the response that lets the node join, and its sender.
 type Answer struct {
 	Target string
 	Body   []byte // has the service's key: never to be logged
@@ -99,7 +99,16 @@ func Run(ctx context.Context, c Config) (*Answer, error) {
 	}
 }
 
-// joinClient is one call of Run.
+// joinClient is the state of one call of Run, which owns it. Each attempt ends in one of these:
+//
+//	Trusted                   Run returns the response
+//	Pending                   learn the other nodes, and retry at the next one
+//	redirect                  retry at the primary, if that is allowed and usable
+//	5xx, or no connection     retry at the next node
+//	address conflict          retry, up to maxAddressConflicts times
+//	other 4xx, TLS failure    Run returns an error
+//
+// An error from one of the fallbacks never ends Run, because the operator did not name that node.
 type joinClient struct {
 	Config
 	http   *http.Client
@@ -132,7 +141,7 @@ func newHTTPClient(c *Config) *http.Client {
 	}
 }
 
-// sendRequest makes one attempt. If it returns neither an answer nor an error, try again.
+// sendRequest makes one attempt. If it returns neither a response nor an error, try again.
 func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "https://"+c.target+"/node/join",
 		bytes.NewReader(c.Request))
@@ -159,7 +168,7 @@ func (c *joinClient) sendRequest(ctx context.Context) (*Answer, error) {
 	return c.handleResponse(ctx, resp, body)
 }
 
-// handleResponse decides what an answer means.
+// handleResponse decides what a response means.
 func (c *joinClient) handleResponse(ctx context.Context, resp *http.Response,
 	body []byte) (*Answer, error) {
 	switch status := resp.StatusCode; {
@@ -197,7 +206,7 @@ func (c *joinClient) handleRefusal(status int, reason string) error {
 	return &Refused{c.target, status, reason}
 }
 
-// handleOK reads a 200.
+// handleOK parses a response with status 200.
 func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Answer, error) {
 	var head struct {
 		Status string `json:"node_status"`
@@ -230,7 +239,7 @@ func (c *joinClient) handleOK(ctx context.Context, body []byte) (*Answer, error)
 	}
 }
 
-// handleRedirect sends the next attempt to the address in the answer.
+// handleRedirect sends the next attempt to the address in the response.
 func (c *joinClient) handleRedirect(location string) {
 	u, err := url.Parse(location)
 	switch {
@@ -247,8 +256,8 @@ func (c *joinClient) handleRedirect(location string) {
 	}
 }
 
-// handleTransportError decides about failures below HTTP. Those of TLS are final, and others may
-// pass.
+// handleTransportError decides about failures below HTTP. Those of TLS are permanent, and others
+// transient.
 func (c *joinClient) handleTransportError(ctx context.Context, err error) error {
 	if ctx.Err() != nil {
 		return ctx.Err()
@@ -325,8 +334,8 @@ func fetchRPCAddresses(ctx context.Context, c *Config, target string) (list []st
 // alertInternal is the TLS alert of a node that has no certificate to show yet.
 const alertInternal tls.AlertError = 80
 
-// permanentTLSFailure returns why a TLS failure is final. It returns "" if it may pass, or is not
-// about TLS.
+// permanentTLSFailure returns why a TLS failure is permanent. It returns "" if it is transient, or
+// is not about TLS.
 func permanentTLSFailure(err error) string {
 	var unverified *tls.CertificateVerificationError
 	var invalid x509.CertificateInvalidError
@@ -365,7 +374,7 @@ func (c *joinClient) logOnce(text string, args ...any) {
 	c.Log.Info("join: "+text, append([]any{"target", c.target}, args...)...)
 }
 
-// maxReason bounds the text that is quoted from an answer.
+// maxReason bounds the text that is quoted from a response.
 const maxReason = 500
 
 // errorMessage returns the service's own message, or the start of the body.
@@ -383,7 +392,7 @@ func errorMessage(body []byte) string {
 	return strings.ToValidUTF8(text, "?")
 }
 
-// maxGroup bounds the answer with the list of nodes.
+// maxGroup bounds the response with the list of nodes.
 const maxGroup = 1 << 20
 
 // Group asks a node for the node-to-node addresses of the voting nodes, by node id.
@@ -424,7 +433,7 @@ func Previous(ctx context.Context, c Config, target string) (*x509.Certificate, 
 	return cert, nil
 }
 
-// httpGet asks a node for something public.
+// httpGet fetches a public resource from a node.
 func httpGet(ctx context.Context, c *Config, target, path string) ([]byte, error) {
 	client := newHTTPClient(c)
 	defer client.CloseIdleConnections()
@@ -448,5 +457,5 @@ func httpGet(ctx context.Context, c *Config, target, path string) ([]byte, error
 	return body, nil
 }
 
-// Format keeps the secrets of an answer out of every message.
+// Format keeps the secrets of a response out of every message.
 func (a *Answer) Format(f fmt.State, _ rune) { fmt.Fprintf(f, "an answer of %s", a.Target) }

@@ -10,8 +10,8 @@ import (
 )
 
 // Roots returns what verifies the nodes of a service, for Config.Roots. That is the certificate
-// that the operator gave. If it has ended, it is the service's present one for the same key: after
-// a renewal by the members' rule, the files of a machine that starts again are old.
+// that the operator gave. If it has expired, it is the service's present one for the same key:
+// after a renewal by the members' rule, the files of a machine that starts again are old.
 //
 // If the target has no such certificate, Run refuses it and says why.
 func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time) *x509.CertPool {
@@ -36,7 +36,7 @@ func Roots(ctx context.Context, c Config, given *x509.Certificate, now time.Time
 	return newCertPool(present)
 }
 
-// fetchNetworkInfo asks the target for /node/network until it answers, or is of no use for good.
+// fetchNetworkInfo asks the target for /node/network until it answers, or fails permanently.
 func fetchNetworkInfo(ctx context.Context, c Config) ([]byte, error) {
 	a := newJoinClient(c)
 	for {

@@ -22,7 +22,7 @@ type simSeat struct {
 	mute time.Duration // since it died
 }
 
-// churnSim is a service of five places, where nodes die at random.
+// churnSim is a service of five seats, where nodes die at random.
 type churnSim struct {
 	*ruleFixture
 	places []simSeat
@@ -50,7 +50,7 @@ func newChurnSim(t *testing.T) *churnSim {
 	return v
 }
 
-// start runs a new process at a place.
+// start runs a new process at a seat.
 func (v *churnSim) start(i int, status tables.NodeStatus) {
 	v.names++
 	p := &v.places[i]
@@ -101,7 +101,7 @@ func (v *churnSim) second(rng *rand.Rand) {
 		p := &v.places[i]
 		old := v.ids[p.node]
 		if _, votes := trusted[old]; !p.up || !votes {
-			p.mute += time.Second // of the node that has the place
+			p.mute += time.Second // of the node that has the seat
 		}
 		if p.up && rng.IntN(60) == 0 {
 			p.up = false
@@ -122,7 +122,7 @@ func (v *churnSim) second(rng *rand.Rand) {
 	}
 }
 
-// TestNodesDieAtRandom: whatever dies, each place keeps one vote, one entry changes one pair of
+// TestNodesDieAtRandom: whatever dies, each seat keeps one vote, one entry changes one pair of
 // nodes, and the uses are never exceeded.
 func TestNodesDieAtRandom(t *testing.T) {
 	total := 0

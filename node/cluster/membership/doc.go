@@ -1,15 +1,18 @@
 // Package membership decides about the nodes of a service by the tables: who may join, who votes,
-// who may connect, when a retirement is complete, who takes the place of a dead node, and whose
+// who may connect, when a retirement is complete, who takes the seat of a dead node, and whose
 // signature makes a root the service's (docs/spec/governance.md, Nodes).
 //
-// It decides from a transaction's snapshot and its arguments, and writes only rows about nodes.
-// Other packages receive the requests and verify the evidence.
+// PendingNodes tracks which nodes that wait for a vote still run, so that the rows of the others
+// can be removed.
+//
+// The package decides from a transaction's snapshot and its arguments, and writes only rows about
+// nodes. Other packages receive the requests and verify the evidence.
 //
 // Trust: a request to join may come from anybody, so everything in it is bounded before it is read.
-// An Answer holds the service's private key and ledger secrets. It goes only to a node that members
-// trust, over TLS to the attested key. Its types print as redacted.
+// A Response holds the service's private key and ledger secrets. It goes only to a node that
+// members trust, over TLS to the attested key. Its types print as redacted.
 //
-// Goroutines: only the caller's. Retirer.Run and Keeper.Run each end with their context.
+// Goroutines: only the caller's. Retirer.Run and Replacer.Run each end with their context.
 package membership
 
 import (

@@ -233,7 +233,7 @@ func (r *recorded) message(t *testing.T) string {
 	return body.Error.Message
 }
 
-// joined returns the answer to a node that asks the primary, or a backup.
+// joined returns the response to a node that asks the primary, or a backup.
 func (w *testEnv) joined(n *node, primary bool) *Answer {
 	w.t.Helper()
 	return fixture.Must(w.requestJoin(n.request(w.t, nil), n.cert, primary))(w.t)

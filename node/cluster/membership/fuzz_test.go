@@ -44,7 +44,7 @@ func FuzzParseRequest(f *testing.F) {
 	})
 }
 
-// A joining node reads the answer of any server that it takes for a node of its service.
+// A joining node reads the response of any server that it takes for a node of its service.
 func FuzzParseAnswer(f *testing.F) {
 	recordedBodies(f, func(r *recorded) []byte { return []byte(r.Response.BodyText) })
 	f.Add([]byte(`{"node_id":"x","node_status":"Pending"}`))

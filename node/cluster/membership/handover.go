@@ -20,7 +20,7 @@ import (
 // which is safe as long as one of X25519 and ML-KEM-768 is.
 //
 // The joining node makes a key for this one request and signs it with its own key, which its
-// evidence is about. A node that offers no such key, like CCF's, gets the answer in CCF's form. A
+// evidence is about. A node that offers no such key, like CCF's, gets the response in CCF's form. A
 // service of CCF ignores the offer.
 
 // Handover is the private half of a joining node's offer.
@@ -88,7 +88,7 @@ func (h *Handover) Encode(info *tables.NodeInfo, startup *ledger.Seqno,
 	return encodeRequest(info, startup, &h.offer, w)
 }
 
-// ParseAnswer reads the answer of a service to this node, sealed or not.
+// ParseAnswer parses the response of a service to this node, sealed or not.
 func (h *Handover) ParseAnswer(body []byte, service, node string) (*Answer, error) {
 	return parseResponse(body, func(sealed []byte) ([]byte, error) {
 		return h.openSealed(service, node, sealed)
@@ -107,7 +107,7 @@ func (h *Handover) openSealed(service, node string, sealed []byte) ([]byte, erro
 // Format keeps the key out of every message.
 func (h *Handover) Format(f fmt.State, _ rune) { _, _ = io.WriteString(f, keys.Redacted) }
 
-// EncodeFor writes the answer to a request, and seals it if the node asked for that.
+// EncodeFor writes the response to a request, and seals it if the node asked for that.
 func (a *Answer) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error) {
 	if req.offer == nil {
 		return a.Encode()
@@ -136,7 +136,7 @@ func (a *Answer) EncodeFor(req *Request, cert *x509.Certificate) ([]byte, error)
 	return jsondoc.Marshal(w)
 }
 
-// unsealNetwork puts the sealed content into its place in a plain answer.
+// unsealNetwork puts the sealed content into its place in a plain response.
 func (w *wireResponse) unsealNetwork(open func([]byte) ([]byte, error)) error {
 	if len(w.Sealed) == 0 {
 		return nil

@@ -15,7 +15,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// handedOver sends the request of a node that offers a key, and returns the answer's bytes.
+// handedOver sends the request of a node that offers a key, and returns the response's bytes.
 func (w *testEnv) handedOver(n *node, h *Handover) []byte {
 	w.t.Helper()
 	req := fixture.Must(ParseRequest(fixture.Must(h.Encode(&n.info, nil, nil))(w.t)))(w.t)

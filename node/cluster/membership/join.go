@@ -29,7 +29,7 @@ type Service struct {
 	// PublicOnly and LastRecovered describe a recovery whose private part is still sealed.
 	PublicOnly    bool
 	LastRecovered ledger.Seqno
-	// Committed was read before the transaction of the request began, see Final.
+	// Committed was read before the transaction of the request began, see IsRowCommitted.
 	Committed ledger.Seqno
 	// Caught reports whether a node has enough of the ledger to vote at once. Nil: every node has.
 	Caught func(nodeID string) bool
@@ -48,7 +48,7 @@ type Joins struct {
 	Runs func(nodeID string) bool
 }
 
-// Caller is the node that asks, and the place of its request.
+// Caller is the node that asks, and the role of the node that got its request.
 type Caller struct {
 	Cert *x509.Certificate // of the TLS client; its key is the node's
 	// Primary: this node can add rows.
@@ -56,8 +56,8 @@ type Caller struct {
 }
 
 // Join carries out a request (docs/spec/http.md, Joining). The error is a *Refusal, or a defect. If
-// this transaction adds the node, an answer with secrets must not be sent before the transaction is
-// committed.
+// this transaction adds the node, a response with secrets must not be sent before the transaction
+// is committed.
 func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, error) {
 	if req.Startup != nil && *req.Startup < s.Startup {
 		return nil, newRefusal(StartupOld,
@@ -91,7 +91,14 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 	return answer, err
 }
 
-// joinAttempt is one request that is being decided.
+// joinAttempt is one request that is being decided. The node's row moves through these states:
+//
+//	none -> Pending             it needs a vote, or first has to fetch a long ledger
+//	none, Pending -> Trusted    here if it need not wait (mustWait), else by members or their rule
+//	Trusted -> Retired          not here; the node's requests are refused from then on
+//
+// Invariant: the secrets go only to a node whose Trusted row is committed. If this request writes
+// that row, the caller of Join waits for the commit.
 type joinAttempt struct {
 	*Joins
 	tx      *kv.Tx
@@ -305,7 +312,7 @@ func (c *joinAttempt) checkUnique() error {
 }
 
 // displacesPending reports whether a node that waits has to give up its address to this one. Under
-// a rule for dead nodes, it has to if this one's operator holds the place, and not its own. Anybody
+// a rule for dead nodes, it has to if this one's operator holds the seat, and not its own. Anybody
 // can ask to join at the address of a dead node, and would keep its operator's next node out.
 func (c *joinAttempt) displacesPending(row *tables.NodeInfo) bool {
 	rule, ruled, err := tables.ReplacingNodes.Get(c.tx)
@@ -327,7 +334,7 @@ func (c *joinAttempt) operatorHasSeat(operator string) (holds bool) {
 	return holds
 }
 
-// retryableUnderRule lets a node ask again whose place another one has, if members set a rule for
+// retryableUnderRule lets a node ask again whose seat another one has, if members set a rule for
 // that: the other one may be dead, and the service does not know it yet.
 func (c *joinAttempt) retryableUnderRule(clash error) error {
 	if r, ok := clash.(*Refusal); ok && tables.Bytes(tables.ReplacingNodes).Has(c.tx,

@@ -111,7 +111,7 @@ func TestRequestOfARealJoiner(t *testing.T) {
 	}
 }
 
-// Reads the answers of CCF nodes and writes them again.
+// Reads the responses of CCF nodes and writes them again.
 func TestRecordedAnswers(t *testing.T) {
 	for _, name := range []string{
 		"join_wire/wire/opening_unknown_node_becomes_trusted",
@@ -383,7 +383,7 @@ func TestBadCSR(t *testing.T) {
 	}
 }
 
-// No way to print an answer shows its secrets.
+// No way to print a response shows its secrets.
 func TestAnswersNeverPrint(t *testing.T) {
 	w := newTestEnv(t, tables.ServiceOpening)
 	n := newNode(t, here)

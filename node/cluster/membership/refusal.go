@@ -15,7 +15,7 @@ const (
 	StartupOld
 	// AlreadyExists: another node has the address or the Raft identity.
 	AlreadyExists
-	// NotYet is AlreadyExists for a place that may soon be free. Ask again.
+	// NotYet is AlreadyExists for a seat that may soon be free. Ask again.
 	NotYet
 	// BadQuote: members do not trust the node in the evidence.
 	BadQuote

@@ -15,7 +15,7 @@ import (
 
 // Sight is what the primary knows of the nodes at one moment, beside the tables.
 type Sight struct {
-	// Committed was read before the transaction began, see Final.
+	// Committed was read before the transaction began, see IsRowCommitted.
 	Committed ledger.Seqno
 	// Silent is the time without a sign of life of each voting node, 0 for the primary itself.
 	Silent map[string]time.Duration
@@ -28,15 +28,16 @@ type Sight struct {
 	// Joining verifies the evidence of nodes that want to join, Joined that of nodes that did.
 	Joining, Joined attest.Verifier
 
-	// ineligible is set by choose: why each node that waits does not get the place of a dead one.
+	// ineligible is set by chooseReplacement: why each node that waits does not get the seat of a
+	// dead one.
 	ineligible map[string]string
 }
 
-// maxSeatBackoff bounds the wait for a place where one node dies after the other. After this time
-// an unsettled node no longer holds up the other places either.
+// maxSeatBackoff bounds the wait for a seat where one node dies after the other. After this time an
+// unsettled node no longer holds up the other seats either.
 const maxSeatBackoff = time.Hour
 
-// seatChange is a node that may take the place of another one.
+// seatChange is a node that may take the seat of another one.
 type seatChange struct {
 	tables.Replacement
 	days            int // validity of the new node's certificate
@@ -44,7 +45,7 @@ type seatChange struct {
 }
 
 // replacementSearch is the search for a change. Each of its methods is one of the limits that no
-// vote takes away, or a state of a place.
+// vote takes away, or a state of a seat.
 type replacementSearch struct {
 	*Sight
 	tx   *kv.Tx
@@ -55,8 +56,8 @@ type replacementSearch struct {
 	ids  []string // of rows, in order
 }
 
-// chooseReplacement returns the next change, or nil. If a node is dead and keeps its place, why
-// says for what members have to do something.
+// chooseReplacement returns the next change, or nil. If a node is dead and keeps its seat, why says
+// for what members have to do something.
 func (s *Sight) chooseReplacement(tx *kv.Tx) (c *seatChange, why string, err error) {
 	x := &replacementSearch{Sight: s, tx: tx, rows: map[string]tables.NodeInfo{}}
 	if ruled, err := x.loadTables(); err != nil || !ruled {
@@ -96,7 +97,7 @@ func (x *replacementSearch) recordReasons(why func(id string) string) {
 	}
 }
 
-// ineligibleReason says why a node takes none of these places.
+// ineligibleReason says why a node takes none of these seats.
 func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	hostOf := func(id string) string {
 		row := x.rows[id]
@@ -119,7 +120,7 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 	return "the node that last took a place has not lived for long enough: wait"
 }
 
-// uncoveredReason says which dead node the rule is not for. No new node ever takes its place.
+// uncoveredReason says which dead node the rule is not for. No new node ever takes its seat.
 func (x *replacementSearch) uncoveredReason(dead []string) string {
 	for _, id := range dead {
 		if operator := x.rows[id].Operator; len(x.rule.Operators) > 0 &&
@@ -163,8 +164,8 @@ func (x *replacementSearch) deadNodes() (ids []string) {
 	return ids
 }
 
-// silenceTimeout is longer than an election timeout. A node that stands still counts as silent for
-// just that time, until it stood still for longer.
+// silenceTimeout is longer than an election timeout. A node that is stalled counts as silent for
+// just that time, until it was stalled for longer.
 func (x *replacementSearch) silenceTimeout() time.Duration {
 	return max(time.Duration(x.rule.SilentSeconds)*time.Second, x.Election+time.Nanosecond)
 }
@@ -216,8 +217,8 @@ func (x *replacementSearch) isAlive(id string) bool {
 	return votes && x.rows[id].Status == tables.NodeTrusted && silent < x.Election
 }
 
-// isSeatAvailable reports whether a dead node's place can be taken now. The newest node must have
-// settled first. If it died before that, its own place waits twice as long each time.
+// isSeatAvailable reports whether a dead node's seat can be taken now. The newest node must have
+// settled first. If it died before that, its own seat waits twice as long each time.
 func (x *replacementSearch) isSeatAvailable(out string) bool {
 	if x.newestHasSettled() {
 		return true
@@ -233,13 +234,13 @@ func (x *replacementSearch) isSeatAvailable(out string) bool {
 }
 
 // newestHasSettled reports whether the newest node lived long enough. One that votes no more held
-// its place until members removed it.
+// its seat until members removed it.
 func (x *replacementSearch) newestHasSettled() bool {
 	silent, votes := x.Silent[x.last.NodeID]
 	return !votes || x.Age-silent >= time.Duration(x.rule.SettleSeconds)*time.Second
 }
 
-// matchesSeat: no operator gains a place from another one. Without operators, the rule is for the
+// matchesSeat: no operator gains a seat from another one. Without operators, the rule is for the
 // virtual platform alone, because anybody can start the same code on a genuine machine.
 func (x *replacementSearch) matchesSeat(out, in string) bool {
 	was, is := x.rows[out], x.rows[in]

@@ -20,7 +20,7 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-// ruleFixture has two living nodes, a dead one, and a node that waits in its place.
+// ruleFixture has two living nodes, a dead one, and a node that waits in its seat.
 type ruleFixture struct {
 	t     *testing.T
 	store *kv.Store
@@ -214,7 +214,7 @@ func TestIneligibleReasons(t *testing.T) {
 		change(w, k)
 		w.settle()
 		for look := range 3 {
-			_ = k.replaceOne(t.Context()) // a node that is not met is an error
+			_ = k.replaceOne(t.Context()) // a node that is not reached is an error
 			if got := k.Unfit(w.ids["new"]); !strings.Contains(got, want) {
 				t.Errorf("look %d: %q, want %q", look, got, want)
 			}
@@ -337,7 +337,7 @@ func TestReplacementEntry(t *testing.T) {
 	}
 }
 
-// TestCandidateWithWrongAddress gets no place. Its host may have copied the address of another one.
+// TestCandidateWithWrongAddress gets no seat. Its host may have copied the address of another one.
 func TestCandidateWithWrongAddress(t *testing.T) {
 	w := newRuleFixture(t)
 	w.settle()
@@ -350,8 +350,8 @@ func TestCandidateWithWrongAddress(t *testing.T) {
 	}
 }
 
-// TestStalledNode keeps its place for longer, whatever the rule says: its Silent stays at
-// the election timeout for that time.
+// TestStalledNode keeps its seat for longer, whatever the rule says: its Silent stays at the
+// election timeout for that time.
 func TestStalledNode(t *testing.T) {
 	w := newRuleFixture(t)
 	w.rule.SilentSeconds = 1
@@ -382,14 +382,14 @@ func TestUnreachableCandidate(t *testing.T) {
 		return nil
 	}
 	for range 4 {
-		_ = k.replaceOne(t.Context()) // an error for each of those that cannot be met
+		_ = k.replaceOne(t.Context()) // an error for each of those that cannot be reached
 	}
 	if w.store.Head().Seqno != 2 {
 		t.Error("the place stays empty")
 	}
 }
 
-// TestCandidateReachableLater gets its place, because none is left out for ever.
+// TestCandidateReachableLater gets its seat, because none is left out for ever.
 func TestCandidateReachableLater(t *testing.T) {
 	w := newRuleFixture(t)
 	w.settle()
@@ -430,7 +430,7 @@ func TestUsesAreCounted(t *testing.T) {
 	}
 }
 
-// A host starts many nodes with the right code. Without a dead node none of them gets a place, and
+// A host starts many nodes with the right code. Without a dead node none of them gets a seat, and
 // with one only one of them does.
 func TestManyClones(t *testing.T) {
 	for silent, want := range map[time.Duration]int{0: 0, time.Minute: 1} {

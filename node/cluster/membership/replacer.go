@@ -11,13 +11,13 @@ import (
 	"concordat/ledger/kv"
 )
 
-// KeeperConfig has what a Keeper needs from its own node.
+// KeeperConfig has what a Replacer needs from its own node.
 type KeeperConfig struct {
 	Ledger Sequencer
 	// Submit sequences a transaction and releases it.
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	Group  func() Group
-	// Look returns what the primary sees. The Keeper sets Committed and Age.
+	// Look returns what the primary sees. The Replacer sets Committed and Age.
 	Look func() Sight
 	// Meet connects to a node at an address. The error is nil only if the node with this id
 	// answers.
@@ -30,28 +30,28 @@ type KeeperConfig struct {
 	Log     *slog.Logger
 }
 
-// Keeper lets a node take the place of a dead one without a vote, while this node is the primary.
-// It follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
-// Sight.chooseReplacement decides, from the tables and from what the primary sees.
+// Keeper lets a node take the seat of a dead one without a vote, while this node is the primary. It
+// follows a rule that members voted before (docs/spec/governance.md, Places of dead nodes).
+// Observation.chooseReplacement decides, from the tables and from what the primary sees.
 //
 // The host of the primary controls its clock and its network, so it can make a living node look
-// dead. Then a node of the same operator, with the same code, takes the place early. How often is
+// dead. Then a node of the same operator, with the same code, takes the seat early. How often is
 // counted on the ledger.
 //
 // The fields are owned by the goroutine of Run.
 type Keeper struct {
 	KeeperConfig
-	newest     string    // the newest node that took a place, as far as this node knows
+	newest     string    // the newest node that took a seat, as far as this node knows
 	since      time.Time // when this node learned of it
 	lastLogged string    // the last line of the log, which is not repeated
 	// unreachable are new nodes that did not answer. Others come first, and then all are tried
 	// again.
 	unreachable map[string]bool
-	// ineligible is that of the last look. Any goroutine may read it.
+	// ineligible is that of the last check. Any goroutine may read it.
 	ineligible atomic.Pointer[map[string]string]
 }
 
-// Unfit returns why a node that waits does not get the place of a dead one. It is "" while no node
+// Unfit returns why a node that waits does not get the seat of a dead one. It is "" while no node
 // is dead, or there is no rule. Any goroutine may call it.
 func (k *Keeper) Unfit(id string) string {
 	if all := k.ineligible.Load(); all != nil {
@@ -60,7 +60,7 @@ func (k *Keeper) Unfit(id string) string {
 	return ""
 }
 
-// replaceCheckInterval is the time between two looks. A look reads a few rows.
+// replaceCheckInterval is the time between two checks. A check reads a few rows.
 const replaceCheckInterval = time.Second
 
 // Run checks until ctx ends.
@@ -90,7 +90,7 @@ func (k *Keeper) Check(ctx context.Context) {
 	}
 }
 
-// trackLastReplacement notes when the newest replacement was made.
+// trackLastReplacement records when this node learned of the newest replacement.
 func (k *Keeper) trackLastReplacement() {
 	tx := k.Ledger.Begin()
 	defer tx.Release()
@@ -123,7 +123,8 @@ func (k *Keeper) planReplacement() (*kv.Tx, *seatChange, error) {
 	return tx, c, nil
 }
 
-// publishReasons hands the reasons of a look to Unfit, with those of nodes that were not met.
+// publishReasons hands the reasons of a check to IneligibleReason, with those of nodes that were
+// not reached.
 func (k *Keeper) publishReasons(reasons map[string]string) {
 	for id := range k.unreachable {
 		if reasons != nil {
@@ -133,7 +134,7 @@ func (k *Keeper) publishReasons(reasons map[string]string) {
 	k.ineligible.Store(&reasons)
 }
 
-// replaceOne makes one change, if there is one to make. It meets the new node before it begins the
+// replaceOne makes one change, if there is one to make. It probes the new node before it begins the
 // transaction that it writes, because a node can take long to answer.
 func (k *Keeper) replaceOne(ctx context.Context) error {
 	tx, first, err := k.planReplacement()
@@ -156,7 +157,7 @@ func (k *Keeper) replaceOne(ctx context.Context) error {
 	}
 	if c.NodeID != first.NodeID {
 		tx.Release()
-		return nil // the next look meets that one
+		return nil // the next check probes that one
 	}
 	if err := k.writeReplacement(tx, c); err != nil {
 		tx.Release()

@@ -30,7 +30,7 @@ type Request struct {
 	Evidence attest.Evidence
 	// Startup is the seqno from which the node starts, nil for null.
 	Startup *ledger.Seqno
-	// offer is a key to seal the answer for, nil if the node has none.
+	// offer is a key to seal the response for, nil if the node has none.
 	offer *keyOffer
 	// warrant says whose node it is, nil if it does not say.
 	warrant *Warrant
@@ -44,7 +44,7 @@ type FormError struct {
 
 func (e *FormError) Error() string { return "At #/" + e.At + ": " + e.Problem }
 
-// ParseRequest reads a request. The error is a *FormError, or jsondoc's for a text that is not
+// ParseRequest parses a request. The error is a *FormError, or jsondoc's for a text that is not
 // JSON.
 func ParseRequest(body []byte) (*Request, error) {
 	if len(body) > MaxRequest {
@@ -65,10 +65,10 @@ func ParseRequest(body []byte) (*Request, error) {
 	return req, nil
 }
 
-// requestParser reads a request. It keeps the first mistake.
+// requestParser parses a request. It retains the first error.
 type requestParser struct{ err *FormError }
 
-// jsonField is a value and its place in the request.
+// jsonField is a value and its path in the request.
 type jsonField struct {
 	path  string
 	value jsondoc.Value
@@ -103,7 +103,7 @@ func (r *requestParser) requiredField(p jsonField, name string) jsonField {
 	return out
 }
 
-// boundedString returns a string, which must not be longer than most.
+// boundedString returns a string, which must not be longer than maxBytes.
 func (r *requestParser) boundedString(p jsonField, maxBytes int) string {
 	s, ok := p.value.Str()
 	if !ok {
@@ -165,7 +165,7 @@ func EvidenceOf(q *tables.QuoteInfo) *attest.Evidence {
 	}
 }
 
-// parseKeyOffer reads the offer of a key for the answer. CCF's nodes send none.
+// parseKeyOffer reads the offer of a key for the response. CCF's nodes send none.
 func (r *requestParser) parseKeyOffer(p jsonField) *keyOffer {
 	v, ok := p.value.Lookup(offerName)
 	if !ok || v.IsNull() {

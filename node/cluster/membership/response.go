@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/secret"
 )
 
-// Bounds of an answer, for the joiner that reads it.
+// Bounds of a response, for the joiner that reads it.
 const (
 	// MaxAnswer bounds the whole body. Each rekey of a service adds about 120 bytes.
 	MaxAnswer  = 8 << 20
@@ -38,7 +38,7 @@ func (c *COSESignatures) Sign(
 	return cose.SignRoot(random, service, h, root)
 }
 
-// Answer is the answer to a request to join.
+// Answer is the response to a request to join.
 type Answer struct {
 	Status tables.NodeStatus
 	NodeID string // "" when a node asks again and the service is not open yet
@@ -96,7 +96,7 @@ type (
 	}
 )
 
-// Encode writes the answer in the form that is sent to the node. It is secret if Network is set.
+// Encode writes the response in the form that is sent to the node. It is secret if Network is set.
 func (a *Answer) Encode() ([]byte, error) {
 	w, err := a.toWire()
 	if err != nil {
@@ -130,13 +130,13 @@ func (a *Answer) toWire() (*wireResponse, error) {
 	return w, nil
 }
 
-// ErrAnswer: the bytes are not an answer of a node. The error only names the faulty member, because
-// the bytes may hold secrets.
+// ErrAnswer: the bytes are not a response of a node. The error only names the faulty member,
+// because the bytes may hold secrets.
 var ErrAnswer = errors.New("the answer to the request to join is not one of a CCF-compatible node")
 
 func badResponse(what string) error { return fmt.Errorf("%w: %s", ErrAnswer, what) }
 
-// ParseAnswer reads an answer whose secrets are not sealed.
+// ParseAnswer parses a response whose secrets are not sealed.
 func ParseAnswer(body []byte) (*Answer, error) { return parseResponse(body, nil) }
 
 func parseResponse(body []byte, open func(sealed []byte) ([]byte, error)) (*Answer, error) {

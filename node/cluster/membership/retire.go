@@ -77,8 +77,8 @@ type Retirer struct {
 	Submit func(*kv.Tx) (ledger.TxID, error)
 	Group  func() Group
 	Log    *slog.Logger
-	// Retry is the pause after an attempt that failed or left a node waiting, and while this node
-	// does not lead, if nothing wakes the Retirer earlier. 0 means a second.
+	// Retry is the delay after an attempt that failed or left a node waiting, and while this node
+	// is not the primary, if nothing wakes the Retirer earlier. 0 means a second.
 	Retry time.Duration
 
 	wake chan struct{}
@@ -130,7 +130,7 @@ func (r *Retirer) Complete() (waiting int, err error) {
 	if !r.Ledger.CanReplicate() {
 		return 0, errNotPrimary
 	}
-	committed := r.Ledger.Committed().Seqno // before Begin, see Final
+	committed := r.Ledger.Committed().Seqno // before Begin, see IsRowCommitted
 	tx := r.Ledger.Begin()
 	ids, waiting, err := markRetirements(tx, committed, r.Group())
 	if err == nil {

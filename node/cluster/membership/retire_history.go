@@ -28,25 +28,25 @@ type Holding struct {
 }
 
 // History tells whether the remaining nodes have the ledger without the retired ones. It is safe
-// for concurrent use.
+// for concurrent use: mu guards the cached result.
 type History struct {
-	// Ask asks a node, possibly this one. An error means that it does not answer.
+	// Ask fetches the report of a node, possibly this one. An error means that it does not answer.
 	Ask func(ctx context.Context, id string) (Holding, error)
 	Now func() time.Time
 	Log *slog.Logger
 
 	mu          sync.Mutex
-	polledAt    time.Time // of the newest answers
+	polledAt    time.Time // of the newest reports
 	polledNodes []string  // the nodes that were asked
 	copying     []string  // the result
 	lastLogged  string    // the last line of the log
 }
 
 const (
-	// reportTTL is how long answers of the same nodes are kept, because clients may ask this node
+	// reportTTL is how long reports of the same nodes are cached, because clients may ask this node
 	// often.
 	reportTTL = time.Second
-	// pollTimeout bounds one round of questions.
+	// pollTimeout bounds one poll of all nodes.
 	pollTimeout = 2 * time.Second
 )
 
@@ -72,7 +72,7 @@ func (h *History) Copying(ctx context.Context, trusted []string) []string {
 	return h.copying
 }
 
-// reportSummary has the answers of all remaining nodes.
+// reportSummary has the reports of all remaining nodes.
 type reportSummary struct {
 	whole, elsewhere          bool // some node says so
 	copying, silent, fetching []string

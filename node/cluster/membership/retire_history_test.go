@@ -71,7 +71,7 @@ func TestNodesThatNeedRetiredOnes(t *testing.T) {
 	}
 }
 
-// The last node with the whole ledger leaves right after a question. A client that disconnects
+// The last node with the whole ledger leaves right after a request. A client that disconnects
 // changes nothing.
 func TestReportsAreCachedPerNodeSet(t *testing.T) {
 	now := time.Unix(1e9, 0)

@@ -105,7 +105,7 @@ func (l *List) Peers(self string) []*Member {
 	return peers
 }
 
-// Roster reads nodes.info, and keeps the result as long as the table does not change. It is safe
+// Roster reads nodes.info, and caches the result as long as the table does not change. It is safe
 // for concurrent use. The zero value is ready.
 type Roster struct {
 	mu   sync.Mutex

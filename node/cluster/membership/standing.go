@@ -38,7 +38,7 @@ type Distance struct {
 	NodeID string
 	Seqno  ledger.Seqno  // the node has the ledger up to here
 	Silent time.Duration // since it was last heard from
-	Unfit  string        // why it waits although a node is dead, see Keeper
+	Unfit  string        // why it waits although a node is dead, see Replacer
 }
 
 // Peer finds what is known of a node.

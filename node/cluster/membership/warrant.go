@@ -11,8 +11,8 @@ import (
 )
 
 // Evidence tells what code a node runs, not whose node it is. So an operator signs for it, and the
-// row of the node names the operator. With that, a node can take the place of a dead one of the
-// same operator, see Keeper.
+// row of the node names the operator. With that, a node can take the seat of a dead one of the same
+// operator, see Replacer.
 
 // Operator signs for the nodes that it runs.
 type Operator struct {

@@ -74,7 +74,7 @@ func TestOperatorsWithoutFittingFiles(t *testing.T) {
 	}
 }
 
-// The place is of a node that may be found dead in a moment.
+// The seat is of a node that may be found dead in a moment.
 func TestAddressConflictIsRetryableUnderTheRule(t *testing.T) {
 	w := newTestEnv(t, tables.ServiceOpen)
 	w.joins.Runs = func(string) bool { return true }

@@ -84,7 +84,7 @@ func (c *callConn) isStale() bool {
 	}
 }
 
-// acquirePool finds the pool of a node. Call leave when the call has ended.
+// acquirePool finds the pool of a node. Call release when the call has ended.
 func (m *Manager) acquirePool(a Address) (p *connPool, release func()) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -101,7 +101,8 @@ func (m *Manager) acquirePool(a Address) (p *connPool, release func()) {
 	}
 }
 
-// acquireSlot waits until one more call to a node may run. leave must be called when it has ended.
+// acquireSlot waits until one more call to a node may run. release must be called when it has
+// ended.
 func (m *Manager) acquireSlot(ctx context.Context,
 	a Address) (p *connPool, release func(), err error) {
 	p, releasePool := m.acquirePool(a)

@@ -13,8 +13,8 @@ type admittedConn struct {
 	m           *Manager
 	conn        *channel.Conn
 	level       atomic.Uint32
-	abortReason atomic.Int32              // why it was cut, plus one
-	muxServer   atomic.Pointer[muxServer] // once it is a trunk that this node serves
+	abortReason atomic.Int32              // why it was aborted, plus one
+	muxServer   atomic.Pointer[muxServer] // once it is a mux that this node serves
 }
 
 func (l *admittedConn) remote() *channel.Remote { return l.conn.Remote() }
@@ -39,8 +39,8 @@ func (l *admittedConn) setLevel(level Level) {
 
 func (l *admittedConn) hasLevel(level Level) bool { return Level(l.level.Load()) >= level }
 
-// abort ends the connection for good. Messages that still come out of it are dropped, and counted
-// under the same reason.
+// abort closes the connection permanently. Messages that still come out of it are dropped, and
+// counted under the same reason.
 func (l *admittedConn) abort(r channel.Reason) {
 	if l.abortReason.CompareAndSwap(0, int32(r)+1) {
 		l.m.metrics.Drop(r)
@@ -50,7 +50,7 @@ func (l *admittedConn) abort(r channel.Reason) {
 	_ = l.conn.Close()
 }
 
-// dropIfAborted reports whether the connection was cut, and counts its message as dropped.
+// dropIfAborted reports whether the connection was aborted, and counts its message as dropped.
 func (l *admittedConn) dropIfAborted() bool {
 	why := l.abortReason.Load()
 	if why == 0 {
@@ -60,7 +60,7 @@ func (l *admittedConn) dropIfAborted() bool {
 	return true
 }
 
-// explainError returns why the connection was cut, or the error with which it ended.
+// explainError returns why the connection was aborted, or the error with which it ended.
 func (l *admittedConn) explainError(err error) error {
 	if why := l.abortReason.Load(); why != 0 {
 		return fmt.Errorf("this node cut the connection: %s", channel.Reason(why-1))

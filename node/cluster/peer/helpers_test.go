@@ -156,7 +156,7 @@ func collect(ctx context.Context, m *Manager, a Address, k Kind, req string) ([]
 	return pieces, err
 }
 
-// call collects the answer of a node, for as long as the test runs.
+// call collects the response of a node, for as long as the test runs.
 func (n *node) call(a Address, k Kind, req string) ([]string, error) {
 	return collect(n.t.Context(), n.m, a, k, req)
 }

@@ -129,7 +129,7 @@ func (m *Manager) deliverRaft(l *admittedConn, payload []byte) error {
 	return nil
 }
 
-// serveCalls answers the calls of a connection, one after the other. Another goroutine reads, so
+// serveCalls handles the calls of a connection, one after the other. Another goroutine reads, so
 // that the handler ends when the caller disconnects.
 func (m *Manager) serveCalls(l *admittedConn) {
 	l.conn.SetStall(callStallTimeout)
@@ -197,7 +197,7 @@ func (m *Manager) handleCall(ctx context.Context, l *admittedConn, req []byte) e
 	case w.err != nil:
 		return w.err
 	case ctx.Err() != nil:
-		// the caller is gone, or this node stops: the handler's result is not an answer
+		// the caller is gone, or this node stops: the handler's result is not a response
 		return ctx.Err()
 	case err != nil:
 		return m.sendError(l, err.Error())
@@ -208,7 +208,7 @@ func (m *Manager) handleCall(ctx context.Context, l *admittedConn, req []byte) e
 	return l.conn.Flush()
 }
 
-// handleUnaryCall sends an answer of Config.Answer in one write.
+// handleUnaryCall sends a response of Config.ServeUnary in one write.
 func (m *Manager) handleUnaryCall(ctx context.Context, l *admittedConn, k Kind, req []byte) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -228,7 +228,7 @@ func (m *Manager) handleUnaryCall(ctx context.Context, l *admittedConn, k Kind, 
 	return l.conn.Flush()
 }
 
-// runUnaryHandler runs a handler of Config.Answer.
+// runUnaryHandler runs a handler of Config.ServeUnary.
 func (m *Manager) runUnaryHandler(ctx context.Context, l *admittedConn, k Kind,
 	req []byte) ([]byte, error) {
 	if err := m.checkLevel(l, k); err != nil {

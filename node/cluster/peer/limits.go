@@ -29,7 +29,7 @@ const (
 const (
 	maxUrgent     = 1 << 20 // bytes of an urgent message
 	maxPending    = 4 << 10 // bytes of a request from a node that is not trusted yet
-	maxPong       = 64      // bytes of an answer on a connection for sending
+	maxPong       = 64      // bytes of a response on a connection for sending
 	maxErrorText  = 1 << 10
 	batchBytes    = 1 << 20 // messages taken from a queue at once
 	batchMessages = 256

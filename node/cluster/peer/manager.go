@@ -16,11 +16,10 @@ import (
 
 // Manager is a node's side of all connections with other nodes. Any goroutine may call its methods.
 //
-// Goroutines: one per listener; one per accepted connection, and one more that
-// reads while a call is served; per peer and direction of sending one that writes
-// and one that listens; one per outgoing call connection; per trunk one that reads,
-// one that writes, and one for each call that is served; one that asks for admission again. All of
-// them end with Close.
+// Goroutines: one per listener; one per accepted connection, and one more that reads while a call
+// is served; per peer and direction of sending one that writes and one that listens; one per
+// outgoing call connection; per mux one that reads, one that writes, and one for each call that is
+// served; one that rechecks admission. All of them end with Close.
 type Manager struct {
 	cfg     Config
 	limits  Limits
@@ -33,7 +32,7 @@ type Manager struct {
 	ctx        context.Context
 	cancel     context.CancelFunc
 	wg         sync.WaitGroup
-	readmitNow chan struct{} // ask for admission now
+	readmitNow chan struct{} // recheck admission now
 
 	mu        sync.Mutex
 	closed    bool

@@ -13,9 +13,9 @@ import (
 	"concordat/consensus/channel"
 )
 
-// A trunk is a connection that many short calls use at the same time, so that they share system
-// calls. It begins with a call of KindTrunk. Nodes of older releases refuse that, and get a
-// connection for each call. After that every message begins with the number of its call, u32 little
+// A multiplexed connection (mux) carries many short calls at the same time, so that they share
+// system calls. It begins with a call of KindMux. Nodes of older releases refuse that, and get a
+// connection for each call. After that every message begins with the id of its call, u32 little
 // endian:
 //
 //	wireRequest  number, kind, request        a call
@@ -25,34 +25,43 @@ import (
 //	wireError    number, text
 const callIDSize = 4
 
-// maxMuxRequest is the largest request on a trunk. Longer ones would delay the others.
+// maxMuxRequest is the largest request on a mux. Longer ones would delay the others.
 const maxMuxRequest = 64 << 10
 
-// muxConn is the calling side. One goroutine opens it and reads, one writes, until it ends.
+// muxConn is the calling side of a mux. One goroutine opens it and reads, one writes, until it
+// ends. mu guards the fields after it.
+//
+//	opening -> open           negotiateMux succeeds; ready is closed
+//	opening -> failed         dial or negotiation fails; ready is closed, and link stays nil
+//	open -> draining          a call is cancelled, and no message came since it began
+//	open, draining -> ended   an I/O error, the idle timeout, or the last draining call ends
+//
+// Invariant: only an open mux takes calls. Each call in pending gets one result, unless its caller
+// gives up first.
 type muxConn struct {
 	slots chan struct{} // one for each running call
-	ready chan struct{} // closed when the trunk is open, or could not be opened
+	ready chan struct{} // closed when the mux is open, or could not be opened
 	link  *admittedConn // link and out are set when ready is closed, unless opening failed
 	out   *muxWriter
 
 	received atomic.Uint64 // number of received messages
 
 	mu         sync.Mutex
-	lastCallID uint32 // the last number that a call got
+	lastCallID uint32 // the last id that a call got
 	pending    map[uint32]*pendingCall
 	lastUsed   time.Time
-	draining   bool  // the trunk takes no new calls, and ends with the last running one
-	err        error // why the trunk has ended
+	draining   bool  // the mux takes no new calls, and ends with the last running one
+	err        error // why the mux has ended
 }
 
-// pendingCall is one call.
+// pendingCall is a call on a mux that waits for its response.
 type pendingCall struct {
 	response []byte // owned by the reading goroutine until done
 	done     chan error
 }
 
-// Ask sends a request whose answer comes whole, from Config.Answer. Short requests share one
-// connection.
+// Ask sends a request that has a single response, from a handler of Config.ServeUnary. Short
+// requests share one connection.
 func (m *Manager) Ask(ctx context.Context, a Address, k Kind,
 	req []byte) (response []byte, err error) {
 	if len(req) <= maxMuxRequest {
@@ -75,9 +84,9 @@ func (m *Manager) Ask(ctx context.Context, a Address, k Kind,
 	return response, err
 }
 
-// ensureMux returns the trunk to a node. If there is none, it opens one and waits until it is open.
+// ensureMux returns the mux to a node. If there is none, it opens one and waits until it is open.
 // For a node of an older release, it returns nil without an error. Such a node is asked again once
-// the pool has forgotten its answer.
+// the pool has forgotten its response.
 func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxConn, error) {
 	var refused *RemoteError
 	p.mu.Lock()
@@ -90,7 +99,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 		}
 		p.mux = t
 	}
-	p.mu.Unlock() // must come before start, which takes the manager's lock
+	p.mu.Unlock() // must come before goTracked, which takes the manager's lock
 	if first && !m.goTracked(func() { t.dialAndRead(m, a) }) {
 		t.failOpen(ErrClosed)
 	}
@@ -100,7 +109,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 		return nil, context.Cause(ctx)
 	}
 	if t.link != nil {
-		return t, nil // if it has ended meanwhile, its method ask returns errMuxEnded
+		return t, nil // if it has ended meanwhile, its method roundTrip returns errMuxEnded
 	}
 	err := t.unusableReason()
 	if errors.As(err, &refused) {
@@ -109,7 +118,7 @@ func (m *Manager) ensureMux(ctx context.Context, p *connPool, a Address) (*muxCo
 	return nil, err
 }
 
-// dialAndRead opens the trunk, and reads until it ends.
+// dialAndRead opens the mux, and reads until it ends.
 func (mc *muxConn) dialAndRead(m *Manager, a Address) {
 	ctx, cancel := context.WithTimeout(m.ctx, m.limits.Dial+m.limits.PingTimeout)
 	l, err := m.dial(ctx, a, purposeCall)
@@ -132,7 +141,7 @@ func (mc *muxConn) dialAndRead(m *Manager, a Address) {
 	}
 }
 
-// failOpen ends a trunk that could not be opened.
+// failOpen ends a mux that could not be opened.
 func (mc *muxConn) failOpen(err error) {
 	mc.mu.Lock()
 	defer mc.mu.Unlock()
@@ -140,7 +149,7 @@ func (mc *muxConn) failOpen(err error) {
 	close(mc.ready)
 }
 
-// negotiateMux asks the other node to use this connection as a trunk.
+// negotiateMux asks the other node to use this connection as a mux.
 func (l *admittedConn) negotiateMux(ctx context.Context) error {
 	defer context.AfterFunc(ctx, func() { _ = l.conn.Close() })()
 	l.conn.SetStall(l.m.limits.PingTimeout) // a node that reads nothing for so long counts as gone
@@ -164,7 +173,7 @@ func (l *admittedConn) negotiateMux(ctx context.Context) error {
 	return nil
 }
 
-// unusableReason returns why the trunk takes no new calls, nil if it does.
+// unusableReason returns why the mux takes no new calls, nil if it does.
 func (mc *muxConn) unusableReason() error {
 	mc.mu.Lock()
 	defer mc.mu.Unlock()
@@ -174,10 +183,10 @@ func (mc *muxConn) unusableReason() error {
 	return mc.err
 }
 
-// errMuxEnded is returned for a trunk that ended before it took the call.
+// errMuxEnded is returned for a mux that ended before it took the call.
 var errMuxEnded = errors.New("the connection has ended")
 
-// roundTrip sends a request and waits for its answer.
+// roundTrip sends a request and waits for its response.
 func (mc *muxConn) roundTrip(ctx context.Context, k Kind, req []byte) ([]byte, error) {
 	select {
 	case mc.slots <- struct{}{}:
@@ -216,7 +225,7 @@ func (mc *muxConn) addCall(c *pendingCall) (callID uint32, ok bool) {
 	if mc.err != nil || mc.draining {
 		return 0, false
 	}
-	// numbers repeat after 1<<32 calls
+	// ids repeat after 1<<32 calls
 	for mc.lastCallID++; mc.pending[mc.lastCallID] != nil; mc.lastCallID++ {
 	}
 	mc.pending[mc.lastCallID], mc.lastUsed = c, time.Now()
@@ -276,7 +285,7 @@ func (mc *muxConn) dispatchResponse(kind byte, message []byte) error {
 	if kind == wirePiece {
 		mc.mu.Lock()
 		defer mc.mu.Unlock()
-		if c := mc.pending[callID]; c != nil { // until done, only this goroutine uses the answer
+		if c := mc.pending[callID]; c != nil { // until done, only this goroutine uses the response
 			c.response = append(c.response, rest...)
 		}
 		return nil
@@ -297,7 +306,7 @@ func (mc *muxConn) dispatchResponse(kind byte, message []byte) error {
 	return nil
 }
 
-// closeWithError closes an open trunk. It is unknown whether the other node carried out the running
+// closeWithError closes an open mux. It is unknown whether the other node carried out the running
 // calls.
 func (mc *muxConn) closeWithError(err error) {
 	mc.mu.Lock()
@@ -314,7 +323,7 @@ func (mc *muxConn) closeWithError(err error) {
 	}
 }
 
-// isIdleSince reports whether the trunk has had no calls since a time.
+// isIdleSince reports whether the mux has had no calls since a time.
 func (mc *muxConn) isIdleSince(since time.Time) bool {
 	select {
 	case <-mc.ready:

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 )
 
-// muxServer is the serving side of a trunk. It has a goroutine for each call that ran at the same
-// time, up to Limits.Short, and one that writes. The reading goroutine notes new calls and those
+// muxServer is the serving side of a mux. It has a goroutine for each call that ran at the same
+// time, up to Limits.MuxCalls, and one that writes. The reading goroutine notes new calls and those
 // that were given up. So these messages keep their order, and do not wait for a free goroutine.
 type muxServer struct {
 	ctx      context.Context
@@ -29,7 +29,7 @@ type servedCall struct {
 	cancel context.CancelFunc
 }
 
-// serveMux accepts a trunk, and answers its calls until the connection ends.
+// serveMux accepts a mux, and handles its calls until the connection ends.
 func (m *Manager) serveMux(ctx context.Context, l *admittedConn, requests <-chan []byte) {
 	x := &muxServer{
 		ctx: ctx, m: m, link: l, out: newMuxWriter(l.conn), requests: requests,
@@ -52,7 +52,7 @@ func (m *Manager) serveMux(ctx context.Context, l *admittedConn, requests <-chan
 }
 
 // trackCall notes a new call, or ends one whose caller has given up. It reports whether the message
-// needs an answer.
+// needs a response.
 func (s *muxServer) trackCall(message []byte) (needsResponse bool) {
 	callID := binary.LittleEndian.Uint32(message)
 	if len(message) == callIDSize {
@@ -100,7 +100,7 @@ func (s *muxServer) handleCall(callID uint32, k Kind, req []byte) {
 	defer s.endCall(callID)
 	text, err := s.m.runUnaryHandler(c.ctx, s.link, k, req)
 	switch {
-	case c.ctx.Err() != nil: // the caller gave up, or this node stops: this is no answer
+	case c.ctx.Err() != nil: // the caller gave up, or this node stops: this is no response
 	case err != nil:
 		s.out.enqueue(muxMessage{
 			kind: wireError, callID: callID, payload: []byte(truncateError(err.Error())),

@@ -15,7 +15,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// unaryConfig makes a node that answers forwarded requests with whole answers.
+// unaryConfig makes a node that answers forwarded requests with whole responses.
 func unaryConfig(t testing.TB, h Answerer) *node {
 	return newNode(t, func(c *Config) { c.Answer = map[Kind]Answerer{KindForward: h} })
 }
@@ -41,7 +41,7 @@ func repeated(_ context.Context, _ *channel.Remote, _ Level, req []byte) ([]byte
 	return bytes.Repeat([]byte(what), n), nil
 }
 
-// opened makes a short call, which opens the trunk if there is none.
+// opened makes a short call, which opens the mux if there is none.
 func (n *node) opened(to *node) {
 	n.t.Helper()
 	if got, err := n.m.Ask(n.t.Context(), to.at(), KindForward, []byte("1 x")); err != nil ||
@@ -53,7 +53,7 @@ func (n *node) opened(to *node) {
 // TestShortCallsShareAConnection: each call gets its own answer, also a long one.
 func TestShortCallsShareAConnection(t *testing.T) {
 	b, a := unaryConfig(t, repeated), newNode(t, nil)
-	var calls sync.WaitGroup // the first calls wait until one of them has opened the trunk
+	var calls sync.WaitGroup // the first calls wait until one of them has opened the mux
 	for i := range 200 {
 		calls.Go(func() {
 			n := i
@@ -198,7 +198,7 @@ func TestImmediateCancelArrives(t *testing.T) {
 	fixture.Eventually(t, "all handlers end", func() bool { return len(started) == len(ended) })
 }
 
-// slow is a trunk on which a long answer is being sent.
+// slow is a mux on which a long response is being sent.
 type slow struct {
 	*muxConn
 	t      *testing.T
@@ -210,7 +210,7 @@ type slow struct {
 
 const longAnswer = 32 << 20
 
-// request makes a call. The caller must hold the lock of the trunk.
+// request makes a call. The caller must hold the lock of the mux.
 func (s *slow) request(callID uint32, size int, answer *pendingCall) {
 	s.pending[callID] = answer
 	payload := fmt.Appendf([]byte{byte(KindForward)}, "%d x", size)
@@ -235,7 +235,7 @@ func (s *slow) runs(callID uint32) bool {
 	return ok
 }
 
-// The memory of an answer is counted for as long as the context of its call lives.
+// The memory of a response is counted for as long as the context of its call lives.
 func TestCallLastsUntilItsResponseIsSent(t *testing.T) {
 	s := newSlow(t)
 	fixture.Equal(t, s.runs(1000), true)
@@ -244,7 +244,7 @@ func TestCallLastsUntilItsResponseIsSent(t *testing.T) {
 	fixture.Eventually(t, "the call ends", func() bool { return !s.runs(1000) })
 }
 
-// newSlow returns with the lock of the trunk. Nothing is read until the caller unlocks it.
+// newSlow returns with the lock of the mux. Nothing is read until the caller unlocks it.
 func newSlow(t *testing.T) *slow {
 	b, a := unaryConfig(t, repeated), newNode(t, nil)
 	a.opened(b)
@@ -265,7 +265,7 @@ func newSlow(t *testing.T) *slow {
 	return s
 }
 
-// A short answer that is ready while a long one is being sent arrives before the end of the long
+// A short response that is ready while a long one is being sent arrives before the end of the long
 // one.
 func TestLongResponseBlocksNoLaterOne(t *testing.T) {
 	s, short := newSlow(t), &pendingCall{done: make(chan error)}
@@ -276,7 +276,7 @@ func TestLongResponseBlocksNoLaterOne(t *testing.T) {
 		defer s.mu.Unlock()
 		return s.pending[1001] == nil
 	})
-	s.mu.Lock() // the reading goroutine waits until the test takes the short answer
+	s.mu.Lock() // the reading goroutine waits until the test takes the short response
 	if s.pending[1000] == nil {
 		t.Error("the short answer came after all of the long one")
 	}
@@ -287,7 +287,7 @@ func TestLongResponseBlocksNoLaterOne(t *testing.T) {
 	}
 }
 
-// The rest of a long answer is not sent after its caller gave up, because it would delay others.
+// The rest of a long response is not sent after its caller gave up, because it would delay others.
 func TestCancelledCallSendsNoMore(t *testing.T) {
 	s, other := newSlow(t), &pendingCall{done: make(chan error, 1)}
 	s.out.enqueue(muxMessage{kind: wireRequest, callID: 1000})
@@ -349,7 +349,7 @@ func (c observedContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// The trunk ends before the call is sent. The call gets its own connection.
+// The mux ends before the call is sent. The call gets its own connection.
 func TestMuxConnEndsBeforeTheCall(t *testing.T) {
 	b, a := unaryConfig(t, repeated), newNode(t, nil)
 	a.opened(b)
@@ -386,7 +386,7 @@ func TestShortCallsWaitForASlot(t *testing.T) {
 	}
 }
 
-// TestMuxConnsEnd: a trunk ends when it is not used, and when the other node loses its trust.
+// TestMuxConnsEnd: a mux ends when it is not used, and when the other node loses its trust.
 func TestMuxConnsEnd(t *testing.T) {
 	b := unaryConfig(t, repeated)
 	a := newNode(t, func(c *Config) { c.Limits.CallIdle = 30 * time.Millisecond })
@@ -403,7 +403,7 @@ func TestMuxConnsEnd(t *testing.T) {
 	b.settles(0, "who is no node any more is cut off")
 }
 
-// A malformed message ends the trunk, from either side.
+// A malformed message ends the mux, from either side.
 func TestMalformedMessageEndsMux(t *testing.T) {
 	b, a := unaryConfig(t, repeated), newNode(t, nil)
 	for _, message := range []struct {

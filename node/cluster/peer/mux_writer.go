@@ -19,15 +19,15 @@ type muxWriter struct {
 	mu         sync.Mutex
 	queue      []muxMessage
 	partlySent bool     // a long message is only sent in part so far
-	dropped    []uint32 // calls whose messages need not be sent; used at the next call of take
+	dropped    []uint32 // calls whose messages need not be sent; used at the next call of takeBatch
 	closed     bool
 }
 
-// muxMessage is one message of a trunk.
+// muxMessage is one message of a mux.
 type muxMessage struct {
 	kind    byte
 	callID  uint32
-	payload []byte        // owned by the outbox
+	payload []byte        // owned by the muxWriter
 	sent    chan struct{} // if set, it is closed when the last part is written
 }
 
@@ -79,7 +79,7 @@ func (w *muxWriter) dropCall(callID uint32) {
 	}
 }
 
-// close makes run return. Queued messages are lost.
+// close makes writeLoop return. Queued messages are lost.
 func (w *muxWriter) close() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -89,7 +89,7 @@ func (w *muxWriter) close() {
 	}
 }
 
-// writeLoop sends until end is called or the connection fails.
+// writeLoop sends until close is called or the connection fails.
 func (w *muxWriter) writeLoop() error {
 	for range w.ready {
 		runtime.Gosched() // other goroutines may add messages to this write; none is waited for

@@ -135,8 +135,8 @@ func TestStrangersCannotExhaustTheListener(t *testing.T) {
 	a.talk(b, true)
 }
 
-// When a call is given up and nothing came over its trunk since it began, the next one gets a new
-// trunk. Calls that still wait on the old one may.
+// When a call is given up and nothing came over its mux since it began, the next one gets a new
+// mux. Calls that still wait on the old one may.
 func TestUnaryCallOnASilentPath(t *testing.T) {
 	var p path
 	a := newNode(t, func(c *Config) { c.Dial = p.dial })

@@ -58,7 +58,7 @@ const (
 	KindRoom      Kind = 10 // response: the free space of the node's disks, as JSON
 	KindHolding   Kind = 11 // response: the JSON of what this node has of the ledger's files
 	KindTokenKeys Kind = 12 // request: the issuer of tokens whose keys the primary is to ask for
-	KindTrunk     Kind = 13 // from here on the connection carries many calls at once; see trunk
+	KindTrunk     Kind = 13 // from here on the connection carries many calls at once; see mux.go
 	// request: the name of a model's sealed file; response: the file
 	KindModel Kind = 14
 	// request: the same; response: one byte if this node has a good copy, else nothing
@@ -106,15 +106,15 @@ type ResponseWriter interface {
 	Write(piece []byte) (int, error)
 }
 
-// Handler answers calls of one kind, on a goroutine of the connection. ctx ends when the caller
+// Handler handles calls of one kind, on a goroutine of the connection. ctx ends when the caller
 // gives up or loses its admission. The handler may keep req. The text of an error is sent to the
 // caller, so it must have no secret.
 type Handler func(ctx context.Context, from *channel.Remote, level Level, req []byte,
 	w ResponseWriter) error
 
-// Answerer answers calls of one kind whole. ctx ends when the caller gives up or loses its
-// admission, and else once a long answer is sent. The answer is the manager's from then on, and the
-// text of an error the caller's.
+// Answerer handles calls of one kind with a single response. ctx ends when the caller gives up or
+// loses its admission, and else once a long response is sent. The response is the manager's from
+// then on, and the text of an error the caller's.
 type Answerer func(ctx context.Context, from *channel.Remote, level Level,
 	req []byte) ([]byte, error)
 

@@ -37,15 +37,23 @@ func (m *Manager) newPeer(a Address) *raftPeer {
 // queueLimits are the limits of a queue.
 type queueLimits struct{ messages, bytes int }
 
-// sendQueue is a queue of messages for one node, with the connection that carries them.
+// sendQueue is a queue of messages for one node, with the connection that carries them. mu guards
+// the queue, and connectLoop owns the connection:
+//
+//	dialling -> sending            the channel is established
+//	dialling, sending -> backoff   any error; the queue is dropped, and Unreachable is called
+//	backoff -> dialling            after a delay that doubles, with jitter, up to BackoffMax
+//
+// Invariant: push never waits for the network, and the queue stays within its limits unless it has
+// a single message.
 type sendQueue struct {
 	m         *Manager
 	to        Address
 	purpose   byte
 	limits    queueLimits
 	ready     chan struct{} // something is queued, or was lost
-	lastError string        // the last log line; owned by the goroutine that runs the lane
-	sibling   *sendQueue    // of an urgent lane: the bulk one, which shares its path
+	lastError string        // the last log line; owned by connectLoop
+	sibling   *sendQueue    // of an urgent queue: the bulk one, which shares its path
 	current   atomic.Pointer[admittedConn]
 
 	mu    sync.Mutex
@@ -58,9 +66,9 @@ func newSendQueue(m *Manager, to Address, purpose byte, b queueLimits) *sendQueu
 	return &sendQueue{m: m, to: to, purpose: purpose, limits: b, ready: make(chan struct{}, 1)}
 }
 
-// push queues a message. When the queue is full, an urgent lane drops the oldest messages, because
-// the newest heartbeat replaces them. A bulk lane drops the newest one, because those before it are
-// in order and useful. One message always fits into an empty queue.
+// push queues a message. When the queue is full, an urgent queue drops the oldest messages, because
+// the newest heartbeat replaces them. A bulk queue drops the newest one, because those before it
+// are in order and useful. One message always fits into an empty queue.
 func (q *sendQueue) push(payload []byte) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
@@ -111,7 +119,7 @@ func (q *sendQueue) dropAll() {
 	q.m.metrics.Add(channel.ReasonNoConnection, n)
 }
 
-// connectLoop keeps the lane connected until ctx ends.
+// connectLoop keeps the queue connected until ctx ends.
 func (q *sendQueue) connectLoop(ctx context.Context) {
 	defer q.dropAll()
 	backoff := q.m.limits.BackoffMin
@@ -198,7 +206,7 @@ func (q *sendQueue) sendOver(ctx context.Context, link *admittedConn) error {
 	return link.explainError(err)
 }
 
-// closeConn ends the current connection of a lane, if there is one. Only urgent connections are
+// closeConn ends the current connection of a queue, if there is one. Only urgent connections are
 // checked with pings. When one is dead, so is the bulk one beside it.
 func (q *sendQueue) closeConn() {
 	if q == nil {
@@ -211,13 +219,13 @@ func (q *sendQueue) closeConn() {
 
 var errPeerClosed = errors.New("the other node ended the connection")
 
-// queueSender sends the messages of a lane through one connection.
+// queueSender sends the messages of a queue through one connection.
 type queueSender struct {
 	queue       *sendQueue
 	link        *admittedConn
 	pingPending atomic.Bool   // a ping is on its way
-	readerDone  chan struct{} // listen has ended
-	readErr     error         // the reason; read it after ended
+	readerDone  chan struct{} // readPongs has ended
+	readErr     error         // the reason; read it after readerDone
 }
 
 // readPongs reads what comes back: answers to pings, and the end of the connection. If a ping is
@@ -302,7 +310,7 @@ func (s *queueSender) sendBatch(batch [][]byte) error {
 // packets, and minutes more to use it again after it has healed.
 func (s *queueSender) sendPing() error {
 	if !s.pingPending.CompareAndSwap(false, true) {
-		return nil // listen waits for the answer
+		return nil // readPongs waits for the response
 	}
 	if err := s.link.conn.SetReadDeadline(time.Now().Add(s.queue.m.limits.PingTimeout)); err !=
 		nil {

@@ -20,11 +20,11 @@ import (
 	"concordat/node/recovery/lineage"
 )
 
-// pollTimeout is how long to wait for an answer. A machine that is off may not even refuse the
+// pollTimeout is how long to wait for a response. A machine that is off may not even refuse the
 // connection.
 const pollTimeout = time.Second
 
-// pollNodes asks all nodes at the same time, and returns the answers by address.
+// pollNodes probes all nodes at the same time, and returns the responses by address.
 func (v *Vote) pollNodes(ctx context.Context, addresses []string) map[string]Candidate {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
@@ -44,8 +44,8 @@ func (v *Vote) pollNodes(ctx context.Context, addresses []string) map[string]Can
 	return responses
 }
 
-// maskOwnService takes from an answer what it says about this node's new service. A node that joins
-// that service is neither a rival nor a reason for a veto.
+// maskOwnService takes from a response what it says about this node's new service. A node that
+// joins that service is neither a rival nor a reason for a veto.
 func (v *Vote) maskOwnService(c Candidate) Candidate {
 	switch key := v.Self.Key; {
 	case key == "":
@@ -57,7 +57,7 @@ func (v *Vote) maskOwnService(c Candidate) Candidate {
 	return c
 }
 
-// maxResponse is the most bytes that are read of an answer. It has a certificate and the members'
+// maxResponse is the most bytes that are read of a response. It has a certificate and the members'
 // data about the service.
 const maxResponse = 1 << 20
 
@@ -106,7 +106,7 @@ func httpGet(ctx context.Context, url string) ([]byte, error) {
 }
 
 // Ballot is what a node shows about itself while it recovers a service that nodes may reopen
-// without members (self_healing in the answers of /node/network and /node/state).
+// without members (self_healing in the responses of /node/network and /node/state).
 type Ballot struct {
 	Service string `json:"service"`
 	Address string `json:"address"`
@@ -130,7 +130,7 @@ type nodeResponse struct {
 	Known      *Known               `json:"lineage"`
 }
 
-// parseCandidate reads the answer of the node at an address.
+// parseCandidate parses the response of the node at an address.
 func parseCandidate(address string, b []byte) (c Candidate, err error) {
 	var a nodeResponse
 	if err := json.Unmarshal(b, &a); err != nil {
@@ -185,7 +185,7 @@ func (a *nodeResponse) openedServices() (l lineage.Lineage) {
 	return l
 }
 
-// maxAddress is the longest accepted address in an answer, because it is written to logs.
+// maxAddress is the longest accepted address in a response, because it is written to logs.
 const maxAddress = 300
 
 func isAddress(address string) bool {

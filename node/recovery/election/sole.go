@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// maxSolePolls is how often Sole asks a node that does not answer. A busy machine may miss one
-// question.
+// maxSolePolls is how often CheckSole probes a node that does not answer. A busy machine may miss
+// one probe.
 const maxSolePolls = 3
 
 // Sole checks that no other node reopens the service, too. It returns the node that this one must
-// give way to, or Self. The caller must first show that it reopens the service, and call Sole
+// give way to, or Self. The caller must first show that it reopens the service, and call CheckSole
 // before that has any effect. All nodes do it in this order, so of two nodes at least the one that
 // asks later sees the other. The node with the shorter ledger ends. The other one waits for that,
 // but gives way if the first one serves users already. A veto that shows only now is an error.
@@ -53,7 +53,7 @@ func (v *Vote) Sole(ctx context.Context) (Candidate, error) {
 	}
 }
 
-// checkBystanderVetoes returns an error if an answer is a veto. That of a rival for the same
+// checkBystanderVetoes returns an error if a response is a veto. That of a rival for the same
 // service is none yet, because the rival may still give way.
 func (v *Vote) checkBystanderVetoes(responses map[string]Candidate) error {
 	others := maps.Clone(responses)

@@ -23,7 +23,7 @@ type Veto struct {
 }
 
 // Known is what a node shows about its files and its configuration from its start until its service
-// is open (lineage in the answers of /node/network and /node/state).
+// is open (lineage in the responses of /node/network and /node/state).
 type Known struct {
 	// Services are those that its files show as opened.
 	Services lineage.Lineage `json:"services,omitempty"`
@@ -99,7 +99,7 @@ func (v *Vote) computeVeto(responses map[string]Candidate) (veto Veto) {
 	return veto
 }
 
-// setVeto shows a veto, or its end, and writes it to the disk.
+// setVeto publishes a veto, or its end, and writes it to the disk.
 func (v *Vote) setVeto(veto Veto) error {
 	if veto == v.Self.Veto {
 		return nil

@@ -21,7 +21,7 @@ var (
 	stranger = lineage.Lineage{{Key: "other"}, {Generation: 5, Key: "stranger"}}
 )
 
-// waits returns the answer of a:1 while it waits for members with a ledger.
+// waits returns the response of a:1 while it waits for members with a ledger.
 func waits(l lineage.Lineage) Candidate {
 	c := at("a:1", 2, 5)
 	c.Services = l

@@ -13,13 +13,13 @@
 // node also shows the services that its files have (Known). One that the ledger here lacks is a
 // Veto, whatever that node is doing. A veto is on the disk, and spreads to the other nodes.
 //
-// The answers are not proven, and need not be. They only decide which copy is used, not what is in
-// it, and the operator of the machines can withhold a ledger from a node anyway. A false veto
+// The responses are not proven, and need not be. They only decide which copy is used, not what is
+// in it, and the operator of the machines can withhold a ledger from a node anyway. A false veto
 // leaves the decision to the members.
 //
 // An operator can let a node go on with the answers that it has (Vote.Minority). Two nodes may then
 // go on at the same moment. They notice it, because each first shows that it reopens the service,
-// and then asks the others once more (Sole). Nodes that cannot reach each other at all do not
+// and then asks the others once more (CheckSole). Nodes that cannot reach each other at all do not
 // notice it, and become two services.
 package election
 
@@ -34,8 +34,8 @@ import (
 	"concordat/node/recovery/lineage"
 )
 
-// Candidate is the answer of a node. Service is "" if it takes no part in an election, and Created
-// is zero too if it has no ledger yet.
+// Candidate is the response of a node. Service is "" if it takes no part in an election, and
+// Created is zero too if it has no ledger yet.
 type Candidate struct {
 	Address string      // the node's own name for itself, so that it counts once under two names
 	Service string      // the key of the old service
@@ -67,15 +67,26 @@ func (c Candidate) ranksBelow(o Candidate) bool {
 
 // Vote is one node's part in the election. Self is late if the ledger here ends before this node
 // joined the service. That ledger may lack committed transactions. So a late node has no vote, and
-// only asks which node goes on.
+// only polls which node continues.
+//
+// One goroutine at a time uses a Vote. After each poll, Run takes the first of these that applies:
+//
+//	another node is open          return that node
+//	members opened the service    return ErrOver
+//	there is a veto               wait; neither vote nor continue
+//	isElected                     return Self
+//	mayVote                       persist the vote, then publish it
+//	else                          wait
+//
+// Invariant: a vote is on the disk before it is published, and never changes for one service.
 type Vote struct {
 	Self   Candidate
 	Others []string      // their addresses, each once
-	Retry  time.Duration // the pause between two questions to a node
-	Limit  time.Duration // how long to wait for all answers; after that a majority is enough
-	// Minority lets this node go on after the limit even if too few nodes answer.
+	Retry  time.Duration // the delay between two probes of a node
+	Limit  time.Duration // how long to wait for all responses; after that a majority is enough
+	// Minority lets this node go on after the timeout even if too few nodes answer.
 	Minority bool
-	// Ask asks the node at an address. After an error it is asked again.
+	// Ask probes the node at an address. After an error it is probed again.
 	Ask func(ctx context.Context, address string) (Candidate, error)
 	// Save writes this node's vote and veto to the disk.
 	Save func(Record) error
@@ -100,8 +111,8 @@ const (
 var ErrOver = errors.New("members opened the service")
 
 const (
-	// slowPollInterval is the least pause between two questions once the limit is over. The
-	// machines that do not answer are probably off.
+	// slowPollInterval is the least delay between two polls after the timeout. The machines that do
+	// not answer are probably off.
 	slowPollInterval = time.Second
 	// voteSettleDelay is how long a node waits after its vote before it logs that no node goes on.
 	voteSettleDelay = 10 * time.Second
@@ -120,8 +131,8 @@ func Late(list []string, own string, named []string) bool {
 		slices.ContainsFunc(list, func(a string) bool { return slices.Contains(named, a) })
 }
 
-// Run returns the node that goes on with the service: Self, or another one that does already. It
-// asks until there is one, members open the service, or ctx ends.
+// Run returns the node that continues the service: Self, or another one that does already. It asks
+// until there is one, members open the service, or ctx ends.
 func (v *Vote) Run(ctx context.Context) (Candidate, error) {
 	v.publishBallot()
 	if v.Self.Veto != (Veto{}) { // it may be new, from the files here
@@ -206,7 +217,7 @@ func (v *Vote) publishBallot() {
 	v.Show(b)
 }
 
-// reportWaiting logs and shows why this node does not go on, once for each reason.
+// reportWaiting logs and publishes why this node does not go on, once for each reason.
 func (v *Vote) reportWaiting(r *pollRound) {
 	why := reasonNoQuorum
 	switch {
@@ -232,7 +243,7 @@ func (v *Vote) reportWaiting(r *pollRound) {
 		"because", why, "silent", r.silent, "nodes", v.Self.Nodes, "vote", v.Self.Choice)
 }
 
-// pollRound has the answers of all nodes at about the same time.
+// pollRound has the responses of all nodes at about the same time.
 type pollRound struct {
 	voters []Candidate // the nodes with a vote, each once, with this one
 	late   []string    // addresses of the nodes without a vote

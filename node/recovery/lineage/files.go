@@ -39,7 +39,8 @@ func serviceRow(e *ledger.Entry) (row *tables.ServiceInfo, ok bool) {
 // Leftovers is what a node's other files show: those of a recovery that seems unfinished, those
 // that were set aside or fetched in advance, and snapshots. A recovery does not read them.
 type Leftovers struct {
-	// Newest is the open service with the most recoveries, and File the place that shows it.
+	// Newest is the open service with the most recoveries, and File the path of the file that shows
+	// it.
 	Newest Service
 	File   string
 	// Signed has the last signature transaction of each service, by the id of its key.
@@ -47,7 +48,7 @@ type Leftovers struct {
 }
 
 // Supersedes reports whether the files show a later service than a ledger has. Another one of the
-// same generation does not count: its files stay for good on a machine that joined the service
+// same generation does not count: its files stay permanently on a machine that joined the service
 // which members kept.
 func (l *Leftovers) Supersedes(own Lineage) bool {
 	return l.Newest.Generation > own.Newest().Generation

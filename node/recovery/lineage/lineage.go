@@ -45,7 +45,7 @@ func KeyOf(pem string) string {
 // can begin with a snapshot.
 type Lineage []Service
 
-// Max is the most services that a node shows, or accepts in an answer.
+// Max is the most services that a node shows, or accepts in a response.
 const Max = 64
 
 // With returns the lineage up to a service, which replaces any of its generation or a later one.

@@ -15,7 +15,7 @@ import (
 // change of each key.
 type changeBuffer struct {
 	maps      map[string]*mapChanges
-	sizeHints map[string]int // number of keys of each map in the previous fold; never changed
+	sizeHints map[string]int // number of keys of each map in the previous buffer; never changed
 	// bytes is the size of all changes. Replaced ones count, too, because a single remaining row
 	// keeps the whole transaction in memory.
 	bytes int
@@ -25,8 +25,9 @@ type mapChanges struct {
 	name  string
 	rows  []rowChange
 	index map[string]int32 // index into rows by key; the keys share the memory of the rows
-	// version is the newest change that certainly counts. unsure has newer removals of keys that
-	// are not in the fold. As in package kv, such a removal counts only if the base has the key.
+	// version is the newest change that certainly counts. unconfirmedRemoves has newer removals of
+	// keys that are not in the buffer. As in package kv, such a removal counts only if the base has
+	// the key.
 	version            ledger.Seqno
 	unconfirmedRemoves []rowChange
 }
@@ -102,7 +103,7 @@ func newMapChanges(name string, expect int) *mapChanges {
 	}
 }
 
-// newSuccessor returns an empty fold with space for as many keys as f has, and some more.
+// newSuccessor returns an empty buffer with space for as many keys as f has, and some more.
 func (f *changeBuffer) newSuccessor() *changeBuffer {
 	expect := make(map[string]int, len(f.maps))
 	for name, m := range f.maps {

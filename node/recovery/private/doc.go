@@ -10,7 +10,7 @@
 //
 // Goroutines, all ended when Run returns: those of package reader, and one that writes the shadow.
 //
-// Memory: a few blocks of the ledger and two folds, for a ledger of any length.
+// Memory: a few blocks of the ledger and two buffers, for a ledger of any length.
 package private
 
 // Limits, in bytes unless said otherwise.

@@ -16,7 +16,7 @@ import (
 	"concordat/ledger/store"
 )
 
-// Errors of Run. All others come from the disk, or name a wrong place in the ledger, such as
+// Errors of Run. All others come from the disk, or name a wrong position in the ledger, such as
 // *prefix.Forged.
 var (
 	// ErrSecrets means that the secrets do not reach back to the first entry.

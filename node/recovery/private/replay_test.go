@@ -49,7 +49,7 @@ func TestReplayedStateIsThatOfTheLedger(t *testing.T) {
 		w.addSecret(w.last() + 1)
 		w.grow(w.rng.IntN(20))
 		r := w.replay()
-		r.maxBufferBytes = 1 << w.rng.IntN(16) // from one fold for each block to a single one
+		r.maxBufferBytes = 1 << w.rng.IntN(16) // from one buffer for each block to a single one
 		if w.rng.IntN(2) == 0 {
 			r.Dir = t.TempDir()
 		}

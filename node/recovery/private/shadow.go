@@ -94,16 +94,16 @@ func (bb *batchBuilder) flush() {
 	bb.part.Puts, bb.memory = bb.part.Puts[:0], bb.memory[:0]
 }
 
-// shadowWriter writes folds to the shadow's base. While one is written, the next one is filled.
+// shadowWriter writes buffers to the shadow's base. While one is written, the next one is filled.
 type shadowWriter struct {
 	s        *Shadow
-	limit    int           // size of a full fold, in bytes
+	limit    int           // size of a full buffer, in bytes
 	buffer   *changeBuffer // owner: the replay
 	work     chan *changeBuffer
 	done     chan struct{}
 	err      error                   // may be read once done is closed
-	versions map[string]ledger.Seqno // of the maps in the base; owner: run
-	batch    kv.Batch                // memory that run uses again
+	versions map[string]ledger.Seqno // of the maps in the base; owner: writeLoop
+	batch    kv.Batch                // memory that writeLoop uses again
 	buf      []byte
 }
 
@@ -115,7 +115,7 @@ func newShadowWriter(s *Shadow, limit int) *shadowWriter {
 	}
 }
 
-// loadSnapshotMap writes a map of a snapshot, before run begins.
+// loadSnapshotMap writes a map of a snapshot, before writeLoop begins.
 func (w *shadowWriter) loadSnapshotMap(ctx context.Context, m *snapshot.Map) error {
 	w.versions[m.Name] = m.Version
 	part := kv.MapBatch{Name: m.Name, Row: kv.MapRow{Version: m.Version}}
@@ -136,7 +136,7 @@ func (w *shadowWriter) loadSnapshotMap(ctx context.Context, m *snapshot.Map) err
 	return nil
 }
 
-// flushIfFull passes the fold to run if it is full, and begins another one.
+// flushIfFull passes the buffer to writeLoop if it is full, and begins another one.
 func (w *shadowWriter) flushIfFull(ctx context.Context) error {
 	if w.buffer.bytes < w.limit {
 		return nil
@@ -153,7 +153,7 @@ func (w *shadowWriter) flushIfFull(ctx context.Context) error {
 	}
 }
 
-// finish ends run. If wanted, it writes the last fold first.
+// finish ends writeLoop. If wanted, it writes the last buffer first.
 func (w *shadowWriter) finish(wanted bool) error {
 	if wanted {
 		select {
@@ -202,8 +202,8 @@ func (w *shadowWriter) writeBuffer(f *changeBuffer) error {
 	return err
 }
 
-// mapVersion returns the version of a map after a fold. That is the seqno of the last write, or of
-// the last removal of a key that existed.
+// mapVersion returns the version of a map after a buffer. That is the seqno of the last write, or
+// of the last removal of a key that existed.
 func (w *shadowWriter) mapVersion(m *mapChanges) (ledger.Seqno, error) {
 	version := max(m.version, w.versions[m.name])
 	for i := len(m.unconfirmedRemoves) - 1; i >= 0; i-- {

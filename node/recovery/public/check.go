@@ -7,7 +7,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Check reads and checks a ledger as Public does, but changes nothing on the disk. So it tells in
+// Check reads and checks a ledger as Recover does, but changes nothing on the disk. So it tells in
 // advance whether a recovery would begin, and where. Without a Service in the configuration it
 // takes the service that the ledger names, which proves less. With ErrUnusable, the result still
 // tells up to where the ledger is good: the last signature before the damage.

@@ -5,7 +5,7 @@
 // The files are not trusted. Every entry must have the right seqno, every signed root must be the
 // one computed here, and the last signature must be by a node of the service whose certificate the
 // operator names. That signature covers every byte before it. Damage is an error that names the
-// place, and then nothing was changed on the disk. Only the end of an open file, after its last
+// position, and then nothing was changed on the disk. Only the end of an open file, after its last
 // signature, may be missing: no client was ever told that it is committed.
 package public
 
@@ -253,7 +253,7 @@ func (r *ledgerReplay) applyEntry(next *reader.Entry) error {
 		return err
 	}
 	if e.Seqno == r.Witness.At {
-		r.witnessErr = r.Witness.Check(e) // judge returns it, once a signature covers the entry
+		r.witnessErr = r.Witness.Check(e) // verifyEnd returns it, once a signature covers the entry
 	}
 	c, err := r.check.Next(next.Prepared)
 	if err != nil {

@@ -67,7 +67,7 @@ func (w *testEnv) serviceCert() string {
 	return info.Cert
 }
 
-// recover runs Public, and closes the files.
+// recover runs Recover, and closes the files.
 func (w *testEnv) recover() (*public.Result, error) {
 	r, err := public.Public(context.Background(), w.config)
 	if err == nil {
@@ -149,7 +149,7 @@ func TestTornTail(t *testing.T) {
 	}
 }
 
-// The error names the place and a remedy, and the folder stays as it was.
+// The error names the position and a remedy, and the folder stays as it was.
 func TestWhatCannotBeRecoveredIsRefused(t *testing.T) {
 	const service, middle = "ccf-services/recover_twice_log", "ledger_13-34.committed"
 	remove := func(name string) func(*testing.T, *testEnv) {

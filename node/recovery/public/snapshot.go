@@ -13,7 +13,7 @@ import (
 )
 
 // Alone lets a new service go on after the snapshot that the state came from, when no ledger is
-// left. Self is this node. It made its keys after any genuine snapshot, so a snapshot that names it
+// left. self is this node. It made its keys after any genuine snapshot, so a snapshot that names it
 // is forged.
 //
 // Only the last signature in that state is certain. A client who can choose claims digests can get

@@ -36,7 +36,7 @@ type fileTail struct {
 	bad    int64 // the first byte that is not part of a good entry
 }
 
-// isTornTail decides whether a bad place is only the end of the ledger, because power was lost
+// isTornTail decides whether a bad offset is only the end of the ledger, because power was lost
 // during a write, or damage to committed entries. It is damage if a signature by the service or its
 // node follows. The exception is a hole before that signature, which shows that the disk never got
 // all bytes. Then nothing is lost: clients are told that a transaction is committed only after its
@@ -87,7 +87,7 @@ func (t *fileTail) readAt(b []byte, offset int64) ([]byte, error) {
 }
 
 // hasHole reports whether the disk never got some bytes between the last signature and an offset. A
-// hole is a whole sector of zeros, or zeros from the bad place to the end of its sector.
+// hole is a whole sector of zeros, or zeros from the bad offset to the end of its sector.
 func (t *fileTail) hasHole(to int64) (bool, error) {
 	b := make([]byte, sector)
 	for at := t.signed; at < to; {
@@ -101,7 +101,7 @@ func (t *fileTail) hasHole(to int64) (bool, error) {
 		case zero && (whole || at == t.bad):
 			return true, nil
 		case at < t.bad && t.bad < end:
-			at = t.bad // the sector is checked again, only from the bad place on
+			at = t.bad // the sector is checked again, only from the bad offset on
 		default:
 			at = end
 		}
@@ -109,7 +109,7 @@ func (t *fileTail) hasHole(to int64) (bool, error) {
 	return false, nil
 }
 
-// findLaterSignature finds the first proof that entries at or after the bad place were signed. It
+// findLaterSignature finds the first proof that entries at or after the bad offset were signed. It
 // returns where the proof ends, -1 if there is none.
 func (r *ledgerReplay) findLaterSignature(x *fileTail) (int64, error) {
 	b, err := x.readAt(make([]byte, overlap), x.bad)
@@ -312,7 +312,7 @@ func (r *ledgerReplay) verifySignatureEntry(e *ledger.Entry) error {
 	}
 	cert, err := keys.ParseCertPEM([]byte(r.ServiceCert()))
 	if err != nil || r.Service == nil || keys.CertKeyID(cert) != keys.CertKeyID(r.Service) {
-		return nil // judge returns a better error
+		return nil // verifyEnd returns a better error
 	}
 	return r.Verifier.VerifyPast(e.ID(), root, writes)
 }

@@ -1,7 +1,7 @@
 // Package catchup brings a joining node to the end of the service's ledger. It uses the entries in
 // the node's own directory, those that it fetched while it waited for trust, and those of other
-// nodes. The result is the state, the ledger files and the place in raft's log where the node goes
-// on.
+// nodes. The result is the state, the ledger files and the position in raft's log where the node
+// goes on.
 //
 // Neither the files nor the other nodes are trusted. Each entry must have a tag by the ledger
 // secret for its seqno, and the view that a node of the group names for it. Each signed root must
@@ -36,7 +36,7 @@ const (
 	// maxLag is how many entries the node may lag when it starts to follow the group. Raft's
 	// log has many more.
 	maxLag = 10_000
-	// retryDelay is the pause after a question that did not help.
+	// retryDelay is the delay after a request that did not help.
 	retryDelay = 200 * time.Millisecond
 )
 
@@ -171,7 +171,16 @@ func (r *syncer) awaitVote(ctx context.Context) {
 	sleepBeforeRetry(ctx)
 }
 
-// syncer is one catch-up.
+// syncer is one catch-up. The goroutine of Run owns it. An entry passes these states:
+//
+//	unconfirmed   it is checked, and applied if its tag is proven; its flags may still be wrong
+//	confirmed     a signed root or the descriptor's root covers all its bits; it waits in buffer
+//	written       it is in the ledger files
+//
+// A wrong root discards the unconfirmed entries, which are fetched again. During a recovery, a
+// second wrong one at the same entry restarts from the origin (see unprovenLog).
+//
+// Invariant: only confirmed entries are written, and no entry is applied twice.
 type syncer struct {
 	Config
 	meter  *progressMeter
@@ -186,13 +195,13 @@ type syncer struct {
 	unproven *unprovenLog // nil once tags prove the entries
 
 	// No tag covers the flags of an entry. Only the next signed root does, also for the flags of a
-	// signature transaction. So every bit is certain only up to sure, the signature before the last
-	// checked one, which is signed. Entries after sure are in held. If they do not fit, they are
-	// fetched again from another source.
+	// signature transaction. signed is the last checked signature, and confirmed the one before it:
+	// every bit is certain only up to there. Later entries are in unconfirmed. If they do not
+	// match, they are fetched again from another source.
 	confirmed, signed prefix.Origin
 	unconfirmed       []byte
-	signedBytes       int          // the length of the part of held up to signed
-	applied           ledger.Seqno // may be after sure, because tags prove the content
+	signedBytes       int          // the length of the part of unconfirmed up to signed
+	applied           ledger.Seqno // may be after confirmed, because tags prove the content
 
 	buffer []byte // entries that are written to the files next
 
@@ -269,7 +278,7 @@ func (r *syncer) syncToTarget(ctx context.Context) error {
 // nextSeqno returns the first seqno that was not checked yet.
 func (r *syncer) nextSeqno() ledger.Seqno { return r.check.Last().Seqno + 1 }
 
-// resetTo makes an origin the end of the certain entries, and forgets all later ones.
+// resetTo makes an origin the end of the confirmed entries, and forgets all later ones.
 func (r *syncer) resetTo(o prefix.Origin) {
 	r.check = r.newChecker(o)
 	r.confirmed, r.signed, r.unconfirmed, r.signedBytes = o, o, nil, 0
@@ -286,8 +295,8 @@ func (r *syncer) newChecker(o prefix.Origin) *prefix.Prefix {
 	return check
 }
 
-// discardUnconfirmed forgets the entries that are not certain. They are not taken from the
-// directories again.
+// discardUnconfirmed discards the unconfirmed entries. They are not taken from the directories
+// again.
 func (r *syncer) discardUnconfirmed() {
 	if len(r.unconfirmed) == 0 {
 		return
@@ -300,7 +309,7 @@ func (r *syncer) discardUnconfirmed() {
 	r.resetTo(r.confirmed)
 }
 
-// confirmAll makes all checked entries certain.
+// confirmAll makes all checked entries confirmed.
 func (r *syncer) confirmAll() {
 	r.buffer = append(r.buffer, r.unconfirmed...)
 	o := r.check.Origin()
@@ -334,7 +343,7 @@ func (r *syncer) applyOnce(c *prefix.Checked) error {
 	return nil
 }
 
-// ingestEntry checks one entry. If it is a signature, older entries become certain and go into the
+// ingestEntry checks one entry. If it is a signature, older entries are confirmed and go into the
 // files.
 func (r *syncer) ingestEntry(e *reader.Entry) error {
 	signs, err := r.verifyAndApply(e)
@@ -357,7 +366,7 @@ func (r *syncer) ingestEntry(e *reader.Entry) error {
 	return nil
 }
 
-// flushConfirmed appends the certain entries to the files, and marks them as committed, as all
+// flushConfirmed appends the confirmed entries to the files, and marks them as committed, as all
 // entries up to the descriptor are. So the files are completed as on every other node.
 func (r *syncer) flushConfirmed() error {
 	if len(r.buffer) == 0 {

@@ -228,7 +228,7 @@ func TestPeerMisbehaves(t *testing.T) {
 		both(t, name, func(t *testing.T, joins func(*testing.T, *member) *joiner) {
 			m := newMember(t, 7, 100)
 			pieces := 0
-			rng := rand.New(rand.NewPCG(1, 2)) // a regular pattern could match the questions
+			rng := rand.New(rand.NewPCG(1, 2)) // a regular pattern could match the requests
 			m.spoil = func(b []byte) ([]byte, error) {
 				if pieces++; pieces != 2 && rng.IntN(3) != 0 {
 					return b, nil

@@ -65,7 +65,7 @@ func pathExists(path string) bool {
 type dirScanner struct {
 	*syncer
 	retained []chunk.Info
-	origin   prefix.Origin // where the ledger goes on after the kept files
+	origin   prefix.Origin // where the ledger goes on after the retained files
 	// before has the complete files from before the snapshot. They stay without a check now,
 	// because each reader of their entries checks them.
 	before []chunk.Info
@@ -141,7 +141,7 @@ func (s *dirScanner) beginFile(next chunk.Info, raw []byte) error {
 	return nil
 }
 
-// scanEntry checks an entry and applies it, and notes its place in the file.
+// scanEntry checks an entry and applies it, and notes its offset in the file.
 func (s *dirScanner) scanEntry(e *reader.Entry) error {
 	if e.Seqno > s.target.Last.Seqno {
 		return fmt.Errorf("the group's ledger ends at %d", s.target.Last.Seqno)
@@ -236,7 +236,7 @@ func openCacheDir(path string, o chunk.DirOptions, log *slog.Logger) *cacheDir {
 	return c
 }
 
-// firstFrom returns the first seqno from s on that the cabinet may have, 0 for none.
+// firstFrom returns the first seqno from s on that the cache directory may have, 0 for none.
 func (c *cacheDir) firstFrom(s ledger.Seqno) ledger.Seqno {
 	if c.bad {
 		return 0
@@ -249,7 +249,7 @@ func (c *cacheDir) firstFrom(s ledger.Seqno) ledger.Seqno {
 	return 0
 }
 
-// readFromCaches takes the next entries from a cabinet. It returns false if none has them.
+// readFromCaches takes the next entries from a cache directory. It returns false if none has them.
 func (r *syncer) readFromCaches(ctx context.Context) (found bool, err error) {
 	for _, c := range r.caches {
 		if from := r.nextSeqno(); c.firstFrom(from) != from {
@@ -264,8 +264,8 @@ func (r *syncer) readFromCaches(ctx context.Context) (found bool, err error) {
 
 var errStopRead = errors.New("that is all there is to take")
 
-// drainCache takes the next entries from a cabinet, as far as they fit. It returns false if there
-// are none.
+// drainCache takes the next entries from a cache directory, as far as they fit. It returns false if
+// there are none.
 func (r *syncer) drainCache(ctx context.Context, c *cacheDir) (found bool, err error) {
 	from := r.nextSeqno()
 	err = reader.Read(ctx, reader.Folder(c.dir, from), r.Secrets, func(e *reader.Entry) error {
@@ -283,7 +283,8 @@ func (r *syncer) drainCache(ctx context.Context, c *cacheDir) (found bool, err e
 	if ctx.Err() != nil {
 		return false, ctx.Err()
 	}
-	if r.nextSeqno() < from { // it began again, and decided whether the cabinet is still good
+	// it began again, and decided whether the cache directory is still good
+	if r.nextSeqno() < from {
 		return true, nil
 	}
 	if err != nil && !errors.Is(err, errStopRead) {

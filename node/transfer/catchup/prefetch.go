@@ -14,7 +14,7 @@ import (
 	"concordat/node/snapshots"
 )
 
-// prefetchInterval is the pause between two requests for new entries, and between two reports.
+// prefetchInterval is the delay between two requests for new entries, and between two reports.
 const prefetchInterval = 500 * time.Millisecond
 
 // maxProbes is how many existing files are compared with the group's ledger before a prefetch

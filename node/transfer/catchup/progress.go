@@ -43,7 +43,7 @@ func newProgressMeter(c *Config) *progressMeter {
 
 func (m *progressMeter) setTarget(s ledger.Seqno) { m.p.Target = s }
 
-// entriesPerClockRead is how many entries are counted between two looks at the clock.
+// entriesPerClockRead is how many entries are counted between two reads of the clock.
 const entriesPerClockRead = 256
 
 func (m *progressMeter) countEntry(s ledger.Seqno, bytes int) {

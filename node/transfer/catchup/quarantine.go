@@ -24,8 +24,8 @@ const (
 // maxQuarantineDirs limits the search for a free number.
 const maxQuarantineDirs = 1 << 20
 
-// quarantineFiles moves everything but the kept files into a new folder, and logs it. It returns ""
-// if there was nothing to move.
+// quarantineFiles moves everything but the retained files into a new folder, and logs it. It
+// returns "" if there was nothing to move.
 func quarantineFiles(dir string, kept []chunk.Info, why map[string]string,
 	log *slog.Logger) (folder string, err error) {
 	entries, err := os.ReadDir(dir)

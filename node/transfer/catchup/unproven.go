@@ -17,9 +17,9 @@ import (
 // unprovenLog remembers entries whose tags this node cannot check. They are entries of the old
 // service during a recovery, whose ledger secrets the node does not have. At first they go only
 // into the files. Later a signature follows whose tag the node can check, and its root covers them
-// all. Only then they are read again and applied, in stretches that must have the same roots as the
-// first time. So a changed file or a lying node cannot change the state, and no hook sees forged
-// entries.
+// all. Only then they are read again and applied, up to one checkpoint after the other, which must
+// have the same roots as the first time. So a changed file or a lying node cannot change the state,
+// and no hook sees forged entries.
 type unprovenLog struct {
 	choice     *snapshots.Choice // the snapshot to start from, nil for none
 	filled     bool              // the snapshot is in the state
@@ -27,21 +27,21 @@ type unprovenLog struct {
 	witnessErr error // why the ledger does not prove the snapshot, nil if it does
 
 	checkpoints          []rootCheckpoint
-	bytesSinceCheckpoint int // number of bytes after the last stretch
+	bytesSinceCheckpoint int // number of bytes after the last checkpoint
 
 	lastMismatch ledger.Seqno // the last signature whose root did not fit
 	restarted    bool         // the catch-up has begun again
 }
 
-// rootCheckpoint is a part of the ledger that ends with a signature. Its root is over everything up
-// to and including that.
+// rootCheckpoint is a signature in the ledger, with the root over everything up to and including
+// it.
 type rootCheckpoint struct {
 	to   ledger.Seqno
 	root ledger.Digest
 }
 
-// checkpointBytes is the least size of a stretch. A stretch is kept in memory until its root is
-// checked, and ends with the next signature after that size.
+// checkpointBytes is the least size of the entries between two checkpoints. They stay in memory
+// until the root is checked. The checkpoint is the next signature after that size.
 const checkpointBytes = 4 << 20
 
 // setSnapshot sets the snapshot to start from. It counts as not proven until the ledger proves it.
@@ -67,7 +67,7 @@ func (u *unprovenLog) recordEntry(c *prefix.Checked, behind *prefix.Prefix) {
 	}
 }
 
-// truncateAfter forgets the stretches that end after a seqno, whose entries are read again.
+// truncateAfter drops the checkpoints after a seqno, whose entries are read again.
 func (u *unprovenLog) truncateAfter(after ledger.Seqno) {
 	for n := len(u.checkpoints); n > 0 && u.checkpoints[n-1].to > after; n-- {
 		u.checkpoints = u.checkpoints[:n-1]
@@ -110,8 +110,8 @@ func (r *syncer) applyProven() error {
 	return nil
 }
 
-// replayToCheckpoint reads a stretch again, from the files and, for the entries after them, from
-// memory. It applies the stretch if the root is the same as the first time.
+// replayToCheckpoint reads the entries up to a checkpoint again, from the files and, for the
+// entries after them, from memory. It applies them if the root is the same as the first time.
 func (r *syncer) replayToCheckpoint(check *prefix.Prefix, s rootCheckpoint) error {
 	var list []prefix.Checked
 	keep := func(it chunk.Item) error {
@@ -143,9 +143,8 @@ func (r *syncer) replayToCheckpoint(check *prefix.Prefix, s rootCheckpoint) erro
 }
 
 // handleRootMismatch handles a signed root from another node that does not fit the entries before
-// it. The first time, the entries that are not certain are fetched again. If that does not help,
-// the others are wrong, too: an attacker signed roots over forged entries. Then the catch-up begins
-// again.
+// it. The first time, the unconfirmed entries are fetched again. If that does not help, the others
+// are wrong, too: an attacker signed roots over forged entries. Then the catch-up begins again.
 func (r *syncer) handleRootMismatch() error {
 	u, at := r.unproven, r.nextSeqno()
 	if u != nil && u.lastMismatch == at {
