@@ -88,8 +88,8 @@ func (j *joinStarter) joinerConfig() (transfer.Config, error) {
 			Target: c.Target, Identity: *self, Retry: c.Retry.Duration,
 			FollowRedirect: c.FollowRedirect, Log: j.opts.Log,
 		},
-		Request: j.encodeJoinRequest, Waits: func(ctx context.Context, c join.Config,
-			target string) {
+		Request: j.encodeJoinRequest,
+		Waits: func(ctx context.Context, c join.Config, target string) {
 			j.invitation.Write(ctx, c, target, j.ID(), j.peer.Published)
 		},
 		NodeID: j.ID(), Service: j.serviceCert.Load, Cluster: j.cluster,
@@ -117,21 +117,21 @@ const maxFetchAttempts = 1 << 20
 // runJoin does everything from the request to the node's part in consensus.
 func (j *joinStarter) runJoin(ctx context.Context) error {
 	j.recovery.ShowLineage(j.serviceCert.Load(), j.joiner.Dir, j.joiner.Archives)
-	answer, err := j.joiner.Join(ctx)
+	response, err := j.joiner.Join(ctx)
 	if err != nil {
 		return err
 	}
 	j.invitation.Known()
-	a, err := j.id.handover.ParseAnswer(answer.Body, keys.CertKeyID(j.serviceCert.Load()), j.ID())
+	a, err := j.id.handover.ParseAnswer(response.Body, keys.CertKeyID(j.serviceCert.Load()), j.ID())
 	if err != nil {
-		return fmt.Errorf("joining at %s: %w", answer.Target, err)
+		return fmt.Errorf("joining at %s: %w", response.Target, err)
 	}
 	if err := j.installNetworkInfo(a.Network); err != nil {
-		return fmt.Errorf("joining at %s: %w", answer.Target, err)
+		return fmt.Errorf("joining at %s: %w", response.Target, err)
 	}
 	j.opts.Log.Info("the service trusts this node; catching up with its ledger",
 		"service_status", string(a.Network.ServiceStatus))
-	result, err := j.joiner.CatchUp(ctx, answer.Target, a.Network)
+	result, err := j.joiner.CatchUp(ctx, response.Target, a.Network)
 	if err != nil {
 		return err
 	}

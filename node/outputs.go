@@ -23,12 +23,12 @@ func (n *Node) writeOutputs() error {
 		service, cert = n.opts.Config.Command.ServiceCert, s.cert
 	}
 	if service != "" {
-		kept, err := n.files.Replace(n.opts.resolvePath(service))
+		backup, err := n.files.Replace(n.opts.resolvePath(service))
 		if err != nil {
 			return fmt.Errorf("command.service_certificate_file: keeping the certificate of another service: %w", err)
 		}
-		if kept != "" {
-			n.opts.Log.Warn("the service's certificate is written over that of another service, which is kept under another name", "new", service, "kept", kept)
+		if backup != "" {
+			n.opts.Log.Warn("the service's certificate is written over that of another service, which is kept under another name", "new", service, "kept", backup)
 		}
 	}
 	if out.Proposal != "" && n.opts.Config.Command.Type == "Join" {
@@ -67,8 +67,8 @@ func (o *Options) writeOutputFiles(files []outputFile) (err error) {
 				return err
 			}
 		}
-		if err := outputs.Write(chunk.OS, o.resolvePath(f.name), content, outputs.Readable); err !=
-			nil {
+		if err := outputs.Write(chunk.OS, o.resolvePath(f.name), content,
+			outputs.Readable); err != nil {
 			return fmt.Errorf("%s: %w", f.configKey, err)
 		}
 	}

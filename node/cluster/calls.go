@@ -37,7 +37,7 @@ const maxForward = 64 << 20
 
 // Forward implements frontend.Forwarder.
 func (c *Channels) Forward(ctx context.Context, nodeID string,
-	req []byte) (answer []byte, err error) {
+	req []byte) (response []byte, err error) {
 	if len(req) > maxForward {
 		return nil, refusal.ErrTooLargeToForward
 	}
@@ -60,16 +60,16 @@ func (c *Channels) broadcastCosigning(ctx context.Context, q cosigning.Question,
 	responses := make(chan []byte, len(list)) // nil for none
 	for _, a := range list {
 		go func() { // ends with the call
-			answer, err := c.callBuffered(ctx, a, kind, request, maxResponse, errTooLong)
+			response, err := c.callBuffered(ctx, a, kind, request, maxResponse, errTooLong)
 			if err != nil {
-				answer = nil
+				response = nil
 			}
-			responses <- answer
+			responses <- response
 		}()
 	}
 	for range list {
-		if answer := <-responses; answer != nil {
-			f(answer)
+		if response := <-responses; response != nil {
+			f(response)
 		} else {
 			silent++
 		}

@@ -35,9 +35,9 @@ func (s peerServer) streamHandlers() map[peer.Kind]peer.Handler {
 }
 
 // writeResponse sends a response, or returns err if there is none.
-func writeResponse(w peer.ResponseWriter, answer []byte, err error) error {
+func writeResponse(w peer.ResponseWriter, response []byte, err error) error {
 	if err == nil {
-		_, err = w.Write(answer)
+		_, err = w.Write(response)
 	}
 	return err
 }
@@ -122,14 +122,14 @@ func (s peerServer) handleSnapshotList(_ context.Context, _ *channel.Remote, _ p
 		s.cfg.Log.Warn("snapshots cannot be offered to another node", "err", err)
 		return errors.New("this node cannot read its snapshots")
 	}
-	answer := Offered{Begins: s.StartupSeqno() + 1, Snapshots: []OfferedSnapshot{}}
+	response := Offered{Begins: s.StartupSeqno() + 1, Snapshots: []OfferedSnapshot{}}
 	for _, path := range paths {
-		if info, err := os.Stat(path); err == nil && len(answer.Snapshots) < maxOffered {
-			answer.Snapshots = append(answer.Snapshots,
+		if info, err := os.Stat(path); err == nil && len(response.Snapshots) < maxOffered {
+			response.Snapshots = append(response.Snapshots,
 				OfferedSnapshot{filepath.Base(path), info.Size()})
 		}
 	}
-	text, err := json.Marshal(answer)
+	text, err := json.Marshal(response)
 	return writeResponse(w, text, err)
 }
 
@@ -194,8 +194,8 @@ func (s peerServer) handleForward(ctx context.Context, _ *channel.Remote, _ peer
 
 func (s peerServer) handleCosign(ctx context.Context, _ *channel.Remote, _ peer.Level, req []byte,
 	w peer.ResponseWriter) error {
-	answer, err := s.cosigner.Answer(ctx, req)
-	return writeResponse(w, answer, err)
+	response, err := s.cosigner.Answer(ctx, req)
+	return writeResponse(w, response, err)
 }
 
 func (s peerServer) handleOrigin(ctx context.Context, from *channel.Remote, level peer.Level,

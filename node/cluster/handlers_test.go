@@ -41,8 +41,8 @@ func TestSeedWaitsForCommittedTrust(t *testing.T) {
 		if c.committed {
 			a.state.Commit(at.Seqno)
 		}
-		if err := a.handleMLDSASeed(t.Context(), asker, peer.LevelVoter, nil, nil); (err == nil) !=
-			c.served {
+		if err := a.handleMLDSASeed(t.Context(), asker, peer.LevelVoter,
+			nil, nil); (err == nil) != c.served {
 			t.Errorf("%s, committed %v: %v", c.status, c.committed, err)
 		}
 	}

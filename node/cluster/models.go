@@ -63,11 +63,11 @@ func (c *Cluster) HoldsModel(ctx context.Context, node, name string) (bool, erro
 	if !ok {
 		return false, errNoAddress
 	}
-	answer, err := c.callBuffered(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
+	response, err := c.callBuffered(ctx, a, peer.KindHoldsModel, []byte(name), 1, errTooLong)
 	if errors.As(err, new(*peer.RemoteError)) {
 		return false, nil
 	}
-	return err == nil && len(answer) == 1, err
+	return err == nil && len(response) == 1, err
 }
 
 func (s peerServer) handleModel(ctx context.Context, _ *channel.Remote, _ peer.Level, name []byte,

@@ -67,11 +67,11 @@ func (c *Channels) pingNode(ctx context.Context, nodeID string) (stopping bool, 
 	if !ok {
 		return false, channel.ErrUnknown
 	}
-	answer, err := c.manager.Ask(ctx, a, peer.KindPing, nil)
+	response, err := c.manager.Ask(ctx, a, peer.KindPing, nil)
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
 		return false, nil // a node of an older release, which is alive
 	}
-	return len(answer) > 0, err
+	return len(response) > 0, err
 }
 
 func (c *Channels) handlePing(context.Context, *channel.Remote, peer.Level,

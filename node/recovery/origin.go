@@ -60,9 +60,9 @@ func (r *Recovery) AskOrigin(ctx context.Context) bool {
 			continue
 		}
 		err := r.Cluster.Call(ctx, a, peer.KindOrigin, []byte(r.Gov.ServiceKey.ID()),
-			func(answer []byte) error {
-				if len(answer) == 1 {
-					r.setOrigin(answer[0] == 1)
+			func(response []byte) error {
+				if len(response) == 1 {
+					r.setOrigin(response[0] == 1)
 				} else {
 					r.origin.Store(originUnknown)
 				}

@@ -66,13 +66,13 @@ func (b *Beginning) completeLineage(ctx context.Context) error {
 	}
 	b.leftovers.Add(b.services.Newest(), b.Dir) // a later one may have had no signature here yet
 	b.services = b.services.With(lineage.Of(&row))
-	shown := b.services
-	if b.leftovers.Supersedes(shown) {
-		shown = shown.With(b.leftovers.Newest)
+	published := b.services
+	if b.leftovers.Supersedes(published) {
+		published = published.With(b.leftovers.Newest)
 		b.Log.Warn("recovery: a later service was opened, and this recovery lacks it: stop this node, and recover from a ledger of that service",
 			"shown_by", b.leftovers.File, "recovery_count", b.leftovers.Newest.Generation)
 	}
-	b.advertised.Store(&election.Known{Services: shown.Short()})
+	b.advertised.Store(&election.Known{Services: published.Short()})
 	return nil
 }
 
@@ -88,8 +88,8 @@ func (b *Beginning) readLeftovers(ctx context.Context) error {
 	}
 	list, err := snapshots.Find(b.Snapshots, 0)
 	for _, path := range list {
-		if from := b.startSnapshot.Load(); from != nil && filepath.Base(from.Path) ==
-			filepath.Base(path) {
+		if from := b.startSnapshot.Load(); from != nil &&
+			filepath.Base(from.Path) == filepath.Base(path) {
 			break
 		}
 		if l, err := snapshots.LoadWithin(path, b.SnapshotMemory); err == nil {

@@ -70,7 +70,7 @@ func (b *Beginning) newElection(last ledger.TxID) (*election.Vote, error) {
 	record, err := election.ReadRecord(dir, self.Service)
 	self.Recall(record, b.leftovers)
 	v.Save = func(r election.Record) error { return r.Write(dir) }
-	v.Show = func(shown election.Ballot) { b.ballot.Store(&shown) }
+	v.Show = func(published election.Ballot) { b.ballot.Store(&published) }
 	v.Over = func() bool {
 		s, err := b.readServiceInfo()
 		return err != nil || s.Status != tables.ServiceRecovering
@@ -156,11 +156,11 @@ func (b *Beginning) leaveToMembers(why error) error {
 	// not open yet
 	if !errors.Is(why, governing.ErrNotWaiting) && !errors.Is(why, election.ErrOver) {
 		b.Log.Warn("recovery: this node does not open the service alone: members do", "err", why)
-		if shown := b.ballot.Load(); shown != nil {
-			shown := *shown
-			shown.Waiting =
+		if published := b.ballot.Load(); published != nil {
+			published := *published
+			published.Waiting =
 				"this node cannot open the service alone, for the reason in its log: members do"
-			b.ballot.Store(&shown)
+			b.ballot.Store(&published)
 		}
 	}
 	return nil

@@ -91,10 +91,10 @@ func (j *Joiner) Join(ctx context.Context) (*join.Answer, error) {
 			running.Go(func() { j.Waits(waiting, j.source.joinConfig, target) })
 		})
 	}
-	answer, err := join.Run(ctx, c)
+	response, err := join.Run(ctx, c)
 	stop()
 	running.Wait()
-	return answer, err
+	return response, err
 }
 
 // buildJoinConfig returns the whole request. A node that fetches a snapshot leaves the seqno where

@@ -231,17 +231,17 @@ func (o *Others) fetchOffers(ctx context.Context, a peer.Address,
 			}
 			return nil
 		})
-	var answer offersResponse
+	var response offersResponse
 	if err == nil {
-		err = json.Unmarshal(text, &answer)
+		err = json.Unmarshal(text, &response)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", a.Address, err)
 	}
-	list := make([]snapshots.Offer, len(answer.Snapshots))
-	for i, s := range answer.Snapshots {
+	list := make([]snapshots.Offer, len(response.Snapshots))
+	for i, s := range response.Snapshots {
 		list[i] = snapshots.Offer{
-			Name: s.Name, Size: s.Size, From: a.Address, Begins: answer.Begins,
+			Name: s.Name, Size: s.Size, From: a.Address, Begins: response.Begins,
 		}
 	}
 	return list, nil

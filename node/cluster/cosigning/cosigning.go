@@ -209,9 +209,9 @@ func (c *Collector) requestSignatures(ctx context.Context, signed *cosign.Signed
 	if err != nil {
 		return
 	}
-	c.cfg.Ask(ctx, AskSignature, request, func(answer []byte) {
+	c.cfg.Ask(ctx, AskSignature, request, func(response []byte) {
 		var n cosign.NodeSignature
-		if jsondoc.Unmarshal(answer, &n) != nil || !n.Valid(&signed.Statement, &c.peerKeys) {
+		if jsondoc.Unmarshal(response, &n) != nil || !n.Valid(&signed.Statement, &c.peerKeys) {
 			c.cfg.Log.Warn("another node answered with an invalid co-signature")
 			return
 		}

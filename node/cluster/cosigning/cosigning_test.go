@@ -86,12 +86,12 @@ func (m *member) broadcast(ctx context.Context, q Question, request []byte,
 			f(other.Seed())
 			continue
 		}
-		answer, err := other.Answer(ctx, request)
+		response, err := other.Answer(ctx, request)
 		if err != nil {
 			silent++
 			continue
 		}
-		f(answer)
+		f(response)
 	}
 	return silent
 }

@@ -70,11 +70,11 @@ func (c *Collector) fetchKey(ctx context.Context,
 	published *mldsa.PublicKey) (silent int, found bool) {
 	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
 	defer cancel()
-	silent = c.cfg.Ask(ctx, AskSeed, nil, func(answer []byte) {
-		if len(answer) != mldsa.SeedSize {
+	silent = c.cfg.Ask(ctx, AskSeed, nil, func(response []byte) {
+		if len(response) != mldsa.SeedSize {
 			return
 		}
-		key := mldsa.FromSeed([mldsa.SeedSize]byte(answer))
+		key := mldsa.FromSeed([mldsa.SeedSize]byte(response))
 		if key.Public().ID() == published.ID() {
 			c.mldsaKey.Store(key)
 			found = true

@@ -71,8 +71,8 @@ func TestAServiceThatIsGone(t *testing.T) {
 			warnAfterFailures * warnAfterFailures: 2,
 		} {
 			s := newService(t, today())
-			answer := slices.Repeat([]func(http.ResponseWriter){gone}, attempts)
-			c := s.config(t, s.node(t, answers(append(answer, says(200, trusted))...)))
+			response := slices.Repeat([]func(http.ResponseWriter){gone}, attempts)
+			c := s.config(t, s.node(t, answers(append(response, says(200, trusted))...)))
 			var log bytes.Buffer
 			c.Log = slog.New(slog.NewTextHandler(&log, &slog.HandlerOptions{Level: slog.LevelWarn}))
 			fixture.Works(t, fixture.Err(run(t, c)), name)

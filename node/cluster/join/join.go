@@ -81,15 +81,15 @@ func Run(ctx context.Context, c Config) (*Answer, error) {
 	defer a.http.CloseIdleConnections()
 	for {
 		target := a.target
-		answer, err := a.sendRequest(ctx)
+		response, err := a.sendRequest(ctx)
 		if err != nil && ctx.Err() == nil && slices.Contains(a.fallbacks, target) {
 			// the operator did not name that node
 			a.logOnce("this node cannot help: asking another one", "err", err.Error())
 			a.rotateTarget()
 			err = nil
 		}
-		if answer != nil || err != nil {
-			return answer, err
+		if response != nil || err != nil {
+			return response, err
 		}
 		select {
 		case <-ctx.Done():
@@ -305,22 +305,22 @@ func fetchRPCAddresses(ctx context.Context, c *Config, target string) (list []st
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var response struct {
 		Nodes []struct {
 			Interfaces map[string]struct {
 				Address string `json:"published_address"`
 			} `json:"rpc_interfaces"`
 		}
 	}
-	if err := json.Unmarshal(body, &answer); err != nil {
+	if err := json.Unmarshal(body, &response); err != nil {
 		return nil, err
 	}
-	for _, n := range answer.Nodes {
+	for _, n := range response.Nodes {
 		for name, i := range n.Interfaces {
 			if i.Address != target {
 				continue
 			}
-			for _, other := range answer.Nodes {
+			for _, other := range response.Nodes {
 				if at := other.Interfaces[name].Address; at != "" && at != c.Target {
 					list = append(list, at)
 				}
@@ -420,12 +420,12 @@ func Previous(ctx context.Context, c Config, target string) (*x509.Certificate, 
 	if err != nil {
 		return nil, err
 	}
-	var answer struct {
+	var response struct {
 		Identity string `json:"previous_service_identity"`
 	}
 	var cert *x509.Certificate
-	if err = json.Unmarshal(body, &answer); err == nil {
-		cert, err = keys.ParseCertPEM([]byte(answer.Identity))
+	if err = json.Unmarshal(body, &response); err == nil {
+		cert, err = keys.ParseCertPEM([]byte(response.Identity))
 	}
 	if err != nil {
 		return nil, fmt.Errorf("GET https://%s%s: %w", target, path, err)

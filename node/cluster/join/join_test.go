@@ -65,9 +65,9 @@ func today() keys.Window { return keys.Days(time.Now().Add(-time.Hour), 2) }
 func answers(list ...func(w http.ResponseWriter)) http.HandlerFunc {
 	n := 0
 	return func(w http.ResponseWriter, _ *http.Request) {
-		answer := list[min(n, len(list)-1)]
+		response := list[min(n, len(list)-1)]
 		n++
-		answer(w)
+		response(w)
 	}
 }
 
@@ -129,8 +129,8 @@ func TestJoinEndToEnd(t *testing.T) {
 func TestPermanentRefusals(t *testing.T) {
 	s := newService(t, today())
 	for name, tt := range map[string]struct {
-		answer func(http.ResponseWriter)
-		want   []string
+		response func(http.ResponseWriter)
+		want     []string
 	}{
 		"bad quote":       {says(401, `{"error":{"code":"InvalidQuote","message":"Quote could not be verified"}}`), []string{"refuses this node (401)", "InvalidQuote: Quote could not be verified"}},
 		"exists":          {says(400, `{"error":{"code":"NodeAlreadyExists","message":"A node exists"}}`), []string{"(400)", "A node exists"}},
@@ -142,7 +142,7 @@ func TestPermanentRefusals(t *testing.T) {
 		"endless refusal": {says(400, strings.Repeat("x", 100_000)), []string{"(400)"}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			_, err := run(t, s.config(t, s.node(t, answers(tt.answer))))
+			_, err := run(t, s.config(t, s.node(t, answers(tt.response))))
 			if err == nil {
 				t.Fatal("taken in")
 			}
@@ -309,9 +309,9 @@ func TestTheNodeBeforeHoldsTheAddress(t *testing.T) {
 		3: true, maxAddressConflicts: true, maxAddressConflicts + 1: false,
 	} {
 		s := newService(t, today())
-		answer := append(slices.Repeat([]func(http.ResponseWriter){held}, times),
+		response := append(slices.Repeat([]func(http.ResponseWriter){held}, times),
 			says(200, trusted))
-		_, err := run(t, s.config(t, s.node(t, answers(answer...))))
+		_, err := run(t, s.config(t, s.node(t, answers(response...))))
 		if refused := (*Refused)(nil); joins && err != nil || !joins && !errors.As(err, &refused) {
 			t.Errorf("held %d times: %v", times, err)
 		}

@@ -106,20 +106,20 @@ func (w *testEnv) trust(id string, upTo ledger.Seqno) {
 // requestJoin runs one request, and keeps its writes if it was granted. Everything before is
 // committed.
 func (w *testEnv) requestJoin(req *Request, cert *x509.Certificate,
-	primary bool) (answer *Answer, err error) {
+	primary bool) (response *Answer, err error) {
 	w.give.Committed = w.store.Head().Seqno
 	return w.requestJoinUncommitted(req, cert, primary)
 }
 
 func (w *testEnv) requestJoinUncommitted(req *Request, cert *x509.Certificate,
-	primary bool) (answer *Answer, err error) {
+	primary bool) (response *Answer, err error) {
 	w.put(func(tx *kv.Tx) {
-		answer, err = w.joins.Join(tx, w.give, req, Caller{Cert: cert, Primary: primary})
+		response, err = w.joins.Join(tx, w.give, req, Caller{Cert: cert, Primary: primary})
 		if err != nil && tx.Wrote() {
 			w.t.Errorf("a refused request wrote %v", tx.WriteSet())
 		}
 	})
-	return answer, err
+	return response, err
 }
 
 func (w *testEnv) refused(err error, reason Reason, text string) {

@@ -78,17 +78,17 @@ func (j *Joins) Join(tx *kv.Tx, s *Service, req *Request, by Caller) (*Answer, e
 		Joins: j, tx: tx, service: service, local: s, req: req, cert: by.Cert,
 		id: keys.CertKeyID(by.Cert),
 	}
-	answer, err := c.respondIfKnown()
-	if answer == nil && err == nil {
+	response, err := c.respondIfKnown()
+	if response == nil && err == nil {
 		if !by.Primary {
 			return nil, newRefusal(NotPrimary, "Node is not primary; cannot handle write")
 		}
-		answer, err = c.addNode()
+		response, err = c.addNode()
 	}
-	if err == nil && answer.Status == tables.NodePending && j.Waits != nil {
+	if err == nil && response.Status == tables.NodePending && j.Waits != nil {
 		j.Waits(c.id)
 	}
-	return answer, err
+	return response, err
 }
 
 // joinAttempt is one request that is being decided. The node's row moves through these states:

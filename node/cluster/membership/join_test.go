@@ -132,12 +132,12 @@ func TestRowsOfRecordedJoins(t *testing.T) {
 	w := newTestEnv(t, tables.ServiceOpen)
 	r := exchange(t, "trio_log/wire/1_join_open_unknown_node.json")
 	cert := certificate(t, "trio_log/common/fakenode_cert.pem")
-	answer := fixture.Must(w.requestJoin(fixture.Must(ParseRequest(r.Request.Body))(t), cert,
+	response := fixture.Must(w.requestJoin(fixture.Must(ParseRequest(r.Request.Body))(t), cert,
 		true))(t)
-	fixture.Equal(t, string(fixture.Must(answer.Encode())(t)), r.Response.BodyText, "answer")
+	fixture.Equal(t, string(fixture.Must(response.Encode())(t)), r.Response.BodyText, "answer")
 	var got []byte
-	w.read(func(tx *kv.Tx) { got, _ = tx.Map(tables.NodesInfo).Get([]byte(answer.NodeID)) })
-	fixture.Same(t, got, recordedRow(t, answer.NodeID), "row")
+	w.read(func(tx *kv.Tx) { got, _ = tx.Map(tables.NodesInfo).Get([]byte(response.NodeID)) })
+	fixture.Same(t, got, recordedRow(t, response.NodeID), "row")
 }
 
 func TestOpeningTrustsAtOnce(t *testing.T) {

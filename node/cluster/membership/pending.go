@@ -47,17 +47,17 @@ func (p *PendingNodes) Silent(now time.Time, waiting []string,
 	timeout time.Duration) (gone []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	heard := map[string]time.Time{}
+	lastSeen := map[string]time.Time{}
 	for _, id := range waiting {
 		at, ok := p.lastSeen[id]
 		if !ok {
 			at = now
 		}
-		if heard[id] = at; now.Sub(at) >= timeout {
+		if lastSeen[id] = at; now.Sub(at) >= timeout {
 			gone = append(gone, id)
 		}
 	}
-	p.lastSeen = heard
+	p.lastSeen = lastSeen
 	return gone
 }
 

@@ -104,16 +104,16 @@ func (x *replacementSearch) ineligibleReason(dead []string, in string) string {
 		host, _ := row.Place()
 		return host
 	}
-	place := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
+	seat := slices.IndexFunc(dead, func(out string) bool { return x.matchesSeat(out, in) })
 	switch {
 	case !slices.ContainsFunc(dead, func(out string) bool { return hostOf(out) == hostOf(in) }):
 		return "no dead node has the host of its node_to_node_interface: publish the same one"
-	case place < 0:
+	case seat < 0:
 		return "its operator is not that of the dead node, or the rule does not name it: check operator.certificate_file"
 	case !slices.ContainsFunc(dead, func(out string) bool {
 		return x.matchesSeat(out, in) && x.rowDifferences(out, in) == ""
 	}):
-		return fmt.Sprintf("it differs from the dead node in %s: configure it like that node, or let members trust it", x.rowDifferences(dead[place], in))
+		return fmt.Sprintf("it differs from the dead node in %s: configure it like that node, or let members trust it", x.rowDifferences(dead[seat], in))
 	case !x.runsTrustedCode(in):
 		return "no living node runs its code, or members do not allow its code or machine: they have to trust it themselves"
 	}

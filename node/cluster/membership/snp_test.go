@@ -90,19 +90,19 @@ func TestANodeOnSNPJoins(t *testing.T) {
 			fixture.Check(t, tables.SNPMeasure.Put(tx, claims.Measurement, tables.AllowedToJoin))
 			fixture.Check(t, tables.SNPTCB.Put(tx, claims.TCB.CPUID, version))
 		})
-		answer, err := w.requestJoin(joiner.bring(e).request(t, nil), joiner.cert, true)
-		if err != nil || answer.Status != tables.NodePending {
-			t.Errorf("%s: %+v, %v", product, answer, err)
+		response, err := w.requestJoin(joiner.bring(e).request(t, nil), joiner.cert, true)
+		if err != nil || response.Status != tables.NodePending {
+			t.Errorf("%s: %+v, %v", product, response, err)
 			continue
 		}
-		row, _ := w.row(answer.NodeID)
+		row, _ := w.row(response.NodeID)
 		if row.CodeDigest != hex.EncodeToString(p.Measurement[:]) ||
 			string(row.QuoteInfo.Quote) != string(e.Quote) {
 			t.Errorf("%s: the row has code %s", product, row.CodeDigest)
 		}
 		other := newNode(t, "127.0.0.1:1001").bring(e)
 		w.refuses(other, BadQuote, badKey)
-		w.admits(v, answer.NodeID, joiner, p)
+		w.admits(v, response.NodeID, joiner, p)
 	}
 }
 

@@ -312,8 +312,8 @@ func (s *queueSender) sendPing() error {
 	if !s.pingPending.CompareAndSwap(false, true) {
 		return nil // readPongs waits for the response
 	}
-	if err := s.link.conn.SetReadDeadline(time.Now().Add(s.queue.m.limits.PingTimeout)); err !=
-		nil {
+	deadline := time.Now().Add(s.queue.m.limits.PingTimeout)
+	if err := s.link.conn.SetReadDeadline(deadline); err != nil {
 		return err
 	}
 	if err := s.link.conn.Write(wirePing, nil); err != nil {

@@ -187,8 +187,8 @@ func (v *Vote) isElected(r *pollRound, timedOut bool) bool {
 	if r.isQuorum(len(r.voters)) {
 		return r.isQuorum(r.countVotes(v.Self.Address))
 	}
-	return v.Minority && timedOut && !r.bestIsIncomplete() && r.bestCandidate().Address ==
-		v.Self.Address
+	return v.Minority && timedOut && !r.bestIsIncomplete() &&
+		r.bestCandidate().Address == v.Self.Address
 }
 
 // mayVote reports whether this node casts its vote now.

@@ -334,9 +334,9 @@ func TestPrefetch(t *testing.T) {
 			j := joins(t, m)
 			fill(j, m)
 			m.write(t, 100)
-			held := prefetchAll(t, m, j)
-			if held != m.Committed().Seqno {
-				t.Fatalf("prefetched up to %d of %d", held, m.Committed().Seqno)
+			reached := prefetchAll(t, m, j)
+			if reached != m.Committed().Seqno {
+				t.Fatalf("prefetched up to %d of %d", reached, m.Committed().Seqno)
 			}
 			m.asked = nil
 			j.run(t, m)
@@ -353,18 +353,18 @@ func TestPrefetch(t *testing.T) {
 }
 
 // prefetchAll runs a prefetch up to the end of the member's ledger.
-func prefetchAll(t *testing.T, m *member, j *joiner) (held ledger.Seqno) {
+func prefetchAll(t *testing.T, m *member, j *joiner) (reached ledger.Seqno) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 20*time.Second)
 	defer cancel()
 	p := &Prefetch{Dir: j.dir, Source: m, Log: slog.New(slog.NewTextHandler(j.log, nil)),
 		Report: func(_ context.Context, s ledger.Seqno) {
-			if held = s; s >= m.Committed().Seqno {
+			if reached = s; s >= m.Committed().Seqno {
 				cancel()
 			}
 		}}
 	p.Run(ctx)
-	return held
+	return reached
 }
 
 // Measures one entry, from the other node to the files.

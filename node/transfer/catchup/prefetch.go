@@ -92,13 +92,13 @@ func (f *prefetchState) fetchNewEntries(ctx context.Context) error {
 		size += len(piece)
 		if now := time.Now(); now.After(due) {
 			due = now.Add(progressLogInterval)
-			held := f.files.Next() - 1
+			reached := f.files.Next() - 1
 			seconds := now.Sub(begun).Seconds()
-			f.Log.Info("prefetch", "seqno", held, "target", d.Last.Seqno,
-				"percent", int(Progress{Seqno: held, Target: d.Last.Seqno}.Percent()),
-				"entries_per_second", int(float64(held-first)/seconds),
+			f.Log.Info("prefetch", "seqno", reached, "target", d.Last.Seqno,
+				"percent", int(Progress{Seqno: reached, Target: d.Last.Seqno}.Percent()),
+				"entries_per_second", int(float64(reached-first)/seconds),
 				"mb_per_second", int(float64(size)/seconds/1e6))
-			f.Report(ctx, held)
+			f.Report(ctx, reached)
 		}
 		return nil
 	})
@@ -125,15 +125,15 @@ func (f *prefetchState) openFiles(ctx context.Context, end ledger.Seqno) error {
 			f.Log.Info("prefetch: the ledger is needed after a snapshot only", "file", choice.Path)
 		}
 	}
-	held, err := f.findCommonEnd(ctx, after, end)
+	reached, err := f.findCommonEnd(ctx, after, end)
 	if err != nil {
 		return err
 	}
-	if held > after {
+	if reached > after {
 		f.Log.Info("prefetch: the ledger directory holds this service's ledger",
-			"after", after, "last", held)
+			"after", after, "last", reached)
 	}
-	f.files, err = chunk.Open(waiting, chunk.Options{First: held + 1, NoSync: true})
+	f.files, err = chunk.Open(waiting, chunk.Options{First: reached + 1, NoSync: true})
 	return err
 }
 

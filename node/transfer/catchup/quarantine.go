@@ -26,14 +26,14 @@ const maxQuarantineDirs = 1 << 20
 
 // quarantineFiles moves everything but the retained files into a new folder, and logs it. It
 // returns "" if there was nothing to move.
-func quarantineFiles(dir string, kept []chunk.Info, why map[string]string,
+func quarantineFiles(dir string, retained []chunk.Info, why map[string]string,
 	log *slog.Logger) (folder string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return "", err
 	}
 	stay := map[string]bool{quarantineDir: true, prefetchDir: true, election.RecordName: true}
-	for _, k := range kept {
+	for _, k := range retained {
 		stay[filepath.Base(k.Path)] = true
 	}
 	for _, e := range entries {

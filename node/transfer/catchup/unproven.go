@@ -59,8 +59,8 @@ func (u *unprovenLog) recordEntry(c *prefix.Checked, behind *prefix.Prefix) {
 	if at == u.witness.At {
 		u.witnessErr = u.witness.Check(c.Entry)
 	}
-	if u.bytesSinceCheckpoint += len(c.Entry.Raw); c.Signature && u.bytesSinceCheckpoint >=
-		checkpointBytes {
+	u.bytesSinceCheckpoint += len(c.Entry.Raw)
+	if c.Signature && u.bytesSinceCheckpoint >= checkpointBytes {
 		u.checkpoints, u.bytesSinceCheckpoint = append(u.checkpoints, rootCheckpoint{
 			at, behind.Root(),
 		}), 0
