@@ -130,7 +130,7 @@ func (c *cluster) start(id uint64, prepare func(*member, *consensus.Config)) *me
 	cfg := consensus.Config{
 		ID: id, Dir: m.dir, Store: m.store, Secrets: m.chain,
 		Signer: memberSigner{s, name}, ChunkSize: 20_000,
-		Transport: station{c.net, id}, Verifier: c, Nodes: changes,
+		Transport: testTransport{c.net, id}, Verifier: c, Nodes: changes,
 		OnFatal: func(err error) { m.fatal <- err },
 	}
 	if c.tune != nil {
@@ -170,7 +170,7 @@ func (c *cluster) join() *member {
 	c.t.Helper()
 	id := uint64(len(c.nodes)) + 1
 	leader := c.vote(id, "yes")
-	return c.start(id, func(m *member, cfg *consensus.Config) { m.enter(leader, cfg) })
+	return c.start(id, func(m *member, cfg *consensus.Config) { m.copyCommitted(leader, cfg) })
 }
 
 // vote gives or removes a vote, and returns the primary that has applied the change.
@@ -178,7 +178,7 @@ func (c *cluster) vote(id uint64, value string) *member {
 	c.t.Helper()
 	c.submit(nodesTable, rowKey(id), value)
 	var leader *member
-	c.until("the change of the group is applied", func() bool {
+	c.waitUntil("the change of the group is applied", func() bool {
 		leader = c.primary()
 		return leader != nil && leader.Group().Has(id) == (value == "yes") &&
 			!(value == "no" && leader.Group().Joint())
@@ -186,9 +186,9 @@ func (c *cluster) vote(id uint64, value string) *member {
 	return leader
 }
 
-// enter fills a new node's ledger and state with another one's committed entries, and checks each
-// byte.
-func (m *member) enter(from *member, cfg *consensus.Config) {
+// copyCommitted fills a new node's ledger and state with another one's committed entries, and
+// checks each byte.
+func (m *member) copyCommitted(from *member, cfg *consensus.Config) {
 	t := m.c.t
 	t.Helper()
 	d, ok := from.Descriptor()
@@ -198,7 +198,7 @@ func (m *member) enter(from *member, cfg *consensus.Config) {
 	sent := d.Marshal()
 	d = fixture.Must(prefix.ParseDescriptor(sent))(t)
 	files := fixture.Must(chunk.Open(m.dir, chunk.Options{FS: cfg.FS}))(t)
-	p := prefix.New(core.Origin{}, secretsOf{m.chain}, 0, d.ViewAt)
+	p := prefix.New(core.Origin{}, chainSecrets{m.chain}, 0, d.ViewAt)
 	var segment []byte
 	for next := ledger.Seqno(1); next <= d.Last.Seqno; {
 		raw, after, err := from.ReadRange(next, next, 1)
@@ -217,12 +217,14 @@ func (m *member) enter(from *member, cfg *consensus.Config) {
 	cfg.Ledger = files
 }
 
-// secretsOf makes a chain usable for NewPrefix.
-type secretsOf struct{ *secret.Chain }
+// chainSecrets makes a chain usable for NewPrefix.
+type chainSecrets struct{ *secret.Chain }
 
-func (s secretsOf) At(n ledger.Seqno) (core.Secret, bool) { return s.Chain.At(n) }
+func (s chainSecrets) At(n ledger.Seqno) (core.Secret, bool) { return s.Chain.At(n) }
 
-func (secretsOf) Announced(ledger.TxID, ledger.WriteSet) (core.Secret, bool) { return nil, false }
+func (chainSecrets) Announced(ledger.TxID, ledger.WriteSet) (core.Secret, bool) {
+	return nil, false
+}
 
 // primary returns the live node that accepts transactions in the highest view, nil for none.
 func (c *cluster) primary() (p *member) {
@@ -237,9 +239,9 @@ func (c *cluster) primary() (p *member) {
 	return p
 }
 
-// until waits for a condition that the cluster reaches by itself. Inside a bubble this takes no
+// waitUntil waits for a condition that the cluster reaches by itself. Inside a bubble this takes no
 // real time.
-func (c *cluster) until(what string, holds func() bool) {
+func (c *cluster) waitUntil(what string, holds func() bool) {
 	c.t.Helper()
 	for range 3000 {
 		if holds() {
@@ -265,7 +267,7 @@ func (c *cluster) submit(table, key, value string) (id ledger.TxID) {
 func (c *cluster) submitWith(table, key, value string, o consensus.SubmitOptions) (id ledger.TxID) {
 	c.t.Helper()
 	var err error
-	c.until("a transaction is taken", func() bool {
+	c.waitUntil("a transaction is taken", func() bool {
 		p := c.primary()
 		if p == nil {
 			return false
@@ -297,13 +299,13 @@ func (c *cluster) committed(m *member, id ledger.TxID) error {
 	return m.WaitCommitted(ctx, id)
 }
 
-// agree waits until every live node has committed the same, stops them all, and compares their
-// files.
-func (c *cluster) agree() {
+// expectAgreement waits until every live node has committed the same, stops them all, and compares
+// their files.
+func (c *cluster) expectAgreement() {
 	c.t.Helper()
 	c.submitWith("m", "end of a chunk", "", consensus.SubmitOptions{ForceChunk: true})
 	c.write(1)
-	c.until("all nodes have the same", func() bool {
+	c.waitUntil("all nodes have the same", func() bool {
 		p := c.primary()
 		if p == nil || p.Committed() != p.Last() || p.Group().Joint() {
 			return false
@@ -403,8 +405,8 @@ func (c *cluster) follower() (f *member) {
 	return f
 }
 
-// succeeded waits until another node leads.
-func (c *cluster) succeeded(old *member) {
+// waitForSuccessor waits until another node leads.
+func (c *cluster) waitForSuccessor(old *member) {
 	c.t.Helper()
-	c.until("another node leads", func() bool { p := c.primary(); return p != nil && p != old })
+	c.waitUntil("another node leads", func() bool { p := c.primary(); return p != nil && p != old })
 }

@@ -272,7 +272,7 @@ func (c Config) withDefaults() Config {
 func (r *Replica) coreConfig() core.Config {
 	c := r.cfg
 	out := core.Config{
-		ID: c.ID, Origin: c.Origin, State: c.Store, Secrets: chain{c.Secrets, c.Announced},
+		ID: c.ID, Origin: c.Origin, State: c.Store, Secrets: secretChain{c.Secrets, c.Announced},
 		Old: r.readSegment, Nodes: c.Nodes,
 		ChunkSize: c.ChunkSize, SnapshotTxCount: c.SnapshotTxCount, SigTxCount: c.SigTxCount,
 		SigDelay: c.SigDelay,
@@ -283,7 +283,8 @@ func (r *Replica) coreConfig() core.Config {
 	}
 	if c.OnSnapshotDue != nil {
 		out.Due = func(id ledger.TxID, forced bool) {
-			r.mu.news = append(r.mu.news, SnapshotDue{id, c.Store.BeginAt(id), forced})
+			r.mu.dueSnapshots = append(r.mu.dueSnapshots,
+				SnapshotDue{id, c.Store.BeginAt(id), forced})
 		}
 	}
 	return out

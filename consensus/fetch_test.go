@@ -20,13 +20,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// short makes memory drop entries as soon as they are committed.
-func short(_ uint64, cfg *consensus.Config) {
+// shrinkTail makes memory drop entries as soon as they are committed.
+func shrinkTail(_ uint64, cfg *consensus.Config) {
 	cfg.TailBytes, cfg.KeptSegments, cfg.SigRate = 1, 8, -1
 }
 
-// behind cuts a follower off while others write n times.
-func (c *cluster) behind(n int) *member {
+// lagFollower cuts a follower off while others write n times.
+func (c *cluster) lagFollower(n int) *member {
 	c.t.Helper()
 	follower := c.follower()
 	c.net.isolate(follower.id, true)
@@ -41,9 +41,9 @@ func TestAFollowerCatchesUpFromTheLog(t *testing.T) {
 		c := newCluster(t, 3, func(_ uint64, cfg *consensus.Config) {
 			cfg.TailBytes, cfg.SigRate = 1, -1
 		})
-		m := c.behind(50)
+		m := c.lagFollower(50)
 		c.net.isolate(m.id, false)
-		c.agree()
+		c.expectAgreement()
 		fixture.Equal(t, c.net.fetches, 0, "fetches for what the log has")
 	})
 }
@@ -64,18 +64,18 @@ func TestACongestedFollowerTakesNoEntriesUntilItHasMemory(t *testing.T) {
 		fixture.Equal(t, m.Last(), before)
 		congested.Store(0)
 		fixture.Equal(t, c.write(1).View, view, "the view")
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
 func TestAFollowerCatchesUpByFetching(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, short)
+		c := newCluster(t, 3, shrinkTail)
 		for range 3 {
-			m := c.behind(30)
+			m := c.lagFollower(30)
 			c.net.set(func() { c.net.fetches = 0 })
 			c.net.isolate(m.id, false)
-			c.until("it has caught up", func() bool {
+			c.waitUntil("it has caught up", func() bool {
 				return m.Committed() == c.primary().Committed()
 			})
 			if c.net.fetches == 0 {
@@ -83,15 +83,15 @@ func TestAFollowerCatchesUpByFetching(t *testing.T) {
 			}
 			c.write(1)
 		}
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
 // A peer's disk may return anything, and a connection may end. Neither harms the fetching node.
-func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
+func TestFailedFetchIsRetried(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, short)
-		m := c.behind(30)
+		c := newCluster(t, 3, shrinkTail)
+		m := c.lagFollower(30)
 		tries := 0
 		c.net.set(func() {
 			c.net.corrupt = func(entries []byte) ([]byte, error) {
@@ -109,7 +109,7 @@ func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
 			}
 		})
 		c.net.isolate(m.id, false)
-		c.agree()
+		c.expectAgreement()
 		if tries < 5 {
 			t.Errorf("%d tries", tries)
 		}
@@ -118,11 +118,11 @@ func TestAFetchThatFailsIsTriedAgain(t *testing.T) {
 
 // A node does not wait for ever for a peer that sends nothing, but it waits for a slow one. The log
 // shows the progress.
-func TestAFetchTakesItsTime(t *testing.T) {
+func TestFetchIdleTimeout(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		var log bytes.Buffer
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
-			short(id, cfg)
+			shrinkTail(id, cfg)
 			if id == 3 {
 				cfg.Log = slog.New(slog.NewTextHandler(&log, nil))
 			}
@@ -137,7 +137,7 @@ func TestAFetchTakesItsTime(t *testing.T) {
 		}
 		c.net.set(func() { c.net.hang, c.net.slow = 1, 500*time.Millisecond })
 		c.net.isolate(m.id, false)
-		c.agree()
+		c.expectAgreement()
 		fixture.Contains(t, log.String(), "the peer sent nothing for 10s",
 			"fetching entries that this node lacks", "mb_per_second=",
 			"this node has caught up from a peer")
@@ -147,11 +147,11 @@ func TestAFetchTakesItsTime(t *testing.T) {
 // A fetch that hangs does not keep a node from stopping.
 func TestStopEndsAFetch(t *testing.T) {
 	bubble(t, func(t *testing.T) {
-		c := newCluster(t, 3, short)
-		m := c.behind(30)
+		c := newCluster(t, 3, shrinkTail)
+		m := c.lagFollower(30)
 		c.net.set(func() { c.net.hang, c.net.fetches = 1000, 0 })
 		c.net.isolate(m.id, false)
-		c.until("it fetches", func() bool {
+		c.waitUntil("it fetches", func() bool {
 			c.net.mu.Lock()
 			defer c.net.mu.Unlock()
 			return c.net.fetches > 0
@@ -167,10 +167,10 @@ func TestStopEndsAFetch(t *testing.T) {
 func TestAGapThatIsTooLargeStopsTheNode(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
-			short(id, cfg)
+			shrinkTail(id, cfg)
 			cfg.FetchBytes = 20_000
 		})
-		m := c.behind(40)
+		m := c.lagFollower(40)
 		c.net.isolate(m.id, false)
 		m.mustFail("too far behind", "restart it")
 		c.write(1)
@@ -179,13 +179,13 @@ func TestAGapThatIsTooLargeStopsTheNode(t *testing.T) {
 
 // If one peer sends too much, the node does not stop but asks another one. It stops only when both
 // do: then the gap is really that large.
-func TestTooMuchFromOnePeerIsAskedOfAnother(t *testing.T) {
+func TestOversizedFetchIsRetriedAtAnotherPeer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
-			short(id, cfg)
+			shrinkTail(id, cfg)
 			cfg.FetchBytes = 1_000_000
 		})
-		m := c.behind(30)
+		m := c.lagFollower(30)
 		tries := 0
 		c.net.set(func() {
 			c.net.corrupt = func(entries []byte) ([]byte, error) {
@@ -196,7 +196,7 @@ func TestTooMuchFromOnePeerIsAskedOfAnother(t *testing.T) {
 			}
 		})
 		c.net.isolate(m.id, false)
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
@@ -205,7 +205,7 @@ func TestASignatureThatDoesNotVerifyStopsTheFollower(t *testing.T) {
 		var refuse atomic.Bool
 		var victim atomic.Uint64
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
-			cfg.Verifier = refusing{cfg.Verifier, func() bool {
+			cfg.Verifier = refusingVerifier{cfg.Verifier, func() bool {
 				return refuse.Load() && victim.Load() == id
 			}}
 		})
@@ -222,12 +222,12 @@ func TestASignatureThatDoesNotVerifyStopsTheFollower(t *testing.T) {
 	})
 }
 
-type refusing struct {
+type refusingVerifier struct {
 	consensus.Verifier
 	refuse func() bool
 }
 
-func (r refusing) Verify(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+func (r refusingVerifier) Verify(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
 	if r.refuse() {
 		return errors.New("the key is unknown")
 	}
@@ -243,7 +243,7 @@ func TestADiskErrorOfALeaderMovesTheLeadership(t *testing.T) {
 			// each signature transaction ends a chunk, so that new files are made all the time
 			cfg.ChunkSize = 1
 		})
-		var x told
+		var x ackedTxs
 		stop := c.load(&x)
 		old := c.nodes[0]
 		if c.primary() != old {
@@ -340,7 +340,7 @@ func TestAForgedMessageIsRefused(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
 		p, m := c.primary(), c.follower()
-		c.until("both have the same", func() bool {
+		c.waitUntil("both have the same", func() bool {
 			return m.Committed() == p.Last() && p.Committed() == p.Last()
 		})
 		for name, forge := range forgeries(p, m) {
@@ -349,7 +349,7 @@ func TestAForgedMessageIsRefused(t *testing.T) {
 			}
 		}
 		c.write(1)
-		c.agree()
+		c.expectAgreement()
 		fixture.Equal(t, c.net.forged, 0, "honest messages were called forged")
 	})
 }
@@ -358,7 +358,7 @@ func TestReadRangeGivesOnlyWhatIsCommitted(t *testing.T) {
 	gate := make(chan struct{})
 	open := make(chan struct{})
 	close(open)
-	s := &switching{signer: newSigner(t)}
+	s := &switchableSigner{signer: newSigner(t)}
 	s.gate.Store(&open)
 	n := start(t, func(c *consensus.Config) { c.Signer, c.TailBytes, c.ChunkSize = s, 1000, 2000 })
 	for i := range 20 {
@@ -396,13 +396,13 @@ func TestReadRangeGivesOnlyWhatIsCommitted(t *testing.T) {
 	close(gate)
 }
 
-// switching signs when the current gate is open.
-type switching struct {
+// switchableSigner signs when the current gate is open.
+type switchableSigner struct {
 	*signer
 	gate atomic.Pointer[chan struct{}]
 }
 
-func (s *switching) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (s *switchableSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 	<-*s.gate.Load()
 	return s.signer.SignNode(root)
 }
@@ -425,7 +425,7 @@ func TestThePrimarysFilesAreLost(t *testing.T) {
 				c := newCluster(t, 3, func(_ uint64, cfg *consensus.Config) {
 					cfg.TailBytes, cfg.SigRate = 1, -1
 				})
-				m := c.behind(100)
+				m := c.lagFollower(100)
 				files, err := filepath.Glob(filepath.Join(c.primary().dir, "*.committed"))
 				if err != nil || len(files) < 2 {
 					t.Fatalf("%v %v", files, err)
@@ -434,7 +434,7 @@ func TestThePrimarysFilesAreLost(t *testing.T) {
 					fixture.Check(t, lose(path))
 				}
 				c.net.isolate(m.id, false)
-				c.until("it has caught up", func() bool {
+				c.waitUntil("it has caught up", func() bool {
 					return m.Committed() == c.primary().Committed()
 				})
 			})

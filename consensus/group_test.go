@@ -36,7 +36,7 @@ func TestThreeAndFiveNodesAgree(t *testing.T) {
 					fixture.Equal(t, m.value("m", "3 99"), "297", "node", m.id)
 					fixture.Equal(t, m.TxStatus(last), "Committed", "node", m.id, "calls", last)
 				}
-				c.agree()
+				c.expectAgreement()
 			})
 		})
 	}
@@ -57,7 +57,7 @@ func TestAllNodesStopAtOnce(t *testing.T) {
 					m := c.nodes[id-1]
 					m.stopped.Store(true)
 					m.Leave()
-					wg.Go(func() { stopWell(t, m) })
+					wg.Go(func() { stopCleanly(t, m) })
 				}
 				wg.Wait()
 				if d := time.Since(begin); d > 1100*time.Millisecond { // an election timeout is 1 s
@@ -76,23 +76,23 @@ func TestTheLastNodeStops(t *testing.T) {
 		c.write(5)
 		first, last := c.primary(), c.follower()
 		first.stopped.Store(true)
-		stopWell(t, first)
+		stopCleanly(t, first)
 		if last.Leader() != last.id {
 			t.Fatalf("the leadership was not handed over: %d leads", last.Leader())
 		}
 		begin := time.Now()
 		last.stopped.Store(true)
-		stopWell(t, last)
+		stopCleanly(t, last)
 		if d := time.Since(begin); d > 1100*time.Millisecond { // an election timeout is 1 s
 			t.Errorf("it took %v", d)
 		}
 	})
 }
 
-// stopWell stops a replica, which must end without an error.
-func stopWell(t *testing.T, m *member) {
+// stopCleanly stops a replica, which must end without an error.
+func stopCleanly(t *testing.T, m *member) {
 	t.Helper()
-	fixture.Works(t, m.Stop(within(t, 10*time.Second)), "node", m.id)
+	fixture.Works(t, m.Stop(timeoutContext(t, 10*time.Second)), "node", m.id)
 	fixture.Works(t, m.store.Close())
 }
 
@@ -105,24 +105,24 @@ func TestNodesAgreeOverABadNetwork(t *testing.T) {
 			c.write(10)
 		}
 		c.net.set(func() { c.net.loss, c.net.double, c.net.delay = 0, 0, 0 })
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
-// told has the transactions that clients were told are committed.
-type told struct {
+// ackedTxs has the transactions that clients were told are committed.
+type ackedTxs struct {
 	sync.Mutex
 	ids []ledger.TxID
 }
 
-func (x *told) add(id ledger.TxID) {
+func (x *ackedTxs) add(id ledger.TxID) {
 	x.Lock()
 	defer x.Unlock()
 	x.ids = append(x.ids, id)
 }
 
 // load writes until it is stopped, and records what was called committed.
-func (c *cluster) load(x *told) (stop func()) {
+func (c *cluster) load(x *ackedTxs) (stop func()) {
 	quit := make(chan struct{})
 	var wg sync.WaitGroup
 	for g := range 4 {
@@ -154,7 +154,7 @@ func (c *cluster) load(x *told) (stop func()) {
 }
 
 // Everything that was called committed is in the ledger of every node, whichever leads.
-func (x *told) check(t *testing.T, m *member) {
+func (x *ackedTxs) check(t *testing.T, m *member) {
 	t.Helper()
 	for _, id := range x.ids {
 		if got := m.TxStatus(id); got != "Committed" {
@@ -169,19 +169,19 @@ func (x *told) check(t *testing.T, m *member) {
 func TestLeadersAreCutOffUnderLoad(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, nil)
-		var x told
+		var x ackedTxs
 		stop := c.load(&x)
 		for range 4 {
 			time.Sleep(200 * time.Millisecond) // of load
 			old := c.primary()
 			c.net.isolate(old.id, true)
-			c.until("another node leads", func() bool {
+			c.waitUntil("another node leads", func() bool {
 				p := c.primary()
 				return p != nil && p != old && !old.CanReplicate()
 			})
 			time.Sleep(200 * time.Millisecond) // of load
 			c.net.isolate(old.id, false)
-			c.until("the old leader follows", func() bool {
+			c.waitUntil("the old leader follows", func() bool {
 				p := c.primary()
 				return p != nil && old.Leader() == p.id
 			})
@@ -192,7 +192,7 @@ func TestLeadersAreCutOffUnderLoad(t *testing.T) {
 			fixture.Check(t, c.committed(m, last))
 			x.check(t, m)
 		}
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
@@ -206,22 +206,22 @@ func TestALostTransactionIsInvalid(t *testing.T) {
 		lost := old.put(t, "m", "lost", "value")
 		waits := make(chan error, 1)
 		go func() { waits <- c.committed(old, lost) }()
-		c.succeeded(old)
-		c.until("the old one does not any more", func() bool { return !old.CanReplicate() })
-		fixture.Fails(t, old.refusal("m", "k", ""),
+		c.waitForSuccessor(old)
+		c.waitUntil("the old one does not any more", func() bool { return !old.CanReplicate() })
+		fixture.Fails(t, old.writeError("m", "k", ""),
 			consensus.ErrNotPrimary, "who lost authority answers")
 		c.write(1)
 		c.net.isolate(old.id, false)
 		fixture.Fails(t, <-waits, consensus.ErrInvalid, "who waits for what was lost is told")
 		fixture.Equal(t, old.value("m", "lost"), "", "the state")
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
-func TestStopHandsOver(t *testing.T) {
+func TestStopTransfersLeadership(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 5, nil)
-		var x told
+		var x ackedTxs
 		stop := c.load(&x)
 		for range 2 {
 			time.Sleep(200 * time.Millisecond) // of load
@@ -235,7 +235,7 @@ func TestStopHandsOver(t *testing.T) {
 		}
 		stop()
 		x.check(t, c.primary())
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
@@ -277,11 +277,11 @@ func TestTransfer(t *testing.T) {
 				break
 			}
 		}
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
-func TestALoneNodeHasNobodyToHandOverTo(t *testing.T) {
+func TestSoleVoterCannotTransfer(t *testing.T) {
 	n := start(t, nil)
 	if err := n.Transfer(context.Background(), 0); !errors.Is(err, consensus.ErrTransfer) ||
 		!n.CanReplicate() {
@@ -312,7 +312,7 @@ func TestLinearizableReads(t *testing.T) {
 		}
 		old := c.primary()
 		c.net.isolate(old.id, true)
-		ctx := within(t, 5*time.Second)
+		ctx := timeoutContext(t, 5*time.Second)
 		done := make(chan struct{})
 		go func() {
 			defer close(done)
@@ -320,7 +320,7 @@ func TestLinearizableReads(t *testing.T) {
 				t.Errorf("a leader that nobody hears reads at %d, %v", at, err)
 			}
 		}()
-		c.succeeded(old)
+		c.waitForSuccessor(old)
 		last := c.write(1)
 		<-done
 		c.net.isolate(old.id, false)
@@ -328,7 +328,7 @@ func TestLinearizableReads(t *testing.T) {
 		if err != nil || at < last.Seqno {
 			t.Errorf("after it came back it reads at %d: %v", at, err)
 		}
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
@@ -338,13 +338,13 @@ func TestJoinAndRemoveUnderLoad(t *testing.T) {
 		c := newCluster(t, 3, func(_ uint64, cfg *consensus.Config) {
 			cfg.OnGroup = func(consensus.Group) { groups.Add(1) }
 		})
-		var x told
+		var x ackedTxs
 		stop := c.load(&x)
 		c.join()
 		time.Sleep(200 * time.Millisecond) // of load
 		leaver := c.primary()
 		c.vote(leaver.id, "no")
-		c.succeeded(leaver)
+		c.waitForSuccessor(leaver)
 		stop()
 		p := c.primary()
 		if g := p.Group(); g.Has(leaver.id) || len(g.Voters) != 3 || g.Joint() {
@@ -353,7 +353,7 @@ func TestJoinAndRemoveUnderLoad(t *testing.T) {
 		if leaver.CanReplicate() || leaver.Role() == "Leader" {
 			t.Errorf("who was removed is %s", leaver.Role())
 		}
-		c.until("the leader hears all", func() bool {
+		c.waitUntil("the leader hears all", func() bool {
 			peers := p.Peers()
 			for _, s := range peers {
 				if s.Match < p.Committed().Seqno || s.Silent > 5 || s.Fetching {
@@ -363,7 +363,7 @@ func TestJoinAndRemoveUnderLoad(t *testing.T) {
 			return len(peers) == 2
 		})
 		x.check(t, p)
-		c.agree()
+		c.expectAgreement()
 		if groups.Load() < 10 {
 			t.Errorf("changes of the group were told %d times", groups.Load())
 		}
@@ -376,13 +376,13 @@ func TestChangesWaitForEachOther(t *testing.T) {
 		p := c.primary()
 		change := func(id uint64,
 			vote string) error {
-			return p.refusal(nodesTable, rowKey(id), vote)
+			return p.writeError(nodesTable, rowKey(id), vote)
 		}
 		other := c.follower().id
 		fixture.Check(t, change(other, "no"))
 		fixture.Fails(t, change(p.id, "no"), consensus.ErrReconfiguring,
 			"a second change is answered")
-		c.until("it is done", func() bool { return !p.Group().Has(other) })
+		c.waitUntil("it is done", func() bool { return !p.Group().Has(other) })
 		for _, m := range c.nodes {
 			if m != p && m.id != other {
 				c.net.isolate(m.id, true)

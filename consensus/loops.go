@@ -12,23 +12,23 @@ import (
 )
 
 func (r *Replica) startGoroutines() {
-	requests, answers := make(chan *core.SignJob), make(chan cosignature, 1)
-	r.goroutine("consensus-clock", r.runClock)
-	r.goroutine("consensus-signer", func() { r.runSigner(requests, answers) })
-	r.goroutine("consensus-cosigner", func() { r.runCosigner(requests, answers) })
-	r.goroutine("consensus-append", r.runAppend)
-	r.goroutine("consensus-notify", r.runNotify)
+	requests, responses := make(chan *core.SignJob), make(chan serviceSignature, 1)
+	r.startGoroutine("consensus-clock", r.runClock)
+	r.startGoroutine("consensus-signer", func() { r.runSigner(requests, responses) })
+	r.startGoroutine("consensus-cosigner", func() { r.runCosigner(requests, responses) })
+	r.startGoroutine("consensus-append", r.runAppend)
+	r.startGoroutine("consensus-notify", r.runNotify)
 	if r.cfg.Transport == nil {
 		return
 	}
-	r.goroutine("consensus-send", r.runSend)
-	r.goroutine("consensus-fetch", r.runFetch)
+	r.startGoroutine("consensus-send", r.runSend)
+	r.startGoroutine("consensus-fetch", r.runFetch)
 	for range r.cfg.Verifiers {
-		r.goroutine("consensus-verify", r.runVerify)
+		r.startGoroutine("consensus-verify", r.runVerify)
 	}
 }
 
-func (r *Replica) goroutine(name string, f func()) {
+func (r *Replica) startGoroutine(name string, f func()) {
 	r.running.Add(1)
 	go pprof.Do(context.Background(), pprof.Labels("goroutine", name), func(context.Context) {
 		defer r.running.Done()
@@ -36,8 +36,8 @@ func (r *Replica) goroutine(name string, f func()) {
 	})
 }
 
-// askClock asks for a check of the time. A later request replaces an earlier one.
-func (r *Replica) askClock(at time.Duration) {
+// scheduleWake asks for a check of the time. A later request replaces an earlier one.
+func (r *Replica) scheduleWake(at time.Duration) {
 	select {
 	case <-r.wakeClock:
 	default:
@@ -59,32 +59,32 @@ func (r *Replica) runClock() {
 		case at := <-r.wakeClock:
 			timer.Reset(at - r.now())
 		case <-timer.C:
-			r.locked(func(c *core.Core) { c.Wake(r.now()) })
+			r.withCore(func(c *core.Core) { c.Wake(r.now()) })
 		case <-ticker.C:
-			r.locked(func(c *core.Core) { c.Tick(r.now()) })
+			r.withCore(func(c *core.Core) { c.Tick(r.now()) })
 		}
 	}
 }
 
-// cosignature is the service's signature over a root.
-type cosignature struct {
+// serviceSignature is the service's signature over a root.
+type serviceSignature struct {
 	cose []byte
 	err  error
 }
 
-func (r *Replica) runCosigner(requests <-chan *core.SignJob, answers chan<- cosignature) {
+func (r *Replica) runCosigner(requests <-chan *core.SignJob, responses chan<- serviceSignature) {
 	for {
 		select {
 		case <-r.quit:
 			return
 		case j := <-requests:
 			cose, err := r.cfg.Signer.SignService(j.Root, j.ID)
-			answers <- cosignature{cose, err}
+			responses <- serviceSignature{cose, err}
 		}
 	}
 }
 
-func (r *Replica) runSigner(requests chan<- *core.SignJob, answers <-chan cosignature) {
+func (r *Replica) runSigner(requests chan<- *core.SignJob, responses <-chan serviceSignature) {
 	for {
 		select {
 		case <-r.quit:
@@ -92,33 +92,33 @@ func (r *Replica) runSigner(requests chan<- *core.SignJob, answers <-chan cosign
 		case <-r.wakeSigner:
 		}
 		var job *core.SignJob
-		r.locked(func(*core.Core) { job, r.mu.sign = r.mu.sign, nil })
+		r.withCore(func(*core.Core) { job, r.mu.sign = r.mu.sign, nil })
 		if job == nil {
 			continue
 		}
-		if err := r.signOne(job, requests, answers); err != nil {
-			r.fail(fmt.Errorf("sign the root at %v: %w", job.ID, err))
+		if err := r.signRoot(job, requests, responses); err != nil {
+			r.stopWithError(fmt.Errorf("sign the root at %v: %w", job.ID, err))
 			return
 		}
 	}
 }
 
-func (r *Replica) signOne(job *core.SignJob, requests chan<- *core.SignJob,
-	answers <-chan cosignature) error {
+func (r *Replica) signRoot(job *core.SignJob, requests chan<- *core.SignJob,
+	responses <-chan serviceSignature) error {
 	select {
 	case requests <- job:
 	case <-r.quit:
 		return nil
 	}
 	node, err := r.cfg.Signer.SignNode(job.Root)
-	service := <-answers
+	service := <-responses
 	if err = errors.Join(err, service.err); err != nil {
 		return err
 	}
 	if err := job.Seal(node, service.cose); err != nil {
 		return err
 	}
-	r.locked(func(c *core.Core) { c.Signed(job) })
+	r.withCore(func(c *core.Core) { c.Signed(job) })
 	return nil
 }
 
@@ -135,8 +135,8 @@ func (r *Replica) runAppend() {
 		case <-lag.C:
 		}
 		if err := r.appendAll(); err != nil {
-			r.handOver(err)
-			r.fail(fmt.Errorf("write the ledger: %w", err))
+			r.transferOnDiskError(err)
+			r.stopWithError(fmt.Errorf("write the ledger: %w", err))
 			return
 		}
 		if behind := r.disk.Behind(); behind > 0 {
@@ -148,40 +148,40 @@ func (r *Replica) runAppend() {
 func (r *Replica) appendAll() error {
 	for {
 		var batch []core.Work
-		r.locked(func(*core.Core) {
-			batch, r.mu.work = r.mu.work, nil
+		r.withCore(func(*core.Core) {
+			batch, r.mu.diskQueue = r.mu.diskQueue, nil
 			r.mu.writing = len(batch) > 0
 		})
 		if len(batch) == 0 {
-			return r.catchUp(0)
+			return r.syncIfLagging(0)
 		}
 		began := r.now()
 		if err := r.disk.Do(batch); err != nil {
 			return err
 		}
-		r.kept(batch, began)
-		r.written()
-		r.locked(func(c *core.Core) {
+		r.reportAppendLatency(batch, began)
+		r.clearDiskFull()
+		r.withCore(func(c *core.Core) {
 			for _, w := range batch {
 				if w.Append != nil {
 					c.Appended(w.Append)
 				}
 			}
 			r.mu.writing = false
-			r.askVerifiers()
+			r.wakeVerifiers()
 		})
 		if err := r.disk.Complete(batch); err != nil {
 			return err
 		}
-		r.written()
-		if err := r.catchUp(SyncLagBytes); err != nil {
+		r.clearDiskFull()
+		if err := r.syncIfLagging(SyncLagBytes); err != nil {
 			return err
 		}
 	}
 }
 
-// catchUp syncs in mode SyncAsync when more than limit bytes wait for it.
-func (r *Replica) catchUp(limit int) error {
+// syncIfLagging syncs in mode SyncAsync when more than limit bytes wait for it.
+func (r *Replica) syncIfLagging(limit int) error {
 	if r.disk.Behind() <= limit {
 		return nil
 	}
@@ -189,26 +189,26 @@ func (r *Replica) catchUp(limit int) error {
 }
 
 func (r *Replica) runNotify() {
-	var told ledger.TxID
+	var notified ledger.TxID
 	for {
 		select {
 		case <-r.quit:
 			return
 		case <-r.wakeNotify:
 		}
-		var news []SnapshotDue
+		var dueSnapshots []SnapshotDue
 		var group *Group
-		r.locked(func(c *core.Core) {
-			news, r.mu.news = r.mu.news, nil
-			if r.mu.group {
-				r.mu.group, group = false, new(c.Group())
+		r.withCore(func(c *core.Core) {
+			dueSnapshots, r.mu.dueSnapshots = r.mu.dueSnapshots, nil
+			if r.mu.groupChanged {
+				r.mu.groupChanged, group = false, new(c.Group())
 			}
 		})
 		if group != nil && r.cfg.OnGroup != nil {
 			r.cfg.OnGroup(*group)
 		}
-		if to := r.Committed(); to.Seqno > told.Seqno {
-			told = to
+		if to := r.Committed(); to.Seqno > notified.Seqno {
+			notified = to
 			r.onCommit.Lock()
 			fs := r.onCommit.fs
 			r.onCommit.Unlock()
@@ -216,17 +216,17 @@ func (r *Replica) runNotify() {
 				f(to)
 			}
 		}
-		for _, d := range news {
+		for _, d := range dueSnapshots {
 			r.cfg.OnSnapshotDue(d)
 		}
 	}
 }
 
-// fail stops the replica for good, since its disk, its signer or its state cannot be trusted any
-// more. Nothing is repeated.
-func (r *Replica) fail(err error) {
-	r.seal()
-	r.finish(err, func() {
+// stopWithError stops the replica for good, since its disk, its signer or its state cannot be
+// trusted any more. Nothing is repeated.
+func (r *Replica) stopWithError(err error) {
+	r.disableCore()
+	r.shutdownOnce(err, func() {
 		r.log.Error("consensus has stopped", "err", err)
 		if r.cfg.OnFatal != nil {
 			r.cfg.OnFatal(err)
@@ -234,18 +234,18 @@ func (r *Replica) fail(err error) {
 	})
 }
 
-// finish ends the replica once. also runs even if it has ended before.
-func (r *Replica) finish(err error, also func()) {
+// shutdownOnce ends the replica once. also runs even if it has ended before.
+func (r *Replica) shutdownOnce(err error, then func()) {
 	r.end.Do(func() {
 		r.end.err = err
 		close(r.end.done)
 		close(r.quit)
-		also()
+		then()
 	})
 }
 
-// seal locks the core for good.
-func (r *Replica) seal() {
+// disableCore locks the core for good.
+func (r *Replica) disableCore() {
 	r.mu.Lock()
 	r.mu.failed = true
 	r.mu.Unlock()
@@ -264,9 +264,9 @@ func (r *Replica) Stop(ctx context.Context) error {
 		return nil
 	}
 	r.Leave()
-	r.abdicate(ctx)
-	err := r.drain(ctx)
-	r.finish(nil, func() {})
+	r.tryTransfer(ctx)
+	err := r.drainPending(ctx)
+	r.shutdownOnce(nil, func() {})
 	ended := make(chan struct{})
 	go func() {
 		r.running.Wait()
@@ -275,11 +275,11 @@ func (r *Replica) Stop(ctx context.Context) error {
 	select {
 	case <-ended:
 	case <-ctx.Done():
-		r.seal()
+		r.disableCore()
 		return errors.Join(err, ctx.Err())
 	}
-	r.seal()
-	for _, d := range r.mu.news { // these will no longer be reported
+	r.disableCore()
+	for _, d := range r.mu.dueSnapshots { // these will no longer be reported
 		d.State.Release()
 	}
 	if r.cfg.Sync != SyncNone && r.end.err == nil {
@@ -288,19 +288,19 @@ func (r *Replica) Stop(ctx context.Context) error {
 	return errors.Join(err, r.end.err, r.disk.Ledger.Close())
 }
 
-func (r *Replica) drain(ctx context.Context) error {
+func (r *Replica) drainPending(ctx context.Context) error {
 	for {
-		var bell chan struct{}
-		owes := false
-		r.locked(func(c *core.Core) {
+		var changed chan struct{}
+		pending := false
+		r.withCore(func(c *core.Core) {
 			c.Drain()
-			bell, owes = r.mu.bell, c.Owes()
+			changed, pending = r.mu.changed, c.Owes()
 		})
-		if !owes {
+		if !pending {
 			return nil
 		}
 		select {
-		case <-bell:
+		case <-changed:
 		case <-r.end.done:
 			return nil // Stop has the reason
 		case <-ctx.Done():

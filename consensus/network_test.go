@@ -70,13 +70,13 @@ func (n *network) isolate(id uint64, off bool) {
 	})
 }
 
-// station is one node's Transport.
-type station struct {
+// testTransport is one node's Transport.
+type testTransport struct {
 	*network
 	id uint64
 }
 
-func (s station) Send(batch []*consensus.Message) {
+func (s testTransport) Send(batch []*consensus.Message) {
 	for _, m := range batch {
 		b, err := consensus.MarshalMessage(m)
 		if err != nil {
@@ -87,7 +87,7 @@ func (s station) Send(batch []*consensus.Message) {
 	}
 }
 
-func (s station) post(to uint64, b []byte) {
+func (s testTransport) post(to uint64, b []byte) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	link := [2]uint64{s.id, to}
@@ -153,7 +153,7 @@ func (n *network) arrive(link [2]uint64, b []byte) {
 	}
 }
 
-func (s station) Fetch(ctx context.Context, peer uint64, first, last ledger.Seqno,
+func (s testTransport) Fetch(ctx context.Context, peer uint64, first, last ledger.Seqno,
 	f func([]byte) error) error {
 	for first <= last {
 		if err := ctx.Err(); err != nil {

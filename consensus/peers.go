@@ -12,36 +12,36 @@ import (
 	"concordat/ledger"
 )
 
-// carryPeers carries out the effects that only a node with peers has. It runs under the lock, so
-// their order is the core's.
-func (r *Replica) carryPeers(e *core.Effects) {
+// dispatchPeerEffects carries out the effects that only a node with peers has. It runs under the
+// lock, so their order is the core's.
+func (r *Replica) dispatchPeerEffects(e *core.Effects) {
 	if e.Group {
-		r.mu.group = true
-		ring(r.wakeNotify)
+		r.mu.groupChanged = true
+		notify(r.wakeNotify)
 	}
 	if r.cfg.Transport == nil {
 		return // there are no peers and no readers
 	}
 	if len(e.Messages) > 0 {
-		r.mu.out = append(r.mu.out, e.Messages...)
-		ring(r.wakeSend)
+		r.mu.outbox = append(r.mu.outbox, e.Messages...)
+		notify(r.wakeSend)
 	}
 	if e.Fetch != nil {
 		r.mu.fetch = e.Fetch
-		ring(r.wakeFetch)
+		notify(r.wakeFetch)
 	}
 	r.mu.verify = append(r.mu.verify, e.Verify...)
-	if !r.mu.writing && len(r.mu.work) == 0 {
-		r.askVerifiers()
+	if !r.mu.writing && len(r.mu.diskQueue) == 0 {
+		r.wakeVerifiers()
 	}
 }
 
-// askVerifiers starts checks of signatures. During a write to the disk they wait. The primary waits
-// for the acknowledgement, so that comes first, and checking two P-384 signatures takes a processor
-// longer than the write.
-func (r *Replica) askVerifiers() {
+// wakeVerifiers starts checks of signatures. During a write to the disk they wait. The primary
+// waits for the acknowledgement, so that comes first, and checking two P-384 signatures takes a
+// processor longer than the write.
+func (r *Replica) wakeVerifiers() {
 	for range min(len(r.mu.verify), r.cfg.Verifiers) {
-		ring(r.wakeVerify)
+		notify(r.wakeVerify)
 	}
 }
 
@@ -55,7 +55,7 @@ func (r *Replica) runSend() {
 		case <-r.wakeSend:
 		}
 		var out []*Message
-		r.locked(func(*core.Core) { out, r.mu.out = r.mu.out, nil })
+		r.withCore(func(*core.Core) { out, r.mu.outbox = r.mu.outbox, nil })
 		if len(out) > 0 {
 			r.cfg.Transport.Send(out)
 		}
@@ -71,19 +71,19 @@ func (r *Replica) runVerify() {
 			return
 		case <-r.wakeVerify:
 		}
-		for j := r.verifyJob(); j != nil; j = r.verifyJob() {
+		for j := r.nextVerifyJob(); j != nil; j = r.nextVerifyJob() {
 			if err := r.cfg.Verifier.Verify(j.ID, j.Root, j.Writes); err != nil {
-				r.fail(fmt.Errorf("the signature at %v does not verify, so this node must not call it committed; "+
+				r.stopWithError(fmt.Errorf("the signature at %v does not verify, so this node must not call it committed; "+
 					"find out what happened to the node that signed it before you start this one again: %w", j.ID, err))
 				return
 			}
-			r.locked(func(c *core.Core) { c.Verified(j) })
+			r.withCore(func(c *core.Core) { c.Verified(j) })
 		}
 	}
 }
 
-func (r *Replica) verifyJob() (j *core.VerifyJob) {
-	r.locked(func(*core.Core) {
+func (r *Replica) nextVerifyJob() (j *core.VerifyJob) {
+	r.withCore(func(*core.Core) {
 		if len(r.mu.verify) > 0 {
 			j, r.mu.verify = r.mu.verify[0], r.mu.verify[1:]
 		}
@@ -103,31 +103,31 @@ func (r *Replica) Receive(m *Message) error {
 		return nil
 	}
 	err := ErrStopped // also after a broken invariant
-	r.locked(func(c *core.Core) { err = c.Step(m) })
+	r.withCore(func(c *core.Core) { err = c.Step(m) })
 	return err
 }
 
 // Unreachable reports that messages to a peer do not arrive.
 func (r *Replica) Unreachable(peer uint64) {
-	r.locked(func(c *core.Core) { c.Unreachable(peer) })
+	r.withCore(func(c *core.Core) { c.Unreachable(peer) })
 }
 
 // Descriptor returns the newest committed point from which a node can enter the group; ok is false
 // while there is none.
 func (r *Replica) Descriptor() (d Descriptor, ok bool) {
-	r.locked(func(c *core.Core) { d, ok = c.Descriptor() })
+	r.withCore(func(c *core.Core) { d, ok = c.Descriptor() })
 	return d, ok
 }
 
 // Group returns the voters, as far as this node knows.
 func (r *Replica) Group() (g Group) {
-	r.locked(func(c *core.Core) { g = c.Group() })
+	r.withCore(func(c *core.Core) { g = c.Group() })
 	return g
 }
 
 // Peers returns the progress of the other voters, if this node leads.
 func (r *Replica) Peers() (peers []PeerStatus) {
-	r.locked(func(c *core.Core) { peers = c.Peers() })
+	r.withCore(func(c *core.Core) { peers = c.Peers() })
 	return peers
 }
 
@@ -139,47 +139,49 @@ func (r *Replica) Leader() uint64 { return r.state.Load().role.Leader }
 // answer or ctx ends.
 func (r *Replica) ReadIndex(ctx context.Context) (ledger.Seqno, error) {
 	for {
-		answer := make(chan readIndex, 1)
-		ok := r.locked(func(c *core.Core) {
-			c.ReadIndex(func(at ledger.Seqno, ok bool) { answer <- readIndex{at, ok} })
+		response := make(chan readIndexResult, 1)
+		ok := r.withCore(func(c *core.Core) {
+			c.ReadIndex(func(at ledger.Seqno, ok bool) { response <- readIndexResult{at, ok} })
 		})
 		if !ok {
 			return 0, ErrStopped
 		}
-		var a readIndex
+		var a readIndexResult
 		select {
-		case a = <-answer:
+		case a = <-response:
 		case <-ctx.Done():
 			return 0, fmt.Errorf("no majority confirmed the primary: %w", ctx.Err())
 		case <-r.end.done:
 			return 0, ErrStopped
 		}
 		if a.ok {
-			return a.at, r.await(ctx, func(*core.Core) bool { return r.Committed().Seqno >= a.at })
+			return a.at, r.waitUntil(ctx, func(*core.Core) bool {
+				return r.Committed().Seqno >= a.at
+			})
 		}
-		if err := r.pause(ctx); err != nil {
+		if err := r.waitForChange(ctx); err != nil {
 			return 0, fmt.Errorf("no majority confirmed the primary: %w", err)
 		}
 	}
 }
 
-type readIndex struct {
+type readIndexResult struct {
 	at ledger.Seqno
 	ok bool
 }
 
-// pause waits for a change, or for a tick.
-func (r *Replica) pause(ctx context.Context) error {
-	bell := r.end.done
-	r.locked(func(*core.Core) { bell = r.mu.bell })
-	return r.hear(ctx, bell)
+// waitForChange waits for a change, or for a tick.
+func (r *Replica) waitForChange(ctx context.Context) error {
+	changed := r.end.done
+	r.withCore(func(*core.Core) { changed = r.mu.changed })
+	return r.waitSignalOrTick(ctx, changed)
 }
 
-func (r *Replica) hear(ctx context.Context, bell <-chan struct{}) error {
+func (r *Replica) waitSignalOrTick(ctx context.Context, changed <-chan struct{}) error {
 	tick := time.NewTimer(r.cfg.Tick)
 	defer tick.Stop()
 	select {
-	case <-bell:
+	case <-changed:
 	case <-tick.C:
 	case <-ctx.Done():
 		return ctx.Err()
@@ -189,17 +191,17 @@ func (r *Replica) hear(ctx context.Context, bell <-chan struct{}) error {
 	return nil
 }
 
-// await waits until cond, which is called under the lock, returns true.
-func (r *Replica) await(ctx context.Context, cond func(*core.Core) bool) error {
+// waitUntil waits until cond, which is called under the lock, returns true.
+func (r *Replica) waitUntil(ctx context.Context, cond func(*core.Core) bool) error {
 	for {
-		bell, holds := r.end.done, false
-		if !r.locked(func(c *core.Core) { bell, holds = r.mu.bell, cond(c) }) {
+		changed, holds := r.end.done, false
+		if !r.withCore(func(c *core.Core) { changed, holds = r.mu.changed, cond(c) }) {
 			return ErrStopped
 		}
 		if holds {
 			return nil
 		}
-		if err := r.hear(ctx, bell); err != nil {
+		if err := r.waitSignalOrTick(ctx, changed); err != nil {
 			return err
 		}
 	}
@@ -208,7 +210,7 @@ func (r *Replica) await(ctx context.Context, cond func(*core.Core) bool) error {
 // Deposed waits until this node is not the primary, or accepts no transactions because it will hand
 // over, and returns nil then. It fails when ctx ends.
 func (r *Replica) Deposed(ctx context.Context) error {
-	return r.await(ctx, func(c *core.Core) bool { return !c.Role().Serving })
+	return r.waitUntil(ctx, func(c *core.Core) bool { return !c.Role().Serving })
 }
 
 // electionTimeout returns the shortest time after which a follower campaigns.
@@ -221,8 +223,8 @@ func (r *Replica) electionTimeout() time.Duration {
 // election timeout, this node remains the primary and Transfer returns an error.
 func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	leads, others := false, false
-	ok := r.locked(func(c *core.Core) {
-		leads, others = c.Leads(), !alone(c.Group(), r.cfg.ID)
+	ok := r.withCore(func(c *core.Core) {
+		leads, others = c.Leads(), !isSoleVoter(c.Group(), r.cfg.ID)
 		if leads && others {
 			c.Transfer(to)
 		}
@@ -236,7 +238,7 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 		return fmt.Errorf("%w: this node is the only one that votes", ErrTransfer)
 	}
 	failed := false
-	err := r.await(ctx, func(c *core.Core) bool {
+	err := r.waitUntil(ctx, func(c *core.Core) bool {
 		role := c.Role()
 		failed = role.Serving
 		return failed || !c.Leads() && role.Leader != 0 && role.Leader != r.cfg.ID
@@ -247,36 +249,36 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	return err
 }
 
-// abdicate hands the leadership over before this node stops, if it leads others and any of them can
-// be reached. It takes at most about the time of two elections.
-func (r *Replica) abdicate(ctx context.Context) {
-	if r.cfg.Transport == nil || r.stranded() {
+// tryTransfer hands the leadership over before this node stops, if it leads others and any of them
+// can be reached. It takes at most about the time of two elections.
+func (r *Replica) tryTransfer(ctx context.Context) {
+	if r.cfg.Transport == nil || r.lacksSuccessor() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, 2*r.electionTimeout())
 	defer cancel()
 	err := r.Transfer(ctx, 0)
 	if err != nil && !errors.Is(err, ErrNotPrimary) && !errors.Is(err, ErrStopped) &&
-		!alone(r.Group(), r.cfg.ID) {
+		!isSoleVoter(r.Group(), r.cfg.ID) {
 		r.log.Warn("this node stops although no other took over the leadership; the others will elect one", "err", err)
 	}
 }
 
-// stranded reports whether this node leads and no other one can take over.
-func (r *Replica) stranded() (is bool) {
-	r.locked(func(c *core.Core) { is = c.Leads() && !c.CanTransfer() })
+// lacksSuccessor reports whether this node leads and no other one can take over.
+func (r *Replica) lacksSuccessor() (is bool) {
+	r.withCore(func(c *core.Core) { is = c.Leads() && !c.CanTransfer() })
 	return is
 }
 
-// handOver runs when a node's disk has failed, before the node stops: if it leads others, it lets
-// one of them lead. It runs on the append goroutine, the only one that reports appends to the core.
-// Every acknowledgement and every vote waits for such a report. So no message that this node sends
-// meanwhile acknowledges anything.
-func (r *Replica) handOver(why error) {
+// transferOnDiskError runs when a node's disk has failed, before the node stops: if it leads
+// others, it lets one of them lead. It runs on the append goroutine, the only one that reports
+// appends to the core. Every acknowledgement and every vote waits for such a report. So no message
+// that this node sends meanwhile acknowledges anything.
+func (r *Replica) transferOnDiskError(cause error) {
 	if r.cfg.Transport == nil || !r.state.Load().role.Serving || r.stopping.Load() {
 		return
 	}
 	r.log.Error("the ledger cannot be written; this node lets another one lead and stops",
-		"err", why)
-	r.abdicate(context.Background())
+		"err", cause)
+	r.tryTransfer(context.Background())
 }

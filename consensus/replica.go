@@ -27,26 +27,26 @@ type Replica struct {
 	// group.
 	mu struct {
 		sync.Mutex
-		core    *core.Core
-		failed  bool
-		work    []core.Work   // for the append goroutine, in order
-		writing bool          // the append goroutine is busy
-		sign    *core.SignJob // for the signer
-		news    []SnapshotDue // for the notifier
-		bell    chan struct{} // closed and replaced at each commit or change of role
-		skip    int           // submissions since the last check of the clock
-		out     []*Message    // for the sender, in order
-		verify  []*core.VerifyJob
-		fetch   *core.Fetch // for the fetcher: the last request
-		group   bool        // for the notifier: the voters have changed
-		timed   timed       // for the meter
+		core              *core.Core
+		failed            bool
+		diskQueue         []core.Work   // for the append goroutine, in order
+		writing           bool          // the append goroutine is busy
+		sign              *core.SignJob // for the signer
+		dueSnapshots      []SnapshotDue // for the notifier
+		changed           chan struct{} // closed and replaced at each commit or change of role
+		submitsSinceClock int           // submissions since the last check of the clock
+		outbox            []*Message    // for the sender, in order
+		verify            []*core.VerifyJob
+		fetch             *core.Fetch   // for the fetcher: the last request
+		groupChanged      bool          // for the notifier: the voters have changed
+		sample            latencySample // for the meter
 	}
-	// sealed counts the slots sealed since the last Fold. The goroutine that unlocks mu folds them,
-	// so that a submitter need not wait for the lock a second time.
-	sealed atomic.Int64
+	// sealedSlots counts the slots sealed since the last Fold. The goroutine that unlocks mu folds
+	// them, so that a submitter need not wait for the lock a second time.
+	sealedSlots atomic.Int64
 
 	// state has the values that readers need without the lock.
-	state atomic.Pointer[state]
+	state atomic.Pointer[publishedState]
 
 	wakeAppend, wakeSigner, wakeNotify chan struct{}
 	wakeSend, wakeFetch, wakeVerify    chan struct{}
@@ -56,37 +56,37 @@ type Replica struct {
 		fs []func(ledger.TxID)
 	}
 
-	started atomic.Bool // Start has succeeded: from now on the node waits when the disk is full
-	noRoom  atomic.Bool // the node is waiting for space
+	started  atomic.Bool // Start has succeeded: from now on the node waits when the disk is full
+	diskFull atomic.Bool // the node is waiting for space
 	// commit point when this node last tried to let another one lead; used by the append goroutine
 	// only
-	madeWay  ledger.Seqno
-	leaving  atomic.Bool // Leave was called
-	stopping atomic.Bool
-	quit     chan struct{} // closed to end the goroutines
-	running  sync.WaitGroup
-	end      struct {
+	lastTransferAt ledger.Seqno
+	leaving        atomic.Bool // Leave was called
+	stopping       atomic.Bool
+	quit           chan struct{} // closed to end the goroutines
+	running        sync.WaitGroup
+	end            struct {
 		sync.Once
 		done chan struct{}
 		err  error // set before done is closed
 	}
 }
 
-// state is a consistent copy of values that seldom change.
-type state struct {
+// publishedState is a consistent copy of values that seldom change.
+type publishedState struct {
 	committed ledger.TxID
 	role      core.Role
 }
 
-// chain makes a secret.Chain usable for the core.
-type chain struct {
+// secretChain makes a secret.Chain usable for the core.
+type secretChain struct {
 	*secret.Chain
 	announced func(ledger.TxID, ledger.WriteSet) (*secret.Secret, bool)
 }
 
-func (c chain) At(s ledger.Seqno) (core.Secret, bool) { return c.Chain.At(s) }
+func (c secretChain) At(s ledger.Seqno) (core.Secret, bool) { return c.Chain.At(s) }
 
-func (c chain) Announced(id ledger.TxID, ws ledger.WriteSet) (core.Secret, bool) {
+func (c secretChain) Announced(id ledger.TxID, ws ledger.WriteSet) (core.Secret, bool) {
 	if c.announced == nil {
 		return nil, false
 	}
@@ -112,7 +112,7 @@ func Start(cfg Config) (*Replica, error) {
 		wakeClock:  make(chan time.Duration, 1), quit: make(chan struct{}),
 	}
 	r.end.done = make(chan struct{})
-	r.mu.bell = make(chan struct{})
+	r.mu.changed = make(chan struct{})
 	if err := r.openLedger(); err != nil {
 		return nil, err
 	}
@@ -121,12 +121,12 @@ func Start(cfg Config) (*Replica, error) {
 		return nil, errors.Join(err, r.disk.Ledger.Close())
 	}
 	r.mu.core = c
-	r.state.Store(&state{committed: c.Committed(), role: c.Role()})
-	r.mu.group = true
+	r.state.Store(&publishedState{committed: c.Committed(), role: c.Role()})
+	r.mu.groupChanged = true
 	r.startGoroutines()
-	ring(r.wakeNotify)
-	if alone(c.Group(), cfg.ID) {
-		if err := r.takeOffice(); err != nil {
+	notify(r.wakeNotify)
+	if isSoleVoter(c.Group(), cfg.ID) {
+		if err := r.campaignAndWait(); err != nil {
 			return nil, errors.Join(err, r.Stop(context.Background()))
 		}
 	}
@@ -134,8 +134,10 @@ func Start(cfg Config) (*Replica, error) {
 	return r, nil
 }
 
-// alone reports whether a node is the only voter.
-func alone(g Group, id uint64) bool { return !g.Joint() && len(g.Voters) == 1 && g.Voters[0] == id }
+// isSoleVoter reports whether a node is the only voter.
+func isSoleVoter(g Group, id uint64) bool {
+	return !g.Joint() && len(g.Voters) == 1 && g.Voters[0] == id
+}
 
 func (r *Replica) openLedger() (err error) {
 	r.disk = core.Disk{Ledger: r.cfg.Ledger, Mode: r.cfg.Sync}
@@ -150,23 +152,23 @@ func (r *Replica) openLedger() (err error) {
 			r.cfg.Origin.Last.Seqno+1)
 	}
 	if err == nil {
-		r.disk.Ledger.WhenFull(r.full)
+		r.disk.Ledger.WhenFull(r.waitForDiskSpace)
 	}
 	return err
 }
 
-// takeOffice makes a single node primary, and waits until it is.
-func (r *Replica) takeOffice() error {
-	r.locked(func(c *core.Core) { c.Campaign() })
+// campaignAndWait makes a single node primary, and waits until it is.
+func (r *Replica) campaignAndWait() error {
+	r.withCore(func(c *core.Core) { c.Campaign() })
 	for {
-		var bell chan struct{}
+		var changed chan struct{}
 		leads := false
-		r.locked(func(c *core.Core) { bell, leads = r.mu.bell, c.Role().Serving })
+		r.withCore(func(c *core.Core) { changed, leads = r.mu.changed, c.Role().Serving })
 		if leads {
 			return nil
 		}
 		select {
-		case <-bell:
+		case <-changed:
 		case <-r.end.done:
 			return r.end.err
 		}
@@ -188,19 +190,19 @@ func (r *Replica) lock() bool {
 // afterwards.
 func (r *Replica) unlock() {
 	for {
-		if r.sealed.Load() != 0 {
-			r.sealed.Store(0)
+		if r.sealedSlots.Load() != 0 {
+			r.sealedSlots.Store(0)
 			r.mu.core.Fold()
 		}
 		if r.mu.core.MayClose() {
 			r.mu.core.Close(r.now())
 		}
-		done := r.carryOut()
+		done := r.dispatchEffects()
 		r.mu.Unlock()
 		for _, ch := range done {
 			close(ch)
 		}
-		if r.sealed.Load() == 0 || !r.mu.TryLock() {
+		if r.sealedSlots.Load() == 0 || !r.mu.TryLock() {
 			return
 		}
 		if r.mu.failed {
@@ -210,20 +212,20 @@ func (r *Replica) unlock() {
 	}
 }
 
-// locked runs f with the core. A broken invariant ends the replica instead.
-func (r *Replica) locked(f func(*core.Core)) (ok bool) {
+// withCore runs f with the core. A broken invariant ends the replica instead.
+func (r *Replica) withCore(f func(*core.Core)) (ok bool) {
 	if !r.lock() {
 		return false
 	}
-	defer r.caught()
+	defer r.stopOnBrokenInvariant()
 	f(r.mu.core)
 	r.unlock()
 	return true
 }
 
-// caught is deferred around everything that runs the core. It turns a broken invariant into a stop.
-// The state of the core is unknown then, so it must not be used again.
-func (r *Replica) caught() {
+// stopOnBrokenInvariant is deferred around everything that runs the core. It turns a broken
+// invariant into a stop. The state of the core is unknown then, so it must not be used again.
+func (r *Replica) stopOnBrokenInvariant() {
 	p := recover()
 	if p == nil {
 		return
@@ -234,54 +236,54 @@ func (r *Replica) caught() {
 	}
 	r.mu.failed = true
 	r.mu.Unlock()
-	r.fail(broken)
+	r.stopWithError(broken)
 }
 
-// carryOut gives the core's requests to the goroutines. The caller closes the returned channels
-// after it has released the lock.
-func (r *Replica) carryOut() (done []chan struct{}) {
+// dispatchEffects gives the core's requests to the goroutines. The caller closes the returned
+// channels after it has released the lock.
+func (r *Replica) dispatchEffects() (done []chan struct{}) {
 	if r.mu.core.Quiet() {
 		return nil
 	}
 	e := r.mu.core.Take()
 	for _, a := range e.Appends {
-		r.mu.work = append(r.mu.work, core.Work{Append: a})
+		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Append: a})
 	}
 	if !e.Committed.IsZero() {
-		r.mu.work = append(r.mu.work, core.Work{Commit: e.Committed.Seqno})
+		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Commit: e.Committed.Seqno})
 	}
 	if len(e.Appends) > 0 || !e.Committed.IsZero() {
-		ring(r.wakeAppend)
+		notify(r.wakeAppend)
 	}
 	if e.Sign != nil {
 		r.mu.sign = e.Sign
-		ring(r.wakeSigner)
+		notify(r.wakeSigner)
 	}
 	if e.Wake != 0 {
-		r.askClock(e.Wake)
+		r.scheduleWake(e.Wake)
 	}
-	r.carryPeers(&e)
+	r.dispatchPeerEffects(&e)
 	if e.Role || !e.Committed.IsZero() {
-		e.Done = append(e.Done, r.publish(&e))
+		e.Done = append(e.Done, r.publishState(&e))
 	}
 	return e.Done
 }
 
-// publish makes a new commit point or role visible to readers and waiting callers.
-func (r *Replica) publish(e *core.Effects) (bell chan struct{}) {
-	s := &state{committed: r.mu.core.Committed(), role: r.mu.core.Role()}
+// publishState makes a new commit point or role visible to readers and waiting callers.
+func (r *Replica) publishState(e *core.Effects) (changed chan struct{}) {
+	s := &publishedState{committed: r.mu.core.Committed(), role: r.mu.core.Role()}
 	before := r.state.Swap(s).role
 	if e.Role && (before.Name != s.role.Name || before.View != s.role.View) {
 		r.log.Info("consensus role", "role", s.role.Name, "view", s.role.View,
 			"committed", s.committed.String())
 	}
-	r.measure(before, s.role)
-	ring(r.wakeNotify)
-	bell, r.mu.bell = r.mu.bell, make(chan struct{})
-	return bell
+	r.reportRoleAndLatency(before, s.role)
+	notify(r.wakeNotify)
+	changed, r.mu.changed = r.mu.changed, make(chan struct{})
+	return changed
 }
 
-func ring(ch chan struct{}) {
+func notify(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
 	default: // an earlier signal is still unhandled
@@ -297,7 +299,7 @@ func (r *Replica) BeginWithRoot(ctx context.Context) (*kv.Tx, ledger.Digest, err
 	for {
 		var tx *kv.Tx
 		roots := make(chan ledger.Digest, 1)
-		ok := r.locked(func(c *core.Core) {
+		ok := r.withCore(func(c *core.Core) {
 			tx = r.cfg.Store.Begin()
 			c.RootAt(func(root ledger.Digest, ok bool) {
 				if ok {
@@ -362,7 +364,7 @@ func (r *Replica) Role() string { return r.state.Load().role.Name }
 // asks for a pending transaction counts as waiting for it.
 func (r *Replica) TxStatus(id ledger.TxID) string {
 	status := core.StatusUnknown
-	r.locked(func(c *core.Core) {
+	r.withCore(func(c *core.Core) {
 		status = c.TxStatus(id)
 		c.Await(id)
 	})
@@ -371,13 +373,13 @@ func (r *Replica) TxStatus(id ledger.TxID) string {
 
 // ViewAt returns the view of a sequenced seqno.
 func (r *Replica) ViewAt(s ledger.Seqno) (view ledger.View, ok bool) {
-	r.locked(func(c *core.Core) { view = c.ViewAt(s) })
+	r.withCore(func(c *core.Core) { view = c.ViewAt(s) })
 	return view, view != 0
 }
 
 // ViewHistory returns the first seqno of each view up to the committed one, from view 1.
 func (r *Replica) ViewHistory() (h []ledger.Seqno) {
-	r.locked(func(c *core.Core) { h = c.Views() })
+	r.withCore(func(c *core.Core) { h = c.Views() })
 	return h
 }
 
@@ -386,12 +388,12 @@ func (r *Replica) ViewHistory() (h []ledger.Seqno) {
 func (r *Replica) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 	for {
 		var status core.Status
-		var changed <-chan struct{}
-		ok := r.locked(func(c *core.Core) {
+		var statusChanged <-chan struct{}
+		ok := r.withCore(func(c *core.Core) {
 			status = c.TxStatus(id)
 			c.Await(id)
-			if changed = c.Watch(id); changed == nil {
-				changed = r.mu.bell
+			if statusChanged = c.Watch(id); statusChanged == nil {
+				statusChanged = r.mu.changed
 			}
 		})
 		switch {
@@ -403,7 +405,7 @@ func (r *Replica) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 			return ErrInvalid
 		}
 		select {
-		case <-changed:
+		case <-statusChanged:
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-r.end.done:
@@ -423,8 +425,10 @@ func (r *Replica) OnCommit(f func(to ledger.TxID)) {
 // Opened removes the mark of a recovery from the ledger files, soon: the service is open. Files
 // without the mark do not change.
 func (r *Replica) Opened() {
-	r.locked(func(*core.Core) { r.mu.work = append(r.mu.work, core.Work{Opened: true}) })
-	ring(r.wakeAppend)
+	r.withCore(func(*core.Core) {
+		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Opened: true})
+	})
+	notify(r.wakeAppend)
 }
 
 // Adopt uses the complete ledger files that the directory has now, up to a seqno. That seqno is not
@@ -443,7 +447,7 @@ func (r *Replica) Release(files []chunk.Name, archives ...string) error {
 // files. Bytes from files are not authenticated.
 func (r *Replica) ReadEntry(s ledger.Seqno) (raw []byte, err error) {
 	found := false
-	r.locked(func(c *core.Core) { raw, found = c.Entry(s) })
+	r.withCore(func(c *core.Core) { raw, found = c.Entry(s) })
 	if found {
 		return raw, nil
 	}

@@ -70,7 +70,7 @@ func start(t testing.TB, change func(*consensus.Config)) *node {
 	}
 	n.Replica = fixture.Must(consensus.Start(cfg))(t)
 	t.Cleanup(func() {
-		_ = n.Stop(within(t, 10*time.Second))
+		_ = n.Stop(timeoutContext(t, 10*time.Second))
 		fixture.Works(t, n.store.Close())
 	})
 	return n
@@ -83,8 +83,8 @@ func (n *node) try(name, key, value string, o consensus.SubmitOptions) (ledger.T
 	return n.Submit(tx, o)
 }
 
-// refusal returns the error of a write.
-func (n *node) refusal(name, key, value string) error {
+// writeError returns the error of a write.
+func (n *node) writeError(name, key, value string) error {
 	return fixture.Err(n.try(name, key, value, consensus.SubmitOptions{}))
 }
 
@@ -93,8 +93,9 @@ func (n *node) put(t testing.TB, name, key, value string) ledger.TxID {
 	return fixture.Must(n.try(name, key, value, consensus.SubmitOptions{}))(t)
 }
 
-// within returns a context that ends after some time. It also works while the test cleans up.
-func within(t testing.TB, d time.Duration) context.Context {
+// timeoutContext returns a context that ends after some time. It also works while the test cleans
+// up.
+func timeoutContext(t testing.TB, d time.Duration) context.Context {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	t.Cleanup(cancel)
 	return ctx
@@ -162,7 +163,7 @@ func TestManySubmitters(t *testing.T) {
 
 // A client that waits for a transaction, or asks for its status, gets a signature without a token
 // and without waiting for a time: the clock stands still here.
-func TestWhoWaitsNeedsNoToken(t *testing.T) {
+func TestWaitingClientNeedsNoToken(t *testing.T) {
 	n := start(t, func(c *consensus.Config) {
 		c.SigBurst, c.Now = 1, func() time.Duration { return 0 }
 	})

@@ -82,7 +82,7 @@ func TestConflictsAreTheCallersToRetry(t *testing.T) {
 	fixture.Fails(t, fixture.Err(n.Submit(empty, consensus.SubmitOptions{})), consensus.ErrNoWrites)
 }
 
-func TestCommitsAreToldInOrder(t *testing.T) {
+func TestCommitsAreReportedInOrder(t *testing.T) {
 	n := start(t, func(c *consensus.Config) { c.SigRate = -1 })
 	var told []ledger.TxID
 	var mu sync.Mutex
@@ -112,7 +112,7 @@ func TestCommitsAreToldInOrder(t *testing.T) {
 func TestThousandsWaitForOneSegment(t *testing.T) {
 	s := newSigner(t)
 	gate := make(chan struct{})
-	n := start(t, func(c *consensus.Config) { c.Signer = gated{s, gate} })
+	n := start(t, func(c *consensus.Config) { c.Signer = gatedSigner{s, gate} })
 	id := n.put(t, "m", "k", "v")
 	var wg sync.WaitGroup
 	var woken atomic.Int64
@@ -123,20 +123,21 @@ func TestThousandsWaitForOneSegment(t *testing.T) {
 			}
 		})
 	}
-	fixture.Fails(t, n.WaitCommitted(within(t, time.Millisecond), id), context.DeadlineExceeded,
+	fixture.Fails(t, n.WaitCommitted(timeoutContext(t, time.Millisecond), id),
+		context.DeadlineExceeded,
 		"with the signer stuck")
 	close(gate)
 	wg.Wait()
 	fixture.Equal(t, woken.Load(), 5000, "were told")
 }
 
-// gated signs when the gate is open.
-type gated struct {
+// gatedSigner signs when the gate is open.
+type gatedSigner struct {
 	*signer
 	gate chan struct{}
 }
 
-func (g gated) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
+func (g gatedSigner) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 	<-g.gate
 	return g.signer.SignNode(root)
 }
@@ -144,11 +145,11 @@ func (g gated) SignNode(root ledger.Digest) (consensus.NodeSignature, error) {
 func TestTooMuchPendingIsRefused(t *testing.T) {
 	gate := make(chan struct{})
 	n := start(t, func(c *consensus.Config) {
-		c.MaxUncommittedTx, c.Signer = 10, gated{newSigner(t), gate}
+		c.MaxUncommittedTx, c.Signer = 10, gatedSigner{newSigner(t), gate}
 	})
 	var err error
 	for i := 0; err == nil && i < 20; i++ {
-		err = n.refusal("m", fmt.Sprint(i), "")
+		err = n.writeError("m", fmt.Sprint(i), "")
 	}
 	fixture.Fails(t, err, consensus.ErrTooManyPending)
 	close(gate)
@@ -172,8 +173,8 @@ func TestOldEntriesAreReadFromFiles(t *testing.T) {
 	fixture.Fails(t, fixture.Err(n.ReadEntry(last+1)), chunk.ErrNotFound)
 }
 
-// fatal starts a node that is expected to fail, and returns the reason.
-func fatal(t *testing.T, change func(*consensus.Config), do func(*node)) string {
+// startFailing starts a node that is expected to fail, and returns the reason.
+func startFailing(t *testing.T, change func(*consensus.Config), do func(*node)) string {
 	t.Helper()
 	why := make(chan error, 1)
 	n := start(t, func(c *consensus.Config) {
@@ -186,7 +187,7 @@ func fatal(t *testing.T, change func(*consensus.Config), do func(*node)) string 
 		if n.CanReplicate() || n.Wait() == nil {
 			t.Error("it goes on")
 		}
-		fixture.Fails(t, n.refusal("m", "after", ""), consensus.ErrStopped,
+		fixture.Fails(t, n.writeError("m", "after", ""), consensus.ErrStopped,
 			"a submission is answered")
 		return err.Error()
 	case <-time.After(10 * time.Second):
@@ -209,19 +210,20 @@ func (b brokenDisk) Create(name string) (chunk.File, error) {
 
 func TestADiskErrorStopsTheNode(t *testing.T) {
 	var id ledger.TxID
-	why := fatal(t, func(c *consensus.Config) { c.FS = brokenDisk{chunk.OS} }, func(n *node) {
-		id = n.put(t, "m", "k", "v")
-		fixture.Fails(t, n.WaitCommitted(context.Background(), id), consensus.ErrStopped,
-			"who waits is told")
-		if !n.Committed().IsZero() {
-			t.Errorf("%v is committed", n.Committed())
-		}
-	})
+	why := startFailing(t, func(c *consensus.Config) { c.FS = brokenDisk{chunk.OS} },
+		func(n *node) {
+			id = n.put(t, "m", "k", "v")
+			fixture.Fails(t, n.WaitCommitted(context.Background(), id), consensus.ErrStopped,
+				"who waits is told")
+			if !n.Committed().IsZero() {
+				t.Errorf("%v is committed", n.Committed())
+			}
+		})
 	fixture.Contains(t, why, "write the ledger", "input/output error")
 }
 
 func TestASignerThatFailsStopsTheNode(t *testing.T) {
-	why := fatal(t, func(c *consensus.Config) {
+	why := startFailing(t, func(c *consensus.Config) {
 		s := newSigner(t)
 		s.err = errors.New("the key store is gone")
 		c.Signer = s
@@ -230,17 +232,18 @@ func TestASignerThatFailsStopsTheNode(t *testing.T) {
 }
 
 func TestABrokenInvariantStopsTheNode(t *testing.T) {
-	why := fatal(t, func(c *consensus.Config) { c.Secrets = &secret.Chain{} }, func(n *node) {
-		fixture.Fails(t, n.refusal("m", "k", ""), consensus.ErrStopped)
-	})
+	why := startFailing(t, func(c *consensus.Config) { c.Secrets = &secret.Chain{} },
+		func(n *node) {
+			fixture.Fails(t, n.writeError("m", "k", ""), consensus.ErrStopped)
+		})
 	fixture.Contains(t, why, "no ledger secret is valid at 2.1")
 }
 
 func TestStopGivesUpWithItsContext(t *testing.T) {
 	gate := make(chan struct{})
-	n := start(t, func(c *consensus.Config) { c.Signer = gated{newSigner(t), gate} })
+	n := start(t, func(c *consensus.Config) { c.Signer = gatedSigner{newSigner(t), gate} })
 	n.put(t, "m", "k", "v")
-	fixture.Fails(t, n.Stop(within(t, 10*time.Millisecond)), context.DeadlineExceeded)
+	fixture.Fails(t, n.Stop(timeoutContext(t, 10*time.Millisecond)), context.DeadlineExceeded)
 	close(gate)
 }
 

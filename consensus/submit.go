@@ -8,9 +8,9 @@ import (
 	"concordat/ledger/kv"
 )
 
-// clockEvery is the number of submissions between two checks of the clock while adaptive signing
-// waits for a time. Under load the timer's own goroutine may be late.
-const clockEvery = 16
+// submitsPerClockCheck is the number of submissions between two checks of the clock while adaptive
+// signing waits for a time. Under load the timer's own goroutine may be late.
+const submitsPerClockCheck = 16
 
 // Submit sequences a transaction. It always releases tx, even when it fails. When it returns an id,
 // the transaction is Pending; WaitCommitted waits for the commit.
@@ -30,31 +30,32 @@ func (r *Replica) Submit(tx *kv.Tx, o SubmitOptions) (ledger.TxID, error) {
 		return ledger.TxID{}, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge,
 			q.Size, MaxTxBytes)
 	}
-	slot, id, err := r.sequence(&q)
+	slot, id, err := r.sequenceRequest(&q)
 	tx.Release()
 	if err != nil {
 		return ledger.TxID{}, err
 	}
 	if err := slot.Seal(); err != nil {
-		r.fail(err)
+		r.stopWithError(err)
 		return ledger.TxID{}, ErrStopped
 	}
-	r.delivered() // the slot belongs to the core again
+	r.notifySlotSealed() // the slot belongs to the core again
 	return id, nil
 }
 
-func (r *Replica) sequence(q *core.Request) (slot *core.Slot, id ledger.TxID, err error) {
+func (r *Replica) sequenceRequest(q *core.Request) (slot *core.Slot, id ledger.TxID, err error) {
 	if !r.lock() {
 		return nil, id, ErrStopped
 	}
 	err = ErrStopped // after a broken invariant
-	defer r.caught()
+	defer r.stopOnBrokenInvariant()
 	slot, err = r.mu.core.Sequence(q)
 	if err == nil {
 		id = slot.ID()
-		r.watch(id)
-		if r.mu.skip++; r.mu.skip >= clockEvery && r.mu.core.Holding() {
-			r.mu.skip = 0
+		r.startLatencySample(id)
+		if r.mu.submitsSinceClock++; r.mu.submitsSinceClock >= submitsPerClockCheck &&
+			r.mu.core.Holding() {
+			r.mu.submitsSinceClock = 0
 			r.mu.core.Wake(r.now())
 		}
 	}
@@ -62,9 +63,10 @@ func (r *Replica) sequence(q *core.Request) (slot *core.Slot, id ledger.TxID, er
 	return slot, id, err
 }
 
-// delivered reports that a slot is sealed. If another goroutine holds the lock, that one folds it.
-func (r *Replica) delivered() {
-	r.sealed.Add(1)
+// notifySlotSealed reports that a slot is sealed. If another goroutine holds the lock, that one
+// folds it.
+func (r *Replica) notifySlotSealed() {
+	r.sealedSlots.Add(1)
 	if !r.mu.TryLock() {
 		return
 	}
@@ -72,6 +74,6 @@ func (r *Replica) delivered() {
 		r.mu.Unlock()
 		return
 	}
-	defer r.caught()
+	defer r.stopOnBrokenInvariant()
 	r.unlock()
 }

@@ -35,14 +35,15 @@ func (f slowFile) Sync() error {
 	return f.File.Sync()
 }
 
-// watching records which signatures were checked, and whether the disk was busy then.
-type watching struct {
+// recordingVerifier records which signatures were checked, and whether the disk was busy then.
+type recordingVerifier struct {
 	consensus.Verifier
 	syncing         *atomic.Int64
 	checked, during *atomic.Int64
 }
 
-func (w watching) Verify(id ledger.TxID, root ledger.Digest, writes ledger.WriteSet) error {
+func (w recordingVerifier) Verify(id ledger.TxID, root ledger.Digest,
+	writes ledger.WriteSet) error {
 	w.checked.Add(1)
 	if w.syncing.Load() > 0 {
 		w.during.Add(1)
@@ -58,7 +59,7 @@ func TestSignaturesAreCheckedAfterTheAcknowledgement(t *testing.T) {
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {
 			if id == 1 { // only this node opens its files through cfg.FS
 				cfg.FS = slowFS{chunk.OS, &syncing}
-				cfg.Verifier = watching{cfg.Verifier, &syncing, &checked, &during}
+				cfg.Verifier = recordingVerifier{cfg.Verifier, &syncing, &checked, &during}
 			}
 		})
 		first := c.nodes[0]

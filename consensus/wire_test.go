@@ -13,8 +13,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// messages has about one of each kind.
-func messages() []*consensus.Message {
+// sampleMessages has about one of each kind.
+func sampleMessages() []*consensus.Message {
 	one, two, five := uint64(1), uint64(2), uint64(5)
 	return []*consensus.Message{
 		{Type: raftpb.MsgHeartbeat.Enum(), From: &one, To: &two, Term: &five, Commit: &five, Context: []byte("read 1")},
@@ -34,7 +34,7 @@ func messages() []*consensus.Message {
 }
 
 func TestMessagesSurviveTheWire(t *testing.T) {
-	for _, m := range messages() {
+	for _, m := range sampleMessages() {
 		b := fixture.Must(consensus.MarshalMessage(m))(t)
 		got, err := consensus.UnmarshalMessage(b)
 		if err != nil || !proto.Equal(got, m) {
@@ -76,7 +76,7 @@ func TestMessagesAreBounded(t *testing.T) {
 }
 
 func FuzzUnmarshalMessage(f *testing.F) {
-	for _, m := range messages() {
+	for _, m := range sampleMessages() {
 		b := fixture.Must(consensus.MarshalMessage(m))(f)
 		f.Add(b)
 	}

@@ -73,9 +73,9 @@ const (
 	// MaxEndorsed bounds an endorsed certificate (DER).
 	MaxEndorsed = 16 << 10
 
-	defaultHandshake = 5 * time.Second
-	defaultStall     = 10 * time.Second
-	defaultSplit     = 1 << 20
+	defaultHandshakeTimeout = 5 * time.Second
+	defaultWriteTimeout     = 10 * time.Second
+	defaultSplit            = 1 << 20
 )
 
 // Config is used by both sides of a connection.

@@ -13,13 +13,13 @@ import (
 // the other. One goroutine may read while another writes. Any goroutine may call Close, Limit and
 // SetReadDeadline.
 type Conn struct {
-	remote  *Remote
-	tls     *tls.Conn
-	batch   *batch
-	in      frameReader
-	out     frameWriter
-	metrics *Metrics
-	limits  Limits
+	remote   *Remote
+	tls      *tls.Conn
+	buffered *bufferedConn
+	in       frameReader
+	out      frameWriter
+	metrics  *Metrics
+	limits   Limits
 }
 
 // Remote returns the other side. It must not be changed.
@@ -28,13 +28,13 @@ func (c *Conn) Remote() *Remote { return c.remote }
 // Limit bounds the messages that are read from now on, and the frames accordingly.
 func (c *Conn) Limit(message int) {
 	message = min(message, c.limits.MaxMessage)
-	c.in.limit(min(message+totalSize, c.limits.MaxFrame), message)
+	c.in.setLimits(min(message+totalSize, c.limits.MaxFrame), message)
 }
 
 // Read returns the next message. Its payload belongs to the caller. A *Fault is a fault of the
 // other side, and has been counted. After any error the connection cannot be used.
 func (c *Conn) Read() (kind byte, payload []byte, err error) {
-	kind, payload, err = c.in.message()
+	kind, payload, err = c.in.readMessage()
 	if err == nil && kind > MaxKind {
 		err = faultf(ReasonMalformed, "a message of the reserved kind %#x", kind)
 	}
@@ -51,7 +51,7 @@ func (c *Conn) Write(kind byte, payload []byte) error {
 	if kind == 0 || kind > MaxKind || len(payload) > c.limits.MaxMessage {
 		return errors.New("channel: a message of a reserved kind or above the limit was to be sent")
 	}
-	return c.out.message(kind, payload)
+	return c.out.writeMessage(kind, payload)
 }
 
 // Flush sends all appended messages.
@@ -59,32 +59,32 @@ func (c *Conn) Flush() error {
 	if err := c.out.flush(); err != nil {
 		return err
 	}
-	return c.batch.flush()
+	return c.buffered.flush()
 }
 
 // SetReadDeadline sets the deadline of all later reads; zero for none.
-func (c *Conn) SetReadDeadline(t time.Time) error { return c.batch.SetReadDeadline(t) }
+func (c *Conn) SetReadDeadline(t time.Time) error { return c.buffered.SetReadDeadline(t) }
 
 // SetStall sets the time limit for writing one buffer.
 func (c *Conn) SetStall(d time.Duration) {
-	c.batch.mu.Lock()
-	defer c.batch.mu.Unlock()
-	c.batch.stall = d
+	c.buffered.mu.Lock()
+	defer c.buffered.mu.Unlock()
+	c.buffered.writeTimeout = d
 }
 
 // Close ends the connection at once, even during a read or write.
-func (c *Conn) Close() error { return c.batch.Conn.Close() }
+func (c *Conn) Close() error { return c.buffered.Conn.Close() }
 
-// batch is between TLS and the network. It writes many records at once and reads many at once,
-// while TLS alone would write each record of 16 KiB separately.
-type batch struct {
+// bufferedConn is between TLS and the network. It writes many records at once and reads many at
+// once, while TLS alone would write each record of 16 KiB separately.
+type bufferedConn struct {
 	net.Conn
-	in    *bufio.Reader
-	stall time.Duration
+	in           *bufio.Reader
+	writeTimeout time.Duration
 
-	mu      sync.Mutex // TLS may answer a key update from the reading goroutine
-	gather  bool
-	pending []byte
+	mu        sync.Mutex // TLS may answer a key update from the reading goroutine
+	buffering bool
+	pending   []byte
 }
 
 const (
@@ -92,42 +92,44 @@ const (
 	writeBuffer = 128 << 10
 )
 
-func newBatch(nc net.Conn, stall time.Duration) *batch {
-	return &batch{Conn: nc, in: bufio.NewReaderSize(nc, readBuffer), stall: stall}
+func newBufferedConn(nc net.Conn, writeTimeout time.Duration) *bufferedConn {
+	return &bufferedConn{
+		Conn: nc, in: bufio.NewReaderSize(nc, readBuffer), writeTimeout: writeTimeout,
+	}
 }
 
 // Read implements net.Conn.
-func (b *batch) Read(p []byte) (int, error) { return b.in.Read(p) }
+func (b *bufferedConn) Read(p []byte) (int, error) { return b.in.Read(p) }
 
 // Write implements net.Conn. After the handshake it only collects.
-func (b *batch) Write(p []byte) (int, error) {
+func (b *bufferedConn) Write(p []byte) (int, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if !b.gather {
+	if !b.buffering {
 		return b.Conn.Write(p)
 	}
 	b.pending = append(b.pending, p...)
 	if len(b.pending) >= writeBuffer {
-		if err := b.send(); err != nil {
+		if err := b.flushLocked(); err != nil {
 			return 0, err
 		}
 	}
 	return len(p), nil
 }
 
-func (b *batch) flush() error {
+func (b *bufferedConn) flush() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	return b.send()
+	return b.flushLocked()
 }
 
-// send writes the collected bytes. Each buffer has its own deadline, so a long message may take
-// long as long as it makes progress.
-func (b *batch) send() error {
+// flushLocked writes the collected bytes. Each buffer has its own deadline, so a long message may
+// take long as long as it makes progress.
+func (b *bufferedConn) flushLocked() error {
 	if len(b.pending) == 0 {
 		return nil
 	}
-	if err := b.Conn.SetWriteDeadline(time.Now().Add(b.stall)); err != nil {
+	if err := b.Conn.SetWriteDeadline(time.Now().Add(b.writeTimeout)); err != nil {
 		return err
 	}
 	_, err := b.Conn.Write(b.pending)
@@ -135,10 +137,10 @@ func (b *batch) send() error {
 	return err
 }
 
-// established ends the handshake and starts to collect writes.
-func (b *batch) established() error {
+// finishHandshake ends the handshake and starts to collect writes.
+func (b *bufferedConn) finishHandshake() error {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.gather = true
+	b.buffering = true
 	return b.Conn.SetDeadline(time.Time{})
 }

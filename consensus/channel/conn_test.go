@@ -15,22 +15,22 @@ import (
 	"concordat/tests/fixture"
 )
 
-// counted counts what reaches the network.
-type counted struct {
+// countingConn counts what reaches the network.
+type countingConn struct {
 	net.Conn
 	writes atomic.Int64
 }
 
-func (c *counted) Write(b []byte) (int, error) {
+func (c *countingConn) Write(b []byte) (int, error) {
 	c.writes.Add(1)
 	return c.Conn.Write(b)
 }
 
 func TestWritesAreBatched(t *testing.T) {
 	alice, bob := newMember(t), newMember(t)
-	var wire *counted
-	x, y := meet(t, func(nc net.Conn) (*Conn, error) {
-		wire = &counted{Conn: nc}
+	var wire *countingConn
+	x, y := runHandshake(t, func(nc net.Conn) (*Conn, error) {
+		wire = &countingConn{Conn: nc}
 		return Dial(context.Background(), wire, alice.config(), "", 1)
 	}, bob)
 	if x.err != nil || y.err != nil {
@@ -41,7 +41,7 @@ func TestWritesAreBatched(t *testing.T) {
 	} {
 		before := wire.writes.Load()
 		received := make(chan error, 1)
-		go func() { received <- expect(y.conn, c.messages, make([]byte, c.size)) }()
+		go func() { received <- expectMessages(y.conn, c.messages, make([]byte, c.size)) }()
 		for range c.messages {
 			fixture.Check(t, x.conn.Write(1, make([]byte, c.size)))
 		}
@@ -61,7 +61,7 @@ func TestKeysAreHybrid(t *testing.T) {
 		t.Fatalf("keys were agreed on by %v", got)
 	}
 	alice, bob := newMember(t), newMember(t)
-	x, _ := meet(t, dialTLS(&tls.Config{
+	x, _ := runHandshake(t, dialTLS(&tls.Config{
 		Certificates: []tls.Certificate{alice.identity.Certificate}, NextProtos: []string{ALPN},
 		InsecureSkipVerify: true,
 		CurvePreferences:   []tls.CurveID{tls.X25519, tls.CurveP384},
@@ -75,7 +75,7 @@ func TestBothDirectionsAtOnce(t *testing.T) {
 	dialed, accepted := connected(t, newMember(t), newMember(t))
 	done := make(chan error, 2)
 	for _, side := range []*Conn{dialed, accepted} {
-		go func() { done <- expect(side, 200, pattern(5000)) }()
+		go func() { done <- expectMessages(side, 200, pattern(5000)) }()
 	}
 	for range 200 {
 		for _, side := range []*Conn{dialed, accepted} {
@@ -104,14 +104,14 @@ func TestAStalledWriteEnds(t *testing.T) {
 
 func TestReservedKindsAreNotSent(t *testing.T) {
 	dialed, _ := connected(t, newMember(t), newMember(t))
-	for _, kind := range []byte{0, MaxKind + 1, kindHello, 1 | more, 1 | fromListener} {
+	for _, kind := range []byte{0, MaxKind + 1, kindHello, 1 | moreFrames, 1 | fromListener} {
 		fixture.Fails(t, dialed.Write(kind, nil), "", "kind", kind, "was sent")
 	}
 	fixture.Fails(t, dialed.Write(1, make([]byte, MaxMessage+1)),
 		"", "a message above the limit was sent")
 }
 
-func TestTheGate(t *testing.T) {
+func TestGateBoundsHandshakes(t *testing.T) {
 	g := NewGate(3, 2)
 	from := func(host string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(host), Port: 1} }
 	first, ok := g.Enter(from("10.0.0.1"))
@@ -136,8 +136,8 @@ func TestTheGate(t *testing.T) {
 	}
 }
 
-// expect reads a number of messages, which must all be the same.
-func expect(c *Conn, count int, want []byte) error {
+// expectMessages reads a number of messages, which must all be the same.
+func expectMessages(c *Conn, count int, want []byte) error {
 	for range count {
 		if _, got, err := c.Read(); err != nil || !bytes.Equal(got, want) {
 			return cmp.Or(err, io.ErrShortBuffer)

@@ -19,7 +19,7 @@ const (
 	totalSize  = 8
 
 	fromListener = 0x80
-	more         = 0x40
+	moreFrames   = 0x40
 	kindMask     = 0x3f
 )
 
@@ -33,61 +33,61 @@ const (
 	kindHello   = 0x3f
 )
 
-// firstStep bounds the memory that the reader takes because of a length field alone.
-const firstStep = 4 << 20
+// maxInitialAlloc bounds the memory that the reader takes because of a length field alone.
+const maxInitialAlloc = 4 << 20
 
 // frameReader assembles messages from frames. It checks lengths before it takes memory. Memory
 // grows with the received bytes, not with the announced length.
 type frameReader struct {
-	r         io.Reader
-	direction byte // the direction bit that frames must have
-	next      uint64
+	r           io.Reader
+	direction   byte // the direction bit that frames must have
+	nextCounter uint64
 
 	maxFrame, maxMessage atomic.Int64
 }
 
-func (f *frameReader) limit(frame, message int) {
+func (f *frameReader) setLimits(frame, message int) {
 	f.maxFrame.Store(int64(frame))
 	f.maxMessage.Store(int64(message))
 }
 
-// message reads one message. A *Fault is a fault of the other side, any other error is one of the
-// connection. io.EOF is only returned between messages.
-func (f *frameReader) message() (kind byte, payload []byte, err error) {
-	kind, n, err := f.header()
+// readMessage reads one message. A *Fault is a fault of the other side, any other error is one of
+// the connection. io.EOF is only returned between messages.
+func (f *frameReader) readMessage() (kind byte, payload []byte, err error) {
+	kind, n, err := f.readHeader()
 	if err != nil {
 		return 0, nil, err
 	}
-	if kind&more == 0 {
+	if kind&moreFrames == 0 {
 		if int64(n) > f.maxMessage.Load() {
 			return 0, nil, faultf(ReasonOversize, "a message of %d bytes, at most %d", n,
 				f.maxMessage.Load())
 		}
-		if payload, err = f.grow(nil, n, n); err != nil {
+		if payload, err = f.readPayload(nil, n, n); err != nil {
 			return 0, nil, err
 		}
 		return kind, payload, nil
 	}
-	kind &^= more
-	total, n, err := f.total(n)
+	kind &^= moreFrames
+	total, n, err := f.readTotalLength(n)
 	if err != nil {
 		return 0, nil, err
 	}
 	for {
-		if payload, err = f.grow(payload, n, total); err != nil {
+		if payload, err = f.readPayload(payload, n, total); err != nil {
 			return 0, nil, err
 		}
 		if len(payload) == total {
 			return kind, payload, nil
 		}
-		if n, err = f.continuation(kind, total-len(payload)); err != nil {
+		if n, err = f.readContinuation(kind, total-len(payload)); err != nil {
 			return 0, nil, err
 		}
 	}
 }
 
-// header reads the head of the next frame.
-func (f *frameReader) header() (kind byte, n int, err error) {
+// readHeader reads the head of the next frame.
+func (f *frameReader) readHeader() (kind byte, n int, err error) {
 	var h [headerSize]byte
 	if _, err := io.ReadFull(f.r, h[:]); err != nil {
 		return 0, 0, err
@@ -98,29 +98,29 @@ func (f *frameReader) header() (kind byte, n int, err error) {
 	case kind&fromListener != f.direction:
 		return 0, 0, faultf(ReasonReflected,
 			"a frame has come back to the side that sends such frames")
-	case counter < f.next:
-		return 0, 0, faultf(ReasonReplayed, "frame %d came when %d was due", counter, f.next)
-	case counter > f.next:
-		return 0, 0, faultf(ReasonGap, "frame %d came when %d was due", counter, f.next)
+	case counter < f.nextCounter:
+		return 0, 0, faultf(ReasonReplayed, "frame %d came when %d was due", counter, f.nextCounter)
+	case counter > f.nextCounter:
+		return 0, 0, faultf(ReasonGap, "frame %d came when %d was due", counter, f.nextCounter)
 	case int64(length) > f.maxFrame.Load():
 		return 0, 0, faultf(ReasonOversize, "a frame of %d bytes, at most %d",
 			length, f.maxFrame.Load())
 	case kind&kindMask == 0:
 		return 0, 0, faultf(ReasonMalformed, "a frame of no kind")
 	}
-	f.next++
+	f.nextCounter++
 	return kind &^ fromListener, int(length), nil
 }
 
-// total reads the length of a message from its first frame of n bytes, and returns it with the
-// number of bytes left in the frame.
-func (f *frameReader) total(n int) (total, rest int, err error) {
+// readTotalLength reads the length of a message from its first frame of n bytes, and returns it
+// with the number of bytes left in the frame.
+func (f *frameReader) readTotalLength(n int) (total, rest int, err error) {
 	if n <= totalSize {
 		return 0, 0, faultf(ReasonMalformed, "the first frame of a long message has %d bytes", n)
 	}
 	var b [totalSize]byte
 	if _, err := io.ReadFull(f.r, b[:]); err != nil {
-		return 0, 0, unexpected(err)
+		return 0, 0, noEOF(err)
 	}
 	announced := binary.LittleEndian.Uint64(b[:])
 	if announced > uint64(f.maxMessage.Load()) {
@@ -135,14 +135,14 @@ func (f *frameReader) total(n int) (total, rest int, err error) {
 	return int(announced), rest, nil
 }
 
-// continuation reads the head of a frame that continues a message with left bytes missing.
-func (f *frameReader) continuation(kind byte, left int) (n int, err error) {
-	next, n, err := f.header()
+// readContinuation reads the head of a frame that continues a message with left bytes missing.
+func (f *frameReader) readContinuation(kind byte, left int) (n int, err error) {
+	next, n, err := f.readHeader()
 	if err != nil {
-		return 0, unexpected(err)
+		return 0, noEOF(err)
 	}
 	wantMore := n < left
-	if next&kindMask != kind || n == 0 || n > left || (next&more != 0) != wantMore {
+	if next&kindMask != kind || n == 0 || n > left || (next&moreFrames != 0) != wantMore {
 		return 0, faultf(ReasonMalformed,
 			"a frame of kind %#x and %d bytes inside a message of kind %#x with %d bytes to come",
 			next, n, kind, left)
@@ -150,11 +150,11 @@ func (f *frameReader) continuation(kind byte, left int) (n int, err error) {
 	return n, nil
 }
 
-// grow reads n more bytes of a message of total bytes.
-func (f *frameReader) grow(dst []byte, n, total int) ([]byte, error) {
+// readPayload reads n more bytes of a message of total bytes.
+func (f *frameReader) readPayload(dst []byte, n, total int) ([]byte, error) {
 	for n > 0 {
 		if len(dst) == cap(dst) {
-			bigger := make([]byte, len(dst), min(total, max(firstStep, 2*len(dst))))
+			bigger := make([]byte, len(dst), min(total, max(maxInitialAlloc, 2*len(dst))))
 			copy(bigger, dst)
 			dst = bigger
 		}
@@ -162,15 +162,15 @@ func (f *frameReader) grow(dst []byte, n, total int) ([]byte, error) {
 		read, err := io.ReadFull(f.r, dst[len(dst):len(dst)+step])
 		dst = dst[:len(dst)+read]
 		if err != nil {
-			return nil, unexpected(err)
+			return nil, noEOF(err)
 		}
 		n -= step
 	}
 	return dst, nil
 }
 
-// unexpected turns an end inside a message into io.ErrUnexpectedEOF.
-func unexpected(err error) error {
+// noEOF turns an end inside a message into io.ErrUnexpectedEOF.
+func noEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
@@ -179,49 +179,49 @@ func unexpected(err error) error {
 
 // frameWriter splits messages into frames. Small ones share a write.
 type frameWriter struct {
-	w         io.Writer
-	direction byte
-	next      uint64
-	splitAt   int
-	buf       []byte
+	w           io.Writer
+	direction   byte
+	nextCounter uint64
+	splitAt     int
+	buf         []byte
 }
 
-// gather is the number of bytes collected before a write: one TLS record.
-const gather = 16 << 10
+// coalesceBytes is the number of bytes collected before a write: one TLS record.
+const coalesceBytes = 16 << 10
 
-// message appends a message; flush sends what is left.
-func (f *frameWriter) message(kind byte, payload []byte) error {
+// writeMessage appends a message; flush sends what is left.
+func (f *frameWriter) writeMessage(kind byte, payload []byte) error {
 	if len(payload) <= f.splitAt {
-		return f.frame(kind, nil, payload)
+		return f.writeFrame(kind, nil, payload)
 	}
 	total := binary.LittleEndian.AppendUint64(nil, uint64(len(payload)))
-	if err := f.frame(kind|more, total, payload[:f.splitAt]); err != nil {
+	if err := f.writeFrame(kind|moreFrames, total, payload[:f.splitAt]); err != nil {
 		return err
 	}
 	payload = payload[f.splitAt:]
 	for len(payload) > f.splitAt {
-		if err := f.frame(kind|more, nil, payload[:f.splitAt]); err != nil {
+		if err := f.writeFrame(kind|moreFrames, nil, payload[:f.splitAt]); err != nil {
 			return err
 		}
 		payload = payload[f.splitAt:]
 	}
-	return f.frame(kind, nil, payload)
+	return f.writeFrame(kind, nil, payload)
 }
 
-func (f *frameWriter) frame(kind byte, prefix, payload []byte) error {
+func (f *frameWriter) writeFrame(kind byte, prefix, payload []byte) error {
 	f.buf = binary.LittleEndian.AppendUint32(f.buf, uint32(len(prefix)+len(payload)))
 	f.buf = append(f.buf, kind|f.direction)
-	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.next)
+	f.buf = binary.LittleEndian.AppendUint64(f.buf, f.nextCounter)
 	f.buf = append(f.buf, prefix...)
-	f.next++
-	if len(f.buf)+len(payload) <= gather {
+	f.nextCounter++
+	if len(f.buf)+len(payload) <= coalesceBytes {
 		f.buf = append(f.buf, payload...)
 		return nil
 	}
 	if err := f.flush(); err != nil {
 		return err
 	}
-	if len(payload) <= gather/2 {
+	if len(payload) <= coalesceBytes/2 {
 		f.buf = append(f.buf, payload...)
 		return nil
 	}

@@ -23,25 +23,26 @@ const ALPN = "concordat-node/1"
 // other side, and has been counted.
 func Dial(ctx context.Context, nc net.Conn, cfg *Config, expect string,
 	purpose byte) (*Conn, error) {
-	return open(ctx, nc, cfg, &handshake{expect: expect, purpose: purpose, dialer: true})
+	return establishConn(ctx, nc, cfg,
+		&handshake{expectedID: expect, purpose: purpose, dialer: true})
 }
 
 // Accept makes the listening side of a channel.
 func Accept(ctx context.Context, nc net.Conn, cfg *Config) (*Conn, error) {
-	return open(ctx, nc, cfg, &handshake{})
+	return establishConn(ctx, nc, cfg, &handshake{})
 }
 
 // handshake is one side of a connection that is being established.
 type handshake struct {
-	cfg     *Config
-	expect  string
-	purpose byte
-	dialer  bool
-	remote  *Remote
-	conn    *Conn
+	cfg        *Config
+	expectedID string
+	purpose    byte
+	dialer     bool
+	remote     *Remote
+	conn       *Conn
 }
 
-func open(ctx context.Context, nc net.Conn, cfg *Config, h *handshake) (*Conn, error) {
+func establishConn(ctx context.Context, nc net.Conn, cfg *Config, h *handshake) (*Conn, error) {
 	h.cfg = cfg
 	conn, err := h.run(ctx, nc)
 	if err == nil {
@@ -51,13 +52,13 @@ func open(ctx context.Context, nc net.Conn, cfg *Config, h *handshake) (*Conn, e
 	if ctx.Err() != nil {
 		return nil, fmt.Errorf("setting up a channel: %w", context.Cause(ctx))
 	}
-	fault := classify(err)
+	fault := classifyFailure(err)
 	cfg.Metrics.Drop(fault.Reason)
 	return nil, fault
 }
 
-// classify assigns a counter to each failure of a handshake.
-func classify(err error) *Fault {
+// classifyFailure assigns a counter to each failure of a handshake.
+func classifyFailure(err error) *Fault {
 	var fault *Fault
 	switch {
 	case errors.As(err, &fault):
@@ -77,21 +78,21 @@ func classify(err error) *Fault {
 
 func (h *handshake) run(ctx context.Context, nc net.Conn) (*Conn, error) {
 	limits := h.cfg.Limits.withDefaults()
-	b := newBatch(nc, limits.Stall)
+	b := newBufferedConn(nc, limits.Stall)
 	stop := context.AfterFunc(ctx, func() { _ = nc.Close() })
 	defer stop()
 	h.remote = &Remote{Dialed: h.dialer, Address: nc.RemoteAddr().String()}
-	h.conn = &Conn{remote: h.remote, batch: b, metrics: h.cfg.Metrics, limits: limits}
-	if err := h.tls(nc, b, limits.Handshake); err != nil {
+	h.conn = &Conn{remote: h.remote, buffered: b, metrics: h.cfg.Metrics, limits: limits}
+	if err := h.runTLS(nc, b, limits.Handshake); err != nil {
 		return nil, err
 	}
 	if err := nc.SetDeadline(time.Now().Add(limits.Handshake)); err != nil {
 		return nil, err
 	}
-	if err := h.proofs(); err != nil {
+	if err := h.exchangeProofs(); err != nil {
 		return nil, err
 	}
-	if err := b.established(); err != nil {
+	if err := b.finishHandshake(); err != nil {
 		return nil, err
 	}
 	h.conn.Limit(limits.MaxMessage)
@@ -102,9 +103,9 @@ func (h *handshake) run(ctx context.Context, nc net.Conn) (*Conn, error) {
 	return h.conn, nil
 }
 
-// tls runs the TLS handshake. After it both sides know the other's key and evidence.
-func (h *handshake) tls(nc net.Conn, b *batch, limit time.Duration) error {
-	if err := nc.SetDeadline(time.Now().Add(limit)); err != nil {
+// runTLS runs the TLS handshake. After it both sides know the other's key and evidence.
+func (h *handshake) runTLS(nc net.Conn, b *bufferedConn, timeout time.Duration) error {
+	if err := nc.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return err
 	}
 	c := h.conn
@@ -116,7 +117,7 @@ func (h *handshake) tls(nc net.Conn, b *batch, limit time.Duration) error {
 		c.tls = tls.Server(b, h.tlsConfig())
 	}
 	c.in.r, c.out.w = c.tls, c.tls
-	c.in.limit(MaxEarlyFrame, MaxEarlyFrame)
+	c.in.setLimits(MaxEarlyFrame, MaxEarlyFrame)
 	c.out.splitAt = MaxEarlyFrame
 	return c.tls.HandshakeContext(context.Background()) // ctx closes the connection itself
 }
@@ -133,26 +134,26 @@ func (h *handshake) tlsConfig() *tls.Config {
 		// Nodes have no certificate authority. VerifyConnection checks them instead, on both sides
 		// and, unlike VerifyPeerCertificate, on every connection.
 		InsecureSkipVerify:          true,
-		VerifyConnection:            h.verify,
+		VerifyConnection:            h.verifyConnection,
 		SessionTicketsDisabled:      true,
 		DynamicRecordSizingDisabled: true,
 	}
 }
 
-// verify checks the other side's certificate. TLS has already proved that the other side has its
-// key. The validity period is ignored: the host controls the clock, and the tables decide about
-// admission.
-func (h *handshake) verify(cs tls.ConnectionState) error {
+// verifyConnection checks the other side's certificate. TLS has already proved that the other side
+// has its key. The validity period is ignored: the host controls the clock, and the tables decide
+// about admission.
+func (h *handshake) verifyConnection(cs tls.ConnectionState) error {
 	if cs.Version != tls.VersionTLS13 || cs.DidResume || cs.NegotiatedProtocol != ALPN {
 		return faultf(ReasonForeign, "not a connection of the protocol %s", ALPN)
 	}
 	if len(cs.PeerCertificates) != 1 {
 		return faultf(ReasonForeign, "%d certificates instead of one", len(cs.PeerCertificates))
 	}
-	return h.identify(cs.PeerCertificates[0])
+	return h.verifyPeerCert(cs.PeerCertificates[0])
 }
 
-func (h *handshake) identify(cert *x509.Certificate) error {
+func (h *handshake) verifyPeerCert(cert *x509.Certificate) error {
 	r := h.remote
 	if _, err := keys.CertKey(cert); err != nil {
 		return faultf(ReasonEvidence, "%w", err)
@@ -162,8 +163,8 @@ func (h *handshake) identify(cert *x509.Certificate) error {
 		return faultf(ReasonReflected,
 			"the other side has this node's own key: the address leads back here")
 	}
-	if h.expect != "" && r.NodeID != h.expect {
-		return faultf(ReasonForeign, "node %s answered instead of %s", r.NodeID, h.expect)
+	if h.expectedID != "" && r.NodeID != h.expectedID {
+		return faultf(ReasonForeign, "node %s answered instead of %s", r.NodeID, h.expectedID)
 	}
 	r.Evidence = keys.CertEvidence(cert)
 	if len(r.Evidence) == 0 || len(r.Evidence) > MaxEvidence {
@@ -176,7 +177,7 @@ func (h *handshake) identify(cert *x509.Certificate) error {
 	if err != nil {
 		return faultf(ReasonEvidence, "%w", err)
 	}
-	bound, key := claims.Binding(), digestOf(r.SPKI)
+	bound, key := claims.Binding(), spkiDigest(r.SPKI)
 	if subtle.ConstantTimeCompare(bound[:len(key)], key[:]) != 1 {
 		return faultf(ReasonUnbound, "the evidence is about the holder of another key")
 	}
@@ -184,128 +185,129 @@ func (h *handshake) identify(cert *x509.Certificate) error {
 	return nil
 }
 
-// proofs exchanges challenges and proofs. The dialling side sends its proof first, so that an
-// unknown client cannot make a listener sign.
-func (h *handshake) proofs() error {
+// exchangeProofs exchanges challenges and proofs. The dialling side sends its proof first, so that
+// an unknown client cannot make a listener sign.
+func (h *handshake) exchangeProofs() error {
 	cs := h.conn.tls.ConnectionState()
-	p, err := newParty(&cs, &h.cfg.Identity, h.remote)
+	p, err := newProofSession(&cs, &h.cfg.Identity, h.remote)
 	if err != nil {
 		return err
 	}
 	if h.dialer {
-		return h.proveFirst(p)
+		return h.proveAsDialer(p)
 	}
-	err = h.proveSecond(p)
+	err = h.proveAsListener(p)
 	var fault *Fault
 	if errors.As(err, &fault) {
-		h.refuse(fault.Reason)
+		h.sendRefusal(fault.Reason)
 	}
 	return err
 }
 
-// refuse tells the dialling side why it is refused. If that means that it may have been removed,
-// the endorsed certificate follows, because a removed node does not know the nodes after it.
-func (h *handshake) refuse(why Reason) {
-	if h.send(kindRefused, []byte{byte(why)}) != nil || !why.removal() {
+// sendRefusal tells the dialling side why it is refused. If that means that it may have been
+// removed, the endorsed certificate follows, because a removed node does not know the nodes after
+// it.
+func (h *handshake) sendRefusal(reason Reason) {
+	if h.sendMessage(kindRefused, []byte{byte(reason)}) != nil || !reason.suggestsRemoval() {
 		return
 	}
-	if endorsed, err := h.cfg.Identity.endorsed(); err == nil {
-		_ = h.send(kindRefused, endorsed) // the connection ends anyway
+	if endorsed, err := h.cfg.Identity.endorsedDER(); err == nil {
+		_ = h.sendMessage(kindRefused, endorsed) // the connection ends anyway
 	}
 }
 
-// refused reads the rest of a refusal. Nodes of older versions send no certificate.
-func (h *handshake) refused(why Reason) *Fault {
-	f := faultf(ReasonByPeer, "the other node refuses this one: %s", why)
-	f.Said, f.By = why, h.remote
-	if why.removal() {
-		if kind, der, err := h.conn.in.message(); err == nil && kind == kindRefused {
-			_ = h.remote.endorse(der) // with a wrong one, the node stays a stranger
+// readRefusal reads the rest of a refusal. Nodes of older versions send no certificate.
+func (h *handshake) readRefusal(reason Reason) *Fault {
+	f := faultf(ReasonByPeer, "the other node refuses this one: %s", reason)
+	f.Said, f.By = reason, h.remote
+	if reason.suggestsRemoval() {
+		if kind, der, err := h.conn.in.readMessage(); err == nil && kind == kindRefused {
+			_ = h.remote.setEndorsed(der) // with a wrong one, the node stays a stranger
 		}
 	}
 	return f
 }
 
-func (r Reason) removal() bool { return r == ReasonUnknown || r == ReasonRetired }
+func (r Reason) suggestsRemoval() bool { return r == ReasonUnknown || r == ReasonRetired }
 
-func (h *handshake) proveFirst(p *party) (err error) {
+func (h *handshake) proveAsDialer(p *proofSession) (err error) {
 	p.purpose, h.remote.Purpose = h.purpose, h.purpose
-	if p.mine, err = newHello(h.purpose); err != nil {
+	if p.ownHello, err = newHello(h.purpose); err != nil {
 		return err
 	}
-	if err := h.send(kindHello, p.mine.marshal()); err != nil {
+	if err := h.sendMessage(kindHello, p.ownHello.marshal()); err != nil {
 		return err
 	}
-	if err := h.greeted(p); err != nil {
+	if err := h.receiveHello(p); err != nil {
 		return err
 	}
-	mine, err := p.prove(&h.cfg.Identity)
+	mine, err := p.signProof(&h.cfg.Identity)
 	if err != nil {
 		return err
 	}
-	if err := h.send(kindProof, mine.marshal()); err != nil {
+	if err := h.sendMessage(kindProof, mine.marshal()); err != nil {
 		return err
 	}
-	return h.judge(p, mine)
+	return h.verifyAndAdmit(p, mine)
 }
 
-func (h *handshake) proveSecond(p *party) (err error) {
-	if p.mine, err = newHello(0); err != nil {
+func (h *handshake) proveAsListener(p *proofSession) (err error) {
+	if p.ownHello, err = newHello(0); err != nil {
 		return err
 	}
-	if err := h.greeted(p); err != nil {
+	if err := h.receiveHello(p); err != nil {
 		return err
 	}
-	p.purpose, h.remote.Purpose = p.other.purpose, p.other.purpose
-	if err := h.send(kindHello, p.mine.marshal()); err != nil {
+	p.purpose, h.remote.Purpose = p.peerHello.purpose, p.peerHello.purpose
+	if err := h.sendMessage(kindHello, p.ownHello.marshal()); err != nil {
 		return err
 	}
-	if err := h.judge(p, nil); err != nil {
+	if err := h.verifyAndAdmit(p, nil); err != nil {
 		return err
 	}
-	mine, err := p.prove(&h.cfg.Identity)
+	mine, err := p.signProof(&h.cfg.Identity)
 	if err != nil {
 		return err
 	}
-	return h.send(kindProof, mine.marshal())
+	return h.sendMessage(kindProof, mine.marshal())
 }
 
-// greeted reads the other side's challenge.
-func (h *handshake) greeted(p *party) error {
-	b, err := h.receive(kindHello)
+// receiveHello reads the other side's challenge.
+func (h *handshake) receiveHello(p *proofSession) error {
+	b, err := h.receiveMessage(kindHello)
 	if err != nil {
 		return err
 	}
-	if p.other, err = parseHello(b); err != nil {
+	if p.peerHello, err = parseHello(b); err != nil {
 		return err
 	}
-	if cameBack(p.mine.challenge[:], p.other.challenge[:]) {
+	if isReflected(p.ownHello.challenge[:], p.peerHello.challenge[:]) {
 		return faultf(ReasonReflected, "the challenge has come back")
 	}
 	return nil
 }
 
-// judge reads and checks the other side's proof, then asks Admit.
-func (h *handshake) judge(p *party, mine *proof) error {
-	b, err := h.receive(kindProof)
+// verifyAndAdmit reads and checks the other side's proof, then asks Admit.
+func (h *handshake) verifyAndAdmit(p *proofSession, mine *keyProof) error {
+	b, err := h.receiveMessage(kindProof)
 	if err != nil {
 		return err
 	}
-	if mine != nil && cameBack(mine.marshal(), b) {
+	if mine != nil && isReflected(mine.marshal(), b) {
 		return faultf(ReasonReflected, "the proof has come back")
 	}
 	theirs, err := parseProof(b)
 	if err != nil {
 		return err
 	}
-	if err := p.check(theirs, h.remote); err != nil {
+	if err := p.verifyProof(theirs, h.remote); err != nil {
 		return err
 	}
-	return admission(h.cfg.Admit, h.remote)
+	return checkAdmission(h.cfg.Admit, h.remote)
 }
 
-// admission turns an error of Admit into a Fault with the right counter.
-func admission(admit func(*Remote) error, r *Remote) error {
+// checkAdmission turns an error of Admit into a Fault with the right counter.
+func checkAdmission(admit func(*Remote) error, r *Remote) error {
 	if admit == nil {
 		return faultf(ReasonRefused, "this node admits nobody")
 	}
@@ -329,38 +331,38 @@ func AdmissionReason(err error) Reason {
 	return ReasonRefused
 }
 
-func (h *handshake) send(kind byte, payload []byte) error {
-	if err := h.conn.out.message(kind, payload); err != nil {
+func (h *handshake) sendMessage(kind byte, payload []byte) error {
+	if err := h.conn.out.writeMessage(kind, payload); err != nil {
 		return err
 	}
 	return h.conn.out.flush()
 }
 
-// receive reads a message, which must be of the wanted kind.
-func (h *handshake) receive(want byte) ([]byte, error) {
-	kind, b, err := h.conn.in.message()
+// receiveMessage reads a message, which must be of the wanted kind.
+func (h *handshake) receiveMessage(want byte) ([]byte, error) {
+	kind, b, err := h.conn.in.readMessage()
 	switch {
 	case err != nil:
 		return nil, err
 	case kind == want:
 		return b, nil
 	case kind == kindRefused && h.dialer && len(b) == 1:
-		return nil, h.refused(Reason(b[0]))
+		return nil, h.readRefusal(Reason(b[0]))
 	}
 	return nil, faultf(ReasonMalformed, "a message of kind %#x when %#x was due", kind, want)
 }
 
 // withDefaults fills the fields that are zero.
 func (l Limits) withDefaults() Limits {
-	set(&l.Handshake, defaultHandshake)
-	set(&l.Stall, defaultStall)
-	set(&l.MaxFrame, MaxFrame)
-	set(&l.SplitAt, defaultSplit)
-	set(&l.MaxMessage, MaxMessage)
+	setDefault(&l.Handshake, defaultHandshakeTimeout)
+	setDefault(&l.Stall, defaultWriteTimeout)
+	setDefault(&l.MaxFrame, MaxFrame)
+	setDefault(&l.SplitAt, defaultSplit)
+	setDefault(&l.MaxMessage, MaxMessage)
 	return l
 }
 
-func set[T int | time.Duration](field *T, value T) {
+func setDefault[T int | time.Duration](field *T, value T) {
 	if *field == 0 {
 		*field = value
 	}

@@ -23,7 +23,7 @@ import (
 func TestHandshakes(t *testing.T) {
 	datadriven.RunTest(t, "testdata/handshakes.txt",
 		func(t *testing.T, d *datadriven.TestData) string {
-			s := newStage(t)
+			s := newHandshakeScenario(t)
 			for _, arg := range d.CmdArgs {
 				s.set(t, arg.Key, strings.Join(arg.Vals, ","))
 			}
@@ -31,21 +31,21 @@ func TestHandshakes(t *testing.T) {
 		})
 }
 
-// stage has a dialling node, a listening node, and a third one that is only mentioned.
-type stage struct {
+// handshakeScenario has a dialling node, a listening node, and a third one that is only mentioned.
+type handshakeScenario struct {
 	members map[string]*member
 	service *keys.PrivateKey
 	expect  string
 	dial    func(net.Conn) (*Conn, error)
 }
 
-func newStage(t *testing.T) *stage {
-	return &stage{members: map[string]*member{
+func newHandshakeScenario(t *testing.T) *handshakeScenario {
+	return &handshakeScenario{members: map[string]*member{
 		"alice": newMember(t), "bob": newMember(t), "carol": newMember(t),
 	}, service: newKey(t)}
 }
 
-func (s *stage) set(t *testing.T, key, value string) {
+func (s *handshakeScenario) set(t *testing.T, key, value string) {
 	alice, bob, carol := s.members["alice"], s.members["bob"], s.members["carol"]
 	switch key + "=" + value {
 	case "expect=bob":
@@ -106,19 +106,20 @@ func (s *stage) set(t *testing.T, key, value string) {
 	}
 }
 
-func (s *stage) play(t *testing.T) string {
+func (s *handshakeScenario) play(t *testing.T) string {
 	alice, bob := s.members["alice"], s.members["bob"]
 	if s.dial == nil {
 		s.dial = alice.dialer(s.expect, 1)
 	}
-	x, y := meet(t, s.dial, bob)
+	x, y := runHandshake(t, s.dial, bob)
 	var out strings.Builder
 	s.report(&out, "alice", alice, x)
 	s.report(&out, "bob", bob, y)
 	return out.String()
 }
 
-func (s *stage) report(out *strings.Builder, name string, m *member, o outcome) {
+func (s *handshakeScenario) report(out *strings.Builder, name string, m *member,
+	o handshakeResult) {
 	var fault *Fault
 	switch {
 	case o.err == nil:
@@ -128,11 +129,11 @@ func (s *stage) report(out *strings.Builder, name string, m *member, o outcome) 
 			fmt.Fprintf(out, ", endorsed by the service: %v", r.EndorsedBy(serviceCert(s.service)))
 		}
 	case errors.As(o.err, &fault):
-		fmt.Fprintf(out, "%s: %s", name, s.anonymous(fault.Error()))
+		fmt.Fprintf(out, "%s: %s", name, s.replaceIDs(fault.Error()))
 	default:
 		fmt.Fprintf(out, "%s: no connection", name)
 	}
-	for reason := range reasons {
+	for reason := range numReasons {
 		if n := m.metrics.Dropped(reason); n > 0 {
 			fmt.Fprintf(out, " (counted: %s %d)", reason, n)
 		}
@@ -140,7 +141,7 @@ func (s *stage) report(out *strings.Builder, name string, m *member, o outcome) 
 	out.WriteByte('\n')
 }
 
-func (s *stage) name(id string) string {
+func (s *handshakeScenario) name(id string) string {
 	for name, m := range s.members {
 		if m.key.ID() == id {
 			return name
@@ -149,8 +150,8 @@ func (s *stage) name(id string) string {
 	return "a stranger"
 }
 
-// anonymous replaces ids by names, since ids differ between runs.
-func (s *stage) anonymous(text string) string {
+// replaceIDs replaces ids by names, since ids differ between runs.
+func (s *handshakeScenario) replaceIDs(text string) string {
 	for name, m := range s.members {
 		text = strings.ReplaceAll(text, m.key.ID(), name)
 	}
@@ -205,7 +206,7 @@ func endorse(t testing.TB, node, service *keys.PrivateKey) []byte {
 	return text
 }
 
-func TestASlowHandshakeIsCutOff(t *testing.T) {
+func TestSlowHandshakeTimesOut(t *testing.T) {
 	bob := newMember(t)
 	bob.limits.Handshake = 50 * time.Millisecond
 	stop := make(chan struct{})
@@ -226,17 +227,18 @@ func TestASlowHandshakeIsCutOff(t *testing.T) {
 			}
 		}
 	}
-	_, y := meet(t, trickle, bob)
-	bob.droppedOnce(t, y.err, ReasonTimeout)
+	_, y := runHandshake(t, trickle, bob)
+	bob.expectOneDrop(t, y.err, ReasonTimeout)
 }
 
-func TestASlowProofIsCutOff(t *testing.T) {
+func TestSlowProofTimesOut(t *testing.T) {
 	alice, bob := newMember(t), newMember(t)
 	bob.limits.Handshake = 100 * time.Millisecond
-	_, y := meet(t, alice.script(func(h *handshake, p *party) error {
+	_, y := runHandshake(t, alice.scriptedDialer(func(h *handshake, p *proofSession) error {
 		var frame bytes.Buffer
 		w := &frameWriter{w: &frame, splitAt: MaxEarlyFrame}
-		if err := errors.Join(w.message(kindHello, p.mine.marshal()), w.flush()); err != nil {
+		if err := errors.Join(w.writeMessage(kindHello, p.ownHello.marshal()), w.flush()); err !=
+			nil {
 			return err
 		}
 		for _, b := range frame.Bytes() { // a valid greeting, but too slow
@@ -247,7 +249,7 @@ func TestASlowProofIsCutOff(t *testing.T) {
 		}
 		return nil
 	}), bob)
-	bob.droppedOnce(t, y.err, ReasonTimeout)
+	bob.expectOneDrop(t, y.err, ReasonTimeout)
 }
 
 func TestHandshakeEndsWithItsContext(t *testing.T) {
@@ -274,8 +276,8 @@ func TestAnIdentityNeedsEvidence(t *testing.T) {
 	}
 	// of the allowed length, which fits into TLS
 	large := memberWith(t, newKey(t), make([]byte, MaxEvidence))
-	_, y := meet(t, large.dialer("", 1), newMember(t))
-	if got := reasonOf(t, y.err); got != ReasonEvidence || !errors.Is(y.err, errNoEvidence) {
+	_, y := runHandshake(t, large.dialer("", 1), newMember(t))
+	if got := faultReason(t, y.err); got != ReasonEvidence || !errors.Is(y.err, errNoEvidence) {
 		t.Errorf("large evidence was not looked at: %v", y.err)
 	}
 }
@@ -288,8 +290,9 @@ func TestExpiredCertificatesStillIdentify(t *testing.T) {
 	connected(t, alice, newMember(t))
 }
 
-// TestWhoRefuses: a node that hears of its removal can tell whether that comes from its service.
-func TestWhoRefuses(t *testing.T) {
+// TestRefusalIdentifiesItsSender: a node that hears of its removal can tell whether that comes from
+// its service.
+func TestRefusalIdentifiesItsSender(t *testing.T) {
 	service, other := newKey(t), newKey(t)
 	for name, c := range map[string]struct {
 		says error
@@ -307,7 +310,7 @@ func TestWhoRefuses(t *testing.T) {
 		if c.of != nil {
 			bob.endorsed = endorse(t, bob.key, c.of)
 		}
-		dialed, _ := meet(t, newMember(t).dialer("", 1), bob)
+		dialed, _ := runHandshake(t, newMember(t).dialer("", 1), bob)
 		var f *Fault
 		if !errors.As(dialed.err, &f) || f.Said != AdmissionReason(c.says) ||
 			f.By.NodeID != bob.key.ID() || f.By.EndorsedBy(serviceCert(service)) != c.want {
@@ -315,7 +318,7 @@ func TestWhoRefuses(t *testing.T) {
 		}
 	}
 	stolen := certDER(t, endorse(t, newKey(t), service))
-	if r := (&Remote{NodeID: other.ID()}); r.endorse(stolen) == nil || r.Endorsed != nil {
+	if r := (&Remote{NodeID: other.ID()}); r.setEndorsed(stolen) == nil || r.Endorsed != nil {
 		t.Error("the certificate of another node counts")
 	}
 }

@@ -84,21 +84,21 @@ func sockets(t testing.TB) (dialed, accepted net.Conn) {
 	return dialed, accepted
 }
 
-// outcome is the result of one side of a handshake.
-type outcome struct {
+// handshakeResult is the result of one side of a handshake.
+type handshakeResult struct {
 	conn *Conn
 	err  error
 }
 
-// meet runs both sides. dial may be any function that uses a connection.
-func meet(t testing.TB, dial func(net.Conn) (*Conn, error), listener *member) (dialed,
-	accepted outcome) {
+// runHandshake runs both sides. dial may be any function that uses a connection.
+func runHandshake(t testing.TB, dial func(net.Conn) (*Conn, error), listener *member) (dialed,
+	accepted handshakeResult) {
 	t.Helper()
 	a, b := sockets(t)
-	done := make(chan outcome, 1)
+	done := make(chan handshakeResult, 1)
 	go func() {
 		c, err := Accept(context.Background(), b, listener.config())
-		done <- outcome{c, err}
+		done <- handshakeResult{c, err}
 	}()
 	dialed.conn, dialed.err = dial(a)
 	accepted = <-done
@@ -115,15 +115,15 @@ func (m *member) dialer(expect string, purpose byte) func(net.Conn) (*Conn, erro
 // connected makes a valid connection.
 func connected(t testing.TB, a, b *member) (dialed, accepted *Conn) {
 	t.Helper()
-	x, y := meet(t, a.dialer("", 1), b)
+	x, y := runHandshake(t, a.dialer("", 1), b)
 	if x.err != nil || y.err != nil {
 		t.Fatalf("no connection: %v, %v", x.err, y.err)
 	}
 	return x.conn, y.conn
 }
 
-// reasonOf returns the reason of a fault; any other error fails the test.
-func reasonOf(t testing.TB, err error) Reason {
+// faultReason returns the reason of a fault; any other error fails the test.
+func faultReason(t testing.TB, err error) Reason {
 	t.Helper()
 	var f *Fault
 	if !errors.As(err, &f) {
@@ -132,9 +132,9 @@ func reasonOf(t testing.TB, err error) Reason {
 	return f.Reason
 }
 
-// droppedOnce checks the reason of a fault, and that it is counted once.
-func (m *member) droppedOnce(t testing.TB, err error, want Reason) {
+// expectOneDrop checks the reason of a fault, and that it is counted once.
+func (m *member) expectOneDrop(t testing.TB, err error, want Reason) {
 	t.Helper()
-	fixture.Equal(t, reasonOf(t, err), want, err)
+	fixture.Equal(t, faultReason(t, err), want, err)
 	fixture.Equal(t, m.metrics.Dropped(want), 1, "counted")
 }

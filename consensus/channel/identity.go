@@ -10,9 +10,9 @@ import (
 	"concordat/ledger/keys"
 )
 
-// subject is the name in the certificates between nodes. It is never read: nodes are identified by
-// their keys.
-const subject = "CN=Concordat node"
+// nodeCertSubject is the name in the certificates between nodes. It is never read: nodes are
+// identified by their keys.
+const nodeCertSubject = "CN=Concordat node"
 
 // NewIdentity makes the identity of a node from its key and the evidence bound to it, in the form
 // of the certificate extension. endorsed may be nil.
@@ -23,7 +23,7 @@ func NewIdentity(random io.Reader, key *keys.PrivateKey, evidence []byte, w keys
 			fmt.Errorf("a node's certificate carries 1 to %d bytes of evidence, not %d",
 				MaxEvidence, len(evidence))
 	}
-	der, err := keys.NodeEvidenceCert(random, key, subject, evidence, w)
+	der, err := keys.NodeEvidenceCert(random, key, nodeCertSubject, evidence, w)
 	if err != nil {
 		return Identity{}, fmt.Errorf("making the certificate for other nodes: %w", err)
 	}
@@ -47,5 +47,5 @@ func (id *Identity) nodeID() string {
 	return ""
 }
 
-// digestOf returns the data that evidence is bound to: the digest of a key (SPKI DER).
-func digestOf(spki []byte) [sha256.Size]byte { return sha256.Sum256(spki) }
+// spkiDigest returns the data that evidence is bound to: the digest of a key (SPKI DER).
+func spkiDigest(spki []byte) [sha256.Size]byte { return sha256.Sum256(spki) }

@@ -32,10 +32,10 @@ const (
 	ReasonForged
 	ReasonQueueFull    // a message to send was dropped: the queue is full
 	ReasonNoConnection // a message to send was dropped: the peer cannot be reached
-	reasons
+	numReasons
 )
 
-var reasonNames = [reasons]string{
+var reasonNames = [numReasons]string{
 	"handshake", "timeout", "busy", "evidence", "unbound", "unproven", "reflected", "replayed",
 	"gap", "oversize", "malformed",
 	"foreign", "unknown", "retired", "forbidden", "refused", "refused_by_peer", "replaced",
@@ -44,7 +44,7 @@ var reasonNames = [reasons]string{
 
 // String returns the name of the reason in metrics.
 func (r Reason) String() string {
-	if r < reasons {
+	if r < numReasons {
 		return reasonNames[r]
 	}
 	return fmt.Sprintf("reason %d", uint8(r))
@@ -52,25 +52,25 @@ func (r Reason) String() string {
 
 // Metrics counts drops by reason. The zero value is ready; a nil one counts nothing. It is safe for
 // concurrent use.
-type Metrics struct{ dropped [reasons]atomic.Uint64 }
+type Metrics struct{ dropped [numReasons]atomic.Uint64 }
 
 // Drop counts one drop.
 func (m *Metrics) Drop(r Reason) {
-	if m != nil && r < reasons {
+	if m != nil && r < numReasons {
 		m.dropped[r].Add(1)
 	}
 }
 
 // Add counts several drops with one reason.
 func (m *Metrics) Add(r Reason, n int) {
-	if m != nil && r < reasons && n > 0 {
+	if m != nil && r < numReasons && n > 0 {
 		m.dropped[r].Add(uint64(n))
 	}
 }
 
 // Dropped returns the count of one reason.
 func (m *Metrics) Dropped(r Reason) uint64 {
-	if m == nil || r >= reasons {
+	if m == nil || r >= numReasons {
 		return 0
 	}
 	return m.dropped[r].Load()
@@ -78,8 +78,8 @@ func (m *Metrics) Dropped(r Reason) uint64 {
 
 // Snapshot returns all counters by name, including those that are zero.
 func (m *Metrics) Snapshot() map[string]uint64 {
-	out := make(map[string]uint64, reasons)
-	for r := range reasons {
+	out := make(map[string]uint64, numReasons)
+	for r := range numReasons {
 		out[r.String()] = m.Dropped(r)
 	}
 	return out

@@ -23,11 +23,11 @@ const (
 )
 
 const (
-	version       = 1
-	challengeSize = 32
-	exporterSize  = 32
-	idSize        = sha256.Size
-	helloSize     = 2 + challengeSize
+	protocolVersion = 1
+	challengeSize   = 32
+	exporterSize    = 32
+	idSize          = sha256.Size
+	helloSize       = 2 + challengeSize
 
 	// maxSignature bounds an ASN.1 ECDSA signature, on P-521.
 	maxSignature = 144
@@ -39,45 +39,45 @@ const (
 	roleListener byte = 2
 )
 
-// hello begins the proof: a fresh challenge, and the purpose of the connection.
-type hello struct {
+// helloMessage begins the proof: a fresh challenge, and the purpose of the connection.
+type helloMessage struct {
 	purpose   byte
 	challenge [challengeSize]byte
 }
 
-func newHello(purpose byte) (*hello, error) {
-	h := &hello{purpose: purpose}
+func newHello(purpose byte) (*helloMessage, error) {
+	h := &helloMessage{purpose: purpose}
 	if _, err := rand.Read(h.challenge[:]); err != nil {
 		return nil, fmt.Errorf("drawing a challenge: %w", err)
 	}
 	return h, nil
 }
 
-func (h *hello) marshal() []byte {
-	return append([]byte{version, h.purpose}, h.challenge[:]...)
+func (h *helloMessage) marshal() []byte {
+	return append([]byte{protocolVersion, h.purpose}, h.challenge[:]...)
 }
 
-func parseHello(b []byte) (*hello, error) {
-	if len(b) != helloSize || b[0] != version {
+func parseHello(b []byte) (*helloMessage, error) {
+	if len(b) != helloSize || b[0] != protocolVersion {
 		return nil, faultf(ReasonMalformed, "a greeting of %d bytes, or of another version", len(b))
 	}
-	h := &hello{purpose: b[1]}
+	h := &helloMessage{purpose: b[1]}
 	copy(h.challenge[:], b[2:])
 	return h, nil
 }
 
-// proof answers a challenge: a signature of the node key over a statement, and the
+// keyProof answers a challenge: a signature of the node key over a statement, and the
 // service's certificate of the same key if there is one.
 //
 //	u16 length of the signature | signature (ASN.1) | certificate (DER), or nothing
-type proof struct{ signature, endorsed []byte }
+type keyProof struct{ signature, endorsed []byte }
 
-func (p *proof) marshal() []byte {
+func (p *keyProof) marshal() []byte {
 	out := binary.LittleEndian.AppendUint16(nil, uint16(len(p.signature)))
 	return append(append(out, p.signature...), p.endorsed...)
 }
 
-func parseProof(b []byte) (*proof, error) {
+func parseProof(b []byte) (*keyProof, error) {
 	const prefix = 2
 	if len(b) < prefix {
 		return nil, faultf(ReasonMalformed, "a proof of %d bytes", len(b))
@@ -86,7 +86,7 @@ func parseProof(b []byte) (*proof, error) {
 	if n == 0 || n > maxSignature || n > len(b)-prefix {
 		return nil, faultf(ReasonMalformed, "a proof with a signature of %d bytes", n)
 	}
-	p := &proof{signature: b[prefix : prefix+n], endorsed: b[prefix+n:]}
+	p := &keyProof{signature: b[prefix : prefix+n], endorsed: b[prefix+n:]}
 	if len(p.endorsed) > MaxEndorsed {
 		return nil, faultf(ReasonOversize, "an endorsed certificate of %d bytes, at most %d",
 			len(p.endorsed), MaxEndorsed)
@@ -94,49 +94,51 @@ func parseProof(b []byte) (*proof, error) {
 	return p, nil
 }
 
-// statement is the signed text of a proof. It has the connection (exporter), role, purpose,
+// proofStatement is the signed text of a proof. It has the connection (exporter), role, purpose,
 // challenges, signer and addressee.
-type statement struct {
-	role, purpose      byte
-	exporter           []byte
-	answered, own      [challengeSize]byte // the other side's challenge, this side's
-	signer, addressee  [idSize]byte        // node ids
-	endorsedHash       [sha256.Size]byte
-	digestOfCurveOfKey crypto.Hash
+type proofStatement struct {
+	role, purpose               byte
+	exporter                    []byte
+	peerChallenge, ownChallenge [challengeSize]byte // the other side's challenge, this side's
+	signer, addressee           [idSize]byte        // node ids
+	endorsedHash                [sha256.Size]byte
+	hash                        crypto.Hash
 }
 
-func (s *statement) digest() []byte {
-	h := s.digestOfCurveOfKey.New()
+func (s *proofStatement) digest() []byte {
+	h := s.hash.New()
 	h.Write([]byte(statementLabel))
 	h.Write([]byte{s.role, s.purpose})
 	h.Write(s.exporter)
-	h.Write(s.answered[:])
-	h.Write(s.own[:])
+	h.Write(s.peerChallenge[:])
+	h.Write(s.ownChallenge[:])
 	h.Write(s.signer[:])
 	h.Write(s.addressee[:])
 	h.Write(s.endorsedHash[:])
 	return h.Sum(nil)
 }
 
-// party has one side's knowledge of itself and the other, for making and checking proofs.
-type party struct {
-	exporter    []byte
-	dialer      bool // this side dialled
-	purpose     byte
-	mine, other *hello
-	id, otherID [idSize]byte
+// proofSession has one side's knowledge of itself and the other, for making and checking proofs.
+type proofSession struct {
+	exporter            []byte
+	dialer              bool // this side dialled
+	purpose             byte
+	ownHello, peerHello *helloMessage
+	id, peerID          [idSize]byte
 }
 
-func (p *party) statement(mine bool, pub *ecdsa.PublicKey, endorsed []byte) *statement {
-	s := &statement{
+func (p *proofSession) buildStatement(mine bool, pub *ecdsa.PublicKey,
+	endorsed []byte) *proofStatement {
+	s := &proofStatement{
 		role: roleListener, purpose: p.purpose, exporter: p.exporter,
-		endorsedHash:       sha256.Sum256(endorsed),
-		digestOfCurveOfKey: keys.Hash(pub.Curve),
-		answered:           p.mine.challenge, own: p.other.challenge,
-		signer: p.otherID, addressee: p.id,
+		endorsedHash:  sha256.Sum256(endorsed),
+		hash:          keys.Hash(pub.Curve),
+		peerChallenge: p.ownHello.challenge, ownChallenge: p.peerHello.challenge,
+		signer: p.peerID, addressee: p.id,
 	}
 	if mine {
-		s.answered, s.own, s.signer, s.addressee = s.own, s.answered, s.addressee, s.signer
+		s.peerChallenge, s.ownChallenge = s.ownChallenge, s.peerChallenge
+		s.signer, s.addressee = s.addressee, s.signer
 	}
 	if mine == p.dialer {
 		s.role = roleDialer
@@ -144,8 +146,8 @@ func (p *party) statement(mine bool, pub *ecdsa.PublicKey, endorsed []byte) *sta
 	return s
 }
 
-// prove signs this side's statement.
-func (p *party) prove(id *Identity) (*proof, error) {
+// signProof signs this side's statement.
+func (p *proofSession) signProof(id *Identity) (*keyProof, error) {
 	signer, ok := id.Certificate.PrivateKey.(crypto.Signer)
 	if !ok {
 		return nil, fmt.Errorf("the identity's key cannot sign")
@@ -154,20 +156,20 @@ func (p *party) prove(id *Identity) (*proof, error) {
 	if !ok || keys.Hash(pub.Curve) == 0 {
 		return nil, keys.ErrCurve
 	}
-	endorsed, err := id.endorsed()
+	endorsed, err := id.endorsedDER()
 	if err != nil {
 		return nil, err
 	}
-	sig, err := signer.Sign(rand.Reader, p.statement(true, pub, endorsed).digest(),
+	sig, err := signer.Sign(rand.Reader, p.buildStatement(true, pub, endorsed).digest(),
 		keys.Hash(pub.Curve))
 	if err != nil {
 		return nil, fmt.Errorf("signing the proof for another node: %w", err)
 	}
-	return &proof{signature: sig, endorsed: endorsed}, nil
+	return &keyProof{signature: sig, endorsed: endorsed}, nil
 }
 
-// endorsed returns the certificate to show, as DER; nil when there is none yet.
-func (id *Identity) endorsed() ([]byte, error) {
+// endorsedDER returns the certificate to show, as DER; nil when there is none yet.
+func (id *Identity) endorsedDER() ([]byte, error) {
 	if id.Endorsed == nil {
 		return nil, nil
 	}
@@ -185,21 +187,22 @@ func (id *Identity) endorsed() ([]byte, error) {
 	return cert.Raw, nil
 }
 
-// check verifies the other side's proof and stores its endorsed certificate in r.
-func (p *party) check(got *proof, r *Remote) error {
+// verifyProof verifies the other side's proof and stores its endorsed certificate in r.
+func (p *proofSession) verifyProof(got *keyProof, r *Remote) error {
 	pub, err := keys.ParseSPKI(r.SPKI)
 	if err != nil {
 		return faultf(ReasonEvidence, "%w", err)
 	}
-	if !keys.VerifyDigestDER(pub, p.statement(false, pub, got.endorsed).digest(), got.signature) {
+	if !keys.VerifyDigestDER(pub, p.buildStatement(false, pub, got.endorsed).digest(),
+		got.signature) {
 		return faultf(ReasonUnproven,
 			"the proof is not of this connection, this challenge and this node")
 	}
-	return r.endorse(got.endorsed)
+	return r.setEndorsed(got.endorsed)
 }
 
-// endorse stores the endorsed certificate that a node shows, if there is one.
-func (r *Remote) endorse(der []byte) error {
+// setEndorsed stores the endorsed certificate that a node shows, if there is one.
+func (r *Remote) setEndorsed(der []byte) error {
 	if len(der) == 0 {
 		return nil
 	}
@@ -214,26 +217,26 @@ func (r *Remote) endorse(der []byte) error {
 	return nil
 }
 
-// newParty collects the common parts of both statements.
-func newParty(cs *tls.ConnectionState, id *Identity, r *Remote) (*party, error) {
+// newProofSession collects the common parts of both statements.
+func newProofSession(cs *tls.ConnectionState, id *Identity, r *Remote) (*proofSession, error) {
 	exporter, err := cs.ExportKeyingMaterial(exporterLabel, nil, exporterSize)
 	if err != nil {
 		return nil, fmt.Errorf("deriving the value of the connection: %w", err)
 	}
-	p := &party{exporter: exporter, dialer: r.Dialed}
-	if p.id, err = idOf(id.nodeID()); err != nil {
+	p := &proofSession{exporter: exporter, dialer: r.Dialed}
+	if p.id, err = parseNodeID(id.nodeID()); err != nil {
 		return nil, err
 	}
-	p.otherID, err = idOf(r.NodeID)
+	p.peerID, err = parseNodeID(r.NodeID)
 	return p, err
 }
 
-func idOf(nodeID string) (out [idSize]byte, err error) {
+func parseNodeID(nodeID string) (out [idSize]byte, err error) {
 	if n, err := hex.Decode(out[:], []byte(nodeID)); err != nil || n != idSize {
 		return out, fmt.Errorf("%q is not a node id", nodeID)
 	}
 	return out, nil
 }
 
-// cameBack reports whether the other side sent this side's own bytes.
-func cameBack(ours, theirs []byte) bool { return subtle.ConstantTimeCompare(ours, theirs) == 1 }
+// isReflected reports whether the other side sent this side's own bytes.
+func isReflected(ours, theirs []byte) bool { return subtle.ConstantTimeCompare(ours, theirs) == 1 }

@@ -31,7 +31,7 @@ func (noState) Commit(ledger.Seqno)                {}
 // "rest" is folding, the signature transaction, raft and commit, divided among the transactions of
 // a segment.
 func BenchmarkTransaction(b *testing.B) {
-	s := newStage(b, func(c *Config) {
+	s := newHarness(b, func(c *Config) {
 		c.State, c.SigRate, c.Trace, c.TailBytes = noState{}, -1, nil, 1<<20
 		c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 	})
@@ -65,7 +65,7 @@ func BenchmarkTransaction(b *testing.B) {
 		slots = slots[:0]
 		sealed := fixture.CPU()
 		s.core.Fold()
-		s.settle()
+		s.runUntilIdle()
 		sequence, seal = sequence+sequenced-from, seal+sealed-sequenced
 		rest += fixture.CPU() - sealed
 	}
@@ -83,8 +83,8 @@ func wire(b *testing.B, m *Message) *Message {
 	return got
 }
 
-// follow carries out a follower's effects and returns the messages that it sends.
-func follow(c *Core) (sent []*Message) {
+// runFollower carries out a follower's effects and returns the messages that it sends.
+func runFollower(c *Core) (sent []*Message) {
 	for !c.Quiet() {
 		e := c.Take()
 		sent = append(sent, e.Messages...)
@@ -105,9 +105,9 @@ func follow(c *Core) (sent []*Message) {
 func BenchmarkReplicate(b *testing.B) {
 	const batch = 1000
 	ids := []uint64{1, 2, 3}
-	nodes := map[uint64]*stage{}
+	nodes := map[uint64]*harness{}
 	for _, id := range ids {
-		nodes[id] = newStage(b, func(c *Config) {
+		nodes[id] = newHarness(b, func(c *Config) {
 			c.ID, c.Voters, c.SigRate, c.Trace, c.TailBytes = id, ids, -1, nil, 1<<20
 			c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, nil }
 		})
@@ -121,7 +121,7 @@ func BenchmarkReplicate(b *testing.B) {
 	leader := nodes[1]
 	// exchange delivers all messages until there are no more.
 	exchange := func() {
-		for queue := follow(leader.core); len(queue) > 0; queue = queue[1:] {
+		for queue := runFollower(leader.core); len(queue) > 0; queue = queue[1:] {
 			var m *Message
 			timed("wire", func() { m = wire(b, queue[0]) })
 			to, name := nodes[m.GetTo()], "backup"
@@ -130,17 +130,17 @@ func BenchmarkReplicate(b *testing.B) {
 			}
 			timed(name, func() {
 				fixture.Check(b, to.core.Step(m))
-				queue = append(queue, follow(to.core)...)
+				queue = append(queue, runFollower(to.core)...)
 			})
 		}
 	}
 	sign := func() {
-		leader.take()
+		leader.takeEffects()
 		for len(leader.jobs) > 0 {
 			leader.sign()
 		}
-		leader.core.out.Messages = append(leader.core.out.Messages, leader.sent...)
-		leader.core.out.Appends = append(leader.core.out.Appends, leader.appends...)
+		leader.core.effects.Messages = append(leader.core.effects.Messages, leader.sent...)
+		leader.core.effects.Appends = append(leader.core.effects.Appends, leader.appends...)
 		leader.sent, leader.appends = nil, nil
 	}
 	leader.core.Campaign()
@@ -201,7 +201,7 @@ func BenchmarkRaft(b *testing.B) {
 	for _, id := range ids {
 		c := fixture.Must(New(Config{ID: id, Voters: ids, State: noState{},
 			Secrets: testSecret(b)}))(b)
-		nodes[id], logs[id] = c.rn, &c.log
+		nodes[id], logs[id] = c.rawNode, &c.log
 	}
 	// run carries out all requests of raft.
 	run := func() {
@@ -212,11 +212,11 @@ func BenchmarkRaft(b *testing.B) {
 					busy = true
 					rd := rn.Ready()
 					for _, e := range rd.Entries {
-						log.add(&segRef{entry: e, index: e.GetIndex(), term: e.GetTerm()})
+						log.appendEntry(&segRef{entry: e, index: e.GetIndex(), term: e.GetTerm()})
 					}
-					log.stableTo = log.last()
+					log.stableTo = log.lastIndex()
 					for _, m := range rd.Messages {
-						handRaft(b, nodes, id, m)
+						deliverToRaft(b, nodes, id, m)
 					}
 					if n := len(log.refs); n > 100 { // drop old ones, as release does
 						log.baseIndex, log.baseTerm = log.refs[n-51].index, log.refs[n-51].term
@@ -245,8 +245,8 @@ func BenchmarkRaft(b *testing.B) {
 	}
 }
 
-// handRaft delivers a message at once.
-func handRaft(b *testing.B, nodes map[uint64]*raft.RawNode, from uint64, m *Message) {
+// deliverToRaft delivers a message at once.
+func deliverToRaft(b *testing.B, nodes map[uint64]*raft.RawNode, from uint64, m *Message) {
 	switch to := m.GetTo(); to {
 	case raft.LocalAppendThread, raft.LocalApplyThread:
 		for _, r := range m.GetResponses() {

@@ -34,8 +34,8 @@ func (m *member) mustChange(t *testing.T, nodes ...int) ledger.TxID {
 	return fixture.Must(m.changeGroup(nil, nodes...))(t)
 }
 
-// waits checks that another change has to wait now.
-func (m *member) waits(t *testing.T, where string) {
+// expectReconfiguring checks that another change has to wait now.
+func (m *member) expectReconfiguring(t *testing.T, where string) {
 	t.Helper()
 	before := m.core.Last()
 	fixture.Fails(t, fixture.Err(m.changeGroup(nil, 5)), refusal.ErrReconfiguring, where)
@@ -49,36 +49,36 @@ func (m *member) waits(t *testing.T, where string) {
 
 // S3, S6: raft would replace a second change by an empty entry without an error. So no change is
 // sequenced from the beginning of another one until its end.
-func TestTheGateIsClosedFromOneChangeToItsEnd(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestSecondChangeIsRefusedDuringReconfiguration(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	m := n.nodes[1]
-	n.apart(1)
+	n.partitionNode(1)
 	m.held["seal"] = true
 	m.mustChange(t, 4)
-	m.waits(t, "in an open segment")
+	m.expectReconfiguring(t, "in an open segment")
 	delete(m.held, "seal")
 	m.held["sign"] = true
 	n.settle()
-	m.waits(t, "with the signer")
+	m.expectReconfiguring(t, "with the signer")
 	m.held["disk"] = true
 	delete(m.held, "sign")
 	n.settle()
-	m.waits(t, "in the log")
+	m.expectReconfiguring(t, "in the log")
 	n.heal(1)
 	if g := m.core.Group(); g.Joint() {
 		t.Fatalf("S17: it is applied before the own disk has it: %v", g)
 	}
-	m.waits(t, "committed, and the own disk does not have it")
+	m.expectReconfiguring(t, "committed, and the own disk does not have it")
 	delete(m.held, "disk")
-	n.join4(t)
+	n.joinFourth(t)
 	n.settle()
 	if g := m.core.Group(); !g.Joint() {
 		t.Fatalf("the group is %v", g)
 	}
-	m.waits(t, "in the joint configuration")
+	m.expectReconfiguring(t, "in the joint configuration")
 	n.run()
 	n.tick(1, 0)
-	m.groupIs(1, 2, 3, 4)
+	m.expectVoters(1, 2, 3, 4)
 	m.mustChange(t, -4)
 	n.run()
 	n.tick(1, 0)
@@ -87,45 +87,45 @@ func TestTheGateIsClosedFromOneChangeToItsEnd(t *testing.T) {
 	}
 }
 
-// join4 adds the fourth node, with the second one's ledger.
-func (n *network) join4(t *testing.T) {
+// joinFourth adds the fourth node, with the second one's ledger.
+func (n *network) joinFourth(t *testing.T) {
 	t.Helper()
 	fixture.Check(t, n.join(4, 2, nil))
 }
 
 // A new leader does not know yet which changes before its view are committed.
-func TestTheGateIsClosedUntilTheOwnElectionIsApplied(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestChangeIsRefusedUntilElectionEntryIsApplied(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	n.nodes[1].core.Transfer(2)
 	for n.leader() != 2 {
 		if !n.deliver(1, nil) {
 			t.Fatal("node 2 does not lead")
 		}
 	}
-	n.nodes[2].waits(t, "right after the election")
+	n.nodes[2].expectReconfiguring(t, "right after the election")
 	n.run()
 	n.tick(1, 0)
 	n.nodes[2].mustChange(t, 4)
 }
 
 // The change is sequenced at once, but offered to raft only when everything before it is applied.
-func TestAChangeIsOfferedWhenEverythingBeforeItIsApplied(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestChangeIsProposedAfterEarlierEntriesAreApplied(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	m := n.nodes[1]
-	n.apart(1)
+	n.partitionNode(1)
 	n.write(1, 2)
 	m.mustChange(t, 4)
 	n.settle()
 	n.write(1, 1)
-	last := m.core.log.at(m.core.log.last())
-	if last.conf || last.last() != 6 || len(m.core.pipeline) < 2 ||
+	last := m.core.log.entryAt(m.core.log.lastIndex())
+	if last.isConfChange || last.lastSeqno() != 6 || len(m.core.pipeline) < 2 ||
 		m.core.pipeline[0].phase != Ready || m.core.pipeline[0].changes == nil {
-		t.Fatalf("the log ends at %d; %d segments wait", last.last(), len(m.core.pipeline))
+		t.Fatalf("the log ends at %d; %d segments wait", last.lastSeqno(), len(m.core.pipeline))
 	}
 	n.heal(2)
 	var kinds []string
-	for i := m.core.log.baseIndex + 1; i <= m.core.log.last(); i++ {
-		if r := m.core.log.at(i); r.entry.GetType() == raftpb.EntryConfChangeV2 {
+	for i := m.core.log.baseIndex + 1; i <= m.core.log.lastIndex(); i++ {
+		if r := m.core.log.entryAt(i); r.entry.GetType() == raftpb.EntryConfChangeV2 {
 			kinds = append(kinds, fmt.Sprintf("%d-%d", r.first, r.first+uint64(r.count)))
 		}
 	}
@@ -139,10 +139,10 @@ func TestAChangeIsOfferedWhenEverythingBeforeItIsApplied(t *testing.T) {
 func TestAChangeThatIsDroppedHasNotHappened(t *testing.T) {
 	for _, held := range []string{"sign", ""} {
 		t.Run("held "+held, func(t *testing.T) {
-			n := begun(t, 3, nil)
+			n := nodesAfterFirstWrite(t, 3, nil)
 			m := n.nodes[1]
 			m.held[held] = true
-			n.apart(1)
+			n.partitionNode(1)
 			m.mustChange(t, -1, 4)
 			n.settle()
 			if r := m.core.Role(); !r.Retiring || r.Serving {
@@ -151,7 +151,7 @@ func TestAChangeThatIsDroppedHasNotHappened(t *testing.T) {
 			if !slices.Equal(m.core.voters, []uint64{2, 3, 4}) {
 				t.Fatalf("voters %v", m.core.voters)
 			}
-			n.others(t)
+			n.electOther(t)
 			n.heal(3)
 			if r := m.core.Role(); r.Retiring || !slices.Equal(m.core.voters, []uint64{1, 2, 3}) ||
 				!slices.Equal(m.core.Group().Voters, []uint64{1, 2, 3}) {
@@ -190,7 +190,7 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 		"one that was no member": {3, []uint64{2}, []int{-7}, nil, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			n := begun(t, c.nodes, nil)
+			n := nodesAfterFirstWrite(t, c.nodes, nil)
 			for _, id := range c.dead {
 				delete(n.nodes, id)
 			}
@@ -216,8 +216,8 @@ func TestAChangeThatWouldStallIsRefused(t *testing.T) {
 
 // A node that the change leaves out may still be elected before the change is over. It commits the
 // existing entries, sequences nothing, and hands over.
-func TestALeaderThatIsAlreadyOutHandsOver(t *testing.T) {
-	n := begun(t, 4, nil)
+func TestRemovedLeaderTransfersLeadership(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 4, nil)
 	n.nodes[1].mustChange(t, -2)
 	n.settle()
 	for !n.nodes[2].core.Group().Joint() {
@@ -245,18 +245,19 @@ func TestALeaderThatIsAlreadyOutHandsOver(t *testing.T) {
 			describe(n.nodes[3].core))
 	}
 	n.tick(2, 0)
-	n.nodes[3].groupIs(1, 3, 4)
+	n.nodes[3].expectVoters(1, 3, 4)
 }
 
 // A node has left the group, knows it, and has one entry more than the others, which do not know it
 // yet. They need its vote, since the leader is dead.
-func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
-	n := begun(t, 4, nil)
+func TestRemovedNodeDoesNotBlockElection(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 4, nil)
 	n.nodes[1].mustChange(t, -4)
 	left := func(id uint64) bool {
 		c := n.nodes[id].core
 		// in its log
-		return c.Group().Joint() && c.log.last() > c.applied && c.log.at(c.log.last()).conf
+		return c.Group().Joint() && c.log.lastIndex() > c.applied &&
+			c.log.entryAt(c.log.lastIndex()).isConfChange
 	}
 	for !left(2) || !left(3) || !left(4) {
 		if !n.deliver(1, nil) {
@@ -270,14 +271,14 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 			t.Fatal("node 4 does not hear that it has left")
 		}
 	}
-	if mine, others := n.nodes[4].core.log.last(),
-		n.nodes[2].core.log.last(); mine <= others || !n.nodes[2].core.Group().Joint() {
+	if mine, others := n.nodes[4].core.log.lastIndex(),
+		n.nodes[2].core.log.lastIndex(); mine <= others || !n.nodes[2].core.Group().Joint() {
 		t.Fatalf("node 4 has %d entries, the others %d", mine, others)
 	}
 	// A node without the end of the change may still rely on the old group alone. An entry at the
 	// same index in another view is not the end of the change.
-	at := n.nodes[4].core.left
-	for named, want := range map[leaving]bool{
+	at := n.nodes[4].core.removedBy
+	for named, want := range map[leaveJointEntry]bool{
 		{}: false, {at.index - 1, at.term}: false, {at.index, at.term + 1}: false, at: true,
 	} {
 		m := &Message{
@@ -286,7 +287,8 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 			LogTerm: proto.Uint64(at.term + 1), Index: proto.Uint64(at.index + 1),
 			RejectHint: &named.index, Vote: &named.term,
 		}
-		fixture.Equal(t, n.nodes[4].core.releases(m), want, "a candidate that names", named,
+		fixture.Equal(t, n.nodes[4].core.grantVoteAsRemoved(m), want, "a candidate that names",
+			named,
 			"has the vote")
 	}
 	delete(n.nodes, 1)
@@ -295,13 +297,13 @@ func TestWhoHasLeftHoldsUpNobody(t *testing.T) {
 	if next := n.leader(); next != 2 && next != 3 {
 		t.Fatalf("node %d leads", next)
 	}
-	n.spread(n.leader(), 1)
-	n.nodes[2].groupIs(1, 2, 3)
+	n.writeAndDeliver(n.leader(), 1)
+	n.nodes[2].expectVoters(1, 2, 3)
 }
 
 // I16: a configuration is left before the next one is entered, on followers too.
-func TestGroupsFollowEachOther(t *testing.T) {
-	n := begun(t, 5, nil)
+func TestJointConfigurationsDoNotOverlap(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 5, nil)
 	m := n.nodes[1]
 	var seen [][]string
 	note := func() {
@@ -338,11 +340,11 @@ func TestGroupsFollowEachOther(t *testing.T) {
 
 // A leader that gets a message of another leader in its own view stops it: neither follows the
 // other, and nothing changes (I2).
-func TestTwoLeadersOfOneViewDoNotMeet(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestSecondLeaderOfAViewIsRefused(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	for _, typ := range []raftpb.MessageType{raftpb.MsgApp, raftpb.MsgHeartbeat, raftpb.MsgSnap} {
 		for _, to := range []uint64{1, 3} {
-			refuses(t, n.nodes[to], &Message{
+			expectForged(t, n.nodes[to], &Message{
 				Type: typ.Enum(), From: proto.Uint64(2), To: &to,
 				Term: proto.Uint64(n.nodes[1].core.Role().View),
 			})
@@ -352,11 +354,11 @@ func TestTwoLeadersOfOneViewDoNotMeet(t *testing.T) {
 
 // A handover that began late may still be under way in raft when the core's own time for it is
 // over. Transactions sequenced then would be lost with the office.
-func TestNothingIsSequencedWhileRaftHandsOver(t *testing.T) {
+func TestNothingIsSequencedDuringTransfer(t *testing.T) {
 	n := threeNodes(t)
-	n.spread(1, 3)
-	n.apart(1)
-	n.spread(1, 1)
+	n.writeAndDeliver(1, 3)
+	n.partitionNode(1)
+	n.writeAndDeliver(1, 1)
 	leader := n.nodes[1].core
 	leader.Transfer(3)
 	n.tick(ElectionTick/2, 1)
@@ -365,7 +367,7 @@ func TestNothingIsSequencedWhileRaftHandsOver(t *testing.T) {
 	busy := false
 	for range ElectionTick {
 		n.tick(1, 1)
-		if !leader.Leads() || leader.rn.BasicStatus().LeadTransferee == 0 {
+		if !leader.Leads() || leader.rawNode.BasicStatus().LeadTransferee == 0 {
 			continue
 		}
 		busy = true

@@ -54,8 +54,8 @@ func (n *network) agree(t *testing.T) {
 }
 
 func TestThreeNodesAgree(t *testing.T) {
-	n := begun(t, 3, nil)
-	n.spread(1, 50)
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.writeAndDeliver(1, 50)
 	n.tick(1, 0)
 	n.agree(t)
 }
@@ -64,8 +64,8 @@ func TestThreeNodesAgree(t *testing.T) {
 // comes back, it takes over their ledger.
 func TestACutOffLeaderRollsBack(t *testing.T) {
 	n := threeNodes(t)
-	n.spread(1, 5)
-	n.apart(1)
+	n.writeAndDeliver(1, 5)
+	n.partitionNode(1)
 	lost := fixture.Must(n.nodes[1].submit("m", "lost", "v", Request{}))(t)
 	n.run() // in its own log, on its own disk
 	n.nodes[1].held["sign"] = true
@@ -79,7 +79,7 @@ func TestACutOffLeaderRollsBack(t *testing.T) {
 	if next <= 1 {
 		t.Fatal("nobody else leads")
 	}
-	n.spread(next, 7)
+	n.writeAndDeliver(next, 7)
 	n.heal(20)
 	fixture.Equal(t, n.nodes[1].core.TxStatus(lost), StatusInvalid, lost)
 	n.agree(t)
@@ -92,22 +92,24 @@ func TestACutOffLeaderRollsBack(t *testing.T) {
 	}
 }
 
-// begun is nodes with a first write.
-func begun(t testing.TB, count uint64, change func(*Config)) *network {
+// nodesAfterFirstWrite is nodes with a first write.
+func nodesAfterFirstWrite(t testing.TB, count uint64, change func(*Config)) *network {
 	n := nodes(t, count, change)
-	n.spread(1, 1)
+	n.writeAndDeliver(1, 1)
 	return n
 }
 
-// spread writes, and delivers all messages that follow.
-func (n *network) spread(id uint64, count int) {
+// writeAndDeliver writes, and delivers all messages that follow.
+func (n *network) writeAndDeliver(id uint64, count int) {
 	n.t.Helper()
 	n.write(id, count)
 	n.run()
 }
 
-// apart separates one node from the other two of the first three.
-func (n *network) apart(id uint64) { n.cutOff([]uint64{id}, []uint64{id%3 + 1, (id+1)%3 + 1}) }
+// partitionNode separates one node from the other two of the first three.
+func (n *network) partitionNode(id uint64) {
+	n.cutOff([]uint64{id}, []uint64{id%3 + 1, (id+1)%3 + 1})
+}
 
 // heal joins all nodes again, and lets time pass.
 func (n *network) heal(ticks int) {
@@ -115,16 +117,16 @@ func (n *network) heal(ticks int) {
 	n.tick(ticks, 0)
 }
 
-// groupIs checks the voters, and that no change is under way.
-func (m *member) groupIs(voters ...uint64) {
+// expectVoters checks the voters, and that no change is under way.
+func (m *member) expectVoters(voters ...uint64) {
 	m.t.Helper()
 	if g := m.core.Group(); g.Joint() || !slices.Equal(g.Voters, voters) {
 		m.t.Errorf("node %d: the group is %v, want %v", m.id, g, voters)
 	}
 }
 
-// fetching returns the fetch that a node must have asked for.
-func (m *member) fetching() *Fetch {
+// expectFetch returns the fetch that a node must have asked for.
+func (m *member) expectFetch() *Fetch {
 	m.t.Helper()
 	if m.fetch == nil {
 		m.t.Fatalf("node %d has nothing to fetch", m.id)

@@ -153,28 +153,28 @@ type Config struct {
 }
 
 func (c Config) withDefaults() Config {
-	c.Origin.View = or(c.Origin.View, firstView)
+	c.Origin.View = orDefault(c.Origin.View, firstView)
 	if len(c.Voters) == 0 {
 		c.Voters = []uint64{c.ID}
 	}
 	c.Voters = slices.Sorted(slices.Values(c.Voters))
-	c.ChunkSize = or(c.ChunkSize, ChunkSize)
-	c.SigTxCount = or(c.SigTxCount, SigTxCount)
-	c.SegmentTx = min(or(c.SegmentTx, SegmentTx), c.SigTxCount)
-	c.SegmentBytes = or(c.SegmentBytes, SegmentBytes)
-	c.SigDelay = or(c.SigDelay, SigDelay)
-	c.InFlight = or(c.InFlight, InFlight)
-	c.SigBurst = or(c.SigBurst, SigBurst)
-	c.MaxUncommittedBytes = or(c.MaxUncommittedBytes, UncommittedBytes)
-	c.RaftBytes = or(c.RaftBytes, maxRaftBytes)
-	c.TailBytes = or(c.TailBytes, TailBytes)
-	c.KeptSegments = or(c.KeptSegments, KeptSegments)
-	c.ElectionTick = or(c.ElectionTick, ElectionTick)
-	c.HeartbeatTick = or(c.HeartbeatTick, HeartbeatTick)
+	c.ChunkSize = orDefault(c.ChunkSize, ChunkSize)
+	c.SigTxCount = orDefault(c.SigTxCount, SigTxCount)
+	c.SegmentTx = min(orDefault(c.SegmentTx, SegmentTx), c.SigTxCount)
+	c.SegmentBytes = orDefault(c.SegmentBytes, SegmentBytes)
+	c.SigDelay = orDefault(c.SigDelay, SigDelay)
+	c.InFlight = orDefault(c.InFlight, InFlight)
+	c.SigBurst = orDefault(c.SigBurst, SigBurst)
+	c.MaxUncommittedBytes = orDefault(c.MaxUncommittedBytes, UncommittedBytes)
+	c.RaftBytes = orDefault(c.RaftBytes, maxRaftBytes)
+	c.TailBytes = orDefault(c.TailBytes, TailBytes)
+	c.KeptSegments = orDefault(c.KeptSegments, KeptSegments)
+	c.ElectionTick = orDefault(c.ElectionTick, ElectionTick)
+	c.HeartbeatTick = orDefault(c.HeartbeatTick, HeartbeatTick)
 	return c
 }
 
-func or[T comparable](v, otherwise T) T {
+func orDefault[T comparable](v, otherwise T) T {
 	var zero T
 	if v == zero {
 		return otherwise

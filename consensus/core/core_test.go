@@ -20,8 +20,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// breaks runs f, which must break an invariant, and returns its message.
-func breaks(t *testing.T, f func()) (what string) {
+// expectBroken runs f, which must break an invariant, and returns its message.
+func expectBroken(t *testing.T, f func()) (what string) {
 	t.Helper()
 	defer func() {
 		p := recover()
@@ -35,14 +35,14 @@ func breaks(t *testing.T, f func()) (what string) {
 	return ""
 }
 
-// leading returns a single core with a few committed segments.
-func leading(t *testing.T, segments int) *stage {
+// singleLeader returns a single core with a few committed segments.
+func singleLeader(t *testing.T, segments int) *harness {
 	t.Helper()
-	s := newStage(t, func(c *Config) { c.SigRate = -1 })
+	s := newHarness(t, func(c *Config) { c.SigRate = -1 })
 	s.elect()
 	for i := range segments {
 		fixture.Must(s.submit("m", fmt.Sprint(i), "v", Request{}))(t)
-		s.settle()
+		s.runUntilIdle()
 	}
 	return s
 }
@@ -65,8 +65,8 @@ func FuzzParseSegment(f *testing.F) {
 }
 
 func TestParseSegmentReadsWhatALeaderWrites(t *testing.T) {
-	s := leading(t, 2)
-	ref := s.core.log.find(3)
+	s := singleLeader(t, 2)
+	ref := s.core.log.findBySeqno(3)
 	p, ok := parseSegment(ref.entry.GetData())
 	if !ok || p.first != 3 || len(p.entries) != 2 {
 		t.Fatalf("%v %v", p.first, ok)
@@ -83,7 +83,7 @@ func TestParseSegmentReadsWhatALeaderWrites(t *testing.T) {
 
 // A signature transaction has the same form as in CCF 7: three tables, one row each.
 func TestSignatureTransaction(t *testing.T) {
-	s := leading(t, 1)
+	s := singleLeader(t, 1)
 	raw, _ := s.core.Entry(2)
 	e := fixture.Must(ledger.ParseEntry(raw))(t)
 	first, _ := s.core.Entry(1)
@@ -125,7 +125,7 @@ func TestSignatureTransaction(t *testing.T) {
 }
 
 func TestEachTableStartsAtThePreviousSignature(t *testing.T) {
-	s := leading(t, 5)
+	s := singleLeader(t, 5)
 	for sig := ledger.Seqno(4); sig <= 10; sig += 2 {
 		raw, _ := s.core.Entry(sig)
 		e := fixture.Must(ledger.ParseEntry(raw))(t)
@@ -136,9 +136,9 @@ func TestEachTableStartsAtThePreviousSignature(t *testing.T) {
 	}
 }
 
-func TestAServiceGoesOnAtItsOrigin(t *testing.T) {
-	before := leading(t, 3).core
-	s := newStage(t, func(c *Config) {
+func TestServiceContinuesAtItsOrigin(t *testing.T) {
+	before := singleLeader(t, 3).core
+	s := newHarness(t, func(c *Config) {
 		c.SigRate = -1
 		c.Origin = Origin{
 			View: 4, Last: before.Committed(), Peaks: before.tip.Peaks, LastLeaf: before.tip.Leaf,
@@ -149,13 +149,13 @@ func TestAServiceGoesOnAtItsOrigin(t *testing.T) {
 		s.store.Apply(ledger.TxID{View: 2, Seqno: n}, nil)
 	}
 	s.store.Commit(before.Committed().Seqno)
-	s.files = make(files, before.Committed().Seqno)
+	s.files = make(fakeLedger, before.Committed().Seqno)
 	s.elect()
 	id, err := s.submit("m", "create", "v", Request{StartsChunk: true})
 	if err != nil || id.String() != "4.7" {
 		t.Fatalf("%v, %v", id, err)
 	}
-	s.settle()
+	s.runUntilIdle()
 	fixture.Equal(t, fmt.Sprintf("%v %v %v", s.core.Views(), s.core.Committed(),
 		s.core.TxStatus(ledger.TxID{View: 2, Seqno: 3})), "[1 1 7 7] 4.8 Committed")
 	raw, _ := s.core.Entry(8)
@@ -166,7 +166,7 @@ func TestAServiceGoesOnAtItsOrigin(t *testing.T) {
 	}
 }
 
-func TestAnOriginThatCannotBeIsRefused(t *testing.T) {
+func TestInvalidOriginIsRefused(t *testing.T) {
 	for name, o := range map[string]Origin{
 		"the view does not grow":  {View: 2, Last: ledger.TxID{View: 2, Seqno: 1}, Peaks: merkle.New(), Views: []ledger.Seqno{1, 1}},
 		"the tree is another":     {View: 4, Last: ledger.TxID{View: 2, Seqno: 2}, Peaks: merkle.New(), Views: []ledger.Seqno{1, 1}},
@@ -184,11 +184,11 @@ func TestAnOriginThatCannotBeIsRefused(t *testing.T) {
 }
 
 // A follower checks received entries byte by byte before raft gets them.
-func TestAFollowerRefusesWhateverDoesNotFit(t *testing.T) {
-	leader := leading(t, 1)
-	first, good := leader.core.log.at(1).entry, leader.core.log.find(1).entry
+func TestFollowerRefusesInvalidEntries(t *testing.T) {
+	leader := singleLeader(t, 1)
+	first, good := leader.core.log.entryAt(1).entry, leader.core.log.findBySeqno(1).entry
 	follow := func(t *testing.T, change func(data []byte) []byte) error {
-		s := newStage(t, func(c *Config) { c.Voters = []uint64{1, 2} })
+		s := newHarness(t, func(c *Config) { c.Voters = []uint64{1, 2} })
 		e := proto.CloneOf(good)
 		e.Data = change(e.GetData())
 		return s.core.Step(&Message{
@@ -202,12 +202,12 @@ func TestAFollowerRefusesWhateverDoesNotFit(t *testing.T) {
 	segment, _ := parseSegment(good.GetData())
 	for name, change := range map[string]func([]byte) []byte{
 		"a bit of the first entry": func(b []byte) []byte {
-			b[segmentHeader+60] ^= 1
+			b[segmentHeaderSize+60] ^= 1
 			return b
 		},
 		"a bit of the signature": func(b []byte) []byte { b[len(b)-20] ^= 1; return b },
 		"the flags, which no tag covers": func(b []byte) []byte {
-			b[segmentHeader+1] ^= 2
+			b[segmentHeaderSize+1] ^= 2
 			return b
 		},
 		"the first seqno": func(b []byte) []byte { b[8]++; return b },
@@ -215,7 +215,7 @@ func TestAFollowerRefusesWhateverDoesNotFit(t *testing.T) {
 			return append(appendSegmentHeader(nil, 1, 1), segment.entries[0]...)
 		},
 		"something behind the signature": func(b []byte) []byte {
-			return append(append(appendSegmentHeader(nil, 1, 3), b[segmentHeader:]...),
+			return append(append(appendSegmentHeader(nil, 1, 3), b[segmentHeaderSize:]...),
 				segment.entries[0]...)
 		},
 	} {
@@ -226,7 +226,7 @@ func TestAFollowerRefusesWhateverDoesNotFit(t *testing.T) {
 }
 
 func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
-	s := leading(t, 10)
+	s := singleLeader(t, 10)
 	l := &s.core.log
 	var want []byte
 	for _, r := range l.refs {
@@ -243,11 +243,11 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 		}
 		return b, nil
 	}
-	l.release(s.core.commitIndex, s.core.phase)
-	if l.tail != 0 {
-		t.Fatalf("%d bytes are kept", l.tail)
+	l.compact(s.core.commitIndex, s.core.setEntryPhase)
+	if l.tailBytes != 0 {
+		t.Fatalf("%d bytes are kept", l.tailBytes)
 	}
-	entries := fixture.Must(l.Entries(1, l.last()+1, 1<<30))(t)
+	entries := fixture.Must(l.Entries(1, l.lastIndex()+1, 1<<30))(t)
 	var got []byte
 	for i, e := range entries {
 		got = append(got, e.GetData()...)
@@ -256,21 +256,21 @@ func TestOldSegmentsAreReadBackForRaft(t *testing.T) {
 		}
 	}
 	fixture.Alike(t, got, want, "the log read back is another")
-	if one, err := l.Entries(1, l.last()+1, 0); err != nil || len(one) != 1 {
+	if one, err := l.Entries(1, l.lastIndex()+1, 0); err != nil || len(one) != 1 {
 		t.Errorf("at least one entry is due whatever its size: %d, %v", len(one), err)
 	}
 }
 
-func TestTheLogForgetsItsBeginning(t *testing.T) {
-	s := newStage(t, func(c *Config) { c.SigRate, c.TailBytes, c.KeptSegments = -1, 1, 8 })
+func TestLogCompaction(t *testing.T) {
+	s := newHarness(t, func(c *Config) { c.SigRate, c.TailBytes, c.KeptSegments = -1, 1, 8 })
 	s.elect()
 	for i := range 30 {
 		fixture.Must(s.submit("m", fmt.Sprint(i), "v", Request{}))(t)
-		s.settle()
+		s.runUntilIdle()
 	}
 	l := &s.core.log
-	if len(l.refs) > 10 || l.last() != 31 {
-		t.Errorf("%d of %d entries are kept", len(l.refs), l.last())
+	if len(l.refs) > 10 || l.lastIndex() != 31 {
+		t.Errorf("%d of %d entries are kept", len(l.refs), l.lastIndex())
 	}
 	if term, err := l.Term(l.baseIndex); err != nil || term != 2 {
 		t.Errorf("term %d of the last forgotten entry, %v", term, err)
@@ -280,52 +280,52 @@ func TestTheLogForgetsItsBeginning(t *testing.T) {
 	}
 }
 
-func TestBucket(t *testing.T) {
-	b := newBucket(10, 2)
+func TestTokenBucket(t *testing.T) {
+	b := newTokenBucket(10, 2)
 	for i, step := range []struct {
 		at   time.Duration
 		want bool
 	}{
 		{0, true}, {0, true}, {0, false}, {99e6, false}, {101e6, true}, {50e6, false}, {10e9, true}, {10e9, true}, {10e9, false},
 	} {
-		fixture.Equal(t, b.take(step.at), step.want, "step", i, "at", step.at)
+		fixture.Equal(t, b.tryTake(step.at), step.want, "step", i, "at", step.at)
 	}
-	if next := b.next(); !b.take(next) || next < 10e9+100e6 {
+	if next := b.nextTokenAt(); !b.tryTake(next) || next < 10e9+100e6 {
 		t.Errorf("no token at %v", next)
 	}
-	free := newBucket(-1, 0)
-	if !free.take(0) {
+	free := newTokenBucket(-1, 0)
+	if !free.tryTake(0) {
 		t.Error("a bucket that is off refuses")
 	}
 }
 
 func TestViewHistory(t *testing.T) {
-	v := views{}
+	v := viewHistory{}
 	v.restore(Origin{Views: []ledger.Seqno{1, 1, 36, 43, 43, 58, 73, 73}})
 	for s, want := range map[ledger.Seqno]ledger.View{
 		1: 2, 35: 2, 36: 3, 42: 3, 43: 5, 57: 5, 58: 6, 73: 8, 99: 8, 0: 0,
 	} {
-		fixture.Equal(t, v.at(s), want, s, "is in view")
+		fixture.Equal(t, v.viewAt(s), want, s, "is in view")
 	}
-	fixture.Equal(t, fmt.Sprint(v.history(80)), "[1 1 36 43 43 58 73 73]")
-	fixture.Equal(t, fmt.Sprint(v.history(50)), "[1 1 36 43 43]")
-	v.cut(57)
-	v.note(ledger.TxID{View: 9, Seqno: 58})
-	fixture.Equal(t, fmt.Sprint(v.history(58)), "[1 1 36 43 43 58 58 58 58]")
-	t.Log(breaks(t, func() { v.note(ledger.TxID{View: 8, Seqno: 59}) }))
+	fixture.Equal(t, fmt.Sprint(v.startsUpTo(80)), "[1 1 36 43 43 58 73 73]")
+	fixture.Equal(t, fmt.Sprint(v.startsUpTo(50)), "[1 1 36 43 43]")
+	v.truncate(57)
+	v.observe(ledger.TxID{View: 9, Seqno: 58})
+	fixture.Equal(t, fmt.Sprint(v.startsUpTo(58)), "[1 1 36 43 43 58 58 58 58]")
+	t.Log(expectBroken(t, func() { v.observe(ledger.TxID{View: 8, Seqno: 59}) }))
 }
 
 func TestPhasesDoNotGoBack(t *testing.T) {
-	s := leading(t, 1)
-	t.Log(breaks(t, func() { s.core.check(Committed, Open) }))
-	t.Log(breaks(t, func() { s.core.check(InLog, Discarded) }))
+	s := singleLeader(t, 1)
+	t.Log(expectBroken(t, func() { s.core.assertTransition(Committed, Open) }))
+	t.Log(expectBroken(t, func() { s.core.assertTransition(InLog, Discarded) }))
 }
 
 // Damaged entries in memory are detected when they are read.
 func TestDamageInMemoryIsNoticed(t *testing.T) {
-	s := leading(t, 1)
-	s.core.log.find(1).entry.Data[segmentHeader] = 9
-	t.Log(breaks(t, func() { s.core.Entry(2) }))
+	s := singleLeader(t, 1)
+	s.core.log.findBySeqno(1).entry.Data[segmentHeaderSize] = 9
+	t.Log(expectBroken(t, func() { s.core.Entry(2) }))
 }
 
 // An entry without content is only valid at the beginning of a view. In place of a segment it would

@@ -10,7 +10,7 @@ type Disk struct {
 	Ledger *chunk.Writer
 	Mode   SyncMode
 
-	behind int // bytes written and not synced, in mode SyncAsync
+	unsynced int // bytes written and not synced, in mode SyncAsync
 }
 
 // Work is one step for the disk: an append, a new commit point, or the end of a recovery, after
@@ -29,7 +29,7 @@ func (d *Disk) Do(batch []Work) error {
 		if w.Append == nil {
 			continue
 		}
-		if err := d.write(w.Append); err != nil {
+		if err := d.applyAppend(w.Append); err != nil {
 			return err
 		}
 		wrote = wrote || w.Append.Cut || len(w.Append.Segments) > 0
@@ -56,7 +56,7 @@ func (d *Disk) Complete(batch []Work) error {
 	return d.Ledger.EndRecovery()
 }
 
-func (d *Disk) write(a *Append) error {
+func (d *Disk) applyAppend(a *Append) error {
 	if a.Cut && a.To+1 < d.Ledger.Next() {
 		if err := d.Ledger.Truncate(a.To); err != nil {
 			return err
@@ -66,7 +66,7 @@ func (d *Disk) write(a *Append) error {
 		if err := d.Ledger.Append(s); err != nil {
 			return err
 		}
-		d.behind += len(s)
+		d.unsynced += len(s)
 	}
 	return nil
 }
@@ -76,11 +76,11 @@ func (d *Disk) Behind() int {
 	if d.Mode != SyncAsync {
 		return 0
 	}
-	return d.behind
+	return d.unsynced
 }
 
 // Sync syncs all written bytes.
 func (d *Disk) Sync() error {
-	d.behind = 0
+	d.unsynced = 0
 	return d.Ledger.Sync()
 }

@@ -60,14 +60,14 @@ func (a *Append) Bytes() (n int) {
 
 // Take returns the effects since the last Take, and clears them.
 func (c *Core) Take() Effects {
-	e := c.out
-	c.out = Effects{}
+	e := c.effects
+	c.effects = Effects{}
 	return e
 }
 
 // Quiet reports whether Take would return nothing.
 func (c *Core) Quiet() bool {
-	o := &c.out
+	o := &c.effects
 	return o.Sign == nil && o.Wake == 0 && len(o.Appends) == 0 && o.Committed.IsZero() &&
 		len(o.Done) == 0 && len(o.Messages) == 0 && !o.Role && len(o.Snapshots) == 0 &&
 		len(o.Verify) == 0 && o.Fetch == nil && !o.Group

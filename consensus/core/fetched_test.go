@@ -13,13 +13,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// fellBehind returns three nodes. The third needs entries that the leader no longer has. The offer
-// to start elsewhere is on its way.
-func fellBehind(t *testing.T) (n *network, offer *Message) {
+// laggingFollower returns three nodes. The third needs entries that the leader no longer has. The
+// offer to start elsewhere is on its way.
+func laggingFollower(t *testing.T) (n *network, offer *Message) {
 	n = forgetful(t)
-	n.apart(3)
+	n.partitionNode(3)
 	for range 5 {
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 	}
 	clear(n.cut)
 	n.nodes[1].core.Tick(0)
@@ -37,9 +37,9 @@ func fellBehind(t *testing.T) (n *network, offer *Message) {
 }
 
 func TestForgedStartingPointsAreRefused(t *testing.T) {
-	n, offer := fellBehind(t)
+	n, offer := laggingFollower(t)
 	m := n.nodes[3]
-	m.take()
+	m.takeEffects()
 	honest := fixture.Must(prefix.ParseDescriptor(offer.GetSnapshot().GetData()))(t)
 	for name, change := range map[string]func(x *Message, d *Descriptor){
 		"another index": func(x *Message, d *Descriptor) { d.Index++ },
@@ -83,22 +83,22 @@ func TestForgedStartingPointsAreRefused(t *testing.T) {
 			x, d := proto.CloneOf(offer), honest
 			change(x, &d)
 			x.Snapshot.Data = d.Marshal()
-			refuses(t, m, x)
+			expectForged(t, m, x)
 		})
 	}
 	t.Run("cut off", func(t *testing.T) {
 		x := proto.CloneOf(offer)
 		x.Snapshot.Data = x.Snapshot.Data[:len(x.Snapshot.Data)-1]
-		refuses(t, m, x)
+		expectForged(t, m, x)
 	})
 }
 
 // A peer may send anything when it is asked for entries, since its disk is not trusted. Wrong
 // entries are refused, and the offer is made again.
 func TestForgedFetchesAreRefused(t *testing.T) {
-	n, offer := fellBehind(t)
+	n, offer := laggingFollower(t)
 	m := n.nodes[3]
-	other := forge(t, m.core).write("m", "k", "other").sign(nil).data()[segmentHeader:]
+	other := forge(t, m.core).write("m", "k", "other").sign(nil).data()[segmentHeaderSize:]
 	for name, change := range map[string]func(b []byte) []byte{
 		"a bit of it":  func(b []byte) []byte { b[100] ^= 1; return b },
 		"the last bit": func(b []byte) []byte { b[len(b)-1] ^= 1; return b },
@@ -118,9 +118,9 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			m.fetch = nil
-			n.bring(m, offer)
-			m.take()
-			f := m.fetching()
+			n.deliverCopy(m, offer)
+			m.takeEffects()
+			f := m.expectFetch()
 			before := fingerprint(m.core)
 			honest := n.nodes[1].files.read(f.From, f.To.Last.Seqno)
 			isForged(t, m.core.Install(f, change(bytes.Clone(honest))))
@@ -136,13 +136,13 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 		d.Root[0] ^= 1
 		x := proto.CloneOf(offer)
 		x.Snapshot.Data = d.Marshal()
-		n.bring(m, x)
-		m.take()
+		n.deliverCopy(m, x)
+		m.takeEffects()
 		isForged(t, n.install(3))
 	})
 	m.fetch = nil
-	n.bring(m, offer)
-	m.take()
+	n.deliverCopy(m, offer)
+	m.takeEffects()
 	fixture.Check(t, n.install(3))
 	n.tick(3, 0)
 	n.agree(t)
@@ -151,11 +151,11 @@ func TestForgedFetchesAreRefused(t *testing.T) {
 // A starting point may lie at the end of this node's ledger. Raft's log then continues with entries
 // that have nothing of the ledger.
 func TestAStartingPointWithoutNewEntries(t *testing.T) {
-	n := begun(t, 3, nil)
+	n := nodesAfterFirstWrite(t, 3, nil)
 	m := n.nodes[3]
 	c := m.core
 	d := Descriptor{
-		Index: c.log.last() + 1, Term: 3, Last: c.Committed(), Root: c.tip.Root(),
+		Index: c.log.lastIndex() + 1, Term: 3, Last: c.Committed(), Root: c.tip.Root(),
 		Views: c.Views(), Group: c.Group(),
 	}
 	fixture.Check(t, c.Step(&Message{
@@ -168,13 +168,13 @@ func TestAStartingPointWithoutNewEntries(t *testing.T) {
 			},
 		},
 	}))
-	m.take()
+	m.takeEffects()
 	if m.fetch != nil {
 		fixture.Check(t, m.core.Install(m.fetch, nil))
 	}
 	n.settle()
-	if c.commitIndex != d.Index || c.log.last() != d.Index || c.Committed() != d.Last {
-		t.Errorf("raft index %d of %d, %s", c.commitIndex, c.log.last(), describe(c))
+	if c.commitIndex != d.Index || c.log.lastIndex() != d.Index || c.Committed() != d.Last {
+		t.Errorf("raft index %d of %d, %s", c.commitIndex, c.log.lastIndex(), describe(c))
 	}
 }
 
@@ -185,9 +185,9 @@ func TestAFileThatCannotBeReadBack(t *testing.T) {
 		c.TailBytes = 1
 		c.Old = func(ledger.Seqno, int) ([]byte, error) { return nil, errors.New("no such file") }
 	})
-	n.apart(3)
+	n.partitionNode(3)
 	for range 4 {
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 	}
 	clear(n.cut)
 	for range 5 * ElectionTick {
@@ -207,12 +207,12 @@ func TestAFileThatCannotBeReadBack(t *testing.T) {
 // Between the installation and its append, the ledger files still have the rolled-back entries.
 // Readers already get the installed ones.
 func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
-	n, offer := fellBehind(t)
+	n, offer := laggingFollower(t)
 	m := n.nodes[3]
-	m.take()
+	m.takeEffects()
 	fixture.Check(t, m.core.Step(offer))
-	m.take()
-	f := m.fetching()
+	m.takeEffects()
+	f := m.expectFetch()
 	entries := n.nodes[1].files.read(f.From, f.To.Last.Seqno)
 	fixture.Check(t, m.core.Install(f, entries))
 	var got []byte
@@ -224,8 +224,8 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 		got = append(got, raw...)
 	}
 	fixture.Alike(t, got, entries, "the entries are not those that were installed")
-	m.take()
-	m.disk(-1)
+	m.takeEffects()
+	m.ackAppends(-1)
 	if _, ok := m.core.Entry(f.From); ok {
 		t.Error("memory keeps what the disk has")
 	}
@@ -234,16 +234,16 @@ func TestInstalledEntriesAreReadBeforeTheDiskHasThem(t *testing.T) {
 // Entries committed before the installation, but not yet on the disk, remain readable when the log
 // is replaced.
 func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
-	n := nodes(t, 3, forget)
+	n := nodes(t, 3, shrinkLog)
 	m := n.nodes[1]
 	m.held["disk"] = true
-	n.spread(1, 2)
+	n.writeAndDeliver(1, 2)
 	n.tick(1, 0)
 	committed := m.core.Committed()
 	if committed.Seqno < 4 {
 		t.Fatalf("committed is %v", committed)
 	}
-	n.apart(1)
+	n.partitionNode(1)
 	for range 5 * ElectionTick {
 		if n.tick(1, 0); n.nodes[2].core.Leads() || n.nodes[3].core.Leads() {
 			break
@@ -251,7 +251,7 @@ func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
 	}
 	next := n.leader()
 	for range 5 {
-		n.spread(next, 1)
+		n.writeAndDeliver(next, 1)
 	}
 	clear(n.cut)
 	for range 5 * ElectionTick {
@@ -259,7 +259,7 @@ func TestCommittedEntriesOutliveTheLogUntilTheDiskHasThem(t *testing.T) {
 			break
 		}
 	}
-	f := m.fetching()
+	f := m.expectFetch()
 	fixture.Check(t, m.core.Install(f, n.nodes[next].files.read(f.From, f.To.Last.Seqno)))
 	for s := ledger.Seqno(1); s <= f.To.Last.Seqno; s++ {
 		raw, ok := m.core.Entry(s)

@@ -20,7 +20,7 @@ import (
 
 // fingerprint returns all parts of a core that a refused message must not change.
 func fingerprint(c *Core) string {
-	s := c.rn.Status()
+	s := c.rawNode.Status()
 	var peers []string
 	for _, id := range slices.Sorted(maps.Keys(s.Progress)) {
 		p := s.Progress[id]
@@ -28,15 +28,15 @@ func fingerprint(c *Core) string {
 	}
 	return fmt.Sprintf("%v %v %v %v %v %v %v %+v %s next %d log %d-%d stable %d commit %d applied %d tip %x views %v group %+v voters %v prepared %d fetching %v quiet %v",
 		s.GetTerm(), s.GetVote(), s.GetCommit(), s.Lead, s.RaftState, s.Applied, peers, c.Role(),
-		describe(c), c.next, c.log.baseIndex, c.log.last(), c.log.stableTo,
-		c.commitIndex, c.applied, c.tip.Root(), c.views.history(c.next), c.group, c.voters,
+		describe(c), c.nextSeqno, c.log.baseIndex, c.log.lastIndex(), c.log.stableTo,
+		c.commitIndex, c.applied, c.tip.Root(), c.views.startsUpTo(c.nextSeqno), c.group, c.voters,
 		len(c.prepared), c.fetching != nil, c.Quiet())
 }
 
-// refuses sends a message that must be refused as forged, and must change nothing.
-func refuses(t *testing.T, m *member, forged *Message) {
+// expectForged sends a message that must be refused as forged, and must change nothing.
+func expectForged(t *testing.T, m *member, forged *Message) {
 	t.Helper()
-	m.take()
+	m.takeEffects()
 	before := fingerprint(m.core)
 	isForged(t, m.core.Step(forged))
 	fixture.Equal(t, fingerprint(m.core), before, "it changed something")
@@ -54,11 +54,12 @@ func (n *network) sent(typ raftpb.MessageType, from, to uint64) *Message {
 	return nil
 }
 
-// busy returns three nodes with a ledger up to 2.4, and a segment 5-6 that is being sent.
-func busy(t *testing.T) *network {
+// nodesWithSegmentInFlight returns three nodes with a ledger up to 2.4, and a segment 5-6 that is
+// being sent.
+func nodesWithSegmentInFlight(t *testing.T) *network {
 	n := threeNodes(t)
 	for range 2 {
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 	}
 	n.write(1, 1)
 	return n
@@ -114,15 +115,15 @@ func (f *forger) signWith(change func(*primarySignature), table string) *forger 
 	if change != nil {
 		change(&row)
 	}
-	b := fixture.Must(encode(row))(f.t)
+	b := fixture.Must(encodeJSON(row))(f.t)
 	ws := ledger.WriteSet{
-		singleton(CoseSignaturesTable,
+		singletonWrite(CoseSignaturesTable,
 			[]byte(`"`+base64.StdEncoding.EncodeToString([]byte("x"))+`"`)),
-		singleton(SignaturesTable, b),
-		singleton(TreeTable, merkle.MarshalTable(f.from, f.peaks, f.leaves)),
+		singletonWrite(SignaturesTable, b),
+		singletonWrite(TreeTable, merkle.MarshalTable(f.from, f.peaks, f.leaves)),
 	}
 	if table != "" {
-		ws = append(ws, singleton(table, []byte("1")))
+		ws = append(ws, singletonWrite(table, []byte("1")))
 	}
 	return f.seal(ws)
 }
@@ -134,7 +135,7 @@ func (f *forger) data() []byte {
 
 // message returns data as the leader's next entry.
 func (f *forger) message(typ raftpb.EntryType, data []byte) *Message {
-	s, last := f.c.rn.BasicStatus(), f.c.log.last()
+	s, last := f.c.rawNode.BasicStatus(), f.c.log.lastIndex()
 	return &Message{
 		Type: raftpb.MsgApp.Enum(), From: proto.Uint64(s.Lead), To: proto.Uint64(f.c.cfg.ID),
 		Term:  proto.Uint64(s.GetTerm()),
@@ -151,7 +152,7 @@ func (f *forger) normal() *Message { return f.message(raftpb.EntryNormal, f.data
 
 // A malicious node with the ledger secrets sends its best forgeries.
 func TestForgedSegmentsAreRefused(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	m := n.nodes[2]
 	written := func() *forger { return forge(t, m.core).write("m", "k", "v") }
 	honest := func() *forger { return written().sign(nil) }
@@ -184,7 +185,7 @@ func TestForgedSegmentsAreRefused(t *testing.T) {
 			append(honest().data(), 0)),
 		"a huge number of entries": honest().message(raftpb.EntryNormal, append(
 			appendSegmentHeader(nil, m.core.tip.Last.Seqno+1, 1<<32-1),
-			honest().data()[segmentHeader:]...)),
+			honest().data()[segmentHeaderSize:]...)),
 		"another magic": honest().message(raftpb.EntryNormal,
 			append([]byte{0}, honest().data()[1:]...)),
 		"another version": honest().message(raftpb.EntryNormal,
@@ -193,7 +194,7 @@ func TestForgedSegmentsAreRefused(t *testing.T) {
 		"an unknown kind":      honest().message(raftpb.EntryType(7), honest().data()),
 		"nothing":              honest().message(raftpb.EntryNormal, nil),
 	} {
-		t.Run(name, func(t *testing.T) { refuses(t, m, forged) })
+		t.Run(name, func(t *testing.T) { expectForged(t, m, forged) })
 	}
 	fixture.Works(t, m.core.Step(honest().normal()), "what is not forged")
 }
@@ -215,7 +216,7 @@ func single(typ raftpb.ConfChangeType, id uint64) *raftpb.ConfChangeSingle {
 
 // The group changes only as a transaction says.
 func TestForgedChangesOfTheGroupAreRefused(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	m := n.nodes[2]
 	const joint, auto, explicit = raftpb.ConfChangeTransitionJointImplicit,
 		raftpb.ConfChangeTransitionAuto, raftpb.ConfChangeTransitionJointExplicit
@@ -243,25 +244,25 @@ func TestForgedChangesOfTheGroupAreRefused(t *testing.T) {
 		"left with a segment":          plain().change(auto),
 		"a change that cannot be read": plain().message(raftpb.EntryConfChangeV2, []byte{0xff}),
 	} {
-		t.Run(name, func(t *testing.T) { refuses(t, m, forged) })
+		t.Run(name, func(t *testing.T) { expectForged(t, m, forged) })
 	}
 	fixture.Check(t, m.core.Step(trusts().change(joint, single(add, 4))), "what is not forged")
 	// The log enters a joint configuration now, and only its end may follow.
 	another := forge(t, m.core).write(nodesTable,
 		"5", "Trusted").sign(nil).change(joint, single(add, 5))
-	t.Run("entered twice", func(t *testing.T) { refuses(t, m, another) })
+	t.Run("entered twice", func(t *testing.T) { expectForged(t, m, another) })
 	leave := forge(t, m.core).change(auto)
 	twice := proto.CloneOf(leave)
 	again := proto.CloneOf(leave.GetEntries()[0])
 	again.Index = proto.Uint64(again.GetIndex() + 1)
 	twice.Entries = append(twice.Entries, again)
-	t.Run("left twice", func(t *testing.T) { refuses(t, m, twice) })
+	t.Run("left twice", func(t *testing.T) { expectForged(t, m, twice) })
 	fixture.Works(t, m.core.Step(leave), "its end")
 }
 
 // Raft itself does not check whether the entries of a message match each other.
 func TestForgedRaftEntriesAreRefused(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	m := n.nodes[2]
 	app := n.sent(raftpb.MsgApp, 1, 2)
 	two := proto.CloneOf(app)
@@ -278,14 +279,14 @@ func TestForgedRaftEntriesAreRefused(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			x := proto.CloneOf(two)
 			change(x)
-			refuses(t, m, x)
+			expectForged(t, m, x)
 		})
 	}
 }
 
 // For committed indexes raft only answers what it has, and ignores the received entries.
 func TestWhatIsCommittedIsNotOverwritten(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	c := n.nodes[2].core
 	before := c.Committed()
 	err := c.Step(&Message{
@@ -301,7 +302,7 @@ func TestWhatIsCommittedIsNotOverwritten(t *testing.T) {
 }
 
 func TestForgedMessagesAreRefused(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	leader, follower := n.nodes[1], n.nodes[2]
 	view := leader.core.Role().View
 	to := func(to, from uint64, typ raftpb.MessageType, change func(*Message)) *Message {
@@ -311,12 +312,12 @@ func TestForgedMessagesAreRefused(t *testing.T) {
 		}
 		return m
 	}
-	last := leader.core.log.last()
+	last := leader.core.log.lastIndex()
 	for name, c := range map[string]struct {
 		to     *member
 		forged *Message
 	}{
-		"a commit beyond the log": {follower, to(2, 1, raftpb.MsgHeartbeat, func(m *Message) { m.Commit = proto.Uint64(follower.core.log.last() + 1) })},
+		"a commit beyond the log": {follower, to(2, 1, raftpb.MsgHeartbeat, func(m *Message) { m.Commit = proto.Uint64(follower.core.log.lastIndex() + 1) })},
 		"a commit beyond the log, later": {follower,
 			to(2, 3, raftpb.MsgHeartbeat, func(m *Message) {
 				m.Commit, *m.Term = proto.Uint64(99), 3
@@ -346,7 +347,7 @@ func TestForgedMessagesAreRefused(t *testing.T) {
 		"an empty proposal":                  {leader, to(1, 2, raftpb.MsgProp, nil)},
 		"a starting point that is none":      {follower, to(2, 1, raftpb.MsgSnap, nil)},
 	} {
-		t.Run(name, func(t *testing.T) { refuses(t, c.to, c.forged) })
+		t.Run(name, func(t *testing.T) { expectForged(t, c.to, c.forged) })
 	}
 	for _, typ := range []raftpb.MessageType{
 		raftpb.MsgHup, raftpb.MsgBeat, raftpb.MsgUnreachable, raftpb.MsgSnapStatus,
@@ -356,17 +357,17 @@ func TestForgedMessagesAreRefused(t *testing.T) {
 	} {
 		for _, m := range []*member{leader, follower} {
 			t.Run(fmt.Sprintf("%v to %d", typ, m.id), func(t *testing.T) {
-				refuses(t, m, to(m.id, 3, typ, nil))
+				expectForged(t, m, to(m.id, 3, typ, nil))
 			})
 		}
 	}
 }
 
 // Messages of a node that is not a member change nothing.
-func TestAStrangerIsNotHeard(t *testing.T) {
-	n := busy(t)
+func TestMessagesOfNonMembersAreIgnored(t *testing.T) {
+	n := nodesWithSegmentInFlight(t)
 	m := n.nodes[1]
-	m.take()
+	m.takeEffects()
 	before := fingerprint(m.core)
 	for _, typ := range []raftpb.MessageType{
 		raftpb.MsgAppResp, raftpb.MsgVoteResp, raftpb.MsgPreVoteResp, raftpb.MsgHeartbeatResp,
@@ -382,7 +383,7 @@ func TestAStrangerIsNotHeard(t *testing.T) {
 // Only the present leader may ask a follower to stand for election. Otherwise any node could end
 // the leader's office.
 func TestOnlyTheLeaderMayHandOver(t *testing.T) {
-	n := busy(t)
+	n := nodesWithSegmentInFlight(t)
 	c := n.nodes[2].core
 	before := c.Role()
 	for _, from := range []uint64{3, 9} {

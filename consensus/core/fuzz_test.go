@@ -11,10 +11,10 @@ import (
 	"concordat/tests/fixture"
 )
 
-// recorded returns the messages of a run that has everything: elections, entries, a change of the
-// group, a handover, reads, a starting point.
-func recorded(t testing.TB) (list [][]byte) {
-	n := nodes(t, 3, forget)
+// recordedMessages returns the messages of a run that has everything: elections, entries, a change
+// of the group, a handover, reads, a starting point.
+func recordedMessages(t testing.TB) (list [][]byte) {
+	n := nodes(t, 3, shrinkLog)
 	seen := map[string]bool{}
 	n.hear = func(m *Message) {
 		b := fixture.Must(proto.MarshalOptions{Deterministic: true}.Marshal(m))(t)
@@ -24,12 +24,12 @@ func recorded(t testing.TB) (list [][]byte) {
 		}
 	}
 	n.nodes[2].core.Campaign()
-	n.spread(1, 2)
+	n.writeAndDeliver(1, 2)
 	n.nodes[3].core.ReadIndex(func(uint64, bool) {})
 	n.run()
-	n.apart(3)
+	n.partitionNode(3)
 	for range 4 {
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 	}
 	n.heal(2)
 	fixture.Check(t, n.install(3))
@@ -111,11 +111,11 @@ func setField(m *Message, which, large, x byte) {
 	}
 }
 
-// target returns a node that follows, leads, stands for election, is in a change of the group, or
-// hands over. It has entries in its log and others under way, at a point of the run where the
+// fuzzTarget returns a node that follows, leads, stands for election, is in a change of the group,
+// or hands over. It has entries in its log and others under way, at a point of the run where the
 // recorded messages match.
-func target(t testing.TB, state uint8) *member {
-	n := begun(t, 3, nil)
+func fuzzTarget(t testing.TB, state uint8) *member {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	leader, follower := n.nodes[1], n.nodes[2]
 	switch state % 5 {
 	case 1:
@@ -124,7 +124,7 @@ func target(t testing.TB, state uint8) *member {
 	case 2:
 		n.tick(10, 2)
 		follower.core.Campaign()
-		follower.take()
+		follower.takeEffects()
 	case 3:
 		tx := leader.store.Begin()
 		tx.Map(nodesTable).Put([]byte("3"), []byte("Retired"))
@@ -134,7 +134,7 @@ func target(t testing.TB, state uint8) *member {
 		}
 	case 4:
 		leader.core.Transfer(3)
-		leader.take()
+		leader.takeEffects()
 		return leader
 	default:
 		n.write(1, 1)
@@ -144,7 +144,7 @@ func target(t testing.TB, state uint8) *member {
 
 // Sends changed messages to a node. It must never panic, and its committed entries stay.
 func FuzzStep(f *testing.F) {
-	messages := recorded(f)
+	messages := recordedMessages(f)
 	if len(messages) < 20 {
 		f.Fatalf("%d kinds of messages are recorded", len(messages))
 	}
@@ -158,14 +158,14 @@ func FuzzStep(f *testing.F) {
 		if m == nil {
 			return
 		}
-		to := target(t, state)
+		to := fuzzTarget(t, state)
 		m.To = &to.id // the channel delivers no others
 		if m.GetFrom() == to.id {
 			m.From = proto.Uint64(3)
 		}
 		committed := to.core.Committed()
 		_ = to.core.Step(m)
-		to.take()
+		to.takeEffects()
 		for to.work() {
 		}
 		if c := to.core.Committed(); c.Seqno < committed.Seqno ||

@@ -20,19 +20,22 @@ type NodeChange struct {
 	Voter bool
 }
 
-// silence is the number of election timeouts without a message after which a node counts as dead.
-const silence = 2
+// deadAfterElectionTimeouts is the number of election timeouts without a message after which a node
+// counts as dead.
+const deadAfterElectionTimeouts = 2
 
-// changesOf returns the changes of a write set to the newest group that this node knows.
-func (c *Core) changesOf(ws ledger.WriteSet) []NodeChange { return c.changesFrom(c.voters, ws) }
+// voterChanges returns the changes of a write set to the newest group that this node knows.
+func (c *Core) voterChanges(ws ledger.WriteSet) []NodeChange {
+	return c.voterChangesFrom(c.voters, ws)
+}
 
-func (c *Core) changesFrom(voters []uint64, ws ledger.WriteSet) []NodeChange {
+func (c *Core) voterChangesFrom(voters []uint64, ws ledger.WriteSet) []NodeChange {
 	if c.cfg.Nodes == nil {
 		return nil
 	}
 	var list []NodeChange
 	for _, n := range c.cfg.Nodes(ws) {
-		if n.Voter != contains(voters, n.ID) {
+		if n.Voter != containsID(voters, n.ID) {
 			list = append(list, n)
 		}
 	}
@@ -40,8 +43,8 @@ func (c *Core) changesFrom(voters []uint64, ws ledger.WriteSet) []NodeChange {
 	return list
 }
 
-// with returns the group after some changes.
-func with(voters []uint64, changes []NodeChange) []uint64 {
+// votersAfter returns the group after some changes.
+func votersAfter(voters []uint64, changes []NodeChange) []uint64 {
 	after := slices.Clone(voters)
 	for _, n := range changes {
 		if n.Voter {
@@ -54,21 +57,21 @@ func with(voters []uint64, changes []NodeChange) []uint64 {
 	return after
 }
 
-// reconfiguring reports whether a change must wait. Raft would replace a second change by an empty
-// entry without an error (S3). So none is sequenced until the change before it, and the entry of
-// the own election, are applied and no configuration is joint.
-func (c *Core) reconfiguring() bool {
-	return c.group.Joint() || c.unappliedChange() ||
+// isReconfiguring reports whether a change must wait. Raft would replace a second change by an
+// empty entry without an error (S3). So none is sequenced until the change before it, and the entry
+// of the own election, are applied and no configuration is joint.
+func (c *Core) isReconfiguring() bool {
+	return c.group.Joint() || c.hasUnappliedChange() ||
 		slices.ContainsFunc(c.pipeline, func(s *segment) bool { return s.changes != nil })
 }
 
-// unappliedChange reports whether raft would replace a configuration change now.
-func (c *Core) unappliedChange() bool {
-	if c.applied < c.elected {
+// hasUnappliedChange reports whether raft would replace a configuration change now.
+func (c *Core) hasUnappliedChange() bool {
+	if c.applied < c.electionIndex {
 		return true
 	}
-	for i := c.log.last(); i > c.applied; i-- {
-		if c.log.at(i).conf {
+	for i := c.log.lastIndex(); i > c.applied; i-- {
+		if c.log.entryAt(i).isConfChange {
 			return true
 		}
 	}
@@ -76,15 +79,15 @@ func (c *Core) unappliedChange() bool {
 }
 
 // admitChange refuses a change that must wait, or that is not allowed.
-func (c *Core) admitChange(changes []NodeChange, caught func(uint64) bool) error {
-	if c.reconfiguring() {
+func (c *Core) admitChange(changes []NodeChange, caughtUp func(uint64) bool) error {
+	if c.isReconfiguring() {
 		return refusal.ErrReconfiguring
 	}
-	after := with(c.voters, changes)
+	after := votersAfter(c.voters, changes)
 	live := 0
 	var missing []string
 	for _, id := range after {
-		if c.alive(id) || !slices.Contains(c.voters, id) && (caught == nil || caught(id)) {
+		if c.isAlive(id) || !slices.Contains(c.voters, id) && (caughtUp == nil || caughtUp(id)) {
 			live++
 		} else {
 			missing = append(missing, fmt.Sprintf("%016x", id))
@@ -100,27 +103,28 @@ func (c *Core) admitChange(changes []NodeChange, caught func(uint64) bool) error
 	return nil
 }
 
-// alive reports whether a member of the group was heard from recently.
-func (c *Core) alive(id uint64) bool {
+// isAlive reports whether a member of the group was heard from recently.
+func (c *Core) isAlive(id uint64) bool {
 	if id == c.cfg.ID {
 		return true
 	}
-	at, ok := c.heard[id]
-	return ok && c.ticks-at <= silence*uint64(c.cfg.ElectionTick)
+	at, ok := c.lastHeard[id]
+	return ok && c.ticks-at <= deadAfterElectionTimeouts*uint64(c.cfg.ElectionTick)
 }
 
-// hearAll resets the time since each member was heard from.
-func (c *Core) hearAll() {
+// resetLastHeard resets the time since each member was heard from.
+func (c *Core) resetLastHeard() {
 	for _, list := range [][]uint64{c.group.Voters, c.group.Outgoing} {
 		for _, id := range list {
-			c.heard[id] = c.ticks
+			c.lastHeard[id] = c.ticks
 		}
 	}
 }
 
-// confChange wraps a segment that changes the group. All changes use a joint configuration, which
-// raft leaves by itself. So entries after the change are committed by a majority of both groups.
-func confChange(changes []NodeChange, data []byte) []byte {
+// encodeConfChange wraps a segment that changes the group. All changes use a joint configuration,
+// which raft leaves by itself. So entries after the change are committed by a majority of both
+// groups.
+func encodeConfChange(changes []NodeChange, data []byte) []byte {
 	cc := &raftpb.ConfChangeV2{
 		Transition: raftpb.ConfChangeTransitionJointImplicit.Enum(), Context: data,
 	}
@@ -135,14 +139,14 @@ func confChange(changes []NodeChange, data []byte) []byte {
 	}
 	b, err := proto.Marshal(cc)
 	if err != nil {
-		broken("encode a configuration change: %v", err)
+		panicBroken("encode a configuration change: %v", err)
 	}
 	return b
 }
 
-// unwrap splits a raft entry into its changes of the group and its segment. Both are empty for
-// entries that raft makes itself.
-func unwrap(e *raftpb.Entry) (changes []NodeChange, data []byte, err error) {
+// decodeRaftEntry splits a raft entry into its changes of the group and its segment. Both are empty
+// for entries that raft makes itself.
+func decodeRaftEntry(e *raftpb.Entry) (changes []NodeChange, data []byte, err error) {
 	switch e.GetType() {
 	case raftpb.EntryNormal:
 		return nil, e.GetData(), nil
@@ -171,52 +175,53 @@ func unwrap(e *raftpb.Entry) (changes []NodeChange, data []byte, err error) {
 	return changes, cc.GetContext(), nil
 }
 
-// apply applies at once what raft gives out: only changes of the group. Raft holds no election
-// while one waits (S16). Commits are published elsewhere.
-func (c *Core) apply(m *Message) {
+// applyConfChanges applies at once what raft gives out: only changes of the group. Raft holds no
+// election while one waits (S16). Commits are published elsewhere.
+func (c *Core) applyConfChanges(m *Message) {
 	for _, e := range m.GetEntries() {
 		if e.GetType() == raftpb.EntryConfChangeV2 {
-			c.applyChange(e)
+			c.applyConfChange(e)
 		}
 		c.applied = e.GetIndex()
 	}
-	c.point = *c.log.end(c.applied, &c.tip)
-	if c.retiring() {
+	c.appliedMark = *c.log.markAfter(c.applied, &c.tip)
+	if c.isRetiring() {
 		// Raft leaves the joint configuration when it learns that the change is applied. If this
 		// node is not in the new group, its office then ends and there is no leader. While it hands
 		// the leadership over, raft does not leave; the next leader does it then.
 		c.advanceCommit()
-		c.handOver()
+		c.advanceTransfer()
 	}
 	for _, r := range m.GetResponses() {
-		_ = c.rn.Step(r)
+		_ = c.rawNode.Step(r)
 	}
-	c.forget()
+	c.pruneUndoData()
 }
 
-// leave ends the joint configuration on a leader that retires, after it gave up handing over. Its
-// office ends with it. Raft drops the proposal during a handover. While the entry waits for its
-// commit, a second one would become an empty entry (S3), so none is proposed then.
-func (c *Core) leave() {
-	if c.retiring() && c.group.Joint() && !c.unappliedChange() {
-		_ = c.rn.Step(&Message{
+// proposeLeaveJoint ends the joint configuration on a leader that retires, after it gave up handing
+// over. Its office ends with it. Raft drops the proposal during a handover. While the entry waits
+// for its commit, a second one would become an empty entry (S3), so none is proposed then.
+func (c *Core) proposeLeaveJoint() {
+	if c.isRetiring() && c.group.Joint() && !c.hasUnappliedChange() {
+		_ = c.rawNode.Step(&Message{
 			Type: raftpb.MsgProp.Enum(), From: &c.cfg.ID,
 			Entries: []*raftpb.Entry{{Type: raftpb.EntryConfChangeV2.Enum()}},
 		})
 	}
 }
 
-func (c *Core) applyChange(e *raftpb.Entry) {
+func (c *Core) applyConfChange(e *raftpb.Entry) {
 	var cc raftpb.ConfChangeV2
 	if err := proto.Unmarshal(e.GetData(), &cc); err != nil {
-		broken("the configuration change at raft index %d cannot be read: %v", e.GetIndex(), err)
+		panicBroken("the configuration change at raft index %d cannot be read: %v", e.GetIndex(),
+			err)
 	}
 	invariant(len(cc.GetChanges()) == 0 || !c.group.Joint(),
 		"I16: a configuration is left before the next one is entered")
 	was := c.group
-	c.setGroup(c.rn.ApplyConfChange(&cc))
+	c.setGroup(c.rawNode.ApplyConfChange(&cc))
 	if was.Has(c.cfg.ID) && !c.group.Has(c.cfg.ID) {
-		c.left = leaving{e.GetIndex(), e.GetTerm()}
+		c.removedBy = leaveJointEntry{e.GetIndex(), e.GetTerm()}
 	}
 }
 
@@ -227,11 +232,11 @@ func (c *Core) setGroup(s *raftpb.ConfState) {
 	slices.Sort(c.group.Voters)
 	slices.Sort(c.group.Outgoing)
 	for _, id := range c.group.Voters {
-		if _, ok := c.heard[id]; !ok {
-			c.heard[id] = c.ticks // it has not been heard from yet
+		if _, ok := c.lastHeard[id]; !ok {
+			c.lastHeard[id] = c.ticks // it has not been heard from yet
 		}
 	}
-	c.out.Group, c.out.Role = true, true
+	c.effects.Group, c.effects.Role = true, true
 }
 
 func confState(g Group) *raftpb.ConfState {
@@ -246,7 +251,7 @@ func (c *Core) Group() Group { return c.group }
 // Descriptor returns the newest point from which a node can enter the group: one that is applied,
 // committed and verified here. It returns false while there is none.
 func (c *Core) Descriptor() (Descriptor, bool) {
-	last := c.point.Last
+	last := c.appliedMark.Last
 	if last.IsZero() || c.applied == 0 || c.applied > c.commitIndex {
 		return Descriptor{}, false
 	}
@@ -255,14 +260,14 @@ func (c *Core) Descriptor() (Descriptor, bool) {
 		return Descriptor{}, false
 	}
 	return Descriptor{
-		Index: c.applied, Term: term, Last: last, Root: c.point.Root(),
-		Views: c.views.history(last.Seqno), Group: c.group,
+		Index: c.applied, Term: term, Last: last, Root: c.appliedMark.Root(),
+		Views: c.views.startsUpTo(last.Seqno), Group: c.group,
 	}, true
 }
 
-// snapshot returns raft's message for a node that needs entries which are gone: the newest
+// pointerSnapshot returns raft's message for a node that needs entries which are gone: the newest
 // Descriptor instead of any state (S9: its configuration contains the node).
-func (c *Core) snapshot() (*raftpb.Snapshot, error) {
+func (c *Core) pointerSnapshot() (*raftpb.Snapshot, error) {
 	d, ok := c.Descriptor()
 	if !ok {
 		return nil, raft.ErrSnapshotTemporarilyUnavailable
@@ -296,13 +301,13 @@ func (c *Core) Peers() (list []PeerStatus) {
 }
 
 func (c *Core) eachPeer(f func(p PeerStatus, match uint64)) {
-	c.rn.WithProgress(func(id uint64, _ raft.ProgressType, pr progress) {
+	c.rawNode.WithProgress(func(id uint64, _ raft.ProgressType, pr raftProgress) {
 		if id == c.cfg.ID {
 			return
 		}
 		p := PeerStatus{
-			ID: id, Match: c.log.endSeqno(pr.Match), Silent: int(c.ticks - c.heard[id]),
-			Fetching: fetches(pr),
+			ID: id, Match: c.log.endSeqno(pr.Match), Silent: int(c.ticks - c.lastHeard[id]),
+			Fetching: isFetching(pr),
 		}
 		f(p, pr.Match)
 	})
@@ -319,34 +324,34 @@ func (c *Core) eachPeer(f func(p PeerStatus, match uint64)) {
 // leader proposed the entry only then, and sent both. So the candidate needs a majority of the new
 // group, too. That majority has everything committed, and gives one vote in each view.
 
-// leaving is a raft entry that ends a joint configuration; zero for none.
-type leaving struct{ index, term uint64 }
+// leaveJointEntry is a raft entry that ends a joint configuration; zero for none.
+type leaveJointEntry struct{ index, term uint64 }
 
-// nameLeave adds the entry to a request for a vote, in fields that raft does not use there. Nodes
-// of the first release name none, and get votes only by raft's rules.
-func (c *Core) nameLeave(m *Message) {
+// attachLeaveJointEntry adds the entry to a request for a vote, in fields that raft does not use
+// there. Nodes of the first release name none, and get votes only by raft's rules.
+func (c *Core) attachLeaveJointEntry(m *Message) {
 	if t := m.GetType(); t != raftpb.MsgVote && t != raftpb.MsgPreVote {
 		return
 	}
-	if l := c.log.leaveBehind(c.applied); l.index != 0 {
+	if l := c.log.leaveJointAfter(c.applied); l.index != 0 {
 		m.RejectHint, m.Vote = proto.Uint64(l.index), proto.Uint64(l.term)
 	}
 }
 
-// releases gives such a vote. In all other cases raft decides.
-func (c *Core) releases(m *Message) bool {
-	answer := raftpb.MsgPreVoteResp
+// grantVoteAsRemoved gives such a vote. In all other cases raft decides.
+func (c *Core) grantVoteAsRemoved(m *Message) bool {
+	response := raftpb.MsgPreVoteResp
 	switch m.GetType() {
 	case raftpb.MsgPreVote:
 	case raftpb.MsgVote:
-		answer = raftpb.MsgVoteResp
+		response = raftpb.MsgVoteResp
 	default:
 		return false
 	}
-	if c.left.index == 0 || c.left != (leaving{m.GetRejectHint(), m.GetVote()}) {
+	if c.removedBy.index == 0 || c.removedBy != (leaveJointEntry{m.GetRejectHint(), m.GetVote()}) {
 		return false
 	}
-	c.out.Messages = append(c.out.Messages,
-		&Message{Type: answer.Enum(), From: &c.cfg.ID, To: m.From, Term: m.Term})
+	c.effects.Messages = append(c.effects.Messages,
+		&Message{Type: response.Enum(), From: &c.cfg.ID, To: m.From, Term: m.Term})
 	return true
 }

@@ -79,8 +79,8 @@ func numbers(t *testing.T, s string) (list []uint64) {
 	return list
 }
 
-// who returns the node of a command: its first argument.
-func who(t *testing.T, n *network, d *datadriven.TestData) *member {
+// commandNode returns the node of a command: its first argument.
+func commandNode(t *testing.T, n *network, d *datadriven.TestData) *member {
 	id := numbers(t, d.CmdArgs[0].Key)[0]
 	m, ok := n.nodes[id]
 	if !ok {
@@ -89,8 +89,8 @@ func who(t *testing.T, n *network, d *datadriven.TestData) *member {
 	return m
 }
 
-// only reads arguments like 1->2, which select messages; without any, all are selected.
-func only(t *testing.T, d *datadriven.TestData) func(*Message) bool {
+// messageFilter reads arguments like 1->2, which select messages; without any, all are selected.
+func messageFilter(t *testing.T, d *datadriven.TestData) func(*Message) bool {
 	var pairs [][2]uint64
 	for _, a := range d.CmdArgs {
 		from, to, ok := strings.Cut(a.Key, "->")
@@ -118,17 +118,17 @@ func only(t *testing.T, d *datadriven.TestData) func(*Message) bool {
 
 var groupCommands = map[string]func(*testing.T, *network, *datadriven.TestData){
 	"campaign": func(t *testing.T, n *network, d *datadriven.TestData) {
-		who(t, n, d).core.Campaign()
+		commandNode(t, n, d).core.Campaign()
 	},
 	// deliver [1->2,3] [n=2]: delivers messages, and those that follow from them.
 	"deliver": func(t *testing.T, n *network, d *datadriven.TestData) {
 		limit := 1000
 		arg(t, d, "n", &limit)
-		n.deliver(limit, only(t, d))
+		n.deliver(limit, messageFilter(t, d))
 	},
 	// drop [1->2]: loses messages that are being sent.
 	"drop": func(t *testing.T, n *network, d *datadriven.TestData) {
-		want := only(t, d)
+		want := messageFilter(t, d)
 		var kept []*Message
 		for _, m := range n.wire {
 			if want != nil && !want(m) {
@@ -153,19 +153,19 @@ var groupCommands = map[string]func(*testing.T, *network, *datadriven.TestData){
 		n.tick(times, node)
 	},
 	"crash": func(t *testing.T, n *network, d *datadriven.TestData) {
-		delete(n.nodes, who(t, n, d).id)
+		delete(n.nodes, commandNode(t, n, d).id)
 	},
 	// hold 1 sign: a node's requests to its signer, disk or verifiers are not carried out.
 	"hold": func(t *testing.T, n *network, d *datadriven.TestData) {
-		who(t, n, d).held[d.CmdArgs[1].Key] = true
+		commandNode(t, n, d).held[d.CmdArgs[1].Key] = true
 	},
 	"release": func(t *testing.T, n *network, d *datadriven.TestData) {
-		delete(who(t, n, d).held, d.CmdArgs[1].Key)
+		delete(commandNode(t, n, d).held, d.CmdArgs[1].Key)
 	},
 	"submit":   submitToGroup,
 	"transfer": func(t *testing.T, n *network, d *datadriven.TestData) { transfer(t, n, d) },
 	"read": func(t *testing.T, n *network, d *datadriven.TestData) {
-		m := who(t, n, d)
+		m := commandNode(t, n, d)
 		m.core.ReadIndex(func(at ledger.Seqno, ok bool) {
 			if ok {
 				m.say("the read may look at the ledger up to %d", at)
@@ -185,12 +185,12 @@ var groupCommands = map[string]func(*testing.T, *network, *datadriven.TestData){
 			c.cfg.Origin.Index, c.cfg.Origin.Term, showGroup(c.Group()))
 	},
 	"fetch": func(t *testing.T, n *network, d *datadriven.TestData) {
-		if err := n.install(who(t, n, d).id); err != nil {
-			n.say("  %d: %v", who(t, n, d).id, err)
+		if err := n.install(commandNode(t, n, d).id); err != nil {
+			n.say("  %d: %v", commandNode(t, n, d).id, err)
 		}
 	},
 	"fetch-fails": func(t *testing.T, n *network, d *datadriven.TestData) {
-		m := who(t, n, d)
+		m := commandNode(t, n, d)
 		m.core.FetchFailed(m.fetch)
 		m.fetch = nil
 	},
@@ -201,7 +201,7 @@ var groupCommands = map[string]func(*testing.T, *network, *datadriven.TestData){
 // submit 1 [n=2] [trust=4,5] [retire=1] [behind=4]: submits transactions, which may change the
 // group. behind names new nodes that have not caught up.
 func submitToGroup(t *testing.T, n *network, d *datadriven.TestData) {
-	m, count := who(t, n, d), 1
+	m, count := commandNode(t, n, d), 1
 	arg(t, d, "n", &count)
 	for range count {
 		tx := m.store.Begin()
@@ -219,7 +219,7 @@ func submitToGroup(t *testing.T, n *network, d *datadriven.TestData) {
 						[]byte(map[string]string{"trust": "Trusted", "retire": "Retired"}[a.Key]))
 				}
 			case "behind":
-				r.Caught = func(id uint64) bool { return !contains(list, id) }
+				r.Caught = func(id uint64) bool { return !containsID(list, id) }
 			}
 		}
 		id, err := m.submitTx(r)
@@ -239,7 +239,7 @@ func submitToGroup(t *testing.T, n *network, d *datadriven.TestData) {
 func transfer(t *testing.T, n *network, d *datadriven.TestData) {
 	var to uint64
 	arg(t, d, "to", &to)
-	who(t, n, d).core.Transfer(to)
+	commandNode(t, n, d).core.Transfer(to)
 }
 
 func groupStatus(t *testing.T, n *network, d *datadriven.TestData) {

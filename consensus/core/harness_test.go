@@ -27,8 +27,8 @@ func testSecret(t testing.TB) oneSecret {
 	return oneSecret{s}
 }
 
-// stage is a core without goroutines around it: the test carries out its effects.
-type stage struct {
+// harness is a core without goroutines around it: the test carries out its effects.
+type harness struct {
 	t       testing.TB
 	core    *Core
 	store   *kv.Store
@@ -40,13 +40,13 @@ type stage struct {
 	fetch   *Fetch
 	sent    []*Message
 	wake    time.Duration
-	files   files
+	files   fakeLedger
 	say     func(format string, args ...any)
 }
 
-func newStage(t testing.TB, change func(*Config)) *stage {
+func newHarness(t testing.TB, change func(*Config)) *harness {
 	t.Helper()
-	s := &stage{t: t, store: kv.NewMemory(), say: func(string, ...any) {}}
+	s := &harness{t: t, store: kv.NewMemory(), say: func(string, ...any) {}}
 	cfg := Config{ID: 1, State: s.store, Secrets: testSecret(t), Trace: func(e SegmentEvent) {
 		last := "..."
 		if e.Last != 0 {
@@ -62,8 +62,8 @@ func newStage(t testing.TB, change func(*Config)) *stage {
 	return s
 }
 
-// take collects the requests of the core, and checks whether a segment should close.
-func (s *stage) take() {
+// takeEffects collects the requests of the core, and checks whether a segment should close.
+func (s *harness) takeEffects() {
 	for s.core.MayClose() || !s.core.Quiet() {
 		s.core.Close(s.now)
 		e := s.core.Take()
@@ -98,22 +98,23 @@ func (s *stage) take() {
 	}
 }
 
-// disk acknowledges the oldest n appends, or all if n is negative.
-func (s *stage) disk(n int) {
+// ackAppends acknowledges the oldest n appends, or all if n is negative.
+func (s *harness) ackAppends(n int) {
 	for ; n != 0 && len(s.appends) > 0; n-- {
 		a := s.appends[0]
 		s.appends = s.appends[1:]
 		if a.Cut {
 			s.say("the ledger files are cut after %d", a.To)
 		}
-		s.files.do(s.t, a)
+		s.files.applyAppend(s.t, a)
 		s.core.Appended(a)
-		s.take()
+		s.takeEffects()
 	}
 }
 
-// checked returns the oldest verification. A fake signature is the hash of the signed data.
-func (s *stage) checked() {
+// finishVerification returns the oldest verification. A fake signature is the hash of the signed
+// data.
+func (s *harness) finishVerification() {
 	j := s.verify[0]
 	s.verify = s.verify[1:]
 	der := sha256.Sum256(j.Root[:])
@@ -122,17 +123,17 @@ func (s *stage) checked() {
 		s.t.Fatalf("the signature at %v is not one over the root that is to be verified", j.ID)
 	}
 	s.core.Verified(j)
-	s.take()
+	s.takeEffects()
 }
 
 // elect makes a single core lead.
-func (s *stage) elect() {
+func (s *harness) elect() {
 	s.core.Campaign()
-	s.take()
-	s.disk(-1)
+	s.takeEffects()
+	s.ackAppends(-1)
 }
 
-func (s *stage) submit(name, key, value string, options Request) (ledger.TxID, error) {
+func (s *harness) submit(name, key, value string, options Request) (ledger.TxID, error) {
 	tx := s.store.Begin()
 	defer tx.Release()
 	tx.Map(name).Put([]byte(key), []byte(value))
@@ -140,7 +141,7 @@ func (s *stage) submit(name, key, value string, options Request) (ledger.TxID, e
 	return s.submitTx(options)
 }
 
-func (s *stage) submitTx(r Request) (ledger.TxID, error) {
+func (s *harness) submitTx(r Request) (ledger.TxID, error) {
 	r.Writes = r.Tx.WriteSet()
 	r.Size = ledger.EntrySize(r.Writes)
 	slot, err := s.core.Sequence(&r)
@@ -149,22 +150,22 @@ func (s *stage) submitTx(r Request) (ledger.TxID, error) {
 	}
 	id := slot.ID()
 	s.slots = append(s.slots, slot)
-	s.take()
+	s.takeEffects()
 	return id, nil
 }
 
 // seal seals the oldest n slots, or all.
-func (s *stage) seal(n int) {
+func (s *harness) seal(n int) {
 	for ; n != 0 && len(s.slots) > 0; n-- {
 		fixture.Check(s.t, s.slots[0].Seal())
 		s.slots = s.slots[1:]
 	}
 	s.core.Fold()
-	s.take()
+	s.takeEffects()
 }
 
 // sign returns the oldest signing job.
-func (s *stage) sign() {
+func (s *harness) sign() {
 	if len(s.jobs) == 0 {
 		s.say("nothing is with the signer")
 		return
@@ -174,34 +175,34 @@ func (s *stage) sign() {
 	der := sha256.Sum256(j.Root[:])
 	fixture.Check(s.t, j.Seal(NodeSignature{NodeID: "n", CertPEM: "c", DER: der[:]}, der[:]))
 	s.core.Signed(j)
-	s.take()
+	s.takeEffects()
 }
 
-// settle carries out everything until nothing is left.
-func (s *stage) settle() {
-	s.take()
+// runUntilIdle carries out everything until nothing is left.
+func (s *harness) runUntilIdle() {
+	s.takeEffects()
 	for len(s.slots) > 0 || len(s.jobs) > 0 || len(s.appends) > 0 ||
 		len(s.verify) > 0 || s.wake > s.now {
 		s.seal(-1)
 		for len(s.jobs) > 0 {
 			s.sign()
 		}
-		s.disk(-1)
+		s.ackAppends(-1)
 		for len(s.verify) > 0 {
-			s.checked()
+			s.finishVerification()
 		}
 		if s.wake > s.now {
 			s.now = s.wake
 			s.core.Wake(s.now)
-			s.take()
+			s.takeEffects()
 		}
 	}
 }
 
-// files has the ledger files of a node: entry n is at n-1.
-type files [][]byte
+// fakeLedger has the ledger files of a node: entry n is at n-1.
+type fakeLedger [][]byte
 
-func (f *files) do(t testing.TB, a *Append) {
+func (f *fakeLedger) applyAppend(t testing.TB, a *Append) {
 	if a.Cut {
 		*f = (*f)[:min(a.To, uint64(len(*f)))]
 	}
@@ -214,7 +215,7 @@ func (f *files) do(t testing.TB, a *Append) {
 	}
 }
 
-func (f *files) add(t testing.TB, raw []byte) {
+func (f *fakeLedger) add(t testing.TB, raw []byte) {
 	e, err := ledger.ParseEntry(raw)
 	if err != nil || e.Seqno != uint64(len(*f))+1 {
 		t.Fatalf("after %d entries the files get %v, %v", len(*f), e.ID(), err)
@@ -223,7 +224,7 @@ func (f *files) add(t testing.TB, raw []byte) {
 }
 
 // read returns the entries from one seqno to another, back to back.
-func (f *files) read(first, last ledger.Seqno) (b []byte) {
+func (f *fakeLedger) read(first, last ledger.Seqno) (b []byte) {
 	for _, raw := range (*f)[first-1 : last] {
 		b = append(b, raw...)
 	}

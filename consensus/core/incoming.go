@@ -21,27 +21,27 @@ const maxContext = 64
 // its peers and panics on messages that no honest one sends. For such a message it returns a
 // *Forged. Nothing has changed then, and the channel must be closed.
 func (c *Core) Step(m *Message) error {
-	if err := c.admit(m); err != nil {
+	if err := c.validateMessage(m); err != nil {
 		return err
 	}
-	if m.GetType() == raftpb.MsgTimeoutNow && m.GetFrom() != c.rn.BasicStatus().Lead {
+	if m.GetType() == raftpb.MsgTimeoutNow && m.GetFrom() != c.rawNode.BasicStatus().Lead {
 		return nil // of a former leader
 	}
 	if m.GetType() == raftpb.MsgSnap {
-		return c.offer(m)
+		return c.handleSnapshotOffer(m)
 	}
 	if m.GetType() == raftpb.MsgApp {
-		if err := c.prepare(m); err != nil {
+		if err := c.prepareAppend(m); err != nil {
 			return err
 		}
 	}
-	c.heard[m.GetFrom()] = c.ticks
-	if c.releases(m) {
+	c.lastHeard[m.GetFrom()] = c.ticks
+	if c.grantVoteAsRemoved(m) {
 		return nil
 	}
 	c.confirmOrigin(m)
-	err := c.rn.Step(m)
-	c.drain()
+	err := c.rawNode.Step(m)
+	c.processReady()
 	c.prepared = nil
 	if errors.Is(err, raft.ErrStepPeerNotFound) {
 		return ErrUnknownPeer
@@ -49,9 +49,9 @@ func (c *Core) Step(m *Message) error {
 	return nil // messages that raft refuses are late, not wrong
 }
 
-// admit checks everything but the entries.
-func (c *Core) admit(m *Message) error {
-	s := c.rn.BasicStatus()
+// validateMessage checks everything but the entries.
+func (c *Core) validateMessage(m *Message) error {
+	s := c.rawNode.BasicStatus()
 	term := m.GetTerm()
 	switch {
 	case m.GetTo() != c.cfg.ID || m.GetFrom() == c.cfg.ID || m.GetFrom() == 0 ||
@@ -74,15 +74,15 @@ func (c *Core) admit(m *Message) error {
 			return prefix.Refuse("I2: %016x leads view %d, which has another leader",
 				m.GetFrom(), term)
 		}
-		if t == raftpb.MsgHeartbeat && term >= s.GetTerm() && m.GetCommit() > c.log.last() {
+		if t == raftpb.MsgHeartbeat && term >= s.GetTerm() && m.GetCommit() > c.log.lastIndex() {
 			return prefix.Refuse("a heartbeat commits raft index %d, and %d is the last one here",
-				m.GetCommit(), c.log.last())
+				m.GetCommit(), c.log.lastIndex())
 		}
 	case raftpb.MsgAppResp:
 		if current && s.RaftState == raft.StateLeader && !m.GetReject() &&
-			m.GetIndex() > c.log.last() {
+			m.GetIndex() > c.log.lastIndex() {
 			return prefix.Refuse("%016x acknowledges raft index %d of %d", m.GetFrom(),
-				m.GetIndex(), c.log.last())
+				m.GetIndex(), c.log.lastIndex())
 		}
 	case raftpb.MsgReadIndex, raftpb.MsgReadIndexResp:
 		if e := m.GetEntries(); len(e) != 1 || len(e[0].GetData()) > maxContext {
@@ -96,20 +96,20 @@ func (c *Core) admit(m *Message) error {
 	return nil
 }
 
-// prepared is a checked entry that waits for raft to append it.
-type prepared struct {
+// preparedEntry is a checked entry that waits for raft to append it.
+type preparedEntry struct {
 	index, term uint64
 	ref         *segRef
 	checked     []prefix.Checked
-	start, end  mark
+	start, end  ledgerMark
 	changes     []NodeChange
 	voters      []uint64 // after it
 }
 
-// prepare checks the entries of an append message that raft will append: every byte, the place, the
-// view, the signed root (I4, I11). Accepted entries are appended unchanged.
-func (c *Core) prepare(m *Message) error {
-	s := c.rn.BasicStatus()
+// prepareAppend checks the entries of an append message that raft will append: every byte, the
+// place, the view, the signed root (I4, I11). Accepted entries are appended unchanged.
+func (c *Core) prepareAppend(m *Message) error {
+	s := c.rawNode.BasicStatus()
 	prev, prevTerm := m.GetIndex(), m.GetLogTerm()
 	if prevTerm > m.GetTerm() {
 		return prefix.Refuse("an entry of view %d comes from the leader of view %d",
@@ -123,7 +123,7 @@ func (c *Core) prepare(m *Message) error {
 		}
 		last = e.GetTerm()
 	}
-	known := prev <= c.log.last()
+	known := prev <= c.log.lastIndex()
 	if m.GetTerm() < s.GetTerm() || prev < s.GetCommit() || !known {
 		return nil // raft appends none of them
 	}
@@ -131,8 +131,8 @@ func (c *Core) prepare(m *Message) error {
 		return nil // none of these either: raft asks for the entries before
 	}
 	fresh := m.GetEntries()
-	for len(fresh) > 0 && fresh[0].GetIndex() <= c.log.last() &&
-		c.log.at(fresh[0].GetIndex()).term == fresh[0].GetTerm() {
+	for len(fresh) > 0 && fresh[0].GetIndex() <= c.log.lastIndex() &&
+		c.log.entryAt(fresh[0].GetIndex()).term == fresh[0].GetTerm() {
 		fresh = fresh[1:]
 	}
 	if len(fresh) == 0 {
@@ -145,11 +145,11 @@ func (c *Core) prepare(m *Message) error {
 }
 
 func (c *Core) prepareEntries(fresh []*raftpb.Entry) error {
-	at := *c.log.end(fresh[0].GetIndex()-1, &c.tip)
+	at := *c.log.markAfter(fresh[0].GetIndex()-1, &c.tip)
 	voters := c.log.votersAt(fresh[0].GetIndex()-1, c.logVoters())
-	joint := c.jointBehind(fresh[0].GetIndex() - 1)
-	list := make([]prepared, 0, len(fresh))
-	secrets := c.secretsBehind(fresh[0].GetIndex() - 1)
+	joint := c.isJointAfter(fresh[0].GetIndex() - 1)
+	list := make([]preparedEntry, 0, len(fresh))
+	secrets := c.secretsAfter(fresh[0].GetIndex() - 1)
 	before, err := c.log.Term(fresh[0].GetIndex() - 1)
 	if err != nil {
 		return nil // raft does not know it either
@@ -160,11 +160,11 @@ func (c *Core) prepareEntries(fresh []*raftpb.Entry) error {
 			return prefix.Refuse("I9: raft entry %d is not what begins view %d, or something else does", e.GetIndex(), e.GetTerm())
 		}
 		before = e.GetTerm()
-		p := prepared{index: e.GetIndex(), term: e.GetTerm(), start: at, voters: voters}
+		p := preparedEntry{index: e.GetIndex(), term: e.GetTerm(), start: at, voters: voters}
 		if err := c.prepareEntry(&p, e, &secrets); err != nil {
 			return err
 		}
-		if p.ref.conf {
+		if p.ref.isConfChange {
 			if len(p.changes) > 0 == joint {
 				return prefix.Refuse("I16: raft entry %d changes the group out of turn", p.index)
 			}
@@ -177,12 +177,12 @@ func (c *Core) prepareEntries(fresh []*raftpb.Entry) error {
 	return nil
 }
 
-// jointBehind reports whether the configuration after a raft index is joint. The index is applied,
+// isJointAfter reports whether the configuration after a raft index is joint. The index is applied,
 // or later than that. Each change enters a joint configuration or leaves it.
-func (c *Core) jointBehind(index uint64) bool {
+func (c *Core) isJointAfter(index uint64) bool {
 	joint := c.group.Joint()
 	for i := c.applied + 1; i <= index; i++ {
-		if c.log.at(i).conf {
+		if c.log.entryAt(i).isConfChange {
 			joint = !joint
 		}
 	}
@@ -191,15 +191,15 @@ func (c *Core) jointBehind(index uint64) bool {
 
 // prepareEntry checks one raft entry: its segment, and that it changes the group exactly as the
 // segment says.
-func (c *Core) prepareEntry(p *prepared, e *raftpb.Entry, secrets *announcedSecrets) error {
-	changes, data, err := unwrap(e)
+func (c *Core) prepareEntry(p *preparedEntry, e *raftpb.Entry, secrets *announcedSecrets) error {
+	changes, data, err := decodeRaftEntry(e)
 	if err != nil {
 		return err
 	}
 	p.end, p.changes = p.start, changes
 	p.ref = &segRef{
 		entry: e, data: data, index: p.index, term: p.term, phase: InLog,
-		conf: e.GetType() != raftpb.EntryNormal,
+		isConfChange: e.GetType() != raftpb.EntryNormal,
 	}
 	if len(data) == 0 {
 		if len(changes) > 0 {
@@ -208,7 +208,7 @@ func (c *Core) prepareEntry(p *prepared, e *raftpb.Entry, secrets *announcedSecr
 		}
 		return nil // the entry of an election, or the end of a joint configuration
 	}
-	if p.ref.conf && len(changes) == 0 {
+	if p.ref.isConfChange && len(changes) == 0 {
 		return prefix.Refuse("raft entry %d leaves a joint configuration, and has a segment",
 			p.index)
 	}
@@ -229,7 +229,7 @@ func (c *Core) prepareEntry(p *prepared, e *raftpb.Entry, secrets *announcedSecr
 		if signs := i == len(seg.entries)-1; x.Signature != signs {
 			return prefix.Refuse("I4: the segment at raft index %d does not end with its only signature", p.index)
 		}
-		if s, ok := secrets.note(&x); ok && p.ref.rekey == 0 {
+		if s, ok := secrets.addAnnounced(&x); ok && p.ref.rekey == 0 {
 			p.ref.rekey = s
 		}
 		p.checked = append(p.checked, x)
@@ -240,15 +240,15 @@ func (c *Core) prepareEntry(p *prepared, e *raftpb.Entry, secrets *announcedSecr
 	return c.prepareChanges(p, changes)
 }
 
-func (c *Core) prepareChanges(p *prepared, changes []NodeChange) error {
+func (c *Core) prepareChanges(p *preparedEntry, changes []NodeChange) error {
 	before := p.voters
 	for i := range p.checked {
-		if said := c.changesFrom(before, p.checked[i].Writes); len(said) > 0 {
-			if !equalChanges(said, changes) {
+		if declared := c.voterChangesFrom(before, p.checked[i].Writes); len(declared) > 0 {
+			if !equalChanges(declared, changes) {
 				return prefix.Refuse("raft entry %d changes the group otherwise than %v says",
 					p.index, p.checked[i].Entry.ID())
 			}
-			p.ref.before, p.voters = before, with(before, changes)
+			p.ref.votersBefore, p.voters = before, votersAfter(before, changes)
 			changes = nil
 			before = p.voters
 		}
@@ -276,23 +276,24 @@ func equalChanges(a, b []NodeChange) bool {
 // although nothing is rolled back yet.
 type announcedSecrets struct {
 	Secrets
-	from   []ledger.Seqno
-	secret []Secret
-	undone ledger.Seqno // applied entries from here on do not count; 0: all do
+	from       []ledger.Seqno
+	secret     []Secret
+	ignoreFrom ledger.Seqno // applied entries from here on do not count; 0: all do
 }
 
-// secretsBehind returns the secrets for entries after a raft index. Transactions that a leader has
+// secretsAfter returns the secrets for entries after a raft index. Transactions that a leader has
 // sequenced but not yet put into the log do not count: entries of another leader drop them.
-func (c *Core) secretsBehind(index uint64) announcedSecrets {
-	undone := c.log.rekeyBehind(index)
+func (c *Core) secretsAfter(index uint64) announcedSecrets {
+	undone := c.log.rekeyAfter(index)
 	for i := 0; undone == 0 && i < len(c.pipeline); i++ {
 		undone = c.pipeline[i].rekey
 	}
-	return announcedSecrets{Secrets: c.cfg.Secrets, undone: undone}
+	return announcedSecrets{Secrets: c.cfg.Secrets, ignoreFrom: undone}
 }
 
-// note adds the secrets of an entry. It returns the seqno from which a secret in it is valid.
-func (a *announcedSecrets) note(x *prefix.Checked) (from ledger.Seqno, ok bool) {
+// addAnnounced adds the secrets of an entry. It returns the seqno from which a secret in it is
+// valid.
+func (a *announcedSecrets) addAnnounced(x *prefix.Checked) (from ledger.Seqno, ok bool) {
 	id := x.Entry.ID()
 	s, ok := a.Secrets.Announced(id, x.Writes)
 	if ok {
@@ -308,8 +309,8 @@ func (a *announcedSecrets) At(s ledger.Seqno) (Secret, bool) {
 			return a.secret[i], true
 		}
 	}
-	if a.undone != 0 && s >= a.undone {
-		s = a.undone - 1
+	if a.ignoreFrom != 0 && s >= a.ignoreFrom {
+		s = a.ignoreFrom - 1
 	}
 	return a.Secrets.At(s)
 }

@@ -19,25 +19,25 @@ func invariant(ok bool, what string) {
 	}
 }
 
-// broken stops the core with a formatted message.
-func broken(format string, args ...any) {
+// panicBroken stops the core with a formatted message.
+func panicBroken(format string, args ...any) {
 	panic(&Broken{What: fmt.Sprintf(format, args...)})
 }
 
-// raftLog turns the raft library's own assertions into broken invariants, and drops its other
+// raftLogger turns the raft library's own assertions into broken invariants, and drops its other
 // output. All that matters there also appears as a change of role.
-type raftLog struct{}
+type raftLogger struct{}
 
-func (raftLog) Debug(...any)            {}
-func (raftLog) Debugf(string, ...any)   {}
-func (raftLog) Info(...any)             {}
-func (raftLog) Infof(string, ...any)    {}
-func (raftLog) Warning(...any)          {}
-func (raftLog) Warningf(string, ...any) {}
-func (raftLog) Error(...any)            {}
-func (raftLog) Errorf(string, ...any)   {}
+func (raftLogger) Debug(...any)            {}
+func (raftLogger) Debugf(string, ...any)   {}
+func (raftLogger) Info(...any)             {}
+func (raftLogger) Infof(string, ...any)    {}
+func (raftLogger) Warning(...any)          {}
+func (raftLogger) Warningf(string, ...any) {}
+func (raftLogger) Error(...any)            {}
+func (raftLogger) Errorf(string, ...any)   {}
 
-func (raftLog) Fatal(v ...any)            { broken("raft: %s", fmt.Sprint(v...)) }
-func (raftLog) Fatalf(f string, v ...any) { broken("raft: "+f, v...) }
-func (raftLog) Panic(v ...any)            { broken("raft: %s", fmt.Sprint(v...)) }
-func (raftLog) Panicf(f string, v ...any) { broken("raft: "+f, v...) }
+func (raftLogger) Fatal(v ...any)            { panicBroken("raft: %s", fmt.Sprint(v...)) }
+func (raftLogger) Fatalf(f string, v ...any) { panicBroken("raft: "+f, v...) }
+func (raftLogger) Panic(v ...any)            { panicBroken("raft: %s", fmt.Sprint(v...)) }
+func (raftLogger) Panicf(f string, v ...any) { panicBroken("raft: "+f, v...) }

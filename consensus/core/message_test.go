@@ -85,7 +85,7 @@ func describeAppend(m *Message) string {
 }
 
 func describeEntry(e *raftpb.Entry) string {
-	changes, data, err := unwrap(e)
+	changes, data, err := decodeRaftEntry(e)
 	if err != nil {
 		return err.Error()
 	}

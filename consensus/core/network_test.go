@@ -54,7 +54,7 @@ type network struct {
 }
 
 type member struct {
-	*stage
+	*harness
 	id   uint64
 	held map[string]bool
 	role Role
@@ -74,7 +74,7 @@ func newNetwork(t testing.TB) *network {
 
 func (n *network) add(id uint64, change func(*Config)) *member {
 	m := &member{id: id, held: map[string]bool{}}
-	m.stage = newStage(n.t, func(c *Config) {
+	m.harness = newHarness(n.t, func(c *Config) {
 		c.ID, c.SigRate, c.Nodes = id, -1, nodeChanges
 		c.Old = func(first ledger.Seqno, count int) ([]byte, error) {
 			return m.files.read(first, first+uint64(count)-1), nil
@@ -109,11 +109,11 @@ func (n *network) settle() {
 		busy = false
 		for _, id := range n.ids() {
 			m := n.nodes[id]
-			m.take()
+			m.takeEffects()
 			for m.work() {
 				busy = true
 			}
-			m.tellRole()
+			m.printRole()
 			n.wire = append(n.wire, m.sent...)
 			m.sent = nil
 		}
@@ -129,16 +129,16 @@ func (m *member) work() bool {
 	case len(m.jobs) > 0 && !m.held["sign"]:
 		m.sign()
 	case len(m.appends) > 0 && !m.held["disk"]:
-		m.disk(1)
+		m.ackAppends(1)
 	case len(m.verify) > 0 && !m.held["verify"]:
-		m.checked()
+		m.finishVerification()
 	default:
 		return false
 	}
 	return true
 }
 
-func (m *member) tellRole() {
+func (m *member) printRole() {
 	was, r := m.role, m.core.Role()
 	m.role = r
 	switch {
@@ -186,15 +186,15 @@ func (n *network) deliver(limit int, want func(*Message) bool) (any bool) {
 		}
 		any = true
 		limit--
-		n.bring(to, m)
+		n.deliverCopy(to, m)
 		n.settle()
 		i = 0
 	}
 	return any
 }
 
-// bring delivers a copy, as over a connection, since raft keeps its messages.
-func (n *network) bring(to *member, m *Message) {
+// deliverCopy delivers a copy, as over a connection, since raft keeps its messages.
+func (n *network) deliverCopy(to *member, m *Message) {
 	b := fixture.Must(proto.Marshal(m))(n.t)
 	var copied Message
 	fixture.Check(n.t, proto.Unmarshal(b, &copied))

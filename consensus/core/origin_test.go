@@ -12,8 +12,8 @@ import (
 // A node may join at a point that only the entry of a later election committed. The leader of the
 // point's own view has not committed it then, and may still send heartbeats.
 func TestAJoinedNodeWaitsUntilItsOriginIsConfirmed(t *testing.T) {
-	n := begun(t, 3, nil)
-	n.spread(1, 2)
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.writeAndDeliver(1, 2)
 	origin, _ := n.nodes[1].core.Descriptor()
 	fixture.Check(t, n.join(4, 1, nil))
 	c := n.nodes[4].core

@@ -66,7 +66,7 @@ func TestS8CuttingAcknowledgedEntriesDivergesInSilence(t *testing.T) {
 
 // cut removes everything after an index from the store. Raft was told that these entries are
 // stable, and no longer has them.
-func (b *bare) cut(index uint64) {
+func (b *bareRaft) cut(index uint64) {
 	b.t.Helper()
 	kept := fixture.Must(b.store.Entries(2, index+1, math.MaxUint64))(b.t)
 	fresh := raft.NewMemoryStorage()

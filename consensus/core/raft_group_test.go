@@ -123,7 +123,7 @@ func TestS9ASnapshotThatDoesNotNameItsReceiverIsIgnored(t *testing.T) {
 }
 
 // snapshot compacts the log up to an index, into a snapshot for some nodes.
-func (b *bare) snapshot(index uint64, first uint64, learners ...uint64) {
+func (b *bareRaft) snapshot(index uint64, first uint64, learners ...uint64) {
 	b.t.Helper()
 	fixture.Must(b.store.CreateSnapshot(index,
 		&raftpb.ConfState{Voters: []uint64{first}, Learners: learners}, nil))(b.t)

@@ -18,12 +18,12 @@ import (
 // The tests in this file and in raft_*_test.go are about the raft library alone. They check the
 // facts that DESIGN.md numbers and the core depends on, and fail when an upgrade changes one.
 
-// bare is one raft node on a memory store. The test does the work of the storage threads.
-type bare struct {
+// bareRaft is one raft node on a memory store. The test does the work of the storage threads.
+type bareRaft struct {
 	t       *testing.T
 	id      uint64
 	rn      *raft.RawNode
-	store   *swappable
+	store   *swappableStorage
 	appends []*Message
 	entries []*raftpb.Entry // all seen in Ready
 	applied []*raftpb.Entry
@@ -33,12 +33,12 @@ type bare struct {
 	sent    []*Message // to peers
 }
 
-// swappable lets a test replace the log of a running node.
-type swappable struct{ *raft.MemoryStorage }
+// swappableStorage lets a test replace the log of a running node.
+type swappableStorage struct{ *raft.MemoryStorage }
 
-func newBare(t *testing.T, voters []uint64, change func(*raft.Config)) *bare {
+func newBare(t *testing.T, voters []uint64, change func(*raft.Config)) *bareRaft {
 	t.Helper()
-	b := &bare{t: t, id: 1, store: &swappable{raft.NewMemoryStorage()}}
+	b := &bareRaft{t: t, id: 1, store: &swappableStorage{raft.NewMemoryStorage()}}
 	fixture.Check(t, b.store.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
 		Index: proto.Uint64(1), Term: proto.Uint64(1), ConfState: &raftpb.ConfState{Voters: voters},
 	}}))
@@ -46,7 +46,7 @@ func newBare(t *testing.T, voters []uint64, change func(*raft.Config)) *bare {
 		Term: proto.Uint64(1), Vote: proto.Uint64(0), Commit: proto.Uint64(1),
 	}))
 	cfg := &raft.Config{
-		ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: b.store, Logger: raftLog{},
+		ID: 1, ElectionTick: 10, HeartbeatTick: 1, Storage: b.store, Logger: raftLogger{},
 		MaxSizePerMsg: 1 << 20, MaxInflightMsgs: 16,
 		CheckQuorum: true, PreVote: true, AsyncStorageWrites: true, DisableProposalForwarding: true,
 	}
@@ -58,7 +58,7 @@ func newBare(t *testing.T, voters []uint64, change func(*raft.Config)) *bare {
 	return b
 }
 
-func (b *bare) drain() {
+func (b *bareRaft) drain() {
 	for b.rn.HasReady() {
 		rd := b.rn.Ready()
 		b.entries = append(b.entries, rd.Entries...)
@@ -84,7 +84,7 @@ func (b *bare) drain() {
 
 // write does the work of the disk.
 
-func (b *bare) write() {
+func (b *bareRaft) write() {
 	for len(b.appends) > 0 {
 		m := b.appends[0]
 		b.appends = b.appends[1:]
@@ -96,7 +96,7 @@ func (b *bare) write() {
 	}
 }
 
-func (b *bare) apply() {
+func (b *bareRaft) apply() {
 	for len(b.applies) > 0 {
 		m := b.applies[0]
 		b.applies = b.applies[1:]
@@ -111,7 +111,7 @@ func (b *bare) apply() {
 	}
 }
 
-func (b *bare) answer(m *Message) {
+func (b *bareRaft) answer(m *Message) {
 	for _, r := range m.GetResponses() {
 		if r.GetTo() != b.id {
 			b.sent = append(b.sent, r)
@@ -121,7 +121,7 @@ func (b *bare) answer(m *Message) {
 	}
 }
 
-func (b *bare) lead() *bare {
+func (b *bareRaft) lead() *bareRaft {
 	b.t.Helper()
 	fixture.Check(b.t, b.rn.Campaign())
 	b.drain()
@@ -132,7 +132,7 @@ func (b *bare) lead() *bare {
 }
 
 // last returns the last sent message of a type to a peer; nil for none.
-func (b *bare) last(typ raftpb.MessageType, to uint64) (found *Message) {
+func (b *bareRaft) last(typ raftpb.MessageType, to uint64) (found *Message) {
 	for _, m := range b.sent {
 		if m.GetType() == typ && m.GetTo() == to {
 			found = m
@@ -142,7 +142,7 @@ func (b *bare) last(typ raftpb.MessageType, to uint64) (found *Message) {
 }
 
 // group has several of them. Their messages stay in sent until a test delivers them.
-type group map[uint64]*bare
+type group map[uint64]*bareRaft
 
 func newGroup(t *testing.T, ids ...uint64) group {
 	g := group{}

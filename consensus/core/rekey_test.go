@@ -67,7 +67,7 @@ func (r *rekeyed) Rollback(to ledger.Seqno) {
 }
 
 func rekeyedNodes(t *testing.T, count uint64, change func(*Config)) *network {
-	return begun(t, count, func(c *Config) {
+	return nodesAfterFirstWrite(t, count, func(c *Config) {
 		r := newRekeyed(t, c.State.(*kv.Store))
 		c.State, c.Secrets = r, r
 		if change != nil {
@@ -82,8 +82,8 @@ func (n *network) rekey(id uint64, value string) {
 	n.settle()
 }
 
-// others elects another leader while one is cut off, and lets it write.
-func (n *network) others(t *testing.T) (leader uint64) {
+// electOther elects another leader while one is cut off, and lets it write.
+func (n *network) electOther(t *testing.T) (leader uint64) {
 	t.Helper()
 	for range 100 {
 		for _, id := range n.ids() {
@@ -97,7 +97,7 @@ func (n *network) others(t *testing.T) (leader uint64) {
 		t.Fatal("nobody else leads")
 	}
 	for range 5 {
-		n.spread(leader, 1)
+		n.writeAndDeliver(leader, 1)
 	}
 	return leader
 }
@@ -109,26 +109,26 @@ func TestEntriesThatOverwriteARekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
 	n := rekeyedNodes(t, 5, nil)
 	n.cutOff([]uint64{1, 4}, []uint64{2, 3, 5})
 	n.rekey(1, "x")
-	n.spread(1, 1)
+	n.writeAndDeliver(1, 1)
 	for _, id := range []uint64{1, 4} {
 		if seqno := n.nodes[id].core.Last().Seqno; seqno != 6 {
 			t.Fatalf("node %d has the ledger up to %d", id, seqno)
 		}
 	}
-	n.others(t)
+	n.electOther(t)
 	n.heal(3)
 	n.agree(t)
 }
 
 // The same with entries fetched outside of raft.
 func TestFetchedEntriesThatReplaceARekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
-	n := rekeyedNodes(t, 3, forget)
-	n.apart(1)
+	n := rekeyedNodes(t, 3, shrinkLog)
+	n.partitionNode(1)
 	n.rekey(1, "x")
 	n.write(1, 1)
-	n.others(t)
+	n.electOther(t)
 	n.heal(3)
-	n.nodes[1].fetching()
+	n.nodes[1].expectFetch()
 	fixture.Check(t, n.install(1))
 	n.tick(3, 0)
 	n.agree(t)
@@ -138,10 +138,10 @@ func TestFetchedEntriesThatReplaceARekeyAreReadWithTheSecretBeforeIt(t *testing.
 // entries come in one message or in several.
 func TestARekeyReachesEveryone(t *testing.T) {
 	n := rekeyedNodes(t, 3, nil)
-	n.apart(3)
+	n.partitionNode(3)
 	n.rekey(1, "x")
 	n.run()
-	n.spread(1, 3)
+	n.writeAndDeliver(1, 3)
 	clear(n.cut)
 	n.rekey(1, "y")
 	n.write(1, 1)
@@ -157,17 +157,17 @@ func TestARekeyReachesEveryone(t *testing.T) {
 // The announcement is not even in the log yet, and the first message of another leader has entries.
 func TestEntriesThatDropAnUnsignedRekeyAreReadWithTheSecretBeforeIt(t *testing.T) {
 	n := rekeyedNodes(t, 3, func(c *Config) { c.InFlight, c.SigDelay = 1, time.Hour })
-	common := n.nodes[1].core.log.last()
-	n.apart(1)
+	common := n.nodes[1].core.log.lastIndex()
+	n.partitionNode(1)
 	n.write(1, 1) // stays under way, so that no other segment closes
 	n.run()
 	n.rekey(1, "x")
 	if c := n.nodes[1].core; len(c.pipeline) != 1 || c.pipeline[0].count != 1 {
 		t.Fatal("the rekey is not in the open segment")
 	}
-	leader := n.others(t)
+	leader := n.electOther(t)
 	from := n.nodes[leader].core
-	entries := fixture.Must(from.log.Entries(common+1, from.log.last()+1, 1<<20))(t)
+	entries := fixture.Must(from.log.Entries(common+1, from.log.lastIndex()+1, 1<<20))(t)
 	term := fixture.Must(from.log.Term(common))(t)
 	fixture.Check(t, n.nodes[1].core.Step(&Message{
 		Type: raftpb.MsgApp.Enum(), From: proto.Uint64(leader), To: proto.Uint64(1),

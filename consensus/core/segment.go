@@ -59,9 +59,9 @@ type SegmentEvent struct {
 	From, To    Phase
 }
 
-// mark has everything that is needed to continue the ledger after a signature transaction, or at
-// its very start. To undo a segment, the mark before it is enough.
-type mark = prefix.Mark
+// ledgerMark has everything that is needed to continue the ledger after a signature transaction, or
+// at its very start. To undo a segment, the mark before it is enough.
+type ledgerMark = prefix.Mark
 
 // Slot is the place of one sequenced transaction in the open segment. Between Sequence and the end
 // of Seal it belongs to the caller of Sequence, then to the core again.
@@ -100,12 +100,12 @@ func (s *Slot) Seal() (err error) {
 }
 
 const (
-	// slotBlock is the number of slots allocated at once. Slots never move.
-	slotBlock = 64
-	// keptEntry is the size of the largest entry whose memory a slot keeps.
-	keptEntry = 4 << 10
-	// keptData is the size of the largest buffer that a segment keeps.
-	keptData = 2 << 20
+	// slotsPerBlock is the number of slots allocated at once. Slots never move.
+	slotsPerBlock = 64
+	// maxRetainedEntry is the size of the largest entry whose memory a slot keeps.
+	maxRetainedEntry = 4 << 10
+	// maxRetainedBuffer is the size of the largest buffer that a segment keeps.
+	maxRetainedBuffer = 2 << 20
 )
 
 // segment is a segment before it is in the log.
@@ -115,62 +115,62 @@ type segment struct {
 	first ledger.Seqno
 
 	// Fields of the open segment.
-	slots   []*[slotBlock]Slot
-	count   int // transactions, without the signature transaction
-	bytes   int // their entries
-	awaited int // number of them whose clients wait for commit
-	since   time.Duration
-	timed   bool // since is set
-	chunk   bool // a transaction requested the end of the chunk
-	snap    bool // a transaction requested a snapshot
+	slots         []*[slotsPerBlock]Slot
+	count         int // transactions, without the signature transaction
+	bytes         int // their entries
+	awaited       int // number of them whose clients wait for commit
+	since         time.Duration
+	sinceSet      bool // since is set
+	forceChunk    bool // a transaction requested the end of the chunk
+	forceSnapshot bool // a transaction requested a snapshot
 	// rekey is the seqno from which the first ledger secret announced in it is valid.
 	rekey ledger.Seqno
 	// changes are the changes of the group by one of its transactions; at most one has any.
-	changes []NodeChange
-	before  []uint64 // the voters before it
+	changes      []NodeChange
+	votersBefore []uint64 // the voters before it
 
 	// Set at close.
 	sig ledger.TxID
 
 	// Set when everything before it is signed: the segment is being folded.
-	begun  bool
-	start  mark
-	tree   merkle.Frontier // over start and the folded leaves
-	roll   chunk.Rotation
-	leaves []ledger.Digest // start's leaf, then the folded ones
-	folded int
-	data   []byte // header and folded entries
+	foldBegun bool
+	start     ledgerMark
+	tree      merkle.Frontier // over start and the folded leaves
+	rotation  chunk.Rotation
+	leaves    []ledger.Digest // start's leaf, then the folded ones
+	folded    int
+	data      []byte // header and folded entries
 
 	// Set when it is signed.
-	end         mark
+	end         ledgerMark
 	snapshotDue bool
 
 	done chan struct{} // closed at commit or discard; nil until a caller waits
 }
 
-func (s *segment) slot(i int) *Slot { return &s.slots[i/slotBlock][i%slotBlock] }
+func (s *segment) slotAt(i int) *Slot { return &s.slots[i/slotsPerBlock][i%slotsPerBlock] }
 
-// grow adds one slot and returns it.
-func (s *segment) grow() *Slot {
-	if s.count == len(s.slots)*slotBlock {
-		s.slots = append(s.slots, new([slotBlock]Slot))
+// addSlot adds one slot and returns it.
+func (s *segment) addSlot() *Slot {
+	if s.count == len(s.slots)*slotsPerBlock {
+		s.slots = append(s.slots, new([slotsPerBlock]Slot))
 	}
 	s.count++
-	return s.slot(s.count - 1)
+	return s.slotAt(s.count - 1)
 }
 
 // recycle empties a segment whose slots are no longer being sealed.
 func (s *segment) recycle() *segment {
 	for i := range s.count {
-		slot := s.slot(i)
+		slot := s.slotAt(i)
 		slot.ws, slot.secret = nil, nil
 		slot.sealed.Store(false)
-		if cap(slot.entry) > keptEntry {
+		if cap(slot.entry) > maxRetainedEntry {
 			slot.entry = nil
 		}
 	}
 	data := s.data
-	if cap(data) > keptData {
+	if cap(data) > maxRetainedBuffer {
 		data = nil
 	}
 	return &segment{slots: s.slots, leaves: s.leaves[:0], data: data[:0]}
@@ -179,9 +179,9 @@ func (s *segment) recycle() *segment {
 // Header of a segment in a raft entry. The entries follow in the form of the ledger files; their
 // own headers have their lengths.
 const (
-	segmentHeader  = 16
-	segmentMagic   = 0xC5
-	segmentVersion = 1
+	segmentHeaderSize = 16
+	segmentMagic      = 0xC5
+	segmentVersion    = 1
 )
 
 func appendSegmentHeader(dst []byte, first ledger.Seqno, count int) []byte {
@@ -199,13 +199,13 @@ type parsedSegment struct {
 // parseSegment splits the data of a raft entry. It checks all bounds, but not the entries
 // themselves.
 func parseSegment(b []byte) (p parsedSegment, ok bool) {
-	if len(b) < segmentHeader || b[0] != segmentMagic || b[1] != segmentVersion ||
+	if len(b) < segmentHeaderSize || b[0] != segmentMagic || b[1] != segmentVersion ||
 		b[2] != 0 || b[3] != 0 {
 		return p, false
 	}
 	count := binary.LittleEndian.Uint32(b[4:])
 	p.first = binary.LittleEndian.Uint64(b[8:])
-	b = b[segmentHeader:]
+	b = b[segmentHeaderSize:]
 	if count == 0 || uint64(count) > uint64(len(b)/ledger.HeaderSize) || p.first == 0 {
 		return p, false
 	}

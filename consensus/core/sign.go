@@ -59,7 +59,7 @@ var noNonce = hex.EncodeToString(make([]byte, 32))
 // Seal makes the sealed entry of the signature transaction from the two signatures. It is a pure
 // function and runs on a signer's goroutine.
 func (j *SignJob) Seal(node NodeSignature, cose []byte) error {
-	row, err := encode(primarySignature{
+	row, err := encodeJSON(primarySignature{
 		Cert: node.CertPEM, HashedNonce: noNonce, Node: node.NodeID, Root: j.Root.Hex(),
 		Seqno: j.ID.Seqno, Sig: node.DER, View: j.ID.View,
 	})
@@ -68,9 +68,10 @@ func (j *SignJob) Seal(node NodeSignature, cose []byte) error {
 	}
 	from := j.ID.Seqno - uint64(len(j.leaves))
 	j.writes = ledger.WriteSet{
-		singleton(CoseSignaturesTable, []byte(`"`+base64.StdEncoding.EncodeToString(cose)+`"`)),
-		singleton(SignaturesTable, row),
-		singleton(TreeTable, merkle.MarshalTable(from, *j.peaks, j.leaves)),
+		singletonWrite(CoseSignaturesTable,
+			[]byte(`"`+base64.StdEncoding.EncodeToString(cose)+`"`)),
+		singletonWrite(SignaturesTable, row),
+		singletonWrite(TreeTable, merkle.MarshalTable(from, *j.peaks, j.leaves)),
 	}
 	j.entry, _, j.leaf, err = ledger.AppendEntry(nil, j.ID, j.flags, ledger.Digest{},
 		j.writes, j.secret)
@@ -80,8 +81,8 @@ func (j *SignJob) Seal(node NodeSignature, cose []byte) error {
 	return nil
 }
 
-// encode returns JSON without the escapes that only HTML needs.
-func encode(v any) ([]byte, error) {
+// encodeJSON returns JSON without the escapes that only HTML needs.
+func encodeJSON(v any) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
@@ -91,49 +92,50 @@ func encode(v any) ([]byte, error) {
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), nil
 }
 
-func singleton(table string, value []byte) ledger.MapWrites {
+func singletonWrite(table string, value []byte) ledger.MapWrites {
 	return ledger.MapWrites{Name: table, Writes: []ledger.Write{{
 		Key: prefix.SingletonKey, Value: value,
 	}}}
 }
 
-// sign requests the next signature, if a root is ready and no signature is under way.
-func (c *Core) sign() {
+// signNextSegment requests the next signature, if a root is ready and no signature is under way.
+func (c *Core) signNextSegment() {
 	for _, seg := range c.pipeline {
 		switch seg.phase {
 		case Ready, Held:
 			continue
 		case Closed:
-			if seg.begun && seg.folded == seg.count {
-				c.ask(seg)
+			if seg.foldBegun && seg.folded == seg.count {
+				c.requestSignature(seg)
 			}
 		}
 		return
 	}
 }
 
-func (c *Core) ask(seg *segment) {
-	c.to(seg, Signing)
+func (c *Core) requestSignature(seg *segment) {
+	c.setSegmentPhase(seg, Signing)
 	invariant(seg.tree.Size() == seg.sig.Seqno, "I4: a signature covers every leaf before it")
 	secret, ok := c.cfg.Secrets.At(seg.sig.Seqno)
 	if !ok {
-		broken("no ledger secret is valid at %v", seg.sig)
+		panicBroken("no ledger secret is valid at %v", seg.sig)
 	}
 	j := &SignJob{
 		ID: seg.sig, Root: seg.tree.Root(), secret: secret, leaves: seg.leaves,
 		peaks: &seg.start.Peaks, seg: seg,
 	}
-	seg.end = mark{
-		Last: seg.sig, Peaks: seg.tree, Rotation: seg.roll, LastSnapshot: seg.start.LastSnapshot,
+	seg.end = ledgerMark{
+		Last: seg.sig, Peaks: seg.tree, Rotation: seg.rotation,
+		LastSnapshot: seg.start.LastSnapshot,
 	}
 	if n := c.cfg.SnapshotTxCount; n > 0 && seg.sig.Seqno-seg.end.LastSnapshot >= n {
 		seg.end.LastSnapshot, seg.snapshotDue = seg.sig.Seqno, true
 	}
-	seg.snapshotDue = seg.snapshotDue || seg.snap
-	if seg.roll.Due() || seg.chunk || seg.snapshotDue {
+	seg.snapshotDue = seg.snapshotDue || seg.forceSnapshot
+	if seg.rotation.Due() || seg.forceChunk || seg.snapshotDue {
 		j.flags = ledger.FlagChunkAfter
 	}
-	c.out.Sign = j
+	c.effects.Sign = j
 }
 
 // Signed takes back a sealed job. It ignores one whose segment was dropped meanwhile.
@@ -147,83 +149,83 @@ func (c *Core) Signed(j *SignJob) {
 	seg.end.Leaf = j.leaf
 	seg.end.Rotation.Add(j.flags, uint64(len(j.entry)))
 	c.cfg.State.Fill(seg.sig, j.writes)
-	c.to(seg, Ready)
-	c.drain() // it also proposes the segment
-	if next := c.unfolded(); next != nil {
+	c.setSegmentPhase(seg, Ready)
+	c.processReady() // it also proposes the segment
+	if next := c.firstUnfolded(); next != nil {
 		next.start = seg.end
 		c.beginFold(next)
 	}
-	c.sign()
+	c.signNextSegment()
 }
 
-// unfolded returns the first segment whose start is not known yet.
-func (c *Core) unfolded() *segment {
+// firstUnfolded returns the first segment whose start is not known yet.
+func (c *Core) firstUnfolded() *segment {
 	for _, seg := range c.pipeline {
-		if !seg.begun {
+		if !seg.foldBegun {
 			return seg
 		}
 	}
 	return nil
 }
 
-// propose offers signed segments to raft, in order, and reports whether it did. A segment that raft
-// refuses is held unchanged, and all later ones wait (S5): its seqnos are sealed and may not be
-// used twice.
-func (c *Core) propose() bool {
+// proposeNextSegment offers signed segments to raft, in order, and reports whether it did. A
+// segment that raft refuses is held unchanged, and all later ones wait (S5): its seqnos are sealed
+// and may not be used twice.
+func (c *Core) proposeNextSegment() bool {
 	if c.leadTerm == 0 || len(c.pipeline) == 0 {
 		return false
 	}
 	seg := c.pipeline[0]
-	applied := c.rn.BasicStatus().Applied
-	if seg.phase == Held && applied != c.heldAt {
-		c.to(seg, Ready)
+	applied := c.rawNode.BasicStatus().Applied
+	if seg.phase == Held && applied != c.heldAtApplied {
+		c.setSegmentPhase(seg, Ready)
 	}
-	if seg.phase != Ready || seg.changes != nil && applied != c.log.last() {
+	if seg.phase != Ready || seg.changes != nil && applied != c.log.lastIndex() {
 		// A change of the group is offered when everything before it is applied. Raft then cannot
 		// refuse it for its size, which would also block the next change (S6).
 		return false
 	}
 	e := &raftpb.Entry{Data: seg.data}
 	if seg.changes != nil {
-		e.Type, e.Data = raftpb.EntryConfChangeV2.Enum(), confChange(seg.changes, seg.data)
+		e.Type, e.Data = raftpb.EntryConfChangeV2.Enum(), encodeConfChange(seg.changes, seg.data)
 	}
 	kind := e.GetType()
 	m := &Message{Type: raftpb.MsgProp.Enum(), From: &c.cfg.ID, Entries: []*raftpb.Entry{e}}
-	err := c.rn.Step(m)
+	err := c.rawNode.Step(m)
 	if errors.Is(err, raft.ErrProposalDropped) {
-		c.to(seg, Held)
-		c.heldAt = applied
+		c.setSegmentPhase(seg, Held)
+		c.heldAtApplied = applied
 		return false
 	}
 	if err != nil {
-		broken("raft refused a segment: %v", err)
+		panicBroken("raft refused a segment: %v", err)
 	}
 	invariant(m.Entries[0].GetType() == kind, "I9: raft does not change what is proposed")
 	c.pipeline, c.proposed = c.pipeline[1:], seg
 	return true
 }
 
-// appendOwn matches the proposed segment with its entry in the log.
-func (c *Core) appendOwn(e *raftpb.Entry, job *Append) {
+// appendProposed matches the proposed segment with its entry in the log.
+func (c *Core) appendProposed(e *raftpb.Entry, job *Append) {
 	seg := c.proposed
-	changes, data, err := unwrap(e)
+	changes, data, err := decodeRaftEntry(e)
 	invariant(seg != nil && err == nil && bytes.Equal(seg.data, data) &&
 		equalChanges(changes, seg.changes),
 		"I9: the log holds the bytes that were proposed")
 	invariant(seg.view == e.GetTerm(), "I2: a segment's view is its raft term")
 	c.proposed = nil
-	c.to(seg, InLog)
+	c.setSegmentPhase(seg, InLog)
 	start := seg.start
-	c.log.add(&segRef{
-		entry: e, data: data, index: e.GetIndex(), term: e.GetTerm(), append: job.seq, phase: InLog,
-		first: seg.first, count: seg.count + 1, size: seg.bytes, conf: seg.changes != nil,
-		before: seg.before, rekey: seg.rekey,
+	c.log.appendEntry(&segRef{
+		entry: e, data: data, index: e.GetIndex(), term: e.GetTerm(), appendSeq: job.seq,
+		phase: InLog, first: seg.first, count: seg.count + 1, size: seg.bytes,
+		isConfChange: seg.changes != nil, votersBefore: seg.votersBefore, rekey: seg.rekey,
 		awaited: seg.awaited, start: &start, done: seg.done, snapshotDue: seg.snapshotDue,
-		snapshotForced: seg.snap,
+		snapshotForced: seg.forceSnapshot,
 	})
-	job.Segments = append(job.Segments, data[segmentHeader:])
+	job.Segments = append(job.Segments, data[segmentHeaderSize:])
 	c.tip = seg.end
-	if len(c.spare) < 2*c.cfg.InFlight {
-		c.spare = append(c.spare, seg.recycle())
+	if len(c.freeSegments) < 2*c.cfg.InFlight {
+		c.freeSegments = append(c.freeSegments, seg.recycle())
 	}
 }

@@ -23,13 +23,13 @@ const (
 func (c *Core) TxStatus(id ledger.TxID) Status {
 	local := c.ViewAt(id.Seqno)
 	switch {
-	case id.Seqno <= c.commit.Seqno && local == id.View:
+	case id.Seqno <= c.clientCommit.Seqno && local == id.View:
 		return StatusCommitted
-	case id.Seqno <= c.commit.Seqno:
+	case id.Seqno <= c.clientCommit.Seqno:
 		return StatusInvalid
 	case local == id.View:
 		return StatusPending
-	case c.commit.View > id.View:
+	case c.clientCommit.View > id.View:
 		return StatusInvalid
 	}
 	return StatusUnknown
@@ -41,23 +41,23 @@ func (c *Core) Watch(id ledger.TxID) <-chan struct{} {
 	if c.TxStatus(id) != StatusPending {
 		return nil
 	}
-	if id.Seqno <= c.reached.Seqno {
-		if len(c.settling) == 0 {
-			c.settling = append(c.settling, make(chan struct{}))
+	if id.Seqno <= c.groupCommit.Seqno {
+		if len(c.commitWaiters) == 0 {
+			c.commitWaiters = append(c.commitWaiters, make(chan struct{}))
 		}
-		return c.settling[0]
+		return c.commitWaiters[0]
 	}
 	for _, seg := range c.pipeline {
 		if seg.first <= id.Seqno && (seg.phase == Open || id.Seqno <= seg.sig.Seqno) {
-			return lazily(&seg.done)
+			return ensureChannel(&seg.done)
 		}
 	}
-	ref := c.log.find(id.Seqno)
+	ref := c.log.findBySeqno(id.Seqno)
 	invariant(ref != nil && ref.phase < Committed, "what is pending is in a segment")
-	return lazily(&ref.done)
+	return ensureChannel(&ref.done)
 }
 
-func lazily(ch *chan struct{}) chan struct{} {
+func ensureChannel(ch *chan struct{}) chan struct{} {
 	if *ch == nil {
 		*ch = make(chan struct{})
 	}
@@ -67,72 +67,74 @@ func lazily(ch *chan struct{}) chan struct{} {
 // advanceCommit publishes raft's commit index. A slow own disk does not delay that, as it would
 // delay the application of entries (S17).
 func (c *Core) advanceCommit() {
-	index := c.rn.BasicStatus().GetCommit()
+	index := c.rawNode.BasicStatus().GetCommit()
 	if index <= c.commitIndex {
 		return
 	}
-	invariant(index <= c.log.last(), "I6: nothing is committed that is not executed")
-	id, answered := c.reached, 0
+	invariant(index <= c.log.lastIndex(), "I6: nothing is committed that is not executed")
+	id, resolved := c.groupCommit, 0
 	for c.commitIndex < index {
-		ref := c.log.at(c.commitIndex + 1)
+		ref := c.log.entryAt(c.commitIndex + 1)
 		if ref.unverified {
 			break // the signatures over it are being checked
 		}
 		c.commitIndex++
-		c.phase(ref, Committed)
+		c.setEntryPhase(ref, Committed)
 		if ref.count == 0 {
 			continue
 		}
 		invariant(ref.first == id.Seqno+1, "I4: segments follow each other")
 		id = ledger.TxID{View: ref.term, Seqno: ref.first + uint64(ref.count) - 1}
 		if ref.snapshotDue {
-			c.due = append(c.due, id)
+			c.dueSnapshots = append(c.dueSnapshots, id)
 			if c.cfg.Due != nil {
 				c.cfg.Due(id, ref.snapshotForced)
 			}
 		}
 		c.pendingBytes -= int64(ref.size)
-		answered += ref.awaited
-		c.untold(ref)
+		resolved += ref.awaited
+		c.deferWaiters(ref)
 	}
-	if id != c.reached {
-		invariant(id.Seqno > c.reached.Seqno && id.View >= c.reached.View,
+	if id != c.groupCommit {
+		invariant(id.Seqno > c.groupCommit.Seqno && id.View >= c.groupCommit.View,
 			"I5: the commit point only moves forward")
-		c.reached = id
+		c.groupCommit = id
 		c.cfg.State.Commit(id.Seqno)
 		if c.leadTerm != 0 {
-			c.crowd.committed(answered+c.waiting(), c.current().first == id.Seqno+1)
+			c.waiters.observeCommit(resolved+c.awaitedTxCount(),
+				c.currentSegment().first == id.Seqno+1)
 			c.holdUntil = 0 // it may depend on the waiting clients
 		}
 	}
-	c.forget()
-	c.log.release(min(c.commitIndex, c.applied), c.phase)
+	c.pruneUndoData()
+	c.log.compact(min(c.commitIndex, c.applied), c.setEntryPhase)
 }
 
-// untold keeps the waiting clients of a segment until they may be told what is committed there.
-func (c *Core) untold(ref *segRef) {
+// deferWaiters keeps the waiting clients of a segment until they may be told what is committed
+// there.
+func (c *Core) deferWaiters(ref *segRef) {
 	if ref.done != nil {
-		c.settling, ref.done = append(c.settling, ref.done), nil
+		c.commitWaiters, ref.done = append(c.commitWaiters, ref.done), nil
 	}
 }
 
-// settle publishes a commit point once it is also safe against a loss of power everywhere. The
-// entry of an election commits entries of earlier views, but is on no disk. A leader that was cut
-// off may have made a signature transaction in a view between them, and a recovery takes the copy
-// with the newest view. Once the first signature transaction of the present view is committed, the
-// disks of every majority lead to it.
-func (c *Core) settle() {
-	if c.commit == c.reached || c.commitIndex == c.unconfirmed {
+// publishCommit publishes a commit point once it is also safe against a loss of power everywhere.
+// The entry of an election commits entries of earlier views, but is on no disk. A leader that was
+// cut off may have made a signature transaction in a view between them, and a recovery takes the
+// copy with the newest view. Once the first signature transaction of the present view is committed,
+// the disks of every majority lead to it.
+func (c *Core) publishCommit() {
+	if c.clientCommit == c.groupCommit || c.commitIndex == c.unconfirmedOrigin {
 		return
 	}
-	if s := c.rn.BasicStatus(); s.Lead == raft.None || s.GetTerm() != c.reached.View {
+	if s := c.rawNode.BasicStatus(); s.Lead == raft.None || s.GetTerm() != c.groupCommit.View {
 		return
 	}
-	c.commit = c.reached
-	c.out.Committed = c.commit
-	c.out.Done, c.out.Snapshots = append(c.out.Done, c.settling...),
-		append(c.out.Snapshots, c.due...)
-	c.settling, c.due = nil, nil
+	c.clientCommit = c.groupCommit
+	c.effects.Committed = c.clientCommit
+	c.effects.Done, c.effects.Snapshots = append(c.effects.Done, c.commitWaiters...),
+		append(c.effects.Snapshots, c.dueSnapshots...)
+	c.commitWaiters, c.dueSnapshots = nil, nil
 }
 
 // confirmOrigin notes whether the leader of its own view has committed the point at which this node
@@ -140,18 +142,18 @@ func (c *Core) settle() {
 // still talk to this node then, which has never heard of the later one.
 func (c *Core) confirmOrigin(m *Message) {
 	fromLeader := m.GetType() == raftpb.MsgApp || m.GetType() == raftpb.MsgHeartbeat
-	if fromLeader && m.GetTerm() == c.reached.View && m.GetCommit() >= c.unconfirmed {
-		c.unconfirmed = 0
+	if fromLeader && m.GetTerm() == c.groupCommit.View && m.GetCommit() >= c.unconfirmedOrigin {
+		c.unconfirmedOrigin = 0
 	}
 }
 
-// forget drops the data for undoing entries that are committed and applied.
-func (c *Core) forget() {
-	for to := min(c.commitIndex, c.applied); c.forgotten < to; {
-		c.forgotten++
-		if c.forgotten > c.log.baseIndex {
-			ref := c.log.at(c.forgotten)
-			ref.start, ref.before = nil, nil
+// pruneUndoData drops the data for undoing entries that are committed and applied.
+func (c *Core) pruneUndoData() {
+	for to := min(c.commitIndex, c.applied); c.undoPrunedTo < to; {
+		c.undoPrunedTo++
+		if c.undoPrunedTo > c.log.baseIndex {
+			ref := c.log.entryAt(c.undoPrunedTo)
+			ref.start, ref.votersBefore = nil, nil
 		}
 	}
 }
@@ -160,7 +162,7 @@ func (c *Core) forget() {
 func (c *Core) Leads() bool { return c.leadTerm != 0 }
 
 // Committed returns the commit point that clients are told; zero when there is none.
-func (c *Core) Committed() ledger.TxID { return c.commit }
+func (c *Core) Committed() ledger.TxID { return c.clientCommit }
 
 // Reached is the commit point for the group itself, which may be later than Committed. It decides
 // which entries peers get from each other, who votes, and who gets keys. A loss of power can take
@@ -171,26 +173,26 @@ type Reached struct{ last ledger.Seqno }
 func (r Reached) Covers(s ledger.Seqno) bool { return s <= r.last }
 
 // Reached returns the commit point for the group itself.
-func (c *Core) Reached() Reached { return Reached{c.reached.Seqno} }
+func (c *Core) Reached() Reached { return Reached{c.groupCommit.Seqno} }
 
 // LastForPeer returns the last entry up to a seqno that a peer may get.
-func (c *Core) LastForPeer(upTo ledger.Seqno) ledger.Seqno { return min(upTo, c.reached.Seqno) }
+func (c *Core) LastForPeer(upTo ledger.Seqno) ledger.Seqno { return min(upTo, c.groupCommit.Seqno) }
 
 // Last returns the last sequenced transaction.
 func (c *Core) Last() ledger.TxID {
-	return ledger.TxID{View: c.ViewAt(c.next - 1), Seqno: c.next - 1}
+	return ledger.TxID{View: c.ViewAt(c.nextSeqno - 1), Seqno: c.nextSeqno - 1}
 }
 
 // ViewAt returns the view of a sequenced seqno, else 0.
 func (c *Core) ViewAt(s ledger.Seqno) ledger.View {
-	if s == 0 || s >= c.next {
+	if s == 0 || s >= c.nextSeqno {
 		return 0
 	}
-	return c.views.at(s)
+	return c.views.viewAt(s)
 }
 
 // Views returns the first seqno of each view up to that of the commit point, from view 1.
-func (c *Core) Views() []ledger.Seqno { return c.views.history(c.commit.Seqno) }
+func (c *Core) Views() []ledger.Seqno { return c.views.startsUpTo(c.clientCommit.Seqno) }
 
 // Role is the node's present part in the group.
 type Role struct {
@@ -205,10 +207,10 @@ type Role struct {
 
 // Role returns the node's present role.
 func (c *Core) Role() Role {
-	s := c.rn.BasicStatus()
+	s := c.rawNode.BasicStatus()
 	r := Role{
-		View: s.GetTerm(), Leader: s.Lead, Serving: c.leadTerm != 0 && !c.draining(),
-		Retiring: c.wasMember && !c.member,
+		View: s.GetTerm(), Leader: s.Lead, Serving: c.leadTerm != 0 && !c.isDraining(),
+		Retiring: c.wasMember && !c.isMember,
 	}
 	switch s.RaftState {
 	case raft.StateLeader:
@@ -231,7 +233,7 @@ func (c *Core) Entry(s ledger.Seqno) ([]byte, bool) {
 		var entry []byte
 		var err error
 		if entry, rest, err = ledger.Cut(rest); err != nil {
-			broken("the entry of %d is damaged in memory: %v", at, err)
+			panicBroken("the entry of %d is damaged in memory: %v", at, err)
 		}
 		if at == s {
 			return entry, true
@@ -250,16 +252,16 @@ func (c *Core) Segment(s ledger.Seqno) (entries []byte, first ledger.Seqno, coun
 			return u.entries, u.first, u.count
 		}
 	}
-	ref := c.log.find(s)
+	ref := c.log.findBySeqno(s)
 	if ref == nil || ref.entry == nil {
 		return nil, 0, 0
 	}
-	return ref.data[segmentHeader:], ref.first, ref.count
+	return ref.data[segmentHeaderSize:], ref.first, ref.count
 }
 
-// to moves a segment to its next phase.
-func (c *Core) to(seg *segment, next Phase) {
-	c.check(seg.phase, next)
+// setSegmentPhase moves a segment to its next phase.
+func (c *Core) setSegmentPhase(seg *segment, next Phase) {
+	c.assertTransition(seg.phase, next)
 	if c.cfg.Trace != nil {
 		c.cfg.Trace(SegmentEvent{
 			First: seg.first, Last: seg.sig.Seqno, View: seg.view, From: seg.phase, To: next,
@@ -268,37 +270,37 @@ func (c *Core) to(seg *segment, next Phase) {
 	seg.phase = next
 }
 
-// phase does the same for one in the log.
-func (c *Core) phase(r *segRef, next Phase) {
+// setEntryPhase does the same for one in the log.
+func (c *Core) setEntryPhase(r *segRef, next Phase) {
 	if r.count > 0 {
-		c.check(r.phase, next)
+		c.assertTransition(r.phase, next)
 		if c.cfg.Trace != nil {
 			c.cfg.Trace(SegmentEvent{
-				First: r.first, Last: r.last(), View: r.term, From: r.phase, To: next,
+				First: r.first, Last: r.lastSeqno(), View: r.term, From: r.phase, To: next,
 			})
 		}
 	}
 	r.phase = next
 }
 
-func (c *Core) check(from, to Phase) {
+func (c *Core) assertTransition(from, to Phase) {
 	for _, p := range nextPhases[from] {
 		if p == to {
 			return
 		}
 	}
-	broken("a segment went from %v to %v", from, to)
+	panicBroken("a segment went from %v to %v", from, to)
 }
 
-// views finds the view of each seqno.
-type views struct{ starts []viewStart }
+// viewHistory finds the view of each seqno.
+type viewHistory struct{ starts []viewStart }
 
 type viewStart struct {
 	view  ledger.View
 	first ledger.Seqno
 }
 
-func (v *views) restore(o Origin) {
+func (v *viewHistory) restore(o Origin) {
 	for i, first := range o.Views {
 		if i+1 == len(o.Views) || o.Views[i+1] != first {
 			v.starts = append(v.starts, viewStart{view: uint64(i) + 1, first: first})
@@ -306,8 +308,8 @@ func (v *views) restore(o Origin) {
 	}
 }
 
-// note adds the next transaction.
-func (v *views) note(id ledger.TxID) {
+// observe adds the next transaction.
+func (v *viewHistory) observe(id ledger.TxID) {
 	n := len(v.starts)
 	if n > 0 && v.starts[n-1].view == id.View {
 		return
@@ -316,13 +318,13 @@ func (v *views) note(id ledger.TxID) {
 	v.starts = append(v.starts, viewStart{view: id.View, first: id.Seqno})
 }
 
-func (v *views) cut(to ledger.Seqno) {
+func (v *viewHistory) truncate(to ledger.Seqno) {
 	for n := len(v.starts); n > 0 && v.starts[n-1].first > to; n-- {
 		v.starts = v.starts[:n-1]
 	}
 }
 
-func (v *views) at(s ledger.Seqno) ledger.View {
+func (v *viewHistory) viewAt(s ledger.Seqno) ledger.View {
 	for i := len(v.starts) - 1; i >= 0; i-- {
 		if v.starts[i].first <= s {
 			return v.starts[i].view
@@ -331,9 +333,9 @@ func (v *views) at(s ledger.Seqno) ledger.View {
 	return 0
 }
 
-// history lists the starts of all views up to a seqno. A view without entries has the start of the
-// next one with entries.
-func (v *views) history(to ledger.Seqno) (h []ledger.Seqno) {
+// startsUpTo lists the starts of all views up to a seqno. A view without entries has the start of
+// the next one with entries.
+func (v *viewHistory) startsUpTo(to ledger.Seqno) (h []ledger.Seqno) {
 	for _, s := range v.starts {
 		if s.first > to {
 			break

@@ -17,12 +17,12 @@ import (
 // Replays testdata/segment: runs of one node's segments, one command a paragraph.
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/segment", func(t *testing.T, path string) {
-		var s *stage
+		var s *harness
 		var out strings.Builder
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			out.Reset()
 			if d.Cmd == "node" {
-				s = newStage(t, func(c *Config) { configure(t, d, c) })
+				s = newHarness(t, func(c *Config) { configure(t, d, c) })
 				s.say = func(format string, args ...any) { fmt.Fprintf(&out, format+"\n", args...) }
 				s.elect()
 				s.say("%s", describe(s.core))
@@ -72,8 +72,8 @@ func describe(c *Core) string {
 		c.Last(), c.Committed())
 }
 
-var commands = map[string]func(*stage, *datadriven.TestData){
-	"submit": func(s *stage, d *datadriven.TestData) {
+var commands = map[string]func(*harness, *datadriven.TestData){
+	"submit": func(s *harness, d *datadriven.TestData) {
 		n := 1
 		arg(s.t, d, "n", &n)
 		for range n {
@@ -91,67 +91,67 @@ var commands = map[string]func(*stage, *datadriven.TestData){
 			}
 		}
 	},
-	"seal": func(s *stage, d *datadriven.TestData) { s.seal(-1) },
-	"sign": func(s *stage, d *datadriven.TestData) { s.sign() },
-	"disk": func(s *stage, d *datadriven.TestData) {
+	"seal": func(s *harness, d *datadriven.TestData) { s.seal(-1) },
+	"sign": func(s *harness, d *datadriven.TestData) { s.sign() },
+	"disk": func(s *harness, d *datadriven.TestData) {
 		n := -1
 		arg(s.t, d, "n", &n)
-		s.disk(n)
+		s.ackAppends(n)
 	},
-	"wait": func(s *stage, d *datadriven.TestData) {
+	"wait": func(s *harness, d *datadriven.TestData) {
 		var ms int
 		d.ScanArgs(s.t, "ms", &ms)
 		s.now += time.Duration(ms) * time.Millisecond
 		s.core.Wake(s.now)
-		s.take()
+		s.takeEffects()
 	},
-	"tick": func(s *stage, d *datadriven.TestData) {
+	"tick": func(s *harness, d *datadriven.TestData) {
 		n := 1
 		arg(s.t, d, "n", &n)
 		for range n {
 			s.now += 100 * time.Millisecond
 			s.core.Tick(s.now)
-			s.take()
+			s.takeEffects()
 		}
 		s.say("%s", describe(s.core))
 	},
-	"depose": func(s *stage, d *datadriven.TestData) {
+	"depose": func(s *harness, d *datadriven.TestData) {
 		view := s.core.Role().View + 1
 		fixture.Check(s.t, s.core.Step(&Message{
 			Type: raftpb.MsgHeartbeat.Enum(), From: proto.Uint64(9), To: proto.Uint64(1),
 			Term: &view, Commit: proto.Uint64(0),
 		}))
-		s.take()
+		s.takeEffects()
 		s.say("%s", describe(s.core))
 	},
-	"elect": func(s *stage, d *datadriven.TestData) {
+	"elect": func(s *harness, d *datadriven.TestData) {
 		s.elect()
 		s.say("%s", describe(s.core))
 	},
-	"ask": func(s *stage, d *datadriven.TestData) {
+	"ask": func(s *harness, d *datadriven.TestData) {
 		for _, a := range d.CmdArgs {
 			id := fixture.Must(ledger.ParseTxID(a.Key))(s.t)
 			s.core.Await(id)
 		}
-		s.take()
+		s.takeEffects()
 	},
-	"status": func(s *stage, d *datadriven.TestData) {
+	"status": func(s *harness, d *datadriven.TestData) {
 		for _, a := range d.CmdArgs {
 			id := fixture.Must(ledger.ParseTxID(a.Key))(s.t)
 			s.say("%v is %s", id, s.core.TxStatus(id))
 		}
 	},
-	"flags": func(s *stage, d *datadriven.TestData) {
-		for n := ledger.Seqno(1); n < s.core.next; n++ {
+	"flags": func(s *harness, d *datadriven.TestData) {
+		for n := ledger.Seqno(1); n < s.core.nextSeqno; n++ {
 			if raw, ok := s.core.Entry(n); ok && raw[1] != 0 {
 				s.say("entry %d has flags %d", n, raw[1])
 			}
 		}
 	},
-	"views": func(s *stage, d *datadriven.TestData) { s.say("%v", s.core.Views()) },
-	"show":  func(s *stage, d *datadriven.TestData) { s.say("%s", describe(s.core)) },
-	"settle": func(s *stage, d *datadriven.TestData) {
-		s.settle()
+	"views": func(s *harness, d *datadriven.TestData) { s.say("%v", s.core.Views()) },
+	"show":  func(s *harness, d *datadriven.TestData) { s.say("%s", describe(s.core)) },
+	"settle": func(s *harness, d *datadriven.TestData) {
+		s.runUntilIdle()
 		s.say("%s", describe(s.core))
 	},
 }

@@ -21,8 +21,8 @@ type bug struct {
 
 var bugs = []bug{
 	{"linearizable reads ask nobody", "consensus/peers.go",
-		"\tfor {\n\t\tanswer := make(chan readIndex, 1)",
-		"\tif ctx.Err() == nil {\n\t\treturn r.Committed().Seqno, nil\n\t}\n\tfor {\n\t\tanswer := make(chan readIndex, 1)",
+		"\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
+		"\tif ctx.Err() == nil {\n\t\treturn r.Committed().Seqno, nil\n\t}\n\tfor {\n\t\tresponse := make(chan readIndexResult, 1)",
 		"not linearizable"},
 	{"Committed once it is sequenced", "consensus/core/status.go", "\t\treturn StatusPending\n", "\t\treturn StatusCommitted\n", "reported Committed"},
 	{"Invalid because it is unknown", "consensus/core/status.go", "\treturn StatusUnknown\n", "\treturn StatusInvalid\n", "reported Invalid"},

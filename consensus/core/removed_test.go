@@ -46,12 +46,12 @@ func (n *network) elect(id uint64, among []uint64, ticks int, want func(*Message
 	return c.Leads()
 }
 
-// oneThatLeft builds this case: node 4 replaced node 2 and leads. Nodes 2 and 4 know that the
-// transaction paid is committed, which node 4 committed with node 1 and the leaving node 2. Node 3
-// was elected by node 2 before that, in an earlier view, and does not know the end of the change.
-// Only messages were lost.
-func oneThatLeft(t *testing.T) (n *network, paid ledger.TxID) {
-	n = begun(t, 3, nil)
+// removedNodeScenario builds this case: node 4 replaced node 2 and leads. Nodes 2 and 4 know that
+// the transaction paid is committed, which node 4 committed with node 1 and the leaving node 2.
+// Node 3 was elected by node 2 before that, in an earlier view, and does not know the end of the
+// change. Only messages were lost.
+func removedNodeScenario(t *testing.T) (n *network, paid ledger.TxID) {
+	n = nodesAfterFirstWrite(t, 3, nil)
 	n.tick(2, 0)
 	for _, id := range []uint64{4, 5} {
 		fixture.Check(t, n.join(id, 1, nil))
@@ -62,7 +62,7 @@ func oneThatLeft(t *testing.T) (n *network, paid ledger.TxID) {
 	n.settle()
 	news := func(m *Message) bool {
 		return m.GetTo() == 3 && m.GetFrom() == 1 &&
-			n.nodes[3].core.log.last() < n.nodes[1].core.log.last() || m.GetTo() == 1
+			n.nodes[3].core.log.lastIndex() < n.nodes[1].core.log.lastIndex() || m.GetTo() == 1
 	}
 	for !n.nodes[1].core.Group().Joint() {
 		if !n.deliver(1, news) {
@@ -73,17 +73,17 @@ func oneThatLeft(t *testing.T) (n *network, paid ledger.TxID) {
 	n.wire = nil
 	paid = fixture.Must(n.nodes[1].submit("m", "paid", "yes", Request{}))(t)
 	n.tick(2, 0)
-	n.alone(t, 3, 2)
+	n.electAndIsolate(t, 3, 2)
 	n.takesOver(t, 4)
 	if s := n.nodes[4].core.TxStatus(paid); s != StatusCommitted ||
-		n.nodes[2].core.left.index == 0 {
-		t.Fatalf("the payment is %s, node 2 left with %+v", s, n.nodes[2].core.left)
+		n.nodes[2].core.removedBy.index == 0 {
+		t.Fatalf("the payment is %s, node 2 left with %+v", s, n.nodes[2].core.removedBy)
 	}
 	return n, paid
 }
 
-// alone elects a node with one voter, and cuts it off before it can send more.
-func (n *network) alone(t *testing.T, id, voter uint64) {
+// electAndIsolate elects a node with one voter, and cuts it off before it can send more.
+func (n *network) electAndIsolate(t *testing.T, id, voter uint64) {
 	t.Helper()
 	clear(n.cut)
 	for _, x := range []uint64{1, 4, 5} {
@@ -119,8 +119,8 @@ func (n *network) takesOver(t *testing.T, id uint64) {
 		t.Fatalf("%d does not take over", id)
 	}
 	unaware := func(m *Message) bool { return m.GetTo() != 1 || m.GetCommit() <= 3 }
-	for i := 0; i < 5 && n.nodes[2].core.left.index == 0; i++ {
-		for n.nodes[2].core.left.index == 0 && n.deliver(1, unaware) {
+	for i := 0; i < 5 && n.nodes[2].core.removedBy.index == 0; i++ {
+		for n.nodes[2].core.removedBy.index == 0 && n.deliver(1, unaware) {
 		}
 		n.nodes[id].now += 1e8
 		n.nodes[id].core.Tick(n.nodes[id].now)
@@ -131,8 +131,8 @@ func (n *network) takesOver(t *testing.T, id uint64) {
 
 // A node that has left cannot help to overwrite entries that were committed after it. Node 3 is not
 // elected while the leader is away, and the others go on.
-func TestWhatIsCommittedOutlivesTheVotesOfNodesThatLeft(t *testing.T) {
-	n, paid := oneThatLeft(t)
+func TestCommittedEntriesSurviveVotesOfRemovedNodes(t *testing.T) {
+	n, paid := removedNodeScenario(t)
 	n.isolate(4)
 	n.isolate(5)
 	n.elect(3, []uint64{1, 2, 3}, 40, nil)
@@ -148,8 +148,8 @@ func TestWhatIsCommittedOutlivesTheVotesOfNodesThatLeft(t *testing.T) {
 
 // It does not make a second leader of the view in which node 4 leads either. Entries of both would
 // have the same nonces.
-func TestNodesThatLeftMakeNoSecondLeader(t *testing.T) {
-	n, _ := oneThatLeft(t)
+func TestRemovedNodesElectNoSecondLeader(t *testing.T) {
+	n, _ := removedNodeScenario(t)
 	n.isolate(5)
 	n.cutOff([]uint64{2, 3}, []uint64{1, 4})
 	n.nodes[3].core.Campaign()

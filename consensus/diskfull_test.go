@@ -65,11 +65,11 @@ func smallDisks(t *testing.T, nodes int) (c *cluster, full []*atomic.Bool) {
 
 // When all disks are full at the same moment, no node ends. Acknowledged entries are kept, nothing
 // is called committed meanwhile, and all nodes go on by themselves once there is space.
-func TestAllDisksAreFullAndHaveRoomAgain(t *testing.T) {
+func TestAllDisksAreFullAndThenFreed(t *testing.T) {
 	for _, nodes := range []int{1, 3} {
 		bubble(t, func(t *testing.T) {
 			c, full := smallDisks(t, nodes)
-			var x told
+			var x ackedTxs
 			stop := c.load(&x)
 			time.Sleep(time.Second)
 			fill(full, true)
@@ -94,10 +94,10 @@ func TestAllDisksAreFullAndHaveRoomAgain(t *testing.T) {
 			stop()
 			c.write(1)
 			for _, m := range c.nodes {
-				c.until("no node waits", func() bool { return !m.NoRoom() })
+				c.waitUntil("no node waits", func() bool { return !m.NoRoom() })
 			}
 			x.check(t, c.primary())
-			c.agree()
+			c.expectAgreement()
 		})
 	}
 }
@@ -120,17 +120,17 @@ func TestALeaderLostWhileAllDisksAreFull(t *testing.T) {
 			}
 		}
 		fill(full, false)
-		c.succeeded(p)
+		c.waitForSuccessor(p)
 		if next := c.write(1); next.View <= last.View {
 			t.Errorf("%v was committed before, %v now", last, next)
 		}
 		c.net.isolate(p.id, false)
-		c.agree()
+		c.expectAgreement()
 	})
 }
 
 // One full disk stops no other node, whichever has it. Its node stays, and catches up later.
-func TestOneFullDiskStopsNobody(t *testing.T) {
+func TestOneFullDiskStopsNoNode(t *testing.T) {
 	for _, leads := range []bool{false, true} {
 		bubble(t, func(t *testing.T) {
 			c, full := smallDisks(t, 3)
@@ -144,7 +144,7 @@ func TestOneFullDiskStopsNobody(t *testing.T) {
 			m := c.nodes[at]
 			full[at].Store(true)
 			c.write(10)
-			c.until("the node waits for room and does not lead", func() bool {
+			c.waitUntil("the node waits for room and does not lead", func() bool {
 				return m.NoRoom() && c.primary() != nil && c.primary() != m
 			})
 			last := c.write(200)
@@ -153,7 +153,7 @@ func TestOneFullDiskStopsNobody(t *testing.T) {
 			}
 			full[at].Store(false)
 			fixture.Works(t, c.committed(m, last), "with room again")
-			c.agree()
+			c.expectAgreement()
 		})
 	}
 }
@@ -189,7 +189,7 @@ func TestAFullDiskDoesNotHoldUpAStop(t *testing.T) {
 		n.wait(t, n.put(t, "m", "k", "v"))
 		full.Store(true)
 		n.put(t, "m", "k", "lost")
-		ctx := within(t, 3*time.Second)
+		ctx := timeoutContext(t, 3*time.Second)
 		began := time.Now()
 		err := n.Stop(ctx)
 		if took := time.Since(began); err == nil || took > 4*time.Second {

@@ -12,10 +12,10 @@ import (
 	"concordat/ledger/prefix"
 )
 
-// appendForeign executes a segment of another leader, which Step has checked. It is never one that
-// this node made itself in an earlier view: such a segment either was overwritten or is still in
-// the log.
-func (c *Core) appendForeign(e *raftpb.Entry, job *Append) {
+// appendReplicated executes a segment of another leader, which Step has checked. It is never one
+// that this node made itself in an earlier view: such a segment either was overwritten or is still
+// in the log.
+func (c *Core) appendReplicated(e *raftpb.Entry, job *Append) {
 	invariant(len(c.prepared) > 0 && c.prepared[0].index == e.GetIndex() &&
 		c.prepared[0].term == e.GetTerm(),
 		"I11: what is appended was checked")
@@ -23,27 +23,27 @@ func (c *Core) appendForeign(e *raftpb.Entry, job *Append) {
 	c.prepared = c.prepared[1:]
 	invariant(p.start.Last == c.tip.Last, "I4: what is appended follows what is there")
 	ref := p.ref
-	ref.append = job.seq
+	ref.appendSeq = job.seq
 	if ref.count > 0 {
 		start := p.start
 		ref.start = &start
-		c.execute(p.checked)
+		c.applyToState(p.checked)
 		c.pendingBytes += int64(ref.size)
-		job.Segments = append(job.Segments, ref.data[segmentHeader:])
-		c.verify(ref, &p.checked[len(p.checked)-1])
+		job.Segments = append(job.Segments, ref.data[segmentHeaderSize:])
+		c.requestVerification(ref, &p.checked[len(p.checked)-1])
 	}
 	c.tip = p.end
 	c.setVoters(p.voters)
-	c.log.add(ref)
+	c.log.appendEntry(ref)
 }
 
-// execute applies checked entries to the state.
-func (c *Core) execute(list []prefix.Checked) {
+// applyToState applies checked entries to the state.
+func (c *Core) applyToState(list []prefix.Checked) {
 	for i := range list {
 		id := list[i].Entry.ID()
-		invariant(id.Seqno == c.next, "I4: seqnos have no gap")
-		c.next++
-		c.views.note(id)
+		invariant(id.Seqno == c.nextSeqno, "I4: seqnos have no gap")
+		c.nextSeqno++
+		c.views.observe(id)
 		c.cfg.State.Apply(id, list[i].Writes)
 	}
 }
@@ -60,9 +60,9 @@ type VerifyJob struct {
 	ref *segRef
 }
 
-func (c *Core) verify(ref *segRef, x *prefix.Checked) {
+func (c *Core) requestVerification(ref *segRef, x *prefix.Checked) {
 	ref.unverified = true
-	c.out.Verify = append(c.out.Verify, &VerifyJob{
+	c.effects.Verify = append(c.effects.Verify, &VerifyJob{
 		ID: x.Entry.ID(), Root: x.Root, Writes: x.Writes, ref: ref,
 	})
 }
@@ -71,7 +71,7 @@ func (c *Core) verify(ref *segRef, x *prefix.Checked) {
 // instead: the leader that made them is broken.
 func (c *Core) Verified(j *VerifyJob) {
 	j.ref.unverified = false
-	c.drain()
+	c.processReady()
 }
 
 // ErrStale means that a fetch is no longer needed.
@@ -87,9 +87,9 @@ type Fetch struct {
 	message *Message
 }
 
-// offer handles a pointer snapshot: the leader's position, in place of entries that it no longer
-// has. Raft gets it only after all entries up to there are local.
-func (c *Core) offer(m *Message) error {
+// handleSnapshotOffer handles a pointer snapshot: the leader's position, in place of entries that
+// it no longer has. Raft gets it only after all entries up to there are local.
+func (c *Core) handleSnapshotOffer(m *Message) error {
 	meta := m.GetSnapshot().GetMetadata()
 	d, err := prefix.ParseDescriptor(m.GetSnapshot().GetData())
 	if err != nil {
@@ -100,57 +100,59 @@ func (c *Core) offer(m *Message) error {
 		!proto.Equal(confState(d.Group), meta.GetConfState()) {
 		return prefix.Refuse("%016x offers a starting point that contradicts itself", m.GetFrom())
 	}
-	c.heard[m.GetFrom()] = c.ticks
-	s := c.rn.BasicStatus()
+	c.lastHeard[m.GetFrom()] = c.ticks
+	s := c.rawNode.BasicStatus()
 	if term, err := c.log.Term(d.Index); m.GetTerm() < s.GetTerm() || d.Index <= s.GetCommit() ||
 		err == nil && term == d.Term {
-		_ = c.rn.Step(m) // late, or the log has it: raft tells the leader
-		c.drain()
+		_ = c.rawNode.Step(m) // late, or the log has it: raft tells the leader
+		c.processReady()
 		return nil
 	}
-	if d.Last.Seqno < c.reached.Seqno {
+	if d.Last.Seqno < c.groupCommit.Seqno {
 		return prefix.Refuse("%016x offers a starting point before %v, which is committed",
-			m.GetFrom(), c.reached)
+			m.GetFrom(), c.groupCommit)
 	}
 	if c.fetching != nil {
 		return nil
 	}
-	c.fetching = &Fetch{Peer: m.GetFrom(), From: c.reached.Seqno + 1, To: d, message: m}
-	if d.Last.Seqno == c.reached.Seqno {
+	c.fetching = &Fetch{Peer: m.GetFrom(), From: c.groupCommit.Seqno + 1, To: d, message: m}
+	if d.Last.Seqno == c.groupCommit.Seqno {
 		// Only raft's own entries are missing.
 		if err := c.Install(c.fetching, nil); !errors.Is(err, ErrStale) {
 			return err
 		}
 		return nil
 	}
-	c.out.Fetch = c.fetching
+	c.effects.Fetch = c.fetching
 	return nil
 }
 
-// unwritten are committed entries that are not in the log and not yet on the disk. The disk may
+// unwrittenRun are committed entries that are not in the log and not yet on the disk. The disk may
 // still have rolled-back entries in their place.
-type unwritten struct {
-	entries []byte
-	first   ledger.Seqno
-	count   int
-	append  uint64
+type unwrittenRun struct {
+	entries   []byte
+	first     ledger.Seqno
+	count     int
+	appendSeq uint64
 }
 
-// keepUnwritten keeps those that would be lost when the log starts anew.
-func (c *Core) keepUnwritten() {
-	for i := c.log.stableTo + 1; i <= c.log.last(); i++ {
-		if ref := c.log.at(i); ref.count > 0 {
-			c.unwritten = append(c.unwritten, unwritten{
-				entries: ref.data[segmentHeader:], first: ref.first, count: ref.count,
-				append: ref.append,
+// retainUnwritten keeps those that would be lost when the log starts anew.
+func (c *Core) retainUnwritten() {
+	for i := c.log.stableTo + 1; i <= c.log.lastIndex(); i++ {
+		if ref := c.log.entryAt(i); ref.count > 0 {
+			c.unwritten = append(c.unwritten, unwrittenRun{
+				entries: ref.data[segmentHeaderSize:], first: ref.first, count: ref.count,
+				appendSeq: ref.appendSeq,
 			})
 		}
 	}
 }
 
-// forgetUnwritten drops those that the disk has by now.
-func (c *Core) forgetUnwritten(seq uint64) {
-	c.unwritten = slices.DeleteFunc(c.unwritten, func(u unwritten) bool { return u.append <= seq })
+// pruneUnwritten drops those that the disk has by now.
+func (c *Core) pruneUnwritten(seq uint64) {
+	c.unwritten = slices.DeleteFunc(c.unwritten, func(u unwrittenRun) bool {
+		return u.appendSeq <= seq
+	})
 }
 
 // FetchFailed gives up a fetch; the leader will offer another one.
@@ -168,49 +170,50 @@ func (c *Core) Install(f *Fetch, entries []byte) error {
 		return ErrStale
 	}
 	c.fetching = nil
-	s := c.rn.BasicStatus()
+	s := c.rawNode.BasicStatus()
 	term, err := c.log.Term(f.To.Index)
-	if f.From != c.reached.Seqno+1 || f.message.GetTerm() < s.GetTerm() ||
+	if f.From != c.groupCommit.Seqno+1 || f.message.GetTerm() < s.GetTerm() ||
 		f.To.Index <= s.GetCommit() || err == nil && term == f.To.Term ||
 		s.RaftState == raft.StateLeader {
 		return ErrStale
 	}
-	list, end, err := c.checkFetched(f, entries)
+	list, end, err := c.verifyFetched(f, entries)
 	if err != nil {
 		return err
 	}
-	c.appends++
-	job := &Append{seq: c.appends}
-	for c.log.last() > c.commitIndex {
-		if ref := c.log.at(c.log.last()); ref.first <= f.To.Last.Seqno {
-			c.untold(ref) // the new entries decide
+	c.appendSeq++
+	job := &Append{seq: c.appendSeq}
+	for c.log.lastIndex() > c.commitIndex {
+		if ref := c.log.entryAt(c.log.lastIndex()); ref.first <= f.To.Last.Seqno {
+			c.deferWaiters(ref) // the new entries decide
 		}
-		c.pop(job)
+		c.popLogEntry(job)
 	}
-	c.keepUnwritten()
-	c.rollback()
-	c.execute(list)
+	c.retainUnwritten()
+	c.rollbackToTip()
+	c.applyToState(list)
 	c.tip = end
 	c.setVoters(f.To.Group.Voters)
 	if len(entries) > 0 {
 		job.Segments = [][]byte{entries}
-		c.unwritten = append(c.unwritten, unwritten{
-			entries: entries, first: f.From, count: len(list), append: job.seq,
+		c.unwritten = append(c.unwritten, unwrittenRun{
+			entries: entries, first: f.From, count: len(list), appendSeq: job.seq,
 		})
 	}
-	c.out.Appends = append(c.out.Appends, job)
+	c.effects.Appends = append(c.effects.Appends, job)
 	c.installing = &f.To
-	_ = c.rn.Step(f.message)
+	_ = c.rawNode.Step(f.message)
 	// Not earlier: raft would find the point in the log, and install nothing.
-	c.log.restart(f.To.Index, f.To.Term, f.To.Last.Seqno)
-	c.drain()
+	c.log.resetTo(f.To.Index, f.To.Term, f.To.Last.Seqno)
+	c.processReady()
 	invariant(c.installing == nil, "I9: raft goes on where it was told to")
 	return nil
 }
 
-func (c *Core) checkFetched(f *Fetch, entries []byte) (list []prefix.Checked, end mark, err error) {
-	at := *c.log.end(c.commitIndex, &c.tip)
-	secrets := c.secretsBehind(c.commitIndex)
+func (c *Core) verifyFetched(f *Fetch, entries []byte) (list []prefix.Checked, end ledgerMark,
+	err error) {
+	at := *c.log.markAfter(c.commitIndex, &c.tip)
+	secrets := c.secretsAfter(c.commitIndex)
 	run := prefix.At(at, &secrets, c.cfg.SnapshotTxCount, f.To.ViewAt)
 	for len(entries) > 0 {
 		entry, rest, err := ledger.Cut(entries)
@@ -232,14 +235,14 @@ func (c *Core) checkFetched(f *Fetch, entries []byte) (list []prefix.Checked, en
 	return list, end, nil
 }
 
-// installed records that raft continues after the fetched entries.
-func (c *Core) installed(s *raftpb.Snapshot) {
+// finishInstall records that raft continues after the fetched entries.
+func (c *Core) finishInstall(s *raftpb.Snapshot) {
 	to := c.installing
 	invariant(to != nil && s.GetMetadata().GetIndex() == to.Index,
 		"I9: raft restarts where the fetched entries end")
 	c.installing = nil
 	c.setGroup(s.GetMetadata().GetConfState())
-	c.applied, c.point = to.Index, c.tip
-	c.commitIndex, c.reached, c.forgotten = to.Index, to.Last, to.Index
+	c.applied, c.appliedMark = to.Index, c.tip
+	c.commitIndex, c.groupCommit, c.undoPrunedTo = to.Index, to.Last, to.Index
 	c.cfg.State.Commit(to.Last.Seqno)
 }

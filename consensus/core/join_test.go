@@ -6,37 +6,38 @@ import (
 	"concordat/tests/fixture"
 )
 
-// others3 lets the first two nodes go on without the third, until it needs entries that they no
-// longer have, and delivers the offer to it.
-func others3(t *testing.T, n *network) {
+// advanceWithoutThird lets the first two nodes go on without the third, until it needs entries that
+// they no longer have, and delivers the offer to it.
+func advanceWithoutThird(t *testing.T, n *network) {
 	t.Helper()
-	n.apart(3)
+	n.partitionNode(3)
 	for range 5 {
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 	}
 	n.heal(2)
-	n.nodes[3].fetching()
+	n.nodes[3].expectFetch()
 }
 
-// forget lets the log keep little.
-func forget(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 }
+// shrinkLog lets the log keep little.
+func shrinkLog(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 }
 
 func forgetful(t *testing.T) *network {
-	return begun(t, 3, forget)
+	return nodesAfterFirstWrite(t, 3, shrinkLog)
 }
 
 // A node lags while its verifiers still check entries that raft has committed. It fetches from its
 // own commit point on, and the results of the verifiers come late.
-func TestFetchingBehindWhatIsNotVerified(t *testing.T) {
+func TestFetchWithUnverifiedEntries(t *testing.T) {
 	n := forgetful(t)
 	m := n.nodes[3]
 	m.held["verify"] = true
-	n.spread(1, 3)
+	n.writeAndDeliver(1, 3)
 	n.tick(1, 0)
-	if c := m.core; c.Committed().Seqno != 2 || c.rn.BasicStatus().GetCommit() <= c.commitIndex {
+	if c := m.core; c.Committed().Seqno != 2 || c.rawNode.BasicStatus().GetCommit() <=
+		c.commitIndex {
 		t.Fatal(describe(c))
 	}
-	others3(t, n)
+	advanceWithoutThird(t, n)
 	fixture.Equal(t, m.fetch.From, 3, "it fetches from")
 	fixture.Check(t, n.install(3))
 	delete(m.held, "verify")
@@ -45,9 +46,9 @@ func TestFetchingBehindWhatIsNotVerified(t *testing.T) {
 }
 
 // Entries that arrive during a fetch make it stale: it is dropped, and nothing is lost.
-func TestAFetchThatIsOvertaken(t *testing.T) {
+func TestStaleFetchIsDropped(t *testing.T) {
 	n := forgetful(t)
-	others3(t, n)
+	advanceWithoutThird(t, n)
 	m := n.nodes[3]
 	f := m.fetch
 	entries := n.nodes[1].files.read(f.From, f.To.Last.Seqno)
@@ -56,7 +57,7 @@ func TestAFetchThatIsOvertaken(t *testing.T) {
 	m.core.FetchFailed(f)
 	n.tick(3, 0)
 	n.agree(t)
-	n.spread(1, 2)
+	n.writeAndDeliver(1, 2)
 	n.agree(t)
 }
 
@@ -67,9 +68,9 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			n := forgetful(t)
 			leader := n.nodes[1]
-			n.apart(3)
+			n.partitionNode(3)
 			for range 4 {
-				n.spread(1, 1)
+				n.writeAndDeliver(1, 1)
 			}
 			leader.mustChange(t, 4, 5)
 			n.run() // 4 and 5 are missing: the change cannot end
@@ -86,7 +87,7 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 				n.tick(2, 0)
 			}
 			n.heal(2)
-			n.nodes[3].fetching()
+			n.nodes[3].expectFetch()
 			fixture.Check(t, n.install(3))
 			if how == "fetches" {
 				if g := n.nodes[3].core.Group(); !g.Joint() || !g.Has(5) {
@@ -101,7 +102,7 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 			n.tick(2, 0)
 			n.agree(t)
 			for _, m := range n.nodes {
-				m.groupIs(1, 2, 3, 4, 5)
+				m.expectVoters(1, 2, 3, 4, 5)
 			}
 		})
 	}
@@ -110,10 +111,10 @@ func TestAStartingPointInAJointConfiguration(t *testing.T) {
 // A node that entered later may lead, and then lacks the beginning of raft's log. A member that
 // needs entries from before its starting point gets one, too.
 func TestALeaderThatJoinedHelpsOneThatIsBehind(t *testing.T) {
-	n := begun(t, 3, nil)
-	n.apart(3)
-	n.spread(1, 3)
-	n.join4(t)
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.partitionNode(3)
+	n.writeAndDeliver(1, 3)
+	n.joinFourth(t)
 	n.cutOff([]uint64{3}, []uint64{4})
 	n.nodes[1].mustChange(t, 4)
 	n.run()

@@ -8,10 +8,10 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestALeaderKnowsHowFarItsPeersAre(t *testing.T) {
+func TestLeaderTracksPeerProgress(t *testing.T) {
 	n := forgetful(t)
-	n.apart(3)
-	n.spread(1, 1)
+	n.partitionNode(3)
+	n.writeAndDeliver(1, 1)
 	n.tick(4, 0)
 	want := []PeerStatus{{ID: 2, Match: 4}, {ID: 3, Match: 2, Silent: 4}}
 	if got := n.nodes[1].core.Peers(); len(got) != 2 || got[0] != want[0] || got[1] != want[1] {
@@ -20,7 +20,7 @@ func TestALeaderKnowsHowFarItsPeersAre(t *testing.T) {
 	if got := n.nodes[2].core.Peers(); got != nil {
 		t.Errorf("a follower knows %+v", got)
 	}
-	others3(t, n)
+	advanceWithoutThird(t, n)
 	if got := n.nodes[1].core.Peers(); len(got) != 2 || !got[1].Fetching || got[1].Silent > 1 {
 		t.Errorf("while one fetches: %+v", got)
 	}
@@ -43,8 +43,8 @@ func isClosed(ch <-chan struct{}) bool {
 
 // A client that waits for a transaction is told, on any node, when it is committed, dropped or
 // rolled back.
-func TestWhoWaitsIsTold(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestWaitersAreNotified(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	leader, follower := n.nodes[1], n.nodes[2]
 	id := fixture.Must(leader.submit("m", "k", "v", Request{}))(t)
 	for follower.core.TxStatus(id) == StatusUnknown {
@@ -59,13 +59,13 @@ func TestWhoWaitsIsTold(t *testing.T) {
 		t.Errorf("committed: the leader says so: %v, the follower: %v",
 			isClosed(at), isClosed(there))
 	}
-	n.apart(1)
+	n.partitionNode(1)
 	inLog := fixture.Must(leader.submit("m", "k", "v", Request{}))(t)
 	n.settle()
 	leader.held["sign"] = true
 	n.write(1, 1)
 	rolled, dropped := leader.core.Watch(inLog), leader.core.Watch(leader.core.Last())
-	n.others(t)
+	n.electOther(t)
 	n.tick(25, 1)
 	if isClosed(rolled) || !isClosed(dropped) {
 		t.Errorf("without authority: what is in the log is given up: %v, what is not: %v",
@@ -79,10 +79,10 @@ func TestWhoWaitsIsTold(t *testing.T) {
 }
 
 // There is no root over dropped transactions.
-func TestARootOfWhatIsDroppedIsRefused(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestRootOverDiscardedEntriesFails(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	m := n.nodes[1]
-	n.apart(1)
+	n.partitionNode(1)
 	m.held["sign"] = true
 	n.write(1, 1)
 	told, ok := 0, true
@@ -104,17 +104,17 @@ func TestARootOfWhatIsDroppedIsRefused(t *testing.T) {
 
 // When a node stops or hands over, its open segment is closed at once, whatever the policy says,
 // and committed.
-func TestWhatIsOpenIsCommittedBeforeTheEnd(t *testing.T) {
+func TestDrainAndTransferCommitTheOpenSegment(t *testing.T) {
 	for name, end := range map[string]func(*Core){"it stops": (*Core).Drain,
 		"it hands over": func(c *Core) {
 			c.Transfer(0)
 		}} {
 		t.Run(name, func(t *testing.T) {
-			n := begun(t, 3, func(c *Config) { c.SigRate, c.SigBurst = 0.001, 1 })
+			n := nodesAfterFirstWrite(t, 3, func(c *Config) { c.SigRate, c.SigBurst = 0.001, 1 })
 			m := n.nodes[1]
 			id := fixture.Must(m.submit("m", "k", "v", Request{}))(t)
 			n.settle()
-			if m.core.current().count != 1 {
+			if m.core.currentSegment().count != 1 {
 				t.Fatal("it does not wait for a token")
 			}
 			end(m.core)
@@ -133,8 +133,8 @@ func TestWhatIsOpenIsCommittedBeforeTheEnd(t *testing.T) {
 
 // A read that asked a former leader must be asked again.
 func TestReadsEndWithTheirLeader(t *testing.T) {
-	n := begun(t, 3, nil)
-	n.apart(1)
+	n := nodesAfterFirstWrite(t, 3, nil)
+	n.partitionNode(1)
 	said := map[uint64][]bool{}
 	for _, id := range n.ids() {
 		n.nodes[id].core.ReadIndex(func(_ ledger.Seqno, ok bool) {
@@ -145,7 +145,7 @@ func TestReadsEndWithTheirLeader(t *testing.T) {
 	if len(said) != 0 {
 		t.Fatalf("a leader that nobody confirms was believed: %v", said)
 	}
-	n.others(t)
+	n.electOther(t)
 	n.tick(25, 1)
 	for _, id := range n.ids() {
 		if len(said[id]) != 1 || said[id][0] {
@@ -169,7 +169,7 @@ func TestReadsEndWithTheirLeader(t *testing.T) {
 
 // A question that was lost with its leader is given up as soon as another one leads.
 func TestAReadIsGivenUpWithItsLeader(t *testing.T) {
-	n := begun(t, 3, nil)
+	n := nodesAfterFirstWrite(t, 3, nil)
 	var said []bool
 	n.cut[[2]uint64{3, 1}] = true
 	n.nodes[3].core.ReadIndex(func(_ ledger.Seqno, ok bool) { said = append(said, ok) })
@@ -187,11 +187,11 @@ func TestAReadIsGivenUpWithItsLeader(t *testing.T) {
 // A follower's read must not be older than any write that was committed before the read was
 // requested, on any node.
 func TestAReadSeesWhatWasCommittedBeforeIt(t *testing.T) {
-	n := begun(t, 3, nil)
+	n := nodesAfterFirstWrite(t, 3, nil)
 	follower := n.nodes[3]
 	for range 10 {
 		n.cut[[2]uint64{1, 3}] = true // it gets no messages
-		n.spread(1, 1)
+		n.writeAndDeliver(1, 1)
 		committed := n.nodes[1].core.Committed().Seqno
 		clear(n.cut)
 		var at ledger.Seqno
@@ -212,10 +212,10 @@ func TestAReadSeesWhatWasCommittedBeforeIt(t *testing.T) {
 // transaction of a view between them on its disk. A recovery after a loss of power would prefer
 // that disk. So no client is told of the commit before the first signature transaction of the
 // present view is on the disks of a majority.
-func TestWhatAnElectionCommitsIsToldWhenItHolds(t *testing.T) {
-	n := begun(t, 3, nil)
+func TestElectionCommitIsPublishedAfterFirstSignature(t *testing.T) {
+	n := nodesAfterFirstWrite(t, 3, nil)
 	n.tick(2, 0)
-	n.apart(1)
+	n.partitionNode(1)
 	paid := fixture.Must(n.nodes[1].submit("m", "paid", "yes", Request{}))(t)
 	n.run()
 	if !n.elect(3, []uint64{2, 3}, 60, isVote) {
@@ -224,7 +224,7 @@ func TestWhatAnElectionCommitsIsToldWhenItHolds(t *testing.T) {
 	n.settle() // its first signature transaction is on its own disk
 	n.wire = nil
 	clear(n.cut)
-	n.apart(3)
+	n.partitionNode(3)
 	first := n.nodes[1]
 	first.held["sign"] = true
 	reached := func() bool { return first.core.Reached().Covers(paid.Seqno) }
