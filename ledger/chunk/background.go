@@ -1,7 +1,7 @@
 package chunk
 
-// maxBehind is the number of open files above which Commit waits for the background.
-const maxBehind = 16
+// maxOpenChunks is the number of open files above which Commit waits for the background.
+const maxOpenChunks = 16
 
 // InBackground keeps Append and Commit from waiting for syncs. Append starts a file before the last
 // one is durable, and another goroutine completes files. That one calls done after the files of
@@ -11,21 +11,21 @@ const maxBehind = 16
 // gap. Recover takes a gap for damage, so this is for copies that can be fetched again.
 //
 // InBackground must be called before the owning goroutine goes on.
-func (w *Writer) InBackground(done func(error)) { w.background = done }
+func (w *Writer) InBackground(done func(error)) { w.onCompleted = done }
 
-// completeLater lets a goroutine complete chunks, after the one before it has ended.
-func (w *Writer) completeLater(due []*openChunk, open int) error {
+// completeInBackground lets a goroutine complete chunks, after the one before it has ended.
+func (w *Writer) completeInBackground(due []*openChunk, open int) error {
 	if len(due) > 0 {
-		before, ended := w.completed, make(chan struct{})
-		w.completed = ended
+		before, ended := w.backgroundDone, make(chan struct{})
+		w.backgroundDone = ended
 		go func() {
 			defer close(ended)
-			if await(before); w.usable() == nil {
-				w.background(w.completeAll(due))
+			if waitClosed(before); w.checkUsable() == nil {
+				w.onCompleted(w.completeAll(due))
 			}
 		}()
 	}
-	if open > maxBehind {
+	if open > maxOpenChunks {
 		return w.Wait()
 	}
 	return nil
@@ -33,11 +33,11 @@ func (w *Writer) completeLater(due []*openChunk, open int) error {
 
 // Wait returns when the background has completed the files that are due, or has failed.
 func (w *Writer) Wait() error {
-	await(w.completed)
-	return w.usable()
+	waitClosed(w.backgroundDone)
+	return w.checkUsable()
 }
 
-func await(ended chan struct{}) {
+func waitClosed(ended chan struct{}) {
 	if ended != nil {
 		<-ended
 	}

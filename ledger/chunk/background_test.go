@@ -21,11 +21,11 @@ func TestTheBackgroundAgreesWithTheModel(t *testing.T) {
 			when := fmt.Sprintf("seed %d step %d: %s", seed, n, what)
 			fixture.Check(t, err, when)
 			if n%5 == 0 {
-				holds(t, d.w.ReadEntry, d.entries, when)
+				expectEntries(t, d.w.ReadEntry, d.entries, when)
 				fixture.Check(t, d.w.Wait(), when)
 				d.compare(t, when)
-				after := undamaged(t, d.fs.crash(d.rng), when)
-				holds(t, after.ReadEntry, d.entries[:d.durable], when)
+				after := openUndamaged(t, d.fs.crash(d.rng), when)
+				expectEntries(t, after.ReadEntry, d.entries[:d.durable], when)
 			}
 		}
 		fixture.Check(t, d.w.Wait())
@@ -43,7 +43,7 @@ func TestTheBackgroundIsNeverFarBehind(t *testing.T) {
 		d, disk := newDriver(t, 1), make(chan struct{})
 		d.fs.renamed = func() { <-disk }
 		d.w.InBackground(func(error) {})
-		const files = 3 * chunk.MaxBehind
+		const files = 3 * chunk.MaxOpenChunks
 		go func() {
 			for range files {
 				if err := d.appendFile(); err != nil {
@@ -52,7 +52,7 @@ func TestTheBackgroundIsNeverFarBehind(t *testing.T) {
 			}
 		}()
 		synctest.Wait()
-		fixture.Equal(t, len(d.fs.content(testDir)), chunk.MaxBehind+1)
+		fixture.Equal(t, len(d.fs.content(testDir)), chunk.MaxOpenChunks+1)
 		close(disk)
 		synctest.Wait()
 		all := fixture.Must(chunk.DirOptions{FS: d.fs, CommittedOnly: true}.Open(testDir))(t)

@@ -71,7 +71,7 @@ func (e *Error) Error() string {
 
 func (e *Error) Unwrap() error { return e.Err }
 
-func corrupt(file string, offset int64, format string, args ...any) *Error {
+func corruptErrorf(file string, offset int64, format string, args ...any) *Error {
 	return &Error{
 		File: file, Offset: offset, Err: fmt.Errorf("%w: %s", ErrCorrupt,
 			fmt.Sprintf(format, args...)),
@@ -82,20 +82,20 @@ func corrupt(file string, offset int64, format string, args ...any) *Error {
 // same entries. It is a value: keep a copy to undo a step.
 type Rotation struct {
 	// ChunkSize is the number of bytes after which a chunk should end.
-	ChunkSize uint64
-	since     uint64
+	ChunkSize    uint64
+	bytesInChunk uint64
 }
 
 // Due reports whether the next signature transaction must carry FlagChunkAfter because of size: the
 // entries since the last flagged one, without this signature, have reached ChunkSize. The caller
 // adds the flag itself for a forced chunk or a snapshot.
-func (r *Rotation) Due() bool { return r.since >= r.ChunkSize }
+func (r *Rotation) Due() bool { return r.bytesInChunk >= r.ChunkSize }
 
 // Add counts an entry of total bytes, header included. Only FlagChunkAfter restarts the count. A
 // recovery's FlagChunkBefore ends a file but not the count, as in CCF.
 func (r *Rotation) Add(flags ledger.Flags, total uint64) {
-	r.since += total
+	r.bytesInChunk += total
 	if flags&ledger.FlagChunkAfter != 0 {
-		r.since = 0
+		r.bytesInChunk = 0
 	}
 }

@@ -16,8 +16,8 @@ import (
 // chunkSize is the chunk size in the configuration of the recorded services: "20KB".
 const chunkSize = 20 << 10
 
-// services lists the ledgers that a CCF of the current version wrote.
-func services(t *testing.T) []string {
+// recordedServices lists the ledgers that a CCF of the current version wrote.
+func recordedServices(t *testing.T) []string {
 	t.Helper()
 	dirs := slices.DeleteFunc(ledgerDirs(t), func(dir string) bool {
 		return !strings.Contains(dir, "ccf-services")
@@ -75,7 +75,7 @@ func compareDirs(t *testing.T, got, want map[string][]byte) {
 // Writing the entries of a recorded service again, segment by segment, gives the files that CCF
 // left: names, tables, all bytes.
 func TestWriterMakesTheFilesOfCCF(t *testing.T) {
-	for _, dir := range services(t) {
+	for _, dir := range recordedServices(t) {
 		t.Run(filepath.Base(filepath.Dir(dir)), func(t *testing.T) {
 			own := filepath.Join(t.TempDir(), "ledger")
 			w := fixture.Must(chunk.Open(own, chunk.Options{}))(t)
@@ -106,7 +106,7 @@ var forced = map[string][]uint64{
 
 // The rotation rule gives the flag of every signature that CCF wrote.
 func TestRotationAgreesWithCCF(t *testing.T) {
-	for _, dir := range services(t) {
+	for _, dir := range recordedServices(t) {
 		name := filepath.Base(filepath.Dir(dir))
 		d := fixture.Must(chunk.OpenDir(dir))(t)
 		rotation := chunk.Rotation{ChunkSize: chunkSize}
@@ -166,7 +166,7 @@ func TestDirReadsFilesOfAServiceUnderWay(t *testing.T) {
 }
 
 // Dir finds in each file what an independent parser found.
-func TestDirAgreesWithTheFacts(t *testing.T) {
+func TestDirAgreesWithIndependentParser(t *testing.T) {
 	type file struct {
 		File    string       `json:"file"`
 		Entries uint64       `json:"entries"`

@@ -15,7 +15,7 @@ import (
 // Commit notes that entries up to seqno are committed, and completes every ended chunk that has
 // only such entries.
 func (w *Writer) Commit(seqno ledger.Seqno) error {
-	switch err := w.usable(); {
+	switch err := w.checkUsable(); {
 	case err != nil:
 		return err
 	case seqno >= w.next:
@@ -25,8 +25,8 @@ func (w *Writer) Commit(seqno ledger.Seqno) error {
 	}
 	w.committed = seqno
 	due, open := w.takeDue()
-	if w.background != nil {
-		return w.completeLater(due, open)
+	if w.onCompleted != nil {
+		return w.completeInBackground(due, open)
 	}
 	return w.completeAll(due)
 }
@@ -36,8 +36,8 @@ func (w *Writer) takeDue() (due []*openChunk, open int) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	for _, c := range w.mu.open {
-		if !c.taken && c.ended() && c.last() <= w.committed {
-			c.taken, due = true, append(due, c)
+		if !c.completing && c.hasEnded() && c.lastSeqno() <= w.committed {
+			c.completing, due = true, append(due, c)
 		}
 	}
 	return due, len(w.mu.open)
@@ -45,7 +45,7 @@ func (w *Writer) takeDue() (due []*openChunk, open int) {
 
 func (w *Writer) completeAll(due []*openChunk) error {
 	for _, c := range due {
-		if err := w.complete(c); err != nil {
+		if err := w.completeChunk(c); err != nil {
 			return err
 		}
 	}
@@ -60,10 +60,10 @@ func (w *Writer) AppendCommitted(entries []byte) error {
 	return w.Commit(w.next - 1)
 }
 
-// complete gives the oldest open chunk its table and its final name. The table and the entries are
-// durable before the header points to them. The whole file is durable before the name says that it
-// is committed. So no crash leaves a file that claims more than it has.
-func (w *Writer) complete(c *openChunk) error {
+// completeChunk gives the oldest open chunk its table and its final name. The table and the entries
+// are durable before the header points to them. The whole file is durable before the name says that
+// it is committed. So no crash leaves a file that claims more than it has.
+func (w *Writer) completeChunk(c *openChunk) error {
 	table := make([]byte, 0, len(c.positions)*positionSize)
 	for _, pos := range c.positions {
 		table = binary.LittleEndian.AppendUint32(table, pos)
@@ -76,21 +76,21 @@ func (w *Writer) complete(c *openChunk) error {
 		return err
 	}
 	final := c.name
-	final.Last, final.Committed = c.last(), true
-	if err := w.rename(c.name, final); err != nil {
+	final.Last, final.Committed = c.lastSeqno(), true
+	if err := w.renameDurably(c.name, final); err != nil {
 		return err
 	}
 	w.mu.Lock()
 	w.mu.open = w.mu.open[1:]
-	w.mu.done.add(Info{
+	w.mu.completed.add(Info{
 		Name: final, Path: filepath.Join(w.dir, final.String()),
 		First: final.First, Last: final.Last,
 		Committed: true, Complete: true, Size: c.end + int64(len(table)),
 	})
-	c.gone = true
+	c.closed = true
 	w.mu.Unlock()
 	if err := c.file.Close(); err != nil {
-		return w.fail(final.String(), -1, "close", err)
+		return w.recordFailure(final.String(), -1, "close", err)
 	}
 	return nil
 }
@@ -104,19 +104,19 @@ func (w *Writer) writeSynced(c *openChunk, b []byte, offset int64) error {
 		err = c.sync()
 	}
 	if err != nil {
-		return w.fail(w.nameOf(c), offset, "complete", err)
+		return w.recordFailure(w.fileName(c), offset, "complete", err)
 	}
 	return nil
 }
 
-// rename changes the name of a file, durably.
-func (w *Writer) rename(from, to Name) error {
+// renameDurably changes the name of a file, durably.
+func (w *Writer) renameDurably(from, to Name) error {
 	err := w.fs.Rename(filepath.Join(w.dir, from.String()), filepath.Join(w.dir, to.String()))
 	if err == nil && !w.noSync {
 		err = w.fs.SyncDir(w.dir)
 	}
 	if err != nil {
-		return w.fail(from.String(), -1, "rename to "+to.String(), err)
+		return w.recordFailure(from.String(), -1, "rename to "+to.String(), err)
 	}
 	return nil
 }
@@ -125,35 +125,35 @@ func (w *Writer) rename(from, to Name) error {
 // digest, because the disk is not trusted and a rollback may run at the same time.
 func (w *Writer) ReadEntry(seqno ledger.Seqno) ([]byte, error) {
 	for {
-		at, ok := w.locate(seqno)
+		at, ok := w.locateEntry(seqno)
 		if !ok {
-			return w.readDone(seqno)
+			return w.readCompleted(seqno)
 		}
 		raw := make([]byte, at.size)
 		_, err := at.chunk.file.ReadAt(raw, at.offset)
-		if err != nil && w.isGone(at.chunk, err) {
+		if err != nil && w.wasClosed(at.chunk, err) {
 			continue // completed or rolled back meanwhile: try again
 		}
 		if err != nil {
 			return nil, &Error{File: at.path, Offset: at.offset, Err: err}
 		}
-		return raw, checkRead(at.path, at.offset, raw, seqno)
+		return raw, validateEntry(at.path, at.offset, raw, seqno)
 	}
 }
 
-// place is the position of an entry in an open chunk.
-type place struct {
+// entryLocation is the position of an entry in an open chunk.
+type entryLocation struct {
 	chunk  *openChunk
 	path   string
 	offset int64
 	size   int64
 }
 
-func (w *Writer) locate(seqno ledger.Seqno) (at place, ok bool) {
+func (w *Writer) locateEntry(seqno ledger.Seqno) (at entryLocation, ok bool) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	for _, c := range w.mu.open {
-		if seqno < c.name.First || len(c.positions) == 0 || seqno > c.last() {
+		if seqno < c.name.First || len(c.positions) == 0 || seqno > c.lastSeqno() {
 			continue
 		}
 		i := int(seqno - c.name.First)
@@ -161,24 +161,24 @@ func (w *Writer) locate(seqno ledger.Seqno) (at place, ok bool) {
 		if i+1 < len(c.positions) {
 			end = int64(c.positions[i+1])
 		}
-		return place{
+		return entryLocation{
 			chunk: c, path: filepath.Join(w.dir, c.name.String()), offset: start, size: end - start,
 		}, true
 	}
-	return place{}, false
+	return entryLocation{}, false
 }
 
-func (w *Writer) readDone(seqno ledger.Seqno) ([]byte, error) {
+func (w *Writer) readCompleted(seqno ledger.Seqno) ([]byte, error) {
 	w.mu.RLock()
-	info, ok := w.mu.done.find(seqno)
+	info, ok := w.mu.completed.findFile(seqno)
 	archive := w.mu.archive
 	w.mu.RUnlock()
 	if !ok {
 		return archive.ReadEntry(seqno)
 	}
-	raw, err := readFrom(w.fs, info, seqno)
-	if errors.Is(err, fs.ErrNotExist) && w.released(seqno) {
-		return w.readDone(seqno)
+	raw, err := readEntryFrom(w.fs, info, seqno)
+	if errors.Is(err, fs.ErrNotExist) && w.wasReleased(seqno) {
+		return w.readCompleted(seqno)
 	}
 	return raw, err
 }
@@ -196,29 +196,29 @@ func (w *Writer) EndRecovery() error {
 	defer w.adoptMu.Unlock()
 	w.mu.Lock()
 	w.mu.recovery = false
-	done, open := w.mu.done.infos, w.mu.open
+	done, open := w.mu.completed.infos, w.mu.open
 	w.mu.Unlock()
 	for _, c := range slices.Backward(open) {
 		var path string
-		if err := w.unmark(&c.name, &path); err != nil {
+		if err := w.dropRecoverySuffix(&c.name, &path); err != nil {
 			return err
 		}
 	}
 	for i := range slices.Backward(done) {
-		if err := w.unmark(&done[i].Name, &done[i].Path); err != nil {
+		if err := w.dropRecoverySuffix(&done[i].Name, &done[i].Path); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// unmark renames one file. Readers see the new name once the file has it.
-func (w *Writer) unmark(name *Name, path *string) error {
+// dropRecoverySuffix renames one file. Readers see the new name once the file has it.
+func (w *Writer) dropRecoverySuffix(name *Name, path *string) error {
 	plain := *name
 	if plain.Recovery = false; plain == *name {
 		return nil
 	}
-	if err := w.rename(*name, plain); err != nil {
+	if err := w.renameDurably(*name, plain); err != nil {
 		return err
 	}
 	w.mu.Lock()

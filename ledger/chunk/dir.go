@@ -10,15 +10,15 @@ import (
 	"concordat/ledger"
 )
 
-// shelf is a sorted list of chunk files. It may have gaps.
-type shelf struct {
+// fileIndex is a sorted list of chunk files. It may have gaps.
+type fileIndex struct {
 	src   Source
 	infos []Info // ascending, not overlapping
 }
 
-func (s *shelf) add(i Info) { s.infos = append(s.infos, i) }
+func (s *fileIndex) add(i Info) { s.infos = append(s.infos, i) }
 
-func (s *shelf) find(seqno ledger.Seqno) (Info, bool) {
+func (s *fileIndex) findFile(seqno ledger.Seqno) (Info, bool) {
 	at, ok := slices.BinarySearchFunc(s.infos, seqno, func(i Info, seqno ledger.Seqno) int {
 		switch {
 		case i.Last < seqno:
@@ -48,7 +48,7 @@ type DirOptions struct {
 // Dir is a read-only view of ledger directories. It is immutable, and any goroutine may use it.
 // It follows a file that a running node renames. Other changes show as errors.
 type Dir struct {
-	shelf
+	fileIndex
 	covered []Info
 	damaged []*Error
 }
@@ -76,39 +76,39 @@ func (o DirOptions) Open(paths ...string) (*Dir, error) {
 	}
 	var found, marked []Info
 	for i, path := range paths {
-		files, err := scan(d.src, path, func(n Name) bool { return o.counts(n, i > 0) })
+		files, err := scanDir(d.src, path, func(n Name) bool { return o.includesFile(n, i > 0) })
 		if err != nil {
 			return nil, fmt.Errorf("list ledger directory: %w", err)
 		}
 		for _, f := range files {
 			switch {
 			case f.err != nil:
-				d.damage(f.Info, f.err)
-			case f.counts:
+				d.recordDamage(f.Info, f.err)
+			case f.included:
 				found = append(found, f.Info)
 			case i == 0 && !o.Recovery && f.Name.Recovery:
 				marked = append(marked, f.Info)
 			}
 		}
 	}
-	d.arrange(append(found, d.unfinished(found, marked, o)...))
+	d.indexFiles(append(found, d.stillMarkedFiles(found, marked, o)...))
 	return d, nil
 }
 
-// scanned is a chunk file in a directory. It was inspected if it counts.
-type scanned struct {
+// scannedFile is a chunk file in a directory. It was inspected if it counts.
+type scannedFile struct {
 	Info
-	counts bool
-	err    error
+	included bool
+	err      error
 }
 
 // maxListings bounds how often a directory is listed whose names keep changing.
 const maxListings = 16
 
-// scan returns the chunk files of a directory. A running node renames files meanwhile, so scan
+// scanDir returns the chunk files of a directory. A running node renames files meanwhile, so scan
 // lists them again until the names stay the same. It inspects each name once.
-func scan(src Source, dir string, counts func(Name) bool) (files []*scanned, err error) {
-	seen := map[string]*scanned{}
+func scanDir(src Source, dir string, include func(Name) bool) (files []*scannedFile, err error) {
+	seen := map[string]*scannedFile{}
 	for listing := range maxListings {
 		names, err := src.List(dir)
 		if err != nil {
@@ -122,7 +122,7 @@ func scan(src Source, dir string, counts func(Name) bool) (files []*scanned, err
 				continue
 			}
 			if seen[s] == nil {
-				seen[s] = scanFile(src, filepath.Join(dir, s), name, counts(name))
+				seen[s] = scanFile(src, filepath.Join(dir, s), name, include(name))
 			}
 			files = append(files, seen[s])
 		}
@@ -133,16 +133,16 @@ func scan(src Source, dir string, counts func(Name) bool) (files []*scanned, err
 	return files, nil
 }
 
-func scanFile(src Source, path string, name Name, counts bool) *scanned {
-	if !counts {
-		return &scanned{Info: Info{Name: name, Path: path, First: name.First, Last: name.Last}}
+func scanFile(src Source, path string, name Name, included bool) *scannedFile {
+	if !included {
+		return &scannedFile{Info: Info{Name: name, Path: path, First: name.First, Last: name.Last}}
 	}
-	info, err := inspect(src, path, name)
-	return &scanned{info, true, err}
+	info, err := inspectFile(src, path, name)
+	return &scannedFile{info, true, err}
 }
 
-// unfinished finds the files whose mark is ignored, see DirOptions.
-func (d *Dir) unfinished(plain, marked []Info, o DirOptions) (found []Info) {
+// stillMarkedFiles finds the files whose mark is ignored, see DirOptions.
+func (d *Dir) stillMarkedFiles(plain, marked []Info, o DirOptions) (found []Info) {
 	var newest ledger.Seqno
 	for _, p := range plain {
 		newest = max(newest, p.First)
@@ -151,14 +151,14 @@ func (d *Dir) unfinished(plain, marked []Info, o DirOptions) (found []Info) {
 		if m.First >= newest || m.Name.Ignored || o.CommittedOnly && !m.Name.Committed {
 			continue
 		}
-		info, err := inspect(d.src, m.Path, m.Name)
+		info, err := inspectFile(d.src, m.Path, m.Name)
 		taken := slices.ContainsFunc(plain, func(p Info) bool {
 			return p.First <= info.Last && info.First <= p.Last
 		})
 		switch {
 		case taken || info.Last < info.First:
 		case err != nil:
-			d.damage(info, err)
+			d.recordDamage(info, err)
 		default:
 			found = append(found, info)
 		}
@@ -166,12 +166,12 @@ func (d *Dir) unfinished(plain, marked []Info, o DirOptions) (found []Info) {
 	return found
 }
 
-func (o DirOptions) counts(n Name, readOnly bool) bool {
+func (o DirOptions) includesFile(n Name, readOnly bool) bool {
 	return !n.Ignored && (!n.Recovery || o.Recovery) &&
 		(n.Committed || !readOnly && !o.CommittedOnly)
 }
 
-func (d *Dir) damage(info Info, err error) {
+func (d *Dir) recordDamage(info Info, err error) {
 	var e *Error
 	if !errors.As(err, &e) {
 		e = &Error{File: info.Path, Offset: -1, Err: err}
@@ -179,9 +179,9 @@ func (d *Dir) damage(info Info, err error) {
 	d.damaged = append(d.damaged, e)
 }
 
-// arrange sorts the files and sets aside those that add nothing: copies in a second directory, and
-// open files whose entries are in a committed one.
-func (d *Dir) arrange(found []Info) {
+// indexFiles sorts the files and sets aside those that add nothing: copies in a second directory,
+// and open files whose entries are in a committed one.
+func (d *Dir) indexFiles(found []Info) {
 	slices.SortStableFunc(found, func(a, b Info) int {
 		return cmp.Or(cmp.Compare(a.First, b.First), cmpBool(b.Committed, a.Committed),
 			cmp.Compare(b.Last, a.Last))
@@ -194,7 +194,7 @@ func (d *Dir) arrange(found []Info) {
 		case info.Last <= last:
 			d.covered = append(d.covered, info)
 		default:
-			d.damage(info, &Error{File: info.Path, Offset: -1, Err: fmt.Errorf(
+			d.recordDamage(info, &Error{File: info.Path, Offset: -1, Err: fmt.Errorf(
 				"%w: entries from %d on are also in %s", ErrCorrupt, info.First,
 				d.infos[len(d.infos)-1].Path)})
 		}
@@ -252,11 +252,11 @@ func (d *Dir) Torn() *Error {
 
 // ReadEntry returns the bytes of one entry. They are not authenticated.
 func (d *Dir) ReadEntry(seqno ledger.Seqno) ([]byte, error) {
-	info, ok := d.find(seqno)
+	info, ok := d.findFile(seqno)
 	if !ok {
 		return nil, fmt.Errorf("%w: seqno %d", ErrNotFound, seqno)
 	}
-	return readFrom(d.src, info, seqno)
+	return readEntryFrom(d.src, info, seqno)
 }
 
 // Item is an entry and its place.
@@ -299,9 +299,9 @@ func (d *Dir) walkFile(info Info, from ledger.Seqno, f func(Item) error) error {
 		return err
 	}
 	defer file.Close()
-	c := newCursor(&ahead{File: file}, info)
+	c := newCursor(&readAheadFile{File: file}, info)
 	for seqno := from; seqno <= info.Last; seqno++ {
-		raw, offset, err := c.read(seqno)
+		raw, offset, err := c.readEntry(seqno)
 		if err != nil {
 			return err
 		}

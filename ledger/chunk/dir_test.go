@@ -15,8 +15,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// build makes the content of a chunk file.
-func build(first ledger.Seqno, n int, complete bool) []byte {
+// buildChunkFile makes the content of a chunk file.
+func buildChunkFile(first ledger.Seqno, n int, complete bool) []byte {
 	rng := rand.New(rand.NewPCG(uint64(first), uint64(n)))
 	b := make([]byte, 8)
 	var table []byte
@@ -44,8 +44,8 @@ func openMem(t testing.TB, o chunk.DirOptions, dirs map[string]map[string][]byte
 	return fixture.Must(o.Open(paths...))(t)
 }
 
-// folder opens one directory, d, with these files.
-func folder(t testing.TB, files map[string][]byte) *chunk.Dir {
+// openDirWith opens one directory, d, with these files.
+func openDirWith(t testing.TB, files map[string][]byte) *chunk.Dir {
 	return openMem(t, chunk.DirOptions{}, map[string]map[string][]byte{"d": files}, "d")
 }
 
@@ -66,19 +66,19 @@ func names(infos []chunk.Info) (s []string) {
 
 func TestDirChoosesFiles(t *testing.T) {
 	main := map[string][]byte{
-		"ledger_1-3.committed":           build(1, 3, true),
-		"ledger_4":                       build(4, 2, false), // the archive has more
-		"ledger_8":                       build(8, 2, true),  // complete, not committed
-		"ledger_10-11":                   build(10, 2, true),
+		"ledger_1-3.committed":           buildChunkFile(1, 3, true),
+		"ledger_4":                       buildChunkFile(4, 2, false), // the archive has more
+		"ledger_8":                       buildChunkFile(8, 2, true),  // complete, not committed
+		"ledger_10-11":                   buildChunkFile(10, 2, true),
 		"ledger_12":                      {}, // made, nothing written yet
-		"ledger_8.recovery":              build(8, 5, false),
-		"ledger_10-13.committed.ignored": build(10, 4, true),
+		"ledger_8.recovery":              buildChunkFile(8, 5, false),
+		"ledger_10-13.committed.ignored": buildChunkFile(10, 4, true),
 		"snapshot_3_5.committed":         []byte("no chunk"),
 	}
 	archive := map[string][]byte{
-		"ledger_1-3.committed": build(1, 3, true),
-		"ledger_4-7.committed": build(4, 4, true),
-		"ledger_14":            build(14, 1, false), // not committed: does not count here
+		"ledger_1-3.committed": buildChunkFile(1, 3, true),
+		"ledger_4-7.committed": buildChunkFile(4, 4, true),
+		"ledger_14":            buildChunkFile(14, 1, false), // not committed: does not count here
 	}
 	dirs := map[string]map[string][]byte{"main": main, "archive": archive}
 	d := openMem(t, chunk.DirOptions{}, dirs, "main", "archive")
@@ -114,9 +114,9 @@ func TestDirChoosesFiles(t *testing.T) {
 }
 
 func TestDirReportsGapsAndOverlaps(t *testing.T) {
-	d := folder(t, map[string][]byte{
-		"ledger_1-2.committed": build(1, 2, true),
-		"ledger_4-5.committed": build(4, 2, true),
+	d := openDirWith(t, map[string][]byte{
+		"ledger_1-2.committed": buildChunkFile(1, 2, true),
+		"ledger_4-5.committed": buildChunkFile(4, 2, true),
 	})
 	seqnos, err := walk(d)
 	var where *chunk.Error
@@ -128,9 +128,9 @@ func TestDirReportsGapsAndOverlaps(t *testing.T) {
 	if raw, err := d.ReadEntry(4); err != nil || binary.LittleEndian.Uint64(raw[24:]) != 4 {
 		t.Errorf("entry behind the gap: %v", err)
 	}
-	d = folder(t, map[string][]byte{
-		"ledger_1-4.committed": build(1, 4, true),
-		"ledger_3-5.committed": build(3, 3, true),
+	d = openDirWith(t, map[string][]byte{
+		"ledger_1-4.committed": buildChunkFile(1, 4, true),
+		"ledger_3-5.committed": buildChunkFile(3, 3, true),
 	})
 	if bad := d.Damaged(); len(bad) != 1 || bad[0].File != "d/ledger_3-5.committed" ||
 		!errors.Is(bad[0], chunk.ErrCorrupt) {
@@ -139,9 +139,9 @@ func TestDirReportsGapsAndOverlaps(t *testing.T) {
 }
 
 func TestWalkFromTheMiddle(t *testing.T) {
-	d := folder(t, map[string][]byte{
-		"ledger_1-3.committed": build(1, 3, true),
-		"ledger_4":             build(4, 3, false),
+	d := openDirWith(t, map[string][]byte{
+		"ledger_1-3.committed": buildChunkFile(1, 3, true),
+		"ledger_4":             buildChunkFile(4, 3, false),
 	})
 	stop := errors.New("enough")
 	var got []chunk.Item
@@ -161,14 +161,14 @@ func TestWalkFromTheMiddle(t *testing.T) {
 // Every cut of a file that was being written: whole entries stay, and the error names the first
 // byte that is missing.
 func TestTornTails(t *testing.T) {
-	whole := build(5, 3, false)
+	whole := buildChunkFile(5, 3, false)
 	ends := []int{8}
 	for len(ends) < 4 {
 		at := ends[len(ends)-1]
 		ends = append(ends, at+8+int(binary.LittleEndian.Uint64(whole[at:])>>16))
 	}
 	for size := range whole {
-		d := folder(t, map[string][]byte{"ledger_5": whole[:size]})
+		d := openDirWith(t, map[string][]byte{"ledger_5": whole[:size]})
 		n := 0
 		for n < 3 && ends[n+1] <= size {
 			n++
@@ -191,7 +191,7 @@ func TestTornTails(t *testing.T) {
 
 // A committed file must be right in every byte of its frame.
 func TestDamagedCommittedFiles(t *testing.T) {
-	good := build(1, 3, true)
+	good := buildChunkFile(1, 3, true)
 	offset := int(binary.LittleEndian.Uint64(good))
 	put := func(at int, v uint64) func(b []byte) []byte {
 		return func(b []byte) []byte { binary.LittleEndian.PutUint64(b[at:], v); return b }
@@ -221,7 +221,7 @@ func TestDamagedCommittedFiles(t *testing.T) {
 		"entry seqno":          func(b []byte) []byte { b[8+24] = 2; return b },
 	} {
 		b := damage(slices.Clone(good))
-		d := folder(t, map[string][]byte{"ledger_1-3.committed": b})
+		d := openDirWith(t, map[string][]byte{"ledger_1-3.committed": b})
 		_, err := walk(d)
 		if len(d.Damaged()) > 0 {
 			err = d.Damaged()[0]
@@ -242,7 +242,7 @@ func TestDamagedCommittedFiles(t *testing.T) {
 
 // In files that are not committed the entries count, whatever the header and the table say.
 func TestDamagedTablesOfUncommittedFiles(t *testing.T) {
-	good := build(1, 3, true)
+	good := buildChunkFile(1, 3, true)
 	for name, c := range map[string]struct {
 		file   string
 		damage func(b []byte) []byte
@@ -255,7 +255,7 @@ func TestDamagedTablesOfUncommittedFiles(t *testing.T) {
 		"name says less":     {"ledger_1-2", func(b []byte) []byte { return b }, 3},
 		"second entry wrong": {"ledger_1", func(b []byte) []byte { b[binary.LittleEndian.Uint32(b[len(b)-8:])] = 0; return b }, 1},
 	} {
-		d := folder(t, map[string][]byte{c.file: c.damage(slices.Clone(good))})
+		d := openDirWith(t, map[string][]byte{c.file: c.damage(slices.Clone(good))})
 		if seqnos, err := walk(d); err != nil ||
 			ledger.Seqno(len(seqnos)) != c.last || d.Torn() == nil {
 			t.Errorf("%s: %v %v, torn %v", name, seqnos, err, d.Torn())
@@ -307,16 +307,16 @@ func FuzzParseName(f *testing.F) {
 
 // Whatever a file holds, the parts read from it make up the file again.
 func FuzzChunkFile(f *testing.F) {
-	f.Add(build(1, 3, true), true)
-	f.Add(build(1, 3, true), false)
-	f.Add(build(1, 3, false), false)
-	f.Add(build(1, 3, false)[:200], false)
+	f.Add(buildChunkFile(1, 3, true), true)
+	f.Add(buildChunkFile(1, 3, true), false)
+	f.Add(buildChunkFile(1, 3, false), false)
+	f.Add(buildChunkFile(1, 3, false)[:200], false)
 	f.Fuzz(func(t *testing.T, data []byte, committed bool) {
 		name := "ledger_1"
 		if committed {
 			name = "ledger_1-3.committed"
 		}
-		d := folder(t, map[string][]byte{name: data})
+		d := openDirWith(t, map[string][]byte{name: data})
 		rebuilt := make([]byte, 8)
 		var table []byte
 		err := d.Entries(func(seqno uint64, raw []byte) error {
@@ -371,29 +371,29 @@ func TestDirReadsLedgersOfCCF(t *testing.T) {
 	}
 }
 
-// renaming is the directory of a node that commits a file just before the reader's n-th call.
-type renaming struct {
+// renamingFS is the directory of a node that commits a file just before the reader's n-th call.
+type renamingFS struct {
 	*memFS
 	n int
 }
 
-func (r *renaming) step() {
+func (r *renamingFS) step() {
 	if r.n--; r.n == 0 {
 		_ = r.Remove("d/ledger_4")
-		r.put("d/ledger_4-6.committed", string(build(4, 3, true)))
+		r.put("d/ledger_4-6.committed", string(buildChunkFile(4, 3, true)))
 	}
 }
 
-func (r *renaming) Open(name string) (chunk.File, error) { r.step(); return r.memFS.Open(name) }
-func (r *renaming) List(dir string) ([]string, error)    { r.step(); return r.memFS.List(dir) }
+func (r *renamingFS) Open(name string) (chunk.File, error) { r.step(); return r.memFS.Open(name) }
+func (r *renamingFS) List(dir string) ([]string, error)    { r.step(); return r.memFS.List(dir) }
 
 // TestAFileThatANodeRenames is not damaged, at whichever moment that happens.
 func TestAFileThatANodeRenames(t *testing.T) {
 	for moment := 1; ; moment++ {
-		r := &renaming{newMemFS(), moment}
-		r.put("d/ledger_1-3.committed", string(build(1, 3, true)))
-		r.put("d/ledger_4", string(build(4, 3, false)))
-		r.put("d/ledger_7", string(build(7, 2, false)))
+		r := &renamingFS{newMemFS(), moment}
+		r.put("d/ledger_1-3.committed", string(buildChunkFile(1, 3, true)))
+		r.put("d/ledger_4", string(buildChunkFile(4, 3, false)))
+		r.put("d/ledger_7", string(buildChunkFile(7, 2, false)))
 		d := fixture.Must(chunk.DirOptions{FS: r}.Open("d"))(t)
 		seqnos, err := walk(d)
 		if err != nil || len(seqnos) != 8 || len(d.Damaged())+len(d.Covered()) > 0 {

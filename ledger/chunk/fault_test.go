@@ -89,8 +89,8 @@ func checkStopped(t *testing.T, d *driver, when string) {
 		}
 	}
 	d.fs.fail = nil
-	dir := undamaged(t, d.fs, when)
-	holds(t, dir.ReadEntry, d.entries[:min(d.durable, len(d.entries))], when)
+	dir := openUndamaged(t, d.fs, when)
+	expectEntries(t, dir.ReadEntry, d.entries[:min(d.durable, len(d.entries))], when)
 }
 
 // A write without an error that writes fewer bytes than asked for.
@@ -108,7 +108,7 @@ func TestShortWriteNamesTheByte(t *testing.T) {
 }
 
 // Readers and a background sync run beside the owner.
-func TestReadersAndSyncRunBesideTheOwner(t *testing.T) {
+func TestConcurrentReadersAndSync(t *testing.T) {
 	d := newDriver(t, 7)
 	var group sync.WaitGroup
 	stop := make(chan struct{})
@@ -139,7 +139,7 @@ func TestReadersAndSyncRunBesideTheOwner(t *testing.T) {
 
 // A Sync beside the owner may find a file that was completed or rolled back meanwhile. The
 // operating system's error for that is the one that the writer expects, and not a disk error.
-func TestAClosedFileSaysSo(t *testing.T) {
+func TestSyncOfClosedFileReturnsErrClosed(t *testing.T) {
 	f := fixture.Must(chunk.OS.Create(filepath.Join(t.TempDir(), "ledger_1")))(t)
 	fixture.Check(t, f.Close())
 	fixture.Fails(t, f.Sync(), fs.ErrClosed, "sync")

@@ -31,9 +31,9 @@ type Info struct {
 // Entries returns the number of whole entries.
 func (i *Info) Entries() uint64 { return i.Last + 1 - i.First }
 
-// table is the positions table of a complete file. It reads one position at a time, so that a
-// random read costs the same however large the file is.
-type table struct {
+// positionsTable is the positions table of a complete file. It reads one position at a time, so
+// that a random read costs the same however large the file is.
+type positionsTable struct {
 	file   File
 	path   string
 	size   int64
@@ -43,8 +43,8 @@ type table struct {
 
 // openTable reads and checks the header of a file. The offset is 0 when the file
 // has no table.
-func openTable(f File, path string) (t table, err error) {
-	t = table{file: f, path: path}
+func openTable(f File, path string) (t positionsTable, err error) {
+	t = positionsTable{file: f, path: path}
 	if t.size, err = f.Size(); err != nil {
 		return t, &Error{File: path, Offset: -1, Err: err}
 	}
@@ -60,18 +60,20 @@ func openTable(f File, path string) (t table, err error) {
 	case offset == 0:
 		return t, nil
 	case offset < headerSize || offset > uint64(t.size) || t.size > maxFileSize:
-		return t, corrupt(path, 0, "positions table at %d in a file of %d bytes", offset, t.size)
+		return t, corruptErrorf(path, 0, "positions table at %d in a file of %d bytes", offset,
+			t.size)
 	case (t.size-int64(offset))%positionSize != 0 || int64(offset) == t.size:
-		return t, corrupt(path, int64(offset), "positions table of %d bytes", t.size-int64(offset))
+		return t, corruptErrorf(path, int64(offset), "positions table of %d bytes",
+			t.size-int64(offset))
 	}
 	t.offset = int64(offset)
 	t.count = uint64(t.size-t.offset) / positionSize
 	return t, nil
 }
 
-// bounds returns where entry i begins and ends. Both come from the file and are checked only
+// entryBounds returns where entry i begins and ends. Both come from the file and are checked only
 // against its size. Header and seqno are checked after reading.
-func (t *table) bounds(i uint64) (start, end int64, err error) {
+func (t *positionsTable) entryBounds(i uint64) (start, end int64, err error) {
 	var b [2 * positionSize]byte
 	buf, at := b[:], t.offset+int64(i)*positionSize
 	if i+1 == t.count {
@@ -86,7 +88,7 @@ func (t *table) bounds(i uint64) (start, end int64, err error) {
 	}
 	if start < headerSize || end > t.offset || end-start < ledger.HeaderSize ||
 		i == 0 && start != headerSize {
-		return 0, 0, corrupt(t.path, at, "entry from %d to %d", start, end)
+		return 0, 0, corruptErrorf(t.path, at, "entry from %d to %d", start, end)
 	}
 	return start, end, nil
 }
@@ -102,9 +104,9 @@ func readFull(f File, path string, b []byte, offset int64) error {
 	return &Error{File: path, Offset: offset + int64(n), Err: err}
 }
 
-// checkRead checks that raw is one entry with the given seqno, as far as that is possible without
-// keys.
-func checkRead(path string, offset int64, raw []byte, seqno ledger.Seqno) error {
+// validateEntry checks that raw is one entry with the given seqno, as far as that is possible
+// without keys.
+func validateEntry(path string, offset int64, raw []byte, seqno ledger.Seqno) error {
 	h, err := ledger.ParseHeader(raw)
 	switch {
 	case err != nil:
@@ -112,10 +114,10 @@ func checkRead(path string, offset int64, raw []byte, seqno ledger.Seqno) error 
 			File: path, Offset: offset, Err: fmt.Errorf("%w: entry %d: %w", ErrCorrupt, seqno, err),
 		}
 	case h.Total() != uint64(len(raw)):
-		return corrupt(path, offset, "entry %d has %d bytes but %d are set aside for it", seqno,
-			h.Total(), len(raw))
+		return corruptErrorf(path, offset, "entry %d has %d bytes but %d are set aside for it",
+			seqno, h.Total(), len(raw))
 	case entrySeqno(raw) != seqno:
-		return corrupt(path, offset, "entry %d where %d was due", entrySeqno(raw), seqno)
+		return corruptErrorf(path, offset, "entry %d where %d was due", entrySeqno(raw), seqno)
 	}
 	return nil
 }
@@ -130,7 +132,7 @@ func openChunkFile(src Source, info Info) (File, error) {
 		f, err = src.Open(filepath.Join(filepath.Dir(info.Path), plain.String()))
 	}
 	if !info.Committed && errors.Is(err, fs.ErrNotExist) {
-		if path, ok := committedAs(src, info); ok {
+		if path, ok := findCommittedPath(src, info); ok {
 			f, err = src.Open(path)
 		}
 	}
@@ -140,8 +142,8 @@ func openChunkFile(src Source, info Info) (File, error) {
 	return f, nil
 }
 
-// committedAs finds the path that an open file has after its commit.
-func committedAs(src Source, info Info) (path string, ok bool) {
+// findCommittedPath finds the path that an open file has after its commit.
+func findCommittedPath(src Source, info Info) (path string, ok bool) {
 	dir := filepath.Dir(info.Path)
 	names, _ := src.List(dir) // the caller reports that the file is gone
 	for _, s := range names {
@@ -154,27 +156,27 @@ func committedAs(src Source, info Info) (path string, ok bool) {
 	return "", false
 }
 
-// readFrom opens a file, reads one entry and closes it again.
-func readFrom(src Source, info Info, seqno ledger.Seqno) ([]byte, error) {
+// readEntryFrom opens a file, reads one entry and closes it again.
+func readEntryFrom(src Source, info Info, seqno ledger.Seqno) ([]byte, error) {
 	f, err := openChunkFile(src, info)
 	if err != nil {
 		return nil, err
 	}
 	defer f.Close()
-	raw, _, err := newCursor(f, info).read(seqno)
+	raw, _, err := newCursor(f, info).readEntry(seqno)
 	return raw, err
 }
 
-// cursor reads entries of one open file.
-type cursor struct {
+// fileCursor reads entries of one open file.
+type fileCursor struct {
 	info  Info
 	file  File
-	table table
+	table positionsTable
 	err   error
 }
 
-func newCursor(f File, info Info) *cursor {
-	c := &cursor{info: info, file: f}
+func newCursor(f File, info Info) *fileCursor {
+	c := &fileCursor{info: info, file: f}
 	if info.positions != nil {
 		return c
 	}
@@ -182,18 +184,18 @@ func newCursor(f File, info Info) *cursor {
 	switch {
 	case c.err != nil:
 	case c.table.count != info.Entries():
-		c.err = corrupt(info.Path, c.table.offset, "%d positions for entries %d-%d", c.table.count,
-			info.First, info.Last)
+		c.err = corruptErrorf(info.Path, c.table.offset, "%d positions for entries %d-%d",
+			c.table.count, info.First, info.Last)
 	}
 	return c
 }
 
-// read returns one entry and its offset in the file.
-func (c *cursor) read(seqno ledger.Seqno) (raw []byte, offset int64, err error) {
+// readEntry returns one entry and its offset in the file.
+func (c *fileCursor) readEntry(seqno ledger.Seqno) (raw []byte, offset int64, err error) {
 	if c.err != nil {
 		return nil, 0, c.err
 	}
-	offset, end, err := c.bounds(seqno)
+	offset, end, err := c.entryBounds(seqno)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -201,21 +203,21 @@ func (c *cursor) read(seqno ledger.Seqno) (raw []byte, offset int64, err error) 
 	if err := readFull(c.file, c.info.Path, raw, offset); err != nil {
 		return nil, 0, err
 	}
-	return raw, offset, checkRead(c.info.Path, offset, raw, seqno)
+	return raw, offset, validateEntry(c.info.Path, offset, raw, seqno)
 }
 
-// bounds returns where an entry of the file begins and ends.
-func (c *cursor) bounds(seqno ledger.Seqno) (start, end int64, err error) {
+// entryBounds returns where an entry of the file begins and ends.
+func (c *fileCursor) entryBounds(seqno ledger.Seqno) (start, end int64, err error) {
 	i := seqno - c.info.First
 	if c.info.positions != nil {
 		return int64(c.info.positions[i]), int64(c.info.positions[i+1]), nil
 	}
-	return c.table.bounds(i)
+	return c.table.entryBounds(i)
 }
 
-// inspect reads the frame of a file. A committed file must have its table. In others only the
+// inspectFile reads the frame of a file. A committed file must have its table. In others only the
 // entries count, and a table is a hint where they end.
-func inspect(src Source, path string, name Name) (Info, error) {
+func inspectFile(src Source, path string, name Name) (Info, error) {
 	info := Info{
 		Name: name, Path: path, First: name.First, Last: name.Last, Committed: name.Committed,
 	}
@@ -227,29 +229,29 @@ func inspect(src Source, path string, name Name) (Info, error) {
 	t, err := openTable(f, path)
 	info.Size = t.size
 	if !name.Committed {
-		info.walk(t, err)
+		info.scanEntries(t, err)
 		return info, nil
 	}
 	info.Complete = err == nil && t.count == info.Entries()
 	if err == nil && !info.Complete {
-		err = corrupt(path, t.offset, "%d positions for entries %d-%d", t.count,
+		err = corruptErrorf(path, t.offset, "%d positions for entries %d-%d", t.count,
 			info.First, info.Last)
 	}
 	return info, err
 }
 
-// walk finds the entries of a file by their headers, up to the table or to the first byte that does
-// not fit. tableErr is the error of openTable.
-func (i *Info) walk(t table, tableErr error) {
+// scanEntries finds the entries of a file by their headers, up to the table or to the first byte
+// that does not fit. tableErr is the error of openTable.
+func (i *Info) scanEntries(t positionsTable, tableErr error) {
 	at, end, seqno := int64(headerSize), t.size, i.First
 	if t.offset != 0 {
 		end = t.offset
 	}
 	i.positions = []uint32{headerSize}
 	for at < end {
-		total, err := wholeEntry(t.file, i.Path, at, end, seqno)
+		total, err := checkWholeEntry(t.file, i.Path, at, end, seqno)
 		if err != nil {
-			i.tear(at, err)
+			i.markTorn(at, err)
 			break
 		}
 		at += total
@@ -259,27 +261,28 @@ func (i *Info) walk(t table, tableErr error) {
 	i.Last = seqno - 1
 	switch {
 	case t.size > 0 && t.size < headerSize:
-		i.tear(0, errors.New("header cut short"))
+		i.markTorn(0, errors.New("header cut short"))
 	case tableErr != nil:
-		i.tear(0, tableErr)
+		i.markTorn(0, tableErr)
 	case t.offset != 0 && t.count != i.Entries():
-		i.tear(t.offset, fmt.Errorf("%d positions for %d entries", t.count, i.Entries()))
+		i.markTorn(t.offset, fmt.Errorf("%d positions for %d entries", t.count, i.Entries()))
 	case i.Name.Last != 0 && i.Name.Last != i.Last:
-		i.tear(at, fmt.Errorf("%w: the name says the last entry is %d", ErrCorrupt, i.Name.Last))
+		i.markTorn(at, fmt.Errorf("%w: the name says the last entry is %d", ErrCorrupt,
+			i.Name.Last))
 	}
 	i.Complete = t.offset != 0 && i.Torn == nil
 }
 
-// tear notes the first damage found.
-func (i *Info) tear(at int64, err error) {
+// markTorn notes the first damage found.
+func (i *Info) markTorn(at int64, err error) {
 	if i.Torn == nil {
 		i.Torn = &Error{File: i.Path, Offset: at, Err: fmt.Errorf("%w: %w", ErrTorn, err)}
 	}
 }
 
-// wholeEntry checks that an entry with the given seqno lies at offset `at` and
+// checkWholeEntry checks that an entry with the given seqno lies at offset `at` and
 // returns its size.
-func wholeEntry(f File, path string, at, size int64, seqno ledger.Seqno) (int64, error) {
+func checkWholeEntry(f File, path string, at, size int64, seqno ledger.Seqno) (int64, error) {
 	var b [ledger.HeaderSize + ledger.TagSize + ledger.IVSize]byte
 	if size-at < int64(len(b)) {
 		return 0, errors.New("entry cut short")

@@ -59,14 +59,16 @@ func (osFS) Open(name string) (File, error) {
 	if info, err := os.Stat(name); err == nil && !info.Mode().IsRegular() {
 		return nil, &os.PathError{Op: "open", Path: name, Err: errors.New("this is no file")}
 	}
-	return wrap(os.Open(name))
+	return wrapOSFile(os.Open(name))
 }
 
 func (osFS) Create(name string) (File, error) {
-	return wrap(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm))
+	return wrapOSFile(os.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_EXCL, filePerm))
 }
 
-func (osFS) OpenWrite(name string) (File, error) { return wrap(os.OpenFile(name, os.O_RDWR, 0)) }
+func (osFS) OpenWrite(name string) (File, error) {
+	return wrapOSFile(os.OpenFile(name, os.O_RDWR, 0))
+}
 
 func (osFS) MkdirAll(dir string) error    { return os.MkdirAll(dir, dirPerm) }
 func (osFS) Rename(from, to string) error { return os.Rename(from, to) }
@@ -93,7 +95,7 @@ func (osFS) SyncDir(dir string) error {
 // osFile is an *os.File that syncs only data where the system can do that.
 type osFile struct{ *os.File }
 
-func wrap(f *os.File, err error) (File, error) {
+func wrapOSFile(f *os.File, err error) (File, error) {
 	if err != nil {
 		return nil, err
 	}

@@ -23,11 +23,11 @@ func (m *memFS) cutAt(n int) (met func() bool) {
 	return func() bool { return count >= n }
 }
 
-// reopened is a ledger that was recovered: entries up to 9, and those after them, whose files still
-// have the mark.
-func reopened(t *testing.T) *driver {
+// recoveredLedger is a ledger that was recovered: entries up to 9, and those after them, whose
+// files still have the mark.
+func recoveredLedger(t *testing.T) *driver {
 	t.Helper()
-	d := disaster(t, 1)
+	d := crashedDir(t, 1)
 	d.w = fixture.Must(chunk.Recover(testDir, 9, chunk.Options{FS: d.fs}))(t)
 	for n, flags := range []ledger.Flags{0, 1, 0, 1, 0, 0} { // files 10-11, 12-13, 14-15
 		e := makeEntry(d.rng, ledger.Seqno(10+n), flags)
@@ -41,10 +41,10 @@ func reopened(t *testing.T) *driver {
 // The marks are removed one by one. A crash in between leaves a ledger that ends where the service
 // opened, or where it was before. Half of the new entries would be useless, because their secret is
 // handed out only when the service opens.
-func TestEndRecoveryLeavesNoHalves(t *testing.T) {
+func TestEndRecoveryIsAtomic(t *testing.T) {
 	rng, halves := rand.New(rand.NewPCG(4, 4)), 0
 	for stop := 1; ; stop++ {
-		d := reopened(t)
+		d := recoveredLedger(t)
 		met := d.fs.cutAt(stop)
 		if err := d.w.EndRecovery(); !met() {
 			fixture.Check(t, err)
@@ -56,7 +56,7 @@ func TestEndRecoveryLeavesNoHalves(t *testing.T) {
 				strings.Contains(after.String(), "ledger_14 ") {
 				halves++
 			}
-			last := undamaged(t, after, "disk operation", stop).Last()
+			last := openUndamaged(t, after, "disk operation", stop).Last()
 			if last != 9 && last != 15 {
 				t.Fatalf("disk operation %d: a ledger up to %d\n%s", stop, last, after)
 			}
@@ -64,7 +64,7 @@ func TestEndRecoveryLeavesNoHalves(t *testing.T) {
 			if err != nil {
 				t.Fatalf("disk operation %d: %v\n%s", stop, err, after)
 			}
-			holds(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
+			expectEntries(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
 			if last == 15 && strings.Contains(after.String(), ".recovery") {
 				t.Fatalf("disk operation %d: marks are left\n%s", stop, after)
 			}
@@ -78,7 +78,7 @@ func TestEndRecoveryLeavesNoHalves(t *testing.T) {
 // A service opens while its nodes still read entries. They find every entry, also between the
 // renaming of a file on disk and the moment when they learn the new name.
 func TestEntriesAreReadWhileMarksComeOff(t *testing.T) {
-	d, renames := reopened(t), 0
+	d, renames := recoveredLedger(t), 0
 	d.fs.renamed = func() {
 		renames++
 		for seqno := range ledger.Seqno(len(d.entries)) {
@@ -100,7 +100,7 @@ func TestEntriesAreReadWhileMarksComeOff(t *testing.T) {
 func TestMarksAreTakenOffInSteps(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 5))
 	for stop := 1; ; stop++ {
-		d := reopened(t)
+		d := recoveredLedger(t)
 		d.fs.cutAt(3) // one mark is off
 		if err := d.w.EndRecovery(); err == nil {
 			t.Fatal("all marks are off")
@@ -126,17 +126,17 @@ func TestMarksAreTakenOffInSteps(t *testing.T) {
 }
 
 // A file without the mark does not make files of another attempt beside it count.
-func TestLeftFilesOfAnAttemptStayOut(t *testing.T) {
-	d := disaster(t, 1)
+func TestFilesOfEarlierAttemptAreIgnored(t *testing.T) {
+	d := crashedDir(t, 1)
 	d.fs.put(testDir+"/ledger_8-12.committed.recovery", "of an attempt")
 	d.fs.put(testDir+"/ledger_4.recovery", "of another")
-	fixture.Equal(t, undamaged(t, d.fs).Last(), 9, "the end of the ledger")
+	fixture.Equal(t, openUndamaged(t, d.fs).Last(), 9, "the end of the ledger")
 }
 
 // The table of a file is written when the file is committed, and later files may exist by then. A
 // crash at that moment leaves a file that Recover can take over, and Recover may itself crash at
 // any operation.
-func TestRecoverAfterADeathInCompleting(t *testing.T) {
+func TestRecoverAfterCrashDuringCompletion(t *testing.T) {
 	rng := rand.New(rand.NewPCG(6, 6))
 	for first := 1; ; first++ {
 		d := disasterAt(t, first)
@@ -168,7 +168,7 @@ func TestRecoverAfterADeathInCompleting(t *testing.T) {
 // disasterAt crashes at a disk operation of committing everything. It returns nil if there are
 // fewer operations.
 func disasterAt(t *testing.T, stop int) *driver {
-	d, segment := nine(t, 1)
+	d, segment := nineEntries(t, 1)
 	fixture.Check(t, errors.Join(d.w.Append(segment), d.sync()))
 	met := d.fs.cutAt(stop)
 	_ = d.w.Commit(9)
@@ -183,7 +183,7 @@ func disasterAt(t *testing.T, stop int) *driver {
 // file that another one follows without a gap.
 func checkWhole(t *testing.T, disk *memFS, d *driver) {
 	t.Helper()
-	dir, seen := undamaged(t, disk), 0
+	dir, seen := openUndamaged(t, disk), 0
 	err := dir.Walk(1, func(it chunk.Item) error {
 		if string(it.Raw) != string(d.entries[it.Seqno-1]) {
 			t.Errorf("entry %d is another one", it.Seqno)

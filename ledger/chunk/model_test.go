@@ -176,7 +176,7 @@ func (d *driver) sync() error {
 func TestWriterAgreesWithTheModel(t *testing.T) {
 	for seed := range uint64(40) {
 		d := newDriver(t, seed)
-		d.follow(t, seed, 150)
+		d.stepAndCompare(t, seed, 150)
 	}
 }
 
@@ -204,8 +204,8 @@ func (d *driver) readAll(t *testing.T) {
 	if err != nil || len(dir.Damaged()) > 0 || dir.Torn() != nil {
 		t.Fatalf("reading back: %v %v %v", err, dir.Damaged(), dir.Torn())
 	}
-	holds(t, d.w.ReadEntry, d.entries, "from the writer")
-	holds(t, dir.ReadEntry, d.entries, "from the directory")
+	expectEntries(t, d.w.ReadEntry, d.entries, "from the writer")
+	expectEntries(t, dir.ReadEntry, d.entries, "from the directory")
 	if _, err := d.w.ReadEntry(ledger.Seqno(len(d.entries) + 1)); !errors.Is(err,
 		chunk.ErrNotFound) {
 		t.Errorf("an entry that was never written: %v", err)
@@ -251,11 +251,11 @@ func TestPowerCutKeepsWhatWasSynced(t *testing.T) {
 func checkCrash(t *testing.T, d *driver, when string) {
 	t.Helper()
 	after := d.fs.crash(d.rng)
-	dir := undamaged(t, after, when)
+	dir := openUndamaged(t, after, when)
 	if err := dir.Walk(1, func(chunk.Item) error { return nil }); err != nil {
 		t.Fatalf("%s: another file than the newest lacks an end: %v\n%s", when, err, after)
 	}
-	holds(t, dir.ReadEntry, d.entries[:d.durable], when, after)
+	expectEntries(t, dir.ReadEntry, d.entries[:d.durable], when, after)
 }
 
 // The same for a power cut inside an operation: each disk operation of the scenario is the last one
@@ -280,8 +280,9 @@ func TestPowerCutInsideAnOperation(t *testing.T) {
 
 var errPowerCut = errors.New("power cut")
 
-// holds checks that a reader has these entries, from the first on.
-func holds(t *testing.T, read func(ledger.Seqno) ([]byte, error), entries [][]byte, when ...any) {
+// expectEntries checks that a reader has these entries, from the first on.
+func expectEntries(t *testing.T, read func(ledger.Seqno) ([]byte, error), entries [][]byte,
+	when ...any) {
 	t.Helper()
 	for i, want := range entries {
 		if got, err := read(ledger.Seqno(i + 1)); err != nil || !bytes.Equal(got, want) {
@@ -290,8 +291,8 @@ func holds(t *testing.T, read func(ledger.Seqno) ([]byte, error), entries [][]by
 	}
 }
 
-// undamaged opens the directory on a disk.
-func undamaged(t *testing.T, disk *memFS, when ...any) *chunk.Dir {
+// openUndamaged opens the directory on a disk.
+func openUndamaged(t *testing.T, disk *memFS, when ...any) *chunk.Dir {
 	t.Helper()
 	dir := fixture.Must(chunk.DirOptions{FS: disk}.Open(testDir))(t, when...)
 	if len(dir.Damaged()) > 0 {
@@ -300,8 +301,8 @@ func undamaged(t *testing.T, disk *memFS, when ...any) *chunk.Dir {
 	return dir
 }
 
-// follow compares the writer with the model after each of some steps.
-func (d *driver) follow(t *testing.T, seed uint64, steps int) {
+// stepAndCompare compares the writer with the model after each of some steps.
+func (d *driver) stepAndCompare(t *testing.T, seed uint64, steps int) {
 	t.Helper()
 	for n := range steps {
 		what, err := d.step()

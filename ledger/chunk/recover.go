@@ -32,11 +32,11 @@ func Recover(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := w.adoptable(d, last); err != nil {
+	if err := w.checkAdoptable(d, last); err != nil {
 		return nil, err
 	}
-	if err = w.dropStale(d); err == nil {
-		err = w.takeOver(d, last)
+	if err = w.quarantineStaleFiles(d); err == nil {
+		err = w.adoptDir(d, last)
 	}
 	if err == nil {
 		err = w.Commit(last)
@@ -61,13 +61,13 @@ func Continue(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	}
 	d, err := DirOptions{FS: w.fs}.Open(dir)
 	if err == nil {
-		err = w.adoptable(d, last)
+		err = w.checkAdoptable(d, last)
 	}
 	if err == nil {
-		err = w.takeOver(d, last)
+		err = w.adoptDir(d, last)
 	}
 	if err == nil {
-		err = w.reopen(d, last)
+		err = w.reopenNewest(d, last)
 	}
 	if err != nil {
 		return nil, errors.Join(err, w.Close())
@@ -75,10 +75,10 @@ func Continue(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	return w, nil
 }
 
-// reopen lets the newest file take more entries, unless it has ended.
-func (w *Writer) reopen(d *Dir, last ledger.Seqno) error {
-	c := w.current()
-	info, _ := d.find(last)
+// reopenNewest lets the newest file take more entries, unless it has ended.
+func (w *Writer) reopenNewest(d *Dir, last ledger.Seqno) error {
+	c := w.currentChunk()
+	info, _ := d.findFile(last)
 	if c == nil || info.Complete && info.Last == last {
 		return nil
 	}
@@ -87,7 +87,7 @@ func (w *Writer) reopen(d *Dir, last ledger.Seqno) error {
 		return err
 	}
 	h, err := ledger.ParseHeader(raw)
-	c.followed, c.flagged = false, h.Flags&ledger.FlagChunkAfter != 0
+	c.hasSuccessor, c.endsChunk = false, h.Flags&ledger.FlagChunkAfter != 0
 	return err
 }
 
@@ -110,21 +110,21 @@ func Behind(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 	if !d.Empty() || !w.mu.archive.Empty() {
 		return nil, &Error{File: dir, Offset: -1, Err: ErrNotEmpty}
 	}
-	if err := w.setAside(); err != nil {
+	if err := w.quarantineRecoveryFiles(); err != nil {
 		return nil, err
 	}
 	return w, w.Sync()
 }
 
-// takeOver changes the directory in steps. After each step it can be taken over again.
-func (w *Writer) takeOver(d *Dir, last ledger.Seqno) error {
+// adoptDir changes the directory in steps. After each step it can be taken over again.
+func (w *Writer) adoptDir(d *Dir, last ledger.Seqno) error {
 	for i := range slices.Backward(d.infos) {
 		info := &d.infos[i]
-		if err := w.unmark(&info.Name, &info.Path); err != nil {
+		if err := w.dropRecoverySuffix(&info.Name, &info.Path); err != nil {
 			return err
 		}
 	}
-	if err := w.setAside(); err != nil {
+	if err := w.quarantineRecoveryFiles(); err != nil {
 		return err
 	}
 	for i := range slices.Backward(d.infos) { // newest first: no gap at any time
@@ -139,7 +139,7 @@ func (w *Writer) takeOver(d *Dir, last ledger.Seqno) error {
 		if d.infos[i].First > last {
 			break
 		}
-		if err := w.adopt(&d.infos[i], last); err != nil {
+		if err := w.adoptFile(&d.infos[i], last); err != nil {
 			return err
 		}
 	}
@@ -149,8 +149,8 @@ func (w *Writer) takeOver(d *Dir, last ledger.Seqno) error {
 	return nil
 }
 
-// adoptable checks that the directory fits, before anything changes.
-func (w *Writer) adoptable(d *Dir, last ledger.Seqno) error {
+// checkAdoptable checks that the directory fits, before anything changes.
+func (w *Writer) checkAdoptable(d *Dir, last ledger.Seqno) error {
 	for i := range d.infos {
 		info := &d.infos[i]
 		switch {
@@ -159,7 +159,8 @@ func (w *Writer) adoptable(d *Dir, last ledger.Seqno) error {
 				File: info.Path, Offset: -1, Err: fmt.Errorf("%w: recovery to %d",
 					ErrCommitted, last),
 			}
-		case i > 0 && info.First <= last && !w.mu.archive.spans(d.infos[i-1].Last+1, info.First):
+		case i > 0 && info.First <= last &&
+			!w.mu.archive.coversRange(d.infos[i-1].Last+1, info.First):
 			return &Error{File: info.Path, Offset: -1, Err: ErrGap}
 		}
 	}
@@ -169,10 +170,10 @@ func (w *Writer) adoptable(d *Dir, last ledger.Seqno) error {
 	return nil
 }
 
-// spans reports whether the files hold every entry from a seqno up to another.
-func (s *shelf) spans(from, to ledger.Seqno) bool {
+// coversRange reports whether the files hold every entry from a seqno up to another.
+func (s *fileIndex) coversRange(from, to ledger.Seqno) bool {
 	for from < to {
-		info, ok := s.find(from)
+		info, ok := s.findFile(from)
 		if !ok {
 			return false
 		}
@@ -181,27 +182,27 @@ func (s *shelf) spans(from, to ledger.Seqno) bool {
 	return true
 }
 
-// dropStale sets aside the open files that differ from an archive.
-func (w *Writer) dropStale(d *Dir) error {
-	kept := d.infos[:0]
+// quarantineStaleFiles sets aside the open files that differ from an archive.
+func (w *Writer) quarantineStaleFiles(d *Dir) error {
+	retained := d.infos[:0]
 	for _, info := range d.infos {
-		if w.agrees(d, info) {
-			kept = append(kept, info)
+		if w.matchesArchive(d, info) {
+			retained = append(retained, info)
 			continue
 		}
 		aside := info.Name
 		aside.Ignored = true
-		if err := w.rename(info.Name, aside); err != nil {
+		if err := w.renameDurably(info.Name, aside); err != nil {
 			return err
 		}
 	}
-	d.infos = kept
+	d.infos = retained
 	return nil
 }
 
-// agrees reports whether a file equals the archive's version, if there is one.
-func (w *Writer) agrees(d *Dir, info Info) bool {
-	there, ok := w.mu.archive.find(info.First)
+// matchesArchive reports whether a file equals the archive's version, if there is one.
+func (w *Writer) matchesArchive(d *Dir, info Info) bool {
+	there, ok := w.mu.archive.findFile(info.First)
 	if info.Committed || info.Last < info.First || !ok || there.Last < info.Last {
 		return true
 	}
@@ -214,8 +215,8 @@ func (w *Writer) agrees(d *Dir, info Info) bool {
 	}) == nil
 }
 
-// setAside renames the files of an earlier recovery.
-func (w *Writer) setAside() error {
+// quarantineRecoveryFiles renames the files of an earlier recovery.
+func (w *Writer) quarantineRecoveryFiles() error {
 	names, err := w.fs.List(w.dir)
 	if err != nil {
 		return fmt.Errorf("list ledger directory: %w", err)
@@ -227,7 +228,7 @@ func (w *Writer) setAside() error {
 		}
 		aside := name
 		aside.Ignored = true
-		if err := w.rename(name, aside); err != nil {
+		if err := w.renameDurably(name, aside); err != nil {
 			return err
 		}
 	}
@@ -240,17 +241,17 @@ func (w *Writer) removeAfter(info *Info, last ledger.Seqno) error {
 		return nil
 	}
 	if err := w.fs.Remove(info.Path); err != nil {
-		return w.fail(info.Name.String(), -1, "remove", err)
+		return w.recordFailure(info.Name.String(), -1, "remove", err)
 	}
 	w.mu.dirDirty = true
 	return nil
 }
 
-// adopt takes over a file. A committed one stays as it is. Another one is cut after `last` and
+// adoptFile takes over a file. A committed one stays as it is. Another one is cut after `last` and
 // stays open, so that the next commit completes it.
-func (w *Writer) adopt(info *Info, last ledger.Seqno) error {
+func (w *Writer) adoptFile(info *Info, last ledger.Seqno) error {
 	if info.Committed {
-		w.mu.done.add(*info)
+		w.mu.completed.add(*info)
 		return nil
 	}
 	if info.Last < info.First {
@@ -258,28 +259,28 @@ func (w *Writer) adopt(info *Info, last ledger.Seqno) error {
 	}
 	file, err := w.fs.OpenWrite(info.Path)
 	if err != nil {
-		return w.fail(info.Name.String(), -1, "open", err)
+		return w.recordFailure(info.Name.String(), -1, "open", err)
 	}
 	keep := min(last, info.Last) - info.First + 1
 	c := &openChunk{
-		name: info.Name, file: file, followed: true, dirty: true,
+		name: info.Name, file: file, hasSuccessor: true, dirty: true,
 		positions: info.positions[:keep:keep], end: int64(info.positions[keep]),
 	}
 	w.mu.open = append(w.mu.open, c)
 	if info.Complete && keep == info.Entries() {
-		c.tabled = true // only the name is missing
+		c.hasTable = true // only the name is missing
 		return nil
 	}
-	return w.shorten(c)
+	return w.truncateTail(c)
 }
 
-// shorten cuts off everything after the last entry that is kept. If the header points there, it is
-// cleared first, because otherwise it would look like damage.
-func (w *Writer) shorten(c *openChunk) error {
+// truncateTail cuts off everything after the last entry that is kept. If the header points there,
+// it is cleared first, because otherwise it would look like damage.
+func (w *Writer) truncateTail(c *openChunk) error {
 	path := filepath.Join(w.dir, c.name.String())
 	var header [headerSize]byte
 	if err := readFull(c.file, path, header[:], 0); err != nil {
-		return w.fail(c.name.String(), 0, "read", err)
+		return w.recordFailure(c.name.String(), 0, "read", err)
 	}
 	if header != [headerSize]byte{} {
 		if err := w.writeSynced(c, make([]byte, headerSize), 0); err != nil {
@@ -287,7 +288,7 @@ func (w *Writer) shorten(c *openChunk) error {
 		}
 	}
 	if err := c.file.Truncate(c.end); err != nil {
-		return w.fail(c.name.String(), c.end, "truncate", err)
+		return w.recordFailure(c.name.String(), c.end, "truncate", err)
 	}
 	return nil
 }

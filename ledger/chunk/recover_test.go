@@ -25,9 +25,9 @@ func copyFiles(t *testing.T, to string, files map[string][]byte) {
 	}
 }
 
-// before returns a ledger as it was when its service died: the committed files up to a seqno, and
-// the open ones of that time.
-func before(t *testing.T, service, midway string, committed ledger.Seqno) (dir string,
+// ledgerAtCrash returns a ledger as it was when its service died: the committed files up to a
+// seqno, and the open ones of that time.
+func ledgerAtCrash(t *testing.T, service, midway string, committed ledger.Seqno) (dir string,
 	final map[string][]byte) {
 	t.Helper()
 	base := fixture.Dir(t, "ccf-services", service)
@@ -45,8 +45,8 @@ func before(t *testing.T, service, midway string, committed ledger.Seqno) (dir s
 
 // A disaster recovery changes the same files as CCF's. The old open chunk is completed, new files
 // carry the mark until the service opens, and in the end the directory equals CCF's.
-func TestRecoverGoesTheWayOfCCF(t *testing.T) {
-	dir, final := before(t, "recover_twice_log", "0_before_recovery/ledger", 41)
+func TestRecoverMatchesCCF(t *testing.T) {
+	dir, final := ledgerAtCrash(t, "recover_twice_log", "0_before_recovery/ledger", 41)
 	w := fixture.Must(chunk.Recover(dir, 43, chunk.Options{}))(t)
 	if got := readDir(t, dir); !bytes.Equal(got["ledger_42-43.committed"],
 		final["ledger_42-43.committed"]) || got["ledger_42"] != nil {
@@ -92,7 +92,7 @@ func checkNames(t *testing.T, dir string, want ...string) {
 
 // A file that has only an unsigned tail is removed, and files of an earlier attempt are set aside.
 func TestRecoverDropsTheTornTailAndEarlierAttempts(t *testing.T) {
-	dir, final := before(t, "aborted_recovery", "0_torn_before_recovery", 25)
+	dir, final := ledgerAtCrash(t, "aborted_recovery", "0_torn_before_recovery", 25)
 	old := readDir(t, fixture.Dir(t, "ccf-services", "aborted_recovery", "midway",
 		"1_after_aborted_attempt"))
 	copyFiles(t, dir, old)
@@ -112,16 +112,16 @@ func TestRecoverDropsTheTornTailAndEarlierAttempts(t *testing.T) {
 	fixture.Equal(t, w.Next(), 26, "goes on with")
 }
 
-// disaster makes a directory with three open files and some committed ones.
-func disaster(t *testing.T, seed uint64) *driver {
+// crashedDir makes a directory with three open files and some committed ones.
+func crashedDir(t *testing.T, seed uint64) *driver {
 	t.Helper()
-	d, segment := nine(t, seed)
+	d, segment := nineEntries(t, seed)
 	fixture.Check(t, errors.Join(d.w.Append(segment), d.commitTo(2), d.sync(), d.w.Close()))
 	return d
 }
 
-// nine makes nine entries, which are not written yet.
-func nine(t *testing.T, seed uint64) (*driver, []byte) {
+// nineEntries makes nine entries, which are not written yet.
+func nineEntries(t *testing.T, seed uint64) (*driver, []byte) {
 	d := newDriver(t, seed)
 	var segment []byte
 	for n, flags := range []ledger.Flags{0, 1, 0, 0, 1, 0, 1, 0, 0} { // files 1-2, 3-5, 6-7, 8-9
@@ -134,7 +134,7 @@ func nine(t *testing.T, seed uint64) (*driver, []byte) {
 
 func TestRecoverToEverySeqno(t *testing.T) {
 	for last := 2; last <= 9; last++ {
-		d := disaster(t, 1)
+		d := crashedDir(t, 1)
 		d.w = fixture.Must(chunk.Recover(testDir, ledger.Seqno(last),
 			chunk.Options{FS: d.fs}))(t, "to", last)
 		d.entries = d.entries[:last]
@@ -162,7 +162,7 @@ func TestRecoverRefuses(t *testing.T) {
 		"with a file missing":       {9, func(d *driver) { delete(d.fs.names, testDir+"/ledger_3") }, chunk.ErrGap},
 		"with a tear in the middle": {9, func(d *driver) { d.fs.names[testDir+"/ledger_3"].data[8] = 0 }, chunk.ErrGap},
 	} {
-		d := disaster(t, 1)
+		d := crashedDir(t, 1)
 		c.change(d)
 		was := d.fs.content(testDir)
 		fixture.Fails(t, fixture.Err(chunk.Recover(testDir, c.last, chunk.Options{FS: d.fs})),
@@ -178,7 +178,7 @@ func TestRecoverSurvivesPowerCuts(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 3))
 	for last := ledger.Seqno(2); last <= 9; last++ {
 		for stop := 1; ; stop++ {
-			d := disaster(t, 1)
+			d := crashedDir(t, 1)
 			met := d.fs.cutAt(stop)
 			_, err := chunk.Recover(testDir, last, chunk.Options{FS: d.fs})
 			if !met() {
@@ -193,18 +193,18 @@ func TestRecoverSurvivesPowerCuts(t *testing.T) {
 			if err != nil {
 				t.Fatalf("to %d, again after disk operation %d: %v\n%s", last, stop, err, after)
 			}
-			holds(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
+			expectEntries(t, w.ReadEntry, d.entries[:last], "disk operation", stop, after)
 		}
 	}
 }
 
 const archiveDir = "archive"
 
-// cutOff makes the directory of a node that was cut off at 3 and continued alone, and an archive of
-// the entries that the service committed. d.entries are those of the archive.
-func cutOff(t *testing.T) *driver {
+// partitionedNodeDir makes the directory of a node that was cut off at 3 and continued alone, and
+// an archive of the entries that the service committed. d.entries are those of the archive.
+func partitionedNodeDir(t *testing.T) *driver {
 	t.Helper()
-	d := disaster(t, 1) // 3-5, 6-7 and 8-9 are open
+	d := crashedDir(t, 1) // 3-5, 6-7 and 8-9 are open
 	other, err := chunk.Open(archiveDir, chunk.Options{FS: d.fs})
 	fixture.Check(t, err)
 	for n := 4; n <= 9; n++ {
@@ -225,11 +225,11 @@ func cutOff(t *testing.T) *driver {
 
 // The archive's entries are those that were read and verified before. Other entries with the same
 // seqnos must not become committed, also if the power is cut meanwhile.
-func TestRecoverTakesNoStaleEndForWhatAnArchiveHas(t *testing.T) {
+func TestRecoverPrefersArchiveToStaleFile(t *testing.T) {
 	o := chunk.Options{Archives: []string{archiveDir}}
 	rng := rand.New(rand.NewPCG(8, 8))
 	for stop := 1; ; stop++ {
-		d := cutOff(t)
+		d := partitionedNodeDir(t)
 		met := d.fs.cutAt(stop)
 		o.FS = d.fs
 		w, err := chunk.Recover(testDir, 9, o)
@@ -241,7 +241,7 @@ func TestRecoverTakesNoStaleEndForWhatAnArchiveHas(t *testing.T) {
 		if err != nil {
 			t.Fatalf("disk operation %d: %v\n%s", stop, err, o.FS)
 		}
-		holds(t, w.ReadEntry, d.entries, "disk operation", stop, o.FS)
+		expectEntries(t, w.ReadEntry, d.entries, "disk operation", stop, o.FS)
 		if !died {
 			break
 		}
@@ -251,7 +251,7 @@ func TestRecoverTakesNoStaleEndForWhatAnArchiveHas(t *testing.T) {
 // An open file that agrees with the archive is completed as usual. An archive may have the entries
 // that are missing between two files.
 func TestRecoverKeepsWhatAgreesWithAnArchive(t *testing.T) {
-	d := disaster(t, 1)
+	d := crashedDir(t, 1)
 	for name, node := range d.fs.names {
 		if strings.HasPrefix(name, testDir) {
 			d.fs.put(archiveDir+strings.TrimPrefix(name, testDir), string(node.data))
@@ -271,7 +271,7 @@ func TestRecoverKeepsWhatAgreesWithAnArchive(t *testing.T) {
 	if len(want) > 0 {
 		t.Errorf("%d files are missing", len(want))
 	}
-	holds(t, d.w.ReadEntry, d.entries)
+	expectEntries(t, d.w.ReadEntry, d.entries)
 }
 
 // A follower replaces its newest signature, also in a file that lacks only its final name.

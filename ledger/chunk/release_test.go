@@ -11,14 +11,14 @@ import (
 	"concordat/tests/fixture"
 )
 
-// hooked calls a function once, when a file has been opened.
-type hooked struct {
+// hookedFS calls a function once, when a file has been opened.
+type hookedFS struct {
 	chunk.FS
 	path   string
 	opened func()
 }
 
-func (h *hooked) Open(path string) (chunk.File, error) {
+func (h *hookedFS) Open(path string) (chunk.File, error) {
 	f, err := h.FS.Open(path)
 	if call := h.opened; call != nil && path == h.path {
 		h.opened = nil
@@ -27,8 +27,8 @@ func (h *hooked) Open(path string) (chunk.File, error) {
 	return f, err
 }
 
-// committed returns the complete files of a recorded ledger, in order, and their bytes.
-func committed(t *testing.T) (names []chunk.Name, files map[string][]byte) {
+// committedFiles returns the complete files of a recorded ledger, in order, and their bytes.
+func committedFiles(t *testing.T) (names []chunk.Name, files map[string][]byte) {
 	t.Helper()
 	d := fixture.Must(chunk.DirOptions{CommittedOnly: true}.Open(fixture.Dir(t,
 		"ccf-services", "trio_log", "ledger")))(t)
@@ -48,11 +48,11 @@ func resumed(t *testing.T, dir string, last chunk.Name, o chunk.Options) *chunk.
 
 // Files that are released while others are adopted are read from the archive from then on.
 func TestReleaseWhileFilesAreAdopted(t *testing.T) {
-	names, files := committed(t)
+	names, files := committedFiles(t)
 	dir, archive := filepath.Join(t.TempDir(), "ledger"), filepath.Join(t.TempDir(), "archive")
 	copyFiles(t, dir, files)
 	copyFiles(t, archive, files)
-	disk := &hooked{FS: chunk.OS, path: filepath.Join(dir, names[0].String())}
+	disk := &hookedFS{FS: chunk.OS, path: filepath.Join(dir, names[0].String())}
 	w := resumed(t, dir, names[len(names)-1], chunk.Options{FS: disk})
 	want := fixture.Must(w.ReadEntry(1))(t)
 	disk.opened = func() {
@@ -69,7 +69,7 @@ func TestReleaseWhileFilesAreAdopted(t *testing.T) {
 // TestReleaseWhileAnArchiveIsAway: entries that only this archive has can be read again once it is
 // back.
 func TestReleaseWhileAnArchiveIsAway(t *testing.T) {
-	names, files := committed(t)
+	names, files := committedFiles(t)
 	old, second := names[0].String(), names[1].String()
 	dir, away, archive := filepath.Join(t.TempDir(), "ledger"), filepath.Join(t.TempDir(), "away"),
 		filepath.Join(t.TempDir(), "archive")
@@ -93,12 +93,12 @@ func TestReleaseWhileAnArchiveIsAway(t *testing.T) {
 // Two nodes have each other's folder as an archive. They do not both remove a file because the
 // other one has it.
 func TestTwoNodesReleaseTheSameFile(t *testing.T) {
-	names, files := committed(t)
+	names, files := committedFiles(t)
 	one, other := filepath.Join(t.TempDir(), "ledger"), filepath.Join(t.TempDir(), "ledger")
 	copyFiles(t, one, files)
 	copyFiles(t, other, files)
 	first, last := names[:1], names[len(names)-1]
-	disk := &hooked{FS: chunk.OS, path: filepath.Join(other, first[0].String())}
+	disk := &hookedFS{FS: chunk.OS, path: filepath.Join(other, first[0].String())}
 	a, b := resumed(t, one, last, chunk.Options{FS: disk}), resumed(t, other, last, chunk.Options{})
 	disk.opened = func() {
 		fixture.Works(t, b.Release(first, one))
@@ -118,7 +118,7 @@ func TestTwoNodesReleaseTheSameFile(t *testing.T) {
 
 // Files of another ledger are replaced by files with other names, here or in an archive.
 func TestAdoptForgetsFilesThatAreGone(t *testing.T) {
-	names, files := committed(t)
+	names, files := committedFiles(t)
 	last := names[len(names)-1]
 	for _, inArchive := range []bool{false, true} {
 		dir, archive := t.TempDir(), t.TempDir()

@@ -41,7 +41,7 @@ func Resume(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 				ErrCommitted, last),
 		}
 	}
-	w.mu.done.infos = d.infos
+	w.mu.completed.infos = d.infos
 	return w, nil
 }
 
@@ -57,17 +57,18 @@ func (w *Writer) Adopt(upTo ledger.Seqno) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	kept := shelf{infos: slices.DeleteFunc(slices.Clone(w.mu.done.infos), func(i Info) bool {
-		return i.Last <= upTo && !i.Name.Recovery // the listing leaves those of a recovery out
-	})}
-	infos := kept.infos
+	retained := fileIndex{infos: slices.DeleteFunc(slices.Clone(w.mu.completed.infos),
+		func(i Info) bool {
+			return i.Last <= upTo && !i.Name.Recovery // the listing leaves those of a recovery out
+		})}
+	infos := retained.infos
 	for _, i := range d.infos {
-		if _, known := kept.find(i.First); !known && i.Last <= upTo {
+		if _, known := retained.findFile(i.First); !known && i.Last <= upTo {
 			infos = append(infos, i)
 		}
 	}
 	slices.SortFunc(infos, func(a, b Info) int { return cmp.Compare(a.First, b.First) })
-	w.mu.done.infos = infos
+	w.mu.completed.infos = infos
 	return nil
 }
 
@@ -80,7 +81,7 @@ func (w *Writer) Rescan(archives ...string) error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mu.archive = d.over(w.mu.archive)
+	w.mu.archive = d.mergeOlder(w.mu.archive)
 	return nil
 }
 
@@ -96,29 +97,29 @@ func (w *Writer) Release(files []Name, archives ...string) error {
 		return err
 	}
 	for _, name := range files {
-		if there, ok := d.find(name.First); !ok || there.First != name.First ||
+		if there, ok := d.findFile(name.First); !ok || there.First != name.First ||
 			there.Last != name.Last {
 			return fmt.Errorf("%w: %s", ErrKept, name)
 		}
 	}
-	if !w.forget(files, d) {
+	if !w.switchToArchive(files, d) {
 		return fmt.Errorf("%w: a recovery goes on", ErrKept)
 	}
 	for _, name := range files {
-		err = errors.Join(err, w.discard(name, d))
+		err = errors.Join(err, w.removeIfArchived(name, d))
 	}
 	return err
 }
 
-// discard removes a file after moving it aside, if the copy is still there then. The archive may be
-// the folder of another node, which does the same with this one.
-func (w *Writer) discard(name Name, archive *Dir) error {
+// removeIfArchived removes a file after moving it aside, if the copy is still there then. The
+// archive may be the folder of another node, which does the same with this one.
+func (w *Writer) removeIfArchived(name Name, archive *Dir) error {
 	path := filepath.Join(w.dir, name.String())
 	aside := path + suffixIgnored
 	if err := w.fs.Rename(path, aside); err != nil {
 		return err
 	}
-	there, _ := archive.find(name.First)
+	there, _ := archive.findFile(name.First)
 	f, err := openChunkFile(archive.src, there)
 	if err != nil {
 		return errors.Join(fmt.Errorf("%w: %w", ErrKept, err), w.fs.Rename(aside, path),
@@ -127,44 +128,44 @@ func (w *Writer) discard(name Name, archive *Dir) error {
 	return errors.Join(f.Close(), w.fs.Remove(aside))
 }
 
-// forget makes readers use the archives for the entries of some files.
-func (w *Writer) forget(files []Name, archive *Dir) bool {
+// switchToArchive makes readers use the archives for the entries of some files.
+func (w *Writer) switchToArchive(files []Name, archive *Dir) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.mu.recovery || slices.ContainsFunc(w.mu.done.infos, func(i Info) bool {
+	if w.mu.recovery || slices.ContainsFunc(w.mu.completed.infos, func(i Info) bool {
 		return i.Name.Recovery
 	}) {
 		return false
 	}
-	w.mu.done.infos = slices.DeleteFunc(slices.Clone(w.mu.done.infos), func(i Info) bool {
+	w.mu.completed.infos = slices.DeleteFunc(slices.Clone(w.mu.completed.infos), func(i Info) bool {
 		return slices.Contains(files, i.Name)
 	})
-	w.mu.archive = archive.over(w.mu.archive)
+	w.mu.archive = archive.mergeOlder(w.mu.archive)
 	return true
 }
 
-// over adds the files of an older view that this one lacks: their folder may only be away for a
-// while.
-func (d *Dir) over(older *Dir) *Dir {
-	both := Dir{shelf: shelf{src: d.src}}
-	both.arrange(slices.Concat(d.infos, older.infos))
-	return &Dir{shelf: both.shelf}
+// mergeOlder adds the files of an older view that this one lacks: their folder may only be away for
+// a while.
+func (d *Dir) mergeOlder(older *Dir) *Dir {
+	both := Dir{fileIndex: fileIndex{src: d.src}}
+	both.indexFiles(slices.Concat(d.infos, older.infos))
+	return &Dir{fileIndex: both.fileIndex}
 }
 
-// released reports whether the file of an entry was released after the search for it. Adopt may
+// wasReleased reports whether the file of an entry was released after the search for it. Adopt may
 // have taken in the file meanwhile.
-func (w *Writer) released(seqno ledger.Seqno) bool {
+func (w *Writer) wasReleased(seqno ledger.Seqno) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	info, here := w.mu.done.find(seqno)
+	info, here := w.mu.completed.findFile(seqno)
 	if !here {
 		return true
 	}
-	there, lent := w.mu.archive.find(seqno)
-	if !lent || there.Name != info.Name {
+	there, archived := w.mu.archive.findFile(seqno)
+	if !archived || there.Name != info.Name {
 		return false
 	}
-	w.mu.done.infos = slices.DeleteFunc(slices.Clone(w.mu.done.infos), func(i Info) bool {
+	w.mu.completed.infos = slices.DeleteFunc(slices.Clone(w.mu.completed.infos), func(i Info) bool {
 		return i.Name == info.Name
 	})
 	return true

@@ -15,7 +15,7 @@ import (
 )
 
 // Takes a recorded ledger apart and continues it, as a node does that has only some of its files.
-func TestResumeGoesOnBehindWhatIsThere(t *testing.T) {
+func TestResumeContinuesAfterExistingFiles(t *testing.T) {
 	source := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
 	whole := fixture.Must(chunk.OpenDir(source))(t)
 	all := whole.Chunks()
@@ -86,7 +86,7 @@ func TestResumeRefusesWhatIsNotComplete(t *testing.T) {
 }
 
 // Begins a walk after files that do not fit together.
-func TestAGapBehindTheWalkIsNone(t *testing.T) {
+func TestWalkIgnoresEarlierGaps(t *testing.T) {
 	source := fixture.Dir(t, "ccf-services", "trio_log", "ledger")
 	d, err := chunk.OpenDir(source)
 	fixture.Check(t, err)
@@ -119,7 +119,7 @@ func TestAGapBehindTheWalkIsNone(t *testing.T) {
 
 // Releases a file while a reader uses it.
 func TestReleasedFilesAreReadFromArchives(t *testing.T) {
-	names, files := committed(t)
+	names, files := committedFiles(t)
 	first, last := names[0], names[len(names)-1]
 	dir, archive := filepath.Join(t.TempDir(), "ledger"), filepath.Join(t.TempDir(), "archive")
 	copyFiles(t, dir, files)

@@ -18,28 +18,28 @@ func (w *Writer) ReadRun(first, last ledger.Seqno, maxBytes int) (raw []byte,
 	for {
 		at, to, ok := w.locateRun(first, last, int64(maxBytes))
 		if !ok {
-			return w.runDone(first, last, int64(maxBytes))
+			return w.readCompletedRun(first, last, int64(maxBytes))
 		}
 		raw := make([]byte, at.size)
 		_, err := at.chunk.file.ReadAt(raw, at.offset)
-		if err != nil && w.isGone(at.chunk, err) {
+		if err != nil && w.wasClosed(at.chunk, err) {
 			continue // completed or rolled back meanwhile: try again
 		}
 		if err != nil {
 			return nil, 0, &Error{File: at.path, Offset: at.offset, Err: err}
 		}
-		return raw, to, checkRun(at.path, at.offset, raw, first, to)
+		return raw, to, validateRun(at.path, at.offset, raw, first, to)
 	}
 }
 
 // locateRun finds a run in the open chunks.
-func (w *Writer) locateRun(first, last ledger.Seqno, maxBytes int64) (at place,
+func (w *Writer) locateRun(first, last ledger.Seqno, maxBytes int64) (at entryLocation,
 	to ledger.Seqno, ok bool) {
-	if at, ok = w.locate(first); !ok {
+	if at, ok = w.locateEntry(first); !ok {
 		return at, 0, false
 	}
 	for to = first; to < last; to++ {
-		next, ok := w.locate(to + 1)
+		next, ok := w.locateEntry(to + 1)
 		if !ok || next.chunk != at.chunk || next.offset != at.offset+at.size ||
 			at.size+next.size > maxBytes {
 			break
@@ -49,28 +49,29 @@ func (w *Writer) locateRun(first, last ledger.Seqno, maxBytes int64) (at place,
 	return at, to, true
 }
 
-// runDone reads a run from the completed chunks, or from an archive.
-func (w *Writer) runDone(first, last ledger.Seqno, maxBytes int64) ([]byte, ledger.Seqno, error) {
+// readCompletedRun reads a run from the completed chunks, or from an archive.
+func (w *Writer) readCompletedRun(first, last ledger.Seqno,
+	maxBytes int64) ([]byte, ledger.Seqno, error) {
 	w.mu.RLock()
-	info, ok := w.mu.done.find(first)
+	info, ok := w.mu.completed.findFile(first)
 	archive := w.mu.archive
 	w.mu.RUnlock()
 	src, here := Source(w.fs), ok
 	if !ok {
-		if info, ok = archive.find(first); !ok {
+		if info, ok = archive.findFile(first); !ok {
 			return nil, 0, fmt.Errorf("%w: seqno %d", ErrNotFound, first)
 		}
 		src = archive.src
 	}
 	f, err := openChunkFile(src, info)
-	if here && errors.Is(err, fs.ErrNotExist) && w.released(first) {
-		return w.runDone(first, last, maxBytes)
+	if here && errors.Is(err, fs.ErrNotExist) && w.wasReleased(first) {
+		return w.readCompletedRun(first, last, maxBytes)
 	}
 	if err != nil {
 		return nil, 0, err
 	}
 	defer f.Close()
-	return newCursor(f, info).run(first, last, maxBytes)
+	return newCursor(f, info).readRun(first, last, maxBytes)
 }
 
 // Forget returns the names of the completed files that the writer still knows, oldest first, and
@@ -78,10 +79,10 @@ func (w *Writer) runDone(first, last ledger.Seqno, maxBytes int64) ([]byte, ledg
 func (w *Writer) Forget() (names []Name) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for i := range w.mu.done.infos {
-		names = append(names, w.mu.done.infos[i].Name)
+	for i := range w.mu.completed.infos {
+		names = append(names, w.mu.completed.infos[i].Name)
 	}
-	w.mu.done.infos = nil
+	w.mu.completed.infos = nil
 	return names
 }
 
@@ -91,7 +92,7 @@ func ReadRunOf(src Source, dir string, name Name, first, last ledger.Seqno,
 	if !name.Committed || first < name.First || first > name.Last {
 		return nil, 0, fmt.Errorf("%w: seqno %d in %s", ErrNotFound, first, name)
 	}
-	info, err := inspect(src, filepath.Join(dir, name.String()), name)
+	info, err := inspectFile(src, filepath.Join(dir, name.String()), name)
 	if err != nil {
 		return nil, 0, err
 	}
@@ -100,28 +101,29 @@ func ReadRunOf(src Source, dir string, name Name, first, last ledger.Seqno,
 		return nil, 0, err
 	}
 	defer f.Close()
-	return newCursor(f, info).run(first, last, int64(maxBytes))
+	return newCursor(f, info).readRun(first, last, int64(maxBytes))
 }
 
-// run returns entries of the file, see ReadRun. It finds the last one by halving, because each
+// readRun returns entries of the file, see ReadRun. It finds the last one by halving, because each
 // position is a read of the file.
-func (c *cursor) run(first, last ledger.Seqno, maxBytes int64) ([]byte, ledger.Seqno, error) {
+func (c *fileCursor) readRun(first, last ledger.Seqno,
+	maxBytes int64) ([]byte, ledger.Seqno, error) {
 	if c.err != nil {
 		return nil, 0, c.err
 	}
-	start, end, err := c.bounds(first)
+	start, end, err := c.entryBounds(first)
 	if err != nil {
 		return nil, 0, err
 	}
 	to := first
 	for hi := min(last, c.info.Last); to < hi; {
 		mid := to + (hi-to+1)/2
-		_, midEnd, err := c.bounds(mid)
+		_, midEnd, err := c.entryBounds(mid)
 		switch {
 		case err != nil:
 			return nil, 0, err
 		case midEnd <= end:
-			return nil, 0, corrupt(c.info.Path, end, "entry %d ends before entry %d", mid, to)
+			return nil, 0, corruptErrorf(c.info.Path, end, "entry %d ends before entry %d", mid, to)
 		case midEnd-start <= maxBytes:
 			to, end = mid, midEnd
 		default:
@@ -132,17 +134,18 @@ func (c *cursor) run(first, last ledger.Seqno, maxBytes int64) ([]byte, ledger.S
 	if err := readFull(c.file, c.info.Path, raw, start); err != nil {
 		return nil, 0, err
 	}
-	return raw, to, checkRun(c.info.Path, start, raw, first, to)
+	return raw, to, validateRun(c.info.Path, start, raw, first, to)
 }
 
-// checkRun checks that raw is the entries first to last, as far as that is possible without keys.
-func checkRun(path string, offset int64, raw []byte, first, last ledger.Seqno) error {
+// validateRun checks that raw is the entries first to last, as far as that is possible without
+// keys.
+func validateRun(path string, offset int64, raw []byte, first, last ledger.Seqno) error {
 	for s := first; s <= last; s++ {
 		size := uint64(len(raw))
 		if h, err := ledger.ParseHeader(raw); err == nil && s < last {
 			size = min(size, h.Total())
 		}
-		if err := checkRead(path, offset, raw[:size], s); err != nil {
+		if err := validateEntry(path, offset, raw[:size], s); err != nil {
 			return err
 		}
 		raw, offset = raw[size:], offset+int64(size)

@@ -44,43 +44,43 @@ type Writer struct {
 	syncMu sync.Mutex // held by the running Sync
 	// adoptMu is held by Adopt and EndRecovery, so that no older listing replaces a newer one.
 	adoptMu sync.Mutex
-	// patience handles full disks, see WhenFull.
-	patience patience
-	// background is nil unless InBackground was called.
-	background func(error)
+	// diskFull handles full disks, see WhenFull.
+	diskFull diskFullPolicy
+	// onCompleted is nil unless InBackground was called.
+	onCompleted func(error)
 
 	// Owned by the owning goroutine.
-	next      ledger.Seqno // seqno of the next entry
-	committed ledger.Seqno
-	completed chan struct{} // closed when the newest goroutine of the background has ended
-	maxFile   int64         // maxFileSize, smaller in tests
-	pieces    []piece       // scratch of Append
-	starts    []uint32      // likewise
+	next           ledger.Seqno // seqno of the next entry
+	committed      ledger.Seqno
+	backgroundDone chan struct{}  // closed when the newest goroutine of the background has ended
+	maxFile        int64          // maxFileSize, smaller in tests
+	pieces         []segmentPiece // scratch of Append
+	starts         []uint32       // likewise
 
 	// mu guards the fields that readers and Sync use. It is never held across a disk operation.
 	mu struct {
 		sync.RWMutex
-		open     []*openChunk // not yet completed, ascending and contiguous
-		done     shelf        // completed
-		dirDirty bool         // names changed since the last SyncDir
-		recovery bool
-		failed   error
-		archive  *Dir // replaced by Release and Rescan
+		open      []*openChunk // not yet completed, ascending and contiguous
+		completed fileIndex    // completed
+		dirDirty  bool         // names changed since the last SyncDir
+		recovery  bool
+		failed    error
+		archive   *Dir // replaced by Release and Rescan
 	}
 }
 
 // openChunk is a chunk file that does not have its final name.
 type openChunk struct {
-	name      Name
-	file      File
-	positions []uint32
-	end       int64 // file offset after the last entry
-	flagged   bool  // the last entry carries FlagChunkAfter
-	followed  bool  // a later chunk exists
-	dirty     bool  // written since the last sync
-	tabled    bool  // it was taken over with its positions table
-	taken     bool  // given to complete; only the owning goroutine uses this
-	gone      bool  // removed or completed; file is closed
+	name         Name
+	file         File
+	positions    []uint32
+	end          int64 // file offset after the last entry
+	endsChunk    bool  // the last entry carries FlagChunkAfter
+	hasSuccessor bool  // a later chunk exists
+	dirty        bool  // written since the last sync
+	hasTable     bool  // it was taken over with its positions table
+	completing   bool  // given to complete; only the owning goroutine uses this
+	closed       bool  // removed or completed; file is closed
 
 	syncMu  sync.Mutex // held while the file is synced
 	syncErr error      // guarded by syncMu
@@ -97,10 +97,10 @@ func (c *openChunk) sync() error {
 	return c.syncErr
 }
 
-func (c *openChunk) last() ledger.Seqno { return c.name.First + uint64(len(c.positions)) - 1 }
+func (c *openChunk) lastSeqno() ledger.Seqno { return c.name.First + uint64(len(c.positions)) - 1 }
 
-// ended reports whether no more entries will be added.
-func (c *openChunk) ended() bool { return c.flagged || c.followed }
+// hasEnded reports whether no more entries will be added.
+func (c *openChunk) hasEnded() bool { return c.endsChunk || c.hasSuccessor }
 
 // Open starts a ledger in an empty or missing directory. It refuses any other directory, because
 // two ledgers must never mix. A process never continues its own old files.
@@ -143,10 +143,10 @@ func newWriter(dir string, o Options) (*Writer, error) {
 	if w.fs == nil {
 		w.fs = OS
 	}
-	w.fs = patientFS{w.fs, &w.patience}
+	w.fs = retryingFS{w.fs, &w.diskFull}
 	w.committed = w.next - 1
 	w.mu.recovery = o.Recovery
-	w.mu.done.src = w.fs
+	w.mu.completed.src = w.fs
 	var err error
 	w.mu.archive, err = DirOptions{FS: w.fs, CommittedOnly: true}.Open(o.Archives...)
 	return w, err
@@ -155,8 +155,8 @@ func newWriter(dir string, o Options) (*Writer, error) {
 // Next returns the seqno of the next entry to append.
 func (w *Writer) Next() ledger.Seqno { return w.next }
 
-// fail records the error that stops the writer.
-func (w *Writer) fail(name string, offset int64, what string, err error) error {
+// recordFailure records the error that stops the writer.
+func (w *Writer) recordFailure(name string, offset int64, what string, err error) error {
 	e := &Error{
 		File: filepath.Join(w.dir, name), Offset: offset, Err: fmt.Errorf("%s: %w", what, err),
 	}
@@ -168,8 +168,8 @@ func (w *Writer) fail(name string, offset int64, what string, err error) error {
 	return e
 }
 
-// usable returns an error once the writer has failed.
-func (w *Writer) usable() error {
+// checkUsable returns an error once the writer has failed.
+func (w *Writer) checkUsable() error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	if w.mu.failed != nil {
@@ -178,49 +178,49 @@ func (w *Writer) usable() error {
 	return nil
 }
 
-// nameOf returns the current name of a chunk's file, which EndRecovery changes.
-func (w *Writer) nameOf(c *openChunk) string {
+// fileName returns the current name of a chunk's file, which EndRecovery changes.
+func (w *Writer) fileName(c *openChunk) string {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	return c.name.String()
 }
 
-// current returns the newest open chunk, or nil.
-func (w *Writer) current() *openChunk {
+// currentChunk returns the newest open chunk, or nil.
+func (w *Writer) currentChunk() *openChunk {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	return w.newest()
+	return w.currentChunkLocked()
 }
 
-// newest is current for a caller that holds w.mu.
-func (w *Writer) newest() *openChunk {
+// currentChunkLocked is current for a caller that holds w.mu.
+func (w *Writer) currentChunkLocked() *openChunk {
 	if n := len(w.mu.open); n > 0 {
 		return w.mu.open[n-1]
 	}
 	return nil
 }
 
-// piece is the part of a segment that goes into one chunk.
-type piece struct {
-	from, to int  // bytes of the segment
-	entries  int  // their number
-	fresh    bool // starts a new chunk
-	flagged  bool // its last entry carries FlagChunkAfter
+// segmentPiece is the part of a segment that goes into one chunk.
+type segmentPiece struct {
+	from, to    int  // bytes of the segment
+	entries     int  // their number
+	startsChunk bool // starts a new chunk
+	endsChunk   bool // its last entry carries FlagChunkAfter
 }
 
 // Append writes a segment: entries back to back, the first one with seqno Next. It checks the whole
 // segment before it writes anything. It makes one write for each file, which is a single write
 // unless a flag inside the segment ends a chunk.
 func (w *Writer) Append(segment []byte) error {
-	if err := w.usable(); err != nil {
+	if err := w.checkUsable(); err != nil {
 		return err
 	}
-	if err := w.plan(segment); err != nil {
+	if err := w.splitSegment(segment); err != nil {
 		return err
 	}
 	starts := w.starts
 	for _, p := range w.pieces {
-		if err := w.write(p, segment[p.from:p.to], starts[:p.entries]); err != nil {
+		if err := w.writePiece(p, segment[p.from:p.to], starts[:p.entries]); err != nil {
 			return err
 		}
 		starts = starts[p.entries:]
@@ -229,40 +229,40 @@ func (w *Writer) Append(segment []byte) error {
 	return nil
 }
 
-// plan cuts a segment into w.pieces. It notes in w.starts where the entries begin, counted from the
-// start of their piece.
-func (w *Writer) plan(segment []byte) error {
+// splitSegment cuts a segment into w.pieces. It notes in w.starts where the entries begin, counted
+// from the start of their piece.
+func (w *Writer) splitSegment(segment []byte) error {
 	w.pieces, w.starts = w.pieces[:0], w.starts[:0]
-	cur := w.current()
-	ended := cur == nil || cur.ended()
-	var room int64 // bytes left in the file of the last piece, after its table
+	cur := w.currentChunk()
+	ended := cur == nil || cur.hasEnded()
+	var freeSpace int64 // bytes left in the file of the last piece, after its table
 	for at := 0; at < len(segment); {
-		h, err := w.check(segment[at:], w.next+uint64(len(w.starts)))
+		h, err := w.parseEntryHeader(segment[at:], w.next+uint64(len(w.starts)))
 		if err != nil {
 			return err
 		}
 		if ended || h.Flags&ledger.FlagChunkBefore != 0 {
-			w.pieces = append(w.pieces, piece{from: at, fresh: true})
-			room = w.maxFile - headerSize
+			w.pieces = append(w.pieces, segmentPiece{from: at, startsChunk: true})
+			freeSpace = w.maxFile - headerSize
 		} else if len(w.pieces) == 0 {
-			w.pieces = append(w.pieces, piece{})
-			room = w.maxFile - cur.end - int64(len(cur.positions))*positionSize
+			w.pieces = append(w.pieces, segmentPiece{})
+			freeSpace = w.maxFile - cur.end - int64(len(cur.positions))*positionSize
 		}
-		if room -= int64(h.Total()) + positionSize; room < 0 {
+		if freeSpace -= int64(h.Total()) + positionSize; freeSpace < 0 {
 			return ErrFull
 		}
 		p := &w.pieces[len(w.pieces)-1]
 		w.starts = append(w.starts, uint32(at-p.from))
 		at += int(h.Total())
 		p.to, p.entries = at, p.entries+1
-		p.flagged = h.Flags&ledger.FlagChunkAfter != 0
-		ended = p.flagged
+		p.endsChunk = h.Flags&ledger.FlagChunkAfter != 0
+		ended = p.endsChunk
 	}
 	return nil
 }
 
-// check verifies that b starts with a whole entry with the given seqno.
-func (w *Writer) check(b []byte, seqno ledger.Seqno) (ledger.Header, error) {
+// parseEntryHeader verifies that b starts with a whole entry with the given seqno.
+func (w *Writer) parseEntryHeader(b []byte, seqno ledger.Seqno) (ledger.Header, error) {
 	h, err := ledger.ParseHeader(b)
 	if err != nil {
 		return h, fmt.Errorf("%w: entry %d: %w", ErrOrder, seqno, err)
@@ -281,12 +281,12 @@ func entrySeqno(b []byte) ledger.Seqno {
 	return binary.LittleEndian.Uint64(b[ledger.HeaderSize+ledger.TagSize:])
 }
 
-// write puts one piece into its file.
-func (w *Writer) write(p piece, b []byte, starts []uint32) error {
-	c := w.current()
-	if p.fresh {
+// writePiece puts one piece into its file.
+func (w *Writer) writePiece(p segmentPiece, b []byte, starts []uint32) error {
+	c := w.currentChunk()
+	if p.startsChunk {
 		var err error
-		if c, err = w.create(); err != nil {
+		if c, err = w.createChunk(); err != nil {
 			return err
 		}
 	}
@@ -295,7 +295,7 @@ func (w *Writer) write(p piece, b []byte, starts []uint32) error {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
-		return w.fail(w.nameOf(c), c.end+int64(n), "append", err)
+		return w.recordFailure(w.fileName(c), c.end+int64(n), "append", err)
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -303,14 +303,14 @@ func (w *Writer) write(p piece, b []byte, starts []uint32) error {
 		c.positions = append(c.positions, uint32(c.end)+start)
 	}
 	c.end += int64(len(b))
-	c.flagged, c.dirty = p.flagged, true
+	c.endsChunk, c.dirty = p.endsChunk, true
 	return nil
 }
 
-// settle makes a file durable before the next one exists. A loss of power then shortens only the
-// newest file, and bytes missing in any other one are damage.
-func (w *Writer) settle(c *openChunk) error {
-	if w.noSync || w.background != nil {
+// syncBeforeRotation makes a file durable before the next one exists. A loss of power then shortens
+// only the newest file, and bytes missing in any other one are damage.
+func (w *Writer) syncBeforeRotation(c *openChunk) error {
+	if w.noSync || w.onCompleted != nil {
 		return nil
 	}
 	w.syncMu.Lock()
@@ -323,18 +323,18 @@ func (w *Writer) settle(c *openChunk) error {
 		return nil
 	}
 	if err := c.sync(); err != nil {
-		return w.fail(w.nameOf(c), -1, "fsync", err)
+		return w.recordFailure(w.fileName(c), -1, "fsync", err)
 	}
 	return nil
 }
 
-// create starts a new chunk after everything written so far. The header stays zero until the chunk
-// is completed.
-func (w *Writer) create() (*openChunk, error) {
+// createChunk starts a new chunk after everything written so far. The header stays zero until the
+// chunk is completed.
+func (w *Writer) createChunk() (*openChunk, error) {
 	first := w.next
-	if c := w.current(); c != nil {
-		first = c.last() + 1
-		if err := w.settle(c); err != nil {
+	if c := w.currentChunk(); c != nil {
+		first = c.lastSeqno() + 1
+		if err := w.syncBeforeRotation(c); err != nil {
 			return nil, err
 		}
 	}
@@ -343,13 +343,13 @@ func (w *Writer) create() (*openChunk, error) {
 	w.mu.RUnlock()
 	file, err := w.fs.Create(filepath.Join(w.dir, c.name.String()))
 	if err != nil {
-		return nil, w.fail(c.name.String(), -1, "create", err)
+		return nil, w.recordFailure(c.name.String(), -1, "create", err)
 	}
 	c.file = file
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if prev := w.newest(); prev != nil {
-		prev.followed = true
+	if prev := w.currentChunkLocked(); prev != nil {
+		prev.hasSuccessor = true
 	}
 	w.mu.open = append(w.mu.open, c)
 	w.mu.dirDirty = true
@@ -361,20 +361,20 @@ func (w *Writer) create() (*openChunk, error) {
 func (w *Writer) Sync() error {
 	w.syncMu.Lock()
 	defer w.syncMu.Unlock()
-	if err := w.usable(); err != nil || w.noSync {
+	if err := w.checkUsable(); err != nil || w.noSync {
 		return err
 	}
 	dirty, dirDirty := w.takeDirty()
 	for _, c := range dirty {
-		if err := c.sync(); err != nil && !w.isGone(c, err) {
-			return w.fail(w.nameOf(c), -1, "fsync", err)
+		if err := c.sync(); err != nil && !w.wasClosed(c, err) {
+			return w.recordFailure(w.fileName(c), -1, "fsync", err)
 		}
 	}
 	if !dirDirty {
 		return nil
 	}
 	if err := w.fs.SyncDir(w.dir); err != nil {
-		return w.fail("", -1, "fsync directory", err)
+		return w.recordFailure("", -1, "fsync directory", err)
 	}
 	return nil
 }
@@ -392,12 +392,12 @@ func (w *Writer) takeDirty() (dirty []*openChunk, dirDirty bool) {
 	return dirty, dirDirty
 }
 
-// isGone reports whether err only means that c was closed meanwhile: it was completed, which synced
-// it, or removed.
-func (w *Writer) isGone(c *openChunk, err error) bool {
+// wasClosed reports whether err only means that c was closed meanwhile: it was completed, which
+// synced it, or removed.
+func (w *Writer) wasClosed(c *openChunk, err error) bool {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	return c.gone && errors.Is(err, fs.ErrClosed)
+	return c.closed && errors.Is(err, fs.ErrClosed)
 }
 
 // Truncate rolls back every entry after `to`. It removes later files, newest first, and cuts the
@@ -413,53 +413,54 @@ func (w *Writer) Truncate(to ledger.Seqno) error {
 		return fmt.Errorf("%w: rollback to %d, last is %d", ErrOrder, to, w.next-1)
 	}
 	dropped := false
-	for c := w.current(); c != nil && c.name.First > to; c = w.current() {
-		if err := w.drop(c); err != nil {
+	for c := w.currentChunk(); c != nil && c.name.First > to; c = w.currentChunk() {
+		if err := w.removeChunk(c); err != nil {
 			return err
 		}
 		dropped = true
 	}
 	if dropped && !w.noSync {
 		if err := w.fs.SyncDir(w.dir); err != nil {
-			return w.fail("", -1, "fsync directory", err)
+			return w.recordFailure("", -1, "fsync directory", err)
 		}
 	}
 	w.next = to + 1
-	if c := w.current(); c != nil && c.last() > to {
-		return w.cut(c, to)
+	if c := w.currentChunk(); c != nil && c.lastSeqno() > to {
+		return w.truncateChunk(c, to)
 	}
 	return nil
 }
 
-// drop removes the newest open chunk and its file.
-func (w *Writer) drop(c *openChunk) error {
+// removeChunk removes the newest open chunk and its file.
+func (w *Writer) removeChunk(c *openChunk) error {
 	w.mu.Lock()
 	w.mu.open = w.mu.open[:len(w.mu.open)-1]
-	if prev := w.newest(); prev != nil {
-		prev.followed = false
+	if prev := w.currentChunkLocked(); prev != nil {
+		prev.hasSuccessor = false
 	}
-	c.gone = true
+	c.closed = true
 	w.mu.Unlock()
 	if err := w.fs.Remove(filepath.Join(w.dir, c.name.String())); err != nil {
-		return w.fail(c.name.String(), -1, "remove", err)
+		return w.recordFailure(c.name.String(), -1, "remove", err)
 	}
 	if err := c.file.Close(); err != nil {
-		return w.fail(c.name.String(), -1, "close", err)
+		return w.recordFailure(c.name.String(), -1, "close", err)
 	}
 	return nil
 }
 
-// cut keeps the entries of c up to `to`.
-func (w *Writer) cut(c *openChunk, to ledger.Seqno) error {
+// truncateChunk keeps the entries of c up to `to`.
+func (w *Writer) truncateChunk(c *openChunk, to ledger.Seqno) error {
 	keep := int(to - c.name.First + 1)
 	w.mu.Lock()
 	c.end = int64(c.positions[keep])
 	c.positions = slices.Clip(c.positions[:keep])
-	tabled := c.tabled
-	c.flagged, c.followed, c.tabled, c.dirty = false, c.followed && !tabled, false, true
+	hadTable := c.hasTable
+	c.endsChunk, c.hasSuccessor, c.hasTable, c.dirty =
+		false, c.hasSuccessor && !hadTable, false, true
 	w.mu.Unlock()
-	if tabled {
-		if err := w.shorten(c); err != nil {
+	if hadTable {
+		if err := w.truncateTail(c); err != nil {
 			return err
 		}
 	}
@@ -468,19 +469,19 @@ func (w *Writer) cut(c *openChunk, to ledger.Seqno) error {
 		err = c.sync()
 	}
 	if err != nil {
-		return w.fail(c.name.String(), c.end, "truncate", err)
+		return w.recordFailure(c.name.String(), c.end, "truncate", err)
 	}
 	return nil
 }
 
 // Close waits for the background, and closes the open files without completing or syncing them.
 func (w *Writer) Close() error {
-	await(w.completed)
+	waitClosed(w.backgroundDone)
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	var errs []error
 	for _, c := range w.mu.open {
-		c.gone = true
+		c.closed = true
 		errs = append(errs, c.file.Close())
 	}
 	w.mu.open = nil // a reader looks again for a file that is gone

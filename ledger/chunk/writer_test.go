@@ -230,7 +230,7 @@ func TestAFullDiskIsWaitedFor(t *testing.T) {
 			return []error{syscall.ENOSPC, syscall.EDQUOT}[d.rng.IntN(2)], d.rng.IntN(60)
 		}
 		d.w.WhenFull(chunk.NoRoom)
-		d.follow(t, seed, 100)
+		d.stepAndCompare(t, seed, 100)
 		d.fs.fail = func(op, _ string) (error, int) {
 			if op != "sync" {
 				return nil, -1
@@ -251,7 +251,7 @@ func TestAFullDiskIsWaitedFor(t *testing.T) {
 }
 
 // Waiting may be given up. The writer then ends as with any other error.
-func TestWaitingForRoomMayEnd(t *testing.T) {
+func TestWaitingForDiskSpaceMayEnd(t *testing.T) {
 	d := newDriver(t, 1)
 	d.fs.fail = func(string, string) (error, int) { return syscall.ENOSPC, -1 }
 	tries := 0

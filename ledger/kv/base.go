@@ -107,12 +107,12 @@ func (b *MemBase) Write(batch Batch) error {
 			m = &memMap{byKey: map[string]Row{}}
 			b.maps[mb.Name] = m
 		}
-		m.apply(mb)
+		m.applyBatch(mb)
 	}
 	return nil
 }
 
-func (m *memMap) apply(mb MapBatch) {
+func (m *memMap) applyBatch(mb MapBatch) {
 	m.row = mb.Row
 	m.sorted = nil
 	for _, p := range mb.Puts {
@@ -123,8 +123,8 @@ func (m *memMap) apply(mb MapBatch) {
 	}
 }
 
-// list returns the map's rows in byte order of key. The caller holds mu for writing.
-func (m *memMap) list() []Row {
+// sortedRows returns the map's rows in byte order of key. The caller holds mu for writing.
+func (m *memMap) sortedRows() []Row {
 	if m.sorted == nil {
 		m.sorted = make([]Row, 0, len(m.byKey))
 		for _, r := range m.byKey {
@@ -144,7 +144,7 @@ func (b *MemBase) View() (View, error) {
 	defer b.mu.Unlock()
 	v := &memView{maps: make(map[string]memViewMap, len(b.maps))}
 	for name, m := range b.maps {
-		v.maps[name] = memViewMap{m.row, m.list()}
+		v.maps[name] = memViewMap{m.row, m.sortedRows()}
 	}
 	return v, nil
 }

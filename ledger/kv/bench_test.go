@@ -44,9 +44,9 @@ func benchStore(b *testing.B, n int, o store.Options) *kv.Store {
 	return s
 }
 
-// cpu reports the processor time of the whole process for each operation, background work included.
-// Unlike elapsed time it is meaningful on a busy machine.
-func cpu(b *testing.B) {
+// reportCPU reports the processor time of the whole process for each operation, background work
+// included. Unlike elapsed time it is meaningful on a busy machine.
+func reportCPU(b *testing.B) {
 	used := func() int64 {
 		var u syscall.Rusage
 		if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -67,7 +67,7 @@ func benchKey(dst []byte, i int) []byte {
 
 func BenchmarkBeginRelease(b *testing.B) {
 	s := benchStore(b, 0, store.Options{})
-	cpu(b)
+	reportCPU(b)
 	for b.Loop() {
 		s.Begin().Release()
 	}
@@ -76,7 +76,7 @@ func BenchmarkBeginRelease(b *testing.B) {
 func BenchmarkBeginPutWriteSet(b *testing.B) {
 	s := benchStore(b, 0, store.Options{})
 	key, value := make([]byte, 16), make([]byte, 256)
-	cpu(b)
+	reportCPU(b)
 	for b.Loop() {
 		tx := s.Begin()
 		tx.Map("m").Put(key, value)
@@ -97,7 +97,7 @@ func BenchmarkGetCached(b *testing.B) {
 		m.Get(keys[i])
 	}
 	b.Run("copy", func(b *testing.B) {
-		cpu(b)
+		reportCPU(b)
 		for i := 0; b.Loop(); i++ {
 			if _, ok := m.Get(keys[i%len(keys)]); !ok {
 				b.Fatal("missing")
@@ -105,7 +105,7 @@ func BenchmarkGetCached(b *testing.B) {
 		}
 	})
 	b.Run("into", func(b *testing.B) {
-		cpu(b)
+		reportCPU(b)
 		for i := 0; b.Loop(); i++ {
 			if _, ok := m.GetInto(buf, keys[i%len(keys)]); !ok {
 				b.Fatal("missing")
@@ -113,7 +113,7 @@ func BenchmarkGetCached(b *testing.B) {
 		}
 	})
 	b.Run("has", func(b *testing.B) {
-		cpu(b)
+		reportCPU(b)
 		for i := 0; b.Loop(); i++ {
 			if !m.Has(keys[i%len(keys)]) {
 				b.Fatal("missing")
@@ -135,7 +135,7 @@ func BenchmarkGetOverlay(b *testing.B) {
 	defer tx.Release()
 	m := tx.Map("m")
 	var key []byte
-	cpu(b)
+	reportCPU(b)
 	for i := 0; b.Loop(); i++ {
 		key = benchKey(key[:0], i%10_000)
 		if _, ok := m.Get(key); !ok {
@@ -196,7 +196,7 @@ func BenchmarkReadModifyWrite(b *testing.B) {
 				for i := 0; i < n && !cold; i += step {
 					write(i)
 				}
-				cpu(b)
+				reportCPU(b)
 				for b.Loop() {
 					write(rng.IntN(n/step) * step)
 				}
@@ -216,7 +216,7 @@ func BenchmarkInsert(b *testing.B) {
 	value := make([]byte, 256)
 	var key []byte
 	q := sequencer{s, 100}
-	cpu(b)
+	reportCPU(b)
 	for i := 0; b.Loop(); i++ {
 		q.run(b, func(tx *kv.Tx) {
 			key = benchKey(key[:0], i)
@@ -244,7 +244,7 @@ func BenchmarkGetBase(b *testing.B) {
 				defer tx.Release()
 				m := tx.Map("m")
 				var key []byte
-				cpu(b)
+				reportCPU(b)
 				for b.Loop() {
 					key = benchKey(key[:0], rng.IntN(n))
 					if _, ok := m.Get(key); !ok {
@@ -262,7 +262,7 @@ func BenchmarkSize(b *testing.B) {
 			s := benchStore(b, n, store.Options{})
 			tx := s.Begin()
 			defer tx.Release()
-			cpu(b)
+			reportCPU(b)
 			for b.Loop() {
 				if tx.Map("m").Size() != n {
 					b.Fatal("wrong size")
@@ -276,7 +276,7 @@ func BenchmarkForEach1000(b *testing.B) {
 	s := benchStore(b, 1000, store.Options{})
 	tx := s.Begin()
 	defer tx.Release()
-	cpu(b)
+	reportCPU(b)
 	for b.Loop() {
 		n := 0
 		tx.Map("m").ForEach(func(_, _ []byte) bool { n++; return true })

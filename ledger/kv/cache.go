@@ -8,7 +8,7 @@ import (
 	"concordat/ledger"
 )
 
-// cache keeps entries of the base in a few large byte slices, so that the garbage collector need
+// rowCache keeps entries of the base in a few large byte slices, so that the garbage collector need
 // not look into them. Each shard is a ring of entries and an index from hash to offset. The oldest
 // entry is evicted first. A hit compares the whole key.
 //
@@ -17,7 +17,7 @@ import (
 // finds the newer one in the overlay. A reader that fills the cache is an active transaction that
 // found nothing in the overlay. So the base keeps the value that it read until the transaction is
 // released.
-type cache struct{ shards [cacheShards]cacheShard }
+type rowCache struct{ shards [cacheShards]cacheShard }
 
 const (
 	cacheShards = 32
@@ -39,13 +39,13 @@ type cacheShard struct {
 	live       int
 	slab       []byte
 	head, tail uint64 // positions ever written and evicted; modulo len(slab) is the offset
-	limit      int    // of len(slab)
+	maxSlab    int    // of len(slab)
 	maxSlots   int    // a power of two
 
 	hits, misses uint64
 }
 
-func (c *cache) init(budget int) {
+func (c *rowCache) init(budget int) {
 	for i := range c.shards {
 		c.shards[i].init(budget / cacheShards)
 	}
@@ -53,18 +53,18 @@ func (c *cache) init(budget int) {
 
 func (s *cacheShard) init(budget int) {
 	s.maxSlots = 1 << (bits.Len(uint(budget/indexShare/slotBytes)) - 1)
-	s.limit = (budget - s.maxSlots*slotBytes) / entryAlign * entryAlign
+	s.maxSlab = (budget - s.maxSlots*slotBytes) / entryAlign * entryAlign
 }
 
-func (c *cache) shard(hash uint64) *cacheShard { return &c.shards[hash>>59] }
+func (c *rowCache) shardFor(hash uint64) *cacheShard { return &c.shards[hash>>59] }
 
 // get appends a copy of the value to buf, if the caller wants it.
-func (c *cache) get(hash uint64, name string, key, buf []byte, want bool) ([]byte,
+func (c *rowCache) get(hash uint64, name string, key, buf []byte, want bool) ([]byte,
 	ledger.Seqno, bool) {
-	s := c.shard(hash)
+	s := c.shardFor(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, off, ok := s.find(hash, name, key)
+	_, off, ok := s.findEntry(hash, name, key)
 	if !ok {
 		s.misses++
 		return nil, 0, false
@@ -78,27 +78,27 @@ func (c *cache) get(hash uint64, name string, key, buf []byte, want bool) ([]byt
 	return buf, entryVersion(e), true
 }
 
-// fill keeps a value that a reader found in the base. If two readers fill at once, one of them is
-// enough.
-func (c *cache) fill(hash uint64, name string, key, value []byte, version ledger.Seqno) {
-	s := c.shard(hash)
+// fillFromBase keeps a value that a reader found in the base. If two readers fill at once, one of
+// them is enough.
+func (c *rowCache) fillFromBase(hash uint64, name string, key, value []byte, version ledger.Seqno) {
+	s := c.shardFor(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if _, off, ok := s.find(hash, name, key); ok {
-		check(entryVersion(s.slab[off:]) == version,
+	if _, off, ok := s.findEntry(hash, name, key); ok {
+		invariant(entryVersion(s.slab[off:]) == version,
 			"the base holds still while a transaction reads it")
 		return
 	}
 	s.put(hash, name, key, value, version)
 }
 
-// update follows a write to the base.
-func (c *cache) update(hash uint64, name string, key []byte, v *version) {
-	s := c.shard(hash)
+// writeThrough follows a write to the base.
+func (c *rowCache) writeThrough(hash uint64, name string, key []byte, v *version) {
+	s := c.shardFor(hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if v.remove {
-		s.drop(hash, name, key)
+		s.invalidate(hash, name, key)
 		return
 	}
 	s.put(hash, name, key, v.value, v.seqno)
@@ -111,10 +111,10 @@ func entryKeyLen(e []byte) int     { return int(binary.LittleEndian.Uint16(e[14:
 func entryValueLen(e []byte) int   { return int(binary.LittleEndian.Uint16(e[16:])) }
 
 func entrySize(e []byte) int {
-	return aligned(entryHeader + entryNameLen(e) + entryKeyLen(e) + entryValueLen(e))
+	return alignEntrySize(entryHeader + entryNameLen(e) + entryKeyLen(e) + entryValueLen(e))
 }
 
-func aligned(n int) int { return (n + entryAlign - 1) / entryAlign * entryAlign }
+func alignEntrySize(n int) int { return (n + entryAlign - 1) / entryAlign * entryAlign }
 
 // putHeader begins an entry. MaxCachedEntry keeps the lengths within 16 bits.
 func putHeader(e []byte, version ledger.Seqno, hash uint32, name, key, value int) {
@@ -131,8 +131,8 @@ func entryMatches(e []byte, hash uint32, name string, key []byte) bool {
 		string(e[entryHeader+len(name):entryHeader+len(name)+len(key)]) == string(key)
 }
 
-// find returns the slot and the offset of a key.
-func (s *cacheShard) find(hash uint64, name string, key []byte) (slot, off int, ok bool) {
+// findEntry returns the slot and the offset of a key.
+func (s *cacheShard) findEntry(hash uint64, name string, key []byte) (slot, off int, ok bool) {
 	if len(s.slots) == 0 {
 		return 0, 0, false
 	}
@@ -148,60 +148,60 @@ func (s *cacheShard) find(hash uint64, name string, key []byte) (slot, off int, 
 
 // put replaces or adds an entry.
 func (s *cacheShard) put(hash uint64, name string, key, value []byte, version ledger.Seqno) {
-	s.drop(hash, name, key)
+	s.invalidate(hash, name, key)
 	n := entryHeader + len(name) + len(key) + len(value)
-	if n > MaxCachedEntry || n > s.limit/2 {
+	if n > MaxCachedEntry || n > s.maxSlab/2 {
 		return
 	}
 	s.reserveSlot()
-	off := s.reserve(aligned(n))
+	off := s.reserveBytes(alignEntrySize(n))
 	e := s.slab[off : off+n]
 	putHeader(e, version, uint32(hash), len(name), len(key), len(value))
 	copy(e[entryHeader:], name)
 	copy(e[entryHeader+len(name):], key)
 	copy(e[entryHeader+len(name)+len(key):], value)
 	s.live++
-	s.index(uint32(hash), off)
+	s.addToIndex(uint32(hash), off)
 }
 
 // reserveSlot makes sure that the index can take another entry. It is at most half full while it
 // can grow, and three quarters after that.
 func (s *cacheShard) reserveSlot() {
 	if 2*s.live >= len(s.slots) && len(s.slots) < s.maxSlots {
-		s.reindex()
+		s.growIndex()
 	}
 	for 4*s.live >= 3*len(s.slots) {
 		s.evict()
 	}
 }
 
-// drop forgets a key. Its bytes stay in the ring until they are evicted.
-func (s *cacheShard) drop(hash uint64, name string, key []byte) {
-	if slot, _, ok := s.find(hash, name, key); ok {
-		s.unindex(slot)
+// invalidate forgets a key. Its bytes stay in the ring until they are evicted.
+func (s *cacheShard) invalidate(hash uint64, name string, key []byte) {
+	if slot, _, ok := s.findEntry(hash, name, key); ok {
+		s.removeFromIndex(slot)
 	}
 }
 
-// reserve makes n contiguous bytes at the head of the ring.
-func (s *cacheShard) reserve(n int) int {
-	for s.grow(n) {
+// reserveBytes makes n contiguous bytes at the head of the ring.
+func (s *cacheShard) reserveBytes(n int) int {
+	for s.growRing(n) {
 	}
 	size := uint64(len(s.slab))
 	if rest := size - s.head%size; rest < uint64(n) {
-		s.makeRoom(rest)
+		s.evictUntilFree(rest)
 		// The rest is skipped. If no header fits, none is needed: see evict.
 		if rest >= entryHeader {
 			putHeader(s.slab[s.head%size:], 0, 0, 0, 0, int(rest)-entryHeader)
 		}
 		s.head += rest
 	}
-	s.makeRoom(uint64(n))
+	s.evictUntilFree(uint64(n))
 	off := s.head % size
 	s.head += uint64(n)
 	return int(off)
 }
 
-func (s *cacheShard) makeRoom(n uint64) {
+func (s *cacheShard) evictUntilFree(n uint64) {
 	for s.head+n-s.tail > uint64(len(s.slab)) {
 		s.evict()
 	}
@@ -216,14 +216,14 @@ func (s *cacheShard) evict() {
 		return
 	}
 	e := s.slab[off:]
-	if slot, ok := s.slotOf(entryHash(e), int(off)); ok {
-		s.unindex(slot)
+	if slot, ok := s.findSlotByOffset(entryHash(e), int(off)); ok {
+		s.removeFromIndex(slot)
 	}
 	s.tail += uint64(entrySize(e))
 }
 
-// slotOf returns the slot that points to an offset. Dead entries have none.
-func (s *cacheShard) slotOf(hash uint32, off int) (int, bool) {
+// findSlotByOffset returns the slot that points to an offset. Dead entries have none.
+func (s *cacheShard) findSlotByOffset(hash uint32, off int) (int, bool) {
 	if len(s.slots) == 0 {
 		return 0, false
 	}
@@ -237,7 +237,7 @@ func (s *cacheShard) slotOf(hash uint32, off int) (int, bool) {
 	return 0, false
 }
 
-func (s *cacheShard) index(hash uint32, off int) {
+func (s *cacheShard) addToIndex(hash uint32, off int) {
 	mask := len(s.slots) - 1
 	i := int(hash) & mask
 	for s.slots[i] != 0 {
@@ -246,8 +246,8 @@ func (s *cacheShard) index(hash uint32, off int) {
 	s.slots[i] = uint32(off/entryAlign) + 1
 }
 
-// unindex empties a slot and moves up later ones of its run.
-func (s *cacheShard) unindex(slot int) {
+// removeFromIndex empties a slot and moves up later ones of its run.
+func (s *cacheShard) removeFromIndex(slot int) {
 	mask := len(s.slots) - 1
 	s.live--
 	for i := (slot + 1) & mask; s.slots[i] != 0; i = (i + 1) & mask {
@@ -260,32 +260,32 @@ func (s *cacheShard) unindex(slot int) {
 	s.slots[slot] = 0
 }
 
-// reindex doubles the index.
-func (s *cacheShard) reindex() {
+// growIndex doubles the index.
+func (s *cacheShard) growIndex() {
 	old := s.slots
 	s.slots = make([]uint32, min(max(2*len(old), 64), s.maxSlots))
 	for _, v := range old {
 		if v != 0 {
 			off := int(v-1) * entryAlign
-			s.index(entryHash(s.slab[off:]), off)
+			s.addToIndex(entryHash(s.slab[off:]), off)
 		}
 	}
 }
 
-// grow doubles a ring that is full and below its limit. Such a ring has never wrapped, so offsets
-// stay the same.
-func (s *cacheShard) grow(n int) bool {
-	if len(s.slab) >= s.limit || s.head+uint64(n) <= uint64(len(s.slab)) {
+// growRing doubles a ring that is full and below its limit. Such a ring has never wrapped, so
+// offsets stay the same.
+func (s *cacheShard) growRing(n int) bool {
+	if len(s.slab) >= s.maxSlab || s.head+uint64(n) <= uint64(len(s.slab)) {
 		return false
 	}
-	bigger := make([]byte, min(max(2*len(s.slab), firstSlab), s.limit))
+	bigger := make([]byte, min(max(2*len(s.slab), firstSlab), s.maxSlab))
 	copy(bigger, s.slab)
 	s.slab = bigger
 	return true
 }
 
 // stats returns the hits and misses so far, and the bytes held.
-func (c *cache) stats() (hits, misses, bytes uint64) {
+func (c *rowCache) stats() (hits, misses, bytes uint64) {
 	for i := range c.shards {
 		s := &c.shards[i]
 		s.mu.Lock()

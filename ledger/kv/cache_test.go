@@ -13,7 +13,7 @@ import (
 // A cache may forget, but its answers must be the newest values.
 func TestCacheAgainstMap(t *testing.T) {
 	for _, budget := range []int{MinCacheBytes, 1 << 20} {
-		var c cache
+		var c rowCache
 		c.init(budget)
 		rng := rand.New(rand.NewPCG(3, uint64(budget)))
 		want := map[string]*version{}
@@ -30,11 +30,11 @@ func TestCacheAgainstMap(t *testing.T) {
 			case 0, 1:
 				v := &version{seqno: uint64(i), value: bytes.Repeat([]byte{byte(i)}, rng.IntN(300))}
 				v.remove = rng.IntN(5) == 0
-				c.update(h, name, key, v)
+				c.writeThrough(h, name, key, v)
 				want[id] = v
 			case 2:
 				if v := want[id]; v != nil && !v.remove {
-					c.fill(h, name, key, v.value, v.seqno)
+					c.fillFromBase(h, name, key, v.value, v.seqno)
 				}
 			default:
 				value, seqno, ok := c.get(h, name, key, []byte("x"), true)
@@ -58,14 +58,14 @@ func TestCacheAgainstMap(t *testing.T) {
 }
 
 func TestCacheLimits(t *testing.T) {
-	var c cache
+	var c rowCache
 	c.init(64 << 20)
 	key := []byte("key")
 	fits := MaxCachedEntry - entryHeader - len("m") - len(key)
 	for _, n := range []int{0, fits, fits + 1} {
 		h := keyHash(uint64(n), key)
-		c.update(h, "m", key, &version{seqno: 1, value: []byte("small")})
-		c.update(h, "m", key, &version{seqno: 2, value: make([]byte, n)})
+		c.writeThrough(h, "m", key, &version{seqno: 1, value: []byte("small")})
+		c.writeThrough(h, "m", key, &version{seqno: 2, value: make([]byte, n)})
 		value, seqno, ok := c.get(h, "m", key, nil, true)
 		if want := n <= fits; ok != want || want && (seqno != 2 || len(value) != n) {
 			t.Errorf("value of %d bytes: version %d, %d bytes, %v", n, seqno, len(value), ok)
@@ -81,24 +81,24 @@ func TestCacheKeepsTheNewest(t *testing.T) {
 		key := fmt.Append(nil, i)
 		s.put(uint64(i)+1, "m", key, make([]byte, i*37%500), uint64(i))
 		for back := range min(i, 8) {
-			if _, _, ok := s.find(uint64(i-back)+1, "m", fmt.Append(nil, i-back)); !ok {
+			if _, _, ok := s.findEntry(uint64(i-back)+1, "m", fmt.Append(nil, i-back)); !ok {
 				t.Fatalf("after %d, %d is gone", i, i-back)
 			}
 		}
 	}
-	fixture.Equal(t, len(s.slab), s.limit, "the ring", "bytes")
+	fixture.Equal(t, len(s.slab), s.maxSlab, "the ring", "bytes")
 }
 
 // Entries of any size fill most of the budget or of the index, and never more than the budget.
 func TestCacheUsesItsBudget(t *testing.T) {
 	const budget, keys = 8 << 20, 200_000
 	for size, least := range map[int]int{0: 98_000, 32: 98_000, 256: 27_000, 4000: 1900} {
-		var c cache
+		var c rowCache
 		c.init(budget)
 		v := &version{value: make([]byte, size)}
 		for i := range keys {
 			key := fmt.Append(nil, i)
-			c.update(keyHash(0, key), "table", key, v)
+			c.writeThrough(keyHash(0, key), "table", key, v)
 		}
 		kept := 0
 		for i := range keys {
@@ -114,42 +114,42 @@ func TestCacheUsesItsBudget(t *testing.T) {
 }
 
 func TestFilter(t *testing.T) {
-	var f filter
+	var f keyFilter
 	f.init()
 	hash := func(i int) uint64 { return keyHash(0, fmt.Append(nil, i)) }
-	if !f.lacks(hash(1)) {
+	if !f.definitelyLacks(hash(1)) {
 		t.Error("an empty filter has a key")
 	}
 	const n = 300_000
 	for i := range n {
 		f.add(hash(i))
-		if f.lacks(hash(i)) {
+		if f.definitelyLacks(hash(i)) {
 			t.Fatalf("key %d is not in at once", i)
 		}
 	}
 	wrong := 0
 	for i := range n {
-		if f.lacks(hash(i)) {
+		if f.definitelyLacks(hash(i)) {
 			t.Fatalf("key %d got lost", i)
 		}
-		if !f.lacks(hash(n + i)) {
+		if !f.definitelyLacks(hash(n + i)) {
 			wrong++
 		}
 	}
 	if wrong > n/100 {
 		t.Errorf("%d of %d other keys look present", wrong, n)
 	}
-	if per := float64(f.bytes()) / n; per > 12 {
+	if per := float64(f.memoryBytes()) / n; per > 12 {
 		t.Errorf("%.1f bytes a key", per)
 	}
 }
 
 // Keys that come and go must not make the filter grow without end. Making it again must not lose
 // the keys that stay.
-func TestFilterIsMadeAgain(t *testing.T) {
+func TestFilterIsRebuilt(t *testing.T) {
 	d := newDriver(t)
 	const worth, keys = 20_000, 1000
-	d.filter.worth = worth
+	d.filter.rebuildThreshold = worth
 	d.put("m", "stays", "v")
 	round := 0
 	churn := func() {
@@ -177,7 +177,7 @@ func TestFilterIsMadeAgain(t *testing.T) {
 	if round*keys < worth {
 		t.Errorf("made again after %d keys", round*keys)
 	}
-	d.cache = cache{} // so that the filter is asked
+	d.cache = rowCache{} // so that the filter is asked
 	d.cache.init(MinCacheBytes)
 	tx := d.Begin()
 	defer tx.Release()

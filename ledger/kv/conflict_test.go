@@ -102,7 +102,8 @@ func TestConflicts(t *testing.T) {
 
 // Sets of reads from a few to very many.
 func TestConflictsOfManyReads(t *testing.T) {
-	for _, n := range []int{1, linearReads, linearReads + 1, 2*linearReads + 1, keptReads + 1} {
+	for _, n := range []int{1, linearReads, linearReads + 1, 2*linearReads + 1, maxRetainedReads +
+		1} {
 		d := newDriver(t)
 		for round := range 2 { // the second in the memory of the first
 			tx := d.Begin()
@@ -126,9 +127,9 @@ func TestConflictsOfManyReads(t *testing.T) {
 	}
 }
 
-func TestReadSetIsUsedAgain(t *testing.T) {
+func TestReadSetIsReused(t *testing.T) {
 	var r readSet
-	for _, n := range []int{40, 40, 5, 300, 41, keptReads + 1, 40} {
+	for _, n := range []int{40, 40, 5, 300, 41, maxRetainedReads + 1, 40} {
 		for range 2 {
 			for i := range n {
 				r.add(uint64(i) + 1)

@@ -35,9 +35,9 @@ const (
 	FlushBatchSets = 4096
 )
 
-// check stops the node when an invariant of this package is broken. Going on would give answers
+// invariant stops the node when an invariant of this package is broken. Going on would give answers
 // from a state that no ledger explains.
-func check(ok bool, what string) {
+func invariant(ok bool, what string) {
 	if !ok {
 		panic("kv: broken invariant: " + what)
 	}

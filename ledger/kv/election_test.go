@@ -10,7 +10,7 @@ import (
 
 // beginIn does the same as Begin, with a core of a chosen shard.
 func beginIn(s *Store, shard int) *Tx {
-	c := &core{s: s, shard: &s.pins.shards[shard]}
+	c := &txState{s: s, shard: &s.pins.shards[shard]}
 	c.shard.add(c)
 	return &Tx{c: c, id: c.id}
 }
@@ -86,7 +86,7 @@ func TestReadDuringAFill(t *testing.T) {
 			}
 			d := &driver{Store: New(base, Options{}), t: t, view: 2}
 			id := func(n ledger.Seqno) ledger.TxID { return ledger.TxID{View: 2, Seqno: n} }
-			forget := func() { d.cache = cache{}; d.cache.init(MinCacheBytes) }
+			forget := func() { d.cache = rowCache{}; d.cache.init(MinCacheBytes) }
 			d.Apply(id(1), nil)
 			d.Fill(id(1), one("signatures", "k", "first"))
 			d.settle()

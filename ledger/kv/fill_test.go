@@ -45,7 +45,7 @@ func TestFilledTransactionKeepsItsPlace(t *testing.T) {
 
 // A transaction that began before the fill keeps the state without the signature. It conflicts if
 // it has read a key that the signature writes.
-func TestFillBesideATransaction(t *testing.T) {
+func TestFillDuringATransaction(t *testing.T) {
 	for name, c := range map[string]struct {
 		read func(*Tx)
 		want bool
@@ -128,7 +128,7 @@ func TestFilledTransactionRollsBack(t *testing.T) {
 
 // Each commit is reported once and in order, filled ones in their place, and nothing that was
 // rolled back.
-func TestEveryCommitIsTold(t *testing.T) {
+func TestEveryCommitIsReported(t *testing.T) {
 	s := NewMemory()
 	var told []string
 	s.OnEveryCommit(func(id ledger.TxID, ws ledger.WriteSet) {

@@ -16,22 +16,22 @@ import (
 // flusher moves committed write sets to the base and trims the overlay.
 type flusher struct {
 	signal chan struct{}
-	// held describes what waits for active transactions to end, or is nil. The transactions that do
-	// not see it hold it back.
-	held atomic.Pointer[held]
+	// blocked describes what waits for active transactions to end, or is nil. The transactions that
+	// do not see it hold it back.
+	blocked atomic.Pointer[blockedFlush]
 
 	// one flush at a time; guards what follows and the flush fields of entries and maps
 	mu   sync.Mutex
-	gen  uint64   // number of the batch, so that scratch needs no clearing
-	keys []*entry // distinct keys of the batch
+	gen  uint64          // number of the batch, so that scratch needs no clearing
+	keys []*overlayEntry // distinct keys of the batch
 	maps []*mapState
 	buf  []byte
 
-	liveKeys  atomic.Uint64 // in all maps of the base
-	known     *keyset.Set   // these keys, up to maxKnown of them; nil after that
-	mostKnown int           // maxKnown, less in tests
+	liveKeys   atomic.Uint64 // in all maps of the base
+	known      *keyset.Set   // these keys, up to maxKnownKeys of them; nil after that
+	knownLimit int           // maxKnownKeys, less in tests
 
-	life struct {
+	lifecycle struct {
 		sync.Mutex
 		stop    context.CancelFunc
 		stopped chan struct{}
@@ -39,9 +39,9 @@ type flusher struct {
 	}
 }
 
-// held names the first committed write set that the base does not have, and the last rollback whose
-// versions still exist. A transaction must see both so that neither waits for it.
-type held struct {
+// blockedFlush names the first committed write set that the base does not have, and the last
+// rollback whose versions still exist. A transaction must see both so that neither waits for it.
+type blockedFlush struct {
 	seqno ledger.Seqno // of the write set, 0 without one
 	epoch uint64       // the newer of the two
 }
@@ -61,26 +61,27 @@ type mapFlush struct {
 	at  int // index in the batch
 }
 
-// maxKnown bounds the keys that are remembered one by one, at 8 to 16 bytes each. The size of a map
-// depends on whether the base has a key, and the base would have to read a block to tell.
-const maxKnown = 1 << 27
+// maxKnownKeys bounds the keys that are remembered one by one, at 8 to 16 bytes each. The size of a
+// map depends on whether the base has a key, and the base would have to read a block to tell.
+const maxKnownKeys = 1 << 27
 
 func (f *flusher) init() {
 	f.signal = make(chan struct{}, 1)
-	f.known, f.mostKnown = &keyset.Set{}, maxKnown
+	f.known, f.knownLimit = &keyset.Set{}, maxKnownKeys
 }
 
-// learn remembers that the base has a key. When there are too many keys it forgets all of them.
-func (f *flusher) learn(k keyset.Key) {
+// addKnownKey remembers that the base has a key. When there are too many keys it forgets all of
+// them.
+func (f *flusher) addKnownKey(k keyset.Key) {
 	if f.known == nil {
 		return
 	}
-	if f.known.Add(k); f.known.Len() > f.mostKnown {
+	if f.known.Add(k); f.known.Len() > f.knownLimit {
 		f.known = nil
 	}
 }
 
-func (f *flusher) forget(k keyset.Key) {
+func (f *flusher) removeKnownKey(k keyset.Key) {
 	if f.known != nil {
 		f.known.Remove(k)
 	}
@@ -96,14 +97,14 @@ func (f *flusher) wake() {
 // Start starts the flusher goroutine. Without it the overlay grows until Flush is called.
 func (s *Store) Start() {
 	f := &s.flusher
-	f.life.Lock()
-	defer f.life.Unlock()
-	if f.life.stop != nil || f.life.closed {
+	f.lifecycle.Lock()
+	defer f.lifecycle.Unlock()
+	if f.lifecycle.stop != nil || f.lifecycle.closed {
 		return
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	stopped := make(chan struct{})
-	f.life.stop, f.life.stopped = stop, stopped
+	f.lifecycle.stop, f.lifecycle.stopped = stop, stopped
 	go pprof.Do(ctx, pprof.Labels("goroutine", "kv-flusher"), func(ctx context.Context) {
 		defer close(stopped)
 		s.runFlusher(ctx)
@@ -126,15 +127,15 @@ func (s *Store) runFlusher(ctx context.Context) {
 // Close stops the flusher and closes the base. No transaction may be active.
 func (s *Store) Close() error {
 	f := &s.flusher
-	f.life.Lock()
-	defer f.life.Unlock()
-	if f.life.closed {
+	f.lifecycle.Lock()
+	defer f.lifecycle.Unlock()
+	if f.lifecycle.closed {
 		return nil
 	}
-	f.life.closed = true
-	if f.life.stop != nil {
-		f.life.stop()
-		<-f.life.stopped
+	f.lifecycle.closed = true
+	if f.lifecycle.stop != nil {
+		f.lifecycle.stop()
+		<-f.lifecycle.stopped
 	}
 	return s.base.Close()
 }
@@ -149,50 +150,50 @@ func (s *Store) Flush() error {
 		if err := s.Err(); err != nil {
 			return err
 		}
-		limit, epoch := s.horizon()
-		s.buryDead(epoch)
-		records := s.takeRecords(limit, epoch)
+		limit, epoch := s.flushHorizon()
+		s.pruneRolledBack(epoch)
+		records := s.nextBatchRecords(limit, epoch)
 		if len(records) == 0 {
 			return nil
 		}
 		if err := s.flushRecords(records); err != nil {
-			return s.fail(err)
+			return s.stopWithError(err)
 		}
 	}
 }
 
-// horizon returns how far the base may go: the newest seqno and epoch that every transaction sees,
-// both the active ones and those that begin from now on.
-func (s *Store) horizon() (limit ledger.Seqno, epoch uint64) {
+// flushHorizon returns how far the base may go: the newest seqno and epoch that every transaction
+// sees, both the active ones and those that begin from now on.
+func (s *Store) flushHorizon() (limit ledger.Seqno, epoch uint64) {
 	f := &s.flusher
 	// Read the commit point and the epoch first. A transaction that begins later has a snapshot at
 	// or after that commit point and no older epoch, even if it is rolled back.
 	committed, now := s.committed.Load(), s.head.Load().epoch
-	f.held.Store(nil)
-	limit, epoch, _ = s.pins.oldest()
-	if w := s.waiting(committed); limit < w.seqno || epoch < w.epoch {
-		f.held.Store(&held{w.seqno, w.epoch})
+	f.blocked.Store(nil)
+	limit, epoch, _ = s.pins.oldestPin()
+	if w := s.pendingFlush(committed); limit < w.seqno || epoch < w.epoch {
+		f.blocked.Store(&blockedFlush{w.seqno, w.epoch})
 		// The release may have come before the line above.
-		limit, epoch, _ = s.pins.oldest()
+		limit, epoch, _ = s.pins.oldestPin()
 	}
 	return min(committed, limit), min(epoch, now)
 }
 
-// waiting returns what a flush would do if no transaction were active.
-func (s *Store) waiting(committed ledger.Seqno) (w held) {
+// pendingFlush returns what a flush would do if no transaction were active.
+func (s *Store) pendingFlush(committed ledger.Seqno) (w blockedFlush) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if len(s.mu.records) > 0 && s.mu.records[0].head.id.Seqno <= committed {
-		w = held{s.mu.records[0].head.id.Seqno, s.mu.records[0].head.epoch}
+		w = blockedFlush{s.mu.records[0].head.id.Seqno, s.mu.records[0].head.epoch}
 	}
-	if n := len(s.mu.dead); n > 0 {
-		w.epoch = max(w.epoch, s.mu.dead[n-1].epoch)
+	if n := len(s.mu.rollbacks); n > 0 {
+		w.epoch = max(w.epoch, s.mu.rollbacks[n-1].epoch)
 	}
 	return w
 }
 
-// takeRecords returns the next batch of records up to a horizon. They stay in the list.
-func (s *Store) takeRecords(limit ledger.Seqno, epoch uint64) []*record {
+// nextBatchRecords returns the next batch of records up to a horizon. They stay in the list.
+func (s *Store) nextBatchRecords(limit ledger.Seqno, epoch uint64) []*writeSetRecord {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	n, size := 0, int64(0)
@@ -208,12 +209,12 @@ func (s *Store) takeRecords(limit ledger.Seqno, epoch uint64) []*record {
 	return s.mu.records[:n:n]
 }
 
-func (s *Store) flushRecords(records []*record) error {
+func (s *Store) flushRecords(records []*writeSetRecord) error {
 	f := &s.flusher
 	f.gen++
 	f.keys, f.maps = f.keys[:0], f.maps[:0]
 	for _, r := range records {
-		if err := s.fold(r); err != nil {
+		if err := s.mergeIntoBatch(r); err != nil {
 			return err
 		}
 	}
@@ -222,27 +223,27 @@ func (s *Store) flushRecords(records []*record) error {
 			s.filter.add(e.cell.hash)
 		}
 	}
-	if err := s.base.Write(f.batch()); err != nil {
+	if err := s.base.Write(f.buildBatch()); err != nil {
 		return err
 	}
 	for _, e := range f.keys {
-		s.cache.update(e.cell.hash, e.m.name, e.key, e.flush.final)
-		if k := knownAs(e.m, e.cell.hash, e.key); e.flush.final.remove {
-			f.forget(k)
+		s.cache.writeThrough(e.cell.hash, e.m.name, e.key, e.flush.final)
+		if k := keysetKey(e.m, e.cell.hash, e.key); e.flush.final.remove {
+			f.removeKnownKey(k)
 		} else {
-			f.learn(k)
+			f.addKnownKey(k)
 		}
 	}
 	s.flushed.Store(records[len(records)-1].head.id.Seqno)
-	s.trim(records)
-	if s.filter.stale(f.liveKeys.Load()) {
-		return s.remakeFilter()
+	s.trimOverlay(records)
+	if s.filter.needsRebuild(f.liveKeys.Load()) {
+		return s.rebuildFilter()
 	}
 	return nil
 }
 
-// fold applies one record to the scratch state of its keys and to the rows of its maps.
-func (s *Store) fold(r *record) error {
+// mergeIntoBatch applies one record to the scratch state of its keys and to the rows of its maps.
+func (s *Store) mergeIntoBatch(r *writeSetRecord) error {
 	f := &s.flusher
 	for _, t := range r.maps {
 		if t.m.flush.gen != f.gen {
@@ -254,7 +255,7 @@ func (s *Store) fold(r *record) error {
 		v := &r.versions[i]
 		e := v.entry
 		if e.flush.gen != f.gen {
-			had, err := s.inBase(e)
+			had, err := s.entryInBase(e)
 			if err != nil {
 				return err
 			}
@@ -279,16 +280,18 @@ func (s *Store) fold(r *record) error {
 	return nil
 }
 
-func (s *Store) inBase(e *entry) (bool, error) { return s.hasInBase(e.m, e.cell.hash, e.key) }
+func (s *Store) entryInBase(e *overlayEntry) (bool, error) {
+	return s.hasInBase(e.m, e.cell.hash, e.key)
+}
 
 func (s *Store) hasInBase(m *mapState, hash uint64, key []byte) (bool, error) {
 	if known := s.flusher.known; known != nil {
-		return known.Has(knownAs(m, hash, key)), nil
+		return known.Has(keysetKey(m, hash, key)), nil
 	}
 	if _, _, ok := s.cache.get(hash, m.name, key, nil, false); ok {
 		return true, nil
 	}
-	if s.filter.lacks(hash) {
+	if s.filter.definitelyLacks(hash) {
 		return false, nil
 	}
 	buf, _, ok, err := s.base.Get(s.flusher.buf[:0], m.name, key)
@@ -298,9 +301,9 @@ func (s *Store) hasInBase(m *mapState, hash uint64, key []byte) (bool, error) {
 	return ok, err
 }
 
-func (f *flusher) batch() Batch {
+func (f *flusher) buildBatch() Batch {
 	// Sorted keys cost the base's memtable half as much.
-	slices.SortFunc(f.keys, func(a, b *entry) int {
+	slices.SortFunc(f.keys, func(a, b *overlayEntry) int {
 		return cmp.Or(cmp.Compare(a.m.flush.at, b.m.flush.at), bytes.Compare(a.key, b.key))
 	})
 	b := make(Batch, len(f.maps))
@@ -319,17 +322,17 @@ func (f *flusher) batch() Batch {
 	return b
 }
 
-// trimSlice is the number of keys that trim removes at once. Apply waits no longer than that.
-const trimSlice = 256
+// trimBatchKeys is the number of keys that trim removes at once. Apply waits no longer than that.
+const trimBatchKeys = 256
 
-// trim removes from the overlay what the base now has.
-func (s *Store) trim(records []*record) {
+// trimOverlay removes from the overlay what the base now has.
+func (s *Store) trimOverlay(records []*writeSetRecord) {
 	f := &s.flusher
 	last := records[len(records)-1].head.id
-	for from := 0; from < len(f.keys); from += trimSlice {
+	for from := 0; from < len(f.keys); from += trimBatchKeys {
 		s.mu.Lock()
-		for _, e := range f.keys[from:min(from+trimSlice, len(f.keys))] {
-			if e.cut(last.Seqno) {
+		for _, e := range f.keys[from:min(from+trimBatchKeys, len(f.keys))] {
+			if e.trimVersions(last.Seqno) {
 				s.dropEntry(e)
 			}
 			e.flush.final = nil
@@ -337,43 +340,43 @@ func (s *Store) trim(records []*record) {
 		s.mu.Unlock()
 	}
 	clear(f.keys)
-	s.overlayBytes.Add(-bytesOf(records))
+	s.overlayBytes.Add(-sumBytes(records))
 	s.mu.Lock()
 	clear(s.mu.records[:len(records)])
 	s.mu.records = s.mu.records[len(records):]
-	s.mu.floor = last
+	s.mu.lastFlushed = last
 	s.mu.Unlock()
 }
 
 // dropEntry removes a key without versions. The caller holds mu.
-func (s *Store) dropEntry(e *entry) {
-	if e.gone {
+func (s *Store) dropEntry(e *overlayEntry) {
+	if e.removed {
 		return
 	}
-	e.gone = true
+	e.removed = true
 	s.table.remove(e)
-	e.m.unlink(e)
+	e.m.unlinkEntry(e)
 }
 
-// buryDead removes rolled-back versions that no active transaction can see. epoch is the oldest
-// epoch of those transactions.
-func (s *Store) buryDead(epoch uint64) {
+// pruneRolledBack removes rolled-back versions that no active transaction can see. epoch is the
+// oldest epoch of those transactions.
+func (s *Store) pruneRolledBack(epoch uint64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for len(s.mu.dead) > 0 && s.mu.dead[0].epoch <= epoch {
-		for _, r := range s.mu.dead[0].records {
-			s.bury(r)
+	for len(s.mu.rollbacks) > 0 && s.mu.rollbacks[0].epoch <= epoch {
+		for _, r := range s.mu.rollbacks[0].records {
+			s.unlinkVersions(r)
 		}
-		s.mu.dead[0] = dead{}
-		s.mu.dead = s.mu.dead[1:]
+		s.mu.rollbacks[0] = rolledBackRecords{}
+		s.mu.rollbacks = s.mu.rollbacks[1:]
 	}
 }
 
-// bury removes the versions of one record. The caller holds mu.
-func (s *Store) bury(r *record) {
+// unlinkVersions removes the versions of one record. The caller holds mu.
+func (s *Store) unlinkVersions(r *writeSetRecord) {
 	for i := range r.versions {
 		v := &r.versions[i]
-		if v.entry.unlink(v) {
+		if v.entry.unlinkVersion(v) {
 			s.dropEntry(v.entry)
 		}
 	}
@@ -384,8 +387,8 @@ func (s *Store) bury(r *record) {
 // other, and false at the end. A map may come in several parts with the same Row.Version. Keys are
 // distinct, and Row.Count is ignored. After an error the store cannot be used.
 func (s *Store) Load(id ledger.TxID, next func() (MapBatch, bool, error)) error {
-	_, _, active := s.pins.oldest()
-	check(s.Head().IsZero() && active == 0, "a snapshot is loaded into an empty, unused store")
+	_, _, active := s.pins.oldestPin()
+	invariant(s.Head().IsZero() && active == 0, "a snapshot is loaded into an empty, unused store")
 	s.flusher.mu.Lock()
 	defer s.flusher.mu.Unlock()
 	for {
@@ -403,15 +406,15 @@ func (s *Store) Load(id ledger.TxID, next func() (MapBatch, bool, error)) error 
 		for i := range part.Puts {
 			h := keyHash(m.salt, part.Puts[i].Key)
 			s.filter.add(h)
-			s.flusher.learn(knownAs(m, h, part.Puts[i].Key))
+			s.flusher.addKnownKey(keysetKey(m, h, part.Puts[i].Key))
 		}
 		part.Row = m.flush.row
 		if err := s.base.Write(Batch{part}); err != nil {
-			return s.fail(err)
+			return s.stopWithError(err)
 		}
 	}
 	s.mu.Lock()
-	s.mu.floor = id
+	s.mu.lastFlushed = id
 	s.mu.Unlock()
 	s.committed.Store(id.Seqno)
 	s.flushed.Store(id.Seqno)
@@ -450,15 +453,15 @@ type Stats struct {
 
 // Stats returns the current figures. Each is right by itself, but they may be of different moments.
 func (s *Store) Stats() Stats {
-	pin, _, active := s.pins.oldest()
+	pin, _, active := s.pins.oldestPin()
 	st := Stats{
 		Flushed: s.flushed.Load(), Committed: s.committed.Load(), Head: s.Head().Seqno,
 		ActiveTransactions: active, OverlayBytes: s.overlayBytes.Load(),
 	}
 	st.OldestSnapshot = min(pin, st.Head)
-	held := s.flusher.held.Load()
-	st.Blocked = held != nil && held.seqno != 0
-	st.FilterBytes, st.Keys = s.filter.bytes(), s.flusher.liveKeys.Load()
+	blocked := s.flusher.blocked.Load()
+	st.Blocked = blocked != nil && blocked.seqno != 0
+	st.FilterBytes, st.Keys = s.filter.memoryBytes(), s.flusher.liveKeys.Load()
 	st.CacheHits, st.CacheMisses, st.CacheBytes = s.cache.stats()
 	return st
 }

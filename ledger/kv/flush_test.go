@@ -57,7 +57,7 @@ func TestFailingBaseStopsTheStore(t *testing.T) {
 			d.put("m", "k", "v")
 			d.settle()
 			base.broken = true
-			d.cache = cache{} // so that the base is asked
+			d.cache = rowCache{} // so that the base is asked
 			d.cache.init(MinCacheBytes)
 			tx := d.Begin()
 			defer tx.Release()
@@ -127,7 +127,7 @@ func TestReleaseWakesTheFlusher(t *testing.T) {
 
 // Versions that an election took back are removed when the last transaction that sees them ends,
 // also if nothing more is committed.
-func TestReleaseWakesTheFlusherForTheDead(t *testing.T) {
+func TestReleaseWakesTheFlusherAfterRollback(t *testing.T) {
 	d := &driver{Store: NewMemory(), t: t, view: 2}
 	d.put("m", "k", "v")
 	old := d.Begin()
@@ -177,15 +177,15 @@ func TestFlushBatches(t *testing.T) {
 
 // A transaction may begin, and be rolled back, while the flusher works out what no transaction can
 // see any more.
-func TestAPictureThatIsTakenDuringAFlushStays(t *testing.T) {
+func TestSnapshotTakenDuringAFlushIsStable(t *testing.T) {
 	d := &driver{Store: NewMemory(), t: t, view: 2}
 	d.put("m", "k", "old")
 	d.settle()
 	d.put("m", "k", "new")
-	_, epoch := d.horizon()
+	_, epoch := d.flushHorizon()
 	tx := d.Begin()
 	defer tx.Release()
 	d.Rollback(1)
-	d.buryDead(epoch)
+	d.pruneRolledBack(epoch)
 	fixture.Equal(t, get(tx, "m", "k"), "new", "the transaction sees", "now")
 }

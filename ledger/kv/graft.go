@@ -30,50 +30,51 @@ func (s *Store) Graft(next func() (MapBatch, bool, error)) error {
 	if err := s.Err(); err != nil {
 		return err
 	}
-	_, _, active := s.pins.oldest()
-	check(active > 0, "a transaction holds the base back while rows are put below it")
-	g := graft{s: s, maps: map[string]*grafted{}}
+	_, _, active := s.pins.oldestPin()
+	invariant(active > 0, "a transaction holds the base back while rows are put below it")
+	g := grafter{s: s, maps: map[string]*graftedMap{}}
 	for {
 		part, ok, err := next()
 		if err != nil {
-			return s.fail(fmt.Errorf("rows of the past cannot be read back: %w", err))
+			return s.stopWithError(fmt.Errorf("rows of the past cannot be read back: %w", err))
 		}
 		if !ok {
 			break
 		}
-		if err := g.part(part); err != nil {
-			return s.fail(err)
+		if err := g.writePart(part); err != nil {
+			return s.stopWithError(err)
 		}
 	}
 	s.grafts.Add(1)
 	return nil
 }
 
-type graft struct {
+type grafter struct {
 	s    *Store
-	maps map[string]*grafted
+	maps map[string]*graftedMap
 	rows []Row // scratch
 }
 
-// grafted is a map that Graft adds to.
-type grafted struct {
+// graftedMap is a map that Graft adds to.
+type graftedMap struct {
 	m *mapState
-	// held: the base had rows of the map before.
-	held bool
+	// hadRows: the base had rows of the map before.
+	hadRows bool
 }
 
-// part writes one part to the base. As in a flush, the filter knows a key before the base has it.
-func (g *graft) part(part MapBatch) error {
+// writePart writes one part to the base. As in a flush, the filter knows a key before the base has
+// it.
+func (g *grafter) writePart(part MapBatch) error {
 	s := g.s
 	to := g.maps[part.Name]
 	if to == nil {
-		to = g.open(part)
+		to = g.openMap(part)
 	}
 	m := to.m
 	g.rows = g.rows[:0]
 	for i := range part.Puts {
 		row, h := part.Puts[i], keyHash(m.salt, part.Puts[i].Key)
-		if to.held {
+		if to.hadRows {
 			had, err := s.hasInBase(m, h, row.Key)
 			if err != nil {
 				return err
@@ -85,7 +86,7 @@ func (g *graft) part(part MapBatch) error {
 			}
 		}
 		s.filter.add(h)
-		s.flusher.learn(knownAs(m, h, row.Key))
+		s.flusher.addKnownKey(keysetKey(m, h, row.Key))
 		g.rows = append(g.rows, row)
 	}
 	row := &m.flush.row
@@ -97,9 +98,9 @@ func (g *graft) part(part MapBatch) error {
 	return err
 }
 
-// open makes the map exist, with the version of its new rows. Until now Modified may have returned
-// 0 for it.
-func (g *graft) open(part MapBatch) *grafted {
+// openMap makes the map exist, with the version of its new rows. Until now Modified may have
+// returned 0 for it.
+func (g *grafter) openMap(part MapBatch) *graftedMap {
 	s := g.s
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -115,13 +116,13 @@ func (g *graft) open(part MapBatch) *grafted {
 			}
 		}
 	}
-	to := &grafted{m: m, held: m.flush.row.Count > 0}
+	to := &graftedMap{m: m, hadRows: m.flush.row.Count > 0}
 	g.maps[part.Name] = to
 	return to
 }
 
-// straddles reports whether c opened a private map before older rows were added to it.
-func (c *core) straddles() bool {
+// straddlesGraft reports whether c opened a private map before older rows were added to it.
+func (c *txState) straddlesGraft() bool {
 	if c.grafts == c.s.grafts.Load() {
 		return false
 	}

@@ -11,9 +11,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// twins are two stores. One had everything from the start; the other got the private side of the
-// beginning late.
-type twins struct {
+// graftPair are two stores. One had everything from the start; the other got the private side of
+// the beginning late.
+type graftPair struct {
 	t           *testing.T
 	rng         *rand.Rand
 	whole, late *Store
@@ -24,7 +24,7 @@ type twins struct {
 var twinMaps = []string{"public:a", "x", "y", "z", "only in the past", "only ever removed"}
 
 // write returns a random write set over few keys, so that keys repeat.
-func (w *twins) write() ledger.WriteSet {
+func (w *graftPair) write() ledger.WriteSet {
 	var ws ledger.WriteSet
 	for i, name := range twinMaps {
 		past := w.whole.Head().Seqno < w.r
@@ -59,7 +59,7 @@ func public(ws ledger.WriteSet) (out ledger.WriteSet) {
 	return out
 }
 
-func (w *twins) apply() {
+func (w *graftPair) apply() {
 	id := ledger.TxID{View: w.view, Seqno: w.whole.Head().Seqno + 1}
 	ws := w.write()
 	w.whole.Apply(id, ws)
@@ -70,7 +70,7 @@ func (w *twins) apply() {
 }
 
 // step does the same to both stores, but flushes each by itself.
-func (w *twins) step() {
+func (w *graftPair) step() {
 	head, committed := w.whole.Head().Seqno, w.whole.Committed()
 	switch n := w.rng.IntN(12); {
 	case n < 7:
@@ -91,12 +91,12 @@ func (w *twins) step() {
 	}
 }
 
-func (w *twins) flush(s *Store) {
+func (w *graftPair) flush(s *Store) {
 	fixture.Check(w.t, s.Flush())
 }
 
 // compare compares everything that a reader can ask.
-func (w *twins) compare(when string) {
+func (w *graftPair) compare(when string) {
 	a, b := w.whole.Begin(), w.late.Begin()
 	defer a.Release()
 	defer b.Release()
@@ -133,7 +133,7 @@ func (w *twins) compare(when string) {
 }
 
 // parts returns the private maps of a state in small pieces.
-func (w *twins) parts(past *Tx) func() (MapBatch, bool, error) {
+func (w *graftPair) parts(past *Tx) func() (MapBatch, bool, error) {
 	var list []MapBatch
 	for _, m := range past.Maps() {
 		if ledger.IsPublic(m.Name) {
@@ -142,7 +142,7 @@ func (w *twins) parts(past *Tx) func() (MapBatch, bool, error) {
 		part := MapBatch{Name: m.Name, Row: MapRow{Version: m.Version, Count: 99}}
 		list = append(list, part) // a part without rows is allowed
 		past.Map(m.Name).ForEachVersion(func(r Row) bool {
-			k, v := keep(r)
+			k, v := cloneRow(r)
 			part.Puts = append(part.Puts, Row{k, v, r.Version})
 			if w.rng.IntN(2) == 0 {
 				list = append(list, part)
@@ -167,7 +167,7 @@ func (w *twins) parts(past *Tx) func() (MapBatch, bool, error) {
 func TestGraftedStateIsTheWholeState(t *testing.T) {
 	for seed := range uint64(300) {
 		rng := rand.New(rand.NewPCG(seed, 7))
-		w := &twins{
+		w := &graftPair{
 			t: t, rng: rng, view: 2, r: 1 + rng.Uint64N(40),
 			whole: New(NewMemBase(), Options{CacheBytes: 1}),
 			late:  New(NewMemBase(), Options{CacheBytes: 1}),

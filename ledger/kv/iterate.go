@@ -14,42 +14,42 @@ type MapInfo struct {
 	Version ledger.Seqno
 }
 
-// overlaid is the newest version of one key at a snapshot. It is nil if the overlay has none, which
-// only the collecting code sees.
-type overlaid struct {
+// keyVersion is the newest version of one key at a snapshot. It is nil if the overlay has none,
+// which only the collecting code sees.
+type keyVersion struct {
 	key []byte
 	v   *version
 }
 
-// collect is what the overlay has of a map at the snapshot from a key on, in byte order. It
+// collectOverlay is what the overlay has of a map at the snapshot from a key on, in byte order. It
 // must be called before the base is opened: a key that leaves the overlay in
 // between is then in the base already.
-func (c *core) collect(name string, from []byte) []overlaid {
+func (c *txState) collectOverlay(name string, from []byte) []keyVersion {
 	m := c.s.mapState(name)
 	if m == nil {
 		return nil
 	}
-	var list []overlaid
+	var list []keyVersion
 	for e := m.first.Load(); e != nil; e = e.next.Load() {
 		if bytes.Compare(e.key, from) < 0 {
 			continue
 		}
-		if v := e.at(c.id.Seqno, c.epoch); v != nil {
-			list = append(list, overlaid{e.key, v})
+		if v := e.versionAt(c.id.Seqno, c.epoch); v != nil {
+			list = append(list, keyVersion{e.key, v})
 		}
 	}
-	slices.SortFunc(list, func(a, b overlaid) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(list, func(a, b keyVersion) int { return bytes.Compare(a.key, b.key) })
 	// A reader may pass an entry while it leaves the table, and then meet the next entry of the
 	// same key. It still sees the key once, because the next entry is too new for it.
 	return list
 }
 
-// scan visits a map's entries at the snapshot from a key on, own writes apart, in byte order.
+// scanMap visits a map's entries at the snapshot from a key on, own writes apart, in byte order.
 // Keys and values are only good during the call.
-func (c *core) scan(name string, from []byte, f func(Row) bool) {
-	list := c.collect(name, from)
+func (c *txState) scanMap(name string, from []byte, f func(Row) bool) {
+	list := c.collectOverlay(name, from)
 	done := false
-	emit := func(o overlaid) {
+	emit := func(o keyVersion) {
 		if !done && !o.v.remove {
 			done = !f(Row{o.key, o.v.value, o.v.seqno})
 		}
@@ -73,43 +73,43 @@ func (c *core) scan(name string, from []byte, f func(Row) bool) {
 	}
 }
 
-func (c *core) scanBase(name string, from []byte, f func(Row) bool) {
+func (c *txState) scanBase(name string, from []byte, f func(Row) bool) {
 	view, err := c.s.base.View()
 	if err == nil {
 		defer view.Close() //nolint:errcheck // a view holds nothing that could be lost
 		err = view.ScanFrom(name, from, f)
 	}
 	if err != nil {
-		c.err = c.s.fail(err)
+		c.err = c.s.stopWithError(err)
 	}
 }
 
 // Glance does the same as ForEach, but without a dependency: the entries may have changed when the
 // transaction is sequenced. It is for callers to whom that makes no difference.
 func (m *Map) Glance(f func(key, value []byte) bool) {
-	_, mt := m.state()
-	whole := mt.whole
+	_, mt := m.txAndMap()
+	whole := mt.readWhole
 	m.ForEach(f)
-	_, mt = m.state() // f may have opened further maps
-	mt.whole = whole
+	_, mt = m.txAndMap() // f may have opened further maps
+	mt.readWhole = whole
 }
 
 // ForEach visits the map as it is at the call, until f returns false. First come the entries that
 // this transaction did not write, in byte order, then its own writes, in byte order. CCF's order is
 // the same, except that it has the first part in hash order. Depends on the whole map.
 func (m *Map) ForEach(f func(key, value []byte) bool) {
-	c, mt := m.state()
-	mt.whole = true
-	own := mt.sorted()
+	c, mt := m.txAndMap()
+	mt.readWhole = true
+	own := mt.sortedWrites()
 	rest, stopped := own, false
-	c.scan(mt.name, nil, func(r Row) bool {
+	c.scanMap(mt.name, nil, func(r Row) bool {
 		for len(rest) > 0 && bytes.Compare(rest[0].key, r.Key) < 0 {
 			rest = rest[1:]
 		}
 		if len(rest) > 0 && bytes.Equal(rest[0].key, r.Key) {
 			return true
 		}
-		k, v := keep(r)
+		k, v := cloneRow(r)
 		stopped = !f(k, v)
 		return !stopped
 	})
@@ -120,10 +120,10 @@ func (m *Map) ForEach(f func(key, value []byte) bool) {
 	}
 }
 
-// keep copies a row out of the memory of a scan, with one allocation.
-func keep(r Row) (key, value []byte) {
+// cloneRow copies a row out of the memory of a scan, with one allocation.
+func cloneRow(r Row) (key, value []byte) {
 	var a arena
-	return a.pair(r.Key, r.Value)
+	return a.copyPair(r.Key, r.Value)
 }
 
 // Clear deletes every visible key. Depends on the whole map.
@@ -131,19 +131,19 @@ func (m *Map) Clear() { m.ClearWithin(func(int64) bool { return true }) }
 
 // ClearWithin is Clear for a caller that counts memory: afford is told what each delete will add to
 // Tx.Bytes. If it refuses, nothing is deleted and the result is false.
-func (m *Map) ClearWithin(afford func(bytes int64) bool) bool {
-	c, mt := m.state()
-	mt.whole = true
+func (m *Map) ClearWithin(reserve func(bytes int64) bool) bool {
+	c, mt := m.txAndMap()
+	mt.readWhole = true
 	var keys [][]byte
-	fits := true
-	c.scan(mt.name, nil, func(r Row) bool {
-		if fits = afford(int64(len(r.Key) + versionOverhead)); fits {
-			k, _ := c.arena.pair(r.Key, nil)
+	withinBudget := true
+	c.scanMap(mt.name, nil, func(r Row) bool {
+		if withinBudget = reserve(int64(len(r.Key) + versionOverhead)); withinBudget {
+			k, _ := c.arena.copyPair(r.Key, nil)
 			keys = append(keys, k)
 		}
-		return fits
+		return withinBudget
 	})
-	if !fits {
+	if !withinBudget {
 		return false
 	}
 	for i := range mt.local {
@@ -151,7 +151,7 @@ func (m *Map) ClearWithin(afford func(bytes int64) bool) bool {
 	}
 	c.ws = nil
 	for _, k := range keys {
-		c.set(mt, k, nil, true)
+		c.recordWrite(mt, k, nil, true)
 	}
 	return true
 }
@@ -159,12 +159,12 @@ func (m *Map) ClearWithin(afford func(bytes int64) bool) bool {
 // Size returns the number of visible keys. Its cost grows with the overlay and the transaction's
 // own writes, not with the map. Depends on the whole map.
 func (m *Map) Size() int {
-	c, mt := m.state()
-	mt.whole = true
-	n := c.size(mt.name)
+	c, mt := m.txAndMap()
+	mt.readWhole = true
+	n := c.countKeys(mt.name)
 	for i := range mt.local {
 		w := &mt.local[i]
-		_, _, had := c.read(mt.name, keyHash(mt.salt, w.key), w.key, nil, false)
+		_, _, had := c.readKey(mt.name, keyHash(mt.salt, w.key), w.key, nil, false)
 		if had {
 			n--
 		}
@@ -175,16 +175,16 @@ func (m *Map) Size() int {
 	return n
 }
 
-// size returns the number of keys at the snapshot, without own writes. It is the base's count,
+// countKeys returns the number of keys at the snapshot, without own writes. It is the base's count,
 // corrected for each key with a newer version in the overlay.
-func (c *core) size(name string) int {
+func (c *txState) countKeys(name string) int {
 	if c.s.mapState(name) == nil {
 		return 0
 	}
-	list := c.collect(name, nil)
+	list := c.collectOverlay(name, nil)
 	view, err := c.s.base.View()
 	if err != nil {
-		c.err = c.s.fail(err)
+		c.err = c.s.stopWithError(err)
 		return 0
 	}
 	defer view.Close() //nolint:errcheck // a view holds nothing that could be lost
@@ -202,7 +202,7 @@ func (c *core) size(name string) int {
 		}
 	}
 	if err != nil {
-		c.err = c.s.fail(err)
+		c.err = c.s.stopWithError(err)
 		return 0
 	}
 	return n
@@ -215,14 +215,14 @@ func (m *Map) ForEachVersion(f func(Row) bool) { m.ForEachFrom(nil, f) }
 
 // ForEachFrom is ForEachVersion without the keys before from.
 func (m *Map) ForEachFrom(from []byte, f func(Row) bool) {
-	c, mt := m.state()
-	c.scan(mt.name, from, f)
+	c, mt := m.txAndMap()
+	c.scanMap(mt.name, from, f)
 }
 
 // Maps returns all maps that any write set up to the snapshot named, in byte order of name, with
 // the versions of CCF's snapshots. It opens no map and adds no dependency.
 func (t *Tx) Maps() []MapInfo {
-	c := t.live()
+	c := t.activeState()
 	// The overlay first, then the base, as in collect.
 	infos := c.overlayMaps()
 	view, err := c.s.base.View()
@@ -231,7 +231,7 @@ func (t *Tx) Maps() []MapInfo {
 		view.Close() //nolint:errcheck // a view holds nothing that could be lost
 	}
 	if err != nil {
-		c.err = c.s.fail(err)
+		c.err = c.s.stopWithError(err)
 		return nil
 	}
 	list := make([]MapInfo, 0, len(infos))
@@ -245,11 +245,12 @@ func (t *Tx) Maps() []MapInfo {
 // mapOverlay is the overlay's part of a map's version at a snapshot.
 type mapOverlay struct {
 	version ledger.Seqno
-	// unsure are removes, the oldest versions of their keys, that count if the base has the key.
-	unsure []overlaid
+	// unresolvedRemoves are removes, the oldest versions of their keys, that count if the base has
+	// the key.
+	unresolvedRemoves []keyVersion
 }
 
-func (c *core) overlayMaps() map[string]*mapOverlay {
+func (c *txState) overlayMaps() map[string]*mapOverlay {
 	c.s.registry.RLock()
 	states := make([]*mapState, 0, len(c.s.registry.maps))
 	for _, m := range c.s.registry.maps {
@@ -260,21 +261,21 @@ func (c *core) overlayMaps() map[string]*mapOverlay {
 	for _, m := range states {
 		o := &mapOverlay{}
 		for e := m.first.Load(); e != nil; e = e.next.Load() {
-			if e.at(c.id.Seqno, c.epoch) != nil {
+			if e.versionAt(c.id.Seqno, c.epoch) != nil {
 				infos[m.name] = o
-				o.add(e, c)
+				o.observeEntry(e, c)
 			}
 		}
 	}
 	return infos
 }
 
-// add takes in the newest effective change of one key: the newest write, or a remove right after a
-// write.
-func (o *mapOverlay) add(e *entry, c *core) {
+// observeEntry takes in the newest effective change of one key: the newest write, or a remove right
+// after a write.
+func (o *mapOverlay) observeEntry(e *overlayEntry, c *txState) {
 	var remove *version // newer than the loop's version, effect not yet known
 	for v := e.newest.Load(); v != nil; v = v.older.Load() {
-		if !v.visible(c.id.Seqno, c.epoch) {
+		if !v.isVisible(c.id.Seqno, c.epoch) {
 			continue
 		}
 		if !v.remove {
@@ -287,15 +288,15 @@ func (o *mapOverlay) add(e *entry, c *core) {
 		remove = v
 	}
 	if remove != nil {
-		o.unsure = append(o.unsure, overlaid{e.key, remove})
+		o.unresolvedRemoves = append(o.unresolvedRemoves, keyVersion{e.key, remove})
 	}
 }
 
 // mergeMaps adds the maps and versions of the base.
-func (c *core) mergeMaps(view View, infos map[string]*mapOverlay) error {
+func (c *txState) mergeMaps(view View, infos map[string]*mapOverlay) error {
 	var buf []byte
 	for name, o := range infos {
-		for _, u := range o.unsure {
+		for _, u := range o.unresolvedRemoves {
 			_, _, had, err := view.Get(buf[:0], name, u.key)
 			if err != nil {
 				return err

@@ -11,9 +11,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// history is a store beside plain maps. It has far more keys than fit into its table, its cache and
+// longRun is a store beside plain maps. It has far more keys than fit into its table, its cache and
 // its filter at first.
-type history struct {
+type longRun struct {
 	t         *testing.T
 	rng       *rand.Rand
 	s         *Store
@@ -29,10 +29,10 @@ const (
 	longKeys = 1500
 )
 
-func (h *history) key() []byte { return fmt.Appendf(nil, "%d", h.rng.IntN(longKeys)) }
-func (h *history) head() int   { return len(h.states) - 1 }
+func (h *longRun) key() []byte { return fmt.Appendf(nil, "%d", h.rng.IntN(longKeys)) }
+func (h *longRun) head() int   { return len(h.states) - 1 }
 
-func (h *history) apply() {
+func (h *longRun) apply() {
 	state, versions := maps.Clone(h.states[h.head()]), maps.Clone(h.versions[h.head()])
 	id := ledger.TxID{View: h.view, Seqno: uint64(len(h.states))}
 	tx := h.s.Begin()
@@ -71,7 +71,7 @@ func (h *history) apply() {
 	h.s.Apply(id, tx.WriteSet())
 }
 
-func (h *history) step() {
+func (h *longRun) step() {
 	switch n := h.rng.IntN(100); {
 	case n < 40:
 		h.apply()
@@ -97,14 +97,14 @@ func (h *history) step() {
 	default:
 		tx := h.s.Begin()
 		if len(h.readers) > 0 && h.rng.IntN(2) == 0 {
-			h.look(h.readers[h.rng.IntN(len(h.readers))])
+			h.checkReads(h.readers[h.rng.IntN(len(h.readers))])
 		}
-		h.look(tx)
+		h.checkReads(tx)
 		tx.Release()
 	}
 }
 
-func (h *history) look(tx *Tx) {
+func (h *longRun) checkReads(tx *Tx) {
 	state, versions := h.states[tx.Snapshot()], h.versions[tx.Snapshot()]
 	for range 100 {
 		name, key := fmt.Sprint(h.rng.IntN(longMaps)), h.key()
@@ -142,14 +142,14 @@ func (h *history) look(tx *Tx) {
 // base. No read may show any of that.
 func TestLongHistory(t *testing.T) {
 	for seed := uint64(1); seed <= *seedsFlag/20; seed++ {
-		h := &history{
+		h := &longRun{
 			t: t, rng: rand.New(rand.NewPCG(seed, 11)),
 			s: New(NewMemBase(), Options{CacheBytes: 1}), view: 2,
 			states: []map[string]string{{}}, versions: []map[string]ledger.Seqno{{}},
 		}
-		h.s.filter.worth = 100
+		h.s.filter.rebuildThreshold = 100
 		if seed%3 != 0 {
-			h.s.flusher.mostKnown = h.rng.IntN(longKeys * longMaps)
+			h.s.flusher.knownLimit = h.rng.IntN(longKeys * longMaps)
 		}
 		for range *stepsFlag {
 			h.step()
@@ -161,7 +161,7 @@ func TestLongHistory(t *testing.T) {
 		fixture.Check(t, h.s.Flush())
 		tx := h.s.Begin()
 		for range 20 {
-			h.look(tx)
+			h.checkReads(tx)
 		}
 		tx.Release()
 		if st := h.s.Stats(); int(st.Keys) != len(h.states[h.head()]) || st.OverlayBytes != 0 {

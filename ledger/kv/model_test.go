@@ -93,7 +93,7 @@ func runModel(t *testing.T, seed uint64, base Base) {
 		history: []*modelEntry{{state: state{}, versions: map[string]ledger.Seqno{}}},
 	}
 	if seed%2 == 0 {
-		m.store.flusher.mostKnown = m.rng.IntN(modelKeys) // after that many keys the base is asked
+		m.store.flusher.knownLimit = m.rng.IntN(modelKeys) // after that many keys the base is asked
 	}
 	for i := range modelMaps {
 		m.store.OnApply(m.mapName(i), func(id ledger.TxID, w ledger.MapWrites) {
@@ -470,8 +470,8 @@ func (m *model) checkDrained() {
 	if st.OverlayBytes != 0 || st.ActiveTransactions != 0 || st.Flushed != st.Head {
 		m.t.Errorf("after the last flush: %+v", st)
 	}
-	if len(m.store.mu.records)+len(m.store.mu.dead) != 0 {
+	if len(m.store.mu.records)+len(m.store.mu.rollbacks) != 0 {
 		m.t.Errorf("%d records and %d rolled back ones stay", len(m.store.mu.records),
-			len(m.store.mu.dead))
+			len(m.store.mu.rollbacks))
 	}
 }

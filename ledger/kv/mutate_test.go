@@ -11,12 +11,12 @@ import (
 var mutations = []mutant.Bug{
 	{"the base passes what a transaction from before an election sees", "ledger/kv/flush.go", "|| r.head.epoch > epoch ||", "||"},
 	{"the base passes a running transaction", "ledger/kv/flush.go", "return min(committed, limit), min(epoch, now)", "return committed, min(epoch, now)"},
-	{"sequence what an election took back", "ledger/kv/store.go", "if s.rolledBack.Load() <= c.epoch {", "if s != nil {"},
-	{"forget what an election took back while it is seen", "ledger/kv/flush.go", "s.mu.dead[0].epoch <= epoch {", "s.mu.dead[0].epoch <= epoch+1 {"},
+	{"sequence what an election took back", "ledger/kv/store.go", "if s.rollbackEpoch.Load() <= c.epoch {", "if s != nil {"},
+	{"forget what an election took back while it is seen", "ledger/kv/flush.go", "s.mu.rollbacks[0].epoch <= epoch {", "s.mu.rollbacks[0].epoch <= epoch+1 {"},
 	{"fill in a signature under running transactions", "ledger/kv/store.go", "r := newRecord(headState{id: id, epoch: epoch}, ws)", "r := newRecord(empty.head, ws)"},
 	{"sequence what has read the signature before", "ledger/kv/overlay.go", "return v.seqno > snapshot || v.epoch > epoch", "return v.seqno > snapshot"},
 	{"sequence what has not read a signature before it", "ledger/kv/store.go", "|| c.awaitsFill()", ""},
-	{"leave the old value in the cache", "ledger/kv/flush.go", "s.cache.update(e.cell.hash, e.m.name, e.key, e.flush.final)\n", "\n"},
+	{"leave the old value in the cache", "ledger/kv/flush.go", "s.cache.writeThrough(e.cell.hash, e.m.name, e.key, e.flush.final)\n", "\n"},
 }
 
 // Proves that TestSerial finds such bugs.

@@ -10,8 +10,9 @@ import (
 // pool, which is per processor, so processors rarely share a shard.
 const pinShards = 16
 
-// pins is the registry of active transactions. The base holds only writes that all of them see.
-type pins struct {
+// pinRegistry is the registry of active transactions. The base holds only writes that all of them
+// see.
+type pinRegistry struct {
 	shards [pinShards]pinShard
 	past   pinShard // of BeginAt: in any order, and nearly always empty
 }
@@ -20,15 +21,15 @@ type pins struct {
 // order of their epochs.
 type pinShard struct {
 	mu     sync.Mutex
-	oldest *core
-	newest *core
+	oldest *txState
+	newest *txState
 	active int
 	_      [64 - 32%64]byte // no false sharing
 }
 
 // add registers c at the store's head, which it reads under the shard's lock. A flusher that looks
 // at the shard later sees c. One that looked before moves nothing that c does not see.
-func (p *pinShard) add(c *core) {
+func (p *pinShard) add(c *txState) {
 	p.mu.Lock()
 	h := c.s.head.Load()
 	c.id, c.epoch, c.grafts = h.id, h.epoch, c.s.grafts.Load()
@@ -43,7 +44,7 @@ func (p *pinShard) add(c *core) {
 	p.mu.Unlock()
 }
 
-func (p *pinShard) remove(c *core) {
+func (p *pinShard) remove(c *txState) {
 	p.mu.Lock()
 	if c.older != nil {
 		c.older.newer = c.newer
@@ -60,13 +61,13 @@ func (p *pinShard) remove(c *core) {
 	p.mu.Unlock()
 }
 
-// oldest returns how far the base may go for the active transactions: the highest seqno and epoch
-// that a write set may have. Without active transactions both are the highest possible.
+// oldestPin returns how far the base may go for the active transactions: the highest seqno and
+// epoch that a write set may have. Without active transactions both are the highest possible.
 //
 // The oldest transaction of a list stands for the whole list. A later one has a lower snapshot only
 // after a rollback, and everything applied since then has an epoch that the oldest does not see.
-func (p *pins) oldest() (pin ledger.Seqno, epoch uint64, active int) {
-	pin, epoch, active = p.past.lowest()
+func (p *pinRegistry) oldestPin() (pin ledger.Seqno, epoch uint64, active int) {
+	pin, epoch, active = p.past.scanOldestPin()
 	for i := range p.shards {
 		s := &p.shards[i]
 		s.mu.Lock()

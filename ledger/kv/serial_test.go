@@ -33,8 +33,8 @@ const (
 	signatures   = "signatures"
 )
 
-// image is a whole state, without signatures. It never changes.
-type image map[string]imageTable
+// stateImage is a whole state, without signatures. It never changes.
+type stateImage map[string]imageTable
 
 type imageTable struct {
 	version ledger.Seqno // as snapshots have it
@@ -46,11 +46,11 @@ type imageRow struct {
 	version ledger.Seqno
 }
 
-// serial is a store beside every state that it went through, by transaction id. Workers run
+// serialChecker is a store beside every state that it went through, by transaction id. Workers run
 // transactions of all lengths. In between, the worker with the consensus lock commits, signs, or
 // loses an election. Each transaction must see the state that it began on. A sequenced transaction
 // must have read the same values that the state before it has.
-type serial struct {
+type serialChecker struct {
 	t      *testing.T
 	store  *kv.Store
 	images sync.Map // ledger.TxID -> image
@@ -58,7 +58,7 @@ type serial struct {
 
 	mu       sync.Mutex // the consensus lock; guards what follows
 	view     ledger.View
-	tail     []applied           // from the last commit on
+	tail     []appliedTx         // from the last commit on
 	recent   []ledger.TxID       // the keys of images, oldest first
 	unsigned []ledger.TxID       // signatures that have only a seqno yet
 	signed   []ledger.TxID       // signatures that have their content
@@ -67,16 +67,16 @@ type serial struct {
 	sequenced, conflicts, elections, fills, pasts atomic.Int64
 }
 
-// stamp is the key under which callers keep what they made of a whole table.
-type stamp struct {
+// tableStamp is the key under which callers keep what they made of a whole table.
+type tableStamp struct {
 	name string
 	at   ledger.TxID // the view of the snapshot, and Map.Modified
 }
 
 var stampSeed = maphash.MakeSeed()
 
-// applied is a transaction, with the values that it wrote first.
-type applied struct {
+// appliedTx is a transaction, with the values that it wrote first.
+type appliedTx struct {
 	id    ledger.TxID
 	fresh []string
 }
@@ -91,12 +91,14 @@ func TestSerial(t *testing.T) {
 	for name, open := range bases {
 		t.Run(name, func(t *testing.T) {
 			base := fixture.Must(open())(t)
-			s := &serial{t: t, view: 2, tail: make([]applied, 1), lost: map[string]struct{}{}}
+			s := &serialChecker{
+				t: t, view: 2, tail: make([]appliedTx, 1), lost: map[string]struct{}{},
+			}
 			s.store = kv.New(base, kv.Options{CacheBytes: 1, OnFatal: func(err error) {
 				t.Error(err)
 			}})
 			s.store.OnEveryCommit(s.committed)
-			s.images.Store(ledger.TxID{}, image{})
+			s.images.Store(ledger.TxID{}, stateImage{})
 			s.store.Start()
 			s.run()
 			if err := s.store.Close(); err != nil {
@@ -106,7 +108,7 @@ func TestSerial(t *testing.T) {
 	}
 }
 
-func (s *serial) run() {
+func (s *serialChecker) run() {
 	steps := *serialSteps
 	if testing.Short() {
 		steps /= 5
@@ -132,7 +134,7 @@ func (s *serial) run() {
 }
 
 // end checks the base alone: it has everything, and nothing is left elsewhere.
-func (s *serial) end() {
+func (s *serialChecker) end() {
 	for len(s.unsigned) > 0 {
 		s.fill()
 	}
@@ -145,18 +147,18 @@ func (s *serial) end() {
 		s.t.Errorf("left over: %+v", st)
 	}
 	g := s.begin(s.store.Begin())
-	g.everything()
+	g.readSnapshot()
 	g.tx.Release()
 }
 
-func (s *serial) image(id ledger.TxID) image {
+func (s *serialChecker) image(id ledger.TxID) stateImage {
 	v, _ := s.images.Load(id)
-	i, _ := v.(image)
+	i, _ := v.(stateImage)
 	return i
 }
 
 // apply makes a transaction the head. Its image is known before any transaction can begin on it.
-func (s *serial) apply(a applied, i image, ws ledger.WriteSet) {
+func (s *serialChecker) apply(a appliedTx, i stateImage, ws ledger.WriteSet) {
 	s.images.Store(a.id, i)
 	s.tail = append(s.tail, a)
 	if s.recent = append(s.recent, a.id); len(s.recent) > serialStates {
@@ -166,12 +168,12 @@ func (s *serial) apply(a applied, i image, ws ledger.WriteSet) {
 	s.store.Apply(a.id, ws)
 }
 
-func (s *serial) next() ledger.TxID {
+func (s *serialChecker) next() ledger.TxID {
 	return ledger.TxID{View: s.view, Seqno: s.store.Head().Seqno + 1}
 }
 
 // sequence does the work of the consensus core for a transaction that has run.
-func (s *serial) sequence(g *guest) {
+func (s *serialChecker) sequence(g *checkedTx) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.store.Conflicts(g.tx) {
@@ -179,15 +181,15 @@ func (s *serial) sequence(g *guest) {
 		return
 	}
 	before := s.image(s.store.Head())
-	g.fits(before)
+	g.checkSerializable(before)
 	id := s.next()
-	s.apply(applied{id, g.fresh}, before.with(g.own, id.Seqno), g.tx.WriteSet())
+	s.apply(appliedTx{id, g.fresh}, before.with(g.own, id.Seqno), g.tx.WriteSet())
 	s.sequenced.Add(1)
 }
 
-// lead does one of the other things that need the consensus lock. It may begin a transaction on an
-// older state.
-func (s *serial) lead(rng *rand.Rand) *guest {
+// consensusStep does one of the other things that need the consensus lock. It may begin a
+// transaction on an older state.
+func (s *serialChecker) consensusStep(rng *rand.Rand) *checkedTx {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	committed, limit := s.tail[0].id.Seqno, s.store.Head().Seqno
@@ -213,7 +215,7 @@ func (s *serial) lead(rng *rand.Rand) *guest {
 }
 
 // elect starts a view on the state at a seqno.
-func (s *serial) elect(to ledger.Seqno) {
+func (s *serialChecker) elect(to ledger.Seqno) {
 	s.view++
 	keep := to - s.tail[0].id.Seqno + 1
 	for _, a := range s.tail[keep:] {
@@ -235,13 +237,13 @@ func upTo(list []ledger.TxID, to ledger.Seqno) []ledger.TxID {
 }
 
 // sign reserves the seqno of a signature.
-func (s *serial) sign() {
+func (s *serialChecker) sign() {
 	id := s.next()
 	s.unsigned = append(s.unsigned, id)
-	s.apply(applied{id: id}, s.image(s.store.Head()), nil)
+	s.apply(appliedTx{id: id}, s.image(s.store.Head()), nil)
 }
 
-func (s *serial) fill() {
+func (s *serialChecker) fill() {
 	id := s.unsigned[0]
 	s.unsigned, s.signed = s.unsigned[1:], append(s.signed, id)
 	s.store.Fill(id, ledger.WriteSet{{
@@ -251,7 +253,7 @@ func (s *serial) fill() {
 }
 
 // signature returns the newest valid signature, "" if there is none.
-func (s *serial) signature() string {
+func (s *serialChecker) signature() string {
 	if len(s.signed) == 0 {
 		return ""
 	}
@@ -259,7 +261,7 @@ func (s *serial) signature() string {
 }
 
 // committed is called for every commit.
-func (s *serial) committed(id ledger.TxID, ws ledger.WriteSet) {
+func (s *serialChecker) committed(id ledger.TxID, ws ledger.WriteSet) {
 	for _, w := range ws {
 		for _, x := range w.Writes {
 			if _, gone := s.lost[string(x.Value)]; gone {
@@ -270,7 +272,7 @@ func (s *serial) committed(id ledger.TxID, ws ledger.WriteSet) {
 }
 
 // with returns the image after a transaction.
-func (i image) with(own map[string]map[string]*string, at ledger.Seqno) image {
+func (i stateImage) with(own map[string]map[string]*string, at ledger.Seqno) stateImage {
 	next := maps.Clone(i)
 	for name, writes := range own {
 		table := imageTable{i[name].version, maps.Clone(i[name].rows)}
@@ -293,11 +295,11 @@ func (i image) with(own map[string]map[string]*string, at ledger.Seqno) image {
 
 // worker has several transactions open at a time, so that they see everything that the others do.
 type worker struct {
-	s      *serial
+	s      *serialChecker
 	name   int
 	values int
 	rng    *rand.Rand
-	open   []*guest
+	open   []*checkedTx
 }
 
 func (w *worker) work(steps int) {
@@ -307,7 +309,7 @@ func (w *worker) work(steps int) {
 		}
 		switch n := w.rng.IntN(30); {
 		case n == 0:
-			w.add(w.s.lead(w.rng))
+			w.add(w.s.consensusStep(w.rng))
 		case n < 7 && len(w.open) < 6:
 			w.add(w.s.begin(w.s.store.Begin()))
 		case n < 12 && len(w.open) > 0:
@@ -321,7 +323,7 @@ func (w *worker) work(steps int) {
 	}
 }
 
-func (w *worker) add(g *guest) {
+func (w *worker) add(g *checkedTx) {
 	if g != nil {
 		w.open = append(w.open, g)
 	}
@@ -337,7 +339,7 @@ func (w *worker) finish(i int) {
 }
 
 // step does one thing in a transaction, and compares.
-func (w *worker) step(g *guest) {
+func (w *worker) step(g *checkedTx) {
 	name, key := fmt.Sprint("table", w.rng.IntN(serialTables)),
 		fmt.Sprint("key", w.rng.IntN(serialKeys))
 	switch n := w.rng.IntN(26); {
@@ -362,7 +364,7 @@ func (w *worker) step(g *guest) {
 	case n == 20 && w.rng.IntN(4) == 0:
 		g.clear(name)
 	case n == 21:
-		g.everything()
+		g.readSnapshot()
 	case n < 24:
 		g.modified(name)
 	default:
@@ -370,11 +372,11 @@ func (w *worker) step(g *guest) {
 	}
 }
 
-// guest is a transaction, with the image that it must see.
-type guest struct {
-	s     *serial
+// checkedTx is a transaction, with the image that it must see.
+type checkedTx struct {
+	s     *serialChecker
 	tx    *kv.Tx
-	at    image
+	at    stateImage
 	own   map[string]map[string]*string // nil is a remove
 	read  map[[2]string]bool            // table and key, "" for all
 	fresh []string
@@ -383,44 +385,44 @@ type guest struct {
 }
 
 // begin returns nil if the state of the transaction is already forgotten.
-func (s *serial) begin(tx *kv.Tx) *guest {
+func (s *serialChecker) begin(tx *kv.Tx) *checkedTx {
 	at := s.image(tx.SnapshotID())
 	if at == nil {
 		tx.Release()
 		return nil
 	}
-	return &guest{
+	return &checkedTx{
 		s: s, tx: tx, at: at, own: map[string]map[string]*string{}, read: map[[2]string]bool{},
 	}
 }
 
-func (g *guest) same(what string, got, want any) {
+func (g *checkedTx) same(what string, got, want any) {
 	if !reflect.DeepEqual(got, want) {
 		g.s.t.Errorf("seed %d: %s in a transaction at %v (the head is %v): got %v, want %v",
 			*serialSeed, what, g.tx.SnapshotID(), g.s.store.Head(), got, want)
 	}
 }
 
-func (g *guest) set(name, key string, value *string) {
+func (g *checkedTx) set(name, key string, value *string) {
 	if g.own[name] == nil {
 		g.own[name] = map[string]*string{}
 	}
 	g.own[name][key] = value
 }
 
-func (g *guest) put(name, key, value string) {
+func (g *checkedTx) put(name, key, value string) {
 	g.tx.Map(name).Put([]byte(key), []byte(value))
 	g.set(name, key, &value)
 }
 
 // whole opens a map and marks all of it as read.
-func (g *guest) whole(name string) *kv.Map {
+func (g *checkedTx) whole(name string) *kv.Map {
 	g.read[[2]string{name}] = true
 	return g.tx.Map(name)
 }
 
 // visible returns the table with own writes.
-func (g *guest) visible(name string) map[string]string {
+func (g *checkedTx) visible(name string) map[string]string {
 	all := map[string]string{}
 	for key, row := range g.at[name].rows {
 		all[key] = row.value
@@ -433,7 +435,7 @@ func (g *guest) visible(name string) map[string]string {
 	return all
 }
 
-func (g *guest) get(name, key string) {
+func (g *checkedTx) get(name, key string) {
 	if _, mine := g.own[name][key]; !mine {
 		g.read[[2]string{name, key}] = true
 	}
@@ -443,14 +445,14 @@ func (g *guest) get(name, key string) {
 	g.last = string(v)
 }
 
-func (g *guest) version(name, key string) {
+func (g *checkedTx) version(name, key string) {
 	g.read[[2]string{name, key}] = true
 	v, ok := g.tx.Map(name).Version([]byte(key))
 	row, has := g.at[name].rows[key]
 	g.same("version of "+name+" "+key, fmt.Sprint(v, ok), fmt.Sprint(row.version, has))
 }
 
-func (g *guest) each(name string) {
+func (g *checkedTx) each(name string) {
 	got := map[string]string{}
 	g.whole(name).ForEach(func(k, v []byte) bool {
 		got[string(k)] += string(v) // a second visit of a key shows
@@ -459,7 +461,7 @@ func (g *guest) each(name string) {
 	g.same("all of "+name, got, g.visible(name))
 }
 
-func (g *guest) clear(name string) {
+func (g *checkedTx) clear(name string) {
 	g.whole(name).Clear()
 	for key := range g.visible(name) {
 		g.set(name, key, nil)
@@ -470,21 +472,21 @@ func (g *guest) clear(name string) {
 }
 
 // modified compares a table with all others that had the same stamp.
-func (g *guest) modified(name string) {
+func (g *checkedTx) modified(name string) {
 	at, known := g.whole(name).Modified()
 	if !known {
 		return
 	}
 	hash := maphash.String(stampSeed, fmt.Sprint(g.at[name].rows))
-	before, _ := g.s.stamps.LoadOrStore(stamp{
+	before, _ := g.s.stamps.LoadOrStore(tableStamp{
 		name, ledger.TxID{View: g.tx.SnapshotID().View, Seqno: at},
 	}, hash)
 	g.same(fmt.Sprintf("what %s is, changed at %d,", name, at), hash, before)
 }
 
-// everything reads the state as a snapshot does.
-func (g *guest) everything() {
-	got := image{}
+// readSnapshot reads the state as a snapshot does.
+func (g *checkedTx) readSnapshot() {
+	got := stateImage{}
 	for _, m := range g.tx.Maps() {
 		if m.Name == signatures {
 			continue
@@ -501,7 +503,7 @@ func (g *guest) everything() {
 
 // signature reads the table that changes without a new seqno. What a transaction finds there
 // depends on when it began, and must stay the same.
-func (g *guest) signature() {
+func (g *checkedTx) signature() {
 	v, _ := g.tx.Map(signatures).Get([]byte("k"))
 	got := string(v)
 	if g.sig == nil {
@@ -510,8 +512,8 @@ func (g *guest) signature() {
 	g.same("the signature", got, *g.sig)
 }
 
-// fits compares what the transaction has read with the state on which it is sequenced.
-func (g *guest) fits(now image) {
+// checkSerializable compares what the transaction has read with the state on which it is sequenced.
+func (g *checkedTx) checkSerializable(now stateImage) {
 	for r := range g.read {
 		if r[1] == "" {
 			g.same("all that was read of "+r[0]+", when it is sequenced,", g.at[r[0]], now[r[0]])

@@ -25,18 +25,18 @@ type Hook func(id ledger.TxID, w ledger.MapWrites)
 type Store struct {
 	base   Base
 	opts   Options
-	cache  cache
-	filter filter // of the base's keys
-	pins   pins
-	cores  sync.Pool // of *core
+	cache  rowCache
+	filter keyFilter // of the base's keys
+	pins   pinRegistry
+	txPool sync.Pool // of *core
 
 	nextShard atomic.Uint32
 
 	// head is the newest applied transaction. Only the sequencing goroutine writes it.
 	head atomic.Pointer[headState]
-	// rolledBack is the epoch that the last rollback began. It is stored before the rollback
+	// rollbackEpoch is the epoch that the last rollback began. It is stored before the rollback
 	// changes anything.
-	rolledBack atomic.Uint64
+	rollbackEpoch atomic.Uint64
 	// grafts counts the calls of Graft.
 	grafts atomic.Uint32
 	// committed is the seqno up to which nothing rolls back. Only the sequencing goroutine writes
@@ -53,13 +53,13 @@ type Store struct {
 	committedHooks          []func(ledger.TxID, ledger.WriteSet)
 	rollbackHooks           []func(ledger.Seqno)
 
-	table table // read without a lock, written under mu
+	table overlayTable // read without a lock, written under mu
 
 	mu struct {
 		sync.Mutex
-		records []*record // applied and not in the base, by seqno
-		floor   ledger.TxID
-		dead    []dead // oldest first, as long as older transactions may see them
+		records     []*writeSetRecord // applied and not in the base, by seqno
+		lastFlushed ledger.TxID
+		rollbacks   []rolledBackRecords // oldest first, as long as older transactions may see them
 	}
 	registry struct {
 		sync.RWMutex
@@ -84,27 +84,27 @@ type headState struct {
 	epoch uint64
 }
 
-// dead has the versions that one rollback took back, by seqno.
-type dead struct {
+// rolledBackRecords has the versions that one rollback took back, by seqno.
+type rolledBackRecords struct {
 	epoch   uint64 // that began with it
-	records []*record
+	records []*writeSetRecord
 }
 
-// record is one applied write set, kept until the base has it. The inline arrays make the common
-// transaction, one write to one map, a single allocation.
-type record struct {
+// writeSetRecord is one applied write set, kept until the base has it. The inline arrays make the
+// common transaction, one write to one map, a single allocation.
+type writeSetRecord struct {
 	head     headState
 	ws       ledger.WriteSet
 	versions []version // in the order of ws: per map, writes then removes
-	maps     []touched
+	maps     []touchedMap
 	bytes    int64
 
 	oneVersion [1]version
-	oneMap     [1]touched
+	oneMap     [1]touchedMap
 }
 
-// touched is a map of a write set, with what a rollback needs.
-type touched struct {
+// touchedMap is a map of a write set, with what a rollback needs.
+type touchedMap struct {
 	m        *mapState
 	modified ledger.Seqno // before this write set
 }
@@ -129,9 +129,9 @@ func New(base Base, opts Options) *Store {
 	s.table.init()
 	s.registry.maps = map[string]*mapState{}
 	s.head.Store(&headState{epoch: 1})
-	s.cores.New = func() any {
+	s.txPool.New = func() any {
 		n := s.nextShard.Add(1)
-		return &core{s: s, shard: &s.pins.shards[n%pinShards]}
+		return &txState{s: s, shard: &s.pins.shards[n%pinShards]}
 	}
 	s.flusher.init()
 	return s
@@ -183,8 +183,8 @@ func (s *Store) Err() error {
 	return nil
 }
 
-// fail stops the store and returns the error that stopped it.
-func (s *Store) fail(err error) error {
+// stopWithError stops the store and returns the error that stopped it.
+func (s *Store) stopWithError(err error) error {
 	s.failure.once.Do(func() {
 		err = fmt.Errorf("kv: the base store failed, the node must stop: %w", err)
 		s.failure.err.Store(&err)
@@ -223,55 +223,55 @@ func (s *Store) Conflicts(t *Tx) bool {
 		return true
 	}
 	for i := range c.maps {
-		if m := &c.maps[i]; m.whole && s.modifiedAfter(m.name, c) {
+		if m := &c.maps[i]; m.readWhole && s.modifiedAfter(m.name, c) {
 			return true
 		}
 	}
-	if c.straddles() || c.awaitsFill() {
+	if c.straddlesGraft() || c.awaitsFill() {
 		return true
 	}
 	if len(c.reads.list) == 0 {
 		return false
 	}
-	if c.rolledBack() {
+	if c.seesRolledBack() {
 		return true
 	}
 	for _, h := range c.reads.list {
-		if s.table.changed(h, c.id.Seqno, c.epoch) {
+		if s.table.changedSince(h, c.id.Seqno, c.epoch) {
 			return true
 		}
 	}
 	return false
 }
 
-func (s *Store) modifiedAfter(name string, c *core) bool {
-	if c.rolledBack() {
+func (s *Store) modifiedAfter(name string, c *txState) bool {
+	if c.seesRolledBack() {
 		return true
 	}
 	m := s.mapState(name)
-	return m != nil && (m.modified.Load() > c.id.Seqno || m.filled.Load() > c.epoch)
+	return m != nil && (m.modified.Load() > c.id.Seqno || m.fillEpoch.Load() > c.epoch)
 }
 
-// rolledBack reports whether part of what c sees was rolled back. The caller excludes Rollback.
+// seesRolledBack reports whether part of what c sees was rolled back. The caller excludes Rollback.
 // Versions taken back since c began are kept as long as c is active.
-func (c *core) rolledBack() bool {
+func (c *txState) seesRolledBack() bool {
 	s := c.s
-	if s.rolledBack.Load() <= c.epoch {
+	if s.rollbackEpoch.Load() <= c.epoch {
 		return false
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.mu.dead, func(d dead) bool {
+	return slices.ContainsFunc(s.mu.rollbacks, func(d rolledBackRecords) bool {
 		return d.epoch > c.epoch && d.records[0].head.id.Seqno <= c.id.Seqno
 	})
 }
 
 // awaitsFill reports whether c opened a map that Fill writes, while a transaction before c's place
 // still has to be filled in. The store knows such maps from the first Fill on.
-func (c *core) awaitsFill() bool {
+func (c *txState) awaitsFill() bool {
 	return len(c.s.unfilled) > 0 && slices.ContainsFunc(c.maps, func(t mapTx) bool {
 		m := c.s.mapState(t.name)
-		return m != nil && m.filled.Load() > 0
+		return m != nil && m.fillEpoch.Load() > 0
 	})
 }
 
@@ -279,13 +279,14 @@ func (c *core) awaitsFill() bool {
 // one, and the view must not go back. The caller holds the consensus lock.
 func (s *Store) Apply(id ledger.TxID, ws ledger.WriteSet) {
 	h := s.head.Load()
-	check(id.Seqno == h.id.Seqno+1 && id.View >= h.id.View, "applied transactions are consecutive")
+	invariant(id.Seqno == h.id.Seqno+1 && id.View >= h.id.View,
+		"applied transactions are consecutive")
 	r := newRecord(headState{id: id, epoch: h.epoch}, ws)
 	s.mu.Lock()
 	next := r.versions
 	for i, w := range ws {
 		m := s.ensureMap(w.Name)
-		r.maps[i] = touched{m: m, modified: m.modified.Load()}
+		r.maps[i] = touchedMap{m: m, modified: m.modified.Load()}
 		m.modified.Store(id.Seqno)
 		next = s.applyMap(r, m, w, next)
 	}
@@ -300,8 +301,8 @@ func (s *Store) Apply(id ledger.TxID, ws ledger.WriteSet) {
 	runHooks(s.applyHooks, id, ws)
 }
 
-func newRecord(h headState, ws ledger.WriteSet) *record {
-	r := &record{head: h, ws: ws, bytes: versionOverhead}
+func newRecord(h headState, ws ledger.WriteSet) *writeSetRecord {
+	r := &writeSetRecord{head: h, ws: ws, bytes: versionOverhead}
 	n := 0
 	for _, w := range ws {
 		n += len(w.Writes) + len(w.Removes)
@@ -311,37 +312,38 @@ func newRecord(h headState, ws ledger.WriteSet) *record {
 		r.versions = make([]version, n)
 	}
 	if len(ws) != 1 {
-		r.maps = make([]touched, len(ws))
+		r.maps = make([]touchedMap, len(ws))
 	}
 	return r
 }
 
 // applyMap uses the first versions of the slice and returns the rest.
-func (s *Store) applyMap(r *record, m *mapState, w ledger.MapWrites, versions []version) []version {
+func (s *Store) applyMap(r *writeSetRecord, m *mapState, w ledger.MapWrites,
+	versions []version) []version {
 	for i := range w.Writes {
 		v := &versions[i]
 		v.value = w.Writes[i].Value
-		s.push(r, m, w.Writes[i].Key, v)
+		s.pushVersion(r, m, w.Writes[i].Key, v)
 	}
 	versions = versions[len(w.Writes):]
 	for i, key := range w.Removes {
 		versions[i].remove = true
-		s.push(r, m, key, &versions[i])
+		s.pushVersion(r, m, key, &versions[i])
 	}
 	return versions[len(w.Removes):]
 }
 
-func (s *Store) push(r *record, m *mapState, key []byte, v *version) {
+func (s *Store) pushVersion(r *writeSetRecord, m *mapState, key []byte, v *version) {
 	v.seqno, v.epoch = r.head.id.Seqno, r.head.epoch
 	r.bytes += int64(len(key) + len(v.value) + versionOverhead)
 	h := keyHash(m.salt, key)
-	if e := s.table.find(h, m.name, key); e != nil {
-		e.push(v)
+	if e := s.table.findEntry(h, m.name, key); e != nil {
+		e.pushVersion(v)
 		return
 	}
-	e := &entry{key: key, m: m}
-	e.push(v)
-	m.link(e)
+	e := &overlayEntry{key: key, m: m}
+	e.pushVersion(v)
+	m.linkEntry(e)
 	s.table.insert(h, e)
 }
 
@@ -354,20 +356,21 @@ func (s *Store) push(r *record, m *mapState, key []byte, v *version) {
 // these maps. The caller holds the consensus lock.
 func (s *Store) Fill(id ledger.TxID, ws ledger.WriteSet) {
 	h := s.head.Load()
-	check(id.Seqno > s.committed.Load() && id.Seqno <= h.id.Seqno,
+	invariant(id.Seqno > s.committed.Load() && id.Seqno <= h.id.Seqno,
 		"only an uncommitted transaction is filled")
 	epoch := h.epoch + 1
 	s.mu.Lock()
 	at := id.Seqno - s.mu.records[0].head.id.Seqno
 	empty := s.mu.records[at]
-	check(empty.head.id == id && len(empty.ws) == 0, "a transaction is filled once")
+	invariant(empty.head.id == id && len(empty.ws) == 0, "a transaction is filled once")
 	r := newRecord(headState{id: id, epoch: epoch}, ws)
 	next := r.versions
 	for i, w := range ws {
 		m := s.ensureMap(w.Name)
-		check(m.modified.Load() < id.Seqno, "the maps of a filled transaction have no newer writer")
-		r.maps[i] = touched{m: m, modified: m.modified.Load()}
-		m.filled.Store(epoch) // before modified: see Map.Modified
+		invariant(m.modified.Load() < id.Seqno,
+			"the maps of a filled transaction have no newer writer")
+		r.maps[i] = touchedMap{m: m, modified: m.modified.Load()}
+		m.fillEpoch.Store(epoch) // before modified: see Map.Modified
 		m.modified.Store(id.Seqno)
 		next = s.applyMap(r, m, w, next)
 	}
@@ -384,7 +387,7 @@ func (s *Store) Fill(id ledger.TxID, ws ledger.WriteSet) {
 // The caller holds the consensus lock.
 func (s *Store) Commit(to ledger.Seqno) {
 	from := s.committed.Load()
-	check(to >= from && to <= s.Head().Seqno, "commit moves forward within what was applied")
+	invariant(to >= from && to <= s.Head().Seqno, "commit moves forward within what was applied")
 	if to == from {
 		return
 	}
@@ -392,7 +395,7 @@ func (s *Store) Commit(to ledger.Seqno) {
 	first := s.mu.records[0].head.id.Seqno
 	records := slices.Clone(s.mu.records[from+1-first : to+1-first]) // the flusher clears its own
 	s.mu.Unlock()
-	s.uncommittedBytes.Add(-bytesOf(records))
+	s.uncommittedBytes.Add(-sumBytes(records))
 	s.committed.Store(to)
 	s.unfilled = slices.DeleteFunc(s.unfilled, func(at ledger.Seqno) bool { return at <= to })
 	for _, r := range records {
@@ -409,26 +412,26 @@ func (s *Store) Commit(to ledger.Seqno) {
 // are sequenced. The caller holds the consensus lock.
 func (s *Store) Rollback(to ledger.Seqno) {
 	h := s.head.Load()
-	check(to >= s.committed.Load() && to <= h.id.Seqno, "rollback stays within the uncommitted")
+	invariant(to >= s.committed.Load() && to <= h.id.Seqno, "rollback stays within the uncommitted")
 	if to == h.id.Seqno {
 		return
 	}
 	s.unfilled = slices.DeleteFunc(s.unfilled, func(at ledger.Seqno) bool { return at > to })
 	epoch := h.epoch + 1
-	s.rolledBack.Store(epoch) // before anything changes: see Map.Modified
+	s.rollbackEpoch.Store(epoch) // before anything changes: see Map.Modified
 	s.mu.Lock()
 	keep := len(s.mu.records) - int(h.id.Seqno-to)
-	last := headState{id: s.mu.floor, epoch: epoch}
+	last := headState{id: s.mu.lastFlushed, epoch: epoch}
 	if keep > 0 {
 		last.id = s.mu.records[keep-1].head.id
 	}
-	gone := s.mu.records[keep:]
-	for i := len(gone) - 1; i >= 0; i-- {
-		gone[i].rollback(epoch)
+	undone := s.mu.records[keep:]
+	for i := len(undone) - 1; i >= 0; i-- {
+		undone[i].markRolledBack(epoch)
 	}
-	s.uncommittedBytes.Add(-bytesOf(gone))
-	s.mu.dead = append(s.mu.dead, dead{epoch, gone})
-	s.mu.records = append([]*record(nil), s.mu.records[:keep]...)
+	s.uncommittedBytes.Add(-sumBytes(undone))
+	s.mu.rollbacks = append(s.mu.rollbacks, rolledBackRecords{epoch, undone})
+	s.mu.records = append([]*writeSetRecord(nil), s.mu.records[:keep]...)
 	s.mu.Unlock()
 	s.head.Store(&last)
 	for _, f := range s.rollbackHooks {
@@ -437,16 +440,16 @@ func (s *Store) Rollback(to ledger.Seqno) {
 	s.flusher.wake()
 }
 
-func bytesOf(records []*record) (bytes int64) {
+func sumBytes(records []*writeSetRecord) (bytes int64) {
 	for _, r := range records {
 		bytes += r.bytes
 	}
 	return bytes
 }
 
-func (r *record) rollback(epoch uint64) {
+func (r *writeSetRecord) markRolledBack(epoch uint64) {
 	for i := range r.versions {
-		r.versions[i].dead.Store(epoch)
+		r.versions[i].rolledBackIn.Store(epoch)
 	}
 	for _, t := range r.maps {
 		t.m.modified.Store(t.modified)

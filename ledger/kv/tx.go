@@ -11,15 +11,15 @@ import (
 // Tx is one optimistic transaction, for one goroutine at a time. It must be released. The handle
 // itself is not reused, so that a late second Release is harmless. The working memory under it is.
 type Tx struct {
-	c    *core // nil once released
+	c    *txState // nil once released
 	id   ledger.TxID
 	err  error // of the core, once released
 	done struct{ touched, wrote bool }
 	maps [2]Map // the first handles, to save allocations
 }
 
-// core is the pooled working memory of a transaction.
-type core struct {
+// txState is the pooled working memory of a transaction.
+type txState struct {
 	s     *Store
 	id    ledger.TxID // the snapshot
 	epoch uint64
@@ -29,7 +29,7 @@ type core struct {
 
 	// Owned by the shard.
 	shard        *pinShard
-	older, newer *core
+	older, newer *txState
 
 	maps   []mapTx // one per opened map
 	byName map[string]int
@@ -42,12 +42,12 @@ type core struct {
 
 // mapTx has the reads and writes of a transaction in one map.
 type mapTx struct {
-	name   string
-	salt   uint64
-	handle *Map
-	whole  bool // read as a whole
-	local  []localWrite
-	index  map[string]int32 // into local, once it is long; keys are arena bytes
+	name      string
+	salt      uint64
+	handle    *Map
+	readWhole bool // read as a whole
+	local     []localWrite
+	index     map[string]int32 // into local, once it is long; keys are arena bytes
 }
 
 // localWrite is a write or remove of this transaction.
@@ -61,13 +61,13 @@ const (
 	linearWrites = 8
 	// linearMaps is the same for opened maps.
 	linearMaps = 16
-	// keptWrites is the longest list of writes that a released transaction keeps.
-	keptWrites = 1024
+	// maxRetainedWrites is the longest list of writes that a released transaction keeps.
+	maxRetainedWrites = 1024
 )
 
 // Begin starts a transaction at the newest applied state.
 func (s *Store) Begin() *Tx {
-	c := s.cores.Get().(*core)
+	c := s.txPool.Get().(*txState)
 	c.shard.add(c)
 	return &Tx{c: c, id: c.id}
 }
@@ -83,18 +83,18 @@ func (t *Tx) Release() {
 	t.c = nil
 	s := c.s
 	c.shard.remove(c)
-	held := s.flusher.held.Load()
-	holds := held != nil && (c.id.Seqno < held.seqno || c.epoch < held.epoch)
+	blocked := s.flusher.blocked.Load()
+	blocksFlush := blocked != nil && (c.id.Seqno < blocked.seqno || c.epoch < blocked.epoch)
 	c.reset()
 	if c.shard != &s.pins.past {
-		s.cores.Put(c)
+		s.txPool.Put(c)
 	}
-	if holds {
+	if blocksFlush {
 		s.flusher.wake()
 	}
 }
 
-func (c *core) reset() {
+func (c *txState) reset() {
 	for i := range c.maps {
 		c.maps[i].reset()
 	}
@@ -109,7 +109,7 @@ func (c *core) reset() {
 
 func (m *mapTx) reset() {
 	local := m.local
-	if cap(local) > keptWrites {
+	if cap(local) > maxRetainedWrites {
 		local = nil
 	}
 	clear(local)
@@ -125,8 +125,8 @@ func (t *Tx) SnapshotID() ledger.TxID { return t.id }
 // Overtaken reports whether transactions were rolled back since t began. t may still see some of
 // them.
 func (t *Tx) Overtaken() bool {
-	c := t.live()
-	return c.s.rolledBack.Load() > c.epoch
+	c := t.activeState()
+	return c.s.rollbackEpoch.Load() > c.epoch
 }
 
 // Touched reports whether a map was opened. CCF gives an id only to such transactions.
@@ -151,7 +151,7 @@ const readOverhead = 64
 // Bytes estimates the memory of the transaction. It is at least what its writes take in the
 // overlay.
 func (t *Tx) Bytes() int64 {
-	c := t.live()
+	c := t.activeState()
 	return c.bytes + readOverhead*int64(len(c.reads.list))
 }
 
@@ -166,8 +166,8 @@ func (t *Tx) Err() error {
 
 // Map opens a map; any name is legal. Opening a name again returns the same handle.
 func (t *Tx) Map(name string) *Map {
-	c := t.live()
-	if i := c.find(name); i >= 0 {
+	c := t.activeState()
+	if i := c.findMap(name); i >= 0 {
 		return c.maps[i].handle
 	}
 	i := len(c.maps)
@@ -178,17 +178,17 @@ func (t *Tx) Map(name string) *Map {
 		m = new(Map)
 	}
 	m.t, m.i = t, i
-	c.open(name, m)
+	c.openMap(name, m)
 	return m
 }
 
-// live returns the core of a transaction that was not released.
-func (t *Tx) live() *core {
-	check(t.c != nil, "a released transaction is not used")
+// activeState returns the core of a transaction that was not released.
+func (t *Tx) activeState() *txState {
+	invariant(t.c != nil, "a released transaction is not used")
 	return t.c
 }
 
-func (c *core) find(name string) int {
+func (c *txState) findMap(name string) int {
 	if len(c.maps) > linearMaps {
 		if i, ok := c.byName[name]; ok {
 			return i
@@ -203,7 +203,7 @@ func (c *core) find(name string) int {
 	return -1
 }
 
-func (c *core) open(name string, handle *Map) {
+func (c *txState) openMap(name string, handle *Map) {
 	i := len(c.maps)
 	c.maps = slices.Grow(c.maps, 1)[:i+1]
 	m := &c.maps[i]
@@ -224,8 +224,8 @@ func (c *core) open(name string, handle *Map) {
 	c.byName[name] = i
 }
 
-// own returns the transaction's write of a key, or nil.
-func (m *mapTx) own(key []byte) *localWrite {
+// findOwnWrite returns the transaction's write of a key, or nil.
+func (m *mapTx) findOwnWrite(key []byte) *localWrite {
 	if m.index != nil {
 		if i, ok := m.index[string(key)]; ok {
 			return &m.local[i]
@@ -240,11 +240,11 @@ func (m *mapTx) own(key []byte) *localWrite {
 	return nil
 }
 
-// set records a write. value already belongs to the transaction.
-func (c *core) set(m *mapTx, key, value []byte, remove bool) {
+// recordWrite records a write. value already belongs to the transaction.
+func (c *txState) recordWrite(m *mapTx, key, value []byte, remove bool) {
 	c.ws = nil
 	c.bytes += int64(len(key) + len(value)) // the arena keeps replaced values too
-	if w := m.own(key); w != nil {
+	if w := m.findOwnWrite(key); w != nil {
 		w.value, w.remove = value, remove
 		return
 	}
@@ -257,24 +257,24 @@ func (c *core) set(m *mapTx, key, value []byte, remove bool) {
 	if m.index == nil {
 		m.index = make(map[string]int32, 4*linearWrites)
 		for i := range m.local {
-			m.index[view(m.local[i].key)] = int32(i)
+			m.index[unsafeString(m.local[i].key)] = int32(i)
 		}
 	}
-	m.index[view(key)] = int32(len(m.local) - 1)
+	m.index[unsafeString(key)] = int32(len(m.local) - 1)
 }
 
-// view returns b as a string. b must never change afterwards.
-func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+// unsafeString returns b as a string. b must never change afterwards.
+func unsafeString(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
 
 // WriteSet returns the changes of the transaction, in ledger order. It stays valid after Release
 // and never changes.
 func (t *Tx) WriteSet() ledger.WriteSet {
-	c := t.live()
+	c := t.activeState()
 	if c.writes == 0 {
 		return nil
 	}
 	if c.ws == nil {
-		c.ws = c.build()
+		c.ws = c.buildWriteSet()
 	}
 	return c.ws
 }
@@ -285,7 +285,7 @@ type singleWrite struct {
 	write [1]ledger.Write
 }
 
-func (c *core) build() ledger.WriteSet {
+func (c *txState) buildWriteSet() ledger.WriteSet {
 	if c.writes == 1 {
 		for i := range c.maps {
 			if m := &c.maps[i]; len(m.local) == 1 && !m.local[0].remove {
@@ -300,15 +300,15 @@ func (c *core) build() ledger.WriteSet {
 	ws := make(ledger.WriteSet, 0, len(c.maps))
 	for i := range c.maps {
 		if m := &c.maps[i]; len(m.local) > 0 {
-			ws = append(ws, m.build())
+			ws = append(ws, m.buildMapWrites())
 		}
 	}
 	slices.SortFunc(ws, func(a, b ledger.MapWrites) int { return compareStrings(a.Name, b.Name) })
 	return ws
 }
 
-func (m *mapTx) build() ledger.MapWrites {
-	sorted := m.sorted()
+func (m *mapTx) buildMapWrites() ledger.MapWrites {
+	sorted := m.sortedWrites()
 	removes := 0
 	for i := range sorted {
 		if sorted[i].remove {
@@ -332,8 +332,8 @@ func (m *mapTx) build() ledger.MapWrites {
 	return w
 }
 
-// sorted returns a copy of the local writes in byte order of key.
-func (m *mapTx) sorted() []localWrite {
+// sortedWrites returns a copy of the local writes in byte order of key.
+func (m *mapTx) sortedWrites() []localWrite {
 	sorted := slices.Clone(m.local)
 	slices.SortFunc(sorted, func(a, b localWrite) int { return bytes.Compare(a.key, b.key) })
 	return sorted
@@ -359,8 +359,8 @@ type arena struct {
 // maxArenaChunk is the largest chunk, so that one kept slice pins little else.
 const maxArenaChunk = 16 << 10
 
-// pair copies a key and a value.
-func (a *arena) pair(key, value []byte) (k, v []byte) {
+// copyPair copies a key and a value.
+func (a *arena) copyPair(key, value []byte) (k, v []byte) {
 	n := len(key) + len(value)
 	if n > len(a.free) {
 		a.free = make([]byte, max(n, a.next))

@@ -41,12 +41,12 @@ type Options struct {
 
 // Base is a kv.Base in Pebble.
 type Base struct {
-	db      *pebble.DB
-	spill   *spillFS // nil in memory
-	keys    sync.Pool
-	failure atomic.Pointer[error]
-	release func() error // of the directory
-	closing sync.Once
+	db         *pebble.DB
+	spill      *spillFS // nil in memory
+	keyBuffers sync.Pool
+	failure    atomic.Pointer[error]
+	unlockDir  func() error // of the directory
+	closing    sync.Once
 }
 
 var _ kv.Base = (*Base)(nil)
@@ -56,36 +56,36 @@ const rootDir = "state"
 
 // Open returns an empty base.
 func Open(o Options) (*Base, error) {
-	b := &Base{release: func() error { return nil }}
-	b.keys.New = func() any { return new([]byte) }
+	b := &Base{unlockDir: func() error { return nil }}
+	b.keyBuffers.New = func() any { return new([]byte) }
 	var fs vfs.FS = vfs.NewMem()
 	if o.Dir != "" {
 		host, err := openDir(o.Dir)
 		if err != nil {
 			return nil, fmt.Errorf("open the spill directory: %w", err)
 		}
-		b.release = host.close
+		b.unlockDir = host.close
 		if o.Rand == nil {
 			o.Rand = rand.Reader
 		}
-		b.spill = newSpillFS(host, o.Rand, b.fail)
+		b.spill = newSpillFS(host, o.Rand, b.recordFailure)
 		if o.Again != nil {
-			b.spill.again = o.Again
+			b.spill.shouldRetry = o.Again
 		}
 		fs = b.spill
 	}
-	if err := b.start(o, fs); err != nil {
-		return nil, errors.Join(fmt.Errorf("open the state store: %w", err), b.release())
+	if err := b.openPebble(o, fs); err != nil {
+		return nil, errors.Join(fmt.Errorf("open the state store: %w", err), b.unlockDir())
 	}
 	return b, nil
 }
 
-func (b *Base) start(o Options, fs vfs.FS) (err error) {
-	b.db, err = pebble.Open(rootDir, b.options(o, fs))
+func (b *Base) openPebble(o Options, fs vfs.FS) (err error) {
+	b.db, err = pebble.Open(rootDir, b.pebbleOptions(o, fs))
 	return err
 }
 
-func (b *Base) options(o Options, fs vfs.FS) *pebble.Options {
+func (b *Base) pebbleOptions(o Options, fs vfs.FS) *pebble.Options {
 	if o.CacheBytes == 0 {
 		o.CacheBytes = DefaultCacheBytes
 	}
@@ -100,17 +100,17 @@ func (b *Base) options(o Options, fs vfs.FS) *pebble.Options {
 		MemTableSize:                o.MemTableBytes,
 		MemTableStopWritesThreshold: 4,
 		MaxOpenFiles:                maxOpenFiles,
-		L0CompactionThreshold:       looseTables,
+		L0CompactionThreshold:       maxL0Tables,
 		// slow writes show as a growing overlay, which its owner bounds
 		L0StopWritesThreshold: 1000,
-		Logger:                quiet{b},
+		Logger:                silentLogger{b},
 		EventListener: &pebble.EventListener{
-			BackgroundError: b.fail,
-			DataCorruption:  func(i pebble.DataCorruptionInfo) { b.fail(i.Details) },
+			BackgroundError: b.recordFailure,
+			DataCorruption:  func(i pebble.DataCorruptionInfo) { b.recordFailure(i.Details) },
 		},
 	}
 	if o.Bulk {
-		p.L0CompactionThreshold = bulkTables
+		p.L0CompactionThreshold = maxL0TablesBulk
 	}
 	// Compression would tell the disk's owner about the content, and costs more than it saves.
 	p.ApplyCompressionSettings(func() pebble.DBCompressionSettings {
@@ -126,46 +126,46 @@ func (b *Base) options(o Options, fs vfs.FS) *pebble.Options {
 	return p
 }
 
-// quiet keeps Pebble from writing logs and from ending the process.
-type quiet struct{ b *Base }
+// silentLogger keeps Pebble from writing logs and from ending the process.
+type silentLogger struct{ b *Base }
 
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
+func (silentLogger) Infof(string, ...any)  {}
+func (silentLogger) Errorf(string, ...any) {}
 
 // Fatalf is called for broken invariants of Pebble. It does not return.
-func (q quiet) Fatalf(format string, args ...any) {
+func (q silentLogger) Fatalf(format string, args ...any) {
 	err := fmt.Errorf("pebble: "+format, args...)
-	q.b.fail(err)
+	q.b.recordFailure(err)
 	panic(err)
 }
 
-// fail makes every later use of the base an error.
-func (b *Base) fail(err error) { b.failure.CompareAndSwap(nil, &err) }
+// recordFailure makes every later use of the base an error.
+func (b *Base) recordFailure(err error) { b.failure.CompareAndSwap(nil, &err) }
 
-func (b *Base) failed() error {
+func (b *Base) firstFailure() error {
 	if err := b.failure.Load(); err != nil {
 		return *err
 	}
 	return nil
 }
 
-// getter is implemented by the database and its snapshots.
-type getter interface {
+// pebbleGetter is implemented by the database and its snapshots.
+type pebbleGetter interface {
 	Get(key []byte) (value []byte, closer io.Closer, err error)
 }
 
 // Get implements kv.Base.
 func (b *Base) Get(dst []byte, mapName string, key []byte) ([]byte, ledger.Seqno, bool, error) {
-	return b.get(b.db, dst, mapName, key)
+	return b.getFrom(b.db, dst, mapName, key)
 }
 
-func (b *Base) get(from getter, dst []byte, mapName string, key []byte) ([]byte,
+func (b *Base) getFrom(from pebbleGetter, dst []byte, mapName string, key []byte) ([]byte,
 	ledger.Seqno, bool, error) {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return dst, 0, false, err
 	}
-	buf := b.keys.Get().(*[]byte)
-	defer b.keys.Put(buf)
+	buf := b.keyBuffers.Get().(*[]byte)
+	defer b.keyBuffers.Put(buf)
 	*buf = appendEntryKey((*buf)[:0], mapName, key)
 	found, closer, err := from.Get(*buf)
 	if errors.Is(err, pebble.ErrNotFound) {
@@ -181,7 +181,7 @@ func (b *Base) get(from getter, dst []byte, mapName string, key []byte) ([]byte,
 
 // Write implements kv.Base.
 func (b *Base) Write(batch kv.Batch) error {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return err
 	}
 	w := b.db.NewBatchWithSize(encodedSize(batch))
@@ -197,7 +197,7 @@ func (b *Base) Write(batch kv.Batch) error {
 	if err != nil {
 		return fmt.Errorf("write the state: %w", err)
 	}
-	return b.failed()
+	return b.firstFailure()
 }
 
 // encodedSize returns an upper bound for the size of a batch, so that its memory does not grow.
@@ -249,13 +249,13 @@ func encodeMap(w *pebble.Batch, m *kv.MapBatch, key, value []byte) (_, _ []byte,
 // Compact merges all tables into one level. Reads go on meanwhile. It helps after a large Load,
 // because otherwise each read would ask all its tables for a while.
 func (b *Base) Compact(ctx context.Context) error {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return err
 	}
 	if err := b.db.Compact(ctx, []byte{0}, []byte{0xff}, true); err != nil {
 		return fmt.Errorf("compact the state: %w", err)
 	}
-	return b.failed()
+	return b.firstFailure()
 }
 
 // ErrClosed is the error of every use after Close.
@@ -264,8 +264,8 @@ var ErrClosed = errors.New("the state store is closed")
 // Close implements kv.Base. Views must have been closed; a second call does nothing.
 func (b *Base) Close() (err error) {
 	b.closing.Do(func() {
-		b.fail(ErrClosed)
-		err = errors.Join(b.db.Close(), b.release())
+		b.recordFailure(ErrClosed)
+		err = errors.Join(b.db.Close(), b.unlockDir())
 	})
 	return err
 }
@@ -286,11 +286,11 @@ func (b *Base) Stats() Stats {
 		CacheHits: m.BlockCache.Hits, CacheMisses: m.BlockCache.Misses, MemTables: m.MemTable.Size,
 	}
 	if b.spill != nil {
-		st.SpillFiles, st.SpillBytes = b.spill.usage()
+		st.SpillFiles, st.SpillBytes = b.spill.diskUsage()
 	}
 	return st
 }
 
 // Err returns why the base can no longer be used: a failed disk, a block that was changed, or
 // Close. It is nil while all is well.
-func (b *Base) Err() error { return b.failed() }
+func (b *Base) Err() error { return b.firstFailure() }

@@ -30,12 +30,12 @@ const (
 	DefaultMemTableBytes = 16 << 20
 	// tableBytes is the size of a table. Smaller ones cost more to write and to merge.
 	tableBytes = 16 << 20
-	// looseTables is how many unmerged tables a read may have to ask.
-	looseTables = 4
+	// maxL0Tables is how many unmerged tables a read may have to ask.
+	maxL0Tables = 4
 	// maxOpenFiles bounds the open tables.
 	maxOpenFiles = 512
-	// bulkTables is how many unmerged tables a Bulk base may have.
-	bulkTables = 64
+	// maxL0TablesBulk is how many unmerged tables a Bulk base may have.
+	maxL0TablesBulk = 64
 	// bloomBits is the number of filter bits for each key. With it, one of a hundred lookups of a
 	// missing key reads a table for nothing.
 	bloomBits = 10

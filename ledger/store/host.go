@@ -11,9 +11,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// host is the untrusted disk. It has only the methods that the spill needs, so that a test can
+// hostFS is the untrusted disk. It has only the methods that the spill needs, so that a test can
 // easily play a hostile or broken one.
-type host interface {
+type hostFS interface {
 	create(name string) (hostFile, error)
 	open(name string) (hostFile, error)
 	remove(name string) error
@@ -25,7 +25,7 @@ type hostFile interface {
 	io.Closer
 }
 
-type dirHost struct {
+type hostDir struct {
 	dir  string
 	lock io.Closer
 }
@@ -37,19 +37,19 @@ var spillName = regexp.MustCompile(`^[0-9]{6,}\.sst$`)
 const lockName = "LOCK"
 
 // openDir takes over a directory and empties it.
-func openDir(dir string) (*dirHost, error) {
+func openDir(dir string) (*hostDir, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, err
 	}
-	if _, err := spilled(dir); err != nil {
+	if _, err := listSpillFiles(dir); err != nil {
 		return nil, err // before a lock is made in somebody else's directory
 	}
 	lock, err := vfs.Default.Lock(filepath.Join(dir, lockName))
 	if err != nil {
 		return nil, fmt.Errorf("%s is in use by another node: %w", dir, err)
 	}
-	h := &dirHost{dir: dir, lock: lock}
-	names, err := spilled(dir) // the node that had the lock may have written until now
+	h := &hostDir{dir: dir, lock: lock}
+	names, err := listSpillFiles(dir) // the node that had the lock may have written until now
 	for _, name := range names {
 		err = errors.Join(err, h.remove(name))
 	}
@@ -59,8 +59,8 @@ func openDir(dir string) (*dirHost, error) {
 	return h, nil
 }
 
-// spilled returns the spill files of a directory that must hold nothing else.
-func spilled(dir string) (names []string, err error) {
+// listSpillFiles returns the spill files of a directory that must hold nothing else.
+func listSpillFiles(dir string) (names []string, err error) {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return nil, err
@@ -77,12 +77,12 @@ func spilled(dir string) (names []string, err error) {
 	return names, nil
 }
 
-func (h *dirHost) create(name string) (hostFile, error) {
+func (h *hostDir) create(name string) (hostFile, error) {
 	return os.OpenFile(filepath.Join(h.dir, name), os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o600)
 }
 
-func (h *dirHost) open(name string) (hostFile, error) { return os.Open(filepath.Join(h.dir, name)) }
-func (h *dirHost) remove(name string) error {
+func (h *hostDir) open(name string) (hostFile, error) { return os.Open(filepath.Join(h.dir, name)) }
+func (h *hostDir) remove(name string) error {
 	return os.Remove(filepath.Join(h.dir, name))
 }
-func (h *dirHost) close() error { return h.lock.Close() }
+func (h *hostDir) close() error { return h.lock.Close() }

@@ -89,27 +89,27 @@ func (f *memFile) WriteAt(p []byte, off int64) (int, error) {
 
 func (f *memFile) Close() error { return nil }
 
-// spill is a file system over a memHost. It records the errors that the store would get.
-type spill struct {
+// spillFixture is a file system over a memHost. It records the errors that the store would get.
+type spillFixture struct {
 	*spillFS
 	host *memHost
 	told error
 }
 
-func newSpill() *spill {
-	s := &spill{host: newMemHost()}
+func newSpillFixture() *spillFixture {
+	s := &spillFixture{host: newMemHost()}
 	s.spillFS = newSpillFS(s.host, rand.Reader, func(err error) { s.told = err })
 	return s
 }
 
-func (s *spill) file(t *testing.T, name string, content []byte) {
+func (s *spillFixture) file(t *testing.T, name string, content []byte) {
 	t.Helper()
 	w := fixture.Must(s.Create(name, "test"))(t)
 	fixture.Must(w.Write(bytes.Clone(content)))(t)
 	fixture.Check(t, errors.Join(w.Sync(), w.Close()))
 }
 
-func (s *spill) read(name string) ([]byte, error) {
+func (s *spillFixture) read(name string) ([]byte, error) {
 	f, err := s.Open(name)
 	if err != nil {
 		return nil, err
@@ -130,7 +130,7 @@ func TestSpillFileSizes(t *testing.T) {
 		0, 1, BlockSize - 1, BlockSize, BlockSize + 1, 3 * BlockSize, 3*BlockSize + 5,
 	} {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			s := newSpill()
+			s := newSpillFixture()
 			content := random(n)
 			s.file(t, "000001.sst", content)
 			if got, err := s.read("000001.sst"); err != nil || !bytes.Equal(got, content) {
@@ -212,7 +212,7 @@ func TestTampering(t *testing.T) {
 	content := random(tamperSize)
 	for _, c := range tamperings() {
 		t.Run(c.name, func(t *testing.T) {
-			s := newSpill()
+			s := newSpillFixture()
 			s.file(t, "000007.sst", content)
 			s.file(t, "000008.sst", content)
 			s.host.files["000007.sst"] = c.change(s.host.files["000007.sst"],
@@ -235,7 +235,7 @@ func TestTampering(t *testing.T) {
 		})
 	}
 	t.Run("bytes appended are not seen", func(t *testing.T) {
-		s := newSpill()
+		s := newSpillFixture()
 		s.file(t, "000007.sst", content)
 		s.host.files["000007.sst"] = append(s.host.files["000007.sst"], random(sealedBlock)...)
 		if got, err := s.read("000007.sst"); err != nil || !bytes.Equal(got, content) {
@@ -243,7 +243,7 @@ func TestTampering(t *testing.T) {
 		}
 	})
 	t.Run("removed", func(t *testing.T) {
-		s := newSpill()
+		s := newSpillFixture()
 		s.file(t, "000007.sst", content)
 		delete(s.host.files, "000007.sst")
 		if _, err := s.read("000007.sst"); err == nil || s.told == nil {
@@ -254,7 +254,7 @@ func TestTampering(t *testing.T) {
 
 // A file that was read before is not trusted the next time.
 func TestTamperingAfterARead(t *testing.T) {
-	s := newSpill()
+	s := newSpillFixture()
 	s.file(t, "000007.sst", random(3*BlockSize))
 	fixture.Must(s.read("000007.sst"))(t)
 	s.host.files["000007.sst"][0] ^= 1
@@ -264,7 +264,7 @@ func TestTamperingAfterARead(t *testing.T) {
 }
 
 func TestSpillFilesAreWrittenOnce(t *testing.T) {
-	s := newSpill()
+	s := newSpillFixture()
 	s.file(t, "000001.sst", random(10))
 	w := fixture.Must(s.Create("000002.sst", "test"))(t)
 	defer w.Close()
@@ -282,7 +282,7 @@ func TestSpillFilesAreWrittenOnce(t *testing.T) {
 		"link": s.Link("000001.sst", "000004.sst"), "rename": s.Rename("000001.sst", "000004.sst"),
 		"write to a reader": writeAt, "write out of order": writerAt,
 	} {
-		if !errors.Is(err, errNotWritten) {
+		if !errors.Is(err, errWriteOnce) {
 			t.Errorf("%s: %v", what, err)
 		}
 	}
@@ -299,7 +299,7 @@ func TestSpillFilesAreWrittenOnce(t *testing.T) {
 
 // Two files, and two files with the same name, must never share a key.
 func TestSpillKeysDiffer(t *testing.T) {
-	s := newSpill()
+	s := newSpillFixture()
 	seen := map[string]bool{}
 	for range 8 {
 		s.file(t, "000001.sst", make([]byte, 64))
@@ -311,10 +311,10 @@ func TestSpillKeysDiffer(t *testing.T) {
 
 // Bytes that did not fit on the disk are written again if the caller waits, and can then be read as
 // usual.
-func TestSpillWaitsForRoom(t *testing.T) {
-	s := newSpill()
+func TestSpillWaitsForDiskSpace(t *testing.T) {
+	s := newSpillFixture()
 	full, waits := errors.New("no space left on device"), 0
-	s.again = func(err error) bool {
+	s.shouldRetry = func(err error) bool {
 		if waits++; waits%3 == 0 {
 			s.host.createErr, s.host.writeErr = nil, nil
 		}
@@ -322,10 +322,10 @@ func TestSpillWaitsForRoom(t *testing.T) {
 	}
 	s.host.createErr, s.host.writeErr = full, full
 	w := fixture.Must(s.Create("000001.sst", "test"))(t)
-	want := random(3*runBlocks*BlockSize + 5)
-	for at := 0; at < len(want); at += runBlocks * BlockSize {
+	want := random(3*blocksPerIO*BlockSize + 5)
+	for at := 0; at < len(want); at += blocksPerIO * BlockSize {
 		s.host.writeErr = full
-		fixture.Must(w.Write(want[at:min(at+runBlocks*BlockSize, len(want))]))(t)
+		fixture.Must(w.Write(want[at:min(at+blocksPerIO*BlockSize, len(want))]))(t)
 	}
 	if err := w.Close(); err != nil || s.told != nil {
 		t.Fatalf("close: %v, told %v", err, s.told)
@@ -337,19 +337,19 @@ func TestSpillWaitsForRoom(t *testing.T) {
 
 func TestBrokenDisk(t *testing.T) {
 	full := errors.New("no space left on device")
-	s := newSpill()
+	s := newSpillFixture()
 	s.host.writeErr = full
 	w := fixture.Must(s.Create("000001.sst", "test"))(t)
-	if _, err := w.Write(make([]byte, runBlocks*BlockSize)); !errors.Is(err, full) ||
+	if _, err := w.Write(make([]byte, blocksPerIO*BlockSize)); !errors.Is(err, full) ||
 		!errors.Is(s.told, full) {
 		t.Errorf("write: %v, told %v", err, s.told)
 	}
 	s.host.writeErr = nil
-	if _, err := w.Write(make([]byte, runBlocks*BlockSize)); !errors.Is(err, full) {
+	if _, err := w.Write(make([]byte, blocksPerIO*BlockSize)); !errors.Is(err, full) {
 		t.Errorf("write after an error: %v", err)
 	}
 	fixture.Fails(t, w.Close(), full, "close")
-	s = newSpill()
+	s = newSpillFixture()
 	s.file(t, "000001.sst", random(10))
 	s.host.readErr = errors.New("input/output error")
 	if _, err := s.read("000001.sst"); !errors.Is(err, s.host.readErr) || s.told == nil {
@@ -366,7 +366,7 @@ func TestBrokenDisk(t *testing.T) {
 }
 
 func TestListHoldsBothKinds(t *testing.T) {
-	s := newSpill()
+	s := newSpillFixture()
 	fixture.Check(t, s.MkdirAll(rootDir, 0o700))
 	s.file(t, s.PathJoin(rootDir, "000001.sst"), nil)
 	f := fixture.Must(s.Create(s.PathJoin(rootDir, "MANIFEST-000001"),
@@ -423,15 +423,15 @@ func TestTamperedStoreStops(t *testing.T) {
 // Errors that occur only in a background flush or compaction stop the store too.
 func TestBackgroundErrorStops(t *testing.T) {
 	host := newMemHost()
-	b := &Base{release: func() error { return nil }}
-	b.keys.New = func() any { return new([]byte) }
-	b.spill = newSpillFS(host, rand.Reader, b.fail)
+	b := &Base{unlockDir: func() error { return nil }}
+	b.keyBuffers.New = func() any { return new([]byte) }
+	b.spill = newSpillFS(host, rand.Reader, b.recordFailure)
 	host.writeErr = errors.New("no space left on device")
-	fixture.Check(t, b.start(Options{}, b.spill))
+	fixture.Check(t, b.openPebble(Options{}, b.spill))
 	defer b.Close()
 	write(t, b, kv.MapBatch{Name: "m", Puts: []kv.Row{put("k", "v", 1)}})
 	fixture.Must(b.db.AsyncFlush())(t)
-	for b.failed() == nil { // ends with the test's time-out if there is no error
+	for b.firstFailure() == nil { // ends with the test's time-out if there is no error
 		if err := b.Write(nil); err != nil && !errors.Is(err, host.writeErr) {
 			t.Fatal(err)
 		}

@@ -34,34 +34,34 @@ func (e *TamperError) Error() string {
 // Unwrap implements errors.
 func (e *TamperError) Unwrap() error { return e.Cause }
 
-// blocks returns the number of blocks of a finished file.
-func (f *spillFile) blocks() uint64 { return uint64(f.size+BlockSize-1) / BlockSize }
+// blockCount returns the number of blocks of a finished file.
+func (f *spillFile) blockCount() uint64 { return uint64(f.size+BlockSize-1) / BlockSize }
 
-// nonce returns the block's number as a nonce. It is unique under the file's key, because a block
-// is written once.
-func nonce(block uint64) (n [12]byte) {
+// blockNonce returns the block's number as a nonce. It is unique under the file's key, because a
+// block is written once.
+func blockNonce(block uint64) (n [12]byte) {
 	binary.BigEndian.PutUint64(n[4:], block)
 	return n
 }
 
-// noFile has the methods that a table does not need.
-type noFile struct{}
+// unsupportedFile has the methods that a table does not need.
+type unsupportedFile struct{}
 
-func (noFile) ReadAt([]byte, int64) (int, error)  { return 0, errNotWritten }
-func (noFile) Read([]byte) (int, error)           { return 0, errNotWritten }
-func (noFile) Write([]byte) (int, error)          { return 0, errNotWritten }
-func (noFile) WriteAt([]byte, int64) (int, error) { return 0, errNotWritten }
-func (noFile) Preallocate(int64, int64) error     { return nil }
-func (noFile) Sync() error                        { return nil }
-func (noFile) SyncTo(int64) (bool, error)         { return false, nil }
-func (noFile) SyncData() error                    { return nil }
-func (noFile) Prefetch(int64, int64) error        { return nil }
-func (noFile) Fd() uintptr                        { return vfs.InvalidFd }
+func (unsupportedFile) ReadAt([]byte, int64) (int, error)  { return 0, errWriteOnce }
+func (unsupportedFile) Read([]byte) (int, error)           { return 0, errWriteOnce }
+func (unsupportedFile) Write([]byte) (int, error)          { return 0, errWriteOnce }
+func (unsupportedFile) WriteAt([]byte, int64) (int, error) { return 0, errWriteOnce }
+func (unsupportedFile) Preallocate(int64, int64) error     { return nil }
+func (unsupportedFile) Sync() error                        { return nil }
+func (unsupportedFile) SyncTo(int64) (bool, error)         { return false, nil }
+func (unsupportedFile) SyncData() error                    { return nil }
+func (unsupportedFile) Prefetch(int64, int64) error        { return nil }
+func (unsupportedFile) Fd() uintptr                        { return vfs.InvalidFd }
 
 // spillWriter writes a table once, from front to back. It syncs nothing, because the file is
 // useless after this process.
 type spillWriter struct {
-	noFile
+	unsupportedFile
 	fs    *spillFS
 	f     *spillFile
 	h     hostFile
@@ -71,27 +71,27 @@ type spillWriter struct {
 	err   error  // after it, nothing more is written
 }
 
-// runBlocks is the number of blocks written or read with one system call.
-const runBlocks = 16
+// blocksPerIO is the number of blocks written or read with one system call.
+const blocksPerIO = 16
 
 // Write implements io.Writer.
 func (w *spillWriter) Write(p []byte) (n int, err error) {
 	for len(p) > 0 && w.err == nil {
-		part := min(len(p), runBlocks*BlockSize-len(w.buf))
+		part := min(len(p), blocksPerIO*BlockSize-len(w.buf))
 		w.buf = append(w.buf, p[:part]...)
 		p = p[part:]
 		n += part
-		if len(w.buf) == runBlocks*BlockSize {
-			w.flush()
+		if len(w.buf) == blocksPerIO*BlockSize {
+			w.sealAndWrite()
 		}
 	}
 	w.f.size += int64(n)
 	return n, w.err
 }
 
-// flush seals and writes the buffered bytes.
-func (w *spillWriter) flush() {
-	if w.block > MaxFileBlocks-runBlocks {
+// sealAndWrite seals and writes the buffered bytes.
+func (w *spillWriter) sealAndWrite() {
+	if w.block > MaxFileBlocks-blocksPerIO {
 		w.err = fmt.Errorf("spill file %s is longer than %d blocks", w.f.name,
 			uint64(MaxFileBlocks))
 		return
@@ -99,12 +99,13 @@ func (w *spillWriter) flush() {
 	w.out = w.out[:0]
 	block := w.block
 	for part := range slices.Chunk(w.buf, BlockSize) {
-		n := nonce(block)
+		n := blockNonce(block)
 		w.out = w.f.aead.Seal(w.out, n[:], part, nil)
 		block++
 	}
 	_, err := w.h.WriteAt(w.out, int64(w.block)*sealedBlock)
-	for err != nil && w.fs.again(err) { // the same bytes: a nonce still stands for one plaintext
+	// the same bytes: a nonce still stands for one plaintext
+	for err != nil && w.fs.shouldRetry(err) {
 		_, err = w.h.WriteAt(w.out, int64(w.block)*sealedBlock)
 	}
 	if err != nil {
@@ -120,22 +121,22 @@ func (w *spillWriter) Stat() (vfs.FileInfo, error) { return spillInfo{w.f}, nil 
 // Close writes the rest and makes the file readable.
 func (w *spillWriter) Close() error {
 	if w.err == nil && len(w.buf) > 0 {
-		w.flush()
+		w.sealAndWrite()
 	}
 	w.fs.mu.Lock()
 	w.f.closed = true // also after an error, so that it can be removed; missing blocks do not open
 	w.fs.mu.Unlock()
 	err := w.err
-	w.err = errNotWritten
+	w.err = errWriteOnce
 	return errors.Join(err, w.h.Close())
 }
 
 // sealedPool holds buffers for blocks on their way from disk.
-var sealedPool = sync.Pool{New: func() any { return new([runBlocks * sealedBlock]byte) }}
+var sealedPool = sync.Pool{New: func() any { return new([blocksPerIO * sealedBlock]byte) }}
 
 // spillReader reads a finished table. Any number of goroutines may call ReadAt.
 type spillReader struct {
-	noFile
+	unsupportedFile
 	fs  *spillFS
 	f   *spillFile
 	h   hostFile
@@ -160,15 +161,15 @@ func (r *spillReader) ReadAt(p []byte, off int64) (n int, err error) {
 		if at := uint64(off / BlockSize); len(r.last.plain) > 0 && r.last.block == at {
 			n = copy(p, r.last.plain[min(int(off%BlockSize), len(r.last.plain)):])
 		}
-		n, err = r.read(p, off, n, true)
+		n, err = r.readPlaintext(p, off, n, true)
 		return n, err
 	}
-	return r.read(p, off, 0, false)
+	return r.readPlaintext(p, off, 0, false)
 }
 
-// read continues after n bytes, one run of blocks after the other.
-func (r *spillReader) read(p []byte, off int64, n int, keep bool) (int, error) {
-	buf := sealedPool.Get().(*[runBlocks * sealedBlock]byte)
+// readPlaintext continues after n bytes, one run of blocks after the other.
+func (r *spillReader) readPlaintext(p []byte, off int64, n int, cacheLast bool) (int, error) {
+	buf := sealedPool.Get().(*[blocksPerIO * sealedBlock]byte)
 	defer sealedPool.Put(buf)
 	for n < len(p) {
 		at := off + int64(n)
@@ -176,18 +177,19 @@ func (r *spillReader) read(p []byte, off int64, n int, keep bool) (int, error) {
 			return n, io.EOF
 		}
 		first, skip := uint64(at/BlockSize), int(at%BlockSize)
-		blocks := min((skip+len(p)-n+BlockSize-1)/BlockSize, runBlocks, int(r.f.blocks()-first))
-		if err := r.fetch(buf[:blocks*sealedBlock], first); err != nil {
+		blocks := min((skip+len(p)-n+BlockSize-1)/BlockSize, blocksPerIO,
+			int(r.f.blockCount()-first))
+		if err := r.readSealedBlocks(buf[:blocks*sealedBlock], first); err != nil {
 			return n, err
 		}
 		for i := range blocks {
-			plain, err := r.open(buf[i*sealedBlock:], first+uint64(i))
+			plain, err := r.decryptBlock(buf[i*sealedBlock:], first+uint64(i))
 			if err != nil {
 				return n, err
 			}
 			n += copy(p[n:], plain[skip:])
 			skip = 0
-			if keep && i == blocks-1 {
+			if cacheLast && i == blocks-1 {
 				r.last.plain, r.last.block = append(r.last.plain[:0], plain...), first+uint64(i)
 			}
 		}
@@ -195,8 +197,8 @@ func (r *spillReader) read(p []byte, off int64, n int, keep bool) (int, error) {
 	return n, nil
 }
 
-// fetch reads sealed blocks. The last one of a file may be short, which open checks.
-func (r *spillReader) fetch(buf []byte, first uint64) error {
+// readSealedBlocks reads sealed blocks. The last one of a file may be short, which open checks.
+func (r *spillReader) readSealedBlocks(buf []byte, first uint64) error {
 	n, err := r.h.ReadAt(buf, int64(first)*sealedBlock)
 	if n < len(buf) && err != nil && !errors.Is(err, io.EOF) {
 		return r.fs.hostError("read", r.f.name, err)
@@ -205,20 +207,20 @@ func (r *spillReader) fetch(buf []byte, first uint64) error {
 	return nil
 }
 
-// open decrypts a block in place. Its length comes from memory, not from the disk.
-func (r *spillReader) open(buf []byte, block uint64) ([]byte, error) {
+// decryptBlock decrypts a block in place. Its length comes from memory, not from the disk.
+func (r *spillReader) decryptBlock(buf []byte, block uint64) ([]byte, error) {
 	n := int(min(r.f.size-int64(block)*BlockSize, BlockSize)) + tagSize
-	k := nonce(block)
+	k := blockNonce(block)
 	plain, err := r.f.aead.Open(buf[:0], k[:], buf[:n], nil)
 	if err != nil {
-		return nil, r.tampered(block, err)
+		return nil, r.reportTampering(block, err)
 	}
 	return plain, nil
 }
 
-func (r *spillReader) tampered(block uint64, cause error) error {
-	err := &TamperError{File: r.f.name, Block: block, Blocks: r.f.blocks(), Cause: cause}
-	r.fs.failed(err)
+func (r *spillReader) reportTampering(block uint64, cause error) error {
+	err := &TamperError{File: r.f.name, Block: block, Blocks: r.f.blockCount(), Cause: cause}
+	r.fs.onError(err)
 	return err
 }
 

@@ -18,11 +18,11 @@ import (
 // spillFS is the file system that Pebble sees. Tables go to the host, sealed. All other files stay
 // in memory.
 type spillFS struct {
-	vfs.FS // in memory: MANIFEST, CURRENT, OPTIONS, LOCK, markers, and directories
-	host   host
-	rand   io.Reader
-	failed func(error) // called with every error of the host
-	again  func(error) bool
+	vfs.FS      // in memory: MANIFEST, CURRENT, OPTIONS, LOCK, markers, and directories
+	host        hostFS
+	rand        io.Reader
+	onError     func(error) // called with every error of the host
+	shouldRetry func(error) bool
 
 	mu    sync.Mutex // guards files
 	files map[string]*spillFile
@@ -38,19 +38,19 @@ type spillFile struct {
 	closed bool // guarded by spillFS.mu
 }
 
-func newSpillFS(h host, rand io.Reader, failed func(error)) *spillFS {
+func newSpillFS(h hostFS, rand io.Reader, onError func(error)) *spillFS {
 	never := func(error) bool { return false }
 	return &spillFS{
-		FS: vfs.NewMem(), host: h, rand: rand, failed: failed, again: never,
+		FS: vfs.NewMem(), host: h, rand: rand, onError: onError, shouldRetry: never,
 		files: map[string]*spillFile{},
 	}
 }
 
 func isSpill(name string) bool { return strings.HasSuffix(name, ".sst") }
 
-// errNotWritten protects the rule that each file is written once. The detection of replay depends
+// errWriteOnce protects the rule that each file is written once. The detection of replay depends
 // on it.
-var errNotWritten = errors.New("spill files are written once, in order, before they are read")
+var errWriteOnce = errors.New("spill files are written once, in order, before they are read")
 
 // Create implements vfs.FS.
 func (s *spillFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
@@ -62,11 +62,11 @@ func (s *spillFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	if err != nil {
 		return nil, err
 	}
-	if !s.enter(f) {
-		return nil, fmt.Errorf("create %s: %w", base, errNotWritten)
+	if !s.registerFile(f) {
+		return nil, fmt.Errorf("create %s: %w", base, errWriteOnce)
 	}
 	h, err := s.host.create(base) // may wait for disk space, so it holds no lock
-	for err != nil && s.again(err) {
+	for err != nil && s.shouldRetry(err) {
 		h, err = s.host.create(base)
 	}
 	if err != nil {
@@ -76,13 +76,13 @@ func (s *spillFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 		return nil, s.hostError("create", base, err)
 	}
 	return &spillWriter{
-		fs: s, f: f, h: h, buf: make([]byte, 0, runBlocks*BlockSize),
-		out: make([]byte, 0, runBlocks*sealedBlock),
+		fs: s, f: f, h: h, buf: make([]byte, 0, blocksPerIO*BlockSize),
+		out: make([]byte, 0, blocksPerIO*sealedBlock),
 	}, nil
 }
 
-// enter takes the name of a new file.
-func (s *spillFS) enter(f *spillFile) bool {
+// registerFile takes the name of a new file.
+func (s *spillFS) registerFile(f *spillFile) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.files[f.name] != nil {
@@ -109,12 +109,12 @@ func (s *spillFS) newFile(name string) (*spillFile, error) {
 // hostError passes an error to the store, and describes it.
 func (s *spillFS) hostError(what, name string, err error) error {
 	err = fmt.Errorf("%s spill file %s: %w", what, name, err)
-	s.failed(err)
+	s.onError(err)
 	return err
 }
 
-// file returns a finished table.
-func (s *spillFS) file(name string) (*spillFile, error) {
+// finishedFile returns a finished table.
+func (s *spillFS) finishedFile(name string) (*spillFile, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f := s.files[s.PathBase(name)]
@@ -122,7 +122,7 @@ func (s *spillFS) file(name string) (*spillFile, error) {
 		return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 	}
 	if !f.closed {
-		return nil, fmt.Errorf("open %s: %w", f.name, errNotWritten)
+		return nil, fmt.Errorf("open %s: %w", f.name, errWriteOnce)
 	}
 	return f, nil
 }
@@ -132,7 +132,7 @@ func (s *spillFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if !isSpill(name) {
 		return s.FS.Open(name, opts...)
 	}
-	f, err := s.file(name)
+	f, err := s.finishedFile(name)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +148,7 @@ func (s *spillFS) Remove(name string) error {
 	if !isSpill(name) {
 		return s.FS.Remove(name)
 	}
-	f, err := s.file(name)
+	f, err := s.finishedFile(name)
 	if err != nil {
 		return err
 	}
@@ -167,7 +167,7 @@ func (s *spillFS) Stat(name string) (vfs.FileInfo, error) {
 	if !isSpill(name) {
 		return s.FS.Stat(name)
 	}
-	f, err := s.file(name)
+	f, err := s.finishedFile(name)
 	if err != nil {
 		return nil, err
 	}
@@ -194,7 +194,7 @@ func (s *spillFS) List(dir string) ([]string, error) {
 // Link implements vfs.FS.
 func (s *spillFS) Link(oldname, newname string) error {
 	if isSpill(oldname) || isSpill(newname) {
-		return fmt.Errorf("link %s: %w", oldname, errNotWritten)
+		return fmt.Errorf("link %s: %w", oldname, errWriteOnce)
 	}
 	return s.FS.Link(oldname, newname)
 }
@@ -202,7 +202,7 @@ func (s *spillFS) Link(oldname, newname string) error {
 // Rename implements vfs.FS.
 func (s *spillFS) Rename(oldname, newname string) error {
 	if isSpill(oldname) || isSpill(newname) {
-		return fmt.Errorf("rename %s: %w", oldname, errNotWritten)
+		return fmt.Errorf("rename %s: %w", oldname, errWriteOnce)
 	}
 	return s.FS.Rename(oldname, newname)
 }
@@ -211,7 +211,7 @@ func (s *spillFS) Rename(oldname, newname string) error {
 func (s *spillFS) ReuseForWrite(oldname, newname string,
 	category vfs.DiskWriteCategory) (vfs.File, error) {
 	if isSpill(oldname) || isSpill(newname) {
-		return nil, fmt.Errorf("reuse %s: %w", oldname, errNotWritten)
+		return nil, fmt.Errorf("reuse %s: %w", oldname, errWriteOnce)
 	}
 	return s.FS.ReuseForWrite(oldname, newname, category)
 }
@@ -220,7 +220,7 @@ func (s *spillFS) ReuseForWrite(oldname, newname string,
 func (s *spillFS) OpenReadWrite(name string, category vfs.DiskWriteCategory,
 	opts ...vfs.OpenOption) (vfs.File, error) {
 	if isSpill(name) {
-		return nil, fmt.Errorf("open %s for writing: %w", name, errNotWritten)
+		return nil, fmt.Errorf("open %s for writing: %w", name, errWriteOnce)
 	}
 	return s.FS.OpenReadWrite(name, category, opts...)
 }
@@ -228,13 +228,13 @@ func (s *spillFS) OpenReadWrite(name string, category vfs.DiskWriteCategory,
 // Unwrap implements vfs.FS. It returns nil, so that nothing gets at the parts.
 func (s *spillFS) Unwrap() vfs.FS { return nil }
 
-// usage returns the number of tables and their bytes on disk.
-func (s *spillFS) usage() (files int, bytes int64) {
+// diskUsage returns the number of tables and their bytes on disk.
+func (s *spillFS) diskUsage() (files int, bytes int64) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, f := range s.files {
 		if f.closed {
-			bytes += f.size + int64(f.blocks())*tagSize
+			bytes += f.size + int64(f.blockCount())*tagSize
 		}
 	}
 	return len(s.files), bytes

@@ -12,23 +12,24 @@ import (
 
 // View implements kv.Base.
 func (b *Base) View() (kv.View, error) {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return nil, err
 	}
-	return &view{b: b, snap: b.db.NewSnapshot()}, nil
+	return &snapshotView{b: b, snap: b.db.NewSnapshot()}, nil
 }
 
-// view is a Pebble snapshot.
-type view struct {
+// snapshotView is a Pebble snapshot.
+type snapshotView struct {
 	b    *Base
 	snap *pebble.Snapshot
 }
 
-func (v *view) Get(dst []byte, mapName string, key []byte) ([]byte, ledger.Seqno, bool, error) {
-	return v.b.get(v.snap, dst, mapName, key)
+func (v *snapshotView) Get(dst []byte, mapName string,
+	key []byte) ([]byte, ledger.Seqno, bool, error) {
+	return v.b.getFrom(v.snap, dst, mapName, key)
 }
 
-func (v *view) Map(name string) (kv.MapRow, bool, error) {
+func (v *snapshotView) Map(name string) (kv.MapRow, bool, error) {
 	found, closer, err := v.snap.Get(appendMapKey(nil, name))
 	if errors.Is(err, pebble.ErrNotFound) {
 		return kv.MapRow{}, false, nil
@@ -40,19 +41,19 @@ func (v *view) Map(name string) (kv.MapRow, bool, error) {
 	return row, err == nil, errors.Join(err, closer.Close())
 }
 
-func (v *view) Maps(f func(name string, row kv.MapRow) bool) error {
-	return iterate(v.snap, []byte{tagMap}, []byte{tagMap + 1},
+func (v *snapshotView) Maps(f func(name string, row kv.MapRow) bool) error {
+	return iterateRange(v.snap, []byte{tagMap}, []byte{tagMap + 1},
 		func(key, value []byte) (bool, error) {
 			row, err := parseMapRow(value)
 			return err == nil && f(string(key[1:]), row), err
 		})
 }
 
-func (v *view) Scan(mapName string, f func(kv.Row) bool) error {
+func (v *snapshotView) Scan(mapName string, f func(kv.Row) bool) error {
 	return scanMap(v.snap, mapName, nil, f)
 }
 
-func (v *view) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error {
+func (v *snapshotView) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error {
 	return scanMap(v.snap, mapName, from, f)
 }
 
@@ -60,7 +61,7 @@ func (v *view) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error 
 // `from`, until f is false. The row's slices are only valid during the call. It sees
 // the base as it was when it began.
 func (b *Base) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return err
 	}
 	return scanMap(b.db, mapName, from, f)
@@ -69,7 +70,7 @@ func (b *Base) ScanFrom(mapName string, from []byte, f func(kv.Row) bool) error 
 // Drop removes a map with all its entries. Its cost does not depend on their number. Like Write,
 // one goroutine at a time may call it.
 func (b *Base) Drop(mapName string) error {
-	if err := b.failed(); err != nil {
+	if err := b.firstFailure(); err != nil {
 		return err
 	}
 	w := b.db.NewBatch()
@@ -85,25 +86,26 @@ func (b *Base) Drop(mapName string) error {
 	if err != nil {
 		return fmt.Errorf("drop map %q: %w", mapName, err)
 	}
-	return b.failed()
+	return b.firstFailure()
 }
 
-// iterable is implemented by the database and its snapshots.
-type iterable interface {
+// pebbleIterable is implemented by the database and its snapshots.
+type pebbleIterable interface {
 	NewIter(*pebble.IterOptions) (*pebble.Iterator, error)
 }
 
-func scanMap(in iterable, mapName string, first []byte, f func(kv.Row) bool) error {
+func scanMap(in pebbleIterable, mapName string, first []byte, f func(kv.Row) bool) error {
 	from := appendName(nil, mapName, endOfName)
 	n := len(from)
-	return iterate(in, append(from, first...), appendName(nil, mapName, pastName),
+	return iterateRange(in, append(from, first...), appendName(nil, mapName, pastName),
 		func(key, value []byte) (bool, error) {
 			version, value, err := splitValue(value)
 			return err == nil && f(kv.Row{Key: key[n:], Value: value, Version: version}), err
 		})
 }
 
-func iterate(in iterable, from, to []byte, f func(key, value []byte) (bool, error)) (err error) {
+func iterateRange(in pebbleIterable, from, to []byte,
+	f func(key, value []byte) (bool, error)) (err error) {
 	it, err := in.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 	if err != nil {
 		return fmt.Errorf("scan the state: %w", err)
@@ -125,4 +127,4 @@ func iterate(in iterable, from, to []byte, f func(key, value []byte) (bool, erro
 	return nil
 }
 
-func (v *view) Close() error { return v.snap.Close() }
+func (v *snapshotView) Close() error { return v.snap.Close() }

@@ -12,20 +12,21 @@ type Key struct{ Place, Mark uint64 }
 // Set is a set of keys. The zero value is empty and takes almost no memory. That matters because a
 // reader of a past transaction gets a store, with a Set, for each.
 type Set struct {
-	parts []part // made with the first key
-	count int
+	shards []hashShard // made with the first key
+	count  int
 }
 
 const (
-	placeBits = 12
-	parts     = 1 << placeBits
+	shardBits = 12
+	numShards = 1 << shardBits
 	// firstSlots is the first size of a part with keys. The size doubles when three quarters are
 	// taken.
 	firstSlots = 8
 )
 
-// part is a table of marks, found by linear probing. Its size is a power of two. 0 is a free slot.
-type part struct {
+// hashShard is a table of marks, found by linear probing. Its size is a power of two. 0 is a free
+// slot.
+type hashShard struct {
 	slots []uint64
 	count int
 }
@@ -35,36 +36,36 @@ func (s *Set) Len() int { return s.count }
 
 // Bytes returns the memory of the set.
 func (s *Set) Bytes() (n uint64) {
-	for i := range s.parts {
-		n += 32 + 8*uint64(len(s.parts[i].slots))
+	for i := range s.shards {
+		n += 32 + 8*uint64(len(s.shards[i].slots))
 	}
 	return n
 }
 
 // Has reports whether the set has a key.
 func (s *Set) Has(k Key) bool {
-	if s.parts == nil {
+	if s.shards == nil {
 		return false
 	}
-	p, mark := s.of(k)
+	p, fingerprint := s.shardAndFingerprint(k)
 	if len(p.slots) == 0 {
 		return false
 	}
-	_, ok := p.find(mark)
+	_, ok := p.findSlot(fingerprint)
 	return ok
 }
 
 // Add adds a key, if it is not there.
 func (s *Set) Add(k Key) {
-	if s.parts == nil {
-		s.parts = make([]part, parts)
+	if s.shards == nil {
+		s.shards = make([]hashShard, numShards)
 	}
-	p, mark := s.of(k)
+	p, fingerprint := s.shardAndFingerprint(k)
 	if 4*(p.count+1) > 3*len(p.slots) {
 		p.grow()
 	}
-	if i, ok := p.find(mark); !ok {
-		p.slots[i] = mark
+	if i, ok := p.findSlot(fingerprint); !ok {
+		p.slots[i] = fingerprint
 		p.count++
 		s.count++
 	}
@@ -72,37 +73,37 @@ func (s *Set) Add(k Key) {
 
 // Remove removes a key, if it is there.
 func (s *Set) Remove(k Key) {
-	if s.parts == nil {
+	if s.shards == nil {
 		return
 	}
-	p, mark := s.of(k)
+	p, fingerprint := s.shardAndFingerprint(k)
 	if len(p.slots) == 0 {
 		return
 	}
-	if i, ok := p.find(mark); ok {
-		p.free(i)
+	if i, ok := p.findSlot(fingerprint); ok {
+		p.freeSlot(i)
 		p.count--
 		s.count--
 	}
 }
 
-func (s *Set) of(k Key) (*part, uint64) {
-	return &s.parts[k.Place>>(64-placeBits)], max(k.Mark, 1)
+func (s *Set) shardAndFingerprint(k Key) (*hashShard, uint64) {
+	return &s.shards[k.Place>>(64-shardBits)], max(k.Mark, 1)
 }
 
-// find returns the slot of a mark, or the one where it would go. A slot is always free.
-func (p *part) find(mark uint64) (at int, ok bool) {
+// findSlot returns the slot of a mark, or the one where it would go. A slot is always free.
+func (p *hashShard) findSlot(fingerprint uint64) (at int, ok bool) {
 	mask := len(p.slots) - 1
-	for at = int(mark) & mask; p.slots[at] != 0; at = (at + 1) & mask {
-		if p.slots[at] == mark {
+	for at = int(fingerprint) & mask; p.slots[at] != 0; at = (at + 1) & mask {
+		if p.slots[at] == fingerprint {
 			return at, true
 		}
 	}
 	return at, false
 }
 
-// free empties a slot and moves up later ones of its run.
-func (p *part) free(at int) {
+// freeSlot empties a slot and moves up later ones of its run.
+func (p *hashShard) freeSlot(at int) {
 	mask := len(p.slots) - 1
 	for i := (at + 1) & mask; p.slots[i] != 0; i = (i + 1) & mask {
 		if home := int(p.slots[i]) & mask; (i-home)&mask >= (i-at)&mask {
@@ -113,13 +114,13 @@ func (p *part) free(at int) {
 	p.slots[at] = 0
 }
 
-func (p *part) grow() {
+func (p *hashShard) grow() {
 	old := p.slots
 	p.slots = make([]uint64, max(2*len(old), firstSlots))
-	for _, mark := range old {
-		if mark != 0 {
-			at, _ := p.find(mark)
-			p.slots[at] = mark
+	for _, fingerprint := range old {
+		if fingerprint != 0 {
+			at, _ := p.findSlot(fingerprint)
+			p.slots[at] = fingerprint
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// block is a file that counts reads, and fails from some byte on.
-type block struct {
+// countingFile is a file that counts reads, and fails from some byte on.
+type countingFile struct {
 	File
 	content []byte
 	bad     int64
@@ -18,7 +18,7 @@ type block struct {
 
 var errBlock = errors.New("input/output error")
 
-func (f *block) ReadAt(b []byte, at int64) (int, error) {
+func (f *countingFile) ReadAt(b []byte, at int64) (int, error) {
 	f.reads++
 	n, err := bytes.NewReader(f.content).ReadAt(b, at)
 	if end := at + int64(n); end > f.bad {
@@ -28,17 +28,17 @@ func (f *block) ReadAt(b []byte, at int64) (int, error) {
 }
 
 // Reads through a window give the bytes and errors of the file.
-func TestReadingAheadIsReading(t *testing.T) {
+func TestReadAheadMatchesPlainReads(t *testing.T) {
 	for seed := range uint64(50) {
 		rng := rand.New(rand.NewPCG(seed, 1))
-		f := &block{content: make([]byte, 1+rng.IntN(4*windowBytes)), bad: 1 << 40}
+		f := &countingFile{content: make([]byte, 1+rng.IntN(4*windowBytes)), bad: 1 << 40}
 		for i := range f.content {
 			f.content[i] = byte(rng.Uint32())
 		}
 		if seed%2 == 1 {
 			f.bad = rng.Int64N(int64(len(f.content)))
 		}
-		a := &ahead{File: f}
+		a := &readAheadFile{File: f}
 		for range 500 {
 			size := 1 + rng.IntN(600)
 			if rng.IntN(20) == 0 {
@@ -61,8 +61,8 @@ func TestReadingAheadIsReading(t *testing.T) {
 
 // A walk reads forward in two places at once, and needs few reads of the file.
 func TestAWalkReadsAhead(t *testing.T) {
-	f := &block{content: make([]byte, 8*windowBytes), bad: 1 << 40}
-	a := &ahead{File: f}
+	f := &countingFile{content: make([]byte, 8*windowBytes), bad: 1 << 40}
+	a := &readAheadFile{File: f}
 	b := make([]byte, 500)
 	for i := range int64(4 * windowBytes / 500) {
 		_, _ = a.ReadAt(b[:8], 7*windowBytes+4*i)

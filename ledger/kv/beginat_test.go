@@ -11,13 +11,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// past is a simple copy of a state: map name and key to value and version, and map versions.
-type past struct {
+// stateCopy is a simple copy of a state: map name and key to value and version, and map versions.
+type stateCopy struct {
 	rows map[string]string
 	maps map[string]ledger.Seqno
 }
 
-func (p *past) apply(at ledger.Seqno, w ledger.MapWrites) {
+func (p *stateCopy) apply(at ledger.Seqno, w ledger.MapWrites) {
 	if _, ok := p.maps[w.Name]; !ok {
 		p.maps[w.Name] = 0
 	}
@@ -33,10 +33,10 @@ func (p *past) apply(at ledger.Seqno, w ledger.MapWrites) {
 	}
 }
 
-func (p *past) clone() *past { return &past{maps.Clone(p.rows), maps.Clone(p.maps)} }
+func (p *stateCopy) clone() *stateCopy { return &stateCopy{maps.Clone(p.rows), maps.Clone(p.maps)} }
 
-func read(t *Tx) *past {
-	p := &past{map[string]string{}, map[string]ledger.Seqno{}}
+func read(t *Tx) *stateCopy {
+	p := &stateCopy{map[string]string{}, map[string]ledger.Seqno{}}
 	for _, m := range t.Maps() {
 		p.maps[m.Name] = m.Version
 		t.Map(m.Name).ForEachVersion(func(r Row) bool {
@@ -48,11 +48,11 @@ func read(t *Tx) *past {
 }
 
 // Pins older states, and lets the store go on, commit, roll back and flush.
-func TestBeginAtSeesThatStateForGood(t *testing.T) {
+func TestBeginAtKeepsItsSnapshot(t *testing.T) {
 	for seed := range uint64(40) {
 		rng := rand.New(rand.NewPCG(seed, 1))
 		s := NewMemory()
-		states := []*past{{map[string]string{}, map[string]ledger.Seqno{}}}
+		states := []*stateCopy{{map[string]string{}, map[string]ledger.Seqno{}}}
 		view := ledger.View(2)
 		var open []*Tx
 		for range 200 {
@@ -104,7 +104,7 @@ func TestBeginAtSeesThatStateForGood(t *testing.T) {
 	}
 }
 
-func checkPast(t *testing.T, tx *Tx, states []*past) {
+func checkPast(t *testing.T, tx *Tx, states []*stateCopy) {
 	t.Helper()
 	got, want := read(tx), states[tx.Snapshot()]
 	if !maps.Equal(got.rows, want.rows) || !maps.Equal(got.maps, want.maps) {
@@ -112,7 +112,7 @@ func checkPast(t *testing.T, tx *Tx, states []*past) {
 	}
 }
 
-func TestBeginAtRefusesWhatIsPast(t *testing.T) {
+func TestBeginAtRefusesSeqnoBeforeCommit(t *testing.T) {
 	s := NewMemory()
 	for i := ledger.Seqno(1); i <= 3; i++ {
 		s.Apply(ledger.TxID{View: 2, Seqno: i},
@@ -132,8 +132,9 @@ func TestBeginAtRefusesWhatIsPast(t *testing.T) {
 	s.BeginAt(ledger.TxID{View: 2, Seqno: 2}).Release()
 }
 
-// TestForEachFromIsTheRest of a map, whether its rows are in the base, changed since, or new.
-func TestForEachFromIsTheRest(t *testing.T) {
+// TestForEachFromVisitsRemainingKeys of a map, whether its rows are in the base, changed since, or
+// new.
+func TestForEachFromVisitsRemainingKeys(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 5))
 	s := NewMemory()
 	defer s.Close()

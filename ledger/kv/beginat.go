@@ -12,15 +12,15 @@ import (
 // almost always conflict. The caller holds the consensus lock.
 func (s *Store) BeginAt(id ledger.TxID) *Tx {
 	h := s.head.Load()
-	check(id.Seqno >= s.committed.Load() && id.Seqno <= h.id.Seqno,
+	invariant(id.Seqno >= s.committed.Load() && id.Seqno <= h.id.Seqno,
 		"a state in the past is pinned before the commit passes it")
-	c := &core{s: s, shard: &s.pins.past}
+	c := &txState{s: s, shard: &s.pins.past}
 	s.pins.past.addPast(c, headState{id: id, epoch: h.epoch})
 	return &Tx{c: c, id: id}
 }
 
 // addPast registers a core whose snapshot may be older than those in the list.
-func (p *pinShard) addPast(c *core, at headState) {
+func (p *pinShard) addPast(c *txState, at headState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	c.id, c.epoch, c.grafts = at.id, at.epoch, c.s.grafts.Load()
@@ -34,8 +34,8 @@ func (p *pinShard) addPast(c *core, at headState) {
 	p.active++
 }
 
-// lowest searches a whole list, because it is not in order.
-func (p *pinShard) lowest() (pin ledger.Seqno, epoch uint64, active int) {
+// scanOldestPin searches a whole list, because it is not in order.
+func (p *pinShard) scanOldestPin() (pin ledger.Seqno, epoch uint64, active int) {
 	pin, epoch = math.MaxUint64, math.MaxUint64
 	p.mu.Lock()
 	defer p.mu.Unlock()

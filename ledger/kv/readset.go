@@ -9,8 +9,8 @@ import (
 // linearReads is the number of reads up to which a scan is faster than a table.
 const linearReads = 16
 
-// keptReads is the largest table that a released transaction keeps for the next one.
-const keptReads = 4096
+// maxRetainedReads is the largest table that a released transaction keeps for the next one.
+const maxRetainedReads = 4096
 
 // readSet is a set of hashes of the keys read. Hashes are enough: two keys with the same 64-bit
 // hash, under a seed of the process, can only cause a needless retry.
@@ -68,7 +68,7 @@ func insertHash(table []uint64, hash uint64) bool {
 }
 
 func (r *readSet) reset() {
-	if len(r.list) > keptReads {
+	if len(r.list) > maxRetainedReads {
 		*r = readSet{}
 		return
 	}
@@ -79,23 +79,26 @@ func (r *readSet) reset() {
 	r.list = r.list[:0]
 }
 
-// seed is the key of all hashes of the process, so that an attacker cannot choose keys that
+// hashSeed is the key of all hashes of the process, so that an attacker cannot choose keys that
 // collide. marks is the key of a second, independent hash.
-var seed, marks = maphash.MakeSeed(), maphash.MakeSeed()
+var hashSeed, fingerprintSeed = maphash.MakeSeed(), maphash.MakeSeed()
 
 // mapSalt returns the map's part of a key's hash.
-func mapSalt(name string) uint64 { return maphash.String(seed, name) }
+func mapSalt(name string) uint64 { return maphash.String(hashSeed, name) }
 
 // keyHash never returns 0.
 func keyHash(salt uint64, key []byte) uint64 {
-	h := maphash.Bytes(seed, key) ^ (salt<<17 | salt>>47)
+	h := maphash.Bytes(hashSeed, key) ^ (salt<<17 | salt>>47)
 	if h == 0 {
 		return 1
 	}
 	return h
 }
 
-// knownAs returns the form in which the flusher remembers a key of the base. hash is its keyHash.
-func knownAs(m *mapState, hash uint64, key []byte) keyset.Key {
-	return keyset.Key{Place: hash, Mark: maphash.Bytes(marks, key) ^ (m.salt<<29 | m.salt>>35)}
+// keysetKey returns the form in which the flusher remembers a key of the base. hash is its keyHash.
+func keysetKey(m *mapState, hash uint64, key []byte) keyset.Key {
+	return keyset.Key{
+		Place: hash,
+		Mark:  maphash.Bytes(fingerprintSeed, key) ^ (m.salt<<29 | m.salt>>35),
+	}
 }
