@@ -34,7 +34,7 @@ type step struct {
 // script is a run of a node: its operations, and the resulting ledger.
 type script struct {
 	steps  []step
-	book   *book
+	book   *ledgerBuilder
 	ledger map[ledger.Seqno][]byte // the entries that were not rolled back
 }
 
@@ -58,7 +58,7 @@ func (s *script) sync() {
 func newScript(t testing.TB, entries ledger.Seqno) *script {
 	s := &script{ledger: map[ledger.Seqno][]byte{}}
 	rng := rand.New(rand.NewPCG(1, 1))
-	s.book = newBook(t, notary.NewIdentity(t))
+	s.book = newLedgerBuilder(t, notary.NewIdentity(t))
 	s.append(append(s.book.create("Opening", 0), s.book.sign()...))
 	s.sync()
 	s.commit(2)
@@ -135,15 +135,15 @@ func entry(t testing.TB, raw []byte) *ledger.Entry {
 
 // check recovers the ledger after a crash. It must have at least what clients know to be committed,
 // and nothing that was not written. Then it continues with the recovered service.
-func (s *script) check(t *testing.T, disk *simfs.FS, told ledger.Seqno) *attempt {
+func (s *script) check(t *testing.T, disk *simfs.FS, told ledger.Seqno) *recoveryAttempt {
 	t.Helper()
-	before := content(disk)
+	before := diskFiles(disk)
 	a, err := recoverFrom(t, disk, s.book.who)
 	if err != nil {
 		if told > 0 || !errors.Is(err, public.ErrUnusable) {
 			t.Errorf("%d were committed: %v", told, err)
 		}
-		if !maps.Equal(content(disk), before) {
+		if !maps.Equal(diskFiles(disk), before) {
 			t.Errorf("a recovery that failed changed files")
 		}
 		return nil
@@ -163,7 +163,7 @@ func (s *script) check(t *testing.T, disk *simfs.FS, told ledger.Seqno) *attempt
 			t.Errorf("entry %d is another one", n)
 		}
 	}
-	for name := range content(disk) {
+	for name := range diskFiles(disk) {
 		if n, ok := chunk.ParseName(name[len(ledgerDir)+1:]); !ok || !n.Committed || n.Recovery {
 			t.Errorf("%s is left", name)
 		}

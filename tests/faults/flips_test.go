@@ -35,8 +35,10 @@ func TestFiveHundredFlippedBits(t *testing.T) {
 		flip func(t *testing.T, rng *rand.Rand) (refused bool)
 		n    int
 	}{
-		{"ledger chunks", func(t *testing.T, rng *rand.Rand) bool { return s.flipped(t, disk.Kill(), rng, s.book.id.Seqno, true) }, 150},
-		{"a chunk that grows", func(t *testing.T, rng *rand.Rand) bool { return s.flipped(t, open.Kill(), rng, told, false) }, 100},
+		{"ledger chunks", func(t *testing.T, rng *rand.Rand) bool {
+			return s.recoverFlipped(t, disk.Kill(), rng, s.book.id.Seqno, true)
+		}, 150},
+		{"a chunk that grows", func(t *testing.T, rng *rand.Rand) bool { return s.recoverFlipped(t, open.Kill(), rng, told, false) }, 100},
 		{"snapshots", flippedSnapshot, 150},
 		{"sealed secrets", flippedSealed, 70},
 		{"certificates", s.flippedCertificate, 30},
@@ -63,9 +65,9 @@ func flip(b []byte, rng *rand.Rand) []byte {
 	return b
 }
 
-// pick returns one of the files with matching names.
-func pick(disk *simfs.FS, rng *rand.Rand, want func(n chunk.Name) bool) string {
-	names := slices.Sorted(maps.Keys(content(disk)))
+// pickFile returns one of the files with matching names.
+func pickFile(disk *simfs.FS, rng *rand.Rand, want func(n chunk.Name) bool) string {
+	names := slices.Sorted(maps.Keys(diskFiles(disk)))
 	names = slices.DeleteFunc(names, func(path string) bool {
 		n, ok := chunk.ParseName(filepath.Base(path))
 		return !ok || !want(n)
@@ -73,16 +75,16 @@ func pick(disk *simfs.FS, rng *rand.Rand, want func(n chunk.Name) bool) string {
 	return names[rng.IntN(len(names))]
 }
 
-// flipped recovers a ledger with a flipped bit.
-func (s *script) flipped(t *testing.T, disk *simfs.FS, rng *rand.Rand, told uint64,
+// recoverFlipped recovers a ledger with a flipped bit.
+func (s *script) recoverFlipped(t *testing.T, disk *simfs.FS, rng *rand.Rand, told uint64,
 	complete bool) (refused bool) {
 	t.Helper()
-	path := pick(disk, rng, func(n chunk.Name) bool { return n.Committed == complete })
-	disk.Put(path, flip([]byte(content(disk)[path]), rng))
-	before := content(disk)
+	path := pickFile(disk, rng, func(n chunk.Name) bool { return n.Committed == complete })
+	disk.Put(path, flip([]byte(diskFiles(disk)[path]), rng))
+	before := diskFiles(disk)
 	a, err := recoverFrom(t, disk, s.book.who)
 	if err != nil {
-		if !errors.Is(err, public.ErrUnusable) || !maps.Equal(content(disk), before) {
+		if !errors.Is(err, public.ErrUnusable) || !maps.Equal(diskFiles(disk), before) {
 			t.Errorf("%s: %v", path, err)
 		}
 		return true
@@ -139,8 +141,8 @@ func flippedSnapshot(t *testing.T, rng *rand.Rand) (refused bool) {
 
 func flippedSealed(t *testing.T, rng *rand.Rand) (refused bool) {
 	t.Helper()
-	v, disk, l := sealed(t)
-	disk.Put(sealedFile, flip([]byte(content(disk)[sealedFile]), rng))
+	v, disk, l := sealedSecretDir(t)
+	disk.Put(sealedFile, flip([]byte(diskFiles(disk)[sealedFile]), rng))
 	s, err := v.Open("service", 42)
 	if err == nil && !s.Equal(l.Secret) {
 		t.Error("another secret")

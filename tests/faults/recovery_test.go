@@ -15,26 +15,27 @@ import (
 	"concordat/tests/sim/simfs"
 )
 
-// phase is how far the recovered service got.
-type phase int
+// recoveryPhase is how far the recovered service got.
+type recoveryPhase int
 
 const (
-	closed  phase = iota // every file still has its mark
-	opening              // marks are being removed
+	closed  recoveryPhase = iota // every file still has its mark
+	opening                      // marks are being removed
 	open
 )
 
-// life is a service that continues a recovered ledger, opens, and works.
-type life struct {
+// recoveredRun is a service that continues a recovered ledger, opens, and works.
+type recoveredRun struct {
 	who  *notary.Identity
-	book *book
-	phase
+	book *ledgerBuilder
+	recoveryPhase
 	told ledger.Seqno
 }
 
-// live recovers a disk and runs the recovered service on it until the disk fails.
-func (s *script) live(t *testing.T, disk *simfs.FS, before, who *notary.Identity) (*life, error) {
-	l := &life{who: who}
+// runRecovered recovers a disk and runs the recovered service on it until the disk fails.
+func (s *script) runRecovered(t *testing.T, disk *simfs.FS,
+	before, who *notary.Identity) (*recoveredRun, error) {
+	l := &recoveredRun{who: who}
 	a, err := recoverFrom(t, disk, before)
 	if err != nil {
 		return l, err
@@ -62,9 +63,9 @@ func (s *script) live(t *testing.T, disk *simfs.FS, before, who *notary.Identity
 			err = commit()
 		}
 		if err == nil && n == 6 {
-			l.phase = opening
+			l.recoveryPhase = opening
 			if err = w.EndRecovery(); err == nil {
-				l.phase = open
+				l.recoveryPhase = open
 			}
 		}
 		if err != nil {
@@ -74,31 +75,32 @@ func (s *script) live(t *testing.T, disk *simfs.FS, before, who *notary.Identity
 	return l, w.Close()
 }
 
-// checkLife recovers the files once more after a crash of the recovered service. They must have all
-// of its entries if it was open, and in any case all entries of the first service.
-func (s *script) checkLife(t *testing.T, disk *simfs.FS, l *life, first ledger.Seqno) {
+// checkRecovered recovers the files once more after a crash of the recovered service. They must
+// have all of its entries if it was open, and in any case all entries of the first service.
+func (s *script) checkRecovered(t *testing.T, disk *simfs.FS, l *recoveredRun, first ledger.Seqno) {
 	t.Helper()
-	var a *attempt
+	var a *recoveryAttempt
 	var err error
 	truth, told := s.book.truth, first
-	before := content(disk)
+	before := diskFiles(disk)
 	if l.book != nil {
 		a, err = recoverFrom(t, disk, l.who)
 	}
 	second := l.book != nil && err == nil
-	if err != nil && !maps.Equal(content(disk), before) {
+	if err != nil && !maps.Equal(diskFiles(disk), before) {
 		t.Error("a recovery that failed changed files")
 	}
 	if !second {
-		if err != nil && (l.phase == open || !strings.Contains(err.Error(), "another service")) {
-			t.Fatalf("%d were committed, phase %d: %v", l.told, l.phase, err)
+		if err != nil && (l.recoveryPhase == open ||
+			!strings.Contains(err.Error(), "another service")) {
+			t.Fatalf("%d were committed, phase %d: %v", l.told, l.recoveryPhase, err)
 		}
 		if a, err = recoverFrom(t, disk, s.book.who); err != nil {
 			t.Fatalf("%d were committed before: %v", first, err)
 		}
 	} else {
 		truth, told = l.book.truth, l.told
-		if l.phase == closed {
+		if l.recoveryPhase == closed {
 			t.Error("files count although their service never opened")
 		}
 	}
@@ -113,7 +115,7 @@ func (s *script) checkLife(t *testing.T, disk *simfs.FS, l *life, first ledger.S
 			t.Fatalf("entry %d of %d: %v", n, last, err)
 		}
 	}
-	for name := range content(disk) {
+	for name := range diskFiles(disk) {
 		n, ok := chunk.ParseName(name[len(ledgerDir)+1:])
 		if !ok || !n.Ignored && (!n.Committed || n.Recovery) {
 			t.Errorf("%s is left", name)
@@ -121,8 +123,8 @@ func (s *script) checkLife(t *testing.T, disk *simfs.FS, l *life, first ledger.S
 	}
 }
 
-// bases returns disks after crashes of the first service, with their last committed seqnos.
-func (s *script) bases(t *testing.T, want int) map[string]*simfs.FS {
+// crashedDisks returns disks after crashes of the first service, with their last committed seqnos.
+func (s *script) crashedDisks(t *testing.T, want int) map[string]*simfs.FS {
 	list := map[string]*simfs.FS{}
 	operations := simfs.New()
 	fixture.Must(s.run(operations))(t)
@@ -146,23 +148,23 @@ func (s *script) bases(t *testing.T, want int) map[string]*simfs.FS {
 // removed, or after that.
 func TestCrashAtEveryOperationOfARecovery(t *testing.T) {
 	s, who := newScript(t, 90), notary.NewIdentity(t)
-	phases := map[phase]int{}
-	for name, base := range s.bases(t, 5) {
+	phases := map[recoveryPhase]int{}
+	for name, base := range s.crashedDisks(t, 5) {
 		a := fixture.Must(recoverFrom(t, base.Kill(), s.book.who))(t, name)
 		first := a.Origin.Last.Seqno
 		for at := 1; ; at++ {
 			disk := base.Kill()
 			disk.FailIn = at
-			l, err := s.live(t, disk, s.book.who, who)
+			l, err := s.runRecovered(t, disk, s.book.who, who)
 			if disk.FailIn > 0 {
 				fixture.Check(t, err, name)
 				t.Logf("%s: up to %d, %d operations", name, first, at-1)
 				break
 			}
 			for kind, lose := range losses {
-				phases[l.phase]++
+				phases[l.recoveryPhase]++
 				t.Run(fmt.Sprintf("%s, operation %d, %s", name, at, kind), func(t *testing.T) {
-					s.checkLife(t, lose(disk, rand.New(rand.NewPCG(uint64(at), 9))), l, first)
+					s.checkRecovered(t, lose(disk, rand.New(rand.NewPCG(uint64(at), 9))), l, first)
 				})
 			}
 		}
@@ -186,7 +188,7 @@ func TestRecoveringAgainAndAgain(t *testing.T) {
 		if n%2 == 0 {
 			disk.FailIn = 5 + rng.IntN(90)
 		}
-		l, err := s.live(t, disk, s.book.who, notary.NewIdentity(t))
+		l, err := s.runRecovered(t, disk, s.book.who, notary.NewIdentity(t))
 		if disk.FailIn != 0 && err != nil {
 			t.Fatalf("life %d: %v", n, err)
 		}
@@ -194,7 +196,7 @@ func TestRecoveringAgainAndAgain(t *testing.T) {
 		if _, err := recoverFrom(t, disk.Kill(), l.who); l.book != nil && err == nil {
 			s.book = l.book
 			opened++
-		} else if l.phase == open {
+		} else if l.recoveryPhase == open {
 			t.Fatalf("life %d was open: %v", n, err)
 		}
 	}

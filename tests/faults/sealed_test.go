@@ -20,8 +20,8 @@ const (
 	sealedFile = sealedDir + "/42.sealed.json"
 )
 
-// sealed returns a machine's folder with one sealed secret, valid from 42 on.
-func sealed(t *testing.T) (v *secrets.Vault, disk *simfs.FS, l secret.Link) {
+// sealedSecretDir returns a machine's folder with one sealed secret, valid from 42 on.
+func sealedSecretDir(t *testing.T) (v *secrets.Vault, disk *simfs.FS, l secret.Link) {
 	t.Helper()
 	machine := fixture.Must(virtual.NewSealer(filepath.Join(t.TempDir(), "key"), crand.Reader))(t)
 	disk = simfs.New()
@@ -34,7 +34,7 @@ func sealed(t *testing.T) (v *secrets.Vault, disk *simfs.FS, l secret.Link) {
 // The folder then has either the old secret or the new one, and the next attempt works.
 func TestCrashWhileSealing(t *testing.T) {
 	for at := 1; ; at++ {
-		v, disk, old := sealed(t)
+		v, disk, old := sealedSecretDir(t)
 		fresh := secret.Link{Start: 42, Secret: fixture.Must(secret.Generate(crand.Reader))(t)}
 		disk.FailIn = at
 		err := v.Store("service", fresh)
@@ -59,8 +59,8 @@ func TestCrashWhileSealing(t *testing.T) {
 
 // Whichever bit flips, unsealing gives the right secret or none.
 func TestEveryBitOfASealedSecret(t *testing.T) {
-	v, disk, l := sealed(t)
-	good := []byte(content(disk)[sealedFile])
+	v, disk, l := sealedSecretDir(t)
+	good := []byte(diskFiles(disk)[sealedFile])
 	refused := 0
 	for i := range 8 * len(good) {
 		bad := bytes.Clone(good)

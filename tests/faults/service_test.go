@@ -24,8 +24,8 @@ import (
 // chunkSize is small, so that there are many files with few transactions.
 const chunkSize = 12 << 10
 
-// book writes a ledger. It is a value: a copy can continue in another way.
-type book struct {
+// ledgerBuilder writes a ledger. It is a value: a copy can continue in another way.
+type ledgerBuilder struct {
 	t     testing.TB
 	who   *notary.Identity
 	truth map[ledger.TxID][]byte // every entry ever made, including those rolled back
@@ -38,8 +38,8 @@ type book struct {
 	rotation chunk.Rotation
 }
 
-func newBook(t testing.TB, who *notary.Identity) *book {
-	return &book{
+func newLedgerBuilder(t testing.TB, who *notary.Identity) *ledgerBuilder {
+	return &ledgerBuilder{
 		t: t, who: who, truth: map[ledger.TxID][]byte{}, id: ledger.TxID{View: 2},
 		tree:   merkle.New(),
 		leaves: []ledger.Digest{{}}, rotation: chunk.Rotation{ChunkSize: chunkSize},
@@ -47,9 +47,9 @@ func newBook(t testing.TB, who *notary.Identity) *book {
 }
 
 // next returns the book of a service that continues a recovered ledger.
-func (b *book) next(t testing.TB, who *notary.Identity, o *public.Result) *book {
+func (b *ledgerBuilder) next(t testing.TB, who *notary.Identity, o *public.Result) *ledgerBuilder {
 	tree := o.Origin.Mark()
-	return &book{
+	return &ledgerBuilder{
 		t: t, who: who, truth: maps.Clone(b.truth),
 		id: ledger.TxID{View: o.Origin.View, Seqno: o.Origin.Last.Seqno}, tree: tree.Tree(),
 		from: o.Origin.Last.Seqno, peaks: o.Origin.Peaks,
@@ -58,13 +58,14 @@ func (b *book) next(t testing.TB, who *notary.Identity, o *public.Result) *book 
 	}
 }
 
-func (b *book) branch() *book {
+func (b *ledgerBuilder) branch() *ledgerBuilder {
 	c := *b
 	c.leaves = slices.Clone(b.leaves)
 	return &c
 }
 
-func (b *book) add(flags ledger.Flags, claims ledger.Digest, maps ...ledger.MapWrites) []byte {
+func (b *ledgerBuilder) add(flags ledger.Flags, claims ledger.Digest,
+	maps ...ledger.MapWrites) []byte {
 	b.t.Helper()
 	slices.SortFunc(maps, func(x, y ledger.MapWrites) int {
 		return bytes.Compare([]byte(x.Name), []byte(y.Name))
@@ -84,13 +85,13 @@ func (b *book) add(flags ledger.Flags, claims ledger.Digest, maps ...ledger.MapW
 	return raw
 }
 
-func (b *book) data() []byte {
+func (b *ledgerBuilder) data() []byte {
 	key := fmt.Sprint(b.id.Seqno + 1)
 	return b.add(0, ledger.Digest{}, notary.Row("public:records", key, "public "+b.id.String()),
 		notary.Row("records", key, "private "+b.id.String()))
 }
 
-func (b *book) sign() []byte {
+func (b *ledgerBuilder) sign() []byte {
 	b.t.Helper()
 	id, root := ledger.TxID{View: b.id.View, Seqno: b.id.Seqno + 1}, b.tree.Root()
 	rows := b.who.Sign(b.t, id, root, merkle.MarshalTable(b.from, b.peaks, b.leaves))
@@ -105,14 +106,14 @@ func (b *book) sign() []byte {
 }
 
 // segment returns some transactions and their signature.
-func (b *book) segment(n int) (s []byte) {
+func (b *ledgerBuilder) segment(n int) (s []byte) {
 	for range n {
 		s = append(s, b.data()...)
 	}
 	return append(s, b.sign()...)
 }
 
-func (b *book) info(status string) ledger.MapWrites {
+func (b *ledgerBuilder) info(status string) ledger.MapWrites {
 	row := fixture.Encode(b.t, map[string]any{
 		"cert": string(b.who.ServiceCert), "status": status,
 		"current_service_create_txid": b.id.String(), "recovery_count": 0,
@@ -121,22 +122,22 @@ func (b *book) info(status string) ledger.MapWrites {
 }
 
 // create returns the first entry of a service.
-func (b *book) create(status string, flags ledger.Flags) []byte {
+func (b *ledgerBuilder) create(status string, flags ledger.Flags) []byte {
 	return b.add(flags, ledger.Digest{}, b.info(status),
 		notary.Row(tables.NodesInfo, b.who.Node.ID(), `{"status":"Trusted"}`))
 }
 
 const ledgerDir = "ledger"
 
-// attempt is a recovery of the files on a disk.
-type attempt struct {
+// recoveryAttempt is a recovery of the files on a disk.
+type recoveryAttempt struct {
 	*public.Result
 	state *kv.Store
 }
 
-func recoverFrom(t testing.TB, disk *simfs.FS, who *notary.Identity) (*attempt, error) {
+func recoverFrom(t testing.TB, disk *simfs.FS, who *notary.Identity) (*recoveryAttempt, error) {
 	t.Helper()
-	a := &attempt{state: kv.NewMemory()}
+	a := &recoveryAttempt{state: kv.NewMemory()}
 	t.Cleanup(func() { _ = a.state.Close() })
 	serviceCert := func() string {
 		tx := a.state.Begin()
@@ -155,8 +156,8 @@ func recoverFrom(t testing.TB, disk *simfs.FS, who *notary.Identity) (*attempt, 
 	return a, err
 }
 
-// content returns the files on a disk, by name.
-func content(disk *simfs.FS) map[string]string {
+// diskFiles returns the files on a disk, by name.
+func diskFiles(disk *simfs.FS) map[string]string {
 	files := map[string]string{}
 	disk.Files(func(name string, data []byte) { files[name] = string(data) })
 	return files

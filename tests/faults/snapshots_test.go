@@ -20,49 +20,51 @@ import (
 
 const snapshotDir = "snapshots"
 
-// committing is a ledger that commits at once.
-type committing struct{ state *kv.Store }
+// instantLedger is a ledger that commits at once.
+type instantLedger struct{ state *kv.Store }
 
-func (c committing) Begin() *kv.Tx { return c.state.Begin() }
-func (c committing) SubmitEvidence(tx *kv.Tx, _ ledger.Digest) (ledger.TxID, error) {
+func (c instantLedger) Begin() *kv.Tx { return c.state.Begin() }
+func (c instantLedger) SubmitEvidence(tx *kv.Tx, _ ledger.Digest) (ledger.TxID, error) {
 	id := ledger.TxID{View: 2, Seqno: c.state.Head().Seqno + 1}
 	c.state.Apply(id, tx.WriteSet())
 	tx.Release()
 	return id, nil
 }
-func (committing) WaitCommitted(context.Context, ledger.TxID) error { return nil }
-func (committing) CanReplicate() bool                               { return true }
-func (committing) ViewHistory() []ledger.Seqno                      { return []ledger.Seqno{1, 1} }
-func (committing) Leaf(context.Context, ledger.Seqno) (ledger.Digest, error) {
+func (instantLedger) WaitCommitted(context.Context, ledger.TxID) error { return nil }
+func (instantLedger) CanReplicate() bool                               { return true }
+func (instantLedger) ViewHistory() []ledger.Seqno {
+	return []ledger.Seqno{1, 1}
+}
+func (instantLedger) Leaf(context.Context, ledger.Seqno) (ledger.Digest, error) {
 	return ledger.Digest{1}, nil
 }
-func (committing) Receipt(context.Context, ledger.TxID) ([]byte, error) {
+func (instantLedger) Receipt(context.Context, ledger.TxID) ([]byte, error) {
 	return []byte(proof), nil
 }
-func (committing) At(ledger.Seqno) (*secret.Secret, bool) { return fixedSecret, true }
+func (instantLedger) At(ledger.Seqno) (*secret.Secret, bool) { return fixedSecret, true }
 
 const proof = `{"proof":"of the evidence"}`
 
 var fixedSecret, _ = secret.FromBytes(bytes.Repeat([]byte{7}, secret.Size))
 
-// said passes on what the snapshot maker logs: one line for each snapshot.
-type said struct {
+// logCapture passes on what the snapshot maker logs: one line for each snapshot.
+type logCapture struct {
 	slog.Handler
 	lines chan string
 }
 
-func (s said) Enabled(context.Context, slog.Level) bool { return true }
-func (s said) Handle(_ context.Context, r slog.Record) error {
+func (s logCapture) Enabled(context.Context, slog.Level) bool { return true }
+func (s logCapture) Handle(_ context.Context, r slog.Record) error {
 	s.lines <- r.Message
 	return nil
 }
 
-// snap makes one snapshot of a state that it makes larger before.
-func snap(t *testing.T, state *kv.Store, disk *simfs.FS) (message string) {
+// makeSnapshot makes one snapshot of a state that it makes larger before.
+func makeSnapshot(t *testing.T, state *kv.Store, disk *simfs.FS) (message string) {
 	t.Helper()
 	ctx, cancel := context.WithCancel(context.Background())
-	log := said{lines: make(chan string, 8)}
-	l := committing{state}
+	log := logCapture{lines: make(chan string, 8)}
+	l := instantLedger{state}
 	m := snapshots.NewMaker(snapshots.Config{
 		Files: &snapshots.Files{Dir: snapshotDir, FS: disk}, Ledger: l, Secrets: l,
 		Log: slog.New(log),
@@ -88,11 +90,11 @@ func TestCrashAtEveryOperationOfASnapshot(t *testing.T) {
 			ledger.WriteSet{notary.Row("public:records", "k", "v"),
 				notary.Row("records", "k", "private")})
 		disk := simfs.New()
-		if said := snap(t, state, disk); said != "snapshot written" {
+		if said := makeSnapshot(t, state, disk); said != "snapshot written" {
 			t.Fatal(said)
 		}
 		disk.FailIn = at
-		message := snap(t, state, disk)
+		message := makeSnapshot(t, state, disk)
 		if disk.FailIn > 0 {
 			if message != "snapshot written" || at < 6 {
 				t.Fatalf("%d operations: %s", at, message)
@@ -102,20 +104,21 @@ func TestCrashAtEveryOperationOfASnapshot(t *testing.T) {
 		for kind, lose := range losses {
 			t.Run(fmt.Sprintf("operation %d, %s", at, kind), func(t *testing.T) {
 				left := lose(disk, rand.New(rand.NewPCG(uint64(at), 11)))
-				whole(t, left, 1)
-				fixture.Equal(t, snap(t, state, left), "snapshot written", "the next one")
-				whole(t, left, 2)
+				checkSnapshotsComplete(t, left, 1)
+				fixture.Equal(t, makeSnapshot(t, state, left), "snapshot written", "the next one")
+				checkSnapshotsComplete(t, left, 2)
 			})
 		}
 		_ = state.Close()
 	}
 }
 
-// whole checks that there are at least some committed snapshots, and that all of them are complete.
-func whole(t *testing.T, disk *simfs.FS, least int) {
+// checkSnapshotsComplete checks that there are at least some committed snapshots, and that all of
+// them are complete.
+func checkSnapshotsComplete(t *testing.T, disk *simfs.FS, least int) {
 	t.Helper()
 	count := 0
-	for path, b := range content(disk) {
+	for path, b := range diskFiles(disk) {
 		name, ok := snapshot.ParseName(path[len(snapshotDir)+1:])
 		if !ok {
 			t.Errorf("%s is no snapshot", path)

@@ -34,11 +34,11 @@ func LosePower(seed uint64) (b Blackout, ok bool, err error) {
 	w := newWorld(seed, nil)
 	w.mode = core.SyncCommit
 	at := w.length/4 + w.jitter(w.length/3)
-	w.guard(seed, func() {
-		w.found()
-		for w.next() && w.now < w.length {
-			if voters := w.settled(); w.now >= at && voters != nil {
-				b, ok = w.blackout(voters), true
+	w.catchBroken(seed, func() {
+		w.startFounders()
+		for w.runNextEvent() && w.now < w.length {
+			if voters := w.stableMembers(); w.now >= at && voters != nil {
+				b, ok = w.captureBlackout(voters), true
 				return
 			}
 		}
@@ -46,18 +46,18 @@ func LosePower(seed uint64) (b Blackout, ok bool, err error) {
 	return b, ok, w.failed
 }
 
-// settled returns the members, nil while two of them know different groups. A node that does not
-// know yet that it is a member does not count.
-func (w *world) settled() []uint64 {
-	l := w.leader()
-	if l == nil || w.truth.last().IsZero() {
+// stableMembers returns the members, nil while two of them know different groups. A node that does
+// not know yet that it is a member does not count.
+func (w *world) stableMembers() []uint64 {
+	l := w.currentLeader()
+	if l == nil || w.reference.lastID().IsZero() {
 		return nil
 	}
 	group := l.core.Group()
 	members := slices.Compact(slices.Sorted(slices.Values(slices.Concat(group.Voters,
 		group.Outgoing))))
 	for _, id := range members {
-		if n := w.byID[id]; n.running() && n.core.Group().Has(id) &&
+		if n := w.byID[id]; n.isRunning() && n.core.Group().Has(id) &&
 			!slices.Equal(n.core.Group().Voters, group.Voters) {
 			return nil
 		}
@@ -65,30 +65,32 @@ func (w *world) settled() []uint64 {
 	return members
 }
 
-func (w *world) blackout(members []uint64) Blackout {
-	b := Blackout{Told: w.truth.signature, Ledger: w.truth.raw[:w.truth.signature.Seqno]}
+func (w *world) captureBlackout(members []uint64) Blackout {
+	b := Blackout{
+		Told: w.reference.signature, Ledger: w.reference.raw[:w.reference.signature.Seqno],
+	}
 	for s := b.Told.Seqno - w.rng.Uint64N(b.Told.Seqno); s > 0 && b.Snapshot.Last.IsZero(); s-- {
 		if h, _ := ledger.ParseHeader(b.Ledger[s-1]); h.Flags&ledger.FlagChunkAfter != 0 {
-			b.Snapshot = w.truth.origin(w, s)
+			b.Snapshot = w.reference.originAt(w, s)
 		}
 	}
 	for _, id := range members {
 		n, c := w.byID[id], Copy{Lost: true}
-		if n.running() {
-			c = w.copyOn(n.fs.Loss(w.rng), n, b.Told)
+		if n.isRunning() {
+			c = w.readCopy(n.fs.Loss(w.rng), n, b.Told)
 		}
 		b.Copies = append(b.Copies, c)
 	}
 	return b
 }
 
-// copyOn reads a disk up to its first error.
-func (w *world) copyOn(disk *simfs.FS, n *node, told ledger.TxID) (c Copy) {
-	status, _ := w.truth.read(place(tables.NodesInfo, n.key), n.base)
+// readCopy reads a disk up to its first error.
+func (w *world) readCopy(disk *simfs.FS, n *node, told ledger.TxID) (c Copy) {
+	status, _ := w.reference.valueAt(stateKey(tables.NodesInfo, n.key), n.base)
 	c.Has = n.base >= told.Seqno
-	d, err := chunk.DirOptions{FS: disk, Recovery: true}.Open(dir)
+	d, err := chunk.DirOptions{FS: disk, Recovery: true}.Open(ledgerDir)
 	if err != nil {
-		w.finding("the disks after a loss of power: %v", err)
+		w.failf("the disks after a loss of power: %v", err)
 		return c
 	}
 	_ = d.Walk(n.base+1, func(x chunk.Item) error { // all after an error is lost
@@ -97,12 +99,12 @@ func (w *world) copyOn(disk *simfs.FS, n *node, told ledger.TxID) (c Copy) {
 			return err
 		}
 		c.Has = c.Has || e.ID() == told
-		nodeRows(e.Public.Writes, func(id uint64, s string) {
+		forEachNodeRow(e.Public.Writes, func(id uint64, s string) {
 			if id == n.id {
 				status = s
 			}
 		})
-		if table(e, core.SignaturesTable) != nil {
+		if singleValue(e, core.SignaturesTable) != nil {
 			c.End, c.Late = e.ID(), status == "" || status == pending
 		}
 		return nil

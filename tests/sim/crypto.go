@@ -19,8 +19,8 @@ import (
 // sealRecord has everything that any node sealed in a run, whether it left the node or not: an IV
 // may only be used for one plaintext (I3).
 type sealRecord struct {
-	seen map[sealKey][32]byte
-	bad  string
+	seen      map[sealKey][32]byte
+	violation string
 	// recovered has the secrets up to that of a recovered service, which later nodes get at once;
 	// nil before a recovery.
 	recovered *keyring
@@ -31,15 +31,15 @@ type sealKey struct {
 	iv     string
 }
 
-// recorder is a ledger secret that records what it seals.
-type recorder struct {
+// recordingSecret is a ledger secret that records what it seals.
+type recordingSecret struct {
 	*secret.Secret
 	name string
 	rec  *sealRecord
 }
 
 // Seal implements ledger.Sealer.
-func (r recorder) Seal(dst, iv, plaintext, aad []byte) []byte {
+func (r recordingSecret) Seal(dst, iv, plaintext, aad []byte) []byte {
 	h := sha256.New()
 	h.Write(aad)
 	h.Write([]byte{0})
@@ -48,7 +48,7 @@ func (r recorder) Seal(dst, iv, plaintext, aad []byte) []byte {
 	h.Sum(sum[:0])
 	key := sealKey{r.name, string(iv)}
 	if before, ok := r.rec.seen[key]; ok && before != sum {
-		r.rec.bad = fmt.Sprintf("I3: two entries sealed under IV %x of secret %q", iv, r.name)
+		r.rec.violation = fmt.Sprintf("I3: two entries sealed under IV %x of secret %q", iv, r.name)
 	}
 	r.rec.seen[key] = sum
 	return r.Secret.Seal(dst, iv, plaintext, aad)
@@ -62,23 +62,25 @@ const secretsMap = tables.EncryptedSecretsTable
 type keyring struct {
 	rec   *sealRecord
 	from  []ledger.Seqno
-	chain []recorder
+	chain []recordingSecret
 }
 
 func newKeyring(rec *sealRecord) *keyring {
 	if r := rec.recovered; r != nil {
 		return &keyring{rec: rec, from: slices.Clone(r.from), chain: slices.Clone(r.chain)}
 	}
-	return &keyring{rec: rec, from: []ledger.Seqno{1}, chain: []recorder{named("first", rec)}}
+	return &keyring{rec: rec, from: []ledger.Seqno{1}, chain: []recordingSecret{
+		namedSecret("first", rec),
+	}}
 }
 
-func named(name string, rec *sealRecord) recorder {
+func namedSecret(name string, rec *sealRecord) recordingSecret {
 	key := sha256.Sum256([]byte(name))
 	s, err := secret.FromBytes(key[:])
 	if err != nil {
 		panic(err)
 	}
-	return recorder{s, name, rec}
+	return recordingSecret{s, name, rec}
 }
 
 // At implements core.Secrets.
@@ -98,28 +100,28 @@ func (k *keyring) Announced(id ledger.TxID, ws ledger.WriteSet) (core.Secret, bo
 	}
 	for _, m := range ws {
 		if m.Name == secretsMap && len(m.Writes) == 1 {
-			return named(string(m.Writes[0].Value), k.rec), true
+			return namedSecret(string(m.Writes[0].Value), k.rec), true
 		}
 	}
 	return nil, false
 }
 
-// recover adds the secret of a service that is recovered up to last.
-func (k *keyring) recover(last ledger.TxID) {
+// addRecoverySecret adds the secret of a service that is recovered up to last.
+func (k *keyring) addRecoverySecret(last ledger.TxID) {
 	k.from = append(k.from, last.Seqno+1)
-	k.chain = append(k.chain, named(fmt.Sprint("after ", last), k.rec))
+	k.chain = append(k.chain, namedSecret(fmt.Sprint("after ", last), k.rec))
 	k.rec.recovered = &keyring{from: slices.Clone(k.from), chain: slices.Clone(k.chain)}
 }
 
-// apply adds the secret of an applied transaction.
-func (k *keyring) apply(id ledger.TxID, ws ledger.WriteSet) {
+// addAnnounced adds the secret of an applied transaction.
+func (k *keyring) addAnnounced(id ledger.TxID, ws ledger.WriteSet) {
 	if s, ok := k.Announced(id, ws); ok {
-		k.from, k.chain = append(k.from, id.Seqno+1), append(k.chain, s.(recorder))
+		k.from, k.chain = append(k.from, id.Seqno+1), append(k.chain, s.(recordingSecret))
 	}
 }
 
-// cut removes secrets that were rolled back.
-func (k *keyring) cut(to ledger.Seqno) {
+// rollback removes secrets that were rolled back.
+func (k *keyring) rollback(to ledger.Seqno) {
 	for n := len(k.from); n > 1 && k.from[n-1] > to+1; n-- {
 		k.from, k.chain = k.from[:n-1], k.chain[:n-1]
 	}
@@ -134,7 +136,7 @@ func serviceSignature(id ledger.TxID, root ledger.Digest) [32]byte {
 	return sha256.Sum256(append([]byte("service "+id.String()), root[:]...))
 }
 
-func (n *node) sign(j *core.SignJob) error {
+func (n *node) fakeSign(j *core.SignJob) error {
 	mine, service := nodeSignature(n.name, j.Root), serviceSignature(j.ID, j.Root)
 	return j.Seal(core.NodeSignature{
 		NodeID: n.name, CertPEM: "-----BEGIN CERTIFICATE-----\n", DER: mine[:],
@@ -160,9 +162,9 @@ func verifySignature(j *core.VerifyJob) error {
 	return nil
 }
 
-// followRoots gives a node the roots that it may co-sign, like package node/cluster/cosigning.
+// trackRoots gives a node the roots that it may co-sign, like package node/cluster/cosigning.
 // Trust does not matter here: it is always one id.
-func (n *node) followRoots() {
+func (n *node) trackRoots() {
 	roots := &cosign.Register{}
 	roots.Node(strings.Repeat("0", 64), true)
 	n.roots = roots
@@ -170,7 +172,7 @@ func (n *node) followRoots() {
 		for _, row := range m.Writes {
 			s, err := receipt.ParseNodeSignature(row.Value)
 			if err != nil {
-				n.w.finding("%s committed a signature that cannot be read: %v", n, err)
+				n.w.failf("%s committed a signature that cannot be read: %v", n, err)
 				return
 			}
 			roots.Signed(cosign.Root{ID: s.TxID, Root: s.Root})
@@ -178,24 +180,24 @@ func (n *node) followRoots() {
 	})
 }
 
-// cosign lets all others co-sign the commits that a node reports (I15).
-func (w *world) cosign(n *node) {
+// checkCosigning lets all others co-sign the commits that a node reports (I15).
+func (w *world) checkCosigning(n *node) {
 	for s, due := n.roots.Next(); due; s, due = n.roots.Next() {
 		for _, r := range s.Roots {
-			if !w.truth.isSignature(r.ID) || w.truth.roots[r.ID.Seqno-1] != r.Root {
-				w.finding("I15: %s would co-sign a root at %v that was not committed there",
+			if !w.reference.isSignature(r.ID) || w.reference.roots[r.ID.Seqno-1] != r.Root {
+				w.failf("I15: %s would co-sign a root at %v that was not committed there",
 					n, r.ID)
 			}
 		}
 		for _, o := range w.nodes {
-			if !o.running() {
+			if !o.isRunning() {
 				continue
 			}
 			switch err := o.roots.Check(s); {
 			case err == nil:
 				w.stats.Cosigned++
 			case errors.Is(err, cosign.ErrUntrue):
-				w.finding("I15: %s and %s would co-sign different roots: %v", n, o, err)
+				w.failf("I15: %s and %s would co-sign different roots: %v", n, o, err)
 			}
 		}
 		n.roots.Stated(s)

@@ -23,22 +23,22 @@ func drawDisaster(seed uint64, length time.Duration) time.Duration {
 	return time.Duration((0.1 + 0.6*rng.Float64()) * float64(length))
 }
 
-// remains has what a recovery finds on a disk.
-type remains struct {
-	node *node
-	disk *simfs.FS
-	last ledger.TxID // its last signature transaction
-	more [][]byte    // entries after the last committed one
-	lack bool        // it has other entries than were committed
+// crashedDisk has what a recovery finds on a disk.
+type crashedDisk struct {
+	node        *node
+	disk        *simfs.FS
+	last        ledger.TxID // its last signature transaction
+	uncommitted [][]byte    // entries after the last committed one
+	diverged    bool        // it has other entries than were committed
 }
 
-// strike ends all processes at once when the time has come, in half of the cases after all disks
-// began to fail.
-func (w *world) strike() {
-	if w.disaster == 0 || w.now < w.disaster || w.healing || w.settled() == nil {
+// maybeStartDisaster ends all processes at once when the time has come, in half of the cases after
+// all disks began to fail.
+func (w *world) maybeStartDisaster() {
+	if w.disasterAt == 0 || w.now < w.disasterAt || w.healing || w.stableMembers() == nil {
 		return
 	}
-	w.disaster = 0
+	w.disasterAt = 0
 	w.stats.Disasters++
 	var alive []*node
 	for _, n := range w.nodes {
@@ -46,116 +46,116 @@ func (w *world) strike() {
 			alive = append(alive, n)
 		}
 	}
-	if w.chance(2) {
-		w.end(alive)
+	if w.oneIn(2) {
+		w.failAllMachines(alive)
 		return
 	}
-	w.note("all disks begin to fail")
+	w.tracef("all disks begin to fail")
 	for _, n := range alive {
 		if n.core != nil {
 			n.faulty, n.fs.FailIn = true, 1+w.rng.IntN(40)
 		}
 	}
-	w.after(w.jitter(election/2), func() { w.end(alive) })
+	w.scheduleAfter(w.jitter(electionTimeout/2), func() { w.failAllMachines(alive) })
 }
 
-// end ends all processes. The service continues from the best of these disks and those of nodes
-// that came later.
-func (w *world) end(alive []*node) {
-	w.note("all machines fail")
-	var disks []remains
+// failAllMachines ends all processes. The service continues from the best of these disks and those
+// of nodes that came later.
+func (w *world) failAllMachines(alive []*node) {
+	w.tracef("all machines fail")
+	var disks []crashedDisk
 	for _, n := range w.nodes {
 		if (!n.dead || slices.Contains(alive, n)) && n.core != nil {
 			disk := n.fs.Kill()
-			if w.mode == core.SyncCommit && !w.chance(4) {
+			if w.mode == core.SyncCommit && !w.oneIn(4) {
 				disk = n.fs.Loss(w.rng)
 			}
-			disks = append(disks, w.examine(n, disk))
+			disks = append(disks, w.examineDisk(n, disk))
 		}
 		n.dead = true
 	}
-	slices.SortStableFunc(disks, func(a, b remains) int {
+	slices.SortStableFunc(disks, func(a, b crashedDisk) int {
 		return cmp.Or(cmp.Compare(b.last.View, a.last.View),
 			cmp.Compare(b.last.Seqno, a.last.Seqno))
 	})
 	for _, r := range disks[1:] {
-		w.group.caches = append(w.group.caches, r.disk)
+		w.operator.oldDisks = append(w.operator.oldDisks, r.disk)
 	}
-	best, last := disks[0], w.truth.last()
-	if best.lack || best.last.Seqno < last.Seqno {
-		w.finding("durability: %v was called committed, the disk of %s holds %v", last, best.node,
+	best, last := disks[0], w.reference.lastID()
+	if best.diverged || best.last.Seqno < last.Seqno {
+		w.failf("durability: %v was called committed, the disk of %s holds %v", last, best.node,
 			best.last)
 		return
 	}
-	w.recover(best)
+	w.recoverService(best)
 }
 
-// examine reads a disk up to its first error.
-func (w *world) examine(n *node, disk *simfs.FS) remains {
-	r := remains{node: n, disk: disk}
-	d, err := chunk.DirOptions{FS: disk, Recovery: true}.Open(dir)
+// examineDisk reads a disk up to its first error.
+func (w *world) examineDisk(n *node, disk *simfs.FS) crashedDisk {
+	r := crashedDisk{node: n, disk: disk}
+	d, err := chunk.DirOptions{FS: disk, Recovery: true}.Open(ledgerDir)
 	if err == nil && len(d.Damaged()) > 0 {
 		err = d.Damaged()[0]
 	}
 	if err == nil {
-		err = d.Walk(n.base+1, func(x chunk.Item) error { return r.add(w, x) })
+		err = d.Walk(n.base+1, func(x chunk.Item) error { return r.observeEntry(w, x) })
 	}
 	if err != nil && !errors.Is(err, chunk.ErrGap) && !errors.Is(err, chunk.ErrTorn) {
-		w.finding("the disk of %s after a crash: %v", n, err)
+		w.failf("the disk of %s after a crash: %v", n, err)
 	}
 	return r
 }
 
-func (r *remains) add(w *world, x chunk.Item) error {
-	if s := x.Seqno; s > w.truth.last().Seqno {
-		r.more = append(r.more, x.Raw)
-	} else if string(x.Raw) != string(w.truth.raw[s-1]) {
-		r.lack = true // a node that had been cut off
+func (r *crashedDisk) observeEntry(w *world, x chunk.Item) error {
+	if s := x.Seqno; s > w.reference.lastID().Seqno {
+		r.uncommitted = append(r.uncommitted, x.Raw)
+	} else if string(x.Raw) != string(w.reference.raw[s-1]) {
+		r.diverged = true // a node that had been cut off
 	}
 	e, err := ledger.ParseEntry(x.Raw)
-	if err == nil && table(e, core.SignaturesTable) != nil {
+	if err == nil && singleValue(e, core.SignaturesTable) != nil {
 		r.last = e.ID()
 	}
 	return err
 }
 
-// recover starts the service again with one node, in a later view and with a new ledger secret, as
-// package node/recovery does.
-func (w *world) recover(r remains) {
+// recoverService starts the service again with one node, in a later view and with a new ledger
+// secret, as package node/recovery does.
+func (w *world) recoverService(r crashedDisk) {
 	last := r.last
-	for _, raw := range r.more[:last.Seqno-w.truth.last().Seqno] {
-		if _, err := w.accept(raw); err != nil {
-			w.finding("the disk of %s: %w", r.node, err)
+	for _, raw := range r.uncommitted[:last.Seqno-w.reference.lastID().Seqno] {
+		if _, err := w.appendToReference(raw); err != nil {
+			w.failf("the disk of %s: %w", r.node, err)
 			return
 		}
 	}
-	w.origin, w.truth.opens = last, last.Seqno+1
-	w.net.cuts, w.strand, w.group.pending = nil, nil, nil
-	w.truth.keys.recover(last)
+	w.origin, w.reference.recoveryStart = last, last.Seqno+1
+	w.net.blocks, w.stranding, w.operator.pending = nil, nil, nil
+	w.reference.keys.addRecoverySecret(last)
 	n := w.newNode()
 	n.fs, n.base = r.disk, r.node.base
-	w.note("%s recovers the ledger up to %v", n, last)
-	n.load(last.Seqno)
-	writer, err := chunk.Recover(dir, last.Seqno, n.options())
+	w.tracef("%s recovers the ledger up to %v", n, last)
+	n.loadState(last.Seqno)
+	writer, err := chunk.Recover(ledgerDir, last.Seqno, n.chunkOptions())
 	if err == nil {
 		err = writer.EndRecovery()
 	}
 	if err != nil {
-		w.finding("recovery: %v", err)
+		w.failf("recovery: %v", err)
 		return
 	}
 	n.durable = last.Seqno
-	o := w.truth.origin(w, last.Seqno)
+	o := w.reference.originAt(w, last.Seqno)
 	o.View = last.View + 2
-	w.history.forget(last, o.View)
-	n.start(core.Config{Origin: o}, writer)
-	w.during(n, n.core.Campaign)
+	w.history.dropLost(last, o.View)
+	n.startCore(core.Config{Origin: o}, writer)
+	w.runOnNode(n, n.core.Campaign)
 }
 
-// forget removes what was lost in a recovery that ends at last: its ids may be given again, as in
+// dropLost removes what was lost in a recovery that ends at last: its ids may be given again, as in
 // CCF.
-func (h *history) forget(last ledger.TxID, view ledger.View) {
-	h.order = slices.DeleteFunc(h.order, func(r *record) bool {
+func (h *clientHistory) dropLost(last ledger.TxID, view ledger.View) {
+	h.order = slices.DeleteFunc(h.order, func(r *txRecord) bool {
 		lost := r.id.Seqno > last.Seqno || r.id.View >= view
 		if lost {
 			delete(h.txs, r.id)
@@ -167,7 +167,7 @@ func (h *history) forget(last ledger.TxID, view ledger.View) {
 			delete(h.leaders, v)
 		}
 	}
-	clear(h.open)
+	clear(h.uncommittedReads)
 	clear(h.roots)
 	clear(h.trusts)
 }

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	dir          = "ledger"
+	ledgerDir    = "ledger"
 	tick         = 20 * time.Millisecond
 	electionTick = 10
-	// election is the least election timeout.
-	election = electionTick * tick
+	// electionTimeout is the least election timeout.
+	electionTimeout = electionTick * tick
 	// maxNodes bounds the nodes that a run starts, maxVoters the size of a group.
 	maxNodes  = 60
 	maxVoters = 7
 )
 
-// plan has the faults of a run, drawn from its seed.
-type plan struct {
+// runPlan has the faults of a run, drawn from its seed.
+type runPlan struct {
 	mode     core.SyncMode
 	founders int           // members of the first group
 	target   int           // of the first reconfiguration
@@ -52,12 +52,12 @@ type plan struct {
 	keys        int
 }
 
-func drawPlan(rng *rand.Rand) plan {
+func drawPlan(rng *rand.Rand) runPlan {
 	ms := func(choices ...float64) time.Duration {
 		return time.Duration(choices[rng.IntN(len(choices))] * float64(time.Millisecond))
 	}
 	one := func(choices ...int) int { return choices[rng.IntN(len(choices))] }
-	return plan{
+	return runPlan{
 		mode: core.SyncMode(rng.IntN(2) * rng.IntN(3)), founders: one(1, 3, 3, 4, 5, 6, 7),
 		target: one(3, 3, 4, 5, 5, 6, 7),
 		length: ms(5000, 8000, 12000), clients: one(2, 4, 6), pause: ms(5, 10, 20),

@@ -18,16 +18,16 @@ var (
 	long    = flag.Bool("long", false, "run 5000 seeds")
 )
 
-// seeded makes raft's election jitter depend on the seed: raft reads the global source of
+// seedRaftJitter makes raft's election jitter depend on the seed: raft reads the global source of
 // randomness, and no other code here does.
-func seeded(t testing.TB, seed uint64) {
+func seedRaftJitter(t testing.TB, seed uint64) {
 	before := rand.Reader
 	rand.Reader = mrand.NewChaCha8([32]byte{byte(seed), byte(seed >> 8), byte(seed >> 16)})
 	t.Cleanup(func() { rand.Reader = before })
 }
 
-// others skips a test when -seed asks for one seed.
-func others(t *testing.T) {
+// skipIfOneSeed skips a test when -seed asks for one seed.
+func skipIfOneSeed(t *testing.T) {
 	t.Helper()
 	if *oneSeed != 0 {
 		t.Skip("-seed asks for one seed")
@@ -36,12 +36,12 @@ func others(t *testing.T) {
 
 func TestOneSeed(t *testing.T) {
 	seed := *oneSeed
-	say := func(line string) { t.Log(line) }
+	trace := func(line string) { t.Log(line) }
 	if seed == 0 {
-		seed, say = 1, nil
+		seed, trace = 1, nil
 	}
-	seeded(t, seed)
-	r := Run(seed, say)
+	seedRaftJitter(t, seed)
+	r := Run(seed, trace)
 	t.Logf("seed %d hash %016x %+v", seed, r.Hash, r.Stats)
 	if r.Err != nil {
 		t.Errorf("seed %d: %v", seed, r.Err)
@@ -49,7 +49,7 @@ func TestOneSeed(t *testing.T) {
 }
 
 func TestSeeds(t *testing.T) {
-	others(t)
+	skipIfOneSeed(t)
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	n := *seeds
 	if *long {
@@ -61,13 +61,13 @@ func TestSeeds(t *testing.T) {
 	var total Stats
 	failed, began := 0, time.Now()
 	for seed := *first; seed < *first+uint64(n) && failed < *enough; seed++ {
-		seeded(t, seed)
+		seedRaftJitter(t, seed)
 		r := Run(seed, nil)
 		if r.Err != nil {
 			failed++
 			t.Errorf("seed %d: %v", seed, r.Err)
 		}
-		add(&total, r.Stats)
+		addStats(&total, r.Stats)
 	}
 	t.Logf("%d seeds from %d on in %v: %+v", n, *first, time.Since(began).Round(time.Second), total)
 	if failed == 0 && n >= 100 {
@@ -80,7 +80,7 @@ func TestSeeds(t *testing.T) {
 	}
 }
 
-func add(total *Stats, s Stats) {
+func addStats(total *Stats, s Stats) {
 	to, from := reflect.ValueOf(total).Elem(), reflect.ValueOf(s)
 	for i := range to.NumField() {
 		to.Field(i).SetInt(to.Field(i).Int() + from.Field(i).Int())
@@ -89,11 +89,11 @@ func add(total *Stats, s Stats) {
 
 // TestReplayIsExact: the same seed gives the same run, whatever ran before it.
 func TestReplayIsExact(t *testing.T) {
-	others(t)
+	skipIfOneSeed(t)
 	for seed := uint64(1); seed <= 3; seed++ {
-		seeded(t, seed)
+		seedRaftJitter(t, seed)
 		once := Run(seed, nil)
-		seeded(t, seed)
+		seedRaftJitter(t, seed)
 		if again := Run(seed, nil); again.Hash != once.Hash || again.Stats != once.Stats {
 			t.Errorf("seed %d: %016x %+v, again %016x %+v", seed, once.Hash, once.Stats,
 				again.Hash, again.Stats)

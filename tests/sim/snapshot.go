@@ -11,34 +11,34 @@ import (
 	"concordat/tests/sim/simfs"
 )
 
-// fromSnapshot lets a joining node start from a snapshot of the state instead of the beginning of
-// the ledger.
-func (n *node) fromSnapshot(at ledger.Seqno) {
+// startFromSnapshot lets a joining node start from a snapshot of the state instead of the beginning
+// of the ledger.
+func (n *node) startFromSnapshot(at ledger.Seqno) {
 	w := n.w
-	w.note("%s starts from a snapshot at %v", n, w.truth.id(at))
+	w.tracef("%s starts from a snapshot at %v", n, w.reference.idAt(at))
 	w.stats.FromSnapshots++
 	n.base, n.fs = at, simfs.New()
-	n.load(at)
-	options, err := n.options(), error(nil)
+	n.loadState(at)
+	options, err := n.chunkOptions(), error(nil)
 	options.First = at + 1
-	if n.join.writer, err = chunk.Open(dir, options); err != nil {
-		w.finding("%s: %v", n, err)
+	if n.join.writer, err = chunk.Open(ledgerDir, options); err != nil {
+		w.failf("%s: %v", n, err)
 	}
-	n.goOn(w.truth.origin(w, at))
+	n.restartVerifier(w.reference.originAt(w, at))
 }
 
-// load gives the node the state at a committed seqno.
-func (n *node) load(at ledger.Seqno) {
+// loadState gives the node the state at a committed seqno.
+func (n *node) loadState(at ledger.Seqno) {
 	w := n.w
 	n.newStore()
-	for i, from := range w.truth.keys.from {
+	for i, from := range w.reference.keys.from {
 		if from <= at+1 && from > n.keys.from[len(n.keys.from)-1] {
 			n.keys.from, n.keys.chain = append(n.keys.from, from),
-				append(n.keys.chain, w.truth.keys.chain[i])
+				append(n.keys.chain, w.reference.keys.chain[i])
 		}
 	}
-	parts := w.truth.picture(at)
-	err := n.store.Load(w.truth.id(at), func() (part kv.MapBatch, more bool, err error) {
+	parts := w.reference.stateAt(at)
+	err := n.store.Load(w.reference.idAt(at), func() (part kv.MapBatch, more bool, err error) {
 		if len(parts) == 0 {
 			return part, false, nil
 		}
@@ -46,10 +46,10 @@ func (n *node) load(at ledger.Seqno) {
 		return part, true, nil
 	})
 	if err != nil {
-		w.finding("%s: load: %v", n, err)
+		w.failf("%s: load: %v", n, err)
 	}
 	n.written = n.written[:0]
-	for _, id := range w.truth.ids[:at] {
+	for _, id := range w.reference.ids[:at] {
 		n.written = append(n.written, id.View)
 	}
 }
@@ -57,40 +57,40 @@ func (n *node) load(at ledger.Seqno) {
 // snapshotPoint returns a seqno for a snapshot: the end of a chunk, such that no node still needs
 // the entries before it. 0 for none.
 func (w *world) snapshotPoint() ledger.Seqno {
-	limit := w.truth.signature.Seqno
+	limit := w.reference.signature.Seqno
 	for _, n := range w.nodes {
-		if n.running() {
+		if n.isRunning() {
 			limit = min(limit, n.core.Committed().Seqno)
 		}
 	}
 	for s := limit; s > 0 && s+300 > limit; s-- {
-		if h, _ := ledger.ParseHeader(w.truth.raw[s-1]); h.Flags&ledger.FlagChunkAfter != 0 {
+		if h, _ := ledger.ParseHeader(w.reference.raw[s-1]); h.Flags&ledger.FlagChunkAfter != 0 {
 			return s
 		}
 	}
 	return 0
 }
 
-// origin returns what a snapshot says about the ledger before it.
-func (t *truth) origin(w *world, at ledger.Seqno) prefix.Origin {
+// originAt returns what a snapshot says about the ledger before it.
+func (t *referenceLedger) originAt(w *world, at ledger.Seqno) prefix.Origin {
 	run := prefix.New(prefix.Origin{}, newKeyring(&w.sealed), t.snapshotTx,
 		func(s ledger.Seqno) ledger.View {
-			return t.id(s).View
+			return t.idAt(s).View
 		})
 	for _, raw := range t.raw[:at] {
 		if _, err := run.Entry(raw); err != nil {
-			w.finding("the ledger does not verify: %v", err)
+			w.failf("the ledger does not verify: %v", err)
 			break
 		}
 	}
 	return run.Origin()
 }
 
-// picture returns the state at a committed seqno, map by map.
-func (t *truth) picture(at ledger.Seqno) (parts []kv.MapBatch) {
+// stateAt returns the state at a committed seqno, map by map.
+func (t *referenceLedger) stateAt(at ledger.Seqno) (parts []kv.MapBatch) {
 	maps := map[string]*kv.MapBatch{}
-	for place, versions := range t.state {
-		name, key, _ := strings.Cut(place, "\x00")
+	for stateKey, versions := range t.state {
+		name, key, _ := strings.Cut(stateKey, "\x00")
 		for i := len(versions) - 1; i >= 0; i-- {
 			v := versions[i]
 			if v.seqno > at {
@@ -102,7 +102,7 @@ func (t *truth) picture(at ledger.Seqno) (parts []kv.MapBatch) {
 				maps[name] = m
 			}
 			m.Row.Version = max(m.Row.Version, v.seqno)
-			if !v.gone {
+			if !v.removed {
 				m.Puts = append(m.Puts, kv.Row{
 					Key: []byte(key), Value: []byte(v.value), Version: v.seqno,
 				})

@@ -11,21 +11,21 @@ import (
 	"concordat/node/recovery/lineage"
 )
 
-// kind is the way in which a service was opened.
-type kind string
+// openingKind is the way in which a service was opened.
+type openingKind string
 
 const (
-	founded         kind = "founded"
-	withShares      kind = "with shares"
-	withVote        kind = "with a vote and a sealed secret"
-	fromSnapshot    kind = "from a snapshot alone"
-	unattended      kind = "unattended"
-	withoutMajority kind = "without a majority"
+	founded         openingKind = "founded"
+	withShares      openingKind = "with shares"
+	withVote        openingKind = "with a vote and a sealed secret"
+	fromSnapshot    openingKind = "from a snapshot alone"
+	unattended      openingKind = "unattended"
+	withoutMajority openingKind = "without a majority"
 )
 
 type service struct {
 	key     string
-	kind    kind
+	kind    openingKind
 	lineage lineage.Lineage // with itself
 	began   ledger.Seqno
 	first   ledger.Seqno // its ledger has no entries before this one

@@ -67,30 +67,30 @@ func (m *member) decide(t *tx) witness.Decision {
 	})
 }
 
-// look lets a follower ask the open service.
-func (w *world) look(m *member) {
+// pollService lets a follower ask the open service.
+func (w *world) pollService(m *member) {
 	if m.follower == absent || m.follower == behind && !w.oneIn(4) {
 		return
 	}
 	t := w.committed
 	m.saw = append(m.saw, t)
-	if !w.follows(m, t) {
+	if !w.verifiesLedger(m, t) {
 		if w.without != seenServices {
 			m.memory.Unverified = witness.MergeCheckpoints(m.memory.Unverified, checkpoint(t))
 		}
-		w.say("the follower of %s sees %s", m.name, t)
+		w.tracef("the follower of %s sees %s", m.name, t)
 		return
 	}
 	m.verified, m.memory.Verified = t, checkpoint(t)
 	m.memory.Unverified = m.memory.Pending(func(c witness.Checkpoint) bool {
 		return t.at(c.ID.Seqno).tree() == c.Tree
 	})
-	w.say("the follower of %s verifies %s", m.name, t)
+	w.tracef("the follower of %s verifies %s", m.name, t)
 }
 
-// follows reports whether a follower verifies a ledger. After a recovery without members it needs
-// the new certificate, which people are slow to give it.
-func (w *world) follows(m *member, t *tx) bool {
+// verifiesLedger reports whether a follower verifies a ledger. After a recovery without members it
+// needs the new certificate, which people are slow to give it.
+func (w *world) verifiesLedger(m *member, t *tx) bool {
 	switch k := t.service.kind; {
 	case t.service == m.verified.service:
 		return true
@@ -100,18 +100,19 @@ func (w *world) follows(m *member, t *tx) bool {
 	return m.decide(t).Outcome != witness.Loses
 }
 
-// helps asks a member for a vote or a share. The guard decides, unless the member accepts a loss.
-func (w *world) helps(m *member, first *tx) bool {
+// requestMemberHelp asks a member for a vote or a share. The guard decides, unless the member
+// accepts a loss.
+func (w *world) requestMemberHelp(m *member, first *tx) bool {
 	if m.follower == absent {
 		return true
 	}
 	if d := m.decide(first); d.Outcome != witness.Continues {
 		if d.Err != nil || w.oneIn(2) {
-			w.say("%s refuses: %s", m.name, d.Outcome)
+			w.tracef("%s refuses: %s", m.name, d.Outcome)
 			w.reached["a guard refuses"]++
 			return false
 		}
-		w.say("%s accepts the loss from %d on", m.name, d.From)
+		w.tracef("%s accepts the loss from %d on", m.name, d.From)
 		m.memory.Losses = append(m.memory.Losses, d.Losses...)
 		for _, end := range append(slices.Clip(m.saw), w.committed) {
 			m.accepted = append(m.accepted, slices.DeleteFunc(end.missingIn(first),
@@ -130,12 +131,12 @@ func (w *world) helps(m *member, first *tx) bool {
 // recoverByMembers lets an operator present a copy, and members decide.
 func (w *world) recoverByMembers() {
 	address := pick(w, addresses)
-	from, k := w.choose(address)
+	from, k := w.chooseLedger(address)
 	if from == nil {
 		return
 	}
 	first := w.begin(from, k, address)
-	w.say("%s begins on %s, after %s", first.service.key, address, from)
+	w.tracef("%s begins on %s, after %s", first.service.key, address, from)
 	helpers, ok := w.twoHelp(first)
 	if ok && k != withVote {
 		var more []*member
@@ -143,29 +144,29 @@ func (w *world) recoverByMembers() {
 		helpers = append(helpers, more...)
 	}
 	if !ok || w.oneIn(5) {
-		w.abandon(first)
+		w.abandonRecovery(first)
 		return
 	}
-	w.judgeHelpers(first, helpers)
+	w.checkMemberRecovery(first, helpers)
 	if d := w.disks[address]; d.end != from {
 		d.replace(disk{})
 	}
-	w.opens(first)
+	w.openService(first)
 }
 
 func (w *world) twoHelp(first *tx) (helpers []*member, ok bool) {
 	for _, m := range shuffled(w, w.members) {
-		if len(helpers) < 2 && w.helps(m, first) {
+		if len(helpers) < 2 && w.requestMemberHelp(m, first) {
 			helpers = append(helpers, m)
 		}
 	}
 	return helpers, len(helpers) == 2
 }
 
-// abandon ends a recovery that did not open. A machine that had joined it has moved the end of its
-// ledger into the files of that recovery.
-func (w *world) abandon(first *tx) {
-	w.say("%s never opens", first.service.key)
+// abandonRecovery ends a recovery that did not open. A machine that had joined it has moved the end
+// of its ledger into the files of that recovery.
+func (w *world) abandonRecovery(first *tx) {
+	w.tracef("%s never opens", first.service.key)
 	address, from := pick(w, addresses), first.before
 	d := w.disks[address]
 	if address == first.nodes[0] || d.end == nil || d.end.service != from.service ||
@@ -177,13 +178,13 @@ func (w *world) abandon(first *tx) {
 			d.aside = t
 		}
 	}
-	d.end = w.earlier(d.end)
-	w.say("%s had joined it, and is left with %s", address, d.end)
+	d.end = w.randomPrefix(d.end)
+	w.tracef("%s had joined it, and is left with %s", address, d.end)
 }
 
-// choose returns the ledger that an operator recovers on a machine: that machine's own, a snapshot,
-// or the best one by a plan. Warnings do not stop this operator.
-func (w *world) choose(address string) (*tx, kind) {
+// chooseLedger returns the ledger that an operator recovers on a machine: that machine's own, a
+// snapshot, or the best one by a plan. Warnings do not stop this operator.
+func (w *world) chooseLedger(address string) (*tx, openingKind) {
 	switch {
 	case w.oneIn(3):
 		return w.disks[address].end, withVote
@@ -201,11 +202,11 @@ func (w *world) choose(address string) (*tx, kind) {
 	if len(found) == 0 {
 		return nil, ""
 	}
-	return w.survey(found), withShares
+	return w.makePlan(found), withShares
 }
 
-// survey makes a plan, with the certificate of one of the copies or with none.
-func (w *world) survey(found []disk) *tx {
+// makePlan makes a plan, with the certificate of one of the copies or with none.
+func (w *world) makePlan(found []disk) *tx {
 	named, unnamed := pick(w, found).end.service, w.oneIn(2)
 	var copies []*recoveryplan.Copy
 	for _, d := range found {
@@ -218,7 +219,7 @@ func (w *world) survey(found []disk) *tx {
 	p := recoveryplan.Choose(copies)
 	best := found[slices.Index(copies, p.Best)].end
 	if p.Safe {
-		w.judgePlan(best, found)
+		w.checkPlan(best, found)
 	} else {
 		w.reached["a plan warns"]++
 	}

@@ -15,14 +15,14 @@ var (
 	seeds   = flag.Uint64("seeds", 800, "how many seeds TestSeeds runs")
 )
 
-func run(t *testing.T, seed uint64, without input) *world {
+func run(t *testing.T, seed uint64, without decisionInput) *world {
 	w := newWorld(seed, without)
 	synctest.Test(t, func(*testing.T) { w.run() })
 	return w
 }
 
-// tell runs a seed, and returns all that happens.
-func tell(t *testing.T, seed uint64) string {
+// traceSeed runs a seed, and returns all that happens.
+func traceSeed(t *testing.T, seed uint64) string {
 	w := newWorld(seed, nothing)
 	w.tells = true
 	synctest.Test(t, func(*testing.T) { w.run() })
@@ -33,7 +33,7 @@ func tell(t *testing.T, seed uint64) string {
 // names that risk. Every way to open, and every excuse, occurs.
 func TestSeeds(t *testing.T) {
 	if *oneSeed != 0 {
-		t.Log(tell(t, *oneSeed))
+		t.Log(traceSeed(t, *oneSeed))
 		fixture.Equal(t, len(run(t, *oneSeed, nothing).failures), 0, "failures")
 		return
 	}
@@ -41,14 +41,16 @@ func TestSeeds(t *testing.T) {
 	for seed := *first; seed < *first+*seeds; seed++ {
 		w := run(t, seed, nothing)
 		if len(w.failures) > 0 {
-			t.Fatalf("-seed %d:\n%s", seed, tell(t, seed))
+			t.Fatalf("-seed %d:\n%s", seed, traceSeed(t, seed))
 		}
 		for what, n := range w.reached {
 			reached[what] += n
 		}
 	}
 	wanted := []string{acceptedLoss, "a guard refuses", "a plan warns"}
-	for _, k := range []kind{withShares, withVote, fromSnapshot, unattended, withoutMajority} {
+	for _, k := range []openingKind{
+		withShares, withVote, fromSnapshot, unattended, withoutMajority,
+	} {
 		wanted = append(wanted, "opens "+string(k))
 	}
 	for _, r := range risks {
@@ -63,7 +65,7 @@ func TestSeeds(t *testing.T) {
 
 func TestASeedHasOneOutcome(t *testing.T) {
 	for seed := range uint64(30) {
-		fixture.Equal(t, tell(t, seed), tell(t, seed), seed)
+		fixture.Equal(t, traceSeed(t, seed), traceSeed(t, seed), seed)
 	}
 }
 
@@ -78,7 +80,7 @@ func TestManualsNameEachRisk(t *testing.T) {
 
 // The seeds of TestSeeds fail if the product has to decide without any one of these.
 func TestEachInputIsNeeded(t *testing.T) {
-	for _, without := range []input{
+	for _, without := range []decisionInput{
 		vetoes, vetoOnDisk, ownTraces, ownEnd, planServices, seenServices, votedServices,
 	} {
 		var failures []string

@@ -21,8 +21,8 @@ const (
 	serves role = "serves"
 )
 
-// site is the machines that are up at the same time.
-type site struct {
+// runningMachines is the machines that are up at the same time.
+type runningMachines struct {
 	*world
 	roles    map[string]role
 	minority bool
@@ -42,7 +42,7 @@ func (w *world) recoverUnattended() {
 	}
 	s := w.elect(roles, w.oneIn(6))
 	if len(s.winners) == 0 {
-		s.judgeStandstill()
+		s.checkNoStandstill()
 		return
 	}
 	k, winner := unattended, s.winners[0]
@@ -50,17 +50,19 @@ func (w *world) recoverUnattended() {
 		k = withoutMajority
 	}
 	if w.oneIn(5) {
-		w.say("power fails before %s has opened", winner)
+		w.tracef("power fails before %s has opened", winner)
 		return
 	}
 	first := w.begin(w.disks[winner].end, k, winner)
-	s.judge(first)
-	w.opens(first)
+	s.checkUnattendedRecovery(first)
+	w.openService(first)
 }
 
 // elect runs the election on the machines that have that role, for long enough to end it.
-func (w *world) elect(roles map[string]role, minority bool) *site {
-	s := &site{world: w, roles: roles, minority: minority, shown: map[string]election.Candidate{}}
+func (w *world) elect(roles map[string]role, minority bool) *runningMachines {
+	s := &runningMachines{
+		world: w, roles: roles, minority: minority, shown: map[string]election.Candidate{},
+	}
 	for address := range roles {
 		s.shown[address] = s.candidate(address)
 	}
@@ -70,7 +72,7 @@ func (w *world) elect(roles map[string]role, minority bool) *site {
 	var votes []*election.Vote
 	for _, address := range shuffled(w, sortedKeys(roles)) {
 		d := w.disks[address]
-		w.say("%s %s: %s, %+v, without_majority %v", address, roles[address], d.end, d.record,
+		w.tracef("%s %s: %s, %+v, without_majority %v", address, roles[address], d.end, d.record,
 			minority)
 		if roles[address] == elects {
 			votes = append(votes, s.vote(address))
@@ -81,7 +83,7 @@ func (w *world) elect(roles map[string]role, minority bool) *site {
 		time.Sleep(time.Millisecond) // no two act at the same instant, so a seed has one outcome
 	}
 	running.Wait()
-	s.noteSightings()
+	s.recordObservedServices()
 	if len(s.winners) > 1 || len(s.winners) == 1 && w.open {
 		w.fail("two services: %s go on", s.winners)
 	}
@@ -89,7 +91,7 @@ func (w *world) elect(roles map[string]role, minority bool) *site {
 }
 
 // candidate returns what a machine shows when it has started.
-func (s *site) candidate(address string) election.Candidate {
+func (s *runningMachines) candidate(address string) election.Candidate {
 	d, c := s.disks[address], election.Candidate{Address: address}
 	own := d.end.service
 	c.Services = own.lineage
@@ -123,7 +125,7 @@ func (s *site) candidate(address string) election.Candidate {
 	return c
 }
 
-func (s *site) vote(address string) *election.Vote {
+func (s *runningMachines) vote(address string) *election.Vote {
 	self := s.shown[address]
 	self.Services = s.disks[address].end.service.lineage
 	return &election.Vote{
@@ -143,7 +145,7 @@ func (s *site) vote(address string) *election.Vote {
 }
 
 // run is the life of a node up to the opening.
-func (s *site) run(ctx context.Context, v *election.Vote) {
+func (s *runningMachines) run(ctx context.Context, v *election.Vote) {
 	address := v.Self.Address
 	chosen, err := v.Run(ctx)
 	if err == nil && chosen.Address == address {
@@ -159,7 +161,7 @@ func (s *site) run(ctx context.Context, v *election.Vote) {
 	}
 }
 
-func (s *site) show(address string, change func(*election.Candidate)) {
+func (s *runningMachines) show(address string, change func(*election.Candidate)) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c := s.shown[address]
@@ -167,7 +169,7 @@ func (s *site) show(address string, change func(*election.Candidate)) {
 	s.shown[address] = c
 }
 
-func (s *site) ask(_ context.Context, address string) (election.Candidate, error) {
+func (s *runningMachines) ask(_ context.Context, address string) (election.Candidate, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c, up := s.shown[address]
@@ -180,8 +182,8 @@ func (s *site) ask(_ context.Context, address string) (election.Candidate, error
 	return c, nil
 }
 
-// noteSightings notes which opened services the electing machines were shown.
-func (s *site) noteSightings() {
+// recordObservedServices notes which opened services the electing machines were shown.
+func (s *runningMachines) recordObservedServices() {
 	for _, address := range sortedKeys(s.roles) {
 		d := s.disks[address]
 		for _, other := range sortedKeys(s.roles) {
@@ -199,7 +201,7 @@ func (s *site) noteSightings() {
 }
 
 // voters returns the machines that have a vote in the recovery of a service.
-func (s *site) voters(of *service) (list []string) {
+func (s *runningMachines) voters(of *service) (list []string) {
 	for _, address := range sortedKeys(s.roles) {
 		end := s.disks[address].end
 		if s.roles[address] == elects && end.service == of &&

@@ -20,7 +20,7 @@ const (
 // world is the state of one seed.
 type world struct {
 	random  *rand.Rand
-	without input // kept from the product, to show that the model notices
+	without decisionInput // kept from the product, to show that the model notices
 	serial  int
 
 	committed *tx // of the service that was opened last
@@ -36,21 +36,21 @@ type world struct {
 	reached  map[string]int
 }
 
-// input is something that the product decides by.
-type input string
+// decisionInput is something that the product decides by.
+type decisionInput string
 
 const (
-	nothing       input = ""
-	vetoes        input = "what other nodes show of their services"
-	vetoOnDisk    input = "the veto on the disk"
-	ownTraces     input = "a later service in the node's own files"
-	ownEnd        input = "the end of the ledger in files that are set aside"
-	planServices  input = "the services of the copies in a plan"
-	seenServices  input = "the guard's memory of open successors"
-	votedServices input = "the guard's memory of the member's help"
+	nothing       decisionInput = ""
+	vetoes        decisionInput = "what other nodes show of their services"
+	vetoOnDisk    decisionInput = "the veto on the disk"
+	ownTraces     decisionInput = "a later service in the node's own files"
+	ownEnd        decisionInput = "the end of the ledger in files that are set aside"
+	planServices  decisionInput = "the services of the copies in a plan"
+	seenServices  decisionInput = "the guard's memory of open successors"
+	votedServices decisionInput = "the guard's memory of the member's help"
 )
 
-func newWorld(seed uint64, without input) *world {
+func newWorld(seed uint64, without decisionInput) *world {
 	w := &world{
 		random: rand.New(rand.NewPCG(seed, 1)), without: without, open: true,
 		disks: map[string]*disk{}, backups: map[string][]disk{}, reached: map[string]int{},
@@ -69,11 +69,11 @@ func newWorld(seed uint64, without input) *world {
 func (w *world) run() {
 	for range disasters {
 		for range 1 + w.random.IntN(6) {
-			w.serve()
+			w.stepService()
 		}
 		w.cutPower()
 		for i := 0; i < attempts && !w.open && len(w.failures) == 0; i++ {
-			w.harmDisk()
+			w.damageDisk()
 			if w.oneIn(3) {
 				w.recoverByMembers()
 			} else {
@@ -86,7 +86,7 @@ func (w *world) run() {
 	}
 }
 
-func (w *world) say(format string, args ...any) {
+func (w *world) tracef(format string, args ...any) {
 	if w.tells {
 		w.story = append(w.story, fmt.Sprintf(format, args...))
 	}
@@ -113,20 +113,20 @@ func (w *world) next(t *tx) *tx {
 	return &tx{before: t, id: id, service: t.service, nodes: t.nodes, serial: w.serial}
 }
 
-// tail returns a new transaction that its service will not commit.
-func (w *world) tail(t *tx) *tx {
+// uncommittedTx returns a new transaction that its service will not commit.
+func (w *world) uncommittedTx(t *tx) *tx {
 	t = w.next(t)
 	t.tail = true
 	return t
 }
 
-// earlier returns some beginning of a ledger that is still of the same service.
-func (w *world) earlier(t *tx) *tx {
+// randomPrefix returns some beginning of a ledger that is still of the same service.
+func (w *world) randomPrefix(t *tx) *tx {
 	return t.at(t.service.began + w.random.Uint64N(t.id.Seqno-t.service.began+1))
 }
 
 // begin returns the first transaction of a new service after a ledger.
-func (w *world) begin(after *tx, k kind, node string) *tx {
+func (w *world) begin(after *tx, k openingKind, node string) *tx {
 	t, old := w.next(after), after.service
 	t.id, t.nodes = recovery.Behind(after.id), []string{node}
 	t.service = &service{key: fmt.Sprint("S", t.serial), kind: k, began: t.id.Seqno, first: old.first}
@@ -139,30 +139,30 @@ func (w *world) begin(after *tx, k kind, node string) *tx {
 	return t
 }
 
-// opens makes a new service the one that serves.
-func (w *world) opens(first *tx) {
-	w.say("%s opens %s on %s, after %s", first.service.key, first.service.kind, first.nodes,
+// openService makes a new service the one that serves.
+func (w *world) openService(first *tx) {
+	w.tracef("%s opens %s on %s, after %s", first.service.key, first.service.kind, first.nodes,
 		first.before)
 	w.reached["opens "+string(first.service.kind)]++
 	w.committed, w.open = first, true
 	w.disks[first.nodes[0]].write(first)
 }
 
-// serve is one step of an open service.
-func (w *world) serve() {
+// stepService is one step of an open service.
+func (w *world) stepService() {
 	address := pick(w, addresses)
 	switch d := w.disks[address]; {
 	case w.oneIn(2):
 		w.commit()
 	case !slices.Contains(w.committed.nodes, address):
-		w.approach(address)
+		w.startOutsider(address)
 	case w.oneIn(2):
 		w.backups[address] = append(w.backups[address], *d)
 	default:
 		w.snapshots = append(w.snapshots, w.committed)
 	}
 	for _, m := range w.members {
-		w.look(m)
+		w.pollService(m)
 	}
 }
 
@@ -171,7 +171,7 @@ func (w *world) commit() {
 	t, nodes := w.next(w.committed), shuffled(w, w.committed.nodes)
 	if len(nodes) == 3 && !w.oneIn(3) {
 		if w.oneIn(3) {
-			w.disks[nodes[2]].end = w.tail(w.tail(w.committed))
+			w.disks[nodes[2]].end = w.uncommittedTx(w.uncommittedTx(w.committed))
 			t.id.View += 1 + w.random.Uint64N(3)
 		}
 		nodes = nodes[:2]
@@ -180,20 +180,20 @@ func (w *world) commit() {
 		w.disks[address].write(t)
 	}
 	w.committed = t
-	w.say("%s is committed on %s", t, nodes)
+	w.tracef("%s is committed on %s", t, nodes)
 }
 
-// approach starts a machine that is no node of the open service.
-func (w *world) approach(address string) {
+// startOutsider starts a machine that is no node of the open service.
+func (w *world) startOutsider(address string) {
 	switch d := w.disks[address]; w.random.IntN(6) {
 	case 0:
-		w.say("%s asks to join, and fetches the ledger in advance", address)
+		w.tracef("%s asks to join, and fetches the ledger in advance", address)
 		if d.end != nil {
 			d.trace = w.committed.service
 		}
 	case 1:
-		d.write(w.earlier(w.committed))
-		w.say("%s has caught up to %s", address, d.end)
+		d.write(w.randomPrefix(w.committed))
+		w.tracef("%s has caught up to %s", address, d.end)
 	case 2:
 		if d.end != nil {
 			w.elect(map[string]role{address: elects, w.committed.nodes[0]: serves}, w.oneIn(2))
@@ -205,35 +205,35 @@ func (w *world) approach(address string) {
 			w.disks[node].write(t)
 		}
 		w.committed, d.forgot = t, nil
-		w.say("%s joins with %s", address, t)
+		w.tracef("%s joins with %s", address, t)
 	}
 }
 
 // cutPower ends the service. The primary may have signed more than is committed, and the files of a
 // recovery may still have their marks.
 func (w *world) cutPower() {
-	w.say("power fails")
+	w.tracef("power fails")
 	w.open = false
 	t := w.committed
 	switch d := w.disks[pick(w, t.nodes)]; {
 	case w.oneIn(3) && d.end == t:
-		d.end = w.tail(t)
+		d.end = w.uncommittedTx(t)
 	case w.oneIn(4) && len(t.nodes) == 1 && t.service.kind != fromSnapshot:
 		d.trace = t.service
 		d.write(t.at(t.service.began - 1))
-		w.say("the files of %s still have their marks", t.service.key)
+		w.tracef("the files of %s still have their marks", t.service.key)
 	}
 }
 
-// harmDisk sometimes takes a machine's disk, or puts an older one back.
-func (w *world) harmDisk() {
+// damageDisk sometimes takes a machine's disk, or puts an older one back.
+func (w *world) damageDisk() {
 	address := pick(w, addresses)
 	switch d := w.disks[address]; {
 	case w.oneIn(16):
 		d.replace(disk{})
-		w.say("%s loses its disk", address)
+		w.tracef("%s loses its disk", address)
 	case w.oneIn(5) && len(w.backups[address]) > 0:
 		d.replace(pick(w, w.backups[address]))
-		w.say("%s gets back a disk with %s", address, d.end)
+		w.tracef("%s gets back a disk with %s", address, d.end)
 	}
 }

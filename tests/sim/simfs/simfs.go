@@ -56,7 +56,7 @@ func New() *FS {
 // Clean reports whether a loss of power would lose nothing.
 func (m *FS) Clean() bool { return len(m.dirty) == 0 && len(m.fresh) == 0 }
 
-func (m *FS) op() error {
+func (m *FS) countOperation() error {
 	m.Ops++
 	if m.FailIn > 0 {
 		m.FailIn--
@@ -67,7 +67,7 @@ func (m *FS) op() error {
 	return nil
 }
 
-func (m *FS) change(f func(map[string]*inode)) {
+func (m *FS) changeNames(f func(map[string]*inode)) {
 	f(m.names)
 	m.unsynced = append(m.unsynced, f)
 }
@@ -90,7 +90,7 @@ func (m *FS) Loss(rng *rand.Rand) *FS {
 		case rng.IntN(2) == 0:
 			data = n.data
 		}
-		after.names[name] = survivor(data)
+		after.names[name] = newDurableInode(data)
 	}
 	after.durable = maps.Clone(after.names)
 	return after
@@ -100,7 +100,7 @@ func (m *FS) Loss(rng *rand.Rand) *FS {
 func (m *FS) Kill() *FS {
 	after := New()
 	for name, n := range m.names {
-		after.names[name] = survivor(n.data)
+		after.names[name] = newDurableInode(n.data)
 	}
 	after.durable = maps.Clone(after.names)
 	return after
@@ -110,7 +110,7 @@ func (m *FS) Kill() *FS {
 func (m *FS) Lost() *FS {
 	after := New()
 	for name, n := range m.durable {
-		after.names[name] = survivor(n.durable)
+		after.names[name] = newDurableInode(n.durable)
 	}
 	after.durable = maps.Clone(after.names)
 	return after
@@ -129,13 +129,13 @@ func (m *FS) Torn(rng *rand.Rand) *FS {
 	}
 	after := New()
 	for _, name := range slices.Sorted(maps.Keys(names)) {
-		after.names[name] = survivor(names[name].torn(rng))
+		after.names[name] = newDurableInode(names[name].tornContent(rng))
 	}
 	after.durable = maps.Clone(after.names)
 	return after
 }
 
-func (n *inode) torn(rng *rand.Rand) []byte {
+func (n *inode) tornContent(rng *rand.Rand) []byte {
 	low, high := min(len(n.durable), len(n.data)), max(len(n.durable), len(n.data))
 	size := low + rng.IntN(high-low+1)
 	mixed := make([]byte, size)
@@ -151,11 +151,11 @@ func (n *inode) torn(rng *rand.Rand) []byte {
 
 // Put makes a file that is already durable.
 func (m *FS) Put(name string, data []byte) {
-	n := survivor(data)
+	n := newDurableInode(data)
 	m.names[name], m.durable[name] = n, n
 }
 
-func survivor(data []byte) *inode {
+func newDurableInode(data []byte) *inode {
 	return &inode{data: slices.Clone(data), durable: slices.Clone(data), dirty: len(data)}
 }
 
@@ -186,7 +186,7 @@ func (m *FS) Open(name string) (chunk.File, error) {
 	if !ok {
 		return nil, fs.ErrNotExist
 	}
-	return &file{fs: m, n: n}, nil
+	return &openFile{fs: m, n: n}, nil
 }
 
 // OpenWrite implements chunk.FS.
@@ -207,42 +207,42 @@ func (m *FS) List(dir string) (names []string, err error) {
 
 // Create implements chunk.FS.
 func (m *FS) Create(name string) (chunk.File, error) {
-	if err := m.op(); err != nil {
+	if err := m.countOperation(); err != nil {
 		return nil, err
 	}
 	if _, ok := m.names[name]; ok {
 		return nil, fs.ErrExist
 	}
 	n := &inode{}
-	m.change(func(names map[string]*inode) { names[name] = n })
+	m.changeNames(func(names map[string]*inode) { names[name] = n })
 	m.fresh[n] = true
-	return &file{fs: m, n: n}, nil
+	return &openFile{fs: m, n: n}, nil
 }
 
 // Rename implements chunk.FS.
 func (m *FS) Rename(from, to string) error {
-	if err := m.op(); err != nil {
+	if err := m.countOperation(); err != nil {
 		return err
 	}
 	n := m.names[from]
-	m.change(func(names map[string]*inode) { delete(names, from); names[to] = n })
+	m.changeNames(func(names map[string]*inode) { delete(names, from); names[to] = n })
 	return nil
 }
 
 // Remove implements chunk.FS.
 func (m *FS) Remove(name string) error {
-	if err := m.op(); err != nil {
+	if err := m.countOperation(); err != nil {
 		return err
 	}
 	delete(m.dirty, m.names[name])
 	delete(m.fresh, m.names[name])
-	m.change(func(names map[string]*inode) { delete(names, name) })
+	m.changeNames(func(names map[string]*inode) { delete(names, name) })
 	return nil
 }
 
 // SyncDir implements chunk.FS.
 func (m *FS) SyncDir(string) error {
-	if err := m.op(); err != nil {
+	if err := m.countOperation(); err != nil {
 		return err
 	}
 	m.durable, m.unsynced = maps.Clone(m.names), nil
@@ -250,15 +250,15 @@ func (m *FS) SyncDir(string) error {
 	return nil
 }
 
-type file struct {
+type openFile struct {
 	fs *FS
 	n  *inode
 }
 
-func (f *file) Size() (int64, error) { return int64(len(f.n.data)), nil }
-func (f *file) Close() error         { return nil }
+func (f *openFile) Size() (int64, error) { return int64(len(f.n.data)), nil }
+func (f *openFile) Close() error         { return nil }
 
-func (f *file) ReadAt(b []byte, off int64) (int, error) {
+func (f *openFile) ReadAt(b []byte, off int64) (int, error) {
 	if off >= int64(len(f.n.data)) {
 		return 0, io.EOF
 	}
@@ -269,9 +269,9 @@ func (f *file) ReadAt(b []byte, off int64) (int, error) {
 	return n, nil
 }
 
-func (f *file) WriteAt(b []byte, off int64) (int, error) {
+func (f *openFile) WriteAt(b []byte, off int64) (int, error) {
 	keep := len(b)
-	err := f.fs.op()
+	err := f.fs.countOperation()
 	if err != nil {
 		keep /= 2 // a short write
 	} else if f.fs.Room >= 0 && int64(keep) > f.fs.Room {
@@ -284,30 +284,30 @@ func (f *file) WriteAt(b []byte, off int64) (int, error) {
 		f.n.data = append(f.n.data, make([]byte, end-int64(len(f.n.data)))...)
 	}
 	copy(f.n.data[off:], b[:keep])
-	f.touch(int(off))
+	f.markDirty(int(off))
 	return keep, err
 }
 
-func (f *file) touch(from int) {
+func (f *openFile) markDirty(from int) {
 	f.n.dirty = min(f.n.dirty, from)
 	f.fs.dirty[f.n] = true
 }
 
-func (f *file) Truncate(size int64) error {
-	if err := f.fs.op(); err != nil {
+func (f *openFile) Truncate(size int64) error {
+	if err := f.fs.countOperation(); err != nil {
 		return err
 	}
 	f.n.data = slices.Clone(f.n.data[:size])
-	f.touch(int(size))
+	f.markDirty(int(size))
 	return nil
 }
 
-func (f *file) Sync() error {
+func (f *openFile) Sync() error {
 	f.fs.Syncs++
 	if f.fs.FailSync {
 		f.fs.FailSync, f.fs.FailIn = false, 0
 	}
-	if err := f.fs.op(); err != nil {
+	if err := f.fs.countOperation(); err != nil {
 		return err
 	}
 	from := min(f.n.dirty, len(f.n.durable), len(f.n.data))

@@ -2,32 +2,32 @@ package recoveries
 
 import "slices"
 
-// risk is a loss that a manual names, with the words that do so.
-type risk struct{ manual, words string }
+// documentedRisk is a loss that a manual names, with the words that do so.
+type documentedRisk struct{ manual, words string }
 
 var (
-	unseenService = risk{"OPERATOR.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
-	staleDisk     = risk{"OPERATOR.md", "A disk that was put back from an older copy has forgotten its transactions, its vote and its veto, and still counts for the majority."}
-	minorityWins  = risk{"OPERATOR.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
-	noFollower    = risk{"THREAT_MODEL.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
-	shortMemory   = risk{"THREAT_MODEL.md", "A memory ends where its follower was"}
+	unseenService = documentedRisk{"OPERATOR.md", "Machines that never saw a newer service reopen the older one while all that know of it are off. So after an opening by members or without a majority, do not start the other machines with `self_healing_open`"}
+	staleDisk     = documentedRisk{"OPERATOR.md", "A disk that was put back from an older copy has forgotten its transactions, its vote and its veto, and still counts for the majority."}
+	minorityWins  = documentedRisk{"OPERATOR.md", "goes on after `failover_timeout` with those that answer. Then a node whose ledger lacks committed transactions can win"}
+	noFollower    = documentedRisk{"THREAT_MODEL.md", "Members without a follower, with CCF's tools or with `--memory none` are not protected"}
+	shortMemory   = documentedRisk{"THREAT_MODEL.md", "A memory ends where its follower was"}
 
-	risks = []risk{unseenService, staleDisk, minorityWins, noFollower, shortMemory}
+	risks = []documentedRisk{unseenService, staleDisk, minorityWins, noFollower, shortMemory}
 )
 
 const acceptedLoss = "a member accepts a loss"
 
-// judge holds a service that nodes open against what was committed.
-func (s *site) judge(first *tx) {
+// checkUnattendedRecovery holds a service that nodes open against what was committed.
+func (s *runningMachines) checkUnattendedRecovery(first *tx) {
 	from := first.before
 	for _, address := range sortedKeys(s.roles) {
-		if s.shows(address, from.service) {
+		if s.knowsMissingService(address, from.service) {
 			s.fail("%s is reopened, and %s knows of a service that it lacks", from, address)
 		}
 	}
 	lost := s.committed.missingIn(from)
 	for _, t := range lost {
-		if r, ok := s.excuse(first, t, lost); ok {
+		if r, ok := s.excusingRisk(first, t, lost); ok {
 			s.reached[r.words]++
 		} else {
 			s.fail("%s is reopened %s, and %s is lost", from, first.service.kind, t)
@@ -35,8 +35,9 @@ func (s *site) judge(first *tx) {
 	}
 }
 
-// shows reports whether a machine that is up could tell of an opened service that another lacks.
-func (s *site) shows(address string, than *service) bool {
+// knowsMissingService reports whether a machine that is up could tell of an opened service that
+// another lacks.
+func (s *runningMachines) knowsMissingService(address string, than *service) bool {
 	d := *s.disks[address]
 	if s.roles[address] != elects {
 		d.saw = nil
@@ -44,8 +45,8 @@ func (s *site) shows(address string, than *service) bool {
 	return d.knowsMore(than)
 }
 
-// excuse returns the risk by which nodes may lose a transaction.
-func (s *site) excuse(first, t *tx, lost []*tx) (risk, bool) {
+// excusingRisk returns the risk by which nodes may lose a transaction.
+func (s *runningMachines) excusingRisk(first, t *tx, lost []*tx) (documentedRisk, bool) {
 	old := first.before.service
 	foreign := t.service != old || t.tail // another service committed it
 	few := func(t *tx) bool { return !old.continues(t.service) && t.service.kind != unattended }
@@ -66,8 +67,8 @@ func (s *site) excuse(first, t *tx, lost []*tx) (risk, bool) {
 		!slices.ContainsFunc(s.voters(old), func(a string) bool { return s.disks[a].holds(t) })
 }
 
-// judgeStandstill checks that no earlier attempt stops three machines that agree.
-func (s *site) judgeStandstill() {
+// checkNoStandstill checks that no earlier attempt stops three machines that agree.
+func (s *runningMachines) checkNoStandstill() {
 	own := s.committed.service
 	if len(s.voters(own)) < len(addresses) {
 		return
@@ -80,9 +81,9 @@ func (s *site) judgeStandstill() {
 	s.fail("all machines have %s, and none goes on", own.key)
 }
 
-// judgeHelpers holds a service that members open against what was committed. A member whose
+// checkMemberRecovery holds a service that members open against what was committed. A member whose
 // follower could know of a lost transaction must have accepted its loss.
-func (w *world) judgeHelpers(first *tx, helpers []*member) {
+func (w *world) checkMemberRecovery(first *tx, helpers []*member) {
 	for _, t := range w.committed.missingIn(first) {
 		why := noFollower.words
 		for _, m := range helpers {
@@ -108,9 +109,9 @@ func (m *member) couldKnow(t, in *tx) bool {
 		slices.Contains(m.helped, t.service) && !in.service.continues(t.service) && !gaveUp
 }
 
-// judgePlan checks a plan without a warning. The best copy has all that the others show to be
+// checkPlan checks a plan without a warning. The best copy has all that the others show to be
 // committed, apart from what an earlier recovery on its way left out.
-func (w *world) judgePlan(best *tx, found []disk) {
+func (w *world) checkPlan(best *tx, found []disk) {
 	for _, t := range w.committed.missingIn(best) {
 		if t.tail || t.service != best.service && best.service.continues(t.service) {
 			continue

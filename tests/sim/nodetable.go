@@ -23,21 +23,21 @@ import (
 
 // The statuses in the table of nodes, which names the voters.
 const (
-	pending = string(tables.NodePending)
-	trusted = string(tables.NodeTrusted)
-	retired = string(tables.NodeRetired)
-	gone    = "Gone" // retired, and a group without it has committed that
+	pending          = string(tables.NodePending)
+	trusted          = string(tables.NodeTrusted)
+	retired          = string(tables.NodeRetired)
+	retiredCommitted = "Gone" // retired, and a group without it has committed that
 )
 
-func statusOf(row *tables.NodeInfo) string {
+func rowStatus(row *tables.NodeInfo) string {
 	if row.Status == tables.NodeRetired && row.RetiredCommitted {
-		return gone
+		return retiredCommitted
 	}
 	return string(row.Status)
 }
 
-// nodeRows calls f for each row of the table of nodes in a write set.
-func nodeRows(ws ledger.WriteSet, f func(id uint64, status string)) {
+// forEachNodeRow calls f for each row of the table of nodes in a write set.
+func forEachNodeRow(ws ledger.WriteSet, f func(id uint64, status string)) {
 	m, _ := ws.Map(tables.NodesInfo)
 	for _, x := range m.Writes {
 		var row tables.NodeInfo
@@ -45,20 +45,20 @@ func nodeRows(ws ledger.WriteSet, f func(id uint64, status string)) {
 			panic(err)
 		}
 		id, _ := membership.RaftID(string(x.Key))
-		f(id, statusOf(&row))
+		f(id, rowStatus(&row))
 	}
 }
 
-// changes returns the changes of voters in a write set.
-func changes(ws ledger.WriteSet) (list []core.NodeChange) {
+// voterChanges returns the changes of voters in a write set.
+func voterChanges(ws ledger.WriteSet) (list []core.NodeChange) {
 	for _, c := range membership.Changes(ws) {
 		list = append(list, core.NodeChange{ID: c.RaftID, Voter: c.Voter()})
 	}
 	return list
 }
 
-// voters returns the trusted nodes in a node's newest state.
-func (n *node) voters() (ids []uint64) {
+// trustedNodes returns the trusted nodes in a node's newest state.
+func (n *node) trustedNodes() (ids []uint64) {
 	tx := n.store.Begin()
 	defer tx.Release()
 	tables.Nodes.Readable(tx, func(key string, row tables.NodeInfo) {
@@ -70,8 +70,8 @@ func (n *node) voters() (ids []uint64) {
 	return ids
 }
 
-// identity is the key of a process, and what the tables say about that process.
-type identity struct {
+// nodeIdentity is the key of a process, and what the tables say about that process.
+type nodeIdentity struct {
 	cert *x509.Certificate // only the key in it
 	key  string            // id in the tables
 	host string            // that it publishes
@@ -79,7 +79,7 @@ type identity struct {
 }
 
 // newIdentity makes a key from a random number. Go's own functions ignore the source of randomness.
-func newIdentity(random uint64) identity {
+func newIdentity(random uint64) nodeIdentity {
 	number := sha256.Sum256(binary.BigEndian.AppendUint64(nil, random))
 	number[0] = 0 // it is now less than the order of the curve
 	key, err := ecdsa.ParseRawPrivateKey(elliptic.P256(), number[:])
@@ -90,7 +90,7 @@ func newIdentity(random uint64) identity {
 	if err != nil {
 		panic(err)
 	}
-	return identity{
+	return nodeIdentity{
 		cert: &x509.Certificate{PublicKey: &key.PublicKey, RawSubjectPublicKeyInfo: spki},
 		key:  keys.NodeID(spki), code: tables.VirtualMeasurement,
 	}
@@ -102,8 +102,8 @@ var hostData = strings.Repeat("0", 64)
 // evidence accepts that of virtual nodes.
 var evidence = attest.Registry{attest.FormatVirtual: virtual.Verifier{}}
 
-// row returns the node's row, as it asks for it.
-func (i *identity) row(status tables.NodeStatus) tables.NodeInfo {
+// nodeRow returns the node's row, as it asks for it.
+func (i *nodeIdentity) nodeRow(status tables.NodeStatus) tables.NodeInfo {
 	data := attest.BindKey(i.cert.RawSubjectPublicKeyInfo)
 	quote, err := jsondoc.Marshal(tables.VirtualQuote{
 		HostData: hostData, Measurement: i.code, ReportData: data[:],
@@ -126,48 +126,48 @@ func (w *world) setStatus(tx *kv.Tx, id uint64, status tables.NodeStatus) {
 	n := w.byID[id]
 	row, ok, err := tables.Nodes.Get(tx, n.key)
 	if !ok {
-		row = n.row(status)
+		row = n.nodeRow(status)
 	}
 	row.Status = status
 	if err == nil {
 		err = tables.Nodes.Put(tx, n.key, row)
 	}
 	if err != nil {
-		w.finding("the row of %s: %v", n, err)
+		w.failf("the row of %s: %v", n, err)
 	}
 }
 
-// seat is what the code of package node needs of a node that takes part.
-type seat struct{ *node }
+// membershipAdapter is what the code of package node needs of a node that takes part.
+type membershipAdapter struct{ *node }
 
 // CanReplicate implements membership.Sequencer. The first transaction is the operator's.
-func (s seat) CanReplicate() bool {
+func (s membershipAdapter) CanReplicate() bool {
 	return s.core.Role().Serving && s.core.Last() != s.w.origin
 }
 
 // Committed implements membership.Sequencer.
-func (s seat) Committed() ledger.TxID { return s.core.Committed() }
+func (s membershipAdapter) Committed() ledger.TxID { return s.core.Committed() }
 
 // Begin implements membership.Sequencer.
-func (s seat) Begin() *kv.Tx { return s.store.Begin() }
+func (s membershipAdapter) Begin() *kv.Tx { return s.store.Begin() }
 
-func (s seat) group() membership.Group { return s.core.Group() }
+func (s membershipAdapter) appliedGroup() membership.Group { return s.core.Group() }
 
-// submit sequences a transaction and releases it.
-func (s seat) submit(tx *kv.Tx) (ledger.TxID, error) {
+// submitTx sequences a transaction and releases it.
+func (s membershipAdapter) submitTx(tx *kv.Tx) (ledger.TxID, error) {
 	defer tx.Release()
-	return s.w.sequence(s.node, tx, core.Request{Caught: s.w.caughtUp})
+	return s.w.sequenceTx(s.node, tx, core.Request{Caught: s.w.caughtUp})
 }
 
-// takeOff marks nodes that are retired for good as removable: the group that committed their
-// retirement does not need them (I16).
-func (w *world) takeOff(l *node) bool {
-	if w.strand != nil || !w.group.has(retired) {
+// completeRetirements marks nodes that are retired for good as removable: the group that committed
+// their retirement does not need them (I16).
+func (w *world) completeRetirements(l *node) bool {
+	if w.stranding != nil || !w.operator.anyHasStatus(retired) {
 		return false
 	}
-	s, before := seat{l}, l.core.Last()
+	s, before := membershipAdapter{l}, l.core.Last()
 	_, err := membership.NewRetirer(membership.Retirer{
-		Ledger: s, Submit: s.submit, Group: s.group, Log: slog.New(slog.DiscardHandler),
+		Ledger: s, Submit: s.submitTx, Group: s.appliedGroup, Log: slog.New(slog.DiscardHandler),
 	}).Complete()
 	return err == nil && l.core.Last() != before
 }
