@@ -38,14 +38,14 @@ var (
 	ErrStopped        = refusal.ErrStopped
 	ErrReconfiguring  = refusal.ErrReconfiguring
 
-	// ErrNoWrites means that the transaction wrote nothing and has no place in the ledger.
+	// ErrNoWrites means that the transaction wrote nothing and gets no ledger entry.
 	ErrNoWrites = errors.New("the transaction wrote nothing")
 	// ErrTooLarge means that the transaction does not fit into a segment.
 	ErrTooLarge = errors.New("the transaction is too large")
 	// ErrUnknownPeer means that a message was dropped. Its sender was removed, or this node does
 	// not know yet that it was added. The channel may stay open.
 	ErrUnknownPeer = core.ErrUnknownPeer
-	// ErrTransfer means that the leadership could not be handed over; this node remains the
+	// ErrTransfer means that the leadership could not be transferred; this node remains the
 	// primary.
 	ErrTransfer = errors.New("no other node took over the leadership in time")
 	// ErrUncommitted means that the entry is not committed here, so it may not be shown yet.
@@ -100,10 +100,10 @@ type Signer interface {
 
 // Meter measures a replica. Its methods must be fast: some run under the lock.
 type Meter interface {
-	// Committed tells how long a transaction waited from its place in the order to its commit. One
-	// transaction at a time is measured, on the primary.
+	// Committed reports how long a transaction took from sequencing to commit. One transaction at a
+	// time is measured, on the primary.
 	Committed(after time.Duration)
-	// Kept tells how long the disk took for appended entries, the sync included.
+	// Kept reports how long the disk took for appended entries, the sync included.
 	Kept(bytes int, in time.Duration)
 	// Primary is called whenever this node learns of another primary.
 	Primary()
@@ -167,7 +167,7 @@ type Config struct {
 	// bounds them.
 	MaxUncommittedTx    int
 	MaxUncommittedBytes int64
-	// TailBytes bounds the committed ledger in memory, KeptSegments the remembered raft entries. A
+	// TailBytes bounds the committed ledger in memory, KeptSegments the retained raft entries. A
 	// follower that lags more must fetch the entries.
 	TailBytes, KeptSegments int
 	// FetchBytes bounds the entries that a follower fetches at once; 0 means MaxFetchBytes.
@@ -211,7 +211,7 @@ type SnapshotDue struct {
 type SubmitOptions struct {
 	// Claims is the application's claims digest; zero for none.
 	Claims ledger.Digest
-	// Stamp makes the entry carry the ledger.Stamp of Claims instead: the node vouches for them.
+	// Stamp makes the entry carry the ledger.Stamp of Claims instead: the node attests to them.
 	Stamp bool
 	// ForceChunk ends the ledger chunk at the next signature transaction.
 	ForceChunk bool
@@ -235,9 +235,9 @@ const (
 	DefaultVerifiers = 2
 	// MaxFetchBytes bounds the entries that a lagging follower collects in memory before it uses
 	// them. Raft's log has the last KeptSegments, which are at least 200 MB, and this adds about as
-	// much. Checking so many entries takes some seconds, in which the follower answers no message,
-	// and several times the memory. For a larger gap the node must restart: it then joins from
-	// files and checks them one by one.
+	// much. Checking so many entries takes some seconds, in which the follower responds to no
+	// message, and several times the memory. For a larger gap the node must restart: it then joins
+	// from files and checks them one by one.
 	MaxFetchBytes = 512 << 20
 	// DefaultTick with the core's ElectionTick gives elections of one or two seconds.
 	DefaultTick = 100 * time.Millisecond

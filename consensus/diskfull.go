@@ -8,7 +8,7 @@ import (
 )
 
 const (
-	// diskFullRetryDelay is how long a node whose disk is full waits before it tries again.
+	// diskFullRetryDelay is the delay before a node retries a write to a full disk.
 	diskFullRetryDelay = 250 * time.Millisecond
 	// maxBacklog bounds the bytes that wait in memory for space on the disk. While all disks are
 	// full the backlog stays below it, since sequencing stops before that without commits. A larger
@@ -17,10 +17,11 @@ const (
 	maxBacklog = core.UncommittedBytes * 5 / 4
 )
 
-// waitForDiskSpace decides whether to wait when the ledger files find the disk full. It runs on the
-// append goroutine. For other nodes, a waiting node only has a slow disk: it acknowledges nothing,
-// and continues once there is space. All nodes have the same ledger, so disks of one size are full
-// at the same time. If each node stopped then, the service would be lost.
+// waitForDiskSpace runs when a write of the ledger files finds the disk full: it waits for
+// diskFullRetryDelay, and reports whether to retry. It runs on the append goroutine. For other
+// nodes, a waiting node only has a slow disk: it acknowledges nothing, and continues once there is
+// space. All nodes have the same ledger, so disks of one size are full at the same time. If each
+// node stopped then, the service would be lost.
 func (r *Replica) waitForDiskSpace(err error) (retry bool) {
 	if !r.started.Load() || r.backlogBytes() > maxBacklog {
 		return false

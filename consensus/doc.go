@@ -22,7 +22,7 @@
 //
 //   - "consensus-send" gives messages for peers to the transport.
 //   - "consensus-verify", a few of them, check signatures that another node made.
-//   - "consensus-fetch" gets entries that this node lacks and that are no longer in
+//   - "consensus-fetch" fetches entries that this node lacks and that are no longer in
 //     the leader's log.
 //
 // Receive runs on the goroutine of the channel that a message came through.

@@ -18,14 +18,14 @@ const (
 	// fetchIdleTimeout is how long a peer may send nothing. A peer needs much less to read a piece,
 	// and a connection that hangs is detected in this time.
 	fetchIdleTimeout = 10 * time.Second
-	// fetchReportInterval is the time between two log lines about the progress of a fetch.
+	// fetchReportInterval is the interval between log lines about the progress of a fetch.
 	fetchReportInterval = 2 * time.Second
 )
 
 // errGapTooLarge means that the missing entries do not fit into memory.
 var errGapTooLarge = errors.New("this node is too far behind the others to catch up while it runs; restart it, and it will join from the files")
 
-// runFetch gets entries that a follower lacks and that are no longer in the leader's log. A new
+// runFetch fetches entries that a follower lacks and that are no longer in the leader's log. A new
 // request of the core replaces the running one.
 func (r *Replica) runFetch() {
 	var a fetchAttempts
@@ -81,8 +81,8 @@ func (r *Replica) fetchPending(a *fetchAttempts) error {
 	}
 }
 
-// pickFetchPeer returns the peer to ask: the one that made the offer, and after a failure the
-// others in turn, since its files may be missing or damaged.
+// pickFetchPeer returns the peer to fetch from: the one that made the offer, and after a failure
+// the others in turn, since its files may be missing or damaged.
 func (r *Replica) pickFetchPeer(f *core.Fetch, failed int) uint64 {
 	list := []uint64{f.Peer}
 	for _, id := range f.To.Group.Voters {
@@ -199,7 +199,7 @@ func (r *Replica) watchFetch(cancel context.CancelCauseFunc, progress, done <-ch
 	}
 }
 
-// fetchBuffer has the entries of one gap so far.
+// fetchBuffer collects the fetched entries of one gap.
 type fetchBuffer struct {
 	maxBytes   int
 	next, last ledger.Seqno
@@ -242,9 +242,9 @@ func (b *fetchBuffer) megabytesPerSecond() float64 {
 }
 
 // ReadRange returns entries from first on, back to back, for a peer that fetches. It returns
-// entries up to last, or up to what the group has committed (core.Reached), about maxBytes but at
-// least one. next is the seqno after them. Bytes from files are not authenticated; the peer checks
-// them.
+// entries up to last, or up to what the group has committed (core.GroupCommit), about maxBytes but
+// at least one. next is the seqno after them. Bytes from files are not authenticated; the peer
+// checks them.
 func (r *Replica) ReadRange(first, last ledger.Seqno, maxBytes int) (entries []byte,
 	next ledger.Seqno, err error) {
 	r.withCore(func(c *core.Core) { last = c.LastForPeer(last) })

@@ -20,7 +20,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// shrinkTail makes memory drop entries as soon as they are committed.
+// shrinkTail makes the log evict entries as soon as they are committed.
 func shrinkTail(_ uint64, cfg *consensus.Config) {
 	cfg.TailBytes, cfg.KeptSegments, cfg.SigRate = 1, 8, -1
 }
@@ -177,8 +177,8 @@ func TestAGapThatIsTooLargeStopsTheNode(t *testing.T) {
 	})
 }
 
-// If one peer sends too much, the node does not stop but asks another one. It stops only when both
-// do: then the gap is really that large.
+// If one peer sends too much, the node does not stop but fetches from another one. It stops only
+// when both do: then the gap is really that large.
 func TestOversizedFetchIsRetriedAtAnotherPeer(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, func(id uint64, cfg *consensus.Config) {

@@ -109,7 +109,7 @@ func TestNodesAgreeOverABadNetwork(t *testing.T) {
 	})
 }
 
-// ackedTxs has the transactions that clients were told are committed.
+// ackedTxs has the transactions that were reported to clients as committed.
 type ackedTxs struct {
 	sync.Mutex
 	ids []ledger.TxID

@@ -36,7 +36,8 @@ func (r *Replica) startGoroutine(name string, f func()) {
 	})
 }
 
-// scheduleWake asks for a check of the time. A later request replaces an earlier one.
+// scheduleWake makes the clock goroutine call Core.Wake at a time. A later request replaces an
+// earlier one.
 func (r *Replica) scheduleWake(at time.Duration) {
 	select {
 	case <-r.wakeClock:
@@ -222,8 +223,8 @@ func (r *Replica) runNotify() {
 	}
 }
 
-// stopWithError stops the replica for good, since its disk, its signer or its state cannot be
-// trusted any more. Nothing is repeated.
+// stopWithError stops the replica permanently, since its disk, its signer or its state cannot be
+// trusted any more. Nothing is retried.
 func (r *Replica) stopWithError(err error) {
 	r.disableCore()
 	r.shutdownOnce(err, func() {
@@ -234,7 +235,7 @@ func (r *Replica) stopWithError(err error) {
 	})
 }
 
-// shutdownOnce ends the replica once. also runs even if it has ended before.
+// shutdownOnce ends the replica and runs then. Later calls do nothing.
 func (r *Replica) shutdownOnce(err error, then func()) {
 	r.end.Do(func() {
 		r.end.err = err
@@ -244,7 +245,7 @@ func (r *Replica) shutdownOnce(err error, then func()) {
 	})
 }
 
-// disableCore locks the core for good.
+// disableCore makes every later attempt to lock the core fail.
 func (r *Replica) disableCore() {
 	r.mu.Lock()
 	r.mu.failed = true
@@ -255,10 +256,11 @@ func (r *Replica) disableCore() {
 // one. All nodes of a group may stop at once.
 func (r *Replica) Leave() { r.leaving.Store(true) }
 
-// Stop ends the replica once all that clients were told is signed and durable, and closes the
-// ledger files. A leader of other nodes first hands the leadership over, which takes at most about
-// an election. Other nodes do not wait. When ctx ends before that, Stop returns an error, and some
-// goroutines never end. The caller must have stopped submitting. Only the first call has an effect.
+// Stop ends the replica once all that it has accepted from clients is signed and durable, and
+// closes the ledger files. A leader of other nodes first transfers the leadership, which takes at
+// most about an election. Other nodes do not wait. When ctx ends before that, Stop returns an
+// error, and some goroutines never end. The caller must have stopped submitting. Only the first
+// call has an effect.
 func (r *Replica) Stop(ctx context.Context) error {
 	if r.stopping.Swap(true) {
 		return nil
@@ -288,6 +290,8 @@ func (r *Replica) Stop(ctx context.Context) error {
 	return errors.Join(err, r.end.err, r.disk.Ledger.Close())
 }
 
+// drainPending stops sequencing, and waits until the transactions that this leader has accepted are
+// committed.
 func (r *Replica) drainPending(ctx context.Context) error {
 	for {
 		var changed chan struct{}

@@ -21,8 +21,8 @@ func (r *Replica) startLatencySample(id ledger.TxID) {
 	}
 }
 
-// reportRoleAndLatency tells the meter of a new primary, and of the commit that it waits for. The
-// caller holds the lock.
+// reportRoleAndLatency reports a new primary to the meter, and the commit of the sampled
+// transaction. The caller holds the lock.
 func (r *Replica) reportRoleAndLatency(before, now core.Role) {
 	if r.cfg.Meter == nil {
 		return
@@ -42,7 +42,7 @@ func (r *Replica) reportRoleAndLatency(before, now core.Role) {
 	r.mu.sample = latencySample{} // otherwise it was rolled back
 }
 
-// reportAppendLatency tells the meter of entries that are on the disk.
+// reportAppendLatency reports to the meter how long the disk took for a batch.
 func (r *Replica) reportAppendLatency(batch []core.Work, began time.Duration) {
 	if r.cfg.Meter == nil {
 		return

@@ -135,8 +135,8 @@ func (r *Replica) Peers() (peers []PeerStatus) {
 func (r *Replica) Leader() uint64 { return r.state.Load().role.Leader }
 
 // ReadIndex returns a seqno that is committed here. Everything that was committed anywhere before
-// the call is at or before it, so a read at it is linearizable. It asks again until it has an
-// answer or ctx ends.
+// the call is at or before it, so a read at it is linearizable. It retries until it has a response
+// or ctx ends.
 func (r *Replica) ReadIndex(ctx context.Context) (ledger.Seqno, error) {
 	for {
 		response := make(chan readIndexResult, 1)
@@ -170,7 +170,7 @@ type readIndexResult struct {
 	ok bool
 }
 
-// waitForChange waits for a change, or for a tick.
+// waitForChange waits for a commit or a change of role, at most for a tick.
 func (r *Replica) waitForChange(ctx context.Context) error {
 	changed := r.end.done
 	r.withCore(func(*core.Core) { changed = r.mu.changed })
@@ -207,8 +207,8 @@ func (r *Replica) waitUntil(ctx context.Context, cond func(*core.Core) bool) err
 	}
 }
 
-// Deposed waits until this node is not the primary, or accepts no transactions because it will hand
-// over, and returns nil then. It fails when ctx ends.
+// Deposed waits until this node is not the primary, or accepts no transactions because it will
+// transfer the leadership, and returns nil then. It fails when ctx ends.
 func (r *Replica) Deposed(ctx context.Context) error {
 	return r.waitUntil(ctx, func(c *core.Core) bool { return !c.Role().Serving })
 }
@@ -249,8 +249,8 @@ func (r *Replica) Transfer(ctx context.Context, to uint64) error {
 	return err
 }
 
-// tryTransfer hands the leadership over before this node stops, if it leads others and any of them
-// can be reached. It takes at most about the time of two elections.
+// tryTransfer transfers the leadership, if this node leads others and any of them can be reached.
+// It takes at most about two election timeouts.
 func (r *Replica) tryTransfer(ctx context.Context) {
 	if r.cfg.Transport == nil || r.lacksSuccessor() {
 		return

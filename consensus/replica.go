@@ -17,6 +17,15 @@ import (
 )
 
 // Replica is one node's consensus. Its methods are safe for concurrent use.
+//
+// Its states:
+//
+//	running   after Start
+//	stopping  after Stop: it transfers the leadership and drains what it has sequenced
+//	ended     end.done and quit are closed; end.err is nil after Stop, else the fatal error
+//
+// A fatal error leads from either of the first two to the last (stopWithError). Invariant: the core
+// runs only under mu, and never again once mu.failed is set.
 type Replica struct {
 	cfg  Config
 	log  *slog.Logger
@@ -58,10 +67,10 @@ type Replica struct {
 
 	started  atomic.Bool // Start has succeeded: from now on the node waits when the disk is full
 	diskFull atomic.Bool // the node is waiting for space
-	// commit point when this node last tried to let another one lead; used by the append goroutine
-	// only
+	// lastTransferAt is the commit point when this node last tried to let another one lead. Only
+	// the append goroutine uses it.
 	lastTransferAt ledger.Seqno
-	leaving        atomic.Bool // Leave was called
+	leaving        atomic.Bool // RefuseLeadership was called
 	stopping       atomic.Bool
 	quit           chan struct{} // closed to end the goroutines
 	running        sync.WaitGroup
@@ -186,8 +195,8 @@ func (r *Replica) lock() bool {
 }
 
 // unlock lets the core fold sealed slots, carries out its requests, and unlocks it. This order
-// allows delivered to only try for the lock: if it fails, the holder is sure to check sealed
-// afterwards.
+// allows notifySlotSealed to only try for the lock: if it fails, the holder is sure to check
+// sealedSlots afterwards.
 func (r *Replica) unlock() {
 	for {
 		if r.sealedSlots.Load() != 0 {
@@ -239,7 +248,7 @@ func (r *Replica) stopOnBrokenInvariant() {
 	r.stopWithError(broken)
 }
 
-// dispatchEffects gives the core's requests to the goroutines. The caller closes the returned
+// dispatchEffects gives the core's effects to the goroutines. The caller closes the returned
 // channels after it has released the lock.
 func (r *Replica) dispatchEffects() (done []chan struct{}) {
 	if r.mu.core.Quiet() {
@@ -283,6 +292,7 @@ func (r *Replica) publishState(e *core.Effects) (changed chan struct{}) {
 	return changed
 }
 
+// notify signals a channel without blocking.
 func notify(ch chan struct{}) {
 	select {
 	case ch <- struct{}{}:
@@ -361,7 +371,7 @@ func (r *Replica) CanReplicate() bool {
 func (r *Replica) Role() string { return r.state.Load().role.Name }
 
 // TxStatus returns "Unknown", "Pending", "Committed" or "Invalid", by CCF's rules. A caller that
-// asks for a pending transaction counts as waiting for it.
+// polls a pending transaction counts as waiting for it.
 func (r *Replica) TxStatus(id ledger.TxID) string {
 	status := core.StatusUnknown
 	r.withCore(func(c *core.Core) {
@@ -422,8 +432,8 @@ func (r *Replica) OnCommit(f func(to ledger.TxID)) {
 	r.onCommit.fs = append(r.onCommit.fs, f)
 }
 
-// Opened removes the mark of a recovery from the ledger files, soon: the service is open. Files
-// without the mark do not change.
+// Opened removes the .recovery suffix from the ledger files, asynchronously: the service is open.
+// Files without the suffix do not change.
 func (r *Replica) Opened() {
 	r.withCore(func(*core.Core) {
 		r.mu.diskQueue = append(r.mu.diskQueue, core.Work{Opened: true})
@@ -435,7 +445,7 @@ func (r *Replica) Opened() {
 // after the point at which this node began.
 func (r *Replica) Adopt(upTo ledger.Seqno) error { return r.disk.Ledger.Adopt(upTo) }
 
-// Rescan takes in the files that were put into archives meanwhile. Any goroutine may call it.
+// Rescan indexes the files that were put into archives meanwhile. Any goroutine may call it.
 func (r *Replica) Rescan(archives ...string) error { return r.disk.Ledger.Rescan(archives...) }
 
 // Release removes complete ledger files that have copies in archives. Any goroutine may call it.

@@ -179,7 +179,7 @@ func TestWaitingClientNeedsNoToken(t *testing.T) {
 	n.wait(t, n.put(t, "m", "k", "w"))
 }
 
-// meter keeps what a replica tells it.
+// meter records what a replica reports.
 type meter struct{ commits, waited, bytes, syncs, primaries atomic.Int64 }
 
 func (m *meter) Committed(after time.Duration) { m.commits.Add(1); m.waited.Add(int64(after)) }

@@ -10,8 +10,8 @@ import (
 )
 
 // Conn is an established connection: both sides have sent their proofs and this side has admitted
-// the other. One goroutine may read while another writes. Any goroutine may call Close, Limit and
-// SetReadDeadline.
+// the other. One goroutine may read while another writes. Any goroutine may call Close,
+// SetMaxMessage and SetReadDeadline.
 type Conn struct {
 	remote   *Remote
 	tls      *tls.Conn
@@ -65,7 +65,7 @@ func (c *Conn) Flush() error {
 // SetReadDeadline sets the deadline of all later reads; zero for none.
 func (c *Conn) SetReadDeadline(t time.Time) error { return c.buffered.SetReadDeadline(t) }
 
-// SetStall sets the time limit for writing one buffer.
+// SetStall sets the timeout for writing one buffer.
 func (c *Conn) SetStall(d time.Duration) {
 	c.buffered.mu.Lock()
 	defer c.buffered.mu.Unlock()

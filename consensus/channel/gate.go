@@ -6,7 +6,7 @@ import (
 )
 
 // Gate bounds the running handshakes of a listener: in all, and for each host, so that one address
-// cannot take every place.
+// cannot take every slot.
 type Gate struct {
 	maxTotal, maxPerHost int
 
@@ -15,12 +15,12 @@ type Gate struct {
 	activeByHost map[string]int
 }
 
-// NewGate makes a gate with this many places.
+// NewGate makes a limiter with maxTotal slots, at most maxPerHost of them for one host.
 func NewGate(maxTotal, maxPerHost int) *Gate {
 	return &Gate{maxTotal: maxTotal, maxPerHost: maxPerHost, activeByHost: map[string]int{}}
 }
 
-// Enter takes a place for a connection from this address. If ok, call leave when the handshake has
+// Enter takes a slot for a connection from this address. If ok, call release when the handshake has
 // ended.
 func (g *Gate) Enter(from net.Addr) (release func(), ok bool) {
 	host, _, err := net.SplitHostPort(from.String())

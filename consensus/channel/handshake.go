@@ -32,7 +32,17 @@ func Accept(ctx context.Context, nc net.Conn, cfg *Config) (*Conn, error) {
 	return establishConn(ctx, nc, cfg, &handshake{})
 }
 
-// handshake is one side of a connection that is being established.
+// handshake is one side of a connection that is being established. Its steps, in order:
+//
+//	TLS    each side verifies the other's certificate and evidence (verifyConnection)
+//	hello  the dialler sends its challenge and purpose, then the listener its challenge
+//	proof  the dialler sends its proof; the listener verifies and admits it, and sends its own,
+//	       which the dialler verifies and admits
+//
+// TLS has one timeout, and the other two steps share another. A failure in any step closes the
+// connection; after TLS a listener first sends the Reason of a Fault. Invariant: no Conn is
+// returned, and no frame above MaxEarlyFrame is read, before this side has verified and admitted
+// the other.
 type handshake struct {
 	cfg        *Config
 	expectedID string
@@ -222,12 +232,13 @@ func (h *handshake) readRefusal(reason Reason) *Fault {
 	f.Said, f.By = reason, h.remote
 	if reason.suggestsRemoval() {
 		if kind, der, err := h.conn.in.readMessage(); err == nil && kind == kindRefused {
-			_ = h.remote.setEndorsed(der) // with a wrong one, the node stays a stranger
+			_ = h.remote.setEndorsed(der) // with a wrong one, the node stays unendorsed
 		}
 	}
 	return f
 }
 
+// suggestsRemoval reports whether a node that is refused for this reason may have been removed.
 func (r Reason) suggestsRemoval() bool { return r == ReasonUnknown || r == ReasonRetired }
 
 func (h *handshake) proveAsDialer(p *proofSession) (err error) {
@@ -287,7 +298,7 @@ func (h *handshake) receiveHello(p *proofSession) error {
 	return nil
 }
 
-// verifyAndAdmit reads and checks the other side's proof, then asks Admit.
+// verifyAndAdmit reads and verifies the other side's proof, then calls Admit.
 func (h *handshake) verifyAndAdmit(p *proofSession, mine *keyProof) error {
 	b, err := h.receiveMessage(kindProof)
 	if err != nil {
@@ -306,7 +317,7 @@ func (h *handshake) verifyAndAdmit(p *proofSession, mine *keyProof) error {
 	return checkAdmission(h.cfg.Admit, h.remote)
 }
 
-// checkAdmission turns an error of Admit into a Fault with the right counter.
+// checkAdmission calls Admit, and turns its error into a Fault with the right counter.
 func checkAdmission(admit func(*Remote) error, r *Remote) error {
 	if admit == nil {
 		return faultf(ReasonRefused, "this node admits nobody")

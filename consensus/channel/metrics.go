@@ -92,8 +92,8 @@ type Fault struct {
 	// Said is the other side's reason, if Reason is ReasonByPeer. The other side had proved its key
 	// before.
 	Said Reason
-	// By is the node that said so. It has its endorsed certificate only if it said that this node
-	// is unknown or retired.
+	// By is the node that refused. It has its endorsed certificate only if its reason is that this
+	// node is unknown or retired.
 	By *Remote
 }
 

@@ -118,7 +118,7 @@ func (s *proofStatement) digest() []byte {
 	return h.Sum(nil)
 }
 
-// proofSession has one side's knowledge of itself and the other, for making and checking proofs.
+// proofSession has what one side knows of itself and its peer, for signing and verifying proofs.
 type proofSession struct {
 	exporter            []byte
 	dialer              bool // this side dialled

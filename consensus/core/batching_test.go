@@ -7,7 +7,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// waitingClients wait for commit, and write again each time they are answered.
+// waitingClients wait for commit, and write again after each response.
 type waitingClients struct {
 	*harness
 	perSegment []int // number of clients that waited for each signed segment

@@ -352,8 +352,8 @@ func TestSecondLeaderOfAViewIsRefused(t *testing.T) {
 	}
 }
 
-// A handover that began late may still be under way in raft when the core's own time for it is
-// over. Transactions sequenced then would be lost with the office.
+// A transfer that began late may still be under way in raft when the core's own timeout for it has
+// passed. Transactions sequenced then would be lost with the leadership.
 func TestNothingIsSequencedDuringTransfer(t *testing.T) {
 	n := threeNodes(t)
 	n.writeAndDeliver(1, 3)

@@ -92,7 +92,7 @@ func TestACutOffLeaderRollsBack(t *testing.T) {
 	}
 }
 
-// nodesAfterFirstWrite is nodes with a first write.
+// nodesAfterFirstWrite returns nodes that have made a first write.
 func nodesAfterFirstWrite(t testing.TB, count uint64, change func(*Config)) *network {
 	n := nodes(t, count, change)
 	n.writeAndDeliver(1, 1)

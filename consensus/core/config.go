@@ -69,7 +69,7 @@ const (
 	// pauses. Four keep signer, disk and network busy.
 	InFlight = 4
 	// SigRate and SigBurst bound adaptive signatures for which no client waits. 50 a second add at
-	// most some 8 GB a day to the ledger, and 20 at once are enough for anybody who works by hand.
+	// most some 8 GB a day to the ledger, and 20 at once are enough for a person who works by hand.
 	SigRate  = 50
 	SigBurst = 20
 	// SigAwaited is the number of transactions with waiting clients that adds one signature. So
@@ -91,7 +91,7 @@ const (
 	// TailBytes bounds the log in memory after commit, for readers of recent entries and for
 	// followers that lag a little.
 	TailBytes = 32 << 20
-	// KeptSegments bounds the raft entries that the log remembers at all.
+	// KeptSegments bounds the raft entries that the log retains, with or without their bytes.
 	KeptSegments = 100_000
 	// ElectionTick and HeartbeatTick are numbers of ticks.
 	ElectionTick  = 10

@@ -26,40 +26,42 @@ import (
 )
 
 // Core is the deterministic part of a replica. Its methods must not run at the same time; each may
-// leave Effects to Take. After a panic with *Broken the core cannot be used any more.
+// leave Effects to TakeEffects. After a panic with *InvariantError the core cannot be used any
+// more.
 type Core struct {
 	cfg     Config
 	rawNode *raft.RawNode
 	log     segmentLog
 	effects Effects
 
-	// The ledger after the last segment in the log.
+	// tip is the ledger after the last segment in the log.
 	tip ledgerMark
 	// appendSeq counts the requested Appends.
 	appendSeq uint64
 	// nextSeqno is the seqno of the next transaction.
 	nextSeqno ledger.Seqno
-	// commitIndex is raft's commit index, and reached the ledger up to there: always a signature
-	// transaction. commit is the commit point that clients are told; see settle.
+	// commitIndex is raft's commit index, and groupCommit the ledger up to there: always a
+	// signature transaction. clientCommit is the commit point that clients see; see publishCommit.
 	commitIndex               uint64
 	groupCommit, clientCommit ledger.TxID
-	commitWaiters             []chan struct{} // of clients that wait until commit reaches reached
+	// commitWaiters are the channels of clients that wait until clientCommit reaches groupCommit
+	commitWaiters []chan struct{}
 	// unconfirmedOrigin is the index at which this node joined, until confirmOrigin sets it to 0.
 	unconfirmedOrigin uint64
-	// signature transactions where snapshots are due, between the two
+	// Signature transactions after clientCommit and up to groupCommit at which a snapshot is due.
 	dueSnapshots []ledger.TxID
 	views        viewHistory
 
 	// The voters. group is the applied group. voters are those after the newest transaction, even
-	// if that is not in the log yet. member says that they include this node.
+	// if that is not in the log yet. isMember says that they include this node.
 	group               Group
 	voters              []uint64
 	isMember, wasMember bool
-	// removedBy is the entry with which this node left the group for good; 0 before that.
+	// removedBy is the entry with which this node left the group permanently; 0 before that.
 	removedBy leaveJointEntry
 
-	// applied is the index that raft has given out to apply, and point the ledger up to there.
-	// Applied and committed entries up to forgotten have no data for undoing them any more.
+	// applied is the index that raft has given out to apply, and appliedMark the ledger up to
+	// there. Applied and committed entries up to undoPrunedTo have no undo data any more.
 	applied      uint64
 	appliedMark  ledgerMark
 	undoPrunedTo uint64
@@ -70,11 +72,11 @@ type Core struct {
 	unwritten  []unwrittenRun
 	installing *Descriptor
 
-	// Times in ticks: when each peer was last heard from, and last got an offer to start elsewhere.
+	// Times in ticks: when each peer was last heard from, and was last offered a pointer snapshot.
 	ticks                  uint64
 	lastHeard, lastOffered map[uint64]uint64
 
-	// Questions to a majority, by number, and the readers that wait for the next one.
+	// ReadIndex requests by number, and the readers that wait for the next request.
 	reads               map[uint64]*readRequest
 	queuedReaders       []func(at ledger.Seqno, ok bool)
 	firstRead, lastRead uint64
@@ -84,7 +86,7 @@ type Core struct {
 	leadTerm      uint64
 	lastAccepted  ledger.Seqno // the newest transaction that Sequence accepted in this view
 	electionIndex uint64       // index of the entry of its election
-	stopping      bool         // sequence nothing more, for good
+	stopping      bool         // sequence nothing more, permanently
 	transfer      *leaderTransfer
 	bucket        tokenBucket
 	waiters       waiterEstimate
@@ -93,7 +95,7 @@ type Core struct {
 	// Closed. The first Closed one may be Signing. Those before it are Ready or Held.
 	pipeline      []*segment
 	proposed      *segment // between Step and the Ready with it
-	heldAtApplied uint64   // the applied index when the first of them was refused
+	heldAtApplied uint64   // the applied index when raft refused the first segment of the pipeline
 	freeSegments  []*segment
 
 	// Bytes that wait for commit, in the log or before it.
@@ -181,7 +183,7 @@ func (c *Core) Appended(a *Append) {
 	c.pruneUnwritten(a.seq)
 	for _, m := range a.responses {
 		if m.GetTo() == c.cfg.ID {
-			_ = c.rawNode.Step(m) // raft ignores answers of a past term
+			_ = c.rawNode.Step(m) // raft ignores responses of a past term
 		} else {
 			c.effects.Messages = append(c.effects.Messages, m)
 		}
@@ -189,8 +191,8 @@ func (c *Core) Appended(a *Append) {
 	c.processReady()
 }
 
-// processReady handles all output of raft, and then its consequences: authority, commit, a
-// handover, held proposals.
+// processReady handles all output of raft, and then its consequences: leadership, commit, a
+// transfer, held proposals.
 func (c *Core) processReady() {
 	for again := true; again; again = c.proposeNextSegment() || c.rawNode.HasReady() {
 		for c.rawNode.HasReady() {
@@ -316,8 +318,8 @@ func (c *Core) rollbackToTip() {
 	c.nextSeqno = to + 1
 }
 
-// stepDownIfDeposed detects that this node stopped leading, or leads in another term. It then drops
-// all segments that are not in the log (I14).
+// stepDownIfDeposed detects that this node stopped leading, or leads in another term. It then
+// discards all segments that are not in the log (I14).
 func (c *Core) stepDownIfDeposed() {
 	s := c.rawNode.BasicStatus()
 	if c.leadTerm == 0 || s.RaftState == raft.StateLeader && s.GetTerm() == c.leadTerm {
@@ -366,13 +368,14 @@ func (c *Core) becomeLeader() {
 	// The first segment of a view is a signature transaction alone. The exception is the ledger of
 	// a new group, which starts with the transaction that creates the service. The segment closes
 	// whatever the policy says: no transaction may come before it. If the newest group leaves this
-	// node out, no transactions will follow, and it hands over at once.
+	// node out, no transactions will follow, and it transfers the leadership at once.
 	if o := &c.cfg.Origin; c.isMember && (o.SignFirst || o.Index > 0 || c.tip.Last != o.Last) {
 		c.closeSegment()
 	}
 	c.effects.Role = true
 }
 
+// wakeWaiters asks the shell to close a segment's done channel, if a caller waits on one.
 func (c *Core) wakeWaiters(done chan struct{}) {
 	if done != nil {
 		c.effects.Done = append(c.effects.Done, done)
@@ -394,8 +397,8 @@ func (c *Core) Owes() bool { return c.leadTerm != 0 && c.lastAccepted > c.client
 // Idle reports whether everything sequenced is committed.
 func (c *Core) Idle() bool { return c.nextSeqno == c.groupCommit.Seqno+1 }
 
-// RootAt calls tell with the root over the present ledger, at once or when the signatures and seals
-// under way are done. ok is false when that ledger was rolled back.
+// RootAt calls callback with the root over the present ledger, at once or when the signatures and
+// seals under way are done. ok is false when that ledger was rolled back.
 func (c *Core) RootAt(callback func(root ledger.Digest, ok bool)) {
 	w := rootWaiter{seqno: c.nextSeqno - 1, callback: callback}
 	if t, ok := c.foldedTree(); ok && t.Size() == c.nextSeqno {
@@ -419,6 +422,7 @@ func (c *Core) foldedTree() (t *merkle.Frontier, ok bool) {
 	return nil, false
 }
 
+// resolveRootWaiters gives the root of t to the callers that wait for exactly that ledger.
 func (c *Core) resolveRootWaiters(t *merkle.Frontier) {
 	if len(c.rootWaiters) == 0 {
 		return

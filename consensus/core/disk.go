@@ -14,7 +14,7 @@ type Disk struct {
 }
 
 // Work is one step for the disk: an append, a new commit point, or the end of a recovery, after
-// which the files have no mark.
+// which the files have no .recovery suffix.
 type Work struct {
 	Append *Append
 	Commit ledger.Seqno
@@ -43,7 +43,7 @@ func (d *Disk) Do(batch []Work) error {
 }
 
 // Complete tells the ledger files what is committed, which may end and rename some of them. It runs
-// after Do and after the appends were reported, so that no client waits for it.
+// after WriteBatch and after the appends were reported, so that no client waits for it.
 func (d *Disk) Complete(batch []Work) error {
 	var commit ledger.Seqno
 	opened := false

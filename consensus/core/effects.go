@@ -40,7 +40,7 @@ type Effects struct {
 
 // Append is work for the append thread: one step, done in order.
 type Append struct {
-	// Cut, if set, first rolls the ledger back to To.
+	// Cut, if set, first rolls the ledger back to TruncateTo.
 	Cut bool
 	To  ledger.Seqno
 	// Segments are entries stored back to back, each segment to be written in one piece.
@@ -58,14 +58,14 @@ func (a *Append) Bytes() (n int) {
 	return n
 }
 
-// Take returns the effects since the last Take, and clears them.
+// Take returns the effects since the last call, and clears them.
 func (c *Core) Take() Effects {
 	e := c.effects
 	c.effects = Effects{}
 	return e
 }
 
-// Quiet reports whether Take would return nothing.
+// Quiet reports whether TakeEffects would return nothing.
 func (c *Core) Quiet() bool {
 	o := &c.effects
 	return o.Sign == nil && o.Wake == 0 && len(o.Appends) == 0 && o.Committed.IsZero() &&

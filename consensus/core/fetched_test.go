@@ -14,7 +14,7 @@ import (
 )
 
 // laggingFollower returns three nodes. The third needs entries that the leader no longer has. The
-// offer to start elsewhere is on its way.
+// pointer snapshot is on its way.
 func laggingFollower(t *testing.T) (n *network, offer *Message) {
 	n = forgetful(t)
 	n.partitionNode(3)
@@ -178,8 +178,8 @@ func TestAStartingPointWithoutNewEntries(t *testing.T) {
 	}
 }
 
-// A missing or unreadable ledger file does not end the leader's office. A node that needs its
-// entries gets a starting point, as for entries that are no longer in the log.
+// A missing or unreadable ledger file does not depose the leader. A node that needs its entries
+// gets a starting point, as for entries that are no longer in the log.
 func TestAFileThatCannotBeReadBack(t *testing.T) {
 	n := nodes(t, 3, func(c *Config) {
 		c.TailBytes = 1

@@ -67,8 +67,8 @@ func (c *Core) requestVerification(ref *segRef, x *prefix.Checked) {
 	})
 }
 
-// Verified takes back a job with valid signatures. If they are invalid, the replica must be stopped
-// instead: the leader that made them is broken.
+// Verified completes a job whose signatures are valid. If they are invalid, the replica must be
+// stopped instead: the leader that made them is broken.
 func (c *Core) Verified(j *VerifyJob) {
 	j.ref.unverified = false
 	c.processReady()
@@ -104,7 +104,7 @@ func (c *Core) handleSnapshotOffer(m *Message) error {
 	s := c.rawNode.BasicStatus()
 	if term, err := c.log.Term(d.Index); m.GetTerm() < s.GetTerm() || d.Index <= s.GetCommit() ||
 		err == nil && term == d.Term {
-		_ = c.rawNode.Step(m) // late, or the log has it: raft tells the leader
+		_ = c.rawNode.Step(m) // late, or the log has it: raft responds to the leader
 		c.processReady()
 		return nil
 	}
@@ -127,7 +127,7 @@ func (c *Core) handleSnapshotOffer(m *Message) error {
 	return nil
 }
 
-// unwrittenRun are committed entries that are not in the log and not yet on the disk. The disk may
+// unwrittenRun has committed entries that are not in the log and not yet on the disk. The disk may
 // still have rolled-back entries in their place.
 type unwrittenRun struct {
 	entries   []byte
@@ -136,7 +136,8 @@ type unwrittenRun struct {
 	appendSeq uint64
 }
 
-// retainUnwritten keeps those that would be lost when the log starts anew.
+// retainUnwritten retains the entries that are not on the disk yet, which would be lost when the
+// log is reset.
 func (c *Core) retainUnwritten() {
 	for i := c.log.stableTo + 1; i <= c.log.lastIndex(); i++ {
 		if ref := c.log.entryAt(i); ref.count > 0 {
@@ -148,7 +149,7 @@ func (c *Core) retainUnwritten() {
 	}
 }
 
-// pruneUnwritten drops those that the disk has by now.
+// pruneUnwritten drops the runs that appends up to seq have written.
 func (c *Core) pruneUnwritten(seq uint64) {
 	c.unwritten = slices.DeleteFunc(c.unwritten, func(u unwrittenRun) bool {
 		return u.appendSeq <= seq

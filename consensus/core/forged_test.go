@@ -380,8 +380,8 @@ func TestMessagesOfNonMembersAreIgnored(t *testing.T) {
 	fixture.Equal(t, fingerprint(m.core), before, "it changed something")
 }
 
-// Only the present leader may ask a follower to stand for election. Otherwise any node could end
-// the leader's office.
+// Only the present leader may ask a follower to stand for election. Otherwise any node could depose
+// the leader.
 func TestOnlyTheLeaderMayHandOver(t *testing.T) {
 	n := nodesWithSegmentInFlight(t)
 	c := n.nodes[2].core

@@ -187,8 +187,8 @@ func (c *Core) applyConfChanges(m *Message) {
 	c.appliedMark = *c.log.markAfter(c.applied, &c.tip)
 	if c.isRetiring() {
 		// Raft leaves the joint configuration when it learns that the change is applied. If this
-		// node is not in the new group, its office then ends and there is no leader. While it hands
-		// the leadership over, raft does not leave; the next leader does it then.
+		// node is not in the new group, it then steps down and there is no leader. While it
+		// transfers the leadership, raft does not leave; the next leader does it then.
 		c.advanceCommit()
 		c.advanceTransfer()
 	}
@@ -198,8 +198,8 @@ func (c *Core) applyConfChanges(m *Message) {
 	c.pruneUndoData()
 }
 
-// proposeLeaveJoint ends the joint configuration on a leader that retires, after it gave up handing
-// over. Its office ends with it. Raft drops the proposal during a handover. While the entry waits
+// proposeLeaveJoint ends the joint configuration on a leader that retires, after its transfer timed
+// out. It steps down with that. Raft drops the proposal during a transfer. While the entry waits
 // for its commit, a second one would become an empty entry (S3), so none is proposed then.
 func (c *Core) proposeLeaveJoint() {
 	if c.isRetiring() && c.group.Joint() && !c.hasUnappliedChange() {
@@ -338,7 +338,8 @@ func (c *Core) attachLeaveJointEntry(m *Message) {
 	}
 }
 
-// grantVoteAsRemoved gives such a vote. In all other cases raft decides.
+// grantVoteAsRemoved grants a vote to a candidate that names the entry with which this node left
+// the group, and reports whether it did. In all other cases raft decides.
 func (c *Core) grantVoteAsRemoved(m *Message) bool {
 	response := raftpb.MsgPreVoteResp
 	switch m.GetType() {

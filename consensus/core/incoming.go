@@ -107,7 +107,7 @@ type preparedEntry struct {
 }
 
 // prepareAppend checks the entries of an append message that raft will append: every byte, the
-// place, the view, the signed root (I4, I11). Accepted entries are appended unchanged.
+// position, the view, the signed root (I4, I11). Accepted entries are appended unchanged.
 func (c *Core) prepareAppend(m *Message) error {
 	s := c.rawNode.BasicStatus()
 	prev, prevTerm := m.GetIndex(), m.GetLogTerm()

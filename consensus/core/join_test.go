@@ -18,7 +18,7 @@ func advanceWithoutThird(t *testing.T, n *network) {
 	n.nodes[3].expectFetch()
 }
 
-// shrinkLog lets the log keep little.
+// shrinkLog lowers what the log retains.
 func shrinkLog(c *Config) { c.TailBytes, c.KeptSegments = 1, 2 }
 
 func forgetful(t *testing.T) *network {

@@ -13,7 +13,16 @@ type raftProgress = tracker.Progress
 
 func isFetching(p raftProgress) bool { return p.State == tracker.StateSnapshot }
 
-// leaderTransfer is a change of leadership that is under way.
+// leaderTransfer is a transfer of the leadership that is under way. Its states:
+//
+//	none       Core.transfer is nil
+//	draining   entered by Transfer, or when the newest group lacks this leader; the open
+//	           segment is closed
+//	requested  entered once everything is committed and a successor is known; raft transfers
+//
+// Both states return to none when this node steps down, or when ticksLeft has run out and raft has
+// no transfer under way. Invariant: nothing is sequenced in either, so a transfer loses no
+// transaction.
 type leaderTransfer struct {
 	to        uint64 // 0: the voter with the longest log
 	ticksLeft int    // until sequencing resumes
@@ -37,8 +46,8 @@ func (c *Core) Transfer(to uint64) {
 // CanTransfer reports whether another voter was heard from recently, so that it could lead.
 func (c *Core) CanTransfer() bool { return c.leadTerm != 0 && c.bestSuccessor() != 0 }
 
-// isDraining reports whether sequencing has stopped: the node stops, hands over, or is no longer a
-// member.
+// isDraining reports whether sequencing has stopped: the node stops, transfers the leadership, or
+// is no longer a member.
 func (c *Core) isDraining() bool { return c.stopping || c.transfer != nil || c.isRetiring() }
 
 // isRetiring reports whether the newest group lacks this node.
@@ -51,7 +60,8 @@ func (c *Core) closeIfNonEmpty() {
 	}
 }
 
-// advanceTransfer continues a handover, once a tick and after each change.
+// advanceTransfer continues a leadership transfer, or starts one for a retiring leader, once a tick
+// and after each change.
 func (c *Core) advanceTransfer() {
 	if c.leadTerm == 0 {
 		return
@@ -100,12 +110,12 @@ func containsID(list []uint64, id uint64) bool {
 	return false
 }
 
-// tickTimeouts counts the ticks of everything with a time limit: a handover, pointer snapshots,
-// reads.
+// tickTimeouts counts the ticks of everything with a timeout: a leadership transfer, pointer
+// snapshots, reads.
 func (c *Core) tickTimeouts() {
 	c.ticks++
 	if h := c.transfer; h != nil {
-		// Raft may have begun later than this count, and may still end the office.
+		// Raft may have begun later than this count, and may still complete the transfer.
 		if h.ticksLeft--; h.ticksLeft <= 0 && c.rawNode.BasicStatus().LeadTransferee == raft.None {
 			c.transfer = nil // sequencing resumes, or a retiring node tries again
 			c.effects.Role = true
@@ -117,7 +127,7 @@ func (c *Core) tickTimeouts() {
 	c.advanceTransfer()
 }
 
-// retrySnapshots offers another starting point to nodes that did not reach the last one. Raft
+// retrySnapshots offers another pointer snapshot to nodes that did not reach the last one. Raft
 // itself would wait for ever (S9).
 func (c *Core) retrySnapshots() {
 	if c.leadTerm == 0 {
@@ -152,7 +162,7 @@ func (c *Core) Unreachable(peer uint64) {
 	c.processReady()
 }
 
-// readRequest is a question to a majority: what was committed when its readers asked?
+// readRequest asks a majority what was committed when its readers called ReadIndex.
 type readRequest struct {
 	index     uint64 // 0 until a majority has confirmed the leader
 	since     uint64 // tick
@@ -165,9 +175,10 @@ func (r *readRequest) resolve(at ledger.Seqno, ok bool) {
 	}
 }
 
-// ReadIndex calls tell with a commit point that is at least as new as the call: everything that was
-// committed anywhere before the call is committed here when tell runs. A majority confirms the
-// leader, so no clock is trusted (raft's ReadOnlySafe). ok is false when that failed; ask again.
+// ReadIndex calls callback with a commit point that is at least as new as the call: everything that
+// was committed anywhere before the call is committed here when callback runs. A majority confirms
+// the leader, so no clock is trusted (raft's ReadOnlySafe). ok is false when that failed; the
+// caller may retry.
 func (c *Core) ReadIndex(callback func(at ledger.Seqno, ok bool)) {
 	if c.rawNode.BasicStatus().Lead == raft.None {
 		callback(0, false)
@@ -178,10 +189,10 @@ func (c *Core) ReadIndex(callback func(at ledger.Seqno, ok bool)) {
 	c.processReady()
 }
 
-// requestReadIndex asks for all readers since the last question. That question is older than they
-// are, so its answer is useless for them. Only one question at a time is under way, so many readers
-// cost one round of messages. A question that has taken a tick may be lost, and no longer delays
-// the next.
+// requestReadIndex sends one request for all readers that were queued since the last one. That
+// request is older than they are, so its response is useless for them. Only one request at a time
+// is under way, so many readers cost one round of messages. A request that has taken a tick may be
+// lost, and no longer delays the next.
 func (c *Core) requestReadIndex() {
 	if len(c.queuedReaders) == 0 {
 		return
@@ -196,7 +207,7 @@ func (c *Core) requestReadIndex() {
 		c.lastRead))
 }
 
-// handleReadStates handles raft's answers.
+// handleReadStates records the indexes that a majority has confirmed.
 func (c *Core) handleReadStates(states []raft.ReadState) {
 	for _, s := range states {
 		if len(s.RequestCtx) != 16 || binary.BigEndian.Uint64(s.RequestCtx) != c.cfg.ID {
@@ -209,7 +220,7 @@ func (c *Core) handleReadStates(states []raft.ReadState) {
 	c.requestReadIndex()
 }
 
-// resolveReads answers the readers whose commit point is reached here.
+// resolveReads calls back the readers whose index is committed here.
 func (c *Core) resolveReads() {
 	if c.clientCommit != c.groupCommit {
 		return // a read must not show transactions that may still be lost
@@ -219,7 +230,7 @@ func (c *Core) resolveReads() {
 	})
 }
 
-// expireReads gives up questions that were lost.
+// expireReads fails the requests that are older than an election timeout.
 func (c *Core) expireReads() {
 	c.finishReads(0, false, func(r *readRequest) bool {
 		return c.ticks-r.since > uint64(c.cfg.ElectionTick)
@@ -227,14 +238,14 @@ func (c *Core) expireReads() {
 	c.requestReadIndex()
 }
 
-// failUnconfirmedReads gives up all questions to a former leader.
+// failUnconfirmedReads fails the requests to a former leader, and the queued readers.
 func (c *Core) failUnconfirmedReads() {
 	c.finishReads(0, false, func(r *readRequest) bool { return r.index == 0 })
 	(&readRequest{callbacks: c.queuedReaders}).resolve(0, false)
 	c.queuedReaders = nil
 }
 
-// finishReads answers the questions that are due.
+// finishReads resolves and removes the requests that due selects.
 func (c *Core) finishReads(at ledger.Seqno, ok bool, due func(*readRequest) bool) {
 	for id := c.firstRead; len(c.reads) > 0 && id <= c.lastRead; id++ {
 		if r := c.reads[id]; r != nil && due(r) {

@@ -41,7 +41,7 @@ func isClosed(ch <-chan struct{}) bool {
 	}
 }
 
-// A client that waits for a transaction is told, on any node, when it is committed, dropped or
+// A client that waits for a transaction is notified, on any node, when it is committed, dropped or
 // rolled back.
 func TestWaitersAreNotified(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
@@ -131,7 +131,7 @@ func TestDrainAndTransferCommitTheOpenSegment(t *testing.T) {
 	}
 }
 
-// A read that asked a former leader must be asked again.
+// A read that was sent to a former leader must be retried.
 func TestReadsEndWithTheirLeader(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.partitionNode(1)
@@ -167,7 +167,7 @@ func TestReadsEndWithTheirLeader(t *testing.T) {
 	}
 }
 
-// A question that was lost with its leader is given up as soon as another one leads.
+// A request that was lost with its leader is given up as soon as another one leads.
 func TestAReadIsGivenUpWithItsLeader(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	var said []bool
@@ -210,8 +210,8 @@ func TestAReadSeesWhatWasCommittedBeforeIt(t *testing.T) {
 
 // The entry of an election commits entries of an earlier view, while node 3 has a signature
 // transaction of a view between them on its disk. A recovery after a loss of power would prefer
-// that disk. So no client is told of the commit before the first signature transaction of the
-// present view is on the disks of a majority.
+// that disk. So no client sees the commit before the first signature transaction of the present
+// view is on the disks of a majority.
 func TestElectionCommitIsPublishedAfterFirstSignature(t *testing.T) {
 	n := nodesAfterFirstWrite(t, 3, nil)
 	n.tick(2, 0)

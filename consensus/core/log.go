@@ -8,7 +8,7 @@ import (
 	"concordat/ledger"
 )
 
-// segRef is one raft entry: a segment, or an entry without ledger content (count 0). Its place and
+// segRef is one raft entry: a segment, or an entry without ledger content (count 0). Its index and
 // term are only in memory, and never read from a disk.
 type segRef struct {
 	entry        *raftpb.Entry // with its bytes; nil once memory dropped them
@@ -98,7 +98,8 @@ func (l *segmentLog) markStable(seq uint64, phase func(*segRef, Phase)) {
 	}
 }
 
-// compact drops the bytes of old committed entries, and the oldest entries completely.
+// compact evicts the bytes of old committed entries from memory, and drops the oldest entries
+// completely.
 func (l *segmentLog) compact(commit uint64, phase func(*segRef, Phase)) {
 	limit := min(commit, l.stableTo)
 	for l.tailBytes > l.cfg.TailBytes && l.evictedTo < limit {
@@ -153,7 +154,7 @@ func (l *segmentLog) lastSeqnoThrough(i int) ledger.Seqno {
 	return l.baseLast
 }
 
-// endSeqno returns the end of the ledger at a raft index, 0 if the index is forgotten.
+// endSeqno returns the end of the ledger at a raft index, 0 if the index is not in the log.
 func (l *segmentLog) endSeqno(index uint64) ledger.Seqno {
 	if index < l.baseIndex || index > l.lastIndex() {
 		return 0
@@ -161,8 +162,8 @@ func (l *segmentLog) endSeqno(index uint64) ledger.Seqno {
 	return l.lastSeqnoThrough(int(index-l.baseIndex) - 1)
 }
 
-// markAfter returns the mark after a raft index that is not forgotten; tip is the one after the
-// last.
+// markAfter returns the mark after a raft index whose undo data is not pruned; tip is the one after
+// the last.
 func (l *segmentLog) markAfter(index uint64, tip *ledgerMark) *ledgerMark {
 	for i := index + 1; i <= l.lastIndex(); i++ {
 		if r := l.entryAt(i); r.count > 0 {
@@ -266,7 +267,7 @@ func (l *segmentLog) Entries(lo, hi, maxSize uint64) ([]*raftpb.Entry, error) {
 }
 
 // loadEntry returns an entry, from memory or from the files. For raft, an unreadable entry counts
-// as dropped: a node that needs it gets a starting point instead.
+// as dropped: a node that needs it gets a pointer snapshot instead.
 func (l *segmentLog) loadEntry(r *segRef) (*raftpb.Entry, error) {
 	if r.entry != nil {
 		return r.entry, nil
@@ -310,5 +311,6 @@ func (l *segmentLog) isAuthentic(r *segRef, b []byte) bool {
 	return len(b) == 0
 }
 
-// Snapshot implements raft.Storage. It returns a starting point in place of a state.
+// Snapshot implements raft.Storage. It returns a pointer snapshot: a Descriptor in place of a
+// state.
 func (l *segmentLog) Snapshot() (*raftpb.Snapshot, error) { return l.snapshot() }

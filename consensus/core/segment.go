@@ -15,8 +15,8 @@ import (
 // Phase is a step in the life of a segment.
 type Phase uint8
 
-// The life of a segment on a leader. Held is a segment that raft refused for now, Discarded one
-// that was never in the log, RolledBack one that was.
+// The phases of a segment; see nextPhases. Held is a segment that raft refused for now, Discarded
+// one that was never in the log, RolledBack one that was.
 const (
 	Open Phase = iota
 	Closed
@@ -38,8 +38,21 @@ var phaseNames = [...]string{
 
 func (p Phase) String() string { return phaseNames[p] }
 
-// nextPhases has all allowed steps. Stable is skipped when a majority of others commits before the
-// own disk is done. InChunk only means that memory dropped the segment.
+// nextPhases has all allowed transitions of a segment; assertTransition enforces them.
+//
+//	Open       takes transactions, until closeSegment
+//	Closed     its signature has a seqno; waits for its leaves and the signature before it
+//	Signing    the signer has its root, until Signed
+//	Ready      signed; proposed when it is the first of the pipeline
+//	Held       raft refused it; Ready again after a tick or a newly applied entry
+//	InLog      appended to raft's log; a follower's segments start here
+//	Stable     on the own disk; skipped when a majority of others commits first
+//	Committed  committed by raft and, if another node signed it, verified
+//	InChunk    only means that memory dropped the segment
+//
+// A segment before InLog is Discarded when the leader steps down. One that is InLog or Stable is
+// RolledBack when a newer leader or a fetch replaces it. Invariant: segments enter the log in seqno
+// order and unchanged, and a committed one is never rolled back.
 var nextPhases = [...][]Phase{
 	Open:      {Closed, Discarded},
 	Closed:    {Signing, Discarded},
@@ -63,8 +76,8 @@ type SegmentEvent struct {
 // at its very start. To undo a segment, the mark before it is enough.
 type ledgerMark = prefix.Mark
 
-// Slot is the place of one sequenced transaction in the open segment. Between Sequence and the end
-// of Seal it belongs to the caller of Sequence, then to the core again.
+// Slot holds one sequenced transaction in the open segment. Between Sequence and the end of Seal it
+// belongs to the caller of Sequence, then to the core again.
 type Slot struct {
 	id     ledger.TxID
 	flags  ledger.Flags
@@ -102,9 +115,9 @@ func (s *Slot) Seal() (err error) {
 const (
 	// slotsPerBlock is the number of slots allocated at once. Slots never move.
 	slotsPerBlock = 64
-	// maxRetainedEntry is the size of the largest entry whose memory a slot keeps.
+	// maxRetainedEntry is the size of the largest entry whose memory a slot retains.
 	maxRetainedEntry = 4 << 10
-	// maxRetainedBuffer is the size of the largest buffer that a segment keeps.
+	// maxRetainedBuffer is the size of the largest buffer that a segment retains.
 	maxRetainedBuffer = 2 << 20
 )
 

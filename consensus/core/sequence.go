@@ -26,7 +26,7 @@ type Request struct {
 	Caught func(id uint64) bool
 }
 
-// Sequence gives a transaction its place. It checks the transaction's reads for conflicts, applies
+// Sequence assigns a transaction its id. It checks the transaction's reads for conflicts, applies
 // its writes, and returns the slot, which the caller must Seal at once. After Sequence, and after
 // each Seal, the caller must call Fold.
 func (c *Core) Sequence(r *Request) (*Slot, error) {
@@ -83,7 +83,7 @@ func (c *Core) Sequence(r *Request) (*Slot, error) {
 }
 
 // Await records that a client waits for a transaction without having said so when it was sequenced:
-// clients of CCF ask for its status until it is committed.
+// clients of CCF poll its status until it is committed.
 func (c *Core) Await(id ledger.TxID) {
 	if c.leadTerm == 0 {
 		return
@@ -166,8 +166,8 @@ func (c *Core) awaitedTxCount() (n int) {
 	return n
 }
 
-// MayClose reports cheaply whether Close has anything to decide, so that callers read a clock only
-// then.
+// MayClose reports cheaply whether CloseSegmentIfDue has anything to decide, so that callers read a
+// clock only then.
 func (c *Core) MayClose() bool {
 	if c.leadTerm == 0 {
 		return false
@@ -271,6 +271,8 @@ func (c *Core) beginFold(seg *segment) {
 	c.foldSegment(seg)
 }
 
+// foldSegment appends the segment's sealed slots to its tree and data, up to the first slot that is
+// not sealed yet.
 func (c *Core) foldSegment(seg *segment) {
 	for seg.folded < seg.count {
 		slot := seg.slotAt(seg.folded)
@@ -288,22 +290,22 @@ func (c *Core) foldSegment(seg *segment) {
 	}
 }
 
-// waiterEstimate estimates how many clients wait for commit at the same time. Clients that were
-// answered together write again together. So a segment that waits for most of them needs one
+// waiterEstimate estimates how many clients wait for commit at the same time. Clients that got
+// their responses together write again together. So a segment that waits for most of them needs one
 // signature for all. If it closed for the first few, they would stay split into groups that take
 // turns at the signer.
 type waiterEstimate struct {
 	size int
 	// the last segment is not committed, so its clients cannot write again yet
 	awaitingCommit bool
-	// when they should have written again, 0 before the time was first checked
+	// when they should have written again; 0 until computed
 	resubmitDeadline time.Duration
 }
 
 const (
-	// A segment waits for more clients at most maxBatchDelay. After their answers, the clients have
-	// resubmitDelayPerClient for each of them and maxResubmitDelay for all. With a clock of 4 ms
-	// steps that wait ends at the next step, or as always when the clients are back.
+	// A segment waits for more clients at most maxBatchDelay. After their responses, the clients
+	// have resubmitDelayPerClient for each of them and maxResubmitDelay for all. With a clock of 4
+	// ms steps that wait ends at the next step, or as always when the clients are back.
 	maxBatchDelay          = 10 * time.Millisecond
 	maxResubmitDelay       = 3 * time.Millisecond
 	resubmitDelayPerClient = 200 * time.Microsecond
@@ -318,8 +320,8 @@ func (c *waiterEstimate) observeClose(awaited int) {
 	c.awaitingCommit = true
 }
 
-// observeCommit counts all clients that waited at the same time: those answered now, and those
-// still waiting.
+// observeCommit counts all clients that waited at the same time: those that get their response now,
+// and those still waiting.
 func (c *waiterEstimate) observeCommit(awaited int, last bool) {
 	c.size = max(awaited, c.size-c.size/16)
 	if last {
@@ -327,7 +329,8 @@ func (c *waiterEstimate) observeCommit(awaited int, last bool) {
 	}
 }
 
-// batchDeadline returns the time until which a segment waits, if it began to wait at since.
+// batchDeadline returns the time until which a segment waits for more clients, if it began to wait
+// at since.
 func (c *waiterEstimate) batchDeadline(since, now time.Duration) time.Duration {
 	if c.awaitingCommit {
 		return since + maxBatchDelay
@@ -377,8 +380,8 @@ func (b *tokenBucket) tryTake(now time.Duration) bool {
 	return true
 }
 
-// forceTake takes a token, or the rest of one. A signature that needs no token serves all clients
-// under it, and the next one for them is as far away as after any other.
+// forceTake takes a token, or the fraction that is left. A signature that needs no token serves all
+// clients under it, and the next one for them is as far away as after any other.
 func (b *tokenBucket) forceTake(now time.Duration) {
 	if !b.tryTake(now) {
 		b.tokens = 0
@@ -391,7 +394,7 @@ func (b *tokenBucket) addFraction(part float64) bool {
 	return b.tokens >= 1 || b.rate < 0
 }
 
-// nextTokenAt returns when the next token will be there, after a take that failed.
+// nextTokenAt returns when the next token will be there, after a failed tryTake.
 func (b *tokenBucket) nextTokenAt() time.Duration {
 	return b.refilledAt + time.Duration((1-b.tokens)/b.rate*float64(time.Second)) + 1
 }

@@ -113,6 +113,8 @@ func (c *Core) signNextSegment() {
 	}
 }
 
+// requestSignature moves a closed and fully folded segment to Signing, decides whether it ends a
+// chunk or makes a snapshot due, and emits its SignJob.
 func (c *Core) requestSignature(seg *segment) {
 	c.setSegmentPhase(seg, Signing)
 	invariant(seg.tree.Size() == seg.sig.Seqno, "I4: a signature covers every leaf before it")
@@ -138,7 +140,8 @@ func (c *Core) requestSignature(seg *segment) {
 	c.effects.Sign = j
 }
 
-// Signed takes back a sealed job. It ignores one whose segment was dropped meanwhile.
+// Signed completes a sealed job, and proposes its segment. It ignores one whose segment was dropped
+// meanwhile.
 func (c *Core) Signed(j *SignJob) {
 	seg := j.seg
 	if seg.phase != Signing {
@@ -168,9 +171,9 @@ func (c *Core) firstUnfolded() *segment {
 	return nil
 }
 
-// proposeNextSegment offers signed segments to raft, in order, and reports whether it did. A
-// segment that raft refuses is held unchanged, and all later ones wait (S5): its seqnos are sealed
-// and may not be used twice.
+// proposeNextSegment proposes the first segment of the pipeline to raft, if it is signed, and
+// reports whether raft took it. A segment that raft refuses is held unchanged, and all later ones
+// wait (S5): its seqnos are sealed and may not be used twice.
 func (c *Core) proposeNextSegment() bool {
 	if c.leadTerm == 0 || len(c.pipeline) == 0 {
 		return false
@@ -181,7 +184,7 @@ func (c *Core) proposeNextSegment() bool {
 		c.setSegmentPhase(seg, Ready)
 	}
 	if seg.phase != Ready || seg.changes != nil && applied != c.log.lastIndex() {
-		// A change of the group is offered when everything before it is applied. Raft then cannot
+		// A change of the group is proposed when everything before it is applied. Raft then cannot
 		// refuse it for its size, which would also block the next change (S6).
 		return false
 	}

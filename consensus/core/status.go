@@ -64,8 +64,8 @@ func ensureChannel(ch *chan struct{}) chan struct{} {
 	return *ch
 }
 
-// advanceCommit publishes raft's commit index. A slow own disk does not delay that, as it would
-// delay the application of entries (S17).
+// advanceCommit follows raft's commit index, up to the first unverified segment. A slow own disk
+// does not delay that, as it would delay the application of entries (S17).
 func (c *Core) advanceCommit() {
 	index := c.rawNode.BasicStatus().GetCommit()
 	if index <= c.commitIndex {
@@ -110,8 +110,7 @@ func (c *Core) advanceCommit() {
 	c.log.compact(min(c.commitIndex, c.applied), c.setEntryPhase)
 }
 
-// deferWaiters keeps the waiting clients of a segment until they may be told what is committed
-// there.
+// deferWaiters moves the waiters of a segment to commitWaiters, which publishCommit wakes.
 func (c *Core) deferWaiters(ref *segRef) {
 	if ref.done != nil {
 		c.commitWaiters, ref.done = append(c.commitWaiters, ref.done), nil
@@ -161,12 +160,12 @@ func (c *Core) pruneUndoData() {
 // Leads reports whether this node leads, even while it drains.
 func (c *Core) Leads() bool { return c.leadTerm != 0 }
 
-// Committed returns the commit point that clients are told; zero when there is none.
+// Committed returns the commit point that clients see; zero when there is none.
 func (c *Core) Committed() ledger.TxID { return c.clientCommit }
 
 // Reached is the commit point for the group itself, which may be later than Committed. It decides
 // which entries peers get from each other, who votes, and who gets keys. A loss of power can take
-// it back, so it has no id and no seqno that a client could be told.
+// it back, so it has no id and no seqno that could be reported to a client.
 type Reached struct{ last ledger.Seqno }
 
 // Covers reports whether the group has committed a seqno.
@@ -270,7 +269,7 @@ func (c *Core) setSegmentPhase(seg *segment, next Phase) {
 	seg.phase = next
 }
 
-// setEntryPhase does the same for one in the log.
+// setEntryPhase moves a segment in the log to its next phase.
 func (c *Core) setEntryPhase(r *segRef, next Phase) {
 	if r.count > 0 {
 		c.assertTransition(r.phase, next)
