@@ -10,7 +10,7 @@ const maxOpenChunks = 16
 // A loss of power can then shorten every file that was written since the last Sync, and leave a
 // gap. Recover takes a gap for damage, so this is for copies that can be fetched again.
 //
-// InBackground must be called before the owning goroutine goes on.
+// It must be called before the owning goroutine continues.
 func (w *Writer) InBackground(done func(error)) { w.onCompleted = done }
 
 // completeInBackground lets a goroutine complete chunks, after the one before it has ended.

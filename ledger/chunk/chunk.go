@@ -12,7 +12,7 @@
 //
 // The disk is not trusted: everything read is bounds-checked, and the caller must check tags and
 // digests to know that the bytes are the right ones.
-// The package starts no goroutine, unless InBackground asks for that.
+// The package starts no goroutine, unless CompleteInBackground asks for that.
 package chunk
 
 import (
@@ -54,8 +54,8 @@ var (
 	ErrFull = errors.New("ledger chunk would exceed 4 GiB")
 )
 
-// Error is a problem with one ledger file. Offset is the place in the file, or -1 for the file as a
-// whole.
+// Error is a problem with one ledger file. Offset is the position in the file, or -1 for the file
+// as a whole.
 type Error struct {
 	File   string
 	Offset int64

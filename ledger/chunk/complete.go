@@ -184,7 +184,7 @@ func (w *Writer) readCompleted(seqno ledger.Seqno) ([]byte, error) {
 }
 
 // EndRecovery removes the .recovery mark from every file: the service is open again, and the files
-// are part of its ledger for good.
+// are part of its ledger permanently.
 //
 // It removes the newest mark first. As long as one later file has no mark, the marks before it are
 // ignored (see DirOptions). So a crash in between takes away nothing that the service opened with.
@@ -212,7 +212,8 @@ func (w *Writer) EndRecovery() error {
 	return nil
 }
 
-// dropRecoverySuffix renames one file. Readers see the new name once the file has it.
+// dropRecoverySuffix removes the .recovery mark from one file. Readers see the new name once the
+// file has it.
 func (w *Writer) dropRecoverySuffix(name *Name, path *string) error {
 	plain := *name
 	if plain.Recovery = false; plain == *name {

@@ -34,7 +34,7 @@ func (s *fileIndex) findFile(seqno ledger.Seqno) (Info, bool) {
 	return s.infos[at], true
 }
 
-// DirOptions choose which files of a directory count.
+// DirOptions choose which files of a directory are included.
 type DirOptions struct {
 	FS Source // nil means OS
 	// CommittedOnly leaves out every file that is not committed.
@@ -95,7 +95,7 @@ func (o DirOptions) Open(paths ...string) (*Dir, error) {
 	return d, nil
 }
 
-// scannedFile is a chunk file in a directory. It was inspected if it counts.
+// scannedFile is a chunk file in a directory. It was inspected if it is included.
 type scannedFile struct {
 	Info
 	included bool
@@ -141,7 +141,8 @@ func scanFile(src Source, path string, name Name, included bool) *scannedFile {
 	return &scannedFile{info, true, err}
 }
 
-// stillMarkedFiles finds the files whose mark is ignored, see DirOptions.
+// stillMarkedFiles returns the files that are included despite their .recovery mark, because a
+// later file has none; see DirOptions.
 func (d *Dir) stillMarkedFiles(plain, marked []Info, o DirOptions) (found []Info) {
 	var newest ledger.Seqno
 	for _, p := range plain {
@@ -259,7 +260,7 @@ func (d *Dir) ReadEntry(seqno ledger.Seqno) ([]byte, error) {
 	return readEntryFrom(d.src, info, seqno)
 }
 
-// Item is an entry and its place.
+// Item is an entry and its location.
 type Item struct {
 	Seqno  ledger.Seqno
 	Raw    []byte

@@ -6,20 +6,20 @@ import (
 )
 
 // WhenFull sets what happens when a disk is full or a quota is used up. f is called on each
-// goroutine that writes, and returns true to repeat the step. Without f, or when it returns false,
+// goroutine that writes, and returns true to retry the step. Without f, or when it returns false,
 // the error stops the writer like any other.
 //
-// Repeating is safe because the step changed nothing that counts. At most a part of the bytes is in
+// Retrying is safe because the step changed nothing that counts. At most a part of the bytes is in
 // the file, after everything that the writer knows to be there, and the next try writes the same
-// bytes over them. Sync is never repeated: once it failed, the content of the disk is unknown.
+// bytes over them. Sync is never retried: once it failed, the content of the disk is unknown.
 //
-// WhenFull must be called before the owning goroutine goes on.
+// It must be called before the owning goroutine continues.
 func (w *Writer) WhenFull(f func(error) (retry bool)) { w.diskFull.onDiskFull = f }
 
-// diskFullPolicy is the WhenFull function that a writer's files share.
+// diskFullPolicy holds the WhenFull callback, which a writer's files share.
 type diskFullPolicy struct{ onDiskFull func(error) bool }
 
-// shouldRetry reports whether to repeat a step that ended with err.
+// shouldRetry reports whether to retry a step that ended with err.
 func (p *diskFullPolicy) shouldRetry(err error) bool {
 	return NoRoom(err) && p.onDiskFull != nil && p.onDiskFull(err)
 }
@@ -29,7 +29,7 @@ func NoRoom(err error) bool {
 	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
 }
 
-// runWithRetry repeats a step while the disk is full and WhenFull's function asks for it.
+// runWithRetry retries a step while the disk is full and onDiskFull returns true.
 func (p *diskFullPolicy) runWithRetry(step func() error) error {
 	for {
 		if err := step(); err == nil || !p.shouldRetry(err) {
@@ -38,7 +38,7 @@ func (p *diskFullPolicy) runWithRetry(step func() error) error {
 	}
 }
 
-// retryingFS is a file system whose changes wait while the disk is full.
+// retryingFS is a file system whose changes are retried while the disk is full.
 type retryingFS struct {
 	FS
 	*diskFullPolicy

@@ -20,7 +20,7 @@ type Info struct {
 	Last      ledger.Seqno
 	Committed bool
 	Complete  bool  // has a positions table
-	Size      int64 // of the file, when it was looked at
+	Size      int64 // of the file, when it was inspected
 	// Torn names the first byte that belongs to no whole entry, nil if there is none. Only files
 	// that are not committed can have one.
 	Torn *Error

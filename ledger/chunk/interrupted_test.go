@@ -179,8 +179,8 @@ func disasterAt(t *testing.T, stop int) *driver {
 	return d
 }
 
-// checkWhole wants every entry. Bytes that are no entry are allowed only after the last entry of a
-// file that another one follows without a gap.
+// checkWhole demands every entry. Bytes that are no entry are allowed only after the last entry of
+// a file that another one follows without a gap.
 func checkWhole(t *testing.T, disk *memFS, d *driver) {
 	t.Helper()
 	dir, seen := openUndamaged(t, disk), 0

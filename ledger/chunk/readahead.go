@@ -2,7 +2,7 @@ package chunk
 
 import "slices"
 
-// windowBytes is the size of one read ahead.
+// windowBytes is the size of one read-ahead window.
 const windowBytes = 64 << 10
 
 // readAheadFile serves the small reads of a walk out of two windows, because a walk goes forward in
@@ -38,7 +38,7 @@ func (a *readAheadFile) ReadAt(b []byte, at int64) (int, error) {
 	if n >= len(b) {
 		return copy(b, a.windows[0].bytes), nil
 	}
-	// A short read or an error here: let the file answer for the wanted bytes.
+	// A short read or an error here: read just the wanted bytes from the file.
 	return a.File.ReadAt(b, at)
 }
 

@@ -12,7 +12,7 @@ import (
 
 // Recover takes over the directory of a ledger that ended in a disaster, to continue with seqno
 // last+1. `last` is the last signed entry, which the caller has verified. Everything after it is
-// removed for good, and the rest becomes committed.
+// removed permanently, and the rest becomes committed.
 //
 // Files of an earlier attempt that did not open the service are renamed to .ignored. Marks that an
 // interrupted EndRecovery left are removed. Nothing changes if the directory lacks an uncommitted
@@ -149,7 +149,7 @@ func (w *Writer) adoptDir(d *Dir, last ledger.Seqno) error {
 	return nil
 }
 
-// checkAdoptable checks that the directory fits, before anything changes.
+// checkAdoptable checks that the ledger can continue after last, before anything changes.
 func (w *Writer) checkAdoptable(d *Dir, last ledger.Seqno) error {
 	for i := range d.infos {
 		info := &d.infos[i]
@@ -182,7 +182,7 @@ func (s *fileIndex) coversRange(from, to ledger.Seqno) bool {
 	return true
 }
 
-// quarantineStaleFiles sets aside the open files that differ from an archive.
+// quarantineStaleFiles renames the open files that differ from an archive to .ignored.
 func (w *Writer) quarantineStaleFiles(d *Dir) error {
 	retained := d.infos[:0]
 	for _, info := range d.infos {
@@ -215,7 +215,7 @@ func (w *Writer) matchesArchive(d *Dir, info Info) bool {
 	}) == nil
 }
 
-// quarantineRecoveryFiles renames the files of an earlier recovery.
+// quarantineRecoveryFiles renames the files of an earlier recovery to .ignored.
 func (w *Writer) quarantineRecoveryFiles() error {
 	names, err := w.fs.List(w.dir)
 	if err != nil {

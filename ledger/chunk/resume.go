@@ -46,8 +46,8 @@ func Resume(dir string, last ledger.Seqno, o Options) (*Writer, error) {
 }
 
 // Adopt makes the writer read entries up to a seqno from the complete files that the directory has
-// now, and forget those that are gone. That seqno must be before everything that is still being
-// written. Any goroutine may call it.
+// now, and drop those that are gone from its index. That seqno must be before everything that is
+// still being written. Any goroutine may call it.
 func (w *Writer) Adopt(upTo ledger.Seqno) error {
 	w.adoptMu.Lock()
 	defer w.adoptMu.Unlock()
@@ -89,7 +89,7 @@ func (w *Writer) Rescan(archives ...string) error {
 var ErrKept = errors.New("the archives lack a file that was to be given up")
 
 // Release removes complete files whose entries are read from archives from now on. It compares only
-// names: the caller must know that the copies are good. During a recovery it removes nothing. Any
+// names: the caller must have verified the copies. During a recovery it removes nothing. Any
 // goroutine may call it.
 func (w *Writer) Release(files []Name, archives ...string) error {
 	d, err := DirOptions{FS: w.fs, CommittedOnly: true}.Open(archives...)
@@ -153,7 +153,7 @@ func (d *Dir) mergeOlder(older *Dir) *Dir {
 }
 
 // wasReleased reports whether the file of an entry was released after the search for it. Adopt may
-// have taken in the file meanwhile.
+// have indexed the file meanwhile.
 func (w *Writer) wasReleased(seqno ledger.Seqno) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

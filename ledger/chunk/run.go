@@ -74,8 +74,9 @@ func (w *Writer) readCompletedRun(first, last ledger.Seqno,
 	return newCursor(f, info).readRun(first, last, maxBytes)
 }
 
-// Forget returns the names of the completed files that the writer still knows, oldest first, and
-// reads them no more. So its memory does not grow with the ledger. ReadRunOf reads such files.
+// Forget returns the names of the completed files that are still in the writer's index, oldest
+// first, and reads them no more. So its memory does not grow with the ledger. ReadRunOf reads such
+// files.
 func (w *Writer) Forget() (names []Name) {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -35,7 +35,7 @@ type Options struct {
 // One goroutine calls Append, Commit, Truncate, EndRecovery, Wait and Close. Any goroutine may call
 // ReadEntry and Sync; one Sync runs at a time.
 //
-// The first disk error stops the writer for good: the content of the disk is then unknown, and
+// The first disk error stops the writer permanently: the content of the disk is then unknown, and
 // acknowledging anything more would be a guess. Only a full disk can be waited for, see WhenFull.
 type Writer struct {
 	fs     FS
@@ -69,7 +69,15 @@ type Writer struct {
 	}
 }
 
-// openChunk is a chunk file that does not have its final name.
+// openChunk is a chunk file that does not have its final name. Its states:
+//
+//	open        takes appends
+//	ended       endsChunk or hasSuccessor is set; a rollback may open it again
+//	completing  ended and committed: it gets its table, its header and its final name
+//	closed      completed, removed by a rollback, or closed with the writer
+//
+// Invariant: only a chunk whose entries are all committed is completed, so a rollback never meets a
+// file with its final name. Writer.mu guards the fields that readers and Sync use.
 type openChunk struct {
 	name         Name
 	file         File
@@ -79,15 +87,15 @@ type openChunk struct {
 	hasSuccessor bool  // a later chunk exists
 	dirty        bool  // written since the last sync
 	hasTable     bool  // it was taken over with its positions table
-	completing   bool  // given to complete; only the owning goroutine uses this
+	completing   bool  // given to completeChunk; only the owning goroutine uses this
 	closed       bool  // removed or completed; file is closed
 
 	syncMu  sync.Mutex // held while the file is synced
 	syncErr error      // guarded by syncMu
 }
 
-// sync makes the file durable, and fails for good after an error. Linux tells an error to only one
-// of two syncs that run at once, and the other one would seem to have succeeded.
+// sync makes the file durable, and fails permanently after an error. Linux reports an error to only
+// one of two syncs that run at once, and the other one would seem to have succeeded.
 func (c *openChunk) sync() error {
 	c.syncMu.Lock()
 	defer c.syncMu.Unlock()
@@ -192,7 +200,7 @@ func (w *Writer) currentChunk() *openChunk {
 	return w.currentChunkLocked()
 }
 
-// currentChunkLocked is current for a caller that holds w.mu.
+// currentChunkLocked is currentChunk for a caller that holds w.mu.
 func (w *Writer) currentChunkLocked() *openChunk {
 	if n := len(w.mu.open); n > 0 {
 		return w.mu.open[n-1]
@@ -261,7 +269,8 @@ func (w *Writer) splitSegment(segment []byte) error {
 	return nil
 }
 
-// parseEntryHeader verifies that b starts with a whole entry with the given seqno.
+// parseEntryHeader returns the header of the entry at the start of b, which must be whole and have
+// the given seqno.
 func (w *Writer) parseEntryHeader(b []byte, seqno ledger.Seqno) (ledger.Header, error) {
 	h, err := ledger.ParseHeader(b)
 	if err != nil {
@@ -484,7 +493,7 @@ func (w *Writer) Close() error {
 		c.closed = true
 		errs = append(errs, c.file.Close())
 	}
-	w.mu.open = nil // a reader looks again for a file that is gone
+	w.mu.open = nil // a reader locates a closed file again
 	if w.mu.failed == nil {
 		w.mu.failed = fs.ErrClosed
 	}

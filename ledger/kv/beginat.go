@@ -19,7 +19,7 @@ func (s *Store) BeginAt(id ledger.TxID) *Tx {
 	return &Tx{c: c, id: id}
 }
 
-// addPast registers a core whose snapshot may be older than those in the list.
+// addPast registers a transaction whose snapshot may be older than those in the list.
 func (p *pinShard) addPast(c *txState, at headState) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -34,7 +34,8 @@ func (p *pinShard) addPast(c *txState, at headState) {
 	p.active++
 }
 
-// scanOldestPin searches a whole list, because it is not in order.
+// scanOldestPin returns the lowest seqno and epoch of an unordered shard, by searching its whole
+// list.
 func (p *pinShard) scanOldestPin() (pin ledger.Seqno, epoch uint64, active int) {
 	pin, epoch = math.MaxUint64, math.MaxUint64
 	p.mu.Lock()

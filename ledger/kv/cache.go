@@ -78,7 +78,7 @@ func (c *rowCache) get(hash uint64, name string, key, buf []byte, want bool) ([]
 	return buf, entryVersion(e), true
 }
 
-// fillFromBase keeps a value that a reader found in the base. If two readers fill at once, one of
+// fillFromBase caches a value that a reader found in the base. If two readers fill at once, one of
 // them is enough.
 func (c *rowCache) fillFromBase(hash uint64, name string, key, value []byte, version ledger.Seqno) {
 	s := c.shardFor(hash)
@@ -92,7 +92,7 @@ func (c *rowCache) fillFromBase(hash uint64, name string, key, value []byte, ver
 	s.put(hash, name, key, value, version)
 }
 
-// writeThrough follows a write to the base.
+// writeThrough applies a write of the base to the cache.
 func (c *rowCache) writeThrough(hash uint64, name string, key []byte, v *version) {
 	s := c.shardFor(hash)
 	s.mu.Lock()
@@ -175,7 +175,7 @@ func (s *cacheShard) reserveSlot() {
 	}
 }
 
-// invalidate forgets a key. Its bytes stay in the ring until they are evicted.
+// invalidate removes a key from the index. Its bytes stay in the ring until they are evicted.
 func (s *cacheShard) invalidate(hash uint64, name string, key []byte) {
 	if slot, _, ok := s.findEntry(hash, name, key); ok {
 		s.removeFromIndex(slot)

@@ -144,8 +144,8 @@ func TestFilter(t *testing.T) {
 	}
 }
 
-// Keys that come and go must not make the filter grow without end. Making it again must not lose
-// the keys that stay.
+// Keys that come and go must not make the filter grow without end. Rebuilding it must not lose the
+// keys that stay.
 func TestFilterIsRebuilt(t *testing.T) {
 	d := newDriver(t)
 	const worth, keys = 20_000, 1000

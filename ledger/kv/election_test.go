@@ -8,14 +8,14 @@ import (
 	"concordat/tests/fixture"
 )
 
-// beginIn does the same as Begin, with a core of a chosen shard.
+// beginIn does the same as Begin, with a txState of a chosen shard.
 func beginIn(s *Store, shard int) *Tx {
 	c := &txState{s: s, shard: &s.pins.shards[shard]}
 	c.shard.add(c)
 	return &Tx{c: c, id: c.id}
 }
 
-// TestBeginDuringARollback: one transaction sees writes that an election takes back. Another one
+// TestBeginDuringARollback: one transaction sees writes that an election rolls back. Another one
 // begins when the rollback has published the new head and is not yet done.
 func TestBeginDuringARollback(t *testing.T) {
 	d := newDriver(t)

@@ -4,17 +4,16 @@ import "sync/atomic"
 
 // keyFilter knows many keys that the base certainly does not have. The base can only tell by
 // reading a block. That would cost more than all other work in the flush of a new key, and in a
-// look for a key that does not exist.
+// lookup of a key that does not exist.
 //
 // It is a list of Bloom filters, each four times the size of the one before. Readers take no lock.
 // The flusher adds a key before it writes it to the base, so that a reader that no longer finds it
-// in the overlay finds it here. Removed keys stay in it until there are so many that it is made
-// again.
+// in the overlay finds it here. Removed keys stay in it until there are so many that it is rebuilt.
 type keyFilter struct {
 	layers       atomic.Pointer[[]*filterLayer] // newest first
 	added        uint64                         // owner: the flusher
 	freeCapacity uint64                         // keys that still fit into the newest layer
-	// number of added keys from which it may be made again
+	// number of added keys from which it may be rebuilt
 	rebuildThreshold uint64
 }
 
@@ -27,10 +26,10 @@ const (
 	keysPerBlock = 32
 	// firstLayerBlocks is 8 KiB, enough for 4096 keys.
 	firstLayerBlocks = 128
-	// maxStale bounds the added keys before the filter is made again, as a multiple of the keys in
-	// the base.
+	// maxStale bounds the added keys before the filter is rebuilt, as a multiple of the keys in the
+	// base.
 	maxStale = 4
-	// minRebuildKeys is the number of added keys below which making it again is not worth while.
+	// minRebuildKeys is the number of added keys below which a rebuild is not worth while.
 	minRebuildKeys = 1 << 20
 )
 
@@ -97,7 +96,7 @@ func (f *keyFilter) needsRebuild(keys uint64) bool {
 	return f.added > f.rebuildThreshold && f.added > maxStale*keys
 }
 
-// rebuildFilter makes the filter again from the base. Only the flusher writes either of them, so it
+// rebuildFilter rebuilds the filter from the base. Only the flusher writes either of them, so it
 // can take its time. Readers use the old one meanwhile, which is still right.
 func (s *Store) rebuildFilter() error {
 	view, err := s.base.View()

@@ -17,7 +17,7 @@ import (
 type flusher struct {
 	signal chan struct{}
 	// blocked describes what waits for active transactions to end, or is nil. The transactions that
-	// do not see it hold it back.
+	// do not see it block the flush.
 	blocked atomic.Pointer[blockedFlush]
 
 	// one flush at a time; guards what follows and the flush fields of entries and maps
@@ -61,8 +61,8 @@ type mapFlush struct {
 	at  int // index in the batch
 }
 
-// maxKnownKeys bounds the keys that are remembered one by one, at 8 to 16 bytes each. The size of a
-// map depends on whether the base has a key, and the base would have to read a block to tell.
+// maxKnownKeys bounds the keys in the flusher's key set, at 8 to 16 bytes each. The size of a map
+// depends on whether the base has a key, and the base would have to read a block to tell.
 const maxKnownKeys = 1 << 27
 
 func (f *flusher) init() {
@@ -70,8 +70,7 @@ func (f *flusher) init() {
 	f.known, f.knownLimit = &keyset.Set{}, maxKnownKeys
 }
 
-// addKnownKey remembers that the base has a key. When there are too many keys it forgets all of
-// them.
+// addKnownKey records that the base has a key. When there are too many keys it drops the whole set.
 func (f *flusher) addKnownKey(k keyset.Key) {
 	if f.known == nil {
 		return
@@ -322,7 +321,8 @@ func (f *flusher) buildBatch() Batch {
 	return b
 }
 
-// trimBatchKeys is the number of keys that trim removes at once. Apply waits no longer than that.
+// trimBatchKeys is the number of keys that trimOverlay removes at once. Apply waits no longer than
+// that.
 const trimBatchKeys = 256
 
 // trimOverlay removes from the overlay what the base now has.
@@ -429,7 +429,7 @@ type Backlog struct {
 	OverlayBytes, UncommittedBytes int64
 }
 
-// Backlog returns the figures for back-pressure. It takes no lock, so each write may ask.
+// Backlog returns the figures for back-pressure. It takes no lock, so each write may call it.
 func (s *Store) Backlog() Backlog {
 	return Backlog{
 		Committed: s.committed.Load(), Flushed: s.flushed.Load(),
@@ -447,7 +447,7 @@ type Stats struct {
 	CacheBytes               uint64
 	FilterBytes              uint64
 	Keys                     uint64 // in the base
-	// Blocked: an active transaction holds back a flush.
+	// Blocked: an active transaction blocks a flush.
 	Blocked bool
 }
 

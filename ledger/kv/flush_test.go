@@ -125,7 +125,7 @@ func TestReleaseWakesTheFlusher(t *testing.T) {
 	}
 }
 
-// Versions that an election took back are removed when the last transaction that sees them ends,
+// Versions that an election rolled back are removed when the last transaction that sees them ends,
 // also if nothing more is committed.
 func TestReleaseWakesTheFlusherAfterRollback(t *testing.T) {
 	d := &driver{Store: NewMemory(), t: t, view: 2}

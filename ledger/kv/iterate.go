@@ -21,9 +21,9 @@ type keyVersion struct {
 	v   *version
 }
 
-// collectOverlay is what the overlay has of a map at the snapshot from a key on, in byte order. It
-// must be called before the base is opened: a key that leaves the overlay in
-// between is then in the base already.
+// collectOverlay returns what the overlay has of a map at the snapshot from a key on, in byte
+// order. It must be called before the base is opened: a key that leaves the overlay in between is
+// then in the base already.
 func (c *txState) collectOverlay(name string, from []byte) []keyVersion {
 	m := c.s.mapState(name)
 	if m == nil {
@@ -45,7 +45,7 @@ func (c *txState) collectOverlay(name string, from []byte) []keyVersion {
 }
 
 // scanMap visits a map's entries at the snapshot from a key on, own writes apart, in byte order.
-// Keys and values are only good during the call.
+// Keys and values are only valid during the call.
 func (c *txState) scanMap(name string, from []byte, f func(Row) bool) {
 	list := c.collectOverlay(name, from)
 	done := false
@@ -129,8 +129,8 @@ func cloneRow(r Row) (key, value []byte) {
 // Clear deletes every visible key. Depends on the whole map.
 func (m *Map) Clear() { m.ClearWithin(func(int64) bool { return true }) }
 
-// ClearWithin is Clear for a caller that counts memory: afford is told what each delete will add to
-// Tx.Bytes. If it refuses, nothing is deleted and the result is false.
+// ClearWithin is Clear for a caller that counts memory: reserve is called with what each delete
+// will add to Tx.Bytes. If it refuses, nothing is deleted and the result is false.
 func (m *Map) ClearWithin(reserve func(bytes int64) bool) bool {
 	c, mt := m.txAndMap()
 	mt.readWhole = true
@@ -208,9 +208,8 @@ func (c *txState) countKeys(name string) int {
 	return n
 }
 
-// ForEachVersion visits the map's entries with their versions in byte order,
-// without own writes and without a dependency. It serves snapshots of the state;
-// the row is only good during the call.
+// ForEachVersion visits the map's entries with their versions in byte order, without own writes and
+// without a dependency. It serves snapshots of the state; the row is only valid during the call.
 func (m *Map) ForEachVersion(f func(Row) bool) { m.ForEachFrom(nil, f) }
 
 // ForEachFrom is ForEachVersion without the keys before from.
@@ -223,7 +222,7 @@ func (m *Map) ForEachFrom(from []byte, f func(Row) bool) {
 // the versions of CCF's snapshots. It opens no map and adds no dependency.
 func (t *Tx) Maps() []MapInfo {
 	c := t.activeState()
-	// The overlay first, then the base, as in collect.
+	// The overlay first, then the base, as in collectOverlay.
 	infos := c.overlayMaps()
 	view, err := c.s.base.View()
 	if err == nil {
@@ -270,8 +269,8 @@ func (c *txState) overlayMaps() map[string]*mapOverlay {
 	return infos
 }
 
-// observeEntry takes in the newest effective change of one key: the newest write, or a remove right
-// after a write.
+// observeEntry accounts for the newest effective change of one key: the newest write, or a remove
+// right after a write.
 func (o *mapOverlay) observeEntry(e *overlayEntry, c *txState) {
 	var remove *version // newer than the loop's version, effect not yet known
 	for v := e.newest.Load(); v != nil; v = v.older.Load() {

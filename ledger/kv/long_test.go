@@ -138,8 +138,8 @@ func (h *longRun) checkReads(tx *Tx) {
 	}
 }
 
-// Rows leave the cache, the filter is made again, tables grow, and old snapshots hold back the
-// base. No read may show any of that.
+// Rows leave the cache, the filter is rebuilt, tables grow, and old snapshots hold back the base.
+// No read may show any of that.
 func TestLongHistory(t *testing.T) {
 	for seed := uint64(1); seed <= *seedsFlag/20; seed++ {
 		h := &longRun{

@@ -6,7 +6,7 @@ import "concordat/ledger"
 // slices that it returns are read-only and stay valid.
 type Map struct {
 	t *Tx
-	i int // index in the core
+	i int // index in txState.maps
 }
 
 func (m *Map) txAndMap() (*txState, *mapTx) {

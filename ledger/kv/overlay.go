@@ -7,8 +7,8 @@ import (
 	"concordat/ledger"
 )
 
-// version is one write or remove that the base may not have yet. Everything but
-// dead and older is immutable.
+// version is one write or remove that the base may not have yet. Everything but rolledBackIn and
+// older is immutable.
 type version struct {
 	value  []byte
 	seqno  ledger.Seqno
@@ -31,7 +31,7 @@ func (v *version) isVisible(snapshot ledger.Seqno, epoch uint64) bool {
 
 // overlayEntry is a key of a map with at least one version in the overlay.
 type overlayEntry struct {
-	cell   hashCell // its place in the table until the table grows
+	cell   hashCell // its cell in the table until the table grows
 	key    []byte
 	m      *mapState
 	newest atomic.Pointer[version]

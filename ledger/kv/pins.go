@@ -6,8 +6,8 @@ import (
 	"concordat/ledger"
 )
 
-// pinShards spreads the registration of transactions. A transaction's core keeps its shard in the
-// pool, which is per processor, so processors rarely share a shard.
+// pinShards spreads the registration of transactions. A txState keeps its shard in the pool, which
+// is per processor, so processors rarely share a shard.
 const pinShards = 16
 
 // pinRegistry is the registry of active transactions. The base holds only writes that all of them
@@ -27,8 +27,8 @@ type pinShard struct {
 	_      [64 - 32%64]byte // no false sharing
 }
 
-// add registers c at the store's head, which it reads under the shard's lock. A flusher that looks
-// at the shard later sees c. One that looked before moves nothing that c does not see.
+// add registers c at the store's head, which it reads under the shard's lock. A flusher that reads
+// the shard later sees c. One that read it before moves nothing that c does not see.
 func (p *pinShard) add(c *txState) {
 	p.mu.Lock()
 	h := c.s.head.Load()

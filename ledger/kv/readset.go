@@ -9,7 +9,7 @@ import (
 // linearReads is the number of reads up to which a scan is faster than a table.
 const linearReads = 16
 
-// maxRetainedReads is the largest table that a released transaction keeps for the next one.
+// maxRetainedReads is the largest table that a released transaction retains for the next one.
 const maxRetainedReads = 4096
 
 // readSet is a set of hashes of the keys read. Hashes are enough: two keys with the same 64-bit
@@ -80,7 +80,7 @@ func (r *readSet) reset() {
 }
 
 // hashSeed is the key of all hashes of the process, so that an attacker cannot choose keys that
-// collide. marks is the key of a second, independent hash.
+// collide. fingerprintSeed is the key of a second, independent hash.
 var hashSeed, fingerprintSeed = maphash.MakeSeed(), maphash.MakeSeed()
 
 // mapSalt returns the map's part of a key's hash.
@@ -95,7 +95,7 @@ func keyHash(salt uint64, key []byte) uint64 {
 	return h
 }
 
-// keysetKey returns the form in which the flusher remembers a key of the base. hash is its keyHash.
+// keysetKey returns the form of a key in the flusher's key set. hash is its keyHash.
 func keysetKey(m *mapState, hash uint64, key []byte) keyset.Key {
 	return keyset.Key{
 		Place: hash,

@@ -62,7 +62,7 @@ type serialChecker struct {
 	recent   []ledger.TxID       // the keys of images, oldest first
 	unsigned []ledger.TxID       // signatures that have only a seqno yet
 	signed   []ledger.TxID       // signatures that have their content
-	lost     map[string]struct{} // values that an election took back
+	lost     map[string]struct{} // values that an election rolled back
 
 	sequenced, conflicts, elections, fills, pasts atomic.Int64
 }

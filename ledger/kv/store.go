@@ -22,13 +22,23 @@ type Options struct {
 type Hook func(id ledger.TxID, w ledger.MapWrites)
 
 // Store is the layered state: overlay, cache, base.
+//
+// The states of a write set:
+//
+//	applied      in the overlay, after Apply; Fill may give an empty one its content
+//	committed    after Commit; final, and waits for the flusher
+//	flushed      in the base and trimmed from the overlay, once every active transaction sees it
+//	rolled back  after Rollback, from applied only; unlinked once no active transaction sees it
+//
+// Invariant: the base holds no write that an active transaction does not see, and the overlay holds
+// every version that the base does not.
 type Store struct {
 	base   Base
 	opts   Options
 	cache  rowCache
 	filter keyFilter // of the base's keys
 	pins   pinRegistry
-	txPool sync.Pool // of *core
+	txPool sync.Pool // of *txState
 
 	nextShard atomic.Uint32
 
@@ -84,7 +94,7 @@ type headState struct {
 	epoch uint64
 }
 
-// rolledBackRecords has the versions that one rollback took back, by seqno.
+// rolledBackRecords has the versions that one rollback undid, by seqno.
 type rolledBackRecords struct {
 	epoch   uint64 // that began with it
 	records []*writeSetRecord
@@ -253,7 +263,7 @@ func (s *Store) modifiedAfter(name string, c *txState) bool {
 }
 
 // seesRolledBack reports whether part of what c sees was rolled back. The caller excludes Rollback.
-// Versions taken back since c began are kept as long as c is active.
+// Versions rolled back since c began are kept as long as c is active.
 func (c *txState) seesRolledBack() bool {
 	s := c.s
 	if s.rollbackEpoch.Load() <= c.epoch {
@@ -266,8 +276,9 @@ func (c *txState) seesRolledBack() bool {
 	})
 }
 
-// awaitsFill reports whether c opened a map that Fill writes, while a transaction before c's place
-// still has to be filled in. The store knows such maps from the first Fill on.
+// awaitsFill reports whether c opened a map that Fill writes, while a transaction before c's
+// position in the ledger still has to be filled in. The store knows such maps from the first Fill
+// on.
 func (c *txState) awaitsFill() bool {
 	return len(c.s.unfilled) > 0 && slices.ContainsFunc(c.maps, func(t mapTx) bool {
 		m := c.s.mapState(t.name)
@@ -407,7 +418,7 @@ func (s *Store) Commit(to ledger.Seqno) {
 	s.flusher.wake()
 }
 
-// Rollback forgets everything after `to`, which must not be before the last commit. Active
+// Rollback undoes everything after `to`, which must not be before the last commit. Active
 // transactions still see their snapshot. Those that saw something rolled back conflict when they
 // are sequenced. The caller holds the consensus lock.
 func (s *Store) Rollback(to ledger.Seqno) {

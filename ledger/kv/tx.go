@@ -13,7 +13,7 @@ import (
 type Tx struct {
 	c    *txState // nil once released
 	id   ledger.TxID
-	err  error // of the core, once released
+	err  error // of the txState, once released
 	done struct{ touched, wrote bool }
 	maps [2]Map // the first handles, to save allocations
 }
@@ -61,7 +61,7 @@ const (
 	linearWrites = 8
 	// linearMaps is the same for opened maps.
 	linearMaps = 16
-	// maxRetainedWrites is the longest list of writes that a released transaction keeps.
+	// maxRetainedWrites is the longest list of writes that a released transaction retains.
 	maxRetainedWrites = 1024
 )
 
@@ -182,7 +182,7 @@ func (t *Tx) Map(name string) *Map {
 	return m
 }
 
-// activeState returns the core of a transaction that was not released.
+// activeState returns the txState of a transaction that was not released.
 func (t *Tx) activeState() *txState {
 	invariant(t.c != nil, "a released transaction is not used")
 	return t.c

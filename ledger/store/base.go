@@ -18,8 +18,8 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Options set the place of the spill files and the memory that may be used. The zero value keeps
-// everything in memory.
+// Options set the directory of the spill files and the memory that may be used. The zero value
+// keeps everything in memory.
 type Options struct {
 	// Dir is the directory of the spill files; "" keeps them in memory too. It is created if
 	// needed, and earlier spill files in it are removed. A directory with anything else in it is
@@ -35,7 +35,7 @@ type Options struct {
 	// Rand is the source of the file keys. Nil means the system's.
 	Rand io.Reader
 	// Again is called with an error of writing a spill file, on a goroutine that may wait. If it
-	// returns true, the same bytes are written again. Nil: every error is final.
+	// returns true, the write is retried with the same bytes. Nil: every error is final.
 	Again func(error) bool
 }
 
@@ -247,7 +247,7 @@ func encodeMap(w *pebble.Batch, m *kv.MapBatch, key, value []byte) (_, _ []byte,
 }
 
 // Compact merges all tables into one level. Reads go on meanwhile. It helps after a large Load,
-// because otherwise each read would ask all its tables for a while.
+// because otherwise each read would search all its tables for a while.
 func (b *Base) Compact(ctx context.Context) error {
 	if err := b.firstFailure(); err != nil {
 		return err

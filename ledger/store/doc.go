@@ -30,7 +30,7 @@ const (
 	DefaultMemTableBytes = 16 << 20
 	// tableBytes is the size of a table. Smaller ones cost more to write and to merge.
 	tableBytes = 16 << 20
-	// maxL0Tables is how many unmerged tables a read may have to ask.
+	// maxL0Tables is how many unmerged tables a read may have to search.
 	maxL0Tables = 4
 	// maxOpenFiles bounds the open tables.
 	maxOpenFiles = 512

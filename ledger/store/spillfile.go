@@ -197,7 +197,8 @@ func (r *spillReader) readPlaintext(p []byte, off int64, n int, cacheLast bool) 
 	return n, nil
 }
 
-// readSealedBlocks reads sealed blocks. The last one of a file may be short, which open checks.
+// readSealedBlocks reads sealed blocks. The last one of a file may be short, which decryptBlock
+// checks.
 func (r *spillReader) readSealedBlocks(buf []byte, first uint64) error {
 	n, err := r.h.ReadAt(buf, int64(first)*sealedBlock)
 	if n < len(buf) && err != nil && !errors.Is(err, io.EOF) {

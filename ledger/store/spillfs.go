@@ -81,7 +81,7 @@ func (s *spillFS) Create(name string, category vfs.DiskWriteCategory) (vfs.File,
 	}, nil
 }
 
-// registerFile takes the name of a new file.
+// registerFile reserves the name of a new file, and reports whether it was free.
 func (s *spillFS) registerFile(f *spillFile) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,7 +106,7 @@ func (s *spillFS) newFile(name string) (*spillFile, error) {
 	return &spillFile{name: name, aead: aead}, err
 }
 
-// hostError passes an error to the store, and describes it.
+// hostError describes an error of the host, and reports it to the store.
 func (s *spillFS) hostError(what, name string, err error) error {
 	err = fmt.Errorf("%s spill file %s: %w", what, name, err)
 	s.onError(err)

@@ -1,9 +1,9 @@
 // Package keyset is a set of keys that keeps eight bytes of each, in memory that the garbage
 // collector need not scan. One goroutine at a time uses a Set.
 //
-// It keeps two keyed hashes of a key. 12 bits of the first one choose the part of the set, and the
-// second one is stored there whole. Two keys look the same if these 76 bits agree. Among 100
-// million keys that happens with a probability of about 1 in 15 million.
+// It keeps two keyed hashes of a key. 12 bits of the first one choose the shard, and the second
+// one, the fingerprint, is stored there whole. Two keys look the same if these 76 bits agree. Among
+// 100 million keys that happens with a probability of about 1 in 15 million.
 package keyset
 
 // Key holds two hashes of a key. A client cannot predict them.
@@ -19,13 +19,13 @@ type Set struct {
 const (
 	shardBits = 12
 	numShards = 1 << shardBits
-	// firstSlots is the first size of a part with keys. The size doubles when three quarters are
+	// firstSlots is the first size of a shard with keys. The size doubles when three quarters are
 	// taken.
 	firstSlots = 8
 )
 
-// hashShard is a table of marks, found by linear probing. Its size is a power of two. 0 is a free
-// slot.
+// hashShard is a table of fingerprints, found by linear probing. Its size is a power of two. 0 is a
+// free slot.
 type hashShard struct {
 	slots []uint64
 	count int
@@ -91,7 +91,7 @@ func (s *Set) shardAndFingerprint(k Key) (*hashShard, uint64) {
 	return &s.shards[k.Place>>(64-shardBits)], max(k.Mark, 1)
 }
 
-// findSlot returns the slot of a mark, or the one where it would go. A slot is always free.
+// findSlot returns the slot of a fingerprint, or the one where it would go. A slot is always free.
 func (p *hashShard) findSlot(fingerprint uint64) (at int, ok bool) {
 	mask := len(p.slots) - 1
 	for at = int(fingerprint) & mask; p.slots[at] != 0; at = (at + 1) & mask {
