@@ -13,10 +13,11 @@ import (
 
 // Blackout has what is left when power is lost everywhere at some moment of a run.
 type Blackout struct {
-	Told   ledger.TxID // the last transaction that a client was told is committed
+	Told   ledger.TxID // the last transaction that was reported to a client as committed
 	Copies []Copy      // one for each member of the group, and of the one before during a change
-	Ledger [][]byte    // the entries up to Told, from the first one on
-	// Snapshot is the end of a ledger file before Told, from which a node may start; zero for none.
+	Ledger [][]byte    // the entries up to Committed, from the first one on
+	// Snapshot is the end of a ledger file before Committed, from which a node may start; zero for
+	// none.
 	Snapshot prefix.Origin
 }
 
@@ -25,7 +26,7 @@ type Copy struct {
 	Lost bool        // with its machine, earlier
 	Late bool        // its end is from before this node was a member
 	End  ledger.TxID // its last signature transaction: a recovery continues there
-	Has  bool        // it has all up to Told
+	Has  bool        // it has all up to Committed
 }
 
 // LosePower runs a seed into the middle of its faults, in the mode that promises to survive this.

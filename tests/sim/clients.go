@@ -173,7 +173,7 @@ func (w *world) recordSequenced(n *node, r *txRecord, q *core.Request) {
 	w.reference.forced[r.id] = q.ForceChunk || q.ForceSnapshot
 }
 
-// runObserver asks random nodes for statuses, roots and entries.
+// runObserver probes random nodes for statuses, roots and entries.
 func (w *world) runObserver() {
 	w.scheduleAfter(w.jitter(w.pause), w.runObserver)
 	n := w.anyRunning()
@@ -212,7 +212,7 @@ func (w *world) probeRoot(n *node) {
 	})
 }
 
-// checkReadBack compares an entry with the truth.
+// checkReadBack compares an entry with the reference.
 func (w *world) checkReadBack(n *node, s ledger.Seqno) {
 	raw, err := n.readEntry(s)
 	if err != nil || string(raw) != string(w.reference.raw[s-1]) {

@@ -20,7 +20,7 @@ var faultKinds = []func(*world){
 	(*world).transferLeadership, (*world).saveDiskImages, (*world).drainNode,
 }
 
-// injectFault causes one of them.
+// injectFault injects a random fault, and schedules itself again.
 func (w *world) injectFault() {
 	if w.healing {
 		return
@@ -215,7 +215,7 @@ func (w *world) slowSigner() {
 	}
 }
 
-// failSync lets the disk of a node soon fail for good.
+// failSync lets the disk of a node soon fail permanently.
 func (w *world) failSync() {
 	w.failDisk(&w.stats.FailedSync, func(fs *simfs.FS) {
 		if w.oneIn(2) {
@@ -328,9 +328,10 @@ func (w *world) isolateAfterElection(l *node) {
 	})
 }
 
-// strandingScenario is a sequence of cuts around one change of the group. A member has the change,
-// but does not know that it came into force. It is elected with the vote of the node that leaves,
-// and comes back with that after the other has left. Random single faults never reach this case.
+// strandingScenario is a sequence of blocked links around one change of the group. A member has the
+// change, but does not know that it came into force. It is elected with the vote of the node that
+// leaves, and comes back with that after the other has left. Random single faults never reach this
+// case.
 type strandingScenario struct {
 	change                   voterChange
 	leader, stranded, leaver *node
@@ -339,7 +340,9 @@ type strandingScenario struct {
 	until                    time.Duration
 }
 
-// strandingStages are the cuts in their order: which nodes can communicate, and until when.
+// strandingStages are the states of a strandingScenario, in order: which links are blocked, and
+// what ends the stage. The scenario ends when one of its three nodes stops, when faults heal, or
+// when a stage times out.
 var strandingStages = []struct {
 	blocked func(s *strandingScenario, from, to *node) bool
 	done    func(s *strandingScenario, w *world) bool
@@ -389,7 +392,7 @@ func (s *strandingScenario) isStrandedOrLeaver(n *node) bool {
 	return n == s.stranded || n == s.leaver
 }
 
-// startStranding begins such a sequence when a leader of three has a change in its log that
+// startStranding begins a strandingScenario when a leader of three has a change in its log that
 // replaces another one of them.
 func (w *world) startStranding(l *node, c voterChange) bool {
 	group := l.core.Group()

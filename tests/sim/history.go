@@ -30,8 +30,8 @@ type txRecord struct {
 	reads           []observedRead
 	writes          ledger.WriteSet
 	committedBefore ledger.Seqno // committed before it began
-	final           core.Status  // the first final status that a node answered
-	reportedBy      []*node      // the nodes that answered it
+	final           core.Status  // the first final status that a node reported
+	reportedBy      []*node      // the nodes that reported it
 }
 
 // observedRead is a value that was read in the state after a transaction.
@@ -137,7 +137,7 @@ func sameWrites(a, b ledger.WriteSet) bool {
 	})
 }
 
-// probeStatus asks a node for the status of a transaction. It checks that final answers never
+// probeStatus probes a node for the status of a transaction. It checks that final statuses never
 // change on any node, that Committed is true and that Invalid is not given too early.
 func (w *world) probeStatus(n *node, r *txRecord) {
 	status := n.core.TxStatus(r.id)
@@ -232,7 +232,7 @@ func (w *world) hasConverged() bool {
 		n := w.byID[id]
 		switch {
 		case n.dead && w.autoReplace:
-			return false // another node takes its place
+			return false // another node takes its seat
 		case n.dead:
 		case n.core == nil, n.core.Committed() != l.core.Committed(),
 			!slices.Equal(n.group.Voters, l.group.Voters), n.group.Joint(),

@@ -24,7 +24,7 @@ type joinState struct {
 	writer *chunk.Writer
 	// The tag of an entry does not cover its flags. Only the root in the next signature transaction
 	// does, also for the flags of a signature transaction. So everything up to the last signature
-	// transaction but one is proven, and later entries are held until then.
+	// transaction but one is proven, and later entries stay in unproven until then.
 	proven, next prefix.Origin
 	unproven     []prefix.Checked
 }
@@ -50,10 +50,10 @@ func (w *world) newJoiner(oldDisk *simfs.FS) *node {
 // probesBeforeStartingAhead has the same value as in the catch-up of real nodes.
 const probesBeforeStartingAhead = 20
 
-// retryLater repeats an action a little later.
+// retryLater runs an action after a short random delay.
 func (n *node) retryLater(do func()) { n.scheduleAfter(n.w.jitter(2*tick), do) }
 
-// requestDescriptor asks a member for a starting point.
+// requestDescriptor requests a starting point from a member.
 func (n *node) requestDescriptor() {
 	w, peer := n.w, n.w.anyRunning()
 	if peer == nil || w.arePartitioned(n, peer) {
@@ -117,7 +117,7 @@ func (n *node) reuseOldDisk() {
 	j.oldDisk = nil
 }
 
-// restartVerifier checks entries after a signature transaction.
+// restartVerifier makes the node verify entries from a signature transaction on.
 func (n *node) restartVerifier(o prefix.Origin) {
 	j := n.join
 	j.run = prefix.New(o, n.keys, n.w.snapshotTx, func(s ledger.Seqno) ledger.View {
@@ -151,7 +151,7 @@ func (n *node) dropUnproven() {
 	n.restartVerifier(n.join.proven)
 }
 
-// persistProven gives held entries to state and disk, up to a seqno.
+// persistProven gives verified entries to state and disk, up to a seqno.
 func (n *node) persistProven(to ledger.Seqno) {
 	j := n.join
 	for len(j.unproven) > 0 && j.unproven[0].Entry.Seqno <= to {
@@ -184,7 +184,7 @@ func (n *node) fetchLedger(peer *node) {
 			n.retryLater(n.requestDescriptor)
 			return
 		}
-		before := j.unproven // from other nodes, which may have lied
+		before := j.unproven // from other nodes, which may have been faulty
 		for len(entries) > 0 {
 			h, err := ledger.ParseHeader(entries)
 			if err == nil && h.Total() > uint64(len(entries)) {
@@ -207,7 +207,7 @@ func (n *node) fetchLedger(peer *node) {
 	})
 }
 
-// serveEntries returns a member's answer to a request for entries. It never has uncommitted ones,
+// serveEntries returns a member's response to a request for entries. It never has uncommitted ones,
 // and sometimes has other ones than requested.
 func (n *node) serveEntries(to *node, first, last ledger.Seqno) (entries []byte, ok bool) {
 	w := n.w
@@ -268,8 +268,8 @@ func (n *node) startJoined() {
 	if w.currentLeader() == nil {
 		w.stats.JoinsInElection++
 	}
-	// Each entry was checked, so comparing views is enough. Entries that no client was told of yet
-	// are compared when that happens.
+	// Each entry was checked, so comparing views is enough. Entries that were not reported to a
+	// client yet are compared when that happens.
 	for s := ledger.Seqno(1); s <= min(o.Last.Seqno, w.reference.lastID().Seqno); s++ {
 		if w.reference.idAt(s).View != n.written[s-1] {
 			w.failf("I8: %s joined with %d.%d, committed was %v", n,

@@ -11,7 +11,7 @@ import (
 
 const coreDir, simDir = "consensus/core/", "tests/sim/"
 
-// mutations are realistic bugs. 200 seeds must find each of them; rare says which.
+// mutations are realistic bugs. 200 seeds must find each of them; rareBugSeeds says which.
 var mutations = []mutant.Bug{
 	{"commit what the own disk has", coreDir + "status.go", "index := c.rawNode.BasicStatus().GetCommit()", "index := max(c.log.stableTo, c.rawNode.BasicStatus().GetCommit())"},
 	{"commit without a majority of synced disks", coreDir + "disk.go", "if wrote && d.Mode == SyncCommit {", "if wrote && d.Mode == SyncAsync {"},
@@ -76,7 +76,7 @@ var mutations = []mutant.Bug{
 
 const ruleDir = "node/cluster/membership/"
 
-// ruleMutations drop the limits of the rule by which nodes take the places of dead ones. Unit tests
+// ruleMutations drop the limits of the rule by which nodes take the seats of dead ones. Unit tests
 // in that package find the rest: those of operators, of code that members took back, and of the
 // majority that must live. Seeds seldom come to a primary that has just lost its majority.
 var ruleMutations = []mutant.Bug{

@@ -103,7 +103,7 @@ func (w *world) deliverMessage(from, to *node, b []byte) {
 	})
 }
 
-// reportDrop sometimes tells the sender of a lost message, as a broken connection would.
+// reportDrop sometimes reports a lost message to its sender, as a broken connection would.
 func (w *world) reportDrop(from *node, m *core.Message) {
 	peer, snapshot := m.GetTo(), m.GetType() == raftpb.MsgSnap
 	if !w.oneIn(3) {

@@ -47,7 +47,7 @@ type node struct {
 
 	// State of the checkers.
 	base        ledger.Seqno  // before its first entry: it started from a snapshot there
-	compared    ledger.Seqno  // compared with the truth up to here
+	compared    ledger.Seqno  // compared with the reference up to here
 	written     []ledger.View // by seqno: entries given to its disk
 	durable     ledger.Seqno  // certain to be on its disk
 	commit      ledger.TxID
@@ -58,7 +58,7 @@ type node struct {
 	discarded   bool          // in this step
 	rolledBack  bool          // in this step
 	unverified  []ledger.TxID // signature transactions in the log that are being checked
-	installed   ledger.Seqno  // a peer vouched for the ledger up to here
+	installed   ledger.Seqno  // installed from a peer's verified point up to here
 	watches     map[<-chan struct{}][]*txRecord
 	awaited     awaitedSegment
 	roots       *cosign.Register // those that it would co-sign
@@ -225,14 +225,14 @@ func (n *node) dispatchEffects(e *core.Effects) {
 	}
 }
 
-// watchTx waits for news of a transaction.
+// watchTx subscribes to the final status of a transaction.
 func (n *node) watchTx(r *txRecord) {
 	if ch := n.core.Watch(r.id); ch != nil {
 		n.watches[ch] = append(n.watches[ch], r)
 	}
 }
 
-// recheckWatched lets clients that watch transactions ask for their status again.
+// recheckWatched lets clients that watch transactions poll their status again.
 func (n *node) recheckWatched(ch <-chan struct{}) {
 	for _, r := range n.watches[ch] {
 		n.w.stats.Watched++

@@ -137,7 +137,7 @@ func (w *world) setStatus(tx *kv.Tx, id uint64, status tables.NodeStatus) {
 	}
 }
 
-// membershipAdapter is what the code of package node needs of a node that takes part.
+// membershipAdapter gives package membership what it needs of a running node.
 type membershipAdapter struct{ *node }
 
 // CanReplicate implements membership.Sequencer. The first transaction is the operator's.
@@ -159,8 +159,8 @@ func (s membershipAdapter) submitTx(tx *kv.Tx) (ledger.TxID, error) {
 	return s.w.sequenceTx(s.node, tx, core.Request{Caught: s.w.caughtUp})
 }
 
-// completeRetirements marks nodes that are retired for good as removable: the group that committed
-// their retirement does not need them (I16).
+// completeRetirements marks nodes that are retired permanently as removable: the group that
+// committed their retirement does not need them (I16).
 func (w *world) completeRetirements(l *node) bool {
 	if w.stranding != nil || !w.operator.anyHasStatus(retired) {
 		return false

@@ -135,7 +135,7 @@ func (w *world) sequenceTx(l *node, tx *kv.Tx, r core.Request) (ledger.TxID, err
 func (w *world) changeVoters(l *node) {
 	voters := l.trustedNodes()
 	add, remove := w.chooseVoterChange(l, voters)
-	for _, id := range voters { // a new node replaces the dead one in whose place it is
+	for _, id := range voters { // a new node replaces the dead one whose seat it takes
 		if !slices.Contains(remove, id) && slices.ContainsFunc(add, func(in uint64) bool {
 			return w.byID[in].host == w.byID[id].host
 		}) {
@@ -194,7 +194,7 @@ func (w *world) chooseVoterChange(l *node, voters []uint64) (add, remove []uint6
 		w.stats.Replaced += len(dead)
 	case len(w.operator.pending) == 0 && len(voters) == w.founders:
 		want = w.target
-	case len(voters) == 3 && !w.autoReplace && w.oneIn(3): // see strand
+	case len(voters) == 3 && !w.autoReplace && w.oneIn(3): // see strandingScenario
 		remove = some[:1]
 	default:
 		switch w.rng.IntN(6) {

@@ -18,7 +18,8 @@ const (
 	maxVoters = 7
 )
 
-// runPlan has the faults of a run, drawn from its seed.
+// runPlan has the faults of a run, drawn from its seed. The trace prints it with the names of its
+// fields, so they are part of a run's hash.
 type runPlan struct {
 	mode     core.SyncMode
 	founders int           // members of the first group

@@ -16,7 +16,7 @@ import (
 	"concordat/node/cluster/membership"
 )
 
-// In half of the runs members vote a rule, and by it new nodes take the places of dead ones. The
+// In half of the runs members vote a rule, and by it new nodes take the seats of dead ones. The
 // code that decides is the product's: a membership.Keeper on each node, and membership.Joins for
 // the requests of new nodes.
 
@@ -111,7 +111,7 @@ func (w *world) restartMachines() {
 	}
 }
 
-// startReplacement starts a node in the place of a dead one. Some run other code, and some are
+// startReplacement starts a node for the seat of a dead one. Some run other code, and some are
 // elsewhere than they say.
 func (w *world) startReplacement(old *node) *node {
 	n := w.newJoiner(w.takeOldDisk())
@@ -131,13 +131,13 @@ func (w *world) startReplacement(old *node) *node {
 	return n
 }
 
-// isInadmissible reports whether a node asks for a place that it may never get.
+// isInadmissible reports whether a node requests a seat that it may never get.
 func (n *node) isInadmissible() bool {
 	return !n.dead && n.join != nil && n.join.requestsJoin && !n.join.admitted &&
 		(n.machine != n.host || n.code != tables.VirtualMeasurement)
 }
 
-// requestJoin asks other nodes to let this one join, until it gets the keys.
+// requestJoin sends join requests to other nodes, until it gets the keys.
 func (n *node) requestJoin() {
 	w, peer := n.w, n.w.anyRunning()
 	if n.join.admitted {

@@ -46,11 +46,11 @@ type world struct {
 	n              int
 	hash           interface{ Sum64() uint64 }
 	tracef         func(format string, args ...any)
-	failed         error // the first finding of a checker
+	failed         error // the first failure of a checker
 	// disasterAt is when all machines fail; 0 for never. origin is the last entry before the
 	// service was created, or recovered.
 	disasterAt  time.Duration
-	autoReplace bool // by the rule of the members new nodes take the places of dead ones
+	autoReplace bool // new nodes take the seats of dead ones, by the members' rule
 	origin      ledger.TxID
 	runningNode *node // the node of the running event
 
@@ -87,7 +87,7 @@ func Run(seed uint64, trace func(string)) Result {
 	return Result{Hash: w.hash.Sum64(), Stats: w.stats, Err: w.failed}
 }
 
-// catchBroken turns a panic of a core into a finding, with the core's own message.
+// catchBroken turns a panic of a core into a failure, with the core's own message.
 func (w *world) catchBroken(seed uint64, do func()) {
 	defer func() {
 		if p := recover(); p != nil {
@@ -265,7 +265,8 @@ func (w *world) anyRunning() *node {
 	return list[w.rng.IntN(len(list))]
 }
 
-// checkCommit records that a node calls everything up to a point committed.
+// checkCommit checks the entries up to a point that a node reports as committed, and extends the
+// reference.
 func (w *world) checkCommit(n *node, to ledger.TxID) {
 	for s := n.compared + 1; s <= to.Seqno; s++ {
 		raw, err := n.readEntry(s)
@@ -302,7 +303,7 @@ func (w *world) checkRecoverable(by *node) {
 	w.stats.PowerChecks++
 	groups := [][]uint64{by.core.Group().Voters, by.group.Voters, by.groupBefore.Voters}
 	for _, o := range w.nodes {
-		// until a joint configuration is over, leaving nodes have all that was told
+		// until a joint configuration is over, leaving nodes have all that was reported
 		if o.isRunning() {
 			groups = append(groups, o.core.Group().Voters, o.core.Group().Outgoing)
 		}
@@ -355,7 +356,8 @@ func recoveryPrefers(a, b *node) bool {
 	return x.View > y.View || x.View == y.View && x.Seqno > y.Seqno
 }
 
-// appendReported adds an entry to the truth.
+// appendReported adds an entry that a node reports as committed to the reference, and checks its
+// durability.
 func (w *world) appendReported(n *node, raw []byte) error {
 	signature, err := w.appendToReference(raw)
 	if err == nil && signature && w.mode == core.SyncCommit {

@@ -17,7 +17,7 @@ var (
 
 const acceptedLoss = "a member accepts a loss"
 
-// checkUnattendedRecovery holds a service that nodes open against what was committed.
+// checkUnattendedRecovery compares a service that nodes open with what was committed.
 func (s *runningMachines) checkUnattendedRecovery(first *tx) {
 	from := first.before
 	for _, address := range sortedKeys(s.roles) {
@@ -81,7 +81,7 @@ func (s *runningMachines) checkNoStandstill() {
 	s.fail("all machines have %s, and none goes on", own.key)
 }
 
-// checkMemberRecovery holds a service that members open against what was committed. A member whose
+// checkMemberRecovery compares a service that members open with what was committed. A member whose
 // follower could know of a lost transaction must have accepted its loss.
 func (w *world) checkMemberRecovery(first *tx, helpers []*member) {
 	for _, t := range w.committed.missingIn(first) {

@@ -67,7 +67,7 @@ func (m *member) decide(t *tx) witness.Decision {
 	})
 }
 
-// pollService lets a follower ask the open service.
+// pollService lets a follower poll the open service.
 func (w *world) pollService(m *member) {
 	if m.follower == absent || m.follower == behind && !w.oneIn(4) {
 		return
