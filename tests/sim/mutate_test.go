@@ -80,17 +80,17 @@ const ruleDir = "node/cluster/membership/"
 // in that package find the rest: those of operators, of code that members took back, and of the
 // majority that must live. Seeds seldom come to a primary that has just lost its majority.
 var ruleMutations = []mutant.Bug{
-	{"the old node keeps its vote", ruleDir + "keeper.go", "c.out.Status = tables.NodeRetired", "c.out.RetiredCommitted = false"},
-	{"a second change before the first is committed", ruleDir + "choice.go", "!Final(x.tx, id, x.Committed)", "!Final(x.tx, id, x.Committed) && len(id) == 0"},
-	{"the place of another host", ruleDir + "choice.go", "host == newHost", "newHost != \"\"",
+	{"the old node keeps its vote", ruleDir + "replacer.go", "c.deadRow.Status = tables.NodeRetired", "c.deadRow.RetiredCommitted = false"},
+	{"a second change before the first is committed", ruleDir + "replacement.go", "(x.tx, id, x.Committed)", "(x.tx, id, x.Committed) && len(id) == 0"},
+	{"the place of another host", ruleDir + "replacement.go", "host == newHost", "newHost != \"\"",
 		"governance/tables/successor.go", "[]string{publishedHost(raw), ", "[]string{"},
-	{"a node that is not where it says", ruleDir + "keeper.go", "AddressOf(&first.in)); err != nil {", "AddressOf(&first.in)); err != nil && first.Used == 0 {"},
-	{"code that no living node runs", ruleDir + "choice.go", "x.lives(id) && x.runs(id, claims)", "x.lives(id)"},
-	{"keys before the change is committed", ruleDir + "join.go", "row.Status == tables.NodeTrusted && !Final(c.tx, c.id, c.give.Committed):", "row.Status == tables.NodeTrusted && c.give == nil:"},
-	{"while the service is recovered", ruleDir + "choice.go", "service.Status != tables.ServiceOpen", "service.Status == \"\""},
-	{"one use too many", ruleDir + "choice.go", "x.next.Used > x.rule.Uses", "x.next.Used > x.rule.Uses+1"},
-	{"a node that was just heard", ruleDir + "choice.go", "silent >= x.patience()", "silent > 0"},
-	{"the ledger secret before a new one", ruleDir + "keeper.go", "tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8)", "_ = tables.Z8"},
+	{"a node that is not where it says", ruleDir + "replacer.go", "AddressOf(&first.newRow)); err != nil {", "AddressOf(&first.newRow)); err != nil && first.Used == 0 {"},
+	{"code that no living node runs", ruleDir + "replacement.go", "x.isAlive(id) && x.runsSameCode(id, claims)", "x.isAlive(id)"},
+	{"keys before the change is committed", ruleDir + "join.go", "(c.tx, c.id, c.local.Committed):", "(c.tx, c.id, c.local.Committed) && c.local == nil:"},
+	{"while the service is recovered", ruleDir + "replacement.go", "service.Status != tables.ServiceOpen", "service.Status == \"\""},
+	{"one use too many", ruleDir + "replacement.go", "x.next.Used > x.rule.Uses", "x.next.Used > x.rule.Uses+1"},
+	{"a node that was just heard", ruleDir + "replacement.go", "silent >= x.silenceTimeout()", "silent > 0"},
+	{"the ledger secret before a new one", ruleDir + "replacer.go", "tx.Map(tables.EncryptedSecretsTable).Has(tables.Z8)", "_ = tables.Z8"},
 }
 
 // rareBugSeeds names the first seed for bugs that the seeds 1 to 200 miss. A change of the
