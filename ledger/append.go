@@ -25,8 +25,8 @@ var (
 	ErrNoTxID        = errors.New("an entry needs a transaction id with view and seqno above zero")
 )
 
-// public4 is the public domain of a type 4 entry without maps.
-const public4 = fixedPublic + 2*sha256.Size
+// minPublicSizeType4 is the public domain of a type 4 entry without maps.
+const minPublicSizeType4 = fixedPublicSize + 2*sha256.Size
 
 // EntrySpare is the capacity that AppendEntry needs beyond the entry itself. The tag is made after
 // the ciphertext and then moved to its place.
@@ -36,7 +36,7 @@ const EntrySpare = TagSize
 // slot of EntrySize(ws)+EntrySpare bytes.
 func EntrySize(ws WriteSet) int {
 	public, private := mapSizes(ws)
-	return frameSize + public4 + public + private
+	return frameSize + minPublicSizeType4 + public + private
 }
 
 // AppendEntry serialises, seals and hashes one transaction. It returns the extended buffer, the
@@ -49,21 +49,21 @@ func EntrySize(ws WriteSet) int {
 func AppendEntry(dst []byte, id TxID, flags Flags, claims Digest, ws WriteSet,
 	s Sealer) (out []byte, wsd, leaf Digest, err error) {
 	public, private := mapSizes(ws)
-	size := frameSize + public4 + public + private
+	size := frameSize + minPublicSizeType4 + public + private
 	if err := checkEntry(id, size, public+private); err != nil {
 		return dst, wsd, leaf, err
 	}
 	evidence := evidenceDigest(id, s.CommitNonce(id))
 	start := len(dst)
 	dst = slices.Grow(dst, size+EntrySpare)
-	dst = appendFrame(dst, id, flags, size-HeaderSize, public4+public)
+	dst = appendFrame(dst, id, flags, size-HeaderSize, minPublicSizeType4+public)
 	dst = AppendPublic(dst, Public{
 		Type: TypeWriteSetWithCommitEvidenceAndClaims, Seqno: id.Seqno,
 		Claims: claims, CommitEvidenceDigest: evidence, Writes: ws,
 	})
-	plain := len(dst)
+	privateOffset := len(dst)
 	dst = AppendMaps(dst, ws, false)
-	sealInPlace(dst[start:], plain-start, s)
+	sealInPlace(dst[start:], privateOffset-start, s)
 	wsd = sha256.Sum256(dst[start:])
 	return dst, wsd, LeafOf(wsd, evidence, claims), nil
 }
@@ -108,10 +108,10 @@ func AppendPublic(dst []byte, p Public) []byte {
 
 // sealInPlace encrypts entry[plain:] where it is and puts the tag in its place.
 // entry must have EntrySpare bytes of capacity left.
-func sealInPlace(entry []byte, plain int, s Sealer) {
-	iv, aad := entry[HeaderSize+TagSize:frameSize-8], entry[frameSize:plain]
-	sealed := s.Seal(entry[plain:plain], iv, entry[plain:], aad)
-	copy(entry[HeaderSize:], sealed[len(entry)-plain:])
+func sealInPlace(entry []byte, privateOffset int, s Sealer) {
+	iv, aad := entry[HeaderSize+TagSize:frameSize-8], entry[frameSize:privateOffset]
+	sealed := s.Seal(entry[privateOffset:privateOffset], iv, entry[privateOffset:], aad)
+	copy(entry[HeaderSize:], sealed[len(entry)-privateOffset:])
 }
 
 // LeafOf returns the Merkle leaf of an entry of the type written today.
@@ -126,7 +126,7 @@ func LeafOf(wsd, evidenceDigest, claims Digest) Digest {
 // CommitEvidence returns the text with which a receipt proves that the transaction was committed.
 // Making it takes the ledger secret, and a node reveals it only after commit.
 func CommitEvidence(id TxID, nonce [32]byte) string {
-	var b [evidenceMax]byte
+	var b [maxEvidenceSize]byte
 	return string(appendEvidence(b[:0], id, nonce))
 }
 
@@ -145,8 +145,8 @@ func StampFor(claims Digest, id TxID, s Sealer) Digest {
 	return Stamp(claims, evidenceDigest(id, s.CommitNonce(id)))
 }
 
-// evidenceMax is "ce:" + two 20-digit numbers + "." + ":" + 64 hex digits.
-const evidenceMax = 3 + 2*20 + 2 + 2*sha256.Size
+// maxEvidenceSize is "ce:" + two 20-digit numbers + "." + ":" + 64 hex digits.
+const maxEvidenceSize = 3 + 2*20 + 2 + 2*sha256.Size
 
 func appendEvidence(dst []byte, id TxID, nonce [32]byte) []byte {
 	dst = append(dst, "ce:"...)
@@ -156,6 +156,6 @@ func appendEvidence(dst []byte, id TxID, nonce [32]byte) []byte {
 }
 
 func evidenceDigest(id TxID, nonce [32]byte) Digest {
-	var b [evidenceMax]byte
+	var b [maxEvidenceSize]byte
 	return sha256.Sum256(appendEvidence(b[:0], id, nonce))
 }

@@ -19,14 +19,14 @@ import (
 // Every entry that CCF wrote opens with secrets restored from the members' keys, and our encoder
 // writes the same bytes.
 func TestEntriesOfCCFReencodeExactly(t *testing.T) {
-	eachService(t, func(t *testing.T, s *service) {
+	eachService(t, func(t *testing.T, s *recordedService) {
 		for _, e := range s.entries {
 			reencode(t, s, e)
 		}
 	})
 }
 
-func reencode(t *testing.T, s *service, e *ledger.Entry) {
+func reencode(t *testing.T, s *recordedService, e *ledger.Entry) {
 	t.Helper()
 	key, ok := s.secrets.At(e.Seqno)
 	if !ok {
@@ -65,7 +65,7 @@ func reencode(t *testing.T, s *service, e *ledger.Entry) {
 // For every stored tree, our tree writes the same bytes, leads to the signed root, and gives a path
 // for each leaf.
 func TestTreesOfCCFRebuildExactly(t *testing.T) {
-	eachService(t, func(t *testing.T, s *service) {
+	eachService(t, func(t *testing.T, s *recordedService) {
 		trees := s.frontiers()
 		signatures := 0
 		for _, e := range s.entries {
@@ -82,7 +82,8 @@ func TestTreesOfCCFRebuildExactly(t *testing.T) {
 	})
 }
 
-func checkTree(t *testing.T, s *service, trees []merkle.Frontier, e *ledger.Entry, stored []byte) {
+func checkTree(t *testing.T, s *recordedService, trees []merkle.Frontier, e *ledger.Entry,
+	stored []byte) {
 	t.Helper()
 	table, err := merkle.ParseTable(stored)
 	if err != nil {
@@ -121,14 +122,14 @@ func checkTree(t *testing.T, s *service, trees []merkle.Frontier, e *ledger.Entr
 	}
 }
 
-// facts are the findings of an independent parser in the same files.
-type facts struct {
+// expectedFacts are the findings of an independent parser in the same files.
+type expectedFacts struct {
 	root    string
 	last    string
 	secrets map[string]string
 }
 
-func (s *service) facts(t *testing.T) facts {
+func (s *recordedService) loadFacts(t *testing.T) expectedFacts {
 	t.Helper()
 	var live struct {
 		Verified struct {
@@ -139,13 +140,13 @@ func (s *service) facts(t *testing.T) facts {
 	}
 	if b, err := os.ReadFile(filepath.Join(s.dir, "facts.json")); err == nil {
 		fixture.Decode(t, b, &live)
-		return facts{live.Verified.Root, live.Verified.Last, live.Verified.Secrets}
+		return expectedFacts{live.Verified.Root, live.Verified.Last, live.Verified.Secrets}
 	}
-	v := vectors(t, s.name)
-	return facts{v.Root, v.Last, v.Secrets}
+	v := loadVector(t, s.name)
+	return expectedFacts{v.Root, v.Last, v.Secrets}
 }
 
-type vector struct {
+type ledgerVector struct {
 	Root    string            `json:"final_root_including_last_entry"`
 	Last    string            `json:"last_txid"`
 	Secrets map[string]string `json:"ledger_secrets"`
@@ -163,18 +164,18 @@ type vector struct {
 	} `json:"sample_entries"`
 }
 
-func vectors(t *testing.T, name string) vector {
+func loadVector(t *testing.T, name string) ledgerVector {
 	t.Helper()
 	var all struct {
-		Ledgers map[string]vector `json:"ledgers"`
+		Ledgers map[string]ledgerVector `json:"ledgers"`
 	}
 	fixture.JSON(t, &all, "ccf-ledgers", "vectors.json")
 	return all.Ledgers[name]
 }
 
 func TestRootsAndSecretsMatchTheFacts(t *testing.T) {
-	eachService(t, func(t *testing.T, s *service) {
-		want := s.facts(t)
+	eachService(t, func(t *testing.T, s *recordedService) {
+		want := s.loadFacts(t)
 		trees := s.frontiers()
 		root, last := trees[len(trees)-1].Root().Hex(), s.entries[len(s.entries)-1].ID().String()
 		if root != want.root || last != want.last {
@@ -193,8 +194,8 @@ func TestRootsAndSecretsMatchTheFacts(t *testing.T) {
 }
 
 func TestSampleEntriesMatchTheVectors(t *testing.T) {
-	eachService(t, func(t *testing.T, s *service) {
-		for _, want := range vectors(t, s.name).Samples {
+	eachService(t, func(t *testing.T, s *recordedService) {
+		for _, want := range loadVector(t, s.name).Samples {
 			id := fixture.Must(ledger.ParseTxID(want.TxID))(t)
 			e := s.entries[id.Seqno-1]
 			key, _ := s.secrets.At(id.Seqno)
@@ -212,11 +213,11 @@ func TestSampleEntriesMatchTheVectors(t *testing.T) {
 // Every set of shares that CCF made restores the secret that was the newest after that entry, from
 // any threshold of them and from a full key alone.
 func TestSharesOfCCFRestoreTheirSecret(t *testing.T) {
-	eachService(t, func(t *testing.T, s *service) {
+	eachService(t, func(t *testing.T, s *recordedService) {
 		for _, r := range s.secrets.Reshares {
 			checkReshare(t, s, r)
 		}
-		for _, want := range vectors(t, s.name).Shares {
+		for _, want := range loadVector(t, s.name).Shares {
 			i := slices.IndexFunc(s.secrets.Reshares, func(r recovered.Reshare) bool {
 				return r.Entry.ID().String() == want.At
 			})
@@ -229,7 +230,7 @@ func TestSharesOfCCFRestoreTheirSecret(t *testing.T) {
 	})
 }
 
-func checkReshare(t *testing.T, s *service, r recovered.Reshare) {
+func checkReshare(t *testing.T, s *recordedService, r recovered.Reshare) {
 	t.Helper()
 	id, last := r.Entry.ID(), s.entries[len(s.entries)-1].Seqno
 	latest, _ := s.secrets.At(min(id.Seqno+1, last))
@@ -250,7 +251,7 @@ func checkReshare(t *testing.T, s *service, r recovered.Reshare) {
 // claims digest of the evidence entry that the file is named after.
 func TestSnapshotEntriesOfCCF(t *testing.T) {
 	found := 0
-	eachService(t, func(t *testing.T, s *service) {
+	eachService(t, func(t *testing.T, s *recordedService) {
 		paths, _ := filepath.Glob(filepath.Join(s.dir, "snapshots", "snapshot_*.committed"))
 		for _, path := range paths {
 			found++
@@ -262,7 +263,7 @@ func TestSnapshotEntriesOfCCF(t *testing.T) {
 	}
 }
 
-func checkSnapshot(t *testing.T, s *service, path string) {
+func checkSnapshot(t *testing.T, s *recordedService, path string) {
 	t.Helper()
 	var at, evidence ledger.Seqno
 	fixture.Must(fmt.Sscanf(filepath.Base(path), "snapshot_%d_%d.committed", &at, &evidence))(t)

@@ -52,9 +52,9 @@ const (
 	TagSize    = 16 // AES-GCM tag
 	IVSize     = 12 // seqno u64, view u32
 
-	entryVersion = 1
-	frameSize    = HeaderSize + TagSize + IVSize + 8 // up to the public domain
-	fixedPublic  = 1 + 8 + 8                         // type, seqno, max conflict version
+	entryVersion    = 1
+	frameSize       = HeaderSize + TagSize + IVSize + 8 // up to the public domain
+	fixedPublicSize = 1 + 8 + 8                         // type, seqno, max conflict version
 
 	// MaxView is the largest view that an entry can carry: 31 bits of the IV.
 	MaxView View = 0x7fffffff
@@ -82,7 +82,7 @@ func (e *ParseError) Error() string {
 
 func (e *ParseError) Unwrap() error { return ErrMalformed }
 
-func malformed(offset int, reason string) error {
+func newParseError(offset int, reason string) error {
 	return &ParseError{Offset: offset, Reason: reason}
 }
 
@@ -100,19 +100,19 @@ func (h Header) Total() uint64 { return HeaderSize + h.Size }
 // to read next.
 func ParseHeader(b []byte) (Header, error) {
 	if len(b) < HeaderSize {
-		return Header{}, malformed(len(b), "header cut short")
+		return Header{}, newParseError(len(b), "header cut short")
 	}
 	word := binary.LittleEndian.Uint64(b)
 	h := Header{Version: uint8(word), Flags: Flags(word >> 8), Size: word >> 16}
 	switch {
 	case h.Version != entryVersion:
-		return h, malformed(0, "unknown version")
+		return h, newParseError(0, "unknown version")
 	case h.Flags&^allFlags != 0:
-		return h, malformed(1, "unknown flags")
-	case h.Size < frameSize-HeaderSize+fixedPublic:
-		return h, malformed(2, "size too small for an entry")
+		return h, newParseError(1, "unknown flags")
+	case h.Size < frameSize-HeaderSize+fixedPublicSize:
+		return h, newParseError(2, "size too small for an entry")
 	case h.Total() > MaxEntrySize:
-		return h, malformed(2, "size above the limit of a chunk file")
+		return h, newParseError(2, "size above the limit of a chunk file")
 	}
 	return h, nil
 }
@@ -176,15 +176,15 @@ func (e *Entry) Parse(raw []byte) error {
 		return err
 	}
 	if h.Total() != uint64(len(raw)) {
-		return malformed(2, "size differs from the bytes given")
+		return newParseError(2, "size differs from the bytes given")
 	}
 	*e = Entry{Raw: raw, Header: h, Tag: raw[8:24:24], IV: raw[24:36:36]}
 	word := binary.LittleEndian.Uint32(e.IV[8:])
 	e.Seqno = binary.LittleEndian.Uint64(e.IV)
 	e.View, e.IsSnapshot = View(word&^snapshotBit), word&snapshotBit != 0
 	size := binary.LittleEndian.Uint64(raw[36:])
-	if size < fixedPublic || size > uint64(len(raw)-frameSize) {
-		return malformed(36, "public domain larger than the entry, or too small")
+	if size < fixedPublicSize || size > uint64(len(raw)-frameSize) {
+		return newParseError(36, "public domain larger than the entry, or too small")
 	}
 	end := frameSize + int(size)
 	e.PublicRaw, e.Sealed = raw[frameSize:end:end], raw[end:]
@@ -197,25 +197,25 @@ func (e *Entry) parsePublic() error {
 	p.Seqno = binary.LittleEndian.Uint64(e.PublicRaw[1:])
 	switch {
 	case p.Type > maxEntryType:
-		return malformed(frameSize, "unknown entry type")
+		return newParseError(frameSize, "unknown entry type")
 	case e.IsSnapshot != (p.Type == TypeSnapshot):
-		return malformed(24, "entry type and IV disagree about being a snapshot")
+		return newParseError(24, "entry type and IV disagree about being a snapshot")
 	case p.Seqno != e.Seqno:
-		return malformed(frameSize+1, "seqno differs from the one in the IV")
+		return newParseError(frameSize+1, "seqno differs from the one in the IV")
 	case p.Seqno == 0:
-		return malformed(frameSize+1, "seqno is zero")
+		return newParseError(frameSize+1, "seqno is zero")
 	case e.IsSnapshot:
 		return nil
 	}
-	r := reader{b: e.PublicRaw, off: 9, base: frameSize}
+	r := domainReader{b: e.PublicRaw, off: 9, base: frameSize}
 	if p.Type.HasClaims() {
-		r.digest(&p.Claims)
+		r.readDigest(&p.Claims)
 	}
 	if p.Type.HasEvidence() {
-		r.digest(&p.CommitEvidenceDigest)
+		r.readDigest(&p.CommitEvidenceDigest)
 	}
-	p.MaxConflict = r.u64()
-	p.Writes = r.maps(true)
+	p.MaxConflict = r.readUint64()
+	p.Writes = r.readMaps(true)
 	return r.err
 }
 

@@ -18,9 +18,9 @@ const (
 	tableTree       = "public:ccf.internal.tree"
 )
 
-// service is a ledger that CCF wrote, read whole, with every secret restored
+// recordedService is a ledger that CCF wrote, read whole, with every secret restored
 // from the members' keys alone.
-type service struct {
+type recordedService struct {
 	name    string
 	dir     string // of the service, above ledger/
 	entries []*ledger.Entry
@@ -28,16 +28,16 @@ type service struct {
 }
 
 // eachService runs f on every service among the fixtures.
-func eachService(t *testing.T, f func(t *testing.T, s *service)) {
+func eachService(t *testing.T, f func(t *testing.T, s *recordedService)) {
 	for _, dir := range fixture.Glob(t, "ccf-*/*/ledger") {
 		dir = filepath.Dir(dir)
 		t.Run(filepath.Base(dir), func(t *testing.T) { f(t, loadService(t, dir)) })
 	}
 }
 
-func loadService(t *testing.T, dir string) *service {
+func loadService(t *testing.T, dir string) *recordedService {
 	t.Helper()
-	s := &service{name: filepath.Base(dir), dir: dir}
+	s := &recordedService{name: filepath.Base(dir), dir: dir}
 	d := fixture.Must(chunk.OpenDir(filepath.Join(dir, "ledger")))(t)
 	fixture.Check(t, d.Entries(func(seqno uint64, raw []byte) error {
 		e, err := ledger.ParseEntry(raw)
@@ -52,7 +52,7 @@ func loadService(t *testing.T, dir string) *service {
 }
 
 // frontiers returns the trees over leaves 0..n-1 for every n up to all entries.
-func (s *service) frontiers() []merkle.Frontier {
+func (s *recordedService) frontiers() []merkle.Frontier {
 	f := merkle.New()
 	all := []merkle.Frontier{{}, f}
 	for _, e := range s.entries {

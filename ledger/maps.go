@@ -8,16 +8,16 @@ import (
 // Smallest encodings. They bound every count by the bytes that are there, before anything is
 // allocated for it.
 const (
-	sizeLen      = 8
-	minMapSize   = sizeLen + 4*8 // name length, read version, three counts
-	minWriteSize = 2 * sizeLen
-	minKeySize   = sizeLen
+	lengthPrefixSize = 8
+	minMapSize       = lengthPrefixSize + 4*8 // name length, read version, three counts
+	minWriteSize     = 2 * lengthPrefixSize
+	minKeySize       = lengthPrefixSize
 )
 
 // ParseMaps reads the plaintext of a private domain. The result aliases b.
 func ParseMaps(b []byte) (WriteSet, error) {
-	r := reader{b: b}
-	ws := r.maps(false)
+	r := domainReader{b: b}
+	ws := r.readMaps(false)
 	return ws, r.err
 }
 
@@ -76,29 +76,29 @@ func mapSize(m *MapWrites) int {
 	return n
 }
 
-// reader reads untrusted bytes. After the first error it returns zero values, so that callers check
-// once at the end.
-type reader struct {
+// domainReader reads untrusted bytes. After the first error it returns zero values, so that callers
+// check once at the end.
+type domainReader struct {
 	b    []byte
 	off  int
 	base int // offset of b in the whole entry, for error messages
 	err  error
 }
 
-func (r *reader) fail(reason string) {
+func (r *domainReader) fail(reason string) {
 	if r.err == nil {
-		r.err = malformed(r.base+r.off, reason)
+		r.err = newParseError(r.base+r.off, reason)
 	}
 }
 
-func (r *reader) left() int {
+func (r *domainReader) remaining() int {
 	if r.err != nil {
 		return 0
 	}
 	return len(r.b) - r.off
 }
 
-func (r *reader) take(n uint64, what string) []byte {
+func (r *domainReader) readBytes(n uint64, what string) []byte {
 	if r.err != nil || n > uint64(len(r.b)-r.off) {
 		r.fail(what + " cut short")
 		return nil
@@ -109,22 +109,22 @@ func (r *reader) take(n uint64, what string) []byte {
 	return b
 }
 
-func (r *reader) u64() uint64 {
-	b := r.take(8, "number")
+func (r *domainReader) readUint64() uint64 {
+	b := r.readBytes(8, "number")
 	if b == nil {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(b)
 }
 
-func (r *reader) digest(d *Digest) { copy(d[:], r.take(uint64(len(d)), "digest")) }
+func (r *domainReader) readDigest(d *Digest) { copy(d[:], r.readBytes(uint64(len(d)), "digest")) }
 
-func (r *reader) sized(what string) []byte { return r.take(r.u64(), what) }
+func (r *domainReader) readSized(what string) []byte { return r.readBytes(r.readUint64(), what) }
 
-// count reads a number of items that take at least min bytes each.
-func (r *reader) count(min int, what string) int {
-	n := r.u64()
-	if r.err == nil && n > uint64(r.left()/min) {
+// readCount reads a number of items that take at least min bytes each.
+func (r *domainReader) readCount(min int, what string) int {
+	n := r.readUint64()
+	if r.err == nil && n > uint64(r.remaining()/min) {
 		r.fail(what + " count exceeds the bytes left")
 	}
 	if r.err != nil {
@@ -133,12 +133,12 @@ func (r *reader) count(min int, what string) int {
 	return int(n)
 }
 
-// maps reads map blocks to the end. It enforces the order and domain rules, so that a write set
+// readMaps reads map blocks to the end. It enforces the order and domain rules, so that a write set
 // read from a ledger has the same guarantees as one made here.
-func (r *reader) maps(public bool) WriteSet {
+func (r *domainReader) readMaps(public bool) WriteSet {
 	var ws WriteSet
-	for r.left() > 0 {
-		m := r.oneMap()
+	for r.remaining() > 0 {
+		m := r.readMap()
 		if r.err != nil {
 			return nil
 		}
@@ -158,19 +158,19 @@ func (r *reader) maps(public bool) WriteSet {
 	return ws
 }
 
-func (r *reader) oneMap() (m MapWrites) {
-	m.Name = string(r.sized("map name"))
-	if r.u64() != 0 {
+func (r *domainReader) readMap() (m MapWrites) {
+	m.Name = string(r.readSized("map name"))
+	if r.readUint64() != 0 {
 		r.fail("read version is not zero")
 	}
-	if r.u64() != 0 {
+	if r.readUint64() != 0 {
 		r.fail("read set is not empty")
 	}
-	if n := r.count(minWriteSize, "write"); n > 0 {
+	if n := r.readCount(minWriteSize, "write"); n > 0 {
 		m.Writes = make([]Write, n)
 	}
 	for i := range m.Writes {
-		m.Writes[i] = Write{Key: r.sized("key"), Value: r.sized("value")}
+		m.Writes[i] = Write{Key: r.readSized("key"), Value: r.readSized("value")}
 		if i > 0 && bytes.Compare(m.Writes[i-1].Key, m.Writes[i].Key) >= 0 {
 			r.fail("written keys out of order")
 		}
@@ -178,17 +178,17 @@ func (r *reader) oneMap() (m MapWrites) {
 			return m
 		}
 	}
-	r.removes(&m)
+	r.readRemoves(&m)
 	return m
 }
 
-func (r *reader) removes(m *MapWrites) {
-	if n := r.count(minKeySize, "remove"); n > 0 {
+func (r *domainReader) readRemoves(m *MapWrites) {
+	if n := r.readCount(minKeySize, "remove"); n > 0 {
 		m.Removes = make([][]byte, n)
 	}
 	next := 0 // first write whose key is not below the current remove
 	for i := range m.Removes {
-		key := r.sized("removed key")
+		key := r.readSized("removed key")
 		m.Removes[i] = key
 		if i > 0 && bytes.Compare(m.Removes[i-1], key) >= 0 {
 			r.fail("removed keys out of order")

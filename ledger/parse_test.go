@@ -10,8 +10,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// sample makes an entry that uses every part of the layout.
-func sample(t testing.TB) []byte {
+// sampleEntry makes an entry that uses every part of the layout.
+func sampleEntry(t testing.TB) []byte {
 	t.Helper()
 	ws := ledger.WriteSet{
 		{Name: "alpha", Removes: [][]byte{[]byte("gone")}},
@@ -28,7 +28,7 @@ func sample(t testing.TB) []byte {
 }
 
 func TestParseEntryReadsWhatAppendEntryWrote(t *testing.T) {
-	e := fixture.Must(ledger.ParseEntry(sample(t)))(t)
+	e := fixture.Must(ledger.ParseEntry(sampleEntry(t)))(t)
 	if e.ID().String() != "7.99" || e.Header.Flags != ledger.FlagChunkAfter ||
 		e.Public.Claims != (ledger.Digest{1, 2, 3}) {
 		t.Errorf("frame: %+v", e)
@@ -45,7 +45,7 @@ func TestParseEntryReadsWhatAppendEntryWrote(t *testing.T) {
 
 // Cutting an entry at any place is an error, and so is an additional byte.
 func TestParseEntryRefusesEveryOtherLength(t *testing.T) {
-	raw := sample(t)
+	raw := sampleEntry(t)
 	for n := range raw {
 		if _, err := ledger.ParseEntry(raw[:n]); !errors.Is(err, ledger.ErrMalformed) {
 			t.Fatalf("cut to %d bytes: %v", n, err)
@@ -73,7 +73,7 @@ func TestParseEntryRefuses(t *testing.T) {
 		{"entry type", 44, func(b []byte) { b[44] = 5 }},
 		{"entry type without its fields", 0, func(b []byte) { b[44] = 0 }},
 	} {
-		raw := sample(t)
+		raw := sampleEntry(t)
 		c.damage(raw)
 		_, err := ledger.ParseEntry(raw)
 		var at *ledger.ParseError
@@ -133,7 +133,7 @@ func TestParseMapsBoundsCountsBeforeAllocating(t *testing.T) {
 
 // Encoding what the parser accepts gives the same bytes.
 func FuzzParseEntry(f *testing.F) {
-	raw := sample(f)
+	raw := sampleEntry(f)
 	f.Add(raw)
 	f.Add(raw[:len(raw)-1])
 	for _, kind := range []byte{0, 2, 3} {

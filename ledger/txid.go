@@ -57,18 +57,18 @@ func ParseTxID(s string) (TxID, error) {
 	if !ok {
 		return TxID{}, ErrTxID
 	}
-	v, err := parsePart(view)
+	v, err := parsePositiveUint(view)
 	if err != nil {
 		return TxID{}, err
 	}
-	n, err := parsePart(seqno)
+	n, err := parsePositiveUint(seqno)
 	if err != nil {
 		return TxID{}, err
 	}
 	return TxID{View: v, Seqno: n}, nil
 }
 
-func parsePart(s string) (uint64, error) {
+func parsePositiveUint(s string) (uint64, error) {
 	if s == "" || s[0] < '0' || s[0] > '9' {
 		return 0, ErrTxID
 	}

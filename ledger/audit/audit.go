@@ -34,18 +34,18 @@ const (
 	// maxWindow bounds the entries between two signatures that can be told apart when their root
 	// does not match.
 	maxWindow = 1 << 20
-	// maxCerts bounds the remembered certificates of one node.
-	maxCerts = 1 << 10
-	// progressEvery is the distance between two calls of Progress, in bytes.
-	progressEvery = 16 << 20
+	// maxCertsPerNode bounds the remembered certificates of one node.
+	maxCertsPerNode = 1 << 10
+	// progressIntervalBytes is the distance between two calls of Progress, in bytes.
+	progressIntervalBytes = 16 << 20
 )
 
 // maxAttempts bounds how often an audit starts again because a running node removed a file, or
 // renamed one during the listing.
 const maxAttempts = 3
 
-// errGone: a file was there when the directory was listed, and is gone now.
-var errGone = errors.New("the file was renamed or removed")
+// errFileVanished: a file was there when the directory was listed, and is gone now.
+var errFileVanished = errors.New("the file was renamed or removed")
 
 // ErrNoLedger: the directories hold no chunk file. ErrEmpty: the chunk files hold no whole entry.
 // In both cases nothing would be verified.
@@ -117,62 +117,62 @@ func Verify(dirs []string, o Options) (*Report, error) {
 		o.MaxFindings = DefaultMaxFindings
 	}
 	for attempt := 1; ; attempt++ {
-		r, err := verify(dirs, o)
-		if err == nil || attempt == maxAttempts || !errors.Is(err, errGone) {
+		r, err := verifyOnce(dirs, o)
+		if err == nil || attempt == maxAttempts || !errors.Is(err, errFileVanished) {
 			return r, err
 		}
 	}
 }
 
-func verify(dirs []string, o Options) (*Report, error) {
-	r := &Report{Types: map[ledger.EntryType]int{}, max: o.MaxFindings}
-	files, err := gather(dirs, o.CommittedOnly, r)
+func verifyOnce(dirs []string, o Options) (*Report, error) {
+	r := &Report{Types: map[ledger.EntryType]int{}, maxFindings: o.MaxFindings}
+	files, err := listChunkFiles(dirs, o.CommittedOnly, r)
 	if err != nil {
 		return nil, err
 	}
 	if len(files) == 0 {
 		return nil, ErrNoLedger
 	}
-	w := &walker{report: r, progress: o.Progress}
+	w := &chunkWalker{report: r, progress: o.Progress}
 	for _, f := range files {
-		w.total += f.size
+		w.totalBytes += f.size
 	}
-	wanted, err := newWanted(o)
+	external, err := loadExternalEvidence(o)
 	if err != nil {
 		return nil, err
 	}
-	c := newChecker(r, wanted)
-	c.seen = o.Seen
-	c.at = place{file: &files[0]}
+	c := newChecker(r, external)
+	c.onEntry = o.Seen
+	c.pos = entryPosition{file: &files[0]}
 	c.partial = o.Partial && o.Resume == nil && files[0].first > 1
 	if o.Resume != nil {
-		if err := c.resume(o.Resume); err != nil {
+		if err := c.resumeAfter(o.Resume); err != nil {
 			return nil, err
 		}
 	}
-	if err := c.anchor(o.ServiceCert); err != nil {
+	if err := c.setTrustedCert(o.ServiceCert); err != nil {
 		return nil, err
 	}
-	if err := w.walk(files, c); err != nil {
+	if err := w.walkFiles(files, c); err != nil {
 		return nil, err
 	}
 	if r.Entries == 0 && len(r.Findings) == 0 {
 		return nil, fmt.Errorf("%s: %w", files[0].name, ErrEmpty)
 	}
-	c.finish()
-	r.endsEarly()
-	c.belongs(o.NodeSignatures)
-	if err := c.private(files, w, o); err != nil {
+	c.finishReport()
+	r.findEarlyEnd()
+	c.checkOwnership(o.NodeSignatures)
+	if err := c.verifyPrivateDomains(files, w, o); err != nil {
 		return nil, err
 	}
-	c.snapshots()
-	c.known(o)
-	r.conclude()
+	c.checkSnapshots()
+	c.checkExternalEvidence(o)
+	r.orderFindings()
 	return r, nil
 }
 
-// anchor reads the certificate that the auditor trusts.
-func (c *checker) anchor(pem []byte) error {
+// setTrustedCert reads the certificate that the auditor trusts.
+func (c *checker) setTrustedCert(pem []byte) error {
 	if len(pem) == 0 {
 		return nil
 	}

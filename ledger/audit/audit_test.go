@@ -15,9 +15,9 @@ import (
 )
 
 func TestRecordedLedgersAreAccepted(t *testing.T) {
-	for _, service := range services(t) {
-		o := options(t, service)
-		r := audited(t, o, filepath.Join(service, "ledger"))
+	for _, service := range recordedServices(t) {
+		o := fullOptions(t, service)
+		r := mustVerify(t, o, filepath.Join(service, "ledger"))
 		if !r.OK() || r.Entries == 0 || r.Opened != r.Entries || r.Evidence != r.Entries ||
 			r.Unsigned != nil || r.Torn != nil {
 			t.Errorf("%s:\n%s", filepath.Base(service), r.Summary())
@@ -39,13 +39,13 @@ func TestRecordedLedgersAreAccepted(t *testing.T) {
 	}
 }
 
-// TestWhoVouches: the report names who vouches for each part of a genuine ledger. A ledger that
-// ends without the service's own signature is not proven, and not called altered.
-func TestWhoVouches(t *testing.T) {
-	for _, service := range services(t) {
-		o := options(t, service)
+// TestVoucherOfEachPart: the report names who vouches for each part of a genuine ledger. A ledger
+// that ends without the service's own signature is not proven, and not called altered.
+func TestVoucherOfEachPart(t *testing.T) {
+	for _, service := range recordedServices(t) {
+		o := fullOptions(t, service)
 		o.NodeSignatures = false
-		r := audited(t, o, filepath.Join(service, "ledger"))
+		r := mustVerify(t, o, filepath.Join(service, "ledger"))
 		by := ByService
 		if filepath.Base(service) == flipflop {
 			by = ByNode
@@ -58,7 +58,7 @@ func TestWhoVouches(t *testing.T) {
 	}
 	// CCF 6 took it over from an older one
 	service := fixture.Dir(t, "ccf-ledgers", "expired_service")
-	parts := audited(t, options(t, service), filepath.Join(service, "ledger")).Parts
+	parts := mustVerify(t, fullOptions(t, service), filepath.Join(service, "ledger")).Parts
 	if len(parts) != 2 || parts[0].By != ByNode || !parts[0].Own.IsZero() ||
 		parts[1].By != ByService || parts[1].Own != parts[1].Signed {
 		t.Errorf("parts %+v", parts)
@@ -84,7 +84,8 @@ func TestReportsAgreeWithTheFacts(t *testing.T) {
 			}
 		}
 		fixture.Decode(t, fixture.File(t, filepath.Join(service, "facts.json")), &facts)
-		f, r := facts.Verified, audited(t, options(t, service), filepath.Join(service, "ledger"))
+		f, r := facts.Verified, mustVerify(t, fullOptions(t, service),
+			filepath.Join(service, "ledger"))
 		if r.Entries != f.Entries || r.Last.String() != f.Last || r.Signatures != f.Signatures ||
 			r.COSESignatures != f.COSE || r.Root.Hex() != f.Root {
 			t.Errorf("%s: counts differ from the facts:\n%s", filepath.Base(service), r.Summary())
@@ -100,9 +101,9 @@ func TestReportsAgreeWithTheFacts(t *testing.T) {
 	}
 }
 
-// TestLedgersOnTheWay audits ledgers as they were before, during and after recoveries, with the
-// file names of that time.
-func TestLedgersOnTheWay(t *testing.T) {
+// TestLedgersAroundRecoveries audits ledgers as they were before, during and after recoveries, with
+// the file names of that time.
+func TestLedgersAroundRecoveries(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "recover_twice_log")
 	var facts struct{ Midway map[string][]string }
 	fixture.Decode(t, fixture.File(t, filepath.Join(service, "facts.json")), &facts)
@@ -110,17 +111,18 @@ func TestLedgersOnTheWay(t *testing.T) {
 		"0": "service_cert_0.pem", "1": "service_cert_1.pem", "2": "service_cert_2.pem",
 	}
 	status := map[string]string{
-		"0_before_recovery": open, "1_recovering": recovering, "1_waiting": waiting,
-		"1_one_share":  waiting,
-		"2_recovering": recovering, "2_waiting": waiting,
+		"0_before_recovery": statusOpen, "1_recovering": statusRecovering,
+		"1_waiting":    statusWaitingForShares,
+		"1_one_share":  statusWaitingForShares,
+		"2_recovering": statusRecovering, "2_waiting": statusWaitingForShares,
 	}
 	for name, files := range facts.Midway {
-		dir := compose(t, files, filepath.Join(service, "midway", name, "ledger"),
+		dir := composeDir(t, files, filepath.Join(service, "midway", name, "ledger"),
 			filepath.Join(service, "ledger"))
-		o := options(t, service)
+		o := fullOptions(t, service)
 		o.Snapshots, o.ServiceCert = nil, fixture.File(t,
 			filepath.Join(service, "common", certs[name[:1]]))
-		r := audited(t, o, dir)
+		r := mustVerify(t, o, dir)
 		if !r.OK() || r.Service.Status != status[name] || r.Opened == 0 {
 			t.Errorf("%s:\n%s", name, r.Summary())
 		}
@@ -129,23 +131,24 @@ func TestLedgersOnTheWay(t *testing.T) {
 
 // TestPartialLedgers leaves out the first files of every recorded ledger, one more each time.
 func TestPartialLedgers(t *testing.T) {
-	for _, service := range services(t) {
-		full := audited(t, options(t, service), filepath.Join(service, "ledger"))
+	for _, service := range recordedServices(t) {
+		full := mustVerify(t, fullOptions(t, service), filepath.Join(service, "ledger"))
 		step := max(1, len(full.Files)/4)
 		for skip := step; skip < len(full.Files); skip += step {
 			var names []string
 			for _, f := range full.Files[skip:] {
 				names = append(names, filepath.Base(f.Path))
 			}
-			dir, o := compose(t, names, filepath.Join(service, "ledger")), options(t, service)
+			dir, o := composeDir(t, names, filepath.Join(service, "ledger")), fullOptions(t,
+				service)
 			o.Snapshots, o.Partial = nil, true
-			r := audited(t, o, dir)
+			r := mustVerify(t, o, dir)
 			if !r.OK() || r.LastSigned != full.LastSigned || r.Root != full.Root ||
 				r.First.Seqno != full.Files[skip].First {
 				t.Errorf("%s without its first %d files:\n%s",
 					filepath.Base(service), skip, r.Summary())
 			}
-			if o.Partial = false; audited(t, o, dir).OK() {
+			if o.Partial = false; mustVerify(t, o, dir).OK() {
 				t.Errorf("%s without its first %d files is accepted as whole",
 					filepath.Base(service), skip)
 			}
@@ -156,18 +159,19 @@ func TestPartialLedgers(t *testing.T) {
 // TestEveryPartIsAccepted begins every recorded ledger at each of its files.
 func TestEveryPartIsAccepted(t *testing.T) {
 	parts := 0
-	for _, service := range services(t) {
-		all := options(t, service)
+	for _, service := range recordedServices(t) {
+		all := fullOptions(t, service)
 		o := Options{
 			ServiceCert: all.ServiceCert, NodeSignatures: all.NodeSignatures, Partial: true,
 		}
-		files := audited(t, o, filepath.Join(service, "ledger")).Files
+		files := mustVerify(t, o, filepath.Join(service, "ledger")).Files
 		for skip := 1; skip < len(files); skip++ {
 			var names []string
 			for _, f := range files[skip:] {
 				names = append(names, filepath.Base(f.Path))
 			}
-			if r := audited(t, o, compose(t, names, filepath.Join(service, "ledger"))); !r.OK() {
+			if r := mustVerify(t, o,
+				composeDir(t, names, filepath.Join(service, "ledger"))); !r.OK() {
 				t.Errorf("%s from %s on:\n%s", filepath.Base(service), names[0], r.Summary())
 			}
 			parts++
@@ -181,15 +185,16 @@ func TestEveryPartIsAccepted(t *testing.T) {
 // TestPartialLedgersCatchChanges changes an entry before the first signature of a partial ledger.
 func TestPartialLedgersCatchChanges(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	dir := compose(t, []string{
+	dir := composeDir(t, []string{
 		"ledger_8-21.committed", "ledger_22-23.committed", "ledger_24-31.committed", "ledger_32",
 	}, filepath.Join(service, "ledger"))
 	name := filepath.Join(dir, "ledger_8-21.committed")
 	b := fixture.File(t, name)
 	b[8+8+3] ^= 1
-	write(t, name, b)
-	r := audited(t, Options{ServiceCert: options(t, service).ServiceCert, Partial: true}, dir)
-	if r.OK() || !mentions(r, Invalid, "ledger_8-21.committed", "not what was signed") {
+	writeFile(t, name, b)
+	r := mustVerify(t, Options{ServiceCert: fullOptions(t, service).ServiceCert, Partial: true},
+		dir)
+	if r.OK() || !hasFinding(r, Invalid, "ledger_8-21.committed", "not what was signed") {
 		t.Errorf("%s", r.Summary())
 	}
 }
@@ -200,21 +205,24 @@ func TestEntriesNearDamageAreStillChecked(t *testing.T) {
 	f := newForge(t)
 	f.sign(nil)
 	content := len(f.out)
-	f.data()
+	f.addDataEntry()
 	frame := len(f.out)
-	f.data()
+	f.addDataEntry()
 	end := len(f.out)
 	f.sign(nil)
-	f.data()
+	f.addDataEntry()
 	f.sign(nil)
 	f.out[content+10] ^= 1
 	f.out[frame] ^= 1
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "ledger_1"), append(make([]byte, fileHeader), f.out[:end]...))
-	write(t, filepath.Join(dir, "ledger_5"), append(make([]byte, fileHeader), f.out[end:]...))
-	r := audited(t, Options{ServiceCert: f.serviceCert}, dir)
-	if r.OK() || !mentions(r, Invalid, "ledger_1", "unknown version") ||
-		!mentions(r, Invalid, "ledger_1", "not what was signed at 2.5") || r.LastSigned.Seqno != 7 {
+	writeFile(t, filepath.Join(dir, "ledger_1"),
+		append(make([]byte, fileHeaderSize), f.out[:end]...))
+	writeFile(t, filepath.Join(dir, "ledger_5"),
+		append(make([]byte, fileHeaderSize), f.out[end:]...))
+	r := mustVerify(t, Options{ServiceCert: f.serviceCert}, dir)
+	if r.OK() || !hasFinding(r, Invalid, "ledger_1", "unknown version") ||
+		!hasFinding(r, Invalid, "ledger_1", "not what was signed at 2.5") ||
+		r.LastSigned.Seqno != 7 {
 		t.Errorf("%s", r.Summary())
 	}
 }
@@ -223,12 +231,12 @@ func TestEntriesNearDamageAreStillChecked(t *testing.T) {
 func TestTornTails(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "aborted_recovery")
 	before := []string{"ledger_1-2.committed", "ledger_3-10.committed", "ledger_11-25.committed"}
-	dir := compose(t, append(before, "ledger_26"),
+	dir := composeDir(t, append(before, "ledger_26"),
 		filepath.Join(service, "midway", "0_torn_before_recovery"),
 		filepath.Join(service, "ledger"))
 	o := Options{ServiceCert: fixture.File(t,
 		filepath.Join(service, "common", "service_cert_0.pem"))}
-	r := audited(t, o, dir)
+	r := mustVerify(t, o, dir)
 	if !r.OK() || r.Torn == nil || r.Torn.File != "ledger_26" ||
 		r.LastSigned != (ledger.TxID{View: 2, Seqno: 25}) {
 		t.Fatalf("torn before recovery:\n%s", r.Summary())
@@ -237,32 +245,32 @@ func TestTornTails(t *testing.T) {
 		t.Errorf("the unsigned tail is not reported:\n%s", r.Summary())
 	}
 	names := []string{"ledger_26-31.committed.recovery"}
-	dir = compose(t, append(before, names...),
+	dir = composeDir(t, append(before, names...),
 		filepath.Join(service, "midway", "1_after_aborted_attempt"),
 		filepath.Join(service, "ledger"))
-	if r := audited(t, Options{}, dir); !r.OK() || r.Service.Status != waiting {
+	if r := mustVerify(t, Options{}, dir); !r.OK() || r.Service.Status != statusWaitingForShares {
 		t.Errorf("after an aborted recovery:\n%s", r.Summary())
 	}
 }
 
 func TestNodesThatFellBehind(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "rollback_trio")
-	o := options(t, service)
-	committed := compose(t, []string{
+	o := fullOptions(t, service)
+	committed := composeDir(t, []string{
 		"ledger_1-2.committed", "ledger_3-7.committed", "ledger_8-12.committed",
 	}, filepath.Join(service, "ledger"))
-	r := audited(t, o, committed, filepath.Join(service, "ledger_old_primary"))
+	r := mustVerify(t, o, committed, filepath.Join(service, "ledger_old_primary"))
 	if !r.OK() || r.Last.View != 2 || r.Opened != r.Entries {
 		t.Errorf("a primary whose last entries were rolled back:\n%s", r.Summary())
 	}
 	trio := fixture.Dir(t, "ccf-services", "trio_log")
-	r = audited(t, options(t, trio), filepath.Join(trio, "ledger_killed_primary"))
-	if snapshotsBeyond := r.invalid; snapshotsBeyond == 0 || r.Last.Seqno < 66 {
+	r = mustVerify(t, fullOptions(t, trio), filepath.Join(trio, "ledger_killed_primary"))
+	if snapshotsBeyond := r.invalidCount; snapshotsBeyond == 0 || r.Last.Seqno < 66 {
 		t.Errorf("snapshots taken later must not be accepted for the ledger of a killed primary:\n%s", r.Summary())
 	}
-	o = options(t, trio)
+	o = fullOptions(t, trio)
 	o.Snapshots = nil
-	if r = audited(t, o, filepath.Join(trio, "ledger_killed_primary")); !r.OK() {
+	if r = mustVerify(t, o, filepath.Join(trio, "ledger_killed_primary")); !r.OK() {
 		t.Errorf("a killed primary:\n%s", r.Summary())
 	}
 }
@@ -271,16 +279,17 @@ func TestNodesThatFellBehind(t *testing.T) {
 // directory, with committed files in both.
 func TestTwoDirectories(t *testing.T) {
 	trio := fixture.Dir(t, "ccf-services", "trio_log")
-	o := options(t, trio)
-	r := audited(t, o, filepath.Join(trio, "ledger"), filepath.Join(trio, "ledger_killed_primary"))
+	o := fullOptions(t, trio)
+	r := mustVerify(t, o, filepath.Join(trio, "ledger"),
+		filepath.Join(trio, "ledger_killed_primary"))
 	if !r.OK() || r.Entries != 124 {
 		t.Fatalf("%s", r.Summary())
 	}
-	if !mentions(r, Odd, "ledger_66", "left out") {
+	if !hasFinding(r, Odd, "ledger_66", "left out") {
 		t.Errorf("the superseded file is not mentioned:\n%s", r.Summary())
 	}
 	o.CommittedOnly, o.Snapshots = true, nil
-	if r = audited(t, o, filepath.Join(trio, "ledger")); !r.OK() || r.Last.Seqno != 115 {
+	if r = mustVerify(t, o, filepath.Join(trio, "ledger")); !r.OK() || r.Last.Seqno != 115 {
 		t.Errorf("committed files alone:\n%s", r.Summary())
 	}
 }
@@ -309,9 +318,9 @@ func TestACopyWithAnotherName(t *testing.T) {
 			if to == last {
 				to = name
 			}
-			write(t, filepath.Join(dir, to), fixture.File(t, filepath.Join(from, f.Name())))
+			writeFile(t, filepath.Join(dir, to), fixture.File(t, filepath.Join(from, f.Name())))
 		}
-		r := audited(t, Options{}, dir)
+		r := mustVerify(t, Options{}, dir)
 		if !r.OK() || (r.EndsEarly != nil) != early {
 			t.Errorf("%s:\n%s", name, r.Summary())
 		}
@@ -322,7 +331,7 @@ func TestACopyWithAnotherName(t *testing.T) {
 	}
 }
 
-func mentions(r *Report, s Severity, file, text string) bool {
+func hasFinding(r *Report, s Severity, file, text string) bool {
 	for _, f := range r.Findings {
 		if f.Severity == s && (file == "" || f.File == file) && strings.Contains(f.Text, text) {
 			return true
@@ -340,7 +349,7 @@ func TestDamagedDirectories(t *testing.T) {
 	without := func(name string) []string {
 		return slices.DeleteFunc(slices.Clone(all), func(s string) bool { return s == name })
 	}
-	o := Options{ServiceCert: options(t, service).ServiceCert}
+	o := Options{ServiceCert: fullOptions(t, service).ServiceCert}
 	for name, c := range map[string]struct {
 		files  []string
 		change func(dir string)
@@ -353,7 +362,7 @@ func TestDamagedDirectories(t *testing.T) {
 			"ledger_3-11.committed", "its name ends at 11, its entries at 12"},
 		"other name": {all, func(dir string) { rename(t, dir, "ledger_78", "ledger_79") }, "ledger_79", "78"},
 		"overlap": {all, func(dir string) {
-			write(t, filepath.Join(dir, "ledger_11-13.committed"),
+			writeFile(t, filepath.Join(dir, "ledger_11-13.committed"),
 				fixture.File(t, filepath.Join(dir, "ledger_40-41.committed")))
 		}, "ledger_11-13.committed", "overlaps ledger_3-12.committed"},
 		"cut": {all, func(dir string) { truncate(t, filepath.Join(dir, "ledger_3-12.committed"), 5000) }, "ledger_3-12.committed", "positions table"},
@@ -361,11 +370,11 @@ func TestDamagedDirectories(t *testing.T) {
 			"ledger_78-89.committed", "no positions table"},
 		"empty": {all, func(dir string) { truncate(t, filepath.Join(dir, "ledger_13-34.committed"), 3) }, "ledger_13-34.committed", "first eight bytes"},
 	} {
-		dir := compose(t, c.files, filepath.Join(service, "ledger"))
+		dir := composeDir(t, c.files, filepath.Join(service, "ledger"))
 		if c.change != nil {
 			c.change(dir)
 		}
-		if r := audited(t, o, dir); r.OK() || !mentions(r, Invalid, c.file, c.want) {
+		if r := mustVerify(t, o, dir); r.OK() || !hasFinding(r, Invalid, c.file, c.want) {
 			t.Errorf("%s: no finding %q in\n%s", name, c.want, r.Summary())
 		}
 	}
@@ -376,8 +385,8 @@ func TestFilesThatAreCompletedMeanwhile(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "recover_twice_log")
 	dir := t.TempDir()
 	fixture.Check(t, os.CopyFS(dir, os.DirFS(filepath.Join(service, "ledger"))))
-	o := Options{ServiceCert: options(t, service).ServiceCert}
-	want := audited(t, o, dir).LastSigned
+	o := Options{ServiceCert: fullOptions(t, service).ServiceCert}
+	want := mustVerify(t, o, dir).LastSigned
 	open := func(path string) string { return strings.Split(filepath.Base(path), "-")[0] }
 	waiting := glob(t, dir, "ledger_[4-7]?-*.committed")[:maxAttempts]
 	for _, path := range waiting {
@@ -389,7 +398,7 @@ func TestFilesThatAreCompletedMeanwhile(t *testing.T) {
 			waiting = waiting[1:]
 		}
 	}
-	r := audited(t, o, dir)
+	r := mustVerify(t, o, dir)
 	fixture.Equal(t, r.OK(), true, r.Summary())
 	fixture.Equal(t, r.LastSigned, want)
 	fixture.Equal(t, len(waiting), maxAttempts-1, "one attempt")
@@ -414,27 +423,27 @@ func truncate(t *testing.T, name string, size int64) {
 func TestOtherChunkSizes(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
 	other := t.TempDir()
-	write(t, filepath.Join(other, "ledger_8-13.committed"), []byte("not read"))
+	writeFile(t, filepath.Join(other, "ledger_8-13.committed"), []byte("not read"))
 	r := verifyWith(t, service, other)
-	if !r.OK() || !mentions(r, Odd, "ledger_8-13.committed", "ledger_8-21.committed covers it") {
+	if !r.OK() || !hasFinding(r, Odd, "ledger_8-13.committed", "ledger_8-21.committed covers it") {
 		t.Errorf("%s", r.Summary())
 	}
 }
 
 func verifyWith(t *testing.T, service, other string) *Report {
-	return audited(t, Options{}, filepath.Join(service, "ledger"), other)
+	return mustVerify(t, Options{}, filepath.Join(service, "ledger"), other)
 }
 
 // TestDifferingCopies adds a second committed file for the same entries, with other content.
 func TestDifferingCopies(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	other := compose(t, []string{"ledger_8-21.committed"}, filepath.Join(service, "ledger"))
+	other := composeDir(t, []string{"ledger_8-21.committed"}, filepath.Join(service, "ledger"))
 	name := filepath.Join(other, "ledger_8-21.committed")
 	b := fixture.File(t, name)
 	b[3000] ^= 1
-	write(t, name, b)
+	writeFile(t, name, b)
 	r := verifyWith(t, service, other)
-	if r.OK() || !mentions(r, Invalid, "ledger_8-21.committed", "differ") {
+	if r.OK() || !hasFinding(r, Invalid, "ledger_8-21.committed", "differ") {
 		t.Errorf("%s", r.Summary())
 	}
 }
@@ -443,15 +452,15 @@ func TestDifferingCopies(t *testing.T) {
 // entry, and everything after it is still checked.
 func TestTheChangedEntryIsNamed(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	dir := compose(t, []string{
+	dir := composeDir(t, []string{
 		"ledger_1-2.committed", "ledger_3-7.committed", "ledger_8-21.committed",
 		"ledger_22-23.committed", "ledger_24-31.committed", "ledger_32",
 	}, filepath.Join(service, "ledger"))
 	name := filepath.Join(dir, "ledger_8-21.committed")
 	b := fixture.File(t, name)
 	b[8+8+3] ^= 1 // the GCM tag of the first entry of the file, 2.8
-	write(t, name, b)
-	r := audited(t, Options{ServiceCert: options(t, service).ServiceCert}, dir)
+	writeFile(t, name, b)
+	r := mustVerify(t, Options{ServiceCert: fullOptions(t, service).ServiceCert}, dir)
 	if r.OK() || len(r.Findings) != 1 || r.Findings[0].TxID.Seqno != 8 ||
 		r.Findings[0].Offset != 8 || r.LastSigned.Seqno != 35 {
 		t.Errorf("%s", r.Summary())
@@ -461,13 +470,13 @@ func TestTheChangedEntryIsNamed(t *testing.T) {
 func TestAnotherServiceIsNotAccepted(t *testing.T) {
 	service, other := fixture.Dir(t, "ccf-services", "owner_p256"),
 		fixture.Dir(t, "ccf-services", "solo_js")
-	r := audited(t, Options{ServiceCert: options(t, other).ServiceCert},
+	r := mustVerify(t, Options{ServiceCert: fullOptions(t, other).ServiceCert},
 		filepath.Join(service, "ledger"))
-	if r.OK() || !mentions(r, Invalid, "", "the certificate given is of service") {
+	if r.OK() || !hasFinding(r, Invalid, "", "the certificate given is of service") {
 		t.Errorf("%s", r.Summary())
 	}
 	old := fixture.File(t, filepath.Join(service, "common", "service_cert_0.pem"))
-	if r = audited(t, Options{ServiceCert: old}, filepath.Join(service, "ledger")); r.OK() {
+	if r = mustVerify(t, Options{ServiceCert: old}, filepath.Join(service, "ledger")); r.OK() {
 		t.Error("the certificate from before the recovery is accepted for the ledger after it")
 	}
 }
@@ -478,26 +487,26 @@ func TestWrongSecretsAreNoticed(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	o := options(t, service)
+	o := fullOptions(t, service)
 	o.Secrets, o.RecoveryKeys = map[ledger.Seqno]*secret.Secret{1: s}, nil
-	if r := audited(t, o, filepath.Join(service, "ledger")); r.OK() ||
-		!mentions(r, Invalid, "", "GCM tag") {
+	if r := mustVerify(t, o, filepath.Join(service, "ledger")); r.OK() ||
+		!hasFinding(r, Invalid, "", "GCM tag") {
 		t.Errorf("a wrong secret:\n%s", r.Summary())
 	}
-	o = options(t, service)
+	o = fullOptions(t, service)
 	o.Secrets = map[ledger.Seqno]*secret.Secret{27: s}
-	if r := audited(t, o, filepath.Join(service, "ledger")); r.OK() ||
-		!mentions(r, Invalid, "", "another ledger secret") {
+	if r := mustVerify(t, o, filepath.Join(service, "ledger")); r.OK() ||
+		!hasFinding(r, Invalid, "", "another ledger secret") {
 		t.Errorf("a secret that is not the members':\n%s", r.Summary())
 	}
 }
 
 func TestTooFewRecoveryKeys(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "trio_log")
-	o := options(t, service)
+	o := fullOptions(t, service)
 	o.RecoveryKeys, o.Snapshots = o.RecoveryKeys[:1], nil
-	r := audited(t, o, filepath.Join(service, "ledger"))
-	if !r.OK() || r.Opened != 0 || !mentions(r, Odd, "", "do not restore the ledger secret") {
+	r := mustVerify(t, o, filepath.Join(service, "ledger"))
+	if !r.OK() || r.Opened != 0 || !hasFinding(r, Odd, "", "do not restore the ledger secret") {
 		t.Errorf("%s", r.Summary())
 	}
 }
@@ -505,14 +514,15 @@ func TestTooFewRecoveryKeys(t *testing.T) {
 func TestForeignSnapshots(t *testing.T) {
 	service, other := fixture.Dir(t, "ccf-services", "owner_p256"),
 		fixture.Dir(t, "ccf-services", "solo_js")
-	o := options(t, service)
+	o := fullOptions(t, service)
 	o.Snapshots = glob(t, other, "snapshots", "*")
-	if r := audited(t, o, filepath.Join(service, "ledger")); r.OK() || r.Snapshots != 0 {
+	if r := mustVerify(t, o, filepath.Join(service, "ledger")); r.OK() || r.Snapshots != 0 {
 		t.Errorf("snapshots of another service are accepted:\n%s", r.Summary())
 	}
 	o.Snapshots = glob(t, service, "snapshots_uncommitted", "*") // one whole, one cut short
-	r := audited(t, o, filepath.Join(service, "ledger"))
-	if r.invalid != 1 || r.Snapshots != 1 || !mentions(r, Invalid, "snapshot_21_22", "it needs") {
+	r := mustVerify(t, o, filepath.Join(service, "ledger"))
+	if r.invalidCount != 1 || r.Snapshots != 1 || !hasFinding(r, Invalid, "snapshot_21_22",
+		"it needs") {
 		t.Errorf("snapshots without a receipt yet:\n%s", r.Summary())
 	}
 }
@@ -521,29 +531,30 @@ func TestForeignSnapshots(t *testing.T) {
 // other nodes know.
 func TestOtherHistories(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "rollback_trio")
-	o := options(t, service)
+	o := fullOptions(t, service)
 	o.AtLeast = ledger.TxID{View: 3, Seqno: 27}
 	o.Receipts = append(glob(t, service, "receipts", "*.receipt.cose"),
 		glob(t, service, "receipts", "?.??.json")...)
-	if r := audited(t, o, filepath.Join(service, "ledger")); !r.OK() || r.Receipts != 8 {
+	if r := mustVerify(t, o, filepath.Join(service, "ledger")); !r.OK() || r.Receipts != 8 {
 		t.Errorf("the ledger that won: %d receipts\n%s", r.Receipts, r.Summary())
 	}
-	lost := compose(t, []string{
+	lost := composeDir(t, []string{
 		"ledger_1-2.committed", "ledger_3-7.committed", "ledger_8-12.committed",
 	}, filepath.Join(service, "ledger"))
-	r := audited(t, o, lost, filepath.Join(service, "ledger_old_primary"))
-	if !mentions(r, Invalid, "", "yet the ledger is signed up to") ||
-		!mentions(r, Invalid, "3.22.receipt.cose", "of another history") {
+	r := mustVerify(t, o, lost, filepath.Join(service, "ledger_old_primary"))
+	if !hasFinding(r, Invalid, "", "yet the ledger is signed up to") ||
+		!hasFinding(r, Invalid, "3.22.receipt.cose", "of another history") {
 		t.Errorf("the ledger that lost:\n%s", r.Summary())
 	}
 	o.AtLeast = ledger.TxID{View: 3, Seqno: 20}
-	if r = audited(t, o, lost, filepath.Join(service, "ledger_old_primary")); !mentions(r, Invalid,
+	if r = mustVerify(t, o, lost, filepath.Join(service, "ledger_old_primary")); !hasFinding(r,
+		Invalid,
 		"", "the ledger has 2.20 in its place") {
 		t.Errorf("another view:\n%s", r.Summary())
 	}
 }
 
-func TestEnvironment(t *testing.T) {
+func TestEnvironmentErrors(t *testing.T) {
 	if _, err := Verify([]string{t.TempDir()}, Options{}); !errors.Is(err, ErrNoLedger) {
 		t.Errorf("an empty directory: %v", err)
 	}
@@ -567,7 +578,7 @@ func TestEnvironment(t *testing.T) {
 	}
 	var last Progress
 	o := Options{Progress: func(p Progress) { last = p }}
-	r := audited(t, o, filepath.Join(service, "ledger"))
+	r := mustVerify(t, o, filepath.Join(service, "ledger"))
 	if last.Total == 0 || last.Seqno != r.Last.Seqno {
 		t.Errorf("progress ends at %+v", last)
 	}
@@ -575,9 +586,9 @@ func TestEnvironment(t *testing.T) {
 
 func TestLimits(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	dir := compose(t, []string{"ledger_3-7.committed", "ledger_8-21.committed"},
+	dir := composeDir(t, []string{"ledger_3-7.committed", "ledger_8-21.committed"},
 		filepath.Join(service, "ledger"))
-	if r := audited(t, Options{MaxFindings: 2}, dir); len(r.Findings) > 2 ||
+	if r := mustVerify(t, Options{MaxFindings: 2}, dir); len(r.Findings) > 2 ||
 		r.Dropped == 0 || r.OK() {
 		t.Errorf("%d findings, %d more", len(r.Findings), r.Dropped)
 	}
@@ -587,11 +598,12 @@ func FuzzVerify(f *testing.F) {
 	f.Add([]byte("\x00\x00\x00\x00\x00\x00\x00\x00"), "ledger_1")
 	f.Add([]byte("\x08\x00\x00\x00\x00\x00\x00\x00"), "ledger_1-2.committed")
 	f.Fuzz(func(t *testing.T, b []byte, name string) {
-		if _, ok := parseName(name); !ok || len(name) > 100 || strings.ContainsAny(name, "/\x00") {
+		if _, ok := parseChunkName(name); !ok || len(name) > 100 ||
+			strings.ContainsAny(name, "/\x00") {
 			return
 		}
 		dir := t.TempDir()
-		write(t, filepath.Join(dir, name), b)
+		writeFile(t, filepath.Join(dir, name), b)
 		if _, err := Verify([]string{dir}, Options{}); err != nil && !errors.Is(err, ErrEmpty) {
 			t.Fatal(err)
 		}

@@ -28,9 +28,9 @@ const (
 	perChunk   = 15_000 // about 5 MiB, as ledger.chunk_size has it
 )
 
-// large writes a ledger with this many chunks and this many transactions for each signature. It
-// returns the folder.
-func (f *forge) large(chunks, perSignature int) string {
+// writeLargeLedger writes a ledger with this many chunks and this many transactions for each
+// signature. It returns the folder.
+func (f *ledgerForge) writeLargeLedger(chunks, perSignature int) string {
 	dir := f.t.TempDir()
 	value := string(make([]byte, benchValue))
 	for range chunks {
@@ -40,7 +40,7 @@ func (f *forge) large(chunks, perSignature int) string {
 		}
 		for f.id.Seqno < first+perChunk-1 {
 			if (f.id.Seqno+1)%uint64(perSignature) != 0 {
-				f.add(writes("records", fmt.Sprintf("record %d", f.id.Seqno), value))
+				f.add(writeRow("records", fmt.Sprintf("record %d", f.id.Seqno), value))
 				continue
 			}
 			before := f.tree
@@ -48,12 +48,13 @@ func (f *forge) large(chunks, perSignature int) string {
 			// The next tree begins with this signature, as in a service.
 			f.from, f.peaks = f.id.Seqno, before
 		}
-		b := binary.LittleEndian.AppendUint64(nil, uint64(fileHeader+len(f.out)))
+		b := binary.LittleEndian.AppendUint64(nil, uint64(fileHeaderSize+len(f.out)))
 		b = append(b, f.out...)
 		for _, start := range f.starts {
 			b = binary.LittleEndian.AppendUint32(b, start)
 		}
-		write(f.t, filepath.Join(dir, fmt.Sprintf("ledger_%d-%d.committed", first, f.id.Seqno)), b)
+		writeFile(f.t, filepath.Join(dir, fmt.Sprintf("ledger_%d-%d.committed", first, f.id.Seqno)),
+			b)
 		f.out, f.starts = f.out[:0], f.starts[:0]
 	}
 	return dir
@@ -67,7 +68,7 @@ func TestWriteLargeLedgers(t *testing.T) {
 		t.Skip("skipped: -large names no folder")
 	}
 	for _, chunks := range []int{4, 32} {
-		from := newForgeOn(t, elliptic.P384()).large(chunks, 500)
+		from := newForgeOn(t, elliptic.P384()).writeLargeLedger(chunks, 500)
 		to := filepath.Join(*largeTo, fmt.Sprint(chunks*perChunk))
 		if err := os.CopyFS(to, os.DirFS(from)); err != nil {
 			t.Fatal(err)
@@ -75,8 +76,8 @@ func TestWriteLargeLedgers(t *testing.T) {
 	}
 }
 
-// hashed reads the files of a folder and hashes them, on one core.
-func hashed(t testing.TB, dir string) (size int64) {
+// hashFiles reads the files of a folder and hashes them, on one core.
+func hashFiles(t testing.TB, dir string) (size int64) {
 	h := sha256.New()
 	for _, name := range glob(t, dir, "ledger_*") {
 		in, err := os.Open(name)
@@ -93,9 +94,9 @@ func hashed(t testing.TB, dir string) (size int64) {
 	return size
 }
 
-// rooted reads the files of a folder and computes the tree over their entries, on one core. That is
-// the least work that checking a root takes.
-func rooted(t testing.TB, dir string) (size int64) {
+// computeRoot reads the files of a folder and computes the tree over their entries, on one core.
+// That is the least work that checking a root takes.
+func computeRoot(t testing.TB, dir string) (size int64) {
 	tree := merkle.New()
 	var e ledger.Entry
 	for _, name := range glob(t, dir, "ledger_*") {
@@ -104,7 +105,7 @@ func rooted(t testing.TB, dir string) (size int64) {
 			t.Fatal(err)
 		}
 		end := int64(binary.LittleEndian.Uint64(b)) // where the table of positions begins
-		for rest := b[fileHeader:end]; len(rest) > 0; rest = rest[e.Header.Total():] {
+		for rest := b[fileHeaderSize:end]; len(rest) > 0; rest = rest[e.Header.Total():] {
 			h, err := ledger.ParseHeader(rest)
 			if err != nil {
 				t.Fatal(err)
@@ -122,7 +123,7 @@ func rooted(t testing.TB, dir string) (size int64) {
 	return size
 }
 
-func cpu() time.Duration {
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
@@ -134,50 +135,50 @@ func BenchmarkVerify(b *testing.B) {
 	// at Concordat's 50 signatures a second; at CCF's default
 	for _, perSignature := range []int{500, 5000} {
 		f := newForgeOn(b, elliptic.P384()) // the default of services; other tests save the time
-		dir := f.large(16, perSignature)
+		dir := f.writeLargeLedger(16, perSignature)
 		b.Run(fmt.Sprintf("%d transactions a signature", perSignature), func(b *testing.B) {
-			f.compared(b, dir)
+			f.benchAgainstBaselines(b, dir)
 		})
 	}
 }
 
-func (f *forge) compared(b *testing.B, dir string) {
+func (f *ledgerForge) benchAgainstBaselines(b *testing.B, dir string) {
 	for name, run := range map[string]func() int64{
-		"hash":    func() int64 { return hashed(b, dir) },
-		"root":    func() int64 { return rooted(b, dir) },
-		"public":  func() int64 { return f.verified(dir, nil) },
-		"private": func() int64 { return f.verified(dir, f.secret) },
+		"hash":    func() int64 { return hashFiles(b, dir) },
+		"root":    func() int64 { return computeRoot(b, dir) },
+		"public":  func() int64 { return f.verifyDir(dir, nil) },
+		"private": func() int64 { return f.verifyDir(dir, f.secret) },
 	} {
 		b.Run(name, func(b *testing.B) {
-			before, size := cpu(), int64(0)
+			before, size := cpuTime(), int64(0)
 			for b.Loop() {
 				size = run()
 			}
 			// CPU time tells more on a machine that also does other things.
-			b.ReportMetric(float64((cpu()-before).Nanoseconds())/float64(b.N)/float64(size>>20),
+			b.ReportMetric(float64((cpuTime()-before).Nanoseconds())/float64(b.N)/float64(size>>20),
 				"cpu-ns/MiB")
 			b.SetBytes(size)
 		})
 	}
 }
 
-func (f *forge) verified(dir string, key *secret.Secret) (size int64) {
+func (f *ledgerForge) verifyDir(dir string, key *secret.Secret) (size int64) {
 	o := Options{ServiceCert: f.serviceCert, Progress: func(p Progress) { size = p.Total }}
 	if key != nil {
 		o.Secrets = map[ledger.Seqno]*secret.Secret{1: key}
 	}
-	if r := audited(f.t, o, dir); !r.OK() || r.LastSigned != r.Last {
+	if r := mustVerify(f.t, o, dir); !r.OK() || r.LastSigned != r.Last {
 		f.t.Fatalf("%s", r.Summary())
 	}
 	return size
 }
 
-// TestMemoryIsThatOfAFewBlocks: the memory in use does not grow with the ledger.
-func TestMemoryIsThatOfAFewBlocks(t *testing.T) {
+// TestMemoryIsBounded: the memory in use does not grow with the ledger.
+func TestMemoryIsBounded(t *testing.T) {
 	var peaks []uint64
 	for _, chunks := range []int{2, 12} {
 		f := newForge(t)
-		dir := f.large(chunks, 500)
+		dir := f.writeLargeLedger(chunks, 500)
 		f.leaves, f.out = nil, nil
 		runtime.GC()
 		var m runtime.MemStats
@@ -196,14 +197,14 @@ func TestMemoryIsThatOfAFewBlocks(t *testing.T) {
 				}
 			}
 		}()
-		began := cpu()
-		size := f.verified(dir, nil)
-		verified := cpu()
+		began := cpuTime()
+		size := f.verifyDir(dir, nil)
+		verified := cpuTime()
 		close(stop)
 		<-done
-		hashed(t, dir)
+		hashFiles(t, dir)
 		t.Logf("%d MiB: %v of CPU to verify, %v to read and hash", size>>20,
-			verified-began, cpu()-verified)
+			verified-began, cpuTime()-verified)
 		peaks = append(peaks, peak-min(before, peak))
 	}
 	t.Logf("peaks over the heap before: %d KiB for 10 MiB, %d KiB for 60 MiB",

@@ -34,16 +34,16 @@ const (
 	Owner
 )
 
-var kinds = [...]string{
+var kindNames = [...]string{
 	"other", "changed", "unreadable", "gap", "chunk", "form", "signature", "signer", "request",
 	"contradiction", "private", "outside", "owner",
 }
 
 // String returns the word used in reports.
-func (k Kind) String() string { return kinds[k] }
+func (k Kind) String() string { return kindNames[k] }
 
-// cause reports whether others may be consequences of the finding.
-func (f *Finding) cause() bool {
+// canBeCause reports whether others may be consequences of the finding.
+func (f *Finding) canBeCause() bool {
 	return f.Kind == Changed || f.Kind == Unreadable || f.Kind == Gap
 }
 
@@ -52,53 +52,54 @@ func (f *Finding) cause() bool {
 // later entries seem to be by strangers, or to contradict it.
 func (f *Finding) explains(other *Finding) bool {
 	switch {
-	case !f.cause() || f.Severity == Odd && other.Severity != Odd:
+	case !f.canBeCause() || f.Severity == Odd && other.Severity != Odd:
 		return false
 	case other.Kind == Changed || other.Kind == Unreadable:
 		return false
 	case other.Kind == Gap:
-		return f.entry == other.entry && f.silent && (f.Kind == Unreadable || !other.silent)
-	case f.Kind == Changed && f.entry == other.entry:
+		return f.faultSeqno == other.faultSeqno && f.hidesState &&
+			(f.Kind == Unreadable || !other.hidesState)
+	case f.Kind == Changed && f.faultSeqno == other.faultSeqno:
 		return true
 	}
-	return f.silent && f.entry < other.entry &&
+	return f.hidesState && f.faultSeqno < other.faultSeqno &&
 		(other.Kind == Signer || other.Kind == Contradiction)
 }
 
-// replace makes room for a cause that comes late, because its consequences say less.
-func (r *Report) replace(f Finding) {
+// evictForCause makes room for a cause that comes late, because its consequences say less.
+func (r *Report) evictForCause(f Finding) {
 	for i, old := range slices.Backward(r.Findings) {
-		if !old.cause() {
+		if !old.canBeCause() {
 			r.Findings[i] = f
 			return
 		}
 	}
 }
 
-// conclude puts causes first, the worst before all others, and consequences after their cause.
-func (r *Report) conclude() {
+// orderFindings puts causes first, the worst before all others, and consequences after their cause.
+func (r *Report) orderFindings() {
 	found := r.Findings
-	var first []int
-	after := map[int][]int{} // consequences of each cause
+	var causes []int
+	consequences := map[int][]int{} // consequences of each cause
 	for i := range found {
-		if cause := root(found, i); cause == i {
-			first = append(first, i)
+		if cause := rootCause(found, i); cause == i {
+			causes = append(causes, i)
 		} else {
-			after[cause] = append(after[cause], i)
+			consequences[cause] = append(consequences[cause], i)
 		}
 	}
 	r.Findings = make([]Finding, 0, len(found))
 	for _, severity := range []Severity{Invalid, Unproven, Odd} {
-		for _, i := range first {
+		for _, i := range causes {
 			if found[i].Severity == severity {
-				r.group(found, i, after[i])
+				r.appendWithConsequences(found, i, consequences[i])
 			}
 		}
 	}
 }
 
-// root returns the first cause of a finding, which may be the finding itself.
-func root(found []Finding, i int) int {
+// rootCause returns the first cause of a finding, which may be the finding itself.
+func rootCause(found []Finding, i int) int {
 	for {
 		j := slices.IndexFunc(found, func(f Finding) bool { return f.explains(&found[i]) })
 		if j < 0 {
@@ -108,11 +109,11 @@ func root(found []Finding, i int) int {
 	}
 }
 
-// group adds a cause and its consequences.
-func (r *Report) group(found []Finding, cause int, after []int) {
+// appendWithConsequences adds a cause and its consequences.
+func (r *Report) appendWithConsequences(found []Finding, cause int, consequences []int) {
 	at := len(r.Findings)
 	r.Findings = append(r.Findings, found[cause]) // there is room for all, so that it stays there
-	for _, i := range after {
+	for _, i := range consequences {
 		f := found[i]
 		f.Follows = &r.Findings[at]
 		r.Findings = append(r.Findings, f)

@@ -31,7 +31,7 @@ func TestLedgersOfReleasedCCF7(t *testing.T) {
 		s.COSEOnly = !s.COSEOnly
 		after := s.Snapshot()
 		s.Stop()
-		r := audited(t, Options{
+		r := mustVerify(t, Options{
 			ServiceCert: s.Cert, Snapshots: []string{before, after},
 			RecoveryKeys: [][]byte{fixture.File(t, s.Dir, "common", "member0_enc_privk.pem")},
 		}, s.Ledger())
@@ -47,7 +47,7 @@ func TestLedgersOfReleasedCCF7(t *testing.T) {
 }
 
 // serviceOnly returns the tables without the node's signature.
-func (v tables) serviceOnly() []ledger.MapWrites {
+func (v signatureRows) serviceOnly() []ledger.MapWrites {
 	all := v.maps()
 	return []ledger.MapWrites{all[0], all[2]}
 }
@@ -56,35 +56,39 @@ func TestForgedSignaturesOfTheServiceAlone(t *testing.T) {
 	stranger := newForge(t)
 	for name, c := range map[string]struct {
 		want   string
-		change func(f *forge, v *tables)
+		change func(f *ledgerForge, v *signatureRows)
 	}{
-		"a stranger's key": {"not by the service key", func(_ *forge, v *tables) {
+		"a stranger's key": {"not by the service key", func(_ *ledgerForge, v *signatureRows) {
 			v.cose = fixture.Must(cose.SignRoot(rand.Reader, stranger.service,
 				cose.RootHeader{TxID: v.row.TxID}, v.row.Root))(t)
 		}},
-		"another id": {"says it is of 2.9", func(f *forge, v *tables) {
+		"another id": {"says it is of 2.9", func(f *ledgerForge, v *signatureRows) {
 			v.cose = fixture.Must(cose.SignRoot(rand.Reader, f.service,
 				cose.RootHeader{TxID: ledger.TxID{View: 2, Seqno: 9}}, v.row.Root))(t)
 		}},
-		"another tree": {"does not verify", func(_ *forge, v *tables) { v.tree[60] ^= 1 }},
-		"no COSE":      {"malformed COSE", func(_ *forge, v *tables) { v.cose = []byte{1} }},
+		"another tree": {"does not verify", func(_ *ledgerForge, v *signatureRows) {
+			v.tree[60] ^= 1
+		}},
+		"no COSE": {"malformed COSE", func(_ *ledgerForge, v *signatureRows) {
+			v.cose = []byte{1}
+		}},
 	} {
 		f := newForge(t)
 		f.add(f.signatureTables().serviceOnly()...)
-		f.data()
+		f.addDataEntry()
 		v := f.signatureTables()
 		c.change(f, &v)
 		f.add(v.serviceOnly()...)
-		if r := f.audit(); r.LastSigned.Seqno != 2 || !mentions(r, Invalid, "", c.want) {
+		if r := f.audit(); r.LastSigned.Seqno != 2 || !hasFinding(r, Invalid, "", c.want) {
 			t.Errorf("%s: no finding %q in\n%s", name, c.want, r.Summary())
 		}
 	}
 }
 
 // Bytes that nothing contradicts get a remark. Those of the last signature are listed as uncovered.
-func TestOtherBytesAreOnlyRemarked(t *testing.T) {
-	row := func(old, new string) func(*forge) {
-		return func(f *forge) {
+func TestUnusualEncodingsAreOnlyOdd(t *testing.T) {
+	row := func(old, new string) func(*ledgerForge) {
+		return func(f *ledgerForge) {
 			list := f.signatureTables().maps()
 			w := &list[1].Writes[0]
 			fixture.Contains(t, w.Value, old)
@@ -94,15 +98,15 @@ func TestOtherBytesAreOnlyRemarked(t *testing.T) {
 	}
 	for name, c := range map[string]struct {
 		valid bool
-		write func(*forge)
+		write func(*ledgerForge)
 	}{
 		"blanks":            {true, row(`,"node":`, `, "node": `)},
 		"another member":    {true, row(`{`, `{"later":1,`)},
 		"no nonce":          {true, row(`"hashed_nonce":"`+ledger.Digest{}.Hex()+`",`, ``)},
 		"a damaged name":    {false, row(`"commit_view"`, `"commit_viev"`)},
 		"a name in capital": {false, row(`"root"`, `"ROOT"`)},
-		"an unprotected header": {true, func(f *forge) {
-			f.sign(func(v *tables) {
+		"an unprotected header": {true, func(f *ledgerForge) {
+			f.sign(func(v *signatureRows) {
 				m := fixture.Must(cose.ParseSign1(v.cose))(t)
 				m.Unprotected = []byte{0xa1, 0x18, 99, 0}
 				v.cose = m.Marshal()
@@ -112,17 +116,17 @@ func TestOtherBytesAreOnlyRemarked(t *testing.T) {
 		f := newForge(t)
 		c.write(f)
 		r := f.auditWith(Options{ServiceCert: f.serviceCert})
-		remarked := mentions(r, Odd, "", "known releases") && uncoveredPart(r, uncoveredExtra)
+		remarked := hasFinding(r, Odd, "", "known releases") && hasUncovered(r, uncoveredExtra)
 		if r.OK() != c.valid || remarked != c.valid {
 			t.Errorf("%s:\n%s", name, r.Summary())
 		}
 	}
 	f := newForge(t)
 	f.sign(nil)
-	f.addWith(0, ledger.Digest{7}, writes(snapshot.EvidenceTable, ledger.SingleKey,
+	f.addWith(0, ledger.Digest{7}, writeRow(snapshot.EvidenceTable, ledger.SingleKey,
 		`{"version":2,"hash":"`+ledger.Digest{7}.Hex()+`","later":1}`))
 	f.sign(nil)
-	if r := f.audit(); !r.OK() || !mentions(r, Odd, "", "known releases") {
+	if r := f.audit(); !r.OK() || !hasFinding(r, Odd, "", "known releases") {
 		t.Errorf("evidence:\n%s", r.Summary())
 	}
 }
@@ -156,15 +160,15 @@ func TestRequestsWithoutPayload(t *testing.T) {
 		key, cert, err := keys.NewIdentity(rand.Reader, f.curve, "m", f.window)
 		fixture.Check(t, err)
 		id := keys.CertID(fixture.Must(keys.ParseCertPEM(cert))(t).Raw)
-		f.add(writes(memberCertsTable, id, string(cert)))
+		f.add(writeRow(memberCertsTable, id, string(cert)))
 		m := fixture.Must(cose.ParseSign1(fixture.Must(cose.SignGov(rand.Reader, key,
 			cose.RequestHeader{Kid: id, Type: c.kind, CreatedAt: 1}, []byte("{}")))(t)))(t)
 		m.Detached = true
 		list := []ledger.MapWrites{
-			writes(signedGovTable, id, `"`+base64.StdEncoding.EncodeToString(m.Marshal())+`"`),
+			writeRow(signedGovTable, id, `"`+base64.StdEncoding.EncodeToString(m.Marshal())+`"`),
 		}
 		if c.recorded != "" {
-			list = append(list, writes(proposalsTable, "p", c.recorded))
+			list = append(list, writeRow(proposalsTable, "p", c.recorded))
 		}
 		f.add(list...)
 		f.sign(nil)
@@ -193,8 +197,8 @@ func TestAStatementWithAMadeUpProofAccusesNoLedger(t *testing.T) {
 		[]byte{0xa2, 0x19, 0x01, 0x8a, 0x81, 0x59, byte(len(inner) >> 8), byte(len(inner))},
 		inner, m.Unprotected[1:])
 	name := fixture.Save(t, "receipt.cose", m.Marshal())
-	r := audited(t, Options{ServiceCert: s.Cert, Receipts: []string{name}}, s.Ledger())
-	if r.OK() || r.Altered() || !mentions(r, Unproven, "receipt.cose", "proves nothing") {
+	r := mustVerify(t, Options{ServiceCert: s.Cert, Receipts: []string{name}}, s.Ledger())
+	if r.OK() || r.Altered() || !hasFinding(r, Unproven, "receipt.cose", "proves nothing") {
 		t.Error(r.Summary())
 	}
 }
@@ -204,7 +208,7 @@ func TestANodeSignatureThatIsGoneIsUncovered(t *testing.T) {
 	f := newForge(t)
 	f.sign(nil)
 	for _, want := range []int{4, 3} { // the second signature covers the first
-		f.data()
+		f.addDataEntry()
 		f.add(f.signatureTables().serviceOnly()...)
 		r := f.auditWith(Options{ServiceCert: f.serviceCert})
 		if !r.OK() || len(r.Uncovered) != want {

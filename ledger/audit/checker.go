@@ -18,303 +18,317 @@ import (
 
 // checker keeps, from entry to entry, what the ledger has said so far.
 type checker struct {
-	report  *Report
-	trusted *x509.Certificate       // what the auditor was given, or nil
-	partial bool                    // the beginning is missing, and may be
-	told    map[string]bool         // remarks already made
-	keys    keys.Verifiers          // of services and nodes, which sign much
-	signers atomic.Pointer[signers] // of the last good root
-	seen    func(Seen)
+	report       *Report
+	trusted      *x509.Certificate          // what the auditor was given, or nil
+	partial      bool                       // the beginning is missing, and may be
+	reportedOnce map[string]bool            // remarks already made
+	verifiers    keys.Verifiers             // of services and nodes, which sign much
+	lastSigners  atomic.Pointer[signerKeys] // of the last good root
+	onEntry      func(Seen)
 
 	// Owned by entry: the current position.
-	at       place
-	id       ledger.TxID // of the current entry
-	leaf     ledger.Digest
-	next     ledger.Seqno
-	view     ledger.View
-	types    [256]int // entries so far, by ledger.EntryType
-	previous struct {
-		flags     ledger.Flags
-		signature bool
-		file      *file
+	pos        entryPosition
+	id         ledger.TxID // of the current entry
+	leaf       ledger.Digest
+	nextSeqno  ledger.Seqno
+	view       ledger.View
+	typeCounts [256]int // entries so far, by ledger.EntryType
+	previous   struct {
+		checkChunkFlags   ledger.Flags
+		verifySignatureTx bool
+		file              *chunkFile
 	}
 
 	// Owned by tree.go: the Merkle tree over everything so far.
-	tree   edge
-	lost   bool          // an entry could not be read, so the tree is not known
-	lostAt ledger.Seqno  // the first such entry
-	gaps   bool          // something that the ledger said of the service is not known
-	window []leafAt      // leaves from the last good signature on
-	signed *signature    // the last good one
-	roots  []cosign.Root // of the last signature transactions, to check co-signatures
+	tree            lazyFrontier
+	treeLost        bool               // an entry could not be read, so the tree is not known
+	treeLostAt      ledger.Seqno       // the first such entry
+	stateIncomplete bool               // something that the ledger said of the service is not known
+	window          []windowLeaf       // leaves from the last good signature on
+	lastSignature   *verifiedSignature // the last good one
+	recentRoots     []cosign.Root      // of the last signature transactions, to check co-signatures
 
 	// Owned by vouch.go.
-	signer signer
-	partOf *x509.Certificate // the service of the last part
-	// services are those of all parts that are signed. Others prove nothing, because anybody can
-	// append a part.
-	services []*x509.Certificate
+	signer      signerCert
+	partService *x509.Certificate // the service of the last part
+	// signedServices are those of all parts that are signed. Others prove nothing, because anybody
+	// can append a part.
+	signedServices []*x509.Certificate
 
 	// Owned by service.go, parties.go, secrets.go, known.go.
-	service serviceState
-	nodes   map[string]*nodeState
-	members map[string]*ecdsa.PublicKey
-	secrets secretState
-	signs   seqnoSet // where signature transactions are
-	wanted  *wanted
+	service         serviceState
+	nodes           map[string]*nodeState
+	members         map[string]*ecdsa.PublicKey
+	secrets         secretState
+	signatureSeqnos seqnoSet // where signature transactions are
+	external        *externalEvidence
 }
 
-// leafAt is a leaf and the place of its entry.
-type leafAt struct {
-	leaf    ledger.Digest
-	id      ledger.TxID
-	at      place
-	governs bool
+// windowLeaf is a leaf and the place of its entry.
+type windowLeaf struct {
+	leaf               ledger.Digest
+	id                 ledger.TxID
+	pos                entryPosition
+	writesServiceTable bool
 }
 
-func newChecker(r *Report, w *wanted) *checker {
+func newChecker(r *Report, w *externalEvidence) *checker {
 	return &checker{
-		report: r, next: 1, told: map[string]bool{}, tree: edge{done: merkle.New()},
+		report: r, nextSeqno: 1, reportedOnce: map[string]bool{}, tree: lazyFrontier{
+			hashed: merkle.New(),
+		},
 		nodes: map[string]*nodeState{}, members: map[string]*ecdsa.PublicKey{},
-		wanted: w,
+		external: w,
 	}
 }
 
-func (c *checker) invalid(k Kind, format string, args ...any) {
-	c.find(Invalid, k, format, args...)
+func (c *checker) reportInvalid(k Kind, format string, args ...any) {
+	c.addFinding(Invalid, k, format, args...)
 }
-func (c *checker) odd(k Kind, format string, args ...any) { c.find(Odd, k, format, args...) }
+func (c *checker) reportOdd(k Kind, format string, args ...any) {
+	c.addFinding(Odd, k, format, args...)
+}
 
-// once reports an odd finding, but each text only once in a ledger.
-func (c *checker) once(k Kind, text string) {
-	if !c.told[text] {
-		c.told[text] = true
-		c.odd(k, "%s", text)
+// reportOddOnce reports an odd finding, but each text only once in a ledger.
+func (c *checker) reportOddOnce(k Kind, text string) {
+	if !c.reportedOnce[text] {
+		c.reportedOnce[text] = true
+		c.reportOdd(k, "%s", text)
 	}
 }
 
-func (c *checker) find(s Severity, k Kind, format string, args ...any) {
+func (c *checker) addFinding(s Severity, k Kind, format string, args ...any) {
 	f := Finding{
-		Severity: s, Kind: k, File: c.at.file.name, Offset: c.at.offset, TxID: c.id,
-		Text: fmt.Sprintf(format, args...), entry: c.id.Seqno, silent: k == Unreadable || k == Gap,
+		Severity: s, Kind: k, File: c.pos.file.name, Offset: c.pos.offset, TxID: c.id,
+		Text: fmt.Sprintf(format, args...), faultSeqno: c.id.Seqno, hidesState: k == Unreadable ||
+			k == Gap,
 	}
 	if c.id.IsZero() {
-		f.entry = c.next
+		f.faultSeqno = c.nextSeqno
 	}
-	c.report.add(f)
+	c.report.addFinding(f)
 }
 
-// begin implements visitor. Files must follow each other without a gap.
-func (c *checker) begin(f *file) {
-	if f.first != c.next {
-		c.at, c.id = place{file: f}, ledger.TxID{}
+// beginFile implements visitor. Files must follow each other without a gap.
+func (c *checker) beginFile(f *chunkFile) {
+	if f.first != c.nextSeqno {
+		c.pos, c.id = entryPosition{file: f}, ledger.TxID{}
 		switch {
 		case c.report.Entries == 0 && c.partial:
-			c.odd(Gap, "the ledger is checked from %d on: the files before it are missing", f.first)
-		case c.report.Entries == 0 && c.next == 1:
-			c.invalid(Gap, "the ledger begins at %d here: the files before it are missing", f.first)
-		case f.first > c.next:
-			c.invalid(Gap, "entries %d to %d are missing before this file", c.next, f.first-1)
+			c.reportOdd(Gap, "the ledger is checked from %d on: the files before it are missing",
+				f.first)
+		case c.report.Entries == 0 && c.nextSeqno == 1:
+			c.reportInvalid(Gap, "the ledger begins at %d here: the files before it are missing",
+				f.first)
+		case f.first > c.nextSeqno:
+			c.reportInvalid(Gap, "entries %d to %d are missing before this file", c.nextSeqno,
+				f.first-1)
 		default:
-			c.invalid(Chunk, "the file begins at %d, though the entries before it reach to %d",
-				f.first, c.next-1)
-			c.report.doubt(f.first, c.next-1, Unknown) // a signature proves only one of the two
+			c.reportInvalid(Chunk,
+				"the file begins at %d, though the entries before it reach to %d",
+				f.first, c.nextSeqno-1)
+			// a signature proves only one of the two
+			c.report.markUnproven(f.first, c.nextSeqno-1, Unknown)
 		}
-		c.lose()
+		c.markTreeLost()
 	}
-	c.next = f.first
+	c.nextSeqno = f.first
 }
 
-// prepare implements visitor.
-func (c *checker) prepare(p *prepared) {
+// prepareEntry implements visitor.
+func (c *checker) prepareEntry(p *preparedEntry) {
 	if p.parse() {
-		c.digest(p)
+		c.prepareParsed(p)
 	}
 }
 
-// digest does the work of prepare for an entry that is parsed.
-func (c *checker) digest(p *prepared) {
+// prepareParsed does the work of prepare for an entry that is parsed.
+func (c *checker) prepareParsed(p *preparedEntry) {
 	p.leaf = p.e.Leaf()
 	ws := p.e.Public.Writes
-	p.governs = slices.ContainsFunc(ws, func(m ledger.MapWrites) bool {
-		return strings.HasPrefix(m.Name, ownTables)
+	p.writesServiceTable = slices.ContainsFunc(ws, func(m ledger.MapWrites) bool {
+		return strings.HasPrefix(m.Name, serviceTablePrefix)
 	})
 	if receipt.IsSignature(ws) {
-		p.root = readRoot(ws, c.signers.Load())
+		p.root = parseSignedRoot(ws, c.lastSigners.Load())
 	}
 }
 
-// entry implements visitor.
-func (c *checker) entry(p *prepared, at place) bool {
-	c.at, c.id = at, ledger.TxID{Seqno: c.next, View: c.view}
+// visitEntry implements visitor.
+func (c *checker) visitEntry(p *preparedEntry, at entryPosition) bool {
+	c.pos, c.id = at, ledger.TxID{Seqno: c.nextSeqno, View: c.view}
 	if p.err != nil {
-		c.unreadable(p.err)
-		return c.skip(p)
+		c.reportUnreadable(p.err)
+		return c.skipUnreadable(p)
 	}
 	e := &p.e
-	if e.Seqno != c.next {
-		c.invalid(Unreadable, "it says it is entry %d, but its place is that of entry %d",
-			e.Seqno, c.next)
-		return c.skip(p)
+	if e.Seqno != c.nextSeqno {
+		c.reportInvalid(Unreadable, "it says it is entry %d, but its place is that of entry %d",
+			e.Seqno, c.nextSeqno)
+		return c.skipUnreadable(p)
 	}
 	c.id, c.leaf = e.ID(), p.leaf
-	c.frame(e)
-	c.count(e)
-	signs := p.root != nil
-	if p.governs || c.secrets.latest() == 0 {
-		c.tables(e)
+	c.checkHeader(e)
+	c.countEntry(e)
+	isSignature := p.root != nil
+	if p.writesServiceTable || c.secrets.latestStart() == 0 {
+		c.applyServiceTables(e)
 	}
-	if signs {
-		c.signature(p)
-	} else if p.governs && half(e.Public.Writes) {
-		c.invalid(Form, "it holds a part of a signature, but no signature")
+	if isSignature {
+		c.verifySignatureTx(p)
+	} else if p.writesServiceTable && hasSignatureTable(e.Public.Writes) {
+		c.reportInvalid(Form, "it holds a part of a signature, but no signature")
 	}
-	c.flags(e, signs)
-	if e.View != c.view && !signs && !c.service.created(e.Seqno) && c.view != 0 {
-		c.odd(Contradiction,
+	c.checkChunkFlags(e, isSignature)
+	if e.View != c.view && !isSignature && !c.service.startsAt(e.Seqno) && c.view != 0 {
+		c.reportOdd(Contradiction,
 			"the first entry of view %d is neither a signature nor the start of a recovered service", e.View)
 	}
-	c.append(p.governs)
-	c.tell(p, e)
-	c.previous.flags, c.previous.signature, c.previous.file = e.Header.Flags, signs, at.file
-	c.view, c.next = e.View, e.Seqno+1
+	c.appendLeaf(p.writesServiceTable)
+	c.notifySeen(p, e)
+	c.previous.checkChunkFlags, c.previous.verifySignatureTx, c.previous.file = e.Header.Flags,
+		isSignature, at.file
+	c.view, c.nextSeqno = e.View, e.Seqno+1
 	return true
 }
 
-// tell passes the current entry to Options.Seen.
-func (c *checker) tell(p *prepared, e *ledger.Entry) {
-	if c.seen == nil {
+// notifySeen passes the current entry to Options.Seen.
+func (c *checker) notifySeen(p *preparedEntry, e *ledger.Entry) {
+	if c.onEntry == nil {
 		return
 	}
 	var tree *merkle.Table
 	if e != nil && p.root != nil && p.root.malformed == nil {
 		tree = p.root.Tree
 	}
-	c.seen(Seen{c.next, c.leaf, c.at.file.path, c.at.offset, int64(len(p.raw)), e, tree})
+	c.onEntry(Seen{c.nextSeqno, c.leaf, c.pos.file.path, c.pos.offset, int64(len(p.raw)), e, tree})
 }
 
-// ownTables is the prefix of the names of the service's own tables.
-const ownTables = "public:ccf."
+// serviceTablePrefix is the prefix of the names of the service's own tables.
+const serviceTablePrefix = "public:ccf."
 
-// tables follows what the ledger says about the service.
-func (c *checker) tables(e *ledger.Entry) {
+// applyServiceTables follows what the ledger says about the service.
+func (c *checker) applyServiceTables(e *ledger.Entry) {
 	ws := e.Public.Writes
-	c.serviceTables(e)
-	c.nodeTables(ws)
-	c.secretTables(ws)
-	c.memberTables(ws)
-	c.snapshotEvidence(e)
-	c.cosignatures(ws)
+	c.applyServiceIdentity(e)
+	c.applyNodeTables(ws)
+	c.applySecretTables(ws)
+	c.applyMemberTables(ws)
+	c.checkSnapshotEvidence(e)
+	c.verifyCosignatures(ws)
 }
 
-// skip goes on after an entry that cannot be read. If the next one can, the tree stored in a later
-// signature fills the gap. Else the tree starts again there.
-func (c *checker) skip(p *prepared) bool {
+// skipUnreadable goes on after an entry that cannot be read. If the next one can, the tree stored
+// in a later signature fills the gap. Else the tree starts again there.
+func (c *checker) skipUnreadable(p *preparedEntry) bool {
 	c.previous.file = nil // nothing is known of its flags
-	if !p.framed {
-		c.lose()
+	if !p.nextIsReadable {
+		c.markTreeLost()
 		return false
 	}
-	c.gaps, c.leaf = true, ledger.Digest{}
-	c.append(true)
-	c.tell(p, nil)
-	c.next++
+	c.stateIncomplete, c.leaf = true, ledger.Digest{}
+	c.appendLeaf(true)
+	c.notifySeen(p, nil)
+	c.nextSeqno++
 	return true
 }
 
-// unreadable reports an entry that does not parse.
-func (c *checker) unreadable(err error) {
+// reportUnreadable reports an entry that does not parse.
+func (c *checker) reportUnreadable(err error) {
 	var p *ledger.ParseError
 	if errors.As(err, &p) {
-		c.invalid(Unreadable, "%s, at byte %d of the file", p.Reason, c.at.offset+int64(p.Offset))
+		c.reportInvalid(Unreadable, "%s, at byte %d of the file", p.Reason,
+			c.pos.offset+int64(p.Offset))
 	} else {
-		c.invalid(Unreadable, "%v", err)
+		c.reportInvalid(Unreadable, "%v", err)
 	}
 }
 
-// lose gives up the tree until the next signature. It keeps the window: the tree stored in that
-// signature tells whether the entries are the signed ones.
-func (c *checker) lose() {
-	if !c.lost {
-		c.lostAt = c.next
+// markTreeLost gives up the tree until the next signature. It keeps the window: the tree stored in
+// that signature tells whether the entries are the signed ones.
+func (c *checker) markTreeLost() {
+	if !c.treeLost {
+		c.treeLostAt = c.nextSeqno
 	}
-	c.lost, c.gaps = true, true
+	c.treeLost, c.stateIncomplete = true, true
 }
 
-// frame checks the header of the entry.
-func (c *checker) frame(e *ledger.Entry) {
+// checkHeader checks the header of the entry.
+func (c *checker) checkHeader(e *ledger.Entry) {
 	p := &e.Public
 	switch {
 	case e.IsSnapshot:
-		c.invalid(Form, "a snapshot inside a ledger")
+		c.reportInvalid(Form, "a snapshot inside a ledger")
 	case e.View == 0:
-		c.invalid(Form, "its view is 0")
+		c.reportInvalid(Form, "its view is 0")
 	case e.View < c.view:
-		c.invalid(Contradiction, "its view %d is below the view %d of the entry before it",
+		c.reportInvalid(Contradiction, "its view %d is below the view %d of the entry before it",
 			e.View, c.view)
 	}
 	if p.MaxConflict != 0 && p.Type != ledger.TypeWriteSet {
-		c.invalid(Form, "its max conflict version is %d, which only the oldest entries may have",
+		c.reportInvalid(Form,
+			"its max conflict version is %d, which only the oldest entries may have",
 			p.MaxConflict)
 	}
 	if len(p.Writes) == 0 && len(e.Sealed) == 0 {
-		c.odd(Form, "it changes nothing")
+		c.reportOdd(Form, "it changes nothing")
 	}
 	if e.View != c.view {
 		c.report.Views = append(c.report.Views, ViewStart{View: e.View, First: e.Seqno})
 	}
 }
 
-// flags compares the flags that end chunks with where chunks ended.
-func (c *checker) flags(e *ledger.Entry, signs bool) {
-	sameFile := c.previous.file == c.at.file
-	if sameFile && c.previous.flags&ledger.FlagChunkAfter != 0 {
-		c.invalid(Chunk, "the entry before it orders the chunk to end, but the file goes on")
+// checkChunkFlags compares the flags that end chunks with where chunks ended.
+func (c *checker) checkChunkFlags(e *ledger.Entry, isSignature bool) {
+	sameFile := c.previous.file == c.pos.file
+	if sameFile && c.previous.checkChunkFlags&ledger.FlagChunkAfter != 0 {
+		c.reportInvalid(Chunk, "the entry before it orders the chunk to end, but the file goes on")
 	}
 	if sameFile && e.Header.Flags&ledger.FlagChunkBefore != 0 {
-		c.invalid(Chunk, "it orders a new chunk before itself, but is not the first of its file")
+		c.reportInvalid(Chunk,
+			"it orders a new chunk before itself, but is not the first of its file")
 	}
-	if e.Header.Flags&ledger.FlagChunkAfter != 0 && !signs {
-		c.invalid(Chunk, "it orders the chunk to end, but is not a signature transaction")
+	if e.Header.Flags&ledger.FlagChunkAfter != 0 && !isSignature {
+		c.reportInvalid(Chunk, "it orders the chunk to end, but is not a signature transaction")
 	}
-	if e.Header.Flags&ledger.FlagChunkBefore != 0 && !c.service.created(e.Seqno) {
-		c.odd(Chunk,
+	if e.Header.Flags&ledger.FlagChunkBefore != 0 && !c.service.startsAt(e.Seqno) {
+		c.reportOdd(Chunk,
 			"it orders a new chunk before itself, but does not start a recovered service")
 	}
 }
 
-func (c *checker) count(e *ledger.Entry) {
+func (c *checker) countEntry(e *ledger.Entry) {
 	r := c.report
 	r.Entries++
-	c.types[e.Public.Type]++
+	c.typeCounts[e.Public.Type]++
 	if r.First.IsZero() {
 		r.First = e.ID()
 	}
 	r.Last = e.ID()
 }
 
-// end implements visitor.
-func (c *checker) end(f *file, complete bool) {
-	if complete && c.previous.file == f && !c.previous.signature {
-		c.invalid(Chunk, "the chunk ends here, but not with a signature transaction")
+// endFile implements visitor.
+func (c *checker) endFile(f *chunkFile, complete bool) {
+	if complete && c.previous.file == f && !c.previous.verifySignatureTx {
+		c.reportInvalid(Chunk, "the chunk ends here, but not with a signature transaction")
 	}
 }
 
-// finish draws the conclusions that need the whole ledger.
-func (c *checker) finish() {
+// finishReport draws the conclusions that need the whole ledger.
+func (c *checker) finishReport() {
 	r := c.report
-	if !c.lost {
-		r.Root = c.tree.frontier().Root()
+	if !c.treeLost {
+		r.Root = c.tree.hashPending().Root()
 	}
-	if c.signed == nil {
+	if c.lastSignature == nil {
 		if r.Entries > 0 {
-			c.invalid(Signer, "the ledger holds no good signature")
+			c.reportInvalid(Signer, "the ledger holds no good signature")
 		}
 	} else {
-		r.LastSigned, r.SignedRoot = c.signed.id, c.signed.root
-		c.uncovered()
+		r.LastSigned, r.SignedRoot = c.lastSignature.id, c.lastSignature.root
+		c.listUncoveredBytes()
 	}
-	for kind, n := range c.types {
+	for kind, n := range c.typeCounts {
 		if n > 0 {
 			r.Types[ledger.EntryType(kind)] = n
 		}
@@ -325,11 +339,11 @@ func (c *checker) finish() {
 	}
 	if len(tail) > 0 {
 		r.Unsigned = &Span{
-			First: tail[0].id, Last: r.Last, File: tail[0].at.file.name,
-			Offset: tail[0].at.offset,
+			First: tail[0].id, Last: r.Last, File: tail[0].pos.file.name,
+			Offset: tail[0].pos.offset,
 		}
 	}
-	c.lastService()
-	r.SecretStarts = c.secrets.starts()
-	r.Point = c.point()
+	c.reportFinalService()
+	r.SecretStarts = c.secrets.cloneStarts()
+	r.Point = c.resumePoint()
 }

@@ -12,25 +12,25 @@ import (
 // between them leaves the table, or a part of it, after the entries of an open file.
 func TestAFileWhoseCompletionWasInterrupted(t *testing.T) {
 	f := newForge(t)
-	f.data()
+	f.addDataEntry()
 	f.sign(nil)
 	end, starts := len(f.out), slices.Clone(f.starts)
-	f.data()
+	f.addDataEntry()
 	f.sign(nil)
 	var table []byte
 	for _, start := range starts {
 		table = binary.LittleEndian.AppendUint32(table, start)
 	}
 	valid := func(tail []byte, followed bool) bool {
-		dir, header := t.TempDir(), make([]byte, fileHeader)
-		write(t, filepath.Join(dir, "ledger_1"), slices.Concat(header, f.out[:end], tail))
+		dir, header := t.TempDir(), make([]byte, fileHeaderSize)
+		writeFile(t, filepath.Join(dir, "ledger_1"), slices.Concat(header, f.out[:end], tail))
 		want := len(starts)
 		if followed {
-			write(t, filepath.Join(dir, fmt.Sprint("ledger_", want+1)),
+			writeFile(t, filepath.Join(dir, fmt.Sprint("ledger_", want+1)),
 				slices.Concat(header, f.out[end:]))
 			want = len(f.starts)
 		}
-		r := audited(t, Options{}, dir)
+		r := mustVerify(t, Options{}, dir)
 		return r.OK() && r.LastSigned.Seqno == uint64(want)
 	}
 	for n := range len(table) + 1 {
@@ -45,7 +45,7 @@ func TestAFileWhoseCompletionWasInterrupted(t *testing.T) {
 			t.Errorf("valid with another byte %d in the table", i)
 		}
 	}
-	if valid(binary.LittleEndian.AppendUint32(table, uint32(fileHeader+end)), true) {
+	if valid(binary.LittleEndian.AppendUint32(table, uint32(fileHeaderSize+end)), true) {
 		t.Error("valid with a table of more entries than the file has")
 	}
 }

@@ -18,7 +18,7 @@ import (
 func TestCosignatures(t *testing.T) {
 	stranger := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	for name, c := range map[string]struct {
-		by     func(*forge) *keys.PrivateKey
+		by     func(*ledgerForge) *keys.PrivateKey
 		change func(*cosign.Signed)
 		want   string // "" for a good one
 	}{
@@ -26,11 +26,11 @@ func TestCosignatures(t *testing.T) {
 		"another root":       {nil, func(s *cosign.Signed) { s.Roots[0].Root[0] ^= 1 }, "is not the one signed there"},
 		"no signature there": {nil, func(s *cosign.Signed) { s.Roots[0].ID.Seqno++ }, "is not the one signed there"},
 		"a broken signature": {nil, func(s *cosign.Signed) { s.Signatures[0].Signature[9] ^= 1 }, "does not verify"},
-		"a stranger":         {func(*forge) *keys.PrivateKey { return stranger }, nil, "is not part of the service"},
+		"a stranger":         {func(*ledgerForge) *keys.PrivateKey { return stranger }, nil, "is not part of the service"},
 	} {
 		f := newForge(t)
 		f.sign(nil)
-		f.data()
+		f.addDataEntry()
 		f.sign(nil)
 		by := f.node
 		if c.by != nil {
@@ -45,7 +45,7 @@ func TestCosignatures(t *testing.T) {
 		if c.change != nil {
 			c.change(s)
 		}
-		f.add(writes(cosign.Table, ledger.SingleKey, string(fixture.Must(jsondoc.Marshal(s))(t))))
+		f.add(writeRow(cosign.Table, ledger.SingleKey, string(fixture.Must(jsondoc.Marshal(s))(t))))
 		f.sign(nil)
 		r := f.audit()
 		if text := r.Summary(); r.Cosigned != 1 || r.OK() != (c.want == "") ||

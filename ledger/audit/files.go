@@ -15,8 +15,8 @@ import (
 	"concordat/ledger"
 )
 
-// file is one chunk file, as its name describes it.
-type file struct {
+// chunkFile is one chunk file, as its name describes it.
+type chunkFile struct {
 	path      string
 	name      string // base name, for findings
 	first     ledger.Seqno
@@ -27,26 +27,26 @@ type file struct {
 }
 
 // open opens the file. If its writer has completed it since the listing, f gets the new name.
-func (f *file) open() (*os.File, error) {
+func (f *chunkFile) open() (*os.File, error) {
 	handle, err := os.Open(f.path)
-	if errors.Is(err, os.ErrNotExist) && f.findCommitted() {
+	if errors.Is(err, os.ErrNotExist) && f.adoptCommittedName() {
 		handle, err = os.Open(f.path)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("reading a ledger file: %w", gone(err))
+		return nil, fmt.Errorf("reading a ledger file: %w", wrapVanished(err))
 	}
 	return handle, nil
 }
 
-// findCommitted gives an open file the name that it has after its commit, if there is one.
-func (f *file) findCommitted() bool {
+// adoptCommittedName gives an open file the name that it has after its commit, if there is one.
+func (f *chunkFile) adoptCommittedName() bool {
 	if f.committed {
 		return false
 	}
 	dir := filepath.Dir(f.path)
 	entries, _ := os.ReadDir(dir) // the caller reports that the file is gone
 	for _, e := range entries {
-		if now, ok := parseName(e.Name()); ok && now.committed && now.first == f.first {
+		if now, ok := parseChunkName(e.Name()); ok && now.committed && now.first == f.first {
 			now.path, now.size = filepath.Join(dir, now.name), f.size
 			*f = now
 			return true
@@ -55,10 +55,10 @@ func (f *file) findCommitted() bool {
 	return false
 }
 
-// gone marks an error that says that a listed file does not exist.
-func gone(err error) error {
+// wrapVanished marks an error that says that a listed file does not exist.
+func wrapVanished(err error) error {
 	if errors.Is(err, os.ErrNotExist) {
-		return fmt.Errorf("%w: %w", errGone, err)
+		return fmt.Errorf("%w: %w", errFileVanished, err)
 	}
 	return err
 }
@@ -71,8 +71,8 @@ const (
 	suffixIgnored   = ".ignored"
 )
 
-// parseName reads ledger_<first>[-<last>][.committed][.recovery].
-func parseName(name string) (f file, ok bool) {
+// parseChunkName reads ledger_<first>[-<last>][.committed][.recovery].
+func parseChunkName(name string) (f chunkFile, ok bool) {
 	rest, ok := strings.CutPrefix(name, prefixLedger)
 	if !ok {
 		return f, false
@@ -100,22 +100,22 @@ func parseSeqno(s string) (ledger.Seqno, bool) {
 	return n, err == nil
 }
 
-// gather lists the chunk files of the directories in the order of the ledger. It leaves out files
-// that others replace, and reports them.
-func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
+// listChunkFiles lists the chunk files of the directories in the order of the ledger. It leaves out
+// files that others replace, and reports them.
+func listChunkFiles(dirs []string, committedOnly bool, r *Report) ([]chunkFile, error) {
 	listings, err := listStable(dirs, os.ReadDir)
 	if err != nil {
 		return nil, fmt.Errorf("listing a ledger directory: %w", err)
 	}
-	var found []file
+	var found []chunkFile
 	for i, dir := range dirs {
 		for _, e := range listings[i] {
-			f, ok := parseName(e.Name())
+			f, ok := parseChunkName(e.Name())
 			if !ok {
-				r.passOver(e.Name())
+				r.noteOmitted(e.Name())
 				if strings.HasPrefix(e.Name(), prefixLedger) &&
 					!strings.HasSuffix(e.Name(), suffixIgnored) {
-					r.add(Finding{
+					r.addFinding(Finding{
 						Kind: Chunk, File: e.Name(),
 						Text: "not the name of a ledger file; it was left out",
 					})
@@ -127,13 +127,13 @@ func gather(dirs []string, committedOnly bool, r *Report) ([]file, error) {
 			}
 			info, err := e.Info()
 			if err != nil {
-				return nil, fmt.Errorf("listing a ledger directory: %w", gone(err))
+				return nil, fmt.Errorf("listing a ledger directory: %w", wrapVanished(err))
 			}
 			f.path, f.size = filepath.Join(dir, e.Name()), info.Size()
 			found = append(found, f)
 		}
 	}
-	return arrange(found, r)
+	return selectChunkFiles(found, r)
 }
 
 // maxListings bounds how often directories are listed whose names keep changing.
@@ -161,9 +161,9 @@ func listStable(dirs []string, list func(string) ([]os.DirEntry, error)) (now []
 	return now, nil
 }
 
-// renamed finds the original name of a copied or downloaded file, as in "ledger_21 (1)". It uses no
-// regular expression: that package would be a large part of the explorer's engine.
-func renamed(name string) string {
+// originalName finds the original name of a copied or downloaded file, as in "ledger_21 (1)". It
+// uses no regular expression: that package would be a large part of the explorer's engine.
+func originalName(name string) string {
 	_, rest, _ := strings.Cut(name, prefixLedger)
 	seqnos := rest[:len(rest)-len(strings.TrimLeft(rest, "0123456789-"))]
 	first, last, _ := strings.Cut(seqnos, "-")
@@ -177,17 +177,17 @@ func renamed(name string) string {
 	return prefixLedger + first + "-" + last
 }
 
-// passOver notes the first file that seems to continue the ledger. Whether it does is known once
+// noteOmitted notes the first file that seems to continue the ledger. Whether it does is known once
 // the others are read.
-func (r *Report) passOver(name string) {
-	proper := renamed(name)
-	if f, known := parseName(proper); known && !strings.HasSuffix(name, suffixIgnored) {
+func (r *Report) noteOmitted(name string) {
+	proper := originalName(name)
+	if f, known := parseChunkName(proper); known && !strings.HasSuffix(name, suffixIgnored) {
 		r.omitted = append(r.omitted, Omitted{File: name, First: f.first, Proper: proper})
 	}
 }
 
-// endsEarly checks whether a file that was left out continues the ledger at its end.
-func (r *Report) endsEarly() {
+// findEarlyEnd checks whether a file that was left out continues the ledger at its end.
+func (r *Report) findEarlyEnd() {
 	for _, o := range r.omitted {
 		if o.First > r.Last.Seqno && (r.EndsEarly == nil || o.First < r.EndsEarly.First) {
 			r.EndsEarly = &o
@@ -195,14 +195,15 @@ func (r *Report) endsEarly() {
 	}
 }
 
-// arrange picks one file for each stretch of the ledger. It prefers committed files to others, and
-// finished ones to those of a running recovery.
-func arrange(found []file, r *Report) ([]file, error) {
-	slices.SortStableFunc(found, func(a, b file) int {
-		return cmp.Or(cmp.Compare(a.first, b.first), rank(a)-rank(b), cmp.Compare(b.last, a.last),
+// selectChunkFiles picks one file for each stretch of the ledger. It prefers committed files to
+// others, and finished ones to those of a running recovery.
+func selectChunkFiles(found []chunkFile, r *Report) ([]chunkFile, error) {
+	slices.SortStableFunc(found, func(a, b chunkFile) int {
+		return cmp.Or(cmp.Compare(a.first, b.first), preferenceRank(a)-preferenceRank(b),
+			cmp.Compare(b.last, a.last),
 			cmp.Compare(b.size, a.size))
 	})
-	var out []file
+	var out []chunkFile
 	for _, f := range found {
 		if len(out) == 0 {
 			out = append(out, f)
@@ -211,14 +212,16 @@ func arrange(found []file, r *Report) ([]file, error) {
 		last := &out[len(out)-1]
 		switch {
 		case f.name == last.name:
-			if err := sameContent(*last, f, r); err != nil {
+			if err := compareDuplicates(*last, f, r); err != nil {
 				return nil, err
 			}
 		case f.first == last.first, f.first <= last.last && !f.committed,
 			f.last != 0 && f.last <= last.last:
-			r.add(Finding{Kind: Chunk, File: f.name, Text: "left out: " + last.name + " covers it"})
+			r.addFinding(Finding{
+				Kind: Chunk, File: f.name, Text: "left out: " + last.name + " covers it",
+			})
 		case f.first <= last.last:
-			r.add(Finding{
+			r.addFinding(Finding{
 				Severity: Invalid, Kind: Chunk, File: f.name, Text: "overlaps " + last.name,
 			})
 		default:
@@ -228,7 +231,7 @@ func arrange(found []file, r *Report) ([]file, error) {
 	return out, nil
 }
 
-func rank(f file) int {
+func preferenceRank(f chunkFile) int {
 	n := 0
 	if !f.committed {
 		n += 2
@@ -239,30 +242,30 @@ func rank(f file) int {
 	return n
 }
 
-// sameContent checks that two files with the same name are the same file. Committed chunks are
-// identical on all nodes, and an open one may only be shorter.
-func sameContent(a, b file, r *Report) error {
-	same, err := isPrefix(b.path, a.path)
+// compareDuplicates checks that two files with the same name are the same file. Committed chunks
+// are identical on all nodes, and an open one may only be shorter.
+func compareDuplicates(a, b chunkFile, r *Report) error {
+	same, err := isFilePrefix(b.path, a.path)
 	if err != nil {
 		return err
 	}
 	switch {
 	case a.committed && (!same || a.size != b.size):
-		r.add(Finding{
+		r.addFinding(Finding{
 			Severity: Invalid, Kind: Chunk, File: b.name,
 			Text: "two committed files for the same entries differ: " + a.path + " and " + b.path,
 		})
 	case !same:
-		r.add(Finding{
+		r.addFinding(Finding{
 			Kind: Chunk, File: b.name, Text: "left out: it differs from the longer " + a.path,
 		})
 	}
 	return nil
 }
 
-// isPrefix reports whether the content of short is the start of long. For files of different sizes
-// it skips the first eight bytes, which change when a file is completed.
-func isPrefix(short, long string) (bool, error) {
+// isFilePrefix reports whether the content of short is the start of long. For files of different
+// sizes it skips the first eight bytes, which change when a file is completed.
+func isFilePrefix(short, long string) (bool, error) {
 	a, err := os.Open(short)
 	if err != nil {
 		return false, fmt.Errorf("comparing ledger files: %w", err)

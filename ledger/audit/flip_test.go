@@ -24,11 +24,11 @@ type flipper struct {
 
 func newFlipper(t *testing.T, o Options, from string, names ...string) *flipper {
 	t.Helper()
-	f := &flipper{t: t, dir: compose(t, names, from), o: o, files: map[string][]byte{}}
+	f := &flipper{t: t, dir: composeDir(t, names, from), o: o, files: map[string][]byte{}}
 	for _, name := range names {
 		f.files[name] = fixture.File(t, filepath.Join(f.dir, name))
 	}
-	f.clean = audited(t, o, f.dir)
+	f.clean = mustVerify(t, o, f.dir)
 	if !f.clean.OK() {
 		t.Fatalf("not clean to begin with:\n%s", f.clean.Summary())
 	}
@@ -47,15 +47,15 @@ func (f *flipper) flip(name string, offset int, mask byte) bool {
 	if _, err := handle.WriteAt([]byte{b ^ mask}, int64(offset)); err != nil {
 		f.t.Fatal(err)
 	}
-	r := audited(f.t, f.o, f.dir)
+	r := mustVerify(f.t, f.o, f.dir)
 	if _, err := handle.WriteAt([]byte{b}, int64(offset)); err != nil {
 		f.t.Fatal(err)
 	}
 	return !r.OK() || r.Torn != nil && f.clean.Torn == nil
 }
 
-// excused reports whether the clean report says that the byte is not covered.
-func (f *flipper) excused(name string, offset int) bool {
+// isUncovered reports whether the clean report says that the byte is not covered.
+func (f *flipper) isUncovered(name string, offset int) bool {
 	for _, u := range f.clean.Uncovered {
 		if u.File == name && int64(offset) >= u.Offset && int64(offset) < u.Offset+u.Length {
 			return true
@@ -66,7 +66,7 @@ func (f *flipper) excused(name string, offset int) bool {
 
 func (f *flipper) check(name string, offset int, mask byte) {
 	f.t.Helper()
-	if !f.flip(name, offset, mask) && !f.excused(name, offset) {
+	if !f.flip(name, offset, mask) && !f.isUncovered(name, offset) {
 		f.t.Errorf("%s: a change of byte %d by %#02x goes unnoticed", name, offset, mask)
 	}
 }
@@ -83,7 +83,7 @@ func smallLedger(t *testing.T) (service string, names []string) {
 // the service certificate.
 func TestEveryFlippedByteIsFound(t *testing.T) {
 	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: options(t, service).ServiceCert},
+	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
 		filepath.Join(service, "ledger"), names...)
 	if os.Getenv("FLIP") == "all" {
 		for _, name := range names {
@@ -104,7 +104,7 @@ func TestEveryFlippedByteIsFound(t *testing.T) {
 // of positions, entry headers, IVs and sizes.
 func TestFlippedFramesAreFound(t *testing.T) {
 	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: options(t, service).ServiceCert},
+	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
 		filepath.Join(service, "ledger"), names...)
 	stride := 7
 	if os.Getenv("FLIP") == "all" {
@@ -112,7 +112,7 @@ func TestFlippedFramesAreFound(t *testing.T) {
 	}
 	n := 0
 	for _, name := range names {
-		for _, i := range frames(f.files[name]) {
+		for _, i := range framingOffsets(f.files[name]) {
 			if n++; n%stride == 0 {
 				f.check(name, i, 1<<(n%8))
 			}
@@ -120,21 +120,21 @@ func TestFlippedFramesAreFound(t *testing.T) {
 	}
 }
 
-// frames lists the offsets of the bytes that are not content.
-func frames(b []byte) []int {
+// framingOffsets lists the offsets of the bytes that are not content.
+func framingOffsets(b []byte) []int {
 	var out []int
 	add := func(from, n int) {
 		for i := range n {
 			out = append(out, from+i)
 		}
 	}
-	add(0, fileHeader)
+	add(0, fileHeaderSize)
 	end := len(b)
 	if table := int(binary.LittleEndian.Uint64(b)); table != 0 {
 		add(table, len(b)-table)
 		end = table
 	}
-	for at := fileHeader; at < end; {
+	for at := fileHeaderSize; at < end; {
 		add(at, 8+16+12+8+1+8)
 		at += 8 + int(binary.LittleEndian.Uint64(b[at:])>>16)
 	}
@@ -145,7 +145,7 @@ func frames(b []byte) []int {
 // stay uncovered, and the report says so. With it, only two bits do.
 func TestLastSignatureEntry(t *testing.T) {
 	service, names := smallLedger(t)
-	full := options(t, service)
+	full := fullOptions(t, service)
 	full.Snapshots = nil
 	for name, o := range map[string]Options{
 		"public": {ServiceCert: full.ServiceCert}, "with secrets": full,
@@ -159,7 +159,7 @@ func TestLastSignatureEntry(t *testing.T) {
 		}
 		found := 0
 		for i := entry; i < len(f.files[last.File]); i++ {
-			excused := f.excused(last.File, i)
+			excused := f.isUncovered(last.File, i)
 			if !excused && i%stride != 0 {
 				continue
 			}

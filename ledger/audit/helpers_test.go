@@ -9,7 +9,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func write(t testing.TB, name string, b []byte) {
+func writeFile(t testing.TB, name string, b []byte) {
 	t.Helper()
 	if err := os.WriteFile(name, b, 0o600); err != nil {
 		t.Fatal(err)
@@ -27,8 +27,8 @@ func glob(t testing.TB, parts ...string) []string {
 
 const flipflop = "cose_flipflop_service"
 
-// options returns everything that an auditor may know of a recorded service.
-func options(t testing.TB, service string) Options {
+// fullOptions returns everything that an auditor may know of a recorded service.
+func fullOptions(t testing.TB, service string) Options {
 	t.Helper()
 	o := Options{
 		ServiceCert: fixture.File(t, filepath.Join(service, "common", "service_cert.pem")),
@@ -42,8 +42,8 @@ func options(t testing.TB, service string) Options {
 	return o
 }
 
-// services lists the recorded services that have a ledger.
-func services(t testing.TB) []string {
+// recordedServices lists the recorded services that have a ledger.
+func recordedServices(t testing.TB) []string {
 	t.Helper()
 	var out []string
 	for _, group := range []string{"ccf-ledgers", "ccf-services"} {
@@ -54,7 +54,7 @@ func services(t testing.TB) []string {
 	return out
 }
 
-func audited(t testing.TB, o Options, dirs ...string) *Report {
+func mustVerify(t testing.TB, o Options, dirs ...string) *Report {
 	t.Helper()
 	r, err := Verify(dirs, o)
 	if err != nil {
@@ -63,9 +63,9 @@ func audited(t testing.TB, o Options, dirs ...string) *Report {
 	return r
 }
 
-// compose makes a ledger directory of the named files. It takes each from the first directory that
-// has it.
-func compose(t testing.TB, names []string, from ...string) string {
+// composeDir makes a ledger directory of the named files. It takes each from the first directory
+// that has it.
+func composeDir(t testing.TB, names []string, from ...string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range names {
@@ -73,7 +73,7 @@ func compose(t testing.TB, names []string, from ...string) string {
 		for _, d := range from {
 			b, err := os.ReadFile(filepath.Join(d, name))
 			if err == nil {
-				write(t, filepath.Join(dir, name), b)
+				writeFile(t, filepath.Join(dir, name), b)
 				found = true
 				break
 			}

@@ -12,9 +12,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestNodesRenewedForYears: members may renew a node's certificate any number of times. The newest
-// one is always known, and the number kept stays bounded.
-func TestNodesRenewedForYears(t *testing.T) {
+// TestNodeCertRenewalsAreBounded: members may renew a node's certificate any number of times. The
+// newest one is always known, and the number kept stays bounded.
+func TestNodeCertRenewalsAreBounded(t *testing.T) {
 	generate := func() *keys.PrivateKey {
 		k, err := keys.Generate(elliptic.P256(), rand.Reader)
 		if err != nil {
@@ -38,15 +38,15 @@ func TestNodesRenewedForYears(t *testing.T) {
 	}
 	c := &checker{report: &Report{}, nodes: map[string]*nodeState{}}
 	c.service.cert = issuer.Cert
-	c.signed = &signature{id: ledger.TxID{View: 2, Seqno: 1}}
-	c.report.Last = c.signed.id
-	c.signed.before.Append(ledger.Digest{})
-	state := c.node(node.ID())
+	c.lastSignature = &verifiedSignature{id: ledger.TxID{View: 2, Seqno: 1}}
+	c.report.Last = c.lastSignature.id
+	c.lastSignature.treeBefore.Append(ledger.Digest{})
+	state := c.ensureNode(node.ID())
 	var at *Point
 	var before []byte
-	for i := range maxCerts + 2 {
-		if i == maxCerts {
-			at = c.point()
+	for i := range maxCertsPerNode + 2 {
+		if i == maxCertsPerNode {
+			at = c.resumePoint()
 			before = fixture.Must(at.MarshalJSON())(t)
 		}
 		cert, err := keys.EndorseNode(rand.Reader, csr, issuer,
@@ -54,7 +54,7 @@ func TestNodesRenewedForYears(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c.nodeCert(node.ID(), trimPEM(string(cert)))
+		c.applyNodeCert(node.ID(), trimPEM(string(cert)))
 		if !state.hasCert(string(cert)) {
 			t.Fatalf("certificate %d of the node is not known", i+1)
 		}
@@ -62,8 +62,8 @@ func TestNodesRenewedForYears(t *testing.T) {
 	if !bytes.Equal(fixture.Must(at.MarshalJSON())(t), before) {
 		t.Error("later entries have changed a point")
 	}
-	if len(state.certs) != maxCerts || len(c.report.Findings) != 0 {
+	if len(state.certs) != maxCertsPerNode || len(c.report.Findings) != 0 {
 		t.Errorf("%d certificates are kept, want %d; %v", len(state.certs),
-			maxCerts, c.report.Findings)
+			maxCertsPerNode, c.report.Findings)
 	}
 }

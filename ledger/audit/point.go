@@ -67,13 +67,13 @@ type pointNode struct {
 }
 
 type pointSecrets struct {
-	Known     []ledger.Seqno `json:"known"`
-	Rows      []pointRow     `json:"rows"`
-	Threshold int            `json:"threshold"`
-	Shares    *pointShares   `json:"shares,omitempty"` // not in points of the first release
+	Known     []ledger.Seqno   `json:"known"`
+	Rows      []pointSecretRow `json:"rows"`
+	Threshold int              `json:"threshold"`
+	Shares    *pointShares     `json:"shares,omitempty"` // not in points of the first release
 }
 
-type pointRow struct {
+type pointSecretRow struct {
 	Seqno  ledger.Seqno `json:"seqno"`
 	Start  ledger.Seqno `json:"start"`
 	Older  ledger.Seqno `json:"older,omitempty"` // the start of the sealed secret
@@ -88,10 +88,10 @@ type pointShares struct {
 	Start     ledger.Seqno      `json:"start"`
 }
 
-func (s *secretState) saved() pointSecrets {
-	p := pointSecrets{Known: s.starts(), Threshold: s.threshold}
+func (s *secretState) toPoint() pointSecrets {
+	p := pointSecrets{Known: s.cloneStarts(), Threshold: s.threshold}
 	for _, row := range s.rows {
-		r := pointRow{Seqno: row.seqno, Start: row.start, Sealed: row.sealed}
+		r := pointSecretRow{Seqno: row.seqno, Start: row.start, Sealed: row.sealed}
 		if row.sealed != nil {
 			r.Older = row.Previous.Version
 		}
@@ -103,15 +103,15 @@ func (s *secretState) saved() pointSecrets {
 	return p
 }
 
-func (p *pointSecrets) restored() secretState {
-	s := secretState{known: slices.Clone(p.Known), threshold: p.Threshold}
+func (p *pointSecrets) toState() secretState {
+	s := secretState{starts: slices.Clone(p.Known), threshold: p.Threshold}
 	for _, row := range p.Rows {
-		at := historicalAt{seqno: row.Seqno, start: row.Start, sealed: row.Sealed}
+		at := historicalLink{seqno: row.Seqno, start: row.Start, sealed: row.Sealed}
 		at.Previous = &olderSecret{Version: row.Older}
 		s.rows = append(s.rows, at)
 	}
 	if at := p.Shares; at != nil {
-		s.shares = &sharesAt{at.Shares, at.Wrapped, at.Threshold, at.Start}
+		s.shares = &recoveryShareSet{at.Shares, at.Wrapped, at.Threshold, at.Start}
 	}
 	return s
 }
@@ -125,12 +125,13 @@ func (p *Point) Began() ledger.Seqno { return p.state.Service.Started }
 // Recovers reports whether the service at the point is in a recovery that has not opened it yet.
 // Another recovery may still take its place.
 func (p *Point) Recovers() bool {
-	return p.state.Service.Status == recovering || p.state.Service.Status == waiting
+	return p.state.Service.Status == statusRecovering || p.state.Service.Status ==
+		statusWaitingForShares
 }
 
-// voucher returns who vouches for the point. Points of the first release do not say: their audit
+// signedBy returns who vouches for the point. Points of the first release do not say: their audit
 // took any signature for the service's. That holds until the next signature is read.
-func (s *pointState) voucher() (Voucher, error) {
+func (s *pointState) signedBy() (Voucher, error) {
 	if s.By == "" {
 		return ByService, nil
 	}
@@ -148,11 +149,11 @@ func (p *Point) Belongs(serviceCert []byte, nodesSuffice bool) error {
 	if err != nil {
 		return fmt.Errorf("%w: its service: %w", ErrPoint, err)
 	}
-	by, err := p.state.voucher()
+	by, err := p.state.signedBy()
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrPoint, err)
 	}
-	if _, text := (lastWord{by: by, signer: cert, named: cert}).judge(trusted,
+	if _, text := (ownershipClaim{by: by, signer: cert, lastNamed: cert}).checkAgainst(trusted,
 		nodesSuffice); text != "" {
 		return fmt.Errorf("%w: %s", ErrNotProven, text)
 	}
@@ -185,29 +186,32 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// point returns where the audit is, if the ledger ends with a good signature and the service is
-// known.
-func (c *checker) point() *Point {
+// resumePoint returns where the audit is, if the ledger ends with a good signature and the service
+// is known.
+func (c *checker) resumePoint() *Point {
 	s := &c.service
-	if c.lost || c.signed == nil || c.signed.id != c.report.Last || s.cert == nil ||
-		c.report.invalid > 0 {
+	if c.treeLost || c.lastSignature == nil || c.lastSignature.id != c.report.Last ||
+		s.cert == nil ||
+		c.report.invalidCount > 0 {
 		return nil
 	}
 	p := pointState{
-		Last: c.signed.id.String(), Signed: c.signed.root.Hex(), By: c.signed.by.String(),
-		Tree: merkle.MarshalTable(c.signed.id.Seqno, c.signed.before,
-			[]ledger.Digest{c.signed.leaf}),
+		Last: c.lastSignature.id.String(), Signed: c.lastSignature.root.Hex(),
+		By: c.lastSignature.by.String(),
+		Tree: merkle.MarshalTable(c.lastSignature.id.Seqno, c.lastSignature.treeBefore,
+			[]ledger.Digest{c.lastSignature.leaf}),
 		Nodes: map[string]*pointNode{}, Members: map[string][]byte{},
 		Service: &pointService{
-			Cert: s.text, Status: s.status, Create: s.create, Count: s.count, Started: s.started,
-			Identity: s.identity, Written: s.written, LastRoot: s.lastRoot.Hex(),
+			Cert: s.certPEM, Status: s.status, Create: s.createTxID, Count: s.recoveryCount,
+			Started:  s.startSeqno,
+			Identity: s.identity, Written: s.identitySeqno, LastRoot: s.lastRoot.Hex(),
 		},
-		Secrets: c.secrets.saved(),
+		Secrets: c.secrets.toPoint(),
 		Partial: c.partial,
 	}
 	for id, n := range c.nodes {
 		p.Nodes[id] = &pointNode{
-			Status: n.status, Removed: n.removed, Own: n.own, Trusted: n.trusted,
+			Status: n.status, Removed: n.removed, Own: n.legacyCert, Trusted: n.everTrusted,
 			Certs: slices.Clone(n.certs), // later entries change them in place
 		}
 	}
@@ -216,37 +220,37 @@ func (c *checker) point() *Point {
 			p.Members[id] = der
 		}
 	}
-	return &Point{Last: c.signed.id, Root: c.tree.frontier().Root(), state: p}
+	return &Point{Last: c.lastSignature.id, Root: c.tree.hashPending().Root(), state: p}
 }
 
-// resume starts the check after a point.
-func (c *checker) resume(p *Point) error {
+// resumeAfter starts the check after a point.
+func (c *checker) resumeAfter(p *Point) error {
 	s := &p.state
 	t, err := merkle.ParseTable(s.Tree)
 	if err != nil {
 		return fmt.Errorf("%w: %w", ErrPoint, err)
 	}
-	c.next, c.view, c.partial = p.Last.Seqno+1, p.Last.View, s.Partial
+	c.nextSeqno, c.view, c.partial = p.Last.Seqno+1, p.Last.View, s.Partial
 	c.tree.reset(t.Frontier())
-	c.signed = &signature{id: p.Last, before: t.Peaks()}
-	c.previous.signature = true
-	c.signs.add(p.Last.Seqno)
-	if c.signed.root, err = digestOf(s.Signed); err != nil {
+	c.lastSignature = &verifiedSignature{id: p.Last, treeBefore: t.Peaks()}
+	c.previous.verifySignatureTx = true
+	c.signatureSeqnos.add(p.Last.Seqno)
+	if c.lastSignature.root, err = parseDigest(s.Signed); err != nil {
 		return err
 	}
 	if err := c.resumeService(s.Service); err != nil {
 		return fmt.Errorf("%w: %w", ErrPoint, err)
 	}
-	if c.signed.by, err = s.voucher(); err != nil {
+	if c.lastSignature.by, err = s.signedBy(); err != nil {
 		return fmt.Errorf("%w: %w", ErrPoint, err)
 	}
-	c.signed.service = c.service.cert
+	c.lastSignature.service = c.service.cert
 	for id, n := range s.Nodes {
 		if n == nil {
 			return fmt.Errorf("%w: node %.64q", ErrPoint, id)
 		}
 		c.nodes[id] = &nodeState{
-			status: n.Status, removed: n.Removed, own: n.Own, trusted: n.Trusted,
+			status: n.Status, removed: n.Removed, legacyCert: n.Own, everTrusted: n.Trusted,
 			certs: slices.Clone(n.Certs),
 		}
 	}
@@ -258,7 +262,7 @@ func (c *checker) resume(p *Point) error {
 		}
 		c.members[id] = key
 	}
-	c.secrets = s.Secrets.restored()
+	c.secrets = s.Secrets.toState()
 	return nil
 }
 
@@ -270,19 +274,19 @@ func (c *checker) resumeService(p *pointService) error {
 	if _, err := keys.CertKey(cert); err != nil {
 		return err
 	}
-	root, err := digestOf(p.LastRoot)
+	root, err := parseDigest(p.LastRoot)
 	if err != nil {
 		return err
 	}
 	c.service = serviceState{
-		cert: cert, text: p.Cert, status: p.Status, create: p.Create, count: p.Count,
-		started:  p.Started,
-		identity: p.Identity, written: p.Written, lastRoot: root,
+		cert: cert, certPEM: p.Cert, status: p.Status, createTxID: p.Create, recoveryCount: p.Count,
+		startSeqno: p.Started,
+		identity:   p.Identity, identitySeqno: p.Written, lastRoot: root,
 	}
 	return nil
 }
 
-func digestOf(text string) (d ledger.Digest, err error) {
+func parseDigest(text string) (d ledger.Digest, err error) {
 	b, err := hex.DecodeString(text)
 	if err != nil || len(b) != len(d) {
 		return d, fmt.Errorf("%w: %.70q is no digest", ErrPoint, text)

@@ -12,12 +12,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestFileByFile audits every recorded ledger one committed chunk at a time. Between two chunks it
-// keeps only the JSON of the point.
-func TestFileByFile(t *testing.T) {
+// TestResumeChunkByChunk audits every recorded ledger one committed chunk at a time. Between two
+// chunks it keeps only the JSON of the point.
+func TestResumeChunkByChunk(t *testing.T) {
 	chunks := 0
-	for _, service := range services(t) {
-		full := audited(t, Options{ServiceCert: options(t, service).ServiceCert},
+	for _, service := range recordedServices(t) {
+		full := mustVerify(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
 			filepath.Join(service, "ledger"))
 		var at *Point
 		var entries uint64
@@ -26,14 +26,14 @@ func TestFileByFile(t *testing.T) {
 			if !f.Committed {
 				continue
 			}
-			dir := compose(t, []string{filepath.Base(f.Path)}, filepath.Join(service, "ledger"))
-			r := audited(t, Options{Resume: at}, dir)
+			dir := composeDir(t, []string{filepath.Base(f.Path)}, filepath.Join(service, "ledger"))
+			r := mustVerify(t, Options{Resume: at}, dir)
 			if !r.OK() || r.Point == nil {
 				t.Fatalf("%s, %s:\n%s", service, f.Path, r.Summary())
 			}
 			entries, signatures, requests, identities = entries+r.Entries, signatures+r.Signatures,
 				requests+r.Requests, identities+r.Identities
-			at = again(t, r.Point)
+			at = roundTripPoint(t, r.Point)
 			if at.Root != r.Root || at.Last != r.Last ||
 				string(at.ServiceCert()) != r.Service.Cert {
 				t.Fatalf("%s: the point is at %v %s, the ledger at %v %s", f.Path, at.Last,
@@ -41,7 +41,7 @@ func TestFileByFile(t *testing.T) {
 			}
 			chunks++
 		}
-		committed := audited(t, Options{CommittedOnly: true}, filepath.Join(service, "ledger"))
+		committed := mustVerify(t, Options{CommittedOnly: true}, filepath.Join(service, "ledger"))
 		if entries != committed.Entries || signatures != committed.Signatures ||
 			requests != committed.Requests || identities != committed.Identities {
 			t.Errorf("%s: %d entries, %d signatures, %d requests one by one; in one go:\n%s",
@@ -56,7 +56,7 @@ func TestFileByFile(t *testing.T) {
 	}
 }
 
-func again(t *testing.T, p *Point) *Point {
+func roundTripPoint(t *testing.T, p *Point) *Point {
 	t.Helper()
 	b, err := json.Marshal(p)
 	if err != nil {
@@ -69,46 +69,46 @@ func again(t *testing.T, p *Point) *Point {
 	return q
 }
 
-// TestWhatDoesNotContinue audits files that do not follow the point.
-func TestWhatDoesNotContinue(t *testing.T) {
+// TestResumeRefusesUnrelatedFiles audits files that do not follow the point.
+func TestResumeRefusesUnrelatedFiles(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
 	from := filepath.Join(service, "ledger")
-	at := again(t, audited(t, Options{}, compose(t,
+	at := roundTripPoint(t, mustVerify(t, Options{}, composeDir(t,
 		[]string{"ledger_1-2.committed", "ledger_3-7.committed"}, from)).Point)
 	try := func(what, want string, files ...string) {
-		r := audited(t, Options{Resume: at}, compose(t, files, from))
-		if r.OK() || r.Point != nil || !mentions(r, Invalid, "", want) {
+		r := mustVerify(t, Options{Resume: at}, composeDir(t, files, from))
+		if r.OK() || r.Point != nil || !hasFinding(r, Invalid, "", want) {
 			t.Errorf("%s: no finding %q in\n%s", what, want, r.Summary())
 		}
 	}
 	try("a gap", "entries 8 to 21 are missing", "ledger_22-23.committed")
 	try("the same again", "the file begins at 3, though the entries before it reach to 7",
 		"ledger_3-7.committed")
-	dir := compose(t, []string{"ledger_8-21.committed"}, from)
+	dir := composeDir(t, []string{"ledger_8-21.committed"}, from)
 	clean := fixture.File(t, filepath.Join(dir, "ledger_8-21.committed"))
-	if r := audited(t, Options{Resume: at}, dir); r.Point == nil {
+	if r := mustVerify(t, Options{Resume: at}, dir); r.Point == nil {
 		t.Fatalf("%s", r.Summary())
 	}
 	for _, i := range []int{20, len(clean) / 2, len(clean) - 100} {
 		b := append([]byte(nil), clean...)
 		b[i] ^= 1
-		write(t, filepath.Join(dir, "ledger_8-21.committed"), b)
-		if r := audited(t, Options{Resume: at}, dir); r.OK() || r.Point != nil {
+		writeFile(t, filepath.Join(dir, "ledger_8-21.committed"), b)
+		if r := mustVerify(t, Options{Resume: at}, dir); r.OK() || r.Point != nil {
 			t.Errorf("byte %d changed:\n%s", i, r.Summary())
 		}
 	}
 	// Another history that ends at the same place.
-	other := again(t, at)
+	other := roundTripPoint(t, at)
 	other.state.Tree[len(other.state.Tree)-1] ^= 1
-	if r := audited(t, Options{Resume: again(t, other)},
-		compose(t, []string{"ledger_8-21.committed"}, from)); r.OK() {
+	if r := mustVerify(t, Options{Resume: roundTripPoint(t, other)},
+		composeDir(t, []string{"ledger_8-21.committed"}, from)); r.OK() {
 		t.Errorf("another history:\n%s", r.Summary())
 	}
 	// A service other than the one that the auditor trusts.
 	o := Options{Resume: at, ServiceCert: fixture.File(t,
 		filepath.Join(fixture.Dir(t, "ccf-services", "trio_log"), "common", "service_cert.pem"))}
-	if r := audited(t, o, compose(t, []string{"ledger_8-21.committed"}, from)); r.OK() ||
-		!mentions(r, Invalid, "", "the certificate given is of service") {
+	if r := mustVerify(t, o, composeDir(t, []string{"ledger_8-21.committed"}, from)); r.OK() ||
+		!hasFinding(r, Invalid, "", "the certificate given is of service") {
 		t.Errorf("another service:\n%s", r.Summary())
 	}
 }
@@ -116,13 +116,13 @@ func TestWhatDoesNotContinue(t *testing.T) {
 // TestDamagedPoints changes the JSON of a point in every way that a disk may.
 func TestDamagedPoints(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	dir := compose(t, []string{"ledger_1-2.committed", "ledger_3-7.committed"},
+	dir := composeDir(t, []string{"ledger_1-2.committed", "ledger_3-7.committed"},
 		filepath.Join(service, "ledger"))
-	good, err := json.Marshal(audited(t, Options{}, dir).Point)
+	good, err := json.Marshal(mustVerify(t, Options{}, dir).Point)
 	if err != nil {
 		t.Fatal(err)
 	}
-	next := compose(t, []string{"ledger_8-21.committed"}, filepath.Join(service, "ledger"))
+	next := composeDir(t, []string{"ledger_8-21.committed"}, filepath.Join(service, "ledger"))
 	text := string(good)
 	for _, bad := range []string{
 		"{}", "null", `{"last":"2.7"}`, strings.Replace(text, `"last":"2.7"`, `"last":"2.6"`, 1),
@@ -173,14 +173,15 @@ func TestSeqnoSet(t *testing.T) {
 	}
 }
 
-// TestNothingToResumeWith continues with a file that holds nothing readable.
-func TestNothingToResumeWith(t *testing.T) {
+// TestResumeWithUnreadableFile continues with a file that holds nothing readable.
+func TestResumeWithUnreadableFile(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "owner_p256")
-	at := audited(t, Options{}, compose(t, []string{"ledger_1-2.committed", "ledger_3-7.committed"},
-		filepath.Join(service, "ledger"))).Point
+	at := mustVerify(t, Options{},
+		composeDir(t, []string{"ledger_1-2.committed", "ledger_3-7.committed"},
+			filepath.Join(service, "ledger"))).Point
 	dir := t.TempDir()
-	write(t, filepath.Join(dir, "ledger_8-21.committed"), make([]byte, 30))
-	if r := audited(t, Options{Resume: at}, dir); r.OK() || r.Point != nil || r.Entries != 0 {
+	writeFile(t, filepath.Join(dir, "ledger_8-21.committed"), make([]byte, 30))
+	if r := mustVerify(t, Options{Resume: at}, dir); r.OK() || r.Point != nil || r.Entries != 0 {
 		t.Errorf("%s", r.Summary())
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"concordat/ledger/share"
 )
 
-// private checks what needs ledger secrets: the tag of every entry, its private domain, and its
-// commit evidence. It reads the files a second time.
-func (c *checker) private(files []file, w *walker, o Options) error {
+// verifyPrivateDomains checks what needs ledger secrets: the tag of every entry, its private
+// domain, and its commit evidence. It reads the files a second time.
+func (c *checker) verifyPrivateDomains(files []chunkFile, w *chunkWalker, o Options) error {
 	chain := map[ledger.Seqno]*secret.Secret{}
 	for start, s := range o.Secrets {
 		chain[start] = s
@@ -28,35 +28,37 @@ func (c *checker) private(files []file, w *walker, o Options) error {
 	if len(chain) == 0 {
 		return nil
 	}
-	v := &opener{checker: c, chain: &secretChain{bytes: chain, known: c.secrets.known}}
+	v := &privateVisitor{checker: c, chain: &secretChain{byStart: chain, starts: c.secrets.starts}}
 	c.report.SecretsKnown = slices.Sorted(maps.Keys(chain))
-	v.chain.known = append(v.chain.known[:len(v.chain.known):len(v.chain.known)],
+	v.chain.starts = append(v.chain.starts[:len(v.chain.starts):len(v.chain.starts)],
 		c.report.SecretsKnown...)
-	c.report.opens = v.chain
-	again := &walker{report: c.report, silent: true, progress: w.progress, total: w.total}
-	if err := again.walk(files, v); err != nil {
+	c.report.secrets = v.chain
+	secondPass := &chunkWalker{
+		report: c.report, secondPass: true, progress: w.progress, totalBytes: w.totalBytes,
+	}
+	if err := secondPass.walkFiles(files, v); err != nil {
 		return err
 	}
-	v.coverLast()
+	v.pruneUncovered()
 	return nil
 }
 
 // secretChain finds the secret for an entry.
 type secretChain struct {
-	known []ledger.Seqno // starts of all secrets, also of those that are not at hand
-	bytes map[ledger.Seqno]*secret.Secret
+	starts  []ledger.Seqno // starts of all secrets, also of those that are not at hand
+	byStart map[ledger.Seqno]*secret.Secret
 }
 
-// at returns the secret that is valid at a seqno, nil if it is not at hand. That is the one with
-// the highest start not above the seqno.
-func (s *secretChain) at(seqno ledger.Seqno) *secret.Secret {
+// secretAt returns the secret that is valid at a seqno, nil if it is not at hand. That is the one
+// with the highest start not above the seqno.
+func (s *secretChain) secretAt(seqno ledger.Seqno) *secret.Secret {
 	start := ledger.Seqno(0)
-	for _, known := range s.known {
+	for _, known := range s.starts {
 		if known <= seqno && known > start {
 			start = known
 		}
 	}
-	return s.bytes[start]
+	return s.byStart[start]
 }
 
 // ErrNoSecret: the audit had no secret for an entry.
@@ -64,17 +66,17 @@ var ErrNoSecret = errors.New("the ledger secret of this entry is not at hand")
 
 // Open returns what an entry wrote to private tables, with the secrets of the audit. Of tells
 // whether the entry is the one that was signed.
-func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.opens.open(e) }
+func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.secrets.openEntry(e) }
 
-// open works without a chain too.
-func (s *secretChain) open(e *ledger.Entry) (ledger.WriteSet, error) {
+// openEntry works without a chain too.
+func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	if len(e.Sealed) == 0 {
 		return nil, nil
 	}
-	if s == nil || s.at(e.Seqno) == nil {
+	if s == nil || s.secretAt(e.Seqno) == nil {
 		return nil, ErrNoSecret
 	}
-	return s.at(e.Seqno).Open(e)
+	return s.secretAt(e.Seqno).Open(e)
 }
 
 // Secrets are the ledger secrets that recovery keys restore at a Point. They do not change, and any
@@ -85,24 +87,26 @@ type Secrets struct {
 }
 
 // Open returns what an entry up to the point wrote to private tables, or ErrNoSecret.
-func (s *Secrets) Open(e *ledger.Entry) (ledger.WriteSet, error) { return s.chain.open(e) }
+func (s *Secrets) Open(e *ledger.Entry) (ledger.WriteSet, error) { return s.chain.openEntry(e) }
 
 // At returns the secrets at a later point: these, and those that the members' keys restore there.
 // It returns s itself if the ledger has no new secret and no new shares.
 func (s *Secrets) At(p *Point, members []*keys.EncryptionKey) *Secrets {
 	saved := &p.state.Secrets
 	if saved.Shares == nil || len(members) == 0 ||
-		bytes.Equal(saved.Shares.Wrapped, s.wrapped) && slices.Equal(saved.Known, s.chain.known) {
+		bytes.Equal(saved.Shares.Wrapped, s.wrapped) && slices.Equal(saved.Known, s.chain.starts) {
 		return s
 	}
-	c := &checker{report: &Report{}, at: place{file: &file{}}, secrets: saved.restored()}
+	c := &checker{report: &Report{}, pos: entryPosition{
+		file: &chunkFile{},
+	}, secrets: saved.toState()}
 	chain := map[ledger.Seqno]*secret.Secret{}
-	maps.Copy(chain, s.chain.bytes)
-	if newest, err := c.secrets.shares.unwrap(members); err == nil { // else they are too few
+	maps.Copy(chain, s.chain.byStart)
+	if newest, err := c.secrets.shares.recoverSecret(members); err == nil { // else they are too few
 		chain[saved.Shares.Start] = newest
-		c.walkBack(chain)
+		c.recoverOlderSecrets(chain)
 	}
-	return &Secrets{secretChain{known: saved.Known, bytes: chain}, saved.Shares.Wrapped}
+	return &Secrets{secretChain{starts: saved.Known, byStart: chain}, saved.Shares.Wrapped}
 }
 
 // recoverSecrets does the same as a recovery: it combines shares, unwraps the newest secret, and
@@ -118,26 +122,26 @@ func (c *checker) recoverSecrets(chain map[ledger.Seqno]*secret.Secret, pems [][
 	}
 	s := c.secrets.shares
 	if s == nil {
-		c.odd(Private, "the ledger holds no recovery shares")
+		c.reportOdd(Private, "the ledger holds no recovery shares")
 		return nil
 	}
-	newest, err := s.unwrap(members)
+	newest, err := s.recoverSecret(members)
 	if err != nil {
-		c.odd(Private, "the recovery keys do not restore the ledger secret: %v", err)
+		c.reportOdd(Private, "the recovery keys do not restore the ledger secret: %v", err)
 		return nil
 	}
 	if given, ok := chain[s.start]; ok && !given.Equal(newest) {
-		c.invalid(Private,
+		c.reportInvalid(Private,
 			"the recovery shares lead to another ledger secret from %d than the one given",
 			s.start)
 	}
 	chain[s.start] = newest
-	c.walkBack(chain)
+	c.recoverOlderSecrets(chain)
 	return nil
 }
 
-// unwrap opens as many shares as it needs and combines them.
-func (s *sharesAt) unwrap(members []*keys.EncryptionKey) (*secret.Secret, error) {
+// recoverSecret opens as many shares as it needs and combines them.
+func (s *recoveryShareSet) recoverSecret(members []*keys.EncryptionKey) (*secret.Secret, error) {
 	var shares [][]byte
 	for _, sealed := range s.shares {
 		for _, key := range members {
@@ -154,10 +158,10 @@ func (s *sharesAt) unwrap(members []*keys.EncryptionKey) (*secret.Secret, error)
 	return share.Unwrap(key, s.wrapped)
 }
 
-// walkBack opens the sealed older secrets, newest first. It skips rows about a secret already
-// known, because a service may have sealed one twice, the second time under a secret that was then
-// thrown away.
-func (c *checker) walkBack(chain map[ledger.Seqno]*secret.Secret) {
+// recoverOlderSecrets opens the sealed older secrets, newest first. It skips rows about a secret
+// already known, because a service may have sealed one twice, the second time under a secret that
+// was then thrown away.
+func (c *checker) recoverOlderSecrets(chain map[ledger.Seqno]*secret.Secret) {
 	for i := len(c.secrets.rows) - 1; i >= 0; i-- {
 		row := &c.secrets.rows[i]
 		by, ok := chain[row.start]
@@ -166,120 +170,121 @@ func (c *checker) walkBack(chain map[ledger.Seqno]*secret.Secret) {
 		}
 		plain, err := secret.OpenBlob(by.Bytes(), row.sealed)
 		if err != nil {
-			c.invalid(Private,
+			c.reportInvalid(Private,
 				"the ledger secret from %d, stored at %d, does not open with the one from %d",
 				row.Previous.Version, row.seqno, row.start)
 			continue
 		}
 		if chain[row.Previous.Version], err = secret.FromBytes(plain); err != nil {
-			c.invalid(Private, "the ledger secret stored at %d: %v", row.seqno, err)
+			c.reportInvalid(Private, "the ledger secret stored at %d: %v", row.seqno, err)
 			delete(chain, row.Previous.Version)
 		}
 	}
 }
 
-// opener is the second visitor. It opens every entry whose secret it has.
-type opener struct {
+// privateVisitor is the second visitor. It opens every entry whose secret it has.
+type privateVisitor struct {
 	*checker
-	chain *secretChain
-	last  bool // the last signature entry was opened
+	chain               *secretChain
+	openedLastSignature bool // the last signature entry was opened
 }
 
-func (o *opener) begin(f *file)   { o.next = f.first }
-func (o *opener) end(*file, bool) {}
+func (o *privateVisitor) beginFile(f *chunkFile)   { o.nextSeqno = f.first }
+func (o *privateVisitor) endFile(*chunkFile, bool) {}
 
-// opened tells what the ledger secret showed about an entry.
-type opened struct {
-	known    bool // the secret is at hand
-	private  bool // there is a private part
-	evidence bool // the commit evidence is right
-	wrong    []string
+// privateResult tells what the ledger secret showed about an entry.
+type privateResult struct {
+	hasSecret        bool // the secret is at hand
+	hasPrivateDomain bool // there is a private part
+	evidenceValid    bool // the commit evidence is right
+	faults           []string
 }
 
-// prepare implements visitor.
-func (o *opener) prepare(p *prepared) {
+// prepareEntry implements visitor.
+func (o *privateVisitor) prepareEntry(p *preparedEntry) {
 	if !p.parse() {
 		return
 	}
-	key := o.chain.at(p.e.Seqno)
+	key := o.chain.secretAt(p.e.Seqno)
 	if key == nil {
 		return
 	}
-	p.open.known = true
+	p.private.hasSecret = true
 	plain, err := key.OpenBytes(&p.e)
 	if err != nil {
-		p.open.wrong = append(p.open.wrong, noTag)
+		p.private.faults = append(p.private.faults, badTagText)
 		return
 	}
-	p.open.privatePart(plain)
-	p.open.commitEvidence(&p.e, key)
+	p.private.checkPrivateDomain(plain)
+	p.private.checkCommitEvidence(&p.e, key)
 }
 
-// noTag is the finding for an entry that the secret does not open.
-const noTag = "its GCM tag does not verify with the ledger secret"
+// badTagText is the finding for an entry that the secret does not open.
+const badTagText = "its GCM tag does not verify with the ledger secret"
 
-// entry implements visitor.
-func (o *opener) entry(p *prepared, at place) bool {
+// visitEntry implements visitor.
+func (o *privateVisitor) visitEntry(p *preparedEntry, at entryPosition) bool {
 	e := &p.e
-	if p.err != nil || e.Seqno != o.next {
-		o.next++
-		return p.framed // reported the first time
+	if p.err != nil || e.Seqno != o.nextSeqno {
+		o.nextSeqno++
+		return p.nextIsReadable // reported the first time
 	}
-	o.at, o.id, o.next = at, e.ID(), e.Seqno+1
-	for _, text := range p.open.wrong {
-		o.invalid(Private, "%s", text)
+	o.pos, o.id, o.nextSeqno = at, e.ID(), e.Seqno+1
+	for _, text := range p.private.faults {
+		o.reportInvalid(Private, "%s", text)
 	}
-	if !p.open.known || len(p.open.wrong) > 0 && p.open.wrong[0] == noTag {
+	if !p.private.hasSecret || len(p.private.faults) > 0 && p.private.faults[0] == badTagText {
 		return true
 	}
 	o.report.Opened++
-	if p.open.private {
+	if p.private.hasPrivateDomain {
 		o.report.PrivateEntries++
 	}
-	if p.open.evidence {
+	if p.private.evidenceValid {
 		o.report.Evidence++
 	}
-	if o.signed != nil && o.signed.id == e.ID() {
-		o.last = true
+	if o.lastSignature != nil && o.lastSignature.id == e.ID() {
+		o.openedLastSignature = true
 	}
 	return true
 }
 
-func (o *opened) privatePart(plain []byte) {
+func (o *privateResult) checkPrivateDomain(plain []byte) {
 	if len(plain) == 0 {
 		return
 	}
-	o.private = true
+	o.hasPrivateDomain = true
 	if _, err := ledger.ParseMaps(plain); err != nil {
-		o.wrong = append(o.wrong, fmt.Sprintf("its private part: %v", err))
+		o.faults = append(o.faults, fmt.Sprintf("its private part: %v", err))
 	}
 }
 
-func (o *opened) commitEvidence(e *ledger.Entry, key *secret.Secret) {
+func (o *privateResult) checkCommitEvidence(e *ledger.Entry, key *secret.Secret) {
 	if !e.Public.Type.HasEvidence() {
 		return
 	}
 	evidence := ledger.CommitEvidence(e.ID(), key.CommitNonce(e.ID()))
-	if o.evidence =
-		ledger.CommitEvidenceDigest(evidence) == e.Public.CommitEvidenceDigest; !o.evidence {
-		o.wrong = append(o.wrong,
+	if o.evidenceValid =
+		ledger.CommitEvidenceDigest(evidence) == e.Public.CommitEvidenceDigest; !o.evidenceValid {
+		o.faults = append(o.faults,
 			"its commit evidence digest is not the one the ledger secret gives")
 	}
 }
 
-// coverLast removes from Uncovered the bytes that the opened last signature transaction proves.
-func (o *opener) coverLast() {
-	if !o.last {
+// pruneUncovered removes from Uncovered the bytes that the opened last signature transaction
+// proves.
+func (o *privateVisitor) pruneUncovered() {
+	if !o.openedLastSignature {
 		return
 	}
-	kept := o.report.Uncovered[:0]
+	remaining := o.report.Uncovered[:0]
 	for _, u := range o.report.Uncovered {
 		if u.What == uncoveredFlags {
-			kept = append(kept, u)
+			remaining = append(remaining, u)
 		}
 	}
-	o.report.Uncovered = kept
+	o.report.Uncovered = remaining
 }
 
-var _ visitor = (*opener)(nil)
-var _ visitor = (*checker)(nil)
+var _ entryVisitor = (*privateVisitor)(nil)
+var _ entryVisitor = (*checker)(nil)

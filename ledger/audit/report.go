@@ -37,10 +37,11 @@ type Finding struct {
 	// Follows is the finding in the same report that explains this one, nil for a cause.
 	Follows *Finding
 
-	// entry is where the fault is. For what could not be checked, it is where that began.
-	entry ledger.Seqno
-	// silent: what the entry said of the service is not known, and later entries may rest on it.
-	silent bool
+	// faultSeqno is where the fault is. For what could not be checked, it is where that began.
+	faultSeqno ledger.Seqno
+	// hidesState: what the entry said of the service is not known, and later entries may rest on
+	// it.
+	hidesState bool
 }
 
 // String returns one line for a person.
@@ -161,41 +162,41 @@ type Report struct {
 	Point     *Point // to go on from; nil unless the ledger is good and ends with a signature
 	Dropped   int    // findings beyond the limit
 
-	omitted           []Omitted
-	max               int
-	invalid, unproven int
+	omitted                     []Omitted
+	maxFindings                 int
+	invalidCount, unprovenCount int
 
 	// For Of.
-	proven ledger.Seqno // nothing after it is proven
-	doubts []doubt
-	breaks []ending
+	provenThrough  ledger.Seqno // nothing after it is proven
+	unprovenRanges []unprovenRange
+	treeBreaks     []treeBreak
 
-	opens *secretChain // for Open; nil without secrets
+	secrets *secretChain // for Open; nil without secrets
 }
 
 // OK reports whether the audit found nothing invalid and, if a service certificate was given, that
 // this service signed the ledger. A torn or unsigned tail is not invalid, but then less is proven:
 // see LastSigned.
-func (r *Report) OK() bool { return r.invalid == 0 && r.unproven == 0 }
+func (r *Report) OK() bool { return r.invalidCount == 0 && r.unprovenCount == 0 }
 
 // Altered reports whether the audit found anything invalid. A ledger that is neither OK nor altered
 // may be genuine: it lacks proof.
-func (r *Report) Altered() bool { return r.invalid > 0 }
+func (r *Report) Altered() bool { return r.invalidCount > 0 }
 
-func (r *Report) add(f Finding) {
+func (r *Report) addFinding(f Finding) {
 	switch f.Severity {
 	case Invalid:
-		r.invalid++
+		r.invalidCount++
 	case Unproven:
-		r.unproven++
+		r.unprovenCount++
 	}
-	if len(r.Findings) < r.max {
+	if len(r.Findings) < r.maxFindings {
 		r.Findings = append(r.Findings, f)
 		return
 	}
 	r.Dropped++
-	if f.cause() {
-		r.replace(f)
+	if f.canBeCause() {
+		r.evictForCause(f)
 	}
 }
 

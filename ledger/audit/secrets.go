@@ -10,9 +10,9 @@ import (
 // secretState follows the ledger secrets: when each was made, and what the ledger holds to recover
 // them.
 type secretState struct {
-	known     []ledger.Seqno // starts, ascending
-	rows      []historicalAt // rows of historicalSecretsTable
-	shares    *sharesAt      // the newest row of recoverySharesTable
+	starts    []ledger.Seqno    // starts, ascending
+	rows      []historicalLink  // rows of historicalSecretsTable
+	shares    *recoveryShareSet // the newest row of recoverySharesTable
 	threshold int
 }
 
@@ -32,7 +32,7 @@ type olderSecret struct {
 	Version uint64  `json:"version"`
 }
 
-type historicalAt struct {
+type historicalLink struct {
 	historicalRow
 	seqno  ledger.Seqno
 	start  ledger.Seqno // of the secret that seals the previous one
@@ -45,154 +45,155 @@ type sharesRow struct {
 	Wrapped string            `json:"wrapped_latest_ledger_secret"`
 }
 
-type sharesAt struct {
+type recoveryShareSet struct {
 	shares    map[string][]byte
 	wrapped   []byte
 	threshold int
 	start     ledger.Seqno // of the wrapped secret
 }
 
-func (s *secretState) starts() []ledger.Seqno { return slices.Clone(s.known) }
+func (s *secretState) cloneStarts() []ledger.Seqno { return slices.Clone(s.starts) }
 
-func (s *secretState) latest() ledger.Seqno {
-	if len(s.known) == 0 {
+func (s *secretState) latestStart() ledger.Seqno {
+	if len(s.starts) == 0 {
 		return 0
 	}
-	return s.known[len(s.known)-1]
+	return s.starts[len(s.starts)-1]
 }
 
-// secretTables follows the rows about ledger secrets.
-func (c *checker) secretTables(ws ledger.WriteSet) {
+// applySecretTables follows the rows about ledger secrets.
+func (c *checker) applySecretTables(ws ledger.WriteSet) {
 	type config struct {
 		Threshold int `json:"recovery_threshold"`
 	}
-	if row := rowOf[config](c, ws, serviceConfigTable); row != nil {
+	if row := decodeRow[config](c, ws, serviceConfigTable); row != nil {
 		c.secrets.threshold = row.Threshold
 	}
-	if c.secrets.latest() == 0 && !c.partial {
-		c.secrets.known = append(c.secrets.known, c.id.Seqno) // the service starts with one
+	if c.secrets.latestStart() == 0 && !c.partial {
+		c.secrets.starts = append(c.secrets.starts, c.id.Seqno) // the service starts with one
 	}
-	if c.service.created(c.id.Seqno) && c.id.Seqno > c.secrets.latest() {
-		c.secrets.known = append(c.secrets.known, c.id.Seqno)
+	if c.service.startsAt(c.id.Seqno) && c.id.Seqno > c.secrets.latestStart() {
+		c.secrets.starts = append(c.secrets.starts, c.id.Seqno)
 	}
-	if row := rowOf[historicalRow](c, ws, historicalSecretsTable); row != nil {
-		c.historical(*row)
+	if row := decodeRow[historicalRow](c, ws, historicalSecretsTable); row != nil {
+		c.applyHistoricalSecret(*row)
 	}
-	if row := rowOf[sharesRow](c, ws, recoverySharesTable); row != nil {
-		c.recoveryShares(*row)
+	if row := decodeRow[sharesRow](c, ws, recoverySharesTable); row != nil {
+		c.applyRecoveryShares(*row)
 	}
 	if b, ok := ws.Single(encryptedSecretsTable); ok {
-		c.encryptedSecrets(b)
+		c.checkSecretRecipients(b)
 	}
 }
 
-// historical checks a link of the chain of ledger secrets.
-func (c *checker) historical(row historicalRow) {
+// applyHistoricalSecret checks a link of the chain of ledger secrets.
+func (c *checker) applyHistoricalSecret(row historicalRow) {
 	s := &c.secrets
-	at := historicalAt{historicalRow: row, seqno: c.id.Seqno, start: c.id.Seqno + 1}
+	at := historicalLink{historicalRow: row, seqno: c.id.Seqno, start: c.id.Seqno + 1}
 	if row.Next != nil {
 		at.start = *row.Next
 	}
 	switch {
 	case row.Next == nil && row.Previous == nil:
-		c.invalid(Form, "%s holds nothing", historicalSecretsTable)
+		c.reportInvalid(Form, "%s holds nothing", historicalSecretsTable)
 		return
 	case row.Previous == nil:
 		if len(s.rows) > 0 {
-			c.odd(Contradiction, "the chain of ledger secrets begins anew")
+			c.reportOdd(Contradiction, "the chain of ledger secrets begins anew")
 		}
 	default:
-		c.linkedSecret(&at)
+		c.checkSecretLink(&at)
 	}
-	if row.Next != nil && !slices.Contains(s.known, at.start) && !c.partial {
-		c.invalid(Contradiction, "%s speaks of a ledger secret from %d, where none began",
+	if row.Next != nil && !slices.Contains(s.starts, at.start) && !c.partial {
+		c.reportInvalid(Contradiction, "%s speaks of a ledger secret from %d, where none began",
 			historicalSecretsTable, at.start)
 	}
-	if row.Next == nil && at.start > s.latest() {
-		s.known = append(s.known, at.start)
+	if row.Next == nil && at.start > s.latestStart() {
+		s.starts = append(s.starts, at.start)
 	}
 	s.rows = append(s.rows, at)
 }
 
-func (c *checker) linkedSecret(at *historicalAt) {
+func (c *checker) checkSecretLink(at *historicalLink) {
 	s, p := &c.secrets, at.Previous
 	sealed, err := strictBase64.DecodeString(p.Data)
 	if err != nil || len(sealed) != sealedSecretSize {
-		c.invalid(Form, "the older ledger secret in %s is not %d bytes in base64",
+		c.reportInvalid(Form, "the older ledger secret in %s is not %d bytes in base64",
 			historicalSecretsTable, sealedSecretSize)
 		return
 	}
 	at.sealed = sealed
-	if c.partial && !slices.Contains(s.known, p.Version) {
-		s.known = append(s.known, p.Version)
-		slices.Sort(s.known)
+	if c.partial && !slices.Contains(s.starts, p.Version) {
+		s.starts = append(s.starts, p.Version)
+		slices.Sort(s.starts)
 	}
-	if !slices.Contains(s.known, p.Version) || p.Version >= at.start {
-		c.invalid(Contradiction, "%s holds a ledger secret from %d, which is no older secret",
+	if !slices.Contains(s.starts, p.Version) || p.Version >= at.start {
+		c.reportInvalid(Contradiction, "%s holds a ledger secret from %d, which is no older secret",
 			historicalSecretsTable, p.Version)
 	}
 	if n := len(s.rows); n > 0 {
 		before := &s.rows[n-1]
 		switch {
 		case p.Stored == nil || *p.Stored != before.seqno:
-			c.odd(Contradiction, "%s does not point to the row before it, at %d",
+			c.reportOdd(Contradiction, "%s does not point to the row before it, at %d",
 				historicalSecretsTable, before.seqno)
 		case before.start == at.start:
-			c.odd(Contradiction,
+			c.reportOdd(Contradiction,
 				"the ledger secret from %d was sealed twice: two primaries opened the service",
 				at.start)
 		case before.start != p.Version:
-			c.invalid(Contradiction,
+			c.reportInvalid(Contradiction,
 				"%s holds the ledger secret from %d, the one before it is from %d",
 				historicalSecretsTable, p.Version, before.start)
 		}
 	}
 }
 
-// recoveryShares keeps the newest shares, which a recovery would use.
-func (c *checker) recoveryShares(row sharesRow) {
-	at := &sharesAt{
-		shares: map[string][]byte{}, threshold: c.secrets.threshold, start: c.secrets.latest(),
+// applyRecoveryShares keeps the newest shares, which a recovery would use.
+func (c *checker) applyRecoveryShares(row sharesRow) {
+	at := &recoveryShareSet{
+		shares: map[string][]byte{}, threshold: c.secrets.threshold, start: c.secrets.latestStart(),
 	}
 	var err error
 	if at.wrapped, err = strictBase64.DecodeString(row.Wrapped); err != nil ||
 		len(at.wrapped) != sealedSecretSize {
-		c.invalid(Form, "the ledger secret in %s is not %d bytes in base64",
+		c.reportInvalid(Form, "the ledger secret in %s is not %d bytes in base64",
 			recoverySharesTable, sealedSecretSize)
 		return
 	}
 	for member, text := range row.Shares {
 		if at.shares[member], err = strictBase64.DecodeString(text); err != nil {
-			c.invalid(Form, "the recovery share of member %.64q is not base64", member)
+			c.reportInvalid(Form, "the recovery share of member %.64q is not base64", member)
 		}
 	}
 	if len(at.shares) < min(at.threshold, 1) {
-		c.invalid(Form, "%s holds no share", recoverySharesTable)
+		c.reportInvalid(Form, "%s holds no share", recoverySharesTable)
 	}
 	if row.Stored != nil && !c.secrets.hasRow(*row.Stored) && !c.partial {
-		c.invalid(Contradiction, "%s speaks of a ledger secret stored at %d, where none was",
+		c.reportInvalid(Contradiction, "%s speaks of a ledger secret stored at %d, where none was",
 			recoverySharesTable, *row.Stored)
 	}
 	c.secrets.shares = at
 }
 
 func (s *secretState) hasRow(seqno ledger.Seqno) bool {
-	return slices.ContainsFunc(s.rows, func(r historicalAt) bool { return r.seqno == seqno })
+	return slices.ContainsFunc(s.rows, func(r historicalLink) bool { return r.seqno == seqno })
 }
 
-// encryptedSecrets checks which nodes get ledger secrets.
-func (c *checker) encryptedSecrets(b []byte) {
+// checkSecretRecipients checks which nodes get ledger secrets.
+func (c *checker) checkSecretRecipients(b []byte) {
 	var row map[string][]struct {
 		Version *uint64 `json:"version"`
 		Secret  string  `json:"encrypted_secret"`
 	}
 	if err := json.Unmarshal(b, &row); err != nil {
-		c.invalid(Form, "%s does not hold the JSON it should: %v", encryptedSecretsTable, err)
+		c.reportInvalid(Form, "%s does not hold the JSON it should: %v", encryptedSecretsTable, err)
 		return
 	}
 	for id, list := range row {
-		if n := c.nodes[id]; len(list) > 0 && (n == nil || !n.trusted) && !c.partial {
-			c.odd(Contradiction, "ledger secrets are given to node %.64s, which was never trusted",
+		if n := c.nodes[id]; len(list) > 0 && (n == nil || !n.everTrusted) && !c.partial {
+			c.reportOdd(Contradiction,
+				"ledger secrets are given to node %.64s, which was never trusted",
 				id)
 		}
 	}

@@ -12,9 +12,9 @@ import (
 // ErrInvalid: no honest service wrote these entries after those before them.
 var ErrInvalid = errors.New("the audit refuses the entries")
 
-// maxSigns is how many signatures a Stream remembers the places of. Evidence of a snapshot at an
-// older one is not compared with them.
-const maxSigns = 1 << 16
+// maxSignatureSeqnos is how many signatures a Stream remembers the places of. Evidence of a
+// snapshot at an older one is not compared with them.
+const maxSignatureSeqnos = 1 << 16
 
 // Stream audits a ledger that grows, from one signature to a later one, with the checks of Verify
 // on entries. Its memory does not grow with the ledger. One goroutine uses it.
@@ -23,13 +23,13 @@ const maxSigns = 1 << 16
 // values may be wrong. Each step therefore begins with that transaction, and may bring other bytes
 // for it than the step before.
 type Stream struct {
-	at   *Point
-	c    *checker // after the signature at `at`; nil if it must be made again
-	last []byte   // that signature, as c has read it
+	point            *Point
+	c                *checker // after the signature at `at`; nil if it must be made again
+	lastSignatureRaw []byte   // that signature, as c has read it
 }
 
 // NewStream returns a stream that continues at a point, or begins with entry 1 if that is nil.
-func NewStream(at *Point) *Stream { return &Stream{at: at} }
+func NewStream(at *Point) *Stream { return &Stream{point: at} }
 
 // Next audits entries that end with a signature. The first one is the signature at which the stream
 // is, or entry 1. The point does not tell whose ledger it is: see Point.Belongs. After an error the
@@ -38,40 +38,41 @@ func (s *Stream) Next(entries []ledger.Entry) (*Point, error) {
 	if len(entries) == 0 {
 		return nil, ErrEmpty
 	}
-	c, err := s.begin(&entries[0])
+	c, err := s.beginStep(&entries[0])
 	s.c = nil
 	for i := 1; i < len(entries) && err == nil; i++ {
-		err = c.take(&entries[i])
+		err = c.checkStreamEntry(&entries[i])
 	}
 	if err != nil {
 		return nil, err
 	}
-	at := c.point()
+	at := c.resumePoint()
 	if at == nil {
 		return nil, fmt.Errorf("%w: %v is no good signature", ErrInvalid, c.id)
 	}
-	c.forget()
-	s.at, s.c, s.last = at, c, append(s.last[:0], entries[len(entries)-1].Raw...)
+	c.trimReport()
+	s.point, s.c, s.lastSignatureRaw = at, c, append(s.lastSignatureRaw[:0],
+		entries[len(entries)-1].Raw...)
 	return at, nil
 }
 
-// begin returns a checker that has read the first entry of a step.
-func (s *Stream) begin(first *ledger.Entry) (*checker, error) {
-	if s.c != nil && bytes.Equal(first.Raw, s.last) {
+// beginStep returns a checker that has read the first entry of a step.
+func (s *Stream) beginStep(first *ledger.Entry) (*checker, error) {
+	if s.c != nil && bytes.Equal(first.Raw, s.lastSignatureRaw) {
 		return s.c, nil
 	}
-	c := newChecker(&Report{max: DefaultMaxFindings}, &wanted{})
-	if s.at == nil {
-		return c, c.take(first)
+	c := newChecker(&Report{maxFindings: DefaultMaxFindings}, &externalEvidence{})
+	if s.point == nil {
+		return c, c.checkStreamEntry(first)
 	}
-	if err := c.resumeBefore(s.at); err != nil {
+	if err := c.resumeBefore(s.point); err != nil {
 		return nil, err
 	}
-	if err := c.take(first); err != nil {
+	if err := c.checkStreamEntry(first); err != nil {
 		return nil, err
 	}
-	if c.signed == nil || c.signed.id != s.at.Last {
-		return nil, fmt.Errorf("%w: %v is not the signature %v", ErrInvalid, c.id, s.at.Last)
+	if c.lastSignature == nil || c.lastSignature.id != s.point.Last {
+		return nil, fmt.Errorf("%w: %v is not the signature %v", ErrInvalid, c.id, s.point.Last)
 	}
 	return c, nil
 }
@@ -79,7 +80,7 @@ func (s *Stream) begin(first *ledger.Entry) (*checker, error) {
 // resumeBefore starts the check with the signature of a point. A signature changes nothing but the
 // tree.
 func (c *checker) resumeBefore(p *Point) error {
-	if err := c.resume(p); err != nil {
+	if err := c.resumeAfter(p); err != nil {
 		return err
 	}
 	t, err := merkle.ParseTable(p.state.Tree)
@@ -87,20 +88,20 @@ func (c *checker) resumeBefore(p *Point) error {
 		return fmt.Errorf("%w: %w", ErrPoint, err)
 	}
 	c.tree.reset(t.Peaks())
-	c.next, c.signed = p.Last.Seqno, nil
+	c.nextSeqno, c.lastSignature = p.Last.Seqno, nil
 	return nil
 }
 
-// take checks an entry that is in no file. Files are taken to end where the flags say.
-func (c *checker) take(e *ledger.Entry) error {
+// checkStreamEntry checks an entry that is in no file. Files are taken to end where the flags say.
+func (c *checker) checkStreamEntry(e *ledger.Entry) error {
 	in := c.previous.file
-	if in == nil || c.previous.flags&ledger.FlagChunkAfter != 0 ||
+	if in == nil || c.previous.checkChunkFlags&ledger.FlagChunkAfter != 0 ||
 		e.Header.Flags&ledger.FlagChunkBefore != 0 {
-		in = &file{}
+		in = &chunkFile{}
 	}
-	p := prepared{raw: e.Raw, e: *e}
-	c.digest(&p)
-	if c.entry(&p, place{file: in}); c.report.invalid == 0 {
+	p := preparedEntry{raw: e.Raw, e: *e}
+	c.prepareParsed(&p)
+	if c.visitEntry(&p, entryPosition{file: in}); c.report.invalidCount == 0 {
 		return nil
 	}
 	for _, f := range c.report.Findings {
@@ -111,12 +112,12 @@ func (c *checker) take(e *ledger.Entry) error {
 	return fmt.Errorf("%w: %v", ErrInvalid, c.id)
 }
 
-// forget drops what only a report needs.
-func (c *checker) forget() {
+// trimReport drops what only a report needs.
+func (c *checker) trimReport() {
 	r := c.report
 	r.Views, r.Findings = nil, nil
-	if c.signs.n >= maxSigns {
-		r.First, c.signs = r.Last, seqnoSet{}
-		c.signs.add(r.Last.Seqno)
+	if c.signatureSeqnos.n >= maxSignatureSeqnos {
+		r.First, c.signatureSeqnos = r.Last, seqnoSet{}
+		c.signatureSeqnos.add(r.Last.Seqno)
 	}
 }

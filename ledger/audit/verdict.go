@@ -32,14 +32,14 @@ func (v Verdict) String() string {
 func (r *Report) Of(seqno ledger.Seqno) Verdict {
 	verdict := Proven
 	switch {
-	case !r.has(seqno):
+	case !r.hasEntry(seqno):
 		return Unknown
 	case seqno > r.LastSigned.Seqno:
 		verdict = Unsigned
-	case seqno > r.proven:
+	case seqno > r.provenThrough:
 		verdict = Unknown
 	}
-	for _, d := range r.doubts {
+	for _, d := range r.unprovenRanges {
 		if seqno < d.first || seqno > d.last {
 			continue
 		}
@@ -60,15 +60,15 @@ type Stretch struct {
 func (r *Report) Stretches() (list []Stretch) {
 	first, last := r.First.Seqno, r.Last.Seqno
 	// the places where a verdict may change
-	turns := []ledger.Seqno{first, r.LastSigned.Seqno + 1, r.proven + 1}
-	for _, d := range r.doubts {
-		turns = append(turns, d.first, d.last+1)
+	boundaries := []ledger.Seqno{first, r.LastSigned.Seqno + 1, r.provenThrough + 1}
+	for _, d := range r.unprovenRanges {
+		boundaries = append(boundaries, d.first, d.last+1)
 	}
 	for _, f := range r.Files {
-		turns = append(turns, f.First, f.Last()+1)
+		boundaries = append(boundaries, f.First, f.Last()+1)
 	}
-	slices.Sort(turns)
-	for _, at := range slices.Compact(turns) {
+	slices.Sort(boundaries)
+	for _, at := range slices.Compact(boundaries) {
 		if at < first || at > last || at == 0 {
 			continue
 		}
@@ -97,62 +97,65 @@ func (r *Report) SoundFrom(seqno ledger.Seqno) ledger.Seqno {
 	return from
 }
 
-// has reports whether an entry was read.
-func (r *Report) has(seqno ledger.Seqno) bool {
+// hasEntry reports whether an entry was read.
+func (r *Report) hasEntry(seqno ledger.Seqno) bool {
 	i := sort.Search(len(r.Files), func(i int) bool { return r.Files[i].First > seqno })
 	return i > 0 && seqno <= r.Files[i-1].Last()
 }
 
-// doubt is a stretch that is not proven, although a later entry is signed.
-type doubt struct {
+// unprovenRange is a stretch that is not proven, although a later entry is signed.
+type unprovenRange struct {
 	first, last ledger.Seqno
 	verdict     Verdict
 }
 
-// maxDoubts bounds the stretches. Everything after them is then unknown.
-const maxDoubts = 1 << 12
+// maxUnprovenRanges bounds the stretches. Everything after them is then unknown.
+const maxUnprovenRanges = 1 << 12
 
-func (r *Report) doubt(first, last ledger.Seqno, v Verdict) {
-	if n := len(r.doubts); n == maxDoubts {
-		r.doubts[n-1] = doubt{min(first, r.doubts[n-1].first), ^ledger.Seqno(0), Unknown}
+func (r *Report) markUnproven(first, last ledger.Seqno, v Verdict) {
+	if n := len(r.unprovenRanges); n == maxUnprovenRanges {
+		r.unprovenRanges[n-1] = unprovenRange{
+			min(first, r.unprovenRanges[n-1].first), ^ledger.Seqno(0), Unknown,
+		}
 		return
 	}
-	r.doubts = append(r.doubts, doubt{first, last, v})
+	r.unprovenRanges = append(r.unprovenRanges, unprovenRange{first, last, v})
 }
 
-// ending is the last signature before a gap in what is known of the tree.
-type ending struct {
-	at      ledger.Seqno
+// treeBreak is the last signature before a gap in what is known of the tree.
+type treeBreak struct {
+	seqno   ledger.Seqno
 	by      Voucher
 	service *x509.Certificate
 }
 
-// unlinked notes that the next signed tree is not known to continue the one of a signature.
-func (r *Report) unlinked(s *signature) {
-	e := ending{s.id.Seqno, s.by, s.service}
-	if n := len(r.breaks); n > 0 && r.breaks[n-1].by == e.by && r.breaks[n-1].service == e.service {
-		r.breaks[n-1] = e
+// addTreeBreak notes that the next signed tree is not known to continue the one of a signature.
+func (r *Report) addTreeBreak(s *verifiedSignature) {
+	e := treeBreak{s.id.Seqno, s.by, s.service}
+	if n := len(r.treeBreaks); n > 0 && r.treeBreaks[n-1].by == e.by && r.treeBreaks[n-1].service ==
+		e.service {
+		r.treeBreaks[n-1] = e
 		return
 	}
-	r.breaks = append(r.breaks, e)
+	r.treeBreaks = append(r.treeBreaks, e)
 }
 
-// taken notes the last good signature, which vouches for all entries that its tree is known to
+// markProven notes the last good signature, which vouches for all entries that its tree is known to
 // continue. Those before a gap need an earlier signature by the same service itself.
-func (r *Report) taken(last *signature) {
-	r.proven = last.id.Seqno
-	for _, e := range r.breaks {
+func (r *Report) markProven(last *verifiedSignature) {
+	r.provenThrough = last.id.Seqno
+	for _, e := range r.treeBreaks {
 		if e.by != ByService || !sameKey(e.service, last.service) {
-			r.doubt(1, e.at, Unknown)
+			r.markUnproven(1, e.seqno, Unknown)
 		}
 	}
 }
 
-// foreign notes that the last signature does not prove the ledger to be the trusted service's.
-// Entries up to its own last signature still are.
-func (r *Report) foreign(l lastWord, trusted *x509.Certificate) {
-	r.proven = 0
+// limitToTrustedService notes that the last signature does not prove the ledger to be the trusted
+// service's. Entries up to its own last signature still are.
+func (r *Report) limitToTrustedService(l ownershipClaim, trusted *x509.Certificate) {
+	r.provenThrough = 0
 	if sameKey(l.signer, trusted) {
-		r.proven = l.own.Seqno
+		r.provenThrough = l.lastServiceSigned.Seqno
 	}
 }

@@ -19,22 +19,22 @@ import (
 // is found follows from it.
 func TestOneChangedByteIsOneCause(t *testing.T) {
 	service, names := smallLedger(t)
-	f := newFlipper(t, Options{ServiceCert: options(t, service).ServiceCert},
+	f := newFlipper(t, Options{ServiceCert: fullOptions(t, service).ServiceCert},
 		filepath.Join(service, "ledger"), names...)
 	rng, altered := rand.New(rand.NewSource(2)), 0
 	for range 80 {
 		at := f.clean.Files[rng.Intn(len(f.clean.Files))]
 		name, seqno := filepath.Base(at.Path), at.First+uint64(rng.Intn(int(at.Entries)))
-		from, to := stretchOf(f.files[name], seqno-at.First)
+		from, to := entryBounds(f.files[name], seqno-at.First)
 		i := from + ledger.HeaderSize + rng.Intn(to-from-ledger.HeaderSize)
-		if f.excused(name, i) {
+		if f.isUncovered(name, i) {
 			continue
 		}
 		b := slices.Clone(f.files[name])
 		b[i] ^= 1 << rng.Intn(8)
-		write(t, filepath.Join(f.dir, name), b)
-		r := audited(t, f.o, f.dir)
-		write(t, filepath.Join(f.dir, name), f.files[name])
+		writeFile(t, filepath.Join(f.dir, name), b)
+		r := mustVerify(t, f.o, f.dir)
+		writeFile(t, filepath.Join(f.dir, name), f.files[name])
 		want := Altered
 		if seqno == f.clean.LastSigned.Seqno {
 			want = Unsigned // and what only this signature covers
@@ -48,8 +48,8 @@ func TestOneChangedByteIsOneCause(t *testing.T) {
 				t.Errorf("%d changed: %d is %v", seqno, s, v)
 			}
 		}
-		if causes(r) != 1 || want == Altered && (r.Findings[0].TxID.Seqno != seqno ||
-			!r.Findings[0].cause()) {
+		if countCauses(r) != 1 || want == Altered && (r.Findings[0].TxID.Seqno != seqno ||
+			!r.Findings[0].canBeCause()) {
 			t.Errorf("byte %d of %d changed:\n%s", i-from, seqno, r.Summary())
 		}
 	}
@@ -64,12 +64,12 @@ func TestNothingDamagedIsProven(t *testing.T) {
 	rng, proven, lost := rand.New(rand.NewSource(3)), 0, 0
 	for _, name := range []string{"owner_p256", "aborted_recovery", "trio_log"} {
 		service := fixture.Dir(t, "ccf-services", name)
-		o := Options{ServiceCert: options(t, service).ServiceCert}
+		o := Options{ServiceCert: fullOptions(t, service).ServiceCert}
 		leaves := map[uint64]ledger.Digest{}
 		o.Seen = func(s Seen) { leaves[s.Seqno] = s.Leaf }
-		clean := audited(t, o, filepath.Join(service, "ledger"))
+		clean := mustVerify(t, o, filepath.Join(service, "ledger"))
 		for range 15 {
-			dir := damaged(t, rng, clean)
+			dir := damagedCopy(t, rng, clean)
 			got := map[uint64]ledger.Digest{}
 			o.Seen = func(s Seen) { got[s.Seqno] = s.Leaf }
 			r, err := Verify([]string{dir}, o)
@@ -79,7 +79,7 @@ func TestNothingDamagedIsProven(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			sameInStretches(t, r)
+			checkStretches(t, r)
 			for s := uint64(1); s <= clean.Last.Seqno; s++ {
 				switch {
 				case r.Of(s) != Proven:
@@ -98,8 +98,8 @@ func TestNothingDamagedIsProven(t *testing.T) {
 	t.Logf("%d entries stayed proven, %d did not", proven, lost)
 }
 
-// sameInStretches compares the verdicts on stretches with those on their entries.
-func sameInStretches(t *testing.T, r *Report) {
+// checkStretches compares the verdicts on stretches with those on their entries.
+func checkStretches(t *testing.T, r *Report) {
 	next := r.First.Seqno
 	for i, x := range r.Stretches() {
 		if x.First != next || x.Last < x.First ||
@@ -117,11 +117,11 @@ func sameInStretches(t *testing.T, r *Report) {
 	}
 }
 
-// damaged returns a copy of a ledger with one to four faults.
-func damaged(t *testing.T, rng *rand.Rand, clean *Report) string {
+// damagedCopy returns a copy of a ledger with one to four faults.
+func damagedCopy(t *testing.T, rng *rand.Rand, clean *Report) string {
 	dir, faults := t.TempDir(), 1+rng.Intn(4)
 	for _, f := range clean.Files {
-		write(t, filepath.Join(dir, filepath.Base(f.Path)), fixture.File(t, f.Path))
+		writeFile(t, filepath.Join(dir, filepath.Base(f.Path)), fixture.File(t, f.Path))
 	}
 	for range faults {
 		name := filepath.Join(dir, filepath.Base(clean.Files[rng.Intn(len(clean.Files))].Path))
@@ -140,14 +140,14 @@ func damaged(t *testing.T, rng *rand.Rand, clean *Report) string {
 		default:
 			b[rng.Intn(len(b))] ^= 1 << rng.Intn(8)
 		}
-		write(t, name, b)
+		writeFile(t, name, b)
 	}
 	return dir
 }
 
-// stretchOf returns where an entry is in a chunk file.
-func stretchOf(b []byte, index uint64) (from, to int) {
-	to = fileHeader
+// entryBounds returns where an entry is in a chunk file.
+func entryBounds(b []byte, index uint64) (from, to int) {
+	to = fileHeaderSize
 	for range index + 1 {
 		from = to
 		to += ledger.HeaderSize + int(binary.LittleEndian.Uint64(b[from:])>>16)
@@ -155,8 +155,8 @@ func stretchOf(b []byte, index uint64) (from, to int) {
 	return from, to
 }
 
-// causes counts what is wrong by itself.
-func causes(r *Report) (n int) {
+// countCauses counts what is wrong by itself.
+func countCauses(r *Report) (n int) {
 	for _, f := range r.Findings {
 		if f.Follows == nil && f.Severity == Invalid {
 			n++
@@ -168,21 +168,22 @@ func causes(r *Report) (n int) {
 // TestVerdictsAroundAGap: what the service signed before and after a missing file stays proven.
 func TestVerdictsAroundAGap(t *testing.T) {
 	service := fixture.Dir(t, "ccf-services", "trio_log")
-	o := Options{ServiceCert: options(t, service).ServiceCert}
-	full := audited(t, o, filepath.Join(service, "ledger"))
+	o := Options{ServiceCert: fullOptions(t, service).ServiceCert}
+	full := mustVerify(t, o, filepath.Join(service, "ledger"))
 	var names []string
 	for _, f := range full.Files {
 		names = append(names, filepath.Base(f.Path))
 	}
 	gap := full.Files[2]
-	r := audited(t, o, compose(t, slices.Delete(names, 2, 3), filepath.Join(service, "ledger")))
+	r := mustVerify(t, o, composeDir(t, slices.Delete(names, 2, 3),
+		filepath.Join(service, "ledger")))
 	for s := uint64(1); s <= full.LastSigned.Seqno; s++ {
 		if missing := s >= gap.First && s <= gap.Last(); missing != (r.Of(s) == Unknown) ||
 			missing != (r.Of(s) != Proven) {
 			t.Errorf("%d is %v without %d to %d", s, r.Of(s), gap.First, gap.Last())
 		}
 	}
-	if causes(r) != 1 || r.Findings[0].Kind != Gap {
+	if countCauses(r) != 1 || r.Findings[0].Kind != Gap {
 		t.Errorf("%s", r.Summary())
 	}
 }
@@ -190,8 +191,8 @@ func TestVerdictsAroundAGap(t *testing.T) {
 // TestForeignPastIsNotProven puts a recovered service's true entries after a made-up past.
 func TestForeignPastIsNotProven(t *testing.T) {
 	honest, made := newForge(t), newForge(t)
-	for _, f := range []*forge{honest, made} {
-		f.data()
+	for _, f := range []*ledgerForge{honest, made} {
+		f.addDataEntry()
 		f.sign(nil)
 	}
 	start := len(honest.out)
@@ -216,17 +217,17 @@ func TestForeignPastIsNotProven(t *testing.T) {
 func TestAnotherFirstEntry(t *testing.T) {
 	f, stranger := newForge(t), newForge(t)
 	for range 2 {
-		f.data()
+		f.addDataEntry()
 		f.sign(nil)
 	}
-	rest := f.out[f.starts[1]-fileHeader:]
+	rest := f.out[f.starts[1]-fileHeaderSize:]
 	f.out = append(slices.Clone(stranger.out), rest...)
 	for _, c := range []struct {
 		o    Options
 		rest Verdict
 	}{{Options{ServiceCert: f.serviceCert}, Proven}, {Options{}, Unsigned}} {
 		r := f.auditWith(c.o)
-		if r.Of(1) != Altered || r.Of(2) != c.rest || r.Of(5) != c.rest || causes(r) != 1 ||
+		if r.Of(1) != Altered || r.Of(2) != c.rest || r.Of(5) != c.rest || countCauses(r) != 1 ||
 			r.Findings[0].Kind != Changed {
 			t.Errorf("%v, %v, %v\n%s", r.Of(1), r.Of(2), r.Of(5), r.Summary())
 		}
@@ -236,12 +237,12 @@ func TestAnotherFirstEntry(t *testing.T) {
 // TestVerdictsNeedTheService: entries that another service signed, or only a node, are not proven.
 func TestVerdictsNeedTheService(t *testing.T) {
 	f := newForge(t)
-	f.data()
+	f.addDataEntry()
 	f.sign(nil) // 2.3
-	f.data()
+	f.addDataEntry()
 	f.signByNode() // 2.5
-	f.data()
-	dir := f.folder()
+	f.addDataEntry()
+	dir := f.writeDir()
 	for _, c := range []struct {
 		o    Options
 		want string
@@ -255,7 +256,7 @@ func TestVerdictsNeedTheService(t *testing.T) {
 	} {
 		var got []string
 		for s := range uint64(7) {
-			got = append(got, audited(t, c.o, dir).Of(s+1).String())
+			got = append(got, mustVerify(t, c.o, dir).Of(s+1).String())
 		}
 		if text := strings.Join(got, " "); text != c.want {
 			t.Errorf("%s, want %s", text, c.want)
@@ -266,15 +267,15 @@ func TestVerdictsNeedTheService(t *testing.T) {
 // TestLateCausesAreKept: an entry that hides all members explains findings before the signature
 // that shows it. It must be reported even when the list is full by then.
 func TestLateCausesAreKept(t *testing.T) {
-	r := &Report{max: 2}
+	r := &Report{maxFindings: 2}
 	for _, f := range []Finding{
-		{Severity: Invalid, Kind: Signer, entry: 5}, {Severity: Invalid, Kind: Signer, entry: 6},
-		{Severity: Invalid, Kind: Signer, entry: 7},
-		{Severity: Invalid, Kind: Changed, entry: 1, silent: true},
+		{Severity: Invalid, Kind: Signer, faultSeqno: 5}, {Severity: Invalid, Kind: Signer, faultSeqno: 6},
+		{Severity: Invalid, Kind: Signer, faultSeqno: 7},
+		{Severity: Invalid, Kind: Changed, faultSeqno: 1, hidesState: true},
 	} {
-		r.add(f)
+		r.addFinding(f)
 	}
-	r.conclude()
+	r.orderFindings()
 	if len(r.Findings) != 2 || r.Dropped != 2 || r.Findings[0].Kind != Changed ||
 		r.Findings[1].Follows != &r.Findings[0] {
 		t.Errorf("%+v", r)

@@ -61,7 +61,7 @@ const (
 // tagSign1 marks a COSE_Sign1, RFC 9052 section 2.
 const tagSign1 = 18
 
-var strict = func() cbor.DecMode {
+var strictDecoder = func() cbor.DecMode {
 	mode, err := cbor.DecOptions{
 		DupMapKey: cbor.DupMapKeyEnforcedAPF, IndefLength: cbor.IndefLengthForbidden,
 		MaxNestedLevels: maxNesting, MaxMapPairs: maxMapPairs, MaxArrayElements: maxElements,
@@ -120,17 +120,17 @@ func (o mapOrder) appendMap(dst []byte, entries ...[]byte) []byte {
 	return append(appendHead(dst, majorMap, uint64(len(entries))), slices.Concat(entries...)...)
 }
 
-// cursor walks over the items of a definite-length structure whose shape is known. After the first
-// mismatch it stays in error.
-type cursor struct {
-	b   []byte
-	bad bool
+// cborReader walks over the items of a definite-length structure whose shape is known. After the
+// first mismatch it stays in error.
+type cborReader struct {
+	b      []byte
+	failed bool
 }
 
-// head reads one head. Indefinite lengths and reserved values are refused.
-func (c *cursor) head() (major byte, n uint64) {
-	if c.bad || len(c.b) == 0 {
-		c.bad = true
+// readHead reads one head. Indefinite lengths and reserved values are refused.
+func (c *cborReader) readHead() (major byte, n uint64) {
+	if c.failed || len(c.b) == 0 {
+		c.failed = true
 		return 0, 0
 	}
 	first := c.b[0]
@@ -141,7 +141,7 @@ func (c *cursor) head() (major byte, n uint64) {
 	}
 	width := 1 << (low - 24)
 	if low > 27 || len(c.b) < 1+width {
-		c.bad = true
+		c.failed = true
 		return 0, 0
 	}
 	var word [8]byte
@@ -150,23 +150,23 @@ func (c *cursor) head() (major byte, n uint64) {
 	return major, binary.BigEndian.Uint64(word[:])
 }
 
-// expect reads a head of the given major type and returns its argument.
-func (c *cursor) expect(major byte) uint64 {
-	got, n := c.head()
-	c.bad = c.bad || got != major
+// expectMajor reads a head of the given major type and returns its argument.
+func (c *cborReader) expectMajor(major byte) uint64 {
+	got, n := c.readHead()
+	c.failed = c.failed || got != major
 	return n
 }
 
-// exactly reads a head that must have this type and argument.
-func (c *cursor) exactly(major byte, n uint64) {
-	if c.expect(major) != n {
-		c.bad = true
+// expectHead reads a head that must have this type and argument.
+func (c *cborReader) expectHead(major byte, n uint64) {
+	if c.expectMajor(major) != n {
+		c.failed = true
 	}
 }
 
-func (c *cursor) take(n uint64) []byte {
-	if c.bad || n > uint64(len(c.b)) {
-		c.bad = true
+func (c *cborReader) readN(n uint64) []byte {
+	if c.failed || n > uint64(len(c.b)) {
+		c.failed = true
 		return nil
 	}
 	out := c.b[:n:n]
@@ -174,27 +174,27 @@ func (c *cursor) take(n uint64) []byte {
 	return out
 }
 
-func (c *cursor) bytes() []byte { return c.take(c.expect(majorBytes)) }
+func (c *cborReader) readByteString() []byte { return c.readN(c.expectMajor(majorBytes)) }
 
-func (c *cursor) text() string { return string(c.take(c.expect(majorText))) }
+func (c *cborReader) readTextString() string { return string(c.readN(c.expectMajor(majorText))) }
 
-func (c *cursor) fixed(dst []byte) {
-	if b := c.bytes(); len(b) == len(dst) {
+func (c *cborReader) readFixedBytes(dst []byte) {
+	if b := c.readByteString(); len(b) == len(dst) {
 		copy(dst, b)
 	} else {
-		c.bad = true
+		c.failed = true
 	}
 }
 
-// raw reads one well-formed item of any shape, within the limits.
-func (c *cursor) raw() []byte {
-	if c.bad {
+// readRawItem reads one well-formed item of any shape, within the limits.
+func (c *cborReader) readRawItem() []byte {
+	if c.failed {
 		return nil
 	}
 	var item cbor.RawMessage
-	rest, err := strict.UnmarshalFirst(c.b, &item)
+	rest, err := strictDecoder.UnmarshalFirst(c.b, &item)
 	if err != nil {
-		c.bad = true
+		c.failed = true
 		return nil
 	}
 	out := c.b[: len(c.b)-len(rest) : len(c.b)-len(rest)]
@@ -202,5 +202,5 @@ func (c *cursor) raw() []byte {
 	return out
 }
 
-// done reports whether everything was as expected and nothing is left.
-func (c *cursor) done() bool { return !c.bad && len(c.b) == 0 }
+// finishedCleanly reports whether everything was as expected and nothing is left.
+func (c *cborReader) finishedCleanly() bool { return !c.failed && len(c.b) == 0 }

@@ -153,7 +153,7 @@ func TestEveryFlippedBitOfASignatureShows(t *testing.T) {
 	}
 }
 
-func TestReceiptsOfOurOwn(t *testing.T) {
+func TestReceiptRoundTrip(t *testing.T) {
 	key := newKey(t, elliptic.P384())
 	proof := Proof{
 		WriteSetDigest: ledger.Digest{1}, CommitEvidence: "ce:2.4:00", Claims: ledger.Digest{2},
@@ -173,7 +173,7 @@ func TestReceiptsOfOurOwn(t *testing.T) {
 	}
 }
 
-func TestIdentitiesOfOurOwn(t *testing.T) {
+func TestIdentityRoundTrip(t *testing.T) {
 	old, middle, current := newKey(t, elliptic.P384()), newKey(t, elliptic.P384()),
 		newKey(t, elliptic.P256())
 	sign := func(by, of *keys.PrivateKey, start, end ledger.TxID) []byte {

@@ -57,7 +57,7 @@ func Algorithm(curve elliptic.Curve) int64 {
 }
 
 // Supported reports whether requests signed with this algorithm are accepted.
-func Supported(alg int64) bool { return curveOf(alg) != nil }
+func Supported(alg int64) bool { return curveForAlg(alg) != nil }
 
 // Header is a decoded header map. Labels are numbers or texts.
 type Header struct{ items map[any]cbor.RawMessage }
@@ -73,7 +73,7 @@ func parseHeader(b []byte) (Header, error) {
 			len(b), MaxProtected)
 	}
 	var raw map[any]cbor.RawMessage
-	if err := strict.Unmarshal(b, &raw); err != nil || raw == nil {
+	if err := strictDecoder.Unmarshal(b, &raw); err != nil || raw == nil {
 		return h, fmt.Errorf("%w: header: not a strict CBOR map", ErrMalformed)
 	}
 	for label, value := range raw {
@@ -92,21 +92,21 @@ func parseHeader(b []byte) (Header, error) {
 	return h, nil
 }
 
-// readLabels are the parameters that this package and its callers read.
-var readLabels = []any{
+// understoodLabels are the parameters that this package and its callers read.
+var understoodLabels = []any{
 	labelAlg, int64(3), labelKid, labelClaims, labelX5Chain, int64(259), labelVDS,
 	labelCCF, "iss", "feed",
 }
 
-// understood reports whether every parameter that the signer calls critical is present and is among
-// those read. A message with any other critical parameter must not be accepted (RFC 9052, section
-// 3.1).
-func (h Header) understood(read []any) bool {
+// understandsCritical reports whether every parameter that the signer calls critical is present and
+// is among those read. A message with any other critical parameter must not be accepted (RFC 9052,
+// section 3.1).
+func (h Header) understandsCritical(read []any) bool {
 	if !h.Has(labelCritical) {
 		return true
 	}
 	var labels []any
-	if strict.Unmarshal(h.items[labelCritical], &labels) != nil || len(labels) == 0 {
+	if strictDecoder.Unmarshal(h.items[labelCritical], &labels) != nil || len(labels) == 0 {
 		return false
 	}
 	return !slices.ContainsFunc(labels, func(label any) bool {
@@ -124,16 +124,20 @@ func (h Header) Len() int { return len(h.items) }
 func (h Header) Has(label any) bool { _, ok := h.items[label]; return ok }
 
 // Int returns a whole number. ok is false if the parameter is absent or has another type.
-func (h Header) Int(label any) (n int64, ok bool) { return n, h.get(label, &n) }
+func (h Header) Int(label any) (n int64, ok bool) { return n, h.decodeInteger(label, &n) }
 
 // Uint returns a number that is not negative.
-func (h Header) Uint(label any) (n uint64, ok bool) { return n, h.get(label, &n) }
+func (h Header) Uint(label any) (n uint64, ok bool) { return n, h.decodeInteger(label, &n) }
 
 // Text returns a text.
-func (h Header) Text(label any) (s string, ok bool) { return s, h.getMajor(label, majorText, &s) }
+func (h Header) Text(label any) (s string, ok bool) {
+	return s, h.decodeMajor(label, majorText, &s)
+}
 
 // Bytes returns a byte string.
-func (h Header) Bytes(label any) (b []byte, ok bool) { return b, h.getMajor(label, majorBytes, &b) }
+func (h Header) Bytes(label any) (b []byte, ok bool) {
+	return b, h.decodeMajor(label, majorBytes, &b)
+}
 
 // Map returns a nested map.
 func (h Header) Map(label any) (Header, bool) {
@@ -148,18 +152,18 @@ func (h Header) Map(label any) (Header, bool) {
 // Raw returns the encoded value.
 func (h Header) Raw(label any) []byte { return h.items[label] }
 
-func (h Header) get(label, into any) bool {
+func (h Header) decodeInteger(label, into any) bool {
 	raw, ok := h.items[label]
-	return ok && len(raw) > 0 && raw[0]>>5 <= majorNeg && strict.Unmarshal(raw, into) == nil
+	return ok && len(raw) > 0 && raw[0]>>5 <= majorNeg && strictDecoder.Unmarshal(raw, into) == nil
 }
 
-func (h Header) getMajor(label any, major byte, into any) bool {
+func (h Header) decodeMajor(label any, major byte, into any) bool {
 	raw, ok := h.items[label]
-	return ok && len(raw) > 0 && raw[0]>>5 == major && strict.Unmarshal(raw, into) == nil
+	return ok && len(raw) > 0 && raw[0]>>5 == major && strictDecoder.Unmarshal(raw, into) == nil
 }
 
-func hashOf(alg int64) func([]byte) []byte {
-	curve := curveOf(alg)
+func hasherForAlg(alg int64) func([]byte) []byte {
+	curve := curveForAlg(alg)
 	if curve == nil {
 		return nil
 	}
@@ -170,7 +174,7 @@ func hashOf(alg int64) func([]byte) []byte {
 	}
 }
 
-func curveOf(alg int64) elliptic.Curve {
+func curveForAlg(alg int64) elliptic.Curve {
 	switch alg {
 	case ES256, esp256:
 		return elliptic.P256()

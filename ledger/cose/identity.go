@@ -23,11 +23,11 @@ type Identity struct {
 
 // SignIdentity endorses a key. The bytes are in CCF's order: 1, 15, "ccf.v1".
 func SignIdentity(random io.Reader, key *keys.PrivateKey, id Identity) ([]byte, error) {
-	s := &Sign1{Protected: id.encode(Algorithm(key.Public().Curve), asListed)}
-	return sign(random, key, s, id.Key)
+	s := &Sign1{Protected: id.encodeProtected(Algorithm(key.Public().Curve), asListed)}
+	return signMessage(random, key, s, id.Key)
 }
 
-func (id *Identity) encode(alg int64, o mapOrder) []byte {
+func (id *Identity) encodeProtected(alg int64, o mapOrder) []byte {
 	epoch := [][]byte{appendText(appendText(nil, labelEpochStart), id.Start.String())}
 	if !id.End.IsZero() {
 		epoch = append(epoch, appendText(appendText(nil, labelEpochEnd), id.End.String()),
@@ -55,21 +55,21 @@ func ParseIdentity(b []byte) (*Identity, error) {
 	if id.IssuedAt, ok = claims.Uint(claimIssuedAt); !ok {
 		return nil, fmt.Errorf("%w: identity endorsement without a time of issue", ErrMalformed)
 	}
-	own, _ := s.Header.Map(labelCCF)
-	start, _ := own.Text(labelEpochStart)
+	ccfHeader, _ := s.Header.Map(labelCCF)
+	start, _ := ccfHeader.Text(labelEpochStart)
 	if id.Start, err = ledger.ParseTxID(start); err != nil {
 		return nil, fmt.Errorf("%w: identity endorsement without a start of its epoch",
 			ErrMalformed)
 	}
-	return id, id.parseEnd(own)
+	return id, id.parseEnd(ccfHeader)
 }
 
-func (id *Identity) parseEnd(own Header) error {
-	if !own.Has(labelEpochEnd) && !own.Has(labelEpochRoot) {
+func (id *Identity) parseEnd(ccfHeader Header) error {
+	if !ccfHeader.Has(labelEpochEnd) && !ccfHeader.Has(labelEpochRoot) {
 		return nil
 	}
-	end, _ := own.Text(labelEpochEnd)
-	root, _ := own.Bytes(labelEpochRoot)
+	end, _ := ccfHeader.Text(labelEpochEnd)
+	root, _ := ccfHeader.Bytes(labelEpochRoot)
 	txid, err := ledger.ParseTxID(end)
 	if err != nil || len(root) != len(id.EndRoot) {
 		return fmt.Errorf("%w: identity endorsement with half an end of its epoch", ErrMalformed)
@@ -87,8 +87,8 @@ func (id *Identity) Verify(endorsing *ecdsa.PublicKey) error {
 // Exact reports whether the message is byte for byte what a known release writes for these values
 // and this signature. Other bytes may be just as valid.
 func (id *Identity) Exact(message []byte) bool {
-	return id.Message.exact(message, func(o mapOrder) []byte {
-		return id.encode(id.Message.Alg(), o)
+	return id.Message.hasKnownEncoding(message, func(o mapOrder) []byte {
+		return id.encodeProtected(id.Message.Alg(), o)
 	})
 }
 

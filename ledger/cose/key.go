@@ -21,13 +21,13 @@ var keyCurves = map[int64]elliptic.Curve{1: elliptic.P256(), 2: elliptic.P384(),
 // ParseKeySet reads a COSE_KeySet or one COSE_Key. It skips keys of other types and curves than
 // those of services.
 func ParseKeySet(b []byte) (list []*ecdsa.PublicKey, err error) {
-	c, n := &cursor{b: b}, uint64(1)
+	c, n := &cborReader{b: b}, uint64(1)
 	if len(b) > 0 && b[0]>>5 == majorArray {
-		n = c.expect(majorArray)
+		n = c.expectMajor(majorArray)
 	}
 	for i := range min(n, maxElements) {
-		m, err := parseHeader(c.raw())
-		if c.bad || err != nil {
+		m, err := parseHeader(c.readRawItem())
+		if c.failed || err != nil {
 			return nil, fmt.Errorf("%w: key %d is no COSE_Key", ErrMalformed, i+1)
 		}
 		kind, _ := m.Int(keyType)
@@ -43,7 +43,7 @@ func ParseKeySet(b []byte) (list []*ecdsa.PublicKey, err error) {
 		}
 		list = append(list, key)
 	}
-	if !c.done() {
+	if !c.finishedCleanly() {
 		return nil, fmt.Errorf("%w: not a COSE_KeySet", ErrMalformed)
 	}
 	return list, nil

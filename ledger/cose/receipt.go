@@ -48,55 +48,55 @@ func (p *Proof) Marshal() []byte {
 
 // ParseProof reads a proof. Its two parts may be in either order.
 func ParseProof(b []byte) (*Proof, error) {
-	c := &cursor{b: b}
+	c := &cborReader{b: b}
 	p := &Proof{}
-	c.exactly(majorMap, 2)
-	first := c.expect(majorUint)
-	c.part(p, first)
-	second := c.expect(majorUint)
-	c.part(p, second)
-	if !c.done() || first == second {
+	c.expectHead(majorMap, 2)
+	first := c.expectMajor(majorUint)
+	c.readProofPart(p, first)
+	second := c.expectMajor(majorUint)
+	c.readProofPart(p, second)
+	if !c.finishedCleanly() || first == second {
 		return nil, fmt.Errorf("%w: not an inclusion proof of a CCF ledger", ErrMalformed)
 	}
 	return p, nil
 }
 
-func (c *cursor) part(p *Proof, label uint64) {
+func (c *cborReader) readProofPart(p *Proof, label uint64) {
 	switch label {
 	case proofLeaf:
-		c.exactly(majorArray, 3)
-		c.fixed(p.WriteSetDigest[:])
-		p.CommitEvidence = c.text()
-		c.fixed(p.Claims[:])
+		c.expectHead(majorArray, 3)
+		c.readFixedBytes(p.WriteSetDigest[:])
+		p.CommitEvidence = c.readTextString()
+		c.readFixedBytes(p.Claims[:])
 		if n := len(p.CommitEvidence); n == 0 || n > MaxEvidence ||
 			!utf8.ValidString(p.CommitEvidence) {
-			c.bad = true
+			c.failed = true
 		}
 	case proofPath:
-		n := c.expect(majorArray)
-		if c.bad || n == 0 || n > MaxPath {
-			c.bad = true
+		n := c.expectMajor(majorArray)
+		if c.failed || n == 0 || n > MaxPath {
+			c.failed = true
 			return
 		}
 		p.Path = make([]merkle.Step, n)
 		for i := range p.Path {
-			c.step(&p.Path[i])
+			c.readProofStep(&p.Path[i])
 		}
 	default:
-		c.bad = true
+		c.failed = true
 	}
 }
 
-func (c *cursor) step(s *merkle.Step) {
-	c.exactly(majorArray, 2)
-	switch b := c.take(1); {
-	case c.bad:
+func (c *cborReader) readProofStep(s *merkle.Step) {
+	c.expectHead(majorArray, 2)
+	switch b := c.readN(1); {
+	case c.failed:
 	case b[0] == simpleTrue:
 		s.Left = true
 	case b[0] != simpleFalse:
-		c.bad = true
+		c.failed = true
 	}
-	c.fixed(s.Hash[:])
+	c.readFixedBytes(s.Hash[:])
 }
 
 // Root returns the root that the proof leads to.
@@ -143,19 +143,19 @@ func ParseReceipt(b []byte) (*Receipt, error) {
 	if !ok {
 		return nil, fmt.Errorf("%w: a receipt without proofs (label 396)", ErrMalformed)
 	}
-	c := &cursor{b: proofs.Raw(labelInclusion)}
-	n := c.expect(majorArray)
-	if c.bad || n == 0 || n > MaxProofs {
+	c := &cborReader{b: proofs.Raw(labelInclusion)}
+	n := c.expectMajor(majorArray)
+	if c.failed || n == 0 || n > MaxProofs {
 		return nil, fmt.Errorf("%w: a receipt without inclusion proofs", ErrMalformed)
 	}
 	for range n {
-		p, err := ParseProof(c.bytes())
+		p, err := ParseProof(c.readByteString())
 		if err != nil {
 			return nil, err
 		}
 		r.Proofs = append(r.Proofs, *p)
 	}
-	if !c.done() {
+	if !c.finishedCleanly() {
 		return nil, fmt.Errorf("%w: inclusion proofs", ErrMalformed)
 	}
 	return r, nil

@@ -30,15 +30,15 @@ const (
 )
 
 const (
-	govType       = "ccf.gov.msg.type"
-	govCreatedAt  = "ccf.gov.msg.created_at"
-	govProposalID = "ccf.gov.msg.proposal_id"
-	userType      = "ccf.msg.type"
-	userCreatedAt = "ccf.msg.created_at"
+	labelGovType       = "ccf.gov.msg.type"
+	labelGovCreatedAt  = "ccf.gov.msg.created_at"
+	labelGovProposalID = "ccf.gov.msg.proposal_id"
+	labelUserType      = "ccf.msg.type"
+	labelUserCreatedAt = "ccf.msg.created_at"
 
 	// Endings of an application's own names.
-	appType      = "msg.type"
-	appCreatedAt = "msg.created_at"
+	suffixAppType      = "msg.type"
+	suffixAppCreatedAt = "msg.created_at"
 )
 
 // DecodeError tells why bytes are not a signed request. Its text is the one that CCF answers with,
@@ -50,13 +50,13 @@ func (e *DecodeError) Error() string { return e.Text }
 // Numbers that CCF's CBOR decoder gives for faults in a protected header. They are part of its
 // answers.
 const (
-	faultHitEnd        = 31
-	faultTooDeep       = 41
-	faultBadLabel      = 60
-	faultType          = 61
-	faultDuplicate     = 62
-	faultEmptyHeader   = 67
-	faultNotSupported  = 22
+	codeHitEnd         = 31
+	codeTooDeep        = 41
+	codeBadLabel       = 60
+	codeWrongType      = 61
+	codeDuplicate      = 62
+	codeEmptyHeader    = 67
+	codeNotSupported   = 22
 	maxTagsBeforeArray = 4
 )
 
@@ -75,10 +75,10 @@ type Request struct {
 	Protected    []byte
 	Signature    []byte
 
-	attached bool // the payload is a byte string
-	detached bool // the payload is null
-	whole    bool // the outer array is exactly a COSE_Sign1
-	demands  bool // a critical parameter is not read
+	attached        bool // the payload is a byte string
+	detached        bool // the payload is null
+	wellFormedArray bool // the outer array is exactly a COSE_Sign1
+	unknownCritical bool // a critical parameter is not read
 }
 
 // ParseGov reads a member's request. Every error is a *DecodeError. Verify checks the signature.
@@ -100,40 +100,40 @@ func ParseUser(b []byte) (*Request, error) { return parseRequest(b, false) }
 
 // parseRequest checks a message in CCF's order, so that the first error is the same.
 func parseRequest(b []byte, gov bool) (*Request, error) {
-	c := &cursor{b: b}
-	tag, length, ok := c.outer()
+	c := &cborReader{b: b}
+	tag, length, ok := c.readTagsAndArray()
 	if !ok {
 		return nil, &DecodeError{"Failed to parse COSE_Sign1 outer array"}
 	}
 	if tag != tagSign1 {
 		return nil, &DecodeError{"COSE_Sign1 is not tagged"}
 	}
-	r := &Request{whole: length == 4}
-	major, n := c.head()
-	if c.bad {
-		return nil, headerFault(faultHitEnd)
+	r := &Request{wellFormedArray: length == 4}
+	major, n := c.readHead()
+	if c.failed {
+		return nil, headerError(codeHitEnd)
 	}
 	if major != majorBytes {
-		return nil, headerFault(faultType)
+		return nil, headerError(codeWrongType)
 	}
-	if r.Protected = c.take(n); c.bad {
-		return nil, headerFault(faultHitEnd)
+	if r.Protected = c.readN(n); c.failed {
+		return nil, headerError(codeHitEnd)
 	}
-	if err := r.readHeader(gov); err != nil {
+	if err := r.parseProtected(gov); err != nil {
 		return nil, err
 	}
-	if !r.readRest(c, length) {
+	if !r.parseBody(c, length) {
 		return nil, &DecodeError{"Failed to decode COSE_Sign1"}
 	}
 	return r, nil
 }
 
-// outer reads the tags and the array head. It returns the tag nearest to the array.
-func (c *cursor) outer() (tag, length uint64, ok bool) {
+// readTagsAndArray reads the tags and the array head. It returns the tag nearest to the array.
+func (c *cborReader) readTagsAndArray() (tag, length uint64, ok bool) {
 	for range maxTagsBeforeArray {
-		major, n := c.head()
+		major, n := c.readHead()
 		switch {
-		case c.bad:
+		case c.failed:
 			return 0, 0, false
 		case major == majorArray:
 			return tag, n, true
@@ -145,49 +145,49 @@ func (c *cursor) outer() (tag, length uint64, ok bool) {
 	return 0, 0, false
 }
 
-// readRest reads the unprotected header, which is ignored, the payload and the signature. It
+// parseBody reads the unprotected header, which is ignored, the payload and the signature. It
 // accepts a payload of another type, which Verify then refuses.
-func (r *Request) readRest(c *cursor, length uint64) bool {
-	c.raw()
-	if c.bad || len(c.b) == 0 || length < 4 {
+func (r *Request) parseBody(c *cborReader, length uint64) bool {
+	c.readRawItem()
+	if c.failed || len(c.b) == 0 || length < 4 {
 		return false
 	}
 	if r.attached = c.b[0]>>5 == majorBytes; r.attached {
-		r.Payload = c.bytes()
+		r.Payload = c.readByteString()
 	} else {
 		r.detached = c.b[0] == simpleNull
-		c.raw()
+		c.readRawItem()
 	}
-	r.Signature = c.bytes()
+	r.Signature = c.readByteString()
 	for range min(length-4, maxElements) {
-		c.raw()
+		c.readRawItem()
 	}
-	return c.done() && length-4 <= maxElements
+	return c.finishedCleanly() && length-4 <= maxElements
 }
 
-func headerFault(code int) *DecodeError {
+func headerError(code int) *DecodeError {
 	return &DecodeError{fmt.Sprintf("Failed to decode protected header: %d", code)}
 }
 
-func (r *Request) readHeader(gov bool) error {
-	h, err := requestHeader(r.Protected)
+func (r *Request) parseProtected(gov bool) error {
+	h, err := parseRequestHeader(r.Protected)
 	if err != nil {
 		return err
 	}
-	typ, created := userType, userCreatedAt
+	typ, created := labelUserType, labelUserCreatedAt
 	if gov {
-		typ, created = govType, govCreatedAt
+		typ, created = labelGovType, labelGovCreatedAt
 	}
 	var createdAt int64
 	alg, okAlg := h.Int(labelAlg)
 	kid, okKid := h.Bytes(labelKid)
 	r.Type, r.HasType = h.Text(typ)
 	createdAt, r.HasCreatedAt = h.Int(created)
-	r.ProposalID, r.HasProposal = h.Text(govProposalID)
+	r.ProposalID, r.HasProposal = h.Text(labelGovProposalID)
 	wrong := h.Has(labelAlg) != okAlg || h.Has(labelKid) != okKid || h.Has(typ) != r.HasType ||
 		h.Has(created) != r.HasCreatedAt
-	if wrong || gov && h.Has(govProposalID) != r.HasProposal {
-		return headerFault(faultType)
+	if wrong || gov && h.Has(labelGovProposalID) != r.HasProposal {
+		return headerError(codeWrongType)
 	}
 	switch {
 	case !okAlg:
@@ -203,19 +203,19 @@ func (r *Request) readHeader(gov bool) error {
 	if h.Has(labelCritical) {
 		read := []any{labelAlg, labelKid, typ, created}
 		if gov {
-			read = append(read, govProposalID)
+			read = append(read, labelGovProposalID)
 		}
-		r.demands = !h.understood(read)
+		r.unknownCritical = !h.understandsCritical(read)
 	}
 	return nil
 }
 
-func requestHeader(b []byte) (Header, error) {
+func parseRequestHeader(b []byte) (Header, error) {
 	if len(b) == 0 || len(b) == 1 && b[0] == majorMap<<5 {
-		return Header{}, headerFault(faultEmptyHeader)
+		return Header{}, headerError(codeEmptyHeader)
 	}
 	if b[0]>>5 != majorMap {
-		return Header{}, headerFault(faultType)
+		return Header{}, headerError(codeWrongType)
 	}
 	var duplicate *cbor.DupMapKeyError
 	var raw map[any]cbor.RawMessage
@@ -223,41 +223,41 @@ func requestHeader(b []byte) (Header, error) {
 	if err == nil {
 		return h, nil
 	}
-	switch err := strict.Unmarshal(b, &raw); {
+	switch err := strictDecoder.Unmarshal(b, &raw); {
 	case asError(err, &duplicate):
-		return h, headerFault(faultDuplicate)
-	case tooDeep(err):
-		return h, headerFault(faultTooDeep)
-	case indefinite(err):
-		return h, headerFault(faultNotSupported)
+		return h, headerError(codeDuplicate)
+	case isTooDeep(err):
+		return h, headerError(codeTooDeep)
+	case isIndefiniteLength(err):
+		return h, headerError(codeNotSupported)
 	case err == nil:
-		return h, headerFault(faultBadLabel)
+		return h, headerError(codeBadLabel)
 	}
-	return h, headerFault(faultHitEnd)
+	return h, headerError(codeHitEnd)
 }
 
 // Named reads type and time of a user's request under an application's own names, see
 // RequestHeader.Prefix. A value that is absent or has another type is zero.
 func (r *Request) Named(prefix string) (typ string, createdAt uint64, err error) {
-	h, err := requestHeader(r.Protected)
+	h, err := parseRequestHeader(r.Protected)
 	if err != nil {
 		return "", 0, err
 	}
-	typ, _ = h.Text(prefix + appType)
-	createdAt, _ = h.Uint(prefix + appCreatedAt)
+	typ, _ = h.Text(prefix + suffixAppType)
+	createdAt, _ = h.Uint(prefix + suffixAppCreatedAt)
 	return typ, createdAt, nil
 }
 
 // Verify checks the signature with the signer's key. The caller answers a failure with 401, unlike
 // a DecodeError.
 func (r *Request) Verify(pub *ecdsa.PublicKey) error {
-	if !r.attached || !r.whole {
+	if !r.attached || !r.wellFormedArray {
 		return fmt.Errorf("%w: it has no payload of its own", ErrSignature)
 	}
-	if r.demands {
+	if r.unknownCritical {
 		return fmt.Errorf("%w: its signer demands what is not known here: leave out what crit names, or crit", ErrSignature)
 	}
-	return verify(r.Alg, keys.NewVerifier(pub), r.Protected, r.Payload, r.Signature)
+	return verifySignature(r.Alg, keys.NewVerifier(pub), r.Protected, r.Payload, r.Signature)
 }
 
 // RequestHeader holds the values that a client puts into the protected header of a request.
@@ -275,27 +275,27 @@ type RequestHeader struct {
 // tagged, payload attached, kid in the protected header.
 func SignGov(random io.Reader, key *keys.PrivateKey, h RequestHeader,
 	payload []byte) ([]byte, error) {
-	protected, err := h.encode(Algorithm(key.Public().Curve), true)
+	protected, err := h.encodeProtected(Algorithm(key.Public().Curve), true)
 	if err != nil {
 		return nil, err
 	}
-	return sign(random, key, &Sign1{Protected: protected}, payload)
+	return signMessage(random, key, &Sign1{Protected: protected}, payload)
 }
 
 // SignUser signs a user's request.
 func SignUser(random io.Reader, key *keys.PrivateKey, h RequestHeader,
 	payload []byte) ([]byte, error) {
-	protected, err := h.encode(Algorithm(key.Public().Curve), false)
+	protected, err := h.encodeProtected(Algorithm(key.Public().Curve), false)
 	if err != nil {
 		return nil, err
 	}
-	return sign(random, key, &Sign1{Protected: protected}, payload)
+	return signMessage(random, key, &Sign1{Protected: protected}, payload)
 }
 
 // PrepareGov returns the protected header and the digest to sign, for a member whose key is in a
 // vault. FinishGov adds the signature.
 func PrepareGov(alg int64, h RequestHeader, payload []byte) (protected, digest []byte, err error) {
-	if protected, err = h.encode(alg, true); err != nil {
+	if protected, err = h.encodeProtected(alg, true); err != nil {
 		return nil, nil, err
 	}
 	digest, err = ToBeSigned(alg, protected, payload)
@@ -311,16 +311,16 @@ func FinishGov(protected, payload, signature []byte) []byte {
 	return s.Marshal()
 }
 
-func (h RequestHeader) encode(alg int64, gov bool) ([]byte, error) {
+func (h RequestHeader) encodeProtected(alg int64, gov bool) ([]byte, error) {
 	if h.CreatedAt > math.MaxInt64 {
 		return nil, fmt.Errorf("a time of %d seconds cannot be sent", h.CreatedAt)
 	}
-	typ, created := userType, userCreatedAt
+	typ, created := labelUserType, labelUserCreatedAt
 	switch {
 	case gov:
-		typ, created = govType, govCreatedAt
+		typ, created = labelGovType, labelGovCreatedAt
 	case h.Prefix != "":
-		typ, created = h.Prefix+appType, h.Prefix+appCreatedAt
+		typ, created = h.Prefix+suffixAppType, h.Prefix+suffixAppCreatedAt
 	}
 	items := uint64(2)
 	var rest []byte
@@ -334,7 +334,7 @@ func (h RequestHeader) encode(alg int64, gov bool) ([]byte, error) {
 	}
 	if h.ProposalID != "" {
 		items++
-		rest = appendText(appendText(rest, govProposalID), h.ProposalID)
+		rest = appendText(appendText(rest, labelGovProposalID), h.ProposalID)
 	}
 	b := appendHead(nil, majorMap, items)
 	b = appendInt(appendInt(b, labelAlg), alg)

@@ -17,8 +17,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// step is the part of a recorded exchange that these tests read.
-type step struct {
+// recordedStep is the part of a recorded exchange that these tests read.
+type recordedStep struct {
 	ID      string
 	Headers map[string]any `json:"request_headers"`
 	Body    struct {
@@ -38,22 +38,22 @@ type step struct {
 	Response struct{ UTF8 string } `json:"response_body"`
 }
 
-func (s step) body(t *testing.T) []byte {
+func (s recordedStep) body(t *testing.T) []byte {
 	if s.Body.UTF8 != nil {
 		return []byte(*s.Body.UTF8)
 	}
 	return fixture.Must(base64.StdEncoding.DecodeString(s.Body.B64))(t)
 }
 
-func recordedSteps(t *testing.T, group string) []step {
+func recordedSteps(t *testing.T, group string) []recordedStep {
 	t.Helper()
-	var steps []step
+	var steps []recordedStep
 	fixture.JSON(t, &steps, "http-transcripts", group+".json")
 	return steps
 }
 
-// answer returns CCF's error text in a recorded answer.
-func (s step) answer(t *testing.T) string {
+// responseError returns CCF's error text in a recorded answer.
+func (s recordedStep) responseError(t *testing.T) string {
 	var e struct {
 		Error struct {
 			Message string
@@ -67,7 +67,7 @@ func (s step) answer(t *testing.T) string {
 	return e.Error.Message
 }
 
-func TestRecordedFaultsGetTheSameAnswer(t *testing.T) {
+func TestRecordedErrorsAreReproduced(t *testing.T) {
 	decode, verify := 0, 0
 	for group, parse := range map[string]func([]byte) (*Request,
 		error){"05-gov-signed": ParseGov, "10-js": ParseUser} {
@@ -83,14 +83,15 @@ func TestRecordedFaultsGetTheSameAnswer(t *testing.T) {
 			switch {
 			case errors.As(err, &fault):
 				decode++
-				if s.Status != 500 || s.answer(t) != fault.Text {
-					t.Errorf("%s: %q, recorded %d %q", s.ID, fault.Text, s.Status, s.answer(t))
+				if s.Status != 500 || s.responseError(t) != fault.Text {
+					t.Errorf("%s: %q, recorded %d %q", s.ID, fault.Text, s.Status,
+						s.responseError(t))
 				}
 			case err != nil:
 				t.Errorf("%s: %v is not a DecodeError", s.ID, err)
-			case s.Status == 500 && strings.Contains(s.answer(t), "COSE_Sign1"),
-				s.Status == 500 && strings.Contains(s.answer(t), "protected header"):
-				t.Errorf("%s: accepted, recorded %q", s.ID, s.answer(t))
+			case s.Status == 500 && strings.Contains(s.responseError(t), "COSE_Sign1"),
+				s.Status == 500 && strings.Contains(s.responseError(t), "protected header"):
+				t.Errorf("%s: accepted, recorded %q", s.ID, s.responseError(t))
 			case s.Cose != nil && s.Cose.Signer != "" && Supported(r.Alg):
 				verify += checkSignature(t, s, r)
 			}
@@ -101,14 +102,14 @@ func TestRecordedFaultsGetTheSameAnswer(t *testing.T) {
 	}
 }
 
-func checkSignature(t *testing.T, s step, r *Request) int {
+func checkSignature(t *testing.T, s recordedStep, r *Request) int {
 	cert := identity(t, s.Cose.Signer)
 	if len(cert) == 0 {
 		return 0
 	}
 	parsed := pki.Parse(t, cert)
 	pub := fixture.Must(keys.CertKey(parsed))(t)
-	refused := s.Status == 401 && s.answer(t) == "Failed to validate COSE Sign1"
+	refused := s.Status == 401 && s.responseError(t) == "Failed to validate COSE Sign1"
 	if got := r.Verify(pub) != nil; got != refused {
 		t.Errorf("%s (%s): refused is %v, recorded %d", s.ID, s.Cose.Mutation, got, s.Status)
 	}
@@ -182,8 +183,8 @@ func TestRequestsSignedElsewhere(t *testing.T) {
 	}
 }
 
-// header builds a message around a hand-made protected header.
-func header(hexMap string) []byte {
+// messageWithHeader builds a message around a hand-made protected header.
+func messageWithHeader(hexMap string) []byte {
 	protected, err := hex.DecodeString(hexMap)
 	if err != nil {
 		panic(err)
@@ -191,9 +192,9 @@ func header(hexMap string) []byte {
 	return FinishGov(protected, []byte("x"), []byte("y"))
 }
 
-func TestFaultsInOrder(t *testing.T) {
+func TestErrorPrecedence(t *testing.T) {
 	alg, kid := "0126", "044162"
-	created := "76" + hex.EncodeToString([]byte(govCreatedAt))
+	created := "76" + hex.EncodeToString([]byte(labelGovCreatedAt))
 	for name, c := range map[string]struct{ header, want string }{
 		"empty map":         {"a0", "Failed to decode protected header: 67"},
 		"not a map":         {"80", "Failed to decode protected header: 61"},
@@ -208,7 +209,7 @@ func TestFaultsInOrder(t *testing.T) {
 		"above 63 bits":     {"a3" + alg + kid + created + "1bffffffffffffffff", "Failed to decode protected header: 61"},
 		"all as it must be": {"a3" + alg + kid + created + "07", ""},
 	} {
-		_, err := ParseGov(header(c.header))
+		_, err := ParseGov(messageWithHeader(c.header))
 		fixture.Equal(t, errText(err), c.want, name)
 	}
 }
@@ -237,7 +238,7 @@ func TestMemberKeysOfTheFixturesSignAcceptably(t *testing.T) {
 func FuzzParseGov(f *testing.F) {
 	key := newKey(f, elliptic.P256())
 	f.Add(govMessage(f, key))
-	f.Add(header("a20126044162"))
+	f.Add(messageWithHeader("a20126044162"))
 	f.Add([]byte("\xd2\x84\x40\xa0\x40\x40"))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		for _, parse := range []func([]byte) (*Request, error){ParseGov, ParseUser} {
@@ -254,9 +255,9 @@ func FuzzParseGov(f *testing.F) {
 	})
 }
 
-// TestWhatSignersInsistOn: a message is refused if its signer calls a parameter critical that is
-// not read.
-func TestWhatSignersInsistOn(t *testing.T) {
+// TestCriticalParametersOfMessages: a message is refused if its signer calls a parameter critical
+// that is not read.
+func TestCriticalParametersOfMessages(t *testing.T) {
 	key := newKey(t, elliptic.P384())
 	for name, c := range map[string]struct {
 		critical any // nil for no such parameter
@@ -280,7 +281,7 @@ func TestWhatSignersInsistOn(t *testing.T) {
 			header[2] = c.critical
 		}
 		protected := fixture.Must(cbor.Marshal(header))(t)
-		message := fixture.Must(sign(rand.Reader, key, &Sign1{Protected: protected},
+		message := fixture.Must(signMessage(rand.Reader, key, &Sign1{Protected: protected},
 			[]byte("text")))(t)
 		s, err := ParseSign1(message)
 		if err == nil {
@@ -309,12 +310,14 @@ func TestNamesOfAnApplication(t *testing.T) {
 	}
 }
 
-// request signs a request with this header, as any client could.
-func request(t *testing.T, curve elliptic.Curve, header map[any]any, gov bool) (*Request, error) {
+// signWithHeader signs a request with this header, as any client could.
+func signWithHeader(t *testing.T, curve elliptic.Curve, header map[any]any,
+	gov bool) (*Request, error) {
 	t.Helper()
 	key := newKey(t, curve)
 	protected := fixture.Must(cbor.Marshal(header))(t)
-	message := fixture.Must(sign(rand.Reader, key, &Sign1{Protected: protected}, []byte("text")))(t)
+	message := fixture.Must(signMessage(rand.Reader, key, &Sign1{Protected: protected},
+		[]byte("text")))(t)
 	parse := ParseUser
 	if gov {
 		parse = ParseGov
@@ -323,9 +326,9 @@ func request(t *testing.T, curve elliptic.Curve, header map[any]any, gov bool) (
 	return r, r.Verify(key.Public())
 }
 
-// TestWhatRequestsInsistOn: a request is refused if its signer calls a parameter critical that is
-// not read (RFC 9052, section 3.1).
-func TestWhatRequestsInsistOn(t *testing.T) {
+// TestCriticalParametersOfRequests: a request is refused if its signer calls a parameter critical
+// that is not read (RFC 9052, section 3.1).
+func TestCriticalParametersOfRequests(t *testing.T) {
 	for name, c := range map[string]struct {
 		critical  any // nil for no such parameter
 		user, gov bool
@@ -354,7 +357,7 @@ func TestWhatRequestsInsistOn(t *testing.T) {
 			if gov {
 				want = c.gov
 			}
-			if _, err := request(t, elliptic.P256(), header, gov); (err == nil) != want ||
+			if _, err := signWithHeader(t, elliptic.P256(), header, gov); (err == nil) != want ||
 				err != nil && !errors.Is(err, ErrSignature) {
 				t.Errorf("%s is critical, member %t: %v", name, gov, err)
 			}
@@ -369,7 +372,7 @@ func TestNewNamesOfAlgorithms(t *testing.T) {
 	}
 	for alg := range curves {
 		for _, curve := range curves {
-			r, err := request(t, curve, map[any]any{1: alg, 4: []byte("signer")}, false)
+			r, err := signWithHeader(t, curve, map[any]any{1: alg, 4: []byte("signer")}, false)
 			if !Supported(r.Alg) || (err == nil) != (curves[alg] == curve) {
 				t.Errorf("algorithm %d with %s: %v", alg, curve.Params().Name, err)
 			}

@@ -34,14 +34,15 @@ type RootSignature struct {
 func SignRoot(random io.Reader, key *keys.PrivateKey, h RootHeader,
 	root ledger.Digest) ([]byte, error) {
 	h.Alg, h.Kid = Algorithm(key.Public().Curve), key.ID()
-	return sign(random, key, &Sign1{Protected: h.encode(asListed), Detached: true}, root[:])
+	return signMessage(random, key, &Sign1{Protected: h.encodeProtected(asListed), Detached: true},
+		root[:])
 }
 
 // SecondsOf returns a time in the form that headers carry.
 func SecondsOf(t time.Time) uint64 { return uint64(max(t.Unix(), 0)) }
 
-// encode writes the protected header.
-func (h RootHeader) encode(o mapOrder) []byte {
+// encodeProtected writes the protected header.
+func (h RootHeader) encodeProtected(o mapOrder) []byte {
 	return o.appendMap(nil,
 		appendInt(appendInt(nil, labelAlg), h.Alg),
 		appendBytes(appendInt(nil, labelKid), []byte(h.Kid)),
@@ -92,11 +93,11 @@ func parseRootHeader(m Header) (h RootHeader, err error) {
 	}
 	h.Issuer, _ = claims.Text(claimIssuer)
 	h.Subject, _ = claims.Text(claimSubject)
-	own, ok := m.Map(labelCCF)
+	ccfHeader, ok := m.Map(labelCCF)
 	if !ok {
 		return refuse("no ccf.v1 header")
 	}
-	text, _ := own.Text(labelTxID)
+	text, _ := ccfHeader.Text(labelTxID)
 	if h.TxID, err = ledger.ParseTxID(text); err != nil {
 		return refuse("no transaction id")
 	}
@@ -106,7 +107,7 @@ func parseRootHeader(m Header) (h RootHeader, err error) {
 // Exact reports whether the message is byte for byte what a known release writes for these headers
 // and this signature. Other bytes may be just as valid.
 func (r *RootSignature) Exact(message []byte) bool {
-	return r.Message.exact(message, r.encode)
+	return r.Message.hasKnownEncoding(message, r.encodeProtected)
 }
 
 // HasProofs reports whether the message is a receipt, and not the bare signature.
@@ -125,13 +126,13 @@ func (r *RootSignature) Verify(service *ecdsa.PublicKey, root ledger.Digest) err
 func (r *RootSignature) VerifyBy(service *keys.Verifier, root ledger.Digest) error {
 	if r.Kid != service.ID() {
 		return fmt.Errorf("%w: signed by key %.64s, not by the service key %s", ErrSignature,
-			printable(r.Kid), service.ID())
+			hexIfInvalidUTF8(r.Kid), service.ID())
 	}
 	return r.Message.VerifyBy(service, root[:])
 }
 
-// printable replaces bytes of unknown origin, to keep them out of messages.
-func printable(s string) string {
+// hexIfInvalidUTF8 replaces bytes of unknown origin, to keep them out of messages.
+func hexIfInvalidUTF8(s string) string {
 	if !utf8.ValidString(s) {
 		return fmt.Sprintf("%x", s)
 	}

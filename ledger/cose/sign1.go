@@ -31,21 +31,22 @@ func ParseSign1(b []byte) (*Sign1, error) {
 		return nil, fmt.Errorf("%w: %d bytes are more than the limit of %d", ErrMalformed,
 			len(b), MaxMessage)
 	}
-	c := &cursor{b: b}
-	c.exactly(majorTag, tagSign1)
-	c.exactly(majorArray, 4)
-	s := &Sign1{Protected: c.bytes(), Unprotected: c.raw()}
-	if !c.bad && len(c.b) > 0 && c.b[0] == simpleNull {
+	c := &cborReader{b: b}
+	c.expectHead(majorTag, tagSign1)
+	c.expectHead(majorArray, 4)
+	s := &Sign1{Protected: c.readByteString(), Unprotected: c.readRawItem()}
+	if !c.failed && len(c.b) > 0 && c.b[0] == simpleNull {
 		c.b, s.Detached = c.b[1:], true
 	} else {
-		s.Payload = c.bytes()
+		s.Payload = c.readByteString()
 	}
-	s.Signature = c.bytes()
-	if !c.done() || len(s.Unprotected) == 0 || s.Unprotected[0]>>5 != majorMap {
+	s.Signature = c.readByteString()
+	if !c.finishedCleanly() || len(s.Unprotected) == 0 || s.Unprotected[0]>>5 != majorMap {
 		return nil, fmt.Errorf("%w: not a tagged COSE_Sign1", ErrMalformed)
 	}
 	var err error
-	if s.Header, err = parseHeader(s.Protected); err == nil && !s.Header.understood(readLabels) {
+	if s.Header, err = parseHeader(s.Protected); err == nil &&
+		!s.Header.understandsCritical(understoodLabels) {
 		err = fmt.Errorf("%w: its signer demands what is not known here (crit)", ErrMalformed)
 	}
 	return s, err
@@ -66,9 +67,9 @@ func (s *Sign1) Marshal() []byte {
 	return appendBytes(b, s.Signature)
 }
 
-// exact reports whether message is s with the shortest heads, no unprotected header, and the given
-// protected header in one of the two orders.
-func (s *Sign1) exact(message []byte, protected func(mapOrder) []byte) bool {
+// hasKnownEncoding reports whether message is s with the shortest heads, no unprotected header, and
+// the given protected header in one of the two orders.
+func (s *Sign1) hasKnownEncoding(message []byte, protected func(mapOrder) []byte) bool {
 	bare := *s
 	bare.Unprotected = []byte{majorMap << 5}
 	return bytes.Equal(bare.Marshal(), message) && (bytes.Equal(s.Protected, protected(asListed)) ||
@@ -96,14 +97,14 @@ func (s *Sign1) VerifyBy(key *keys.Verifier, detached []byte) error {
 	} else if detached != nil {
 		return fmt.Errorf("%w: it carries its own payload", ErrSignature)
 	}
-	return verify(s.Alg(), key, s.Protected, payload, s.Signature)
+	return verifySignature(s.Alg(), key, s.Protected, payload, s.Signature)
 }
 
-func verify(alg int64, key *keys.Verifier, protected, payload, signature []byte) error {
-	if curveOf(alg) == nil {
+func verifySignature(alg int64, key *keys.Verifier, protected, payload, signature []byte) error {
+	if curveForAlg(alg) == nil {
 		return fmt.Errorf("%w: unsupported algorithm %d", ErrSignature, alg)
 	}
-	if pub := key.Public(); pub == nil || curveOf(alg) != pub.Curve {
+	if pub := key.Public(); pub == nil || curveForAlg(alg) != pub.Curve {
 		return fmt.Errorf("%w: algorithm %d does not fit the key", ErrSignature, alg)
 	}
 	if !key.VerifyMessage(toBeSigned(protected, payload), signature) {
@@ -124,15 +125,15 @@ func toBeSigned(protected, payload []byte) []byte {
 
 // ToBeSigned returns the digest to sign, for signers that keep their key elsewhere.
 func ToBeSigned(alg int64, protected, payload []byte) ([]byte, error) {
-	hash := hashOf(alg)
+	hash := hasherForAlg(alg)
 	if hash == nil {
 		return nil, fmt.Errorf("%w: unsupported algorithm %d", ErrSignature, alg)
 	}
 	return hash(toBeSigned(protected, payload)), nil
 }
 
-// sign completes a message whose protected header is already encoded.
-func sign(random io.Reader, key *keys.PrivateKey, s *Sign1, payload []byte) ([]byte, error) {
+// signMessage completes a message whose protected header is already encoded.
+func signMessage(random io.Reader, key *keys.PrivateKey, s *Sign1, payload []byte) ([]byte, error) {
 	digest, err := ToBeSigned(Algorithm(key.Public().Curve), s.Protected, payload)
 	if err != nil {
 		return nil, err

@@ -25,32 +25,33 @@ type Transparent struct {
 // bytes that are no COSE_Sign1 with label 394. The protected header is the issuer's business, and
 // is not read.
 func ParseTransparent(b []byte) (*Transparent, error) {
-	c := &cursor{b: b}
-	c.exactly(majorTag, tagSign1)
-	c.exactly(majorArray, 4)
-	c.bytes()
+	c := &cborReader{b: b}
+	c.expectHead(majorTag, tagSign1)
+	c.expectHead(majorArray, 4)
+	c.readByteString()
 	before := b[:len(b)-len(c.b)]
-	unprotected, err := parseHeader(c.raw())
-	if c.bad || err != nil || !unprotected.Has(labelReceipts) {
+	unprotected, err := parseHeader(c.readRawItem())
+	if c.failed || err != nil || !unprotected.Has(labelReceipts) {
 		return nil, nil
 	}
 	t := &Transparent{
 		Statement: slices.Concat(before, []byte{majorMap << 5}, c.b),
 		Unproven:  unprotected.Len() > 1,
 	}
-	c.raw()
-	if c.bytes(); !c.done() {
+	c.readRawItem()
+	if c.readByteString(); !c.finishedCleanly() {
 		return nil, fmt.Errorf("%w: the statement is not a whole COSE_Sign1", ErrMalformed)
 	}
-	c = &cursor{b: unprotected.Raw(labelReceipts)}
-	n := c.expect(majorArray)
-	if c.bad || n == 0 || n > maxReceipts {
+	c = &cborReader{b: unprotected.Raw(labelReceipts)}
+	n := c.expectMajor(majorArray)
+	if c.failed || n == 0 || n > maxReceipts {
 		return nil, fmt.Errorf("%w: label 394 is not a list of 1 to %d receipts",
 			ErrMalformed, maxReceipts)
 	}
 	for range n {
-		item := c.raw()
-		if wrapped := (&cursor{b: item}).bytes(); wrapped != nil { // early services did not wrap
+		item := c.readRawItem()
+		// early services did not wrap
+		if wrapped := (&cborReader{b: item}).readByteString(); wrapped != nil {
 			item = wrapped
 		}
 		t.Receipts = append(t.Receipts, item)

@@ -23,10 +23,10 @@ const labelX5Chain int64 = 33
 // MaxChain bounds the certificates of a chain.
 const MaxChain = 10
 
-// minRSA and maxRSA bound the keys of RSA signers, in bits.
+// minRSABits and maxRSABits bound the keys of RSA signers, in bits.
 const (
-	minRSA = 2048
-	maxRSA = 8192
+	minRSABits = 2048
+	maxRSABits = 8192
 )
 
 // Chain returns the certificate chain of the signer (DER), leaf first. The header has one byte
@@ -36,14 +36,14 @@ func (h Header) Chain() ([][]byte, error) {
 		return [][]byte{one}, nil
 	}
 	var raw []cbor.RawMessage
-	if err := strict.Unmarshal(h.items[labelX5Chain], &raw); err != nil || len(raw) == 0 ||
+	if err := strictDecoder.Unmarshal(h.items[labelX5Chain], &raw); err != nil || len(raw) == 0 ||
 		len(raw) > MaxChain {
 		return nil, fmt.Errorf("%w: x5chain is not 1 to %d certificates", ErrMalformed, MaxChain)
 	}
 	chain := make([][]byte, len(raw))
 	for i, item := range raw {
-		c := &cursor{b: item}
-		if chain[i] = c.bytes(); !c.done() {
+		c := &cborReader{b: item}
+		if chain[i] = c.readByteString(); !c.finishedCleanly() {
 			return nil, fmt.Errorf("%w: x5chain has a certificate that cannot be read",
 				ErrMalformed)
 		}
@@ -70,7 +70,7 @@ func (s *Sign1) verifyRSA(key *rsa.PublicKey) error {
 	if !ok {
 		return fmt.Errorf("%w: algorithm %d does not fit the key", ErrSignature, s.Alg())
 	}
-	if bits := key.N.BitLen(); bits < minRSA || bits > maxRSA || s.Detached {
+	if bits := key.N.BitLen(); bits < minRSABits || bits > maxRSABits || s.Detached {
 		return ErrSignature
 	}
 	h := hash.New()

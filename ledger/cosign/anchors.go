@@ -38,8 +38,8 @@ var (
 	ErrFirstKey = errors.New("they have an ML-DSA key, but the known anchors have none, so nothing proves it")
 )
 
-// group returns the nodes that were trusted at a signature, as far as the anchors know.
-func (a *Anchors) group(at ledger.Seqno) (nodes []string, err error) {
+// trustedNodesAt returns the nodes that were trusted at a signature, as far as the anchors know.
+func (a *Anchors) trustedNodesAt(at ledger.Seqno) (nodes []string, err error) {
 	ended := false
 	for _, h := range a.Handovers {
 		if h.First().Seqno > at {
@@ -61,21 +61,21 @@ func (a *Anchors) group(at ledger.Seqno) (nodes []string, err error) {
 // verifier's own knowledge of them. If the anchors do not know the statement's group yet, it needs
 // a majority of the last known group as well as of its own.
 func (a *Anchors) Majority(s *Signed) error {
-	known, err := a.group(s.First().Seqno)
+	known, err := a.trustedNodesAt(s.First().Seqno)
 	if err != nil {
 		return err
 	}
 	if len(known) < 2 || len(s.Nodes) < 2 {
 		return fmt.Errorf("%w: the service had a single node then, and a majority of one proves no more than its receipt", ErrRefused)
 	}
-	if last, err := a.group(s.Last().Seqno); err != nil || !slices.Equal(known, last) {
+	if last, err := a.trustedNodesAt(s.Last().Seqno); err != nil || !slices.Equal(known, last) {
 		return fmt.Errorf("%w: it is about a time in which the nodes changed, which an honest one never is",
 			ErrRefused)
 	}
 	if slices.Equal(known, s.Nodes) {
 		return s.MajorityOf(known)
 	}
-	if s.First().Seqno < a.newest() {
+	if s.First().Seqno < a.lastGroupStart() {
 		return fmt.Errorf("%w: it names other nodes than were trusted then", ErrRefused)
 	}
 	if s.MajorityOf(known, s.Nodes) != nil {
@@ -84,8 +84,10 @@ func (a *Anchors) Majority(s *Signed) error {
 	return nil
 }
 
-// newest returns where the last known group began.
-func (a *Anchors) newest() ledger.Seqno { return a.Handovers[len(a.Handovers)-1].First().Seqno }
+// lastGroupStart returns where the last known group began.
+func (a *Anchors) lastGroupStart() ledger.Seqno {
+	return a.Handovers[len(a.Handovers)-1].First().Seqno
+}
 
 // Quantum checks the ML-DSA signature of a statement.
 func (a *Anchors) Quantum(s *Signed) error {
@@ -99,7 +101,7 @@ func (a *Anchors) Quantum(s *Signed) error {
 	if len(s.MLDSA) == 0 {
 		return fmt.Errorf("%w: there is no ML-DSA signature", ErrRefused)
 	}
-	if !a.MLDSA.Verify(purpose, message, s.MLDSA) {
+	if !a.MLDSA.Verify(mldsaContext, message, s.MLDSA) {
 		return fmt.Errorf("%w: the ML-DSA signature is not by the key %s of the anchors",
 			ErrRefused, a.MLDSA.ID())
 	}
@@ -110,7 +112,7 @@ func (a *Anchors) Quantum(s *Signed) error {
 // majority of the group before it and of itself must vouch for each new group. The ML-DSA key must
 // be the same, because nodes sign nothing about it. A first key is refused too.
 func (a *Anchors) Follows(old *Anchors) error {
-	if err := a.sameKey(old); err != nil {
+	if err := a.checkSameMLDSAKey(old); err != nil {
 		return err
 	}
 	if len(a.Handovers) < len(old.Handovers) {
@@ -136,7 +138,7 @@ func (a *Anchors) Follows(old *Anchors) error {
 	return nil
 }
 
-func (a *Anchors) sameKey(old *Anchors) error {
+func (a *Anchors) checkSameMLDSAKey(old *Anchors) error {
 	switch {
 	case a.MLDSA == nil && old.MLDSA == nil:
 		return nil

@@ -61,15 +61,15 @@ type Statement struct {
 	Nodes []string
 }
 
-// label separates these signatures from all others by a node's key.
-const label = "concordat/cosignature/v1\x00"
+// signatureLabel separates these signatures from all others by a node's key.
+const signatureLabel = "concordat/cosignature/v1\x00"
 
 // Message returns the bytes to sign. It returns an error for a statement that is not valid.
 func (s *Statement) Message() ([]byte, error) {
-	if err := s.check(); err != nil {
+	if err := s.validate(); err != nil {
 		return nil, err
 	}
-	b := binary.BigEndian.AppendUint32([]byte(label), uint32(len(s.Roots)))
+	b := binary.BigEndian.AppendUint32([]byte(signatureLabel), uint32(len(s.Roots)))
 	for _, r := range s.Roots {
 		b = binary.BigEndian.AppendUint64(b, r.ID.View)
 		b = binary.BigEndian.AppendUint64(b, r.ID.Seqno)
@@ -83,7 +83,7 @@ func (s *Statement) Message() ([]byte, error) {
 	return b, nil
 }
 
-func (s *Statement) check() error {
+func (s *Statement) validate() error {
 	if len(s.Roots) == 0 || len(s.Roots) > MaxRoots || len(s.Nodes) == 0 ||
 		len(s.Nodes) > MaxNodes {
 		return fmt.Errorf("%w: %d roots and %d nodes, want 1 to %d and 1 to %d", ErrMalformed,

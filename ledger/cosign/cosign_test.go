@@ -16,8 +16,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// nodes returns keys in byte order of their ids.
-func nodes(t testing.TB, n int) (list []*keys.PrivateKey) {
+// newNodeKeys returns keys in byte order of their ids.
+func newNodeKeys(t testing.TB, n int) (list []*keys.PrivateKey) {
 	t.Helper()
 	for range n {
 		k := pki.Key(t)
@@ -29,18 +29,18 @@ func nodes(t testing.TB, n int) (list []*keys.PrivateKey) {
 	return list
 }
 
-func ids(list []*keys.PrivateKey) (ids []string) {
+func nodeIDs(list []*keys.PrivateKey) (ids []string) {
 	for _, k := range list {
 		ids = append(ids, k.ID())
 	}
 	return ids
 }
 
-// signed returns a statement about one signature and the next, with a group of nodes, signed by
-// some.
-func signed(t testing.TB, at uint64, group, by []*keys.PrivateKey) *Signed {
+// signedStatement returns a statement about one signature and the next, with a group of nodes,
+// signed by some.
+func signedStatement(t testing.TB, at uint64, group, by []*keys.PrivateKey) *Signed {
 	t.Helper()
-	s := &Signed{Statement: Statement{Nodes: ids(group), Roots: []Root{
+	s := &Signed{Statement: Statement{Nodes: nodeIDs(group), Roots: []Root{
 		{ledger.TxID{View: 2, Seqno: at}, ledger.Digest{byte(at)}}, {ledger.TxID{View: 2, Seqno: at + 2}, ledger.Digest{byte(at), 2}},
 	}}}
 	for _, k := range by {
@@ -50,9 +50,9 @@ func signed(t testing.TB, at uint64, group, by []*keys.PrivateKey) *Signed {
 	return s
 }
 
-func TestSignedRowsAreReadAgain(t *testing.T) {
-	k := nodes(t, 3)
-	s := signed(t, 7, k, k[1:])
+func TestSignedRowsRoundTrip(t *testing.T) {
+	k := newNodeKeys(t, 3)
+	s := signedStatement(t, 7, k, k[1:])
 	s.Add(s.Signatures[0])
 	quantum := quantumKey(t)
 	s.MLDSA = fixture.Must(SignMLDSA(quantum, &s.Statement))(t)
@@ -70,12 +70,14 @@ func TestSignedRowsAreReadAgain(t *testing.T) {
 	}
 }
 
-// TestWhatAnchorsProve has one line for each way to bring a statement to a verifier that knows a
+// TestAnchorsMajority has one line for each way to bring a statement to a verifier that knows a
 // group of three nodes from 10 on, and a single node before.
-func TestWhatAnchorsProve(t *testing.T) {
-	k := nodes(t, 6)
+func TestAnchorsMajority(t *testing.T) {
+	k := newNodeKeys(t, 6)
 	abc, bcd, alone := k[:3], k[1:4], k[:1]
-	a := &Anchors{Handovers: []*Signed{signed(t, 3, alone, alone), signed(t, 10, abc, abc)}}
+	a := &Anchors{Handovers: []*Signed{
+		signedStatement(t, 3, alone, alone), signedStatement(t, 10, abc, abc),
+	}}
 	for _, c := range []struct {
 		name      string
 		at        uint64
@@ -95,19 +97,21 @@ func TestWhatAnchorsProve(t *testing.T) {
 		{"when there was one node", 5, alone, alone, "a majority of one proves no more"},
 		{"before the anchors", 1, abc, abc, "older than the anchors"},
 	} {
-		proves(t, a.Majority(signed(t, c.at, c.group, c.by)), c.want, c.name)
+		checkProof(t, a.Majority(signedStatement(t, c.at, c.group, c.by)), c.want, c.name)
 	}
 }
 
 // Members retire nodes whose code turned out to be broken. Their keys can still sign for the time
 // when they were trusted, and for no later one.
 func TestNodesThatLeftProveNothingNew(t *testing.T) {
-	k := nodes(t, 6)
+	k := newNodeKeys(t, 6)
 	left, trusted := k[:3], k[3:]
-	a := &Anchors{Handovers: []*Signed{signed(t, 10, left, left), signed(t, 20, trusted, k)}}
+	a := &Anchors{Handovers: []*Signed{
+		signedStatement(t, 10, left, left), signedStatement(t, 20, trusted, k),
+	}}
 	// each is about two signatures, the second two after the first
 	for at, want := range map[uint64]string{17: "", 19: "the nodes changed", 21: "take new ones"} {
-		err := a.Majority(signed(t, at, left, left))
+		err := a.Majority(signedStatement(t, at, left, left))
 		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
 			t.Errorf("from %d on: %v, want %q", at, err, want)
 		}
@@ -117,11 +121,11 @@ func TestNodesThatLeftProveNothingNew(t *testing.T) {
 // The nodes changed while co-signing was off, or in a recovery. By their last statement the anchors
 // tell when the old nodes had left.
 func TestNodesProveNothingOfATimeWithoutCosignatures(t *testing.T) {
-	k := nodes(t, 6)
+	k := newNodeKeys(t, 6)
 	left, trusted := k[:3], k[3:]
-	last := signed(t, 16, left, left)
+	last := signedStatement(t, 16, left, left)
 	kept := &Anchors{Handovers: []*Signed{
-		signed(t, 10, left, left), last, signed(t, 40, trusted, trusted),
+		signedStatement(t, 10, left, left), last, signedStatement(t, 40, trusted, trusted),
 	}}
 	// from before last statements were kept
 	old := &Anchors{Handovers: []*Signed{kept.Handovers[0], kept.Handovers[2]}}
@@ -141,7 +145,7 @@ func TestNodesProveNothingOfATimeWithoutCosignatures(t *testing.T) {
 		{"the next group", kept, 40, trusted, ""},
 		{"where nothing tells", old, 30, left, ""},
 	} {
-		proves(t, c.anchors.Majority(signed(t, c.at, c.by, c.by)), c.want, c.name)
+		checkProof(t, c.anchors.Majority(signedStatement(t, c.at, c.by, c.by)), c.want, c.name)
 	}
 	fixture.Fails(t, kept.Follows(&Anchors{Handovers: kept.Handovers[:1]}),
 		"", "the next group follows, which nobody vouched for")
@@ -150,10 +154,10 @@ func TestNodesProveNothingOfATimeWithoutCosignatures(t *testing.T) {
 }
 
 func TestNewerAnchorsFollow(t *testing.T) {
-	k := nodes(t, 5)
+	k := newNodeKeys(t, 5)
 	abc, bcd, cde := k[:3], k[1:4], k[2:]
-	first, second, third := signed(t, 10, abc, abc), signed(t, 20, bcd, k[:4]),
-		signed(t, 30, cde, cde)
+	first, second, third := signedStatement(t, 10, abc, abc), signedStatement(t, 20, bcd, k[:4]),
+		signedStatement(t, 30, cde, cde)
 	old := &Anchors{Handovers: []*Signed{first}}
 	for _, c := range []struct {
 		name string
@@ -164,14 +168,14 @@ func TestNewerAnchorsFollow(t *testing.T) {
 		{"two changes later", []*Signed{first, second, third}, ""},
 		{"a change left out", []*Signed{first, third}, "was not vouched for"},
 		{"another past", []*Signed{second, third}, "contradict the known anchors"},
-		{"a group of its own making", []*Signed{first, signed(t, 20, k[3:], k[2:])}, "was not vouched for"},
+		{"a group of its own making", []*Signed{first, signedStatement(t, 20, k[3:], k[2:])}, "was not vouched for"},
 	} {
 		err := (&Anchors{Handovers: c.list}).Follows(old)
 		if c.want == "" && err != nil || c.want != "" && !fixture.Says(err, c.want) {
 			t.Errorf("%s: %v, want %q", c.name, err, c.want)
 		}
 	}
-	alone := &Anchors{Handovers: []*Signed{signed(t, 3, k[:1], k[:1])}}
+	alone := &Anchors{Handovers: []*Signed{signedStatement(t, 3, k[:1], k[:1])}}
 	fixture.Fails(t, (&Anchors{Handovers: append(alone.Handovers, first)}).Follows(alone),
 		"", "one node vouched for others")
 	fixture.Fails(t, alone.Follows(&Anchors{Handovers: []*Signed{first, second}}),
@@ -181,8 +185,8 @@ func TestNewerAnchorsFollow(t *testing.T) {
 // TestAFirstMLDSAKeyIsVouchedForByNobody: the nodes sign which of them are trusted, but not the
 // ML-DSA key. Anybody can put a key of his own beside their statements.
 func TestAFirstMLDSAKeyIsVouchedForByNobody(t *testing.T) {
-	k := nodes(t, 3)
-	first := signed(t, 10, k, k)
+	k := newNodeKeys(t, 3)
+	first := signedStatement(t, 10, k, k)
 	own, stranger := quantumKey(t), quantumKey(t)
 	without, with := &Anchors{Handovers: []*Signed{first}},
 		&Anchors{Handovers: []*Signed{first}, MLDSA: own.Public()}
@@ -197,12 +201,12 @@ func TestAFirstMLDSAKeyIsVouchedForByNobody(t *testing.T) {
 		{"another one", with, &Anchors{Handovers: with.Handovers, MLDSA: stranger.Public()}, "another ML-DSA key"},
 		{"none any more", with, without, "another ML-DSA key"},
 	} {
-		proves(t, c.newer.Follows(c.old), c.want, c.name)
+		checkProof(t, c.newer.Follows(c.old), c.want, c.name)
 	}
 }
 
-// proves checks for a proof, or for a refusal with the wanted words.
-func proves(t *testing.T, err error, want, name string) {
+// checkProof checks for a proof, or for a refusal with the wanted words.
+func checkProof(t *testing.T, err error, want, name string) {
 	t.Helper()
 	if (err == nil) != (want == "") ||
 		err != nil && (!errors.Is(err, ErrRefused) || !fixture.Says(err, want)) {
@@ -215,10 +219,10 @@ func quantumKey(t *testing.T) *mldsa.PrivateKey {
 	return fixture.Must(mldsa.Generate(rand.Reader))(t)
 }
 
-// TestWhatANodeSigns: a node signs only what it knows to be committed, and only one root for each
-// signature transaction.
-func TestWhatANodeSigns(t *testing.T) {
-	k := nodes(t, 3)
+// TestRegisterSignsOnlyCommittedRoots: a node signs only what it knows to be committed, and only
+// one root for each signature transaction.
+func TestRegisterSignsOnlyCommittedRoots(t *testing.T) {
+	k := newNodeKeys(t, 3)
 	var r Register
 	root := func(at uint64) Root {
 		return Root{ledger.TxID{View: 2, Seqno: at}, ledger.Digest{byte(at)}}
@@ -248,7 +252,7 @@ func TestWhatANodeSigns(t *testing.T) {
 	}{
 		"another root":       {other, ErrUntrue},
 		"another view":       {view, ErrUntrue},
-		"another group":      {Statement{s.Roots, ids(k)}, ErrUntrue},
+		"another group":      {Statement{s.Roots, nodeIDs(k)}, ErrUntrue},
 		"no signature there": {Statement{[]Root{root(5)}, s.Nodes}, ErrUntrue},
 		"not committed yet":  {Statement{[]Root{root(4), root(9)}, s.Nodes}, ErrAhead},
 		"from before":        {Statement{[]Root{root(1)}, s.Nodes}, ErrForgotten},
@@ -267,14 +271,14 @@ func TestWhatANodeSigns(t *testing.T) {
 	}
 }
 
-func TestARegisterForgets(t *testing.T) {
-	k := nodes(t, 1)
+func TestRegisterEvictsOldRoots(t *testing.T) {
+	k := newNodeKeys(t, 1)
 	var r Register
 	r.Node(k[0].ID(), true)
-	for at := uint64(1); at <= 3*maxRemembered; at++ {
+	for at := uint64(1); at <= 3*maxRetainedRoots; at++ {
 		r.Signed(Root{ledger.TxID{View: 2, Seqno: 2 * at}, ledger.Digest{1}})
 	}
-	if n := len(r.roots); n > maxRemembered {
+	if n := len(r.roots); n > maxRetainedRoots {
 		t.Fatalf("it remembers %d", n)
 	}
 	s, due := r.Next()
@@ -284,8 +288,8 @@ func TestARegisterForgets(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	k := nodes(f, 2)
-	row := fixture.Must(jsondoc.Marshal(signed(f, 7, k, k)))(f)
+	k := newNodeKeys(f, 2)
+	row := fixture.Must(jsondoc.Marshal(signedStatement(f, 7, k, k)))(f)
 	f.Add(row)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := Parse(b)
@@ -299,9 +303,9 @@ func FuzzParse(f *testing.F) {
 }
 
 func FuzzAnchors(f *testing.F) {
-	k := nodes(f, 2)
+	k := newNodeKeys(f, 2)
 	quantum := fixture.Must(mldsa.Generate(rand.Reader))(f)
-	known := &Anchors{Handovers: []*Signed{signed(f, 7, k, k)}, MLDSA: quantum.Public()}
+	known := &Anchors{Handovers: []*Signed{signedStatement(f, 7, k, k)}, MLDSA: quantum.Public()}
 	text := fixture.Must(jsondoc.Marshal(known))(f)
 	f.Add(text)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -319,8 +323,8 @@ func FuzzAnchors(f *testing.F) {
 // Measures the cost of co-signing one statement: for a node that signs, for a primary that checks
 // one other signature, and for a verifier with three nodes.
 func BenchmarkCosign(b *testing.B) {
-	k := nodes(b, 3)
-	s := signed(b, 7, k, k[:2])
+	k := newNodeKeys(b, 3)
+	s := signedStatement(b, 7, k, k[:2])
 	a := &Anchors{Handovers: []*Signed{s}}
 	b.Run("sign", func(b *testing.B) {
 		for b.Loop() {

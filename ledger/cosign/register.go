@@ -21,26 +21,26 @@ var (
 	ErrForgotten = errors.New("this node does not remember roots that old")
 )
 
-// maxRemembered is how many signatures a node remembers: twenty seconds at the fastest pace. If
+// maxRetainedRoots is how many signatures a node remembers: twenty seconds at the fastest pace. If
 // more wait for a co-signature, the newest ones count.
-const maxRemembered = 1024
+const maxRetainedRoots = 1024
 
 // Register holds what a node knows of its committed ledger: the roots that it may co-sign, and the
 // nodes trusted at each. It learns of commits in their order, and commits are never taken back. So
 // it never signs two roots for one signature transaction (I15 in consensus/DESIGN.md). It is safe
 // for concurrent use; the zero value is ready.
 type Register struct {
-	mu      sync.Mutex
-	trusted map[string]bool
-	group   []string // the same in order; never changed, only replaced
-	roots   []known
-	last    ledger.Seqno // newest committed signature
-	own     int          // statements committed since
-	stated  ledger.Seqno // newest signature that a committed statement is about
-	news    ledger.Seqno // newest signature that covers more than statements
+	mu                sync.Mutex
+	trusted           map[string]bool
+	group             []string // the same in order; never changed, only replaced
+	roots             []committedRoot
+	lastSignature     ledger.Seqno // newest committed signature
+	statementsSince   int          // statements committed since
+	lastCosigned      ledger.Seqno // newest signature that a committed statement is about
+	lastNeedingCosign ledger.Seqno // newest signature that covers more than statements
 }
 
-type known struct {
+type committedRoot struct {
 	Root
 	group []string
 }
@@ -71,25 +71,25 @@ func (r *Register) Node(id string, trusted bool) {
 func (r *Register) Signed(root Root) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if root.ID.Seqno <= r.last {
+	if root.ID.Seqno <= r.lastSignature {
 		return
 	}
-	if r.last+uint64(r.own)+1 != root.ID.Seqno {
-		r.news = root.ID.Seqno
+	if r.lastSignature+uint64(r.statementsSince)+1 != root.ID.Seqno {
+		r.lastNeedingCosign = root.ID.Seqno
 	}
-	r.last, r.own = root.ID.Seqno, 0
-	if len(r.roots) == maxRemembered {
-		r.roots = slices.Delete(r.roots, 0, maxRemembered/4)
+	r.lastSignature, r.statementsSince = root.ID.Seqno, 0
+	if len(r.roots) == maxRetainedRoots {
+		r.roots = slices.Delete(r.roots, 0, maxRetainedRoots/4)
 	}
-	r.roots = append(r.roots, known{root, r.group})
+	r.roots = append(r.roots, committedRoot{root, r.group})
 }
 
 // Stated takes a committed statement.
 func (r *Register) Stated(s *Statement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.own++
-	r.stated = max(r.stated, s.Last().Seqno)
+	r.statementsSince++
+	r.lastCosigned = max(r.lastCosigned, s.Last().Seqno)
 }
 
 // Next returns the statement that is due. It is about the signatures since the last statement, up
@@ -98,11 +98,11 @@ func (r *Register) Stated(s *Statement) {
 func (r *Register) Next() (s *Statement, due bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.news <= r.stated {
+	if r.lastNeedingCosign <= r.lastCosigned {
 		return nil, false
 	}
 	s = &Statement{}
-	for _, k := range r.roots[r.from(r.stated+1):] {
+	for _, k := range r.roots[r.searchRoots(r.lastCosigned+1):] {
 		switch {
 		case len(k.group) == 0:
 			continue
@@ -114,23 +114,23 @@ func (r *Register) Next() (s *Statement, due bool) {
 	return s, len(s.Roots) > 0
 }
 
-// from returns the index of the first known signature that is not before a seqno.
-func (r *Register) from(s ledger.Seqno) int {
+// searchRoots returns the index of the first known signature that is not before a seqno.
+func (r *Register) searchRoots(s ledger.Seqno) int {
 	return sort.Search(len(r.roots), func(i int) bool { return r.roots[i].ID.Seqno >= s })
 }
 
 // Check returns an error unless this node knows everything in the statement to be true. No other
 // statement may be signed.
 func (r *Register) Check(s *Statement) error {
-	if err := s.check(); err != nil {
+	if err := s.validate(); err != nil {
 		return err
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if s.Last().Seqno > r.last {
+	if s.Last().Seqno > r.lastSignature {
 		return fmt.Errorf("%w: %v", ErrAhead, s.Last())
 	}
-	at := r.from(s.First().Seqno)
+	at := r.searchRoots(s.First().Seqno)
 	for _, root := range s.Roots {
 		for at < len(r.roots) && r.roots[at].ID.Seqno < root.ID.Seqno {
 			at++

@@ -14,8 +14,8 @@ import (
 	"concordat/ledger/mldsa"
 )
 
-// purpose is the context of ML-DSA signatures.
-const purpose = "concordat/cosignature/v1"
+// mldsaContext is the context of ML-DSA signatures.
+const mldsaContext = "concordat/cosignature/v1"
 
 // NodeSignature is a node's signature of a statement, by the key that its id names.
 type NodeSignature struct {
@@ -32,7 +32,7 @@ type Signed struct {
 
 // Sign signs a statement with a node's key. The caller must know that it is true.
 func Sign(random io.Reader, key *keys.PrivateKey, s *Statement) (NodeSignature, error) {
-	digest, err := digest(s, key.Public())
+	digest, err := statementDigest(s, key.Public())
 	if err != nil {
 		return NodeSignature{}, err
 	}
@@ -40,7 +40,7 @@ func Sign(random io.Reader, key *keys.PrivateKey, s *Statement) (NodeSignature, 
 	return NodeSignature{Key: key.SPKI(), Signature: sig}, err
 }
 
-func digest(s *Statement, key *ecdsa.PublicKey) ([]byte, error) {
+func statementDigest(s *Statement, key *ecdsa.PublicKey) ([]byte, error) {
 	message, err := s.Message()
 	if err != nil {
 		return nil, err
@@ -56,7 +56,7 @@ func SignMLDSA(key *mldsa.PrivateKey, s *Statement) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	return key.Sign(purpose, message)
+	return key.Sign(mldsaContext, message)
 }
 
 // Node returns the id of the node that the signature claims to be by.
@@ -64,19 +64,19 @@ func (n *NodeSignature) Node() string { return keys.NodeID(n.Key) }
 
 // Valid reports whether the signature is by the node, over a statement. known may be nil; keeping
 // it makes many checks of the same nodes fast.
-func (n *NodeSignature) Valid(s *Statement, known *keys.Verifiers) bool {
+func (n *NodeSignature) Valid(s *Statement, verifiers *keys.Verifiers) bool {
 	key, err := keys.ParseSPKI(n.Key)
 	if err != nil {
 		return false
 	}
-	d, err := digest(s, key)
+	d, err := statementDigest(s, key)
 	if err != nil {
 		return false
 	}
-	if known == nil {
+	if verifiers == nil {
 		return keys.VerifyRaw(key, d, n.Signature)
 	}
-	return known.Of(key).VerifyRaw(d, n.Signature)
+	return verifiers.Of(key).VerifyRaw(d, n.Signature)
 }
 
 // Add puts a node's signature into its place. It ignores a second one of a node.
@@ -88,12 +88,12 @@ func (s *Signed) Add(n NodeSignature) {
 	}
 }
 
-// signers returns the nodes in the given groups whose signatures are valid.
-func (s *Signed) signers(matter ...[]string) map[string]bool {
+// verifiedSigners returns the nodes in the given groups whose signatures are valid.
+func (s *Signed) verifiedSigners(groups ...[]string) map[string]bool {
 	valid := map[string]bool{}
 	for i := range s.Signatures {
 		id := s.Signatures[i].Node()
-		if slices.ContainsFunc(matter, func(group []string) bool {
+		if slices.ContainsFunc(groups, func(group []string) bool {
 			return slices.Contains(group, id)
 		}) && s.Signatures[i].Valid(&s.Statement, nil) {
 			valid[id] = true
@@ -103,7 +103,9 @@ func (s *Signed) signers(matter ...[]string) map[string]bool {
 }
 
 // MajorityOf checks that a majority of each group signed.
-func (s *Signed) MajorityOf(groups ...[]string) error { return count(s.signers(groups...), groups) }
+func (s *Signed) MajorityOf(groups ...[]string) error {
+	return checkMajorities(s.verifiedSigners(groups...), groups)
+}
 
 // Complete does the same as MajorityOf, for a caller that checked each signature before adding it.
 func (s *Signed) Complete(groups ...[]string) error {
@@ -111,10 +113,10 @@ func (s *Signed) Complete(groups ...[]string) error {
 	for i := range s.Signatures {
 		signed[s.Signatures[i].Node()] = true
 	}
-	return count(signed, groups)
+	return checkMajorities(signed, groups)
 }
 
-func count(signed map[string]bool, groups [][]string) error {
+func checkMajorities(signed map[string]bool, groups [][]string) error {
 	for _, group := range groups {
 		count := 0
 		for _, id := range group {
@@ -188,13 +190,13 @@ func Parse(b []byte) (*Signed, error) {
 		}
 		s.Roots = append(s.Roots, Root{ID: id, Root: ledger.Digest(root)})
 	}
-	if err := s.check(); err != nil {
+	if err := s.validate(); err != nil {
 		return nil, err
 	}
-	return s, s.readSignatures(&w)
+	return s, s.setSignatures(&w)
 }
 
-func (s *Signed) readSignatures(w *wireSigned) error {
+func (s *Signed) setSignatures(w *wireSigned) error {
 	if len(w.Signatures) > 2*MaxNodes {
 		return fmt.Errorf("%w: %d signatures are more than the limit of %d", ErrMalformed,
 			len(w.Signatures), 2*MaxNodes)

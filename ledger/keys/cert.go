@@ -49,9 +49,9 @@ var (
 
 // Fixed values of the extensions, with the same bytes as in CCF.
 var (
-	caPathLen1  = []byte{0x30, 0x06, 0x01, 0x01, 0xff, 0x02, 0x01, 0x01}
-	notCA       = []byte{0x30, 0x00}
-	signsBothCA = []byte{0x03, 0x02, 0x02, 0x84} // digitalSignature, keyCertSign
+	caPathLen1 = []byte{0x30, 0x06, 0x01, 0x01, 0xff, 0x02, 0x01, 0x01}
+	notCA      = []byte{0x30, 0x00}
+	caKeyUsage = []byte{0x03, 0x02, 0x02, 0x84} // digitalSignature, keyCertSign
 )
 
 // ServiceCert makes the self-signed certificate of a service, the root of trust for its clients.
@@ -61,7 +61,7 @@ func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Window) ([
 	if err != nil {
 		return nil, err
 	}
-	return issue(random, certificate{
+	return issueCertPEM(random, certTemplate{
 		subject: name, issuer: name, key: key.Public(), signer: key, ca: true, window: w,
 	})
 }
@@ -70,10 +70,10 @@ func ServiceCert(random io.Reader, key *PrivateKey, subject string, w Window) ([
 // and validity differ.
 func RenewServiceCert(random io.Reader, key *PrivateKey, old *x509.Certificate,
 	w Window) ([]byte, error) {
-	if !SamePublicKey(key.Public(), publicOf(old)) {
+	if !SamePublicKey(key.Public(), certPublicKey(old)) {
 		return nil, errors.New("renewing a service certificate: the key is not the key of the certificate")
 	}
-	return issue(random, certificate{
+	return issueCertPEM(random, certTemplate{
 		subject: old.RawSubject, issuer: old.RawSubject, key: key.Public(), signer: key,
 		ca: true, window: w,
 	})
@@ -88,9 +88,9 @@ func NodeSelfCert(random io.Reader, key *PrivateKey, subject string, sans []SAN,
 	if err != nil {
 		return nil, err
 	}
-	return issue(random, certificate{
+	return issueCertPEM(random, certTemplate{
 		subject: name, issuer: name, key: key.Public(), signer: key, ca: true, san: alt,
-		window: w, added: add,
+		window: w, extraExtensions: add,
 	})
 }
 
@@ -108,7 +108,7 @@ func NodeEvidenceCert(random io.Reader, key *PrivateKey, subject string, evidenc
 	if err != nil {
 		return nil, err
 	}
-	return sign(random, certificate{
+	return issueCertDER(random, certTemplate{
 		subject: name, issuer: name, key: key.Public(), signer: key, ca: true,
 		evidence: evidence, window: w,
 	})
@@ -135,7 +135,7 @@ func EndorseNode(random io.Reader, csrPEM []byte, service Issuer, w Window) ([]b
 	if err != nil {
 		return nil, err
 	}
-	return issue(random, certificate{
+	return issueCertPEM(random, certTemplate{
 		subject: csr.RawSubject, issuer: service.Cert.RawSubject, key: pub, signer: service.Key,
 		issuerCert: service.Cert, san: requestedSAN(csr), window: w,
 	})
@@ -148,14 +148,14 @@ func EndorseIdentity(random io.Reader, old *x509.Certificate, service Issuer) ([
 	if err != nil {
 		return nil, err
 	}
-	return issue(random, certificate{
+	return issueCertPEM(random, certTemplate{
 		subject: old.RawSubject, issuer: service.Cert.RawSubject, key: pub, signer: service.Key,
 		issuerCert: service.Cert, ca: true, window: WindowOf(service.Cert),
 	})
 }
 
-// certificate has the parts that differ between the certificates of a service.
-type certificate struct {
+// certTemplate has the parts that differ between the certificates of a service.
+type certTemplate struct {
 	subject, issuer []byte // DER names
 	key             *ecdsa.PublicKey
 	signer          *PrivateKey
@@ -163,22 +163,23 @@ type certificate struct {
 	ca              bool
 	san             []byte // DER GeneralNames, or none
 	evidence        []byte // of the code that holds the key, or none
-	added           []pkix.Extension
+	extraExtensions []pkix.Extension
 	window          Window
 }
 
-// issue signs one certificate and returns its PEM text.
-func issue(random io.Reader, c certificate) ([]byte, error) {
-	der, err := sign(random, c)
+// issueCertPEM signs one certificate and returns its PEM text.
+func issueCertPEM(random io.Reader, c certTemplate) ([]byte, error) {
+	der, err := issueCertDER(random, c)
 	if err != nil {
 		return nil, err
 	}
 	return CertPEM(der), nil
 }
 
-// sign signs one certificate and returns it as DER. All extensions go through ExtraExtensions,
-// because the standard library would use its own order, and another digest to identify keys.
-func sign(random io.Reader, c certificate) ([]byte, error) {
+// issueCertDER signs one certificate and returns it as DER. All extensions go through
+// ExtraExtensions, because the standard library would use its own order, and another digest to
+// identify keys.
+func issueCertDER(random io.Reader, c certTemplate) ([]byte, error) {
 	spki, err := MarshalSPKI(c.key)
 	if err != nil {
 		return nil, err
@@ -191,11 +192,11 @@ func sign(random io.Reader, c certificate) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	extra := extensions(c.ca, keyID(spki), authority, c.san)
+	extra := standardExtensions(c.ca, keyID(spki), authority, c.san)
 	if len(c.evidence) > 0 {
 		extra = append(extra, pkix.Extension{Id: oidEvidence, Value: c.evidence})
 	}
-	extra = append(extra, c.added...)
+	extra = append(extra, c.extraExtensions...)
 	template := &x509.Certificate{
 		SerialNumber: serial, RawSubject: c.subject,
 		SignatureAlgorithm: signatureAlgorithm(c.signer),
@@ -210,11 +211,11 @@ func sign(random io.Reader, c certificate) ([]byte, error) {
 	return der, nil
 }
 
-func (c *certificate) authorityKeyID() ([]byte, error) {
+func (c *certTemplate) authorityKeyID() ([]byte, error) {
 	if c.issuerCert == nil {
 		return keyID(c.signer.spki), nil
 	}
-	if !SamePublicKey(c.signer.Public(), publicOf(c.issuerCert)) {
+	if !SamePublicKey(c.signer.Public(), certPublicKey(c.issuerCert)) {
 		return nil, errors.New("signing a certificate: the issuer's key is not the key of its certificate")
 	}
 	if len(c.issuerCert.SubjectKeyId) > 0 {
@@ -223,13 +224,13 @@ func (c *certificate) authorityKeyID() ([]byte, error) {
 	return keyID(c.signer.spki), nil
 }
 
-func extensions(ca bool, subjectID, authorityID, san []byte) []pkix.Extension {
+func standardExtensions(ca bool, subjectID, authorityID, san []byte) []pkix.Extension {
 	constraints := pkix.Extension{Id: oidBasicConstraints, Critical: true, Value: notCA}
 	out := make([]pkix.Extension, 0, 5)
 	if ca {
 		constraints.Value = caPathLen1
 		out = append(out, constraints, pkix.Extension{
-			Id: oidKeyUsage, Critical: true, Value: signsBothCA,
+			Id: oidKeyUsage, Critical: true, Value: caKeyUsage,
 		})
 	} else {
 		out = append(out, constraints)
@@ -280,7 +281,7 @@ func signatureAlgorithm(key *PrivateKey) x509.SignatureAlgorithm {
 	return x509.ECDSAWithSHA512
 }
 
-func publicOf(cert *x509.Certificate) *ecdsa.PublicKey {
+func certPublicKey(cert *x509.Certificate) *ecdsa.PublicKey {
 	pub, _ := cert.PublicKey.(*ecdsa.PublicKey)
 	return pub
 }

@@ -37,15 +37,15 @@ func (k *PrivateKey) PEM() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding a private key: %w", err)
 	}
-	return encode(pemPrivateKey, der), nil
+	return encodePEM(pemPrivateKey, der), nil
 }
 
 // PublicPEM returns the text of the public key.
-func (k *PrivateKey) PublicPEM() []byte { return encode(pemPublicKey, k.spki) }
+func (k *PrivateKey) PublicPEM() []byte { return encodePEM(pemPublicKey, k.spki) }
 
 // ParsePrivateKeyPEM reads an elliptic-curve key in PKCS#8 or SEC 1 form.
 func ParsePrivateKeyPEM(text []byte) (*PrivateKey, error) {
-	block, err := decode(text, pemPrivateKey, "EC PRIVATE KEY")
+	block, err := decodePEM(text, pemPrivateKey, "EC PRIVATE KEY")
 	if err != nil {
 		return nil, err
 	}
@@ -69,7 +69,7 @@ func ParsePrivateKeyPEM(text []byte) (*PrivateKey, error) {
 
 // ParsePublicPEM reads an elliptic-curve public key.
 func ParsePublicPEM(text []byte) (*ecdsa.PublicKey, error) {
-	block, err := decode(text, pemPublicKey)
+	block, err := decodePEM(text, pemPublicKey)
 	if err != nil {
 		return nil, err
 	}
@@ -77,12 +77,12 @@ func ParsePublicPEM(text []byte) (*ecdsa.PublicKey, error) {
 }
 
 // PublicPEM returns the text of a DER SubjectPublicKeyInfo.
-func PublicPEM(spki []byte) []byte { return encode(pemPublicKey, spki) }
+func PublicPEM(spki []byte) []byte { return encodePEM(pemPublicKey, spki) }
 
 // ParseCertPEM reads the first certificate of a PEM text. A NUL byte at the end is accepted, since
 // CCF 1.x wrote it to tables.
 func ParseCertPEM(text []byte) (*x509.Certificate, error) {
-	block, err := decode(text, pemCertificate, "X509 CERTIFICATE", "TRUSTED CERTIFICATE")
+	block, err := decodePEM(text, pemCertificate, "X509 CERTIFICATE", "TRUSTED CERTIFICATE")
 	if err != nil {
 		return nil, err
 	}
@@ -93,8 +93,9 @@ func ParseCertPEM(text []byte) (*x509.Certificate, error) {
 	return cert, nil
 }
 
-// maxForeignRSA bounds RSA keys in certificates of unknown origin, in bits, as crypto/tls does.
-const maxForeignRSA = 8192
+// maxUntrustedRSABits bounds RSA keys in certificates of unknown origin, in bits, as crypto/tls
+// does.
+const maxUntrustedRSABits = 8192
 
 // ParseForeignCert reads a certificate of unknown origin. It refuses long RSA keys: checking one
 // signature by the longest that fits would take many seconds.
@@ -103,16 +104,16 @@ func ParseForeignCert(der []byte) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("reading a certificate: %w", err)
 	}
-	if key, ok := cert.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxForeignRSA {
+	if key, ok := cert.PublicKey.(*rsa.PublicKey); ok && key.N.BitLen() > maxUntrustedRSABits {
 		return nil, fmt.Errorf("reading a certificate: its RSA key has %d bits, at most %d",
-			key.N.BitLen(), maxForeignRSA)
+			key.N.BitLen(), maxUntrustedRSABits)
 	}
 	return cert, nil
 }
 
 // CertPEM returns the text of a DER certificate, as CCF stores it: lines of 64 characters, each
 // ended by a newline.
-func CertPEM(der []byte) []byte { return encode(pemCertificate, der) }
+func CertPEM(der []byte) []byte { return encodePEM(pemCertificate, der) }
 
 // CertKey returns the elliptic-curve key in a certificate.
 func CertKey(cert *x509.Certificate) (*ecdsa.PublicKey, error) { return asEC(cert.PublicKey) }
@@ -127,7 +128,8 @@ func RawFromDER(curve elliptic.Curve, der []byte) ([]byte, error) {
 	var pair struct{ R, S *big.Int }
 	rest, err := asn1.Unmarshal(der, &pair)
 	n := coordinateSize(curve)
-	if err != nil || len(rest) != 0 || !fits(pair.R, n) || !fits(pair.S, n) {
+	if err != nil || len(rest) != 0 || !isPositiveWithin(pair.R, n) ||
+		!isPositiveWithin(pair.S, n) {
 		return nil, ErrSignature
 	}
 	raw := make([]byte, 2*n)
@@ -156,15 +158,15 @@ func DERFromRaw(curve elliptic.Curve, raw []byte) ([]byte, error) {
 	return der, nil
 }
 
-func fits(x *big.Int, bytes int) bool {
+func isPositiveWithin(x *big.Int, bytes int) bool {
 	return x != nil && x.Sign() > 0 && x.BitLen() <= 8*bytes
 }
 
-func encode(label string, der []byte) []byte {
+func encodePEM(label string, der []byte) []byte {
 	return pem.EncodeToMemory(&pem.Block{Type: label, Bytes: der})
 }
 
-func decode(text []byte, labels ...string) (*pem.Block, error) {
+func decodePEM(text []byte, labels ...string) (*pem.Block, error) {
 	if len(text) > MaxPEM {
 		return nil, fmt.Errorf("%w: %d bytes are more than the limit of %d",
 			ErrPEM, len(text), MaxPEM)

@@ -65,7 +65,7 @@ func TestSignaturesOfEveryCurve(t *testing.T) {
 	}
 }
 
-func TestKeysSurviveTheirText(t *testing.T) {
+func TestKeysRoundTripThroughPEM(t *testing.T) {
 	for _, c := range curves {
 		k := newKey(t, c)
 		text := fixture.Must(k.PEM())(t)
@@ -83,7 +83,7 @@ func TestKeysSurviveTheirText(t *testing.T) {
 func TestSEC1KeysAreRead(t *testing.T) {
 	k := newKey(t, elliptic.P384())
 	der := fixture.Must(x509.MarshalECPrivateKey(k.ECDSA()))(t)
-	back, err := ParsePrivateKeyPEM(encode("EC PRIVATE KEY", der))
+	back, err := ParsePrivateKeyPEM(encodePEM("EC PRIVATE KEY", der))
 	if err != nil || !back.Equal(k) {
 		t.Fatal(err)
 	}
@@ -105,9 +105,9 @@ func TestSecretsDoNotPrint(t *testing.T) {
 	}
 }
 
-// shape returns what must be the same in CCF's certificates: the extensions, their order, their
-// critical bits, and the fixed values.
-func shape(c *x509.Certificate) string {
+// extensionLayout returns what must be the same in CCF's certificates: the extensions, their order,
+// their critical bits, and the fixed values.
+func extensionLayout(c *x509.Certificate) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "v%d %v %v\n", c.Version, c.SignatureAlgorithm,
 		c.NotAfter.Sub(c.NotBefore)%(24*time.Hour))
@@ -135,7 +135,7 @@ func TestServiceCertHasTheShapeOfCCFs(t *testing.T) {
 		key := newKey(t, curve)
 		text, err := ServiceCert(rand.Reader, key, "CN="+theirs.Subject.CommonName, Days(start, 90))
 		ours := mustCert(t, text, err)
-		fixture.Equal(t, shape(ours), shape(theirs), name)
+		fixture.Equal(t, extensionLayout(ours), extensionLayout(theirs), name)
 		if !bytes.Equal(ours.RawSubject, theirs.RawSubject) ||
 			!bytes.Equal(ours.RawIssuer, ours.RawSubject) {
 			t.Errorf("%s: names differ: %x and %x", name, ours.RawSubject, theirs.RawSubject)
@@ -163,14 +163,15 @@ func TestNodeCertsHaveTheShapeOfCCFs(t *testing.T) {
 	csr := fixture.Must(NodeCSR(rand.Reader, node, "CN=CCF Node", sans))(t)
 	endorsed, err := EndorseNode(rand.Reader, csr, Issuer{service, cert}, Days(start, 90))
 	ours := mustCert(t, endorsed, err)
-	fixture.Equal(t, shape(ours), shape(theirs), "endorsed")
+	fixture.Equal(t, extensionLayout(ours), extensionLayout(theirs), "endorsed")
 	if CertKeyID(ours) != node.ID() || ours.CheckSignatureFrom(cert) != nil {
 		t.Error("endorsed: wrong key or signature")
 	}
 	self, err := NodeSelfCert(rand.Reader, node, "CN=CCF Node", sans, Days(start, 1))
 	own := mustCert(t, self, err)
-	fixture.Equal(t, shape(own),
-		shape(cert)+"2.5.29.17 false 301187047f00000182096c6f63616c686f7374\n", "self-signed")
+	fixture.Equal(t, extensionLayout(own),
+		extensionLayout(cert)+"2.5.29.17 false 301187047f00000182096c6f63616c686f7374\n",
+		"self-signed")
 }
 
 func newService(t testing.TB, c elliptic.Curve) (*PrivateKey, *x509.Certificate) {
@@ -234,9 +235,9 @@ func TestOpenSSLAcceptsWhatIsIssued(t *testing.T) {
 
 func TestRefusedRequests(t *testing.T) {
 	csr := fixture.Must(NodeCSR(rand.Reader, newKey(t, elliptic.P384()), "CN=n", nil))(t)
-	block := fixture.Must(decode(csr, pemRequest))(t)
+	block := fixture.Must(decodePEM(csr, pemRequest))(t)
 	block.Bytes[len(block.Bytes)-1] ^= 1
-	if _, err := ParseCSR(encode(pemRequest, block.Bytes)); err == nil {
+	if _, err := ParseCSR(encodePEM(pemRequest, block.Bytes)); err == nil {
 		t.Error("a request with a broken signature is accepted")
 	}
 	for _, bad := range []string{"", "CN", "CN=", "XX=1", "CN=a,,"} {
@@ -298,7 +299,7 @@ func TestSizesOfEncryptionKeys(t *testing.T) {
 		n := new(big.Int).Lsh(big.NewInt(1), uint(bits-1))
 		der, err := x509.MarshalPKIXPublicKey(&rsa.PublicKey{N: n.SetBit(n, 0, 1), E: 65537})
 		fixture.Check(t, err)
-		_, err = ParseEncryptionPublicPEM(encode(pemPublicKey, der))
+		_, err = ParseEncryptionPublicPEM(encodePEM(pemPublicKey, der))
 		if want == "" && err != nil || want != "" &&
 			(!errors.Is(err, ErrRSA) || !strings.Contains(err.Error(), want)) {
 			t.Errorf("%d bits: %v, want %q", bits, err, want)

@@ -35,7 +35,7 @@ func NewIdentity(random io.Reader, curve elliptic.Curve, name string, w Window) 
 	if err != nil {
 		return nil, nil, err
 	}
-	cert, err = issue(random, certificate{
+	cert, err = issueCertPEM(random, certTemplate{
 		subject: subject, issuer: subject, key: key.Public(), signer: key, window: w,
 	})
 	return key, cert, err

@@ -2,11 +2,11 @@ package keys
 
 import "sync"
 
-// MemoBytes bounds the memory of a Memo. When it is full, it is emptied. Each text counts memoValue
-// more, for its parsed value.
+// MemoBytes bounds the memory of a Memo. When it is full, it is emptied. Each text counts
+// memoEntryOverhead more, for its parsed value.
 const (
-	MemoBytes = 8 << 20
-	memoValue = 1 << 10
+	MemoBytes         = 8 << 20
+	memoEntryOverhead = 1 << 10
 )
 
 // maxMemoText bounds the remembered texts, so that a few long ones cannot replace all others.
@@ -40,8 +40,8 @@ func (m *Memo[V]) Put(text []byte, v V) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if _, known := m.values[string(text)]; !known {
-		if m.bytes += len(text) + memoValue; m.values == nil || m.bytes > MemoBytes {
-			m.values, m.bytes = map[string]V{}, len(text)+memoValue
+		if m.bytes += len(text) + memoEntryOverhead; m.values == nil || m.bytes > MemoBytes {
+			m.values, m.bytes = map[string]V{}, len(text)+memoEntryOverhead
 		}
 	}
 	m.values[string(text)] = v

@@ -32,7 +32,7 @@ func TestMessages(t *testing.T) {
 
 		fixture.Equal(t, v.VerifyMessage(message, raw), true)
 		fixture.Equal(t, v.VerifyDigestOf(message, root, der), true)
-		fixture.Equal(t, v.uses.Load() == 0, inBrowser || !v.tabular, "Go verified nothing")
+		fixture.Equal(t, v.uses.Load() == 0, inBrowser || !v.canUseTable, "Go verified nothing")
 		fixture.Equal(t, v.VerifyDigestOf(nil, root, der), true, "without the message")
 		fixture.Equal(t, browserAccepts(v.pub, Hash(curve), message, raw), inBrowser)
 		for what, valid := range map[string]bool{

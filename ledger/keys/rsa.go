@@ -46,7 +46,7 @@ func GenerateEncryptionKeyOf(random io.Reader, bits int) (*EncryptionKey, error)
 
 // ParseEncryptionKeyPEM reads an RSA private key in PKCS#8 or PKCS#1 form.
 func ParseEncryptionKeyPEM(text []byte) (*EncryptionKey, error) {
-	block, err := decode(text, pemPrivateKey, "RSA PRIVATE KEY")
+	block, err := decodePEM(text, pemPrivateKey, "RSA PRIVATE KEY")
 	if err != nil {
 		return nil, err
 	}
@@ -60,7 +60,7 @@ func ParseEncryptionKeyPEM(text []byte) (*EncryptionKey, error) {
 	if err != nil || !ok {
 		return nil, ErrRSA
 	}
-	if err := acceptable(&private.PublicKey); err != nil {
+	if err := checkRSASize(&private.PublicKey); err != nil {
 		return nil, err
 	}
 	return &EncryptionKey{rsa: private}, nil
@@ -72,7 +72,7 @@ func (k *EncryptionKey) PEM() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding an encryption key: %w", err)
 	}
-	return encode(pemPrivateKey, der), nil
+	return encodePEM(pemPrivateKey, der), nil
 }
 
 // PublicPEM returns the text of the public key, as members and nodes register it.
@@ -81,7 +81,7 @@ func (k *EncryptionKey) PublicPEM() ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("encoding an encryption key: %w", err)
 	}
-	return encode(pemPublicKey, der), nil
+	return encodePEM(pemPublicKey, der), nil
 }
 
 // Decrypt opens an RSA-OAEP ciphertext with SHA-256 for both the hash and the mask, and no label.
@@ -104,7 +104,7 @@ func (k *EncryptionKey) MarshalJSON() ([]byte, error) { return []byte(`"` + Reda
 
 // ParseEncryptionPublicPEM reads the RSA public key of a member or node.
 func ParseEncryptionPublicPEM(text []byte) (*rsa.PublicKey, error) {
-	block, err := decode(text, pemPublicKey, "RSA PUBLIC KEY")
+	block, err := decodePEM(text, pemPublicKey, "RSA PUBLIC KEY")
 	if err != nil {
 		return nil, err
 	}
@@ -118,7 +118,7 @@ func ParseEncryptionPublicPEM(text []byte) (*rsa.PublicKey, error) {
 	if err != nil || !ok {
 		return nil, ErrRSA
 	}
-	if err := acceptable(public); err != nil {
+	if err := checkRSASize(public); err != nil {
 		return nil, err
 	}
 	return public, nil
@@ -137,8 +137,8 @@ func EncryptTo(random io.Reader, publicPEM, plaintext []byte) ([]byte, error) {
 	return sealed, nil
 }
 
-// acceptable returns an error if a key has the wrong size.
-func acceptable(key *rsa.PublicKey) error {
+// checkRSASize returns an error if a key has the wrong size.
+func checkRSASize(key *rsa.PublicKey) error {
 	if bits := key.N.BitLen(); bits < minRSABits || bits > maxRSABits {
 		return fmt.Errorf("%w, and this one has %d", ErrRSA, bits)
 	}

@@ -95,8 +95,8 @@ func marshalSANs(sans []SAN) ([]byte, error) {
 	return der, nil
 }
 
-// attributes are the parts of a name that this package writes, RFC 4519.
-var attributes = map[string]asn1.ObjectIdentifier{
+// nameAttributes are the parts of a name that this package writes, RFC 4519.
+var nameAttributes = map[string]asn1.ObjectIdentifier{
 	"CN": {2, 5, 4, 3}, "C": {2, 5, 4, 6}, "L": {2, 5, 4, 7}, "ST": {2, 5, 4, 8}, "O": {2, 5, 4, 10}, "OU": {2, 5, 4, 11},
 }
 
@@ -106,7 +106,7 @@ func ParseSubject(s string) ([]byte, error) {
 	var name []pkix.RelativeDistinguishedNameSET
 	for _, part := range strings.Split(s, ",") {
 		key, value, found := strings.Cut(strings.TrimSpace(part), "=")
-		oid, known := attributes[key]
+		oid, known := nameAttributes[key]
 		if !found || !known || value == "" {
 			return nil, fmt.Errorf("subject name %q: want parts such as CN=NAME, with CN, O, OU, C, L or ST", s)
 		}
@@ -150,12 +150,12 @@ func NodeCSR(random io.Reader, key *PrivateKey, subject string, sans []SAN) ([]b
 	if err != nil {
 		return nil, fmt.Errorf("making a certificate request: %w", err)
 	}
-	return encode(pemRequest, der), nil
+	return encodePEM(pemRequest, der), nil
 }
 
 // ParseCSR reads a certificate request and checks that its sender has the private key.
 func ParseCSR(text []byte) (*x509.CertificateRequest, error) {
-	block, err := decode(text, pemRequest, "NEW CERTIFICATE REQUEST")
+	block, err := decodePEM(text, pemRequest, "NEW CERTIFICATE REQUEST")
 	if err != nil {
 		return nil, fmt.Errorf("%w: %v", ErrCSR, err)
 	}

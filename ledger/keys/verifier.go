@@ -20,19 +20,19 @@ const (
 	// MaxVerifiers bounds the keys in a Verifiers, and so its memory: 608 KB for each frequently
 	// used key on P-384. The signatures of a ledger are by its service and by one node at a time.
 	MaxVerifiers = 16
-	// warm is the number of signatures after which a key gets a table. A table costs about as much
-	// as six verifications without one, and saves five sixths of each.
-	warm = 8
+	// usesBeforeTable is the number of signatures after which a key gets a table. A table costs
+	// about as much as six verifications without one, and saves five sixths of each.
+	usesBeforeTable = 8
 )
 
 // Verifier checks many signatures of one key. On P-384 it is about five times as fast as
 // VerifyDigestDER and VerifyRaw, after the first few signatures. On other curves it calls those.
 // The results never differ. It is safe for concurrent use.
 type Verifier struct {
-	pub     *ecdsa.PublicKey
-	tabular bool // it may get a table
+	pub         *ecdsa.PublicKey
+	canUseTable bool // it may get a table
 
-	naming sync.Once
+	idOnce sync.Once
 	id     string
 
 	uses  atomic.Int64
@@ -44,7 +44,7 @@ type Verifier struct {
 func NewVerifier(pub *ecdsa.PublicKey) *Verifier {
 	// In FIPS 140-3 mode only the standard library's validated module may be used.
 	return &Verifier{
-		pub: pub, tabular: pub != nil && pub.Curve == elliptic.P384() && !fips140.Enabled(),
+		pub: pub, canUseTable: pub != nil && pub.Curve == elliptic.P384() && !fips140.Enabled(),
 	}
 }
 
@@ -53,7 +53,7 @@ func (v *Verifier) Public() *ecdsa.PublicKey { return v.pub }
 
 // ID returns the key's id, as PrivateKey.ID does; "" when it has none.
 func (v *Verifier) ID() string {
-	v.naming.Do(func() {
+	v.idOnce.Do(func() {
 		if v.pub == nil {
 			return
 		}
@@ -66,7 +66,7 @@ func (v *Verifier) ID() string {
 
 // VerifyDigestDER checks an ASN.1 signature over a digest that is not hashed again.
 func (v *Verifier) VerifyDigestDER(digest, der []byte) bool {
-	table := v.warmed()
+	table := v.precomputedTable()
 	if table == nil {
 		return VerifyDigestDER(v.pub, digest, der)
 	}
@@ -77,7 +77,7 @@ func (v *Verifier) VerifyDigestDER(digest, der []byte) bool {
 // VerifyRaw checks a P1363 signature; the length must be exactly twice the width of
 // the curve.
 func (v *Verifier) VerifyRaw(digest, sig []byte) bool {
-	table := v.warmed()
+	table := v.precomputedTable()
 	if table == nil {
 		return VerifyRaw(v.pub, digest, sig)
 	}
@@ -121,16 +121,16 @@ func parseDER(der []byte) (r, s []byte, ok bool) {
 	return r, s, ok
 }
 
-// warmed returns the table, nil while there is none. One caller makes it, once the key was used
-// often enough. Others do not wait for it.
-func (v *Verifier) warmed() *p384.Table {
-	if !v.tabular {
+// precomputedTable returns the table, nil while there is none. One caller makes it, once the key
+// was used often enough. Others do not wait for it.
+func (v *Verifier) precomputedTable() *p384.Table {
+	if !v.canUseTable {
 		return nil
 	}
 	if table := v.table.Load(); table != nil {
 		return table
 	}
-	if v.uses.Add(1) != warm {
+	if v.uses.Add(1) != usesBeforeTable {
 		return nil
 	}
 	point, err := v.pub.Bytes()
@@ -150,12 +150,13 @@ func (v *Verifier) warmed() *p384.Table {
 type Verifiers struct {
 	mu    sync.Mutex
 	clock int64
-	of    map[string]*remembered // by the uncompressed point, whose length identifies the curve
+	// by the uncompressed point, whose length identifies the curve
+	byPoint map[string]*cachedVerifier
 }
 
-type remembered struct {
+type cachedVerifier struct {
 	*Verifier
-	last int64 // by clock
+	lastUse int64 // by clock
 }
 
 // Of returns the Verifier of a key, which must not change afterwards.
@@ -170,28 +171,28 @@ func (c *Verifiers) Of(pub *ecdsa.PublicKey) *Verifier {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clock++
-	v, ok := c.of[string(point)]
+	v, ok := c.byPoint[string(point)]
 	if !ok {
-		v = &remembered{Verifier: NewVerifier(pub)}
-		c.keep(string(point), v)
+		v = &cachedVerifier{Verifier: NewVerifier(pub)}
+		c.insertEvicting(string(point), v)
 	}
-	v.last = c.clock
+	v.lastUse = c.clock
 	return v.Verifier
 }
 
-// keep remembers one more key, and drops the least recently used one.
-func (c *Verifiers) keep(point string, v *remembered) {
-	if c.of == nil {
-		c.of = make(map[string]*remembered, MaxVerifiers)
+// insertEvicting remembers one more key, and drops the least recently used one.
+func (c *Verifiers) insertEvicting(point string, v *cachedVerifier) {
+	if c.byPoint == nil {
+		c.byPoint = make(map[string]*cachedVerifier, MaxVerifiers)
 	}
-	if len(c.of) >= MaxVerifiers {
+	if len(c.byPoint) >= MaxVerifiers {
 		oldest, at := "", c.clock
-		for p, other := range c.of {
-			if other.last < at {
-				oldest, at = p, other.last
+		for p, other := range c.byPoint {
+			if other.lastUse < at {
+				oldest, at = p, other.lastUse
 			}
 		}
-		delete(c.of, oldest)
+		delete(c.byPoint, oldest)
 	}
-	c.of[point] = v
+	c.byPoint[point] = v
 }

@@ -21,7 +21,7 @@ import (
 func warmVerifier(t testing.TB, k *PrivateKey) *Verifier {
 	t.Helper()
 	v := NewVerifier(k.Public())
-	for range warm {
+	for range usesBeforeTable {
 		if v.VerifyDigestDER([]byte("x"), nil) || v.VerifyRaw([]byte("x"), nil) {
 			t.Fatal("no signature verifies")
 		}
@@ -79,10 +79,10 @@ func TestVerifiersOfEveryCurve(t *testing.T) {
 	}
 }
 
-// integer returns a DER INTEGER with these bytes, even if they are not allowed.
-func integer(content ...byte) []byte { return append([]byte{2, byte(len(content))}, content...) }
+// derInteger returns a DER INTEGER with these bytes, even if they are not allowed.
+func derInteger(content ...byte) []byte { return append([]byte{2, byte(len(content))}, content...) }
 
-func sequence(parts ...[]byte) []byte {
+func derSequence(parts ...[]byte) []byte {
 	body := slices.Concat(parts...)
 	if len(body) < 0x80 {
 		return append([]byte{0x30, byte(len(body))}, body...)
@@ -101,26 +101,31 @@ func TestOneEncodingIsAccepted(t *testing.T) {
 	if !ok || !sameDER(t, v, digest[:], der) {
 		t.Fatal("the good signature is refused")
 	}
-	R, S := positive(r), positive(s)
+	R, S := derPositive(r), derPositive(s)
 	body := slices.Concat(R, S)
 	order := k.ec.Curve.Params().N.Bytes()
 	for name, bad := range map[string][]byte{
-		"nothing": nil, "no numbers": sequence(), "one number": sequence(R),
-		"three numbers":      sequence(R, S, integer(1)),
+		"nothing": nil, "no numbers": derSequence(), "one number": derSequence(R),
+		"three numbers":      derSequence(R, S, derInteger(1)),
 		"bytes behind it":    append(bytes.Clone(der), 0),
-		"bytes inside of it": sequence(R, S, []byte{0}), "cut off": der[:len(der)-1],
+		"bytes inside of it": derSequence(R, S, []byte{0}), "cut off": der[:len(der)-1],
 		"a set":                   append([]byte{0x31, byte(len(body))}, body...),
 		"a length in long form":   append([]byte{0x30, 0x81, byte(len(body))}, body...),
 		"a length in longer form": append([]byte{0x30, 0x82, 0, byte(len(body))}, body...),
 		"no definite length":      slices.Concat([]byte{0x30, 0x80}, body, []byte{0, 0}),
-		"r with a zero in front":  sequence(integer(slices.Concat([]byte{0, 0}, r)...), S),
-		"s with a zero in front":  sequence(R, integer(slices.Concat([]byte{0, 0}, s)...)),
-		"r is zero":               sequence(integer(0), S), "s is zero": sequence(R, integer(0)),
-		"r is empty": sequence(integer(), S), "s is empty": sequence(R, integer()),
-		"r is negative": sequence(integer(0xff), S), "s is negative": sequence(R, integer(0x80, 1)),
-		"r is n": sequence(positive(order), S), "s is n": sequence(R, positive(order)),
-		"r is a text": sequence(append([]byte{4, byte(len(r))}, r...), S),
-		"r is huge":   sequence(integer(slices.Repeat([]byte{0x7f}, 100)...), integer(1)),
+		"r with a zero in front":  derSequence(derInteger(slices.Concat([]byte{0, 0}, r)...), S),
+		"s with a zero in front":  derSequence(R, derInteger(slices.Concat([]byte{0, 0}, s)...)),
+		"r is zero":               derSequence(derInteger(0), S),
+		"s is zero":               derSequence(R, derInteger(0)),
+		"r is empty":              derSequence(derInteger(), S),
+		"s is empty":              derSequence(R, derInteger()),
+		"r is negative":           derSequence(derInteger(0xff), S),
+		"s is negative":           derSequence(R, derInteger(0x80, 1)),
+		"r is n":                  derSequence(derPositive(order), S),
+		"s is n":                  derSequence(R, derPositive(order)),
+		"r is a text":             derSequence(append([]byte{4, byte(len(r))}, r...), S),
+		"r is huge": derSequence(derInteger(slices.Repeat([]byte{0x7f}, 100)...),
+			derInteger(1)),
 	} {
 		if bytes.Equal(bad, der) {
 			t.Errorf("%s: it is the good signature", name)
@@ -131,29 +136,29 @@ func TestOneEncodingIsAccepted(t *testing.T) {
 	}
 }
 
-// positive returns the INTEGER of a number that is not negative.
-func positive(b []byte) []byte {
+// derPositive returns the INTEGER of a number that is not negative.
+func derPositive(b []byte) []byte {
 	if b[0] >= 0x80 {
 		b = append([]byte{0}, b...)
 	}
-	return integer(b...)
+	return derInteger(b...)
 }
 
-// point returns a key that every parser would refuse.
-func point(x, y *big.Int) *ecdsa.PublicKey {
+// uncheckedKey returns a key that every parser would refuse.
+func uncheckedKey(x, y *big.Int) *ecdsa.PublicKey {
 	//lint:ignore SA1019 what this is for: a key that is none
 	return &ecdsa.PublicKey{Curve: elliptic.P384(), X: x, Y: y}
 }
 
 func TestNoKeyVerifiesNothing(t *testing.T) {
-	off, infinity := point(elliptic.P384().Params().Gx, big.NewInt(1)),
-		point(new(big.Int), new(big.Int))
+	off, infinity := uncheckedKey(elliptic.P384().Params().Gx, big.NewInt(1)),
+		uncheckedKey(new(big.Int), new(big.Int))
 	k := newKey(t, elliptic.P384())
 	der := fixture.Must(k.SignDigestDER(rand.Reader, []byte("digest")))(t)
 	var cache Verifiers
 	for _, pub := range []*ecdsa.PublicKey{nil, off, infinity} {
 		for _, v := range []*Verifier{NewVerifier(pub), cache.Of(pub)} {
-			for range 2 * warm {
+			for range 2 * usesBeforeTable {
 				if v.VerifyDigestDER([]byte("digest"), der) ||
 					v.VerifyRaw([]byte("digest"), make([]byte, 96)) {
 					t.Fatal("verified without a key")
@@ -161,11 +166,11 @@ func TestNoKeyVerifiesNothing(t *testing.T) {
 			}
 		}
 	}
-	fixture.Equal(t, len(cache.of), 0, "places are taken by what is no key")
+	fixture.Equal(t, len(cache.byPoint), 0, "places are taken by what is no key")
 }
 
 // Run with -race. Some goroutines use the key while others make its table.
-func TestManyBeginAtOnce(t *testing.T) {
+func TestConcurrentTablePrecomputation(t *testing.T) {
 	k := newKey(t, elliptic.P384())
 	digest := sha512.Sum384([]byte("race"))
 	raw := fixture.Must(k.SignRaw(rand.Reader, digest[:]))(t)
@@ -175,7 +180,7 @@ func TestManyBeginAtOnce(t *testing.T) {
 	for range 8 {
 		end.Go(func() {
 			start.Wait()
-			for range warm {
+			for range usesBeforeTable {
 				v := cache.Of(k.Public())
 				if !v.VerifyRaw(digest[:], raw) || v.VerifyRaw(digest[1:], raw) {
 					t.Error("wrong verdict")
@@ -191,7 +196,7 @@ func TestManyBeginAtOnce(t *testing.T) {
 }
 
 // A key that is used all the time keeps its table.
-func TestVerifiersForgetTheOldest(t *testing.T) {
+func TestVerifiersEvictLeastRecentlyUsed(t *testing.T) {
 	var cache Verifiers
 	busy := newKey(t, elliptic.P384()).Public()
 	kept := cache.Of(busy)
@@ -207,13 +212,13 @@ func TestVerifiersForgetTheOldest(t *testing.T) {
 		if cache.Of(busy) != kept {
 			t.Fatal("the busy key was forgotten")
 		}
-		if len(cache.of) > MaxVerifiers {
-			t.Fatalf("%d keys are remembered", len(cache.of))
+		if len(cache.byPoint) > MaxVerifiers {
+			t.Fatalf("%d keys are remembered", len(cache.byPoint))
 		}
 	}
 	point := fixture.Must(first.Bytes())(t)
-	if _, ok := cache.of[string(point)]; ok || len(cache.of) != MaxVerifiers {
-		t.Errorf("of the first key: %v; %d keys are remembered", ok, len(cache.of))
+	if _, ok := cache.byPoint[string(point)]; ok || len(cache.byPoint) != MaxVerifiers {
+		t.Errorf("of the first key: %v; %d keys are remembered", ok, len(cache.byPoint))
 	}
 }
 
@@ -227,7 +232,7 @@ func FuzzVerifier(f *testing.F) {
 	digest := sha512.Sum384([]byte("fuzz"))
 	der := fixture.Must(k.SignDigestDER(rand.Reader, digest[:]))(f)
 	f.Add(digest[:], der)
-	f.Add(digest[:], sequence(integer(1), integer(1)))
+	f.Add(digest[:], derSequence(derInteger(1), derInteger(1)))
 	f.Add([]byte{}, []byte{})
 	f.Fuzz(func(t *testing.T, digest, sig []byte) {
 		sameDER(t, v, digest, sig)
@@ -271,7 +276,7 @@ func BenchmarkVerifier(b *testing.B) {
 	})
 }
 
-func TestCheckedRemembersOnlyWhatIsGood(t *testing.T) {
+func TestCheckedCachesOnlyValidSignatures(t *testing.T) {
 	var c Checked
 	calls, bad := 0, errors.New("bad")
 	check := func(err error) func() error { return func() error { calls++; return err } }
@@ -286,8 +291,8 @@ func TestCheckedRemembersOnlyWhatIsGood(t *testing.T) {
 	for i := range uint64(3 * MaxChecked) {
 		_ = c.Once(Name(binary.LittleEndian.AppendUint64(nil, i)), check(nil))
 	}
-	if len(c.names) > MaxChecked {
-		t.Errorf("it remembers %d", len(c.names))
+	if len(c.valid) > MaxChecked {
+		t.Errorf("it remembers %d", len(c.valid))
 	}
 	calls = 0
 	var none *Checked
@@ -300,13 +305,13 @@ func TestMemoHasBounds(t *testing.T) {
 	text := func(i, size int) []byte {
 		return binary.LittleEndian.AppendUint64(make([]byte, size-8), uint64(i))
 	}
-	for i := range 3 * MemoBytes / memoValue {
+	for i := range 3 * MemoBytes / memoEntryOverhead {
 		m.Put(text(i, 100), i)
 		if v, ok := m.Get(text(i, 100)); !ok || v != i {
 			t.Fatalf("%d: %d %v just after it was put", i, v, ok)
 		}
 	}
-	if n := len(m.values); n == 0 || n > MemoBytes/(memoValue+100) {
+	if n := len(m.values); n == 0 || n > MemoBytes/(memoEntryOverhead+100) {
 		t.Errorf("it remembers %d texts", n)
 	}
 	m.Put(text(1, maxMemoText+1), 1)
@@ -318,7 +323,7 @@ func TestMemoHasBounds(t *testing.T) {
 	for i := range 10 {
 		m.Put(again, i)
 	}
-	if v, _ := m.Get(again); v != 9 || m.bytes > before+maxMemoText+memoValue {
+	if v, _ := m.Get(again); v != 9 || m.bytes > before+maxMemoText+memoEntryOverhead {
 		t.Errorf("the newest value is %d, and it counts %d bytes more", v, m.bytes-before)
 	}
 	var none *Memo[int]

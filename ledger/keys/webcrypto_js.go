@@ -12,11 +12,12 @@ import (
 const inBrowser = true
 
 var (
-	// imported has WebCrypto's keys by their uncompressed point, whose length identifies the curve.
-	imported Memo[js.Value]
-	// accepted saves the second verification of a member's request: an audit and a history of
-	// governance both check it.
-	accepted Checked
+	// importedKeys has WebCrypto's keys by their uncompressed point, whose length identifies the
+	// curve.
+	importedKeys Memo[js.Value]
+	// acceptedSignatures saves the second verification of a member's request: an audit and a
+	// history of governance both check it.
+	acceptedSignatures Checked
 )
 
 // browserAccepts reports whether WebCrypto finds a P1363 signature over a message valid. False is
@@ -32,25 +33,27 @@ func browserAccepts(pub *ecdsa.PublicKey, hash crypto.Hash, message, sig []byte)
 		return false
 	}
 	sum := sha.Sum256(message)
-	return accepted.Once(Name(point, []byte(hash.String()), sum[:], sig), func() error {
+	return acceptedSignatures.Once(Name(point, []byte(hash.String()), sum[:], sig), func() error {
 		how := js.ValueOf(map[string]any{
 			"name": "ECDSA", "namedCurve": pub.Curve.Params().Name, "hash": hash.String(),
 		})
-		key, known := imported.Get(point)
+		key, known := importedKeys.Get(point)
 		if !known {
-			key = await(subtle.Call("importKey", "raw", array(point), how, false, []any{"verify"}))
-			imported.Put(point, key)
+			key = awaitPromise(subtle.Call("importKey", "raw", toUint8Array(point), how, false,
+				[]any{"verify"}))
+			importedKeys.Put(point, key)
 		}
 		if !key.Truthy() ||
-			!await(subtle.Call("verify", how, key, array(sig), array(message))).Truthy() {
+			!awaitPromise(subtle.Call("verify", how, key, toUint8Array(sig),
+				toUint8Array(message))).Truthy() {
 			return ErrSignature
 		}
 		return nil
 	}) == nil
 }
 
-// await returns the value of a promise, undefined if it is rejected.
-func await(promise js.Value) js.Value {
+// awaitPromise returns the value of a promise, undefined if it is rejected.
+func awaitPromise(promise js.Value) js.Value {
 	value := make(chan js.Value, 1)
 	fulfilled := js.FuncOf(func(_ js.Value, args []js.Value) any { value <- args[0]; return nil })
 	defer fulfilled.Release()
@@ -60,7 +63,7 @@ func await(promise js.Value) js.Value {
 	return <-value
 }
 
-func array(b []byte) js.Value {
+func toUint8Array(b []byte) js.Value {
 	a := js.Global().Get("Uint8Array").New(len(b))
 	js.CopyBytesToJS(a, b)
 	return a

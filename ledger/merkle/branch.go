@@ -22,14 +22,14 @@ type Branch struct {
 	Siblings    []ledger.Digest // from the leaf up
 }
 
-// subtree is the stretch of leaves below a sibling.
-type subtree struct{ first, last uint64 }
+// leafRange is the stretch of leaves below a sibling.
+type leafRange struct{ first, last uint64 }
 
-// siblings returns the subtrees beside the way from a leaf to the root.
-func siblings(index, size uint64) (list []subtree) {
+// siblingRanges returns the subtrees beside the way from a leaf to the root.
+func siblingRanges(index, size uint64) (list []leafRange) {
 	for level := 0; (size-1)>>level != 0; level++ {
 		if first := (index>>level ^ 1) << level; first < size {
-			list = append(list, subtree{first, min(first+(1<<level-1), size-1)})
+			list = append(list, leafRange{first, min(first+(1<<level-1), size-1)})
 		}
 	}
 	return list
@@ -38,7 +38,7 @@ func siblings(index, size uint64) (list []subtree) {
 // Check returns an error unless the branch has the siblings that its place demands. The other
 // methods need a branch that passed.
 func (b *Branch) Check() error {
-	if b.Index >= b.Size || len(b.Siblings) != len(siblings(b.Index, b.Size)) {
+	if b.Index >= b.Size || len(b.Siblings) != len(siblingRanges(b.Index, b.Size)) {
 		return fmt.Errorf("%w: %d siblings for leaf %d of %d", ErrBranch, len(b.Siblings),
 			b.Index, b.Size)
 	}
@@ -48,7 +48,7 @@ func (b *Branch) Check() error {
 // Root returns the root to which the branch leads.
 func (b *Branch) Root() ledger.Digest {
 	path := make([]Step, len(b.Siblings))
-	for i, s := range siblings(b.Index, b.Size) {
+	for i, s := range siblingRanges(b.Index, b.Size) {
 		path[i] = Step{Left: s.first < b.Index, Hash: b.Siblings[i]}
 	}
 	return Fold(b.Leaf, path)
@@ -58,7 +58,7 @@ func (b *Branch) Root() ledger.Digest {
 // siblings on the left.
 func (b *Branch) Edge() *Branch {
 	e := &Branch{Index: b.Index, Size: b.Index + 1, Leaf: b.Leaf}
-	for i, s := range siblings(b.Index, b.Size) {
+	for i, s := range siblingRanges(b.Index, b.Size) {
 		if s.first < b.Index {
 			e.Siblings = append(e.Siblings, b.Siblings[i])
 		}
@@ -135,7 +135,7 @@ func (edges Edges) Branch(index, size uint64) (*Branch, error) {
 	if index >= size {
 		return nil, b.Check()
 	}
-	for _, s := range siblings(index, size) {
+	for _, s := range siblingRanges(index, size) {
 		if s.first < index {
 			b.Siblings, left = append(b.Siblings, left[0]), left[1:]
 			continue
@@ -146,7 +146,7 @@ func (edges Edges) Branch(index, size uint64) (*Branch, error) {
 		}
 		root := e.Leaf
 		for i := range bits.OnesCount64(s.last - s.first) {
-			root = node(&e.Siblings[i], &root)
+			root = hashChildren(&e.Siblings[i], &root)
 		}
 		b.Siblings = append(b.Siblings, root)
 	}

@@ -11,8 +11,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// grown returns the leaves of a tree, and the tree before each of them and after the last.
-func grown(size int) (leaves []ledger.Digest, trees []merkle.Frontier) {
+// growTree returns the leaves of a tree, and the tree before each of them and after the last.
+func growTree(size int) (leaves []ledger.Digest, trees []merkle.Frontier) {
 	trees = []merkle.Frontier{{}}
 	for i := range size {
 		leaves = append(leaves, sha256.Sum256([]byte{byte(i)}))
@@ -24,7 +24,7 @@ func grown(size int) (leaves []ledger.Digest, trees []merkle.Frontier) {
 }
 
 func TestEveryBranchProvesItsLeafAndWhatIsBefore(t *testing.T) {
-	leaves, trees := grown(70)
+	leaves, trees := growTree(70)
 	edges := merkle.Edges(func(i uint64) (*merkle.Branch, error) {
 		return trees[i].Edge(leaves[i]), nil
 	})
@@ -60,7 +60,7 @@ func TestBranchesOfAnotherShapeAreRefused(t *testing.T) {
 }
 
 func TestTreesDifferInTheirFirstCommonSubtreeThatDoes(t *testing.T) {
-	leaves, trees := grown(15)
+	leaves, trees := growTree(15)
 	other := trees[9]
 	other.Append(ledger.Digest{1})
 	for _, leaf := range leaves[10:13] {

@@ -18,8 +18,8 @@ import (
 	"concordat/ledger/base/sha"
 )
 
-// node returns the digest of an inner node.
-func node(left, right *ledger.Digest) ledger.Digest {
+// hashChildren returns the digest of an inner node.
+func hashChildren(left, right *ledger.Digest) ledger.Digest {
 	var b [2 * sha256.Size]byte
 	copy(b[:], left[:])
 	copy(b[sha256.Size:], right[:])
@@ -51,7 +51,7 @@ func (f *Frontier) Size() uint64 { return f.size }
 func (f *Frontier) Append(leaf ledger.Digest) {
 	level := 0
 	for f.size>>level&1 == 1 {
-		leaf = node(&f.peaks[level], &leaf)
+		leaf = hashChildren(&f.peaks[level], &leaf)
 		f.peaks[level] = ledger.Digest{} // so that == compares trees
 		level++
 	}
@@ -68,7 +68,7 @@ func (f *Frontier) Root() ledger.Digest {
 	root := f.peaks[level]
 	for level++; f.size>>level != 0; level++ {
 		if f.size>>level&1 == 1 {
-			root = node(&f.peaks[level], &root)
+			root = hashChildren(&f.peaks[level], &root)
 		}
 	}
 	return root
@@ -84,9 +84,9 @@ type Step struct {
 func Fold(leaf ledger.Digest, path []Step) ledger.Digest {
 	for i := range path {
 		if path[i].Left {
-			leaf = node(&path[i].Hash, &leaf)
+			leaf = hashChildren(&path[i].Hash, &leaf)
 		} else {
-			leaf = node(&leaf, &path[i].Hash)
+			leaf = hashChildren(&leaf, &path[i].Hash)
 		}
 	}
 	return leaf

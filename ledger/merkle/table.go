@@ -12,8 +12,8 @@ import (
 )
 
 const (
-	digestSize  = len(ledger.Digest{})
-	tableHeader = 16 // leaf count and index of the first leaf, big-endian
+	digestSize      = len(ledger.Digest{})
+	tableHeaderSize = 16 // leaf count and index of the first leaf, big-endian
 )
 
 // Errors of tables. ErrTable is the class of all errors of ParseTable.
@@ -30,7 +30,7 @@ func MarshalTable(from uint64, peaks Frontier, leaves []ledger.Digest) []byte {
 	if peaks.size != from && from != 0 {
 		panic(fmt.Sprintf("merkle: table from leaf %d with peaks over %d leaves", from, peaks.size))
 	}
-	b := make([]byte, 0, tableHeader+digestSize*(len(leaves)+bits.OnesCount64(from)))
+	b := make([]byte, 0, tableHeaderSize+digestSize*(len(leaves)+bits.OnesCount64(from)))
 	b = binary.BigEndian.AppendUint64(b, uint64(len(leaves)))
 	b = binary.BigEndian.AppendUint64(b, from)
 	for i := range leaves {
@@ -48,12 +48,12 @@ func MarshalTable(from uint64, peaks Frontier, leaves []ledger.Digest) []byte {
 // goroutine may use it.
 type Table struct {
 	From, To uint64
-	peaks    Frontier // over leaves 0..From-1
-	levels   []level  // levels[0] are the leaves, the last one is the root alone
+	peaks    Frontier    // over leaves 0..From-1
+	levels   []treeLevel // levels[0] are the leaves, the last one is the root alone
 }
 
-// level is one row of nodes. The first has index base within the whole row.
-type level struct {
+// treeLevel is one row of nodes. The first has index base within the whole row.
+type treeLevel struct {
 	base  uint64
 	nodes []ledger.Digest
 }
@@ -65,27 +65,27 @@ func NewTable(peaks Frontier, leaves []ledger.Digest) (*Table, error) {
 		return nil, fmt.Errorf("%w: no leaves, or too many", ErrTable)
 	}
 	t := &Table{From: peaks.size, To: peaks.size + uint64(len(leaves)) - 1, peaks: peaks}
-	t.build(leaves)
+	t.buildLevels(leaves)
 	return t, nil
 }
 
 // ParseTable reads the bytes of public:ccf.internal.tree.
 func ParseTable(b []byte) (*Table, error) {
-	if len(b) < tableHeader {
+	if len(b) < tableHeaderSize {
 		return nil, fmt.Errorf("%w: %d bytes", ErrTable, len(b))
 	}
 	count, from := binary.BigEndian.Uint64(b), binary.BigEndian.Uint64(b[8:])
-	digests := uint64(len(b)-tableHeader) / uint64(digestSize)
+	digests := uint64(len(b)-tableHeaderSize) / uint64(digestSize)
 	extras := uint64(bits.OnesCount64(from))
 	switch {
-	case (len(b)-tableHeader)%digestSize != 0:
+	case (len(b)-tableHeaderSize)%digestSize != 0:
 		return nil, fmt.Errorf("%w: not a whole number of digests", ErrTable)
 	case count == 0 || count > digests || digests-count != extras:
 		return nil, fmt.Errorf("%w: %d leaves from %d need other than %d digests", ErrTable,
 			count, from, digests)
 	}
 	leaves := make([]ledger.Digest, count)
-	b = b[tableHeader:]
+	b = b[tableHeaderSize:]
 	for i := range leaves {
 		b = b[copy(leaves[i][:], b):]
 	}
@@ -98,27 +98,27 @@ func ParseTable(b []byte) (*Table, error) {
 	return NewTable(peaks, leaves)
 }
 
-// build computes every row above the leaves.
-func (t *Table) build(leaves []ledger.Digest) {
-	row := level{base: t.From, nodes: leaves}
+// buildLevels computes every row above the leaves.
+func (t *Table) buildLevels(leaves []ledger.Digest) {
+	row := treeLevel{base: t.From, nodes: leaves}
 	for height := 0; ; height++ {
 		if row.base&1 == 1 { // its left sibling is a peak
 			nodes := make([]ledger.Digest, 0, len(row.nodes)+1)
 			nodes = append(nodes, t.peaks.peaks[height])
-			row = level{base: row.base - 1, nodes: append(nodes, row.nodes...)}
+			row = treeLevel{base: row.base - 1, nodes: append(nodes, row.nodes...)}
 		}
 		t.levels = append(t.levels, row)
 		if row.base == 0 && len(row.nodes) == 1 {
 			return
 		}
-		row = level{base: row.base / 2, nodes: pairUp(row.nodes)}
+		row = treeLevel{base: row.base / 2, nodes: hashLevel(row.nodes)}
 	}
 }
 
-func pairUp(row []ledger.Digest) []ledger.Digest {
+func hashLevel(row []ledger.Digest) []ledger.Digest {
 	up := make([]ledger.Digest, 0, (len(row)+1)/2)
 	for i := 0; i+1 < len(row); i += 2 {
-		up = append(up, node(&row[i], &row[i+1]))
+		up = append(up, hashChildren(&row[i], &row[i+1]))
 	}
 	if len(row)%2 == 1 {
 		up = append(up, row[len(row)-1])

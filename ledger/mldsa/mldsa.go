@@ -49,7 +49,7 @@ func Generate(random io.Reader) (*PrivateKey, error) {
 // FromSeed returns the key pair of a seed, the form in which FIPS 204 keeps private keys.
 func FromSeed(seed [SeedSize]byte) *PrivateKey {
 	public, private := mldsa65.NewKeyFromSeed(&seed)
-	return &PrivateKey{seed: seed, key: private, public: newPublic(public)}
+	return &PrivateKey{seed: seed, key: private, public: newPublicKey(public)}
 }
 
 // Seed returns the seed from which FromSeed makes the same key. It is the whole secret.
@@ -84,8 +84,8 @@ type PublicKey struct {
 	spki []byte
 }
 
-// spki is a SubjectPublicKeyInfo in the form of RFC 9881: the algorithm has no parameters.
-type spki struct {
+// publicKeyInfo is a SubjectPublicKeyInfo in the form of RFC 9881: the algorithm has no parameters.
+type publicKeyInfo struct {
 	Algorithm struct{ ID asn1.ObjectIdentifier }
 	Key       asn1.BitString
 }
@@ -93,9 +93,9 @@ type spki struct {
 // idMLDSA65 is id-ml-dsa-65 (RFC 9881).
 var idMLDSA65 = asn1.ObjectIdentifier{2, 16, 840, 1, 101, 3, 4, 3, 18}
 
-func newPublic(key *mldsa65.PublicKey) PublicKey {
+func newPublicKey(key *mldsa65.PublicKey) PublicKey {
 	raw := key.Bytes()
-	info := spki{Key: asn1.BitString{Bytes: raw, BitLength: 8 * len(raw)}}
+	info := publicKeyInfo{Key: asn1.BitString{Bytes: raw, BitLength: 8 * len(raw)}}
 	info.Algorithm.ID = idMLDSA65
 	der, err := asn1.Marshal(info)
 	if err != nil { // fixed types and sizes
@@ -132,7 +132,7 @@ func ParsePEM(text []byte) (*PublicKey, error) {
 	if block == nil || block.Type != "PUBLIC KEY" {
 		return nil, fmt.Errorf("%w: no PEM block of a public key", ErrKey)
 	}
-	var info spki
+	var info publicKeyInfo
 	rest, err := asn1.Unmarshal(block.Bytes, &info)
 	if err != nil || len(rest) > 0 || !info.Algorithm.ID.Equal(idMLDSA65) ||
 		info.Key.BitLength != 8*mldsa65.PublicKeySize {
@@ -142,7 +142,7 @@ func ParsePEM(text []byte) (*PublicKey, error) {
 	if err := key.UnmarshalBinary(info.Key.Bytes); err != nil {
 		return nil, ErrKey
 	}
-	p := newPublic(key)
+	p := newPublicKey(key)
 	if string(p.spki) != string(block.Bytes) {
 		return nil, fmt.Errorf("%w: not its canonical encoding", ErrKey)
 	}

@@ -39,7 +39,7 @@ func (d *Descriptor) Marshal() []byte {
 		b = le.AppendUint64(b, v)
 	}
 	b = append(b, d.Root[:]...)
-	for _, list := range [][]uint64{d.Group.Voters, d.Group.Outgoing, d.starts()} {
+	for _, list := range [][]uint64{d.Group.Voters, d.Group.Outgoing, d.viewStartPairs()} {
 		b = le.AppendUint32(b, uint32(len(list)))
 		for _, v := range list {
 			b = le.AppendUint64(b, v)
@@ -48,9 +48,9 @@ func (d *Descriptor) Marshal() []byte {
 	return b
 }
 
-// starts returns the history without views that have no entry: view, first seqno, and so on. A
-// service that has run for long had many elections without entries.
-func (d *Descriptor) starts() (list []uint64) {
+// viewStartPairs returns the history without views that have no entry: view, first seqno, and so
+// on. A service that has run for long had many elections without entries.
+func (d *Descriptor) viewStartPairs() (list []uint64) {
 	for i, first := range d.Views {
 		if i+1 == len(d.Views) || d.Views[i+1] != first {
 			list = append(list, uint64(i)+1, first)
@@ -81,10 +81,10 @@ func ParseDescriptor(b []byte) (d Descriptor, err error) {
 		return d, ErrDescriptor
 	}
 	d.Group = Group{Voters: lists[0], Outgoing: lists[1]}
-	if d.Views, err = expand(lists[2]); err != nil {
+	if d.Views, err = expandViewStarts(lists[2]); err != nil {
 		return d, err
 	}
-	return d, d.check()
+	return d, d.validate()
 }
 
 func parseList(b []byte) (list []uint64, rest []byte, err error) {
@@ -103,7 +103,7 @@ func parseList(b []byte) (list []uint64, rest []byte, err error) {
 	return list, b, nil
 }
 
-func expand(pairs []uint64) (views []ledger.Seqno, err error) {
+func expandViewStarts(pairs []uint64) (views []ledger.Seqno, err error) {
 	if len(pairs)%2 != 0 {
 		return nil, ErrDescriptor
 	}
@@ -120,23 +120,23 @@ func expand(pairs []uint64) (views []ledger.Seqno, err error) {
 	return views, nil
 }
 
-func (d *Descriptor) check() error {
+func (d *Descriptor) validate() error {
 	n := uint64(len(d.Views))
 	if d.Index == 0 || d.Term > ledger.MaxView || n == 0 || d.Last.View != n || d.Term < n ||
 		d.Last.Seqno < d.Views[n-1] || len(d.Group.Voters) == 0 {
 		return fmt.Errorf("%w: %v at raft index %d of term %d with %d views", ErrDescriptor, d.Last,
 			d.Index, d.Term, n)
 	}
-	if !ascending(d.Group.Voters) || !ascending(d.Group.Outgoing) {
+	if !areSortedRaftIDs(d.Group.Voters) || !areSortedRaftIDs(d.Group.Outgoing) {
 		return fmt.Errorf("%w: its group is %v and %v", ErrDescriptor,
 			d.Group.Voters, d.Group.Outgoing)
 	}
 	return nil
 }
 
-// ascending reports whether a list has valid raft ids, each once. Raft cannot handle any other
-// list. It uses 0 for no node, and the two largest numbers for its threads.
-func ascending(ids []uint64) bool {
+// areSortedRaftIDs reports whether a list has valid raft ids, each once. Raft cannot handle any
+// other list. It uses 0 for no node, and the two largest numbers for its threads.
+func areSortedRaftIDs(ids []uint64) bool {
 	last := uint64(0)
 	for _, id := range ids {
 		if id <= last || id >= math.MaxUint64-1 {

@@ -18,7 +18,7 @@ func descriptor() prefix.Descriptor {
 	}
 }
 
-func TestADescriptorIsReadBack(t *testing.T) {
+func TestDescriptorRoundTrip(t *testing.T) {
 	want := descriptor()
 	got, err := prefix.ParseDescriptor(want.Marshal())
 	if err != nil || !reflect.DeepEqual(got, want) {
@@ -31,7 +31,7 @@ func TestADescriptorIsReadBack(t *testing.T) {
 	}
 }
 
-func TestADescriptorThatCannotBeIsRefused(t *testing.T) {
+func TestInvalidDescriptorIsRefused(t *testing.T) {
 	for name, change := range map[string]func(*prefix.Descriptor){
 		"no index": func(d *prefix.Descriptor) { d.Index = 0 },
 		"no group": func(d *prefix.Descriptor) { d.Group = prefix.Group{} },

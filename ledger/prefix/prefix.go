@@ -59,20 +59,20 @@ func Refuse(format string, args ...any) error { return &Forged{What: fmt.Sprintf
 type Prefix struct {
 	secrets Secrets
 	viewAt  func(ledger.Seqno) ledger.View
-	// snapshotTx is snapshots.tx_count of this node, 0 for no scheduled snapshots.
-	snapshotTx uint64
+	// snapshotInterval is snapshots.tx_count of this node, 0 for no scheduled snapshots.
+	snapshotInterval uint64
 
 	last    ledger.TxID // of any kind
 	mark    Mark        // the last signature transaction
 	tree    merkle.Frontier
-	rolling Mark // Rotation and LastSnapshot after last
+	running Mark // Rotation and LastSnapshot after last
 	views   []ledger.Seqno
 	// announced has the secrets of transactions that are checked but not applied.
-	announced []announced
-	sealed    ledger.Seqno // see PublicTo
+	announced         []announcedSecret
+	publicOnlyThrough ledger.Seqno // see PublicTo
 }
 
-type announced struct {
+type announcedSecret struct {
 	from   ledger.Seqno
 	secret Secret
 }
@@ -81,19 +81,20 @@ type announced struct {
 // view of each seqno comes from a Descriptor, or from the term of raft's entry. If viewAt is nil,
 // each entry names its own view. Then only a later root that is known from elsewhere, or was signed
 // by somebody known, shows that the entries are the committed ones.
-func New(o Origin, secrets Secrets, snapshotTx uint64,
+func New(o Origin, secrets Secrets, snapshotInterval uint64,
 	viewAt func(ledger.Seqno) ledger.View) *Prefix {
-	p := At(o.Mark(), secrets, snapshotTx, viewAt)
+	p := At(o.Mark(), secrets, snapshotInterval, viewAt)
 	p.views = slices.Clone(o.Views)
 	return p
 }
 
 // At starts after a signature transaction.
-func At(m Mark, secrets Secrets, snapshotTx uint64, viewAt func(ledger.Seqno) ledger.View) *Prefix {
+func At(m Mark, secrets Secrets, snapshotInterval uint64,
+	viewAt func(ledger.Seqno) ledger.View) *Prefix {
 	return &Prefix{
-		secrets: secrets, viewAt: viewAt, snapshotTx: snapshotTx,
+		secrets: secrets, viewAt: viewAt, snapshotInterval: snapshotInterval,
 		last: m.Last, mark: m, tree: m.Tree(),
-		rolling: Mark{Rotation: m.Rotation, LastSnapshot: m.LastSnapshot},
+		running: Mark{Rotation: m.Rotation, LastSnapshot: m.LastSnapshot},
 	}
 }
 
@@ -101,7 +102,7 @@ func At(m Mark, secrets Secrets, snapshotTx uint64, viewAt func(ledger.Seqno) le
 // service. Only their public part is used, and only the later roots prove it. The caller must know
 // one of these roots from elsewhere, or check who signed it. The private parts stay sealed and are
 // not in Checked.Writes.
-func (p *Prefix) PublicTo(s ledger.Seqno) { p.sealed = s }
+func (p *Prefix) PublicTo(s ledger.Seqno) { p.publicOnlyThrough = s }
 
 // Checked is an entry that passed the check.
 type Checked struct {
@@ -139,16 +140,16 @@ func (p *Prefix) Origin() Origin {
 }
 
 // Entry checks the next entry. After an error nothing has changed.
-func (p *Prefix) Entry(raw []byte) (Checked, error) { return p.Next(parse(raw)) }
+func (p *Prefix) Entry(raw []byte) (Checked, error) { return p.Next(parseEntry(raw)) }
 
 // Next does the same for an entry from Prepare.
 func (p *Prefix) Next(a *Prepared) (c Checked, err error) {
-	next, e := p.last.Seqno+1, a.c.Entry
+	next, e := p.last.Seqno+1, a.checked.Entry
 	if e == nil {
 		return c, Refuse("the entry at %d cannot be read: %v", next, a.err)
 	}
 	id := e.ID()
-	switch want := p.viewOf(id, next); {
+	switch want := p.expectedView(id, next); {
 	case id.Seqno != next || e.IsSnapshot:
 		return c, Refuse("the entry at %d says that it is %v", next, id)
 	case id.View != want || id.View == 0:
@@ -157,28 +158,28 @@ func (p *Prefix) Next(a *Prepared) (c Checked, err error) {
 	case id.View < p.last.View || id.View > p.last.View && p.last != p.mark.Last:
 		return c, Refuse("%v follows %v, which is no signature", id, p.last)
 	}
-	if err = p.open(a); err != nil {
+	if err = p.verifyEntry(a); err != nil {
 		return c, err
 	}
-	p.take(&a.c, a.leaf)
-	return a.c, nil
+	p.acceptEntry(&a.checked, a.leaf)
+	return a.checked, nil
 }
 
-func (p *Prefix) viewOf(id ledger.TxID, next ledger.Seqno) ledger.View {
+func (p *Prefix) expectedView(id ledger.TxID, next ledger.Seqno) ledger.View {
 	if p.viewAt == nil {
 		return id.View
 	}
 	return p.viewAt(next)
 }
 
-func (p *Prefix) open(a *Prepared) error {
-	c := &a.c
+func (p *Prefix) verifyEntry(a *Prepared) error {
+	c := &a.checked
 	secret := p.secretAt(c.Entry.Seqno)
-	if secret == nil && c.Entry.Seqno > p.sealed {
+	if secret == nil && c.Entry.Seqno > p.publicOnlyThrough {
 		return Refuse("no ledger secret is valid at %v", c.Entry.ID())
 	}
 	if !a.opened || a.secret != secret {
-		a.open(secret)
+		a.openWith(secret)
 	}
 	if a.err != nil {
 		return Refuse("the entry %v is not authentic: %v", c.Entry.ID(), a.err)
@@ -197,11 +198,11 @@ func (p *Prefix) secretAt(s ledger.Seqno) Secret {
 			return p.announced[i].secret
 		}
 	}
-	return known(p.secrets, s)
+	return lookupSecret(p.secrets, s)
 }
 
-// take makes a checked entry the last one.
-func (p *Prefix) take(c *Checked, leaf ledger.Digest) {
+// acceptEntry makes a checked entry the last one.
+func (p *Prefix) acceptEntry(c *Checked, leaf ledger.Digest) {
 	e := c.Entry
 	p.last = e.ID()
 	for uint64(len(p.views)) < p.last.View {
@@ -209,17 +210,17 @@ func (p *Prefix) take(c *Checked, leaf ledger.Digest) {
 	}
 	if p.secrets != nil {
 		if s, ok := p.secrets.Announced(p.last, c.Writes); ok {
-			p.announced = append(p.announced, announced{from: p.last.Seqno + 1, secret: s})
+			p.announced = append(p.announced, announcedSecret{from: p.last.Seqno + 1, secret: s})
 		}
 	}
-	p.rolling.Rotation.Add(e.Header.Flags, e.Header.Total())
+	p.running.Rotation.Add(e.Header.Flags, e.Header.Total())
 	if c.Signature {
-		if p.snapshotTx > 0 && p.last.Seqno-p.rolling.LastSnapshot >= p.snapshotTx {
-			p.rolling.LastSnapshot, c.SnapshotDue = p.last.Seqno, true
+		if p.snapshotInterval > 0 && p.last.Seqno-p.running.LastSnapshot >= p.snapshotInterval {
+			p.running.LastSnapshot, c.SnapshotDue = p.last.Seqno, true
 		}
 		p.mark = Mark{
-			Last: p.last, Peaks: p.tree, Leaf: leaf, Rotation: p.rolling.Rotation,
-			LastSnapshot: p.rolling.LastSnapshot,
+			Last: p.last, Peaks: p.tree, Leaf: leaf, Rotation: p.running.Rotation,
+			LastSnapshot: p.running.LastSnapshot,
 		}
 	}
 	p.tree.Append(leaf)

@@ -10,34 +10,34 @@ import (
 // Prepared is an entry after all work that does not depend on earlier entries. That is nearly all
 // of the work, and several goroutines can share it.
 type Prepared struct {
-	c      Checked // the known parts
-	leaf   ledger.Digest
-	secret Secret // the one that opened it, nil if there was none
-	opened bool
-	err    error
+	checked Checked // the known parts
+	leaf    ledger.Digest
+	secret  Secret // the one that opened it, nil if there was none
+	opened  bool
+	err     error
 }
 
 // Prepare parses an entry, checks its tag with the secret of its seqno, and computes its leaf.
 // Prefix.Next reports its errors. Secrets are compared with ==: they are pointers.
 func Prepare(raw []byte, secrets Secrets) *Prepared {
-	a := parse(raw)
-	if a.c.Entry != nil {
-		a.open(known(secrets, a.c.Entry.Seqno))
+	a := parseEntry(raw)
+	if a.checked.Entry != nil {
+		a.openWith(lookupSecret(secrets, a.checked.Entry.Seqno))
 	}
 	return a
 }
 
 // Parsed returns the entry, or the reason why it cannot be read.
 func (a *Prepared) Parsed() (*ledger.Entry, error) {
-	if a.c.Entry == nil {
+	if a.checked.Entry == nil {
 		return nil, a.err
 	}
-	return a.c.Entry, nil
+	return a.checked.Entry, nil
 }
 
-// known returns a nil interface when there is no secret, whatever an implementation returns beside
-// false.
-func known(secrets Secrets, at ledger.Seqno) Secret {
+// lookupSecret returns a nil interface when there is no secret, whatever an implementation returns
+// beside false.
+func lookupSecret(secrets Secrets, at ledger.Seqno) Secret {
 	if secrets == nil {
 		return nil
 	}
@@ -47,16 +47,16 @@ func known(secrets Secrets, at ledger.Seqno) Secret {
 	return nil
 }
 
-func parse(raw []byte) *Prepared {
+func parseEntry(raw []byte) *Prepared {
 	a := &Prepared{}
-	a.c.Entry, a.err = ledger.ParseEntry(raw)
+	a.checked.Entry, a.err = ledger.ParseEntry(raw)
 	return a
 }
 
-// open checks the tag, and joins the two parts of the write set. Without a secret there is only the
-// public part.
-func (a *Prepared) open(secret Secret) {
-	c := &a.c
+// openWith checks the tag, and joins the two parts of the write set. Without a secret there is only
+// the public part.
+func (a *Prepared) openWith(secret Secret) {
+	c := &a.checked
 	var private ledger.WriteSet
 	a.opened, a.secret, a.err = true, secret, nil
 	if secret != nil {

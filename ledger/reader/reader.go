@@ -21,8 +21,8 @@ import (
 const (
 	// blockBytes is how many bytes of entries a goroutine checks at once.
 	blockBytes = 64 << 10
-	// largeBytes is the size of a block that must be done before the next entry is read.
-	largeBytes = 1 << 20
+	// largeBlockBytes is the size of a block that must be done before the next entry is read.
+	largeBlockBytes = 1 << 20
 	// maxWorkers limits the memory: each goroutine that checks has two blocks.
 	maxWorkers = 8
 )
@@ -57,35 +57,35 @@ type Entry struct {
 	*prefix.Prepared
 }
 
-// block has some consecutive entries. They may be read once checked is closed. done is closed when
-// the caller has had them.
-type block struct {
-	entries       []Entry
-	bytes         int
-	checked, done chan struct{}
+// entryBlock has some consecutive entries. They may be read once checked is closed. done is closed
+// when the caller has had them.
+type entryBlock struct {
+	entries            []Entry
+	bytes              int
+	prepared, consumed chan struct{}
 }
 
 // Read passes the entries of a Source to f, in order, until one of them returns an error. Entries
 // before an error of the Source are passed first. secrets may be nil.
 func Read(ctx context.Context, from Source, secrets prefix.Secrets, f func(*Entry) error) error {
 	ctx, stop := context.WithCancel(ctx)
-	var all sync.WaitGroup
-	defer all.Wait()
+	var wg sync.WaitGroup
+	defer wg.Wait()
 	defer stop()
 	workers := min(runtime.GOMAXPROCS(0), maxWorkers)
 	// Each worker has two blocks: one that it checks, and the next one, so that it never waits.
-	l := line{make(chan *block, workers), make(chan *block, 2*workers), &block{}}
-	ended := make(chan error, 1)
-	all.Go(func() { ended <- l.run(ctx, from) })
+	l := pipeline{make(chan *entryBlock, workers), make(chan *entryBlock, 2*workers), &entryBlock{}}
+	sourceErr := make(chan error, 1)
+	wg.Go(func() { sourceErr <- l.readSource(ctx, from) })
 	for range workers {
-		all.Go(func() {
+		wg.Go(func() {
 			pprof.Do(ctx, pprof.Labels("goroutine", "ledger checks"), func(context.Context) {
-				l.prepare(secrets)
+				l.prepareBlocks(secrets)
 			})
 		})
 	}
 	for b := range l.ordered {
-		<-b.checked
+		<-b.prepared
 		if err := ctx.Err(); err != nil {
 			return err
 		}
@@ -94,61 +94,61 @@ func Read(ctx context.Context, from Source, secrets prefix.Secrets, f func(*Entr
 				return err
 			}
 		}
-		close(b.done)
+		close(b.consumed)
 	}
-	return <-ended
+	return <-sourceErr
 }
 
-// line has the blocks between the Source and the caller.
-type line struct {
-	work, ordered chan *block
-	next          *block // is being filled
+// pipeline has the blocks between the Source and the caller.
+type pipeline struct {
+	work, ordered chan *entryBlock
+	filling       *entryBlock // is being filled
 }
 
-// run passes the entries of the Source on.
-func (l *line) run(ctx context.Context, from Source) error {
+// readSource passes the entries of the Source on.
+func (l *pipeline) readSource(ctx context.Context, from Source) error {
 	defer close(l.work)
 	defer close(l.ordered)
 	err := from(ctx, func(it chunk.Item) error {
-		l.next.entries = append(l.next.entries, Entry{Item: it})
-		if l.next.bytes += len(it.Raw); l.next.bytes < blockBytes {
+		l.filling.entries = append(l.filling.entries, Entry{Item: it})
+		if l.filling.bytes += len(it.Raw); l.filling.bytes < blockBytes {
 			return nil
 		}
-		return l.send(ctx)
+		return l.sendBlock(ctx)
 	})
-	if failed := l.send(ctx); err == nil {
+	if failed := l.sendBlock(ctx); err == nil {
 		err = failed
 	}
 	return err
 }
 
-func (l *line) send(ctx context.Context) error {
-	b := l.next
-	b.checked, b.done = make(chan struct{}), make(chan struct{})
-	l.next = &block{entries: make([]Entry, 0, len(b.entries))}
-	for _, to := range []chan *block{l.work, l.ordered} {
+func (l *pipeline) sendBlock(ctx context.Context) error {
+	b := l.filling
+	b.prepared, b.consumed = make(chan struct{}), make(chan struct{})
+	l.filling = &entryBlock{entries: make([]Entry, 0, len(b.entries))}
+	for _, to := range []chan *entryBlock{l.work, l.ordered} {
 		select {
 		case to <- b:
 		case <-ctx.Done():
 			return ctx.Err()
 		}
 	}
-	if b.bytes < largeBytes {
+	if b.bytes < largeBlockBytes {
 		return nil
 	}
 	select {
-	case <-b.done:
+	case <-b.consumed:
 		return nil
 	case <-ctx.Done():
 		return ctx.Err()
 	}
 }
 
-func (l *line) prepare(secrets prefix.Secrets) {
+func (l *pipeline) prepareBlocks(secrets prefix.Secrets) {
 	for b := range l.work {
 		for i := range b.entries {
 			b.entries[i].Prepared = prefix.Prepare(b.entries[i].Raw, secrets)
 		}
-		close(b.checked)
+		close(b.prepared)
 	}
 }

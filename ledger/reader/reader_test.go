@@ -14,13 +14,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-func folder(t *testing.T) *chunk.Dir {
+func recordedDir(t *testing.T) *chunk.Dir {
 	t.Helper()
 	return fixture.Must(chunk.OpenDir(fixture.Dir(t, "ccf-services", "solo_js", "ledger")))(t)
 }
 
-// repeated passes the entries of a folder again and again, so that there are many blocks.
-func repeated(d *chunk.Dir, times int, end error) reader.Source {
+// repeatedSource passes the entries of a folder again and again, so that there are many blocks.
+func repeatedSource(d *chunk.Dir, times int, end error) reader.Source {
 	return func(ctx context.Context, f func(chunk.Item) error) error {
 		for range times {
 			if err := reader.Folder(d, 1)(ctx, f); err != nil {
@@ -32,7 +32,7 @@ func repeated(d *chunk.Dir, times int, end error) reader.Source {
 }
 
 func TestEntriesComeInOrderAndParsed(t *testing.T) {
-	d := folder(t)
+	d := recordedDir(t)
 	var got []ledger.Seqno
 	err := reader.Read(t.Context(), reader.Folder(d, 3), nil, func(e *reader.Entry) error {
 		parsed, err := e.Parsed()
@@ -53,17 +53,17 @@ func TestEntriesComeInOrderAndParsed(t *testing.T) {
 
 // A caller gets all good entries before the place that is damaged.
 func TestTheSourcesErrorComesLast(t *testing.T) {
-	d, damage, n := folder(t), errors.New("damaged"), 0
-	err := reader.Read(t.Context(), repeated(d, 30, damage), nil,
+	d, damage, n := recordedDir(t), errors.New("damaged"), 0
+	err := reader.Read(t.Context(), repeatedSource(d, 30, damage), nil,
 		func(*reader.Entry) error { n++; return nil })
 	if want := 30 * int(d.Last()); !errors.Is(err, damage) || n != want {
 		t.Errorf("%d entries of %d, then %v", n, want, err)
 	}
 }
 
-func TestTheCallerEndsTheSource(t *testing.T) {
-	d, enough, n := folder(t), errors.New("enough"), 0
-	endless := repeated(d, 1<<40, nil)
+func TestCallerErrorStopsTheSource(t *testing.T) {
+	d, enough, n := recordedDir(t), errors.New("enough"), 0
+	endless := repeatedSource(d, 1<<40, nil)
 	err := reader.Read(t.Context(), endless, nil, func(*reader.Entry) error {
 		if n++; n == 1000 {
 			return enough
@@ -79,7 +79,7 @@ func TestTheCallerEndsTheSource(t *testing.T) {
 }
 
 // The source may have ended long before the caller has had all.
-func TestAnEndIsNoticedAfterTheSource(t *testing.T) {
+func TestCancelIsNoticedAfterTheSourceEnds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		source := func(_ context.Context, f func(chunk.Item) error) error {
 			return errors.Join(f(chunk.Item{Raw: make([]byte, 64<<10)}), f(chunk.Item{}))

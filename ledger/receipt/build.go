@@ -31,9 +31,9 @@ func Build(e *ledger.Entry, evidence string, c *Covering, endorsements []string)
 		Endorsements: endorsements,
 	}
 	if IsSignature(e.Public.Writes) {
-		return r, r.ofSignature(e)
+		return r, r.fillFromSignatureTx(e)
 	}
-	path, err := path(e, c)
+	path, err := inclusionProof(e, c)
 	if err != nil {
 		return nil, err
 	}
@@ -53,9 +53,9 @@ func Build(e *ledger.Entry, evidence string, c *Covering, endorsements []string)
 	return r, nil
 }
 
-// ofSignature makes the receipt of a signature transaction: the signed root, without a proof, and
-// the signature.
-func (r *Receipt) ofSignature(e *ledger.Entry) error {
+// fillFromSignatureTx makes the receipt of a signature transaction: the signed root, without a
+// proof, and the signature.
+func (r *Receipt) fillFromSignatureTx(e *ledger.Entry) error {
 	own, err := ParseCovering(e.Public.Writes)
 	if err != nil {
 		return err
@@ -65,8 +65,8 @@ func (r *Receipt) ofSignature(e *ledger.Entry) error {
 	return nil
 }
 
-// path returns the proof of an entry, without its evidence.
-func path(e *ledger.Entry, c *Covering) (*cose.Proof, error) {
+// inclusionProof returns the proof of an entry, without its evidence.
+func inclusionProof(e *ledger.Entry, c *Covering) (*cose.Proof, error) {
 	leaf, ok := c.Tree.Leaf(e.Seqno)
 	if !ok || leaf != e.Leaf() {
 		return nil, fmt.Errorf("%w: %v under the signature at %v", ErrNotCovered,
@@ -91,7 +91,7 @@ func BuildProof(e *ledger.Entry, evidence string, c *Covering) ([]byte, error) {
 		return nil, fmt.Errorf("%w: an entry of type %d cannot be proven by one",
 			ErrNoCOSE, e.Public.Type)
 	}
-	proof, err := path(e, c)
+	proof, err := inclusionProof(e, c)
 	if err != nil {
 		return nil, err
 	}

@@ -28,7 +28,7 @@ func (e *Envelope) applicationClaims() (*ledger.Digest, int, error) {
 	list := e.claims.Items()
 	all := binary.LittleEndian.AppendUint32(nil, uint32(len(list)))
 	for i, claim := range list {
-		protocol, digest, err := readClaim(claim)
+		protocol, digest, err := parseClaim(claim)
 		if err != nil {
 			return nil, 0, fmt.Errorf("%w: application claim %d cannot be checked: %w",
 				ErrInvalid, i+1, err)
@@ -40,8 +40,8 @@ func (e *Envelope) applicationClaims() (*ledger.Digest, int, error) {
 	return &sum, len(list), nil
 }
 
-// readClaim returns the two parts that the digest of a claim is made of.
-func readClaim(claim jsondoc.Value) (protocol string, digest []byte, err error) {
+// parseClaim returns the two parts that the digest of a claim is made of.
+func parseClaim(claim jsondoc.Value) (protocol string, digest []byte, err error) {
 	switch kind, _ := claim.Get("kind").Str(); kind {
 	case "LedgerEntry":
 		digest, err = ledgerEntryDigest(claim.Get("ledgerEntry"))

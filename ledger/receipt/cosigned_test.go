@@ -16,9 +16,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// quorum is a test service with three nodes that co-sign, and what a verifier keeps of it. The
-// first node is the primary, which signs receipts.
-type quorum struct {
+// cosigningService is a test service with three nodes that co-sign, and what a verifier keeps of
+// it. The first node is the primary, which signs receipts.
+type cosigningService struct {
 	*service
 	nodes   []*keys.PrivateKey
 	quantum *mldsa.PrivateKey
@@ -26,11 +26,11 @@ type quorum struct {
 	signed  ledger.Seqno // where they say that the root was signed
 }
 
-func newQuorum(t *testing.T) *quorum { return newQuorumOf(t, newService(t)) }
+func newCosigningService(t *testing.T) *cosigningService { return withCosigners(t, newService(t)) }
 
-func newQuorumOf(t *testing.T, s *service) *quorum {
+func withCosigners(t *testing.T, s *service) *cosigningService {
 	t.Helper()
-	q := &quorum{service: s, signed: 8}
+	q := &cosigningService{service: s, signed: 8}
 	q.nodes = []*keys.PrivateKey{q.node, newKey(t), newKey(t)}
 	var err error
 	if q.quantum, err = mldsa.Generate(rand.Reader); err != nil {
@@ -44,7 +44,8 @@ func newQuorumOf(t *testing.T, s *service) *quorum {
 }
 
 // cosign makes some nodes sign that the receipt's root was committed while a group was trusted.
-func (q *quorum) cosign(t *testing.T, group, by []*keys.PrivateKey, quantum *mldsa.PrivateKey) {
+func (q *cosigningService) cosign(t *testing.T, group, by []*keys.PrivateKey,
+	quantum *mldsa.PrivateKey) {
 	t.Helper()
 	s := &cosign.Signed{Statement: cosign.Statement{Roots: []cosign.Root{{ID: ledger.TxID{
 		View: 2, Seqno: q.signed,
@@ -67,8 +68,8 @@ func (q *quorum) cosign(t *testing.T, group, by []*keys.PrivateKey, quantum *mld
 // A thief who breaks one node has its key, the service's key and its ML-DSA key. That is enough to
 // forge a receipt that every verifier of CCF's kind accepts. It does not give a majority of the
 // nodes, whatever else the thief invents.
-func TestAStolenNode(t *testing.T) {
-	q := newQuorum(t)
+func TestMajorityWithstandsAStolenNode(t *testing.T) {
+	q := newCosigningService(t)
 	majority := Options{Majority: true, Anchors: q.anchors}
 	if _, err := Verify(q.json.Marshal(), q.cert, majority); err != nil {
 		t.Fatalf("the honest receipt: %v", err)
@@ -108,7 +109,7 @@ func TestAStolenNode(t *testing.T) {
 // Nodes that left also have the service's key, and were a majority of the nodes trusted once. They
 // prove nothing of transactions since then.
 func TestNodesThatLeft(t *testing.T) {
-	q := newQuorum(t)
+	q := newCosigningService(t)
 	left := q.nodes
 	trusted := []*keys.PrivateKey{newKey(t), newKey(t), newKey(t)}
 	q.signed = 3
@@ -139,8 +140,8 @@ func TestNodesThatLeft(t *testing.T) {
 }
 
 // An attacker who computes private keys from public ones has every key except the ML-DSA key.
-func TestABrokenCurve(t *testing.T) {
-	q := newQuorum(t)
+func TestMLDSAWithstandsABrokenCurve(t *testing.T) {
+	q := newCosigningService(t)
 	quantum := Options{Quantum: true, Anchors: q.anchors}
 	if _, err := Verify(q.json.Marshal(), q.cert, quantum); err != nil {
 		t.Fatalf("the honest receipt: %v", err)
@@ -163,8 +164,8 @@ func TestABrokenCurve(t *testing.T) {
 	}
 }
 
-func TestCOSEReceiptsCarryNone(t *testing.T) {
-	q := newQuorum(t)
+func TestCOSEReceiptsCarryNoCosignatures(t *testing.T) {
+	q := newCosigningService(t)
 	for _, o := range []Options{
 		{Majority: true, Anchors: q.anchors}, {Quantum: true, Anchors: q.anchors},
 	} {

@@ -19,8 +19,8 @@ type Envelope struct {
 	claims jsondoc.Value
 }
 
-// azure maps the names in receipts of Azure confidential ledger to ours, where they differ.
-var azure = map[string]string{
+// azureNames maps the names in receipts of Azure confidential ledger to ours, where they differ.
+var azureNames = map[string]string{
 	"node_id": "nodeId", "leaf_components": "leafComponents", "claims_digest": "claimsDigest",
 	"commit_evidence": "commitEvidence", "write_set_digest": "writeSetDigest",
 	"service_endorsements": "serviceEndorsements", "application_claims": "applicationClaims",
@@ -40,11 +40,11 @@ func JSON(b []byte) ([]byte, bool) {
 	return text, err == nil && len(text) > 0 && text[0] == '{'
 }
 
-// unwrap takes a receipt out of its envelope, if it is in one.
-func unwrap(doc jsondoc.Value) (jsondoc.Value, *Envelope, error) {
+// unwrapEnvelope takes a receipt out of its envelope, if it is in one.
+func unwrapEnvelope(doc jsondoc.Value) (jsondoc.Value, *Envelope, error) {
 	names := &wireReader{}
-	inner, claims := doc.Get("receipt"), names.member(doc, "application_claims", jsondoc.Array)
-	if names.bad {
+	inner, claims := doc.Get("receipt"), names.readMember(doc, "application_claims", jsondoc.Array)
+	if names.failed {
 		return doc, nil, ErrMalformed
 	}
 	if !doc.Get("signature").IsNull() || inner.IsNull() {
@@ -65,8 +65,8 @@ func unwrap(doc jsondoc.Value) (jsondoc.Value, *Envelope, error) {
 	return inner, e, nil
 }
 
-// fits returns an error if an envelope names another transaction than its receipt.
-func (e *Envelope) fits(id ledger.TxID) error {
+// checkTxID returns an error if an envelope names another transaction than its receipt.
+func (e *Envelope) checkTxID(id ledger.TxID) error {
 	if e == nil || id.IsZero() {
 		return nil
 	}

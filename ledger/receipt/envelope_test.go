@@ -9,16 +9,16 @@ import (
 	"unicode/utf16"
 )
 
-// camel returns a receipt with the spelling of Azure confidential ledger.
-func camel(text string) string {
-	for name, other := range azure {
+// azureSpelling returns a receipt with the spelling of Azure confidential ledger.
+func azureSpelling(text string) string {
+	for name, other := range azureNames {
 		text = strings.ReplaceAll(text, `"`+name+`"`, `"`+other+`"`)
 	}
 	return text
 }
 
-// utf16Of returns a text as PowerShell saves it.
-func utf16Of(text string) string {
+// encodeUTF16 returns a text as PowerShell saves it.
+func encodeUTF16(text string) string {
 	b := []byte("\xff\xfe")
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = binary.LittleEndian.AppendUint16(b, unit)
@@ -27,7 +27,7 @@ func utf16Of(text string) string {
 }
 
 // Reads one receipt in all envelopes that services and applications put around it.
-func TestReceiptsAsTheyAreHandedOut(t *testing.T) {
+func TestReceiptsInEnvelopes(t *testing.T) {
 	s := newService(t)
 	text := string(s.json.Marshal())
 	banking := `{"transaction_id":"2.7","claim":"{\"id\":1}","claims_digest":"00","receipt":` +
@@ -38,12 +38,12 @@ func TestReceiptsAsTheyAreHandedOut(t *testing.T) {
 	}{
 		"as it is":                {text, false},
 		"with a byte-order mark":  {"\xef\xbb\xbf" + text + "\r\n", false},
-		"in UTF-16":               {utf16Of(text), false},
-		"in UTF-16, without mark": {utf16Of(text)[2:], false},
-		"of Azure's spelling":     {camel(text), false},
-		"of Azure":                {`{"applicationClaims":[],"receipt":` + camel(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
+		"in UTF-16":               {encodeUTF16(text), false},
+		"in UTF-16, without mark": {encodeUTF16(text)[2:], false},
+		"of Azure's spelling":     {azureSpelling(text), false},
+		"of Azure":                {`{"applicationClaims":[],"receipt":` + azureSpelling(text) + `,"state":"Ready","transactionId":"2.7"}`, true},
 		"of the banking app":      {banking, true},
-		"of it, in UTF-16":        {utf16Of(banking), true},
+		"of it, in UTF-16":        {encodeUTF16(banking), true},
 	} {
 		v, err := Verify([]byte(tt.text), s.cert, Options{Claims: s.claims})
 		if err != nil || v.TxID.String() != "2.7" || v.Wrapped != tt.wrapped {

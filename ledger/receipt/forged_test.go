@@ -20,22 +20,22 @@ import (
 	"concordat/tests/fixture"
 )
 
-// found is a signature that a forger gets without a key: the signed digest, and a certificate for
-// it.
-type found struct {
+// capturedSignature is a signature that a forger gets without a key: the signed digest, and a
+// certificate for it.
+type capturedSignature struct {
 	digest, signature []byte
 	cert              string
 }
 
-// hashed returns the digest of a message as a key signs it.
-func hashed(key *keys.PrivateKey, message []byte) []byte {
+// messageDigest returns the digest of a message as a key signs it.
+func messageDigest(key *keys.PrivateKey, message []byte) []byte {
 	h := keys.Hash(key.Public().Curve).New()
 	h.Write(message)
 	return h.Sum(nil)
 }
 
-// public returns everything but roots that a service and its node sign in public.
-func (s *service) public(t testing.TB) map[string]found {
+// publicSignatures returns everything but roots that a service and its node sign in public.
+func (s *service) publicSignatures(t testing.TB) map[string]capturedSignature {
 	cert, old := fixture.Must(keys.ParseCertPEM(s.cert))(t), newServiceOn(t, s.key.Public().Curve)
 	oldCert := fixture.Must(keys.ParseCertPEM(old.cert))(t)
 	endorsed := fixture.Must(keys.EndorseIdentity(rand.Reader, oldCert,
@@ -50,13 +50,13 @@ func (s *service) public(t testing.TB) map[string]found {
 		}},
 	}
 	cosigned := fixture.Must(cosign.Sign(rand.Reader, s.node, statement))(t)
-	return map[string]found{
-		"certificate of the service":    {hashed(s.key, cert.RawTBSCertificate), cert.Signature, string(s.cert)},
-		"certificate of an old service": {hashed(s.key, oldCert.RawTBSCertificate), oldCert.Signature, string(endorsed)},
-		"certificate by the node":       {hashed(s.node, self.RawTBSCertificate), self.Signature, s.json.Cert},
-		"request for a certificate":     {hashed(s.node, csr.RawTBSCertificateRequest), csr.Signature, s.json.Cert},
+	return map[string]capturedSignature{
+		"certificate of the service":    {messageDigest(s.key, cert.RawTBSCertificate), cert.Signature, string(s.cert)},
+		"certificate of an old service": {messageDigest(s.key, oldCert.RawTBSCertificate), oldCert.Signature, string(endorsed)},
+		"certificate by the node":       {messageDigest(s.node, self.RawTBSCertificate), self.Signature, s.json.Cert},
+		"request for a certificate":     {messageDigest(s.node, csr.RawTBSCertificateRequest), csr.Signature, s.json.Cert},
 		"co-signature": {
-			hashed(s.node, fixture.Must(statement.Message())(t)),
+			messageDigest(s.node, fixture.Must(statement.Message())(t)),
 			fixture.Must(keys.DERFromRaw(s.node.Public().Curve, cosigned.Signature))(t),
 			s.json.Cert,
 		},
@@ -64,13 +64,13 @@ func (s *service) public(t testing.TB) map[string]found {
 	}
 }
 
-// witness records what a node signs in a handshake, as its client sees it.
-type witness struct {
+// recordingSigner records what a node signs in a handshake, as its client sees it.
+type recordingSigner struct {
 	*ecdsa.PrivateKey
-	found
+	capturedSignature
 }
 
-func (w *witness) Sign(random io.Reader, digest []byte,
+func (w *recordingSigner) Sign(random io.Reader, digest []byte,
 	o crypto.SignerOpts) (sig []byte, err error) {
 	sig, err = w.PrivateKey.Sign(random, digest, o)
 	w.digest, w.signature = digest, sig
@@ -78,9 +78,11 @@ func (w *witness) Sign(random io.Reader, digest []byte,
 }
 
 // handshake returns what anybody gets who connects to the node.
-func (s *service) handshake(t testing.TB, version uint16) found {
+func (s *service) handshake(t testing.TB, version uint16) capturedSignature {
 	t.Helper()
-	w := &witness{PrivateKey: s.node.ECDSA(), found: found{cert: s.json.Cert}}
+	w := &recordingSigner{PrivateKey: s.node.ECDSA(), capturedSignature: capturedSignature{
+		cert: s.json.Cert,
+	}}
 	cert := fixture.Must(keys.ParseCertPEM([]byte(s.json.Cert)))(t)
 	near, far := net.Pipe()
 	server := tls.Server(far,
@@ -93,14 +95,14 @@ func (s *service) handshake(t testing.TB, version uint16) found {
 		InsecureSkipVerify: true, MinVersion: version, MaxVersion: version,
 	})
 	fixture.Check(t, errors.Join(client.Handshake(), <-done))
-	return w.found
+	return w.capturedSignature
 }
 
 const alone = "digest alone"
 
-// forms returns the receipts that can be made from a signature: of a digest alone, and each of the
-// others with the same digest where it fits.
-func (f *found) forms(t testing.TB) map[string]*Receipt {
+// forgedReceipts returns the receipts that can be made from a signature: of a digest alone, and
+// each of the others with the same digest where it fits.
+func (f *capturedSignature) forgedReceipts(t testing.TB) map[string]*Receipt {
 	t.Helper()
 	node := fixture.Must(keys.ParseCertPEM([]byte(f.cert)))(t)
 	leaf := ledger.Digest(f.digest[:len(ledger.Digest{})])
@@ -123,17 +125,17 @@ func (f *found) forms(t testing.TB) map[string]*Receipt {
 
 // Nothing else that a service signs in public passes as a signed root, in any form of receipt,
 // whatever was verified before.
-func TestSignaturesOfOtherThings(t *testing.T) {
+func TestOtherSignaturesAreNoRoots(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
 		s := newServiceOn(t, curve)
 		known := &Memory{}
 		fixture.Must(Verify(s.json.Marshal(), s.cert, Options{Memory: known}))(t)
-		for name, f := range s.public(t) {
+		for name, f := range s.publicSignatures(t) {
 			key := fixture.Must(keys.CertKey(fixture.Must(keys.ParseCertPEM([]byte(f.cert)))(t)))(t)
 			if !keys.VerifyDigestDER(key, f.digest, f.signature) {
 				t.Fatalf("%s: not signed by the key shown, which proves nothing", name)
 			}
-			for form, r := range f.forms(t) {
+			for form, r := range f.forgedReceipts(t) {
 				want := "does not fit the root"
 				if r.Cert != s.json.Cert {
 					want = "is that of a service, and only nodes sign roots"
@@ -153,11 +155,11 @@ func TestSignaturesOfOtherThings(t *testing.T) {
 }
 
 // The co-signatures of an honest root prove nothing about another digest.
-func TestOtherThingsBesideCosignatures(t *testing.T) {
+func TestCosignaturesProveOnlyTheirRoot(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384()} {
-		q := newQuorumOf(t, newServiceOn(t, curve))
-		for name, f := range q.public(t) {
-			for form, r := range f.forms(t) {
+		q := withCosigners(t, newServiceOn(t, curve))
+		for name, f := range q.publicSignatures(t) {
+			for form, r := range f.forgedReceipts(t) {
 				r.Cosignatures = q.json.Cosignatures
 				for _, o := range []Options{
 					{Majority: true, Anchors: q.anchors}, {Quantum: true, Anchors: q.anchors},
@@ -173,9 +175,9 @@ func TestOtherThingsBesideCosignatures(t *testing.T) {
 
 // The verdict claims no more than is true of every receipt of that form that passes. A client of
 // TLS 1.2 can get a digest signed that looks like a root.
-func TestWhatIsProven(t *testing.T) {
+func TestVerdictClaimsOnlyWhatIsProven(t *testing.T) {
 	s := newService(t)
-	leaf, root := s.json.Components.leaf(), s.json.Root()
+	leaf, root := s.json.Components.leafDigest(), s.json.Root()
 	digest, signature := *s.json, *s.json
 	digest.Leaf, digest.Components = &leaf, nil
 	signature.Leaf, signature.Components, signature.Proof = &root, nil, nil
@@ -188,7 +190,7 @@ func TestWhatIsProven(t *testing.T) {
 		"COSE":           {s.cose, Verdict{Proves: ProvesTransaction, TxID: ledger.TxID{View: 2, Seqno: 7}, Root: root}},
 		"leaf and path":  {digest.Marshal(), Verdict{Proves: ProvesDigest, Digest: leaf, Root: root}},
 		"of a signature": {signature.Marshal(), Verdict{Proves: ProvesSignature, Digest: root, Root: root}},
-		"TLS 1.2":        {connection.forms(t)[alone].Marshal(), Verdict{Proves: ProvesSignature, Digest: ledger.Digest(connection.digest), Root: ledger.Digest(connection.digest)}},
+		"TLS 1.2":        {connection.forgedReceipts(t)[alone].Marshal(), Verdict{Proves: ProvesSignature, Digest: ledger.Digest(connection.digest), Root: ledger.Digest(connection.digest)}},
 	} {
 		v, err := Verify(c.receipt, s.cert, Options{})
 		if err != nil {
@@ -202,7 +204,7 @@ func TestWhatIsProven(t *testing.T) {
 
 // A co-signature shows that a signed digest is a root.
 func TestCosignedSignatureOnP256(t *testing.T) {
-	q := newQuorumOf(t, newServiceOn(t, elliptic.P256()))
+	q := withCosigners(t, newServiceOn(t, elliptic.P256()))
 	root := q.json.Root()
 	q.json.Leaf, q.json.Components, q.json.Proof = &root, nil, nil
 	for _, m := range []*Memory{nil, {}} {

@@ -29,10 +29,11 @@ func ParseKeys(b []byte) (list []*ecdsa.PublicKey, err error) {
 		return nil, fmt.Errorf("%d bytes are more than the limit of %d", len(b), MaxKeySet)
 	}
 	if text, ok := JSON(b); ok {
-		list, err = jwkSet(text)
+		list, err = parseJWKSet(text)
 	} else if key, notDER := keys.ParseSPKI(b); notDER == nil {
 		list = append(list, key)
-	} else if list = pemKeys(textfile.Loose(b)); list == nil && len(b) > 0 && isCBORList(b[0]) {
+	} else if list = parsePEMKeys(textfile.Loose(b)); list == nil && len(b) > 0 &&
+		isCBORList(b[0]) {
 		list, err = cose.ParseKeySet(b)
 	}
 	if err == nil && len(list) == 0 {
@@ -44,7 +45,7 @@ func ParseKeys(b []byte) (list []*ecdsa.PublicKey, err error) {
 // isCBORList reports whether a first byte is that of an array or a map.
 func isCBORList(first byte) bool { return first >= 0x80 && first < 0xc0 }
 
-func pemKeys(text []byte) (list []*ecdsa.PublicKey) {
+func parsePEMKeys(text []byte) (list []*ecdsa.PublicKey) {
 	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
 		if key, err := keys.ParseSPKI(block.Bytes); err == nil {
 			list = append(list, key)
@@ -57,7 +58,7 @@ var jwkCurves = map[string]elliptic.Curve{
 	"P-256": elliptic.P256(), "P-384": elliptic.P384(), "P-521": elliptic.P521(),
 }
 
-func jwkSet(text []byte) (list []*ecdsa.PublicKey, err error) {
+func parseJWKSet(text []byte) (list []*ecdsa.PublicKey, err error) {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {
 		return nil, err
@@ -100,13 +101,13 @@ func VerifyWithKeys(receipt []byte, trusted []*ecdsa.PublicKey, o Options) (*Ver
 			PublicKeyAlgorithm: x509.ECDSA, PublicKey: key, RawSubjectPublicKeyInfo: spki,
 		}
 	}
-	return verify(receipt, services, o)
+	return verifyAgainst(receipt, services, o)
 }
 
-// bareKey reports whether a trust anchor is only a key, without a name and dates.
-func bareKey(anchor *x509.Certificate) bool { return anchor.Raw == nil }
+// isBareKey reports whether a trust anchor is only a key, without a name and dates.
+func isBareKey(anchor *x509.Certificate) bool { return anchor.Raw == nil }
 
-// validAt reports whether a time is within the dates of a certificate. The zero time always is.
-func validAt(cert *x509.Certificate, at time.Time) bool {
-	return at.IsZero() || bareKey(cert) || !at.Before(cert.NotBefore) && !at.After(cert.NotAfter)
+// isValidAt reports whether a time is within the dates of a certificate. The zero time always is.
+func isValidAt(cert *x509.Certificate, at time.Time) bool {
+	return at.IsZero() || isBareKey(cert) || !at.Before(cert.NotBefore) && !at.After(cert.NotAfter)
 }

@@ -8,8 +8,9 @@ import (
 	"concordat/ledger/keys"
 )
 
-// maxNodes bounds the certificates that a Memory keeps. When there are more it starts again empty.
-const maxNodes = 1024
+// maxCachedNodes bounds the certificates that a Memory keeps. When there are more it starts again
+// empty.
+const maxCachedNodes = 1024
 
 // Memory remembers verified facts that other receipts repeat: the certificates of a node, and a
 // signed root, which covers all transactions since the one before it. The other parts of a receipt
@@ -23,24 +24,24 @@ type Memory struct {
 	nodes map[ledger.Digest]*ecdsa.PublicKey // by certificates
 }
 
-// key returns the Verifier of a key, which must not change afterwards.
-func (m *Memory) key(pub *ecdsa.PublicKey) *keys.Verifier {
+// verifierFor returns the Verifier of a key, which must not change afterwards.
+func (m *Memory) verifierFor(pub *ecdsa.PublicKey) *keys.Verifier {
 	if m == nil {
 		return keys.NewVerifier(pub)
 	}
 	return m.keys.Of(pub)
 }
 
-// once verifies a signed root, unless it is known.
-func (m *Memory) once(root ledger.Digest, verify func() error) error {
+// verifyOnce verifies a signed root, unless it is known.
+func (m *Memory) verifyOnce(root ledger.Digest, verify func() error) error {
 	if m == nil {
 		return verify()
 	}
 	return m.roots.Once(root, verify)
 }
 
-// node returns the key of a node whose certificates were verified, or nil.
-func (m *Memory) node(certificates ledger.Digest) *ecdsa.PublicKey {
+// cachedNodeKey returns the key of a node whose certificates were verified, or nil.
+func (m *Memory) cachedNodeKey(certificates ledger.Digest) *ecdsa.PublicKey {
 	if m == nil {
 		return nil
 	}
@@ -49,13 +50,13 @@ func (m *Memory) node(certificates ledger.Digest) *ecdsa.PublicKey {
 	return m.nodes[certificates]
 }
 
-func (m *Memory) noteNode(certificates ledger.Digest, key *ecdsa.PublicKey) {
+func (m *Memory) cacheNodeKey(certificates ledger.Digest, key *ecdsa.PublicKey) {
 	if m == nil {
 		return
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.nodes == nil || len(m.nodes) >= maxNodes {
+	if m.nodes == nil || len(m.nodes) >= maxCachedNodes {
 		m.nodes = map[ledger.Digest]*ecdsa.PublicKey{}
 	}
 	m.nodes[certificates] = key

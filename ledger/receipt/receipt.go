@@ -59,29 +59,29 @@ type Components struct {
 // Marshal writes the receipt as CCF does: sorted keys, no blanks.
 func (r *Receipt) Marshal() []byte {
 	signature := base64.StdEncoding.EncodeToString(r.Signature)
-	w := wire{
+	w := wireReceipt{
 		Cert: r.Cert, Cosignatures: r.Cosignatures, NodeID: r.NodeID, Endorsements: r.Endorsements,
 		Signature: &signature, Proof: make([]wireStep, 0, len(r.Proof)),
 	}
 	if r.Leaf != nil {
-		w.Leaf = hexOf(*r.Leaf)
+		w.Leaf = hexPointer(*r.Leaf)
 	}
 	if c := r.Components; c != nil {
 		w.Components = &wireComponents{
-			CommitEvidence: &c.CommitEvidence, WriteSetDigest: hexOf(c.WriteSetDigest),
+			CommitEvidence: &c.CommitEvidence, WriteSetDigest: hexPointer(c.WriteSetDigest),
 		}
 		if c.Claims != nil {
-			w.Components.Claims = hexOf(*c.Claims)
+			w.Components.Claims = hexPointer(*c.Claims)
 		}
 	}
 	for _, s := range r.Proof {
 		if s.Left {
-			w.Proof = append(w.Proof, wireStep{Left: hexOf(s.Hash)})
+			w.Proof = append(w.Proof, wireStep{Left: hexPointer(s.Hash)})
 		} else {
-			w.Proof = append(w.Proof, wireStep{Right: hexOf(s.Hash)})
+			w.Proof = append(w.Proof, wireStep{Right: hexPointer(s.Hash)})
 		}
 	}
-	return marshal(w)
+	return marshalPlain(w)
 }
 
 // MarshalJSON makes a receipt usable inside other JSON values.
@@ -94,9 +94,9 @@ func Parse(b []byte) (*Receipt, error) {
 		return nil, fmt.Errorf("%w: %d bytes are more than the limit of %d", ErrMalformed,
 			len(b), MaxReceipt)
 	}
-	w, err := readWire(b)
+	w, err := parseWire(b)
 	if err != nil {
-		return nil, unreadable(b, err)
+		return nil, explainParseError(b, err)
 	}
 	if w.Cert == "" || w.NodeID == "" || w.Signature == nil || w.Proof == nil {
 		return nil, fmt.Errorf("%w: cert, node_id, proof and signature are all needed",
@@ -112,15 +112,15 @@ func Parse(b []byte) (*Receipt, error) {
 	}
 	r := &Receipt{
 		Cert: w.Cert, Cosignatures: w.Cosignatures, NodeID: w.NodeID,
-		Endorsements: w.Endorsements, Around: w.around,
+		Endorsements: w.Endorsements, Around: w.envelope,
 	}
 	if r.Signature, err = base64.StdEncoding.Strict().DecodeString(*w.Signature); err != nil {
 		return nil, fmt.Errorf("%w: signature is not base64", ErrMalformed)
 	}
-	if err := r.readLeaf(w); err != nil {
+	if err := r.parseLeaf(w); err != nil {
 		return nil, err
 	}
-	return r, r.readProof(w.Proof)
+	return r, r.parseProof(w.Proof)
 }
 
 // ParseEither reads the leaf and the path in a receipt of either form. Of a COSE receipt the result
@@ -139,8 +139,8 @@ func ParseEither(b []byte) (*Receipt, error) {
 	}, nil
 }
 
-// unreadable tells why a text is not a JSON receipt.
-func unreadable(b []byte, err error) error {
+// explainParseError tells why a text is not a JSON receipt.
+func explainParseError(b []byte, err error) error {
 	if errors.Is(err, errNotReady) {
 		return fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
@@ -150,9 +150,9 @@ func unreadable(b []byte, err error) error {
 	return fmt.Errorf("%w: not the JSON of a receipt", ErrMalformed)
 }
 
-func (r *Receipt) readLeaf(w *wire) (err error) {
+func (r *Receipt) parseLeaf(w *wireReceipt) (err error) {
 	if w.Leaf != nil {
-		r.Leaf, err = digestOf(w.Leaf, "leaf")
+		r.Leaf, err = parseDigest(w.Leaf, "leaf")
 		return err
 	}
 	c := w.Components
@@ -161,18 +161,18 @@ func (r *Receipt) readLeaf(w *wire) (err error) {
 			ErrMalformed, cose.MaxEvidence)
 	}
 	r.Components = &Components{CommitEvidence: *c.CommitEvidence}
-	wsd, err := digestOf(c.WriteSetDigest, "write_set_digest")
+	wsd, err := parseDigest(c.WriteSetDigest, "write_set_digest")
 	if err != nil {
 		return err
 	}
 	r.Components.WriteSetDigest = *wsd
 	if c.Claims != nil {
-		r.Components.Claims, err = digestOf(c.Claims, "claims_digest")
+		r.Components.Claims, err = parseDigest(c.Claims, "claims_digest")
 	}
 	return err
 }
 
-func (r *Receipt) readProof(steps []wireStep) error {
+func (r *Receipt) parseProof(steps []wireStep) error {
 	if len(steps) > cose.MaxPath {
 		return fmt.Errorf("%w: a proof of %d steps is above the limit of %d", ErrMalformed,
 			len(steps), cose.MaxPath)
@@ -187,7 +187,7 @@ func (r *Receipt) readProof(steps []wireStep) error {
 			return fmt.Errorf("%w: step %d of the proof needs exactly one of left and right",
 				ErrMalformed, i)
 		}
-		hash, err := digestOf(side, "a step of the proof")
+		hash, err := parseDigest(side, "a step of the proof")
 		if err != nil {
 			return err
 		}
@@ -201,10 +201,10 @@ func (r *Receipt) Root() ledger.Digest {
 	if r.Leaf != nil {
 		return merkle.Fold(*r.Leaf, r.Proof)
 	}
-	return merkle.Fold(r.Components.leaf(), r.Proof)
+	return merkle.Fold(r.Components.leafDigest(), r.Proof)
 }
 
-func (c *Components) leaf() ledger.Digest {
+func (c *Components) leafDigest() ledger.Digest {
 	evidence := ledger.CommitEvidenceDigest(c.CommitEvidence)
 	if c.Claims == nil {
 		return leafWithoutClaims(c.WriteSetDigest, evidence)
@@ -212,12 +212,12 @@ func (c *Components) leaf() ledger.Digest {
 	return ledger.LeafOf(c.WriteSetDigest, evidence, *c.Claims)
 }
 
-func hexOf(d ledger.Digest) *string {
+func hexPointer(d ledger.Digest) *string {
 	s := d.Hex()
 	return &s
 }
 
-func digestOf(s *string, what string) (*ledger.Digest, error) {
+func parseDigest(s *string, what string) (*ledger.Digest, error) {
 	var d ledger.Digest
 	if s == nil || len(*s) != 2*len(d) {
 		return nil, fmt.Errorf("%w: %s is not a SHA-256 digest in hexadecimal", ErrMalformed, what)
@@ -228,8 +228,8 @@ func digestOf(s *string, what string) (*ledger.Digest, error) {
 	return &d, nil
 }
 
-// marshal writes JSON as CCF does. Fields are declared in the order of their keys.
-func marshal(v any) []byte {
+// marshalPlain writes JSON as CCF does. Fields are declared in the order of their keys.
+func marshalPlain(v any) []byte {
 	b, _ := jsondoc.Plain(v) // only texts, numbers and lists of them get here
 	return b
 }

@@ -19,8 +19,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// recorded returns the recorded JSON receipts.
-func recorded(t testing.TB) []string {
+// recordedReceipts returns the recorded JSON receipts.
+func recordedReceipts(t testing.TB) []string {
 	t.Helper()
 	names := fixture.Glob(t, "ccf-services/*/receipts/*.json")
 	var out []string
@@ -51,12 +51,12 @@ func verifyWithAny(t testing.TB, receiptName string, b []byte, o Options) (*Verd
 }
 
 func TestRecordedReceiptsVerify(t *testing.T) {
-	names := recorded(t)
+	names := recordedReceipts(t)
 	endorsed := 0
 	for _, name := range names {
 		b, js, o := fixture.File(t, name), strings.Contains(name, "js_historical"), Options{}
 		if js {
-			b, o = shownByApplication(t, b)
+			b, o = unwrapAppResponse(t, b)
 		}
 		v, err := verifyWithAny(t, name, b, o)
 		if err != nil {
@@ -78,9 +78,9 @@ func TestRecordedReceiptsVerify(t *testing.T) {
 	}
 }
 
-// shownByApplication takes the receipt out of an application's answer. If the application made
+// unwrapAppResponse takes the receipt out of an application's answer. If the application made
 // claims, it left out their digest.
-func shownByApplication(t *testing.T, b []byte) ([]byte, Options) {
+func unwrapAppResponse(t *testing.T, b []byte) ([]byte, Options) {
 	t.Helper()
 	var answer struct {
 		Msg     string
@@ -185,7 +185,7 @@ func (s *service) sign(t testing.TB) {
 	s.json.Signature = sig
 }
 
-func TestReceiptsOfOurOwn(t *testing.T) {
+func TestReceiptRoundTrip(t *testing.T) {
 	s := newService(t)
 	for _, b := range [][]byte{s.json.Marshal(), s.cose} {
 		v := fixture.Must(Verify(b, s.cert, Options{
@@ -251,7 +251,7 @@ func TestRefusals(t *testing.T) {
 		{"foreign endorsement", "the node certificate is not signed by service endorsement 0", func(s *service, _ *Options) { s.json.Endorsements = []string{string(newService(t).cert)} }},
 		{"no PEM", "cert: not the expected PEM block", func(s *service, _ *Options) { s.json.Cert = "x" }},
 		{"leaf with claims", "it says nothing about claims", func(s *service, _ *Options) {
-			leaf := s.json.Components.leaf()
+			leaf := s.json.Components.leafDigest()
 			s.json.Leaf, s.json.Components = &leaf, nil
 		}},
 	}

@@ -69,7 +69,7 @@ func (s *NodeSignature) Marshal() []byte {
 	if nonce == "" {
 		nonce = ledger.Digest{}.Hex()
 	}
-	return marshal(wireSignature{
+	return marshalPlain(wireSignature{
 		Cert: s.Cert, CommitSeqno: s.CommitSeqno, CommitView: s.CommitView, Nonce: nonce,
 		Node: s.NodeID, Root: s.Root.Hex(),
 		Seqno: s.TxID.Seqno, Sig: base64.StdEncoding.EncodeToString(s.Signature), View: s.TxID.View,
@@ -83,7 +83,7 @@ func ParseNodeSignature(b []byte) (*NodeSignature, error) {
 		return nil, fmt.Errorf("%w: %s is not the JSON of a signature",
 			ErrNotSignature, SignaturesTable)
 	}
-	root, err := digestOf(&w.Root, "root")
+	root, err := parseDigest(&w.Root, "root")
 	if err != nil {
 		return nil, err
 	}
@@ -211,7 +211,7 @@ func ParseCOSERow(row []byte) ([]byte, error) {
 
 // MarshalCOSERow writes the row of COSESignaturesTable.
 func MarshalCOSERow(signature []byte) []byte {
-	return marshal(base64.StdEncoding.EncodeToString(signature))
+	return marshalPlain(base64.StdEncoding.EncodeToString(signature))
 }
 
 // leafWithoutClaims returns the leaf of an entry of type 3.

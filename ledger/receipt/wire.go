@@ -7,9 +7,9 @@ import (
 	"concordat/ledger/cosign"
 )
 
-// wire is the JSON form. Fields are in the byte order of their keys, because receipts are compared
-// byte for byte.
-type wire struct {
+// wireReceipt is the JSON form. Fields are in the byte order of their keys, because receipts are
+// compared byte for byte.
+type wireReceipt struct {
 	Cert         string          `json:"cert"`
 	Cosignatures *cosign.Signed  `json:"cosignatures,omitempty"`
 	Leaf         *string         `json:"leaf,omitempty"`
@@ -18,7 +18,7 @@ type wire struct {
 	Proof        []wireStep      `json:"proof"`
 	Endorsements []string        `json:"service_endorsements,omitempty"`
 	Signature    *string         `json:"signature"`
-	around       *Envelope
+	envelope     *Envelope
 }
 
 type wireComponents struct {
@@ -32,38 +32,40 @@ type wireStep struct {
 	Right *string `json:"right,omitempty"`
 }
 
-// readWire takes names literally, and the last value of a name that occurs twice, as other tools
+// parseWire takes names literally, and the last value of a name that occurs twice, as other tools
 // do. encoding/json would also take "LEAF" for "leaf", and a receipt would be verified for another
 // digest than the one that people read in it.
-func readWire(b []byte) (*wire, error) {
+func parseWire(b []byte) (*wireReceipt, error) {
 	doc, err := jsondoc.Parse(b)
 	if err != nil {
 		return nil, err
 	}
 	r := &wireReader{}
 	if doc.Kind() != jsondoc.Object {
-		r.bad = true
+		r.failed = true
 	}
-	doc, around, err := unwrap(doc)
+	doc, envelope, err := unwrapEnvelope(doc)
 	if err != nil {
 		return nil, err
 	}
-	w := &wire{around: around, Leaf: r.text(doc, "leaf"), Signature: r.text(doc, "signature")}
-	if s := r.text(doc, "cert"); s != nil {
+	w := &wireReceipt{envelope: envelope, Leaf: r.readString(doc,
+		"leaf"), Signature: r.readString(doc, "signature")}
+	if s := r.readString(doc, "cert"); s != nil {
 		w.Cert = *s
 	}
-	if s := r.text(doc, "node_id"); s != nil {
+	if s := r.readString(doc, "node_id"); s != nil {
 		w.NodeID = *s
 	}
-	for _, v := range r.list(doc, "service_endorsements") {
+	for _, v := range r.readArray(doc, "service_endorsements") {
 		s, ok := v.Str()
-		r.bad = r.bad || !ok
+		r.failed = r.failed || !ok
 		w.Endorsements = append(w.Endorsements, s)
 	}
-	r.steps(w, doc)
-	if c := r.member(doc, "leaf_components", jsondoc.Object); !c.IsNull() {
+	r.readProofSteps(w, doc)
+	if c := r.readMember(doc, "leaf_components", jsondoc.Object); !c.IsNull() {
 		w.Components = &wireComponents{
-			r.text(c, "claims_digest"), r.text(c, "commit_evidence"), r.text(c, "write_set_digest"),
+			r.readString(c, "claims_digest"), r.readString(c, "commit_evidence"),
+			r.readString(c, "write_set_digest"),
 		}
 	}
 	if c := doc.Get("cosignatures"); !c.IsNull() {
@@ -71,31 +73,31 @@ func readWire(b []byte) (*wire, error) {
 			return nil, err
 		}
 	}
-	if r.bad {
+	if r.failed {
 		return nil, ErrMalformed
 	}
 	return w, nil
 }
 
 // wireReader notes a member of the wrong kind. A member that is null counts as absent.
-type wireReader struct{ bad bool }
+type wireReader struct{ failed bool }
 
-func (r *wireReader) member(of jsondoc.Value, name string, want jsondoc.Kind) jsondoc.Value {
+func (r *wireReader) readMember(of jsondoc.Value, name string, want jsondoc.Kind) jsondoc.Value {
 	v := of.Get(name)
-	if other := azure[name]; other != "" {
+	if other := azureNames[name]; other != "" {
 		if w := of.Get(other); !w.IsNull() {
-			r.bad = r.bad || !v.IsNull() // else one tool reads this value, and one that
+			r.failed = r.failed || !v.IsNull() // else one tool reads this value, and one that
 			v = w
 		}
 	}
 	if !v.IsNull() && v.Kind() != want {
-		r.bad = true
+		r.failed = true
 	}
 	return v
 }
 
-func (r *wireReader) text(of jsondoc.Value, name string) *string {
-	v := r.member(of, name, jsondoc.String)
+func (r *wireReader) readString(of jsondoc.Value, name string) *string {
+	v := r.readMember(of, name, jsondoc.String)
 	if v.IsNull() {
 		return nil
 	}
@@ -103,18 +105,18 @@ func (r *wireReader) text(of jsondoc.Value, name string) *string {
 	return &s
 }
 
-func (r *wireReader) list(of jsondoc.Value, name string) []jsondoc.Value {
-	return r.member(of, name, jsondoc.Array).Items()
+func (r *wireReader) readArray(of jsondoc.Value, name string) []jsondoc.Value {
+	return r.readMember(of, name, jsondoc.Array).Items()
 }
 
-func (r *wireReader) steps(w *wire, doc jsondoc.Value) {
+func (r *wireReader) readProofSteps(w *wireReceipt, doc jsondoc.Value) {
 	if doc.Get("proof").IsNull() {
 		return
 	}
-	items := r.list(doc, "proof")
+	items := r.readArray(doc, "proof")
 	w.Proof = make([]wireStep, len(items))
 	for i, v := range items {
-		r.bad = r.bad || v.Kind() != jsondoc.Object
-		w.Proof[i] = wireStep{Left: r.text(v, "left"), Right: r.text(v, "right")}
+		r.failed = r.failed || v.Kind() != jsondoc.Object
+		w.Proof[i] = wireStep{Left: r.readString(v, "left"), Right: r.readString(v, "right")}
 	}
 }

@@ -27,10 +27,10 @@ const (
 	// MaxSize bounds the content of a file.
 	MaxSize = 1 << 40
 
-	keySize = 32
-	tagSize = 16
-	label   = "concordat-sealed/1"
-	suffix  = ".sealed"
+	keySize    = 32
+	tagSize    = 16
+	aadLabel   = "concordat-sealed/1"
+	fileSuffix = ".sealed"
 )
 
 // ErrDamaged is the kind of a file that has other bytes than those that were sealed.
@@ -43,11 +43,11 @@ type Name struct {
 }
 
 // String returns the name of the file in its folder.
-func (n Name) String() string { return n.Content.Hex() + "-" + n.File.Hex() + suffix }
+func (n Name) String() string { return n.Content.Hex() + "-" + n.File.Hex() + fileSuffix }
 
 // ParseName reads what String wrote, and nothing else.
 func ParseName(s string) (n Name, ok bool) {
-	digests, _ := strings.CutSuffix(s, suffix)
+	digests, _ := strings.CutSuffix(s, fileSuffix)
 	content, file, _ := strings.Cut(digests, "-")
 	for i, d := range []*ledger.Digest{&n.Content, &n.File} {
 		b, _ := hex.DecodeString([]string{content, file}[i]) // compared below
@@ -90,27 +90,28 @@ type Key struct {
 // FileSize returns the size of the file for a content of that size.
 func FileSize(content int64) int64 { return content + (content+BlockSize-1)/BlockSize*tagSize }
 
-// blocks seals and opens the blocks of one file.
-type blocks struct {
+// blockCipher seals and opens the blocks of one file.
+type blockCipher struct {
 	aead cipher.AEAD
-	// bound is the additional data. It binds each block to the digest and size of the content.
-	bound []byte
+	// aad is the additional data. It binds each block to the digest and size of the content.
+	aad []byte
 }
 
-func (k *Key) blocks() (blocks, error) {
+func (k *Key) newBlockCipher() (blockCipher, error) {
 	if len(k.Secret) != keySize || k.Size < 1 || k.Size > MaxSize {
-		return blocks{}, fmt.Errorf("a sealed file has a key of %d bytes, and 1 to %d bytes in it",
-			keySize, int64(MaxSize))
+		return blockCipher{},
+			fmt.Errorf("a sealed file has a key of %d bytes, and 1 to %d bytes in it",
+				keySize, int64(MaxSize))
 	}
 	c, err := aes.NewCipher(k.Secret)
 	if err != nil {
-		return blocks{}, err
+		return blockCipher{}, err
 	}
 	aead, err := cipher.NewGCM(c)
-	bound := append([]byte(label), k.Name.Content[:]...)
-	return blocks{aead, binary.BigEndian.AppendUint64(bound, uint64(k.Size))}, err
+	bound := append([]byte(aadLabel), k.Name.Content[:]...)
+	return blockCipher{aead, binary.BigEndian.AppendUint64(bound, uint64(k.Size))}, err
 }
 
-func nonce(block int64) []byte {
+func blockNonce(block int64) []byte {
 	return binary.BigEndian.AppendUint64(make([]byte, 4, 12), uint64(block))
 }

@@ -36,7 +36,7 @@ func open(file []byte, k sealed.Key) ([]byte, error) {
 	return io.ReadAll(io.NewSectionReader(r, 0, k.Size))
 }
 
-func counting() io.Reader {
+func countingReader() io.Reader {
 	key := make([]byte, 32)
 	for i := range key {
 		key[i] = byte(i)
@@ -44,7 +44,7 @@ func counting() io.Reader {
 	return bytes.NewReader(key)
 }
 
-func noise(size int) []byte {
+func randomBytes(size int) []byte {
 	b := make([]byte, size)
 	_, _ = random.NewChaCha8([32]byte{}).Read(b) // it never fails
 	return b
@@ -53,13 +53,13 @@ func noise(size int) []byte {
 // The example of the specification and the name below were made from that page, with Python's
 // package cryptography.
 func TestVectors(t *testing.T) {
-	file, key := seal(t, counting(), []byte("model"), 2)
+	file, key := seal(t, countingReader(), []byte("model"), 2)
 	example := fmt.Sprintf("name  %s\nfile  %x\n", key.Name, file)
 	if !strings.Contains(string(fixture.File(t, "../../docs/spec/sealed.md")), example) {
 		t.Errorf("the specification does not have\n%s", example)
 	}
 	const want = "0b5fac9b6c8a68521e37b170ee15633cf1291a99fc36bc085558b4b726118cd4-2ea6861834fef1d0d0dec3b78b340d455d47baca9f9b588a87b520239e52160d.sealed"
-	_, key = seal(t, counting(), bytes.Repeat([]byte("x"), 2*sealed.BlockSize+5), 300_000)
+	_, key = seal(t, countingReader(), bytes.Repeat([]byte("x"), 2*sealed.BlockSize+5), 300_000)
 	if key.Name.String() != want {
 		t.Errorf("three blocks have the name %s", key.Name)
 	}
@@ -69,7 +69,7 @@ func TestEveryReadGivesTheContent(t *testing.T) {
 	chance := random.New(random.NewPCG(1, 2))
 	const block = sealed.BlockSize
 	for _, size := range []int{1, 100, block - 1, block, block + 1, 3 * block, 3*block + 7} {
-		content := noise(size)
+		content := randomBytes(size)
 		file, key := seal(t, rand.Reader, content, 1+chance.IntN(2*block))
 		fixture.Equal(t, int64(len(file)), sealed.FileSize(int64(size)), size,
 			"bytes make a file of", len(file))
@@ -91,7 +91,7 @@ func TestEveryReadGivesTheContent(t *testing.T) {
 
 func TestDamageIsFound(t *testing.T) {
 	const box = sealed.BlockSize + 16
-	content := noise(3 * sealed.BlockSize)
+	content := randomBytes(3 * sealed.BlockSize)
 	file, key := seal(t, rand.Reader, content, sealed.BlockSize)
 	again, _ := seal(t, rand.Reader, content, sealed.BlockSize)
 	flipped := bytes.Clone(file)
@@ -135,7 +135,7 @@ func (f *failsOnce) Write(p []byte) (int, error) {
 
 // A block that failed may be on the disk in part. Other bytes under its nonce would give both away.
 func TestNothingIsSealedAfterAFailure(t *testing.T) {
-	content, to := noise(2*sealed.BlockSize), &failsOnce{}
+	content, to := randomBytes(2*sealed.BlockSize), &failsOnce{}
 	w := fixture.Must(sealed.NewWriter(to, rand.Reader, sha256.Sum256(content),
 		2*sealed.BlockSize))(t)
 	for p := range slices.Chunk(content, sealed.BlockSize) {
@@ -149,7 +149,7 @@ func TestNothingIsSealedAfterAFailure(t *testing.T) {
 
 // FuzzFiles: only the file that was sealed opens, and only the text of a name is one.
 func FuzzFiles(f *testing.F) {
-	good, key := seal(f, counting(), []byte("model"), 5)
+	good, key := seal(f, countingReader(), []byte("model"), 5)
 	f.Add(good, key.Size, key.Name.String())
 	f.Add([]byte{}, int64(-1), "../"+strings.ToUpper(key.Name.String()))
 	f.Fuzz(func(t *testing.T, file []byte, size int64, name string) {

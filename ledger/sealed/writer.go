@@ -17,8 +17,8 @@ var ErrContent = errors.New("it is not the announced file")
 // no nonce is used twice under one key.
 type Writer struct {
 	key    Key
-	blocks blocks
-	to     io.Writer
+	cipher blockCipher
+	dst    io.Writer
 
 	content, file hash.Hash
 	block         []byte // plain bytes that are not sealed yet
@@ -34,12 +34,12 @@ func NewWriter(to io.Writer, random io.Reader, digest ledger.Digest, size int64)
 	}
 	_, err := io.ReadFull(random, w.key.Secret)
 	if err == nil {
-		w.blocks, err = w.key.blocks()
+		w.cipher, err = w.key.newBlockCipher()
 	}
 	if err != nil {
 		return nil, err
 	}
-	w.to = io.MultiWriter(to, w.file)
+	w.dst = io.MultiWriter(to, w.file)
 	w.block = make([]byte, 0, min(size, BlockSize)+tagSize)
 	return w, nil
 }
@@ -55,16 +55,17 @@ func (w *Writer) Write(p []byte) (n int, err error) {
 		w.written += int64(len(part))
 		n += len(part)
 		if len(w.block) == BlockSize || w.written == w.key.Size {
-			w.err = w.seal()
+			w.err = w.sealBlock()
 		}
 	}
 	return n, w.err
 }
 
-func (w *Writer) seal() error {
+func (w *Writer) sealBlock() error {
 	w.content.Write(w.block)
 	number := (w.written - 1) / BlockSize
-	_, err := w.to.Write(w.blocks.aead.Seal(w.block[:0], nonce(number), w.block, w.blocks.bound))
+	_, err := w.dst.Write(w.cipher.aead.Seal(w.block[:0], blockNonce(number), w.block,
+		w.cipher.aad))
 	w.block = w.block[:0]
 	return err
 }

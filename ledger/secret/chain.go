@@ -27,8 +27,8 @@ type Link struct {
 type Chain struct {
 	mu    sync.Mutex             // writers only
 	links atomic.Pointer[[]Link] // ascending by Start; never changed in place
-	// settled is the start of the last secret that no rollback forgets. Guarded by mu.
-	settled ledger.Seqno
+	// finalStart is the start of the last secret that no rollback forgets. Guarded by mu.
+	finalStart ledger.Seqno
 }
 
 // Links returns the secrets, oldest first. The slice must not be changed.
@@ -65,7 +65,7 @@ func (c *Chain) Settle() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if link, ok := c.Latest(); ok {
-		c.settled = link.Start
+		c.finalStart = link.Start
 	}
 }
 
@@ -75,7 +75,7 @@ func (c *Chain) Rollback(to ledger.Seqno) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	links := slices.DeleteFunc(slices.Clone(c.Links()), func(l Link) bool {
-		return l.Start > 1 && l.Start-1 > to && l.Start > c.settled
+		return l.Start > 1 && l.Start-1 > to && l.Start > c.finalStart
 	})
 	c.links.Store(&links)
 }

@@ -10,9 +10,9 @@ import (
 // The y are shares, byte by byte over GF(2^8), of the key that opens the box. The wrapping key is
 // the first half of the content of the box.
 const (
-	legacySize = 1 + legacyKey + legacyBox
-	legacyKey  = 32
-	legacyBox  = secretbox.Overhead + 64
+	legacySize    = 1 + legacyKeySize + legacyBoxSize
+	legacyKeySize = 32
+	legacyBoxSize = secretbox.Overhead + 64
 )
 
 func combineLegacy(shares [][]byte) (key WrappingKey, err error) {
@@ -20,7 +20,7 @@ func combineLegacy(shares [][]byte) (key WrappingKey, err error) {
 		switch {
 		case len(b) != legacySize || b[0] == 0:
 			return key, ErrMalformed
-		case !bytes.Equal(b[1+legacyKey:], shares[0][1+legacyKey:]):
+		case !bytes.Equal(b[1+legacyKeySize:], shares[0][1+legacyKeySize:]):
 			return key, ErrMixed
 		}
 		for _, other := range shares[:i] {
@@ -29,7 +29,7 @@ func combineLegacy(shares [][]byte) (key WrappingKey, err error) {
 			}
 		}
 	}
-	var boxKey [legacyKey]byte
+	var boxKey [legacyKeySize]byte
 	for i, b := range shares {
 		weight := gfLagrange(shares, i)
 		for j := range boxKey {
@@ -37,7 +37,7 @@ func combineLegacy(shares [][]byte) (key WrappingKey, err error) {
 		}
 	}
 	var nonce [24]byte // zero: the key is used once
-	opened, ok := secretbox.Open(nil, shares[0][1+legacyKey:], &nonce, &boxKey)
+	opened, ok := secretbox.Open(nil, shares[0][1+legacyKeySize:], &nonce, &boxKey)
 	if !ok {
 		return key, ErrMixed
 	}

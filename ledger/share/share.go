@@ -51,8 +51,8 @@ func (WrappingKey) Format(f fmt.State, _ rune) { io.WriteString(f, "[redacted]")
 // MarshalText keeps the key out of JSON.
 func (WrappingKey) MarshalText() ([]byte, error) { return []byte("[redacted]"), nil }
 
-// vector is one value per limb.
-type vector [limbs]uint32
+// limbVector is one value per limb.
+type limbVector [limbs]uint32
 
 // Split makes a new wrapping key, n shares, and the full key for recovery owners. Any threshold of
 // the shares restore the wrapping key.
@@ -61,10 +61,10 @@ func Split(threshold, n int, rand io.Reader) (shares [][]byte, full []byte,
 	if threshold < 1 || threshold > n || n > MaxShares {
 		return nil, nil, key, ErrThreshold
 	}
-	poly := make([]vector, threshold) // poly[d] are the coefficients of x^d
+	poly := make([]limbVector, threshold) // poly[d] are the coefficients of x^d
 	for d := range poly {
 		for l := range poly[d] {
-			if poly[d][l], err = sample(rand); err != nil {
+			if poly[d][l], err = randomFieldElement(rand); err != nil {
 				return nil, nil, key, fmt.Errorf("split recovery key: %w", err)
 			}
 		}
@@ -72,13 +72,13 @@ func Split(threshold, n int, rand io.Reader) (shares [][]byte, full []byte,
 	shares = make([][]byte, n)
 	for i := range shares {
 		x := uint32(i + 1)
-		shares[i] = marshal(x, evaluate(poly, x))
+		shares[i] = marshalShare(x, evaluatePolynomial(poly, x))
 	}
-	return shares, marshal(0, poly[0]), derive(poly[0]), nil
+	return shares, marshalShare(0, poly[0]), deriveWrappingKey(poly[0]), nil
 }
 
-// sample returns a uniform random field element.
-func sample(rand io.Reader) (uint32, error) {
+// randomFieldElement returns a uniform random field element.
+func randomFieldElement(rand io.Reader) (uint32, error) {
 	for {
 		var b [4]byte
 		if _, err := io.ReadFull(rand, b[:]); err != nil {
@@ -90,7 +90,7 @@ func sample(rand io.Reader) (uint32, error) {
 	}
 }
 
-func evaluate(poly []vector, x uint32) (y vector) {
+func evaluatePolynomial(poly []limbVector, x uint32) (y limbVector) {
 	for d := len(poly) - 1; d >= 0; d-- {
 		for l := range y {
 			y[l] = uint32((uint64(y[l])*uint64(x) + uint64(poly[d][l])) % prime)
@@ -99,7 +99,7 @@ func evaluate(poly []vector, x uint32) (y vector) {
 	return y
 }
 
-func marshal(x uint32, y vector) []byte {
+func marshalShare(x uint32, y limbVector) []byte {
 	b := binary.LittleEndian.AppendUint32(make([]byte, 0, Size), x)
 	for _, v := range y {
 		b = binary.LittleEndian.AppendUint32(b, v)
@@ -107,8 +107,8 @@ func marshal(x uint32, y vector) []byte {
 	return b
 }
 
-// parse reads a share. It reduces values as CCF does when it combines.
-func parse(b []byte) (x uint32, y vector, err error) {
+// parseShare reads a share. It reduces values as CCF does when it combines.
+func parseShare(b []byte) (x uint32, y limbVector, err error) {
 	if len(b) != Size {
 		return 0, y, ErrMalformed
 	}
@@ -127,7 +127,7 @@ func IsFull(b []byte) bool {
 		x, _, err := parseVerifiable(b)
 		return err == nil && x == 0
 	}
-	x, _, err := parse(b)
+	x, _, err := parseShare(b)
 	return err == nil && x == 0
 }
 
@@ -139,8 +139,8 @@ func Combine(shares [][]byte, threshold int) (WrappingKey, error) {
 			if len(b) == VerifiableSize {
 				return deriveVerifiable(b[4:]), nil
 			}
-			_, y, err := parse(b)
-			return derive(y), err
+			_, y, err := parseShare(b)
+			return deriveWrappingKey(y), err
 		}
 	}
 	switch {
@@ -153,13 +153,13 @@ func Combine(shares [][]byte, threshold int) (WrappingKey, error) {
 	case len(shares[0]) == VerifiableSize:
 		return combineVerifiable(shares[:threshold])
 	}
-	return combine(shares[:threshold])
+	return combineShamir(shares[:threshold])
 }
 
-func combine(shares [][]byte) (WrappingKey, error) {
-	xs, ys := make([]uint32, len(shares)), make([]vector, len(shares))
+func combineShamir(shares [][]byte) (WrappingKey, error) {
+	xs, ys := make([]uint32, len(shares)), make([]limbVector, len(shares))
 	for i, b := range shares {
-		x, y, err := parse(b)
+		x, y, err := parseShare(b)
 		if err != nil {
 			return WrappingKey{}, err
 		}
@@ -170,18 +170,18 @@ func combine(shares [][]byte) (WrappingKey, error) {
 		}
 		xs[i], ys[i] = x, y
 	}
-	var at0 vector
+	var at0 limbVector
 	for i := range xs {
-		weight := lagrange(xs, i)
+		weight := lagrangeWeight(xs, i)
 		for l := range at0 {
 			at0[l] = uint32((uint64(at0[l]) + weight*uint64(ys[i][l])) % prime)
 		}
 	}
-	return derive(at0), nil
+	return deriveWrappingKey(at0), nil
 }
 
-// lagrange returns the weight of point i when interpolating at 0.
-func lagrange(xs []uint32, i int) uint64 {
+// lagrangeWeight returns the weight of point i when interpolating at 0.
+func lagrangeWeight(xs []uint32, i int) uint64 {
 	num, den := uint64(1), uint64(1)
 	for j, x := range xs {
 		if j != i {
@@ -189,11 +189,11 @@ func lagrange(xs []uint32, i int) uint64 {
 			den = den * ((uint64(x) + prime - uint64(xs[i])) % prime) % prime
 		}
 	}
-	return num * inverse(den) % prime
+	return num * fieldInverse(den) % prime
 }
 
-// inverse returns v^(p-2), which is 1/v in the field.
-func inverse(v uint64) uint64 {
+// fieldInverse returns v^(p-2), which is 1/v in the field.
+func fieldInverse(v uint64) uint64 {
 	result := uint64(1)
 	for e := uint64(prime - 2); e > 0; e >>= 1 {
 		if e&1 == 1 {
@@ -204,10 +204,10 @@ func inverse(v uint64) uint64 {
 	return result
 }
 
-// derive turns the limbs into the wrapping key. CCF also passes the limbs as the info of HKDF,
-// where its label was meant to be, and its ledgers need that.
-func derive(y vector) (key WrappingKey) {
-	ikm := marshal(0, y)[4:]
+// deriveWrappingKey turns the limbs into the wrapping key. CCF also passes the limbs as the info of
+// HKDF, where its label was meant to be, and its ledgers need that.
+func deriveWrappingKey(y limbVector) (key WrappingKey) {
+	ikm := marshalShare(0, y)[4:]
 	b, err := hkdf.Key(sha256.New, ikm, nil, string(ikm), len(key))
 	if err != nil { // only for lengths that HKDF cannot make
 		panic("share: " + err.Error())

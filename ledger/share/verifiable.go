@@ -47,10 +47,10 @@ func SplitVerifiable(threshold, n int, rand io.Reader) (shares [][]byte, full, c
 			return nil, nil, nil, key, fmt.Errorf("split recovery key: %w", err)
 		}
 		commitments = append(commitments,
-			encode(ristretto.NewElement().MulGen(poly[d]).MarshalBinaryCompress())...)
+			mustEncode(ristretto.NewElement().MulGen(poly[d]).MarshalBinaryCompress())...)
 	}
 	for x := range uint32(n) {
-		shares = append(shares, marshalScalar(x+1, valueAt(poly, x+1)))
+		shares = append(shares, marshalScalar(x+1, evaluateScalarPolynomial(poly, x+1)))
 	}
 	full = marshalScalar(0, poly[0])
 	return shares, full, commitments, deriveVerifiable(full[4:]), nil
@@ -66,8 +66,8 @@ func randomScalar(rand io.Reader) (group.Scalar, error) {
 	return ristretto.HashToScalar(b[:], []byte("concordat/recovery share coefficient/v1")), nil
 }
 
-// valueAt evaluates the polynomial.
-func valueAt(poly []group.Scalar, x uint32) group.Scalar {
+// evaluateScalarPolynomial evaluates the polynomial.
+func evaluateScalarPolynomial(poly []group.Scalar, x uint32) group.Scalar {
 	at, y := ristretto.NewScalar().SetUint64(uint64(x)), ristretto.NewScalar()
 	for d := len(poly) - 1; d >= 0; d-- {
 		y.Add(y.Mul(y, at), poly[d])
@@ -75,8 +75,8 @@ func valueAt(poly []group.Scalar, x uint32) group.Scalar {
 	return y
 }
 
-// encode returns an encoding of a scalar or element, which cannot fail.
-func encode(b []byte, err error) []byte {
+// mustEncode returns an encoding of a scalar or element, which cannot fail.
+func mustEncode(b []byte, err error) []byte {
 	if err != nil {
 		panic("share: " + err.Error())
 	}
@@ -85,7 +85,7 @@ func encode(b []byte, err error) []byte {
 
 func marshalScalar(x uint32, v group.Scalar) []byte {
 	return append(binary.LittleEndian.AppendUint32(make([]byte, 0, VerifiableSize), x),
-		encode(v.MarshalBinary())...)
+		mustEncode(v.MarshalBinary())...)
 }
 
 // parseVerifiable reads a share. Each share has only one accepted encoding.
@@ -96,7 +96,7 @@ func parseVerifiable(b []byte) (x uint32, s secretsharing.Share, err error) {
 	x = binary.LittleEndian.Uint32(b)
 	s.ID, s.Value = ristretto.NewScalar().SetUint64(uint64(x)), ristretto.NewScalar()
 	if x > MaxShares || s.Value.UnmarshalBinary(b[4:]) != nil ||
-		string(encode(s.Value.MarshalBinary())) != string(b[4:]) {
+		string(mustEncode(s.Value.MarshalBinary())) != string(b[4:]) {
 		return 0, s, fmt.Errorf("%w: not a verifiable one", ErrMalformed)
 	}
 	return x, s, nil
@@ -149,7 +149,7 @@ func combineVerifiable(shares [][]byte) (key WrappingKey, err error) {
 	if err != nil {
 		return key, fmt.Errorf("%w: %w", ErrMalformed, err)
 	}
-	return deriveVerifiable(encode(secret.MarshalBinary())), nil
+	return deriveVerifiable(mustEncode(secret.MarshalBinary())), nil
 }
 
 // deriveVerifiable turns the secret into the wrapping key.

@@ -18,20 +18,20 @@ type Builder struct {
 	// large map is sorted and written in one call, and Pause lets more urgent work run in between.
 	Pause func()
 
-	seqno  ledger.Seqno
-	entry  []byte // private maps in the clear
-	public int    // where the public domain ends; 0 while its maps come
-	limit  uint64 // of the entry
-	part   int    // see Again
-	err    error  // why the entry cannot be made
+	seqno            ledger.Seqno
+	entry            []byte // private maps in the clear
+	publicEnd        int    // where the public domain ends; 0 while its maps come
+	maxEntrySize     uint64 // of the entry
+	maxBufferedBytes int    // see Again
+	err              error  // why the entry cannot be made
 
 	// Of the current map.
-	open    bool
+	mapOpen bool
 	name    string
 	version ledger.Seqno
 	arena   arena
-	items   []item
-	large   *layout // nil while the map fits the arena
+	items   []arenaItem
+	large   *largeMapLayout // nil while the map fits the arena
 }
 
 // arena holds keys and values one after the other, in blocks that never move. A slice that grew to
@@ -41,16 +41,16 @@ type arena struct {
 	size   int
 }
 
-const arenaBlock = 4 << 20
+const arenaBlockSize = 4 << 20
 
 // add copies a key and its value, and returns the place of the key.
-func (a *arena) add(key, value []byte) place {
+func (a *arena) add(key, value []byte) arenaOffset {
 	n := len(a.blocks) - 1
 	if need := len(key) + len(value); n < 0 || cap(a.blocks[n])-len(a.blocks[n]) < need {
-		a.blocks = append(a.blocks, make([]byte, 0, max(arenaBlock, need)))
+		a.blocks = append(a.blocks, make([]byte, 0, max(arenaBlockSize, need)))
 		n++
 	}
-	at := place{uint32(n), uint32(len(a.blocks[n]))}
+	at := arenaOffset{uint32(n), uint32(len(a.blocks[n]))}
 	a.blocks[n] = append(append(a.blocks[n], key...), value...)
 	a.size += len(key) + len(value)
 	return at
@@ -64,43 +64,43 @@ func (a *arena) reset() {
 	}
 }
 
-// place is the position of a byte in an arena.
-type place struct{ block, at uint32 }
+// arenaOffset is the position of a byte in an arena.
+type arenaOffset struct{ block, offset uint32 }
 
-// item is one key in the arena.
-type item struct {
-	at         place // of the key; the value follows it
-	key, value int   // lengths
-	hash       uint32
-	version    ledger.Seqno
+// arenaItem is one key in the arena.
+type arenaItem struct {
+	pos              arenaOffset // of the key; the value follows it
+	keyLen, valueLen int         // lengths
+	hash             uint32
+	version          ledger.Seqno
 }
 
-const frameSize = ledger.HeaderSize + ledger.TagSize + ledger.IVSize + word
+const frameSize = ledger.HeaderSize + ledger.TagSize + ledger.IVSize + wordSize
 
 // NewBuilder begins the snapshot of a signature transaction: its seqno, its Merkle
 // leaf, and the first seqno of each view up to it.
 func NewBuilder(seqno ledger.Seqno, leaf ledger.Digest, views []ledger.Seqno) *Builder {
 	return &Builder{
-		seqno: seqno, limit: ledger.MaxEntrySize, part: part,
+		seqno: seqno, maxEntrySize: ledger.MaxEntrySize, maxBufferedBytes: defaultMaxBufferedBytes,
 		entry: appendHead(make([]byte, frameSize), &State{Seqno: seqno, Leaf: leaf, Views: views}),
 	}
 }
 
 // Limit lowers the size of the largest entry from that of the format, and returns the result.
 func (b *Builder) Limit(bytes uint64) uint64 {
-	b.limit = min(b.limit, bytes)
-	return b.limit
+	b.maxEntrySize = min(b.maxEntrySize, bytes)
+	return b.maxEntrySize
 }
 
 // Map begins a map. Public maps come first, and the maps of one domain in ascending order of name.
 func (b *Builder) Map(name string, version ledger.Seqno) {
 	b.endMap()
-	if public := ledger.IsPublic(name); public && b.public > 0 {
+	if public := ledger.IsPublic(name); public && b.publicEnd > 0 {
 		b.fail(fmt.Errorf("the public map %q came after a private one", name))
-	} else if !public && b.public == 0 {
-		b.public = len(b.entry)
+	} else if !public && b.publicEnd == 0 {
+		b.publicEnd = len(b.entry)
 	}
-	b.open, b.name, b.version = true, name, version
+	b.mapOpen, b.name, b.version = true, name, version
 	b.arena.reset()
 	b.items, b.large = b.items[:0], nil
 }
@@ -119,19 +119,19 @@ func (b *Builder) Add(key, value []byte, version ledger.Seqno) {
 	switch {
 	case b.err != nil:
 	case b.large != nil:
-		b.fail(b.large.add(b.entry, key, value, version))
-		if !b.large.again && uint64(len(b.entry))+b.large.size > b.limit {
+		b.fail(b.large.addItem(b.entry, key, value, version))
+		if !b.large.secondPass && uint64(len(b.entry))+b.large.size > b.maxEntrySize {
 			b.fail(ErrTooLarge)
 		}
-	case uint64(b.Size()+len(key)+len(value)) > b.limit:
+	case uint64(b.Size()+len(key)+len(value)) > b.maxEntrySize:
 		b.fail(ErrTooLarge)
 	default:
-		b.items = append(b.items, item{
-			at: b.arena.add(key, value), key: len(key), value: len(value),
+		b.items = append(b.items, arenaItem{
+			pos: b.arena.add(key, value), keyLen: len(key), valueLen: len(value),
 			hash: uint32(siphash(key)), version: version,
 		})
-		if b.arena.size > b.part {
-			b.measure()
+		if b.arena.size > b.maxBufferedBytes {
+			b.switchToTwoPasses()
 		}
 	}
 }
@@ -139,43 +139,46 @@ func (b *Builder) Add(key, value []byte, version ledger.Seqno) {
 // Size returns about how long the entry is so far.
 func (b *Builder) Size() int { return len(b.entry) + b.arena.size }
 
-func (b *Builder) keyOf(i item) []byte { return b.arena.blocks[i.at.block][i.at.at:][:i.key] }
+func (b *Builder) itemKey(i arenaItem) []byte {
+	return b.arena.blocks[i.pos.block][i.pos.offset:][:i.keyLen]
+}
 
-func (b *Builder) valueOf(i item) []byte {
-	return b.arena.blocks[i.at.block][int(i.at.at)+i.key:][:i.value]
+func (b *Builder) itemValue(i arenaItem) []byte {
+	return b.arena.blocks[i.pos.block][int(i.pos.offset)+i.keyLen:][:i.valueLen]
 }
 
 // endMap writes the current map to its domain, in CCF's order of keys.
 func (b *Builder) endMap() {
-	if !b.open || b.err != nil {
+	if !b.mapOpen || b.err != nil {
 		return
 	}
-	b.open = false
+	b.mapOpen = false
 	if b.large != nil {
-		b.fail(b.large.end(b.entry))
+		b.fail(b.large.writeCollisions(b.entry))
 		return
 	}
-	const most = 5 * word // of an item beside its bytes: lengths, version, padding
-	b.entry = slices.Grow(b.entry, b.arena.size+most*len(b.items)+len(b.name)+3*word+ledger.TagSize)
+	const maxItemOverhead = 5 * wordSize // of an item beside its bytes: lengths, version, padding
+	b.entry = slices.Grow(b.entry, b.arena.size+maxItemOverhead*len(b.items)+len(b.name)+3*wordSize+
+		ledger.TagSize)
 	b.entry = appendMap(b.entry, b.name, b.version,
 		func(yield func(key, value []byte, version ledger.Seqno) bool) {
-			for n, row := range b.order() {
-				b.pause(n)
-				if i := b.items[uint32(row)]; !yield(b.keyOf(i), b.valueOf(i), i.version) {
+			for n, row := range b.sortedItems() {
+				b.maybePause(n)
+				if i := b.items[uint32(row)]; !yield(b.itemKey(i), b.itemValue(i), i.version) {
 					return
 				}
 			}
 		})
 }
 
-// order returns the order of the items: the hash of each with its number. If hashes are equal, the
-// keys decide.
-func (b *Builder) order() []uint64 {
+// sortedItems returns the order of the items: the hash of each with its number. If hashes are
+// equal, the keys decide.
+func (b *Builder) sortedItems() []uint64 {
 	order := make([]uint64, len(b.items))
 	for n, i := range b.items {
 		order[n] = uint64(i.hash)<<32 | uint64(n)
 	}
-	sortPaused(order, b.pause)
+	bucketSort(order, b.maybePause)
 	for n := 1; n < len(order); n++ {
 		first := n - 1
 		for n < len(order) && order[n]>>32 == order[first]>>32 {
@@ -183,18 +186,18 @@ func (b *Builder) order() []uint64 {
 		}
 		if run := order[first:n]; len(run) > 1 {
 			slices.SortFunc(run, func(x, y uint64) int {
-				return bytes.Compare(b.keyOf(b.items[uint32(x)]), b.keyOf(b.items[uint32(y)]))
+				return bytes.Compare(b.itemKey(b.items[uint32(x)]), b.itemKey(b.items[uint32(y)]))
 			})
 		}
 	}
 	return order
 }
 
-// stretch is the number of items between two pauses.
-const stretch = 512
+// itemsPerPause is the number of items between two pauses.
+const itemsPerPause = 512
 
-func (b *Builder) pause(n int) {
-	if b.Pause != nil && n%stretch == stretch-1 {
+func (b *Builder) maybePause(n int) {
+	if b.Pause != nil && n%itemsPerPause == itemsPerPause-1 {
 		b.Pause()
 	}
 }
@@ -203,10 +206,10 @@ func (b *Builder) pause(n int) {
 // bucket has a few hundred of them.
 const bucketBits = 14
 
-// sortPaused sorts by buckets, which the upper bits choose. A bucket fits into a processor's cache,
+// bucketSort sorts by buckets, which the upper bits choose. A bucket fits into a processor's cache,
 // and there can be a pause after each.
-func sortPaused(list []uint64, pause func(n int)) {
-	if len(list) < stretch {
+func bucketSort(list []uint64, pause func(n int)) {
+	if len(list) < itemsPerPause {
 		slices.Sort(list)
 		return
 	}
@@ -218,21 +221,21 @@ func sortPaused(list []uint64, pause func(n int)) {
 	for n := 1; n < len(starts); n++ {
 		starts[n] += starts[n-1]
 	}
-	exchange(list, starts, pause)
+	permuteIntoBuckets(list, starts, pause)
 	since := 0
 	for bucket := range 1 << bucketBits {
 		one := list[starts[bucket]:starts[bucket+1]]
 		slices.Sort(one)
-		if since += len(one); since >= stretch {
+		if since += len(one); since >= itemsPerPause {
 			since = 0
-			pause(stretch - 1)
+			pause(itemsPerPause - 1)
 		}
 	}
 }
 
-// exchange moves each value into its bucket, by exchanging it with the value in its place, until
-// all are right.
-func exchange(list []uint64, starts [1<<bucketBits + 1]int, pause func(n int)) {
+// permuteIntoBuckets moves each value into its bucket, by exchanging it with the value in its
+// place, until all are right.
+func permuteIntoBuckets(list []uint64, starts [1<<bucketBits + 1]int, pause func(n int)) {
 	next, moved := starts, 0
 	for bucket := range 1 << bucketBits {
 		for next[bucket] < starts[bucket+1] {
@@ -251,24 +254,24 @@ func exchange(list []uint64, starts [1<<bucketBits + 1]int, pause func(n int)) {
 func (b *Builder) Seal(key *secret.Secret) ([]byte, error) {
 	b.endMap()
 	b.arena, b.items, b.large = arena{}, nil, nil
-	if b.public == 0 {
-		b.public = len(b.entry)
+	if b.publicEnd == 0 {
+		b.publicEnd = len(b.entry)
 	}
 	size := len(b.entry) - ledger.HeaderSize
-	if uint64(len(b.entry)) > b.limit {
+	if uint64(len(b.entry)) > b.maxEntrySize {
 		b.fail(ErrTooLarge)
 	}
 	if b.err != nil {
 		return nil, b.err
 	}
 	out := slices.Grow(b.entry, ledger.TagSize)
-	domain := out[frameSize:b.public]
+	domain := out[frameSize:b.publicEnd]
 	binary.LittleEndian.PutUint64(out, entryVersion|uint64(size)<<16)
-	iv := out[ledger.HeaderSize+ledger.TagSize : frameSize-word]
+	iv := out[ledger.HeaderSize+ledger.TagSize : frameSize-wordSize]
 	binary.LittleEndian.PutUint64(iv, b.seqno)
-	binary.LittleEndian.PutUint32(iv[word:], isSnapshot)
-	binary.LittleEndian.PutUint64(out[frameSize-word:], uint64(len(domain)))
-	sealed := key.Seal(out[b.public:b.public], iv, out[b.public:], domain) // in place
+	binary.LittleEndian.PutUint32(iv[wordSize:], snapshotBit)
+	binary.LittleEndian.PutUint64(out[frameSize-wordSize:], uint64(len(domain)))
+	sealed := key.Seal(out[b.publicEnd:b.publicEnd], iv, out[b.publicEnd:], domain) // in place
 	copy(out[ledger.HeaderSize:], sealed[len(sealed)-ledger.TagSize:])
 	return out, nil
 }

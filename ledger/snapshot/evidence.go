@@ -55,7 +55,7 @@ type Witness struct {
 
 // Witness returns the witness of a snapshot in a file with this name.
 func (s *Snapshot) Witness(n Name) Witness {
-	return Witness{Evidence: Evidence{Hash: s.of, Version: s.Seqno}, At: n.Evidence}
+	return Witness{Evidence: Evidence{Hash: s.digest, Version: s.Seqno}, At: n.Evidence}
 }
 
 // Check checks that an entry is the evidence transaction that a node wrote for the snapshot. It

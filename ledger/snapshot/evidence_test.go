@@ -36,8 +36,8 @@ func TestAClaimIsNoEvidence(t *testing.T) {
 		"another entry":     {s.Forged, entry(s.True.Name.Evidence), "another transaction"},
 		"the one before":    {s.True, entry(s.True.Name.Evidence - 1), "another transaction"},
 		"something else":    {s.True, []byte("no entry"), "which should prove it"},
-		"a changed entry":   {s.True, changed(entry(s.True.Name.Evidence)), "another transaction"},
-		"its own as a fake": {s.Forged, changed(entry(s.Forged.Name.Evidence)), "another transaction"},
+		"a changed entry":   {s.True, withOtherFlag(entry(s.True.Name.Evidence)), "another transaction"},
+		"its own as a fake": {s.Forged, withOtherFlag(entry(s.Forged.Name.Evidence)), "another transaction"},
 	} {
 		p := fixture.Must(snapshot.Parse(c.file.Bytes))(t)
 		if _, err := p.Verify(s.PEM, c.file.Name, receipt.Options{}); err != nil {
@@ -72,8 +72,8 @@ func TestEvidenceIsOfOneSnapshot(t *testing.T) {
 	}
 }
 
-// changed returns the entry with another flag, which no tag covers.
-func changed(b []byte) []byte {
+// withOtherFlag returns the entry with another flag, which no tag covers.
+func withOtherFlag(b []byte) []byte {
 	b[1] ^= 1
 	return b
 }
@@ -139,7 +139,7 @@ func TestASecretProvesWithoutTheLedger(t *testing.T) {
 func TestRecordedSnapshotsAreProvenByTheirSecrets(t *testing.T) {
 	for _, path := range fixture.Glob(t, "ccf-services/*/snapshots/*.committed") {
 		service := filepath.Join(filepath.Dir(path), "..")
-		secrets := recovered.Open(t, service, entries(t, filepath.Join(service, "ledger")))
+		secrets := recovered.Open(t, service, readEntries(t, filepath.Join(service, "ledger")))
 		name, _ := snapshot.ParseName(filepath.Base(path))
 		key, ok := secrets.At(name.Seqno)
 		if !ok {
@@ -155,7 +155,7 @@ func TestRecordedSnapshotsAreProvenByTheirSecrets(t *testing.T) {
 	}
 }
 
-func entries(t *testing.T, dir string) (list []*ledger.Entry) {
+func readEntries(t *testing.T, dir string) (list []*ledger.Entry) {
 	t.Helper()
 	d := fixture.Must(chunk.OpenDir(dir))(t)
 	fixture.Check(t, d.Entries(func(_ ledger.Seqno, raw []byte) error {

@@ -9,76 +9,77 @@ import (
 	"concordat/ledger"
 )
 
-// part is how many bytes of a map are held beside the entry. The items of a larger map are added
-// twice: the first time they are measured, the second time each is written to its place. Holding
-// and then writing the whole map would take twice its size.
-const part = 16 << 20
+// defaultMaxBufferedBytes is how many bytes of a map are held beside the entry. The items of a
+// larger map are added twice: the first time they are measured, the second time each is written to
+// its place. Holding and then writing the whole map would take twice its size.
+const defaultMaxBufferedBytes = 16 << 20
 
-// errOtherRows: a map changed between the two times.
-var errOtherRows = errors.New("a large map changed between two reads of it")
+// errMapChanged: a map changed between the two times.
+var errMapChanged = errors.New("a large map changed between two reads of it")
 
-// layout knows the place of each item of a large map, by the order in which they are added.
-type layout struct {
+// largeMapLayout knows the place of each item of a large map, by the order in which they are added.
+type largeMapLayout struct {
 	// rows has the hash of each key (the upper half) and the size of its item.
-	rows  []uint64
-	size  uint64
-	next  int // the next row; of the second time
-	again bool
+	rows       []uint64
+	size       uint64
+	next       int // the next row; of the second time
+	secondPass bool
 	// start is where the items begin in the entry. at is the place of each item after that.
-	start int
-	at    []uint32
-	// equal are rows with the same hash. The keys decide their order when all have come.
-	equal map[int]*group
+	start   int
+	offsets []uint32
+	// collisions are rows with the same hash. The keys decide their order when all have come.
+	collisions map[int]*collisionGroup
 }
 
-// group is a run of items with one hash.
-type group struct {
-	at    uint32 // place of the first of them
-	items []Item
+// collisionGroup is a run of items with one hash.
+type collisionGroup struct {
+	offset uint32 // place of the first of them
+	items  []Item
 }
 
 // itemSize returns the length of an item in a map.
 func itemSize(key, value int) uint64 {
-	return uint64(3*word + (key+word-1)/word*word + (value+word-1)/word*word)
+	return uint64(3*wordSize + (key+wordSize-1)/wordSize*wordSize + (value+wordSize-1)/wordSize*
+		wordSize)
 }
 
-// measure continues the map without keeping its items.
-func (b *Builder) measure() {
-	l := &layout{rows: make([]uint64, 0, 2*len(b.items))}
+// switchToTwoPasses continues the map without keeping its items.
+func (b *Builder) switchToTwoPasses() {
+	l := &largeMapLayout{rows: make([]uint64, 0, 2*len(b.items))}
 	for _, i := range b.items {
-		l.note(i.hash, itemSize(i.key, i.value))
+		l.addRow(i.hash, itemSize(i.keyLen, i.valueLen))
 	}
 	b.large = l
 	b.arena, b.items = arena{}, nil
 }
 
-func (l *layout) note(hash uint32, size uint64) {
+func (l *largeMapLayout) addRow(hash uint32, size uint64) {
 	l.rows = append(l.rows, uint64(hash)<<32|size)
 	l.size += size
 }
 
-// add takes the size of an item the first time, and its bytes the second time.
-func (l *layout) add(entry, key, value []byte, version ledger.Seqno) error {
+// addItem takes the size of an item the first time, and its bytes the second time.
+func (l *largeMapLayout) addItem(entry, key, value []byte, version ledger.Seqno) error {
 	hash, size := uint32(siphash(key)), itemSize(len(key), len(value))
-	if !l.again {
+	if !l.secondPass {
 		if size > ledger.MaxEntrySize || l.size > ledger.MaxEntrySize {
 			return ErrTooLarge
 		}
-		l.note(hash, size)
+		l.addRow(hash, size)
 		return nil
 	}
 	n := l.next
 	if n == len(l.rows) || l.rows[n] != uint64(hash)<<32|size {
-		return errOtherRows
+		return errMapChanged
 	}
 	l.next++
-	if g := l.equal[n]; g != nil {
+	if g := l.collisions[n]; g != nil {
 		g.items = append(g.items, Item{
 			Key: bytes.Clone(key), Value: bytes.Clone(value), Version: version,
 		})
 		return nil
 	}
-	appendItem(entry[:l.start+int(l.at[n])], l.start, key, value, version)
+	appendItem(entry[:l.start+int(l.offsets[n])], l.start, key, value, version)
 	return nil
 }
 
@@ -86,16 +87,16 @@ func (l *layout) add(entry, key, value []byte, version ledger.Seqno) error {
 // same order. The caller asks after the last item of each map.
 func (b *Builder) Again() bool {
 	l := b.large
-	if l == nil || l.again || b.err != nil {
+	if l == nil || l.secondPass || b.err != nil {
 		return false
 	}
-	if uint64(len(b.entry))+l.size > b.limit {
+	if uint64(len(b.entry))+l.size > b.maxEntrySize {
 		b.fail(ErrTooLarge)
 		return false
 	}
-	l.again = true
-	l.place(b.pause)
-	b.entry = slices.Grow(b.entry, int(l.size)+len(b.name)+3*word+ledger.TagSize)
+	l.secondPass = true
+	l.assignOffsets(b.maybePause)
+	b.entry = slices.Grow(b.entry, int(l.size)+len(b.name)+3*wordSize+ledger.TagSize)
 	b.entry = appendSized(b.entry, []byte(b.name))
 	b.entry = binary.LittleEndian.AppendUint64(b.entry, b.version)
 	b.entry = binary.LittleEndian.AppendUint64(b.entry, l.size)
@@ -104,38 +105,38 @@ func (b *Builder) Again() bool {
 	return true
 }
 
-// place gives each row its place, in the order of the hashes.
-func (l *layout) place(pause func(n int)) {
+// assignOffsets gives each row its place, in the order of the hashes.
+func (l *largeMapLayout) assignOffsets(pause func(n int)) {
 	order := make([]uint64, len(l.rows)) // hash and number
 	for n, r := range l.rows {
 		order[n] = r>>32<<32 | uint64(n)
 	}
-	sortPaused(order, pause)
-	l.at, l.equal = make([]uint32, len(l.rows)), map[int]*group{}
+	bucketSort(order, pause)
+	l.offsets, l.collisions = make([]uint32, len(l.rows)), map[int]*collisionGroup{}
 	size := uint64(0)
 	for n, o := range order {
 		pause(n)
 		row := int(uint32(o))
-		l.at[row] = uint32(size)
+		l.offsets[row] = uint32(size)
 		if n > 0 && order[n-1]>>32 == o>>32 {
 			before := int(uint32(order[n-1]))
-			if l.equal[before] == nil {
-				l.equal[before] = &group{at: l.at[before]}
+			if l.collisions[before] == nil {
+				l.collisions[before] = &collisionGroup{offset: l.offsets[before]}
 			}
-			l.equal[row] = l.equal[before]
+			l.collisions[row] = l.collisions[before]
 		}
 		size += l.rows[row] & (1<<32 - 1)
 	}
 }
 
-// end writes the items that waited for others with the same hash.
-func (l *layout) end(entry []byte) error {
-	if !l.again || l.next != len(l.rows) {
-		return errOtherRows
+// writeCollisions writes the items that waited for others with the same hash.
+func (l *largeMapLayout) writeCollisions(entry []byte) error {
+	if !l.secondPass || l.next != len(l.rows) {
+		return errMapChanged
 	}
-	for _, g := range l.equal {
+	for _, g := range l.collisions {
 		slices.SortFunc(g.items, func(x, y Item) int { return bytes.Compare(x.Key, y.Key) })
-		at := l.start + int(g.at)
+		at := l.start + int(g.offset)
 		for _, i := range g.items {
 			at = len(appendItem(entry[:at], l.start, i.Key, i.Value, i.Version))
 		}

@@ -38,9 +38,9 @@ func TestALargeMapIsWrittenAsASmallOneIs(t *testing.T) {
 	key, err := secret.FromBytes(make([]byte, secret.Size))
 	fixture.Check(t, err)
 	var entries [2][]byte
-	for i, part := range []int{part, 1 << 10} {
+	for i, part := range []int{defaultMaxBufferedBytes, 1 << 10} {
 		b := NewBuilder(9, ledger.Digest{}, []ledger.Seqno{1})
-		b.part = part
+		b.maxBufferedBytes = part
 		b.Map("public:x", 1)
 		largeMap(b, 1)
 		if entries[i], err = b.Seal(key); err != nil {
@@ -66,7 +66,7 @@ func TestALargeMapIsWrittenAsASmallOneIs(t *testing.T) {
 	}
 }
 
-func TestALargeMapMustComeTwice(t *testing.T) {
+func TestALargeMapNeedsTwoPasses(t *testing.T) {
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
 	row := func(b *Builder, n byte, size int) { b.Add([]byte{n}, make([]byte, size), 1) }
 	for name, second := range map[string]func(b *Builder){
@@ -83,12 +83,12 @@ func TestALargeMapMustComeTwice(t *testing.T) {
 		"as it came first": func(b *Builder) { b.Again(); row(b, 1, 64); row(b, 2, 64) },
 	} {
 		b := NewBuilder(1, ledger.Digest{}, nil)
-		b.part = 100
+		b.maxBufferedBytes = 100
 		b.Map("m", 1)
 		row(b, 1, 64)
 		row(b, 2, 64)
 		second(b)
-		if _, err := b.Seal(key); errors.Is(err, errOtherRows) != (name != "as it came first") {
+		if _, err := b.Seal(key); errors.Is(err, errMapChanged) != (name != "as it came first") {
 			t.Errorf("%s: %v", name, err)
 		}
 	}

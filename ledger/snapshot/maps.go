@@ -10,24 +10,24 @@ import (
 
 // Sizes within a map body.
 const (
-	word       = 8       // lengths and versions, and the alignment of every part
-	tombstones = 1 << 63 // sign bit of a version
+	wordSize     = 8       // lengths and versions, and the alignment of every part
+	tombstoneBit = 1 << 63 // sign bit of a version
 )
 
-// reader reads untrusted bytes. After the first error it stays in error.
-type reader struct {
+// domainReader reads untrusted bytes. After the first error it stays in error.
+type domainReader struct {
 	b   []byte
 	off int
 	err error
 }
 
-func (r *reader) fail(reason string) {
+func (r *domainReader) fail(reason string) {
 	if r.err == nil {
 		r.err = fmt.Errorf("%w: %s near byte %d", ErrMalformed, reason, r.off)
 	}
 }
 
-func (r *reader) take(n uint64) []byte {
+func (r *domainReader) readBytes(n uint64) []byte {
 	if r.err != nil || n > uint64(len(r.b)-r.off) {
 		r.fail("cut short")
 		return nil
@@ -38,20 +38,20 @@ func (r *reader) take(n uint64) []byte {
 	return out
 }
 
-func (r *reader) u64() uint64 {
-	b := r.take(word)
+func (r *domainReader) readUint64() uint64 {
+	b := r.readBytes(wordSize)
 	if b == nil {
 		return 0
 	}
 	return binary.LittleEndian.Uint64(b)
 }
 
-func (r *reader) sized() []byte { return r.take(r.u64()) }
+func (r *domainReader) readSized() []byte { return r.readBytes(r.readUint64()) }
 
-// padding skips the zeros up to the next multiple of eight.
-func (r *reader) padding() {
-	if n := r.off % word; n != 0 {
-		for _, b := range r.take(uint64(word - n)) {
+// skipPadding skips the zeros up to the next multiple of eight.
+func (r *domainReader) skipPadding() {
+	if n := r.off % wordSize; n != 0 {
+		for _, b := range r.readBytes(uint64(wordSize - n)) {
 			if b != 0 {
 				r.fail("padding is not zero")
 			}
@@ -59,20 +59,20 @@ func (r *reader) padding() {
 	}
 }
 
-// cursor reads the maps of a domain, and the items of each.
-type cursor struct {
-	maps  reader
-	last  *string // name of the map before
-	items reader  // of the current map
+// mapCursor reads the maps of a domain, and the items of each.
+type mapCursor struct {
+	maps  domainReader
+	last  *string      // name of the map before
+	items domainReader // of the current map
 }
 
-// next moves to the next map, whose items are still to be read.
-func (c *cursor) next() (m Map, ok bool) {
+// nextMap moves to the next map, whose items are still to be read.
+func (c *mapCursor) nextMap() (m Map, ok bool) {
 	if c.maps.err != nil || c.maps.off == len(c.maps.b) {
 		return m, false
 	}
-	m = Map{Name: string(c.maps.sized()), Version: c.maps.u64()}
-	c.items = reader{b: c.maps.sized()}
+	m = Map{Name: string(c.maps.readSized()), Version: c.maps.readUint64()}
+	c.items = domainReader{b: c.maps.readSized()}
 	if c.last != nil && *c.last >= m.Name {
 		c.maps.fail("maps are out of order")
 	}
@@ -80,21 +80,21 @@ func (c *cursor) next() (m Map, ok bool) {
 	return m, c.maps.err == nil
 }
 
-// item reads the next item of the current map. It skips keys that the writer marked as deleted by a
-// version below zero. Today's writers leave them out.
-func (c *cursor) item() (item Item, ok bool) {
+// nextItem reads the next item of the current map. It skips keys that the writer marked as deleted
+// by a version below zero. Today's writers leave them out.
+func (c *mapCursor) nextItem() (item Item, ok bool) {
 	r := &c.items
 	for r.err == nil && r.off < len(r.b) {
-		item.Key = r.sized()
-		r.padding()
-		value := r.sized()
-		r.padding()
-		if len(value) < word {
+		item.Key = r.readSized()
+		r.skipPadding()
+		value := r.readSized()
+		r.skipPadding()
+		if len(value) < wordSize {
 			r.fail("value without a version")
 			break
 		}
-		item.Version, item.Value = binary.LittleEndian.Uint64(value), value[word:]
-		if item.Version&tombstones == 0 {
+		item.Version, item.Value = binary.LittleEndian.Uint64(value), value[wordSize:]
+		if item.Version&tombstoneBit == 0 {
 			return item, r.err == nil
 		}
 	}
@@ -102,16 +102,16 @@ func (c *cursor) item() (item Item, ok bool) {
 }
 
 func parseMaps(b []byte) (maps []Map, err error) {
-	c := &cursor{maps: reader{b: b}}
+	c := &mapCursor{maps: domainReader{b: b}}
 	for {
-		m, ok := c.next()
+		m, ok := c.nextMap()
 		if !ok {
 			return maps, c.maps.err
 		}
-		for item, ok := c.item(); ok; item, ok = c.item() {
+		for item, ok := c.nextItem(); ok; item, ok = c.nextItem() {
 			// the others will be of about the same size
-			if m.Items = append(m.Items, item); len(m.Items) == sample {
-				m.Items = slices.Grow(m.Items, len(c.items.b)/c.items.off*sample*9/8)
+			if m.Items = append(m.Items, item); len(m.Items) == sampleItems {
+				m.Items = slices.Grow(m.Items, len(c.items.b)/c.items.off*sampleItems*9/8)
 			}
 		}
 		if c.items.err != nil {
@@ -121,8 +121,8 @@ func parseMaps(b []byte) (maps []Map, err error) {
 	}
 }
 
-// sample is how many items of a map are read before memory is allocated for all.
-const sample = 256
+// sampleItems is how many items of a map are read before memory is allocated for all.
+const sampleItems = 256
 
 func appendSized(dst, b []byte) []byte {
 	return append(binary.LittleEndian.AppendUint64(dst, uint64(len(b))), b...)
@@ -130,7 +130,7 @@ func appendSized(dst, b []byte) []byte {
 
 // appendPadding appends zeros up to a multiple of eight, counted from start.
 func appendPadding(dst []byte, start int) []byte {
-	for (len(dst)-start)%word != 0 {
+	for (len(dst)-start)%wordSize != 0 {
 		dst = append(dst, 0)
 	}
 	return dst
@@ -166,7 +166,7 @@ func appendMap(dst []byte, name string, version ledger.Seqno,
 // appendItem writes one key of a map whose items begin at start.
 func appendItem(dst []byte, start int, key, value []byte, version ledger.Seqno) []byte {
 	dst = appendPadding(appendSized(dst, key), start)
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(value)+word))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(value)+wordSize))
 	dst = binary.LittleEndian.AppendUint64(dst, version)
 	return appendPadding(append(dst, value...), start)
 }
@@ -182,7 +182,7 @@ func appendHead(dst []byte, s *State) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, s.Seqno)
 	dst = binary.LittleEndian.AppendUint64(dst, 0)
 	dst = appendSized(dst, s.Leaf[:])
-	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(s.Views)*word))
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(len(s.Views)*wordSize))
 	for _, v := range s.Views {
 		dst = binary.LittleEndian.AppendUint64(dst, v)
 	}

@@ -3,7 +3,7 @@ package snapshot
 // Opened holds the private maps of a snapshot, which are read piece by piece. A list of items would
 // take memory beside the bytes, a fifth more for small values.
 type Opened struct {
-	cursor
+	mapCursor
 	m    Map // the current one, without its items
 	more bool
 	used int // how many bytes Used returned
@@ -11,12 +11,12 @@ type Opened struct {
 
 // newOpened checks all maps before any of them is used.
 func newOpened(plain []byte) (*Opened, error) {
-	c := cursor{maps: reader{b: plain}}
+	c := mapCursor{maps: domainReader{b: plain}}
 	for {
-		if _, ok := c.next(); !ok {
+		if _, ok := c.nextMap(); !ok {
 			break
 		}
-		for _, ok := c.item(); ok; _, ok = c.item() {
+		for _, ok := c.nextItem(); ok; _, ok = c.nextItem() {
 		}
 		if c.items.err != nil {
 			return nil, c.items.err
@@ -25,8 +25,8 @@ func newOpened(plain []byte) (*Opened, error) {
 	if c.maps.err != nil {
 		return nil, c.maps.err
 	}
-	o := &Opened{cursor: cursor{maps: reader{b: plain}}}
-	o.m, o.more = o.next()
+	o := &Opened{mapCursor: mapCursor{maps: domainReader{b: plain}}}
+	o.m, o.more = o.nextMap()
 	return o, nil
 }
 
@@ -39,9 +39,9 @@ func (o *Opened) Next(into []Item, size int) (part Map, ok bool) {
 	part = o.m
 	part.Items = into[:0]
 	for len(part.Items) < cap(into) && size > 0 {
-		item, ok := o.item()
+		item, ok := o.nextItem()
 		if !ok {
-			o.m, o.more = o.next()
+			o.m, o.more = o.nextMap()
 			break
 		}
 		size -= len(item.Key) + len(item.Value)

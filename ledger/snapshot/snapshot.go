@@ -52,11 +52,11 @@ func ParseName(s string) (Name, bool) {
 	rest, ok := strings.CutPrefix(base, "snapshot_")
 	first, second, both := strings.Cut(rest, "_")
 	n := Name{Committed: committed}
-	n.Seqno, n.Evidence = number(first), number(second)
+	n.Seqno, n.Evidence = parseSeqno(first), parseSeqno(second)
 	return n, ok && both && n.Seqno > 0 && n.Evidence > n.Seqno
 }
 
-func number(s string) ledger.Seqno {
+func parseSeqno(s string) ledger.Seqno {
 	if s == "" || s[0] < '1' || s[0] > '9' {
 		return 0
 	}
@@ -104,12 +104,12 @@ type State struct {
 
 // Snapshot is a parsed snapshot file. It aliases the bytes from which it was read.
 type Snapshot struct {
-	State               // with the public maps
-	Entry []byte        // the sealed entry alone
-	Proof []byte        // the receipt, JSON or COSE; empty in a file still being written
-	entry *ledger.Entry // parsed frame
-	of    ledger.Digest // digest of the entry
-	room  []byte        // the sealed private maps, and the rest of the file after them
+	State                    // with the public maps
+	Entry      []byte        // the sealed entry alone
+	Proof      []byte        // the receipt, JSON or COSE; empty in a file still being written
+	entry      *ledger.Entry // parsed frame
+	digest     ledger.Digest // digest of the entry
+	sealedTail []byte        // the sealed private maps, and the rest of the file after them
 }
 
 // Parse reads a snapshot file. Private maps stay sealed, see Private.
@@ -129,20 +129,20 @@ func Parse(b []byte) (*Snapshot, error) {
 		return nil, fmt.Errorf("%w: not a snapshot entry", ErrMalformed)
 	}
 	s := &Snapshot{
-		Entry: e.Raw, Proof: b[h.Total():], entry: e, of: e.WriteSetDigest(),
-		room: b[h.Total()-uint64(len(e.Sealed)):],
+		Entry: e.Raw, Proof: b[h.Total():], entry: e, digest: e.WriteSetDigest(),
+		sealedTail: b[h.Total()-uint64(len(e.Sealed)):],
 	}
 	s.State, err = parsePublic(e.PublicRaw)
 	return s, err
 }
 
 // Digest returns the digest that the evidence transaction claims.
-func (s *Snapshot) Digest() ledger.Digest { return s.of }
+func (s *Snapshot) Digest() ledger.Digest { return s.digest }
 
 // Private opens the private maps with the ledger secret valid at the snapshot.
 // The tag it checks covers the public maps too.
 func (s *Snapshot) Private(key *secret.Secret) ([]Map, error) {
-	plain, err := s.open(key)
+	plain, err := s.decryptPrivate(key)
 	if err != nil {
 		return nil, err
 	}
@@ -161,12 +161,12 @@ func (s *Snapshot) Open(key *secret.Secret) (*Opened, error) {
 
 func (s *Snapshot) openInPlace(key *secret.Secret) ([]byte, error) {
 	end := len(s.entry.Sealed) + ledger.TagSize
-	if len(s.room) < end { // there is no receipt after it that the tag could replace
-		return s.open(key)
+	if len(s.sealedTail) < end { // there is no receipt after it that the tag could replace
+		return s.decryptPrivate(key)
 	}
-	sealed, e := s.room[:end], s.entry
+	sealed, e := s.sealedTail[:end], s.entry
 	copy(sealed[end-ledger.TagSize:], e.Tag)
-	*s = Snapshot{State: s.State, of: s.of}
+	*s = Snapshot{State: s.State, digest: s.digest}
 	plain, err := key.OpenInPlace(sealed, e.IV, e.PublicRaw)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot at %d: %w", s.Seqno, err)
@@ -176,11 +176,11 @@ func (s *Snapshot) openInPlace(key *secret.Secret) ([]byte, error) {
 
 // Check checks only the tag, which shows that the writer of the snapshot had the secret.
 func (s *Snapshot) Check(key *secret.Secret) error {
-	_, err := s.open(key)
+	_, err := s.decryptPrivate(key)
 	return err
 }
 
-func (s *Snapshot) open(key *secret.Secret) ([]byte, error) {
+func (s *Snapshot) decryptPrivate(key *secret.Secret) ([]byte, error) {
 	plain, err := key.OpenBytes(s.entry)
 	if err != nil {
 		return nil, fmt.Errorf("snapshot at %d: %w", s.Seqno, err)
@@ -201,15 +201,15 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if r.Components == nil || r.Components.Claims == nil || *r.Components.Claims != s.of {
+	if r.Components == nil || r.Components.Claims == nil || *r.Components.Claims != s.digest {
 		return nil, fmt.Errorf("%w: its receipt is not about a snapshot with digest %s",
-			ErrInvalid, s.of.Hex())
+			ErrInvalid, s.digest.Hex())
 	}
 	v, err := receipt.Verify(s.Proof, serviceCertPEM, o)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	}
-	if v.Claims != s.of {
+	if v.Claims != s.digest {
 		return nil, fmt.Errorf("%w: its receipt is not about it", ErrInvalid)
 	}
 	if v.TxID.Seqno <= s.Seqno {
@@ -225,17 +225,17 @@ func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 // parsePublic reads the public domain: type, seqno, a zero, the leaf, the view
 // history, the maps.
 func parsePublic(b []byte) (State, error) {
-	r := &reader{b: b, off: 1}
-	s := State{Seqno: r.u64()}
-	if r.u64() != 0 {
+	r := &domainReader{b: b, off: 1}
+	s := State{Seqno: r.readUint64()}
+	if r.readUint64() != 0 {
 		r.fail("max conflict version is not zero")
 	}
-	if leaf := r.sized(); len(leaf) == len(s.Leaf) {
+	if leaf := r.readSized(); len(leaf) == len(s.Leaf) {
 		copy(s.Leaf[:], leaf)
 	} else {
 		r.fail("leaf is not a digest")
 	}
-	views := r.sized()
+	views := r.readSized()
 	if len(views)%8 != 0 || len(views)/8 > MaxViews {
 		r.fail("view history is not a list of seqnos")
 	}

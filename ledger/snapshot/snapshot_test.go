@@ -35,7 +35,7 @@ func secretAt(t testing.TB, service string, seqno ledger.Seqno) *secret.Secret {
 	return found
 }
 
-func recorded(t testing.TB) []string {
+func recordedSnapshots(t testing.TB) []string {
 	t.Helper()
 	names, err := filepath.Glob(filepath.Join(fixture.Dir(t, "ccf-services"),
 		"*", "snapshots", "*.committed"))
@@ -47,7 +47,7 @@ func recorded(t testing.TB) []string {
 
 func TestRecordedSnapshotsVerifyAndAreRebuilt(t *testing.T) {
 	other := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
-	for _, file := range recorded(t) {
+	for _, file := range recordedSnapshots(t) {
 		b, service := fixture.File(t, file), filepath.Dir(filepath.Dir(file))
 		s, err := Parse(b)
 		if err != nil {
@@ -89,11 +89,11 @@ func openInPlace(t *testing.T, file string, key *secret.Secret) ([]Map, error) {
 	if err != nil {
 		return nil, err
 	}
-	return inPieces(opened), nil
+	return collectMaps(opened), nil
 }
 
-// inPieces puts together maps that come a few items at a time.
-func inPieces(o *Opened) (maps []Map) {
+// collectMaps puts together maps that come a few items at a time.
+func collectMaps(o *Opened) (maps []Map) {
 	into := make([]Item, 0, 3)
 	for {
 		part, ok := o.Next(into, 100)
@@ -264,7 +264,7 @@ func TestBuilderTakesItemsInAnyOrder(t *testing.T) {
 }
 
 // Uses a state with one map for each of many users.
-func TestWhatIsWrittenIsRead(t *testing.T) {
+func TestManyMapsRoundTrip(t *testing.T) {
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
 	b := NewBuilder(5, ledger.Digest{}, []ledger.Seqno{1})
 	const users = 1<<20 + 1
@@ -282,7 +282,7 @@ func TestBuilderRefusesWhatFitsNoEntry(t *testing.T) {
 	key := fixture.Must(secret.FromBytes(make([]byte, secret.Size)))(t)
 	b := NewBuilder(1, ledger.Digest{}, nil)
 	b.Map("m", 1)
-	b.limit = 1 << 10
+	b.maxEntrySize = 1 << 10
 	b.Add(make([]byte, 1<<10), nil, 1)
 	if b.arena.size != 0 {
 		t.Error("what does not fit was kept")
@@ -331,7 +331,7 @@ func TestFlippedBitsAreNeverSilent(t *testing.T) {
 
 // Overwrites what Used returns after each part. That must not change later parts, and in the end
 // Used has returned all bytes.
-func TestUsedIsWhatWasRead(t *testing.T) {
+func TestUsedReturnsConsumedBytes(t *testing.T) {
 	var plain []byte
 	for m := range 5 {
 		one := Map{Name: fmt.Sprint("map ", m), Version: 3}

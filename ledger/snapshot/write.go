@@ -16,7 +16,7 @@ var ErrTooLarge = errors.New("the state does not fit a snapshot")
 
 const (
 	entryVersion = 1
-	isSnapshot   = 1 << 31 // of the view word in the IV; keeps it apart from every entry's
+	snapshotBit  = 1 << 31 // of the view word in the IV; keeps it apart from every entry's
 )
 
 // Seal writes the entry of a snapshot: public state in the clear, private maps under the ledger

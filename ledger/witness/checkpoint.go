@@ -79,10 +79,10 @@ type checkpointFile struct {
 }
 
 // ParseCheckpoint reads the file of a checkpoint.
-func ParseCheckpoint(text []byte) (*Checkpoint, error) { return parse[Checkpoint](text) }
+func ParseCheckpoint(text []byte) (*Checkpoint, error) { return parseFile[Checkpoint](text) }
 
 // Marshal returns the content of a checkpoint's file.
-func (c Checkpoint) Marshal() []byte { return encode(c) }
+func (c Checkpoint) Marshal() []byte { return encodeFile(c) }
 
 // MarshalJSON implements json.Marshaler.
 func (c Checkpoint) MarshalJSON() ([]byte, error) {
@@ -99,14 +99,14 @@ func (c *Checkpoint) UnmarshalJSON(text []byte) error {
 	tree, ok := parseDigest(f.Tree)
 	read := Checkpoint{f.Service, f.Began, id, tree, f.Voted}
 	if err != nil || !ok || !read.Valid() {
-		return invalid("a checkpoint lacks its service, its transactions or its tree")
+		return invalidError("a checkpoint lacks its service, its transactions or its tree")
 	}
 	*c = read
 	return nil
 }
 
-// unverified is the part of a root's file that has its checkpoints.
-type unverified struct {
+// checkpointSection is the part of a root's file that has its checkpoints.
+type checkpointSection struct {
 	Checkpoints []Checkpoint `json:"checkpoints"`
 	Member      *Seal        `json:"member,omitempty"`
 }
@@ -127,7 +127,7 @@ func (r *Root) WithCheckpoints(list []Checkpoint) *Root {
 	}
 	with := *r
 	if with.file.Unverified = nil; len(list) > 0 {
-		with.file.Unverified = &unverified{Checkpoints: list}
+		with.file.Unverified = &checkpointSection{Checkpoints: list}
 	}
 	return &with
 }
@@ -136,7 +136,7 @@ func (r *Root) WithCheckpoints(list []Checkpoint) *Root {
 // there are none, or if they are signed.
 func (r *Root) CheckpointsToSign() []byte {
 	if u := r.file.Unverified; u != nil && u.Member == nil {
-		return u.payload()
+		return u.signedPayload()
 	}
 	return nil
 }
@@ -144,22 +144,22 @@ func (r *Root) CheckpointsToSign() []byte {
 // WithCheckpointsSeal returns the root with a member's signature over CheckpointsToSign.
 func (r *Root) WithCheckpointsSeal(s *Seal) (*Root, error) {
 	f := r.file
-	f.Unverified = &unverified{r.Checkpoints(), s}
-	return f.check()
+	f.Unverified = &checkpointSection{r.Checkpoints(), s}
+	return f.verify()
 }
 
-func (u *unverified) payload() []byte {
+func (u *checkpointSection) signedPayload() []byte {
 	text, _ := json.Marshal(u.Checkpoints) // texts and numbers cannot fail
 	return fmt.Appendf(nil, `{"checkpoints":"%x"}`, sha256.Sum256(text))
 }
 
-func (r *Root) checkCheckpoints() (err error) {
+func (r *Root) verifyCheckpoints() (err error) {
 	switch u := r.file.Unverified; {
 	case u == nil:
 	case len(u.Checkpoints) > MaxCheckpoints:
-		err = invalid("it has more than %d checkpoints", MaxCheckpoints)
+		err = invalidError("it has more than %d checkpoints", MaxCheckpoints)
 	case u.Member != nil:
-		_, err = u.Member.open(cose.TypeCheckpoints, u.payload())
+		_, err = u.Member.verifyPayload(cose.TypeCheckpoints, u.signedPayload())
 	}
 	return err
 }

@@ -90,44 +90,46 @@ type Decision struct {
 
 // Decide holds a service against the memory.
 func (m *Memory) Decide(c *Candidate) Decision {
-	var lacking []lack
+	var lacking []missingCheckpoint
 	if own := m.Verified; c.Service != own.Service {
 		gap, err := c.Missing()
 		if err != nil {
 			return Decision{Outcome: CannotTell, Err: err}
 		}
 		if gap != nil {
-			lacking = append(lacking, lack{own, gap.From, gap, true})
+			lacking = append(lacking, missingCheckpoint{own, gap.From, gap, true})
 		}
 	}
 	for _, point := range m.Pending(nil) {
-		if has, proven := c.has(point); !has {
+		if has, proven := c.hasCheckpoint(point); !has {
 			certain := proven && !point.Voted
-			lacking = append(lacking, lack{point, m.firstLost(point, c), nil, certain})
+			lacking = append(lacking, missingCheckpoint{
+				point, m.firstLostSeqno(point, c), nil, certain,
+			})
 		}
 	}
 	d := Decision{Outcome: Continues}
 	for _, l := range lacking {
-		t := termsFor(lacking, l.point.Service, c.Service)
-		if i := slices.IndexFunc(m.Losses, t.within); i >= 0 {
+		t := lossTermsFor(lacking, l.point.Service, c.Service)
+		if i := slices.IndexFunc(m.Losses, t.isCoveredBy); i >= 0 {
 			d.Accepted = addTerms(d.Accepted, m.Losses[i])
 		} else {
-			d.add(l, t)
+			d.addMissing(l, t)
 		}
 	}
 	return d
 }
 
-// lack is something in a memory that a service does not prove to have.
-type lack struct {
+// missingCheckpoint is something in a memory that a service does not prove to have.
+type missingCheckpoint struct {
 	point   Checkpoint
 	from    ledger.Seqno
 	gap     *Gap // nil unless the point is the root
 	certain bool // committed transactions are missing
 }
 
-// has reports whether the service has a checkpoint, and whether that answer is proven.
-func (c *Candidate) has(point Checkpoint) (has, proven bool) {
+// hasCheckpoint reports whether the service has a checkpoint, and whether that answer is proven.
+func (c *Candidate) hasCheckpoint(point Checkpoint) (has, proven bool) {
 	if point.Service == c.Service || c.Began <= point.ID.Seqno {
 		return point.Service == c.Service, true
 	}
@@ -135,9 +137,9 @@ func (c *Candidate) has(point Checkpoint) (has, proven bool) {
 	return err == nil && tree == point.Tree, err == nil
 }
 
-// firstLost returns where the loss of a checkpoint begins. Without the ledger of the checkpoint
-// that is not exact: a service after the root's counts as lost from its beginning.
-func (m *Memory) firstLost(point Checkpoint, c *Candidate) ledger.Seqno {
+// firstLostSeqno returns where the loss of a checkpoint begins. Without the ledger of the
+// checkpoint that is not exact: a service after the root's counts as lost from its beginning.
+func (m *Memory) firstLostSeqno(point Checkpoint, c *Candidate) ledger.Seqno {
 	switch own := m.Verified; {
 	case c.Service == own.Service:
 		return point.Began
@@ -149,8 +151,8 @@ func (m *Memory) firstLost(point Checkpoint, c *Candidate) ledger.Seqno {
 	return m.Verified.ID.Seqno + 1
 }
 
-// termsFor returns the one loss that covers all that is lacking of a service.
-func termsFor(lacking []lack, of, service string) Terms {
+// lossTermsFor returns the one loss that covers all that is lacking of a service.
+func lossTermsFor(lacking []missingCheckpoint, of, service string) Terms {
 	t := Terms{From: ^ledger.Seqno(0), Of: of, Service: service}
 	for _, l := range lacking {
 		if l.point.Service == of {
@@ -160,20 +162,20 @@ func termsFor(lacking []lack, of, service string) Terms {
 	return t
 }
 
-// within reports whether an accepted loss covers these terms.
-func (t Terms) within(l Terms) bool {
+// isCoveredBy reports whether an accepted loss covers these terms.
+func (t Terms) isCoveredBy(l Terms) bool {
 	return l.Service == t.Service && l.Of == t.Of && l.From <= t.From && l.To >= t.To
 }
 
 func addTerms(list []Terms, t Terms) []Terms {
-	if slices.ContainsFunc(list, t.within) {
+	if slices.ContainsFunc(list, t.isCoveredBy) {
 		return list
 	}
 	return append(list, t)
 }
 
-// add notes a lack that the member has not accepted.
-func (d *Decision) add(l lack, t Terms) {
+// addMissing notes a lack that the member has not accepted.
+func (d *Decision) addMissing(l missingCheckpoint, t Terms) {
 	if d.Losses = addTerms(d.Losses, t); d.From == 0 || t.From < d.From {
 		d.From = t.From
 	}

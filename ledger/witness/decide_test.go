@@ -27,16 +27,16 @@ func (s *service) opened() (*service, witness.Checkpoint) {
 
 // decide holds a service that was just recovered against a memory with this root.
 func decide(m *witness.Memory, root *witness.Root, s *service) witness.Decision {
-	return m.Decide(s.heir(s.edges()).Candidate(s.signed().Service, root, nothing))
+	return m.Decide(s.successor(s.edges()).Candidate(s.signed().Service, root, noLedger))
 }
 
-func TestAMemoryThatIsStuckDoesNotAgree(t *testing.T) {
-	older := found(t).write(3)
+func TestDecideComparesWithCheckpoints(t *testing.T) {
+	older := newService(t).write(3)
 	first := older.copy().write(3)
 	root, end := first.signed(), first.last()
 	second, open := first.opened()
 	attempt := first.recovered()
-	voted := attempt.heir(nothing).Voted(attempt.signed().Service)
+	voted := attempt.successor(noLedger).Voted(attempt.signed().Service)
 	longer := first.copy().write(20)
 	behind := longer.checkpoint(1)
 	_, dropping := older.opened()
@@ -79,10 +79,10 @@ func TestAMemoryThatIsStuckDoesNotAgree(t *testing.T) {
 }
 
 func TestACheckpointNeedsProof(t *testing.T) {
-	first := found(t).write(3)
+	first := newService(t).write(3)
 	second, open := first.opened()
 	root, next := first.signed(), second.copy().write(9).recovered()
-	c := next.heir(nothing).Candidate(next.signed().Service, root, nothing)
+	c := next.successor(noLedger).Candidate(next.signed().Service, root, noLedger)
 	d := root.Memory(nil).Decide(c)
 	fixture.Fails(t, d.Err, witness.ErrUnproven)
 	fixture.Equal(t, d.Outcome == witness.CannotTell && len(d.Losses) == 0, true, d)
@@ -94,9 +94,9 @@ func TestACheckpointNeedsProof(t *testing.T) {
 
 // A member who was told that an attempt may not have opened has not given up what it committed.
 func TestALossCoversOnlyWhatWasKnownThen(t *testing.T) {
-	first := found(t).write(3)
+	first := newService(t).write(3)
 	root, second, next := first.signed(), first.recovered(), first.recovered()
-	voted := second.heir(nothing).Voted(second.signed().Service)
+	voted := second.successor(noLedger).Voted(second.signed().Service)
 	m := root.WithCheckpoints([]witness.Checkpoint{voted}).Memory(nil)
 	m.Losses = decide(m, root, next).Losses
 	open := second.write(4).checkpoint(voted.Began)
@@ -113,7 +113,7 @@ func TestAnyTreeOfRecoveries(t *testing.T) {
 	}
 	for seed := range uint64(12) {
 		chance := rand.New(rand.NewPCG(seed, 1))
-		states := []state{{found(t), 1}}
+		states := []state{{newService(t), 1}}
 		newest := []state{states[0]} // of each service
 		for range 7 {
 			if i := chance.IntN(len(newest)); chance.IntN(2) == 0 {
@@ -144,7 +144,7 @@ func TestAnyTreeOfRecoveries(t *testing.T) {
 }
 
 func TestCheckpointsEndWhenTheyAreVerifiedOrGivenUp(t *testing.T) {
-	first := found(t).write(3)
+	first := newService(t).write(3)
 	second, open := first.opened()
 	third, _ := second.opened()
 	sibling, _ := first.opened()
@@ -176,7 +176,7 @@ func TestCheckpointsEndWhenTheyAreVerifiedOrGivenUp(t *testing.T) {
 }
 
 func TestCheckpointsInARootAreSignedAndBounded(t *testing.T) {
-	first := found(t).write(3)
+	first := newService(t).write(3)
 	_, open := first.opened()
 	list := []witness.Checkpoint{open}
 	for i := range witness.MaxCheckpoints {
@@ -187,7 +187,7 @@ func TestCheckpointsInARootAreSignedAndBounded(t *testing.T) {
 	fixture.Equal(t, len(list), witness.MaxCheckpoints)
 	fixture.Equal(t, list[0], open)
 	root := first.signed().WithCheckpoints(list)
-	seal := newMember(t).seal(cose.TypeCheckpoints, root.CheckpointsToSign())
+	seal := newMember(t).sign(cose.TypeCheckpoints, root.CheckpointsToSign())
 	text := fixture.Must(root.WithCheckpointsSeal(seal))(t).Marshal()
 	read := fixture.Must(witness.Parse(text))(t)
 	fixture.Equal(t, slices.Equal(read.Checkpoints(), list), true)

@@ -27,7 +27,7 @@ func EdgesOf(walk Walk) merkle.Edges {
 			if !ok {
 				return nil
 			}
-			if edge, err = edgeIn(e, row, index); err != nil {
+			if edge, err = edgeFromTable(e, row, index); err != nil {
 				return fmt.Errorf("signature %s: %w", e.ID(), err)
 			}
 			return errFound
@@ -42,8 +42,8 @@ func EdgesOf(walk Walk) merkle.Edges {
 	}
 }
 
-// edgeIn returns the edge of a signature transaction, or of a leaf in its row of the tree.
-func edgeIn(e *ledger.Entry, row []byte, index uint64) (*merkle.Branch, error) {
+// edgeFromTable returns the edge of a signature transaction, or of a leaf in its row of the tree.
+func edgeFromTable(e *ledger.Entry, row []byte, index uint64) (*merkle.Branch, error) {
 	table, err := merkle.ParseTable(row)
 	if err != nil {
 		return nil, err

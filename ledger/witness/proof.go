@@ -34,17 +34,19 @@ var ErrAhead = errors.New("the other root is of a longer ledger")
 // Compare returns nil if another root is on the ledger of this one, and otherwise the proof that it
 // is not. own are the edges of that ledger.
 func (r *Root) Compare(other *Root, own merkle.Edges) (*Proof, error) {
-	p, err := r.compare(other, own)
+	p, err := r.findForkProof(other, own)
 	if p != nil && (r.earlier != nil || other.earlier != nil) {
-		a, b := r.settled().WithLosses(r.Losses()), other.settled().WithLosses(other.Losses())
-		if settled, _ := a.compare(b, own); settled != nil { // else the first one is all there is
-			return settled, nil
+		a, b := r.committedRoot().WithLosses(r.Losses()), other.committedRoot().
+			WithLosses(other.Losses())
+			// else the first one is all there is
+		if committed, _ := a.findForkProof(b, own); committed != nil {
+			return committed, nil
 		}
 	}
 	return p, err
 }
 
-func (r *Root) compare(other *Root, own merkle.Edges) (*Proof, error) {
+func (r *Root) findForkProof(other *Root, own merkle.Edges) (*Proof, error) {
 	if other.ID.Seqno > r.ID.Seqno {
 		return nil, ErrAhead
 	}
@@ -61,11 +63,11 @@ func (r *Root) compare(other *Root, own merkle.Edges) (*Proof, error) {
 }
 
 // ParseProof reads a proof, and checks every signature and branch in it.
-func ParseProof(text []byte) (*Proof, error) { return parse[Proof](text) }
+func ParseProof(text []byte) (*Proof, error) { return parseFile[Proof](text) }
 
 // Marshal returns the content of a proof's file.
 func (p *Proof) Marshal() []byte {
-	return encode(proofFile{proofFormat, p.Short, p.Long, p.branch})
+	return encodeFile(proofFile{proofFormat, p.Short, p.Long, p.branch})
 }
 
 // UnmarshalJSON implements json.Unmarshaler, with all checks.
@@ -75,11 +77,11 @@ func (p *Proof) UnmarshalJSON(text []byte) error {
 	case err != nil:
 		return err
 	case f.Format != proofFormat || f.Short == nil || f.Long == nil:
-		return invalid("it is no proof of format %s", proofFormat)
-	case !f.Long.covers(f.Branch, f.Short.ID.Seqno-1):
-		return invalid("its branch does not lead to the longer root")
+		return invalidError("it is no proof of format %s", proofFormat)
+	case !f.Long.coversBranch(f.Branch, f.Short.ID.Seqno-1):
+		return invalidError("its branch does not lead to the longer root")
 	case f.Branch.Edge().Root() == f.Short.Digest:
-		return invalid("both roots are on one history")
+		return invalidError("both roots are on one history")
 	}
 	*p = Proof{f.Short, f.Long, f.Branch}
 	return nil
@@ -96,15 +98,15 @@ type Trust struct {
 
 // Knows reports whether the service or a member vouches for a root.
 func (t *Trust) Knows(r *Root) bool {
-	return slices.Contains(t.Services, r.Service) || t.member(r.Member)
+	return slices.Contains(t.Services, r.Service) || t.knowsMember(r.Member)
 }
 
 // GaveUp reports whether the reader accepted the loss of a root.
 func (t *Trust) GaveUp(r *Root) bool {
-	return slices.ContainsFunc(t.Accepted, func(l *Loss) bool { return l.drops(r) })
+	return slices.ContainsFunc(t.Accepted, func(l *Loss) bool { return l.dropsRoot(r) })
 }
 
-func (t *Trust) member(id string) bool { return id != "" && slices.Contains(t.Members, id) }
+func (t *Trust) knowsMember(id string) bool { return id != "" && slices.Contains(t.Members, id) }
 
 // Finding is the meaning of a proof.
 type Finding string
@@ -129,37 +131,40 @@ type Verdict struct {
 // Judge tells what the proof means to a reader.
 func (p *Proof) Judge(t *Trust) Verdict {
 	a, b := p.Short, p.Long
-	say := func(f Finding, format string, args ...any) Verdict {
+	newVerdict := func(f Finding, format string, args ...any) Verdict {
 		return Verdict{Finding: f, Text: fmt.Sprintf(format, args...)}
 	}
-	one := a.Service == b.Service
+	sameService := a.Service == b.Service
 	known := slices.Contains(t.Services, a.Service) || slices.Contains(t.Services, b.Service)
 	switch {
 	case !known || !t.Knows(a) || !t.Knows(b):
-		return say(Stranger, "neither a known service nor a known member signed one of the two roots: anybody can make such a root")
-	case !one && (a.Ledger().IsZero() || a.Ledger() != b.Ledger()):
-		return say(OtherLedger, "nothing shows that services %.8s and %.8s began as one ledger",
+		return newVerdict(Stranger, "neither a known service nor a known member signed one of the two roots: anybody can make such a root")
+	case !sameService && (a.Ledger().IsZero() || a.Ledger() != b.Ledger()):
+		return newVerdict(OtherLedger,
+			"nothing shows that services %.8s and %.8s began as one ledger",
 			a.Service, b.Service)
-	case one && a.ID.View == b.ID.View:
-		return say(Fork, "service %.8s signed two histories in one view, at %s and at %s",
+	case sameService && a.ID.View == b.ID.View:
+		return newVerdict(Fork, "service %.8s signed two histories in one view, at %s and at %s",
 			a.Service, a.ID, b.ID)
 	}
-	if l := p.loss(t); l != nil {
-		v := say(Lost, "%s accepted that service %.8s goes on without the transactions from %d on",
-			l.by(), l.Service, l.From)
+	if l := p.findExplainingLoss(t); l != nil {
+		v := newVerdict(Lost,
+			"%s accepted that service %.8s goes on without the transactions from %d on",
+			l.describeAcceptor(), l.Service, l.From)
 		v.Loss = l
 		return v
 	}
 	for _, r := range []*Root{a, b} {
 		if !r.Committed() {
-			return say(Uncommitted, "nothing shows that %s of service %.8s was committed: an election may have taken it back", r.ID, r.Service)
+			return newVerdict(Uncommitted, "nothing shows that %s of service %.8s was committed: an election may have taken it back", r.ID, r.Service)
 		}
 	}
-	return say(Fork, "one ledger has two committed histories: %s, and %s", t.tell(a), t.tell(b))
+	return newVerdict(Fork, "one ledger has two committed histories: %s, and %s", t.describeRoot(a),
+		t.describeRoot(b))
 }
 
-// tell names a root, and says if only a member vouches for its service.
-func (t *Trust) tell(r *Root) string {
+// describeRoot names a root, and says if only a member vouches for its service.
+func (t *Trust) describeRoot(r *Root) string {
 	text := fmt.Sprintf("up to %s by service %.8s", r.ID, r.Service)
 	if !slices.Contains(t.Services, r.Service) {
 		text += fmt.Sprintf(" (the word of member %.8s that this is the service)", r.Member)
@@ -167,28 +172,29 @@ func (t *Trust) tell(r *Root) string {
 	return text
 }
 
-func (l *Loss) by() string {
+func (l *Loss) describeAcceptor() string {
 	if l.Member == "" {
 		return "this organisation"
 	}
 	return fmt.Sprintf("member %.8s", l.Member)
 }
 
-// loss returns an accepted loss that took one root away from the history of the other. The reader's
-// own come first.
-func (p *Proof) loss(t *Trust) *Loss {
+// findExplainingLoss returns an accepted loss that took one root away from the history of the
+// other. The reader's own come first.
+func (p *Proof) findExplainingLoss(t *Trust) *Loss {
 	for i, l := range slices.Concat(t.Accepted, t.Losses, p.Short.Losses(), p.Long.Losses()) {
-		counts := i < len(t.Accepted) || t.member(l.Member)
-		if counts && (l.drops(p.Short) && p.Long.after(l) || l.drops(p.Long) && p.Short.after(l)) {
+		counts := i < len(t.Accepted) || t.knowsMember(l.Member)
+		if counts && (l.dropsRoot(p.Short) && p.Long.followsLoss(l) || l.dropsRoot(p.Long) &&
+			p.Short.followsLoss(l)) {
 			return l
 		}
 	}
 	return nil
 }
 
-// after reports whether a root is of the service that went on after a loss, or of a later one that
-// the same member followed.
-func (r *Root) after(l *Loss) bool {
+// followsLoss reports whether a root is of the service that went on after a loss, or of a later one
+// that the same member followed.
+func (r *Root) followsLoss(l *Loss) bool {
 	same := func(own *Loss) bool { return bytes.Equal(own.Terms.Marshal(), l.Terms.Marshal()) }
 	return r.Service == l.Service || !slices.Contains(l.Services(), r.Service) &&
 		r.Member == l.Member && slices.ContainsFunc(r.Losses(), same)

@@ -26,8 +26,8 @@ const (
 	rootFormat = "concordat/root/v1"
 	// MaxFile bounds the text of a root or a proof.
 	MaxFile = 256 << 10
-	// maxRoot bounds a root as Marshal writes it, so that any two fit into a proof.
-	maxRoot = 120 << 10
+	// maxRootSize bounds a root as Marshal writes it, so that any two fit into a proof.
+	maxRootSize = 120 << 10
 	// MaxLosses bounds the losses that a root has with it.
 	MaxLosses = 16
 )
@@ -35,7 +35,7 @@ const (
 // ErrInvalid: a text is no root, loss or proof, or its parts do not fit each other.
 var ErrInvalid = errors.New("not valid")
 
-func invalid(format string, args ...any) error {
+func invalidError(format string, args ...any) error {
 	return fmt.Errorf("%w: %s", ErrInvalid, fmt.Sprintf(format, args...))
 }
 
@@ -61,18 +61,18 @@ type rootFile struct {
 	End *merkle.Branch `json:"end"`
 	// First leads from entry 1 to the signed root, and tells which ledger this is.
 	First  *merkle.Branch `json:"first,omitempty"`
-	Commit *commit        `json:"commit,omitempty"`
+	Commit *commitProof   `json:"commit,omitempty"`
 	Member *Seal          `json:"member,omitempty"`
 	Losses []*Loss        `json:"losses,omitempty"`
 	// Unverified is missing if the organisation knows of nothing ahead of the root.
-	Unverified *unverified `json:"unverified,omitempty"`
+	Unverified *checkpointSection `json:"unverified,omitempty"`
 	// Earlier is the newest root with a commit, if this one has none.
 	Earlier *rootFile `json:"earlier,omitempty"`
 }
 
-// commit shows that the transaction before the signature was committed. A signature alone does
+// commitProof shows that the transaction before the signature was committed. A signature alone does
 // not: a primary signs first. But nodes reveal commit evidence only after the commit.
-type commit struct {
+type commitProof struct {
 	WriteSet []byte         `json:"write_set_digest"`
 	Evidence string         `json:"commit_evidence"`
 	Claims   []byte         `json:"claims_digest"`
@@ -99,16 +99,16 @@ func New(e *ledger.Entry, serviceCert string, edges merkle.Edges) (*Root, error)
 	if first, err := edges.Branch(1, e.Seqno); err == nil && first.Root() == tree.Root() {
 		f.First = first
 	}
-	return f.check()
+	return f.verify()
 }
 
 // Parse reads a root, and checks every signature and branch in it.
-func Parse(text []byte) (*Root, error) { return parse[Root](text) }
+func Parse(text []byte) (*Root, error) { return parseFile[Root](text) }
 
-// parse reads the file of a type that checks itself.
-func parse[T any](text []byte) (v *T, err error) {
+// parseFile reads the file of a type that checks itself.
+func parseFile[T any](text []byte) (v *T, err error) {
 	if len(text) > MaxFile {
-		return nil, invalid("it has more than %d bytes", MaxFile)
+		return nil, invalidError("it has more than %d bytes", MaxFile)
 	}
 	switch err = json.Unmarshal(text, &v); {
 	case errors.Is(err, ErrInvalid):
@@ -116,18 +116,18 @@ func parse[T any](text []byte) (v *T, err error) {
 	case err != nil:
 		return nil, fmt.Errorf("%w: %w", ErrInvalid, err)
 	case v == nil:
-		return nil, invalid("it is empty")
+		return nil, invalidError("it is empty")
 	}
 	return v, nil
 }
 
-func encode(v any) []byte {
+func encodeFile(v any) []byte {
 	text, _ := json.MarshalIndent(v, "", " ") // texts, numbers and bytes cannot fail
 	return append(text, '\n')
 }
 
 // Marshal returns the content of a root's file.
-func (r *Root) Marshal() []byte { return encode(r) }
+func (r *Root) Marshal() []byte { return encodeFile(r) }
 
 // MarshalJSON implements json.Marshaler.
 func (r *Root) MarshalJSON() ([]byte, error) { return json.Marshal(&r.file) }
@@ -138,24 +138,26 @@ func (r *Root) UnmarshalJSON(text []byte) error {
 	if err := json.Unmarshal(text, &f); err != nil {
 		return err
 	}
-	if len(encode(&f)) > maxRoot {
-		return invalid("the root does not fit into a proof: it has more than %d bytes", maxRoot)
+	if len(encodeFile(&f)) > maxRootSize {
+		return invalidError("the root does not fit into a proof: it has more than %d bytes",
+			maxRootSize)
 	}
-	checked, err := f.check()
+	checked, err := f.verify()
 	if err == nil {
 		*r = *checked
 	}
 	return err
 }
 
-// check returns the root if all parts of the file fit.
-func (f rootFile) check() (*Root, error) {
+// verify returns the root if all parts of the file fit.
+func (f rootFile) verify() (*Root, error) {
 	if f.Format != rootFormat || f.End == nil || len(f.Losses) > MaxLosses {
-		return nil, invalid("it is no root of format %s", rootFormat)
+		return nil, invalidError("it is no root of format %s", rootFormat)
 	}
 	r := &Root{Digest: f.End.Before().Root(), file: f}
 	steps := []func() error{
-		r.checkService, r.checkBranches, r.checkMember, r.checkCheckpoints, r.checkEarlier,
+		r.verifyServiceSignature, r.verifyBranches, r.verifyMemberSignature, r.verifyCheckpoints,
+		r.verifyEarlier,
 	}
 	for _, step := range steps {
 		if err := step(); err != nil {
@@ -165,86 +167,87 @@ func (f rootFile) check() (*Root, error) {
 	return r, nil
 }
 
-func (r *Root) checkService() error {
-	cert, key, err := certKey(r.file.ServiceCert)
+func (r *Root) verifyServiceSignature() error {
+	cert, key, err := parseCertAndKey(r.file.ServiceCert)
 	if err != nil {
-		return invalid("the service's certificate: %v", err)
+		return invalidError("the service's certificate: %v", err)
 	}
 	s, err := cose.ParseRoot(r.file.Signature)
 	if err == nil {
 		err = s.Verify(key, r.Digest)
 	}
 	if err != nil {
-		return invalid("the service's signature: %v", err)
+		return invalidError("the service's signature: %v", err)
 	}
 	r.ID, r.Service, r.SignedAt = s.TxID, keys.CertKeyID(cert), s.IssuedAt
 	if end := r.file.End; end.Index != r.ID.Seqno || end.Size != end.Index+1 {
-		return invalid("its tree does not end with transaction %s", r.ID)
+		return invalidError("its tree does not end with transaction %s", r.ID)
 	}
 	return nil
 }
 
-// covers reports whether a branch leads from a leaf to the signed root.
-func (r *Root) covers(b *merkle.Branch, index uint64) bool {
+// coversBranch reports whether a branch leads from a leaf to the signed root.
+func (r *Root) coversBranch(b *merkle.Branch, index uint64) bool {
 	return b != nil && b.Index == index && b.Size == r.ID.Seqno && b.Root() == r.Digest
 }
 
-func (r *Root) checkBranches() error {
-	if first := r.file.First; first != nil && !r.covers(first, 1) {
-		return invalid("its first entry is not under the signed root")
+func (r *Root) verifyBranches() error {
+	if first := r.file.First; first != nil && !r.coversBranch(first, 1) {
+		return invalidError("its first entry is not under the signed root")
 	}
 	c := r.file.Commit
 	if c == nil {
 		return nil
 	}
 	const size = len(ledger.Digest{})
-	if len(c.WriteSet) != size || len(c.Claims) != size || !r.covers(c.Branch, r.ID.Seqno-1) {
-		return invalid("its committed transaction is not the last one under the signed root")
+	if len(c.WriteSet) != size || len(c.Claims) != size || !r.coversBranch(c.Branch, r.ID.Seqno-1) {
+		return invalidError("its committed transaction is not the last one under the signed root")
 	}
 	claims := ledger.Digest(c.Claims)
 	parts := &receipt.Components{
 		WriteSetDigest: ledger.Digest(c.WriteSet), CommitEvidence: c.Evidence, Claims: &claims,
 	}
-	if leafOf(parts) != c.Branch.Leaf {
-		return invalid("its commit evidence is not that of the transaction")
+	if leafDigest(parts) != c.Branch.Leaf {
+		return invalidError("its commit evidence is not that of the transaction")
 	}
 	return nil
 }
 
-func (r *Root) checkMember() (err error) {
+func (r *Root) verifyMemberSignature() (err error) {
 	for _, l := range r.file.Losses {
 		if l == nil {
-			return invalid("a loss is empty")
+			return invalidError("a loss is empty")
 		}
 	}
 	if r.file.Member != nil {
-		r.Member, err = r.file.Member.open(cose.TypeRoot, r.Statement().Marshal())
+		r.Member, err = r.file.Member.verifyPayload(cose.TypeRoot, r.Statement().Marshal())
 	}
 	return err
 }
 
-func (r *Root) checkEarlier() (err error) {
+func (r *Root) verifyEarlier() (err error) {
 	switch f := r.file.Earlier; {
 	case f == nil:
 		return nil
 	case f.Commit == nil || f.Earlier != nil || r.Committed():
-		return invalid("it has an earlier root that it does not need")
+		return invalidError("it has an earlier root that it does not need")
 	}
-	r.earlier, err = r.file.Earlier.check()
+	r.earlier, err = r.file.Earlier.verify()
 	return err
 }
 
-// settled returns the root itself, or else an earlier one with proof of its commit.
-func (r *Root) settled() *Root { return cmp.Or(r.earlier, r) }
+// committedRoot returns the root itself, or else an earlier one with proof of its commit.
+func (r *Root) committedRoot() *Root { return cmp.Or(r.earlier, r) }
 
 // After returns the root as the successor of one on the same ledger. If it has no proof of its
 // commit, it keeps the newest root that has. A signature that follows another one never has.
 func (r *Root) After(old *Root) *Root {
-	if r.Committed() || !old.settled().Committed() {
+	if r.Committed() || !old.committedRoot().Committed() {
 		return r
 	}
 	with := *r
-	with.earlier = old.settled().WithLosses(nil).WithCheckpoints(nil) // the root itself has them
+	// the root itself has them
+	with.earlier = old.committedRoot().WithLosses(nil).WithCheckpoints(nil)
 	with.file.Earlier = &with.earlier.file
 	return &with
 }
@@ -258,24 +261,28 @@ func (r *Root) WithReceipt(text []byte) (*Root, error) {
 	}
 	c := got.Components
 	if c == nil || c.Claims == nil {
-		return nil, invalid("the receipt has no commit evidence")
+		return nil, invalidError("the receipt has no commit evidence")
 	}
-	edge, err := merkle.EdgeOf(r.ID.Seqno-1, leafOf(c), got.Proof)
+	edge, err := merkle.EdgeOf(r.ID.Seqno-1, leafDigest(c), got.Proof)
 	if err != nil {
 		return nil, err
 	}
 	f := r.file
-	f.Earlier, f.Commit = nil, &commit{c.WriteSetDigest[:], c.CommitEvidence, c.Claims[:], edge}
-	return f.check()
+	f.Earlier, f.Commit = nil, &commitProof{
+		c.WriteSetDigest[:], c.CommitEvidence, c.Claims[:], edge,
+	}
+	return f.verify()
 }
 
-func leafOf(c *receipt.Components) ledger.Digest { return (&receipt.Receipt{Components: c}).Root() }
+func leafDigest(c *receipt.Components) ledger.Digest {
+	return (&receipt.Receipt{Components: c}).Root()
+}
 
 // WithSeal returns the root with a member's signature over its Statement.
 func (r *Root) WithSeal(s *Seal) (*Root, error) {
 	f := r.file
 	f.Member = s
-	return f.check()
+	return f.verify()
 }
 
 // WithLosses returns the root with the last of these losses, in place of those that it had.

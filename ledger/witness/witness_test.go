@@ -15,31 +15,32 @@ import (
 	"concordat/tests/fixture"
 )
 
-// history returns a service, and a copy of it at each of its signatures.
-func history(t *testing.T, chance *rand.Rand) (s *service, copies []*service) {
-	s = found(t)
+// randomHistory returns a service, and a copy of it at each of its signatures.
+func randomHistory(t *testing.T, rng *rand.Rand) (s *service, copies []*service) {
+	s = newService(t)
 	for range 8 {
 		copies = append(copies, s.copy())
-		s.write(1 + chance.IntN(9))
+		s.write(1 + rng.IntN(9))
 	}
 	return s, append(copies, s.copy())
 }
 
 func TestARecoveryLacksExactlyWhatItsCopyLacked(t *testing.T) {
 	for seed := range uint64(4) {
-		s, copies := history(t, rand.New(rand.NewPCG(seed, 0)))
+		s, copies := randomHistory(t, rand.New(rand.NewPCG(seed, 0)))
 		for _, from := range copies {
 			next := from.recovered()
 			for _, seen := range copies {
-				for own, edges := range map[bool]merkle.Edges{true: seen.edges(), false: nothing} {
-					gap := fixture.Must(seen.signed().Missing(next.heir(next.edges()), edges))(t)
+				for own, edges := range map[bool]merkle.Edges{true: seen.edges(), false: noLedger} {
+					gap := fixture.Must(seen.signed().Missing(next.successor(next.edges()),
+						edges))(t)
 					if fixture.Equal(t, gap != nil, from.last() < seen.last(), seed); gap != nil {
 						fixture.Equal(t, *gap, witness.Gap{From: from.last() + 1, Exact: own}, seed)
 					}
 				}
 			}
 			// A service that shows no edges, as one of CCF, is held against the whole copy.
-			gap := fixture.Must(s.signed().Missing(next.heir(nothing), s.edges()))(t)
+			gap := fixture.Must(s.signed().Missing(next.successor(noLedger), s.edges()))(t)
 			fixture.Equal(t, gap != nil, from.last() < s.last(), seed)
 		}
 	}
@@ -47,27 +48,27 @@ func TestARecoveryLacksExactlyWhatItsCopyLacked(t *testing.T) {
 
 // The disk of a primary that was voted out has signed entries that were never committed.
 func TestAnotherHistoryOfAnyLengthIsMissingFromWhereItParts(t *testing.T) {
-	s, copies := history(t, rand.New(rand.NewPCG(7, 0)))
+	s, copies := randomHistory(t, rand.New(rand.NewPCG(7, 0)))
 	for _, common := range copies[:len(copies)-1] {
 		for _, more := range []int{1, 13, 70} {
 			next := common.copy().write(more).recovered()
-			gap := fixture.Must(s.signed().Missing(next.heir(next.edges()), s.edges()))(t)
+			gap := fixture.Must(s.signed().Missing(next.successor(next.edges()), s.edges()))(t)
 			fixture.Equal(t, *gap, witness.Gap{From: common.last() + 1, Exact: true})
-			gap = fixture.Must(s.signed().Missing(next.heir(next.edges()), nothing))(t)
+			gap = fixture.Must(s.signed().Missing(next.successor(next.edges()), noLedger))(t)
 			fixture.Equal(t, gap.Exact, false)
 		}
 	}
 }
 
-func TestAServicesWordProvesNothing(t *testing.T) {
-	common := found(t).write(5)
+func TestUnprovenEdgesAreRefused(t *testing.T) {
+	common := newService(t).write(5)
 	s := common.copy().write(5)
 	seen := s.signed()
 	next := common.copy().write(30).recovered()
 	for name, edges := range map[string]merkle.Edges{
-		"silent": nothing, "shows the tree of the right ledger": s.copy().write(40).edges(),
+		"silent": noLedger, "shows the tree of the right ledger": s.copy().write(40).edges(),
 	} {
-		_, err := seen.Missing(next.heir(edges), s.edges())
+		_, err := seen.Missing(next.successor(edges), s.edges())
 		fixture.Fails(t, err, witness.ErrUnproven, name)
 	}
 	right := s.recovered()
@@ -76,20 +77,20 @@ func TestAServicesWordProvesNothing(t *testing.T) {
 }
 
 func TestRootsOfOneHistoryMakeNoProof(t *testing.T) {
-	s, copies := history(t, rand.New(rand.NewPCG(1, 0)))
+	s, copies := randomHistory(t, rand.New(rand.NewPCG(1, 0)))
 	s = s.recovered().write(3)
 	for _, c := range append(copies, s) {
 		fixture.Equal(t, fixture.Must(s.signed().Compare(c.signed(), s.edges()))(t), nil)
 	}
 	_, err := copies[2].signed().Compare(s.signed(), copies[2].edges())
 	fixture.Fails(t, err, witness.ErrAhead)
-	_, err = s.signed().Compare(copies[2].signed(), found(t).write(99).edges())
+	_, err = s.signed().Compare(copies[2].signed(), newService(t).write(99).edges())
 	fixture.Fails(t, err, "the ledger files do not have the root")
 }
 
 func TestOnlyAForkIsCalledOne(t *testing.T) {
 	alice, bob, stranger := newMember(t), newMember(t), newMember(t)
-	common := found(t).write(6)
+	common := newService(t).write(6)
 	old := common.copy().write(3)
 	late := old.copy().write(1)
 	alive := old.copy()
@@ -97,11 +98,12 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 	alive.write(1)
 	next := common.recovered().write(20)
 	again, twin := next.recovered().write(2), common.recovered().write(9)
-	same, elected, foreign := common.copy().write(3), common.elected().write(9), found(t).write(40)
+	same, elected, foreign := common.copy().write(3), common.elected().write(9), newService(t).
+		write(40)
 	terms := witness.Terms{
 		At: 1000, From: common.last() + 1, Of: old.key.ID(), Service: next.key.ID(), To: old.last(),
 	}
-	loss := bob.accepts(terms)
+	loss := bob.acceptLoss(terms)
 	for name, c := range map[string]struct {
 		short *witness.Root
 		long  *witness.Root
@@ -112,19 +114,19 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 		"two views, both committed":       {old.committed(), elected.committed(), elected, witness.Fork},
 		"an election took one back":       {old.signed(), elected.committed(), elected, witness.Uncommitted},
 		"the later view did not last":     {old.committed(), elected.signed(), elected, witness.Uncommitted},
-		"a recovery beside the service":   {old.committed(), bob.sees(next.committed()), next, witness.Fork},
-		"two recoveries":                  {alice.sees(twin.committed()), next.committed(), next, witness.Fork},
-		"a recovery dropped a signature":  {old.signed(), bob.sees(next.committed()), next, witness.Uncommitted},
-		"a stranger recovers a copy":      {old.committed(), stranger.sees(next.committed()), next, witness.Stranger},
+		"a recovery beside the service":   {old.committed(), bob.signRoot(next.committed()), next, witness.Fork},
+		"two recoveries":                  {alice.signRoot(twin.committed()), next.committed(), next, witness.Fork},
+		"a recovery dropped a signature":  {old.signed(), bob.signRoot(next.committed()), next, witness.Uncommitted},
+		"a stranger recovers a copy":      {old.committed(), stranger.signRoot(next.committed()), next, witness.Stranger},
 		"no member saw the recovery":      {old.committed(), next.committed(), next, witness.Stranger},
-		"only members' words":             {alice.sees(old.committed()), bob.sees(next.committed()), next, witness.Stranger},
-		"a member's other ledger":         {old.committed(), bob.sees(foreign.committed()), foreign, witness.OtherLedger},
-		"an accepted loss":                {old.committed(), bob.sees(next.committed(), loss), next, witness.Lost},
-		"another saw a little more":       {late.committed(), bob.sees(next.committed(), loss), next, witness.Lost},
-		"a further recovery":              {old.committed(), bob.sees(again.committed(), loss), again, witness.Lost},
-		"the old service lives on":        {alive.committed(), bob.sees(next.committed(), loss), next, witness.Fork},
-		"the loss was of another service": {old.committed(), alice.sees(twin.committed(), loss), twin, witness.Fork},
-		"a stranger accepts a loss":       {old.committed(), bob.sees(next.committed(), stranger.accepts(terms)), next, witness.Fork},
+		"only members' words":             {alice.signRoot(old.committed()), bob.signRoot(next.committed()), next, witness.Stranger},
+		"a member's other ledger":         {old.committed(), bob.signRoot(foreign.committed()), foreign, witness.OtherLedger},
+		"an accepted loss":                {old.committed(), bob.signRoot(next.committed(), loss), next, witness.Lost},
+		"another saw a little more":       {late.committed(), bob.signRoot(next.committed(), loss), next, witness.Lost},
+		"a further recovery":              {old.committed(), bob.signRoot(again.committed(), loss), again, witness.Lost},
+		"the old service lives on":        {alive.committed(), bob.signRoot(next.committed(), loss), next, witness.Fork},
+		"the loss was of another service": {old.committed(), alice.signRoot(twin.committed(), loss), twin, witness.Fork},
+		"a stranger accepts a loss":       {old.committed(), bob.signRoot(next.committed(), stranger.acceptLoss(terms)), next, witness.Fork},
 	} {
 		trust := &witness.Trust{Services: []string{old.key.ID()}}
 		trust.Members = []string{alice.id, bob.id}
@@ -142,7 +144,7 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 
 // A new view begins with a signature, and nodes give no commit evidence for one.
 func TestAnElectionDoesNotHideAFork(t *testing.T) {
-	common := found(t).write(2)
+	common := newService(t).write(2)
 	a, b := common.copy().write(3), common.elected().write(9)
 	before := a.committed()
 	idle := a.elected().elected().write(0)
@@ -155,7 +157,7 @@ func TestAnElectionDoesNotHideAFork(t *testing.T) {
 
 // An accuser must not be able to make a proof of two honest roots.
 func TestNoBranchAccusesOneHistory(t *testing.T) {
-	short := found(t).write(5)
+	short := newService(t).write(5)
 	long := short.copy().write(9)
 	for index := range long.last() {
 		for size := index + 1; size <= long.last(); size++ {
@@ -172,13 +174,13 @@ func TestNoBranchAccusesOneHistory(t *testing.T) {
 }
 
 func TestAMembersSignatureIsForOneStatementOfOneType(t *testing.T) {
-	m, s := newMember(t), found(t)
+	m, s := newMember(t), newService(t)
 	r, later := s.signed(), s.write(1).signed()
 	for _, seal := range []*witness.Seal{
-		m.seal(cose.TypeBallot, r.Statement().Marshal()),
-		m.seal(cose.TypeLoss, r.Statement().Marshal()),
-		m.seal(cose.TypeRoot, later.Statement().Marshal()),
-		{Cert: string(newMember(t).cert), Message: m.sees(r).Seal().Message},
+		m.sign(cose.TypeBallot, r.Statement().Marshal()),
+		m.sign(cose.TypeLoss, r.Statement().Marshal()),
+		m.sign(cose.TypeRoot, later.Statement().Marshal()),
+		{Cert: string(newMember(t).cert), Message: m.signRoot(r).Seal().Message},
 	} {
 		_, err := r.WithSeal(seal)
 		fixture.Fails(t, err, witness.ErrInvalid)
@@ -194,10 +196,10 @@ const vector = "testdata/fork.json"
 // The vector is the example of docs/spec/roots.md.
 func TestTheVectorProvesAFork(t *testing.T) {
 	if *update {
-		common := found(t).write(2)
+		common := newService(t).write(2)
 		old, next := common.copy().write(1), common.recovered().write(3)
-		p := fixture.Must(newMember(t).sees(next.committed()).Compare(
-			newMember(t).sees(old.committed()), next.edges()))(t)
+		p := fixture.Must(newMember(t).signRoot(next.committed()).Compare(
+			newMember(t).signRoot(old.committed()), next.edges()))(t)
 		fixture.Write(t, vector, p.Marshal())
 	}
 	text := fixture.File(t, vector)
@@ -224,7 +226,7 @@ func TestTheVectorProvesAFork(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	text := fixture.File(f, vector)
 	p := fixture.Must(witness.ParseProof(text))(f)
-	loss := newMember(f).accepts(witness.Terms{From: 1, To: 2, Of: "a", Service: "b"})
+	loss := newMember(f).acceptLoss(witness.Terms{From: 1, To: 2, Of: "a", Service: "b"})
 	f.Add(text)
 	f.Add(p.Short.WithLosses([]*witness.Loss{loss}).Marshal())
 	f.Add(loss.Marshal())
@@ -258,18 +260,19 @@ func FuzzParse(f *testing.F) {
 // A recovery goes back before earlier recoveries. A member who has seen only one of the older
 // services does not take it for a fork.
 func TestALossOfSeveralServices(t *testing.T) {
-	bob, common := newMember(t), found(t).write(2)
+	bob, common := newMember(t), newService(t).write(2)
 	line := []*service{common.copy().write(2)}
 	for range 5 {
 		line = append(line, line[len(line)-1].recovered().write(2))
 	}
 	newest, next, from := line[5], common.recovered().write(60), common.last()+1
-	loss := bob.accepts(witness.Terms{
+	loss := bob.acceptLoss(witness.Terms{
 		At: 1 << 40, From: from, Of: newest.key.ID(), Service: next.key.ID(), To: newest.last(),
 		Earlier: newest.signed().Earlier(from, newest.walk),
 	})
 	judge := func(s *service) witness.Finding {
-		p := fixture.Must(bob.sees(next.committed(), loss).Compare(s.committed(), next.edges()))(t)
+		p := fixture.Must(bob.signRoot(next.committed(), loss).Compare(s.committed(),
+			next.edges()))(t)
 		trust := &witness.Trust{Services: []string{s.key.ID()}, Members: []string{bob.id}}
 		return p.Judge(trust).Finding
 	}
@@ -281,14 +284,14 @@ func TestALossOfSeveralServices(t *testing.T) {
 	fixture.Equal(t, len(line[1].signed().Earlier(from, line[1].walk)), 1)
 	fixture.Equal(t, len(line[1].signed().Earlier(line[0].last()+1, line[1].walk)), 0)
 	forged := line[1].copy()
-	copy(forged.entries, found(t).write(2).write(2).entries)
+	copy(forged.entries, newService(t).write(2).write(2).entries)
 	fixture.Equal(t, len(line[1].signed().Earlier(from, forged.walk)), 0, "an altered copy")
 }
 
 // Anybody can add losses to a root. One that fills its file so would make a proof that is too long
 // to be read.
 func TestEveryRootFitsIntoAProof(t *testing.T) {
-	common := found(t).write(2)
+	common := newService(t).write(2)
 	a, b := common.copy().write(1), common.copy().write(9)
 	for _, pad := range []int{100 << 10, witness.MaxFile - 3<<10} {
 		terms := witness.Terms{From: 1, To: 1, Of: string(bytes.Repeat([]byte("x"), pad))}

@@ -28,37 +28,39 @@ type list = []any
 type object = map[string]any
 
 // facts has a function for each verified fact of a recorded service, which computes it here.
-var facts = map[string]func(*world) any{
-	"entries": func(w *world) any { return len(w.entries) },
-	"last": func(w *world) any {
+var facts = map[string]func(*recordedService) any{
+	"entries": func(w *recordedService) any { return len(w.entries) },
+	"last": func(w *recordedService) any {
 		return w.entries[len(w.entries)-1].ID().String()
 	},
-	"views":                 (*world).views,
-	"types":                 (*world).types,
-	"signatures":            func(w *world) any { return w.count(receipt.SignaturesTable) },
-	"cose_signatures":       (*world).coseSignatures,
-	"root_over_all":         func(w *world) any { return w.tree.Root().Hex() },
-	"nonzero_entry_flags":   (*world).flags,
-	"chunks":                (*world).chunkFacts,
-	"tree_from":             (*world).treeFrom,
-	"service_info":          (*world).serviceInfo,
-	"identity_endorsements": (*world).identities,
-	"config":                (*world).config,
-	"secret_starts":         (*world).secretStarts,
-	"secrets":               (*world).secretBytes,
-	"historical_rows":       (*world).historical,
-	"recovery_share_rows":   (*world).shareRows,
+	"views": (*recordedService).views,
+	"types": (*recordedService).types,
+	"signatures": func(w *recordedService) any {
+		return w.count(receipt.SignaturesTable)
+	},
+	"cose_signatures":       (*recordedService).coseSignatures,
+	"root_over_all":         func(w *recordedService) any { return w.tree.Root().Hex() },
+	"nonzero_entry_flags":   (*recordedService).flags,
+	"chunks":                (*recordedService).chunkFacts,
+	"tree_from":             (*recordedService).treeFrom,
+	"service_info":          (*recordedService).serviceInfo,
+	"identity_endorsements": (*recordedService).identities,
+	"config":                (*recordedService).config,
+	"secret_starts":         (*recordedService).secretStarts,
+	"secrets":               (*recordedService).secretBytes,
+	"historical_rows":       (*recordedService).historical,
+	"recovery_share_rows":   (*recordedService).shareRows,
 	// open fails on a bad tag
-	"gcm_verified":             func(w *world) any { return len(w.private) },
-	"commit_evidence_verified": (*world).commitEvidence,
-	"private_entries":          (*world).privateEntries,
-	"private_values":           (*world).privateValues,
-	"tables":                   (*world).tables,
-	"encrypted_ledger_secrets": (*world).encryptedSecrets,
-	"submitted_shares":         (*world).submittedShares,
-	"last_recovery_type":       (*world).lastRecoveryType,
-	"receipt_checks":           (*world).receiptChecks,
-	"snapshots":                (*world).snapshots,
+	"gcm_verified":             func(w *recordedService) any { return len(w.private) },
+	"commit_evidence_verified": (*recordedService).commitEvidence,
+	"private_entries":          (*recordedService).privateEntries,
+	"private_values":           (*recordedService).privateValues,
+	"tables":                   (*recordedService).tables,
+	"encrypted_ledger_secrets": (*recordedService).encryptedSecrets,
+	"submitted_shares":         (*recordedService).submittedShares,
+	"last_recovery_type":       (*recordedService).lastRecoveryType,
+	"receipt_checks":           (*recordedService).receiptChecks,
+	"snapshots":                (*recordedService).snapshots,
 }
 
 func TestEveryRecordedFactIsReproduced(t *testing.T) {
@@ -69,7 +71,7 @@ func TestEveryRecordedFactIsReproduced(t *testing.T) {
 	for _, dir := range dirs {
 		service := filepath.Dir(dir)
 		t.Run(filepath.Base(service), func(t *testing.T) {
-			w := open(t, service)
+			w := loadService(t, service)
 			var recorded struct{ Verified map[string]any }
 			fixture.Decode(t, fixture.File(t, service, "facts.json"), &recorded)
 			for name, want := range recorded.Verified {
@@ -78,23 +80,23 @@ func TestEveryRecordedFactIsReproduced(t *testing.T) {
 					t.Errorf("nothing works out %q", name)
 					continue
 				}
-				if got := plain(t, compute(w)); !reflect.DeepEqual(got, want) {
-					t.Errorf("%s:\ngot  %s\nwant %s", name, short(got), short(want))
+				if got := asDecodedJSON(t, compute(w)); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s:\ngot  %s\nwant %s", name, abbreviate(got), abbreviate(want))
 				}
 			}
 		})
 	}
 }
 
-// plain returns the value as JSON decodes it, to compare it with the facts.
-func plain(t *testing.T, v any) any {
+// asDecodedJSON returns the value as JSON decodes it, to compare it with the facts.
+func asDecodedJSON(t *testing.T, v any) any {
 	b := fixture.Encode(t, v)
 	var out any
 	fixture.Decode(t, b, &out)
 	return out
 }
 
-func short(v any) string {
+func abbreviate(v any) string {
 	b, _ := json.Marshal(v)
 	if len(b) > 1500 {
 		b = append(b[:1500], "..."...)
@@ -102,7 +104,7 @@ func short(v any) string {
 	return string(b)
 }
 
-func (w *world) views() any {
+func (w *recordedService) views() any {
 	out, last := list{}, ledger.View(0)
 	for _, e := range w.entries {
 		if e.View != last {
@@ -112,7 +114,7 @@ func (w *world) views() any {
 	return out
 }
 
-func (w *world) types() any {
+func (w *recordedService) types() any {
 	out := object{}
 	for _, e := range w.entries {
 		name := fmt.Sprint(e.Public.Type)
@@ -122,7 +124,7 @@ func (w *world) types() any {
 	return out
 }
 
-func (w *world) count(name string) int {
+func (w *recordedService) count(name string) int {
 	n := 0
 	for _, e := range w.entries {
 		if _, ok := e.Public.Writes.Map(name); ok {
@@ -134,9 +136,9 @@ func (w *world) count(name string) int {
 
 // coseSignatures counts those that verify with the service of their time and have exactly the bytes
 // that this project would write.
-func (w *world) coseSignatures() any {
+func (w *recordedService) coseSignatures() any {
 	n := 0
-	tree := treeOf()
+	tree := buildTree()
 	service := []byte(nil)
 	for _, e := range w.entries {
 		var info struct{ Cert string }
@@ -162,7 +164,7 @@ func (w *world) coseSignatures() any {
 	return n
 }
 
-func (w *world) flags() any {
+func (w *recordedService) flags() any {
 	out := object{}
 	for _, e := range w.entries {
 		if e.Header.Flags != 0 {
@@ -172,7 +174,7 @@ func (w *world) flags() any {
 	return out
 }
 
-func (w *world) chunkFacts() any {
+func (w *recordedService) chunkFacts() any {
 	out := list{}
 	for _, c := range w.chunks {
 		first, last := c.entries[0], c.entries[len(c.entries)-1]
@@ -186,7 +188,7 @@ func (w *world) chunkFacts() any {
 }
 
 // treeFrom also checks that every stored tree has the bytes that this project would store.
-func (w *world) treeFrom() any {
+func (w *recordedService) treeFrom() any {
 	out := list{}
 	for _, e := range w.entries {
 		if recovered.Cell(e, receipt.TreeTable) == nil {
@@ -204,7 +206,7 @@ func (w *world) treeFrom() any {
 	return out
 }
 
-func (w *world) serviceInfo() any {
+func (w *recordedService) serviceInfo() any {
 	out := list{}
 	for _, e := range w.entries {
 		var info object
@@ -218,7 +220,7 @@ func (w *world) serviceInfo() any {
 	return out
 }
 
-func (w *world) identities() any {
+func (w *recordedService) identities() any {
 	out := list{}
 	for _, e := range w.entries {
 		var row object
@@ -245,7 +247,7 @@ func (w *world) identities() any {
 	return out
 }
 
-func (w *world) config() any {
+func (w *recordedService) config() any {
 	var last object
 	for _, e := range w.entries {
 		if row := recovered.Cell(e, "public:ccf.gov.service.config"); row != nil {
@@ -256,11 +258,11 @@ func (w *world) config() any {
 	return last
 }
 
-func (w *world) secretStarts() any {
+func (w *recordedService) secretStarts() any {
 	return w.secrets.Starts()
 }
 
-func (w *world) secretBytes() any {
+func (w *recordedService) secretBytes() any {
 	out := object{}
 	for _, l := range w.secrets.Links() {
 		out[fmt.Sprint(l.Start)] = hex.EncodeToString(l.Secret.Bytes())
@@ -268,7 +270,7 @@ func (w *world) secretBytes() any {
 	return out
 }
 
-func (w *world) historical() any {
+func (w *recordedService) historical() any {
 	out := list{}
 	for _, e := range w.entries {
 		var h recovered.SealedRow
@@ -284,7 +286,7 @@ func (w *world) historical() any {
 	return out
 }
 
-func (w *world) shareRows() any {
+func (w *recordedService) shareRows() any {
 	out := list{}
 	for _, r := range w.secrets.Reshares {
 		xs, owners := list{}, 0
@@ -309,7 +311,7 @@ func (w *world) shareRows() any {
 	return out
 }
 
-func (w *world) commitEvidence() any {
+func (w *recordedService) commitEvidence() any {
 	n := 0
 	for _, e := range w.entries {
 		if ledger.CommitEvidenceDigest(w.evidence(e)) == e.Public.CommitEvidenceDigest {
@@ -319,7 +321,7 @@ func (w *world) commitEvidence() any {
 	return n
 }
 
-func (w *world) privateEntries() any {
+func (w *recordedService) privateEntries() any {
 	n := 0
 	for _, ws := range w.private {
 		if len(ws) > 0 {
@@ -329,7 +331,7 @@ func (w *world) privateEntries() any {
 	return n
 }
 
-func (w *world) privateValues() any {
+func (w *recordedService) privateValues() any {
 	out := object{}
 	for seqno, ws := range w.private {
 		maps := list{}
@@ -350,7 +352,7 @@ func (w *world) privateValues() any {
 	return out
 }
 
-func (w *world) tables() any {
+func (w *recordedService) tables() any {
 	out := map[string]int{}
 	for _, e := range w.entries {
 		for _, m := range e.Public.Writes {
@@ -364,7 +366,7 @@ func (w *world) tables() any {
 }
 
 // encryptedSecrets also opens secrets that are encrypted for a node with a known key.
-func (w *world) encryptedSecrets() any {
+func (w *recordedService) encryptedSecrets() any {
 	out := list{}
 	for _, e := range w.entries {
 		raw := recovered.Cell(e, "public:ccf.internal.encrypted_ledger_secrets")
@@ -404,7 +406,7 @@ func sortedJSON(t *testing.T, raw []byte) bool {
 }
 
 // openedBy decrypts a secret for a node whose test key is recorded.
-func (w *world) openedBy(node string, sealed []byte) ledger.Seqno {
+func (w *recordedService) openedBy(node string, sealed []byte) ledger.Seqno {
 	certs, err := filepath.Glob(filepath.Join(w.dir, "common", "fakenode_cert.pem"))
 	if err != nil || len(certs) == 0 {
 		return 0
@@ -425,7 +427,7 @@ func (w *world) openedBy(node string, sealed []byte) ledger.Seqno {
 	return 0
 }
 
-func (w *world) submittedShares() any {
+func (w *recordedService) submittedShares() any {
 	out := list{}
 	for _, e := range w.entries {
 		m, _ := e.Public.Writes.Map("public:ccf.internal.encrypted_submitted_shares")
@@ -452,7 +454,7 @@ func (w *world) submittedShares() any {
 	return out
 }
 
-func (w *world) lastRecoveryType() any {
+func (w *recordedService) lastRecoveryType() any {
 	out := list{}
 	for _, e := range w.entries {
 		if row := recovered.Cell(e, "public:ccf.internal.last_recovery_type"); row != nil {

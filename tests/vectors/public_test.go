@@ -218,29 +218,29 @@ func newConsortium(t *testing.T) *consortium {
 	}
 	key := func() *keys.PrivateKey {
 		k, err := keys.Generate(elliptic.P384(), rand.Reader)
-		c.ok(err)
+		c.check(err)
 		return k
 	}
 	c.old, c.current, c.oldNode, c.node = key(), key(), key(), key()
 	var err error
 	c.oldCert, err = keys.ServiceCert(rand.Reader, c.old, "CN=CCF Service", c.window)
-	c.ok(err)
+	c.check(err)
 	c.curCert, err = keys.ServiceCert(rand.Reader, c.current, "CN=CCF Service", c.window)
-	c.ok(err)
+	c.check(err)
 	c.oldPEM, c.nodePEM = c.endorse(c.oldNode, c.old, c.oldCert),
 		c.endorse(c.node, c.current, c.curCert)
 	c.endorsement, err = keys.EndorseIdentity(rand.Reader, c.cert(c.oldCert),
 		keys.Issuer{Key: c.current, Cert: c.cert(c.curCert)})
-	c.ok(err)
+	c.check(err)
 	c.identity, err = cose.SignIdentity(rand.Reader, c.current, cose.Identity{
 		IssuedAt: 1767225600, Start: ledger.TxID{View: 2, Seqno: 1},
 		End: ledger.TxID{View: 2, Seqno: 20}, EndRoot: ledger.Digest{1}, Key: c.old.SPKI(),
 	})
-	c.ok(err)
+	c.check(err)
 	return c
 }
 
-func (c *consortium) ok(err error) {
+func (c *consortium) check(err error) {
 	c.t.Helper()
 	fixture.Check(c.t, err)
 }
@@ -248,16 +248,16 @@ func (c *consortium) ok(err error) {
 func (c *consortium) cert(pem []byte) *x509.Certificate {
 	c.t.Helper()
 	cert, err := keys.ParseCertPEM(pem)
-	c.ok(err)
+	c.check(err)
 	return cert
 }
 
 func (c *consortium) endorse(node, service *keys.PrivateKey, cert []byte) []byte {
 	csr, err := keys.NodeCSR(rand.Reader, node, "CN=CCF Node", []keys.SAN{{DNS: "localhost"}})
-	c.ok(err)
+	c.check(err)
 	out, err := keys.EndorseNode(rand.Reader, csr,
 		keys.Issuer{Key: service, Cert: c.cert(cert)}, c.window)
-	c.ok(err)
+	c.check(err)
 	return out
 }
 
@@ -283,7 +283,7 @@ func (c *consortium) json(node *keys.PrivateKey, pem []byte,
 	}
 	root := r.Root()
 	sig, err := node.SignDigestDER(rand.Reader, root[:])
-	c.ok(err)
+	c.check(err)
 	r.Signature = sig
 	return r
 }
@@ -299,9 +299,9 @@ func (c *consortium) cose(service *keys.PrivateKey) (signature, whole []byte) {
 		TxID: ledger.TxID{View: 2, Seqno: 18},
 	}
 	signature, err := cose.SignRoot(rand.Reader, service, h, proof.Root())
-	c.ok(err)
+	c.check(err)
 	whole, err = cose.BuildReceipt(signature, proof.Marshal())
-	c.ok(err)
+	c.check(err)
 	return signature, whole
 }
 
@@ -418,7 +418,7 @@ func makeSnapshot(t *testing.T) snapshotFile {
 	c := newConsortium(t)
 	key := bytes.Repeat([]byte{0x24}, secret.Size)
 	s, err := secret.FromBytes(key)
-	c.ok(err)
+	c.check(err)
 	items := []snapshot.Item{
 		{Key: []byte("alice"), Value: []byte("1"), Version: 2}, {Key: []byte("bob"), Value: []byte("22222222"), Version: 5}, {Key: []byte(""), Value: nil, Version: 4},
 	}
@@ -430,7 +430,7 @@ func makeSnapshot(t *testing.T) snapshotFile {
 	entry, err := snapshot.Seal(&state, []snapshot.Map{{
 		Name: "records", Version: 4, Items: items[:1],
 	}}, s)
-	c.ok(err)
+	c.check(err)
 	digest := ledger.Digest(sha256.Sum256(entry))
 	proof := c.json(c.node, c.nodePEM, func(r *receipt.Receipt) { r.Components.Claims = &digest })
 	return snapshotFile{

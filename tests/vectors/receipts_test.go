@@ -19,7 +19,7 @@ import (
 	"concordat/tests/fixture/recovered"
 )
 
-func treeOf(leaves ...ledger.Digest) merkle.Frontier {
+func buildTree(leaves ...ledger.Digest) merkle.Frontier {
 	f := merkle.New()
 	for _, leaf := range leaves {
 		f.Append(leaf)
@@ -28,19 +28,19 @@ func treeOf(leaves ...ledger.Digest) merkle.Frontier {
 }
 
 // treeTable encodes the tree over leaves from..to as a service would.
-func (w *world) treeTable(from, to uint64) []byte {
+func (w *recordedService) treeTable(from, to uint64) []byte {
 	all := append([]ledger.Digest{{}}, w.leaves...)
 	if from == 0 {
 		return merkle.MarshalTable(0, merkle.Frontier{}, all[:to+1])
 	}
-	return merkle.MarshalTable(from, treeOf(all[1:from]...), all[from:to+1])
+	return merkle.MarshalTable(from, buildTree(all[1:from]...), all[from:to+1])
 }
 
 var idInName = regexp.MustCompile(`(\d+)\.(\d+)\.`)
 
 // receiptChecks rebuilds every recorded receipt from the ledger alone, and counts those that are
 // the same byte for byte.
-func (w *world) receiptChecks() any {
+func (w *recordedService) receiptChecks() any {
 	counts := map[string]int{}
 	names := fixture.Find(w.t, w.dir, "receipts", "*")
 	for _, name := range names {
@@ -59,17 +59,18 @@ func (w *world) receiptChecks() any {
 		case strings.HasSuffix(name, ".json"):
 			w.checkJSON(name, e, b, counts)
 		case strings.HasSuffix(name, ".proof.cbor"):
-			got, err := receipt.BuildProof(e, w.evidence(e), w.cover(e.Seqno))
-			w.same(name, "cbor proof byte-exact", got, b, err, counts)
+			got, err := receipt.BuildProof(e, w.evidence(e), w.coveringSignature(e.Seqno))
+			w.compareReceipt(name, "cbor proof byte-exact", got, b, err, counts)
 		case strings.HasSuffix(name, ".receipt.cose"):
-			got, err := receipt.BuildCOSE(e, w.evidence(e), w.cover(e.Seqno))
-			w.same(name, "cose receipt byte-exact", got, b, err, counts)
+			got, err := receipt.BuildCOSE(e, w.evidence(e), w.coveringSignature(e.Seqno))
+			w.compareReceipt(name, "cose receipt byte-exact", got, b, err, counts)
 		}
 	}
 	return counts
 }
 
-func (w *world) same(name, what string, got, want []byte, err error, counts map[string]int) {
+func (w *recordedService) compareReceipt(name, what string, got, want []byte, err error,
+	counts map[string]int) {
 	if err != nil || !bytes.Equal(got, want) {
 		w.t.Errorf("%s is rebuilt differently: %v", name, err)
 		return
@@ -79,10 +80,10 @@ func (w *world) same(name, what string, got, want []byte, err error, counts map[
 
 // checkJSON rebuilds a JSON receipt. It copies the endorsements, which have random serial numbers,
 // and verifies them.
-func (w *world) checkJSON(name string, e *ledger.Entry, b []byte, counts map[string]int) {
+func (w *recordedService) checkJSON(name string, e *ledger.Entry, b []byte, counts map[string]int) {
 	recorded, err := receipt.Parse(b)
 	fixture.Check(w.t, err, name)
-	c := w.cover(e.Seqno)
+	c := w.coveringSignature(e.Seqno)
 	if receipt.IsSignature(e.Public.Writes) {
 		counts["json signature tx"]++
 		if c, err = receipt.ParseCovering(e.Public.Writes); err != nil {
@@ -94,18 +95,18 @@ func (w *world) checkJSON(name string, e *ledger.Entry, b []byte, counts map[str
 		w.t.Errorf("%s: %v", name, err)
 		return
 	}
-	w.same(name, "json byte-exact", r.Marshal(), b, nil, counts)
+	w.compareReceipt(name, "json byte-exact", r.Marshal(), b, nil, counts)
 	if len(recorded.Endorsements) > 0 {
 		counts["json with service_endorsements"]++
 	} else {
 		counts["json direct"]++
 	}
-	fixture.Works(w.t, w.verifies(b), name)
+	fixture.Works(w.t, w.verifyWithAnyCert(b), name)
 }
 
-// verifies tries every certificate that the service had, since the receipts are from different
-// times.
-func (w *world) verifies(b []byte) (err error) {
+// verifyWithAnyCert tries every certificate that the service had, since the receipts are from
+// different times.
+func (w *recordedService) verifyWithAnyCert(b []byte) (err error) {
 	for _, cert := range w.serviceCerts() {
 		if _, err = receipt.Verify(b, cert, receipt.Options{}); err == nil {
 			return nil
@@ -114,7 +115,7 @@ func (w *world) verifies(b []byte) (err error) {
 	return err
 }
 
-func (w *world) serviceCerts() [][]byte {
+func (w *recordedService) serviceCerts() [][]byte {
 	names := fixture.Find(w.t, w.dir, "common", "service_cert*.pem")
 	var out [][]byte
 	for _, name := range names {
@@ -123,12 +124,13 @@ func (w *world) serviceCerts() [][]byte {
 	return out
 }
 
-func (w *world) checkSignature(name string, e *ledger.Entry, b []byte, counts map[string]int) {
+func (w *recordedService) checkSignature(name string, e *ledger.Entry, b []byte,
+	counts map[string]int) {
 	var answer struct {
 		Signature []byte `json:"cose_signature"`
 	}
 	fixture.Decode(w.t, b, &answer)
-	c := w.cover(e.Seqno)
+	c := w.coveringSignature(e.Seqno)
 	if receipt.IsSignature(e.Public.Writes) {
 		var err error
 		if c, err = receipt.ParseCovering(e.Public.Writes); err != nil {
@@ -137,12 +139,13 @@ func (w *world) checkSignature(name string, e *ledger.Entry, b []byte, counts ma
 		fixture.Alike(w.t, c.COSE, answer.Signature, name, "not the signature in the ledger")
 		return // the facts count those of ordinary transactions
 	}
-	w.same(name, "cose signature equal to ledger", c.COSE, answer.Signature, nil, counts)
+	w.compareReceipt(name, "cose signature equal to ledger", c.COSE, answer.Signature, nil, counts)
 }
 
 // checkIdentities compares the endorsements that the service gave out with those in the ledger. It
 // follows them to the key that signed the receipt.
-func (w *world) checkIdentities(name string, e *ledger.Entry, b []byte, counts map[string]int) {
+func (w *recordedService) checkIdentities(name string, e *ledger.Entry, b []byte,
+	counts map[string]int) {
 	var answer struct{ Endorsements [][]byte }
 	fixture.Decode(w.t, b, &answer)
 	inLedger := map[string]bool{}
@@ -178,8 +181,8 @@ func (w *world) checkIdentities(name string, e *ledger.Entry, b []byte, counts m
 	counts["cose endorsement chains"]++
 }
 
-// replayed is the state of the maps after the first entries.
-type replayed struct {
+// replayedState is the state of the maps after the first entries.
+type replayedState struct {
 	order   []string
 	maps    map[string]*replayedMap
 	deleted int
@@ -191,8 +194,8 @@ type replayedMap struct {
 	removed map[string]bool
 }
 
-func (w *world) replay(to ledger.Seqno) *replayed {
-	r := &replayed{maps: map[string]*replayedMap{}}
+func (w *recordedService) replay(to ledger.Seqno) *replayedState {
+	r := &replayedState{maps: map[string]*replayedMap{}}
 	for _, e := range w.entries[:to] {
 		for _, m := range append(slices.Clone(e.Public.Writes), w.private[e.Seqno]...) {
 			r.apply(m, e.Seqno)
@@ -204,7 +207,7 @@ func (w *world) replay(to ledger.Seqno) *replayed {
 	return r
 }
 
-func (r *replayed) apply(m ledger.MapWrites, seqno ledger.Seqno) {
+func (r *replayedState) apply(m ledger.MapWrites, seqno ledger.Seqno) {
 	state := r.maps[m.Name]
 	if state == nil {
 		state = &replayedMap{items: map[string]snapshot.Item{}, removed: map[string]bool{}}
@@ -224,7 +227,7 @@ func (r *replayed) apply(m ledger.MapWrites, seqno ledger.Seqno) {
 
 // differences compares a snapshot with the replay. They may only differ in maps from which only
 // missing keys were ever removed.
-func (r *replayed) differences(w *world, maps []snapshot.Map) list {
+func (r *replayedState) differences(w *recordedService, maps []snapshot.Map) list {
 	out := list{}
 	seen := map[string]snapshot.Map{}
 	for _, m := range maps {
@@ -251,7 +254,7 @@ func (r *replayed) differences(w *world, maps []snapshot.Map) list {
 	return out
 }
 
-func (w *world) snapshots() any {
+func (w *recordedService) snapshots() any {
 	out := list{}
 	names := fixture.Find(w.t, w.dir, "snapshots", "*")
 	sort.Slice(names, func(i, j int) bool {
@@ -268,7 +271,7 @@ func snapshotSeqno(name string) ledger.Seqno {
 	return n.Seqno
 }
 
-func (w *world) snapshot(name string) object {
+func (w *recordedService) snapshot(name string) object {
 	b := fixture.File(w.t, name)
 	s, err := snapshot.Parse(b)
 	fixture.Check(w.t, err, name)
@@ -285,7 +288,7 @@ func (w *world) snapshot(name string) object {
 	parsed, _ := snapshot.ParseName(filepath.Base(name))
 	evidence := w.entries[parsed.Evidence-1]
 	row := recovered.Cell(evidence, snapshot.EvidenceTable)
-	covering := w.cover(evidence.Seqno)
+	covering := w.coveringSignature(evidence.Seqno)
 	proof := fixture.Must(receipt.Build(evidence, w.evidence(evidence), covering, nil))(w.t, name)
 	want := snapshot.Evidence{Hash: s.Digest(), Version: s.Seqno}
 	replay := w.replay(s.Seqno)

@@ -22,36 +22,36 @@ import (
 )
 
 // vector has a function for each fact about a ledger of CCF's test data, which computes it here.
-var vector = map[string]func(*world) any{
-	"entries": func(w *world) any { return len(w.entries) },
-	"last_txid": func(w *world) any {
+var vector = map[string]func(*recordedService) any{
+	"entries": func(w *recordedService) any { return len(w.entries) },
+	"last_txid": func(w *recordedService) any {
 		return w.entries[len(w.entries)-1].ID().String()
 	},
-	"final_root_including_last_entry": func(w *world) any { return w.tree.Root().Hex() },
-	"entry_types":                     (*world).types,
-	"entry_flags":                     (*world).flagCounts,
-	"signature_count": func(w *world) any {
+	"final_root_including_last_entry": func(w *recordedService) any { return w.tree.Root().Hex() },
+	"entry_types":                     (*recordedService).types,
+	"entry_flags":                     (*recordedService).flagCounts,
+	"signature_count": func(w *recordedService) any {
 		return w.count(receipt.SignaturesTable)
 	},
-	"cose_signature_count":             (*world).coseSignatures,
-	"signatures":                       (*world).signedRoots,
-	"chunks":                           (*world).chunkVectors,
-	"ledger_secrets":                   (*world).secretBytes,
-	"historical_ledger_secret_entries": (*world).historicalVectors,
-	"recovery_shares":                  (*world).shareVectors,
-	"sample_entries":                   (*world).samples,
-	"snapshots":                        (*world).snapshotVectors,
-	"all_entries_gcm_verified": func(w *world) any {
+	"cose_signature_count":             (*recordedService).coseSignatures,
+	"signatures":                       (*recordedService).signedRoots,
+	"chunks":                           (*recordedService).chunkVectors,
+	"ledger_secrets":                   (*recordedService).secretBytes,
+	"historical_ledger_secret_entries": (*recordedService).historicalVectors,
+	"recovery_shares":                  (*recordedService).shareVectors,
+	"sample_entries":                   (*recordedService).samples,
+	"snapshots":                        (*recordedService).snapshotVectors,
+	"all_entries_gcm_verified": func(w *recordedService) any {
 		return len(w.private) == len(w.entries)
 	},
-	"all_commit_evidence_verified": func(w *world) any {
+	"all_commit_evidence_verified": func(w *recordedService) any {
 		return w.commitEvidence() == len(w.entries)
 	},
-	"all_entries_reencoded_byte_exact": (*world).reencodes,
+	"all_entries_reencoded_byte_exact": (*recordedService).reencodes,
 }
 
-// notOurs has facts about other tools than this project.
-var notOurs = map[string]bool{"ms_validator": true}
+// otherToolFacts has facts about other tools than this project.
+var otherToolFacts = map[string]bool{"ms_validator": true}
 
 func TestEveryVectorIsReproduced(t *testing.T) {
 	var recorded struct {
@@ -64,18 +64,18 @@ func TestEveryVectorIsReproduced(t *testing.T) {
 	}
 	for name, facts := range recorded.Ledgers {
 		t.Run(name, func(t *testing.T) {
-			w := open(t, fixture.Dir(t, "ccf-ledgers", name))
+			w := loadService(t, fixture.Dir(t, "ccf-ledgers", name))
 			w.samplesWanted = sampleIDs(facts["sample_entries"])
 			for fact, want := range facts {
 				compute, ok := vector[fact]
 				if !ok {
-					if !notOurs[fact] {
+					if !otherToolFacts[fact] {
 						t.Errorf("nothing works out %q", fact)
 					}
 					continue
 				}
-				if got := plain(t, compute(w)); !reflect.DeepEqual(got, want) {
-					t.Errorf("%s:\ngot  %s\nwant %s", fact, short(got), short(want))
+				if got := asDecodedJSON(t, compute(w)); !reflect.DeepEqual(got, want) {
+					t.Errorf("%s:\ngot  %s\nwant %s", fact, abbreviate(got), abbreviate(want))
 				}
 			}
 			for at, want := range recorded.Legacy[name] {
@@ -94,7 +94,7 @@ func sampleIDs(v any) []string {
 	return ids
 }
 
-func (w *world) flagCounts() any {
+func (w *recordedService) flagCounts() any {
 	out := map[string]int{}
 	for _, e := range w.entries {
 		out[fmt.Sprint(e.Header.Flags)]++
@@ -102,9 +102,9 @@ func (w *world) flagCounts() any {
 	return out
 }
 
-func (w *world) signedRoots() any {
+func (w *recordedService) signedRoots() any {
 	out := list{}
-	tree := treeOf()
+	tree := buildTree()
 	for _, e := range w.entries {
 		if receipt.IsSignature(e.Public.Writes) {
 			c := fixture.Must(receipt.ParseCovering(e.Public.Writes))(w.t)
@@ -122,7 +122,7 @@ func (w *world) signedRoots() any {
 	return out
 }
 
-func (w *world) chunkVectors() any {
+func (w *recordedService) chunkVectors() any {
 	out := list{}
 	for _, c := range w.chunks {
 		sum := sha256.Sum256(fixture.File(w.t, w.dir, "ledger", c.name))
@@ -137,7 +137,7 @@ func (w *world) chunkVectors() any {
 	return out
 }
 
-func (w *world) historicalVectors() any {
+func (w *recordedService) historicalVectors() any {
 	out := list{}
 	for _, e := range w.entries {
 		var h recovered.SealedRow
@@ -159,7 +159,7 @@ func (w *world) historicalVectors() any {
 
 const shareSize = 44
 
-func (w *world) shareVectors() any {
+func (w *recordedService) shareVectors() any {
 	out := list{}
 	for _, r := range w.secrets.Reshares {
 		var shares list
@@ -182,7 +182,7 @@ func (w *world) shareVectors() any {
 }
 
 // limbs interpolates the secret without the share package, with plain arithmetic modulo 2^31-1.
-func (w *world) limbs(r recovered.Reshare) string {
+func (w *recordedService) limbs(r recovered.Reshare) string {
 	const p = 1<<31 - 1
 	var xs []uint64
 	var ys [][10]uint64
@@ -223,7 +223,7 @@ func power(b, e, p uint64) uint64 {
 	return r
 }
 
-func (w *world) samples() any {
+func (w *recordedService) samples() any {
 	out := list{}
 	for _, text := range w.samplesWanted {
 		id := fixture.Must(ledger.ParseTxID(text))(w.t)
@@ -232,7 +232,7 @@ func (w *world) samples() any {
 	return out
 }
 
-func (w *world) sample(e *ledger.Entry) object {
+func (w *recordedService) sample(e *ledger.Entry) object {
 	maps := list{}
 	for _, m := range e.Public.Writes {
 		maps = append(maps, m.Name)
@@ -260,7 +260,7 @@ func (w *world) sample(e *ledger.Entry) object {
 	return row
 }
 
-func (w *world) privateSample(e *ledger.Entry, s *secret.Secret, row object) {
+func (w *recordedService) privateSample(e *ledger.Entry, s *secret.Secret, row object) {
 	text := fixture.Must(s.OpenBytes(e))(w.t)
 	maps := list{}
 	for _, m := range w.private[e.Seqno] {
@@ -273,7 +273,7 @@ func (w *world) privateSample(e *ledger.Entry, s *secret.Secret, row object) {
 	row["private_plaintext"], row["private_maps"] = hex.EncodeToString(text), maps
 }
 
-func (w *world) snapshotVectors() any {
+func (w *recordedService) snapshotVectors() any {
 	out := list{}
 	names := fixture.Find(w.t, w.dir, "snapshots", "*")
 	for _, name := range names {
@@ -304,7 +304,7 @@ func mapSizes(maps []snapshot.Map) object {
 }
 
 // reencodes encodes and seals every parsed entry again.
-func (w *world) reencodes() any {
+func (w *recordedService) reencodes() any {
 	for _, e := range w.entries {
 		s := w.secretAt(e.Seqno)
 		public := ledger.AppendPublic(nil, e.Public)
@@ -314,15 +314,16 @@ func (w *world) reencodes() any {
 			w.t.Errorf("%v is encoded differently", e.ID())
 			return false
 		}
-		if e.Public.Type == ledger.TypeWriteSetWithCommitEvidenceAndClaims && !w.appended(e, s) {
+		if e.Public.Type == ledger.TypeWriteSetWithCommitEvidenceAndClaims &&
+			!w.matchesAppendEntry(e, s) {
 			return false
 		}
 	}
 	return true
 }
 
-// appended writes an entry as a running service does.
-func (w *world) appended(e *ledger.Entry, s *secret.Secret) bool {
+// matchesAppendEntry writes an entry as a running service does.
+func (w *recordedService) matchesAppendEntry(e *ledger.Entry, s *secret.Secret) bool {
 	ws := merge(e.Public.Writes, w.private[e.Seqno])
 	out, wsd, leaf, err := ledger.AppendEntry(nil, e.ID(), e.Header.Flags, e.Public.Claims, ws, s)
 	if err != nil || string(out) != string(e.Raw) || wsd != e.WriteSetDigest() || leaf != e.Leaf() {
@@ -345,7 +346,7 @@ func merge(a, b ledger.WriteSet) ledger.WriteSet {
 }
 
 // legacyShares checks shares in the form used before CCF 4.0.9.
-func (w *world) legacyShares(at, want string) {
+func (w *recordedService) legacyShares(at, want string) {
 	for _, r := range w.secrets.Reshares {
 		if r.Entry.ID().String() != at {
 			continue

@@ -6,14 +6,14 @@ import (
 	"time"
 )
 
-// shared is the cache of Recent, nil for none.
-var shared atomic.Pointer[cache]
+// sharedCache is the cache of Recent, nil for none.
+var sharedCache atomic.Pointer[readingCache]
 
 // Recent returns a reading of Now. After CacheReadings it may be one step old, and older while the
 // process gets no processor. That suits metrics, logs and idle timeouts, but no limit of a script.
 func Recent() time.Duration {
-	if c := shared.Load(); c != nil {
-		return c.get()
+	if c := sharedCache.Load(); c != nil {
+		return c.currentReading()
 	}
 	return Now()
 }
@@ -24,14 +24,14 @@ func CacheReadings() {
 	if first, second, third := Now(), Now(), Now(); first == second || second == third {
 		return
 	}
-	c := &cache{read: Now}
+	c := &readingCache{read: Now}
 	expiry := time.AfterFunc(CoarseStep, c.expire)
 	c.scheduleExpiry = func() { expiry.Reset(CoarseStep) }
-	shared.Store(c)
+	sharedCache.Store(c)
 }
 
-// cache keeps a reading until it expires. It does nothing while no reading is wanted.
-type cache struct {
+// readingCache keeps a reading until it expires. It does nothing while no reading is wanted.
+type readingCache struct {
 	read           func() time.Duration
 	scheduleExpiry func()
 
@@ -39,7 +39,7 @@ type cache struct {
 	reading atomic.Int64 // 0 for none
 }
 
-func (c *cache) get() time.Duration {
+func (c *readingCache) currentReading() time.Duration {
 	if r := c.reading.Load(); r != 0 {
 		return time.Duration(r)
 	}
@@ -54,4 +54,4 @@ func (c *cache) get() time.Duration {
 	return r
 }
 
-func (c *cache) expire() { c.reading.Store(0) }
+func (c *readingCache) expire() { c.reading.Store(0) }

@@ -24,29 +24,29 @@ func Time(reading time.Duration) time.Time { return epoch.Add(reading) }
 
 // Wall returns the wall-clock time, mostly from Recent alone. If the system's clock is set, it
 // follows within anchorLifetime.
-func Wall() time.Time { return system.at(Recent()) }
+func Wall() time.Time { return systemWallClock.timeAt(Recent()) }
 
 // anchorLifetime is how long wall-clock time is derived from one reading of the wall clock.
 const anchorLifetime = 100 * time.Millisecond
 
-var system = wallClock{read: func() anchor {
+var systemWallClock = wallClock{read: func() wallAnchor {
 	now := time.Now()
-	return anchor{reading: now.Sub(epoch), wall: now}
+	return wallAnchor{reading: now.Sub(epoch), wall: now}
 }}
 
-// anchor is one instant on both clocks.
-type anchor struct {
+// wallAnchor is one instant on both clocks.
+type wallAnchor struct {
 	reading time.Duration
 	wall    time.Time
 }
 
 // wallClock derives wall-clock time from monotonic readings.
 type wallClock struct {
-	read   func() anchor
-	latest atomic.Pointer[anchor]
+	read   func() wallAnchor
+	latest atomic.Pointer[wallAnchor]
 }
 
-func (w *wallClock) at(reading time.Duration) time.Time {
+func (w *wallClock) timeAt(reading time.Duration) time.Time {
 	a := w.latest.Load()
 	if a == nil || reading-a.reading >= anchorLifetime {
 		a = new(w.read())

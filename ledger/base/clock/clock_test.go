@@ -9,14 +9,14 @@ func TestWallFollowsAClockThatIsSet(t *testing.T) {
 	boot := time.Unix(1_800_000_000, 0)
 	var now time.Duration
 	reads := 0
-	w := wallClock{read: func() anchor { reads++; return anchor{now, boot.Add(now)} }}
+	w := wallClock{read: func() wallAnchor { reads++; return wallAnchor{now, boot.Add(now)} }}
 	for ; now < anchorLifetime; now += time.Millisecond {
-		if got := w.at(now); !got.Equal(boot.Add(now)) || reads != 1 {
+		if got := w.timeAt(now); !got.Equal(boot.Add(now)) || reads != 1 {
 			t.Fatalf("at %s: %s after %d readings of the wall clock", now, got, reads)
 		}
 	}
 	boot = boot.Add(-time.Hour)
-	if got := w.at(now); !got.Equal(boot.Add(now)) {
+	if got := w.timeAt(now); !got.Equal(boot.Add(now)) {
 		t.Errorf("the clock was set back by an hour: %s, want %s", got, boot.Add(now))
 	}
 }
@@ -34,12 +34,13 @@ func TestReadingsAreOnTheClockOfPackageTime(t *testing.T) {
 
 func TestACachedReadingLastsUntilItExpires(t *testing.T) {
 	var reads, expiries time.Duration
-	c := cache{
+	c := readingCache{
 		read:           func() time.Duration { reads++; return reads },
 		scheduleExpiry: func() { expiries++ },
 	}
 	for step := range time.Duration(3) {
-		if a, b := c.get(), c.get(); a != step+1 || b != a || expiries != reads {
+		if a, b := c.currentReading(), c.currentReading(); a != step+1 || b != a ||
+			expiries != reads {
 			t.Errorf("step %d: %d and %d, after %d readings and %d timers", step, a, b, reads, expiries)
 		}
 		c.expire()
@@ -48,10 +49,10 @@ func TestACachedReadingLastsUntilItExpires(t *testing.T) {
 
 // Without expiry this test would not end.
 func TestRecentAdvancesWithACache(t *testing.T) {
-	for shared.Load() == nil {
+	for sharedCache.Load() == nil {
 		CacheReadings()
 	}
-	defer shared.Store(nil)
+	defer sharedCache.Store(nil)
 	for range 3 {
 		before := Now()
 		for Recent() < before {

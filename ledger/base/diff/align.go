@@ -9,32 +9,33 @@ import (
 // and still whole.
 const (
 	maxCells = 4 << 20 // of the tables of common subsequences, all together
-	// maxExact is the size of a table above which texts are first split at their unique lines.
-	maxExact = 1 << 16
-	// maxSplits is how often a part is split again.
-	maxSplits = 4
+	// maxUnsplitCells is the size of a table above which texts are first split at their unique
+	// lines.
+	maxUnsplitCells = 1 << 16
+	// maxSplitDepth is how often a part is split again.
+	maxSplitDepth = 4
 )
 
 // aligner collects the lines of a difference.
 type aligner struct {
-	ops   []op
-	cells int // that are left
+	ops        []editOp
+	cellBudget int // that are left
 }
 
-func compare(old, new []string) []op {
-	a := &aligner{cells: maxCells}
-	a.compare(old, new, maxSplits)
+func diffLines(old, new []string) []editOp {
+	a := &aligner{cellBudget: maxCells}
+	a.alignTrimmed(old, new, maxSplitDepth)
 	return a.ops
 }
 
-func (a *aligner) add(sign byte, lines ...string) {
+func (a *aligner) appendOps(sign byte, lines ...string) {
 	for _, line := range lines {
-		a.ops = append(a.ops, op{sign, line})
+		a.ops = append(a.ops, editOp{sign, line})
 	}
 }
 
-// compare keeps the common beginning and end of two texts, and aligns the rest.
-func (a *aligner) compare(old, new []string, splits int) {
+// alignTrimmed keeps the common beginning and end of two texts, and aligns the rest.
+func (a *aligner) alignTrimmed(old, new []string, splits int) {
 	head, tail := 0, 0
 	for head < min(len(old), len(new)) && old[head] == new[head] {
 		head++
@@ -42,38 +43,38 @@ func (a *aligner) compare(old, new []string, splits int) {
 	for tail < min(len(old), len(new))-head && old[len(old)-1-tail] == new[len(new)-1-tail] {
 		tail++
 	}
-	a.add(' ', old[:head]...)
-	a.split(old[head:len(old)-tail], new[head:len(new)-tail], splits)
-	a.add(' ', old[len(old)-tail:]...)
+	a.appendOps(' ', old[:head]...)
+	a.alignPatience(old[head:len(old)-tail], new[head:len(new)-tail], splits)
+	a.appendOps(' ', old[len(old)-tail:]...)
 }
 
-// split aligns large texts piece by piece, as patience diff does. Otherwise a change at each end of
-// a large file would show all of it as replaced, and bury a third change.
-func (a *aligner) split(old, new []string, splits int) {
-	var kept []pair
-	if splits > 0 && len(new) > 0 && len(old) > maxExact/len(new) {
-		kept = increasing(unique(old, new))
+// alignPatience aligns large texts piece by piece, as patience diff does. Otherwise a change at
+// each end of a large file would show all of it as replaced, and bury a third change.
+func (a *aligner) alignPatience(old, new []string, splits int) {
+	var anchors []linePair
+	if splits > 0 && len(new) > 0 && len(old) > maxUnsplitCells/len(new) {
+		anchors = longestIncreasing(uniqueCommonLines(old, new))
 	}
-	if len(kept) == 0 {
-		a.align(old, new)
+	if len(anchors) == 0 {
+		a.alignLCS(old, new)
 		return
 	}
-	var from pair
-	for _, p := range kept {
-		a.compare(old[from.old:p.old], new[from.new:p.new], splits-1)
-		a.add(' ', old[p.old])
-		from = pair{p.old + 1, p.new + 1}
+	var from linePair
+	for _, p := range anchors {
+		a.alignTrimmed(old[from.old:p.old], new[from.new:p.new], splits-1)
+		a.appendOps(' ', old[p.old])
+		from = linePair{p.old + 1, p.new + 1}
 	}
-	a.compare(old[from.old:], new[from.new:], splits-1)
+	a.alignTrimmed(old[from.old:], new[from.new:], splits-1)
 }
 
-// pair has the places of one line in both texts.
-type pair struct{ old, new int }
+// linePair has the places of one line in both texts.
+type linePair struct{ old, new int }
 
-// unique returns the lines that each text has exactly once, in the order of the new one.
-func unique(old, new []string) (pairs []pair) {
+// uniqueCommonLines returns the lines that each text has exactly once, in the order of the new one.
+func uniqueCommonLines(old, new []string) (pairs []linePair) {
 	const repeated = -1
-	places := func(lines []string) map[string]int {
+	indexLines := func(lines []string) map[string]int {
 		at := map[string]int{}
 		for i, line := range lines {
 			if _, seen := at[line]; seen {
@@ -83,17 +84,18 @@ func unique(old, new []string) (pairs []pair) {
 		}
 		return at
 	}
-	inOld, inNew := places(old), places(new)
+	inOld, inNew := indexLines(old), indexLines(new)
 	for j, line := range new {
 		if i, ok := inOld[line]; ok && i != repeated && inNew[line] != repeated {
-			pairs = append(pairs, pair{i, j})
+			pairs = append(pairs, linePair{i, j})
 		}
 	}
 	return pairs
 }
 
-// increasing returns a longest subsequence of pairs that is in the order of the old text too.
-func increasing(pairs []pair) (kept []pair) {
+// longestIncreasing returns a longest subsequence of pairs that is in the order of the old text
+// too.
+func longestIncreasing(pairs []linePair) (longest []linePair) {
 	ends := []int{-1} // by length: the pair that ends the best subsequence of that length
 	previous := make([]int, len(pairs))
 	for i, p := range pairs {
@@ -104,38 +106,38 @@ func increasing(pairs []pair) (kept []pair) {
 		ends[n+1] = i
 	}
 	for i := ends[len(ends)-1]; i >= 0; i = previous[i] {
-		kept = append(kept, pairs[i])
+		longest = append(longest, pairs[i])
 	}
-	slices.Reverse(kept)
-	return kept
+	slices.Reverse(longest)
+	return longest
 }
 
-// align keeps the longest common subsequence of two texts.
-func (a *aligner) align(old, new []string) {
+// alignLCS keeps the longest common subsequence of two texts.
+func (a *aligner) alignLCS(old, new []string) {
 	i, j := 0, 0
-	if len(old) > 0 && len(new) > 0 && len(old) <= a.cells/len(new) {
-		a.cells -= len(old) * len(new)
-		for common := lengths(old, new); i < len(old) && j < len(new); {
+	if len(old) > 0 && len(new) > 0 && len(old) <= a.cellBudget/len(new) {
+		a.cellBudget -= len(old) * len(new)
+		for common := lcsTable(old, new); i < len(old) && j < len(new); {
 			switch {
 			case old[i] == new[j]:
-				a.add(' ', old[i])
+				a.appendOps(' ', old[i])
 				i, j = i+1, j+1
 			case common[i+1][j] >= common[i][j+1]:
-				a.add('-', old[i])
+				a.appendOps('-', old[i])
 				i++
 			default:
-				a.add('+', new[j])
+				a.appendOps('+', new[j])
 				j++
 			}
 		}
 	}
-	a.add('-', old[i:]...)
-	a.add('+', new[j:]...)
+	a.appendOps('-', old[i:]...)
+	a.appendOps('+', new[j:]...)
 }
 
-// lengths returns the table of the lengths of the longest common subsequences of the texts' ends.
+// lcsTable returns the table of the lengths of the longest common subsequences of the texts' ends.
 // It compares numbers in place of lines, which may be long.
-func lengths(old, new []string) [][]uint32 {
+func lcsTable(old, new []string) [][]uint32 {
 	numbers, numbered := map[string]int{}, make([]int, len(new))
 	for j, line := range new {
 		numbers[line] = j + 1

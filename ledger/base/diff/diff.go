@@ -11,8 +11,8 @@ import (
 	"strings"
 )
 
-// around is the number of unchanged lines shown around a change.
-const around = 3
+// contextLines is the number of unchanged lines shown around a change.
+const contextLines = 3
 
 // noLineBreak follows an added or removed line that ends its text without a line break.
 const noLineBreak = `\ no line break at the end`
@@ -20,8 +20,9 @@ const noLineBreak = `\ no line break at the end`
 // Texts returns the whole difference of two texts. The lines begin with +, - or a space, with @@
 // where unchanged lines are skipped, or with \ for a note about the line before.
 func Texts(old, new string) []string {
-	return format(compare(slices.Collect(strings.Lines(old)), slices.Collect(strings.Lines(new))),
-		func(out []string, o op) []string {
+	return formatHunks(diffLines(slices.Collect(strings.Lines(old)),
+		slices.Collect(strings.Lines(new))),
+		func(out []string, o editOp) []string {
 			line, ended := strings.CutSuffix(o.line, "\n")
 			if out = append(out, string(o.sign)+line); !ended && o.sign != ' ' {
 				out = append(out, noLineBreak)
@@ -32,20 +33,20 @@ func Texts(old, new string) []string {
 
 // Lines does the same for two lists of lines.
 func Lines(old, new []string) []string {
-	return format(compare(old, new), func(out []string, o op) []string {
+	return formatHunks(diffLines(old, new), func(out []string, o editOp) []string {
 		return append(out, string(o.sign)+o.line)
 	})
 }
 
-// op is one line of the difference.
-type op struct {
+// editOp is one line of the difference.
+type editOp struct {
 	sign byte
 	line string
 }
 
-// format writes the lines that change, and those around them.
-func format(ops []op, write func(out []string, o op) []string) []string {
-	shown := near(ops)
+// formatHunks writes the lines that change, and those around them.
+func formatHunks(ops []editOp, write func(out []string, o editOp) []string) []string {
+	shown := markContextLines(ops)
 	out := []string{}
 	o, n := 0, 0
 	for i, op := range ops {
@@ -65,14 +66,14 @@ func format(ops []op, write func(out []string, o op) []string) []string {
 	return out
 }
 
-// near marks the lines that change, and those around them.
-func near(ops []op) []bool {
+// markContextLines marks the lines that change, and those around them.
+func markContextLines(ops []editOp) []bool {
 	shown := make([]bool, len(ops))
 	for i, op := range ops {
 		if op.sign == ' ' {
 			continue
 		}
-		for j := max(0, i-around); j <= min(len(ops)-1, i+around); j++ {
+		for j := max(0, i-contextLines); j <= min(len(ops)-1, i+contextLines); j++ {
 			shown[j] = true
 		}
 	}

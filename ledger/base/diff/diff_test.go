@@ -45,7 +45,7 @@ func FuzzTexts(f *testing.F) {
 	f.Fuzz(func(t *testing.T, old, new string) { checkPair(t, old, new, 3, 20) })
 }
 
-func numbered(n int, format string) (lines []string) {
+func numberedLines(n int, format string) (lines []string) {
 	for i := range n {
 		lines = append(lines, fmt.Sprintf(format, i))
 	}
@@ -53,7 +53,7 @@ func numbered(n int, format string) (lines []string) {
 }
 
 func TestChangesAtBothEndsDoNotBuryAThird(t *testing.T) {
-	old := numbered(50_000, "line %d")
+	old := numberedLines(50_000, "line %d")
 	new := slices.Clone(old)
 	new[0], new[20_000], new[49_999] = "first", "hidden", "last"
 	lines := diff.Lines(old, new)
@@ -63,9 +63,9 @@ func TestChangesAtBothEndsDoNotBuryAThird(t *testing.T) {
 
 func TestTextsTooLargeToAlignStayWhole(t *testing.T) {
 	checkPair(t, strings.Repeat("a\nb\n", 20_000), strings.Repeat("b\nb\na\n", 20_000), 9, 99)
-	reversed := numbered(20_000, "%d\n")
+	reversed := numberedLines(20_000, "%d\n")
 	slices.Reverse(reversed)
-	checkPair(t, strings.Join(numbered(20_000, "%d\n"), ""), strings.Join(reversed, ""), 9, 99)
+	checkPair(t, strings.Join(numberedLines(20_000, "%d\n"), ""), strings.Join(reversed, ""), 9, 99)
 }
 
 func TestVisible(t *testing.T) {

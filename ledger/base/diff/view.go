@@ -11,12 +11,12 @@ import (
 const (
 	// MaxWidth is the number of bytes that Cut keeps, and the length from which a line is long.
 	MaxWidth = 240
-	// maxRepeats is the longest run of one blank line that is shown line by line.
-	maxRepeats = 3
+	// maxBlankRun is the longest run of one blank line that is shown line by line.
+	maxBlankRun = 3
 )
 
-// lineEnds end a line for JavaScript, and with it a // comment, but not for a terminal.
-const lineEnds = "\r\u2028\u2029"
+// jsLineTerminators end a line for JavaScript, and with it a // comment, but not for a terminal.
+const jsLineTerminators = "\r\u2028\u2029"
 
 // Visible returns the lines of a difference as people are to see them, and leaves nothing out. Each
 // keeps its sign, and the rest is marked by escape.Exact. A run of blank lines is counted. Where a
@@ -28,14 +28,14 @@ func Visible(lines []string) []string {
 		if strings.IndexAny(text, "+- ") == 0 {
 			sign, text = text[:1], text[1:]
 		}
-		if n := blankRun(lines[i:], text); n > maxRepeats {
+		if n := countBlankRun(lines[i:], text); n > maxBlankRun {
 			out = append(out, fmt.Sprintf("%s%s⟨%d blank lines⟩", sign, escape.Exact(text), n))
 			i += n - 1
 			continue
 		}
 		out = appendRows(out, sign, text)
 		if sign == "+" && len(text) > MaxWidth {
-			out = appendNote(out, lines[:i], text)
+			out = appendChangeNote(out, lines[:i], text)
 		}
 	}
 	return out
@@ -54,8 +54,8 @@ func Listing(text string) []string {
 	return lines
 }
 
-// blankRun returns how often the first line, which has that text, is repeated if it is blank.
-func blankRun(lines []string, text string) (n int) {
+// countBlankRun returns how often the first line, which has that text, is repeated if it is blank.
+func countBlankRun(lines []string, text string) (n int) {
 	for blank := strings.TrimSpace(text) == ""; blank && n < len(lines) && lines[n] == lines[0]; {
 		n++
 	}
@@ -66,8 +66,8 @@ func blankRun(lines []string, text string) (n int) {
 func appendRows(out []string, sign, text string) []string {
 	for start := sign; ; start = sign + "⟨continued⟩ " {
 		rest := ""
-		if i := strings.IndexAny(text, lineEnds); i >= 0 {
-			rest = strings.TrimLeft(text[i:], lineEnds)
+		if i := strings.IndexAny(text, jsLineTerminators); i >= 0 {
+			rest = strings.TrimLeft(text[i:], jsLineTerminators)
 		}
 		if out = append(out, start+escape.Exact(text[:len(text)-len(rest)])); rest == "" {
 			return out
@@ -76,9 +76,9 @@ func appendRows(out []string, sign, text string) []string {
 	}
 }
 
-// appendNote says where an added line differs from the one that was removed just before it. A
+// appendChangeNote says where an added line differs from the one that was removed just before it. A
 // change in minified code is not found otherwise.
-func appendNote(out, before []string, new string) []string {
+func appendChangeNote(out, before []string, new string) []string {
 	if n := len(before); n > 0 && before[n-1] == noLineBreak {
 		before = before[:n-1]
 	}

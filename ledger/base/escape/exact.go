@@ -13,12 +13,12 @@ const (
 	maxGap    = 16
 )
 
-// brackets are the one that begins a marker, and those that look like it.
-const brackets = "⟨\u2329\u3008\u276c\u29fc"
+// markerLookalikes are the one that begins a marker, and those that look like it.
+const markerLookalikes = "⟨\u2329\u3008\u276c\u29fc"
 
-// likePunctuation are characters that look like ! " ' * / : ; < = > \ ` or |. They can fake the
-// end of a comment or a string, and JavaScript allows the letters among them in names.
-const likePunctuation = "\u01c0\u01c1\u01c3\u02b9\u02ba\u02bb\u02bc\u02c2\u02c3\u02c8\u02cb\u02d0" +
+// punctuationLookalikes are characters that look like ! " ' * / : ; < = > \ ` or |. They can fake
+// the end of a comment or a string, and JavaScript allows the letters among them in names.
+const punctuationLookalikes = "\u01c0\u01c1\u01c3\u02b9\u02ba\u02bb\u02bc\u02c2\u02c3\u02c8\u02cb\u02d0" +
 	"\u02dd\u02ee\u037e\u0589\u05c3\u05f3\u05f4\u066d\u1400\u1433\u1438\u1735\u1fef\u2032\u2033" +
 	"\u2044\u204e\u2215\u2216\u2217\u2223\u2236\u2571\u2572\u2731\u27cb\u29f5\u29f8\u29f9\u2d51" +
 	"\u3003\ua4fd\ua4ff\ua789\ua78a\ua78b\ua78c\ufe61\ufe68\uff02\uff07\uff0a\uff0f\uff3c\uff40"
@@ -36,14 +36,14 @@ func Exact(s string) string {
 		switch {
 		case r == ' ' || r == '\t':
 			size = len(s[i:]) - len(strings.TrimLeft(s[i:], string(r)))
-			b.WriteString(blanks(s[i:i+size], i == 0, i+size == len(s)))
+			b.WriteString(markWhitespace(s[i:i+size], i == 0, i+size == len(s)))
 		case r == '\n':
 			b.WriteString("⟨LF⟩")
 		case r == '\r':
 			b.WriteString("⟨CR⟩")
 		case r == utf8.RuneError && size == 1:
 			fmt.Fprintf(&b, "⟨0x%02X⟩", s[i])
-		case !prints(r) || r >= utf8.RuneSelf && misleads(before, r, after):
+		case !isVisible(r) || r >= utf8.RuneSelf && isConfusable(before, r, after):
 			fmt.Fprintf(&b, "⟨U+%04X⟩", r)
 		default:
 			b.WriteRune(r)
@@ -53,38 +53,39 @@ func Exact(s string) string {
 	return b.String()
 }
 
-// blanks returns a run of spaces or of tabs, which may be the first or the last part of its line.
-func blanks(run string, first, last bool) string {
+// markWhitespace returns a run of spaces or of tabs, which may be the first or the last part of its
+// line.
+func markWhitespace(run string, first, last bool) string {
 	switch {
 	case run == "\t":
 		return "⟨tab⟩"
 	case run[0] == '\t':
-		return counted(len(run), "tab")
+		return countMarker(len(run), "tab")
 	case last, len(run) > maxIndent, len(run) > maxGap && !first:
-		return counted(len(run), "space")
+		return countMarker(len(run), "space")
 	}
 	return run
 }
 
-func counted(n int, of string) string {
+func countMarker(n int, of string) string {
 	if n != 1 {
 		of += "s"
 	}
 	return fmt.Sprintf("⟨%d %s⟩", n, of)
 }
 
-// misleads reports whether a character that prints could be taken for something else: the start of
-// a marker, an accent that is drawn over code, punctuation of code, or a letter of a similar
+// isConfusable reports whether a character that prints could be taken for something else: the start
+// of a marker, an accent that is drawn over code, punctuation of code, or a letter of a similar
 // alphabet in a Latin word.
-func misleads(before, r, after rune) bool {
+func isConfusable(before, r, after rune) bool {
 	latin := func(r rune) bool { return r < utf8.RuneSelf && unicode.IsLetter(r) }
 	switch {
-	case strings.ContainsRune(likePunctuation, r):
+	case strings.ContainsRune(punctuationLookalikes, r):
 		return true
 	case unicode.IsMark(r):
 		return before < utf8.RuneSelf || unicode.Is(unicode.Inherited, r) && unicode.IsMark(before)
 	case unicode.In(r, unicode.Cyrillic, unicode.Greek, unicode.Armenian, unicode.Cherokee):
 		return latin(before) || latin(after)
 	}
-	return strings.ContainsRune(brackets, r)
+	return strings.ContainsRune(markerLookalikes, r)
 }

@@ -10,7 +10,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestExactMarksWhatTheEyeMisses(t *testing.T) {
+func TestExactMarksInvisibleCharacters(t *testing.T) {
 	gap := strings.Repeat(" ", 300)
 	for text, want := range map[string]string{
 		`    a = "Zoë\n"; // 田中, привет`: `    a = "Zoë\n"; // 田中, привет`,

@@ -17,7 +17,7 @@ func Output(text []byte) []byte {
 	copied := 0
 	for i := 0; i < len(text); {
 		r, size := utf8.DecodeRune(text[i:])
-		if !prints(r) && r != '\n' && r != '\t' && !unicode.Is(unicode.Zs, r) &&
+		if !isVisible(r) && r != '\n' && r != '\t' && !unicode.Is(unicode.Zs, r) &&
 			!bytes.HasPrefix(text[i:], []byte("\r\n")) {
 			out = append(out, text[copied:i]...)
 			for _, unit := range utf16.AppendRune(nil, r) {

@@ -39,12 +39,12 @@ func Plain(v any) ([]byte, error) {
 	if err := enc.Encode(v); err != nil {
 		return nil, err
 	}
-	return unescape(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))), nil
+	return undoNeedlessEscapes(bytes.TrimSuffix(buf.Bytes(), []byte("\n"))), nil
 }
 
-// unescape writes out the characters that encoding/json escapes without need: U+2028, U+2029, and
-// U+FFFD for bytes that are not UTF-8.
-func unescape(b []byte) []byte {
+// undoNeedlessEscapes writes out the characters that encoding/json escapes without need: U+2028,
+// U+2029, and U+FFFD for bytes that are not UTF-8.
+func undoNeedlessEscapes(b []byte) []byte {
 	if !bytes.Contains(b, []byte(`\u`)) {
 		return b
 	}
@@ -55,7 +55,7 @@ func unescape(b []byte) []byte {
 			continue
 		}
 		if i+6 <= len(b) {
-			if c, needless := needless[string(b[i:i+6])]; needless {
+			if c, needless := needlessEscapes[string(b[i:i+6])]; needless {
 				out, i = append(out, c...), i+5
 				continue
 			}
@@ -67,7 +67,7 @@ func unescape(b []byte) []byte {
 	return out
 }
 
-var needless = map[string]string{`\u2028`: "\u2028", `\u2029`: "\u2029", `\ufffd`: "\ufffd"}
+var needlessEscapes = map[string]string{`\u2028`: "\u2028", `\u2029`: "\u2029", `\ufffd`: "\ufffd"}
 
 // Marshal writes v as the native writer does: compact, keys in byte order,
 // numbers in canonical form.
@@ -104,17 +104,17 @@ func Unmarshal(b []byte, v any) error {
 	if t == nil || t.Kind() != reflect.Pointer {
 		return fmt.Errorf("jsondoc: want a pointer, not %v", t)
 	}
-	return json.Unmarshal(prune(doc, t.Elem()).Append(nil), v)
+	return json.Unmarshal(pruneUnknownMembers(doc, t.Elem()).Append(nil), v)
 }
 
-var unmarshaler = reflect.TypeFor[json.Unmarshaler]()
+var unmarshalerType = reflect.TypeFor[json.Unmarshaler]()
 
-// prune keeps only the members that t names exactly.
-func prune(v Value, t reflect.Type) Value {
+// pruneUnknownMembers keeps only the members that t names exactly.
+func pruneUnknownMembers(v Value, t reflect.Type) Value {
 	for t.Kind() == reflect.Pointer {
 		t = t.Elem()
 	}
-	if reflect.PointerTo(t).Implements(unmarshaler) {
+	if reflect.PointerTo(t).Implements(unmarshalerType) {
 		return v
 	}
 	switch {
@@ -122,11 +122,11 @@ func prune(v Value, t reflect.Type) Value {
 		return pruneObject(v, t)
 	case t.Kind() == reflect.Map && v.kind == Object:
 		for i := range v.members {
-			v.members[i].Value = prune(v.members[i].Value, t.Elem())
+			v.members[i].Value = pruneUnknownMembers(v.members[i].Value, t.Elem())
 		}
 	case (t.Kind() == reflect.Slice || t.Kind() == reflect.Array) && v.kind == Array:
 		for i := range v.items {
-			v.items[i] = prune(v.items[i], t.Elem())
+			v.items[i] = pruneUnknownMembers(v.items[i], t.Elem())
 		}
 	}
 	return v
@@ -142,7 +142,7 @@ func pruneObject(v Value, t reflect.Type) Value {
 	kept := make([]Member, 0, len(v.members))
 	for _, m := range v.members {
 		if ft, known := fields[m.Name]; known {
-			kept = append(kept, Member{Name: m.Name, Value: prune(m.Value, ft)})
+			kept = append(kept, Member{Name: m.Name, Value: pruneUnknownMembers(m.Value, ft)})
 		}
 	}
 	v.members = kept

@@ -42,7 +42,7 @@ type Member struct {
 // name, the last value counts, in the place of the first.
 type Value struct {
 	kind    Kind
-	truth   bool
+	boolean bool
 	text    string // content of a string, literal of a number
 	items   []Value
 	members []Member

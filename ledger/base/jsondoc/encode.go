@@ -11,7 +11,7 @@ import (
 func (v Value) Append(dst []byte) []byte {
 	switch v.kind {
 	case Bool:
-		return strconv.AppendBool(dst, v.truth)
+		return strconv.AppendBool(dst, v.boolean)
 	case Number:
 		return append(dst, v.text...)
 	case String:

@@ -46,7 +46,7 @@ func TestCanonicalForm(t *testing.T) {
 }
 
 // Lists texts that are not JSON.
-func TestRefusals(t *testing.T) {
+func TestParseRefusesInvalidJSON(t *testing.T) {
 	for _, in := range []string{
 		``, ` `, `nope`, `{`, `[1,]`, `{"a":1,}`, `{a:1}`, `"a`, "\"\n\"", `01`, `1.`,
 		`1e`, `.5`, `+1`, `-`,

@@ -22,42 +22,42 @@ func (e *SyntaxError) Error() string {
 // Parse reads one document (RFC 8259). Text must be UTF-8.
 func Parse(b []byte) (Value, error) {
 	p := parser{in: b}
-	p.space()
-	v, err := p.value(0)
+	p.skipSpace()
+	v, err := p.parseValue(0)
 	if err != nil {
 		return Value{}, err
 	}
-	p.space()
-	if p.at < len(p.in) {
-		return Value{}, p.fail("unexpected text after the document")
+	p.skipSpace()
+	if p.pos < len(p.in) {
+		return Value{}, p.syntaxError("unexpected text after the document")
 	}
 	return v, nil
 }
 
 type parser struct {
-	in []byte
-	at int
+	in  []byte
+	pos int
 }
 
-func (p *parser) fail(what string) error {
+func (p *parser) syntaxError(what string) error {
 	line, column := 1, 1
-	for _, c := range p.in[:min(p.at, len(p.in))] {
+	for _, c := range p.in[:min(p.pos, len(p.in))] {
 		column++
 		if c == '\n' {
 			line, column = line+1, 1
 		}
 	}
-	if p.at >= len(p.in) {
+	if p.pos >= len(p.in) {
 		what = "unexpected end of input"
 	}
 	return &SyntaxError{Line: line, Column: column, What: what}
 }
 
-func (p *parser) space() {
-	for p.at < len(p.in) {
-		switch p.in[p.at] {
+func (p *parser) skipSpace() {
+	for p.pos < len(p.in) {
+		switch p.in[p.pos] {
 		case ' ', '\t', '\n', '\r':
-			p.at++
+			p.pos++
 		default:
 			return
 		}
@@ -65,100 +65,102 @@ func (p *parser) space() {
 }
 
 func (p *parser) peek() byte {
-	if p.at < len(p.in) {
-		return p.in[p.at]
+	if p.pos < len(p.in) {
+		return p.in[p.pos]
 	}
 	return 0
 }
 
-func (p *parser) take(c byte) bool {
-	if p.peek() == c && p.at < len(p.in) {
-		p.at++
+func (p *parser) consumeByte(c byte) bool {
+	if p.peek() == c && p.pos < len(p.in) {
+		p.pos++
 		return true
 	}
 	return false
 }
 
-func (p *parser) value(depth int) (Value, error) {
+func (p *parser) parseValue(depth int) (Value, error) {
 	if depth > MaxDepth {
-		return Value{}, p.fail("nested too deeply")
+		return Value{}, p.syntaxError("nested too deeply")
 	}
 	switch c := p.peek(); {
 	case c == '{':
-		return p.object(depth)
+		return p.parseObject(depth)
 	case c == '[':
-		return p.array(depth)
+		return p.parseArray(depth)
 	case c == '"':
-		s, err := p.str()
+		s, err := p.parseString()
 		return Value{kind: String, text: s}, err
 	case c == '-' || (c >= '0' && c <= '9'):
-		return p.number()
+		return p.parseNumber()
 	}
 	for _, lit := range literals {
-		if n := len(lit.text); len(p.in)-p.at >= n && string(p.in[p.at:p.at+n]) == lit.text {
-			p.at += n
+		if n := len(lit.text); len(p.in)-p.pos >= n && string(p.in[p.pos:p.pos+n]) == lit.text {
+			p.pos += n
 			return lit.value, nil
 		}
 	}
-	return Value{}, p.fail("syntax error while parsing value")
+	return Value{}, p.syntaxError("syntax error while parsing value")
 }
 
 var literals = [...]struct {
 	text  string
 	value Value
 }{
-	{"true", Value{kind: Bool, truth: true}},
+	{"true", Value{kind: Bool, boolean: true}},
 	{"false", Value{kind: Bool}},
 	{"null", Value{}},
 }
 
-func (p *parser) array(depth int) (Value, error) {
-	p.at++
+func (p *parser) parseArray(depth int) (Value, error) {
+	p.pos++
 	v := Value{kind: Array}
-	p.space()
-	if p.take(']') {
+	p.skipSpace()
+	if p.consumeByte(']') {
 		return v, nil
 	}
 	for {
-		p.space()
-		item, err := p.value(depth + 1)
+		p.skipSpace()
+		item, err := p.parseValue(depth + 1)
 		if err != nil {
 			return Value{}, err
 		}
 		v.items = append(v.items, item)
-		p.space()
-		if p.take(']') {
+		p.skipSpace()
+		if p.consumeByte(']') {
 			return v, nil
 		}
-		if !p.take(',') {
-			return Value{}, p.fail("syntax error while parsing array: expected ',' or ']'")
+		if !p.consumeByte(',') {
+			return Value{}, p.syntaxError("syntax error while parsing array: expected ',' or ']'")
 		}
 	}
 }
 
-func (p *parser) object(depth int) (Value, error) {
-	p.at++
+func (p *parser) parseObject(depth int) (Value, error) {
+	p.pos++
 	v := Value{kind: Object}
 	seen := map[string]int{}
-	p.space()
-	if p.take('}') {
+	p.skipSpace()
+	if p.consumeByte('}') {
 		return v, nil
 	}
 	for {
-		p.space()
+		p.skipSpace()
 		if p.peek() != '"' {
-			return Value{}, p.fail("syntax error while parsing object key: expected a string")
+			return Value{},
+				p.syntaxError("syntax error while parsing object key: expected a string")
 		}
-		name, err := p.str()
+		name, err := p.parseString()
 		if err != nil {
 			return Value{}, err
 		}
-		p.space()
-		if !p.take(':') {
-			return Value{}, p.fail("syntax error while parsing object separator: expected ':'")
+		p.skipSpace()
+		if !p.consumeByte(':') {
+			return Value{},
+				p.syntaxError("syntax error while parsing object separator: expected ':'")
 		}
-		p.space()
-		item, err := p.value(depth + 1)
+		p.skipSpace()
+		item, err := p.parseValue(depth + 1)
 		if err != nil {
 			return Value{}, err
 		}
@@ -168,127 +170,127 @@ func (p *parser) object(depth int) (Value, error) {
 			seen[name] = len(v.members)
 			v.members = append(v.members, Member{Name: name, Value: item})
 		}
-		p.space()
-		if p.take('}') {
+		p.skipSpace()
+		if p.consumeByte('}') {
 			return v, nil
 		}
-		if !p.take(',') {
-			return Value{}, p.fail("syntax error while parsing object: expected ',' or '}'")
+		if !p.consumeByte(',') {
+			return Value{}, p.syntaxError("syntax error while parsing object: expected ',' or '}'")
 		}
 	}
 }
 
-func (p *parser) digits() bool {
-	start := p.at
-	for p.at < len(p.in) && p.in[p.at] >= '0' && p.in[p.at] <= '9' {
-		p.at++
+func (p *parser) consumeDigits() bool {
+	start := p.pos
+	for p.pos < len(p.in) && p.in[p.pos] >= '0' && p.in[p.pos] <= '9' {
+		p.pos++
 	}
-	return p.at > start
+	return p.pos > start
 }
 
-func (p *parser) number() (Value, error) {
-	start := p.at
-	p.take('-')
-	if !p.take('0') && !p.digits() {
-		return Value{}, p.fail("syntax error while parsing number")
+func (p *parser) parseNumber() (Value, error) {
+	start := p.pos
+	p.consumeByte('-')
+	if !p.consumeByte('0') && !p.consumeDigits() {
+		return Value{}, p.syntaxError("syntax error while parsing number")
 	}
-	if p.take('.') && !p.digits() {
-		return Value{}, p.fail("syntax error while parsing number")
+	if p.consumeByte('.') && !p.consumeDigits() {
+		return Value{}, p.syntaxError("syntax error while parsing number")
 	}
 	if c := p.peek(); c == 'e' || c == 'E' {
-		p.at++
-		if !p.take('+') {
-			p.take('-')
+		p.pos++
+		if !p.consumeByte('+') {
+			p.consumeByte('-')
 		}
-		if !p.digits() {
-			return Value{}, p.fail("syntax error while parsing number")
+		if !p.consumeDigits() {
+			return Value{}, p.syntaxError("syntax error while parsing number")
 		}
 	}
-	literal := string(p.in[start:p.at])
+	literal := string(p.in[start:p.pos])
 	if _, ok := canonicalNumber(literal); !ok {
-		return Value{}, p.fail("number out of range")
+		return Value{}, p.syntaxError("number out of range")
 	}
 	return Value{kind: Number, text: literal}, nil
 }
 
-func (p *parser) str() (string, error) {
-	p.at++
+func (p *parser) parseString() (string, error) {
+	p.pos++
 	var out []byte
-	plain := p.at // where the run of bytes began that stand for themselves
-	for p.at < len(p.in) {
-		c := p.in[p.at]
+	plain := p.pos // where the run of bytes began that stand for themselves
+	for p.pos < len(p.in) {
+		c := p.in[p.pos]
 		switch {
 		case c == '"':
-			run := p.in[plain:p.at]
-			p.at++
+			run := p.in[plain:p.pos]
+			p.pos++
 			if out == nil {
 				return string(run), nil
 			}
 			return string(append(out, run...)), nil
 		case c == '\\':
-			out = append(out, p.in[plain:p.at]...)
-			r, err := p.escape()
+			out = append(out, p.in[plain:p.pos]...)
+			r, err := p.parseEscape()
 			if err != nil {
 				return "", err
 			}
-			out, plain = utf8.AppendRune(out, r), p.at
+			out, plain = utf8.AppendRune(out, r), p.pos
 		case c < 0x20:
-			return "", p.fail("invalid string: control character must be escaped")
+			return "", p.syntaxError("invalid string: control character must be escaped")
 		case c < utf8.RuneSelf:
-			p.at++
+			p.pos++
 		default:
-			r, n := utf8.DecodeRune(p.in[p.at:])
+			r, n := utf8.DecodeRune(p.in[p.pos:])
 			if r == utf8.RuneError && n == 1 {
-				return "", p.fail("invalid string: ill-formed UTF-8")
+				return "", p.syntaxError("invalid string: ill-formed UTF-8")
 			}
-			p.at += n
+			p.pos += n
 		}
 	}
-	return "", p.fail("invalid string: missing closing quote")
+	return "", p.syntaxError("invalid string: missing closing quote")
 }
 
-func (p *parser) escape() (rune, error) {
-	p.at++
+func (p *parser) parseEscape() (rune, error) {
+	p.pos++
 	c := p.peek()
 	const short = `"\/bfnrt`
 	const means = "\"\\/\b\f\n\r\t"
 	for i := 0; i < len(short); i++ {
 		if c == short[i] {
-			p.at++
+			p.pos++
 			return rune(means[i]), nil
 		}
 	}
 	if c != 'u' {
-		return 0, p.fail("invalid string: forbidden character after backslash")
+		return 0, p.syntaxError("invalid string: forbidden character after backslash")
 	}
-	p.at++
-	r, err := p.hex4()
+	p.pos++
+	r, err := p.parseHex4()
 	if err != nil || !utf16.IsSurrogate(r) {
 		return r, err
 	}
-	if !p.take('\\') || !p.take('u') {
-		return 0, p.fail("invalid string: surrogate without its pair")
+	if !p.consumeByte('\\') || !p.consumeByte('u') {
+		return 0, p.syntaxError("invalid string: surrogate without its pair")
 	}
-	low, err := p.hex4()
+	low, err := p.parseHex4()
 	if err != nil {
 		return 0, err
 	}
 	pair := utf16.DecodeRune(r, low)
 	if pair == utf8.RuneError {
-		return 0, p.fail("invalid string: surrogate without its pair")
+		return 0, p.syntaxError("invalid string: surrogate without its pair")
 	}
 	return pair, nil
 }
 
-func (p *parser) hex4() (rune, error) {
-	if len(p.in)-p.at < 4 {
-		p.at = len(p.in)
-		return 0, p.fail("")
+func (p *parser) parseHex4() (rune, error) {
+	if len(p.in)-p.pos < 4 {
+		p.pos = len(p.in)
+		return 0, p.syntaxError("")
 	}
-	n, err := strconv.ParseUint(string(p.in[p.at:p.at+4]), 16, 16)
+	n, err := strconv.ParseUint(string(p.in[p.pos:p.pos+4]), 16, 16)
 	if err != nil {
-		return 0, p.fail(`invalid string: '\u' must be followed by 4 hex digits`)
+		return 0, p.syntaxError(`invalid string: '\u' must be followed by 4 hex digits`)
 	}
-	p.at += 4
+	p.pos += 4
 	return rune(n), nil
 }

@@ -24,25 +24,28 @@ func File(name string, limit int) ([]byte, error) {
 		size = info.Size()
 	}
 	if size > int64(limit) {
-		return nil, tooLarge(name, limit)
+		return nil, tooLargeError(name, limit)
 	}
-	return read(f, name, size, limit)
+	return readPreallocated(f, name, size, limit)
 }
 
 // Bounded reads everything, if it is at most limit bytes. name is for the error.
-func Bounded(r io.Reader, name string, limit int) ([]byte, error) { return read(r, name, 0, limit) }
+func Bounded(r io.Reader, name string, limit int) ([]byte, error) {
+	return readPreallocated(r, name, 0, limit)
+}
 
-// read allocates once if the expected size is right. A snapshot may take most of the memory.
-func read(r io.Reader, name string, expected int64, limit int) ([]byte, error) {
+// readPreallocated allocates once if the expected size is right. A snapshot may take most of the
+// memory.
+func readPreallocated(r io.Reader, name string, expected int64, limit int) ([]byte, error) {
 	b := bytes.NewBuffer(make([]byte, 0, expected+bytes.MinRead))
 	_, err := b.ReadFrom(io.LimitReader(r, int64(limit)+1))
 	if err == nil && b.Len() > limit {
-		err = tooLarge(name, limit)
+		err = tooLargeError(name, limit)
 	}
 	return b.Bytes(), err
 }
 
-func tooLarge(name string, limit int) error {
+func tooLargeError(name string, limit int) error {
 	return fmt.Errorf("%s is over %d bytes", name, limit)
 }
 

@@ -23,9 +23,9 @@ func JSON(b []byte) ([]byte, error) {
 	}
 	at := min(max(int(syntax.Offset)-1, 0), len(text))
 	if strings.HasPrefix(syntax.Error(), "unexpected end") {
-		at = len(bytes.TrimRight(text, blank))
+		at = len(bytes.TrimRight(text, jsonWhitespace))
 	}
-	at, cause := mistake(text, at, syntax)
+	at, cause := diagnoseSyntaxError(text, at, syntax)
 	return nil, fmt.Errorf("%s: %s", Place(text, at), cause)
 }
 
@@ -41,33 +41,33 @@ func JSONFile(name string, limit int) ([]byte, error) {
 	return b, nil
 }
 
-// blank has the characters that may be between the tokens of JSON.
-const blank = " \t\r\n"
+// jsonWhitespace has the characters that may be between the tokens of JSON.
+const jsonWhitespace = " \t\r\n"
 
-// mistake returns the place of a common mistake, and a description.
-func mistake(text []byte, at int, syntax error) (int, string) {
-	before := bytes.TrimRight(text[:at], blank)
-	said := syntax.Error()
+// diagnoseSyntaxError returns the place of a common mistake, and a description.
+func diagnoseSyntaxError(text []byte, at int, syntax error) (int, string) {
+	before := bytes.TrimRight(text[:at], jsonWhitespace)
+	message := syntax.Error()
 	switch rest := text[at:]; {
-	case len(bytes.TrimLeft(text, blank)) == 0:
+	case len(bytes.TrimLeft(text, jsonWhitespace)) == 0:
 		return at, "it is empty"
-	case len(bytes.TrimLeft(rest, blank)) == 0:
+	case len(bytes.TrimLeft(rest, jsonWhitespace)) == 0:
 		return at, "it ends too early: a brace, a bracket or a quotation mark is not closed, or the rest is missing"
-	case strings.Contains(said, "in string literal"):
+	case strings.Contains(message, "in string literal"):
 		return at, `a text has a line end or a tab in it: write \n or \t instead`
-	case strings.Contains(said, "in string escape code"), strings.Contains(said, `in \u`):
+	case strings.Contains(message, "in string escape code"), strings.Contains(message, `in \u`):
 		return at, `a backslash stands alone: write \\ for one`
-	case strings.Contains(said, "after top-level value"):
+	case strings.Contains(message, "after top-level value"):
 		return at, "it goes on after its closing brace or bracket"
 	case bytes.HasSuffix(before, []byte(",")) && (rest[0] == '}' || rest[0] == ']'):
 		return len(before) - 1, "the comma before the closing bracket is one too many"
 	default:
-		return at, character(rest, said)
+		return at, describeUnexpectedChar(rest, message)
 	}
 }
 
-// character describes a character that does not belong there.
-func character(rest []byte, said string) string {
+// describeUnexpectedChar describes a character that does not belong there.
+func describeUnexpectedChar(rest []byte, message string) string {
 	c, _ := utf8.DecodeRune(rest)
 	switch c {
 	case '/', '#':
@@ -88,12 +88,12 @@ func character(rest []byte, said string) string {
 	case '=':
 		return "write : between a name and its value"
 	case '"', '{', '[':
-		if strings.Contains(said, "after ") {
+		if strings.Contains(message, "after ") {
 			return "a comma is missing before it"
 		}
 	}
-	if strings.Contains(said, "beginning of object key") {
+	if strings.Contains(message, "beginning of object key") {
 		return `a name has no quotation marks: write "name"`
 	}
-	return said
+	return message
 }

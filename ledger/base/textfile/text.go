@@ -14,33 +14,33 @@ import (
 
 // Byte-order marks, with which some editors begin a text.
 var (
-	markUTF8    = []byte{0xef, 0xbb, 0xbf}
-	markLittle  = []byte{0xff, 0xfe}
-	markBig     = []byte{0xfe, 0xff}
-	markLittle4 = []byte{0xff, 0xfe, 0, 0}
-	markBig4    = []byte{0, 0, 0xfe, 0xff}
+	bomUTF8    = []byte{0xef, 0xbb, 0xbf}
+	bomUTF16LE = []byte{0xff, 0xfe}
+	bomUTF16BE = []byte{0xfe, 0xff}
+	bomUTF32LE = []byte{0xff, 0xfe, 0, 0}
+	bomUTF32BE = []byte{0, 0, 0xfe, 0xff}
 )
 
 // Text returns a saved text in UTF-8, without a byte-order mark.
 func Text(b []byte) ([]byte, error) {
 	switch {
-	case bytes.HasPrefix(b, markLittle4), bytes.HasPrefix(b, markBig4):
+	case bytes.HasPrefix(b, bomUTF32LE), bytes.HasPrefix(b, bomUTF32BE):
 		return nil, errors.New("it is UTF-32: save it as UTF-8")
-	case bytes.HasPrefix(b, markLittle):
-		return wide(b[2:], binary.LittleEndian)
-	case bytes.HasPrefix(b, markBig):
-		return wide(b[2:], binary.BigEndian)
+	case bytes.HasPrefix(b, bomUTF16LE):
+		return decodeUTF16(b[2:], binary.LittleEndian)
+	case bytes.HasPrefix(b, bomUTF16BE):
+		return decodeUTF16(b[2:], binary.BigEndian)
 	}
-	b = bytes.TrimPrefix(b, markUTF8)
+	b = bytes.TrimPrefix(b, bomUTF8)
 	// UTF-8 text has no NUL there; UTF-16 that begins with a letter or a brace does
 	if len(b) > 1 && b[0] != 0 && b[1] == 0 {
-		return unmarked(b, binary.LittleEndian)
+		return decodeUTF16WithoutBOM(b, binary.LittleEndian)
 	}
 	if len(b) > 1 && b[0] == 0 && b[1] != 0 {
-		return unmarked(b, binary.BigEndian)
+		return decodeUTF16WithoutBOM(b, binary.BigEndian)
 	}
 	if !utf8.Valid(b) {
-		return nil, foreign(b)
+		return nil, invalidUTF8Error(b)
 	}
 	return b, nil
 }
@@ -57,17 +57,17 @@ func Loose(b []byte) []byte {
 	return b
 }
 
-// unmarked reads bytes that look like UTF-16 without its mark.
-func unmarked(b []byte, order binary.ByteOrder) ([]byte, error) {
-	text, err := wide(b, order)
+// decodeUTF16WithoutBOM reads bytes that look like UTF-16 without its mark.
+func decodeUTF16WithoutBOM(b []byte, order binary.ByteOrder) ([]byte, error) {
+	text, err := decodeUTF16(b, order)
 	if err == nil && bytes.IndexByte(text, 0) >= 0 {
 		err = errors.New("it is no text")
 	}
 	return text, err
 }
 
-// wide reads UTF-16.
-func wide(b []byte, order binary.ByteOrder) ([]byte, error) {
+// decodeUTF16 reads UTF-16.
+func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(b)%2 != 0 {
 		return nil, errors.New("it is UTF-16 and ends within a character: part of it is missing, or it was joined with a text in UTF-8; save it as UTF-8")
 	}
@@ -88,8 +88,8 @@ func wide(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return text, nil
 }
 
-// foreign returns an error that names the first place that is not UTF-8.
-func foreign(b []byte) error {
+// invalidUTF8Error returns an error that names the first place that is not UTF-8.
+func invalidUTF8Error(b []byte) error {
 	at := 0
 	for at < len(b) {
 		r, n := utf8.DecodeRune(b[at:])

@@ -27,12 +27,12 @@ const (
 
 // facts is what the released version reported about a service, besides its files.
 type facts struct {
-	Services []string `json:"services"` // certificates, oldest first
-	Writes   []stored `json:"writes"`   // committed, oldest first
+	Services []string      `json:"services"` // certificates, oldest first
+	Writes   []storedWrite `json:"writes"`   // committed, oldest first
 }
 
-// stored is a write with its receipts, and the service's certificate at that time.
-type stored struct {
+// storedWrite is a write with its receipts, and the service's certificate at that time.
+type storedWrite struct {
 	Tx      string `json:"transaction"`
 	Table   string `json:"table"`
 	Key     string `json:"key"`
@@ -42,20 +42,20 @@ type stored struct {
 	COSE    []byte `json:"cose_receipt"`
 }
 
-func archive(name string) string { return filepath.Join("testdata", name+".zip") }
+func archivePath(name string) string { return filepath.Join("testdata", name+".zip") }
 
-// service is a stored service, in a folder of this test.
-type service struct {
+// storedService is a stored service, in a folder of this test.
+type storedService struct {
 	*testing.T
 	dir string
 	facts
 }
 
-func open(t *testing.T, name string) *service {
+func extractService(t *testing.T, name string) *storedService {
 	t.Helper()
-	z := fixture.Must(zip.OpenReader(archive(name)))(t)
+	z := fixture.Must(zip.OpenReader(archivePath(name)))(t)
 	defer z.Close()
-	s := &service{T: t, dir: filepath.Join(t.TempDir(), "stored")}
+	s := &storedService{T: t, dir: filepath.Join(t.TempDir(), "stored")}
 	fixture.Check(t, os.CopyFS(s.dir, z))
 	fixture.Decode(t, fixture.File(t, s.file(factsFile)), &s.facts)
 	if len(s.Writes) == 0 || len(s.Services) == 0 {
@@ -64,21 +64,21 @@ func open(t *testing.T, name string) *service {
 	return s
 }
 
-func (s *service) file(parts ...string) string {
+func (s *storedService) file(parts ...string) string {
 	return filepath.Join(append([]string{s.dir}, parts...)...)
 }
 
 // cert returns the path of a file with the newest certificate of the service.
-func (s *service) cert() string {
+func (s *storedService) cert() string {
 	path := s.file("service_cert.pem")
 	fixture.Write(s.T, path, s.Services[len(s.Services)-1])
 	return path
 }
 
 // run runs a command of the product, which must succeed.
-func (s *service) run(args ...string) string {
+func (s *storedService) run(args ...string) string {
 	s.Helper()
-	out, err := exec.CommandContext(s.Context(), self(s.T), args...).CombinedOutput()
+	out, err := exec.CommandContext(s.Context(), testBinary(s.T), args...).CombinedOutput()
 	if err != nil {
 		s.Errorf("%s: %v\n%s", strings.Join(args[:2], " "), err, out)
 	}
@@ -92,7 +92,7 @@ var ledgers = map[string]string{"p384": "", "p256": "backup"}
 func TestLedgersVerify(t *testing.T) {
 	for name, folder := range ledgers {
 		t.Run(name, func(t *testing.T) {
-			s := open(t, name)
+			s := extractService(t, name)
 			args := []string{
 				"ledger", "verify", s.file(folder, "ledger"), "--service-cert", s.cert(),
 			}
@@ -120,7 +120,7 @@ func TestLedgersVerify(t *testing.T) {
 // Runs the old constitution and the members' ballots again.
 func TestGovernanceIsReplayed(t *testing.T) {
 	for name, folder := range ledgers {
-		s := open(t, name)
+		s := extractService(t, name)
 		fixture.Contains(t, s.run("ledger", "show", s.file(folder, "ledger"), "--governance",
 			"--replay", "--service-cert", s.cert()), "discrepancies: 0")
 	}
@@ -129,7 +129,7 @@ func TestGovernanceIsReplayed(t *testing.T) {
 // Checks both forms with only the old certificate.
 func TestReceiptsVerify(t *testing.T) {
 	for name := range ledgers {
-		s := open(t, name)
+		s := extractService(t, name)
 		for _, w := range s.Writes {
 			id := fixture.Must(ledger.ParseTxID(w.Tx))(t)
 			for form, text := range map[string][]byte{"JSON": w.JSON, "COSE": w.COSE} {
@@ -143,18 +143,19 @@ func TestReceiptsVerify(t *testing.T) {
 }
 
 func TestTheBackupVerifies(t *testing.T) {
-	s := open(t, "p256")
+	s := extractService(t, "p256")
 	t.Log(s.run("backup", "verify", s.file("backup"), "--service-cert", s.cert()))
 }
 
 // adopt returns the stored service, as it was after its nodes died.
-func (s *service) adopt() *drill.Service {
-	return drill.Adopt(s.T, self(s.T), s.TempDir(), drill.RecordedMembers(s.T, s.dir),
+func (s *storedService) adopt() *drill.Service {
+	return drill.Adopt(s.T, testBinary(s.T), s.TempDir(), drill.RecordedMembers(s.T, s.dir),
 		[]byte(s.Services[len(s.Services)-1]))
 }
 
-// whole checks that every old write is there, with its transaction id, and has a new receipt.
-func (s *service) whole(d *drill.Service, n *drill.Node) {
+// checkAllWrites checks that every old write is there, with its transaction id, and has a new
+// receipt.
+func (s *storedService) checkAllWrites(d *drill.Service, n *drill.Node) {
 	s.Helper()
 	var list []drill.Write
 	for _, w := range s.Writes {
@@ -168,11 +169,11 @@ func (s *service) whole(d *drill.Service, n *drill.Node) {
 
 // Replays the whole ledger.
 func TestRecoveryByShares(t *testing.T) {
-	s := open(t, "p384")
+	s := extractService(t, "p384")
 	d := s.adopt()
 	n := d.Recover(drill.Copy{Ledger: s.file("ledger")})
 	d.Reopen(n, d.Members[0], d.Members[1])
-	s.whole(d, n)
+	s.checkAllWrites(d, n)
 	d.Load(n, 2)
 	n.Stop()
 	d.Verify(filepath.Join(n.Dir, "ledger"))
@@ -180,10 +181,10 @@ func TestRecoveryByShares(t *testing.T) {
 
 // Begins with the snapshot and needs no member's share. Then a node joins from the snapshot too.
 func TestRecoveryBySealedSecrets(t *testing.T) {
-	s := open(t, "p384")
+	s := extractService(t, "p384")
 	d := s.adopt()
 	d.Adjust = func(config map[string]any) {
-		seal(config, s.file("common", machineKey))
+		enableSealing(config, s.file("common", machineKey))
 		if c, ok := config["command"].(map[string]any)["recover"].(map[string]any); ok {
 			c["previous_sealed_ledger_secret_location"] = s.file("sealed")
 		}
@@ -192,27 +193,27 @@ func TestRecoveryBySealedSecrets(t *testing.T) {
 	n := d.Recover(files)
 	d.Pass(n, d.Opening())
 	d.WaitOpen()
-	s.whole(d, n)
+	s.checkAllWrites(d, n)
 	joined := d.Add(n, files)
 	for _, n := range []*drill.Node{n, joined} {
 		if !strings.Contains(n.Log(), "starting from a snapshot") {
 			t.Errorf("%s did not start from the snapshot:\n%s", n.Dir, n.Log())
 		}
 	}
-	s.whole(d, joined)
+	s.checkAllWrites(d, joined)
 }
 
 // Uses the backup's snapshot and ledger. The next backup of the recovered service continues where
 // the stored one ends.
 func TestRecoveryFromTheBackup(t *testing.T) {
-	s := open(t, "p256")
+	s := extractService(t, "p256")
 	before := glob(t, s.file("backup", "ledger", "*.committed"))
 	d := s.adopt()
 	n := d.Recover(drill.Copy{
 		Ledger: s.file("backup", "ledger"), Snapshots: s.file("backup", "snapshots"),
 	})
 	d.Reopen(n, d.Members[1], d.Members[2])
-	s.whole(d, n)
+	s.checkAllWrites(d, n)
 	n.Stop()
 	s.run("backup", "run", s.file("backup"), "--ledger", filepath.Join(n.Dir, "ledger"),
 		"--service-cert", d.CertFile())
@@ -222,13 +223,13 @@ func TestRecoveryFromTheBackup(t *testing.T) {
 	s.run("backup", "verify", s.file("backup"), "--service-cert", d.CertFile())
 }
 
-// seal lets a node seal its ledger secrets under a machine's key.
-func seal(config map[string]any, key string) {
+// enableSealing lets a node seal its ledger secrets under a machine's key.
+func enableSealing(config map[string]any, key string) {
 	config["attestation"] = map[string]any{"virtual_sealing_key_file": key}
 	config["output_files"].(map[string]any)["sealed_ledger_secret_location"] = "sealed"
 }
 
-func self(t *testing.T) string {
+func testBinary(t *testing.T) string {
 	t.Helper()
 	return fixture.Must(os.Executable())(t)
 }

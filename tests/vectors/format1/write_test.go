@@ -37,8 +37,8 @@ func TestWrite(t *testing.T) {
 	program := fixture.Must(revision.Build(fixture.Root(t), revision.First,
 		"./node/cmd/concordat"))(t)
 	for name, life := range map[string]func(*writer){"p384": writeLong, "p256": writeShort} {
-		if _, err := os.Stat(archive(name)); err == nil {
-			t.Logf("%s is there and stays", archive(name))
+		if _, err := os.Stat(archivePath(name)); err == nil {
+			t.Logf("%s is there and stays", archivePath(name))
 			continue
 		}
 		t.Run(name, func(t *testing.T) { life(newWriter(t, program, curves[name])) })
@@ -54,7 +54,7 @@ type writer struct {
 }
 
 func newWriter(t *testing.T, program, curve string) *writer {
-	w, constitution := &writer{t: t, kept: t.TempDir()}, released(t)
+	w, constitution := &writer{t: t, kept: t.TempDir()}, releasedConstitution(t)
 	common := filepath.Join(w.kept, "common")
 	fixture.Check(t, os.Mkdir(common, 0o755))
 	fixture.Write(t, filepath.Join(common, "README"), "TEST KEYS: made for these files, known to everybody. They protect nothing.\n")
@@ -67,7 +67,7 @@ func newWriter(t *testing.T, program, curve string) *writer {
 		config["node_certificate"].(map[string]any)["curve_id"] = curve
 		config["node_certificate"].(map[string]any)["initial_validity_days"] = days
 		config["ledger"].(map[string]any)["chunk_size"] = "30KB"
-		seal(config, filepath.Join(common, machineKey))
+		enableSealing(config, filepath.Join(common, machineKey))
 		command := config["command"].(map[string]any)
 		for _, kind := range []string{"start", "recover"} {
 			if c, ok := command[kind].(map[string]any); ok {
@@ -84,8 +84,8 @@ func newWriter(t *testing.T, program, curve string) *writer {
 	return w
 }
 
-// released returns the files of the constitution in the released version.
-func released(t *testing.T) (files []string) {
+// releasedConstitution returns the files of the constitution in the released version.
+func releasedConstitution(t *testing.T) (files []string) {
 	t.Helper()
 	dir := t.TempDir()
 	for _, name := range []string{
@@ -137,21 +137,21 @@ func writeLong(w *writer) {
 	}
 	w.Pass(n, drill.Action{Name: "set_service_certificate_validity", Args: renewed},
 		drill.Action{Name: "set_all_nodes_certificate_validity", Args: renewed})
-	w.renewed(n)
+	w.storeRenewedCert(n)
 	w.Load(n, 3)
-	w.snapshot(n)
+	w.takeSnapshot(n)
 	w.Load(n, 2)
-	w.receipts(n, 0)
+	w.storeReceipts(n, 0)
 	n.Kill()
 
 	before := len(w.Written())
 	n = w.Recover(n.Files())
 	w.Reopen(n, w.Members[1], w.Members[2])
 	w.Load(n, 3)
-	w.snapshot(n)
+	w.takeSnapshot(n)
 	w.Load(n, 2)
-	w.receipts(n, before)
-	w.sealed(n)
+	w.storeReceipts(n, before)
+	w.waitForSealedSecret(n)
 	n.Kill()
 	for _, name := range []string{"ledger", "snapshots", "sealed"} {
 		fixture.Check(w.t, os.CopyFS(filepath.Join(w.kept, name),
@@ -166,10 +166,10 @@ func writeShort(w *writer) {
 	w.Pass(n, drill.App(), w.Opening())
 	w.WaitOpen()
 	w.Load(n, 3)
-	w.snapshot(n)
+	w.takeSnapshot(n)
 	w.Load(n, 2)
-	w.snapshot(n) // it ends a chunk, and a backup copies only whole ones
-	w.receipts(n, 0)
+	w.takeSnapshot(n) // it ends a chunk, and a backup copies only whole ones
+	w.storeReceipts(n, 0)
 	n.Stop()
 	place := filepath.Join(w.kept, "backup")
 	out, err := exec.CommandContext(w.t.Context(), w.Binary, "backup", "run", place,
@@ -182,8 +182,8 @@ func writeShort(w *writer) {
 	w.store()
 }
 
-// snapshot lets the members ask for one, and waits for the file.
-func (w *writer) snapshot(n *drill.Node) {
+// takeSnapshot lets the members ask for one, and waits for the file.
+func (w *writer) takeSnapshot(n *drill.Node) {
 	w.t.Helper()
 	pattern := filepath.Join(n.Dir, "snapshots", "*.committed")
 	before := len(glob(w.t, pattern))
@@ -196,13 +196,13 @@ func (w *writer) snapshot(n *drill.Node) {
 	}
 }
 
-// receipts stores those of the writes from one on, in both forms.
-func (w *writer) receipts(n *drill.Node, from int) {
+// storeReceipts stores those of the writes from one on, in both forms.
+func (w *writer) storeReceipts(n *drill.Node, from int) {
 	w.t.Helper()
 	c := fixture.Must(n.Client())(w.t)
 	defer c.Close()
 	for _, x := range w.Written()[from:] {
-		r := stored{
+		r := storedWrite{
 			Tx: x.ID.String(), Table: x.Table, Key: x.Key, Value: x.Value, Service: string(w.Cert),
 		}
 		for form, to := range map[string]*[]byte{"": &r.JSON, "&format=cose": &r.COSE} {
@@ -228,8 +228,8 @@ func (w *writer) receipt(n *drill.Node, id ledger.TxID, form string) []byte {
 	}
 }
 
-// renewed stores the service's new certificate, which has the same key.
-func (w *writer) renewed(n *drill.Node) {
+// storeRenewedCert stores the service's new certificate, which has the same key.
+func (w *writer) storeRenewedCert(n *drill.Node) {
 	w.t.Helper()
 	var v struct {
 		Cert string `json:"service_certificate"`
@@ -242,8 +242,8 @@ func (w *writer) renewed(n *drill.Node) {
 	w.Past = [][]byte{w.Cert}
 }
 
-// sealed waits until the node has sealed a ledger secret.
-func (w *writer) sealed(n *drill.Node) {
+// waitForSealedSecret waits until the node has sealed a ledger secret.
+func (w *writer) waitForSealedSecret(n *drill.Node) {
 	w.t.Helper()
 	for end := time.Now().Add(drill.Limit); len(glob(w.t,
 		filepath.Join(n.Dir, "sealed", "*.json"))) == 0; time.Sleep(50 * time.Millisecond) {
@@ -262,7 +262,7 @@ func (w *writer) store() {
 	text := fixture.Must(json.MarshalIndent(w.facts, "", " "))(w.t)
 	fixture.Write(w.t, filepath.Join(w.kept, factsFile), text)
 	// stored files are never replaced
-	f := fixture.Must(os.OpenFile(archive(filepath.Base(w.t.Name())),
+	f := fixture.Must(os.OpenFile(archivePath(filepath.Base(w.t.Name())),
 		os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o644))(w.t)
 	defer f.Close()
 	z := zip.NewWriter(f)

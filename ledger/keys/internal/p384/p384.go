@@ -26,12 +26,12 @@ const (
 	// Size is the length of a coordinate and of a scalar in bytes.
 	Size = 48
 
-	// width is the length of a window in bits. Wider windows need fewer additions and larger
+	// windowBits is the length of a window in bits. Wider windows need fewer additions and larger
 	// tables: 5, 6, 7 and 8 bits need 154, 130, 110 and 98 additions and 219, 360, 608 and 1087 KB.
 	// With 7, as with 5, the windows cover the scalar and one bit more.
-	width   = 7
-	half    = 1 << (width - 1)
-	windows = (8*Size + 1 + width - 1) / width
+	windowBits = 7
+	halfWindow = 1 << (windowBits - 1)
+	windows    = (8*Size + 1 + windowBits - 1) / windowBits
 )
 
 // ErrPoint means that the bytes are not the uncompressed encoding of a finite point of the curve.
@@ -40,15 +40,15 @@ var ErrPoint = errors.New("not an uncompressed point of P-384")
 // order is the number of points, n in FIPS 186-5.
 var order = elliptic.P384().Params().N
 
-// generator returns the table of G, made at first use.
-var generator = sync.OnceValue(func() *Table {
-	return multiples(nistec.NewP384Point().SetGenerator())
+// generatorTable returns the table of G, made at first use.
+var generatorTable = sync.OnceValue(func() *Table {
+	return precomputeMultiples(nistec.NewP384Point().SetGenerator())
 })
 
 // Table has multiples of one point. It does not change and may be shared.
 type Table struct {
 	// rows[i][j] is (j+1)·2^(i·width) times the point.
-	rows [windows][half]*nistec.P384Point
+	rows [windows][halfWindow]*nistec.P384Point
 }
 
 // NewTable makes the table of a public key, given in its uncompressed encoding (SEC 1, section
@@ -61,19 +61,19 @@ func NewTable(key []byte) (*Table, error) {
 	if err != nil {
 		return nil, ErrPoint
 	}
-	return multiples(q), nil
+	return precomputeMultiples(q), nil
 }
 
-func multiples(q *nistec.P384Point) *Table {
+func precomputeMultiples(q *nistec.P384Point) *Table {
 	t := new(Table)
 	base := nistec.NewP384Point().Set(q)
 	for i := range t.rows {
 		row := &t.rows[i]
 		row[0] = nistec.NewP384Point().Set(base)
-		for j := 1; j < half; j++ {
+		for j := 1; j < halfWindow; j++ {
 			row[j] = nistec.NewP384Point().Add(row[j-1], base)
 		}
-		base.Double(row[half-1])
+		base.Double(row[halfWindow-1])
 	}
 	return t
 }
@@ -81,11 +81,11 @@ func multiples(q *nistec.P384Point) *Table {
 // Verify checks a signature, as in FIPS 186-5 section 6.4.2. r and s are big-endian numbers. Of the
 // digest only the leftmost 48 bytes count.
 func (t *Table) Verify(digest, r, s []byte) bool {
-	rn, ok := inRange(r)
+	rn, ok := parseScalar(r)
 	if !ok {
 		return false
 	}
-	sn, ok := inRange(s)
+	sn, ok := parseScalar(s)
 	if !ok {
 		return false
 	}
@@ -96,8 +96,8 @@ func (t *Table) Verify(digest, r, s []byte) bool {
 
 	var scalar [Size]byte
 	sum, scratch := nistec.NewP384Point(), nistec.NewP384Point()
-	generator().addTo(sum, scratch, u1.FillBytes(scalar[:]))
-	t.addTo(sum, scratch, u2.FillBytes(scalar[:]))
+	generatorTable().addMultiple(sum, scratch, u1.FillBytes(scalar[:]))
+	t.addMultiple(sum, scratch, u2.FillBytes(scalar[:]))
 	x, err := sum.BytesX()
 	if err != nil {
 		return false // infinity
@@ -106,8 +106,8 @@ func (t *Table) Verify(digest, r, s []byte) bool {
 	return v.Mod(v, order).Cmp(rn) == 0
 }
 
-// inRange reads a number of a signature. It must be from 1 to n-1.
-func inRange(b []byte) (*big.Int, bool) {
+// parseScalar reads a number of a signature. It must be from 1 to n-1.
+func parseScalar(b []byte) (*big.Int, bool) {
 	if len(b) > Size {
 		return nil, false
 	}
@@ -115,26 +115,26 @@ func inRange(b []byte) (*big.Int, bool) {
 	return x, x.Sign() > 0 && x.Cmp(order) < 0
 }
 
-// addTo adds k times the point of the table to sum; scratch is overwritten. k is written with
+// addMultiple adds k times the point of the table to sum; scratch is overwritten. k is written with
 // digits from -half+1 to half, so that half of the multiples are enough: a digit above half becomes
 // negative, and the next one grows by one. The last window has a zero bit on top, so it has no
 // carry.
-func (t *Table) addTo(sum, scratch *nistec.P384Point, k []byte) {
+func (t *Table) addMultiple(sum, scratch *nistec.P384Point, k []byte) {
 	var words [Size/8 + 1]uint64 // the least significant first
 	for i := range Size / 8 {
 		words[i] = binary.BigEndian.Uint64(k[Size-8*(i+1):])
 	}
 	carry := 0
 	for i := range t.rows {
-		word, bit := i*width/64, i*width%64
+		word, bit := i*windowBits/64, i*windowBits%64
 		bits := words[word] >> bit
-		if bit+width > 64 {
+		if bit+windowBits > 64 {
 			bits |= words[word+1] << (64 - bit)
 		}
-		digit := int(bits%(2*half)) + carry
+		digit := int(bits%(2*halfWindow)) + carry
 		carry = 0
-		if digit > half {
-			digit, carry = digit-2*half, 1
+		if digit > halfWindow {
+			digit, carry = digit-2*halfWindow, 1
 		}
 		switch {
 		case digit > 0:

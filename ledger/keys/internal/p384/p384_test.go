@@ -24,21 +24,21 @@ var (
 	one   = big.NewInt(1)
 )
 
-// chance returns the same random numbers in every run.
-type chance struct{ *rand.ChaCha8 }
+// seededRand returns the same random numbers in every run.
+type seededRand struct{ *rand.ChaCha8 }
 
-func newChance(seed string) chance {
-	return chance{rand.NewChaCha8(sha256.Sum256([]byte(seed)))}
+func newSeededRand(seed string) seededRand {
+	return seededRand{rand.NewChaCha8(sha256.Sum256([]byte(seed)))}
 }
 
-func (c chance) bytes(n int) []byte {
+func (c seededRand) bytes(n int) []byte {
 	b := make([]byte, n)
 	_, _ = c.Read(b)
 	return b
 }
 
 // scalar returns a number from 1 to n-1.
-func (c chance) scalar() *big.Int {
+func (c seededRand) scalar() *big.Int {
 	x := new(big.Int).SetBytes(c.bytes(Size))
 	return x.Mod(x, new(big.Int).Sub(n, one)).Add(x, one)
 }
@@ -51,21 +51,21 @@ func point(t testing.TB, k *big.Int) *nistec.P384Point {
 	return p
 }
 
-// both are the two verifiers of one key.
-type both struct {
+// verifierPair are the two verifiers of one key.
+type verifierPair struct {
 	pub   *ecdsa.PublicKey
 	table *Table
 }
 
-func newBoth(t testing.TB, key []byte) both {
+func newVerifierPair(t testing.TB, key []byte) verifierPair {
 	t.Helper()
 	table := fixture.Must(NewTable(key))(t)
 	pub := fixture.Must(ecdsa.ParseUncompressedPublicKey(curve, key))(t)
-	return both{pub, table}
+	return verifierPair{pub, table}
 }
 
 // verdict returns the common result of both verifiers, and fails when they differ.
-func (b both) verdict(t testing.TB, digest []byte, r, s *big.Int) bool {
+func (b verifierPair) verdict(t testing.TB, digest []byte, r, s *big.Int) bool {
 	t.Helper()
 	want := ecdsa.Verify(b.pub, digest, r, s)
 	if got := b.table.Verify(digest, r.Bytes(), s.Bytes()); got != want {
@@ -75,7 +75,7 @@ func (b both) verdict(t testing.TB, digest []byte, r, s *big.Int) bool {
 	return want
 }
 
-func (b both) mustBe(t testing.TB, want bool, why string, digest []byte, r, s *big.Int) {
+func (b verifierPair) mustBe(t testing.TB, want bool, why string, digest []byte, r, s *big.Int) {
 	t.Helper()
 	if b.verdict(t, digest, r, s) != want {
 		t.Errorf("%s: %v, want %v\ndigest %x\nr %x\ns %x", why, !want, want, digest, r, s)
@@ -88,15 +88,15 @@ func TestVerdictsAreThoseOfTheStandardLibrary(t *testing.T) {
 	if testing.Short() {
 		keys, signatures = 2, 7
 	}
-	random := newChance("verdicts")
+	random := newSeededRand("verdicts")
 	for k := range keys {
 		d := random.scalar()
-		b := newBoth(t, point(t, d).Bytes())
+		b := newVerifierPair(t, point(t, d).Bytes())
 		for i := range signatures {
 			digest := random.bytes([]int{48, 32, 64, 20, 0, 47, 49}[i%7])
 			r, s := sign(t, d, digest, random.scalar())
 			b.mustBe(t, true, fmt.Sprintf("key %d, signature %d", k, i), digest, r, s)
-			near(t, b, random, digest, r, s)
+			checkNeighbours(t, b, random, digest, r, s)
 		}
 	}
 }
@@ -113,8 +113,9 @@ func sign(t testing.TB, d *big.Int, digest []byte, nonce *big.Int) (r, s *big.In
 	return r, s
 }
 
-// near checks all signatures that differ from a valid one in one step.
-func near(t *testing.T, b both, random chance, digest []byte, r, s *big.Int) {
+// checkNeighbours checks all signatures that differ from a valid one in one step.
+func checkNeighbours(t *testing.T, b verifierPair, random seededRand, digest []byte,
+	r, s *big.Int) {
 	t.Helper()
 	b.mustBe(t, true, "the twin of s", digest, r, new(big.Int).Sub(n, s))
 	b.mustBe(t, false, "r and s exchanged", digest, s, r)
@@ -133,16 +134,16 @@ func near(t *testing.T, b both, random chance, digest []byte, r, s *big.Int) {
 	}
 }
 
-func flip(random chance, x *big.Int) *big.Int {
+func flip(random seededRand, x *big.Int) *big.Int {
 	bit := int(random.Uint64() % 384)
 	return new(big.Int).SetBit(x, bit, 1-x.Bit(bit))
 }
 
 // Tries every pair of the edges of the range.
 func TestNumbersOutOfRangeAreRefused(t *testing.T) {
-	random := newChance("range")
+	random := newSeededRand("range")
 	d := random.scalar()
-	b := newBoth(t, point(t, d).Bytes())
+	b := newVerifierPair(t, point(t, d).Bytes())
 	digest := random.bytes(Size)
 	r, s := sign(t, d, digest, random.scalar())
 	p := curve.Params().P
@@ -164,14 +165,15 @@ func TestNumbersOutOfRangeAreRefused(t *testing.T) {
 	}
 }
 
-// crafted makes a signature for chosen u1 and u2. Since R = (u1 + u2·d)·G is known, r is its x, s =
-// r/u2 and e = u1·s.
-func crafted(t *testing.T, u1, u2, d *big.Int) (digest []byte, r, s *big.Int, infinite bool) {
+// craftSignature makes a signature for chosen u1 and u2. Since R = (u1 + u2·d)·G is known, r is its
+// x, s = r/u2 and e = u1·s.
+func craftSignature(t *testing.T, u1, u2, d *big.Int) (digest []byte, r, s *big.Int,
+	infinite bool) {
 	t.Helper()
 	k := new(big.Int).Mul(u2, d)
 	k.Add(k, u1).Mod(k, n)
 	if infinite = k.Sign() == 0; infinite {
-		r = new(big.Int).SetBytes(newChance("infinite").bytes(47)) // any number: no r can be right
+		r = new(big.Int).SetBytes(newSeededRand("infinite").bytes(47)) // any number: no r can be right
 	} else {
 		x := fixture.Must(point(t, k).BytesX())(t)
 		r = new(big.Int).SetBytes(x)
@@ -197,15 +199,15 @@ func TestEverySum(t *testing.T) {
 		ds = ds[:2]
 	}
 	for _, d := range ds {
-		b := newBoth(t, point(t, d).Bytes())
+		b := newVerifierPair(t, point(t, d).Bytes())
 		for _, u2 := range scalarsForSums() {
 			same := new(big.Int).Mul(u2, d)
 			opposite := new(big.Int).Neg(same)
 			for _, u1 := range []*big.Int{
 				new(big.Int), same, opposite, new(big.Int).Add(opposite, one), u2, one,
-				big.NewInt(half + 1),
+				big.NewInt(halfWindow + 1),
 			} {
-				if b.crafted(t, d, u1, u2) {
+				if b.checkCrafted(t, d, u1, u2) {
 					infinite++
 				}
 			}
@@ -221,25 +223,26 @@ func TestEverySum(t *testing.T) {
 func TestEveryWindow(t *testing.T) {
 	u2 := new(big.Int)
 	for i := range windows - 1 {
-		u2.SetBit(u2, i*width, 1)
+		u2.SetBit(u2, i*windowBits, 1)
 	}
-	d := newChance("window").scalar()
-	b := newBoth(t, point(t, d).Bytes())
+	d := newSeededRand("window").scalar()
+	b := newVerifierPair(t, point(t, d).Bytes())
 	for i := range windows - 1 {
-		next := new(big.Int).Lsh(one, uint(i*width))
+		next := new(big.Int).Lsh(one, uint(i*windowBits))
 		before := new(big.Int).Mod(u2, next)
 		for _, sum := range []*big.Int{next, new(big.Int).Neg(next), new(big.Int)} {
 			u1 := new(big.Int).Sub(sum, before)
-			b.crafted(t, d, u1.Mul(u1, d), u2)
+			b.checkCrafted(t, d, u1.Mul(u1, d), u2)
 		}
 	}
 }
 
-// crafted makes a signature from u1 and u2, checks it, and reports whether its sum is infinite.
-func (b both) crafted(t *testing.T, d, u1, u2 *big.Int) bool {
+// checkCrafted makes a signature from u1 and u2, checks it, and reports whether its sum is
+// infinite.
+func (b verifierPair) checkCrafted(t *testing.T, d, u1, u2 *big.Int) bool {
 	t.Helper()
 	u1 = new(big.Int).Mod(u1, n)
-	digest, r, s, infinite := crafted(t, u1, u2, d)
+	digest, r, s, infinite := craftSignature(t, u1, u2, d)
 	b.mustBe(t, !infinite, fmt.Sprintf("d %x u1 %x u2 %x", d, u1, u2), digest, r, s)
 	return infinite
 }
@@ -247,35 +250,37 @@ func (b both) crafted(t *testing.T, d, u1, u2 *big.Int) bool {
 // keysForSums returns private keys whose multiples meet those of G.
 func keysForSums() []*big.Int {
 	ds := []*big.Int{
-		one, big.NewInt(2), big.NewInt(half), new(big.Int).ModInverse(big.NewInt(2), n),
+		one, big.NewInt(2), big.NewInt(halfWindow), new(big.Int).ModInverse(big.NewInt(2), n),
 	}
 	for _, d := range ds {
 		ds = append(ds, new(big.Int).Sub(n, d))
 	}
-	return append(ds, new(big.Int).Lsh(one, width), newChance("key").scalar())
+	return append(ds, new(big.Int).Lsh(one, windowBits), newSeededRand("key").scalar())
 }
 
 // scalarsForSums returns numbers with the largest and smallest digits, in one window and in all,
 // and random numbers with their opposites.
 func scalarsForSums() (out []*big.Int) {
-	for _, digit := range []int64{1, 2, half - 1, half, half + 1, 2*half - 1} {
+	for _, digit := range []int64{
+		1, 2, halfWindow - 1, halfWindow, halfWindow + 1, 2*halfWindow - 1,
+	} {
 		single, all := big.NewInt(digit), new(big.Int)
 		for i := range windows {
-			all.Add(all, new(big.Int).Lsh(single, uint(i*width)))
+			all.Add(all, new(big.Int).Lsh(single, uint(i*windowBits)))
 		}
 		out = append(out, single, all.Mod(all, n), new(big.Int).Sub(n, single))
 	}
 	for bit := 377; bit < 384; bit++ { // the last windows
 		out = append(out, new(big.Int).Mod(new(big.Int).Lsh(one, uint(bit)), n))
 	}
-	r := newChance("scalars").scalar()
+	r := newSeededRand("scalars").scalar()
 	return append(out, r, new(big.Int).Sub(n, r), new(big.Int).Rsh(n, 1))
 }
 
 // R is R.x modulo n, and R.x may be n or more. Such a point cannot be found as a multiple of G, but
 // a key can be chosen for which it is the sum.
 func TestCoordinatesAboveTheOrder(t *testing.T) {
-	random := newChance("above")
+	random := newSeededRand("above")
 	found := 0
 	for i := int64(0); found < 5; i++ {
 		x := new(big.Int).Add(n, big.NewInt(i))
@@ -286,7 +291,7 @@ func TestCoordinatesAboveTheOrder(t *testing.T) {
 		}
 		found++
 		r, u1, u2 := big.NewInt(i), random.scalar(), random.scalar()
-		b := newBoth(t, keyFor(t, point, u1, u2).Bytes())
+		b := newVerifierPair(t, keyFor(t, point, u1, u2).Bytes())
 		if r.Sign() == 0 {
 			digest, s := fromScalars(u1, u2, one)
 			b.mustBe(t, false, "R.x = n", digest, r, s)
@@ -310,7 +315,7 @@ func keyFor(t *testing.T, sum *nistec.P384Point, u1, u2 *big.Int) *nistec.P384Po
 }
 
 func TestOnlyPointsOfTheCurveAreKeys(t *testing.T) {
-	good := point(t, newChance("point").scalar())
+	good := point(t, newSeededRand("point").scalar())
 	fixture.Must(NewTable(good.Bytes()))(t)
 	off := good.Bytes()
 	off[len(off)-1] ^= 1
@@ -333,14 +338,14 @@ func TestOnlyPointsOfTheCurveAreKeys(t *testing.T) {
 
 // Compares entries with multiplications.
 func TestTablesHoldMultiples(t *testing.T) {
-	d := newChance("table").scalar()
+	d := newSeededRand("table").scalar()
 	table := fixture.Must(NewTable(point(t, d).Bytes()))(t)
 	for i := range table.rows {
-		for _, j := range []int{0, 1, i % half, half - 1} {
-			k := new(big.Int).Lsh(big.NewInt(int64(j+1)), uint(i*width))
+		for _, j := range []int{0, 1, i % halfWindow, halfWindow - 1} {
+			k := new(big.Int).Lsh(big.NewInt(int64(j+1)), uint(i*windowBits))
 			if table.rows[i][j].Equal(point(t, k.Mul(k, d))) != 1 ||
-				generator().rows[i][j].Equal(point(t,
-					k.Lsh(big.NewInt(int64(j+1)), uint(i*width)))) != 1 {
+				generatorTable().rows[i][j].Equal(point(t,
+					k.Lsh(big.NewInt(int64(j+1)), uint(i*windowBits)))) != 1 {
 				t.Fatalf("entry %d of row %d", j, i)
 			}
 		}
@@ -348,9 +353,9 @@ func TestTablesHoldMultiples(t *testing.T) {
 }
 
 func TestTablesAreShared(t *testing.T) {
-	random := newChance("shared")
+	random := newSeededRand("shared")
 	d, digest := random.scalar(), random.bytes(Size)
-	b := newBoth(t, point(t, d).Bytes())
+	b := newVerifierPair(t, point(t, d).Bytes())
 	r, s := sign(t, d, digest, random.scalar())
 	var wg sync.WaitGroup
 	for i := range 4 {
@@ -371,7 +376,7 @@ func TestTablesAreShared(t *testing.T) {
 func FuzzVerify(f *testing.F) {
 	sum := sha512.Sum384([]byte("digest"))
 	f.Add(uint64(1), sum[:], []byte{1}, []byte{1}, true)
-	f.Add(uint64(1), []byte{}, n.Bytes(), []byte{half}, true)
+	f.Add(uint64(1), []byte{}, n.Bytes(), []byte{halfWindow}, true)
 	f.Add(uint64(2), sum[:], n.Bytes(), bytes.Repeat([]byte{0xff}, Size), false)
 	f.Add(uint64(9), sum[:32], []byte{0}, []byte{1}, false)
 	f.Fuzz(func(t *testing.T, key uint64, digest, a, b []byte, craft bool) {
@@ -380,9 +385,9 @@ func FuzzVerify(f *testing.F) {
 		}
 		d := big.NewInt(int64(key%64 + 1)) // small ones meet multiples of G
 		if key >= 64 {
-			d = newChance(string(binary.BigEndian.AppendUint64(nil, key))).scalar()
+			d = newSeededRand(string(binary.BigEndian.AppendUint64(nil, key))).scalar()
 		}
-		keys := newBoth(t, point(t, d).Bytes())
+		keys := newVerifierPair(t, point(t, d).Bytes())
 		r, s := new(big.Int).SetBytes(a), new(big.Int).SetBytes(b)
 		if !craft {
 			keys.verdict(t, digest, r, s)
@@ -392,17 +397,17 @@ func FuzzVerify(f *testing.F) {
 		if u2.Sign() == 0 {
 			return
 		}
-		keys.crafted(t, d, u1, u2)
+		keys.checkCrafted(t, d, u1, u2)
 	})
 }
 
 // Compare with crypto/ecdsa in one run: go test -bench . -cpu 1 ./ledger/keys/internal/p384
 func BenchmarkVerify(b *testing.B) {
-	random := newChance("bench")
+	random := newSeededRand("bench")
 	d, digest := random.scalar(), random.bytes(Size)
-	keys := newBoth(b, point(b, d).Bytes())
+	keys := newVerifierPair(b, point(b, d).Bytes())
 	r, s := sign(b, d, digest, random.scalar())
-	generator()
+	generatorTable()
 	b.Run("table", func(b *testing.B) {
 		for b.Loop() {
 			if !keys.table.Verify(digest, r.Bytes(), s.Bytes()) {

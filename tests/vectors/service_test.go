@@ -27,8 +27,8 @@ type chunkFile struct {
 	entries  []*ledger.Entry
 }
 
-// world is a recorded service, read with the codecs of this project.
-type world struct {
+// recordedService is a recorded service, read with the codecs of this project.
+type recordedService struct {
 	t             *testing.T
 	dir           string
 	chunks        []chunkFile
@@ -40,9 +40,11 @@ type world struct {
 	samplesWanted []string
 }
 
-func open(t *testing.T, dir string) *world {
+func loadService(t *testing.T, dir string) *recordedService {
 	t.Helper()
-	w := &world{t: t, dir: dir, tree: merkle.New(), private: map[ledger.Seqno]ledger.WriteSet{}}
+	w := &recordedService{
+		t: t, dir: dir, tree: merkle.New(), private: map[ledger.Seqno]ledger.WriteSet{},
+	}
 	names := fixture.Find(t, dir, "ledger", "ledger_*")
 	for _, name := range names {
 		if !strings.HasSuffix(name, ".ignored") {
@@ -96,17 +98,17 @@ func readChunk(t *testing.T, name string) chunkFile {
 	return c
 }
 
-func (w *world) secretAt(seqno ledger.Seqno) *secret.Secret {
+func (w *recordedService) secretAt(seqno ledger.Seqno) *secret.Secret {
 	found, _ := w.secrets.At(seqno)
 	return found
 }
 
-func (w *world) evidence(e *ledger.Entry) string {
+func (w *recordedService) evidence(e *ledger.Entry) string {
 	return ledger.CommitEvidence(e.ID(), w.secretAt(e.Seqno).CommitNonce(e.ID()))
 }
 
-// cover returns the first signature transaction after an entry.
-func (w *world) cover(seqno ledger.Seqno) *receipt.Covering {
+// coveringSignature returns the first signature transaction after an entry.
+func (w *recordedService) coveringSignature(seqno ledger.Seqno) *receipt.Covering {
 	for _, e := range w.entries[seqno:] {
 		if receipt.IsSignature(e.Public.Writes) {
 			return fixture.Must(receipt.ParseCovering(e.Public.Writes))(w.t)
@@ -115,7 +117,7 @@ func (w *world) cover(seqno ledger.Seqno) *receipt.Covering {
 	return nil
 }
 
-func (w *world) row(e *ledger.Entry, name string, v any) bool {
+func (w *recordedService) row(e *ledger.Entry, name string, v any) bool {
 	return recovered.Row(w.t, e, name, v)
 }
 

@@ -16,10 +16,10 @@ var ErrUnproven = errors.New("the service does not prove which ledger it continu
 
 // Heir is a service that says that it continues a ledger.
 type Heir struct {
-	// begin is the edge of its first own transaction. It stands for everything before.
-	begin *merkle.Branch
-	id    ledger.TxID // of that transaction
-	edges merkle.Edges
+	// firstEdge is the edge of its first own transaction. It stands for everything before.
+	firstEdge *merkle.Branch
+	id        ledger.TxID // of that transaction
+	edges     merkle.Edges
 }
 
 // NewHeir verifies the JSON receipt of a service's first own transaction. edges are what the
@@ -36,7 +36,7 @@ func NewHeir(text, serviceCert []byte, edges merkle.Edges) (*Heir, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
-	begin, err := merkle.EdgeOf(v.TxID.Seqno, leafOf(r.Components), r.Proof)
+	begin, err := merkle.EdgeOf(v.TxID.Seqno, leafDigest(r.Components), r.Proof)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
@@ -45,7 +45,7 @@ func NewHeir(text, serviceCert []byte, edges merkle.Edges) (*Heir, error) {
 
 // Voted returns the checkpoint that a member keeps who helps to open the service with this key id.
 func (h *Heir) Voted(service string) Checkpoint {
-	return Checkpoint{service, h.id.Seqno, h.id, h.begin.Root(), true}
+	return Checkpoint{service, h.id.Seqno, h.id, h.firstEdge.Root(), true}
 }
 
 // Candidate returns what the service with this key id proves to an organisation with a root. own
@@ -55,7 +55,7 @@ func (h *Heir) Candidate(service string, r *Root, own merkle.Edges) *Candidate {
 		Service: service, Began: h.id.Seqno,
 		Missing: func() (*Gap, error) { return r.Missing(h, own) },
 		Tree: func(last ledger.Seqno) (ledger.Digest, error) {
-			tree, err := h.tree(last, own)
+			tree, err := h.provenTree(last, own)
 			if err != nil {
 				return ledger.Digest{}, err
 			}
@@ -64,34 +64,34 @@ func (h *Heir) Candidate(service string, r *Root, own merkle.Edges) *Candidate {
 	}
 }
 
-// edge returns the proven edge of an inherited transaction, with the help of any source.
-func (h *Heir) edge(index uint64, source merkle.Edges) (*merkle.Branch, error) {
-	b, err := source.Branch(index, h.begin.Index)
+// provenEdge returns the proven edge of an inherited transaction, with the help of any source.
+func (h *Heir) provenEdge(index uint64, source merkle.Edges) (*merkle.Branch, error) {
+	b, err := source.Branch(index, h.firstEdge.Index)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrUnproven, err)
 	}
-	if b.Root() != h.begin.Before().Root() {
+	if b.Root() != h.firstEdge.Before().Root() {
 		return nil, fmt.Errorf("%w: its tree does not lead to its own signature", ErrUnproven)
 	}
 	return b.Edge(), nil
 }
 
-// tree returns the proven tree over the inherited transactions up to last.
-func (h *Heir) tree(last uint64, own merkle.Edges) (*merkle.Frontier, error) {
-	if last == h.begin.Index-1 {
-		return h.begin.Before(), nil
+// provenTree returns the proven tree over the inherited transactions up to last.
+func (h *Heir) provenTree(last uint64, own merkle.Edges) (*merkle.Frontier, error) {
+	if last == h.firstEdge.Index-1 {
+		return h.firstEdge.Before(), nil
 	}
-	e, err := h.edge(last, own)
+	e, err := h.provenEdge(last, own)
 	if err != nil {
-		if e, err = h.edge(last, h.edges); err != nil {
+		if e, err = h.provenEdge(last, h.edges); err != nil {
 			return nil, err
 		}
 	}
-	return through(e), nil
+	return treeThrough(e), nil
 }
 
-// through returns the tree that ends with the leaf of an edge.
-func through(e *merkle.Branch) *merkle.Frontier {
+// treeThrough returns the tree that ends with the leaf of an edge.
+func treeThrough(e *merkle.Branch) *merkle.Frontier {
 	f := e.Before()
 	f.Append(e.Leaf)
 	return f
@@ -109,16 +109,16 @@ type Gap struct {
 // edges of that ledger. They may fail, if it is not at hand.
 func (r *Root) Missing(h *Heir, own merkle.Edges) (*Gap, error) {
 	// No root covers the signature transaction itself, so another one in its place is no gap.
-	if *through(r.file.End) == *h.begin.Before() {
+	if *treeThrough(r.file.End) == *h.firstEdge.Before() {
 		return nil, nil
 	}
-	seen, last := r.file.End.Before(), min(r.ID.Seqno, h.begin.Index)-1
-	theirs, err := h.tree(last, own)
-	if err != nil || *theirs == *seen && h.begin.Index > r.ID.Seqno {
+	seen, last := r.file.End.Before(), min(r.ID.Seqno, h.firstEdge.Index)-1
+	theirs, err := h.provenTree(last, own)
+	if err != nil || *theirs == *seen && h.firstEdge.Index > r.ID.Seqno {
 		return nil, err
 	}
 	if on, _ := r.On(own); on {
-		if from, ok := h.parts(theirs, own); ok {
+		if from, ok := h.findDivergence(theirs, own); ok {
 			return &Gap{From: from, Exact: true}, nil
 		}
 	}
@@ -128,11 +128,12 @@ func (r *Root) Missing(h *Heir, own merkle.Edges) (*Gap, error) {
 	return &Gap{From: last + 1}, nil
 }
 
-// parts finds the first transaction of own that the service lacks. theirs is its proven tree, up to
-// the last transaction that both may have.
-func (h *Heir) parts(theirs *merkle.Frontier, own merkle.Edges) (from ledger.Seqno, ok bool) {
+// findDivergence finds the first transaction of own that the service lacks. theirs is its proven
+// tree, up to the last transaction that both may have.
+func (h *Heir) findDivergence(theirs *merkle.Frontier,
+	own merkle.Edges) (from ledger.Seqno, ok bool) {
 	same, differs := uint64(0), theirs.Size()-1
-	if e, err := own.At(differs); err != nil || *through(e) == *theirs {
+	if e, err := own.At(differs); err != nil || *treeThrough(e) == *theirs {
 		return differs + 1, err == nil
 	}
 	for differs-same > 1 {
@@ -150,7 +151,7 @@ func (h *Heir) parts(theirs *merkle.Frontier, own merkle.Edges) (from ledger.Seq
 	}
 	// The search took the service's word. Its result is proven here.
 	a, errOwn := own.At(differs)
-	b, errTheirs := h.edge(differs, h.edges)
+	b, errTheirs := h.provenEdge(differs, h.edges)
 	return differs, errOwn == nil && errTheirs == nil && *a.Before() == *b.Before() &&
 		a.Leaf != b.Leaf
 }
@@ -160,18 +161,18 @@ func (h *Heir) parts(theirs *merkle.Frontier, own merkle.Edges) (from ledger.Seq
 func (r *Root) Earlier(from ledger.Seqno, own Walk) (list []Reign) {
 	for last := (Reign{r.Service, r.ID.Seqno}); len(list) < maxEarlier && from < last.To; {
 		before := sort.Search(int(last.To-from), func(i int) bool {
-			_, service := signatureFrom(own, from+uint64(i))
+			_, service := findNextSignature(own, from+uint64(i))
 			return service == last.Of
 		})
 		if before == 0 {
 			break
 		}
-		e, service := signatureFrom(own, from+uint64(before)-1)
+		e, service := findNextSignature(own, from+uint64(before)-1)
 		if service == "" {
 			break
 		}
 		b, err := EdgesOf(own).Branch(e.Seqno, r.ID.Seqno)
-		if err != nil || !r.covers(b, e.Seqno) || b.Leaf != e.Leaf() {
+		if err != nil || !r.coversBranch(b, e.Seqno) || b.Leaf != e.Leaf() {
 			break
 		}
 		last = Reign{service, e.Seqno}
@@ -180,9 +181,9 @@ func (r *Root) Earlier(from ledger.Seqno, own Walk) (list []Reign) {
 	return list
 }
 
-// signatureFrom returns the first signature from a seqno on, and the id of the service that it
+// findNextSignature returns the first signature from a seqno on, and the id of the service that it
 // names. The id is "" if there is none, or if it cannot be read.
-func signatureFrom(walk Walk, from ledger.Seqno) (found *ledger.Entry, service string) {
+func findNextSignature(walk Walk, from ledger.Seqno) (found *ledger.Entry, service string) {
 	_ = walk(from, func(e *ledger.Entry) error {
 		if !receipt.IsSignature(e.Public.Writes) {
 			return nil

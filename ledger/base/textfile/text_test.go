@@ -11,17 +11,17 @@ import (
 	"concordat/tests/fixture"
 )
 
-// wide returns a text in UTF-16, without a mark.
-func wide(text string, order binary.AppendByteOrder) (b []byte) {
+// decodeUTF16 returns a text in UTF-16, without a mark.
+func decodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = order.AppendUint16(b, unit)
 	}
 	return b
 }
 
-// forms returns one text in all the ways in which editors save it.
-func forms(text string) map[string][]byte {
-	little, big := wide(text, binary.LittleEndian), wide(text, binary.BigEndian)
+// savedEncodings returns one text in all the ways in which editors save it.
+func savedEncodings(text string) map[string][]byte {
+	little, big := decodeUTF16(text, binary.LittleEndian), decodeUTF16(text, binary.BigEndian)
 	return map[string][]byte{
 		"UTF-8":                      []byte(text),
 		"UTF-8 with a mark":          append([]byte("\xef\xbb\xbf"), text...),
@@ -35,7 +35,7 @@ func forms(text string) map[string][]byte {
 const document = "{\r\n  \"name\": \"Jürgen 😀\"\r\n}\r\n"
 
 func TestTextIsTheSameInEveryEncoding(t *testing.T) {
-	for what, b := range forms(document) {
+	for what, b := range savedEncodings(document) {
 		if got, err := textfile.Text(b); err != nil || string(got) != document {
 			t.Errorf("%s: %q, %v", what, got, err)
 		}
@@ -51,7 +51,7 @@ func TestTextIsTheSameInEveryEncoding(t *testing.T) {
 }
 
 func TestLooseLeavesWhatItCannotRead(t *testing.T) {
-	for what, b := range forms(document) {
+	for what, b := range savedEncodings(document) {
 		fixture.Equal(t, string(textfile.Loose(b)), document, what)
 	}
 	for _, as := range []string{"", "{", "{}", "a\xff", "\xff\xfea", "\xfc{}"} {
@@ -121,7 +121,7 @@ func TestReadingsFindTheTextBehindAFile(t *testing.T) {
 		{"\xef\xbb\xbf" + claim + "\n", claim, "in UTF-8 and without a byte-order mark, without its last line end"},
 		{"paid 30\r\nto Jürgen", claim, "with line ends as on Linux"},
 		{"paid 30\r\nto Jürgen\r\n", claim, "with line ends as on Linux, without its last line end"},
-		{"\xff\xfe" + string(wide("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
+		{"\xff\xfe" + string(decodeUTF16("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
 	} {
 		found := false
 		for text, how := range textfile.Readings([]byte(tt.file)) {
@@ -150,7 +150,7 @@ func TestFilesAreBounded(t *testing.T) {
 }
 
 func FuzzJSON(f *testing.F) {
-	for _, b := range forms(document) {
+	for _, b := range savedEncodings(document) {
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {

@@ -14,7 +14,7 @@ const MaxChecked = 4096
 // use, and so is a nil one, which remembers nothing.
 type Checked struct {
 	mu    sync.Mutex
-	names map[[sha256.Size]byte]struct{}
+	valid map[[sha256.Size]byte]struct{}
 }
 
 // Name returns the digest of the inputs of a check: key, message and signature.
@@ -34,7 +34,7 @@ func (c *Checked) Once(name [sha256.Size]byte, check func() error) error {
 		return check()
 	}
 	c.mu.Lock()
-	_, known := c.names[name]
+	_, known := c.valid[name]
 	c.mu.Unlock()
 	if known {
 		return nil
@@ -43,10 +43,10 @@ func (c *Checked) Once(name [sha256.Size]byte, check func() error) error {
 	if err == nil {
 		c.mu.Lock()
 		defer c.mu.Unlock()
-		if c.names == nil || len(c.names) >= MaxChecked {
-			c.names = make(map[[sha256.Size]byte]struct{})
+		if c.valid == nil || len(c.valid) >= MaxChecked {
+			c.valid = make(map[[sha256.Size]byte]struct{})
 		}
-		c.names[name] = struct{}{}
+		c.valid[name] = struct{}{}
 	}
 	return err
 }

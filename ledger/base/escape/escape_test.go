@@ -9,7 +9,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestStrangersTextIsPlain(t *testing.T) {
+func TestUntrustedTextIsEscaped(t *testing.T) {
 	for _, c := range []struct{ text, line, whole string }{
 		{"Zoë, 田中, 😀 and <b>", "Zoë, 田中, 😀 and <b>", "Zoë, 田中, 😀 and <b>"},
 		{"ici\u00a0: 田中\u3000様", "ici\u00a0: 田中\u3000様", "ici\u00a0: 田中\u3000様"},
@@ -26,7 +26,7 @@ func TestStrangersTextIsPlain(t *testing.T) {
 	}
 }
 
-func FuzzPlain(f *testing.F) {
+func FuzzLine(f *testing.F) {
 	f.Add("a\x1b\u202e\xff\n")
 	f.Fuzz(func(t *testing.T, s string) {
 		line, text := Line(s), Text(s)

@@ -18,22 +18,22 @@ type State interface {
 
 // Into applies checked entries to a state.
 type Into struct {
-	State State
-	bytes int // applied since the last flush
+	State          State
+	unflushedBytes int // applied since the last flush
 }
 
 // Apply applies the next entry. Signatures commit what is before them. The error is the state's.
 func (i *Into) Apply(c *prefix.Checked) error {
 	id := c.Entry.ID()
 	i.State.Apply(id, c.Writes)
-	i.bytes += len(c.Entry.Raw)
+	i.unflushedBytes += len(c.Entry.Raw)
 	if !c.Signature {
 		return nil
 	}
 	i.State.Commit(id.Seqno)
-	if i.bytes < flushBytes {
+	if i.unflushedBytes < flushBytes {
 		return nil
 	}
-	i.bytes = 0
+	i.unflushedBytes = 0
 	return i.State.Flush()
 }

@@ -8,12 +8,12 @@ import (
 
 func asError[T error](err error, target *T) bool { return err != nil && errors.As(err, target) }
 
-func tooDeep(err error) bool {
+func isTooDeep(err error) bool {
 	var e *cbor.MaxNestedLevelError
 	return asError(err, &e)
 }
 
-func indefinite(err error) bool {
+func isIndefiniteLength(err error) bool {
 	var e *cbor.IndefiniteLengthError
 	return asError(err, &e)
 }

@@ -22,30 +22,30 @@ type Seal struct {
 	Message []byte `json:"message"`
 }
 
-// open checks that the seal is over this payload, and returns the member's id.
-func (s *Seal) open(kind string, payload []byte) (member string, err error) {
-	cert, key, err := certKey(s.Cert)
+// verifyPayload checks that the seal is over this payload, and returns the member's id.
+func (s *Seal) verifyPayload(kind string, payload []byte) (member string, err error) {
+	cert, key, err := parseCertAndKey(s.Cert)
 	if err != nil {
-		return "", invalid("the member's certificate: %v", err)
+		return "", invalidError("the member's certificate: %v", err)
 	}
 	if len(s.Message) > MaxMessage {
-		return "", invalid("the member's signature is too long")
+		return "", invalidError("the member's signature is too long")
 	}
 	m, err := cose.ParseGov(s.Message)
 	if err == nil {
 		err = m.Verify(key)
 	}
 	if err != nil {
-		return "", invalid("the member's signature: %v", err)
+		return "", invalidError("the member's signature: %v", err)
 	}
 	member = keys.CertID(cert.Raw)
 	if m.Kid != member || m.Type != kind || !bytes.Equal(m.Payload, payload) {
-		return "", invalid("the member signed something else")
+		return "", invalidError("the member signed something else")
 	}
 	return member, nil
 }
 
-func certKey(text string) (*x509.Certificate, *ecdsa.PublicKey, error) {
+func parseCertAndKey(text string) (*x509.Certificate, *ecdsa.PublicKey, error) {
 	cert, err := keys.ParseCertPEM([]byte(text))
 	if err != nil {
 		return nil, nil, err
@@ -78,7 +78,7 @@ func ParseStatement(payload []byte) (s Statement, id ledger.TxID, err error) {
 			return s, id, nil
 		}
 	}
-	return s, id, invalid(`want {"root":…,"service":…,"transaction_id":…} without blanks`)
+	return s, id, invalidError(`want {"root":…,"service":…,"transaction_id":…} without blanks`)
 }
 
 // Terms say which loss a member accepts: service Service goes on without the transactions of
@@ -120,8 +120,8 @@ func (t Terms) Marshal() []byte {
 // Loss is a member's decision to go on without transactions.
 type Loss struct {
 	Terms
-	Member string // id of the member, "" if none signed
-	seal   *Seal
+	Member    string // id of the member, "" if none signed
+	signature *Seal
 }
 
 // lossFile is a Loss as JSON.
@@ -134,23 +134,23 @@ type lossFile struct {
 func NewLoss(t Terms, s *Seal) (l *Loss, err error) {
 	if t.From == 0 || t.From > t.To || t.Of == "" || len(t.Earlier) > maxEarlier ||
 		slices.Contains(t.Services(), t.Service) {
-		return nil, invalid("the loss names no transactions, or no other service")
+		return nil, invalidError("the loss names no transactions, or no other service")
 	}
-	l = &Loss{Terms: t, seal: s}
+	l = &Loss{Terms: t, signature: s}
 	if s != nil {
-		l.Member, err = s.open(cose.TypeLoss, t.Marshal())
+		l.Member, err = s.verifyPayload(cose.TypeLoss, t.Marshal())
 	}
 	return l, err
 }
 
 // ParseLoss reads a loss, and checks its signature.
-func ParseLoss(text []byte) (*Loss, error) { return parse[Loss](text) }
+func ParseLoss(text []byte) (*Loss, error) { return parseFile[Loss](text) }
 
 // Marshal returns the content of a loss's file.
-func (l *Loss) Marshal() []byte { return encode(l) }
+func (l *Loss) Marshal() []byte { return encodeFile(l) }
 
 // MarshalJSON implements json.Marshaler.
-func (l *Loss) MarshalJSON() ([]byte, error) { return json.Marshal(lossFile{l.Terms, l.seal}) }
+func (l *Loss) MarshalJSON() ([]byte, error) { return json.Marshal(lossFile{l.Terms, l.signature}) }
 
 // UnmarshalJSON implements json.Unmarshaler, with all checks.
 func (l *Loss) UnmarshalJSON(text []byte) error {
@@ -165,13 +165,13 @@ func (l *Loss) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// clocksDiffer is by how many seconds the clock of a primary may be ahead of a member's.
-const clocksDiffer = 600
+// maxClockSkewSeconds is by how many seconds the clock of a primary may be ahead of a member's.
+const maxClockSkewSeconds = 600
 
-// drops reports whether a root is among what was lost. Others may have seen a little more than the
-// member who accepted. But a root that was signed later is of a service that still lives.
-func (l *Loss) drops(r *Root) bool {
+// dropsRoot reports whether a root is among what was lost. Others may have seen a little more than
+// the member who accepted. But a root that was signed later is of a service that still lives.
+func (l *Loss) dropsRoot(r *Root) bool {
 	within := func(e Reign) bool { return r.Service == e.Of && r.ID.Seqno <= e.To }
 	return r.ID.Seqno >= l.From && (slices.ContainsFunc(l.Earlier, within) || r.Service == l.Of &&
-		(r.ID.Seqno <= l.To || r.SignedAt <= l.At || r.SignedAt-l.At <= clocksDiffer))
+		(r.ID.Seqno <= l.To || r.SignedAt <= l.At || r.SignedAt-l.At <= maxClockSkewSeconds))
 }

@@ -32,7 +32,7 @@ type service struct {
 	leaves         []ledger.Digest // after peaks
 }
 
-func found(t testing.TB) *service {
+func newService(t testing.TB) *service {
 	s := &service{TB: t, view: 2, tree: merkle.New(), leaves: []ledger.Digest{{}}}
 	s.identity()
 	return s.write(1)
@@ -115,7 +115,7 @@ func (s *service) walk(from ledger.Seqno, f func(*ledger.Entry) error) (err erro
 
 func (s *service) edges() merkle.Edges { return witness.EdgesOf(s.walk) }
 
-func nothing(uint64) (*merkle.Branch, error) { return nil, errors.New("no ledger") }
+func noLedger(uint64) (*merkle.Branch, error) { return nil, errors.New("no ledger") }
 
 // receipt returns that of the transaction before a signature.
 func (s *service) receipt(signature ledger.Seqno) []byte {
@@ -134,8 +134,8 @@ func (s *service) committed() *witness.Root {
 	return fixture.Must(s.signed().WithReceipt(s.receipt(s.last())))(s)
 }
 
-// heir returns what a service proves directly after its recovery.
-func (s *service) heir(edges merkle.Edges) *witness.Heir {
+// successor returns what a service proves directly after its recovery.
+func (s *service) successor(edges merkle.Edges) *witness.Heir {
 	return fixture.Must(witness.NewHeir(s.receipt(s.last()), s.cert, edges))(s)
 }
 
@@ -152,17 +152,17 @@ func newMember(t testing.TB) *member {
 	return &member{t, keys.CertID(fixture.Must(keys.ParseCertPEM(cert))(t).Raw), key, cert}
 }
 
-func (m *member) seal(kind string, payload []byte) *witness.Seal {
+func (m *member) sign(kind string, payload []byte) *witness.Seal {
 	h := cose.RequestHeader{Kid: m.id, Type: kind}
 	message := fixture.Must(cose.SignGov(rand.Reader, m.key, h, payload))(m)
 	return &witness.Seal{Cert: string(m.cert), Message: message}
 }
 
-func (m *member) sees(r *witness.Root, losses ...*witness.Loss) *witness.Root {
-	seal := m.seal(cose.TypeRoot, r.Statement().Marshal())
+func (m *member) signRoot(r *witness.Root, losses ...*witness.Loss) *witness.Root {
+	seal := m.sign(cose.TypeRoot, r.Statement().Marshal())
 	return fixture.Must(r.WithLosses(losses).WithSeal(seal))(m)
 }
 
-func (m *member) accepts(t witness.Terms) *witness.Loss {
-	return fixture.Must(witness.NewLoss(t, m.seal(cose.TypeLoss, t.Marshal())))(m)
+func (m *member) acceptLoss(t witness.Terms) *witness.Loss {
+	return fixture.Must(witness.NewLoss(t, m.sign(cose.TypeLoss, t.Marshal())))(m)
 }

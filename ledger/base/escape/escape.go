@@ -15,7 +15,7 @@ import (
 // Line returns s as one line. Everything that does not print is shown as its code, and a long run
 // of spaces, which would wrap to a line of its own, as their number.
 func Line(s string) string {
-	s = escape(s, "")
+	s = escapeInvisible(s, "")
 	if !strings.Contains(s, "  ") && len(s) == utf8.RuneCountInString(s) {
 		return s
 	}
@@ -25,7 +25,7 @@ func Line(s string) string {
 		rest := strings.TrimLeftFunc(s[i:], isSpace)
 		gap := s[i : len(s)-len(rest)]
 		if n := utf8.RuneCountInString(gap); n > maxIndent {
-			gap = counted(n, "space")
+			gap = countMarker(n, "space")
 		}
 		b.WriteString(s[:i] + gap)
 		s = rest
@@ -34,11 +34,11 @@ func Line(s string) string {
 }
 
 // Text shows what does not print as its code in a text that keeps its lines and tabs.
-func Text(s string) string { return escape(s, "\n\t") }
+func Text(s string) string { return escapeInvisible(s, "\n\t") }
 
-// prints reports whether a character is the space or leaves a mark. Unicode has letters and marks
-// that do not, and JavaScript allows some of them in names.
-func prints(r rune) bool {
+// isVisible reports whether a character is the space or leaves a mark. Unicode has letters and
+// marks that do not, and JavaScript allows some of them in names.
+func isVisible(r rune) bool {
 	const blankBraille = 0x2800
 	return unicode.IsPrint(r) && (r < utf8.RuneSelf || r != utf8.RuneError && r != blankBraille &&
 		!unicode.In(r, unicode.Other_Default_Ignorable_Code_Point, unicode.Variation_Selector))
@@ -48,7 +48,7 @@ func prints(r rune) bool {
 func JSON(text []byte) []byte {
 	out := make([]byte, 0, len(text))
 	for _, r := range string(text) {
-		if r < 0x7f || prints(r) || unicode.Is(unicode.Zs, r) {
+		if r < 0x7f || isVisible(r) || unicode.Is(unicode.Zs, r) {
 			out = utf8.AppendRune(out, r)
 			continue
 		}
@@ -59,16 +59,16 @@ func JSON(text []byte) []byte {
 	return out
 }
 
-func escape(s, keep string) string {
-	fine := func(r rune) bool { // French and Japanese have spaces of their own
-		return prints(r) || unicode.Is(unicode.Zs, r) || strings.ContainsRune(keep, r)
+func escapeInvisible(s, allowed string) string {
+	isAllowed := func(r rune) bool { // French and Japanese have spaces of their own
+		return isVisible(r) || unicode.Is(unicode.Zs, r) || strings.ContainsRune(allowed, r)
 	}
-	if strings.IndexFunc(s, func(r rune) bool { return !fine(r) }) < 0 {
+	if strings.IndexFunc(s, func(r rune) bool { return !isAllowed(r) }) < 0 {
 		return s
 	}
 	var b strings.Builder
 	for _, r := range s {
-		if fine(r) {
+		if isAllowed(r) {
 			b.WriteRune(r)
 		} else {
 			q := strconv.QuoteRuneToASCII(r)
@@ -80,11 +80,11 @@ func escape(s, keep string) string {
 
 // Word returns s so that a shell reads it as one word, for commands that people copy.
 func Word(s string) string {
-	if s != "" && strings.Trim(s, wordLetters) == "" {
+	if s != "" && strings.Trim(s, shellSafeChars) == "" {
 		return s
 	}
 	return "'" + strings.ReplaceAll(s, "'", `'\''`) + "'"
 }
 
-// wordLetters mean nothing special to a shell.
-const wordLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@+="
+// shellSafeChars mean nothing special to a shell.
+const shellSafeChars = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-./:,@+="

@@ -18,26 +18,26 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// wanted holds what the auditor asked about particular transactions. It is filled before the ledger
-// is read, so that the audit keeps nothing else of a long ledger.
-type wanted struct {
-	receipts  []wantedReceipt
-	snapshots []wantedSnapshot
-	roots     map[ledger.Digest]bool       // true once a signature over it was seen
-	evidence  map[ledger.Digest]evidenceAt // of snapshots, by their digest
-	leaves    map[ledger.Seqno]signedLeaf  // of signature transactions
+// externalEvidence holds what the auditor asked about particular transactions. It is filled before
+// the ledger is read, so that the audit keeps nothing else of a long ledger.
+type externalEvidence struct {
+	receipts  []externalReceipt
+	snapshots []externalSnapshot
+	roots     map[ledger.Digest]bool             // true once a signature over it was seen
+	evidence  map[ledger.Digest]evidenceLocation // of snapshots, by their digest
+	leaves    map[ledger.Seqno]signedLeaf        // of signature transactions
 }
 
-// wantedReceipt is a receipt and the root it leads to, or the reason why it leads to none.
-type wantedReceipt struct {
+// externalReceipt is a receipt and the root it leads to, or the reason why it leads to none.
+type externalReceipt struct {
 	path, reason string
 	content      []byte
 	root         ledger.Digest
 }
 
-func newWanted(o Options) (*wanted, error) {
-	w := &wanted{
-		roots: map[ledger.Digest]bool{}, evidence: map[ledger.Digest]evidenceAt{},
+func loadExternalEvidence(o Options) (*externalEvidence, error) {
+	w := &externalEvidence{
+		roots: map[ledger.Digest]bool{}, evidence: map[ledger.Digest]evidenceLocation{},
 		leaves: map[ledger.Seqno]signedLeaf{},
 	}
 	for _, path := range o.Receipts {
@@ -45,8 +45,8 @@ func newWanted(o Options) (*wanted, error) {
 		if err != nil {
 			return nil, fmt.Errorf("reading a receipt: %w", err)
 		}
-		r := wantedReceipt{path: path, content: b}
-		if r.root, err = rootOf(b); err != nil {
+		r := externalReceipt{path: path, content: b}
+		if r.root, err = receiptRoot(b); err != nil {
 			r.reason = err.Error()
 		} else {
 			w.roots[r.root] = false
@@ -54,34 +54,34 @@ func newWanted(o Options) (*wanted, error) {
 		w.receipts = append(w.receipts, r)
 	}
 	for _, path := range o.Snapshots {
-		if err := w.snapshot(path); err != nil {
+		if err := w.loadSnapshot(path); err != nil {
 			return nil, err
 		}
 	}
 	return w, nil
 }
 
-// signedRoot notes that a signature covers a root.
-func (w *wanted) signedRoot(root ledger.Digest) {
+// markRootSigned notes that a signature covers a root.
+func (w *externalEvidence) markRootSigned(root ledger.Digest) {
 	if _, ok := w.roots[root]; ok {
 		w.roots[root] = true
 	}
 }
 
-// known compares the ledger with what the auditor knows from elsewhere. A ledger that was cut
-// short, or that is one of two histories, agrees with itself. Only a receipt or a transaction id
-// from outside shows the difference.
-func (c *checker) known(o Options) {
+// checkExternalEvidence compares the ledger with what the auditor knows from elsewhere. A ledger
+// that was cut short, or that is one of two histories, agrees with itself. Only a receipt or a
+// transaction id from outside shows the difference.
+func (c *checker) checkExternalEvidence(o Options) {
 	if id := o.AtLeast; !id.IsZero() {
-		if reason := c.contains(id); reason != "" {
-			c.report.add(Finding{
-				Severity: Invalid, Kind: Outside, File: c.at.file.name, Text: reason,
+		if reason := c.checkCommittedTx(id); reason != "" {
+			c.report.addFinding(Finding{
+				Severity: Invalid, Kind: Outside, File: c.pos.file.name, Text: reason,
 			})
 		}
 	}
-	for _, r := range c.wanted.receipts {
-		if severity, reason := c.knownReceipt(r); reason != "" {
-			c.report.add(Finding{
+	for _, r := range c.external.receipts {
+		if severity, reason := c.checkExternalReceipt(r); reason != "" {
+			c.report.addFinding(Finding{
 				Severity: severity, Kind: Outside, File: filepath.Base(r.path), Text: reason,
 			})
 			continue
@@ -90,19 +90,19 @@ func (c *checker) known(o Options) {
 	}
 }
 
-// contains returns why a committed transaction is not in the ledger, or "".
-func (c *checker) contains(id ledger.TxID) string {
+// checkCommittedTx returns why a committed transaction is not in the ledger, or "".
+func (c *checker) checkCommittedTx(id ledger.TxID) string {
 	if id.Seqno > c.report.LastSigned.Seqno {
 		return fmt.Sprintf("transaction %v is known to be committed, yet the ledger is signed up to %v only", id, c.report.LastSigned)
 	}
-	if view := c.viewOf(id.Seqno); view != id.View && view != 0 {
+	if view := c.viewAt(id.Seqno); view != id.View && view != 0 {
 		return fmt.Sprintf("transaction %v is known to be committed, yet the ledger has %d.%d in its place", id, view, id.Seqno)
 	}
 	return ""
 }
 
-// viewOf returns the view of an entry, 0 for one before the ledger at hand.
-func (c *checker) viewOf(seqno ledger.Seqno) ledger.View {
+// viewAt returns the view of an entry, 0 for one before the ledger at hand.
+func (c *checker) viewAt(seqno ledger.Seqno) ledger.View {
 	views := c.report.Views
 	i := sort.Search(len(views), func(i int) bool { return views[i].First > seqno })
 	if i == 0 {
@@ -111,17 +111,17 @@ func (c *checker) viewOf(seqno ledger.Seqno) ledger.View {
 	return views[i-1].View
 }
 
-// knownReceipt returns why a receipt is not of this ledger, or "". A receipt that leads elsewhere
-// shows another history only if a service of this ledger gave it, because anybody can make up
-// receipts.
-func (c *checker) knownReceipt(r wantedReceipt) (Severity, string) {
+// checkExternalReceipt returns why a receipt is not of this ledger, or "". A receipt that leads
+// elsewhere shows another history only if a service of this ledger gave it, because anybody can
+// make up receipts.
+func (c *checker) checkExternalReceipt(r externalReceipt) (Severity, string) {
 	if r.reason != "" {
 		return Invalid, r.reason
 	}
-	if c.wanted.roots[r.root] {
+	if c.external.roots[r.root] {
 		return Odd, ""
 	}
-	if err := c.gave(r.content); err != nil {
+	if err := c.verifyReceiptIssuer(r.content); err != nil {
 		return Unproven,
 			fmt.Sprintf("no service of this ledger gave this receipt, so it proves nothing about the ledger: %v", err)
 	}
@@ -129,24 +129,24 @@ func (c *checker) knownReceipt(r wantedReceipt) (Severity, string) {
 		fmt.Sprintf("it leads to root %s, which no signature in the ledger covers: it is of another history, or of a part that is missing", r.root.Hex())
 }
 
-// gave returns an error unless a receipt verifies for the service that the auditor trusts, or for
-// one before it. Without a trusted service the ledger itself may be made up.
-func (c *checker) gave(content []byte) error {
+// verifyReceiptIssuer returns an error unless a receipt verifies for the service that the auditor
+// trusts, or for one before it. Without a trusted service the ledger itself may be made up.
+func (c *checker) verifyReceiptIssuer(content []byte) error {
 	if c.trusted == nil {
 		return nil
 	}
-	err := gaveReceipt(c.trusted, content)
-	for i := 0; err != nil && i < len(c.services); i++ {
-		if gaveReceipt(c.services[i], content) == nil {
+	err := verifyReceipt(c.trusted, content)
+	for i := 0; err != nil && i < len(c.signedServices); i++ {
+		if verifyReceipt(c.signedServices[i], content) == nil {
 			return nil
 		}
 	}
 	return err
 }
 
-// gaveReceipt refuses a transparent statement: the receipt inside it does not cover the proof that
-// rootOf reads.
-func gaveReceipt(service *x509.Certificate, content []byte) error {
+// verifyReceipt refuses a transparent statement: the receipt inside it does not cover the proof
+// that receiptRoot reads.
+func verifyReceipt(service *x509.Certificate, content []byte) error {
 	v, err := receipt.Verify(content, keys.CertPEM(service.Raw), receipt.Options{})
 	if err == nil && v.Statement {
 		return errors.New("it is a transparent statement, with a proof that nothing signs")
@@ -154,7 +154,7 @@ func gaveReceipt(service *x509.Certificate, content []byte) error {
 	return err
 }
 
-func rootOf(b []byte) (ledger.Digest, error) {
+func receiptRoot(b []byte) (ledger.Digest, error) {
 	r, err := receipt.ParseEither(b)
 	if err != nil {
 		return ledger.Digest{}, err
@@ -162,8 +162,8 @@ func rootOf(b []byte) (ledger.Digest, error) {
 	return r.Root(), nil
 }
 
-// evidenceAt is a snapshot that the ledger vouches for.
-type evidenceAt struct {
+// evidenceLocation is a snapshot that the ledger vouches for.
+type evidenceLocation struct {
 	id      ledger.TxID
 	version ledger.Seqno
 }
@@ -174,12 +174,12 @@ type signedLeaf struct {
 	views int // views begun so far
 }
 
-// snapshotEvidence checks the transaction that vouches for a snapshot.
-func (c *checker) snapshotEvidence(e *ledger.Entry) {
+// checkSnapshotEvidence checks the transaction that vouches for a snapshot.
+func (c *checker) checkSnapshotEvidence(e *ledger.Entry) {
 	if receipt.IsSignature(e.Public.Writes) {
-		c.signs.add(e.Seqno)
-		if _, ok := c.wanted.leaves[e.Seqno]; ok {
-			c.wanted.leaves[e.Seqno] = signedLeaf{leaf: c.leaf, views: len(c.report.Views)}
+		c.signatureSeqnos.add(e.Seqno)
+		if _, ok := c.external.leaves[e.Seqno]; ok {
+			c.external.leaves[e.Seqno] = signedLeaf{leaf: c.leaf, views: len(c.report.Views)}
 		}
 	}
 	row, ok := e.Public.Writes.Single(snapshot.EvidenceTable)
@@ -188,42 +188,43 @@ func (c *checker) snapshotEvidence(e *ledger.Entry) {
 	}
 	evidence, err := snapshot.ParseEvidence(row)
 	if err != nil {
-		c.invalid(Form, "%v", err)
+		c.reportInvalid(Form, "%v", err)
 		return
 	}
 	c.report.SnapshotsSeen++
-	if _, ok := c.wanted.evidence[evidence.Hash]; ok {
-		c.wanted.evidence[evidence.Hash] = evidenceAt{id: e.ID(), version: evidence.Version}
+	if _, ok := c.external.evidence[evidence.Hash]; ok {
+		c.external.evidence[evidence.Hash] = evidenceLocation{id: e.ID(), version: evidence.Version}
 	}
 	if !bytes.Equal(evidence.Marshal(), row) {
-		c.unusual(snapshot.EvidenceTable)
+		c.reportUnusualEncoding(snapshot.EvidenceTable)
 	}
 	switch {
 	case e.Public.Type.HasClaims() && e.Public.Claims != evidence.Hash:
-		c.invalid(Form, "it vouches for snapshot %s but claims %s", evidence.Hash.Hex(),
+		c.reportInvalid(Form, "it vouches for snapshot %s but claims %s", evidence.Hash.Hex(),
 			e.Public.Claims.Hex())
-	case !c.lost && evidence.Version >= c.report.First.Seqno && !c.signs.has(evidence.Version):
-		c.invalid(Contradiction,
+	case !c.treeLost && evidence.Version >= c.report.First.Seqno &&
+		!c.signatureSeqnos.has(evidence.Version):
+		c.reportInvalid(Contradiction,
 			"it vouches for a snapshot at %d, which is no signature transaction before it",
 			evidence.Version)
 	}
 }
 
-// wantedSnapshot has the content of a snapshot file, or the fault in the file itself.
-type wantedSnapshot struct {
+// externalSnapshot has the content of a snapshot file, or the fault in the file itself.
+type externalSnapshot struct {
 	path, reason string
 	name         snapshot.Name
-	named        bool
+	hasValidName bool
 	digest       ledger.Digest
 	seqno        ledger.Seqno
 	leaf         ledger.Digest
 	views        []ledger.Seqno
 	root         ledger.Digest // that its receipt leads to
-	proof        string        // what is wrong with the receipt
+	receiptError string        // what is wrong with the receipt
 }
 
-// snapshot reads a whole snapshot file, and keeps what is compared later.
-func (w *wanted) snapshot(path string) error {
+// loadSnapshot reads a whole snapshot file, and keeps what is compared later.
+func (w *externalEvidence) loadSnapshot(path string) error {
 	b, err := textfile.File(path, snapshot.MaxFile)
 	if errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("a snapshot file: %w", err)
@@ -231,46 +232,47 @@ func (w *wanted) snapshot(path string) error {
 	if err != nil {
 		return fmt.Errorf("reading a snapshot: %w", err)
 	}
-	x := wantedSnapshot{path: path}
+	x := externalSnapshot{path: path}
 	if s, err := snapshot.Parse(b); err != nil {
 		x.reason = err.Error()
 	} else {
 		x.digest, x.seqno, x.leaf, x.views = s.Digest(), s.Seqno, s.Leaf, slices.Clone(s.Views)
-		w.evidence[x.digest], w.leaves[x.seqno] = evidenceAt{}, signedLeaf{}
-		if x.name, x.named = snapshot.ParseName(filepath.Base(path)); x.named && x.name.Committed {
-			w.proof(&x, s)
+		w.evidence[x.digest], w.leaves[x.seqno] = evidenceLocation{}, signedLeaf{}
+		if x.name, x.hasValidName = snapshot.ParseName(filepath.Base(path)); x.hasValidName &&
+			x.name.Committed {
+			w.loadSnapshotReceipt(&x, s)
 		}
 	}
 	w.snapshots = append(w.snapshots, x)
 	return nil
 }
 
-// proof checks the receipt in the file.
-func (w *wanted) proof(x *wantedSnapshot, s *snapshot.Snapshot) {
+// loadSnapshotReceipt checks the receipt in the file.
+func (w *externalEvidence) loadSnapshotReceipt(x *externalSnapshot, s *snapshot.Snapshot) {
 	r, err := receipt.ParseEither(s.Proof)
 	switch {
 	case err != nil:
-		x.proof = err.Error()
+		x.receiptError = err.Error()
 	case r.Components == nil || r.Components.Claims == nil || *r.Components.Claims != x.digest:
-		x.proof = "its receipt is not about it"
+		x.receiptError = "its receipt is not about it"
 	default:
 		x.root = r.Root()
 		w.roots[x.root] = false
 	}
 }
 
-// snapshots compares snapshot files with the ledger.
-func (c *checker) snapshots() {
-	for i := range c.wanted.snapshots {
-		s := &c.wanted.snapshots[i]
-		severity, reason := Invalid, c.snapshot(s)
-		if at := c.wanted.evidence[s.digest].id; reason == "" &&
+// checkSnapshots compares snapshot files with the ledger.
+func (c *checker) checkSnapshots() {
+	for i := range c.external.snapshots {
+		s := &c.external.snapshots[i]
+		severity, reason := Invalid, c.checkSnapshot(s)
+		if at := c.external.evidence[s.digest].id; reason == "" &&
 			at.Seqno > c.report.LastSigned.Seqno {
 			severity, reason = Unproven,
 				fmt.Sprintf("the entry that vouches for it, %v, is not signed: anybody could have appended it", at)
 		}
 		if reason != "" {
-			c.report.add(Finding{
+			c.report.addFinding(Finding{
 				Severity: severity, Kind: Outside, File: filepath.Base(s.path), Text: reason,
 			})
 			continue
@@ -279,13 +281,13 @@ func (c *checker) snapshots() {
 	}
 }
 
-// snapshot returns what is wrong with a snapshot, or "". The evidence in the ledger proves it. Its
-// receipt must lead, through that evidence, to a root that the ledger's signatures cover.
-func (c *checker) snapshot(s *wantedSnapshot) string {
+// checkSnapshot returns what is wrong with a snapshot, or "". The evidence in the ledger proves it.
+// Its receipt must lead, through that evidence, to a root that the ledger's signatures cover.
+func (c *checker) checkSnapshot(s *externalSnapshot) string {
 	if s.reason != "" {
 		return s.reason
 	}
-	evidence := c.wanted.evidence[s.digest]
+	evidence := c.external.evidence[s.digest]
 	if evidence.id.IsZero() {
 		return fmt.Sprintf("the ledger vouches for no snapshot with digest %s", s.digest.Hex())
 	}
@@ -293,21 +295,21 @@ func (c *checker) snapshot(s *wantedSnapshot) string {
 		return fmt.Sprintf("it is of %d, the ledger vouches for it at %d",
 			s.seqno, evidence.version)
 	}
-	if !s.named || s.name.Seqno != s.seqno || s.name.Evidence != evidence.id.Seqno {
+	if !s.hasValidName || s.name.Seqno != s.seqno || s.name.Evidence != evidence.id.Seqno {
 		return fmt.Sprintf("its name is not that of the snapshot at %d proven at %d",
 			s.seqno, evidence.id.Seqno)
 	}
-	signed := c.wanted.leaves[s.seqno]
+	signed := c.external.leaves[s.seqno]
 	if signed.views == 0 || signed.leaf != s.leaf {
 		return fmt.Sprintf("the leaf in it is not that of entry %d", s.seqno)
 	}
 	if views := c.viewHistory(signed.views); !slices.Equal(views, s.views) {
 		return fmt.Sprintf("its history of views is %v, the ledger's %v", s.views, views)
 	}
-	if s.proof != "" {
-		return s.proof
+	if s.receiptError != "" {
+		return s.receiptError
 	}
-	if s.name.Committed && !c.wanted.roots[s.root] {
+	if s.name.Committed && !c.external.roots[s.root] {
 		return fmt.Sprintf("its receipt leads to root %s, which no signature in the ledger covers",
 			s.root.Hex())
 	}

@@ -22,34 +22,36 @@ func Readings(b []byte) iter.Seq2[[]byte, string] {
 		if !bytes.Equal(text, b) {
 			encoding = "in UTF-8 and without a byte-order mark"
 		}
-		if !lineEnds(text, encoding, yield) {
+		if !yieldLineEndVariants(text, encoding, yield) {
 			return
 		}
 		if unix := bytes.ReplaceAll(text, []byte("\r\n"), []byte("\n")); len(unix) < len(text) {
-			lineEnds(unix, joined(encoding, "with line ends as on Linux"), yield)
+			yieldLineEndVariants(unix, joinDescriptions(encoding, "with line ends as on Linux"),
+				yield)
 		}
 	}
 }
 
-// lineEnds removes the line ends that editors add at the end, or adds one.
-func lineEnds(text []byte, how string, yield func([]byte, string) bool) bool {
+// yieldLineEndVariants removes the line ends that editors add at the end, or adds one.
+func yieldLineEndVariants(text []byte, how string, yield func([]byte, string) bool) bool {
 	if how != "" && !yield(text, how) {
 		return false
 	}
 	rest, ended := bytes.CutSuffix(text, []byte("\n"))
-	if !ended && !yield(append(bytes.Clone(text), '\n'), joined(how, "with a last line end")) {
+	if !ended && !yield(append(bytes.Clone(text), '\n'),
+		joinDescriptions(how, "with a last line end")) {
 		return false
 	}
 	if rest = bytes.TrimSuffix(rest, []byte("\r")); ended &&
-		!yield(rest, joined(how, "without its last line end")) {
+		!yield(rest, joinDescriptions(how, "without its last line end")) {
 		return false
 	}
-	bare := bytes.TrimRight(rest, blank)
+	bare := bytes.TrimRight(rest, jsonWhitespace)
 	return len(bare) == len(rest) || yield(bare,
-		joined(how, "without the blanks and blank lines at its end"))
+		joinDescriptions(how, "without the blanks and blank lines at its end"))
 }
 
-func joined(parts ...string) string {
+func joinDescriptions(parts ...string) string {
 	if parts[0] == "" {
 		parts = parts[1:]
 	}

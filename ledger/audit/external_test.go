@@ -16,7 +16,7 @@ import (
 // the ledger, with evidence of a snapshot of his own.
 func TestSnapshotsThatOnlyTheTailVouchesFor(t *testing.T) {
 	f := newForge(t)
-	f.data()
+	f.addDataEntry()
 	f.sign(nil)
 	leaf := f.leaves[f.id.Seqno]
 	file := fixture.Must(snapshot.Seal(&snapshot.State{
@@ -30,15 +30,15 @@ func TestSnapshotsThatOnlyTheTailVouchesFor(t *testing.T) {
 	name := filepath.Join(t.TempDir(), snapshot.Name{
 		Seqno: f.id.Seqno, Evidence: f.id.Seqno + 1,
 	}.String())
-	write(t, name, file)
-	f.addWith(0, digest, writes(snapshot.EvidenceTable, ledger.SingleKey,
+	writeFile(t, name, file)
+	f.addWith(0, digest, writeRow(snapshot.EvidenceTable, ledger.SingleKey,
 		string(snapshot.Evidence{Hash: digest, Version: f.id.Seqno}.Marshal())))
 	o := Options{ServiceCert: f.serviceCert, Snapshots: []string{name}}
-	if r := audited(t, o, f.folder()); r.OK() || r.Altered() || r.Snapshots != 0 {
+	if r := mustVerify(t, o, f.writeDir()); r.OK() || r.Altered() || r.Snapshots != 0 {
 		t.Errorf("nobody signed its evidence:\n%s", r.Summary())
 	}
 	f.sign(nil)
-	if r := audited(t, o, f.folder()); !r.OK() || r.Snapshots != 1 {
+	if r := mustVerify(t, o, f.writeDir()); !r.OK() || r.Snapshots != 1 {
 		t.Errorf("the service signed its evidence:\n%s", r.Summary())
 	}
 }
@@ -48,21 +48,23 @@ func TestMadeUpReceipts(t *testing.T) {
 	f, stranger := newForge(t), newForge(t)
 	f.sign(nil)
 	name := filepath.Join(t.TempDir(), "receipt.json")
-	given := func(by *forge) *Report {
+	given := func(by *ledgerForge) *Report {
 		r := &receipt.Receipt{Cert: string(by.nodeCert), NodeID: by.node.ID(),
 			Components: &receipt.Components{
 				CommitEvidence: "ce:2.2:" + strings.Repeat("0", 64), Claims: &ledger.Digest{},
 			}}
 		root := r.Root()
 		r.Signature = fixture.Must(by.node.SignDigestDER(rand.Reader, root[:]))(t)
-		write(t, name, r.Marshal())
-		return audited(t, Options{ServiceCert: f.serviceCert, Receipts: []string{name}}, f.folder())
+		writeFile(t, name, r.Marshal())
+		return mustVerify(t, Options{ServiceCert: f.serviceCert, Receipts: []string{name}},
+			f.writeDir())
 	}
 	if r := given(stranger); r.OK() || r.Altered() ||
-		!mentions(r, Unproven, "receipt.json", "proves nothing") {
+		!hasFinding(r, Unproven, "receipt.json", "proves nothing") {
 		t.Errorf("a stranger's:\n%s", r.Summary())
 	}
-	if r := given(f); !r.Altered() || !mentions(r, Invalid, "receipt.json", "of another history") {
+	if r := given(f); !r.Altered() || !hasFinding(r, Invalid, "receipt.json",
+		"of another history") {
 		t.Errorf("a true one of another history:\n%s", r.Summary())
 	}
 	trusted := f.serviceCert
