@@ -81,7 +81,7 @@ func (r *Receipt) Marshal() []byte {
 			w.Proof = append(w.Proof, wireStep{Right: hexPointer(s.Hash)})
 		}
 	}
-	return marshalPlain(w)
+	return marshalInOrder(w)
 }
 
 // MarshalJSON makes a receipt usable inside other JSON values.
@@ -228,8 +228,8 @@ func parseDigest(s *string, what string) (*ledger.Digest, error) {
 	return &d, nil
 }
 
-// marshalPlain writes JSON as CCF does. Fields are declared in the order of their keys.
-func marshalPlain(v any) []byte {
+// marshalInOrder writes JSON as CCF does. Fields are declared in the order of their keys.
+func marshalInOrder(v any) []byte {
 	b, _ := jsondoc.Plain(v) // only texts, numbers and lists of them get here
 	return b
 }

@@ -69,7 +69,7 @@ func (s *NodeSignature) Marshal() []byte {
 	if nonce == "" {
 		nonce = ledger.Digest{}.Hex()
 	}
-	return marshalPlain(wireSignature{
+	return marshalInOrder(wireSignature{
 		Cert: s.Cert, CommitSeqno: s.CommitSeqno, CommitView: s.CommitView, Nonce: nonce,
 		Node: s.NodeID, Root: s.Root.Hex(),
 		Seqno: s.TxID.Seqno, Sig: base64.StdEncoding.EncodeToString(s.Signature), View: s.TxID.View,
@@ -211,7 +211,7 @@ func ParseCOSERow(row []byte) ([]byte, error) {
 
 // MarshalCOSERow writes the row of COSESignaturesTable.
 func MarshalCOSERow(signature []byte) []byte {
-	return marshalPlain(base64.StdEncoding.EncodeToString(signature))
+	return marshalInOrder(base64.StdEncoding.EncodeToString(signature))
 }
 
 // leafWithoutClaims returns the leaf of an entry of type 3.

@@ -11,8 +11,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// decodeUTF16 returns a text in UTF-16, without a mark.
-func decodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
+// encodeUTF16 returns a text in UTF-16, without a mark.
+func encodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 	for _, unit := range utf16.Encode([]rune(text)) {
 		b = order.AppendUint16(b, unit)
 	}
@@ -21,7 +21,7 @@ func decodeUTF16(text string, order binary.AppendByteOrder) (b []byte) {
 
 // savedEncodings returns one text in all the ways in which editors save it.
 func savedEncodings(text string) map[string][]byte {
-	little, big := decodeUTF16(text, binary.LittleEndian), decodeUTF16(text, binary.BigEndian)
+	little, big := encodeUTF16(text, binary.LittleEndian), encodeUTF16(text, binary.BigEndian)
 	return map[string][]byte{
 		"UTF-8":                      []byte(text),
 		"UTF-8 with a mark":          append([]byte("\xef\xbb\xbf"), text...),
@@ -121,7 +121,7 @@ func TestReadingsFindTheTextBehindAFile(t *testing.T) {
 		{"\xef\xbb\xbf" + claim + "\n", claim, "in UTF-8 and without a byte-order mark, without its last line end"},
 		{"paid 30\r\nto Jürgen", claim, "with line ends as on Linux"},
 		{"paid 30\r\nto Jürgen\r\n", claim, "with line ends as on Linux, without its last line end"},
-		{"\xff\xfe" + string(decodeUTF16("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
+		{"\xff\xfe" + string(encodeUTF16("paid 30\r\nto Jürgen\r\n", binary.LittleEndian)), claim, "in UTF-8 and without a byte-order mark, with line ends as on Linux, without its last line end"},
 	} {
 		found := false
 		for text, how := range textfile.Readings([]byte(tt.file)) {
