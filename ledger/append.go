@@ -25,7 +25,7 @@ var (
 	ErrNoTxID        = errors.New("an entry needs a transaction id with view and seqno above zero")
 )
 
-// minPublicSizeType4 is the public domain of a type 4 entry without maps.
+// minPublicSizeType4 is the size of the public domain of a type 4 entry without maps.
 const minPublicSizeType4 = fixedPublicSize + 2*sha256.Size
 
 // EntrySpare is the capacity that AppendEntry needs beyond the entry itself. The tag is made after
@@ -106,7 +106,7 @@ func AppendPublic(dst []byte, p Public) []byte {
 	return AppendMaps(dst, p.Writes, true)
 }
 
-// sealInPlace encrypts entry[plain:] where it is and puts the tag in its place.
+// sealInPlace encrypts entry[privateOffset:] in place, and moves the tag behind the header.
 // entry must have EntrySpare bytes of capacity left.
 func sealInPlace(entry []byte, privateOffset int, s Sealer) {
 	iv, aad := entry[HeaderSize+TagSize:frameSize-8], entry[frameSize:privateOffset]
@@ -145,7 +145,7 @@ func StampFor(claims Digest, id TxID, s Sealer) Digest {
 	return Stamp(claims, evidenceDigest(id, s.CommitNonce(id)))
 }
 
-// maxEvidenceSize is "ce:" + two 20-digit numbers + "." + ":" + 64 hex digits.
+// maxEvidenceSize is the length of "ce:" + two 20-digit numbers + "." + ":" + 64 hex digits.
 const maxEvidenceSize = 3 + 2*20 + 2 + 2*sha256.Size
 
 func appendEvidence(dst []byte, id TxID, nonce [32]byte) []byte {

@@ -34,7 +34,7 @@ const (
 	// maxWindow bounds the entries between two signatures that can be told apart when their root
 	// does not match.
 	maxWindow = 1 << 20
-	// maxCertsPerNode bounds the remembered certificates of one node.
+	// maxCertsPerNode bounds the retained certificates of one node.
 	maxCertsPerNode = 1 << 10
 	// progressIntervalBytes is the distance between two calls of Progress, in bytes.
 	progressIntervalBytes = 16 << 20
@@ -124,6 +124,7 @@ func Verify(dirs []string, o Options) (*Report, error) {
 	}
 }
 
+// verifyOnce is one attempt of Verify, on one listing of the directories.
 func verifyOnce(dirs []string, o Options) (*Report, error) {
 	r := &Report{Types: map[ledger.EntryType]int{}, maxFindings: o.MaxFindings}
 	files, err := listChunkFiles(dirs, o.CommittedOnly, r)
@@ -171,7 +172,7 @@ func verifyOnce(dirs []string, o Options) (*Report, error) {
 	return r, nil
 }
 
-// setTrustedCert reads the certificate that the auditor trusts.
+// setTrustedCert parses the service certificate that the auditor trusts, if one was given.
 func (c *checker) setTrustedCert(pem []byte) error {
 	if len(pem) == 0 {
 		return nil

@@ -48,8 +48,8 @@ func (f *Finding) canBeCause() bool {
 }
 
 // explains reports whether the finding is a reason for another one. An entry that was altered
-// explains all that is wrong in it. One that told something about the service also explains why
-// later entries seem to be by strangers, or to contradict it.
+// explains all that is wrong in it. One that wrote to a service table also explains why later
+// entries seem to have unknown signers, or to contradict it.
 func (f *Finding) explains(other *Finding) bool {
 	switch {
 	case !f.canBeCause() || f.Severity == Odd && other.Severity != Odd:
@@ -66,7 +66,8 @@ func (f *Finding) explains(other *Finding) bool {
 		(other.Kind == Signer || other.Kind == Contradiction)
 }
 
-// evictForCause makes room for a cause that comes late, because its consequences say less.
+// evictForCause puts a cause into a full report, in place of the last finding that cannot be a
+// cause. Consequences say less than their cause.
 func (r *Report) evictForCause(f Finding) {
 	for i, old := range slices.Backward(r.Findings) {
 		if !old.canBeCause() {
@@ -80,7 +81,7 @@ func (r *Report) evictForCause(f Finding) {
 func (r *Report) orderFindings() {
 	found := r.Findings
 	var causes []int
-	consequences := map[int][]int{} // consequences of each cause
+	consequences := map[int][]int{} // by index of the cause
 	for i := range found {
 		if cause := rootCause(found, i); cause == i {
 			causes = append(causes, i)
@@ -112,7 +113,7 @@ func rootCause(found []Finding, i int) int {
 // appendWithConsequences adds a cause and its consequences.
 func (r *Report) appendWithConsequences(found []Finding, cause int, consequences []int) {
 	at := len(r.Findings)
-	r.Findings = append(r.Findings, found[cause]) // there is room for all, so that it stays there
+	r.Findings = append(r.Findings, found[cause]) // the capacity suffices, so pointers stay valid
 	for _, i := range consequences {
 		f := found[i]
 		f.Follows = &r.Findings[at]

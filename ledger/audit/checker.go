@@ -16,17 +16,27 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// checker keeps, from entry to entry, what the ledger has said so far.
+// checker replays the public tables of a ledger, and checks each entry against the state before it.
+// One goroutine owns it. Only prepareEntry runs on others, and it reads nothing but lastSigners.
+//
+// Its Merkle tree is in one of two states:
+//
+//	known → lost   a file does not begin at nextSeqno, or an unreadable entry ends its file
+//	lost  → known  a signature transaction stores a tree that leads to the root that it states
+//
+// A known tree that differs from such a stored tree is replaced by it, too. Invariant: while the
+// tree is known, it has one leaf for each seqno below nextSeqno. In both states, window has the
+// first maxWindow leaves that were read from lastSignature on.
 type checker struct {
 	report       *Report
 	trusted      *x509.Certificate          // what the auditor was given, or nil
-	partial      bool                       // the beginning is missing, and may be
-	reportedOnce map[string]bool            // remarks already made
-	verifiers    keys.Verifiers             // of services and nodes, which sign much
-	lastSigners  atomic.Pointer[signerKeys] // of the last good root
+	partial      bool                       // the beginning is missing, as Options.Partial allows
+	reportedOnce map[string]bool            // texts of reportOddOnce so far
+	verifiers    keys.Verifiers             // of services and nodes, which sign many roots
+	lastSigners  atomic.Pointer[signerKeys] // of the last verified root
 	onEntry      func(Seen)
 
-	// Owned by entry: the current position.
+	// Owned by visitEntry: the current position.
 	pos        entryPosition
 	id         ledger.TxID // of the current entry
 	leaf       ledger.Digest
@@ -43,19 +53,19 @@ type checker struct {
 	tree            lazyFrontier
 	treeLost        bool               // an entry could not be read, so the tree is not known
 	treeLostAt      ledger.Seqno       // the first such entry
-	stateIncomplete bool               // something that the ledger said of the service is not known
-	window          []windowLeaf       // leaves from the last good signature on
-	lastSignature   *verifiedSignature // the last good one
+	stateIncomplete bool               // some writes to service tables are not known
+	window          []windowLeaf       // leaves from lastSignature on
+	lastSignature   *verifiedSignature // nil before the first one that verifies
 	recentRoots     []cosign.Root      // of the last signature transactions, to check co-signatures
 
-	// Owned by vouch.go.
+	// Owned by signers.go.
 	signer      signerCert
 	partService *x509.Certificate // the service of the last part
 	// signedServices are those of all parts that are signed. Others prove nothing, because anybody
 	// can append a part.
 	signedServices []*x509.Certificate
 
-	// Owned by service.go, parties.go, secrets.go, known.go.
+	// Owned by service.go, participants.go, secrets.go, external.go.
 	service         serviceState
 	nodes           map[string]*nodeState
 	members         map[string]*ecdsa.PublicKey
@@ -64,7 +74,7 @@ type checker struct {
 	external        *externalEvidence
 }
 
-// windowLeaf is a leaf and the place of its entry.
+// windowLeaf is a leaf and the position of its entry.
 type windowLeaf struct {
 	leaf               ledger.Digest
 	id                 ledger.TxID
@@ -109,7 +119,7 @@ func (c *checker) addFinding(s Severity, k Kind, format string, args ...any) {
 	c.report.addFinding(f)
 }
 
-// beginFile implements visitor. Files must follow each other without a gap.
+// beginFile implements entryVisitor. Files must follow each other without a gap.
 func (c *checker) beginFile(f *chunkFile) {
 	if f.first != c.nextSeqno {
 		c.pos, c.id = entryPosition{file: f}, ledger.TxID{}
@@ -135,14 +145,14 @@ func (c *checker) beginFile(f *chunkFile) {
 	c.nextSeqno = f.first
 }
 
-// prepareEntry implements visitor.
+// prepareEntry implements entryVisitor.
 func (c *checker) prepareEntry(p *preparedEntry) {
 	if p.parse() {
 		c.prepareParsed(p)
 	}
 }
 
-// prepareParsed does the work of prepare for an entry that is parsed.
+// prepareParsed does the work of prepareEntry for an entry that is parsed.
 func (c *checker) prepareParsed(p *preparedEntry) {
 	p.leaf = p.e.Leaf()
 	ws := p.e.Public.Writes
@@ -154,7 +164,7 @@ func (c *checker) prepareParsed(p *preparedEntry) {
 	}
 }
 
-// visitEntry implements visitor.
+// visitEntry implements entryVisitor.
 func (c *checker) visitEntry(p *preparedEntry, at entryPosition) bool {
 	c.pos, c.id = at, ledger.TxID{Seqno: c.nextSeqno, View: c.view}
 	if p.err != nil {
@@ -207,7 +217,7 @@ func (c *checker) notifySeen(p *preparedEntry, e *ledger.Entry) {
 // serviceTablePrefix is the prefix of the names of the service's own tables.
 const serviceTablePrefix = "public:ccf."
 
-// applyServiceTables follows what the ledger says about the service.
+// applyServiceTables checks an entry's writes to the service's own tables, and updates the state.
 func (c *checker) applyServiceTables(e *ledger.Entry) {
 	ws := e.Public.Writes
 	c.applyServiceIdentity(e)
@@ -253,7 +263,7 @@ func (c *checker) markTreeLost() {
 	c.treeLost, c.stateIncomplete = true, true
 }
 
-// checkHeader checks the header of the entry.
+// checkHeader checks the entry's view and fixed fields, and records where a view begins.
 func (c *checker) checkHeader(e *ledger.Entry) {
 	p := &e.Public
 	switch {
@@ -307,7 +317,7 @@ func (c *checker) countEntry(e *ledger.Entry) {
 	r.Last = e.ID()
 }
 
-// endFile implements visitor.
+// endFile implements entryVisitor.
 func (c *checker) endFile(f *chunkFile, complete bool) {
 	if complete && c.previous.file == f && !c.previous.verifySignatureTx {
 		c.reportInvalid(Chunk, "the chunk ends here, but not with a signature transaction")

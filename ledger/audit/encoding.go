@@ -7,16 +7,17 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// form.go tells a value that is only written in another way from one that breaks its format.
+// This file distinguishes a value that is only encoded in another way from one that breaks its
+// format.
 
-// reportUnusualEncoding remarks on bytes that no known release writes, and that no signature and no
-// rule of the format contradicts.
+// reportUnusualEncoding adds an Odd finding for bytes that no known release writes, and that no
+// signature and no rule of the format contradicts.
 func (c *checker) reportUnusualEncoding(what string) {
 	c.reportOddOnce(Form,
 		what+" is not written as known releases write it, which is no fault by itself")
 }
 
-// The members of a node's signature. The others are optional.
+// The JSON members of a node's signature. Those that are not required are optional.
 var (
 	requiredSignatureFields = []string{"node", "root", "seqno", "sig", "view"}
 	knownSignatureFields    = append([]string{
@@ -25,9 +26,9 @@ var (
 		requiredSignatureFields...)
 )
 
-// isEquivalentSignatureRow reports whether a row tells every reader the same as its usual encoding.
-// Order, blanks, further members and absent optional ones do not matter. A name that differs from a
-// known one in a single byte is damage.
+// isEquivalentSignatureRow reports whether a row means the same to every parser as its usual
+// encoding. Order, blanks, further members and absent optional ones do not matter. A name that
+// differs from a known one in a single byte is damage.
 func isEquivalentSignatureRow(row, usual []byte) bool {
 	got, err := jsondoc.Parse(row)
 	want, _ := jsondoc.Parse(usual) // just written

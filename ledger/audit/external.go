@@ -18,8 +18,8 @@ import (
 	"concordat/ledger/snapshot"
 )
 
-// externalEvidence holds what the auditor asked about particular transactions. It is filled before
-// the ledger is read, so that the audit keeps nothing else of a long ledger.
+// externalEvidence holds the auditor's receipts and snapshots, and what the ledger has about them.
+// It is filled before the ledger is read, so that the audit keeps nothing else of a long ledger.
 type externalEvidence struct {
 	receipts  []externalReceipt
 	snapshots []externalSnapshot
@@ -101,7 +101,7 @@ func (c *checker) checkCommittedTx(id ledger.TxID) string {
 	return ""
 }
 
-// viewAt returns the view of an entry, 0 for one before the ledger at hand.
+// viewAt returns the view of an entry, 0 for one before the audited files.
 func (c *checker) viewAt(seqno ledger.Seqno) ledger.View {
 	views := c.report.Views
 	i := sort.Search(len(views), func(i int) bool { return views[i].First > seqno })
@@ -112,7 +112,7 @@ func (c *checker) viewAt(seqno ledger.Seqno) ledger.View {
 }
 
 // checkExternalReceipt returns why a receipt is not of this ledger, or "". A receipt that leads
-// elsewhere shows another history only if a service of this ledger gave it, because anybody can
+// elsewhere shows another history only if a service of this ledger issued it, because anybody can
 // make up receipts.
 func (c *checker) checkExternalReceipt(r externalReceipt) (Severity, string) {
 	if r.reason != "" {
@@ -162,7 +162,7 @@ func receiptRoot(b []byte) (ledger.Digest, error) {
 	return r.Root(), nil
 }
 
-// evidenceLocation is a snapshot that the ledger vouches for.
+// evidenceLocation is the evidence transaction of a snapshot, and the snapshot's seqno in it.
 type evidenceLocation struct {
 	id      ledger.TxID
 	version ledger.Seqno
@@ -174,7 +174,8 @@ type signedLeaf struct {
 	views int // views begun so far
 }
 
-// checkSnapshotEvidence checks the transaction that vouches for a snapshot.
+// checkSnapshotEvidence checks the evidence transaction of a snapshot. It also records the
+// signature transactions, at which snapshots are taken.
 func (c *checker) checkSnapshotEvidence(e *ledger.Entry) {
 	if receipt.IsSignature(e.Public.Writes) {
 		c.signatureSeqnos.add(e.Seqno)
@@ -247,7 +248,7 @@ func (w *externalEvidence) loadSnapshot(path string) error {
 	return nil
 }
 
-// loadSnapshotReceipt checks the receipt in the file.
+// loadSnapshotReceipt checks that the file's receipt is about the snapshot, and records its root.
 func (w *externalEvidence) loadSnapshotReceipt(x *externalSnapshot, s *snapshot.Snapshot) {
 	r, err := receipt.ParseEither(s.Proof)
 	switch {

@@ -177,8 +177,8 @@ func originalName(name string) string {
 	return prefixLedger + first + "-" + last
 }
 
-// noteOmitted notes the first file that seems to continue the ledger. Whether it does is known once
-// the others are read.
+// noteOmitted records a file whose name contains that of a chunk. Whether it continues the ledger
+// is known once the others are read.
 func (r *Report) noteOmitted(name string) {
 	proper := originalName(name)
 	if f, known := parseChunkName(proper); known && !strings.HasSuffix(name, suffixIgnored) {
@@ -186,7 +186,7 @@ func (r *Report) noteOmitted(name string) {
 	}
 }
 
-// findEarlyEnd checks whether a file that was left out continues the ledger at its end.
+// findEarlyEnd sets EndsEarly to the first omitted file that begins after the last entry.
 func (r *Report) findEarlyEnd() {
 	for _, o := range r.omitted {
 		if o.First > r.Last.Seqno && (r.EndsEarly == nil || o.First < r.EndsEarly.First) {
@@ -195,7 +195,7 @@ func (r *Report) findEarlyEnd() {
 	}
 }
 
-// selectChunkFiles picks one file for each stretch of the ledger. It prefers committed files to
+// selectChunkFiles picks one file for each range of seqnos. It prefers committed files to
 // others, and finished ones to those of a running recovery.
 func selectChunkFiles(found []chunkFile, r *Report) ([]chunkFile, error) {
 	slices.SortStableFunc(found, func(a, b chunkFile) int {
@@ -231,6 +231,7 @@ func selectChunkFiles(found []chunkFile, r *Report) ([]chunkFile, error) {
 	return out, nil
 }
 
+// preferenceRank orders files that begin at the same seqno. The lowest rank wins.
 func preferenceRank(f chunkFile) int {
 	n := 0
 	if !f.committed {

@@ -224,7 +224,7 @@ func hasUncovered(r *Report, what string) bool {
 	return slices.ContainsFunc(r.Uncovered, func(u Uncovered) bool { return u.What == what })
 }
 
-// TestForgedSignatures has one line for each lie in a signature transaction.
+// TestForgedSignatures has one line for each forgery in a signature transaction.
 func TestForgedSignatures(t *testing.T) {
 	stranger := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	for name, c := range map[string]struct {
@@ -282,7 +282,7 @@ func TestForgedSignatures(t *testing.T) {
 	}
 }
 
-// TestForgedHistories has one line for each lie that a signature would cover if the signer lied.
+// TestForgedHistories has one line for each false history that a faulty signer could sign.
 func TestForgedHistories(t *testing.T) {
 	stranger := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	node := stranger.ID()
@@ -377,7 +377,7 @@ func TestForgedHistories(t *testing.T) {
 	}
 }
 
-// TestForgedGovernance has one line for each lie about what members signed.
+// TestForgedGovernance has one line for each forgery of what members signed.
 func TestForgedGovernance(t *testing.T) {
 	member := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	_, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(),

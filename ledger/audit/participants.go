@@ -42,7 +42,7 @@ func (n *nodeState) newestCert() string {
 	return n.legacyCert
 }
 
-// applyNodeTables follows the nodes of the service.
+// applyNodeTables applies changes of nodes and of their endorsed certificates.
 func (c *checker) applyNodeTables(ws ledger.WriteSet) {
 	if m, ok := ws.Map(nodesInfoTable); ok {
 		for _, w := range m.Writes {
@@ -162,8 +162,8 @@ func (c *checker) applyMemberTables(ws ledger.WriteSet) {
 					w.Key)
 				continue
 			}
-			if r := c.verifyMemberRequest(string(w.Key), message, ws.Only(proposalsTable)); r !=
-				nil {
+			r := c.verifyMemberRequest(string(w.Key), message, ws.Only(proposalsTable))
+			if r != nil {
 				c.checkRecordedProposal(ws, r)
 			}
 		}
@@ -184,8 +184,8 @@ func (c *checker) applyMemberTables(ws ledger.WriteSet) {
 	}
 }
 
-// applyMemberCert keeps the key of a member. Certificates of members are pinned, so only the id is
-// checked.
+// applyMemberCert records the key of a member. Certificates of members are pinned, so only the id
+// is checked.
 func (c *checker) applyMemberCert(id, text string) {
 	cert, err := keys.ParseCertPEM([]byte(text))
 	if err != nil {

@@ -125,8 +125,8 @@ func (p *Point) Began() ledger.Seqno { return p.state.Service.Started }
 // Recovers reports whether the service at the point is in a recovery that has not opened it yet.
 // Another recovery may still take its place.
 func (p *Point) Recovers() bool {
-	return p.state.Service.Status == statusRecovering || p.state.Service.Status ==
-		statusWaitingForShares
+	return p.state.Service.Status == statusRecovering ||
+		p.state.Service.Status == statusWaitingForShares
 }
 
 // signedBy returns who vouches for the point. Points of the first release do not say: their audit
@@ -186,8 +186,8 @@ func (p *Point) UnmarshalJSON(b []byte) error {
 	return nil
 }
 
-// resumePoint returns where the audit is, if the ledger ends with a good signature and the service
-// is known.
+// resumePoint returns the state of the audit as a Point. It is nil unless the ledger ends with a
+// verified signature, the service is known, and no finding is invalid.
 func (c *checker) resumePoint() *Point {
 	s := &c.service
 	if c.treeLost || c.lastSignature == nil || c.lastSignature.id != c.report.Last ||

@@ -45,11 +45,11 @@ func (c *checker) verifyPrivateDomains(files []chunkFile, w *chunkWalker, o Opti
 
 // secretChain finds the secret for an entry.
 type secretChain struct {
-	starts  []ledger.Seqno // starts of all secrets, also of those that are not at hand
+	starts  []ledger.Seqno // first seqnos of all secrets, also of unavailable ones
 	byStart map[ledger.Seqno]*secret.Secret
 }
 
-// secretAt returns the secret that is valid at a seqno, nil if it is not at hand. That is the one
+// secretAt returns the secret that is valid at a seqno, nil if it is not available. That is the one
 // with the highest start not above the seqno.
 func (s *secretChain) secretAt(seqno ledger.Seqno) *secret.Secret {
 	start := ledger.Seqno(0)
@@ -68,7 +68,7 @@ var ErrNoSecret = errors.New("the ledger secret of this entry is not at hand")
 // whether the entry is the one that was signed.
 func (r *Report) Open(e *ledger.Entry) (ledger.WriteSet, error) { return r.secrets.openEntry(e) }
 
-// openEntry works without a chain too.
+// openEntry decrypts the private domain of an entry. s may be nil.
 func (s *secretChain) openEntry(e *ledger.Entry) (ledger.WriteSet, error) {
 	if len(e.Sealed) == 0 {
 		return nil, nil
@@ -140,7 +140,8 @@ func (c *checker) recoverSecrets(chain map[ledger.Seqno]*secret.Secret, pems [][
 	return nil
 }
 
-// recoverSecret opens as many shares as it needs and combines them.
+// recoverSecret decrypts the shares that the members' keys open, combines them, and unwraps the
+// newest ledger secret.
 func (s *recoveryShareSet) recoverSecret(members []*keys.EncryptionKey) (*secret.Secret, error) {
 	var shares [][]byte
 	for _, sealed := range s.shares {
@@ -182,25 +183,25 @@ func (c *checker) recoverOlderSecrets(chain map[ledger.Seqno]*secret.Secret) {
 	}
 }
 
-// privateVisitor is the second visitor. It opens every entry whose secret it has.
+// privateVisitor is the entryVisitor of the second pass. It opens every entry whose secret it has.
 type privateVisitor struct {
 	*checker
 	chain               *secretChain
-	openedLastSignature bool // the last signature entry was opened
+	openedLastSignature bool
 }
 
 func (o *privateVisitor) beginFile(f *chunkFile)   { o.nextSeqno = f.first }
 func (o *privateVisitor) endFile(*chunkFile, bool) {}
 
-// privateResult tells what the ledger secret showed about an entry.
+// privateResult is the result of checking an entry with its ledger secret.
 type privateResult struct {
-	hasSecret        bool // the secret is at hand
-	hasPrivateDomain bool // there is a private part
-	evidenceValid    bool // the commit evidence is right
+	hasSecret        bool
+	hasPrivateDomain bool
+	evidenceValid    bool
 	faults           []string
 }
 
-// prepareEntry implements visitor.
+// prepareEntry implements entryVisitor.
 func (o *privateVisitor) prepareEntry(p *preparedEntry) {
 	if !p.parse() {
 		return
@@ -222,12 +223,12 @@ func (o *privateVisitor) prepareEntry(p *preparedEntry) {
 // badTagText is the finding for an entry that the secret does not open.
 const badTagText = "its GCM tag does not verify with the ledger secret"
 
-// visitEntry implements visitor.
+// visitEntry implements entryVisitor.
 func (o *privateVisitor) visitEntry(p *preparedEntry, at entryPosition) bool {
 	e := &p.e
 	if p.err != nil || e.Seqno != o.nextSeqno {
 		o.nextSeqno++
-		return p.nextIsReadable // reported the first time
+		return p.nextIsReadable // reported in the first pass
 	}
 	o.pos, o.id, o.nextSeqno = at, e.ID(), e.Seqno+1
 	for _, text := range p.private.faults {
@@ -264,8 +265,8 @@ func (o *privateResult) checkCommitEvidence(e *ledger.Entry, key *secret.Secret)
 		return
 	}
 	evidence := ledger.CommitEvidence(e.ID(), key.CommitNonce(e.ID()))
-	if o.evidenceValid =
-		ledger.CommitEvidenceDigest(evidence) == e.Public.CommitEvidenceDigest; !o.evidenceValid {
+	o.evidenceValid = ledger.CommitEvidenceDigest(evidence) == e.Public.CommitEvidenceDigest
+	if !o.evidenceValid {
 		o.faults = append(o.faults,
 			"its commit evidence digest is not the one the ledger secret gives")
 	}

@@ -23,7 +23,8 @@ type preparedEntry struct {
 	raw []byte
 	e   ledger.Entry
 	err error // why it cannot be read
-	// nextIsReadable: it cannot be read, but the next one can.
+	// nextIsReadable is set only for a damaged entry: the next one begins where this one ends, or
+	// the entries of the file end there.
 	nextIsReadable bool
 	leaf           ledger.Digest
 	private        privateResult
@@ -77,9 +78,9 @@ func (f *blockPool) put(b *entryBlock) {
 	f.free = append(f.free, b)
 }
 
-// readahead is a stretch of a file that is read and prepared before its entries are visited. One
-// goroutine reads and others prepare. At most five blocks for each core are in memory, and twice
-// that where two files meet.
+// readahead is a pipeline that reads and prepares a byte range of a file before its entries are
+// visited. One goroutine reads and others prepare. At most five blocks for each core are in memory,
+// and twice that where two files meet.
 type readahead struct {
 	from, end int64
 	ordered   chan *entryBlock
@@ -87,7 +88,7 @@ type readahead struct {
 	running   sync.WaitGroup
 }
 
-// startReadahead begins a line. The caller must close it.
+// startReadahead starts the goroutines of a readahead. The caller must close it.
 func (w *chunkWalker) startReadahead(handle *os.File, from, end int64, v entryVisitor) *readahead {
 	workers := runtime.GOMAXPROCS(0)
 	work := make(chan *entryBlock, workers)
@@ -130,15 +131,15 @@ func sendBlock(to chan<- *entryBlock, b *entryBlock, stop <-chan struct{}) bool 
 	}
 }
 
-// prefetchedFile is a file that is opened and begun while the one before it is still visited. So no
-// core waits at the end of a file.
+// prefetchedFile is a file that is opened, with its readahead running, while the one before it is
+// still visited. So no core waits at the end of a file.
 type prefetchedFile struct {
 	handle    *os.File
 	readahead *readahead
 }
 
-// prefetchFile opens a complete file. It reports no errors: a file that is not as it should be
-// gives nil, and is judged when its turn comes.
+// prefetchFile opens a complete file. It reports no errors: for any other file it returns nil, and
+// walkFile reports what is wrong.
 func (w *chunkWalker) prefetchFile(f *chunkFile, v entryVisitor) *prefetchedFile {
 	handle, err := os.Open(f.path)
 	if err != nil {
@@ -163,7 +164,7 @@ func (e *prefetchedFile) close() {
 
 // visitWithReadahead visits the entries of a file from an offset on, while the next ones are
 // prepared. It ends with the file, or at an entry that is large or out of order, which it leaves to
-// next. It returns false when the visitor gave the file up.
+// readEntry. It returns false if the visitor abandons the file.
 func (w *chunkWalker) visitWithReadahead(c *chunkCursor, v entryVisitor,
 	from int64) (to int64, ok bool) {
 	l := c.readahead
@@ -185,7 +186,7 @@ func (w *chunkWalker) visitWithReadahead(c *chunkCursor, v entryVisitor,
 	return from, true
 }
 
-// readBlocks reads blocks until the entries end, or until one is not as it should be.
+// readBlocks reads blocks until the entries end, or until one must be left to readEntry.
 func (w *chunkWalker) readBlocks(handle *os.File, from, end int64, yield func(*entryBlock) bool) {
 	for from < end {
 		b := w.pool.get()
@@ -198,7 +199,7 @@ func (w *chunkWalker) readBlocks(handle *os.File, from, end int64, yield func(*e
 }
 
 // readEntries reads as many whole entries as fit, at least one, and returns their size. It returns
-// 0 when next has to look at the entry.
+// 0 if the first entry must be left to readEntry.
 func (b *entryBlock) readEntries(handle *os.File, from, end int64) (size int64) {
 	for {
 		rest := b.raw[:min(int64(len(b.raw)), end-from)]

@@ -39,8 +39,8 @@ type Finding struct {
 
 	// faultSeqno is where the fault is. For what could not be checked, it is where that began.
 	faultSeqno ledger.Seqno
-	// hidesState: what the entry said of the service is not known, and later entries may rest on
-	// it.
+	// hidesState: the entry's writes to service tables are not known, and later entries may depend
+	// on them.
 	hidesState bool
 }
 

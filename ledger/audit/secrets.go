@@ -10,7 +10,7 @@ import (
 // secretState follows the ledger secrets: when each was made, and what the ledger holds to recover
 // them.
 type secretState struct {
-	starts    []ledger.Seqno    // starts, ascending
+	starts    []ledger.Seqno    // first seqno of each secret, ascending
 	rows      []historicalLink  // rows of historicalSecretsTable
 	shares    *recoveryShareSet // the newest row of recoverySharesTable
 	threshold int
@@ -61,7 +61,7 @@ func (s *secretState) latestStart() ledger.Seqno {
 	return s.starts[len(s.starts)-1]
 }
 
-// applySecretTables follows the rows about ledger secrets.
+// applySecretTables checks and applies the rows about ledger secrets.
 func (c *checker) applySecretTables(ws ledger.WriteSet) {
 	type config struct {
 		Threshold int `json:"recovery_threshold"`
@@ -149,7 +149,7 @@ func (c *checker) checkSecretLink(at *historicalLink) {
 	}
 }
 
-// applyRecoveryShares keeps the newest shares, which a recovery would use.
+// applyRecoveryShares records the newest shares, which a recovery would use.
 func (c *checker) applyRecoveryShares(row sharesRow) {
 	at := &recoveryShareSet{
 		shares: map[string][]byte{}, threshold: c.secrets.threshold, start: c.secrets.latestStart(),

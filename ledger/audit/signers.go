@@ -105,7 +105,7 @@ func (c *checker) verifyServiceOnly(s *signedRoot) Voucher {
 	return noVoucher
 }
 
-// recordPartSignature notes a good signature in the current part.
+// recordPartSignature records a verified signature in the current part.
 func (c *checker) recordPartSignature(by Voucher) {
 	p := c.currentPart()
 	if p.Signed.IsZero() && c.partService != nil {
@@ -184,8 +184,8 @@ func (c *checker) verifyNodeSigner(s *signedRoot) Voucher {
 	return noVoucher
 }
 
-// adoptEndorsedNode takes in a node about which the ledger at hand does not tell everything,
-// because its beginning is missing or an entry is damaged. The service must have signed the
+// adoptEndorsedNode registers a node that the audited files do not fully describe, because the
+// ledger's beginning is missing or an entry is damaged. The service must have signed the
 // certificate.
 func (c *checker) adoptEndorsedNode(n *receipt.NodeSignature) {
 	service, known := c.currentServiceCert(), c.nodes[n.NodeID]
@@ -200,16 +200,16 @@ func (c *checker) adoptEndorsedNode(n *receipt.NodeSignature) {
 	if node.status == "" {
 		node.status, node.everTrusted = statusTrusted, true
 	}
-	if !node.hasCert(n.Cert) { // it is older than those at hand
+	if !node.hasCert(n.Cert) { // it is older than the known ones
 		node.certs = slices.Insert(node.certs, 0, trimPEM(n.Cert))
 	}
 }
 
-// missingServiceCertText is the remark on signatures before a partial ledger names its service.
+// missingServiceCertText is the finding for signatures before a partial ledger names its service.
 const missingServiceCertText = "signed by a node of a service whose certificate is not at hand; later signatures cover it"
 
 // signerCert is the certificate of the node that signed last, and whether the current service
-// signed it. It is kept because one node makes nearly all signatures in a row.
+// signed it. It is cached because one node makes nearly all signatures in a row.
 type signerCert struct {
 	certPEM  string
 	cert     *x509.Certificate
@@ -217,8 +217,8 @@ type signerCert struct {
 	endorsed bool
 }
 
-// loadSignerCert returns the certificate to check with. It is the one in the row, which must be one
-// that the ledger gave the node. In the oldest ledgers it is the node's own.
+// loadSignerCert sets c.signer to the certificate to verify with. It is the one in the row, which
+// must be one that the ledger gave the node. In the oldest ledgers it is the node's own.
 func (c *checker) loadSignerCert(n *receipt.NodeSignature, node *nodeState) error {
 	text := trimPEM(n.Cert)
 	if text == "" {
@@ -246,7 +246,7 @@ func (c *checker) loadSignerCert(n *receipt.NodeSignature, node *nodeState) erro
 	return nil
 }
 
-// checkCOSESignature checks the service's own signature. The rest may be good without one.
+// checkCOSESignature checks the service's own signature. A transaction may be valid without one.
 func (c *checker) checkCOSESignature(s *signedRoot) (byService, valid bool) {
 	if s.COSE == nil {
 		if !c.currentPart().Own.IsZero() {
@@ -298,7 +298,7 @@ func (c *checker) verifyCOSESignature(s *signedRoot, service *ecdsa.PublicKey) b
 // checkOwnership compares the last signer with the service that the auditor trusts.
 func (c *checker) checkOwnership(nodesSuffice bool) {
 	if c.lastSignature == nil {
-		return // finish reported that nothing is signed
+		return // finishReport reported that nothing is signed
 	}
 	c.report.SignedBy = c.lastSignature.by
 	c.report.markProven(c.lastSignature)
@@ -323,7 +323,7 @@ func (c *checker) checkOwnership(nodesSuffice bool) {
 	}
 }
 
-// ownershipClaim is the last good signature of a ledger, with what tells whose ledger it is.
+// ownershipClaim describes a ledger's last verified signature, which decides whose ledger it is.
 type ownershipClaim struct {
 	by                Voucher
 	signer            *x509.Certificate // the service at that time

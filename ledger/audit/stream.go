@@ -12,7 +12,7 @@ import (
 // ErrInvalid: no honest service wrote these entries after those before them.
 var ErrInvalid = errors.New("the audit refuses the entries")
 
-// maxSignatureSeqnos is how many signatures a Stream remembers the places of. Evidence of a
+// maxSignatureSeqnos is how many signatures a Stream retains the seqnos of. Evidence of a
 // snapshot at an older one is not compared with them.
 const maxSignatureSeqnos = 1 << 16
 
@@ -23,8 +23,12 @@ const maxSignatureSeqnos = 1 << 16
 // values may be wrong. Each step therefore begins with that transaction, and may bring other bytes
 // for it than the step before.
 type Stream struct {
+	// There are three states: no point, a point alone, and a point with its checker. A step that
+	// succeeds leads to the last. A step whose entries fail drops the checker, which they may have
+	// changed. Invariant: only a step that succeeds moves the point.
+
 	point            *Point
-	c                *checker // after the signature at `at`; nil if it must be made again
+	c                *checker // after the signature at point; nil if it must be rebuilt
 	lastSignatureRaw []byte   // that signature, as c has read it
 }
 

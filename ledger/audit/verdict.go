@@ -59,7 +59,7 @@ type Stretch struct {
 // Stretches returns the verdicts on all entries, from the first to the last that was read.
 func (r *Report) Stretches() (list []Stretch) {
 	first, last := r.First.Seqno, r.Last.Seqno
-	// the places where a verdict may change
+	// the seqnos at which a verdict may change
 	boundaries := []ledger.Seqno{first, r.LastSigned.Seqno + 1, r.provenThrough + 1}
 	for _, d := range r.unprovenRanges {
 		boundaries = append(boundaries, d.first, d.last+1)
@@ -103,13 +103,13 @@ func (r *Report) hasEntry(seqno ledger.Seqno) bool {
 	return i > 0 && seqno <= r.Files[i-1].Last()
 }
 
-// unprovenRange is a stretch that is not proven, although a later entry is signed.
+// unprovenRange is a range of entries that are not proven, although a later entry is signed.
 type unprovenRange struct {
 	first, last ledger.Seqno
 	verdict     Verdict
 }
 
-// maxUnprovenRanges bounds the stretches. Everything after them is then unknown.
+// maxUnprovenRanges bounds the ranges in a report. Everything after them is then unknown.
 const maxUnprovenRanges = 1 << 12
 
 func (r *Report) markUnproven(first, last ledger.Seqno, v Verdict) {
@@ -132,16 +132,16 @@ type treeBreak struct {
 // addTreeBreak notes that the next signed tree is not known to continue the one of a signature.
 func (r *Report) addTreeBreak(s *verifiedSignature) {
 	e := treeBreak{s.id.Seqno, s.by, s.service}
-	if n := len(r.treeBreaks); n > 0 && r.treeBreaks[n-1].by == e.by && r.treeBreaks[n-1].service ==
-		e.service {
+	if n := len(r.treeBreaks); n > 0 && r.treeBreaks[n-1].by == e.by &&
+		r.treeBreaks[n-1].service == e.service {
 		r.treeBreaks[n-1] = e
 		return
 	}
 	r.treeBreaks = append(r.treeBreaks, e)
 }
 
-// markProven notes the last good signature, which vouches for all entries that its tree is known to
-// continue. Those before a gap need an earlier signature by the same service itself.
+// markProven records the last verified signature, which vouches for all entries that its tree is
+// known to continue. Those before a gap need an earlier signature by the same service itself.
 func (r *Report) markProven(last *verifiedSignature) {
 	r.provenThrough = last.id.Seqno
 	for _, e := range r.treeBreaks {

@@ -12,16 +12,15 @@ import (
 	"concordat/ledger"
 )
 
-// entryPosition is the position of an entry.
+// entryPosition is the file of an entry, and its byte offset there.
 type entryPosition struct {
 	file   *chunkFile
 	offset int64
 }
 
-// entryVisitor looks at the entries in order.
+// entryVisitor receives the entries from a chunkWalker, in order.
 type entryVisitor interface {
-	// beginFile is called before the entries of a file. expected is the seqno that its first entry
-	// must have.
+	// beginFile is called before the entries of a file.
 	beginFile(f *chunkFile)
 	// prepareEntry does the work that needs no other entry. Several goroutines call it at once.
 	prepareEntry(p *preparedEntry)
@@ -38,7 +37,7 @@ const (
 	readBufferSize = 1 << 20
 )
 
-// The two places of the seqno in an entry.
+// The two offsets of the seqno in an entry.
 const (
 	seqnoOffsetInIV     = ledger.HeaderSize + ledger.TagSize
 	seqnoOffsetInPublic = seqnoOffsetInIV + ledger.IVSize + 8 + 1
@@ -52,7 +51,7 @@ type chunkWalker struct {
 	bytesRead    int64
 	lastProgress int64
 	seqno        ledger.Seqno
-	secondPass   bool // the second time over the same files
+	secondPass   bool // over the same files; it reports nothing again
 	pool         blockPool
 }
 
@@ -109,7 +108,7 @@ type chunkCursor struct {
 	summary   File
 }
 
-// walkFile reads one file. begun is that file if it was opened early.
+// walkFile reads one file. prefetched is that file if prefetchFile opened it, else nil.
 func (w *chunkWalker) walkFile(f *chunkFile, prefetched *prefetchedFile, v entryVisitor,
 	last bool) error {
 	c := &chunkCursor{chunkFile: f}
@@ -182,7 +181,7 @@ func (w *chunkWalker) readChunkHeader(c *chunkCursor, last bool) error {
 	return nil
 }
 
-// newSectionBuffer reads a stretch of a file, with a buffer no larger than the stretch.
+// newSectionBuffer reads a byte range of a file, with a buffer no larger than the range.
 func newSectionBuffer(f io.ReaderAt, from, to, buffer int64) *bufio.Reader {
 	return bufio.NewReaderSize(io.NewSectionReader(f, from, to-from), int(min(buffer, to-from)))
 }
@@ -366,7 +365,7 @@ func (c *chunkCursor) entryBeginsAt(offset int64, seqno ledger.Seqno) bool {
 		binary.LittleEndian.Uint64(b[seqnoOffsetInPublic:]) == seqno
 }
 
-// checkPosition compares one line of the positions table with an entry.
+// checkPosition compares one slot of the positions table with an entry.
 func (w *chunkWalker) checkPosition(c *chunkCursor, offset int64) {
 	if c.table == nil || int64(c.summary.Entries) >= c.positions {
 		return

@@ -20,7 +20,7 @@ const (
 	TypeStateDigest   = "state_digest"
 	TypeRecoveryShare = "recovery_share"
 	// TypePreview asks what a proposal would do. CCF has no such type. It is a type of its own, so
-	// that the question cannot be turned into the proposal.
+	// that the request cannot be turned into the proposal.
 	TypePreview = "preview"
 	// These are what a member says about the ledger: see ledger/witness. CCF has none of them, and
 	// no endpoint of governance takes them for anything else.
@@ -47,8 +47,8 @@ type DecodeError struct{ Text string }
 
 func (e *DecodeError) Error() string { return e.Text }
 
-// Numbers that CCF's CBOR decoder gives for faults in a protected header. They are part of its
-// answers.
+// Numbers that CCF's CBOR decoder gives for errors in a protected header. They are part of its
+// responses.
 const (
 	codeHitEnd         = 31
 	codeTooDeep        = 41
@@ -78,7 +78,7 @@ type Request struct {
 	attached        bool // the payload is a byte string
 	detached        bool // the payload is null
 	wellFormedArray bool // the outer array is exactly a COSE_Sign1
-	unknownCritical bool // a critical parameter is not read
+	unknownCritical bool // a critical parameter is not understood
 }
 
 // ParseGov reads a member's request. Every error is a *DecodeError. Verify checks the signature.

@@ -131,7 +131,7 @@ func (r *RootSignature) VerifyBy(service *keys.Verifier, root ledger.Digest) err
 	return r.Message.VerifyBy(service, root[:])
 }
 
-// hexIfInvalidUTF8 replaces bytes of unknown origin, to keep them out of messages.
+// hexIfInvalidUTF8 keeps untrusted bytes that are no text out of messages.
 func hexIfInvalidUTF8(s string) string {
 	if !utf8.ValidString(s) {
 		return fmt.Sprintf("%x", s)

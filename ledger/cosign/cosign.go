@@ -77,7 +77,7 @@ func (s *Statement) Message() ([]byte, error) {
 	}
 	b = binary.BigEndian.AppendUint32(b, uint32(len(s.Nodes)))
 	for _, id := range s.Nodes {
-		raw, _ := hex.DecodeString(id) // check has verified it
+		raw, _ := hex.DecodeString(id) // validate has checked it
 		b = append(b, raw...)
 	}
 	return b, nil

@@ -17,11 +17,11 @@ var (
 	ErrAhead = errors.New("this node does not know yet that the root is committed")
 	// ErrUntrue: the statement differs from what this node knows.
 	ErrUntrue = errors.New("the statement is not what this node knows of the ledger")
-	// ErrForgotten: the root is too old for this node to remember.
+	// ErrForgotten: the root is so old that this node has evicted it.
 	ErrForgotten = errors.New("this node does not remember roots that old")
 )
 
-// maxRetainedRoots is how many signatures a node remembers: twenty seconds at the fastest pace. If
+// maxRetainedRoots is how many signatures a node retains: twenty seconds at the fastest pace. If
 // more wait for a co-signature, the newest ones count.
 const maxRetainedRoots = 1024
 
@@ -30,6 +30,10 @@ const maxRetainedRoots = 1024
 // it never signs two roots for one signature transaction (I15 in consensus/DESIGN.md). It is safe
 // for concurrent use; the zero value is ready.
 type Register struct {
+	// A statement is due while lastNeedingCosign > lastCosigned. ObserveSignature raises the first
+	// if the signature covers more than statements, and ObserveStatement raises the second.
+	// Invariant: roots ascend by seqno, and a recorded root never changes. mu guards all fields.
+
 	mu                sync.Mutex
 	trusted           map[string]bool
 	group             []string // the same in order; never changed, only replaced
@@ -40,12 +44,13 @@ type Register struct {
 	lastNeedingCosign ledger.Seqno // newest signature that covers more than statements
 }
 
+// committedRoot is a signed root, and the nodes that were trusted at it.
 type committedRoot struct {
 	Root
 	group []string
 }
 
-// Node takes the committed status of a node.
+// Node records the committed status of a node.
 func (r *Register) Node(id string, trusted bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -67,7 +72,7 @@ func (r *Register) Node(id string, trusted bool) {
 	slices.Sort(r.group)
 }
 
-// Signed takes a committed signature transaction.
+// Signed records a committed signature transaction.
 func (r *Register) Signed(root Root) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -84,7 +89,7 @@ func (r *Register) Signed(root Root) {
 	r.roots = append(r.roots, committedRoot{root, r.group})
 }
 
-// Stated takes a committed statement.
+// Stated records a committed statement.
 func (r *Register) Stated(s *Statement) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

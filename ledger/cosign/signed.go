@@ -62,8 +62,8 @@ func SignMLDSA(key *mldsa.PrivateKey, s *Statement) ([]byte, error) {
 // Node returns the id of the node that the signature claims to be by.
 func (n *NodeSignature) Node() string { return keys.NodeID(n.Key) }
 
-// Valid reports whether the signature is by the node, over a statement. known may be nil; keeping
-// it makes many checks of the same nodes fast.
+// Valid reports whether the signature is by the node, over a statement. verifiers may be nil;
+// reusing it makes many checks of the same nodes fast.
 func (n *NodeSignature) Valid(s *Statement, verifiers *keys.Verifiers) bool {
 	key, err := keys.ParseSPKI(n.Key)
 	if err != nil {

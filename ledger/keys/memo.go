@@ -9,11 +9,11 @@ const (
 	memoEntryOverhead = 1 << 10
 )
 
-// maxMemoText bounds the remembered texts, so that a few long ones cannot replace all others.
+// maxMemoText bounds the cached texts, so that a few long ones cannot replace all others.
 const maxMemoText = 16 << 10
 
-// Memo remembers the parsed values of texts that come repeatedly, such as certificates and tokens.
-// The zero value is ready. It is safe for concurrent use, and so is a nil one, which remembers
+// Memo caches the parsed values of texts that come repeatedly, such as certificates and tokens.
+// The zero value is ready. It is safe for concurrent use, and so is a nil one, which caches
 // nothing. A value must not be changed once it is in it.
 type Memo[V any] struct {
 	mu     sync.RWMutex

@@ -6,12 +6,12 @@ import (
 	"sync"
 )
 
-// MaxChecked bounds the signatures in a Checked. When it is full, it is emptied.
+// MaxChecked bounds the signatures in a SignatureCache. When it is full, it is emptied.
 const MaxChecked = 4096
 
-// Checked remembers valid signatures that are checked repeatedly, by the digest of all inputs of
-// the check. Invalid ones are checked each time. The zero value is ready. It is safe for concurrent
-// use, and so is a nil one, which remembers nothing.
+// Checked caches valid signatures that are verified repeatedly, by the digest of all inputs of the
+// verification. Invalid ones are verified each time. The zero value is ready. It is safe for
+// concurrent use, and so is a nil one, which caches nothing.
 type Checked struct {
 	mu    sync.Mutex
 	valid map[[sha256.Size]byte]struct{}
@@ -28,7 +28,7 @@ func Name(parts ...[]byte) (name [sha256.Size]byte) {
 	return name
 }
 
-// Once runs a check, unless the one of this name has succeeded before.
+// Once runs a check, unless the one with this CacheKey has succeeded before.
 func (c *Checked) Once(name [sha256.Size]byte, check func() error) error {
 	if c == nil {
 		return check()

@@ -30,7 +30,7 @@ const (
 // The results never differ. It is safe for concurrent use.
 type Verifier struct {
 	pub         *ecdsa.PublicKey
-	canUseTable bool // it may get a table
+	canUseTable bool // the key is on P-384, and FIPS mode is off
 
 	idOnce sync.Once
 	id     string
@@ -145,7 +145,7 @@ func (v *Verifier) precomputedTable() *p384.Table {
 	return table
 }
 
-// Verifiers remembers a Verifier for each of the most recently used keys, at most MaxVerifiers. The
+// Verifiers caches a Verifier for each of the most recently used keys, at most MaxVerifiers. The
 // zero value is ready and safe for concurrent use.
 type Verifiers struct {
 	mu    sync.Mutex
@@ -166,7 +166,7 @@ func (c *Verifiers) Of(pub *ecdsa.PublicKey) *Verifier {
 	}
 	point, err := pub.Bytes()
 	if err != nil {
-		return NewVerifier(pub) // not a point: every signature is invalid, so it is not remembered
+		return NewVerifier(pub) // not a point: every signature is invalid, so it is not cached
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -180,7 +180,7 @@ func (c *Verifiers) Of(pub *ecdsa.PublicKey) *Verifier {
 	return v.Verifier
 }
 
-// insertEvicting remembers one more key, and drops the least recently used one.
+// insertEvicting caches one more key. If the cache is full, it evicts the least recently used one.
 func (c *Verifiers) insertEvicting(point string, v *cachedVerifier) {
 	if c.byPoint == nil {
 		c.byPoint = make(map[string]*cachedVerifier, MaxVerifiers)

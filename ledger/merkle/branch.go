@@ -22,10 +22,10 @@ type Branch struct {
 	Siblings    []ledger.Digest // from the leaf up
 }
 
-// leafRange is the stretch of leaves below a sibling.
+// leafRange is the range of leaves below a sibling.
 type leafRange struct{ first, last uint64 }
 
-// siblingRanges returns the subtrees beside the way from a leaf to the root.
+// siblingRanges returns the subtrees beside the path from a leaf to the root.
 func siblingRanges(index, size uint64) (list []leafRange) {
 	for level := 0; (size-1)>>level != 0; level++ {
 		if first := (index>>level ^ 1) << level; first < size {
@@ -183,7 +183,7 @@ func (b *Branch) MarshalJSON() ([]byte, error) {
 	return json.Marshal(j)
 }
 
-// maxBranchJSON bounds the text of a branch: 64 siblings, with room for blanks.
+// maxBranchJSON bounds the text of a branch: 64 siblings, with a margin for white space.
 const maxBranchJSON = 16 << 10
 
 // UnmarshalJSON reads a branch and checks its shape.

@@ -49,7 +49,7 @@ type Forged struct {
 // Error names the check that failed.
 func (f *Forged) Error() string { return f.What }
 
-// Refuse returns a Forged.
+// Refuse returns a ForgedError with a formatted text.
 func Refuse(format string, args ...any) error { return &Forged{What: fmt.Sprintf(format, args...)} }
 
 // Prefix checks a sequence of ledger entries from a known point on. Each entry must have the next
@@ -69,7 +69,7 @@ type Prefix struct {
 	views   []ledger.Seqno
 	// announced has the secrets of transactions that are checked but not applied.
 	announced         []announcedSecret
-	publicOnlyThrough ledger.Seqno // see PublicTo
+	publicOnlyThrough ledger.Seqno // see AllowPublicOnlyThrough
 }
 
 type announcedSecret struct {
@@ -77,10 +77,11 @@ type announcedSecret struct {
 	secret Secret
 }
 
-// New starts after an origin. secrets may be nil if no ledger secret is known, see PublicTo. The
-// view of each seqno comes from a Descriptor, or from the term of raft's entry. If viewAt is nil,
-// each entry names its own view. Then only a later root that is known from elsewhere, or was signed
-// by somebody known, shows that the entries are the committed ones.
+// New starts after an origin. secrets may be nil if no ledger secret is known, see
+// AllowPublicOnlyThrough. The view of each seqno comes from a Descriptor, or from the term of
+// raft's entry. If viewAt is nil, each entry names its own view. Then only a later root that is
+// known from elsewhere, or was signed by somebody known, shows that the entries are the committed
+// ones.
 func New(o Origin, secrets Secrets, snapshotInterval uint64,
 	viewAt func(ledger.Seqno) ledger.View) *Prefix {
 	p := At(o.Mark(), secrets, snapshotInterval, viewAt)
@@ -101,10 +102,10 @@ func At(m Mark, secrets Secrets, snapshotInterval uint64,
 // PublicTo accepts entries up to a seqno whose ledger secret is not known, during a recovery of the
 // service. Only their public part is used, and only the later roots prove it. The caller must know
 // one of these roots from elsewhere, or check who signed it. The private parts stay sealed and are
-// not in Checked.Writes.
+// not in VerifiedEntry.Writes.
 func (p *Prefix) PublicTo(s ledger.Seqno) { p.publicOnlyThrough = s }
 
-// Checked is an entry that passed the check.
+// Checked is an entry that a Prefix has verified.
 type Checked struct {
 	Entry *ledger.Entry
 	// Writes has the public and private ones together, by map.
@@ -139,10 +140,10 @@ func (p *Prefix) Origin() Origin {
 	}
 }
 
-// Entry checks the next entry. After an error nothing has changed.
+// Entry parses and verifies the next entry. After an error nothing has changed.
 func (p *Prefix) Entry(raw []byte) (Checked, error) { return p.Next(parseEntry(raw)) }
 
-// Next does the same for an entry from Prepare.
+// Next does the same as VerifyNext, for an entry from Prepare.
 func (p *Prefix) Next(a *Prepared) (c Checked, err error) {
 	next, e := p.last.Seqno+1, a.checked.Entry
 	if e == nil {
@@ -228,7 +229,7 @@ func (p *Prefix) acceptEntry(c *Checked, leaf ledger.Digest) {
 
 // Signs reports whether an entry is a signature transaction.
 func Signs(e *ledger.Entry) bool {
-	_, byNode := e.Public.Writes.Map(SignaturesTable) // under any key: checkSignature judges that
+	_, byNode := e.Public.Writes.Map(SignaturesTable) // under any key: checkSignature checks that
 	return byNode || receipt.IsSignature(e.Public.Writes)
 }
 

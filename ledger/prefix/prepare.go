@@ -10,7 +10,7 @@ import (
 // Prepared is an entry after all work that does not depend on earlier entries. That is nearly all
 // of the work, and several goroutines can share it.
 type Prepared struct {
-	checked Checked // the known parts
+	checked Checked // as far as it is known yet
 	leaf    ledger.Digest
 	secret  Secret // the one that opened it, nil if there was none
 	opened  bool
@@ -18,7 +18,7 @@ type Prepared struct {
 }
 
 // Prepare parses an entry, checks its tag with the secret of its seqno, and computes its leaf.
-// Prefix.Next reports its errors. Secrets are compared with ==: they are pointers.
+// Prefix.VerifyPrepared reports its errors. Secrets are compared with ==: they are pointers.
 func Prepare(raw []byte, secrets Secrets) *Prepared {
 	a := parseEntry(raw)
 	if a.checked.Entry != nil {

@@ -51,14 +51,14 @@ func Run(run []byte, at ledger.Seqno, f func(chunk.Item) error) (next ledger.Seq
 	return at, nil
 }
 
-// Entry is an entry on its way to Prefix.Next, which checks it.
+// Entry is an entry on its way to Prefix.VerifyPrepared.
 type Entry struct {
 	chunk.Item
 	*prefix.Prepared
 }
 
-// entryBlock has some consecutive entries. They may be read once checked is closed. done is closed
-// when the caller has had them.
+// entryBlock has some consecutive entries. They may be read once prepared is closed. consumed is
+// closed when the caller has had them.
 type entryBlock struct {
 	entries            []Entry
 	bytes              int
@@ -99,13 +99,14 @@ func Read(ctx context.Context, from Source, secrets prefix.Secrets, f func(*Entr
 	return <-sourceErr
 }
 
-// pipeline has the blocks between the Source and the caller.
+// pipeline has the blocks between the Source and the caller. A block is owned in turn by the
+// Source's goroutine, which fills it, by one worker, which prepares it, and by the caller of Read.
 type pipeline struct {
 	work, ordered chan *entryBlock
-	filling       *entryBlock // is being filled
+	filling       *entryBlock // owned by the Source's goroutine
 }
 
-// readSource passes the entries of the Source on.
+// readSource runs the Source, and sends its entries in blocks to the workers and to the caller.
 func (l *pipeline) readSource(ctx context.Context, from Source) error {
 	defer close(l.work)
 	defer close(l.ordered)

@@ -8,14 +8,14 @@ import (
 	"concordat/ledger/keys"
 )
 
-// maxCachedNodes bounds the certificates that a Memory keeps. When there are more it starts again
+// maxCachedNodes bounds the certificates that a Memory caches. When there are more it starts again
 // empty.
 const maxCachedNodes = 1024
 
-// Memory remembers verified facts that other receipts repeat: the certificates of a node, and a
+// Memory caches verified facts that other receipts repeat: the certificates of a node, and a
 // signed root, which covers all transactions since the one before it. The other parts of a receipt
 // are always checked. The zero value is ready. It is safe for concurrent use, and so is a nil one,
-// which remembers nothing.
+// which caches nothing.
 type Memory struct {
 	keys  keys.Verifiers
 	roots keys.Checked

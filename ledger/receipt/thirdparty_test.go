@@ -14,7 +14,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// outside_test.go has statements and receipts of real services.
+// This file has statements and receipts of real services.
 
 func realFile(t testing.TB, name string) []byte { return fixture.Read(t, "statements", name) }
 

@@ -86,7 +86,7 @@ func (r *wireReader) readMember(of jsondoc.Value, name string, want jsondoc.Kind
 	v := of.Get(name)
 	if other := azureNames[name]; other != "" {
 		if w := of.Get(other); !w.IsNull() {
-			r.failed = r.failed || !v.IsNull() // else one tool reads this value, and one that
+			r.failed = r.failed || !v.IsNull() // with both names, tools would read different values
 			v = w
 		}
 	}

@@ -14,7 +14,7 @@ type Reader struct {
 	cipher blockCipher
 
 	mu sync.Mutex
-	// recent has the blocks that were read last, the newest first. Two are kept, because readers
+	// recent caches the blocks that were read last, the newest first. Two are kept, because readers
 	// go back and forth over the border of a block.
 	recent [2]cachedBlock
 }
@@ -34,7 +34,7 @@ func NewReader(from io.ReaderAt, k Key) (*Reader, error) {
 	return &Reader{src: from, size: k.Size, cipher: b}, nil
 }
 
-// ReadAt implements io.ReaderAt. It returns only bytes that were sealed at that place.
+// ReadAt implements io.ReaderAt. It returns only bytes that were sealed at that offset.
 func (r *Reader) ReadAt(p []byte, at int64) (n int, err error) {
 	if at < 0 {
 		return 0, errors.New("a read before the beginning of a sealed file")

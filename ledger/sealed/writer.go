@@ -16,6 +16,9 @@ var ErrContent = errors.New("it is not the announced file")
 // Writer seals one file. It makes the key itself, only appends, and does nothing after an error. So
 // no nonce is used twice under one key.
 type Writer struct {
+	// A Writer is open until written reaches key.Size, and then complete. An error, or a byte too
+	// many, fails it for ever. Invariant: each block number is sealed at most once.
+
 	key    Key
 	cipher blockCipher
 	dst    io.Writer

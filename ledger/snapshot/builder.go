@@ -12,7 +12,15 @@ import (
 
 // Builder writes the entry of a snapshot. Maps come one at a time, the public ones first, with
 // items in any order. Beside the entry it holds the items of one map, or a few bytes for each item
-// of a large map (see Again).
+// of a large map (see BeginSecondPass).
+//
+// The current map is in one of three states. BeginMap and Seal end it.
+//
+//	buffered  → measuring  its items exceed maxBufferedBytes; only hashes and sizes are retained
+//	measuring → writing    BeginSecondPass; the same items come again, and go to their offsets
+//
+// A map must not end while it is measuring. The first error is final. Invariant: the entry has each
+// ended map in CCF's order of keys, whichever states it went through.
 type Builder struct {
 	// Pause, if set, is called after each short stretch of work, a fraction of a millisecond. A
 	// large map is sorted and written in one call, and Pause lets more urgent work run in between.
@@ -21,9 +29,9 @@ type Builder struct {
 	seqno            ledger.Seqno
 	entry            []byte // private maps in the clear
 	publicEnd        int    // where the public domain ends; 0 while its maps come
-	maxEntrySize     uint64 // of the entry
-	maxBufferedBytes int    // see Again
-	err              error  // why the entry cannot be made
+	maxEntrySize     uint64
+	maxBufferedBytes int   // see defaultMaxBufferedBytes
+	err              error // why the entry cannot be made
 
 	// Of the current map.
 	mapOpen bool
@@ -43,7 +51,7 @@ type arena struct {
 
 const arenaBlockSize = 4 << 20
 
-// add copies a key and its value, and returns the place of the key.
+// add copies a key and its value, and returns the offset of the key.
 func (a *arena) add(key, value []byte) arenaOffset {
 	n := len(a.blocks) - 1
 	if need := len(key) + len(value); n < 0 || cap(a.blocks[n])-len(a.blocks[n]) < need {
@@ -70,7 +78,7 @@ type arenaOffset struct{ block, offset uint32 }
 // arenaItem is one key in the arena.
 type arenaItem struct {
 	pos              arenaOffset // of the key; the value follows it
-	keyLen, valueLen int         // lengths
+	keyLen, valueLen int
 	hash             uint32
 	version          ledger.Seqno
 }
@@ -158,8 +166,8 @@ func (b *Builder) endMap() {
 		return
 	}
 	const maxItemOverhead = 5 * wordSize // of an item beside its bytes: lengths, version, padding
-	b.entry = slices.Grow(b.entry, b.arena.size+maxItemOverhead*len(b.items)+len(b.name)+3*wordSize+
-		ledger.TagSize)
+	b.entry = slices.Grow(b.entry,
+		b.arena.size+maxItemOverhead*len(b.items)+len(b.name)+3*wordSize+ledger.TagSize)
 	b.entry = appendMap(b.entry, b.name, b.version,
 		func(yield func(key, value []byte, version ledger.Seqno) bool) {
 			for n, row := range b.sortedItems() {

@@ -46,14 +46,14 @@ func ParseEvidence(b []byte) (e Evidence, err error) {
 	return e, nil
 }
 
-// Witness describes the evidence that the ledger after a snapshot must have, and its place. The
+// Witness describes the evidence that the ledger after a snapshot must have, and its seqno. The
 // zero value stands for no snapshot.
 type Witness struct {
 	Evidence
 	At ledger.Seqno
 }
 
-// Witness returns the witness of a snapshot in a file with this name.
+// Witness returns what must prove a snapshot in a file with this name.
 func (s *Snapshot) Witness(n Name) Witness {
 	return Witness{Evidence: Evidence{Hash: s.digest, Version: s.Seqno}, At: n.Evidence}
 }

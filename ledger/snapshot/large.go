@@ -10,21 +10,22 @@ import (
 )
 
 // defaultMaxBufferedBytes is how many bytes of a map are held beside the entry. The items of a
-// larger map are added twice: the first time they are measured, the second time each is written to
-// its place. Holding and then writing the whole map would take twice its size.
+// larger map are added twice: the first time they are measured, the second time each is written at
+// its offset. Holding and then writing the whole map would take twice its size.
 const defaultMaxBufferedBytes = 16 << 20
 
-// errMapChanged: a map changed between the two times.
+// errMapChanged: a map changed between the two passes.
 var errMapChanged = errors.New("a large map changed between two reads of it")
 
-// largeMapLayout knows the place of each item of a large map, by the order in which they are added.
+// largeMapLayout has the offset of each item of a large map, by the order in which they are added.
 type largeMapLayout struct {
 	// rows has the hash of each key (the upper half) and the size of its item.
 	rows       []uint64
 	size       uint64
-	next       int // the next row; of the second time
+	next       int // the next row of the second pass
 	secondPass bool
-	// start is where the items begin in the entry. at is the place of each item after that.
+	// start is where the items begin in the entry. offsets has that of each item, counted from
+	// start.
 	start   int
 	offsets []uint32
 	// collisions are rows with the same hash. The keys decide their order when all have come.
@@ -33,17 +34,17 @@ type largeMapLayout struct {
 
 // collisionGroup is a run of items with one hash.
 type collisionGroup struct {
-	offset uint32 // place of the first of them
+	offset uint32 // of the first item
 	items  []Item
 }
 
 // itemSize returns the length of an item in a map.
 func itemSize(key, value int) uint64 {
-	return uint64(3*wordSize + (key+wordSize-1)/wordSize*wordSize + (value+wordSize-1)/wordSize*
-		wordSize)
+	return uint64(3*wordSize + (key+wordSize-1)/wordSize*wordSize +
+		(value+wordSize-1)/wordSize*wordSize)
 }
 
-// switchToTwoPasses continues the map without keeping its items.
+// switchToTwoPasses drops the buffered items, and retains only their hashes and sizes.
 func (b *Builder) switchToTwoPasses() {
 	l := &largeMapLayout{rows: make([]uint64, 0, 2*len(b.items))}
 	for _, i := range b.items {
@@ -58,7 +59,7 @@ func (l *largeMapLayout) addRow(hash uint32, size uint64) {
 	l.size += size
 }
 
-// addItem takes the size of an item the first time, and its bytes the second time.
+// addItem records the size of an item in the first pass, and writes it in the second.
 func (l *largeMapLayout) addItem(entry, key, value []byte, version ledger.Seqno) error {
 	hash, size := uint32(siphash(key)), itemSize(len(key), len(value))
 	if !l.secondPass {
@@ -83,8 +84,8 @@ func (l *largeMapLayout) addItem(entry, key, value []byte, version ledger.Seqno)
 	return nil
 }
 
-// Again reports whether the map is a large one. Its items must then all be added once more, in the
-// same order. The caller asks after the last item of each map.
+// Again starts the second pass of a large map, and reports whether it did. Its items must then all
+// be added once more, in the same order. Call it after the last item of each map.
 func (b *Builder) Again() bool {
 	l := b.large
 	if l == nil || l.secondPass || b.err != nil {
@@ -105,7 +106,7 @@ func (b *Builder) Again() bool {
 	return true
 }
 
-// assignOffsets gives each row its place, in the order of the hashes.
+// assignOffsets gives each row its offset, in the order of the hashes.
 func (l *largeMapLayout) assignOffsets(pause func(n int)) {
 	order := make([]uint64, len(l.rows)) // hash and number
 	for n, r := range l.rows {

@@ -6,7 +6,7 @@ type Opened struct {
 	mapCursor
 	m    Map // the current one, without its items
 	more bool
-	used int // how many bytes Used returned
+	used int // how many bytes ConsumedBytes returned
 }
 
 // newOpened checks all maps before any of them is used.

@@ -108,11 +108,11 @@ type Snapshot struct {
 	Entry      []byte        // the sealed entry alone
 	Proof      []byte        // the receipt, JSON or COSE; empty in a file still being written
 	entry      *ledger.Entry // parsed frame
-	digest     ledger.Digest // digest of the entry
+	digest     ledger.Digest // of the entry
 	sealedTail []byte        // the sealed private maps, and the rest of the file after them
 }
 
-// Parse reads a snapshot file. Private maps stay sealed, see Private.
+// Parse reads a snapshot file. Private maps stay sealed, see PrivateMaps.
 func Parse(b []byte) (*Snapshot, error) {
 	h, err := ledger.ParseHeader(b)
 	if err != nil {
@@ -149,8 +149,9 @@ func (s *Snapshot) Private(key *secret.Secret) ([]Map, error) {
 	return parseMaps(plain)
 }
 
-// Open does the same as Private, but in the memory of the sealed bytes, for states of gigabytes.
-// The sealed bytes are gone afterwards, and only State and Digest of the snapshot are left.
+// Open does the same as PrivateMaps, but in the memory of the sealed bytes, for states of
+// gigabytes. The sealed bytes are gone afterwards, and only State and Digest of the snapshot are
+// left.
 func (s *Snapshot) Open(key *secret.Secret) (*Opened, error) {
 	plain, err := s.openInPlace(key)
 	if err != nil {
@@ -190,7 +191,7 @@ func (s *Snapshot) decryptPrivate(key *secret.Secret) ([]byte, error) {
 
 // Verify checks that the receipt in the file is of a transaction of the service that claims the
 // snapshot. That is half of the proof, because applications let clients choose claims. The other
-// half is ProvenBy, or ProvenWith the ledger secret. name, unless zero, must be the name of the
+// half is VerifyEvidenceEntry, or VerifyWithSecret. name, unless zero, must be the name of the
 // file.
 func (s *Snapshot) Verify(serviceCertPEM []byte, name Name,
 	o receipt.Options) (*receipt.Verdict, error) {

@@ -329,8 +329,8 @@ func TestFlippedBitsAreNeverSilent(t *testing.T) {
 	}
 }
 
-// Overwrites what Used returns after each part. That must not change later parts, and in the end
-// Used has returned all bytes.
+// Overwrites what ConsumedBytes returns after each part. That must not change later parts, and in
+// the end ConsumedBytes has returned all bytes.
 func TestUsedReturnsConsumedBytes(t *testing.T) {
 	var plain []byte
 	for m := range 5 {

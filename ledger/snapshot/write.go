@@ -11,7 +11,7 @@ import (
 	"concordat/ledger/secret"
 )
 
-// ErrTooLarge means that the state does not fit into one entry, or is above Builder.Limit.
+// ErrTooLarge means that the state does not fit into one entry, or is above Builder.LimitSize.
 var ErrTooLarge = errors.New("the state does not fit a snapshot")
 
 const (

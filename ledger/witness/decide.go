@@ -71,7 +71,7 @@ const (
 	CannotTell Outcome = "cannot_tell"
 )
 
-// Decision is the result of holding a service against a memory.
+// Decision is the result of comparing a service with a memory.
 type Decision struct {
 	Outcome Outcome
 	// Losses are what the member must accept to go on, one for each service that loses
@@ -88,7 +88,7 @@ type Decision struct {
 	Err error
 }
 
-// Decide holds a service against the memory.
+// Decide compares a candidate service with the memory.
 func (m *Memory) Decide(c *Candidate) Decision {
 	var lacking []missingCheckpoint
 	if own := m.Verified; c.Service != own.Service {
@@ -174,7 +174,7 @@ func addTerms(list []Terms, t Terms) []Terms {
 	return append(list, t)
 }
 
-// addMissing notes a lack that the member has not accepted.
+// addMissing records a missing checkpoint whose loss the member has not accepted.
 func (d *Decision) addMissing(l missingCheckpoint, t Terms) {
 	if d.Losses = addTerms(d.Losses, t); d.From == 0 || t.From < d.From {
 		d.From = t.From

@@ -25,7 +25,7 @@ func (s *service) opened() (*service, witness.Checkpoint) {
 	return next, next.checkpoint(s.last() + 1)
 }
 
-// decide holds a service that was just recovered against a memory with this root.
+// decide compares a service that was just recovered with a memory with this root.
 func decide(m *witness.Memory, root *witness.Root, s *service) witness.Decision {
 	return m.Decide(s.successor(s.edges()).Candidate(s.signed().Service, root, noLedger))
 }

@@ -14,7 +14,7 @@ import (
 // ErrUnproven: a service did not show whether it continues a root.
 var ErrUnproven = errors.New("the service does not prove which ledger it continues")
 
-// Heir is a service that says that it continues a ledger.
+// Heir is a successor service: one that claims to continue a ledger.
 type Heir struct {
 	// firstEdge is the edge of its first own transaction. It stands for everything before.
 	firstEdge *merkle.Branch
@@ -149,7 +149,7 @@ func (h *Heir) findDivergence(theirs *merkle.Frontier,
 			differs = middle
 		}
 	}
-	// The search took the service's word. Its result is proven here.
+	// The search trusted the service's edges. Its result is proven here.
 	a, errOwn := own.At(differs)
 	b, errTheirs := h.provenEdge(differs, h.edges)
 	return differs, errOwn == nil && errTheirs == nil && *a.Before() == *b.Before() &&

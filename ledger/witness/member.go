@@ -22,7 +22,7 @@ type Seal struct {
 	Message []byte `json:"message"`
 }
 
-// verifyPayload checks that the seal is over this payload, and returns the member's id.
+// verifyPayload checks that the signature is over this payload, and returns the member's id.
 func (s *Seal) verifyPayload(kind string, payload []byte) (member string, err error) {
 	cert, key, err := parseCertAndKey(s.Cert)
 	if err != nil {
@@ -130,7 +130,7 @@ type lossFile struct {
 	Member *Seal `json:"member,omitempty"`
 }
 
-// NewLoss returns a loss. Without a seal it counts only for the organisation that keeps it.
+// NewLoss returns a loss. Without a signature it counts only for the organisation that keeps it.
 func NewLoss(t Terms, s *Seal) (l *Loss, err error) {
 	if t.From == 0 || t.From > t.To || t.Of == "" || len(t.Earlier) > maxEarlier ||
 		slices.Contains(t.Services(), t.Service) {

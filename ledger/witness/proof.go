@@ -36,9 +36,9 @@ var ErrAhead = errors.New("the other root is of a longer ledger")
 func (r *Root) Compare(other *Root, own merkle.Edges) (*Proof, error) {
 	p, err := r.findForkProof(other, own)
 	if p != nil && (r.earlier != nil || other.earlier != nil) {
-		a, b := r.committedRoot().WithLosses(r.Losses()), other.committedRoot().
-			WithLosses(other.Losses())
-			// else the first one is all there is
+		a := r.committedRoot().WithLosses(r.Losses())
+		b := other.committedRoot().WithLosses(other.Losses())
+		// Prefer a proof between committed roots. Without one, p is all there is.
 		if committed, _ := a.findForkProof(b, own); committed != nil {
 			return committed, nil
 		}

@@ -149,7 +149,7 @@ func (r *Root) UnmarshalJSON(text []byte) error {
 	return err
 }
 
-// verify returns the root if all parts of the file fit.
+// verify checks every signature and branch in the file, and returns the root.
 func (f rootFile) verify() (*Root, error) {
 	if f.Format != rootFormat || f.End == nil || len(f.Losses) > MaxLosses {
 		return nil, invalidError("it is no root of format %s", rootFormat)
@@ -246,7 +246,7 @@ func (r *Root) After(old *Root) *Root {
 		return r
 	}
 	with := *r
-	// the root itself has them
+	// The root itself has the losses and checkpoints.
 	with.earlier = old.committedRoot().WithLosses(nil).WithCheckpoints(nil)
 	with.file.Earlier = &with.earlier.file
 	return &with

@@ -98,8 +98,8 @@ func TestOnlyAForkIsCalledOne(t *testing.T) {
 	alive.write(1)
 	next := common.recovered().write(20)
 	again, twin := next.recovered().write(2), common.recovered().write(9)
-	same, elected, foreign := common.copy().write(3), common.elected().write(9), newService(t).
-		write(40)
+	same, elected, foreign := common.copy().write(3), common.elected().write(9),
+		newService(t).write(40)
 	terms := witness.Terms{
 		At: 1000, From: common.last() + 1, Of: old.key.ID(), Service: next.key.ID(), To: old.last(),
 	}

@@ -322,7 +322,7 @@ func (w *recordedService) reencodes() any {
 	return true
 }
 
-// matchesAppendEntry writes an entry as a running service does.
+// matchesAppendEntry reports whether a running service would write the same entry.
 func (w *recordedService) matchesAppendEntry(e *ledger.Entry, s *secret.Secret) bool {
 	ws := merge(e.Public.Writes, w.private[e.Seqno])
 	out, wsd, leaf, err := ledger.AppendEntry(nil, e.ID(), e.Header.Flags, e.Public.Claims, ws, s)

@@ -19,7 +19,7 @@ const (
 // aligner collects the lines of a difference.
 type aligner struct {
 	ops        []editOp
-	cellBudget int // that are left
+	cellBudget int // what is left of maxCells
 }
 
 func diffLines(old, new []string) []editOp {
@@ -68,7 +68,7 @@ func (a *aligner) alignPatience(old, new []string, splits int) {
 	a.alignTrimmed(old[from.old:], new[from.new:], splits-1)
 }
 
-// linePair has the places of one line in both texts.
+// linePair has the indexes of one line in both texts.
 type linePair struct{ old, new int }
 
 // uniqueCommonLines returns the lines that each text has exactly once, in the order of the new one.

@@ -1,6 +1,6 @@
 // Package diff shows people how two texts differ. A difference is lossless: with the old text it
-// gives the new one, byte for byte. Its lines are raw, and Visible makes them fit for a screen. A
-// view that has no room for all of them uses Shorten, and begins with Incomplete.
+// gives the new one, byte for byte. Its lines are raw, and Render makes them fit for a screen. A
+// view that cannot show all of them uses Shorten, and begins with IncompleteWarning.
 //
 // The package is pure, and also runs in a browser.
 package diff

@@ -9,7 +9,8 @@ import (
 )
 
 const (
-	// MaxWidth is the number of bytes that Cut keeps, and the length from which a line is long.
+	// MaxWidth is the number of bytes that TruncateName keeps, and the length from which a line is
+	// long.
 	MaxWidth = 240
 	// maxBlankRun is the longest run of one blank line that is shown line by line.
 	maxBlankRun = 3

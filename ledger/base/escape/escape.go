@@ -1,4 +1,4 @@
-// Package escape makes text that strangers wrote safe to show, in a terminal and on a page. Members
+// Package escape makes untrusted text safe to show, in a terminal and on a page. Members
 // choose their names, proposals and data. Such text must not steer a terminal, look like further
 // lines of the program, or turn the direction in which the rest is read.
 package escape

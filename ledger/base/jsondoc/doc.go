@@ -1,5 +1,5 @@
-// Package jsondoc reads and writes the JSON of tables, tokens and answers, byte for byte as the two
-// writers of a CCF-compatible service do.
+// Package jsondoc reads and writes the JSON of tables, tokens and responses, byte for byte as the
+// two writers of a CCF-compatible service do.
 //
 // Native code writes objects compactly, with keys in byte order. The constitution writes them in
 // the order in which its JavaScript built them. Text is UTF-8 as it is: only control characters,

@@ -29,7 +29,7 @@ func JSON(b []byte) ([]byte, error) {
 	return nil, fmt.Errorf("%s: %s", Place(text, at), cause)
 }
 
-// JSONFile does the same as JSON, for a file of at most limit bytes.
+// JSONFile does the same as DecodeJSON, for a file of at most limit bytes.
 func JSONFile(name string, limit int) ([]byte, error) {
 	b, err := File(name, limit)
 	if err != nil {
@@ -44,7 +44,7 @@ func JSONFile(name string, limit int) ([]byte, error) {
 // jsonWhitespace has the characters that may be between the tokens of JSON.
 const jsonWhitespace = " \t\r\n"
 
-// diagnoseSyntaxError returns the place of a common mistake, and a description.
+// diagnoseSyntaxError returns the offset of a common mistake, and a description.
 func diagnoseSyntaxError(text []byte, at int, syntax error) (int, string) {
 	before := bytes.TrimRight(text[:at], jsonWhitespace)
 	message := syntax.Error()

@@ -45,8 +45,8 @@ func Text(b []byte) ([]byte, error) {
 	return b, nil
 }
 
-// Loose does the same as Text, for callers with errors of their own: it returns the bytes unchanged
-// if they cannot be read. For most texts it looks at only two bytes.
+// Loose does the same as Decode, for callers with errors of their own: it returns the bytes
+// unchanged if they cannot be read. For most texts it looks at only two bytes.
 func Loose(b []byte) []byte {
 	if len(b) < 2 || b[0] != 0 && b[0] < utf8.RuneSelf && b[1] != 0 {
 		return b
@@ -66,7 +66,7 @@ func decodeUTF16WithoutBOM(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return text, err
 }
 
-// decodeUTF16 reads UTF-16.
+// decodeUTF16 converts UTF-16 to UTF-8. It refuses half a character.
 func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	if len(b)%2 != 0 {
 		return nil, errors.New("it is UTF-16 and ends within a character: part of it is missing, or it was joined with a text in UTF-8; save it as UTF-8")
@@ -88,7 +88,7 @@ func decodeUTF16(b []byte, order binary.ByteOrder) ([]byte, error) {
 	return text, nil
 }
 
-// invalidUTF8Error returns an error that names the first place that is not UTF-8.
+// invalidUTF8Error returns an error that names the first byte that is not UTF-8.
 func invalidUTF8Error(b []byte) error {
 	at := 0
 	for at < len(b) {

@@ -47,7 +47,7 @@ var generatorTable = sync.OnceValue(func() *Table {
 
 // Table has multiples of one point. It does not change and may be shared.
 type Table struct {
-	// rows[i][j] is (j+1)·2^(i·width) times the point.
+	// rows[i][j] is (j+1)·2^(i·windowBits) times the point.
 	rows [windows][halfWindow]*nistec.P384Point
 }
 
@@ -116,9 +116,9 @@ func parseScalar(b []byte) (*big.Int, bool) {
 }
 
 // addMultiple adds k times the point of the table to sum; scratch is overwritten. k is written with
-// digits from -half+1 to half, so that half of the multiples are enough: a digit above half becomes
-// negative, and the next one grows by one. The last window has a zero bit on top, so it has no
-// carry.
+// digits from -halfWindow+1 to halfWindow, so that half of the multiples are enough: a digit above
+// halfWindow becomes negative, and the next one grows by one. The last window has a zero bit on
+// top, so it has no carry.
 func (t *Table) addMultiple(sum, scratch *nistec.P384Point, k []byte) {
 	var words [Size/8 + 1]uint64 // the least significant first
 	for i := range Size / 8 {
