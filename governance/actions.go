@@ -19,44 +19,44 @@ import (
 	"concordat/ledger/secret"
 )
 
-// actions is the part of the node that the constitution's apply reaches, besides tables, within one
-// transaction. All its effects are in that transaction or in its flags, so that a failed apply
+// nodeActions is the part of the node that the constitution's apply reaches, besides tables, within
+// one transaction. All its effects are in that transaction or in its flags, so that a failed apply
 // leaves nothing.
-type actions struct {
+type nodeActions struct {
 	node  *Node
 	tx    *kv.Tx
 	flags Flags
 	log   func(level slog.Level, tag, msg string)
-	// fresh is the ledger secret that this transaction announces, if there is one.
-	fresh *secret.Secret
+	// newSecret is the ledger secret that this transaction announces, if there is one.
+	newSecret *secret.Secret
 }
 
 // TriggerLedgerRekey implements ccf.node.triggerLedgerRekey.
-func (a *actions) TriggerLedgerRekey() error {
-	fresh, err := a.node.rekey(a.tx)
+func (a *nodeActions) TriggerLedgerRekey() error {
+	newSecret, err := a.node.rotateSecret(a.tx)
 	if err == nil {
-		a.fresh = fresh
+		a.newSecret = newSecret
 	}
 	return err
 }
 
 // TriggerRecoverySharesRefresh implements ccf.node.triggerRecoverySharesRefresh. After a rekey in
 // the same proposal, the shares are of the new secret.
-func (a *actions) TriggerRecoverySharesRefresh() error {
-	if a.fresh != nil {
-		return a.node.IssueShares(a.tx, a.fresh, nil)
+func (a *nodeActions) TriggerRecoverySharesRefresh() error {
+	if a.newSecret != nil {
+		return a.node.IssueShares(a.tx, a.newSecret, nil)
 	}
 	return a.node.refreshShares(a.tx)
 }
 
 // TriggerLedgerChunk implements ccf.node.triggerLedgerChunk.
-func (a *actions) TriggerLedgerChunk() error {
+func (a *nodeActions) TriggerLedgerChunk() error {
 	a.flags.ForceChunk()
 	return nil
 }
 
 // TriggerSnapshot implements ccf.node.triggerSnapshot.
-func (a *actions) TriggerSnapshot() error {
+func (a *nodeActions) TriggerSnapshot() error {
 	a.flags.ForceSnapshot()
 	return nil
 }
@@ -64,9 +64,9 @@ func (a *actions) TriggerSnapshot() error {
 // LatestLedgerSecretSeqno implements ccf.network.getLatestLedgerSecretSeqno. A rekey that is
 // sequenced meanwhile must cause a conflict: otherwise the answer would not have its secret, and
 // neither would the node that is about to be trusted.
-func (a *actions) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
-	if a.fresh != nil {
-		return 0, errBehindRekey
+func (a *nodeActions) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
+	if a.newSecret != nil {
+		return 0, errTrustAfterRekey
 	}
 	link, err := a.node.InForce(a.tx)
 	return link.Start, err
@@ -107,8 +107,9 @@ func Validity(validFrom string, days uint64) (keys.Window, error) {
 	return keys.Days(from, int(days)), nil
 }
 
-// issuing returns the service's certificate and the validity of a new one.
-func (a *actions) issuing(validFrom string, days uint64) (*x509.Certificate, keys.Window, error) {
+// prepareIssuance returns the service's certificate and the validity of a new one.
+func (a *nodeActions) prepareIssuance(validFrom string,
+	days uint64) (*x509.Certificate, keys.Window, error) {
 	w, err := Validity(validFrom, days)
 	if err != nil {
 		return nil, w, err
@@ -118,8 +119,8 @@ func (a *actions) issuing(validFrom string, days uint64) (*x509.Certificate, key
 }
 
 // EndorsedCertificate implements ccf.network.generateEndorsedCertificate.
-func (a *actions) EndorsedCertificate(csrPEM, validFrom string, days uint64) (string, error) {
-	cert, w, err := a.issuing(validFrom, days)
+func (a *nodeActions) EndorsedCertificate(csrPEM, validFrom string, days uint64) (string, error) {
+	cert, w, err := a.prepareIssuance(validFrom, days)
 	if err != nil {
 		return "", err
 	}
@@ -130,8 +131,8 @@ func (a *actions) EndorsedCertificate(csrPEM, validFrom string, days uint64) (st
 
 // NetworkCertificate implements ccf.network.generateNetworkCertificate. Key and subject stay the
 // same, and only the validity is new.
-func (a *actions) NetworkCertificate(validFrom string, days uint64) (string, error) {
-	cert, w, err := a.issuing(validFrom, days)
+func (a *nodeActions) NetworkCertificate(validFrom string, days uint64) (string, error) {
+	cert, w, err := a.prepareIssuance(validFrom, days)
 	if err != nil {
 		return "", err
 	}
@@ -140,35 +141,35 @@ func (a *actions) NetworkCertificate(validFrom string, days uint64) (string, err
 }
 
 // TransitionServiceToOpen implements ccf.node.transitionServiceToOpen.
-func (a *actions) TransitionServiceToOpen(previous, next []byte) error {
+func (a *nodeActions) TransitionServiceToOpen(previous, next []byte) error {
 	service, ok, err := tables.Service.Get(a.tx)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		return shown("Service information cannot be found")
+		return actionError("Service information cannot be found")
 	}
 	if service.Status == tables.ServiceOpen || service.Status == tables.ServiceWaiting {
 		return nil // already decided; a second proposal changes nothing
 	}
 	if !SameCert(string(next), service.Cert) {
-		return shownf("Service identity mismatch: the next service identity in the transition_service_to_open proposal does not match the current service identity:\nNext:\n%s\nCurrent:\n%s",
+		return actionErrorf("Service identity mismatch: the next service identity in the transition_service_to_open proposal does not match the current service identity:\nNext:\n%s\nCurrent:\n%s",
 			next, service.Cert)
 	}
 	if service.Status == tables.ServiceRecovering {
-		return a.reopen(service, previous)
+		return a.reopenService(service, previous)
 	}
-	return a.open(service)
+	return a.openService(service)
 }
 
-// open opens a new service. Members get their shares, and the chains of secrets and of identities
-// get their first link.
-func (a *actions) open(service tables.ServiceInfo) error {
+// openService opens a new service. Members get their shares, and the chains of secrets and of
+// identities get their first link.
+func (a *nodeActions) openService(service tables.ServiceInfo) error {
 	link, err := a.node.InForce(a.tx)
 	if err != nil {
 		return err
 	}
-	if err := noteLostRights(a.tx); err != nil {
+	if err := recordRevokedHolders(a.tx); err != nil {
 		return err
 	}
 	if err := a.node.IssueShares(a.tx, link.Secret, nil); err != nil {
@@ -187,15 +188,15 @@ func (a *actions) open(service tables.ServiceInfo) error {
 	return tables.Service.Put(a.tx, service)
 }
 
-// reopen starts to restore the private past of a recovering service, if members name the service
-// that it was.
-func (a *actions) reopen(service tables.ServiceInfo, previous []byte) error {
+// reopenService starts to restore the private past of a recovering service, if members name the
+// service that it was.
+func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte) error {
 	recorded, ok, err := tables.PreviousIdentity.Get(a.tx)
 	if err != nil {
 		return err
 	}
 	if !ok || !SameCert(string(previous), recorded) {
-		return shown("Previous service identity does not match.")
+		return actionError("Previous service identity does not match.")
 	}
 	kind := tables.RecoveryTypeShares
 	if a.node.Unseal != nil {
@@ -246,22 +247,22 @@ func (r *Rehearsal) Validate(ctx context.Context, text string) error {
 // ballot.
 func (r *Rehearsal) Resolve(ctx context.Context, p *Proposal, text string,
 	votes map[string]bool) (tables.ProposalState, error) {
-	return r.Engine.decide(ctx, r.Tx, p, text, votes)
+	return r.Engine.callResolve(ctx, r.Tx, p, text, votes)
 }
 
 // Accept does what follows when the constitution accepts the proposal.
 func (r *Rehearsal) Accept(ctx context.Context, p *Proposal, text string) error {
-	r.Engine.purge(r.Tx, p.ID)
+	r.Engine.pruneClosed(r.Tx, p.ID)
 	p.Info.State = tables.Accepted
 	if err := tables.ProposalsInfo.Put(r.Tx, p.ID, p.Info); err != nil {
 		return err
 	}
-	a := &actions{node: r.Engine.Node, tx: r.Tx, flags: r.Flags, log: r.Engine.Log}
-	err := r.Engine.apply(ctx, r.Tx, p, text, r.Wrap(a))
+	a := &nodeActions{node: r.Engine.Node, tx: r.Tx, flags: r.Flags, log: r.Engine.Log}
+	err := r.Engine.callApply(ctx, r.Tx, p, text, r.Wrap(a))
 	if err != nil || r.Past {
 		return err
 	}
-	return r.Engine.readBack(r.Tx, text)
+	return r.Engine.checkAppliedWrites(r.Tx, text)
 }
 
 // Trial checks whether members can still decide anything. It makes a harmless proposal, with the
@@ -284,15 +285,15 @@ func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 	}
 	// Not every constitution has the first action. With the second one members can replace the
 	// constitution.
-	for _, action := range []map[string]any{
+	for _, probe := range []map[string]any{
 		{"name": "set_member_data", "args": map[string]any{"member_id": active[0], "member_data": struct{}{}}},
 		{"name": "set_constitution", "args": map[string]any{"constitution": constitution}},
 	} {
-		text, err := jsondoc.Plain(map[string]any{"actions": []any{action}})
+		text, err := jsondoc.Plain(map[string]any{"actions": []any{probe}})
 		if err != nil {
 			return "", err
 		}
-		err = r.pass(ctx, string(text), active)
+		err = r.passUnanimously(ctx, string(text), active)
 		var refused *Error
 		if !errors.As(err, &refused) {
 			return "", err
@@ -304,8 +305,8 @@ func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 	return refusal, nil
 }
 
-// pass takes a proposal through its life, with yes from all voters.
-func (r *Rehearsal) pass(ctx context.Context, text string, voters []string) error {
+// passUnanimously takes a proposal through its life, with yes from all voters.
+func (r *Rehearsal) passUnanimously(ctx context.Context, text string, voters []string) error {
 	if err := r.Validate(ctx, text); err != nil {
 		return err
 	}
@@ -328,7 +329,7 @@ func (r *Rehearsal) pass(ctx context.Context, text string, voters []string) erro
 		return err
 	}
 	if state != tables.Accepted {
-		return refuse(Internal, "it is %s with the yes of every active member", state)
+		return newRefusal(Internal, "it is %s with the yes of every active member", state)
 	}
 	return r.Accept(ctx, p, text)
 }

@@ -19,7 +19,7 @@ func (e *Engine) Vote(ctx context.Context, tx *kv.Tx, req *auth.Request, proposa
 		return nil, err
 	}
 	if p.Info.State != tables.Open {
-		return nil, refuse(ProposalNotOpen,
+		return nil, newRefusal(ProposalNotOpen,
 			"Proposal %s is currently in state %s - only open proposals can receive votes",
 			p.ID, strings.ToLower(string(p.Info.State)))
 	}
@@ -29,17 +29,18 @@ func (e *Engine) Vote(ctx context.Context, tx *kv.Tx, req *auth.Request, proposa
 	}
 	if cast, ok := p.Info.Ballots[req.MemberID]; ok {
 		if cast != ballot {
-			return nil, refuse(VoteAlreadyExists,
-				"Different ballot already submitted by %s for %s.", member(req.MemberID), p.ID)
+			return nil, newRefusal(VoteAlreadyExists,
+				"Different ballot already submitted by %s for %s.", formatMemberID(req.MemberID),
+				p.ID)
 		}
 		return p, nil
 	}
-	if err := e.roomForBallot(tx, req.MemberID, p, len(ballot)); err != nil {
+	if err := e.checkBallotQuota(tx, req.MemberID, p, len(ballot)); err != nil {
 		return nil, err
 	}
 	text, ok := tables.Proposals.Get(tx, p.ID)
 	if !ok {
-		return nil, refuse(ProposalNotFound, "Could not find proposal %s.", p.ID)
+		return nil, newRefusal(ProposalNotFound, "Could not find proposal %s.", p.ID)
 	}
 	if p.Info.Ballots == nil {
 		p.Info.Ballots = map[string]string{}
@@ -48,21 +49,21 @@ func (e *Engine) Vote(ctx context.Context, tx *kv.Tx, req *auth.Request, proposa
 	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil {
 		return nil, err
 	}
-	if err := record(tx, req); err != nil {
+	if err := recordRequest(tx, req); err != nil {
 		return nil, err
 	}
-	return p, e.recording().resolve(ctx, tx, p, string(text), flags)
+	return p, e.withNewRecords().resolveProposal(ctx, tx, p, string(text), flags)
 }
 
 // parseBallot reads {"ballot":"<module>"}.
 func parseBallot(payload []byte) (string, error) {
 	doc, err := jsondoc.Parse(payload)
 	if err != nil {
-		return "", refuse(InvalidInput, "%v", err)
+		return "", newRefusal(InvalidInput, "%v", err)
 	}
 	ballot, ok := doc.Get("ballot").Str()
 	if !ok {
-		return "", refuse(InvalidInput,
+		return "", newRefusal(InvalidInput,
 			`Signed request body is not a JSON object containing required string field "ballot"`)
 	}
 	return ballot, nil
@@ -78,20 +79,20 @@ func (e *Engine) Withdraw(tx *kv.Tx, req *auth.Request, proposalID string) (*Pro
 	p := &Proposal{ID: proposalID, Info: info}
 	switch {
 	case req.MemberID != info.ProposerID:
-		return nil, refuse(AuthorizationFailed,
+		return nil, newRefusal(AuthorizationFailed,
 			"Proposal %s can only be withdrawn by proposer %s, not caller %s.",
-			p.ID, member(info.ProposerID), member(req.MemberID))
+			p.ID, formatMemberID(info.ProposerID), formatMemberID(req.MemberID))
 	case info.State == tables.Withdrawn:
 		return p, nil
 	case info.State != tables.Open:
-		return nil, refuse(ProposalNotOpen,
+		return nil, newRefusal(ProposalNotOpen,
 			"Proposal %s is currently in state %s and cannot be withdrawn.",
 			p.ID, strings.ToLower(string(info.State)))
 	}
 	p.Info.State = tables.Withdrawn
-	e.purge(tx, p.ID)
+	e.pruneClosed(tx, p.ID)
 	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil {
 		return nil, err
 	}
-	return p, record(tx, req)
+	return p, recordRequest(tx, req)
 }

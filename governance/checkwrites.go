@@ -81,8 +81,8 @@ func checkValidityDates(tx *kv.Tx, table string, w ledger.Write, now time.Time) 
 // blameAction names the action that caused a fault, if its arguments show it: the only action, or
 // the first one with an argument of that name.
 func blameAction(text string, err error) string {
-	doc, bad := jsondoc.Parse([]byte(text))
-	if bad != nil {
+	doc, parseErr := jsondoc.Parse([]byte(text))
+	if parseErr != nil {
 		return ""
 	}
 	var fault *tables.Fault
@@ -91,9 +91,9 @@ func blameAction(text string, err error) string {
 		argument = fault.Member[strings.LastIndexByte(fault.Member, '.')+1:]
 	}
 	list := doc.Get("actions").Items()
-	for _, action := range list {
-		if name, _ := action.Get("name").Str(); len(list) == 1 ||
-			argument != "" && jsonContains(action.Get("args"), argument) {
+	for _, item := range list {
+		if name, _ := item.Get("name").Str(); len(list) == 1 ||
+			argument != "" && jsonContains(item.Get("args"), argument) {
 			return name + ": "
 		}
 	}

@@ -42,7 +42,7 @@ type Engine struct {
 	Docket *ProposalIndex
 
 	// records is set in the copy of an engine that serves one request.
-	records *records
+	records *scriptRecords
 }
 
 // Flags are the requests of an action about the ledger files. They are fulfilled after the

@@ -45,17 +45,19 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Message }
 
-func refuse(code Code, format string, args ...any) error {
+func newRefusal(code Code, format string, args ...any) error {
 	return &Error{Code: code, Message: fmt.Sprintf(format, args...)}
 }
 
-// member returns a member's id as messages show it.
-func member(id string) string { return "m[" + id + "]" }
+// formatMemberID returns a member's id as messages show it.
+func formatMemberID(id string) string { return "m[" + id + "]" }
 
-// shown is an error that members read through the exception of an action. Its wording is CCF's,
-// because tools and tests compare it.
-type shown string
+// actionError is an error that members read through the exception of an action. Its wording is
+// CCF's, because tools and tests compare it.
+type actionError string
 
-func (s shown) Error() string { return string(s) }
+func (s actionError) Error() string { return string(s) }
 
-func shownf(format string, args ...any) error { return shown(fmt.Sprintf(format, args...)) }
+func actionErrorf(format string, args ...any) error {
+	return actionError(fmt.Sprintf(format, args...))
+}

@@ -2,7 +2,7 @@ package governance
 
 // Unexported parts that tests cannot reach otherwise.
 var (
-	GuardReplay      = new(Engine).guardReplay
+	GuardReplay      = new(Engine).checkReplay
 	ParseTime        = parseTime
 	ParseBallot      = parseBallot
 	ParseStateDigest = parseStateDigest

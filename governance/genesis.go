@@ -67,7 +67,7 @@ func (g *Genesis) Check() error {
 	seen := map[string]bool{}
 	for i := range g.Members {
 		m := &g.Members[i]
-		id, err := m.check()
+		id, err := m.validate()
 		if err != nil {
 			return err
 		}
@@ -76,7 +76,7 @@ func (g *Genesis) Check() error {
 		}
 		seen[id] = true
 	}
-	_, err := g.config()
+	_, err := g.effectiveConfig()
 	return err
 }
 
@@ -86,11 +86,11 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 		return err
 	}
 	for i := range g.Members {
-		if err := g.Members[i].write(tx); err != nil {
+		if err := g.Members[i].writeRows(tx); err != nil {
 			return err
 		}
 	}
-	config, err := g.config()
+	config, err := g.effectiveConfig()
 	if err != nil {
 		return err
 	}
@@ -115,8 +115,8 @@ func (g *Genesis) Write(tx *kv.Tx) error {
 	})
 }
 
-// check returns the member's id.
-func (m *FoundingMember) check() (string, error) {
+// validate returns the member's id.
+func (m *FoundingMember) validate() (string, error) {
 	cert, err := keys.ParseCertPEM([]byte(m.CertPEM))
 	if err == nil {
 		_, err = keys.CertKey(cert)
@@ -127,8 +127,8 @@ func (m *FoundingMember) check() (string, error) {
 	return keys.CertID(cert.Raw), m.checkRole()
 }
 
-func (m *FoundingMember) write(tx *kv.Tx) error {
-	id, err := m.check()
+func (m *FoundingMember) writeRows(tx *kv.Tx) error {
+	id, err := m.validate()
 	if err != nil {
 		return err
 	}
@@ -163,8 +163,9 @@ func (m *FoundingMember) checkRole() error {
 	return fmt.Errorf("member %s: with an encryption public key the recovery role must be Participant or Owner, not %s", m.Name, m.Role)
 }
 
-// config returns the configuration with its recovery threshold. The default is all participants.
-func (g *Genesis) config() (tables.ServiceConfig, error) {
+// effectiveConfig returns the configuration with its recovery threshold. The default is all
+// participants.
+func (g *Genesis) effectiveConfig() (tables.ServiceConfig, error) {
 	participants, owners := uint64(0), uint64(0)
 	for _, m := range g.Members {
 		switch (tables.MemberInfo{RecoveryRole: m.Role}).EffectiveRole(m.EncryptionKey != "") {
@@ -175,16 +176,16 @@ func (g *Genesis) config() (tables.ServiceConfig, error) {
 		}
 	}
 	c := g.Config
-	most := participants
+	maxThreshold := participants
 	if participants == 0 && owners > 0 {
-		most = 1
+		maxThreshold = 1
 	}
-	if c.RecoveryThreshold > most {
+	if c.RecoveryThreshold > maxThreshold {
 		return c, fmt.Errorf("the recovery threshold (%d) cannot be met: the service starts with %d recovery participants and %d recovery owners: lower it, or give more members an encryption public key",
 			c.RecoveryThreshold, participants, owners)
 	}
 	if c.RecoveryThreshold == 0 {
-		c.RecoveryThreshold = most
+		c.RecoveryThreshold = maxThreshold
 	}
 	return c, nil
 }

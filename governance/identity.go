@@ -18,7 +18,7 @@ func serviceCert(tx *kv.Tx) (*x509.Certificate, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, shown("Service information cannot be found")
+		return nil, actionError("Service information cannot be found")
 	}
 	return keys.ParseCertPEM([]byte(service.Cert))
 }

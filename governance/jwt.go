@@ -27,15 +27,15 @@ var (
 )
 
 // SetJWTPublicSigningKeys implements ccf.setJwtPublicSigningKeys.
-func (a *actions) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
+func (a *nodeActions) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
 	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{a.tx})
-	return a.change(changes, err, errSetKeys)
+	return a.applyKeyChanges(changes, err, errSetKeys)
 }
 
 // RemoveJWTPublicSigningKeys implements ccf.removeJwtPublicSigningKeys.
-func (a *actions) RemoveJWTPublicSigningKeys(issuer string) error {
+func (a *nodeActions) RemoveJWTPublicSigningKeys(issuer string) error {
 	changes, err := jwtkeys.Remove(issuer, jwtTables{a.tx})
-	return a.change(changes, err, errRemoveKeys)
+	return a.applyKeyChanges(changes, err, errRemoveKeys)
 }
 
 // ImportJWTKeys stores the keys that an issuer publishes. The automatic refresh uses it. The rules
@@ -46,11 +46,11 @@ func ImportJWTKeys(tx *kv.Tx, issuer string, jwks []byte) error {
 	if err != nil {
 		return err
 	}
-	storeKeys(tx, changes)
+	storeJWTKeys(tx, changes)
 	return nil
 }
 
-func storeKeys(tx *kv.Tx, changes []jwtkeys.Change) {
+func storeJWTKeys(tx *kv.Tx, changes []jwtkeys.Change) {
 	for _, c := range changes {
 		table := tables.Bytes{Name: c.Table}
 		if c.Value == nil {
@@ -61,13 +61,13 @@ func storeKeys(tx *kv.Tx, changes []jwtkeys.Change) {
 	}
 }
 
-func (a *actions) change(changes []jwtkeys.Change, err, shown error) error {
+func (a *nodeActions) applyKeyChanges(changes []jwtkeys.Change, err, scriptErr error) error {
 	if err != nil {
 		if a.log != nil {
 			a.log(slog.LevelError, "gov", err.Error())
 		}
-		return shown
+		return scriptErr
 	}
-	storeKeys(a.tx, changes)
+	storeJWTKeys(a.tx, changes)
 	return nil
 }

@@ -9,15 +9,15 @@ import (
 	"concordat/ledger/kv"
 )
 
-func noAck(code Code, id string) error {
-	return refuse(code, "No ACK record exists for member %s.", member(id))
+func noAckError(code Code, id string) error {
+	return newRefusal(code, "No ACK record exists for member %s.", formatMemberID(id))
 }
 
 // StateDigest returns the digest that a member has to sign.
 func StateDigest(tx *kv.Tx, id string) (string, error) {
 	ack, ok, err := tables.MemberAcks.Get(tx, id)
 	if err == nil && !ok {
-		err = noAck(ResourceNotFound, id)
+		err = noAckError(ResourceNotFound, id)
 	}
 	return ack.StateDigest, err
 }
@@ -30,7 +30,7 @@ func UpdateStateDigest(tx *kv.Tx, req *auth.Request) (string, error) {
 		return "", err
 	}
 	if !ok {
-		return "", refuse(Internal, "Service has no signatures to ack yet - try again soon.")
+		return "", newRefusal(Internal, "Service has no signatures to ack yet - try again soon.")
 	}
 	ack, _, err := tables.MemberAcks.Get(tx, req.MemberID)
 	if err != nil {
@@ -48,14 +48,14 @@ func (e *Engine) Ack(tx *kv.Tx, req *auth.Request) error {
 		return err
 	}
 	if !ok {
-		return noAck(AuthorizationFailed, req.MemberID)
+		return noAckError(AuthorizationFailed, req.MemberID)
 	}
 	digest, err := parseStateDigest(req.Payload)
 	if err != nil {
 		return err
 	}
 	if digest != ack.StateDigest {
-		return refuse(StateDigestMismatch,
+		return newRefusal(StateDigestMismatch,
 			"Submitted state digest is not valid.\nExpected\n %s\nReceived\n %s",
 			ack.StateDigest, digest)
 	}
@@ -63,33 +63,33 @@ func (e *Engine) Ack(tx *kv.Tx, req *auth.Request) error {
 	if err := tables.MemberAcks.Put(tx, req.MemberID, row); err != nil {
 		return err
 	}
-	return e.activate(tx, req.MemberID)
+	return e.activateMember(tx, req.MemberID)
 }
 
-// typeError has the form in which C++ services report a JSON value of the wrong type. Tools show it
-// unchanged.
-const typeError = "[json.exception.type_error.302] type must be string, but is %s"
+// typeErrorFormat has the form in which C++ services report a JSON value of the wrong type. Tools
+// show it unchanged.
+const typeErrorFormat = "[json.exception.type_error.302] type must be string, but is %s"
 
 func parseStateDigest(payload []byte) (string, error) {
 	doc, err := jsondoc.Parse(payload)
 	if err != nil {
-		return "", refuse(InvalidInput, "%v", err)
+		return "", newRefusal(InvalidInput, "%v", err)
 	}
 	v := doc.Get("stateDigest")
 	digest, ok := v.Str()
 	if !ok {
-		return "", refuse(InvalidInput, typeError, v.Kind())
+		return "", newRefusal(InvalidInput, typeErrorFormat, v.Kind())
 	}
 	return digest, nil
 }
 
-func (e *Engine) activate(tx *kv.Tx, id string) error {
+func (e *Engine) activateMember(tx *kv.Tx, id string) error {
 	info, ok, err := tables.Members.Get(tx, id)
 	if err != nil {
 		return err
 	}
 	if !ok {
-		return refuse(Internal, "Member %s has no information.", member(id))
+		return newRefusal(Internal, "Member %s has no information.", formatMemberID(id))
 	}
 	if info.Status == tables.MemberActive {
 		return nil
@@ -104,8 +104,8 @@ func (e *Engine) activate(tx *kv.Tx, id string) error {
 	}
 	// Members with new keys become active again one by one. Until there are enough of them the old
 	// shares stay. Refusing the first one would lock out all of them for ever.
-	if err := e.Node.refreshShares(tx); err != nil && !errors.As(err, new(unmet)) {
-		return refuse(Internal, "Failed to issue new recovery shares: %v", err)
+	if err := e.Node.refreshShares(tx); err != nil && !errors.As(err, new(thresholdError)) {
+		return newRefusal(Internal, "Failed to issue new recovery shares: %v", err)
 	}
 	return nil
 }

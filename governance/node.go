@@ -38,7 +38,7 @@ type Node struct {
 	Rand  io.Reader
 	Now   func() time.Time
 
-	amiss amiss
+	loggedRowErrors rowErrorSet
 }
 
 // Rekeys adds new ledger secrets to the chain of secrets that a node knows.
@@ -67,9 +67,9 @@ type stagedSecret struct {
 // maxStaged bounds the secrets of transactions that were never sequenced.
 const maxStaged = 16
 
-// stage remembers the secret that a row of the transaction announces. Each row has new ciphertext,
-// so no two transactions share one.
-func (r *Rekeys) stage(row []byte, s *secret.Secret) {
+// stageSecret remembers the secret that a row of the transaction announces. Each row has new
+// ciphertext, so no two transactions share one.
+func (r *Rekeys) stageSecret(row []byte, s *secret.Secret) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.staged) == maxStaged {
@@ -78,8 +78,8 @@ func (r *Rekeys) stage(row []byte, s *secret.Secret) {
 	r.staged = append(r.staged, stagedSecret{row: sha256.Sum256(row), secret: s})
 }
 
-// find returns the staged secret of a row.
-func (r *Rekeys) find(row []byte) (*secret.Secret, bool) {
+// findStaged returns the staged secret of a row.
+func (r *Rekeys) findStaged(row []byte) (*secret.Secret, bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	digest := sha256.Sum256(row)
@@ -91,8 +91,8 @@ func (r *Rekeys) find(row []byte) (*secret.Secret, bool) {
 	return nil, false
 }
 
-// drop forgets a row, because its secret is in the chain.
-func (r *Rekeys) drop(row []byte) {
+// dropStaged forgets a row, because its secret is in the chain.
+func (r *Rekeys) dropStaged(row []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	digest := sha256.Sum256(row)
@@ -104,38 +104,38 @@ func (r *Rekeys) drop(row []byte) {
 func (r *Rekeys) Announced(id ledger.TxID, ws ledger.WriteSet) (*secret.Secret, bool) {
 	for _, w := range ws {
 		if w.Name == tables.EncryptedSecretsTable {
-			s, _ := r.announced(id, w)
+			s, _ := r.findAnnounced(id, w)
 			return s, s != nil
 		}
 	}
 	return nil, false
 }
 
-// announced looks up a row's secret, first among those made here and then in the row.
-func (r *Rekeys) announced(id ledger.TxID, w ledger.MapWrites) (*secret.Secret, []byte) {
+// findAnnounced looks up a row's secret, first among those made here and then in the row.
+func (r *Rekeys) findAnnounced(id ledger.TxID, w ledger.MapWrites) (*secret.Secret, []byte) {
 	for _, write := range w.Writes {
-		if s := r.lookup(id.Seqno, write.Value); s != nil {
+		if s := r.lookupSecret(id.Seqno, write.Value); s != nil {
 			return s, write.Value
 		}
 	}
 	return nil, nil
 }
 
-// lookup returns the secret that a row of the transaction at seqno announces, or nil.
-func (r *Rekeys) lookup(at ledger.Seqno, row []byte) *secret.Secret {
-	s, ok := r.find(row)
+// lookupSecret returns the secret that a row of the transaction at seqno announces, or nil.
+func (r *Rekeys) lookupSecret(at ledger.Seqno, row []byte) *secret.Secret {
+	s, ok := r.findStaged(row)
 	if ok {
 		return s
 	}
-	if s = r.open(at, row); s != nil {
-		r.stage(row, s)
+	if s = r.decryptSecret(at, row); s != nil {
+		r.stageSecret(row, s)
 	}
 	return s
 }
 
-// open decrypts this node's part of a row. It returns nil if there is none that it can read, as in
-// rows from before the node joined.
-func (r *Rekeys) open(at ledger.Seqno, row []byte) *secret.Secret {
+// decryptSecret decrypts this node's part of a row. It returns nil if there is none that it can
+// read, as in rows from before the node joined.
+func (r *Rekeys) decryptSecret(at ledger.Seqno, row []byte) *secret.Secret {
 	if r.Key == nil {
 		return nil
 	}
@@ -160,7 +160,7 @@ func (r *Rekeys) open(at ledger.Seqno, row []byte) *secret.Secret {
 
 // Applied adds the secret that a transaction announces to the chain, valid from the seqno after id.
 func (r *Rekeys) Applied(id ledger.TxID, w ledger.MapWrites) {
-	s, row := r.announced(id, w)
+	s, row := r.findAnnounced(id, w)
 	if s == nil {
 		return
 	}
@@ -168,41 +168,41 @@ func (r *Rekeys) Applied(id ledger.TxID, w ledger.MapWrites) {
 	if err := r.Secrets.Add(id.Seqno+1, s, &stored); err != nil {
 		panic("governance: broken invariant: another ledger secret than the announced one is known: " + err.Error())
 	}
-	r.drop(row)
+	r.dropStaged(row)
 }
 
-// amiss remembers which unreadable rows were logged, so that each gives one line in the log and not
-// one for each request. The zero value is ready.
-type amiss struct {
-	mu   sync.Mutex
-	said map[string]bool
+// rowErrorSet remembers which unreadable rows were logged, so that each gives one line in the log
+// and not one for each request. The zero value is ready.
+type rowErrorSet struct {
+	mu     sync.Mutex
+	logged map[string]bool
 }
 
-// maxAmiss bounds the remembered rows. Then it starts again empty.
-const maxAmiss = 256
+// maxLoggedRowErrors bounds the remembered rows. Then it starts again empty.
+const maxLoggedRowErrors = 256
 
-func (a *amiss) first(row string) bool {
+func (a *rowErrorSet) markLogged(row string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	if a.said[row] {
+	if a.logged[row] {
 		return false
 	}
-	if a.said == nil || len(a.said) == maxAmiss {
-		a.said = map[string]bool{}
+	if a.logged == nil || len(a.logged) == maxLoggedRowErrors {
+		a.logged = map[string]bool{}
 	}
-	a.said[row] = true
+	a.logged[row] = true
 	return true
 }
 
-// orDefault handles errors of rows that every decision reads. CCF or an earlier release may have
-// written a row that cannot be read. It must not keep members from voting, because only a vote can
-// correct it. So it counts as its default value. Any other error stays an error.
-func orDefault[V any](e *Engine, v V, err error) V {
+// defaultIfUnreadable handles errors of rows that every decision reads. CCF or an earlier release
+// may have written a row that cannot be read. It must not keep members from voting, because only a
+// vote can correct it. So it counts as its default value. Any other error stays an error.
+func defaultIfUnreadable[V any](e *Engine, v V, err error) V {
 	if err == nil {
 		return v
 	}
 	var none V
-	if e.Log != nil && e.Node != nil && e.Node.amiss.first(err.Error()) {
+	if e.Log != nil && e.Node != nil && e.Node.loggedRowErrors.markLogged(err.Error()) {
 		e.Log(slog.LevelWarn, "gov",
 			err.Error()+". Until a proposal sets it again, the default is in force.")
 	}

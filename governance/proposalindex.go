@@ -21,18 +21,18 @@ import (
 // concurrent use. The zero value is ready.
 type ProposalIndex struct {
 	mu sync.Mutex
-	// sheet is nil until the first question, and after a rollback.
-	sheet *indexSnapshot
-	// last is the newest transaction that touched the table.
-	last ledger.Seqno
+	// snapshot is nil until the first question, and after a rollback.
+	snapshot *indexSnapshot
+	// lastWrite is the newest transaction that touched the table.
+	lastWrite ledger.Seqno
 }
 
 // indexSnapshot holds rows by id. If whole, it has all of them. Otherwise it has those written
 // after since, with nil for each removed one.
 type indexSnapshot struct {
-	rows  map[string]*IndexedProposal
-	whole bool
-	since ledger.Seqno
+	rows     map[string]*IndexedProposal
+	complete bool
+	since    ledger.Seqno
 }
 
 // IndexedProposal describes one proposal.
@@ -46,41 +46,41 @@ type IndexedProposal struct {
 }
 
 // Applied is the hook for writes to tables.ProposalsInfoTable.
-func (d *ProposalIndex) Applied(id ledger.TxID, w ledger.MapWrites) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.last = id.Seqno
-	if d.sheet == nil {
+func (x *ProposalIndex) Applied(id ledger.TxID, w ledger.MapWrites) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.lastWrite = id.Seqno
+	if x.snapshot == nil {
 		return
 	}
 	for _, write := range w.Writes {
-		d.sheet.rows[string(write.Key)] = indexedProposalOf(write.Value)
+		x.snapshot.rows[string(write.Key)] = parseIndexedProposal(write.Value)
 	}
 	for _, key := range w.Removes {
-		if d.sheet.rows[string(key)] = nil; d.sheet.whole {
-			delete(d.sheet.rows, string(key))
+		if x.snapshot.rows[string(key)] = nil; x.snapshot.complete {
+			delete(x.snapshot.rows, string(key))
 		}
 	}
 }
 
 // RolledBack is the hook for rollbacks.
-func (d *ProposalIndex) RolledBack(ledger.Seqno) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.sheet, d.last = nil, 0
+func (x *ProposalIndex) RolledBack(ledger.Seqno) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	x.snapshot, x.lastWrite = nil, 0
 }
 
 // Each visits the current proposals, which may be slightly newer or older than tx. It adds no
 // dependency to tx, which it reads only if this is the first question.
-func (d *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if d.sheet == nil {
-		d.sheet = &indexSnapshot{rows: map[string]*IndexedProposal{}, since: d.last}
+func (x *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.snapshot == nil {
+		x.snapshot = &indexSnapshot{rows: map[string]*IndexedProposal{}, since: x.lastWrite}
 	}
-	rows := d.sheet.rows
-	if !d.sheet.whole {
-		rows = d.complete(d.sheet, tx)
+	rows := x.snapshot.rows
+	if !x.snapshot.complete {
+		rows = x.backfillSnapshot(x.snapshot, tx)
 	}
 	for id, r := range rows {
 		f(id, r)
@@ -88,8 +88,8 @@ func (d *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
 }
 
 // Open returns the number of open proposals. Like Each, it may be slightly newer or older than tx.
-func (d *ProposalIndex) Open(tx *kv.Tx) (n int) {
-	d.Each(tx, func(_ string, r *IndexedProposal) {
+func (x *ProposalIndex) Open(tx *kv.Tx) (n int) {
+	x.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
 			n++
 		}
@@ -97,43 +97,44 @@ func (d *ProposalIndex) Open(tx *kv.Tx) (n int) {
 	return n
 }
 
-// complete adds the rows written before the sheet began. The caller holds mu, which is released
-// meanwhile, so that hooks do not wait until a whole table is read.
-func (d *ProposalIndex) complete(s *indexSnapshot, tx *kv.Tx) map[string]*IndexedProposal {
-	d.mu.Unlock()
+// backfillSnapshot adds the rows written before the sheet began. The caller holds mu, which is
+// released meanwhile, so that hooks do not wait until a whole table is read.
+func (x *ProposalIndex) backfillSnapshot(s *indexSnapshot, tx *kv.Tx) map[string]*IndexedProposal {
+	x.mu.Unlock()
 	read := map[string]*IndexedProposal{}
 	tx.Map(tables.ProposalsInfoTable).Glance(func(key, value []byte) bool {
-		read[string(key)] = indexedProposalOf(value)
+		read[string(key)] = parseIndexedProposal(value)
 		return true
 	})
-	d.mu.Lock()
-	if d.sheet != s || s.whole || tx.Snapshot() < s.since || tx.Overtaken() || tx.Err() != nil {
+	x.mu.Lock()
+	if x.snapshot != s || s.complete || tx.Snapshot() < s.since || tx.Overtaken() ||
+		tx.Err() != nil {
 		return read // good for once
 	}
 	maps.Copy(read, s.rows)
 	maps.DeleteFunc(read, func(_ string, r *IndexedProposal) bool { return r == nil })
-	s.rows, s.whole = read, true
+	s.rows, s.complete = read, true
 	return read
 }
 
 // Ends of an open proposal's row, as native writers and scripts write it. In a JSON text only
 // members of the outermost object can be there.
 var (
-	openEnd  = []byte(`"state":"Open"}`)
-	proposer = []byte(`"proposer_id":"`)
+	openRowSuffix  = []byte(`"state":"Open"}`)
+	proposerPrefix = []byte(`"proposer_id":"`)
 )
 
-// proposalIDLength is the length of a member's id.
-const proposalIDLength = 64
+// memberIDLength is the length of a member's id.
+const memberIDLength = 64
 
-func indexedProposalOf(value []byte) *IndexedProposal {
+func parseIndexedProposal(value []byte) *IndexedProposal {
 	r := &IndexedProposal{Size: len(value)}
-	rest, open := bytes.CutSuffix(value, openEnd)
+	rest, open := bytes.CutSuffix(value, openRowSuffix)
 	if r.Open = open; !open {
 		return r
 	}
 	rest = bytes.TrimSuffix(rest, []byte(`",`))
-	if at := len(rest) - proposalIDLength; at >= 0 && bytes.HasSuffix(rest[:at], proposer) {
+	if at := len(rest) - memberIDLength; at >= 0 && bytes.HasSuffix(rest[:at], proposerPrefix) {
 		r.Proposer = string(rest[at:])
 	}
 	return r

@@ -20,8 +20,8 @@ type Proposal struct {
 	Info tables.ProposalInfo
 	// caster is the member whose ballot is in this request.
 	caster string
-	// question is what its ballots are asked, once they are.
-	question ledger.Digest
+	// ballotArgs is what its ballots are asked, once they are.
+	ballotArgs ledger.Digest
 }
 
 // ProposalID returns the id of a proposal. It binds the request to the signature and to the state
@@ -37,10 +37,10 @@ func ProposalID(root ledger.Digest, requestDigest ledger.Digest) string {
 // with type proposal and an active member. root must be the Merkle root over the snapshot of tx.
 func (e *Engine) Propose(ctx context.Context, tx *kv.Tx, root ledger.Digest, req *auth.Request,
 	flags Flags) (*Proposal, error) {
-	if err := e.room(tx, req.MemberID, 0); err != nil {
+	if err := e.checkProposalQuota(tx, req.MemberID, 0); err != nil {
 		return nil, err
 	}
-	e, text := e.recording(), string(req.Payload)
+	e, text := e.withNewRecords(), string(req.Payload)
 	if err := e.Validate(ctx, tx, text); err != nil {
 		return nil, err
 	}
@@ -52,31 +52,31 @@ func (e *Engine) Propose(ctx context.Context, tx *kv.Tx, root ledger.Digest, req
 		},
 	}
 	if tables.Proposals.Has(tx, p.ID) {
-		return nil, refuse(Internal, "Proposal ID collision.")
+		return nil, newRefusal(Internal, "Proposal ID collision.")
 	}
 	tables.Proposals.Put(tx, p.ID, req.Payload)
 	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil {
 		return nil, err
 	}
-	if err := record(tx, req); err != nil {
+	if err := recordRequest(tx, req); err != nil {
 		return nil, err
 	}
-	if err := e.guardReplay(tx, req.CreatedAt, digest, req.TwinDigest(), p.ID); err != nil {
+	if err := e.checkReplay(tx, req.CreatedAt, digest, req.TwinDigest(), p.ID); err != nil {
 		return nil, err
 	}
-	return p, e.resolve(ctx, tx, p, text, flags)
+	return p, e.resolveProposal(ctx, tx, p, text, flags)
 }
 
-// record keeps the signed envelope, as the public proof of the member's request.
-func record(tx *kv.Tx, req *auth.Request) error {
+// recordRequest keeps the signed envelope, as the public proof of the member's request.
+func recordRequest(tx *kv.Tx, req *auth.Request) error {
 	return tables.CoseHistory.Put(tx, req.MemberID, req.Envelope)
 }
 
-// resolve runs the ballots, asks the constitution to decide, and writes the decision. If the
-// proposal is accepted, it carries it out.
-func (e *Engine) resolve(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+// resolveProposal runs the ballots, asks the constitution to decide, and writes the decision. If
+// the proposal is accepted, it carries it out.
+func (e *Engine) resolveProposal(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	flags Flags) error {
-	votes, failures, err := e.collectVotes(ctx, tx, p, text, membersOnly)
+	votes, failures, err := e.collectVotes(ctx, tx, p, text, activeMembers)
 	if err != nil {
 		return err
 	}
@@ -86,26 +86,28 @@ func (e *Engine) resolve(ctx context.Context, tx *kv.Tx, p *Proposal, text strin
 	}
 	p.Info.State = state
 	if state != tables.Open {
-		e.purge(tx, p.ID)
+		e.pruneClosed(tx, p.ID)
 		p.Info.FinalVotes, p.Info.VoteFailures = votes, failures
 	}
 	if err := tables.ProposalsInfo.Put(tx, p.ID, p.Info); err != nil {
 		return err
 	}
 	if state == tables.Accepted {
-		if err := e.carryOut(ctx, tx, p, text, flags); err != nil {
+		if err := e.executeAccepted(ctx, tx, p, text, flags); err != nil {
 			return err
 		}
 	}
-	return e.records.write(tx)
+	return e.records.writeInputs(tx)
 }
 
-// carryOut applies an accepted proposal on a node.
-func (e *Engine) carryOut(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+// executeAccepted applies an accepted proposal on a node.
+func (e *Engine) executeAccepted(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	flags Flags) error {
-	err := e.apply(ctx, tx, p, text, &actions{node: e.Node, tx: tx, flags: flags, log: e.Log})
+	err := e.callApply(ctx, tx, p, text, &nodeActions{
+		node: e.Node, tx: tx, flags: flags, log: e.Log,
+	})
 	if err == nil {
-		err = e.readBack(tx, text)
+		err = e.checkAppliedWrites(tx, text)
 	}
 	if err == nil && e.Accepted != nil {
 		e.Accepted(ctx, tx)
@@ -113,34 +115,35 @@ func (e *Engine) carryOut(ctx context.Context, tx *kv.Tx, p *Proposal, text stri
 	return err
 }
 
-// electorate selects whose ballots are run.
-type electorate bool
+// voterScope selects whose ballots are run.
+type voterScope bool
 
 const (
-	membersOnly electorate = false
-	// everybody runs the ballots of all who ever cast one, removed or not, each with the full time
+	activeMembers voterScope = false
+	// allVoters runs the ballots of all who ever cast one, removed or not, each with the full time
 	// limit of scripts. CCF does so, and so did the releases of Concordat that followed it.
-	everybody electorate = true
+	allVoters voterScope = true
 )
 
-// notCounted is the recorded failure of a ballot whose member is not active now. Each ballot of a
-// decided proposal must be accounted for.
-const notCounted = "This ballot does not count: its member is not active."
+// reasonNotActive is the recorded failure of a ballot whose member is not active now. Each ballot
+// of a decided proposal must be accounted for.
+const reasonNotActive = "This ballot does not count: its member is not active."
 
 // collectVotes runs all ballots again. One that throws counts neither way. Members come and go
 // while a proposal is open, and a ballot stays after its member has left. It counts only while the
 // member is active, whatever constitution is in force.
 func (e *Engine) collectVotes(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
-	who electorate) (map[string]bool, map[string]tables.ScriptFailure, error) {
+	scope voterScope) (map[string]bool, map[string]tables.ScriptFailure, error) {
 	votes, failures := map[string]bool{}, map[string]tables.ScriptFailure{}
-	p.question = question(text, p.Info.ProposerID)
-	for _, voter := range p.voters() {
+	p.ballotArgs = ballotArgsDigest(text, p.Info.ProposerID)
+	for _, voter := range p.sortedVoters() {
 		info, _, err := tables.Members.Get(tx, voter)
-		if orDefault(e, info, err).Status != tables.MemberActive && who == membersOnly {
-			failures[voter] = tables.ScriptFailure{Reason: notCounted}
+		if defaultIfUnreadable(e, info, err).Status != tables.MemberActive &&
+			scope == activeMembers {
+			failures[voter] = tables.ScriptFailure{Reason: reasonNotActive}
 			continue
 		}
-		yes, failure, err := e.vote(ctx, tx, p, text, voter, who)
+		yes, failure, err := e.runBallot(ctx, tx, p, text, voter, scope)
 		switch {
 		case err != nil:
 			return nil, nil, err
@@ -153,9 +156,9 @@ func (e *Engine) collectVotes(ctx context.Context, tx *kv.Tx, p *Proposal, text 
 	return votes, failures, nil
 }
 
-// voters returns the members that cast a ballot, in byte order. Constitutions may not rely on any
-// order, but the same input always gives the same run.
-func (p *Proposal) voters() []string {
+// sortedVoters returns the members that cast a ballot, in byte order. Constitutions may not rely on
+// any order, but the same input always gives the same run.
+func (p *Proposal) sortedVoters() []string {
 	return slices.Sorted(maps.Keys(p.Info.Ballots))
 }
 
@@ -168,7 +171,7 @@ func (e *Engine) decideWithout(ctx context.Context, tx *kv.Tx, p *Proposal, text
 	for _, voter := range unknown {
 		delete(votes, voter)
 	}
-	state, err := e.decide(ctx, tx, p, text, votes)
+	state, err := e.callResolve(ctx, tx, p, text, votes)
 	if err != nil || state == tables.Open || len(unknown) == 0 {
 		return state, err
 	}
@@ -176,27 +179,28 @@ func (e *Engine) decideWithout(ctx context.Context, tx *kv.Tx, p *Proposal, text
 		for _, voter := range unknown {
 			votes[voter] = yes
 		}
-		if other, err := e.decide(ctx, tx, p, text, votes); err != nil || other != state {
+		if other, err := e.callResolve(ctx, tx, p, text, votes); err != nil || other != state {
 			return tables.Open, err
 		}
 	}
 	return state, nil
 }
 
-// decide asks the constitution for the new state of the proposal.
-func (e *Engine) decide(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+// callResolve asks the constitution for the new state of the proposal.
+func (e *Engine) callResolve(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	votes map[string]bool) (tables.ProposalState, error) {
 	list := []any{}
-	for _, voter := range p.voters() {
+	for _, voter := range p.sortedVoters() {
 		if yes, counted := votes[voter]; counted {
 			list = append(list, api.Object{
 				{Name: "member_id", Value: voter}, {Name: "vote", Value: yes},
 			})
 		}
 	}
-	v, err := e.constitution(ctx, tx, "resolve", []any{text, p.Info.ProposerID, list, p.ID}, nil)
-	if s, ok := scriptError(err); ok {
-		return "", failed("Failed to resolve(): "+reason(s), s.Trace)
+	v, err := e.callConstitution(ctx, tx, "resolve", []any{text, p.Info.ProposerID, list, p.ID},
+		nil)
+	if s, ok := asScriptError(err); ok {
+		return "", constitutionError("Failed to resolve(): "+failureReason(s), s.Trace)
 	}
 	if err != nil {
 		return "", err
@@ -205,34 +209,35 @@ func (e *Engine) decide(ctx context.Context, tx *kv.Tx, p *Proposal, text string
 	case tables.Open, tables.Accepted, tables.Rejected:
 		return state, nil
 	}
-	return "", failed(`resolve() returned invalid status value: "`+v.Text+`"`, "")
+	return "", constitutionError(`resolve() returned invalid status value: "`+v.Text+`"`, "")
 }
 
-// apply carries out an accepted proposal. node has the actions that the constitution reaches
+// callApply carries out an accepted proposal. node has the actions that the constitution reaches
 // besides tables.
-func (e *Engine) apply(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
+func (e *Engine) callApply(ctx context.Context, tx *kv.Tx, p *Proposal, text string,
 	node api.NodeActions) error {
-	_, err := e.constitution(ctx, tx, "apply", []any{text, p.ID}, node)
-	if s, ok := scriptError(err); ok {
-		return failed("Failed to apply(): "+reason(s), s.Trace)
+	_, err := e.callConstitution(ctx, tx, "apply", []any{text, p.ID}, node)
+	if s, ok := asScriptError(err); ok {
+		return constitutionError("Failed to apply(): "+failureReason(s), s.Trace)
 	}
 	return err
 }
 
-// readBack returns an error if an accepted proposal wrote rows that the service could not use.
-func (e *Engine) readBack(tx *kv.Tx, text string) error {
+// checkAppliedWrites returns an error if an accepted proposal wrote rows that the service could not
+// use.
+func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
 	if err := checkWrites(tx, text, e.Node.Now()); err != nil {
-		return failed("Failed to apply(): "+err.Error(), "")
+		return constitutionError("Failed to apply(): "+err.Error(), "")
 	}
 	return nil
 }
 
-// purge forgets every closed proposal but one, since the ledger has them. Concurrent changes of
-// proposals are no conflict: a closed one stays closed, and one that closes at the same moment is
-// forgotten the next time.
-func (e *Engine) purge(tx *kv.Tx, keep string) {
+// pruneClosed forgets every closed proposal but one, since the ledger has them. Concurrent changes
+// of proposals are no conflict: a closed one stays closed, and one that closes at the same moment
+// is forgotten the next time.
+func (e *Engine) pruneClosed(tx *kv.Tx, keep string) {
 	var closed []string
-	e.docket().Each(tx, func(id string, r *IndexedProposal) {
+	e.proposalIndex().Each(tx, func(id string, r *IndexedProposal) {
 		if !r.Open && id != keep {
 			closed = append(closed, id)
 		}
@@ -240,15 +245,15 @@ func (e *Engine) purge(tx *kv.Tx, keep string) {
 	slices.Sort(closed)
 	for _, id := range closed {
 		info, ok, err := tables.ProposalsInfo.Get(tx, id)
-		if ok && orDefault(e, info, err).State != tables.Open {
+		if ok && defaultIfUnreadable(e, info, err).State != tables.Open {
 			tables.Proposals.Delete(tx, id)
 			tables.ProposalsInfo.Delete(tx, id)
 		}
 	}
 }
 
-// docket returns the docket of the node, or a new one for this call.
-func (e *Engine) docket() *ProposalIndex {
+// proposalIndex returns the docket of the node, or a new one for this call.
+func (e *Engine) proposalIndex() *ProposalIndex {
 	if e.Docket != nil {
 		return e.Docket
 	}
@@ -259,59 +264,59 @@ func (e *Engine) docket() *ProposalIndex {
 // the cost of dropping the smallest proposal. A script that drops all proposals, as a new
 // constitution does, has five seconds for that. A few proposals are always allowed.
 const (
-	maxHeld   = 16 << 20
-	eachHolds = 1 << 10
-	alwaysFit = 16
+	memberQuotaBytes      = 16 << 20
+	proposalOverheadBytes = 1 << 10
+	quotaExemptProposals  = 16
 )
 
-// room returns an error if a member's open proposals already take too much space.
-func (e *Engine) room(tx *kv.Tx, proposer string, more int) error {
+// checkProposalQuota returns an error if a member's open proposals already take too much space.
+func (e *Engine) checkProposalQuota(tx *kv.Tx, proposer string, extraBytes int) error {
 	if e.Docket == nil {
 		return nil
 	}
-	count, held := 0, more+eachHolds
+	count, used := 0, extraBytes+proposalOverheadBytes
 	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open && r.Proposer == proposer {
 			count++
-			held += r.Size + eachHolds
+			used += r.Size + proposalOverheadBytes
 		}
 	})
-	if held <= maxHeld || count < alwaysFit {
+	if used <= memberQuotaBytes || count < quotaExemptProposals {
 		return nil
 	}
-	return refuse(TooManyOpen,
+	return newRefusal(TooManyOpen,
 		"%s has %d open proposals, which take %d KiB with their ballots, and this would be too much: withdraw some of them first.",
-		member(proposer), count, (held-more)>>10)
+		formatMemberID(proposer), count, (used-extraBytes)>>10)
 }
 
 // Limits for all open proposals together, above which long ballots on proposals of others are
 // refused. Otherwise one member could make all of them so large that nothing could drop them in
 // time. Ordinary ballots are short, and always fit.
 const (
-	shortBallot = 4 << 10
-	maxOpen     = 2 * maxHeld
+	shortBallotBytes = 4 << 10
+	maxOpenBytes     = 2 * memberQuotaBytes
 )
 
-// roomForBallot returns an error if a ballot would make open proposals too large.
-func (e *Engine) roomForBallot(tx *kv.Tx, voter string, p *Proposal, size int) error {
+// checkBallotQuota returns an error if a ballot would make open proposals too large.
+func (e *Engine) checkBallotQuota(tx *kv.Tx, voter string, p *Proposal, size int) error {
 	if voter == p.Info.ProposerID {
-		return e.room(tx, voter, size)
+		return e.checkProposalQuota(tx, voter, size)
 	}
-	if e.Docket == nil || size <= shortBallot {
+	if e.Docket == nil || size <= shortBallotBytes {
 		return nil
 	}
-	held := size
+	used := size
 	e.Docket.Each(tx, func(_ string, r *IndexedProposal) {
 		if r.Open {
-			held += r.Size
+			used += r.Size
 		}
 	})
-	if held <= maxOpen {
+	if used <= maxOpenBytes {
 		return nil
 	}
-	return refuse(TooManyOpen,
+	return newRefusal(TooManyOpen,
 		"The open proposals take %d KiB with their ballots, and this ballot of %d KiB would be too much: send a shorter one, of %d KiB at most.",
-		(held-size)>>10, size>>10, shortBallot>>10)
+		(used-size)>>10, size>>10, shortBallotBytes>>10)
 }
 
 // FindProposal reads a proposal.
@@ -321,7 +326,7 @@ func FindProposal(tx *kv.Tx, id string) (*Proposal, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, refuse(ProposalNotFound, "Could not find proposal %s.", id)
+		return nil, newRefusal(ProposalNotFound, "Could not find proposal %s.", id)
 	}
 	return &Proposal{ID: id, Info: info}, nil
 }

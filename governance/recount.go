@@ -8,22 +8,22 @@ import (
 	"concordat/governance/tables"
 )
 
-// count is the result of a proposal's ballots.
-type count struct {
+// voteTally is the result of a proposal's ballots.
+type voteTally struct {
 	votes    map[string]bool
 	failures map[string]tables.ScriptFailure
 	// unrepeated are the members whose ballots have their result from the ledger.
 	unrepeated []string
 }
 
-func (c count) clone() count {
-	return count{maps.Clone(c.votes), maps.Clone(c.failures), slices.Clone(c.unrepeated)}
+func (c voteTally) clone() voteTally {
+	return voteTally{maps.Clone(c.votes), maps.Clone(c.failures), slices.Clone(c.unrepeated)}
 }
 
-// fail counts a ballot as one that ran out of time.
-func (c count) fail(voter string) {
+// markTimedOut counts a ballot as one that ran out of time.
+func (c voteTally) markTimedOut(voter string) {
 	delete(c.votes, voter)
-	c.failures[voter] = tables.ScriptFailure{Reason: tooLong}
+	c.failures[voter] = tables.ScriptFailure{Reason: reasonTimeout}
 }
 
 // recount looks for an honest way from the ballots of a proposal to its recorded outcome. For an
@@ -40,14 +40,14 @@ type recount struct {
 // numbers, and counted ballots of removed members.
 func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[string]bool,
 	map[string]tables.ScriptFailure, error) {
-	again := recount{r, r.Engine, p, text}
+	rc := recount{r, r.Engine, p, text}
 	if r.Engine.records == nil {
-		again.engine = r.Engine.recording()
+		rc.engine = r.Engine.withNewRecords()
 	}
 	p.caster = r.Caster
-	c, err := again.count(ctx, membersOnly)
-	if err == nil && r.Recorded != nil && !again.explains(ctx, c) {
-		c, err = again.older(ctx, c)
+	c, err := rc.countVotes(ctx, activeMembers)
+	if err == nil && r.Recorded != nil && !rc.explainsOutcome(ctx, c) {
+		c, err = rc.findLegacyTally(ctx, c)
 	}
 	r.Unrepeated = c.unrepeated
 	return c.votes, c.failures, err
@@ -59,14 +59,14 @@ func (r *Rehearsal) Decide(ctx context.Context, p *Proposal, text string,
 	return r.Engine.decideWithout(ctx, r.Tx, p, text, votes, r.Unrepeated)
 }
 
-func (r recount) count(ctx context.Context, who electorate) (c count, err error) {
-	c.votes, c.failures, err = r.engine.collectVotes(ctx, r.Tx, r.p, r.text, who)
+func (r recount) countVotes(ctx context.Context, scope voterScope) (c voteTally, err error) {
+	c.votes, c.failures, err = r.engine.collectVotes(ctx, r.Tx, r.p, r.text, scope)
 	c.unrepeated = r.engine.records.abortedBallots()
 	return c, err
 }
 
-// explains reports whether a count gives the recorded outcome.
-func (r recount) explains(ctx context.Context, c count) bool {
+// explainsOutcome reports whether a count gives the recorded outcome.
+func (r recount) explainsOutcome(ctx context.Context, c voteTally) bool {
 	if r.Recorded.State != tables.Open && !maps.Equal(c.votes, r.Recorded.FinalVotes) {
 		return false
 	}
@@ -74,25 +74,27 @@ func (r recount) explains(ctx context.Context, c count) bool {
 	return err == nil && state == r.Recorded.State
 }
 
-// older returns the count that an earlier release had, or the first one if none fits.
-func (r recount) older(ctx context.Context, first count) (count, error) {
-	late := r.timedOut(first)
-	for _, c := range []count{late, r.unrepeatable(first), r.unrepeatable(late)} {
-		if r.explains(ctx, c) {
+// findLegacyTally returns the count that an earlier release had, or the first one if none fits.
+func (r recount) findLegacyTally(ctx context.Context, first voteTally) (voteTally, error) {
+	timedOut := r.withTimeouts(first)
+	for _, c := range []voteTally{
+		timedOut, r.withRecordedResults(first), r.withRecordedResults(timedOut),
+	} {
+		if r.explainsOutcome(ctx, c) {
 			return c, nil
 		}
 	}
-	all, err := r.count(ctx, everybody)
+	all, err := r.countVotes(ctx, allVoters)
 	if err != nil {
 		return all, err
 	}
-	for _, c := range []count{all, r.unrepeatable(all)} {
-		if r.explains(ctx, c) {
+	for _, c := range []voteTally{all, r.withRecordedResults(all)} {
+		if r.explainsOutcome(ctx, c) {
 			return c, nil
 		}
 	}
 	for voter := range r.p.Info.Ballots {
-		if r.engine.records.of(voter).Usage.Aborted {
+		if r.engine.records.forScript(voter).Usage.Aborted {
 			return first, ErrNoVerdict
 		}
 	}
@@ -102,40 +104,41 @@ func (r recount) older(ctx context.Context, first count) (count, error) {
 // mayHaveTimedOut reports whether the entry agrees with a timeout of this ballot. An open proposal
 // records no results.
 func (r recount) mayHaveTimedOut(voter string) bool {
-	return !constant(r.p.Info.Ballots[voter]) &&
-		(r.Recorded.State == tables.Open || r.Recorded.VoteFailures[voter].Reason == tooLong)
+	return !isConstantBallot(r.p.Info.Ballots[voter]) &&
+		(r.Recorded.State == tables.Open || r.Recorded.VoteFailures[voter].Reason == reasonTimeout)
 }
 
-// timedOut fails the ballots that an earlier release may have stopped even if they would have
+// withTimeouts fails the ballots that an earlier release may have stopped even if they would have
 // decided: those that read tables, on a busy service, and those that take too long here too.
-func (r recount) timedOut(c count) count {
+func (r recount) withTimeouts(c voteTally) voteTally {
 	c = c.clone()
 	for voter := range c.votes {
 		records := r.engine.records
 		if r.mayHaveTimedOut(voter) && (records.readTables[voter] ||
-			records.of(voter).Usage.Duration >= patience(r.text)) {
-			c.fail(voter)
+			records.forScript(voter).Usage.Duration >= otherBallotTimeout(r.text)) {
+			c.markTimedOut(voter)
 		}
 	}
 	return c
 }
 
-// slowBallot is the number of steps from which a busy node may have needed too long for a ballot: a
-// hundredth of the limit.
-const slowBallot = 125_000
+// slowBallotSteps is the number of steps from which a busy node may have needed too long for a
+// ballot: a hundredth of the limit.
+const slowBallotSteps = 125_000
 
-// unrepeatable takes the result of each ballot from the ledger that may have had another one then.
-func (r recount) unrepeatable(c count) count {
+// withRecordedResults takes the result of each ballot from the ledger that may have had another one
+// then.
+func (r recount) withRecordedResults(c voteTally) voteTally {
 	c = c.clone()
-	for _, voter := range r.p.voters() {
+	for _, voter := range r.p.sortedVoters() {
 		was, counted := r.Recorded.FinalVotes[voter]
 		is, counts := c.votes[voter]
 		agrees := r.Recorded.State != tables.Open && was == is && counted == counts
-		if agrees || !r.varies(voter) || slices.Contains(c.unrepeated, voter) {
+		if agrees || !r.isNondeterministic(voter) || slices.Contains(c.unrepeated, voter) {
 			continue
 		}
 		c.unrepeated = append(c.unrepeated, voter)
-		if c.fail(voter); counted {
+		if c.markTimedOut(voter); counted {
 			c.votes[voter] = was
 			delete(c.failures, voter)
 		}
@@ -143,9 +146,10 @@ func (r recount) unrepeatable(c count) count {
 	return c
 }
 
-// varies reports whether the result of a ballot depends on something that is not on the ledger.
-func (r recount) varies(voter string) bool {
-	u := r.engine.records.of(voter).Usage
-	return r.engine.records.unrecorded[voter] || u.LocalTime || u.OutOfSteps || u.OutOfHeap ||
-		u.Aborted || u.Steps >= slowBallot && r.mayHaveTimedOut(voter)
+// isNondeterministic reports whether the result of a ballot depends on something that is not on the
+// ledger.
+func (r recount) isNondeterministic(voter string) bool {
+	u := r.engine.records.forScript(voter).Usage
+	return r.engine.records.missingInputs[voter] || u.LocalTime || u.OutOfSteps || u.OutOfHeap ||
+		u.Aborted || u.Steps >= slowBallotSteps && r.mayHaveTimedOut(voter)
 }

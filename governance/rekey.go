@@ -26,7 +26,7 @@ func (n *Node) InForce(tx *kv.Tx) (secret.Link, error) {
 	link, ok := n.Secrets.Latest()
 	if announced && link.Start <= at && n.Rekeys != nil {
 		row, _ := table.Get(tables.Z8)
-		if s := n.Rekeys.lookup(at, row); s != nil {
+		if s := n.Rekeys.lookupSecret(at, row); s != nil {
 			return secret.Link{Start: at + 1, Secret: s, PreviousStored: &at}, nil
 		}
 	}
@@ -44,15 +44,15 @@ func CheckRekey(tx *kv.Tx) error {
 		return err
 	}
 	if service.Status != tables.ServiceOpen {
-		return shown("Could not rekey ledger")
+		return actionError("Could not rekey ledger")
 	}
 	_, _, err = shareHolders(tx)
 	return err
 }
 
-// rekey makes a new ledger secret, valid after this entry. Every trusted node gets it, it seals the
-// old one, and members get shares of it.
-func (n *Node) rekey(tx *kv.Tx) (*secret.Secret, error) {
+// rotateSecret makes a new ledger secret, valid after this entry. Every trusted node gets it, it
+// seals the old one, and members get shares of it.
+func (n *Node) rotateSecret(tx *kv.Tx) (*secret.Secret, error) {
 	if err := CheckRekey(tx); err != nil {
 		return nil, err
 	}
@@ -63,25 +63,25 @@ func (n *Node) rekey(tx *kv.Tx) (*secret.Secret, error) {
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := secret.Generate(n.Rand)
+	newSecret, err := secret.Generate(n.Rand)
 	if err != nil {
 		return nil, err
 	}
-	if err := n.broadcast(tx, fresh); err != nil {
+	if err := n.broadcastSecret(tx, newSecret); err != nil {
 		return nil, err
 	}
-	if err := n.SealPrevious(tx, old, fresh, nil); err != nil {
+	if err := n.SealPrevious(tx, old, newSecret, nil); err != nil {
 		return nil, err
 	}
 	if outdated := tx.Map(tables.SecretOutdatedTable); outdated.Has(tables.Z8) {
 		outdated.Delete(tables.Z8)
 	}
-	return fresh, n.IssueShares(tx, fresh, nil)
+	return newSecret, n.IssueShares(tx, newSecret, nil)
 }
 
-// broadcast writes the secret for every recipient and stages it.
-func (n *Node) broadcast(tx *kv.Tx, s *secret.Secret) error {
-	pems, err := recipients(tx)
+// broadcastSecret writes the secret for every recipient and stages it.
+func (n *Node) broadcastSecret(tx *kv.Tx, s *secret.Secret) error {
+	pems, err := secretRecipients(tx)
 	if err != nil {
 		return err
 	}
@@ -98,20 +98,20 @@ func (n *Node) broadcast(tx *kv.Tx, s *secret.Secret) error {
 		return err
 	}
 	tx.Map(tables.EncryptedSecretsTable).Put(tables.Z8, value)
-	n.Rekeys.stage(value, s)
+	n.Rekeys.stageSecret(value, s)
 	return nil
 }
 
 // SealPrevious seals the old secret under the new one. start is where the new one begins, nil if
 // that is right after this entry.
-func (n *Node) SealPrevious(tx *kv.Tx, old secret.Link, fresh *secret.Secret,
+func (n *Node) SealPrevious(tx *kv.Tx, old secret.Link, newSecret *secret.Secret,
 	start *ledger.Seqno) error {
 	iv := make([]byte, ledger.IVSize)
 	if _, err := io.ReadFull(n.Rand, iv); err != nil {
 		return err
 	}
 	previous := &tables.PreviousSecret{
-		EncryptedData: secret.SealBlob(fresh.Bytes(), iv, old.Secret.Bytes()),
+		EncryptedData: secret.SealBlob(newSecret.Bytes(), iv, old.Secret.Bytes()),
 		Version:       old.Start,
 	}
 	if stored, ok := tx.Map(tables.HistoricalSecretTable).Version(tables.Z8); ok {
@@ -122,10 +122,10 @@ func (n *Node) SealPrevious(tx *kv.Tx, old secret.Link, fresh *secret.Secret,
 	})
 }
 
-// recipients returns the nodes that get a new ledger secret: the trusted ones, and retired ones
-// that still vote. The latter must read the entries that they acknowledge, or nothing would be
+// secretRecipients returns the nodes that get a new ledger secret: the trusted ones, and retired
+// ones that still vote. The latter must read the entries that they acknowledge, or nothing would be
 // committed where their vote is needed. Renew locks them out afterwards.
-func recipients(tx *kv.Tx) (map[string]string, error) {
+func secretRecipients(tx *kv.Tx) (map[string]string, error) {
 	created, err := serviceStart(tx)
 	if err != nil {
 		return nil, err
@@ -173,19 +173,19 @@ func (n *Node) Renew(tx *kv.Tx) (why string, err error) {
 	if err != nil || service.Status != tables.ServiceOpen {
 		return "", err // during a recovery only the shares lead to the old secrets
 	}
-	if why, err = outdatedShares(tx); why == "" && err == nil {
-		why, err = removedNode(tx)
+	if why, err = findOutdatedShares(tx); why == "" && err == nil {
+		why, err = findRemovedNode(tx)
 	}
 	if why != "" && err == nil {
-		_, err = n.rekey(tx)
+		_, err = n.rotateSecret(tx)
 	}
 	return why, err
 }
 
-// outdatedShares looks for shares of the current secret that members should no longer have. The
+// findOutdatedShares looks for shares of the current secret that members should no longer have. The
 // ledger keeps all shares for ever. An entry that puts a secret into force for members also deals
 // its first shares; later ones replace others.
-func outdatedShares(tx *kv.Tx) (why string, err error) {
+func findOutdatedShares(tx *kv.Tx) (why string, err error) {
 	dealt, _ := tx.Map(tables.RecoverySharesTable).Version(tables.Z8)
 	began, _ := tx.Map(tables.HistoricalSecretTable).Version(tables.Z8)
 	switch {
@@ -194,11 +194,11 @@ func outdatedShares(tx *kv.Tx) (why string, err error) {
 	case dealt > began:
 		return "recovery shares were dealt again, and the old ones open the same secret", nil
 	}
-	return lostRight(tx)
+	return findRevokedHolder(tx)
 }
 
-// lostRight looks for members who have one of the newest shares and should not.
-func lostRight(tx *kv.Tx) (why string, err error) {
+// findRevokedHolder looks for members who have one of the newest shares and should not.
+func findRevokedHolder(tx *kv.Tx) (why string, err error) {
 	row, _, err := tables.Shares.Get(tx)
 	if err != nil {
 		return "", err
@@ -219,18 +219,18 @@ func lostRight(tx *kv.Tx) (why string, err error) {
 	return "", nil
 }
 
-// noteLostRights is called when a service opens. The old secret stays in force, and the new shares
-// replace the row that shows who had the old ones.
-func noteLostRights(tx *kv.Tx) error {
-	why, err := lostRight(tx)
+// recordRevokedHolders is called when a service opens. The old secret stays in force, and the new
+// shares replace the row that shows who had the old ones.
+func recordRevokedHolders(tx *kv.Tx) error {
+	why, err := findRevokedHolder(tx)
 	if err == nil && why != "" {
 		err = tables.SecretOutdated.Put(tx, true)
 	}
 	return err
 }
 
-// removedNode looks for nodes that knew the current secret when they left for good.
-func removedNode(tx *kv.Tx) (why string, err error) {
+// findRemovedNode looks for nodes that knew the current secret when they left for good.
+func findRemovedNode(tx *kv.Tx) (why string, err error) {
 	var knows bool
 	var failed error
 	err = tables.Nodes.Each(tx, func(id string, row tables.NodeInfo) bool {

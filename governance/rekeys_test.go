@@ -117,7 +117,7 @@ func TestNothingIsAnnounced(t *testing.T) {
 func TestStagedSecretsAreBounded(t *testing.T) {
 	r := &Rekeys{Secrets: &secret.Chain{}}
 	for i := range 10 * maxStaged {
-		r.stage([]byte{byte(i), byte(i >> 8)}, fresh(t))
+		r.stageSecret([]byte{byte(i), byte(i >> 8)}, fresh(t))
 	}
 	fixture.Equal(t, len(r.staged), maxStaged, "staged")
 	last := 10*maxStaged - 1

@@ -17,15 +17,15 @@ const maxCreatedAt = 9_999_999_999
 // createdAtDigits is the width of the timestamp in a key.
 const createdAtDigits = 10
 
-// guardReplay refuses a proposal that was seen before, or that is too old to tell. Anybody can turn
+// checkReplay refuses a proposal that was seen before, or that is too old to tell. Anybody can turn
 // a signature into a second valid one without the key. That twin counts as the same proposal.
 //
 // The window remembers the newest proposals. One that is older than their median could have been
 // forgotten. No clock is used: members agree on time by what they sign.
-func (e *Engine) guardReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Digest,
+func (e *Engine) checkReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Digest,
 	proposalID string) error {
 	if createdAt > maxCreatedAt {
-		return refuse(InvalidCreatedAt, "Header parameter created_at value is too large")
+		return newRefusal(InvalidCreatedAt, "Header parameter created_at value is too large")
 	}
 	key := windowKey(createdAt, digest)
 	for _, known := range []string{key, windowKey(createdAt, twin)} {
@@ -34,20 +34,20 @@ func (e *Engine) guardReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Di
 			return err
 		}
 		if ok {
-			return refuse(ProposalReplay,
+			return newRefusal(ProposalReplay,
 				"Proposal submission replay, already exists as proposal %s", seen)
 		}
 	}
 	config, _, err := tables.Config.Get(tx)
-	config = orDefault(e, config, err)
+	config = defaultIfUnreadable(e, config, err)
 	window := tables.Bytes{Name: tables.RecentProposalsTable}
 	keys := window.Keys(tx)
 	if len(keys) > 0 {
-		median := timestampOf(keys[len(keys)/2])
-		if timestampOf(key) < median {
-			return refuse(ProposalCreatedTooLongAgo,
+		median := windowKeyTimestamp(keys[len(keys)/2])
+		if windowKeyTimestamp(key) < median {
+			return newRefusal(ProposalCreatedTooLongAgo,
 				"Proposal created too long ago, created_at must be greater than %s",
-				plainNumber(median))
+				trimLeadingZeros(median))
 		}
 	}
 	if err := tables.RecentProposals.Put(tx, key, proposalID); err != nil {
@@ -62,8 +62,8 @@ func (e *Engine) guardReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Di
 	return nil
 }
 
-// ahead is how far after the time of this node's clock a proposal may be dated.
-const ahead = 24 * time.Hour
+// maxClockLead is how far after the time of this node's clock a proposal may be dated.
+const maxClockLead = 24 * time.Hour
 
 // RefuseFuture refuses a proposal with a date in the future, by the clock of the node that receives
 // it. Otherwise a member who made enough of them would shut out everybody who signs with the
@@ -72,16 +72,16 @@ const ahead = 24 * time.Hour
 // The host controls the clock, so the clock can only refuse. Accepting is still decided without it.
 // If half of the window is in the future already, members may continue there.
 func RefuseFuture(tx *kv.Tx, createdAt uint64, now time.Time) error {
-	latest := uint64(max(now.Add(ahead).Unix(), 0))
+	latest := uint64(max(now.Add(maxClockLead).Unix(), 0))
 	if createdAt <= latest || createdAt > maxCreatedAt {
 		return nil
 	}
 	keys := tables.Bytes{Name: tables.RecentProposalsTable}.Keys(tx)
-	if len(keys) > 0 && timestampOf(windowKey(createdAt,
-		ledger.Digest{})) <= timestampOf(keys[len(keys)/2]) {
+	if len(keys) > 0 && windowKeyTimestamp(windowKey(createdAt,
+		ledger.Digest{})) <= windowKeyTimestamp(keys[len(keys)/2]) {
 		return nil
 	}
-	return refuse(InvalidCreatedAt,
+	return newRefusal(InvalidCreatedAt,
 		"Header parameter created_at is more than a day ahead of this node's clock, which says %s: correct the clock that is wrong, and sign again",
 		now.UTC().Format(time.RFC3339))
 }
@@ -90,14 +90,14 @@ func windowKey(createdAt uint64, digest ledger.Digest) string {
 	return fmt.Sprintf("%0*d:%s", createdAtDigits, createdAt, digest.Hex())
 }
 
-// timestampOf returns the first half of a key. All have the same width, so text order is number
-// order.
-func timestampOf(key string) string {
+// windowKeyTimestamp returns the first half of a key. All have the same width, so text order is
+// number order.
+func windowKeyTimestamp(key string) string {
 	ts, _, _ := strings.Cut(key, ":")
 	return ts
 }
 
-func plainNumber(digits string) string {
+func trimLeadingZeros(digits string) string {
 	n, err := strconv.ParseUint(digits, 10, 64)
 	if err != nil {
 		return digits

@@ -13,23 +13,23 @@ import (
 // is committed.
 func RecordRoot(tx *kv.Tx, req *auth.Request,
 	signed func(ledger.TxID) (witness.Statement, bool)) error {
-	said, id, err := witness.ParseStatement(req.Payload)
+	statement, id, err := witness.ParseStatement(req.Payload)
 	if err != nil || len(req.Envelope) > witness.MaxMessage {
-		return refuse(InvalidInput, "The request is not a member's statement about a root.")
+		return newRefusal(InvalidInput, "The request is not a member's statement about a root.")
 	}
-	if err := mayRecord(tx, req.MemberID, id); err != nil {
+	if err := checkRootAllowed(tx, req.MemberID, id); err != nil {
 		return err
 	}
-	if own, ok := signed(id); !ok || own != said {
-		return refuse(InvalidInput, "This ledger has no such root committed at %s.", id)
+	if own, ok := signed(id); !ok || own != statement {
+		return newRefusal(InvalidInput, "This ledger has no such root committed at %s.", id)
 	}
-	forgetRoots(tx)
+	pruneMemberRoots(tx)
 	return tables.MemberRoots.Put(tx, req.MemberID,
 		tables.MemberRoot{Message: req.Envelope, Seqno: id.Seqno})
 }
 
-func mayRecord(tx *kv.Tx, member string, id ledger.TxID) error {
-	next, ruled, err := tables.NextRoot(tx, member)
+func checkRootAllowed(tx *kv.Tx, member string, id ledger.TxID) error {
+	next, hasRule, err := tables.NextRoot(tx, member)
 	if err != nil {
 		return err
 	}
@@ -37,18 +37,19 @@ func mayRecord(tx *kv.Tx, member string, id ledger.TxID) error {
 	switch {
 	case err != nil:
 		return err
-	case !ruled:
-		return refuse(AuthorizationFailed, "Members have not voted for set_root_recording.")
+	case !hasRule:
+		return newRefusal(AuthorizationFailed, "Members have not voted for set_root_recording.")
 	case service.Status != tables.ServiceOpen:
-		return refuse(AuthorizationFailed, "Only an open service records roots.")
+		return newRefusal(AuthorizationFailed, "Only an open service records roots.")
 	case id.Seqno < next:
-		return refuse(InvalidInput, "The next root of this member must be of %d or later.", next)
+		return newRefusal(InvalidInput, "The next root of this member must be of %d or later.",
+			next)
 	}
 	return nil
 }
 
-// forgetRoots removes the roots of former members.
-func forgetRoots(tx *kv.Tx) {
+// pruneMemberRoots removes the roots of former members.
+func pruneMemberRoots(tx *kv.Tx) {
 	for _, id := range (tables.Bytes{Name: tables.MemberRootsTable}).Keys(tx) {
 		if !tables.MemberCerts.Has(tx, id) {
 			tables.MemberRoots.Delete(tx, id)

@@ -14,13 +14,13 @@ import (
 // ballotExport is the export that marks a script as a ballot.
 const ballotExport = "vote"
 
-// A ballot that runs again gets a quarter of the time it had before, but at least leastTime, and
-// after maxRuns runs none. So the sum stays close to the first limit. With less than a step of the
-// coarsest clock, a ballot could time out as soon as it begins.
+// A ballot that runs again gets a quarter of the time it had before, but at least minRerunTimeout,
+// and after maxBallotRuns runs none. So the sum stays close to the first limit. With less than a
+// step of the coarsest clock, a ballot could time out as soon as it begins.
 const (
-	shrink    = 4
-	leastTime = 4 * time.Millisecond
-	maxRuns   = 12
+	rerunTimeoutDivisor = 4
+	minRerunTimeout     = 4 * time.Millisecond
+	maxBallotRuns       = 12
 )
 
 // maxCachedReads is the number of reads that are remembered for one script. If a script reads more,
@@ -39,13 +39,13 @@ const maxCachedReads = 4096
 // It runs scripts for one request, one at a time. Scripts that may write always run,
 // because their writes are needed.
 type ScriptCache struct {
-	runner Scripts
-	known  map[scriptKey]*cachedResult
+	runner  Scripts
+	results map[scriptKey]*cachedResult
 }
 
 // NewScriptCache returns the scripts of one request.
 func NewScriptCache(r Scripts) *ScriptCache {
-	return &ScriptCache{runner: r, known: map[scriptKey]*cachedResult{}}
+	return &ScriptCache{runner: r, results: map[scriptKey]*cachedResult{}}
 }
 
 // scriptKey identifies a script by its position. Its text can change.
@@ -53,21 +53,21 @@ type scriptKey struct{ name, export string }
 
 // cachedResult is the result of a script, and the reads on which it depends.
 type cachedResult struct {
-	script api.Script
-	args   []any
-	state  ledger.View
-	reads  map[keyRead]ledger.Seqno // nil if unknown
-	record api.Record               // the inputs that it took, and its usage
-	value  api.Value
-	err    error
-	runs   int
-	final  bool // it ran out of time, and does not run again
+	script   api.Script
+	args     []any
+	view     ledger.View
+	reads    map[keyRead]ledger.Seqno // nil if unknown
+	record   api.Record               // the inputs that it took, and its usage
+	value    api.Value
+	err      error
+	runs     int
+	timedOut bool // it ran out of time, and does not run again
 }
 
 // keyRead is a row that a script read, or a whole table.
 type keyRead struct {
 	table, key string
-	whole      bool
+	wholeTable bool
 }
 
 // Run returns a kept answer if it is valid, and runs the script otherwise.
@@ -76,49 +76,49 @@ func (s *ScriptCache) Run(ctx context.Context, script api.Script, args []any, h 
 	if h.Access != api.GovRO {
 		return s.runner.Run(ctx, script, args, h, l)
 	}
-	at := scriptKey{script.Name, script.Export}
-	a := s.known[at]
-	if a == nil || !a.answers(script, args) {
-		a = &cachedResult{script: script, args: args}
-		s.known[at] = a
+	key := scriptKey{script.Name, script.Export}
+	cached := s.results[key]
+	if cached == nil || !cached.matchesCall(script, args) {
+		cached = &cachedResult{script: script, args: args}
+		s.results[key] = cached
 	}
 	switch {
-	case a.final || a.stands(h.Tx):
-	case script.Export == ballotExport && !a.shorten(&l):
-		a.record.Usage.Aborted = true
-		a.final, a.value, a.err = true, api.Value{},
+	case cached.timedOut || cached.isValid(h.Tx):
+	case script.Export == ballotExport && !cached.shortenTimeout(&l):
+		cached.record.Usage.Aborted = true
+		cached.timedOut, cached.value, cached.err = true, api.Value{},
 			&api.ScriptError{Reason: "it reads data that changes all the time", TimedOut: true}
 	default:
-		a.ask(ctx, s.runner, h, l)
+		cached.runTracked(ctx, s.runner, h, l)
 	}
 	if h.Record != nil {
-		*h.Record = a.record
+		*h.Record = cached.record
 	}
-	return a.value, a.err
+	return cached.value, cached.err
 }
 
-// answers reports whether the script and its arguments are the same.
-func (a *cachedResult) answers(s api.Script, args []any) bool {
-	return a.script.Source == s.Source && reflect.DeepEqual(a.script.Fields, s.Fields) &&
-		reflect.DeepEqual(a.args, args)
+// matchesCall reports whether the script and its arguments are the same.
+func (c *cachedResult) matchesCall(s api.Script, args []any) bool {
+	return c.script.Source == s.Source && reflect.DeepEqual(c.script.Fields, s.Fields) &&
+		reflect.DeepEqual(c.args, args)
 }
 
-// shorten reduces the time of a ballot that runs again. It returns false if none is left.
-func (a *cachedResult) shorten(l *api.Limits) bool {
-	if a.runs == 0 {
+// shortenTimeout reduces the time of a ballot that runs again. It returns false if none is left.
+func (c *cachedResult) shortenTimeout(l *api.Limits) bool {
+	if c.runs == 0 {
 		return true
 	}
 	if l.Most == 0 {
 		l.Most = l.Time
 	}
-	for range a.runs {
-		l.Most = max(l.Most/shrink, leastTime)
+	for range c.runs {
+		l.Most = max(l.Most/rerunTimeoutDivisor, minRerunTimeout)
 	}
-	return a.runs < maxRuns
+	return c.runs < maxBallotRuns
 }
 
-// ask runs the script and notes what it reads.
-func (a *cachedResult) ask(ctx context.Context, r Scripts, h *api.Host, l api.Limits) {
+// runTracked runs the script and notes what it reads.
+func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l api.Limits) {
 	watched := *h
 	touched := map[keyRead]struct{}{}
 	watched.Touch = func(_, table string, key []byte) {
@@ -126,57 +126,57 @@ func (a *cachedResult) ask(ctx context.Context, r Scripts, h *api.Host, l api.Li
 			touched[keyRead{table, string(key), key == nil}] = struct{}{}
 		}
 	}
-	a.runs++
-	a.value, a.err = r.Run(ctx, a.script, a.args, &watched, l)
-	a.reads = nil
+	c.runs++
+	c.value, c.err = r.Run(ctx, c.script, c.args, &watched, l)
+	c.reads = nil
 	if h.Record != nil {
-		a.record = *h.Record
+		c.record = *h.Record
 	}
 	// The end of its steps is an answer like any other: with other rows it may need fewer.
-	used := a.record.Usage
+	used := c.record.Usage
 	var s *api.ScriptError
-	failed := errors.As(a.err, &s)
+	failed := errors.As(c.err, &s)
 	switch {
 	case used.Aborted, failed && s.TimedOut && !used.OutOfSteps:
-		a.final = a.script.Export == ballotExport
-	case a.err != nil && !failed, ctx.Err() != nil, len(touched) > maxCachedReads:
+		c.timedOut = c.script.Export == ballotExport
+	case c.err != nil && !failed, ctx.Err() != nil, len(touched) > maxCachedReads:
 	default:
-		a.note(h.Tx, touched)
+		c.recordReads(h.Tx, touched)
 	}
 }
 
-// note records the versions of what was read, unless they have changed already.
-func (a *cachedResult) note(tx *kv.Tx, touched map[keyRead]struct{}) {
+// recordReads records the versions of what was read, unless they have changed already.
+func (c *cachedResult) recordReads(tx *kv.Tx, touched map[keyRead]struct{}) {
 	reads := make(map[keyRead]ledger.Seqno, len(touched))
 	for r := range touched {
-		seqno, ok := r.version(tx)
+		seqno, ok := r.currentVersion(tx)
 		if !ok {
 			return
 		}
 		reads[r] = seqno
 	}
-	a.state, a.reads = tx.SnapshotID().View, reads
+	c.view, c.reads = tx.SnapshotID().View, reads
 }
 
-// stands reports whether the script would read the same again. Like running the script, this makes
+// isValid reports whether the script would read the same again. Like running the script, this makes
 // the request depend on the rows. In another view the same number can stand for another
 // transaction.
-func (a *cachedResult) stands(tx *kv.Tx) bool {
-	if a.reads == nil || a.state != tx.SnapshotID().View {
+func (c *cachedResult) isValid(tx *kv.Tx) bool {
+	if c.reads == nil || c.view != tx.SnapshotID().View {
 		return false
 	}
-	for r, was := range a.reads {
-		if is, ok := r.version(tx); !ok || is != was {
+	for r, was := range c.reads {
+		if is, ok := r.currentVersion(tx); !ok || is != was {
 			return false
 		}
 	}
 	return true
 }
 
-// version returns the transaction that wrote what is read, 0 if there is none. It returns false if
-// no number stands for that state. The request's own writes are the same at each run.
-func (r keyRead) version(tx *kv.Tx) (ledger.Seqno, bool) {
-	if r.whole {
+// currentVersion returns the transaction that wrote what is read, 0 if there is none. It returns
+// false if no number stands for that state. The request's own writes are the same at each run.
+func (r keyRead) currentVersion(tx *kv.Tx) (ledger.Seqno, bool) {
+	if r.wholeTable {
 		return tx.Map(r.table).Modified()
 	}
 	seqno, _ := tx.Map(r.table).Version([]byte(r.key))

@@ -19,25 +19,25 @@ import (
 // constitutionName is what stack traces call the constitution.
 const constitutionName = tables.Constitution + "[0]"
 
-// scriptError tells a script that failed from a call that could not be made.
-func scriptError(err error) (*api.ScriptError, bool) {
+// asScriptError tells a script that failed from a call that could not be made.
+func asScriptError(err error) (*api.ScriptError, bool) {
 	var s *api.ScriptError
 	return s, errors.As(err, &s)
 }
 
-// tooLong is the reason of every script that ran out of time.
-const tooLong = "Operation took too long to complete."
+// reasonTimeout is the reason of every script that ran out of time.
+const reasonTimeout = "Operation took too long to complete."
 
-// reason is what members read about a script that failed.
-func reason(s *api.ScriptError) string {
+// failureReason is what members read about a script that failed.
+func failureReason(s *api.ScriptError) string {
 	if s.TimedOut {
-		return tooLong
+		return reasonTimeout
 	}
 	return s.Reason
 }
 
-// each is what a script may take longer for each byte of the proposal: it parses it.
-const each = 250 * time.Nanosecond
+// parseTimePerByte is what a script may take longer for each byte of the proposal: it parses it.
+const parseTimePerByte = 250 * time.Nanosecond
 
 // Scripts are limited in steps, so that a replay stops them at the same point. A step is a branch
 // or a call. Limits of time remain as a backstop, because a built-in function can take long without
@@ -53,18 +53,18 @@ const (
 // limitsFor returns the limits of a script that parses this proposal.
 func (e *Engine) limitsFor(tx *kv.Tx, text string) api.Limits {
 	l := e.scriptLimits(tx)
-	l.Time += time.Duration(len(text)) * each
+	l.Time += time.Duration(len(text)) * parseTimePerByte
 	l.Steps = uint64(l.Time / fastStepTime)
 	return l
 }
 
-// run calls one export, with the inputs that the request has under key. Scripts that may write get
-// the actions of a.
-func (e *Engine) run(ctx context.Context, tx *kv.Tx, key string, s api.Script, args []any,
+// runScript calls one export, with the inputs that the request has under key. Scripts that may
+// write get the actions of a.
+func (e *Engine) runScript(ctx context.Context, tx *kv.Tx, key string, s api.Script, args []any,
 	a api.NodeActions, limits api.Limits) (api.Value, error) {
 	r := e.records
 	host := &api.Host{
-		Tx: tx, Access: api.GovRO, SNP: e.SNP, Log: e.Log, Record: r.of(key),
+		Tx: tx, Access: api.GovRO, SNP: e.SNP, Log: e.Log, Record: r.forScript(key),
 		Touch: func(string, string, []byte) { r.readTables[key] = true },
 	}
 	if a != nil {
@@ -73,7 +73,7 @@ func (e *Engine) run(ctx context.Context, tx *kv.Tx, key string, s api.Script, a
 		}
 		host.Access, host.Node = api.GovRW, a
 	}
-	if r.replay {
+	if r.replaying {
 		limits.Time, limits.Most = limits.Time*replaySlowdown, limits.Most*replaySlowdown
 	}
 	v, err := e.Scripts.Run(ctx, s, args, host, limits)
@@ -82,9 +82,9 @@ func (e *Engine) run(ctx context.Context, tx *kv.Tx, key string, s api.Script, a
 		return v, stopped
 	}
 	if host.Record.Usage.Unrecorded {
-		r.unrecorded[key] = true
+		r.missingInputs[key] = true
 	}
-	if _, failed := scriptError(err); err != nil && !failed && r.replay {
+	if _, failed := asScriptError(err); err != nil && !failed && r.replaying {
 		return v, fmt.Errorf("%w: %w", ErrNoVerdict, err)
 	}
 	if err == nil {
@@ -105,7 +105,7 @@ func (e *Engine) scriptLimits(tx *kv.Tx) api.Limits {
 	if err != nil {
 		err = &tables.RowError{Table: tables.JSRuntimeOptions, Key: string(tables.Z8), Err: err}
 	}
-	o = orDefault(e, o, err)
+	o = defaultIfUnreadable(e, o, err)
 	l.HeapBytes = max(l.HeapBytes, tables.Whole(o.MaxHeapBytes, 0))
 	l.StackBytes = max(l.StackBytes, tables.Whole(o.MaxStackBytes, 0))
 	const maxMilliseconds = uint64(24 * time.Hour / time.Millisecond)
@@ -114,38 +114,38 @@ func (e *Engine) scriptLimits(tx *kv.Tx) api.Limits {
 	return l
 }
 
-// constitution calls one export of the constitution in force.
-func (e *Engine) constitution(ctx context.Context, tx *kv.Tx, export string, args []any,
+// callConstitution calls one export of the constitution in force.
+func (e *Engine) callConstitution(ctx context.Context, tx *kv.Tx, export string, args []any,
 	a api.NodeActions, fields ...string) (api.Value, error) {
 	text, ok, err := tables.ConstitutionText.Get(tx)
 	if err != nil {
 		return api.Value{}, err
 	}
 	if !ok {
-		return api.Value{}, refuse(Internal,
+		return api.Value{}, newRefusal(Internal,
 			"No constitution is set - proposals cannot be evaluated")
 	}
 	if e.records == nil { // a preview
-		e = e.recording()
+		e = e.withNewRecords()
 	}
 	proposal, _ := args[0].(string)
-	v, err := e.run(ctx, tx, export, api.Script{
+	v, err := e.runScript(ctx, tx, export, api.Script{
 		Name: constitutionName, Source: text, Export: export, Fields: fields,
 	}, args, a, e.limitsFor(tx, proposal))
-	if aborted := e.records.of(export).Usage.Aborted; aborted && e.records.replay {
+	if aborted := e.records.forScript(export).Usage.Aborted; aborted && e.records.replaying {
 		return v, ErrNoVerdict
-	} else if aborted && err == nil && !refuses(export, v) {
+	} else if aborted && err == nil && !isValidationRefusal(export, v) {
 		// it caught the error, which a replay would not get
 		return v, &api.ScriptError{TimedOut: true}
 	}
-	if s, ok := scriptError(err); ok && s.Load {
-		return v, notLoaded(constitutionName, s)
+	if s, ok := asScriptError(err); ok && s.Load {
+		return v, loadError(constitutionName, s)
 	}
 	return v, err
 }
 
-// refuses reports whether a result is that of validate for an invalid proposal.
-func refuses(export string, v api.Value) bool {
+// isValidationRefusal reports whether a result is that of validate for an invalid proposal.
+func isValidationRefusal(export string, v api.Value) bool {
 	return export == "validate" && !v.Fields["valid"].Truthy
 }
 
@@ -163,38 +163,39 @@ func Governs(ctx context.Context, text string) error {
 		script := api.Script{Name: "constitution", Source: text, Export: export}
 		_, err := scripts.Run(ctx, script, []any{"{}", "", ""},
 			&api.Host{Tx: tx, Access: api.GovRO}, api.DefaultLimits)
-		if s, ok := scriptError(err); ok && s.Load {
-			return fmt.Errorf("nobody could govern by it: %s", reason(s))
+		if s, ok := asScriptError(err); ok && s.Load {
+			return fmt.Errorf("nobody could govern by it: %s", failureReason(s))
 		}
 	}
 	return nil
 }
 
-// notLoaded reports a module that does not compile or lacks its export. What the
+// loadError reports a module that does not compile or lacks its export. What the
 // compiler says is left out, as CCF leaves it out. A module that does not end
 // while it loads would hang CCF, which therefore has no words for it.
-func notLoaded(name string, s *api.ScriptError) error {
+func loadError(name string, s *api.ScriptError) error {
 	const compile = "Failed to compile "
 	if s.TimedOut {
-		return refuse(Internal, "Failed to execute %s: %s", name, reason(s))
+		return newRefusal(Internal, "Failed to execute %s: %s", name, failureReason(s))
 	}
 	if strings.HasPrefix(s.Reason, compile) {
-		return refuse(Internal, "%s%s", compile, name)
+		return newRefusal(Internal, "%s%s", compile, name)
 	}
-	return refuse(Internal, "%s", s.Reason)
+	return newRefusal(Internal, "%s", s.Reason)
 }
 
 // Validate asks the constitution whether the text is a proposal at all.
 func (e *Engine) Validate(ctx context.Context, tx *kv.Tx, proposal string) error {
-	v, err := e.constitution(ctx, tx, "validate", []any{proposal}, nil, "valid", "description")
-	if s, ok := scriptError(err); ok {
-		return refuse(Internal, "Failed to execute validation: %s %s", reason(s), s.Trace)
+	v, err := e.callConstitution(ctx, tx, "validate", []any{proposal}, nil, "valid", "description")
+	if s, ok := asScriptError(err); ok {
+		return newRefusal(Internal, "Failed to execute validation: %s %s", failureReason(s),
+			s.Trace)
 	}
 	if err != nil {
 		return err
 	}
 	if v.Kind != "object" && v.Kind != "function" {
-		return refuse(Internal, "Validation failed to return an object")
+		return newRefusal(Internal, "Validation failed to return an object")
 	}
 	if v.Fields["valid"].Truthy {
 		return nil
@@ -203,27 +204,27 @@ func (e *Engine) Validate(ctx context.Context, tx *kv.Tx, proposal string) error
 	if d := v.Fields["description"]; d.Kind == "string" {
 		description = d.Text
 	}
-	return refuse(ProposalFailedToValidate, "Proposal failed to validate: %s", description)
+	return newRefusal(ProposalFailedToValidate, "Proposal failed to validate: %s", description)
 }
 
-// patience is how long somebody who votes waits for the ballot of another member. A
+// otherBallotTimeout is how long somebody who votes waits for the ballot of another member. A
 // ballot takes less than a millisecond, or, if it parses the proposal, a small part of
 // what it gets for each byte.
-func patience(text string) time.Duration {
-	return 500*time.Millisecond + time.Duration(len(text))*each
+func otherBallotTimeout(text string) time.Duration {
+	return 500*time.Millisecond + time.Duration(len(text))*parseTimePerByte
 }
 
 // ballotLimits returns the limits of a ballot. Only a member's own new ballot may take as long as
 // any script.
 func (e *Engine) ballotLimits(tx *kv.Tx, p *Proposal, text, voter string,
-	who electorate) api.Limits {
+	scope voterScope) api.Limits {
 	l := e.limitsFor(tx, text)
 	switch {
-	case who == everybody, constant(p.Info.Ballots[voter]):
+	case scope == allVoters, isConstantBallot(p.Info.Ballots[voter]):
 	case voter == p.caster:
 		l.Steps = uint64(l.Time / api.StepTime)
 	default:
-		l.Steps, l.Most = uint64(patience(text)/api.StepTime), 2*patience(text)
+		l.Steps, l.Most = uint64(otherBallotTimeout(text)/api.StepTime), 2*otherBallotTimeout(text)
 	}
 	return l
 }
@@ -232,50 +233,51 @@ func (e *Engine) ballotLimits(tx *kv.Tx, p *Proposal, text, voter string,
 var constantBallot = regexp.MustCompile(
 	`^\s*export\s+function\s+vote\s*\([\w\s,]*\)\s*\{\s*return +(true|false);?\s*\}\s*$`)
 
-// constant reports whether a ballot is a plain yes or no. No node may record that it aborted one.
-func constant(ballot string) bool {
-	return len(ballot) <= shortBallot && constantBallot.MatchString(ballot)
+// isConstantBallot reports whether a ballot is a plain yes or no. No node may record that it
+// aborted one.
+func isConstantBallot(ballot string) bool {
+	return len(ballot) <= shortBallotBytes && constantBallot.MatchString(ballot)
 }
 
 // ballotName is what stack traces call a ballot.
 func (p *Proposal) ballotName(voter string) string {
-	return tables.ProposalsInfoTable + "[" + p.ID + "].ballots[" + member(voter) + "]"
+	return tables.ProposalsInfoTable + "[" + p.ID + "].ballots[" + formatMemberID(voter) + "]"
 }
 
-// question is a digest of the arguments of a proposal's ballots.
-func question(text, proposer string) ledger.Digest {
+// ballotArgsDigest is a digest of the arguments of a proposal's ballots.
+func ballotArgsDigest(text, proposer string) ledger.Digest {
 	d := sha256.Sum256([]byte(text))
 	return sha256.Sum256(append(d[:], proposer...))
 }
 
-// vote runs one ballot. A ballot that throws is a failure, not an error. One that
+// runBallot runs one ballot. A ballot that throws is a failure, not an error. One that
 // is no module with a function `vote` is an error when it is cast; if it was such a
 // module then and is not any more, because its top level looks at tables, it fails
 // alone: otherwise its voter could keep everybody else from voting.
-func (e *Engine) vote(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter string,
-	who electorate) (yes bool, failure *tables.ScriptFailure, err error) {
+func (e *Engine) runBallot(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter string,
+	scope voterScope) (yes bool, failure *tables.ScriptFailure, err error) {
 	script := api.Script{
 		Name:   p.ballotName(voter),
 		Source: p.Info.Ballots[voter],
 		Export: "vote",
-		Case:   &p.question,
+		Case:   &p.ballotArgs,
 	}
-	if e.records.aborted[voter] && constant(script.Source) {
+	if e.records.aborted[voter] && isConstantBallot(script.Source) {
 		delete(e.records.aborted, voter)
 	}
 	if e.records.aborted[voter] {
-		return false, &tables.ScriptFailure{Reason: tooLong}, nil
+		return false, &tables.ScriptFailure{Reason: reasonTimeout}, nil
 	}
-	v, err := e.run(ctx, tx, voter, script, []any{text, p.Info.ProposerID}, nil,
-		e.ballotLimits(tx, p, text, voter, who))
-	if u := e.records.of(voter).Usage; (u.Aborted || u.OutOfHeap) && !e.records.replay {
-		err = e.abort(voter, script.Source, err)
+	v, err := e.runScript(ctx, tx, voter, script, []any{text, p.Info.ProposerID}, nil,
+		e.ballotLimits(tx, p, text, voter, scope))
+	if u := e.records.forScript(voter).Usage; (u.Aborted || u.OutOfHeap) && !e.records.replaying {
+		err = e.abortBallot(voter, script.Source, err)
 	}
-	if s, ok := scriptError(err); ok {
-		if s.Load && !s.TimedOut && !castBefore(tx, p.ID, voter) {
-			return false, nil, notLoaded(script.Name, s)
+	if s, ok := asScriptError(err); ok {
+		if s.Load && !s.TimedOut && !wasCastBefore(tx, p.ID, voter) {
+			return false, nil, loadError(script.Name, s)
 		}
-		return false, &tables.ScriptFailure{Reason: reason(s), Trace: s.Trace}, nil
+		return false, &tables.ScriptFailure{Reason: failureReason(s), Trace: s.Trace}, nil
 	}
 	if err != nil {
 		return false, nil, err
@@ -283,11 +285,12 @@ func (e *Engine) vote(ctx context.Context, tx *kv.Tx, p *Proposal, text, voter s
 	return v.Truthy, nil, nil
 }
 
-// abort notes a ballot whose run depended on this machine, and returns its error. Even if it caught
-// the error, a replay might get another result. Where the heap ends differs between releases.
-func (e *Engine) abort(voter, ballot string, err error) error {
-	if constant(ballot) {
-		return refuse(Internal, "This node is too busy to count the ballots: try again.")
+// abortBallot notes a ballot whose run depended on this machine, and returns its error. Even if it
+// caught the error, a replay might get another result. Where the heap ends differs between
+// releases.
+func (e *Engine) abortBallot(voter, ballot string, err error) error {
+	if isConstantBallot(ballot) {
+		return newRefusal(Internal, "This node is too busy to count the ballots: try again.")
 	}
 	e.records.aborted[voter] = true
 	if err == nil {
@@ -296,8 +299,8 @@ func (e *Engine) abort(voter, ballot string, err error) error {
 	return err
 }
 
-// castBefore tells whether the ballot is older than the transaction.
-func castBefore(tx *kv.Tx, proposalID, voter string) bool {
+// wasCastBefore tells whether the ballot is older than the transaction.
+func wasCastBefore(tx *kv.Tx, proposalID, voter string) bool {
 	row, ok := tx.Map(tables.ProposalsInfoTable).Before([]byte(proposalID))
 	if !ok {
 		return false
@@ -310,11 +313,11 @@ func castBefore(tx *kv.Tx, proposalID, voter string) bool {
 	return cast
 }
 
-// failed reports what the constitution did with a proposal that it could not
+// constitutionError reports what the constitution did with a proposal that it could not
 // decide or carry out. The proposal stays as it was.
-func failed(reason, trace string) error {
+func constitutionError(reason, trace string) error {
 	if trace == "" {
 		trace = "N/A"
 	}
-	return refuse(Internal, "%s\nTrace: %s", reason, trace)
+	return newRefusal(Internal, "%s\nTrace: %s", reason, trace)
 }

@@ -26,14 +26,14 @@ var (
 	errServiceStatus     = errors.New("recovery shares can only be issued while the service is opening or open")
 	// A rekey seals its secret for the nodes that are trusted at that time, and the seqno of the
 	// secret is not known before the entry has its own.
-	errBehindRekey = shown("a node cannot be trusted after a rekey in the same proposal: it would not get the new ledger secret; put the rekey last")
+	errTrustAfterRekey = actionError("a node cannot be trusted after a rekey in the same proposal: it would not get the new ledger secret; put the rekey last")
 )
 
-// holders are the members that get shares, in byte order of id.
-type holders struct{ participants, owners []string }
+// shareHolderSet are the members that get shares, in byte order of id.
+type shareHolderSet struct{ participants, owners []string }
 
-func recoveryMembers(tx *kv.Tx) (holders, error) {
-	var h holders
+func recoveryMembers(tx *kv.Tx) (shareHolderSet, error) {
+	var h shareHolderSet
 	err := tables.Members.Each(tx, func(id string, m tables.MemberInfo) bool {
 		hasKey := tables.MemberKeys.Has(tx, id)
 		if m.Status != tables.MemberActive || !hasKey {
@@ -50,11 +50,11 @@ func recoveryMembers(tx *kv.Tx) (holders, error) {
 	return h, err
 }
 
-// unmet is the reason why these members cannot get shares. Nothing was written.
-type unmet struct{ error }
+// thresholdError is the reason why these members cannot get shares. Nothing was written.
+type thresholdError struct{ error }
 
-// check returns an error if these members cannot meet the threshold.
-func (h holders) check(threshold uint64) error {
+// checkThreshold returns an error if these members cannot meet the threshold.
+func (h shareHolderSet) checkThreshold(threshold uint64) error {
 	switch n := uint64(len(h.participants)); {
 	case n == 0 && len(h.owners) == 0:
 		return errNoRecoveryMembers
@@ -70,15 +70,15 @@ func (h holders) check(threshold uint64) error {
 
 // shareHolders returns the configuration and the members that get shares under it, or the reason
 // why they cannot.
-func shareHolders(tx *kv.Tx) (config tables.ServiceConfig, h holders, err error) {
+func shareHolders(tx *kv.Tx) (config tables.ServiceConfig, h shareHolderSet, err error) {
 	if config, _, err = tables.Config.Get(tx); err != nil {
 		return config, h, err
 	}
 	if h, err = recoveryMembers(tx); err != nil {
 		return config, h, err
 	}
-	if err := h.check(config.RecoveryThreshold); err != nil {
-		return config, h, unmet{err}
+	if err := h.checkThreshold(config.RecoveryThreshold); err != nil {
+		return config, h, thresholdError{err}
 	}
 	return config, h, nil
 }
@@ -90,7 +90,7 @@ func (n *Node) IssueShares(tx *kv.Tx, s *secret.Secret, previousStored *ledger.S
 	if err != nil {
 		return err
 	}
-	split, full, wrapping, err := n.split(tx, &config, max(len(h.participants), 1))
+	split, full, wrapping, err := n.splitWrappingKey(tx, &config, max(len(h.participants), 1))
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,10 @@ func (n *Node) IssueShares(tx *kv.Tx, s *secret.Secret, previousStored *ledger.S
 	return tables.Shares.Put(tx, row)
 }
 
-// split makes the shares, in CCF's format unless members chose verifiable ones. The commitments of
-// those go on the ledger too.
-func (n *Node) split(tx *kv.Tx, config *tables.ServiceConfig, count int) (shares [][]byte,
+// splitWrappingKey makes the shares, in CCF's format unless members chose verifiable ones. The
+// commitments of those go on the ledger too.
+func (n *Node) splitWrappingKey(tx *kv.Tx, config *tables.ServiceConfig,
+	count int) (shares [][]byte,
 	full []byte, key share.WrappingKey, err error) {
 	threshold := int(config.RecoveryThreshold)
 	if !config.VerifiableShares {
@@ -185,26 +186,27 @@ func EncryptedShare(tx *kv.Tx, id string) ([]byte, error) {
 		return nil, err
 	}
 	if !ok {
-		return nil, refuse(Internal, "Failed to retrieve current recovery shares info")
+		return nil, newRefusal(Internal, "Failed to retrieve current recovery shares info")
 	}
 	sealed, ok := row.EncryptedShares[id]
 	if !ok {
-		return nil, refuse(ResourceNotFound, "Recovery share not found for member %s.", member(id))
+		return nil, newRefusal(ResourceNotFound, "Recovery share not found for member %s.",
+			formatMemberID(id))
 	}
 	return sealed, nil
 }
 
-// checkShare refuses a verifiable share that the service did not deal, before it can spoil the
+// verifyShare refuses a verifiable share that the service did not deal, before it can spoil the
 // others. CCF's shares cannot be checked.
-func checkShare(tx *kv.Tx, id string, plain []byte) error {
+func verifyShare(tx *kv.Tx, id string, plain []byte) error {
 	commitments, ok, err := tables.ShareCommitments.Get(tx)
 	if err != nil || !ok {
 		return err
 	}
 	if err := share.Verify(plain, commitments); err != nil {
-		return refuse(InvalidInput,
+		return newRefusal(InvalidInput,
 			"The recovery share of member %s is wrong: %v. Shares submitted by others are kept.",
-			member(id), err)
+			formatMemberID(id), err)
 	}
 	return nil
 }
@@ -226,7 +228,7 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 		return nil, err
 	}
 	if service.Status != tables.ServiceWaiting {
-		return nil, refuse(NotWaitingForShares, "Service is not waiting for recovery shares.")
+		return nil, newRefusal(NotWaitingForShares, "Service is not waiting for recovery shares.")
 	}
 	if err := SamePathMember(pathID, req.MemberID); err != nil {
 		return nil, err
@@ -237,14 +239,14 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 	}
 	// A member who got no share could only spoil those of the others.
 	if _, ok := dealt.EncryptedShares[req.MemberID]; !ok {
-		return nil, refuse(AuthorizationFailed, "Member %s was dealt no recovery share.",
-			member(req.MemberID))
+		return nil, newRefusal(AuthorizationFailed, "Member %s was dealt no recovery share.",
+			formatMemberID(req.MemberID))
 	}
 	plain, err := parseShare(req.Payload)
 	if err != nil {
 		return nil, err
 	}
-	if err := checkShare(tx, req.MemberID, plain); err != nil {
+	if err := verifyShare(tx, req.MemberID, plain); err != nil {
 		return nil, err
 	}
 	link, err := e.Node.InForce(tx)
@@ -259,11 +261,12 @@ func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Subm
 	if err := tables.SubmittedShares.Put(tx, req.MemberID, sealed); err != nil {
 		return nil, err
 	}
-	return e.considerShares(tx, link.Secret, plain)
+	return e.recoverIfEnoughShares(tx, link.Secret, plain)
 }
 
-// considerShares counts the submitted shares and starts recovery when there are enough.
-func (e *Engine) considerShares(tx *kv.Tx, s *secret.Secret, newest []byte) (*Submission, error) {
+// recoverIfEnoughShares counts the submitted shares and starts recovery when there are enough.
+func (e *Engine) recoverIfEnoughShares(tx *kv.Tx, s *secret.Secret,
+	newest []byte) (*Submission, error) {
 	config, _, err := tables.Config.Get(tx)
 	if err != nil {
 		return nil, err
@@ -279,8 +282,8 @@ func (e *Engine) considerShares(tx *kv.Tx, s *secret.Secret, newest []byte) (*Su
 	if err = errors.Join(err, openErr); err != nil {
 		return nil, err
 	}
-	if len(newest) == share.VerifiableSize && occurrences(submitted, newest) > 1 {
-		return nil, refuse(InvalidInput,
+	if len(newest) == share.VerifiableSize && countOccurrences(submitted, newest) > 1 {
+		return nil, newRefusal(InvalidInput,
 			"Another member has submitted this recovery share already. Shares submitted by others are kept.")
 	}
 	out := &Submission{
@@ -296,7 +299,7 @@ func (e *Engine) considerShares(tx *kv.Tx, s *secret.Secret, newest []byte) (*Su
 	if !out.FullKey && uint64(out.Submitted) < out.Threshold {
 		return out, nil
 	}
-	if err := e.recover(tx, submitted, int(out.Threshold)); err != nil {
+	if err := e.startRecovery(tx, submitted, int(out.Threshold)); err != nil {
 		return nil, err
 	}
 	out.Message += "\nEnd of recovery procedure initiated"
@@ -304,20 +307,20 @@ func (e *Engine) considerShares(tx *kv.Tx, s *secret.Secret, newest []byte) (*Su
 	return out, nil
 }
 
-// occurrences counts a share among the submitted ones.
-func occurrences(submitted [][]byte, plain []byte) (n int) {
+// countOccurrences counts a share among the submitted ones.
+func countOccurrences(submitted [][]byte, plain []byte) (n int) {
 	for _, s := range submitted {
 		n += subtle.ConstantTimeCompare(s, plain)
 	}
 	return n
 }
 
-// recover starts the recovery of the private ledger. If the shares do not fit, it forgets those of
-// all members, because nothing shows which one is wrong.
-func (e *Engine) recover(tx *kv.Tx, submitted [][]byte, threshold int) error {
+// startRecovery starts the recovery of the private ledger. If the shares do not fit, it forgets
+// those of all members, because nothing shows which one is wrong.
+func (e *Engine) startRecovery(tx *kv.Tx, submitted [][]byte, threshold int) error {
 	const failed = "Failed to initiate private recovery."
 	if e.Node.Recover == nil {
-		return refuse(Internal, failed)
+		return newRefusal(Internal, failed)
 	}
 	err := e.Node.Recover(tx, submitted, threshold)
 	if err == nil {
@@ -327,7 +330,7 @@ func (e *Engine) recover(tx *kv.Tx, submitted [][]byte, threshold int) error {
 		e.Log(slog.LevelError, "recovery", err.Error())
 	}
 	if errors.Is(err, ErrLater) {
-		return refuse(Internal, "%s Shares submitted before are kept: submit this one again.",
+		return newRefusal(Internal, "%s Shares submitted before are kept: submit this one again.",
 			failed)
 	}
 	tx.Map(tables.SubmittedSharesTable).Clear()
@@ -339,7 +342,7 @@ func parseShare(payload []byte) ([]byte, error) {
 		Share []byte `json:"share"`
 	}
 	if err := jsondoc.Unmarshal(payload, &body); err != nil {
-		return nil, refuse(InvalidInput, "%v", err)
+		return nil, newRefusal(InvalidInput, "%v", err)
 	}
 	return body.Share, nil
 }
@@ -347,9 +350,9 @@ func parseShare(payload []byte) ([]byte, error) {
 // SamePathMember checks that the member named by a path is the signer.
 func SamePathMember(pathID, signer string) error {
 	if pathID != signer {
-		return refuse(InvalidAuthenticationInfo,
+		return newRefusal(InvalidAuthenticationInfo,
 			"Member ID from path parameter (%s) does not match member ID from body signature (%s).",
-			member(pathID), member(signer))
+			formatMemberID(pathID), formatMemberID(signer))
 	}
 	return nil
 }

@@ -14,11 +14,11 @@ var (
 		Name: "node_id", Flag: "node", Kind: ID, Of: "node", Needed: true, Example: "2f1a…",
 		About: "the node's id",
 	}
-	from = Field{
+	validFrom = Field{
 		Name: "valid_from", Flag: "from", Kind: Time, Needed: true, Default: "today",
 		Example: "2026-01-31", About: "first day of the certificate",
 	}
-	days = Field{
+	validityDays = Field{
 		Name: "validity_period_days", Flag: "days", Kind: Number, Least: 1,
 		Default: "as long as the service allows", Example: "90",
 		About: "how many days the certificate is valid",
@@ -36,13 +36,14 @@ var (
 		About: "the kind of processor",
 	}
 	status = Field{
-		Name: "status", Kind: Choice, Choices: flawed, Needed: true, Example: "SWHardeningNeeded",
-		About: "what Intel says of the platform",
+		Name: "status", Kind: Choice, Choices: flawedTCBStatuses, Needed: true,
+		Example: "SWHardeningNeeded",
+		About:   "what Intel says of the platform",
 	}
 )
 
-// flawed are Intel's words for platforms that members may accept.
-var flawed = []string{
+// flawedTCBStatuses are Intel's words for platforms that members may accept.
+var flawedTCBStatuses = []string{
 	"SWHardeningNeeded", "ConfigurationNeeded", "ConfigurationAndSWHardeningNeeded", "OutOfDate",
 	"OutOfDateConfigurationNeeded",
 }
@@ -52,12 +53,12 @@ const (
 	daySeconds   = 86400
 )
 
-// table has every action of the default constitution and of the files that add to it.
-var table = []Action{
+// actionTable has every action of the default constitution and of the files that add to it.
+var actionTable = []Action{
 	{
 		Name: "set_member", Topic: People,
-		About: "Add a member, or replace a member's keys and data",
-		title: "Add member {cert}", tell: setMember, check: checkMember,
+		About:         "Add a member, or replace a member's keys and data",
+		titleTemplate: "Add member {cert}", describe: describeSetMember, checkArgs: checkMember,
 		Fields: []Field{
 			{Name: "cert", Kind: Certificate, Needed: true, Example: "dave_cert.pem", About: "the member's certificate"},
 			{Name: "encryption_pub_key", Flag: "encryption-key", Kind: Key, Default: "no recovery share", Example: "dave_enc_pubk.pem", About: "public key for which the member's recovery share is sealed"},
@@ -67,13 +68,13 @@ var table = []Action{
 	},
 	{
 		Name: "remove_member", Topic: People, About: "Remove a member", subject: "member",
-		title: "Remove member {member_id}", tells: "Removes member {member_id}.",
+		titleTemplate: "Remove member {member_id}", template: "Removes member {member_id}.",
 		Fields: []Field{memberID},
 	},
 	{
 		Name: "set_member_data", Topic: People, About: "Replace what is kept about a member",
-		title: "Set the data of member {member_id}",
-		tells: "Sets the data of member {member_id} to {member_data}.",
+		titleTemplate: "Set the data of member {member_id}",
+		template:      "Sets the data of member {member_id} to {member_data}.",
 		Fields: []Field{
 			memberID,
 			{Name: "member_data", Flag: "data", Kind: Data, Needed: true, Example: "organisation=Dave", About: "public data about the member"},
@@ -81,8 +82,8 @@ var table = []Action{
 	},
 	{
 		Name: "set_user", Topic: People, About: "Add a user, or replace a user's data",
-		title: "Add user {cert}",
-		tells: "Makes the holder of {cert} a user[ with the data {user_data}].",
+		titleTemplate: "Add user {cert}",
+		template:      "Makes the holder of {cert} a user[ with the data {user_data}].",
 		Fields: []Field{
 			{Name: "cert", Kind: Certificate, Needed: true, Example: "carol_cert.pem", About: "the user's certificate"},
 			{Name: "user_data", Flag: "data", Kind: Data, Example: "role=teller", About: "public data about the user, which the application can read"},
@@ -90,13 +91,14 @@ var table = []Action{
 	},
 	{
 		Name: "remove_user", Topic: People, About: "Remove a user", subject: "user",
-		title: "Remove user {user_id}", tells: "Removes user {user_id}.", Fields: []Field{userID},
+		titleTemplate: "Remove user {user_id}", template: "Removes user {user_id}.",
+		Fields: []Field{userID},
 	},
 	{
 		Name: "set_user_data", Topic: People,
 		About: "Replace what is kept about a user", subject: "user",
-		title: "Set the data of user {user_id}",
-		tells: "Sets the data of user {user_id} to {user_data}.",
+		titleTemplate: "Set the data of user {user_id}",
+		template:      "Sets the data of user {user_id} to {user_data}.",
 		Fields: []Field{
 			userID,
 			{Name: "user_data", Flag: "data", Kind: Data, Default: "no data", Example: "role=teller", About: "public data about the user, which the application can read"},
@@ -104,8 +106,8 @@ var table = []Action{
 	},
 	{
 		Name: "set_role_definition", Topic: People,
-		About: "Define a role of an application's users",
-		title: "Define role {role}", tells: "Defines role {role} as {actions}.",
+		About:         "Define a role of an application's users",
+		titleTemplate: "Define role {role}", template: "Defines role {role} as {actions}.",
 		Fields: []Field{
 			{Name: "role", Kind: Text, Needed: true, Example: "teller", About: "the role's name"},
 			{Name: "actions", Flag: "action", Kind: List, Needed: true, Example: "/transfer", About: "what the role may do"},
@@ -114,8 +116,8 @@ var table = []Action{
 
 	{
 		Name: "set_js_app", Topic: Apps,
-		About: "Deploy an application, in place of the present one",
-		title: "Deploy an application", tell: setApp,
+		About:         "Deploy an application, in place of the present one",
+		titleTemplate: "Deploy an application", describe: describeSetApp,
 		Fields: []Field{
 			{Name: "bundle", Flag: "app", Kind: Application, Needed: true, Example: "js-apps/banking", About: "the application's folder"},
 			{Name: "disable_bytecode_cache", Kind: Switch, Default: "false", Example: "true", About: "compile the application at each start of a node"},
@@ -123,19 +125,19 @@ var table = []Action{
 	},
 	{
 		Name: "remove_js_app", Topic: Apps, About: "Remove the application; its tables stay",
-		title: "Remove the application",
-		tells: "Removes the application: none of its endpoints answers any more.",
+		titleTemplate: "Remove the application",
+		template:      "Removes the application: none of its endpoints answers any more.",
 	},
 	{
 		Name: "refresh_js_app_bytecode_cache", Topic: Apps, About: "Compile the application anew",
-		title: "Compile the application anew",
-		tells: "Compiles the application anew; nothing else changes.",
+		titleTemplate: "Compile the application anew",
+		template:      "Compiles the application anew; nothing else changes.",
 	},
 	{
 		Name: "set_js_runtime_options", Topic: Apps,
-		About: "Limit what the application's scripts may use",
-		title: "Set the limits of scripts",
-		tells: "Sets the limits of the application's scripts to {}.",
+		About:         "Limit what the application's scripts may use",
+		titleTemplate: "Set the limits of scripts",
+		template:      "Sets the limits of the application's scripts to {}.",
 		Fields: []Field{
 			{Name: "max_heap_bytes", Kind: Number, Needed: true, Example: "104857600", About: "memory for one request"},
 			{Name: "max_stack_bytes", Kind: Number, Needed: true, Example: "1048576", About: "memory for calls within calls"},
@@ -148,8 +150,8 @@ var table = []Action{
 
 	{
 		Name: "set_model", Topic: Models,
-		About: "Vote a version of a model in, or change its terms",
-		title: "Set model {name}", tell: setModel, check: checkModel,
+		About:         "Vote a version of a model in, or change its terms",
+		titleTemplate: "Set model {name}", describe: describeSetModel, checkArgs: checkModel,
 		Fields: []Field{
 			modelName,
 			{Name: "digest", Kind: Hex, Digits: idDigits, Needed: true, Example: "37e7…", About: "the SHA-256 of the ONNX file"},
@@ -172,7 +174,7 @@ var table = []Action{
 	},
 	{
 		Name: "remove_model", Topic: Models, About: "Remove a model, or one of its versions",
-		title: "Remove model {name}", tell: removeModel, subject: "model",
+		titleTemplate: "Remove model {name}", describe: describeRemoveModel, subject: "model",
 		Fields: []Field{
 			modelName,
 			{Name: "digest", Kind: Hex, Digits: idDigits, Default: "all versions", Example: "37e7…", About: "the version to remove"},
@@ -181,8 +183,8 @@ var table = []Action{
 
 	{
 		Name: Opening, Topic: Service, About: "Open the service to users",
-		title: "Open the service",
-		tells: "Opens the service of {next_service_identity} to users.",
+		titleTemplate: "Open the service",
+		template:      "Opens the service of {next_service_identity} to users.",
 		Fields: []Field{
 			{Name: "next_service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service to open"},
 			{Name: "previous_service_identity", Flag: "previous-identity", Kind: Certificate, Example: "old_service_cert.pem", About: "certificate of the service that is recovered; needed in a recovery"},
@@ -190,9 +192,9 @@ var table = []Action{
 	},
 	{
 		Name: "assert_service_identity", Topic: Service,
-		About: "Make the proposal void on any other service",
-		title: "Only on one service",
-		tells: "Does nothing itself. The proposal is invalid on any service but that of {service_identity}.",
+		About:         "Make the proposal void on any other service",
+		titleTemplate: "Only on one service",
+		template:      "Does nothing itself. The proposal is invalid on any service but that of {service_identity}.",
 		Fields: []Field{
 			{Name: "service_identity", Flag: "identity", Kind: Identity, Needed: true, Default: "the one in --service-cert", Example: "service_cert.pem", About: "certificate of the service"},
 		},
@@ -200,14 +202,14 @@ var table = []Action{
 	{
 		Name: "set_constitution", Topic: Service,
 		About: "Replace the rules of the service", Drops: true,
-		title: "Replace the constitution", tells: "Replaces the constitution.",
+		titleTemplate: "Replace the constitution", template: "Replaces the constitution.",
 		Fields: []Field{
 			{Name: "constitution", Flag: "file", Kind: Script, Needed: true, Example: "constitution.js", About: "the new constitution; several files are joined in their order"},
 		},
 	},
 	{
 		Name: "set_service_configuration", Topic: Service, About: "Change settings of the service",
-		title: "Change settings of the service", tell: setConfiguration,
+		titleTemplate: "Change settings of the service", describe: describeSetConfiguration,
 		Fields: []Field{
 			{Name: "reconfiguration_type", Kind: Text, Example: "OneTransaction", About: "for services of CCF; no effect here"},
 			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Least: 1, Most: maxThreshold, Example: "2", About: "how many recovery shares open the ledger"},
@@ -218,49 +220,50 @@ var table = []Action{
 	},
 	{
 		Name: "trigger_ledger_chunk", Topic: Service, About: "End the present file of the ledger",
-		title: "End the ledger chunk", tells: "Ends the ledger chunk.",
+		titleTemplate: "End the ledger chunk", template: "Ends the ledger chunk.",
 	},
 	{
 		Name: "trigger_snapshot", Topic: Service, About: "Make a snapshot",
-		title: "Make a snapshot", tells: "Makes a snapshot at the next signature.",
+		titleTemplate: "Make a snapshot", template: "Makes a snapshot at the next signature.",
 	},
 
 	{
 		Name: "set_recovery_threshold", Topic: Secrets,
-		About: "Say how many recovery shares open the ledger",
-		title: "Recover with {recovery_threshold} shares",
-		tells: "Makes {recovery_threshold} recovery shares enough to recover the service, and issues new ones.",
+		About:         "Say how many recovery shares open the ledger",
+		titleTemplate: "Recover with {recovery_threshold} shares",
+		template:      "Makes {recovery_threshold} recovery shares enough to recover the service, and issues new ones.",
 		Fields: []Field{
 			{Name: "recovery_threshold", Flag: "threshold", Kind: Number, Needed: true, Least: 1, Most: maxThreshold, Example: "2", About: "how many shares it takes"},
 		},
 	},
 	{
 		Name: "trigger_recovery_shares_refresh", Topic: Secrets, About: "Deal new recovery shares",
-		title: "Deal new recovery shares",
-		tells: "Issues new recovery shares; the old ones open nothing written from then on.",
+		titleTemplate: "Deal new recovery shares",
+		template:      "Issues new recovery shares; the old ones open nothing written from then on.",
 	},
 	{
 		Name: "trigger_ledger_rekey", Topic: Secrets, About: "Make a new ledger secret",
-		title: "Make a new ledger secret",
-		tells: "Encrypts what is written from then on under a new ledger secret.",
+		titleTemplate: "Make a new ledger secret",
+		template:      "Encrypts what is written from then on under a new ledger secret.",
 	},
 
 	{
 		Name: "transition_node_to_trusted", Topic: Nodes,
-		About:  "Let a node take part that asked to join",
-		title:  "Trust node {node_id}",
-		tells:  "Lets node {node_id} take part: it gets the ledger secret, and votes.",
-		Fields: []Field{nodeID, from, days},
+		About:         "Let a node take part that asked to join",
+		titleTemplate: "Trust node {node_id}",
+		template:      "Lets node {node_id} take part: it gets the ledger secret, and votes.",
+		Fields:        []Field{nodeID, validFrom, validityDays},
 	},
 	{
 		Name: "remove_node", Topic: Nodes, About: "Take a node out of the service", subject: "node",
-		title: "Remove node {node_id}", tells: "Takes node {node_id} out of the service.",
-		Fields: []Field{nodeID},
+		titleTemplate: "Remove node {node_id}",
+		template:      "Takes node {node_id} out of the service.",
+		Fields:        []Field{nodeID},
 	},
 	{
 		Name: "set_node_data", Topic: Nodes, About: "Replace what is kept about a node",
-		title: "Set the data of node {node_id}",
-		tells: "Sets the data of node {node_id} to {node_data}.",
+		titleTemplate: "Set the data of node {node_id}",
+		template:      "Sets the data of node {node_id} to {node_data}.",
 		Fields: []Field{
 			nodeID,
 			{Name: "node_data", Flag: "data", Kind: Data, Default: "no data", Example: "rack=7", About: "public data about the node"},
@@ -269,8 +272,8 @@ var table = []Action{
 	{
 		Name: "set_node_replacement", Topic: Nodes,
 		About: "Let new nodes take the places of dead ones without a vote", Drops: true,
-		title: "Replace dead nodes without a vote",
-		tells: "Lets new nodes take the places of dead ones without a vote, by the rule {}: same operator, host and code.",
+		titleTemplate: "Replace dead nodes without a vote",
+		template:      "Lets new nodes take the places of dead ones without a vote, by the rule {}: same operator, host and code.",
 		Fields: []Field{
 			{Name: "silent_seconds", Kind: Number, Least: 1, Most: daySeconds, Default: "60", Example: "60", About: "how long nobody must have heard of the dead node"},
 			{Name: "uses", Kind: Number, Least: 1, Most: 1000, Default: "50", Example: "20", About: "how many replacements until members vote again"},
@@ -283,50 +286,51 @@ var table = []Action{
 	{
 		Name: "remove_node_replacement", Topic: Nodes,
 		About: "Vote on each new node again", Drops: true,
-		title: "No replacement without a vote",
-		tells: "Lets no more nodes take the places of dead ones without a vote.",
+		titleTemplate: "No replacement without a vote",
+		template:      "Lets no more nodes take the places of dead ones without a vote.",
 	},
 
 	{
 		Name: "set_root_recording", Topic: Service,
-		About: "Let members record on the ledger how far they verified it",
-		title: "Record members' roots",
-		tells: "Lets members record on the ledger the roots that they verified, by the rule {}.",
+		About:         "Let members record on the ledger how far they verified it",
+		titleTemplate: "Record members' roots",
+		template:      "Lets members record on the ledger the roots that they verified, by the rule {}.",
 		Fields: []Field{
 			{Name: "every", Kind: Number, Least: 10, Most: 1_000_000_000, Default: "1000", Example: "1000", About: "how many transactions are at least between two roots of a member"},
 		},
 	},
 	{
 		Name: "remove_root_recording", Topic: Service, About: "Record no more roots of members",
-		title: "No roots of members",
-		tells: "Lets members record no more roots on the ledger.",
+		titleTemplate: "No roots of members",
+		template:      "Lets members record no more roots on the ledger.",
 	},
 
 	{
 		Name: "set_node_certificate_validity", Topic: Certificates,
-		About:  "Renew the certificate of one node",
-		title:  "Renew the certificate of node {node_id}",
-		tells:  "Gives node {node_id} a new certificate" + validity + ".",
-		Fields: []Field{nodeID, from, days},
+		About:         "Renew the certificate of one node",
+		titleTemplate: "Renew the certificate of node {node_id}",
+		template:      "Gives node {node_id} a new certificate" + validityTemplate + ".",
+		Fields:        []Field{nodeID, validFrom, validityDays},
 	},
 	{
 		Name: "set_all_nodes_certificate_validity", Topic: Certificates,
-		About:  "Renew the certificates of all nodes",
-		title:  "Renew the certificates of all nodes",
-		tells:  "Gives every trusted node a new certificate" + validity + ".",
-		Fields: []Field{from, days},
+		About:         "Renew the certificates of all nodes",
+		titleTemplate: "Renew the certificates of all nodes",
+		template:      "Gives every trusted node a new certificate" + validityTemplate + ".",
+		Fields:        []Field{validFrom, validityDays},
 	},
 	{
 		Name: "set_service_certificate_validity", Topic: Certificates,
-		About:  "Renew the certificate of the service",
-		title:  "Renew the certificate of the service",
-		tells:  "Gives the service a new certificate for the same key" + validity + ".",
-		Fields: []Field{from, days},
+		About:         "Renew the certificate of the service",
+		titleTemplate: "Renew the certificate of the service",
+		template: "Gives the service a new certificate for the same key" + validityTemplate +
+			".",
+		Fields: []Field{validFrom, validityDays},
 	},
 	{
 		Name: "set_certificate_renewal", Topic: Certificates, About: "Let the service renew certificates without a vote",
-		title: "Renew certificates without a vote", check: checkRenewal,
-		tells: "Lets the service renew certificates that end without a vote, by the rule {}: same key and names.",
+		titleTemplate: "Renew certificates without a vote", checkArgs: checkRenewal,
+		template: "Lets the service renew certificates that end without a vote, by the rule {}: same key and names.",
 		Fields: []Field{
 			{Name: "days_left", Kind: Number, Least: 1, Most: 1825, Default: "30", Example: "30", About: "how many days before its end a certificate is renewed"},
 			{Name: "node_days", Kind: Number, Least: 2, Most: 3650, Default: "90", Example: "90", About: "how many days a node's new certificate is valid"},
@@ -335,14 +339,14 @@ var table = []Action{
 	},
 	{
 		Name: "remove_certificate_renewal", Topic: Certificates, About: "Vote on each new certificate again",
-		title: "No renewal without a vote",
-		tells: "Lets the service renew no more certificates without a vote.",
+		titleTemplate: "No renewal without a vote",
+		template:      "Lets the service renew no more certificates without a vote.",
 	},
 
 	{
 		Name: "set_jwt_issuer", Topic: Tokens, About: "Accept tokens of an issuer",
-		title: "Accept tokens of {issuer}", tells: "Accepts tokens of {issuer}.",
-		check: checkIssuer,
+		titleTemplate: "Accept tokens of {issuer}", template: "Accepts tokens of {issuer}.",
+		checkArgs: checkIssuer,
 		Fields: []Field{
 			issuer,
 			{Name: "auto_refresh", Kind: Switch, Default: "false", Example: "true", About: "the service fetches the issuer's keys itself"},
@@ -352,8 +356,8 @@ var table = []Action{
 	},
 	{
 		Name: "set_jwt_public_signing_keys", Topic: Tokens, About: "Replace the keys of an issuer",
-		title: "Set the keys of {issuer}",
-		tells: "Sets the keys with which {issuer} signs tokens.",
+		titleTemplate: "Set the keys of {issuer}",
+		template:      "Sets the keys with which {issuer} signs tokens.",
 		Fields: []Field{
 			issuer,
 			{Name: "jwks", Flag: "keys", Kind: KeySet, Needed: true, Example: "jwks.json", About: "the issuer's keys, a JSON Web Key Set"},
@@ -361,15 +365,15 @@ var table = []Action{
 	},
 	{
 		Name: "remove_jwt_issuer", Topic: Tokens, About: "Accept no more tokens of an issuer",
-		title:  "Accept no tokens of {issuer}",
-		tells:  "Accepts no tokens of {issuer} any more.",
-		Fields: []Field{issuer},
+		titleTemplate: "Accept no tokens of {issuer}",
+		template:      "Accepts no tokens of {issuer} any more.",
+		Fields:        []Field{issuer},
 	},
 	{
 		Name: "set_ca_cert_bundle", Topic: Tokens,
-		About: "Trust certificates of issuers' web servers",
-		title: "Trust the certificates {name}",
-		tells: "Trusts {cert_bundle} under the name {name}.",
+		About:         "Trust certificates of issuers' web servers",
+		titleTemplate: "Trust the certificates {name}",
+		template:      "Trusts {cert_bundle} under the name {name}.",
 		Fields: []Field{
 			bundle,
 			{Name: "cert_bundle", Flag: "cert", Kind: Certificate, Needed: true, Example: "ca_cert.pem", About: "the certificates"},
@@ -377,25 +381,25 @@ var table = []Action{
 	},
 	{
 		Name: "remove_ca_cert_bundle", Topic: Tokens,
-		About:  "Trust certificates of issuers' web servers no longer",
-		title:  "Forget the certificates {name}",
-		tells:  "Forgets the certificates under the name {name}.",
-		Fields: []Field{bundle},
+		About:         "Trust certificates of issuers' web servers no longer",
+		titleTemplate: "Forget the certificates {name}",
+		template:      "Forgets the certificates under the name {name}.",
+		Fields:        []Field{bundle},
 	},
 
 	{
 		Name: "add_snp_measurement", Topic: Code, About: "List code for AMD SEV-SNP", Drops: true,
-		title: "Admit code on AMD SEV-SNP",
-		tells: "Lets nodes join that show this snp measurement: {}.",
+		titleTemplate: "Admit code on AMD SEV-SNP",
+		template:      "Lets nodes join that show this snp measurement: {}.",
 		Fields: []Field{
 			{Name: "measurement", Kind: Hex, Needed: true, Example: "4c2f…", About: "the measurement as concordat attest check prints it"},
 		},
 	},
 	{
 		Name: "remove_snp_measurement", Topic: Code,
-		About: "Take code for AMD SEV-SNP off the list",
-		title: "Admit code on AMD SEV-SNP no longer",
-		tells: "Lets no more nodes join that show this snp measurement: {}.",
+		About:         "Take code for AMD SEV-SNP off the list",
+		titleTemplate: "Admit code on AMD SEV-SNP no longer",
+		template:      "Lets no more nodes join that show this snp measurement: {}.",
 		Fields: []Field{
 			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
@@ -403,8 +407,8 @@ var table = []Action{
 	{
 		Name: "add_snp_host_data", Topic: Code,
 		About: "List a policy for AMD SEV-SNP: what hosts may start", Drops: true,
-		title: "Admit a policy on AMD SEV-SNP", check: checkPolicy,
-		tells: "Lets nodes join that show this snp host data: {}.",
+		titleTemplate: "Admit a policy on AMD SEV-SNP", checkArgs: checkPolicy,
+		template: "Lets nodes join that show this snp host data: {}.",
 		Fields: []Field{
 			{Name: "host_data", Kind: Hex, Needed: true, Example: "73973b…", About: "the digest of the policy"},
 			{Name: "security_policy", Flag: "policy", Kind: Script, Needed: true, Default: "unknown", Example: "policy.rego", About: "the policy's text"},
@@ -412,9 +416,9 @@ var table = []Action{
 	},
 	{
 		Name: "remove_snp_host_data", Topic: Code,
-		About: "Take a policy for AMD SEV-SNP off the list",
-		title: "Admit a policy on AMD SEV-SNP no longer",
-		tells: "Lets no more nodes join that show this snp host data: {}.",
+		About:         "Take a policy for AMD SEV-SNP off the list",
+		titleTemplate: "Admit a policy on AMD SEV-SNP no longer",
+		template:      "Lets no more nodes join that show this snp host data: {}.",
 		Fields: []Field{
 			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the digest as it is listed"},
 		},
@@ -422,8 +426,8 @@ var table = []Action{
 	{
 		Name: "add_snp_uvm_endorsement", Topic: Code,
 		About: "List a builder of the machines of Azure's containers", Drops: true,
-		title: "Admit machines of {feed}",
-		tells: "Lets nodes join that show this snp uvm endorsement: {}.",
+		titleTemplate: "Admit machines of {feed}",
+		template:      "Lets nodes join that show this snp uvm endorsement: {}.",
 		Fields: []Field{
 			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
 			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
@@ -432,9 +436,9 @@ var table = []Action{
 	},
 	{
 		Name: "remove_snp_uvm_endorsement", Topic: Code,
-		About: "Take a builder of such machines off the list",
-		title: "Admit machines of {feed} no longer",
-		tells: "Lets no more nodes join that show this snp uvm endorsement: {}.",
+		About:         "Take a builder of such machines off the list",
+		titleTemplate: "Admit machines of {feed} no longer",
+		template:      "Lets no more nodes join that show this snp uvm endorsement: {}.",
 		Fields: []Field{
 			{Name: "did", Kind: Text, Needed: true, Example: "did:x509:…", About: "who signs"},
 			{Name: "feed", Kind: Text, Needed: true, Example: "ContainerPlat-AMD-UVM", About: "what is signed"},
@@ -443,8 +447,8 @@ var table = []Action{
 	{
 		Name: "set_snp_minimum_tcb_version_hex", Topic: Code,
 		About: "Ask for firmware on AMD SEV-SNP, by its version", Drops: true,
-		title: "Ask for firmware on AMD SEV-SNP",
-		tells: "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
+		titleTemplate: "Ask for firmware on AMD SEV-SNP",
+		template:      "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
 		Fields: []Field{
 			cpuid,
 			{Name: "tcb_version", Kind: Hex, Digits: 16, Needed: true, Example: "d315000000000004", About: "the lowest version"},
@@ -453,8 +457,8 @@ var table = []Action{
 	{
 		Name: "set_snp_minimum_tcb_version", Topic: Code,
 		About: "Ask for firmware on AMD SEV-SNP, part by part", Drops: true,
-		title: "Ask for firmware on AMD SEV-SNP",
-		tells: "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
+		titleTemplate: "Ask for firmware on AMD SEV-SNP",
+		template:      "Asks nodes on AMD SEV-SNP for at least this firmware: {}.",
 		Fields: []Field{
 			cpuid,
 			{Name: "tcb_version", Kind: Numbers, Choices: []string{"boot_loader", "tee", "snp", "microcode"}, Needed: true, Example: "boot_loader=4,tee=0,snp=22,microcode=213", About: "the lowest version of each part"},
@@ -462,24 +466,24 @@ var table = []Action{
 	},
 	{
 		Name: "remove_snp_minimum_tcb_version", Topic: Code,
-		About:  "Let no more nodes join on a kind of AMD's processors",
-		title:  "Admit processors {cpuid} no longer",
-		tells:  "Lets no more nodes join on AMD SEV-SNP processors of kind {cpuid}.",
-		Fields: []Field{cpuid},
+		About:         "Let no more nodes join on a kind of AMD's processors",
+		titleTemplate: "Admit processors {cpuid} no longer",
+		template:      "Lets no more nodes join on AMD SEV-SNP processors of kind {cpuid}.",
+		Fields:        []Field{cpuid},
 	},
 	{
 		Name: "add_node_code", Topic: Code, About: "List code for Intel SGX and TDX", Drops: true,
-		title: "Admit code on Intel's platforms",
-		tells: "Lets nodes join that show this node code: {}.",
+		titleTemplate: "Admit code on Intel's platforms",
+		template:      "Lets nodes join that show this node code: {}.",
 		Fields: []Field{
 			{Name: "code_id", Flag: "code", Kind: Hex, Needed: true, Example: "4c2f…", About: "the code as concordat attest check prints it"},
 		},
 	},
 	{
 		Name: "remove_node_code", Topic: Code,
-		About: "Take code for Intel SGX and TDX off the list",
-		title: "Admit code on Intel's platforms no longer",
-		tells: "Lets no more nodes join that show this node code: {}.",
+		About:         "Take code for Intel SGX and TDX off the list",
+		titleTemplate: "Admit code on Intel's platforms no longer",
+		template:      "Lets no more nodes join that show this node code: {}.",
 		Fields: []Field{
 			{Name: "code_id", Flag: "code", Kind: Text, Needed: true, Example: "4c2f…", About: "the code as it is listed"},
 		},
@@ -487,8 +491,8 @@ var table = []Action{
 	{
 		Name: "set_intel_tcb_status", Topic: Code,
 		About: "Accept platforms of Intel that have flaws", Drops: true,
-		title: "Accept {status} of Intel",
-		tells: "Lets nodes join on Intel's platforms of status {status}, if no other flaws than these are known of them: {advisories}.",
+		titleTemplate: "Accept {status} of Intel",
+		template:      "Lets nodes join on Intel's platforms of status {status}, if no other flaws than these are known of them: {advisories}.",
 		Fields: []Field{
 			status,
 			{Name: "advisories", Flag: "advisory", Kind: List, Needed: true, Example: "INTEL-SA-00615", About: "a flaw that the platform may have"},
@@ -496,25 +500,25 @@ var table = []Action{
 	},
 	{
 		Name: "remove_intel_tcb_status", Topic: Code,
-		About:  "Accept platforms of Intel with a flaw no longer",
-		title:  "Accept {status} of Intel no longer",
-		tells:  "Lets no more nodes join on Intel's platforms of status {status}.",
-		Fields: []Field{status},
+		About:         "Accept platforms of Intel with a flaw no longer",
+		titleTemplate: "Accept {status} of Intel no longer",
+		template:      "Lets no more nodes join on Intel's platforms of status {status}.",
+		Fields:        []Field{status},
 	},
 	{
 		Name: "add_virtual_measurement", Topic: Code,
 		About: "List code for nodes without protection", Drops: true,
-		title: "Admit code on the virtual platform",
-		tells: "Lets nodes join that show this virtual measurement: {}.",
+		titleTemplate: "Admit code on the virtual platform",
+		template:      "Lets nodes join that show this virtual measurement: {}.",
 		Fields: []Field{
 			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement that the node shows"},
 		},
 	},
 	{
 		Name: "remove_virtual_measurement", Topic: Code,
-		About: "Take code for nodes without protection off the list",
-		title: "Admit code on the virtual platform no longer",
-		tells: "Lets no more nodes join that show this virtual measurement: {}.",
+		About:         "Take code for nodes without protection off the list",
+		titleTemplate: "Admit code on the virtual platform no longer",
+		template:      "Lets no more nodes join that show this virtual measurement: {}.",
 		Fields: []Field{
 			{Name: "measurement", Kind: Text, Needed: true, Example: "4c2f…", About: "the measurement as it is listed"},
 		},
@@ -522,17 +526,17 @@ var table = []Action{
 	{
 		Name: "add_virtual_host_data", Topic: Code,
 		About: "List host data for nodes without protection", Drops: true,
-		title: "Admit host data on the virtual platform",
-		tells: "Lets nodes join that show this virtual host data: {}.",
+		titleTemplate: "Admit host data on the virtual platform",
+		template:      "Lets nodes join that show this virtual host data: {}.",
 		Fields: []Field{
 			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data that the node shows"},
 		},
 	},
 	{
 		Name: "remove_virtual_host_data", Topic: Code,
-		About: "Take host data for nodes without protection off the list",
-		title: "Admit host data on the virtual platform no longer",
-		tells: "Lets no more nodes join that show this virtual host data: {}.",
+		About:         "Take host data for nodes without protection off the list",
+		titleTemplate: "Admit host data on the virtual platform no longer",
+		template:      "Lets no more nodes join that show this virtual host data: {}.",
 		Fields: []Field{
 			{Name: "host_data", Kind: Text, Needed: true, Example: "73973b…", About: "the host data as it is listed"},
 		},

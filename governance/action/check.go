@@ -34,7 +34,7 @@ func (a *Action) Check(text []byte) *Fault {
 	if err != nil || doc.Kind() != want {
 		return &Fault{&Field{Name: "args"}, "want " + want.String()}
 	}
-	args := argsOf(doc)
+	args := decodeArgs(doc)
 	for name := range args {
 		if a.Field(name) == nil {
 			return &Fault{
@@ -48,7 +48,7 @@ func (a *Action) Check(text []byte) *Fault {
 		why := ""
 		switch {
 		case given:
-			why = f.check(value)
+			why = f.checkValue(value)
 		case f.Needed:
 			why = "it is missing: " + f.About
 		}
@@ -56,16 +56,16 @@ func (a *Action) Check(text []byte) *Fault {
 			return &Fault{f, why}
 		}
 	}
-	if a.check != nil {
-		if name, why := a.check(args); why != "" {
+	if a.checkArgs != nil {
+		if name, why := a.checkArgs(args); why != "" {
 			return &Fault{a.Field(name), why}
 		}
 	}
 	return nil
 }
 
-// check returns what is wrong with a value, "" if nothing is.
-func (f *Field) check(value any) string {
+// checkValue returns what is wrong with a value, "" if nothing is.
+func (f *Field) checkValue(value any) string {
 	switch v := value.(type) {
 	case string:
 		return f.checkText(v)
@@ -80,18 +80,18 @@ func (f *Field) check(value any) string {
 			return ""
 		}
 	}
-	return "want " + f.wants()
+	return "want " + f.expectedForm()
 }
 
-// wants returns the form of a value, for errors.
-func (f *Field) wants() string {
+// expectedForm returns the form of a value, for errors.
+func (f *Field) expectedForm() string {
 	switch f.Kind {
 	case Choice:
 		return "one of " + strings.Join(f.Choices, ", ")
 	case Name:
 		return "at most 64 letters, digits, '.', '_' and '-', with a letter or digit first"
 	case Number:
-		return f.bounds()
+		return f.formatRange()
 	case Switch:
 		return "true or false"
 	case Hex, HexList:
@@ -121,7 +121,7 @@ func (f *Field) wants() string {
 	return "a text"
 }
 
-func (f *Field) bounds() string {
+func (f *Field) formatRange() string {
 	if f.Most == 0 {
 		return fmt.Sprintf("a whole number from %d on", f.Least)
 	}
@@ -129,20 +129,20 @@ func (f *Field) bounds() string {
 }
 
 func (f *Field) checkText(s string) string {
-	good := false
+	valid := false
 	switch f.Kind {
 	case Text, Script:
-		good = true
+		valid = true
 	case Name:
-		good = validName.MatchString(s)
+		valid = validName.MatchString(s)
 	case Choice:
-		good = slices.Contains(f.Choices, s)
+		valid = slices.Contains(f.Choices, s)
 	case Hex:
-		good = isHex(s, f.Digits) && s == strings.ToLower(s)
+		valid = isHex(s, f.Digits) && s == strings.ToLower(s)
 	case ID:
-		good = isHex(PlainID(s), idDigits)
+		valid = isHex(PlainID(s), idDigits)
 	case Time:
-		good = s != ""
+		valid = s != ""
 	case Certificate, Identity:
 		if _, err := keys.ParseCertPEM([]byte(s)); err != nil {
 			return err.Error()
@@ -154,8 +154,8 @@ func (f *Field) checkText(s string) string {
 		}
 		return ""
 	}
-	if !good {
-		return "want " + f.wants()
+	if !valid {
+		return "want " + f.expectedForm()
 	}
 	return ""
 }
@@ -169,46 +169,46 @@ func isHex(s string, digits int) bool {
 func (f *Field) checkNumber(n json.Number) string {
 	whole, err := strconv.Atoi(n.String())
 	if f.Kind != Number || err != nil || whole < f.Least || f.Most > 0 && whole > f.Most {
-		return "want " + f.wants()
+		return "want " + f.expectedForm()
 	}
 	return ""
 }
 
 func (f *Field) checkList(list []any) string {
 	if f.Kind != List && (f.Kind != HexList || len(list) == 0) {
-		return "want " + f.wants()
+		return "want " + f.expectedForm()
 	}
 	for _, v := range list {
 		s, isText := v.(string)
 		if !isText || f.Kind == HexList && !isHex(PlainID(s), f.Digits) {
-			return fmt.Sprintf("%v: want %s", v, f.wants())
+			return fmt.Sprintf("%v: want %s", v, f.expectedForm())
 		}
 	}
 	return ""
 }
 
 func (f *Field) checkObject(object map[string]any) string {
-	good := false
+	valid := false
 	switch f.Kind {
 	case Data:
-		good = true
+		valid = true
 	case Numbers:
-		good = len(object) == len(f.Choices)
+		valid = len(object) == len(f.Choices)
 		for _, name := range f.Choices {
 			n, _ := object[name].(json.Number)
 			_, err := strconv.ParseUint(n.String(), 10, 32)
-			good = good && err == nil
+			valid = valid && err == nil
 		}
 	case KeySet:
-		_, good = object["keys"].([]any)
+		_, valid = object["keys"].([]any)
 	case Application:
 		metadata, _ := object["metadata"].(map[string]any)
 		_, endpoints := metadata["endpoints"].(map[string]any)
 		_, modules := object["modules"].([]any)
-		good = endpoints && modules
+		valid = endpoints && modules
 	}
-	if !good {
-		return "want " + f.wants()
+	if !valid {
+		return "want " + f.expectedForm()
 	}
 	return ""
 }
@@ -246,11 +246,11 @@ func checkPolicy(v Args) (field, why string) {
 }
 
 func checkRenewal(v Args) (field, why string) {
-	days := func(name string, usual int) int {
+	days := func(name string, fallback int) int {
 		if n, given := v[name].(json.Number); given {
-			usual, _ = strconv.Atoi(n.String()) // it was checked before
+			fallback, _ = strconv.Atoi(n.String()) // it was checked before
 		}
-		return usual
+		return fallback
 	}
 	if 2*days("days_left", 30) > min(days("node_days", 90), days("service_days", 365)) {
 		return "days_left", "want at most half of the days for which certificates are valid"

@@ -39,7 +39,7 @@ var simpleName = regexp.MustCompile(`^[\pL\pN][\pL\pN._@:-]*$`)
 // Label returns a name that a stranger chose, for use in a sentence: short, on one line, and in
 // quotes unless it is one plain word.
 func Label(name string) string {
-	if name = clip(name, maxTitle); simpleName.MatchString(name) {
+	if name = truncateText(name, maxTitleBytes); simpleName.MatchString(name) {
 		return escape.Line(name)
 	}
 	return escape.Line(strconv.Quote(name))
@@ -48,24 +48,24 @@ func Label(name string) string {
 // Named returns a name with the short form of its id, or only the id if there is no name.
 func Named(name, id string) string {
 	if name == "" {
-		return escape.Line(short(id))
+		return escape.Line(shortID(id))
 	}
-	return Label(name) + " (" + escape.Line(short(id)) + ")"
+	return Label(name) + " (" + escape.Line(shortID(id)) + ")"
 }
 
-// name returns the name of a member, user or operator. A certificate has one name, whichever of
-// them has it.
-func (d *Directory) name(id string) string { return cmp.Or(d.Members[id], d.Users[id]) }
+// lookupName returns the name of a member, user or operator. A certificate has one name, whichever
+// of them has it.
+func (d *Directory) lookupName(id string) string { return cmp.Or(d.Members[id], d.Users[id]) }
 
-// subject returns the words for the member, user or node of an id.
-func (d *Directory) subject(of, id string, brief bool) string {
-	name, shown := d.name(id), id
+// formatSubject returns the words for the member, user or node of an id.
+func (d *Directory) formatSubject(of, id string, brief bool) string {
+	name, shown := d.lookupName(id), id
 	if brief {
-		shown = short(id)
+		shown = shortID(id)
 	}
 	switch {
 	case of == "node" && brief:
-		return shown + d.Nodes[id].at()
+		return shown + d.Nodes[id].formatAddresses()
 	case of == "node":
 		return shown + d.About(id)
 	case name == "":
@@ -80,10 +80,10 @@ func (d *Directory) subject(of, id string, brief bool) string {
 func (d *Directory) About(id string) string {
 	n, s := d.Nodes[id], ""
 	if n.Operator != "" {
-		s = " of operator " + Named(d.name(n.Operator), n.Operator)
+		s = " of operator " + Named(d.lookupName(n.Operator), n.Operator)
 	}
-	s += n.at()
-	facts := slices.DeleteFunc([]string{n.Platform, d.code(id)},
+	s += n.formatAddresses()
+	facts := slices.DeleteFunc([]string{n.Platform, d.describeCode(id)},
 		func(fact string) bool { return fact == "" })
 	if len(facts) > 0 {
 		s += " (" + strings.Join(facts, ", ") + ")"
@@ -91,7 +91,7 @@ func (d *Directory) About(id string) string {
 	return s
 }
 
-func (n Node) at() string {
+func (n Node) formatAddresses() string {
 	if len(n.Addresses) == 0 {
 		return ""
 	}
@@ -107,8 +107,8 @@ func (n Node) at() string {
 // simpleAddress matches a host and port, which are shown whole.
 var simpleAddress = regexp.MustCompile(`^[A-Za-z0-9._:\[\]-]{1,260}$`)
 
-// code compares the code of a node with that of the other trusted nodes.
-func (d *Directory) code(id string) string {
+// describeCode compares the code of a node with that of the other trusted nodes.
+func (d *Directory) describeCode(id string) string {
 	n := d.Nodes[id]
 	if n.Code == "" {
 		return ""
@@ -122,7 +122,7 @@ func (d *Directory) code(id string) string {
 			same++
 		}
 	}
-	code := "code " + escape.Line(short(n.Code))
+	code := "code " + escape.Line(shortID(n.Code))
 	switch {
 	case others == 0:
 		return code
@@ -134,11 +134,11 @@ func (d *Directory) code(id string) string {
 	return fmt.Sprintf("%s, as on %d of %d other trusted nodes", code, same, others)
 }
 
-// mentioned returns a sentence with the names of those whom an action lists by id, or "".
-func (d *Directory) mentioned(a *Action, args Args) string {
+// describeMentioned returns a sentence with the names of those whom an action lists by id, or "".
+func (d *Directory) describeMentioned(a *Action, args Args) string {
 	known := map[string]bool{}
 	for _, f := range a.Fields {
-		if f.Of == "" || strings.Contains(a.tells, "{"+f.Name+"}") {
+		if f.Of == "" || strings.Contains(a.template, "{"+f.Name+"}") {
 			continue
 		}
 		values, isList := args[f.Name].([]any)
@@ -146,14 +146,14 @@ func (d *Directory) mentioned(a *Action, args Args) string {
 			values = []any{args[f.Name]}
 		}
 		for _, value := range values {
-			if text, _ := value.(string); d.name(plainID(text)) != "" {
-				known[plainID(text)] = true
+			if text, _ := value.(string); d.lookupName(normalizeIfID(text)) != "" {
+				known[normalizeIfID(text)] = true
 			}
 		}
 	}
 	var list []string
 	for _, id := range slices.Sorted(maps.Keys(known)) {
-		list = append(list, Named(d.name(id), id))
+		list = append(list, Named(d.lookupName(id), id))
 	}
 	if len(list) == 0 {
 		return ""
@@ -171,10 +171,11 @@ func (s *Step) NeedsDirectory() bool {
 // Opening is the action that opens a service, new or recovered.
 const Opening = "transition_service_to_open"
 
-// recovery describes the opening of a recovered service.
-func (d *Directory) recovery(args Args) Step {
-	s := "Ends a recovery: the service of " + args.cert("previous_service_identity", false) +
-		" continues as that of " + args.cert("next_service_identity", false) + "."
+// describeRecovery describes the opening of a recovered service.
+func (d *Directory) describeRecovery(args Args) Step {
+	s := "Ends a recovery: the service of " + args.describeCert("previous_service_identity",
+		false) +
+		" continues as that of " + args.describeCert("next_service_identity", false) + "."
 	if d.Kept != "" {
 		s += " Transactions up to " + d.Kept + " are kept, and any later ones are lost."
 	}

@@ -28,7 +28,7 @@ func directory() *action.Directory {
 	}
 }
 
-func describe(t *testing.T, name string, args map[string]any) action.Step {
+func describeStep(t *testing.T, name string, args map[string]any) action.Step {
 	text := fixture.Encode(t, map[string]any{"actions": []any{
 		map[string]any{"name": name, "args": args},
 	}})
@@ -49,7 +49,7 @@ func TestEveryIDGetsItsName(t *testing.T) {
 			if f.Kind == action.HexList {
 				value = []any{value}
 			}
-			step := describe(t, a.Name, map[string]any{f.Name: value})
+			step := describeStep(t, a.Name, map[string]any{f.Name: value})
 			fixture.Contains(t, step.Sentence, known[f.Of][1])
 			fixture.Equal(t, step.NeedsDirectory(), true, a.Name)
 		}
@@ -58,7 +58,9 @@ func TestEveryIDGetsItsName(t *testing.T) {
 
 func TestSentencesWithNames(t *testing.T) {
 	trust := func(digit string) action.Step {
-		return describe(t, "transition_node_to_trusted", map[string]any{"node_id": digits(digit)})
+		return describeStep(t, "transition_node_to_trusted", map[string]any{
+			"node_id": digits(digit),
+		})
 	}
 	fixture.Equal(t, trust("2").Title, "Trust node 22222222… at 10.0.0.3:8000")
 	fixture.Contains(t, trust("2").Sentence,
@@ -66,10 +68,10 @@ func TestSentencesWithNames(t *testing.T) {
 	fixture.Contains(t, trust("3").Sentence, "(virtual, different code new, which no other")
 	fixture.Contains(t, trust("4").Sentence, "Lets node "+digits("4")+" take part")
 
-	removal := describe(t, "remove_member", map[string]any{"member_id": digits("b")})
+	removal := describeStep(t, "remove_member", map[string]any{"member_id": digits("b")})
 	fixture.Contains(t, removal.Sentence, `member "bob).\n2. Nothing\u202e" (id `+digits("b")+")")
 
-	recovery := describe(t, action.Opening, map[string]any{"previous_service_identity": "x"})
+	recovery := describeStep(t, action.Opening, map[string]any{"previous_service_identity": "x"})
 	fixture.Equal(t, recovery.Title, "Open the service after a recovery")
 	fixture.Contains(t, recovery.Sentence, "Transactions up to 2.57 are kept")
 }

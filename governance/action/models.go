@@ -34,10 +34,12 @@ func checkModel(v Args) (field, why string) {
 	return "", ""
 }
 
-func setModel(v Args) string {
+func describeSetModel(v Args) string {
 	s := fmt.Sprintf("Lets the service run the file with the SHA-256 %s (%s bytes) as model %s, under the licence %s. %s",
-		clip(v.text("digest"), idDigits), clip(v.json("size"), maxTitle),
-		clip(v.text("name"), idDigits), v.json("licence"), modelCallers(v))
+		truncateText(v.clippedText("digest"), idDigits),
+		truncateText(v.clippedJSON("size"), maxTitleBytes),
+		truncateText(v.clippedText("name"), idDigits), v.clippedJSON("licence"),
+		describeModelCallers(v))
 	if v["executor"] == "concordat-onnx/1" {
 		s += " It is run by the older executor concordat-onnx/1, which answers some models wrongly."
 	}
@@ -45,10 +47,10 @@ func setModel(v Args) string {
 		s += " The inputs and outputs of all calls are kept, encrypted."
 	}
 	if v["auditors"] != nil {
-		s += " Its auditors are " + ids(v, "auditors") + "."
+		s += " Its auditors are " + formatIDList(v, "auditors") + "."
 	}
 	if v["owner"] != nil {
-		s += " User " + short(plainID(v.text("owner"))) + " may upload it, too."
+		s += " User " + shortID(normalizeIfID(v.clippedText("owner"))) + " may upload it, too."
 	}
 	if v["standby"] == true {
 		return s + " It answers only calls that name this version."
@@ -56,8 +58,8 @@ func setModel(v Args) string {
 	return s + " Once it is uploaded, it answers in place of versions that were voted in before it."
 }
 
-// modelCallers returns the sentence about who may call a model.
-func modelCallers(v Args) string {
+// describeModelCallers returns the sentence about who may call a model.
+func describeModelCallers(v Args) string {
 	var list []string
 	if v["anyone"] == true {
 		list = append(list, "anybody, without credentials")
@@ -66,12 +68,13 @@ func modelCallers(v Args) string {
 		if v["all_"+group] == true {
 			list = append(list, "all "+group)
 		} else if v[group] != nil {
-			list = append(list, "the "+group+" "+ids(v, group))
+			list = append(list, "the "+group+" "+formatIDList(v, group))
 		}
 	}
 	if v["token_issuer"] != nil {
-		list = append(list, "bearers of tokens of "+clip(v.text("token_issuer"), 2*maxTitle)+
-			" for "+clip(v.text("token_audience"), 2*maxTitle))
+		list = append(list, "bearers of tokens of "+truncateText(v.clippedText("token_issuer"),
+			2*maxTitleBytes)+
+			" for "+truncateText(v.clippedText("token_audience"), 2*maxTitleBytes))
 	}
 	if v["app"] == true {
 		list = append(list, "the application")
@@ -82,14 +85,14 @@ func modelCallers(v Args) string {
 	return "It may be called by " + strings.Join(list, "; ") + "."
 }
 
-// ids returns a list of ids in their short form.
-func ids(v Args, name string) string {
+// formatIDList returns a list of ids in their short form.
+func formatIDList(v Args, name string) string {
 	const most = 8
 	all, _ := v[name].([]any)
 	var list []string
 	for _, id := range all[:min(len(all), most)] {
 		text, _ := id.(string)
-		list = append(list, short(plainID(text)))
+		list = append(list, shortID(normalizeIfID(text)))
 	}
 	if len(all) > most {
 		list = append(list, fmt.Sprintf("and %d more", len(all)-most))
@@ -97,10 +100,10 @@ func ids(v Args, name string) string {
 	return strings.Join(list, ", ")
 }
 
-func removeModel(v Args) string {
+func describeRemoveModel(v Args) string {
 	what := "all versions"
 	if v["digest"] != nil {
-		what = "the version " + v.text("digest")
+		what = "the version " + v.clippedText("digest")
 	}
-	return "Removes " + what + " of model " + v.text("name") + "."
+	return "Removes " + what + " of model " + v.clippedText("name") + "."
 }

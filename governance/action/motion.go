@@ -21,13 +21,13 @@ type Action struct {
 	// Drops: all other open proposals are dropped when this one is accepted.
 	Drops bool `json:"drops,omitempty"`
 
-	// title is a heading, and tells the sentence for voters, with the values of the fields as
-	// described at fill.
-	title, tells string
-	// tell returns the sentence of actions that need more than that.
-	tell func(Args) string
-	// check returns what is wrong with the values together, and the field to name.
-	check func(Args) (field, why string)
+	// titleTemplate is a heading, and tells the sentence for voters, with the values of the fields
+	// as described at fill.
+	titleTemplate, template string
+	// describe returns the sentence of actions that need more than that.
+	describe func(Args) string
+	// checkArgs returns what is wrong with the values together, and the field to name.
+	checkArgs func(Args) (field, why string)
 	// subject is what the action is about, if it is carried out without effect for an unknown one.
 	subject string
 }
@@ -100,10 +100,10 @@ const (
 	KeySet      Kind = "keyset"      // JSON Web Key Set
 )
 
-// all is the table, with what follows from its entries.
-var all = complete(table)
+// allActions is the table, with what follows from its entries.
+var allActions = fillDefaults(actionTable)
 
-func complete(list []Action) []Action {
+func fillDefaults(list []Action) []Action {
 	for i := range list {
 		if list[i].Fields == nil {
 			list[i].Fields = []Field{} // programs read a list
@@ -118,13 +118,13 @@ func complete(list []Action) []Action {
 }
 
 // Actions returns all actions, in the order of their topics.
-func Actions() []Action { return slices.Clone(all) }
+func Actions() []Action { return slices.Clone(allActions) }
 
 // Find returns the action of a name, or nil.
 func Find(name string) *Action {
-	for i := range all {
-		if all[i].Name == name {
-			return &all[i]
+	for i := range allActions {
+		if allActions[i].Name == name {
+			return &allActions[i]
 		}
 	}
 	return nil
@@ -140,8 +140,8 @@ func (a *Action) Field(name string) *Field {
 	return nil
 }
 
-// forms are the words for kinds in usage lines. All others are JSON.
-var forms = map[Kind]string{
+// usageForms are the words for kinds in usage lines. All others are JSON.
+var usageForms = map[Kind]string{
 	Text: "TEXT", Name: "TEXT", Choice: "TEXT", Hex: "TEXT", ID: "ID", Time: "TIME",
 	Certificate: "CERTIFICATE", Identity: "CERTIFICATE", Key: "KEY", Script: "FILE",
 	Application: "JSON_FILE", KeySet: "JSON_FILE",
@@ -149,7 +149,7 @@ var forms = map[Kind]string{
 
 // Form returns the word for the field's value in usage lines.
 func (f *Field) Form() string {
-	if form := forms[f.Kind]; form != "" {
+	if form := usageForms[f.Kind]; form != "" {
 		return form
 	}
 	return "JSON"

@@ -127,7 +127,7 @@ func (j *judge) refuses(t *testing.T, action, args string) string {
 func values(t *testing.T, f *action.Field, rsa string) []string {
 	id := strings.Repeat("ab", 32)
 	hex := strings.Repeat("0f", max(f.Digits, 4)/2)
-	good := map[action.Kind]any{
+	valid := map[action.Kind]any{
 		action.Text: "https://x.example", action.Number: max(f.Least, 1), action.Switch: true,
 		action.Name: "a-1", action.Hex: hex, action.ID: id, action.Time: "2026-01-31T00:00:00Z",
 		action.List: []string{"a"}, action.HexList: []string{hex},
@@ -140,7 +140,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 			"modules": []any{}, "metadata": map[string]any{"endpoints": map[string]any{}},
 		},
 	}
-	list := []string{quoted(good[f.Kind])}
+	list := []string{quoted(valid[f.Kind])}
 	if f.Kind == action.Choice {
 		list = []string{quoted(f.Choices[len(f.Choices)-1])}
 	}
@@ -162,9 +162,9 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 	rsa := string(fixture.Must(key.PublicPEM())(t))
 	passed := 0
 	for _, a := range action.Actions() {
-		good := map[string]string{}
+		valid := map[string]string{}
 		for i := range a.Fields {
-			good[a.Fields[i].Name] = values(t, &a.Fields[i], rsa)[0]
+			valid[a.Fields[i].Name] = values(t, &a.Fields[i], rsa)[0]
 		}
 		try := func(args map[string]string, why string) {
 			text := object(args)
@@ -184,13 +184,13 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 			fixture.Equal(t, j.refuses(t, a.Name, text), "", a.Name, "passes with", why)
 		}
 		if a.Name == "add_snp_host_data" { // its two arguments belong together
-			good["security_policy"] = `""`
+			valid["security_policy"] = `""`
 		}
 		if a.Name == "set_ca_cert_bundle" { // only the constitution asks for roots
-			good["cert_bundle"] = quoted(cert(t, "root"))
+			valid["cert_bundle"] = quoted(cert(t, "root"))
 		}
-		try(good, "")
-		needed := maps.Clone(good)
+		try(valid, "")
+		needed := maps.Clone(valid)
 		for _, f := range a.Fields {
 			if !f.Needed {
 				delete(needed, f.Name)
@@ -205,7 +205,7 @@ func TestWhatPassesIsAccepted(t *testing.T) {
 		for i := range a.Fields {
 			f := &a.Fields[i]
 			for _, odd := range append(values(t, f, rsa)[1:], "") {
-				args := maps.Clone(good)
+				args := maps.Clone(valid)
 				if args[f.Name] = odd; odd == "" {
 					delete(args, f.Name)
 				}

@@ -30,13 +30,13 @@ func (f *Field) Parse(words ...string) (any, error) {
 	case Number:
 		n, err := strconv.Atoi(word)
 		if err != nil {
-			return nil, errors.New("want " + f.wants())
+			return nil, errors.New("want " + f.expectedForm())
 		}
 		return n, nil
 	case Switch:
 		yes, err := strconv.ParseBool(word)
 		if err != nil {
-			return nil, errors.New("want " + f.wants())
+			return nil, errors.New("want " + f.expectedForm())
 		}
 		return yes, nil
 	case Choice:
@@ -45,7 +45,7 @@ func (f *Field) Parse(words ...string) (any, error) {
 				return choice, nil
 			}
 		}
-		return nil, errors.New("want " + f.wants())
+		return nil, errors.New("want " + f.expectedForm())
 	case Hex, ID:
 		return PlainID(word), nil
 	case Time:
@@ -65,7 +65,7 @@ func (f *Field) parseTime(word string) (any, error) {
 			return word, nil
 		}
 	}
-	return nil, errors.New("want " + f.wants())
+	return nil, errors.New("want " + f.expectedForm())
 }
 
 // parseList reads texts with commas between them.
@@ -87,7 +87,7 @@ func (f *Field) parseList(words []string) []string {
 func (f *Field) parseObject(words []string) (any, error) {
 	if len(words) == 1 && strings.HasPrefix(strings.TrimSpace(words[0]), "{") {
 		if _, err := jsondoc.Parse([]byte(words[0])); err != nil {
-			return nil, fmt.Errorf("%q is not JSON: want %s", words[0], f.wants())
+			return nil, fmt.Errorf("%q is not JSON: want %s", words[0], f.expectedForm())
 		}
 		return json.RawMessage(words[0]), nil
 	}
@@ -98,12 +98,12 @@ func (f *Field) parseObject(words []string) (any, error) {
 	for _, word := range words {
 		name, value, paired := strings.Cut(word, "=")
 		if _, twice := object[name]; twice || !paired || name == "" {
-			return nil, fmt.Errorf("%q: want %s, each name once", word, f.wants())
+			return nil, fmt.Errorf("%q: want %s, each name once", word, f.expectedForm())
 		}
 		if object[name] = value; f.Kind == Numbers {
 			n, err := strconv.ParseUint(value, 10, 32)
 			if err != nil {
-				return nil, fmt.Errorf("%q: want %s", word, f.wants())
+				return nil, fmt.Errorf("%q: want %s", word, f.expectedForm())
 			}
 			object[name] = n
 		}

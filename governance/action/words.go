@@ -37,12 +37,12 @@ func ReadWith(text []byte, d *Directory) []Step {
 	list := make([]Step, 0, len(items))
 	for _, item := range items {
 		name, _ := item.Get("name").Str()
-		list = append(list, describe(name, argsOf(item.Get("args")), d))
+		list = append(list, describeStep(name, decodeArgs(item.Get("args")), d))
 	}
 	return list
 }
 
-func argsOf(v jsondoc.Value) Args {
+func decodeArgs(v jsondoc.Value) Args {
 	d := json.NewDecoder(bytes.NewReader(v.Append(nil)))
 	d.UseNumber()
 	var args any
@@ -51,58 +51,59 @@ func argsOf(v jsondoc.Value) Args {
 	return m
 }
 
-func describe(name string, args Args, d *Directory) Step {
+func describeStep(name string, args Args, d *Directory) Step {
 	a := Find(name)
 	if a == nil {
-		return Step{name, clip(name, maxTitle),
-			"An action that the default constitution does not have, with " + args.json("") +
+		return Step{name, truncateText(name, maxTitleBytes),
+			"An action that the default constitution does not have, with " + args.clippedJSON("") +
 				": read the service's constitution."}
 	}
 	if name == Opening && args["previous_service_identity"] != nil {
-		return d.recovery(args)
+		return d.describeRecovery(args)
 	}
-	return Step{name, a.fill(a.title, args, d, true), a.sentence(args, d)}
+	return Step{name, a.expandTemplate(a.titleTemplate, args, d, true), a.formatSentence(args, d)}
 }
 
-const dropsOthers = " All other open proposals are dropped."
+const dropsOthersSentence = " All other open proposals are dropped."
 
-func (a *Action) sentence(args Args, d *Directory) string {
+func (a *Action) formatSentence(args Args, d *Directory) string {
 	s := ""
-	if a.tell != nil {
-		s = a.tell(args)
+	if a.describe != nil {
+		s = a.describe(args)
 	} else {
-		s = a.fill(a.tells, args, d, false)
+		s = a.expandTemplate(a.template, args, d, false)
 	}
-	s += d.mentioned(a, args)
+	s += d.describeMentioned(a, args)
 	if a.subject != "" {
-		s = strings.TrimSuffix(s, ".") + a.perhaps()
+		s = strings.TrimSuffix(s, ".") + a.noEffectSuffix()
 	}
 	if a.Drops {
-		s += dropsOthers
+		s += dropsOthersSentence
 	}
 	return s
 }
 
 // Tells reports whether the sentence about the action may have the value of this field by itself.
 func (a *Action) Tells(field string) bool {
-	return a.Field(field) != nil && (a.tell != nil || strings.Contains(a.tells, "{"+field+"}"))
+	return a.Field(field) != nil &&
+		(a.describe != nil || strings.Contains(a.template, "{"+field+"}"))
 }
 
-// perhaps returns the end of the sentence for actions that may have no effect.
-func (a *Action) perhaps() string { return ", if there is such a " + a.subject + "." }
+// noEffectSuffix returns the end of the sentence for actions that may have no effect.
+func (a *Action) noEffectSuffix() string { return ", if there is such a " + a.subject + "." }
 
 // Tried changes the sentence to that of an action that had an effect when it was tried.
 func (s *Step) Tried() {
 	if a := Find(s.Name); a != nil && a.subject != "" {
-		if start, cut := strings.CutSuffix(s.Sentence, a.perhaps()); cut {
+		if start, cut := strings.CutSuffix(s.Sentence, a.noEffectSuffix()); cut {
 			s.Sentence = start + "."
 		}
 	}
 }
 
-// fill puts values into a text. {name} stands for an argument and {} for all of them, as JSON. A
-// part in [] is left out if its argument is not given.
-func (a *Action) fill(text string, args Args, d *Directory, brief bool) string {
+// expandTemplate puts values into a text. {name} stands for an argument and {} for all of them, as
+// JSON. A part in [] is left out if its argument is not given.
+func (a *Action) expandTemplate(text string, args Args, d *Directory, brief bool) string {
 	var b strings.Builder
 	for text != "" {
 		i := strings.IndexAny(text, "{[")
@@ -114,41 +115,41 @@ func (a *Action) fill(text string, args Args, d *Directory, brief bool) string {
 		inner, rest, _ := strings.Cut(text[i+1:], end)
 		switch {
 		case end == "}":
-			b.WriteString(a.show(inner, args, d, brief))
-		case args.has(inner):
-			b.WriteString(a.fill(inner, args, d, brief))
+			b.WriteString(a.formatArg(inner, args, d, brief))
+		case args.hasPlaceholderArg(inner):
+			b.WriteString(a.expandTemplate(inner, args, d, brief))
 		}
 		text = rest
 	}
 	return b.String() + text
 }
 
-// has reports whether the argument is given that a part of a text names.
-func (v Args) has(part string) bool {
+// hasPlaceholderArg reports whether the argument is given that a part of a text names.
+func (v Args) hasPlaceholderArg(part string) bool {
 	_, name, _ := strings.Cut(part, "{")
 	name, _, _ = strings.Cut(name, "}")
 	return v[name] != nil && v[name] != ""
 }
 
-// show returns the value of an argument in words.
-func (a *Action) show(name string, args Args, d *Directory, brief bool) string {
+// formatArg returns the value of an argument in words.
+func (a *Action) formatArg(name string, args Args, d *Directory, brief bool) string {
 	f := a.Field(name)
 	if f == nil {
-		return args.json("")
+		return args.clippedJSON("")
 	}
 	s := ""
 	switch f.Kind {
 	case Text, Name, Choice, Hex, Time:
-		s = args.text(name)
+		s = args.clippedText(name)
 	case ID:
-		return d.subject(f.Of, plainID(args.text(name)), brief)
+		return d.formatSubject(f.Of, normalizeIfID(args.clippedText(name)), brief)
 	case Certificate, Identity:
-		return args.cert(name, brief)
+		return args.describeCert(name, brief)
 	default:
-		s = args.json(name)
+		s = args.clippedJSON(name)
 	}
 	if brief {
-		return clip(s, maxTitle)
+		return truncateText(s, maxTitleBytes)
 	}
 	return s
 }
@@ -158,41 +159,41 @@ const (
 	idDigits = 64
 	// shortDigits is the part of an id that people compare.
 	shortDigits = 8
-	// maxWords is how much of an argument is shown, and maxTitle how much in a title.
-	maxWords, maxTitle = 300, 60
+	// maxArgBytes is how much of an argument is shown, and maxTitleBytes how much in a title.
+	maxArgBytes, maxTitleBytes = 300, 60
 )
 
-// plainID returns an id as the service lists it. A text that is no id stays unchanged.
-func plainID(text string) string {
+// normalizeIfID returns an id as the service lists it. A text that is no id stays unchanged.
+func normalizeIfID(text string) string {
 	if id := PlainID(text); strings.Trim(id, "0123456789abcdef") == "" {
 		return id
 	}
 	return text
 }
 
-// short returns the part of an id that people compare.
-func short(id string) string {
+// shortID returns the part of an id that people compare.
+func shortID(id string) string {
 	if len(id) <= shortDigits {
 		return id
 	}
-	return clip(id, shortDigits)
+	return truncateText(id, shortDigits)
 }
 
-func (v Args) text(name string) string {
+func (v Args) clippedText(name string) string {
 	s, _ := v[name].(string)
 	return Clip(s)
 }
 
 // Clip returns the beginning of a long text, and its length.
 func Clip(s string) string {
-	if len(s) > maxWords {
-		s = fmt.Sprintf("%s (%d bytes)", clip(s, maxWords), len(s))
+	if len(s) > maxArgBytes {
+		s = fmt.Sprintf("%s (%d bytes)", truncateText(s, maxArgBytes), len(s))
 	}
 	return s
 }
 
-// json returns an argument, or all of them.
-func (v Args) json(name string) string {
+// clippedJSON returns an argument, or all of them.
+func (v Args) clippedJSON(name string) string {
 	var what any = v[name]
 	if name == "" {
 		what = map[string]any(v)
@@ -206,16 +207,16 @@ func (v Args) json(name string) string {
 	return Clip(strings.TrimSpace(b.String()))
 }
 
-// cert returns whose certificate an argument is.
-func (v Args) cert(name string, brief bool) string {
+// describeCert returns whose certificate an argument is.
+func (v Args) describeCert(name string, brief bool) string {
 	s, _ := v[name].(string)
 	cert, err := keys.ParseCertPEM([]byte(s))
 	switch {
 	case err != nil:
 		return "a certificate that cannot be read"
 	case brief:
-		return strings.TrimSpace(clip(cert.Subject.CommonName, maxTitle) + " " +
-			short(keys.CertID(cert.Raw)))
+		return strings.TrimSpace(truncateText(cert.Subject.CommonName, maxTitleBytes) + " " +
+			shortID(keys.CertID(cert.Raw)))
 	}
 	more := ""
 	if n := strings.Count(s, "-----BEGIN "); n > 1 {
@@ -226,19 +227,19 @@ func (v Args) cert(name string, brief bool) string {
 		cert.NotAfter.UTC().Format(time.DateOnly), more)
 }
 
-// clip shortens a text to n bytes, and marks that.
-func clip(s string, n int) string {
+// truncateText shortens a text to n bytes, and marks that.
+func truncateText(s string, n int) string {
 	if len(s) > n {
 		s = strings.ToValidUTF8(s[:n], "") + "…"
 	}
 	return s
 }
 
-// validity is the part of a sentence about new certificates.
-const validity = "[, valid from {valid_from}][ for {validity_period_days} days]"
+// validityTemplate is the part of a sentence about new certificates.
+const validityTemplate = "[, valid from {valid_from}][ for {validity_period_days} days]"
 
-func setMember(v Args) string {
-	s, then := "Makes the holder of "+v.cert("cert", false)+" a member",
+func describeSetMember(v Args) string {
+	s, then := "Makes the holder of "+v.describeCert("cert", false)+" a member",
 		". It votes once it has acknowledged the state."
 	if text, ok := v["encryption_pub_key"].(string); ok {
 		s += " with a recovery share"
@@ -246,7 +247,7 @@ func setMember(v Args) string {
 			then = ". It never votes, and gets no share: " + err.Error() + "."
 		}
 	}
-	if role := v.text("recovery_role"); role != "" {
+	if role := v.clippedText("recovery_role"); role != "" {
 		s += ", as " + role
 	}
 	text, _ := v["cert"].(string)
@@ -256,29 +257,29 @@ func setMember(v Args) string {
 		}
 	}
 	if v["member_data"] != nil {
-		s += " with the data " + v.json("member_data")
+		s += " with the data " + v.clippedJSON("member_data")
 	}
 	return s + then
 }
 
-func setApp(v Args) string {
+func describeSetApp(v Args) string {
 	b, _ := v["bundle"].(map[string]any)
 	modules, _ := b["modules"].([]any)
 	metadata, _ := b["metadata"].(map[string]any)
 	endpoints, _ := metadata["endpoints"].(map[string]any)
 	return fmt.Sprintf("Replaces the application by one of %s, which answers on %s.",
-		count(len(modules), "module"), count(len(endpoints), "path"))
+		pluralize(len(modules), "module"), pluralize(len(endpoints), "path"))
 }
 
-func count(n int, of string) string {
+func pluralize(n int, of string) string {
 	if n == 1 {
 		return "1 " + of
 	}
 	return fmt.Sprintf("%d %ss", n, of)
 }
 
-func setConfiguration(v Args) string {
-	s := "Sets the service's configuration: " + v.json("") + "."
+func describeSetConfiguration(v Args) string {
+	s := "Sets the service's configuration: " + v.clippedJSON("") + "."
 	if v["unattended_recovery"] == true {
 		s += " After a disaster the operators of the machines can reopen the service without members."
 	}

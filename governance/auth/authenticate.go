@@ -41,7 +41,7 @@ type Refused struct{ Reason string }
 
 func (r *Refused) Error() string { return r.Reason }
 
-func refused(format string, args ...any) error {
+func newRefusal(format string, args ...any) error {
 	return &Refused{Reason: fmt.Sprintf(format, args...)}
 }
 
@@ -54,24 +54,24 @@ func refused(format string, args ...any) error {
 func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*Request, error) {
 	switch {
 	case contentType == nil:
-		return nil, refused("Missing content-type header")
+		return nil, newRefusal("Missing content-type header")
 	case *contentType != ContentType:
-		return nil, refused("Content type is not set to %s", ContentType)
+		return nil, newRefusal("Content type is not set to %s", ContentType)
 	}
 	m, err := cose.ParseGov(body)
 	if err != nil {
 		return nil, err
 	}
 	if !cose.Supported(m.Alg) {
-		return nil, refused("Unsupported algorithm: %d", m.Alg)
+		return nil, newRefusal("Unsupported algorithm: %d", m.Alg)
 	}
 	certPEM, ok := tables.MemberCerts.PEM(tx, m.Kid)
 	if !ok {
-		return nil, refused("Signer is not a known member")
+		return nil, newRefusal("Signer is not a known member")
 	}
-	key, err := verify(m, certPEM)
+	key, err := verifySignature(m, certPEM)
 	if err != nil {
-		return nil, refused("Failed to validate COSE Sign1")
+		return nil, newRefusal("Failed to validate COSE Sign1")
 	}
 	if err := checkType(m, policy.Type); err != nil {
 		return nil, err
@@ -81,14 +81,14 @@ func Authenticate(tx *kv.Tx, contentType *string, body []byte, policy Policy) (*
 		return nil, err
 	}
 	if policy.Active && info.Status != tables.MemberActive {
-		return nil, refused("Signer is not an ACTIVE member")
+		return nil, newRefusal("Signer is not an ACTIVE member")
 	}
 	req := newRequest(m, body, certPEM, info.Status)
 	req.order = key.Params().N
 	return req, nil
 }
 
-func verify(m *cose.Request, certPEM string) (*ecdsa.PublicKey, error) {
+func verifySignature(m *cose.Request, certPEM string) (*ecdsa.PublicKey, error) {
 	cert, err := keys.ParseCertPEM([]byte(certPEM))
 	if err != nil {
 		return nil, err
@@ -103,10 +103,11 @@ func verify(m *cose.Request, certPEM string) (*ecdsa.PublicKey, error) {
 func checkType(m *cose.Request, want string) error {
 	const header = "ccf.gov.msg.type"
 	if !m.HasType {
-		return refused("Missing %[1]s, expected %[1]s to be %[2]s", header, want)
+		return newRefusal("Missing %[1]s, expected %[1]s to be %[2]s", header, want)
 	}
 	if m.Type != want {
-		return refused("Found %[1]s set to %[2]s, expected %[1]s to be %[3]s", header, m.Type, want)
+		return newRefusal("Found %[1]s set to %[2]s, expected %[1]s to be %[3]s", header, m.Type,
+			want)
 	}
 	return nil
 }

@@ -55,17 +55,17 @@ const (
 	// maxNotice is the longest time from the first warning to the end of a certificate. Members
 	// need days to agree.
 	maxNotice = 30 * 24 * time.Hour
-	// noticePart: warnings about a short validity begin when a third of it is left.
-	noticePart = 3
+	// noticeDivisor: warnings about a short validity begin when a third of it is left.
+	noticeDivisor = 3
 	// clockTolerance is how far the clock of the author of valid_from may be ahead.
 	clockTolerance = 5 * time.Minute
 )
 
-// notice returns the time from the first warning to the end of the certificate: 30 days or a third
-// of its validity, whichever is less. A certificate of one day, CCF's default, gives no warning for
-// 16 hours, and one of a year for eleven months.
-func notice(w keys.Window) time.Duration {
-	return min(maxNotice, w.NotAfter.Sub(w.NotBefore)/noticePart)
+// noticePeriod returns the time from the first warning to the end of the certificate: 30 days or a
+// third of its validity, whichever is less. A certificate of one day, CCF's default, gives no
+// warning for 16 hours, and one of a year for eleven months.
+func noticePeriod(w keys.Window) time.Duration {
+	return min(maxNotice, w.NotAfter.Sub(w.NotBefore)/noticeDivisor)
 }
 
 // StateAt returns the state of a certificate at a time. Both ends of its window belong to it, as
@@ -76,15 +76,15 @@ func StateAt(w keys.Window, now time.Time) State {
 		return Expired
 	case w.NotBefore.After(now.Add(clockTolerance)):
 		return NotYetValid
-	case !now.Before(w.NotAfter.Add(-notice(w))):
+	case !now.Before(w.NotAfter.Add(-noticePeriod(w))):
 		return Soon
 	}
 	return ""
 }
 
-// state is StateAt, but a certificate that is renewed by the rule needs action only if that is
-// overdue: half of the time for it is over.
-func (c *Certificate) state(now time.Time) State {
+// effectiveState is StateAt, but a certificate that is renewed by the rule needs action only if
+// that is overdue: half of the time for it is over.
+func (c *Certificate) effectiveState(now time.Time) State {
 	s := StateAt(c.Window, now)
 	if s == Soon && c.Renews > 0 && c.Window.NotAfter.Sub(now) > c.Renews/2 {
 		return ""
@@ -106,7 +106,7 @@ type Warning struct {
 
 // Check returns the warning about one certificate, nil if there is none.
 func Check(c Certificate, now time.Time) *Warning {
-	state := c.state(now)
+	state := c.effectiveState(now)
 	if state == "" {
 		return nil
 	}
@@ -114,7 +114,7 @@ func Check(c Certificate, now time.Time) *Warning {
 		Kind: c.Kind, Name: c.Name, State: state, NotBefore: c.Window.NotBefore.UTC(),
 		NotAfter:    c.Window.NotAfter.UTC(),
 		SecondsLeft: int64(c.Window.NotAfter.Sub(now) / time.Second),
-		Message:     sentence(c, state, now),
+		Message:     formatWarning(c, state, now),
 	}
 }
 

@@ -6,22 +6,22 @@ import (
 	"time"
 )
 
-// again is how often a warning repeats while nothing changes.
-const again = 24 * time.Hour
+// repeatInterval is how often a warning repeats while nothing changes.
+const repeatInterval = 24 * time.Hour
 
 // Journal remembers which warnings were logged. So each is logged once a day, and whenever it
 // changes. One goroutine uses it. The zero value is ready.
 type Journal struct {
-	said map[place]entry
+	logged map[certKey]loggedWarning
 }
 
-// place identifies a certificate without its validity.
-type place struct {
+// certKey identifies a certificate without its validity.
+type certKey struct {
 	kind Kind
 	name string
 }
 
-type entry struct {
+type loggedWarning struct {
 	state State
 	end   time.Time // of the certificate
 	at    time.Time // when it was logged
@@ -36,32 +36,32 @@ type Line struct {
 
 // Next returns the new lines for the log about the certificates that a node watches.
 func (j *Journal) Next(list []Certificate, now time.Time) (lines []Line) {
-	said := map[place]entry{}
+	logged := map[certKey]loggedWarning{}
 	for _, c := range list {
-		p := place{c.Kind, c.Name}
-		before, known := j.said[p]
+		p := certKey{c.Kind, c.Name}
+		before, known := j.logged[p]
 		w := Check(c, now)
 		switch {
 		case w == nil && known:
 			lines = append(lines, Line{
-				slog.LevelInfo, subject(c) + " is valid until " +
+				slog.LevelInfo, describeCertificate(c) + " is valid until " +
 					c.Window.NotAfter.UTC().Format(time.RFC3339), nil,
 			})
 		case w == nil:
 		case known && before.state == w.State && before.end.Equal(w.NotAfter) &&
-			now.Sub(before.at) < again:
-			said[p] = before
+			now.Sub(before.at) < repeatInterval:
+			logged[p] = before
 		default:
-			said[p] = entry{w.State, w.NotAfter, now}
-			lines = append(lines, Line{level(w.State), w.Message, w})
+			logged[p] = loggedWarning{w.State, w.NotAfter, now}
+			lines = append(lines, Line{logLevel(w.State), w.Message, w})
 		}
 	}
-	j.said = said
+	j.logged = logged
 	return lines
 }
 
-// level returns error for a certificate that clients refuse, because it needs action at once.
-func level(s State) slog.Level {
+// logLevel returns error for a certificate that clients refuse, because it needs action at once.
+func logLevel(s State) slog.Level {
 	if s == Soon {
 		return slog.LevelWarn
 	}

@@ -28,7 +28,7 @@ var Tables = []string{
 // set all, or every node gives the same warnings. Certificates that cannot be read are left out,
 // because the code that needs them reports them.
 func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
-	nodes, service := renewed(tx)
+	nodes, service := renewalLeadTimes(tx)
 	if row, ok, err := tables.Service.Get(tx); err == nil && ok {
 		if cert, err := keys.ParseCertPEM([]byte(row.Cert)); err == nil {
 			list = append(list, Certificate{
@@ -38,39 +38,41 @@ func Look(tx *kv.Tx, self string, all bool) (list []Certificate) {
 	}
 	_ = tables.Nodes.Each(tx, func(id string, row tables.NodeInfo) bool {
 		if id == self || all {
-			if c, ok := ofNode(tx, id, row.Status, nodes); ok {
+			if c, ok := nodeCertificate(tx, id, row.Status, nodes); ok {
 				list = append(list, c)
 			}
 		}
 		return true
 	})
 	if all {
-		list = append(list, bundles(tx)...)
+		list = append(list, issuerCABundles(tx)...)
 	}
 	return list
 }
 
 // OfNode returns the warning about the certificate of one node, nil if there is none.
 func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warning {
-	renews, _ := renewed(tx)
-	c, ok := ofNode(tx, id, status, renews)
+	renews, _ := renewalLeadTimes(tx)
+	c, ok := nodeCertificate(tx, id, status, renews)
 	if !ok {
 		return nil
 	}
 	return Check(c, now)
 }
 
-// renewed returns how long before their end the rule in force renews certificates, 0 without one.
-func renewed(tx *kv.Tx) (nodes, service time.Duration) {
+// renewalLeadTimes returns how long before their end the rule in force renews certificates, 0
+// without one.
+func renewalLeadTimes(tx *kv.Tx) (nodes, service time.Duration) {
 	if rule := InForce(tx); rule != nil {
-		return rule.left(rule.NodeDays), rule.left(rule.ServiceDays)
+		return rule.leadTime(rule.NodeDays), rule.leadTime(rule.ServiceDays)
 	}
 	return 0, 0
 }
 
-// ofNode returns the endorsed certificate of a trusted node. A retired node's certificate is not
-// renewed, and a pending node has none.
-func ofNode(tx *kv.Tx, id string, status tables.NodeStatus, renews time.Duration) (Certificate,
+// nodeCertificate returns the endorsed certificate of a trusted node. A retired node's certificate
+// is not renewed, and a pending node has none.
+func nodeCertificate(tx *kv.Tx, id string, status tables.NodeStatus,
+	renews time.Duration) (Certificate,
 	bool) {
 	if status != tables.NodeTrusted {
 		return Certificate{}, false
@@ -88,9 +90,9 @@ func ofNode(tx *kv.Tx, id string, status tables.NodeStatus, renews time.Duration
 	}, true
 }
 
-// bundles returns the CA bundles that serve to fetch keys of token issuers. Other bundles belong to
-// the application.
-func bundles(tx *kv.Tx) (list []Certificate) {
+// issuerCABundles returns the CA bundles that serve to fetch keys of token issuers. Other bundles
+// belong to the application.
+func issuerCABundles(tx *kv.Tx) (list []Certificate) {
 	seen := map[string]bool{}
 	_ = tables.JWTIssuers.Each(tx, func(_ string, issuer tables.JWTIssuer) bool {
 		name := issuer.CACertBundleName

@@ -27,13 +27,15 @@ type Rule struct {
 // the default constitution.
 const maxDays = 3650
 
-func span(days uint64) time.Duration { return time.Duration(min(days, maxDays)) * 24 * time.Hour }
+func daysToDuration(days uint64) time.Duration {
+	return time.Duration(min(days, maxDays)) * 24 * time.Hour
+}
 
 // InForce returns the rule. It is nil if members voted none, or while the service is not open.
 func InForce(tx *kv.Tx) *Rule {
-	rule, ruled, err := tables.RenewingCerts.Get(tx)
+	rule, hasRule, err := tables.RenewingCerts.Get(tx)
 	service, _, unreadable := tables.Service.Get(tx)
-	if !ruled || err != nil || unreadable != nil || service.Status != tables.ServiceOpen {
+	if !hasRule || err != nil || unreadable != nil || service.Status != tables.ServiceOpen {
 		return nil
 	}
 	config, _, err := tables.Config.Get(tx)
@@ -46,23 +48,25 @@ func InForce(tx *kv.Tx) *Rule {
 	return &Rule{rule, seqno}
 }
 
-// left is how long before its end a certificate is renewed, if the next one is valid for so many
-// days. It is at most half of that, or the next one would be due as soon as it is made.
-func (r *Rule) left(days uint64) time.Duration { return min(span(r.DaysLeft), span(days)/2) }
+// leadTime is how long before its end a certificate is renewed, if the next one is valid for so
+// many days. It is at most half of that, or the next one would be due as soon as it is made.
+func (r *Rule) leadTime(days uint64) time.Duration {
+	return min(daysToDuration(r.DaysLeft), daysToDuration(days)/2)
+}
 
-// back is how long before its making a certificate begins. The clock of the primary may be ahead by
-// that much, and clients still accept the certificates of all nodes.
-func (r *Rule) back(days uint64) time.Duration { return r.left(days) / 2 }
+// backdating is how long before its making a certificate begins. The clock of the primary may be
+// ahead by that much, and clients still accept the certificates of all nodes.
+func (r *Rule) backdating(days uint64) time.Duration { return r.leadTime(days) / 2 }
 
-// untimely returns why one validity must not follow another, "" if it may. A certificate is renewed
-// once: the next one must be near its end, too.
-func (r *Rule) untimely(old, fresh keys.Window, days uint64) string {
+// checkTiming returns why one validity must not follow another, "" if it may. A certificate is
+// renewed once: the next one must be near its end, too.
+func (r *Rule) checkTiming(old, renewed keys.Window, days uint64) string {
 	switch {
-	case days == 0 || fresh.NotAfter.Sub(fresh.NotBefore) >= span(days):
+	case days == 0 || renewed.NotAfter.Sub(renewed.NotBefore) >= daysToDuration(days):
 		return fmt.Sprintf("it is valid for more than %d days", days)
-	case fresh.NotBefore.Add(r.back(days)).Before(old.NotAfter.Add(-r.left(days))):
-		return fmt.Sprintf("the one before had more than %g days left", r.left(days).Hours()/24)
-	case !fresh.NotAfter.After(old.NotAfter):
+	case renewed.NotBefore.Add(r.backdating(days)).Before(old.NotAfter.Add(-r.leadTime(days))):
+		return fmt.Sprintf("the one before had more than %g days left", r.leadTime(days).Hours()/24)
+	case !renewed.NotAfter.After(old.NotAfter):
 		return "it does not end after the one before"
 	}
 	return ""
@@ -71,18 +75,18 @@ func (r *Rule) untimely(old, fresh keys.Window, days uint64) string {
 // Fault returns why the rule does not let one certificate follow another, "" if it does. Key, names
 // and rights must stay the same. days is the validity by the rule, and service the certificate of
 // the service.
-func (r *Rule) Fault(old, fresh, service *x509.Certificate, days uint64) string {
-	if !bytes.Equal(old.RawSubjectPublicKeyInfo, fresh.RawSubjectPublicKeyInfo) ||
-		!bytes.Equal(old.RawSubject, fresh.RawSubject) ||
-		!bytes.Equal(old.RawIssuer, fresh.RawIssuer) ||
-		!slices.EqualFunc(old.Extensions, fresh.Extensions, sameExtension) {
+func (r *Rule) Fault(old, renewed, service *x509.Certificate, days uint64) string {
+	if !bytes.Equal(old.RawSubjectPublicKeyInfo, renewed.RawSubjectPublicKeyInfo) ||
+		!bytes.Equal(old.RawSubject, renewed.RawSubject) ||
+		!bytes.Equal(old.RawIssuer, renewed.RawIssuer) ||
+		!slices.EqualFunc(old.Extensions, renewed.Extensions, sameExtension) {
 		return "not only its dates differ from the one before"
 	}
-	if service.CheckSignature(fresh.SignatureAlgorithm, fresh.RawTBSCertificate,
-		fresh.Signature) != nil {
+	if service.CheckSignature(renewed.SignatureAlgorithm, renewed.RawTBSCertificate,
+		renewed.Signature) != nil {
 		return "the service did not sign it"
 	}
-	return r.untimely(keys.WindowOf(old), keys.WindowOf(fresh), days)
+	return r.checkTiming(keys.WindowOf(old), keys.WindowOf(renewed), days)
 }
 
 func sameExtension(a, b pkix.Extension) bool {
@@ -96,7 +100,7 @@ type renewer struct {
 	issuer keys.Issuer
 	random io.Reader
 	now    time.Time
-	faults []error
+	errs   []error
 }
 
 // Renew renews the certificates whose time has come by the rule in force, and writes which. It
@@ -111,7 +115,7 @@ func Renew(tx *kv.Tx, issuer keys.Issuer, random io.Reader, now time.Time) (*tab
 	r := renewer{Rule: rule, tx: tx, issuer: issuer, random: random, now: now}
 	done := tables.Renewal{Nodes: []string{}, Rule: rule.Seqno}
 	err := tables.Nodes.Each(tx, func(id string, row tables.NodeInfo) bool {
-		if r.node(id, &row) {
+		if r.renewNodeCert(id, &row) {
 			done.Nodes = append(done.Nodes, id)
 		}
 		return true
@@ -119,21 +123,21 @@ func Renew(tx *kv.Tx, issuer keys.Issuer, random io.Reader, now time.Time) (*tab
 	if err != nil {
 		return nil, err
 	}
-	if done.Service, err = r.service(); err != nil {
+	if done.Service, err = r.renewServiceCert(); err != nil {
 		return nil, err
 	}
 	if len(done.Nodes) == 0 && !done.Service {
-		return nil, errors.Join(r.faults...)
+		return nil, errors.Join(r.errs...)
 	}
 	return &done, tables.Renewed.Put(tx, done)
 }
 
-func (r *renewer) node(id string, row *tables.NodeInfo) bool {
+func (r *renewer) renewNodeCert(id string, row *tables.NodeInfo) bool {
 	old, ok := tables.EndorsedCerts.PEM(r.tx, id)
 	if !ok || row.Status != tables.NodeTrusted {
 		return false
 	}
-	pem := r.next("node "+id, old, r.NodeDays, func(_ *x509.Certificate,
+	pem := r.renewOrRecordError("node "+id, old, r.NodeDays, func(_ *x509.Certificate,
 		w keys.Window) ([]byte, error) {
 		return keys.EndorseNode(r.random, []byte(row.CertificateSigningRequest), r.issuer, w)
 	})
@@ -143,12 +147,12 @@ func (r *renewer) node(id string, row *tables.NodeInfo) bool {
 	return pem != nil
 }
 
-func (r *renewer) service() (bool, error) {
+func (r *renewer) renewServiceCert() (bool, error) {
 	row, _, err := tables.Service.Get(r.tx)
 	if err != nil {
 		return false, err
 	}
-	pem := r.next("the service", row.Cert, r.ServiceDays, func(old *x509.Certificate,
+	pem := r.renewOrRecordError("the service", row.Cert, r.ServiceDays, func(old *x509.Certificate,
 		w keys.Window) ([]byte, error) {
 		return keys.RenewServiceCert(r.random, r.issuer.Key, old, w)
 	})
@@ -159,37 +163,37 @@ func (r *renewer) service() (bool, error) {
 	return true, tables.Service.Put(r.tx, row)
 }
 
-// signs makes a certificate with another validity than the old one.
-type signs func(old *x509.Certificate, w keys.Window) ([]byte, error)
+// signFunc makes a certificate with another validity than the old one.
+type signFunc func(old *x509.Certificate, w keys.Window) ([]byte, error)
 
-// next makes the certificate that follows another one. It returns nil if it is not time yet, or if
-// the rule does not allow the result.
-func (r *renewer) next(whose, old string, days uint64, sign signs) []byte {
-	pem, err := r.try([]byte(old), days, sign)
+// renewOrRecordError makes the certificate that follows another one. It returns nil if it is not
+// time yet, or if the rule does not allow the result.
+func (r *renewer) renewOrRecordError(whose, old string, days uint64, sign signFunc) []byte {
+	pem, err := r.renewIfDue([]byte(old), days, sign)
 	if err != nil {
-		r.faults = append(r.faults, fmt.Errorf("the certificate of %s: %w", whose, err))
+		r.errs = append(r.errs, fmt.Errorf("the certificate of %s: %w", whose, err))
 	}
 	return pem
 }
 
-func (r *renewer) try(text []byte, days uint64, sign signs) ([]byte, error) {
+func (r *renewer) renewIfDue(text []byte, days uint64, sign signFunc) ([]byte, error) {
 	old, err := keys.ParseCertPEM(text)
 	if err != nil {
 		return nil, err
 	}
-	w := keys.Days(r.now.Add(-r.back(days)), int(days))
-	if r.untimely(keys.WindowOf(old), w, days) != "" {
+	w := keys.Days(r.now.Add(-r.backdating(days)), int(days))
+	if r.checkTiming(keys.WindowOf(old), w, days) != "" {
 		return nil, nil
 	}
 	pem, err := sign(old, w)
 	if err != nil {
 		return nil, err
 	}
-	fresh, err := keys.ParseCertPEM(pem)
+	renewed, err := keys.ParseCertPEM(pem)
 	if err != nil {
 		return nil, err
 	}
-	if why := r.Fault(old, fresh, r.issuer.Cert, days); why != "" {
+	if why := r.Fault(old, renewed, r.issuer.Cert, days); why != "" {
 		return nil, errors.New(why)
 	}
 	return pem, nil

@@ -220,8 +220,8 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 	forged.Signature = old.Signature
 	stolen.RawSubjectPublicKeyInfo = r.issuer.Cert.RawSubjectPublicKeyInfo
 	for _, l := range []struct {
-		fresh *x509.Certificate
-		want  string
+		renewed *x509.Certificate
+		want    string
 	}{
 		{same, ""},
 		{made(r.request, r.issuer, from, 10), "not only its dates differ"},
@@ -235,7 +235,7 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 		{made(named("CN=Node"), r.issuer, from.Add(-2*time.Second), 10), "the one before had more than 5 days left"},
 		{made(named("CN=Node"), r.issuer, from, 5), "it does not end after the one before"},
 	} {
-		if got := rule.Fault(old, l.fresh, r.issuer.Cert, 10); !strings.HasPrefix(got, l.want) ||
+		if got := rule.Fault(old, l.renewed, r.issuer.Cert, 10); !strings.HasPrefix(got, l.want) ||
 			(got == "") != (l.want == "") {
 			t.Errorf("%q, want %q", got, l.want)
 		}

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// sentence describes the state of a certificate, and what to do next.
-func sentence(c Certificate, state State, now time.Time) string {
-	text := subject(c) + " " + standing(c, state, now) + ": "
+// formatWarning describes the state of a certificate, and what to do next.
+func formatWarning(c Certificate, state State, now time.Time) string {
+	text := describeCertificate(c) + " " + describeValidity(c, state, now) + ": "
 	if c.Renews > 0 && state != NotYetValid {
 		text += "the rule of the members did not renew it, and the log of the primary says why: "
 	}
-	return text + remedy(c, state)
+	return text + describeRemedy(c, state)
 }
 
-func subject(c Certificate) string {
+func describeCertificate(c Certificate) string {
 	switch c.Kind {
 	case Service:
 		return "the certificate of the service"
@@ -26,22 +26,22 @@ func subject(c Certificate) string {
 	return fmt.Sprintf("the CA certificate bundle %.64q, with which keys of token issuers are fetched,", c.Name)
 }
 
-func standing(c Certificate, state State, now time.Time) string {
+func describeValidity(c Certificate, state State, now time.Time) string {
 	at := func(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 	end, begin := c.Window.NotAfter, c.Window.NotBefore
 	switch state {
 	case Expired:
 		return fmt.Sprintf("expired %s ago (%s), and %s", Span(now.Sub(end)),
-			at(end), refused(c.Kind))
+			at(end), describeConsequence(c.Kind))
 	case NotYetValid:
 		return fmt.Sprintf("becomes valid in %s only (%s), and until then %s", Span(begin.Sub(now)),
-			at(begin), refused(c.Kind))
+			at(begin), describeConsequence(c.Kind))
 	}
 	return fmt.Sprintf("expires in %s (%s)", Span(end.Sub(now)), at(end))
 }
 
-// refused describes the consequence of an invalid certificate.
-func refused(k Kind) string {
+// describeConsequence describes the consequence of an invalid certificate.
+func describeConsequence(k Kind) string {
 	if k == CABundle {
 		return "keys cannot be fetched with it"
 	}
@@ -64,11 +64,11 @@ func Span(d time.Duration) string {
 	return "a moment"
 }
 
-// remedy returns what to do next.
-func remedy(c Certificate, state State) string {
+// describeRemedy returns what to do next.
+func describeRemedy(c Certificate, state State) string {
 	switch c.Kind {
 	case Service:
-		return "members should propose set_service_certificate_validity" + earlier(state) +
+		return "members should propose set_service_certificate_validity" + validFromHint(state) +
 			", and hand the new certificate, which GET /node/network shows, to everybody who has the old one"
 	case CABundle:
 		return "members should propose set_ca_cert_bundle with certificates that last"
@@ -77,10 +77,10 @@ func remedy(c Certificate, state State) string {
 			return "members should trust this node with transition_node_to_trusted, or its operator start it again with a longer node_certificate.initial_validity_days"
 		}
 	}
-	return "members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity" + earlier(state)
+	return "members should propose set_node_certificate_validity for it, or set_all_nodes_certificate_validity" + validFromHint(state)
 }
 
-func earlier(state State) string {
+func validFromHint(state State) string {
 	if state == NotYetValid {
 		return " with an earlier valid_from"
 	}

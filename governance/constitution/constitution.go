@@ -52,20 +52,20 @@ func Files() []File {
 	}
 }
 
-// addition is a file that can follow any constitution.
-type addition struct {
+// addOn is a file that can follow any constitution.
+type addOn struct {
 	text    string
 	actions []string
 }
 
-var additions = []addition{
+var addOns = []addOn{
 	{replacement, []string{"set_node_replacement", "remove_node_replacement"}},
 	{renewal, []string{"set_certificate_renewal", "remove_certificate_renewal"}},
 	{models, []string{"set_model", "remove_model"}},
 	{roots, []string{"set_root_recording", "remove_root_recording"}},
 }
 
-func (a *addition) in(constitution string) bool {
+func (a *addOn) isIncludedIn(constitution string) bool {
 	return strings.Contains(constitution, strconv.Quote(a.actions[0]))
 }
 
@@ -77,8 +77,8 @@ const (
 
 // Missing returns the actions that Upgrade adds to a service's constitution.
 func Missing(text string) (actions []string) {
-	for _, a := range additions {
-		if !a.in(text) {
+	for _, a := range addOns {
+		if !a.isIncludedIn(text) {
 			actions = append(actions, a.actions...)
 		}
 	}
@@ -92,8 +92,8 @@ func Missing(text string) (actions []string) {
 // can follow any constitution. Its set_model gets the newest executor. Nothing else in it changes.
 func Upgrade(text string) string {
 	text = strings.ReplaceAll(text, oldExecutors, executors)
-	for _, a := range additions {
-		if !a.in(text) {
+	for _, a := range addOns {
+		if !a.isIncludedIn(text) {
 			text = strings.TrimRight(text, "\n") + "\n" + a.text
 		}
 	}

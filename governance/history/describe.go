@@ -16,14 +16,15 @@ var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteTDX: "TDX",
 }
 
-// aboutNode returns the words that follow a node's id: its operator, address, platform and code.
+// describeNode returns the words that follow a node's id: its operator, address, platform and code.
 // The operator has a name if a member or user has the same certificate.
-func (x *entry) aboutNode(n *tables.NodeInfo) (about string) {
+func (x *entryCheck) describeNode(n *tables.NodeInfo) (about string) {
 	if n.Operator != "" {
-		user, _ := x.old(tables.UsersCerts, n.Operator)
-		about = " of operator " + who(cmp.Or(x.name(n.Operator), certName(user)), n.Operator)
+		user, _ := x.rowBefore(tables.UsersCerts, n.Operator)
+		about = " of operator " + formatPerson(cmp.Or(x.memberCertName(n.Operator), certName(user)),
+			n.Operator)
 	}
-	if list := addresses(n); len(list) > 0 {
+	if list := clientAddresses(n); len(list) > 0 {
 		about += " at " + strings.Join(list, " and ")
 	}
 	code := n.CodeDigest
@@ -33,12 +34,14 @@ func (x *entry) aboutNode(n *tables.NodeInfo) (about string) {
 		code = virtual.HostData
 	}
 	platform := cmp.Or(platforms[n.QuoteInfo.Format], "unknown platform")
-	return about + " (" + platform + pick(code == "", "", ", code "+shortened(code)) + ")"
+	return about + " (" + platform + ifElse(code == "", "", ", code "+shortIDWithEllipsis(code)) +
+		")"
 }
 
-// address returns what a node says of itself, short, and in quotes if it is more than one word.
-func address(text string) string {
-	if text = cutKey(text); strings.Contains(text, " ") {
+// formatAddress returns what a node says of itself, short, and in quotes if it is more than one
+// word.
+func formatAddress(text string) string {
+	if text = truncateKey(text); strings.Contains(text, " ") {
 		return strconv.Quote(text)
 	}
 	return text
@@ -47,17 +50,17 @@ func address(text string) string {
 // maxAddresses is the number of a node's addresses that a line has room for.
 const maxAddresses = 2
 
-// addresses returns where clients reach a node. Rows of old releases have no interfaces.
-func addresses(n *tables.NodeInfo) (list []string) {
+// clientAddresses returns where clients reach a node. Rows of old releases have no interfaces.
+func clientAddresses(n *tables.NodeInfo) (list []string) {
 	for _, name := range slices.Sorted(maps.Keys(n.RPCInterfaces)) {
 		var i tables.Interface
 		if jsondoc.Unmarshal(n.RPCInterfaces[name], &i) == nil && i.PublishedAddress != "" &&
 			len(list) < maxAddresses {
-			list = append(list, address(i.PublishedAddress))
+			list = append(list, formatAddress(i.PublishedAddress))
 		}
 	}
 	if len(list) == 0 && n.PubHost != "" {
-		return []string{address(n.PubHost + ":" + n.PubPort)}
+		return []string{formatAddress(n.PubHost + ":" + n.PubPort)}
 	}
 	return list
 }

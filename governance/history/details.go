@@ -27,8 +27,8 @@ var detailTitles = map[string]string{
 	tables.NodesVirtualHostData: "virtual host data",
 }
 
-// detail returns the change of a row in full.
-func (r *row) detail(table string) Detail {
+// toDetail returns the change of a row in full.
+func (r *rowChange) toDetail(table string) Detail {
 	title, known := detailTitles[table]
 	if !known {
 		title = table
@@ -36,7 +36,7 @@ func (r *row) detail(table string) Detail {
 	if r.key != ledger.SingleKey {
 		title += " " + r.key
 	}
-	return Detail{escape.Line(title), RowText(table, r.before), RowText(table, r.now)}
+	return Detail{escape.Line(title), RowText(table, r.before), RowText(table, r.after)}
 }
 
 // RowText returns a row as the text that people compare. It is raw, and has all of the row.
@@ -53,18 +53,18 @@ func RowText(table string, value []byte) string {
 	return string(value) + "\n"
 }
 
-// details adds details to the event, which is incomplete without them.
-func (x *entry) details(list ...Detail) {
+// addDetails adds details to the event, which is incomplete without them.
+func (x *entryCheck) addDetails(list ...Detail) {
 	ev := x.event
 	ev.Details = append(ev.Details, list...)
-	ev.Incomplete = titles(ev.Details)
+	ev.Incomplete = summariseTitles(ev.Details)
 }
 
-// titles names the first details, and counts the others.
-func titles(list []Detail) string {
+// summariseTitles names the first details, and counts the others.
+func summariseTitles(list []Detail) string {
 	var names []string
-	for _, d := range list[:min(len(list), fewRows)] {
-		names = append(names, cutKey(d.Title))
+	for _, d := range list[:min(len(list), maxNamedRows)] {
+		names = append(names, truncateKey(d.Title))
 	}
 	if more := len(list) - len(names); more > 0 {
 		names = append(names, fmt.Sprintf("and %d more", more))
@@ -98,6 +98,6 @@ func Diffs(details []Detail, maxLines, maxBytes int) (shown []Diff, omitted Omis
 		shown = append(shown, Diff{d.Title, lines})
 		maxLines, maxBytes = maxLines-len(lines), maxBytes-size
 	}
-	omitted.Titles = titles(absent)
+	omitted.Titles = summariseTitles(absent)
 	return shown, omitted
 }

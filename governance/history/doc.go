@@ -93,10 +93,10 @@ var headings = map[Kind]string{
 func (ev *Event) Heading() string {
 	line := headings[ev.Kind]
 	if ev.Proposal != "" {
-		line += " " + shortened(ev.Proposal)
+		line += " " + shortIDWithEllipsis(ev.Proposal)
 	}
 	if ev.MemberID != "" {
-		by := shortened(ev.MemberID)
+		by := shortIDWithEllipsis(ev.MemberID)
 		if ev.Member != "" {
 			by = ev.Member + " (" + by + ")"
 		}
@@ -111,12 +111,12 @@ func (ev *Event) Heading() string {
 	return line
 }
 
-// shortened returns the part of an id that people compare, and marks the cut.
-func shortened(id string) string {
-	if len(id) <= shortID {
+// shortIDWithEllipsis returns the part of an id that people compare, and marks the cut.
+func shortIDWithEllipsis(id string) string {
+	if len(id) <= shortIDLength {
 		return id
 	}
-	return id[:shortID] + "…"
+	return id[:shortIDLength] + "…"
 }
 
 // Summary counts what was read.

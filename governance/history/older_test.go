@@ -168,7 +168,7 @@ func TestOlderProposalTwice(t *testing.T) {
 	w.past("alice", func(r *httpRequest) {
 		curve := w.people["alice"].key.Public().Curve
 		raw := fixture.Must(keys.RawFromDER(curve, kept.Signature))(t)
-		r.Signature = fixture.Must(keys.DERFromRaw(curve, turned(curve, raw)))(t)
+		r.Signature = fixture.Must(keys.DERFromRaw(curve, twinSignature(curve, raw)))(t)
 	})
 	w.propose("alice", text)
 	events, err := w.history(nil)
@@ -181,8 +181,8 @@ func TestOlderProposalTwice(t *testing.T) {
 	}
 }
 
-// turned replaces a signature, in place, by the other valid one.
-func turned(curve elliptic.Curve, raw []byte) []byte {
+// twinSignature replaces a signature, in place, by the other valid one.
+func twinSignature(curve elliptic.Curve, raw []byte) []byte {
 	s := new(big.Int).SetBytes(raw[len(raw)/2:])
 	s.Sub(curve.Params().N, s).FillBytes(raw[len(raw)/2:])
 	return raw
@@ -202,7 +202,7 @@ func TestProposalTurnedRound(t *testing.T) {
 	}
 	w.propose("alice", text)
 	req := fixture.Must(cose.ParseGov(first))(t)
-	turned(w.people["alice"].key.Public().Curve, first[len(first)-len(req.Signature):])
+	twinSignature(w.people["alice"].key.Public().Curve, first[len(first)-len(req.Signature):])
 	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
 		digest, root := sha256.Sum256(req.Signature), w.tree.Root()
 		id := ledger.Digest(sha256.Sum256(append(root[:], digest[:]...))).Hex()

@@ -12,8 +12,8 @@ import (
 	"concordat/ledger/cose"
 )
 
-// change is the change of one proposal by an entry.
-type change struct {
+// proposalChange is the change of one proposal by an entry.
+type proposalChange struct {
 	id         string
 	before     tables.ProposalInfo
 	after      tables.ProposalInfo
@@ -21,11 +21,11 @@ type change struct {
 	newBallots []string // members
 }
 
-// proposals compares the proposals before and after the entry, and checks the entry's request
+// checkProposals compares the proposals before and after the entry, and checks the entry's request
 // against the difference.
-func (x *entry) proposals(req *cose.Request) {
-	changes := x.changes()
-	subject := x.subject(req, changes)
+func (x *entryCheck) checkProposals(req *cose.Request) {
+	changes := x.proposalChanges()
+	subject := x.findRequestedChange(req, changes)
 	for i := range changes {
 		c := &changes[i]
 		if c == subject {
@@ -33,52 +33,53 @@ func (x *entry) proposals(req *cose.Request) {
 		}
 		if dropped := !c.isNew && c.before.State == tables.Open &&
 			c.after.State == tables.Dropped; !dropped {
-			x.wrong("proposal %s changes, which is not what the request is about", short(c.id))
+			x.addDiscrepancy("proposal %s changes, which is not what the request is about",
+				shortID(c.id))
 			continue
 		}
 		if !x.accepted {
-			x.wrong("proposal %s is dropped, but no proposal is accepted", short(c.id))
+			x.addDiscrepancy("proposal %s is dropped, but no proposal is accepted", shortID(c.id))
 		}
-		x.event.Dropped = append(x.event.Dropped, printable(c.id))
+		x.event.Dropped = append(x.event.Dropped, printableLine(c.id))
 	}
-	x.forgotten()
-	x.texts(changes)
+	x.checkPrunedProposals()
+	x.checkProposalTexts(changes)
 	if subject != nil {
-		x.tell(subject)
-		x.replay(subject, req)
+		x.describeProposal(subject)
+		x.replayScripts(subject, req)
 	}
 }
 
-// changes returns the proposals whose row the entry writes.
-func (x *entry) changes() []change {
+// proposalChanges returns the proposals whose row the entry writes.
+func (x *entryCheck) proposalChanges() []proposalChange {
 	m, _ := x.ws.Map(tables.ProposalsInfoTable)
-	var out []change
+	var out []proposalChange
 	for _, w := range m.Writes {
-		c := change{id: string(w.Key)}
-		b, ok := x.old(tables.ProposalsInfoTable, c.id)
+		c := proposalChange{id: string(w.Key)}
+		b, ok := x.rowBefore(tables.ProposalsInfoTable, c.id)
 		if ok && string(b) == string(w.Value) {
 			continue
 		}
 		if c.isNew = !ok; ok && jsondoc.Unmarshal(b, &c.before) != nil {
 			c.before = tables.ProposalInfo{} // reported when it was written
 		}
-		if !x.decode(tables.ProposalsInfoTable, c.id, w.Value, &c.after) {
+		if !x.decodeRow(tables.ProposalsInfoTable, c.id, w.Value, &c.after) {
 			continue
 		}
-		x.shown = true
+		x.reportable = true
 		for _, voter := range slices.Sorted(maps.Keys(c.after.Ballots)) {
 			if _, cast := c.before.Ballots[voter]; !cast {
 				c.newBallots = append(c.newBallots, voter)
 			}
 		}
-		x.transition(&c)
+		x.checkTransition(&c)
 		out = append(out, c)
 	}
 	return out
 }
 
-// transition checks whether a proposal may change its state in this way.
-func (x *entry) transition(c *change) {
+// checkTransition checks whether a proposal may change its state in this way.
+func (x *entryCheck) checkTransition(c *proposalChange) {
 	if c.isNew {
 		x.created = append(x.created, c.id)
 		c.before = tables.ProposalInfo{State: tables.Open, ProposerID: c.after.ProposerID}
@@ -86,112 +87,118 @@ func (x *entry) transition(c *change) {
 	from, to := c.before.State, c.after.State
 	switch {
 	case to == tables.Failed:
-		x.wrong("proposal %s failed: a failed request leaves nothing behind", short(c.id))
+		x.addDiscrepancy("proposal %s failed: a failed request leaves nothing behind",
+			shortID(c.id))
 	case from != tables.Open:
-		x.wrong("proposal %s was %s, which is final, and changes to %s", short(c.id), from, to)
+		x.addDiscrepancy("proposal %s was %s, which is final, and changes to %s", shortID(c.id),
+			from, to)
 	case to != tables.Open && to != tables.Accepted && to != tables.Rejected &&
 		to != tables.Withdrawn && to != tables.Dropped:
-		x.wrong("proposal %s is %.40q, which is not a state", short(c.id), to)
+		x.addDiscrepancy("proposal %s is %.40q, which is not a state", shortID(c.id), to)
 	}
 	x.accepted = x.accepted || to == tables.Accepted && from == tables.Open
 	x.closed = x.closed || to != tables.Open && from == tables.Open
 	if c.before.ProposerID != c.after.ProposerID {
-		x.wrong("proposal %s changes its proposer from %s to %s", short(c.id),
-			short(c.before.ProposerID), short(c.after.ProposerID))
+		x.addDiscrepancy("proposal %s changes its proposer from %s to %s", shortID(c.id),
+			shortID(c.before.ProposerID), shortID(c.after.ProposerID))
 	}
 	for voter, script := range c.before.Ballots {
 		if c.after.Ballots[voter] != script {
-			x.wrong("the ballot of member %s on proposal %s is changed or gone",
-				short(voter), short(c.id))
+			x.addDiscrepancy("the ballot of member %s on proposal %s is changed or gone",
+				shortID(voter), shortID(c.id))
 		}
 	}
-	x.accounted(c)
+	x.checkBallotsAccounted(c)
 }
 
-// active reports whether a member was active before this entry.
-func (x *entry) active(member string) bool {
+// wasActive reports whether a member was active before this entry.
+func (x *entryCheck) wasActive(member string) bool {
 	var info tables.MemberInfo
-	b, ok := x.old(tables.MembersInfo, member)
+	b, ok := x.rowBefore(tables.MembersInfo, member)
 	return ok && jsondoc.Unmarshal(b, &info) == nil && info.Status == tables.MemberActive
 }
 
-// accounted checks that each ballot of a decided proposal either counted or failed.
-func (x *entry) accounted(c *change) {
+// checkBallotsAccounted checks that each ballot of a decided proposal either counted or failed.
+func (x *entryCheck) checkBallotsAccounted(c *proposalChange) {
 	decided := c.after.State == tables.Accepted || c.after.State == tables.Rejected
 	if !decided {
 		if len(c.after.FinalVotes)+len(c.after.VoteFailures) > 0 {
-			x.wrong("proposal %s is %s, yet its votes are final", short(c.id), c.after.State)
+			x.addDiscrepancy("proposal %s is %s, yet its votes are final", shortID(c.id),
+				c.after.State)
 		}
 		return
 	}
 	for _, voter := range slices.Sorted(maps.Keys(c.after.Ballots)) {
 		_, counted := c.after.FinalVotes[voter]
 		_, failed := c.after.VoteFailures[voter]
-		if counted && !x.active(voter) {
-			x.remark("the ballot of member %s counted, who was no active member any more: CCF and earlier releases count such ballots", short(voter))
+		if counted && !x.wasActive(voter) {
+			x.addRemark("the ballot of member %s counted, who was no active member any more: CCF and earlier releases count such ballots", shortID(voter))
 		}
 		if counted == failed {
-			x.wrong("the ballot of member %s on proposal %s is %s", short(voter), short(c.id),
-				pick(counted, "counted twice", "not accounted for"))
+			x.addDiscrepancy("the ballot of member %s on proposal %s is %s", shortID(voter),
+				shortID(c.id),
+				ifElse(counted, "counted twice", "not accounted for"))
 		}
 	}
 	for voter := range c.after.FinalVotes {
 		if _, cast := c.after.Ballots[voter]; !cast {
-			x.wrong("proposal %s counts a vote of member %s, who cast no ballot",
-				short(c.id), short(voter))
+			x.addDiscrepancy("proposal %s counts a vote of member %s, who cast no ballot",
+				shortID(c.id), shortID(voter))
 		}
 	}
 	for voter := range c.after.VoteFailures {
 		if _, cast := c.after.Ballots[voter]; !cast {
-			x.wrong("proposal %s counts a failure of member %s, who cast no ballot",
-				short(c.id), short(voter))
+			x.addDiscrepancy("proposal %s counts a failure of member %s, who cast no ballot",
+				shortID(c.id), shortID(voter))
 		}
 	}
 }
 
-func pick(first bool, a, b string) string {
+func ifElse(first bool, a, b string) string {
 	if first {
 		return a
 	}
 	return b
 }
 
-// subject returns the change that the request asks for. Without a request it returns the most
-// likely one.
-func (x *entry) subject(req *cose.Request, changes []change) *change {
+// findRequestedChange returns the change that the request asks for. Without a request it returns
+// the most likely one.
+func (x *entryCheck) findRequestedChange(req *cose.Request,
+	changes []proposalChange) *proposalChange {
 	if len(x.created) > 1 {
-		x.wrong("it creates %d proposals, a transaction creates one at most", len(x.created))
+		x.addDiscrepancy("it creates %d proposals, a transaction creates one at most",
+			len(x.created))
 	}
 	if req == nil {
-		return x.unsigned(changes)
+		return x.findUnsignedChange(changes)
 	}
 	for i := range changes {
 		c := &changes[i]
 		if req.Type == cose.TypeProposal && c.isNew {
-			x.proposed(req, c)
+			x.checkNewProposal(req, c)
 			return c
 		}
 		if req.Type != cose.TypeProposal && c.id == req.ProposalID {
-			x.event.Proposal = printable(c.id)
-			x.answered(req, c)
+			x.event.Proposal = printableLine(c.id)
+			x.checkBallotOrWithdrawal(req, c)
 			return c
 		}
 	}
-	x.event.Proposal = printable(req.ProposalID)
+	x.event.Proposal = printableLine(req.ProposalID)
 	switch req.Type {
 	case cose.TypeProposal:
-		x.wrong("a proposal is signed, but none is recorded")
+		x.addDiscrepancy("a proposal is signed, but none is recorded")
 	case cose.TypeBallot:
-		x.repeated(req)
+		x.checkRepeatedBallot(req)
 	case cose.TypeWithdrawal:
-		x.wrong("proposal %s is withdrawn, but does not change", short(req.ProposalID))
+		x.addDiscrepancy("proposal %s is withdrawn, but does not change", shortID(req.ProposalID))
 	}
 	return nil
 }
 
-// unsigned finds the change in an entry that has no readable request.
-func (x *entry) unsigned(changes []change) *change {
-	var found *change
+// findUnsignedChange finds the change in an entry that has no readable request.
+func (x *entryCheck) findUnsignedChange(changes []proposalChange) *proposalChange {
+	var found *proposalChange
 	for i := range changes {
 		c := &changes[i]
 		switch {
@@ -204,82 +211,87 @@ func (x *entry) unsigned(changes []change) *change {
 		}
 	}
 	if len(changes) > 0 {
-		x.wrong("proposals change, but no member's request is recorded")
+		x.addDiscrepancy("proposals change, but no member's request is recorded")
 	}
 	if found != nil {
-		x.event.Proposal = printable(found.id)
+		x.event.Proposal = printableLine(found.id)
 	}
 	return found
 }
 
-// proposed checks a new proposal against its request.
-func (x *entry) proposed(req *cose.Request, c *change) {
-	x.event.Proposal = printable(c.id)
+// checkNewProposal checks a new proposal against its request.
+func (x *entryCheck) checkNewProposal(req *cose.Request, c *proposalChange) {
+	x.event.Proposal = printableLine(c.id)
 	if c.after.ProposerID != req.Kid {
-		x.wrong("the proposal is recorded for member %s, signed by %s",
-			short(c.after.ProposerID), short(req.Kid))
+		x.addDiscrepancy("the proposal is recorded for member %s, signed by %s",
+			shortID(c.after.ProposerID), shortID(req.Kid))
 	}
 	if len(c.after.Ballots) > 0 {
-		x.wrong("a new proposal has ballots")
+		x.addDiscrepancy("a new proposal has ballots")
 	}
-	if text, _ := x.written(tables.ProposalsTable, c.id); string(text) != string(req.Payload) {
-		x.wrong("the proposal recorded is not the one that member %s signed", short(req.Kid))
+	if text, _ := x.writtenRow(tables.ProposalsTable, c.id); string(text) != string(req.Payload) {
+		x.addDiscrepancy("the proposal recorded is not the one that member %s signed",
+			shortID(req.Kid))
 	}
-	if !x.r.roots.any(func(root ledger.Digest) bool { return proposalID(root, x.digest) == c.id }) {
-		x.wrong("the proposal's id does not follow from its signature and the state before it: at the entry before, it would be %s",
-			proposalID(x.r.roots.now().Root(), x.digest))
+	if !x.r.roots.containsFunc(func(root ledger.Digest) bool {
+		return proposalID(root, x.digest) == c.id
+	}) {
+		x.addDiscrepancy("the proposal's id does not follow from its signature and the state before it: at the entry before, it would be %s",
+			proposalID(x.r.roots.currentTree().Root(), x.digest))
 	}
 	if req.HasCreatedAt {
-		x.window(req, c.id)
+		x.checkReplayWindow(req, c.id)
 	} else if x.event.Signature == OlderForm {
-		x.repeatedOlder(req)
+		x.checkLegacyReplay(req)
 	}
 }
 
-// answered checks a ballot or a withdrawal against its effect.
-func (x *entry) answered(req *cose.Request, c *change) {
+// checkBallotOrWithdrawal checks a ballot or a withdrawal against its effect.
+func (x *entryCheck) checkBallotOrWithdrawal(req *cose.Request, c *proposalChange) {
 	if req.Type == cose.TypeWithdrawal {
 		if c.after.State != tables.Withdrawn {
-			x.wrong("the proposal is withdrawn by a signed request, but recorded as %s",
+			x.addDiscrepancy("the proposal is withdrawn by a signed request, but recorded as %s",
 				c.after.State)
 		}
 		if c.after.ProposerID != req.Kid {
-			x.wrong("the proposal of member %s is withdrawn by member %s",
-				short(c.after.ProposerID), short(req.Kid))
+			x.addDiscrepancy("the proposal of member %s is withdrawn by member %s",
+				shortID(c.after.ProposerID), shortID(req.Kid))
 		}
 		if len(c.newBallots) > 0 {
-			x.wrong("a withdrawal adds ballots")
+			x.addDiscrepancy("a withdrawal adds ballots")
 		}
 		return
 	}
 	if c.isNew {
-		x.wrong("a ballot creates a proposal")
+		x.addDiscrepancy("a ballot creates a proposal")
 	}
 	if c.after.State == tables.Withdrawn || c.after.State == tables.Dropped {
-		x.wrong("a ballot makes the proposal %s", c.after.State)
+		x.addDiscrepancy("a ballot makes the proposal %s", c.after.State)
 	}
 	if len(c.newBallots) != 1 || c.newBallots[0] != req.Kid {
-		x.wrong("member %s signed a ballot, recorded are new ballots of %d members",
-			short(req.Kid), len(c.newBallots))
+		x.addDiscrepancy("member %s signed a ballot, recorded are new ballots of %d members",
+			shortID(req.Kid), len(c.newBallots))
 	}
-	if text, ok := ballotOf(req); !ok || c.after.Ballots[req.Kid] != text {
-		x.wrong("the ballot recorded is not the one that member %s signed", short(req.Kid))
+	if text, ok := parseBallot(req); !ok || c.after.Ballots[req.Kid] != text {
+		x.addDiscrepancy("the ballot recorded is not the one that member %s signed",
+			shortID(req.Kid))
 	}
 }
 
-// repeated handles the same ballot sent again, which changes nothing.
-func (x *entry) repeated(req *cose.Request) {
+// checkRepeatedBallot handles the same ballot sent again, which changes nothing.
+func (x *entryCheck) checkRepeatedBallot(req *cose.Request) {
 	var info tables.ProposalInfo
-	b, ok := x.now(tables.ProposalsInfoTable, req.ProposalID)
-	text, isBallot := ballotOf(req)
+	b, ok := x.rowAfter(tables.ProposalsInfoTable, req.ProposalID)
+	text, isBallot := parseBallot(req)
 	if ok && isBallot && jsondoc.Unmarshal(b, &info) == nil && info.Ballots[req.Kid] == text {
-		x.remark("the same ballot again; nothing changes")
+		x.addRemark("the same ballot again; nothing changes")
 		return
 	}
-	x.wrong("a ballot on proposal %s is signed, but not recorded there", short(req.ProposalID))
+	x.addDiscrepancy("a ballot on proposal %s is signed, but not recorded there",
+		shortID(req.ProposalID))
 }
 
-func ballotOf(req *cose.Request) (string, bool) {
+func parseBallot(req *cose.Request) (string, bool) {
 	doc, err := jsondoc.Parse(req.Payload)
 	if err != nil {
 		return "", false
@@ -287,59 +299,60 @@ func ballotOf(req *cose.Request) (string, bool) {
 	return doc.Get("ballot").Str()
 }
 
-// forgotten checks removed proposals. Closed ones are removed when another one closes, open ones
-// never.
-func (x *entry) forgotten() {
+// checkPrunedProposals checks removed proposals. Closed ones are removed when another one closes,
+// open ones never.
+func (x *entryCheck) checkPrunedProposals() {
 	m, _ := x.ws.Map(tables.ProposalsInfoTable)
 	for _, k := range m.Removes {
 		var info tables.ProposalInfo
-		b, ok := x.old(tables.ProposalsInfoTable, string(k))
+		b, ok := x.rowBefore(tables.ProposalsInfoTable, string(k))
 		if !ok || jsondoc.Unmarshal(b, &info) != nil {
 			continue
 		}
 		if info.State == tables.Open {
-			x.wrong("the open proposal %s is removed", short(string(k)))
+			x.addDiscrepancy("the open proposal %s is removed", shortID(string(k)))
 		} else if !x.closed {
-			x.wrong("proposal %s is forgotten, but no other one was closed", short(string(k)))
+			x.addDiscrepancy("proposal %s is forgotten, but no other one was closed",
+				shortID(string(k)))
 		}
 	}
 }
 
-// texts checks that the text of a proposal never changes, and is removed with it.
-func (x *entry) texts(changes []change) {
+// checkProposalTexts checks that the text of a proposal never changes, and is removed with it.
+func (x *entryCheck) checkProposalTexts(changes []proposalChange) {
 	m, _ := x.ws.Map(tables.ProposalsTable)
 	for _, k := range m.Removes {
-		if _, remains := x.now(tables.ProposalsInfoTable, string(k)); remains {
-			x.wrong("the text of proposal %s is removed", short(string(k)))
+		if _, remains := x.rowAfter(tables.ProposalsInfoTable, string(k)); remains {
+			x.addDiscrepancy("the text of proposal %s is removed", shortID(string(k)))
 		}
 	}
 	for _, w := range m.Writes {
 		id := string(w.Key)
-		if old, ok := x.old(tables.ProposalsTable, id); ok && string(old) != string(w.Value) {
-			x.wrong("the text of proposal %s is replaced", short(id))
-		} else if !ok && !slices.ContainsFunc(changes, func(c change) bool {
+		if old, ok := x.rowBefore(tables.ProposalsTable, id); ok && string(old) != string(w.Value) {
+			x.addDiscrepancy("the text of proposal %s is replaced", shortID(id))
+		} else if !ok && !slices.ContainsFunc(changes, func(c proposalChange) bool {
 			return c.isNew && c.id == id
 		}) {
-			x.wrong("there is a text for proposal %s, which does not exist", short(id))
+			x.addDiscrepancy("there is a text for proposal %s, which does not exist", shortID(id))
 		}
 	}
 	for _, c := range changes {
-		if _, ok := x.now(tables.ProposalsTable, c.id); !ok {
-			x.wrong("proposal %s has no text", short(c.id))
+		if _, ok := x.rowAfter(tables.ProposalsTable, c.id); !ok {
+			x.addDiscrepancy("proposal %s has no text", shortID(c.id))
 		}
 	}
 }
 
-// tell adds the content of the proposal, ballot or withdrawal to the event.
-func (x *entry) tell(c *change) {
+// describeProposal adds the content of the proposal, ballot or withdrawal to the event.
+func (x *entryCheck) describeProposal(c *proposalChange) {
 	ev := x.event
-	ev.State = printable(string(c.after.State))
+	ev.State = printableLine(string(c.after.State))
 	if x.event.MemberID == "" && c.isNew {
-		x.by(c.after.ProposerID)
+		x.setRequester(c.after.ProposerID)
 	}
 	if c.isNew {
-		text, _ := x.now(tables.ProposalsTable, c.id)
-		ev.Actions = x.actionsOf(text)
+		text, _ := x.rowAfter(tables.ProposalsTable, c.id)
+		ev.Actions = x.formatActions(text)
 	}
 	if ev.Kind == Ballot {
 		ev.Ballot = escape.Text(c.after.Ballots[ev.MemberID])
@@ -349,10 +362,10 @@ func (x *entry) tell(c *change) {
 	}
 	ev.Votes = map[string]string{}
 	for voter, yes := range c.after.FinalVotes {
-		ev.Votes[printable(voter)] = pick(yes, Yes, No)
+		ev.Votes[printableLine(voter)] = ifElse(yes, Yes, No)
 	}
 	for voter, failure := range c.after.VoteFailures {
-		ev.Votes[printable(voter)] = Failed + ": " + printable(failure.Reason)
+		ev.Votes[printableLine(voter)] = Failed + ": " + printableLine(failure.Reason)
 	}
 	if ev.Kind == Ballot {
 		ev.Vote = ev.Votes[ev.MemberID]
@@ -361,5 +374,5 @@ func (x *entry) tell(c *change) {
 
 // String returns the event as one line of a log.
 func (ev *Event) String() string {
-	return fmt.Sprintf("%s %s %s %s", ev.ID, ev.Kind, short(ev.MemberID), short(ev.Proposal))
+	return fmt.Sprintf("%s %s %s %s", ev.ID, ev.Kind, shortID(ev.MemberID), shortID(ev.Proposal))
 }

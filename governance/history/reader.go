@@ -20,20 +20,20 @@ var ErrOrder = errors.New("the entries do not follow each other")
 
 // Reader turns entries into events. One goroutine uses it.
 type Reader struct {
-	state   *state
-	roots   roots
-	replay  Replayer
-	summary Summary
-	cut     bool // a signed root differs from that of the entries
-	signed  signedAt
-	older   map[string]bool // signature halves that identify proposals of the older form
+	state         *frameworkState
+	roots         rootHistory
+	replayer      Replayer
+	summary       Summary
+	rootMismatch  bool // a signed root differs from that of the entries
+	lastSignature signaturePoint
+	legacyNonces  map[string]bool // signature halves that identify proposals of the older form
 }
 
 // New returns a reader. replay may be nil: then scripts are not run again.
 func New(replay Replayer) *Reader {
 	return &Reader{
-		state: newState(), roots: newRoots(), replay: replay,
-		summary: Summary{States: map[string]int{}}, older: map[string]bool{},
+		state: newFrameworkState(), roots: newRootHistory(), replayer: replay,
+		summary: Summary{States: map[string]int{}}, legacyNonces: map[string]bool{},
 	}
 }
 
@@ -45,7 +45,7 @@ func (r *Reader) Summary() Summary {
 }
 
 // Root returns the Merkle root over all entries read so far, which the next signature signs.
-func (r *Reader) Root() ledger.Digest { return r.roots.now().Root() }
+func (r *Reader) Root() ledger.Digest { return r.roots.currentTree().Root() }
 
 // Entry reads the next entry. The first one must have seqno 1. The event is nil if the entry does
 // not concern governance. Nothing of e is kept.
@@ -62,48 +62,51 @@ func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest
 		id.View == 0 || e.IsSnapshot {
 		return nil, fmt.Errorf("%w: %v comes after %v", ErrOrder, id, head)
 	}
-	r.roots.adopt(tree)
+	r.roots.adoptTable(tree)
 	var ev *Event
-	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, ofFramework) {
+	if id.Seqno == 1 || slices.ContainsFunc(e.Public.Writes, writesFrameworkTable) {
 		var err error // all checks are about the framework's tables
-		if ev, err = r.event(ctx, e); err != nil {
+		if ev, err = r.checkEntry(ctx, e); err != nil {
 			return nil, err
 		}
 	}
-	if err := r.advance(e, leaf); err != nil {
+	if err := r.applyEntry(e, leaf); err != nil {
 		return nil, err
 	}
 	if ev != nil {
-		r.count(ev)
+		r.countEvent(ev)
 	}
 	return ev, nil
 }
 
-// event checks an entry against the state before it. The event is nil if there is nothing to tell.
-func (r *Reader) event(ctx context.Context, e *ledger.Entry) (*Event, error) {
+// checkEntry checks an entry against the state before it. The event is nil if there is nothing to
+// tell.
+func (r *Reader) checkEntry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 	tx := r.state.store.Begin()
 	defer tx.Release()
 	id := e.ID()
-	x := &entry{r: r, ctx: ctx, tx: tx, id: id, ws: e.Public.Writes, event: &Event{ID: id.String()}}
-	if x.read(); x.notable() {
-		x.event.Sentences = x.sentences()
+	x := &entryCheck{r: r, ctx: ctx, tx: tx, id: id, ws: e.Public.Writes, event: &Event{
+		ID: id.String(),
+	}}
+	if x.buildEvent(); x.isReportable() {
+		x.event.Sentences = x.buildSentences()
 	}
-	if err := errors.Join(tx.Err(), x.stopped); err != nil || !x.notable() {
+	if err := errors.Join(tx.Err(), x.abortErr); err != nil || !x.isReportable() {
 		return nil, err
 	}
 	return x.event, nil
 }
 
-func ofFramework(m ledger.MapWrites) bool { return framework(m.Name) }
+func writesFrameworkTable(m ledger.MapWrites) bool { return isFrameworkTable(m.Name) }
 
-// advance makes an entry part of the state.
-func (r *Reader) advance(e *ledger.Entry, leaf ledger.Digest) error {
-	r.roots.append(leaf)
+// applyEntry makes an entry part of the state.
+func (r *Reader) applyEntry(e *ledger.Entry, leaf ledger.Digest) error {
+	r.roots.appendLeaf(leaf)
 	r.summary.Entries++
-	return r.state.apply(e.ID(), e.Public.Writes)
+	return r.state.applyWrites(e.ID(), e.Public.Writes)
 }
 
-func (r *Reader) count(ev *Event) {
+func (r *Reader) countEvent(ev *Event) {
 	s := &r.summary
 	s.Events++
 	s.Discrepancies += len(ev.Discrepancies)
@@ -127,8 +130,8 @@ func (r *Reader) count(ev *Event) {
 	}
 }
 
-// entry is one entry while it is read. tx sees the state before it.
-type entry struct {
+// entryCheck is one entry while it is read. tx sees the state before it.
+type entryCheck struct {
 	r     *Reader
 	ctx   context.Context
 	tx    *kv.Tx
@@ -136,57 +139,58 @@ type entry struct {
 	ws    ledger.WriteSet
 	event *Event
 
-	digest   []byte   // of the signed request; part of a new proposal's id
-	created  []string // proposals that were not there before
-	accepted bool     // this entry accepted a proposal
-	closed   bool     // a proposal left the state Open
-	shown    bool     // there is something to tell
-	stopped  error    // the caller wants no more
+	digest     []byte   // of the signed request; part of a new proposal's id
+	created    []string // proposals that were not there before
+	accepted   bool     // this entry accepted a proposal
+	closed     bool     // a proposal left the state Open
+	reportable bool     // there is something to tell
+	abortErr   error    // the caller wants no more
 }
 
-func (x *entry) wrong(format string, args ...any) {
-	x.event.Discrepancies = append(x.event.Discrepancies, printable(fmt.Sprintf(format, args...)))
+func (x *entryCheck) addDiscrepancy(format string, args ...any) {
+	x.event.Discrepancies = append(x.event.Discrepancies,
+		printableLine(fmt.Sprintf(format, args...)))
 }
 
-func (x *entry) remark(format string, args ...any) {
-	x.event.Remarks = append(x.event.Remarks, printable(fmt.Sprintf(format, args...)))
+func (x *entryCheck) addRemark(format string, args ...any) {
+	x.event.Remarks = append(x.event.Remarks, printableLine(fmt.Sprintf(format, args...)))
 }
 
-func (x *entry) effect(format string, args ...any) {
-	x.shown = true
-	x.event.Effects = append(x.event.Effects, printable(fmt.Sprintf(format, args...)))
+func (x *entryCheck) addEffect(format string, args ...any) {
+	x.reportable = true
+	x.event.Effects = append(x.event.Effects, printableLine(fmt.Sprintf(format, args...)))
 }
 
-func (x *entry) notable() bool {
-	return x.shown || len(x.event.Discrepancies) > 0 || len(x.event.Remarks) > 0
+func (x *entryCheck) isReportable() bool {
+	return x.reportable || len(x.event.Discrepancies) > 0 || len(x.event.Remarks) > 0
 }
 
-// read builds the event.
-func (x *entry) read() {
+// buildEvent builds the event.
+func (x *entryCheck) buildEvent() {
 	x.event.Kind = Service
-	root := x.signedRoot()
-	x.documented()
-	req := x.request()
-	x.proposals(req)
-	x.acks()
-	x.witnessed()
-	x.effects()
+	root := x.checkSignedRoot()
+	x.checkTablesKnown()
+	req := x.checkRequest()
+	x.checkProposals(req)
+	x.checkAcks()
+	x.checkMemberRoots()
+	x.describeEffects()
 	if x.id.Seqno == 1 {
-		x.event.Kind, x.shown = Genesis, true
-		x.genesis()
+		x.event.Kind, x.reportable = Genesis, true
+		x.checkGenesis()
 	}
 	if x.event.Kind == Recovery {
-		x.recovery()
+		x.checkRecovery()
 	}
-	x.unauthorised()
+	x.checkAuthority()
 	if root != "" {
-		x.r.signed = signedAt{x.id, root}
+		x.r.lastSignature = signaturePoint{x.id, root}
 	}
 }
 
-// signedRoot returns the root in a signature transaction, and compares it with that of the entries.
-// If they differ, proposal ids prove nothing either.
-func (x *entry) signedRoot() string {
+// checkSignedRoot returns the root in a signature transaction, and compares it with that of the
+// entries. If they differ, proposal ids prove nothing either.
+func (x *entryCheck) checkSignedRoot() string {
 	if !receipt.IsSignature(x.ws) {
 		return ""
 	}
@@ -196,44 +200,48 @@ func (x *entry) signedRoot() string {
 		if _, byNode := x.ws.Single(table); !byNode {
 			table = receipt.COSESignaturesTable
 		}
-		x.wrong("the row of %s cannot be read: %v", table, err)
+		x.addDiscrepancy("the row of %s cannot be read: %v", table, err)
 		return ""
 	}
-	if root := x.r.roots.now().Root(); signed != root.Hex() && !x.r.cut {
-		x.r.cut = true
-		x.wrong("it signs root %.64s, the entries before it have root %s: see ledger verify",
+	if root := x.r.roots.currentTree().Root(); signed != root.Hex() && !x.r.rootMismatch {
+		x.r.rootMismatch = true
+		x.addDiscrepancy(
+			"it signs root %.64s, the entries before it have root %s: see ledger verify",
 			signed, root.Hex())
 	}
 	return signed
 }
 
-// documented looks for framework tables that no known version has.
-func (x *entry) documented() {
+// checkTablesKnown looks for framework tables that no known version has.
+func (x *entryCheck) checkTablesKnown() {
 	for i := range x.ws {
 		name := x.ws[i].Name
-		if _, known := tables.Find(name); framework(name) && !known && !tables.OnlyInCCF(name) {
-			x.remark("the table %.200s is of the framework by its name, but not known", name)
+		if _, known := tables.Find(name); isFrameworkTable(name) && !known &&
+			!tables.OnlyInCCF(name) {
+			x.addRemark("the table %.200s is of the framework by its name, but not known", name)
 		}
 	}
 }
 
-// genesis reads the first entry, which has the rules for everything after it.
-func (x *entry) genesis() {
+// checkGenesis reads the first entry, which has the rules for everything after it.
+func (x *entryCheck) checkGenesis() {
 	b, ok := x.ws.Single(tables.Constitution)
 	var text string
 	switch {
 	case !ok:
-		x.wrong("the first entry has no constitution")
+		x.addDiscrepancy("the first entry has no constitution")
 	case jsondoc.Unmarshal(b, &text) != nil || text == "":
-		x.wrong("the constitution in the first entry is not a JSON string")
+		x.addDiscrepancy("the constitution in the first entry is not a JSON string")
 	}
 }
 
-// old returns a row before this entry.
-func (x *entry) old(table, key string) ([]byte, bool) { return x.tx.Map(table).Get([]byte(key)) }
+// rowBefore returns a row before this entry.
+func (x *entryCheck) rowBefore(table, key string) ([]byte, bool) {
+	return x.tx.Map(table).Get([]byte(key))
+}
 
-// written returns a row that this entry writes.
-func (x *entry) written(table, key string) ([]byte, bool) {
+// writtenRow returns a row that this entry writes.
+func (x *entryCheck) writtenRow(table, key string) ([]byte, bool) {
 	m, _ := x.ws.Map(table)
 	for _, w := range m.Writes {
 		if string(w.Key) == key {
@@ -243,9 +251,9 @@ func (x *entry) written(table, key string) ([]byte, bool) {
 	return nil, false
 }
 
-// now returns a row after this entry.
-func (x *entry) now(table, key string) ([]byte, bool) {
-	if b, ok := x.written(table, key); ok {
+// rowAfter returns a row after this entry.
+func (x *entryCheck) rowAfter(table, key string) ([]byte, bool) {
+	if b, ok := x.writtenRow(table, key); ok {
 		return b, true
 	}
 	m, _ := x.ws.Map(table)
@@ -254,32 +262,33 @@ func (x *entry) now(table, key string) ([]byte, bool) {
 			return nil, false
 		}
 	}
-	return x.old(table, key)
+	return x.rowBefore(table, key)
 }
 
-// decode decodes a JSON row, and reports one that is not JSON.
-func (x *entry) decode(table, key string, b []byte, v any) bool {
+// decodeRow decodes a JSON row, and reports one that is not JSON.
+func (x *entryCheck) decodeRow(table, key string, b []byte, v any) bool {
 	if err := jsondoc.Unmarshal(b, v); err != nil {
-		x.wrong("row %.80q of %s cannot be read: %v", key, table, err)
+		x.addDiscrepancy("row %.80q of %s cannot be read: %v", key, table, err)
 		return false
 	}
 	return true
 }
 
-// config returns the configuration of the service before this entry. A row that cannot be read
-// counts as absent, as on the service: half of it would mean something else. It was reported when
-// it was written.
-func (x *entry) config() tables.ServiceConfig {
+// configBefore returns the configuration of the service before this entry. A row that cannot be
+// read counts as absent, as on the service: half of it would mean something else. It was reported
+// when it was written.
+func (x *entryCheck) configBefore() tables.ServiceConfig {
 	var c tables.ServiceConfig
-	if b, ok := x.old(tables.ServiceConfigTable, ledger.SingleKey); ok &&
+	if b, ok := x.rowBefore(tables.ServiceConfigTable, ledger.SingleKey); ok &&
 		jsondoc.Unmarshal(b, &c) != nil {
 		return tables.ServiceConfig{}
 	}
 	return c
 }
 
-func (x *entry) service(rowOf func(table, key string) ([]byte, bool)) (s tables.ServiceInfo) {
-	if b, ok := rowOf(tables.ServiceInfoTable, ledger.SingleKey); ok {
+func (x *entryCheck) serviceInfo(readRow func(table, key string) ([]byte,
+	bool)) (s tables.ServiceInfo) {
+	if b, ok := readRow(tables.ServiceInfoTable, ledger.SingleKey); ok {
 		_ = jsondoc.Unmarshal(b, &s) // effects reports an unreadable row when it is written
 	}
 	return s

@@ -15,22 +15,22 @@ import (
 // entry says which rule and which certificates, and writes nothing else. Whether the time was right
 // follows from their dates alone.
 
-// renewal reports whether the entry is a renewal that the rule allows. It reports one that the rule
-// does not allow.
-func (x *entry) renewal() bool {
-	b, written := x.written(tables.RenewalTable, ledger.SingleKey)
+// checkRenewal reports whether the entry is a renewal that the rule allows. It reports one that the
+// rule does not allow.
+func (x *entryCheck) checkRenewal() bool {
+	b, written := x.writtenRow(tables.RenewalTable, ledger.SingleKey)
 	var use tables.Renewal
-	if !written || !x.decode(tables.RenewalTable, "", b, &use) {
+	if !written || !x.decodeRow(tables.RenewalTable, "", b, &use) {
 		return false
 	}
-	why := x.wrongRenewal(&use)
+	why := x.renewalViolation(&use)
 	if why != "" {
-		x.wrong("certificates are renewed by the rule of the members, but %s", why)
+		x.addDiscrepancy("certificates are renewed by the rule of the members, but %s", why)
 	}
 	return why == ""
 }
 
-func (x *entry) wrongRenewal(use *tables.Renewal) string {
+func (x *entryCheck) renewalViolation(use *tables.Renewal) string {
 	rule := certs.InForce(x.tx)
 	switch {
 	case rule == nil:
@@ -46,20 +46,20 @@ func (x *entry) wrongRenewal(use *tables.Renewal) string {
 		}
 	}
 	var ids []string
-	for _, r := range x.rows(tables.NodesEndorsedCerts) {
+	for _, r := range x.changedRows(tables.NodesEndorsedCerts) {
 		ids = append(ids, r.key)
-		if why := x.wrongCert(rule, &r, rule.NodeDays); why != "" {
-			return fmt.Sprintf("that of node %s is wrong: %s", short(r.key), why)
+		if why := x.certViolation(rule, &r, rule.NodeDays); why != "" {
+			return fmt.Sprintf("that of node %s is wrong: %s", shortID(r.key), why)
 		}
 	}
 	if !slices.Equal(ids, use.Nodes) {
 		return "these are not the nodes with new certificates"
 	}
-	return x.wrongIdentity(rule, use)
+	return x.serviceCertViolation(rule, use)
 }
 
-// wrongCert returns why the rule does not allow the change of a certificate.
-func (x *entry) wrongCert(rule *certs.Rule, r *row, days uint64) string {
+// certViolation returns why the rule does not allow the change of a certificate.
+func (x *entryCheck) certViolation(rule *certs.Rule, r *rowChange, days uint64) string {
 	node, _, err := tables.Nodes.Get(x.tx, r.key)
 	if err != nil || r.key != "" && node.Status != tables.NodeTrusted {
 		return "members do not trust the node"
@@ -68,22 +68,22 @@ func (x *entry) wrongCert(rule *certs.Rule, r *row, days uint64) string {
 	if err != nil {
 		return "there was none before"
 	}
-	fresh, err := keys.ParseCertPEM(r.now)
-	if err != nil || !bytes.Equal(keys.CertPEM(fresh.Raw), r.now) {
+	renewed, err := keys.ParseCertPEM(r.after)
+	if err != nil || !bytes.Equal(keys.CertPEM(renewed.Raw), r.after) {
 		return "it cannot be read, or is not alone"
 	}
-	service, err := keys.ParseCertPEM([]byte(x.service(x.old).Cert))
+	service, err := keys.ParseCertPEM([]byte(x.serviceInfo(x.rowBefore).Cert))
 	if err != nil {
 		return "that of the service cannot be read"
 	}
-	return rule.Fault(old, fresh, service, days)
+	return rule.Fault(old, renewed, service, days)
 }
 
-// wrongIdentity checks the service's own certificate.
-func (x *entry) wrongIdentity(rule *certs.Rule, use *tables.Renewal) string {
-	before, now := x.service(x.old), x.service(x.now)
+// serviceCertViolation checks the service's own certificate.
+func (x *entryCheck) serviceCertViolation(rule *certs.Rule, use *tables.Renewal) string {
+	before, now := x.serviceInfo(x.rowBefore), x.serviceInfo(x.rowAfter)
 	switch {
-	case !same(before, now, func(s *tables.ServiceInfo) { s.Cert = "" }):
+	case !equalIgnoring(before, now, func(s *tables.ServiceInfo) { s.Cert = "" }):
 		return "the service changes in more than that"
 	case use.Service != (before.Cert != now.Cert):
 		return "the entry does not say whether that of the service is new"
@@ -92,21 +92,23 @@ func (x *entry) wrongIdentity(rule *certs.Rule, use *tables.Renewal) string {
 	case !use.Service:
 		return ""
 	}
-	if why := x.wrongCert(rule, &row{before: []byte(before.Cert), now: []byte(now.Cert)},
+	if why := x.certViolation(rule, &rowChange{
+		before: []byte(before.Cert), after: []byte(now.Cert),
+	},
 		rule.ServiceDays); why != "" {
 		return "that of the service is wrong: " + why
 	}
 	return ""
 }
 
-// renewalEffect describes a use of the rule. An entry that does anything else has none.
-func (x *entry) renewalEffect(r *row) {
+// describeRenewal describes a use of the rule. An entry that does anything else has none.
+func (x *entryCheck) describeRenewal(r *rowChange) {
 	var use tables.Renewal
-	if r.now == nil || x.accepted || x.event.Kind == Recovery || x.id.Seqno == 1 {
-		x.wrong("the newest renewal of certificates changes in an entry that is none")
+	if r.after == nil || x.accepted || x.event.Kind == Recovery || x.id.Seqno == 1 {
+		x.addDiscrepancy("the newest renewal of certificates changes in an entry that is none")
 		return
 	}
-	if x.decode(tables.RenewalTable, r.key, r.now, &use) {
-		x.effect("certificates renewed by the rule of %d", use.Rule)
+	if x.decodeRow(tables.RenewalTable, r.key, r.after, &use) {
+		x.addEffect("certificates renewed by the rule of %d", use.Rule)
 	}
 }

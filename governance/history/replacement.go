@@ -14,33 +14,34 @@ import (
 // The entry says which rule and which use of it. Whether the old node was really silent cannot be
 // proven from a ledger.
 
-// swap is a change of nodes by the rule: one leaves, and one takes its place.
-type swap struct {
-	use      tables.Replacement
-	rule     tables.ReplacementRule
-	in, out  tables.NodeInfo
-	last     tables.Replacement
-	lastRule uint64 // seqno of the rule in force
+// nodeSwap is a change of nodes by the rule: one leaves, and one takes its place.
+type nodeSwap struct {
+	use       tables.Replacement
+	rule      tables.ReplacementRule
+	in, out   tables.NodeInfo
+	last      tables.Replacement
+	ruleSeqno uint64 // seqno of the rule in force
 }
 
-// replacement returns the node that takes a place by the rule, or "". It reports an entry that the
-// rule does not allow.
-func (x *entry) replacement() string {
-	b, written := x.written(tables.ReplacementTable, ledger.SingleKey)
-	s := swap{}
-	if !written || !x.decode(tables.ReplacementTable, "", b, &s.use) {
+// checkReplacement returns the node that takes a place by the rule, or "". It reports an entry that
+// the rule does not allow.
+func (x *entryCheck) checkReplacement() string {
+	b, written := x.writtenRow(tables.ReplacementTable, ledger.SingleKey)
+	s := nodeSwap{}
+	if !written || !x.decodeRow(tables.ReplacementTable, "", b, &s.use) {
 		return ""
 	}
 	why := x.readSwap(&s)
-	for _, check := range []func(*swap) string{
-		x.wrongService, x.wrongCount, x.wrongPlace, x.wrongCode,
+	for _, check := range []func(*nodeSwap) string{
+		x.serviceViolation, x.usageViolation, x.seatViolation, x.codeViolation,
 	} {
 		if why == "" {
 			why = check(&s)
 		}
 	}
 	if why != "" {
-		x.wrong("node %s takes the place of %s, but %s", short(s.use.NodeID), short(s.use.Replaces),
+		x.addDiscrepancy("node %s takes the place of %s, but %s", shortID(s.use.NodeID),
+			shortID(s.use.Replaces),
 			why)
 		return ""
 	}
@@ -50,70 +51,71 @@ func (x *entry) replacement() string {
 
 // remarkOnDifferences names what members never saw of the new node. It is no discrepancy: primaries
 // of an earlier release compare only host, operator and code, and an entry does not name a release.
-func (x *entry) remarkOnDifferences(s *swap) {
+func (x *entryCheck) remarkOnDifferences(s *nodeSwap) {
 	fields, err := s.in.Differences(&s.out)
 	if err != nil {
 		fields = []string{"a field that cannot be read"}
 	}
 	if len(fields) > 0 {
-		x.remark("node %s differs from %s, whose place it takes, in %s: no member saw that, and only earlier releases allow it",
-			short(s.use.NodeID), short(s.use.Replaces), strings.Join(fields, ", "))
+		x.addRemark("node %s differs from %s, whose place it takes, in %s: no member saw that, and only earlier releases allow it",
+			shortID(s.use.NodeID), shortID(s.use.Replaces), strings.Join(fields, ", "))
 	}
 }
 
 // readSwap reads the rule and the two nodes. It returns what is wrong with them, "" for nothing.
-func (x *entry) readSwap(s *swap) string {
-	text, ruled := x.old(tables.NodesReplacement, ledger.SingleKey)
-	if !ruled || jsondoc.Unmarshal(text, &s.rule) != nil {
+func (x *entryCheck) readSwap(s *nodeSwap) string {
+	text, hasRule := x.rowBefore(tables.NodesReplacement, ledger.SingleKey)
+	if !hasRule || jsondoc.Unmarshal(text, &s.rule) != nil {
 		return "members set no rule for that"
 	}
-	s.lastRule, _ = x.tx.Map(tables.NodesReplacement).Version([]byte(ledger.SingleKey))
-	if text, ok := x.old(tables.ReplacementTable, ledger.SingleKey); ok {
+	s.ruleSeqno, _ = x.tx.Map(tables.NodesReplacement).Version([]byte(ledger.SingleKey))
+	if text, ok := x.rowBefore(tables.ReplacementTable, ledger.SingleKey); ok {
 		_ = jsondoc.Unmarshal(text, &s.last) // reported when it was written
 	}
-	rows := x.rows(tables.NodesInfo)
-	if len(rows) != 2 || !x.becomes(rows, s.use.Replaces, tables.NodeTrusted,
+	rows := x.changedRows(tables.NodesInfo)
+	if len(rows) != 2 || !x.hasNodeTransition(rows, s.use.Replaces, tables.NodeTrusted,
 		tables.NodeRetired, &s.out) ||
-		!x.becomes(rows, s.use.NodeID, tables.NodePending, tables.NodeTrusted, &s.in) {
+		!x.hasNodeTransition(rows, s.use.NodeID, tables.NodePending, tables.NodeTrusted, &s.in) {
 		return "these are not the two nodes that change"
 	}
 	return ""
 }
 
-// becomes reports whether one of the rows gives a node another status, and nothing else but the
-// ledger secret that a trusted node gets.
-func (x *entry) becomes(rows []row, id string, from, to tables.NodeStatus,
+// hasNodeTransition reports whether one of the rows gives a node another status, and nothing else
+// but the ledger secret that a trusted node gets.
+func (x *entryCheck) hasNodeTransition(rows []rowChange, id string, from, to tables.NodeStatus,
 	is *tables.NodeInfo) bool {
-	i := slices.IndexFunc(rows, func(r row) bool { return r.key == id })
+	i := slices.IndexFunc(rows, func(r rowChange) bool { return r.key == id })
 	var was tables.NodeInfo
-	if i < 0 || rows[i].before == nil || rows[i].now == nil ||
+	if i < 0 || rows[i].before == nil || rows[i].after == nil ||
 		jsondoc.Unmarshal(rows[i].before, &was) != nil ||
-		jsondoc.Unmarshal(rows[i].now, is) != nil {
+		jsondoc.Unmarshal(rows[i].after, is) != nil {
 		return false
 	}
-	return was.Status == from && is.Status == to && same(was, *is, func(n *tables.NodeInfo) {
-		n.Status = ""
-		if to == tables.NodeTrusted {
-			n.LedgerSecretSeqno = nil
-		}
-	})
+	return was.Status == from && is.Status == to &&
+		equalIgnoring(was, *is, func(n *tables.NodeInfo) {
+			n.Status = ""
+			if to == tables.NodeTrusted {
+				n.LedgerSecretSeqno = nil
+			}
+		})
 }
 
-func (x *entry) wrongService(*swap) string {
+func (x *entryCheck) serviceViolation(*nodeSwap) string {
 	if status := x.statusBefore(); status != tables.ServiceOpen {
 		return fmt.Sprintf("the service is %s", status)
 	}
 	return ""
 }
 
-func (x *entry) wrongCount(s *swap) string {
+func (x *entryCheck) usageViolation(s *nodeSwap) string {
 	used := uint64(1)
-	if s.last.Rule == s.lastRule {
+	if s.last.Rule == s.ruleSeqno {
 		used = s.last.Used + 1
 	}
 	switch {
-	case s.use.Rule != s.lastRule:
-		return fmt.Sprintf("the rule in force is of %d, not of %d", s.lastRule, s.use.Rule)
+	case s.use.Rule != s.ruleSeqno:
+		return fmt.Sprintf("the rule in force is of %d, not of %d", s.ruleSeqno, s.use.Rule)
 	case s.use.Used != used:
 		return fmt.Sprintf("this is use %d of the rule, not %d", used, s.use.Used)
 	case used > s.rule.Uses:
@@ -125,7 +127,7 @@ func (x *entry) wrongCount(s *swap) string {
 	return ""
 }
 
-func (x *entry) wrongPlace(s *swap) string {
+func (x *entryCheck) seatViolation(s *nodeSwap) string {
 	host, operator := s.in.Place()
 	oldHost, oldOperator := s.out.Place()
 	named := slices.Contains(s.rule.Operators, operator)
@@ -143,9 +145,9 @@ func (x *entry) wrongPlace(s *swap) string {
 	return ""
 }
 
-// wrongCode: the new node runs what another trusted node runs. `ledger show --nodes` verifies the
-// evidence of both.
-func (x *entry) wrongCode(s *swap) string {
+// codeViolation: the new node runs what another trusted node runs. `ledger show --nodes` verifies
+// the evidence of both.
+func (x *entryCheck) codeViolation(s *nodeSwap) string {
 	found := false
 	tables.Nodes.Readable(x.tx, func(id string, n tables.NodeInfo) {
 		found = found || id != s.use.Replaces && n.Status == tables.NodeTrusted &&
@@ -157,11 +159,11 @@ func (x *entry) wrongCode(s *swap) string {
 	return ""
 }
 
-func (x *entry) replacementEffect(r *row) {
+func (x *entryCheck) describeReplacement(r *rowChange) {
 	var use tables.Replacement
-	if r.now == nil || !x.decode(tables.ReplacementTable, r.key, r.now, &use) {
+	if r.after == nil || !x.decodeRow(tables.ReplacementTable, r.key, r.after, &use) {
 		return
 	}
-	x.effect("node %s took the place of %s, which was silent for %d seconds: use %d of the rule of %d",
-		short(use.NodeID), short(use.Replaces), use.SilentSeconds, use.Used, use.Rule)
+	x.addEffect("node %s took the place of %s, which was silent for %d seconds: use %d of the rule of %d",
+		shortID(use.NodeID), shortID(use.Replaces), use.SilentSeconds, use.Used, use.Rule)
 }

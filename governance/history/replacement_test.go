@@ -17,8 +17,8 @@ var (
 	freshNode  = strings.Repeat("d", 64)
 )
 
-// change is what one entry does to the nodes. Tests spoil one part of it.
-type change struct {
+// proposalChange is what one entry does to the nodes. Tests spoil one part of it.
+type proposalChange struct {
 	use     tables.Replacement
 	in, out tables.NodeInfo
 	also    func(tx *kv.Tx) error
@@ -26,7 +26,7 @@ type change struct {
 
 // ruled is a service with two trusted nodes of other code than the first one, a node that waits,
 // and a rule of two uses.
-func ruled(t *testing.T, rule string) (*world, *change) {
+func ruled(t *testing.T, rule string) (*world, *proposalChange) {
 	t.Helper()
 	w := newWorld(t)
 	w.open()
@@ -45,7 +45,7 @@ func ruled(t *testing.T, rule string) (*world, *change) {
 	if rule != "" {
 		w.decide(`{"actions":[{"name":"set_node_replacement","args":` + rule + `}]}`)
 	}
-	c := &change{use: tables.Replacement{
+	c := &proposalChange{use: tables.Replacement{
 		NodeID: freshNode, Replaces: deadNode, SilentSeconds: 60, Used: 1,
 	}}
 	tx := w.store.Begin()
@@ -64,7 +64,7 @@ func ruled(t *testing.T, rule string) (*world, *change) {
 	return w, c
 }
 
-func (c *change) write(tx *kv.Tx) error {
+func (c *proposalChange) write(tx *kv.Tx) error {
 	tables.EndorsedCerts.Put(tx, c.use.NodeID, []byte("a certificate"))
 	for id, row := range map[string]tables.NodeInfo{c.use.NodeID: c.in, c.use.Replaces: c.out} {
 		if err := tables.Nodes.Put(tx, id, row); err != nil {
@@ -93,22 +93,25 @@ func TestReplacementsAgainstTheRule(t *testing.T) {
 	other := strings.Repeat("9", 64)
 	for name, l := range map[string]struct {
 		rule  string
-		spoil func(c *change)
+		spoil func(c *proposalChange)
 		want  string
 	}{
-		"no rule":              {"", func(*change) {}, "members set no rule"},
-		"another rule":         {twoUses, func(c *change) { c.use.Rule-- }, "the rule in force is of"},
-		"a use twice":          {twoUses, func(c *change) { c.use.Used = 0 }, "this is use 1"},
-		"not silent for long":  {twoUses, func(c *change) { c.use.SilentSeconds = 59 }, "was silent for 59 seconds"},
-		"another host":         {twoUses, func(c *change) { c.place("b.example:1") }, "these are not the two nodes"},
-		"another operator now": {twoUses, func(c *change) { c.in.Operator = other }, "these are not the two nodes"},
-		"a third node": {twoUses, func(c *change) {
+		"no rule":      {"", func(*proposalChange) {}, "members set no rule"},
+		"another rule": {twoUses, func(c *proposalChange) { c.use.Rule-- }, "the rule in force is of"},
+		"a use twice": {twoUses, func(c *proposalChange) {
+			c.use.Used = 0
+		}, "this is use 1"},
+		"not silent for long":  {twoUses, func(c *proposalChange) { c.use.SilentSeconds = 59 }, "was silent for 59 seconds"},
+		"another host":         {twoUses, func(c *proposalChange) { c.place("b.example:1") }, "these are not the two nodes"},
+		"another operator now": {twoUses, func(c *proposalChange) { c.in.Operator = other }, "these are not the two nodes"},
+		"a third node": {twoUses, func(c *proposalChange) {
 			c.also = func(tx *kv.Tx) error { return tables.Nodes.Put(tx, other, c.in) }
 		}, "these are not the two nodes"},
-		"nobody leaves": {twoUses, func(c *change) { c.out.Status = tables.NodeTrusted }, "these are not the two nodes"},
-		"another key":   {twoUses, func(c *change) { c.in.EncryptionPubKey = "mine" }, "these are not the two nodes"},
+		"nobody leaves": {twoUses, func(c *proposalChange) { c.out.Status = tables.NodeTrusted }, "these are not the two nodes"},
+		"another key":   {twoUses, func(c *proposalChange) { c.in.EncryptionPubKey = "mine" }, "these are not the two nodes"},
 		"an operator whom the rule does not name": {
-			`{"operators":["` + other + `"]}`, func(*change) {}, "the rule is not for its operator",
+			`{"operators":["` + other + `"]}`, func(*proposalChange) {},
+			"the rule is not for its operator",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -120,7 +123,7 @@ func TestReplacementsAgainstTheRule(t *testing.T) {
 	}
 }
 
-func (c *change) place(address string) {
+func (c *proposalChange) place(address string) {
 	c.in.NodeToNodeInterface = jsondoc.Opaque(`{"bind_address":"` + address + `"}`)
 }
 

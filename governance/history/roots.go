@@ -7,74 +7,76 @@ import (
 	"concordat/ledger/merkle"
 )
 
-// rememberedRoots is how many entries may be between the state on which a proposal was made and the
+// retainedRoots is how many entries may be between the state on which a proposal was made and the
 // entry with the proposal. Other transactions go on while its scripts run.
-const rememberedRoots = 1 << 16
+const retainedRoots = 1 << 16
 
-// roots knows the Merkle root after each of the last entries. It keeps only their leaves, because
-// each proposal needs a root, but each entry brings a leaf.
-type roots struct {
-	oldest merkle.Frontier // before leaves[0]
-	leaves []ledger.Digest // may be up to twice as many as are remembered: see trim
-	hashed merkle.Frontier // over all but the leaves that wait
-	mark   merkle.Frontier // an earlier tree, which becomes oldest without any hashing
-	misses int
+// rootHistory knows the Merkle root after each of the last entries. It keeps only their leaves,
+// because each proposal needs a root, but each entry brings a leaf.
+type rootHistory struct {
+	oldest     merkle.Frontier // before leaves[0]
+	leaves     []ledger.Digest // may be up to twice as many as are remembered: see trim
+	hashed     merkle.Frontier // over all but the leaves that wait
+	nextOldest merkle.Frontier // an earlier tree, which becomes oldest without any hashing
+	misses     int
 }
 
 // maxMisses bounds how often all roots are tried without success. Without a bound a ledger full of
 // made-up proposals would take for ever.
 const maxMisses = 100
 
-func newRoots() roots { return roots{hashed: merkle.New(), oldest: merkle.New()} }
+func newRootHistory() rootHistory { return rootHistory{hashed: merkle.New(), oldest: merkle.New()} }
 
-func (r *roots) append(leaf ledger.Digest) {
+func (r *rootHistory) appendLeaf(leaf ledger.Digest) {
 	r.leaves = append(r.leaves, leaf)
-	if r.size()%rememberedRoots != 0 {
+	if r.size()%retainedRoots != 0 {
 		return
 	}
-	if r.mark.Size() > r.oldest.Size() {
-		r.leaves = slices.Delete(r.leaves, 0, int(r.mark.Size()-r.oldest.Size()))
-		r.oldest = r.mark
+	if r.nextOldest.Size() > r.oldest.Size() {
+		r.leaves = slices.Delete(r.leaves, 0, int(r.nextOldest.Size()-r.oldest.Size()))
+		r.oldest = r.nextOldest
 	}
-	r.mark = *r.now()
+	r.nextOldest = *r.currentTree()
 }
 
-func (r *roots) size() uint64 { return r.oldest.Size() + uint64(len(r.leaves)) }
+func (r *rootHistory) size() uint64 { return r.oldest.Size() + uint64(len(r.leaves)) }
 
-func (r *roots) waiting() []ledger.Digest { return r.leaves[r.hashed.Size()-r.oldest.Size():] }
+func (r *rootHistory) unhashedLeaves() []ledger.Digest {
+	return r.leaves[r.hashed.Size()-r.oldest.Size():]
+}
 
-// now returns the tree over all entries.
-func (r *roots) now() *merkle.Frontier {
-	for _, leaf := range r.waiting() {
+// currentTree returns the tree over all entries.
+func (r *rootHistory) currentTree() *merkle.Frontier {
+	for _, leaf := range r.unhashedLeaves() {
 		r.hashed.Append(leaf)
 	}
 	return &r.hashed
 }
 
-// adopt takes the inner nodes of a table that has just the leaves that wait.
-func (r *roots) adopt(t *merkle.Table) {
-	if t != nil && t.Extends(&r.hashed, r.waiting()) {
+// adoptTable takes the inner nodes of a table that has just the leaves that wait.
+func (r *rootHistory) adoptTable(t *merkle.Table) {
+	if t != nil && t.Extends(&r.hashed, r.unhashedLeaves()) {
 		r.hashed = t.Frontier()
 	}
 }
 
-// trim drops the leaves that are no longer remembered.
-func (r *roots) trim() {
-	for ; len(r.leaves) > rememberedRoots; r.leaves = r.leaves[1:] {
+// trimLeaves drops the leaves that are no longer remembered.
+func (r *rootHistory) trimLeaves() {
+	for ; len(r.leaves) > retainedRoots; r.leaves = r.leaves[1:] {
 		r.oldest.Append(r.leaves[0])
 	}
 }
 
-// any reports whether f accepts one of the roots. It begins with the newest, which nearly always is
-// the right one.
-func (r *roots) any(f func(root ledger.Digest) bool) bool {
-	if f(r.now().Root()) {
+// containsFunc reports whether f accepts one of the roots. It begins with the newest, which nearly
+// always is the right one.
+func (r *rootHistory) containsFunc(f func(root ledger.Digest) bool) bool {
+	if f(r.currentTree().Root()) {
 		return true
 	}
 	if r.misses >= maxMisses {
 		return false
 	}
-	r.trim()
+	r.trimLeaves()
 	at := r.oldest
 	for _, leaf := range r.leaves {
 		if f(at.Root()) {

@@ -16,14 +16,14 @@ import (
 // TestRoots: the root after each of the last entries is known, and no older one is, whether or not
 // the leaves were trimmed or saved before.
 func TestRoots(t *testing.T) {
-	const n = rememberedRoots
-	r, tree := newRoots(), merkle.New()
+	const n = retainedRoots
+	r, tree := newRootHistory(), merkle.New()
 	asked := []int{n + 100, 3*n - 1, 3*n + 100, 4*n - 2, 4 * n}
 	after := map[int]ledger.Digest{}
 	for entries := 1; len(asked) > 0; entries++ {
 		leaf := sha256.Sum256(binary.LittleEndian.AppendUint64(nil, uint64(entries)))
 		tree.Append(leaf)
-		if r.append(leaf); len(r.leaves) > 2*n {
+		if r.appendLeaf(leaf); len(r.leaves) > 2*n {
 			t.Fatalf("%d leaves after %d entries", len(r.leaves), entries)
 		}
 		for _, at := range asked {
@@ -41,8 +41,10 @@ func TestRoots(t *testing.T) {
 		}
 		for _, age := range []int{0, 1, n, n + 1} {
 			at := entries - age
-			if r.any(func(root ledger.Digest) bool { return root == after[at] }) != (age <= n) ||
-				!r.may(uint64(at+1), after[at].Hex()) || r.may(uint64(at+1), "other") != (age > n) {
+			if r.containsFunc(func(root ledger.Digest) bool { return root == after[at] }) !=
+				(age <= n) ||
+				!r.mayHaveRoot(uint64(at+1), after[at].Hex()) ||
+				r.mayHaveRoot(uint64(at+1), "other") != (age > n) {
 				t.Errorf("the root after %d of %d entries", at, entries)
 			}
 		}
@@ -51,11 +53,12 @@ func TestRoots(t *testing.T) {
 
 func TestLeavesInTheJSONAreResumed(t *testing.T) {
 	r := New(nil)
-	r.roots.append(ledger.Digest{7})
+	r.roots.appendLeaf(ledger.Digest{7})
 	r.state.head = ledger.TxID{View: 2, Seqno: 1}
 	line, leaves, _ := bytes.Cut(fixture.Must(r.Save())(t), []byte("\n"))
 	earlier := fmt.Appendf(nil, `{"leaves":%q,%s`, base64.StdEncoding.EncodeToString(leaves), line[1:])
-	fixture.Equal(t, fixture.Must(Resume(earlier, nil))(t).roots.now().Root(), r.roots.now().Root())
+	fixture.Equal(t, fixture.Must(Resume(earlier, nil))(t).roots.currentTree().Root(),
+		r.roots.currentTree().Root())
 }
 
 // TestOnlyAFittingTableIsAdopted: a table saves hashing, and never changes a root.
@@ -70,12 +73,13 @@ func TestOnlyAFittingTableIsAdopted(t *testing.T) {
 		fitting, nil, table(other, leaves...), table(merkle.New(), leaves[:2]...),
 		table(merkle.New(), leaves[0], leaves[2], leaves[1]),
 	} {
-		r := newRoots()
+		r := newRootHistory()
 		for _, leaf := range leaves {
-			r.append(leaf)
+			r.appendLeaf(leaf)
 		}
-		r.adopt(given)
-		if (len(r.waiting()) == 0) != (given == fitting) || r.now().Root() != fitting.Root() {
+		r.adoptTable(given)
+		if (len(r.unhashedLeaves()) == 0) != (given == fitting) || r.currentTree().Root() !=
+			fitting.Root() {
 			t.Errorf("table %d", i)
 		}
 	}
@@ -83,12 +87,12 @@ func TestOnlyAFittingTableIsAdopted(t *testing.T) {
 
 // TestMadeUpProposals: the search for a root that does not exist ends after a while.
 func TestMadeUpProposals(t *testing.T) {
-	r, tried := newRoots(), 0
+	r, tried := newRootHistory(), 0
 	for i := range 10 {
-		r.append(ledger.Digest{byte(i)})
+		r.appendLeaf(ledger.Digest{byte(i)})
 	}
 	for range 3 * maxMisses {
-		r.any(func(ledger.Digest) bool { tried++; return false })
+		r.containsFunc(func(ledger.Digest) bool { tried++; return false })
 	}
 	if want := 3*maxMisses + 10*maxMisses; tried != want {
 		t.Errorf("%d roots tried, want %d", tried, want)
@@ -102,7 +106,7 @@ func TestMemory(t *testing.T) {
 	ws := ledger.WriteSet{{
 		Name: "public:app", Writes: []ledger.Write{{Key: []byte("k"), Value: make([]byte, 1000)}},
 	}}
-	for i := range uint64(20 * flushEvery) {
+	for i := range uint64(20 * flushIntervalEntries) {
 		e := &ledger.Entry{
 			Raw: make([]byte, 64), View: view, Seqno: i + 1,
 			Public: ledger.Public{Seqno: i + 1, Writes: ws},
@@ -111,7 +115,7 @@ func TestMemory(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if s := r.state.store.Stats(); s.Keys != 0 || s.OverlayBytes > flushEvery*1000 {
-		t.Errorf("after %d entries of an application: %+v", 20*flushEvery, s)
+	if s := r.state.store.Stats(); s.Keys != 0 || s.OverlayBytes > flushIntervalEntries*1000 {
+		t.Errorf("after %d entries of an application: %+v", 20*flushIntervalEntries, s)
 	}
 }

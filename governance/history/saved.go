@@ -13,9 +13,9 @@ import (
 	"concordat/ledger/merkle"
 )
 
-// saved is a Reader as a line of JSON. The leaves after Oldest follow that line as bytes, because
-// there are megabytes of them, and the reader waits while it is saved.
-type saved struct {
+// savedReader is a Reader as a line of JSON. The leaves after Oldest follow that line as bytes,
+// because there are megabytes of them, and the reader waits while it is saved.
+type savedReader struct {
 	Head    ledger.TxID     `json:"head"`
 	Tables  []kv.MapBatch   `json:"tables"`
 	Oldest  []byte          `json:"oldest"`           // a Merkle table whose peaks are roots.oldest
@@ -35,12 +35,12 @@ func (r *Reader) Begin() *kv.Tx { return r.state.store.Begin() }
 // Save returns the state of the reader, for Resume. It must be kept in a safe place: a change there
 // changes what the next reader believes.
 func (r *Reader) Save() ([]byte, error) {
-	s := saved{
-		Head: r.state.head, Misses: r.roots.misses, Summary: r.summary, Cut: r.cut,
-		Signed: r.signed.id, Root: r.signed.root, Older: map[string]bool{},
+	s := savedReader{
+		Head: r.state.head, Misses: r.roots.misses, Summary: r.summary, Cut: r.rootMismatch,
+		Signed: r.lastSignature.id, Root: r.lastSignature.root, Older: map[string]bool{},
 		Oldest: merkle.MarshalTable(r.roots.oldest.Size(), r.roots.oldest, []ledger.Digest{{}}),
 	}
-	for nonce := range r.older {
+	for nonce := range r.legacyNonces {
 		s.Older[hex.EncodeToString([]byte(nonce))] = true
 	}
 	tx := r.Begin()
@@ -65,7 +65,7 @@ func (r *Reader) Save() ([]byte, error) {
 // Resume returns a reader that continues where the one of Save was. replay is as for New.
 func Resume(state []byte, replay Replayer) (*Reader, error) {
 	r := New(replay)
-	s := saved{Summary: r.summary}
+	s := savedReader{Summary: r.summary}
 	line, leaves, _ := bytes.Cut(state, []byte("\n"))
 	err := json.Unmarshal(line, &s)
 	if err == nil {
@@ -77,15 +77,15 @@ func Resume(state []byte, replay Replayer) (*Reader, error) {
 	return r, nil
 }
 
-func (r *Reader) restore(s *saved, leaves []byte) error {
+func (r *Reader) restore(s *savedReader, leaves []byte) error {
 	oldest, err := merkle.ParseTable(s.Oldest)
 	if err != nil {
 		return err
 	}
-	r.roots = roots{hashed: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
+	r.roots = rootHistory{hashed: oldest.Peaks(), oldest: oldest.Peaks(), misses: s.Misses}
 	size := len(ledger.Digest{})
 	for leaf := range slices.Chunk(leaves[:len(leaves)/size*size], size) {
-		r.roots.append(ledger.Digest(leaf))
+		r.roots.appendLeaf(ledger.Digest(leaf))
 	}
 	if r.roots.size() != s.Head.Seqno+1 || s.Summary.States == nil {
 		return errors.New("its parts do not fit each other")
@@ -95,9 +95,11 @@ func (r *Reader) restore(s *saved, leaves []byte) error {
 		if err != nil {
 			return err
 		}
-		r.older[string(nonce)] = true
+		r.legacyNonces[string(nonce)] = true
 	}
-	r.summary, r.cut, r.signed, r.state.head = s.Summary, s.Cut, signedAt{s.Signed, s.Root}, s.Head
+	r.summary, r.rootMismatch, r.lastSignature, r.state.head = s.Summary, s.Cut, signaturePoint{
+		s.Signed, s.Root,
+	}, s.Head
 	if s.Head.IsZero() {
 		return nil
 	}

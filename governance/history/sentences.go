@@ -10,21 +10,21 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// sentences tells the event in words. Members and users appear under the names in their
+// buildSentences tells the event in words. Members and users appear under the names in their
 // certificates, which nothing proves. The other fields of the event have the ids.
-func (x *entry) sentences() []string {
-	list := x.requested()
+func (x *entryCheck) buildSentences() []string {
+	list := x.describeRequest()
 	if state := tables.ProposalState(x.event.State); state == tables.Accepted {
-		votes := x.tally(Yes)
+		votes := x.formatTally(Yes)
 		list = append(list, x.proposalName()+" was accepted by "+votes)
-		for _, what := range x.decided() {
+		for _, what := range x.describeDecision() {
 			list = append(list, what+" by "+votes)
 		}
-		if kept := x.recoveryKeeps(); kept != "" {
+		if kept := x.describeRecoveryPoint(); kept != "" {
 			list = append(list, kept)
 		}
 	} else if state == tables.Rejected {
-		list = append(list, x.proposalName()+" was rejected by "+x.tally(No))
+		list = append(list, x.proposalName()+" was rejected by "+x.formatTally(No))
 	} else if state == tables.Failed {
 		list = append(list, x.proposalName()+" failed")
 	}
@@ -32,13 +32,13 @@ func (x *entry) sentences() []string {
 		return x.event.Effects
 	}
 	for i := range list {
-		list[i] = printable(list[i])
+		list[i] = printableLine(list[i])
 	}
 	return list
 }
 
-// requested tells what the event's member did.
-func (x *entry) requested() []string {
+// describeRequest tells what the event's member did.
+func (x *entryCheck) describeRequest() []string {
 	ev := x.event
 	member := x.memberNames()(ev.MemberID)
 	switch ev.Kind {
@@ -61,10 +61,10 @@ func (x *entry) requested() []string {
 }
 
 // proposalName returns the event's proposal with the names of its actions.
-func (x *entry) proposalName() string {
-	text, _ := x.now(tables.ProposalsTable, x.event.Proposal)
+func (x *entryCheck) proposalName() string {
+	text, _ := x.rowAfter(tables.ProposalsTable, x.event.Proposal)
 	doc, _ := jsondoc.Parse(text) // one of another form has no actions
-	name := "proposal " + short(x.event.Proposal)
+	name := "proposal " + shortID(x.event.Proposal)
 	if actions := doc.Get("actions").Items(); len(actions) > 0 {
 		name += " (" + actionNames(actions) + ")"
 	}
@@ -79,8 +79,8 @@ const maxNames = 240
 func actionNames(actions []jsondoc.Value) string {
 	var names, list []string
 	counts := map[string]int{}
-	for _, action := range actions {
-		name, _ := action.Get("name").Str()
+	for _, item := range actions {
+		name, _ := item.Get("name").Str()
 		if counts[name]++; counts[name] == 1 {
 			names = append(names, name)
 		}
@@ -100,8 +100,8 @@ func actionNames(actions []jsondoc.Value) string {
 	return strings.Join(list, ", ")
 }
 
-// tally counts the votes of one kind, out of all members who could vote.
-func (x *entry) tally(kind string) string {
+// formatTally counts the votes of one kind, out of all members who could vote.
+func (x *entryCheck) formatTally(kind string) string {
 	votes, active := 0, 0
 	for _, vote := range x.event.Votes {
 		if vote == kind {
@@ -118,13 +118,13 @@ func (x *entry) tally(kind string) string {
 
 // memberNames returns a function that names members, also those whom this entry adds or removes. A
 // name that several of them have comes with the id.
-func (x *entry) memberNames() func(id string) string {
+func (x *entryCheck) memberNames() func(id string) string {
 	names, holders := map[string]string{}, map[string]int{}
 	for _, id := range (tables.Bytes{Name: tables.MembersCerts}).Keys(x.tx) {
-		names[id] = x.name(id)
+		names[id] = x.memberCertName(id)
 	}
-	for _, r := range x.rows(tables.MembersCerts) {
-		names[r.key] = cmp.Or(names[r.key], certName(r.now))
+	for _, r := range x.changedRows(tables.MembersCerts) {
+		names[r.key] = cmp.Or(names[r.key], certName(r.after))
 	}
 	for _, name := range names {
 		holders[name]++
@@ -133,41 +133,43 @@ func (x *entry) memberNames() func(id string) string {
 		name := names[id]
 		switch {
 		case name == "":
-			return "member " + short(id)
+			return "member " + shortID(id)
 		case holders[name] > 1:
-			return who(name, id)
+			return formatPerson(name, id)
 		}
 		return name
 	}
 }
 
-// decidedPeople tells who was added or removed, and who can now decrypt the ledger alone.
-func (x *entry) decidedPeople() (list []string) {
+// describePeopleChanges tells who was added or removed, and who can now decrypt the ledger alone.
+func (x *entryCheck) describePeopleChanges() (list []string) {
 	member := x.memberNames()
-	for _, r := range x.rows(tables.MembersCerts) {
-		list = append(list, member(r.key)+" was "+r.verb("added as a member", "changed", "removed"))
+	for _, r := range x.changedRows(tables.MembersCerts) {
+		list = append(list, member(r.key)+" was "+r.chooseVerb("added as a member", "changed",
+			"removed"))
 	}
-	for _, r := range x.rows(tables.MembersInfo) {
+	for _, r := range x.changedRows(tables.MembersInfo) {
 		var before, now tables.MemberInfo
 		// absent, or reported as an effect
-		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.now, &now)
+		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.after, &now)
 		if now.RecoveryRole == tables.Owner && before.RecoveryRole != tables.Owner {
 			list = append(list, member(r.key)+
 				" was made a recovery owner, who alone can decrypt the whole ledger,")
 		}
 	}
-	for _, r := range x.rows(tables.UsersCerts) { // there may be too many to compare their names
-		name := cmp.Or(certName(r.now), certName(r.before), "user "+short(r.key))
-		list = append(list, name+" was "+r.verb("added as a user", "changed", "removed"))
+	// there may be too many to compare their names
+	for _, r := range x.changedRows(tables.UsersCerts) {
+		name := cmp.Or(certName(r.after), certName(r.before), "user "+shortID(r.key))
+		list = append(list, name+" was "+r.chooseVerb("added as a user", "changed", "removed"))
 	}
 	return list
 }
 
-// decidedRecovery tells whether fewer people are needed to reopen the ledger.
-func (x *entry) decidedRecovery() (list []string) {
-	before := x.config()
+// describeRecoveryChanges tells whether fewer people are needed to reopen the ledger.
+func (x *entryCheck) describeRecoveryChanges() (list []string) {
+	before := x.configBefore()
 	var now tables.ServiceConfig
-	row, _ := x.now(tables.ServiceConfigTable, ledger.SingleKey)
+	row, _ := x.rowAfter(tables.ServiceConfigTable, ledger.SingleKey)
 	if jsondoc.Unmarshal(row, &now) != nil {
 		return nil // reported as an effect
 	}
@@ -181,29 +183,29 @@ func (x *entry) decidedRecovery() (list []string) {
 	return list
 }
 
-// decided tells what an accepted proposal did to members, users, nodes, rules and code.
-func (x *entry) decided() []string {
-	list := append(x.decidedPeople(), x.decidedRecovery()...)
-	for _, r := range x.rows(tables.NodesInfo) {
+// describeDecision tells what an accepted proposal did to members, users, nodes, rules and code.
+func (x *entryCheck) describeDecision() []string {
+	list := append(x.describePeopleChanges(), x.describeRecoveryChanges()...)
+	for _, r := range x.changedRows(tables.NodesInfo) {
 		var before, now tables.NodeInfo
 		// absent, or reported as an effect
-		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.now, &now)
+		_, _ = jsondoc.Unmarshal(r.before, &before), jsondoc.Unmarshal(r.after, &now)
 		if before.Status == now.Status {
 			continue
 		}
 		status := cmp.Or(strings.ToLower(string(now.Status)), "removed")
-		if r.now == nil {
+		if r.after == nil {
 			now = before
 		}
-		list = append(list, "node "+short(r.key)+x.aboutNode(&now)+" was "+status)
+		list = append(list, "node "+shortID(r.key)+x.describeNode(&now)+" was "+status)
 	}
-	if len(x.rows(tables.Constitution)) > 0 {
+	if len(x.changedRows(tables.Constitution)) > 0 {
 		list = append(list, "the constitution was changed")
 	}
-	if len(x.rows(tables.ModulesTable))+len(x.rows(tables.EndpointsTable)) > 0 {
+	if len(x.changedRows(tables.ModulesTable))+len(x.changedRows(tables.EndpointsTable)) > 0 {
 		list = append(list, "the application was changed")
 	}
-	if x.statusBefore() != x.service(x.now).Status {
+	if x.statusBefore() != x.serviceInfo(x.rowAfter).Status {
 		list = append(list, "the service was opened")
 	}
 	return list

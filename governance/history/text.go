@@ -19,29 +19,29 @@ import (
 
 // Limits of the lines of an event. Code and data that they leave out are among its details.
 const (
-	maxLine  = 400 // characters of an action, an effect or a finding
-	maxValue = 100 // of one argument
-	shortID  = 8
+	maxLine       = 400 // characters of an action, an effect or a finding
+	maxValue      = 100 // of one argument
+	shortIDLength = 8
 )
 
-// short returns the part of an id that people compare.
-func short(id string) string {
-	if len(id) <= shortID {
+// shortID returns the part of an id that people compare.
+func shortID(id string) string {
+	if len(id) <= shortIDLength {
 		return id
 	}
-	return id[:shortID]
+	return id[:shortIDLength]
 }
 
-// printable returns s as one line of bounded length that cannot steer a terminal.
-func printable(s string) string {
+// printableLine returns s as one line of bounded length that cannot steer a terminal.
+func printableLine(s string) string {
 	if len(s) > maxLine {
-		s = cutText(s, maxLine)
+		s = truncateText(s, maxLine)
 	}
 	return escape.Line(s)
 }
 
-// cutText shortens s to at most n bytes, at a character, and marks the cut.
-func cutText(s string, n int) string {
+// truncateText shortens s to at most n bytes, at a character, and marks the cut.
+func truncateText(s string, n int) string {
 	for n > 0 && !utf8.RuneStart(s[n]) {
 		n--
 	}
@@ -53,21 +53,21 @@ func firstLine(s string) string {
 	return line
 }
 
-// name returns the owner's name in a member's certificate. Nothing proves that name.
-func (x *entry) name(member string) string {
-	text, ok := x.old(tables.MembersCerts, member)
+// memberCertName returns the owner's name in a member's certificate. Nothing proves that name.
+func (x *entryCheck) memberCertName(member string) string {
+	text, ok := x.rowBefore(tables.MembersCerts, member)
 	if !ok {
-		text, _ = x.now(tables.MembersCerts, member)
+		text, _ = x.rowAfter(tables.MembersCerts, member)
 	}
 	return certName(text)
 }
 
-// who returns the text for a person: the name in a certificate, and the id, which counts.
-func who(name, id string) string {
+// formatPerson returns the text for a person: the name in a certificate, and the id, which counts.
+func formatPerson(name, id string) string {
 	if name == "" {
-		return short(id)
+		return shortID(id)
 	}
-	return name + " (" + short(id) + ")"
+	return name + " (" + shortID(id) + ")"
 }
 
 func certName(text []byte) string {
@@ -76,14 +76,14 @@ func certName(text []byte) string {
 		return ""
 	}
 	if name := cert.Subject.CommonName; len(name) > maxValue {
-		return printable(cutText(name, maxValue))
+		return printableLine(truncateText(name, maxValue))
 	}
-	return printable(cert.Subject.CommonName)
+	return printableLine(cert.Subject.CommonName)
 }
 
-// actionsOf returns the actions of a proposal, one line each. If these lines leave anything out,
-// the whole text becomes a detail of the event.
-func (x *entry) actionsOf(text []byte) (lines []string) {
+// formatActions returns the actions of a proposal, one line each. If these lines leave anything
+// out, the whole text becomes a detail of the event.
+func (x *entryCheck) formatActions(text []byte) (lines []string) {
 	doc, err := jsondoc.Parse(text)
 	list := doc.Get("actions")
 	whole := len(doc.Members()) == 1
@@ -91,49 +91,49 @@ func (x *entry) actionsOf(text []byte) (lines []string) {
 		lines = []string{fmt.Sprintf("%d bytes that are no proposal of the usual form", len(text))}
 		whole = false
 	}
-	for _, action := range list.Items() {
-		line, complete := actionText(action)
-		lines, whole = append(lines, printable(line)), whole && complete
+	for _, item := range list.Items() {
+		line, complete := formatAction(item)
+		lines, whole = append(lines, printableLine(line)), whole && complete
 	}
 	if !whole {
-		x.details(Detail{Title: "the text of the proposal", New: diff.Layout(text) + "\n"})
+		x.addDetails(Detail{Title: "the text of the proposal", New: diff.Layout(text) + "\n"})
 	}
 	return lines
 }
 
-// actionText returns the line of an action, and whether it has all of the action.
-func actionText(action jsondoc.Value) (line string, whole bool) {
-	line, whole = action.Get("name").Str()
-	args := action.Get("args")
+// formatAction returns the line of an action, and whether it has all of the action.
+func formatAction(item jsondoc.Value) (line string, whole bool) {
+	line, whole = item.Get("name").Str()
+	args := item.Get("args")
 	whole = whole && (args.IsNull() || args.Kind() == jsondoc.Object) &&
-		!slices.ContainsFunc(action.Members(), func(m jsondoc.Member) bool {
+		!slices.ContainsFunc(item.Members(), func(m jsondoc.Member) bool {
 			return m.Name != "name" && m.Name != "args"
 		})
-	line = quoted(line)
+	line = quoteIfAmbiguous(line)
 	for i, m := range args.Members() {
 		if len(line) > maxLine {
 			break // no more is shown
 		}
-		value, complete := valueText(m.Value)
-		line += pick(i == 0, " ", ", ") + quoted(m.Name) + ": " + value
+		value, complete := formatValue(m.Value)
+		line += ifElse(i == 0, " ", ", ") + quoteIfAmbiguous(m.Name) + ": " + value
 		whole = whole && complete
 	}
 	return line, whole && len(line) <= maxLine
 }
 
-// quoted puts a text in quotes if it could be taken for several arguments.
-func quoted(s string) string {
+// quoteIfAmbiguous puts a text in quotes if it could be taken for several arguments.
+func quoteIfAmbiguous(s string) string {
 	if strings.Contains(s, ": ") || strings.HasPrefix(s, `"`) {
 		return strconv.Quote(s)
 	}
 	return s
 }
 
-// valueText returns the text of one argument, and whether it stands for all of it. A long one is
+// formatValue returns the text of one argument, and whether it stands for all of it. A long one is
 // replaced by what distinguishes it.
-func valueText(v jsondoc.Value) (text string, whole bool) {
+func formatValue(v jsondoc.Value) (text string, whole bool) {
 	s, isText := v.Str()
-	if key := keyText(s); key != "" {
+	if key := formatPEM(s); key != "" {
 		return key, true
 	}
 	if modules := v.Get("modules"); modules.Kind() == jsondoc.Array {
@@ -145,31 +145,31 @@ func valueText(v jsondoc.Value) (text string, whole bool) {
 	}
 	switch {
 	case len(s) > maxValue:
-		return fmt.Sprintf("%d bytes, %s", len(s), fingerprint([]byte(s))), false
+		return fmt.Sprintf("%d bytes, %s", len(s), formatFingerprint([]byte(s))), false
 	case isText:
-		return quoted(s), true
+		return quoteIfAmbiguous(s), true
 	}
 	return s, true
 }
 
-// keyText describes a text that is one certificate or public key, and nothing else. It returns ""
+// formatPEM describes a text that is one certificate or public key, and nothing else. It returns ""
 // for any other.
-func keyText(s string) string {
+func formatPEM(s string) string {
 	block, rest := pem.Decode([]byte(s))
 	if block == nil || !strings.HasPrefix(s, "-----BEGIN ") || len(block.Headers) > 0 ||
 		strings.Count(s, "-----BEGIN ") > 1 || strings.Trim(string(rest), "\x00\r\n") != "" {
 		return ""
 	}
 	if block.Type == "PUBLIC KEY" {
-		return "a public key, " + fingerprint(block.Bytes)
+		return "a public key, " + formatFingerprint(block.Bytes)
 	}
 	if cert, err := keys.ParseCertPEM([]byte(s)); err == nil {
-		return "certificate of " + who(certName([]byte(s)), keys.CertID(cert.Raw))
+		return "certificate of " + formatPerson(certName([]byte(s)), keys.CertID(cert.Raw))
 	}
 	return ""
 }
 
-func fingerprint(b []byte) string {
+func formatFingerprint(b []byte) string {
 	sum := sha256.Sum256(b)
 	return "SHA-256 " + hex.EncodeToString(sum[:8]) + "…"
 }

@@ -17,7 +17,7 @@ func TestActionsWithManyArguments(t *testing.T) {
 	text.WriteString("}}]}")
 	var before, after runtime.MemStats
 	runtime.ReadMemStats(&before)
-	lines := (&entry{event: &Event{}}).actionsOf([]byte(text.String()))
+	lines := (&entryCheck{event: &Event{}}).formatActions([]byte(text.String()))
 	if len(lines) != 1 || !strings.HasPrefix(lines[0], "set a: 1, 0: 1, ") ||
 		!strings.HasSuffix(lines[0], "…") {
 		t.Errorf("%.500q", lines)

@@ -47,7 +47,7 @@ func Import(issuer string, jwks []byte, t Tables) ([]Change, error) {
 	}
 	for kid, entry := range wanted {
 		row, _ := t.Get(KeysTable, kid)
-		value, changed, err := placeEntry(row, entry)
+		value, changed, err := upsertEntry(row, entry)
 		if err != nil {
 			return nil, fmt.Errorf("jwt signing key %q: %w", kid, err)
 		}
@@ -140,8 +140,8 @@ func sortChanges(c []Change) {
 	})
 }
 
-// set is a JSON Web Key Set; unknown members are ignored.
-type set struct {
+// keySet is a JSON Web Key Set; unknown members are ignored.
+type keySet struct {
 	Keys []json.RawMessage `json:"keys"`
 }
 
@@ -149,7 +149,7 @@ func parseSet(issuer string, jwks []byte) (map[string]Entry, error) {
 	if len(jwks) > MaxRowBytes {
 		return nil, fmt.Errorf("set of %d bytes is over the limit of %d", len(jwks), MaxRowBytes)
 	}
-	var s set
+	var s keySet
 	if err := jsondoc.Unmarshal(jwks, &s); err != nil {
 		return nil, err
 	}
@@ -180,7 +180,7 @@ func parseKey(raw []byte) (k webKey, spki []byte, err error) {
 	if k.KID == nil {
 		return k, nil, errors.New("no kid")
 	}
-	if spki, err = k.spki(); err != nil {
+	if spki, err = k.marshalSPKI(); err != nil {
 		err = fmt.Errorf("kid %q: %w", *k.KID, err)
 	}
 	return k, spki, err
@@ -194,16 +194,16 @@ func parseSetKey(issuer string, raw []byte) (string, Entry, error) {
 	if k.Issuer != nil && len(*k.Issuer) > maxConstraint {
 		return "", Entry{}, fmt.Errorf("kid %q: %w", *k.KID, errConstraint)
 	}
-	if k.Issuer != nil && !allowedConstraint(issuer, *k.Issuer) {
+	if k.Issuer != nil && !isAllowedConstraint(issuer, *k.Issuer) {
 		return "", Entry{}, fmt.Errorf("kid %q: issuer constraint %q does not cover issuer %q",
 			*k.KID, *k.Issuer, issuer)
 	}
 	return *k.KID, Entry{Constraint: k.Issuer, Issuer: issuer, PublicKey: spki}, nil
 }
 
-// allowedConstraint reports whether keys of issuer may be bound to constraint: the same host, or a
-// parent domain of it. Otherwise one issuer could vouch for the tokens of another.
-func allowedConstraint(issuer, constraint string) bool {
+// isAllowedConstraint reports whether keys of issuer may be bound to constraint: the same host, or
+// a parent domain of it. Otherwise one issuer could vouch for the tokens of another.
+func isAllowedConstraint(issuer, constraint string) bool {
 	bound, ok := Host(constraint)
 	if !ok {
 		return false
@@ -222,8 +222,8 @@ func Host(raw string) (string, bool) {
 	return u.Hostname(), true
 }
 
-// placeEntry replaces its issuer's old entry in a row, or appends the new one.
-func placeEntry(row []byte, entry Entry) (value []byte, changed bool, err error) {
+// upsertEntry replaces its issuer's old entry in a row, or appends the new one.
+func upsertEntry(row []byte, entry Entry) (value []byte, changed bool, err error) {
 	var entries []Entry
 	if row != nil {
 		if entries, err = ParseEntries(row); err != nil {
@@ -240,7 +240,7 @@ func placeEntry(row []byte, entry Entry) (value []byte, changed bool, err error)
 	switch {
 	case at == len(entries):
 		entries = append(entries, entry)
-	case entries[at].same(entry):
+	case entries[at].equal(entry):
 		return nil, false, nil
 	default:
 		entries[at] = entry

@@ -32,9 +32,9 @@ type webKey struct {
 	X5C    []string `json:"x5c"`
 }
 
-// spki encodes the key as SubjectPublicKeyInfo. Raw members win over x5c (docs/spec/governance.md,
-// Token issuers).
-func (k *webKey) spki() ([]byte, error) {
+// marshalSPKI encodes the key as SubjectPublicKeyInfo. Raw members win over x5c
+// (docs/spec/governance.md, Token issuers).
+func (k *webKey) marshalSPKI() ([]byte, error) {
 	switch {
 	case k.N != nil && k.E != nil:
 		return rsaSPKI(*k.N, *k.E)

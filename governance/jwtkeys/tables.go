@@ -44,8 +44,8 @@ type Entry struct {
 	PublicKey []byte `json:"public_key"`
 }
 
-// same reports whether storing b over a would change nothing.
-func (e Entry) same(b Entry) bool {
+// equal reports whether storing b over a would change nothing.
+func (e Entry) equal(b Entry) bool {
 	if e.Issuer != b.Issuer || string(e.PublicKey) != string(b.PublicKey) {
 		return false
 	}
@@ -91,7 +91,7 @@ func Lookup(t Tables, kid string) ([]Key, error) {
 		error){lookupKeys, lookupCertificates, lookupLegacy} {
 		keys, err := layout(t, kid)
 		if i > 0 && err == nil && len(keys) > 0 {
-			keys, err = unreplaced(t, keys)
+			keys, err = dropSuperseded(t, keys)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("jwt signing key %q: %w", kid, err)
@@ -103,8 +103,8 @@ func Lookup(t Tables, kid string) ([]Key, error) {
 	return nil, nil
 }
 
-// unreplaced returns only the keys of issuers that have none in the newest layout.
-func unreplaced(t Tables, keys []Key) (left []Key, err error) {
+// dropSuperseded returns only the keys of issuers that have none in the newest layout.
+func dropSuperseded(t Tables, keys []Key) (left []Key, err error) {
 	newer := map[string]bool{}
 	t.ForEach(KeysTable, func(_ string, row []byte) bool {
 		var entries []Entry

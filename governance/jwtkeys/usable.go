@@ -11,7 +11,7 @@ import (
 // skips the others. Issuers publish keys of new kinds, and keys for encryption, beside those that
 // sign (RFC 7517, sections 4.2, 4.3 and 5). A set without any usable key is an error. A malformed
 // set stays unchanged, for Import to refuse.
-func Usable(jwks []byte) (usable []byte, passed []string, err error) {
+func Usable(jwks []byte) (usable []byte, skipped []string, err error) {
 	if len(jwks) > MaxRowBytes {
 		return jwks, nil, nil
 	}
@@ -25,8 +25,8 @@ func Usable(jwks []byte) (usable []byte, passed []string, err error) {
 	}
 	kept := make([]jsondoc.Value, 0, len(keys))
 	for i, key := range keys {
-		if err := unusable(key); err != nil {
-			passed = append(passed, fmt.Sprintf("key %d: %v", i, err))
+		if err := checkUsable(key); err != nil {
+			skipped = append(skipped, fmt.Sprintf("key %d: %v", i, err))
 		} else {
 			kept = append(kept, key)
 		}
@@ -35,14 +35,14 @@ func Usable(jwks []byte) (usable []byte, passed []string, err error) {
 	case len(keys):
 		return jwks, nil, nil
 	case 0:
-		return nil, passed, fmt.Errorf("no key can verify tokens: %s", passed[0])
+		return nil, skipped, fmt.Errorf("no key can verify tokens: %s", skipped[0])
 	}
 	return jsondoc.Fields(jsondoc.Member{Name: "keys", Value: jsondoc.List(kept...)}).Append(nil),
-		passed, nil
+		skipped, nil
 }
 
-// unusable returns the reason why a key cannot verify tokens, nil if it can.
-func unusable(key jsondoc.Value) error {
+// checkUsable returns the reason why a key cannot verify tokens, nil if it can.
+func checkUsable(key jsondoc.Value) error {
 	_, _, err := parseKey(key.Append(nil))
 	if err != nil {
 		return err

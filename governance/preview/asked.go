@@ -13,32 +13,32 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// asked is an action of the proposal, as its voters understand it.
-type asked struct {
+// proposedAction is an action of the proposal, as its voters understand it.
+type proposedAction struct {
 	number int // from 1
 	name   string
 	args   jsondoc.Value
 }
 
-// ask reads the proposal as the constitution's JSON.parse does. It returns nothing if the text is
-// not a proposal in the form of the default constitution.
-func ask(text string) []asked {
+// parseActions reads the proposal as the constitution's JSON.parse does. It returns nothing if the
+// text is not a proposal in the form of the default constitution.
+func parseActions(text string) []proposedAction {
 	doc, err := jsondoc.Parse([]byte(text))
 	if err != nil {
 		return nil
 	}
-	var list []asked
+	var list []proposedAction
 	for i, item := range doc.Get("actions").Items() {
 		name, _ := item.Get("name").Str()
-		list = append(list, asked{i + 1, name, item.Get("args")})
+		list = append(list, proposedAction{i + 1, name, item.Get("args")})
 	}
 	return list
 }
 
-func (a *asked) String() string { return fmt.Sprintf("Action %d, %s,", a.number, a.name) }
+func (a *proposedAction) String() string { return fmt.Sprintf("Action %d, %s,", a.number, a.name) }
 
-// remark adds a warning about one action.
-func (r *rehearsal) remark(a *asked, code, format string, args ...any) {
+// warnAboutAction adds a warning about one action.
+func (r *dryRun) warnAboutAction(a *proposedAction, code, format string, args ...any) {
 	if len(r.result.Warnings) >= MaxRows {
 		r.result.Truncated = true
 		return
@@ -47,38 +47,38 @@ func (r *rehearsal) remark(a *asked, code, format string, args ...any) {
 	r.result.Warnings[len(r.result.Warnings)-1].Action = a.number
 }
 
-// guardArguments warns of arguments that no action reads, because they would have no effect. A
+// checkArguments warns of arguments that no action reads, because they would have no effect. A
 // service's own constitution may know more arguments, so those whose names occur in it are left
 // out.
-func (r *rehearsal) guardArguments() {
-	ours, looked := constitution.Development()+constitution.Roles().Text, 0
-	for _, a := range r.asked {
-		action := action.Find(a.name)
+func (r *dryRun) checkArguments() {
+	ours, searched := constitution.Development()+constitution.Roles().Text, 0
+	for _, a := range r.actions {
+		spec := action.Find(a.name)
 		for _, m := range a.args.Members() {
-			if action == nil || action.Field(m.Name) != nil {
+			if spec == nil || spec.Field(m.Name) != nil {
 				continue
 			}
-			if looked++; looked > MaxRows { // each one is searched in long texts
+			if searched++; searched > MaxRows { // each one is searched in long texts
 				r.result.Truncated = true
 				return
 			}
 			if !strings.Contains(r.before.constitution, m.Name) || strings.Contains(ours, m.Name) {
-				r.remark(&a, ArgumentUnknown,
+				r.warnAboutAction(&a, ArgumentUnknown,
 					"does not know the argument %q and would go on without it: it is `%s`.",
-					diff.Cut(m.Name), action.Usage())
+					diff.Cut(m.Name), spec.Usage())
 			}
 		}
 	}
 }
 
-// subject is the row that an action is about. If the row does not exist, the action is still
+// actionSubject is the row that an action is about. If the row does not exist, the action is still
 // carried out, and has no effect.
-type subject struct {
+type actionSubject struct {
 	argument, what, table string
 	changes               string // the table that would change, if it is another one
 }
 
-var subjects = map[string]subject{
+var actionSubjects = map[string]actionSubject{
 	"remove_member":              {argument: "member_id", what: "member", table: tables.MembersInfo},
 	"remove_user":                {argument: "user_id", what: "user", table: tables.UsersCerts},
 	"set_user_data":              {argument: "user_id", what: "user", table: tables.UsersCerts, changes: tables.UsersInfo},
@@ -95,10 +95,10 @@ var subjects = map[string]subject{
 	"remove_virtual_host_data":   {argument: "host_data", what: "host data", table: tables.NodesVirtualHostData},
 }
 
-// guardSubjects warns of actions that would have no effect.
-func (r *rehearsal) guardSubjects() {
-	for _, a := range r.asked {
-		s, known := subjects[a.name]
+// checkSubjects warns of actions that would have no effect.
+func (r *dryRun) checkSubjects() {
+	for _, a := range r.actions {
+		s, known := actionSubjects[a.name]
 		written, ok := a.args.Get(s.argument).Str()
 		if !known || !ok {
 			continue
@@ -107,38 +107,41 @@ func (r *rehearsal) guardSubjects() {
 		if action.Find(a.name).Fields[0].Kind == action.ID {
 			key = action.PlainID(written)
 		}
-		switch there, same := r.compare(s, key); {
-		case !there && !same: // a row is stored all the same
-			r.remark(&a, WithoutUse, "has no effect: there is no %s %s.", s.what, diff.Cut(key))
-		case !there:
-			r.remark(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what, diff.Cut(key))
+		switch exists, same := r.compareSubjectRow(s, key); {
+		case !exists && !same: // a row is stored all the same
+			r.warnAboutAction(&a, WithoutUse, "has no effect: there is no %s %s.", s.what,
+				diff.Cut(key))
+		case !exists:
+			r.warnAboutAction(&a, DoesNothing, "would do nothing: there is no %s %s.", s.what,
+				diff.Cut(key))
 		case same && key != written:
-			r.remark(&a, DoesNothing,
+			r.warnAboutAction(&a, DoesNothing,
 				"would do nothing: the constitution in force does not find %s %s when it is written like that. Write %s.", s.what, diff.Cut(written), diff.Cut(key))
 		case same:
-			r.remark(&a, DoesNothing, "would do nothing: %s %s would stay as it is.",
+			r.warnAboutAction(&a, DoesNothing, "would do nothing: %s %s would stay as it is.",
 				s.what, diff.Cut(key))
 		}
 	}
 }
 
-// compare reports whether the row exists, before or afterwards, and whether the proposal leaves
-// everything as it is.
-func (r *rehearsal) compare(s subject, key string) (there, same bool) {
+// compareSubjectRow reports whether the row exists, before or afterwards, and whether the proposal
+// leaves everything as it is.
+func (r *dryRun) compareSubjectRow(s actionSubject, key string) (exists, same bool) {
 	m := r.Tx.Map(s.table)
 	_, was := m.Before([]byte(key))
-	there = was || m.Has([]byte(key))
+	exists = was || m.Has([]byte(key))
 	if s.changes != "" {
 		m = r.Tx.Map(s.changes)
 	}
 	before, was := m.Before([]byte(key))
 	after, is := m.Get([]byte(key))
-	return there, was == is && bytes.Equal(before, after)
+	return exists, was == is && bytes.Equal(before, after)
 }
 
-// guardCode warns of code whose digest or measurement is listed in a form that no node shows.
-func (r *rehearsal) guardCode() {
-	for _, a := range r.asked {
+// checkCodeSpelling warns of code whose digest or measurement is listed in a form that no node
+// shows.
+func (r *dryRun) checkCodeSpelling() {
+	for _, a := range r.actions {
 		if !slices.Contains([]string{"add_node_code", "add_snp_measurement", "add_snp_host_data"},
 			a.name) {
 			continue
@@ -146,7 +149,7 @@ func (r *rehearsal) guardCode() {
 		written, _ := a.args.Get(action.Find(a.name).Fields[0].Name).Str()
 		if plain := action.PlainID(written); plain != written &&
 			strings.Trim(plain, "0123456789abcdef") == "" {
-			r.remark(&a, WithoutUse,
+			r.warnAboutAction(&a, WithoutUse,
 				"would let no node join: nodes show this in lower case and without blanks or colons. Write %s.", diff.Cut(plain))
 		}
 	}

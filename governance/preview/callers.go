@@ -11,40 +11,40 @@ import (
 	"concordat/ledger/base/escape"
 )
 
-// access is the part of an endpoint's row that says who may call what.
-type access struct {
+// endpointAccess is the part of an endpoint's row that says who may call what.
+type endpointAccess struct {
 	Module   string            `json:"js_module"`
 	Function string            `json:"js_function"`
 	Policies []json.RawMessage `json:"authn_policies"`
 }
 
-// accessOf reads a row as the node that serves it does, so that no spelling can mean one thing here
-// and another there. It returns nil if the row is absent or cannot be read.
-func accessOf(row []byte, _ bool) *access {
-	a := new(access)
+// parseEndpointAccess reads a row as the node that serves it does, so that no spelling can mean one
+// thing here and another there. It returns nil if the row is absent or cannot be read.
+func parseEndpointAccess(row []byte, _ bool) *endpointAccess {
+	a := new(endpointAccess)
 	if json.Unmarshal(row, a) != nil {
 		return nil
 	}
 	return a
 }
 
-// credentials is a set of the policies that ask for something which members grant.
-type credentials uint8
+// credentialSet is a set of the policies that ask for something which members grant.
+type credentialSet uint8
 
-// credentialsOf has all policies. Anybody can make a certificate, so any_cert asks for nothing.
-var credentialsOf = map[string]credentials{
+// policyCredentials has all policies. Anybody can make a certificate, so any_cert asks for nothing.
+var policyCredentials = map[string]credentialSet{
 	"no_auth": 0, "any_cert": 0, "member_cert": 1, "user_cert": 2, "user_cose_sign1": 2, "jwt": 4,
 }
 
 // unknownPolicy stands for every other name.
-const unknownPolicy credentials = 8
+const unknownPolicy credentialSet = 8
 
-// admitted returns the sets of credentials that are each enough for a call.
-func (a *access) admitted() map[credentials]bool {
+// admittedCredentials returns the sets of credentials that are each enough for a call.
+func (a *endpointAccess) admittedCredentials() map[credentialSet]bool {
 	if a == nil {
 		return nil
 	}
-	sets := map[credentials]bool{}
+	sets := map[credentialSet]bool{}
 	if len(a.Policies) == 0 {
 		sets[0] = true
 	}
@@ -57,9 +57,9 @@ func (a *access) admitted() map[credentials]bool {
 			len(all.Names) == 0 {
 			all.Names = []string{name}
 		}
-		var set credentials
+		var set credentialSet
 		for _, name := range all.Names {
-			needs, known := credentialsOf[name]
+			needs, known := policyCredentials[name]
 			if set |= needs; !known {
 				set |= unknownPolicy
 			}
@@ -69,10 +69,10 @@ func (a *access) admitted() map[credentials]bool {
 	return sets
 }
 
-// widens reports whether now admits a caller whom old does not.
-func widens(old, now map[credentials]bool) bool {
+// widensAccess reports whether now admits a caller whom old does not.
+func widensAccess(old, now map[credentialSet]bool) bool {
 	for has := range now {
-		if !slices.ContainsFunc(sortedKeys(old), func(needs credentials) bool {
+		if !slices.ContainsFunc(sortedKeys(old), func(needs credentialSet) bool {
 			return needs&^has == 0
 		}) {
 			return true
@@ -84,14 +84,15 @@ func widens(old, now map[credentials]bool) bool {
 // pathParameter matches a parameter in the key of an endpoint. Callers do not see its name.
 var pathParameter = regexp.MustCompile(`\{[^{}]*\}`)
 
-func routeOf(key string) string { return pathParameter.ReplaceAllString(key, "{}") }
+func normalizeRoute(key string) string { return pathParameter.ReplaceAllString(key, "{}") }
 
 // removedEndpoints returns the endpoints that only the first state has, by route.
-func (c *comparison) removedEndpoints() map[string]*access {
-	removed := map[string]*access{}
+func (c *stateComparison) removedEndpoints() map[string]*endpointAccess {
+	removed := map[string]*endpointAccess{}
 	for _, key := range sortedKeys(c.changes[tables.EndpointsTable]) {
-		if _, stays := c.after(tables.EndpointsTable, key); !stays {
-			removed[routeOf(key)] = accessOf(c.before(tables.EndpointsTable, key))
+		if _, stays := c.rowAfter(tables.EndpointsTable, key); !stays {
+			removed[normalizeRoute(key)] = parseEndpointAccess(c.rowBefore(tables.EndpointsTable,
+				key))
 		}
 	}
 	return removed
@@ -100,38 +101,41 @@ func (c *comparison) removedEndpoints() map[string]*access {
 // checkEndpoints warns of endpoints that more callers could reach. Endpoints that were protected
 // come first, so that many new ones cannot hide them. All new ones share one warning, which keeps a
 // first deployment short.
-func (c *comparison) checkEndpoints() {
+func (c *stateComparison) checkEndpoints() {
 	var opened, added, widened []string
 	removed := c.removedEndpoints()
-	for _, key := range c.written(tables.EndpointsTable) {
-		old := cmp.Or(accessOf(c.before(tables.EndpointsTable, key)), removed[routeOf(key)])
-		now := accessOf(c.after(tables.EndpointsTable, key))
-		was, is, name := old.admitted(), now.admitted(), escape.Line(action.Clip(key))
+	for _, key := range c.writtenKeys(tables.EndpointsTable) {
+		old := cmp.Or(parseEndpointAccess(c.rowBefore(tables.EndpointsTable, key)),
+			removed[normalizeRoute(key)])
+		now := parseEndpointAccess(c.rowAfter(tables.EndpointsTable, key))
+		was, is, name := old.admittedCredentials(), now.admittedCredentials(),
+			escape.Line(action.Clip(key))
 		switch {
 		case is[0] && old != nil && !was[0]:
 			opened = append(opened, name)
 		case is[0] && (old == nil || old.Module != now.Module || old.Function != now.Function):
 			added = append(added, name)
-		case old != nil && widens(was, is):
+		case old != nil && widensAccess(was, is):
 			widened = append(widened, name)
 		}
 	}
 	if len(opened) > 0 {
 		c.warn(EndpointOpened, "Anybody could call what needs authentication today: %s.",
-			listed(opened))
+			formatList(opened))
 	}
 	if len(added) > 0 {
-		c.warn(EndpointOpened, "Anybody could call, without authentication: %s.", listed(added))
+		c.warn(EndpointOpened, "Anybody could call, without authentication: %s.", formatList(added))
 	}
 	if len(widened) > 0 {
-		c.warn(EndpointWidened, "More kinds of callers than today could call: %s.", listed(widened))
+		c.warn(EndpointWidened, "More kinds of callers than today could call: %s.",
+			formatList(widened))
 	}
 }
 
 // checkModels warns if anybody could call a model, or somebody new could read its calls.
-func (c *comparison) checkModels() {
-	for _, name := range c.written(tables.ModelsTable) {
-		old, now := rowsOf[tables.Model](c, tables.ModelsTable, name)
+func (c *stateComparison) checkModels() {
+	for _, name := range c.writtenKeys(tables.ModelsTable) {
+		old, now := decodeBoth[tables.Model](c, tables.ModelsTable, name)
 		wasOpen, oldReaders := modelAccess(old)
 		isOpen, readers := modelAccess(now)
 		if isOpen && !wasOpen {
@@ -141,13 +145,13 @@ func (c *comparison) checkModels() {
 		var names []string
 		for _, id := range sortedKeys(readers) {
 			if !oldReaders[id] {
-				names = append(names, action.Named(cmp.Or(c.nameOf(tables.UsersCerts, id),
-					c.nameOf(tables.MembersCerts, id)), id))
+				names = append(names, action.Named(cmp.Or(c.lookupName(tables.UsersCerts, id),
+					c.lookupName(tables.MembersCerts, id)), id))
 			}
 		}
 		if len(names) > 0 {
 			c.warn(ModelOpened, "The inputs and outputs of all calls of model %s could be read by %s.",
-				action.Label(name), listed(names))
+				action.Label(name), formatList(names))
 		}
 	}
 }
@@ -167,9 +171,9 @@ func modelAccess(m tables.Model) (open bool, readers map[string]bool) {
 }
 
 // checkExceptions warns if exceptions of the application would leave the node.
-func (c *comparison) checkExceptions() {
+func (c *stateComparison) checkExceptions() {
 	const risk = "exceptions of the application, which may contain private data."
-	old, now := rowsOf[tables.RuntimeOptions](c, tables.JSRuntimeOptions, single)
+	old, now := decodeBoth[tables.RuntimeOptions](c, tables.JSRuntimeOptions, singleKey)
 	if now.ReturnExceptionDetails && !old.ReturnExceptionDetails {
 		c.warn(ExceptionDetails, "With return_exception_details, callers could read %s", risk)
 	}

@@ -42,8 +42,8 @@ const (
 	Changed Kind = "changed"
 )
 
-// write is one row of the write set.
-type write struct {
+// rowWrite is one row of the write set.
+type rowWrite struct {
 	key, value []byte
 	remove     bool
 }
@@ -57,20 +57,20 @@ const (
 	rowBytes, lineBytes = 256, 8
 )
 
-// report lists the writes of the run.
-func (r *rehearsal) report() error {
+// reportChanges lists the writes of the run.
+func (r *dryRun) reportChanges() error {
 	left := MaxBytes
 	for _, m := range r.Tx.WriteSet() {
 		switch {
-		case hidden(m.Name):
+		case isHiddenTable(m.Name):
 		case m.Name == tables.ProposalsInfoTable:
 			r.reportProposals(m)
 		default:
-			room := min(left, MaxTableBytes)
+			maxBytes := min(left, MaxTableBytes)
 			if strings.HasPrefix(m.Name, "public:ccf.gov.") {
-				room = max(room, minTableBytes)
+				maxBytes = max(maxBytes, minTableBytes)
 			}
-			left -= r.reportTable(m, room)
+			left -= r.reportTable(m, maxBytes)
 		}
 		if err := r.ctx.Err(); err != nil {
 			return err
@@ -81,17 +81,17 @@ func (r *rehearsal) report() error {
 
 // reportTable lists the rows of a table that fit into room bytes, counts the others, and returns
 // the bytes that it used.
-func (r *rehearsal) reportTable(m ledger.MapWrites, room int) (used int) {
+func (r *dryRun) reportTable(m ledger.MapWrites, maxBytes int) (used int) {
 	t, omitted := TableChanges{Table: m.Name}, 0
-	for _, w := range writesOf(m) {
+	for _, w := range sortedWrites(m) {
 		old, had := r.Tx.Map(m.Name).Before(w.key)
 		switch {
 		case w.remove && !had, !w.remove && had && bytes.Equal(old, w.value):
-		case used+rowBytes+2*len(w.key) > room || r.ctx.Err() != nil:
+		case used+rowBytes+2*len(w.key) > maxBytes || r.ctx.Err() != nil:
 			omitted++
 		default:
-			row := r.row(m.Name, w, old, had)
-			used += row.fit(room - used)
+			row := r.diffRow(m.Name, w, old, had)
+			used += row.truncateToFit(maxBytes - used)
 			t.Rows = append(t.Rows, row)
 		}
 	}
@@ -107,11 +107,11 @@ func (r *rehearsal) reportTable(m ledger.MapWrites, room int) (used int) {
 	return used
 }
 
-// fit omits the lines for which there is no room, and returns the size of the row.
-func (row *Row) fit(room int) int {
-	size := rowBytes + len(row.Key) + row.Old.size() + row.New.size()
+// truncateToFit omits the lines for which there is no room, and returns the size of the row.
+func (row *Row) truncateToFit(maxBytes int) int {
+	size := rowBytes + len(row.Key) + row.Old.approxSize() + row.New.approxSize()
 	for i, line := range row.Lines {
-		if size+lineBytes+len(line) > room {
+		if size+lineBytes+len(line) > maxBytes {
 			row.Omitted += len(row.Lines) - i
 			row.Lines = append([]string{}, row.Lines[:i]...) // a cached preview holds no others
 			break
@@ -139,17 +139,17 @@ func (r *Result) warnOfOmissions() {
 	}
 }
 
-// hidden reports whether a table's rows tell members nothing. These are the texts of closed
+// isHiddenTable reports whether a table's rows tell members nothing. These are the texts of closed
 // proposals, which are forgotten, and the service's own tables, whose changes are shown as effects.
 // Rows of private tables must never be shown.
-func hidden(table string) bool {
+func isHiddenTable(table string) bool {
 	return table == tables.ProposalsTable || strings.HasPrefix(table, "public:ccf.internal.") ||
 		!strings.HasPrefix(table, "public:")
 }
 
 // reportProposals lists the open proposals that would be dropped. It leaves out closed ones, which
 // are forgotten whenever a proposal closes.
-func (r *rehearsal) reportProposals(m ledger.MapWrites) {
+func (r *dryRun) reportProposals(m ledger.MapWrites) {
 	for _, w := range m.Writes {
 		var was, is tables.ProposalInfo
 		old, ok := r.Tx.Map(m.Name).Before(w.Key)
@@ -163,32 +163,32 @@ func (r *rehearsal) reportProposals(m ledger.MapWrites) {
 	}
 }
 
-// writesOf returns a map's writes in byte order of key.
-func writesOf(m ledger.MapWrites) []write {
-	var list []write
+// sortedWrites returns a map's writes in byte order of key.
+func sortedWrites(m ledger.MapWrites) []rowWrite {
+	var list []rowWrite
 	for _, w := range m.Writes {
-		list = append(list, write{key: w.Key, value: w.Value})
+		list = append(list, rowWrite{key: w.Key, value: w.Value})
 	}
 	for _, key := range m.Removes {
-		list = append(list, write{key: key, remove: true})
+		list = append(list, rowWrite{key: key, remove: true})
 	}
-	slices.SortFunc(list, func(a, b write) int { return bytes.Compare(a.key, b.key) })
+	slices.SortFunc(list, func(a, b rowWrite) int { return bytes.Compare(a.key, b.key) })
 	return list
 }
 
-// row compares a written row with the current one, which is old if the table had one.
-func (r *rehearsal) row(table string, w write, old []byte, had bool) Row {
+// diffRow compares a written row with the current one, which is old if the table had one.
+func (r *dryRun) diffRow(table string, w rowWrite, old []byte, had bool) Row {
 	row := Row{Key: keyText(w.key), Change: Changed}
-	var before, after shown
+	var before, after renderedValue
 	if had {
-		before = r.render(table, old)
+		before = r.renderValue(table, old)
 	} else {
 		row.Change = Added
 	}
 	if w.remove {
 		row.Change = Removed
 	} else {
-		after = r.render(table, w.value)
+		after = r.renderValue(table, w.value)
 	}
 	row.Old, row.New = before.value, after.value
 	row.Lines, row.Omitted = diff.Texts(before.text, after.text), before.omitted+after.omitted

@@ -14,78 +14,80 @@ import (
 	"concordat/ledger/kv"
 )
 
-// comparison compares two states of governance, and warns where fewer people could read or decide
-// more in the second. It looks at rows, not at actions, so it works with any constitution.
-type comparison struct {
+// stateComparison compares two states of governance, and warns where fewer people could read or
+// decide more in the second. It looks at rows, not at actions, so it works with any constitution.
+type stateComparison struct {
 	tx *kv.Tx // has the second state
 	// changes has the keys of the rows that differ, by table.
 	changes map[string]map[string]bool
-	// before reads a row of the first state.
-	before func(table, key string) ([]byte, bool)
-	found  []Warning
+	// rowBefore reads a row of the first state.
+	rowBefore func(table, key string) ([]byte, bool)
+	warnings  []Warning
 }
 
-// proposed compares the state on which tx began with what it wrote.
-func proposed(tx *kv.Tx) *comparison {
-	c := &comparison{tx: tx, changes: map[string]map[string]bool{}}
-	c.before = func(table, key string) ([]byte, bool) { return tx.Map(table).Before([]byte(key)) }
+// compareWithWrites compares the state on which tx began with what it wrote.
+func compareWithWrites(tx *kv.Tx) *stateComparison {
+	c := &stateComparison{tx: tx, changes: map[string]map[string]bool{}}
+	c.rowBefore = func(table, key string) ([]byte, bool) {
+		return tx.Map(table).Before([]byte(key))
+	}
 	for _, m := range tx.WriteSet() {
 		for _, w := range m.Writes {
-			c.compare(m.Name, string(w.Key))
+			c.markIfChanged(m.Name, string(w.Key))
 		}
 		for _, key := range m.Removes {
-			c.compare(m.Name, string(key))
+			c.markIfChanged(m.Name, string(key))
 		}
 	}
 	return c
 }
 
-// standing compares an empty state with that of tx.
-func standing(tx *kv.Tx) *comparison {
-	c := &comparison{tx: tx, changes: map[string]map[string]bool{}}
-	c.before = func(string, string) ([]byte, bool) { return nil, false }
+// compareWithEmpty compares an empty state with that of tx.
+func compareWithEmpty(tx *kv.Tx) *stateComparison {
+	c := &stateComparison{tx: tx, changes: map[string]map[string]bool{}}
+	c.rowBefore = func(string, string) ([]byte, bool) { return nil, false }
 	for _, t := range tables.All {
-		if strings.HasPrefix(t.Name, govPrefix) && !bookkeeping[t.Name] {
+		if strings.HasPrefix(t.Name, govPrefix) && !bookkeepingTables[t.Name] {
 			for _, key := range (tables.Bytes{Name: t.Name}).Keys(tx) {
-				c.note(t.Name, key)
+				c.markChanged(t.Name, key)
 			}
 		}
 	}
 	return c
 }
 
-func (c *comparison) compare(table, key string) {
-	old, existed := c.before(table, key)
-	if now, exists := c.after(table, key); exists != existed || !bytes.Equal(old, now) {
-		c.note(table, key)
+func (c *stateComparison) markIfChanged(table, key string) {
+	old, existed := c.rowBefore(table, key)
+	if now, exists := c.rowAfter(table, key); exists != existed || !bytes.Equal(old, now) {
+		c.markChanged(table, key)
 	}
 }
 
-func (c *comparison) note(table, key string) {
+func (c *stateComparison) markChanged(table, key string) {
 	if c.changes[table] == nil {
 		c.changes[table] = map[string]bool{}
 	}
 	c.changes[table][key] = true
 }
 
-func (c *comparison) after(table, key string) ([]byte, bool) {
+func (c *stateComparison) rowAfter(table, key string) ([]byte, bool) {
 	return c.tx.Map(table).Get([]byte(key))
 }
 
-func (c *comparison) changed(table, key string) bool { return c.changes[table][key] }
+func (c *stateComparison) isChanged(table, key string) bool { return c.changes[table][key] }
 
-// written returns the keys of the rows that are new or changed, in byte order.
-func (c *comparison) written(table string) (list []string) {
+// writtenKeys returns the keys of the rows that are new or changed, in byte order.
+func (c *stateComparison) writtenKeys(table string) (list []string) {
 	for _, key := range sortedKeys(c.changes[table]) {
-		if _, exists := c.after(table, key); exists {
+		if _, exists := c.rowAfter(table, key); exists {
 			list = append(list, key)
 		}
 	}
 	return list
 }
 
-// keys returns the keys that a table has in either state, in byte order.
-func (c *comparison) keys(table string) []string {
+// allKeys returns the keys that a table has in either state, in byte order.
+func (c *stateComparison) allKeys(table string) []string {
 	all := map[string]bool{}
 	maps.Copy(all, c.changes[table])
 	for _, key := range (tables.Bytes{Name: table}).Keys(c.tx) {
@@ -94,15 +96,15 @@ func (c *comparison) keys(table string) []string {
 	return sortedKeys(all)
 }
 
-// single is the key of a table with one row.
-var single = string(tables.Z8)
+// singleKey is the key of a table with one row.
+var singleKey = string(tables.Z8)
 
-// rowsOf returns a row in both states. One that is absent or cannot be read is the zero value.
-func rowsOf[V any](c *comparison, table, key string) (old, now V) {
-	return decoded[V](c.before(table, key)), decoded[V](c.after(table, key))
+// decodeBoth returns a row in both states. One that is absent or cannot be read is the zero value.
+func decodeBoth[V any](c *stateComparison, table, key string) (old, now V) {
+	return decodeOrZero[V](c.rowBefore(table, key)), decodeOrZero[V](c.rowAfter(table, key))
 }
 
-func decoded[V any](row []byte, exists bool) (zero V) {
+func decodeOrZero[V any](row []byte, exists bool) (zero V) {
 	var v V
 	if !exists || jsondoc.Unmarshal(row, &v) != nil {
 		return zero
@@ -110,43 +112,43 @@ func decoded[V any](row []byte, exists bool) (zero V) {
 	return v
 }
 
-// maxAlike bounds the warnings of one code, and the items that one warning lists.
-const maxAlike = 16
+// maxPerWarningCode bounds the warnings of one code, and the items that one warning lists.
+const maxPerWarningCode = 16
 
-func (c *comparison) warn(code, format string, args ...any) {
+func (c *stateComparison) warn(code, format string, args ...any) {
 	alike := 0
-	for _, w := range c.found {
+	for _, w := range c.warnings {
 		if w.Code == code {
 			alike++
 		}
 	}
 	switch {
-	case alike < maxAlike:
-		c.found = append(c.found, Warning{Code: code, Text: fmt.Sprintf(format, args...)})
-	case alike == maxAlike:
-		c.found = append(c.found, Warning{Code: code, Text: "There are more of this kind."})
+	case alike < maxPerWarningCode:
+		c.warnings = append(c.warnings, Warning{Code: code, Text: fmt.Sprintf(format, args...)})
+	case alike == maxPerWarningCode:
+		c.warnings = append(c.warnings, Warning{Code: code, Text: "There are more of this kind."})
 	}
 }
 
-// listed joins the first items of a list, and counts the others.
-func listed(items []string) string {
-	if len(items) > maxAlike {
-		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxAlike], ", "),
-			len(items)-maxAlike)
+// formatList joins the first items of a list, and counts the others.
+func formatList(items []string) string {
+	if len(items) > maxPerWarningCode {
+		return fmt.Sprintf("%s and %d more", strings.Join(items[:maxPerWarningCode], ", "),
+			len(items)-maxPerWarningCode)
 	}
 	return strings.Join(items, ", ")
 }
 
-// nameOf returns the name in the certificate of a member or user, in whichever state has it.
-func (c *comparison) nameOf(table, id string) string {
-	pem, exists := c.after(table, id)
+// lookupName returns the name in the certificate of a member or user, in whichever state has it.
+func (c *stateComparison) lookupName(table, id string) string {
+	pem, exists := c.rowAfter(table, id)
 	if !exists {
-		pem, _ = c.before(table, id)
+		pem, _ = c.rowBefore(table, id)
 	}
-	return nameIn(pem)
+	return commonName(pem)
 }
 
-func nameIn(pem []byte) string {
+func commonName(pem []byte) string {
 	cert, err := keys.ParseCertPEM(pem)
 	if err != nil {
 		return ""
@@ -154,12 +156,12 @@ func nameIn(pem []byte) string {
 	return cert.Subject.CommonName
 }
 
-func (c *comparison) member(id string) string {
-	return action.Named(c.nameOf(tables.MembersCerts, id), id)
+func (c *stateComparison) formatMember(id string) string {
+	return action.Named(c.lookupName(tables.MembersCerts, id), id)
 }
 
-// warnings runs all checks.
-func (c *comparison) warnings() []Warning {
+// runChecks runs all checks.
+func (c *stateComparison) runChecks() []Warning {
 	c.checkShares()
 	c.checkSealing()
 	c.checkPlatforms()
@@ -168,14 +170,14 @@ func (c *comparison) warnings() []Warning {
 	c.checkExceptions()
 	c.checkNames()
 	c.checkConstitution()
-	return c.found
+	return c.warnings
 }
 
-func (c *comparison) checkConstitution() {
-	if !c.changed(tables.Constitution, single) {
+func (c *stateComparison) checkConstitution() {
+	if !c.isChanged(tables.Constitution, singleKey) {
 		return
 	}
-	if old, now := rowsOf[string](c, tables.Constitution, single); old != "" && old != now {
+	if old, now := decodeBoth[string](c, tables.Constitution, singleKey); old != "" && old != now {
 		c.warn(ConstitutionChanged,
 			"The rules for all later votes would change, and can give anybody any power: read every changed line. The new constitution has %s.", constitution.Identify(now))
 	}

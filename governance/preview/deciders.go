@@ -11,34 +11,34 @@ import (
 	"concordat/ledger/kv"
 )
 
-// probes are the actions on which the constitution is asked whether one member is enough. Rules for
-// operators name actions, so a member whose row changes is tried with each. Others are tried with
-// the first.
-var probes = []string{
+// probeActions are the actions on which the constitution is asked whether one member is enough.
+// Rules for operators name actions, so a member whose row changes is tried with each. Others are
+// tried with the first.
+var probeActions = []string{
 	"set_constitution", "set_member", "set_js_app", "set_user", "set_recovery_threshold",
 	"transition_node_to_trusted", "remove_node",
 }
 
-// power is an action that one member could have accepted without any other.
-type power struct{ member, action string }
+// soloPower is an action that one member could have accepted without any other.
+type soloPower struct{ member, action string }
 
-// guardDeciders checks a new constitution, and warns of members who could decide alone afterwards
-// and cannot today. It takes the proposal's writes back, so it must be the last guard.
-func (r *rehearsal) guardDeciders(after *survey) error {
-	c := proposed(r.Tx)
-	gained, err := r.held(candidates(c, after))
+// checkSoloDeciders checks a new constitution, and warns of members who could decide alone
+// afterwards and cannot today. It takes the proposal's writes back, so it must be the last guard.
+func (r *dryRun) checkSoloDeciders(after *stateSummary) error {
+	c := compareWithWrites(r.Tx)
+	gained, err := r.filterHeldPowers(candidatePowers(c, after))
 	names := map[string]string{}
 	for _, p := range gained {
-		names[p.member] = c.member(p.member)
+		names[p.member] = c.formatMember(p.member)
 	}
 	if err == nil {
-		err = r.guardConstitution(after)
+		err = r.checkNewConstitution(after)
 	}
 	if err != nil || len(gained) == 0 {
 		return err
 	}
-	revert(r.Tx)
-	had, err := r.held(gained)
+	revertWrites(r.Tx)
+	had, err := r.filterHeldPowers(gained)
 	for _, member := range sortedKeys(names) {
 		var actions []string
 		for _, p := range gained {
@@ -54,27 +54,27 @@ func (r *rehearsal) guardDeciders(after *survey) error {
 	return err
 }
 
-// candidates returns the powers that the proposal may give, for at most MaxVoters members: those
-// whose rows change first.
-func candidates(c *comparison, after *survey) (list []power) {
+// candidatePowers returns the powers that the proposal may give, for at most MaxVoters members:
+// those whose rows change first.
+func candidatePowers(c *stateComparison, after *stateSummary) (list []soloPower) {
 	if !c.changesVoting() {
 		return nil
 	}
 	var changed, others []string
 	for _, id := range sortedKeys(after.members) {
-		if c.changed(tables.MembersInfo, id) || c.changed(tables.MembersEncryption, id) {
+		if c.isChanged(tables.MembersInfo, id) || c.isChanged(tables.MembersEncryption, id) {
 			changed = append(changed, id)
 		} else if after.members[id].Status == tables.MemberActive {
 			others = append(others, id)
 		}
 	}
 	for i, id := range slices.Concat(changed, others)[:min(len(changed)+len(others), MaxVoters)] {
-		actions := probes
+		actions := probeActions
 		if i >= len(changed) {
-			actions = probes[:1]
+			actions = probeActions[:1]
 		}
-		for _, action := range actions {
-			list = append(list, power{id, action})
+		for _, name := range actions {
+			list = append(list, soloPower{id, name})
 		}
 	}
 	return list
@@ -82,7 +82,7 @@ func candidates(c *comparison, after *survey) (list []power) {
 
 // changesVoting reports whether a table changes by which constitutions weigh votes: one about
 // members, or one of the constitution's own.
-func (c *comparison) changesVoting() bool {
+func (c *stateComparison) changesVoting() bool {
 	for table := range c.changes {
 		if _, known := tables.Find(table); !known || table == tables.MembersInfo ||
 			table == tables.MembersEncryption || table == tables.Constitution {
@@ -92,8 +92,9 @@ func (c *comparison) changesVoting() bool {
 	return false
 }
 
-// held returns those of the powers that members have in the present state of the transaction.
-func (r *rehearsal) held(powers []power) (held []power, err error) {
+// filterHeldPowers returns those of the powers that members have in the present state of the
+// transaction.
+func (r *dryRun) filterHeldPowers(powers []soloPower) (held []soloPower, err error) {
 	for _, p := range powers {
 		if !tables.Bytes(tables.Members).Has(r.Tx, p.member) {
 			continue
@@ -111,12 +112,12 @@ func (r *rehearsal) held(powers []power) (held []power, err error) {
 
 // acceptsAlone asks the constitution about a proposal of the member, with only its own yes. A
 // member becomes active without a vote, so it counts as active.
-func (r *rehearsal) acceptsAlone(p power) (bool, error) {
-	defer activate(r.Tx, p.member)()
+func (r *dryRun) acceptsAlone(p soloPower) (bool, error) {
+	defer activateTemporarily(r.Tx, p.member)()
 	text := `{"actions":[{"name":"` + p.action + `","args":{}}]}`
 	digest := sha256.Sum256([]byte(text + r.p.ID))
 	probe := &governance.Proposal{ID: hex.EncodeToString(digest[:]), Info: tables.ProposalInfo{
-		ProposerID: p.member, State: tables.Open, Ballots: map[string]string{p.member: yes},
+		ProposerID: p.member, State: tables.Open, Ballots: map[string]string{p.member: yesBallot},
 	}}
 	tables.Proposals.Put(r.Tx, probe.ID, []byte(text))
 	defer tables.Proposals.Delete(r.Tx, probe.ID)
@@ -125,13 +126,13 @@ func (r *rehearsal) acceptsAlone(p power) (bool, error) {
 		return false, err
 	}
 	state, err := r.Resolve(r.ctx, probe, text, map[string]bool{p.member: true})
-	_, err = words(err) // a constitution that throws accepts nothing
+	_, err = splitRefusal(err) // a constitution that throws accepts nothing
 	return state == tables.Accepted, err
 }
 
-// revert gives every row that tx wrote its earlier value.
-func revert(tx *kv.Tx) {
-	for table, keys := range proposed(tx).changes {
+// revertWrites gives every row that tx wrote its earlier value.
+func revertWrites(tx *kv.Tx) {
+	for table, keys := range compareWithWrites(tx).changes {
 		m := tx.Map(table)
 		for key := range keys {
 			if value, existed := m.Before([]byte(key)); existed {

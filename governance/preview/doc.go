@@ -129,7 +129,7 @@ func Run(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
 	nodes Nodes) (*Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, TimeLimit)
 	defer cancel()
-	r, err := run(ctx, engine, tx, s, nodes)
+	r, err := previewProposal(ctx, engine, tx, s, nodes)
 	if err == nil {
 		err = tx.Err()
 	}

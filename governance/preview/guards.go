@@ -66,23 +66,23 @@ const (
 	ConstitutionChanged = "ConstitutionChanged"
 )
 
-// soon is the shortest remaining validity of a new certificate without a warning.
-const soon = 24 * time.Hour
+// minRemainingValidity is the shortest remaining validity of a new certificate without a warning.
+const minRemainingValidity = 24 * time.Hour
 
-func (r *rehearsal) warn(code, format string, args ...any) {
+func (r *dryRun) warn(code, format string, args ...any) {
 	r.result.Warnings = append(r.result.Warnings,
 		Warning{Code: code, Text: fmt.Sprintf(format, args...)})
 }
 
-// member returns the name of a member, with the short form of its id.
-func (r *rehearsal) member(id string) string {
+// formatMember returns the name of a member, with the short form of its id.
+func (r *dryRun) formatMember(id string) string {
 	pem, _ := tables.MemberCerts.Get(r.Tx, id)
-	return action.Named(nameIn(pem), id)
+	return action.Named(commonName(pem), id)
 }
 
-// guard compares the state before and after.
-func (r *rehearsal) guard() error {
-	after, err := look(r.Tx)
+// runChecks compares the state before and after.
+func (r *dryRun) runChecks() error {
+	after, err := readStateSummary(r.Tx)
 	if err != nil {
 		return err
 	}
@@ -91,24 +91,24 @@ func (r *rehearsal) guard() error {
 			"The proposal was valid when it was made and would be refused today: %s",
 			r.result.Refusal)
 	}
-	r.guardSubjects()
-	r.guardCode()
-	r.guardNumbers()
-	r.guardMembers(after)
-	r.guardSigners(after)
-	r.guardKeys(after)
-	r.guardRecovery(after)
-	r.renewal(after)
-	r.guardReach(after)
-	r.guardNodes(after)
-	r.guardCertificates(after)
-	r.guardMeasurements(after)
-	r.guardEndOfRecovery(after)
-	r.result.Warnings = append(r.result.Warnings, proposed(r.Tx).warnings()...)
-	return r.guardDeciders(after)
+	r.checkSubjects()
+	r.checkCodeSpelling()
+	r.checkRoundedNumbers()
+	r.checkMembers(after)
+	r.checkSigningKeys(after)
+	r.checkEncryptionKeys(after)
+	r.checkRecoveryThreshold(after)
+	r.reportSecretRenewal(after)
+	r.checkServiceUsable(after)
+	r.checkNodes(after)
+	r.checkCertificates(after)
+	r.checkMeasurements(after)
+	r.checkEndOfRecovery(after)
+	r.result.Warnings = append(r.result.Warnings, compareWithWrites(r.Tx).runChecks()...)
+	return r.checkSoloDeciders(after)
 }
 
-func (r *rehearsal) guardMembers(after *survey) {
+func (r *dryRun) checkMembers(after *stateSummary) {
 	if len(after.active) == 0 && len(r.before.active) > 0 {
 		r.warn(NoActiveMember,
 			"No active member would be left: nobody could propose or vote any more, and nothing could change that.")
@@ -119,17 +119,17 @@ func (r *rehearsal) guardMembers(after *survey) {
 		case !known:
 		case is.Status != tables.MemberActive:
 			r.warn(MemberDemoted,
-				"Member %s is active and would become %s: until it acknowledges the state again, it can neither propose nor vote, and holds no share.", r.member(id), is.Status)
+				"Member %s is active and would become %s: until it acknowledges the state again, it can neither propose nor vote, and holds no share.", r.formatMember(id), is.Status)
 		case r.before.keys[id] && !after.keys[id]:
 			r.warn(EncryptionKeyLost,
-				"Member %s would lose its encryption key, and with it its recovery share.", r.member(id))
+				"Member %s would lose its encryption key, and with it its recovery share.", r.formatMember(id))
 		}
 	}
 }
 
-// guardSigners warns of new or changed members who could never sign, because the constitution
+// checkSigningKeys warns of new or changed members who could never sign, because the constitution
 // accepts a certificate with any key.
-func (r *rehearsal) guardSigners(after *survey) {
+func (r *dryRun) checkSigningKeys(after *stateSummary) {
 	for _, id := range sortedKeys(after.members) {
 		pem, ok := tables.MemberCerts.PEM(r.Tx, id)
 		before, _ := r.Tx.Map(tables.MembersCerts).Before([]byte(id))
@@ -142,14 +142,14 @@ func (r *rehearsal) guardSigners(after *survey) {
 		}
 		if err != nil {
 			r.warn(MemberCannotSign,
-				"Member %s could never become active, propose or vote: nothing can be signed with the key of its certificate (%v). `concordat keygen` makes keys that fit.", r.member(id), err)
+				"Member %s could never become active, propose or vote: nothing can be signed with the key of its certificate (%v). `concordat keygen` makes keys that fit.", r.formatMember(id), err)
 		}
 	}
 }
 
-// guardKeys warns if no share can be sealed for a new or changed member. Older constitutions
-// accept any text as a key, and the member could then not become active.
-func (r *rehearsal) guardKeys(after *survey) {
+// checkEncryptionKeys warns if no share can be sealed for a new or changed member. Older
+// constitutions accept any text as a key, and the member could then not become active.
+func (r *dryRun) checkEncryptionKeys(after *stateSummary) {
 	for _, id := range sortedKeys(after.members) {
 		pem, ok := tables.MemberKeys.PEM(r.Tx, id)
 		before, _ := r.Tx.Map(tables.MembersEncryption).Before([]byte(id))
@@ -158,34 +158,34 @@ func (r *rehearsal) guardKeys(after *survey) {
 		}
 		if _, err := keys.ParseEncryptionPublicPEM([]byte(pem)); err != nil {
 			r.warn(EncryptionKeyUnusable,
-				"Member %s would get an encryption key for which no recovery share can be sealed, and could not become active: %v.", r.member(id), err)
+				"Member %s would get an encryption key for which no recovery share can be sealed, and could not become active: %v.", r.formatMember(id), err)
 		}
 	}
 }
 
-// renewal reports whether the service would replace the ledger secret by itself afterwards
-// (governance.Node.Renew), because somebody loses the right to it.
-func (r *rehearsal) renewal(after *survey) {
+// reportSecretRenewal reports whether the service would replace the ledger secret by itself
+// afterwards (governance.Node.Renew), because somebody loses the right to it.
+func (r *dryRun) reportSecretRenewal(after *stateSummary) {
 	const name, text = "newLedgerSecret", "A new ledger secret would follow by itself, because %s."
 	if after.service.Status != tables.ServiceOpen {
 		return
 	}
 	for _, id := range r.before.trusted {
 		if after.nodes[id].Status != tables.NodeTrusted {
-			r.effect(name, text, "node "+id+" knows the present one")
+			r.addEffect(name, text, "node "+id+" knows the present one")
 		}
 	}
 	row, _, _ := tables.Shares.Get(r.Tx) // a row that cannot be read has no holders
 	for _, id := range sortedKeys(row.EncryptedShares) {
 		if r.before.members[id].Status == tables.MemberActive &&
 			(after.members[id].Status != tables.MemberActive || !after.keys[id]) {
-			r.effect(name, text, "member "+id+" holds a share of the present one")
+			r.addEffect(name, text, "member "+id+" holds a share of the present one")
 		}
 	}
 }
 
-// guardRecovery warns if the next shares could not be used.
-func (r *rehearsal) guardRecovery(after *survey) {
+// checkRecoveryThreshold warns if the next shares could not be used.
+func (r *dryRun) checkRecoveryThreshold(after *stateSummary) {
 	b, threshold := r.before, after.config.RecoveryThreshold
 	same := b.participants == after.participants && b.owners == after.owners &&
 		b.config.RecoveryThreshold == threshold && len(b.active) == len(after.active)
@@ -206,8 +206,8 @@ func (r *rehearsal) guardRecovery(after *survey) {
 	}
 }
 
-// guardReach warns if the service could not be used any more.
-func (r *rehearsal) guardReach(after *survey) {
+// checkServiceUsable warns if the service could not be used any more.
+func (r *dryRun) checkServiceUsable(after *stateSummary) {
 	if r.before.users > 0 && after.users == 0 {
 		r.warn(NoUserLeft, "No user would be left.")
 	}
@@ -227,8 +227,8 @@ func (r *rehearsal) guardReach(after *survey) {
 	}
 }
 
-func (r *rehearsal) guardNodes(after *survey) {
-	if len(after.trusted) == len(r.before.trusted) && same(after.trusted, r.before.trusted) {
+func (r *dryRun) checkNodes(after *stateSummary) {
+	if len(after.trusted) == len(r.before.trusted) && equalIDs(after.trusted, r.before.trusted) {
 		return
 	}
 	if len(after.trusted) == 0 {
@@ -255,7 +255,7 @@ func (r *rehearsal) guardNodes(after *survey) {
 	}
 }
 
-func same(a, b []string) bool {
+func equalIDs(a, b []string) bool {
 	for i := range a {
 		if a[i] != b[i] {
 			return false
@@ -264,18 +264,18 @@ func same(a, b []string) bool {
 	return true
 }
 
-func (r *rehearsal) guardCertificates(after *survey) {
+func (r *dryRun) checkCertificates(after *stateSummary) {
 	if after.service.Cert != r.before.service.Cert {
-		r.guardCertificate("the service", after.service.Cert)
+		r.checkCertificate("the service", after.service.Cert)
 	}
 	for _, id := range sortedKeys(after.certs) {
 		if after.certs[id] != r.before.certs[id] {
-			r.guardCertificate("node "+id, after.certs[id])
+			r.checkCertificate("node "+id, after.certs[id])
 		}
 	}
 }
 
-func (r *rehearsal) guardCertificate(whose, pem string) {
+func (r *dryRun) checkCertificate(whose, pem string) {
 	cert, err := keys.ParseCertPEM([]byte(pem))
 	if err != nil {
 		return // a constitution may write any value
@@ -283,21 +283,21 @@ func (r *rehearsal) guardCertificate(whose, pem string) {
 	switch left := cert.NotAfter.Sub(r.nodes.Now); {
 	case left <= 0:
 		r.warn(CertificateEnds, "The new certificate of %s ended at %s: nobody could connect.",
-			whose, stamp(cert.NotAfter))
-	case left < soon:
+			whose, formatTime(cert.NotAfter))
+	case left < minRemainingValidity:
 		r.warn(CertificateEnds, "The new certificate of %s ends within a day, at %s.", whose,
-			stamp(cert.NotAfter))
+			formatTime(cert.NotAfter))
 	case cert.NotBefore.After(r.nodes.Now):
 		r.warn(CertificateNotYetValid,
 			"The new certificate of %s is not valid before %s: until then nobody could connect.",
-			whose, stamp(cert.NotBefore))
+			whose, formatTime(cert.NotBefore))
 	}
 }
 
-func stamp(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+func formatTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
-func (r *rehearsal) guardMeasurements(after *survey) {
-	for _, name := range measurements {
+func (r *dryRun) checkMeasurements(after *stateSummary) {
+	for _, name := range measurementTables {
 		if r.before.measurements[name] > 0 && after.measurements[name] == 0 {
 			r.warn(LastMeasurementRemoved,
 				"%s would be empty: no further node of that platform could join.", name)
@@ -305,13 +305,13 @@ func (r *rehearsal) guardMeasurements(after *survey) {
 	}
 }
 
-// guardConstitution checks whether a new constitution would accept at least what accepted it. One
-// that never accepts cannot be replaced.
-func (r *rehearsal) guardConstitution(after *survey) error {
+// checkNewConstitution checks whether a new constitution would accept at least what accepted it.
+// One that never accepts cannot be replaced.
+func (r *dryRun) checkNewConstitution(after *stateSummary) error {
 	if after.constitution == r.before.constitution {
 		return nil
 	}
-	refusal, err := words(r.Validate(r.ctx, r.subject.Text))
+	refusal, err := splitRefusal(r.Validate(r.ctx, r.subject.Text))
 	if err != nil {
 		return err
 	}
@@ -323,7 +323,7 @@ func (r *rehearsal) guardConstitution(after *survey) error {
 	if len(after.active) > 0 {
 		r.p.Info.ProposerID = after.active[0]
 	}
-	o, err := r.withYes(nil, map[string]bool{}, after.active...)
+	o, err := r.outcomeWithYes(nil, map[string]bool{}, after.active...)
 	switch {
 	case err != nil:
 		return err

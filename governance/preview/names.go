@@ -10,31 +10,31 @@ import (
 	"concordat/governance/tables"
 )
 
-// person is a member or a user.
-type person struct{ kind, id, name string }
+// namedIdentity is a member or a user.
+type namedIdentity struct{ kind, id, name string }
 
 // checkNames warns of a new member or user whose name looks like that of another one, even of one
 // whom the same proposal removes.
-func (c *comparison) checkNames() {
-	if len(c.written(tables.MembersCerts))+len(c.written(tables.UsersCerts)) == 0 {
+func (c *stateComparison) checkNames() {
+	if len(c.writtenKeys(tables.MembersCerts))+len(c.writtenKeys(tables.UsersCerts)) == 0 {
 		return
 	}
-	var added []person
-	first := map[string]person{} // by skeleton
+	var added []namedIdentity
+	first := map[string]namedIdentity{} // by skeleton
 	for _, of := range [][2]string{{"member", tables.MembersCerts}, {"user", tables.UsersCerts}} {
-		for _, id := range c.keys(of[1]) {
-			p := person{of[0], id, c.nameOf(of[1], id)}
-			if _, existed := c.before(of[1], id); !existed {
+		for _, id := range c.allKeys(of[1]) {
+			p := namedIdentity{of[0], id, c.lookupName(of[1], id)}
+			if _, existed := c.rowBefore(of[1], id); !existed {
 				added = append(added, p)
-			} else if _, taken := first[skeleton(p.name)]; !taken {
-				first[skeleton(p.name)] = p
+			} else if _, taken := first[confusableSkeleton(p.name)]; !taken {
+				first[confusableSkeleton(p.name)] = p
 			}
 		}
 	}
 	for _, p := range added {
-		switch other, taken := first[skeleton(p.name)]; {
+		switch other, taken := first[confusableSkeleton(p.name)]; {
 		case !taken:
-			first[skeleton(p.name)] = p
+			first[confusableSkeleton(p.name)] = p
 		case other.id != p.id && p.name != "":
 			c.warn(NameTaken,
 				"The name of %s %s looks like that of %s %s, who has another certificate. Nothing proves a name: compare the ids.",
@@ -43,9 +43,9 @@ func (c *comparison) checkNames() {
 	}
 }
 
-// skeleton returns the same text for names that are easily confused: it drops case, blanks, accents
-// and invisible characters, and replaces look-alike letters and digits.
-func skeleton(name string) string {
+// confusableSkeleton returns the same text for names that are easily confused: it drops case,
+// blanks, accents and invisible characters, and replaces look-alike letters and digits.
+func confusableSkeleton(name string) string {
 	visible := strings.Map(func(r rune) rune {
 		if r == brailleBlank || unicode.In(r, unicode.C, unicode.M, unicode.Z,
 			unicode.Other_Default_Ignorable_Code_Point) {
@@ -60,13 +60,13 @@ const brailleBlank = '\u2800'
 
 var (
 	// foreignLetters has the Cyrillic and Greek letters that look like Latin ones, and dashes.
-	foreignLetters = replacer("АВЕКМНОРСТУХЅІЈаеорсухѕіјһԁԛԝӏΑΒΕΖΗΙΚΜΝΟΡΤΥΧαικνορυıɡ‐‑‒–—−",
+	foreignLetters = newRuneReplacer("АВЕКМНОРСТУХЅІЈаеорсухѕіјһԁԛԝӏΑΒΕΖΗΙΚΜΝΟΡΤΥΧαικνορυıɡ‐‑‒–—−",
 		"ABEKMHOPCTYXSIJaeopcyxsijhdqwlABEZHIKMNOPTYXaikvopuig------")
 	similarLatin = strings.NewReplacer("0", "o", "1", "l", "i", "l", "|", "l", "rn", "m")
 )
 
-// replacer replaces each character of from by the byte at its position in to.
-func replacer(from, to string) *strings.Replacer {
+// newRuneReplacer replaces each character of from by the byte at its position in to.
+func newRuneReplacer(from, to string) *strings.Replacer {
 	var pairs []string
 	for i, r := range []rune(from) {
 		pairs = append(pairs, string(r), to[i:i+1])

@@ -11,9 +11,9 @@ import (
 // longInteger finds integers that JavaScript may round, and writes without an exponent.
 var longInteger = regexp.MustCompile(`\b\d{16,21}\b`)
 
-// guardNumbers warns of a constitution that reads data with JSON.parse alone, as CCF's and those of
-// earlier releases do.
-func (r *rehearsal) guardNumbers() {
+// checkRoundedNumbers warns of a constitution that reads data with JSON.parse alone, as CCF's and
+// those of earlier releases do.
+func (r *dryRun) checkRoundedNumbers() {
 	if proposed, stored := roundedNumber(r.subject.Text, r.Tx.WriteSet()); proposed != "" {
 		r.warn(NumberRounded,
 			"The constitution would store %s as %s: write the number as a text, in quotes.",

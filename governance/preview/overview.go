@@ -49,8 +49,8 @@ const (
 	maxDecidedRows, maxDecidedValue = 100, 400
 )
 
-// bookkeeping has the tables of governance that hold no decision.
-var bookkeeping = map[string]bool{
+// bookkeepingTables has the tables of governance that hold no decision.
+var bookkeepingTables = map[string]bool{
 	tables.ProposalsTable: true, tables.ProposalsInfoTable: true, tables.CoseHistoryTable: true,
 	tables.RecentProposalsTable: true, tables.HistoryTable: true, tables.MembersAcks: true,
 	tables.ModulesBytecode: true, tables.ModulesEngine: true, tables.InterpreterFlush: true,
@@ -66,24 +66,26 @@ func Summarise(tx *kv.Tx) (*Overview, error) {
 	}
 	o := &Overview{Warnings: []Warning{}, Decided: []DecidedTable{}}
 	if service.Status == tables.ServiceRecovering {
-		o.Warnings = append(o.Warnings, Warning{Code: Recovery, Text: kept(tx, &service)})
+		o.Warnings = append(o.Warnings, Warning{
+			Code: Recovery, Text: describeRecoveryPoint(tx, &service),
+		})
 	}
-	o.Warnings = append(o.Warnings, standing(tx).warnings()...)
+	o.Warnings = append(o.Warnings, compareWithEmpty(tx).runChecks()...)
 	for _, m := range tx.Maps() {
 		// Until the opening nothing but votes can write the tables of an application.
 		governed := strings.HasPrefix(m.Name, govPrefix) ||
 			service.Status == tables.ServiceOpening && strings.HasPrefix(m.Name, "public:") &&
 				!strings.HasPrefix(m.Name, tables.FrameworkPublicPrefix)
 		// Members and nodes change without a vote too, and have their own lists.
-		if governed && m.Version > governance.GenesisID.Seqno && !bookkeeping[m.Name] &&
+		if governed && m.Version > governance.GenesisID.Seqno && !bookkeepingTables[m.Name] &&
 			m.Name != tables.MembersInfo && m.Name != tables.NodesInfo {
-			o.Decided = append(o.Decided, decided(tx, m))
+			o.Decided = append(o.Decided, listDecidedRows(tx, m))
 		}
 	}
 	return o, tx.Err()
 }
 
-func decided(tx *kv.Tx, m kv.MapInfo) DecidedTable {
+func listDecidedRows(tx *kv.Tx, m kv.MapInfo) DecidedTable {
 	t := DecidedTable{Table: m.Name, Rows: []DecidedRow{}, Removed: true}
 	tx.Map(m.Name).ForEachVersion(func(row kv.Row) bool {
 		t.Removed = t.Removed && row.Version != m.Version
@@ -92,19 +94,21 @@ func decided(tx *kv.Tx, m kv.MapInfo) DecidedTable {
 		case len(t.Rows) == maxDecidedRows:
 			t.More++
 		default:
-			key := strings.TrimPrefix(string(row.Key), single)
-			t.Rows = append(t.Rows, DecidedRow{action.Clip(key), row.Version, summary(row.Value)})
+			key := strings.TrimPrefix(string(row.Key), singleKey)
+			t.Rows = append(t.Rows, DecidedRow{
+				action.Clip(key), row.Version, summariseValue(row.Value),
+			})
 		}
 		return true
 	})
 	return t
 }
 
-func summary(value []byte) string {
-	switch name := nameIn(value); {
+func summariseValue(value []byte) string {
+	switch name := commonName(value); {
 	case name != "":
 		return "certificate of " + action.Label(name)
-	case string(value) == single:
+	case string(value) == singleKey:
 		return "present"
 	case len(value) <= maxDecidedValue && utf8.Valid(value):
 		return string(value)
@@ -123,8 +127,8 @@ func LastKept(created string) string {
 	return ledger.TxID{View: id.View - step.View, Seqno: id.Seqno - step.Seqno}.String()
 }
 
-// kept says what a recovering service has of the previous one.
-func kept(tx *kv.Tx, service *tables.ServiceInfo) string {
+// describeRecoveryPoint says what a recovering service has of the previous one.
+func describeRecoveryPoint(tx *kv.Tx, service *tables.ServiceInfo) string {
 	source := "the ledger of the node that recovers"
 	created, _ := ledger.ParseTxID(service.CurrentServiceCreateTxID)
 	if at, lost := tx.Map(tables.LostTreeTable).Version(tables.Z8); lost && at == created.Seqno {
@@ -134,10 +138,10 @@ func kept(tx *kv.Tx, service *tables.ServiceInfo) string {
 		source, cmp.Or(LastKept(service.CurrentServiceCreateTxID), "an unknown one"))
 }
 
-// guardEndOfRecovery says what is kept, if the proposal lets a recovering service continue.
-func (r *rehearsal) guardEndOfRecovery(after *survey) {
+// checkEndOfRecovery says what is kept, if the proposal lets a recovering service continue.
+func (r *dryRun) checkEndOfRecovery(after *stateSummary) {
 	if before := &r.before.service; before.Status == tables.ServiceRecovering &&
 		after.service.Status != before.Status {
-		r.warn(Recovery, "%s", kept(r.Tx, before))
+		r.warn(Recovery, "%s", describeRecoveryPoint(r.Tx, before))
 	}
 }

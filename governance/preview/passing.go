@@ -12,14 +12,14 @@ import (
 	"concordat/ledger/kv"
 )
 
-// conditional matches a ballot that may answer differently later, because it reads tables, the
-// clock or random numbers. A member who hides that misleads others only about its own vote.
-var conditional = regexp.MustCompile(`\b(ccf|Date|random)\b`)
+// conditionalBallot matches a ballot that may answer differently later, because it reads tables,
+// the clock or random numbers. A member who hides that misleads others only about its own vote.
+var conditionalBallot = regexp.MustCompile(`\b(ccf|Date|random)\b`)
 
-// tally has the members by their vote. Undecided are those whose yes is still possible.
-type tally struct{ yes, no, undecided, inactive []string }
+// voteTally has the members by their vote. Undecided are those whose yes is still possible.
+type voteTally struct{ yes, no, undecided, inactive []string }
 
-func (r *rehearsal) tally(ballots map[string]string, res *Resolution) (t tally) {
+func (r *dryRun) tallyVotes(ballots map[string]string, res *Resolution) (t voteTally) {
 	for _, id := range sortedKeys(r.before.members) {
 		source, voted := ballots[id]
 		timedOut := strings.Contains(res.Failures[id].Reason, "took too long")
@@ -28,7 +28,7 @@ func (r *rehearsal) tally(ballots map[string]string, res *Resolution) (t tally) 
 			t.inactive = append(t.inactive, id)
 		case res.Votes[id]:
 			t.yes = append(t.yes, id)
-		case voted && !timedOut && !conditional.MatchString(source):
+		case voted && !timedOut && !conditionalBallot.MatchString(source):
 			t.no = append(t.no, id)
 		default:
 			t.undecided = append(t.undecided, id)
@@ -37,24 +37,24 @@ func (r *rehearsal) tally(ballots map[string]string, res *Resolution) (t tally) 
 	return t
 }
 
-// guardPassing warns if the constitution would not accept the proposal even with the yes of all who
+// checkCanPass warns if the constitution would not accept the proposal even with the yes of all who
 // can still give one, whether or not the members who are not active yet become so.
-func (r *rehearsal) guardPassing(ballots map[string]string, res *Resolution) error {
+func (r *dryRun) checkCanPass(ballots map[string]string, res *Resolution) error {
 	if res.Now.State != tables.Open || len(ballots) == 0 {
 		return nil
 	}
-	t := r.tally(ballots, res)
-	o, err := r.withYes(ballots, res.Votes, t.undecided...)
+	t := r.tallyVotes(ballots, res)
+	o, err := r.outcomeWithYes(ballots, res.Votes, t.undecided...)
 	if err == nil && o.State != tables.Accepted && len(t.inactive) > 0 {
-		undo := activate(r.Tx, t.inactive...)
-		o, err = r.withYes(ballots, res.Votes, slices.Concat(t.undecided, t.inactive)...)
+		undo := activateTemporarily(r.Tx, t.inactive...)
+		o, err = r.outcomeWithYes(ballots, res.Votes, slices.Concat(t.undecided, t.inactive)...)
 		undo()
 	}
 	if err != nil || o.State == tables.Accepted || o.Failure != "" {
 		return err
 	}
 	count := fmt.Sprintf("%d yes, %d no", len(t.yes), len(t.no))
-	needed, err := r.needed(slices.Concat(t.yes, t.undecided, t.no))
+	needed, err := r.countVotesNeeded(slices.Concat(t.yes, t.undecided, t.no))
 	if needed > len(t.yes)+len(t.undecided) {
 		count += fmt.Sprintf(", %d needed", needed)
 	}
@@ -63,12 +63,12 @@ func (r *rehearsal) guardPassing(ballots map[string]string, res *Resolution) err
 	return err
 }
 
-// needed returns how many of the members must vote yes. It is 0 if no number says that, because it
-// matters who votes.
-func (r *rehearsal) needed(members []string) (n int, err error) {
+// countVotesNeeded returns how many of the members must vote yes. It is 0 if no number says that,
+// because it matters who votes.
+func (r *dryRun) countVotesNeeded(members []string) (n int, err error) {
 	fewest := func() int {
 		return sort.Search(len(members)+1, func(k int) bool {
-			o, failed := r.withYes(nil, map[string]bool{}, members[:k]...)
+			o, failed := r.outcomeWithYes(nil, map[string]bool{}, members[:k]...)
 			err = cmp.Or(err, failed)
 			return o.State == tables.Accepted
 		})
@@ -81,8 +81,8 @@ func (r *rehearsal) needed(members []string) (n int, err error) {
 	return n, err
 }
 
-// activate pretends that members are active, until undo is called.
-func activate(tx *kv.Tx, members ...string) (undo func()) {
+// activateTemporarily pretends that members are active, until undo is called.
+func activateTemporarily(tx *kv.Tx, members ...string) (undo func()) {
 	rows, before := tables.Bytes(tables.Members), map[string][]byte{}
 	for _, id := range members {
 		row, _ := rows.Get(tx, id)

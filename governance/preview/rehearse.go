@@ -20,7 +20,7 @@ import (
 	"concordat/ledger/secret"
 )
 
-type rehearsal struct {
+type dryRun struct {
 	governance.Rehearsal
 	ctx     context.Context
 	subject Subject
@@ -28,18 +28,18 @@ type rehearsal struct {
 	p       *governance.Proposal
 	result  *Result
 	standIn *governance.Node
-	before  *survey
-	asked   []asked
+	before  *stateSummary
+	actions []proposedAction
 }
 
-func run(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
+func previewProposal(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
 	nodes Nodes) (*Result, error) {
-	node, err := standIn(engine.Node)
+	node, err := newStandInNode(engine.Node)
 	if err != nil {
 		return nil, err
 	}
-	r := &rehearsal{ctx: ctx, subject: s, nodes: nodes, standIn: node,
-		asked: ask(s.Text), result: &Result{
+	r := &dryRun{ctx: ctx, subject: s, nodes: nodes, standIn: node,
+		actions: parseActions(s.Text), result: &Result{
 			ProposerID: s.ProposerID, TransactionID: tx.SnapshotID().String(),
 			Warnings: []Warning{}, Effects: []Effect{}, Drops: []string{},
 			Changes: []TableChanges{},
@@ -49,17 +49,17 @@ func run(ctx context.Context, engine *governance.Engine, tx *kv.Tx, s Subject,
 		Log: func(slog.Level, string, string) {},
 	}
 	r.Rehearsal = governance.Rehearsal{
-		Engine: quiet, Tx: tx, Flags: (*ledgerFlags)(r), Wrap: r.wrap,
+		Engine: quiet, Tx: tx, Flags: (*ledgerFlags)(r), Wrap: r.wrapNodeActions,
 	}
-	if r.before, err = look(tx); err != nil {
+	if r.before, err = readStateSummary(tx); err != nil {
 		return nil, err
 	}
-	return r.result, r.all()
+	return r.result, r.runSteps()
 }
 
-// standIn returns a node with made-up keys and secrets. Its signatures prove nothing, and its
-// secrets open nothing.
-func standIn(of *governance.Node) (*governance.Node, error) {
+// newStandInNode returns a node with made-up keys and secrets. Its signatures prove nothing, and
+// its secrets open nothing.
+func newStandInNode(of *governance.Node) (*governance.Node, error) {
 	key, err := keys.Generate(elliptic.P384(), of.Rand)
 	if err != nil {
 		return nil, err
@@ -80,41 +80,41 @@ func standIn(of *governance.Node) (*governance.Node, error) {
 	}, nil
 }
 
-func (r *rehearsal) all() error {
-	refusal, err := words(r.Validate(r.ctx, r.subject.Text))
+func (r *dryRun) runSteps() error {
+	refusal, err := splitRefusal(r.Validate(r.ctx, r.subject.Text))
 	if err != nil {
 		return err
 	}
 	r.result.Valid, r.result.Refusal = refusal == "", refusal
-	r.guardArguments()
-	if err := r.open(); err != nil {
+	r.checkArguments()
+	if err := r.storeProposal(); err != nil {
 		return err
 	}
 	if r.subject.Stored == nil && !r.result.Valid {
 		return nil // it would not be stored
 	}
-	if err := r.resolve(); err != nil {
+	if err := r.reportResolution(); err != nil {
 		return err
 	}
-	failure, err := words(r.Accept(r.ctx, r.p, r.subject.Text))
+	failure, err := splitRefusal(r.Accept(r.ctx, r.p, r.subject.Text))
 	if err != nil {
 		return err
 	}
 	if failure != "" {
 		r.result.Failure, r.result.Effects = failure, []Effect{}
-		r.guardParts()
+		r.checkActionsSeparately()
 		return nil // nothing of it would remain
 	}
 	r.result.Applies = true
-	if err := r.report(); err != nil {
+	if err := r.reportChanges(); err != nil {
 		return err
 	}
-	return r.guard()
+	return r.runChecks()
 }
 
-// words returns the text for members about a script that failed, "" if none did. Errors that are
-// not about scripts stay errors.
-func words(err error) (string, error) {
+// splitRefusal returns the text for members about a script that failed, "" if none did. Errors that
+// are not about scripts stay errors.
+func splitRefusal(err error) (string, error) {
 	var refused *governance.Error
 	if errors.As(err, &refused) {
 		return refused.Message, nil
@@ -122,8 +122,8 @@ func words(err error) (string, error) {
 	return "", err
 }
 
-// open stores the proposal, because constitutions may look it up.
-func (r *rehearsal) open() error {
+// storeProposal stores the proposal, because constitutions may look it up.
+func (r *dryRun) storeProposal() error {
 	if s := r.subject.Stored; s != nil {
 		r.p = &governance.Proposal{ID: s.ID, Info: s.Info}
 		r.p.Info.Ballots = maps.Clone(s.Info.Ballots)
@@ -137,11 +137,11 @@ func (r *rehearsal) open() error {
 		},
 	}
 	tables.Proposals.Put(r.Tx, r.p.ID, []byte(r.subject.Text))
-	return r.put(nil)
+	return r.storeBallots(nil)
 }
 
-// put stores the proposal with these ballots.
-func (r *rehearsal) put(ballots map[string]string) error {
+// storeBallots stores the proposal with these ballots.
+func (r *dryRun) storeBallots(ballots map[string]string) error {
 	if ballots == nil {
 		ballots = map[string]string{}
 	}
@@ -149,13 +149,13 @@ func (r *rehearsal) put(ballots map[string]string) error {
 	return tables.ProposalsInfo.Put(r.Tx, r.p.ID, r.p.Info)
 }
 
-// yes is the pretended ballot of a member.
-const yes = "export function vote (proposal, proposerId) { return true; }"
+// yesBallot is the pretended ballot of a member.
+const yesBallot = "export function vote (proposal, proposerId) { return true; }"
 
-// resolve asks the constitution for its decision now, and after one more yes.
-func (r *rehearsal) resolve() error {
+// reportResolution asks the constitution for its decision now, and after one more yes.
+func (r *dryRun) reportResolution() error {
 	votes, failures, err := r.Votes(r.ctx, r.p, r.subject.Text)
-	why, err := words(err)
+	why, err := splitRefusal(err)
 	if err != nil {
 		return err
 	}
@@ -166,7 +166,7 @@ func (r *rehearsal) resolve() error {
 		r.result.Resolution = res
 		return nil
 	}
-	if res.Now, err = r.outcome(votes); err != nil {
+	if res.Now, err = r.resolveOutcome(votes); err != nil {
 		return err
 	}
 	r.result.Resolution = res
@@ -175,44 +175,46 @@ func (r *rehearsal) resolve() error {
 		if _, voted := ballots[member]; voted || len(res.AfterYesOf) == MaxVoters {
 			continue
 		}
-		o, err := r.withYes(ballots, votes, member)
+		o, err := r.outcomeWithYes(ballots, votes, member)
 		if err != nil {
 			return err
 		}
 		res.AfterYesOf = append(res.AfterYesOf, MemberOutcome{member, o})
 	}
-	if err := r.guardPassing(ballots, res); err != nil {
+	if err := r.checkCanPass(ballots, res); err != nil {
 		return err
 	}
-	return r.put(ballots)
+	return r.storeBallots(ballots)
 }
 
-func (r *rehearsal) outcome(votes map[string]bool) (Outcome, error) {
+func (r *dryRun) resolveOutcome(votes map[string]bool) (Outcome, error) {
 	state, err := r.Resolve(r.ctx, r.p, r.subject.Text, votes)
-	why, err := words(err)
+	why, err := splitRefusal(err)
 	return Outcome{State: state, Failure: why}, err
 }
 
-// withYes pretends that a member voted too.
-func (r *rehearsal) withYes(ballots map[string]string, votes map[string]bool,
+// outcomeWithYes pretends that a member voted too.
+func (r *dryRun) outcomeWithYes(ballots map[string]string, votes map[string]bool,
 	members ...string) (Outcome, error) {
 	ballots, votes = maps.Clone(ballots), maps.Clone(votes)
 	if ballots == nil {
 		ballots = map[string]string{}
 	}
 	for _, m := range members {
-		ballots[m], votes[m] = yes, true
+		ballots[m], votes[m] = yesBallot, true
 	}
-	if err := r.put(ballots); err != nil {
+	if err := r.storeBallots(ballots); err != nil {
 		return Outcome{}, err
 	}
-	return r.outcome(votes)
+	return r.resolveOutcome(votes)
 }
 
-// wrap puts the rehearsal between the constitution and the stand-in node.
-func (r *rehearsal) wrap(inner api.NodeActions) api.NodeActions { return &actions{inner, r} }
+// wrapNodeActions puts the rehearsal between the constitution and the stand-in node.
+func (r *dryRun) wrapNodeActions(inner api.NodeActions) api.NodeActions {
+	return &reportingActions{inner, r}
+}
 
-func (r *rehearsal) effect(name, format string, args ...any) {
+func (r *dryRun) addEffect(name, format string, args ...any) {
 	e := Effect{name, fmt.Sprintf(format, args...)}
 	if !slices.Contains(r.result.Effects, e) {
 		r.result.Effects = append(r.result.Effects, e)
@@ -220,52 +222,52 @@ func (r *rehearsal) effect(name, format string, args ...any) {
 }
 
 // ledgerFlags notes the requests about ledger files.
-type ledgerFlags rehearsal
+type ledgerFlags dryRun
 
 // ForceChunk implements governance.Flags.
 func (f *ledgerFlags) ForceChunk() {
-	(*rehearsal)(f).effect("triggerLedgerChunk",
+	(*dryRun)(f).addEffect("triggerLedgerChunk",
 		"The ledger chunk would end with the deciding vote.")
 }
 
 // ForceSnapshot implements governance.Flags.
 func (f *ledgerFlags) ForceSnapshot() {
-	(*rehearsal)(f).effect("triggerSnapshot",
+	(*dryRun)(f).addEffect("triggerSnapshot",
 		"The service would make a snapshot at the next signature.")
 }
 
-// actions notes the constitution's requests to the node, and answers with stand-ins.
-type actions struct {
+// reportingActions notes the constitution's requests to the node, and answers with stand-ins.
+type reportingActions struct {
 	api.NodeActions
-	r *rehearsal
+	r *dryRun
 }
 
 // TriggerLedgerRekey implements ccf.node.triggerLedgerRekey.
-func (a *actions) TriggerLedgerRekey() error {
+func (a *reportingActions) TriggerLedgerRekey() error {
 	err := a.NodeActions.TriggerLedgerRekey()
 	if err == nil {
-		a.r.effect("triggerLedgerRekey",
+		a.r.addEffect("triggerLedgerRekey",
 			"A new ledger secret would encrypt what is written after the deciding vote. %s",
-			a.r.shares())
+			a.r.describeShares())
 	}
 	return err
 }
 
 // TriggerRecoverySharesRefresh implements ccf.node.triggerRecoverySharesRefresh.
-func (a *actions) TriggerRecoverySharesRefresh() error {
+func (a *reportingActions) TriggerRecoverySharesRefresh() error {
 	err := a.NodeActions.TriggerRecoverySharesRefresh()
 	if err == nil {
-		text := a.r.shares()
+		text := a.r.describeShares()
 		if a.r.before.service.Status == tables.ServiceOpen {
 			text += " A new ledger secret would follow by itself."
 		}
-		a.r.effect("triggerRecoverySharesRefresh", "%s", text)
+		a.r.addEffect("triggerRecoverySharesRefresh", "%s", text)
 	}
 	return err
 }
 
-// shares describes who would get a share, from the row that was just written.
-func (r *rehearsal) shares() string {
+// describeShares describes who would get a share, from the row that was just written.
+func (r *dryRun) describeShares() string {
 	row, _, err := tables.Shares.Get(r.Tx)
 	if err != nil {
 		return "" // the transaction's own error is checked at the end
@@ -274,7 +276,7 @@ func (r *rehearsal) shares() string {
 }
 
 // TransitionServiceToOpen implements ccf.node.transitionServiceToOpen.
-func (a *actions) TransitionServiceToOpen(previous, next []byte) error {
+func (a *reportingActions) TransitionServiceToOpen(previous, next []byte) error {
 	err := a.NodeActions.TransitionServiceToOpen(previous, next)
 	if err != nil {
 		return err
@@ -284,18 +286,19 @@ func (a *actions) TransitionServiceToOpen(previous, next []byte) error {
 	case err != nil:
 		return err
 	case now.Status == a.r.before.service.Status:
-		a.r.effect("transitionServiceToOpen",
+		a.r.addEffect("transitionServiceToOpen",
 			"The service is %s already: nothing would change.", now.Status)
 	case now.Status == tables.ServiceOpen:
-		a.r.effect("transitionServiceToOpen", "The service would open to users. %s", a.r.shares())
+		a.r.addEffect("transitionServiceToOpen", "The service would open to users. %s",
+			a.r.describeShares())
 	default:
-		a.r.effect("transitionServiceToOpen", "The service would wait for recovery shares.")
+		a.r.addEffect("transitionServiceToOpen", "The service would wait for recovery shares.")
 	}
 	return nil
 }
 
-// service returns the certificate of the service, and a similar one of the stand-in key.
-func (a *actions) service() (real *x509.Certificate, issuer keys.Issuer, err error) {
+// standInIssuer returns the certificate of the service, and a similar one of the stand-in key.
+func (a *reportingActions) standInIssuer() (real *x509.Certificate, issuer keys.Issuer, err error) {
 	row, _, err := tables.Service.Get(a.r.Tx)
 	if err != nil {
 		return nil, issuer, err
@@ -304,15 +307,15 @@ func (a *actions) service() (real *x509.Certificate, issuer keys.Issuer, err err
 		return nil, issuer, err
 	}
 	issuer.Key = a.r.standIn.ServiceKey
-	pem, err := a.like(real, keys.WindowOf(real))
+	pem, err := a.issueStandInCert(real, keys.WindowOf(real))
 	if err == nil {
 		issuer.Cert, err = keys.ParseCertPEM(pem)
 	}
 	return real, issuer, err
 }
 
-// like returns a certificate of the stand-in key with the name of a service.
-func (a *actions) like(real *x509.Certificate, w keys.Window) ([]byte, error) {
+// issueStandInCert returns a certificate of the stand-in key with the name of a service.
+func (a *reportingActions) issueStandInCert(real *x509.Certificate, w keys.Window) ([]byte, error) {
 	n := a.r.standIn
 	pem, err := keys.ServiceCert(n.Rand, n.ServiceKey, "CN="+real.Subject.CommonName, w)
 	if err != nil { // a name that cannot be written this way
@@ -322,12 +325,13 @@ func (a *actions) like(real *x509.Certificate, w keys.Window) ([]byte, error) {
 }
 
 // EndorsedCertificate implements ccf.network.generateEndorsedCertificate.
-func (a *actions) EndorsedCertificate(csrPEM, validFrom string, days uint64) (string, error) {
+func (a *reportingActions) EndorsedCertificate(csrPEM, validFrom string,
+	days uint64) (string, error) {
 	w, err := governance.Validity(validFrom, days)
 	if err != nil {
 		return "", err
 	}
-	_, issuer, err := a.service()
+	_, issuer, err := a.standInIssuer()
 	if err != nil {
 		return "", err
 	}
@@ -336,15 +340,15 @@ func (a *actions) EndorsedCertificate(csrPEM, validFrom string, days uint64) (st
 }
 
 // NetworkCertificate implements ccf.network.generateNetworkCertificate.
-func (a *actions) NetworkCertificate(validFrom string, days uint64) (string, error) {
+func (a *reportingActions) NetworkCertificate(validFrom string, days uint64) (string, error) {
 	w, err := governance.Validity(validFrom, days)
 	if err != nil {
 		return "", err
 	}
-	real, _, err := a.service()
+	real, _, err := a.standInIssuer()
 	if err != nil {
 		return "", err
 	}
-	pem, err := a.like(real, w)
+	pem, err := a.issueStandInCert(real, w)
 	return string(pem), err
 }

@@ -43,14 +43,14 @@ type Certificate struct {
 }
 
 const (
-	hexLine     = 32 // bytes of a binary value in one line
-	maxJSON     = 32 << 10
-	pemHead     = "-----BEGIN "
-	keyStandsIn = "unchanged" // for a certificate that the stand-in key made
+	hexLine        = 32 // bytes of a binary value in one line
+	maxJSON        = 32 << 10
+	pemHead        = "-----BEGIN "
+	standInKeyText = "unchanged" // for a certificate that the stand-in key made
 )
 
-// size returns about how many bytes a value takes in a preview.
-func (v *Value) size() (n int) {
+// approxSize returns about how many bytes a value takes in a preview.
+func (v *Value) approxSize() (n int) {
 	if v == nil {
 		return 0
 	}
@@ -94,31 +94,31 @@ func rawText(b []byte) string {
 	return text.String()
 }
 
-// shown is a value with its text for people.
-type shown struct {
+// renderedValue is a value with its text for people.
+type renderedValue struct {
 	value   *Value
 	text    string
 	omitted int // lines of the value that the text lacks
 }
 
-// render finds out the kind of a value, and describes it.
-func (r *rehearsal) render(table string, b []byte) shown {
+// renderValue finds out the kind of a value, and describes it.
+func (r *dryRun) renderValue(table string, b []byte) renderedValue {
 	digest := sha256.Sum256(b)
 	v := &Value{Size: len(b), SHA256: hex.EncodeToString(digest[:])}
 	switch {
 	case bytes.Equal(b, tables.Z8):
 		v.Kind = "present"
-		return shown{value: v, text: "present\n"}
+		return renderedValue{value: v, text: "present\n"}
 	case table == tables.ModulesBytecode: // compiled from the modules, and never run
-		return shown{value: v, text: v.binary(b)}
+		return renderedValue{value: v, text: v.renderBinary(b)}
 	case len(b) > maxValue:
-		return shown{v, v.binary(b), 1 + bytes.Count(b, []byte("\n"))}
+		return renderedValue{v, v.renderBinary(b), 1 + bytes.Count(b, []byte("\n"))}
 	}
-	return shown{value: v, text: r.describe(v, table, b)}
+	return renderedValue{value: v, text: r.renderText(v, table, b)}
 }
 
-// describe returns all of a value as text. Code is returned byte for byte.
-func (r *rehearsal) describe(v *Value, table string, b []byte) string {
+// renderText returns all of a value as text. Code is returned byte for byte.
+func (r *dryRun) renderText(v *Value, table string, b []byte) string {
 	v.Kind = "text"
 	if table == tables.ModulesTable && utf8.Valid(b) {
 		return string(b)
@@ -127,29 +127,29 @@ func (r *rehearsal) describe(v *Value, table string, b []byte) string {
 	s, isString := doc.Str()
 	switch {
 	case err != nil && !isText(b):
-		return v.binary(b) + rawText(b)
+		return v.renderBinary(b) + rawText(b)
 	case err != nil:
 		s = string(b)
 	case !isString:
-		return r.json(v, doc)
+		return r.renderJSON(v, doc)
 	case table == tables.Constitution:
 		return s
 	}
-	if v.Certificates = r.certificates(s); len(v.Certificates) > 0 {
-		v.Kind, s = "certificate", describeAll(v.Certificates, "\n", "\n")
+	if v.Certificates = r.parseCertificates(s); len(v.Certificates) > 0 {
+		v.Kind, s = "certificate", formatCertificates(v.Certificates, "\n", "\n")
 	}
 	return strings.TrimSuffix(s, "\n") + "\n"
 }
 
-// binary returns a line with the size and the digest of a binary value.
-func (v *Value) binary(b []byte) string {
+// renderBinary returns a line with the size and the digest of a binary value.
+func (v *Value) renderBinary(b []byte) string {
 	v.Kind, v.Hex = "binary", hex.EncodeToString(b[:min(len(b), hexLine)])
 	return fmt.Sprintf("%d bytes, SHA-256 %s\n", v.Size, v.SHA256)
 }
 
-// json returns a document as indented lines.
-func (r *rehearsal) json(v *Value, doc jsondoc.Value) string {
-	doc, depth := r.readable(doc)
+// renderJSON returns a document as indented lines.
+func (r *dryRun) renderJSON(v *Value, doc jsondoc.Value) string {
+	doc, depth := r.normalizeJSON(doc)
 	v.Kind = "json"
 	if compact := doc.Append(nil); len(compact) <= maxJSON && depth <= diff.MaxNested {
 		v.JSON = compact
@@ -157,11 +157,11 @@ func (r *rehearsal) json(v *Value, doc jsondoc.Value) string {
 	return strings.Join(diff.JSON(doc), "\n") + "\n"
 }
 
-// readable returns a document with sorted members and described certificates, and its depth.
-func (r *rehearsal) readable(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
+// normalizeJSON returns a document with sorted members and described certificates, and its depth.
+func (r *dryRun) normalizeJSON(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
 	inner := func(v *jsondoc.Value) {
 		var below int
-		*v, below = r.readable(*v)
+		*v, below = r.normalizeJSON(*v)
 		depth = max(depth, below+1)
 	}
 	items, members := doc.Items(), doc.Members()
@@ -173,45 +173,46 @@ func (r *rehearsal) readable(doc jsondoc.Value) (_ jsondoc.Value, depth int) {
 	}
 	slices.SortFunc(members, func(a, b jsondoc.Member) int { return cmp.Compare(a.Name, b.Name) })
 	s, _ := doc.Str()
-	if certs := r.certificates(s); len(certs) > 0 {
-		doc = jsondoc.Text(describeAll(certs, ", ", "; "))
+	if certs := r.parseCertificates(s); len(certs) > 0 {
+		doc = jsondoc.Text(formatCertificates(certs, ", ", "; "))
 	}
 	return doc, depth
 }
 
-// certificates returns the certificates of a PEM text, or none if the text has anything else.
-func (r *rehearsal) certificates(s string) (list []Certificate) {
+// parseCertificates returns the certificates of a PEM text, or none if the text has anything else.
+func (r *dryRun) parseCertificates(s string) (list []Certificate) {
 	if !strings.HasPrefix(s, pemHead) {
 		return nil
 	}
-	var again []byte
+	var reencoded []byte
 	for block, rest := pem.Decode([]byte(s)); block != nil; block, rest = pem.Decode(rest) {
 		cert, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
 			return nil
 		}
-		list = append(list, r.certificate(cert))
+		list = append(list, r.summariseCertificate(cert))
 		bare := &pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}
-		again = append(again, pem.EncodeToMemory(bare)...)
+		reencoded = append(reencoded, pem.EncodeToMemory(bare)...)
 	}
 	// The decoder skips whatever stands between and after the blocks.
 	unwrap := strings.NewReplacer("\n", "", "\r", "")
-	if unwrap.Replace(string(again)) != unwrap.Replace(s) {
+	if unwrap.Replace(string(reencoded)) != unwrap.Replace(s) {
 		return nil
 	}
 	return list
 }
 
-// describeAll joins the parts of each certificate by within, and the certificates by between.
-func describeAll(certs []Certificate, within, between string) string {
+// formatCertificates joins the parts of each certificate by within, and the certificates by
+// between.
+func formatCertificates(certs []Certificate, within, between string) string {
 	texts := make([]string, len(certs))
 	for i, c := range certs {
-		texts[i] = strings.Join(c.lines(), within)
+		texts[i] = strings.Join(c.formatLines(), within)
 	}
 	return strings.Join(texts, between)
 }
 
-func (r *rehearsal) certificate(cert *x509.Certificate) Certificate {
+func (r *dryRun) summariseCertificate(cert *x509.Certificate) Certificate {
 	c := Certificate{
 		Subject: cert.Subject.String(), ID: keys.CertID(cert.Raw), Key: keys.CertKeyID(cert),
 		NotBefore: cert.NotBefore.UTC().Format(time.RFC3339),
@@ -219,12 +220,12 @@ func (r *rehearsal) certificate(cert *x509.Certificate) Certificate {
 	}
 	if key, ok := cert.PublicKey.(*ecdsa.PublicKey); ok && r.standIn != nil &&
 		keys.SamePublicKey(key, r.standIn.ServiceKey.Public()) {
-		c.Key, c.ID = keyStandsIn, "" // the real one is only made when the proposal is accepted
+		c.Key, c.ID = standInKeyText, "" // the real one is only made when the proposal is accepted
 	}
 	return c
 }
 
-func (c Certificate) lines() []string {
+func (c Certificate) formatLines() []string {
 	lines := []string{"certificate of " + escape.Line(c.Subject)}
 	if c.ID != "" {
 		lines = append(lines, "id "+c.ID)

@@ -23,7 +23,8 @@ func TestRowsHideNothing(t *testing.T) {
 		"a member twice":       {"t", `{"a":1}`, `{"a":2,"a":1}`, `+{"a":2,"a":1}`},
 		"late in binary data":  {"t", "", strings.Repeat("\xff", 99) + "\xab", "ffab"},
 	} {
-		row := new(rehearsal).row(c.table, write{value: []byte(c.new)}, []byte(c.old), c.old != "")
+		row := new(dryRun).diffRow(c.table, rowWrite{value: []byte(c.new)}, []byte(c.old),
+			c.old != "")
 		if text := strings.Join(row.Lines, "\n"); !strings.Contains(text, c.want) || row.Omitted > 0 {
 			t.Errorf("%s: %d omitted, %q", name, row.Omitted, text)
 		}
@@ -31,10 +32,11 @@ func TestRowsHideNothing(t *testing.T) {
 }
 
 func TestRowsWithoutRoomAreCounted(t *testing.T) {
-	r := new(rehearsal)
-	row := r.row(tables.ModulesTable, write{value: []byte(strings.Repeat("a\n", 100))}, nil, false)
-	row.fit(rowBytes + 30*(lineBytes+len("+a")))
-	huge := r.row("t", write{value: make([]byte, maxValue+1)}, nil, false)
+	r := new(dryRun)
+	row := r.diffRow(tables.ModulesTable, rowWrite{value: []byte(strings.Repeat("a\n", 100))}, nil,
+		false)
+	row.truncateToFit(rowBytes + 30*(lineBytes+len("+a")))
+	huge := r.diffRow("t", rowWrite{value: make([]byte, maxValue+1)}, nil, false)
 	result := Result{
 		Warnings: []Warning{{Code: "Other"}}, Changes: []TableChanges{{Rows: []Row{row, huge}}},
 		Omitted: Omitted{Rows: map[string]int{"t": 2}},

@@ -8,26 +8,27 @@ import (
 	"concordat/ledger/keys"
 )
 
-// holder is the person who has one encryption key, and with it the shares of these members.
-type holder struct {
+// keyHolder is the person who has one encryption key, and with it the shares of these members.
+type keyHolder struct {
 	members      []string
 	participants uint64
 	owner        bool
 }
 
-// decrypts reports whether the holder can open the ledger alone.
-func (h holder) decrypts(threshold uint64) bool {
+// canDecryptAlone reports whether the holder can open the ledger alone.
+func (h keyHolder) canDecryptAlone(threshold uint64) bool {
 	return h.owner || h.participants >= max(threshold, 1)
 }
 
-// holders returns the holders of one state, by key. Members who are not active yet are included,
-// since they get their share without another vote.
-func holders(ids []string, read func(table, key string) ([]byte, bool)) map[string]holder {
-	all := map[string]holder{}
+// groupKeyHolders returns the holders of one state, by key. Members who are not active yet are
+// included, since they get their share without another vote.
+func groupKeyHolders(ids []string,
+	read func(table, key string) ([]byte, bool)) map[string]keyHolder {
+	all := map[string]keyHolder{}
 	for _, id := range ids {
 		pem, _ := read(tables.MembersEncryption, id)
 		key, err := keys.ParseEncryptionPublicPEM(pem)
-		info := decoded[tables.MemberInfo](read(tables.MembersInfo, id))
+		info := decodeOrZero[tables.MemberInfo](read(tables.MembersInfo, id))
 		role := info.EffectiveRole(true)
 		if err != nil || info.Status == "" || role == tables.NonParticipant {
 			continue
@@ -44,8 +45,8 @@ func holders(ids []string, read func(table, key string) ([]byte, bool)) map[stri
 }
 
 // checkShares warns if fewer people could decrypt the ledger.
-func (c *comparison) checkShares() {
-	old, now := rowsOf[tables.ServiceConfig](c, tables.ServiceConfigTable, single)
+func (c *stateComparison) checkShares() {
+	old, now := decodeBoth[tables.ServiceConfig](c, tables.ServiceConfigTable, singleKey)
 	lowered := now.RecoveryThreshold < old.RecoveryThreshold
 	if lowered {
 		c.warn(ThresholdLowered,
@@ -55,80 +56,82 @@ func (c *comparison) checkShares() {
 		c.changes[tables.MembersEncryption] == nil {
 		return
 	}
-	ids := c.keys(tables.MembersEncryption)
-	before, after := holders(ids, c.before), holders(ids, c.after)
+	ids := c.allKeys(tables.MembersEncryption)
+	before, after := groupKeyHolders(ids, c.rowBefore), groupKeyHolders(ids, c.rowAfter)
 	var alone []string
 	for _, key := range sortedKeys(after) {
 		was, is := before[key], after[key]
 		var names []string
 		for _, id := range is.members {
-			names = append(names, c.member(id))
+			names = append(names, c.formatMember(id))
 		}
 		if len(names) > max(len(was.members), 1) {
 			c.warn(EncryptionKeyShared,
-				"Members %s have the same encryption key: one person could open all their recovery shares, with a threshold of %d.", listed(names), now.RecoveryThreshold)
+				"Members %s have the same encryption key: one person could open all their recovery shares, with a threshold of %d.", formatList(names), now.RecoveryThreshold)
 		}
 		switch {
 		case is.owner && (!was.owner || !slices.Equal(was.members, is.members)):
 			c.warn(RecoveryOwner,
 				"As a recovery owner, %s alone could decrypt the whole ledger, past and future.",
-				listed(names))
-		case is.decrypts(now.RecoveryThreshold) && !was.decrypts(old.RecoveryThreshold):
+				formatList(names))
+		case is.canDecryptAlone(now.RecoveryThreshold) &&
+			!was.canDecryptAlone(old.RecoveryThreshold):
 			alone = append(alone, names...)
 		}
 	}
 	if slices.Sort(alone); len(alone) > 0 {
 		c.warn(DecryptsAlone,
-			"With a recovery threshold of %d, one key alone could decrypt the whole ledger, past and future: that of %s.", now.RecoveryThreshold, listed(alone))
+			"With a recovery threshold of %d, one key alone could decrypt the whole ledger, past and future: that of %s.", now.RecoveryThreshold, formatList(alone))
 	}
 }
 
 // checkSealing warns if operators could get at the ledger secret with less help from members.
-func (c *comparison) checkSealing() {
+func (c *stateComparison) checkSealing() {
 	seals := func(n tables.NodeInfo) bool {
 		return n.Status == tables.NodeTrusted && n.WillLocallySealLedgerSecrets
 	}
-	for _, id := range c.written(tables.NodesInfo) {
-		if old, now := rowsOf[tables.NodeInfo](c, tables.NodesInfo, id); seals(now) && !seals(old) {
+	for _, id := range c.writtenKeys(tables.NodesInfo) {
+		if old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id); seals(now) &&
+			!seals(old) {
 			c.warn(NodeSeals,
 				"Node %s seals the ledger secret on its own disk: that machine could recover the whole private ledger without any recovery share.", action.Named("", id))
 		}
 	}
-	old, now := rowsOf[tables.ServiceConfig](c, tables.ServiceConfigTable, single)
+	old, now := decodeBoth[tables.ServiceConfig](c, tables.ServiceConfigTable, singleKey)
 	if now.UnattendedRecovery && !old.UnattendedRecovery {
 		c.warn(UnattendedRecovery,
 			"With unattended recovery, operators of nodes that seal could reopen the service without a vote or a recovery share, also from an older copy of the ledger.")
 	}
-	if len(c.written(tables.NodesReplacement)) > 0 {
+	if len(c.writtenKeys(tables.NodesReplacement)) > 0 {
 		c.warn(NodesWithoutVote,
 			"By the replacement rule, new nodes could get the ledger secret without a vote.")
 	}
 }
 
 // checkPlatforms warns if machines with less protection could get the ledger secret.
-func (c *comparison) checkPlatforms() {
+func (c *stateComparison) checkPlatforms() {
 	const unprotected = "on the virtual platform, which protects nothing: its operator could read and change everything."
-	if len(c.written(tables.NodesVirtualMeasurements))+
-		len(c.written(tables.NodesVirtualHostData)) > 0 {
+	if len(c.writtenKeys(tables.NodesVirtualMeasurements))+
+		len(c.writtenKeys(tables.NodesVirtualHostData)) > 0 {
 		c.warn(WeakPlatform, "A node could join %s", unprotected)
 	}
-	for _, id := range c.written(tables.NodesInfo) {
-		old, now := rowsOf[tables.NodeInfo](c, tables.NodesInfo, id)
+	for _, id := range c.writtenKeys(tables.NodesInfo) {
+		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
 		if now.Status == tables.NodeTrusted && old.Status != tables.NodeTrusted &&
 			now.QuoteInfo.Format == tables.QuoteVirtual && c.hasHardware() {
 			c.warn(WeakPlatform, "Node %s runs %s", action.Named("", id), unprotected)
 		}
 	}
-	for _, status := range c.written(tables.NodesIntelTCB) {
-		old, now := rowsOf[*tables.AcceptedTCB](c, tables.NodesIntelTCB, status)
-		if now != nil && (old == nil || !subset(now.Advisories, old.Advisories)) {
+	for _, status := range c.writtenKeys(tables.NodesIntelTCB) {
+		old, now := decodeBoth[*tables.AcceptedTCB](c, tables.NodesIntelTCB, status)
+		if now != nil && (old == nil || !isSubset(now.Advisories, old.Advisories)) {
 			c.warn(WeakPlatform,
 				"Nodes could join on Intel platforms with known vulnerabilities, of status %s.",
 				action.Label(status))
 		}
 	}
-	for _, cpuid := range c.written(tables.NodesSNPTCB) {
-		if lowerFirmware(rowsOf[tables.TCBVersion](c, tables.NodesSNPTCB, cpuid)) {
+	for _, cpuid := range c.writtenKeys(tables.NodesSNPTCB) {
+		if isFirmwareLowered(decodeBoth[tables.TCBVersion](c, tables.NodesSNPTCB, cpuid)) {
 			c.warn(WeakPlatform,
 				"Nodes could join with older AMD SEV-SNP firmware than today, on processors %s.",
 				action.Label(cpuid))
@@ -137,15 +140,15 @@ func (c *comparison) checkPlatforms() {
 }
 
 // hasHardware reports whether a node on another platform than the virtual one is or was trusted.
-func (c *comparison) hasHardware() bool {
-	return slices.ContainsFunc(c.keys(tables.NodesInfo), func(id string) bool {
-		old, now := rowsOf[tables.NodeInfo](c, tables.NodesInfo, id)
+func (c *stateComparison) hasHardware() bool {
+	return slices.ContainsFunc(c.allKeys(tables.NodesInfo), func(id string) bool {
+		old, now := decodeBoth[tables.NodeInfo](c, tables.NodesInfo, id)
 		return (old.Status == tables.NodeTrusted || now.Status == tables.NodeTrusted) &&
 			now.QuoteInfo.Format != tables.QuoteVirtual
 	})
 }
 
-func lowerFirmware(old, now tables.TCBVersion) bool {
+func isFirmwareLowered(old, now tables.TCBVersion) bool {
 	for _, part := range [][2]*uint64{
 		{old.BootLoader, now.BootLoader}, {old.FMC, now.FMC}, {old.Microcode, now.Microcode},
 		{old.SNP, now.SNP}, {old.TEE, now.TEE},
@@ -157,8 +160,8 @@ func lowerFirmware(old, now tables.TCBVersion) bool {
 	return false
 }
 
-// subset reports whether all items of a are in b.
-func subset(a, b []string) bool {
+// isSubset reports whether all items of a are in b.
+func isSubset(a, b []string) bool {
 	inB := map[string]bool{}
 	for _, item := range b {
 		inB[item] = true

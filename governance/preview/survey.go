@@ -5,8 +5,8 @@ import (
 	"concordat/ledger/kv"
 )
 
-// survey is the state that guards compare before and after.
-type survey struct {
+// stateSummary is the state that guards compare before and after.
+type stateSummary struct {
 	members      map[string]tables.MemberInfo
 	active       []string // members, in byte order
 	keys         map[string]bool
@@ -23,24 +23,24 @@ type survey struct {
 	measurements map[string]int // rows, by table
 }
 
-// measurements are the tables that must have a row before nodes of their platform can join.
-var measurements = []string{
+// measurementTables are the tables that must have a row before nodes of their platform can join.
+var measurementTables = []string{
 	tables.NodesVirtualMeasurements, tables.NodesVirtualHostData, tables.NodesSNPMeasurements,
 	tables.NodesSNPHostData, tables.NodesSNPUVM, tables.NodesCodeIDs,
 }
 
-// look reads the state that tx sees, with its own writes. A member, node or configuration that
-// cannot be read counts as absent, as in votes. So members can also preview the proposal that
-// corrects it.
-func look(tx *kv.Tx) (*survey, error) {
-	s := &survey{
+// readStateSummary reads the state that tx sees, with its own writes. A member, node or
+// configuration that cannot be read counts as absent, as in votes. So members can also preview the
+// proposal that corrects it.
+func readStateSummary(tx *kv.Tx) (*stateSummary, error) {
+	s := &stateSummary{
 		members: map[string]tables.MemberInfo{}, keys: map[string]bool{},
 		nodes: map[string]tables.NodeInfo{}, certs: map[string]string{},
 		users:        len(tables.UserCerts.Keys(tx)),
 		endpoints:    tables.Bytes{Name: tables.EndpointsTable}.Keys(tx),
 		measurements: map[string]int{},
 	}
-	s.people(tx)
+	s.readMembers(tx)
 	tables.Nodes.Readable(tx, func(id string, n tables.NodeInfo) {
 		s.nodes[id] = n
 		if n.Status == tables.NodeTrusted {
@@ -51,13 +51,13 @@ func look(tx *kv.Tx) (*survey, error) {
 		s.certs[id] = string(pem)
 		return true
 	})
-	for _, name := range measurements {
+	for _, name := range measurementTables {
 		s.measurements[name] = tx.Map(name).Size()
 	}
-	return s, s.single(tx)
+	return s, s.readServiceRows(tx)
 }
 
-func (s *survey) people(tx *kv.Tx) {
+func (s *stateSummary) readMembers(tx *kv.Tx) {
 	tables.Members.Readable(tx, func(id string, m tables.MemberInfo) {
 		s.members[id] = m
 		s.keys[id] = tables.MemberKeys.Has(tx, id)
@@ -75,7 +75,7 @@ func (s *survey) people(tx *kv.Tx) {
 	})
 }
 
-func (s *survey) single(tx *kv.Tx) (err error) {
+func (s *stateSummary) readServiceRows(tx *kv.Tx) (err error) {
 	if s.service, _, err = tables.Service.Get(tx); err != nil {
 		return err
 	}

@@ -65,7 +65,7 @@ func (c *Create) Write(tx *kv.Tx) error {
 		return err
 	}
 	dropIdentities(tx)
-	if err := retire(tx, c.NodeID); err != nil {
+	if err := retireOldNodes(tx, c.NodeID); err != nil {
 		return err
 	}
 	info := c.Node
@@ -89,7 +89,7 @@ func (c *Create) writeService(tx *kv.Tx) error {
 	if old.Cert == c.ServiceCert {
 		return errors.New("a recovered service needs a new identity, and this is the one of before")
 	}
-	before, err := created(tx, &old)
+	before, err := creationSeqno(tx, &old)
 	if err != nil {
 		return err
 	}
@@ -136,9 +136,9 @@ func dropIdentities(tx *kv.Tx) {
 	}
 }
 
-// created returns the entry that made a service. Older releases did not record it; they named the
-// entry that last described the service.
-func created(tx *kv.Tx, s *tables.ServiceInfo) (ledger.Seqno, error) {
+// creationSeqno returns the entry that made a service. Older releases did not record it; they named
+// the entry that last described the service.
+func creationSeqno(tx *kv.Tx, s *tables.ServiceInfo) (ledger.Seqno, error) {
 	if s.CurrentServiceCreateTxID == "" {
 		version, _ := tx.Map(tables.ServiceInfoTable).Version(tables.Z8)
 		return version, nil
@@ -150,9 +150,9 @@ func created(tx *kv.Tx, s *tables.ServiceInfo) (ledger.Seqno, error) {
 	return id.Seqno, nil
 }
 
-// retire retires all nodes of the service before. It removes a node that was only ever pending. CCF
-// retires it like the nodes that members trusted, and then gives it every secret.
-func retire(tx *kv.Tx, self string) error {
+// retireOldNodes retires all nodes of the service before. It removes a node that was only ever
+// pending. CCF retires it like the nodes that members trusted, and then gives it every secret.
+func retireOldNodes(tx *kv.Tx, self string) error {
 	var failed error
 	err := tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
 		switch {

@@ -29,21 +29,21 @@ func Finish(tx *kv.Tx, n *governance.Node, old secret.Link) error {
 	if service.Status != tables.ServiceWaiting {
 		return ErrNotWaiting
 	}
-	fresh, err := n.InForce(tx)
+	current, err := n.InForce(tx)
 	if err != nil {
 		return err
 	}
-	if old.Secret == nil || old.Start >= fresh.Start {
-		return fmt.Errorf("the secret of before is from %d, and the new one from %d: this cannot be", old.Start, fresh.Start)
+	if old.Secret == nil || old.Start >= current.Start {
+		return fmt.Errorf("the secret of before is from %d, and the new one from %d: this cannot be", old.Start, current.Start)
 	}
-	if err := endorse(tx, n, &service); err != nil {
+	if err := endorsePreviousIdentity(tx, n, &service); err != nil {
 		return err
 	}
-	start := fresh.Start
-	if err := n.SealPrevious(tx, old, fresh.Secret, &start); err != nil {
+	start := current.Start
+	if err := n.SealPrevious(tx, old, current.Secret, &start); err != nil {
 		return err
 	}
-	if err := n.IssueShares(tx, fresh.Secret, nil); err != nil {
+	if err := n.IssueShares(tx, current.Secret, nil); err != nil {
 		return err
 	}
 	tx.Map(tables.SubmittedSharesTable).Clear()
@@ -82,10 +82,10 @@ func Reopen(tx *kv.Tx, unseal func(*kv.Tx) error) error {
 	return governance.Await(tx, service, tables.RecoveryTypeLocalUnsealing)
 }
 
-// endorse writes the next link of the chain of identities: the new service endorses the key of the
-// one before, for the entries that it signed. If the chain has no link yet, because services of
-// that time wrote none, it begins with this one.
-func endorse(tx *kv.Tx, n *governance.Node, service *tables.ServiceInfo) error {
+// endorsePreviousIdentity writes the next link of the chain of identities: the new service endorses
+// the key of the one before, for the entries that it signed. If the chain has no link yet, because
+// services of that time wrote none, it begins with this one.
+func endorsePreviousIdentity(tx *kv.Tx, n *governance.Node, service *tables.ServiceInfo) error {
 	create, err := ledger.ParseTxID(service.CurrentServiceCreateTxID)
 	if err != nil {
 		return fmt.Errorf("service info names no creating transaction: %w", err)
@@ -103,7 +103,7 @@ func endorse(tx *kv.Tx, n *governance.Node, service *tables.ServiceInfo) error {
 			View: create.View - viewsPerRecovery, Seqno: create.Seqno - 1,
 		},
 	}
-	if id.Start, err = begin(&previous); err != nil {
+	if id.Start, err = epochStart(&previous); err != nil {
 		return fmt.Errorf("the row of %s at %d: %w", tables.IdentityEndorsementTable, stored, err)
 	}
 	if id.EndRoot, err = lastRoot(tx); err != nil {
@@ -112,8 +112,8 @@ func endorse(tx *kv.Tx, n *governance.Node, service *tables.ServiceInfo) error {
 	return n.Vouch(tx, id, &stored)
 }
 
-// begin returns where the stretch of the ledger begins that the key of a row signed.
-func begin(row *tables.IdentityEndorsement) (ledger.TxID, error) {
+// epochStart returns where the stretch of the ledger begins that the key of a row signed.
+func epochStart(row *tables.IdentityEndorsement) (ledger.TxID, error) {
 	if row.EpochEnd == "" {
 		return ledger.ParseTxID(row.EpochBegin)
 	}

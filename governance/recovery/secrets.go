@@ -81,7 +81,7 @@ func Older(tx *kv.Tx, newest *secret.Secret,
 	latest.Secret = newest
 	found := []secret.Link{latest}
 	for row.PreviousLedgerSecret != nil {
-		if found, err = link(found, row.PreviousLedgerSecret, stored); err != nil {
+		if found, err = appendOlderSecret(found, row.PreviousLedgerSecret, stored); err != nil {
 			return nil, err
 		}
 		next := row.PreviousLedgerSecret.PreviousSecretStoredVersion
@@ -142,9 +142,10 @@ func Genuine(tx *kv.Tx, newest *secret.Secret, lastSignature []byte) error {
 	return nil
 }
 
-// link adds a sealed secret to those found, newest first. A service that was opened twice has two
-// rows for one secret. Only the newer row opens with the next secret.
-func link(found []secret.Link, p *tables.PreviousSecret, at ledger.Seqno) ([]secret.Link, error) {
+// appendOlderSecret adds a sealed secret to those found, newest first. A service that was opened
+// twice has two rows for one secret. Only the newer row opens with the next secret.
+func appendOlderSecret(found []secret.Link, p *tables.PreviousSecret,
+	at ledger.Seqno) ([]secret.Link, error) {
 	newer := found[len(found)-1]
 	if p.Version >= newer.Start {
 		return found, nil
@@ -166,7 +167,7 @@ func Hand(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 	var failed error
 	err := tables.Nodes.Each(tx, func(id string, n tables.NodeInfo) bool {
 		if n.Status == tables.NodeTrusted {
-			row[id], failed = seal(links, n.EncryptionPubKey, rand)
+			row[id], failed = sealSecrets(links, n.EncryptionPubKey, rand)
 		}
 		if failed != nil {
 			failed = fmt.Errorf("encryption key of node %s: %w", id, failed)
@@ -183,7 +184,7 @@ func Hand(tx *kv.Tx, links []secret.Link, rand io.Reader) error {
 	return tables.EncryptedSecrets.Put(tx, row)
 }
 
-func seal(links []secret.Link, pem string, rand io.Reader) ([]tables.NodeSecret, error) {
+func sealSecrets(links []secret.Link, pem string, rand io.Reader) ([]tables.NodeSecret, error) {
 	var part []tables.NodeSecret
 	for _, l := range slices.SortedFunc(slices.Values(links), byStart) {
 		sealed, err := keys.EncryptTo(rand, []byte(pem), l.Secret.Bytes())

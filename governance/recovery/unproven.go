@@ -19,8 +19,8 @@ import (
 // ErrUnproven is the reason why everything else has to wait.
 var ErrUnproven = errors.New("this service is recovered from a snapshot alone, which only the members' recovery shares prove: until then a proposal can do nothing but transition_service_to_open")
 
-// deciding are the tables that are needed to decide and to submit shares.
-var deciding = []string{
+// decisionTables are the tables that are needed to decide and to submit shares.
+var decisionTables = []string{
 	tables.ProposalsTable, tables.ProposalsInfoTable, tables.CoseHistoryTable,
 	tables.RecentProposalsTable, tables.HistoryTable, tables.ScriptInputsTable,
 	tables.MembersAcks, tables.LastRecoveryTypeTable, tables.SubmittedSharesTable,
@@ -30,16 +30,16 @@ var deciding = []string{
 // service's certificate.
 func Asks(ws ledger.WriteSet, cert string) error {
 	for _, m := range ws {
-		if !slices.Contains(deciding, m.Name) &&
-			!(m.Name == tables.ServiceInfoTable && awaits(m, cert)) {
+		if !slices.Contains(decisionTables, m.Name) &&
+			!(m.Name == tables.ServiceInfoTable && isAwaitTransition(m, cert)) {
 			return ErrUnproven
 		}
 	}
 	return nil
 }
 
-// awaits reports whether the service only changes its status, to wait for shares.
-func awaits(m ledger.MapWrites, cert string) bool {
+// isAwaitTransition reports whether the service only changes its status, to wait for shares.
+func isAwaitTransition(m ledger.MapWrites, cert string) bool {
 	for _, w := range m.Writes {
 		var s tables.ServiceInfo
 		if jsondoc.Unmarshal(w.Value, &s) != nil ||
@@ -51,16 +51,16 @@ func awaits(m ledger.MapWrites, cert string) bool {
 }
 
 // Asking limits the actions that a constitution reaches while nothing proves it.
-func Asking(tx *kv.Tx, a api.NodeActions) api.NodeActions { return asking{tx, a} }
+func Asking(tx *kv.Tx, a api.NodeActions) api.NodeActions { return unprovenActions{tx, a} }
 
-type asking struct {
-	tx *kv.Tx
-	of api.NodeActions
+type unprovenActions struct {
+	tx    *kv.Tx
+	inner api.NodeActions
 }
 
 // TransitionServiceToOpen implements api.NodeActions. A constitution may have written that the
 // service is a new one. Opening that would deal shares of the ledger secret.
-func (a asking) TransitionServiceToOpen(previous, next []byte) error {
+func (a unprovenActions) TransitionServiceToOpen(previous, next []byte) error {
 	service, _, err := tables.Service.Get(a.tx)
 	if err == nil && service.Status != tables.ServiceRecovering {
 		err = ErrUnproven
@@ -68,24 +68,26 @@ func (a asking) TransitionServiceToOpen(previous, next []byte) error {
 	if err != nil {
 		return err
 	}
-	return a.of.TransitionServiceToOpen(previous, next)
+	return a.inner.TransitionServiceToOpen(previous, next)
 }
 
 // TriggerLedgerRekey implements api.NodeActions, like the methods after it.
-func (asking) TriggerLedgerRekey() error { return ErrUnproven }
+func (unprovenActions) TriggerLedgerRekey() error { return ErrUnproven }
 
-func (asking) TriggerRecoverySharesRefresh() error { return ErrUnproven }
+func (unprovenActions) TriggerRecoverySharesRefresh() error { return ErrUnproven }
 
-func (asking) TriggerLedgerChunk() error { return ErrUnproven }
+func (unprovenActions) TriggerLedgerChunk() error { return ErrUnproven }
 
-func (asking) TriggerSnapshot() error { return ErrUnproven }
+func (unprovenActions) TriggerSnapshot() error { return ErrUnproven }
 
-func (asking) LatestLedgerSecretSeqno() (ledger.Seqno, error) { return 0, ErrUnproven }
+func (unprovenActions) LatestLedgerSecretSeqno() (ledger.Seqno, error) { return 0, ErrUnproven }
 
-func (asking) EndorsedCertificate(string, string, uint64) (string, error) { return "", ErrUnproven }
+func (unprovenActions) EndorsedCertificate(string, string, uint64) (string, error) {
+	return "", ErrUnproven
+}
 
-func (asking) NetworkCertificate(string, uint64) (string, error) { return "", ErrUnproven }
+func (unprovenActions) NetworkCertificate(string, uint64) (string, error) { return "", ErrUnproven }
 
-func (asking) SetJWTPublicSigningKeys(string, []byte, []byte) error { return ErrUnproven }
+func (unprovenActions) SetJWTPublicSigningKeys(string, []byte, []byte) error { return ErrUnproven }
 
-func (asking) RemoveJWTPublicSigningKeys(string) error { return ErrUnproven }
+func (unprovenActions) RemoveJWTPublicSigningKeys(string) error { return ErrUnproven }

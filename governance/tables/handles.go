@@ -34,12 +34,12 @@ func (t Rows[V]) Get(tx *kv.Tx, key string) (v V, ok bool, err error) {
 	if !ok {
 		return v, false, nil
 	}
-	return v, true, t.decode(key, b, &v)
+	return v, true, t.decodeRow(key, b, &v)
 }
 
-func (t Rows[V]) decode(key string, b []byte, v *V) error {
+func (t Rows[V]) decodeRow(key string, b []byte, v *V) error {
 	if err := jsondoc.Unmarshal(b, v); err != nil {
-		return &RowError{Table: t.Name, Key: key, Err: faultOf(err)}
+		return &RowError{Table: t.Name, Key: key, Err: translateJSONError(err)}
 	}
 	return nil
 }
@@ -62,7 +62,7 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 	var err error
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if err = t.decode(key, b, &v); err != nil {
+		if err = t.decodeRow(key, b, &v); err != nil {
 			return false
 		}
 		return f(key, v)
@@ -74,7 +74,7 @@ func (t Rows[V]) Each(tx *kv.Tx, f func(key string, v V) bool) error {
 func (t Rows[V]) Readable(tx *kv.Tx, f func(key string, v V)) {
 	Bytes(t).Each(tx, func(key string, b []byte) bool {
 		var v V
-		if t.decode(key, b, &v) == nil {
+		if t.decodeRow(key, b, &v) == nil {
 			f(key, v)
 		}
 		return true

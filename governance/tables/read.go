@@ -23,14 +23,14 @@ func (f *Fault) Error() string {
 // and of a table that may have any bytes.
 func Read(table string, row []byte) error {
 	t, known := Find(table)
-	if !known || t.read == nil {
+	if !known || t.validate == nil {
 		return nil
 	}
-	return faultOf(t.read(row))
+	return translateJSONError(t.validate(row))
 }
 
-// faultOf translates a decoder's error from the terms of Go into those of JSON.
-func faultOf(err error) error {
+// translateJSONError translates a decoder's error from the terms of Go into those of JSON.
+func translateJSONError(err error) error {
 	var kind *json.UnmarshalTypeError
 	if errors.As(err, &kind) {
 		return &Fault{
@@ -41,17 +41,17 @@ func faultOf(err error) error {
 	return err
 }
 
-func as[V any](row []byte) error {
+func decodeAs[V any](row []byte) error {
 	var v V
 	return jsondoc.Unmarshal(row, &v)
 }
 
-func asRuntimeOptions(row []byte) error {
+func decodeRuntimeOptions(row []byte) error {
 	_, err := ParseRuntimeOptions(row)
 	return err
 }
 
-func asCertificate(row []byte) error {
+func decodeCertificate(row []byte) error {
 	_, err := keys.ParseCertPEM(row)
 	return err
 }

@@ -18,79 +18,79 @@ type Table struct {
 	Writer Writer
 	// Check decodes a row and encodes it again as native code would. Nil for tables of raw bytes.
 	Check func(row []byte) ([]byte, error)
-	// read reads a row as the service does when it needs it, see Read.
-	read func(row []byte) error
+	// validate reads a row as the service does when it needs it, see Read.
+	validate func(row []byte) error
 }
 
-// readBy returns t with another read function, for rows that hold more than the service reads, or
-// that are not JSON.
-func (t Table) readBy(f func(row []byte) error) Table {
-	t.read = f
+// withValidator returns t with another read function, for rows that hold more than the service
+// reads, or that are not JSON.
+func (t Table) withValidator(f func(row []byte) error) Table {
+	t.validate = f
 	return t
 }
 
 // All has every framework table, governance first. It tells a reader of a ledger the type of each
 // row.
 var All = []Table{
-	cellOf[string](Constitution, Script),
-	cellOf[ServiceInfo](ServiceInfoTable, Script),
-	cellOf[ServiceConfig](ServiceConfigTable, Script),
-	cellOf[string](PreviousServiceIdentityTable, Native),
-	raw(MembersCerts).readBy(asCertificate), raw(MembersEncryption),
-	rowsOf[MemberInfo](MembersInfo, Script),
-	rowsOf[MemberAck](MembersAcks, Script),
-	raw(UsersCerts),
-	rowsOf[UserInfo](UsersInfo, Script),
-	rowsOf[NodeInfo](NodesInfo, Script),
-	raw(NodesEndorsedCerts).readBy(asCertificate),
-	rowsOf[string](NodesCodeIDs, Script),
-	rowsOf[string](NodesVirtualMeasurements, Script),
-	raw(NodesVirtualHostData),
-	rowsOf[string](NodesSNPMeasurements, Script),
-	rowsOf[string](NodesSNPHostData, Script),
-	rowsOf[map[string]UVMFeed](NodesSNPUVM, Script),
-	rowsOf[TCBVersion](NodesSNPTCB, Script),
-	rowsOf[AcceptedTCB](NodesIntelTCB, Script),
-	cellOf[ReplacementRule](NodesReplacement, Script),
-	cellOf[RenewalRule](CertificateRenewal, Script),
-	rowsOf[Model](ModelsTable, Script),
-	cellOf[RecordingRule](RootRecording, Script),
-	raw(ProposalsTable),
-	rowsOf[ProposalInfo](ProposalsInfoTable, Script),
-	rowsOf[[]byte](CoseHistoryTable, Native),
-	rowsOf[string](RecentProposalsTable, Native),
-	rowsOf[jsondoc.Opaque](HistoryTable, Native),
-	raw(ModulesTable), raw(ModulesBytecode), rawCell(ModulesEngine),
-	cellOf[bool](InterpreterFlush, Script),
-	cellOf[jsondoc.Opaque](JSRuntimeOptions, Script).readBy(asRuntimeOptions),
-	rowsOf[jsondoc.Opaque](EndpointsTable, Script),
-	rowsOf[string](CACertBundlesTable, Script),
-	rowsOf[jsondoc.Opaque](JWTIssuersTable, Script).readBy(as[JWTIssuer]),
-	rowsOf[[]JWTKey](JWTKeysTable, Native),
-	rowsOf[jsondoc.Opaque](JWTKeysCerts, Native),
-	raw(JWTKeysLegacy), raw(JWTKeysLegacyPlural), raw(JWTKeyIssuerLegacy),
+	jsonCell[string](Constitution, Script),
+	jsonCell[ServiceInfo](ServiceInfoTable, Script),
+	jsonCell[ServiceConfig](ServiceConfigTable, Script),
+	jsonCell[string](PreviousServiceIdentityTable, Native),
+	rawTable(MembersCerts).withValidator(decodeCertificate), rawTable(MembersEncryption),
+	jsonTable[MemberInfo](MembersInfo, Script),
+	jsonTable[MemberAck](MembersAcks, Script),
+	rawTable(UsersCerts),
+	jsonTable[UserInfo](UsersInfo, Script),
+	jsonTable[NodeInfo](NodesInfo, Script),
+	rawTable(NodesEndorsedCerts).withValidator(decodeCertificate),
+	jsonTable[string](NodesCodeIDs, Script),
+	jsonTable[string](NodesVirtualMeasurements, Script),
+	rawTable(NodesVirtualHostData),
+	jsonTable[string](NodesSNPMeasurements, Script),
+	jsonTable[string](NodesSNPHostData, Script),
+	jsonTable[map[string]UVMFeed](NodesSNPUVM, Script),
+	jsonTable[TCBVersion](NodesSNPTCB, Script),
+	jsonTable[AcceptedTCB](NodesIntelTCB, Script),
+	jsonCell[ReplacementRule](NodesReplacement, Script),
+	jsonCell[RenewalRule](CertificateRenewal, Script),
+	jsonTable[Model](ModelsTable, Script),
+	jsonCell[RecordingRule](RootRecording, Script),
+	rawTable(ProposalsTable),
+	jsonTable[ProposalInfo](ProposalsInfoTable, Script),
+	jsonTable[[]byte](CoseHistoryTable, Native),
+	jsonTable[string](RecentProposalsTable, Native),
+	jsonTable[jsondoc.Opaque](HistoryTable, Native),
+	rawTable(ModulesTable), rawTable(ModulesBytecode), rawCell(ModulesEngine),
+	jsonCell[bool](InterpreterFlush, Script),
+	jsonCell[jsondoc.Opaque](JSRuntimeOptions, Script).withValidator(decodeRuntimeOptions),
+	jsonTable[jsondoc.Opaque](EndpointsTable, Script),
+	jsonTable[string](CACertBundlesTable, Script),
+	jsonTable[jsondoc.Opaque](JWTIssuersTable, Script).withValidator(decodeAs[JWTIssuer]),
+	jsonTable[[]JWTKey](JWTKeysTable, Native),
+	jsonTable[jsondoc.Opaque](JWTKeysCerts, Native),
+	rawTable(JWTKeysLegacy), rawTable(JWTKeysLegacyPlural), rawTable(JWTKeyIssuerLegacy),
 
-	cellOf[Signature](SignaturesTable, Native),
-	cellOf[[]byte](CoseSignaturesTable, Native),
+	jsonCell[Signature](SignaturesTable, Native),
+	jsonCell[[]byte](CoseSignaturesTable, Native),
 	rawCell(TreeTable),
-	cellOf[RecoveryShares](RecoverySharesTable, Native),
-	cellOf[HistoricalSecret](HistoricalSecretTable, Native),
-	cellOf[map[string][]NodeSecret](EncryptedSecretsTable, Native),
-	rowsOf[[]byte](SubmittedSharesTable, Native),
-	cellOf[SnapshotEvidence](SnapshotEvidenceTable, Native),
-	cellOf[bool](SnapshotRequestTable, Native),
-	cellOf[int64](ChunkRequestTable, Native),
-	cellOf[string](PreviousRootTable, Native),
-	cellOf[IdentityEndorsement](IdentityEndorsementTable, Native),
-	cellOf[string](LastRecoveryTypeTable, Native),
-	cellOf[[]byte](ShareCommitmentsTable, Native),
-	cellOf[bool](SecretOutdatedTable, Native),
-	cellOf[Replacement](ReplacementTable, Native),
-	cellOf[Renewal](RenewalTable, Native),
-	rowsOf[MemberRoot](MemberRootsTable, Native),
-	cellOf[map[string]ScriptInputs](ScriptInputsTable, Native),
+	jsonCell[RecoveryShares](RecoverySharesTable, Native),
+	jsonCell[HistoricalSecret](HistoricalSecretTable, Native),
+	jsonCell[map[string][]NodeSecret](EncryptedSecretsTable, Native),
+	jsonTable[[]byte](SubmittedSharesTable, Native),
+	jsonCell[SnapshotEvidence](SnapshotEvidenceTable, Native),
+	jsonCell[bool](SnapshotRequestTable, Native),
+	jsonCell[int64](ChunkRequestTable, Native),
+	jsonCell[string](PreviousRootTable, Native),
+	jsonCell[IdentityEndorsement](IdentityEndorsementTable, Native),
+	jsonCell[string](LastRecoveryTypeTable, Native),
+	jsonCell[[]byte](ShareCommitmentsTable, Native),
+	jsonCell[bool](SecretOutdatedTable, Native),
+	jsonCell[Replacement](ReplacementTable, Native),
+	jsonCell[Renewal](RenewalTable, Native),
+	jsonTable[MemberRoot](MemberRootsTable, Native),
+	jsonCell[map[string]ScriptInputs](ScriptInputsTable, Native),
 	rawCell(LostTreeTable),
-	raw(legacyInternalValues),
+	rawTable(legacyInternalValues),
 }
 
 // Find returns the description of a framework table.
@@ -103,19 +103,19 @@ func Find(name string) (Table, bool) {
 	return Table{}, false
 }
 
-func raw(name string) Table { return Table{Name: name, Writer: Script} }
+func rawTable(name string) Table { return Table{Name: name, Writer: Script} }
 
 func rawCell(name string) Table { return Table{Name: name, Single: true, Writer: Script} }
 
-func rowsOf[V any](name string, w Writer) Table {
-	return Table{Name: name, Writer: w, Check: check[V], read: as[V]}
+func jsonTable[V any](name string, w Writer) Table {
+	return Table{Name: name, Writer: w, Check: reencodeRow[V], validate: decodeAs[V]}
 }
 
-func cellOf[V any](name string, w Writer) Table {
-	return Table{Name: name, Single: true, Writer: w, Check: check[V], read: as[V]}
+func jsonCell[V any](name string, w Writer) Table {
+	return Table{Name: name, Single: true, Writer: w, Check: reencodeRow[V], validate: decodeAs[V]}
 }
 
-func check[V any](row []byte) ([]byte, error) {
+func reencodeRow[V any](row []byte) ([]byte, error) {
 	var v V
 	if err := jsondoc.Unmarshal(row, &v); err != nil {
 		return nil, err

@@ -18,9 +18,9 @@ type MemberRoot struct {
 	Seqno   ledger.Seqno `json:"seqno"` // of the signature transaction that it names
 }
 
-// perMember is more than the transactions that one recorded root causes: its own, a signature, and
+// txsPerRoot is more than the transactions that one recorded root causes: its own, a signature, and
 // co-signatures with theirs.
-const perMember = 10
+const txsPerRoot = 10
 
 // NextRoot returns the lowest seqno of a root that a member may record. ok is false without a rule.
 // The roots of all members cause fewer transactions than the distance, so roots about roots end.
@@ -34,6 +34,6 @@ func NextRoot(tx *kv.Tx, member string) (next ledger.Seqno, ok bool, err error) 
 		return 1, err == nil, err
 	}
 	members := uint64(len(MemberCerts.Keys(tx)))
-	next = last.Seqno + max(rule.Every, perMember*members)
+	next = last.Seqno + max(rule.Every, txsPerRoot*members)
 	return next, next > last.Seqno, nil
 }

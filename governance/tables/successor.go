@@ -26,8 +26,10 @@ var mayDiffer = map[string]func(*NodeInfo) any{
 	// The service writes these.
 	"ledger_secret_seqno": nil, "retired_committed": nil, "status": nil,
 	// The system may choose ports, and only published addresses concern others.
-	"node_to_node_interface": func(n *NodeInfo) any { return published(n.NodeToNodeInterface) },
-	"rpc_interfaces":         publishedRPC,
+	"node_to_node_interface": func(n *NodeInfo) any {
+		return publishedInterface(n.NodeToNodeInterface)
+	},
+	"rpc_interfaces": publishedRPC,
 	// These repeat parts of the interfaces.
 	"nodehost": nil, "nodeport": nil, "pubhost": nil, "pubport": nil, "rpchost": nil,
 	"rpcport": nil,
@@ -36,11 +38,11 @@ var mayDiffer = map[string]func(*NodeInfo) any{
 // Differences returns the names of the fields, in order, that keep a node from taking the place of
 // another one without a vote.
 func (n *NodeInfo) Differences(old *NodeInfo) (fields []string, err error) {
-	is, err := n.compared()
+	is, err := n.comparableFields()
 	if err != nil {
 		return nil, err
 	}
-	was, err := old.compared()
+	was, err := old.comparableFields()
 	if err != nil {
 		return nil, err
 	}
@@ -54,8 +56,8 @@ func (n *NodeInfo) Differences(old *NodeInfo) (fields []string, err error) {
 	return fields, nil
 }
 
-// compared returns the fields of a row that must be equal, as canonical JSON.
-func (n *NodeInfo) compared() (map[string]string, error) {
+// comparableFields returns the fields of a row that must be equal, as canonical JSON.
+func (n *NodeInfo) comparableFields() (map[string]string, error) {
 	text, err := jsondoc.Marshal(n)
 	if err != nil {
 		return nil, err
@@ -82,8 +84,9 @@ func (n *NodeInfo) compared() (map[string]string, error) {
 	return fields, nil
 }
 
-// published returns an interface with the host that others connect to in place of its addresses.
-func published(raw jsondoc.Opaque) []string {
+// publishedInterface returns an interface with the host that others connect to in place of its
+// addresses.
+func publishedInterface(raw jsondoc.Opaque) []string {
 	i, err := jsondoc.Parse(raw)
 	if err != nil || i.Kind() != jsondoc.Object {
 		return []string{string(raw)}
@@ -97,7 +100,7 @@ func published(raw jsondoc.Opaque) []string {
 func publishedRPC(n *NodeInfo) any {
 	all := map[string][]string{}
 	for name, raw := range n.RPCInterfaces {
-		all[name] = published(raw)
+		all[name] = publishedInterface(raw)
 	}
 	return all
 }

@@ -13,21 +13,21 @@ import (
 	"concordat/ledger/kv"
 )
 
-// recorded replaces the node. It takes what the node made then from the entry.
-type recorded struct {
-	tx              *kv.Tx
-	ws              ledger.WriteSet
-	rekeyed, shared bool
-	err             error // the entry lacks something that the proposal asks for
+// recordedNode replaces the node. It takes what the node made then from the entry.
+type recordedNode struct {
+	tx                    *kv.Tx
+	ws                    ledger.WriteSet
+	rekeyed, sharesIssued bool
+	err                   error // the entry lacks something that the proposal asks for
 }
 
-func (n *recorded) missing(format string, args ...any) error {
+func (n *recordedNode) failMissing(format string, args ...any) error {
 	n.err = fmt.Errorf(format, args...)
 	return n.err
 }
 
 // TriggerLedgerRekey implements api.NodeActions.
-func (n *recorded) TriggerLedgerRekey() error {
+func (n *recordedNode) TriggerLedgerRekey() error {
 	// The conditions only explain a refusal: CCF has other ones.
 	if _, done := n.ws.Single(tables.HistoricalSecretTable); !done {
 		if err := governance.CheckRekey(n.tx); err != nil {
@@ -39,25 +39,25 @@ func (n *recorded) TriggerLedgerRekey() error {
 }
 
 // TriggerRecoverySharesRefresh implements api.NodeActions.
-func (n *recorded) TriggerRecoverySharesRefresh() error {
+func (n *recordedNode) TriggerRecoverySharesRefresh() error {
 	if _, done := n.ws.Single(tables.RecoverySharesTable); !done {
 		if err := governance.CheckRefresh(n.tx); err != nil {
 			return err
 		}
 	}
-	n.shared = true
+	n.sharesIssued = true
 	return nil
 }
 
 // TriggerLedgerChunk implements api.NodeActions. It leaves no trace in tables.
-func (n *recorded) TriggerLedgerChunk() error { return nil }
+func (n *recordedNode) TriggerLedgerChunk() error { return nil }
 
 // TriggerSnapshot implements api.NodeActions. It leaves no trace in tables.
-func (n *recorded) TriggerSnapshot() error { return nil }
+func (n *recordedNode) TriggerSnapshot() error { return nil }
 
 // LatestLedgerSecretSeqno implements api.NodeActions. The number goes into the row of the node that
 // is trusted. Other nodes in the entry have the number of their own time.
-func (n *recorded) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
+func (n *recordedNode) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
 	m, _ := n.ws.Map(tables.NodesInfo)
 	for _, w := range m.Writes {
 		var before, now tables.NodeInfo
@@ -69,11 +69,11 @@ func (n *recorded) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
 			return *now.LedgerSecretSeqno, nil
 		}
 	}
-	return 0, n.missing("a node is trusted, but not recorded with the ledger secret it gets")
+	return 0, n.failMissing("a node is trusted, but not recorded with the ledger secret it gets")
 }
 
 // EndorsedCertificate implements api.NodeActions.
-func (n *recorded) EndorsedCertificate(csrPEM, _ string, _ uint64) (string, error) {
+func (n *recordedNode) EndorsedCertificate(csrPEM, _ string, _ uint64) (string, error) {
 	csr, err := keys.ParseCSR([]byte(csrPEM))
 	if err != nil {
 		return "", err
@@ -86,15 +86,16 @@ func (n *recorded) EndorsedCertificate(csrPEM, _ string, _ uint64) (string, erro
 		}
 		cert, err := keys.ParseCertPEM(w.Value)
 		if err != nil || keys.CertKeyID(cert) != id {
-			return "", n.missing("the certificate recorded for node %.8s is for another key", id)
+			return "", n.failMissing("the certificate recorded for node %.8s is for another key",
+				id)
 		}
 		return string(w.Value), nil
 	}
-	return "", n.missing("a certificate is issued to node %.8s, but not recorded", id)
+	return "", n.failMissing("a certificate is issued to node %.8s, but not recorded", id)
 }
 
 // NetworkCertificate implements api.NodeActions.
-func (n *recorded) NetworkCertificate(string, uint64) (string, error) {
+func (n *recordedNode) NetworkCertificate(string, uint64) (string, error) {
 	before, _, err := tables.Service.Get(n.tx)
 	if err != nil {
 		return "", err
@@ -102,7 +103,7 @@ func (n *recorded) NetworkCertificate(string, uint64) (string, error) {
 	var now tables.ServiceInfo
 	b, ok := n.ws.Single(tables.ServiceInfoTable)
 	if !ok || jsondoc.Unmarshal(b, &now) != nil {
-		return "", n.missing("the service's certificate is renewed, but the new one is not recorded")
+		return "", n.failMissing("the service's certificate is renewed, but the new one is not recorded")
 	}
 	was, err := keys.ParseCertPEM([]byte(before.Cert))
 	if err != nil {
@@ -110,26 +111,26 @@ func (n *recorded) NetworkCertificate(string, uint64) (string, error) {
 	}
 	if is, err := keys.ParseCertPEM([]byte(now.Cert)); err != nil ||
 		keys.CertKeyID(is) != keys.CertKeyID(was) {
-		return "", n.missing("the service's certificate is renewed, but the one recorded is for another key")
+		return "", n.failMissing("the service's certificate is renewed, but the one recorded is for another key")
 	}
 	return now.Cert, nil
 }
 
 // TransitionServiceToOpen implements api.NodeActions.
-func (n *recorded) TransitionServiceToOpen(previous, next []byte) error {
+func (n *recordedNode) TransitionServiceToOpen(previous, next []byte) error {
 	service, ok, err := tables.Service.Get(n.tx)
 	switch {
 	case err != nil:
 		return err
 	case !ok:
-		return n.missing("the proposal opens a service that does not exist")
+		return n.failMissing("the proposal opens a service that does not exist")
 	case service.Status == tables.ServiceOpen || service.Status == tables.ServiceWaiting:
 		return nil
 	case !governance.SameCert(string(next), service.Cert):
-		return n.missing("another service is opened than the one recorded")
+		return n.failMissing("another service is opened than the one recorded")
 	}
 	if service.Status == tables.ServiceOpening {
-		n.shared = true
+		n.sharesIssued = true
 		return n.putService(service, tables.ServiceOpen)
 	}
 	before, _, err := tables.PreviousIdentity.Get(n.tx)
@@ -137,13 +138,13 @@ func (n *recorded) TransitionServiceToOpen(previous, next []byte) error {
 		return err
 	}
 	if !governance.SameCert(string(previous), before) {
-		return n.missing("another service is recovered than the one recorded")
+		return n.failMissing("another service is recovered than the one recorded")
 	}
 	return n.putService(service, tables.ServiceWaiting)
 }
 
 // putService writes a new status. Older releases also recorded when the row was written before.
-func (n *recorded) putService(service tables.ServiceInfo, status tables.ServiceStatus) error {
+func (n *recordedNode) putService(service tables.ServiceInfo, status tables.ServiceStatus) error {
 	var now tables.ServiceInfo
 	if b, ok := n.ws.Single(tables.ServiceInfoTable); ok && jsondoc.Unmarshal(b, &now) == nil &&
 		now.PreviousServiceIdentityVersion != nil {
@@ -174,20 +175,20 @@ var (
 )
 
 // SetJWTPublicSigningKeys implements api.NodeActions.
-func (n *recorded) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
+func (n *recordedNode) SetJWTPublicSigningKeys(issuer string, _, jwks []byte) error {
 	changes, err := jwtkeys.Import(issuer, jwks, jwtTables{n.tx})
-	return n.change(changes, err, errSetKeys)
+	return n.applyKeyChanges(changes, err, errSetKeys)
 }
 
 // RemoveJWTPublicSigningKeys implements api.NodeActions.
-func (n *recorded) RemoveJWTPublicSigningKeys(issuer string) error {
+func (n *recordedNode) RemoveJWTPublicSigningKeys(issuer string) error {
 	changes, err := jwtkeys.Remove(issuer, jwtTables{n.tx})
-	return n.change(changes, err, errRemoveKeys)
+	return n.applyKeyChanges(changes, err, errRemoveKeys)
 }
 
-func (n *recorded) change(changes []jwtkeys.Change, err, shown error) error {
+func (n *recordedNode) applyKeyChanges(changes []jwtkeys.Change, err, scriptErr error) error {
 	if err != nil {
-		return shown
+		return scriptErr
 	}
 	for _, c := range changes {
 		table := tables.Bytes{Name: c.Table}

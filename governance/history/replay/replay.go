@@ -37,29 +37,29 @@ func (r *Replayer) Close() { r.engine.Scripts.(*api.Scripts).Close() }
 
 // Replay implements history.Replayer.
 func (r *Replayer) Replay(ctx context.Context, q history.Question) (history.Answer, error) {
-	node := &recorded{tx: q.Tx, ws: q.Recorded}
+	node := &recordedNode{tx: q.Tx, ws: q.Recorded}
 	steps := governance.Rehearsal{
-		Engine: r.engine.Replaying(q.Inputs, q.Time), Tx: q.Tx, Recorded: outcome(q),
+		Engine: r.engine.Replaying(q.Inputs, q.Time), Tx: q.Tx, Recorded: recordedOutcome(q),
 		Caster: q.Caster, Past: true,
 		Wrap: func(api.NodeActions) api.NodeActions { return node },
 	}
 	var a history.Answer
-	err := decide(ctx, &steps, q, &a)
+	err := replayDecision(ctx, &steps, q, &a)
 	switch {
 	case err != nil:
-		a, err = refused(err)
+		a, err = refusalResult(err)
 	case node.err != nil:
 		a = history.Answer{Refused: node.err.Error()}
 	default:
-		a.NewSecret, a.NewShares = node.rekeyed, node.shared || node.rekeyed
+		a.NewSecret, a.NewShares = node.rekeyed, node.sharesIssued || node.rekeyed
 		a.Unrepeated = steps.Unrepeated
 	}
 	a.Assumed, a.GeneratedKey = steps.Engine.Assumed(), steps.Engine.GeneratedKey()
 	return a, err
 }
 
-// outcome returns the proposal after the entry, nil if that cannot be read.
-func outcome(q history.Question) *tables.ProposalInfo {
+// recordedOutcome returns the proposal after the entry, nil if that cannot be read.
+func recordedOutcome(q history.Question) *tables.ProposalInfo {
 	m, _ := q.Recorded.Map(tables.ProposalsInfoTable)
 	for _, w := range m.Writes {
 		var info tables.ProposalInfo
@@ -70,12 +70,12 @@ func outcome(q history.Question) *tables.ProposalInfo {
 	return nil
 }
 
-// decide runs the steps of a service, in the same order.
-func decide(ctx context.Context, steps *governance.Rehearsal, q history.Question,
+// replayDecision runs the steps of a service, in the same order.
+func replayDecision(ctx context.Context, steps *governance.Rehearsal, q history.Question,
 	a *history.Answer) error {
 	p := &governance.Proposal{ID: q.Proposal, Info: q.Info}
 	if q.New {
-		if err := older(steps.Validate(ctx, q.Text), q, a); err != nil {
+		if err := tolerateLegacyError(steps.Validate(ctx, q.Text), q, a); err != nil {
 			return err
 		}
 	}
@@ -92,16 +92,16 @@ func decide(ctx context.Context, steps *governance.Rehearsal, q history.Question
 	}
 	if a.State == tables.Accepted {
 		if err := steps.Accept(ctx, p, q.Text); err != nil {
-			return older(err, q, a)
+			return tolerateLegacyError(err, q, a)
 		}
 	}
 	a.Writes = q.Tx.WriteSet()
 	return nil
 }
 
-// older notes an error in the constitution of an old release, and continues. Neither validating a
-// proposal nor carrying it out decides it.
-func older(err error, q history.Question, a *history.Answer) error {
+// tolerateLegacyError notes an error in the constitution of an old release, and continues. Neither
+// validating a proposal nor carrying it out decides it.
+func tolerateLegacyError(err error, q history.Question, a *history.Answer) error {
 	var e *governance.Error
 	if !q.Older || !errors.As(err, &e) {
 		return err
@@ -110,8 +110,8 @@ func older(err error, q history.Question, a *history.Answer) error {
 	return nil
 }
 
-// refused returns the answer for a request that the service would not have accepted.
-func refused(err error) (history.Answer, error) {
+// refusalResult returns the answer for a request that the service would not have accepted.
+func refusalResult(err error) (history.Answer, error) {
 	var e *governance.Error
 	if errors.As(err, &e) {
 		return history.Answer{Refused: e.Message}, nil

@@ -34,9 +34,9 @@ func (b *Briefing) Steps(ctx context.Context, text []byte) []action.Step {
 		return steps
 	}
 	if b.directory == nil {
-		var s state
-		_ = s.read(ctx, b.service) // what could be read is used
-		b.directory = s.directory()
+		var s serviceState
+		_ = s.fetchLists(ctx, b.service) // what could be read is used
+		b.directory = s.buildDirectory()
 	}
 	return action.ReadWith(text, b.directory)
 }
@@ -48,8 +48,8 @@ func Opens(text []byte) bool {
 	})
 }
 
-// verdict matches the short form in the warning preview.CannotPass.
-var verdict = regexp.MustCompile(`cannot pass[^.]*`)
+// cannotPassPattern matches the short form in the warning preview.CannotPass.
+var cannotPassPattern = regexp.MustCompile(`cannot pass[^.]*`)
 
 // CannotPass returns words such as "cannot pass: 1 yes, 2 no, 2 needed" for an open proposal that
 // the constitution would not accept with any further votes. It returns "" for others, and if the
@@ -58,13 +58,13 @@ func (b *Briefing) CannotPass(ctx context.Context, p *client.Proposal) string {
 	if p.State != string(tables.Open) || p.Ballots == 0 {
 		return ""
 	}
-	tried, err := b.service.Preview(ctx, p.ID)
+	result, err := b.service.Preview(ctx, p.ID)
 	if err != nil {
 		return ""
 	}
-	for _, w := range tried.Warnings {
+	for _, w := range result.Warnings {
 		if w.Code == preview.CannotPass {
-			return verdict.FindString(w.Text)
+			return cannotPassPattern.FindString(w.Text)
 		}
 	}
 	return ""
@@ -73,15 +73,15 @@ func (b *Briefing) CannotPass(ctx context.Context, p *client.Proposal) string {
 // apiVersion is the version of the governance API whose answers are read here.
 const apiVersion = "?api-version=2024-07-01"
 
-// state has the lists of a service.
-type state struct {
+// serviceState has the lists of a service.
+type serviceState struct {
 	info    *client.ServiceInfo
 	members []client.MemberInfo
 	users   []client.UserInfo
-	nodes   struct{ Value []node }
+	nodes   struct{ Value []nodeListing }
 }
 
-type node struct {
+type nodeListing struct {
 	client.NodeInfo
 	Code, Operator string
 	QuoteInfo      struct {
@@ -90,8 +90,8 @@ type node struct {
 	}
 }
 
-// read asks for all lists, and returns the first error.
-func (s *state) read(ctx context.Context, service *client.Client) error {
+// fetchLists asks for all lists, and returns the first error.
+func (s *serviceState) fetchLists(ctx context.Context, service *client.Client) error {
 	var errs [4]error
 	s.info, errs[0] = service.ServiceInfo(ctx)
 	s.members, errs[1] = service.Members(ctx)
@@ -100,7 +100,7 @@ func (s *state) read(ctx context.Context, service *client.Client) error {
 	return cmp.Or(errs[:]...)
 }
 
-func (s *state) directory() *action.Directory {
+func (s *serviceState) buildDirectory() *action.Directory {
 	d := &action.Directory{
 		Members: map[string]string{}, Users: map[string]string{}, Nodes: map[string]action.Node{},
 	}
@@ -111,7 +111,7 @@ func (s *state) directory() *action.Directory {
 		d.Users[u.ID] = client.NameIn(u.Cert)
 	}
 	for _, n := range s.nodes.Value {
-		d.Nodes[n.ID] = n.described()
+		d.Nodes[n.ID] = n.toActionNode()
 	}
 	if s.info.Status == string(tables.ServiceRecovering) {
 		d.Kept = preview.LastKept(s.info.Created)
@@ -124,7 +124,7 @@ var platforms = map[tables.QuoteFormat]string{
 	tables.QuoteTDX: "TDX",
 }
 
-func (n *node) described() action.Node {
+func (n *nodeListing) toActionNode() action.Node {
 	d := action.Node{
 		Operator: n.Operator, Platform: platforms[n.QuoteInfo.Format], Code: n.Code,
 		Trusted: n.Status == string(tables.NodeTrusted),

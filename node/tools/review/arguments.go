@@ -30,20 +30,20 @@ func Arguments(text []byte, steps []action.Step) []Argument {
 		return []Argument{{Name: "text", Text: string(text)}}
 	}
 	doc, _ := jsondoc.Parse(text) // it is readable
-	list := besides(0, "", doc, "actions")
+	list := unknownMembers(0, "", doc, "actions")
 	for i, item := range doc.Get("actions").Items() {
 		name, named := item.Get("name").Str()
 		args, given := item.Lookup("args")
 		if !named || given && !args.IsNull() && args.Kind() != jsondoc.Object {
-			list = append(list, argument(i+1, "action", item))
+			list = append(list, newArgument(i+1, "action", item))
 			continue
 		}
-		list = append(list, besides(i+1, "beside args: ", item, "name", "args")...)
+		list = append(list, unknownMembers(i+1, "beside args: ", item, "name", "args")...)
 		sentence := ""
 		if i < len(steps) {
 			sentence = steps[i].Sentence
 		}
-		list = append(list, unsaid(i+1, name, args, sentence)...)
+		list = append(list, omittedArguments(i+1, name, args, sentence)...)
 	}
 	for i := range list { // the rows show only the code that counts in the end
 		list[i].InDiff = list[i].InDiff && len(code.Unclear) == 0
@@ -51,8 +51,9 @@ func Arguments(text []byte, steps []action.Step) []Argument {
 	return list
 }
 
-// unsaid returns the arguments of an action that its sentence lacks.
-func unsaid(position int, name string, args jsondoc.Value, sentence string) (list []Argument) {
+// omittedArguments returns the arguments of an action that its sentence lacks.
+func omittedArguments(position int, name string, args jsondoc.Value,
+	sentence string) (list []Argument) {
 	all := sortedJSON(args)
 	if strings.Contains(sentence, all) {
 		return nil
@@ -61,15 +62,15 @@ func unsaid(position int, name string, args jsondoc.Value, sentence string) (lis
 	for _, m := range args.Members() {
 		if files := codeArgument(position, name, m); files != nil {
 			list = append(list, files...)
-		} else if truncated || !says(sentence, name, m) {
-			list = append(list, argument(position, m.Name, m.Value))
+		} else if truncated || !sentenceCovers(sentence, name, m) {
+			list = append(list, newArgument(position, m.Name, m.Value))
 		}
 	}
 	return list
 }
 
-// argument returns a string of several lines as that text, and any other value as JSON.
-func argument(position int, name string, v jsondoc.Value) Argument {
+// newArgument returns a string of several lines as that text, and any other value as JSON.
+func newArgument(position int, name string, v jsondoc.Value) Argument {
 	text, _ := v.Str()
 	if !strings.Contains(text, "\n") {
 		text = string(v.Append(nil))
@@ -77,12 +78,12 @@ func argument(position int, name string, v jsondoc.Value) Argument {
 	return Argument{Action: position, Name: name, Text: text}
 }
 
-// besides returns the members of an object but the known ones.
-func besides(position int, prefix string, v jsondoc.Value, known ...string) []Argument {
+// unknownMembers returns the members of an object but the known ones.
+func unknownMembers(position int, prefix string, v jsondoc.Value, known ...string) []Argument {
 	list := []Argument{}
 	for _, m := range v.Members() {
 		if !slices.Contains(known, m.Name) {
-			list = append(list, argument(position, prefix+m.Name, m.Value))
+			list = append(list, newArgument(position, prefix+m.Name, m.Value))
 		}
 	}
 	return list
@@ -98,9 +99,9 @@ func codeArgument(position int, name string, m jsondoc.Member) []Argument {
 		return nil
 	}
 	metadata := m.Value.Get("metadata")
-	endpoints := indented(metadata.Get("endpoints"))
-	list := slices.Concat(besides(position, "bundle.", m.Value, "metadata", "modules"),
-		besides(position, "bundle.metadata.", metadata, "endpoints"),
+	endpoints := indentJSON(metadata.Get("endpoints"))
+	list := slices.Concat(unknownMembers(position, "bundle.", m.Value, "metadata", "modules"),
+		unknownMembers(position, "bundle.metadata.", metadata, "endpoints"),
 		[]Argument{{Action: position, Name: "endpoints", Text: endpoints, InDiff: true}})
 	for i, module := range m.Value.Get("modules").Items() {
 		file, _ := module.Get("name").Str()
@@ -108,14 +109,15 @@ func codeArgument(position int, name string, m jsondoc.Member) []Argument {
 		list = append(list,
 			Argument{Action: position, Name: "module " + file, Text: source, InDiff: true})
 		list = append(list,
-			besides(position, fmt.Sprintf("bundle.modules[%d].", i), module, "name", "module")...)
+			unknownMembers(position, fmt.Sprintf("bundle.modules[%d].", i), module, "name",
+				"module")...)
 	}
 	return list
 }
 
-// says reports whether the sentence about an action has all of one of its arguments. A short
-// value may be in it by chance, so it counts only if the sentence is about that argument.
-func says(sentence, name string, m jsondoc.Member) bool {
+// sentenceCovers reports whether the sentence about an action has all of one of its arguments. A
+// short value may be in it by chance, so it counts only if the sentence is about that argument.
+func sentenceCovers(sentence, name string, m jsondoc.Member) bool {
 	spec := action.Find(name)
 	if spec == nil || spec.Field(m.Name) == nil {
 		return false

@@ -35,36 +35,36 @@ type App struct {
 func CodeOf(text []byte) *Code {
 	doc, err := jsondoc.Parse(text)
 	c := &Code{Unreadable: err != nil || doc.Get("actions").Kind() != jsondoc.Array}
-	for i, action := range doc.Get("actions").Items() {
-		name, _ := action.Get("name").Str()
-		args, again, known := action.Get("args"), false, true
+	for i, item := range doc.Get("actions").Items() {
+		name, _ := item.Get("name").Str()
+		args, replaces, known := item.Get("args"), false, true
 		switch name {
 		case "set_constitution":
 			var script string
 			if script, known = args.Get("constitution").Str(); known {
-				again, c.Constitution = c.Constitution != nil, &script
+				replaces, c.Constitution = c.Constitution != nil, &script
 			}
 		case "set_js_app":
 			if known = isBundle(args.Get("bundle")); known {
-				again = c.App != nil
+				replaces = c.App != nil
 				c.App = c.readApp(args.Get("bundle"))
 			}
 		case "remove_js_app":
-			again, c.App = c.App != nil, &App{}
+			replaces, c.App = c.App != nil, &App{}
 		default:
 			c.Others = append(c.Others, name)
 		}
-		if again {
-			c.unclear("action %d replaces the code of an earlier action", i+1)
+		if replaces {
+			c.addUnclear("action %d replaces the code of an earlier action", i+1)
 		}
 		if !known {
-			c.unclear("action %d has code in an unknown form", i+1)
+			c.addUnclear("action %d has code in an unknown form", i+1)
 		}
 	}
 	return c
 }
 
-func (c *Code) unclear(format string, args ...any) {
+func (c *Code) addUnclear(format string, args ...any) {
 	c.Unclear = append(c.Unclear, fmt.Sprintf(format, args...))
 }
 
@@ -86,7 +86,7 @@ func (c *Code) readApp(bundle jsondoc.Value) *App {
 	a := &App{bundle.Get("metadata"), map[string]string{}, map[string]string{}}
 	put := func(rows map[string]string, what, key, text string) {
 		if _, twice := rows[key]; twice {
-			c.unclear("%s %q is given twice", what, diff.Cut(key))
+			c.addUnclear("%s %q is given twice", what, diff.Cut(key))
 		}
 		rows[key] = text
 	}
@@ -98,7 +98,7 @@ func (c *Code) readApp(bundle jsondoc.Value) *App {
 	for _, path := range a.Metadata.Get("endpoints").Members() {
 		for _, verb := range path.Value.Members() {
 			put(a.Endpoints, "endpoint", strings.ToUpper(verb.Name)+" "+path.Name,
-				normalJSON(endpointRow(verb.Value)))
+				normalizeJSON(endpointRow(verb.Value)))
 		}
 	}
 	return a
@@ -116,33 +116,33 @@ func endpointRow(endpoint jsondoc.Value) []byte {
 	return jsondoc.Fields(row...).Append(nil)
 }
 
-// normalJSON returns a document as indented lines, in one form for all spellings that the default
-// constitution stores as the same value. A text that is not JSON stays as it is.
-func normalJSON(text []byte) string {
+// normalizeJSON returns a document as indented lines, in one form for all spellings that the
+// default constitution stores as the same value. A text that is not JSON stays as it is.
+func normalizeJSON(text []byte) string {
 	var value any
 	d := json.NewDecoder(bytes.NewReader(text))
 	if d.UseNumber(); !json.Valid(text) || d.Decode(&value) != nil {
 		return string(text)
 	}
-	sorted, _ := json.Marshal(normalNumbers(value)) // it was JSON
+	sorted, _ := json.Marshal(normalizeNumbers(value)) // it was JSON
 	doc, err := jsondoc.Parse(sorted)
 	if err != nil {
 		return string(text)
 	}
-	return indented(doc)
+	return indentJSON(doc)
 }
 
-// normalNumbers turns the numbers in a decoded document into float64, except integers that this
+// normalizeNumbers turns the numbers in a decoded document into float64, except integers that this
 // would round.
-func normalNumbers(value any) any {
+func normalizeNumbers(value any) any {
 	switch v := value.(type) {
 	case map[string]any:
 		for name := range v {
-			v[name] = normalNumbers(v[name])
+			v[name] = normalizeNumbers(v[name])
 		}
 	case []any:
 		for i := range v {
-			v[i] = normalNumbers(v[i])
+			v[i] = normalizeNumbers(v[i])
 		}
 	case json.Number:
 		f, err := v.Float64()
@@ -153,4 +153,4 @@ func normalNumbers(value any) any {
 	return value
 }
 
-func indented(doc jsondoc.Value) string { return strings.Join(diff.JSON(doc), "\n") + "\n" }
+func indentJSON(doc jsondoc.Value) string { return strings.Join(diff.JSON(doc), "\n") + "\n" }

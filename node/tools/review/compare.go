@@ -49,12 +49,12 @@ func Compare(text []byte, build string) (*Comparison, error) {
 		if info.IsDir() {
 			file = filepath.Join(build, constitutionFile)
 		}
-		if err := c.constitution(*code.Constitution, file); err != nil {
+		if err := c.compareConstitution(*code.Constitution, file); err != nil {
 			return nil, err
 		}
 	}
 	if code.App != nil {
-		c.app(code.App, build)
+		c.compareApp(code.App, build)
 	}
 	switch {
 	case code.Unreadable:
@@ -66,7 +66,7 @@ func Compare(text []byte, build string) (*Comparison, error) {
 	return c, nil
 }
 
-func (c *Comparison) constitution(proposed, file string) error {
+func (c *Comparison) compareConstitution(proposed, file string) error {
 	c.Compared = append(c.Compared, "constitution")
 	own := map[string]string{}
 	text, err := textfile.File(file, maxConstitution)
@@ -77,24 +77,24 @@ func (c *Comparison) constitution(proposed, file string) error {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	c.add("file", own, map[string]string{constitutionFile: proposed})
+	c.addDifferences("file", own, map[string]string{constitutionFile: proposed})
 	return nil
 }
 
-func (c *Comparison) app(proposed *App, build string) {
+func (c *Comparison) compareApp(proposed *App, build string) {
 	c.Compared = append(c.Compared, "application")
-	own, err := builtApp(build)
+	own, err := buildApp(build)
 	if err != nil {
 		c.Problems = append(c.Problems,
 			"the proposal replaces the application, and none was built: "+err.Error())
 		return
 	}
-	c.add("module", own.Modules, proposed.Modules)
-	c.add("endpoint", own.Endpoints, proposed.Endpoints)
-	c.add("file", own.otherMetadata(), proposed.otherMetadata())
+	c.addDifferences("module", own.Modules, proposed.Modules)
+	c.addDifferences("endpoint", own.Endpoints, proposed.Endpoints)
+	c.addDifferences("file", own.otherMetadata(), proposed.otherMetadata())
 }
 
-func builtApp(build string) (*App, error) {
+func buildApp(build string) (*App, error) {
 	b, err := bundle.Build(build)
 	if err != nil {
 		return nil, err
@@ -115,16 +115,16 @@ func (a *App) otherMetadata() map[string]string {
 			rest = append(rest, m)
 		}
 	}
-	return map[string]string{metadataFile: normalJSON(jsondoc.Fields(rest...).Append(nil))}
+	return map[string]string{metadataFile: normalizeJSON(jsondoc.Fields(rest...).Append(nil))}
 }
 
-// inProposal names the change of a row from the point of view of the build.
-var inProposal = map[string]string{"added": "extra", "removed": "missing", "changed": "different"}
+// changeLabels names the change of a row from the point of view of the build.
+var changeLabels = map[string]string{"added": "extra", "removed": "missing", "changed": "different"}
 
-func (c *Comparison) add(what string, own, proposed map[string]string) {
-	for _, row := range (table{old: own, new: proposed}).rows() {
+func (c *Comparison) addDifferences(what string, own, proposed map[string]string) {
+	for _, row := range (codeTable{old: own, new: proposed}).diffRows() {
 		c.Differences = append(c.Differences,
-			Difference{what, row.Key, inProposal[row.Change], row.Lines})
+			Difference{what, row.Key, changeLabels[row.Change], row.Lines})
 	}
 }
 

@@ -49,10 +49,10 @@ func Extract(dir string, text []byte) ([]File, error) {
 		return nil, err
 	}
 	defer root.Close()
-	x, code := &extraction{root: root}, CodeOf(text)
-	err = x.write(File{Path: proposalFile}, string(text))
+	x, code := &fileExtractor{root: root}, CodeOf(text)
+	err = x.createFile(File{Path: proposalFile}, string(text))
 	if err == nil && code.Constitution != nil {
-		err = x.write(File{Path: constitutionFile}, *code.Constitution)
+		err = x.createFile(File{Path: constitutionFile}, *code.Constitution)
 	}
 	if err == nil && code.App != nil && code.App.Modules != nil {
 		err = x.writeApp(code.App)
@@ -60,38 +60,39 @@ func Extract(dir string, text []byte) ([]File, error) {
 	return x.files, err
 }
 
-type extraction struct {
+type fileExtractor struct {
 	root  *os.Root
 	files []File
 }
 
-func (x *extraction) writeApp(a *App) error {
-	if err := x.write(File{Path: metadataFile}, indented(a.Metadata)); err != nil {
+func (x *fileExtractor) writeApp(a *App) error {
+	if err := x.createFile(File{Path: metadataFile}, indentJSON(a.Metadata)); err != nil {
 		return err
 	}
 	for i, name := range slices.Sorted(maps.Keys(a.Modules)) {
 		// The file system may refuse a name, or take it for that of another file or a folder.
-		if isPath(name) && x.write(File{Path: sourceFolder + "/" + name}, a.Modules[name]) == nil {
+		if isSafePath(name) && x.createFile(File{Path: sourceFolder + "/" + name},
+			a.Modules[name]) == nil {
 			continue
 		}
 		renamed := File{Path: fmt.Sprintf("%s/%d.js", renamedFolder, i+1), Module: &name}
-		if err := x.write(renamed, a.Modules[name]); err != nil {
+		if err := x.createFile(renamed, a.Modules[name]); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// isPath reports whether a name is a path that listings show as it is. Hidden files do not count:
-// they would not be read, and editors and git take their settings from them.
-func isPath(name string) bool {
+// isSafePath reports whether a name is a path that listings show as it is. Hidden files do not
+// count: they would not be read, and editors and git take their settings from them.
+func isSafePath(name string) bool {
 	odd := func(part string) bool { return part == "" || part[0] == '.' }
 	return len(name) <= maxPath && filepath.IsLocal(name) && escape.Exact(name) == name &&
 		!strings.ContainsAny(name, `\:`) && !slices.ContainsFunc(strings.Split(name, "/"), odd)
 }
 
-// write creates a file that does not exist yet.
-func (x *extraction) write(file File, content string) error {
+// createFile creates a file that does not exist yet.
+func (x *fileExtractor) createFile(file File, content string) error {
 	if err := x.root.MkdirAll(path.Dir(file.Path), 0o755); err != nil {
 		return err
 	}

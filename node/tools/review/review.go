@@ -38,7 +38,7 @@ func Proposal(ctx context.Context, service *client.Client, id string) (*client.D
 // proposal, whole. If anything is still left out, the first warning says so and Truncated is set.
 func Complete(ctx context.Context, service *client.Client, text []byte, p *client.Preview) error {
 	code := CodeOf(text)
-	changed, err := code.tables(ctx, service)
+	changed, err := code.fetchTables(ctx, service)
 	if err != nil {
 		return err
 	}
@@ -47,9 +47,9 @@ func Complete(ctx context.Context, service *client.Client, text []byte, p *clien
 	for _, t := range changed {
 		differing = append(differing, t.replaceIn(p)...)
 	}
-	missing := omissions(p)
+	missing := describeOmissions(p)
 	if code.Unreadable {
-		missing = append(missing, unreadable)
+		missing = append(missing, unreadableWarning)
 	}
 	if p.Truncated = len(missing) > 0; p.Truncated {
 		first = append(first,
@@ -57,7 +57,8 @@ func Complete(ctx context.Context, service *client.Client, text []byte, p *clien
 	}
 	if len(differing) > 0 {
 		first = append(first, client.Warning{Code: PreviewDiffers, Text: "The node's preview and " +
-			"the text of the proposal disagree about " + some(differing) + ". The node is wrong, " +
+			"the text of the proposal disagree about " + joinFirstFew(differing) +
+			". The node is wrong, " +
 			"the constitution does more than the text says, or the state just changed: ask " +
 			"another node. Rows from the text come first, then the node's."})
 	}
@@ -71,7 +72,7 @@ func Complete(ctx context.Context, service *client.Client, text []byte, p *clien
 // Warnings says why the code may not be all that the proposal sets.
 func (c *Code) Warnings() []client.Warning {
 	if c.Unreadable {
-		return []client.Warning{{Code: diff.IncompleteCode, Text: unreadable}}
+		return []client.Warning{{Code: diff.IncompleteCode, Text: unreadableWarning}}
 	}
 	return c.unclearWarning()
 }
@@ -80,14 +81,16 @@ func (c *Code) unclearWarning() []client.Warning {
 	if len(c.Unclear) == 0 {
 		return []client.Warning{}
 	}
-	return []client.Warning{{Code: CodeUnclear, Text: "In this proposal " + some(c.Unclear) + "."}}
+	return []client.Warning{
+		{Code: CodeUnclear, Text: "In this proposal " + joinFirstFew(c.Unclear) + "."},
+	}
 }
 
-const unreadable = "The text is not a list of actions that this program can read, so its code " +
+const unreadableWarning = "The text is not a list of actions that this program can read, so its code " +
 	"was not checked: read the text itself."
 
-// some joins the first few of a list.
-func some(list []string) string {
+// joinFirstFew joins the first few of a list.
+func joinFirstFew(list []string) string {
 	const few = 5
 	if len(list) > few {
 		return strings.Join(list[:few], "; ") + "; and more"
@@ -99,8 +102,8 @@ func some(list []string) string {
 var cutUncounted = regexp.MustCompile(
 	`^@@ and more|… \(\d+ bytes\)$|\((text|JSON) of \d+ bytes, |^.\d+ bytes, SHA-256 .*…$`)
 
-// omissions returns the sentences that say what a preview lacks.
-func omissions(p *client.Preview) (sentences []string) {
+// describeOmissions returns the sentences that say what a preview lacks.
+func describeOmissions(p *client.Preview) (sentences []string) {
 	var count diff.Omissions
 	cut := p.Truncated
 	for _, t := range p.Changes {

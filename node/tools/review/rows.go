@@ -16,17 +16,18 @@ import (
 	"concordat/node/client"
 )
 
-// table is a table of code: the texts of its rows by key, in force and as proposed.
-type table struct {
+// codeTable is a table of code: the texts of its rows by key, in force and as proposed.
+type codeTable struct {
 	name     string
 	old, new map[string]string
 }
 
-// tables returns the tables that the code would replace. It asks the node for what is in force. If
-// the node does not tell, all of the new code is shown as added.
-func (c *Code) tables(ctx context.Context, service *client.Client) (list []table, err error) {
+// fetchTables returns the tables that the code would replace. It asks the node for what is in
+// force. If the node does not tell, all of the new code is shown as added.
+func (c *Code) fetchTables(ctx context.Context,
+	service *client.Client) (list []codeTable, err error) {
 	if c.Constitution != nil {
-		t := table{name: tables.Constitution, new: map[string]string{"": *c.Constitution}}
+		t := codeTable{name: tables.Constitution, new: map[string]string{"": *c.Constitution}}
 		switch old, err := service.Constitution(ctx); {
 		case err == nil:
 			t.old = map[string]string{"": old}
@@ -38,15 +39,15 @@ func (c *Code) tables(ctx context.Context, service *client.Client) (list []table
 	if c.App == nil {
 		return list, nil
 	}
-	endpoints := table{tables.EndpointsTable, map[string]string{}, c.App.Endpoints}
+	endpoints := codeTable{tables.EndpointsTable, map[string]string{}, c.App.Endpoints}
 	stored, err := service.Endpoints(ctx)
 	if err != nil && !client.NotThere(err) {
 		return nil, err
 	}
 	for key, row := range stored {
-		endpoints.old[key] = normalJSON(row)
+		endpoints.old[key] = normalizeJSON(row)
 	}
-	modules := table{name: tables.ModulesTable, new: map[string]string{}}
+	modules := codeTable{name: tables.ModulesTable, new: map[string]string{}}
 	if modules.old, err = service.Modules(ctx); err != nil && !client.NotThere(err) {
 		return nil, err
 	}
@@ -56,8 +57,8 @@ func (c *Code) tables(ctx context.Context, service *client.Client) (list []table
 	return append(list, endpoints, modules), nil
 }
 
-// rows returns the rows that differ, by key.
-func (t table) rows() (rows []client.PreviewRow) {
+// diffRows returns the rows that differ, by key.
+func (t codeTable) diffRows() (rows []client.PreviewRow) {
 	keys := slices.AppendSeq(slices.Collect(maps.Keys(t.old)), maps.Keys(t.new))
 	slices.Sort(keys)
 	for _, key := range slices.Compact(keys) {
@@ -80,26 +81,26 @@ func (t table) rows() (rows []client.PreviewRow) {
 
 // replaceIn puts the rows of the table into a preview, in place of the node's. It names those on
 // which the node disagrees, and keeps the node's version of them too.
-func (t table) replaceIn(p *client.Preview) (differing []string) {
+func (t codeTable) replaceIn(p *client.Preview) (differing []string) {
 	i := t.indexIn(p)
-	told := map[string]client.PreviewRow{}
+	reported := map[string]client.PreviewRow{}
 	for _, row := range p.Changes[i].Rows {
-		told[row.Key] = row
+		reported[row.Key] = row
 	}
 	listsAll := p.Applies && (!p.Truncated || p.Omitted != nil && p.Omitted.Rows[t.name] == 0)
-	rows, disputed := t.rows(), map[string]bool{}
+	rows, disputed := t.diffRows(), map[string]bool{}
 	for j := range rows {
 		row := &rows[j]
-		theirs, listed := told[row.Key]
-		if listed && t.agrees(row, &theirs, p.Omitted != nil) {
+		theirs, listed := reported[row.Key]
+		if listed && t.rowsAgree(row, &theirs, p.Omitted != nil) {
 			row.Old, row.New = theirs.Old, theirs.New
-			delete(told, row.Key)
+			delete(reported, row.Key)
 		} else if listsAll {
 			disputed[row.Key] = true
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(told)) {
-		rows, disputed[key] = append(rows, told[key]), true
+	for _, key := range slices.Sorted(maps.Keys(reported)) {
+		rows, disputed[key] = append(rows, reported[key]), true
 	}
 	if p.Changes[i].Rows = rows; len(rows) == 0 {
 		p.Changes = slices.Delete(p.Changes, i, i+1)
@@ -120,7 +121,7 @@ type tableChanges = struct {
 }
 
 // indexIn returns the place of the table among the changes, to which it is added if need be.
-func (t table) indexIn(p *client.Preview) int {
+func (t codeTable) indexIn(p *client.Preview) int {
 	i := 0
 	for i < len(p.Changes) && p.Changes[i].Table < t.name {
 		i++
@@ -131,9 +132,9 @@ func (t table) indexIn(p *client.Preview) int {
 	return i
 }
 
-// agrees reports whether a node's row has the same values as ours. wholeJSON is false for nodes
+// rowsAgree reports whether a node's row has the same values as ours. wholeJSON is false for nodes
 // that replace long strings in JSON.
-func (t table) agrees(ours, theirs *client.PreviewRow, wholeJSON bool) bool {
+func (t codeTable) rowsAgree(ours, theirs *client.PreviewRow, wholeJSON bool) bool {
 	same := func(texts map[string]string, rendered json.RawMessage) bool {
 		text, exists := texts[ours.Key]
 		var value struct {
@@ -146,7 +147,7 @@ func (t table) agrees(ours, theirs *client.PreviewRow, wholeJSON bool) bool {
 		stored := []byte(text)
 		switch t.name {
 		case tables.EndpointsTable: // its bytes depend on how JavaScript writes JSON
-			return !wholeJSON || value.JSON == nil || normalJSON(value.JSON) == text
+			return !wholeJSON || value.JSON == nil || normalizeJSON(value.JSON) == text
 		case tables.Constitution:
 			stored = jsondoc.AppendString(nil, text)
 		}
