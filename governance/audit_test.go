@@ -22,7 +22,7 @@ import (
 )
 
 // audit checks what an auditor can demand of every governance ledger.
-func (s *script) audit(t *testing.T) {
+func (s *transcript) audit(t *testing.T) {
 	certs := map[string]string{}
 	for _, e := range s.ledger {
 		for _, m := range e.writes {
@@ -41,7 +41,7 @@ func (s *script) audit(t *testing.T) {
 
 // auditRow checks one row: no proposal ever fails on the ledger, every ballot of a resolved one is
 // accounted for, and every recorded request has its member's signature.
-func (s *script) auditRow(t *testing.T, e entry, table, key string, value []byte,
+func (s *transcript) auditRow(t *testing.T, e entry, table, key string, value []byte,
 	certs map[string]string) {
 	if known, ok := tables.Find(table); ok && known.Check != nil {
 		if _, err := known.Check(value); err != nil {
@@ -61,14 +61,15 @@ func (s *script) auditRow(t *testing.T, e entry, table, key string, value []byte
 		m := fixture.Must(cose.ParseGov(envelope))(t)
 		cert, err := keys.ParseCertPEM([]byte(certs[key]))
 		if err != nil {
-			t.Fatalf("entry %v: request of %s, who is no member: %v", e.id, s.plain(key), err)
+			t.Fatalf("entry %v: request of %s, who is no member: %v", e.id,
+				s.replaceIDsWithNames(key), err)
 		}
 		pub, err := keys.CertKey(cert)
 		if err == nil {
 			err = m.Verify(pub)
 		}
 		if err != nil || m.Kid != key {
-			t.Errorf("entry %v: request recorded for %s: %v", e.id, s.plain(key), err)
+			t.Errorf("entry %v: request recorded for %s: %v", e.id, s.replaceIDsWithNames(key), err)
 		}
 	}
 }
@@ -104,9 +105,9 @@ func auditProposal(t *testing.T, e entry) {
 
 // sharesCmd shows whether the shares on the ledger changed since the last call, and who holds one.
 // It also proves that they open the ledger secret.
-func (s *script) sharesCmd(*datadriven.TestData) string {
+func (s *transcript) sharesCmd(*datadriven.TestData) string {
 	var out string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		row, ok, err := tables.Shares.Get(tx)
 		fixture.Check(s.t, err)
 		if !ok {
@@ -115,7 +116,7 @@ func (s *script) sharesCmd(*datadriven.TestData) string {
 		}
 		var holders []string
 		for id := range row.EncryptedShares {
-			holders = append(holders, s.plain(id))
+			holders = append(holders, s.replaceIDsWithNames(id))
 		}
 		sort.Strings(holders)
 		raw, _ := tables.Bytes{Name: tables.RecoverySharesTable}.Get(tx, string(tables.Z8))
@@ -129,7 +130,7 @@ func (s *script) sharesCmd(*datadriven.TestData) string {
 }
 
 // openSecret recovers the ledger secret from the members' keys, as a recovery does.
-func (s *script) openSecret(tx *kv.Tx, row tables.RecoveryShares) string {
+func (s *transcript) openSecret(tx *kv.Tx, row tables.RecoveryShares) string {
 	config := rowOf(s.t, tx, tables.Config.Get)
 	var opened [][]byte
 	for _, p := range s.people {
@@ -144,10 +145,10 @@ func (s *script) openSecret(tx *kv.Tx, row tables.RecoveryShares) string {
 	if !got.Equal(latest.Secret) {
 		return "they open another secret"
 	}
-	return fmt.Sprintf("they open the secret that is valid from %s", s.since(latest))
+	return fmt.Sprintf("they open the secret that is valid from %s", s.describeSecretStart(latest))
 }
 
-func (s *script) since(link secret.Link) string {
+func (s *transcript) describeSecretStart(link secret.Link) string {
 	if link.Start == 1 {
 		return "the beginning"
 	}

@@ -77,7 +77,7 @@ func FuzzBallot(f *testing.F) {
 	store := kv.NewMemory()
 	f.Cleanup(func() { _ = store.Close() })
 	me, id := strings.Repeat("a", 64), strings.Repeat("1", 64)
-	prepare(f, store, me, id)
+	prepareOpenProposal(f, store, me, id)
 	scripts := api.NewScripts()
 	f.Cleanup(scripts.Close)
 	e := &governance.Engine{Scripts: scripts}
@@ -109,8 +109,8 @@ func FuzzBallot(f *testing.F) {
 	})
 }
 
-// prepare makes an open proposal that one vote does not decide.
-func prepare(f *testing.F, store *kv.Store, me, id string) {
+// prepareOpenProposal makes an open proposal that one vote does not decide.
+func prepareOpenProposal(f *testing.F, store *kv.Store, me, id string) {
 	f.Helper()
 	tx := store.Begin()
 	defer tx.Release()

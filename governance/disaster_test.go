@@ -28,8 +28,8 @@ import (
 	"concordat/tests/fixture/pki"
 )
 
-// lost is the service before the last disaster, for comparison.
-type lost struct {
+// lostService is the service before the last disaster, for comparison.
+type lostService struct {
 	cert  string
 	chain *secret.Chain
 	past  []secret.Link // restored by the members
@@ -39,12 +39,12 @@ type lost struct {
 }
 
 // recoverCmd keeps only what a copy of the service's ledger has, and continues from there.
-func (s *script) recoverCmd(d *datadriven.TestData) string {
+func (s *transcript) recoverCmd(d *datadriven.TestData) string {
 	var name string
 	d.ScanArgs(s.t, "node", &name)
-	last, root := s.cut()
-	s.lost = lost{cert: s.cert, chain: s.chain, dropped: s.lost.dropped}
-	key, cert := s.identity()
+	last, root := s.truncateUnsigned()
+	s.lost = lostService{cert: s.cert, chain: s.chain, dropped: s.lost.dropped}
+	key, cert := s.newIdentity()
 	fresh := fixture.Must(secret.Generate(rand.Reader))(s.t)
 	s.cert, s.chain, s.view = cert, &secret.Chain{}, last.View+2
 	fixture.Check(s.t, s.chain.Add(last.Seqno+1, fresh, nil))
@@ -72,8 +72,8 @@ func (s *script) recoverCmd(d *datadriven.TestData) string {
 	return fmt.Sprintf("%d entries are lost; the service goes on at %v", s.lost.dropped, c.ID())
 }
 
-// cut removes the entries that no signature covers.
-func (s *script) cut() (last ledger.TxID, root ledger.Digest) {
+// truncateUnsigned removes the entries that no signature covers.
+func (s *transcript) truncateUnsigned() (last ledger.TxID, root ledger.Digest) {
 	n := 0
 	for i, e := range s.ledger {
 		for _, m := range e.writes {
@@ -89,17 +89,17 @@ func (s *script) cut() (last ledger.TxID, root ledger.Digest) {
 	for _, e := range s.ledger {
 		root = s.tree.Root()
 		s.store.Apply(e.id, e.writes)
-		s.tree.Append(parsed(s.t, e).Leaf())
+		s.tree.Append(parseEntry(s.t, e).Leaf())
 	}
 	return s.ledger[n-1].id, root
 }
 
-func parsed(t testing.TB, e entry) *ledger.Entry {
+func parseEntry(t testing.TB, e entry) *ledger.Entry {
 	t.Helper()
 	return fixture.Must(ledger.ParseEntry(e.raw))(t)
 }
 
-func (s *script) identity() (*keys.PrivateKey, string) {
+func (s *transcript) newIdentity() (*keys.PrivateKey, string) {
 	key := pki.Key(s.t)
 	cert := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Test Service", validity))(s.t)
 	return key, string(cert)
@@ -111,7 +111,7 @@ func encryptionKey(t testing.TB) string {
 }
 
 // unseal does the node's part when there are enough shares.
-func (s *script) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
+func (s *transcript) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
 	links, err := recovery.Unseal(tx, shares, threshold, func(stored ledger.Seqno) ([]byte, error) {
 		if s.lost.diskFails {
 			return nil, errors.New("the disk does not answer")
@@ -127,7 +127,7 @@ func (s *script) unseal(tx *kv.Tx, shares [][]byte, threshold int) error {
 }
 
 // shareCmd opens a member's share from the ledger, and submits it.
-func (s *script) shareCmd(d *datadriven.TestData) string {
+func (s *transcript) shareCmd(d *datadriven.TestData) string {
 	var by, of, path string
 	d.ScanArgs(s.t, "by", &by)
 	of, path = by, by
@@ -164,7 +164,7 @@ func (s *script) shareCmd(d *datadriven.TestData) string {
 }
 
 // finishCmd does the work of the primary when its nodes have read the private ledger.
-func (s *script) finishCmd(*datadriven.TestData) string {
+func (s *transcript) finishCmd(*datadriven.TestData) string {
 	if len(s.lost.past) == 0 {
 		return s.outcomeOf(s.commit(func(tx *kv.Tx) error {
 			return recovery.Finish(tx, s.engine.Node, secret.Link{})
@@ -187,27 +187,27 @@ func (s *script) finishCmd(*datadriven.TestData) string {
 	return "ok"
 }
 
-func (s *script) secretsCmd(*datadriven.TestData) string {
+func (s *transcript) secretsCmd(*datadriven.TestData) string {
 	return fmt.Sprintf("from %v", s.chain.Starts())
 }
 
-// tell reads the transcript's ledger as an auditor does who runs every script again.
-func (s *script) tell(t *testing.T) {
+// auditHistory reads the transcript's ledger as an auditor does who runs every script again.
+func (s *transcript) auditHistory(t *testing.T) {
 	replayer := replay.New()
 	defer replayer.Close()
 	r := history.New(replayer)
 	for _, e := range s.ledger {
-		ev := fixture.Must(r.Entry(context.Background(), parsed(t, e)))(t)
+		ev := fixture.Must(r.Entry(context.Background(), parseEntry(t, e)))(t)
 		if ev != nil && len(ev.Discrepancies) > 0 {
-			t.Errorf("%v: %s", ev.ID, s.plain(strings.Join(ev.Discrepancies, "; ")))
+			t.Errorf("%v: %s", ev.ID, s.replaceIDsWithNames(strings.Join(ev.Discrepancies, "; ")))
 		}
 	}
 }
 
 // identitiesCmd shows the chain of identities, newest first, as a verifier walks it.
-func (s *script) identitiesCmd(*datadriven.TestData) string {
+func (s *transcript) identitiesCmd(*datadriven.TestData) string {
 	var lines []string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		row, ok, err := tables.Endorsement.Get(tx)
 		for ok && err == nil {
 			lines = append(lines, fmt.Sprintf("%s to %s", row.EpochBegin, row.EpochEnd))
@@ -224,8 +224,8 @@ func (s *script) identitiesCmd(*datadriven.TestData) string {
 }
 
 // statusCmd shows the status of the service on the ledger.
-func (s *script) statusCmd(*datadriven.TestData) (line string) {
-	s.look(func(tx *kv.Tx) {
+func (s *transcript) statusCmd(*datadriven.TestData) (line string) {
+	s.withNewestState(func(tx *kv.Tx) {
 		row := rowOf(s.t, tx, tables.Service.Get)
 		line = fmt.Sprintf("%s, made at %s, recovered %d times", row.Status,
 			row.CurrentServiceCreateTxID, *row.RecoveryCount)
@@ -235,7 +235,7 @@ func (s *script) statusCmd(*datadriven.TestData) (line string) {
 		var handed []string
 		secrets := rowOf(s.t, tx, tables.EncryptedSecrets.Get)
 		for id, part := range secrets {
-			handed = append(handed, fmt.Sprintf("%s (%d)", s.plain(id), len(part)))
+			handed = append(handed, fmt.Sprintf("%s (%d)", s.replaceIDsWithNames(id), len(part)))
 		}
 		sort.Strings(handed)
 		if len(handed) > 0 {

@@ -18,8 +18,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// trio is a service of three active members with a given constitution.
-func trio(t *testing.T, constitution string) *world {
+// newThreeMemberWorld is a service of three active members with a given constitution.
+func newThreeMemberWorld(t *testing.T, constitution string) *world {
 	t.Helper()
 	return threeActive(t, 2).ruledBy(constitution)
 }
@@ -34,8 +34,8 @@ export function apply(proposal, proposalId) { say("apply", arguments) }`
 
 // A proposal that the second vote accepts costs five evaluations, and every function gets exactly
 // the right arguments.
-func TestEvaluations(t *testing.T) {
-	w := trio(t, witness)
+func TestScriptEvaluationsPerVote(t *testing.T) {
+	w := newThreeMemberWorld(t, witness)
 	const text = "{ \"actions\" : [] ,\t\"é\\u0000\":1e2 }\n"
 	p := fixture.Must(w.propose("carol", 1, text))(t)
 	ballot := `console.log("ballot"); export function vote(...args) { console.log("vote " + JSON.stringify(args)); return 1 }`
@@ -81,10 +81,10 @@ func TestOneBallotCannotHoldUpTheOthers(t *testing.T) {
 		"loops later":     "/* endless */ export const vote = () => true;",
 		"throws too much": `export const vote = () => { throw "\x01".repeat(1 << 22) }`,
 	} {
-		w := trio(t, witness)
+		w := newThreeMemberWorld(t, witness)
 		p := fixture.Must(w.propose("carol", 1, "{}"))(t)
 		fixture.Must(w.vote("alice", p.ID, ballot))(t, name)
-		w.engine.Scripts = neverLoads{w.engine.Scripts}
+		w.engine.Scripts = neverLoadingRunner{w.engine.Scripts}
 		for _, voter := range []string{"bob", "carol"} {
 			p = fixture.Must(w.vote(voter, p.ID, yes))(t, name)
 		}
@@ -102,10 +102,10 @@ func TestOneBallotCannotHoldUpTheOthers(t *testing.T) {
 	}
 }
 
-// neverLoads is a runner in which marked scripts never finish loading.
-type neverLoads struct{ governance.Scripts }
+// neverLoadingRunner is a runner in which marked scripts never finish loading.
+type neverLoadingRunner struct{ governance.Scripts }
 
-func (s neverLoads) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
+func (s neverLoadingRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	if strings.Contains(sc.Source, "/* endless */") {
 		return api.Value{},
@@ -119,8 +119,8 @@ func (s neverLoads) Run(ctx context.Context, sc api.Script, args []any, h *api.H
 
 // A ballot that is not a module with a function vote is refused, and nothing is stored. One that
 // loads too slowly fails like a slow call.
-func TestBallotsThatAreNone(t *testing.T) {
-	w := trio(t, witness)
+func TestInvalidBallotModules(t *testing.T) {
+	w := newThreeMemberWorld(t, witness)
 	p := fixture.Must(w.propose("carol", 1, "{}"))(t)
 	name := tables.ProposalsInfoTable + "[" + p.ID + "].ballots[m[" + w.id("alice") + "]]"
 	for ballot, want := range map[string]string{
@@ -148,7 +148,7 @@ func TestBallotsThatAreNone(t *testing.T) {
 		}
 		return nil
 	})
-	w.engine.Scripts = neverLoads{w.engine.Scripts}
+	w.engine.Scripts = neverLoadingRunner{w.engine.Scripts}
 	if p, err := w.vote("alice", p.ID, "/* endless */"); err != nil ||
 		p.Info.State != tables.Open || len(p.Info.Ballots) != 1 {
 		t.Errorf("%+v, %v", p, err)
@@ -158,8 +158,8 @@ func TestBallotsThatAreNone(t *testing.T) {
 // TestConstitutionThatDoesNotLoad: none of its functions can be called. The error says why, without
 // the compiler's output.
 func TestConstitutionThatDoesNotLoad(t *testing.T) {
-	w := trio(t, witness)
-	w.engine.Scripts = neverLoads{w.engine.Scripts}
+	w := newThreeMemberWorld(t, witness)
+	w.engine.Scripts = neverLoadingRunner{w.engine.Scripts}
 	for text, want := range map[string]string{
 		"export function validate(": "Failed to compile public:ccf.gov.constitution[0]",
 		"import 'x'":                "Failed to compile public:ccf.gov.constitution[0]",
@@ -177,7 +177,7 @@ func TestConstitutionThatDoesNotLoad(t *testing.T) {
 
 // The limits of applications do not limit governance.
 func TestTinyRuntimeOptions(t *testing.T) {
-	w := trio(t, witness)
+	w := newThreeMemberWorld(t, witness)
 	for _, row := range []string{`{"max_heap_bytes":0,"max_stack_bytes":0,"max_execution_time_ms":0}`, `{"max_heap_bytes":1,"max_stack_bytes":1,"max_execution_time_ms":1}`, `{"max_execution_time_ms":18446744073709551615}`} {
 		_ = w.commit(func(tx *kv.Tx) error {
 			tx.Map("public:ccf.gov.js_runtime_options").Put(tables.Z8, []byte(row))
@@ -199,7 +199,7 @@ func TestTraces(t *testing.T) {
 export function validate(input) { at(input, "validate"); return { valid: true } }
 export function resolve(proposal, id, votes) { at(proposal, "resolve"); return "Accepted" }
 export function apply(proposal, id) { at(proposal, "apply") }`
-	w := trio(t, source)
+	w := newThreeMemberWorld(t, source)
 	for proposal, want := range map[string][2]string{
 		`{"at":"validate"}`: {
 			"Failed to execute validation: RangeError: deep     at ",
@@ -265,13 +265,13 @@ func TestTrial(t *testing.T) {
 	fixture.Gives(r.Trial(context.Background()))(t, "no member is active")
 }
 
-// slow is a runner in which one export never ends.
-type slow struct {
+// slowRunner is a runner in which one export never ends.
+type slowRunner struct {
 	governance.Scripts
 	export string
 }
 
-func (s slow) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
+func (s slowRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	if sc.Export == s.export {
 		return api.Value{}, &api.ScriptError{
@@ -291,7 +291,7 @@ func TestScriptsThatTakeTooLong(t *testing.T) {
 		"resolve":  "Failed to resolve(): " + tooLong + "\nTrace:     at x",
 	} {
 		w.clock++
-		w.engine.Scripts = slow{scripts, export}
+		w.engine.Scripts = slowRunner{scripts, export}
 		if _, err := w.propose("alice", w.clock, `{"actions":[]}`); err == nil ||
 			!strings.HasPrefix(err.Error(), want) {
 			t.Errorf("%s: %v, want %s", export, err, want)
@@ -299,17 +299,17 @@ func TestScriptsThatTakeTooLong(t *testing.T) {
 	}
 	w.engine.Scripts = scripts
 	p := fixture.Must(w.proposeNext("alice", `{"actions":[]}`))(t)
-	w.engine.Scripts = slow{scripts, "vote"}
-	w.agrees("alice", p.ID, tables.Open)
+	w.engine.Scripts = slowRunner{scripts, "vote"}
+	w.voteAndExpect("alice", p.ID, tables.Open)
 }
 
-// gone is a runner whose caller disconnects in the middle of a ballot.
-type gone struct {
+// disconnectingRunner is a runner whose caller disconnects in the middle of a ballot.
+type disconnectingRunner struct {
 	governance.Scripts
 	leave context.CancelFunc
 }
 
-func (g gone) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
+func (g disconnectingRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	if sc.Export == "vote" {
 		g.leave()
@@ -319,12 +319,12 @@ func (g gone) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 }
 
 // A ballot that was stopped because its caller left has not failed, and the vote is not recorded.
-func TestCallersWhoLeave(t *testing.T) {
+func TestCanceledVoteIsNotRecorded(t *testing.T) {
 	w := aliceAlone(t)
 	p := fixture.Must(w.proposeNext("alice", `{"actions":[]}`))(t)
 	ctx, leave := context.WithCancel(t.Context())
 	w.ctx = ctx
-	w.engine.Scripts = gone{w.engine.Scripts, leave}
+	w.engine.Scripts = disconnectingRunner{w.engine.Scripts, leave}
 	if p, err := w.vote("alice", p.ID, yes); !errors.Is(err, context.Canceled) {
 		t.Errorf("%+v, %v", p, err)
 	}

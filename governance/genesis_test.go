@@ -14,8 +14,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// founding reads the first entry that a CCF service wrote.
-func founding(t *testing.T, dir string) ledger.WriteSet {
+// readRecordedGenesis reads the first entry that a CCF service wrote.
+func readRecordedGenesis(t *testing.T, dir string) ledger.WriteSet {
 	t.Helper()
 	d := fixture.Must(chunk.OpenDir(dir))(t)
 	raw := fixture.Must(d.ReadEntry(1))(t)
@@ -28,7 +28,8 @@ func founding(t *testing.T, dir string) ledger.WriteSet {
 func TestGenesisIsThatOfCCF(t *testing.T) {
 	for _, name := range []string{"solo_js", "trio_log", "owner_p256", "rollback_trio"} {
 		t.Run(name, func(t *testing.T) {
-			want := founding(t, filepath.Join(fixture.Dir(t, "ccf-services"), name, "ledger"))
+			want := readRecordedGenesis(t, filepath.Join(fixture.Dir(t, "ccf-services"), name,
+				"ledger"))
 			store := kv.NewMemory()
 			defer store.Close()
 			store.Apply(governance.GenesisID, want)
@@ -41,7 +42,7 @@ func TestGenesisIsThatOfCCF(t *testing.T) {
 			tx := empty.Begin()
 			defer tx.Release()
 			fixture.Check(t, g.Write(tx))
-			compare(t, tx.WriteSet(), want)
+			compareWriteSets(t, tx.WriteSet(), want)
 		})
 	}
 }
@@ -76,7 +77,7 @@ func configurationOf(t *testing.T, tx *kv.Tx) governance.Genesis {
 	return g
 }
 
-func compare(t *testing.T, got, want ledger.WriteSet) {
+func compareWriteSets(t *testing.T, got, want ledger.WriteSet) {
 	t.Helper()
 	fixture.Equal(t, len(got), len(want), "wrote", "tables")
 	for i := range min(len(got), len(want)) {
@@ -88,7 +89,7 @@ func compare(t *testing.T, got, want ledger.WriteSet) {
 }
 
 // A configuration that cannot work is refused with one sentence.
-func TestFoundingMistakes(t *testing.T) {
+func TestInvalidGenesisIsRefused(t *testing.T) {
 	alice, keyless := newPerson(t, "alice", true), newPerson(t, "bob", false)
 	with := governance.FoundingMember{
 		Name: "alice", CertPEM: string(alice.cert), EncryptionKey: alice.encryptionKey(t),

@@ -34,10 +34,10 @@ func SameCert(a, b string) bool {
 	return err == nil && one.Equal(other)
 }
 
-// endorseIdentity writes the first link of the chain of service identities: the service endorses
-// its own key, from the entry that created it on. If the service already has a link, it comes from
-// a recovery, and package recovery writes the next one.
-func (n *Node) endorseIdentity(tx *kv.Tx, service tables.ServiceInfo) error {
+// endorseFirstIdentity writes the first link of the chain of service identities: the service
+// endorses its own key, from the entry that created it on. If the service already has a link, it
+// comes from a recovery, and package recovery writes the next one.
+func (n *Node) endorseFirstIdentity(tx *kv.Tx, service tables.ServiceInfo) error {
 	if _, ok, err := tables.Endorsement.Get(tx); err != nil || ok {
 		return err
 	}

@@ -87,20 +87,20 @@ func paths(v any) (out [][]string) {
 	return out
 }
 
-// with returns v with another value at the end of a path.
-func with(v any, path []string, value any) any {
+// replaceAtPath returns v with another value at the end of a path.
+func replaceAtPath(v any, path []string, value any) any {
 	if len(path) == 0 {
 		return value
 	}
 	switch v := v.(type) {
 	case map[string]any:
 		v = maps.Clone(v)
-		v[path[0]] = with(v[path[0]], path[1:], value)
+		v[path[0]] = replaceAtPath(v[path[0]], path[1:], value)
 		return v
 	case []any:
 		i, _ := strconv.Atoi(path[0])
 		v = slices.Clone(v)
-		v[i] = with(v[i], path[1:], value)
+		v[i] = replaceAtPath(v[i], path[1:], value)
 		return v
 	}
 	return v
@@ -132,7 +132,7 @@ func manyFaced(t testing.TB) *world {
 	t.Helper()
 	w := openThree(t, 1)
 	for _, name := range []string{"dave", "eve", "frank"} {
-		w.meet(name, false)
+		w.addPerson(name, false)
 	}
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, w.person("eve").key, "CN=node", nil))(t)
 	w.put(func(tx *kv.Tx) {
@@ -147,19 +147,21 @@ func manyFaced(t testing.TB) *world {
 			constitution.Roles()))
 		fixture.Check(t, tables.ConstitutionText.Put(tx, text))
 	})
-	w.pass(action("set_ca_cert_bundle", map[string]any{"name": "bundle", "cert_bundle": w.cert}),
-		action("set_jwt_issuer", map[string]any{"issuer": "https://issuer.example.com"}))
+	w.acceptActions(actionJSON("set_ca_cert_bundle", map[string]any{
+		"name": "bundle", "cert_bundle": w.cert,
+	}),
+		actionJSON("set_jwt_issuer", map[string]any{"issuer": "https://issuer.example.com"}))
 	return w
 }
 
-// everybody makes a proposal, and all members vote for it who can.
-func (w *world) everybody(text string) error {
+// proposeAndVoteAll makes a proposal, and all members vote for it who can.
+func (w *world) proposeAndVoteAll(text string) error {
 	w.clock++
 	var p *governance.Proposal
 	var err error
 	for _, name := range []string{"alice", "bob", "carol"} {
 		switch {
-		case err != nil || p != nil && p.Info.State != tables.Open || !w.active(name):
+		case err != nil || p != nil && p.Info.State != tables.Open || !w.isActive(name):
 			continue
 		case p == nil:
 			p, err = w.propose(name, w.clock, text)
@@ -176,15 +178,15 @@ func (w *world) everybody(text string) error {
 
 var errUndecided = errors.New("everybody voted for it, and it is not accepted")
 
-func (w *world) active(name string) bool {
+func (w *world) isActive(name string) bool {
 	tx := w.store.Begin()
 	defer tx.Release()
 	info, _, err := tables.Members.Get(tx, w.id(name))
 	return err == nil && info.Status == tables.MemberActive
 }
 
-// back returns the service to an earlier state.
-func (w *world) back(to int) {
+// rollBack returns the service to an earlier state.
+func (w *world) rollBack(to int) {
 	if len(w.ledger) > to {
 		w.store.Rollback(ledger.Seqno(to))
 		w.chain.Rollback(ledger.Seqno(to))
@@ -206,7 +208,7 @@ func FuzzLockout(f *testing.F) {
 	f.Fuzz(func(t *testing.T, which uint16, value string) {
 		w.t = t
 		w.tryArgument(t, all[int(which)%len(all)], value)
-		w.back(start)
+		w.rollBack(start)
 	})
 }
 
@@ -217,19 +219,19 @@ func (w *world) tryArgument(t *testing.T, a argument, value string) {
 		odd = value
 	}
 	text, err := json.Marshal(map[string]any{"actions": []any{map[string]any{
-		"name": a.action, "args": with(a.args, a.path, odd),
+		"name": a.action, "args": replaceAtPath(a.args, a.path, odd),
 	}}})
 	if err != nil {
 		return
 	}
-	switch err := w.everybody(string(text)); {
+	switch err := w.proposeAndVoteAll(string(text)); {
 	case errors.Is(err, errUndecided):
 		t.Fatalf("%s: %v", text, err)
 	case err != nil:
 		return // refused, and nothing of it remains
 	}
 	refusal := w.trial(t)
-	if err := w.everybody(nothing); err != nil &&
+	if err := w.proposeAndVoteAll(nothing); err != nil &&
 		(a.action != "set_constitution" || refusal == "") {
 		t.Fatalf("after %s nothing can be decided: %v", text, err)
 	}

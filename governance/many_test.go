@@ -52,7 +52,7 @@ func (w *world) states(t *testing.T) map[tables.ProposalState]int {
 // Members can still do everything, at the same cost as without other proposals. The cost is
 // measured by allocations, which do not depend on the load of the machine.
 func TestTenThousandOpenProposals(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	cost := map[string]uint64{} // bytes
 	step := func(what string, f func() error) {
 		t.Helper()
@@ -125,12 +125,13 @@ func TestLargestApplicationIsVotedIn(t *testing.T) {
 	}
 	text := fixture.Must(b.Proposal(bundles.Options{}))(t)
 	w := aliceAlone(t)
-	w.agrees("alice", fixture.Must(w.proposeNext("alice", string(text)))(t).ID, tables.Accepted)
+	w.voteAndExpect("alice", fixture.Must(w.proposeNext("alice", string(text)))(t).ID,
+		tables.Accepted)
 }
 
-// crowd is a service whose members have names, and others beside them that have cast a ballot
-// on an open proposal already.
-func crowd(t testing.TB, others int, ballot func(i int) string,
+// newCrowdedWorld is a service whose members have names, and others beside them that have cast a
+// ballot on an open proposal already.
+func newCrowdedWorld(t testing.TB, others int, ballot func(i int) string,
 	names ...string) (w *world, proposal string) {
 	t.Helper()
 	w = newWorld(t)
@@ -162,9 +163,9 @@ func TestThousandMembersDecide(t *testing.T) {
 		}
 		return no
 	}
-	w, id := crowd(t, 998, half, "alice", "bob")
-	w.agrees("alice", id, tables.Open) // 500 of 1000
-	p := w.agrees("bob", id, tables.Accepted)
+	w, id := newCrowdedWorld(t, 998, half, "alice", "bob")
+	w.voteAndExpect("alice", id, tables.Open) // 500 of 1000
+	p := w.voteAndExpect("bob", id, tables.Accepted)
 	fixture.Equal(t, len(p.Info.FinalVotes), 1000, "votes are on record")
 }
 
@@ -172,12 +173,13 @@ func TestThousandMembersDecide(t *testing.T) {
 func BenchmarkLastBallot(b *testing.B) {
 	for _, others := range []int{0, 30, 999} {
 		b.Run(fmt.Sprint(others+1), func(b *testing.B) {
-			w, id := crowd(b, others, func(int) string { return no }, "alice")
+			w, id := newCrowdedWorld(b, others, func(int) string { return no }, "alice")
 			last := func() {
 				tx := w.store.Begin()
 				defer tx.Release()
 				payload := []byte(`{"ballot":"` + no + `"}`)
-				req, err := w.sends(tx, "alice", cose.TypeBallot, w.clock, id, payload)
+				req, err := w.signAndAuthenticate(tx, "alice", cose.TypeBallot, w.clock, id,
+					payload)
 				if err == nil {
 					_, err = w.engine.Vote(b.Context(), tx, req, id, &w.flags)
 				}

@@ -17,7 +17,7 @@ import (
 )
 
 // joinCmd writes the rows of nodes that ask an open service to join.
-func (s *script) joinCmd(d *datadriven.TestData) string {
+func (s *transcript) joinCmd(d *datadriven.TestData) string {
 	for _, a := range d.CmdArgs {
 		key := pki.Key(s.t)
 		csr := fixture.Must(keys.NodeCSR(rand.Reader, key, "CN="+a.Key, nil))(s.t)
@@ -35,12 +35,12 @@ func (s *script) joinCmd(d *datadriven.TestData) string {
 }
 
 // nodesCmd shows each node with the certificate that the service gave it.
-func (s *script) nodesCmd(*datadriven.TestData) string {
+func (s *transcript) nodesCmd(*datadriven.TestData) string {
 	var lines []string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		service := s.serviceCert(tx)
 		err := tables.Nodes.Each(tx, func(id string, row tables.NodeInfo) bool {
-			line := fmt.Sprintf("%s: %s", s.plain(id), row.Status)
+			line := fmt.Sprintf("%s: %s", s.replaceIDsWithNames(id), row.Status)
 			if row.LedgerSecretSeqno != nil {
 				line += fmt.Sprintf(", secrets up to that of %d", *row.LedgerSecretSeqno)
 			}
@@ -64,14 +64,14 @@ func (s *script) nodesCmd(*datadriven.TestData) string {
 	return sorted(lines)
 }
 
-func (s *script) serviceCert(tx *kv.Tx) *x509.Certificate {
+func (s *transcript) serviceCert(tx *kv.Tx) *x509.Certificate {
 	row := rowOf(s.t, tx, tables.Service.Get)
 	return pki.Parse(s.t, row.Cert)
 }
 
 // serviceCmd shows changes of the service's certificate. Its key never changes.
-func (s *script) serviceCmd(*datadriven.TestData) (line string) {
-	s.look(func(tx *kv.Tx) {
+func (s *transcript) serviceCmd(*datadriven.TestData) (line string) {
+	s.withNewestState(func(tx *kv.Tx) {
 		cert := s.serviceCert(tx)
 		if keys.CertKeyID(cert) != s.engine.Node.ServiceKey.ID() {
 			s.t.Error("the service's certificate is of another key")
@@ -90,14 +90,14 @@ func validIn(cert *x509.Certificate) string {
 // a node, the node would lack the newest secret.
 func TestTrustingANodeDependsOnTheLedgerSecrets(t *testing.T) {
 	w := aliceAlone(t)
-	s := &script{world: w}
+	s := &transcript{world: w}
 	s.joinCmd(&datadriven.TestData{CmdArgs: []datadriven.CmdArg{{Key: "n1"}}})
 	// The deciding vote runs on a state from before a rekey by somebody else.
 	p := fixture.Must(w.propose("alice", w.clock+1,
-		s.fill(`{"actions":[{"name":"transition_node_to_trusted","args":{"node_id":$n1.id,"valid_from":"260101000000Z"}}]}`)))(t)
+		s.expandNames(`{"actions":[{"name":"transition_node_to_trusted","args":{"node_id":$n1.id,"valid_from":"260101000000Z"}}]}`)))(t)
 	tx := w.store.Begin()
 	defer tx.Release()
-	req := fixture.Must(w.sends(tx, "alice", "ballot", w.clock, p.ID,
+	req := fixture.Must(w.signAndAuthenticate(tx, "alice", "ballot", w.clock, p.ID,
 		[]byte(`{"ballot":"`+yes+`"}`)))(t)
 	fixture.Must(w.engine.Vote(t.Context(), tx, req, p.ID, &w.flags))(t)
 	if w.store.Conflicts(tx) {

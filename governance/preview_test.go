@@ -61,7 +61,7 @@ func (w *world) dump() string {
 	return s.String()
 }
 
-func (w *world) tried(text string, nodes preview.Nodes) *preview.Result {
+func (w *world) previewText(text string, nodes preview.Nodes) *preview.Result {
 	w.t.Helper()
 	return fixture.Must(w.preview(preview.Subject{Text: text, ProposerID: w.id("alice")},
 		nodes))(w.t)
@@ -69,26 +69,26 @@ func (w *world) tried(text string, nodes preview.Nodes) *preview.Result {
 
 // threeActive is a service, not open yet, with three active members who all have shares.
 func threeActive(t testing.TB, threshold uint64) *world {
-	return newWorld(t).found(threshold, []string{"alice", "bob", "carol"})
+	return newWorld(t).foundService(threshold, []string{"alice", "bob", "carol"})
 }
 
 func openThree(t testing.TB, threshold uint64) *world {
 	t.Helper()
 	w := threeActive(t, threshold)
-	w.pass(w.opening())
+	w.acceptActions(w.opening())
 	w.flags = flags{}
 	return w
 }
 
-func (w *world) pass(actions ...string) {
+func (w *world) acceptActions(actions ...string) {
 	w.t.Helper()
-	p, err := w.carry(bundle(actions...), "alice", "bob")
+	p, err := w.proposeAndVote(proposalJSON(actions...), "alice", "bob")
 	if err != nil || p.Info.State != tables.Accepted {
 		w.t.Fatalf("%+v, %v", p, err)
 	}
 }
 
-func action(name string, args any) string {
+func actionJSON(name string, args any) string {
 	b, err := json.Marshal(map[string]any{"name": name, "args": args})
 	if err != nil {
 		panic(err)
@@ -96,9 +96,11 @@ func action(name string, args any) string {
 	return string(b)
 }
 
-func bundle(actions ...string) string { return `{"actions":[` + strings.Join(actions, ",") + `]}` }
+func proposalJSON(actions ...string) string {
+	return `{"actions":[` + strings.Join(actions, ",") + `]}`
+}
 
-func codes(r *preview.Result) (list []string) {
+func warningCodes(r *preview.Result) (list []string) {
 	for _, w := range r.Warnings {
 		list = append(list, w.Code)
 	}
@@ -113,16 +115,18 @@ func (w *world) put(f func(tx *kv.Tx)) {
 
 func (w *world) id(name string) string { return w.person(name).id }
 
-// TestPreviewGuards: each guard gives its warning, and none for a harmless proposal.
-func TestPreviewGuards(t *testing.T) {
+// TestPreviewWarnings: each guard gives its warning, and none for a harmless proposal.
+func TestPreviewWarnings(t *testing.T) {
 	lone := strings.Repeat("a", 64) // the node of genesis
 	removeLone := func(*world) string {
-		return bundle(action("remove_node", map[string]any{"node_id": lone}))
+		return proposalJSON(actionJSON("remove_node", map[string]any{"node_id": lone}))
 	}
 	constitutionOf := func(resolve string) func(*world) string {
 		return func(*world) string {
 			text := "export function validate(i) { return {valid: true} }\nexport function apply(p, id) {}\nexport function resolve(p, i, votes) { " + resolve + " }"
-			return bundle(action("set_constitution", map[string]any{"constitution": text}))
+			return proposalJSON(actionJSON("set_constitution", map[string]any{
+				"constitution": text,
+			}))
 		}
 	}
 	users := func(w *world) {
@@ -133,7 +137,7 @@ func TestPreviewGuards(t *testing.T) {
 	}
 	service := func(from string, days int) func(*world) string {
 		return func(*world) string {
-			return bundle(action("set_service_certificate_validity",
+			return proposalJSON(actionJSON("set_service_certificate_validity",
 				map[string]any{"valid_from": from, "validity_period_days": days}))
 		}
 	}
@@ -146,7 +150,7 @@ func TestPreviewGuards(t *testing.T) {
 		want   []string
 	}{
 		"harmless": {text: func(w *world) string {
-			return bundle(action("set_user", map[string]any{
+			return proposalJSON(actionJSON("set_user", map[string]any{
 				"cert": string(w.person("alice").cert), "user_data": map[string]any{"a": 1},
 			}))
 		}},
@@ -159,19 +163,21 @@ func TestPreviewGuards(t *testing.T) {
 		}, text: func(w *world) string {
 			var all []string
 			for _, name := range []string{"alice", "bob", "carol"} {
-				all = append(all, action("remove_member", map[string]any{"member_id": w.id(name)}))
+				all = append(all, actionJSON("remove_member", map[string]any{
+					"member_id": w.id(name),
+				}))
 			}
-			return bundle(all...)
+			return proposalJSON(all...)
 		}, want: []string{
 			preview.NoActiveMember, preview.ThresholdAboveMembers, preview.TooFewParticipants,
 		}},
 		"demotes": {text: func(w *world) string {
-			return bundle(w.setMember("bob", nil))
+			return proposalJSON(w.setMember("bob", nil))
 		}, want: []string{preview.MemberDemoted}},
 		"demotes below the threshold": {world: func(t *testing.T) *world {
 			return openThree(t, 3)
 		}, text: func(w *world) string {
-			return bundle(w.setMember("bob", nil))
+			return proposalJSON(w.setMember("bob", nil))
 		}, want: []string{
 			preview.MemberDemoted, preview.ThresholdAboveMembers, preview.TooFewParticipants,
 		}},
@@ -179,18 +185,20 @@ func TestPreviewGuards(t *testing.T) {
 			return threeActive(t, 1)
 		}, text: func(w *world) string {
 			// While the service opens, the constitution itself does not check this.
-			return bundle(action("set_service_configuration",
+			return proposalJSON(actionJSON("set_service_configuration",
 				map[string]any{"recent_cose_proposals_window_size": 50}),
-				action("remove_member", map[string]any{"member_id": w.id("bob")}))
+				actionJSON("remove_member", map[string]any{"member_id": w.id("bob")}))
 		}, before: func(w *world) {
 			w.put(func(tx *kv.Tx) {
 				tables.MemberKeys.Delete(tx, w.id("bob"))
 				_ = tables.Config.Put(tx, tables.ServiceConfig{RecoveryThreshold: 3})
 			})
 		}, want: []string{preview.ThresholdAboveMembers, preview.TooFewParticipants}},
-		"last endpoint": {before: users, text: func(*world) string { return bundle(action("remove_js_app", nil)) }, want: []string{preview.NoEndpointLeft}},
+		"last endpoint": {before: users, text: func(*world) string { return proposalJSON(actionJSON("remove_js_app", nil)) }, want: []string{preview.NoEndpointLeft}},
 		"last user": {before: users, text: func(*world) string {
-			return bundle(action("remove_user", map[string]any{"user_id": strings.Repeat("1", 64)}))
+			return proposalJSON(actionJSON("remove_user", map[string]any{
+				"user_id": strings.Repeat("1", 64),
+			}))
 		}, want: []string{preview.NoUserLeft}},
 		"last node and primary": {text: removeLone, nodes: preview.Nodes{Primary: lone}, want: []string{preview.NoTrustedNodeLeft, preview.PrimaryRemoved}},
 		"quorum": {before: func(w *world) {
@@ -210,13 +218,13 @@ func TestPreviewGuards(t *testing.T) {
 		},
 		"service certificate, good": {text: service("2026-01-01T00:00:00Z", 100)},
 		"last measurement": {text: func(*world) string {
-			return bundle(action("remove_virtual_measurement",
+			return proposalJSON(actionJSON("remove_virtual_measurement",
 				map[string]any{"measurement": tables.VirtualMeasurement}))
 		}, want: []string{preview.LastMeasurementRemoved}},
 		"resolve throws":   {text: constitutionOf("throw new Error('never')"), want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
 		"resolve is stuck": {text: constitutionOf("return 'Open'"), want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
 		"apply is broken": {text: func(*world) string {
-			return bundle(action("set_constitution",
+			return proposalJSON(actionJSON("set_constitution",
 				map[string]any{"constitution": "export function validate(i) { return { valid: true } } export function resolve(p, id, votes) { return votes.length > 1 ? 'Accepted' : 'Open' } export function apply(p, id) { p.actions.map() }"}))
 		}, want: []string{preview.ConstitutionChanged, preview.ConstitutionRejects}},
 		"resolve is fine": {text: constitutionOf("return votes.length > 2 ? 'Accepted' : 'Open'"), want: []string{preview.ConstitutionChanged}},
@@ -232,11 +240,11 @@ func TestPreviewGuards(t *testing.T) {
 			if c.before != nil {
 				c.before(w)
 			}
-			r := w.tried(c.text(w), c.nodes)
+			r := w.previewText(c.text(w), c.nodes)
 			if !r.Valid || !r.Applies {
 				t.Fatalf("%s %s", r.Refusal, r.Failure)
 			}
-			got := codes(r)
+			got := warningCodes(r)
 			slices.Sort(got)
 			slices.Sort(c.want)
 			if !slices.Equal(got, c.want) {
@@ -250,12 +258,13 @@ func TestPreviewGuards(t *testing.T) {
 // changed meanwhile.
 func TestPreviewOfStored(t *testing.T) {
 	w := openThree(t, 2)
-	other := fixture.Must(w.proposeNext("bob", bundle(action("trigger_ledger_chunk", nil))))(t)
-	p, err := w.proposeNext("alice", bundle(action("set_constitution",
+	other := fixture.Must(w.proposeNext("bob",
+		proposalJSON(actionJSON("trigger_ledger_chunk", nil))))(t)
+	p, err := w.proposeNext("alice", proposalJSON(actionJSON("set_constitution",
 		map[string]any{"constitution": constitution.Default()})))
 	fixture.Check(t, err)
 	p = fixture.Must(w.vote("alice", p.ID, yes))(t)
-	text := bundle(action("set_constitution",
+	text := proposalJSON(actionJSON("set_constitution",
 		map[string]any{"constitution": constitution.Default()}))
 	r := fixture.Must(w.preview(preview.Subject{Text: text, Stored: p}, preview.Nodes{}))(t)
 	if !slices.Equal(r.Drops, []string{other.ID}) || r.ProposalID != p.ID ||
@@ -284,9 +293,9 @@ func TestPreviewOfStored(t *testing.T) {
 // The node's actions are reported, not done. No share or secret is shown.
 func TestPreviewEffects(t *testing.T) {
 	w := openThree(t, 2)
-	r := w.tried(bundle(action("trigger_ledger_rekey", nil),
-		action("trigger_recovery_shares_refresh", nil),
-		action("trigger_ledger_chunk", nil), action("trigger_snapshot", nil), w.opening()),
+	r := w.previewText(proposalJSON(actionJSON("trigger_ledger_rekey", nil),
+		actionJSON("trigger_recovery_shares_refresh", nil),
+		actionJSON("trigger_ledger_chunk", nil), actionJSON("trigger_snapshot", nil), w.opening()),
 		preview.Nodes{})
 	var names []string
 	for _, e := range r.Effects {
@@ -305,7 +314,7 @@ func TestPreviewEffects(t *testing.T) {
 		t.Errorf("%s %v", text, err)
 	}
 	before := threeActive(t, 2)
-	r = before.tried(bundle(before.opening()), preview.Nodes{})
+	r = before.previewText(proposalJSON(before.opening()), preview.Nodes{})
 	if !r.Applies || len(r.Effects) != 2 ||
 		!strings.Contains(r.Effects[1].Text, "would open to users") {
 		t.Errorf("%+v", r.Effects)
@@ -318,29 +327,29 @@ func TestPreviewEffects(t *testing.T) {
 
 // Members see when the service would make a new secret by itself, and a key for which no share can
 // be sealed.
-func TestPreviewTellsOfNewSecrets(t *testing.T) {
+func TestPreviewReportsSecretRenewal(t *testing.T) {
 	w := openThree(t, 2)
 	bob := w.person("bob")
 	set := func(key string) string {
-		return action("set_member", map[string]any{
+		return actionJSON("set_member", map[string]any{
 			"cert": string(bob.cert), "encryption_pub_key": key,
 		})
 	}
 	for text, want := range map[string]string{
-		bundle(action("remove_node", map[string]any{"node_id": strings.Repeat("a",
+		proposalJSON(actionJSON("remove_node", map[string]any{"node_id": strings.Repeat("a",
 			64)})): "because node " + strings.Repeat("a", 64) + " knows the present one",
-		bundle(set(bob.encryptionKey(t))): "because member " + bob.id +
+		proposalJSON(set(bob.encryptionKey(t))): "because member " + bob.id +
 			" holds a share of the present one",
-		bundle(setThreshold(3)): "new ledger secret would follow by itself",
-		bundle(set(bob.encryptionKey(t)), action("trigger_ledger_rekey",
+		proposalJSON(setThreshold(3)): "new ledger secret would follow by itself",
+		proposalJSON(set(bob.encryptionKey(t)), actionJSON("trigger_ledger_rekey",
 			nil)): "",
-		bundle(action("remove_member",
+		proposalJSON(actionJSON("remove_member",
 			map[string]any{"member_id": bob.id})): "",
-		bundle(action("set_member_data", map[string]any{
+		proposalJSON(actionJSON("set_member_data", map[string]any{
 			"member_id": bob.id, "member_data": map[string]any{},
 		})): "",
 	} {
-		r := w.tried(text, preview.Nodes{})
+		r := w.previewText(text, preview.Nodes{})
 		var told string
 		for _, e := range r.Effects {
 			told += e.Text + "\n"
@@ -351,16 +360,16 @@ func TestPreviewTellsOfNewSecrets(t *testing.T) {
 		}
 	}
 	const noKey = "-----BEGIN RSA PUBLIC KEY-----\nAAAA\n-----END RSA PUBLIC KEY-----\n"
-	r := w.tried(bundle(set(noKey)), preview.Nodes{})
-	if !slices.Contains(codes(r), preview.EncryptionKeyUnusable) {
+	r := w.previewText(proposalJSON(set(noKey)), preview.Nodes{})
+	if !slices.Contains(warningCodes(r), preview.EncryptionKeyUnusable) {
 		t.Errorf("a text that is no key: %+v", r.Warnings)
 	}
 }
 
 // A certificate in a preview is not signed by the service.
-func TestPreviewMakesNothingOfWorth(t *testing.T) {
+func TestPreviewDoesNotSignWithServiceKey(t *testing.T) {
 	w := openThree(t, 2)
-	r := w.tried(bundle(action("set_service_certificate_validity",
+	r := w.previewText(proposalJSON(actionJSON("set_service_certificate_validity",
 		map[string]any{"valid_from": "2026-02-01T00:00:00Z", "validity_period_days": 10})),
 		preview.Nodes{})
 	text, err := json.Marshal(r)
@@ -375,18 +384,18 @@ func TestPreviewMakesNothingOfWorth(t *testing.T) {
 func TestPreviewRefusals(t *testing.T) {
 	w := openThree(t, 3)
 	for text, want := range map[string]string{
-		"{ not json":                  "Failed to execute validation: SyntaxError",
-		bundle(action("nosuch", nil)): "nosuch: no such action",
-		bundle(action("remove_user",
+		"{ not json":                            "Failed to execute validation: SyntaxError",
+		proposalJSON(actionJSON("nosuch", nil)): "nosuch: no such action",
+		proposalJSON(actionJSON("remove_user",
 			map[string]any{"user_id": "ab"})): "must contain exactly 64 characters",
 	} {
-		if r := w.tried(text, preview.Nodes{}); r.Valid || r.Applies ||
+		if r := w.previewText(text, preview.Nodes{}); r.Valid || r.Applies ||
 			!strings.Contains(r.Refusal, want) || r.Resolution != nil {
 			t.Errorf("%s: %+v", text, r)
 		}
 	}
-	r := w.tried(bundle(action("trigger_snapshot", nil),
-		action("remove_member", map[string]any{"member_id": w.id("bob")})), preview.Nodes{})
+	r := w.previewText(proposalJSON(actionJSON("trigger_snapshot", nil),
+		actionJSON("remove_member", map[string]any{"member_id": w.id("bob")})), preview.Nodes{})
 	if !r.Valid || r.Applies || !strings.Contains(r.Failure,
 		"would be less than recovery threshold") || len(r.Changes)+len(r.Effects) != 0 {
 		t.Errorf("%+v", r)
@@ -400,13 +409,13 @@ func TestPreviewRendering(t *testing.T) {
 	modules := []map[string]any{
 		{"name": "a.js", "module": long}, {"name": "b.js", "module": "export function f() {}\n"},
 	}
-	app := action("set_js_app",
+	app := actionJSON("set_js_app",
 		map[string]any{"bundle": map[string]any{
 			"metadata": map[string]any{"endpoints": map[string]any{}}, "modules": modules,
 		}})
-	w.meet("dave", true)
+	w.addPerson("dave", true)
 	member := w.setMember("dave", map[string]any{"member_data": map[string]any{"n": 1}})
-	r := w.tried(bundle(app, member), preview.Nodes{})
+	r := w.previewText(proposalJSON(app, member), preview.Nodes{})
 	rows := map[string]preview.Row{}
 	for _, table := range r.Changes {
 		for _, row := range table.Rows {
@@ -433,12 +442,13 @@ func TestPreviewRendering(t *testing.T) {
 	}
 	var many []string
 	for i := range preview.MaxRows + 1 {
-		many = append(many, action("set_user_data",
+		many = append(many, actionJSON("set_user_data",
 			map[string]any{
 				"user_id": fmt.Sprintf("%064x", i), "user_data": map[string]any{"i": i},
 			}))
 	}
-	if r := w.tried(bundle(many...), preview.Nodes{}); !r.Omitted.Warnings || !r.Truncated ||
+	if r := w.previewText(proposalJSON(many...), preview.Nodes{}); !r.Omitted.Warnings ||
+		!r.Truncated ||
 		r.Warnings[0].Code != "Incomplete" || len(r.Changes[0].Rows) != len(many) {
 		t.Errorf("%v, %d rows", r.Truncated, len(r.Changes[0].Rows))
 	}
@@ -453,22 +463,22 @@ func TestPreviewOfDeepData(t *testing.T) {
 			strings.Repeat("]", 500))
 	}
 	set := func(last string) string {
-		return action("set_user_data", map[string]any{
+		return actionJSON("set_user_data", map[string]any{
 			"user_id": fmt.Sprintf("%064x", 1), "user_data": data(last),
 		})
 	}
-	w.pass(set("1"))
-	lines := w.tried(bundle(set("2")), preview.Nodes{}).Changes[0].Rows[0].Lines
+	w.acceptActions(set("1"))
+	lines := w.previewText(proposalJSON(set("2")), preview.Nodes{}).Changes[0].Rows[0].Lines
 	if text := strings.Join(lines, "\n"); len(text) > 50_000 ||
 		strings.Count(text, "1,1]") != 1 || strings.Count(text, "1,2]") != 1 {
 		t.Errorf("%.2000s", text)
 	}
 }
 
-// endless is an engine whose scripts end only when their time is over.
-type endless struct{}
+// endlessRunner is an engine whose scripts end only when their time is over.
+type endlessRunner struct{}
 
-func (endless) Run(ctx context.Context, _ api.Script, _ []any, _ *api.Host,
+func (endlessRunner) Run(ctx context.Context, _ api.Script, _ []any, _ *api.Host,
 	_ api.Limits) (api.Value, error) {
 	return api.Value{}, context.DeadlineExceeded
 }
@@ -487,9 +497,9 @@ func TestNothingHidesANewMember(t *testing.T) {
 	app := map[string]any{"modules": []any{map[string]any{
 		"name": "m.js", "module": "export function f() {}",
 	}}, "metadata": map[string]any{"endpoints": paths}}
-	w.meet("mallory", false)
-	r := w.tried(bundle(action("set_js_app", map[string]any{"bundle": app}),
-		action("set_member", map[string]any{"cert": string(w.person("mallory").cert)})),
+	w.addPerson("mallory", false)
+	r := w.previewText(proposalJSON(actionJSON("set_js_app", map[string]any{"bundle": app}),
+		actionJSON("set_member", map[string]any{"cert": string(w.person("mallory").cert)})),
 		preview.Nodes{})
 	seen := map[string]int{}
 	for _, c := range r.Changes {
@@ -503,7 +513,7 @@ func TestNothingHidesANewMember(t *testing.T) {
 
 func TestPreviewThatTakesTooLong(t *testing.T) {
 	w := openThree(t, 2)
-	w.engine.Scripts = endless{}
+	w.engine.Scripts = endlessRunner{}
 	fixture.Fails(t, fixture.Err(w.preview(preview.Subject{Text: "{}", ProposerID: w.id("alice")},
 		preview.Nodes{})), preview.ErrTooLong)
 }
@@ -542,7 +552,7 @@ func TestAHiddenEndpointIsWarnedOf(t *testing.T) {
 		"js_module": "m.js", "js_function": "f", "forwarding_required": "sometimes",
 		"authn_policies": []string{"no_auth"}, "mode": "readonly", "openapi": map[string]any{},
 	}}
-	text := bundle(action("set_js_app", map[string]any{"bundle": map[string]any{
+	text := proposalJSON(actionJSON("set_js_app", map[string]any{"bundle": map[string]any{
 		"metadata": map[string]any{"endpoints": map[string]any{
 			"/mine": endpoint, "/other": endpoint,
 		}},
@@ -563,7 +573,7 @@ func TestAHiddenEndpointIsWarnedOf(t *testing.T) {
 		}, "compiled into the nodes: GET /mine."},
 		"as before": {func([]string) []string { return []string{"GET /mine"} }, ""},
 	} {
-		r := w.tried(text, preview.Nodes{HiddenBy: c.hiddenBy})
+		r := w.previewText(text, preview.Nodes{HiddenBy: c.hiddenBy})
 		i := slices.IndexFunc(r.Warnings, func(w preview.Warning) bool {
 			return w.Code == preview.EndpointHidden
 		})

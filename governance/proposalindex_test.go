@@ -45,8 +45,8 @@ func (s *indexFixture) put(id, proposer string, p tables.ProposalState) {
 	s.store.Apply(ledger.TxID{View: 2, Seqno: s.seqno}, tx.WriteSet())
 }
 
-// holds compares the docket's list, for tx or for the newest state.
-func (s *indexFixture) holds(tx *kv.Tx, want ...string) {
+// checkListed compares the docket's list, for tx or for the newest state.
+func (s *indexFixture) checkListed(tx *kv.Tx, want ...string) {
 	s.Helper()
 	if tx == nil {
 		tx = s.store.Begin()
@@ -60,40 +60,40 @@ func (s *indexFixture) holds(tx *kv.Tx, want ...string) {
 }
 
 // The docket knows the rows from before the first question, later ones, and rollbacks.
-func TestFollowing(t *testing.T) {
+func TestProposalIndexTracksTable(t *testing.T) {
 	s := newIndexFixture(t)
-	s.holds(nil)
+	s.checkListed(nil)
 	s.put("a", "1", tables.Open)
 	s.put("b", "2", tables.Accepted)
-	s.holds(nil, "a 1 true", "b  false")
+	s.checkListed(nil, "a 1 true", "b  false")
 	tx := s.store.Begin()
 	defer tx.Release()
 	fixture.Equal(t, s.Open(tx), 1, "open proposals")
 	s.put("b", "2", "")
 	s.put("c", "3", tables.Open)
-	s.holds(nil, "a 1 true", "c 3 true")
+	s.checkListed(nil, "a 1 true", "c 3 true")
 	s.store.Rollback(1)
 	s.seqno = 1
-	s.holds(nil, "a 1 true")
+	s.checkListed(nil, "a 1 true")
 }
 
 // A transaction that began before the last changes does not make the docket forget them.
-func TestBegunTooEarly(t *testing.T) {
+func TestProposalIndexWithStaleTransaction(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)
 	early := s.store.Begin()
 	defer early.Release()
 	s.put("a", "1", "")
 	s.put("b", "2", tables.Open)
-	s.holds(early, "a 1 true")
+	s.checkListed(early, "a 1 true")
 	s.put("c", "3", tables.Open)
 	s.put("b", "2", "")
-	s.holds(nil, "c 3 true")
-	s.holds(early, "c 3 true")
+	s.checkListed(nil, "c 3 true")
+	s.checkListed(early, "c 3 true")
 }
 
 // A transaction that still sees rolled-back rows does not bring them into the docket.
-func TestBegunBeforeARollback(t *testing.T) {
+func TestProposalIndexAfterRollback(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Accepted)
 	s.put("a", "1", "")
@@ -102,19 +102,19 @@ func TestBegunBeforeARollback(t *testing.T) {
 	defer early.Release()
 	s.store.Rollback(1)
 	s.seqno = 1
-	s.holds(early, "b 2 true")
-	s.holds(nil, "a  false")
+	s.checkListed(early, "b 2 true")
+	s.checkListed(nil, "a  false")
 	s.put("c", "3", tables.Open)
-	s.holds(early, "a  false", "c 3 true")
+	s.checkListed(early, "a  false", "c 3 true")
 }
 
 // Others may change proposals while a transaction reads the docket.
-func TestNoDependency(t *testing.T) {
+func TestProposalIndexAddsNoReadDependency(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)
 	tx := s.store.Begin()
 	defer tx.Release()
-	s.holds(tx, "a 1 true")
+	s.checkListed(tx, "a 1 true")
 	tx.Map("other").Get([]byte("key"))
 	s.put("b", "2", tables.Open)
 	if s.store.Conflicts(tx) {

@@ -17,12 +17,12 @@ import (
 	"concordat/tests/fixture"
 )
 
-// recovering is a world whose service has lost its nodes. Its members still have shares of the old
-// secret.
-func recovering(t *testing.T, others ...string) *world {
+// newRecoveringWorld is a world whose service has lost its nodes. Its members still have shares of
+// the old secret.
+func newRecoveringWorld(t *testing.T, others ...string) *world {
 	t.Helper()
-	w := newWorld(t).found(2, []string{"alice", "bob"}, others...)
-	fixture.Check(t, w.decide(t, open(w.cert, "")))
+	w := newWorld(t).foundService(2, []string{"alice", "bob"}, others...)
+	fixture.Check(t, w.decide(t, openProposal(w.cert, "")))
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
 		service := rowOf(t, tx, tables.Service.Get)
 		service.Status = tables.ServiceRecovering
@@ -32,7 +32,7 @@ func recovering(t *testing.T, others ...string) *world {
 	return w
 }
 
-func open(next, previous string) string {
+func openProposal(next, previous string) string {
 	args := `"next_service_identity":` + quote(next)
 	if previous != "" {
 		args += `,"previous_service_identity":` + quote(previous)
@@ -66,7 +66,7 @@ func (w *world) submitOwn(name string, plain []byte) (*governance.Submission, er
 }
 
 // recovery is the proposal that opens a service which is recovering.
-func (w *world) recovery() string { return open(w.cert, string(w.person("alice").cert)) }
+func (w *world) recovery() string { return openProposal(w.cert, string(w.person("alice").cert)) }
 
 // combine is a node that only checks whether shares fit together.
 func combine(_ *kv.Tx, shares [][]byte, threshold int) error {
@@ -91,13 +91,14 @@ func TestServicesAreToldApartByCertificate(t *testing.T) {
 			return strings.ReplaceAll(pem, "\n", "\r\n")
 		},
 	} {
-		w := recovering(t)
+		w := newRecoveringWorld(t)
 		alice, bob := string(w.person("alice").cert), string(w.person("bob").cert)
-		fixture.Fails(t, w.decide(t, open(dress(alice), dress(alice))), "Service identity mismatch",
+		fixture.Fails(t, w.decide(t, openProposal(dress(alice), dress(alice))),
+			"Service identity mismatch",
 			name, "the certificate of somebody else opens the service")
-		fixture.Fails(t, w.decide(t, open(dress(w.cert), dress(bob))),
+		fixture.Fails(t, w.decide(t, openProposal(dress(w.cert), dress(bob))),
 			"Previous service identity does not match", name, "another service is recovered")
-		fixture.Works(t, w.decide(t, open(dress(w.cert), dress(alice))), name)
+		fixture.Works(t, w.decide(t, openProposal(dress(w.cert), dress(alice))), name)
 	}
 }
 
@@ -110,12 +111,13 @@ func codeOf(err error) governance.Code {
 
 // TestRecoveryNeedsBothIdentities: members say which service they recover.
 func TestRecoveryNeedsBothIdentities(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	for text, want := range map[string]string{
-		open(w.cert, ""):                                           "Opening a recovering network requires both, the previous and the next service identity",
-		open(w.cert, w.cert):                                       "Previous service identity does not match.",
-		open(string(w.person("bob").cert), w.cert):                 "Service identity mismatch",
-		`{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`: "recovery shares can only be issued while the service is opening or open",
+		openProposal(w.cert, ""):     "Opening a recovering network requires both, the previous and the next service identity",
+		openProposal(w.cert, w.cert): "Previous service identity does not match.",
+		openProposal(string(w.person("bob").cert),
+			w.cert): "Service identity mismatch",
+		`{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`:                             "recovery shares can only be issued while the service is opening or open",
 		`{"actions":[{"name":"set_recovery_threshold","args":{"recovery_threshold":1}}]}`:      "recovery shares can only be issued while the service is opening or open",
 		`{"actions":[{"name":"trigger_ledger_rekey"}]}`:                                        "Could not rekey ledger",
 		`{"actions":[{"name":"set_service_configuration","args":{"recovery_threshold":254}}]}`: "recovery shares can only be issued",
@@ -136,7 +138,7 @@ func TestRecoveryNeedsBothIdentities(t *testing.T) {
 // TestSubmittingShares: members submit their shares until there are enough. Shares that do not fit
 // are forgotten, and that is written although the answer is an error.
 func TestSubmittingShares(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	bob := w.person("bob")
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
 	if _, err := w.submitOwn("alice", a); codeOf(err) != governance.NotWaitingForShares {
@@ -174,8 +176,8 @@ func TestSubmittingShares(t *testing.T) {
 }
 
 // An active member without an encryption key got no share, and whatever it submits is refused.
-func TestWhoHoldsNoShareSpoilsNone(t *testing.T) {
-	w := recovering(t, "eve")
+func TestShareFromNonHolderIsRefused(t *testing.T) {
+	w := newRecoveringWorld(t, "eve")
 	fixture.Check(t, w.decide(t, w.recovery()))
 	w.engine.Node.Recover = combine
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
@@ -192,7 +194,7 @@ func TestWhoHoldsNoShareSpoilsNone(t *testing.T) {
 // TestAWrongShareIsNamed: with verifiable shares only the wrong one is refused, and those of others
 // stay.
 func TestAWrongShareIsNamed(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 
 	fixture.Check(t, w.decide(t, w.recovery()))
 	shares, _, commitments, key, err := share.SplitVerifiable(2, 2, rand.Reader)
@@ -247,7 +249,7 @@ func (w *world) submitted() int {
 
 // An owner needs no other member.
 func TestFullKey(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	fixture.Check(t, w.decide(t, w.recovery()))
 	w.engine.Node.Recover = combine
 	_, full, _, err := share.Split(2, 2, testRand{})
@@ -275,10 +277,10 @@ func TestUnsealingByVote(t *testing.T) {
 		tables.RecoveryTypeLocalUnsealing: nil,
 		tables.RecoveryTypeShares:         errors.New("sealed by another machine"),
 	} {
-		w := recovering(t)
+		w := newRecoveringWorld(t)
 		asked := 0
 		w.engine.Node.Unseal = func(*kv.Tx) error { asked++; return result }
-		if err := w.decide(t, open(w.cert, w.cert)); err == nil || asked > 0 {
+		if err := w.decide(t, openProposal(w.cert, w.cert)); err == nil || asked > 0 {
 			t.Errorf("of another service than members named, unsealed %d times: %v", asked, err)
 		}
 		fixture.Check(t, w.decide(t, w.recovery()))

@@ -17,18 +17,18 @@ import (
 
 const rekeyProposal = `{"actions":[{"name":"trigger_ledger_rekey"}]}`
 
-// opened is an open service of alice and bob, who need each other. carol is registered and not
-// active yet. Its store calls no hooks for applied transactions: the test does that at the right
-// moment.
-func opened(t *testing.T) *world {
+// newOpenWorld is an open service of alice and bob, who need each other. carol is registered and
+// not active yet. Its store calls no hooks for applied transactions: the test does that at the
+// right moment.
+func newOpenWorld(t *testing.T) *world {
 	t.Helper()
 	w := newWorld(t)
 	w.engine.Scripts = api.NewScripts()
 	w.store = kv.NewMemory()
 	t.Cleanup(func() { _ = w.store.Close() })
-	w.found(2, []string{"alice", "bob"})
-	w.meet("carol", true)
-	for _, text := range []string{open(w.cert, ""), w.admit("carol", "")} {
+	w.foundService(2, []string{"alice", "bob"})
+	w.addPerson("carol", true)
+	for _, text := range []string{openProposal(w.cert, ""), w.registrationProposal("carol", "")} {
 		fixture.Check(t, w.decide(t, text))
 	}
 	return w
@@ -47,8 +47,8 @@ func (w *world) inForce(t *testing.T) {
 	t.Fatal("the newest transaction announces no secret")
 }
 
-// recovered returns the secret that two members recover from the shares on the ledger.
-func (w *world) recovered(t *testing.T) *secret.Secret {
+// recoverSecret returns the secret that two members recover from the shares on the ledger.
+func (w *world) recoverSecret(t *testing.T) *secret.Secret {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
@@ -61,11 +61,11 @@ func (w *world) recovered(t *testing.T) *secret.Secret {
 // A member becomes active while the ledger is rekeyed. Both deal new shares. The later one must
 // deal those of the new secret.
 func TestActivationDuringARekey(t *testing.T) {
-	w := opened(t)
+	w := newOpenWorld(t)
 	digest := fixture.Must(w.update("carol"))(t)
 	payload := field(t, "stateDigest", digest)
 	activate := func(tx *kv.Tx) error {
-		req, err := w.sends(tx, "carol", cose.TypeAck, w.clock, "", payload)
+		req, err := w.signAndAuthenticate(tx, "carol", cose.TypeAck, w.clock, "", payload)
 		if err != nil {
 			return err
 		}
@@ -82,7 +82,7 @@ func TestActivationDuringARekey(t *testing.T) {
 	if err := w.commit(activate); err != nil { // as the frontend does after a conflict
 		t.Fatal(err)
 	}
-	if !w.recovered(t).Equal(w.latest()) {
+	if !w.recoverSecret(t).Equal(w.latestSecret()) {
 		t.Error("the shares open another secret than the one in force")
 	}
 }
@@ -94,7 +94,7 @@ func TestBetweenAnnouncedAndInForce(t *testing.T) {
 	for _, second := range []string{
 		rekeyProposal, `{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`,
 	} {
-		w := opened(t)
+		w := newOpenWorld(t)
 		fixture.Check(t, w.decide(t, rekeyProposal))
 		announced, announcement := w.ledger[len(w.ledger)-1], len(w.ledger)
 		p := fixture.Must(w.proposeNext("alice", second))(t)
@@ -122,7 +122,7 @@ func TestBetweenAnnouncedAndInForce(t *testing.T) {
 func (w *world) voteIn(t *testing.T, tx *kv.Tx, name string, p *governance.Proposal) {
 	t.Helper()
 	payload := field(t, "ballot", yes)
-	req, err := w.sends(tx, name, cose.TypeBallot, w.clock, p.ID, payload)
+	req, err := w.signAndAuthenticate(tx, name, cose.TypeBallot, w.clock, p.ID, payload)
 	if err == nil {
 		p, err = w.engine.Vote(context.Background(), tx, req, p.ID, &w.flags)
 	}
@@ -135,8 +135,8 @@ func (w *world) voteIn(t *testing.T, tx *kv.Tx, name string, p *governance.Propo
 // first, and with a second rekey the one after that.
 func (w *world) checkChain(t *testing.T, first ledger.Seqno, second bool) {
 	t.Helper()
-	got := w.recovered(t)
-	if !got.Equal(w.latest()) {
+	got := w.recoverSecret(t)
+	if !got.Equal(w.latestSecret()) {
 		t.Fatal("the shares open another secret than the one in force")
 	}
 	if !second {

@@ -11,14 +11,14 @@ import (
 	"concordat/tests/fixture"
 )
 
-// holder is one node's chain of ledger secrets.
-func holder(t *testing.T, id string) *Rekeys {
+// secretHolder is one node's chain of ledger secrets.
+func secretHolder(t *testing.T, id string) *Rekeys {
 	t.Helper()
 	key := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
 	return &Rekeys{Secrets: &secret.Chain{}, NodeID: id, Key: key}
 }
 
-func fresh(t *testing.T) *secret.Secret {
+func newSecret(t *testing.T) *secret.Secret {
 	t.Helper()
 	return fixture.Must(secret.Generate(rand.Reader))(t)
 }
@@ -49,7 +49,7 @@ var at = ledger.TxID{View: 2, Seqno: 10}
 // TestBackupsLearnOfARekey: a backup opens its part when it checks the entry after the transaction.
 // It keeps the secret once the transaction is applied.
 func TestBackupsLearnOfARekey(t *testing.T) {
-	backup, other, s := holder(t, "b"), holder(t, "o"), fresh(t)
+	backup, other, s := secretHolder(t, "b"), secretHolder(t, "o"), newSecret(t)
 	ws := sealedFor(t, nil, map[*Rekeys]*secret.Secret{backup: s, other: s})
 	for range 2 { // asking changes nothing
 		got, ok := backup.Announced(at, ws)
@@ -79,14 +79,14 @@ func TestBackupsLearnOfARekey(t *testing.T) {
 
 // TestNothingIsAnnounced: rows that have nothing for this node, or nonsense.
 func TestNothingIsAnnounced(t *testing.T) {
-	me, other := holder(t, "me"), holder(t, "other")
+	me, other := secretHolder(t, "me"), secretHolder(t, "other")
 	later := uint64(99)
 	pem := fixture.Must(me.Key.PublicPEM())(t)
 	short := fixture.Must(keys.EncryptTo(rand.Reader, pem, []byte("too short")))(t)
 	wrongSize := fixture.Encode(t, map[string][]tables.NodeSecret{"me": {{EncryptedSecret: short}}})
 	for name, ws := range map[string]ledger.WriteSet{
-		"for others":       sealedFor(t, nil, map[*Rekeys]*secret.Secret{other: fresh(t)}),
-		"of a recovery":    sealedFor(t, &later, map[*Rekeys]*secret.Secret{me: fresh(t)}),
+		"for others":       sealedFor(t, nil, map[*Rekeys]*secret.Secret{other: newSecret(t)}),
+		"of a recovery":    sealedFor(t, &later, map[*Rekeys]*secret.Secret{me: newSecret(t)}),
 		"no JSON":          announce([]byte("{")),
 		"another type":     announce([]byte(`{"me":7}`)),
 		"null":             announce([]byte("null")),
@@ -108,7 +108,7 @@ func TestNothingIsAnnounced(t *testing.T) {
 	}
 	keyless := &Rekeys{Secrets: &secret.Chain{}, NodeID: "me"}
 	if _, ok := keyless.Announced(at, sealedFor(t, nil,
-		map[*Rekeys]*secret.Secret{me: fresh(t)})); ok {
+		map[*Rekeys]*secret.Secret{me: newSecret(t)})); ok {
 		t.Error("announced without a key to open it")
 	}
 }
@@ -117,7 +117,7 @@ func TestNothingIsAnnounced(t *testing.T) {
 func TestStagedSecretsAreBounded(t *testing.T) {
 	r := &Rekeys{Secrets: &secret.Chain{}}
 	for i := range 10 * maxStaged {
-		r.stageSecret([]byte{byte(i), byte(i >> 8)}, fresh(t))
+		r.stageSecret([]byte{byte(i), byte(i >> 8)}, newSecret(t))
 	}
 	fixture.Equal(t, len(r.staged), maxStaged, "staged")
 	last := 10*maxStaged - 1

@@ -23,16 +23,16 @@ func (w *world) renew(t *testing.T) (why string) {
 	return why
 }
 
-// loot holds the shares of members at some time, which the ledger keeps for ever, and their keys of
-// that time.
-type loot struct {
+// shareSnapshot holds the shares of members at some time, which the ledger keeps for ever, and
+// their keys of that time.
+type shareSnapshot struct {
 	row    tables.RecoveryShares
 	shares map[string][]byte
 }
 
-func (w *world) loot(t *testing.T) loot {
+func (w *world) snapshotShares(t *testing.T) shareSnapshot {
 	t.Helper()
-	l := loot{w.sharesRow(t), map[string][]byte{}}
+	l := shareSnapshot{w.sharesRow(t), map[string][]byte{}}
 	for name, p := range w.people {
 		if sealed, ok := l.row.EncryptedShares[p.id]; ok {
 			l.shares[name] = plainOAEP(t, p, sealed)
@@ -41,13 +41,14 @@ func (w *world) loot(t *testing.T) loot {
 	return l
 }
 
-// opens reports whether these members, with what they had then, can open the current secret.
-func (l loot) opens(w *world, names ...string) bool {
+// opensCurrentSecret reports whether these members, with what they had then, can open the current
+// secret.
+func (l shareSnapshot) opensCurrentSecret(w *world, names ...string) bool {
 	var shares [][]byte
 	for _, name := range names {
 		shares = append(shares, l.shares[name])
 	}
-	return w.opens(l.row, len(shares), shares...)
+	return w.sharesOpenSecret(l.row, len(shares), shares...)
 }
 
 // setMember registers somebody again, with the current key and role.
@@ -55,21 +56,21 @@ func (w *world) setMember(name string, more map[string]any) string {
 	p := w.person(name)
 	args := map[string]any{"cert": string(p.cert), "encryption_pub_key": p.encryptionKey(w.t)}
 	maps.Copy(args, more)
-	return action("set_member", args)
+	return actionJSON("set_member", args)
 }
 
 func setThreshold(n int) string {
-	return action("set_recovery_threshold", map[string]any{"recovery_threshold": n})
+	return actionJSON("set_recovery_threshold", map[string]any{"recovery_threshold": n})
 }
 
 func (w *world) opening() string {
-	return action("transition_service_to_open", map[string]any{"next_service_identity": w.cert})
+	return actionJSON("transition_service_to_open", map[string]any{"next_service_identity": w.cert})
 }
 
 // A member who loses the right to the ledger secret cannot open later entries with old shares.
-func TestOldSharesEnd(t *testing.T) {
+func TestRenewalInvalidatesOldShares(t *testing.T) {
 	owner := func(t *testing.T, w *world) {
-		w.pass(w.setMember("carol", map[string]any{"recovery_role": "Owner"}))
+		w.acceptActions(w.setMember("carol", map[string]any{"recovery_role": "Owner"}))
 		w.activate(t, "carol")
 		w.renew(t)
 	}
@@ -80,25 +81,29 @@ func TestOldSharesEnd(t *testing.T) {
 		change    func(t *testing.T, w *world)
 		returns   string // who acknowledges the state again afterwards
 	}{
-		"a higher threshold": {1, nil, []string{"alice"}, func(_ *testing.T, w *world) { w.pass(setThreshold(2)) }, ""},
+		"a higher threshold": {1, nil, []string{"alice"}, func(_ *testing.T, w *world) { w.acceptActions(setThreshold(2)) }, ""},
 		"new shares": {2, nil, []string{"alice", "bob"}, func(_ *testing.T, w *world) {
-			w.pass(action("trigger_recovery_shares_refresh", nil))
+			w.acceptActions(actionJSON("trigger_recovery_shares_refresh", nil))
 		}, ""},
 		"an owner becomes a participant": {2, owner, []string{"carol"},
 			func(t *testing.T, w *world) {
-				w.pass(w.setMember("carol", map[string]any{"recovery_role": "Participant"}))
+				w.acceptActions(w.setMember("carol", map[string]any{
+					"recovery_role": "Participant",
+				}))
 			}, "carol"},
 		"an owner loses the key": {2, owner, []string{"carol"}, func(t *testing.T, w *world) {
-			w.pass(w.setMember("carol", map[string]any{"encryption_pub_key": nil}))
+			w.acceptActions(w.setMember("carol", map[string]any{"encryption_pub_key": nil}))
 		}, "carol"},
 		"a stolen key is replaced": {1, nil, []string{"carol"}, func(t *testing.T, w *world) {
 			w.person("carol").box = newBox(t)
-			w.pass(w.setMember("carol", nil))
+			w.acceptActions(w.setMember("carol", nil))
 		}, "carol"},
 		"a member is removed before it is active again": {1, nil, []string{"carol"},
 			func(t *testing.T, w *world) {
-				w.pass(w.setMember("carol", nil))
-				w.pass(action("remove_member", map[string]any{"member_id": w.id("carol")}))
+				w.acceptActions(w.setMember("carol", nil))
+				w.acceptActions(actionJSON("remove_member", map[string]any{
+					"member_id": w.id("carol"),
+				}))
 			}, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -106,8 +111,8 @@ func TestOldSharesEnd(t *testing.T) {
 			if c.before != nil {
 				c.before(t, w)
 			}
-			old := w.loot(t)
-			if !old.opens(w, c.thieves...) {
+			old := w.snapshotShares(t)
+			if !old.opensCurrentSecret(w, c.thieves...) {
 				t.Fatal("this test needs thieves who can open the secret")
 			}
 			if why := w.renew(t); why != "" {
@@ -119,12 +124,13 @@ func TestOldSharesEnd(t *testing.T) {
 					w.activate(t, back)
 				}
 				w.renew(t)
-				if old.opens(w, c.thieves...) {
+				if old.opensCurrentSecret(w, c.thieves...) {
 					t.Errorf("%v still open the secret in force", c.thieves)
 				}
 				fixture.Equal(t, w.renew(t), "", "and a new secret again")
 			}
-			if now := w.loot(t); !now.opens(w, "alice", "bob") && !now.opens(w, "alice") {
+			if now := w.snapshotShares(t); !now.opensCurrentSecret(w, "alice", "bob") &&
+				!now.opensCurrentSecret(w, "alice") {
 				t.Error("the members cannot recover the service any more")
 			}
 		})
@@ -137,18 +143,18 @@ func TestSharesFromBeforeTheOpening(t *testing.T) {
 	for name, change := range map[string]func(w *world) string{
 		"a higher threshold": func(*world) string { return setThreshold(2) },
 		"a member without a key": func(w *world) string {
-			return action("set_member", map[string]any{"cert": string(w.person("carol").cert)})
+			return actionJSON("set_member", map[string]any{"cert": string(w.person("carol").cert)})
 		},
 	} {
 		w := threeActive(t, 2)
-		w.pass(setThreshold(1))
-		old := w.loot(t)
-		w.pass(change(w))
-		w.pass(w.opening())
-		if !old.opens(w, "carol") {
+		w.acceptActions(setThreshold(1))
+		old := w.snapshotShares(t)
+		w.acceptActions(change(w))
+		w.acceptActions(w.opening())
+		if !old.opensCurrentSecret(w, "carol") {
 			t.Fatal("this test needs a share that opens the secret in force")
 		}
-		if w.renew(t) == "" || w.renew(t) != "" || old.opens(w, "carol") {
+		if w.renew(t) == "" || w.renew(t) != "" || old.opensCurrentSecret(w, "carol") {
 			t.Errorf("%s: want one new secret, which carol alone does not open", name)
 		}
 	}
@@ -158,15 +164,15 @@ func TestSharesFromBeforeTheOpening(t *testing.T) {
 // get shares of it.
 func TestNoSecretWithoutAReason(t *testing.T) {
 	w := openThree(t, 2)
-	w.pass(action("set_member_data", map[string]any{
+	w.acceptActions(actionJSON("set_member_data", map[string]any{
 		"member_id": w.id("bob"), "member_data": map[string]any{"a": 1},
 	}))
-	w.pass(action("trigger_ledger_rekey", nil))
-	w.pass(action("set_user", map[string]any{"cert": string(w.person("alice").cert)}))
+	w.acceptActions(actionJSON("trigger_ledger_rekey", nil))
+	w.acceptActions(actionJSON("set_user", map[string]any{"cert": string(w.person("alice").cert)}))
 	fixture.Equal(t, w.renew(t), "", "a new secret")
 	w = openThree(t, 3)
 	before := w.sharesRow(t)
-	w.pass(w.setMember("carol", nil))
+	w.acceptActions(w.setMember("carol", nil))
 	err := w.commit(func(tx *kv.Tx) error { _, err := w.engine.Node.Renew(tx); return err })
 	fixture.Fails(t, err, "greater than the number of active recovery participants (2)",
 		"two members for a threshold of three")
@@ -175,14 +181,14 @@ func TestNoSecretWithoutAReason(t *testing.T) {
 		t.Error("the shares that were good are gone")
 	}
 	w.activate(t, "carol")
-	if w.renew(t) == "" || !w.loot(t).opens(w, "alice", "bob", "carol") {
+	if w.renew(t) == "" || !w.snapshotShares(t).opensCurrentSecret(w, "alice", "bob", "carol") {
 		t.Error("no new secret when the members are complete again")
 	}
 }
 
 // The shares on the ledger lead back to the old secrets.
 func TestNoRenewalWhileRecovering(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	before := w.sharesRow(t)
 	w.put(func(tx *kv.Tx) { tables.MemberKeys.Delete(tx, w.id("bob")) })
 	for range 2 {
@@ -196,18 +202,18 @@ func TestNoRenewalWhileRecovering(t *testing.T) {
 	}
 }
 
-// machine is a node that the test service knows, with its key.
-type machine struct {
+// testNode is a node that the test service knows, with its key.
+type testNode struct {
 	id  string
 	key *keys.EncryptionKey
 }
 
-// trusted adds a node. Only nodes that joined have a seqno of secrets; founders have none.
-func (w *world) trusted(t *testing.T, id string, joined bool) machine {
+// addTrustedNode adds a node. Only nodes that joined have a seqno of secrets; founders have none.
+func (w *world) addTrustedNode(t *testing.T, id string, joined bool) testNode {
 	t.Helper()
 	key := boxOf(t, "node "+id)
 	pem := fixture.Must(key.PublicPEM())(t)
-	m := machine{strings.Repeat(id, 64), key}
+	m := testNode{strings.Repeat(id, 64), key}
 	w.put(func(tx *kv.Tx) {
 		row := tables.NodeInfo{
 			EncryptionPubKey: string(pem), Status: tables.NodeTrusted,
@@ -223,23 +229,23 @@ func (w *world) trusted(t *testing.T, id string, joined bool) machine {
 	return m
 }
 
-// knows reports whether the newest announced secret is sealed for the node, and in force.
-func (m machine) knows(t *testing.T, w *world) bool {
+// knowsSecret reports whether the newest announced secret is sealed for the node, and in force.
+func (m testNode) knowsSecret(t *testing.T, w *world) bool {
 	t.Helper()
 	tx := w.store.Begin()
 	defer tx.Release()
 	row := rowOf(t, tx, tables.EncryptedSecrets.Get)
 	for _, part := range row[m.id] {
 		if plain, err := m.key.Decrypt(part.EncryptedSecret); err == nil &&
-			string(plain) == string(w.latest().Bytes()) {
+			string(plain) == string(w.latestSecret().Bytes()) {
 			return true
 		}
 	}
 	return false
 }
 
-// retired does the primary's work when consensus no longer needs the node.
-func (w *world) retired(t *testing.T, m machine) {
+// commitRetirement does the primary's work when consensus no longer needs the node.
+func (w *world) commitRetirement(t *testing.T, m testNode) {
 	t.Helper()
 	w.put(func(tx *kv.Tx) {
 		row, ok, err := tables.Nodes.Get(tx, m.id)
@@ -272,19 +278,19 @@ func TestRemovedNodesAreLockedOut(t *testing.T) {
 		for _, joined := range []bool{true, false} {
 			t.Run(name, func(t *testing.T) {
 				w := openThree(t, 2)
-				broken, sound := w.trusted(t, "b", joined), w.trusted(t, "c", true)
-				w.pass(rekey)
-				if !broken.knows(t, w) || w.renew(t) != "" {
+				broken, sound := w.addTrustedNode(t, "b", joined), w.addTrustedNode(t, "c", true)
+				w.acceptActions(rekey)
+				if !broken.knowsSecret(t, w) || w.renew(t) != "" {
 					t.Fatal("this test needs a node that knows the secret in force")
 				}
-				for _, actions := range proposals(action("remove_node",
+				for _, actions := range proposals(actionJSON("remove_node",
 					map[string]any{"node_id": broken.id})) {
-					w.pass(actions...)
+					w.acceptActions(actions...)
 				}
-				if !broken.knows(t, w) || w.renew(t) != "" {
+				if !broken.knowsSecret(t, w) || w.renew(t) != "" {
 					t.Error("a node that still votes cannot read what it has to acknowledge")
 				}
-				w.retired(t, broken)
+				w.commitRetirement(t, broken)
 				if !joined { // the operator is faster
 					w.put(func(tx *kv.Tx) {
 						row, _, err := tables.Nodes.Get(tx, broken.id)
@@ -294,11 +300,12 @@ func TestRemovedNodesAreLockedOut(t *testing.T) {
 						fixture.Works(t, err)
 					})
 				}
-				if w.renew(t) == "" || broken.knows(t, w) || !sound.knows(t, w) {
-					t.Errorf("afterwards the removed node knows the secret in force: %t, the other one: %t", broken.knows(t, w), sound.knows(t, w))
+				if w.renew(t) == "" || broken.knowsSecret(t, w) || !sound.knowsSecret(t, w) {
+					t.Errorf("afterwards the removed node knows the secret in force: %t, the other one: %t", broken.knowsSecret(t, w), sound.knowsSecret(t, w))
 				}
 				fixture.Equal(t, w.renew(t), "", "and a new secret again")
-				if !w.loot(t).opens(w, "alice", "bob") || w.loot(t).opens(w, "alice") {
+				if !w.snapshotShares(t).opensCurrentSecret(w, "alice", "bob") ||
+					w.snapshotShares(t).opensCurrentSecret(w, "alice") {
 					t.Error("the shares do not open the secret in force as they should")
 				}
 			})

@@ -69,7 +69,7 @@ func (s *cacheFixture) run(scripts *governance.ScriptCache, script api.Script, a
 }
 
 // A script runs again only if its answer could be different.
-func TestAnswersStand(t *testing.T) {
+func TestScriptCacheReusesValidResults(t *testing.T) {
 	script := api.Script{Name: "s", Source: "1", Export: "resolve"}
 	other := api.Script{Name: "s", Source: "2", Export: "resolve"}
 	for name, c := range map[string]struct {
@@ -106,7 +106,7 @@ func TestAnswersStand(t *testing.T) {
 }
 
 // The time limits of a ballot whose answers never stay valid.
-func TestLessTimeEachRun(t *testing.T) {
+func TestScriptCacheShortensBallotTimeout(t *testing.T) {
 	s, r := newCacheFixture(t), &keyReadingRunner{key: []byte("a")}
 	scripts := governance.NewScriptCache(r)
 	for range 12 {
@@ -138,7 +138,7 @@ func (c *countingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Ho
 
 // A kept answer comes with the inputs that gave it. The end of the steps is kept only as long as
 // the rows are the same, since a replay will count the steps on the new ones.
-func TestAnswersKeepTheirInputs(t *testing.T) {
+func TestCachedResultsRetainInputs(t *testing.T) {
 	s, scripts := newCacheFixture(t), governance.NewScriptCache(&countingRunner{})
 	for _, c := range []struct {
 		written string

@@ -21,25 +21,25 @@ import (
 	"concordat/tests/fixture"
 )
 
-// admit returns a proposal that registers somebody.
-func (w *world) admit(name, role string) string {
+// registrationProposal returns a proposal that registers somebody.
+func (w *world) registrationProposal(name, role string) string {
 	more := map[string]any{}
 	if role != "" {
 		more["recovery_role"] = role
 	}
-	return bundle(w.setMember(name, more))
+	return proposalJSON(w.setMember(name, more))
 }
 
 // consortium is an open service with a threshold of two. alice and bob have a share, carol has the
 // full key, and dave has a key but no part in recovery.
 func consortium(t *testing.T) *world {
 	t.Helper()
-	w := newWorld(t).found(2, []string{"alice", "bob"})
+	w := newWorld(t).foundService(2, []string{"alice", "bob"})
 	for name, role := range map[string]string{"carol": "Owner", "dave": "NonParticipant"} {
-		w.meet(name, true)
-		fixture.Check(t, w.decide(t, w.admit(name, role)))
+		w.addPerson(name, true)
+		fixture.Check(t, w.decide(t, w.registrationProposal(name, role)))
 	}
-	fixture.Check(t, w.decide(t, open(w.cert, "")))
+	fixture.Check(t, w.decide(t, openProposal(w.cert, "")))
 	return w
 }
 
@@ -65,14 +65,14 @@ func (w *world) sharesRow(t *testing.T) tables.RecoveryShares {
 	return row
 }
 
-// opens reports whether shares lead to the current ledger secret.
-func (w *world) opens(row tables.RecoveryShares, threshold int, shares ...[]byte) bool {
+// sharesOpenSecret reports whether shares lead to the current ledger secret.
+func (w *world) sharesOpenSecret(row tables.RecoveryShares, threshold int, shares ...[]byte) bool {
 	key, err := share.Combine(shares, threshold)
 	if err != nil {
 		return false
 	}
 	s, err := share.Unwrap(key, row.WrappedLatestLedgerSecret)
-	return err == nil && s.Equal(w.latest())
+	return err == nil && s.Equal(w.latestSecret())
 }
 
 // plainOAEP decrypts with the standard library what members' tools decrypt with openssl: RSA-OAEP,
@@ -123,14 +123,16 @@ func TestWhoGetsWhichShare(t *testing.T) {
 	if !share.IsFull(plain["carol"]) {
 		t.Error("the owner's is no whole key")
 	}
-	if !w.opens(row, 2, plain["alice"], plain["bob"]) || !w.opens(row, 1, plain["carol"]) {
+	if !w.sharesOpenSecret(row, 2, plain["alice"], plain["bob"]) ||
+		!w.sharesOpenSecret(row, 1, plain["carol"]) {
 		t.Error("the shares do not open the secret")
 	}
-	if w.opens(row, 1, plain["alice"]) || w.opens(row, 2, plain["alice"], plain["alice"]) {
+	if w.sharesOpenSecret(row, 1, plain["alice"]) || w.sharesOpenSecret(row, 2, plain["alice"],
+		plain["alice"]) {
 		t.Error("one share opens the secret")
 	}
 	old := plainOAEP(t, w.person("alice"), before.EncryptedShares[w.id("alice")])
-	if w.opens(row, 2, old, plain["bob"]) {
+	if w.sharesOpenSecret(row, 2, old, plain["bob"]) {
 		t.Error("a share of before fits those of now")
 	}
 }
@@ -147,12 +149,14 @@ func TestRefreshKeepsTheSecret(t *testing.T) {
 		row.PreviousSecretStoredVersion != nil || len(w.chain.Links()) != links {
 		t.Errorf("after a refresh: %+v", row)
 	}
-	if w.touched(tables.HistoricalSecretTable) || w.touched(tables.EncryptedSecretsTable) {
+	if w.lastWroteTable(tables.HistoricalSecretTable) ||
+		w.lastWroteTable(tables.EncryptedSecretsTable) {
 		t.Error("a refresh wrote secrets")
 	}
 	fixture.Check(t, w.decide(t, rekeyProposal))
 	rekeyed := w.ledger[len(w.ledger)-1].id.Seqno
-	if !w.touched(tables.HistoricalSecretTable) || !w.touched(tables.EncryptedSecretsTable) ||
+	if !w.lastWroteTable(tables.HistoricalSecretTable) ||
+		!w.lastWroteTable(tables.EncryptedSecretsTable) ||
 		w.sharesRow(t).PreviousSecretStoredVersion != nil {
 		t.Error("a rekey did not write what it must")
 	}
@@ -160,18 +164,18 @@ func TestRefreshKeepsTheSecret(t *testing.T) {
 	if at := w.sharesRow(t).PreviousSecretStoredVersion; at == nil || *at != rekeyed {
 		t.Errorf("the secret before is said to be stored at %v, want %d", at, rekeyed)
 	}
-	if !w.recovered(t).Equal(w.latest()) {
+	if !w.recoverSecret(t).Equal(w.latestSecret()) {
 		t.Error("the shares open another secret")
 	}
 }
 
-func (w *world) latest() *secret.Secret {
+func (w *world) latestSecret() *secret.Secret {
 	link, _ := w.chain.Latest()
 	return link.Secret
 }
 
-// touched reports whether the newest transaction wrote to a table.
-func (w *world) touched(table string) bool {
+// lastWroteTable reports whether the newest transaction wrote to a table.
+func (w *world) lastWroteTable(table string) bool {
 	for _, m := range w.ledger[len(w.ledger)-1].writes {
 		if m.Name == table {
 			return true
@@ -188,10 +192,10 @@ func TestThresholdsThatNobodyCanMeet(t *testing.T) {
 	before := w.sharesRow(t)
 	// Carol counts for the constitution, but an owner's key is not a share.
 	for text, want := range map[string]string{
-		bundle(setThreshold(3)):  "the recovery threshold (3) is greater than the number of active recovery participants (2)",
-		bundle(setThreshold(4)):  "would be greater than the number of recovery members 3",
-		bundle(setThreshold(0)):  string(governance.ProposalFailedToValidate),
-		bundle(setThreshold(-1)): string(governance.ProposalFailedToValidate),
+		proposalJSON(setThreshold(3)):  "the recovery threshold (3) is greater than the number of active recovery participants (2)",
+		proposalJSON(setThreshold(4)):  "would be greater than the number of recovery members 3",
+		proposalJSON(setThreshold(0)):  string(governance.ProposalFailedToValidate),
+		proposalJSON(setThreshold(-1)): string(governance.ProposalFailedToValidate),
 	} {
 		err := w.decide(t, text)
 		if err == nil || !strings.Contains(err.Error()+string(codeOf(err)), want) {
@@ -207,7 +211,7 @@ func TestOwnersOnly(t *testing.T) {
 	for threshold, want := range map[uint64]string{
 		1: "", 2: "the recovery threshold (2) must be 1 as all recovery members are owners",
 	} {
-		w := newWorld(t).found(1, []string{"alice", "bob"})
+		w := newWorld(t).foundService(1, []string{"alice", "bob"})
 		fixture.Check(t, w.commit(func(tx *kv.Tx) error { // as two founding owners
 			for _, name := range []string{"alice", "bob"} {
 				id := w.id(name)
@@ -220,7 +224,7 @@ func TestOwnersOnly(t *testing.T) {
 			config.RecoveryThreshold = threshold
 			return tables.Config.Put(tx, config)
 		}))
-		err := w.decide(t, open(w.cert, ""))
+		err := w.decide(t, openProposal(w.cert, ""))
 		if want == "" && err != nil || want != "" && !fixture.Says(err, want) {
 			t.Errorf("threshold %d: %v", threshold, err)
 		}
@@ -229,7 +233,7 @@ func TestOwnersOnly(t *testing.T) {
 		}
 		for _, name := range []string{"alice", "bob"} {
 			if plain := w.plainShare(t, name); !share.IsFull(plain) ||
-				!w.opens(w.sharesRow(t), 1, plain) {
+				!w.sharesOpenSecret(w.sharesRow(t), 1, plain) {
 				t.Errorf("%s alone cannot recover the service", name)
 			}
 		}
@@ -239,10 +243,10 @@ func TestOwnersOnly(t *testing.T) {
 // Members come and go during a recovery. The shares on the ledger stay, because they lead to the
 // old secrets.
 func TestNoSharesWhileRecovering(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	before := w.sharesRow(t)
-	w.meet("carol", true)
-	fixture.Check(t, w.decide(t, w.admit("carol", "")))
+	w.addPerson("carol", true)
+	fixture.Check(t, w.decide(t, w.registrationProposal("carol", "")))
 	for _, waiting := range []bool{false, true} {
 		if waiting {
 			fixture.Check(t, w.decide(t, w.recovery()))
@@ -266,24 +270,24 @@ func TestNoSharesWhileRecovering(t *testing.T) {
 
 // decideAll makes a proposal, and as many members vote for it as needed.
 func (w *world) decideAll(text string) error {
-	return fixture.Err(w.carry(text, "alice", "bob", "carol"))
+	return fixture.Err(w.proposeAndVote(text, "alice", "bob", "carol"))
 }
 
 // Each has to acknowledge the state again. The first ones do that while fewer members than the
 // threshold can have shares.
 func TestMembersGetNewKeysTogether(t *testing.T) {
 	w, names := threeActive(t, 2), []string{"alice", "bob", "carol"}
-	fixture.Check(t, w.decideAll(open(w.cert, "")))
+	fixture.Check(t, w.decideAll(openProposal(w.cert, "")))
 	var changes []string
 	for _, name := range names {
 		p := w.person(name)
 		p.box = newBox(t)
 		changes = append(changes, w.setMember(name, nil))
 	}
-	fixture.Check(t, w.decideAll(bundle(changes...)))
+	fixture.Check(t, w.decideAll(proposalJSON(changes...)))
 	w.sign()
 	w.activate(t, names...)
-	if !w.opens(w.sharesRow(t), 2, w.plainShare(t, "alice"), w.plainShare(t, "carol")) {
+	if !w.sharesOpenSecret(w.sharesRow(t), 2, w.plainShare(t, "alice"), w.plainShare(t, "carol")) {
 		t.Error("the shares for the new keys do not open the ledger secret")
 	}
 }
@@ -291,7 +295,7 @@ func TestMembersGetNewKeysTogether(t *testing.T) {
 // TestMalformedShares: they count until they are combined. Then all are forgotten, and the members
 // can start again.
 func TestMalformedShares(t *testing.T) {
-	w := recovering(t)
+	w := newRecoveringWorld(t)
 	a, b := w.plainShare(t, "alice"), w.plainShare(t, "bob")
 	fixture.Check(t, w.decide(t, w.recovery()))
 	w.engine.Node.Recover = combine
@@ -317,7 +321,7 @@ func TestMalformedShares(t *testing.T) {
 // TestMembersChooseVerifiableShares: one vote deals them, and another one deals CCF's shares again.
 func TestMembersChooseVerifiableShares(t *testing.T) {
 	w := threeActive(t, 2)
-	fixture.Check(t, w.decideAll(open(w.cert, "")))
+	fixture.Check(t, w.decideAll(openProposal(w.cert, "")))
 	for _, on := range []bool{true, false} {
 		text := fmt.Sprintf(`{"actions":[{"name":"set_service_configuration","args":{"verifiable_shares":%t}}]}`, on)
 		fixture.Check(t, w.decideAll(text))
@@ -335,7 +339,7 @@ func TestMembersChooseVerifiableShares(t *testing.T) {
 			}
 			shares = append(shares, plain)
 		}
-		if !w.opens(w.sharesRow(t), 2, shares[1:]...) {
+		if !w.sharesOpenSecret(w.sharesRow(t), 2, shares[1:]...) {
 			t.Errorf("verifiable shares %t: two of them do not open the ledger secret", on)
 		}
 	}

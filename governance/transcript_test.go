@@ -39,62 +39,62 @@ import (
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata/transcripts", func(t *testing.T, path string) {
 		w := newWorld(t)
-		s := &script{world: w, proposals: map[string]string{}}
+		s := &transcript{world: w, proposals: map[string]string{}}
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			w.t = t
 			command, ok := commands[d.Cmd]
 			if !ok {
 				t.Fatalf("%s: no command %q", d.Pos, d.Cmd)
 			}
-			return strings.TrimRight(w.plain(command(s, d)), "\n") + "\n"
+			return strings.TrimRight(w.replaceIDsWithNames(command(s, d)), "\n") + "\n"
 		})
 		s.audit(t)
-		s.tell(t)
+		s.auditHistory(t)
 	})
 }
 
-// script is one transcript being played.
-type script struct {
+// transcript is one transcript being played.
+type transcript struct {
 	*world
 	proposals map[string]string // from a proposal's name in the transcript to its id
 	shares    string
-	lost      lost
+	lost      lostService
 }
 
-var commands = map[string]func(*script, *datadriven.TestData) string{
-	"genesis":    (*script).genesisCmd,
-	"sign":       func(s *script, _ *datadriven.TestData) string { s.sign(); return "ok" },
-	"activate":   (*script).activateCmd,
-	"meet":       (*script).meetCmd,
-	"propose":    (*script).proposeCmd,
-	"vote":       (*script).voteCmd,
-	"withdraw":   (*script).withdrawCmd,
-	"ack":        (*script).ackCmd,
-	"proposals":  (*script).proposalsCmd,
-	"table":      (*script).tableCmd,
-	"members":    (*script).membersCmd,
-	"shares":     (*script).sharesCmd,
-	"join":       (*script).joinCmd,
-	"nodes":      (*script).nodesCmd,
-	"service":    (*script).serviceCmd,
-	"recover":    (*script).recoverCmd,
-	"fail-over":  func(s *script, _ *datadriven.TestData) string { s.view++; return "ok" },
-	"share":      (*script).shareCmd,
-	"finish":     (*script).finishCmd,
-	"secrets":    (*script).secretsCmd,
-	"identities": (*script).identitiesCmd,
-	"status":     (*script).statusCmd,
-	"flags": func(s *script, _ *datadriven.TestData) string {
+var commands = map[string]func(*transcript, *datadriven.TestData) string{
+	"genesis":    (*transcript).genesisCmd,
+	"sign":       func(s *transcript, _ *datadriven.TestData) string { s.sign(); return "ok" },
+	"activate":   (*transcript).activateCmd,
+	"meet":       (*transcript).meetCmd,
+	"propose":    (*transcript).proposeCmd,
+	"vote":       (*transcript).voteCmd,
+	"withdraw":   (*transcript).withdrawCmd,
+	"ack":        (*transcript).ackCmd,
+	"proposals":  (*transcript).proposalsCmd,
+	"table":      (*transcript).tableCmd,
+	"members":    (*transcript).membersCmd,
+	"shares":     (*transcript).sharesCmd,
+	"join":       (*transcript).joinCmd,
+	"nodes":      (*transcript).nodesCmd,
+	"service":    (*transcript).serviceCmd,
+	"recover":    (*transcript).recoverCmd,
+	"fail-over":  func(s *transcript, _ *datadriven.TestData) string { s.view++; return "ok" },
+	"share":      (*transcript).shareCmd,
+	"finish":     (*transcript).finishCmd,
+	"secrets":    (*transcript).secretsCmd,
+	"identities": (*transcript).identitiesCmd,
+	"status":     (*transcript).statusCmd,
+	"flags": func(s *transcript, _ *datadriven.TestData) string {
 		return fmt.Sprintf("%d chunks, %d snapshots", s.flags.chunks, s.flags.snapshots)
 	},
-	"console": func(s *script, _ *datadriven.TestData) string {
+	"console": func(s *transcript, _ *datadriven.TestData) string {
 		defer s.console.Reset()
 		return s.console.String()
 	},
 }
 
 // outcome returns the text for an answer in a transcript.
-func (s *script) outcome(p *governance.Proposal, err error) string {
+func (s *transcript) outcome(p *governance.Proposal, err error) string {
 	var refused *governance.Error
 	var denied *auth.Refused
 	switch {
@@ -113,10 +113,10 @@ func (s *script) outcome(p *governance.Proposal, err error) string {
 	}
 	var lines []string
 	for id, yes := range p.Info.FinalVotes {
-		lines = append(lines, fmt.Sprintf("%s: %t", s.plain(id), yes))
+		lines = append(lines, fmt.Sprintf("%s: %t", s.replaceIDsWithNames(id), yes))
 	}
 	for id, f := range p.Info.VoteFailures {
-		lines = append(lines, fmt.Sprintf("%s: failed: %s", s.plain(id), f.Reason))
+		lines = append(lines, fmt.Sprintf("%s: failed: %s", s.replaceIDsWithNames(id), f.Reason))
 	}
 	sort.Strings(lines)
 	return strings.Join(append([]string{out}, lines...), "\n")
@@ -132,7 +132,7 @@ func withoutTrace(s string) string {
 	return strings.TrimRight(s, "\n ")
 }
 
-func (s *script) genesisCmd(d *datadriven.TestData) string {
+func (s *transcript) genesisCmd(d *datadriven.TestData) string {
 	var threshold uint64
 	d.MaybeScanArgs(s.t, "threshold", &threshold)
 	var withKey, keyless []string
@@ -151,14 +151,14 @@ func (s *script) genesisCmd(d *datadriven.TestData) string {
 	return s.outcomeOf(s.genesis(threshold, withKey, keyless))
 }
 
-func (s *script) outcomeOf(err error) string {
+func (s *transcript) outcomeOf(err error) string {
 	if err != nil {
 		return s.outcome(nil, err)
 	}
 	return "ok"
 }
 
-func (s *script) activateCmd(d *datadriven.TestData) string {
+func (s *transcript) activateCmd(d *datadriven.TestData) string {
 	for _, a := range d.CmdArgs {
 		digest, err := s.update(a.Key)
 		if err == nil {
@@ -171,18 +171,18 @@ func (s *script) activateCmd(d *datadriven.TestData) string {
 	return "ok"
 }
 
-func (s *script) ackCmd(d *datadriven.TestData) string {
+func (s *transcript) ackCmd(d *datadriven.TestData) string {
 	var by string
 	d.ScanArgs(s.t, "by", &by)
 	return s.outcomeOf(s.world.ack(by, strings.TrimSpace(d.Input)))
 }
 
-func (s *script) meetCmd(d *datadriven.TestData) string {
-	s.meet(d.CmdArgs[0].Key, !d.HasArg("keyless"))
+func (s *transcript) meetCmd(d *datadriven.TestData) string {
+	s.addPerson(d.CmdArgs[0].Key, !d.HasArg("keyless"))
 	return "ok"
 }
 
-func (s *script) fill(text string) string {
+func (s *transcript) expandNames(text string) string {
 	text = strings.ReplaceAll(text, "$service.cert", quote(s.cert))
 	text = strings.ReplaceAll(text, "$previous.cert", quote(s.lost.cert))
 	for name, p := range s.people { // before nodes and proposals, which may have the same names
@@ -198,14 +198,14 @@ func (s *script) fill(text string) string {
 	return text
 }
 
-func (s *script) proposeCmd(d *datadriven.TestData) string {
+func (s *transcript) proposeCmd(d *datadriven.TestData) string {
 	var by, as string
 	s.clock++
 	at := s.clock
 	d.ScanArgs(s.t, "by", &by)
 	d.MaybeScanArgs(s.t, "as", &as)
 	d.MaybeScanArgs(s.t, "at", &at)
-	p, err := s.propose(by, at, s.fill(d.Input))
+	p, err := s.propose(by, at, s.expandNames(d.Input))
 	if p != nil && as != "" {
 		s.proposals[as] = p.ID
 		s.names[p.ID] = as
@@ -213,7 +213,7 @@ func (s *script) proposeCmd(d *datadriven.TestData) string {
 	return s.outcome(p, err)
 }
 
-func (s *script) proposalArg(d *datadriven.TestData) string {
+func (s *transcript) proposalArg(d *datadriven.TestData) string {
 	var on string
 	d.ScanArgs(s.t, "on", &on)
 	if id, ok := s.proposals[on]; ok {
@@ -222,7 +222,7 @@ func (s *script) proposalArg(d *datadriven.TestData) string {
 	return strings.Repeat("f", 64)
 }
 
-func (s *script) voteCmd(d *datadriven.TestData) string {
+func (s *transcript) voteCmd(d *datadriven.TestData) string {
 	var by string
 	d.ScanArgs(s.t, "by", &by)
 	ballot := strings.TrimSpace(d.Input)
@@ -235,25 +235,25 @@ func (s *script) voteCmd(d *datadriven.TestData) string {
 	return s.outcome(s.vote(by, s.proposalArg(d), ballot))
 }
 
-func (s *script) withdrawCmd(d *datadriven.TestData) string {
+func (s *transcript) withdrawCmd(d *datadriven.TestData) string {
 	var by string
 	d.ScanArgs(s.t, "by", &by)
 	return s.outcome(s.withdraw(by, s.proposalArg(d)))
 }
 
-// look runs f on the newest state.
-func (s *script) look(f func(tx *kv.Tx)) {
+// withNewestState runs f on the newest state.
+func (s *transcript) withNewestState(f func(tx *kv.Tx)) {
 	tx := s.store.Begin()
 	defer tx.Release()
 	f(tx)
 }
 
-func (s *script) proposalsCmd(*datadriven.TestData) string {
+func (s *transcript) proposalsCmd(*datadriven.TestData) string {
 	var lines []string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		fixture.Check(s.t, tables.ProposalsInfo.Each(tx,
 			func(id string, info tables.ProposalInfo) bool {
-				lines = append(lines, fmt.Sprintf("%s by %s: %s", s.plain(id),
+				lines = append(lines, fmt.Sprintf("%s by %s: %s", s.replaceIDsWithNames(id),
 					info.ProposerID, info.State))
 				return true
 			}))
@@ -262,13 +262,13 @@ func (s *script) proposalsCmd(*datadriven.TestData) string {
 }
 
 // tableCmd shows a table of public:ccf.gov, or with a full name any table.
-func (s *script) tableCmd(d *datadriven.TestData) string {
+func (s *transcript) tableCmd(d *datadriven.TestData) string {
 	name := d.CmdArgs[0].Key
 	if !strings.HasPrefix(name, "public:") {
 		name = "public:ccf.gov." + name
 	}
 	var lines []string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		tables.Bytes{Name: name}.Each(tx, func(key string, value []byte) bool {
 			if key == string(tables.Z8) {
 				key = "*"
@@ -277,7 +277,8 @@ func (s *script) tableCmd(d *datadriven.TestData) string {
 			if text == string(tables.Z8) {
 				text = "*"
 			}
-			lines = append(lines, s.plain(key)+" = "+strconv.Quote(abridge(s.plain(text))))
+			lines = append(lines, s.replaceIDsWithNames(key)+" = "+
+				strconv.Quote(abridge(s.replaceIDsWithNames(text))))
 			return true
 		})
 	})
@@ -302,11 +303,11 @@ func abridge(s string) string {
 	return s
 }
 
-func (s *script) membersCmd(*datadriven.TestData) string {
+func (s *transcript) membersCmd(*datadriven.TestData) string {
 	var lines []string
-	s.look(func(tx *kv.Tx) {
+	s.withNewestState(func(tx *kv.Tx) {
 		fixture.Check(s.t, tables.Members.Each(tx, func(id string, m tables.MemberInfo) bool {
-			lines = append(lines, fmt.Sprintf("%s: %s, %s", s.plain(id), m.Status,
+			lines = append(lines, fmt.Sprintf("%s: %s, %s", s.replaceIDsWithNames(id), m.Status,
 				m.EffectiveRole(tables.MemberKeys.Has(tx, id))))
 			return true
 		}))

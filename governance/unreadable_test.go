@@ -21,12 +21,12 @@ actions.set("store", new Action(() => {}, ({ table, key, row }) => {
 }));
 `
 
-func storing(table, key, row string) string {
+func rowWritingProposal(table, key, row string) string {
 	args := map[string]any{"table": table, "row": row}
 	if key != "" {
 		args["key"] = key
 	}
-	return action("store", args)
+	return actionJSON("store", args)
 }
 
 // anyRow is a service whose members can write any row.
@@ -36,7 +36,7 @@ func anyRow(t testing.TB) *world {
 }
 
 // tryAll makes a proposal, and all members vote for it while it is open.
-func (w *world) tryAll(actions ...string) error { return w.decideAll(bundle(actions...)) }
+func (w *world) tryAll(actions ...string) error { return w.decideAll(proposalJSON(actions...)) }
 
 // unreadable are rows that the service cannot read, with the error for each.
 var unreadable = []struct{ table, key, row, want string }{
@@ -55,26 +55,27 @@ var unreadable = []struct{ table, key, row, want string }{
 func TestNobodyVotesInARowThatCannotBeRead(t *testing.T) {
 	w := anyRow(t)
 	for _, x := range unreadable {
-		err := w.tryAll(action("trigger_snapshot", nil), storing(x.table, x.key, x.row))
+		err := w.tryAll(actionJSON("trigger_snapshot", nil),
+			rowWritingProposal(x.table, x.key, x.row))
 		if codeOf(err) != governance.Internal ||
 			!strings.Contains(err.Error(), "Failed to apply(): ") ||
 			!strings.Contains(err.Error(), x.table) || !strings.Contains(err.Error(), x.want) {
 			t.Errorf("%s: %v, want %s", x.table, err, x.want)
 		}
 	}
-	err := w.tryAll(storing(tables.JSRuntimeOptions, "", `{"max_heap_bytes":-1}`))
+	err := w.tryAll(rowWritingProposal(tables.JSRuntimeOptions, "", `{"max_heap_bytes":-1}`))
 	if err == nil || !strings.HasPrefix(err.Error(), "Failed to apply(): store: ") {
 		t.Errorf("%v names no action", err)
 	}
-	w.pass(action("trigger_snapshot", nil))
+	w.acceptActions(actionJSON("trigger_snapshot", nil))
 }
 
 // The error names the right one of several actions, by its argument.
 func TestTheActionIsNamed(t *testing.T) {
 	w := anyRow(t)
 	w.ruledBy(constitution.Development() + `actions.set("set_js_runtime_options", new Action(() => {}, (args) => ccf.kv["public:ccf.gov.js_runtime_options"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(args))));`)
-	err := w.tryAll(action("trigger_snapshot", nil),
-		action("set_js_runtime_options", map[string]any{"max_heap_bytes": -1}))
+	err := w.tryAll(actionJSON("trigger_snapshot", nil),
+		actionJSON("set_js_runtime_options", map[string]any{"max_heap_bytes": -1}))
 	if want := "set_js_runtime_options: the service could not use what this proposal leaves in public:ccf.gov.js_runtime_options: max_heap_bytes is negative"; !fixture.Says(err, want) {
 		t.Errorf("%v, want %s", err, want)
 	}
@@ -94,7 +95,7 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 		})
 		w.console.Reset()
 		for range 2 {
-			fixture.Works(t, w.tryAll(action("trigger_snapshot", nil)), x.table)
+			fixture.Works(t, w.tryAll(actionJSON("trigger_snapshot", nil)), x.table)
 		}
 		said := strings.Count(w.console.String(), x.table)
 		asked := x.table == tables.JSRuntimeOptions || x.table == tables.ServiceConfigTable ||
@@ -102,22 +103,22 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 		if asked && said != 1 || said > 1 {
 			t.Errorf("%s: the log says %q", x.table, w.console.String())
 		}
-		right := storing(x.table, x.key, `{}`)
+		right := rowWritingProposal(x.table, x.key, `{}`)
 		switch x.table {
 		case tables.MembersCerts:
-			right = storing(x.table, x.key, string(w.person("bob").cert))
+			right = rowWritingProposal(x.table, x.key, string(w.person("bob").cert))
 		case tables.JSRuntimeOptions:
-			right = action("set_js_runtime_options",
+			right = actionJSON("set_js_runtime_options",
 				map[string]any{
 					"max_heap_bytes": 0, "max_stack_bytes": 0, "max_execution_time_ms": 0,
 				})
 		case tables.ServiceConfigTable:
-			right = action("set_service_configuration",
+			right = actionJSON("set_service_configuration",
 				map[string]any{"recent_cose_proposals_window_size": 50})
 		}
 		w.flags = flags{}
 		for _, text := range []string{
-			bundle(right), bundle(action("set_constitution",
+			proposalJSON(right), proposalJSON(actionJSON("set_constitution",
 				map[string]any{"constitution": constitution.Default()})),
 		} {
 			r, err := w.preview(preview.Subject{Text: text, ProposerID: w.id("alice")},
@@ -127,14 +128,15 @@ func TestGovernedWithRowsThatCannotBeRead(t *testing.T) {
 			}
 		}
 		fixture.Works(t, w.tryAll(right), x.table)
-		fixture.Fails(t, w.tryAll(storing(x.table, x.key, x.row)), "", x.table, "is wrong again")
+		fixture.Fails(t, w.tryAll(rowWritingProposal(x.table, x.key, x.row)), "", x.table,
+			"is wrong again")
 	}
 }
 
 // TestAVoterWhoseRowCannotBeRead: this voter does not keep the others from deciding.
 func TestAVoterWhoseRowCannotBeRead(t *testing.T) {
 	w := openThree(t, 1)
-	p := fixture.Must(w.carry(bundle(action("trigger_snapshot", nil)), "bob"))(t)
+	p := fixture.Must(w.proposeAndVote(proposalJSON(actionJSON("trigger_snapshot", nil)), "bob"))(t)
 	w.put(func(tx *kv.Tx) {
 		tables.Bytes{Name: tables.MembersInfo}.Put(tx, w.id("bob"),
 			[]byte(`{"status":"Active","recovery_role":5}`))
@@ -147,9 +149,9 @@ func TestAVoterWhoseRowCannotBeRead(t *testing.T) {
 	}
 }
 
-// TestNoCertificateOfAnotherTime: the service and its nodes do not get such a certificate, because
-// members could not connect to vote for another one.
-func TestNoCertificateOfAnotherTime(t *testing.T) {
+// TestExpiredOrFutureCertificateIsRefused: the service and its nodes do not get such a certificate,
+// because members could not connect to vote for another one.
+func TestExpiredOrFutureCertificateIsRefused(t *testing.T) {
 	w := openThree(t, 1)
 	csr := fixture.Must(keys.NodeCSR(rand.Reader, w.person("alice").key, "CN=node", nil))(t)
 	w.put(func(tx *kv.Tx) {
@@ -163,7 +165,7 @@ func TestNoCertificateOfAnotherTime(t *testing.T) {
 	for _, name := range []string{
 		"set_service_certificate_validity", "set_all_nodes_certificate_validity",
 	} {
-		over := action(name, map[string]any{
+		over := actionJSON(name, map[string]any{
 			"valid_from": "2020-01-01T00:00:00Z", "validity_period_days": 90,
 		})
 		want := "Failed to apply(): " + name + ": "
@@ -171,16 +173,16 @@ func TestNoCertificateOfAnotherTime(t *testing.T) {
 			!strings.Contains(err.Error(), "ended at 2020-03-30T23:59:59Z") {
 			t.Errorf("%s: %v", name, err)
 		}
-		if r := w.tried(bundle(over), preview.Nodes{}); r.Applies ||
+		if r := w.previewText(proposalJSON(over), preview.Nodes{}); r.Applies ||
 			!strings.Contains(r.Failure, want) {
 			t.Errorf("%s: the preview says %+v", name, r)
 		}
-		typo := action(name, map[string]any{"valid_from": "2062-01-01T00:00:00Z"})
+		typo := actionJSON(name, map[string]any{"valid_from": "2062-01-01T00:00:00Z"})
 		if err := w.tryAll(typo); !fixture.Says(err, want) ||
 			!strings.Contains(err.Error(), "not valid before 2062") {
 			t.Errorf("%s: %v", name, err)
 		}
-		fixture.Works(t, w.tryAll(action(name, map[string]any{
+		fixture.Works(t, w.tryAll(actionJSON(name, map[string]any{
 			"valid_from": "2025-12-31T00:00:00Z", "validity_period_days": 90,
 		})), name)
 	}

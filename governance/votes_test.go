@@ -18,8 +18,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// leave removes a member as an accepted proposal does.
-func (w *world) leave(t *testing.T, name string) {
+// removeMember removes a member as an accepted proposal does.
+func (w *world) removeMember(t *testing.T, name string) {
 	t.Helper()
 	fixture.Check(t, w.commit(func(tx *kv.Tx) error {
 		tables.Members.Delete(tx, w.id(name))
@@ -30,7 +30,7 @@ func (w *world) leave(t *testing.T, name string) {
 
 // ruledBy founds a service of active members with a given constitution.
 func ruledBy(t *testing.T, rules string, names ...string) *world {
-	return newWorld(t).found(1, names[:1], names[1:]...).ruledBy(rules)
+	return newWorld(t).foundService(1, names[:1], names[1:]...).ruledBy(rules)
 }
 
 // ruledBy gives the service another constitution.
@@ -47,14 +47,14 @@ const counting = `export function validate() { return { valid: true } }
 export function resolve(proposal, proposerId, votes) { return votes.filter((v) => v.vote).length >= 2 ? "Accepted" : "Open" }
 export function apply() {}`
 
-// TestConstitutionsHearOfMembersOnly: services keep the constitution that they have. So the node
+// TestResolveSeesOnlyActiveMembers: services keep the constitution that they have. So the node
 // itself leaves out former members, whatever the constitution does.
-func TestConstitutionsHearOfMembersOnly(t *testing.T) {
-	w := trio(t, counting)
-	p := fixture.Must(w.carry("{}", "alice"))(t)
-	w.leave(t, "alice")
-	w.agrees("bob", p.ID, tables.Open) // one member of two
-	p = w.agrees("carol", p.ID, tables.Accepted)
+func TestResolveSeesOnlyActiveMembers(t *testing.T) {
+	w := newThreeMemberWorld(t, counting)
+	p := fixture.Must(w.proposeAndVote("{}", "alice"))(t)
+	w.removeMember(t, "alice")
+	w.voteAndExpect("bob", p.ID, tables.Open) // one member of two
+	p = w.voteAndExpect("carol", p.ID, tables.Accepted)
 	if _, counted := p.Info.FinalVotes[w.id("alice")]; counted ||
 		p.Info.VoteFailures[w.id("alice")].Reason == "" {
 		t.Errorf("%+v", p.Info)
@@ -67,7 +67,7 @@ func TestRecordedDecisions(t *testing.T) {
 	w := ruledBy(t, counting, "alice", "bob", "carol", "dave")
 	alice, bob, carol, dave := w.id("alice"), w.id("bob"), w.id("carol"),
 		w.id("dave")
-	w.leave(t, "alice")
+	w.removeMember(t, "alice")
 	looks := "export function vote() { " + signatures + " return true }"
 	late := map[string]tables.ScriptFailure{carol: {Reason: "Operation took too long to complete."}}
 	accepted := func(failures map[string]tables.ScriptFailure, yes ...string) *tables.ProposalInfo {
@@ -107,14 +107,14 @@ func TestRecordedDecisions(t *testing.T) {
 		tx.Release()
 		slices.Sort(c.counted)
 		if got := slices.Sorted(maps.Keys(votes)); err != nil || !slices.Equal(got, c.counted) {
-			t.Errorf("%s: votes of %s, %v", name, w.plain(fmt.Sprint(got)), err)
+			t.Errorf("%s: votes of %s, %v", name, w.replaceIDsWithNames(fmt.Sprint(got)), err)
 		}
 	}
 }
 
-// busy is a service with a signature every few milliseconds. Its ballots state how long they take,
-// and that time passes when they run.
-type busy struct {
+// busyService is a service with a signature every few milliseconds. Its ballots state how long they
+// take, and that time passes when they run.
+type busyService struct {
 	governance.Scripts
 	w         *world
 	now       time.Duration
@@ -122,17 +122,17 @@ type busy struct {
 	signature time.Duration // between two
 }
 
-// takes returns the time that a ballot states.
-func takes(source string) time.Duration {
+// statedDuration returns the time that a ballot states.
+func statedDuration(source string) time.Duration {
 	_, rest, _ := strings.Cut(source, "/* takes ")
 	text, _, _ := strings.Cut(rest, " */")
 	d, _ := time.ParseDuration(text)
 	return d
 }
 
-func (b *busy) Run(ctx context.Context, s api.Script, args []any, h *api.Host,
+func (b *busyService) Run(ctx context.Context, s api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
-	took, limit := takes(s.Source), l.Time
+	took, limit := statedDuration(s.Source), l.Time
 	if l.Most > 0 {
 		limit = l.Most
 	}
@@ -140,18 +140,19 @@ func (b *busy) Run(ctx context.Context, s api.Script, args []any, h *api.Host,
 	if took > limit {
 		took, v, err = limit, api.Value{}, &api.ScriptError{TimedOut: true}
 	}
-	b.pass(took)
+	b.advanceTime(took)
 	return v, err
 }
 
-func (b *busy) pass(d time.Duration) {
+func (b *busyService) advanceTime(d time.Duration) {
 	for b.now += d; b.now >= b.signed+b.signature; b.signed += b.signature {
 		b.w.sign()
 	}
 }
 
-// insist votes as the frontend does: again after each conflict, up to 30 times.
-func (b *busy) insist(name, proposal, ballot string) (p *governance.Proposal, err error) {
+// voteWithRetries votes as the frontend does: again after each conflict, up to 30 times.
+func (b *busyService) voteWithRetries(name, proposal, ballot string) (p *governance.Proposal,
+	err error) {
 	w := b.w
 	engine := *w.engine
 	engine.Scripts = governance.NewScriptCache(b)
@@ -159,11 +160,12 @@ func (b *busy) insist(name, proposal, ballot string) (p *governance.Proposal, er
 	attempt := func() (done bool) {
 		tx := w.store.Begin()
 		defer tx.Release()
-		req := fixture.Must(w.sends(tx, name, cose.TypeBallot, w.clock, proposal, payload))(w.t)
+		req := fixture.Must(w.signAndAuthenticate(tx, name, cose.TypeBallot, w.clock, proposal,
+			payload))(w.t)
 		if p, err = engine.Vote(context.Background(), tx, req, proposal, &w.flags); err != nil {
 			return true
 		}
-		b.pass(100 * time.Microsecond) // the request itself
+		b.advanceTime(100 * time.Microsecond) // the request itself
 		if w.store.Conflicts(tx) {
 			return false
 		}
@@ -224,10 +226,10 @@ func aside(t *testing.T, harmful, harmless []string) {
 		_, err = w.vote(names[i], p.ID, ballots[i])
 	}
 	fixture.Check(t, err)
-	b := &busy{Scripts: w.engine.Scripts, w: w, signature: 3 * time.Millisecond}
+	b := &busyService{Scripts: w.engine.Scripts, w: w, signature: 3 * time.Millisecond}
 	for _, name := range []string{"alice", "bob"} {
 		start := b.now
-		if p, err = b.insist(name, p.ID, yes); err != nil {
+		if p, err = b.voteWithRetries(name, p.ID, yes); err != nil {
 			t.Fatalf("%s: %v, after %v", name, err, b.now-start)
 		}
 		if took := b.now - start; took >= forwarded {
@@ -241,8 +243,8 @@ func aside(t *testing.T, harmful, harmless []string) {
 
 // A member cannot leave so many proposals open that nothing can drop them any more. This limit
 // hinders neither other members nor work on the open proposals.
-func TestOneMemberLeavesRoom(t *testing.T) {
-	w := trio(t, counting)
+func TestProposalQuotaPerMember(t *testing.T) {
+	w := newThreeMemberWorld(t, counting)
 	large := no + " // " + strings.Repeat("x", 1<<20)
 	var ids []string
 	for len(ids) < 100 {
@@ -271,7 +273,7 @@ func TestOneMemberLeavesRoom(t *testing.T) {
 // TestBallotsOnTheProposalsOfOthers: one member's long ballots cannot make the open proposals too
 // large to drop, and short ones always fit.
 func TestBallotsOnTheProposalsOfOthers(t *testing.T) {
-	w := trio(t, counting)
+	w := newThreeMemberWorld(t, counting)
 	large := no + " // " + strings.Repeat("x", 1<<20)
 	var ids []string
 	for range 50 {

@@ -21,8 +21,8 @@ import (
 
 type object = map[string]any
 
-// warned checks the codes of warnings, and that their texts contain the parts.
-func warned(t *testing.T, got []preview.Warning, want string, parts ...string) {
+// checkWarnings checks the codes of warnings, and that their texts contain the parts.
+func checkWarnings(t *testing.T, got []preview.Warning, want string, parts ...string) {
 	t.Helper()
 	var found []string
 	text := ""
@@ -51,7 +51,7 @@ func deploy(policies map[string][]any) string {
 			"forwarding_required": "never", "authn_policies": list,
 		}}
 	}
-	return action("set_js_app", object{"bundle": object{
+	return actionJSON("set_js_app", object{"bundle": object{
 		"metadata": object{"endpoints": endpoints},
 		"modules":  []any{object{"name": "a.js", "module": "export function f() {}"}},
 	}})
@@ -73,12 +73,12 @@ const operatorRule = `
 
 func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 	w := openThree(t, 2)
-	w.meet("zed", true)
+	w.addPerson("zed", true)
 	both := object{"all_of": []string{"user_cert", "jwt"}}
 	sealing := strings.Repeat("5", 64)
-	w.pass(deploy(map[string][]any{"/user": {"user_cert"}, "/both": {both}, "/open": {}}),
-		action("set_user", object{"cert": certNamed(t, "Jürgen")}),
-		action("set_constitution", object{"constitution": withResolve(operatorRule)}))
+	w.acceptActions(deploy(map[string][]any{"/user": {"user_cert"}, "/both": {both}, "/open": {}}),
+		actionJSON("set_user", object{"cert": certNamed(t, "Jürgen")}),
+		actionJSON("set_constitution", object{"constitution": withResolve(operatorRule)}))
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Nodes.Put(tx, sealing, tables.NodeInfo{
 			Status: tables.NodePending, WillLocallySealLedgerSecrets: true,
@@ -91,19 +91,19 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 		Type: "RSA PUBLIC KEY", Bytes: x509.MarshalPKCS1PublicKey(bobsKey),
 	}))
 	options := func(flag string) string {
-		return action("set_js_runtime_options", object{
+		return actionJSON("set_js_runtime_options", object{
 			"max_heap_bytes": 1 << 27, "max_stack_bytes": 1 << 20, "max_execution_time_ms": 1000,
 			flag: true,
 		})
 	}
 	named := func(kind, name string) string {
-		return action("set_"+kind, object{"cert": certNamed(t, name)})
+		return actionJSON("set_"+kind, object{"cert": certNamed(t, name)})
 	}
 	remove := func(name string) string {
-		return action("remove_member", object{"member_id": w.id(name)})
+		return actionJSON("remove_member", object{"member_id": w.id(name)})
 	}
 	model := func(more string, value any) string {
-		return action("set_model", object{
+		return actionJSON("set_model", object{
 			"name": "m", "digest": sealing, "size": 9, "licence": "MIT", "record": "tensors",
 			more: value,
 		})
@@ -112,7 +112,7 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 		"a participant": {w.setMember("zed", nil), "", ""},
 		"an owner": {w.setMember("zed", object{"recovery_role": "Owner"}), "RecoveryOwner",
 			"zed (" + w.id("zed")[:8] + "…) alone could decrypt the whole ledger"},
-		"an owner by an action of the constitution's own": {action("write", object{
+		"an owner by an action of the constitution's own": {actionJSON("write", object{
 			"table": tables.MembersInfo, "key": w.id("bob"),
 			"row": object{"status": "Active", "recovery_role": "Owner"},
 		}), "RecoveryOwner", "bob ("},
@@ -120,14 +120,14 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 		"a lower threshold":  {setThreshold(1), "DecryptsAlone ThresholdLowered", "from 2 to 1"},
 		"a shared key": {w.setMember("zed", object{"encryption_pub_key": otherEncoding}),
 			"DecryptsAlone EncryptionKeyShared", "the same encryption key"},
-		"a node that seals": {action("transition_node_to_trusted",
+		"a node that seals": {actionJSON("transition_node_to_trusted",
 			object{"node_id": sealing, "valid_from": "2026-01-01"}), "NodeSeals", "55555555…"},
-		"unattended recovery": {action("set_service_configuration",
+		"unattended recovery": {actionJSON("set_service_configuration",
 			object{"unattended_recovery": true}), "UnattendedRecovery", ""},
-		"replacement": {action("set_node_replacement", object{}), "NodesWithoutVote", ""},
-		"virtual code": {action("add_virtual_host_data", object{"host_data": "ab"}),
+		"replacement": {actionJSON("set_node_replacement", object{}), "NodesWithoutVote", ""},
+		"virtual code": {actionJSON("add_virtual_host_data", object{"host_data": "ab"}),
 			"WeakPlatform", "virtual"},
-		"vulnerable processors": {action("set_intel_tcb_status",
+		"vulnerable processors": {actionJSON("set_intel_tcb_status",
 			object{"status": "OutOfDate", "advisories": []string{"INTEL-SA-00615"}}),
 			"WeakPlatform", "OutOfDate"},
 		"the same callers or fewer": {deploy(map[string][]any{
@@ -155,63 +155,66 @@ func TestWarningsWhenFewerCanReadOrDecideMore(t *testing.T) {
 		"one of three leaves": {remove("carol"), "", ""},
 		"one is left": {setThreshold(1) + "," + remove("bob") + "," + remove("carol"),
 			"DecidesAlone DecryptsAlone ThresholdLowered", "Member alice ("},
-		"plain data": {action("set_member_data",
+		"plain data": {actionJSON("set_member_data",
 			object{"member_id": w.id("bob"), "member_data": object{"a": 1}}), "", ""},
 		"an operator": {w.setMember("zed", object{"member_data": object{"is_operator": true}}),
 			"DecidesAlone", "would accept transition_node_to_trusted, remove_node."},
-		"the default constitution": {action("set_constitution",
+		"the default constitution": {actionJSON("set_constitution",
 			object{"constitution": constitution.Default()}),
 			"ConstitutionChanged", "(this program's default)"},
-		"a constitution for one": {action("set_constitution", object{"constitution": withResolve(
-			`if (proposerId === "` + w.id("carol") + `") return "Accepted";`)}),
+		"a constitution for one": {actionJSON("set_constitution",
+			object{"constitution": withResolve(
+				`if (proposerId === "` + w.id("carol") + `") return "Accepted";`)}),
 			"ConstitutionChanged DecidesAlone", "Member carol ("},
 	} {
 		t.Run(name, func(t *testing.T) {
-			r := w.tried(bundle(c.actions), preview.Nodes{})
+			r := w.previewText(proposalJSON(c.actions), preview.Nodes{})
 			if !r.Applies {
 				t.Fatal(r.Refusal, r.Failure)
 			}
-			warned(t, r.Warnings, c.want, c.text)
+			checkWarnings(t, r.Warnings, c.want, c.text)
 		})
 	}
 	// An action that fails today, and may work at the deciding vote, hides nothing.
-	r := w.tried(bundle(action("transition_node_to_trusted",
+	r := w.previewText(proposalJSON(actionJSON("transition_node_to_trusted",
 		object{"node_id": strings.Repeat("6", 64), "valid_from": "2026-01-01"}),
-		w.setMember("zed", object{"recovery_role": "Owner"}), action("trigger_snapshot", nil)),
+		w.setMember("zed", object{"recovery_role": "Owner"}), actionJSON("trigger_snapshot", nil)),
 		preview.Nodes{})
 	fixture.Contains(t, r.Failure, "No such node")
 	fixture.Equal(t, len(r.Effects)+len(r.Changes), 0, r)
-	warned(t, r.Warnings, preview.RecoveryOwner)
+	checkWarnings(t, r.Warnings, preview.RecoveryOwner)
 
 	// What a member could do before is no news.
 	alone := aliceAlone(t)
-	warned(t, alone.tried(bundle(named("member", "bob")), preview.Nodes{}).Warnings, "")
+	checkWarnings(t, alone.previewText(proposalJSON(named("member", "bob")),
+		preview.Nodes{}).Warnings, "")
 }
 
 // The name of a path's parameter means nothing to callers.
 func TestARenamedParameterHidesNoWiderEndpoint(t *testing.T) {
 	w := openThree(t, 2)
-	w.pass(deploy(map[string][]any{"/keys/{id}/all": {"member_cert"}}))
+	w.acceptActions(deploy(map[string][]any{"/keys/{id}/all": {"member_cert"}}))
 	for policy, want := range map[string]struct{ code, text string }{
 		"member_cert": {},
 		"user_cert":   {preview.EndpointWidened, "GET /keys/{key}/all"},
 		"no_auth":     {preview.EndpointOpened, "needs authentication today"},
 	} {
-		r := w.tried(bundle(deploy(map[string][]any{"/keys/{key}/all": {policy}})), preview.Nodes{})
-		warned(t, r.Warnings, want.code, want.text)
+		r := w.previewText(proposalJSON(deploy(map[string][]any{"/keys/{key}/all": {policy}})),
+			preview.Nodes{})
+		checkWarnings(t, r.Warnings, want.code, want.text)
 	}
 }
 
 // JavaScript reads half of a surrogate pair, and the preview cannot split such a text into actions.
 func TestAFailingProposalThatCannotBeSplitSaysSo(t *testing.T) {
 	w := openThree(t, 2)
-	w.meet("zed", true)
-	r := w.tried(bundle(w.setMember("zed", object{"recovery_role": "Owner"}),
-		action("transition_node_to_trusted",
+	w.addPerson("zed", true)
+	r := w.previewText(proposalJSON(w.setMember("zed", object{"recovery_role": "Owner"}),
+		actionJSON("transition_node_to_trusted",
 			object{"node_id": strings.Repeat("6", 64), "valid_from": "2026-01-01"}),
 		`{"name":"trigger_snapshot","note":"\ud800"}`), preview.Nodes{})
 	fixture.Contains(t, r.Failure, "No such node")
-	warned(t, r.Warnings, preview.NotChecked)
+	checkWarnings(t, r.Warnings, preview.NotChecked)
 }
 
 func TestProposalsThatCannotPass(t *testing.T) {
@@ -238,13 +241,13 @@ func TestProposalsThatCannotPass(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := threeActive(t, 2)
-			setUp := []string{action("set_constitution", object{"constitution": withResolve(c.rule)})}
+			setUp := []string{actionJSON("set_constitution", object{"constitution": withResolve(c.rule)})}
 			for i := range c.invited {
 				setUp = append(setUp,
-					action("set_member", object{"cert": certNamed(t, fmt.Sprint("guest", i))}))
+					actionJSON("set_member", object{"cert": certNamed(t, fmt.Sprint("guest", i))}))
 			}
-			w.pass(setUp...)
-			text := bundle(action("trigger_snapshot", nil))
+			w.acceptActions(setUp...)
+			text := proposalJSON(actionJSON("trigger_snapshot", nil))
 			p := fixture.Must(w.proposeNext("alice", text))(t)
 			for i, ballot := range c.ballots {
 				p = fixture.Must(w.vote([]string{"alice", "bob", "carol"}[i], p.ID, ballot))(t)
@@ -252,9 +255,9 @@ func TestProposalsThatCannotPass(t *testing.T) {
 			r := fixture.Must(w.preview(preview.Subject{Text: text, Stored: p}, preview.Nodes{}))(t)
 			fixture.Equal(t, len(r.Changes), 0, "pretended activations are shown as changes")
 			if c.want == "" {
-				warned(t, r.Warnings, "")
+				checkWarnings(t, r.Warnings, "")
 			} else {
-				warned(t, r.Warnings, preview.CannotPass, "cannot pass: "+c.want)
+				checkWarnings(t, r.Warnings, preview.CannotPass, "cannot pass: "+c.want)
 			}
 		})
 	}
@@ -267,13 +270,13 @@ func TestFoundersStartEqual(t *testing.T) {
 	w.activate(t, "alice")
 	var guests []string
 	for _, name := range []string{"crony", "guest"} {
-		guests = append(guests, action("set_member", object{"cert": certNamed(t, name)}))
+		guests = append(guests, actionJSON("set_member", object{"cert": certNamed(t, name)}))
 	}
-	p := fixture.Must(w.carry(bundle(guests...), "alice"))(t)
+	p := fixture.Must(w.proposeAndVote(proposalJSON(guests...), "alice"))(t)
 	fixture.Equal(t, p.Info.State, tables.Open, "the first founder decided alone")
-	r := fixture.Must(w.preview(preview.Subject{Text: bundle(guests...), Stored: p},
+	r := fixture.Must(w.preview(preview.Subject{Text: proposalJSON(guests...), Stored: p},
 		preview.Nodes{}))(t)
-	warned(t, r.Warnings, "") // it can still pass
+	checkWarnings(t, r.Warnings, "") // it can still pass
 
 	// A founder who has asked for the state digest, and not signed it yet, still counts.
 	w.put(func(tx *kv.Tx) {
@@ -283,17 +286,17 @@ func TestFoundersStartEqual(t *testing.T) {
 		}
 	})
 	w.activate(t, "bob")
-	w.agrees("bob", p.ID, tables.Open)
+	w.voteAndExpect("bob", p.ID, tables.Open)
 	w.activate(t, "carol")
-	w.agrees("carol", p.ID, tables.Accepted)
+	w.voteAndExpect("carol", p.ID, tables.Accepted)
 
 	// Members who were added by a vote count only once they are active: three of five, not seven.
-	p = fixture.Must(w.carry(bundle(w.opening()), "alice", "bob"))(t)
+	p = fixture.Must(w.proposeAndVote(proposalJSON(w.opening()), "alice", "bob"))(t)
 	fixture.Equal(t, p.Info.State, tables.Open)
-	w.agrees("carol", p.ID, tables.Accepted)
+	w.voteAndExpect("carol", p.ID, tables.Accepted)
 
 	// Founders who never became active do not hold up an open service: two of three.
-	w.pass(action("trigger_snapshot", nil))
+	w.acceptActions(actionJSON("trigger_snapshot", nil))
 }
 
 func (w *world) overview() *preview.Overview {
@@ -305,11 +308,13 @@ func (w *world) overview() *preview.Overview {
 func TestOverviewHasWhatWasDecided(t *testing.T) {
 	w := threeActive(t, 2)
 	fixture.Equal(t, len(w.overview().Decided), 0, "activations are no decisions")
-	w.pass(action("set_user", object{"cert": certNamed(t, "crony"), "user_data": object{"a": 1}}),
-		action("set_service_configuration", object{"unattended_recovery": true}),
-		action("remove_virtual_host_data", object{"host_data": strings.Repeat("1", 64)}))
+	w.acceptActions(actionJSON("set_user", object{
+		"cert": certNamed(t, "crony"), "user_data": object{"a": 1},
+	}),
+		actionJSON("set_service_configuration", object{"unattended_recovery": true}),
+		actionJSON("remove_virtual_host_data", object{"host_data": strings.Repeat("1", 64)}))
 	o := w.overview()
-	warned(t, o.Warnings, "UnattendedRecovery WeakPlatform")
+	checkWarnings(t, o.Warnings, "UnattendedRecovery WeakPlatform")
 	fixture.Equal(t, len(o.Decided), 4, o.Decided)
 	for _, part := range []string{
 		"certificate of crony", `{"user_data":{"a":1}}`, `"unattended_recovery":true`,
@@ -335,10 +340,10 @@ func TestTheEndOfARecoverySaysWhatIsKept(t *testing.T) {
 				tx.Map(tables.LostTreeTable).Put(tables.Z8, []byte{1})
 			}
 		})
-		r := w.tried(bundle(action("transition_service_to_open", object{
+		r := w.previewText(proposalJSON(actionJSON("transition_service_to_open", object{
 			"previous_service_identity": previous, "next_service_identity": w.cert,
 		})), preview.Nodes{})
-		warned(t, r.Warnings, preview.Recovery, "recovery from "+source,
+		checkWarnings(t, r.Warnings, preview.Recovery, "recovery from "+source,
 			fmt.Sprintf("up to 2.%d:", created.Seqno-1))
 		fixture.Equal(t, w.overview().Warnings[0], r.Warnings[0])
 	}

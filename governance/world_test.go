@@ -114,10 +114,10 @@ func (f *flags) ForceChunk()    { f.chunks++ }
 func (f *flags) ForceSnapshot() { f.snapshots++ }
 
 // aliceAlone is a service with one member, who is active.
-func aliceAlone(t *testing.T) *world { return newWorld(t).found(1, []string{"alice"}) }
+func aliceAlone(t *testing.T) *world { return newWorld(t).foundService(1, []string{"alice"}) }
 
-// found founds the service, and makes all its members active.
-func (w *world) found(threshold uint64, withKey []string, without ...string) *world {
+// foundService founds the service, and makes all its members active.
+func (w *world) foundService(threshold uint64, withKey []string, without ...string) *world {
 	w.t.Helper()
 	fixture.Check(w.t, w.genesis(threshold, withKey, without))
 	w.sign()
@@ -199,8 +199,8 @@ func (w *world) person(name string) *person {
 	return p
 }
 
-// sends signs a request as a client does, and authenticates it as the frontend does.
-func (w *world) sends(tx *kv.Tx, name, messageType string, at uint64, proposal string,
+// signAndAuthenticate signs a request as a client does, and authenticates it as the frontend does.
+func (w *world) signAndAuthenticate(tx *kv.Tx, name, messageType string, at uint64, proposal string,
 	payload []byte) (*auth.Request, error) {
 	p := w.person(name)
 	h := cose.RequestHeader{Kid: p.id, Type: messageType, CreatedAt: at, ProposalID: proposal}
@@ -217,7 +217,7 @@ func (w *world) sends(tx *kv.Tx, name, messageType string, at uint64, proposal s
 func request[T any](w *world, name, messageType string, at uint64, proposal string, payload []byte,
 	f func(*kv.Tx, *auth.Request) (T, error)) (result T, err error) {
 	err = w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, messageType, at, proposal, payload)
+		req, err := w.signAndAuthenticate(tx, name, messageType, at, proposal, payload)
 		if err == nil {
 			result, err = f(tx, req)
 		}
@@ -244,8 +244,8 @@ func (w *world) proposeNext(name, text string) (*governance.Proposal, error) {
 	return w.propose(name, w.clock, text)
 }
 
-// carry makes a proposal, and members vote for it while it is open.
-func (w *world) carry(text string, voters ...string) (*governance.Proposal, error) {
+// proposeAndVote makes a proposal, and members vote for it while it is open.
+func (w *world) proposeAndVote(text string, voters ...string) (*governance.Proposal, error) {
 	p, err := w.proposeNext("alice", text)
 	for _, name := range voters {
 		if err == nil && p.Info.State == tables.Open {
@@ -262,8 +262,9 @@ func (w *world) vote(name, proposal, ballot string) (*governance.Proposal, error
 		})
 }
 
-// agrees votes for a proposal, which must then be in a state.
-func (w *world) agrees(name, proposal string, want tables.ProposalState) *governance.Proposal {
+// voteAndExpect votes for a proposal, which must then be in a state.
+func (w *world) voteAndExpect(name, proposal string,
+	want tables.ProposalState) *governance.Proposal {
 	w.t.Helper()
 	p := fixture.Must(w.vote(name, proposal, yes))(w.t, name)
 	if p.Info.State != want {
@@ -286,7 +287,7 @@ func (w *world) update(name string) (string, error) {
 func (w *world) ack(name, digest string) error {
 	payload := field(w.t, "stateDigest", digest)
 	return w.commit(func(tx *kv.Tx) error {
-		req, err := w.sends(tx, name, cose.TypeAck, w.clock, "", payload)
+		req, err := w.signAndAuthenticate(tx, name, cose.TypeAck, w.clock, "", payload)
 		if err != nil {
 			return err
 		}
@@ -312,7 +313,7 @@ func (w *world) genesis(threshold uint64, withKey, without []string) error {
 	}
 	w.names[g.NodeID] = "node0"
 	for i, name := range slices.Concat(withKey, without) {
-		p := w.meet(name, i < len(withKey))
+		p := w.addPerson(name, i < len(withKey))
 		m := governance.FoundingMember{
 			Name: name, CertPEM: string(p.cert), EncryptionKey: p.encryptionKey(w.t),
 		}
@@ -324,14 +325,14 @@ func (w *world) genesis(threshold uint64, withKey, without []string) error {
 	return w.commit(g.Write)
 }
 
-// meet creates a person for the test. The service does not know this person yet.
-func (w *world) meet(name string, withKey bool) *person {
+// addPerson creates a person for the test. The service does not know this person yet.
+func (w *world) addPerson(name string, withKey bool) *person {
 	p := newPerson(w.t, name, withKey)
 	w.people[name], w.names[p.id] = p, name
 	return p
 }
 
-func (w *world) plain(s string) string {
+func (w *world) replaceIDsWithNames(s string) string {
 	for _, id := range slices.Sorted(maps.Keys(w.names)) {
 		s = strings.ReplaceAll(s, id, w.names[id])
 	}

@@ -32,7 +32,7 @@ func newMember(t *testing.T, curve elliptic.Curve) member {
 	return member{key, cert, keys.CertID(parsed.Raw)}
 }
 
-func (m member) signs(t *testing.T, by *keys.PrivateKey, kid, messageType string) []byte {
+func (m member) signRequest(t *testing.T, by *keys.PrivateKey, kid, messageType string) []byte {
 	t.Helper()
 	b := fixture.Must(cose.SignGov(rand.Reader, by,
 		cose.RequestHeader{Kid: kid, Type: messageType, CreatedAt: 5, ProposalID: "p"},
@@ -56,7 +56,7 @@ func TestRules(t *testing.T) {
 	add(active, tables.MemberActive)
 	add(accepted, tables.MemberAccepted)
 	right, wrong := auth.ContentType, "application/cose; charset=utf-8"
-	good := active.signs(t, active.key, active.id, "proposal")
+	good := active.signRequest(t, active.key, active.id, "proposal")
 	tampered := append([]byte{}, good...)
 	tampered[len(tampered)-1] ^= 1
 
@@ -67,19 +67,19 @@ func TestRules(t *testing.T) {
 		refused     string
 	}{
 		"active member":      {&right, good, auth.Policy{Type: "proposal", Active: true}, ""},
-		"accepted may ack":   {&right, accepted.signs(t, accepted.key, accepted.id, "ack"), auth.Policy{Type: "ack"}, ""},
+		"accepted may ack":   {&right, accepted.signRequest(t, accepted.key, accepted.id, "ack"), auth.Policy{Type: "ack"}, ""},
 		"no content type":    {nil, good, auth.Policy{Type: "proposal"}, "Missing content-type header"},
 		"other content type": {&wrong, good, auth.Policy{Type: "proposal"}, "Content type is not set to application/cose"},
-		"unknown":            {&right, stranger.signs(t, stranger.key, stranger.id, "proposal"), auth.Policy{Type: "proposal"}, "Signer is not a known member"},
+		"unknown":            {&right, stranger.signRequest(t, stranger.key, stranger.id, "proposal"), auth.Policy{Type: "proposal"}, "Signer is not a known member"},
 		"somebody else's key": {
-			&right, active.signs(t, stranger.key, active.id, "proposal"),
+			&right, active.signRequest(t, stranger.key, active.id, "proposal"),
 			auth.Policy{Type: "proposal"}, "Failed to validate COSE Sign1",
 		},
 		"tampered":             {&right, tampered, auth.Policy{Type: "proposal"}, "Failed to validate COSE Sign1"},
 		"other type":           {&right, good, auth.Policy{Type: "ballot", Active: true}, "Found ccf.gov.msg.type set to proposal, expected ccf.gov.msg.type to be ballot"},
-		"no type":              {&right, active.signs(t, active.key, active.id, ""), auth.Policy{Type: "ack"}, "Missing ccf.gov.msg.type, expected ccf.gov.msg.type to be ack"},
-		"accepted may not":     {&right, accepted.signs(t, accepted.key, accepted.id, "ballot"), auth.Policy{Type: "ballot", Active: true}, "Signer is not an ACTIVE member"},
-		"type before activity": {&right, accepted.signs(t, accepted.key, accepted.id, "ack"), auth.Policy{Type: "ballot", Active: true}, "Found ccf.gov.msg.type set to ack, expected ccf.gov.msg.type to be ballot"},
+		"no type":              {&right, active.signRequest(t, active.key, active.id, ""), auth.Policy{Type: "ack"}, "Missing ccf.gov.msg.type, expected ccf.gov.msg.type to be ack"},
+		"accepted may not":     {&right, accepted.signRequest(t, accepted.key, accepted.id, "ballot"), auth.Policy{Type: "ballot", Active: true}, "Signer is not an ACTIVE member"},
+		"type before activity": {&right, accepted.signRequest(t, accepted.key, accepted.id, "ack"), auth.Policy{Type: "ballot", Active: true}, "Found ccf.gov.msg.type set to ack, expected ccf.gov.msg.type to be ballot"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			req, err := auth.Authenticate(tx, c.contentType, c.body, c.policy)

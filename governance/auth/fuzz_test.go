@@ -34,7 +34,7 @@ func recordedService(f *testing.F, store *kv.Store, name string) [][]byte {
 		for _, m := range e.Public.Writes {
 			if m.Name == tables.CoseHistoryTable {
 				for _, w := range m.Writes {
-					envelopes = append(envelopes, decoded(f, w.Value))
+					envelopes = append(envelopes, decodeRow(f, w.Value))
 				}
 			}
 		}
@@ -43,7 +43,7 @@ func recordedService(f *testing.F, store *kv.Store, name string) [][]byte {
 	return envelopes
 }
 
-func decoded(f *testing.F, row []byte) []byte {
+func decodeRow(f *testing.F, row []byte) []byte {
 	f.Helper()
 	var text string
 	fixture.Decode(f, row, &text)
@@ -89,12 +89,13 @@ func FuzzAuthenticate(f *testing.F) {
 			}
 			return
 		}
-		holds(t, tx, req, contentType, body, policy)
+		checkAcceptedRequest(t, tx, req, contentType, body, policy)
 	})
 }
 
-// holds checks the claims of an accepted request in another way.
-func holds(t *testing.T, tx *kv.Tx, req *auth.Request, contentType string, body []byte,
+// checkAcceptedRequest checks the claims of an accepted request in another way.
+func checkAcceptedRequest(t *testing.T, tx *kv.Tx, req *auth.Request, contentType string,
+	body []byte,
 	policy auth.Policy) {
 	m, err := cose.ParseGov(body)
 	if err != nil || contentType != auth.ContentType || !m.HasType || m.Type != policy.Type ||

@@ -184,7 +184,7 @@ func put(t *testing.T, s *kv.Store, f func(tx *kv.Tx) error) {
 
 // A node watches the service and itself, and the primary watches everything. Certificates that
 // cannot be read are left out.
-func TestLook(t *testing.T) {
+func TestListWatched(t *testing.T) {
 	p := newPKI(t)
 	s := kv.NewMemory()
 	defer s.Close()

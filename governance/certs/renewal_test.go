@@ -15,8 +15,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// ruled is an open service with one node, whose certificates are of the same days.
-type ruled struct {
+// renewalFixture is an open service with one node, whose certificates are of the same days.
+type renewalFixture struct {
 	t       *testing.T
 	store   *kv.Store
 	issuer  keys.Issuer
@@ -24,12 +24,12 @@ type ruled struct {
 	request string
 }
 
-func newRuled(t *testing.T, days int) *ruled {
+func newRenewalFixture(t *testing.T, days int) *renewalFixture {
 	t.Helper()
 	key := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	node := fixture.Must(keys.Generate(elliptic.P256(), rand.Reader))(t)
 	pem := fixture.Must(keys.ServiceCert(rand.Reader, key, "CN=Service", keys.Days(begin, days)))(t)
-	r := &ruled{
+	r := &renewalFixture{
 		t: t, store: kv.NewMemory(), node: node.ID(),
 		issuer:  keys.Issuer{Key: key, Cert: fixture.Must(keys.ParseCertPEM(pem))(t)},
 		request: string(fixture.Must(keys.NodeCSR(rand.Reader, node, "CN=Node", nil))(t)),
@@ -48,13 +48,13 @@ func newRuled(t *testing.T, days int) *ruled {
 	return r
 }
 
-func (r *ruled) vote(rule tables.RenewalRule) {
+func (r *renewalFixture) setRule(rule tables.RenewalRule) {
 	r.t.Helper()
 	put(r.t, r.store, func(tx *kv.Tx) error { return tables.RenewingCerts.Put(tx, rule) })
 }
 
 // renew returns what is renewed at a time: "node", "service" or both.
-func (r *ruled) renew(now time.Time) string {
+func (r *renewalFixture) renew(now time.Time) string {
 	r.t.Helper()
 	var done *tables.Renewal
 	put(r.t, r.store, func(tx *kv.Tx) (err error) {
@@ -72,8 +72,8 @@ func (r *ruled) renew(now time.Time) string {
 	return "node"
 }
 
-// ends returns after how many days the certificates of the node and of the service end.
-func (r *ruled) ends() (days [2]int) {
+// daysToExpiry returns after how many days the certificates of the node and of the service end.
+func (r *renewalFixture) daysToExpiry() (days [2]int) {
 	r.t.Helper()
 	tx := r.store.Begin()
 	defer tx.Release()
@@ -90,9 +90,9 @@ func (r *ruled) ends() (days [2]int) {
 // TestRenewalsComeOnceAPeriod: each certificate is renewed when so many days are left, and then not
 // before the next one ends.
 func TestRenewalsComeOnceAPeriod(t *testing.T) {
-	r := newRuled(t, 20)
+	r := newRenewalFixture(t, 20)
 	fixture.Equal(t, r.renew(begin.Add(30*day)), "", "without a rule")
-	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
+	r.setRule(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
 	for _, step := range []struct {
 		at   time.Duration
 		want string
@@ -105,16 +105,16 @@ func TestRenewalsComeOnceAPeriod(t *testing.T) {
 		{20 * day, "node", [2]int{28, 44}},
 		{50 * day, "both", [2]int{58, 78}}, // no primary for a month
 	} {
-		if got := r.renew(begin.Add(step.at)); got != step.want || r.ends() != step.ends {
-			t.Errorf("after %v: %q, ends %v, want %+v", step.at, got, r.ends(), step)
+		if got := r.renew(begin.Add(step.at)); got != step.want || r.daysToExpiry() != step.ends {
+			t.Errorf("after %v: %q, ends %v, want %+v", step.at, got, r.daysToExpiry(), step)
 		}
 	}
 }
 
 // Clients with the right time accept the new certificates.
 func TestAClockThatIsAhead(t *testing.T) {
-	r := newRuled(t, 20)
-	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
+	r := newRenewalFixture(t, 20)
+	r.setRule(tables.RenewalRule{DaysLeft: 4, NodeDays: 10, ServiceDays: 30})
 	if got := r.renew(begin.Add(17 * day)); got != "both" {
 		t.Fatalf("renewed is %q", got)
 	}
@@ -127,8 +127,8 @@ func TestAClockThatIsAhead(t *testing.T) {
 
 // The configured maximum counts when a certificate is made, and only an open service renews.
 func TestRenewalsHaveLimits(t *testing.T) {
-	r := newRuled(t, 20)
-	r.vote(tables.RenewalRule{DaysLeft: 4, NodeDays: 1 << 63, ServiceDays: 1 << 63})
+	r := newRenewalFixture(t, 20)
+	r.setRule(tables.RenewalRule{DaysLeft: 4, NodeDays: 1 << 63, ServiceDays: 1 << 63})
 	status := func(s tables.ServiceStatus) {
 		put(t, r.store, func(tx *kv.Tx) error {
 			row, _, err := tables.Service.Get(tx)
@@ -147,8 +147,8 @@ func TestRenewalsHaveLimits(t *testing.T) {
 		return tables.Config.Put(tx,
 			tables.ServiceConfig{MaximumNodeCertificateValidityDays: &most})
 	})
-	if got := r.renew(begin.Add(17 * day)); got != "both" || r.ends() != [2]int{22, 380} {
-		t.Errorf("%q, ends %v", got, r.ends())
+	if got := r.renew(begin.Add(17 * day)); got != "both" || r.daysToExpiry() != [2]int{22, 380} {
+		t.Errorf("%q, ends %v", got, r.daysToExpiry())
 	}
 }
 
@@ -156,22 +156,22 @@ func TestRenewalsHaveLimits(t *testing.T) {
 // is due at once would fill the ledger.
 func TestNoRuleRenewsAllTheTime(t *testing.T) {
 	for _, days := range []uint64{0, 1, 10, 20, 45} {
-		r := newRuled(t, 20)
-		r.vote(tables.RenewalRule{DaysLeft: 30, NodeDays: days, ServiceDays: days})
+		r := newRenewalFixture(t, 20)
+		r.setRule(tables.RenewalRule{DaysLeft: 30, NodeDays: days, ServiceDays: days})
 		now := begin.Add(21 * day)
 		if got := r.renew(now); (got == "both") != (days > 0) {
 			t.Errorf("%d days: renewed is %q", days, got)
 		}
-		if got := r.renew(now.Add(time.Hour)); got != "" || days > 0 && r.ends()[0] < 21 {
-			t.Errorf("%d days: %q an hour later, ends %v", days, got, r.ends())
+		if got := r.renew(now.Add(time.Hour)); got != "" || days > 0 && r.daysToExpiry()[0] < 21 {
+			t.Errorf("%d days: %q an hour later, ends %v", days, got, r.daysToExpiry())
 		}
 	}
 }
 
 // TestANodeThatLeftKeepsItsCertificate: it has no part in the service any more.
 func TestANodeThatLeftKeepsItsCertificate(t *testing.T) {
-	r := newRuled(t, 20)
-	r.vote(tables.RenewalRule{DaysLeft: 5, NodeDays: 10, ServiceDays: 30})
+	r := newRenewalFixture(t, 20)
+	r.setRule(tables.RenewalRule{DaysLeft: 5, NodeDays: 10, ServiceDays: 30})
 	put(t, r.store, func(tx *kv.Tx) error {
 		return tables.Nodes.Put(tx, r.node, tables.NodeInfo{
 			Status: tables.NodeRetired, CertificateSigningRequest: r.request,
@@ -182,8 +182,8 @@ func TestANodeThatLeftKeepsItsCertificate(t *testing.T) {
 
 // The others are renewed first, and then the error says which it is.
 func TestWhatTheRuleCannotRenew(t *testing.T) {
-	r := newRuled(t, 20)
-	r.vote(tables.RenewalRule{DaysLeft: 5, NodeDays: 10, ServiceDays: 30})
+	r := newRenewalFixture(t, 20)
+	r.setRule(tables.RenewalRule{DaysLeft: 5, NodeDays: 10, ServiceDays: 30})
 	put(t, r.store, func(tx *kv.Tx) error {
 		return tables.Nodes.Put(tx, r.node, tables.NodeInfo{Status: tables.NodeTrusted})
 	})
@@ -199,8 +199,8 @@ func TestWhatTheRuleCannotRenew(t *testing.T) {
 // A certificate of another key, name, right or service is refused, and so is one with other dates
 // than the rule allows.
 func TestOnlyTheDatesMayChange(t *testing.T) {
-	r := newRuled(t, 20)
-	other := newRuled(t, 20)
+	r := newRenewalFixture(t, 20)
+	other := newRenewalFixture(t, 20)
 	rule := Rule{RenewalRule: tables.RenewalRule{DaysLeft: 5, NodeDays: 10}}
 	cert := func(pem []byte, err error) *x509.Certificate {
 		return fixture.Must(keys.ParseCertPEM(fixture.Must(pem, err)(t)))(t)
@@ -244,8 +244,8 @@ func TestOnlyTheDatesMayChange(t *testing.T) {
 
 // TestAlertsAreTrueUnderARule: only a certificate that was not renewed in time needs action.
 func TestAlertsAreTrueUnderARule(t *testing.T) {
-	r := newRuled(t, 60)
-	r.vote(tables.RenewalRule{DaysLeft: 10, NodeDays: 60, ServiceDays: 60})
+	r := newRenewalFixture(t, 60)
+	r.setRule(tables.RenewalRule{DaysLeft: 10, NodeDays: 60, ServiceDays: 60})
 	warned := func(at time.Duration) string {
 		tx := r.store.Begin()
 		defer tx.Release()

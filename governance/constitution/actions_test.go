@@ -86,13 +86,13 @@ func newConsortium(t *testing.T, scripts *api.Scripts) *consortium {
 		certs: map[string]string{}, ids: map[string]string{},
 	}
 	t.Cleanup(func() { _ = c.store.Close() })
-	c.introduce(t)
-	c.change(c.fill)
+	c.addCertificates(t)
+	c.commitWrites(c.fill)
 	return c
 }
 
-// introduce gives every person a certificate and a name.
-func (c *consortium) introduce(t testing.TB) {
+// addCertificates gives every person a certificate and a name.
+func (c *consortium) addCertificates(t testing.TB) {
 	t.Helper()
 	for _, name := range []string{
 		"alice", "bob", "carol", "dave", "eve", "frank", "service", "root",
@@ -109,8 +109,8 @@ func (c *consortium) introduce(t testing.TB) {
 	}
 }
 
-// change commits what f writes.
-func (c *consortium) change(f func(tx *kv.Tx)) {
+// commitWrites commits what f writes.
+func (c *consortium) commitWrites(f func(tx *kv.Tx)) {
 	tx := c.store.Begin()
 	defer tx.Release()
 	f(tx)
@@ -182,8 +182,8 @@ func (c *consortium) expand(s string) string {
 	return s
 }
 
-// plain puts the names back in place of certificates and ids.
-func (c *consortium) plain(s string) string {
+// replaceIDsWithNames puts the names back in place of certificates and ids.
+func (c *consortium) replaceIDsWithNames(s string) string {
 	for _, name := range slices.Sorted(maps.Keys(c.certs)) {
 		quoted := quote(c.certs[name])
 		s = strings.ReplaceAll(strings.ReplaceAll(s, quoted, "$"+name), c.certs[name], "$"+name)
@@ -201,7 +201,7 @@ func (c *consortium) plain(s string) string {
 }
 
 func (c *consortium) play(d *datadriven.TestData, text, name string) string {
-	c.change(func(tx *kv.Tx) {
+	c.commitWrites(func(tx *kv.Tx) {
 		for _, a := range d.CmdArgs {
 			switch a.Key {
 			case "status":
@@ -217,9 +217,9 @@ func (c *consortium) play(d *datadriven.TestData, text, name string) string {
 	})
 	input := strings.TrimSpace(d.Input)
 	if d.Cmd == "faults" {
-		return c.faults(text, name, input)
+		return c.tryInvalidArguments(text, name, input)
 	}
-	step := single(name, c.expand(input))
+	step := singleActionProposal(name, c.expand(input))
 	if input == "" {
 		step = `{"actions":[{"name":"` + name + `"}]}`
 	}
@@ -232,7 +232,7 @@ func (c *consortium) verdict(text, name, step string) string {
 	if v.Fields["valid"].Truthy {
 		return ""
 	}
-	return c.plain(strings.TrimPrefix(v.Fields["description"].Text,
+	return c.replaceIDsWithNames(strings.TrimPrefix(v.Fields["description"].Text,
 		name+" at position 0 failed validation: "))
 }
 
@@ -254,17 +254,17 @@ func (c *consortium) act(text, name, step string) string {
 func (c *consortium) carryOut(text, step string) string {
 	tx := c.store.Begin()
 	defer tx.Release()
-	did := &calls{}
+	did := &nodeCallRecorder{}
 	_, err := run(c.scripts, &api.Host{Tx: tx, Access: api.GovRW, Node: did}, text, "apply", step,
 		c.ids["self"])
 	if err != nil {
-		return "throws: " + c.plain(err.Error()) + "\n"
+		return "throws: " + c.replaceIDsWithNames(err.Error()) + "\n"
 	}
 	out := ""
 	for _, call := range did.log {
-		out += "node: " + c.plain(call) + "\n"
+		out += "node: " + c.replaceIDsWithNames(call) + "\n"
 	}
-	out += c.show(tx.WriteSet())
+	out += c.formatWrites(tx.WriteSet())
 	c.seqno++
 	c.store.Apply(ledger.TxID{View: 2, Seqno: c.seqno}, tx.WriteSet())
 	if out == "" {
@@ -273,19 +273,19 @@ func (c *consortium) carryOut(text, step string) string {
 	return out
 }
 
-func (c *consortium) show(ws ledger.WriteSet) string {
+func (c *consortium) formatWrites(ws ledger.WriteSet) string {
 	var out strings.Builder
 	for _, m := range ws {
 		name := strings.TrimPrefix(m.Name, "public:ccf.gov.")
 		for _, w := range m.Writes {
-			value := c.plain(string(w.Value))
+			value := c.replaceIDsWithNames(string(w.Value))
 			if strings.HasPrefix(name, "modules_quickjs") {
 				value = "…" // the engine's own
 			}
-			fmt.Fprintf(&out, "%s %s = %s\n", name, c.plain(string(w.Key)), value)
+			fmt.Fprintf(&out, "%s %s = %s\n", name, c.replaceIDsWithNames(string(w.Key)), value)
 		}
 		for _, key := range m.Removes {
-			fmt.Fprintf(&out, "%s %s removed\n", name, c.plain(string(key)))
+			fmt.Fprintf(&out, "%s %s removed\n", name, c.replaceIDsWithNames(string(key)))
 		}
 	}
 	return out.String()
@@ -294,8 +294,8 @@ func (c *consortium) show(ws ledger.WriteSet) string {
 // kinds has one value of every kind.
 var kinds = []string{"", "null", "true", "7", "1.5", `""`, `"text"`, "[]", "{}"}
 
-// faults replaces the arguments one at a time.
-func (c *consortium) faults(text, name, input string) string {
+// tryInvalidArguments replaces the arguments one at a time.
+func (c *consortium) tryInvalidArguments(text, name, input string) string {
 	var example map[string]json.RawMessage
 	fixture.Check(c.t, json.Unmarshal([]byte(c.expand(input)), &example))
 	var out strings.Builder
@@ -308,7 +308,7 @@ func (c *consortium) faults(text, name, input string) string {
 				v = "absent"
 			}
 			args := fixture.Must(json.Marshal(broken))(c.t)
-			no := c.verdict(text, name, single(name, string(args)))
+			no := c.verdict(text, name, singleActionProposal(name, string(args)))
 			if no == "" {
 				no = "valid"
 			}
@@ -317,7 +317,7 @@ func (c *consortium) faults(text, name, input string) string {
 	}
 	for _, args := range []string{"null", "5", `"text"`, "[]", "{}"} {
 		if no := c.verdict(text, name,
-			single(name, args)); no != "" {
+			singleActionProposal(name, args)); no != "" {
 			fmt.Fprintf(&out, "args %s: %s\n", args, no)
 		}
 	}

@@ -23,11 +23,11 @@ var op = args{
 // step is one action of a proposal.
 func step(name string, a any) any { return map[string]any{"name": name, "args": a} }
 
-// proper reports whether an action is in the corpus for its effect.
-func proper(s any) bool { return s.(map[string]any)["proper"] != nil }
+// isEffectCase reports whether an action is in the corpus for its effect.
+func isEffectCase(s any) bool { return s.(map[string]any)["proper"] != nil }
 
-// odd returns values that no argument expects.
-func odd() []any {
+// oddValues returns values that no argument expects.
+func oddValues() []any {
 	return []any{
 		nil, 0, 1, -1, 1.5, 300, 1e6, "", "x", "nope", true, false, []any{}, []any{1}, args{},
 		args{"keys": 1}, strings.Repeat("g", 64), strings.Repeat("a", 64), strings.Repeat("a", 65),
@@ -41,7 +41,7 @@ func corpus(t *testing.T, store *kv.Store) []any {
 	tx := store.Begin()
 	defer tx.Release()
 	var out []any
-	all := good(t, tx)
+	all := validArguments(t, tx)
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		out = append(out, map[string]any{"name": name}, step(name, nil), step(name, "text"),
 			step(name, 5), step(name, args{}), step(name, []any{}))
@@ -49,7 +49,7 @@ func corpus(t *testing.T, store *kv.Store) []any {
 			out = append(out, map[string]any{"name": name, "args": example, "proper": true})
 			for _, key := range slices.Sorted(maps.Keys(example)) {
 				out = append(out, step(name, without(example, key)))
-				for _, v := range odd() {
+				for _, v := range oddValues() {
 					out = append(out, step(name, with(example, key, v)))
 				}
 			}
@@ -88,8 +88,8 @@ func first(t *testing.T, tx *kv.Tx, table string) string {
 	return keys[0]
 }
 
-// good returns arguments that each action accepts.
-func good(t *testing.T, tx *kv.Tx) map[string][]args {
+// validArguments returns arguments that each action accepts.
+func validArguments(t *testing.T, tx *kv.Tx) map[string][]args {
 	t.Helper()
 	member, node := first(t, tx, tables.MembersCerts), first(t, tx, tables.NodesInfo)
 	cert, _ := tables.MemberCerts.PEM(tx, member)
@@ -194,7 +194,7 @@ func bundles() []any {
 		}
 	}
 	var out []any
-	values := append(odd(), "readonly", "historical", "always", "sometimes", "to_primary",
+	values := append(oddValues(), "readonly", "historical", "always", "sometimes", "to_primary",
 		"to_backup", "none", []any{nil}, []any{args{"all_of": []any{"jwt"}}},
 		[]any{args{"all_of": []any{1}}}, []any{args{"any_of": 1}}, []any{[]any{}}, []any{true})
 	for _, key := range []string{
@@ -206,7 +206,7 @@ func bundles() []any {
 			out = append(out, one(with(op, key, v)))
 		}
 	}
-	for _, v := range odd() {
+	for _, v := range oddValues() {
 		out = append(out, one(v),
 			args{"modules": v, "metadata": args{"endpoints": args{}}},
 			args{"modules": []any{v}, "metadata": args{"endpoints": args{}}},
@@ -231,7 +231,7 @@ func keySets() []any {
 		args{"keys": []any{args{"kid": "k", "kty": "EC", "x": "a", "y": "b"}}},
 		args{"keys": []any{args{"kid": "k", "kty": "EC", "x": "a", "crv": "P-256"}}},
 	}
-	for _, v := range odd() {
+	for _, v := range oddValues() {
 		out = append(out, args{"keys": []any{args{
 			"kid": "k", "kty": "EC", "x": "a", "y": "b", "crv": v,
 		}}})

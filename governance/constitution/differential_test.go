@@ -48,38 +48,40 @@ func newScripts(t testing.TB) *api.Scripts {
 
 func quote(s string) string { return string(jsondoc.AppendString(nil, s)) }
 
-// single returns a proposal of one action.
-func single(name, args string) string {
+// singleActionProposal returns a proposal of one action.
+func singleActionProposal(name, args string) string {
 	return `{"actions":[{"name":"` + name + `","args":` + args + `}]}`
 }
 
-// calls records the calls of a constitution to the node.
-type calls struct{ log []string }
+// nodeCallRecorder records the calls of a constitution to the node.
+type nodeCallRecorder struct{ log []string }
 
-func (c *calls) note(format string, args ...any) error {
+func (c *nodeCallRecorder) recordCall(format string, args ...any) error {
 	c.log = append(c.log, fmt.Sprintf(format, args...))
 	return nil
 }
 
-func (c *calls) TriggerLedgerRekey() error           { return c.note("rekey") }
-func (c *calls) TriggerRecoverySharesRefresh() error { return c.note("refresh") }
-func (c *calls) TriggerLedgerChunk() error           { return c.note("chunk") }
-func (c *calls) TriggerSnapshot() error              { return c.note("snapshot") }
-func (c *calls) TransitionServiceToOpen(previous, next []byte) error {
-	return c.note("open %t %q %q", previous == nil, previous, next)
+func (c *nodeCallRecorder) TriggerLedgerRekey() error           { return c.recordCall("rekey") }
+func (c *nodeCallRecorder) TriggerRecoverySharesRefresh() error { return c.recordCall("refresh") }
+func (c *nodeCallRecorder) TriggerLedgerChunk() error           { return c.recordCall("chunk") }
+func (c *nodeCallRecorder) TriggerSnapshot() error              { return c.recordCall("snapshot") }
+func (c *nodeCallRecorder) TransitionServiceToOpen(previous, next []byte) error {
+	return c.recordCall("open %t %q %q", previous == nil, previous, next)
 }
-func (c *calls) LatestLedgerSecretSeqno() (ledger.Seqno, error) { return 7, c.note("secret") }
-func (c *calls) EndorsedCertificate(csr, from string, days uint64) (string, error) {
-	return "endorsed", c.note("endorse %q %q %d", csr, from, days)
+func (c *nodeCallRecorder) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
+	return 7, c.recordCall("secret")
 }
-func (c *calls) NetworkCertificate(from string, days uint64) (string, error) {
-	return "renewed", c.note("renew %q %d", from, days)
+func (c *nodeCallRecorder) EndorsedCertificate(csr, from string, days uint64) (string, error) {
+	return "endorsed", c.recordCall("endorse %q %q %d", csr, from, days)
 }
-func (c *calls) SetJWTPublicSigningKeys(issuer string, metadata, jwks []byte) error {
-	return c.note("keys of %q: %s", issuer, jwks)
+func (c *nodeCallRecorder) NetworkCertificate(from string, days uint64) (string, error) {
+	return "renewed", c.recordCall("renew %q %d", from, days)
 }
-func (c *calls) RemoveJWTPublicSigningKeys(issuer string) error {
-	return c.note("no keys of %q", issuer)
+func (c *nodeCallRecorder) SetJWTPublicSigningKeys(issuer string, metadata, jwks []byte) error {
+	return c.recordCall("keys of %q: %s", issuer, jwks)
+}
+func (c *nodeCallRecorder) RemoveJWTPublicSigningKeys(issuer string) error {
+	return c.recordCall("no keys of %q", issuer)
 }
 
 // Traces name lines. For a property read of nothing, the engine sometimes knows the property and
@@ -117,7 +119,7 @@ func apply(t *testing.T, scripts *api.Scripts, store *kv.Store, text, proposal s
 	t.Helper()
 	tx := store.Begin()
 	defer tx.Release()
-	c := &calls{}
+	c := &nodeCallRecorder{}
 	_, err := run(scripts, &api.Host{Tx: tx, Access: api.GovRW, Node: c}, text, "apply", proposal,
 		strings.Repeat("5", 64))
 	if err != nil {
@@ -143,16 +145,16 @@ var rawQuery = regexp.MustCompile(`\n(interpreter.flush|  ")? ?raw_query"? = "?t
 // one of a value that no node can read.
 var stricter = regexp.MustCompile(`must not be negative$|only root certificates|at least 2048 bits|does not fit the key|encryption_pub_key must be|(starting with https://|without query/fragment)$`)
 
-// pair is our constitution beside the one of a recorded CCF service.
-type pair struct {
+// constitutionPair is our constitution beside the one of a recorded CCF service.
+type constitutionPair struct {
 	store        *kv.Store
 	scripts      *api.Scripts
 	ours, theirs string
 	count        int
 }
 
-// both returns what the recorded constitution and ours make of a proposal.
-func (p *pair) both(t *testing.T,
+// runBoth returns what the recorded constitution and ours make of a proposal.
+func (p *constitutionPair) runBoth(t *testing.T,
 	f func(*testing.T, *api.Scripts, *kv.Store, string, string) string,
 	text string) (theirs, ours string) {
 	return f(t, p.scripts, p.store, p.theirs, text),
@@ -173,13 +175,13 @@ const batch = 40
 // Runs both constitutions on the same proposals over the same tables. They must accept the same,
 // refuse with the same words and write the same, but for stricter and rawQuery.
 func TestSameAsCCF(t *testing.T) {
-	p := pair{scripts: api.NewScripts(), ours: constitution.Development()}
+	p := constitutionPair{scripts: api.NewScripts(), ours: constitution.Development()}
 	p.store, p.theirs = recorded(t, "solo_js")
 	steps := corpus(t, p.store)
 	for from := 0; from < len(steps); from += batch {
 		part := steps[from:min(from+batch, len(steps))]
 		text := proposal(t, part...)
-		want, got := p.both(t, validate, text)
+		want, got := p.runBoth(t, validate, text)
 		if got != want || strings.HasPrefix(want, "threw") {
 			p.compareOneByOne(t, part)
 		}
@@ -187,10 +189,10 @@ func TestSameAsCCF(t *testing.T) {
 	}
 }
 
-func (p *pair) compareOneByOne(t *testing.T, steps []any) {
+func (p *constitutionPair) compareOneByOne(t *testing.T, steps []any) {
 	for _, s := range steps {
 		text := proposal(t, s)
-		want, got := p.both(t, validate, text)
+		want, got := p.runBoth(t, validate, text)
 		optional := strings.Contains(want, "forwarding_required") && // since CCF 7.0.19
 			strings.HasPrefix(got, "true") && strings.Count(text, "forwarding_required") <
 			strings.Count(text, "js_function")
@@ -201,16 +203,16 @@ func (p *pair) compareOneByOne(t *testing.T, steps []any) {
 }
 
 // compareEffects carries out the valid actions, each one alone.
-func (p *pair) compareEffects(t *testing.T, steps []any) {
+func (p *constitutionPair) compareEffects(t *testing.T, steps []any) {
 	for _, s := range steps {
-		if p.count++; !proper(s) && p.count%sample != 0 {
+		if p.count++; !isEffectCase(s) && p.count%sample != 0 {
 			continue
 		}
 		text := proposal(t, s)
 		if !strings.HasPrefix(validate(t, p.scripts, p.store, p.ours, text), "true") {
 			continue
 		}
-		want, got := p.both(t, apply, text)
+		want, got := p.runBoth(t, apply, text)
 		if got != want {
 			t.Errorf("%.300s\n apply: %s\n CCF's: %s", text, got, want)
 		}

@@ -58,7 +58,7 @@ func TestAddOnFiles(t *testing.T) {
 	} {
 		c := newConsortium(t, scripts)
 		got, _, _ := strings.Cut(c.act(text, x.name,
-			single(x.name, c.expand(x.args))), "again:\n")
+			singleActionProposal(x.name, c.expand(x.args))), "again:\n")
 		fixture.Equal(t, got, x.want, x.name, x.args)
 	}
 }
@@ -162,7 +162,7 @@ func TestResolvers(t *testing.T) {
 					{Name: "member_id", Value: c.ids[who]}, {Name: "vote", Value: !no},
 				})
 			}
-			removal := single("remove_node", `{"node_id":"`+c.ids["trusted"]+`"}`)
+			removal := singleActionProposal("remove_node", `{"node_id":"`+c.ids["trusted"]+`"}`)
 			v, err := read(scripts, c.store, text, "resolve", removal, c.ids["carol"], votes,
 				c.ids["open"])
 			if err != nil || v.Text != want {

@@ -40,29 +40,29 @@ func recordedProposals(f *testing.F) []string {
 // maxSeed is the size of the largest seed text. A larger one takes long to reduce.
 const maxSeed = 4 << 10
 
-// bench runs our complete constitution on proposals, over the state of the catalogue.
-type bench struct {
+// fuzzFixture runs our complete constitution on proposals, over the state of the catalogue.
+type fuzzFixture struct {
 	scripts *api.Scripts
 	store   *kv.Store
 	text    string
 }
 
-func newBench(f *testing.F) *bench {
+func newFuzzFixture(f *testing.F) *fuzzFixture {
 	f.Helper()
-	b := &bench{
+	b := &fuzzFixture{
 		scripts: api.NewScripts(), store: kv.NewMemory(), text: withRoles(),
 	}
 	f.Cleanup(b.scripts.Close)
 	f.Cleanup(func() { _ = b.store.Close() })
 	c := &consortium{store: b.store, certs: map[string]string{}, ids: map[string]string{}}
-	c.introduce(f)
-	c.change(c.fill)
+	c.addCertificates(f)
+	c.commitWrites(c.fill)
 	return b
 }
 
 // try validates a proposal and, if it is valid, carries it out. check gets the transaction, and
 // nothing is kept.
-func (b *bench) try(t *testing.T, proposal string, check func(tx *kv.Tx)) {
+func (b *fuzzFixture) try(t *testing.T, proposal string, check func(tx *kv.Tx)) {
 	tx := b.store.Begin()
 	defer tx.Release()
 	run := func(export string, h *api.Host, args ...any) (api.Value, bool) {
@@ -86,7 +86,8 @@ func (b *bench) try(t *testing.T, proposal string, check func(tx *kv.Tx)) {
 	if !ok || !v.Fields["valid"].Truthy {
 		return
 	}
-	if _, ok = run("apply", &api.Host{Tx: tx, Access: api.GovRW, Node: &calls{}}, proposal,
+	if _, ok = run("apply", &api.Host{Tx: tx, Access: api.GovRW, Node: &nodeCallRecorder{}},
+		proposal,
 		strings.Repeat("5", 64)); !ok {
 		return
 	}
@@ -112,11 +113,11 @@ func FuzzProposal(f *testing.F) {
 		text := fixture.Must(os.ReadFile(path))(f)
 		for _, line := range strings.Split(string(text), "\n") {
 			if strings.HasPrefix(line, "{") && !strings.Contains(line, "$") {
-				f.Add(single(filepath.Base(path), line))
+				f.Add(singleActionProposal(filepath.Base(path), line))
 			}
 		}
 	}
-	b := newBench(f)
+	b := newFuzzFixture(f)
 	f.Fuzz(func(t *testing.T, text string) {
 		b.try(t, text, func(*kv.Tx) {
 			if utf8.ValidString(text) && !strings.Contains(text, "\x00") &&
@@ -167,7 +168,7 @@ func FuzzBundle(f *testing.F) {
 		}
 	}
 	f.Add(`{"modules":[{"name":"m.js","module":"export const f = () => 1"}],"metadata":{"endpoints":{"/a/{b}":{"get":{"js_module":"m.js","js_function":"f","forwarding_required":"never","authn_policies":[{"all_of":["jwt"]}],"mode":"readonly","openapi":{}}}}}}`, false)
-	b := newBench(f)
+	b := newFuzzFixture(f)
 	f.Fuzz(func(t *testing.T, bundle string, uncached bool) {
 		if !json.Valid([]byte(bundle)) {
 			return
@@ -207,7 +208,7 @@ func FuzzCertificates(f *testing.F) {
 	}
 	f.Add([]byte("-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"),
 		[]byte("-----BEGIN PUBLIC KEY-----\n-----END PUBLIC KEY-----\n"))
-	b := newBench(f)
+	b := newFuzzFixture(f)
 	f.Fuzz(func(t *testing.T, cert, key []byte) {
 		if !utf8.Valid(cert) || !utf8.Valid(key) {
 			return

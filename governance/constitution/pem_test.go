@@ -61,7 +61,7 @@ func TestCertificatesOfEveryTool(t *testing.T) {
 			{"assert_service_identity", `{"service_identity":` + cert("frank") + `}`, "refused: Error: Service identity certificate mismatch\n"},
 		} {
 			got := c.act(withRoles(), x.action,
-				single(x.action, x.args))
+				singleActionProposal(x.action, x.args))
 			fixture.Contains(t, got, x.want)
 		}
 	}

@@ -84,8 +84,8 @@ func decisions(t *testing.T, store *kv.Store, e *ledger.Entry) []decision {
 	return out
 }
 
-// past runs the constitution that was in force at one entry of a ledger.
-type past struct {
+// recordedRun runs the constitution that was in force at one entry of a ledger.
+type recordedRun struct {
 	t       *testing.T
 	service string
 	scripts *api.Scripts
@@ -95,17 +95,17 @@ type past struct {
 	counts  map[string]int
 }
 
-func (p *past) run(source, export string, access api.Access, node api.NodeActions,
+func (p *recordedRun) run(source, export string, access api.Access, node api.NodeActions,
 	args ...any) (api.Value, error) {
 	return run(p.scripts, &api.Host{Tx: p.tx, Access: access, Node: node}, source, export, args...)
 }
 
-func (p *past) errorf(format string, args ...any) {
+func (p *recordedRun) errorf(format string, args ...any) {
 	p.t.Errorf("%s, entry %v: %s", p.service, p.entry.ID(), fmt.Sprintf(format, args...))
 }
 
 // votes runs the recorded ballots again.
-func (p *past) votes(d decision) []any {
+func (p *recordedRun) votes(d decision) []any {
 	var votes []any
 	for _, member := range slices.Sorted(maps.Keys(d.info.Ballots)) {
 		v, err := p.run(d.info.Ballots[member], "vote", api.GovRO, nil, d.text, d.info.ProposerID)
@@ -121,7 +121,7 @@ func (p *past) votes(d decision) []any {
 	return votes
 }
 
-func (p *past) resolve(d decision) {
+func (p *recordedRun) resolve(d decision) {
 	v, err := p.run(p.text, "resolve", api.GovRO, nil, d.text, d.info.ProposerID, p.votes(d), d.id)
 	if err != nil || v.Text != string(d.info.State) {
 		p.errorf("resolve gives %q, %v; recorded %q", v.Text, err, d.info.State)
@@ -136,10 +136,10 @@ var native = map[string]bool{
 }
 
 // apply carries out an accepted proposal again and compares its writes.
-func (p *past) apply(d decision) {
+func (p *recordedRun) apply(d decision) {
 	p.tx.Map(tables.ProposalsTable).Put([]byte(d.id), []byte(d.text))
 	fixture.Check(p.t, tables.ProposalsInfo.Put(p.tx, d.id, d.info))
-	if _, err := p.run(p.text, "apply", api.GovRW, &calls{}, d.text, d.id); err != nil {
+	if _, err := p.run(p.text, "apply", api.GovRW, &nodeCallRecorder{}, d.text, d.id); err != nil {
 		p.errorf("apply: %v", err)
 		return
 	}
@@ -152,7 +152,7 @@ func (p *past) apply(d decision) {
 }
 
 // compare looks up the writes to one table in the recorded entry.
-func (p *past) compare(m ledger.MapWrites) {
+func (p *recordedRun) compare(m ledger.MapWrites) {
 	want := written(p.entry, m.Name)
 	for _, w := range m.Writes {
 		if value, ok := want[string(w.Key)]; !ok || value != string(w.Value) && !native[m.Name] {
@@ -169,7 +169,7 @@ func (p *past) compare(m ledger.MapWrites) {
 	}
 }
 
-func (p *past) removed(table string, key []byte) bool {
+func (p *recordedRun) removed(table string, key []byte) bool {
 	m, _ := p.entry.Public.Writes.Map(table)
 	return slices.ContainsFunc(m.Removes, func(k []byte) bool { return bytes.Equal(k, key) })
 }
@@ -180,7 +180,7 @@ func (p *past) removed(table string, key []byte) bool {
 const gone = "TypeError: not a function\n    at checkX509CertBundle"
 
 // play runs the scripts that the entry's decision needed.
-func (p *past) play(d decision, isNew bool) {
+func (p *recordedRun) play(d decision, isNew bool) {
 	if isNew {
 		v, err := p.run(p.text, "validate", api.GovRO, nil, d.text)
 		if why := v.Fields["description"].Text; strings.Contains(why, gone) {
@@ -206,7 +206,9 @@ func (p *past) play(d decision, isNew bool) {
 func TestRecordedDecisionsRunAgain(t *testing.T) {
 	for service, path := range ledgers(t) {
 		t.Run(service, func(t *testing.T) {
-			p := &past{t: t, service: service, scripts: api.NewScripts(), counts: map[string]int{}}
+			p := &recordedRun{
+				t: t, service: service, scripts: api.NewScripts(), counts: map[string]int{},
+			}
 			defer p.scripts.Close()
 			replay(t, path, func(store *kv.Store, e *ledger.Entry) {
 				for _, d := range decisions(t, store, e) {
@@ -256,7 +258,7 @@ func catalogue(t *testing.T, scripts *api.Scripts, store *kv.Store, text string)
 func TestRecordedConstitutionsAct(t *testing.T) {
 	for service, path := range ledgers(t) {
 		t.Run(service, func(t *testing.T) {
-			p := pair{scripts: api.NewScripts(), ours: constitution.Development()}
+			p := constitutionPair{scripts: api.NewScripts(), ours: constitution.Development()}
 			defer p.scripts.Close()
 			p.store = replay(t, path, func(*kv.Store, *ledger.Entry) {})
 			p.theirs = inForce(t, p.store)
@@ -265,7 +267,7 @@ func TestRecordedConstitutionsAct(t *testing.T) {
 			for _, s := range corpus(t, p.store) {
 				name, _ := s.(map[string]any)["name"].(string)
 				if _, found := different[name]; !found &&
-					slices.Contains(known, name) && proper(s) {
+					slices.Contains(known, name) && isEffectCase(s) {
 					if how := p.difference(t, s); how != "" {
 						different[name] = how
 					}
@@ -297,12 +299,12 @@ func inForce(t *testing.T, store *kv.Store) string {
 }
 
 // difference returns how the two constitutions differ on an action, "" if they do not.
-func (p *pair) difference(t *testing.T, step any) string {
+func (p *constitutionPair) difference(t *testing.T, step any) string {
 	t.Helper()
 	text := proposal(t, step)
-	want, got := p.both(t, validate, text)
+	want, got := p.runBoth(t, validate, text)
 	if want == got && strings.HasPrefix(want, "true") {
-		want, got = p.both(t, apply, text)
+		want, got = p.runBoth(t, apply, text)
 	}
 	if want == got {
 		return ""

@@ -11,8 +11,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// colons returns an id as `openssl x509 -fingerprint` prints it.
-func colons(id string) string {
+// withColons returns an id as `openssl x509 -fingerprint` prints it.
+func withColons(id string) string {
 	return strings.TrimSuffix(regexp.MustCompile("..").ReplaceAllString(strings.ToUpper(id), "$0:"),
 		":")
 }
@@ -43,7 +43,7 @@ func TestArgumentsAsPeopleWriteThem(t *testing.T) {
 			t.Errorf("%s: %s", name, want)
 		}
 		for _, written := range []string{
-			strings.ToUpper(value), colons(value), " " + value + "\\n",
+			strings.ToUpper(value), withColons(value), " " + value + "\\n",
 		} {
 			fixture.Equal(t, act(written), want, name, written)
 		}
@@ -62,15 +62,15 @@ func TestActionsAreListed(t *testing.T) {
 	scripts := newScripts(t)
 	c := newConsortium(t, scripts)
 	var listed []string
-	for _, action := range action.Actions() {
-		listed = append(listed, action.Name)
-		for _, f := range action.Fields {
+	for _, spec := range action.Actions() {
+		listed = append(listed, spec.Name)
+		for _, f := range spec.Fields {
 			if !strings.Contains(withRoles(), f.Name) {
-				t.Errorf("%s does not take %s", action.Name, f.Name)
+				t.Errorf("%s does not take %s", spec.Name, f.Name)
 			}
-			step := `{"actions":[{"name":"` + action.Name + `","args":{}}]}`
-			if no := c.verdict(withRoles(), action.Name, step); f.Needed && no == "" {
-				t.Errorf("%s goes without %s", action.Name, f.Name)
+			step := `{"actions":[{"name":"` + spec.Name + `","args":{}}]}`
+			if no := c.verdict(withRoles(), spec.Name, step); f.Needed && no == "" {
+				t.Errorf("%s goes without %s", spec.Name, f.Name)
 			}
 		}
 	}
@@ -81,7 +81,7 @@ func TestActionsAreListed(t *testing.T) {
 	store, _ := recorded(t, "solo_js")
 	tx := store.Begin()
 	defer tx.Release()
-	for name, examples := range good(t, tx) {
+	for name, examples := range validArguments(t, tx) {
 		for argument := range examples[0] {
 			if argument != "a" && action.Find(name).Field(argument) == nil {
 				t.Errorf("%s takes %s too", name, argument)

@@ -16,13 +16,13 @@ import (
 	"concordat/tests/fixture"
 )
 
-// TestUnasked: each of these changes needs a vote in an open service.
-func TestUnasked(t *testing.T) {
+// TestChangesWithoutVote: each of these changes needs a vote in an open service.
+func TestChangesWithoutVote(t *testing.T) {
 	node := strings.Repeat("a", 64)
 	row := func(t *testing.T, v any) []byte { return fixture.Must(jsondoc.Marshal(v))(t) }
 	for name, l := range map[string]struct {
-		lie  func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet
-		want string
+		tamper func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet
+		want   string
 	}{
 		"code that CCF's nodes run in place of the module": {func(_ *testing.T, _ *world,
 			ws ledger.WriteSet) ledger.WriteSet {
@@ -68,13 +68,13 @@ func TestUnasked(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.open()
-			w.lie = func(ws ledger.WriteSet) ledger.WriteSet { return l.lie(t, w, ws) }
+			w.tamper = func(ws ledger.WriteSet) ledger.WriteSet { return l.tamper(t, w, ws) }
 			w.commit(func(*kv.Tx) error { return nil })
 			events, err := w.history(nil)
 			if err != nil {
 				t.Fatal(err)
 			}
-			if got := discrepancies(events); !finds(events, len(w.entries), l.want) {
+			if got := discrepancies(events); !hasDiscrepancy(events, len(w.entries), l.want) {
 				t.Errorf("want %q, got %q", l.want, got)
 			}
 		})
@@ -88,7 +88,7 @@ func TestTheServiceRenewsItsSecret(t *testing.T) {
 		w.open()
 		w.decide(`{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`)
 		if stranger {
-			w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+			w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 				parts := map[string][]tables.NodeSecret{strings.Repeat("b", 64): {{}}}
 				return set(ws, tables.EncryptedSecretsTable, ledger.SingleKey,
 					fixture.Must(jsondoc.Marshal(parts))(t))
@@ -102,24 +102,24 @@ func TestTheServiceRenewsItsSecret(t *testing.T) {
 			return err
 		})
 		if !stranger {
-			w.believed()
+			w.checkNoDiscrepancies()
 			continue
 		}
 		events, err := w.history(nil)
-		if err != nil || !finds(events, len(w.entries), "ledger secrets are handed out") {
+		if err != nil || !hasDiscrepancy(events, len(w.entries), "ledger secrets are handed out") {
 			t.Errorf("a secret for a stranger: %q, %v", discrepancies(events), err)
 		}
 	}
 }
 
-// TestNodesThatNeverCameLeave: this needs no vote, because they had no part in the service.
-func TestNodesThatNeverCameLeave(t *testing.T) {
+// TestPendingNodesLeaveWithoutVote: this needs no vote, because they had no part in the service.
+func TestPendingNodesLeaveWithoutVote(t *testing.T) {
 	w := newWorld(t)
 	w.open()
 	key := fixture.Must(keys.Generate(elliptic.P384(), rand.Reader))(t)
 	id := w.pending(key)
 	w.commit(func(tx *kv.Tx) error { tables.Nodes.Delete(tx, id); return nil })
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // TestNodesRefreshKeys: only of issuers for which members asked for it.
@@ -134,30 +134,30 @@ func TestNodesRefreshKeys(t *testing.T) {
 			Issuer: "https://issuer.example", PublicKey: []byte{1},
 		}})
 	})
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
-// TestAckFromElsewhere: a member's valid signature over the state of another ledger does not
+// TestAckOfAnotherLedger: a member's valid signature over the state of another ledger does not
 // activate anybody here.
-func TestAckFromElsewhere(t *testing.T) {
+func TestAckOfAnotherLedger(t *testing.T) {
 	w := newWorld(t)
 	w.genesis()
 	w.sign()
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		digest := strings.Repeat("5", 64)
 		return set(ws, tables.MembersAcks, w.people["alice"].id,
 			fixture.Must(jsondoc.Marshal(tables.MemberAck{StateDigest: digest}))(t))
 	}
 	w.commit(func(tx *kv.Tx) error {
 		_, err := governance.UpdateStateDigest(tx,
-			w.asks(tx, "alice", cose.TypeStateDigest, "", nil))
+			w.authenticate(tx, "alice", cose.TypeStateDigest, "", nil))
 		return err
 	})
 	events, err := w.history(nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !finds(events, len(w.entries), "which this ledger never had") {
+	if !hasDiscrepancy(events, len(w.entries), "which this ledger never had") {
 		t.Errorf("%q", discrepancies(events))
 	}
 }
@@ -165,7 +165,7 @@ func TestAckFromElsewhere(t *testing.T) {
 // TestMemberWithoutStatus: a certificate alone gives no right to vote.
 func TestMemberWithoutStatus(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	w.propose("alice", w.addUser("dave"))
 	first, last := fixture.Must(ledger.ParseEntry(w.entries[0]))(t),
 		fixture.Must(ledger.ParseEntry(w.entries[len(w.entries)-1]))(t)
@@ -183,7 +183,7 @@ func TestMemberWithoutStatus(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !finds(events, 2, "is unknown, not Active") {
+	if !hasDiscrepancy(events, 2, "is unknown, not Active") {
 		t.Errorf("%q", discrepancies(events))
 	}
 }

@@ -14,8 +14,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// passed returns the events of a proposal with these actions, and of the vote that accepts it.
-func (w *world) passed(actions ...string) (proposed, accepted *history.Event) {
+// acceptActions returns the events of a proposal with these actions, and of the vote that accepts
+// it.
+func (w *world) acceptActions(actions ...string) (proposed, accepted *history.Event) {
 	w.t.Helper()
 	w.decide(`{"actions":[` + strings.Join(actions, ",") + `]}`)
 	for _, ev := range fixture.Must(w.history(nil))(w.t) {
@@ -46,9 +47,9 @@ func fullText(ev *history.Event) string {
 // the event says that it is incomplete.
 func TestNothingThatAVoteChangesIsHidden(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	const needle = "NEEDLE"
-	filler, cert := strings.Repeat("x", 500), w.quote(string(w.meet("dave").cert))
+	filler, cert := strings.Repeat("x", 500), w.quote(string(w.addPerson("dave").cert))
 	app := func(path, policy, code string) string {
 		return fmt.Sprintf(`{"name":"set_js_app","args":{"bundle":{"metadata":{"endpoints":{%q:
 			{"get":{"js_module":"a.js","js_function":"f","mode":"readonly","authn_policies":[%q],
@@ -66,7 +67,7 @@ func TestNothingThatAVoteChangesIsHidden(t *testing.T) {
 			w.quote(constitution.Default()+"/**/"+strings.Repeat(" ", 300)+"var "+needle) + `}}`,
 			"⟨300 spaces⟩var " + needle},
 	} {
-		proposed, accepted := w.passed(c.action)
+		proposed, accepted := w.acceptActions(c.action)
 		for _, ev := range []*history.Event{proposed, accepted} {
 			if ev.Incomplete == "" || !strings.Contains(fullText(ev), c.want) {
 				t.Errorf("%s: the %s lacks %q, or seems complete: %q", c.name, ev.Kind, c.want,
@@ -74,17 +75,17 @@ func TestNothingThatAVoteChangesIsHidden(t *testing.T) {
 			}
 		}
 	}
-	proposed, accepted := w.passed(`{"name":"set_user","args":{"cert":` + cert + `}}`)
+	proposed, accepted := w.acceptActions(`{"name":"set_user","args":{"cert":` + cert + `}}`)
 	fixture.Equal(t, proposed.Incomplete+accepted.Incomplete, "", "a short proposal")
 }
 
 // TestRowsThatAConstitutionWrites: a constitution may change any field, and tables of its own.
 func TestRowsThatAConstitutionWrites(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	id := w.propose("alice", `{"actions":[]}`)
 	w.vote("alice", id, yes)
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		ws = set(set(ws, "public:roles", "bob", []byte("admin")), "public:roles", "alice", nil)
 		ws = set(ws, tables.ServiceConfigTable, ledger.SingleKey, []byte(`{}`))
 		return set(ws, tables.MembersInfo, w.people["bob"].id, []byte(`{"status":"Active","veto":1}`))
@@ -107,13 +108,13 @@ func TestDiffsAreWholeOrCounted(t *testing.T) {
 
 func TestSentencesNameTheirSubjects(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	alice := w.people["alice"]
-	twin := w.meet("alice")
+	twin := w.addPerson("alice")
 	w.people["alice"] = alice
 	key := w.quote(string(fixture.Must(encryptionKey().PublicPEM())(t)))
 	snapshots := slices.Repeat([]string{`{"name":"trigger_snapshot"}`}, 80)
-	_, ev := w.passed(append(snapshots,
+	_, ev := w.acceptActions(append(snapshots,
 		`{"name":"set_member","args":{"cert":`+w.quote(string(twin.cert))+
 			`,"recovery_role":"Owner","encryption_pub_key":`+key+`}}`,
 		`{"name":"remove_member","args":{"member_id":"`+w.people["carol"].id+`"}}`)...)

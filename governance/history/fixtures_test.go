@@ -79,7 +79,8 @@ func TestRecordedLedgers(t *testing.T) {
 					t.Errorf("%v: %s", ev, s)
 				}
 				if modern := service != "expired_service"; modern &&
-					(len(ev.Remarks) > 0 || ev.Signature != history.Verified && signs(ev.Kind)) {
+					(len(ev.Remarks) > 0 || ev.Signature != history.Verified &&
+						isSignedKind(ev.Kind)) {
 					t.Errorf("%v: signature %q, remarks %q", ev, ev.Signature, ev.Remarks)
 				}
 			}
@@ -91,7 +92,7 @@ func TestRecordedLedgers(t *testing.T) {
 	}
 }
 
-func signs(k history.Kind) bool {
+func isSignedKind(k history.Kind) bool {
 	return k == history.Proposal || k == history.Ballot ||
 		k == history.Withdrawal || k == history.Ack
 }
@@ -144,8 +145,8 @@ func checkFacts(t *testing.T, dir string, events []*history.Event) {
 	}
 }
 
-// TestWhatPeopleRead: the effects of a long life of a service, in words.
-func TestWhatPeopleRead(t *testing.T) {
+// TestEffectDescriptions: the effects of a long life of a service, in words.
+func TestEffectDescriptions(t *testing.T) {
 	events, _ := read(t, fixture.Dir(t, "ccf-services", "solo_js", "ledger"), nil)
 	trio, _ := read(t, fixture.Dir(t, "ccf-services", "trio_log", "ledger"), nil)
 	twice, _ := read(t, fixture.Dir(t, "ccf-services", "recover_twice_log", "ledger"), nil)

@@ -30,9 +30,9 @@ func withMaps(raw, maps []byte) []byte {
 	return out
 }
 
-// folded returns the state after a list of entries as one write set. It leaves out the
+// foldEntries returns the state after a list of entries as one write set. It leaves out the
 // constitution, because the fuzzer would spend its time on shortening it.
-func folded(t testing.TB, entries [][]byte) (ws ledger.WriteSet) {
+func foldEntries(t testing.TB, entries [][]byte) (ws ledger.WriteSet) {
 	t.Helper()
 	for _, raw := range entries {
 		for _, m := range fixture.Must(ledger.ParseEntry(raw))(t).Public.Writes {
@@ -54,9 +54,9 @@ func folded(t testing.TB, entries [][]byte) (ws ledger.WriteSet) {
 // its text can be printed.
 func FuzzHistory(f *testing.F) {
 	w := newWorld(f)
-	meeting(w, "", nil)
+	playProposals(w, "", nil)
 	for i := 1; i < len(w.entries); i++ {
-		f.Add(ledger.AppendMaps(nil, folded(f, w.entries[:i]), true), w.entries[i][mapsAt:])
+		f.Add(ledger.AppendMaps(nil, foldEntries(f, w.entries[:i]), true), w.entries[i][mapsAt:])
 	}
 	f.Fuzz(readTwo)
 }
@@ -64,11 +64,11 @@ func FuzzHistory(f *testing.F) {
 // TestMutatedEntries does the fuzzer's work on a small scale, with the same mutations each time.
 func TestMutatedEntries(t *testing.T) {
 	w := newWorld(t)
-	meeting(w, "", nil)
+	playProposals(w, "", nil)
 	random := rand.New(rand.NewPCG(1, 2))
 	for i := 1; i < len(w.entries); i++ {
 		parts := [2][]byte{
-			ledger.AppendMaps(nil, folded(t, w.entries[:i]), true), w.entries[i][mapsAt:],
+			ledger.AppendMaps(nil, foldEntries(t, w.entries[:i]), true), w.entries[i][mapsAt:],
 		}
 		for range 60 {
 			var spoilt [2][]byte

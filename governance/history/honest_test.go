@@ -38,8 +38,8 @@ func (w *world) pending(key *keys.PrivateKey) string {
 	return key.ID()
 }
 
-// believed replays the ledger. No entry in it may have a discrepancy.
-func (w *world) believed() {
+// checkNoDiscrepancies replays the ledger. No entry in it may have a discrepancy.
+func (w *world) checkNoDiscrepancies() {
 	w.t.Helper()
 	r := replay.New()
 	defer r.Close()
@@ -56,7 +56,7 @@ func (w *world) believed() {
 
 func (w *world) open() {
 	w.t.Helper()
-	w.found()
+	w.foundService()
 	w.decide(`{"actions":[{"name":"transition_service_to_open","args":{"next_service_identity":` +
 		w.quote(w.cert) + `}}]}`)
 }
@@ -80,7 +80,7 @@ func TestOneNodeReplacesAnotherBehindARekey(t *testing.T) {
 	fresh := w.pending(b)
 	w.decide(fmt.Sprintf(`{"actions":[`+trust+`,{"name":"remove_node","args":{"node_id":"%s"}}]}`,
 		fresh, old))
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // TestActionsOnApplicationTables: the library of roles clears a table that a reader of governance
@@ -99,16 +99,16 @@ func TestActionsOnApplicationTables(t *testing.T) {
 		strings.Repeat("0", 64) + `"}}]}`)
 	w.decide(`{"actions":[{"name":"remove_member","args":{"member_id":"` +
 		w.people["bob"].id + `"}}]}`)
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // TestOpenedByACertificateWithoutItsLastLineEnd: $(cat FILE) removes the line end.
 func TestOpenedByACertificateWithoutItsLastLineEnd(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	w.decide(`{"actions":[{"name":"transition_service_to_open","args":{"next_service_identity":` +
 		w.quote(strings.TrimSpace(w.cert)) + `}}]}`)
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // TestDecidedWithAConfigurationThatCannotBeRead: an earlier release accepted such a row. The

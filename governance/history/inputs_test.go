@@ -34,9 +34,9 @@ var nodeTime = validity.NotBefore.UnixMilli()
 // onNodeOnly says yes by the node's clock, and no at the time of any signature or replay.
 var onNodeOnly = ballot(fmt.Sprintf("return Date.now() === %d", nodeTime))
 
-func founded(t *testing.T) *world {
+func newFoundedWorld(t *testing.T) *world {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	return w
 }
 
@@ -45,16 +45,16 @@ func withoutInputs(ws ledger.WriteSet) ledger.WriteSet { return drop(ws, tables.
 
 // cast makes a proposal on which alice, bob and carol vote in turn. lie changes the last entry,
 // each changes all of them.
-func (w *world) cast(each, lie func(ledger.WriteSet) ledger.WriteSet,
+func (w *world) cast(each, tamper func(ledger.WriteSet) ledger.WriteSet,
 	ballots ...string) tables.ProposalInfo {
 	id := w.propose("alice", harmless)
 	for k, text := range ballots {
-		w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+		w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 			if each != nil {
 				ws = each(ws)
 			}
-			if lie != nil && k == len(ballots)-1 {
-				ws = lie(ws)
+			if tamper != nil && k == len(ballots)-1 {
+				ws = tamper(ws)
 			}
 			return ws
 		}
@@ -65,10 +65,11 @@ func (w *world) cast(each, lie func(ledger.WriteSet) ledger.WriteSet,
 	return fixture.Must(governance.FindProposal(tx, id))(w.t).Info
 }
 
-// remarked demands a ledger without a discrepancy, and reports whether its last event has a remark.
-func (w *world) remarked(want string) bool {
+// lastEventHasRemark demands a ledger without a discrepancy, and reports whether its last event has
+// a remark.
+func (w *world) lastEventHasRemark(want string) bool {
 	w.t.Helper()
-	events := w.replayed()
+	events := w.replayEvents()
 	if found := discrepancies(events); found != nil {
 		w.t.Errorf("%q", found)
 	}
@@ -77,9 +78,9 @@ func (w *world) remarked(want string) bool {
 
 // Ballots that read the clock or random values are repeated exactly, so they may decide.
 func TestBallotsWithInputs(t *testing.T) {
-	w := founded(t)
+	w := newFoundedWorld(t)
 	fixture.Equal(t, w.cast(nil, nil, onNodeOnly, yes).State, tables.Accepted)
-	if !w.remarked("more than a day from") {
+	if !w.lastEventHasRemark("more than a day from") {
 		t.Error("no remark on the node's clock")
 	}
 	for _, coin := range []string{
@@ -89,7 +90,7 @@ func TestBallotsWithInputs(t *testing.T) {
 			w.cast(nil, nil, ballot("return "+coin), yes)
 		}
 	}
-	for _, ev := range w.replayed() {
+	for _, ev := range w.replayEvents() {
 		if said := fmt.Sprint(ev.Remarks); ev.Discrepancies != nil ||
 			strings.Contains(said, unrepeated) {
 			t.Errorf("%v: %q %s", ev, ev.Discrepancies, said)
@@ -110,7 +111,7 @@ func TestPlainRequestsRecordNoInputs(t *testing.T) {
 
 // The constitution's functions get their inputs too.
 func TestConstitutionWithInputs(t *testing.T) {
-	w := founded(t)
+	w := newFoundedWorld(t)
 	rules := constitution.Default() + fmt.Sprintf(`
 actions.set("stamp", new Action(() => { if (Date.now() !== %d) throw new Error("late") }, () =>
   ccf.kv["public:ccf.gov.stamps"].set(getSingletonKvKey(), ccf.jsonCompatibleToBuf(
@@ -119,7 +120,7 @@ actions.set("stamp", new Action(() => { if (Date.now() !== %d) throw new Error("
 	w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
 		w.quote(rules) + `}}]}`)
 	w.decide(`{"actions":[{"name":"stamp"}]}`)
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // An action may generate a key, and store only the public half or a wrapped copy.
@@ -128,7 +129,7 @@ func TestAGeneratedKeyStaysSecret(t *testing.T) {
 		`ccf.strToBuf(ccf.crypto.generateEddsaKeyPair("curve25519").publicKey)`,
 		`ccf.crypto.digest("SHA-256", ccf.crypto.generateAesKey(256))`,
 	} {
-		w := founded(t)
+		w := newFoundedWorld(t)
 		rules := constitution.Default() + `
 actions.set("key", new Action(() => {}, () =>
   ccf.kv["public:ccf.gov.keys"].set(getSingletonKvKey(), ` + key + `)));`
@@ -141,19 +142,19 @@ actions.set("key", new Action(() => {}, () =>
 				t.Errorf("%v records %s", e.ID(), row)
 			}
 		}
-		fixture.Equal(t, w.remarked("generated a secret key"), true, key)
+		fixture.Equal(t, w.lastEventHasRemark("generated a secret key"), true, key)
 	}
 }
 
-// stopping is a node whose clock stops every ballot with a mark. An earlier release recorded only
-// the failure.
-type stopping struct {
+// abortingRunner is a node whose clock stops every ballot with a mark. An earlier release recorded
+// only the failure.
+type abortingRunner struct {
 	governance.Scripts
 	mark    string
 	earlier bool
 }
 
-func (s stopping) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
+func (s abortingRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	if sc.Export != "vote" || !strings.Contains(sc.Source, s.mark) {
 		return s.Scripts.Run(ctx, sc, args, h, l)
@@ -165,12 +166,12 @@ func (s stopping) Run(ctx context.Context, sc api.Script, args []any, h *api.Hos
 // A ballot that the backstop ends is not run again, and cannot change a decision.
 func TestAbortedBallots(t *testing.T) {
 	endless := ballot("Array.prototype.indexOf.call({ length: 2 ** 53 - 1 }, 1)")
-	w := founded(t)
-	w.engine.Scripts = stopping{w.engine.Scripts, "indexOf", false}
+	w := newFoundedWorld(t)
+	w.engine.Scripts = abortingRunner{w.engine.Scripts, "indexOf", false}
 	p := w.cast(nil, nil, endless, yes, yes)
 	fixture.Equal(t, p.State, tables.Accepted)
 	fixture.Equal(t, p.VoteFailures[w.people["alice"].id].Reason, tooLong)
-	if !w.remarked(unrepeated) {
+	if !w.lastEventHasRemark(unrepeated) {
 		t.Error("no remark")
 	}
 
@@ -181,35 +182,35 @@ export function resolve(p, by, votes) {
 	w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
 		w.quote(veto) + `}}]}`)
 	fixture.Equal(t, w.cast(nil, nil, endless, yes, yes).State, tables.Open)
-	w.believed()
+	w.checkNoDiscrepancies()
 	w.cast(nil, func(ws ledger.WriteSet) ledger.WriteSet {
 		return edit(t, ws, "", func(forged *tables.ProposalInfo) {
 			forged.State, forged.FinalVotes, forged.VoteFailures = p.State, p.FinalVotes,
 				p.VoteFailures
 		})
 	}, endless, yes, yes)
-	w.refused("recorded as Accepted; by the constitution in force it is Open")
+	w.checkLastHasDiscrepancy("recorded as Accepted; by the constitution in force it is Open")
 }
 
 // The limit in steps ends a ballot at the same point in the replay, and nothing is left to remark.
 func TestBallotOutOfSteps(t *testing.T) {
-	w := founded(t)
-	w.engine.Scripts = unhurried{w.engine.Scripts}
+	w := newFoundedWorld(t)
+	w.engine.Scripts = noTimeoutRunner{w.engine.Scripts}
 	// It loops only at the votes of others, which give it fewer steps.
 	loops := ballot(`ccf.kv["public:ccf.gov.proposals_info"].forEach((row) => {
 		if (Object.keys(ccf.bufToJsonCompatible(row).ballots).length > 1) for (;;); })`)
 	p := w.cast(nil, nil, loops, yes, yes)
 	fixture.Equal(t, p.State, tables.Accepted)
 	fixture.Equal(t, p.VoteFailures[w.people["alice"].id].Reason, tooLong)
-	if w.remarked(unrepeated) {
+	if w.lastEventHasRemark(unrepeated) {
 		t.Error("the replay did not repeat it")
 	}
 }
 
-// unhurried is a node whose backstop does not depend on the load of the test's machine.
-type unhurried struct{ governance.Scripts }
+// noTimeoutRunner is a node whose backstop does not depend on the load of the test's machine.
+type noTimeoutRunner struct{ governance.Scripts }
 
-func (s unhurried) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
+func (s noTimeoutRunner) Run(ctx context.Context, sc api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	l.Time, l.Most = time.Hour, 0
 	return s.Scripts.Run(ctx, sc, args, h, l)
@@ -240,13 +241,13 @@ func TestBallotsOfEarlierReleases(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w := founded(t)
-			w.engine.Scripts = stopping{w.engine.Scripts, stopped, true}
+			w := newFoundedWorld(t)
+			w.engine.Scripts = abortingRunner{w.engine.Scripts, stopped, true}
 			w.cast(withoutInputs, nil, c.ballots...)
 			if c.refused != "" {
-				w.refused(c.refused)
+				w.checkLastHasDiscrepancy(c.refused)
 			} else {
-				fixture.Equal(t, w.remarked(unrepeated), c.remark)
+				fixture.Equal(t, w.lastEventHasRemark(unrepeated), c.remark)
 			}
 		})
 	}
@@ -254,13 +255,13 @@ func TestBallotsOfEarlierReleases(t *testing.T) {
 
 // Whatever random numbers an earlier release had, an outvoted ballot is no discrepancy.
 func TestRandomBallotsOfEarlierReleases(t *testing.T) {
-	w := founded(t)
+	w := newFoundedWorld(t)
 	alice := w.people["alice"].id
 	for _, said := range []bool{true, false} {
 		w.cast(withoutInputs, func(ws ledger.WriteSet) ledger.WriteSet {
 			return editDecided(t, ws, func(p *tables.ProposalInfo) { p.FinalVotes[alice] = said })
 		}, ballot("return Math.random() > 2"), yes, yes)
-		fixture.Equal(t, w.remarked(unrepeated), said)
+		fixture.Equal(t, w.lastEventHasRemark(unrepeated), said)
 	}
 }
 
@@ -280,18 +281,18 @@ func TestForgedInputs(t *testing.T) {
 		return set(ws, tables.ScriptInputsTable, ledger.SingleKey,
 			fixture.Must(jsondoc.Marshal(row))(t))
 	}
-	w := founded(t)
+	w := newFoundedWorld(t)
 	w.cast(nil, func(ws ledger.WriteSet) ledger.WriteSet {
 		return inputs(w, ws, tables.ScriptInputs{Time: new(int64)})
 	}, onNodeOnly, yes)
-	w.refused("recorded as Accepted; by the constitution in force it is Open")
+	w.checkLastHasDiscrepancy("recorded as Accepted; by the constitution in force it is Open")
 
 	w.cast(nil, func(ws ledger.WriteSet) ledger.WriteSet {
 		return editDecided(t, ws, func(p *tables.ProposalInfo) {
 			p.FinalVotes[w.people["alice"].id] = true
 		})
 	}, ballot("return Date.now() < 0"), yes, yes)
-	w.refused("is recorded as yes; run again, it is no")
+	w.checkLastHasDiscrepancy("is recorded as yes; run again, it is no")
 
 	w.cast(nil, func(ws ledger.WriteSet) ledger.WriteSet {
 		return editDecided(t, inputs(w, ws, tables.ScriptInputs{Aborted: true}),
@@ -299,13 +300,13 @@ func TestForgedInputs(t *testing.T) {
 				p.State, p.FinalVotes, p.VoteFailures = tables.Open, nil, nil
 			})
 	}, yes, yes)
-	w.refused("recorded as Open; by the constitution in force it is Accepted")
+	w.checkLastHasDiscrepancy("recorded as Open; by the constitution in force it is Accepted")
 }
 
-// overloaded is a replayer whose machine fails once.
-type overloaded struct{ failed bool }
+// failOnceReplayer is a replayer whose machine fails once.
+type failOnceReplayer struct{ failed bool }
 
-func (o *overloaded) Replay(context.Context, history.Question) (history.Answer, error) {
+func (o *failOnceReplayer) Replay(context.Context, history.Question) (history.Answer, error) {
 	if o.failed {
 		return history.Answer{Refused: "asked again"}, nil
 	}
@@ -315,9 +316,9 @@ func (o *overloaded) Replay(context.Context, history.Question) (history.Answer, 
 
 // A machine that cannot finish a script reports no discrepancy, and can read the entry later.
 func TestNoVerdict(t *testing.T) {
-	w := founded(t)
+	w := newFoundedWorld(t)
 	w.propose("alice", harmless)
-	r := history.New(&overloaded{})
+	r := history.New(&failOnceReplayer{})
 	var e *ledger.Entry
 	var err error
 	for _, raw := range w.entries {
@@ -341,19 +342,19 @@ func TestTimeLocksOfEarlierReleases(t *testing.T) {
 		return opens.UnixMilli()
 	}
 	t.Run("in a ballot", func(t *testing.T) {
-		w := founded(t)
+		w := newFoundedWorld(t)
 		p := w.cast(withoutInputs, nil, ballot(fmt.Sprintf("return Date.now() > %d", lock(w))), yes)
 		fixture.Equal(t, p.State, tables.Accepted)
-		fixture.Equal(t, w.remarked(late), true)
+		fixture.Equal(t, w.lastEventHasRemark(late), true)
 	})
 	t.Run("in the constitution", func(t *testing.T) {
-		w := founded(t)
+		w := newFoundedWorld(t)
 		const head = "export function resolve(proposal, proposerId, votes, proposalId) {"
 		rules := strings.Replace(constitution.Default(), head,
 			head+fmt.Sprintf(`if (Date.now() < %d) return "Open";`, lock(w)), 1)
 		w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
 			w.quote(rules) + `}}]}`)
 		fixture.Equal(t, w.cast(withoutInputs, nil, yes, yes).State, tables.Accepted)
-		fixture.Equal(t, w.remarked(late), true)
+		fixture.Equal(t, w.lastEventHasRemark(late), true)
 	})
 }

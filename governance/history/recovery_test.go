@@ -25,9 +25,9 @@ var (
 	pending = strings.Repeat("c", 64)
 )
 
-// rescue loses the nodes of an opened service, one of them not trusted yet, and recovers the
-// service. Afterwards it hands out the secrets.
-func rescue(w *world, lie, lieAfter func(ws ledger.WriteSet) ledger.WriteSet) {
+// recoverService loses the nodes of an opened service, one of them not trusted yet, and recovers
+// the service. Afterwards it hands out the secrets.
+func recoverService(w *world, tamper, lieAfter func(ws ledger.WriteSet) ledger.WriteSet) {
 	w.commit(func(tx *kv.Tx) error {
 		row, _, err := tables.Nodes.Get(tx, oldNode)
 		if err != nil {
@@ -53,9 +53,9 @@ func rescue(w *world, lie, lieAfter func(ws ledger.WriteSet) ledger.WriteSet) {
 	}
 	w.view += 2
 	w.previous, w.cert = w.cert, c.ServiceCert
-	w.lie = lie
+	w.tamper = tamper
 	w.commit(c.Write)
-	w.lie = lieAfter
+	w.tamper = lieAfter
 	w.commit(func(tx *kv.Tx) error {
 		return recovery.Hand(tx, []secret.Link{{Start: 1, Secret: w.secret}}, rand.Reader)
 	})
@@ -63,8 +63,8 @@ func rescue(w *world, lie, lieAfter func(ws ledger.WriteSet) ledger.WriteSet) {
 
 func TestHonestRecovery(t *testing.T) {
 	w := newWorld(t)
-	w.found()
-	rescue(w, nil, nil)
+	w.foundService()
+	recoverService(w, nil, nil)
 	events, err := w.history(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -89,9 +89,9 @@ func TestHonestRecovery(t *testing.T) {
 	}
 }
 
-// TestRecoveryLies: a recovery may only begin after the end of the old service. It must keep the
+// TestForgedRecovery: a recovery may only begin after the end of the old service. It must keep the
 // proofs of that service, and must not change what members govern.
-func TestRecoveryLies(t *testing.T) {
+func TestForgedRecovery(t *testing.T) {
 	service := func(t *testing.T, ws ledger.WriteSet, f func(*tables.ServiceInfo)) ledger.WriteSet {
 		var s tables.ServiceInfo
 		b, _ := ws.Single(tables.ServiceInfoTable)
@@ -110,8 +110,8 @@ func TestRecoveryLies(t *testing.T) {
 		}))(t)
 	}
 	for name, l := range map[string]struct {
-		lie  func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet
-		want string
+		tamper func(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet
+		want   string
 	}{
 		"another previous identity": {func(_ *testing.T, _ *world,
 			ws ledger.WriteSet) ledger.WriteSet {
@@ -181,8 +181,10 @@ func TestRecoveryLies(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.found()
-			rescue(w, func(ws ledger.WriteSet) ledger.WriteSet { return l.lie(t, w, ws) }, nil)
+			w.foundService()
+			recoverService(w, func(ws ledger.WriteSet) ledger.WriteSet {
+				return l.tamper(t, w, ws)
+			}, nil)
 			saysOf(t, w, len(w.entries)-1, l.want)
 		})
 	}
@@ -204,11 +206,11 @@ func saysOf(t *testing.T, w *world, seqno int, want string) {
 	t.Errorf("nothing is said of %s: %q", id, want)
 }
 
-// TestSecretsForStrangers: only nodes that members trusted may get secrets of the service.
-func TestSecretsForStrangers(t *testing.T) {
+// TestSecretsForUntrustedNodes: only nodes that members trusted may get secrets of the service.
+func TestSecretsForUntrustedNodes(t *testing.T) {
 	w := newWorld(t)
-	w.found()
-	rescue(w, nil, func(ws ledger.WriteSet) ledger.WriteSet {
+	w.foundService()
+	recoverService(w, nil, func(ws ledger.WriteSet) ledger.WriteSet {
 		return set(ws, tables.EncryptedSecretsTable, ledger.SingleKey,
 			[]byte(`{"`+pending+`":[{"encrypted_secret":"","version":1}]}`))
 	})
@@ -223,8 +225,8 @@ func TestRecoveryBehindNoSignature(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.found()
-			rescue(w, func(ws ledger.WriteSet) ledger.WriteSet { spoil(w); return ws }, nil)
+			w.foundService()
+			recoverService(w, func(ws ledger.WriteSet) ledger.WriteSet { spoil(w); return ws }, nil)
 			saysOf(t, w, len(w.entries)-1, "which is not directly after a signature")
 		})
 	}
@@ -239,9 +241,9 @@ func TestReopenedWithoutMembers(t *testing.T) {
 		}
 	}
 	for name, c := range map[string]struct {
-		allow bool
-		lie   func(ws ledger.WriteSet) ledger.WriteSet
-		want  string
+		allow  bool
+		tamper func(ws ledger.WriteSet) ledger.WriteSet
+		want   string
 	}{
 		"allowed":     {true, nil, ""},
 		"not allowed": {false, nil, "becomes WaitingForRecoveryShares, but no proposal is accepted"},
@@ -254,15 +256,15 @@ func TestReopenedWithoutMembers(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
-			w.found()
+			w.foundService()
 			if c.allow {
 				id := w.propose("alice",
 					`{"actions":[{"name":"set_service_configuration","args":{"unattended_recovery":true}}]}`)
 				w.vote("alice", id, yes)
 				w.vote("bob", id, yes)
 			}
-			rescue(w, nil, nil)
-			w.lie = c.lie
+			recoverService(w, nil, nil)
+			w.tamper = c.tamper
 			w.commit(func(tx *kv.Tx) error {
 				if c.allow {
 					return recovery.Reopen(tx, hand(w))

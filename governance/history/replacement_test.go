@@ -17,16 +17,16 @@ var (
 	freshNode  = strings.Repeat("d", 64)
 )
 
-// proposalChange is what one entry does to the nodes. Tests spoil one part of it.
-type proposalChange struct {
+// replacementChange is what one entry does to the nodes. Tests spoil one part of it.
+type replacementChange struct {
 	use     tables.Replacement
 	in, out tables.NodeInfo
 	also    func(tx *kv.Tx) error
 }
 
-// ruled is a service with two trusted nodes of other code than the first one, a node that waits,
-// and a rule of two uses.
-func ruled(t *testing.T, rule string) (*world, *proposalChange) {
+// newReplacementFixture is a service with two trusted nodes of other code than the first one, a
+// node that waits, and a rule of two uses.
+func newReplacementFixture(t *testing.T, rule string) (*world, *replacementChange) {
 	t.Helper()
 	w := newWorld(t)
 	w.open()
@@ -45,7 +45,7 @@ func ruled(t *testing.T, rule string) (*world, *proposalChange) {
 	if rule != "" {
 		w.decide(`{"actions":[{"name":"set_node_replacement","args":` + rule + `}]}`)
 	}
-	c := &proposalChange{use: tables.Replacement{
+	c := &replacementChange{use: tables.Replacement{
 		NodeID: freshNode, Replaces: deadNode, SilentSeconds: 60, Used: 1,
 	}}
 	tx := w.store.Begin()
@@ -64,7 +64,7 @@ func ruled(t *testing.T, rule string) (*world, *proposalChange) {
 	return w, c
 }
 
-func (c *proposalChange) write(tx *kv.Tx) error {
+func (c *replacementChange) write(tx *kv.Tx) error {
 	tables.EndorsedCerts.Put(tx, c.use.NodeID, []byte("a certificate"))
 	for id, row := range map[string]tables.NodeInfo{c.use.NodeID: c.in, c.use.Replaces: c.out} {
 		if err := tables.Nodes.Put(tx, id, row); err != nil {
@@ -83,9 +83,9 @@ const twoUses = `{"silent_seconds":60,"uses":2}`
 
 // TestAReplacementByTheRule needs no proposal.
 func TestAReplacementByTheRule(t *testing.T) {
-	w, c := ruled(t, twoUses)
+	w, c := newReplacementFixture(t, twoUses)
 	w.commit(c.write)
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 // TestReplacementsAgainstTheRule: each of these entries is like an honest one but for one thing.
@@ -93,56 +93,56 @@ func TestReplacementsAgainstTheRule(t *testing.T) {
 	other := strings.Repeat("9", 64)
 	for name, l := range map[string]struct {
 		rule  string
-		spoil func(c *proposalChange)
+		spoil func(c *replacementChange)
 		want  string
 	}{
-		"no rule":      {"", func(*proposalChange) {}, "members set no rule"},
-		"another rule": {twoUses, func(c *proposalChange) { c.use.Rule-- }, "the rule in force is of"},
-		"a use twice": {twoUses, func(c *proposalChange) {
+		"no rule":      {"", func(*replacementChange) {}, "members set no rule"},
+		"another rule": {twoUses, func(c *replacementChange) { c.use.Rule-- }, "the rule in force is of"},
+		"a use twice": {twoUses, func(c *replacementChange) {
 			c.use.Used = 0
 		}, "this is use 1"},
-		"not silent for long":  {twoUses, func(c *proposalChange) { c.use.SilentSeconds = 59 }, "was silent for 59 seconds"},
-		"another host":         {twoUses, func(c *proposalChange) { c.place("b.example:1") }, "these are not the two nodes"},
-		"another operator now": {twoUses, func(c *proposalChange) { c.in.Operator = other }, "these are not the two nodes"},
-		"a third node": {twoUses, func(c *proposalChange) {
+		"not silent for long":  {twoUses, func(c *replacementChange) { c.use.SilentSeconds = 59 }, "was silent for 59 seconds"},
+		"another host":         {twoUses, func(c *replacementChange) { c.setAddress("b.example:1") }, "these are not the two nodes"},
+		"another operator now": {twoUses, func(c *replacementChange) { c.in.Operator = other }, "these are not the two nodes"},
+		"a third node": {twoUses, func(c *replacementChange) {
 			c.also = func(tx *kv.Tx) error { return tables.Nodes.Put(tx, other, c.in) }
 		}, "these are not the two nodes"},
-		"nobody leaves": {twoUses, func(c *proposalChange) { c.out.Status = tables.NodeTrusted }, "these are not the two nodes"},
-		"another key":   {twoUses, func(c *proposalChange) { c.in.EncryptionPubKey = "mine" }, "these are not the two nodes"},
+		"nobody leaves": {twoUses, func(c *replacementChange) { c.out.Status = tables.NodeTrusted }, "these are not the two nodes"},
+		"another key":   {twoUses, func(c *replacementChange) { c.in.EncryptionPubKey = "mine" }, "these are not the two nodes"},
 		"an operator whom the rule does not name": {
-			`{"operators":["` + other + `"]}`, func(*proposalChange) {},
+			`{"operators":["` + other + `"]}`, func(*replacementChange) {},
 			"the rule is not for its operator",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			w, c := ruled(t, l.rule)
+			w, c := newReplacementFixture(t, l.rule)
 			l.spoil(c)
 			w.commit(c.write)
-			w.reported(l.want)
+			w.checkReplacementReported(l.want)
 		})
 	}
 }
 
-func (c *proposalChange) place(address string) {
+func (c *replacementChange) setAddress(address string) {
 	c.in.NodeToNodeInterface = jsondoc.Opaque(`{"bind_address":"` + address + `"}`)
 }
 
-// reported checks that the last entry has a discrepancy, and that the new node counts as one that
-// no member voted for.
-func (w *world) reported(want string) {
+// checkReplacementReported checks that the last entry has a discrepancy, and that the new node
+// counts as one that no member voted for.
+func (w *world) checkReplacementReported(want string) {
 	w.t.Helper()
 	events, err := w.history(nil)
 	if err != nil {
 		w.t.Fatal(err)
 	}
-	if !finds(events, len(w.entries), want) ||
-		!finds(events, len(w.entries), "no proposal is accepted") {
+	if !hasDiscrepancy(events, len(w.entries), want) ||
+		!hasDiscrepancy(events, len(w.entries), "no proposal is accepted") {
 		w.t.Errorf("want %q, got %q", want, discrepancies(events))
 	}
 }
 
-// TestNodesThatDoNotFitThePlace: the rows were like that before the replacement.
-func TestNodesThatDoNotFitThePlace(t *testing.T) {
+// TestNodesThatDoNotMatchTheSeat: the rows were like that before the replacement.
+func TestNodesThatDoNotMatchTheSeat(t *testing.T) {
 	for want, spoil := range map[string]func(row *tables.NodeInfo){
 		"they are on different hosts": func(row *tables.NodeInfo) {
 			row.NodeToNodeInterface = jsondoc.Opaque(`{"bind_address":"b.example:1"}`)
@@ -154,14 +154,14 @@ func TestNodesThatDoNotFitThePlace(t *testing.T) {
 			row.CodeDigest = "new"
 		},
 	} {
-		w, c := ruled(t, twoUses)
+		w, c := newReplacementFixture(t, twoUses)
 		c.use.NodeID = strings.Repeat("e", 64) // asked to join later than the other one
 		c.in.Status, c.in.LedgerSecretSeqno = tables.NodePending, nil
 		spoil(&c.in)
 		w.commit(func(tx *kv.Tx) error { return tables.Nodes.Put(tx, c.use.NodeID, c.in) })
 		c.in.Status = tables.NodeTrusted
 		w.commit(c.write)
-		w.reported(want)
+		w.checkReplacementReported(want)
 	}
 }
 
@@ -169,7 +169,7 @@ func TestNodesThatDoNotFitThePlace(t *testing.T) {
 // honest, and an auditor reads what differs.
 func TestANodeThatDiffersGetsARemark(t *testing.T) {
 	for seals, remarks := range map[bool]int{false: 0, true: 1} {
-		w, c := ruled(t, twoUses)
+		w, c := newReplacementFixture(t, twoUses)
 		c.use.NodeID = strings.Repeat("e", 64)
 		c.in.Status, c.in.LedgerSecretSeqno = tables.NodePending, nil
 		c.in.WillLocallySealLedgerSecrets = seals
@@ -186,9 +186,9 @@ func TestANodeThatDiffersGetsARemark(t *testing.T) {
 
 // TestUsesRunOut: the uses of one rule are counted on the ledger.
 func TestUsesRunOut(t *testing.T) {
-	w, c := ruled(t, `{"uses":1}`)
+	w, c := newReplacementFixture(t, `{"uses":1}`)
 	w.commit(c.write)
-	w.believed()
+	w.checkNoDiscrepancies()
 	again := *c
 	again.use.NodeID, again.use.Replaces, again.use.Used = deadNode[:63]+"1", freshNode, 2
 	row := c.in
@@ -197,5 +197,5 @@ func TestUsesRunOut(t *testing.T) {
 	again.out = c.in
 	again.out.Status = tables.NodeRetired
 	w.commit(again.write)
-	w.reported("the rule allows 1 uses, and this is use 2")
+	w.checkReplacementReported("the rule allows 1 uses, and this is use 2")
 }

@@ -17,24 +17,24 @@ import (
 	"concordat/tests/fixture"
 )
 
-// replayed returns the events of the world's ledger, with its scripts run again.
-func (w *world) replayed() []*history.Event {
+// replayEvents returns the events of the world's ledger, with its scripts run again.
+func (w *world) replayEvents() []*history.Event {
 	w.t.Helper()
 	r := replay.New()
 	defer r.Close()
 	return fixture.Must(w.history(r))(w.t)
 }
 
-// refused demands a discrepancy in the last entry.
-func (w *world) refused(want string) {
+// checkLastHasDiscrepancy demands a discrepancy in the last entry.
+func (w *world) checkLastHasDiscrepancy(want string) {
 	w.t.Helper()
-	if events := w.replayed(); !finds(events, len(w.entries), want) {
+	if events := w.replayEvents(); !hasDiscrepancy(events, len(w.entries), want) {
 		w.t.Errorf("want %q at entry %d, got %q", want, len(w.entries), discrepancies(events))
 	}
 }
 
-// handing returns a lie that hands these secrets to the node of a recovered service.
-func handing(secrets string) func(ledger.WriteSet) ledger.WriteSet {
+// distributeSecrets returns a lie that hands these secrets to the node of a recovered service.
+func distributeSecrets(secrets string) func(ledger.WriteSet) ledger.WriteSet {
 	return func(ws ledger.WriteSet) ledger.WriteSet {
 		return set(ws, tables.EncryptedSecretsTable, ledger.SingleKey,
 			fmt.Appendf(nil, `{"%s":[%s]}`, newNode, secrets))
@@ -46,13 +46,15 @@ func handing(secrets string) func(ledger.WriteSet) ledger.WriteSet {
 func TestReopenedWithSealedSecrets(t *testing.T) {
 	const old, unasked = `{"encrypted_secret":"","version":1}`, "the entry has a new ledger secret"
 	for name, c := range map[string]struct {
-		lie  func(ledger.WriteSet) ledger.WriteSet
-		want string
+		tamper func(ledger.WriteSet) ledger.WriteSet
+		want   string
 	}{
 		"honest":           {nil, ""},
-		"a new secret":     {handing(`{"encrypted_secret":""}`), unasked},
-		"an old and a new": {handing(old + `,{"encrypted_secret":""}`), unasked},
-		"a later secret":   {handing(old + `,{"encrypted_secret":"","version":1000}`), unasked},
+		"a new secret":     {distributeSecrets(`{"encrypted_secret":""}`), unasked},
+		"an old and a new": {distributeSecrets(old + `,{"encrypted_secret":""}`), unasked},
+		"a later secret": {
+			distributeSecrets(old + `,{"encrypted_secret":"","version":1000}`), unasked,
+		},
 		"called shares": {func(ws ledger.WriteSet) ledger.WriteSet {
 			return set(ws, tables.LastRecoveryTypeTable, ledger.SingleKey,
 				[]byte(`"RECOVERY_SHARES"`))
@@ -61,7 +63,7 @@ func TestReopenedWithSealedSecrets(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := newWorld(t)
 			w.open()
-			rescue(w, nil, nil)
+			recoverService(w, nil, nil)
 			w.engine.Node.Unseal = func(tx *kv.Tx) error {
 				return recovery.Hand(tx, []secret.Link{{Start: 1, Secret: w.secret}}, rand.Reader)
 			}
@@ -69,12 +71,12 @@ func TestReopenedWithSealedSecrets(t *testing.T) {
 				"args":{"previous_service_identity":%s,"next_service_identity":%s}}]}`,
 				w.quote(w.previous), w.quote(w.cert)))
 			w.vote("alice", id, yes)
-			w.lie = c.lie
+			w.tamper = c.tamper
 			w.vote("bob", id, yes)
 			if c.want == "" {
-				w.believed()
+				w.checkNoDiscrepancies()
 			} else {
-				w.refused(c.want)
+				w.checkLastHasDiscrepancy(c.want)
 			}
 		})
 	}
@@ -82,9 +84,9 @@ func TestReopenedWithSealedSecrets(t *testing.T) {
 
 func TestNoNewSecretDuringARecovery(t *testing.T) {
 	w := newWorld(t)
-	w.found()
-	rescue(w, nil, handing(`{"encrypted_secret":""}`))
-	w.refused("not one of the past")
+	w.foundService()
+	recoverService(w, nil, distributeSecrets(`{"encrypted_secret":""}`))
+	w.checkLastHasDiscrepancy("not one of the past")
 }
 
 // A constitution may catch the refusal of an action. The replay must refuse that action too.
@@ -103,7 +105,7 @@ actions.set("threshold", new Action(() => {}, (n) => ccf.kv["public:ccf.gov.serv
 	const try = `{"actions":[{"name":"try"}]}`
 	w.decide(try)
 	w.decide(strings.Replace(try, "[", `[{"name":"threshold","args":9},`, 1))
-	rescue(w, nil, nil)
+	recoverService(w, nil, nil)
 	w.decide(try)
-	w.believed()
+	w.checkNoDiscrepancies()
 }

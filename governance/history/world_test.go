@@ -54,8 +54,8 @@ type world struct {
 	// previous is the certificate of the service before a recovery.
 	previous string
 	secret   *secret.Secret
-	// lie changes the next transaction that is written.
-	lie func(ws ledger.WriteSet) ledger.WriteSet
+	// tamper changes the next transaction that is written.
+	tamper func(ws ledger.WriteSet) ledger.WriteSet
 }
 
 // encryptionKey returns the same key for every member that has one, because making keys takes long.
@@ -102,8 +102,8 @@ func newWorld(t testing.TB) *world {
 	return w
 }
 
-// found makes a service with three active members.
-func (w *world) found() {
+// foundService makes a service with three active members.
+func (w *world) foundService() {
 	w.genesis()
 	w.begin()
 }
@@ -123,7 +123,7 @@ func (w *world) genesis() {
 		},
 	}
 	for i, name := range []string{"alice", "bob", "carol"} {
-		p := w.meet(name)
+		p := w.addPerson(name)
 		m := governance.FoundingMember{Name: name, CertPEM: string(p.cert)}
 		if i == 0 {
 			m.EncryptionKey = string(fixture.Must(box.PublicPEM())(w.t))
@@ -141,7 +141,7 @@ func (w *world) begin() {
 	w.sign()
 }
 
-func (w *world) meet(name string) *person {
+func (w *world) addPerson(name string) *person {
 	key, cert, err := keys.NewIdentity(rand.Reader, elliptic.P256(), name, validity)
 	if err != nil {
 		w.t.Fatal(err)
@@ -164,9 +164,9 @@ func (w *world) commit(f func(tx *kv.Tx) error) {
 }
 
 func (w *world) append(ws ledger.WriteSet) {
-	if lie := w.lie; lie != nil {
-		w.lie = nil // it may append entries of its own
-		ws = lie(ws)
+	if tamper := w.tamper; tamper != nil {
+		w.tamper = nil // it may append entries of its own
+		ws = tamper(ws)
 	}
 	id := ledger.TxID{View: w.view, Seqno: uint64(len(w.entries)) + 1}
 	raw, _, leaf, err := ledger.AppendEntry(nil, id, 0, ledger.Digest{}, ws, w.secret)
@@ -186,8 +186,9 @@ func (w *world) sign() {
 	})
 }
 
-// asks authenticates a member's request, as a node does.
-func (w *world) asks(tx *kv.Tx, name, messageType, proposal string, payload []byte) *auth.Request {
+// authenticate authenticates a member's request, as a node does.
+func (w *world) authenticate(tx *kv.Tx, name, messageType, proposal string,
+	payload []byte) *auth.Request {
 	w.t.Helper()
 	p := w.people[name]
 	w.clock++
@@ -203,19 +204,19 @@ func (w *world) activate(name string) {
 	var digest string
 	w.commit(func(tx *kv.Tx) (err error) {
 		digest, err = governance.UpdateStateDigest(tx,
-			w.asks(tx, name, cose.TypeStateDigest, "", nil))
+			w.authenticate(tx, name, cose.TypeStateDigest, "", nil))
 		return err
 	})
 	payload := fixture.Must(jsondoc.Marshal(map[string]string{"stateDigest": digest}))(w.t)
 	w.commit(func(tx *kv.Tx) error {
-		return w.engine.Ack(tx, w.asks(tx, name, cose.TypeAck, "", payload))
+		return w.engine.Ack(tx, w.authenticate(tx, name, cose.TypeAck, "", payload))
 	})
 }
 
 func (w *world) propose(name, text string) (id string) {
 	w.commit(func(tx *kv.Tx) error {
 		p, err := w.engine.Propose(context.Background(), tx, w.tree.Root(),
-			w.asks(tx, name, cose.TypeProposal, "", []byte(text)), noFlags{})
+			w.authenticate(tx, name, cose.TypeProposal, "", []byte(text)), noFlags{})
 		if p != nil {
 			id = p.ID
 		}
@@ -228,14 +229,15 @@ func (w *world) vote(name, proposal, ballot string) {
 	payload := fixture.Must(jsondoc.Marshal(map[string]string{"ballot": ballot}))(w.t)
 	w.commit(func(tx *kv.Tx) error {
 		_, err := w.engine.Vote(context.Background(), tx,
-			w.asks(tx, name, cose.TypeBallot, proposal, payload), proposal, noFlags{})
+			w.authenticate(tx, name, cose.TypeBallot, proposal, payload), proposal, noFlags{})
 		return err
 	})
 }
 
 func (w *world) withdraw(name, proposal string) {
 	w.commit(func(tx *kv.Tx) error {
-		_, err := w.engine.Withdraw(tx, w.asks(tx, name, cose.TypeWithdrawal, proposal, nil),
+		_, err := w.engine.Withdraw(tx, w.authenticate(tx, name, cose.TypeWithdrawal, proposal,
+			nil),
 			proposal)
 		return err
 	})
@@ -243,7 +245,7 @@ func (w *world) withdraw(name, proposal string) {
 
 // addUser returns the text of a proposal.
 func (w *world) addUser(name string) string {
-	cert := fixture.Must(jsondoc.Marshal(string(w.meet(name).cert)))(w.t)
+	cert := fixture.Must(jsondoc.Marshal(string(w.addPerson(name).cert)))(w.t)
 	return `{"actions":[{"name":"set_user","args":{"cert":` + string(cert) + `}}]}`
 }
 

@@ -31,7 +31,7 @@ func TestRowsHideNothing(t *testing.T) {
 	}
 }
 
-func TestRowsWithoutRoomAreCounted(t *testing.T) {
+func TestOmittedRowsAreCounted(t *testing.T) {
 	r := new(dryRun)
 	row := r.diffRow(tables.ModulesTable, rowWrite{value: []byte(strings.Repeat("a\n", 100))}, nil,
 		false)

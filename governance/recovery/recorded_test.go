@@ -237,7 +237,7 @@ func TestUnsealAsRecorded(t *testing.T) {
 // Checks the last signature before each recorded recovery with the newest secret of its time.
 // Somebody with the signing keys but without the secret cannot make one that passes. A genuine one
 // of another ledger does not pass either.
-func TestOnlyWhoHadTheSecretWroteTheLedger(t *testing.T) {
+func TestVerifyLastSignature(t *testing.T) {
 	recoveries(t, func(r *recorded) {
 		r.replay(func(tx *kv.Tx, e *ledger.Entry) {
 			if info, ok := row[tables.ServiceInfo](r.T, e, tables.ServiceInfoTable,

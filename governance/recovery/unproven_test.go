@@ -25,8 +25,8 @@ func write(t *testing.T, f func(tx *kv.Tx) error) ledger.WriteSet {
 	return tx.WriteSet()
 }
 
-// TestAnUnprovenStateOnlyAsks: it asks for shares, whatever its constitution writes.
-func TestAnUnprovenStateOnlyAsks(t *testing.T) {
+// TestUnprovenStateOnlyRequestsShares: it asks for shares, whatever its constitution writes.
+func TestUnprovenStateOnlyRequestsShares(t *testing.T) {
 	service := func(status tables.ServiceStatus, cert string) func(*kv.Tx) error {
 		return func(tx *kv.Tx) error {
 			return errors.Join(tables.Service.Put(tx,
@@ -55,19 +55,19 @@ func TestAnUnprovenStateOnlyAsks(t *testing.T) {
 	}
 }
 
-// reached counts the actions that a constitution reaches.
-type reached struct {
+// countingActions counts the actions that a constitution reaches.
+type countingActions struct {
 	api.NodeActions
 	opened int
 }
 
-func (r *reached) TransitionServiceToOpen(_, _ []byte) error { r.opened++; return nil }
+func (r *countingActions) TransitionServiceToOpen(_, _ []byte) error { r.opened++; return nil }
 
 // TestAnUnprovenConstitutionReachesNothing: it can only ask for the members' shares. No key signs
 // for it, and no secret is dealt, even if it has written that the service is a new one.
 func TestAnUnprovenConstitutionReachesNothing(t *testing.T) {
 	write(t, func(tx *kv.Tx) error {
-		node := &reached{}
+		node := &countingActions{}
 		a := recovery.Asking(tx, node)
 		_, endorsed := a.EndorsedCertificate("", "", 1)
 		_, renewed := a.NetworkCertificate("", 1)

@@ -180,7 +180,7 @@ func (a *nodeActions) openService(service tables.ServiceInfo) error {
 		tables.HistoricalSecret{NextVersion: &start}); err != nil {
 		return err
 	}
-	if err := a.node.endorseIdentity(a.tx, service); err != nil {
+	if err := a.node.endorseFirstIdentity(a.tx, service); err != nil {
 		return err
 	}
 	service.Status = tables.ServiceOpen

@@ -17,16 +17,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-// meeting plays the whole life of some proposals. If a lie is given, it spoils the transaction
-// named by at, which is then the last one.
-func meeting(w *world, at string, lie func(ws ledger.WriteSet) ledger.WriteSet) {
+// playProposals plays the whole life of some proposals. If a lie is given, it spoils the
+// transaction named by at, which is then the last one.
+func playProposals(w *world, at string, tamper func(ws ledger.WriteSet) ledger.WriteSet) {
 	told := false
 	step := func(name string, f func()) {
 		if told {
 			return
 		}
 		if name == at {
-			w.lie, told = lie, true
+			w.tamper, told = tamper, true
 		}
 		f()
 	}
@@ -52,7 +52,7 @@ func meeting(w *world, at string, lie func(ws ledger.WriteSet) ledger.WriteSet) 
 
 func TestHonestWriter(t *testing.T) {
 	w := newWorld(t)
-	meeting(w, "", nil)
+	playProposals(w, "", nil)
 	r := replay.New()
 	defer r.Close()
 	events, err := w.history(r)
@@ -152,7 +152,7 @@ var lies = []struct {
 		}, "failed: a failed request", false},
 	{"wrong proposal id", "propose again",
 		func(_ *testing.T, _ *world, ws ledger.WriteSet) ledger.WriteSet {
-			return renamed(ws, strings.Repeat("7", 64))
+			return changeProposalID(ws, strings.Repeat("7", 64))
 		},
 		"does not follow from its signature", false},
 	{"another text than the signed one", "propose rules",
@@ -192,18 +192,18 @@ var lies = []struct {
 		}, "the open proposal", false},
 	{"a user without a vote", "ballot", func(_ *testing.T, w *world,
 		ws ledger.WriteSet) ledger.WriteSet {
-		mallory := w.meet("mallory")
+		mallory := w.addPerson("mallory")
 		return set(ws, tables.UsersCerts, mallory.id, mallory.cert)
 	}, "users.certs changes, but no proposal is accepted", false},
 	{"a member without a vote", "sign", func(t *testing.T, w *world,
 		ws ledger.WriteSet) ledger.WriteSet {
-		mallory := w.meet("mallory")
+		mallory := w.addPerson("mallory")
 		ws = set(ws, tables.MembersCerts, mallory.id, mallory.cert)
 		return set(ws, tables.MembersInfo, mallory.id, []byte(`{"status":"Active"}`))
 	}, "comes or goes, but no proposal is accepted", false},
 	{"a certificate under another id", "genesis",
 		func(_ *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet {
-			return set(ws, tables.MembersCerts, w.people["alice"].id, w.meet("mallory").cert)
+			return set(ws, tables.MembersCerts, w.people["alice"].id, w.addPerson("mallory").cert)
 		}, "is not the one of that id", false},
 	{"a node without a vote", "sign", func(_ *testing.T, _ *world,
 		ws ledger.WriteSet) ledger.WriteSet {
@@ -264,7 +264,7 @@ var lies = []struct {
 		}, "recorded as Open; by the constitution in force it is Accepted", true},
 	{"more than was proposed", "accepting ballot",
 		func(_ *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet {
-			mallory := w.meet("mallory")
+			mallory := w.addPerson("mallory")
 			return set(ws, tables.UsersCerts, mallory.id, mallory.cert)
 		}, "which the proposal does not do", true},
 	{"less than was proposed", "accepting ballot", func(_ *testing.T, _ *world, ws ledger.WriteSet) ledger.WriteSet { return drop(ws, tables.UsersCerts) },
@@ -281,14 +281,14 @@ var lies = []struct {
 		}, "deals new recovery shares, which the proposal does not ask for", true},
 }
 
-func TestLies(t *testing.T) {
+func TestForgedEntries(t *testing.T) {
 	r := replay.New()
 	defer r.Close()
 	for _, l := range lies {
 		t.Run(l.name, func(t *testing.T) {
 			w := newWorld(t)
 			told := 0
-			meeting(w, l.at, func(ws ledger.WriteSet) ledger.WriteSet {
+			playProposals(w, l.at, func(ws ledger.WriteSet) ledger.WriteSet {
 				told = len(w.entries) + 1
 				return l.lie(t, w, ws)
 			})
@@ -300,17 +300,17 @@ func TestLies(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if found := finds(plain, told, l.want); found == l.again {
+			if found := hasDiscrepancy(plain, told, l.want); found == l.again {
 				t.Errorf("without a replay, found is %t: %v", found, discrepancies(plain))
 			}
-			if !finds(full, told, l.want) {
+			if !hasDiscrepancy(full, told, l.want) {
 				t.Errorf("want %q at entry %d, got %v", l.want, told, discrepancies(full))
 			}
 		})
 	}
 }
 
-func finds(events []*history.Event, seqno int, want string) bool {
+func hasDiscrepancy(events []*history.Event, seqno int, want string) bool {
 	for _, ev := range events {
 		if at, err := ledger.ParseTxID(ev.ID); err != nil || int(at.Seqno) != seqno {
 			continue
@@ -355,8 +355,8 @@ func envelope(t *testing.T, ws ledger.WriteSet, change func([]byte) []byte) ledg
 		fixture.Must(jsondoc.Marshal(change(b)))(t))
 }
 
-// renamed gives a new proposal another id in all tables.
-func renamed(ws ledger.WriteSet, id string) ledger.WriteSet {
+// changeProposalID gives a new proposal another id in all tables.
+func changeProposalID(ws ledger.WriteSet, id string) ledger.WriteSet {
 	for _, table := range []string{tables.ProposalsTable, tables.ProposalsInfoTable} {
 		m, _ := ws.Map(table)
 		ws = set(drop(ws, table), table, id, m.Writes[0].Value)
@@ -399,7 +399,7 @@ func dropOther(t *testing.T, w *world, ws ledger.WriteSet) ledger.WriteSet {
 // TestEntriesOutOfOrder: a gap or a step back ends the history.
 func TestEntriesOutOfOrder(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	for name, entries := range map[string][][]byte{
 		"gap": slices.Delete(slices.Clone(w.entries), 2, 3), "not from the start": w.entries[1:],
 		"twice": slices.Insert(slices.Clone(w.entries), 1, w.entries[0]),
@@ -413,7 +413,7 @@ func TestEntriesOutOfOrder(t *testing.T) {
 // TestCanceled: a replay ends when its context does.
 func TestCanceled(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	w.propose("alice", w.addUser("dave"))
 	r := replay.New()
 	defer r.Close()

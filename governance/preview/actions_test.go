@@ -47,7 +47,7 @@ func identity(t *testing.T, name string) (id, pem string) {
 	return keys.CertID(parsed.Raw), string(cert)
 }
 
-func found(t *testing.T, rules string) *service {
+func foundService(t *testing.T, rules string) *service {
 	t.Helper()
 	s := &service{t: t, store: kv.NewMemory(), node: strings.Repeat("c", 64)}
 	t.Cleanup(func() { _ = s.store.Close() })
@@ -110,8 +110,8 @@ func (s *service) warnings(name string, a args) []preview.Warning {
 	})
 }
 
-// foreign returns a certificate with a key that members cannot sign with.
-func foreign(t *testing.T, key any, public any) string {
+// unsupportedKeyCert returns a certificate with a key that members cannot sign with.
+func unsupportedKeyCert(t *testing.T, key any, public any) string {
 	t.Helper()
 	c := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "dave"},
@@ -123,8 +123,8 @@ func foreign(t *testing.T, key any, public any) string {
 
 // Arguments that no action reads, actions about rows that do not exist, and members who could do
 // nothing.
-func TestVotersAreToldWhatWouldNotHappen(t *testing.T) {
-	s := found(t, constitution.Development())
+func TestIneffectiveActionsAreWarnedOf(t *testing.T) {
+	s := foundService(t, constitution.Development())
 	stranger := strings.Repeat("0", 64)
 	rsaKey := fixture.Must(rsa.GenerateKey(rand.Reader, 2048))(t)
 	public, private, err := ed25519.GenerateKey(rand.Reader)
@@ -154,8 +154,8 @@ func TestVotersAreToldWhatWouldNotHappen(t *testing.T) {
 		{"add_snp_measurement", args{"measurement": "AB"}, preview.WithoutUse, "Write ab."},
 		{"add_snp_measurement", args{"measurement": "ab"}, "", ""},
 		{"set_member", args{"cert": dave}, "", ""},
-		{"set_member", args{"cert": foreign(t, rsaKey, rsaKey.Public())}, preview.MemberCannotSign, "elliptic-curve"},
-		{"set_member", args{"cert": foreign(t, private, public)}, preview.MemberCannotSign, "elliptic-curve"},
+		{"set_member", args{"cert": unsupportedKeyCert(t, rsaKey, rsaKey.Public())}, preview.MemberCannotSign, "elliptic-curve"},
+		{"set_member", args{"cert": unsupportedKeyCert(t, private, public)}, preview.MemberCannotSign, "elliptic-curve"},
 		{"set_member", args{"cert": dave, "encryption_pub_key": strings.ReplaceAll(string(ecKey.PublicPEM()), "PUBLIC", "RSA PUBLIC")}, preview.EncryptionKeyUnusable, "RSA"},
 	} {
 		got := s.warnings(c.name, c.args)
@@ -170,7 +170,7 @@ func TestVotersAreToldWhatWouldNotHappen(t *testing.T) {
 
 // A proposal full of unknown arguments does not keep a node busy.
 func TestManyArguments(t *testing.T) {
-	s := found(t, constitution.Development())
+	s := foundService(t, constitution.Development())
 	many := args{}
 	for i := range 100_000 {
 		many[fmt.Sprint(i)] = 1
@@ -183,10 +183,10 @@ func TestManyArguments(t *testing.T) {
 
 // Some do not find an id in upper case, and some have actions with more arguments than the default
 // one.
-func TestOlderConstitutionsAreSeenThrough(t *testing.T) {
+func TestWarningsUnderOlderConstitutions(t *testing.T) {
 	rules := strings.Replace(constitution.Development(), "const FORMS = {",
 		"const expiry = 0, FORMS = {}, unused = {", 1)
-	s := found(t, rules)
+	s := foundService(t, rules)
 	got := s.warnings("remove_member", args{"member_id": strings.ToUpper(s.bob)})
 	if len(got) != 1 || got[0].Code != preview.DoesNothing || got[0].Action != 1 ||
 		!strings.Contains(got[0].Text, "Write "+s.bob) {

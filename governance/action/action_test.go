@@ -28,7 +28,7 @@ import (
 
 // Forms and help texts leave nothing empty. A test of the constitution compares the table with its
 // actions.
-func TestEveryFieldSaysWhatItIs(t *testing.T) {
+func TestEveryFieldIsDocumented(t *testing.T) {
 	for _, a := range action.Actions() {
 		if a.About == "" || !slices.Contains(action.Topics(), a.Topic) {
 			t.Errorf("%s: topic %q, about %q", a.Name, a.Topic, a.About)
@@ -87,14 +87,14 @@ func quoted(v any) string {
 	return string(b)
 }
 
-// judge asks the default constitution whether a proposal is valid.
-type judge struct {
+// proposalValidator asks the default constitution whether a proposal is valid.
+type proposalValidator struct {
 	scripts *api.Scripts
 	store   *kv.Store
 }
 
-func newJudge(t *testing.T) *judge {
-	j := &judge{api.NewScripts(), kv.NewMemory()}
+func newProposalValidator(t *testing.T) *proposalValidator {
+	j := &proposalValidator{api.NewScripts(), kv.NewMemory()}
 	t.Cleanup(func() { j.scripts.Close(); _ = j.store.Close() })
 	tx := j.store.Begin()
 	defer tx.Release()
@@ -108,7 +108,7 @@ func newJudge(t *testing.T) *judge {
 	return j
 }
 
-func (j *judge) refuses(t *testing.T, action, args string) string {
+func (j *proposalValidator) refuses(t *testing.T, action, args string) string {
 	tx := j.store.Begin()
 	defer tx.Release()
 	v := fixture.Must(j.scripts.Run(context.Background(), api.Script{
@@ -157,7 +157,7 @@ func values(t *testing.T, f *action.Field, rsa string) []string {
 // For every argument of every action, the constitution accepts the proposals that pass the checks.
 // A proposal with good values passes.
 func TestWhatPassesIsAccepted(t *testing.T) {
-	j := newJudge(t)
+	j := newProposalValidator(t)
 	key := fixture.Must(keys.GenerateEncryptionKeyOf(rand.Reader, 2048))(t)
 	rsa := string(fixture.Must(key.PublicPEM())(t))
 	passed := 0
@@ -230,8 +230,8 @@ func object(args map[string]string) string {
 	return "{" + strings.Join(list, ",") + "}"
 }
 
-// TestValuesTogether: faults of two values name one of them.
-func TestValuesTogether(t *testing.T) {
+// TestCrossFieldChecks: faults of two values name one of them.
+func TestCrossFieldChecks(t *testing.T) {
 	for _, c := range []struct{ action, args, field string }{
 		{"set_member", `{"cert":$alice,"recovery_role":"Owner"}`, "recovery_role"},
 		{"set_jwt_issuer", `{"issuer":"https://a.example","auto_refresh":true}`, "ca_cert_bundle_name"},

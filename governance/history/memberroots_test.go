@@ -12,14 +12,14 @@ import (
 	"concordat/tests/fixture"
 )
 
-// witnessing is an open service that knows what it signed.
-type witnessing struct {
+// rootFixture is an open service that knows what it signed.
+type rootFixture struct {
 	*world
 	signed map[ledger.TxID]witness.Statement
 }
 
-func newWitnessing(t *testing.T, rule string) *witnessing {
-	w := &witnessing{newWorld(t), map[ledger.TxID]witness.Statement{}}
+func newRootFixture(t *testing.T, rule string) *rootFixture {
+	w := &rootFixture{newWorld(t), map[ledger.TxID]witness.Statement{}}
 	w.open()
 	if rule != "" {
 		w.decide(`{"actions":[{"name":"set_root_recording","args":` + rule + `}]}`)
@@ -28,7 +28,7 @@ func newWitnessing(t *testing.T, rule string) *witnessing {
 }
 
 // root appends a signature transaction.
-func (w *witnessing) root() witness.Statement {
+func (w *rootFixture) root() witness.Statement {
 	id := ledger.TxID{View: w.view, Seqno: w.tree.Size()}
 	w.signed[id] = witness.Statement{Root: w.tree.Root().Hex(), Service: "key", TxID: id.String()}
 	w.sign()
@@ -36,10 +36,10 @@ func (w *witnessing) root() witness.Statement {
 }
 
 // record does what the endpoint does.
-func (w *witnessing) record(name string, s witness.Statement) error {
+func (w *rootFixture) record(name string, s witness.Statement) error {
 	tx := w.store.Begin()
 	defer tx.Release()
-	err := governance.RecordRoot(tx, w.asks(tx, name, cose.TypeRoot, "", s.Marshal()),
+	err := governance.RecordRoot(tx, w.authenticate(tx, name, cose.TypeRoot, "", s.Marshal()),
 		func(id ledger.TxID) (witness.Statement, bool) {
 			s, ok := w.signed[id]
 			return s, ok
@@ -51,7 +51,7 @@ func (w *witnessing) record(name string, s witness.Statement) error {
 }
 
 func TestRootsAboutRootsEnd(t *testing.T) {
-	w := newWitnessing(t, `{"every":10}`)
+	w := newRootFixture(t, `{"every":10}`)
 	recorded, newest := 0, w.root()
 	for range 30 {
 		for _, name := range []string{"alice", "bob"} {
@@ -66,11 +66,11 @@ func TestRootsAboutRootsEnd(t *testing.T) {
 		newest = w.root()
 	}
 	fixture.Check(t, w.record("alice", newest))
-	w.believed()
+	w.checkNoDiscrepancies()
 }
 
 func TestOnlyRootsOfThisLedgerAreRecordedAndOnlyByTheRule(t *testing.T) {
-	w := newWitnessing(t, "")
+	w := newRootFixture(t, "")
 	s := w.root()
 	fixture.Fails(t, w.record("alice", s), "have not voted for set_root_recording")
 	w.decide(`{"actions":[{"name":"set_root_recording"}]}`)
@@ -92,15 +92,16 @@ func TestAuditorsFindRootsThatWereNotToBeRecorded(t *testing.T) {
 		"this ledger never had it":         {"{}", cose.TypeRoot, "00", "alice"},
 		"as its signer":                    {"{}", cose.TypeRoot, "", "bob"},
 	} {
-		w := newWitnessing(t, c.rule)
+		w := newRootFixture(t, c.rule)
 		s := w.root()
 		s.Root += c.root
 		w.commit(func(tx *kv.Tx) error {
 			return tables.MemberRoots.Put(tx, w.people[c.as].id, tables.MemberRoot{
-				Message: w.asks(tx, "alice", c.kind, "", s.Marshal()).Envelope, Seqno: w.tree.Size() - 1,
+				Message: w.authenticate(tx, "alice", c.kind, "", s.Marshal()).Envelope, Seqno: w.tree.Size() - 1,
 			})
 		})
 		events := fixture.Must(w.history(nil))(t)
-		fixture.Equal(t, finds(events, len(w.entries), want), true, want, discrepancies(events))
+		fixture.Equal(t, hasDiscrepancy(events, len(w.entries), want), true, want,
+			discrepancies(events))
 	}
 }

@@ -20,15 +20,15 @@ import (
 	"concordat/tests/fixture"
 )
 
-// window is a simple model of the replay window: the timestamps and digests of the newest
+// windowModel is a simple model of the replay window: the timestamps and digests of the newest
 // proposals.
-type window struct {
+type windowModel struct {
 	size int
 	keys []string
 	ids  map[string]string
 }
 
-func (m *window) offer(at uint64, digest ledger.Digest, id string) governance.Code {
+func (m *windowModel) offer(at uint64, digest ledger.Digest, id string) governance.Code {
 	key := fmt.Sprintf("%010d:%s", at, digest.Hex())
 	switch {
 	case at > 9999999999:
@@ -59,7 +59,7 @@ func TestReplayWindow(t *testing.T) {
 		r := rand.New(rand.NewPCG(seed, 1))
 		size := 1 + r.IntN(12)
 		store := kv.NewMemory()
-		model := &window{size: size, ids: map[string]string{}}
+		model := &windowModel{size: size, ids: map[string]string{}}
 		accepted := map[string]int{}
 		var seqno ledger.Seqno
 		do := func(f func(tx *kv.Tx) error) error {
@@ -146,8 +146,8 @@ func twin(t *testing.T, key *keys.PrivateKey, body []byte) []byte {
 	return append(out, s.FillBytes(make([]byte, half))...)
 }
 
-// TestProposalsOfTheFuture: they are refused, unless members have to continue there.
-func TestProposalsOfTheFuture(t *testing.T) {
+// TestFutureDatedProposals: they are refused, unless members have to continue there.
+func TestFutureDatedProposals(t *testing.T) {
 	now := time.Unix(1_800_000_000, 0)
 	const day = 24 * 60 * 60
 	for name, c := range map[string]struct {

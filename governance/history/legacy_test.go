@@ -34,12 +34,12 @@ type httpRequest struct {
 	Signature []byte `json:"sig"`
 }
 
-// past makes the next request one of the older form, signed by the member who sends it. It returns
-// where to find its proposal's id. spoil changes what is recorded.
-func (w *world) past(name string, spoil func(r *httpRequest)) *string {
+// useLegacyForm makes the next request one of the older form, signed by the member who sends it. It
+// returns where to find its proposal's id. spoil changes what is recorded.
+func (w *world) useLegacyForm(name string, spoil func(r *httpRequest)) *string {
 	w.t.Helper()
 	id := new(string)
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		m, _ := ws.Map(tables.CoseHistoryTable)
 		var envelope []byte
 		if err := jsondoc.Unmarshal(m.Writes[0].Value, &envelope); err != nil {
@@ -54,7 +54,7 @@ func (w *world) past(name string, spoil func(r *httpRequest)) *string {
 		if req.Type == cose.TypeProposal {
 			root := w.tree.Root()
 			*id = ledger.Digest(sha256.Sum256(append(root[:], digest...))).Hex()
-			ws = drop(renamed(ws, *id), tables.RecentProposalsTable)
+			ws = drop(changeProposalID(ws, *id), tables.RecentProposalsTable)
 		}
 		if spoil != nil {
 			spoil(r)
@@ -80,12 +80,12 @@ func (w *world) signHTTP(name, path string, body []byte) (r *httpRequest, digest
 // TestOlderForm: requests that members signed as HTTP requests are verified too, and count.
 func TestOlderForm(t *testing.T) {
 	w := newWorld(t)
-	w.found()
-	id := w.past("alice", nil)
+	w.foundService()
+	id := w.useLegacyForm("alice", nil)
 	w.propose("alice", w.addUser("dave"))
-	w.past("alice", nil)
+	w.useLegacyForm("alice", nil)
 	w.vote("alice", *id, yes)
-	w.past("bob", nil)
+	w.useLegacyForm("bob", nil)
 	w.vote("bob", *id, yes)
 	w.sign()
 	r := replay.New()
@@ -106,9 +106,9 @@ func TestOlderForm(t *testing.T) {
 	}
 }
 
-// TestOlderFormLies: a row of the older form in place of a signed request hides no discrepancy,
+// TestForgedOlderForm: a row of the older form in place of a signed request hides no discrepancy,
 // neither in a ledger without other requests nor after requests of today's form.
-func TestOlderFormLies(t *testing.T) {
+func TestForgedOlderForm(t *testing.T) {
 	for name, l := range map[string]struct {
 		spoil func(w *world, r *httpRequest)
 		want  string
@@ -116,10 +116,10 @@ func TestOlderFormLies(t *testing.T) {
 		"nothing signed": {func(_ *world, r *httpRequest) { *r = httpRequest{} }, "what is signed is not the path"},
 		"no signature":   {func(_ *world, r *httpRequest) { r.Signature = nil }, "does not verify: it is not over this request"},
 		"by somebody": {func(w *world, r *httpRequest) {
-			r.Signature = fixture.Must(w.meet("mallory").key.SignDigestDER(nil,
+			r.Signature = fixture.Must(w.addPerson("mallory").key.SignDigestDER(nil,
 				make([]byte, 32)))(w.t)
 		}, "does not verify: it is not over this request"},
-		"under his name": {func(w *world, r *httpRequest) { r.KeyID = w.meet("mallory").id }, "names member"},
+		"under his name": {func(w *world, r *httpRequest) { r.KeyID = w.addPerson("mallory").id }, "names member"},
 		"another body": {func(_ *world, r *httpRequest) {
 			r.Body = []byte(`{"ballot":"export function vote () { return false }"}`)
 		}, "another body was signed"},
@@ -134,16 +134,16 @@ func TestOlderFormLies(t *testing.T) {
 		"no governance": {func(w *world, r *httpRequest) { *r = *first(w.signHTTP("alice", "/app/log", r.Body)) }, "what is signed is not the path"},
 	} {
 		w := newWorld(t)
-		w.found()
-		id := w.past("alice", nil)
+		w.foundService()
+		id := w.useLegacyForm("alice", nil)
 		w.propose("alice", w.addUser("dave"))
-		w.past("alice", func(r *httpRequest) { l.spoil(w, r) })
+		w.useLegacyForm("alice", func(r *httpRequest) { l.spoil(w, r) })
 		w.vote("alice", *id, yes)
 		events, err := w.history(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !finds(events, len(w.entries), l.want) {
+		if !hasDiscrepancy(events, len(w.entries), l.want) {
 			t.Errorf("%s: want %q, got %q", name, l.want, discrepancies(events))
 		}
 	}
@@ -160,12 +160,12 @@ func between(b []byte, from, to string) []byte {
 // TestOlderProposalTwice: a forger of a ledger has old signed proposals, but no new ones.
 func TestOlderProposalTwice(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	var kept httpRequest
 	text := w.addUser("dave")
-	w.past("alice", func(r *httpRequest) { kept = *r })
+	w.useLegacyForm("alice", func(r *httpRequest) { kept = *r })
 	w.propose("alice", text)
-	w.past("alice", func(r *httpRequest) {
+	w.useLegacyForm("alice", func(r *httpRequest) {
 		curve := w.people["alice"].key.Public().Curve
 		raw := fixture.Must(keys.RawFromDER(curve, kept.Signature))(t)
 		r.Signature = fixture.Must(keys.DERFromRaw(curve, twinSignature(curve, raw)))(t)
@@ -188,13 +188,14 @@ func twinSignature(curve elliptic.Curve, raw []byte) []byte {
 	return raw
 }
 
-// TestProposalTurnedRound: CCF's nodes take it as another proposal, which the member never made.
-func TestProposalTurnedRound(t *testing.T) {
+// TestProposalWithTwinSignature: CCF's nodes take it as another proposal, which the member never
+// made.
+func TestProposalWithTwinSignature(t *testing.T) {
 	w := newWorld(t)
-	w.found()
+	w.foundService()
 	var first []byte
 	text := w.addUser("dave")
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		if err := jsondoc.Unmarshal(envelopeOf(t, ws), &first); err != nil {
 			t.Fatal(err)
 		}
@@ -203,10 +204,10 @@ func TestProposalTurnedRound(t *testing.T) {
 	w.propose("alice", text)
 	req := fixture.Must(cose.ParseGov(first))(t)
 	twinSignature(w.people["alice"].key.Public().Curve, first[len(first)-len(req.Signature):])
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		digest, root := sha256.Sum256(req.Signature), w.tree.Root()
 		id := ledger.Digest(sha256.Sum256(append(root[:], digest[:]...))).Hex()
-		ws = drop(renamed(ws, id), tables.RecentProposalsTable)
+		ws = drop(changeProposalID(ws, id), tables.RecentProposalsTable)
 		ws = set(ws, tables.RecentProposalsTable, fmt.Sprintf("%010d:%x", req.CreatedAt, digest),
 			[]byte(`"`+id+`"`))
 		return set(ws, tables.CoseHistoryTable, w.people["alice"].id,
@@ -234,10 +235,10 @@ func TestOlderAck(t *testing.T) {
 		var offered string
 		w.commit(func(tx *kv.Tx) (err error) {
 			offered, err = governance.UpdateStateDigest(tx,
-				w.asks(tx, "alice", cose.TypeStateDigest, "", nil))
+				w.authenticate(tx, "alice", cose.TypeStateDigest, "", nil))
 			return err
 		})
-		w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+		w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 			if name == "another digest" {
 				offered = strings.Repeat("0", 64)
 			}
@@ -254,14 +255,14 @@ func TestOlderAck(t *testing.T) {
 		}
 		w.commit(func(tx *kv.Tx) error {
 			payload := fixture.Must(jsondoc.Marshal(map[string]string{"stateDigest": offered}))(t)
-			return w.engine.Ack(tx, w.asks(tx, "alice", cose.TypeAck, "", payload))
+			return w.engine.Ack(tx, w.authenticate(tx, "alice", cose.TypeAck, "", payload))
 		})
 		events, err := w.history(nil)
 		if err != nil {
 			t.Fatal(err)
 		}
 		if got := discrepancies(events); (len(got) == 0) != (want == "") ||
-			want != "" && !finds(events, len(w.entries), want) {
+			want != "" && !hasDiscrepancy(events, len(w.entries), want) {
 			t.Errorf("%s: %q, want %q", name, got, want)
 		}
 	}
@@ -273,9 +274,9 @@ actions.set("of_old", new Action((args) => {}, (args) => {
   snp_attestation.verifySnpAttestation(new ArrayBuffer(1184), new ArrayBuffer(1));
 }));`
 
-type credulous struct{}
+type acceptAllVerifier struct{}
 
-func (credulous) VerifySNP(_, _, _ []byte, _ *string) (*api.SNPResult, error) {
+func (acceptAllVerifier) VerifySNP(_, _, _ []byte, _ *string) (*api.SNPResult, error) {
 	return &api.SNPResult{}, nil
 }
 
@@ -284,41 +285,41 @@ func (credulous) VerifySNP(_, _, _ []byte, _ *string) (*api.SNPResult, error) {
 func TestOlderDecisionNotRunAgain(t *testing.T) {
 	w := newWorld(t)
 	w.open()
-	w.engine.SNP = credulous{}
+	w.engine.SNP = acceptAllVerifier{}
 	w.decide(`{"actions":[{"name":"set_constitution","args":{"constitution":` +
 		w.quote(constitution.Default()+ofOld) + `}}]}`)
-	id := w.past("alice", nil)
+	id := w.useLegacyForm("alice", nil)
 	w.propose("alice", `{"actions":[{"name":"of_old","args":{}}]}`)
 	for _, name := range []string{"alice", "bob"} {
-		w.past(name, nil)
+		w.useLegacyForm(name, nil)
 		w.vote(name, *id, yes)
 	}
 	r := replay.New()
 	defer r.Close()
-	honest, summary := told(t, w.entries, r)
+	honest, summary := readHistory(t, w.entries, r)
 	if got := discrepancies(honest); len(got) > 0 || summary.Unproven != 1 {
 		t.Errorf("%q, %d decisions unproven, want 1", got, summary.Unproven)
 	}
 	// The same again, but one vote decides.
-	id = w.past("alice", nil)
+	id = w.useLegacyForm("alice", nil)
 	w.propose("alice", `{"actions":[{"name":"of_old","args":{}},{"name":"trigger_ledger_chunk"}]}`)
-	w.past("alice", nil)
-	vote := w.lie
-	w.lie = func(ws ledger.WriteSet) ledger.WriteSet {
+	w.useLegacyForm("alice", nil)
+	vote := w.tamper
+	w.tamper = func(ws ledger.WriteSet) ledger.WriteSet {
 		return edit(t, vote(ws), "", func(p *tables.ProposalInfo) {
 			p.State, p.FinalVotes, p.VoteFailures = tables.Accepted,
 				map[string]bool{w.people["alice"].id: true}, map[string]tables.ScriptFailure{}
 		})
 	}
 	w.vote("alice", *id, yes)
-	if events, _ := told(t, w.entries, r); !finds(events, len(w.entries),
+	if events, _ := readHistory(t, w.entries, r); !hasDiscrepancy(events, len(w.entries),
 		"recorded as Accepted; by the constitution in force it is Open") {
 		t.Errorf("%q", discrepancies(events))
 	}
 }
 
-// told returns a history with its summary.
-func told(t testing.TB, entries [][]byte, replay history.Replayer) (events []*history.Event,
+// readHistory returns a history with its summary.
+func readHistory(t testing.TB, entries [][]byte, replay history.Replayer) (events []*history.Event,
 	s history.Summary) {
 	t.Helper()
 	r := history.New(replay)
