@@ -3,7 +3,7 @@
 // writes the first entry of a service, activates members, opens the service and issues recovery
 // shares.
 //
-// Every function works on one transaction. The caller submits it only if the answer is a success,
+// Every function works on one transaction. The caller submits it only if the request succeeds,
 // so that a failure leaves nothing. Time and randomness come from the caller (Node). The rules of
 // the constitution itself are JavaScript, which a Scripts runs. Package constitution has the
 // default ones.
@@ -37,7 +37,7 @@ type Engine struct {
 	// Accepted, if set, is called after a proposal was accepted and carried out. The transaction is
 	// not yet sequenced, and that may still fail.
 	Accepted func(ctx context.Context, tx *kv.Tx)
-	// Docket follows the store's proposals. Without one they are read each time, and members may
+	// Docket indexes the store's proposals. Without one they are read each time, and members may
 	// leave any number open.
 	Docket *ProposalIndex
 

@@ -35,8 +35,8 @@ const (
 // shares stay, so that any member can try again.
 var ErrLater = errors.New("the secrets of the past cannot be read now")
 
-// Error is a refused request. Its transaction must be dropped, unless Keep is set: then the writes
-// so far count, although the answer is an error.
+// Error is a refused request. Its transaction must be dropped, unless KeepWrites is set: then the
+// writes so far count, although the response is an error.
 type Error struct {
 	Code    Code
 	Message string

@@ -28,8 +28,8 @@ func readRecordedGenesis(t *testing.T, dir string) ledger.WriteSet {
 func TestGenesisIsThatOfCCF(t *testing.T) {
 	for _, name := range []string{"solo_js", "trio_log", "owner_p256", "rollback_trio"} {
 		t.Run(name, func(t *testing.T) {
-			want := readRecordedGenesis(t, filepath.Join(fixture.Dir(t, "ccf-services"), name,
-				"ledger"))
+			want := readRecordedGenesis(t,
+				filepath.Join(fixture.Dir(t, "ccf-services"), name, "ledger"))
 			store := kv.NewMemory()
 			defer store.Close()
 			store.Apply(governance.GenesisID, want)

@@ -49,7 +49,7 @@ func (n *Node) endorseFirstIdentity(tx *kv.Tx, service tables.ServiceInfo) error
 }
 
 // Vouch writes a link of the chain of service identities. The service signs a key: its own, or that
-// of a service before it. previous is the place of the link before this one, nil for the first.
+// of a service before it. previous is the seqno of the link before this one, nil for the first.
 func (n *Node) Vouch(tx *kv.Tx, id cose.Identity, previous *ledger.Seqno) error {
 	id.IssuedAt = cose.SecondsOf(n.Now())
 	message, err := cose.SignIdentity(n.Rand, n.ServiceKey, id)

@@ -23,7 +23,7 @@ type scriptRecords struct {
 	scripts   map[string]*api.Record
 	// aborted are the members whose ballots the node did not finish.
 	aborted map[string]bool
-	// readTables are the scripts that did, in a replay.
+	// readTables are the scripts that read a table.
 	readTables map[string]bool
 	// missingInputs: a script asked for an input that its record lacked.
 	missingInputs map[string]bool

@@ -91,7 +91,7 @@ func (r *Rekeys) findStaged(row []byte) (*secret.Secret, bool) {
 	return nil, false
 }
 
-// dropStaged forgets a row, because its secret is in the chain.
+// dropStaged removes the staged secret of a row, because that secret is in the chain.
 func (r *Rekeys) dropStaged(row []byte) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -171,7 +171,7 @@ func (r *Rekeys) Applied(id ledger.TxID, w ledger.MapWrites) {
 	r.dropStaged(row)
 }
 
-// rowErrorSet remembers which unreadable rows were logged, so that each gives one line in the log
+// rowErrorSet records which unreadable rows were logged, so that each gives one line in the log
 // and not one for each request. The zero value is ready.
 type rowErrorSet struct {
 	mu     sync.Mutex
@@ -181,6 +181,7 @@ type rowErrorSet struct {
 // maxLoggedRowErrors bounds the remembered rows. Then it starts again empty.
 const maxLoggedRowErrors = 256
 
+// markLogged adds a row to the set, and reports whether it is new there.
 func (a *rowErrorSet) markLogged(row string) bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

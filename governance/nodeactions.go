@@ -62,7 +62,7 @@ func (a *nodeActions) TriggerSnapshot() error {
 }
 
 // LatestLedgerSecretSeqno implements ccf.network.getLatestLedgerSecretSeqno. A rekey that is
-// sequenced meanwhile must cause a conflict: otherwise the answer would not have its secret, and
+// sequenced meanwhile must cause a conflict: otherwise the result would not have its secret, and
 // neither would the node that is about to be trusted.
 func (a *nodeActions) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
 	if a.newSecret != nil {
@@ -140,7 +140,16 @@ func (a *nodeActions) NetworkCertificate(validFrom string, days uint64) (string,
 	return string(pem), err
 }
 
-// TransitionServiceToOpen implements ccf.node.transitionServiceToOpen.
+// TransitionServiceToOpen implements ccf.node.transitionServiceToOpen. A service begins as Opening
+// (Genesis.Write), and its status changes as follows:
+//
+//	Opening → Open                         this action
+//	any → Recovering                       recovery.Create, with a new identity
+//	Recovering → WaitingForRecoveryShares  this action, or recovery.Reopen
+//	WaitingForRecoveryShares → Open        recovery.Finish
+//
+// Invariant: no action replaces the shares on the ledger between recovery.Create and
+// recovery.Finish, because only they lead to the old secrets (CheckRekey, CheckRefresh).
 func (a *nodeActions) TransitionServiceToOpen(previous, next []byte) error {
 	service, ok, err := tables.Service.Get(a.tx)
 	if err != nil {
@@ -188,7 +197,7 @@ func (a *nodeActions) openService(service tables.ServiceInfo) error {
 	return tables.Service.Put(a.tx, service)
 }
 
-// reopenService starts to restore the private past of a recovering service, if members name the
+// reopenService starts to restore the private ledger of a recovering service, if members name the
 // service that it was.
 func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte) error {
 	recorded, ok, err := tables.PreviousIdentity.Get(a.tx)
@@ -208,8 +217,8 @@ func (a *nodeActions) reopenService(service tables.ServiceInfo, previous []byte)
 	return Await(a.tx, service, kind)
 }
 
-// Await makes a recovering service wait for its private past, which comes from the members' shares
-// or from a secret that a node had sealed.
+// Await makes a recovering service wait for the secrets of its private ledger, which come from the
+// members' shares or from a secret that a node had sealed.
 func Await(tx *kv.Tx, service tables.ServiceInfo, kind string) error {
 	tx.Map(tables.SubmittedSharesTable).Clear()
 	if err := tables.LastRecoveryType.Put(tx, kind); err != nil {
@@ -228,11 +237,12 @@ type Rehearsal struct {
 	Flags  Flags
 	// Wrap wraps the node's actions that the constitution reaches.
 	Wrap func(api.NodeActions) api.NodeActions
-	// Recorded, if set, is the proposal's outcome on a ledger. Votes looks for an honest way to it.
+	// Recorded, if set, is the proposal's outcome on a ledger. CountVotes looks for an honest tally
+	// that gives it.
 	Recorded *tables.ProposalInfo
 	// Caster is the member whose ballot is in the recorded request.
 	Caster string
-	// Unrepeated is set by Votes: the members whose ballots have their result from the ledger.
+	// Unrepeated is set by CountVotes: the members whose ballots have their result from the ledger.
 	Unrepeated []string
 	// Past: the proposal was decided by an old release, which did not read back what it wrote.
 	Past bool
@@ -266,9 +276,9 @@ func (r *Rehearsal) Accept(ctx context.Context, p *Proposal, text string) error 
 }
 
 // Trial checks whether members can still decide anything. It makes a harmless proposal, with the
-// yes of every active member, and carries it out. The refusal tells why that fails, and is "" if it
-// works. To preview a new constitution, call Trial after Accept, when the new one is in force in
-// Tx, and last, because Trial writes to Tx too.
+// yes of every active member, and carries it out. The refusal is the reason why that fails, and is
+// "" if it works. To preview a new constitution, call this after Accept, when the new one is in
+// force in Tx, and last, because it writes to Tx too.
 func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 	var active []string
 	tables.Members.Readable(r.Tx, func(id string, m tables.MemberInfo) {
@@ -305,7 +315,7 @@ func (r *Rehearsal) Trial(ctx context.Context) (refusal string, err error) {
 	return refusal, nil
 }
 
-// passUnanimously takes a proposal through its life, with yes from all voters.
+// passUnanimously validates, resolves and applies a proposal, with a yes from all voters.
 func (r *Rehearsal) passUnanimously(ctx context.Context, text string, voters []string) error {
 	if err := r.Validate(ctx, text); err != nil {
 		return err

@@ -115,7 +115,7 @@ func (w *world) put(f func(tx *kv.Tx)) {
 
 func (w *world) id(name string) string { return w.person(name).id }
 
-// TestPreviewWarnings: each guard gives its warning, and none for a harmless proposal.
+// TestPreviewWarnings: each check gives its warning, and none for a harmless proposal.
 func TestPreviewWarnings(t *testing.T) {
 	lone := strings.Repeat("a", 64) // the node of genesis
 	removeLone := func(*world) string {

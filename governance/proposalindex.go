@@ -13,21 +13,28 @@ import (
 // ProposalIndex lists the proposals without reading their rows each time. A row holds the
 // proposal's ballots, which can be large, and members may leave many proposals open.
 //
-// The list tells which closed proposals can be forgotten, and how much space each member's open
-// ones take. That space needs a limit: an accepted proposal that drops all others has to read and
-// write every one of them, and without a limit it could not be decided in time.
+// The index shows which closed proposals can be pruned, and how much space each member's open
+// ones take. That space needs a quota: an accepted proposal that drops all others has to read and
+// write every one of them, and without a quota it could not be decided in time.
 //
-// It follows the table of proposals through hooks of the store. It is safe for
-// concurrent use. The zero value is ready.
+// It follows the table of proposals through hooks of the store. Its snapshot has three states:
+//
+//	none → partial      the first call of Each; from then on Applied records every write
+//	partial → complete  Each reads the older rows, by a transaction that is recent enough
+//	any → none          RolledBack
+//
+// Invariant: a snapshot has every row written after its since, and a complete one has all rows.
+//
+// It is safe for concurrent use: mu guards all fields and the snapshot. The zero value is ready.
 type ProposalIndex struct {
 	mu sync.Mutex
-	// snapshot is nil until the first question, and after a rollback.
+	// snapshot is nil until the first call of Each, and after a rollback.
 	snapshot *indexSnapshot
 	// lastWrite is the newest transaction that touched the table.
 	lastWrite ledger.Seqno
 }
 
-// indexSnapshot holds rows by id. If whole, it has all of them. Otherwise it has those written
+// indexSnapshot holds rows by id. If complete, it has all of them. Otherwise it has those written
 // after since, with nil for each removed one.
 type indexSnapshot struct {
 	rows     map[string]*IndexedProposal
@@ -71,7 +78,7 @@ func (x *ProposalIndex) RolledBack(ledger.Seqno) {
 }
 
 // Each visits the current proposals, which may be slightly newer or older than tx. It adds no
-// dependency to tx, which it reads only if this is the first question.
+// dependency to tx, which it reads only while the snapshot is not complete.
 func (x *ProposalIndex) Each(tx *kv.Tx, f func(id string, r *IndexedProposal)) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -97,7 +104,7 @@ func (x *ProposalIndex) Open(tx *kv.Tx) (n int) {
 	return n
 }
 
-// backfillSnapshot adds the rows written before the sheet began. The caller holds mu, which is
+// backfillSnapshot adds the rows written before s began. The caller holds mu, which is
 // released meanwhile, so that hooks do not wait until a whole table is read.
 func (x *ProposalIndex) backfillSnapshot(s *indexSnapshot, tx *kv.Tx) map[string]*IndexedProposal {
 	x.mu.Unlock()
@@ -109,7 +116,7 @@ func (x *ProposalIndex) backfillSnapshot(s *indexSnapshot, tx *kv.Tx) map[string
 	x.mu.Lock()
 	if x.snapshot != s || s.complete || tx.Snapshot() < s.since || tx.Overtaken() ||
 		tx.Err() != nil {
-		return read // good for once
+		return read // valid for this call only
 	}
 	maps.Copy(read, s.rows)
 	maps.DeleteFunc(read, func(_ string, r *IndexedProposal) bool { return r == nil })

@@ -14,7 +14,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// indexFixture is a table of proposals that a docket follows.
+// indexFixture is a table of proposals that an index follows.
 type indexFixture struct {
 	*testing.T
 	store *kv.Store
@@ -45,7 +45,7 @@ func (s *indexFixture) put(id, proposer string, p tables.ProposalState) {
 	s.store.Apply(ledger.TxID{View: 2, Seqno: s.seqno}, tx.WriteSet())
 }
 
-// checkListed compares the docket's list, for tx or for the newest state.
+// checkListed compares the index's list, for tx or for the newest state.
 func (s *indexFixture) checkListed(tx *kv.Tx, want ...string) {
 	s.Helper()
 	if tx == nil {
@@ -59,7 +59,7 @@ func (s *indexFixture) checkListed(tx *kv.Tx, want ...string) {
 	fixture.Alike(s, slices.Sorted(maps.Keys(got)), want)
 }
 
-// The docket knows the rows from before the first question, later ones, and rollbacks.
+// The index knows the rows from before its first use, later ones, and rollbacks.
 func TestProposalIndexTracksTable(t *testing.T) {
 	s := newIndexFixture(t)
 	s.checkListed(nil)
@@ -77,7 +77,7 @@ func TestProposalIndexTracksTable(t *testing.T) {
 	s.checkListed(nil, "a 1 true")
 }
 
-// A transaction that began before the last changes does not make the docket forget them.
+// A transaction that began before the last changes does not remove them from the index.
 func TestProposalIndexWithStaleTransaction(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)
@@ -92,7 +92,7 @@ func TestProposalIndexWithStaleTransaction(t *testing.T) {
 	s.checkListed(early, "c 3 true")
 }
 
-// A transaction that still sees rolled-back rows does not bring them into the docket.
+// A transaction that still sees rolled-back rows does not bring them into the index.
 func TestProposalIndexAfterRollback(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Accepted)
@@ -108,7 +108,7 @@ func TestProposalIndexAfterRollback(t *testing.T) {
 	s.checkListed(early, "a  false", "c 3 true")
 }
 
-// Others may change proposals while a transaction reads the docket.
+// Others may change proposals while a transaction reads the index.
 func TestProposalIndexAddsNoReadDependency(t *testing.T) {
 	s := newIndexFixture(t)
 	s.put("a", "1", tables.Open)

@@ -14,13 +14,24 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Proposal is a proposal in its current state.
+// Proposal is a proposal in its current state. Propose creates it as Open, and it leaves that state
+// at most once:
+//
+//	Open → Accepted   Propose, Vote: resolve accepts, and apply runs in the same transaction
+//	Open → Rejected   Propose, Vote: resolve rejects
+//	Open → Withdrawn  Withdraw, by its proposer
+//	Open → Dropped    the constitution writes it while it applies another proposal
+//
+// A closed proposal is pruned from the tables when another one closes.
+//
+// Invariant: every ballot of an accepted or rejected proposal is among its final votes or among its
+// vote failures. Failed never reaches the ledger, because the failing request is dropped whole.
 type Proposal struct {
 	ID   string
 	Info tables.ProposalInfo
 	// caster is the member whose ballot is in this request.
 	caster string
-	// ballotArgs is what its ballots are asked, once they are.
+	// ballotArgs is the digest of the arguments of its ballots. collectVotes sets it.
 	ballotArgs ledger.Digest
 }
 
@@ -67,7 +78,7 @@ func (e *Engine) Propose(ctx context.Context, tx *kv.Tx, root ledger.Digest, req
 	return p, e.resolveProposal(ctx, tx, p, text, flags)
 }
 
-// recordRequest keeps the signed envelope, as the public proof of the member's request.
+// recordRequest stores the signed envelope, as the public proof of the member's request.
 func recordRequest(tx *kv.Tx, req *auth.Request) error {
 	return tables.CoseHistory.Put(tx, req.MemberID, req.Envelope)
 }
@@ -232,9 +243,9 @@ func (e *Engine) checkAppliedWrites(tx *kv.Tx, text string) error {
 	return nil
 }
 
-// pruneClosed forgets every closed proposal but one, since the ledger has them. Concurrent changes
+// pruneClosed deletes every closed proposal but one, since the ledger has them. Concurrent changes
 // of proposals are no conflict: a closed one stays closed, and one that closes at the same moment
-// is forgotten the next time.
+// is deleted the next time.
 func (e *Engine) pruneClosed(tx *kv.Tx, keep string) {
 	var closed []string
 	e.proposalIndex().Each(tx, func(id string, r *IndexedProposal) {
@@ -252,7 +263,7 @@ func (e *Engine) pruneClosed(tx *kv.Tx, keep string) {
 	}
 }
 
-// proposalIndex returns the docket of the node, or a new one for this call.
+// proposalIndex returns the node's index, or a new one for this call.
 func (e *Engine) proposalIndex() *ProposalIndex {
 	if e.Docket != nil {
 		return e.Docket
@@ -260,8 +271,8 @@ func (e *Engine) proposalIndex() *ProposalIndex {
 	return new(ProposalIndex)
 }
 
-// Limits for the open proposals of one member. Each counts with the size of its ballots, and with
-// the cost of dropping the smallest proposal. A script that drops all proposals, as a new
+// The quota for the open proposals of one member. Each counts with the size of its ballots, and
+// with the cost of dropping the smallest proposal. A script that drops all proposals, as a new
 // constitution does, has five seconds for that. A few proposals are always allowed.
 const (
 	memberQuotaBytes      = 16 << 20

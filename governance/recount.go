@@ -26,8 +26,8 @@ func (c voteTally) markTimedOut(voter string) {
 	c.failures[voter] = tables.ScriptFailure{Reason: reasonTimeout}
 }
 
-// recount looks for an honest way from the ballots of a proposal to its recorded outcome. For an
-// entry of this release the first count is that way.
+// recount looks for an honest tally of a proposal's ballots that gives its recorded outcome. For an
+// entry of this release the first tally does.
 type recount struct {
 	*Rehearsal
 	engine *Engine
@@ -35,7 +35,7 @@ type recount struct {
 	text   string
 }
 
-// Votes runs the ballots. If they do not give the recorded outcome, Votes tries what CCF and
+// Votes runs the ballots. If they do not give the recorded outcome, it tries what CCF and
 // earlier releases may have done: they limited ballots by time, recorded neither clock nor random
 // numbers, and counted ballots of removed members.
 func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[string]bool,
@@ -53,7 +53,7 @@ func (r *Rehearsal) Votes(ctx context.Context, p *Proposal, text string) (map[st
 	return c.votes, c.failures, err
 }
 
-// Decide gives the state after the ballots of Votes. Those in Unrepeated cannot change it.
+// Decide gives the state after the ballots of CountVotes. Those in Unrepeated cannot change it.
 func (r *Rehearsal) Decide(ctx context.Context, p *Proposal, text string,
 	votes map[string]bool) (tables.ProposalState, error) {
 	return r.Engine.decideWithout(ctx, r.Tx, p, text, votes, r.Unrepeated)
@@ -65,7 +65,7 @@ func (r recount) countVotes(ctx context.Context, scope voterScope) (c voteTally,
 	return c, err
 }
 
-// explainsOutcome reports whether a count gives the recorded outcome.
+// explainsOutcome reports whether a tally gives the recorded outcome.
 func (r recount) explainsOutcome(ctx context.Context, c voteTally) bool {
 	if r.Recorded.State != tables.Open && !maps.Equal(c.votes, r.Recorded.FinalVotes) {
 		return false
@@ -74,7 +74,8 @@ func (r recount) explainsOutcome(ctx context.Context, c voteTally) bool {
 	return err == nil && state == r.Recorded.State
 }
 
-// findLegacyTally returns the count that an earlier release had, or the first one if none fits.
+// findLegacyTally returns the tally that an earlier release had, or the first one if none explains
+// the outcome.
 func (r recount) findLegacyTally(ctx context.Context, first voteTally) (voteTally, error) {
 	timedOut := r.withTimeouts(first)
 	for _, c := range []voteTally{

@@ -124,7 +124,7 @@ func (n *Node) SealPrevious(tx *kv.Tx, old secret.Link, newSecret *secret.Secret
 
 // secretRecipients returns the nodes that get a new ledger secret: the trusted ones, and retired
 // ones that still vote. The latter must read the entries that they acknowledge, or nothing would be
-// committed where their vote is needed. Renew locks them out afterwards.
+// committed where their vote is needed. RenewSecret locks them out afterwards.
 func secretRecipients(tx *kv.Tx) (map[string]string, error) {
 	created, err := serviceStart(tx)
 	if err != nil {
@@ -229,7 +229,7 @@ func recordRevokedHolders(tx *kv.Tx) error {
 	return err
 }
 
-// findRemovedNode looks for nodes that knew the current secret when they left for good.
+// findRemovedNode looks for nodes that knew the current secret when their retirement was committed.
 func findRemovedNode(tx *kv.Tx) (why string, err error) {
 	var knows bool
 	var failed error
@@ -243,7 +243,8 @@ func findRemovedNode(tx *kv.Tx) (why string, err error) {
 	return why, errors.Join(err, failed)
 }
 
-// leftWithSecret reports whether a node left this service for good after the current secret began.
+// leftWithSecret reports whether a node left this service, by a committed retirement, after the
+// current secret began.
 func leftWithSecret(tx *kv.Tx, id string, row *tables.NodeInfo) (bool, error) {
 	if row.Status != tables.NodeRetired || !row.RetiredCommitted {
 		return false, nil

@@ -66,7 +66,7 @@ func TestBackupsLearnOfARekey(t *testing.T) {
 		*link.PreviousStored != at.Seqno {
 		t.Fatalf("in force: %v from %d", ok, link.Start)
 	}
-	// Rolled back and applied again, at another place.
+	// Rolled back and applied again, at another seqno.
 	backup.Secrets.Rollback(at.Seqno - 1)
 	backup.Applied(ledger.TxID{View: 3, Seqno: 10}, ws[1])
 	if link, _ := backup.Secrets.Latest(); link.Start != 11 || !link.Secret.Equal(s) {

@@ -17,11 +17,11 @@ const maxCreatedAt = 9_999_999_999
 // createdAtDigits is the width of the timestamp in a key.
 const createdAtDigits = 10
 
-// checkReplay refuses a proposal that was seen before, or that is too old to tell. Anybody can turn
-// a signature into a second valid one without the key. That twin counts as the same proposal.
+// checkReplay refuses a proposal that was seen before, or that is too old to check. Anybody can
+// turn a signature into a second valid one without the key. That twin counts as the same proposal.
 //
 // The window remembers the newest proposals. One that is older than their median could have been
-// forgotten. No clock is used: members agree on time by what they sign.
+// evicted. No clock is used: members agree on time by what they sign.
 func (e *Engine) checkReplay(tx *kv.Tx, createdAt uint64, digest, twin ledger.Digest,
 	proposalID string) error {
 	if createdAt > maxCreatedAt {

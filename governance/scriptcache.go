@@ -23,16 +23,16 @@ const (
 	maxBallotRuns       = 12
 )
 
-// maxCachedReads is the number of reads that are remembered for one script. If a script reads more,
-// its answer is not kept.
+// maxCachedReads is the number of reads that are tracked for one script. If a script reads more,
+// its result is not cached.
 const maxCachedReads = 4096
 
-// ScriptCache keeps the answers of members' scripts while one request runs several times, as it
-// does after each conflict. An answer is valid as long as nothing changed that the script had read.
+// ScriptCache caches the results of members' scripts while one request runs several times, as it
+// does after each conflict. A result is valid as long as nothing changed that the script had read.
 // Then running the script again would give the same. So the slowest script runs once, and the rest
 // of the request is quick enough to run between two changes by others.
 //
-// A ballot whose answers do not stay valid gets less time at each run, and in the end none. It
+// A ballot whose results do not stay valid gets less time at each run, and in the end none. It
 // reads rows that change faster than it decides, and would keep everybody from voting. It then
 // fails like a ballot that does not end.
 //
@@ -70,7 +70,7 @@ type keyRead struct {
 	wholeTable bool
 }
 
-// Run returns a kept answer if it is valid, and runs the script otherwise.
+// Run returns a cached result if it is valid, and runs the script otherwise.
 func (s *ScriptCache) Run(ctx context.Context, script api.Script, args []any, h *api.Host,
 	l api.Limits) (api.Value, error) {
 	if h.Access != api.GovRO {
@@ -117,7 +117,7 @@ func (c *cachedResult) shortenTimeout(l *api.Limits) bool {
 	return c.runs < maxBallotRuns
 }
 
-// runTracked runs the script and notes what it reads.
+// runTracked runs the script and records what it reads.
 func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l api.Limits) {
 	watched := *h
 	touched := map[keyRead]struct{}{}
@@ -132,7 +132,7 @@ func (c *cachedResult) runTracked(ctx context.Context, r Scripts, h *api.Host, l
 	if h.Record != nil {
 		c.record = *h.Record
 	}
-	// The end of its steps is an answer like any other: with other rows it may need fewer.
+	// The end of its steps is a result like any other: with other rows it may need fewer.
 	used := c.record.Usage
 	var s *api.ScriptError
 	failed := errors.As(c.err, &s)

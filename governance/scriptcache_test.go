@@ -68,7 +68,7 @@ func (s *cacheFixture) run(scripts *governance.ScriptCache, script api.Script, a
 	return s.store.Conflicts(tx)
 }
 
-// A script runs again only if its answer could be different.
+// A script runs again only if its result could be different.
 func TestScriptCacheReusesValidResults(t *testing.T) {
 	script := api.Script{Name: "s", Source: "1", Export: "resolve"}
 	other := api.Script{Name: "s", Source: "2", Export: "resolve"}
@@ -105,7 +105,7 @@ func TestScriptCacheReusesValidResults(t *testing.T) {
 	}
 }
 
-// The time limits of a ballot whose answers never stay valid.
+// The time limits of a ballot whose results never stay valid.
 func TestScriptCacheShortensBallotTimeout(t *testing.T) {
 	s, r := newCacheFixture(t), &keyReadingRunner{key: []byte("a")}
 	scripts := governance.NewScriptCache(r)
@@ -136,8 +136,8 @@ func (c *countingRunner) Run(_ context.Context, _ api.Script, _ []any, h *api.Ho
 	return api.Value{}, &api.ScriptError{TimedOut: true}
 }
 
-// A kept answer comes with the inputs that gave it. The end of the steps is kept only as long as
-// the rows are the same, since a replay will count the steps on the new ones.
+// A cached result comes with the inputs that gave it. The end of the steps is cached only as long
+// as the rows are the same, since a replay will count the steps on the new ones.
 func TestCachedResultsRetainInputs(t *testing.T) {
 	s, scripts := newCacheFixture(t), governance.NewScriptCache(&countingRunner{})
 	for _, c := range []struct {

@@ -19,7 +19,7 @@ import (
 // constitutionName is what stack traces call the constitution.
 const constitutionName = tables.Constitution + "[0]"
 
-// asScriptError tells a script that failed from a call that could not be made.
+// asScriptError distinguishes a script that failed from a call that could not be made.
 func asScriptError(err error) (*api.ScriptError, bool) {
 	var s *api.ScriptError
 	return s, errors.As(err, &s)
@@ -150,8 +150,8 @@ func isValidationRefusal(export string, v api.Value) bool {
 }
 
 // Governs returns an error for a constitution that does not compile or lacks a function. With such
-// a constitution, members could never decide anything, not even to replace it. Governs calls each
-// function once, on empty tables, and ignores the results.
+// a constitution, members could never decide anything, not even to replace it. ValidateConstitution
+// calls each function once, on empty tables, and ignores the results.
 func Governs(ctx context.Context, text string) error {
 	store := kv.NewMemory()
 	defer store.Close()
@@ -207,7 +207,7 @@ func (e *Engine) Validate(ctx context.Context, tx *kv.Tx, proposal string) error
 	return newRefusal(ProposalFailedToValidate, "Proposal failed to validate: %s", description)
 }
 
-// otherBallotTimeout is how long somebody who votes waits for the ballot of another member. A
+// otherBallotTimeout is how long a voter waits for the ballot of another member. A
 // ballot takes less than a millisecond, or, if it parses the proposal, a small part of
 // what it gets for each byte.
 func otherBallotTimeout(text string) time.Duration {
@@ -299,7 +299,7 @@ func (e *Engine) abortBallot(voter, ballot string, err error) error {
 	return err
 }
 
-// wasCastBefore tells whether the ballot is older than the transaction.
+// wasCastBefore reports whether the ballot is older than the transaction.
 func wasCastBefore(tx *kv.Tx, proposalID, voter string) bool {
 	row, ok := tx.Map(tables.ProposalsInfoTable).Before([]byte(proposalID))
 	if !ok {

@@ -211,7 +211,7 @@ func verifyShare(tx *kv.Tx, id string, plain []byte) error {
 	return nil
 }
 
-// Submission is the answer to a submitted share.
+// Submission is the response to a submitted share.
 type Submission struct {
 	FullKey         bool
 	Submitted       int
@@ -221,7 +221,8 @@ type Submission struct {
 }
 
 // SubmitShare takes a member's decrypted share. With enough shares, or with one full key, recovery
-// of the private ledger starts. Shares that do not fit are forgotten, and that is written.
+// of the private ledger starts. Shares that do not restore the secret are deleted, and that is
+// written.
 func (e *Engine) SubmitShare(tx *kv.Tx, req *auth.Request, pathID string) (*Submission, error) {
 	service, _, err := tables.Service.Get(tx)
 	if err != nil {
@@ -315,8 +316,8 @@ func countOccurrences(submitted [][]byte, plain []byte) (n int) {
 	return n
 }
 
-// startRecovery starts the recovery of the private ledger. If the shares do not fit, it forgets
-// those of all members, because nothing shows which one is wrong.
+// startRecovery starts the recovery of the private ledger. If the shares do not restore the secret,
+// it deletes those of all members, because nothing shows which one is wrong.
 func (e *Engine) startRecovery(tx *kv.Tx, submitted [][]byte, threshold int) error {
 	const failed = "Failed to initiate private recovery."
 	if e.Node.Recover == nil {

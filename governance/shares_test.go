@@ -138,7 +138,7 @@ func TestWhoGetsWhichShare(t *testing.T) {
 }
 
 // TestRefreshKeepsTheSecret: there are new shares of the old secret, and the chain is as before.
-// After a rekey they name the place of the secret before.
+// After a rekey they name the seqno of the secret before.
 func TestRefreshKeepsTheSecret(t *testing.T) {
 	w := consortium(t)
 	refresh := `{"actions":[{"name":"trigger_recovery_shares_refresh"}]}`

@@ -2,7 +2,7 @@
 // once in one table, with its fields, its checks, and the sentences that describe it to voters. The
 // commands of `concordat gov new`, forms, and the text of `concordat gov show` are made from it.
 //
-// To add an action, add an entry to the table in actions.go.
+// To add an action, add an entry to actionTable in table.go.
 //
 // The package is pure, and also runs in a browser.
 package action
@@ -21,8 +21,8 @@ type Action struct {
 	// Drops: all other open proposals are dropped when this one is accepted.
 	Drops bool `json:"drops,omitempty"`
 
-	// titleTemplate is a heading, and tells the sentence for voters, with the values of the fields
-	// as described at fill.
+	// titleTemplate is a heading, and template the sentence for voters. Both have placeholders for
+	// the values of the fields: see expandTemplate.
 	titleTemplate, template string
 	// describe returns the sentence of actions that need more than that.
 	describe func(Args) string
@@ -66,7 +66,7 @@ type Field struct {
 	Default string `json:"default,omitempty"`
 	// Choices are the possible values of a Choice, or the names in Numbers.
 	Choices []string `json:"choices,omitempty"`
-	// Least and Most bound a Number; 0 for no upper bound.
+	// Least and Max bound a Number; 0 for no upper bound.
 	Least int `json:"least,omitempty"`
 	Most  int `json:"most,omitempty"`
 	// Digits is the number of digits of Hex and HexList; 0 for any.
@@ -100,7 +100,7 @@ const (
 	KeySet      Kind = "keyset"      // JSON Web Key Set
 )
 
-// allActions is the table, with what follows from its entries.
+// allActions is actionTable with its defaults filled in.
 var allActions = fillDefaults(actionTable)
 
 func fillDefaults(list []Action) []Action {

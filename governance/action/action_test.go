@@ -306,7 +306,7 @@ func TestForms(t *testing.T) {
 
 // TestRunsInABrowser: the package compiles for one.
 func TestRunsInABrowser(t *testing.T) {
-	cmd := exec.Command("go", "build", "-o", filepath.Join(t.TempDir(), "motion.a"), ".")
+	cmd := exec.Command("go", "build", "-o", filepath.Join(t.TempDir(), "action.a"), ".")
 	cmd.Env = append(os.Environ(), "GOOS=js", "GOARCH=wasm")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Errorf("%v: %s", err, out)

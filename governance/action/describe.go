@@ -27,7 +27,7 @@ type Step struct {
 // because the service may have another constitution.
 func Read(text []byte) []Step { return ReadWith(text, &Directory{}) }
 
-// ReadWith does the same as Read, and names the members, users and nodes that d knows.
+// ReadWith does the same as Describe, and names the members, users and nodes that d knows.
 func ReadWith(text []byte, d *Directory) []Step {
 	doc, err := jsondoc.Parse(text)
 	if err != nil {

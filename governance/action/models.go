@@ -72,8 +72,8 @@ func describeModelCallers(v Args) string {
 		}
 	}
 	if v["token_issuer"] != nil {
-		list = append(list, "bearers of tokens of "+truncateText(v.clippedText("token_issuer"),
-			2*maxTitleBytes)+
+		list = append(list, "bearers of tokens of "+
+			truncateText(v.clippedText("token_issuer"), 2*maxTitleBytes)+
 			" for "+truncateText(v.clippedText("token_audience"), 2*maxTitleBytes))
 	}
 	if v["app"] == true {

@@ -42,7 +42,7 @@ var (
 	}
 )
 
-// flawedTCBStatuses are Intel's words for platforms that members may accept.
+// flawedTCBStatuses are Intel's statuses of platforms that members may accept.
 var flawedTCBStatuses = []string{
 	"SWHardeningNeeded", "ConfigurationNeeded", "ConfigurationAndSWHardeningNeeded", "OutOfDate",
 	"OutOfDateConfigurationNeeded",

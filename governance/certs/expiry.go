@@ -1,4 +1,5 @@
-// Package certs finds the certificates of a service that end soon, and says what to do about each.
+// Package certs finds the certificates of a service that expire soon, and says what to do about
+// each.
 //
 // It takes rows and a time and returns warnings. Package node and node/endpoints/operator log and
 // show them. If members voted a rule for it, Renew makes the next certificates. A node whose
@@ -31,7 +32,7 @@ const (
 // State is the state of a certificate at some time. The zero value needs no action.
 type State string
 
-// States that need somebody to act.
+// States that need action.
 const (
 	Soon        State = "expires_soon"
 	Expired     State = "expired"
@@ -46,13 +47,13 @@ type Certificate struct {
 	// of a node that they do not trust yet.
 	Member bool
 	Window keys.Window
-	// Renews is how long before its end the members' rule renews the certificate, 0 if only a vote
-	// does.
+	// Renews is how long before its expiry the members' rule renews the certificate, 0 if only a
+	// vote does.
 	Renews time.Duration
 }
 
 const (
-	// maxNotice is the longest time from the first warning to the end of a certificate. Members
+	// maxNotice is the longest time from the first warning to the expiry of a certificate. Members
 	// need days to agree.
 	maxNotice = 30 * 24 * time.Hour
 	// noticeDivisor: warnings about a short validity begin when a third of it is left.
@@ -61,8 +62,8 @@ const (
 	clockTolerance = 5 * time.Minute
 )
 
-// noticePeriod returns the time from the first warning to the end of the certificate: 30 days or a
-// third of its validity, whichever is less. A certificate of one day, CCF's default, gives no
+// noticePeriod returns the time from the first warning to the expiry of the certificate: 30 days or
+// a third of its validity, whichever is less. A certificate of one day, CCF's default, gives no
 // warning for 16 hours, and one of a year for eleven months.
 func noticePeriod(w keys.Window) time.Duration {
 	return min(maxNotice, w.NotAfter.Sub(w.NotBefore)/noticeDivisor)

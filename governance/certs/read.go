@@ -17,7 +17,7 @@ const (
 	maxBundleCerts = 256
 )
 
-// Tables are the tables that Look reads.
+// Tables are the tables that ListWatched reads.
 var Tables = []string{
 	tables.ServiceInfoTable, tables.NodesInfo, tables.NodesEndorsedCerts, tables.CACertBundlesTable,
 	tables.JWTIssuersTable, tables.CertificateRenewal,
@@ -60,7 +60,7 @@ func OfNode(tx *kv.Tx, id string, status tables.NodeStatus, now time.Time) *Warn
 	return Check(c, now)
 }
 
-// renewalLeadTimes returns how long before their end the rule in force renews certificates, 0
+// renewalLeadTimes returns how long before their expiry the rule in force renews certificates, 0
 // without one.
 func renewalLeadTimes(tx *kv.Tx) (nodes, service time.Duration) {
 	if rule := InForce(tx); rule != nil {

@@ -16,8 +16,8 @@ import (
 	"concordat/ledger/kv"
 )
 
-// Rule is the members' rule for certificates that end, as it is in force. Fault has the limits that
-// hold whatever members voted. The service obeys them, and auditors check them.
+// Rule is the members' rule for expiring certificates, as it is in force. Violation has the limits
+// that hold whatever members voted. The service obeys them, and auditors check them.
 type Rule struct {
 	tables.RenewalRule // no validity is above the configured maximum
 	Seqno              ledger.Seqno
@@ -48,18 +48,18 @@ func InForce(tx *kv.Tx) *Rule {
 	return &Rule{rule, seqno}
 }
 
-// leadTime is how long before its end a certificate is renewed, if the next one is valid for so
+// leadTime is how long before its expiry a certificate is renewed, if the next one is valid for so
 // many days. It is at most half of that, or the next one would be due as soon as it is made.
 func (r *Rule) leadTime(days uint64) time.Duration {
 	return min(daysToDuration(r.DaysLeft), daysToDuration(days)/2)
 }
 
-// backdating is how long before its making a certificate begins. The clock of the primary may be
-// ahead by that much, and clients still accept the certificates of all nodes.
+// backdating is how long before its issuance a certificate becomes valid. The clock of the primary
+// may be ahead by that much, and clients still accept the certificates of all nodes.
 func (r *Rule) backdating(days uint64) time.Duration { return r.leadTime(days) / 2 }
 
 // checkTiming returns why one validity must not follow another, "" if it may. A certificate is
-// renewed once: the next one must be near its end, too.
+// renewed once: the next one must be near its expiry, too.
 func (r *Rule) checkTiming(old, renewed keys.Window, days uint64) string {
 	switch {
 	case days == 0 || renewed.NotAfter.Sub(renewed.NotBefore) >= daysToDuration(days):
@@ -104,8 +104,8 @@ type renewer struct {
 }
 
 // Renew renews the certificates whose time has come by the rule in force, and writes which. It
-// returns nil if there are none. An error tells which certificate the rule cannot renew, once there
-// is nothing else to renew.
+// returns nil if there are none. An error names the certificate that the rule cannot renew, once
+// there is nothing else to renew.
 func Renew(tx *kv.Tx, issuer keys.Issuer, random io.Reader, now time.Time) (*tables.Renewal,
 	error) {
 	rule := InForce(tx)

@@ -141,7 +141,7 @@ func (x *entryCheck) allowsJoinWithoutVote() bool {
 }
 
 // checkNodeCerts: new certificates of nodes need authority, because with one a node can sign for
-// the service. A node that takes a place by the rule gets one.
+// the service. A node that takes a seat by the rule gets one.
 func (x *entryCheck) checkNodeCerts(byRule string) {
 	for _, r := range x.changedRows(tables.NodesEndorsedCerts) {
 		if r.after != nil && r.key != byRule && !x.allowsJoinWithoutVote() {

@@ -47,7 +47,7 @@ func formatAddress(text string) string {
 	return text
 }
 
-// maxAddresses is the number of a node's addresses that a line has room for.
+// maxAddresses is the number of a node's addresses that a line lists at most.
 const maxAddresses = 2
 
 // clientAddresses returns where clients reach a node. Rows of old releases have no interfaces.

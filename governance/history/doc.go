@@ -1,4 +1,4 @@
-// Package history tells how members governed a service, from the entries of a ledger alone: who
+// Package history reports how members governed a service, from the entries of a ledger alone: who
 // proposed what, who voted how, what was decided and what its effects were.
 //
 // It also repeats the checks of the service. Each request must have its member's signature. Each
@@ -78,7 +78,7 @@ type Event struct {
 	Replayed      bool     `json:"replayed,omitempty"`
 	Remarks       []string `json:"remarks,omitempty"`
 	Discrepancies []string `json:"discrepancies,omitempty"`
-	// Sentences tell the event to a person: "member2 was removed by 2 of 3 votes".
+	// Sentences describe the event to a person: "member2 was removed by 2 of 3 votes".
 	Sentences []string `json:"-"`
 }
 

@@ -28,7 +28,7 @@ func (r *rowChange) chooseVerb(set, changed, removed string) string {
 	return changed
 }
 
-// effectDescribers describes changes of tables for people, in this order.
+// effectDescribers describe changes of tables for people, in this order.
 var effectDescribers = []struct {
 	table string
 	tell  func(x *entryCheck, r *rowChange)
@@ -84,8 +84,8 @@ func (x *entryCheck) describeEffects() {
 	}
 }
 
-// describeTable tells the changed rows of a table. A row that its lines do not show in full becomes
-// a detail of the event.
+// describeTable describes the changed rows of a table. A row that its lines do not show in full
+// becomes a detail of the event.
 func (x *entryCheck) describeTable(table string, describe func(*entryCheck, *rowChange)) {
 	rows := x.changedRows(table)
 	if len(rows) > maxNamedRows && (table == tables.EndpointsTable ||
@@ -107,7 +107,7 @@ func (x *entryCheck) describeTable(table string, describe func(*entryCheck, *row
 	x.addDetails(details...)
 }
 
-// isTruncated reports whether printable may have cut a line.
+// isTruncated reports whether printableLine may have cut a line.
 func isTruncated(line string) bool { return len(line) >= maxLine && strings.HasSuffix(line, "…") }
 
 // maxNamedRows is the number of an application's rows that are named one by one.
@@ -201,7 +201,7 @@ func (x *entryCheck) describeEncryptionKey(r *rowChange) {
 func (x *entryCheck) describeMemberInfo(r *rowChange) {
 	var before, now tables.MemberInfo
 	if r.after == nil || !x.decodeRow(tables.MembersInfo, r.key, r.after, &now) {
-		return // person describes the removal
+		return // describePerson describes the removal
 	}
 	if r.before != nil {
 		_ = jsondoc.Unmarshal(r.before, &before) // reported when it was written
@@ -223,7 +223,7 @@ func (x *entryCheck) describeMemberInfo(r *rowChange) {
 func (x *entryCheck) describeUserInfo(r *rowChange) {
 	text, ok := x.rowAfter(tables.UsersCerts, r.key)
 	if !ok && r.after == nil {
-		return // person describes the removal
+		return // describePerson describes the removal
 	}
 	x.addEffect("user %s: data %s", formatPerson(certName(text), printableLine(r.key)),
 		ifElse(r.after == nil, "removed", string(r.after)))
@@ -257,8 +257,8 @@ func (x *entryCheck) describeServiceInfo(r *rowChange) {
 	x.describeOtherFields("the service", r, "status", "cert")
 }
 
-// describeRecoveryPoint tells what is left of the previous service, if this entry has the vote that
-// ends a recovery.
+// describeRecoveryPoint describes what is left of the previous service, if this entry has the vote
+// that ends a recovery.
 func (x *entryCheck) describeRecoveryPoint() string {
 	before, now := x.serviceInfo(x.rowBefore), x.serviceInfo(x.rowAfter)
 	start, err := ledger.ParseTxID(now.CurrentServiceCreateTxID)
@@ -302,15 +302,15 @@ func (x *entryCheck) describeConfig(r *rowChange) {
 	x.describeFields("configuration", r, nil)
 }
 
-// describeOtherFields tells what a vote changes in a row, apart from the fields that were told
-// already.
+// describeOtherFields describes what a vote changes in a row, apart from the fields that were
+// described already.
 func (x *entryCheck) describeOtherFields(subject string, r *rowChange, described ...string) {
 	if x.accepted && r.before != nil {
 		x.describeFields(subject, r, described)
 	}
 }
 
-// describeFields tells the changes of a row that is a JSON object.
+// describeFields adds an effect for each changed field of a row that is a JSON object.
 func (x *entryCheck) describeFields(subject string, r *rowChange, except []string) {
 	before, _ := jsondoc.Parse(r.before) // absent, or reported when it was written
 	now, _ := jsondoc.Parse(r.after)

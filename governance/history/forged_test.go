@@ -17,7 +17,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-// playProposals plays the whole life of some proposals. If a lie is given, it spoils the
+// playProposals plays the whole life of some proposals. If a forgery is given, it spoils the
 // transaction named by at, which is then the last one.
 func playProposals(w *world, at string, tamper func(ws ledger.WriteSet) ledger.WriteSet) {
 	told := false

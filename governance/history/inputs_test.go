@@ -43,7 +43,7 @@ func newFoundedWorld(t *testing.T) *world {
 // withoutInputs makes an entry one of an earlier release.
 func withoutInputs(ws ledger.WriteSet) ledger.WriteSet { return drop(ws, tables.ScriptInputsTable) }
 
-// cast makes a proposal on which alice, bob and carol vote in turn. lie changes the last entry,
+// cast makes a proposal on which alice, bob and carol vote in turn. tamper changes the last entry,
 // each changes all of them.
 func (w *world) cast(each, tamper func(ledger.WriteSet) ledger.WriteSet,
 	ballots ...string) tables.ProposalInfo {

@@ -9,7 +9,7 @@ import (
 	"concordat/ledger/witness"
 )
 
-// checkMemberRoots checks the roots that members record. They are many, so a good one is only
+// checkMemberRoots checks the roots that members record. They are many, so a valid one is only
 // counted.
 func (x *entryCheck) checkMemberRoots() {
 	for _, r := range x.changedRows(tables.MemberRootsTable) {
@@ -47,7 +47,7 @@ func (x *entryCheck) checkMemberRoot(member string, req *cose.Request, seqno led
 }
 
 // mayHaveRoot reports whether a root may be the one over the entries before a seqno. It cannot tell
-// for one that is older than all remembered ones.
+// for one that is older than all retained ones.
 func (r *rootHistory) mayHaveRoot(seqno ledger.Seqno, root string) bool {
 	r.trimLeaves()
 	at := r.oldest

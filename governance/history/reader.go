@@ -15,7 +15,7 @@ import (
 	"concordat/ledger/receipt"
 )
 
-// ErrOrder: an entry does not follow the one before it. Nothing can be told from there on.
+// ErrOrder: an entry does not follow the one before it. Reading cannot go on.
 var ErrOrder = errors.New("the entries do not follow each other")
 
 // Reader turns entries into events. One goroutine uses it.
@@ -54,7 +54,8 @@ func (r *Reader) Entry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 }
 
 // Hashed does the same as Entry, for a caller that has the entry's leaf already. tree is nil,
-// or the table in a signature transaction. It saves hashing if it fits, and is ignored otherwise.
+// or the table in a signature transaction. It saves hashing if it extends the reader's tree, and is
+// ignored otherwise.
 func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest,
 	tree *merkle.Table) (*Event, error) {
 	id := e.ID()
@@ -80,7 +81,7 @@ func (r *Reader) Hashed(ctx context.Context, e *ledger.Entry, leaf ledger.Digest
 }
 
 // checkEntry checks an entry against the state before it. The event is nil if there is nothing to
-// tell.
+// report.
 func (r *Reader) checkEntry(ctx context.Context, e *ledger.Entry) (*Event, error) {
 	tx := r.state.store.Begin()
 	defer tx.Release()
@@ -130,7 +131,7 @@ func (r *Reader) countEvent(ev *Event) {
 	}
 }
 
-// entryCheck is one entry while it is read. tx sees the state before it.
+// entryCheck checks one ledger entry and builds its event. tx sees the state before it.
 type entryCheck struct {
 	r     *Reader
 	ctx   context.Context
@@ -143,8 +144,8 @@ type entryCheck struct {
 	created    []string // proposals that were not there before
 	accepted   bool     // this entry accepted a proposal
 	closed     bool     // a proposal left the state Open
-	reportable bool     // there is something to tell
-	abortErr   error    // the caller wants no more
+	reportable bool     // there is something to report
+	abortErr   error    // the context ended, or a replay gave no verdict
 }
 
 func (x *entryCheck) addDiscrepancy(format string, args ...any) {
@@ -286,10 +287,10 @@ func (x *entryCheck) configBefore() tables.ServiceConfig {
 	return c
 }
 
-func (x *entryCheck) serviceInfo(readRow func(table, key string) ([]byte,
-	bool)) (s tables.ServiceInfo) {
+func (x *entryCheck) serviceInfo(
+	readRow func(table, key string) ([]byte, bool)) (s tables.ServiceInfo) {
 	if b, ok := readRow(tables.ServiceInfoTable, ledger.SingleKey); ok {
-		_ = jsondoc.Unmarshal(b, &s) // effects reports an unreadable row when it is written
+		_ = jsondoc.Unmarshal(b, &s) // describeEffects reports an unreadable row when it is written
 	}
 	return s
 }

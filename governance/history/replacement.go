@@ -10,11 +10,11 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// A node may take the place of a dead one without a vote, under a rule that members voted before.
+// A node may take the seat of a dead one without a vote, under a rule that members voted before.
 // The entry says which rule and which use of it. Whether the old node was really silent cannot be
 // proven from a ledger.
 
-// nodeSwap is a change of nodes by the rule: one leaves, and one takes its place.
+// nodeSwap is a change of nodes by the rule: one leaves, and one takes its seat.
 type nodeSwap struct {
 	use       tables.Replacement
 	rule      tables.ReplacementRule
@@ -23,7 +23,7 @@ type nodeSwap struct {
 	ruleSeqno uint64 // seqno of the rule in force
 }
 
-// checkReplacement returns the node that takes a place by the rule, or "". It reports an entry that
+// checkReplacement returns the node that takes a seat by the rule, or "". It reports an entry that
 // the rule does not allow.
 func (x *entryCheck) checkReplacement() string {
 	b, written := x.writtenRow(tables.ReplacementTable, ledger.SingleKey)

@@ -44,7 +44,7 @@ func (x *entryCheck) replayScripts(c *proposalChange, req *cose.Request) {
 	x.replayAtPossibleTimes(c, q)
 }
 
-// replayAtPossibleTimes asks about an entry. If that fails for lack of a recorded time, it tries
+// replayAtPossibleTimes replays an entry. If that fails for lack of a recorded time, it tries
 // later times, and keeps the first verdict unless one of them explains the entry.
 func (x *entryCheck) replayAtPossibleTimes(c *proposalChange, q Question) {
 	before := *x.event
@@ -95,7 +95,7 @@ func (x *entryCheck) checkRecordedTimes(q Question) {
 	}
 }
 
-// runReplay puts one question to the replayer, and judges its answer.
+// runReplay sends one request to the replayer, and checks its result.
 func (x *entryCheck) runReplay(c *proposalChange, q Question) Answer {
 	if x.abortErr = x.ctx.Err(); x.abortErr != nil {
 		return Answer{}
@@ -151,7 +151,7 @@ func (q *Question) Record() error {
 			q.Tx.Map(table).Put(w.Key, w.Value)
 		}
 		for _, k := range m.Removes {
-			// closed proposals are forgotten after the decision
+			// closed proposals are pruned after the decision
 			if table == tables.RecentProposalsTable {
 				q.Tx.Map(table).Delete(k)
 			}
@@ -279,7 +279,7 @@ func (x *entryCheck) compareWrites(a Answer) {
 	}
 }
 
-// inCustomTable reports whether a row of flat is in a table that a constitution made up.
+// inCustomTable reports whether a row of flattenWrites is in a table that a constitution made up.
 func inCustomTable(row string, _ []byte) bool {
 	table, _, _ := strings.Cut(row, "\x00")
 	_, known := tables.Find(table)

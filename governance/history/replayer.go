@@ -61,7 +61,7 @@ type Answer struct {
 }
 
 // Replayer runs the constitution and ballots again, and carries out what they accept. An error is
-// about the run itself. Faults of scripts are in the answer.
+// about the run itself. Failures of scripts are in the result.
 type Replayer interface {
 	Replay(ctx context.Context, q Question) (Answer, error)
 }

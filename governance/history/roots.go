@@ -15,8 +15,8 @@ const retainedRoots = 1 << 16
 // because each proposal needs a root, but each entry brings a leaf.
 type rootHistory struct {
 	oldest     merkle.Frontier // before leaves[0]
-	leaves     []ledger.Digest // may be up to twice as many as are remembered: see trim
-	hashed     merkle.Frontier // over all but the leaves that wait
+	leaves     []ledger.Digest // may be up to twice as many as are retained: see trimLeaves
+	hashed     merkle.Frontier // over all but the unhashed leaves
 	nextOldest merkle.Frontier // an earlier tree, which becomes oldest without any hashing
 	misses     int
 }
@@ -53,14 +53,14 @@ func (r *rootHistory) currentTree() *merkle.Frontier {
 	return &r.hashed
 }
 
-// adoptTable takes the inner nodes of a table that has just the leaves that wait.
+// adoptTable takes the inner nodes of a table that has just the unhashed leaves.
 func (r *rootHistory) adoptTable(t *merkle.Table) {
 	if t != nil && t.Extends(&r.hashed, r.unhashedLeaves()) {
 		r.hashed = t.Frontier()
 	}
 }
 
-// trimLeaves drops the leaves that are no longer remembered.
+// trimLeaves drops the leaves that are no longer retained.
 func (r *rootHistory) trimLeaves() {
 	for ; len(r.leaves) > retainedRoots; r.leaves = r.leaves[1:] {
 		r.oldest.Append(r.leaves[0])

@@ -33,7 +33,7 @@ func (w *world) checkLastHasDiscrepancy(want string) {
 	}
 }
 
-// distributeSecrets returns a lie that hands these secrets to the node of a recovered service.
+// distributeSecrets returns a forgery that hands these secrets to the node of a recovered service.
 func distributeSecrets(secrets string) func(ledger.WriteSet) ledger.WriteSet {
 	return func(ws ledger.WriteSet) ledger.WriteSet {
 		return set(ws, tables.EncryptedSecretsTable, ledger.SingleKey,

@@ -10,7 +10,7 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// buildSentences tells the event in words. Members and users appear under the names in their
+// buildSentences describes the event in words. Members and users appear under the names in their
 // certificates, which nothing proves. The other fields of the event have the ids.
 func (x *entryCheck) buildSentences() []string {
 	list := x.describeRequest()
@@ -37,7 +37,7 @@ func (x *entryCheck) buildSentences() []string {
 	return list
 }
 
-// describeRequest tells what the event's member did.
+// describeRequest says what the event's member did.
 func (x *entryCheck) describeRequest() []string {
 	ev := x.event
 	member := x.memberNames()(ev.MemberID)
@@ -75,7 +75,7 @@ func (x *entryCheck) proposalName() string {
 const maxNames = 240
 
 // actionNames lists each kind of action once, so that many of one kind cannot hide another. It
-// counts those for which there is no room.
+// counts those beyond maxNames.
 func actionNames(actions []jsondoc.Value) string {
 	var names, list []string
 	counts := map[string]int{}
@@ -141,12 +141,12 @@ func (x *entryCheck) memberNames() func(id string) string {
 	}
 }
 
-// describePeopleChanges tells who was added or removed, and who can now decrypt the ledger alone.
+// describePeopleChanges says who was added or removed, and who can now decrypt the ledger alone.
 func (x *entryCheck) describePeopleChanges() (list []string) {
 	member := x.memberNames()
 	for _, r := range x.changedRows(tables.MembersCerts) {
-		list = append(list, member(r.key)+" was "+r.chooseVerb("added as a member", "changed",
-			"removed"))
+		list = append(list, member(r.key)+" was "+
+			r.chooseVerb("added as a member", "changed", "removed"))
 	}
 	for _, r := range x.changedRows(tables.MembersInfo) {
 		var before, now tables.MemberInfo
@@ -165,7 +165,7 @@ func (x *entryCheck) describePeopleChanges() (list []string) {
 	return list
 }
 
-// describeRecoveryChanges tells whether fewer people are needed to reopen the ledger.
+// describeRecoveryChanges says whether fewer people are needed to reopen the ledger.
 func (x *entryCheck) describeRecoveryChanges() (list []string) {
 	before := x.configBefore()
 	var now tables.ServiceConfig
@@ -183,7 +183,7 @@ func (x *entryCheck) describeRecoveryChanges() (list []string) {
 	return list
 }
 
-// describeDecision tells what an accepted proposal did to members, users, nodes, rules and code.
+// describeDecision says what an accepted proposal did to members, users, nodes, rules and code.
 func (x *entryCheck) describeDecision() []string {
 	list := append(x.describePeopleChanges(), x.describeRecoveryChanges()...)
 	for _, r := range x.changedRows(tables.NodesInfo) {

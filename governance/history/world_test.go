@@ -40,7 +40,7 @@ type person struct {
 	cert []byte
 }
 
-// world is a service that writes a ledger. It is honest unless lie is set.
+// world is a service that writes a ledger. It is honest unless tamper is set.
 type world struct {
 	t       testing.TB
 	engine  *governance.Engine
@@ -236,9 +236,8 @@ func (w *world) vote(name, proposal, ballot string) {
 
 func (w *world) withdraw(name, proposal string) {
 	w.commit(func(tx *kv.Tx) error {
-		_, err := w.engine.Withdraw(tx, w.authenticate(tx, name, cose.TypeWithdrawal, proposal,
-			nil),
-			proposal)
+		_, err := w.engine.Withdraw(tx,
+			w.authenticate(tx, name, cose.TypeWithdrawal, proposal, nil), proposal)
 		return err
 	})
 }

@@ -91,8 +91,8 @@ func (c *stateComparison) removedEndpoints() map[string]*endpointAccess {
 	removed := map[string]*endpointAccess{}
 	for _, key := range sortedKeys(c.changes[tables.EndpointsTable]) {
 		if _, stays := c.rowAfter(tables.EndpointsTable, key); !stays {
-			removed[normalizeRoute(key)] = parseEndpointAccess(c.rowBefore(tables.EndpointsTable,
-				key))
+			removed[normalizeRoute(key)] = parseEndpointAccess(
+				c.rowBefore(tables.EndpointsTable, key))
 		}
 	}
 	return removed

@@ -28,7 +28,7 @@ type Row struct {
 	New    *Value `json:"new,omitempty"`
 	// Lines are the difference, raw, in the form of package diff. No line is cut.
 	Lines []string `json:"lines"`
-	// Omitted is the number of lines after them for which there was no room.
+	// Omitted is the number of lines after them that exceed the size limit.
 	Omitted int `json:"omitted,omitempty"`
 }
 
@@ -79,7 +79,7 @@ func (r *dryRun) reportChanges() error {
 	return nil
 }
 
-// reportTable lists the rows of a table that fit into room bytes, counts the others, and returns
+// reportTable lists the rows of a table that fit into maxBytes, counts the others, and returns
 // the bytes that it used.
 func (r *dryRun) reportTable(m ledger.MapWrites, maxBytes int) (used int) {
 	t, omitted := TableChanges{Table: m.Name}, 0
@@ -107,7 +107,7 @@ func (r *dryRun) reportTable(m ledger.MapWrites, maxBytes int) (used int) {
 	return used
 }
 
-// truncateToFit omits the lines for which there is no room, and returns the size of the row.
+// truncateToFit omits the lines beyond maxBytes, and returns the size of the row.
 func (row *Row) truncateToFit(maxBytes int) int {
 	size := rowBytes + len(row.Key) + row.Old.approxSize() + row.New.approxSize()
 	for i, line := range row.Lines {
@@ -123,7 +123,7 @@ func (row *Row) truncateToFit(maxBytes int) int {
 
 // warnOfOmissions puts a warning first if anything is left out.
 func (r *Result) warnOfOmissions() {
-	r.Omitted.Warnings = r.Truncated // only guards have set it so far
+	r.Omitted.Warnings = r.Truncated // only checks have set it so far
 	missing := diff.Omissions{Warnings: r.Truncated}
 	for _, rows := range r.Omitted.Rows {
 		missing.Rows += rows
@@ -140,7 +140,7 @@ func (r *Result) warnOfOmissions() {
 }
 
 // isHiddenTable reports whether a table's rows tell members nothing. These are the texts of closed
-// proposals, which are forgotten, and the service's own tables, whose changes are shown as effects.
+// proposals, which are pruned, and the service's own tables, whose changes are shown as effects.
 // Rows of private tables must never be shown.
 func isHiddenTable(table string) bool {
 	return table == tables.ProposalsTable || strings.HasPrefix(table, "public:ccf.internal.") ||
@@ -148,7 +148,7 @@ func isHiddenTable(table string) bool {
 }
 
 // reportProposals lists the open proposals that would be dropped. It leaves out closed ones, which
-// are forgotten whenever a proposal closes.
+// are pruned whenever a proposal closes.
 func (r *dryRun) reportProposals(m ledger.MapWrites) {
 	for _, w := range m.Writes {
 		var was, is tables.ProposalInfo

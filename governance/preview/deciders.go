@@ -23,7 +23,7 @@ var probeActions = []string{
 type soloPower struct{ member, action string }
 
 // checkSoloDeciders checks a new constitution, and warns of members who could decide alone
-// afterwards and cannot today. It takes the proposal's writes back, so it must be the last guard.
+// afterwards and cannot today. It takes the proposal's writes back, so it must be the last check.
 func (r *dryRun) checkSoloDeciders(after *stateSummary) error {
 	c := compareWithWrites(r.Tx)
 	gained, err := r.filterHeldPowers(candidatePowers(c, after))

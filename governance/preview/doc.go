@@ -5,7 +5,7 @@
 //
 // Nothing of a preview lasts. Keys and ledger secrets are replaced by stand-ins made for this one
 // run, so that its certificates, shares and secrets are worthless. None of them is shown. Scripts
-// have the limits of governance, the whole run has TimeLimit, and the report has the limits below.
+// have the limits of governance, the whole run has Timeout, and the report has the limits below.
 //
 // The package takes a transaction, as package governance does, and the caller releases it. It
 // starts no goroutine.
@@ -38,7 +38,7 @@ const (
 	maxValue = 2 << 20
 )
 
-// ErrTooLong: the scripts took more than TimeLimit together.
+// ErrTooLong: the scripts took more than Timeout together.
 var ErrTooLong = errors.New("the preview took too long: one of the proposal's scripts does not come to an end in time")
 
 // Nodes describes the other nodes, as far as the node that makes the preview knows them.

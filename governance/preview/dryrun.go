@@ -20,6 +20,7 @@ import (
 	"concordat/ledger/secret"
 )
 
+// dryRun is the state of one preview. The goroutine that calls Run owns it.
 type dryRun struct {
 	governance.Rehearsal
 	ctx     context.Context
@@ -209,7 +210,7 @@ func (r *dryRun) outcomeWithYes(ballots map[string]string, votes map[string]bool
 	return r.resolveOutcome(votes)
 }
 
-// wrapNodeActions puts the rehearsal between the constitution and the stand-in node.
+// wrapNodeActions puts the dry run between the constitution and the stand-in node.
 func (r *dryRun) wrapNodeActions(inner api.NodeActions) api.NodeActions {
 	return &reportingActions{inner, r}
 }

@@ -19,7 +19,7 @@ import (
 type Overview struct {
 	// Warnings are those that proposals would get for making the present state from nothing.
 	Warnings []Warning `json:"warnings"`
-	// Decided has the tables that changed since the founding. A service forgets closed proposals,
+	// Decided has the tables that changed since the founding. A service prunes closed proposals,
 	// so these are their results.
 	Decided []DecidedTable `json:"decided"`
 }

@@ -5,7 +5,7 @@ import (
 	"concordat/ledger/kv"
 )
 
-// stateSummary is the state that guards compare before and after.
+// stateSummary is the state that checks compare before and after.
 type stateSummary struct {
 	members      map[string]tables.MemberInfo
 	active       []string // members, in byte order

@@ -80,7 +80,7 @@ func (r *dryRun) formatMember(id string) string {
 	return action.Named(commonName(pem), id)
 }
 
-// runChecks compares the state before and after.
+// runChecks compares the state before and after the proposal, and adds warnings.
 func (r *dryRun) runChecks() error {
 	after, err := readStateSummary(r.Tx)
 	if err != nil {
@@ -164,7 +164,7 @@ func (r *dryRun) checkEncryptionKeys(after *stateSummary) {
 }
 
 // reportSecretRenewal reports whether the service would replace the ledger secret by itself
-// afterwards (governance.Node.Renew), because somebody loses the right to it.
+// afterwards (governance.Node.RenewSecret), because somebody loses the right to it.
 func (r *dryRun) reportSecretRenewal(after *stateSummary) {
 	const name, text = "newLedgerSecret", "A new ledger secret would follow by itself, because %s."
 	if after.service.Status != tables.ServiceOpen {

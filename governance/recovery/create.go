@@ -1,10 +1,12 @@
 // Package recovery writes the entries that bring a service back after a disaster:
 //
-//	Create   after the last signature: Recovering, nodes of before retired
-//	(vote)   members accept both identities: WaitingForRecoveryShares (package governance)
-//	Unseal   enough shares: the secrets of the past, from the newest to the oldest
-//	Hand     those secrets for the nodes that are trusted now; Own opens a node's part
-//	Finish   once the private ledger is read: new shares, both chains go on, Open
+//	Create             after the last signature: Recovering, nodes of before retired
+//	(vote)             members accept both identities: WaitingForRecoveryShares
+//	Unseal             enough shares: the secrets of the past, from the newest to the oldest
+//	DistributeSecrets  those secrets for the nodes that are trusted now
+//	Finish             once the private ledger is read: new shares, both chains go on, Open
+//
+// Package governance handles the vote. OpenNodeSecrets opens a node's part of the secrets.
 //
 // Each function gets state and keys, and returns writes. Rows are as CCF 7 writes them, checked
 // against services that were recovered. Comments mark the intended differences.
@@ -41,7 +43,7 @@ type Create struct {
 	Last ledger.TxID
 	Root ledger.Digest
 	// Lost is the tree over everything up to Last if no ledger is left, for tables.LostTreeTable.
-	// Snapshot is the snapshot that replaces the ledger. From now on this entry vouches for it.
+	// Snapshot is the snapshot that replaces the ledger. From now on this entry is its evidence.
 	Lost     []byte
 	Snapshot tables.SnapshotEvidence
 }

@@ -53,6 +53,7 @@ func isAwaitTransition(m ledger.MapWrites, cert string) bool {
 // Asking limits the actions that a constitution reaches while nothing proves it.
 func Asking(tx *kv.Tx, a api.NodeActions) api.NodeActions { return unprovenActions{tx, a} }
 
+// unprovenActions refuses every action but the one that makes the service wait for shares.
 type unprovenActions struct {
 	tx    *kv.Tx
 	inner api.NodeActions

@@ -37,10 +37,10 @@ const (
 	// NodesIntelTCB is Concordat's own. It lists statuses of outdated Intel platforms that may
 	// still join.
 	NodesIntelTCB = "public:ccf.gov.nodes.intel.tcb_statuses"
-	// NodesReplacement is Concordat's own. Its row is the rule by which a node takes the place of a
+	// NodesReplacement is Concordat's own. Its row is the rule by which a node takes the seat of a
 	// dead one without a vote.
 	NodesReplacement = "public:ccf.gov.nodes.replacement"
-	// CertificateRenewal is Concordat's own. Its row is the rule by which certificates that end are
+	// CertificateRenewal is Concordat's own. Its row is the rule by which expiring certificates are
 	// renewed without a vote.
 	CertificateRenewal = "public:ccf.gov.certificates.renewal"
 	// ModelsTable is Concordat's own. It has the models that members voted in, by name.

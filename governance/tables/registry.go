@@ -18,11 +18,11 @@ type Table struct {
 	Writer Writer
 	// Check decodes a row and encodes it again as native code would. Nil for tables of raw bytes.
 	Check func(row []byte) ([]byte, error)
-	// validate reads a row as the service does when it needs it, see Read.
+	// validate reads a row as the service does when it needs it, see ValidateRow.
 	validate func(row []byte) error
 }
 
-// withValidator returns t with another read function, for rows that hold more than the service
+// withValidator returns t with another validate function, for rows that hold more than the service
 // reads, or that are not JSON.
 func (t Table) withValidator(f func(row []byte) error) Table {
 	t.validate = f

@@ -25,7 +25,7 @@ type ReplacementRule struct {
 
 // Replacement is the row of ReplacementTable: one use of the rule.
 type Replacement struct {
-	// Again counts the nodes in a row that died at this place before they had settled.
+	// Again counts the nodes in a row that died in this seat before they had settled.
 	Again    uint64 `json:"again,omitempty"`
 	NodeID   string `json:"node_id"`
 	Replaces string `json:"replaces"`
@@ -37,7 +37,7 @@ type Replacement struct {
 }
 
 // Place returns the host at which other nodes reach a node, and its operator. A node may take the
-// place of another one only if both are the same. The host is "" if the row has none.
+// seat of another one only if both are the same. The host is "" if the row has none.
 func (n *NodeInfo) Place() (host, operator string) {
 	return publishedHost(n.NodeToNodeInterface), n.Operator
 }

@@ -12,7 +12,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// mayDiffer lists the fields of a row in which a node may differ from the one whose place it takes
+// mayDiffer lists the fields of a row in which a node may differ from the one whose seat it takes
 // without a vote. Members saw the whole row of that one, so all other fields must be equal, also
 // those that are added later. A field with a function is compared as that returns it.
 // docs/OPERATOR.md has the same list.
@@ -35,7 +35,7 @@ var mayDiffer = map[string]func(*NodeInfo) any{
 	"rpcport": nil,
 }
 
-// Differences returns the names of the fields, in order, that keep a node from taking the place of
+// Differences returns the names of the fields, in order, that keep a node from taking the seat of
 // another one without a vote.
 func (n *NodeInfo) Differences(old *NodeInfo) (fields []string, err error) {
 	is, err := n.comparableFields()

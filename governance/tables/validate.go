@@ -8,7 +8,7 @@ import (
 	"concordat/ledger/keys"
 )
 
-// Fault: a row is not valid in its table. Member is the place in its JSON, as in "a.b", or "" for
+// Fault: a row is not valid in its table. Member is the path in its JSON, as in "a.b", or "" for
 // the whole row.
 type Fault struct{ Member, Problem string }
 

@@ -110,7 +110,7 @@ func tolerateLegacyError(err error, q history.Question, a *history.Answer) error
 	return nil
 }
 
-// refusalResult returns the answer for a request that the service would not have accepted.
+// refusalResult returns the result for a request that the service would not have accepted.
 func refusalResult(err error) (history.Answer, error) {
 	var e *governance.Error
 	if errors.As(err, &e) {

@@ -120,7 +120,7 @@ type tableChanges = struct {
 	Rows  []client.PreviewRow `json:"rows"`
 }
 
-// indexIn returns the place of the table among the changes, to which it is added if need be.
+// indexIn returns the index of the table among the changes, to which it is added if need be.
 func (t codeTable) indexIn(p *client.Preview) int {
 	i := 0
 	for i < len(p.Changes) && p.Changes[i].Table < t.name {
