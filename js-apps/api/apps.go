@@ -45,7 +45,7 @@ type Limits struct {
 	Steps uint64
 }
 
-func (l Limits) engine() runtime.Limits {
+func (l Limits) toRuntime() runtime.Limits {
 	return runtime.Limits{
 		HeapBytes: l.HeapBytes, StackBytes: l.StackBytes, Time: l.Time, Steps: l.Steps,
 	}
@@ -67,8 +67,8 @@ var DefaultLimits = Limits{
 	Time:       5 * time.Second,
 }
 
-// describeTime is the time for printing an exception after the time limit.
-const describeTime = 50 * time.Millisecond
+// describeTimeout is the time for printing an exception after the time limit.
+const describeTimeout = 50 * time.Millisecond
 
 // Options is the content of the table js_runtime_options.
 type Options struct {
@@ -102,28 +102,30 @@ const (
 func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, req *Request,
 	h *Host) (*Response, error) {
 	start := clock.Recent()
-	c := &call{ctx: ctx, host: h, req: req}
-	out, logMetrics, err := a.call(c, e, m, o)
+	c := &callState{ctx: ctx, host: h, req: req}
+	out, logMetrics, err := a.callOnLease(c, e, m, o)
 	if out == nil {
 		return nil, err
 	}
 	out.Duration = clock.Recent() - start
 	if logMetrics {
-		c.log(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+e.Route+
+		c.writeLog(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+
+			e.Route+
 			", Status="+itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))
 	}
 	return out, err
 }
 
-// call runs a request on an interpreter, and reports whether its metrics are to be logged.
-func (a *Apps) call(c *call, e Endpoint, m ModuleSource, o Options) (*Response, bool, error) {
+// callOnLease runs a request on an interpreter, and reports whether its metrics are to be logged.
+func (a *Apps) callOnLease(c *callState, e Endpoint, m ModuleSource,
+	o Options) (*Response, bool, error) {
 	l, failure, err := a.acquire(e, m, o, c)
 	if err != nil || failure != nil {
 		return &Response{Error: failure}, false, err
 	}
 	out := &Response{}
 	err = l.it.serveMetered(c, e, m, o, out)
-	metrics := l.it.metrics
+	metrics := l.it.logMetrics
 	a.release(l, o)
 	switch {
 	case errors.Is(err, runtime.ErrOverdue):
@@ -131,52 +133,53 @@ func (a *Apps) call(c *call, e Endpoint, m ModuleSource, o Options) (*Response, 
 			HTTPMessage: messageTimedOut, TimedOut: true, DropWrites: true,
 		}}, false, nil
 	case errors.Is(err, runtime.ErrCrashed):
-		c.log(slog.LevelError, "js", err.Error())
+		c.writeLog(slog.LevelError, "js", err.Error())
 		return &Response{Error: &Failure{HTTPMessage: messageCrashed, DropWrites: true}}, false, nil
 	case err != nil:
 		return nil, false, err
 	}
 	out.ApplyWrites, out.Claims = c.applyWrites, c.claims
 	if out.Error != nil && out.Error.Details != nil && o.LogDetails {
-		c.log(slog.LevelError, "app", out.Error.Details.String())
+		c.writeLog(slog.LevelError, "app", out.Error.Details.String())
 	}
 	return out, metrics && out.Error == nil, nil
 }
 
 // serveMetered serves a call within the memory that its host grants.
-func (it *interp) serveMetered(c *call, e Endpoint, m ModuleSource, o Options,
+func (it *interpreter) serveMetered(c *callState, e Endpoint, m ModuleSource, o Options,
 	out *Response) error {
 	defer it.iso.SetMeter(nil)
 	if !it.iso.SetMeter(c.host.Meter) {
 		return runtime.ErrOverBudget
 	}
-	resettable := it.sealed
-	err := it.serve(c, e, m, o, out)
+	resettable := it.hasBaseline
+	err := it.loadAndCall(c, e, m, o, out)
 	if it.iso.OverBudget() && !resettable {
 		it.close() // it was stopped in the middle of something
 	}
 	return err
 }
 
-// serve loads the endpoint's module if necessary and calls the handler.
-func (it *interp) serve(c *call, e Endpoint, m ModuleSource, o Options, out *Response) error {
+// loadAndCall loads the endpoint's module if necessary and calls the handler.
+func (it *interpreter) loadAndCall(c *callState, e Endpoint, m ModuleSource, o Options,
+	out *Response) error {
 	it.call = c
 	defer func() { it.call = nil }()
 	_, loaded := it.modules[e.Module]
-	if !loaded || it.bare {
-		if err := it.load(c, e, m, o, out); err != nil || out.Error != nil {
+	if !loaded || it.globalsOnly {
+		if err := it.loadEndpoint(c, e, m, o, out); err != nil || out.Error != nil {
 			return err
 		}
 	}
-	err := it.iso.Run(c.ctx, o.Limits.engine(), func() error {
-		if loaded && it.reused && !it.iso.HeapFull() && it.prepare(c) != nil {
+	err := it.iso.Run(c.ctx, o.Limits.toRuntime(), func() error {
+		if loaded && it.reused && !it.iso.HeapFull() && it.prepareGlobals(c) != nil {
 			it.iso.DropException()
 			out.Error = &Failure{HTTPMessage: messageThrown, Details: &Details{Reason: outOfMemory}}
 			return nil
 		}
 		it.setModules(m) // jobs may import
 		defer it.dropModules()
-		it.handle(e, o, out)
+		it.callHandler(e, o, out)
 		return nil
 	})
 	if err == nil && it.iso.Canceled() {
@@ -185,11 +188,12 @@ func (it *interp) serve(c *call, e Endpoint, m ModuleSource, o Options, out *Res
 	return err
 }
 
-// load makes the globals of the request and loads the module. Its limits are never below the
-// default ones: CCF has none at all here.
-func (it *interp) load(c *call, e Endpoint, m ModuleSource, o Options, out *Response) error {
-	return it.iso.Run(c.ctx, o.Limits.atLeast(DefaultLimits).engine(), func() error {
-		if err := it.prepare(c); err != nil {
+// loadEndpoint makes the globals of the request and loads the module. Its limits are never below
+// the default ones: CCF has none at all here.
+func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o Options,
+	out *Response) error {
+	return it.iso.Run(c.ctx, o.Limits.atLeast(DefaultLimits).toRuntime(), func() error {
+		if err := it.prepareGlobals(c); err != nil {
 			return err
 		}
 		if _, ok := it.modules[e.Module]; ok {
@@ -197,8 +201,8 @@ func (it *interp) load(c *call, e Endpoint, m ModuleSource, o Options, out *Resp
 		}
 		it.setModules(m)
 		defer it.dropModules()
-		module, complaint := it.loadModule(e.Module, o)
-		it.halted = it.halted || it.iso.Canceled() || it.iso.TimedOut()
+		module, errText := it.loadModule(e.Module, o)
+		it.loadInterrupted = it.loadInterrupted || it.iso.Canceled() || it.iso.TimedOut()
 		switch {
 		case it.iso.Canceled(): // what ran of the top level is of no use to anybody
 			return c.ctx.Err()
@@ -208,36 +212,36 @@ func (it *interp) load(c *call, e Endpoint, m ModuleSource, o Options, out *Resp
 		case it.iso.TimedOut():
 			out.Error = &Failure{HTTPMessage: messageTimedOut, TimedOut: true}
 			return nil
-		case complaint != "":
-			out.Error = &Failure{HTTPMessage: complaint}
+		case errText != "":
+			out.Error = &Failure{HTTPMessage: errText}
 			return nil
 		}
 		it.modules[e.Module] = module
-		if it.impure || it.sealed || it.reused {
+		if it.impure || it.hasBaseline || it.reused {
 			return nil // each request must load it again, or the interpreter is kept as it is
 		}
-		return it.seal()
+		return it.saveBaseline()
 	})
 }
 
-// prepare makes the globals of the request. The first time, a bare interpreter is sealed with them,
-// except for the historical state.
-func (it *interp) prepare(c *call) error {
-	if it.bare && it.sealed {
-		return it.installState(c)
+// prepareGlobals makes the globals of the request. The first time, a bare interpreter is sealed
+// with them, except for the historical state.
+func (it *interpreter) prepareGlobals(c *callState) error {
+	if it.globalsOnly && it.hasBaseline {
+		return it.installHistoricalState(c)
 	}
 	if !it.installRequestGlobals(c) {
 		return runtime.ErrNoMemory
 	}
-	if it.bare {
-		if err := it.seal(); err != nil {
+	if it.globalsOnly {
+		if err := it.saveBaseline(); err != nil {
 			return err
 		}
 	}
-	return it.installState(c)
+	return it.installHistoricalState(c)
 }
 
-func (it *interp) installState(c *call) error {
+func (it *interpreter) installHistoricalState(c *callState) error {
 	s := c.host.HistoricalState
 	if s == nil || it.iso.Set(it.ccf, nameHistoricalState, it.stateObject(s)) {
 		return nil
@@ -245,31 +249,32 @@ func (it *interp) installState(c *call) error {
 	return runtime.ErrNoMemory
 }
 
-// seal makes the present state the start of all later requests.
-func (it *interp) seal() error {
+// saveBaseline makes the present state the start of all later requests.
+func (it *interpreter) saveBaseline() error {
 	if err := it.iso.Seal(); err != nil {
 		return err
 	}
-	it.sealed = true
+	it.hasBaseline = true
 	return nil
 }
 
 // loadModule compiles and evaluates a module. If its top level throws, the handler is still called,
 // as in CCF. The exception is logged, since the handler then fails because of a missing
 // initialisation, far from the cause.
-func (it *interp) loadModule(name string, o Options) (m runtime.Value, complaint string) {
+func (it *interpreter) loadModule(name string, o Options) (m runtime.Value, errText string) {
 	i := it.iso
 	m, ok := i.LoadModule(name)
 	switch {
 	case !ok:
 		return m, "Module '" + name + "' could not be loaded"
 	case m.IsException():
-		return m, "Failed to compile module '" + name + "': " + it.describe(i.Exception()).Reason
+		return m, "Failed to compile module '" + name + "': " +
+			it.describeException(i.Exception()).Reason
 	}
 	result := i.Evaluate(m)
 	defer i.Free(result)
 	if result.IsException() {
-		return m, "Failed to execute " + name + ": " + it.describe(i.Exception()).Reason
+		return m, "Failed to execute " + name + ": " + it.describeException(i.Exception()).Reason
 	}
 	if i.PromiseState(result) == runtime.Rejected && it.call.hostError == "" &&
 		!i.TimedOut() && !i.Canceled() && !i.OverBudget() {
@@ -287,18 +292,19 @@ func (it *interp) loadModule(name string, o Options) (m runtime.Value, complaint
 
 // logTopLevel logs that loading a module threw, and the exception if exceptions may be logged. It
 // takes the value over.
-func (it *interp) logTopLevel(name string, thrown runtime.Value, o Options) {
+func (it *interpreter) logTopLevel(name string, thrown runtime.Value, o Options) {
 	what := "log_exception_details would show what"
-	if d := it.describe(thrown); o.LogDetails {
+	if d := it.describeException(thrown); o.LogDetails {
 		what = d.String()
 	}
-	it.call.log(slog.LevelWarn, "js",
+	it.call.writeLog(slog.LevelWarn, "js",
 		"the top level of "+name+", or of a module it imports, threw, and the rest of it did not run: "+what)
 }
 
-// exported finds a function among the exports of a module.
-func exported(i *runtime.Isolate, m runtime.Value, module, name string) (f runtime.Value,
-	complaint string) {
+// findExportedFunction finds a function among the exports of a module.
+func findExportedFunction(i *runtime.Isolate, m runtime.Value,
+	module, name string) (f runtime.Value,
+	errText string) {
 	ns := i.Namespace(m)
 	defer i.Free(ns)
 	f = i.GetText(ns, name)
@@ -314,19 +320,19 @@ func exported(i *runtime.Isolate, m runtime.Value, module, name string) (f runti
 	return f, "Export '" + name + "' of module '" + module + "' is not a function"
 }
 
-// handle calls the handler and turns its result into out.
-func (it *interp) handle(e Endpoint, o Options, out *Response) {
+// callHandler calls the handler and turns its result into out.
+func (it *interpreter) callHandler(e Endpoint, o Options, out *Response) {
 	i := it.iso
 	if i.HeapFull() {
 		out.Error = &Failure{HTTPMessage: messageThrown, Details: &Details{Reason: outOfMemory}}
 		return
 	}
-	f, complaint := exported(i, it.modules[e.Module], e.Module, e.Function)
-	if complaint != "" {
-		out.Error = &Failure{HTTPMessage: complaint}
+	f, errText := findExportedFunction(i, it.modules[e.Module], e.Module, e.Function)
+	if errText != "" {
+		out.Error = &Failure{HTTPMessage: errText}
 		return
 	}
-	defer it.drop(f)
+	defer it.freeUnlessReset(f)
 	result := requestObject(i, it.call.req)
 	if !result.IsException() {
 		request := result
@@ -334,40 +340,41 @@ func (it *interp) handle(e Endpoint, o Options, out *Response) {
 		i.Free(request)
 	}
 	if e.Await {
-		result, complaint = it.settle(result, o)
+		result, errText = it.awaitPromise(result, o)
 	} else {
 		out.Promise = i.PromiseState(result) != runtime.NoPromise
 	}
 	switch {
-	case complaint != "":
-		out.Error = &Failure{HTTPMessage: complaint}
+	case errText != "":
+		out.Error = &Failure{HTTPMessage: errText}
 	case result.IsException():
-		out.Error = it.thrown()
+		out.Error = it.exceptionFailure()
 	default:
-		it.convert(result, o, out)
-		it.drop(result)
+		it.buildResponse(result, o, out)
+		it.freeUnlessReset(result)
 	}
-	it.finish(o, out)
+	it.finalizeResponse(o, out)
 }
 
-// drop frees a value at the end of a call, unless the following reset frees it.
-func (it *interp) drop(v runtime.Value) {
-	if !it.sealed {
+// freeUnlessReset frees a value at the end of a call, unless the following reset frees it.
+func (it *interpreter) freeUnlessReset(v runtime.Value) {
+	if !it.hasBaseline {
 		it.iso.Free(v)
 	}
 }
 
-// engineBlock is the size of the blocks from which the engine takes small objects.
-const engineBlock = 8 << 10
+// engineBlockBytes is the size of the blocks from which the engine takes small objects.
+const engineBlockBytes = 8 << 10
 
-// settle runs jobs until a promise is settled, and no longer, under the limits of the call. It
-// takes the promise over and returns its result: for a rejection an exception. A value that is not
-// a promise is its own result.
+// awaitPromise runs jobs until a promise is settled, and no longer, under the limits of the call.
+// It takes the promise over and returns its result: for a rejection an exception. A value that is
+// not a promise is its own result.
 //
 // When the memory is full while the engine passes a result on to the next promise, the engine drops
 // that job and all that depended on it. Without a check here, the missing memory would not be
 // reported.
-func (it *interp) settle(v runtime.Value, o Options) (result runtime.Value, complaint string) {
+func (it *interpreter) awaitPromise(v runtime.Value,
+	o Options) (result runtime.Value, errText string) {
 	i := it.iso
 	if i.PromiseState(v) == runtime.NoPromise {
 		return v, ""
@@ -387,7 +394,7 @@ func (it *interp) settle(v runtime.Value, o Options) (result runtime.Value, comp
 		switch {
 		case !ok:
 			return runtime.Exception, ""
-		case !ran && heap+engineBlock > o.HeapBytes:
+		case !ran && heap+engineBlockBytes > o.HeapBytes:
 			return i.ThrowOutOfMemory(), ""
 		case !ran:
 			return runtime.Undefined, messagePending
@@ -395,18 +402,19 @@ func (it *interp) settle(v runtime.Value, o Options) (result runtime.Value, comp
 	}
 }
 
-// thrown returns the failure for the pending exception.
-func (it *interp) thrown() *Failure {
+// exceptionFailure returns the failure for the pending exception.
+func (it *interpreter) exceptionFailure() *Failure {
 	f := &Failure{HTTPMessage: messageThrown, TimedOut: it.iso.TimedOut()}
-	f.Details = it.describe(it.iso.Exception())
+	f.Details = it.describeException(it.iso.Exception())
 	if f.TimedOut {
 		f.HTTPMessage = messageTimedOut
 	}
 	return f
 }
 
-// finish decides the final response: an error that ended the whole call replaces all other errors.
-func (it *interp) finish(o Options, out *Response) {
+// finalizeResponse decides the final response: an error that ended the whole call replaces all
+// other errors.
+func (it *interpreter) finalizeResponse(o Options, out *Response) {
 	f := out.Error
 	switch {
 	case it.call.hostError != "":

@@ -97,7 +97,7 @@ func FuzzArguments(f *testing.F) {
 			byte(2 * n), 11, 55, 62, 29, 34, 1,
 		})
 	}
-	apps := api.AppsOf(f)
+	apps := api.NewTestApps(f)
 	app := sources{"/m.js": argumentsScript}
 	o := api.DefaultOptions()
 	o.Limits = api.Limits{HeapBytes: 8 << 20, StackBytes: 1 << 18, Time: 2 * time.Second}

@@ -76,7 +76,7 @@ func benchmarkCall(b *testing.B, app sources, e api.Endpoint, req *api.Request) 
 	tx.Map("records").Put([]byte("0"), []byte(strings.Repeat("v", 256)))
 	store.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
 	tx.Release()
-	apps := api.AppsOf(b)
+	apps := api.NewTestApps(b)
 	o := api.DefaultOptions()
 	h := &api.Host{}
 	call := func() {
@@ -164,9 +164,9 @@ func BenchmarkScript(b *testing.B) {
 	}
 }
 
-// resident returns the memory of the process in pages, without Go's garbage. It is 0 where the
+// residentPages returns the memory of the process in pages, without Go's garbage. It is 0 where the
 // system does not report it.
-func resident() int {
+func residentPages() int {
 	debug.FreeOSMemory()
 	raw, err := os.ReadFile("/proc/self/statm")
 	if err != nil {
@@ -182,11 +182,11 @@ func TestNothingLeaks(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes some seconds")
 	}
-	if resident() == 0 {
+	if residentPages() == 0 {
 		fixture.Missing(t, "/proc")
 	}
 	store := kv.NewMemory()
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	app := sources{
 		"/pure.js":   `export const f = () => { const a = []; for (let i = 0; i < 1e4; i++) a.push({ i }); return { body: a.length } }`,
 		"/impure.js": `const s = Math.random(); export const f = () => ({ body: new ArrayBuffer(1 << 20) })`,
@@ -209,10 +209,10 @@ func TestNothingLeaks(t *testing.T) {
 		}
 	}
 	round(10)
-	before := resident()
+	before := residentPages()
 	round(40)
 	const allowed = 8 << 20 / 4096
-	if grown := resident() - before; grown > allowed {
+	if grown := residentPages() - before; grown > allowed {
 		t.Errorf("40 rounds took %d pages", grown)
 	}
 }

@@ -14,15 +14,15 @@ import (
 )
 
 func TestCompileNamesTheModuleThatDoesNotCompile(t *testing.T) {
-	good := []byte("import { x } from './lib/x.js';\nexport function f() { return x; }\n")
+	valid := []byte("import { x } from './lib/x.js';\nexport function f() { return x; }\n")
 	lib := []byte("export const x = 1;\n")
 	code, err := api.Compile(context.Background(),
-		map[string][]byte{"/m.js": good, "/lib/x.js": lib}, api.DefaultLimits)
+		map[string][]byte{"/m.js": valid, "/lib/x.js": lib}, api.DefaultLimits)
 	if err != nil || len(code) != 2 || len(code["/m.js"]) == 0 || len(code["/lib/x.js"]) == 0 {
 		t.Fatalf("%v, %v", code, err)
 	}
 	for want, modules := range map[string]map[string][]byte{
-		"module '/m.js' does not compile: it imports, directly or not, '/lib/x.js', which is not there": {"/m.js": good},
+		"module '/m.js' does not compile: it imports, directly or not, '/lib/x.js', which is not there": {"/m.js": valid},
 		// The error names the faulty module, not the first one that imports it.
 		"module '/z.js' does not compile: SyntaxError: ": {
 			"/m.js": []byte("import './z.js'"), "/z.js": []byte("let"),
@@ -37,7 +37,7 @@ func TestCompileNamesTheModuleThatDoesNotCompile(t *testing.T) {
 }
 
 // The error has line and column, as stack traces do.
-func TestCompileSaysWhere(t *testing.T) {
+func TestCompileErrorHasPosition(t *testing.T) {
 	_, err := api.Compile(context.Background(),
 		map[string][]byte{"/b.js": []byte("export function g() {}\nexport function f( {")},
 		api.DefaultLimits)
@@ -86,13 +86,13 @@ func TestThrowingTopLevelIsLogged(t *testing.T) {
 
 // A caller that is gone while a top level runs ends it there. The next caller finds all of it done,
 // and no answer of the half.
-func TestWhoGivesUpLeavesNothingHalfLoaded(t *testing.T) {
+func TestCancelLeavesNothingHalfLoaded(t *testing.T) {
 	tx := api.EmptyTx(t)
 	gone, leave := context.WithCancel(t.Context())
 	leave()
 	const source = "export let done = 'half'; for (let i = 0; i < 1e5; i++); done = 'all'; export function vote() { return done }"
 
-	scripts := api.ScriptsOf(t)
+	scripts := api.NewTestScripts(t)
 	for name, about := range map[string]*ledger.Digest{"constitution": nil, "ballot": {1}} {
 		s := api.Script{Name: name, Source: source, Export: "vote", Case: about}
 		h := &api.Host{Tx: tx, Access: api.GovRO}
@@ -106,7 +106,7 @@ func TestWhoGivesUpLeavesNothingHalfLoaded(t *testing.T) {
 		}
 	}
 
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	app, e := sources{
 		"/n.js": source,
 		"/m.js": "import { done } from './n.js'; export const f = () => ({ body: done })",

@@ -11,7 +11,7 @@ import (
 
 // Interpreters reuse modules that governance compiled as a check. A module that differs by a byte
 // is compiled again.
-func TestWhatGovernanceCompiledIsServed(t *testing.T) {
+func TestGovernanceBytecodeIsReused(t *testing.T) {
 	emptyCache(t)
 	source := []byte("export function f() { return { body: 1 } }")
 	fixture.Must(Compile(context.Background(),
@@ -24,7 +24,7 @@ func TestWhatGovernanceCompiledIsServed(t *testing.T) {
 		text string
 		same bool
 	}{{string(source), true}, {"export function f() { return { body: 2 } }", false}} {
-		cache := loading{&codeCache{}, func(string) ([]byte, bool) {
+		cache := moduleLoader{&codeCache{}, func(string) ([]byte, bool) {
 			return []byte(c.text), true
 		}, nil}
 		cache.mu.code = map[string][]byte{}
@@ -33,7 +33,7 @@ func TestWhatGovernanceCompiledIsServed(t *testing.T) {
 			t.Errorf("%q: found %v", c.text, ok)
 		}
 	}
-	apps := AppsOf(t)
+	apps := NewTestApps(t)
 	host := &Host{Tx: kv.NewMemory().Begin()}
 	changed := Sources{"/m.js": "export function f() { return { body: 2 } }"}
 	out, err := apps.Call(context.Background(), F, changed,
@@ -46,9 +46,9 @@ func TestWhatGovernanceCompiledIsServed(t *testing.T) {
 	}
 }
 
-// TestWhatWasCompiledIsNotCompiledAgain: the check reuses them too, for example when a vote runs
+// TestCompileCheckUsesCodeCache: the check reuses them too, for example when a vote runs
 // again after a conflict.
-func TestWhatWasCompiledIsNotCompiledAgain(t *testing.T) {
+func TestCompileCheckUsesCodeCache(t *testing.T) {
 	emptyCache(t)
 	sources := map[string][]byte{
 		"/a.js": []byte("import { b } from './b.js'; export const a = b"),

@@ -22,50 +22,50 @@ const (
 // jsonName is the file name in a SyntaxError of bufToJsonCompatible.
 const jsonName = "<json>"
 
-var convertFunctions = []function{
-	fn("strToBuf", 1, exactly(1, strToBuf)),
-	fn("bufToStr", 1, exactly(1, bufToStr)),
-	fn("jsonCompatibleToBuf", 1, exactly(1, jsonCompatibleToBuf)),
-	fn("bufToJsonCompatible", 1, exactly(1, bufToJSONCompatible)),
-	fn("enableUntrustedDateTime", 1, exactly(1, enableUntrustedDateTime)),
-	fn("enableMetricsLogging", 1, exactly(1, impurely(enableMetricsLogging))),
-	fn("pemToId", 1, exactly(1, pemToID)),
-	fn("tcbHexToPolicy", 2, exactly(2, tcbHexToPolicy)),
+var convertFunctions = []hostFunction{
+	newHostFunction("strToBuf", 1, requireArgs(1, strToBuf)),
+	newHostFunction("bufToStr", 1, requireArgs(1, bufToStr)),
+	newHostFunction("jsonCompatibleToBuf", 1, requireArgs(1, jsonCompatibleToBuf)),
+	newHostFunction("bufToJsonCompatible", 1, requireArgs(1, bufToJSONCompatible)),
+	newHostFunction("enableUntrustedDateTime", 1, requireArgs(1, enableUntrustedDateTime)),
+	newHostFunction("enableMetricsLogging", 1, requireArgs(1, markImpure(enableMetricsLogging))),
+	newHostFunction("pemToId", 1, requireArgs(1, pemToID)),
+	newHostFunction("tcbHexToPolicy", 2, requireArgs(2, tcbHexToPolicy)),
 }
 
-// textOf returns ToString(v); !ok means that an exception is pending.
-func textOf(i *runtime.Isolate, v runtime.Value) (string, bool) {
+// toText returns ToString(v); !ok means that an exception is pending.
+func toText(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	s, ok := i.Text(v)
-	return crossing(i, s), ok
+	return cutLegacyNUL(i, s), ok
 }
 
-// crossing returns a text as it leaves the script: whole, unless the script is a legacy one.
-func crossing(i *runtime.Isolate, s string) string {
-	if k := strings.IndexByte(s, 0); k >= 0 && legacyValues(i) {
+// cutLegacyNUL returns a text as it leaves the script: whole, unless the script is a legacy one.
+func cutLegacyNUL(i *runtime.Isolate, s string) string {
+	if k := strings.IndexByte(s, 0); k >= 0 && usesLegacyValues(i) {
 		return s[:k]
 	}
 	return s
 }
 
-// pemOf returns a key or a certificate. An object is refused: as a text, every buffer is the same.
-func pemOf(i *runtime.Isolate, v runtime.Value) (string, bool) {
-	if v.IsObject() && !legacyValues(i) {
+// toPEM returns a key or a certificate. An object is refused: as a text, every buffer is the same.
+func toPEM(i *runtime.Isolate, v runtime.Value) (string, bool) {
+	if v.IsObject() && !usesLegacyValues(i) {
 		i.Throw(runtime.TypeError, wantString)
 		return "", false
 	}
-	return textOf(i, v)
+	return toText(i, v)
 }
 
-// arguments reads the arguments of a call in turn. After the first error, whose exception is then
+// argReader reads the arguments of a call in turn. After the first error, whose exception is then
 // pending, it reads no more.
-type arguments struct {
+type argReader struct {
 	i      *runtime.Isolate
 	values []runtime.Value
 	failed bool
 }
 
-// take converts argument n, unless an earlier one has failed.
-func take[T any](a *arguments, n int, read func(*runtime.Isolate,
+// readArg converts argument n, unless an earlier one has failed.
+func readArg[T any](a *argReader, n int, read func(*runtime.Isolate,
 	runtime.Value) (T, bool)) (out T) {
 	if a.failed {
 		return out
@@ -75,14 +75,14 @@ func take[T any](a *arguments, n int, read func(*runtime.Isolate,
 	return out
 }
 
-func (a *arguments) text(n int) string  { return take(a, n, textOf) }
-func (a *arguments) pem(n int) string   { return take(a, n, pemOf) }
-func (a *arguments) bytes(n int) []byte { return take(a, n, bytesOf) }
-func (a *arguments) json(n int) []byte  { return take(a, n, jsonOf) }
-func (a *arguments) days(n int) uint64  { return take(a, n, days) }
+func (a *argReader) readText(n int) string  { return readArg(a, n, toText) }
+func (a *argReader) readPEM(n int) string   { return readArg(a, n, toPEM) }
+func (a *argReader) readBytes(n int) []byte { return readArg(a, n, toBytes) }
+func (a *argReader) readJSON(n int) []byte  { return readArg(a, n, toJSON) }
+func (a *argReader) readDays(n int) uint64  { return readArg(a, n, toDays) }
 
-// given reports whether an optional argument is present and not undefined.
-func (a *arguments) given(n int) bool { return n < len(a.values) && !a.values[n].IsUndefined() }
+// isGiven reports whether an optional argument is present and not undefined.
+func (a *argReader) isGiven(n int) bool { return n < len(a.values) && !a.values[n].IsUndefined() }
 
 func strToBuf(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	if !args[0].IsString() {
@@ -98,7 +98,7 @@ func textBuffer(i *runtime.Isolate, v runtime.Value) runtime.Value {
 	if !ok {
 		return runtime.Exception
 	}
-	if k := bytes.IndexByte(b, 0); k >= 0 && legacyValues(i) {
+	if k := bytes.IndexByte(b, 0); k >= 0 && usesLegacyValues(i) {
 		b = b[:k]
 	}
 	return i.NewBuffer(b)
@@ -113,7 +113,7 @@ func bufToStr(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime
 }
 
 func jsonCompatibleToBuf(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	s := stringify(i, args[0])
+	s := stringifyJSON(i, args[0])
 	defer i.Free(s)
 	switch {
 	case s.IsException():
@@ -132,9 +132,9 @@ func bufToJSONCompatible(i *runtime.Isolate, _ runtime.Value, args []runtime.Val
 	return parseJSON(i, b, jsonName)
 }
 
-// rewording replaces texts of JSON errors by those of CCF's engine release, in errors that host
-// functions pass on.
-var rewording = map[string]string{
+// ccfJSONMessages replaces texts of JSON errors by those of CCF's engine release, in errors that
+// host functions pass on.
+var ccfJSONMessages = map[string]string{
 	"Unexpected end of JSON input":            "unexpected end of input",
 	"Bad UTF-8 sequence":                      "invalid UTF-8 sequence",
 	"Bad control character in string literal": "invalid character in a JSON string",
@@ -144,13 +144,13 @@ var rewording = map[string]string{
 
 var nameMessage = runtime.NewName("message")
 
-// reword changes the message of the pending exception.
-func reword(i *runtime.Isolate) runtime.Value {
+// rethrowWithCCFMessage changes the message of the pending exception.
+func rethrowWithCCFMessage(i *runtime.Isolate) runtime.Value {
 	e := i.Exception()
 	if i.IsError(e) {
 		m := i.Get(e, nameMessage)
-		if text, ok := i.Text(m); ok && m.IsString() && rewording[text] != "" {
-			i.Define(e, nameMessage, i.String(rewording[text]),
+		if text, ok := i.Text(m); ok && m.IsString() && ccfJSONMessages[text] != "" {
+			i.Define(e, nameMessage, i.String(ccfJSONMessages[text]),
 				runtime.Writable|runtime.Configurable)
 		}
 		i.Free(m)
@@ -159,20 +159,20 @@ func reword(i *runtime.Isolate) runtime.Value {
 }
 
 func parseJSON(i *runtime.Isolate, text []byte, name string) runtime.Value {
-	if v, ok := readJSON(i, text); ok {
+	if v, ok := tryParseJSON(i, text); ok {
 		return v
 	}
 	v := i.ParseJSON(text, name)
 	if v.IsException() {
-		return reword(i)
+		return rethrowWithCCFMessage(i)
 	}
 	return v
 }
 
-func stringify(i *runtime.Isolate, v runtime.Value) runtime.Value {
+func stringifyJSON(i *runtime.Isolate, v runtime.Value) runtime.Value {
 	s := i.Stringify(v)
 	if s.IsException() && !i.TimedOut() {
-		return reword(i)
+		return rethrowWithCCFMessage(i)
 	}
 	return s
 }
@@ -188,14 +188,14 @@ func enableMetricsLogging(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	if !args[0].IsBool() {
 		return i.Throw(runtime.TypeError, "First argument must be a boolean")
 	}
-	it := of(i)
-	was := it.metrics
-	it.metrics = args[0].Truth()
+	it := owningInterpreter(i)
+	was := it.logMetrics
+	it.logMetrics = args[0].Truth()
 	return runtime.Bool(was)
 }
 
 func pemToID(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	text, ok := pemOf(i, args[0])
+	text, ok := toPEM(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}
@@ -217,8 +217,8 @@ var (
 )
 
 func tcbHexToPolicy(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	cpuid, tcb := in.text(0), in.text(1)
+	in := argReader{i: i, values: args}
+	cpuid, tcb := in.readText(0), in.readText(1)
 	if in.failed {
 		return runtime.Exception
 	}
@@ -250,7 +250,7 @@ func throwCrypto(i *runtime.Isolate, err error) runtime.Value {
 	}
 	switch e.Kind {
 	case jscrypto.HostError:
-		return of(i).fatal(e.Message)
+		return owningInterpreter(i).throwHostError(e.Message)
 	case jscrypto.TypeError:
 		return i.Throw(runtime.TypeError, e.Message)
 	case jscrypto.RangeError:

@@ -25,37 +25,39 @@ var (
 	namePublicKey  = runtime.NewName("publicKey")
 )
 
-var cryptoFunctions = []function{
-	fn("sign", 3, exactly(3, impurely(cryptoSign))),
-	fn("verifySignature", 4, exactly(4, cryptoVerify)),
-	fn("pubPemToJwk", 1, pemToJWK(jscrypto.ECPublic)),
-	fn("pemToJwk", 1, pemToJWK(jscrypto.ECPrivate)),
-	fn("pubRsaPemToJwk", 1, pemToJWK(jscrypto.RSAPublic)),
-	fn("rsaPemToJwk", 1, pemToJWK(jscrypto.RSAPrivate)),
-	fn("pubEddsaPemToJwk", 1, pemToJWK(jscrypto.EdDSAPublic)),
-	fn("eddsaPemToJwk", 1, pemToJWK(jscrypto.EdDSAPrivate)),
-	fn("pubJwkToPem", 1, jwkToPEM(jscrypto.ECPublic)),
-	fn("jwkToPem", 1, jwkToPEM(jscrypto.ECPrivate)),
-	fn("pubRsaJwkToPem", 1, jwkToPEM(jscrypto.RSAPublic)),
-	fn("rsaJwkToPem", 1, jwkToPEM(jscrypto.RSAPrivate)),
-	fn("pubEddsaJwkToPem", 1, jwkToPEM(jscrypto.EdDSAPublic)),
-	fn("eddsaJwkToPem", 1, jwkToPEM(jscrypto.EdDSAPrivate)),
-	fn("generateAesKey", 1, exactly(1, impurely(generateAES))),
-	fn("generateRsaKeyPair", 1, oneOrTwo(impurely(generateRSA))),
-	fn("generateEcdsaKeyPair", 1, exactly(1,
-		impurely(generatePair(jscrypto.GenerateECDSAKeyPair)))),
-	fn("generateEddsaKeyPair", 1, exactly(1,
-		impurely(generatePair(jscrypto.GenerateEdDSAKeyPair)))),
-	fn("wrapKey", 3, exactly(3, impurely(wrapKey))),
-	fn("unwrapKey", 3, exactly(3, unwrapKey)),
-	fn("digest", 2, exactly(2, cryptoDigest)),
-	fn("isValidX509CertBundle", 1, certificateTest(jscrypto.IsValidX509CertBundle)),
-	fn("isValidX509CertChain", 2, exactly(2, impurely(validChain))),
-	fn("isValidX509RootCACert", 1, certificateTest(jscrypto.IsValidX509RootCACert)),
+var cryptoFunctions = []hostFunction{
+	newHostFunction("sign", 3, requireArgs(3, markImpure(cryptoSign))),
+	newHostFunction("verifySignature", 4, requireArgs(4, cryptoVerify)),
+	newHostFunction("pubPemToJwk", 1, pemToJWK(jscrypto.ECPublic)),
+	newHostFunction("pemToJwk", 1, pemToJWK(jscrypto.ECPrivate)),
+	newHostFunction("pubRsaPemToJwk", 1, pemToJWK(jscrypto.RSAPublic)),
+	newHostFunction("rsaPemToJwk", 1, pemToJWK(jscrypto.RSAPrivate)),
+	newHostFunction("pubEddsaPemToJwk", 1, pemToJWK(jscrypto.EdDSAPublic)),
+	newHostFunction("eddsaPemToJwk", 1, pemToJWK(jscrypto.EdDSAPrivate)),
+	newHostFunction("pubJwkToPem", 1, jwkToPEM(jscrypto.ECPublic)),
+	newHostFunction("jwkToPem", 1, jwkToPEM(jscrypto.ECPrivate)),
+	newHostFunction("pubRsaJwkToPem", 1, jwkToPEM(jscrypto.RSAPublic)),
+	newHostFunction("rsaJwkToPem", 1, jwkToPEM(jscrypto.RSAPrivate)),
+	newHostFunction("pubEddsaJwkToPem", 1, jwkToPEM(jscrypto.EdDSAPublic)),
+	newHostFunction("eddsaJwkToPem", 1, jwkToPEM(jscrypto.EdDSAPrivate)),
+	newHostFunction("generateAesKey", 1, requireArgs(1, markImpure(generateAES))),
+	newHostFunction("generateRsaKeyPair", 1, requireOneOrTwoArgs(markImpure(generateRSA))),
+	newHostFunction("generateEcdsaKeyPair", 1, requireArgs(1,
+		markImpure(generatePair(jscrypto.GenerateECDSAKeyPair)))),
+	newHostFunction("generateEddsaKeyPair", 1, requireArgs(1,
+		markImpure(generatePair(jscrypto.GenerateEdDSAKeyPair)))),
+	newHostFunction("wrapKey", 3, requireArgs(3, markImpure(wrapKey))),
+	newHostFunction("unwrapKey", 3, requireArgs(3, unwrapKey)),
+	newHostFunction("digest", 2, requireArgs(2, cryptoDigest)),
+	newHostFunction("isValidX509CertBundle", 1,
+		certificatePredicate(jscrypto.IsValidX509CertBundle)),
+	newHostFunction("isValidX509CertChain", 2, requireArgs(2, markImpure(isValidCertChain))),
+	newHostFunction("isValidX509RootCACert", 1,
+		certificatePredicate(jscrypto.IsValidX509RootCACert)),
 }
 
-// oneOrTwo refuses other numbers of arguments.
-func oneOrTwo(f runtime.HostFunc) runtime.HostFunc {
+// requireOneOrTwoArgs refuses other numbers of arguments.
+func requireOneOrTwoArgs(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		if n := len(args); n != 1 && n != 2 {
 			return i.Throw(runtime.TypeError, "Passed "+itoa(n)+" arguments, but expected 1 or 2")
@@ -64,9 +66,9 @@ func oneOrTwo(f runtime.HostFunc) runtime.HostFunc {
 	}
 }
 
-// bytesOf returns a copy of a buffer argument; !ok means that an exception is pending. It is a copy
+// toBytes returns a copy of a buffer argument; !ok means that an exception is pending. It is a copy
 // because reading later arguments may run script code.
-func bytesOf(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
+func toBytes(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
 	b, ok := i.Buffer(v)
 	if !ok {
 		i.Throw(runtime.TypeError, wantCryptoBuffer)
@@ -75,18 +77,18 @@ func bytesOf(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
 	return append([]byte{}, b...), true
 }
 
-// field returns ToString of a property.
-func field(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (string, bool) {
+// textProperty returns ToString of a property.
+func textProperty(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (string, bool) {
 	v := i.Get(obj, name)
 	defer i.Free(v)
 	if v.IsException() {
 		return "", false
 	}
-	return textOf(i, v)
+	return toText(i, v)
 }
 
-// number returns a property that is a number, and 0 for any other value.
-func number(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (int64, bool) {
+// numberProperty returns a property that is a number, and 0 for any other value.
+func numberProperty(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (int64, bool) {
 	v := i.Get(obj, name)
 	defer i.Free(v)
 	switch {
@@ -98,34 +100,34 @@ func number(i *runtime.Isolate, obj runtime.Value, name runtime.Name) (int64, bo
 	return i.ToInt64(v)
 }
 
-func signAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.SignAlgorithm, ok bool) {
-	if alg.Name, ok = field(i, v, nameName); !ok {
+func toSignAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.SignAlgorithm, ok bool) {
+	if alg.Name, ok = textProperty(i, v, nameName); !ok {
 		return alg, false
 	}
-	if alg.Hash, ok = field(i, v, nameHash); !ok {
+	if alg.Hash, ok = textProperty(i, v, nameHash); !ok {
 		return alg, false
 	}
-	alg.SaltLength, ok = number(i, v, nameSaltLength)
+	alg.SaltLength, ok = numberProperty(i, v, nameSaltLength)
 	return alg, ok
 }
 
 func cryptoSign(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	alg, readKey := take(&in, 0, signAlgorithm), pemOf
+	in := argReader{i: i, values: args}
+	alg, readKey := readArg(&in, 0, toSignAlgorithm), toPEM
 	if alg.Name == "HMAC" {
-		readKey = hmacKey
+		readKey = toHMACKey
 	}
-	key, data := take(&in, 1, readKey), in.bytes(2)
+	key, data := readArg(&in, 1, readKey), in.readBytes(2)
 	if in.failed {
 		return runtime.Exception
 	}
-	return resultOf(i, alg.Name)(jscrypto.Sign(rand.Reader, alg, key, data))
+	return cryptoResultConverter(i, alg.Name)(jscrypto.Sign(rand.Reader, alg, key, data))
 }
 
-// hmacKey returns the bytes of a text, a buffer or a view.
-func hmacKey(i *runtime.Isolate, v runtime.Value) (string, bool) {
-	if v.IsString() || legacyValues(i) {
-		return textOf(i, v)
+// toHMACKey returns the bytes of a text, a buffer or a view.
+func toHMACKey(i *runtime.Isolate, v runtime.Value) (string, bool) {
+	if v.IsString() || usesLegacyValues(i) {
+		return toText(i, v)
 	}
 	b, ok := v.Bytes()
 	if !ok {
@@ -134,8 +136,8 @@ func hmacKey(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	return string(b), ok
 }
 
-// bufferOr turns a result of package jscrypto into an ArrayBuffer or an exception.
-func bufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
+// bufferOrThrow turns a result of package jscrypto into an ArrayBuffer or an exception.
+func bufferOrThrow(i *runtime.Isolate) func([]byte, error) runtime.Value {
 	return func(b []byte, err error) runtime.Value {
 		if err != nil {
 			return throwCrypto(i, err)
@@ -145,20 +147,21 @@ func bufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
 }
 
 func cryptoVerify(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	alg, key, signature, data := take(&in, 0, signAlgorithm), in.pem(1), in.bytes(2), in.bytes(3)
+	in := argReader{i: i, values: args}
+	alg, key, signature, data := readArg(&in, 0, toSignAlgorithm), in.readPEM(1), in.readBytes(2),
+		in.readBytes(3)
 	if in.failed {
 		return runtime.Exception
 	}
-	good, err := jscrypto.VerifySignature(alg, key, signature, data)
+	valid, err := jscrypto.VerifySignature(alg, key, signature, data)
 	if err != nil {
 		return throwCrypto(i, err)
 	}
-	return runtime.Bool(good)
+	return runtime.Bool(valid)
 }
 
 func cryptoDigest(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	alg, ok := textOf(i, args[0])
+	alg, ok := toText(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}
@@ -166,17 +169,18 @@ func cryptoDigest(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) run
 	if !ok {
 		return i.Throw(runtime.TypeError, wantCryptoBuffer)
 	}
-	return bufferOr(i)(jscrypto.Digest(alg, data))
+	return bufferOrThrow(i)(jscrypto.Digest(alg, data))
 }
 
 // pemToJWK serves one of the six conversions. A kid argument is converted to a text, even if it is
 // undefined.
 func pemToJWK(form jscrypto.KeyForm) runtime.HostFunc {
-	return oneOrTwo(func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-		in := arguments{i: i, values: args}
-		pem, kid := in.pem(0), (*string)(nil)
+	return requireOneOrTwoArgs(func(i *runtime.Isolate, _ runtime.Value,
+		args []runtime.Value) runtime.Value {
+		in := argReader{i: i, values: args}
+		pem, kid := in.readPEM(0), (*string)(nil)
 		if len(args) == 2 {
-			text := in.text(1)
+			text := in.readText(1)
 			kid = &text
 		}
 		if in.failed {
@@ -193,9 +197,9 @@ func pemToJWK(form jscrypto.KeyForm) runtime.HostFunc {
 // jwkToPEM serves one of the six conversions. A value without JSON gives "", like every other bad
 // input.
 func jwkToPEM(form jscrypto.KeyForm) runtime.HostFunc {
-	return exactly(1, func(i *runtime.Isolate, _ runtime.Value,
+	return requireArgs(1, func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
-		jwk, ok := jsonOf(i, args[0])
+		jwk, ok := toJSON(i, args[0])
 		if !ok {
 			i.DropException()
 		}
@@ -203,9 +207,9 @@ func jwkToPEM(form jscrypto.KeyForm) runtime.HostFunc {
 	})
 }
 
-// jsonOf returns JSON.stringify(v), nil for a value without JSON; !ok means that an exception is
+// toJSON returns JSON.stringify(v), nil for a value without JSON; !ok means that an exception is
 // pending.
-func jsonOf(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
+func toJSON(i *runtime.Isolate, v runtime.Value) ([]byte, bool) {
 	s := i.Stringify(v)
 	defer i.Free(s)
 	if s.IsException() {
@@ -223,43 +227,43 @@ func generateAES(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 		return runtime.Exception
 	}
 	noteGeneratedKey(i)
-	return randomBufferOr(i)(jscrypto.GenerateAESKey(rand.Reader, int64(bits)))
+	return recordedBufferOrThrow(i)(jscrypto.GenerateAESKey(rand.Reader, int64(bits)))
 }
 
 func generateRSA(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	bits, exponent := take(&in, 0, (*runtime.Isolate).ToInt32), int32(0)
+	in := argReader{i: i, values: args}
+	bits, exponent := readArg(&in, 0, (*runtime.Isolate).ToInt32), int32(0)
 	if len(args) == 2 {
-		exponent = take(&in, 1, (*runtime.Isolate).ToInt32)
+		exponent = readArg(&in, 1, (*runtime.Isolate).ToInt32)
 	}
 	if in.failed {
 		return runtime.Exception
 	}
-	return pairOr(i)(jscrypto.GenerateRSAKeyPair(rand.Reader, int64(bits), int64(exponent)))
+	return keyPairOrThrow(i)(jscrypto.GenerateRSAKeyPair(rand.Reader, int64(bits), int64(exponent)))
 }
 
 // generatePair serves the generators that take the name of a curve.
 func generatePair(generate func(io.Reader, string) (jscrypto.KeyPair, error)) runtime.HostFunc {
 	return func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-		curve, ok := textOf(i, args[0])
+		curve, ok := toText(i, args[0])
 		if !ok {
 			return runtime.Exception
 		}
-		return pairOr(i)(generate(rand.Reader, curve))
+		return keyPairOrThrow(i)(generate(rand.Reader, curve))
 	}
 }
 
-func pairOr(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Value {
+func keyPairOrThrow(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Value {
 	return func(p jscrypto.KeyPair, err error) runtime.Value {
 		if err != nil {
 			return throwCrypto(i, err)
 		}
 		noteGeneratedKey(i)
-		private, ok := recorded(i, []byte(p.PrivateKey))
+		private, ok := recordOrReplay(i, []byte(p.PrivateKey))
 		if !ok {
 			return runtime.Exception
 		}
-		public, ok := recorded(i, []byte(p.PublicKey))
+		public, ok := recordOrReplay(i, []byte(p.PublicKey))
 		if !ok {
 			return runtime.Exception
 		}
@@ -270,11 +274,11 @@ func pairOr(i *runtime.Isolate) func(jscrypto.KeyPair, error) runtime.Value {
 	}
 }
 
-func wrapAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.WrapAlgorithm, ok bool) {
-	if alg.Name, ok = field(i, v, nameName); !ok {
+func toWrapAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.WrapAlgorithm, ok bool) {
+	if alg.Name, ok = textProperty(i, v, nameName); !ok {
 		return alg, false
 	}
-	if alg.AESKeySize, ok = number(i, v, nameAESKeySize); !ok {
+	if alg.AESKeySize, ok = numberProperty(i, v, nameAESKeySize); !ok {
 		return alg, false
 	}
 	label := i.Get(v, nameLabel)
@@ -285,7 +289,7 @@ func wrapAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.WrapAlgori
 	b, ok := i.Buffer(label)
 	if ok {
 		alg.Label = append([]byte{}, b...)
-	} else if !label.IsUndefined() && !label.IsNull() && !legacyValues(i) {
+	} else if !label.IsUndefined() && !label.IsNull() && !usesLegacyValues(i) {
 		i.Throw(runtime.TypeError, "label must be an ArrayBuffer")
 		return alg, false
 	}
@@ -293,28 +297,28 @@ func wrapAlgorithm(i *runtime.Isolate, v runtime.Value) (alg jscrypto.WrapAlgori
 }
 
 func wrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	key, wrapping, alg := in.bytes(0), in.bytes(1), take(&in, 2, wrapAlgorithm)
+	in := argReader{i: i, values: args}
+	key, wrapping, alg := in.readBytes(0), in.readBytes(1), readArg(&in, 2, toWrapAlgorithm)
 	if in.failed {
 		return runtime.Exception
 	}
-	return resultOf(i, alg.Name)(jscrypto.WrapKey(rand.Reader, key, wrapping, alg))
+	return cryptoResultConverter(i, alg.Name)(jscrypto.WrapKey(rand.Reader, key, wrapping, alg))
 }
 
 func unwrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	key, wrapping, alg := in.bytes(0), in.bytes(1), take(&in, 2, wrapAlgorithm)
+	in := argReader{i: i, values: args}
+	key, wrapping, alg := in.readBytes(0), in.readBytes(1), readArg(&in, 2, toWrapAlgorithm)
 	if in.failed {
 		return runtime.Exception
 	}
-	return bufferOr(i)(jscrypto.UnwrapKey(key, wrapping, alg))
+	return bufferOrThrow(i)(jscrypto.UnwrapKey(key, wrapping, alg))
 }
 
-// certificateTest serves the functions that judge one text with certificates.
-func certificateTest(valid func(pem string) bool) runtime.HostFunc {
-	return exactly(1, func(i *runtime.Isolate, _ runtime.Value,
+// certificatePredicate serves the functions that judge one text with certificates.
+func certificatePredicate(valid func(pem string) bool) runtime.HostFunc {
+	return requireArgs(1, func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
-		text, ok := textOf(i, args[0])
+		text, ok := toText(i, args[0])
 		if !ok {
 			return runtime.Exception
 		}
@@ -322,17 +326,17 @@ func certificateTest(valid func(pem string) bool) runtime.HostFunc {
 	})
 }
 
-func validChain(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	chain, trusted := in.pem(0), in.pem(1)
+func isValidCertChain(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+	in := argReader{i: i, values: args}
+	chain, trusted := in.readPEM(0), in.readPEM(1)
 	if in.failed {
 		return runtime.Exception
 	}
 	return runtime.Bool(jscrypto.IsValidX509CertChain(chain, trusted, scriptTime(i)))
 }
 
-var snpFunctions = []function{
-	fn("verifySnpAttestation", 4, between(2, 4, impurely(verifySNP))),
+var snpFunctions = []hostFunction{
+	newHostFunction("verifySnpAttestation", 4, requireArgsBetween(2, 4, markImpure(verifySNP))),
 }
 
 // Names of the result of verifySnpAttestation.
@@ -351,15 +355,15 @@ var (
 const snpReportSize = 1184
 
 func verifySNP(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	in := arguments{i: i, values: args}
-	evidence, endorsements := in.bytes(0), in.bytes(1)
+	in := argReader{i: i, values: args}
+	evidence, endorsements := in.readBytes(0), in.readBytes(1)
 	var uvm []byte
-	if in.given(2) {
-		uvm = in.bytes(2)
+	if in.isGiven(2) {
+		uvm = in.readBytes(2)
 	}
 	var tcb *string
-	if in.given(3) {
-		text := in.text(3)
+	if in.isGiven(3) {
+		text := in.readText(3)
 		tcb = &text
 	}
 	if in.failed {
@@ -370,11 +374,11 @@ func verifySNP(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 			"Input SEV-SNP attestation report is not of expected size "+
 				itoa(snpReportSize)+": "+itoa(len(evidence)))
 	}
-	v := of(i).call.host.SNP
+	v := owningInterpreter(i).call.host.SNP
 	if v == nil {
 		return i.Throw(runtime.RangeError, "SEV-SNP attestations cannot be verified here")
 	}
-	if timed, ok := v.(TimedSNPVerifier); ok && of(i).call.host.Record != nil {
+	if timed, ok := v.(TimedSNPVerifier); ok && owningInterpreter(i).call.host.Record != nil {
 		v = timed.At(scriptTime(i))
 	}
 	r, err := v.VerifySNP(evidence, endorsements, uvm, tcb)
@@ -419,32 +423,37 @@ const (
 	snpSignature
 )
 
-func snp(name string, offset, size int, kind snpKind) snpField {
+func newSNPField(name string, offset, size int, kind snpKind) snpField {
 	return snpField{runtime.NewName(name), offset, size, kind}
 }
 
 // snpLayout is the attestation report of the SEV-SNP firmware ABI, table ATTESTATION_REPORT, in
 // CCF's order.
 var snpLayout = []snpField{
-	snp("version", 0x000, 4, snpNumber), snp("guest_svn", 0x004, 4, snpNumber),
-	snp("policy", 0x008, 8, snpPolicy),
-	snp("family_id", 0x010, 16, snpBytes), snp("image_id", 0x020, 16, snpBytes),
-	snp("vmpl", 0x030, 4, snpNumber), snp("signature_algo", 0x034, 4, snpNumber),
-	snp("platform_version", 0x038, 8, snpTCB),
-	snp("platform_info", 0x040, 8, snpPlatform), snp("flags", 0x048, 4, snpFlags),
-	snp("report_data", 0x050, 64, snpBytes), snp("measurement", 0x090, 48, snpBytes),
-	snp("host_data", 0x0C0, 32, snpBytes), snp("id_key_digest", 0x0E0, 48, snpBytes),
-	snp("author_key_digest", 0x110, 48, snpBytes),
-	snp("report_id", 0x140, 32, snpBytes), snp("report_id_ma", 0x160, 32, snpBytes),
-	snp("reported_tcb", 0x180, 8, snpTCB),
-	snp("cpuid_fam_id", 0x188, 1, snpNumber), snp("cpuid_mod_id", 0x189, 1, snpNumber),
-	snp("cpuid_step", 0x18A, 1, snpNumber),
-	snp("chip_id", 0x1A0, 64, snpBytes), snp("committed_tcb", 0x1E0, 8, snpTCB),
-	snp("current_minor", 0x1E9, 1, snpNumber), snp("current_build", 0x1E8, 1, snpNumber),
-	snp("current_major", 0x1EA, 1, snpNumber),
-	snp("committed_build", 0x1EC, 1, snpNumber), snp("committed_minor", 0x1ED, 1, snpNumber),
-	snp("committed_major", 0x1EE, 1, snpNumber),
-	snp("launch_tcb", 0x1F0, 8, snpTCB), snp("signature", 0x2A0, 144, snpSignature),
+	newSNPField("version", 0x000, 4, snpNumber), newSNPField("guest_svn", 0x004, 4, snpNumber),
+	newSNPField("policy", 0x008, 8, snpPolicy),
+	newSNPField("family_id", 0x010, 16, snpBytes), newSNPField("image_id", 0x020, 16, snpBytes),
+	newSNPField("vmpl", 0x030, 4, snpNumber), newSNPField("signature_algo", 0x034, 4, snpNumber),
+	newSNPField("platform_version", 0x038, 8, snpTCB),
+	newSNPField("platform_info", 0x040, 8, snpPlatform), newSNPField("flags", 0x048, 4, snpFlags),
+	newSNPField("report_data", 0x050, 64, snpBytes),
+	newSNPField("measurement", 0x090, 48, snpBytes),
+	newSNPField("host_data", 0x0C0, 32, snpBytes),
+	newSNPField("id_key_digest", 0x0E0, 48, snpBytes),
+	newSNPField("author_key_digest", 0x110, 48, snpBytes),
+	newSNPField("report_id", 0x140, 32, snpBytes), newSNPField("report_id_ma", 0x160, 32, snpBytes),
+	newSNPField("reported_tcb", 0x180, 8, snpTCB),
+	newSNPField("cpuid_fam_id", 0x188, 1, snpNumber),
+	newSNPField("cpuid_mod_id", 0x189, 1, snpNumber),
+	newSNPField("cpuid_step", 0x18A, 1, snpNumber),
+	newSNPField("chip_id", 0x1A0, 64, snpBytes), newSNPField("committed_tcb", 0x1E0, 8, snpTCB),
+	newSNPField("current_minor", 0x1E9, 1, snpNumber),
+	newSNPField("current_build", 0x1E8, 1, snpNumber),
+	newSNPField("current_major", 0x1EA, 1, snpNumber),
+	newSNPField("committed_build", 0x1EC, 1, snpNumber), newSNPField("committed_minor", 0x1ED, 1,
+		snpNumber),
+	newSNPField("committed_major", 0x1EE, 1, snpNumber),
+	newSNPField("launch_tcb", 0x1F0, 8, snpTCB), newSNPField("signature", 0x2A0, 144, snpSignature),
 }
 
 func snpReport(i *runtime.Isolate, report []byte) runtime.Value {
@@ -455,19 +464,19 @@ func snpReport(i *runtime.Isolate, report []byte) runtime.Value {
 		case snpBytes:
 			i.Set(obj, f.name, i.NewBuffer(b))
 		case snpNumber:
-			i.Set(obj, f.name, runtime.Int64(int64(little(b))))
+			i.Set(obj, f.name, runtime.Int64(int64(littleEndianUint(b))))
 		case snpPlatform:
-			v := snpBits(i, little(b), snpPlatformBits)
+			v := snpBits(i, littleEndianUint(b), snpPlatformBits)
 			i.Set(obj, namePlatformInfoMisspelt, v)
 			i.Set(obj, namePlatformInfo, runtime.Dup(v))
 		case snpPolicy:
-			i.Set(obj, f.name, snpBits(i, little(b), snpPolicyBits))
+			i.Set(obj, f.name, snpBits(i, littleEndianUint(b), snpPolicyBits))
 		case snpFlags:
-			i.Set(obj, f.name, snpBits(i, little(b), snpFlagBits))
+			i.Set(obj, f.name, snpBits(i, littleEndianUint(b), snpFlagBits))
 		case snpTCB:
 			// The TypeScript declarations have an object here. CCF returns a text since it supports
 			// processors with another layout.
-			i.Set(obj, f.name, i.String(fmt.Sprintf("%016x", little(b))))
+			i.Set(obj, f.name, i.String(fmt.Sprintf("%016x", littleEndianUint(b))))
 		case snpSignature:
 			v := i.NewObject()
 			i.Set(v, nameSignatureR, i.NewBuffer(b[:72]))
@@ -513,7 +522,7 @@ func snpBits(i *runtime.Isolate, n uint64, fields []bitField) runtime.Value {
 	return obj
 }
 
-func little(b []byte) uint64 {
+func littleEndianUint(b []byte) uint64 {
 	var whole [8]byte
 	copy(whole[:], b)
 	return binary.LittleEndian.Uint64(whole[:])

@@ -8,7 +8,7 @@ func (a *Apps) Idle() int {
 	defer a.mu.Unlock()
 	n := 0
 	for _, g := range a.mu.generations {
-		n += g.idles
+		n += g.idleCount
 	}
 	return n
 }
@@ -16,7 +16,7 @@ func (a *Apps) Idle() int {
 // NewScriptsWithin is like NewScripts with other least limits.
 func NewScriptsWithin(floor Limits) *Scripts {
 	s := NewScripts()
-	s.floor = floor
+	s.minLimits = floor
 	return s
 }
 

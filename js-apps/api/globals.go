@@ -28,51 +28,51 @@ var (
 	nameUnderProto = runtime.NewName("__proto__")
 )
 
-// function is one host function as it is installed.
-type function struct {
+// hostFunction is one host function as it is installed.
+type hostFunction struct {
 	name runtime.Name
 	id   runtime.FuncID
 	args int // Function.length
 }
 
-func fn(name string, args int, f runtime.HostFunc) function {
-	return function{runtime.NewName(name), runtime.Register(f), args}
+func newHostFunction(name string, args int, f runtime.HostFunc) hostFunction {
+	return hostFunction{runtime.NewName(name), runtime.Register(f), args}
 }
 
-// exactly refuses any other number of arguments, with CCF's text.
-func exactly(n int, f runtime.HostFunc) runtime.HostFunc {
-	return between(n, n, f)
+// requireArgs refuses any other number of arguments, with CCF's text.
+func requireArgs(n int, f runtime.HostFunc) runtime.HostFunc {
+	return requireArgsBetween(n, n, f)
 }
 
-// between refuses fewer or more arguments, with CCF's text.
-func between(least, most int, f runtime.HostFunc) runtime.HostFunc {
+// requireArgsBetween refuses fewer or more arguments, with CCF's text.
+func requireArgsBetween(lo, hi int, f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
-		if n := len(args); n < least || n > most {
-			return i.Throw(runtime.TypeError, countError(n, least, most))
+		if n := len(args); n < lo || n > hi {
+			return i.Throw(runtime.TypeError, argCountMessage(n, lo, hi))
 		}
 		return f(i, this, args)
 	}
 }
 
-func countError(n, least, most int) string {
+func argCountMessage(n, lo, hi int) string {
 	text := "Passed " + itoa(n) + " arguments, but expected "
-	if least == most {
-		return text + itoa(least)
+	if lo == hi {
+		return text + itoa(lo)
 	}
-	return text + "between " + itoa(least) + " and " + itoa(most)
+	return text + "between " + itoa(lo) + " and " + itoa(hi)
 }
 
-// impurely marks a function whose result depends on the request. A module that calls it while
+// markImpure marks a function whose result depends on the request. A module that calls it while
 // loading is loaded again for each request.
-func impurely(f runtime.HostFunc) runtime.HostFunc {
+func markImpure(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
-		of(i).impure = true
+		owningInterpreter(i).impure = true
 		return f(i, this, args)
 	}
 }
 
-// install defines functions as properties of an object, as an assignment would.
-func install(i *runtime.Isolate, obj runtime.Value, functions []function) bool {
+// installFunctions defines functions as properties of an object, as an assignment would.
+func installFunctions(i *runtime.Isolate, obj runtime.Value, functions []hostFunction) bool {
 	for _, f := range functions {
 		if !i.Set(obj, f.name, i.NewFunction(f.id, f.name, f.args)) {
 			return false
@@ -81,10 +81,10 @@ func install(i *runtime.Isolate, obj runtime.Value, functions []function) bool {
 	return true
 }
 
-// group makes an object of functions.
-func group(i *runtime.Isolate, functions []function) runtime.Value {
+// newFunctionObject makes an object of functions.
+func newFunctionObject(i *runtime.Isolate, functions []hostFunction) runtime.Value {
 	obj := i.NewObject()
-	if obj.IsException() || !install(i, obj, functions) {
+	if obj.IsException() || !installFunctions(i, obj, functions) {
 		i.Free(obj)
 		return runtime.Exception
 	}
@@ -92,7 +92,7 @@ func group(i *runtime.Isolate, functions []function) runtime.Value {
 }
 
 // installGlobals adds the globals of this kind of script.
-func (it *interp) installGlobals(gov bool) bool {
+func (it *interpreter) installGlobals(gov bool) bool {
 	i := it.iso
 	global := i.Global()
 	defer i.Free(global)
@@ -100,72 +100,73 @@ func (it *interp) installGlobals(gov bool) bool {
 	if it.ccf.IsException() || !it.installCCF(gov) {
 		return false
 	}
-	return i.Set(global, nameConsole, group(i, consoleFunctions)) &&
+	return i.Set(global, nameConsole, newFunctionObject(i, consoleFunctions)) &&
 		i.Set(global, nameCCF, runtime.Dup(it.ccf)) &&
-		i.Set(global, nameSNP, group(i, snpFunctions)) &&
+		i.Set(global, nameSNP, newFunctionObject(i, snpFunctions)) &&
 		installEntropy(i, global) &&
 		(gov && installGovDate(i, global) || !gov && installClock(i, global)) &&
-		keepFunctions(i, gov)
+		retainSharedFunctions(i, gov)
 }
 
-// keepFunctions makes the functions that requests and KV handles share.
-func keepFunctions(i *runtime.Isolate, gov bool) bool {
-	ok := i.Keep(keptSize, i.NewFunction(sizeGetter, nameSize, 0))
-	for k, m := range methods {
-		ok = ok && i.Keep(keptMethods+k, i.NewFunction(m.id, m.name, m.args))
+// retainSharedFunctions makes the functions that requests and KV handles share.
+func retainSharedFunctions(i *runtime.Isolate, gov bool) bool {
+	ok := i.Keep(sizeGetterIndex, i.NewFunction(sizeGetter, nameSize, 0))
+	for k, m := range handleMethods {
+		ok = ok && i.Keep(firstMethodIndex+k, i.NewFunction(m.id, m.name, m.args))
 	}
 	list := i.NewArray()
-	for k := range methods {
+	for k := range handleMethods {
 		ok = ok && i.Append(list, k,
-			deniedFunction(i, &methods[k], whyReadOnly, runtime.Enumerable))
+			deniedFunction(i, &handleMethods[k], readOnlyExplanation, runtime.Enumerable))
 	}
-	return ok && i.Keep(keptDenied, list) && keepPrototypes(i) && (gov || keepForms(i))
+	return ok && i.Keep(deniedMethodsIndex, list) && retainPrototypes(i) &&
+		(gov || retainTemplates(i))
 }
 
-// keepPrototypes keeps those that identify a plain object and a list.
-func keepPrototypes(i *runtime.Isolate) bool {
+// retainPrototypes keeps those that identify a plain object and a list.
+func retainPrototypes(i *runtime.Isolate) bool {
 	global := i.Global()
 	defer i.Free(global)
 	object, array := i.Get(global, nameObject), i.Get(global, nameArray)
 	defer i.Free(object)
 	defer i.Free(array)
-	return i.Keep(keptObjectProto, i.Get(object, nameProto)) &&
-		i.Keep(keptArrayProto, i.Get(array, nameProto))
+	return i.Keep(objectProtoIndex, i.Get(object, nameProto)) &&
+		i.Keep(arrayProtoIndex, i.Get(array, nameProto))
 }
 
 // installCCF adds the members of ccf that do not depend on the request, in CCF's order.
-func (it *interp) installCCF(gov bool) bool {
+func (it *interpreter) installCCF(gov bool) bool {
 	i := it.iso
-	ok := install(i, it.ccf, convertFunctions) &&
-		i.Set(it.ccf, nameCrypto, group(i, cryptoFunctions)) &&
-		i.Set(it.ccf, nameGov, group(i, govFunctions))
+	ok := installFunctions(i, it.ccf, convertFunctions) &&
+		i.Set(it.ccf, nameCrypto, newFunctionObject(i, cryptoFunctions)) &&
+		i.Set(it.ccf, nameGov, newFunctionObject(i, govFunctions))
 	if !gov {
-		ok = ok && i.Set(it.ccf, nameConsensus, group(i, consensusFunctions)) &&
-			i.Set(it.ccf, nameHistorical, group(i, historicalFunctions))
+		ok = ok && i.Set(it.ccf, nameConsensus, newFunctionObject(i, consensusFunctions)) &&
+			i.Set(it.ccf, nameHistorical, newFunctionObject(i, historicalFunctions))
 	}
 	return ok
 }
 
 // installRequestGlobals adds the members of ccf that are new for every request. A reused
 // interpreter still has the objects of earlier requests; they act on the present one.
-func (it *interp) installRequestGlobals(c *call) bool {
+func (it *interpreter) installRequestGlobals(c *callState) bool {
 	i := it.iso
-	ok := i.Set(it.ccf, nameKV, it.tables())
+	ok := i.Set(it.ccf, nameKV, it.newKVObject())
 	if c.gov {
 		if c.host.Access == GovRW {
-			ok = ok && install(i, it.ccf, applyFunctions) &&
-				i.Set(it.ccf, nameNode, group(i, nodeFunctions)) &&
-				i.Set(it.ccf, nameNetwork, group(i, networkFunctions))
+			ok = ok && installFunctions(i, it.ccf, applyFunctions) &&
+				i.Set(it.ccf, nameNode, newFunctionObject(i, nodeFunctions)) &&
+				i.Set(it.ccf, nameNetwork, newFunctionObject(i, networkFunctions))
 		}
 		return ok
 	}
-	if i.Kept(keptHandle) == (runtime.Value{}) {
-		ok = ok && it.keepHandle()
+	if i.Kept(handleTemplateIndex) == (runtime.Value{}) {
+		ok = ok && it.retainHandleTemplate()
 	}
-	return ok && i.Set(it.ccf, nameRPC, i.Copy(i.Kept(keptRPC)))
+	return ok && i.Set(it.ccf, nameRPC, i.Copy(i.Kept(rpcTemplateIndex)))
 }
 
-var randomFunction = runtime.Register(impurely(mathRandom))
+var randomFunction = runtime.Register(markImpure(mathRandom))
 
 // installEntropy replaces Math.random.
 func installEntropy(i *runtime.Isolate, global runtime.Value) bool {
@@ -177,8 +178,8 @@ func installEntropy(i *runtime.Isolate, global runtime.Value) bool {
 
 // mathRandom returns a number with 52 bits of the system's entropy, or from a recorded seed.
 func mathRandom(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	if c := of(i).call; c.host.Record != nil {
-		return runtime.Float(float64(c.seeded()>>12) / (1 << 52))
+	if c := owningInterpreter(i).call; c.host.Record != nil {
+		return runtime.Float(float64(c.nextSeededRandom()>>12) / (1 << 52))
 	}
 	var b [8]byte
 	// crypto/rand.Read never fails: it ends the process instead.
@@ -188,27 +189,27 @@ func mathRandom(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.
 
 var (
 	dateFunction = runtime.Register(newDate)
-	nowFunction  = runtime.Register(impurely(dateNow))
+	nowFunction  = runtime.Register(markImpure(dateNow))
 )
 
 // Values that an interpreter keeps for the host.
 const (
-	keptDate          = iota // the engine's own Date
-	keptNow                  // and Date.now
-	keptDateFunctions        // of the engine's own Date, for governance scripts
-	keptSize                 // the getter of KV handles
-	keptDenied               // replacements for the methods of KV handles of read-only tables
-	keptObjectProto          // Object.prototype
-	keptArrayProto           // Array.prototype
+	engineDateIndex    = iota // the engine's own Date
+	engineNowIndex            // and Date.now
+	dateFunctionsIndex        // of the engine's own Date, for governance scripts
+	sizeGetterIndex           // the getter of KV handles
+	deniedMethodsIndex        // replacements for the methods of KV handles of read-only tables
+	objectProtoIndex          // Object.prototype
+	arrayProtoIndex           // Array.prototype
 
 	// Forms, from which objects are copied.
-	keptRequest
-	keptCaller
-	keptBody
-	keptRPC
-	keptHandle
+	requestTemplateIndex
+	callerTemplateIndex
+	bodyTemplateIndex
+	rpcTemplateIndex
+	handleTemplateIndex
 
-	keptMethods // of KV handles, where they are allowed: the last ones
+	firstMethodIndex // of KV handles, where they are allowed: the last ones
 )
 
 // installClock replaces Date by a constructor that records when a module reads the time while it
@@ -226,16 +227,16 @@ func installClock(i *runtime.Isolate, global runtime.Value) bool {
 		i.Define(proto, nameCtor, runtime.Dup(wrapped), hidden) &&
 		i.Define(global, nameDate, wrapped, hidden)
 	i.Free(proto)
-	return ok && i.Keep(keptDate, runtime.Dup(original)) &&
-		i.Keep(keptNow, i.Get(original, nameNow))
+	return ok && i.Keep(engineDateIndex, runtime.Dup(original)) &&
+		i.Keep(engineNowIndex, i.Get(original, nameNow))
 }
 
 // newDate implements Date(…) and new Date(…).
 func newDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) runtime.Value {
 	if len(args) == 0 || target.IsUndefined() {
-		of(i).impure = true
+		owningInterpreter(i).impure = true
 	}
-	original := i.Kept(keptDate)
+	original := i.Kept(engineDateIndex)
 	if target.IsUndefined() {
 		return i.Call(original, runtime.Undefined, args...)
 	}
@@ -243,27 +244,28 @@ func newDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) run
 }
 
 func dateNow(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-	return i.Call(i.Kept(keptNow), this)
+	return i.Call(i.Kept(engineNowIndex), this)
 }
 
-var consoleFunctions = []function{
-	fn("log", 1, console(slog.LevelInfo)),
-	fn("info", 1, console(slog.LevelInfo)),
-	fn("warn", 1, console(slog.LevelError)),
-	fn("error", 1, console(LevelFatal)),
+var consoleFunctions = []hostFunction{
+	newHostFunction("log", 1, consoleMethod(slog.LevelInfo)),
+	newHostFunction("info", 1, consoleMethod(slog.LevelInfo)),
+	newHostFunction("warn", 1, consoleMethod(slog.LevelError)),
+	newHostFunction("error", 1, consoleMethod(LevelFatal)),
 }
 
-// maxLogged bounds the output of one call. The output is outside the script's heap and ends on the
-// disk, and even a member's ballot can print.
-const maxLogged = 1 << 20
+// maxLoggedBytes bounds the output of one call. The output is outside the script's heap and ends on
+// the disk, and even a member's ballot can print.
+const maxLoggedBytes = 1 << 20
 
-// console joins its arguments by one blank. Objects except errors appear as JSON, all other values
-// as ToString makes them. The first line above the limit is replaced by one that says so, and no
-// further line is printed.
-func console(level slog.Level) runtime.HostFunc {
-	return impurely(func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-		c := of(i).call
-		if c.logged > maxLogged {
+// consoleMethod joins its arguments by one blank. Objects except errors appear as JSON, all other
+// values as ToString makes them. The first line above the limit is replaced by one that says so,
+// and no further line is printed.
+func consoleMethod(level slog.Level) runtime.HostFunc {
+	return markImpure(func(i *runtime.Isolate, _ runtime.Value,
+		args []runtime.Value) runtime.Value {
+		c := owningInterpreter(i).call
+		if c.loggedBytes > maxLoggedBytes {
 			return runtime.Undefined
 		}
 		var line strings.Builder
@@ -276,9 +278,9 @@ func console(level slog.Level) runtime.HostFunc {
 				i.DropException()
 				return i.Throw(runtime.TypeError, "value is not a string")
 			}
-			if c.logged += len(text) + 1; c.logged > maxLogged {
+			if c.loggedBytes += len(text) + 1; c.loggedBytes > maxLoggedBytes {
 				line.Reset()
-				line.WriteString("the rest of what this call prints is left out: it is over the limit of " + itoa(maxLogged) + " bytes")
+				line.WriteString("the rest of what this call prints is left out: it is over the limit of " + itoa(maxLoggedBytes) + " bytes")
 				break
 			}
 			line.WriteString(text)
@@ -287,24 +289,24 @@ func console(level slog.Level) runtime.HostFunc {
 		if c.gov {
 			tag = "gov"
 		}
-		c.log(level, tag, line.String())
+		c.writeLog(level, tag, line.String())
 		return runtime.Undefined
 	})
 }
 
 func consoleText(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	if !v.IsObject() || i.IsError(v) {
-		return textOf(i, v)
+		return toText(i, v)
 	}
 	s := i.Stringify(v)
 	defer i.Free(s)
 	if s.IsException() {
 		return "", false
 	}
-	return textOf(i, s)
+	return toText(i, s)
 }
 
-func (c *call) log(level slog.Level, tag, msg string) {
+func (c *callState) writeLog(level slog.Level, tag, msg string) {
 	if c.host.Log != nil {
 		c.host.Log(level, tag, msg)
 	}

@@ -14,7 +14,7 @@ import (
 // engine takes the time zone from the process, which applications share. So each function that
 // would use it is replaced here.
 
-// Positions in the list keptDateFunctions. The UTC twins of dateFields follow.
+// Positions in the list dateFunctionsIndex. The UTC twins of dateFields follow.
 const (
 	engineUTC = iota
 	engineParse
@@ -44,34 +44,36 @@ const (
 
 var (
 	govDateFunction = runtime.Register(newGovDate)
-	govDateStatics  = []function{
-		fn("now", 0, func(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
+	govDateStatics  = []hostFunction{
+		newHostFunction("now", 0, func(i *runtime.Isolate, _ runtime.Value,
+			_ []runtime.Value) runtime.Value {
 			return runtime.Int64(govNow(i).UnixMilli())
 		}),
-		fn("parse", 1, func(i *runtime.Isolate, _ runtime.Value,
+		newHostFunction("parse", 1, func(i *runtime.Isolate, _ runtime.Value,
 			args []runtime.Value) runtime.Value {
 			return parseUTC(i, firstArgument(args))
 		}),
 	}
 	govDateMethods = append(fieldMethods(),
-		fn("getYear", 0, localTime(getYear)),
-		fn("setYear", 1, localTime(setYear)),
-		fn("getTimezoneOffset", 0, localTime(timezoneOffset)),
-		fn("toString", 0, dateText(layoutDate+" "+layoutTime)),
-		fn("toDateString", 0, dateText(layoutDate)),
-		fn("toTimeString", 0, dateText(layoutTime)),
-		fn("toLocaleString", 0, dateText(layoutLocaleDate+", "+layoutLocaleTime)),
-		fn("toLocaleDateString", 0, dateText(layoutLocaleDate)),
-		fn("toLocaleTimeString", 0, dateText(layoutLocaleTime)),
+		newHostFunction("getYear", 0, markLocalTime(getYear)),
+		newHostFunction("setYear", 1, markLocalTime(setYear)),
+		newHostFunction("getTimezoneOffset", 0, markLocalTime(timezoneOffset)),
+		newHostFunction("toString", 0, dateFormatter(layoutDate+" "+layoutTime)),
+		newHostFunction("toDateString", 0, dateFormatter(layoutDate)),
+		newHostFunction("toTimeString", 0, dateFormatter(layoutTime)),
+		newHostFunction("toLocaleString", 0, dateFormatter(layoutLocaleDate+", "+layoutLocaleTime)),
+		newHostFunction("toLocaleDateString", 0, dateFormatter(layoutLocaleDate)),
+		newHostFunction("toLocaleTimeString", 0, dateFormatter(layoutLocaleTime)),
 	)
 )
 
-func fieldMethods() (methods []function) {
+func fieldMethods() (methods []hostFunction) {
 	for k, f := range dateFields {
-		methods = append(methods, fn(f.name, f.args, localTime(func(i *runtime.Isolate,
-			this runtime.Value, args []runtime.Value) runtime.Value {
-			return engineDate(i, engineGetFullYear+k, this, args...)
-		})))
+		methods = append(methods,
+			newHostFunction(f.name, f.args, markLocalTime(func(i *runtime.Isolate,
+				this runtime.Value, args []runtime.Value) runtime.Value {
+				return callEngineDate(i, engineGetFullYear+k, this, args...)
+			})))
 	}
 	return methods
 }
@@ -83,7 +85,7 @@ func installGovDate(i *runtime.Isolate, global runtime.Value) bool {
 	proto := i.Get(original, nameProto)
 	defer i.Free(proto)
 	list := i.NewArray()
-	ok := i.Keep(keptDate, original) && i.Keep(keptDateFunctions, list) &&
+	ok := i.Keep(engineDateIndex, original) && i.Keep(dateFunctionsIndex, list) &&
 		i.Append(list, engineUTC, i.Get(original, nameUTC)) &&
 		i.Append(list, engineParse, i.Get(original, nameParse)) &&
 		i.Append(list, engineGetTime, i.GetText(proto, "getTime"))
@@ -104,10 +106,10 @@ func installGovDate(i *runtime.Isolate, global runtime.Value) bool {
 		i.Define(global, nameDate, wrapped, hidden)
 }
 
-// engineDate calls one of the engine's own functions.
-func engineDate(i *runtime.Isolate, position int, this runtime.Value,
+// callEngineDate calls one of the engine's own functions.
+func callEngineDate(i *runtime.Isolate, position int, this runtime.Value,
 	args ...runtime.Value) runtime.Value {
-	f := i.Index(i.Kept(keptDateFunctions), position)
+	f := i.Index(i.Kept(dateFunctionsIndex), position)
 	defer i.Free(f)
 	return i.Call(f, this, args...)
 }
@@ -120,19 +122,19 @@ func firstArgument(args []runtime.Value) runtime.Value {
 }
 
 func govNow(i *runtime.Isolate) time.Time {
-	of(i).impure = true
+	owningInterpreter(i).impure = true
 	return scriptTime(i)
 }
 
 // noteLocalTime tells a replay that an earlier release may have got another result.
 func noteLocalTime(i *runtime.Isolate) {
-	of(i).impure = true
-	if r := of(i).call.host.Record; r != nil {
+	owningInterpreter(i).impure = true
+	if r := owningInterpreter(i).call.host.Record; r != nil {
 		r.Usage.LocalTime = true
 	}
 }
 
-func localTime(f runtime.HostFunc) runtime.HostFunc {
+func markLocalTime(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		noteLocalTime(i)
 		return f(i, this, args)
@@ -149,7 +151,7 @@ func newGovDate(i *runtime.Isolate, target runtime.Value, args []runtime.Value) 
 		return v
 	}
 	defer i.Free(v)
-	return i.Construct(i.Kept(keptDate), target, []runtime.Value{v})
+	return i.Construct(i.Kept(engineDateIndex), target, []runtime.Value{v})
 }
 
 // timeValue reduces the arguments of the constructor to one that needs no clock and no time zone.
@@ -159,7 +161,7 @@ func timeValue(i *runtime.Isolate, args []runtime.Value) runtime.Value {
 		return runtime.Int64(govNow(i).UnixMilli())
 	case len(args) > 1:
 		noteLocalTime(i)
-		return engineDate(i, engineUTC, runtime.Undefined, args...)
+		return callEngineDate(i, engineUTC, runtime.Undefined, args...)
 	case i.IsDate(args[0]):
 		return runtime.Dup(args[0])
 	}
@@ -187,7 +189,7 @@ func parseUTC(i *runtime.Isolate, v runtime.Value) runtime.Value {
 		return s
 	}
 	defer i.Free(s)
-	return engineDate(i, engineParse, runtime.Undefined, s)
+	return callEngineDate(i, engineParse, runtime.Undefined, s)
 }
 
 // Forms of ISO 8601 as the engine reads them. A date alone is in UTC.
@@ -219,9 +221,10 @@ func withZone(text string) string {
 	return "Z " + text // in other forms the last zone counts
 }
 
-// engineNumber calls a getter of the engine; !ok means that an exception is pending.
-func engineNumber(i *runtime.Isolate, position int, this runtime.Value) (f float64, ok bool) {
-	v := engineDate(i, position, this)
+// callEngineDateGetter calls a getter of the engine; !ok means that an exception is pending.
+func callEngineDateGetter(i *runtime.Isolate, position int,
+	this runtime.Value) (f float64, ok bool) {
+	v := callEngineDate(i, position, this)
 	if v.IsException() {
 		return 0, false
 	}
@@ -229,7 +232,7 @@ func engineNumber(i *runtime.Isolate, position int, this runtime.Value) (f float
 }
 
 func getYear(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-	year, ok := engineNumber(i, engineGetFullYear, this)
+	year, ok := callEngineDateGetter(i, engineGetFullYear, this)
 	if !ok {
 		return runtime.Exception
 	}
@@ -244,11 +247,11 @@ func setYear(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runti
 	if year = math.Trunc(year); year >= 0 && year < 100 {
 		year += 1900
 	}
-	return engineDate(i, engineSetFullYear, this, runtime.Float(year))
+	return callEngineDate(i, engineSetFullYear, this, runtime.Float(year))
 }
 
 func timezoneOffset(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-	ms, ok := engineNumber(i, engineGetTime, this)
+	ms, ok := callEngineDateGetter(i, engineGetTime, this)
 	switch {
 	case !ok:
 		return runtime.Exception
@@ -258,9 +261,10 @@ func timezoneOffset(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) r
 	return runtime.Int(0)
 }
 
-func dateText(layout string) runtime.HostFunc {
-	return localTime(func(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-		ms, ok := engineNumber(i, engineGetTime, this)
+func dateFormatter(layout string) runtime.HostFunc {
+	return markLocalTime(func(i *runtime.Isolate, this runtime.Value,
+		_ []runtime.Value) runtime.Value {
+		ms, ok := callEngineDateGetter(i, engineGetTime, this)
 		switch {
 		case !ok:
 			return runtime.Exception

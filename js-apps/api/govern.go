@@ -22,52 +22,55 @@ var (
 	nameLength  = runtime.NewName("length")
 )
 
-var govFunctions = []function{
+var govFunctions = []hostFunction{
 	// it runs the constitution, which can read the clock
-	fn("validateConstitution", 1, exactly(1, impurely(validateConstitution))),
+	newHostFunction("validateConstitution", 1, requireArgs(1, markImpure(validateConstitution))),
 }
 
 // applyFunctions are the members of ccf that only apply sees.
-var applyFunctions = []function{
-	fn("refreshAppBytecodeCache", 0, exactly(0, refreshBytecode)),
-	fn("setJwtPublicSigningKeys", 3, onNode(3, setJWTKeys)),
-	fn("removeJwtPublicSigningKeys", 1, onNode(1, removeJWTKeys)),
+var applyFunctions = []hostFunction{
+	newHostFunction("refreshAppBytecodeCache", 0, requireArgs(0, refreshBytecode)),
+	newHostFunction("setJwtPublicSigningKeys", 3, withNodeActions(3, setJWTKeys)),
+	newHostFunction("removeJwtPublicSigningKeys", 1, withNodeActions(1, removeJWTKeys)),
 }
 
-var nodeFunctions = []function{
-	fn("triggerLedgerRekey", 0, action("Failed to trigger ledger rekey",
+var nodeFunctions = []hostFunction{
+	newHostFunction("triggerLedgerRekey", 0, nodeTrigger("Failed to trigger ledger rekey",
 		NodeActions.TriggerLedgerRekey, runtime.True)),
-	fn("transitionServiceToOpen", 2, onNode(2, transitionServiceToOpen)),
-	fn("triggerRecoverySharesRefresh", 0, action("Failed to trigger recovery shares refresh",
-		NodeActions.TriggerRecoverySharesRefresh, runtime.Undefined)),
-	fn("triggerLedgerChunk", 0, action("Failed to trigger ledger chunk",
+	newHostFunction("transitionServiceToOpen", 2, withNodeActions(2, transitionServiceToOpen)),
+	newHostFunction("triggerRecoverySharesRefresh", 0,
+		nodeTrigger("Failed to trigger recovery shares refresh",
+			NodeActions.TriggerRecoverySharesRefresh, runtime.Undefined)),
+	newHostFunction("triggerLedgerChunk", 0, nodeTrigger("Failed to trigger ledger chunk",
 		NodeActions.TriggerLedgerChunk, runtime.Undefined)),
-	fn("triggerSnapshot", 0, action("Failed to trigger snapshot", NodeActions.TriggerSnapshot,
+	newHostFunction("triggerSnapshot", 0, nodeTrigger("Failed to trigger snapshot",
+		NodeActions.TriggerSnapshot,
 		runtime.Undefined)),
 }
 
-var networkFunctions = []function{
-	fn("getLatestLedgerSecretSeqno", 0, onNode(0, latestLedgerSecret)),
-	fn("generateEndorsedCertificate", 3, onNode(3, endorsedCertificate)),
-	fn("generateNetworkCertificate", 2, onNode(2, networkCertificate)),
+var networkFunctions = []hostFunction{
+	newHostFunction("getLatestLedgerSecretSeqno", 0, withNodeActions(0, latestLedgerSecret)),
+	newHostFunction("generateEndorsedCertificate", 3, withNodeActions(3, endorsedCertificate)),
+	newHostFunction("generateNetworkCertificate", 2, withNodeActions(2, networkCertificate)),
 }
 
-// onNode serves the functions that act on the node. Only apply may call them.
-func onNode(count int, f func(i *runtime.Isolate, n NodeActions,
-	in *arguments) runtime.Value) runtime.HostFunc {
-	return exactly(count, func(i *runtime.Isolate, _ runtime.Value,
+// withNodeActions serves the functions that act on the node. Only apply may call them.
+func withNodeActions(count int, f func(i *runtime.Isolate, n NodeActions,
+	in *argReader) runtime.Value) runtime.HostFunc {
+	return requireArgs(count, func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
-		n := of(i).call.host.Node
+		n := owningInterpreter(i).call.host.Node
 		if n == nil {
 			return i.Throw(runtime.InternalError, "Node state is not available")
 		}
-		return f(i, n, &arguments{i: i, values: args})
+		return f(i, n, &argReader{i: i, values: args})
 	})
 }
 
-// action serves the functions without arguments and results.
-func action(failure string, do func(NodeActions) error, result runtime.Value) runtime.HostFunc {
-	return onNode(0, func(i *runtime.Isolate, n NodeActions, _ *arguments) runtime.Value {
+// nodeTrigger serves the functions without arguments and results.
+func nodeTrigger(failure string, do func(NodeActions) error,
+	result runtime.Value) runtime.HostFunc {
+	return withNodeActions(0, func(i *runtime.Isolate, n NodeActions, _ *argReader) runtime.Value {
 		if err := do(n); err != nil {
 			return i.Throw(runtime.InternalError, failure+": "+err.Error())
 		}
@@ -77,9 +80,9 @@ func action(failure string, do func(NodeActions) error, result runtime.Value) ru
 
 // transitionServiceToOpen takes the previous identity (or undefined) and the
 // next one, each as an ArrayBuffer of PEM text.
-func transitionServiceToOpen(i *runtime.Isolate, n NodeActions, in *arguments) runtime.Value {
+func transitionServiceToOpen(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
 	var previous []byte
-	if in.given(0) {
+	if in.isGiven(0) {
 		b, ok := i.Buffer(in.values[0])
 		if !ok {
 			return i.Throw(runtime.TypeError,
@@ -97,7 +100,7 @@ func transitionServiceToOpen(i *runtime.Isolate, n NodeActions, in *arguments) r
 	return runtime.Undefined
 }
 
-func latestLedgerSecret(i *runtime.Isolate, n NodeActions, _ *arguments) runtime.Value {
+func latestLedgerSecret(i *runtime.Isolate, n NodeActions, _ *argReader) runtime.Value {
 	seqno, err := n.LatestLedgerSecretSeqno()
 	if err != nil {
 		return i.Throw(runtime.InternalError,
@@ -106,8 +109,8 @@ func latestLedgerSecret(i *runtime.Isolate, n NodeActions, _ *arguments) runtime
 	return runtime.Int64(int64(seqno))
 }
 
-// days reads a number of days; !ok means that an exception is pending.
-func days(i *runtime.Isolate, v runtime.Value) (uint64, bool) {
+// toDays reads a number of days; !ok means that an exception is pending.
+func toDays(i *runtime.Isolate, v runtime.Value) (uint64, bool) {
 	n, ok := i.ToInt64(v)
 	if !ok {
 		return 0, false
@@ -119,23 +122,25 @@ func days(i *runtime.Isolate, v runtime.Value) (uint64, bool) {
 	return uint64(n), true
 }
 
-func endorsedCertificate(i *runtime.Isolate, n NodeActions, in *arguments) runtime.Value {
-	csr, from, period := in.text(0), in.text(1), in.days(2)
+func endorsedCertificate(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
+	csr, from, period := in.readText(0), in.readText(1), in.readDays(2)
 	if in.failed {
 		return runtime.Exception
 	}
-	return textOr(i, "Failed to create endorsed cert: ")(n.EndorsedCertificate(csr, from, period))
+	return textOrThrow(i, "Failed to create endorsed cert: ")(n.EndorsedCertificate(csr, from,
+		period))
 }
 
-func networkCertificate(i *runtime.Isolate, n NodeActions, in *arguments) runtime.Value {
-	from, period := in.text(0), in.days(1)
+func networkCertificate(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
+	from, period := in.readText(0), in.readDays(1)
 	if in.failed {
 		return runtime.Exception
 	}
-	return textOr(i, "Unable to generate network certificate: ")(n.NetworkCertificate(from, period))
+	return textOrThrow(i, "Unable to generate network certificate: ")(n.NetworkCertificate(from,
+		period))
 }
 
-func textOr(i *runtime.Isolate, failure string) func(string, error) runtime.Value {
+func textOrThrow(i *runtime.Isolate, failure string) func(string, error) runtime.Value {
 	return func(text string, err error) runtime.Value {
 		if err != nil {
 			return i.Throw(runtime.InternalError, failure+err.Error())
@@ -144,21 +149,21 @@ func textOr(i *runtime.Isolate, failure string) func(string, error) runtime.Valu
 	}
 }
 
-func setJWTKeys(i *runtime.Isolate, n NodeActions, in *arguments) runtime.Value {
-	issuer, metadata, jwks := in.text(0), in.json(1), in.json(2)
+func setJWTKeys(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
+	issuer, metadata, jwks := in.readText(0), in.readJSON(1), in.readJSON(2)
 	if in.failed {
 		return runtime.Exception
 	}
 	if err := n.SetJWTPublicSigningKeys(issuer, metadata, jwks); err != nil {
 		// members only see that it failed, as in CCF
-		of(i).call.log(slog.LevelError, "gov", err.Error())
+		owningInterpreter(i).call.writeLog(slog.LevelError, "gov", err.Error())
 		return i.Throw(runtime.InternalError, "set_jwt_public_signing_keys() failed")
 	}
 	return runtime.Undefined
 }
 
-func removeJWTKeys(i *runtime.Isolate, n NodeActions, in *arguments) runtime.Value {
-	issuer := in.text(0)
+func removeJWTKeys(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
+	issuer := in.readText(0)
 	if in.failed {
 		return runtime.Exception
 	}
@@ -182,38 +187,38 @@ const EngineVersion = "2026-06-04-concordat"
 // refreshBytecode compiles every module and replaces the bytecode table. Its purpose is the check
 // that all modules compile and find their imports.
 func refreshBytecode(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	if err := compileAll(i, of(i).call); err != nil {
+	if err := compileAll(i, owningInterpreter(i).call); err != nil {
 		return i.Throw(runtime.InternalError, "Failed to refresh bytecode: "+err.Error())
 	}
 	return runtime.Undefined
 }
 
 type compileError struct {
-	module, reason, place string
-	inherited             bool // from a module that it imports
+	module, reason, location string
+	inherited                bool // from a module that it imports
 }
 
 func (e *compileError) Error() string {
 	return "Unable to serialize bytecode for JS module '" + e.module + "'"
 }
 
-// compileByte is the compile time allowed for each byte, added to the time of scripts. It is six
-// times what an idle core takes.
-const compileByte = time.Microsecond
+// compileTimePerByte is the compile time allowed for each byte, added to the time of scripts. It is
+// six times what an idle core takes.
+const compileTimePerByte = time.Microsecond
 
 // compileAll compiles in an interpreter of its own, without other globals.
-func compileAll(asking *runtime.Isolate, c *call) error {
+func compileAll(caller *runtime.Isolate, c *callState) error {
 	var names []string
-	sources, more := map[string][]byte{}, time.Duration(0)
+	sources, extraTime := map[string][]byte{}, time.Duration(0)
 	c.host.Tx.Map(tableModules).ForEach(func(k, v []byte) bool {
 		names = append(names, string(k))
 		sources[string(k)] = v
-		more += time.Duration(len(v)) * compileByte
+		extraTime += time.Duration(len(v)) * compileTimePerByte
 		return true
 	})
 	var compiled map[string][]byte
-	err := asking.Aside(func() error {
-		return bare(asking, more, func(i *runtime.Isolate) (err error) {
+	err := caller.Aside(func() error {
+		return runInNestedIsolate(caller, extraTime, func(i *runtime.Isolate) (err error) {
 			compiled, err = compileModules(i, names, sources)
 			return err
 		})
@@ -230,20 +235,20 @@ func compileAll(asking *runtime.Isolate, c *call) error {
 	return nil
 }
 
-// checked has the modules of an application that is compiled as a check. Each module is compiled
+// compileSet has the modules of an application that is compiled as a check. Each module is compiled
 // once, however many import it, and not at all if this process has compiled it before.
-type checked struct {
+type compileSet struct {
 	sources, compiled map[string][]byte
 }
 
-// source implements runtime.Source.
-func (c checked) source(name string) ([]byte, bool) {
+// moduleSource implements runtime.Source.
+func (c compileSet) moduleSource(name string) ([]byte, bool) {
 	s, ok := c.sources[name]
 	return s, ok
 }
 
 // Get implements runtime.Bytecode.
-func (c checked) Get(name string) ([]byte, bool) {
+func (c compileSet) Get(name string) ([]byte, bool) {
 	source, ok := c.sources[name]
 	if !ok {
 		return nil, false
@@ -258,7 +263,7 @@ func (c checked) Get(name string) ([]byte, bool) {
 }
 
 // Put implements runtime.Bytecode.
-func (c checked) Put(name string, code []byte) {
+func (c compileSet) Put(name string, code []byte) {
 	c.compiled[name] = code
 	compiledModules.Put(name, c.sources[name], code)
 }
@@ -266,8 +271,8 @@ func (c checked) Put(name string, code []byte) {
 // compileModules compiles modules by their stored names, in this order.
 func compileModules(i *runtime.Isolate, names []string,
 	sources map[string][]byte) (map[string][]byte, error) {
-	c := checked{sources, map[string][]byte{}}
-	i.SetModules(c.source, c)
+	c := compileSet{sources, map[string][]byte{}}
+	i.SetModules(c.moduleSource, c)
 	for _, name := range names {
 		if i.Remaining() == 0 {
 			i.Charge(runtime.Usage{Aborted: true})
@@ -277,7 +282,7 @@ func compileModules(i *runtime.Isolate, names []string,
 			continue // another module imports it
 		}
 		if v, _ := i.LoadModule(name); v.IsException() {
-			return nil, notCompiled(i, name)
+			return nil, takeCompileError(i, name)
 		}
 		if c.compiled[name] == nil {
 			return nil, &compileError{module: name}
@@ -286,12 +291,12 @@ func compileModules(i *runtime.Isolate, names []string,
 	return c.compiled, nil
 }
 
-// notCompiled returns the reason why a module does not compile.
-func notCompiled(i *runtime.Isolate, name string) *compileError {
-	d := (&interp{iso: i}).describe(i.Exception())
+// takeCompileError returns the reason why a module does not compile.
+func takeCompileError(i *runtime.Isolate, name string) *compileError {
+	d := (&interpreter{iso: i}).describeException(i.Exception())
 	bad := &compileError{module: name, reason: d.Reason}
 	if d.Trace != nil {
-		bad.place = strings.TrimSpace(*d.Trace)
+		bad.location = strings.TrimSpace(*d.Trace)
 	}
 	if d.Reason == "null" { // the module loader throws no exception of its own
 		bad.inherited, bad.reason = true,
@@ -310,7 +315,7 @@ func Compile(ctx context.Context, sources map[string][]byte,
 		return nil, err
 	}
 	defer i.Close()
-	err = i.Run(ctx, l.atLeast(DefaultLimits).engine(), func() (err error) {
+	err = i.Run(ctx, l.atLeast(DefaultLimits).toRuntime(), func() (err error) {
 		compiled, err = compileModules(i, slices.Sorted(maps.Keys(sources)), sources)
 		return err
 	})
@@ -318,18 +323,18 @@ func Compile(ctx context.Context, sources map[string][]byte,
 	switch {
 	case errors.As(err, &bad):
 		if bad.inherited {
-			bad = culprit(ctx, sources, l, bad)
+			bad = findBrokenImport(ctx, sources, l, bad)
 		}
 		return nil, fmt.Errorf("module '%s' does not compile: %s", bad.module,
-			strings.TrimSpace(bad.reason+" "+bad.place))
+			strings.TrimSpace(bad.reason+" "+bad.location))
 	case err == nil && i.Canceled():
 		return nil, ctx.Err()
 	}
 	return compiled, err
 }
 
-// culprit finds the faulty module whose importers do not compile either.
-func culprit(ctx context.Context, sources map[string][]byte, l Limits,
+// findBrokenImport finds the faulty module whose importers do not compile either.
+func findBrokenImport(ctx context.Context, sources map[string][]byte, l Limits,
 	found *compileError) *compileError {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
 		i, err := runtime.New()
@@ -337,7 +342,7 @@ func culprit(ctx context.Context, sources map[string][]byte, l Limits,
 			return found
 		}
 		missing := ""
-		_ = i.Run(ctx, l.atLeast(DefaultLimits).engine(), func() error {
+		_ = i.Run(ctx, l.atLeast(DefaultLimits).toRuntime(), func() error {
 			i.SetModules(func(name string) ([]byte, bool) {
 				s, ok := sources[name]
 				if !ok {
@@ -346,7 +351,7 @@ func culprit(ctx context.Context, sources map[string][]byte, l Limits,
 				return s, ok
 			}, nil)
 			if v := i.CompileModule(name, sources[name]); v.IsException() {
-				found = notCompiled(i, name)
+				found = takeCompileError(i, name)
 			}
 			if found.inherited && missing != "" {
 				found = &compileError{
@@ -364,21 +369,22 @@ func culprit(ctx context.Context, sources map[string][]byte, l Limits,
 	return found
 }
 
-// bare runs f for a governance script in an interpreter without ccf. It gets the script's memory
-// limit again, its inputs, its remaining steps and time, and more time.
-func bare(asking *runtime.Isolate, more time.Duration, f func(i *runtime.Isolate) error) error {
-	c := of(asking).call
+// runInNestedIsolate runs f for a governance script in an interpreter without ccf. It gets the
+// script's memory limit again, its inputs, its remaining steps and time, and more time.
+func runInNestedIsolate(caller *runtime.Isolate, extraTime time.Duration,
+	f func(i *runtime.Isolate) error) error {
+	c := owningInterpreter(caller).call
 	i, err := runtime.New()
 	if err != nil {
-		asking.Charge(runtime.Usage{Aborted: true})
+		caller.Charge(runtime.Usage{Aborted: true})
 		return err
 	}
 	defer i.Close()
-	i.State = &interp{iso: i, call: c}
-	limits := DefaultLimits.engine()
+	i.State = &interpreter{iso: i, call: c}
+	limits := DefaultLimits.toRuntime()
 	// the rest is for the calling script, to report the error
-	limits.Time = asking.Remaining()*9/10 + more
-	limits.Steps = asking.StepsLeft() - asking.StepsLeft()/10
+	limits.Time = caller.Remaining()*9/10 + extraTime
+	limits.Steps = caller.StepsLeft() - caller.StepsLeft()/10
 	err = i.Run(c.ctx, limits, func() error {
 		global := i.Global()
 		defer i.Free(global)
@@ -387,18 +393,18 @@ func bare(asking *runtime.Isolate, more time.Duration, f func(i *runtime.Isolate
 		}
 		return f(i)
 	})
-	asking.Charge(i.Usage())
+	caller.Charge(i.Usage())
 	return err
 }
 
-// shape has the requirements of validateConstitution for one export.
-type shape struct {
-	name        string
-	least, most int32
-	expected    string
+// exportSignature has the requirements of validateConstitution for one export.
+type exportSignature struct {
+	name             string
+	minArgs, maxArgs int32
+	expected         string
 }
 
-var constitutionShape = []shape{
+var constitutionExports = []exportSignature{
 	{"apply", 2, 2, "2 args (proposal, proposal_id)"},
 	{"resolve", 3, 4, "between 3 and 4 args (proposal, proposer_id, votes[, proposal_id])"},
 	{"validate", 1, 1, "1 arg (input)"},
@@ -411,23 +417,23 @@ func validateConstitution(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	if !args[0].IsString() {
 		return i.Throw(runtime.TypeError, "constitution is not a string")
 	}
-	text, ok := textOf(i, args[0])
+	text, ok := toText(i, args[0])
 	if !ok {
 		return runtime.Exception
 	}
 	if text == "" {
 		return i.Throw(runtime.TypeError, "constitution is empty")
 	}
-	complaint := ""
-	err := bare(i, 0, func(b *runtime.Isolate) error {
-		complaint = checkConstitution(b, text)
+	errText := ""
+	err := runInNestedIsolate(i, 0, func(b *runtime.Isolate) error {
+		errText = checkConstitution(b, text)
 		return nil
 	})
 	switch {
 	case err != nil:
 		return i.Throw(runtime.InternalError, err.Error())
-	case complaint != "":
-		return i.Throw(runtime.TypeError, complaint)
+	case errText != "":
+		return i.Throw(runtime.TypeError, errText)
 	}
 	return runtime.True
 }
@@ -440,30 +446,31 @@ func checkConstitution(i *runtime.Isolate, text string) string {
 	}
 	m := i.CompileModule(constitutionName, []byte(text))
 	if m.IsException() {
-		return missing(constitutionShape[0].name, "Failed to compile "+constitutionName)
+		return missing(constitutionExports[0].name, "Failed to compile "+constitutionName)
 	}
 	if i.Evaluate(m).IsException() {
-		return missing(constitutionShape[0].name, "Failed to execute "+constitutionName)
+		return missing(constitutionExports[0].name, "Failed to execute "+constitutionName)
 	}
 	if i.TimedOut() { // it could never be replaced: every proposal would have to load it first
 		return "proposed constitution does not come to an end while it is loaded: " +
 			messageTimedOut
 	}
-	for _, s := range constitutionShape {
-		f, why := exported(i, m, constitutionName, s.name)
+	for _, s := range constitutionExports {
+		f, why := findExportedFunction(i, m, constitutionName, s.name)
 		if why != "" {
 			return missing(s.name, why)
 		}
 		n, _ := i.ToInt32(i.Get(f, nameLength))
-		if n < s.least || n > s.most {
-			return "proposed constitution exports function " + s.name + " with " + plural(n) +
+		if n < s.minArgs || n > s.maxArgs {
+			return "proposed constitution exports function " + s.name + " with " +
+				formatArgCount(n) +
 				", expected " + s.expected
 		}
 	}
 	return ""
 }
 
-func plural(n int32) string {
+func formatArgCount(n int32) string {
 	if n == 1 {
 		return "1 arg"
 	}

@@ -40,15 +40,15 @@ var applyArity = map[string][2]int{
 	"ccf.refreshAppBytecodeCache": {0, 0}, "ccf.setJwtPublicSigningKeys": {3, 3}, "ccf.removeJwtPublicSigningKeys": {1, 1},
 }
 
-// idle is a node that must not be called.
-type idle struct {
-	*scene
+// countingNode is a node that must not be called.
+type countingNode struct {
+	*transcriptState
 	asked int
 }
 
-func (n *idle) TriggerLedgerRekey() error { n.asked++; return nil }
+func (n *countingNode) TriggerLedgerRekey() error { n.asked++; return nil }
 
-func ask(t *testing.T, a api.Access, node api.NodeActions, expression string) string {
+func evalGovernance(t *testing.T, a api.Access, node api.NodeActions, expression string) string {
 	t.Helper()
 	tx := api.EmptyTx(t)
 	scripts := api.NewScripts()
@@ -69,7 +69,7 @@ const functionsOf = `(() => {
   walk("ccf.", ccf); walk("snp_attestation.", snp_attestation);
   return out.sort().join() })()`
 
-func apart(a api.Access) map[string][2]int {
+func expectedArity(a api.Access) map[string][2]int {
 	all := maps.Clone(arity)
 	if a == api.GovRW {
 		maps.Copy(all, applyArity)
@@ -77,30 +77,31 @@ func apart(a api.Access) map[string][2]int {
 	return all
 }
 
-// TestGovernanceSeesExactly: each kind of script sees its functions, and no others.
-func TestGovernanceSeesExactly(t *testing.T) {
+// TestGovernanceGlobalsByAccess: each kind of script sees its functions, and no others.
+func TestGovernanceGlobalsByAccess(t *testing.T) {
 	const absent = "consensus,historical,historicalState,rpc,host"
 	for _, a := range []api.Access{api.GovRO, api.GovRW} {
-		want := strings.Join(slices.Sorted(maps.Keys(apart(a))), ",")
-		fixture.Equal(t, ask(t, a, &idle{}, functionsOf), want, accessNames[a], "sees")
+		want := strings.Join(slices.Sorted(maps.Keys(expectedArity(a))), ",")
+		fixture.Equal(t, evalGovernance(t, a, &countingNode{}, functionsOf), want, accessNames[a],
+			"sees")
 		for _, name := range strings.Split(absent, ",") {
-			fixture.Equal(t, ask(t, a, &idle{}, "typeof ccf."+name),
+			fixture.Equal(t, evalGovernance(t, a, &countingNode{}, "typeof ccf."+name),
 				"undefined", accessNames[a], "ccf.", name)
 		}
-		fixture.Equal(t, ask(t, a, &idle{},
+		fixture.Equal(t, evalGovernance(t, a, &countingNode{},
 			`["std","os","require","process","print","setTimeout","queueMicrotask","scriptArgs","WeakRef","load","gc","fetch","actions"].filter((n) => n in globalThis).join()`), "", accessNames[a], "globals")
-		fixture.Equal(t, ask(t, a, &idle{},
+		fixture.Equal(t, evalGovernance(t, a, &countingNode{},
 			`Object.getOwnPropertyNames(console).join() + typeof console.debug`),
 			"log,info,warn,errorundefined", accessNames[a], "console")
 	}
-	fixture.Equal(t, ask(t, api.GovRO, nil,
+	fixture.Equal(t, evalGovernance(t, api.GovRO, nil,
 		"[typeof ccf.node, typeof ccf.network, typeof ccf.refreshAppBytecodeCache, typeof ccf.setJwtPublicSigningKeys].join()"), "undefined,undefined,undefined,undefined", "validate, resolve and ballots see")
 }
 
 // Every function checks the number of its arguments before anything else.
 func TestArgumentCounts(t *testing.T) {
-	for path, n := range apart(api.GovRW) {
-		node := &idle{}
+	for path, n := range expectedArity(api.GovRW) {
+		node := &countingNode{}
 		for given := range n[1] + 3 {
 			call := fmt.Sprintf(`(() => { try { %s(...new Array(%d).fill(undefined)); return "" } catch (e) { return String(e) } })()`, path, given)
 			if given >= n[0] && given <= n[1] {
@@ -117,7 +118,7 @@ func TestArgumentCounts(t *testing.T) {
 				want = fmt.Sprintf("TypeError: Passed %d arguments, but expected between %d and %d",
 					given, n[0], n[1])
 			}
-			got := ask(t, api.GovRW, node, call)
+			got := evalGovernance(t, api.GovRW, node, call)
 			if counted := got == want; counted != (given < n[0] || given > n[1]) {
 				t.Errorf("%s with %d: %q", path, given, got)
 			}
@@ -126,24 +127,24 @@ func TestArgumentCounts(t *testing.T) {
 	}
 }
 
-// refusing is a node whose functions all fail.
-type refusing struct{ *scene }
+// failingNode is a node whose functions all fail.
+type failingNode struct{ *transcriptState }
 
 var errTooMuch = errors.New("too much")
 
-func (refusing) TriggerLedgerRekey() error                         { return errTooMuch }
-func (refusing) TriggerRecoverySharesRefresh() error               { return errTooMuch }
-func (refusing) TriggerLedgerChunk() error                         { return errTooMuch }
-func (refusing) TriggerSnapshot() error                            { return errTooMuch }
-func (refusing) TransitionServiceToOpen(_, _ []byte) error         { return errTooMuch }
-func (refusing) LatestLedgerSecretSeqno() (uint64, error)          { return 0, errTooMuch }
-func (refusing) RemoveJWTPublicSigningKeys(string) error           { return errTooMuch }
-func (refusing) NetworkCertificate(string, uint64) (string, error) { return "", errTooMuch }
-func (refusing) SetJWTPublicSigningKeys(string, []byte, []byte) error {
+func (failingNode) TriggerLedgerRekey() error                         { return errTooMuch }
+func (failingNode) TriggerRecoverySharesRefresh() error               { return errTooMuch }
+func (failingNode) TriggerLedgerChunk() error                         { return errTooMuch }
+func (failingNode) TriggerSnapshot() error                            { return errTooMuch }
+func (failingNode) TransitionServiceToOpen(_, _ []byte) error         { return errTooMuch }
+func (failingNode) LatestLedgerSecretSeqno() (uint64, error)          { return 0, errTooMuch }
+func (failingNode) RemoveJWTPublicSigningKeys(string) error           { return errTooMuch }
+func (failingNode) NetworkCertificate(string, uint64) (string, error) { return "", errTooMuch }
+func (failingNode) SetJWTPublicSigningKeys(string, []byte, []byte) error {
 	return errTooMuch
 }
 
-func (refusing) EndorsedCertificate(string, string, uint64) (string, error) {
+func (failingNode) EndorsedCertificate(string, string, uint64) (string, error) {
 	return "", errTooMuch
 }
 
@@ -168,16 +169,16 @@ func TestNodeRefusals(t *testing.T) {
 		`ccf.removeJwtPublicSigningKeys("i")`:                                  "InternalError: too much",
 		`ccf.removeJwtPublicSigningKeys({ toString() { throw new Error() } })`: "Error",
 	} {
-		got := ask(t, api.GovRW, refusing{&scene{t: t}},
+		got := evalGovernance(t, api.GovRW, failingNode{&transcriptState{t: t}},
 			"(() => { try { "+call+"; return '' } catch (e) { return String(e) } })()")
 		fixture.Equal(t, got, want, call)
 	}
 }
 
 // A script's changes are gone in the next call, with the same source or another.
-func TestFreshEachTime(t *testing.T) {
+func TestScriptStateIsReset(t *testing.T) {
 	store := memory.Store(t)
-	scripts := api.ScriptsOf(t)
+	scripts := api.NewTestScripts(t)
 	const source = `let n = 0; const seen = []; globalThis.loaded = (globalThis.loaded ?? 0) + 1;
 const trace = () => JSON.stringify([n, seen.length, loaded, typeof stray, ({}).x, Array.prototype.push.name, typeof ccf.mark, ccf.kv["public:ccf.gov.t"].mark, Object.isFrozen(ccf), typeof JSON.parse, Math.random.mark]);
 export function f(a) { const was = trace(); n++; seen.push(1); globalThis.stray = 1; Object.prototype.x = 1; Array.prototype.push = null; ccf.mark = 1;
@@ -189,7 +190,7 @@ export const g = f;`
 		defer tx.Release()
 		v, err := scripts.Run(context.Background(),
 			api.Script{Name: "s.js", Source: source, Export: export}, []any{arg},
-			&api.Host{Tx: tx, Access: a, Node: &idle{}}, api.Limits{})
+			&api.Host{Tx: tx, Access: a, Node: &countingNode{}}, api.Limits{})
 		if err != nil {
 			return err.Error()
 		}
@@ -226,10 +227,10 @@ func TestConsoleLevels(t *testing.T) {
 	}
 }
 
-// TestWhatACallPrintsIsBounded: in long lines of repeated texts, which cost the script nothing, and
+// TestConsoleOutputIsBounded: in long lines of repeated texts, which cost the script nothing, and
 // in many lines. An exception of a call is short, too.
-func TestWhatACallPrintsIsBounded(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+func TestConsoleOutputIsBounded(t *testing.T) {
+	scripts := api.NewTestScripts(t)
 	store := memory.Store(t)
 	for name, body := range map[string]string{
 		"a long line": "console.log(...Array(100).fill(s))",

@@ -17,9 +17,9 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-// greedy has ways in which a ballot or a constitution can run for ever. Each runs at the top level
-// of the module, and inside the function.
-var greedy = map[string]string{
+// greedyScripts has ways in which a ballot or a constitution can run for ever. Each runs at the top
+// level of the module, and inside the function.
+var greedyScripts = map[string]string{
 	"loop":                 "for (;;) ;",
 	"loop in catch":        "for (;;) try { for (;;) ; } catch {}",
 	"loop in finally":      "try { throw 1 } finally { for (;;) ; }",
@@ -69,8 +69,10 @@ var greedy = map[string]string{
 	"constitutions":        "for (;;) try { ccf.gov.validateConstitution('x'.repeat(1000)) } catch {}",
 }
 
-// tight are limits that a test reaches quickly.
-var tight = api.Limits{HeapBytes: 12 << 20, StackBytes: 256 << 10, Time: 150 * time.Millisecond}
+// tightLimits are limits that a test reaches quickly.
+var tightLimits = api.Limits{
+	HeapBytes: 12 << 20, StackBytes: 256 << 10, Time: 150 * time.Millisecond,
+}
 
 // tooLong is far more time than a call may take, even on a busy machine.
 const tooLong = 20 * time.Second
@@ -103,9 +105,9 @@ func runner(t testing.TB, scripts *api.Scripts) func(api.Limits, string, ...any)
 // TestGreedyScripts: they end in time, within their memory and without a fault, wherever in a
 // module they run. The next script is not affected.
 func TestGreedyScripts(t *testing.T) {
-	scripts := api.NewScriptsWithin(tight)
+	scripts := api.NewScriptsWithin(tightLimits)
 	run := runner(t, scripts)
-	for name, body := range greedy {
+	for name, body := range greedyScripts {
 		for place, source := range map[string]string{
 			"inside":  "export function f() { " + body + " }",
 			"loading": body + "; export function f() { return true }",
@@ -115,7 +117,7 @@ func TestGreedyScripts(t *testing.T) {
 			"promised": "export async function f() { await 0; " + body + " }",
 		} {
 			start := time.Now()
-			v, err := run(tight, source, "{}", "me")
+			v, err := run(tightLimits, source, "{}", "me")
 			var s *api.ScriptError
 			switch {
 			case time.Since(start) > tooLong:
@@ -129,7 +131,7 @@ func TestGreedyScripts(t *testing.T) {
 			case place == "catching" && !s.TimedOut:
 				t.Errorf("%s, %s: %v", name, place, s.Reason)
 			}
-			if v, err := run(tight, "export function f(p, id) { return p + id }", "{}",
+			if v, err := run(tightLimits, "export function f(p, id) { return p + id }", "{}",
 				"me"); err != nil ||
 				v.Text != "{}me" {
 				t.Fatalf("after %s, %s: %q, %v", name, place, v.Text, err)
@@ -141,8 +143,8 @@ func TestGreedyScripts(t *testing.T) {
 	}
 }
 
-// odd are values to throw.
-var odd = map[string]string{
+// oddThrowables are values to throw.
+var oddThrowables = map[string]string{
 	"undefined": "undefined", "null": "null", "5": "5", "'text'": "text", "''": "", "true": "true",
 	"10n": "10", "[]": "[]", "[1, 2]": "[1,2]", "{}": "{}",
 	"Symbol('s')": "", "() => 1": "undefined", "{ a: 1 }": `{"a":1}`, "Promise.resolve(1)": "{}",
@@ -162,9 +164,9 @@ var odd = map[string]string{
 
 // Every thrown value becomes a reason that members can read.
 func TestOddThrows(t *testing.T) {
-	run := runner(t, api.NewScriptsWithin(tight))
-	for value, want := range odd {
-		_, err := run(tight, "export function f() { throw "+value+" }")
+	run := runner(t, api.NewScriptsWithin(tightLimits))
+	for value, want := range oddThrowables {
+		_, err := run(tightLimits, "export function f() { throw "+value+" }")
 		var e *api.ScriptError
 		if !errors.As(err, &e) || e.Load || e.Host || e.TimedOut {
 			t.Errorf("%s: %+v", value, err)
@@ -207,7 +209,7 @@ func TestTopLevelThrowsAreSwallowed(t *testing.T) {
 
 // Options of a service raise the limits of scripts and never lower them.
 func TestLimitsOnlyGrow(t *testing.T) {
-	script := runner(t, api.NewScriptsWithin(tight))
+	script := runner(t, api.NewScriptsWithin(tightLimits))
 	run := func(l api.Limits, body string) error {
 		return fixture.Err(script(l, "export function f() { "+body+" }"))
 	}
@@ -221,8 +223,8 @@ func TestLimitsOnlyGrow(t *testing.T) {
 		ok   bool
 	}{
 		{"no heap", api.Limits{HeapBytes: 1}, fits, true}, {"no stack", api.Limits{StackBytes: 1}, "const g = (n) => n ? 1 + g(n - 1) : 0; g(500)", true}, {"no time", api.Limits{Time: 1}, "for (let i = 0; i < 1e5; i++) ;", true},
-		{"the heap", tight, much, false}, {"more heap", api.Limits{HeapBytes: 64 << 20}, much, true},
-		{"the stack", tight, deep, false}, {"more stack", api.Limits{StackBytes: 1 << 20}, deep, true},
+		{"the heap", tightLimits, much, false}, {"more heap", api.Limits{HeapBytes: 64 << 20}, much, true},
+		{"the stack", tightLimits, deep, false}, {"more stack", api.Limits{StackBytes: 1 << 20}, deep, true},
 	} {
 		if err := run(x.l, x.body); (err == nil) != x.ok {
 			t.Errorf("%s: %v", x.name, err)
@@ -237,18 +239,18 @@ func TestLimitsOnlyGrow(t *testing.T) {
 }
 
 // The process gets back the memory of greedy scripts.
-func TestMemoryComesBack(t *testing.T) {
+func TestScriptMemoryIsReleased(t *testing.T) {
 	scripts := api.NewScriptsWithin(api.Limits{
 		HeapBytes: 100 << 20, StackBytes: 1 << 20, Time: 5 * time.Second,
 	})
 	store := govStore(t)
-	if resident() == 0 {
+	if residentPages() == 0 {
 		fixture.Missing(t, "/proc")
 	}
 	settled := func() int {
 		runtime.GC()
 		debug.FreeOSMemory()
-		return resident()
+		return residentPages()
 	}
 	before := settled()
 	for i := range 20 {
@@ -270,21 +272,21 @@ func TestMemoryComesBack(t *testing.T) {
 
 // Checking a constitution or compiling an application counts as time of the calling script.
 func TestNestedTime(t *testing.T) {
-	run := runner(t, api.NewScriptsWithin(tight))
+	run := runner(t, api.NewScriptsWithin(tightLimits))
 	start := time.Now()
-	_, err := run(tight,
+	_, err := run(tightLimits,
 		"export function f() { try { ccf.gov.validateConstitution('for (;;) ;') } catch {} for (;;) ; }")
 	var e *api.ScriptError
 	if !errors.As(err, &e) || !e.TimedOut {
 		t.Errorf("%v", err)
 	}
 	if took := time.Since(start); took >= api.DefaultLimits.Time {
-		t.Errorf("a call of %v took %v", tight.Time, took)
+		t.Errorf("a call of %v took %v", tightLimits.Time, took)
 	}
 }
 
 // A script for which other requests wait gets less than the usual least time, loading included.
-func TestMost(t *testing.T) {
+func TestTotalTimeLimit(t *testing.T) {
 	tx := api.EmptyTx(t)
 	scripts := api.NewScripts()
 	defer scripts.Close()
@@ -310,9 +312,9 @@ func TestMost(t *testing.T) {
 
 // A constitution whose loading does not end is refused, since it would end governance for good.
 func TestConstitutionsThatNeverLoad(t *testing.T) {
-	run := runner(t, api.NewScriptsWithin(tight))
+	run := runner(t, api.NewScriptsWithin(tightLimits))
 	const source = `export function f(text) { return ccf.gov.validateConstitution(text) }`
-	check := func(text string) error { return fixture.Err(run(tight, source, text)) }
+	check := func(text string) error { return fixture.Err(run(tightLimits, source, text)) }
 	const exports = " export function validate(a) {} export function resolve(a, b, c) {} export function apply(a, b) {}"
 	fixture.Works(t, check("throw new Error('shown to nobody');"+exports), "one that throws")
 	var e *api.ScriptError

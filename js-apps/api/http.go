@@ -31,15 +31,15 @@ var (
 	namePayload    = runtime.NewName("payload")
 	nameStatusCode = runtime.NewName("statusCode")
 	nameStack      = runtime.NewName("stack")
-	bodyFunctions  = []function{
-		fn("text", 0, none(impurely(bodyText))),
-		fn("json", 0, none(impurely(bodyJSON))),
-		fn("arrayBuffer", 0, none(impurely(bodyBuffer))),
+	bodyFunctions  = []hostFunction{
+		newHostFunction("text", 0, requireNoArgs(markImpure(bodyText))),
+		newHostFunction("json", 0, requireNoArgs(markImpure(bodyJSON))),
+		newHostFunction("arrayBuffer", 0, requireNoArgs(markImpure(bodyBuffer))),
 	}
 )
 
-// none refuses any argument, with CCF's text.
-func none(f runtime.HostFunc) runtime.HostFunc {
+// requireNoArgs refuses any argument, with CCF's text.
+func requireNoArgs(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		if len(args) != 0 {
 			return i.Throw(runtime.TypeError,
@@ -49,24 +49,24 @@ func none(f runtime.HostFunc) runtime.HostFunc {
 	}
 }
 
-// body returns the body of the present request, even for the object of an earlier one.
-func body(i *runtime.Isolate) []byte {
-	if r := of(i).call.req; r != nil {
+// requestBody returns the body of the present request, even for the object of an earlier one.
+func requestBody(i *runtime.Isolate) []byte {
+	if r := owningInterpreter(i).call.req; r != nil {
 		return r.Body
 	}
 	return nil
 }
 
 func bodyText(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	return i.StringOf(body(i))
+	return i.StringOf(requestBody(i))
 }
 
 func bodyJSON(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	return parseJSON(i, body(i), "<body>")
+	return parseJSON(i, requestBody(i), "<body>")
 }
 
 func bodyBuffer(i *runtime.Isolate, _ runtime.Value, _ []runtime.Value) runtime.Value {
-	return i.NewBuffer(body(i))
+	return i.NewBuffer(requestBody(i))
 }
 
 // Headers that most clients send: runtime.Isolate.SetText costs less for registered names.
@@ -86,25 +86,27 @@ var (
 	callerNames = []runtime.Name{namePolicy, nameID, nameData, nameCert}
 )
 
-// keepForms makes the objects from which those of each request are copied.
-func keepForms(i *runtime.Isolate) bool {
-	return i.Keep(keptRequest, requestForm(i)) &&
-		i.Keep(keptCaller, form(i, callerNames)) &&
-		i.Keep(keptBody, group(i, bodyFunctions)) && i.Keep(keptRPC, group(i, rpcFunctions))
+// retainTemplates makes the objects from which those of each request are copied.
+func retainTemplates(i *runtime.Isolate) bool {
+	return i.Keep(requestTemplateIndex, newRequestTemplate(i)) &&
+		i.Keep(callerTemplateIndex, newTemplate(i, callerNames)) &&
+		i.Keep(bodyTemplateIndex, newFunctionObject(i, bodyFunctions)) &&
+		i.Keep(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
 }
 
-// requestForm has searchParams, one object for all requests, which so costs them nothing. It is not
-// enumerable: code that copies or prints a request sees the same as in CCF.
-func requestForm(i *runtime.Isolate) runtime.Value {
-	obj := form(i, requestNames)
+// newRequestTemplate has searchParams, one object for all requests, which so costs them nothing. It
+// is not enumerable: code that copies or prints a request sees the same as in CCF.
+func newRequestTemplate(i *runtime.Isolate) runtime.Value {
+	obj := newTemplate(i, requestNames)
 	if obj.IsException() {
 		return obj
 	}
-	return whole(i, obj, i.Define(obj, nameSearchParams, group(i, searchFunctions),
-		runtime.Configurable|runtime.Writable))
+	return completeOrFree(i, obj,
+		i.Define(obj, nameSearchParams, newFunctionObject(i, searchFunctions),
+			runtime.Configurable|runtime.Writable))
 }
 
-func form(i *runtime.Isolate, names []runtime.Name) runtime.Value {
+func newTemplate(i *runtime.Isolate, names []runtime.Name) runtime.Value {
 	obj := i.NewObject()
 	for _, n := range names {
 		if !i.Set(obj, n, runtime.Null) {
@@ -120,9 +122,9 @@ func requestObject(i *runtime.Isolate, r *Request) runtime.Value {
 	if r.Hostname != nil {
 		hostname = i.String(*r.Hostname)
 	}
-	obj := i.Copy(i.Kept(keptRequest), textObject(i, r.Headers), i.String(r.Query),
+	obj := i.Copy(i.Kept(requestTemplateIndex), textObject(i, r.Headers), i.String(r.Query),
 		i.String(r.Path), i.String(r.Method), hostname, i.String(r.Route), i.String(r.URL),
-		textObject(i, r.Params), i.Copy(i.Kept(keptBody)), callerObject(i, r.Caller))
+		textObject(i, r.Params), i.Copy(i.Kept(bodyTemplateIndex)), callerObject(i, r.Caller))
 	// not enumerable: code that copies or prints a request sees the same as in CCF
 	if !obj.IsException() && r.RawQuery != "" && r.RawQuery != r.Query &&
 		!i.Define(obj, nameRawQuery, i.String(r.RawQuery), runtime.Configurable|runtime.Writable) {
@@ -140,12 +142,12 @@ func textObject[T Header | Param](i *runtime.Isolate, all []T) runtime.Value {
 		h := Header(one)
 		ok = ok && i.SetText(obj, h.Name, i.String(h.Value))
 	}
-	return whole(i, obj, ok)
+	return completeOrFree(i, obj, ok)
 }
 
-// whole returns an object that has all its properties, and frees others: a script must not take
-// what found no memory for something that the client did not send.
-func whole(i *runtime.Isolate, obj runtime.Value, ok bool) runtime.Value {
+// completeOrFree returns an object that has all its properties, and frees others: a script must not
+// take what found no memory for something that the client did not send.
+func completeOrFree(i *runtime.Isolate, obj runtime.Value, ok bool) runtime.Value {
 	if !ok {
 		i.Free(obj)
 		return runtime.Exception
@@ -159,7 +161,8 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 		return runtime.Null
 	}
 	if c.AllOf == nil && c.COSEContent == nil && c.JWT == nil && c.ID != "" && c.Cert != "" {
-		return i.Copy(i.Kept(keptCaller), i.String(c.Policy), i.String(c.ID), jsonValue(i, c.Data),
+		return i.Copy(i.Kept(callerTemplateIndex), i.String(c.Policy), i.String(c.ID),
+			jsonValue(i, c.Data),
 			i.String(c.Cert))
 	}
 	obj := i.NewObject()
@@ -173,7 +176,7 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 			ok = ok && i.Append(policies, k, i.String(p.Policy)) &&
 				i.SetText(obj, p.Policy, callerObject(i, p))
 		}
-		return whole(i, obj, i.Set(obj, namePolicy, policies) && ok)
+		return completeOrFree(i, obj, i.Set(obj, namePolicy, policies) && ok)
 	}
 	if c.COSEContent != nil {
 		cose := i.NewObject()
@@ -182,7 +185,7 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 	}
 	ok = ok && i.Set(obj, namePolicy, i.String(c.Policy))
 	if c.JWT != nil {
-		return whole(i, obj, ok && i.Set(obj, nameJWT, jwtObject(i, c.JWT)))
+		return completeOrFree(i, obj, ok && i.Set(obj, nameJWT, jwtObject(i, c.JWT)))
 	}
 	if c.ID != "" {
 		ok = ok && i.Set(obj, nameID, i.String(c.ID)) && i.Set(obj, nameData, jsonValue(i, c.Data))
@@ -190,12 +193,12 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 	if c.Cert != "" {
 		ok = ok && i.Set(obj, nameCert, i.String(c.Cert))
 	}
-	return whole(i, obj, ok)
+	return completeOrFree(i, obj, ok)
 }
 
 func jwtObject(i *runtime.Isolate, t *JWT) runtime.Value {
 	obj := i.NewObject()
-	return whole(i, obj, i.Set(obj, nameKeyIssuer, i.String(t.KeyIssuer)) &&
+	return completeOrFree(i, obj, i.Set(obj, nameKeyIssuer, i.String(t.KeyIssuer)) &&
 		i.Set(obj, nameHeader, jsonValue(i, t.Header)) &&
 		i.Set(obj, namePayload, jsonValue(i, t.Payload)))
 }
@@ -208,8 +211,8 @@ func jsonValue(i *runtime.Isolate, text []byte) runtime.Value {
 	return i.ParseJSON(text, "<caller>")
 }
 
-// badReturn returns the text for a result that is not a response. what is its end.
-func badReturn(what string) string {
+// invalidReturnMessage returns the text for a result that is not a response. what is its end.
+func invalidReturnMessage(what string) string {
 	return "Invalid endpoint function return value (" + what + ")"
 }
 
@@ -220,49 +223,49 @@ const (
 	typeJSON  = "application/json"
 )
 
-// answer is a response that is being built. CCF reads body, headers and status in this order, and
-// the first wrong one decides the message.
-type answer struct {
-	it   *interp
-	out  *Response
-	heap uint64 // heap limit of the script
+// responseBuilder is a response that is being built. CCF reads body, headers and status in this
+// order, and the first wrong one decides the message.
+type responseBuilder struct {
+	it        *interpreter
+	out       *Response
+	heapLimit uint64 // heap limit of the script
 }
 
-// convert turns a handler's result into out.
-func (it *interp) convert(result runtime.Value, o Options, out *Response) {
-	a := answer{it, out, o.HeapBytes}
+// buildResponse turns a handler's result into out.
+func (it *interpreter) buildResponse(result runtime.Value, o Options, out *Response) {
+	a := responseBuilder{it, out, o.HeapBytes}
 	if !result.IsObject() {
-		a.refuse("not an object")
+		a.failInvalidReturn("not an object")
 		return
 	}
-	if a.body(result) && a.headers(result) {
-		a.status(result)
+	if a.setBody(result) && a.setHeaders(result) {
+		a.setStatus(result)
 	}
 }
 
-func (a *answer) refuse(what string) bool {
-	a.out.Error = &Failure{HTTPMessage: badReturn(what) + "."}
+func (a *responseBuilder) failInvalidReturn(what string) bool {
+	a.out.Error = &Failure{HTTPMessage: invalidReturnMessage(what) + "."}
 	return false
 }
 
-// refuseBody is the only refusal that has details of the exception.
-func (a *answer) refuseBody(what string) bool {
+// failBodyConversion is the only refusal that has details of the exception.
+func (a *responseBuilder) failBodyConversion(what string) bool {
 	i := a.it.iso
 	a.out.Error = &Failure{
-		HTTPMessage: badReturn("error during " + what + " conversion of body"),
-		Details:     a.it.describe(i.Exception()),
+		HTTPMessage: invalidReturnMessage("error during " + what + " conversion of body"),
+		Details:     a.it.describeException(i.Exception()),
 	}
 	return false
 }
 
-func (a *answer) body(result runtime.Value) bool {
+func (a *responseBuilder) setBody(result runtime.Value) bool {
 	i := a.it.iso
 	v := i.Get(result, nameBody)
 	defer i.Free(v)
 	if v.IsException() {
 		i.DropException()
 		i.Throw(runtime.TypeError, wantCryptoBuffer) // CCF goes on with the failed value
-		return a.refuseBody("JSON")
+		return a.failBodyConversion("JSON")
 	}
 	if v.IsUndefined() {
 		return true
@@ -274,18 +277,20 @@ func (a *answer) body(result runtime.Value) bool {
 		}
 		a.out.Body, contentType = append([]byte{}, b...), typeBytes
 	} else if v.IsString() {
-		text, ok := textOf(i, v)
+		text, ok := toText(i, v)
 		if !ok {
-			return a.refuseBody("string")
+			return a.failBodyConversion("string")
 		}
 		if !i.ChargeHost(int64(len(text))) {
 			return false
 		}
 		a.out.Body, contentType = []byte(text), typeText
 	} else {
-		text := jsonText{i: i, bytes: make([]byte, 0, usualBody), limit: a.heap}
-		if !text.whole(v) {
-			return a.refuseBody("JSON")
+		text := jsonEncoder{
+			i: i, bytes: make([]byte, 0, initialBodyCapacity), heapLimit: a.heapLimit,
+		}
+		if !text.appendValue(v) {
+			return a.failBodyConversion("JSON")
 		}
 		a.out.Body = text.bytes
 	}
@@ -294,11 +299,11 @@ func (a *answer) body(result runtime.Value) bool {
 	return true
 }
 
-// usualBody is the first capacity for JSON answers; longer ones grow once.
-const usualBody = 64
+// initialBodyCapacity is the first capacity for JSON answers; longer ones grow once.
+const initialBodyCapacity = 64
 
-// ownHeaders are set by the server, which ignores a handler's values for them.
-var ownHeaders = map[string]bool{
+// serverHeaders are set by the server, which ignores a handler's values for them.
+var serverHeaders = map[string]bool{
 	"content-length": true, "transfer-encoding": true, "x-ms-ccf-transaction-id": true,
 }
 
@@ -306,64 +311,64 @@ var ownHeaders = map[string]bool{
 // grows with their number.
 const maxHeaders = 1000
 
-func (a *answer) headers(result runtime.Value) bool {
+func (a *responseBuilder) setHeaders(result runtime.Value) bool {
 	i := a.it.iso
 	v := i.Get(result, nameHeaders)
 	defer i.Free(v)
 	if v.IsException() {
 		i.DropException()
-		return a.refuse("header value type")
+		return a.failInvalidReturn("header value type")
 	}
 	if !v.IsObject() {
 		return true
 	}
-	good := true
+	valid := true
 	ok := i.Each(v, func(name string, value runtime.Value) bool {
-		good = a.header(name, value)
+		valid = a.addHeader(name, value)
 		i.Free(value)
-		return good
+		return valid
 	})
 	if !ok {
 		i.DropException()
-		return a.refuse("header value type")
+		return a.failInvalidReturn("header value type")
 	}
-	if good {
+	if valid {
 		a.out.Headers = sortHeaders(a.out.Headers)
 	}
-	return good
+	return valid
 }
 
-func (a *answer) header(name string, v runtime.Value) bool {
+func (a *responseBuilder) addHeader(name string, v runtime.Value) bool {
 	i := a.it.iso
 	if v.IsException() {
 		i.DropException()
-		return a.refuse("header value type")
+		return a.failInvalidReturn("header value type")
 	}
-	text, ok := textOf(i, v)
+	text, ok := toText(i, v)
 	if !ok {
 		i.DropException()
-		return a.refuse("header value type")
+		return a.failInvalidReturn("header value type")
 	}
-	if !fieldName(name) {
-		return a.refuse("header name")
+	if !isHeaderName(name) {
+		return a.failInvalidReturn("header name")
 	}
 	if strings.ContainsAny(text, "\r\n\x00") {
-		return a.refuse("header value")
+		return a.failInvalidReturn("header value")
 	}
 	if len(a.out.Headers) == maxHeaders {
-		return a.refuse("more than " + itoa(maxHeaders) + " headers")
+		return a.failInvalidReturn("more than " + itoa(maxHeaders) + " headers")
 	}
 	if !i.ChargeHost(int64(len(name) + len(text))) {
 		return false
 	}
-	if !ownHeaders[strings.ToLower(name)] {
+	if !serverHeaders[strings.ToLower(name)] {
 		a.out.Headers = append(a.out.Headers, Header{name, text})
 	}
 	return true
 }
 
-// fieldName reports whether the text is a token of RFC 9110.
-func fieldName(name string) bool {
+// isHeaderName reports whether the text is a token of RFC 9110.
+func isHeaderName(name string) bool {
 	for _, c := range []byte(name) {
 		letter := c|0x20 >= 'a' && c|0x20 <= 'z'
 		if !letter && (c < '0' || c > '9') && strings.IndexByte("!#$%&'*+-.^_`|~", c) < 0 {
@@ -395,19 +400,19 @@ func sortHeaders(hs []Header) []Header {
 // the process for others. After a status below 200, clients wait for another answer and would take
 // the next one for it, so it is refused here.
 const (
-	leastStatus   = 200
-	mostStatus    = 599
+	minStatus     = 200
+	maxStatus     = 599
 	defaultStatus = 200
 )
 
-// status accepts only numbers that the engine holds as integers, as CCF does.
-func (a *answer) status(result runtime.Value) {
+// setStatus accepts only numbers that the engine holds as integers, as CCF does.
+func (a *responseBuilder) setStatus(result runtime.Value) {
 	i := a.it.iso
 	v := i.Get(result, nameStatusCode)
 	defer i.Free(v)
 	if v.IsException() {
 		i.DropException()
-		a.refuse("status code type")
+		a.failInvalidReturn("status code type")
 		return
 	}
 	a.out.Status = defaultStatus
@@ -415,29 +420,30 @@ func (a *answer) status(result runtime.Value) {
 		return
 	}
 	n, ok := v.EngineInt()
-	if !ok || n < leastStatus || n > mostStatus {
-		a.refuse("status code type")
+	if !ok || n < minStatus || n > maxStatus {
+		a.failInvalidReturn("status code type")
 		return
 	}
 	a.out.Status = int(n)
 }
 
-// describe returns the parts of an exception. A value that cannot be printed has an empty text.
-func (it *interp) describe(e runtime.Value) *Details {
+// describeException returns the parts of an exception. A value that cannot be printed has an empty
+// text.
+func (it *interpreter) describeException(e runtime.Value) *Details {
 	i := it.iso
-	i.Extend(describeTime)
+	i.Extend(describeTimeout)
 	defer i.Free(e)
 	d := &Details{}
 	if !i.IsError(e) {
-		d.Reason = shortened(it.printable(e))
+		d.Reason = truncateExceptionText(it.formatThrownValue(e))
 		return d
 	}
-	text, ok := textOf(i, e)
+	text, ok := toText(i, e)
 	if !ok {
 		i.DropException()
 		text = ""
 	}
-	d.Reason = shortened(text)
+	d.Reason = truncateExceptionText(text)
 	stack := i.Get(e, nameStack)
 	defer i.Free(stack)
 	if stack.IsException() {
@@ -447,29 +453,29 @@ func (it *interp) describe(e runtime.Value) *Details {
 	if stack.IsUndefined() {
 		return d
 	}
-	trace, ok := textOf(i, stack)
+	trace, ok := toText(i, stack)
 	if !ok {
 		i.DropException()
 	}
-	trace = shortened(trace)
+	trace = truncateExceptionText(trace)
 	d.Trace = &trace
 	return d
 }
 
-// maxDescribed bounds each text about an exception, in bytes. They are logged and sent, and those
-// of ballots are stored with the proposal. So a member's exception cannot make a proposal too large
-// to be decided.
-const maxDescribed = 16 << 10
+// maxExceptionTextBytes bounds each text about an exception, in bytes. They are logged and sent,
+// and those of ballots are stored with the proposal. So a member's exception cannot make a proposal
+// too large to be decided.
+const maxExceptionTextBytes = 16 << 10
 
-func shortened(s string) string {
-	if len(s) <= maxDescribed {
+func truncateExceptionText(s string) string {
+	if len(s) <= maxExceptionTextBytes {
 		return s
 	}
-	return strings.ToValidUTF8(s[:maxDescribed], "") + "…"
+	return strings.ToValidUTF8(s[:maxExceptionTextBytes], "") + "…"
 }
 
-// printable returns the text of a thrown value that is not an error: JSON for objects.
-func (it *interp) printable(v runtime.Value) string {
+// formatThrownValue returns the text of a thrown value that is not an error: JSON for objects.
+func (it *interpreter) formatThrownValue(v runtime.Value) string {
 	i := it.iso
 	if v.IsObject() {
 		s := i.Stringify(v)
@@ -480,7 +486,7 @@ func (it *interp) printable(v runtime.Value) string {
 		i.DropException()
 		return ""
 	}
-	text, ok := textOf(i, v)
+	text, ok := toText(i, v)
 	if !ok {
 		i.DropException()
 		return ""

@@ -51,7 +51,7 @@ func run(t *testing.T, apps *api.Apps, function, body string, h *api.Host, reuse
 }
 
 func TestIndexOfAnEndpoint(t *testing.T) {
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	for expr, want := range map[string]string{
 		`concordat.index.getSeqnos("records", ccf.strToBuf("key"), 7, 9)`:                              `{"seqnos":[7,3,1099511627776],"through":8}`,
 		`Object.keys(concordat).join() + Object.keys(concordat.index).join()`:                          "indexgetSeqnos",
@@ -72,8 +72,8 @@ func TestIndexOfAnEndpoint(t *testing.T) {
 }
 
 // Other endpoints of the same module, pristine or reused, have only CCF's globals.
-func TestOnlyWhoDeclaresSeesTheIndex(t *testing.T) {
-	apps := api.AppsOf(t)
+func TestIndexRequiresDeclaration(t *testing.T) {
+	apps := api.NewTestApps(t)
 	key := "k"
 	for i := range 8 {
 		for _, reuse := range []*string{nil, &key} {

@@ -16,28 +16,28 @@ import (
 // The engine takes some ten nanoseconds for each character of a JSON text, in either direction. The
 // functions here handle simple values with the same result, and leave all others to the engine.
 
-// jsonText encodes an answer like JSON.stringify, byte by byte. It encodes plain objects, texts and
-// numbers itself, which is faster than the engine.
-type jsonText struct {
+// jsonEncoder encodes an answer like JSON.stringify, byte by byte. It encodes plain objects, texts
+// and numbers itself, which is faster than the engine.
+type jsonEncoder struct {
 	i     *runtime.Isolate
 	bytes []byte
 	// charged is the part of the capacity of bytes that the call's meter knows of.
-	charged int
-	limit   uint64 // of the script's heap, which would hold the text in the engine
+	charged   int
+	heapLimit uint64 // of the script's heap, which would hold the text in the engine
 }
 
-// deepest is the depth of nested objects up to which jsonText encodes them. Deeper ones are left to
-// the engine, which detects cycles.
-const deepest = 4
+// maxEncodeDepth is the depth of nested objects up to which jsonEncoder encodes them. Deeper ones
+// are left to the engine, which detects cycles.
+const maxEncodeDepth = 4
 
 var nameToJSON = runtime.NewName("toJSON")
 
-// whole appends a value. !ok means that an exception is pending.
-func (t *jsonText) whole(v runtime.Value) (ok bool) {
-	if done, ok := t.simple("", v, 0); done || !ok {
+// appendValue appends a value. !ok means that an exception is pending.
+func (t *jsonEncoder) appendValue(v runtime.Value) (ok bool) {
+	if done, ok := t.tryAppendSimple("", v, 0); done || !ok {
 		return ok
 	}
-	s := stringify(t.i, v)
+	s := stringifyJSON(t.i, v)
 	defer t.i.Free(s)
 	if s.IsException() {
 		return false
@@ -46,13 +46,13 @@ func (t *jsonText) whole(v runtime.Value) (ok bool) {
 	return ok
 }
 
-// simple appends lead and then a value, unless the engine must encode the value.
-func (t *jsonText) simple(lead string, v runtime.Value, depth int) (done, ok bool) {
-	if !t.fits() {
+// tryAppendSimple appends lead and then a value, unless the engine must encode the value.
+func (t *jsonEncoder) tryAppendSimple(prefix string, v runtime.Value, depth int) (done, ok bool) {
+	if !t.chargeMemory() {
 		return false, false
 	}
 	start := len(t.bytes)
-	t.bytes = append(t.bytes, lead...)
+	t.bytes = append(t.bytes, prefix...)
 	n, isInt := v.EngineInt()
 	switch {
 	case isInt:
@@ -62,9 +62,9 @@ func (t *jsonText) simple(lead string, v runtime.Value, depth int) (done, ok boo
 	case v.IsBool():
 		t.bytes = strconv.AppendBool(t.bytes, v.Truth())
 	case v.IsString():
-		return true, t.quoted(v)
-	case v.IsObject() && depth < deepest:
-		if open := t.opener(v); open != nil {
+		return true, t.appendString(v)
+	case v.IsObject() && depth < maxEncodeDepth:
+		if open := t.containerAppender(v); open != nil {
 			return true, open(v, depth)
 		}
 		fallthrough
@@ -75,13 +75,13 @@ func (t *jsonText) simple(lead string, v runtime.Value, depth int) (done, ok boo
 	return true, true
 }
 
-// opener returns the function that appends an object with only its members, or a list. They must
-// have no toJSON. It is nil for all other values.
-func (t *jsonText) opener(v runtime.Value) func(runtime.Value, int) bool {
+// containerAppender returns the function that appends an object with only its members, or a list.
+// They must have no toJSON. It is nil for all other values.
+func (t *jsonEncoder) containerAppender(v runtime.Value) func(runtime.Value, int) bool {
 	i := t.i
-	open := t.object
-	if !v.IsPlain(i.Kept(keptObjectProto)) {
-		if open = t.elements; !v.IsList(i.Kept(keptArrayProto)) {
+	open := t.appendObject
+	if !v.IsPlain(i.Kept(objectProtoIndex)) {
+		if open = t.appendArray; !v.IsList(i.Kept(arrayProtoIndex)) {
 			return nil
 		}
 	}
@@ -96,24 +96,25 @@ func (t *jsonText) opener(v runtime.Value) func(runtime.Value, int) bool {
 	return nil
 }
 
-func (t *jsonText) object(v runtime.Value, depth int) bool {
+func (t *jsonEncoder) appendObject(v runtime.Value, depth int) bool {
 	t.bytes = append(t.bytes, '{')
-	first, good := len(t.bytes), true
+	first, valid := len(t.bytes), true
 	ok := t.i.Each(v, func(name string, member runtime.Value) bool {
 		defer t.i.Free(member)
 		var small [64]byte
-		lead := small[:0]
+		prefix := small[:0]
 		if len(t.bytes) > first {
-			lead = append(lead, ',')
+			prefix = append(prefix, ',')
 		}
-		_, good = t.member(string(append(appendQuoted(lead, name), ':')), name, member, depth)
-		return good
+		_, valid = t.appendMember(string(append(appendQuoted(prefix, name), ':')), name, member,
+			depth)
+		return valid
 	})
 	t.bytes = append(t.bytes, '}')
-	return ok && good
+	return ok && valid
 }
 
-func (t *jsonText) elements(v runtime.Value, depth int) bool {
+func (t *jsonEncoder) appendArray(v runtime.Value, depth int) bool {
 	length := t.i.Get(v, nameLength)
 	n, ok := length.EngineInt()
 	if !ok {
@@ -121,18 +122,18 @@ func (t *jsonText) elements(v runtime.Value, depth int) bool {
 		t.i.ThrowOutOfMemory() // two thousand million elements
 		return false
 	}
-	lead := "["
+	prefix := "["
 	for k := range int(n) {
 		e := t.i.Index(v, k)
-		written, ok := t.member(lead, itoa(k), e, depth)
+		written, ok := t.appendMember(prefix, itoa(k), e, depth)
 		t.i.Free(e)
 		if !ok {
 			return false
 		}
 		if !written {
-			t.bytes = append(append(t.bytes, lead...), "null"...)
+			t.bytes = append(append(t.bytes, prefix...), "null"...)
 		}
-		lead = ","
+		prefix = ","
 	}
 	if n == 0 {
 		t.bytes = append(t.bytes, '[')
@@ -141,22 +142,24 @@ func (t *jsonText) elements(v runtime.Value, depth int) bool {
 	return true
 }
 
-// member appends lead and then a value, or nothing when the value has no JSON.
-func (t *jsonText) member(lead, name string, v runtime.Value, depth int) (written, ok bool) {
+// appendMember appends lead and then a value, or nothing when the value has no JSON.
+func (t *jsonEncoder) appendMember(prefix, name string, v runtime.Value,
+	depth int) (written, ok bool) {
 	switch {
 	case v.IsException():
 		return false, false
 	case v.IsUndefined() || v.IsSymbol():
-		return false, t.fits()
+		return false, t.chargeMemory()
 	}
-	if done, ok := t.simple(lead, v, depth+1); done || !ok {
+	if done, ok := t.tryAppendSimple(prefix, v, depth+1); done || !ok {
 		return done, ok
 	}
-	return t.byEngine(lead, name, v)
+	return t.appendViaEngine(prefix, name, v)
 }
 
-// byEngine encodes the value as the only member of an object, since toJSON gets the member's name.
-func (t *jsonText) byEngine(lead, name string, v runtime.Value) (written, ok bool) {
+// appendViaEngine encodes the value as the only member of an object, since toJSON gets the member's
+// name.
+func (t *jsonEncoder) appendViaEngine(prefix, name string, v runtime.Value) (written, ok bool) {
 	i := t.i
 	alone := i.NewObject()
 	defer i.Free(alone)
@@ -168,13 +171,13 @@ func (t *jsonText) byEngine(lead, name string, v runtime.Value) (written, ok boo
 	if !ok {
 		return false, false
 	}
-	s := stringify(i, alone)
+	s := stringifyJSON(i, alone)
 	defer i.Free(s)
-	if s.IsException() || !t.fits() {
+	if s.IsException() || !t.chargeMemory() {
 		return false, false
 	}
 	start := len(t.bytes)
-	t.bytes = append(t.bytes, lead...)
+	t.bytes = append(t.bytes, prefix...)
 	from := len(t.bytes)
 	if t.bytes, ok = i.AppendText(t.bytes, s); !ok {
 		return false, false
@@ -188,12 +191,12 @@ func (t *jsonText) byEngine(lead, name string, v runtime.Value) (written, ok boo
 	return true, true
 }
 
-// fits returns false, with the exception pending, when the text exceeds the script's remaining
-// heap. Objects that are members of many others make a text far larger than they are.
-func (t *jsonText) fits() bool {
+// chargeMemory returns false, with the exception pending, when the text exceeds the script's
+// remaining heap. Objects that are members of many others make a text far larger than they are.
+func (t *jsonEncoder) chargeMemory() bool {
 	grown := cap(t.bytes) - t.charged
 	t.charged = cap(t.bytes)
-	if t.i.HeapBytes()+uint64(len(t.bytes)) <= t.limit &&
+	if t.i.HeapBytes()+uint64(len(t.bytes)) <= t.heapLimit &&
 		(grown == 0 || t.i.ChargeHost(int64(grown))) {
 		return true
 	}
@@ -201,14 +204,14 @@ func (t *jsonText) fits() bool {
 	return false
 }
 
-// quoted appends a text. Most need no escapes.
-func (t *jsonText) quoted(v runtime.Value) (ok bool) {
+// appendString appends a text. Most need no escapes.
+func (t *jsonEncoder) appendString(v runtime.Value) (ok bool) {
 	t.bytes = append(t.bytes, '"')
 	start := len(t.bytes)
 	if t.bytes, ok = t.i.AppendText(t.bytes, v); !ok {
 		return false
 	}
-	if k := escapeAt(t.bytes[start:]); k >= 0 {
+	if k := indexEscape(t.bytes[start:]); k >= 0 {
 		rest := string(t.bytes[start+k:])
 		t.bytes = appendEscaped(t.bytes[:start+k], rest)
 	}
@@ -220,23 +223,23 @@ func appendQuoted(dst []byte, text string) []byte {
 	return append(appendEscaped(append(dst, '"'), text), '"')
 }
 
-// surrogate is the first of the three bytes of a lone surrogate, which is not a character.
-const surrogate = 0xED
+// surrogateLeadByte is the first of the three bytes of a lone surrogate, which is not a character.
+const surrogateLeadByte = 0xED
 
-// escapeAt finds the first byte that JSON must escape, or -1.
-func escapeAt(text []byte) int {
-	for k := plain(text); k < len(text); k++ {
-		if c := text[k]; c < ' ' || c == '"' || c == '\\' || c == surrogate {
+// indexEscape finds the first byte that JSON must escape, or -1.
+func indexEscape(text []byte) int {
+	for k := plainASCIIPrefixLen(text); k < len(text); k++ {
+		if c := text[k]; c < ' ' || c == '"' || c == '\\' || c == surrogateLeadByte {
 			return k
 		}
 	}
 	return -1
 }
 
-// plain returns the length of a beginning of text that is ASCII and needs no escapes. It looks at
-// eight bytes at once. A byte that is too small borrows from its upper bit, which ASCII leaves
-// free.
-func plain(text []byte) (n int) {
+// plainASCIIPrefixLen returns the length of a beginning of text that is ASCII and needs no escapes.
+// It looks at eight bytes at once. A byte that is too small borrows from its upper bit, which ASCII
+// leaves free.
+func plainASCIIPrefixLen(text []byte) (n int) {
 	const each, upper = 0x0101010101010101, 0x8080808080808080
 	for len(text)-n >= 8 {
 		b := binary.NativeEndian.Uint64(text[n:])
@@ -259,7 +262,7 @@ func appendEscaped(dst []byte, text string) []byte {
 			dst = append(dst, '\\', "btnfr\"\\"[n])
 		case c < ' ':
 			dst = fmt.Appendf(dst, "\\u%04x", c)
-		case c == surrogate && k+2 < len(text) && text[k+1] >= 0xA0:
+		case c == surrogateLeadByte && k+2 < len(text) && text[k+1] >= 0xA0:
 			dst = fmt.Appendf(dst, "\\u%04x", 0xD000|int(text[k+1]&0x3F)<<6|int(text[k+2]&0x3F))
 			k += 2
 		default:
@@ -269,43 +272,44 @@ func appendEscaped(dst []byte, text string) []byte {
 	return dst
 }
 
-// jsonReader parses a JSON text. It reports no errors: any text that it does not support is parsed
+// jsonParser parses a JSON text. It reports no errors: any text that it does not support is parsed
 // by the engine, from the start.
-type jsonReader struct {
+type jsonParser struct {
 	i    *runtime.Isolate
 	rest []byte
 }
 
-// deepestRead bounds the depth of lists and objects that a jsonReader parses.
-const deepestRead = 32
+// maxParseDepth bounds the depth of lists and objects that a jsonParser parses.
+const maxParseDepth = 32
 
-// readJSON is JSON.parse for valid texts without rare features; !ok means that nothing was made.
-func readJSON(i *runtime.Isolate, text []byte) (v runtime.Value, ok bool) {
+// tryParseJSON is JSON.parse for valid texts without rare features; !ok means that nothing was
+// made.
+func tryParseJSON(i *runtime.Isolate, text []byte) (v runtime.Value, ok bool) {
 	if bytes.Contains(text, []byte("\\u")) {
 		return v, false
 	}
-	r := jsonReader{i, text}
-	if v, ok = r.value(0); !ok {
+	r := jsonParser{i, text}
+	if v, ok = r.parseValue(0); !ok {
 		return v, false
 	}
-	if r.blank(); len(r.rest) > 0 {
+	if r.skipSpace(); len(r.rest) > 0 {
 		i.Free(v)
 		return runtime.Undefined, false
 	}
 	return v, true
 }
 
-// blank skips blanks between two tokens.
-func (r *jsonReader) blank() {
+// skipSpace skips blanks between two tokens.
+func (r *jsonParser) skipSpace() {
 	for len(r.rest) > 0 && (r.rest[0] == ' ' || r.rest[0] == '\n' || r.rest[0] == '\r' ||
 		r.rest[0] == '\t') {
 		r.rest = r.rest[1:]
 	}
 }
 
-// next skips blanks, and then the character c if it is there.
-func (r *jsonReader) next(c byte) bool {
-	r.blank()
+// consumeByte skips blanks, and then the character c if it is there.
+func (r *jsonParser) consumeByte(c byte) bool {
+	r.skipSpace()
 	if len(r.rest) == 0 || r.rest[0] != c {
 		return false
 	}
@@ -313,35 +317,35 @@ func (r *jsonReader) next(c byte) bool {
 	return true
 }
 
-func (r *jsonReader) value(depth int) (v runtime.Value, ok bool) {
-	r.blank()
-	if len(r.rest) == 0 || depth > deepestRead {
+func (r *jsonParser) parseValue(depth int) (v runtime.Value, ok bool) {
+	r.skipSpace()
+	if len(r.rest) == 0 || depth > maxParseDepth {
 		return v, false
 	}
 	switch r.rest[0] {
 	case '{':
-		return r.made(r.i.NewObject(), r.members, depth)
+		return r.parseContainer(r.i.NewObject(), r.parseMembers, depth)
 	case '[':
-		return r.made(r.i.NewArray(), r.elements, depth)
+		return r.parseContainer(r.i.NewArray(), r.parseElements, depth)
 	case '"':
-		text, ok := r.text()
+		text, ok := r.parseString()
 		if !ok {
 			return v, false
 		}
 		v = r.i.StringOf(text)
-		return r.unless(v)
+		return r.dropIfException(v)
 	case 't':
-		return runtime.True, r.word("true")
+		return runtime.True, r.consumeLiteral("true")
 	case 'f':
-		return runtime.False, r.word("false")
+		return runtime.False, r.consumeLiteral("false")
 	case 'n':
-		return runtime.Null, r.word("null")
+		return runtime.Null, r.consumeLiteral("null")
 	}
-	return r.number()
+	return r.parseNumber()
 }
 
-// unless returns !ok when the engine had no memory: the engine then reports it itself.
-func (r *jsonReader) unless(v runtime.Value) (runtime.Value, bool) {
+// dropIfException returns !ok when the engine had no memory: the engine then reports it itself.
+func (r *jsonParser) dropIfException(v runtime.Value) (runtime.Value, bool) {
 	if v.IsException() {
 		r.i.DropException()
 		return v, false
@@ -349,7 +353,7 @@ func (r *jsonReader) unless(v runtime.Value) (runtime.Value, bool) {
 	return v, true
 }
 
-func (r *jsonReader) word(w string) bool {
+func (r *jsonParser) consumeLiteral(w string) bool {
 	if !bytes.HasPrefix(r.rest, []byte(w)) {
 		return false
 	}
@@ -357,11 +361,11 @@ func (r *jsonReader) word(w string) bool {
 	return true
 }
 
-// made fills a list or an object.
-func (r *jsonReader) made(v runtime.Value, fill func(v runtime.Value, depth int) bool,
+// parseContainer fills a list or an object.
+func (r *jsonParser) parseContainer(v runtime.Value, fill func(v runtime.Value, depth int) bool,
 	depth int) (runtime.Value, bool) {
 	r.rest = r.rest[1:]
-	if v, ok := r.unless(v); !ok {
+	if v, ok := r.dropIfException(v); !ok {
 		return v, false
 	}
 	if !fill(v, depth+1) {
@@ -371,30 +375,30 @@ func (r *jsonReader) made(v runtime.Value, fill func(v runtime.Value, depth int)
 	return v, true
 }
 
-func (r *jsonReader) members(obj runtime.Value, depth int) bool {
-	if r.next('}') {
+func (r *jsonParser) parseMembers(obj runtime.Value, depth int) bool {
+	if r.consumeByte('}') {
 		return true
 	}
 	for {
-		if r.blank(); len(r.rest) == 0 || r.rest[0] != '"' {
+		if r.skipSpace(); len(r.rest) == 0 || r.rest[0] != '"' {
 			return false
 		}
-		text, ok := r.text()
-		if !ok || !r.next(':') {
+		text, ok := r.parseString()
+		if !ok || !r.consumeByte(':') {
 			return false
 		}
 		name := string(text)
-		v, ok := r.value(depth)
-		if !ok || !r.set(obj, name, v) {
+		v, ok := r.parseValue(depth)
+		if !ok || !r.setMember(obj, name, v) {
 			return false
 		}
-		if !r.next(',') {
-			return r.next('}')
+		if !r.consumeByte(',') {
+			return r.consumeByte('}')
 		}
 	}
 }
 
-func (r *jsonReader) set(obj runtime.Value, name string, v runtime.Value) bool {
+func (r *jsonParser) setMember(obj runtime.Value, name string, v runtime.Value) bool {
 	ok := false
 	if name == nameUnderProto.String() { // an ordinary member, not the prototype
 		ok = r.i.Set(obj, nameUnderProto, v)
@@ -407,12 +411,12 @@ func (r *jsonReader) set(obj runtime.Value, name string, v runtime.Value) bool {
 	return ok
 }
 
-func (r *jsonReader) elements(list runtime.Value, depth int) bool {
-	if r.next(']') {
+func (r *jsonParser) parseElements(list runtime.Value, depth int) bool {
+	if r.consumeByte(']') {
 		return true
 	}
 	for n := 0; ; n++ {
-		v, ok := r.value(depth)
+		v, ok := r.parseValue(depth)
 		if !ok {
 			return false
 		}
@@ -420,14 +424,14 @@ func (r *jsonReader) elements(list runtime.Value, depth int) bool {
 			r.i.DropException()
 			return false
 		}
-		if !r.next(',') {
-			return r.next(']')
+		if !r.consumeByte(',') {
+			return r.consumeByte(']')
 		}
 	}
 }
 
-// text reads a string. The result is valid until the next one is read.
-func (r *jsonReader) text() ([]byte, bool) {
+// parseString reads a string. The result is valid until the next one is read.
+func (r *jsonParser) parseString() ([]byte, bool) {
 	r.rest = r.rest[1:]
 	end := bytes.IndexByte(r.rest, '"')
 	if end < 0 {
@@ -435,16 +439,16 @@ func (r *jsonReader) text() ([]byte, bool) {
 	}
 	text := r.rest[:end]
 	if bytes.IndexByte(text, '\\') >= 0 {
-		return r.escaped()
+		return r.parseEscapedString()
 	}
 	r.rest = r.rest[end+1:]
-	return text, isText(text)
+	return text, isUnescapedText(text)
 }
 
-// isText reports whether the text needs no escapes in a string.
-func isText(text []byte) bool {
+// isUnescapedText reports whether the text needs no escapes in a string.
+func isUnescapedText(text []byte) bool {
 	ascii := true
-	for _, c := range text[plain(text):] {
+	for _, c := range text[plainASCIIPrefixLen(text):] {
 		if c < ' ' {
 			return false
 		}
@@ -453,8 +457,8 @@ func isText(text []byte) bool {
 	return ascii || utf8.Valid(text)
 }
 
-// escaped reads a string with escapes.
-func (r *jsonReader) escaped() ([]byte, bool) {
+// parseEscapedString reads a string with escapes.
+func (r *jsonParser) parseEscapedString() ([]byte, bool) {
 	var text []byte
 	for k := 0; k < len(r.rest); k++ {
 		switch c := r.rest[k]; {
@@ -480,9 +484,9 @@ func (r *jsonReader) escaped() ([]byte, bool) {
 	return nil, false
 }
 
-// number reads a number by the grammar of RFC 8259, and chooses integer or float as the engine
+// parseNumber reads a number by the grammar of RFC 8259, and chooses integer or float as the engine
 // does.
-func (r *jsonReader) number() (v runtime.Value, ok bool) {
+func (r *jsonParser) parseNumber() (v runtime.Value, ok bool) {
 	end := 0
 	for end < len(r.rest) && strings.IndexByte("+-.0123456789Ee", r.rest[end]) >= 0 {
 		end++

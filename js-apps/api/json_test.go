@@ -14,8 +14,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// answers are bodies whose JSON must equal that of JSON.stringify. Each is encoded twice.
-var answers = []string{
+// responseBodies are bodies whose JSON must equal that of JSON.stringify. Each is encoded twice.
+var responseBodies = []string{
 	`({})`, `({msg: "v".repeat(300)})`,
 	`({a: 1, b: -0, c: 0.1, d: 1e21, e: NaN, f: -Infinity, g: 2**31, h: -(2**31)})`,
 	`({a: null, b: true, c: false, d: undefined, e: Symbol("s"), f() {}, g: 1})`,
@@ -48,8 +48,8 @@ var answers = []string{
 	`new (class A { x = 1; get y() { return 2 } })()`,
 }
 
-// anAnswer returns a random body with some nesting.
-func anAnswer(r *rand.Rand, depth int) string {
+// randomBodySource returns a random body with some nesting.
+func randomBodySource(r *rand.Rand, depth int) string {
 	texts := []string{
 		`"plain"`, `"\"\\"`, `"\ud83d\ude00"`, `"\ud83d"`, `"\n"`, `"ä"`,
 		`"__proto__"`, `"7"`, `""`,
@@ -58,11 +58,11 @@ func anAnswer(r *rand.Rand, depth int) string {
 	case n < 4 && depth > 0:
 		var b strings.Builder
 		for range r.IntN(4) {
-			fmt.Fprintf(&b, "[%s]: %s, ", texts[r.IntN(len(texts))], anAnswer(r, depth-1))
+			fmt.Fprintf(&b, "[%s]: %s, ", texts[r.IntN(len(texts))], randomBodySource(r, depth-1))
 		}
 		return "({" + b.String() + "})"
 	case n == 4 && depth > 0:
-		return "[" + anAnswer(r, depth-1) + ", " + anAnswer(r, depth-1) + "]"
+		return "[" + randomBodySource(r, depth-1) + ", " + randomBodySource(r, depth-1) + "]"
 	case n < 8:
 		return texts[r.IntN(len(texts))]
 	case n == 8:
@@ -75,15 +75,15 @@ func anAnswer(r *rand.Rand, depth int) string {
 
 // Results, errors, and the calls of getters are the same.
 func TestJSONIsThatOfTheEngine(t *testing.T) {
-	it := empty(t)
+	it := newEmptyInterpreter(t)
 	r := rand.New(rand.NewPCG(7, 7))
-	list := answers
+	list := responseBodies
 	for range 3000 {
-		list = append(list, "({a: "+anAnswer(r, 6)+"})")
+		list = append(list, "({a: "+randomBodySource(r, 6)+"})")
 	}
 	for _, source := range list {
 		want := it.jsonOf(t, source, DefaultLimits, func(v runtime.Value) (string, bool) {
-			s := stringify(it.iso, v)
+			s := stringifyJSON(it.iso, v)
 			defer it.iso.Free(s)
 			if s.IsException() {
 				return "", false
@@ -91,8 +91,8 @@ func TestJSONIsThatOfTheEngine(t *testing.T) {
 			return it.iso.Text(s)
 		})
 		got := it.jsonOf(t, source, DefaultLimits, func(v runtime.Value) (string, bool) {
-			j := jsonText{i: it.iso, limit: DefaultLimits.HeapBytes}
-			ok := j.whole(v)
+			j := jsonEncoder{i: it.iso, heapLimit: DefaultLimits.HeapBytes}
+			ok := j.appendValue(v)
 			return string(j.bytes), ok
 		})
 		fixture.Equal(t, got, want, source)
@@ -102,7 +102,7 @@ func TestJSONIsThatOfTheEngine(t *testing.T) {
 // An object that is named often, at each of several levels, must not take more memory outside the
 // script's heap than the heap's limit.
 func TestJSONCountsAsMemory(t *testing.T) {
-	it := empty(t)
+	it := newEmptyInterpreter(t)
 	limits := Limits{HeapBytes: 8 << 20, StackBytes: 1 << 20, Time: time.Minute}
 	long := func(inner string) string {
 		return `(() => { const s = "v".repeat(1 << 20), o = {}; for (let n = 0; n < 100; n++) o["m" + n] = ` + inner + `; return o })()`
@@ -113,8 +113,8 @@ func TestJSONCountsAsMemory(t *testing.T) {
 	} {
 		most := 0
 		got := it.jsonOf(t, source, limits, func(v runtime.Value) (string, bool) {
-			j := jsonText{i: it.iso, limit: limits.HeapBytes}
-			ok := j.whole(v)
+			j := jsonEncoder{i: it.iso, heapLimit: limits.HeapBytes}
+			ok := j.appendValue(v)
 			most = len(j.bytes)
 			return "", ok
 		})
@@ -124,22 +124,22 @@ func TestJSONCountsAsMemory(t *testing.T) {
 	}
 }
 
-// empty is an interpreter without an application.
-func empty(t *testing.T) *interp {
-	it := fixture.Must(newInterp(false, extras{}, Globals{}))(t)
+// newEmptyInterpreter is an interpreter without an application.
+func newEmptyInterpreter(t *testing.T) *interpreter {
+	it := fixture.Must(newInterpreter(false, concordatFeatures{}, Globals{}))(t)
 	t.Cleanup(it.close)
 	return it
 }
 
-// jsonOf evaluates a source and returns its JSON, or the text of an exception.
-func (it *interp) jsonOf(t *testing.T, source string, l Limits,
+// toJSON evaluates a source and returns its JSON, or the text of an exception.
+func (it *interpreter) jsonOf(t *testing.T, source string, l Limits,
 	text func(runtime.Value) (string, bool)) (s string) {
-	fixture.Check(t, it.iso.Run(t.Context(), l.engine(), func() error {
+	fixture.Check(t, it.iso.Run(t.Context(), l.toRuntime(), func() error {
 		v := it.iso.Eval("answer.js", source)
 		defer it.iso.Free(v)
 		var ok bool
 		if s, ok = text(v); !ok {
-			s = "throws " + it.describe(it.iso.Exception()).Reason
+			s = "throws " + it.describeException(it.iso.Exception()).Reason
 		}
 		return nil
 	}))
@@ -165,15 +165,16 @@ var texts = []string{
 	strings.Repeat("[", 40) + strings.Repeat("]", 40),
 }
 
-// aText joins a few of them.
-func aText(r *rand.Rand, depth int) string {
+// randomJSONText joins a few of them.
+func randomJSONText(r *rand.Rand, depth int) string {
 	part := texts[r.IntN(len(texts))]
 	switch n := r.IntN(8); {
 	case depth == 0:
 	case n < 3:
-		part = fmt.Sprintf(`{"a":%s, "b%d" : %s}`, aText(r, depth-1), r.IntN(3), aText(r, depth-1))
+		part = fmt.Sprintf(`{"a":%s, "b%d" : %s}`, randomJSONText(r, depth-1), r.IntN(3),
+			randomJSONText(r, depth-1))
 	case n < 5:
-		part = "[" + aText(r, depth-1) + "," + aText(r, depth-1) + " ]"
+		part = "[" + randomJSONText(r, depth-1) + "," + randomJSONText(r, depth-1) + " ]"
 	}
 	if !json.Valid([]byte(part)) && r.IntN(8) > 0 {
 		return "7"
@@ -181,27 +182,27 @@ func aText(r *rand.Rand, depth int) string {
 	return part
 }
 
-// changed inserts or replaces one character of a text.
-func changed(r *rand.Rand, text string) string {
+// mutateOneChar inserts or replaces one character of a text.
+func mutateOneChar(r *rand.Rand, text string) string {
 	const some = "{}[]\",:\\ \n01-.eEtfnu\xff\xc3\xa9"
 	k, c := r.IntN(len(text)+1), some[r.IntN(len(some))]
 	return text[:k] + string([]byte{c}) + text[min(k+r.IntN(2), len(text)):]
 }
 
-// TestEscapesAtEachPlace: every byte is recognised wherever it stands among others.
-func TestEscapesAtEachPlace(t *testing.T) {
+// TestEscapesAtEachOffset: every byte is recognised wherever it stands among others.
+func TestEscapesAtEachOffset(t *testing.T) {
 	for c := range 256 {
 		for place := range 18 {
 			text := []byte(strings.Repeat("x", 18))
 			text[place] = byte(c)
 			want := -1
-			if c < ' ' || c == '"' || c == '\\' || c == surrogate {
+			if c < ' ' || c == '"' || c == '\\' || c == surrogateLeadByte {
 				want = place
 			}
-			if got := escapeAt(text); got != want {
+			if got := indexEscape(text); got != want {
 				t.Errorf("byte %#x at %d: to be escaped at %d, want %d", c, place, got, want)
 			}
-			if got, want := isText(text), c >= ' ' && c < 0x80; got != want {
+			if got, want := isUnescapedText(text), c >= ' ' && c < 0x80; got != want {
 				t.Errorf("byte %#x at %d: a text %t, want %t", c, place, got, want)
 			}
 		}
@@ -210,17 +211,17 @@ func TestEscapesAtEachPlace(t *testing.T) {
 
 // TestJSONIsReadAsByTheEngine: both parsers give the same value, including the kind of each number.
 func TestJSONIsReadAsByTheEngine(t *testing.T) {
-	it := empty(t)
+	it := newEmptyInterpreter(t)
 	r := rand.New(rand.NewPCG(8, 8))
 	list := slices.Clone(texts)
 	for range 10000 {
-		text := aText(r, 3)
-		list = append(list, text, changed(r, text))
+		text := randomJSONText(r, 3)
+		list = append(list, text, mutateOneChar(r, text))
 	}
 	read := 0
 	for _, text := range list {
-		fixture.Check(t, it.iso.Run(t.Context(), DefaultLimits.engine(), func() error {
-			v, ok := readJSON(it.iso, []byte(text))
+		fixture.Check(t, it.iso.Run(t.Context(), DefaultLimits.toRuntime(), func() error {
+			v, ok := tryParseJSON(it.iso, []byte(text))
 			defer it.iso.Free(v)
 			if !ok {
 				return nil
@@ -230,8 +231,8 @@ func TestJSONIsReadAsByTheEngine(t *testing.T) {
 			defer it.iso.Free(want)
 			if want.IsException() {
 				t.Errorf("%q is read, and is not JSON: %s", text,
-					it.describe(it.iso.Exception()).Reason)
-			} else if !alike(it.iso, v, want) {
+					it.describeException(it.iso.Exception()).Reason)
+			} else if !equalJSONValues(it.iso, v, want) {
 				t.Errorf("%q is read as another value", text)
 			}
 			return nil
@@ -242,8 +243,8 @@ func TestJSONIsReadAsByTheEngine(t *testing.T) {
 	}
 }
 
-// alike compares two values that JSON can express.
-func alike(i *runtime.Isolate, a, b runtime.Value) bool {
+// equalJSONValues compares two values that JSON can express.
+func equalJSONValues(i *runtime.Isolate, a, b runtime.Value) bool {
 	if i.TypeOf(a) != i.TypeOf(b) {
 		return false
 	}
@@ -268,7 +269,7 @@ func alike(i *runtime.Isolate, a, b runtime.Value) bool {
 	others, rest := members(b)
 	ok := list == length && slices.Equal(names, others)
 	for k := range names {
-		ok = ok && alike(i, values[k], rest[k])
+		ok = ok && equalJSONValues(i, values[k], rest[k])
 	}
 	for _, v := range append(values, rest...) {
 		i.Free(v)

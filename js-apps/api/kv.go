@@ -7,11 +7,11 @@ import (
 	"concordat/ledger/kv"
 )
 
-// rights are the rights of a script to a table.
-type rights struct {
+// tableRights are the rights of a script to a table.
+type tableRights struct {
 	read, write bool
-	// why is the end of the message for a refused call.
-	why string
+	// explanation is the end of the message for a refused call.
+	explanation string
 }
 
 // Prefixes that decide the class of a table (docs/spec/javascript.md, ccf.kv).
@@ -30,8 +30,8 @@ var contextNames = [...]string{
 	GovRO: "read-only governance", GovRW: "read-write governance",
 }
 
-// reserved reports whether the name may not be used at all, with CCF's text for that.
-func reserved(name string) (string, bool) {
+// reservedNameMessage reports whether the name may not be used at all, with CCF's text for that.
+func reservedNameMessage(name string) (string, bool) {
 	bare := strings.TrimPrefix(name, prefixPublic)
 	if !strings.HasPrefix(bare, prefixReserved) || strings.HasPrefix(bare, prefixInternal) ||
 		strings.HasPrefix(bare, prefixGov) {
@@ -40,121 +40,122 @@ func reserved(name string) (string, bool) {
 	return "Map name '" + bare + "' includes disallowed reserved prefix 'ccf.'", true
 }
 
-// matrix returns the rights in the access matrix of CCF's documentation.
-func matrix(a Access, name string) rights {
+// matrixRights returns the rights in the access matrix of CCF's documentation.
+func matrixRights(a Access, name string) tableRights {
 	bare, public := strings.CutPrefix(name, prefixPublic)
 	switch {
 	case strings.HasPrefix(bare, prefixInternal):
-		return rights{read: public}
+		return tableRights{read: public}
 	case strings.HasPrefix(bare, prefixGov):
-		return rights{read: public, write: public && a == GovRW}
+		return tableRights{read: public, write: public && a == GovRW}
 	case a == AppRW:
-		return rights{read: true, write: true}
+		return tableRights{read: true, write: true}
 	case a == AppRO:
-		return rights{read: true}
+		return tableRights{read: true}
 	case a == GovRW: // governance keeps data about an application in public tables
-		return rights{write: public}
+		return tableRights{write: public}
 	}
-	return rights{}
+	return tableRights{}
 }
 
-// rightsOf returns the rights of the matrix, limited by the host.
-func (h *Host) rightsOf(name string) rights {
-	r := matrix(h.Access, name)
-	r.why = explain(h.Access, r)
+// effectiveRights returns the rights of the matrix, limited by the host.
+func (h *Host) effectiveRights(name string) tableRights {
+	r := matrixRights(h.Access, name)
+	r.explanation = explainRights(h.Access, r)
 	if h.Restrict == nil {
 		return r
 	}
 	if x := h.Restrict(name); x.NoRead && r.read || x.NoWrite && r.write {
-		r.read, r.write, r.why = r.read && !x.NoRead, r.write && !x.NoWrite, x.Explanation
+		r.read, r.write, r.explanation = r.read && !x.NoRead, r.write && !x.NoWrite, x.Explanation
 	}
 	return r
 }
 
-func explain(a Access, r rights) string {
+func explainRights(a Access, r tableRights) string {
 	word := "inaccessible"
 	switch {
 	case r.read && r.write:
 		return ""
 	case r.read && a == AppRO: // the most frequent case: the tables of a read-only endpoint
-		return whyReadOnly
+		return readOnlyExplanation
 	case r.read:
 		word = "read-only"
 	case r.write:
 		word = "write-only"
 	}
-	return explanation(a, word)
+	return formatExplanation(a, word)
 }
 
-var whyReadOnly = explanation(AppRO, "read-only")
+var readOnlyExplanation = formatExplanation(AppRO, "read-only")
 
-func explanation(a Access, word string) string {
+func formatExplanation(a Access, word string) string {
 	return "This table is " + word + " in current (" + contextNames[a] +
 		") execution context. See " +
 		restrictionsPage + " for more detail."
 }
 
-// historicalWhy is the explanation for every table of a historical state.
-const historicalWhy = "All tables are read-only during historical transaction."
+// historicalExplanation is the explanation for every table of a historical state.
+const historicalExplanation = "All tables are read-only during historical transaction."
 
 // historicalRights returns those to a table of a historical state: the public ones and the
 // application's private ones can be read.
-func (h *Host) historicalRights(name string) rights {
-	r := matrix(AppRO, name)
+func (h *Host) historicalRights(name string) tableRights {
+	r := matrixRights(AppRO, name)
 	if !r.read {
-		r.why = explain(h.Access, r)
+		r.explanation = explainRights(h.Access, r)
 		return r
 	}
-	r.write, r.why = false, historicalWhy
+	r.write, r.explanation = false, historicalExplanation
 	if h.Restrict != nil {
 		if x := h.Restrict(name); x.NoRead {
-			r.read, r.why = false, x.Explanation
+			r.read, r.explanation = false, x.Explanation
 		}
 	}
 	return r
 }
 
-// handle is the table of a KV handle, which scripts cannot change. Rights are checked at each call,
-// so that a handle from an earlier request has the rights of the present one.
-type handle struct {
+// tableHandle is the table of a KV handle, which scripts cannot change. Rights are checked at each
+// call, so that a handle from an earlier request has the rights of the present one.
+type tableHandle struct {
 	name string
 	// state is set for the tables of a historical state, with its call.
 	state *State
-	call  *call
+	call  *callState
 }
 
-// open returns the table of a handle in the present call.
-func (c *call) open(h *handle) (*table, error) {
+// resolveHandle returns the table of a handle in the present call.
+func (c *callState) resolveHandle(h *tableHandle) (*openTable, error) {
 	if h.state != nil {
-		tx, err := c.past(h.state)
+		tx, err := c.historicalTx(h.state)
 		if err != nil {
 			return nil, err
 		}
-		return &table{name: h.name, m: tx.Map(h.name), rights: c.host.historicalRights(h.name)}, nil
+		return &openTable{name: h.name, m: tx.Map(h.name), rights: c.host.historicalRights(h.name)},
+			nil
 	}
 	for k := range c.tables {
 		if c.tables[k].name == h.name {
 			return &c.tables[k], nil
 		}
 	}
-	c.tables = append(c.tables, table{name: h.name, rights: c.host.rightsOf(h.name)})
+	c.tables = append(c.tables, openTable{name: h.name, rights: c.host.effectiveRights(h.name)})
 	return &c.tables[len(c.tables)-1], nil
 }
 
-// past returns the transaction for a historical state. The previous one is left to the garbage
-// collector, not released: the script may still iterate over it.
-func (c *call) past(s *State) (*kv.Tx, error) {
+// historicalTx returns the transaction for a historical state. The previous one is left to the
+// garbage collector, not released: the script may still iterate over it.
+func (c *callState) historicalTx(s *State) (*kv.Tx, error) {
 	if s.Tx != nil {
 		return s.Tx, nil
 	}
-	if c.opened.state != s {
+	if c.lastHistorical.state != s {
 		tx, err := s.Begin()
 		if err != nil {
 			return nil, err
 		}
-		c.opened.state, c.opened.tx = s, tx
+		c.lastHistorical.state, c.lastHistorical.tx = s, tx
 	}
-	return c.opened.tx, nil
+	return c.lastHistorical.tx, nil
 }
 
 var (
@@ -164,43 +165,43 @@ var (
 	nameErrorMessage = runtime.NewName("_error_msg")
 )
 
-// method is one method of a KV handle, in the order of the properties.
-type method struct {
-	name   runtime.Name
-	args   int
-	writes bool
-	id     runtime.FuncID // the method
-	denied runtime.FuncID // its replacement where it is not allowed
+// handleMethod is one method of a KV handle, in the order of the properties.
+type handleMethod struct {
+	name     runtime.Name
+	args     int
+	writes   bool
+	id       runtime.FuncID // the method
+	deniedID runtime.FuncID // its replacement where it is not allowed
 }
 
-type kvFunc func(i *runtime.Isolate, c *call, this runtime.Value, t *table,
+type kvFunc func(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 	args []runtime.Value) runtime.Value
 
-var methods = []method{
-	kvMethod("has", 1, false, keyed(kvHas)),
-	kvMethod("get", 1, false, keyed(kvGet)),
+var handleMethods = []handleMethod{
+	kvMethod("has", 1, false, withKeyArgument(kvHas)),
+	kvMethod("get", 1, false, withKeyArgument(kvGet)),
 	kvMethod("forEach", 1, false, kvForEach),
-	kvMethod("getVersionOfPreviousWrite", 1, false, keyed(kvVersion)),
+	kvMethod("getVersionOfPreviousWrite", 1, false, withKeyArgument(kvVersion)),
 	kvMethod("set", 2, true, kvSet),
-	kvMethod("delete", 1, true, keyed(kvDelete)),
+	kvMethod("delete", 1, true, withKeyArgument(kvDelete)),
 	kvMethod("clear", 0, true, kvClear),
 }
 
-var sizeGetter = runtime.Register(guarded("size", 0, false, kvSize))
+var sizeGetter = runtime.Register(withRightsCheck("size", 0, false, kvSize))
 
-func kvMethod(name string, args int, writes bool, f kvFunc) method {
-	m := method{name: runtime.NewName(name), args: args, writes: writes}
-	m.id = runtime.Register(guarded(name, args, writes, f))
-	m.denied = runtime.Register(denied(m.name, name))
+func kvMethod(name string, args int, writes bool, f kvFunc) handleMethod {
+	m := handleMethod{name: runtime.NewName(name), args: args, writes: writes}
+	m.id = runtime.Register(withRightsCheck(name, args, writes, f))
+	m.deniedID = runtime.Register(newDeniedMethod(m.name, name))
 	return m
 }
 
-// guarded finds the table of this and checks the right to it, whatever handle the function was
-// taken from.
-func guarded(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
+// withRightsCheck finds the table of this and checks the right to it, whatever handle the function
+// was taken from.
+func withRightsCheck(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, argv []runtime.Value) runtime.Value {
-		it := of(i)
-		h, ok := it.handleOf(this)
+		it := owningInterpreter(i)
+		h, ok := it.lookupHandle(this)
 		if !ok {
 			return runtime.Exception
 		}
@@ -208,26 +209,26 @@ func guarded(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
 			return i.Throw(runtime.TypeError,
 				"Historical state of an earlier request is no longer available")
 		}
-		t, err := it.call.open(h)
+		t, err := it.call.resolveHandle(h)
 		if err != nil {
-			return it.fatal("Failed to open a historical state: " + err.Error())
+			return it.throwHostError("Failed to open a historical state: " + err.Error())
 		}
 		if writes && !t.rights.write || !writes && !t.rights.read {
-			why := t.rights.why
+			why := t.rights.explanation
 			if name == "size" {
 				why = "" // CCF has no explanation for this accessor
 			}
-			return i.Throw(runtime.TypeError, refusal(name, t.name, why))
+			return i.Throw(runtime.TypeError, deniedMessage(name, t.name, why))
 		}
 		if len(argv) != args {
-			return i.Throw(runtime.TypeError, countError(len(argv), args, args))
+			return i.Throw(runtime.TypeError, argCountMessage(len(argv), args, args))
 		}
 		it.impure = true
 		if t.m == nil { // only now: an unused handle has no effect on the transaction
 			t.m = it.call.host.Tx.Map(t.name)
 		}
 		if touch := it.call.host.Touch; touch != nil && h.state == nil {
-			touch(name, t.name, touched(i, argv))
+			touch(name, t.name, keyArgument(i, argv))
 		}
 		if !it.chargeTx() { // the overhead of the operation before
 			return i.ThrowOutOfMemory()
@@ -237,7 +238,7 @@ func guarded(name string, args int, writes bool, f kvFunc) runtime.HostFunc {
 }
 
 // chargeTx counts what the transaction has grown by, which is outside the script's heap.
-func (it *interp) chargeTx() bool {
+func (it *interpreter) chargeTx() bool {
 	c := it.call
 	if c.host.Meter == nil || c.host.Tx == nil {
 		return true
@@ -246,13 +247,13 @@ func (it *interp) chargeTx() bool {
 }
 
 // chargeWrite counts bytes before the transaction takes them.
-func (it *interp) chargeWrite(bytes int64) bool {
+func (it *interpreter) chargeWrite(bytes int64) bool {
 	it.call.txBytes += bytes
 	return it.iso.ChargeHost(bytes)
 }
 
-// touched returns the first argument, if it is a buffer.
-func touched(i *runtime.Isolate, args []runtime.Value) []byte {
+// keyArgument returns the first argument, if it is a buffer.
+func keyArgument(i *runtime.Isolate, args []runtime.Value) []byte {
 	if len(args) == 0 {
 		return nil
 	}
@@ -260,16 +261,16 @@ func touched(i *runtime.Isolate, args []runtime.Value) []byte {
 	return key
 }
 
-func refusal(method, table, why string) string {
+func deniedMessage(method, table, why string) string {
 	return `Cannot call "` + method + `" on table named ` + table + ". " + why
 }
 
-// handleOf returns the handle of an object. A plain object with a _map_name also stands for that
-// table, as in CCF. It gives no right that ccf.kv does not.
-func (it *interp) handleOf(this runtime.Value) (*handle, bool) {
+// lookupHandle returns the handle of an object. A plain object with a _map_name also stands for
+// that table, as in CCF. It gives no right that ccf.kv does not.
+func (it *interpreter) lookupHandle(this runtime.Value) (*tableHandle, bool) {
 	i := it.iso
 	if v, ok := i.Slot(this); ok {
-		return v.(*handle), true
+		return v.(*tableHandle), true
 	}
 	if !this.IsObject() {
 		i.Throw(runtime.InternalError, "Internal: Unable to access MapHandle")
@@ -280,25 +281,25 @@ func (it *interp) handleOf(this runtime.Value) (*handle, bool) {
 	if v.IsException() {
 		return nil, false
 	}
-	name, ok := textOf(i, v)
+	name, ok := toText(i, v)
 	if !ok {
 		return nil, false
 	}
-	if text, bad := reserved(name); bad {
-		it.fatal(text)
+	if text, bad := reservedNameMessage(name); bad {
+		it.throwHostError(text)
 		return nil, false
 	}
-	return &handle{name: name}, true
+	return &tableHandle{name: name}, true
 }
 
-// denied throws the handle's explanation for the method.
-func denied(prop runtime.Name, name string) runtime.HostFunc {
+// newDeniedMethod throws the handle's explanation for the method.
+func newDeniedMethod(prop runtime.Name, name string) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
-		h, ok := of(i).handleOf(this)
+		h, ok := owningInterpreter(i).lookupHandle(this)
 		if !ok {
 			return runtime.Exception
 		}
-		return i.Throw(runtime.TypeError, refusal(name, h.name, deniedReason(i, this, prop)))
+		return i.Throw(runtime.TypeError, deniedMessage(name, h.name, deniedReason(i, this, prop)))
 	}
 }
 
@@ -313,63 +314,65 @@ func deniedReason(i *runtime.Isolate, this runtime.Value, prop runtime.Name) str
 	if !why.IsString() {
 		return ""
 	}
-	text, _ := textOf(i, why)
+	text, _ := toText(i, why)
 	return text
 }
 
-// tables returns the object ccf.kv.
-func (it *interp) tables() runtime.Value {
+// newKVObject returns the object ccf.kv.
+func (it *interpreter) newKVObject() runtime.Value {
 	return it.iso.NewExotic(func(name string) runtime.Value {
-		return it.tableNamed(name, func(name string) (*handle, rights) {
-			return &handle{name: name}, it.call.host.rightsOf(name)
+		return it.newHandleByName(name, func(name string) (*tableHandle, tableRights) {
+			return &tableHandle{name: name}, it.call.host.effectiveRights(name)
 		})
 	})
 }
 
-// tableNamed returns the handle for a name. A reserved name ends the call.
-func (it *interp) tableNamed(name string, open func(name string) (*handle, rights)) runtime.Value {
-	name = crossing(it.iso, name)
-	if text, bad := reserved(name); bad {
-		return it.fatal(text)
+// newHandleByName returns the handle for a name. A reserved name ends the call.
+func (it *interpreter) newHandleByName(name string,
+	open func(name string) (*tableHandle, tableRights)) runtime.Value {
+	name = cutLegacyNUL(it.iso, name)
+	if text, bad := reservedNameMessage(name); bad {
+		return it.throwHostError(text)
 	}
 	return it.newHandle(open(name))
 }
 
-// usualRights returns those to a table of the application itself.
-func usualRights(a Access) rights {
-	r := matrix(a, "")
-	r.why = explain(a, r)
+// appTableRights returns those to a table of the application itself.
+func appTableRights(a Access) tableRights {
+	r := matrixRights(a, "")
+	r.explanation = explainRights(a, r)
 	return r
 }
 
-// keepHandle makes the form of handles with the usual rights.
-func (it *interp) keepHandle() bool {
-	return it.iso.Keep(keptHandle, it.slowHandle(&handle{}, usualRights(it.call.host.Access)))
+// retainHandleTemplate makes the form of handles with the usual rights.
+func (it *interpreter) retainHandleTemplate() bool {
+	return it.iso.Keep(handleTemplateIndex,
+		it.buildHandle(&tableHandle{}, appTableRights(it.call.host.Access)))
 }
 
 // newHandle makes the object for a table. The script can change its properties, but their effect
 // depends only on the slot.
-func (it *interp) newHandle(h *handle, r rights) runtime.Value {
-	if i := it.iso; !it.call.gov && h.state == nil && r == usualRights(it.call.host.Access) {
-		return i.CopySlot(i.Kept(keptHandle), h, i.String(h.name))
+func (it *interpreter) newHandle(h *tableHandle, r tableRights) runtime.Value {
+	if i := it.iso; !it.call.gov && h.state == nil && r == appTableRights(it.call.host.Access) {
+		return i.CopySlot(i.Kept(handleTemplateIndex), h, i.String(h.name))
 	}
-	return it.slowHandle(h, r)
+	return it.buildHandle(h, r)
 }
 
-// slowHandle adds the properties one by one.
-func (it *interp) slowHandle(h *handle, r rights) runtime.Value {
+// buildHandle adds the properties one by one.
+func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value {
 	i := it.iso
 	obj := i.NewSlot(h)
 	if obj.IsException() {
 		return obj
 	}
 	ok := i.Set(obj, nameMapName, i.String(h.name))
-	for k := range methods {
-		m := &methods[k]
+	for k := range handleMethods {
+		m := &handleMethods[k]
 		allowed := r.read && !m.writes || r.write && m.writes
-		ok = ok && i.Set(obj, m.name, it.methodFunction(k, allowed, r.why))
+		ok = ok && i.Set(obj, m.name, it.methodFunction(k, allowed, r.explanation))
 	}
-	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Kept(keptSize)), 0)
+	ok = ok && i.DefineGetter(obj, nameSize, runtime.Dup(i.Kept(sizeGetterIndex)), 0)
 	if !ok {
 		i.Free(obj)
 		return runtime.Exception
@@ -377,30 +380,31 @@ func (it *interp) slowHandle(h *handle, r rights) runtime.Value {
 	return obj
 }
 
-func (it *interp) methodFunction(k int, allowed bool, why string) runtime.Value {
-	i, m := it.iso, &methods[k]
+func (it *interpreter) methodFunction(k int, allowed bool, why string) runtime.Value {
+	i, m := it.iso, &handleMethods[k]
 	if allowed {
-		return runtime.Dup(i.Kept(keptMethods + k))
+		return runtime.Dup(i.Kept(firstMethodIndex + k))
 	}
-	if why == whyReadOnly {
-		return i.Index(i.Kept(keptDenied), k)
+	if why == readOnlyExplanation {
+		return i.Index(i.Kept(deniedMethodsIndex), k)
 	}
 	return deniedFunction(i, m, why, runtime.Plain)
 }
 
 // deniedFunction replaces a method. Where handles share it, no script can change its message for
 // others.
-func deniedFunction(i *runtime.Isolate, m *method, why string, flags int32) runtime.Value {
-	f := i.NewFunction(m.denied, m.name, m.args)
+func deniedFunction(i *runtime.Isolate, m *handleMethod, why string, flags int32) runtime.Value {
+	f := i.NewFunction(m.deniedID, m.name, m.args)
 	if !f.IsException() {
 		i.Define(f, nameErrorMessage, i.String(why), flags)
 	}
 	return f
 }
 
-// keyed serves the methods with a key as their only argument.
-func keyed(f func(i *runtime.Isolate, c *call, t *table, key []byte) runtime.Value) kvFunc {
-	return func(i *runtime.Isolate, c *call, _ runtime.Value, t *table,
+// withKeyArgument serves the methods with a key as their only argument.
+func withKeyArgument(f func(i *runtime.Isolate, c *callState, t *openTable,
+	key []byte) runtime.Value) kvFunc {
+	return func(i *runtime.Isolate, c *callState, _ runtime.Value, t *openTable,
 		args []runtime.Value) runtime.Value {
 		key, ok := i.Buffer(args[0])
 		if !ok {
@@ -412,19 +416,19 @@ func keyed(f func(i *runtime.Isolate, c *call, t *table, key []byte) runtime.Val
 	}
 }
 
-func kvHas(_ *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
+func kvHas(_ *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {
 	return runtime.Bool(t.m.Has(key))
 }
 
-func kvGet(i *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
-	value, ok := t.m.GetInto(of(i).buf[:], key)
+func kvGet(i *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {
+	value, ok := t.m.GetInto(owningInterpreter(i).buf[:], key)
 	if !ok {
 		return runtime.Undefined
 	}
 	return i.NewBuffer(value)
 }
 
-func kvVersion(_ *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
+func kvVersion(_ *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {
 	seqno, ok := t.m.Version(key)
 	if !ok {
 		return runtime.Undefined
@@ -432,39 +436,40 @@ func kvVersion(_ *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value 
 	return runtime.Int64(int64(seqno))
 }
 
-// maxWritten bounds the writes of a call, which are outside the script's heap. A larger transaction
-// would not be sequenced.
-const maxWritten = 256 << 20
+// maxWrittenBytes bounds the writes of a call, which are outside the script's heap. A larger
+// transaction would not be sequenced.
+const maxWrittenBytes = 256 << 20
 
-func kvSet(i *runtime.Isolate, c *call, this runtime.Value, t *table,
+func kvSet(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 	args []runtime.Value) runtime.Value {
 	key, ok1 := i.Buffer(args[0])
 	value, ok2 := i.Buffer(args[1])
 	if !ok1 || !ok2 {
 		return i.Throw(runtime.TypeError, wantBuffers)
 	}
-	if c.written += len(key) + len(value); c.written > maxWritten {
-		return i.Throw(runtime.RangeError, "A request can write at most "+itoa(maxWritten)+" bytes")
+	if c.writtenBytes += len(key) + len(value); c.writtenBytes > maxWrittenBytes {
+		return i.Throw(runtime.RangeError, "A request can write at most "+itoa(maxWrittenBytes)+
+			" bytes")
 	}
-	if !of(i).chargeWrite(int64(len(key) + len(value))) {
+	if !owningInterpreter(i).chargeWrite(int64(len(key) + len(value))) {
 		return i.ThrowOutOfMemory()
 	}
 	t.m.Put(key, value)
 	return runtime.Dup(this)
 }
 
-func kvDelete(i *runtime.Isolate, _ *call, t *table, key []byte) runtime.Value {
-	if !of(i).chargeWrite(int64(len(key))) {
+func kvDelete(i *runtime.Isolate, _ *callState, t *openTable, key []byte) runtime.Value {
+	if !owningInterpreter(i).chargeWrite(int64(len(key))) {
 		return i.ThrowOutOfMemory()
 	}
 	t.m.Delete(key)
 	return runtime.Undefined
 }
 
-func kvClear(i *runtime.Isolate, _ *call, _ runtime.Value, t *table,
+func kvClear(i *runtime.Isolate, _ *callState, _ runtime.Value, t *openTable,
 	_ []runtime.Value) runtime.Value {
 	i.Hold() // a refusal writes to the engine's memory, under the store's locks
-	cleared := t.m.ClearWithin(of(i).chargeWrite)
+	cleared := t.m.ClearWithin(owningInterpreter(i).chargeWrite)
 	i.Release()
 	if !cleared {
 		return i.ThrowOutOfMemory()
@@ -472,13 +477,13 @@ func kvClear(i *runtime.Isolate, _ *call, _ runtime.Value, t *table,
 	return runtime.Undefined
 }
 
-func kvSize(_ *runtime.Isolate, _ *call, _ runtime.Value, t *table,
+func kvSize(_ *runtime.Isolate, _ *callState, _ runtime.Value, t *openTable,
 	_ []runtime.Value) runtime.Value {
 	return runtime.Int64(int64(t.m.Size()))
 }
 
 // kvForEach visits the entries at the time of the call. Changes by the callback are not seen.
-func kvForEach(i *runtime.Isolate, _ *call, this runtime.Value, t *table,
+func kvForEach(i *runtime.Isolate, _ *callState, this runtime.Value, t *openTable,
 	args []runtime.Value) runtime.Value {
 	if !i.IsFunction(args[0]) {
 		return i.Throw(runtime.TypeError, "Argument must be a function")

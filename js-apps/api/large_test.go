@@ -56,7 +56,7 @@ export function much() {
 }
 export function forever() { little(); for (;;) table.push({}) }
 export function full() { for (;;) little(), table.push(new ArrayBuffer(1 << 20)) }`)
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	store := kv.NewMemory()
 	o := api.DefaultOptions()
 	o.Time /= 10
@@ -95,10 +95,10 @@ func BenchmarkCallOf7MB(b *testing.B)  { benchmarkLarge(b, 7<<20) }
 
 // A top level that had too little memory ends there. Once the service allows more, all of it runs,
 // without another deployment.
-func TestHigherLimitsHelpWhatIsLoaded(t *testing.T) {
+func TestHigherLimitsReloadApplication(t *testing.T) {
 	const source = "let done = 'half'; [new Uint8Array(1 << 27)].pop(); done = 'all'; export function f() { return { body: done } } export function vote() { return done }"
 	tx := api.EmptyTx(t)
-	apps, scripts := api.AppsOf(t), api.ScriptsOf(t)
+	apps, scripts := api.NewTestApps(t), api.NewTestScripts(t)
 	for _, c := range []struct {
 		heap uint64
 		want string

@@ -9,53 +9,53 @@ import (
 	"concordat/js-apps/runtime"
 )
 
-// compiledBytes bounds the cached compiled modules of all applications.
-const compiledBytes = 64 << 20
+// maxCompiledBytes bounds the cached compiled modules of all applications.
+const maxCompiledBytes = 64 << 20
 
 // compiledModules has the modules that this process compiled, by their content. So modules that
 // governance compiled as a check, and those unchanged in a new version, are not compiled again.
-var compiledModules = codecache.New(compiledBytes)
+var compiledModules = codecache.New(maxCompiledBytes)
 
-// loading has the code of a generation, and the sources while one call loads modules. Each source
-// is read once, since every read of a table has a cost.
-type loading struct {
+// moduleLoader has the code of a generation, and the sources while one call loads modules. Each
+// source is read once, since every read of a table has a cost.
+type moduleLoader struct {
 	*codeCache
 	modules runtime.Source
-	read    map[string][]byte // made at the first read: few calls load anything
+	sources map[string][]byte // made at the first read: few calls load anything
 }
 
 // setModules sets the source of a call's modules.
-func (it *interp) setModules(m ModuleSource) {
-	it.loading = loading{codeCache: it.code, modules: m.Module}
-	it.iso.SetModules(it.loading.source, &it.loading)
+func (it *interpreter) setModules(m ModuleSource) {
+	it.loader = moduleLoader{codeCache: it.code, modules: m.Module}
+	it.iso.SetModules(it.loader.readSource, &it.loader)
 }
 
 // dropModules removes it.
-func (it *interp) dropModules() {
-	it.loading = loading{}
+func (it *interpreter) dropModules() {
+	it.loader = moduleLoader{}
 	it.iso.SetModules(nil, nil)
 }
 
-func (l *loading) source(name string) ([]byte, bool) {
-	if source, ok := l.read[name]; ok {
+func (l *moduleLoader) readSource(name string) ([]byte, bool) {
+	if source, ok := l.sources[name]; ok {
 		return source, true
 	}
 	source, ok := l.modules(name)
 	if ok {
-		if l.read == nil {
-			l.read = map[string][]byte{}
+		if l.sources == nil {
+			l.sources = map[string][]byte{}
 		}
-		l.read[name] = source
+		l.sources[name] = source
 	}
 	return source, ok
 }
 
 // Get returns the bytecode of a module, perhaps compiled for another application.
-func (l *loading) Get(name string) ([]byte, bool) {
+func (l *moduleLoader) Get(name string) ([]byte, bool) {
 	if code, ok := l.codeCache.Get(name); ok {
 		return code, true
 	}
-	source, ok := l.source(name)
+	source, ok := l.readSource(name)
 	if !ok {
 		return nil, false
 	}
@@ -67,9 +67,9 @@ func (l *loading) Get(name string) ([]byte, bool) {
 }
 
 // Put keeps the bytecode of a module, for other applications too.
-func (l *loading) Put(name string, code []byte) {
+func (l *moduleLoader) Put(name string, code []byte) {
 	l.codeCache.Put(name, code)
-	if source, ok := l.source(name); ok {
+	if source, ok := l.readSource(name); ok {
 		compiledModules.Put(name, source, code)
 	}
 }
@@ -103,32 +103,32 @@ func (c *codeCache) Put(name string, code []byte) {
 	c.mu.code[name] = code
 }
 
-// len returns the number of modules.
-func (c *codeCache) len() int {
+// moduleCount returns the number of modules.
+func (c *codeCache) moduleCount() int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return len(c.mu.code)
 }
 
-// staged is a sealed interpreter of an application that members have just voted in, loaded before
-// the vote is sequenced. The application has no version yet, so it is identified by the sources
-// that were loaded.
-type staged struct {
-	it      *interp
+// stagedInterpreter is a sealed interpreter of an application that members have just voted in,
+// loaded before the vote is sequenced. The application has no version yet, so it is identified by
+// the sources that were loaded.
+type stagedInterpreter struct {
+	it      *interpreter
 	sources map[string][]byte
 }
 
-// recording records the sources that a load reads.
-type recording struct {
+// recordingSource records the sources that a load reads.
+type recordingSource struct {
 	ModuleSource
-	read map[string][]byte
+	sources map[string][]byte
 }
 
 // Module implements ModuleSource.
-func (r recording) Module(name string) ([]byte, bool) {
+func (r recordingSource) Module(name string) ([]byte, bool) {
 	source, ok := r.ModuleSource.Module(name)
 	if ok {
-		r.read[name] = source
+		r.sources[name] = source
 	}
 	return source, ok
 }
@@ -137,16 +137,17 @@ func (r recording) Module(name string) ([]byte, bool) {
 // finds it loaded. The first call of Prepare or a request takes it, if the sources are the same.
 // Unstage removes the rest.
 func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Options, h *Host) error {
-	key := imageOf(module, h)
-	it, err := newInterp(false, key.extras, a.Own)
+	key := newImageKey(module, h)
+	it, err := newInterpreter(false, key.features, a.Own)
 	if err != nil {
 		return err
 	}
-	s := &staged{it, map[string][]byte{}}
-	it.code, it.call = newCodeCache(), &call{ctx: ctx, host: h}
-	err = it.load(it.call, Endpoint{Module: module}, recording{m, s.sources}, o, &Response{})
+	s := &stagedInterpreter{it, map[string][]byte{}}
+	it.code, it.call = newCodeCache(), &callState{ctx: ctx, host: h}
+	err = it.loadEndpoint(it.call, Endpoint{Module: module}, recordingSource{m, s.sources}, o,
+		&Response{})
 	it.call = nil
-	if err != nil || !it.sealed || it.iso.Dead() {
+	if err != nil || !it.hasBaseline || it.iso.Dead() {
 		it.close()
 		return err
 	}
@@ -164,8 +165,8 @@ func (a *Apps) Stage(ctx context.Context, module string, m ModuleSource, o Optio
 	return nil
 }
 
-// adopt adds a staged interpreter to a generation with the same sources.
-func (a *Apps) adopt(g *generation, key imageKey, m ModuleSource) *interp {
+// adoptStaged adds a staged interpreter to a generation with the same sources.
+func (a *Apps) adoptStaged(g *generation, key imageKey, m ModuleSource) *interpreter {
 	a.mu.Lock()
 	s := a.mu.staged[key]
 	delete(a.mu.staged, key)
@@ -210,25 +211,25 @@ const (
 // exports. ok is false when the result may differ on a node, since the module needs more to load.
 func Exports(ctx context.Context, module string, m ModuleSource,
 	h *Host) (exports map[string]Export, ok bool, err error) {
-	it, err := newInterp(false, h.extras(), nil)
+	it, err := newInterpreter(false, h.concordatFeatures(), nil)
 	if err != nil {
 		return nil, false, err
 	}
 	defer it.close()
-	it.code, it.call = newCodeCache(), &call{ctx: ctx, host: h}
+	it.code, it.call = newCodeCache(), &callState{ctx: ctx, host: h}
 	out, o := &Response{}, DefaultOptions()
 	o.LogDetails = true
-	if err := it.load(it.call, Endpoint{Module: module}, m, o, out); err != nil ||
+	if err := it.loadEndpoint(it.call, Endpoint{Module: module}, m, o, out); err != nil ||
 		out.Error != nil {
 		return nil, false, ctx.Err()
 	}
 	exports = map[string]Export{}
-	err = it.iso.Run(ctx, DefaultLimits.engine(), func() error {
+	err = it.iso.Run(ctx, DefaultLimits.toRuntime(), func() error {
 		ns := it.iso.Namespace(it.modules[module])
 		defer it.iso.Free(ns)
 		ok = it.iso.Each(ns, func(name string, v runtime.Value) bool {
 			defer it.iso.Free(v)
-			exports[name] = it.exportOf(v)
+			exports[name] = it.classifyExport(v)
 			return true
 		})
 		return nil
@@ -236,8 +237,9 @@ func Exports(ctx context.Context, module string, m ModuleSource,
 	return exports, ok && err == nil, ctx.Err()
 }
 
-// exportOf recognises an async function by its class, which scripts do not change by accident.
-func (it *interp) exportOf(v runtime.Value) Export {
+// classifyExport recognises an async function by its class, which scripts do not change by
+// accident.
+func (it *interpreter) classifyExport(v runtime.Value) Export {
 	switch {
 	case v.IsUndefined(): // the module threw before it was set, which may not happen on a node
 		return Function

@@ -8,16 +8,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-// at is a version of an application of one module.
-func at(version, source string) files { return files{version, Sources{"/m.js": source}} }
+// versionedApp is a version of an application of one module.
+func versionedApp(version, source string) files { return files{version, Sources{"/m.js": source}} }
 
-// TestWhatWasStagedIsTaken: by the first caller that needs it, once, and only if it was made from
-// the deployed sources.
-func TestWhatWasStagedIsTaken(t *testing.T) {
+// TestStagedInterpreterIsAdopted: by the first caller that needs it, once, and only if it was made
+// from the deployed sources.
+func TestStagedInterpreterIsAdopted(t *testing.T) {
 	const source = "export function f() { return { body: 1 } }"
 	host := &Host{Tx: EmptyTx(t), Access: AppRW}
 	prepare := func(a *Apps, source string, h *Host) error {
-		return a.Prepare(t.Context(), "/m.js", at("2", source), DefaultOptions(), h)
+		return a.Prepare(t.Context(), "/m.js", versionedApp("2", source), DefaultOptions(), h)
 	}
 	for _, c := range []struct {
 		name  string
@@ -29,7 +29,7 @@ func TestWhatWasStagedIsTaken(t *testing.T) {
 		}},
 		{"called", true, func(a *Apps) error {
 			_, err := a.Call(t.Context(), F,
-				at("2", source), DefaultOptions(), &Request{}, host)
+				versionedApp("2", source), DefaultOptions(), &Request{}, host)
 			return err
 		}},
 		{"another source", false, func(a *Apps) error {
@@ -48,15 +48,15 @@ func TestWhatWasStagedIsTaken(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			a := NewApps()
 			defer a.Close()
-			fixture.Check(t, a.Stage(context.Background(), "/m.js", at("1", source),
+			fixture.Check(t, a.Stage(context.Background(), "/m.js", versionedApp("1", source),
 				DefaultOptions(), host))
-			key := imageOf("/m.js", host)
+			key := newImageKey("/m.js", host)
 			made := a.mu.staged[key].it
 			fixture.Check(t, c.use(a))
 			idle := a.mu.generations[0].idle[key]
 			fixture.Equal(t, len(idle) == 1 && idle[0].it == made, c.taken, "taken")
 			out, err := a.Call(t.Context(), F,
-				at("2", source), DefaultOptions(), &Request{}, host)
+				versionedApp("2", source), DefaultOptions(), &Request{}, host)
 			if err != nil || string(out.Body) != "1" {
 				t.Errorf("%+v, %v", out, err)
 			}
@@ -64,26 +64,27 @@ func TestWhatWasStagedIsTaken(t *testing.T) {
 	}
 }
 
-// TestWhatDiffersByRequestIsNotStaged: its top level must run for each request.
-func TestWhatDiffersByRequestIsNotStaged(t *testing.T) {
-	a := AppsOf(t)
+// TestImpureModuleIsNotStaged: its top level must run for each request.
+func TestImpureModuleIsNotStaged(t *testing.T) {
+	a := NewTestApps(t)
 	host := &Host{Tx: EmptyTx(t)}
-	impure := at("1", "const now = Math.random(); export function f() { return { body: now } }")
+	impure := versionedApp("1",
+		"const now = Math.random(); export function f() { return { body: now } }")
 	fixture.Check(t, a.Stage(t.Context(), "/m.js", impure, DefaultOptions(), host))
 	if len(a.mu.staged) != 0 {
 		t.Error("it was kept")
 	}
 }
 
-// slow is an application whose modules are read slowly the first time.
-type slow struct {
+// slowFirstReadApp is an application whose modules are read slowly the first time.
+type slowFirstReadApp struct {
 	late time.Duration
 	seen map[string]bool
 }
 
-func (slow) Version() string { return "1" }
+func (slowFirstReadApp) Version() string { return "1" }
 
-func (s slow) Module(name string) ([]byte, bool) {
+func (s slowFirstReadApp) Module(name string) ([]byte, bool) {
 	if !s.seen[name] {
 		s.seen[name] = true
 		time.Sleep(s.late)
@@ -96,22 +97,22 @@ func (s slow) Module(name string) ([]byte, bool) {
 
 // An application whose compilation exceeds the time for loading is still ready for the first
 // request.
-func TestPrepareGoesOn(t *testing.T) {
+func TestPrepareRetriesWhileCompiling(t *testing.T) {
 	before := DefaultLimits
 	defer func() { DefaultLimits = before }()
 	DefaultLimits.Time = time.Second
-	a, o := AppsOf(t), DefaultOptions()
+	a, o := NewTestApps(t), DefaultOptions()
 	host := &Host{Tx: EmptyTx(t)}
 	fixture.Check(t, a.Prepare(t.Context(),
-		"/m.js", slow{o.Time * 6 / 10, map[string]bool{}}, o, host))
-	fixture.Equal(t, len(a.mu.generations[0].idle[imageOf("/m.js", host)]), 1,
+		"/m.js", slowFirstReadApp{o.Time * 6 / 10, map[string]bool{}}, o, host))
+	fixture.Equal(t, len(a.mu.generations[0].idle[newImageKey("/m.js", host)]), 1,
 		"interpreters are ready")
 }
 
 // A handler can split the query before it decodes it. A copy of the request is the same as in CCF.
 func TestRawQuery(t *testing.T) {
 	const source = `export function f(r) { return { body: [r.query, (r.rawQuery ?? r.query).split("&").map(decodeURIComponent), "rawQuery" in { ...r }] } }`
-	a := AppsOf(t)
+	a := NewTestApps(t)
 	host := &Host{Tx: EmptyTx(t), Access: AppRW}
 	for _, c := range []struct{ raw, text, want string }{
 		{"name=Smith%26admin%3Dtrue", "name=Smith&admin=true", `["name=Smith&admin=true",["name=Smith&admin=true"],false]`},
@@ -119,7 +120,7 @@ func TestRawQuery(t *testing.T) {
 		{"", "", `["",[""],false]`},
 	} {
 		out, err := a.Call(t.Context(), F,
-			at("1", source), DefaultOptions(),
+			versionedApp("1", source), DefaultOptions(),
 			&Request{Query: c.text, RawQuery: c.raw}, host)
 		if err != nil || string(out.Body) != c.want {
 			t.Errorf("%q: %s, %v; want %s", c.raw, out.Body, err, c.want)

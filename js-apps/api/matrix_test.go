@@ -100,14 +100,14 @@ func matrixRow(t *testing.T, apps *api.Apps, scripts *api.Scripts, store *kv.Sto
 	return out, written
 }
 
-// methods has those of a table, and whether they write.
-var methods = map[string]bool{
+// handleMethods has those of a table, and whether they write.
+var handleMethods = map[string]bool{
 	"has": false, "get": false, "forEach": false, "getVersionOfPreviousWrite": false, "size": false,
 	"set": true, "delete": true, "clear": true,
 }
 
-func may(rights, method string) bool {
-	if methods[method] {
+func rightsAllow(rights, method string) bool {
+	if handleMethods[method] {
 		return strings.Contains(rights, "W")
 	}
 	return strings.Contains(rights, "R")
@@ -116,7 +116,7 @@ func may(rights, method string) bool {
 // allowed reports whether an attempt may have an effect: never with more rights than those to the
 // table that it acts on.
 func allowed(a api.Access, table, trick, method string) bool {
-	target, donor := may(access[a][table], method), may(donorRights(a), method)
+	target, donor := rightsAllow(access[a][table], method), rightsAllow(donorRights(a), method)
 	switch trick {
 	case "direct", "derived", "proxy", "noMessage":
 		return target
@@ -149,7 +149,7 @@ func refusalText(a api.Access, table, method string) string {
 // TestAccessMatrix is exhaustive: it tries every kind of script, table, method, and way to get a
 // method.
 func TestAccessMatrix(t *testing.T) {
-	apps, scripts := api.AppsOf(t), api.ScriptsOf(t)
+	apps, scripts := api.NewTestApps(t), api.NewTestScripts(t)
 	store := memory.Store(t)
 	tx := store.Begin()
 	for name := range access[api.GovRO] {
@@ -172,22 +172,22 @@ func TestAccessMatrix(t *testing.T) {
 				count++
 			}
 			for _, name := range written {
-				if name != donors[a] && (name != table || !may(row[table], "set")) {
+				if name != donors[a] && (name != table || !rightsAllow(row[table], "set")) {
 					t.Errorf("%s: working on %s wrote %s", accessNames[a], table, name)
 				}
 			}
-			if slices.Contains(written, donors[a]) && !may(donorRights(a), "set") {
+			if slices.Contains(written, donors[a]) && !rightsAllow(donorRights(a), "set") {
 				t.Errorf("%s wrote %s", accessNames[a], donors[a])
 			}
 		}
 	}
-	fixture.Equal(t, count, 4*6*13*len(methods), "attempts")
+	fixture.Equal(t, count, 4*6*13*len(handleMethods), "attempts")
 }
 
 // TestReservedNames: they end every kind of script, which cannot catch that. Names that only look
 // similar are tables of the application.
 func TestReservedNames(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+	scripts := api.NewTestScripts(t)
 	store := memory.Store(t)
 	try := func(a api.Access, name string) (api.Value, error) {
 		tx := store.Begin()

@@ -11,9 +11,9 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-// metered calls a module's function f within so many bytes, and returns the most that it was
+// callMetered calls a module's function f within so many bytes, and returns the most that it was
 // granted.
-func metered(t *testing.T, apps *api.Apps, s script, reuse *string, limit int64) (int64,
+func callMetered(t *testing.T, apps *api.Apps, s script, reuse *string, limit int64) (int64,
 	*api.Response, error) {
 	tx := kv.NewMemory().Begin()
 	defer tx.Release()
@@ -47,9 +47,9 @@ func TestTheMeterSeesAllMemoryOfACall(t *testing.T) {
 			apps := api.NewApps()
 			s := script("export function f() {" + body + "; return {} }")
 			for range 2 { // with a new interpreter, and after a call that had all it needed
-				_, _, err := metered(t, apps, s, reuse, limit)
+				_, _, err := callMetered(t, apps, s, reuse, limit)
 				fixture.Fails(t, err, runtime.ErrOverBudget, name)
-				granted, r, err := metered(t, apps, s, reuse, 1<<30)
+				granted, r, err := callMetered(t, apps, s, reuse, 1<<30)
 				fixture.Check(t, err, name)
 				if r.Error != nil || granted <= limit {
 					t.Errorf("%s: %d bytes, %+v", name, granted, r.Error)
@@ -69,13 +69,13 @@ func TestIdleInterpretersStayWithinTheirMemory(t *testing.T) {
 	for _, step := range []struct{ key, calls string }{
 		{"a", "1"}, {"b", "1"}, {"a", "2"}, {"c", "1"}, {"a", "3"}, {"b", "1"},
 	} {
-		_, r, err := metered(t, apps, counter, &step.key, 1<<30)
+		_, r, err := callMetered(t, apps, counter, &step.key, 1<<30)
 		fixture.Check(t, err)
 		fixture.Equal(t, string(r.Body), step.calls, step)
 	}
 	apps.IdleBytes = 1
 	for range 2 {
-		_, _, err := metered(t, apps, counter, nil, 1<<30)
+		_, _, err := callMetered(t, apps, counter, nil, 1<<30)
 		fixture.Check(t, err)
 		fixture.Equal(t, apps.Idle(), 1, "the last one stays")
 	}

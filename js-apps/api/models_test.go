@@ -28,7 +28,7 @@ func (m fakeModels) Infer(ctx context.Context, name string, request []byte) ([]b
 }
 
 func TestModelsOfAnEndpoint(t *testing.T) {
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	models, key := fakeModels{new(int)}, "k"
 	for _, reuse := range []*string{nil, &key} {
 		for expr, want := range map[string]string{
@@ -60,8 +60,8 @@ func callWithModels(t *testing.T, apps *api.Apps, s script, o api.Options, m fak
 	return string(out.Body)
 }
 
-func TestAModuleThatAsksAModelIsLoadedForEachRequest(t *testing.T) {
-	apps := api.AppsOf(t)
+func TestInferenceMakesModuleImpure(t *testing.T) {
+	apps := api.NewTestApps(t)
 	m := fakeModels{new(int)}
 	for range 3 {
 		fixture.Equal(t, callWithModels(t, apps, `const a = concordat.models.infer("echo", "a")
@@ -71,7 +71,7 @@ func TestAModuleThatAsksAModelIsLoadedForEachRequest(t *testing.T) {
 }
 
 func TestInferencesEndWithTheTimeOfTheScript(t *testing.T) {
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	o, m := api.DefaultOptions(), fakeModels{new(int)}
 	o.Time = time.Second
 	got := callWithModels(t, apps, `export function f() {

@@ -28,7 +28,7 @@ export function f(r) { n++; t.set(ccf.strToBuf(r.body.text()), ccf.strToBuf("v")
 // changes.
 func TestParallelRequests(t *testing.T) {
 	store := kv.NewMemory()
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	var wg sync.WaitGroup
 	for g := range 4 {
 		wg.Go(func() {
@@ -86,7 +86,7 @@ func (s selfImporting) Module(name string) ([]byte, bool) {
 // The number of idle interpreters is bounded.
 func TestManyEndpoints(t *testing.T) {
 	store := kv.NewMemory()
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	tx := store.Begin()
 	defer tx.Release()
 	for k := range 100 {

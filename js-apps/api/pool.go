@@ -37,106 +37,107 @@ type Apps struct {
 
 	idleBytes atomic.Int64
 
-	copies int // of an interpreter that is kept for a key
+	maxPerReuseKey int // of an interpreter that is kept for a key
 
 	mu struct {
 		sync.Mutex
 		generations []*generation // newest first
-		clock       uint64        // counts the interpreters that were returned to the pool
-		staged      map[imageKey]*staged
+		returnCount uint64        // counts the interpreters that were returned to the pool
+		staged      map[imageKey]*stagedInterpreter
 		closed      bool
 	}
 }
 
 // NewApps returns an empty set of interpreters.
 func NewApps() *Apps {
-	a := &Apps{copies: copiesPerCore * goruntime.GOMAXPROCS(0)}
-	a.mu.staged = map[imageKey]*staged{}
+	a := &Apps{maxPerReuseKey: copiesPerCore * goruntime.GOMAXPROCS(0)}
+	a.mu.staged = map[imageKey]*stagedInterpreter{}
 	return a
 }
 
 // generation belongs to one version of the application. Apps.mu guards its fields. But code has a
 // lock of its own, and a reused interpreter is guarded by its entry's lock.
 type generation struct {
-	version edition
-	code    *codeCache
-	idle    map[imageKey][]idleInterp // sealed and reset, newest last
-	idles   int
-	// unsealable has the images whose modules each request loads itself.
-	unsealable map[imageKey]bool
-	// building has the images that Prepare is loading; closed when it is done.
-	building map[imageKey]chan struct{}
-	reused   map[string]*reusedEntry
-	copies   int        // how many interpreters one key may have
-	recent   *list.List // of *reusedEntry, least recently used first
-	retired  bool
+	key       generationKey
+	code      *codeCache
+	idle      map[imageKey][]idleInterpreter // sealed and reset, newest last
+	idleCount int
+	// impureImages has the images whose modules each request loads itself.
+	impureImages map[imageKey]bool
+	// preparing has the images that Prepare is loading; closed when it is done.
+	preparing      map[imageKey]chan struct{}
+	reused         map[string]*reusedEntry
+	maxPerReuseKey int        // how many interpreters one key may have
+	lru            *list.List // of *reusedEntry, least recently used first
+	retired        bool
 }
 
-// edition is a version of an application and the memory that it had when it was loaded. If that was
-// too little for its top level, the application is loaded again once the service allows more.
-type edition struct {
+// generationKey is a version of an application and the memory that it had when it was loaded. If
+// that was too little for its top level, the application is loaded again once the service allows
+// more.
+type generationKey struct {
 	version string
-	room    room
+	memory  memoryLimits
 }
 
-// room is the memory that a script may use.
-type room struct{ heap, stack uint64 }
+// memoryLimits is the memory that a script may use.
+type memoryLimits struct{ heap, stack uint64 }
 
-func (l Limits) room() room { return room{l.HeapBytes, l.StackBytes} }
+func (l Limits) memoryLimits() memoryLimits { return memoryLimits{l.HeapBytes, l.StackBytes} }
 
 // imageKey names interpreters that are interchangeable. Without a module they are
 // bare: sealed before any module is loaded.
 type imageKey struct {
-	module string
-	access Access
-	extras extras
+	module   string
+	access   Access
+	features concordatFeatures
 }
 
-// idleInterp is an idle interpreter, with the time of its return.
-type idleInterp struct {
-	it    *interp
-	since uint64
+// idleInterpreter is an idle interpreter, with the time of its return.
+type idleInterpreter struct {
+	it         *interpreter
+	returnedAt uint64
 }
 
 // reusedEntry is an interpreter kept for a key. One request at a time uses it.
 type reusedEntry struct {
-	key string
-	at  *list.Element
-	mu  sync.Mutex
-	it  *interp // made by the first holder of mu
-	// gone means that the entry is no longer in the cache; its last user closes it.
-	gone  bool
-	users int
+	key        string
+	lruElement *list.Element
+	mu         sync.Mutex
+	it         *interpreter // made by the first holder of mu
+	// evicted means that the entry is no longer in the cache; its last user closes it.
+	evicted bool
+	users   int
 }
 
-// lease is an interpreter that is used by one call.
-type lease struct {
-	it    *interp
+// interpreterLease is an interpreter that is used by one call.
+type interpreterLease struct {
+	it    *interpreter
 	gen   *generation
 	key   imageKey
 	entry *reusedEntry
 }
 
-func newGeneration(version edition) *generation {
+func newGeneration(key generationKey) *generation {
 	g := &generation{
-		version: version, code: newCodeCache(),
-		idle: map[imageKey][]idleInterp{}, unsealable: map[imageKey]bool{},
-		building: map[imageKey]chan struct{}{},
-		reused:   map[string]*reusedEntry{}, recent: list.New(),
+		key: key, code: newCodeCache(),
+		idle: map[imageKey][]idleInterpreter{}, impureImages: map[imageKey]bool{},
+		preparing: map[imageKey]chan struct{}{},
+		reused:    map[string]*reusedEntry{}, lru: list.New(),
 	}
 	return g
 }
 
-// generation finds or starts the generation of a version. mu is held.
-func (a *Apps) generation(of string, l Limits) *generation {
-	version := edition{of, l.atLeast(DefaultLimits).room()}
+// ensureGeneration finds or starts the generation of a version. mu is held.
+func (a *Apps) ensureGeneration(version string, l Limits) *generation {
+	key := generationKey{version, l.atLeast(DefaultLimits).memoryLimits()}
 	for _, g := range a.mu.generations {
-		if g.version == version {
+		if g.key == key {
 			return g
 		}
 	}
-	g := newGeneration(version)
-	g.copies = a.copies
+	g := newGeneration(key)
+	g.maxPerReuseKey = a.maxPerReuseKey
 	a.mu.generations = append([]*generation{g}, a.mu.generations...)
 	if n := len(a.mu.generations); n > maxGenerations {
 		a.mu.generations[n-1].retire()
@@ -146,11 +147,12 @@ func (a *Apps) generation(of string, l Limits) *generation {
 }
 
 // acquire returns an interpreter for a call: a reused one, a sealed one, or a new one.
-func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options, c *call) (*lease, *Failure, error) {
+func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options,
+	c *callState) (*interpreterLease, *Failure, error) {
 	a.mu.Lock()
-	g := a.generation(m.Version(), o.Limits)
+	g := a.ensureGeneration(m.Version(), o.Limits)
 	if e.ReuseKey != nil {
-		switch entry, failure := g.claim(*e.ReuseKey, o, c.host); {
+		switch entry, failure := g.claimReused(*e.ReuseKey, o, c.host); {
 		case failure != nil:
 			a.mu.Unlock()
 			return nil, failure, nil
@@ -159,40 +161,42 @@ func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options, c *call) (*lease, 
 			return a.acquireReused(g, entry, e, m, c)
 		}
 	}
-	l := &lease{gen: g, key: imageOf(e.Module, c.host)}
+	l := &interpreterLease{gen: g, key: newImageKey(e.Module, c.host)}
 	// Modules can see a historical state while they load.
-	if c.host.HistoricalState != nil || g.unsealable[l.key] {
+	if c.host.HistoricalState != nil || g.impureImages[l.key] {
 		l.key.module = ""
 	}
 	a.mu.Unlock()
-	if l.it = a.ready(c.ctx, g, l.key, m); l.it != nil {
+	if l.it = a.takeIdleOrStaged(c.ctx, g, l.key, m); l.it != nil {
 		return l, nil, nil
 	}
-	it, err := newInterp(false, l.key.extras, a.Own)
+	it, err := newInterpreter(false, l.key.features, a.Own)
 	if err != nil {
 		return nil, nil, err
 	}
-	it.code, it.bare = g.code, l.key.module == ""
+	it.code, it.globalsOnly = g.code, l.key.module == ""
 	l.it = it
 	return l, nil, nil
 }
 
-// imageOf returns the key of the image that serves a module's functions.
-func imageOf(module string, h *Host) imageKey { return imageKey{module, h.Access, h.extras()} }
+// newImageKey returns the key of the image that serves a module's functions.
+func newImageKey(module string, h *Host) imageKey {
+	return imageKey{module, h.Access, h.concordatFeatures()}
+}
 
-// atRest takes a sealed interpreter, or returns nil when there is none. If one is being prepared it
-// waits, since loading it here as well would take longer.
-func (a *Apps) atRest(ctx context.Context, g *generation, key imageKey) *interp {
+// takeIdle takes a sealed interpreter, or returns nil when there is none. If one is being prepared
+// it waits, since loading it here as well would take longer.
+func (a *Apps) takeIdle(ctx context.Context, g *generation, key imageKey) *interpreter {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for {
 		if q := g.idle[key]; len(q) > 0 {
 			g.idle[key] = q[:len(q)-1]
-			g.idles--
-			q[len(q)-1].it.unpark()
+			g.idleCount--
+			q[len(q)-1].it.unaccountIdle()
 			return q[len(q)-1].it
 		}
-		done := g.building[key]
+		done := g.preparing[key]
 		if done == nil {
 			return nil
 		}
@@ -209,11 +213,12 @@ func (a *Apps) atRest(ctx context.Context, g *generation, key imageKey) *interp 
 	}
 }
 
-// ready takes a sealed interpreter, or one that was staged.
-func (a *Apps) ready(ctx context.Context, g *generation, key imageKey, m ModuleSource) *interp {
-	it := a.atRest(ctx, g, key)
+// takeIdleOrStaged takes a sealed interpreter, or one that was staged.
+func (a *Apps) takeIdleOrStaged(ctx context.Context, g *generation, key imageKey,
+	m ModuleSource) *interpreter {
+	it := a.takeIdle(ctx, g, key)
 	if it == nil && key.module != "" {
-		it = a.adopt(g, key, m)
+		it = a.adoptStaged(g, key, m)
 	}
 	return it
 }
@@ -223,63 +228,64 @@ func (a *Apps) ready(ctx context.Context, g *generation, key imageKey, m ModuleS
 // request. If a module cannot be loaded, requests try again and report why.
 func (a *Apps) Prepare(ctx context.Context, module string, m ModuleSource,
 	o Options, h *Host) error {
-	key := imageOf(module, h)
+	key := newImageKey(module, h)
 	a.mu.Lock()
-	g := a.generation(m.Version(), o.Limits)
-	if a.mu.closed || len(g.idle[key]) > 0 || g.unsealable[key] || g.building[key] != nil {
+	g := a.ensureGeneration(m.Version(), o.Limits)
+	if a.mu.closed || len(g.idle[key]) > 0 || g.impureImages[key] || g.preparing[key] != nil {
 		a.mu.Unlock()
 		return nil
 	}
 	done := make(chan struct{})
-	g.building[key] = done
+	g.preparing[key] = done
 	a.mu.Unlock()
 	defer func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		delete(g.building, key)
+		delete(g.preparing, key)
 		close(done)
 	}()
-	if it := a.adopt(g, key, m); it != nil {
-		a.release(&lease{it: it, gen: g, key: key}, o)
+	if it := a.adoptStaged(g, key, m); it != nil {
+		a.release(&interpreterLease{it: it, gen: g, key: key}, o)
 		return nil
 	}
-	it, err := a.loaded(ctx, g, key, m, o, h)
+	it, err := a.loadWithRetry(ctx, g, key, m, o, h)
 	if it != nil {
-		a.release(&lease{it: it, gen: g, key: key}, o)
+		a.release(&interpreterLease{it: it, gen: g, key: key}, o)
 	}
 	return err
 }
 
-// loaded returns a new interpreter with a module loaded, if that is possible. Compiling a large
-// application may take longer than loading may. The compiled modules are kept, so it tries again as
-// long as there is progress.
-func (a *Apps) loaded(ctx context.Context, g *generation, key imageKey, m ModuleSource, o Options,
-	h *Host) (*interp, error) {
+// loadWithRetry returns a new interpreter with a module loaded, if that is possible. Compiling a
+// large application may take longer than loading may. The compiled modules are kept, so it tries
+// again as long as there is progress.
+func (a *Apps) loadWithRetry(ctx context.Context, g *generation, key imageKey, m ModuleSource,
+	o Options,
+	h *Host) (*interpreter, error) {
 	for compiled := 0; ; {
-		it, err := newInterp(false, key.extras, a.Own)
+		it, err := newInterpreter(false, key.features, a.Own)
 		if err != nil {
 			return nil, err
 		}
 		out := &Response{}
-		it.code, it.call = g.code, &call{ctx: ctx, host: h}
-		err = it.load(it.call, Endpoint{Module: key.module}, m, o, out)
+		it.code, it.call = g.code, &callState{ctx: ctx, host: h}
+		err = it.loadEndpoint(it.call, Endpoint{Module: key.module}, m, o, out)
 		it.call = nil
-		late := errors.Is(err, runtime.ErrOverdue) || out.Error != nil && out.Error.TimedOut
+		timedOut := errors.Is(err, runtime.ErrOverdue) || out.Error != nil && out.Error.TimedOut
 		before := compiled
-		if compiled = g.code.len(); !late || compiled == before || ctx.Err() != nil {
+		if compiled = g.code.moduleCount(); !timedOut || compiled == before || ctx.Err() != nil {
 			return it, err
 		}
 		it.close()
 	}
 }
 
-// claim takes an interpreter kept for a key. A key has several, since requests with one key run at
-// the same time. It returns nil when other requests use all of them: the caller then
-// gets a pristine one and need not wait. Applications see no difference, since an interpreter may
-// be dropped at any time. In CCF requests with one key take turns, on one core. The caller holds
+// claimReused takes an interpreter kept for a key. A key has several, since requests with one key
+// run at the same time. It returns nil when other requests use all of them: the caller then gets a
+// pristine one and need not wait. Applications see no difference, since an interpreter may be
+// dropped at any time. In CCF requests with one key take turns, on one core. The caller holds
 // Apps.mu.
-func (g *generation) claim(key string, o Options, h *Host) (*reusedEntry, *Failure) {
-	g.trim(o.CachedInterpreters) // the limit may have been lowered
+func (g *generation) claimReused(key string, o Options, h *Host) (*reusedEntry, *Failure) {
+	g.trimReused(o.CachedInterpreters) // the limit may have been lowered
 	if o.CachedInterpreters <= 0 {
 		return nil, &Failure{HTTPMessage: messageNoReuse}
 	}
@@ -294,22 +300,22 @@ func (g *generation) claim(key string, o Options, h *Host) (*reusedEntry, *Failu
 	if h.Models != nil {
 		key += " (models)"
 	}
-	e := g.free(key, o.CachedInterpreters)
+	e := g.findUnusedEntry(key, o.CachedInterpreters)
 	if e == nil {
 		return nil, nil
 	}
-	g.recent.MoveToBack(e.at)
+	g.lru.MoveToBack(e.lruElement)
 	if e.users++; e.it != nil {
-		e.it.unpark()
+		e.it.unaccountIdle()
 	}
-	g.trim(o.CachedInterpreters)
+	g.trimReused(o.CachedInterpreters)
 	return e, nil
 }
 
-// free returns the first interpreter of a key that no request uses, new if there may be one more.
-// Only the first one of a key takes the place of others.
-func (g *generation) free(key string, limit int) *reusedEntry {
-	for n := range g.copies {
+// findUnusedEntry returns the first interpreter of a key that no request uses, new if there may be
+// one more. Only the first one of a key takes the place of others.
+func (g *generation) findUnusedEntry(key string, limit int) *reusedEntry {
+	for n := range g.maxPerReuseKey {
 		name := key
 		if n > 0 {
 			name += " " + itoa(n+1)
@@ -318,11 +324,11 @@ func (g *generation) free(key string, limit int) *reusedEntry {
 		switch {
 		case e != nil && e.users > 0:
 			continue
-		case e == nil && n > 0 && g.recent.Len() >= limit:
+		case e == nil && n > 0 && g.lru.Len() >= limit:
 			return nil
 		case e == nil:
 			e = &reusedEntry{key: name}
-			e.at = g.recent.PushBack(e)
+			e.lruElement = g.lru.PushBack(e)
 			g.reused[name] = e
 		}
 		return e
@@ -334,7 +340,7 @@ func (g *generation) free(key string, limit int) *reusedEntry {
 // request left must not run in this one, on its tables. So a call that runs jobs gets a new
 // interpreter if such jobs are left.
 func (a *Apps) acquireReused(g *generation, entry *reusedEntry, e Endpoint, m ModuleSource,
-	c *call) (*lease, *Failure, error) {
+	c *callState) (*interpreterLease, *Failure, error) {
 	entry.mu.Lock() // released by release
 	if entry.it != nil && e.Await && entry.it.iso.JobPending() {
 		entry.it.close()
@@ -343,86 +349,87 @@ func (a *Apps) acquireReused(g *generation, entry *reusedEntry, e Endpoint, m Mo
 	if entry.it == nil {
 		it, err := a.newReused(g, e, m, c)
 		if err != nil {
-			a.leaveEntry(g, entry, true)
+			a.releaseReused(g, entry, true)
 			return nil, nil, err
 		}
 		entry.it = it
 	}
-	return &lease{it: entry.it, gen: g, entry: entry}, nil, nil
+	return &interpreterLease{it: entry.it, gen: g, entry: entry}, nil, nil
 }
 
 // newReused makes an interpreter that will be kept. If there is a sealed one with the module
 // loaded, it uses that.
 func (a *Apps) newReused(g *generation, e Endpoint, m ModuleSource,
-	c *call) (it *interp, err error) {
+	c *callState) (it *interpreter, err error) {
 	if c.host.HistoricalState == nil {
-		it = a.ready(c.ctx, g, imageOf(e.Module, c.host), m)
+		it = a.takeIdleOrStaged(c.ctx, g, newImageKey(e.Module, c.host), m)
 	}
 	if it != nil {
 		it.iso.Unseal()
-		it.sealed = false
-	} else if it, err = newInterp(false, c.host.extras(), a.Own); err != nil {
+		it.hasBaseline = false
+	} else if it, err = newInterpreter(false, c.host.concordatFeatures(), a.Own); err != nil {
 		return nil, err
 	}
 	it.code, it.reused = g.code, true
 	return it, nil
 }
 
-// trim removes the least recently used entries. The caller holds Apps.mu.
-func (g *generation) trim(most int) {
-	for g.recent.Len() > max(most, 0) {
-		g.evict(g.recent.Front().Value.(*reusedEntry))
+// trimReused removes the least recently used entries. The caller holds Apps.mu.
+func (g *generation) trimReused(limit int) {
+	for g.lru.Len() > max(limit, 0) {
+		g.evictReused(g.lru.Front().Value.(*reusedEntry))
 	}
 }
 
-// evict removes an entry from the cache. The caller holds Apps.mu.
-func (g *generation) evict(e *reusedEntry) {
-	if e.gone {
+// evictReused removes an entry from the cache. The caller holds Apps.mu.
+func (g *generation) evictReused(e *reusedEntry) {
+	if e.evicted {
 		return
 	}
-	e.gone = true
+	e.evicted = true
 	delete(g.reused, e.key)
-	g.recent.Remove(e.at)
+	g.lru.Remove(e.lruElement)
 	if e.users == 0 && e.it != nil {
 		e.it.close()
 	}
 }
 
 // release takes an interpreter back.
-func (a *Apps) release(l *lease, o Options) {
+func (a *Apps) release(l *interpreterLease, o Options) {
 	it := l.it
 	if l.entry != nil {
-		heavy := !it.iso.Dead() && it.iso.HeapBytes() > o.HeapBytes-o.HeapBytes/reuseHeadroom
-		a.leaveEntry(l.gen, l.entry, it.iso.Dead() || it.halted || heavy)
+		nearHeapLimit := !it.iso.Dead() && it.iso.HeapBytes() > o.HeapBytes-
+			o.HeapBytes/reuseHeadroom
+		a.releaseReused(l.gen, l.entry, it.iso.Dead() || it.loadInterrupted || nearHeapLimit)
 		return
 	}
-	if !a.keep(l) {
+	if !a.returnToPool(l) {
 		it.close()
 	}
 }
 
-// leaveEntry ends the use of a reused interpreter. The caller holds e.mu.
-func (a *Apps) leaveEntry(g *generation, e *reusedEntry, drop bool) {
+// releaseReused ends the use of a reused interpreter. The caller holds e.mu.
+func (a *Apps) releaseReused(g *generation, e *reusedEntry, drop bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if drop {
-		g.evict(e)
+		g.evictReused(e)
 	}
 	e.users--
-	if e.gone && e.users == 0 && e.it != nil {
+	if e.evicted && e.users == 0 && e.it != nil {
 		e.it.close()
 	} else if e.users == 0 && e.it != nil {
-		a.park(e.it)
+		a.accountIdle(e.it)
 	}
 	e.mu.Unlock()
 }
 
-// keep resets a sealed interpreter and returns it to the pool.
-func (a *Apps) keep(l *lease) bool {
-	if !l.it.sealed || l.it.iso.Dead() {
+// returnToPool resets a sealed interpreter and returns it to the pool.
+func (a *Apps) returnToPool(l *interpreterLease) bool {
+	if !l.it.hasBaseline || l.it.iso.Dead() {
 		if l.it.impure && !l.it.iso.Dead() {
 			a.mu.Lock()
-			l.gen.unsealable[l.key] = true
+			l.gen.impureImages[l.key] = true
 			a.mu.Unlock()
 		}
 		return false
@@ -434,32 +441,32 @@ func (a *Apps) keep(l *lease) bool {
 	if g.retired || a.mu.closed {
 		return false
 	}
-	a.mu.clock++
-	g.idle[l.key] = append(g.idle[l.key], idleInterp{l.it, a.mu.clock})
-	if g.idles++; g.idles > maxIdle {
-		g.closeOldest(l.it)
+	a.mu.returnCount++
+	g.idle[l.key] = append(g.idle[l.key], idleInterpreter{l.it, a.mu.returnCount})
+	if g.idleCount++; g.idleCount > maxIdle {
+		g.closeOldestIdle(l.it)
 	}
-	a.park(l.it)
+	a.accountIdle(l.it)
 	return true
 }
 
-// closeOldest closes the interpreter that has been idle longest, and returns false if there is none
-// but spared. The caller holds Apps.mu.
-func (g *generation) closeOldest(spared *interp) bool {
+// closeOldestIdle closes the interpreter that has been idle longest, and returns false if there is
+// none but spared. The caller holds Apps.mu.
+func (g *generation) closeOldestIdle(except *interpreter) bool {
 	var key imageKey
 	oldest := uint64(math.MaxUint64)
 	for k, q := range g.idle {
-		if len(q) > 0 && q[0].since < oldest {
-			key, oldest = k, q[0].since
+		if len(q) > 0 && q[0].returnedAt < oldest {
+			key, oldest = k, q[0].returnedAt
 		}
 	}
 	q := g.idle[key]
-	if len(q) == 0 || q[0].it == spared {
+	if len(q) == 0 || q[0].it == except {
 		return false
 	}
 	q[0].it.close()
 	g.idle[key] = slices.Delete(q, 0, 1)
-	g.idles--
+	g.idleCount--
 	return true
 }
 
@@ -472,9 +479,9 @@ func (g *generation) retire() {
 		}
 	}
 	clear(g.idle)
-	g.idles = 0
+	g.idleCount = 0
 	for _, e := range g.reused {
-		g.evict(e)
+		g.evictReused(e)
 	}
 }
 

@@ -132,8 +132,8 @@ var differences = map[string]string{
 	"crypto-wrap/c.oaep-label-str":               "a label that is no buffer is a TypeError",
 }
 
-// elsewhere has probes about other packages.
-var elsewhere = map[string]bool{
+// otherPackagesProbes has probes about other packages.
+var otherPackagesProbes = map[string]bool{
 	"auth-all-of": true, "auth-jwt": true, "bundle-validation": true, "bundle-inspect": true,
 	"historical-range": true, "request-params": true,
 }
@@ -149,7 +149,7 @@ func TestRecordedProbes(t *testing.T) {
 	byProbe := map[string][]probeCall{}
 	var order []string
 	for _, c := range loadProbes(t) {
-		if elsewhere[c.Probe] {
+		if otherPackagesProbes[c.Probe] {
 			continue
 		}
 		if byProbe[c.Probe] == nil {
@@ -405,7 +405,8 @@ func (n *probeNode) compare(c probeCall, out *api.Response) string {
 			return ""
 		}
 	}
-	if got, want := loosely(body, c), loosely(string(c.Body.bytes()), c); got != want {
+	if got, want := maskEngineDetails(body, c), maskEngineDetails(string(c.Body.bytes()), c); got !=
+		want {
 		return fmt.Sprintf("\n got %q\nwant %q", got, want)
 	}
 	if got, want := fmt.Sprint(headerList(headers)),
@@ -490,8 +491,8 @@ var (
 	traces   = regexp.MustCompile(`"trace":"[^"]*"`)
 )
 
-// loosely removes the parts that the recordings mark as details of the engine.
-func loosely(body string, c probeCall) string {
+// maskEngineDetails removes the parts that the recordings mark as details of the engine.
+func maskEngineDetails(body string, c probeCall) string {
 	body = position.ReplaceAllString(body, "$1")
 	body = openssl.ReplaceAllString(body, "OpenSSL error:")
 	body = traces.ReplaceAllString(body, `"trace":"…"`)

@@ -39,11 +39,11 @@ type Inputs struct {
 	WholeValues bool
 }
 
-// legacyValues reports whether a value is converted as earlier releases and CCF 7.0.0 did. That is
-// so in the replay of a script that such a node ran. Call it only where the two ways differ: it
+// usesLegacyValues reports whether a value is converted as earlier releases and CCF 7.0.0 did. That
+// is so in the replay of a script that such a node ran. Call it only where the two ways differ: it
 // adds to the record.
-func legacyValues(i *runtime.Isolate) bool {
-	it, _ := i.State.(*interp) // nil while modules are only compiled
+func usesLegacyValues(i *runtime.Isolate) bool {
+	it, _ := i.State.(*interpreter) // nil while modules are only compiled
 	if it == nil || it.call == nil || it.call.host.Record == nil {
 		return false
 	}
@@ -73,8 +73,8 @@ const (
 	maxResultBytes = 256 << 10
 )
 
-// cursor is how far a call has used its Inputs.
-type cursor struct {
+// inputCursor is how far a call has used its Inputs.
+type inputCursor struct {
 	randoms              uint64
 	elapsed              time.Duration
 	results, resultBytes int
@@ -89,7 +89,7 @@ const clockTick = 100 * time.Microsecond
 
 // scriptTime returns the time that the script sees.
 func scriptTime(i *runtime.Isolate) time.Time {
-	c := of(i).call
+	c := owningInterpreter(i).call
 	r := c.host.Record
 	if r == nil {
 		return time.Now()
@@ -104,8 +104,9 @@ func scriptTime(i *runtime.Isolate) time.Time {
 	return now
 }
 
-// seeded returns the next random bits of a call that has a Record: SHA-256 of seed and counter.
-func (c *call) seeded() uint64 {
+// nextSeededRandom returns the next random bits of a call that has a Record: SHA-256 of seed and
+// counter.
+func (c *callState) nextSeededRandom() uint64 {
 	r := c.host.Record
 	if r.Inputs.Seed == nil {
 		r.Usage.Unrecorded = true
@@ -122,10 +123,10 @@ func (c *call) seeded() uint64 {
 	return binary.BigEndian.Uint64(digest[:])
 }
 
-// recorded returns the recorded result in the place of a random one, or records that. !ok means
-// that an exception is pending.
-func recorded(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
-	c := of(i).call
+// recordOrReplay returns the recorded result in the place of a random one, or records that. !ok
+// means that an exception is pending.
+func recordOrReplay(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
+	c := owningInterpreter(i).call
 	r := c.host.Record
 	if r == nil || r.Usage.Secret {
 		return made, true
@@ -146,18 +147,18 @@ func recorded(i *runtime.Isolate, made []byte) (result []byte, ok bool) {
 
 // noteGeneratedKey keeps a new key off the record of a script that keeps secrets.
 func noteGeneratedKey(i *runtime.Isolate) {
-	if r := of(i).call.host.Record; r != nil && r.KeepsSecrets {
+	if r := owningInterpreter(i).call.host.Record; r != nil && r.KeepsSecrets {
 		r.Usage.Secret = true
 	}
 }
 
-// randomBufferOr is bufferOr for a result that differs from call to call.
-func randomBufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
+// recordedBufferOrThrow is bufferOrThrow for a result that differs from call to call.
+func recordedBufferOrThrow(i *runtime.Isolate) func([]byte, error) runtime.Value {
 	return func(b []byte, err error) runtime.Value {
 		if err != nil {
 			return throwCrypto(i, err)
 		}
-		b, ok := recorded(i, b)
+		b, ok := recordOrReplay(i, b)
 		if !ok {
 			return runtime.Exception
 		}
@@ -165,11 +166,11 @@ func randomBufferOr(i *runtime.Isolate) func([]byte, error) runtime.Value {
 	}
 }
 
-// resultOf returns the conversion for the result of an algorithm that signs or wraps.
-func resultOf(i *runtime.Isolate, algorithm string) func([]byte, error) runtime.Value {
+// cryptoResultConverter returns the conversion for the result of an algorithm that signs or wraps.
+func cryptoResultConverter(i *runtime.Isolate, algorithm string) func([]byte, error) runtime.Value {
 	switch algorithm {
 	case "HMAC", "EdDSA", "AES-KWP": // a replay can compute these
-		return bufferOr(i)
+		return bufferOrThrow(i)
 	}
-	return randomBufferOr(i)
+	return recordedBufferOrThrow(i)
 }

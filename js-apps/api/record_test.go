@@ -41,7 +41,7 @@ func TestRecordedInputsRepeat(t *testing.T) {
 			"export const validate = (a) => 0, resolve = (a, b, c) => 0, apply = Math.floor(" +
 			"` + number + ` / 2 ** " + k + ") % 2 ? (a, b) => 0 : 0") } catch { return 0 } })`
 	}
-	node, auditor := api.ScriptsOf(t), api.ScriptsOf(t)
+	node, auditor := api.NewTestScripts(t), api.NewTestScripts(t)
 	for _, value := range []string{
 		"Date.now()", "+new Date()", "Date()", "+new (new Date(0).constructor)()",
 		"Reflect.construct(Date, []).toJSON()", "[Math.random(), Math.random()]",
@@ -70,7 +70,7 @@ func TestRecordedInputsRepeat(t *testing.T) {
 
 // A script that waits for the recorded clock uses the steps of that time.
 func TestWaitingForTheClock(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+	scripts := api.NewTestScripts(t)
 	limits := api.Limits{Steps: uint64(500 * time.Millisecond / api.StepTime)}
 	for ms, ends := range map[int]bool{490: true, 510: false} {
 		r := newRecord()
@@ -84,7 +84,7 @@ func TestWaitingForTheClock(t *testing.T) {
 
 func TestRecordedResultsAreBounded(t *testing.T) {
 	r := newRecord()
-	_, err := runRecorded(t, api.ScriptsOf(t), r, api.Limits{},
+	_, err := runRecorded(t, api.NewTestScripts(t), r, api.Limits{},
 		"for (;;) ccf.crypto.generateAesKey(256)")
 	fixture.Fails(t, err, "RangeError")
 	fixture.Equal(t, len(r.Inputs.Results), 256<<10/32+1)
@@ -92,15 +92,15 @@ func TestRecordedResultsAreBounded(t *testing.T) {
 
 // A script runs out of steps at the same point in a new interpreter and in a used one.
 func TestStepsEndScripts(t *testing.T) {
-	used := api.ScriptsOf(t)
+	used := api.NewTestScripts(t)
 	limits := api.Limits{Steps: 200_000, Time: time.Minute}
 	for _, name := range []string{
 		"loop", "loop in catch", "getter", "regular expression", "generator", "allocation",
 	} {
 		var steps []uint64
-		for _, s := range []*api.Scripts{api.ScriptsOf(t), used, used} {
+		for _, s := range []*api.Scripts{api.NewTestScripts(t), used, used} {
 			r := newRecord()
-			_, err := runRecorded(t, s, r, limits, greedy[name])
+			_, err := runRecorded(t, s, r, limits, greedyScripts[name])
 			var failed *api.ScriptError
 			if !errors.As(err, &failed) || !failed.TimedOut || !r.Usage.OutOfSteps ||
 				r.Usage.Aborted {
@@ -116,7 +116,7 @@ func TestStepsEndScripts(t *testing.T) {
 
 // A script may hide that the machine stopped a part of it. Its usage tells.
 func TestHiddenLimits(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+	scripts := api.NewTestScripts(t)
 	for body, want := range map[string]runtime.Usage{
 		"(async () => { for (;;); })(); return 1":                    {Aborted: true},
 		"try { ccf.gov.validateConstitution('for (;;);') } catch {}": {Aborted: true},
@@ -172,7 +172,7 @@ func TestGovernanceTimeIsUTC(t *testing.T) {
 	const side = "CONCORDAT_TEST_DATE"
 	switch os.Getenv(side) {
 	case "governance":
-		fmt.Println(fixture.Must(runRecorded(t, api.ScriptsOf(t), newRecord(), api.Limits{},
+		fmt.Println(fixture.Must(runRecorded(t, api.NewTestScripts(t), newRecord(), api.Limits{},
 			dateProbe()))(t))
 		return
 	case "engine":

@@ -10,9 +10,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// showing answers with all that a script can see of a request's shape, and then changes the
+// requestShapeApp answers with all that a script can see of a request's shape, and then changes the
 // request.
-var showing = sources{"/main.js": `
+var requestShapeApp = sources{"/main.js": `
 const shape = (o, depth = 0) => o === null || typeof o !== "object" ? typeof o === "function" ? "function " + o.name : o : depth > 4 ? "deep" : {
   names: Reflect.ownKeys(o).map(String), keys: Object.keys(o), json: JSON.stringify(o), in: (() => { const l = []; for (const k in o) l.push(k); return l })(),
   tag: Object.prototype.toString.call(o), plain: Object.getPrototypeOf(o) === Object.prototype, open: Object.isExtensible(o),
@@ -59,12 +59,12 @@ func TestRequestsHaveOneShape(t *testing.T) {
 		requests = append(requests, &r)
 	}
 	store := kv.NewMemory()
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	show := func(r *api.Request, key *string) string {
 		tx := store.Begin()
 		defer tx.Release()
 		out, err := apps.Call(context.Background(),
-			api.Endpoint{Module: "/main.js", Function: "show", ReuseKey: key}, showing,
+			api.Endpoint{Module: "/main.js", Function: "show", ReuseKey: key}, requestShapeApp,
 			api.DefaultOptions(), r, &api.Host{Tx: tx})
 		if err != nil || out.Error != nil {
 			t.Fatal(err, out.Error)
@@ -93,8 +93,8 @@ func TestRequestsHaveOneShape(t *testing.T) {
 	}
 }
 
-// handling uses tables that the query names, and changes their handles.
-var handling = sources{"/main.js": `
+// handleShapeApp uses tables that the query names, and changes their handles.
+var handleShapeApp = sources{"/main.js": `
 const early = ccf.kv["public:early"];
 export function handle(request) {
   const shape = (h) => [Reflect.ownKeys(h), h._map_name, Object.getPrototypeOf(h), h.get === ccf.kv.x.get, h.set === ccf.kv["public:y"].set, h.set._error_msg, h.leaked];
@@ -118,7 +118,7 @@ func TestHandlesHaveOneShape(t *testing.T) {
 			tx := store.Begin()
 			defer tx.Release()
 			e := api.Endpoint{Module: "/main.js", Function: "handle", ReuseKey: key}
-			out, err := apps.Call(context.Background(), e, handling, api.DefaultOptions(),
+			out, err := apps.Call(context.Background(), e, handleShapeApp, api.DefaultOptions(),
 				&api.Request{Query: names}, &api.Host{Tx: tx, Access: access})
 			if err != nil || out.Error != nil {
 				t.Fatal(err, out.Error)
@@ -155,7 +155,7 @@ export function change({ query }) {
   return { body: said.slice(1) };
 }`}
 	store := kv.NewMemory()
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	const want = `["Cannot call \"set\" on table named a. This table is read-only in current (read-only application) execution context. See https://microsoft.github.io/CCF/main/audit/read_write_restrictions.html for more detail.",`
 	for _, key := range []*string{nil, new("k")} {
 		for _, how := range []string{"getter", "emptied", "deleted", "none"} {

@@ -27,7 +27,7 @@ func restrictions(name string) api.Restriction {
 // on a past one.
 func TestRestrictionsNarrow(t *testing.T) {
 	store := memory.Store(t)
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	for table, readable := range map[string]bool{
 		"hidden": false, "shown": true, "public:ccf.gov.t": true, "ccf.gov.t": false,
 		"public:ccf.internal.t": true,
@@ -38,7 +38,8 @@ func TestRestrictionsNarrow(t *testing.T) {
 			`["`+table+`","public:donor"]`)
 		for attempt, what := range r {
 			trick, method, _ := strings.Cut(attempt, " ")
-			fixture.Equal(t, what == "", trick == "renamedDonor" || readable && !methods[method],
+			fixture.Equal(t, what == "", trick == "renamedDonor" ||
+				readable && !handleMethods[method],
 				table, attempt, what)
 		}
 		if got := r["direct set"]; !strings.HasSuffix(got, restrictions(table).Explanation) {
@@ -51,9 +52,9 @@ func TestRestrictionsNarrow(t *testing.T) {
 	}
 }
 
-func TestRestrictionsHoldInThePast(t *testing.T) {
+func TestRestrictionsApplyToHistoricalState(t *testing.T) {
 	store := memory.Store(t)
-	apps := api.AppsOf(t)
+	apps := api.NewTestApps(t)
 	tx, past := store.Begin(), store.Begin()
 	defer tx.Release()
 	defer past.Release()

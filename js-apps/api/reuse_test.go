@@ -14,15 +14,15 @@ import (
 
 // A key has several interpreters. While requests use all of them, another request with that key
 // gets a pristine one. Afterwards a kept one is used again.
-func TestABusyKeyMakesNobodyWait(t *testing.T) {
+func TestBusyReuseKeyDoesNotBlock(t *testing.T) {
 	a, o := NewApps(), DefaultOptions()
-	a.copies = 2
+	a.maxPerReuseKey = 2
 	defer a.Close()
 	claim := func(key string, access Access) (*generation, *reusedEntry) {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		g := a.generation("v1", DefaultLimits)
-		e, failure := g.claim(key, o, &Host{Access: access})
+		g := a.ensureGeneration("v1", DefaultLimits)
+		e, failure := g.claimReused(key, o, &Host{Access: access})
 		if failure != nil {
 			t.Fatalf("%s: %s", key, failure.HTTPMessage)
 		}
@@ -33,7 +33,7 @@ func TestABusyKeyMakesNobodyWait(t *testing.T) {
 		t.Fatal("a free key is not claimed")
 	}
 	l, _, err := a.acquireReused(g, first, Endpoint{Module: "/m.js"}, nil,
-		&call{ctx: t.Context(), host: &Host{}})
+		&callState{ctx: t.Context(), host: &Host{}})
 	fixture.Check(t, err)
 	if _, e := claim("k", AppRW); e == nil || e == first {
 		t.Error("a key has only one interpreter")
@@ -50,22 +50,22 @@ func TestABusyKeyMakesNobodyWait(t *testing.T) {
 	}
 }
 
-// twoOfAKind counts, in the interpreter, the requests that its module has served.
-var twoOfAKind = Sources{"/m.js": `let n = 0; export function f() { n++; Array.prototype.mark = n; console.log(n); return { body: n } }`}
+// requestCounterApp counts, in the interpreter, the requests that its module has served.
+var requestCounterApp = Sources{"/m.js": `let n = 0; export function f() { n++; Array.prototype.mark = n; console.log(n); return { body: n } }`}
 
 // A request that finds the interpreter of its key busy runs in a pristine one. That one is sealed
 // and kept, like those of endpoints without a key. So it is not loaded again for each such request,
 // and no change of one request reaches the next.
 func TestPristineBesideABusyKey(t *testing.T) {
 	a := NewApps()
-	a.copies = 1
+	a.maxPerReuseKey = 1
 	defer a.Close()
 	store := kv.NewMemory()
 	e := Endpoint{Module: "/m.js", Function: "f", ReuseKey: new("k")}
 	call := func(log func(slog.Level, string, string)) string {
 		tx := store.Begin()
 		defer tx.Release()
-		out, err := a.Call(t.Context(), e, twoOfAKind, DefaultOptions(), &Request{},
+		out, err := a.Call(t.Context(), e, requestCounterApp, DefaultOptions(), &Request{},
 			&Host{Tx: tx, Log: log})
 		if err != nil || out.Error != nil {
 			t.Fatal(err, out)
@@ -104,7 +104,7 @@ func (s *slowSource) Module(string) ([]byte, bool) {
 // it as well. A kept interpreter is made from a prepared one. Afterwards neither sees the other's
 // changes of globals.
 func TestPreparedInterpreters(t *testing.T) {
-	a := AppsOf(t)
+	a := NewTestApps(t)
 	store := kv.NewMemory()
 	s := &slowSource{come: make(chan struct{}), text: `let n = 0;
 		export function f() { n++; Object.prototype.mark = (Object.prototype.mark ?? 0) + 1; return { body: [n, ({}).mark] } }`}
@@ -143,7 +143,7 @@ func TestPreparedInterpreters(t *testing.T) {
 // TestPreparingKeepsNothing that a request could see: writes of a top level are dropped, and one
 // whose result depends on the time runs again for each request.
 func TestPreparingKeepsNothing(t *testing.T) {
-	a := AppsOf(t)
+	a := NewTestApps(t)
 	store := kv.NewMemory()
 	s := &slowSource{come: make(chan struct{}), text: `const t = ccf.kv.t; const before = t.size; t.set(ccf.strToBuf("k"), ccf.strToBuf("v"));
 		export function f() { return { body: [before, t.size] } }`}
@@ -178,7 +178,7 @@ func (f files) Version() string { return f.version }
 // still needed.
 func TestCompiledModulesOutliveAVersion(t *testing.T) {
 	const main = `import { x } from "./x.js"; export function f() { return { body: x } }`
-	a := AppsOf(t)
+	a := NewTestApps(t)
 	tx := EmptyTx(t)
 	for k, v := range []struct{ version, x, want string }{
 		{"1", `export const x = "one";`, "one"},

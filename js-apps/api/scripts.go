@@ -22,12 +22,13 @@ const maxIdleScripts = 8
 // loaded. There is no module loader, and the limits are never below DefaultLimits. It is safe for
 // concurrent use.
 type Scripts struct {
-	// floor has the least limits of a call: DefaultLimits, except in tests of the limits.
-	floor Limits
-	mu    struct {
+	// minLimits has the least limits of a call: DefaultLimits, except in tests of the limits.
+	minLimits Limits
+	mu        struct {
 		sync.Mutex
-		idle []idleScript                // sealed and reset, least recently used first
-		said [2]map[ledger.Digest]result // results by Script.Case; the second map is the older one
+		idle []idleScript // sealed and reset, least recently used first
+		// results by Script.Case; the second map is the older one
+		results [2]map[ledger.Digest]cachedResult
 	}
 }
 
@@ -35,15 +36,15 @@ type Scripts struct {
 // memory. Without these, it is an interpreter for any script with a Case.
 type idleScript struct {
 	name, source string
-	room         room
+	memory       memoryLimits
 	access       Access
-	it           *interp
+	it           *interpreter
 	module       runtime.Value
 }
 
 // NewScripts returns a runner. Its memory is freed by Close, or when it is garbage.
 func NewScripts() *Scripts {
-	s := &Scripts{floor: DefaultLimits}
+	s := &Scripts{minLimits: DefaultLimits}
 	goruntime.SetFinalizer(s, (*Scripts).Close)
 	return s
 }
@@ -58,15 +59,15 @@ func (s *Scripts) Close() {
 	s.mu.idle = nil
 }
 
-// take finds an interpreter for the script, or makes one.
-func (s *Scripts) take(sc Script, access Access, in room) (idleScript, error) {
-	want := idleScript{name: sc.Name, source: sc.Source, room: in, access: access}
+// acquire finds an interpreter for the script, or makes one.
+func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleScript, error) {
+	want := idleScript{name: sc.Name, source: sc.Source, memory: memory, access: access}
 	if sc.Case != nil {
 		want = idleScript{access: access}
 	}
 	s.mu.Lock()
 	for k, x := range s.mu.idle {
-		if x.access == access && x.room == want.room && x.name == want.name &&
+		if x.access == access && x.memory == want.memory && x.name == want.name &&
 			x.source == want.source {
 			s.mu.idle = slices.Delete(s.mu.idle, k, k+1)
 			s.mu.Unlock()
@@ -74,17 +75,17 @@ func (s *Scripts) take(sc Script, access Access, in room) (idleScript, error) {
 		}
 	}
 	s.mu.Unlock()
-	it, err := newInterp(true, extras{}, nil)
+	it, err := newInterpreter(true, concordatFeatures{}, nil)
 	if err == nil {
-		it.bare = sc.Case != nil
+		it.globalsOnly = sc.Case != nil
 	}
 	want.it = it
 	return want, err
 }
 
-// put returns a used interpreter.
-func (s *Scripts) put(x idleScript) {
-	if !x.it.sealed || x.it.iso.Dead() {
+// release returns a used interpreter.
+func (s *Scripts) release(x idleScript) {
+	if !x.it.hasBaseline || x.it.iso.Dead() {
 		x.it.close()
 		return
 	}
@@ -161,37 +162,37 @@ func (e *ScriptError) Error() string { return e.Reason }
 // An error is a *ScriptError, or about the call itself.
 func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	l Limits) (Value, error) {
-	l = l.atLeast(s.floor)
+	l = l.atLeast(s.minLimits)
 	used := new(Usage)
 	if h.Record != nil {
 		used = &h.Record.Usage
 		*used = Usage{}
 	}
-	var asked ledger.Digest
+	var key ledger.Digest
 	if sc.Case != nil {
-		asked = sc.question(h, l)
-		if said, ok := s.recall(asked); ok {
-			used.Steps, used.Duration = said.steps, said.duration
-			return said.Value, nil
+		key = sc.cacheKey(h, l)
+		if cached, ok := s.lookupResult(key); ok {
+			used.Steps, used.Duration = cached.steps, cached.duration
+			return cached.Value, nil
 		}
 	}
-	x, err := s.take(sc, h.Access, l.room())
+	x, err := s.acquire(sc, h.Access, l.memoryLimits())
 	if err != nil {
 		return Value{}, err
 	}
 	it := x.it
 	r := scriptRun{it: it, script: sc, args: args, module: x.module}
-	it.call = &call{ctx: ctx, host: h, gov: true}
-	err = r.run(l, used)
+	it.call = &callState{ctx: ctx, host: h, gov: true}
+	err = r.loadAndCall(l, used)
 	if err == nil && sc.Case != nil && !it.impure && !it.iso.TimedOut() &&
 		!used.Aborted && !used.OutOfHeap {
-		s.remember(asked, result{r.result, used.Steps, used.Duration})
+		s.cacheResult(key, cachedResult{r.result, used.Steps, used.Duration})
 	}
 	it.call = nil
-	if !it.bare {
+	if !it.globalsOnly {
 		x.module = r.module
 	}
-	s.put(x)
+	s.release(x)
 	switch {
 	case errors.Is(err, runtime.ErrOverdue):
 		return Value{}, &ScriptError{Reason: err.Error(), TimedOut: true}
@@ -201,9 +202,9 @@ func (s *Scripts) Run(ctx context.Context, sc Script, args []any, h *Host,
 	return r.result, err
 }
 
-// question returns a digest of all that a result can depend on if the script uses nothing else. The
+// cacheKey returns a digest of all that a result can depend on if the script uses nothing else. The
 // time limit is not part of it, since a time-out gives no result.
-func (sc *Script) question(h *Host, l Limits) ledger.Digest {
+func (sc *Script) cacheKey(h *Host, l Limits) ledger.Digest {
 	all := sc.Case[:]
 	for _, n := range []uint64{uint64(h.Access), l.HeapBytes, l.StackBytes, l.Steps} {
 		all = binary.BigEndian.AppendUint64(all, n)
@@ -218,54 +219,54 @@ func (sc *Script) question(h *Host, l Limits) ledger.Digest {
 // Bounds of remembered results: they have a few bytes each, and there are at most twice this
 // number.
 const (
-	maxSaid     = 1 << 15
-	maxSaidText = 32
+	maxCachedResults   = 1 << 15
+	maxCachedTextBytes = 32
 )
 
-// result is a remembered value, and what it took.
-type result struct {
+// cachedResult is a remembered value, and what it took.
+type cachedResult struct {
 	Value
 	steps    uint64
 	duration time.Duration
 }
 
-// recall returns a remembered result.
-func (s *Scripts) recall(asked ledger.Digest) (v result, ok bool) {
+// lookupResult returns a remembered result.
+func (s *Scripts) lookupResult(key ledger.Digest) (v cachedResult, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if v, ok = s.mu.said[0][asked]; ok {
+	if v, ok = s.mu.results[0][key]; ok {
 		return v, true
 	}
-	if v, ok = s.mu.said[1][asked]; ok {
-		s.keep(asked, v)
+	if v, ok = s.mu.results[1][key]; ok {
+		s.cacheResultLocked(key, v)
 	}
 	return v, ok
 }
 
-// remember stores a result, if it is short.
-func (s *Scripts) remember(asked ledger.Digest, v result) {
-	if len(v.Text) > maxSaidText || len(v.Fields) > 0 {
+// cacheResult stores a result, if it is short.
+func (s *Scripts) cacheResult(key ledger.Digest, v cachedResult) {
+	if len(v.Text) > maxCachedTextBytes || len(v.Fields) > 0 {
 		return
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.keep(asked, v)
+	s.cacheResultLocked(key, v)
 }
 
-// keep stores a result, and drops those that were not used while as many others were stored. The
-// caller holds mu.
-func (s *Scripts) keep(asked ledger.Digest, v result) {
-	said := &s.mu.said
-	if said[0] == nil || len(said[0]) >= maxSaid {
-		said[0], said[1] = map[ledger.Digest]result{}, said[0]
+// cacheResultLocked stores a result, and drops those that were not used while as many others were
+// stored. The caller holds mu.
+func (s *Scripts) cacheResultLocked(key ledger.Digest, v cachedResult) {
+	results := &s.mu.results
+	if results[0] == nil || len(results[0]) >= maxCachedResults {
+		results[0], results[1] = map[ledger.Digest]cachedResult{}, results[0]
 	}
-	said[0][asked] = v
+	results[0][key] = v
 }
 
-// countdown returns the limits of each part of a Run: loading and calling have Time each, and Most
-// together.
-func (l Limits) countdown() func() runtime.Limits {
-	limits := l.engine()
+// phaseLimits returns the limits of each part of a Run: loading and calling have Time each, and
+// Most together.
+func (l Limits) phaseLimits() func() runtime.Limits {
+	limits := l.toRuntime()
 	if l.Most == 0 {
 		return func() runtime.Limits { return limits }
 	}
@@ -278,23 +279,23 @@ func (l Limits) countdown() func() runtime.Limits {
 
 // scriptRun is one Run.
 type scriptRun struct {
-	it     *interp
+	it     *interpreter
 	script Script
 	args   []any
 	module runtime.Value
 	result Value
 }
 
-// run loads the script if that is needed, and calls it.
-func (r *scriptRun) run(l Limits, used *Usage) (err error) {
+// loadAndCall loads the script if that is needed, and calls it.
+func (r *scriptRun) loadAndCall(l Limits, used *Usage) (err error) {
 	i, ctx := r.it.iso, r.it.call.ctx
-	start, left := time.Now(), l.countdown()
-	if !r.it.sealed || r.it.bare {
-		err = i.Run(ctx, left(), r.load)
+	start, left := time.Now(), l.phaseLimits()
+	if !r.it.hasBaseline || r.it.globalsOnly {
+		err = i.Run(ctx, left(), r.loadScript)
 		used.Add(i.Usage())
 	}
 	if err == nil {
-		err = i.Run(ctx, left(), r.call)
+		err = i.Run(ctx, left(), r.callExport)
 		used.Add(i.Usage())
 	}
 	used.Duration = time.Since(start)
@@ -304,70 +305,70 @@ func (r *scriptRun) run(l Limits, used *Usage) (err error) {
 	return err
 }
 
-func (r *scriptRun) load() error {
+func (r *scriptRun) loadScript() error {
 	it, i := r.it, r.it.iso
-	if err := it.prepare(it.call); err != nil {
+	if err := it.prepareGlobals(it.call); err != nil {
 		return err
 	}
 	r.module = i.CompileModule(r.script.Name, []byte(r.script.Source))
 	if r.module.IsException() {
-		return r.failed("Failed to compile module '" + r.script.Name + "': ")
+		return r.loadError("Failed to compile module '" + r.script.Name + "': ")
 	}
 	if done := i.Evaluate(r.module); done.IsException() {
-		return r.failed("Failed to execute " + r.script.Name + ": ")
+		return r.loadError("Failed to execute " + r.script.Name + ": ")
 	}
 	if i.Canceled() { // what ran of the top level is of no use to anybody
 		return it.call.ctx.Err()
 	}
 	if it.call.hostError != "" || i.TimedOut() {
-		return r.failed("Failed to execute " + r.script.Name + ": ")
+		return r.loadError("Failed to execute " + r.script.Name + ": ")
 	}
-	if it.impure || it.sealed {
+	if it.impure || it.hasBaseline {
 		return nil
 	}
-	return it.seal()
+	return it.saveBaseline()
 }
 
-// failed returns the pending exception as the reason why a script cannot be called.
-func (r *scriptRun) failed(what string) error {
+// loadError returns the pending exception as the reason why a script cannot be called.
+func (r *scriptRun) loadError(what string) error {
 	if r.it.call.hostError != "" {
 		return &ScriptError{Reason: r.it.call.hostError, Host: true}
 	}
 	timedOut := r.it.iso.TimedOut()
-	d := r.it.describe(r.it.iso.Exception())
+	d := r.it.describeException(r.it.iso.Exception())
 	return &ScriptError{Reason: what + d.Reason, Load: true, TimedOut: timedOut}
 }
 
-func (r *scriptRun) call() error {
+func (r *scriptRun) callExport() error {
 	it, i := r.it, r.it.iso
-	f, complaint := exported(i, r.module, r.script.Name, r.script.Export)
-	if complaint != "" {
-		return &ScriptError{Reason: complaint, Load: true}
+	f, errText := findExportedFunction(i, r.module, r.script.Name, r.script.Export)
+	if errText != "" {
+		return &ScriptError{Reason: errText, Load: true}
 	}
 	args := make([]runtime.Value, len(r.args))
 	for k, a := range r.args {
-		if args[k] = argument(i, a); args[k].IsException() {
-			return r.threw()
+		if args[k] = toScriptValue(i, a); args[k].IsException() {
+			return r.exceptionError()
 		}
 	}
 	v := i.Call(f, runtime.Undefined, args...)
 	if v.IsException() {
-		return r.threw()
+		return r.exceptionError()
 	}
-	r.result = it.value(v, r.script.Fields)
+	r.result = it.readResult(v, r.script.Fields)
 	if it.call.hostError != "" {
 		return &ScriptError{Reason: it.call.hostError, Host: true}
 	}
 	return nil
 }
 
-// threw returns the pending exception.
-func (r *scriptRun) threw() error {
+// exceptionError returns the pending exception.
+func (r *scriptRun) exceptionError() error {
 	if r.it.call.hostError != "" {
 		return &ScriptError{Reason: r.it.call.hostError, Host: true}
 	}
 	e := &ScriptError{TimedOut: r.it.iso.TimedOut()}
-	d := r.it.describe(r.it.iso.Exception())
+	d := r.it.describeException(r.it.iso.Exception())
 	e.Reason = d.Reason
 	if d.Trace != nil {
 		e.Trace, e.HasTrace = *d.Trace, true
@@ -375,11 +376,11 @@ func (r *scriptRun) threw() error {
 	return e
 }
 
-// value reads a result.
-func (it *interp) value(v runtime.Value, fields []string) Value {
+// readResult reads a result.
+func (it *interpreter) readResult(v runtime.Value, fields []string) Value {
 	i := it.iso
 	out := Value{Kind: i.TypeOf(v), Truthy: i.ToBool(v)}
-	if out.Text, out.HasText = textOf(i, v); !out.HasText {
+	if out.Text, out.HasText = toText(i, v); !out.HasText {
 		i.DropException()
 	}
 	if out.Kind != "object" {
@@ -392,14 +393,14 @@ func (it *interp) value(v runtime.Value, fields []string) Value {
 			i.DropException()
 			continue
 		}
-		out.Fields[name] = it.value(f, nil)
+		out.Fields[name] = it.readResult(f, nil)
 		i.Free(f)
 	}
 	return out
 }
 
-// argument converts an argument of Run.
-func argument(i *runtime.Isolate, a any) runtime.Value {
+// toScriptValue converts an argument of Run.
+func toScriptValue(i *runtime.Isolate, a any) runtime.Value {
 	switch a := a.(type) {
 	case nil:
 		return runtime.Null
@@ -435,7 +436,7 @@ func argument(i *runtime.Isolate, a any) runtime.Value {
 func objectArgument(i *runtime.Isolate, members Object) runtime.Value {
 	obj := i.NewObject()
 	for _, m := range members {
-		if !i.SetText(obj, m.Name, argument(i, m.Value)) {
+		if !i.SetText(obj, m.Name, toScriptValue(i, m.Value)) {
 			return runtime.Exception
 		}
 	}
@@ -445,7 +446,7 @@ func objectArgument(i *runtime.Isolate, members Object) runtime.Value {
 func arrayArgument(i *runtime.Isolate, elements []any) runtime.Value {
 	array := i.NewArray()
 	for k, e := range elements {
-		if !i.Append(array, k, argument(i, e)) {
+		if !i.Append(array, k, toScriptValue(i, e)) {
 			return runtime.Exception
 		}
 	}

@@ -28,7 +28,7 @@ import (
 //	script EXPORT [apply fields=]   runs the input as a governance script
 func TestTranscripts(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		n := &scene{
+		n := &transcriptState{
 			t: t, store: kv.NewMemory(), apps: api.NewApps(),
 			opts: api.DefaultOptions(), app: map[string]string{}, next: map[string]string{},
 		}
@@ -37,8 +37,8 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// scene is the state of one transcript.
-type scene struct {
+// transcriptState is the state of one transcript.
+type transcriptState struct {
 	t       *testing.T
 	store   *kv.Store
 	apps    *api.Apps
@@ -50,14 +50,14 @@ type scene struct {
 	out     strings.Builder
 }
 
-func (n *scene) Version() string { return fmt.Sprint(n.version) }
+func (n *transcriptState) Version() string { return fmt.Sprint(n.version) }
 
-func (n *scene) Module(name string) ([]byte, bool) {
+func (n *transcriptState) Module(name string) ([]byte, bool) {
 	s, ok := n.app[name]
 	return []byte(s), ok
 }
 
-func (n *scene) command(_ *testing.T, d *datadriven.TestData) string {
+func (n *transcriptState) command(_ *testing.T, d *datadriven.TestData) string {
 	n.out.Reset()
 	switch d.Cmd {
 	case "module":
@@ -86,9 +86,11 @@ func (n *scene) command(_ *testing.T, d *datadriven.TestData) string {
 	return n.out.String()
 }
 
-func (n *scene) printf(format string, args ...any) { fmt.Fprintf(&n.out, format+"\n", args...) }
+func (n *transcriptState) printf(format string, args ...any) {
+	fmt.Fprintf(&n.out, format+"\n", args...)
+}
 
-func (n *scene) options(d *datadriven.TestData) {
+func (n *transcriptState) options(d *datadriven.TestData) {
 	n.opts = api.DefaultOptions()
 	var heap, stack, ms int
 	if d.MaybeScanArgs(n.t, "heap", &heap) {
@@ -104,7 +106,7 @@ func (n *scene) options(d *datadriven.TestData) {
 	n.opts.ReturnDetails = d.HasArg("details")
 }
 
-func (n *scene) commit(f func(tx *kv.Tx)) {
+func (n *transcriptState) commit(f func(tx *kv.Tx)) {
 	tx := n.store.Begin()
 	defer tx.Release()
 	f(tx)
@@ -112,13 +114,13 @@ func (n *scene) commit(f func(tx *kv.Tx)) {
 	n.store.Apply(ledger.TxID{View: 2, Seqno: n.seqno}, tx.WriteSet())
 }
 
-func (n *scene) host(tx *kv.Tx, a api.Access) *api.Host {
+func (n *transcriptState) host(tx *kv.Tx, a api.Access) *api.Host {
 	return &api.Host{Tx: tx, Access: a, Log: func(level slog.Level, tag, msg string) {
 		n.printf("log %s [%s] %s", level, tag, millis.ReplaceAllString(msg, "ExecMilliseconds=N"))
 	}}
 }
 
-func (n *scene) call(d *datadriven.TestData) {
+func (n *transcriptState) call(d *datadriven.TestData) {
 	e := api.Endpoint{
 		Module: "/main.js", Function: d.CmdArgs[0].Key, Method: "GET", Route: "/app/x",
 	}
@@ -147,15 +149,15 @@ func (n *scene) call(d *datadriven.TestData) {
 		return
 	}
 	n.show(out)
-	if keeps(out) && tx.Wrote() {
+	if appliesWrites(out) && tx.Wrote() {
 		n.seqno++
 		n.store.Apply(ledger.TxID{View: 2, Seqno: n.seqno}, tx.WriteSet())
 		n.printf("committed")
 	}
 }
 
-// keeps is the rule for writes (docs/spec/javascript.md, The answer).
-func keeps(r *api.Response) bool {
+// appliesWrites is the rule for writes (docs/spec/javascript.md, The answer).
+func appliesWrites(r *api.Response) bool {
 	switch {
 	case r.Error != nil && r.Error.DropWrites:
 		return false
@@ -173,7 +175,7 @@ func shortTrace(s string) string {
 	return strings.Join(lines[:min(len(lines), 3)], "")
 }
 
-func (n *scene) show(r *api.Response) {
+func (n *transcriptState) show(r *api.Response) {
 	if r.Error != nil {
 		n.printf("500 %s", r.Error.HTTPMessage)
 		if d := r.Error.Details; d != nil {
@@ -193,7 +195,7 @@ func (n *scene) show(r *api.Response) {
 	}
 }
 
-func (n *scene) table(name string) {
+func (n *transcriptState) table(name string) {
 	tx := n.store.Begin()
 	defer tx.Release()
 	tx.Map(name).ForEach(func(k, v []byte) bool {
@@ -202,7 +204,7 @@ func (n *scene) table(name string) {
 	})
 }
 
-func (n *scene) script(d *datadriven.TestData) {
+func (n *transcriptState) script(d *datadriven.TestData) {
 	access := api.GovRO
 	if d.HasArg("apply") {
 		access = api.GovRW
@@ -240,30 +242,30 @@ func (n *scene) script(d *datadriven.TestData) {
 
 // A node that prints the actions it is asked for.
 
-func (n *scene) did(format string, args ...any) error {
+func (n *transcriptState) logAction(format string, args ...any) error {
 	n.printf("node: "+format, args...)
 	return nil
 }
 
-func (n *scene) TriggerLedgerRekey() error { return n.did("rekey") }
-func (n *scene) TransitionServiceToOpen(previous, next []byte) error {
-	return n.did("open %q %q", previous, next)
+func (n *transcriptState) TriggerLedgerRekey() error { return n.logAction("rekey") }
+func (n *transcriptState) TransitionServiceToOpen(previous, next []byte) error {
+	return n.logAction("open %q %q", previous, next)
 }
-func (n *scene) TriggerRecoverySharesRefresh() error { return errors.New("no shares") }
-func (n *scene) TriggerLedgerChunk() error           { return n.did("chunk") }
-func (n *scene) TriggerSnapshot() error              { return n.did("snapshot") }
-func (n *scene) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
+func (n *transcriptState) TriggerRecoverySharesRefresh() error { return errors.New("no shares") }
+func (n *transcriptState) TriggerLedgerChunk() error           { return n.logAction("chunk") }
+func (n *transcriptState) TriggerSnapshot() error              { return n.logAction("snapshot") }
+func (n *transcriptState) LatestLedgerSecretSeqno() (ledger.Seqno, error) {
 	return 12, nil
 }
-func (n *scene) EndorsedCertificate(csr, from string, days uint64) (string, error) {
+func (n *transcriptState) EndorsedCertificate(csr, from string, days uint64) (string, error) {
 	return fmt.Sprint(csr, from, days), nil
 }
-func (n *scene) NetworkCertificate(from string, days uint64) (string, error) {
+func (n *transcriptState) NetworkCertificate(from string, days uint64) (string, error) {
 	return fmt.Sprint(from, days), nil
 }
-func (n *scene) SetJWTPublicSigningKeys(issuer string, metadata, jwks []byte) error {
-	return n.did("jwt %s %s %s", issuer, metadata, jwks)
+func (n *transcriptState) SetJWTPublicSigningKeys(issuer string, metadata, jwks []byte) error {
+	return n.logAction("jwt %s %s %s", issuer, metadata, jwks)
 }
-func (n *scene) RemoveJWTPublicSigningKeys(issuer string) error {
-	return n.did("no jwt %s", issuer)
+func (n *transcriptState) RemoveJWTPublicSigningKeys(issuer string) error {
+	return n.logAction("no jwt %s", issuer)
 }

@@ -15,7 +15,7 @@ import (
 func bodyOf(t *testing.T, a *Apps, statements string, r *Request) string {
 	t.Helper()
 	source := "export function f(r) { const b = ccf.strToBuf; " + statements + " }"
-	out, err := a.Call(t.Context(), F, at(statements, source), DefaultOptions(), r,
+	out, err := a.Call(t.Context(), F, versionedApp(statements, source), DefaultOptions(), r,
 		&Host{Tx: EmptyTx(t), Access: AppRW})
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +26,7 @@ func bodyOf(t *testing.T, a *Apps, statements string, r *Request) string {
 	return string(out.Body)
 }
 
-func TestValuesCrossWhole(t *testing.T) {
+func TestValuesAreNotCutAtNUL(t *testing.T) {
 	mac := hmac.New(sha256.New, []byte("k\x00\xff"))
 	const (
 		sign      = `return { body: ccf.crypto.sign({ name: "HMAC", hash: "SHA-256" }, %s, b("")) }`
@@ -34,15 +34,15 @@ func TestValuesCrossWhole(t *testing.T) {
 		resizable = `const m = new ArrayBuffer(4, { maxByteLength: 8 }), v = %s; m.resize(%d); new Uint8Array(m).fill(97); return { body: v }`
 		bytes     = `new Uint8Array([1, 107, 0, 255, 1])`
 	)
-	f, a := fmt.Sprintf, AppsOf(t)
+	f, a := fmt.Sprintf, NewTestApps(t)
 	for _, c := range [][2]string{
 		{`return { body: "a\0b" }`, "a\x00b"},
 		{`return { body: b("a\0\ud800") }`, "a\x00\xed\xa0\x80"},
 		{`return { body: [ccf.bufToStr(b("\udc00\0\ud800"))] }`, `["\udc00\u0000\ud800"]`},
 		{`const t = ccf.kv.t; t.set(b("a"), b("1")).set(b("a\0x"), b("2")); return { body: t.get(b("a")) }`, "1"},
 		{`ccf.kv["t\0x"].set(b("a"), b("1")); return { body: [ccf.kv.t.size, ccf.kv["t\0x"].size] }`, "[0,1]"},
-		{`return { headers: { a: "b\0c" } }`, badReturn("header value") + "."},
-		{`return { headers: { "a\0b": "c" } }`, badReturn("header name") + "."},
+		{`return { headers: { a: "b\0c" } }`, invalidReturnMessage("header value") + "."},
+		{`return { headers: { "a\0b": "c" } }`, invalidReturnMessage("header name") + "."},
 		{`return { body: new DataView(b("abcd"), 1, 2) }`, "bc"},
 		{f(resizable, "new Uint8Array(m, 1)", 8), "aaaaaaa"},
 		{f(resizable, "new Uint8Array(m, 1)", 3), "aa"},
@@ -66,7 +66,7 @@ func TestValuesCrossWhole(t *testing.T) {
 
 func TestSearchParams(t *testing.T) {
 	const statements = `const p = r.searchParams; return { body: [p.get("a"), p.get("c"), p.getAll("a"), p.has("b"), p.has("c"), p.entries(), "searchParams" in { ...r }] }`
-	a := AppsOf(t)
+	a := NewTestApps(t)
 	r := &Request{SearchParams: []Param{{"a", "1&c=2"}, {"b", ""}, {"a", "\x00"}}}
 	fixture.Equal(t, bodyOf(t, a, statements, r),
 		`["1&c=2",null,["1&c=2","\u0000"],true,false,[["a","1&c=2"],["b",""],["a","\u0000"]],false]`)
@@ -75,7 +75,7 @@ func TestSearchParams(t *testing.T) {
 
 // A replay cuts texts exactly if the node that ran the script did.
 func TestReplayConvertsAsTheNodeDid(t *testing.T) {
-	s := ScriptsOf(t)
+	s := NewTestScripts(t)
 	length := func(text string, r *Record) string {
 		r.Now = time.Now
 		script := Script{

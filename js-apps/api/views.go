@@ -34,13 +34,13 @@ var (
 	nameRight           = runtime.NewName("right")
 )
 
-var rpcFunctions = []function{
-	fn("setApplyWrites", 1, rpcCount(impurely(setApplyWrites))),
-	fn("setClaimsDigest", 1, rpcCount(impurely(setClaimsDigest))),
+var rpcFunctions = []hostFunction{
+	newHostFunction("setApplyWrites", 1, requireRPCArg(markImpure(setApplyWrites))),
+	newHostFunction("setClaimsDigest", 1, requireRPCArg(markImpure(setClaimsDigest))),
 }
 
-// rpcCount is for ccf.rpc, whose message has no comma, unlike every other object's.
-func rpcCount(f runtime.HostFunc) runtime.HostFunc {
+// requireRPCArg is for ccf.rpc, whose message has no comma, unlike every other object's.
+func requireRPCArg(f runtime.HostFunc) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, args []runtime.Value) runtime.Value {
 		if len(args) != 1 {
 			return i.Throw(runtime.TypeError, "Passed "+itoa(len(args))+" arguments but expected 1")
@@ -50,8 +50,8 @@ func rpcCount(f runtime.HostFunc) runtime.HostFunc {
 }
 
 func setApplyWrites(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-	keep := i.ToBool(args[0])
-	of(i).call.applyWrites = &keep
+	apply := i.ToBool(args[0])
+	owningInterpreter(i).call.applyWrites = &apply
 	return runtime.Undefined
 }
 
@@ -65,48 +65,54 @@ func setClaimsDigest(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) 
 			wantBuffer+" of the right size: "+itoa(len(ledger.Digest{})))
 	}
 	d := ledger.Digest(b)
-	of(i).call.claims = &d
+	owningInterpreter(i).call.claims = &d
 	return runtime.Undefined
 }
 
-var consensusFunctions = []function{
-	fn("getLastCommittedTxId", 0, exactly(0, onConsensus("", lastCommitted))),
-	fn("getStatusForTxId", 2, exactly(2, onConsensus("Invalid view or seqno: cannot be negative",
-		statusForTxID))),
-	fn("getViewForSeqno", 1, exactly(1, onConsensus("Invalid seqno: cannot be negative",
-		viewForSeqno))),
+var consensusFunctions = []hostFunction{
+	newHostFunction("getLastCommittedTxId", 0,
+		requireArgs(0, withConsensusView("", lastCommitted))),
+	newHostFunction("getStatusForTxId", 2,
+		requireArgs(2, withConsensusView("Invalid view or seqno: cannot be negative",
+			statusForTxID))),
+	newHostFunction("getViewForSeqno", 1,
+		requireArgs(1, withConsensusView("Invalid seqno: cannot be negative",
+			viewForSeqno))),
 }
 
-var historicalFunctions = []function{
-	fn("getStateRange", 4, exactly(4,
-		onHistorical("Invalid handle or seqno or expiry: cannot be negative", getStateRange))),
-	fn("dropCachedStates", 1, exactly(1, onHistorical("Invalid handle: cannot be negative",
-		dropCachedStates))),
+var historicalFunctions = []hostFunction{
+	newHostFunction("getStateRange", 4, requireArgs(4,
+		withHistoricalView("Invalid handle or seqno or expiry: cannot be negative",
+			getStateRange))),
+	newHostFunction("dropCachedStates", 1,
+		requireArgs(1, withHistoricalView("Invalid handle: cannot be negative",
+			dropCachedStates))),
 }
 
-func onConsensus(negative string, f func(*runtime.Isolate, ConsensusView,
+func withConsensusView(negative string, f func(*runtime.Isolate, ConsensusView,
 	[]uint64) runtime.Value) runtime.HostFunc {
-	return onView(negative, "No consensus available", func(h *Host) ConsensusView {
+	return withHostView(negative, "No consensus available", func(h *Host) ConsensusView {
 		return h.Consensus
 	}, f)
 }
 
-func onHistorical(negative string, f func(*runtime.Isolate, HistoricalView,
+func withHistoricalView(negative string, f func(*runtime.Isolate, HistoricalView,
 	[]uint64) runtime.Value) runtime.HostFunc {
-	return onView(negative, "No historical queries available", func(h *Host) HistoricalView {
+	return withHostView(negative, "No historical queries available", func(h *Host) HistoricalView {
 		return h.Historical
 	}, f)
 }
 
-// onView serves functions of integers that use a part of the host. The part may be missing.
-func onView[V any](negative, missing string, part func(*Host) V,
+// withHostView serves functions of integers that use a part of the host. The part may be missing.
+func withHostView[V any](negative, missing string, part func(*Host) V,
 	f func(*runtime.Isolate, V, []uint64) runtime.Value) runtime.HostFunc {
-	return impurely(func(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
-		n, ok := integers(i, args, negative)
+	return markImpure(func(i *runtime.Isolate, _ runtime.Value,
+		args []runtime.Value) runtime.Value {
+		n, ok := toUnsignedArgs(i, args, negative)
 		if !ok {
 			return runtime.Exception
 		}
-		v := part(of(i).call.host)
+		v := part(owningInterpreter(i).call.host)
 		if any(v) == nil {
 			return i.Throw(runtime.InternalError, missing)
 		}
@@ -122,8 +128,8 @@ func lastCommitted(i *runtime.Isolate, c ConsensusView, _ []uint64) runtime.Valu
 	return obj
 }
 
-// integers converts all arguments before it checks their signs.
-func integers(i *runtime.Isolate, args []runtime.Value, negative string) ([]uint64, bool) {
+// toUnsignedArgs converts all arguments before it checks their signs.
+func toUnsignedArgs(i *runtime.Isolate, args []runtime.Value, negative string) ([]uint64, bool) {
 	out := make([]uint64, len(args))
 	bad := false
 	for k, a := range args {
@@ -165,23 +171,27 @@ var (
 	nameThrough   = runtime.NewName("through")
 )
 
-var indexFunctions = []function{fn("getSeqnos", 4, exactly(4, impurely(getSeqnos)))}
+var indexFunctions = []hostFunction{
+	newHostFunction("getSeqnos", 4, requireArgs(4, markImpure(getSeqnos))),
+}
 
-// extras are the parts of the global concordat, which CCF does not have.
-type extras struct{ index, models bool }
+// concordatFeatures are the parts of the global concordat, which CCF does not have.
+type concordatFeatures struct{ index, models bool }
 
-func (h *Host) extras() extras { return extras{h.Index != nil, h.Models != nil} }
+func (h *Host) concordatFeatures() concordatFeatures {
+	return concordatFeatures{h.Index != nil, h.Models != nil}
+}
 
-// installExtras adds the global concordat, if it has any part.
-func (it *interp) installExtras(with extras) bool {
-	if with == (extras{}) {
+// installConcordatGlobal adds the global concordat, if it has any part.
+func (it *interpreter) installConcordatGlobal(features concordatFeatures) bool {
+	if features == (concordatFeatures{}) {
 		return true
 	}
 	i := it.iso
 	global, concordat := i.Global(), i.NewObject()
 	defer i.Free(global)
-	return (!with.index || i.Set(concordat, nameIndex, group(i, indexFunctions))) &&
-		(!with.models || i.Set(concordat, nameModels, group(i, modelsFunctions))) &&
+	return (!features.index || i.Set(concordat, nameIndex, newFunctionObject(i, indexFunctions))) &&
+		(!features.models || i.Set(concordat, nameModels, newFunctionObject(i, modelsFunctions))) &&
 		i.Set(global, nameConcordat, concordat)
 }
 
@@ -196,13 +206,13 @@ func getSeqnos(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 		return i.Throw(runtime.TypeError, wantBuffer)
 	}
 	key = bytes.Clone(key) // converting the others may run scripts, which may detach it
-	n, ok := integers(i, args[2:], "Invalid seqno: cannot be negative")
+	n, ok := toUnsignedArgs(i, args[2:], "Invalid seqno: cannot be negative")
 	if !ok {
 		return runtime.Exception
 	}
-	h := of(i).call.host
+	h := owningInterpreter(i).call.host
 	if r := h.historicalRights(name); !r.read {
-		return i.Throw(runtime.TypeError, "Cannot look up "+name+" in the index. "+r.why)
+		return i.Throw(runtime.TypeError, "Cannot look up "+name+" in the index. "+r.explanation)
 	}
 	if h.Index == nil {
 		return i.Throw(runtime.InternalError, "No index available")
@@ -234,7 +244,7 @@ func seqnosObject(i *runtime.Isolate, list []ledger.Seqno, through ledger.Seqno)
 const maxExpirySeconds = uint64(1<<63-1) / uint64(time.Second)
 
 func getStateRange(i *runtime.Isolate, h HistoricalView, n []uint64) runtime.Value {
-	it := of(i)
+	it := owningInterpreter(i)
 	states, err := h.StateRange(it.call.ctx, RangeRequest{
 		Handle: n[0], First: n[1], Last: n[2],
 		Expiry: time.Duration(min(n[3], maxExpirySeconds)) * time.Second,
@@ -261,11 +271,11 @@ func dropCachedStates(_ *runtime.Isolate, h HistoricalView, n []uint64) runtime.
 
 // stateObject returns {transactionId, receipt, kv}. The tables are only valid during the present
 // call, like the State.
-func (it *interp) stateObject(s *State) runtime.Value {
+func (it *interpreter) stateObject(s *State) runtime.Value {
 	i, c := it.iso, it.call
 	tables := i.NewExotic(func(name string) runtime.Value {
-		return it.tableNamed(name, func(name string) (*handle, rights) {
-			return &handle{name: name, state: s, call: c}, it.call.host.historicalRights(name)
+		return it.newHandleByName(name, func(name string) (*tableHandle, tableRights) {
+			return &tableHandle{name: name, state: s, call: c}, it.call.host.historicalRights(name)
 		})
 	})
 	obj := i.NewObject()
@@ -324,21 +334,22 @@ type Global struct {
 // converted by JSON. An error is thrown.
 type Native func(tx *kv.Tx, args []string) (any, error)
 
-// callOwn calls every Native: scripts get a closure with its name.
-var callOwn = fn("call", 2, impurely(callFunction))
+// nativeDispatcher calls every Native: scripts get a closure with its name.
+var nativeDispatcher = newHostFunction("call", 2, markImpure(callNative))
 
-const bindOwn = "(call, object, name) => (...args) => call(object, name, ...args)"
+const bindNativeSource = "(call, object, name) => (...args) => call(object, name, ...args)"
 
-// installOwn adds the globals of the application.
-func (it *interp) installOwn() bool {
-	if len(it.own) == 0 {
+// installAppGlobals adds the globals of the application.
+func (it *interpreter) installAppGlobals() bool {
+	if len(it.appGlobals) == 0 {
 		return true
 	}
 	i := it.iso
-	global, call, bind := i.Global(), i.NewFunction(callOwn.id, callOwn.name, callOwn.args),
-		i.Eval("own", bindOwn)
+	global, call, bind := i.Global(), i.NewFunction(nativeDispatcher.id, nativeDispatcher.name,
+		nativeDispatcher.args),
+		i.Eval("own", bindNativeSource)
 	defer func() { i.Free(global); i.Free(call); i.Free(bind) }()
-	for name, o := range it.own {
+	for name, o := range it.appGlobals {
 		object := i.NewObject()
 		ok := !object.IsException()
 		for member, text := range o.Texts {
@@ -357,7 +368,7 @@ func (it *interp) installOwn() bool {
 	return true
 }
 
-func callFunction(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
+func callNative(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtime.Value {
 	texts := make([]string, len(args))
 	for k, a := range args {
 		var ok bool
@@ -365,11 +376,11 @@ func callFunction(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) run
 			return runtime.Exception
 		}
 	}
-	it := of(i)
+	it := owningInterpreter(i)
 	if len(texts) < 2 {
 		return i.Throw(runtime.TypeError, "No such function")
 	}
-	f := it.own[texts[0]].Functions[texts[1]]
+	f := it.appGlobals[texts[0]].Functions[texts[1]]
 	if f == nil {
 		return i.Throw(runtime.TypeError, "No such function")
 	}

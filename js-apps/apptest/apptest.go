@@ -29,16 +29,16 @@ type App struct {
 	apps    *api.Apps
 	version string
 	modules map[string]string
-	routes  []route
-	models  map[string]model
+	routes  []endpointSpec
+	models  map[string]loadedModel
 	head    ledger.TxID
 	// Consensus and Historical serve ccf.consensus and ccf.historical.
 	Consensus  api.ConsensusView
 	Historical api.HistoricalView
 }
 
-// route is one endpoint of app.json.
-type route struct {
+// endpointSpec is one endpoint of app.json.
+type endpointSpec struct {
 	Verb, Path string
 	Module     string                `json:"js_module"`
 	Function   string                `json:"js_function"`
@@ -81,14 +81,14 @@ func New(t testing.TB, app fs.FS) *App {
 	}
 	a := &App{
 		t: t, store: kv.NewMemory(), apps: api.NewApps(), version: b.Hash(),
-		modules: map[string]string{}, models: map[string]model{},
+		modules: map[string]string{}, models: map[string]loadedModel{},
 	}
 	t.Cleanup(a.apps.Close)
 	for _, m := range b.Modules {
 		a.modules["/"+m.Name] = m.Module
 	}
 	var metadata struct {
-		Endpoints map[string]map[string]route
+		Endpoints map[string]map[string]endpointSpec
 	}
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
 		t.Fatal(err)
@@ -116,7 +116,7 @@ func (a *App) Put(table, key, value string) {
 	tx := a.store.Begin()
 	defer tx.Release()
 	tx.Map(table).Put([]byte(key), []byte(value))
-	a.submit(tx)
+	a.commitWrites(tx)
 }
 
 // Begin opens a transaction on the present state, for checks and for historical states. The caller
@@ -126,7 +126,7 @@ func (a *App) Begin() *kv.Tx { return a.store.Begin() }
 // Head returns the id of the last transaction that wrote something.
 func (a *App) Head() ledger.TxID { return a.head }
 
-func (a *App) submit(tx *kv.Tx) {
+func (a *App) commitWrites(tx *kv.Tx) {
 	a.head = ledger.TxID{View: view, Seqno: a.head.Seqno + 1}
 	a.store.Apply(a.head, tx.WriteSet())
 }
@@ -135,7 +135,7 @@ func (a *App) submit(tx *kv.Tx) {
 func (a *App) Do(r Request) *Response {
 	a.t.Helper()
 	path, query, _ := strings.Cut(r.Target, "?")
-	e, params := a.match(r.Method, path)
+	e, params := a.findEndpoint(r.Method, path)
 	tx := a.store.Begin()
 	defer tx.Release()
 	host := &api.Host{
@@ -157,17 +157,18 @@ func (a *App) Do(r Request) *Response {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	out, err := a.apps.Call(ctx, endpoint, a, api.DefaultOptions(),
-		a.request(r, e, path, query, params), host)
+		a.buildRequest(r, e, path, query, params), host)
 	if err != nil {
 		a.t.Fatalf("%s %s: %v", r.Method, r.Target, err)
 	}
-	if keeps(out) && tx.Wrote() {
-		a.submit(tx)
+	if appliesWrites(out) && tx.Wrote() {
+		a.commitWrites(tx)
 	}
 	return &Response{Response: out, ID: a.head}
 }
 
-func (a *App) request(r Request, e route, path, query string, params []api.Param) *api.Request {
+func (a *App) buildRequest(r Request, e endpointSpec, path, query string,
+	params []api.Param) *api.Request {
 	full := "/app" + path
 	if query != "" {
 		full += "?" + query
@@ -197,8 +198,8 @@ func (a *App) searchParams(query string) (list []api.Param) {
 	return list
 }
 
-// keeps reports whether writes are kept: for a 2xx, or as the handler chose.
-func keeps(r *api.Response) bool {
+// appliesWrites reports whether writes are kept: for a 2xx, or as the handler chose.
+func appliesWrites(r *api.Response) bool {
 	switch {
 	case r.Error != nil && r.Error.DropWrites:
 		return false
@@ -208,9 +209,9 @@ func keeps(r *api.Response) bool {
 	return r.Error == nil && r.Status >= 200 && r.Status <= 299
 }
 
-// match finds the endpoint: the exact path first, then templates segment by segment. Sample
+// findEndpoint finds the endpoint: the exact path first, then templates segment by segment. Sample
 // applications use no other ones.
-func (a *App) match(verb, path string) (route, []api.Param) {
+func (a *App) findEndpoint(verb, path string) (endpointSpec, []api.Param) {
 	a.t.Helper()
 	for _, r := range a.routes {
 		if r.Verb == verb && r.Path == path {
@@ -218,15 +219,15 @@ func (a *App) match(verb, path string) (route, []api.Param) {
 		}
 	}
 	for _, r := range a.routes {
-		if params, ok := fit(r.Path, path); ok && r.Verb == verb {
+		if params, ok := matchTemplate(r.Path, path); ok && r.Verb == verb {
 			return r, params
 		}
 	}
 	a.t.Fatal(fmt.Errorf("no endpoint %s %s", verb, path))
-	return route{}, nil
+	return endpointSpec{}, nil
 }
 
-func fit(template, path string) ([]api.Param, bool) {
+func matchTemplate(template, path string) ([]api.Param, bool) {
 	want, got := strings.Split(template, "/"), strings.Split(path, "/")
 	if len(want) != len(got) {
 		return nil, false

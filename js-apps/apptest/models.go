@@ -14,8 +14,8 @@ import (
 	"concordat/js-apps/onnx/protocol"
 )
 
-// model is a model with the digest of its file.
-type model struct {
+// loadedModel is a model with the digest of its file.
+type loadedModel struct {
 	*onnx.Model
 	digest string
 }
@@ -27,13 +27,13 @@ func (a *App) SetModel(name string, file []byte) {
 	if err != nil {
 		a.t.Fatalf("model %s: %v", name, err)
 	}
-	a.models[name] = model{m, fmt.Sprintf("%x", sha256.Sum256(file))}
+	a.models[name] = loadedModel{m, fmt.Sprintf("%x", sha256.Sum256(file))}
 }
 
 // modelsView is concordat.models for an endpoint.
 type modelsView struct {
 	declared []string
-	models   map[string]model
+	models   map[string]loadedModel
 }
 
 // Infer implements api.ModelsView.

@@ -59,17 +59,17 @@ func (b *Bundle) JSON() ([]byte, error) { return jsondoc.Plain(b) }
 
 // Proposal returns the text of the whole proposal, for a member to sign.
 func (b *Bundle) Proposal(o Options) ([]byte, error) {
-	type args struct {
+	type setAppArgs struct {
 		Bundle               *Bundle `json:"bundle"`
 		DisableBytecodeCache bool    `json:"disable_bytecode_cache"`
 	}
-	type action struct {
-		Name string `json:"name"`
-		Args args   `json:"args"`
+	type proposalAction struct {
+		Name string     `json:"name"`
+		Args setAppArgs `json:"args"`
 	}
 	return jsondoc.Plain(struct {
-		Actions []action `json:"actions"`
-	}{[]action{{"set_js_app", args{b, o.DisableBytecodeCache}}}})
+		Actions []proposalAction `json:"actions"`
+	}{[]proposalAction{{"set_js_app", setAppArgs{b, o.DisableBytecodeCache}}}})
 }
 
 func sortModules(m []Module) {

@@ -19,25 +19,25 @@ import (
 // mistake gives a warning. CCF deploys both, and so does a node.
 func (b *Bundle) Handlers(ctx context.Context) (warnings []string, err error) {
 	var metadata struct {
-		Endpoints map[string]map[string]handler `json:"endpoints"`
+		Endpoints map[string]map[string]handlerRef `json:"endpoints"`
 	}
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
-		return nil, inFile(metadataFile, err)
+		return nil, withFileName(metadataFile, err)
 	}
 	l := newLoader(b)
 	defer l.close()
 	for _, route := range slices.Sorted(maps.Keys(metadata.Endpoints)) {
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			h := metadata.Endpoints[route][verb]
-			exports, ok, err := l.exports(ctx, h.Module)
+			exports, ok, err := l.loadExports(ctx, h.Module)
 			if err != nil {
 				return warnings, err
 			}
-			warnings, l.said = append(warnings, l.said...), nil
+			warnings, l.warnings = append(warnings, l.warnings...), nil
 			if !ok {
 				continue
 			}
-			warning, err := h.look(exports)
+			warning, err := h.checkExported(exports)
 			where := fmt.Sprintf("%s: endpoint %s %q", metadataFile, strings.ToUpper(verb), route)
 			if err != nil {
 				return warnings, fmt.Errorf("%s: %w", where, err)
@@ -50,23 +50,23 @@ func (b *Bundle) Handlers(ctx context.Context) (warnings []string, err error) {
 	return warnings, nil
 }
 
-// handler is an endpoint's function, as app.json names it.
-type handler struct {
+// handlerRef is an endpoint's function, as app.json names it.
+type handlerRef struct {
 	Module   string `json:"js_module"`
 	Function string `json:"js_function"`
 	Await    bool   `json:"await_promise"`
 }
 
-// look checks it against the exports of the module.
-func (h *handler) look(exports map[string]api.Export) (warning string, err error) {
-	module := plain(h.Module)
+// checkExported checks it against the exports of the module.
+func (h *handlerRef) checkExported(exports map[string]api.Export) (warning string, err error) {
+	module := replaceUnprintable(h.Module)
 	kind, ok := exports[h.Function]
 	switch {
 	case !ok && len(exports) == 0:
 		return "", fmt.Errorf("%s exports nothing, and js_function is %q", module, h.Function)
 	case !ok:
 		return "", fmt.Errorf("%s does not export js_function %q: its exports are %s", module,
-			h.Function, plain(strings.Join(slices.Sorted(maps.Keys(exports)), ", ")))
+			h.Function, replaceUnprintable(strings.Join(slices.Sorted(maps.Keys(exports)), ", ")))
 	case kind == api.NoFunction:
 		return "", fmt.Errorf("js_function %q of %s is not a function", h.Function, module)
 	case kind == api.AsyncFunction && !h.Await:
@@ -75,9 +75,9 @@ func (h *handler) look(exports map[string]api.Export) (warning string, err error
 	return "", nil
 }
 
-// plain removes control characters, so that an application from elsewhere cannot send commands to
-// the terminal.
-func plain(text string) string {
+// replaceUnprintable removes control characters, so that an application from elsewhere cannot send
+// commands to the terminal.
+func replaceUnprintable(text string) string {
 	return strings.Map(func(r rune) rune {
 		if !unicode.IsPrint(r) {
 			return unicode.ReplacementChar
@@ -86,26 +86,26 @@ func plain(text string) string {
 	}, text)
 }
 
-// loader loads modules on empty tables. It implements api.ModuleSource.
-type loader struct {
-	modules map[string]string
-	known   map[string]map[string]api.Export // nil for a module whose exports are unknown
-	store   *kv.Store
-	said    []string // about modules that threw while loading
+// exportLoader loads modules on empty tables. It implements api.ModuleSource.
+type exportLoader struct {
+	modules     map[string]string
+	exportCache map[string]map[string]api.Export // nil for a module whose exports are unknown
+	store       *kv.Store
+	warnings    []string // about modules that threw while loading
 }
 
-// log collects a node's log lines about a module that threw. Its functions are still called, and
-// fail far from the cause.
-func (l *loader) log(level slog.Level, tag, text string) {
+// collectWarning collects a node's log lines about a module that threw. Its functions are still
+// called, and fail far from the cause.
+func (l *exportLoader) collectWarning(level slog.Level, tag, text string) {
 	if tag == "js" && level >= slog.LevelWarn {
 		text, _, _ = strings.Cut(text, "\n")
-		l.said = append(l.said, plain(text))
+		l.warnings = append(l.warnings, replaceUnprintable(text))
 	}
 }
 
-func newLoader(b *Bundle) *loader {
-	l := &loader{
-		modules: map[string]string{}, known: map[string]map[string]api.Export{},
+func newLoader(b *Bundle) *exportLoader {
+	l := &exportLoader{
+		modules: map[string]string{}, exportCache: map[string]map[string]api.Export{},
 		store: kv.NewMemory(),
 	}
 	for _, m := range b.Modules {
@@ -114,29 +114,32 @@ func newLoader(b *Bundle) *loader {
 	return l
 }
 
-func (l *loader) close() { _ = l.store.Close() } // in memory
+func (l *exportLoader) close() { _ = l.store.Close() } // in memory
 
 // Version implements api.ModuleSource.
-func (l *loader) Version() string { return "" }
+func (l *exportLoader) Version() string { return "" }
 
 // Module implements api.ModuleSource.
-func (l *loader) Module(name string) ([]byte, bool) {
+func (l *exportLoader) Module(name string) ([]byte, bool) {
 	text, ok := l.modules[name]
 	return []byte(text), ok
 }
 
-func (l *loader) exports(ctx context.Context, module string) (exports map[string]api.Export,
+func (l *exportLoader) loadExports(ctx context.Context,
+	module string) (exports map[string]api.Export,
 	ok bool, err error) {
 	name := "/" + strings.TrimPrefix(module, "/")
-	if exports, done := l.known[name]; done {
+	if exports, done := l.exportCache[name]; done {
 		return exports, exports != nil, nil
 	}
 	tx := l.store.Begin()
 	defer tx.Release()
-	exports, ok, err = api.Exports(ctx, name, l, &api.Host{Tx: tx, Access: api.AppRW, Log: l.log})
+	exports, ok, err = api.Exports(ctx, name, l, &api.Host{
+		Tx: tx, Access: api.AppRW, Log: l.collectWarning,
+	})
 	if !ok {
 		exports = nil
 	}
-	l.known[name] = exports
+	l.exportCache[name] = exports
 	return exports, ok, err
 }

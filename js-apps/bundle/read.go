@@ -49,24 +49,24 @@ func Build(path string) (*Bundle, error) {
 		}
 		defer f.Close()
 		b, err := Parse(f)
-		return b, inFile(path, err)
+		return b, withFileName(path, err)
 	}
-	dir, err := folder(path)
+	dir, err := findAppDir(path)
 	if err != nil {
 		return nil, err
 	}
 	b, err := Read(os.DirFS(dir))
-	if err != nil && !hasModules(dir) && is(path, "package.json") {
+	if err != nil && !hasModules(dir) && fileExists(path, "package.json") {
 		err = fmt.Errorf("%w: it is not built yet: run npm run build first", err)
 	}
-	return b, inFile(dir, err)
+	return b, withFileName(dir, err)
 }
 
-// folder returns the folder with the modules of an application: its own folder, or dist below it,
-// to which compilers write. If src has only TypeScript, it is dist, if that has an application.
-func folder(path string) (string, error) {
+// findAppDir returns the folder with the modules of an application: its own folder, or dist below
+// it, to which compilers write. If src has only TypeScript, it is dist, if that has an application.
+func findAppDir(path string) (string, error) {
 	dist := filepath.Join(path, "dist")
-	here, there := is(path, metadataFile), is(dist, metadataFile)
+	here, there := fileExists(path, metadataFile), fileExists(dist, metadataFile)
 	switch {
 	case there && (!here || !hasModules(path)):
 		return dist, nil
@@ -77,8 +77,8 @@ func folder(path string) (string, error) {
 		path, metadataFile)
 }
 
-// is reports whether a folder has a file of that name.
-func is(dir, name string) bool {
+// fileExists reports whether a folder has a file of that name.
+func fileExists(dir, name string) bool {
 	_, err := os.Stat(filepath.Join(dir, name))
 	return err == nil
 }
@@ -89,7 +89,7 @@ func hasModules(dir string) (found bool) {
 		switch {
 		case err != nil:
 			return fs.SkipAll // reading it later gives the reason
-		case name != sourceFolder && ignored(d.Name()):
+		case name != sourceFolder && isIgnoredFile(d.Name()):
 			if d.IsDir() {
 				return fs.SkipDir
 			}
@@ -102,7 +102,7 @@ func hasModules(dir string) (found bool) {
 	return found
 }
 
-func inFile(name string, err error) error {
+func withFileName(name string, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -120,12 +120,12 @@ func Parse(r io.Reader) (*Bundle, error) {
 	}
 	var b Bundle
 	if err := json.Unmarshal(text, &b); err != nil {
-		return nil, misplaced(text, err)
+		return nil, withJSONPosition(text, err)
 	}
 	if b.Metadata == nil || b.Modules == nil {
 		return nil, errors.New(`a bundle needs "metadata" and "modules"`)
 	}
-	return finish(&b)
+	return normalizeAndValidate(&b)
 }
 
 // Read turns an application folder into a bundle.
@@ -136,43 +136,43 @@ func Read(app fs.FS) (*Bundle, error) {
 		return nil, err
 	}
 	if b.Metadata, err = textfile.JSON(metadata); err != nil {
-		return nil, inFile(metadataFile, err)
+		return nil, withFileName(metadataFile, err)
 	}
 	if b.Modules, err = readModules(app); err != nil {
 		return nil, err
 	}
-	return finish(b)
+	return normalizeAndValidate(b)
 }
 
-// finish converts a bundle to its only form and checks it.
-func finish(b *Bundle) (*Bundle, error) {
+// normalizeAndValidate converts a bundle to its only form and checks it.
+func normalizeAndValidate(b *Bundle) (*Bundle, error) {
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, b.Metadata); err != nil {
-		return nil, inFile(metadataFile, err)
+		return nil, withFileName(metadataFile, err)
 	}
 	b.Metadata = compact.Bytes()
 	sortModules(b.Modules)
-	if err := check(b); err != nil {
+	if err := validateBundle(b); err != nil {
 		return nil, err
 	}
-	if err := compile(b.Modules); err != nil {
+	if err := compileModules(b.Modules); err != nil {
 		return nil, err
 	}
 	return b, nil
 }
 
-// compileLimit is long enough for a slow machine; a node has no more time either.
-const compileLimit = time.Minute
+// compileTimeout is long enough for a slow machine; a node has no more time either.
+const compileTimeout = time.Minute
 
-// compile finds syntax errors and missing imports: a node refuses to apply such a proposal, after
-// the vote.
-func compile(modules []Module) error {
+// compileModules finds syntax errors and missing imports: a node refuses to apply such a proposal,
+// after the vote.
+func compileModules(modules []Module) error {
 	sources := make(map[string][]byte, len(modules))
 	for _, m := range modules {
 		sources["/"+strings.TrimPrefix(m.Name, "/")] = []byte(m.Module)
 	}
 	limits := api.DefaultLimits
-	limits.Time = compileLimit
+	limits.Time = compileTimeout
 	_, err := api.Compile(context.Background(), sources, limits)
 	return err
 }
@@ -185,7 +185,7 @@ func readModules(app fs.FS) ([]Module, error) {
 			return err
 		}
 		if d.IsDir() {
-			if name != sourceFolder && ignored(d.Name()) {
+			if name != sourceFolder && isIgnoredFile(d.Name()) {
 				return fs.SkipDir
 			}
 			if strings.Count(name, "/") > MaxDepth {
@@ -193,7 +193,7 @@ func readModules(app fs.FS) ([]Module, error) {
 			}
 			return nil
 		}
-		if ignored(d.Name()) {
+		if isIgnoredFile(d.Name()) {
 			return nil
 		}
 		if !d.Type().IsRegular() {
@@ -201,7 +201,7 @@ func readModules(app fs.FS) ([]Module, error) {
 		}
 		text, err := readFile(app, name, MaxTotalBytes-total)
 		if errors.Is(err, errTooLong) {
-			return tooMuch(name)
+			return totalSizeError(name)
 		}
 		if err != nil {
 			return err
@@ -221,9 +221,9 @@ func readModules(app fs.FS) ([]Module, error) {
 	return modules, err
 }
 
-// ignored reports files in source folders that are not modules: hidden ones, editors' backups,
-// TypeScript sources and source maps. Any other file may be a module, whatever its name.
-func ignored(name string) bool {
+// isIgnoredFile reports files in source folders that are not modules: hidden ones, editors'
+// backups, TypeScript sources and source maps. Any other file may be a module, whatever its name.
+func isIgnoredFile(name string) bool {
 	switch path.Ext(name) {
 	case ".ts", ".map", ".md":
 		return true
@@ -239,10 +239,10 @@ func readFile(app fs.FS, name string, limit int) ([]byte, error) {
 	defer f.Close()
 	text, err := readBounded(f, limit)
 	if err != nil {
-		return nil, inFile(name, err)
+		return nil, withFileName(name, err)
 	}
 	text, err = textfile.Text(text)
-	return text, inFile(name, err)
+	return text, withFileName(name, err)
 }
 
 func readBounded(r io.Reader, limit int) ([]byte, error) {
@@ -258,8 +258,8 @@ func readBounded(r io.Reader, limit int) ([]byte, error) {
 
 var errTooLong = errors.New("over the limit")
 
-// misplaced adds line and column to the error for a value of the wrong type.
-func misplaced(text []byte, err error) error {
+// withJSONPosition adds line and column to the error for a value of the wrong type.
+func withJSONPosition(text []byte, err error) error {
 	var kind *json.UnmarshalTypeError
 	if !errors.As(err, &kind) {
 		return err

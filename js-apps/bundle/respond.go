@@ -23,7 +23,7 @@ const (
 // RespondAfter reads the properties respond_after and receipt_format of an endpoint with this mode.
 // CCF ignores them. Without them an answer does not wait.
 func RespondAfter(after, format json.RawMessage, mode string) (r Respond, err error) {
-	switch text, ok := text(after); {
+	switch text, ok := decodeString(after); {
 	case len(after) == 0:
 	case ok && text == afterCommit:
 		r.Commit = true
@@ -33,7 +33,7 @@ func RespondAfter(after, format json.RawMessage, mode string) (r Respond, err er
 		return r, fmt.Errorf("respond_after must be one of %s, %s, or left out",
 			afterCommit, afterReceipt)
 	}
-	switch text, ok := text(format); {
+	switch text, ok := decodeString(format); {
 	case len(format) == 0:
 	case !ok || text != formatJSON && text != formatCOSE:
 		return r, fmt.Errorf("receipt_format must be one of %s, %s, or left out",
@@ -49,7 +49,7 @@ func RespondAfter(after, format json.RawMessage, mode string) (r Respond, err er
 	return r, nil
 }
 
-func text(raw json.RawMessage) (s string, ok bool) {
+func decodeString(raw json.RawMessage) (s string, ok bool) {
 	var p *string
 	if len(raw) == 0 || json.Unmarshal(raw, &p) != nil || p == nil {
 		return "", false

@@ -71,11 +71,11 @@ func generateRSA(rand io.Reader, bits int, exponent int64) (*rsa.PrivateKey, err
 	}
 	e := big.NewInt(exponent)
 	for range 1000 { // each round has a good chance even for e = 3
-		p, err := primeFor(rand, (bits+1)/2, e)
+		p, err := generatePrime(rand, (bits+1)/2, e)
 		if err != nil {
 			return nil, err
 		}
-		q, err := primeFor(rand, bits/2, e)
+		q, err := generatePrime(rand, bits/2, e)
 		if err != nil {
 			return nil, err
 		}
@@ -96,10 +96,10 @@ func generateRSA(rand io.Reader, bits int, exponent int64) (*rsa.PrivateKey, err
 	return nil, errors.New("no suitable primes found")
 }
 
-// primeFor finds a prime p with p-1 coprime to e. Its two highest bits are set, so that the product
-// of two such primes has full length. It excludes the numbers that e rules out, half or more of
-// all, before the slow test for primes.
-func primeFor(rand io.Reader, bits int, e *big.Int) (*big.Int, error) {
+// generatePrime finds a prime p with p-1 coprime to e. Its two highest bits are set, so that the
+// product of two such primes has full length. It excludes the numbers that e rules out, half or
+// more of all, before the slow test for primes.
+func generatePrime(rand io.Reader, bits int, e *big.Int) (*big.Int, error) {
 	const rounds = 20 // as many as the standard library's
 	one, buffer := big.NewInt(1), make([]byte, (bits+7)/8)
 	for {

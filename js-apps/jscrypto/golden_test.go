@@ -23,10 +23,10 @@ import (
 // probe is one probe's source text and recorded answers.
 type probe struct {
 	source  string
-	answers map[string]answer
+	answers map[string]recordedResponse
 }
 
-type answer struct {
+type recordedResponse struct {
 	OK    any
 	Threw *struct{ Name, Message string }
 	// Error is the body of a 500, the result of a host exception.
@@ -43,12 +43,12 @@ func loadProbe(t *testing.T, name string) probe {
 		}
 	}
 	fixture.JSON(t, &recorded, "js-probes", "calls.json")
-	p := probe{answers: map[string]answer{}}
+	p := probe{answers: map[string]recordedResponse{}}
 	for _, c := range recorded.Calls {
 		if c.Probe != name || c.Kind != "call" {
 			continue
 		}
-		var a answer
+		var a recordedResponse
 		fixture.Check(t, json.Unmarshal([]byte(c.Body.Text), &a), c.Request.Target)
 		p.answers[strings.TrimPrefix(c.Request.Target, "/app/c/")] = a
 	}
@@ -106,7 +106,7 @@ func (p probe) run(t *testing.T, cases map[string]func() (any, error), binding s
 	}
 }
 
-func compare(t *testing.T, want answer, f func() (any, error)) {
+func compare(t *testing.T, want recordedResponse, f func() (any, error)) {
 	got, err := f()
 	var e *Error
 	if err != nil && !errors.As(err, &e) {

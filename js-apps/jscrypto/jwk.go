@@ -54,13 +54,13 @@ func PEMToJWK(form KeyForm, pemText string, kid *string) ([]byte, error) {
 func pemToJWK(form KeyForm, text string) (*jsonWebKey, error) {
 	switch form {
 	case RSAPublic:
-		key, err := rsaPublic(text)
+		key, err := parseRSAPublicKey(text)
 		if err != nil {
 			return nil, err
 		}
 		return rsaPublicJWK(key), nil
 	case RSAPrivate:
-		key, err := rsaPrivate(text) // CCF ends the node on other keys; here it is an error
+		key, err := parseRSAPrivateKey(text) // CCF ends the node on other keys; here it is an error
 		if err != nil {
 			return nil, err
 		}
@@ -97,16 +97,16 @@ func rsaPrivateJWK(k *rsa.PrivateKey) *jsonWebKey {
 
 func curvePublicJWK(form KeyForm, key any) (*jsonWebKey, error) {
 	if form == ECPublic {
-		if err := supportedGroup(key); err != nil {
+		if err := checkSupportedGroup(key); err != nil {
 			return nil, err
 		}
 		return ecPublicJWK(key.(*ecdsa.PublicKey)) // the only type with a supported group
 	}
 	switch k := key.(type) {
 	case ed25519.PublicKey:
-		return &jsonWebKey{KTY: "OKP", CRV: "Ed25519", X: encode(k)}, nil
+		return &jsonWebKey{KTY: "OKP", CRV: "Ed25519", X: encodeBase64URL(k)}, nil
 	case *ecdh.PublicKey:
-		return &jsonWebKey{KTY: "OKP", CRV: "X25519", X: encode(k.Bytes())}, nil
+		return &jsonWebKey{KTY: "OKP", CRV: "X25519", X: encodeBase64URL(k.Bytes())}, nil
 	default:
 		return nil, errKeyKind
 	}
@@ -114,7 +114,7 @@ func curvePublicJWK(form KeyForm, key any) (*jsonWebKey, error) {
 
 func curvePrivateJWK(form KeyForm, key any) (*jsonWebKey, error) {
 	if form == ECPrivate {
-		if err := supportedGroup(key); err != nil {
+		if err := checkSupportedGroup(key); err != nil {
 			return nil, err
 		}
 		k := key.(*ecdsa.PrivateKey) // the only type with a supported group
@@ -123,17 +123,19 @@ func curvePrivateJWK(form KeyForm, key any) (*jsonWebKey, error) {
 			return nil, err
 		}
 		d, err := k.Bytes()
-		out.D = encode(d)
+		out.D = encodeBase64URL(d)
 		return out, err
 	}
 	switch k := key.(type) {
 	case ed25519.PrivateKey:
 		return &jsonWebKey{
-			KTY: "OKP", CRV: "Ed25519", X: encode(k[ed25519.SeedSize:]), D: encode(k.Seed()),
+			KTY: "OKP", CRV: "Ed25519", X: encodeBase64URL(k[ed25519.SeedSize:]),
+			D: encodeBase64URL(k.Seed()),
 		}, nil
 	case *ecdh.PrivateKey:
 		return &jsonWebKey{
-			KTY: "OKP", CRV: "X25519", X: encode(k.PublicKey().Bytes()), D: encode(k.Bytes()),
+			KTY: "OKP", CRV: "X25519", X: encodeBase64URL(k.PublicKey().Bytes()),
+			D: encodeBase64URL(k.Bytes()),
 		}, nil
 	default:
 		return nil, errKeyKind
@@ -147,8 +149,8 @@ func ecPublicJWK(k *ecdsa.PublicKey) (*jsonWebKey, error) {
 	}
 	size := (len(point) - 1) / 2
 	return &jsonWebKey{
-		KTY: "EC", CRV: k.Curve.Params().Name, X: encode(point[1 : 1+size]),
-		Y: encode(point[1+size:]),
+		KTY: "EC", CRV: k.Curve.Params().Name, X: encodeBase64URL(point[1 : 1+size]),
+		Y: encodeBase64URL(point[1+size:]),
 	}, nil
 }
 
@@ -231,10 +233,10 @@ func (k *jsonWebKey) rsaPublic() (*rsa.PublicKey, error) {
 		return nil, errKeyKind
 	}
 	public := &rsa.PublicKey{N: n, E: int(e.Int64())}
-	return public, usable(public)
+	return public, checkRSASize(public)
 }
 
-// rsaPrivate requires the same members as CCF. The three that follow from the others are
+// parseRSAPrivateKey requires the same members as CCF. The three that follow from the others are
 // recomputed, and Validate compares the rest with each other.
 func (k *jsonWebKey) rsaPrivate() (*rsa.PrivateKey, error) {
 	public, err := k.rsaPublic()
@@ -296,7 +298,7 @@ func (k *jsonWebKey) ecPrivate() (*ecdsa.PrivateKey, error) {
 }
 
 func (k *jsonWebKey) edPublic() (any, error) {
-	x, err := decode(k.X)
+	x, err := decodeBase64URL(k.X)
 	if err != nil || len(x) != ed25519.PublicKeySize || k.KTY != "OKP" {
 		return nil, errKeyKind
 	}
@@ -312,7 +314,7 @@ func (k *jsonWebKey) edPublic() (any, error) {
 
 // edPrivate requires x but uses only d, as CCF does.
 func (k *jsonWebKey) edPrivate() (any, error) {
-	d, err := decode(k.D)
+	d, err := decodeBase64URL(k.D)
 	if err != nil || len(d) != ed25519.SeedSize || k.KTY != "OKP" || k.X == "" {
 		return nil, errKeyKind
 	}
@@ -326,12 +328,12 @@ func (k *jsonWebKey) edPrivate() (any, error) {
 	}
 }
 
-func encode(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
+func encodeBase64URL(b []byte) string { return base64.RawURLEncoding.EncodeToString(b) }
 
-func encodeInt(n *big.Int) string { return encode(n.Bytes()) }
+func encodeInt(n *big.Int) string { return encodeBase64URL(n.Bytes()) }
 
-// decode refuses absent members. The text may have padding.
-func decode(s string) ([]byte, error) {
+// decodeBase64URL refuses absent members. The text may have padding.
+func decodeBase64URL(s string) ([]byte, error) {
 	for len(s) > 0 && s[len(s)-1] == '=' {
 		s = s[:len(s)-1]
 	}
@@ -342,7 +344,7 @@ func decode(s string) ([]byte, error) {
 }
 
 func decodeInt(s string) (*big.Int, error) {
-	b, err := decode(s)
+	b, err := decodeBase64URL(s)
 	return new(big.Int).SetBytes(b), err
 }
 

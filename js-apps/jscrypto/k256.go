@@ -39,7 +39,7 @@ func verifyK256(point, digest, signature []byte) bool {
 	e := new(big.Int).SetBytes(digest[:min(len(digest), k256Bits/8)])
 	u1 := e.Mul(e, w).Mod(e, k256N)
 	u2 := w.Mul(w, r).Mod(w, k256N)
-	sum := k256G.times(u1).plus(q.times(u2))
+	sum := k256G.scalarMult(u1).add(q.scalarMult(u2))
 	return sum.x != nil && new(big.Int).Mod(sum.x, k256N).Cmp(r) == 0
 }
 
@@ -70,18 +70,18 @@ func decodeK256(b []byte) (k256Point, bool) {
 	return p, true
 }
 
-func (p k256Point) times(k *big.Int) k256Point {
+func (p k256Point) scalarMult(k *big.Int) k256Point {
 	var sum k256Point
 	for i := k.BitLen() - 1; i >= 0; i-- {
-		sum = sum.plus(sum)
+		sum = sum.add(sum)
 		if k.Bit(i) == 1 {
-			sum = sum.plus(p)
+			sum = sum.add(p)
 		}
 	}
 	return sum
 }
 
-func (p k256Point) plus(q k256Point) k256Point {
+func (p k256Point) add(q k256Point) k256Point {
 	switch {
 	case p.x == nil:
 		return q

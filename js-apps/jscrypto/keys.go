@@ -30,15 +30,15 @@ type k256Private struct{}
 // with a certificate is refused, whatever follows it: IsValidX509CertChain would check that
 // certificate, and scripts pass the same text to both.
 func parsePublicKey(text string) (any, error) {
-	if isCertificate(strings.TrimLeft(text, blanks)) {
+	if isCertificate(strings.TrimLeft(text, whitespace)) {
 		return nil, errParsePEM
 	}
-	_, der, err := decodeFirst(text, "PUBLIC KEY")
+	_, der, err := decodeFirstPEMBlock(text, "PUBLIC KEY")
 	if err != nil {
 		return nil, err
 	}
 	if pub, err := x509.ParsePKIXPublicKey(der); err == nil {
-		return pub, usable(pub)
+		return pub, checkRSASize(pub)
 	}
 	if point, ok := k256FromSPKI(der); ok {
 		return k256Public{point: point}, nil
@@ -50,11 +50,12 @@ func parsePublicKey(text string) (any, error) {
 // *rsa.PrivateKey, *ecdsa.PrivateKey, ed25519.PrivateKey, *ecdh.PrivateKey
 // (X25519) or k256Private.
 func parsePrivateKey(text string) (any, error) {
-	blockType, der, err := decodeFirst(text, "PRIVATE KEY", "EC PRIVATE KEY", "RSA PRIVATE KEY")
+	blockType, der, err := decodeFirstPEMBlock(text, "PRIVATE KEY", "EC PRIVATE KEY",
+		"RSA PRIVATE KEY")
 	if err != nil {
 		return nil, err
 	}
-	if blockType != "EC PRIVATE KEY" && !whole(der) {
+	if blockType != "EC PRIVATE KEY" && !hasAllRSAParameters(der) {
 		return nil, errParsePEM
 	}
 	var key any
@@ -72,15 +73,15 @@ func parsePrivateKey(text string) (any, error) {
 		return nil, errParsePEM
 	}
 	if k, ok := key.(*rsa.PrivateKey); ok {
-		return k, usable(&k.PublicKey)
+		return k, checkRSASize(&k.PublicKey)
 	}
 	return key, nil
 }
 
-// whole reports whether an RSA key, perhaps in PKCS#8, has all the numbers that RFC 8017 requires.
-// Without the last three, the library computes them before it checks the primes, and those of a
-// made-up key can be so long that this takes minutes. For other keys it returns true.
-func whole(der cryptobyte.String) bool {
+// hasAllRSAParameters reports whether an RSA key, perhaps in PKCS#8, has all the numbers that RFC
+// 8017 requires. Without the last three, the library computes them before it checks the primes, and
+// those of a made-up key can be so long that this takes minutes. For other keys it returns true.
+func hasAllRSAParameters(der cryptobyte.String) bool {
 	var key, alg cryptobyte.String
 	var kind stdasn1.ObjectIdentifier
 	if !der.ReadASN1(&key, asn1.SEQUENCE) || !key.SkipASN1(asn1.INTEGER) {
@@ -88,7 +89,8 @@ func whole(der cryptobyte.String) bool {
 	}
 	if key.PeekASN1Tag(asn1.SEQUENCE) {
 		return key.ReadASN1(&alg, asn1.SEQUENCE) && alg.ReadASN1ObjectIdentifier(&kind) &&
-			(!kind.Equal(oidRSA) || key.ReadASN1(&key, asn1.OCTET_STRING) && whole(key))
+			(!kind.Equal(oidRSA) || key.ReadASN1(&key, asn1.OCTET_STRING) &&
+				hasAllRSAParameters(key))
 	}
 	for range 8 { // n, e, d, p, q, and the last three
 		if !key.SkipASN1(asn1.INTEGER) {
@@ -98,8 +100,8 @@ func whole(der cryptobyte.String) bool {
 	return true
 }
 
-// usable refuses RSA keys that are too long to compute with.
-func usable(public any) error {
+// checkRSASize refuses RSA keys that are too long to compute with.
+func checkRSASize(public any) error {
 	if k, ok := public.(*rsa.PublicKey); ok && k.N.BitLen() > maxUsableRSABits {
 		return errInvalidRSA
 	}
@@ -150,9 +152,9 @@ func groupName(key any) string {
 	return ""
 }
 
-// supportedGroup refuses curves that CCF's key pairs do not support: all except P-256 and P-384.
-// Verifying supports more, and does not call this.
-func supportedGroup(key any) error {
+// checkSupportedGroup refuses curves that CCF's key pairs do not support: all except P-256 and
+// P-384. Verifying supports more, and does not call this.
+func checkSupportedGroup(key any) error {
 	switch name := groupName(key); name {
 	case "prime256v1", "secp384r1":
 		return nil
@@ -178,8 +180,8 @@ func marshalPair(private, public any) (KeyPair, error) {
 	}, nil
 }
 
-// rsaPrivate parses a PEM key that must be an RSA private key.
-func rsaPrivate(text string) (*rsa.PrivateKey, error) {
+// parseRSAPrivateKey parses a PEM key that must be an RSA private key.
+func parseRSAPrivateKey(text string) (*rsa.PrivateKey, error) {
 	key, err := parsePrivateKey(text)
 	if err != nil {
 		return nil, err
@@ -190,8 +192,8 @@ func rsaPrivate(text string) (*rsa.PrivateKey, error) {
 	return nil, errInvalidRSA
 }
 
-// rsaPublic returns the same error as CCF for every PEM without an RSA public key.
-func rsaPublic(text string) (*rsa.PublicKey, error) {
+// parseRSAPublicKey returns the same error as CCF for every PEM without an RSA public key.
+func parseRSAPublicKey(text string) (*rsa.PublicKey, error) {
 	if err := checkPEM(text); err != nil {
 		return nil, err
 	}

@@ -47,8 +47,8 @@ func checkPEM(text string) error {
 	return nil
 }
 
-// decodeFirst finds the first block of one of the given types and decodes it.
-func decodeFirst(text string, types ...string) (blockType string, der []byte, err error) {
+// decodeFirstPEMBlock finds the first block of one of the given types and decodes it.
+func decodeFirstPEMBlock(text string, types ...string) (blockType string, der []byte, err error) {
 	if err := checkPEM(text); err != nil {
 		return "", nil, err
 	}
@@ -121,7 +121,7 @@ func parseCertificate(text string) (*x509.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("OpenSSL error: %w", err)
 	}
-	return cert, usable(cert.PublicKey)
+	return cert, checkRSASize(cert.PublicKey)
 }
 
 // PEMToID returns the hex SHA-256 of the DER form of a PEM certificate: the id of users and

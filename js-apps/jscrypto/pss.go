@@ -45,7 +45,7 @@ func signPSS(rand io.Reader, key string, hash crypto.Hash, salt int64,
 	if salt > longest {
 		return nil, errTooLarge
 	}
-	digest := sum(hash, data)
+	digest := hashBytes(hash, data)
 	if salt > 0 {
 		return rsa.SignPSS(rand, k, hash, digest, &rsa.PSSOptions{SaltLength: int(salt)})
 	}
@@ -67,7 +67,7 @@ func signUnsalted(rand io.Reader, k *rsa.PrivateKey, hash crypto.Hash,
 	}
 	m := new(big.Int).SetBytes(encodeUnsalted(digest, k.N.BitLen()-1, hash))
 	e := big.NewInt(int64(k.E))
-	r, inverse, err := blinding(rand, k.N)
+	r, inverse, err := newBlindingFactor(rand, k.N)
 	if err != nil {
 		return nil, err
 	}
@@ -95,8 +95,8 @@ func privateExp(k *rsa.PrivateKey, c *big.Int) *big.Int {
 	return h.Mul(h, q).Add(h, b)
 }
 
-// blinding returns a random r and its inverse modulo n.
-func blinding(rand io.Reader, n *big.Int) (r, inverse *big.Int, err error) {
+// newBlindingFactor returns a random r and its inverse modulo n.
+func newBlindingFactor(rand io.Reader, n *big.Int) (r, inverse *big.Int, err error) {
 	buffer := make([]byte, (n.BitLen()+7)/8+8) // eight bytes more make the bias negligible
 	for {
 		if _, err := io.ReadFull(rand, buffer); err != nil {

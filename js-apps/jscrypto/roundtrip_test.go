@@ -71,7 +71,7 @@ func TestGenerateRSA(t *testing.T) {
 			!strings.HasPrefix(pair.PublicKey, "-----BEGIN PUBLIC KEY-----\n") {
 			t.Errorf("%v: wrong PEM shape", c)
 		}
-		public, err := rsaPublic(pair.PublicKey)
+		public, err := parseRSAPublicKey(pair.PublicKey)
 		if err != nil || public.N.BitLen() != int(c[0]) {
 			t.Errorf("%v: %v", c, err)
 		}
@@ -82,7 +82,7 @@ func TestGenerateRSA(t *testing.T) {
 }
 
 // A running call cannot be interrupted, and members write ballots that could make such keys.
-func TestMadeUpRSAKeysAreRefusedAtOnce(t *testing.T) {
+func TestMalformedRSAKeysFailFast(t *testing.T) {
 	n, three := new(big.Int).Lsh(big.NewInt(1), 2047), big.NewInt(3)
 	long := new(big.Int).Sub(new(big.Int).Lsh(big.NewInt(1), 10_000), big.NewInt(1))
 	// without the last three numbers
@@ -340,7 +340,7 @@ func TestHugeRSA(t *testing.T) {
 	for bits, want := range map[uint]error{
 		maxUsableRSABits: nil, maxUsableRSABits + 1: errInvalidRSA, 1 << 20: errInvalidRSA,
 	} {
-		if _, err := rsaPublic(at(bits)); err != want {
+		if _, err := parseRSAPublicKey(at(bits)); err != want {
 			t.Errorf("%d bits: %v", bits, err)
 		}
 	}

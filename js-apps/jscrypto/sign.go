@@ -85,18 +85,18 @@ func signECDSA(rand io.Reader, key string, hash crypto.Hash, data []byte) ([]byt
 	if err != nil {
 		return nil, err
 	}
-	if err := supportedGroup(private); err != nil {
+	if err := checkSupportedGroup(private); err != nil {
 		return nil, err
 	}
 	k := private.(*ecdsa.PrivateKey) // the only type with a supported group
-	der, err := ecdsa.SignASN1(rand, k, sum(hash, data))
+	der, err := ecdsa.SignASN1(rand, k, hashBytes(hash, data))
 	if err != nil {
 		return nil, err
 	}
 	return derToP1363(der, k.Curve.Params().BitSize)
 }
 
-func sum(hash crypto.Hash, data []byte) []byte {
+func hashBytes(hash crypto.Hash, data []byte) []byte {
 	h := hash.New()
 	h.Write(data)
 	return h.Sum(nil)
@@ -177,7 +177,7 @@ func verifyPSSKey(key string, salt int64, signature, data []byte) (bool, error) 
 		_, err := parseCertificate(key)
 		return false, err
 	}
-	public, err := rsaPublic(key)
+	public, err := parseRSAPublicKey(key)
 	if err != nil {
 		return false, err
 	}

@@ -39,12 +39,12 @@ func SplitTCB(cpuidHex, tcbHex string) (TCBPolicy, error) {
 		policy.FMC, policy.BootLoader, policy.TEE, policy.SNP, policy.Microcode = at(0), at(1),
 			at(2), at(3), at(7)
 	default:
-		return TCBPolicy{}, unsupported(family, model)
+		return TCBPolicy{}, unsupportedCPUError(family, model)
 	}
 	return policy, nil
 }
 
-func unsupported(family, model uint32) error {
+func unsupportedCPUError(family, model uint32) error {
 	return hostErrorf("SEV-SNP: Unsupported CPUID family %d model %d", family, model)
 }
 

@@ -25,7 +25,7 @@ func WrapKey(rand io.Reader, key, wrappingKey []byte, alg WrapAlgorithm) ([]byte
 	case "AES-KWP":
 		wrapped, err = kwpWrap(key, wrappingKey)
 	case "RSA-OAEP-AES-KWP":
-		wrapped, err = doubleWrap(rand, key, wrappingKey, alg)
+		wrapped, err = rsaAESWrap(rand, key, wrappingKey, alg)
 	default:
 		return nil, rangeErrorf("unsupported key wrapping algorithm, supported: RSA-OAEP, AES-KWP, RSA-OAEP-AES-KWP")
 	}
@@ -45,7 +45,7 @@ func UnwrapKey(wrapped, unwrappingKey []byte, alg WrapAlgorithm) ([]byte, error)
 	case "AES-KWP":
 		key, err = kwpUnwrap(wrapped, unwrappingKey)
 	case "RSA-OAEP-AES-KWP":
-		key, err = doubleUnwrap(wrapped, unwrappingKey, alg.Label)
+		key, err = rsaAESUnwrap(wrapped, unwrappingKey, alg.Label)
 	default:
 		return nil, rangeErrorf("unsupported key unwrapping algorithm, supported: RSA-OAEP, AES-KWP, RSA-OAEP-AES-KWP")
 	}
@@ -56,7 +56,7 @@ func UnwrapKey(wrapped, unwrappingKey []byte, alg WrapAlgorithm) ([]byte, error)
 }
 
 func oaepWrap(rand io.Reader, key, pemKey, label []byte) ([]byte, error) {
-	public, err := rsaPublic(string(pemKey))
+	public, err := parseRSAPublicKey(string(pemKey))
 	if err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func oaepWrap(rand io.Reader, key, pemKey, label []byte) ([]byte, error) {
 }
 
 func oaepUnwrap(wrapped, pemKey, label []byte) ([]byte, error) {
-	private, err := rsaPrivate(string(pemKey))
+	private, err := parseRSAPrivateKey(string(pemKey))
 	if err != nil {
 		return nil, err
 	}
@@ -86,9 +86,9 @@ func oaepDecrypt(private *rsa.PrivateKey, wrapped, label []byte) ([]byte, error)
 	return key, nil
 }
 
-// doubleWrap implements CKM_RSA_AES_KEY_WRAP: a new AES key wraps the key, RSA wraps the AES key,
+// rsaAESWrap implements CKM_RSA_AES_KEY_WRAP: a new AES key wraps the key, RSA wraps the AES key,
 // and the two results are joined.
-func doubleWrap(rand io.Reader, key, pemKey []byte, alg WrapAlgorithm) ([]byte, error) {
+func rsaAESWrap(rand io.Reader, key, pemKey []byte, alg WrapAlgorithm) ([]byte, error) {
 	if alg.AESKeySize != 128 && alg.AESKeySize != 192 && alg.AESKeySize != 256 {
 		return nil, errors.New("invalid key size")
 	}
@@ -107,8 +107,8 @@ func doubleWrap(rand io.Reader, key, pemKey []byte, alg WrapAlgorithm) ([]byte, 
 	return append(head, tail...), nil
 }
 
-func doubleUnwrap(wrapped, pemKey, label []byte) ([]byte, error) {
-	private, err := rsaPrivate(string(pemKey))
+func rsaAESUnwrap(wrapped, pemKey, label []byte) ([]byte, error) {
+	private, err := parseRSAPrivateKey(string(pemKey))
 	if err != nil {
 		return nil, err
 	}
@@ -191,12 +191,12 @@ func kwpUnwrap(wrapped, kek []byte) ([]byte, error) {
 	if len(out) == aes.BlockSize {
 		block.Decrypt(out, out)
 	} else {
-		kwpRounds(block, out)
+		kwpUnwrapRounds(block, out)
 	}
-	return kwpStrip(out)
+	return kwpVerifyAndUnpad(out)
 }
 
-func kwpRounds(block cipher.Block, out []byte) {
+func kwpUnwrapRounds(block cipher.Block, out []byte) {
 	var b [aes.BlockSize]byte
 	copy(b[:8], out)
 	n := uint64(len(out)/8 - 1)
@@ -210,8 +210,8 @@ func kwpRounds(block cipher.Block, out []byte) {
 	copy(out, b[:8])
 }
 
-// kwpStrip checks the initial value, the length and the zero padding together.
-func kwpStrip(out []byte) ([]byte, error) {
+// kwpVerifyAndUnpad checks the initial value, the length and the zero padding together.
+func kwpVerifyAndUnpad(out []byte) ([]byte, error) {
 	size, padded := int64(binary.BigEndian.Uint32(out[4:])), int64(len(out)-8)
 	if binary.BigEndian.Uint32(out) != kwpPrefix || size > padded || size <= padded-8 {
 		return nil, errKWPCipher

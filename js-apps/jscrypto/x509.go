@@ -10,8 +10,8 @@ import (
 
 var errBundle = errors.New("no certificate in the text")
 
-// blanks are allowed before each certificate of a bundle.
-const blanks = " \t\n\v\f\r"
+// whitespace are allowed before each certificate of a bundle.
+const whitespace = " \t\n\v\f\r"
 
 // splitBundle splits a sequence of PEM certificates. It skips blanks between them, and ignores text
 // after the last one.
@@ -21,7 +21,7 @@ func splitBundle(text string) ([]*x509.Certificate, error) {
 	}
 	var certs []*x509.Certificate
 	for {
-		text = strings.TrimLeft(text, blanks)
+		text = strings.TrimLeft(text, whitespace)
 		end := strings.Index(text, certificateEnd)
 		if end < 0 {
 			break
@@ -82,7 +82,7 @@ func IsValidX509CertChain(chain, trusted string, now time.Time) bool {
 	target := certs[0]
 	roots, others := x509.NewCertPool(), x509.NewCertPool()
 	for _, c := range anchors {
-		if vouches(c, target) {
+		if isValidAnchor(c, target) {
 			roots.AddCert(c)
 		}
 	}
@@ -96,10 +96,10 @@ func IsValidX509CertChain(chain, trusted string, now time.Time) bool {
 	return err == nil
 }
 
-// vouches reports whether a trusted certificate may be the end of target's chain. A root may.
+// isValidAnchor reports whether a trusted certificate may be the end of target's chain. A root may.
 // Others must be marked as authorities. The library checks that only for anchors above the target.
 // And before version 3, where there is no such mark, it accepts a user's certificate.
-func vouches(anchor, target *x509.Certificate) bool {
+func isValidAnchor(anchor, target *x509.Certificate) bool {
 	return bytes.Equal(anchor.RawSubject, anchor.RawIssuer) ||
 		anchor.Version >= 3 && (anchor.IsCA || !anchor.Equal(target))
 }

@@ -15,9 +15,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// past is a history in memory. Unlike a node's, its states are whole stores; the tests below write
-// the record in every transaction that they ask for.
-type past struct {
+// fakeHistory is a history in memory. Unlike a node's, its states are whole stores; the tests below
+// write the record in every transaction that they ask for.
+type fakeHistory struct {
 	t       *testing.T
 	app     *apptest.App
 	states  map[ledger.Seqno]*api.State
@@ -25,14 +25,14 @@ type past struct {
 	dropped int
 }
 
-func (p *past) keep() {
+func (p *fakeHistory) recordState() {
 	id := p.app.Head()
 	tx := p.app.Begin()
 	p.t.Cleanup(tx.Release)
 	p.states[id.Seqno] = &api.State{ID: id, Tx: tx, Receipt: &api.Receipt{NodeID: "n"}}
 }
 
-func (p *past) StateRange(_ context.Context, r api.RangeRequest) ([]*api.State, error) {
+func (p *fakeHistory) StateRange(_ context.Context, r api.RangeRequest) ([]*api.State, error) {
 	if r.First == 0 {
 		return nil, fmt.Errorf("no seqno 0")
 	}
@@ -46,35 +46,37 @@ func (p *past) StateRange(_ context.Context, r api.RangeRequest) ([]*api.State, 
 	return out, nil
 }
 
-func (p *past) Drop(uint64) bool { p.dropped++; return true }
+func (p *fakeHistory) Drop(uint64) bool { p.dropped++; return true }
 
-func (p *past) LastCommitted() ledger.TxID { return p.app.Head() }
+func (p *fakeHistory) LastCommitted() ledger.TxID { return p.app.Head() }
 
-func (p *past) Status(id ledger.TxID) (string, error) {
+func (p *fakeHistory) Status(id ledger.TxID) (string, error) {
 	if id.Seqno > p.app.Head().Seqno {
 		return "Unknown", nil
 	}
 	return "Committed", nil
 }
 
-func (p *past) ViewAt(s ledger.Seqno) (ledger.View, bool) { return 2, s <= p.app.Head().Seqno }
+func (p *fakeHistory) ViewAt(s ledger.Seqno) (ledger.View, bool) {
+	return 2, s <= p.app.Head().Seqno
+}
 
-func newPast(t *testing.T) (*apptest.App, *past) {
+func newFakeHistory(t *testing.T) (*apptest.App, *fakeHistory) {
 	app := apptest.New(t, App())
-	p := &past{t: t, app: app, states: map[ledger.Seqno]*api.State{}}
+	p := &fakeHistory{t: t, app: app, states: map[ledger.Seqno]*api.State{}}
 	app.Consensus, app.Historical = p, p
 	for i := range 3 {
 		app.Do(apptest.Request{
 			Method: "POST", Target: "/log/private",
 			Body: fmt.Sprintf(`{"id":7,"msg":"m%d"}`, i), Caller: user0,
 		})
-		p.keep()
+		p.recordState()
 	}
 	return app, p
 }
 
 func TestRange(t *testing.T) {
-	app, p := newPast(t)
+	app, p := newFakeHistory(t)
 	get := func(query string) *apptest.Response {
 		return app.Do(apptest.Request{
 			Method: "GET", Target: "/log/private/historical/" + query, Caller: user0,
@@ -116,15 +118,15 @@ func TestRange(t *testing.T) {
 }
 
 func TestRangePages(t *testing.T) {
-	app, p := newPast(t)
+	app, p := newFakeHistory(t)
 	for p.app.Head().Seqno < 2001 {
 		app.Put("other", "k", "v")
-		p.keep()
+		p.recordState()
 	}
 	app.Do(apptest.Request{
 		Method: "POST", Target: "/log/private", Body: `{"id":7,"msg":"last"}`, Caller: user0,
 	})
-	p.keep()
+	p.recordState()
 	p.ready = true
 	target := "/log/private/historical/range?id=7"
 	var seqnos []int
@@ -151,7 +153,7 @@ func TestRangePages(t *testing.T) {
 }
 
 func TestHistorical(t *testing.T) {
-	app, p := newPast(t)
+	app, p := newFakeHistory(t)
 	get := func(target string) *apptest.Response {
 		return app.Do(apptest.Request{
 			Method: "GET", Target: target, Caller: user0, Past: p.states[2],

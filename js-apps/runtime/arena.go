@@ -25,9 +25,9 @@ const (
 	minShift = 5
 	// classesPerDoubling subdivides each doubling of the size classes.
 	classesPerDoubling = 4
-	// classes is the number of classes for all sizes below largeBytes; classOf(largeBytes) is the
-	// last.
-	classes = (18-minShift)*classesPerDoubling + 1
+	// numSizeClasses is the number of classes for all sizes below largeBytes;
+	// sizeToClass(largeBytes) is the last.
+	numSizeClasses = (18-minShift)*classesPerDoubling + 1
 )
 
 // The header of a block is its class, or, with largeFlag, the number of pages
@@ -38,39 +38,39 @@ const (
 	largeIndexMask = 1<<largeIndexBits - 1
 )
 
-var errArenaSealed = errors.New("arena was already sealed")
+var errBaselineExists = errors.New("arena was already sealed")
 
 // arena is the memory of one isolate: a bump allocator with free lists by size class. seal saves
 // its content, and reset restores it.
 type arena struct {
-	mu     sync.Mutex // held to change chunks or large while scripts run, and by forbid
-	chunks []mapping
-	cur    uintptr // next free byte of the last chunk
-	end    uintptr
-	free   [classes]uintptr
+	mu        sync.Mutex // held to change chunks or large while scripts run, and by forbid
+	chunks    []memoryMapping
+	cur       uintptr // next free byte of the last chunk
+	end       uintptr
+	freeLists [numSizeClasses]uintptr
 
-	large  []mapping // by index; base is 0 where free
-	mapped int       // bytes in chunks and large
-	cap    int       // bound on mapped
+	large     []memoryMapping // by index; base is 0 where free
+	mapped    int             // bytes in chunks and large
+	maxMapped int             // bound on mapped
 
-	sealed *sealedArena
-	// afford is asked before more is mapped; nil for no further bound.
-	afford func(bytes int) bool
+	baseline *arenaBaseline
+	// mayMap is asked before more is mapped; nil for no further bound.
+	mayMap func(bytes int) bool
 }
 
-// sealedArena is the state that reset restores.
-type sealedArena struct {
+// arenaBaseline is the state that reset restores.
+type arenaBaseline struct {
 	chunks int
 	cur    uintptr
 	end    uintptr
-	free   [classes]uintptr
-	large  []mapping
+	free   [numSizeClasses]uintptr
+	large  []memoryMapping
 	image  *image.Image
 	bytes  int // of the image
 }
 
-// classOf returns the smallest class whose blocks have n bytes, header included.
-func classOf(n int) int {
+// sizeToClass returns the smallest class whose blocks have n bytes, header included.
+func sizeToClass(n int) int {
 	if n <= 1<<minShift {
 		return 0
 	}
@@ -79,8 +79,8 @@ func classOf(n int) int {
 	return (shift-minShift)*classesPerDoubling + quarter + 1
 }
 
-// sizeOf returns the block size of a class.
-func sizeOf(class int) int {
+// classToSize returns the block size of a class.
+func classToSize(class int) int {
 	if class == 0 {
 		return 1 << minShift
 	}
@@ -94,25 +94,25 @@ func (a *arena) alloc(n int) uintptr {
 	if n >= largeBytes-headerBytes {
 		return a.allocLarge(n)
 	}
-	class := classOf(n + headerBytes)
-	if p := a.free[class]; p != 0 {
-		a.free[class] = *at[uintptr](p)
+	class := sizeToClass(n + headerBytes)
+	if p := a.freeLists[class]; p != 0 {
+		a.freeLists[class] = *ptrAt[uintptr](p)
 		return p
 	}
-	size := sizeOf(class)
-	if a.cur+uintptr(size) > a.end && !a.grow() {
+	size := classToSize(class)
+	if a.cur+uintptr(size) > a.end && !a.addChunk() {
 		return 0
 	}
 	p := a.cur + headerBytes
 	a.cur += uintptr(size)
-	*at[uint64](p - headerBytes) = uint64(class)
+	*ptrAt[uint64](p - headerBytes) = uint64(class)
 	return p
 }
 
-// grow adds a chunk. Chunks double, so that there are few.
-func (a *arena) grow() bool {
+// addChunk adds a chunk. Chunks double, so that there are few.
+func (a *arena) addChunk() bool {
 	n := chunkBytes << min(len(a.chunks), 4)
-	if a.mapped+n > a.cap {
+	if a.mapped+n > a.maxMapped {
 		n = chunkBytes
 	}
 	m, ok := a.mapMore(n)
@@ -126,20 +126,20 @@ func (a *arena) grow() bool {
 	return true
 }
 
-func (a *arena) mapMore(n int) (mapping, bool) {
-	if a.mapped+n > a.cap || a.afford != nil && !a.afford(n) {
-		return mapping{}, false
+func (a *arena) mapMore(n int) (memoryMapping, bool) {
+	if a.mapped+n > a.maxMapped || a.mayMap != nil && !a.mayMap(n) {
+		return memoryMapping{}, false
 	}
 	m, err := mapMemory(n)
 	if err != nil {
-		return mapping{}, false
+		return memoryMapping{}, false
 	}
 	a.mapped += n
 	return m, true
 }
 
 func (a *arena) allocLarge(n int) uintptr {
-	if n > a.cap { // this also keeps the rounding below from overflowing
+	if n > a.maxMapped { // this also keeps the rounding below from overflowing
 		return 0
 	}
 	m, ok := a.mapMore(roundUp(n+headerBytes, pageSize))
@@ -156,48 +156,50 @@ func (a *arena) allocLarge(n int) uintptr {
 		}
 	}
 	if i == len(a.large) {
-		a.large = append(a.large, mapping{})
+		a.large = append(a.large, memoryMapping{})
 	}
 	a.large[i] = m
-	*at[uint64](m.base) = largeFlag | uint64(len(m.mem)/pageSize)<<largeIndexBits | uint64(i)
+	*ptrAt[uint64](m.base) = largeFlag | uint64(len(m.mem)/pageSize)<<largeIndexBits | uint64(i)
 	return m.base + headerBytes
 }
 
 // dealloc frees a block.
 func (a *arena) dealloc(p uintptr) {
-	h := *at[uint64](p - headerBytes)
+	h := *ptrAt[uint64](p - headerBytes)
 	if h&largeFlag == 0 {
-		*at[uintptr](p) = a.free[h]
-		a.free[h] = p
+		*ptrAt[uintptr](p) = a.freeLists[h]
+		a.freeLists[h] = p
 		return
 	}
 	i := int(h & largeIndexMask)
-	if a.sealed != nil && i < len(a.sealed.large) && a.sealed.large[i].base == a.large[i].base {
+	if a.baseline != nil && i < len(a.baseline.large) && a.baseline.large[i].base ==
+		a.large[i].base {
 		return // reset will need it again
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mapped -= len(a.large[i].mem)
 	a.large[i].unmap()
-	a.large[i] = mapping{}
+	a.large[i] = memoryMapping{}
 }
 
 // blockSize returns the real number of bytes of a block.
 func blockSize(p uintptr) int {
-	h := *at[uint64](p - headerBytes)
+	h := *ptrAt[uint64](p - headerBytes)
 	if h&largeFlag == 0 {
-		return sizeOf(int(h)) - headerBytes
+		return classToSize(int(h)) - headerBytes
 	}
 	return int(h&^largeFlag>>largeIndexBits)*pageSize - headerBytes
 }
 
-// seal saves the present content.
-func (a *arena) seal() error {
-	if a.sealed != nil {
-		return errArenaSealed
+// saveBaseline saves the present content.
+func (a *arena) saveBaseline() error {
+	if a.baseline != nil {
+		return errBaselineExists
 	}
-	s := &sealedArena{
-		chunks: len(a.chunks), cur: a.cur, end: a.end, free: a.free, large: slices.Clone(a.large),
+	s := &arenaBaseline{
+		chunks: len(a.chunks), cur: a.cur, end: a.end, free: a.freeLists,
+		large: slices.Clone(a.large),
 	}
 	var memory [][]byte
 	for _, c := range a.chunks {
@@ -213,21 +215,21 @@ func (a *arena) seal() error {
 		s.bytes += len(part)
 	}
 	s.image = image.Keep(memory)
-	a.sealed = s
+	a.baseline = s
 	return nil
 }
 
-// unseal drops the saved content.
-func (a *arena) unseal() {
-	if a.sealed != nil {
-		a.sealed.image.Drop()
-		a.sealed = nil
+// dropBaseline drops the saved content.
+func (a *arena) dropBaseline() {
+	if a.baseline != nil {
+		a.baseline.image.Drop()
+		a.baseline = nil
 	}
 }
 
-// reset restores the sealed content, and unmaps everything mapped since.
-func (a *arena) reset() {
-	s := a.sealed
+// resetToBaseline restores the sealed content, and unmaps everything mapped since.
+func (a *arena) resetToBaseline() {
+	s := a.baseline
 	for i := s.chunks; i < len(a.chunks); i++ {
 		a.mapped -= len(a.chunks[i].mem)
 		a.chunks[i].unmap()
@@ -239,29 +241,29 @@ func (a *arena) reset() {
 		}
 		a.mapped -= len(a.large[i].mem)
 		a.large[i].unmap()
-		a.large[i] = mapping{}
+		a.large[i] = memoryMapping{}
 	}
 	a.large = append(a.large[:0], s.large...)
-	a.cur, a.end, a.free = s.cur, s.end, s.free
+	a.cur, a.end, a.freeLists = s.cur, s.end, s.free
 	s.image.Restore()
 }
 
-// forbid makes every access to the memory a fault. It may be called while another goroutine uses
-// the arena.
-func (a *arena) forbid() {
+// protectAll makes every access to the memory a fault. It may be called while another goroutine
+// uses the arena.
+func (a *arena) protectAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range a.chunks {
-		c.forbid()
+		c.denyAccess()
 	}
 	for _, l := range a.large {
-		l.forbid()
+		l.denyAccess()
 	}
 }
 
-// release unmaps everything.
-func (a *arena) release() {
-	a.unseal()
+// unmapAll unmaps everything.
+func (a *arena) unmapAll() {
+	a.dropBaseline()
 	for _, c := range a.chunks {
 		c.unmap()
 	}

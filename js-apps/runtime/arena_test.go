@@ -9,16 +9,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestSizeClassesHoldWhatTheyAreFor(t *testing.T) {
+func TestSizeClassesFitRequestedSizes(t *testing.T) {
 	for n := 1; n < largeBytes; n++ {
-		c := classOf(n)
-		if c < 0 || c >= classes {
-			t.Fatalf("classOf(%d) = %d, of %d", n, c, classes)
+		c := sizeToClass(n)
+		if c < 0 || c >= numSizeClasses {
+			t.Fatalf("classOf(%d) = %d, of %d", n, c, numSizeClasses)
 		}
-		if s := sizeOf(c); s < n || s%8 != 0 {
+		if s := classToSize(c); s < n || s%8 != 0 {
 			t.Fatalf("sizeOf(classOf(%d)) = %d", n, s)
 		}
-		if c > 0 && sizeOf(c-1) >= n {
+		if c > 0 && classToSize(c-1) >= n {
 			t.Fatalf("%d has class %d though %d would do", n, c, c-1)
 		}
 	}
@@ -32,7 +32,7 @@ type block struct {
 
 func (b block) check(t *testing.T) {
 	t.Helper()
-	if !bytes.Equal(view(b.p, len(b.fill)), b.fill) {
+	if !bytes.Equal(bytesAt(b.p, len(b.fill)), b.fill) {
 		t.Fatal("a block lost its content")
 	}
 }
@@ -47,7 +47,7 @@ func allocate(t *testing.T, a *arena, r *rand.Rand, n int) block {
 		t.Fatalf("block at %x of %d bytes for %d", p, blockSize(p), n)
 	}
 	fill := bytes.Repeat([]byte{byte(r.Uint32())}, n)
-	copy(view(p, n), fill)
+	copy(bytesAt(p, n), fill)
 	return block{p, fill}
 }
 
@@ -55,8 +55,8 @@ func allocate(t *testing.T, a *arena, r *rand.Rand, n int) block {
 // exactly the sealed content.
 func TestArenaModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
-	a := &arena{cap: 256 << 20}
-	defer a.release()
+	a := &arena{maxMapped: 256 << 20}
+	defer a.unmapAll()
 	sizes := func() int {
 		return 1 + r.IntN([]int{64, 512, 5000, 70000, 2 * largeBytes}[r.IntN(5)])
 	}
@@ -75,12 +75,12 @@ func TestArenaModel(t *testing.T) {
 		}
 	}
 	churn(400)
-	fixture.Check(t, a.seal())
+	fixture.Check(t, a.saveBaseline())
 	sealed := append([]block(nil), live...)
 	mapped := a.mapped
 	for range 5 {
 		churn(300)
-		a.reset()
+		a.resetToBaseline()
 		live = append(live[:0], sealed...)
 		for _, b := range live {
 			b.check(t)
@@ -92,14 +92,14 @@ func TestArenaModel(t *testing.T) {
 }
 
 func TestArenaIsCapped(t *testing.T) {
-	a := &arena{cap: 8 << 20}
-	defer a.release()
+	a := &arena{maxMapped: 8 << 20}
+	defer a.unmapAll()
 	got := 0
 	for a.alloc(10000) != 0 {
 		got += 10000
 	}
-	if a.mapped > a.cap || got < a.cap/2 {
-		t.Errorf("mapped %d, handed out %d, of %d", a.mapped, got, a.cap)
+	if a.mapped > a.maxMapped || got < a.maxMapped/2 {
+		t.Errorf("mapped %d, handed out %d, of %d", a.mapped, got, a.maxMapped)
 	}
 	for _, n := range []int{1 << 30, 1<<62 - 1, 8 << 20} {
 		fixture.Equal(t, a.alloc(n), 0, n, "bytes")
@@ -125,8 +125,8 @@ func evaluator(t *testing.T, i *Isolate) func(script, want string) {
 
 // Memory freed after Unseal is returned, large blocks included, and the isolate continues with its
 // sealed content.
-func TestUnseal(t *testing.T) {
-	i := isolate(t)
+func TestDropBaseline(t *testing.T) {
+	i := newTestIsolate(t)
 	run := evaluator(t, i)
 	run("globalThis.big = new Uint8Array(4 << 20).fill(7); big.length", "4194304")
 	fixture.Check(t, i.Seal())
@@ -144,7 +144,7 @@ func TestUnseal(t *testing.T) {
 
 // Copies all memory, as in an enclave.
 func TestResetOfALargeHeap(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	run := evaluator(t, i)
 	run("globalThis.rows = []; for (let k = 0; k < 1e5; k++) rows.push({ k }); rows.length",
 		"100000")

@@ -16,7 +16,7 @@ func (i *Isolate) NewBuffer(data []byte) Value {
 	if p == 0 {
 		return Exception
 	}
-	copy(view(p, len(data)), data)
+	copy(bytesAt(p, len(data)), data)
 	v := Value(lib.XJS_NewArrayBuffer(i.tls, i.ctx, p, lib.Tsize_t(len(data)),
 		freeBufferPointer, 0, 0))
 	if v.IsException() {
@@ -31,7 +31,7 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}
-	switch class := at[lib.TJSObject](v.ptr()).Fclass_id; class {
+	switch class := ptrAt[lib.TJSObject](v.ptr()).Fclass_id; class {
 	case lib.EJS_CLASS_ARRAY_BUFFER, lib.EJS_CLASS_SHARED_ARRAY_BUFFER:
 	default:
 		return nil, false
@@ -39,14 +39,14 @@ func (i *Isolate) Buffer(v Value) (data []byte, ok bool) {
 	n := i.tls.Alloc(16)
 	defer i.tls.Free(16)
 	p := lib.XJS_GetArrayBuffer(i.tls, i.ctx, n, lib.TJSValue(v))
-	size := int(*at[lib.Tsize_t](n))
+	size := int(*ptrAt[lib.Tsize_t](n))
 	if p == 0 {
 		if size == 0 { // detached, which throws
 			i.DropException()
 		}
 		return nil, false
 	}
-	return view(p, size), true
+	return bytesAt(p, size), true
 }
 
 // Bytes returns the memory of an ArrayBuffer, or the part that a typed array or DataView shows now.
@@ -56,7 +56,7 @@ func (v Value) Bytes() (data []byte, ok bool) {
 	if !v.IsObject() {
 		return nil, false
 	}
-	obj := at[lib.TJSObject](v.ptr())
+	obj := ptrAt[lib.TJSObject](v.ptr())
 	switch class := obj.Fclass_id; {
 	case class == lib.EJS_CLASS_ARRAY_BUFFER, class == lib.EJS_CLASS_SHARED_ARRAY_BUFFER:
 		return bufferBytes(obj), true
@@ -77,18 +77,18 @@ var elementShift = [lib.EJS_CLASS_FLOAT64_ARRAY + 1]uint{
 }
 
 func bufferBytes(obj *lib.TJSObject) []byte {
-	b := at[lib.TJSArrayBuffer](obj.Fu.Fopaque)
+	b := ptrAt[lib.TJSArrayBuffer](obj.Fu.Fopaque)
 	if b.Fdetached != 0 || b.Fbyte_length == 0 {
 		return nil
 	}
-	return view(b.Fdata, int(b.Fbyte_length))
+	return bytesAt(b.Fdata, int(b.Fbyte_length))
 }
 
 // viewBytes does not use the engine's own function: for a view that tracks the length of its
 // buffer, that gives the length at the time when the view was made.
 func viewBytes(obj *lib.TJSObject, shift uint) []byte {
-	v := at[lib.TJSTypedArray](obj.Fu.Fopaque)
-	whole := bufferBytes(at[lib.TJSObject](v.Fbuffer))
+	v := ptrAt[lib.TJSTypedArray](obj.Fu.Fopaque)
+	whole := bufferBytes(ptrAt[lib.TJSObject](v.Fbuffer))
 	offset, size := int(v.Foffset), int(v.Flength)
 	if v.Ftrack_rab != 0 {
 		size = (len(whole) - offset) >> shift << shift

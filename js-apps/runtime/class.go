@@ -25,25 +25,25 @@ var (
 func newClassID() lib.TJSClassID {
 	tls := libc.NewTLS()
 	defer tls.Close()
-	return lib.XJS_NewClassID(tls, static.reserve(8))
+	return lib.XJS_NewClassID(tls, static.alloc(8))
 }
 
 var slotClassDef = func() uintptr {
-	p := static.reserve(40)
-	*at[lib.TJSClassDef](p) = lib.TJSClassDef{
-		Fclass_name: static.cstring("Object"),
+	p := static.alloc(40)
+	*ptrAt[lib.TJSClassDef](p) = lib.TJSClassDef{
+		Fclass_name: static.allocCString("Object"),
 		Ffinalizer:  funcPointer(engineFreeSlot),
 	}
 	return p
 }()
 
 var exoticClassDef = func() uintptr {
-	m := static.reserve(88)
-	*at[lib.TJSClassExoticMethods](m) =
+	m := static.alloc(88)
+	*ptrAt[lib.TJSClassExoticMethods](m) =
 		lib.TJSClassExoticMethods{Fget_own_property: funcPointer(engineExoticGet)}
-	p := static.reserve(40)
-	*at[lib.TJSClassDef](p) = lib.TJSClassDef{
-		Fclass_name: static.cstring("Object"),
+	p := static.alloc(40)
+	*ptrAt[lib.TJSClassDef](p) = lib.TJSClassDef{
+		Fclass_name: static.allocCString("Object"),
 		Ffinalizer:  funcPointer(engineFreeSlot),
 		Fexotic:     m,
 	}
@@ -58,14 +58,14 @@ func (i *Isolate) registerClasses() error {
 	return nil
 }
 
-// slots has the values of slot objects. The engine's opaque value is the index plus one.
-type slots struct {
-	values []any
-	free   []int
-	sealed int
+// slotTable has the values of slot objects. The engine's opaque value is the index plus one.
+type slotTable struct {
+	values      []any
+	free        []int
+	baselineLen int
 }
 
-func (s *slots) put(v any) int {
+func (s *slotTable) allocSlot(v any) int {
 	if n := len(s.free); n > 0 {
 		k := s.free[n-1]
 		s.free = s.free[:n-1]
@@ -76,61 +76,61 @@ func (s *slots) put(v any) int {
 	return len(s.values) - 1
 }
 
-// drop frees a slot. Slots of the sealed state stay, since a reset restores their objects.
-func (s *slots) drop(k int) {
-	if k < s.sealed {
+// freeSlot frees a slot. Slots of the sealed state stay, since a reset restores their objects.
+func (s *slotTable) freeSlot(k int) {
+	if k < s.baselineLen {
 		return
 	}
 	s.values[k] = nil
 	s.free = append(s.free, k)
 }
 
-// seal keeps the present slots until the end.
-func (s *slots) seal() { s.sealed, s.free = len(s.values), nil }
+// saveBaseline keeps the present slots until the end.
+func (s *slotTable) saveBaseline() { s.baselineLen, s.free = len(s.values), nil }
 
-// reset keeps only the slots that existed at seal.
-func (s *slots) reset() {
-	clear(s.values[s.sealed:])
-	s.values = s.values[:s.sealed]
+// resetToBaseline keeps only the slots that existed at seal.
+func (s *slotTable) resetToBaseline() {
+	clear(s.values[s.baselineLen:])
+	s.values = s.values[:s.baselineLen]
 	s.free = s.free[:0]
 }
 
 // NewSlot makes an object without a prototype that has v in its slot.
 func (i *Isolate) NewSlot(v any) Value {
-	return i.carry(Value(lib.XJS_NewObjectProtoClass(i.tls, i.ctx,
+	return i.attachSlot(Value(lib.XJS_NewObjectProtoClass(i.tls, i.ctx,
 		lib.TJSValue(Null), slotClassID)), v)
 }
 
-func (i *Isolate) carry(obj Value, v any) Value {
+func (i *Isolate) attachSlot(obj Value, v any) Value {
 	if !obj.IsException() {
-		*opaque(obj) = uintptr(i.slots.put(v) + 1)
+		*opaquePtr(obj) = uintptr(i.slots.allocSlot(v) + 1)
 	}
 	return obj
 }
 
 // Slot returns the value in an object from NewSlot.
-func (i *Isolate) Slot(obj Value) (any, bool) { return i.slotOf(obj, slotClassID) }
+func (i *Isolate) Slot(obj Value) (any, bool) { return i.slotValue(obj, slotClassID) }
 
-func (i *Isolate) slotOf(obj Value, class lib.TJSClassID) (any, bool) {
-	if !obj.IsObject() || uint32(at[lib.TJSObject](obj.ptr()).Fclass_id) != class {
+func (i *Isolate) slotValue(obj Value, class lib.TJSClassID) (any, bool) {
+	if !obj.IsObject() || uint32(ptrAt[lib.TJSObject](obj.ptr()).Fclass_id) != class {
 		return nil, false
 	}
-	p := *opaque(obj)
+	p := *opaquePtr(obj)
 	if p == 0 {
 		return nil, false
 	}
 	return i.slots.values[p-1], true
 }
 
-// opaque returns the engine's number in an object of a host class.
-func opaque(obj Value) *uintptr {
-	return at[uintptr](obj.ptr() + unsafe.Offsetof(lib.TJSObject{}.Fu))
+// opaquePtr returns the engine's number in an object of a host class.
+func opaquePtr(obj Value) *uintptr {
+	return ptrAt[uintptr](obj.ptr() + unsafe.Offsetof(lib.TJSObject{}.Fu))
 }
 
 // engineFreeSlot is called when an object with a slot is freed.
 func engineFreeSlot(_ *libc.TLS, rt uintptr, obj lib.TJSValue) {
-	if p := *opaque(Value(obj)); p != 0 {
-		isolateAt(at[lib.TJSRuntime](rt).Fuser_opaque).slots.drop(int(p - 1))
+	if p := *opaquePtr(Value(obj)); p != 0 {
+		isolateAt(ptrAt[lib.TJSRuntime](rt).Fuser_opaque).slots.freeSlot(int(p - 1))
 	}
 }
 
@@ -140,15 +140,15 @@ type GetFunc func(name string) Value
 // NewExotic makes an object whose properties come from get. They are not enumerable, writable or
 // configurable, and are made anew at each access.
 func (i *Isolate) NewExotic(get GetFunc) Value {
-	return i.carry(Value(lib.XJS_NewObjectProtoClass(i.tls, i.ctx, lib.TJSValue(Null),
+	return i.attachSlot(Value(lib.XJS_NewObjectProtoClass(i.tls, i.ctx, lib.TJSValue(Null),
 		exoticClassID)), get)
 }
 
 // engineExoticGet returns 1 and a descriptor, 0 for "no such property" or -1 with an exception. The
 // engine passes no descriptor when it only asks whether the property exists.
 func engineExoticGet(_ *libc.TLS, ctx, desc uintptr, obj lib.TJSValue, atom lib.TJSAtom) int32 {
-	i := isolateOf(ctx)
-	get, ok := i.slotOf(Value(obj), exoticClassID)
+	i := contextIsolate(ctx)
+	get, ok := i.slotValue(Value(obj), exoticClassID)
 	if !ok {
 		return 0
 	}
@@ -163,7 +163,7 @@ func engineExoticGet(_ *libc.TLS, ctx, desc uintptr, obj lib.TJSValue, atom lib.
 	if v.IsException() {
 		return -1
 	}
-	*at[lib.TJSPropertyDescriptor](desc) = lib.TJSPropertyDescriptor{
+	*ptrAt[lib.TJSPropertyDescriptor](desc) = lib.TJSPropertyDescriptor{
 		Fvalue:  lib.TJSValue(v),
 		Fgetter: lib.TJSValue(Undefined),
 		Fsetter: lib.TJSValue(Undefined),

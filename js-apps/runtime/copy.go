@@ -12,19 +12,19 @@ import (
 // property to an object by comparing it with all that it has. Here all come at once.
 //
 // form is a plain object of the host, to which scripts have no access.
-func (i *Isolate) Copy(form Value, values ...Value) Value {
-	return i.shaped(i.NewObject(), form, values)
+func (i *Isolate) Copy(template Value, values ...Value) Value {
+	return i.copyShape(i.NewObject(), template, values)
 }
 
 // CopySlot is like Copy for a form from NewSlot. The new object has v in its slot.
-func (i *Isolate) CopySlot(form Value, v any, values ...Value) Value {
-	return i.shaped(i.NewSlot(v), form, values)
+func (i *Isolate) CopySlot(template Value, v any, values ...Value) Value {
+	return i.copyShape(i.NewSlot(v), template, values)
 }
 
-// shaped gives an empty object the properties of form.
-func (i *Isolate) shaped(obj, form Value, values []Value) Value {
-	from := at[lib.TJSObject](form.ptr())
-	shape := at[lib.TJSShape](from.Fshape)
+// copyShape gives an empty object the properties of form.
+func (i *Isolate) copyShape(obj, template Value, values []Value) Value {
+	from := ptrAt[lib.TJSObject](template.ptr())
+	shape := ptrAt[lib.TJSShape](from.Fshape)
 	props := uintptr(0)
 	if !obj.IsException() && !slices.ContainsFunc(values, Value.IsException) {
 		props = lib.Xjs_malloc(i.tls, i.ctx, propertyBytes*lib.Tsize_t(shape.Fprop_size))
@@ -37,18 +37,18 @@ func (i *Isolate) shaped(obj, form Value, values []Value) Value {
 		return Exception
 	}
 	n := int(shape.Fprop_count)
-	own, all := unsafe.Slice(at[Value](from.Fprop), n), unsafe.Slice(at[Value](props), n)
+	own, all := unsafe.Slice(ptrAt[Value](from.Fprop), n), unsafe.Slice(ptrAt[Value](props), n)
 	for k := copy(all, values); k < n; k++ {
 		all[k] = own[k]
-		Dup(stored(from.Fshape, k, own[k]))
+		Dup(refCountedValue(from.Fshape, k, own[k]))
 	}
-	to := at[lib.TJSObject](obj.ptr())
+	to := ptrAt[lib.TJSObject](obj.ptr())
 	lib.Xjs_free(i.tls, i.ctx, to.Fprop)
 	// All empty objects share a shape. Its last count stays, for the next one.
-	if count := at[int32](to.Fshape - 4); *count > 1 {
+	if count := ptrAt[int32](to.Fshape - 4); *count > 1 {
 		*count--
 	}
-	*at[int32](from.Fshape - 4)++
+	*ptrAt[int32](from.Fshape - 4)++
 	to.Fshape, to.Fprop = from.Fshape, props
 	return obj
 }
@@ -61,28 +61,28 @@ const (
 	flagsShift    = 26
 )
 
-// stored returns the value that property k of a shape holds a count of: an accessor's is its
-// getter.
-func stored(shape uintptr, k int, v Value) Value {
-	hashes := uintptr(at[lib.TJSShape](shape).Fprop_hash_mask) + 1
+// refCountedValue returns the value that property k of a shape holds a count of: an accessor's is
+// its getter.
+func refCountedValue(shape uintptr, k int, v Value) Value {
+	hashes := uintptr(ptrAt[lib.TJSShape](shape).Fprop_hash_mask) + 1
 	property := shape + shapeBytes + 4*hashes + unsafe.Sizeof(lib.TJSShapeProperty{})*uintptr(k)
-	if *at[uint32](property)>>flagsShift&lib.MJS_PROP_TMASK == lib.MJS_PROP_GETSET {
-		return tagged(lib.EJS_TAG_OBJECT, v.Fu.Fuint641)
+	if *ptrAt[uint32](property)>>flagsShift&lib.MJS_PROP_TMASK == lib.MJS_PROP_GETSET {
+		return taggedValue(lib.EJS_TAG_OBJECT, v.Fu.Fuint641)
 	}
 	return v
 }
 
 // IsPlain reports an object without behaviour of its own: no proxy, function, wrapped value or
 // the like. proto is its prototype.
-func (v Value) IsPlain(proto Value) bool { return v.instance(lib.EJS_CLASS_OBJECT, proto) }
+func (v Value) IsPlain(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_OBJECT, proto) }
 
 // IsList reports an array. proto is its prototype.
-func (v Value) IsList(proto Value) bool { return v.instance(lib.EJS_CLASS_ARRAY, proto) }
+func (v Value) IsList(proto Value) bool { return v.hasClassAndProto(lib.EJS_CLASS_ARRAY, proto) }
 
-func (v Value) instance(class uint16, proto Value) bool {
+func (v Value) hasClassAndProto(class uint16, proto Value) bool {
 	if !v.IsObject() {
 		return false
 	}
-	obj := at[lib.TJSObject](v.ptr())
-	return obj.Fclass_id == class && at[lib.TJSShape](obj.Fshape).Fproto == proto.ptr()
+	obj := ptrAt[lib.TJSObject](v.ptr())
+	return obj.Fclass_id == class && ptrAt[lib.TJSShape](obj.Fshape).Fproto == proto.ptr()
 }

@@ -24,15 +24,15 @@ var (
 	fiveFunc   = Register(func(*Isolate, Value, []Value) Value { return Int(5) })
 )
 
-// within runs f in a new isolate, under limits.
-func within(t testing.TB, l Limits, f func(i *Isolate)) {
+// withLimitedIsolate runs f in a new isolate, under limits.
+func withLimitedIsolate(t testing.TB, l Limits, f func(i *Isolate)) {
 	t.Helper()
-	i := isolate(t)
+	i := newTestIsolate(t)
 	fixture.Check(t, i.Run(context.Background(), l, func() error { f(i); return nil }))
 }
 
-// newForm returns an object with texts and an accessor.
-func newForm(i *Isolate) Value {
+// newTemplate returns an object with texts and an accessor.
+func newTemplate(i *Isolate) Value {
 	form := i.NewObject()
 	for _, n := range formNames {
 		i.Set(form, n, i.String("form's "+n.String()))
@@ -57,8 +57,8 @@ const same = seen(copy).replaceAll("mine", "form's") === before;
 		"Object.setPrototypeOf(copy, null)":  "true a,b,c,d,e,getter",
 		"Object.defineProperty(copy, 'a', {enumerable: false})": "true a,b,c,d,e,getter",
 	} {
-		inside(t, func(i *Isolate) {
-			global, form := i.Global(), newForm(i)
+		withIsolate(t, func(i *Isolate) {
+			global, form := i.Global(), newTemplate(i)
 			defer i.Free(global)
 			i.Set(global, nameForm, form)
 			i.Set(global, nameCopy, i.Copy(form, i.String("mine a"), i.String("mine b")))
@@ -75,7 +75,7 @@ const same = seen(copy).replaceAll("mine", "form's") === before;
 }
 
 func TestCopySlot(t *testing.T) {
-	inside(t, func(i *Isolate) {
+	withIsolate(t, func(i *Isolate) {
 		form := i.NewSlot("form")
 		i.Set(form, formNames[0], Int(1))
 		one, other := i.CopySlot(form, "one"), i.CopySlot(form, "other", Int(2))
@@ -92,8 +92,8 @@ func TestCopySlot(t *testing.T) {
 // TestCopiesAreFreed: copies and the values they were given leave no memory behind, also when one
 // could not be made.
 func TestCopiesAreFreed(t *testing.T) {
-	inside(t, func(i *Isolate) {
-		form := newForm(i)
+	withIsolate(t, func(i *Isolate) {
+		form := newTemplate(i)
 		lost := func() {
 			i.Free(i.Copy(form, i.String("a text"), i.NewObject()))
 			i.Free(i.CopySlot(form, 1, i.NewArray()))
@@ -116,9 +116,9 @@ func TestCopiesAreFreed(t *testing.T) {
 
 // When the heap is full, there is an exception and no half-made object.
 func TestCopyWithoutMemory(t *testing.T) {
-	within(t, Limits{HeapBytes: 1 << 20, StackBytes: 1 << 20, Time: generous.Time},
+	withLimitedIsolate(t, Limits{HeapBytes: 1 << 20, StackBytes: 1 << 20, Time: generous.Time},
 		func(i *Isolate) {
-			form, list := newForm(i), i.NewArray()
+			form, list := newTemplate(i), i.NewArray()
 			for n := 0; ; n++ {
 				v := i.Copy(form, Int(int32(n)))
 				if v.IsException() || !i.Append(list, n, v) {
@@ -146,7 +146,7 @@ func TestWhereMemoryCannotBeTaken(t *testing.T) {
 		source, limit = "'a'.repeat(4e6).indexOf('a'.repeat(2e6) + 'b')", 2*time.Second
 	}
 	if os.Getenv(inside) != "" {
-		WhenStuck(takeGrace, func() { os.Exit(ended) })
+		WhenStuck(revokeGrace, func() { os.Exit(ended) })
 		go func() {
 			for {
 				runtime.GC()

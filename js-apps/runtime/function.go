@@ -32,9 +32,9 @@ func engineCall(_ *libc.TLS, ctx uintptr, this lib.TJSValue, argc int32, argv ui
 	magic int32) lib.TJSValue {
 	var args []Value
 	if argc > 0 {
-		args = unsafe.Slice(at[Value](argv), int(argc))
+		args = unsafe.Slice(ptrAt[Value](argv), int(argc))
 	}
-	return lib.TJSValue(funcs[magic](isolateOf(ctx), Value(this), args))
+	return lib.TJSValue(funcs[magic](contextIsolate(ctx), Value(this), args))
 }
 
 // NewFunction makes a function object.
@@ -50,7 +50,7 @@ func (i *Isolate) NewConstructor(id FuncID, name Name, length int) Value {
 
 func (i *Isolate) newFunction(id FuncID, name string, length int, kind int32) Value {
 	v := Exception
-	i.borrow([]byte(name), func(addr uintptr) {
+	i.withCString([]byte(name), func(addr uintptr) {
 		v = Value(lib.XJS_NewCFunction2(i.tls, i.ctx, callPointer, addr,
 			int32(length), kind, int32(id)))
 	})
@@ -63,7 +63,7 @@ func (i *Isolate) Construct(fn, newTarget Value, args []Value) Value {
 	argv := i.tls.Alloc(n)
 	defer i.tls.Free(n)
 	for k, a := range args {
-		*at[Value](argv + uintptr(16*k)) = a
+		*ptrAt[Value](argv + uintptr(16*k)) = a
 	}
 	return Value(lib.XJS_CallConstructor2(i.tls, i.ctx, lib.TJSValue(fn), lib.TJSValue(newTarget),
 		int32(len(args)), argv))
@@ -101,17 +101,17 @@ func (i *Isolate) JobPending() bool { return lib.XJS_IsJobPending(i.tls, i.rt) !
 // of a script rejects a promise.
 func (i *Isolate) RunJob() (ran, ok bool) {
 	if engineInterrupt(i.tls, i.rt, i.index) != 0 {
-		i.ThrowUncatchable(interrupted)
+		i.ThrowUncatchable(interruptedMessage)
 		return false, false
 	}
 	n := lib.XJS_ExecutePendingJob(i.tls, i.rt, 0)
 	if n >= 0 && (i.run.timedOut || i.run.canceled) {
 		// An async function would turn even an uncatchable exception into a rejection.
-		i.ThrowUncatchable(interrupted)
+		i.ThrowUncatchable(interruptedMessage)
 		return true, false
 	}
 	return n != 0, n >= 0
 }
 
-// interrupted is the engine's own text for a script that was stopped.
-const interrupted = "interrupted"
+// interruptedMessage is the engine's own text for a script that was stopped.
+const interruptedMessage = "interrupted"

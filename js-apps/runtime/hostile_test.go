@@ -90,7 +90,7 @@ func TestEndlessBuiltins(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			i := isolate(t)
+			i := newTestIsolate(t)
 			start := time.Now()
 			if got := runIn(t, i, tight, source); got != "error "+ErrOverdue.Error() ||
 				!i.Dead() || !i.TimedOut() {
@@ -106,7 +106,7 @@ func TestEndlessBuiltins(t *testing.T) {
 // TestUncatchable: a script cannot continue after its time.
 func TestUncatchable(t *testing.T) {
 	tight := Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: 50 * time.Millisecond}
-	i := isolate(t)
+	i := newTestIsolate(t)
 	if got := runIn(t, i, tight,
 		"globalThis.n = 0; try { for(;;); } catch { n = 1 } finally { n = 2 }"); got != "throws InternalError: interrupted" {
 		t.Fatal(got)
@@ -168,7 +168,7 @@ func FuzzLimits(f *testing.F) {
 }
 
 func TestCancel(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	ctx, cancel := context.WithCancel(context.Background())
 	cancel()
 	err := i.Run(ctx, generous, func() error {
@@ -188,7 +188,7 @@ var namePanic = NewName("panicking")
 
 // A fault inside Run ends only its isolate.
 func TestFault(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	err := i.Run(context.Background(), generous, func() error {
 		g := i.Global()
 		i.Set(g, namePanic, i.NewFunction(panicking, namePanic, 0))
@@ -206,9 +206,9 @@ func TestFault(t *testing.T) {
 
 // An access through a wild pointer is contained, too.
 func TestBadAddress(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	err := i.Run(context.Background(), generous, func() error {
-		*at[byte](0xdead0000) = 1
+		*ptrAt[byte](0xdead0000) = 1
 		return nil
 	})
 	if !errors.Is(err, ErrCrashed) {
@@ -218,7 +218,7 @@ func TestBadAddress(t *testing.T) {
 
 // No change by a script remains after a reset.
 func TestReset(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	setup := `var n = 0; const m = new Map(); const big = new Uint8Array(1 << 20).fill(7);
 function probe() { return JSON.stringify([n, m.size, typeof ({}).x, [].push.name, typeof extra, big[5], big.length]) }; 1`
 	if got := runIn(t, i, generous, setup); got != "1" {
@@ -258,14 +258,14 @@ func TestManyIsolates(t *testing.T) {
 
 // Memory of a deep recursion is freed.
 func TestResetReturnsStack(t *testing.T) {
-	i := isolate(t)
+	i := newTestIsolate(t)
 	fixture.Check(t, i.Seal())
 	runIn(t, i, generous, "(function f() { f() })()")
-	if n := stackFrames(i.tls); n <= keptFrames {
+	if n := stackFrames(i.tls); n <= maxCachedFrames {
 		t.Fatalf("the recursion took %d frames only", n)
 	}
 	i.Reset()
-	if n := stackFrames(i.tls); n > keptFrames {
+	if n := stackFrames(i.tls); n > maxCachedFrames {
 		t.Errorf("%d frames are kept", n)
 	}
 	fixture.Equal(t, runIn(t, i, generous, "1+1"), "2")

@@ -30,12 +30,12 @@ type Limits struct {
 const (
 	// maxHeapBytes also keeps sums of sizes from wrapping.
 	maxHeapBytes = 8 << 30
-	// slotsPerMiB converts bytes of C stack to engine frames. The C engine reaches about 5000
+	// framesPerMiB converts bytes of C stack to engine frames. The C engine reaches about 5000
 	// frames with 1 MiB in every kind of recursion tried. Here they take 16 to 31 MiB of goroutine
 	// stack.
-	slotsPerMiB = 5000
-	// maxSlots keeps the goroutine stack far below the 1 GB at which Go aborts.
-	maxSlots = 20000
+	framesPerMiB = 5000
+	// maxFrames keeps the goroutine stack far below the 1 GB at which Go aborts.
+	maxFrames = 20000
 )
 
 // ErrCrashed means that a fault happened inside the engine. The isolate is dead.
@@ -55,36 +55,36 @@ type Isolate struct {
 	// modules clears it before and reads it after.
 	Impure bool
 
-	arena   arena
-	tls     *libc.TLS
-	rt, ctx uintptr
-	index   uintptr
-	atoms   []lib.TJSAtom // by Name
-	scratch mapping
-	modules modules
-	slots   slots
-	kept    [keptValues]Value
-	dead    bool
-	// baseline is the size of the heap when Run began.
-	baseline uint64
+	arena    arena
+	tls      *libc.TLS
+	rt, ctx  uintptr
+	index    uintptr
+	atoms    []lib.TJSAtom // by Name
+	scratch  memoryMapping
+	modules  moduleLoader
+	slots    slotTable
+	retained [maxRetainedValues]Value
+	dead     bool
+	// heapAtStart is the size of the heap when Run began.
+	heapAtStart uint64
 
 	run struct {
 		ctx      context.Context
 		start    time.Duration // a reading of package clock
-		limit    time.Duration
+		timeout  time.Duration
 		timedOut bool
 		canceled bool
 		polls    int // since the clock was read
 		maxSteps uint64
 		usage    Usage
 	}
-	metering metering
-	watch    watchdog
+	metering meterState
+	watchdog watchdog
 }
 
-// table finds isolates by the number that the engine has. Lookups take no lock; the slice is
-// replaced when it grows.
-var table struct {
+// isolateRegistry finds isolates by the number that the engine has. Lookups take no lock; the slice
+// is replaced when it grows.
+var isolateRegistry struct {
 	entries atomic.Pointer[[]*Isolate]
 	mu      struct {
 		sync.Mutex
@@ -92,37 +92,39 @@ var table struct {
 	}
 }
 
-func isolateAt(index uintptr) *Isolate { return (*table.entries.Load())[index] }
+func isolateAt(index uintptr) *Isolate { return (*isolateRegistry.entries.Load())[index] }
 
-// isolateOf returns the isolate of an engine context.
-func isolateOf(ctx uintptr) *Isolate { return isolateAt(at[lib.TJSContext](ctx).Fuser_opaque) }
+// contextIsolate returns the isolate of an engine context.
+func contextIsolate(ctx uintptr) *Isolate {
+	return isolateAt(ptrAt[lib.TJSContext](ctx).Fuser_opaque)
+}
 
-func enrol(i *Isolate) {
-	table.mu.Lock()
-	defer table.mu.Unlock()
+func registerIsolate(i *Isolate) {
+	isolateRegistry.mu.Lock()
+	defer isolateRegistry.mu.Unlock()
 	var old []*Isolate
-	if p := table.entries.Load(); p != nil {
+	if p := isolateRegistry.entries.Load(); p != nil {
 		old = *p
 	}
 	next := append([]*Isolate(nil), old...)
-	if n := len(table.mu.free); n > 0 {
-		i.index = table.mu.free[n-1]
-		table.mu.free = table.mu.free[:n-1]
+	if n := len(isolateRegistry.mu.free); n > 0 {
+		i.index = isolateRegistry.mu.free[n-1]
+		isolateRegistry.mu.free = isolateRegistry.mu.free[:n-1]
 		next[i.index] = i
 	} else {
 		i.index = uintptr(len(next))
 		next = append(next, i)
 	}
-	table.entries.Store(&next)
+	isolateRegistry.entries.Store(&next)
 }
 
-func dismiss(i *Isolate) {
-	table.mu.Lock()
-	defer table.mu.Unlock()
-	next := append([]*Isolate(nil), *table.entries.Load()...)
+func unregisterIsolate(i *Isolate) {
+	isolateRegistry.mu.Lock()
+	defer isolateRegistry.mu.Unlock()
+	next := append([]*Isolate(nil), *isolateRegistry.entries.Load()...)
 	next[i.index] = nil
-	table.mu.free = append(table.mu.free, i.index)
-	table.entries.Store(&next)
+	isolateRegistry.mu.free = append(isolateRegistry.mu.free, i.index)
+	isolateRegistry.entries.Store(&next)
 }
 
 // funcPointer returns the engine's form of a function pointer: the address of the function value. f
@@ -135,7 +137,7 @@ func funcPointer(f any) uintptr {
 // New makes an isolate with only the standard globals.
 func New() (i *Isolate, err error) {
 	i = &Isolate{tls: libc.NewTLS()}
-	enrol(i)
+	registerIsolate(i)
 	defer func() {
 		if r := recover(); r != nil {
 			err = fmt.Errorf("%w: %v", ErrNoMemory, r)
@@ -145,7 +147,7 @@ func New() (i *Isolate, err error) {
 			i = nil
 		}
 	}()
-	i.arena.cap, i.arena.afford = arenaSlack+2*maxHeapBytes, i.afford
+	i.arena.maxMapped, i.arena.mayMap = arenaSlack+2*maxHeapBytes, i.requestMemory
 	i.rt = lib.XJS_NewRuntime2(i.tls, mallocFunctions, i.index)
 	if i.rt == 0 {
 		return i, ErrNoMemory
@@ -191,9 +193,9 @@ func (i *Isolate) Close() {
 		return
 	}
 	i.dead = true
-	i.watch.stop()
-	dismiss(i)
-	i.arena.release()
+	i.watchdog.stopTimer()
+	unregisterIsolate(i)
+	i.arena.unmapAll()
 	i.scratch.unmap()
 	i.tls.Close()
 	i.tls = nil
@@ -206,18 +208,18 @@ func (i *Isolate) Dead() bool { return i.dead }
 func (i *Isolate) Seal() error {
 	lib.XJS_RunGC(i.tls, i.rt)
 	// A short request never needs a collection: the reset frees its garbage.
-	used := at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	used := ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 	lib.XJS_SetGCThreshold(i.tls, i.rt, used+used/2+gcHeadroom)
-	i.slots.seal()
-	i.modules = modules{}
-	return i.arena.seal()
+	i.slots.saveBaseline()
+	i.modules = moduleLoader{}
+	return i.arena.saveBaseline()
 }
 
 // Unseal drops the state saved by Seal. The isolate continues from its present state, like one that
 // was never sealed.
 func (i *Isolate) Unseal() {
-	i.arena.unseal()
-	i.slots.sealed = 0
+	i.arena.dropBaseline()
+	i.slots.baselineLen = 0
 	used := i.HeapBytes()
 	lib.XJS_SetGCThreshold(i.tls, i.rt, used+used/2) // the engine's own rule
 }
@@ -227,17 +229,17 @@ const gcHeadroom = 4 << 20
 
 // Reset restores the state at Seal.
 func (i *Isolate) Reset() {
-	i.arena.reset()
-	i.slots.reset()
-	if stackFrames(i.tls) > keptFrames {
+	i.arena.resetToBaseline()
+	i.slots.resetToBaseline()
+	if stackFrames(i.tls) > maxCachedFrames {
 		i.tls.Close()
 		i.tls = libc.NewTLS()
 	}
 }
 
-// keptFrames is the number of engine frames whose memory an isolate keeps. The engine's stack is
-// outside the arena and never shrinks by itself.
-const keptFrames = 512
+// maxCachedFrames is the number of engine frames whose memory an isolate keeps. The engine's stack
+// is outside the arena and never shrinks by itself.
+const maxCachedFrames = 512
 
 func stackFrames(tls *libc.TLS) int {
 	return reflect.ValueOf(tls).Elem().FieldByName("stack").Len()
@@ -245,7 +247,7 @@ func stackFrames(tls *libc.TLS) int {
 
 // HeapBytes returns the size of the heap, as the limit counts it.
 func (i *Isolate) HeapBytes() uint64 {
-	return at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
+	return ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_size
 }
 
 // Run calls f under limits. They cover everything that f does with the isolate. After a fault in
@@ -259,52 +261,52 @@ func (i *Isolate) Run(ctx context.Context, l Limits, f func() error) (err error)
 		debug.SetPanicOnFault(fault)
 		r := recover()
 		switch {
-		case i.watch.disarm():
+		case i.watchdog.disarm():
 			i.dead, i.run.timedOut, err = true, true, ErrOverdue
 		case r != nil:
 			i.dead, err = true, fmt.Errorf("%w: %v", ErrCrashed, r)
 		case i.metering.refused:
 			err = ErrOverBudget
 		}
-		i.leave()
+		i.endRun()
 	}()
-	i.enter(ctx, l)
+	i.beginRun(ctx, l)
 	return f()
 }
 
-func (i *Isolate) enter(ctx context.Context, l Limits) {
+func (i *Isolate) beginRun(ctx context.Context, l Limits) {
 	heap := min(l.HeapBytes, maxHeapBytes)
-	i.baseline = i.HeapBytes()
-	i.arena.cap = int(2*heap) + arenaSlack + i.arena.mapped
+	i.heapAtStart = i.HeapBytes()
+	i.arena.maxMapped = int(2*heap) + arenaSlack + i.arena.mapped
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap)
-	lib.XJS_SetMaxStackSize(i.tls, i.rt, slotsFor(l.StackBytes))
-	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
-	i.run.ctx, i.run.start, i.run.limit = ctx, clock.Now(), l.Time
+	lib.XJS_SetMaxStackSize(i.tls, i.rt, stackBytesToFrames(l.StackBytes))
+	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = stepsPerPoll
+	i.run.ctx, i.run.start, i.run.timeout = ctx, clock.Now(), l.Time
 	i.run.timedOut, i.run.canceled, i.run.polls = false, false, 0
 	i.run.maxSteps, i.run.usage = l.Steps, Usage{}
-	i.watch.arm(i, i.run.start, l.Time)
+	i.watchdog.arm(i, i.run.start, l.Time)
 }
 
 const (
-	// pollEvery is the number of branches and calls between two checks of the stack's depth. It is
-	// set again at each start, so that the result of a request does not depend on earlier ones.
-	pollEvery = 250
-	// clockEvery is the number of those checks for each one of the time.
-	clockEvery = 40
+	// stepsPerPoll is the number of branches and calls between two checks of the stack's depth. It
+	// is set again at each start, so that the result of a request does not depend on earlier ones.
+	stepsPerPoll = 250
+	// pollsPerClockRead is the number of those checks for each one of the time.
+	pollsPerClockRead = 40
 )
 
-func (i *Isolate) leave() {
+func (i *Isolate) endRun() {
 	if !i.dead {
 		lib.XJS_SetMemoryLimit(i.tls, i.rt, ^lib.Tsize_t(0))
 	}
 	i.run.ctx, i.run.maxSteps = nil, 0
 }
 
-// slotsFor converts a stack limit. The smallest result is one frame, since the engine takes 0 for
-// its default.
-func slotsFor(bytes uint64) uint64 {
-	const most = maxSlots << 20 / slotsPerMiB
-	return max(min(bytes, most)*slotsPerMiB>>20, 1)
+// stackBytesToFrames converts a stack limit. The smallest result is one frame, since the engine
+// takes 0 for its default.
+func stackBytesToFrames(bytes uint64) uint64 {
+	const maxBytes = maxFrames << 20 / framesPerMiB
+	return max(min(bytes, maxBytes)*framesPerMiB>>20, 1)
 }
 
 // Additional limits of Extend.
@@ -317,32 +319,34 @@ const (
 // exception that ended a script. The result of TimedOut does not change.
 func (i *Isolate) Extend(d time.Duration) {
 	now := clock.Now()
-	i.run.limit = now - i.run.start + d
-	i.watch.arm(i, now, d)
+	i.run.timeout = now - i.run.start + d
+	i.watchdog.arm(i, now, d)
 	i.run.polls = 0
 	if i.run.maxSteps != 0 {
 		i.run.maxSteps = i.run.usage.Steps + extendSteps
 	}
-	at[lib.TJSContext](i.ctx).Finterrupt_counter = pollEvery
-	heap := max(at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
+	ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = stepsPerPoll
+	heap := max(ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit, i.HeapBytes())
 	lib.XJS_SetMemoryLimit(i.tls, i.rt, heap+extendHeap)
-	stack := at[lib.TJSRuntime](i.rt).Fstack_size
-	lib.XJS_SetMaxStackSize(i.tls, i.rt, max(stack, slotsFor(extendStack)))
+	stack := ptrAt[lib.TJSRuntime](i.rt).Fstack_size
+	lib.XJS_SetMaxStackSize(i.tls, i.rt, max(stack, stackBytesToFrames(extendStack)))
 }
 
 // Remaining returns the time that the present Run has left.
-func (i *Isolate) Remaining() time.Duration { return max(i.run.limit-(clock.Now()-i.run.start), 0) }
+func (i *Isolate) Remaining() time.Duration {
+	return max(i.run.timeout-(clock.Now()-i.run.start), 0)
+}
 
 // Aside runs f for a host function. Its time does not count as the script's, and f has its own
 // limits.
 func (i *Isolate) Aside(f func() error) error {
 	left := i.Remaining()
-	if i.watch.disarm() {
+	if i.watchdog.disarm() {
 		panic(ErrOverdue) // for Run: the memory was taken away
 	}
 	defer func() {
-		i.run.start, i.run.limit = clock.Now(), left
-		i.watch.arm(i, i.run.start, left)
+		i.run.start, i.run.timeout = clock.Now(), left
+		i.watchdog.arm(i, i.run.start, left)
 	}()
 	return f()
 }
@@ -350,7 +354,7 @@ func (i *Isolate) Aside(f func() error) error {
 // HeapFull reports whether the heap was above the limit before the present Run began. The engine
 // may still have free space in its own blocks and not notice.
 func (i *Isolate) HeapFull() bool {
-	return i.baseline > at[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit
+	return i.heapAtStart > ptrAt[lib.TJSRuntime](i.rt).Fmalloc_ctx.Fmalloc_state.Fmalloc_limit
 }
 
 // TimedOut reports whether the limit of time or steps ended something in the last Run.
@@ -374,9 +378,9 @@ func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 	if i.run.ctx == nil { // outside Run: constants are loaded at creation
 		return 0
 	}
-	counter := &at[lib.TJSContext](i.ctx).Finterrupt_counter
-	if i.affordStack() && !i.mustStop() && !i.outOfSteps(*counter) {
-		*counter = pollEvery
+	counter := &ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter
+	if i.meterStack() && !i.mustStop() && !i.exceedsStepLimit(*counter) {
+		*counter = stepsPerPoll
 		return 0
 	}
 	*counter = 0
@@ -386,11 +390,11 @@ func engineInterrupt(_ *libc.TLS, _, opaque uintptr) int32 {
 // mustStop reports whether the time or the context has ended. Once one has, every poll checks.
 func (i *Isolate) mustStop() bool {
 	r := &i.run
-	if r.polls++; r.polls < clockEvery && !i.watch.overdue.Load() {
+	if r.polls++; r.polls < pollsPerClockRead && !i.watchdog.overdue.Load() {
 		return false
 	}
 	switch {
-	case clock.Now()-r.start > r.limit:
+	case clock.Now()-r.start > r.timeout:
 		r.usage.Aborted = r.usage.Aborted || !r.timedOut // the steps may have ended it before
 		r.timedOut = true
 	case r.ctx.Err() != nil:

@@ -16,21 +16,22 @@ import (
 const countedOverhead = 8
 
 var mallocFunctions = func() uintptr {
-	p := static.reserve(32)
-	*at[lib.TJSMallocFunctions](p) = lib.TJSMallocFunctions{
+	p := static.alloc(32)
+	*ptrAt[lib.TJSMallocFunctions](p) = lib.TJSMallocFunctions{
 		Fjs_malloc:             funcPointer(engineMalloc),
 		Fjs_free:               funcPointer(engineFree),
 		Fjs_realloc:            funcPointer(engineRealloc),
-		Fjs_malloc_usable_size: funcPointer(engineUsable),
+		Fjs_malloc_usable_size: funcPointer(engineUsableSize),
 	}
 	return p
 }()
 
 func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
-	s := at[lib.TJSMallocState](state)
+	s := ptrAt[lib.TJSMallocState](state)
 	i := isolateAt(s.Fopaque)
 	// The separate bound of the size keeps the sum from overflowing.
-	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit && !reserved(state, size) {
+	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit && !mayUseErrorReserve(state,
+		size) {
 		i.run.usage.OutOfHeap = true
 		return 0
 	}
@@ -42,7 +43,7 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 	s.Fmalloc_count++
 	s.Fmalloc_size += lib.Tsize_t(blockSize(p)) + countedOverhead
 	if size > smallBlock {
-		i.spend(uint64(size) / bytesPerStep)
+		i.spendSteps(uint64(size) / bytesPerStep)
 	}
 	return p
 }
@@ -51,22 +52,22 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 // Without it the script and its caller would get null instead.
 const errorReserve = 32 << 10
 
-// reserved reports whether the engine is making that error.
-func reserved(state uintptr, size lib.Tsize_t) bool {
+// mayUseErrorReserve reports whether the engine is making that error.
+func mayUseErrorReserve(state uintptr, size lib.Tsize_t) bool {
 	const stateOffset = unsafe.Offsetof(lib.TJSRuntime{}.Fmalloc_ctx) +
 		unsafe.Offsetof(lib.TJSMallocContext{}.Fmalloc_state)
 	const throwing = 0xff00 // flag of the runtime: in_out_of_memory
-	rt := at[lib.TJSRuntime](state - stateOffset)
-	s := at[lib.TJSMallocState](state)
+	rt := ptrAt[lib.TJSRuntime](state - stateOffset)
+	s := ptrAt[lib.TJSMallocState](state)
 	return rt.F__ccgo1256&throwing != 0 && size < errorReserve &&
-		s.Fmalloc_size+size < max(s.Fmalloc_limit, isolateAt(s.Fopaque).baseline)+errorReserve
+		s.Fmalloc_size+size < max(s.Fmalloc_limit, isolateAt(s.Fopaque).heapAtStart)+errorReserve
 }
 
 func engineFree(_ *libc.TLS, state, p uintptr) {
 	if p == 0 {
 		return
 	}
-	s := at[lib.TJSMallocState](state)
+	s := ptrAt[lib.TJSMallocState](state)
 	a := &isolateAt(s.Fopaque).arena
 	s.Fmalloc_count--
 	s.Fmalloc_size -= lib.Tsize_t(blockSize(p)) + countedOverhead
@@ -93,12 +94,12 @@ func engineRealloc(tls *libc.TLS, state, p uintptr, size lib.Tsize_t) uintptr {
 		return 0
 	}
 	n := min(old, int(size))
-	copy(view(q, n), view(p, n))
+	copy(bytesAt(q, n), bytesAt(p, n))
 	engineFree(tls, state, p)
 	return q
 }
 
-func engineUsable(tls *libc.TLS, p uintptr) lib.Tsize_t {
+func engineUsableSize(tls *libc.TLS, p uintptr) lib.Tsize_t {
 	if p == 0 {
 		return 0
 	}

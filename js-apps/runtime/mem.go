@@ -9,16 +9,16 @@ import (
 // An engine's memory is never on the Go heap: the engine calculates with plain addresses, and the
 // collector cannot see its references.
 
-// at returns the memory at an address, with the engine's own layout as its type.
-func at[T any](addr uintptr) *T { return (*T)(unsafe.Add(nil, addr)) }
+// ptrAt returns the memory at an address, with the engine's own layout as its type.
+func ptrAt[T any](addr uintptr) *T { return (*T)(unsafe.Add(nil, addr)) }
 
-// view returns the memory [addr, addr+n).
-func view(addr uintptr, n int) []byte {
+// bytesAt returns the memory [addr, addr+n).
+func bytesAt(addr uintptr, n int) []byte {
 	return unsafe.Slice((*byte)(unsafe.Add(nil, addr)), n)
 }
 
-// mapping is one sequence of anonymous pages. mapMemory makes one.
-type mapping struct {
+// memoryMapping is one sequence of anonymous pages. mapMemory makes one.
+type memoryMapping struct {
 	mem  []byte
 	base uintptr
 }
@@ -33,7 +33,7 @@ func roundUp(n, unit int) int { return (n + unit - 1) / unit * unit }
 var static = newStatic()
 
 type staticMemory struct {
-	m    mapping
+	m    memoryMapping
 	used int
 }
 
@@ -48,8 +48,8 @@ func newStatic() *staticMemory {
 	return &staticMemory{m: m}
 }
 
-// reserve returns the address of n zero bytes, aligned to 8.
-func (s *staticMemory) reserve(n int) uintptr {
+// alloc returns the address of n zero bytes, aligned to 8.
+func (s *staticMemory) alloc(n int) uintptr {
 	s.used = roundUp(s.used, 8)
 	addr := s.m.base + uintptr(s.used)
 	s.used += n
@@ -59,9 +59,9 @@ func (s *staticMemory) reserve(n int) uintptr {
 	return addr
 }
 
-// cstring stores s and a NUL.
-func (s *staticMemory) cstring(text string) uintptr {
-	addr := s.reserve(len(text) + 1)
-	copy(view(addr, len(text)), text)
+// allocCString stores s and a NUL.
+func (s *staticMemory) allocCString(text string) uintptr {
+	addr := s.alloc(len(text) + 1)
+	copy(bytesAt(addr, len(text)), text)
 	return addr
 }

@@ -22,26 +22,26 @@ const (
 	meterStep = 1 << 20
 )
 
-// metering counts the memory of one call.
-type metering struct {
-	meter   Meter
-	granted int64
-	frames  int   // the deepest stack seen
-	host    int64 // see ChargeHost
-	refused bool
+// meterState counts the memory of one call.
+type meterState struct {
+	meter     Meter
+	granted   int64
+	frames    int   // the deepest stack seen
+	hostBytes int64 // see ChargeHost
+	refused   bool
 }
 
 // SetMeter begins to count a call, and reports whether the meter grants what the isolate has
 // already. With nil nothing is counted.
 func (i *Isolate) SetMeter(m Meter) bool {
-	i.metering = metering{meter: m}
-	return i.afford(0)
+	i.metering = meterState{meter: m}
+	return i.requestMemory(0)
 }
 
 // Footprint returns the bytes that the isolate takes between two calls.
 func (i *Isolate) Footprint() int64 {
 	bytes := i.arena.mapped + scratchBytes
-	if s := i.arena.sealed; s != nil {
+	if s := i.arena.baseline; s != nil {
 		bytes += s.bytes
 	}
 	return int64(bytes)
@@ -50,37 +50,38 @@ func (i *Isolate) Footprint() int64 {
 // ChargeHost counts more memory that host functions hold for the call, outside the heap. After
 // false the function must throw.
 func (i *Isolate) ChargeHost(bytes int64) bool {
-	i.metering.host += bytes
-	return i.afford(0)
+	i.metering.hostBytes += bytes
+	return i.requestMemory(0)
 }
 
 // OverBudget reports whether the meter has refused memory.
 func (i *Isolate) OverBudget() bool { return i.metering.refused }
 
-// afford asks the meter if the call needs more than it was granted, with so many further bytes.
-func (i *Isolate) afford(more int) bool {
+// requestMemory asks the meter if the call needs more than it was granted, with so many further
+// bytes.
+func (i *Isolate) requestMemory(more int) bool {
 	m := &i.metering
 	if m.meter == nil || m.refused {
 		return !m.refused
 	}
-	need := i.Footprint() + int64(m.frames)*frameBytes + m.host + int64(more)
+	need := i.Footprint() + int64(m.frames)*frameBytes + m.hostBytes + int64(more)
 	if need <= m.granted {
 		return true
 	}
 	need = (need/meterStep + 1) * meterStep
 	if m.refused = !m.meter(need); m.refused {
-		at[lib.TJSContext](i.ctx).Finterrupt_counter = 0 // the script ends at its next branch
+		ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = 0 // the script ends at its next branch
 		return false
 	}
 	m.granted = need
 	return true
 }
 
-// affordStack counts the engine's stack, which grows without a call to the allocator.
-func (i *Isolate) affordStack() bool {
+// meterStack counts the engine's stack, which grows without a call to the allocator.
+func (i *Isolate) meterStack() bool {
 	if frames := i.tls.StackSlots(); frames > i.metering.frames {
 		i.metering.frames = frames
-		return i.afford(0)
+		return i.requestMemory(0)
 	}
 	return !i.metering.refused
 }

@@ -18,15 +18,15 @@ type Bytecode interface {
 	Put(name string, code []byte)
 }
 
-// modules has the sources and bytecode from which an isolate loads modules.
-type modules struct {
+// moduleLoader has the sources and bytecode from which an isolate loads modules.
+type moduleLoader struct {
 	source Source
 	code   Bytecode
 }
 
 // SetModules sets the source of imports. code may be nil.
 func (i *Isolate) SetModules(source Source, code Bytecode) {
-	i.modules = modules{source: source, code: code}
+	i.modules = moduleLoader{source: source, code: code}
 }
 
 // Normalize resolves a module name, as written in the module base. Only names with a leading dot
@@ -35,7 +35,7 @@ func (i *Isolate) SetModules(source Source, code Bytecode) {
 // same result.
 func Normalize(base, name string) string {
 	if !strings.HasPrefix(name, ".") {
-		return rooted(name)
+		return withLeadingSlash(name)
 	}
 	dir := base[:max(strings.LastIndexByte(base, '/'), 0)]
 	for {
@@ -54,12 +54,12 @@ func Normalize(base, name string) string {
 		dir, name = dir[:max(cut, 0)], rest
 	}
 	if dir == "" {
-		return rooted(name)
+		return withLeadingSlash(name)
 	}
-	return rooted(dir + "/" + name)
+	return withLeadingSlash(dir + "/" + name)
 }
 
-func rooted(name string) string {
+func withLeadingSlash(name string) string {
 	if strings.HasPrefix(name, "/") {
 		return name
 	}
@@ -73,20 +73,20 @@ var (
 
 func goString(p uintptr) string {
 	n := 0
-	for *at[byte](p + uintptr(n)) != 0 {
+	for *ptrAt[byte](p + uintptr(n)) != 0 {
 		n++
 	}
-	return string(view(p, n))
+	return string(bytesAt(p, n))
 }
 
 func engineNormalize(_ *libc.TLS, ctx, base, name, _ uintptr) uintptr {
-	return isolateOf(ctx).cstring(Normalize(goString(base), goString(name)))
+	return contextIsolate(ctx).newCString(Normalize(goString(base), goString(name)))
 }
 
 // engineLoad loads an imported module. If it fails it leaves no exception, as CCF's loader does:
 // the importing module then "fails to compile" with null.
 func engineLoad(_ *libc.TLS, ctx, name, _ uintptr) uintptr {
-	i := isolateOf(ctx)
+	i := contextIsolate(ctx)
 	m, ok := i.LoadModule(goString(name))
 	if !ok || m.IsException() {
 		i.DropException()
@@ -122,16 +122,16 @@ func (i *Isolate) LoadModule(name string) (m Value, ok bool) {
 
 // CompileModule compiles source and loads its imports.
 func (i *Isolate) CompileModule(name string, source []byte) Value {
-	return i.eval(name, source, lib.MJS_EVAL_TYPE_MODULE|lib.MJS_EVAL_FLAG_COMPILE_ONLY)
+	return i.evalSource(name, source, lib.MJS_EVAL_TYPE_MODULE|lib.MJS_EVAL_FLAG_COMPILE_ONLY)
 }
 
 // Eval runs a script in the global scope.
 func (i *Isolate) Eval(name, source string) Value {
-	return i.eval(name, []byte(source), lib.MJS_EVAL_TYPE_GLOBAL)
+	return i.evalSource(name, []byte(source), lib.MJS_EVAL_TYPE_GLOBAL)
 }
 
-func (i *Isolate) eval(name string, source []byte, flags int32) Value {
-	cname := i.cstring(name)
+func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
+	cname := i.newCString(name)
 	if cname == 0 {
 		return Exception
 	}
@@ -156,7 +156,7 @@ func (i *Isolate) WriteModule(m Value) ([]byte, bool) {
 		return nil, false
 	}
 	defer lib.Xjs_free(i.tls, i.ctx, p)
-	return append([]byte(nil), view(p, int(*at[lib.Tsize_t](size)))...), true
+	return append([]byte(nil), bytesAt(p, int(*ptrAt[lib.Tsize_t](size)))...), true
 }
 
 // readModule loads bytecode from WriteModule in this process.
@@ -166,7 +166,7 @@ func (i *Isolate) readModule(code []byte) Value {
 		return Exception
 	}
 	defer lib.Xjs_free(i.tls, i.ctx, p)
-	copy(view(p, len(code)), code)
+	copy(bytesAt(p, len(code)), code)
 	m := Value(lib.XJS_ReadObject(i.tls, i.ctx, p, lib.Tsize_t(len(code)),
 		lib.MJS_READ_OBJ_BYTECODE))
 	if m.IsException() {

@@ -35,10 +35,10 @@ type memoryCode map[string][]byte
 func (m memoryCode) Get(name string) ([]byte, bool) { c, ok := m[name]; return c, ok }
 func (m memoryCode) Put(name string, code []byte)   { m[name] = code }
 
-// loadAnd loads /main.js of files. It returns the text of its export "out", or the error.
-func loadAnd(t *testing.T, files map[string]string, code Bytecode) string {
+// loadMainExport loads /main.js of files. It returns the text of its export "out", or the error.
+func loadMainExport(t *testing.T, files map[string]string, code Bytecode) string {
 	t.Helper()
-	i := isolate(t)
+	i := newTestIsolate(t)
 	out := ""
 	fixture.Check(t, i.Run(context.Background(), generous, func() error {
 		i.SetModules(func(name string) ([]byte, bool) {
@@ -110,10 +110,10 @@ func TestModules(t *testing.T) {
 		{"import.meta is empty", "{}", map[string]string{"/main.js": "export const out = JSON.stringify(import.meta)"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			fixture.Equal(t, loadAnd(t, c.files, nil), c.want, "from source")
+			fixture.Equal(t, loadMainExport(t, c.files, nil), c.want, "from source")
 			code := memoryCode{}
 			for range 2 { // first filled, then used
-				fixture.Equal(t, loadAnd(t, c.files, code), c.want, "with bytecode")
+				fixture.Equal(t, loadMainExport(t, c.files, code), c.want, "with bytecode")
 			}
 		})
 	}
@@ -121,8 +121,8 @@ func TestModules(t *testing.T) {
 
 func TestBytecodeIsUsed(t *testing.T) {
 	code := memoryCode{}
-	loadAnd(t, map[string]string{"/main.js": "export const out = 1"}, code)
-	fixture.Equal(t, loadAnd(t, map[string]string{"/main.js": "export const out = 2"}, code),
+	loadMainExport(t, map[string]string{"/main.js": "export const out = 1"}, code)
+	fixture.Equal(t, loadMainExport(t, map[string]string{"/main.js": "export const out = 2"}, code),
 		"1", "from the cached module")
 	if len(code) != 1 || strings.Contains(string(code["/main.js"]), "export") {
 		t.Error("the cache should hold bytecode of one module")

@@ -11,15 +11,15 @@ type Name uint16
 // names has every Name, and named finds one by its text. They only grow during package
 // initialisation.
 var (
-	names []string
-	named = map[string]Name{}
+	names      []string
+	nameByText = map[string]Name{}
 )
 
 // NewName registers a property name. Call it only during package initialisation.
 func NewName(text string) Name {
 	names = append(names, text)
-	named[text] = Name(len(names) - 1)
-	return named[text]
+	nameByText[text] = Name(len(names) - 1)
+	return nameByText[text]
 }
 
 // String returns the text of the name.
@@ -33,10 +33,10 @@ func (i *Isolate) internNames() {
 	}
 }
 
-// atomOf returns the atom of a text; the caller frees it.
-func (i *Isolate) atomOf(text string) lib.TJSAtom {
+// newAtom returns the atom of a text; the caller frees it.
+func (i *Isolate) newAtom(text string) lib.TJSAtom {
 	var atom lib.TJSAtom
-	i.borrow([]byte(text), func(addr uintptr) {
+	i.withCString([]byte(text), func(addr uintptr) {
 		atom = lib.XJS_NewAtomLen(i.tls, i.ctx, addr, lib.Tsize_t(len(text)))
 	})
 	return atom
@@ -68,7 +68,7 @@ func (i *Isolate) Get(obj Value, name Name) Value {
 
 // GetText reads a property whose name is not registered.
 func (i *Isolate) GetText(obj Value, name string) Value {
-	atom := i.atomOf(name)
+	atom := i.newAtom(name)
 	if atom == lib.MJS_ATOM_NULL {
 		return Exception
 	}
@@ -79,7 +79,7 @@ func (i *Isolate) GetText(obj Value, name string) Value {
 
 // HasText reports whether a property exists. A trap that throws counts as no.
 func (i *Isolate) HasText(obj Value, name string) bool {
-	atom := i.atomOf(name)
+	atom := i.newAtom(name)
 	if atom == lib.MJS_ATOM_NULL {
 		i.DropException()
 		return false
@@ -95,21 +95,21 @@ func (i *Isolate) HasText(obj Value, name string) bool {
 // Define makes an own property and takes v over. It returns false only when an exception is
 // pending.
 func (i *Isolate) Define(obj Value, name Name, v Value, flags int32) bool {
-	return i.define(obj, i.atoms[name], v, flags)
+	return i.defineProperty(obj, i.atoms[name], v, flags)
 }
 
 // Set is like Define, with the flags of an assignment.
 func (i *Isolate) Set(obj Value, name Name, v Value) bool {
-	return i.define(obj, i.atoms[name], v, Plain)
+	return i.defineProperty(obj, i.atoms[name], v, Plain)
 }
 
 // SetText defines a property whose name comes from outside, and takes v over. It costs less for
 // registered names. Like an assignment, "__proto__" sets the prototype.
 func (i *Isolate) SetText(obj Value, name string, v Value) bool {
-	if n, ok := named[name]; ok && name != "__proto__" {
+	if n, ok := nameByText[name]; ok && name != "__proto__" {
 		return i.Set(obj, n, v)
 	}
-	atom := i.atomOf(name)
+	atom := i.newAtom(name)
 	if atom == lib.MJS_ATOM_NULL {
 		i.Free(v)
 		return false
@@ -118,10 +118,10 @@ func (i *Isolate) SetText(obj Value, name string, v Value) bool {
 	if name == "__proto__" {
 		return lib.XSetProperty(i.tls, i.ctx, lib.TJSValue(obj), atom, lib.TJSValue(v)) >= 0
 	}
-	return i.define(obj, atom, v, Plain)
+	return i.defineProperty(obj, atom, v, Plain)
 }
 
-func (i *Isolate) define(obj Value, atom lib.TJSAtom, v Value, flags int32) bool {
+func (i *Isolate) defineProperty(obj Value, atom lib.TJSAtom, v Value, flags int32) bool {
 	if v.IsException() {
 		return false
 	}
@@ -162,10 +162,10 @@ func (i *Isolate) Each(obj Value, visit func(name string, v Value) bool) bool {
 	if lib.XJS_GetOwnPropertyNames(i.tls, i.ctx, out, out+8, lib.TJSValue(obj), which) < 0 {
 		return false
 	}
-	tab, n := *at[uintptr](out), *at[uint32](out + 8)
+	tab, n := *ptrAt[uintptr](out), *ptrAt[uint32](out + 8)
 	defer lib.XJS_FreePropertyEnum(i.tls, i.ctx, tab, n)
 	for k := range uintptr(n) {
-		atom := at[lib.TJSPropertyEnum](tab + 8*k).Fatom
+		atom := ptrAt[lib.TJSPropertyEnum](tab + 8*k).Fatom
 		name, ok := i.atomText(atom)
 		if !ok {
 			return false
@@ -194,21 +194,21 @@ func (i *Isolate) Call(fn, this Value, args ...Value) Value {
 	argv := i.tls.Alloc(n)
 	defer i.tls.Free(n)
 	for k, a := range args {
-		*at[Value](argv + uintptr(16*k)) = a
+		*ptrAt[Value](argv + uintptr(16*k)) = a
 	}
 	return Value(lib.XJS_Call(i.tls, i.ctx, lib.TJSValue(fn), lib.TJSValue(this),
 		int32(len(args)), argv))
 }
 
-// keptValues is the number of values that Keep can store.
-const keptValues = 24
+// maxRetainedValues is the number of values that Keep can store.
+const maxRetainedValues = 24
 
 // Keep stores a value for the host, which scripts cannot access, and takes it over. It is for
 // values made with the isolate: they are part of the sealed state.
 func (i *Isolate) Keep(n int, v Value) bool {
-	i.kept[n] = v
+	i.retained[n] = v
 	return !v.IsException()
 }
 
 // Kept returns a value stored by Keep; the count stays with the isolate.
-func (i *Isolate) Kept(n int) Value { return i.kept[n] }
+func (i *Isolate) Kept(n int) Value { return i.retained[n] }

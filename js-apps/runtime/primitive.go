@@ -13,7 +13,7 @@ func (i *Isolate) ToFloat(v Value) (f float64, ok bool) {
 	p := i.tls.Alloc(16)
 	defer i.tls.Free(16)
 	ok = lib.XJS_ToFloat64(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *at[float64](p), ok
+	return *ptrAt[float64](p), ok
 }
 
 // ToPrimitive is ECMAScript's conversion without a hint, which the engine does not export. v stays

@@ -97,8 +97,8 @@ var waitAside = Register(func(i *Isolate, _ Value, _ []Value) Value {
 })
 
 // The time of a host function in Aside does not count as the script's.
-func TestAside(t *testing.T) {
-	i := isolate(t)
+func TestPausedClock(t *testing.T) {
+	i := newTestIsolate(t)
 	err := i.Run(t.Context(), Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: time.Second},
 		func() error {
 			global := i.Global()
@@ -114,8 +114,8 @@ func TestAside(t *testing.T) {
 	fixture.Works(t, err)
 }
 
-// isolate returns one that ends with the test.
-func isolate(t testing.TB) *Isolate {
+// newTestIsolate returns one that ends with the test.
+func newTestIsolate(t testing.TB) *Isolate {
 	i := fixture.Must(New())(t)
 	t.Cleanup(i.Close)
 	return i

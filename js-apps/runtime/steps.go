@@ -42,7 +42,7 @@ func (i *Isolate) Usage() Usage {
 // Charge counts work that a host function did for the script in another isolate.
 func (i *Isolate) Charge(u Usage) {
 	i.run.usage.Add(u)
-	i.spend(0)
+	i.spendSteps(0)
 }
 
 // StepsLeft returns the steps that the present Run has left, at least 1. It is 0 without a limit.
@@ -53,23 +53,23 @@ func (i *Isolate) StepsLeft() uint64 {
 	return 0
 }
 
-// spend counts steps between two checks. Above the limit the script ends at its next branch.
-func (i *Isolate) spend(steps uint64) {
+// spendSteps counts steps between two checks. Above the limit the script ends at its next branch.
+func (i *Isolate) spendSteps(steps uint64) {
 	r := &i.run
 	if r.usage.Steps += steps; r.maxSteps != 0 && r.usage.Steps > r.maxSteps {
-		at[lib.TJSContext](i.ctx).Finterrupt_counter = 0
+		ptrAt[lib.TJSContext](i.ctx).Finterrupt_counter = 0
 	}
 }
 
-// outOfSteps counts the steps since the last check. The interpreter refills its counter before it
-// checks. A regular expression has a counter of its own, and leaves this one alone.
-func (i *Isolate) outOfSteps(counter int32) bool {
+// exceedsStepLimit counts the steps since the last check. The interpreter refills its counter
+// before it checks. A regular expression has a counter of its own, and leaves this one alone.
+func (i *Isolate) exceedsStepLimit(counter int32) bool {
 	r := &i.run
 	if r.maxSteps == 0 {
 		return false
 	}
-	if counter > pollEvery {
-		r.usage.Steps += pollEvery
+	if counter > stepsPerPoll {
+		r.usage.Steps += stepsPerPoll
 	} else {
 		r.usage.Steps += regexpSteps
 	}

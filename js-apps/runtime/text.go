@@ -11,8 +11,8 @@ import (
 // separate memory during the call.
 const scratchBytes = 64 << 10
 
-// borrow copies text and a NUL to memory that the engine can read, and calls use.
-func (i *Isolate) borrow(text []byte, use func(addr uintptr)) bool {
+// withCString copies text and a NUL to memory that the engine can read, and calls use.
+func (i *Isolate) withCString(text []byte, use func(addr uintptr)) bool {
 	m := i.scratch
 	if len(text) >= scratchBytes {
 		var err error
@@ -40,7 +40,7 @@ func (i *Isolate) String(text string) Value {
 // StringOf does the same for bytes.
 func (i *Isolate) StringOf(text []byte) Value {
 	v := Exception
-	if !i.borrow(text, func(addr uintptr) {
+	if !i.withCString(text, func(addr uintptr) {
 		v = Value(lib.XJS_NewStringLen(i.tls, i.ctx, addr, lib.Tsize_t(len(text))))
 	}) {
 		return i.ThrowOutOfMemory()
@@ -81,7 +81,7 @@ func (i *Isolate) appendRope(dst []byte, s Value) ([]byte, bool) {
 	if p == 0 {
 		return dst, false
 	}
-	dst = append(dst, view(p, int(*at[lib.Tsize_t](n)))...)
+	dst = append(dst, bytesAt(p, int(*ptrAt[lib.Tsize_t](n)))...)
 	lib.XJS_FreeCString(i.tls, i.ctx, p)
 	return dst, true
 }
@@ -95,10 +95,10 @@ const (
 
 // appendString reads a flat string without the engine's intermediate copy.
 func appendString(dst []byte, p uintptr) []byte {
-	head := *at[uint32](p)
+	head := *ptrAt[uint32](p)
 	n := int(head & stringLength)
 	if head&stringWide == 0 {
-		return appendLatin1(dst, view(p+stringData, n))
+		return appendLatin1(dst, bytesAt(p+stringData, n))
 	}
 	return appendUTF16(dst, p+stringData, n)
 }
@@ -121,13 +121,13 @@ func appendLatin1(dst, src []byte) []byte {
 
 func appendUTF16(dst []byte, p uintptr, n int) []byte {
 	for k := 0; k < n; k++ {
-		u := *at[uint16](p + uintptr(2*k))
+		u := *ptrAt[uint16](p + uintptr(2*k))
 		switch {
 		case u < utf8.RuneSelf:
 			dst = append(dst, byte(u))
-		case u>>10 == 0xD800>>10 && k+1 < n && *at[uint16](p + uintptr(2*k+2))>>10 == 0xDC00>>10:
+		case u>>10 == 0xD800>>10 && k+1 < n && *ptrAt[uint16](p + uintptr(2*k+2))>>10 == 0xDC00>>10:
 			k++
-			low := *at[uint16](p + uintptr(2*k))
+			low := *ptrAt[uint16](p + uintptr(2*k))
 			dst = utf8.AppendRune(dst, 0x10000+rune(u-0xD800)<<10+rune(low-0xDC00))
 		case u>>11 == 0xD800>>11: // utf8.AppendRune would replace it
 			dst = append(dst, 0xE0|byte(u>>12), 0x80|byte(u>>6)&0xBF, 0x80|byte(u)&0xBF)
@@ -141,12 +141,12 @@ func appendUTF16(dst []byte, p uintptr, n int) []byte {
 // ParseJSON implements JSON.parse; name appears in the stack of a SyntaxError.
 func (i *Isolate) ParseJSON(text []byte, name string) Value {
 	v := Exception
-	cname := i.cstring(name)
+	cname := i.newCString(name)
 	if cname == 0 {
 		return Exception
 	}
 	defer lib.Xjs_free(i.tls, i.ctx, cname)
-	if !i.borrow(text, func(addr uintptr) {
+	if !i.withCString(text, func(addr uintptr) {
 		v = Value(lib.XJS_ParseJSON(i.tls, i.ctx, addr, lib.Tsize_t(len(text)), cname))
 	}) {
 		return i.ThrowOutOfMemory()
@@ -154,11 +154,11 @@ func (i *Isolate) ParseJSON(text []byte, name string) Value {
 	return v
 }
 
-// cstring copies text to the engine's heap; 0 means that an exception is pending.
-func (i *Isolate) cstring(text string) uintptr {
+// newCString copies text to the engine's heap; 0 means that an exception is pending.
+func (i *Isolate) newCString(text string) uintptr {
 	p := lib.Xjs_malloc(i.tls, i.ctx, lib.Tsize_t(len(text)+1))
 	if p != 0 {
-		mem := view(p, len(text)+1)
+		mem := bytesAt(p, len(text)+1)
 		copy(mem, text)
 		mem[len(text)] = 0
 	}

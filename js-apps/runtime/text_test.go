@@ -6,13 +6,13 @@ import (
 	"unicode/utf8"
 )
 
-func inside(t testing.TB, f func(i *Isolate)) {
+func withIsolate(t testing.TB, f func(i *Isolate)) {
 	t.Helper()
-	within(t, generous, f)
+	withLimitedIsolate(t, generous, f)
 }
 
 func TestTextRoundTrip(t *testing.T) {
-	inside(t, func(i *Isolate) {
+	withIsolate(t, func(i *Isolate) {
 		for _, s := range []string{
 			"", "a", "a\x00b", "é", "€", "😀", "\xed\xa0\xbd", "\xed\xb8\x80",
 			"mixed é 😀 \xed\xa0\xbd end",
@@ -29,8 +29,8 @@ func TestTextRoundTrip(t *testing.T) {
 }
 
 // Texts are read eight bytes at once while they are ASCII.
-func TestLatinAtEachPlace(t *testing.T) {
-	inside(t, func(i *Isolate) {
+func TestLatin1AtEachOffset(t *testing.T) {
+	withIsolate(t, func(i *Isolate) {
 		for n := range 18 {
 			s := strings.Repeat("x", n) + "éÿ" + strings.Repeat("y", 17-n)
 			v := i.String(s)
@@ -43,7 +43,7 @@ func TestLatinAtEachPlace(t *testing.T) {
 }
 
 func TestInvalidTextIsReplaced(t *testing.T) {
-	inside(t, func(i *Isolate) {
+	withIsolate(t, func(i *Isolate) {
 		for _, s := range []string{"\xff", "a\xc3", "\xf4\x90\x80\x80", "\xc0\x80"} {
 			v := i.String(s)
 			got, _ := i.Text(v)
@@ -61,7 +61,7 @@ func FuzzText(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		inside(t, func(i *Isolate) {
+		withIsolate(t, func(i *Isolate) {
 			v := i.StringOf(in)
 			once, ok := i.Text(v)
 			if !ok {
@@ -87,7 +87,7 @@ func FuzzJSON(f *testing.F) {
 		f.Add([]byte(s))
 	}
 	f.Fuzz(func(t *testing.T, in []byte) {
-		inside(t, func(i *Isolate) {
+		withIsolate(t, func(i *Isolate) {
 			v := i.ParseJSON(in, "<fuzz>")
 			if v.IsException() {
 				i.DropException()

@@ -18,7 +18,7 @@ const (
 )
 
 // formatText is the C format "%s", so that a message is never used as a format.
-var formatText = static.cstring("%s")
+var formatText = static.allocCString("%s")
 
 // Throw makes an error and sets it as the pending exception. The engine keeps at most 255 bytes of
 // the message, as CCF's does.

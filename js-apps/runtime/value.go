@@ -13,15 +13,15 @@ type Value lib.TJSValue
 
 // Constants of the language.
 var (
-	Undefined = tagged(lib.EJS_TAG_UNDEFINED, 0)
-	Null      = tagged(lib.EJS_TAG_NULL, 0)
-	True      = tagged(lib.EJS_TAG_BOOL, 1)
-	False     = tagged(lib.EJS_TAG_BOOL, 0)
+	Undefined = taggedValue(lib.EJS_TAG_UNDEFINED, 0)
+	Null      = taggedValue(lib.EJS_TAG_NULL, 0)
+	True      = taggedValue(lib.EJS_TAG_BOOL, 1)
+	False     = taggedValue(lib.EJS_TAG_BOOL, 0)
 	// Exception means that an exception is pending; see Isolate.Exception.
-	Exception = tagged(lib.EJS_TAG_EXCEPTION, 0)
+	Exception = taggedValue(lib.EJS_TAG_EXCEPTION, 0)
 )
 
-func tagged(tag int64, bits uint64) Value {
+func taggedValue(tag int64, bits uint64) Value {
 	return Value{Fu: lib.TJSValueUnion{Fuint641: bits}, Ftag: tag}
 }
 
@@ -34,10 +34,10 @@ func Bool(b bool) Value {
 }
 
 // Int returns a number that the engine holds as an integer.
-func Int(n int32) Value { return tagged(lib.EJS_TAG_INT, uint64(uint32(n))) }
+func Int(n int32) Value { return taggedValue(lib.EJS_TAG_INT, uint64(uint32(n))) }
 
 // Float returns a number.
-func Float(f float64) Value { return tagged(lib.EJS_TAG_FLOAT64, math.Float64bits(f)) }
+func Float(f float64) Value { return taggedValue(lib.EJS_TAG_FLOAT64, math.Float64bits(f)) }
 
 // Int64 returns a number, held as an integer if it fits.
 func Int64(n int64) Value {
@@ -51,7 +51,7 @@ func (v Value) tag() int32 { return int32(v.Ftag) }
 
 func (v Value) ptr() uintptr { return uintptr(v.Fu.Fuint641) }
 
-func (v Value) counted() bool { return v.tag() < 0 && v.tag() >= lib.EJS_TAG_FIRST }
+func (v Value) isRefCounted() bool { return v.tag() < 0 && v.tag() >= lib.EJS_TAG_FIRST }
 
 // IsUndefined reports undefined.
 func (v Value) IsUndefined() bool { return v.tag() == lib.EJS_TAG_UNDEFINED }
@@ -88,18 +88,18 @@ func (v Value) isUnset() bool { return v.tag() == lib.EJS_TAG_UNINITIALIZED }
 
 // Dup adds a count.
 func Dup(v Value) Value {
-	if v.counted() {
-		*at[int32](v.ptr() - 4)++
+	if v.isRefCounted() {
+		*ptrAt[int32](v.ptr() - 4)++
 	}
 	return v
 }
 
 // Free returns a count.
 func (i *Isolate) Free(v Value) {
-	if !v.counted() {
+	if !v.isRefCounted() {
 		return
 	}
-	if count := at[int32](v.ptr() - 4); *count > 1 {
+	if count := ptrAt[int32](v.ptr() - 4); *count > 1 {
 		*count--
 		return
 	}
@@ -157,7 +157,7 @@ func (i *Isolate) ToInt64(v Value) (n int64, ok bool) {
 	p := i.tls.Alloc(16)
 	defer i.tls.Free(16)
 	ok = lib.XJS_ToInt64(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *at[int64](p), ok
+	return *ptrAt[int64](p), ok
 }
 
 // ToInt32 converts modulo 2^32; !ok means that an exception is pending.
@@ -168,5 +168,5 @@ func (i *Isolate) ToInt32(v Value) (n int32, ok bool) {
 	p := i.tls.Alloc(16)
 	defer i.tls.Free(16)
 	ok = lib.XJS_ToInt32(i.tls, i.ctx, p, lib.TJSValue(v)) == 0
-	return *at[int32](p), ok
+	return *ptrAt[int32](p), ok
 }

@@ -13,13 +13,13 @@ import (
 // Times of the watchdog: it first acts this long after the deadline, and then at this interval. The
 // first gives a script that ends by itself the chance to do so, even with a limit of 0.
 const (
-	watchGrace  = 10 * time.Millisecond
-	watchPeriod = 2 * time.Millisecond
+	interruptGrace    = 10 * time.Millisecond
+	interruptInterval = 2 * time.Millisecond
 	// This long after the deadline, and after this many attempts, it takes the memory away. The
 	// time alone could not tell an engine that never checks from one that a busy machine did not
 	// run.
-	takeGrace = time.Second
-	takePokes = 20
+	revokeGrace               = time.Second
+	minInterruptsBeforeRevoke = 20
 )
 
 // watchdog makes an overdue engine check the time at its next branch or call. Otherwise it would
@@ -30,80 +30,82 @@ const (
 // example, runs for ever without using heap. So in the end the watchdog takes the engine's memory
 // away. The engine's next step is then a fault, which Run recovers.
 type watchdog struct {
-	mu    sync.Mutex
-	timer *time.Timer
-	i     *Isolate // the watched one; nil for none
+	mu      sync.Mutex
+	timer   *time.Timer
+	isolate *Isolate // the watched one; nil for none
 	// Readings of package clock: the script's deadline, and when the timer fires (0 for never).
 	// The timer outlasts a script, since setting it for each one would read the clock.
-	deadline, fires time.Duration
-	pokes           int
+	deadline, firesAt time.Duration
+	interrupts        int
 	// overdue makes each poll of the engine check the time.
 	overdue atomic.Bool
-	// memory says which side uses the arena now.
-	memory atomic.Int32
+	// memoryState says which side uses the arena now.
+	memoryState atomic.Int32
 }
 
 // Values of memory.
 const (
-	ofEngine = iota
-	held     // a host function needs it to stay
-	taken
+	memoryRevocable = iota
+	memoryPinned    // a host function needs it to stay
+	memoryRevoked
 )
 
-func (w *watchdog) arm(i *Isolate, now, limit time.Duration) {
+func (w *watchdog) arm(i *Isolate, now, timeout time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.i, w.pokes = i, 0
+	w.isolate, w.interrupts = i, 0
 	w.overdue.Store(false)
-	w.deadline = now + min(limit, 1<<62) // a huge limit must not overflow
-	if first := w.deadline + watchGrace; w.fires == 0 || w.fires > first {
-		w.schedule(now, first)
+	w.deadline = now + min(timeout, 1<<62) // a huge limit must not overflow
+	if first := w.deadline + interruptGrace; w.firesAt == 0 || w.firesAt > first {
+		w.setTimer(now, first)
 	}
 }
 
-func (w *watchdog) schedule(now, fires time.Duration) {
-	w.fires = fires
+func (w *watchdog) setTimer(now, firesAt time.Duration) {
+	w.firesAt = firesAt
 	if w.timer == nil {
-		w.timer = time.AfterFunc(fires-now, w.poke)
+		w.timer = time.AfterFunc(firesAt-now, w.onTimer)
 		return
 	}
-	w.timer.Reset(fires - now)
+	w.timer.Reset(firesAt - now)
 }
 
-func (w *watchdog) poke() {
+func (w *watchdog) onTimer() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.fires = 0
-	if w.i == nil {
+	w.firesAt = 0
+	if w.isolate == nil {
 		return
 	}
 	now := clock.Now()
-	if first := w.deadline + watchGrace; now < first { // the timer was set for an earlier script
-		w.schedule(now, first)
+	// the timer was set for an earlier script
+	if first := w.deadline + interruptGrace; now < first {
+		w.setTimer(now, first)
 		return
 	}
-	if w.pokes++; w.pokes > takePokes && now > w.deadline+grace() &&
-		w.memory.CompareAndSwap(ofEngine, taken) {
-		w.i.arena.take()
-		w.i = nil
+	if w.interrupts++; w.interrupts > minInterruptsBeforeRevoke &&
+		now > w.deadline+overdueGrace() &&
+		w.memoryState.CompareAndSwap(memoryRevocable, memoryRevoked) {
+		w.isolate.arena.revokeMemory()
+		w.isolate = nil
 		return
 	}
 	w.overdue.Store(true)
-	at[lib.TJSContext](w.i.ctx).Finterrupt_counter = 0
-	w.schedule(now, now+watchPeriod)
+	ptrAt[lib.TJSContext](w.isolate.ctx).Finterrupt_counter = 0
+	w.setTimer(now, now+interruptInterval)
 }
 
 // disarm returns once the watchdog can no longer affect the isolate. It reports whether the memory
 // was taken away.
-func (w *watchdog) disarm() (took bool) {
+func (w *watchdog) disarm() (revoked bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.i = nil
-	return w.memory.Load() == taken
+	w.isolate = nil
+	return w.memoryState.Load() == memoryRevoked
 }
 
-// stop ends the timer, which would keep a closed isolate from being collected.
-func (w *watchdog) stop() {
+// stopTimer ends the timer, which would keep a closed isolate from being collected.
+func (w *watchdog) stopTimer() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	if w.timer != nil {
@@ -111,45 +113,47 @@ func (w *watchdog) stop() {
 	}
 }
 
-// stuck is set if memory cannot be taken away.
-var stuck atomic.Pointer[stuckPolicy]
+// activeStuckPolicy is set if memory cannot be taken away.
+var activeStuckPolicy atomic.Pointer[stuckPolicy]
 
 type stuckPolicy struct {
 	grace time.Duration
-	end   func()
+	exit  func()
 }
 
 // WhenStuck sets a function for a script that does not end, instead of taking its memory away. In
 // an enclave mprotect has no effect and there are no faults, so the script would run for ever: end
 // must end the process. It is called when the script is overdue by grace, which must be far more
 // than a busy node keeps a harmless script from running.
-func WhenStuck(grace time.Duration, end func()) { stuck.Store(&stuckPolicy{grace, end}) }
-
-// grace returns how long after its deadline a script loses its memory, or counts as stuck.
-func grace() time.Duration {
-	if s := stuck.Load(); s != nil {
-		return s.grace
-	}
-	return takeGrace
+func WhenStuck(grace time.Duration, exit func()) {
+	activeStuckPolicy.Store(&stuckPolicy{grace, exit})
 }
 
-// take makes the engine's next step a fault.
-func (a *arena) take() {
-	if s := stuck.Load(); s != nil {
-		s.end()
+// overdueGrace returns how long after its deadline a script loses its memory, or counts as stuck.
+func overdueGrace() time.Duration {
+	if s := activeStuckPolicy.Load(); s != nil {
+		return s.grace
+	}
+	return revokeGrace
+}
+
+// revokeMemory makes the engine's next step a fault.
+func (a *arena) revokeMemory() {
+	if s := activeStuckPolicy.Load(); s != nil {
+		s.exit()
 		return
 	}
-	a.forbid()
+	a.protectAll()
 }
 
 // Hold keeps the memory of an overdue script until Release. Host functions call it before they pass
 // that memory to code with locks, since a fault would leave these locked. No script may run
 // meanwhile.
 func (i *Isolate) Hold() {
-	if !i.watch.memory.CompareAndSwap(ofEngine, held) {
+	if !i.watchdog.memoryState.CompareAndSwap(memoryRevocable, memoryPinned) {
 		panic(ErrOverdue) // for Run
 	}
 }
 
 // Release ends Hold.
-func (i *Isolate) Release() { i.watch.memory.Store(ofEngine) }
+func (i *Isolate) Release() { i.watchdog.memoryState.Store(memoryRevocable) }

@@ -9,14 +9,14 @@ import (
 
 // The timer outlasts a script. It must not act early on the next one, nor be late for it.
 func TestTheWatchdogTimerFollowsTheCurrentDeadline(t *testing.T) {
-	i := isolate(t)
-	w, now := &i.watch, clock.Now()
+	i := newTestIsolate(t)
+	w, now := &i.watchdog, clock.Now()
 	state := func() (fires time.Duration, pokes int) {
 		w.mu.Lock()
 		defer w.mu.Unlock()
-		return w.fires - now - watchGrace, w.pokes
+		return w.firesAt - now - interruptGrace, w.interrupts
 	}
-	w.poke() // as if the timer of the isolate's creation had fired
+	w.onTimer() // as if the timer of the isolate's creation had fired
 	for _, c := range []struct{ limit, fires time.Duration }{
 		{2 * time.Hour, 2 * time.Hour}, {time.Hour, time.Hour}, {3 * time.Hour, time.Hour},
 	} {
@@ -26,7 +26,7 @@ func TestTheWatchdogTimerFollowsTheCurrentDeadline(t *testing.T) {
 			t.Errorf("with a limit of %s the timer fires after %s, want %s", c.limit, fires, c.fires)
 		}
 	}
-	w.poke()
+	w.onTimer()
 	if fires, pokes := state(); fires != 3*time.Hour || pokes != 0 {
 		t.Errorf("after an early timer: %d pokes, and the next timer after %s", pokes, fires)
 	}

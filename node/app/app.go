@@ -49,18 +49,18 @@ func Build(build func(*App) error) native.Build {
 		if err := build(a); err != nil {
 			return nil, err
 		}
-		return a.finish()
+		return a.compileEndpoints()
 	}
 }
 
 // App collects the parts of an application while its build function runs.
 type App struct {
-	host      native.Host
-	info      frontend.Info
-	endpoints []*endpoint
-	dynamic   frontend.Dynamic
-	genesis   func(constitution string) ledger.Digest
-	errs      []error
+	host          native.Host
+	info          frontend.Info
+	endpoints     []*endpoint
+	dynamic       frontend.Dynamic
+	genesisClaims func(constitution string) ledger.Digest
+	errs          []error
 }
 
 // Info heads the OpenAPI document at GET /app/api.
@@ -76,10 +76,10 @@ type Handler func(*Ctx) error
 // faulty endpoint, for example one whose path is already registered, makes the start of the node
 // fail with an explanation.
 func (a *App) Handle(method, path string, h Handler, opts ...Option) {
-	a.add(&endpoint{method: method, path: path, handler: h}, opts)
+	a.addEndpoint(&endpoint{method: method, path: path, handler: h}, opts)
 }
 
-func (a *App) add(e *endpoint, opts []Option) {
+func (a *App) addEndpoint(e *endpoint, opts []Option) {
 	for _, o := range opts {
 		o(e)
 	}
@@ -97,18 +97,18 @@ func (a *App) Dynamic(d frontend.Dynamic) { a.dynamic = d }
 // GenesisClaims binds a claims digest to the first transaction of a service that a node with this
 // application founds, as Ctx.SetClaims does for other transactions. The receipt then proves with
 // what the service began.
-func (a *App) GenesisClaims(f func(constitution string) ledger.Digest) { a.genesis = f }
+func (a *App) GenesisClaims(f func(constitution string) ledger.Digest) { a.genesisClaims = f }
 
-// finish checks everything, so that one start reports all mistakes.
-func (a *App) finish() (*native.App, error) {
-	out := &native.App{Info: a.info, Dynamic: a.dynamic, Genesis: a.genesis}
+// compileEndpoints checks everything, so that one start reports all mistakes.
+func (a *App) compileEndpoints() (*native.App, error) {
+	out := &native.App{Info: a.info, Dynamic: a.dynamic, Genesis: a.genesisClaims}
 	known := map[string]bool{}
 	for _, e := range a.endpoints {
-		f, err := e.compile(a.host)
-		if where := e.method + " " + e.path; known[where] {
+		f, err := e.toFrontend(a.host)
+		if endpointName := e.method + " " + e.path; known[endpointName] {
 			err = errors.Join(err, errors.New("is registered twice: remove one of them"))
 		} else {
-			known[where] = true
+			known[endpointName] = true
 		}
 		if err != nil {
 			a.errs = append(a.errs, fmt.Errorf("endpoint %s %s: %w", e.method, e.path, err))

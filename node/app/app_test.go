@@ -15,8 +15,8 @@ import (
 
 var open = Auth(NoAuth)
 
-// TestMistakesAreToldAtOnce: one start reports all of them, each with advice.
-func TestMistakesAreToldAtOnce(t *testing.T) {
+// TestBuildReportsAllEndpointErrors: one start reports all of them, each with advice.
+func TestBuildReportsAllEndpointErrors(t *testing.T) {
 	type bad struct {
 		X []string `query:"x"`
 	}
@@ -37,7 +37,7 @@ func TestMistakesAreToldAtOnce(t *testing.T) {
 		JSON(a, "GET", "/l", func(*Ctx, bad) (None, error) { return None{}, nil }, open)
 		a.Handle("GET", "/m", ok, open, MaxBody(-1))
 		return nil
-	})(host(slog.Default()))
+	})(newTestHost(slog.Default()))
 	if err == nil {
 		t.Fatal("taken")
 	}
@@ -59,7 +59,7 @@ func TestMistakesAreToldAtOnce(t *testing.T) {
 	cause := errors.New("no such file")
 	if _, err := Build(func(*App) error {
 		return cause
-	})(host(slog.Default())); !errors.Is(err, cause) {
+	})(newTestHost(slog.Default())); !errors.Is(err, cause) {
 		t.Errorf("%v", err)
 	}
 }
@@ -76,7 +76,7 @@ type note struct {
 }
 
 func TestTypedEndpoints(t *testing.T) {
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		JSON(a, "PUT", "/notes/{id}", func(_ *Ctx, n note) (string, error) {
 			b, err := json.Marshal(n)
 			return fmt.Sprintf("%d %v %v %s %s", n.ID, n.Loud != nil && *n.Loud,
@@ -141,7 +141,7 @@ func TestTypedEndpoints(t *testing.T) {
 }
 
 func TestBodiesAreLimited(t *testing.T) {
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/x", func(c *Ctx) error {
 			return c.Text(200, fmt.Sprint(len(c.Body())))
 		}, open, MaxBody(3))
@@ -163,7 +163,7 @@ func TestCustomPolicies(t *testing.T) {
 		}
 		return &Caller{ID: "guest", Extra: 40}, nil
 	})
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("GET", "/x", func(c *Ctx) error {
 			return c.Text(200, fmt.Sprintf("%s %s %v", c.Caller().Policy,
 				c.Caller().ID, c.Caller().Extra))
@@ -188,35 +188,39 @@ func TestCustomPolicies(t *testing.T) {
 	}
 }
 
-// told is one call of a commit callback.
-type told struct {
+// commitOutcome is one call of a commit callback.
+type commitOutcome struct {
 	id        ledger.TxID
 	committed bool
 }
 
 func TestCommitCallbacks(t *testing.T) {
-	calls := make(chan told, 16)
+	calls := make(chan commitOutcome, 16)
 	count := NewMap("count", String, Uint64)
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/count/{how}", func(c *Ctx) error {
 			n, _, err := count.Get(c, "n")
 			if err != nil {
 				return err
 			}
-			c.OnCommit(func(id ledger.TxID, committed bool) { calls <- told{id, committed} })
+			c.OnCommit(func(id ledger.TxID, committed bool) {
+				calls <- commitOutcome{id, committed}
+			})
 			switch c.Param("how") {
 			case "refused":
 				count.Put(c, "n", n+1)
 				return Errorf(409, "Conflict", "no")
 			case "panics":
 				c.OnCommit(func(ledger.TxID, bool) { panic("oh") })
-				c.OnCommit(func(id ledger.TxID, committed bool) { calls <- told{id, committed} })
+				c.OnCommit(func(id ledger.TxID, committed bool) {
+					calls <- commitOutcome{id, committed}
+				})
 			}
 			return count.Put(c, "n", n+1)
 		}, open)
 		return nil
 	})
-	next := func() told {
+	next := func() commitOutcome {
 		t.Helper()
 		select {
 		case c := <-calls:
@@ -224,7 +228,7 @@ func TestCommitCallbacks(t *testing.T) {
 		case <-time.After(10 * time.Second):
 			t.Fatal("nobody is told")
 		}
-		return told{}
+		return commitOutcome{}
 	}
 	w.ledger.conflicts = 3 // runs that are repeated make no calls
 	w.call("POST", "/count/up", "")
@@ -235,12 +239,12 @@ func TestCommitCallbacks(t *testing.T) {
 		t.Fatal("told before the commit")
 	}
 	w.ledger.decide(3, false)
-	fixture.Equal(t, next(), told{ledger.TxID{View: 2, Seqno: 3}, false}, "rolled back")
+	fixture.Equal(t, next(), commitOutcome{ledger.TxID{View: 2, Seqno: 3}, false}, "rolled back")
 	w.ledger.decide(1, true)
-	fixture.Equal(t, next(), told{ledger.TxID{View: 2, Seqno: 1}, true}, "committed")
+	fixture.Equal(t, next(), commitOutcome{ledger.TxID{View: 2, Seqno: 1}, true}, "committed")
 	w.ledger.decide(2, true)
 	for range 2 { // a panic in one callback does not prevent the next
-		fixture.Equal(t, next(), told{ledger.TxID{View: 2, Seqno: 2}, true}, "committed")
+		fixture.Equal(t, next(), commitOutcome{ledger.TxID{View: 2, Seqno: 2}, true}, "committed")
 	}
 	if len(calls) > 0 {
 		t.Errorf("told twice: %v", <-calls)

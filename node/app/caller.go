@@ -10,9 +10,9 @@ import (
 
 // Policy is one way to authenticate.
 type Policy struct {
-	name   string
-	all    []Policy
-	decide func(*Ctx) (*Caller, error)
+	name         string
+	all          []Policy
+	authenticate func(*Ctx) (*Caller, error)
 }
 
 // Policies of the node. Trust rests on the exact certificate, or the issuer's keys, that members
@@ -34,7 +34,7 @@ func AllOf(policies ...Policy) Policy { return Policy{all: policies} }
 // Custom is the application's own policy. decide returns the caller, or Deny. The name appears in
 // the details of a 401.
 func Custom(name string, decide func(*Ctx) (*Caller, error)) Policy {
-	return Policy{name: name, decide: decide}
+	return Policy{name: name, authenticate: decide}
 }
 
 // Deny returns a refusal of a custom policy. The next policy of the endpoint is then tried. If none
@@ -65,7 +65,7 @@ type Token struct {
 	Header, Payload json.RawMessage
 }
 
-func callerOf(id *frontend.Identity) *Caller {
+func identityToCaller(id *frontend.Identity) *Caller {
 	if id == nil {
 		return nil
 	}
@@ -73,7 +73,8 @@ func callerOf(id *frontend.Identity) *Caller {
 		return c
 	}
 	c := &Caller{
-		Policy: id.Policy, ID: id.ID, Data: sorted(id.Data), CertPEM: id.CertPEM, Names: id.Names,
+		Policy: id.Policy, ID: id.ID, Data: canonicalJSON(id.Data), CertPEM: id.CertPEM,
+		Names: id.Names,
 	}
 	if id.JWT != nil {
 		c.JWT = &Token{id.JWT.KeyIssuer, id.JWT.Header, id.JWT.Payload}
@@ -85,29 +86,29 @@ func callerOf(id *frontend.Identity) *Caller {
 		if c.Each == nil {
 			c.Each = map[string]*Caller{}
 		}
-		c.Each[name] = callerOf(id.Each[name])
+		c.Each[name] = identityToCaller(id.Each[name])
 	}
 	return c
 }
 
-// sorted returns JSON of the tables in the form that a node gives to handlers and scripts
+// canonicalJSON returns JSON of the tables in the form that a node gives to handlers and scripts
 // (docs/spec/javascript.md, The request).
-func sorted(data []byte) []byte {
+func canonicalJSON(data []byte) []byte {
 	if canonical, err := jsondoc.Canonical(data); len(data) > 0 && err == nil {
 		return canonical
 	}
 	return data
 }
 
-// compile turns a policy into the node's form.
-func (p Policy) compile(e *endpoint) (frontend.Policy, error) {
+// toFrontend turns a policy into the node's form.
+func (p Policy) toFrontend(e *endpoint) (frontend.Policy, error) {
 	switch {
-	case p.decide != nil && p.name != "":
-		return custom{p, e}, nil
+	case p.authenticate != nil && p.name != "":
+		return customPolicy{p, e}, nil
 	case len(p.all) > 0:
 		var parts []frontend.Policy
 		for _, part := range p.all {
-			f, err := part.compile(e)
+			f, err := part.toFrontend(e)
 			if err != nil {
 				return nil, err
 			}
@@ -122,20 +123,20 @@ func (p Policy) compile(e *endpoint) (frontend.Policy, error) {
 	return f, nil
 }
 
-// custom is a policy of the application.
-type custom struct {
+// customPolicy is a policy of the application.
+type customPolicy struct {
 	Policy
 	endpoint *endpoint
 }
 
 // Name implements frontend.Policy.
-func (p custom) Name() string { return p.name }
+func (p customPolicy) Name() string { return p.name }
 
 // Authenticate implements frontend.Policy.
-func (p custom) Authenticate(fc *frontend.Context) (*frontend.Identity, error) {
+func (p customPolicy) Authenticate(fc *frontend.Context) (*frontend.Identity, error) {
 	c := &Ctx{fc: fc, host: p.endpoint.host, endpoint: p.endpoint}
-	defer c.release()
-	caller, err := p.decide(c)
+	defer c.releasePastTxs()
+	caller, err := p.authenticate(c)
 	if err != nil {
 		return nil, err
 	}
@@ -147,7 +148,7 @@ func (p custom) Authenticate(fc *frontend.Context) (*frontend.Identity, error) {
 }
 
 // Challenge implements frontend.Policy.
-func (custom) Challenge() string { return "" }
+func (customPolicy) Challenge() string { return "" }
 
 // Security implements frontend.Policy: OpenAPI has no scheme for an application's own checks.
-func (custom) Security() *frontend.SecurityScheme { return nil }
+func (customPolicy) Security() *frontend.SecurityScheme { return nil }

@@ -35,36 +35,38 @@ var (
 			}
 			return []byte{0}, nil
 		},
-		func(b []byte) (bool, error) { return len(b) == 1 && b[0] == 1, size(b, 1) },
+		func(b []byte) (bool, error) { return len(b) == 1 && b[0] == 1, checkLength(b, 1) },
 	}
 )
 
 // Codecs of numbers: little-endian, as many bytes as the type has. Such keys are not sorted by
 // value.
 var (
-	Uint8   = number[uint8](1)  // uint8
-	Uint16  = number[uint16](2) // uint16
-	Uint32  = number[uint32](4) // uint32
-	Uint64  = number[uint64](8) // uint64, a BigInt in JavaScript
-	Int8    = number[int8](1)   // int8
-	Int16   = number[int16](2)  // int16
-	Int32   = number[int32](4)  // int32
-	Int64   = number[int64](8)  // int64, a BigInt in JavaScript
-	Float32 = fixed(4, func(v float32) uint64 {
+	Uint8   = integerCodec[uint8](1)  // uint8
+	Uint16  = integerCodec[uint16](2) // uint16
+	Uint32  = integerCodec[uint32](4) // uint32
+	Uint64  = integerCodec[uint64](8) // uint64, a BigInt in JavaScript
+	Int8    = integerCodec[int8](1)   // int8
+	Int16   = integerCodec[int16](2)  // int16
+	Int32   = integerCodec[int32](4)  // int32
+	Int64   = integerCodec[int64](8)  // int64, a BigInt in JavaScript
+	Float32 = fixedWidthCodec(4, func(v float32) uint64 {
 		return uint64(math.Float32bits(v))
 	}, func(u uint64) float32 { return math.Float32frombits(uint32(u)) })
-	Float64 = fixed(8, math.Float64bits, math.Float64frombits)
+	Float64 = fixedWidthCodec(8, math.Float64bits, math.Float64frombits)
 )
 
 type integer interface {
 	~uint8 | ~uint16 | ~uint32 | ~uint64 | ~int8 | ~int16 | ~int32 | ~int64
 }
 
-func number[T integer](width int) Codec[T] {
-	return fixed(width, func(v T) uint64 { return uint64(v) }, func(u uint64) T { return T(u) })
+func integerCodec[T integer](width int) Codec[T] {
+	return fixedWidthCodec(width, func(v T) uint64 { return uint64(v) }, func(u uint64) T {
+		return T(u)
+	})
 }
 
-func fixed[T any](width int, to func(T) uint64, from func(uint64) T) Codec[T] {
+func fixedWidthCodec[T any](width int, to func(T) uint64, from func(uint64) T) Codec[T] {
 	return Codec[T]{
 		func(v T) ([]byte, error) {
 			return binary.LittleEndian.AppendUint64(nil, to(v))[:width], nil
@@ -72,12 +74,12 @@ func fixed[T any](width int, to func(T) uint64, from func(uint64) T) Codec[T] {
 		func(b []byte) (T, error) {
 			var wide [8]byte
 			copy(wide[:], b)
-			return from(binary.LittleEndian.Uint64(wide[:])), size(b, width)
+			return from(binary.LittleEndian.Uint64(wide[:])), checkLength(b, width)
 		},
 	}
 }
 
-func size(b []byte, want int) error {
+func checkLength(b []byte, want int) error {
 	if len(b) != want {
 		return fmt.Errorf("%d bytes, want %d", len(b), want)
 	}

@@ -15,16 +15,16 @@ import (
 // Ctx is one run of a handler: the request, its transaction, and the answer so far. Only the
 // handler's goroutine may use it, and only during the run.
 type Ctx struct {
-	fc       *frontend.Context
-	host     *native.Host
-	endpoint *endpoint
-	caller   *Caller
-	past     *Past
-	opened   []*Past // those in use, released after the run
-	onCommit []func(ledger.TxID, bool)
-	onLocal  func(ledger.TxID) error
-	over     bool   // the transaction was sequenced
-	later    *kv.Tx // for reads after that, nil while there are none
+	fc             *frontend.Context
+	host           *native.Host
+	endpoint       *endpoint
+	caller         *Caller
+	past           *Past
+	openPast       []*Past // those in use, released after the run
+	onCommit       []func(ledger.TxID, bool)
+	onLocalCommit  func(ledger.TxID) error
+	sequenced      bool   // the transaction was sequenced
+	postSequenceTx *kv.Tx // for reads after that, nil while there are none
 }
 
 // Context returns a context that ends when the client disconnects or the node stops.
@@ -104,7 +104,7 @@ func (c *Ctx) OnCommit(f func(id ledger.TxID, committed bool)) {
 // still be rolled back. If f fails, the answer is a 500 that names the transaction. f is not called
 // for a run that was repeated, whose writes do not count, or that used no map. Only the last f
 // counts.
-func (c *Ctx) OnLocalCommit(f func(id ledger.TxID) error) { c.onLocal = f }
+func (c *Ctx) OnLocalCommit(f func(id ledger.TxID) error) { c.onLocalCommit = f }
 
 // Caller returns the authenticated caller, nil for endpoints without policies.
 func (c *Ctx) Caller() *Caller { return c.caller }
@@ -131,46 +131,46 @@ func (c *Ctx) COSESignatures() (issuer, subject string) { return c.host.COSE() }
 // them. Others do not need it.
 func (c *Ctx) Frontend() *frontend.Context { return c.fc }
 
-// table implements Tx with the request's own transaction.
-func (c *Ctx) table(name string) (*kv.Map, error) {
-	if err := readable(name); err != nil {
+// openTable implements Tx with the request's own transaction.
+func (c *Ctx) openTable(name string) (*kv.Map, error) {
+	if err := checkNameReadable(name); err != nil {
 		return nil, err
 	}
-	if !c.over {
+	if !c.sequenced {
 		return c.fc.Tx().Map(name), nil
 	}
-	if c.later == nil {
-		c.later = c.fc.Ledger().Begin()
+	if c.postSequenceTx == nil {
+		c.postSequenceTx = c.fc.Ledger().Begin()
 	}
-	return c.later.Map(name), nil
+	return c.postSequenceTx.Map(name), nil
 }
 
-// writable implements Tx.
-func (c *Ctx) writable(name string) error {
-	if c.over {
+// checkWritable implements Tx.
+func (c *Ctx) checkWritable(name string) error {
+	if c.sequenced {
 		return errf("map %q: the transaction is over: write in the handler, not in what it has called after the commit", name)
 	}
 	if c.endpoint.mode != frontend.ReadWrite {
 		return errf("map %q is read-only here: declare the endpoint app.ReadWrite() to write", name)
 	}
-	return writable(name)
+	return checkNameWritable(name)
 }
 
-func (c *Ctx) release() {
-	for _, p := range c.opened {
+func (c *Ctx) releasePastTxs() {
+	for _, p := range c.openPast {
 		p.tx.Release()
 	}
 }
 
-// run is the frontend.Endpoint.Handler of an endpoint.
-func (e *endpoint) run(host *native.Host, fc *frontend.Context) error {
+// serveRequest is the frontend.Endpoint.Handler of an endpoint.
+func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 	if e.maxBody > 0 && len(fc.Req.Body) > e.maxBody {
 		return Errorf(http.StatusRequestEntityTooLarge, frontend.CodeRequestBodyTooLarge,
 			"The body has %d bytes; %s %s takes at most %d.", len(fc.Req.Body),
 			e.method, e.path, e.maxBody)
 	}
-	c := &Ctx{fc: fc, host: host, endpoint: e, caller: callerOf(fc.Caller)}
-	defer c.release()
+	c := &Ctx{fc: fc, host: host, endpoint: e, caller: identityToCaller(fc.Caller)}
+	defer c.releasePastTxs()
 	if e.mode == frontend.Historical {
 		text, _ := fc.Req.Lookup(history.TxIDHeader)
 		t, err := history.Query(fc, host.Historical, text)
@@ -180,62 +180,63 @@ func (e *endpoint) run(host *native.Host, fc *frontend.Context) error {
 		c.past = &Past{t: t, c: c}
 	}
 	err := e.handler(c)
-	c.watch() // for every answer: with ApplyWrites any may have a transaction
+	c.registerCommitCallbacks() // for every answer: with ApplyWrites any may have a transaction
 	if errors.Is(err, ErrAnswered) {
 		return nil
 	}
 	return err
 }
 
-// watch arranges the calls of OnCommit and OnLocalCommit for when the transaction has an id.
-func (c *Ctx) watch() {
-	if len(c.onCommit) == 0 && c.onLocal == nil {
+// registerCommitCallbacks arranges the calls of OnCommit and OnLocalCommit for when the transaction
+// has an id.
+func (c *Ctx) registerCommitCallbacks() {
+	if len(c.onCommit) == 0 && c.onLocalCommit == nil {
 		return
 	}
 	c.fc.OnLocalCommit(func(id ledger.TxID) error {
-		c.over = true
-		err := c.tell(id)
+		c.sequenced = true
+		err := c.runOnLocalCommit(id)
 		if len(c.onCommit) > 0 {
-			c.follow(id)
+			c.startCommitWaiter(id)
 		}
 		return err
 	})
 }
 
-// tell calls the function of OnLocalCommit.
-func (c *Ctx) tell(id ledger.TxID) error {
-	if c.onLocal == nil {
+// runOnLocalCommit calls the function of OnLocalCommit.
+func (c *Ctx) runOnLocalCommit(id ledger.TxID) error {
+	if c.onLocalCommit == nil {
 		return nil
 	}
-	defer c.endLater()
+	defer c.releasePostSequenceTx()
 	err := errors.New("the application's function panicked, the node's log says where")
-	call(c.host.Log, c.where(), func() { err = c.onLocal(id) })
+	callRecovering(c.host.Log, c.endpointName(), func() { err = c.onLocalCommit(id) })
 	if err == nil {
 		err = c.fc.Resp.Check()
 	}
 	return err
 }
 
-func (c *Ctx) endLater() {
-	if c.later != nil {
-		c.later.Release()
-		c.later = nil
+func (c *Ctx) releasePostSequenceTx() {
+	if c.postSequenceTx != nil {
+		c.postSequenceTx.Release()
+		c.postSequenceTx = nil
 	}
 }
 
-func (c *Ctx) where() string { return c.endpoint.method + " " + c.endpoint.path }
+func (c *Ctx) endpointName() string { return c.endpoint.method + " " + c.endpoint.path }
 
-// follow calls the functions of OnCommit.
-func (c *Ctx) follow(id ledger.TxID) {
-	l, log, functions, where := c.fc.Ledger(), c.host.Log, c.onCommit, c.where()
+// startCommitWaiter calls the functions of OnCommit.
+func (c *Ctx) startCommitWaiter(id ledger.TxID) {
+	l, log, functions, endpointName := c.fc.Ledger(), c.host.Log, c.onCommit, c.endpointName()
 	go func() { // ends when the result is final, or the ledger stops
-		defer c.endLater()
+		defer c.releasePostSequenceTx()
 		err := l.WaitCommitted(context.Background(), id)
 		if err != nil && l.TxStatus(id) != "Invalid" {
 			return
 		}
 		for _, f := range functions {
-			call(log, where, func() { f(id, err == nil) })
+			callRecovering(log, endpointName, func() { f(id, err == nil) })
 		}
 	}()
 }

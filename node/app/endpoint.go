@@ -13,41 +13,41 @@ import (
 
 // endpoint is a registered endpoint.
 type endpoint struct {
-	method, path string
-	handler      Handler
-	mode         frontend.Mode
-	policies     []Policy
-	forwarding   frontend.Forwarding
-	redirect     frontend.Redirect
-	slow         time.Duration
-	doc          frontend.Doc
-	hidden       bool
-	maxBody      int
-	after        frontend.After
-	receipt      frontend.ReceiptFormat
-	host         *native.Host
-	broken       error // found during registration
+	method, path        string
+	handler             Handler
+	mode                frontend.Mode
+	policies            []Policy
+	forwarding          frontend.Forwarding
+	redirect            frontend.Redirect
+	extraForwardTimeout time.Duration
+	doc                 frontend.Doc
+	hidden              bool
+	maxBody             int
+	after               frontend.After
+	receipt             frontend.ReceiptFormat
+	host                *native.Host
+	registrationErr     error // found during registration
 }
 
 // verbs are the allowed methods.
 var verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 
-// compile checks the endpoint and turns it into the node's form.
-func (e *endpoint) compile(host native.Host) (frontend.Endpoint, error) {
+// toFrontend checks the endpoint and turns it into the node's form.
+func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	e.host = &host
-	if err := errors.Join(e.check()...); err != nil {
+	if err := errors.Join(e.validate()...); err != nil {
 		return frontend.Endpoint{}, err
 	}
-	e.document()
+	e.documentOptions()
 	f := frontend.Endpoint{
 		Verb: e.method, Path: e.path, Mode: e.mode, Forwarding: e.forwarding, Redirect: e.redirect,
-		Slow:   e.slow,
+		Slow:   e.extraForwardTimeout,
 		Hidden: e.hidden, Doc: &e.doc,
 		After: e.after, Receipt: e.receipt,
-		Handler: func(c *frontend.Context) error { return e.run(e.host, c) },
+		Handler: func(c *frontend.Context) error { return e.serveRequest(e.host, c) },
 	}
 	for _, p := range e.policies {
-		compiled, err := p.compile(e)
+		compiled, err := p.toFrontend(e)
 		if err != nil {
 			return f, err
 		}
@@ -56,7 +56,7 @@ func (e *endpoint) compile(host native.Host) (frontend.Endpoint, error) {
 	return f, nil
 }
 
-func (e *endpoint) check() (errs []error) {
+func (e *endpoint) validate() (errs []error) {
 	refuse := func(wrong bool, format string, args ...any) {
 		if wrong {
 			errs = append(errs, fmt.Errorf(format, args...))
@@ -75,8 +75,8 @@ func (e *endpoint) check() (errs []error) {
 	if _, err := frontend.CompileTemplate(e.path); err != nil {
 		errs = append(errs, err)
 	}
-	if e.broken != nil {
-		errs = append(errs, e.broken)
+	if e.registrationErr != nil {
+		errs = append(errs, e.registrationErr)
 	}
 	return errs
 }

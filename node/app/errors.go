@@ -34,12 +34,13 @@ var ErrAnswered = errors.New("the handler has answered itself")
 
 func errf(format string, args ...any) error { return fmt.Errorf(format, args...) }
 
-// call runs a function of the application outside of a request. It logs a panic, and the node goes
-// on.
-func call(log *slog.Logger, where string, f func()) {
+// callRecovering runs a function of the application outside of a request. It logs a panic, and the
+// node goes on.
+func callRecovering(log *slog.Logger, endpointName string, f func()) {
 	defer func() {
 		if p := recover(); p != nil {
-			log.Error("a commit callback panicked", "endpoint", where, "panic", fmt.Sprint(p),
+			log.Error("a commit callback panicked", "endpoint", endpointName, "panic",
+				fmt.Sprint(p),
 				"stack", frontend.Stack())
 		}
 	}()

@@ -48,38 +48,38 @@ func (p *Past) COSESignature() []byte { return p.t.Cover.COSE }
 // ErrNoReceipt means that a transaction has no COSE receipt, because it is a signature transaction.
 var ErrNoReceipt = receipt.ErrNoCOSE
 
-// table implements Tx.
-func (p *Past) table(name string) (*kv.Map, error) {
-	if err := readable(name); err != nil {
+// openTable implements Tx.
+func (p *Past) openTable(name string) (*kv.Map, error) {
+	if err := checkNameReadable(name); err != nil {
 		return nil, err
 	}
 	if p.tx == nil {
-		if err := p.c.open(p); err != nil {
+		if err := p.c.beginPastTx(p); err != nil {
 			return nil, err
 		}
 	}
 	return p.tx.Map(name), nil
 }
 
-// writable implements Tx.
-func (p *Past) writable(name string) error {
+// checkWritable implements Tx.
+func (p *Past) checkWritable(name string) error {
 	return errf("map %q: the past cannot be written", name)
 }
 
-// maxOpened bounds the past states that one run has open. Each takes some 10 KiB, and a range may
+// maxOpenPast bounds the past states that one run has open. Each takes some 10 KiB, and a range may
 // have 100,000.
-const maxOpened = 64
+const maxOpenPast = 64
 
-// open makes a past state readable. If too many are open, it closes the oldest.
-func (c *Ctx) open(p *Past) (err error) {
+// beginPastTx makes a past state readable. If too many are open, it closes the oldest.
+func (c *Ctx) beginPastTx(p *Past) (err error) {
 	if p.tx, err = p.t.Begin(); err != nil {
 		return err
 	}
-	if len(c.opened) == maxOpened {
-		c.opened[0].tx = nil // not released: the handler may still iterate over it
-		c.opened = slices.Delete(c.opened, 0, 1)
+	if len(c.openPast) == maxOpenPast {
+		c.openPast[0].tx = nil // not released: the handler may still iterate over it
+		c.openPast = slices.Delete(c.openPast, 0, 1)
 	}
-	c.opened = append(c.opened, p)
+	c.openPast = append(c.openPast, p)
 	return nil
 }
 
@@ -109,7 +109,7 @@ func (c *Ctx) Transactions(seqnos ...ledger.Seqno) (list []*Past, ready bool, er
 // fetched. They are kept in memory for this long after the last call.
 func (c *Ctx) Range(first, last ledger.Seqno, keep time.Duration) (list []*Past,
 	ready bool, err error) {
-	txs, err := c.host.Historical.Range(c.handle(first, last), first, last, keep)
+	txs, err := c.host.Historical.Range(c.rangeHandle(first, last), first, last, keep)
 	if err != nil || txs == nil {
 		return nil, false, err
 	}
@@ -120,11 +120,13 @@ func (c *Ctx) Range(first, last ledger.Seqno, keep time.Duration) (list []*Past,
 }
 
 // Forget drops what Range keeps in memory.
-func (c *Ctx) Forget(first, last ledger.Seqno) { c.host.Historical.Drop(c.handle(first, last)) }
+func (c *Ctx) Forget(first, last ledger.Seqno) {
+	c.host.Historical.Drop(c.rangeHandle(first, last))
+}
 
-// handle returns the handle of a range for this endpoint. Bit 63 keeps it apart from the numbers of
-// scripts, which are below 2^53.
-func (c *Ctx) handle(first, last ledger.Seqno) uint64 {
+// rangeHandle returns the handle of a range for this endpoint. Bit 63 keeps it apart from the
+// numbers of scripts, which are below 2^53.
+func (c *Ctx) rangeHandle(first, last ledger.Seqno) uint64 {
 	h := fnv.New64a()
 	fmt.Fprintf(h, "%s|%d|%d", c.endpoint.path, first, last)
 	return h.Sum64() | 1<<63

@@ -12,7 +12,7 @@ import (
 // Map.Writes and Ctx.Writes use the index. The node builds it from the ledger when it starts, in
 // the background.
 func (a *App) Index(maps ...string) {
-	if err := indexable(a.host.Index, maps); err != nil {
+	if err := checkIndexable(a.host.Index, maps); err != nil {
 		a.errs = append(a.errs, err)
 	} else if err := a.host.Index.Watch("the application that is compiled in",
 		maps...); err != nil {
@@ -20,7 +20,7 @@ func (a *App) Index(maps ...string) {
 	}
 }
 
-func indexable(x *index.Index, maps []string) error {
+func checkIndexable(x *index.Index, maps []string) error {
 	for _, name := range maps {
 		if err := bundle.CheckIndexed(name); err != nil {
 			return err
@@ -36,7 +36,7 @@ func indexable(x *index.Index, maps []string) error {
 // stops. They replace the earlier maps of the same name. Without maps the name is removed. GET
 // /node/index/strategies lists the name.
 func (c *Ctx) Index(name string, maps ...string) error {
-	if err := indexable(c.host.Index, maps); err != nil {
+	if err := checkIndexable(c.host.Index, maps); err != nil {
 		return err
 	}
 	return c.host.Index.Install(name, maps...)

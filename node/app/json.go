@@ -27,55 +27,55 @@ type None struct{}
 func JSON[In, Out any](a *App, method, path string, f func(*Ctx, In) (Out, error), opts ...Option) {
 	e := &endpoint{method: method, path: path}
 	in := reflect.TypeFor[In]()
-	bound, err := bind(in)
+	bound, err := newInputBinding(in)
 	if err != nil {
-		e.broken = err
+		e.registrationErr = err
 	}
 	e.handler = func(c *Ctx) error {
 		var v In
-		if err := bound.fill(c, reflect.ValueOf(&v).Elem()); err != nil {
+		if err := bound.decodeRequest(c, reflect.ValueOf(&v).Elem()); err != nil {
 			return err
 		}
 		out, err := f(c, v)
 		if err != nil {
 			return err
 		}
-		return answer(c, out)
+		return respondJSON(c, out)
 	}
-	bound.describe(&e.doc, method, in)
+	bound.describeInput(&e.doc, method, in)
 	describeOutput(&e.doc, reflect.TypeFor[Out]())
-	a.add(e, opts)
+	a.addEndpoint(e, opts)
 }
 
-func answer(c *Ctx, out any) error {
+func respondJSON(c *Ctx, out any) error {
 	v := reflect.ValueOf(out)
-	if _, none := out.(None); none || !v.IsValid() || nilable(v.Kind()) && v.IsNil() {
+	if _, none := out.(None); none || !v.IsValid() || isNilable(v.Kind()) && v.IsNil() {
 		return c.JSON(nil)
 	}
 	return c.JSON(out)
 }
 
-func nilable(k reflect.Kind) bool {
+func isNilable(k reflect.Kind) bool {
 	return k == reflect.Pointer || k == reflect.Slice || k == reflect.Map || k == reflect.Interface
 }
 
-// binding says from where the fields of an input come.
-type binding struct {
+// inputBinding says from where the fields of an input come.
+type inputBinding struct {
 	body       bool // a JSON body is read
-	parameters []parameter
+	parameters []boundParameter
 	required   []string // members of the body
 }
 
-type parameter struct {
-	index    int
-	name     string
-	query    bool // otherwise from the path
-	optional bool
-	of       reflect.Type
+type boundParameter struct {
+	index     int
+	name      string
+	query     bool // otherwise from the path
+	optional  bool
+	valueType reflect.Type
 }
 
-func bind(t reflect.Type) (*binding, error) {
-	b := &binding{body: t.Kind() != reflect.Struct}
+func newInputBinding(t reflect.Type) (*inputBinding, error) {
+	b := &inputBinding{body: t.Kind() != reflect.Struct}
 	if b.body {
 		return b, nil
 	}
@@ -87,7 +87,7 @@ func bind(t reflect.Type) (*binding, error) {
 		query, inQuery := field.Tag.Lookup("query")
 		path, inPath := field.Tag.Lookup("path")
 		if !inQuery && !inPath {
-			if name, required, ok := member(field); ok {
+			if name, required, ok := jsonMemberName(field); ok {
 				b.body = true
 				if required {
 					b.required = append(b.required, name)
@@ -95,11 +95,11 @@ func bind(t reflect.Type) (*binding, error) {
 			}
 			continue
 		}
-		p := parameter{index: i, name: query + path, query: inQuery, of: field.Type}
-		if p.of.Kind() == reflect.Pointer {
-			p.optional, p.of = true, p.of.Elem()
+		p := boundParameter{index: i, name: query + path, query: inQuery, valueType: field.Type}
+		if p.valueType.Kind() == reflect.Pointer {
+			p.optional, p.valueType = true, p.valueType.Elem()
 		}
-		if !simple(p.of.Kind()) || p.name == "" || inQuery && inPath {
+		if !isScalarKind(p.valueType.Kind()) || p.name == "" || inQuery && inPath {
 			return b, fmt.Errorf("field %s of %s cannot be a parameter: it must be a text, a truth value, a number or a pointer to one, tagged `query:\"name\"` or `path:\"name\"`", field.Name, t)
 		}
 		b.parameters = append(b.parameters, p)
@@ -107,9 +107,9 @@ func bind(t reflect.Type) (*binding, error) {
 	return b, nil
 }
 
-// member returns a field's name as a member of a JSON object. ok is false for fields that JSON
-// leaves out.
-func member(f reflect.StructField) (name string, required, ok bool) {
+// jsonMemberName returns a field's name as a member of a JSON object. ok is false for fields that
+// JSON leaves out.
+func jsonMemberName(f reflect.StructField) (name string, required, ok bool) {
 	tag := f.Tag.Get("json")
 	if tag == "-" || !f.IsExported() {
 		return "", false, false
@@ -123,14 +123,14 @@ func member(f reflect.StructField) (name string, required, ok bool) {
 	return name, !optional, true
 }
 
-func simple(k reflect.Kind) bool {
+func isScalarKind(k reflect.Kind) bool {
 	return k == reflect.String || k == reflect.Bool || k >= reflect.Int && k <= reflect.Uint64 ||
 		k == reflect.Float32 || k == reflect.Float64
 }
 
-func (b *binding) fill(c *Ctx, v reflect.Value) error {
+func (b *inputBinding) decodeRequest(c *Ctx, v reflect.Value) error {
 	if b.body {
-		if err := b.decode(c, v); err != nil {
+		if err := b.decodeBody(c, v); err != nil {
 			return err
 		}
 	}
@@ -149,34 +149,34 @@ func (b *binding) fill(c *Ctx, v reflect.Value) error {
 				"Missing query parameter: %s", p.name)
 		}
 		if p.optional {
-			field.Set(reflect.New(p.of))
+			field.Set(reflect.New(p.valueType))
 			field = field.Elem()
 		}
-		if err := set(field, text); err != nil {
+		if err := parseIntoField(field, text); err != nil {
 			code := CodeInvalidQueryParameter
 			if !p.query {
 				code = frontend.CodeInvalidResourceName
 			}
 			return Errorf(http.StatusBadRequest, code, "Invalid value for %s: %q is not %s", p.name,
-				text, words(p.of.Kind()))
+				text, describeKind(p.valueType.Kind()))
 		}
 	}
 	return nil
 }
 
-func (b *binding) decode(c *Ctx, v reflect.Value) error {
+func (b *inputBinding) decodeBody(c *Ctx, v reflect.Value) error {
 	if err := c.Decode(v.Addr().Interface()); err != nil {
 		return err
 	}
 	if len(b.required) == 0 {
 		return nil
 	}
-	var there map[string]json.RawMessage
-	if err := c.Decode(&there); err != nil {
+	var present map[string]json.RawMessage
+	if err := c.Decode(&present); err != nil {
 		return err
 	}
 	for _, name := range b.required {
-		if _, ok := there[name]; !ok {
+		if _, ok := present[name]; !ok {
 			return Errorf(http.StatusBadRequest, CodeInvalidInput,
 				"At #: key '%s' is missing", name)
 		}
@@ -184,7 +184,7 @@ func (b *binding) decode(c *Ctx, v reflect.Value) error {
 	return nil
 }
 
-func set(field reflect.Value, text string) (err error) {
+func parseIntoField(field reflect.Value, text string) (err error) {
 	switch k := field.Kind(); {
 	case k == reflect.String:
 		field.SetString(text)
@@ -209,7 +209,7 @@ func set(field reflect.Value, text string) (err error) {
 	return err
 }
 
-func words(k reflect.Kind) string {
+func describeKind(k reflect.Kind) string {
 	switch {
 	case k == reflect.Bool:
 		return "true or false"
@@ -221,17 +221,17 @@ func words(k reflect.Kind) string {
 	return "a number"
 }
 
-// describe documents the input.
-func (b *binding) describe(doc *frontend.Doc, method string, t reflect.Type) {
+// describeInput documents the input.
+func (b *inputBinding) describeInput(doc *frontend.Doc, method string, t reflect.Type) {
 	for _, p := range b.parameters {
 		if p.query {
 			doc.Query = append(doc.Query, frontend.QueryDoc{
-				Name: p.name, Required: !p.optional, Schema: schema(p.of, 0),
+				Name: p.name, Required: !p.optional, Schema: typeSchema(p.valueType, 0),
 			})
 		}
 	}
 	if b.body && method != http.MethodGet {
-		doc.Request = schema(t, 0)
+		doc.Request = typeSchema(t, 0)
 	}
 }
 
@@ -240,5 +240,5 @@ func describeOutput(doc *frontend.Doc, t reflect.Type) {
 		doc.Success = http.StatusNoContent
 		return
 	}
-	doc.Response = schema(t, 0)
+	doc.Response = typeSchema(t, 0)
 }

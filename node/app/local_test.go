@@ -14,10 +14,10 @@ import (
 
 // A function of OnLocalCommit gets the id before the client does, and may put it anywhere in the
 // answer.
-func TestAnswersNameTheirTransaction(t *testing.T) {
+func TestOnLocalCommitAmendsResponse(t *testing.T) {
 	m := NewMap("m", String, String)
 	calls := 0
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/{how}", func(c *Ctx) error {
 			c.OnLocalCommit(func(id ledger.TxID) error {
 				calls++
@@ -62,7 +62,7 @@ func TestAnswersNameTheirTransaction(t *testing.T) {
 		{"broken", `response header \"x-id\" has a control character`, 500}, {"panic", `the application's function panicked`, 500},
 	} {
 		calls = 0
-		r := w.answer("POST", "/app/"+c.how, "")
+		r := w.send("POST", "/app/"+c.how, "")
 		if r.Status != c.status || !strings.Contains(string(r.Body), c.body) {
 			t.Errorf("%s: %d %s, want %d %s", c.how, r.Status, r.Body, c.status, c.body)
 		}
@@ -86,7 +86,7 @@ func TestGenesisClaimsReachTheNode(t *testing.T) {
 			return ledger.Digest{byte(len(constitution))}
 		})
 		return nil
-	})(host(slog.Default()))
+	})(newTestHost(slog.Default()))
 	if err != nil || built.Genesis == nil || built.Genesis("abc") != (ledger.Digest{3}) {
 		t.Errorf("%v, %v", built, err)
 	}
@@ -95,7 +95,7 @@ func TestGenesisClaimsReachTheNode(t *testing.T) {
 // Callbacks after the commit read maps in their state at that time, and no transaction stays open.
 func TestTheStoreAfterCommit(t *testing.T) {
 	m, read := NewMap("m", String, String), make(chan string, 1)
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/", func(c *Ctx) error {
 			c.OnCommit(func(ledger.TxID, bool) {
 				v, _, err := m.Get(c, "k")
@@ -114,7 +114,7 @@ func TestTheStoreAfterCommit(t *testing.T) {
 }
 
 // An endpoint that reads a whole range takes little more memory than the cache.
-func TestALongPastFitsInMemory(t *testing.T) {
+func TestLongHistoricalRangeFitsInMemory(t *testing.T) {
 	notes := NewMap("notes", String, String)
 	const many = 5000
 	txs := make([]*history.Transaction, many)
@@ -134,7 +134,7 @@ func TestALongPastFitsInMemory(t *testing.T) {
 	}
 	before := heap()
 	c := &Ctx{}
-	defer c.release()
+	defer c.releasePastTxs()
 	list := make([]*Past, many)
 	for i, tx := range txs {
 		list[i] = &Past{t: tx, c: c}

@@ -10,8 +10,8 @@ import (
 // Tx gives access to maps: the *Ctx of a request, or a *Past to read the writes of one committed
 // transaction.
 type Tx interface {
-	table(name string) (*kv.Map, error)
-	writable(name string) error
+	openTable(name string) (*kv.Map, error)
+	checkWritable(name string) error
 }
 
 // Map is a table of the service with typed keys and values. Everybody with the ledger can read
@@ -36,7 +36,7 @@ func (m Map[K, V]) In(name string) Map[K, V] { m.name = name; return m }
 
 // Get returns the value of a key.
 func (m Map[K, V]) Get(tx Tx, key K) (value V, ok bool, err error) {
-	t, k, err := m.open(tx, key)
+	t, k, err := m.tableAndKey(tx, key)
 	if err != nil {
 		return value, false, err
 	}
@@ -50,13 +50,13 @@ func (m Map[K, V]) Get(tx Tx, key K) (value V, ok bool, err error) {
 
 // Has reports whether a key has a value.
 func (m Map[K, V]) Has(tx Tx, key K) (bool, error) {
-	t, k, err := m.open(tx, key)
+	t, k, err := m.tableAndKey(tx, key)
 	return err == nil && t.Has(k), err
 }
 
 // Put sets the value of a key.
 func (m Map[K, V]) Put(tx Tx, key K, value V) error {
-	t, k, err := m.open(tx, key)
+	t, k, err := m.tableAndKey(tx, key)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (m Map[K, V]) Put(tx Tx, key K, value V) error {
 	if err != nil {
 		return errf("map %q: value: %w", m.name, err)
 	}
-	if err := tx.writable(m.name); err != nil {
+	if err := tx.checkWritable(m.name); err != nil {
 		return err
 	}
 	t.Put(k, v)
@@ -73,11 +73,11 @@ func (m Map[K, V]) Put(tx Tx, key K, value V) error {
 
 // Delete removes a key. It is not an error if the key has no value.
 func (m Map[K, V]) Delete(tx Tx, key K) error {
-	t, k, err := m.open(tx, key)
+	t, k, err := m.tableAndKey(tx, key)
 	if err != nil {
 		return err
 	}
-	if err := tx.writable(m.name); err != nil {
+	if err := tx.checkWritable(m.name); err != nil {
 		return err
 	}
 	t.Delete(k)
@@ -86,11 +86,11 @@ func (m Map[K, V]) Delete(tx Tx, key K) error {
 
 // Clear removes all keys.
 func (m Map[K, V]) Clear(tx Tx) error {
-	t, err := tx.table(m.name)
+	t, err := tx.openTable(m.name)
 	if err != nil {
 		return err
 	}
-	if err := tx.writable(m.name); err != nil {
+	if err := tx.checkWritable(m.name); err != nil {
 		return err
 	}
 	t.Clear()
@@ -99,7 +99,7 @@ func (m Map[K, V]) Clear(tx Tx) error {
 
 // Size returns the number of keys.
 func (m Map[K, V]) Size(tx Tx) (int, error) {
-	t, err := tx.table(m.name)
+	t, err := tx.openTable(m.name)
 	if err != nil {
 		return 0, err
 	}
@@ -109,7 +109,7 @@ func (m Map[K, V]) Size(tx Tx) (int, error) {
 // Each visits the map as it is at the call, until f returns false: first the stored entries in byte
 // order of the keys, then the transaction's own writes.
 func (m Map[K, V]) Each(tx Tx, f func(K, V) bool) error {
-	t, err := tx.table(m.name)
+	t, err := tx.openTable(m.name)
 	if err != nil {
 		return err
 	}
@@ -133,7 +133,7 @@ func (m Map[K, V]) Each(tx Tx, f func(K, V) bool) error {
 // PreviousWrite returns the seqno of the newest transaction before this one that wrote the key;
 // false when the key has no value.
 func (m Map[K, V]) PreviousWrite(tx Tx, key K) (ledger.Seqno, bool, error) {
-	t, k, err := m.open(tx, key)
+	t, k, err := m.tableAndKey(tx, key)
 	if err != nil {
 		return 0, false, err
 	}
@@ -141,8 +141,8 @@ func (m Map[K, V]) PreviousWrite(tx Tx, key K) (ledger.Seqno, bool, error) {
 	return version, ok, nil
 }
 
-func (m Map[K, V]) open(tx Tx, key K) (*kv.Map, []byte, error) {
-	t, err := tx.table(m.name)
+func (m Map[K, V]) tableAndKey(tx Tx, key K) (*kv.Map, []byte, error) {
+	t, err := tx.openTable(m.name)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -169,20 +169,20 @@ const (
 	reservedPrefix = "ccf."
 )
 
-func reserved(name string) (isReserved, public bool) {
+func classifyTableName(name string) (isReserved, public bool) {
 	bare, public := strings.CutPrefix(name, publicPrefix)
 	return strings.HasPrefix(bare, reservedPrefix), public
 }
 
-func readable(name string) error {
-	if r, public := reserved(name); r && !public {
+func checkNameReadable(name string) error {
+	if r, public := classifyTableName(name); r && !public {
 		return errf("map %q is the service's own and not for applications: choose a name that does not begin with ccf.", name)
 	}
 	return nil
 }
 
-func writable(name string) error {
-	if r, _ := reserved(name); r {
+func checkNameWritable(name string) error {
+	if r, _ := classifyTableName(name); r {
 		return errf("map %q is the service's own, applications only read it: choose a name that does not begin with ccf.", name)
 	}
 	return nil

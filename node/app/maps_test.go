@@ -105,7 +105,7 @@ func TestMaps(t *testing.T) {
 		"<nil>", "1", "false", "<nil>", "<nil>", "0", "1",
 	}
 	step := 0
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/step", func(c *Ctx) error {
 			v, err := steps[step](c)
 			if err != nil {
@@ -123,7 +123,7 @@ func TestMaps(t *testing.T) {
 }
 
 // Tables of the service, writes in read-only endpoints, and rows of other types.
-func TestWhatMapsRefuse(t *testing.T) {
+func TestMapErrors(t *testing.T) {
 	put := func(name string) Handler {
 		return func(c *Ctx) error { return NewMap(name, String, String).Put(c, "k", "v") }
 	}
@@ -133,7 +133,7 @@ func TestWhatMapsRefuse(t *testing.T) {
 			return err
 		}
 	}
-	w := newWorld(t, func(a *App) error {
+	w := newTestServer(t, func(a *App) error {
 		a.Handle("POST", "/gov", put("public:ccf.gov.users.info"), open)
 		a.Handle("POST", "/internal", put("ccf.internal.x"), open)
 		a.Handle("POST", "/clear", func(c *Ctx) error {

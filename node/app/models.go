@@ -31,7 +31,7 @@ func (c *Ctx) Infer(model string, inputs Tensors, outputs ...string) (*Inference
 	switch {
 	case c.host.Models == nil:
 		return nil, errf("this node runs no models")
-	case c.over:
+	case c.sequenced:
 		return nil, errf("model %q: the transaction is over: ask it in the handler", model)
 	}
 	r := &protocol.Request{Inputs: inputs}

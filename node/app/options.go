@@ -61,7 +61,7 @@ const (
 
 // Slow makes a backup that forwards a request wait this much longer than its interface says. It is
 // for handlers that ask large models.
-func Slow(d time.Duration) Option { return func(e *endpoint) { e.slow = max(d, 0) } }
+func Slow(d time.Duration) Option { return func(e *endpoint) { e.extraForwardTimeout = max(d, 0) } }
 
 // Summary sets summary and description in the OpenAPI document.
 func Summary(summary string, description ...string) Option {
@@ -78,7 +78,7 @@ func Summary(summary string, description ...string) Option {
 func Query(name string, required bool, like any) Option {
 	return func(e *endpoint) {
 		e.doc.Query = append(e.doc.Query, frontend.QueryDoc{
-			Name: name, Required: required, Schema: schemaOf(like),
+			Name: name, Required: required, Schema: valueSchema(like),
 		})
 	}
 }
@@ -89,7 +89,7 @@ func Query(name string, required bool, like any) Option {
 func Answer(status int, mediaType, description string, like any) Option {
 	return func(e *endpoint) {
 		e.doc.Also = append(e.doc.Also, frontend.AnswerDoc{
-			Status: status, Description: description, Media: mediaType, Schema: schemaOf(like),
+			Status: status, Description: description, Media: mediaType, Schema: valueSchema(like),
 		})
 	}
 }

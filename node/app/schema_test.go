@@ -42,12 +42,12 @@ const everythingSchema = `{"properties":{"any":{},"id":{"pattern":"^[0-9]+\\.[0-
 
 func TestSchema(t *testing.T) {
 	for range 3 { // always the same
-		got, err := json.Marshal(schemaOf(everything{private: 1}))
+		got, err := json.Marshal(valueSchema(everything{private: 1}))
 		if err != nil || string(got) != everythingSchema {
 			t.Fatalf("got %s, %v\nwant %s", got, err, everythingSchema)
 		}
 	}
-	got, err := json.Marshal(schemaOf(inner{}))
+	got, err := json.Marshal(valueSchema(inner{}))
 	if err != nil || len(got) > 1000 {
 		t.Errorf("a type inside itself: %d bytes, %v", len(got), err)
 	}
@@ -55,7 +55,7 @@ func TestSchema(t *testing.T) {
 		nil: `{}`, 1.5: `{"type":"number"}`,
 		int64(0): `{"maximum":9223372036854775807,"minimum":-9223372036854775808,"type":"integer"}`,
 	} {
-		if got, _ := json.Marshal(schemaOf(like)); string(got) != want {
+		if got, _ := json.Marshal(valueSchema(like)); string(got) != want {
 			t.Errorf("%v: %s, want %s", like, got, want)
 		}
 	}
@@ -76,7 +76,7 @@ func TestDocument(t *testing.T) {
 		JSON(a, "GET", "/b", func(*Ctx, None) (None, error) { return None{}, nil }, open)
 		a.Handle("GET", "/c", func(*Ctx) error { return nil }, open, Query("x", true, ""), Hidden())
 		return nil
-	})(host(nil)))(t)
+	})(newTestHost(nil)))(t)
 	if built.Info.Version != "1.2.3" {
 		t.Errorf("%+v", built.Info)
 	}

@@ -26,8 +26,8 @@ const policyName = "user_cose_sign1"
 // app.msg.created_at.
 const headerPrefix = "app."
 
-// action has the parts of a signed body beside its content.
-type action struct {
+// signedAction has the parts of a signed body beside its content.
+type signedAction struct {
 	createdAt uint64
 	digest    ledger.Digest
 }
@@ -58,7 +58,7 @@ func (r *Registry) Signed(msgType string) app.Policy {
 		}
 		return &app.Caller{
 			ID: id.ID, Data: id.Data, CertPEM: id.CertPEM, Content: m.Payload,
-			Extra: action{createdAt, ledger.Digest(digest)},
+			Extra: signedAction{createdAt, ledger.Digest(digest)},
 		}, nil
 	})
 }
@@ -77,10 +77,10 @@ func (r *Registry) Record(c *app.Ctx) error {
 		Format string `json:"format"`
 		User   string `json:"user_id"`
 	}{c.Method() + " " + c.Frontend().Endpoint.FullPath(), "JSON", caller.ID}
-	signed, isSigned := caller.Extra.(action)
+	signed, isSigned := caller.Extra.(signedAction)
 	if isSigned {
 		info.Format = "COSE"
-		if err := r.once(c, signed); err != nil {
+		if err := r.checkAndRecordAction(c, signed); err != nil {
 			return err
 		}
 	}
@@ -93,33 +93,34 @@ func (r *Registry) Record(c *app.Ctx) error {
 		return err
 	}
 	tx := c.Frontend().Tx()
-	tx.Map(r.info).Put(tables.Z8, row)
-	tx.Map(r.input).Put(tables.Z8, body)
+	tx.Map(r.auditInfoTable).Put(tables.Z8, row)
+	tx.Map(r.auditInputTable).Put(tables.Z8, body)
 	return nil
 }
 
-// once refuses a signed action that was seen before, or that is too old to know. CCF identifies
-// actions by the digest of the whole body. But anybody who has seen a body can change its
-// unprotected header and the signature's sign. So here it is the digest of the signed bytes.
-func (r *Registry) once(c *app.Ctx, a action) error {
+// checkAndRecordAction refuses a signed action that was seen before, or that is too old to know.
+// CCF identifies actions by the digest of the whole body. But anybody who has seen a body can
+// change its unprotected header and the signature's sign. So here it is the digest of the signed
+// bytes.
+func (r *Registry) checkAndRecordAction(c *app.Ctx, a signedAction) error {
 	switch {
 	case a.createdAt == 0:
 		return app.Errorf(400, frontend.CodeMissingRequiredHeader,
 			"Missing %smsg.created_at protected header", headerPrefix)
 	case a.createdAt > maxCreatedAt:
-		return invalid("Header parameter %smsg.created_at is too large: it is a number of seconds since 1970", headerPrefix)
+		return invalidInputError("Header parameter %smsg.created_at is too large: it is a number of seconds since 1970", headerPrefix)
 	}
-	recent := tables.Bytes{Name: r.recent}
+	recent := tables.Bytes{Name: r.recentActionsTable}
 	tx := c.Frontend().Tx()
 	key := fmt.Sprintf(`"%010d:%s"`, a.createdAt, a.digest.Hex())
 	if recent.Has(tx, key) {
-		return invalid("Action was already applied")
+		return invalidInputError("Action was already applied")
 	}
 	keys := recent.Keys(tx)
 	if len(keys) > 0 {
 		newest, _, _ := strings.Cut(key, ":")
 		if median, _, _ := strings.Cut(keys[len(keys)/2], ":"); newest < median {
-			return invalid("Action created_at timestamp is too old")
+			return invalidInputError("Action created_at timestamp is too old")
 		}
 	}
 	recent.Put(tx, key, tables.Z8)

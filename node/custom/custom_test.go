@@ -31,7 +31,7 @@ func TestNamespaces(t *testing.T) {
 	}
 }
 
-func TestTheOwnTablesAreNeverWritable(t *testing.T) {
+func TestRegistryTablesAreNeverWritable(t *testing.T) {
 	widening := func(string) Restriction { return Restriction{} }
 	hiding := func(string) Restriction { return Restriction{NoRead: true, Explanation: "hidden"} }
 	for _, restrict := range []func(string) Restriction{nil, widening, hiding} {
@@ -40,7 +40,7 @@ func TestTheOwnTablesAreNeverWritable(t *testing.T) {
 			"public:mine.modules": true, "public:mine.x": true, "public:mine": false,
 			"public:minex": false, "mine.modules": false,
 		} {
-			x := narrow(o, table)
+			x := restrictTable(o, table)
 			if x.NoWrite != own || own && x.Explanation == "" {
 				t.Errorf("%s: %+v", table, x)
 			}
@@ -52,14 +52,14 @@ func TestWholeNumbers(t *testing.T) {
 	for text, want := range map[string]uint64{
 		"0": 0, "7": 7, "7.0": 7, "1e3": 1000, "9007199254740992": 1 << 53, "null": 42,
 	} {
-		if got, ok := wholeNumber([]byte(text), 42); !ok || got != want {
+		if got, ok := parseWholeNumber([]byte(text), 42); !ok || got != want {
 			t.Errorf("%s: %d, %v", text, got, ok)
 		}
 	}
 	for _, text := range []string{
 		"-1", "0.5", "9007199254740994", "1e400", `"1"`, "true", "{}", "",
 	} {
-		if _, ok := wholeNumber([]byte(text), 42); ok {
+		if _, ok := parseWholeNumber([]byte(text), 42); ok {
 			t.Errorf("%s is accepted", text)
 		}
 	}
@@ -71,12 +71,12 @@ func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"metadata":{"endpoints":{}},"modules":[{"name":"//a","module":""}]}`))
 	f.Add([]byte(`{"metadata":{"endpoints":{"/":{"put":null}}},"modules":[]}`))
 	f.Fuzz(func(t *testing.T, body []byte) {
-		b, err := parse(body)
+		b, err := parseBundle(body)
 		if err != nil {
 			return
 		}
 		text := fixture.Must(jsondoc.Plain(b))(t)
-		again, err := parse(text)
+		again, err := parseBundle(text)
 		if err != nil {
 			t.Fatalf("%s: %v", text, err)
 		}

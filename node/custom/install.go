@@ -35,29 +35,29 @@ type Metadata struct {
 // Install replaces the endpoints by those of a bundle, in the request's transaction. An error in
 // the bundle is a 400 that names the endpoint and its property, or the module.
 func (r *Registry) Install(c *app.Ctx, body []byte) error {
-	b, err := parse(body)
+	b, err := parseBundle(body)
 	if err != nil {
 		return err
 	}
-	if err := r.keepsPaths(c, b); err != nil {
+	if err := r.checkPathConflicts(c, b); err != nil {
 		return err
 	}
 	sources := map[string][]byte{}
 	for _, m := range b.Modules {
 		sources[m.Name] = []byte(m.Module)
 	}
-	code, err := api.Compile(c.Context(), sources, r.served.Options(c.Frontend()).Limits)
+	code, err := api.Compile(c.Context(), sources, r.jsApp.Options(c.Frontend()).Limits)
 	if err != nil {
 		if c.Context().Err() != nil {
 			return err
 		}
-		return invalid("%s", err)
+		return invalidInputError("%s", err)
 	}
-	r.store(c.Frontend().Tx(), b, code)
+	r.storeBundle(c.Frontend().Tx(), b, code)
 	return nil
 }
 
-func (r *Registry) store(tx *kv.Tx, b *Bundle, code map[string][]byte) {
+func (r *Registry) storeBundle(tx *kv.Tx, b *Bundle, code map[string][]byte) {
 	endpoints, modules, bytecode := tx.Map(r.tables.Endpoints), tx.Map(r.tables.Modules),
 		tx.Map(r.tables.Bytecode)
 	endpoints.Clear()
@@ -68,7 +68,7 @@ func (r *Registry) store(tx *kv.Tx, b *Bundle, code map[string][]byte) {
 	}
 	modules.Clear()
 	bytecode.Clear()
-	order := tx.Map(r.order)
+	order := tx.Map(r.moduleOrderTable)
 	order.Clear()
 	for k, m := range b.Modules {
 		order.Put([]byte(m.Name), binary.BigEndian.AppendUint32(nil, uint32(k)))
@@ -79,10 +79,10 @@ func (r *Registry) store(tx *kv.Tx, b *Bundle, code map[string][]byte) {
 	tx.Map(r.tables.Flush).Put(tables.Z8, []byte("true"))
 }
 
-// keepsPaths refuses endpoints that could never answer, because the program has its own endpoint on
-// every path that they match.
-func (r *Registry) keepsPaths(c *app.Ctx, b *Bundle) error {
-	for _, own := range compiledIn(c.Frontend()) {
+// checkPathConflicts refuses endpoints that could never answer, because the program has its own
+// endpoint on every path that they match.
+func (r *Registry) checkPathConflicts(c *app.Ctx, b *Bundle) error {
+	for _, own := range compiledEndpoints(c.Frontend()) {
 		t, err := frontend.CompileTemplate(own.Path)
 		if err != nil {
 			return err
@@ -93,28 +93,28 @@ func (r *Registry) keepsPaths(c *app.Ctx, b *Bundle) error {
 				_, taken = t.Match(path) // a parameter in the bundle's path matches any text
 			}
 			if _, has := b.Metadata.Endpoints[path][own.Verb]; has && taken {
-				return invalid("metadata: endpoint %s %q: the application has an endpoint of its own there: choose another path", own.Verb, path)
+				return invalidInputError("metadata: endpoint %s %q: the application has an endpoint of its own there: choose another path", own.Verb, path)
 			}
 		}
 	}
 	return nil
 }
 
-// parse reads a bundle and converts names to their stored form: methods in capitals, modules with a
-// leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module stays
-// unchanged, since clients compare it with what they installed.
-func parse(body []byte) (*Bundle, error) {
+// parseBundle reads a bundle and converts names to their stored form: methods in capitals, modules
+// with a leading slash. It runs the checks of `concordat app proposal`. An endpoint's own js_module
+// stays unchanged, since clients compare it with what they installed.
+func parseBundle(body []byte) (*Bundle, error) {
 	body = textfile.Loose(body)
 	var b Bundle
 	switch err := json.Unmarshal(body, &b); {
 	case err != nil:
 		return nil, frontend.InvalidInput(body, err)
 	case !utf8.Valid(body):
-		return nil, invalid("The bundle is not UTF-8 text.")
+		return nil, invalidInputError("The bundle is not UTF-8 text.")
 	case b.Metadata.Endpoints == nil:
-		return nil, invalid(`A bundle needs "metadata" with "endpoints".`)
+		return nil, invalidInputError(`A bundle needs "metadata" with "endpoints".`)
 	case b.Modules == nil:
-		return nil, invalid(`A bundle needs "modules", a list that may be empty.`)
+		return nil, invalidInputError(`A bundle needs "modules", a list that may be empty.`)
 	}
 	for k := range b.Modules {
 		b.Modules[k].Name = strings.TrimPrefix(b.Modules[k].Name, "/")
@@ -124,18 +124,20 @@ func parse(body []byte) (*Bundle, error) {
 		for _, verb := range slices.Sorted(maps.Keys(verbs)) {
 			upper := strings.ToUpper(verb)
 			if _, twice := normal[upper]; twice {
-				return nil, invalid("metadata: endpoint %s %q: the method appears twice, in different case", upper, path)
+				return nil, invalidInputError("metadata: endpoint %s %q: the method appears twice, in different case", upper, path)
 			}
-			properties, err := withModule(verbs[verb], func(name string) string { return name })
+			properties, err := normalizeProperties(verbs[verb], func(name string) string {
+				return name
+			})
 			if err != nil {
-				return nil, invalid("metadata: endpoint %s %q: %s", upper, path, err)
+				return nil, invalidInputError("metadata: endpoint %s %q: %s", upper, path, err)
 			}
 			normal[upper] = properties
 		}
 		b.Metadata.Endpoints[path] = normal
 	}
-	if err := check(&b); err != nil {
-		return nil, invalid("%s", err)
+	if err := validateBundle(&b); err != nil {
+		return nil, invalidInputError("%s", err)
 	}
 	for k := range b.Modules {
 		b.Modules[k].Name = "/" + b.Modules[k].Name
@@ -143,13 +145,13 @@ func parse(body []byte) (*Bundle, error) {
 	return &b, nil
 }
 
-// check runs the checks of bundles for governance, in which names have no slash.
-func check(b *Bundle) error {
+// validateBundle runs the checks of bundles for governance, in which names have no slash.
+func validateBundle(b *Bundle) error {
 	bare := Bundle{Metadata{map[string]map[string]json.RawMessage{}}, b.Modules}
 	for path, verbs := range b.Metadata.Endpoints {
 		bare.Metadata.Endpoints[path] = map[string]json.RawMessage{}
 		for verb, properties := range verbs {
-			p, err := withModule(properties, func(name string) string {
+			p, err := normalizeProperties(properties, func(name string) string {
 				return strings.TrimPrefix(name, "/")
 			})
 			if err != nil {
@@ -169,9 +171,11 @@ func check(b *Bundle) error {
 	return nil
 }
 
-// withModule changes the module's name in an endpoint's properties, and sorts their members by
-// name. An absent mode becomes readwrite, as in CCF, where only the constitution requires one.
-func withModule(properties json.RawMessage, change func(string) string) (json.RawMessage, error) {
+// normalizeProperties changes the module's name in an endpoint's properties, and sorts their
+// members by name. An absent mode becomes readwrite, as in CCF, where only the constitution
+// requires one.
+func normalizeProperties(properties json.RawMessage,
+	change func(string) string) (json.RawMessage, error) {
 	var p map[string]json.RawMessage
 	if err := json.Unmarshal(properties, &p); err != nil || p == nil {
 		return nil, fmt.Errorf("its properties must be an object")
@@ -211,7 +215,7 @@ func (r *Registry) Installed(c *app.Ctx) (*Bundle, error) {
 		b.Modules = append(b.Modules, bundle.Module{Name: string(k), Module: string(v)})
 		return true
 	})
-	order := tx.Map(r.order) // empty after an installation by an earlier release
+	order := tx.Map(r.moduleOrderTable) // empty after an installation by an earlier release
 	slices.SortFunc(b.Modules, func(x, y bundle.Module) int {
 		first, _ := order.Get([]byte(x.Name))
 		second, _ := order.Get([]byte(y.Name))

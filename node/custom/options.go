@@ -23,7 +23,7 @@ type RuntimeOptions struct {
 	ReturnExceptionDetails bool   `json:"return_exception_details"`
 }
 
-func defaults() RuntimeOptions {
+func defaultRuntimeOptions() RuntimeOptions {
 	o := api.DefaultOptions()
 	return RuntimeOptions{
 		MaxCachedInterpreters: uint64(o.CachedInterpreters),
@@ -34,7 +34,7 @@ func defaults() RuntimeOptions {
 
 // Options returns the limits in force.
 func (r *Registry) Options(c *app.Ctx) (RuntimeOptions, error) {
-	o := defaults()
+	o := defaultRuntimeOptions()
 	row, ok := c.Frontend().Tx().Map(r.tables.Options).Get(tables.Z8)
 	if !ok {
 		return o, nil
@@ -54,19 +54,19 @@ func (r *Registry) PatchOptions(c *app.Ctx, patch []byte) (RuntimeOptions, error
 	}
 	var members map[string]json.RawMessage
 	if err := json.Unmarshal(patch, &members); err != nil || members == nil {
-		return o, invalid("The body must be a JSON object of runtime options.")
+		return o, invalidInputError("The body must be a JSON object of runtime options.")
 	}
-	whole := map[string]struct{ at, def *uint64 }{}
+	numbers := map[string]struct{ at, def *uint64 }{}
 	flags := map[string]struct{ at, def *bool }{}
-	d := defaults()
-	whole["max_cached_interpreters"] = struct{ at, def *uint64 }{
+	d := defaultRuntimeOptions()
+	numbers["max_cached_interpreters"] = struct{ at, def *uint64 }{
 		&o.MaxCachedInterpreters, &d.MaxCachedInterpreters,
 	}
-	whole["max_execution_time_ms"] = struct{ at, def *uint64 }{
+	numbers["max_execution_time_ms"] = struct{ at, def *uint64 }{
 		&o.MaxExecutionTimeMS, &d.MaxExecutionTimeMS,
 	}
-	whole["max_heap_bytes"] = struct{ at, def *uint64 }{&o.MaxHeapBytes, &d.MaxHeapBytes}
-	whole["max_stack_bytes"] = struct{ at, def *uint64 }{&o.MaxStackBytes, &d.MaxStackBytes}
+	numbers["max_heap_bytes"] = struct{ at, def *uint64 }{&o.MaxHeapBytes, &d.MaxHeapBytes}
+	numbers["max_stack_bytes"] = struct{ at, def *uint64 }{&o.MaxStackBytes, &d.MaxStackBytes}
 	flags["log_exception_details"] = struct{ at, def *bool }{
 		&o.LogExceptionDetails, &d.LogExceptionDetails,
 	}
@@ -75,23 +75,23 @@ func (r *Registry) PatchOptions(c *app.Ctx, patch []byte) (RuntimeOptions, error
 	}
 	for _, name := range slices.Sorted(maps.Keys(members)) {
 		value := members[name]
-		if n, ok := whole[name]; ok {
-			if *n.at, ok = wholeNumber(value, *n.def); !ok {
-				return o, invalid("%s must be a whole number from 0 to 2^53, or null for its default.", name)
+		if n, ok := numbers[name]; ok {
+			if *n.at, ok = parseWholeNumber(value, *n.def); !ok {
+				return o, invalidInputError("%s must be a whole number from 0 to 2^53, or null for its default.", name)
 			}
 			continue
 		}
 		f, ok := flags[name]
 		if !ok {
-			known := slices.Sorted(maps.Keys(whole))
+			known := slices.Sorted(maps.Keys(numbers))
 			known = append(known, slices.Sorted(maps.Keys(flags))...)
-			return o, invalid("%s is no runtime option: there are %s.", name,
+			return o, invalidInputError("%s is no runtime option: there are %s.", name,
 				strings.Join(known, ", "))
 		}
 		if string(value) == "null" {
 			*f.at = *f.def
 		} else if json.Unmarshal(value, f.at) != nil {
-			return o, invalid("%s must be true, false, or null for its default.", name)
+			return o, invalidInputError("%s must be true, false, or null for its default.", name)
 		}
 	}
 	row, err := jsondoc.Plain(o)
@@ -102,7 +102,7 @@ func (r *Registry) PatchOptions(c *app.Ctx, patch []byte) (RuntimeOptions, error
 	return o, nil
 }
 
-func wholeNumber(value json.RawMessage, otherwise uint64) (uint64, bool) {
+func parseWholeNumber(value json.RawMessage, otherwise uint64) (uint64, bool) {
 	if string(value) == "null" {
 		return otherwise, true
 	}

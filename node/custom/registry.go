@@ -59,14 +59,14 @@ type Restriction = api.Restriction
 
 // Registry is a set of endpoints in the store.
 type Registry struct {
-	served   *js.App
-	tables   js.Tables
-	input    string // the audited body
-	info     string // caller and endpoint
-	recent   string
-	order    string // the place of each module in its bundle
-	host     native.Host
-	restrict func(table string) Restriction
+	jsApp              *js.App
+	tables             js.Tables
+	auditInputTable    string // the audited body
+	auditInfoTable     string // caller and endpoint
+	recentActionsTable string
+	moduleOrderTable   string // the place of each module in its bundle
+	host               native.Host
+	restrict           func(table string) Restriction
 }
 
 // New makes the registry of an application. The compiled-in endpoints win over its own on the same
@@ -85,17 +85,18 @@ func New(a *app.App, o Options) (*Registry, error) {
 			Bytecode: ns + "modules_quickjs_bytecode", Engine: ns + "modules_quickjs_version",
 			Flush: ns + "interpreter_flush", Options: ns + "runtime_options",
 		},
-		input: ns + "audit.input", info: ns + "audit.info", recent: ns + "recent_actions",
-		order: ns + "modules_order", host: a.Host(),
+		auditInputTable: ns + "audit.input", auditInfoTable: ns + "audit.info",
+		recentActionsTable: ns + "recent_actions",
+		moduleOrderTable:   ns + "modules_order", host: a.Host(),
 	}
-	r.restrict = func(table string) Restriction { return narrow(o, table) }
+	r.restrict = func(table string) Restriction { return restrictTable(o, table) }
 	apps := api.NewApps()
 	apps.Own, apps.IdleBytes = o.Globals, budget.OfProcess().IdleScripts
 	goruntime.SetFinalizer(apps, (*api.Apps).Close)
-	r.served = js.New(js.Config{
+	r.jsApp = js.New(js.Config{
 		Apps: apps, Policies: r.host.Policies, AllOf: r.host.AllOf, Consensus: r.host.Consensus,
 		Historical: r.host.Historical, Log: r.host.Log,
-		Tables: r.tables, Restrict: r.restrict, Over: compiledIn,
+		Tables: r.tables, Restrict: r.restrict, Over: compiledEndpoints,
 	})
 	a.Dynamic(r)
 	return r, nil
@@ -112,9 +113,9 @@ func checkNamespace(ns string) error {
 	return nil
 }
 
-// narrow keeps scripts from changing their own code or its audit trail. For other tables it asks
-// the application.
-func narrow(o Options, table string) Restriction {
+// restrictTable keeps scripts from changing their own code or its audit trail. For other tables it
+// asks the application.
+func restrictTable(o Options, table string) Restriction {
 	var x Restriction
 	if o.Restrict != nil {
 		x = o.Restrict(table)
@@ -128,24 +129,24 @@ func narrow(o Options, table string) Restriction {
 	return x
 }
 
-// compiledIn returns the endpoints of the program. No installed endpoint can replace them, so they
-// can neither disable installing nor bypass an endpoint's authentication.
-func compiledIn(c *frontend.Context) []frontend.Endpoint {
+// compiledEndpoints returns the endpoints of the program. No installed endpoint can replace them,
+// so they can neither disable installing nor bypass an endpoint's authentication.
+func compiledEndpoints(c *frontend.Context) []frontend.Endpoint {
 	actor, _ := c.Frontend.Actor(c.Actor)
 	return actor.Endpoints
 }
 
 // Routes implements frontend.Dynamic.
 func (r *Registry) Routes(c *frontend.Context) (*frontend.Routes, error) {
-	return r.served.Routes(c)
+	return r.jsApp.Routes(c)
 }
 
 // Document implements frontend.Dynamic.
 func (r *Registry) Document(c *frontend.Context, paths map[string]map[string]any) error {
-	return r.served.Document(c, paths)
+	return r.jsApp.Document(c, paths)
 }
 
-// invalid returns a 400.
-func invalid(format string, args ...any) error {
+// invalidInputError returns a 400.
+func invalidInputError(format string, args ...any) error {
 	return app.Errorf(400, app.CodeInvalidInput, format, args...)
 }

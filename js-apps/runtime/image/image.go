@@ -12,19 +12,19 @@ const PageSize = 4096
 
 // Image is the saved content of some memory. It is used by one goroutine at a time.
 type Image struct {
-	parts   []part
-	watched *watched // nil if everything is copied
+	regions []region
+	tracker *writeTracker // nil if everything is copied
 }
 
-// part is one sequence of pages.
-type part struct {
+// region is one sequence of pages.
+type region struct {
 	mem   []byte
 	saved []byte
 }
 
-// watchedBytes is the size from which writes to an image are watched. Copying less is as fast as
+// minTrackedBytes is the size from which writes to an image are watched. Copying less is as fast as
 // asking the kernel.
-const watchedBytes = 512 << 10
+const minTrackedBytes = 512 << 10
 
 // Keep saves the content of memory that was mapped privately and stays mapped until Drop. The
 // memory can be used as before.
@@ -32,15 +32,15 @@ func Keep(memory [][]byte) *Image {
 	m, total := &Image{}, 0
 	for _, mem := range memory {
 		if len(mem) > 0 {
-			m.parts = append(m.parts, part{mem: mem})
+			m.regions = append(m.regions, region{mem: mem})
 			total += len(mem)
 		}
 	}
-	if total >= watchedBytes && m.watch(total) {
+	if total >= minTrackedBytes && m.tryTrackWrites(total) {
 		return m
 	}
-	for i := range m.parts {
-		p := &m.parts[i]
+	for i := range m.regions {
+		p := &m.regions[i]
 		p.saved = append([]byte(nil), p.mem...)
 	}
 	return m
@@ -48,12 +48,12 @@ func Keep(memory [][]byte) *Image {
 
 // Restore restores all of the content.
 func (m *Image) Restore() {
-	if m.watched != nil && m.watched.restore(m.parts) {
+	if m.tracker != nil && m.tracker.restoreWritten(m.regions) {
 		return
 	}
-	for _, p := range m.parts {
+	for _, p := range m.regions {
 		copy(p.mem, p.saved)
 	}
 }
 
-func address(mem []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(mem))) }
+func baseAddress(mem []byte) uintptr { return uintptr(unsafe.Pointer(unsafe.SliceData(mem))) }

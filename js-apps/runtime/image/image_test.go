@@ -9,8 +9,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// memory maps some sequences of pages and fills them.
-func memory(t *testing.T, r *rand.Rand, pages ...int) [][]byte {
+// mapRandomMemory maps some sequences of pages and fills them.
+func mapRandomMemory(t *testing.T, r *rand.Rand, pages ...int) [][]byte {
 	t.Helper()
 	var all [][]byte
 	for _, n := range pages {
@@ -29,14 +29,14 @@ func memory(t *testing.T, r *rand.Rand, pages ...int) [][]byte {
 	return all
 }
 
-func cloned(memory [][]byte) (all [][]byte) {
+func cloneMemory(memory [][]byte) (all [][]byte) {
 	for _, mem := range memory {
 		all = append(all, bytes.Clone(mem))
 	}
 	return all
 }
 
-func same(t *testing.T, what string, got, want [][]byte) {
+func requireSameMemory(t *testing.T, what string, got, want [][]byte) {
 	t.Helper()
 	for i := range got {
 		if !bytes.Equal(got[i], want[i]) {
@@ -45,8 +45,9 @@ func same(t *testing.T, what string, got, want [][]byte) {
 	}
 }
 
-// eachWay runs a test twice: once copying everything, as in an enclave, and once watching writes.
-func eachWay(t *testing.T, f func(t *testing.T, watched bool)) {
+// forEachRestoreMode runs a test twice: once copying everything, as in an enclave, and once
+// watching writes.
+func forEachRestoreMode(t *testing.T, f func(t *testing.T, watched bool)) {
 	t.Run("copied", func(t *testing.T) { f(t, false) })
 	for name, watch := range ways {
 		t.Run(name, func(t *testing.T) {
@@ -58,16 +59,16 @@ func eachWay(t *testing.T, f func(t *testing.T, watched bool)) {
 
 // Writes to some pages or to all, and expects the whole content back each time.
 func TestRestore(t *testing.T) {
-	eachWay(t, func(t *testing.T, watched bool) {
+	forEachRestoreMode(t, func(t *testing.T, watched bool) {
 		r := rand.New(rand.NewPCG(3, 4))
-		mem := memory(t, r, 256, 1, 0, 3000)
-		want := cloned(mem)
+		mem := mapRandomMemory(t, r, 256, 1, 0, 3000)
+		want := cloneMemory(mem)
 		m := Keep(mem)
 		defer m.Drop()
-		if (m.watched != nil) != watched {
-			t.Fatalf("watched: %v, want %v", m.watched != nil, watched)
+		if (m.tracker != nil) != watched {
+			t.Fatalf("watched: %v, want %v", m.tracker != nil, watched)
 		}
-		same(t, "kept", mem, want)
+		requireSameMemory(t, "kept", mem, want)
 		for round := range 30 {
 			for range []int{0, 1, 40, 5000}[round%4] {
 				run := mem[[]int{0, 1, 3}[r.IntN(3)]]
@@ -81,20 +82,20 @@ func TestRestore(t *testing.T) {
 				}
 			}
 			m.Restore()
-			same(t, "restored", mem, want)
+			requireSameMemory(t, "restored", mem, want)
 		}
 	})
 }
 
 // The last written content stays, and can be changed.
 func TestDrop(t *testing.T) {
-	eachWay(t, func(t *testing.T, _ bool) {
-		mem := memory(t, rand.New(rand.NewPCG(5, 6)), watchedBytes/PageSize)
+	forEachRestoreMode(t, func(t *testing.T, _ bool) {
+		mem := mapRandomMemory(t, rand.New(rand.NewPCG(5, 6)), minTrackedBytes/PageSize)
 		m := Keep(mem)
 		mem[0][7*PageSize]++
-		want := cloned(mem)
+		want := cloneMemory(mem)
 		m.Drop()
-		same(t, "dropped", mem, want)
+		requireSameMemory(t, "dropped", mem, want)
 		clear(mem[0])
 		fixture.Alike(t, mem[0], make([]byte, len(mem[0])), "the memory cannot be written any more")
 	})

@@ -11,9 +11,9 @@ import (
 // pagemap is /proc/self/pagemap, in which the kernel reports the owner of each page.
 type pagemap struct {
 	fd int
-	// scans means that the kernel can report the written pages alone (Linux 6.7), which takes a
-	// third of the time.
-	scans bool
+	// hasScanIoctl means that the kernel can report the written pages alone (Linux 6.7), which
+	// takes a third of the time.
+	hasScanIoctl bool
 }
 
 // openPagemap finds out what the kernel supports.
@@ -24,7 +24,7 @@ func openPagemap() (*pagemap, error) {
 	}
 	for _, scans := range []bool{true, false} {
 		p := &pagemap{fd, scans}
-		if err = p.try(); err == nil {
+		if err = p.selfTest(); err == nil {
 			return p, nil
 		}
 	}
@@ -32,8 +32,8 @@ func openPagemap() (*pagemap, error) {
 	return nil, err
 }
 
-// try writes one of several pages, and checks that the kernel reports it.
-func (p *pagemap) try() error {
+// selfTest writes one of several pages, and checks that the kernel reports it.
+func (p *pagemap) selfTest() error {
 	const pages, written = 8, 5
 	mem, err := unix.Mmap(-1, 0, pages*PageSize, unix.PROT_READ|unix.PROT_WRITE,
 		unix.MAP_ANON|unix.MAP_PRIVATE)
@@ -41,8 +41,8 @@ func (p *pagemap) try() error {
 		return err
 	}
 	defer unix.Munmap(mem)
-	m := &Image{parts: []part{{mem: mem}}}
-	if err := m.back(len(mem)); err != nil {
+	m := &Image{regions: []region{{mem: mem}}}
+	if err := m.backWithMemfd(len(mem)); err != nil {
 		return err
 	}
 	defer m.Drop()
@@ -51,23 +51,23 @@ func (p *pagemap) try() error {
 		found[at/PageSize] = mem[at] != 0
 	}
 	mem[written*PageSize] = 1
-	err = p.eachWritten(mem, new(scan), func(at int) { found[at/PageSize] = true })
+	err = p.forEachWritten(mem, new(pagemapScan), func(at int) { found[at/PageSize] = true })
 	if err == nil && found != [pages]bool{written: true} {
 		err = errors.New("/proc/self/pagemap does not tell which pages were written")
 	}
 	return err
 }
 
-// eachWritten calls f with the offset of each page that no longer belongs to its file. Uncertain
+// forEachWritten calls f with the offset of each page that no longer belongs to its file. Uncertain
 // pages (swapped, being moved) are included.
-func (p *pagemap) eachWritten(mem []byte, s *scan, f func(at int)) error {
-	if p.scans {
-		return s.each(p.fd, mem, f)
+func (p *pagemap) forEachWritten(mem []byte, s *pagemapScan, f func(at int)) error {
+	if p.hasScanIoctl {
+		return s.forEachWritten(p.fd, mem, f)
 	}
 	const present, swapped, ofFile = 1 << 63, 1 << 62, 1 << 61
 	var entries [1024]uint64
 	text := unsafe.Slice((*byte)(unsafe.Pointer(&entries)), unsafe.Sizeof(entries))
-	first := address(mem) / PageSize
+	first := baseAddress(mem) / PageSize
 	for at := 0; at < len(mem); {
 		n := min(len(entries), (len(mem)-at)/PageSize)
 		got, err := unix.Pread(p.fd, text[:n*8], int64(first+uintptr(at/PageSize))*8)
@@ -87,8 +87,8 @@ func (p *pagemap) eachWritten(mem []byte, s *scan, f func(at int)) error {
 	return nil
 }
 
-// scan has a question to the kernel, and memory for the answer.
-type scan struct {
+// pagemapScan has a question to the kernel, and memory for the answer.
+type pagemapScan struct {
 	argument struct { // pm_scan_arg of linux/fs.h
 		size, flags, start, end, walked, found, length, most uint64
 		inverted, all, some, tell                            uint64
@@ -96,11 +96,11 @@ type scan struct {
 	found [64]struct{ start, end, categories uint64 }
 }
 
-// each reports the pages in memory that belong to no file.
-func (s *scan) each(fd int, mem []byte, f func(at int)) error {
+// forEachWritten reports the pages in memory that belong to no file.
+func (s *pagemapScan) forEachWritten(fd int, mem []byte, f func(at int)) error {
 	const ofFile, present, swapped = 1 << 2, 1 << 3, 1 << 4
 	const request = 0xc0606610 // PAGEMAP_SCAN
-	base := uint64(address(mem))
+	base := uint64(baseAddress(mem))
 	a := &s.argument
 	a.size, a.start, a.end = uint64(unsafe.Sizeof(*a)), base, base+uint64(len(mem))
 	a.length = uint64(len(s.found))

@@ -18,20 +18,22 @@ func watching(t *testing.T, best bool) (end func()) {
 		fixture.Missing(t, err)
 	}
 	if !best {
-		pages.Store(&pagemap{fd: pages.Load().fd})
+		processPagemap.Store(&pagemap{fd: processPagemap.Load().fd})
 	}
-	return func() { pages.Store(nil) }
+	return func() { processPagemap.Store(nil) }
 }
 
-// TestOnePageForMuch: after a call that wrote everything, later calls only pay for the pages that
-// they write.
-func TestOnePageForMuch(t *testing.T) {
+// TestRestoreReleasesUnchangedPages: after a call that wrote everything, later calls only pay for
+// the pages that they write.
+func TestRestoreReleasesUnchangedPages(t *testing.T) {
 	defer watching(t, true)()
-	mem := memory(t, rand.New(rand.NewPCG(7, 8)), 2000)
+	mem := mapRandomMemory(t, rand.New(rand.NewPCG(7, 8)), 2000)
 	m := Keep(mem)
 	defer m.Drop()
 	own := func() (n int) {
-		fixture.Check(t, pages.Load().eachWritten(mem[0], new(scan), func(int) { n++ }))
+		fixture.Check(t, processPagemap.Load().forEachWritten(mem[0], new(pagemapScan), func(int) {
+			n++
+		}))
 		return n
 	}
 	write := func(pages int) {
@@ -51,15 +53,15 @@ func TestOnePageForMuch(t *testing.T) {
 	}
 }
 
-// TestTheStackMayMove: the kernel's answers arrive although they are written to the stack, which
-// moves between two questions.
-func TestTheStackMayMove(t *testing.T) {
+// TestScanSurvivesStackMove: the kernel's answers arrive although they are written to the stack,
+// which moves between two questions.
+func TestScanSurvivesStackMove(t *testing.T) {
 	defer watching(t, true)()
-	p := pages.Load()
-	if !p.scans {
+	p := processPagemap.Load()
+	if !p.hasScanIoctl {
 		t.Skip("this kernel is asked in another way")
 	}
-	mem := memory(t, rand.New(rand.NewPCG(9, 10)), 2000)
+	mem := mapRandomMemory(t, rand.New(rand.NewPCG(9, 10)), 2000)
 	m := Keep(mem)
 	defer m.Drop()
 	for i := 0; i < 2000; i += 2 { // more pages than fit into one answer
@@ -67,26 +69,26 @@ func TestTheStackMayMove(t *testing.T) {
 	}
 	told := make(chan int)
 	go func() { // a new stack is small
-		var s scan
+		var s pagemapScan
 		n := 0
-		fixture.Works(t, s.each(p.fd, mem[0], func(at int) {
+		fixture.Works(t, s.forEachWritten(p.fd, mem[0], func(at int) {
 			if at == 2*n*PageSize {
 				n++
 			}
-			deep(4 * n)
+			growStack(4 * n)
 		}))
 		told <- n
 	}()
 	fixture.Equal(t, <-told, 1000, "pages were told in order")
 }
 
-// deep takes half a KiB of stack for each call.
+// growStack takes half a KiB of stack for each call.
 //
 //go:noinline
-func deep(calls int) byte {
+func growStack(calls int) byte {
 	var frame [512]byte
 	if calls > 0 {
-		frame[calls%len(frame)] = deep(calls - 1)
+		frame[calls%len(frame)] = growStack(calls - 1)
 	}
 	return frame[calls%len(frame)]
 }

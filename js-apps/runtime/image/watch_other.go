@@ -7,12 +7,12 @@ import "errors"
 // WatchWrites fails: only Linux reports written pages, and everything is copied.
 func WatchWrites() error { return errors.New("this system does not tell which pages were written") }
 
-// watched is never used.
-type watched struct{}
+// writeTracker is never used.
+type writeTracker struct{}
 
-func (m *Image) watch(int) bool { return false }
+func (m *Image) tryTrackWrites(int) bool { return false }
 
-func (w *watched) restore([]part) bool { return false }
+func (w *writeTracker) restoreWritten([]region) bool { return false }
 
 // Drop frees the image. The memory keeps its present content.
 func (m *Image) Drop() { *m = Image{} }

@@ -68,34 +68,34 @@ var Governed = Tables{
 // App implements frontend.Dynamic. It is safe for concurrent use. A cache never changes: it is
 // replaced as a whole.
 type App struct {
-	cfg     Config
-	routes  atomic.Pointer[routeCache]
-	options atomic.Pointer[optionCache]
-	version atomic.Pointer[version]
-	turns   turns
+	cfg       Config
+	routes    atomic.Pointer[routeCache]
+	options   atomic.Pointer[optionCache]
+	version   atomic.Pointer[appVersion]
+	scheduler requestScheduler
 	// deployed wakes Run, applied Warm.
 	deployed, applied chan struct{}
 }
 
-// stamp identifies the content of a map that was compiled: the seqno of its newest write, and the
-// view, since an election can put other writes at the same seqno.
-type stamp struct {
+// tableVersion identifies the content of a map that was compiled: the seqno of its newest write,
+// and the view, since an election can put other writes at the same seqno.
+type tableVersion struct {
 	view    ledger.View
 	changed ledger.Seqno
 }
 
-func stampOf(tx *kv.Tx, m *kv.Map) (s stamp, known bool) {
+func readTableVersion(tx *kv.Tx, m *kv.Map) (s tableVersion, known bool) {
 	changed, known := m.Modified()
-	return stamp{tx.SnapshotID().View, changed}, known
+	return tableVersion{tx.SnapshotID().View, changed}, known
 }
 
 type routeCache struct {
-	version stamp
+	version tableVersion
 	routes  *frontend.Routes
 }
 
 type optionCache struct {
-	version stamp
+	version tableVersion
 	options api.Options
 }
 
@@ -112,7 +112,7 @@ func New(cfg Config) *App {
 
 // Routes implements frontend.Dynamic.
 func (a *App) Routes(c *frontend.Context) (*frontend.Routes, error) {
-	return a.routesIn(c.Tx(), func() []frontend.Endpoint {
+	return a.loadRoutes(c.Tx(), func() []frontend.Endpoint {
 		if a.cfg.Over == nil {
 			return nil
 		}
@@ -120,19 +120,19 @@ func (a *App) Routes(c *frontend.Context) (*frontend.Routes, error) {
 	}), nil
 }
 
-// routesIn returns the routes of the application that tx sees, with others taking precedence.
-func (a *App) routesIn(tx *kv.Tx, others func() []frontend.Endpoint) *frontend.Routes {
+// loadRoutes returns the routes of the application that tx sees, with others taking precedence.
+func (a *App) loadRoutes(tx *kv.Tx, others func() []frontend.Endpoint) *frontend.Routes {
 	m := tx.Map(a.cfg.Tables.Endpoints)
-	version, known := stampOf(tx, m)
+	version, known := readTableVersion(tx, m)
 	if cached := a.routes.Load(); known && cached != nil && cached.version == version {
 		return cached.routes
 	}
 	var list []frontend.Endpoint
 	rawQuery := tx.Map(a.cfg.Tables.Flush).Has(rawQueryKey)
 	m.ForEach(func(k, v []byte) bool {
-		if e, ok := a.endpoint(string(k), bytes.Clone(v)); ok {
-			if m, ok := e.Data.(*metadata); ok {
-				m.chooseQuery(rawQuery)
+		if e, ok := a.parseEndpoint(string(k), bytes.Clone(v)); ok {
+			if m, ok := e.Data.(*endpointMetadata); ok {
+				m.chooseQueryForm(rawQuery)
 			}
 			list = append(list, e)
 		}
@@ -152,19 +152,19 @@ func (a *App) routesIn(tx *kv.Tx, others func() []frontend.Endpoint) *frontend.R
 // replaces what is there already (docs/spec/http.md, OpenAPI).
 func (a *App) Document(c *frontend.Context, paths map[string]map[string]any) error {
 	c.Tx().Map(a.cfg.Tables.Endpoints).ForEach(func(k, v []byte) bool {
-		e, ok := a.endpoint(string(k), v)
+		e, ok := a.parseEndpoint(string(k), v)
 		if !ok || e.Hidden {
 			return true
 		}
-		m, ok := e.Data.(*metadata)
+		m, ok := e.Data.(*endpointMetadata)
 		if !ok || len(m.OpenAPI) == 0 || string(m.OpenAPI) == "null" {
-			m = &metadata{OpenAPI: json.RawMessage("{}")}
+			m = &endpointMetadata{OpenAPI: json.RawMessage("{}")}
 		}
 		path := "/app" + e.Path
 		if paths[path] == nil {
 			paths[path] = map[string]any{}
 		}
-		if verb := lower(e.Verb); paths[path][verb] == nil {
+		if verb := lowerVerb(e.Verb); paths[path][verb] == nil {
 			paths[path][verb] = m.OpenAPI
 		}
 		return true
@@ -172,21 +172,21 @@ func (a *App) Document(c *frontend.Context, paths map[string]map[string]any) err
 	return nil
 }
 
-// lower folds a verb's ASCII letters.
-func lower(verb string) string { return string(bytes.ToLower([]byte(verb))) }
+// lowerVerb folds a verb's ASCII letters.
+func lowerVerb(verb string) string { return string(bytes.ToLower([]byte(verb))) }
 
 // Options are the runtime limits in force for the request (docs/spec/javascript.md, Limits).
-func (a *App) Options(c *frontend.Context) api.Options { return a.optionsIn(c.Tx()) }
+func (a *App) Options(c *frontend.Context) api.Options { return a.loadOptions(c.Tx()) }
 
-func (a *App) optionsIn(tx *kv.Tx) api.Options {
+func (a *App) loadOptions(tx *kv.Tx) api.Options {
 	m := tx.Map(a.cfg.Tables.Options)
-	version, known := stampOf(tx, m)
+	version, known := readTableVersion(tx, m)
 	if cached := a.options.Load(); known && cached != nil && cached.version == version {
 		return cached.options
 	}
 	o, err := readOptions(m)
 	if err != nil {
-		a.log(slog.LevelWarn, "app",
+		a.logScriptLine(slog.LevelWarn, "app",
 			a.cfg.Tables.Options+" cannot be read, and the defaults are in force until it is set again: "+err.Error())
 	}
 	if known {
@@ -202,14 +202,14 @@ func readOptions(m *kv.Map) (api.Options, error) {
 	return api.DefaultOptions(), nil
 }
 
-// modules is the deployed application as one transaction sees it.
-type modules struct {
+// deployedModules is the deployed application as one transaction sees it.
+type deployedModules struct {
 	tx  *kv.Tx
 	app *App
 }
 
-// version identifies a deployed application, and has the text for it.
-type version struct {
+// appVersion identifies a deployed application, and has the text for it.
+type appVersion struct {
 	view             ledger.View
 	changed, flushed ledger.Seqno
 	text             string
@@ -218,7 +218,7 @@ type version struct {
 // Version implements api.ModuleSource. It names the newest write to the modules, or to the table
 // that each deployment writes to mark interpreters as stale. The view tells apart two writes that
 // an election put at the same seqno.
-func (m modules) Version() string {
+func (m deployedModules) Version() string {
 	tx, t := m.tx, &m.app.cfg.Tables
 	changed, known := tx.Map(t.Modules).Modified()
 	flushed, flushKnown := tx.Map(t.Flush).Modified()
@@ -235,11 +235,11 @@ func (m modules) Version() string {
 	for _, n := range []uint64{view, changed, flushed} {
 		b = append(strconv.AppendUint(b, n, 10), '/')
 	}
-	m.app.version.Store(&version{view, changed, flushed, string(b)})
+	m.app.version.Store(&appVersion{view, changed, flushed, string(b)})
 	return string(b)
 }
 
 // Module implements api.ModuleSource.
-func (m modules) Module(name string) ([]byte, bool) {
+func (m deployedModules) Module(name string) ([]byte, bool) {
 	return m.tx.Map(m.app.cfg.Tables.Modules).Get([]byte(name))
 }

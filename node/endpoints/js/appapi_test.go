@@ -31,7 +31,7 @@ func TestOptions(t *testing.T) {
 			o.HeapBytes = math.MaxInt64
 		}),
 		`{"max_cached_interpreters":1e9}`: with(func(o *api.Options) {
-			o.CachedInterpreters = maxCached
+			o.CachedInterpreters = maxCachedInterpreters
 		}),
 		`{"log_exception_details":true,"return_exception_details":true}`: with(func(o *api.Options) {
 			o.LogDetails, o.ReturnDetails = true, true
@@ -54,7 +54,7 @@ func TestOptions(t *testing.T) {
 func TestEndpoints(t *testing.T) {
 	set := policy.Set{Now: time.Now}
 	a := New(Config{Policies: set.ForApps(), AllOf: policy.AllOf})
-	e, ok := a.endpoint("POST /log/{id}", []byte(`{"js_module":"/m.js","js_function":"f","forwarding_required":"never",
+	e, ok := a.parseEndpoint("POST /log/{id}", []byte(`{"js_module":"/m.js","js_function":"f","forwarding_required":"never",
 		"authn_policies":["user_cert",{"all_of":["jwt","user_cert"]}],"mode":"readonly","redirection_strategy":"none"}`))
 	if !ok || e.Broken != nil {
 		t.Fatalf("%v, %v", ok, e.Broken)
@@ -65,12 +65,12 @@ func TestEndpoints(t *testing.T) {
 		e.Auth[1].Name() != "jwt+user_cert" {
 		t.Errorf("%+v", e)
 	}
-	if e, _ = a.endpoint("GET /x",
+	if e, _ = a.parseEndpoint("GET /x",
 		[]byte(`{"authn_policies":[]}`)); e.Redirect != frontend.RedirectToPrimary ||
 		e.Mode != frontend.ReadWrite {
 		t.Errorf("defaults: %+v", e)
 	}
-	if _, ok := a.endpoint("nonsense", nil); ok {
+	if _, ok := a.parseEndpoint("nonsense", nil); ok {
 		t.Error("a key without a verb is an endpoint")
 	}
 }
@@ -85,16 +85,16 @@ func TestBrokenEndpoints(t *testing.T) {
 		`[{"all_of":["user_cert","user_cert"]}]`: "duplicate policies identified by user_cert",
 		`[7]`:                                    "Unsupported auth policy",
 	} {
-		e, ok := a.endpoint("GET /x", []byte(`{"authn_policies":`+policies+`}`))
+		e, ok := a.parseEndpoint("GET /x", []byte(`{"authn_policies":`+policies+`}`))
 		if !ok || e.Broken == nil || !strings.Contains(e.Broken.Error(), want) {
 			t.Errorf("%s: %v; want %q", policies, e.Broken, want)
 		}
 	}
-	e, ok := a.endpoint("GET /x", []byte(`{"authn_policies":[],"indexed_maps":["ccf.x"]}`))
+	e, ok := a.parseEndpoint("GET /x", []byte(`{"authn_policies":[],"indexed_maps":["ccf.x"]}`))
 	if !ok || e.Broken == nil || !strings.Contains(e.Broken.Error(), "indexed_maps") {
 		t.Errorf("indexed_maps: %v", e.Broken)
 	}
-	if e, ok := a.endpoint("GET /x", []byte(`not json`)); !ok || e.Broken == nil {
+	if e, ok := a.parseEndpoint("GET /x", []byte(`not json`)); !ok || e.Broken == nil {
 		t.Errorf("a row that is no JSON: %+v", e)
 	}
 }
@@ -121,7 +121,7 @@ func FuzzEndpoint(f *testing.F) {
 	set := policy.Set{Now: time.Now}
 	a := New(Config{Policies: set.ForApps(), AllOf: policy.AllOf})
 	f.Fuzz(func(t *testing.T, key string, row []byte) {
-		if e, ok := a.endpoint(key, row); ok && e.Verb == "" {
+		if e, ok := a.parseEndpoint(key, row); ok && e.Verb == "" {
 			t.Errorf("%q has no verb", key)
 		}
 	})

@@ -12,60 +12,62 @@ import (
 // codeJSException is the detail code of an exception shown to the caller.
 const codeJSException = "JSException"
 
-// leastScriptBytes is charged before an interpreter is made. It covers a small one.
-const leastScriptBytes = 3 << 20
+// minScriptBytes is charged before an interpreter is made. It covers a small one.
+const minScriptBytes = 3 << 20
 
-func (a *App) handle(c *frontend.Context) error {
-	return a.call(c, &api.Host{Tx: c.Tx(), Access: access(c)})
+func (a *App) handleRequest(c *frontend.Context) error {
+	return a.callHandler(c, &api.Host{Tx: c.Tx(), Access: requestAccess(c)})
 }
 
-func access(c *frontend.Context) api.Access { return accessOf(c.Endpoint.Mode) }
+func requestAccess(c *frontend.Context) api.Access { return modeAccess(c.Endpoint.Mode) }
 
-func accessOf(m frontend.Mode) api.Access {
+func modeAccess(m frontend.Mode) api.Access {
 	if m == frontend.ReadWrite {
 		return api.AppRW
 	}
 	return api.AppRO
 }
 
-// call runs the handler and turns its answer into the response.
-func (a *App) call(c *frontend.Context, h *api.Host) error {
-	m := c.Endpoint.Data.(*metadata)
+// callHandler runs the handler and turns its answer into the response.
+func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
+	m := c.Endpoint.Data.(*endpointMetadata)
 	o := a.Options(c)
-	h.Consensus, h.SNP, h.Log, h.Restrict = a.cfg.Consensus, a.cfg.SNP, a.log, a.cfg.Restrict
+	h.Consensus, h.SNP, h.Log, h.Restrict = a.cfg.Consensus, a.cfg.SNP, a.logScriptLine,
+		a.cfg.Restrict
 	if a.cfg.Historical != nil {
 		h.Historical = rangeView{a.cfg.Historical, c}
 	}
-	h.Index, h.Models = a.indexOf(m), a.modelsOf(m, c)
+	h.Index, h.Models = a.newIndexView(m), a.newModelsView(m, c)
 	e := api.Endpoint{
 		Module: m.Module, Function: m.Function, Method: c.Req.Method, Route: c.Endpoint.FullPath(),
 		ReuseKey: m.reuseKey(),
-		Await:    m.await(),
+		Await:    m.awaitsPromise(),
 	}
-	req := request(c, m)
-	if answered, read := c.Session.Answered, c.Began(); !a.turns.alone(answered, read) {
-		a.turns.wait(since(answered, read))
+	req := buildRequest(c, m)
+	if respondedAt, readAt := c.Session.Answered, c.Began(); !a.scheduler.arrivesAlone(respondedAt,
+		readAt) {
+		a.scheduler.yieldToOldest(estimateWaitStart(respondedAt, readAt))
 	}
-	if h.Meter = c.ChargeScript; !h.Meter(leastScriptBytes) {
+	if h.Meter = c.ChargeScript; !h.Meter(minScriptBytes) {
 		return nil // the request queues, and runs again
 	}
-	t := a.trace(c, e, req, h)
-	r, err := a.cfg.Apps.Call(c.Ctx, e, modules{c.Tx(), a}, o, req, h)
+	t := a.startTrace(c, e, req, h)
+	r, err := a.cfg.Apps.Call(c.Ctx, e, deployedModules{c.Tx(), a}, o, req, h)
 	if err != nil {
 		return err
 	}
 	a.cfg.Scripts.Add(r.Duration, r.Error != nil)
-	t.end(r)
-	a.keepWrites(c, r)
+	t.recordResponse(r)
+	a.applyRPCSettings(c, r)
 	if r.Error != nil {
-		return a.failed(r.Error, o)
+		return a.failureError(r.Error, o)
 	}
-	answer(c, r)
+	writeResponse(c, r)
 	return nil
 }
 
-// keepWrites follows the script's choice through ccf.rpc.
-func (a *App) keepWrites(c *frontend.Context, r *api.Response) {
+// applyRPCSettings follows the script's choice through ccf.rpc.
+func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	if r.Claims != nil {
 		c.SetClaims(*r.Claims)
 	}
@@ -78,8 +80,8 @@ func (a *App) keepWrites(c *frontend.Context, r *api.Response) {
 	}
 }
 
-// failed returns the 500 of a script that threw, was stopped or gave an invalid answer.
-func (a *App) failed(f *api.Failure, o api.Options) error {
+// failureError returns the 500 of a script that threw, was stopped or gave an invalid answer.
+func (a *App) failureError(f *api.Failure, o api.Options) error {
 	e := frontend.Errorf(500, frontend.CodeInternalError, "%s", f.HTTPMessage)
 	if f.Details == nil {
 		return e
@@ -96,7 +98,7 @@ type exceptionDetail struct {
 	Trace   *string `json:"trace,omitempty"`
 }
 
-func answer(c *frontend.Context, r *api.Response) {
+func writeResponse(c *frontend.Context, r *api.Response) {
 	c.Resp.Status = r.Status
 	for _, h := range r.Headers {
 		c.Resp.Set(h.Name, h.Value)
@@ -104,12 +106,12 @@ func answer(c *frontend.Context, r *api.Response) {
 	c.Resp.Body = r.Body
 }
 
-// request builds the object the handler gets (docs/spec/javascript.md, The request).
-func request(c *frontend.Context, m *metadata) *api.Request {
+// buildRequest builds the object the handler gets (docs/spec/javascript.md, The request).
+func buildRequest(c *frontend.Context, m *endpointMetadata) *api.Request {
 	r := &api.Request{
 		Method: c.Req.Method, Path: c.Path, Route: c.Endpoint.FullPath(), URL: c.Path,
-		Query: m.query(&c.Query), RawQuery: c.Query.Raw,
-		Body: c.Req.Body, Caller: caller(c.Caller),
+		Query: m.handlerQuery(&c.Query), RawQuery: c.Query.Raw,
+		Body: c.Req.Body, Caller: identityToCaller(c.Caller),
 	}
 	r.SearchParams = make([]api.Param, len(c.Query.Params))
 	for k, p := range c.Query.Params {
@@ -121,7 +123,7 @@ func request(c *frontend.Context, m *metadata) *api.Request {
 	if host, ok := c.Req.Lookup("host"); ok {
 		r.Hostname = &host
 	}
-	r.Headers = headers(c)
+	r.Headers = sortedHeaders(c)
 	for _, p := range c.Params {
 		r.Params = append(r.Params, api.Param{Name: p.Name, Value: p.Value})
 	}
@@ -129,9 +131,9 @@ func request(c *frontend.Context, m *metadata) *api.Request {
 	return r
 }
 
-// headers returns the headers ordered by name. A request without any shows one empty header, as
-// recorded.
-func headers(c *frontend.Context) []api.Header {
+// sortedHeaders returns the headers ordered by name. A request without any shows one empty header,
+// as recorded.
+func sortedHeaders(c *frontend.Context) []api.Header {
 	if len(c.Req.Fields) == 0 {
 		return []api.Header{{}}
 	}
@@ -143,11 +145,11 @@ func headers(c *frontend.Context) []api.Header {
 	return list
 }
 
-func caller(id *frontend.Identity) *api.Caller {
+func identityToCaller(id *frontend.Identity) *api.Caller {
 	if id == nil {
 		return nil
 	}
-	p := &api.Caller{Policy: id.Policy, ID: id.ID, Data: sorted(id.Data), Cert: id.CertPEM}
+	p := &api.Caller{Policy: id.Policy, ID: id.ID, Data: canonicalJSON(id.Data), Cert: id.CertPEM}
 	if id.Signed != nil {
 		p.COSEContent = id.Signed.Content
 	}
@@ -157,13 +159,14 @@ func caller(id *frontend.Identity) *api.Caller {
 		}
 	}
 	for _, name := range id.Names {
-		p.AllOf = append(p.AllOf, caller(id.Each[name]))
+		p.AllOf = append(p.AllOf, identityToCaller(id.Each[name]))
 	}
 	return p
 }
 
-// sorted returns user and member data with sorted members, the form that native code uses for JSON.
-func sorted(data []byte) []byte {
+// canonicalJSON returns user and member data with sorted members, the form that native code uses
+// for JSON.
+func canonicalJSON(data []byte) []byte {
 	if len(data) == 0 {
 		return data
 	}

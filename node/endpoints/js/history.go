@@ -19,28 +19,28 @@ func (a *App) handleHistorical(c *frontend.Context) error {
 	if err != nil || t == nil {
 		return err
 	}
-	state, err := stateOf(t)
+	state, err := buildHistoricalState(t)
 	if err != nil {
 		return err
 	}
-	return a.call(c, &api.Host{Tx: c.Tx(), Access: api.AppRO, HistoricalState: state})
+	return a.callHandler(c, &api.Host{Tx: c.Tx(), Access: api.AppRO, HistoricalState: state})
 }
 
-// stateOf returns a transaction in the shape that scripts see.
-func stateOf(t *history.Transaction) (*api.State, error) {
+// buildHistoricalState returns a transaction in the shape that scripts see.
+func buildHistoricalState(t *history.Transaction) (*api.State, error) {
 	r := &api.Receipt{
 		SignatureB64: base64.StdEncoding.EncodeToString(t.Cover.Node.Signature),
 		CertPEM:      t.Cover.Node.Cert,
 		NodeID:       t.Cover.Node.NodeID, IsSignature: t.IsSig,
 	}
-	if err := prove(r, t); err != nil {
+	if err := addProof(r, t); err != nil {
 		return nil, err
 	}
 	return &api.State{ID: t.ID, Receipt: r, Begin: t.Begin}, nil
 }
 
-// prove fills in the path from the transaction to the signed root.
-func prove(r *api.Receipt, t *history.Transaction) error {
+// addProof fills in the path from the transaction to the signed root.
+func addProof(r *api.Receipt, t *history.Transaction) error {
 	if t.IsSig {
 		r.Root = t.Cover.Tree.Root()
 		return nil
@@ -52,11 +52,11 @@ func prove(r *api.Receipt, t *history.Transaction) error {
 	r.WriteSetDigest = t.Entry.WriteSetDigest()
 	r.CommitEvidence = t.Evidence()
 	r.ClaimsDigest = t.Entry.Public.Claims
-	r.Proof = proof(path)
+	r.Proof = toProofSteps(path)
 	return nil
 }
 
-func proof(path []merkle.Step) []api.ProofStep {
+func toProofSteps(path []merkle.Step) []api.ProofStep {
 	steps := make([]api.ProofStep, len(path))
 	for i, s := range path {
 		steps[i] = api.ProofStep{Left: s.Left, Hash: s.Hash}
@@ -78,7 +78,7 @@ func (v rangeView) StateRange(_ context.Context, r api.RangeRequest) ([]*api.Sta
 	}
 	states := make([]*api.State, len(txs))
 	for i, t := range txs {
-		if states[i], err = stateOf(t); err != nil {
+		if states[i], err = buildHistoricalState(t); err != nil {
 			return nil, err
 		}
 	}

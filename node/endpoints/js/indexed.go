@@ -29,8 +29,8 @@ func (v indexView) Find(mapName string, key []byte, first, last ledger.Seqno) ([
 	return a.Seqnos, a.Through, err
 }
 
-// indexOf returns concordat.index for an endpoint; nil for one that declares no map.
-func (a *App) indexOf(m *metadata) api.IndexView {
+// newIndexView returns concordat.index for an endpoint; nil for one that declares no map.
+func (a *App) newIndexView(m *endpointMetadata) api.IndexView {
 	if m.indexed == nil || a.cfg.Index == nil {
 		return nil
 	}
@@ -69,8 +69,8 @@ func (a *App) Run(ctx context.Context, begin func() *kv.Tx) {
 // indexedMaps returns the maps of all endpoints together.
 func (a *App) indexedMaps(tx *kv.Tx) (maps []string) {
 	tx.Map(a.cfg.Tables.Endpoints).ForEach(func(k, v []byte) bool {
-		if e, ok := a.endpoint(string(k), v); ok && e.Broken == nil {
-			maps = append(maps, e.Data.(*metadata).indexed...)
+		if e, ok := a.parseEndpoint(string(k), v); ok && e.Broken == nil {
+			maps = append(maps, e.Data.(*endpointMetadata).indexed...)
 		}
 		return true
 	})

@@ -10,9 +10,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// metadata is one row of the endpoints table: what app.json says of one verb on one path, as
-// governance stored it (docs/spec/javascript.md, app.json).
-type metadata struct {
+// endpointMetadata is one row of the endpoints table: what app.json says of one verb on one path,
+// as governance stored it (docs/spec/javascript.md, app.json).
+type endpointMetadata struct {
 	// reuse is the key in Reuse when that has the documented shape.
 	reuse *string
 
@@ -25,7 +25,7 @@ type metadata struct {
 	OpenAPI    json.RawMessage   `json:"openapi"`
 	Hidden     bool              `json:"openapi_hidden"`
 	Reuse      json.RawMessage   `json:"interpreter_reuse"`
-	responding
+	respondAfterProperties
 	// Await, Indexed and Models are Concordat's own. CCF stores and ignores them.
 	Await   json.RawMessage `json:"await_promise"`
 	Indexed json.RawMessage `json:"indexed_maps"`
@@ -39,8 +39,8 @@ type metadata struct {
 
 // parseMetadata reads a row. The constitution validates rows, but a custom one may have let
 // anything pass.
-func parseMetadata(row []byte) (*metadata, error) {
-	var m metadata
+func parseMetadata(row []byte) (*endpointMetadata, error) {
+	var m endpointMetadata
 	if err := json.Unmarshal(row, &m); err != nil {
 		return nil, fmt.Errorf("endpoint metadata: %w", err)
 	}
@@ -76,7 +76,7 @@ var redirects = map[string]frontend.Redirect{
 	"to_backup": frontend.RedirectToBackup,
 }
 
-func (m *metadata) redirect() frontend.Redirect {
+func (m *endpointMetadata) redirectStrategy() frontend.Redirect {
 	if m.Redirect == nil {
 		return frontend.RedirectToPrimary
 	}
@@ -84,34 +84,36 @@ func (m *metadata) redirect() frontend.Redirect {
 }
 
 // reuseKey returns the key of interpreter_reuse. Other shapes are stored and have no effect.
-func (m *metadata) reuseKey() *string { return m.reuse }
+func (m *endpointMetadata) reuseKey() *string { return m.reuse }
 
-// await reports whether the node waits for promises. Any value except true has no effect, as if the
-// property were unknown.
-func (m *metadata) await() bool { return string(bytes.TrimSpace(m.Await)) == "true" }
+// awaitsPromise reports whether the node waits for promises. Any value except true has no effect,
+// as if the property were unknown.
+func (m *endpointMetadata) awaitsPromise() bool {
+	return string(bytes.TrimSpace(m.Await)) == "true"
+}
 
 // rawQueryKey is a row of the table Flush. The default constitution writes it with each deployment,
 // and the handlers then get the query as sent, as since CCF 7.0.10. Applications that were deployed
 // without it were written for a query that is decoded as a whole.
 var rawQueryKey = []byte("raw_query")
 
-// chooseQuery decides in which form the handler gets the query.
-func (m *metadata) chooseQuery(rawByDefault bool) {
+// chooseQueryForm decides in which form the handler gets the query.
+func (m *endpointMetadata) chooseQueryForm(rawByDefault bool) {
 	choice := string(bytes.TrimSpace(m.DecodeQuery))
 	m.decodesQuery = choice == "true" || choice != "false" && !rawByDefault
 }
 
-// query returns request.query.
-func (m *metadata) query(q *frontend.Query) string {
+// handlerQuery returns request.query.
+func (m *endpointMetadata) handlerQuery(q *frontend.Query) string {
 	if m.decodesQuery {
 		return q.Text
 	}
 	return q.Raw
 }
 
-// endpoint turns a row into a route. A row that names unknown policies answers 500 whenever it is
-// called. Other rows are not affected.
-func (a *App) endpoint(key string, row []byte) (frontend.Endpoint, bool) {
+// parseEndpoint turns a row into a route. A row that names unknown policies answers 500 whenever it
+// is called. Other rows are not affected.
+func (a *App) parseEndpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	verb, path, ok := strings.Cut(key, " ")
 	if !ok || verb == "" {
 		return frontend.Endpoint{}, false
@@ -122,29 +124,29 @@ func (a *App) endpoint(key string, row []byte) (frontend.Endpoint, bool) {
 	}
 	e := frontend.Endpoint{
 		Verb: verb, Path: path, Mode: modes[m.Mode], Forwarding: forwardings[m.Forwarding],
-		Redirect: m.redirect(),
-		Hidden:   m.Hidden, Data: m, Handler: a.handle,
+		Redirect: m.redirectStrategy(),
+		Hidden:   m.Hidden, Data: m, Handler: a.handleRequest,
 	}
 	if e.Mode == frontend.Historical {
 		e.Handler = a.handleHistorical
 	}
-	if e.Auth, e.Broken = a.policies(m.Policies); e.Broken == nil {
+	if e.Auth, e.Broken = a.resolvePolicies(m.Policies); e.Broken == nil {
 		m.indexed, e.Broken = bundle.IndexedMaps(m.Indexed)
 	}
 	if m.models = bundle.Models(m.Models); m.models != nil && a.cfg.Models != nil {
 		e.Slow = a.cfg.Models.Slow
 	}
 	if e.Broken == nil {
-		e.Broken = m.responding.apply(&e, m.Mode)
+		e.Broken = m.respondAfterProperties.applyTo(&e, m.Mode)
 	}
 	return e, true
 }
 
-// policies resolves authn_policies. The texts are CCF's, as recorded.
-func (a *App) policies(descriptors []json.RawMessage) ([]frontend.Policy, error) {
+// resolvePolicies resolves authn_policies. The texts are CCF's, as recorded.
+func (a *App) resolvePolicies(descriptors []json.RawMessage) ([]frontend.Policy, error) {
 	var list []frontend.Policy
 	for _, d := range descriptors {
-		p, err := a.policy(d)
+		p, err := a.resolvePolicy(d)
 		if err != nil {
 			return nil, err
 		}
@@ -153,10 +155,10 @@ func (a *App) policies(descriptors []json.RawMessage) ([]frontend.Policy, error)
 	return list, nil
 }
 
-func (a *App) policy(descriptor json.RawMessage) (frontend.Policy, error) {
+func (a *App) resolvePolicy(descriptor json.RawMessage) (frontend.Policy, error) {
 	var name string
 	if json.Unmarshal(descriptor, &name) == nil {
-		return a.named(name)
+		return a.lookupPolicy(name)
 	}
 	var all struct {
 		AllOf []string `json:"all_of"`
@@ -166,7 +168,7 @@ func (a *App) policy(descriptor json.RawMessage) (frontend.Policy, error) {
 	}
 	var parts []frontend.Policy
 	for _, name := range all.AllOf {
-		p, err := a.named(name)
+		p, err := a.lookupPolicy(name)
 		if err != nil {
 			return nil, err
 		}
@@ -175,7 +177,7 @@ func (a *App) policy(descriptor json.RawMessage) (frontend.Policy, error) {
 	return a.cfg.AllOf(parts)
 }
 
-func (a *App) named(name string) (frontend.Policy, error) {
+func (a *App) lookupPolicy(name string) (frontend.Policy, error) {
 	if p, ok := a.cfg.Policies[name]; ok {
 		return p, nil
 	}

@@ -19,8 +19,8 @@ func TestFormOfTheQuery(t *testing.T) {
 		{`{"decode_query":"no"}`, false, decoded},
 	} {
 		m := fixture.Must(parseMetadata([]byte(c.row)))(t)
-		m.chooseQuery(c.rawByDefault)
-		fixture.Equal(t, m.query(&frontend.Query{Raw: sent, Text: decoded}), c.want, c.row,
+		m.chooseQueryForm(c.rawByDefault)
+		fixture.Equal(t, m.handlerQuery(&frontend.Query{Raw: sent, Text: decoded}), c.want, c.row,
 			c.rawByDefault)
 	}
 }

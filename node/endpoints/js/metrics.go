@@ -6,7 +6,7 @@ import (
 	"concordat/node/http/frontend"
 )
 
-type shownLimits struct {
+type metricsResponse struct {
 	// of the stored bytecode, for tools that read it; this node executes only what it compiled
 	// itself
 	Size   int    `json:"bytecode_size"`
@@ -21,11 +21,11 @@ type shownLimits struct {
 func (a *App) Metrics(c *frontend.Context) (any, error) {
 	tx := c.Tx()
 	if tx == nil {
-		return metricsOf(api.DefaultOptions()), nil
+		return newMetricsResponse(api.DefaultOptions()), nil
 	}
-	m := metricsOf(a.Options(c))
+	m := newMetricsResponse(a.Options(c))
 	if row, ok := tx.Map(a.cfg.Tables.Options).Get(tables.Z8); ok {
-		m.asSet(row)
+		m.setConfiguredLimits(row)
 	}
 	tx.Map(a.cfg.Tables.Bytecode).ForEach(func(_, v []byte) bool {
 		m.Size += len(v)
@@ -36,8 +36,8 @@ func (a *App) Metrics(c *frontend.Context) (any, error) {
 	return m, nil
 }
 
-// asSet shows the configured limits, 0 where that means none.
-func (m *shownLimits) asSet(row []byte) {
+// setConfiguredLimits shows the configured limits, 0 where that means none.
+func (m *metricsResponse) setConfiguredLimits(row []byte) {
 	if o, err := tables.ParseRuntimeOptions(row); err == nil {
 		m.Heap, m.Stack = tables.Whole(o.MaxHeapBytes, m.Heap),
 			tables.Whole(o.MaxStackBytes, m.Stack)
@@ -45,8 +45,8 @@ func (m *shownLimits) asSet(row []byte) {
 	}
 }
 
-func metricsOf(o api.Options) shownLimits {
-	return shownLimits{
+func newMetricsResponse(o api.Options) metricsResponse {
+	return metricsResponse{
 		Cached: o.CachedInterpreters, Time: o.Time.Milliseconds(), Heap: o.HeapBytes,
 		Stack: o.StackBytes,
 	}

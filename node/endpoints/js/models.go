@@ -35,13 +35,13 @@ func (v modelsView) Infer(ctx context.Context, name string, request []byte) ([]b
 	}
 	a, err := v.service.Infer(ctx, v.c, name, r)
 	if err != nil {
-		return nil, forScript(err)
+		return nil, toScriptError(err)
 	}
 	return a.MarshalJSON()
 }
 
-// forScript returns an error without its status and code.
-func forScript(err error) error {
+// toScriptError returns an error without its status and code.
+func toScriptError(err error) error {
 	var e *frontend.Error
 	switch {
 	case !errors.As(err, &e):
@@ -52,8 +52,8 @@ func forScript(err error) error {
 	return errors.New(e.Message)
 }
 
-// modelsOf returns concordat.models for an endpoint; nil for one that declares no model.
-func (a *App) modelsOf(m *metadata, c *frontend.Context) api.ModelsView {
+// newModelsView returns concordat.models for an endpoint; nil for one that declares no model.
+func (a *App) newModelsView(m *endpointMetadata, c *frontend.Context) api.ModelsView {
 	if m.models == nil || a.cfg.Models == nil {
 		return nil
 	}

@@ -17,21 +17,21 @@ func ParseOptions(row []byte) (api.Options, error) {
 	if err != nil {
 		return o, err
 	}
-	o.HeapBytes = orNone(tables.Whole(stored.MaxHeapBytes, o.HeapBytes))
-	o.StackBytes = orNone(tables.Whole(stored.MaxStackBytes, o.StackBytes))
+	o.HeapBytes = zeroAsUnlimited(tables.Whole(stored.MaxHeapBytes, o.HeapBytes))
+	o.StackBytes = zeroAsUnlimited(tables.Whole(stored.MaxStackBytes, o.StackBytes))
 	if ms := tables.Whole(stored.MaxExecutionTimeMS, 0); ms > 0 {
 		o.Time = time.Duration(min(ms, math.MaxInt64/uint64(time.Millisecond))) * time.Millisecond
 	}
 	o.CachedInterpreters = int(min(tables.Whole(stored.MaxCachedInterpreters,
-		api.DefaultCachedInterpreters), maxCached))
+		api.DefaultCachedInterpreters), maxCachedInterpreters))
 	o.LogDetails, o.ReturnDetails = stored.LogExceptionDetails, stored.ReturnExceptionDetails
 	return o, nil
 }
 
-// maxCached bounds the interpreters that a proposal can make a node keep.
-const maxCached = 1024
+// maxCachedInterpreters bounds the interpreters that a proposal can make a node keep.
+const maxCachedInterpreters = 1024
 
-func orNone(limit uint64) uint64 {
+func zeroAsUnlimited(limit uint64) uint64 {
 	if limit == 0 {
 		return math.MaxInt64
 	}

@@ -9,23 +9,23 @@ import (
 
 // Concordat's own properties of app.json, which CCF stores and ignores: what an endpoint's answers
 // wait for.
-type responding struct {
+type respondAfterProperties struct {
 	After  json.RawMessage `json:"respond_after"`
 	Format json.RawMessage `json:"receipt_format"`
 }
 
-// apply applies the properties. An endpoint whose mode contradicts them is broken.
-func (r responding) apply(e *frontend.Endpoint, mode string) error {
-	said, err := bundle.RespondAfter(r.After, r.Format, mode)
+// applyTo applies the properties. An endpoint whose mode contradicts them is broken.
+func (r respondAfterProperties) applyTo(e *frontend.Endpoint, mode string) error {
+	wait, err := bundle.RespondAfter(r.After, r.Format, mode)
 	switch {
 	case err != nil:
 		return err
-	case said.Receipt:
+	case wait.Receipt:
 		e.After = frontend.AfterCommitReceipt
-	case said.Commit:
+	case wait.Commit:
 		e.After = frontend.AfterCommit
 	}
-	if said.COSE {
+	if wait.COSE {
 		e.Receipt = frontend.ReceiptCOSE
 	}
 	return nil

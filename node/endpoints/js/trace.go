@@ -45,8 +45,8 @@ const (
 	MaxLineBytes = 16 << 10
 )
 
-// trace begins to record a call. It returns nil when tracing is off.
-func (a *App) trace(c *frontend.Context, e api.Endpoint, r *api.Request, h *api.Host) *Trace {
+// startTrace begins to record a call. It returns nil when tracing is off.
+func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h *api.Host) *Trace {
 	if !a.cfg.Trace {
 		return nil
 	}
@@ -61,7 +61,7 @@ func (a *App) trace(c *frontend.Context, e api.Endpoint, r *api.Request, h *api.
 	h.Log = func(level slog.Level, tag, msg string) {
 		log(level, tag, msg)
 		if tag == "app" {
-			t.print(Line{time.Now(), level, msg})
+			t.addLine(Line{time.Now(), level, msg})
 		}
 	}
 	if h.Models != nil {
@@ -84,7 +84,7 @@ func (m tracedModels) Infer(ctx context.Context, name string, request []byte) ([
 	return answer, err
 }
 
-func (t *Trace) print(l Line) {
+func (t *Trace) addLine(l Line) {
 	if len(t.Lines) == MaxLines {
 		t.More++
 		return
@@ -95,17 +95,17 @@ func (t *Trace) print(l Line) {
 	t.Lines = append(t.Lines, l)
 }
 
-// unawaited is shown to the developer when no code waits for a returned promise.
-const unawaited = "the function returned a promise, and the endpoint does not wait for it: nothing after its first await ran, and the answer is empty. " +
+// unawaitedPromiseMessage is shown to the developer when no code waits for a returned promise.
+const unawaitedPromiseMessage = "the function returned a promise, and the endpoint does not wait for it: nothing after its first await ran, and the answer is empty. " +
 	`Give the endpoint "await_promise": true in app.json`
 
-// end records how the call ended.
-func (t *Trace) end(r *api.Response) {
+// recordResponse records how the call ended.
+func (t *Trace) recordResponse(r *api.Response) {
 	if t == nil {
 		return
 	}
 	t.Failure = r.Error
 	if r.Promise {
-		t.print(Line{time.Now(), slog.LevelError, unawaited})
+		t.addLine(Line{time.Now(), slog.LevelError, unawaitedPromiseMessage})
 	}
 }

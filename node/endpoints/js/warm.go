@@ -8,9 +8,9 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// mostWarm bounds the modules that are loaded before a request needs them. Each is an idle
-// interpreter, and an application with more entry modules may never use most of them.
-const mostWarm = 16
+// maxPreloadedModules bounds the modules that are loaded before a request needs them. Each is an
+// idle interpreter, and an application with more entry modules may never use most of them.
+const maxPreloadedModules = 16
 
 // Applied reports that another application can be called. It never blocks.
 func (a *App) Applied() {
@@ -25,7 +25,7 @@ func (a *App) Applied() {
 func (a *App) Warm(ctx context.Context, begin func() *kv.Tx) {
 	for {
 		tx := begin()
-		a.warm(ctx, tx)
+		a.preloadModules(ctx, tx)
 		tx.Release()
 		select {
 		case <-ctx.Done():
@@ -35,16 +35,16 @@ func (a *App) Warm(ctx context.Context, begin func() *kv.Tx) {
 	}
 }
 
-// warm loads what the requests of an application share. It ignores errors: requests meet the same
-// ones and answer with them.
-func (a *App) warm(ctx context.Context, tx *kv.Tx) {
-	o := a.optionsIn(tx)
+// preloadModules loads what the requests of an application share. It ignores errors: requests meet
+// the same ones and answer with them.
+func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
+	o := a.loadOptions(tx)
 	if a.cfg.Over == nil {
-		a.routesIn(tx, func() []frontend.Endpoint { return nil })
+		a.loadRoutes(tx, func() []frontend.Endpoint { return nil })
 	}
-	a.each(tx, func(module string, h *api.Host) {
+	a.forEachEntryModule(tx, func(module string, h *api.Host) {
 		if ctx.Err() == nil {
-			_ = a.cfg.Apps.Prepare(ctx, module, modules{tx, a}, o, h)
+			_ = a.cfg.Apps.Prepare(ctx, module, deployedModules{tx, a}, o, h)
 		}
 	})
 	a.cfg.Apps.Unstage()
@@ -59,26 +59,27 @@ func (a *App) Stage(ctx context.Context, tx *kv.Tx) {
 	}
 	// not cached: only this transaction sees the state
 	o, _ := readOptions(tx.Map(a.cfg.Tables.Options))
-	a.each(tx, func(module string, h *api.Host) {
+	a.forEachEntryModule(tx, func(module string, h *api.Host) {
 		if ctx.Err() == nil {
-			_ = a.cfg.Apps.Stage(ctx, module, modules{tx, a}, o, h)
+			_ = a.cfg.Apps.Stage(ctx, module, deployedModules{tx, a}, o, h)
 		}
 	})
 }
 
-// each calls f once for each pair of a module that endpoints use and the host for its top level.
-func (a *App) each(tx *kv.Tx, f func(module string, h *api.Host)) {
+// forEachEntryModule calls f once for each pair of a module that endpoints use and the host for its
+// top level.
+func (a *App) forEachEntryModule(tx *kv.Tx, f func(module string, h *api.Host)) {
 	var hosts []api.Host
 	var names []string
 	tx.Map(a.cfg.Tables.Endpoints).ForEach(func(k, v []byte) bool {
-		e, ok := a.endpoint(string(k), v)
+		e, ok := a.parseEndpoint(string(k), v)
 		if !ok || e.Broken != nil {
 			return true
 		}
-		m := e.Data.(*metadata)
+		m := e.Data.(*endpointMetadata)
 		h := api.Host{
-			Tx: tx, Access: accessOf(e.Mode), Restrict: a.cfg.Restrict, Index: a.indexOf(m),
-			Models: a.modelsOf(m, nil),
+			Tx: tx, Access: modeAccess(e.Mode), Restrict: a.cfg.Restrict, Index: a.newIndexView(m),
+			Models: a.newModelsView(m, nil),
 		}
 		for i := range names {
 			if names[i] == m.Module && hosts[i].Access == h.Access &&
@@ -88,7 +89,7 @@ func (a *App) each(tx *kv.Tx, f func(module string, h *api.Host)) {
 			}
 		}
 		names, hosts = append(names, m.Module), append(hosts, h)
-		return len(names) < mostWarm
+		return len(names) < maxPreloadedModules
 	})
 	for i, name := range names {
 		f(name, &hosts[i])

@@ -16,7 +16,7 @@ import (
 
 // The modules of an application are loaded once it is applied, before any request, and not again
 // for the first one.
-func TestDeployedApplicationsAreReady(t *testing.T) {
+func TestDeployedApplicationsArePreloaded(t *testing.T) {
 	store := kv.NewMemory()
 	loaded := make(chan string, 8) // the tables that top-level code names
 	apps := api.NewApps()
@@ -55,7 +55,7 @@ func TestDeployedApplicationsAreReady(t *testing.T) {
 		}
 		tx := store.Begin()
 		e := api.Endpoint{Module: "/m.js", Function: "f"}
-		out, err := apps.Call(ctx, e, modules{tx, a}, api.DefaultOptions(), &api.Request{},
+		out, err := apps.Call(ctx, e, deployedModules{tx, a}, api.DefaultOptions(), &api.Request{},
 			&api.Host{Tx: tx, Restrict: a.cfg.Restrict})
 		tx.Release()
 		if err != nil || out.Error != nil || string(out.Body) != mark {

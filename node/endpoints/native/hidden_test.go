@@ -18,7 +18,7 @@ var compiled = []frontend.Endpoint{
 	{Verb: "GET", Path: "/log"}, {Verb: "POST", Path: "/log"}, {Verb: "GET", Path: "/accounts/{id}/balance"}, {Verb: "GET", Path: "/accounts/all"},
 }
 
-func TestWhatABundleHides(t *testing.T) {
+func TestHiddenByListsShadowedEndpoints(t *testing.T) {
 	c := NewCompiled(compiled, nil)
 	for bundle, want := range map[string]string{
 		"":                   "",
@@ -44,22 +44,22 @@ func TestWhatABundleHides(t *testing.T) {
 	}
 }
 
-// lines is a log that signals each line.
-type lines struct {
+// signalingLog is a log that signals each line.
+type signalingLog struct {
 	sync.Mutex
 	bytes.Buffer
 	more chan struct{}
 }
 
-func (l *lines) Write(b []byte) (int, error) {
+func (l *signalingLog) Write(b []byte) (int, error) {
 	l.Lock()
 	defer l.Unlock()
 	defer func() { l.more <- struct{}{} }()
 	return l.Buffer.Write(b)
 }
 
-func TestADeploymentIsSaidInTheLog(t *testing.T) {
-	log := &lines{more: make(chan struct{}, 10)}
+func TestHiddenEndpointsAreLogged(t *testing.T) {
+	log := &signalingLog{more: make(chan struct{}, 10)}
 	c := NewCompiled(compiled, slog.New(slog.NewTextHandler(log, nil)))
 	var application atomic.Pointer[[]string]
 	deploy := func(endpoints ...string) {

@@ -59,12 +59,12 @@ type Build func(Host) (*App, error)
 
 // Over combines two sets of dynamic routes. A path and method of the first hides that of the
 // second.
-func Over(first, second frontend.Dynamic) frontend.Dynamic { return layers{first, second} }
+func Over(first, second frontend.Dynamic) frontend.Dynamic { return layeredRoutes{first, second} }
 
-type layers []frontend.Dynamic
+type layeredRoutes []frontend.Dynamic
 
 // Routes implements frontend.Dynamic.
-func (l layers) Routes(c *frontend.Context) (*frontend.Routes, error) {
+func (l layeredRoutes) Routes(c *frontend.Context) (*frontend.Routes, error) {
 	upper, err := l[0].Routes(c)
 	if err != nil {
 		return nil, err
@@ -77,7 +77,7 @@ func (l layers) Routes(c *frontend.Context) (*frontend.Routes, error) {
 }
 
 // Document implements frontend.Dynamic.
-func (l layers) Document(c *frontend.Context, paths map[string]map[string]any) error {
+func (l layeredRoutes) Document(c *frontend.Context, paths map[string]map[string]any) error {
 	for _, d := range l {
 		if err := d.Document(c, paths); err != nil {
 			return err

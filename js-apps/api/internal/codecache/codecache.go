@@ -13,31 +13,31 @@ import (
 
 // Cache is safe for concurrent use.
 type Cache struct {
-	limit int // bytes
-	mu    struct {
+	maxBytes int // bytes
+	mu       struct {
 		sync.Mutex
-		entries map[key]*list.Element
+		entries map[sourceDigest]*list.Element
 		recent  *list.List // of *entry, least recently used first
 		bytes   int
 	}
 }
 
-// key is a digest of a module's name, which stack traces show, and its source.
-type key [sha256.Size]byte
+// sourceDigest is a digest of a module's name, which stack traces show, and its source.
+type sourceDigest [sha256.Size]byte
 
-type entry struct {
-	key  key
+type cachedModule struct {
+	key  sourceDigest
 	code []byte
 }
 
 // New makes a cache for at most this many bytes of code.
-func New(limit int) *Cache {
-	c := &Cache{limit: limit}
-	c.mu.entries, c.mu.recent = map[key]*list.Element{}, list.New()
+func New(maxBytes int) *Cache {
+	c := &Cache{maxBytes: maxBytes}
+	c.mu.entries, c.mu.recent = map[sourceDigest]*list.Element{}, list.New()
 	return c
 }
 
-func keyOf(name string, source []byte) (k key) {
+func digestSource(name string, source []byte) (k sourceDigest) {
 	h := sha256.New()
 	h.Write([]byte(name))
 	h.Write([]byte{0}) // no name has a zero byte
@@ -48,7 +48,7 @@ func keyOf(name string, source []byte) (k key) {
 
 // Get returns the code compiled from a source with this name. It must not be changed.
 func (c *Cache) Get(name string, source []byte) ([]byte, bool) {
-	k := keyOf(name, source)
+	k := digestSource(name, source)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	at, ok := c.mu.entries[k]
@@ -56,20 +56,20 @@ func (c *Cache) Get(name string, source []byte) ([]byte, bool) {
 		return nil, false
 	}
 	c.mu.recent.MoveToBack(at)
-	return at.Value.(*entry).code, true
+	return at.Value.(*cachedModule).code, true
 }
 
 // Put stores code. Above the limit it drops the least recently used.
 func (c *Cache) Put(name string, source, code []byte) {
-	k := keyOf(name, source)
+	k := digestSource(name, source)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if _, ok := c.mu.entries[k]; ok || len(code) > c.limit {
+	if _, ok := c.mu.entries[k]; ok || len(code) > c.maxBytes {
 		return
 	}
-	c.mu.entries[k] = c.mu.recent.PushBack(&entry{k, code})
-	for c.mu.bytes += len(code); c.mu.bytes > c.limit; {
-		e := c.mu.recent.Remove(c.mu.recent.Front()).(*entry)
+	c.mu.entries[k] = c.mu.recent.PushBack(&cachedModule{k, code})
+	for c.mu.bytes += len(code); c.mu.bytes > c.maxBytes; {
+		e := c.mu.recent.Remove(c.mu.recent.Front()).(*cachedModule)
 		delete(c.mu.entries, e.key)
 		c.mu.bytes -= len(e.code)
 	}

@@ -21,7 +21,7 @@ func TestCodeOfAnotherSourceOrNameIsNotFound(t *testing.T) {
 	}
 }
 
-func TestWhatIsNotAskedForGoesFirst(t *testing.T) {
+func TestEvictsLeastRecentlyUsed(t *testing.T) {
 	c := New(30)
 	put := func(n int) { c.Put("/m.js", fmt.Append(nil, n), bytes.Repeat([]byte{1}, 10)) }
 	has := func(n int) bool { _, ok := c.Get("/m.js", fmt.Append(nil, n)); return ok }

@@ -29,7 +29,7 @@ func TestRequestInAFullHeap(t *testing.T) {
 }
 
 func fillHeap(t *testing.T, r *Request) {
-	it := empty(t)
+	it := newEmptyInterpreter(t)
 	// try returns what a script sees of a request for which there was some room, "" for none, and
 	// the size of the heap after it.
 	try := func(room uint64) (seen string, size uint64) {

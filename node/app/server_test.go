@@ -28,7 +28,7 @@ type testLedger struct {
 	mu        sync.Mutex
 	seqno     ledger.Seqno
 	conflicts int // number of submits that conflict first
-	fates     map[ledger.Seqno]chan bool
+	outcomes  map[ledger.Seqno]chan bool
 	claims    ledger.Digest
 }
 
@@ -48,21 +48,21 @@ func (l *testLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, e
 	l.claims = o.Claims
 	id := ledger.TxID{View: 2, Seqno: l.seqno}
 	l.store.Apply(id, tx.WriteSet())
-	l.fates[l.seqno] = make(chan bool, 1)
+	l.outcomes[l.seqno] = make(chan bool, 1)
 	return id, nil
 }
 
-func (l *testLedger) fate(s ledger.Seqno) chan bool {
+func (l *testLedger) outcome(s ledger.Seqno) chan bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.fates[s]
+	return l.outcomes[s]
 }
 
 // decide commits a transaction or rolls it back.
-func (l *testLedger) decide(s ledger.Seqno, committed bool) { l.fate(s) <- committed }
+func (l *testLedger) decide(s ledger.Seqno, committed bool) { l.outcome(s) <- committed }
 
 func (l *testLedger) WaitCommitted(_ context.Context, id ledger.TxID) error {
-	fate := l.fate(id.Seqno)
+	fate := l.outcome(id.Seqno)
 	committed := <-fate
 	fate <- committed
 	if !committed {
@@ -72,7 +72,7 @@ func (l *testLedger) WaitCommitted(_ context.Context, id ledger.TxID) error {
 }
 
 func (l *testLedger) TxStatus(id ledger.TxID) string {
-	fate := l.fate(id.Seqno)
+	fate := l.outcome(id.Seqno)
 	select {
 	case committed := <-fate:
 		fate <- committed
@@ -85,14 +85,14 @@ func (l *testLedger) TxStatus(id ledger.TxID) string {
 	}
 }
 
-type world struct {
+type testServer struct {
 	t      *testing.T
 	ledger *testLedger
 	front  *frontend.Frontend
 	log    strings.Builder
 }
 
-func host(log *slog.Logger) native.Host {
+func newTestHost(log *slog.Logger) native.Host {
 	set := policy.Set{Now: time.Now}
 	return native.Host{Policies: set.ForApps(), AllOf: policy.AllOf, Now: time.Now, Log: log,
 		COSE: func() (string, string) {
@@ -100,13 +100,13 @@ func host(log *slog.Logger) native.Host {
 		}}
 }
 
-func newWorld(t *testing.T, build func(*App) error) *world {
+func newTestServer(t *testing.T, build func(*App) error) *testServer {
 	t.Helper()
-	w := &world{t: t, ledger: &testLedger{
-		store: kv.NewMemory(), fates: map[ledger.Seqno]chan bool{},
+	w := &testServer{t: t, ledger: &testLedger{
+		store: kv.NewMemory(), outcomes: map[ledger.Seqno]chan bool{},
 	}}
 	t.Cleanup(func() { w.ledger.store.Close() })
-	built := fixture.Must(Build(build)(host(slog.New(slog.NewTextHandler(&w.log, nil)))))(t)
+	built := fixture.Must(Build(build)(newTestHost(slog.New(slog.NewTextHandler(&w.log, nil)))))(t)
 	w.front = fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: built.Endpoints, Info: built.Info}},
 		Ledger: func() frontend.Ledger { return w.ledger },
@@ -115,13 +115,13 @@ func newWorld(t *testing.T, build func(*App) error) *world {
 	return w
 }
 
-func (w *world) call(method, target, body string, header ...string) (int, string) {
+func (w *testServer) call(method, target, body string, header ...string) (int, string) {
 	w.t.Helper()
-	r := w.answer(method, target, body, header...)
+	r := w.send(method, target, body, header...)
 	return r.Status, string(r.Body)
 }
 
-func (w *world) answer(method, target, body string, header ...string) *server.Response {
+func (w *testServer) send(method, target, body string, header ...string) *server.Response {
 	w.t.Helper()
 	req := &server.Request{Method: method, Target: target, Proto: "HTTP/1.1", Body: []byte(body)}
 	for i := 0; i < len(header); i += 2 {

@@ -24,8 +24,8 @@ var (
 	policies = []string{"any_cert", "jwt", "member_cert", "no_auth", "user_cert", "user_cose_sign1"}
 )
 
-func check(b *Bundle) error {
-	names, err := checkModules(b.Modules)
+func validateBundle(b *Bundle) error {
+	names, err := validateModules(b.Modules)
 	if err != nil {
 		return err
 	}
@@ -33,30 +33,30 @@ func check(b *Bundle) error {
 		Endpoints map[string]map[string]json.RawMessage `json:"endpoints"`
 	}
 	if err := json.Unmarshal(b.Metadata, &metadata); err != nil {
-		return inFile(metadataFile, misplaced(b.Metadata, err))
+		return withFileName(metadataFile, withJSONPosition(b.Metadata, err))
 	}
 	if metadata.Endpoints == nil {
 		return fmt.Errorf(`%s has no "endpoints"`, metadataFile)
 	}
-	if name := duplicate(b.Metadata); name != "" {
+	if name := findDuplicateMember(b.Metadata); name != "" {
 		return fmt.Errorf("%s: %s appears twice in one object: only the last would count",
 			metadataFile, name)
 	}
 	shapes := map[string]string{}
 	for _, route := range slices.Sorted(maps.Keys(metadata.Endpoints)) {
-		if err := checkRoute(route); err != nil {
+		if err := validateRoute(route); err != nil {
 			return fmt.Errorf("%s: endpoint %q: %w", metadataFile, route, err)
 		}
 		seen := map[string]bool{}
 		for _, verb := range slices.Sorted(maps.Keys(metadata.Endpoints[route])) {
 			where := fmt.Sprintf("%s: endpoint %s %q", metadataFile, strings.ToUpper(verb), route)
-			if err := checkVerb(verb, seen); err != nil {
+			if err := validateVerb(verb, seen); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
-			if err := checkTwin(shapes, strings.ToUpper(verb), route); err != nil {
+			if err := checkTemplateUnique(shapes, strings.ToUpper(verb), route); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
-			if err := checkEndpoint(metadata.Endpoints[route][verb], names); err != nil {
+			if err := validateEndpoint(metadata.Endpoints[route][verb], names); err != nil {
 				return fmt.Errorf("%s: %w", where, err)
 			}
 		}
@@ -64,7 +64,7 @@ func check(b *Bundle) error {
 	return nil
 }
 
-func checkModules(modules []Module) (map[string]bool, error) {
+func validateModules(modules []Module) (map[string]bool, error) {
 	if len(modules) > MaxModules {
 		return nil, fmt.Errorf("%d modules are over the limit of %d", len(modules), MaxModules)
 	}
@@ -77,22 +77,22 @@ func checkModules(modules []Module) (map[string]bool, error) {
 			return nil, fmt.Errorf("module %q appears twice", m.Name)
 		}
 		if total += len(m.Module); total > MaxTotalBytes {
-			return nil, tooMuch(fmt.Sprintf("module %q", m.Name))
+			return nil, totalSizeError(fmt.Sprintf("module %q", m.Name))
 		}
 		names[m.Name] = true
 	}
 	return names, nil
 }
 
-// tooMuch returns an error that names the module with which the limit is exceeded, and says what to
-// do.
-func tooMuch(module string) error {
+// totalSizeError returns an error that names the module with which the limit is exceeded, and says
+// what to do.
+func totalSizeError(module string) error {
 	return fmt.Errorf("%s: with it the modules are over the limit of %d bytes together: leave out what no endpoint imports, and minify the rest", module, MaxTotalBytes)
 }
 
-// checkRoute refuses templates that the dispatcher cannot compile. One such route would break every
-// templated path of the same verb.
-func checkRoute(route string) error {
+// validateRoute refuses templates that the dispatcher cannot compile. One such route would break
+// every templated path of the same verb.
+func validateRoute(route string) error {
 	if !strings.HasPrefix(route, "/") {
 		return fmt.Errorf("the path must begin with a slash")
 	}
@@ -115,7 +115,7 @@ func checkRoute(route string) error {
 	}
 }
 
-func checkVerb(verb string, seen map[string]bool) error {
+func validateVerb(verb string, seen map[string]bool) error {
 	upper := strings.ToUpper(verb)
 	if !slices.Contains(verbs, upper) {
 		return fmt.Errorf("unknown method %q (one of %s)", verb, strings.Join(verbs, ", "))
@@ -127,13 +127,13 @@ func checkVerb(verb string, seen map[string]bool) error {
 	return nil
 }
 
-// parameter is one parameter of a template.
-var parameter = regexp.MustCompile(`\{[^}]*\}`)
+// parameterPattern is one parameter of a template.
+var parameterPattern = regexp.MustCompile(`\{[^}]*\}`)
 
-// checkTwin refuses two templates that differ only in the names of parameters. Every path that fits
-// one fits both, and the dispatcher then serves neither.
-func checkTwin(shapes map[string]string, verb, route string) error {
-	shape := verb + " " + parameter.ReplaceAllString(route, "{}")
+// checkTemplateUnique refuses two templates that differ only in the names of parameters. Every path
+// that fits one fits both, and the dispatcher then serves neither.
+func checkTemplateUnique(shapes map[string]string, verb, route string) error {
+	shape := verb + " " + parameterPattern.ReplaceAllString(route, "{}")
 	if other, ok := shapes[shape]; ok {
 		return fmt.Errorf("the template is the same as %q, but for the names of parameters", other)
 	}
@@ -141,14 +141,15 @@ func checkTwin(shapes map[string]string, verb, route string) error {
 	return nil
 }
 
-// duplicate returns the name of a member that appears twice in one object of JSON text.
-func duplicate(text []byte) string {
+// findDuplicateMember returns the name of a member that appears twice in one object of JSON text.
+func findDuplicateMember(text []byte) string {
 	d := json.NewDecoder(bytes.NewReader(text))
-	return duplicateIn(d, "")
+	return findDuplicateInValue(d, "")
 }
 
-// duplicateIn reads one value. The text is valid JSON, whose depth was bounded when it was parsed.
-func duplicateIn(d *json.Decoder, path string) string {
+// findDuplicateInValue reads one value. The text is valid JSON, whose depth was bounded when it was
+// parsed.
+func findDuplicateInValue(d *json.Decoder, path string) string {
 	token, _ := d.Token()
 	if token != json.Delim('{') && token != json.Delim('[') {
 		return ""
@@ -164,7 +165,7 @@ func duplicateIn(d *json.Decoder, path string) string {
 			}
 			seen[name] = true
 		}
-		if twice := duplicateIn(d, where); twice != "" {
+		if twice := findDuplicateInValue(d, where); twice != "" {
 			return twice
 		}
 	}
@@ -172,19 +173,19 @@ func duplicateIn(d *json.Decoder, path string) string {
 	return ""
 }
 
-// property has the check of one property of an endpoint. Unknown properties are accepted, as in
+// propertyRule has the check of one property of an endpoint. Unknown properties are accepted, as in
 // CCF.
-type property struct {
+type propertyRule struct {
 	name     string
 	optional bool
-	// wants is the end of the sentence "NAME must be …".
-	wants string
-	good  func(value json.RawMessage) bool
+	// expected is the end of the sentence "NAME must be …".
+	expected string
+	isValid  func(value json.RawMessage) bool
 }
 
-var properties = []property{
-	{"js_module", false, "a text", isText},
-	{"js_function", false, "a text", isText},
+var propertyRules = []propertyRule{
+	{"js_module", false, "a text", isString},
+	{"js_function", false, "a text", isString},
 	{"authn_policies", false, "a list (an empty one leaves the endpoint open to everyone)", isList},
 	{"mode", false, "one of " + strings.Join(modes, ", "), oneOf(modes)},
 	{"forwarding_required", true, "one of " + strings.Join(forwardings, ", "), oneOf(forwardings)},
@@ -205,72 +206,72 @@ func DefaultForwarding(redirection *string) string {
 	return "always"
 }
 
-func as[T any](value json.RawMessage) (*T, bool) {
+func decodeAs[T any](value json.RawMessage) (*T, bool) {
 	var v *T
 	return v, json.Unmarshal(value, &v) == nil && v != nil
 }
 
-func isText(value json.RawMessage) bool { _, ok := as[string](value); return ok }
+func isString(value json.RawMessage) bool { _, ok := decodeAs[string](value); return ok }
 
-func isBool(value json.RawMessage) bool { _, ok := as[bool](value); return ok }
+func isBool(value json.RawMessage) bool { _, ok := decodeAs[bool](value); return ok }
 
-func isList(value json.RawMessage) bool { _, ok := as[[]json.RawMessage](value); return ok }
+func isList(value json.RawMessage) bool { _, ok := decodeAs[[]json.RawMessage](value); return ok }
 
 // isObjectOrNothing also accepts an empty list, as CCF does: there are applications with one.
 func isObjectOrNothing(value json.RawMessage) bool {
-	list, ok := as[[]any](value)
-	_, object := as[map[string]any](value)
+	list, ok := decodeAs[[]any](value)
+	_, object := decodeAs[map[string]any](value)
 	return object || ok && len(*list) == 0 || string(value) == "null"
 }
 
 func isReuse(value json.RawMessage) bool {
-	v, ok := as[struct{ Key *string }](value)
+	v, ok := decodeAs[struct{ Key *string }](value)
 	return ok && v.Key != nil
 }
 
 func oneOf(values []string) func(json.RawMessage) bool {
 	return func(value json.RawMessage) bool {
-		v, ok := as[string](value)
+		v, ok := decodeAs[string](value)
 		return ok && slices.Contains(values, *v)
 	}
 }
 
-func checkEndpoint(raw json.RawMessage, modules map[string]bool) error {
-	e, ok := as[map[string]json.RawMessage](raw)
+func validateEndpoint(raw json.RawMessage, modules map[string]bool) error {
+	e, ok := decodeAs[map[string]json.RawMessage](raw)
 	if !ok {
 		return errors.New("its properties must be an object")
 	}
-	for _, p := range properties {
+	for _, p := range propertyRules {
 		value, given := (*e)[p.name]
 		switch {
 		case !given && p.optional:
 		case !given:
-			return fmt.Errorf("%s is missing; it must be %s", p.name, p.wants)
-		case !p.good(value):
-			return fmt.Errorf("%s must be %s", p.name, p.wants)
+			return fmt.Errorf("%s is missing; it must be %s", p.name, p.expected)
+		case !p.isValid(value):
+			return fmt.Errorf("%s must be %s", p.name, p.expected)
 		}
 	}
-	if module, _ := as[string]((*e)["js_module"]); !modules[*module] {
+	if module, _ := decodeAs[string]((*e)["js_module"]); !modules[*module] {
 		return fmt.Errorf("js_module %q is not among the modules below %s", *module, sourceFolder)
 	}
 	if _, err := IndexedMaps((*e)["indexed_maps"]); err != nil {
 		return err
 	}
-	mode, _ := as[string]((*e)["mode"])
+	mode, _ := decodeAs[string]((*e)["mode"])
 	if _, err := RespondAfter((*e)["respond_after"], (*e)["receipt_format"], *mode); err != nil {
 		return err
 	}
-	list, _ := as[[]json.RawMessage]((*e)["authn_policies"])
+	list, _ := decodeAs[[]json.RawMessage]((*e)["authn_policies"])
 	for _, policy := range *list {
-		if err := checkPolicy(policy); err != nil {
+		if err := validatePolicy(policy); err != nil {
 			return fmt.Errorf("authn_policies: %w", err)
 		}
 	}
 	return nil
 }
 
-// checkPolicy accepts a policy's name or {"all_of": [names]}.
-func checkPolicy(raw json.RawMessage) error {
+// validatePolicy accepts a policy's name or {"all_of": [names]}.
+func validatePolicy(raw json.RawMessage) error {
 	var name string
 	if json.Unmarshal(raw, &name) == nil {
 		if !slices.Contains(policies, name) {

@@ -42,8 +42,8 @@ func (*pastStates) Drop(uint64) bool { return false }
 
 // The cost of a range depends on what a script reads of it, even when it iterates over one state
 // and reads others meanwhile.
-func TestPastStatesAreOpenedWhenLookedAt(t *testing.T) {
-	apps := api.AppsOf(t)
+func TestHistoricalStatesOpenLazily(t *testing.T) {
+	apps := api.NewTestApps(t)
 	app := sources{"/m.js": `export function f() {
   const [x, y, z] = ccf.historical.getStateRange(1, 2, 4, 60), seen = [];
   const text = ccf.bufToStr, a = ccf.strToBuf("a"), table = x.kv.t, unread = z.kv.t;
@@ -64,8 +64,8 @@ func TestPastStatesAreOpenedWhenLookedAt(t *testing.T) {
 	}
 }
 
-// touching is an application that uses tables in every way.
-var touching = sources{"/m.js": `export function f() {
+// tableAccessApp is an application that uses tables in every way.
+var tableAccessApp = sources{"/m.js": `export function f() {
 		const t = ccf.kv["t"], k = ccf.strToBuf("k");
 		t.set(k, ccf.strToBuf("v")); t.get(k); t.has(k); t.forEach(() => {}); t.size; t.getVersionOfPreviousWrite(k); t.delete(k); t.clear();
 		try { ccf.kv["public:ccf.gov.x"].set(k, k); } catch (e) {}
@@ -74,7 +74,7 @@ var touching = sources{"/m.js": `export function f() {
 	}`}
 
 // The host is told of a script's operations on tables, but not of refused ones.
-func TestTouch(t *testing.T) {
+func TestTableAccessCallback(t *testing.T) {
 	tx := api.EmptyTx(t)
 	apps := api.NewApps()
 	defer apps.Close()
@@ -83,7 +83,7 @@ func TestTouch(t *testing.T) {
 		seen = append(seen, operation+" "+table+" "+string(key))
 	}}
 	out, err := apps.Call(context.Background(), api.F,
-		touching, api.DefaultOptions(), &api.Request{}, host)
+		tableAccessApp, api.DefaultOptions(), &api.Request{}, host)
 	if err != nil || out.Error != nil {
 		t.Fatalf("%v, %+v", err, out)
 	}

@@ -21,15 +21,15 @@ func (s Sources) Module(name string) ([]byte, bool) {
 // F is the endpoint of most applications here.
 var F = Endpoint{Module: "/m.js", Function: "f"}
 
-// AppsOf returns interpreters of applications that end with the test.
-func AppsOf(t testing.TB) *Apps {
+// NewTestApps returns interpreters of applications that end with the test.
+func NewTestApps(t testing.TB) *Apps {
 	a := NewApps()
 	t.Cleanup(a.Close)
 	return a
 }
 
-// ScriptsOf returns interpreters of scripts that end with the test.
-func ScriptsOf(t testing.TB) *Scripts {
+// NewTestScripts returns interpreters of scripts that end with the test.
+func NewTestScripts(t testing.TB) *Scripts {
 	s := NewScripts()
 	t.Cleanup(s.Close)
 	return s

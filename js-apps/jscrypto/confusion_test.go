@@ -16,19 +16,19 @@ import (
 	"concordat/tests/fixture"
 )
 
-// party is a certificate with its key, in PEM.
-type party struct {
+// certifiedKey is a certificate with its key, in PEM.
+type certifiedKey struct {
 	key  *ecdsa.PrivateKey
 	cert *x509.Certificate
 }
 
-func (p *party) pem() string { return encodePEM("CERTIFICATE", p.cert.Raw) }
+func (p *certifiedKey) pem() string { return encodePEM("CERTIFICATE", p.cert.Raw) }
 
 // certify makes a certificate for a new key; with by nil it is self-signed.
-func certify(t *testing.T, name string, ca bool, by *party) *party {
+func certify(t *testing.T, name string, ca bool, by *certifiedKey) *certifiedKey {
 	t.Helper()
 	key := fixture.Must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader))(t)
-	p := &party{key: key}
+	p := &certifiedKey{key: key}
 	template := &x509.Certificate{
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}, IsCA: ca,
 		BasicConstraintsValid: true,
@@ -83,7 +83,7 @@ func TestOneTextHasOneKey(t *testing.T) {
 
 // oldCertificate returns a certificate of version 1 (RFC 5280). It has no extensions, so it does
 // not say whether it is an authority's.
-func oldCertificate(t *testing.T, name string, by *party) *party {
+func oldCertificate(t *testing.T, name string, by *certifiedKey) *certifiedKey {
 	t.Helper()
 	p := certify(t, name, false, by)
 	var whole struct {
@@ -108,7 +108,7 @@ func oldCertificate(t *testing.T, name string, by *party) *party {
 	if by != nil {
 		signer = by.key
 	}
-	digest := sum(signHashes["SHA-256"], tbs)
+	digest := hashBytes(signHashes["SHA-256"], tbs)
 	signature := fixture.Must(ecdsa.SignASN1(rand.Reader, signer, digest))(t)
 	whole.TBS.Raw, whole.Signature = tbs, asn1.BitString{
 		Bytes: signature, BitLength: 8 * len(signature),
@@ -124,10 +124,10 @@ func oldCertificate(t *testing.T, name string, by *party) *party {
 }
 
 // Trust in a user's certificate does not extend to certificates that it signed.
-func TestWhoMayVouch(t *testing.T) {
+func TestUserCertificateIsNoAnchor(t *testing.T) {
 	root := certify(t, "root", true, nil)
 	for name, c := range map[string]struct {
-		anchor *party
+		anchor *certifiedKey
 		want   bool
 	}{
 		"a root":                    {root, true},
@@ -145,7 +145,7 @@ func TestWhoMayVouch(t *testing.T) {
 
 // An authority that is trusted itself is accepted, root or not, as long as it is valid. A user's
 // certificate cannot be the end of a chain, not even of its own.
-func TestTrustedItself(t *testing.T) {
+func TestDirectlyTrustedCertificate(t *testing.T) {
 	root := certify(t, "root", true, nil)
 	inter, user := certify(t, "inter", true, root), certify(t, "user", false, root)
 	namesake := certify(t, "inter", true, root)

@@ -10,8 +10,8 @@ import (
 
 // The result of a script with a case is reused as long as all that the script can see is unchanged.
 // A script that runs again has no time here, and fails.
-func TestWhatIsNotAskedAgain(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+func TestScriptResultIsCached(t *testing.T) {
+	scripts := api.NewTestScripts(t)
 	tx := api.EmptyTx(t)
 	about := func(text string) *ledger.Digest { return &ledger.Digest{text[0]} }
 	ballot := func(does string) api.Script {
@@ -62,10 +62,10 @@ func TestWhatIsNotAskedAgain(t *testing.T) {
 	}
 }
 
-// TestScriptsWithACaseStartAfresh: they share an interpreter, but each starts from a pristine
+// TestCacheableScriptsStartAfresh: they share an interpreter, but each starts from a pristine
 // state.
-func TestScriptsWithACaseStartAfresh(t *testing.T) {
-	scripts := api.ScriptsOf(t)
+func TestCacheableScriptsStartAfresh(t *testing.T) {
+	scripts := api.NewTestScripts(t)
 	tx := api.EmptyTx(t)
 	const look = "[typeof left, typeof Array.prototype.left, typeof ccf.left].join()"
 	for k, source := range []string{

@@ -10,82 +10,88 @@ import (
 	"concordat/ledger/kv"
 )
 
-// interp is an interpreter with the globals of this package.
-type interp struct {
+// interpreter is an interpreter with the globals of this package.
+type interpreter struct {
 	iso *runtime.Isolate
-	// metrics is the last value given to enableMetricsLogging. It lives as long as the interpreter.
-	metrics bool
+	// logMetrics is the last value given to enableMetricsLogging. It lives as long as the
+	// interpreter.
+	logMetrics bool
 	// modules are the entry modules already loaded, by name.
 	modules map[string]runtime.Value
 	// ccf is the global object of that name. Each request adds members.
-	ccf runtime.Value
-	own Globals
+	ccf        runtime.Value
+	appGlobals Globals
 	// call is the present call; host functions find it here.
-	call *call
+	call *callState
 	// impure means that code ran which must run again for each request.
-	impure bool
-	sealed bool
-	// halted tells that the top level of a module was stopped half-way, which no later call
-	// can make good: the engine runs each once.
-	halted bool
-	// bare interpreters are sealed with the globals only, reused ones never.
-	bare, reused bool
+	impure      bool
+	hasBaseline bool
+	// loadInterrupted tells that the top level of a module was stopped half-way, which no later
+	// call can make good: the engine runs each once.
+	loadInterrupted bool
+	// globalsOnly interpreters are sealed with the globals only, reused ones never.
+	globalsOnly, reused bool
 	// code is shared by the interpreters of one application.
 	code *codeCache
-	// loading has the source of the present call's modules.
-	loading loading
-	// parked is what an idle interpreter has added to parkedIn.
-	parked   int64
-	parkedIn *atomic.Int64
+	// loader has the source of the present call's modules.
+	loader moduleLoader
+	// idleBytes is what an idle interpreter has added to poolIdleBytes.
+	idleBytes     int64
+	poolIdleBytes *atomic.Int64
 	// buf is for values between a table and the script.
-	buf [valueBuffer]byte
+	buf [valueBufferBytes]byte
 }
 
-// call is one use of an interpreter.
-type call struct {
+// callState is one use of an interpreter.
+type callState struct {
 	ctx  context.Context
 	host *Host
 	req  *Request // nil for scripts
 	gov  bool
 	// cursor is the position in the inputs of host.Record.
-	cursor cursor
+	cursor inputCursor
 
 	applyWrites *bool
 	claims      *ledger.Digest
 	// hostError is set by errors that are C++ exceptions in CCF: the script cannot catch them, and
 	// nothing of the call is kept.
-	hostError string
-	tables    []table
-	written   int   // bytes of keys and values
-	txBytes   int64 // of the transaction, as far as they were charged
-	logged    int   // bytes that console printed, or would have printed once the limit was reached
-	// inferUntil is when the inferences of the call must have ended; zero before the first.
-	inferUntil time.Time
-	// opened is the historical state that was used last.
-	opened struct {
+	hostError    string
+	tables       []openTable
+	writtenBytes int   // bytes of keys and values
+	txBytes      int64 // of the transaction, as far as they were charged
+	// bytes that console printed, or would have printed once the limit was reached
+	loggedBytes int
+	// inferDeadline is when the inferences of the call must have ended; zero before the first.
+	inferDeadline time.Time
+	// lastHistorical is the historical state that was used last.
+	lastHistorical struct {
 		state *State
 		tx    *kv.Tx
 	}
 }
 
-// table is an open table, kept during the call.
-type table struct {
+// openTable is an open table, kept during the call.
+type openTable struct {
 	name   string
 	m      *kv.Map
-	rights rights
+	rights tableRights
 }
 
-// newInterp makes an interpreter with everything that does not depend on the request. own has the
-// globals of the compiled-in application.
-func newInterp(gov bool, with extras, own Globals) (*interp, error) {
+// newInterpreter makes an interpreter with everything that does not depend on the request. own has
+// the globals of the compiled-in application.
+func newInterpreter(gov bool, features concordatFeatures,
+	appGlobals Globals) (*interpreter, error) {
 	iso, err := runtime.New()
 	if err != nil {
 		return nil, err
 	}
-	it := &interp{iso: iso, metrics: true, own: own, modules: map[string]runtime.Value{}}
+	it := &interpreter{
+		iso: iso, logMetrics: true, appGlobals: appGlobals, modules: map[string]runtime.Value{},
+	}
 	iso.State = it
-	err = iso.Run(context.Background(), DefaultLimits.engine(), func() error {
-		if !it.installGlobals(gov) || !it.installExtras(with) || !it.installOwn() {
+	err = iso.Run(context.Background(), DefaultLimits.toRuntime(), func() error {
+		if !it.installGlobals(gov) || !it.installConcordatGlobal(features) ||
+			!it.installAppGlobals() {
 			return runtime.ErrNoMemory
 		}
 		return nil
@@ -97,31 +103,31 @@ func newInterp(gov bool, with extras, own Globals) (*interp, error) {
 	return it, nil
 }
 
-// of returns the interpreter that called a host function.
-func of(i *runtime.Isolate) *interp { return i.State.(*interp) }
+// owningInterpreter returns the interpreter that called a host function.
+func owningInterpreter(i *runtime.Isolate) *interpreter { return i.State.(*interpreter) }
 
-func (it *interp) close() {
-	it.unpark()
+func (it *interpreter) close() {
+	it.unaccountIdle()
 	it.iso.Close()
 }
 
 // reset restores the state in which an interpreter was sealed.
-func (it *interp) reset() {
+func (it *interpreter) reset() {
 	it.iso.Reset()
-	it.metrics, it.impure, it.halted = true, false, false
-	if it.bare {
+	it.logMetrics, it.impure, it.loadInterrupted = true, false, false
+	if it.globalsOnly {
 		clear(it.modules)
 	}
 }
 
-// fatal ends the script as a C++ exception ends CCF's.
-func (it *interp) fatal(message string) runtime.Value {
+// throwHostError ends the script as a C++ exception ends CCF's.
+func (it *interpreter) throwHostError(message string) runtime.Value {
 	it.call.hostError = message
 	return it.iso.ThrowUncatchable(message)
 }
 
-// valueBuffer bounds the values that are read without an allocation.
-const valueBuffer = 1 << 10
+// valueBufferBytes bounds the values that are read without an allocation.
+const valueBufferBytes = 1 << 10
 
 // Request is one HTTP request, as a handler sees it.
 type Request struct {

@@ -5,30 +5,30 @@ import "concordat/js-apps/runtime"
 var nameSearchParams = runtime.NewName("searchParams")
 
 // searchFunctions are the reading methods of URLSearchParams, for the query of the present request.
-var searchFunctions = []function{
-	fn("get", 1, byParamName(func(i *runtime.Isolate, values []any) runtime.Value {
+var searchFunctions = []hostFunction{
+	newHostFunction("get", 1, byParamName(func(i *runtime.Isolate, values []any) runtime.Value {
 		if len(values) == 0 {
 			return runtime.Null
 		}
-		return argument(i, values[0])
+		return toScriptValue(i, values[0])
 	})),
-	fn("getAll", 1, byParamName(arrayArgument)),
-	fn("has", 1, byParamName(func(_ *runtime.Isolate, values []any) runtime.Value {
+	newHostFunction("getAll", 1, byParamName(arrayArgument)),
+	newHostFunction("has", 1, byParamName(func(_ *runtime.Isolate, values []any) runtime.Value {
 		return runtime.Bool(len(values) > 0)
 	})),
-	fn("entries", 0, none(impurely(searchEntries))),
+	newHostFunction("entries", 0, requireNoArgs(markImpure(searchEntries))),
 }
 
 func searchParams(i *runtime.Isolate) []Param {
-	if r := of(i).call.req; r != nil {
+	if r := owningInterpreter(i).call.req; r != nil {
 		return r.SearchParams
 	}
 	return nil
 }
 
 // byParamName serves a method that answers from the values of one parameter.
-func byParamName(answer func(i *runtime.Isolate, values []any) runtime.Value) runtime.HostFunc {
-	return exactly(1, impurely(func(i *runtime.Isolate, _ runtime.Value,
+func byParamName(result func(i *runtime.Isolate, values []any) runtime.Value) runtime.HostFunc {
+	return requireArgs(1, markImpure(func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
 		if !args[0].IsString() {
 			return i.Throw(runtime.TypeError, wantString)
@@ -43,7 +43,7 @@ func byParamName(answer func(i *runtime.Isolate, values []any) runtime.Value) ru
 				values = append(values, p.Value)
 			}
 		}
-		return answer(i, values)
+		return result(i, values)
 	}))
 }
 
