@@ -18,7 +18,7 @@ type Endpoint struct {
 	Method, Route string
 	// ReuseKey, when set, keeps the interpreter for the next request with the same key and access.
 	ReuseKey *string
-	// Await waits for a promise that the handler returns, and answers with its result. Without it
+	// Await waits for a promise that the handler returns, and responds with its result. Without it
 	// no job ever runs, as in CCF.
 	Await bool
 }
@@ -67,13 +67,13 @@ var DefaultLimits = Limits{
 	Time:       5 * time.Second,
 }
 
-// describeTimeout is the time for printing an exception after the time limit.
+// describeTimeout bounds the formatting of an exception, also after the time limit.
 const describeTimeout = 50 * time.Millisecond
 
 // Options is the content of the table js_runtime_options.
 type Options struct {
 	Limits
-	// LogDetails and ReturnDetails are for the caller that answers the request.
+	// LogDetails and ReturnDetails are for the caller that sends the response.
 	LogDetails, ReturnDetails bool
 	// CachedInterpreters bounds the interpreters kept for Endpoint.ReuseKey.
 	CachedInterpreters int
@@ -109,9 +109,9 @@ func (a *Apps) Call(ctx context.Context, e Endpoint, m ModuleSource, o Options, 
 	}
 	out.Duration = clock.Recent() - start
 	if logMetrics {
-		c.writeLog(slog.LevelInfo, "js", "JS execution complete: Method="+e.Method+", Path="+
-			e.Route+
-			", Status="+itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))
+		c.writeLog(slog.LevelInfo, "js",
+			"JS execution complete: Method="+e.Method+", Path="+e.Route+", Status="+
+				itoa(out.Status)+", ExecMilliseconds="+itoa(int(out.Duration.Milliseconds())))
 	}
 	return out, err
 }
@@ -218,14 +218,14 @@ func (it *interpreter) loadEndpoint(c *callState, e Endpoint, m ModuleSource, o 
 		}
 		it.modules[e.Module] = module
 		if it.impure || it.hasBaseline || it.reused {
-			return nil // each request must load it again, or the interpreter is kept as it is
+			return nil // each request must load it again, or it needs no new baseline
 		}
 		return it.saveBaseline()
 	})
 }
 
-// prepareGlobals makes the globals of the request. The first time, a bare interpreter is sealed
-// with them, except for the historical state.
+// prepareGlobals makes the globals of the request. The first time, a globalsOnly interpreter saves
+// them as its baseline, without the historical state.
 func (it *interpreter) prepareGlobals(c *callState) error {
 	if it.globalsOnly && it.hasBaseline {
 		return it.installHistoricalState(c)
@@ -281,7 +281,7 @@ func (it *interpreter) loadModule(name string, o Options) (m runtime.Value, errT
 		it.logTopLevel(name, i.PromiseResult(result), o)
 	}
 	// The engine makes the object of exports at first use, and keeps it. Here it becomes part of
-	// the sealed state. A failure is reported at each call.
+	// the baseline. A failure is reported at each call.
 	if ns := i.Namespace(m); ns.IsException() {
 		i.DropException()
 	} else {
@@ -303,8 +303,7 @@ func (it *interpreter) logTopLevel(name string, thrown runtime.Value, o Options)
 
 // findExportedFunction finds a function among the exports of a module.
 func findExportedFunction(i *runtime.Isolate, m runtime.Value,
-	module, name string) (f runtime.Value,
-	errText string) {
+	module, name string) (f runtime.Value, errText string) {
 	ns := i.Namespace(m)
 	defer i.Free(ns)
 	f = i.GetText(ns, name)

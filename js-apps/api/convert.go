@@ -39,7 +39,8 @@ func toText(i *runtime.Isolate, v runtime.Value) (string, bool) {
 	return cutLegacyNUL(i, s), ok
 }
 
-// cutLegacyNUL returns a text as it leaves the script: whole, unless the script is a legacy one.
+// cutLegacyNUL cuts a text at its first NUL if the script uses legacy values. Otherwise it returns
+// the whole text.
 func cutLegacyNUL(i *runtime.Isolate, s string) string {
 	if k := strings.IndexByte(s, 0); k >= 0 && usesLegacyValues(i) {
 		return s[:k]

@@ -314,7 +314,7 @@ func unwrapKey(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runtim
 	return bufferOrThrow(i)(jscrypto.UnwrapKey(key, wrapping, alg))
 }
 
-// certificatePredicate serves the functions that judge one text with certificates.
+// certificatePredicate serves the functions that validate one text with certificates.
 func certificatePredicate(valid func(pem string) bool) runtime.HostFunc {
 	return requireArgs(1, func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {
@@ -450,8 +450,8 @@ var snpLayout = []snpField{
 	newSNPField("current_minor", 0x1E9, 1, snpNumber),
 	newSNPField("current_build", 0x1E8, 1, snpNumber),
 	newSNPField("current_major", 0x1EA, 1, snpNumber),
-	newSNPField("committed_build", 0x1EC, 1, snpNumber), newSNPField("committed_minor", 0x1ED, 1,
-		snpNumber),
+	newSNPField("committed_build", 0x1EC, 1, snpNumber),
+	newSNPField("committed_minor", 0x1ED, 1, snpNumber),
 	newSNPField("committed_major", 0x1EE, 1, snpNumber),
 	newSNPField("launch_tcb", 0x1F0, 8, snpTCB), newSNPField("signature", 0x2A0, 144, snpSignature),
 }

@@ -30,11 +30,11 @@ func TestRequestInAFullHeap(t *testing.T) {
 
 func fillHeap(t *testing.T, r *Request) {
 	it := newEmptyInterpreter(t)
-	// try returns what a script sees of a request for which there was some room, "" for none, and
+	// try returns what a script sees of a request for which there was some heap, "" for none, and
 	// the size of the heap after it.
-	try := func(room uint64) (seen string, size uint64) {
+	try := func(freeHeap uint64) (seen string, size uint64) {
 		l := runtime.Limits{
-			HeapBytes: it.iso.HeapBytes() + room, StackBytes: 1 << 20, Time: time.Minute,
+			HeapBytes: it.iso.HeapBytes() + freeHeap, StackBytes: 1 << 20, Time: time.Minute,
 		}
 		fixture.Check(t, it.iso.Run(context.Background(), l, func() error {
 			obj := requestObject(it.iso, r)
@@ -53,16 +53,16 @@ func fillHeap(t *testing.T, r *Request) {
 	}
 	all, before := try(1 << 20)
 	failed := 0
-	for room := uint64(0); room < 8<<10; room += 16 {
-		seen, after := try(room)
+	for freeHeap := uint64(0); freeHeap < 8<<10; freeHeap += 16 {
+		seen, after := try(freeHeap)
 		switch {
 		case seen == "":
 			failed++
 		case seen != all:
-			t.Fatalf("with room for %d bytes a script sees %s", room, seen)
+			t.Fatalf("with room for %d bytes a script sees %s", freeHeap, seen)
 		}
 		if after != before {
-			t.Fatalf("with room for %d bytes the heap grew from %d to %d", room, before, after)
+			t.Fatalf("with room for %d bytes the heap grew from %d to %d", freeHeap, before, after)
 		}
 	}
 	if failed == 0 || failed == 512 {

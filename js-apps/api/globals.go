@@ -123,7 +123,7 @@ func retainSharedFunctions(i *runtime.Isolate, gov bool) bool {
 		(gov || retainTemplates(i))
 }
 
-// retainPrototypes keeps those that identify a plain object and a list.
+// retainPrototypes retains the prototypes that identify a plain object and an array.
 func retainPrototypes(i *runtime.Isolate) bool {
 	global := i.Global()
 	defer i.Free(global)
@@ -192,7 +192,7 @@ var (
 	nowFunction  = runtime.Register(markImpure(dateNow))
 )
 
-// Values that an interpreter keeps for the host.
+// Indexes of the values that an isolate retains for the host (runtime.Isolate.Retain).
 const (
 	engineDateIndex    = iota // the engine's own Date
 	engineNowIndex            // and Date.now
@@ -202,7 +202,7 @@ const (
 	objectProtoIndex          // Object.prototype
 	arrayProtoIndex           // Array.prototype
 
-	// Forms, from which objects are copied.
+	// Templates, from which objects are copied.
 	requestTemplateIndex
 	callerTemplateIndex
 	bodyTemplateIndex

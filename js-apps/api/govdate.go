@@ -197,7 +197,7 @@ const (
 	isoYear   = `^(\d{4}|[+-]\d{6})`
 	isoField  = `-(0[1-9]|[1-9]\d)`
 	isoOffset = `([01]\d|2[0-3]):?[0-5]\d`
-	// maxDateText leaves room for a zone in the 127 characters that the engine reads.
+	// maxDateText leaves space for a zone in the 127 characters that the engine reads.
 	maxDateText = 125
 )
 

@@ -44,8 +44,7 @@ var nodeFunctions = []hostFunction{
 	newHostFunction("triggerLedgerChunk", 0, nodeTrigger("Failed to trigger ledger chunk",
 		NodeActions.TriggerLedgerChunk, runtime.Undefined)),
 	newHostFunction("triggerSnapshot", 0, nodeTrigger("Failed to trigger snapshot",
-		NodeActions.TriggerSnapshot,
-		runtime.Undefined)),
+		NodeActions.TriggerSnapshot, runtime.Undefined)),
 }
 
 var networkFunctions = []hostFunction{
@@ -54,7 +53,8 @@ var networkFunctions = []hostFunction{
 	newHostFunction("generateNetworkCertificate", 2, withNodeActions(2, networkCertificate)),
 }
 
-// withNodeActions serves the functions that act on the node. Only apply may call them.
+// withNodeActions wraps a function that acts on the node and takes count arguments. Only apply may
+// call them.
 func withNodeActions(count int, f func(i *runtime.Isolate, n NodeActions,
 	in *argReader) runtime.Value) runtime.HostFunc {
 	return requireArgs(count, func(i *runtime.Isolate, _ runtime.Value,
@@ -127,8 +127,8 @@ func endorsedCertificate(i *runtime.Isolate, n NodeActions, in *argReader) runti
 	if in.failed {
 		return runtime.Exception
 	}
-	return textOrThrow(i, "Failed to create endorsed cert: ")(n.EndorsedCertificate(csr, from,
-		period))
+	return textOrThrow(i, "Failed to create endorsed cert: ")(
+		n.EndorsedCertificate(csr, from, period))
 }
 
 func networkCertificate(i *runtime.Isolate, n NodeActions, in *argReader) runtime.Value {
@@ -136,8 +136,8 @@ func networkCertificate(i *runtime.Isolate, n NodeActions, in *argReader) runtim
 	if in.failed {
 		return runtime.Exception
 	}
-	return textOrThrow(i, "Unable to generate network certificate: ")(n.NetworkCertificate(from,
-		period))
+	return textOrThrow(i, "Unable to generate network certificate: ")(
+		n.NetworkCertificate(from, period))
 }
 
 func textOrThrow(i *runtime.Isolate, failure string) func(string, error) runtime.Value {
@@ -333,7 +333,8 @@ func Compile(ctx context.Context, sources map[string][]byte,
 	return compiled, err
 }
 
-// findBrokenImport finds the faulty module whose importers do not compile either.
+// findBrokenImport finds the module that does not compile by itself, and whose importers do not
+// compile either.
 func findBrokenImport(ctx context.Context, sources map[string][]byte, l Limits,
 	found *compileError) *compileError {
 	for _, name := range slices.Sorted(maps.Keys(sources)) {
@@ -370,7 +371,7 @@ func findBrokenImport(ctx context.Context, sources map[string][]byte, l Limits,
 }
 
 // runInNestedIsolate runs f for a governance script in an interpreter without ccf. It gets the
-// script's memory limit again, its inputs, its remaining steps and time, and more time.
+// script's memory limit again, its inputs, its remaining steps and time, and extraTime.
 func runInNestedIsolate(caller *runtime.Isolate, extraTime time.Duration,
 	f func(i *runtime.Isolate) error) error {
 	c := owningInterpreter(caller).call
@@ -438,8 +439,8 @@ func validateConstitution(i *runtime.Isolate, _ runtime.Value, args []runtime.Va
 	return runtime.True
 }
 
-// checkConstitution evaluates a constitution and returns its first fault. Exceptions of its top
-// level are ignored, as in CCF.
+// checkConstitution evaluates a constitution and returns the text of its first error. Exceptions of
+// its top level are ignored, as in CCF.
 func checkConstitution(i *runtime.Isolate, text string) string {
 	missing := func(name, why string) string {
 		return "proposed constitution does not export a function named " + name + ": " + why
@@ -463,8 +464,7 @@ func checkConstitution(i *runtime.Isolate, text string) string {
 		n, _ := i.ToInt32(i.Get(f, nameLength))
 		if n < s.minArgs || n > s.maxArgs {
 			return "proposed constitution exports function " + s.name + " with " +
-				formatArgCount(n) +
-				", expected " + s.expected
+				formatArgCount(n) + ", expected " + s.expected
 		}
 	}
 	return ""

@@ -116,8 +116,9 @@ type IndexView interface {
 
 // ModelsView serves concordat.models.
 type ModelsView interface {
-	// Infer answers a request of the Open Inference Protocol; both are JSON. The script sees the
-	// text of an error after "Failed to infer: ", as a TypeError if it is a WrongRequest.
+	// Infer returns the response to a request of the Open Inference Protocol; both are JSON. The
+	// script sees the text of an error after "Failed to infer: ", as a TypeError if it is a
+	// BadRequestError.
 	Infer(ctx context.Context, model string, request []byte) (answer []byte, err error)
 }
 
@@ -182,7 +183,7 @@ type SNPVerifier interface {
 	VerifySNP(evidence, endorsements, uvm []byte, endorsedTCB *string) (*SNPResult, error)
 }
 
-// TimedSNPVerifier is an SNPVerifier that can judge certificates as of a script's recorded time.
+// TimedSNPVerifier is an SNPVerifier that can verify certificates as of a script's recorded time.
 type TimedSNPVerifier interface {
 	At(now time.Time) SNPVerifier
 }

@@ -86,7 +86,7 @@ var (
 	callerNames = []runtime.Name{namePolicy, nameID, nameData, nameCert}
 )
 
-// retainTemplates makes the objects from which those of each request are copied.
+// retainTemplates makes the templates from which the objects of each request are copied.
 func retainTemplates(i *runtime.Isolate) bool {
 	return i.Keep(requestTemplateIndex, newRequestTemplate(i)) &&
 		i.Keep(callerTemplateIndex, newTemplate(i, callerNames)) &&
@@ -94,8 +94,9 @@ func retainTemplates(i *runtime.Isolate) bool {
 		i.Keep(rpcTemplateIndex, newFunctionObject(i, rpcFunctions))
 }
 
-// newRequestTemplate has searchParams, one object for all requests, which so costs them nothing. It
-// is not enumerable: code that copies or prints a request sees the same as in CCF.
+// newRequestTemplate makes the template of requests. It has searchParams, one object for all
+// requests, which so costs them nothing. It is not enumerable: code that copies or prints a request
+// sees the same as in CCF.
 func newRequestTemplate(i *runtime.Isolate) runtime.Value {
 	obj := newTemplate(i, requestNames)
 	if obj.IsException() {
@@ -162,8 +163,7 @@ func callerObject(i *runtime.Isolate, c *Caller) runtime.Value {
 	}
 	if c.AllOf == nil && c.COSEContent == nil && c.JWT == nil && c.ID != "" && c.Cert != "" {
 		return i.Copy(i.Kept(callerTemplateIndex), i.String(c.Policy), i.String(c.ID),
-			jsonValue(i, c.Data),
-			i.String(c.Cert))
+			jsonValue(i, c.Data), i.String(c.Cert))
 	}
 	obj := i.NewObject()
 	if obj.IsException() {
@@ -223,12 +223,12 @@ const (
 	typeJSON  = "application/json"
 )
 
-// responseBuilder is a response that is being built. CCF reads body, headers and status in this
-// order, and the first wrong one decides the message.
+// responseBuilder builds a Response from a handler's result. CCF reads body, headers and status in
+// this order, and the first wrong one decides the message.
 type responseBuilder struct {
 	it        *interpreter
 	out       *Response
-	heapLimit uint64 // heap limit of the script
+	heapLimit uint64 // of the script
 }
 
 // buildResponse turns a handler's result into out.
@@ -248,7 +248,7 @@ func (a *responseBuilder) failInvalidReturn(what string) bool {
 	return false
 }
 
-// failBodyConversion is the only refusal that has details of the exception.
+// failBodyConversion sets the only failure that has details of the exception.
 func (a *responseBuilder) failBodyConversion(what string) bool {
 	i := a.it.iso
 	a.out.Error = &Failure{
@@ -299,7 +299,7 @@ func (a *responseBuilder) setBody(result runtime.Value) bool {
 	return true
 }
 
-// initialBodyCapacity is the first capacity for JSON answers; longer ones grow once.
+// initialBodyCapacity is the first capacity for JSON bodies; longer ones grow once.
 const initialBodyCapacity = 64
 
 // serverHeaders are set by the server, which ignores a handler's values for them.
@@ -397,8 +397,8 @@ func sortHeaders(hs []Header) []Header {
 }
 
 // Status codes that a handler may choose. CCF accepts those that its HTTP library knows, and ends
-// the process for others. After a status below 200, clients wait for another answer and would take
-// the next one for it, so it is refused here.
+// the process for others. After a status below 200, clients wait for another response and would
+// take the next one for it, so it is refused here.
 const (
 	minStatus     = 200
 	maxStatus     = 599

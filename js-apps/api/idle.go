@@ -2,9 +2,9 @@ package api
 
 // This file bounds the memory of interpreters between calls.
 
-// accountIdle counts an interpreter that no call uses, and closes older ones while all take more
-// than Apps.IdleBytes. It stays itself even if it is larger, or each call would load the
-// application again. The caller holds Apps.mu.
+// accountIdle counts the memory of an interpreter that no call uses, and closes older ones while
+// all take more than Apps.MaxIdleBytes. It stays itself even if it is larger, or each call would
+// load the application again. The caller holds Apps.mu.
 func (a *Apps) accountIdle(it *interpreter) {
 	it.idleBytes, it.poolIdleBytes = it.iso.Footprint(), &a.idleBytes
 	a.idleBytes.Add(it.idleBytes)
@@ -20,7 +20,7 @@ func (it *interpreter) unaccountIdle() {
 	}
 }
 
-// closeIdle closes an idle interpreter other than spared, one of an older application if there is
+// closeIdle closes an idle interpreter other than except, one of an older application if there is
 // any. It returns false if there is none.
 func (a *Apps) closeIdle(except *interpreter) bool {
 	for n := len(a.mu.generations) - 1; n >= 0; n-- {

@@ -10,7 +10,20 @@ import (
 	"concordat/ledger/kv"
 )
 
-// interpreter is an interpreter with the globals of this package.
+// interpreter is an isolate with the globals of this package. One call at a time owns it; between
+// calls it belongs to the pool of Apps or Scripts, under their lock.
+//
+// States and transitions:
+//
+//	new        -> resettable  saveBaseline: a module has loaded without anything impure,
+//	                          or, with globalsOnly, the globals are installed
+//	resettable -> resettable  reset after each call, before it returns to the pool
+//	new        -> closed      its call ended without a baseline: an impure or failed load
+//	new        -> reused      an endpoint has a ReuseKey; it is never reset
+//	resettable -> reused      the same, and its baseline is dropped
+//	any        -> closed      a fault in the engine, eviction, or the end of its generation
+//
+// Invariant: a call sees what an earlier call changed only in a reused interpreter.
 type interpreter struct {
 	iso *runtime.Isolate
 	// logMetrics is the last value given to enableMetricsLogging. It lives as long as the
@@ -26,10 +39,11 @@ type interpreter struct {
 	// impure means that code ran which must run again for each request.
 	impure      bool
 	hasBaseline bool
-	// loadInterrupted tells that the top level of a module was stopped half-way, which no later
-	// call can make good: the engine runs each once.
+	// loadInterrupted means that the top level of a module was stopped half-way, which no later
+	// call can repair: the engine runs each once.
 	loadInterrupted bool
-	// globalsOnly interpreters are sealed with the globals only, reused ones never.
+	// globalsOnly means that the baseline has the globals and no module. A reused interpreter has
+	// no baseline.
 	globalsOnly, reused bool
 	// code is shared by the interpreters of one application.
 	code *codeCache
@@ -77,8 +91,8 @@ type openTable struct {
 	rights tableRights
 }
 
-// newInterpreter makes an interpreter with everything that does not depend on the request. own has
-// the globals of the compiled-in application.
+// newInterpreter makes an interpreter with everything that does not depend on the request.
+// appGlobals has the globals of the compiled-in application.
 func newInterpreter(gov bool, features concordatFeatures,
 	appGlobals Globals) (*interpreter, error) {
 	iso, err := runtime.New()
@@ -111,7 +125,7 @@ func (it *interpreter) close() {
 	it.iso.Close()
 }
 
-// reset restores the state in which an interpreter was sealed.
+// reset restores an interpreter's baseline.
 func (it *interpreter) reset() {
 	it.iso.Reset()
 	it.logMetrics, it.impure, it.loadInterrupted = true, false, false
@@ -189,7 +203,7 @@ type Response struct {
 	// Promise means that the handler returned a promise and the endpoint does not wait for it: no
 	// code after the first await ran.
 	Promise bool
-	// Error is set when the answer must be an error.
+	// Error is set when the response must be an error.
 	Error *Failure
 	// ApplyWrites is the handler's choice through ccf.rpc.setApplyWrites; nil means the usual rule
 	// (writes are kept for a 2xx status only). It also applies to a Failure, unless its DropWrites

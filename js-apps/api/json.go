@@ -16,8 +16,8 @@ import (
 // The engine takes some ten nanoseconds for each character of a JSON text, in either direction. The
 // functions here handle simple values with the same result, and leave all others to the engine.
 
-// jsonEncoder encodes an answer like JSON.stringify, byte by byte. It encodes plain objects, texts
-// and numbers itself, which is faster than the engine.
+// jsonEncoder encodes a response body like JSON.stringify, byte by byte. It encodes plain objects,
+// texts and numbers itself, which is faster than the engine.
 type jsonEncoder struct {
 	i     *runtime.Isolate
 	bytes []byte
@@ -46,7 +46,7 @@ func (t *jsonEncoder) appendValue(v runtime.Value) (ok bool) {
 	return ok
 }
 
-// tryAppendSimple appends lead and then a value, unless the engine must encode the value.
+// tryAppendSimple appends prefix and then a value, unless the engine must encode the value.
 func (t *jsonEncoder) tryAppendSimple(prefix string, v runtime.Value, depth int) (done, ok bool) {
 	if !t.chargeMemory() {
 		return false, false
@@ -142,7 +142,7 @@ func (t *jsonEncoder) appendArray(v runtime.Value, depth int) bool {
 	return true
 }
 
-// appendMember appends lead and then a value, or nothing when the value has no JSON.
+// appendMember appends prefix and then a value, or nothing when the value has no JSON.
 func (t *jsonEncoder) appendMember(prefix, name string, v runtime.Value,
 	depth int) (written, ok bool) {
 	switch {
@@ -191,8 +191,9 @@ func (t *jsonEncoder) appendViaEngine(prefix, name string, v runtime.Value) (wri
 	return true, true
 }
 
-// chargeMemory returns false, with the exception pending, when the text exceeds the script's
-// remaining heap. Objects that are members of many others make a text far larger than they are.
+// chargeMemory charges the growth of the text to the meter. It returns false, with the exception
+// pending, when the text exceeds the script's remaining heap. Objects that are members of many
+// others make a text far larger than they are.
 func (t *jsonEncoder) chargeMemory() bool {
 	grown := cap(t.bytes) - t.charged
 	t.charged = cap(t.bytes)
@@ -299,7 +300,7 @@ func tryParseJSON(i *runtime.Isolate, text []byte) (v runtime.Value, ok bool) {
 	return v, true
 }
 
-// skipSpace skips blanks between two tokens.
+// skipSpace skips white space between two tokens.
 func (r *jsonParser) skipSpace() {
 	for len(r.rest) > 0 && (r.rest[0] == ' ' || r.rest[0] == '\n' || r.rest[0] == '\r' ||
 		r.rest[0] == '\t') {
@@ -307,7 +308,7 @@ func (r *jsonParser) skipSpace() {
 	}
 }
 
-// consumeByte skips blanks, and then the character c if it is there.
+// consumeByte skips white space, and then the character c if it is there.
 func (r *jsonParser) consumeByte(c byte) bool {
 	r.skipSpace()
 	if len(r.rest) == 0 || r.rest[0] != c {
@@ -344,7 +345,8 @@ func (r *jsonParser) parseValue(depth int) (v runtime.Value, ok bool) {
 	return r.parseNumber()
 }
 
-// dropIfException returns !ok when the engine had no memory: the engine then reports it itself.
+// dropIfException drops the exception and returns !ok when the engine had no memory. The engine's
+// own parser then reports that.
 func (r *jsonParser) dropIfException(v runtime.Value) (runtime.Value, bool) {
 	if v.IsException() {
 		r.i.DropException()
@@ -361,7 +363,7 @@ func (r *jsonParser) consumeLiteral(w string) bool {
 	return true
 }
 
-// parseContainer fills a list or an object.
+// parseContainer fills an array or an object, and frees it if that fails.
 func (r *jsonParser) parseContainer(v runtime.Value, fill func(v runtime.Value, depth int) bool,
 	depth int) (runtime.Value, bool) {
 	r.rest = r.rest[1:]

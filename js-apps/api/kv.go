@@ -30,7 +30,7 @@ var contextNames = [...]string{
 	GovRO: "read-only governance", GovRW: "read-write governance",
 }
 
-// reservedNameMessage reports whether the name may not be used at all, with CCF's text for that.
+// reservedNameMessage returns CCF's message and true if the name may not be used at all.
 func reservedNameMessage(name string) (string, bool) {
 	bare := strings.TrimPrefix(name, prefixPublic)
 	if !strings.HasPrefix(bare, prefixReserved) || strings.HasPrefix(bare, prefixInternal) ||
@@ -97,7 +97,7 @@ func formatExplanation(a Access, word string) string {
 // historicalExplanation is the explanation for every table of a historical state.
 const historicalExplanation = "All tables are read-only during historical transaction."
 
-// historicalRights returns those to a table of a historical state: the public ones and the
+// historicalRights returns the rights to a table of a historical state: the public ones and the
 // application's private ones can be read.
 func (h *Host) historicalRights(name string) tableRights {
 	r := matrixRights(AppRO, name)
@@ -130,8 +130,9 @@ func (c *callState) resolveHandle(h *tableHandle) (*openTable, error) {
 		if err != nil {
 			return nil, err
 		}
-		return &openTable{name: h.name, m: tx.Map(h.name), rights: c.host.historicalRights(h.name)},
-			nil
+		return &openTable{
+			name: h.name, m: tx.Map(h.name), rights: c.host.historicalRights(h.name),
+		}, nil
 	}
 	for k := range c.tables {
 		if c.tables[k].name == h.name {
@@ -292,7 +293,7 @@ func (it *interpreter) lookupHandle(this runtime.Value) (*tableHandle, bool) {
 	return &tableHandle{name: name}, true
 }
 
-// newDeniedMethod throws the handle's explanation for the method.
+// newDeniedMethod returns a function that throws the handle's explanation for the method.
 func newDeniedMethod(prop runtime.Name, name string) runtime.HostFunc {
 	return func(i *runtime.Isolate, this runtime.Value, _ []runtime.Value) runtime.Value {
 		h, ok := owningInterpreter(i).lookupHandle(this)
@@ -337,14 +338,14 @@ func (it *interpreter) newHandleByName(name string,
 	return it.newHandle(open(name))
 }
 
-// appTableRights returns those to a table of the application itself.
+// appTableRights returns the rights to a table of the application itself.
 func appTableRights(a Access) tableRights {
 	r := matrixRights(a, "")
 	r.explanation = explainRights(a, r)
 	return r
 }
 
-// retainHandleTemplate makes the form of handles with the usual rights.
+// retainHandleTemplate makes the template of handles with appTableRights.
 func (it *interpreter) retainHandleTemplate() bool {
 	return it.iso.Keep(handleTemplateIndex,
 		it.buildHandle(&tableHandle{}, appTableRights(it.call.host.Access)))
@@ -359,7 +360,7 @@ func (it *interpreter) newHandle(h *tableHandle, r tableRights) runtime.Value {
 	return it.buildHandle(h, r)
 }
 
-// buildHandle adds the properties one by one.
+// buildHandle makes a handle without a template, property by property.
 func (it *interpreter) buildHandle(h *tableHandle, r tableRights) runtime.Value {
 	i := it.iso
 	obj := i.NewSlot(h)
@@ -448,8 +449,8 @@ func kvSet(i *runtime.Isolate, c *callState, this runtime.Value, t *openTable,
 		return i.Throw(runtime.TypeError, wantBuffers)
 	}
 	if c.writtenBytes += len(key) + len(value); c.writtenBytes > maxWrittenBytes {
-		return i.Throw(runtime.RangeError, "A request can write at most "+itoa(maxWrittenBytes)+
-			" bytes")
+		return i.Throw(runtime.RangeError,
+			"A request can write at most "+itoa(maxWrittenBytes)+" bytes")
 	}
 	if !owningInterpreter(i).chargeWrite(int64(len(key) + len(value))) {
 		return i.ThrowOutOfMemory()

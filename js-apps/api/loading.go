@@ -30,7 +30,7 @@ func (it *interpreter) setModules(m ModuleSource) {
 	it.iso.SetModules(it.loader.readSource, &it.loader)
 }
 
-// dropModules removes it.
+// dropModules undoes setModules.
 func (it *interpreter) dropModules() {
 	it.loader = moduleLoader{}
 	it.iso.SetModules(nil, nil)
@@ -66,7 +66,7 @@ func (l *moduleLoader) Get(name string) ([]byte, bool) {
 	return code, ok
 }
 
-// Put keeps the bytecode of a module, for other applications too.
+// Put caches the bytecode of a module, for other applications too.
 func (l *moduleLoader) Put(name string, code []byte) {
 	l.codeCache.Put(name, code)
 	if source, ok := l.readSource(name); ok {
@@ -96,7 +96,7 @@ func (c *codeCache) Get(name string) ([]byte, bool) {
 	return code, ok
 }
 
-// Put keeps the bytecode of a module.
+// Put caches the bytecode of a module.
 func (c *codeCache) Put(name string, code []byte) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,7 +110,7 @@ func (c *codeCache) moduleCount() int {
 	return len(c.mu.code)
 }
 
-// stagedInterpreter is a sealed interpreter of an application that members have just voted in,
+// stagedInterpreter is a resettable interpreter of an application that members have just voted in,
 // loaded before the vote is sequenced. The application has no version yet, so it is identified by
 // the sources that were loaded.
 type stagedInterpreter struct {

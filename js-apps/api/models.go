@@ -46,8 +46,8 @@ func modelsInfer(i *runtime.Isolate, _ runtime.Value, args []runtime.Value) runt
 	return i.ParseJSON(response, name)
 }
 
-// runInference asks a model beside the script's clock, since the watchdog cannot interrupt it. All
-// inferences of a call must end within the time that the script had left at the first.
+// runInference runs a model with the script's clock paused, since the watchdog cannot interrupt it.
+// All inferences of a call must end within the time that the script had left at the first.
 func (c *callState) runInference(i *runtime.Isolate, name string,
 	request []byte) (response []byte, err error) {
 	if c.host.Models == nil {

@@ -15,7 +15,7 @@ import (
 
 // Bounds on idle interpreters.
 const (
-	// maxIdle bounds the sealed interpreters of all endpoints together.
+	// maxIdle bounds the resettable interpreters of all endpoints together.
 	maxIdle = 64
 	// maxGenerations keeps the interpreters of the present application and of the one before, which
 	// requests on older snapshots may still use.
@@ -32,12 +32,13 @@ const (
 type Apps struct {
 	// Own must be set before the first call, and not changed afterwards.
 	Own Globals
-	// IdleBytes bounds the memory of interpreters between calls; 0 for none. It is set like Own.
+	// IdleBytes bounds the memory of interpreters between calls; 0 for none. It is set like
+	// Globals.
 	IdleBytes int64
 
 	idleBytes atomic.Int64
 
-	maxPerReuseKey int // of an interpreter that is kept for a key
+	maxPerReuseKey int // interpreters
 
 	mu struct {
 		sync.Mutex
@@ -60,7 +61,7 @@ func NewApps() *Apps {
 type generation struct {
 	key       generationKey
 	code      *codeCache
-	idle      map[imageKey][]idleInterpreter // sealed and reset, newest last
+	idle      map[imageKey][]idleInterpreter // reset to their baseline, newest last
 	idleCount int
 	// impureImages has the images whose modules each request loads itself.
 	impureImages map[imageKey]bool
@@ -85,21 +86,29 @@ type memoryLimits struct{ heap, stack uint64 }
 
 func (l Limits) memoryLimits() memoryLimits { return memoryLimits{l.HeapBytes, l.StackBytes} }
 
-// imageKey names interpreters that are interchangeable. Without a module they are
-// bare: sealed before any module is loaded.
+// imageKey names interpreters that are interchangeable. Without a module they are globalsOnly:
+// their baseline was saved before any module was loaded.
 type imageKey struct {
 	module   string
 	access   Access
 	features concordatFeatures
 }
 
-// idleInterpreter is an idle interpreter, with the time of its return.
+// idleInterpreter is an idle interpreter, with Apps.mu.returnCount at its return.
 type idleInterpreter struct {
 	it         *interpreter
 	returnedAt uint64
 }
 
-// reusedEntry is an interpreter kept for a key. One request at a time uses it.
+// reusedEntry is an interpreter cached for a reuse key. One request at a time uses it, and holds
+// mu. Apps.mu guards users and evicted.
+//
+//	idle   -> in use   claimReused
+//	in use -> idle     releaseReused
+//	idle   -> closed   evictReused
+//	in use -> evicted  evictReused; releaseReused then closes it
+//
+// Invariant: eviction never closes an interpreter that has a user.
 type reusedEntry struct {
 	key        string
 	lruElement *list.Element
@@ -146,7 +155,7 @@ func (a *Apps) ensureGeneration(version string, l Limits) *generation {
 	return a.mu.generations[0]
 }
 
-// acquire returns an interpreter for a call: a reused one, a sealed one, or a new one.
+// acquire returns an interpreter for a call: a reused one, a resettable one, or a new one.
 func (a *Apps) acquire(e Endpoint, m ModuleSource, o Options,
 	c *callState) (*interpreterLease, *Failure, error) {
 	a.mu.Lock()
@@ -184,8 +193,8 @@ func newImageKey(module string, h *Host) imageKey {
 	return imageKey{module, h.Access, h.concordatFeatures()}
 }
 
-// takeIdle takes a sealed interpreter, or returns nil when there is none. If one is being prepared
-// it waits, since loading it here as well would take longer.
+// takeIdle takes a resettable interpreter, or returns nil when there is none. If one is being
+// prepared it waits, since loading it here as well would take longer.
 func (a *Apps) takeIdle(ctx context.Context, g *generation, key imageKey) *interpreter {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -213,7 +222,7 @@ func (a *Apps) takeIdle(ctx context.Context, g *generation, key imageKey) *inter
 	}
 }
 
-// takeIdleOrStaged takes a sealed interpreter, or one that was staged.
+// takeIdleOrStaged takes a resettable interpreter, or one that was staged.
 func (a *Apps) takeIdleOrStaged(ctx context.Context, g *generation, key imageKey,
 	m ModuleSource) *interpreter {
 	it := a.takeIdle(ctx, g, key)
@@ -223,8 +232,8 @@ func (a *Apps) takeIdleOrStaged(ctx context.Context, g *generation, key imageKey
 	return it
 }
 
-// Prepare loads a module before its first request, and adds the sealed interpreter to the pool. The
-// top level runs with the given host. The result is only kept if it would be the same for any
+// Prepare loads a module before its first request, and adds the resettable interpreter to the pool.
+// The top level runs with the given host. The result is only kept if it would be the same for any
 // request. If a module cannot be loaded, requests try again and report why.
 func (a *Apps) Prepare(ctx context.Context, module string, m ModuleSource,
 	o Options, h *Host) error {
@@ -259,8 +268,7 @@ func (a *Apps) Prepare(ctx context.Context, module string, m ModuleSource,
 // large application may take longer than loading may. The compiled modules are kept, so it tries
 // again as long as there is progress.
 func (a *Apps) loadWithRetry(ctx context.Context, g *generation, key imageKey, m ModuleSource,
-	o Options,
-	h *Host) (*interpreter, error) {
+	o Options, h *Host) (*interpreter, error) {
 	for compiled := 0; ; {
 		it, err := newInterpreter(false, key.features, a.Own)
 		if err != nil {
@@ -279,11 +287,11 @@ func (a *Apps) loadWithRetry(ctx context.Context, g *generation, key imageKey, m
 	}
 }
 
-// claimReused takes an interpreter kept for a key. A key has several, since requests with one key
-// run at the same time. It returns nil when other requests use all of them: the caller then gets a
-// pristine one and need not wait. Applications see no difference, since an interpreter may be
-// dropped at any time. In CCF requests with one key take turns, on one core. The caller holds
-// Apps.mu.
+// claimReused takes an interpreter cached for a reuse key. A key has several, since requests with
+// one key run at the same time. It returns nil when other requests use all of them: the caller then
+// gets a pristine one and need not wait. Applications see no difference, since an interpreter may
+// be dropped at any time. In CCF requests with one key run one after the other, on one core. The
+// caller holds Apps.mu.
 func (g *generation) claimReused(key string, o Options, h *Host) (*reusedEntry, *Failure) {
 	g.trimReused(o.CachedInterpreters) // the limit may have been lowered
 	if o.CachedInterpreters <= 0 {
@@ -313,7 +321,7 @@ func (g *generation) claimReused(key string, o Options, h *Host) (*reusedEntry, 
 }
 
 // findUnusedEntry returns the first interpreter of a key that no request uses, new if there may be
-// one more. Only the first one of a key takes the place of others.
+// one more. Only the first one of a key may evict others.
 func (g *generation) findUnusedEntry(key string, limit int) *reusedEntry {
 	for n := range g.maxPerReuseKey {
 		name := key
@@ -341,7 +349,7 @@ func (g *generation) findUnusedEntry(key string, limit int) *reusedEntry {
 // interpreter if such jobs are left.
 func (a *Apps) acquireReused(g *generation, entry *reusedEntry, e Endpoint, m ModuleSource,
 	c *callState) (*interpreterLease, *Failure, error) {
-	entry.mu.Lock() // released by release
+	entry.mu.Lock() // unlocked by releaseReused
 	if entry.it != nil && e.Await && entry.it.iso.JobPending() {
 		entry.it.close()
 		entry.it = nil
@@ -357,7 +365,7 @@ func (a *Apps) acquireReused(g *generation, entry *reusedEntry, e Endpoint, m Mo
 	return &interpreterLease{it: entry.it, gen: g, entry: entry}, nil, nil
 }
 
-// newReused makes an interpreter that will be kept. If there is a sealed one with the module
+// newReused makes an interpreter for a reuse key. If there is a resettable one with the module
 // loaded, it uses that.
 func (a *Apps) newReused(g *generation, e Endpoint, m ModuleSource,
 	c *callState) (it *interpreter, err error) {
@@ -394,12 +402,12 @@ func (g *generation) evictReused(e *reusedEntry) {
 	}
 }
 
-// release takes an interpreter back.
+// release ends a lease: the interpreter returns to the pool, or is closed.
 func (a *Apps) release(l *interpreterLease, o Options) {
 	it := l.it
 	if l.entry != nil {
-		nearHeapLimit := !it.iso.Dead() && it.iso.HeapBytes() > o.HeapBytes-
-			o.HeapBytes/reuseHeadroom
+		nearHeapLimit := !it.iso.Dead() &&
+			it.iso.HeapBytes() > o.HeapBytes-o.HeapBytes/reuseHeadroom
 		a.releaseReused(l.gen, l.entry, it.iso.Dead() || it.loadInterrupted || nearHeapLimit)
 		return
 	}
@@ -424,7 +432,7 @@ func (a *Apps) releaseReused(g *generation, e *reusedEntry, drop bool) {
 	e.mu.Unlock()
 }
 
-// returnToPool resets a sealed interpreter and returns it to the pool.
+// returnToPool resets a resettable interpreter and returns it to the pool.
 func (a *Apps) returnToPool(l *interpreterLease) bool {
 	if !l.it.hasBaseline || l.it.iso.Dead() {
 		if l.it.impure && !l.it.iso.Dead() {
@@ -451,7 +459,7 @@ func (a *Apps) returnToPool(l *interpreterLease) bool {
 }
 
 // closeOldestIdle closes the interpreter that has been idle longest, and returns false if there is
-// none but spared. The caller holds Apps.mu.
+// none but except. The caller holds Apps.mu.
 func (g *generation) closeOldestIdle(except *interpreter) bool {
 	var key imageKey
 	oldest := uint64(math.MaxUint64)

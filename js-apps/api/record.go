@@ -10,7 +10,7 @@ import (
 )
 
 // Record makes a governance script repeatable. The script takes the time and random values from
-// Inputs. What it asks for and Inputs lack is made and added. So a later run with the same Inputs,
+// Inputs. What it needs and Inputs lack is made and added. So a later run with the same Inputs,
 // arguments and tables has the same result, unless one of the two is Aborted.
 type Record struct {
 	// Now is the clock for a missing time.
@@ -47,7 +47,7 @@ func usesLegacyValues(i *runtime.Isolate) bool {
 	if it == nil || it.call == nil || it.call.host.Record == nil {
 		return false
 	}
-	it.impure = true // the result depends on the record, so it must not be remembered
+	it.impure = true // the result depends on the record, so it must not be cached
 	r := it.call.host.Record
 	if !r.Replay {
 		r.Inputs.WholeValues = true

@@ -8,8 +8,8 @@ import (
 	"concordat/ledger"
 )
 
-// The result of a script with a case is reused as long as all that the script can see is unchanged.
-// A script that runs again has no time here, and fails.
+// The result of a script with an ArgsDigest is reused as long as all that the script can see is
+// unchanged. A script that runs again has no time here, and fails.
 func TestScriptResultIsCached(t *testing.T) {
 	scripts := api.NewTestScripts(t)
 	tx := api.EmptyTx(t)

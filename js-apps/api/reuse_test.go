@@ -53,9 +53,9 @@ func TestBusyReuseKeyDoesNotBlock(t *testing.T) {
 // requestCounterApp counts, in the interpreter, the requests that its module has served.
 var requestCounterApp = Sources{"/m.js": `let n = 0; export function f() { n++; Array.prototype.mark = n; console.log(n); return { body: n } }`}
 
-// A request that finds the interpreter of its key busy runs in a pristine one. That one is sealed
-// and kept, like those of endpoints without a key. So it is not loaded again for each such request,
-// and no change of one request reaches the next.
+// A request that finds the interpreter of its key busy runs in a pristine one. That one is reset
+// and pooled, like those of endpoints without a key. So it is not loaded again for each such
+// request, and no change of one request reaches the next.
 func TestPristineBesideABusyKey(t *testing.T) {
 	a := NewApps()
 	a.maxPerReuseKey = 1

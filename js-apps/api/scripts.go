@@ -26,14 +26,14 @@ type Scripts struct {
 	minLimits Limits
 	mu        struct {
 		sync.Mutex
-		idle []idleScript // sealed and reset, least recently used first
-		// results by Script.Case; the second map is the older one
+		idle []idleScript // reset to their baseline, least recently used first
+		// by Script.cacheKey; the second map is the older one
 		results [2]map[ledger.Digest]cachedResult
 	}
 }
 
 // idleScript is an interpreter that has loaded a script, for one kind of access and one limit of
-// memory. Without these, it is an interpreter for any script with a Case.
+// memory. Without these, it is an interpreter for any script with an ArgsDigest.
 type idleScript struct {
 	name, source string
 	memory       memoryLimits
@@ -83,7 +83,7 @@ func (s *Scripts) acquire(sc Script, access Access, memory memoryLimits) (idleSc
 	return want, err
 }
 
-// release returns a used interpreter.
+// release resets a used interpreter and returns it to the pool, or closes it.
 func (s *Scripts) release(x idleScript) {
 	if !x.it.hasBaseline || x.it.iso.Dead() {
 		x.it.close()
@@ -109,7 +109,7 @@ type Script struct {
 	Fields []string
 	// Case, when set, identifies the arguments, for example by their digest. It is for many scripts
 	// with the same result, such as ballots. They share an interpreter, which is pristine for each.
-	// If a script used only its arguments, its result is remembered and it does not run again.
+	// If a script used only its arguments, its result is cached and it does not run again.
 	Case *ledger.Digest
 }
 
@@ -216,21 +216,21 @@ func (sc *Script) cacheKey(h *Host, l Limits) ledger.Digest {
 	return sha256.Sum256(all)
 }
 
-// Bounds of remembered results: they have a few bytes each, and there are at most twice this
+// Bounds of cached results: they have a few bytes each, and there are at most twice this
 // number.
 const (
 	maxCachedResults   = 1 << 15
 	maxCachedTextBytes = 32
 )
 
-// cachedResult is a remembered value, and what it took.
+// cachedResult is a script's value, with the steps and the time that it took.
 type cachedResult struct {
 	Value
 	steps    uint64
 	duration time.Duration
 }
 
-// lookupResult returns a remembered result.
+// lookupResult returns a cached result.
 func (s *Scripts) lookupResult(key ledger.Digest) (v cachedResult, ok bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -253,7 +253,7 @@ func (s *Scripts) cacheResult(key ledger.Digest, v cachedResult) {
 	s.cacheResultLocked(key, v)
 }
 
-// cacheResultLocked stores a result, and drops those that were not used while as many others were
+// cacheResultLocked stores a result, and evicts those that were not used while as many others were
 // stored. The caller holds mu.
 func (s *Scripts) cacheResultLocked(key ledger.Digest, v cachedResult) {
 	results := &s.mu.results
@@ -264,7 +264,7 @@ func (s *Scripts) cacheResultLocked(key ledger.Digest, v cachedResult) {
 }
 
 // phaseLimits returns the limits of each part of a Run: loading and calling have Time each, and
-// Most together.
+// TotalTime together.
 func (l Limits) phaseLimits() func() runtime.Limits {
 	limits := l.toRuntime()
 	if l.Most == 0 {

@@ -26,7 +26,7 @@ func searchParams(i *runtime.Isolate) []Param {
 	return nil
 }
 
-// byParamName serves a method that answers from the values of one parameter.
+// byParamName serves a method whose result comes from the values of one parameter.
 func byParamName(result func(i *runtime.Isolate, values []any) runtime.Value) runtime.HostFunc {
 	return requireArgs(1, markImpure(func(i *runtime.Isolate, _ runtime.Value,
 		args []runtime.Value) runtime.Value {

@@ -76,8 +76,7 @@ var consensusFunctions = []hostFunction{
 		requireArgs(2, withConsensusView("Invalid view or seqno: cannot be negative",
 			statusForTxID))),
 	newHostFunction("getViewForSeqno", 1,
-		requireArgs(1, withConsensusView("Invalid seqno: cannot be negative",
-			viewForSeqno))),
+		requireArgs(1, withConsensusView("Invalid seqno: cannot be negative", viewForSeqno))),
 }
 
 var historicalFunctions = []hostFunction{
@@ -175,7 +174,7 @@ var indexFunctions = []hostFunction{
 	newHostFunction("getSeqnos", 4, requireArgs(4, markImpure(getSeqnos))),
 }
 
-// concordatFeatures are the parts of the global concordat, which CCF does not have.
+// concordatFeatures are the optional parts of the global concordat, which CCF does not have.
 type concordatFeatures struct{ index, models bool }
 
 func (h *Host) concordatFeatures() concordatFeatures {
@@ -345,8 +344,8 @@ func (it *interpreter) installAppGlobals() bool {
 		return true
 	}
 	i := it.iso
-	global, call, bind := i.Global(), i.NewFunction(nativeDispatcher.id, nativeDispatcher.name,
-		nativeDispatcher.args),
+	global, call, bind := i.Global(),
+		i.NewFunction(nativeDispatcher.id, nativeDispatcher.name, nativeDispatcher.args),
 		i.Eval("own", bindNativeSource)
 	defer func() { i.Free(global); i.Free(call); i.Free(bind) }()
 	for name, o := range it.appGlobals {

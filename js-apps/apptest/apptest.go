@@ -1,6 +1,6 @@
 // Package apptest runs an application folder on the real engine and store, without a node. It takes
-// requests, returns responses, and keeps or drops writes by the service's rule. It is for tests of
-// applications.
+// requests, returns responses, and applies or drops writes by the service's rule. It is for tests
+// of applications.
 package apptest
 
 import (
@@ -58,7 +58,7 @@ type Request struct {
 	Past *api.State
 }
 
-// Response is the answer, and the id of the newest transaction after it.
+// Response is the handler's response, and the id of the newest transaction after it.
 type Response struct {
 	*api.Response
 	ID ledger.TxID
@@ -198,7 +198,7 @@ func (a *App) searchParams(query string) (list []api.Param) {
 	return list
 }
 
-// appliesWrites reports whether writes are kept: for a 2xx, or as the handler chose.
+// appliesWrites reports whether writes are applied: for a 2xx, or as the handler chose.
 func appliesWrites(r *api.Response) bool {
 	switch {
 	case r.Error != nil && r.Error.DropWrites:

@@ -1,5 +1,5 @@
 // Package bundle turns an application folder (app.json and src/**, the layout of CCF's
-// applications) or a ready bundle.json into the bundle of a set_js_app proposal. It finds faults
+// applications) or a ready bundle.json into the bundle of a set_js_app proposal. It finds errors
 // that the default constitution and the dispatcher would report later, and names the file and the
 // endpoint. A content hash shows a watch loop whether anything changed.
 //

@@ -270,7 +270,7 @@ func TestRecordedBundles(t *testing.T) {
 	}
 }
 
-// FuzzParse: an accepted bundle is in its only form, and parsing that gives the same.
+// FuzzParse: an accepted bundle is in its canonical form, and parsing that gives the same.
 func FuzzParse(f *testing.F) {
 	f.Add([]byte(`{"metadata":` + endpoints("/a/{x}", "get", goodEndpoint) +
 		`,"modules":[{"name":"m.js","module":"1"}]}`))

@@ -57,7 +57,7 @@ type handlerRef struct {
 	Await    bool   `json:"await_promise"`
 }
 
-// checkExported checks it against the exports of the module.
+// checkExported checks the function against the exports of its module.
 func (h *handlerRef) checkExported(exports map[string]api.Export) (warning string, err error) {
 	module := replaceUnprintable(h.Module)
 	kind, ok := exports[h.Function]
@@ -75,7 +75,7 @@ func (h *handlerRef) checkExported(exports map[string]api.Export) (warning strin
 	return "", nil
 }
 
-// replaceUnprintable removes control characters, so that an application from elsewhere cannot send
+// replaceUnprintable replaces control characters, so that an application from elsewhere cannot send
 // commands to the terminal.
 func replaceUnprintable(text string) string {
 	return strings.Map(func(r rune) rune {

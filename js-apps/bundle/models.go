@@ -2,7 +2,7 @@ package bundle
 
 import "encoding/json"
 
-// Models reads the property models of an endpoint: the names of the models that it asks. Any other
+// Models reads the property models of an endpoint: the names of the models that it uses. Any other
 // value than a list of names gives nil. CCF and earlier releases ignore the property, so an
 // application may have it for a purpose of its own.
 func Models(raw json.RawMessage) (names []string) {

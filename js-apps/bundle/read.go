@@ -144,7 +144,8 @@ func Read(app fs.FS) (*Bundle, error) {
 	return normalizeAndValidate(b)
 }
 
-// normalizeAndValidate converts a bundle to its only form and checks it.
+// normalizeAndValidate converts a bundle to its canonical form, validates it and compiles its
+// modules.
 func normalizeAndValidate(b *Bundle) (*Bundle, error) {
 	var compact bytes.Buffer
 	if err := json.Compact(&compact, b.Metadata); err != nil {

@@ -5,10 +5,10 @@ import (
 	"fmt"
 )
 
-// Respond says for what the answers of an endpoint wait.
+// Respond says for what the responses of an endpoint wait.
 type Respond struct {
 	Commit  bool // the commit of the transaction
-	Receipt bool // the answer carries its receipt
+	Receipt bool // the response carries its receipt
 	COSE    bool // as COSE, not JSON
 }
 
@@ -21,7 +21,7 @@ const (
 )
 
 // RespondAfter reads the properties respond_after and receipt_format of an endpoint with this mode.
-// CCF ignores them. Without them an answer does not wait.
+// CCF ignores them. Without them a response does not wait.
 func RespondAfter(after, format json.RawMessage, mode string) (r Respond, err error) {
 	switch text, ok := decodeString(after); {
 	case len(after) == 0:

@@ -173,7 +173,7 @@ func findDuplicateInValue(d *json.Decoder, path string) string {
 	return ""
 }
 
-// propertyRule has the check of one property of an endpoint. Unknown properties are accepted, as in
+// propertyRule validates one property of an endpoint. Unknown properties are accepted, as in
 // CCF.
 type propertyRule struct {
 	name     string

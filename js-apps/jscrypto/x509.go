@@ -10,11 +10,11 @@ import (
 
 var errBundle = errors.New("no certificate in the text")
 
-// whitespace are allowed before each certificate of a bundle.
+// whitespace is allowed before each certificate of a bundle.
 const whitespace = " \t\n\v\f\r"
 
-// splitBundle splits a sequence of PEM certificates. It skips blanks between them, and ignores text
-// after the last one.
+// splitBundle splits a sequence of PEM certificates. It skips white space between them, and ignores
+// text after the last one.
 func splitBundle(text string) ([]*x509.Certificate, error) {
 	if len(text) > maxPEMBytes {
 		return nil, errBundle
@@ -68,7 +68,7 @@ func IsValidX509RootCACert(text string) bool {
 
 // IsValidX509CertChain reports whether the first certificate of chain leads, through the others of
 // chain, to one of trusted at the given time. A trusted intermediate is enough, even if it is the
-// first certificate itself. A user's certificate cannot vouch for itself (probes
+// first certificate itself. A user's certificate cannot be its own trust anchor (probes
 // chain-inter-trusted and chain-leaf-trusted).
 func IsValidX509CertChain(chain, trusted string, now time.Time) bool {
 	certs, err := splitBundle(chain)

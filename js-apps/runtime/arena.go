@@ -40,10 +40,10 @@ const (
 
 var errBaselineExists = errors.New("arena was already sealed")
 
-// arena is the memory of one isolate: a bump allocator with free lists by size class. seal saves
-// its content, and reset restores it.
+// arena is the memory of one isolate: a bump allocator with free lists by size class. saveBaseline
+// saves its content, and resetToBaseline restores it.
 type arena struct {
-	mu        sync.Mutex // held to change chunks or large while scripts run, and by forbid
+	mu        sync.Mutex // held to change chunks or large while scripts run, and by protectAll
 	chunks    []memoryMapping
 	cur       uintptr // next free byte of the last chunk
 	end       uintptr
@@ -54,11 +54,11 @@ type arena struct {
 	maxMapped int             // bound on mapped
 
 	baseline *arenaBaseline
-	// mayMap is asked before more is mapped; nil for no further bound.
+	// mayMap is called before more is mapped; nil for no further bound.
 	mayMap func(bytes int) bool
 }
 
-// arenaBaseline is the state that reset restores.
+// arenaBaseline is the state that resetToBaseline restores.
 type arenaBaseline struct {
 	chunks int
 	cur    uintptr
@@ -172,9 +172,9 @@ func (a *arena) dealloc(p uintptr) {
 		return
 	}
 	i := int(h & largeIndexMask)
-	if a.baseline != nil && i < len(a.baseline.large) && a.baseline.large[i].base ==
-		a.large[i].base {
-		return // reset will need it again
+	if a.baseline != nil && i < len(a.baseline.large) &&
+		a.baseline.large[i].base == a.large[i].base {
+		return // part of the baseline, which a reset restores
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -227,7 +227,7 @@ func (a *arena) dropBaseline() {
 	}
 }
 
-// resetToBaseline restores the sealed content, and unmaps everything mapped since.
+// resetToBaseline restores the baseline, and unmaps everything mapped since.
 func (a *arena) resetToBaseline() {
 	s := a.baseline
 	for i := s.chunks; i < len(a.chunks); i++ {

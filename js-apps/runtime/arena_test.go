@@ -52,7 +52,7 @@ func allocate(t *testing.T, a *arena, r *rand.Rand, n int) block {
 }
 
 // Allocates and frees at random. It checks that no two blocks share memory, and that reset restores
-// exactly the sealed content.
+// exactly the baseline.
 func TestArenaModel(t *testing.T) {
 	r := rand.New(rand.NewPCG(1, 2))
 	a := &arena{maxMapped: 256 << 20}
@@ -76,12 +76,12 @@ func TestArenaModel(t *testing.T) {
 	}
 	churn(400)
 	fixture.Check(t, a.saveBaseline())
-	sealed := append([]block(nil), live...)
+	baseline := append([]block(nil), live...)
 	mapped := a.mapped
 	for range 5 {
 		churn(300)
 		a.resetToBaseline()
-		live = append(live[:0], sealed...)
+		live = append(live[:0], baseline...)
 		for _, b := range live {
 			b.check(t)
 		}
@@ -123,8 +123,8 @@ func evaluator(t *testing.T, i *Isolate) func(script, want string) {
 	}
 }
 
-// Memory freed after Unseal is returned, large blocks included, and the isolate continues with its
-// sealed content.
+// Memory freed after DropBaseline is returned, large blocks included, and the isolate continues
+// with the content of its baseline.
 func TestDropBaseline(t *testing.T) {
 	i := newTestIsolate(t)
 	run := evaluator(t, i)

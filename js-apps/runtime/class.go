@@ -76,7 +76,7 @@ func (s *slotTable) allocSlot(v any) int {
 	return len(s.values) - 1
 }
 
-// freeSlot frees a slot. Slots of the sealed state stay, since a reset restores their objects.
+// freeSlot frees a slot. Slots of the baseline stay, since a reset restores their objects.
 func (s *slotTable) freeSlot(k int) {
 	if k < s.baselineLen {
 		return
@@ -85,10 +85,10 @@ func (s *slotTable) freeSlot(k int) {
 	s.free = append(s.free, k)
 }
 
-// saveBaseline keeps the present slots until the end.
+// saveBaseline retains the present slots: freeSlot leaves them alone.
 func (s *slotTable) saveBaseline() { s.baselineLen, s.free = len(s.values), nil }
 
-// resetToBaseline keeps only the slots that existed at seal.
+// resetToBaseline drops the slots that were made after saveBaseline.
 func (s *slotTable) resetToBaseline() {
 	clear(s.values[s.baselineLen:])
 	s.values = s.values[:s.baselineLen]

@@ -7,21 +7,21 @@ import (
 	lib "modernc.org/libquickjs"
 )
 
-// Copy makes an object with the properties of form, in the same order. The first ones get values,
-// which Copy takes over, and the others the values that they have in form. The engine adds a
-// property to an object by comparing it with all that it has. Here all come at once.
+// Copy makes an object with the properties of template, in the same order. The first ones get
+// values, which Copy takes over, and the others the values that they have in template. The engine
+// adds a property to an object by comparing it with all that it has. Here all come at once.
 //
-// form is a plain object of the host, to which scripts have no access.
+// template is a plain object of the host, to which scripts have no access.
 func (i *Isolate) Copy(template Value, values ...Value) Value {
 	return i.copyShape(i.NewObject(), template, values)
 }
 
-// CopySlot is like Copy for a form from NewSlot. The new object has v in its slot.
+// CopySlot is like Copy for a template from NewSlot. The new object has v in its slot.
 func (i *Isolate) CopySlot(template Value, v any, values ...Value) Value {
 	return i.copyShape(i.NewSlot(v), template, values)
 }
 
-// copyShape gives an empty object the properties of form.
+// copyShape gives an empty object the properties of template.
 func (i *Isolate) copyShape(obj, template Value, values []Value) Value {
 	from := ptrAt[lib.TJSObject](template.ptr())
 	shape := ptrAt[lib.TJSShape](from.Fshape)

@@ -42,7 +42,7 @@ func newTemplate(i *Isolate) Value {
 }
 
 // A script cannot tell a copy from an object whose properties were added one by one, and what it
-// does to a copy changes neither the form nor another copy.
+// does to a copy changes neither the template nor another copy.
 func TestCopy(t *testing.T) {
 	const all = `const seen = (o) => JSON.stringify(Object.entries(Object.getOwnPropertyDescriptors(o))) + o.getter + Object.isExtensible(o);
 const before = seen(form);

@@ -4,18 +4,18 @@
 // # Isolates
 //
 // An Isolate is one interpreter with its own heap and its own globals. All of its memory is in one
-// arena. So its content can be saved once its modules are loaded (package image), and restored:
-// every request of a pool starts from the same bytes, whatever the one before did. To close an
-// isolate, its arena is unmapped; nothing is freed piece by piece.
+// arena. So its content can be saved as a baseline once its modules are loaded (package image), and
+// restored: every request of a pool starts from the same bytes, whatever the one before did. To
+// close an isolate, its arena is unmapped; nothing is freed piece by piece.
 //
 // # Limits
 //
 // Run limits heap, stack and time. The arena's allocator counts the heap, whose mapped size is also
 // bounded. The stack is counted in engine frames. The engine checks the time at branches and calls,
 // and in regular expressions. Once the deadline has passed, a watchdog makes it check at every
-// call, which stops loops of slow builtins. If a single builtin runs for a second more, its memory
-// is taken away. That is a fault (see below), which Run returns as ErrOverdue. In an enclave memory
-// cannot be taken away, and the process must end instead: see WhenStuck.
+// call, which stops loops of slow builtins. If a single builtin runs for a second more, access to
+// its memory is revoked. That is a fault (see below), which Run returns as ErrOverdue. In an
+// enclave memory cannot be revoked, and the process must end instead: see SetStuckHandler.
 //
 // A limit in steps is counted at the same checks, and does not depend on the machine: see Usage.
 //

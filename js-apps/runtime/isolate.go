@@ -204,7 +204,7 @@ func (i *Isolate) Close() {
 // Dead reports whether a fault made the isolate unusable.
 func (i *Isolate) Dead() bool { return i.dead }
 
-// Seal saves the present state for Reset. Call it once, outside Run.
+// Seal saves the present state as the baseline, which Reset restores. Call it once, outside Run.
 func (i *Isolate) Seal() error {
 	lib.XJS_RunGC(i.tls, i.rt)
 	// A short request never needs a collection: the reset frees its garbage.
@@ -215,8 +215,8 @@ func (i *Isolate) Seal() error {
 	return i.arena.saveBaseline()
 }
 
-// Unseal drops the state saved by Seal. The isolate continues from its present state, like one that
-// was never sealed.
+// Unseal drops the baseline. The isolate continues from its present state, like one that never had
+// a baseline.
 func (i *Isolate) Unseal() {
 	i.arena.dropBaseline()
 	i.slots.baselineLen = 0
@@ -227,7 +227,7 @@ func (i *Isolate) Unseal() {
 // gcHeadroom is the memory that a request may allocate before the cycle collector runs.
 const gcHeadroom = 4 << 20
 
-// Reset restores the state at Seal.
+// Reset restores the baseline.
 func (i *Isolate) Reset() {
 	i.arena.resetToBaseline()
 	i.slots.resetToBaseline()
@@ -237,8 +237,8 @@ func (i *Isolate) Reset() {
 	}
 }
 
-// maxCachedFrames is the number of engine frames whose memory an isolate keeps. The engine's stack
-// is outside the arena and never shrinks by itself.
+// maxCachedFrames is the number of engine frames whose memory an isolate caches across a reset. The
+// engine's stack is outside the arena and never shrinks by itself.
 const maxCachedFrames = 512
 
 func stackFrames(tls *libc.TLS) int {
@@ -291,7 +291,8 @@ const (
 	// stepsPerPoll is the number of branches and calls between two checks of the stack's depth. It
 	// is set again at each start, so that the result of a request does not depend on earlier ones.
 	stepsPerPoll = 250
-	// pollsPerClockRead is the number of those checks for each one of the time.
+	// pollsPerClockRead is the number of polls (calls of engineInterrupt) for each check of the
+	// time.
 	pollsPerClockRead = 40
 )
 
@@ -309,7 +310,7 @@ func stackBytesToFrames(bytes uint64) uint64 {
 	return max(min(bytes, maxBytes)*framesPerMiB>>20, 1)
 }
 
-// Additional limits of Extend.
+// Additional limits of ExtendLimits.
 const (
 	extendHeap  = 1 << 20
 	extendStack = 256 << 10
@@ -342,7 +343,7 @@ func (i *Isolate) Remaining() time.Duration {
 func (i *Isolate) Aside(f func() error) error {
 	left := i.Remaining()
 	if i.watchdog.disarm() {
-		panic(ErrOverdue) // for Run: the memory was taken away
+		panic(ErrOverdue) // for Run: the memory was revoked
 	}
 	defer func() {
 		i.run.start, i.run.timeout = clock.Now(), left

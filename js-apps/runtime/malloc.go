@@ -30,8 +30,8 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 	s := ptrAt[lib.TJSMallocState](state)
 	i := isolateAt(s.Fopaque)
 	// The separate bound of the size keeps the sum from overflowing.
-	if size > maxHeapBytes || s.Fmalloc_size+size > s.Fmalloc_limit && !mayUseErrorReserve(state,
-		size) {
+	if size > maxHeapBytes ||
+		s.Fmalloc_size+size > s.Fmalloc_limit && !mayUseErrorReserve(state, size) {
 		i.run.usage.OutOfHeap = true
 		return 0
 	}
@@ -52,7 +52,8 @@ func engineMalloc(_ *libc.TLS, state uintptr, size lib.Tsize_t) uintptr {
 // Without it the script and its caller would get null instead.
 const errorReserve = 32 << 10
 
-// mayUseErrorReserve reports whether the engine is making that error.
+// mayUseErrorReserve reports whether the engine is making its error for missing memory, and size
+// fits into errorReserve.
 func mayUseErrorReserve(state uintptr, size lib.Tsize_t) bool {
 	const stateOffset = unsafe.Offsetof(lib.TJSRuntime{}.Fmalloc_ctx) +
 		unsafe.Offsetof(lib.TJSMallocContext{}.Fmalloc_state)

@@ -6,7 +6,7 @@ import (
 	lib "modernc.org/libquickjs"
 )
 
-// Meter is told before a call takes more memory: all that it will then have, in bytes. If it
+// Meter is called before a call takes more memory, with all that it will then have, in bytes. If it
 // returns false the call ends, whatever the script catches, and Run returns ErrOverBudget.
 type Meter func(bytes int64) bool
 
@@ -18,7 +18,7 @@ const (
 	// frameBytes is about the most that an engine frame takes of the goroutine's stack and of the
 	// engine's own.
 	frameBytes = 8 << 10
-	// meterStep is the unit in which memory is asked for, so that most calls ask once.
+	// meterStep is the unit in which memory is requested, so that most calls request it once.
 	meterStep = 1 << 20
 )
 
@@ -57,8 +57,8 @@ func (i *Isolate) ChargeHost(bytes int64) bool {
 // OverBudget reports whether the meter has refused memory.
 func (i *Isolate) OverBudget() bool { return i.metering.refused }
 
-// requestMemory asks the meter if the call needs more than it was granted, with so many further
-// bytes.
+// requestMemory reports whether the call may take so many more bytes. It calls the meter only if
+// the total exceeds what was granted.
 func (i *Isolate) requestMemory(more int) bool {
 	m := &i.metering
 	if m.meter == nil || m.refused {

@@ -136,7 +136,7 @@ func (i *Isolate) evalSource(name string, source []byte, flags int32) Value {
 		return Exception
 	}
 	defer lib.Xjs_free(i.tls, i.ctx, cname)
-	// borrow cannot be used: compiling loads other modules, which would overwrite the text.
+	// withCString cannot be used: compiling loads other modules, which would overwrite the text.
 	text, err := mapMemory(roundUp(len(source)+1, pageSize))
 	if err != nil {
 		return i.ThrowOutOfMemory()

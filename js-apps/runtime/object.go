@@ -8,7 +8,7 @@ import (
 // atom, so using it needs no look-up.
 type Name uint16
 
-// names has every Name, and named finds one by its text. They only grow during package
+// names has every Name, and nameByText finds one by its text. They only grow during package
 // initialisation.
 var (
 	names      []string
@@ -200,15 +200,15 @@ func (i *Isolate) Call(fn, this Value, args ...Value) Value {
 		int32(len(args)), argv))
 }
 
-// maxRetainedValues is the number of values that Keep can store.
+// maxRetainedValues is the number of values that Retain can store.
 const maxRetainedValues = 24
 
 // Keep stores a value for the host, which scripts cannot access, and takes it over. It is for
-// values made with the isolate: they are part of the sealed state.
+// values made with the isolate: they are part of the baseline.
 func (i *Isolate) Keep(n int, v Value) bool {
 	i.retained[n] = v
 	return !v.IsException()
 }
 
-// Kept returns a value stored by Keep; the count stays with the isolate.
+// Kept returns a value stored by Retain; the count stays with the isolate.
 func (i *Isolate) Kept(n int) Value { return i.retained[n] }

@@ -96,7 +96,7 @@ var waitAside = Register(func(i *Isolate, _ Value, _ []Value) Value {
 	return Undefined
 })
 
-// The time of a host function in Aside does not count as the script's.
+// The time of a host function in WithClockPaused does not count as the script's.
 func TestPausedClock(t *testing.T) {
 	i := newTestIsolate(t)
 	err := i.Run(t.Context(), Limits{HeapBytes: 16 << 20, StackBytes: 1 << 20, Time: time.Second},

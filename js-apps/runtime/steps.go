@@ -28,7 +28,7 @@ const (
 	// A block above smallBlock costs a step for each bytesPerStep. Smaller ones hold small objects.
 	smallBlock   = 4 << 10
 	bytesPerStep = 64
-	// extendSteps are the additional steps of Extend.
+	// extendSteps are the additional steps of ExtendLimits.
 	extendSteps = 1 << 20
 )
 
@@ -61,8 +61,9 @@ func (i *Isolate) spendSteps(steps uint64) {
 	}
 }
 
-// exceedsStepLimit counts the steps since the last check. The interpreter refills its counter
-// before it checks. A regular expression has a counter of its own, and leaves this one alone.
+// exceedsStepLimit counts the steps since the last poll, and reports whether they exceed
+// Limits.Steps. The interpreter refills its counter before it checks. A regular expression has a
+// counter of its own, and leaves this one alone.
 func (i *Isolate) exceedsStepLimit(counter int32) bool {
 	r := &i.run
 	if r.maxSteps == 0 {

@@ -15,9 +15,8 @@ import (
 const (
 	interruptGrace    = 10 * time.Millisecond
 	interruptInterval = 2 * time.Millisecond
-	// This long after the deadline, and after this many attempts, it takes the memory away. The
-	// time alone could not tell an engine that never checks from one that a busy machine did not
-	// run.
+	// This long after the deadline, and after this many attempts, it revokes the memory. The time
+	// alone could not tell an engine that never checks from one that a busy machine did not run.
 	revokeGrace               = time.Second
 	minInterruptsBeforeRevoke = 20
 )
@@ -27,8 +26,19 @@ const (
 // races with the engine's own countdown on purpose: if the engine misses it, the next one follows.
 //
 // A single builtin may never reach a branch or call. indexOf of an object with length 2**53, for
-// example, runs for ever without using heap. So in the end the watchdog takes the engine's memory
-// away. The engine's next step is then a fault, which Run recovers.
+// example, runs for ever without using heap. So in the end the watchdog revokes access to the
+// engine's memory. The engine's next step is then a fault, which Run recovers.
+//
+// States and transitions:
+//
+//	disarmed, armed, overdue -> armed     arm sets a deadline
+//	armed                    -> overdue   interruptGrace after it; interrupts begin
+//	overdue                  -> revoked   after overdueGrace and minInterruptsBeforeRevoke; final
+//	armed, overdue           -> disarmed  disarm
+//
+// Invariant: the timer touches an isolate only between arm and disarm, and never revokes pinned
+// memory. The isolate's goroutine and the timer share the watchdog: mu guards all but the atomic
+// fields.
 type watchdog struct {
 	mu      sync.Mutex
 	timer   *time.Timer
@@ -39,11 +49,11 @@ type watchdog struct {
 	interrupts        int
 	// overdue makes each poll of the engine check the time.
 	overdue atomic.Bool
-	// memoryState says which side uses the arena now.
+	// memoryState says whether the arena may be revoked, or has been.
 	memoryState atomic.Int32
 }
 
-// Values of memory.
+// Values of watchdog.memoryState.
 const (
 	memoryRevocable = iota
 	memoryPinned    // a host function needs it to stay
@@ -96,7 +106,7 @@ func (w *watchdog) onTimer() {
 }
 
 // disarm returns once the watchdog can no longer affect the isolate. It reports whether the memory
-// was taken away.
+// was revoked.
 func (w *watchdog) disarm() (revoked bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -113,7 +123,7 @@ func (w *watchdog) stopTimer() {
 	}
 }
 
-// activeStuckPolicy is set if memory cannot be taken away.
+// activeStuckPolicy is set if memory cannot be revoked.
 var activeStuckPolicy atomic.Pointer[stuckPolicy]
 
 type stuckPolicy struct {
@@ -121,8 +131,8 @@ type stuckPolicy struct {
 	exit  func()
 }
 
-// WhenStuck sets a function for a script that does not end, instead of taking its memory away. In
-// an enclave mprotect has no effect and there are no faults, so the script would run for ever: end
+// WhenStuck sets a function for a script that does not end, instead of revoking its memory. In
+// an enclave mprotect has no effect and there are no faults, so the script would run for ever: exit
 // must end the process. It is called when the script is overdue by grace, which must be far more
 // than a busy node keeps a harmless script from running.
 func WhenStuck(grace time.Duration, exit func()) {
@@ -137,7 +147,7 @@ func overdueGrace() time.Duration {
 	return revokeGrace
 }
 
-// revokeMemory makes the engine's next step a fault.
+// revokeMemory makes the engine's next step a fault, or calls the handler of SetStuckHandler.
 func (a *arena) revokeMemory() {
 	if s := activeStuckPolicy.Load(); s != nil {
 		s.exit()
@@ -146,9 +156,9 @@ func (a *arena) revokeMemory() {
 	a.protectAll()
 }
 
-// Hold keeps the memory of an overdue script until Release. Host functions call it before they pass
-// that memory to code with locks, since a fault would leave these locked. No script may run
-// meanwhile.
+// Hold keeps the watchdog from revoking the memory of an overdue script, until Release. Host
+// functions call it before they pass that memory to code with locks, since a fault would leave
+// these locked. No script may run meanwhile.
 func (i *Isolate) Hold() {
 	if !i.watchdog.memoryState.CompareAndSwap(memoryRevocable, memoryPinned) {
 		panic(ErrOverdue) // for Run

@@ -99,7 +99,8 @@ func (a *App) Dynamic(d frontend.Dynamic) { a.dynamic = d }
 // what the service began.
 func (a *App) GenesisClaims(f func(constitution string) ledger.Digest) { a.genesisClaims = f }
 
-// compileEndpoints checks everything, so that one start reports all mistakes.
+// compileEndpoints converts the application to the node's form. It validates all endpoints, so that
+// one start reports all mistakes.
 func (a *App) compileEndpoints() (*native.App, error) {
 	out := &native.App{Info: a.info, Dynamic: a.dynamic, Genesis: a.genesisClaims}
 	known := map[string]bool{}

@@ -91,8 +91,8 @@ func identityToCaller(id *frontend.Identity) *Caller {
 	return c
 }
 
-// canonicalJSON returns JSON of the tables in the form that a node gives to handlers and scripts
-// (docs/spec/javascript.md, The request).
+// canonicalJSON returns JSON of the tables with sorted members, the form that a node gives to
+// handlers and scripts (docs/spec/javascript.md, The request).
 func canonicalJSON(data []byte) []byte {
 	if canonical, err := jsondoc.Canonical(data); len(data) > 0 && err == nil {
 		return canonical

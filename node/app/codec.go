@@ -61,9 +61,9 @@ type integer interface {
 }
 
 func integerCodec[T integer](width int) Codec[T] {
-	return fixedWidthCodec(width, func(v T) uint64 { return uint64(v) }, func(u uint64) T {
-		return T(u)
-	})
+	return fixedWidthCodec(width,
+		func(v T) uint64 { return uint64(v) },
+		func(u uint64) T { return T(u) })
 }
 
 func fixedWidthCodec[T any](width int, to func(T) uint64, from func(uint64) T) Codec[T] {

@@ -180,7 +180,7 @@ func (e *endpoint) serveRequest(host *native.Host, fc *frontend.Context) error {
 		c.past = &Past{t: t, c: c}
 	}
 	err := e.handler(c)
-	c.registerCommitCallbacks() // for every answer: with ApplyWrites any may have a transaction
+	c.registerCommitCallbacks() // for every response: with ApplyWrites any may have a transaction
 	if errors.Is(err, ErrAnswered) {
 		return nil
 	}
@@ -226,7 +226,8 @@ func (c *Ctx) releasePostSequenceTx() {
 
 func (c *Ctx) endpointName() string { return c.endpoint.method + " " + c.endpoint.path }
 
-// startCommitWaiter calls the functions of OnCommit.
+// startCommitWaiter starts a goroutine that calls the functions of OnCommit once the transaction is
+// committed or rolled back.
 func (c *Ctx) startCommitWaiter(id ledger.TxID) {
 	l, log, functions, endpointName := c.fc.Ledger(), c.host.Log, c.onCommit, c.endpointName()
 	go func() { // ends when the result is final, or the ledger stops

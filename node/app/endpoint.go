@@ -32,7 +32,7 @@ type endpoint struct {
 // verbs are the allowed methods.
 var verbs = []string{"DELETE", "GET", "HEAD", "OPTIONS", "PATCH", "POST", "PUT"}
 
-// toFrontend checks the endpoint and turns it into the node's form.
+// toFrontend validates the endpoint and turns it into the node's form.
 func (e *endpoint) toFrontend(host native.Host) (frontend.Endpoint, error) {
 	e.host = &host
 	if err := errors.Join(e.validate()...); err != nil {

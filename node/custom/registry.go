@@ -64,7 +64,7 @@ type Registry struct {
 	auditInputTable    string // the audited body
 	auditInfoTable     string // caller and endpoint
 	recentActionsTable string
-	moduleOrderTable   string // the place of each module in its bundle
+	moduleOrderTable   string // the position of each module in its bundle
 	host               native.Host
 	restrict           func(table string) Restriction
 }
@@ -113,8 +113,8 @@ func checkNamespace(ns string) error {
 	return nil
 }
 
-// restrictTable keeps scripts from changing their own code or its audit trail. For other tables it
-// asks the application.
+// restrictTable keeps scripts from changing their own code or its audit trail. The application's
+// Options.Restrict applies too.
 func restrictTable(o Options, table string) Restriction {
 	var x Restriction
 	if o.Restrict != nil {
@@ -146,7 +146,7 @@ func (r *Registry) Document(c *frontend.Context, paths map[string]map[string]any
 	return r.jsApp.Document(c, paths)
 }
 
-// invalidInputError returns a 400.
+// invalidInputError returns a 400 with the code InvalidInput.
 func invalidInputError(format string, args ...any) error {
 	return app.Errorf(400, app.CodeInvalidInput, format, args...)
 }

@@ -7,7 +7,7 @@ package image
 
 import "unsafe"
 
-// PageSize divides the length of all memory given to Keep.
+// PageSize divides the length of all memory given to Save.
 const PageSize = 4096
 
 // Image is the saved content of some memory. It is used by one goroutine at a time.

@@ -87,7 +87,7 @@ func (p *pagemap) forEachWritten(mem []byte, s *pagemapScan, f func(at int)) err
 	return nil
 }
 
-// pagemapScan has a question to the kernel, and memory for the answer.
+// pagemapScan has the argument of a PAGEMAP_SCAN ioctl, and the buffer for its result.
 type pagemapScan struct {
 	argument struct { // pm_scan_arg of linux/fs.h
 		size, flags, start, end, walked, found, length, most uint64

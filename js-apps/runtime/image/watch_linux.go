@@ -34,13 +34,13 @@ func WatchWrites() error {
 	return err
 }
 
-// writeTracker has the data of an image whose writes are watched.
+// writeTracker has the file and the scan buffer of an image whose writes are watched.
 type writeTracker struct {
 	file []byte // a view of the file; the memory is another one
 	scan *pagemapScan
 }
 
-// tryTrackWrites puts the file under the memory, if writes are watched and the kernel allows it.
+// tryTrackWrites backs the memory with a file, if writes are watched and the kernel allows it.
 func (m *Image) tryTrackWrites(total int) bool {
 	return processPagemap.Load() != nil && m.backWithMemfd(total) == nil
 }

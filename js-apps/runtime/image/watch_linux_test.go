@@ -53,8 +53,8 @@ func TestRestoreReleasesUnchangedPages(t *testing.T) {
 	}
 }
 
-// TestScanSurvivesStackMove: the kernel's answers arrive although they are written to the stack,
-// which moves between two questions.
+// TestScanSurvivesStackMove: the kernel's results arrive although they are written to the stack,
+// which moves between two ioctls.
 func TestScanSurvivesStackMove(t *testing.T) {
 	defer watching(t, true)()
 	p := processPagemap.Load()

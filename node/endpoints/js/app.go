@@ -1,6 +1,6 @@
 // Package js serves the JavaScript application. It turns the tables that governance filled
 // (endpoints, modules, runtime options) into routes, builds the request object of each call, runs
-// the handler, and answers with its result.
+// the handler, and responds with its result.
 //
 // The tables are read in the request's own transaction. So a request that runs during a deployment
 // conflicts, and runs again on the new application. Compiled tables are cached by the versions of
@@ -32,9 +32,9 @@ type Config struct {
 	AllOf      func([]frontend.Policy) (frontend.Policy, error)
 	Consensus  api.ConsensusView
 	Historical *history.Cache
-	// Index answers endpoints that declare indexed_maps; nil for none.
+	// Index serves endpoints that declare indexed_maps; nil for none.
 	Index *index.Index
-	// Models answers endpoints that declare models; nil for none.
+	// Models serves endpoints that declare models; nil for none.
 	Models *models.Service
 	SNP    api.SNPVerifier
 	Log    *slog.Logger
@@ -73,7 +73,7 @@ type App struct {
 	options   atomic.Pointer[optionCache]
 	version   atomic.Pointer[appVersion]
 	scheduler requestScheduler
-	// deployed wakes Run, applied Warm.
+	// deployed wakes SyncIndexedMaps, applied wakes RunPreloader.
 	deployed, applied chan struct{}
 }
 

@@ -28,7 +28,7 @@ func modeAccess(m frontend.Mode) api.Access {
 	return api.AppRO
 }
 
-// callHandler runs the handler and turns its answer into the response.
+// callHandler runs the handler and turns its result into the response.
 func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	m := c.Endpoint.Data.(*endpointMetadata)
 	o := a.Options(c)
@@ -66,7 +66,8 @@ func (a *App) callHandler(c *frontend.Context, h *api.Host) error {
 	return nil
 }
 
-// applyRPCSettings follows the script's choice through ccf.rpc.
+// applyRPCSettings passes on what the script set through ccf.rpc: the claims digest, and whether
+// writes are applied.
 func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	if r.Claims != nil {
 		c.SetClaims(*r.Claims)
@@ -80,7 +81,7 @@ func (a *App) applyRPCSettings(c *frontend.Context, r *api.Response) {
 	}
 }
 
-// failureError returns the 500 of a script that threw, was stopped or gave an invalid answer.
+// failureError returns the 500 of a script that threw, was stopped or returned an invalid response.
 func (a *App) failureError(f *api.Failure, o api.Options) error {
 	e := frontend.Errorf(500, frontend.CodeInternalError, "%s", f.HTTPMessage)
 	if f.Details == nil {

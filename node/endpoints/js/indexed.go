@@ -48,8 +48,8 @@ func (a *App) Deployed() {
 // indexOwner names this application to the index.
 const indexOwner = "the deployed application"
 
-// Run tells the index which maps the deployed application declares, after each deployment, until
-// ctx ends.
+// Run makes the index watch the maps that the deployed application declares, after each deployment,
+// until ctx ends.
 func (a *App) Run(ctx context.Context, begin func() *kv.Tx) {
 	for {
 		tx := begin()

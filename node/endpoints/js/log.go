@@ -8,7 +8,8 @@ import (
 	"concordat/node/outputs"
 )
 
-// batchedLogContext marks log lines that may come with every request.
+// batchedLogContext marks log lines that may come with every request, so that they are written in
+// batches.
 var batchedLogContext = outputs.Patient(context.Background())
 
 // logScriptLine writes a script's output, with the tag that CCF's logs have. It bypasses the

@@ -36,7 +36,7 @@ func (a *App) Metrics(c *frontend.Context) (any, error) {
 	return m, nil
 }
 
-// setConfiguredLimits shows the configured limits, 0 where that means none.
+// setConfiguredLimits sets the limits as they are stored, 0 where that means none.
 func (m *metricsResponse) setConfiguredLimits(row []byte) {
 	if o, err := tables.ParseRuntimeOptions(row); err == nil {
 		m.Heap, m.Stack = tables.Whole(o.MaxHeapBytes, m.Heap),

@@ -7,14 +7,14 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// Concordat's own properties of app.json, which CCF stores and ignores: what an endpoint's answers
-// wait for.
+// respondAfterProperties say what an endpoint's responses wait for. They are Concordat's own
+// properties of app.json, which CCF stores and ignores.
 type respondAfterProperties struct {
 	After  json.RawMessage `json:"respond_after"`
 	Format json.RawMessage `json:"receipt_format"`
 }
 
-// applyTo applies the properties. An endpoint whose mode contradicts them is broken.
+// applyTo sets the endpoint's After and Receipt. An endpoint whose mode contradicts them is broken.
 func (r respondAfterProperties) applyTo(e *frontend.Endpoint, mode string) error {
 	wait, err := bundle.RespondAfter(r.After, r.Format, mode)
 	switch {

@@ -8,29 +8,29 @@ import (
 	"time"
 )
 
-// maxHeadStart bounds how much earlier than its own arrival a request may be placed. So later
+// maxHeadStart bounds how much earlier than its own arrival a request may be queued. So later
 // requests cannot pass one for longer than that, however they come.
 const maxHeadStart = 100 * time.Millisecond
 
 // requestScheduler lets scripts run in the order in which their clients began to wait. Go wakes
 // connections that became ready together in reverse order, so with many of them a client could wait
-// while all others are answered twice.
+// while all others are served twice. The goroutines of all requests share it; mu guards queue.
 type requestScheduler struct {
 	lastReadAt atomic.Int64 // when the request before was read
 
 	mu         sync.Mutex
 	queue      waiterHeap
-	waiterPool sync.Pool // of *turn
+	waiterPool sync.Pool // of *waitingRequest
 }
 
-// waitingRequest is the place of one request.
+// waitingRequest is one request's entry in the queue.
 type waitingRequest struct {
 	waitStart time.Duration
-	wake      chan struct{} // holds one value, so that the giver does not wait
+	wake      chan struct{} // holds one value, so that the sender does not block
 }
 
 // estimateWaitStart returns when the client of a request began to wait, as far as the node can
-// know: after the answer before, or when the request was read.
+// know: after the previous response, or when the request was read.
 func estimateWaitStart(respondedAt, readAt time.Duration) time.Duration {
 	if respondedAt == 0 {
 		return readAt
@@ -38,15 +38,15 @@ func estimateWaitStart(respondedAt, readAt time.Duration) time.Duration {
 	return max(respondedAt, readAt-maxHeadStart)
 }
 
-// arrivesAlone reports whether no other request came since this client's last answer. Such a
-// request need not wait: to yield wakes an idle processor, which costs a fifth of a small script's
-// call.
+// arrivesAlone records a request's arrival, and reports whether no other request came since this
+// client's last response. Such a request need not wait: to yield wakes an idle processor, which
+// costs a fifth of a small script's call.
 func (t *requestScheduler) arrivesAlone(respondedAt, readAt time.Duration) bool {
 	return time.Duration(t.lastReadAt.Swap(int64(readAt))) < respondedAt
 }
 
-// yieldToOldest returns when the request may run. It first lets all others that are ready take
-// their places. Then each of them lets the oldest one run, which costs no more than a switch of
+// yieldToOldest returns when the request may run. It first lets all others that are ready join the
+// queue. Then each of them lets the oldest one run, which costs no more than a switch of
 // goroutines. There is no limit to how many run at once: a long script delays no other.
 func (t *requestScheduler) yieldToOldest(waitStart time.Duration) {
 	own := t.enqueue(waitStart)
@@ -76,7 +76,7 @@ func (t *requestScheduler) dequeueOldest() *waitingRequest {
 	return heap.Pop(&t.queue).(*waitingRequest)
 }
 
-// waiterHeap is a heap with the oldest turn first.
+// waiterHeap is a heap with the earliest waitStart first.
 type waiterHeap []*waitingRequest
 
 func (b waiterHeap) Len() int           { return len(b) }

@@ -19,9 +19,9 @@ type Trace struct {
 	Request  *api.Request
 	ReadOnly bool
 	Tables   Tables // those of the application
-	// Past is set when the handler looked at a historical state.
+	// Past is set when the handler ran on a historical state.
 	Past bool
-	// Inferred has the answers of models, in order; one that failed is nil.
+	// Inferred has the responses of models, in order; one that failed is nil.
 	Inferred []json.RawMessage
 	// Committed is the commit index that ccf.consensus may have shown.
 	Committed ledger.TxID
@@ -71,7 +71,7 @@ func (a *App) startTrace(c *frontend.Context, e api.Endpoint, r *api.Request, h 
 	return t
 }
 
-// tracedModels keeps the answers of models, whose salts a second run could not make again.
+// tracedModels records the responses of models, whose salts a second run could not make again.
 type tracedModels struct {
 	api.ModelsView
 	t *Trace

@@ -36,7 +36,7 @@ func (a *App) Warm(ctx context.Context, begin func() *kv.Tx) {
 }
 
 // preloadModules loads what the requests of an application share. It ignores errors: requests meet
-// the same ones and answer with them.
+// the same ones and report them.
 func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
 	o := a.loadOptions(tx)
 	if a.cfg.Over == nil {
@@ -50,9 +50,9 @@ func (a *App) preloadModules(ctx context.Context, tx *kv.Tx) {
 	a.cfg.Apps.Unstage()
 }
 
-// Stage loads the application that a transaction deploys before that is sequenced, for Warm or the
-// first request to use. For other transactions it does nothing. Without it, the first request to a
-// large application would wait for a load that began only with the commit.
+// Stage loads the application that a transaction deploys before that is sequenced, for RunPreloader
+// or the first request to use. For other transactions it does nothing. Without it, the first
+// request to a large application would wait for a load that began only with the commit.
 func (a *App) Stage(ctx context.Context, tx *kv.Tx) {
 	if _, deploys := tx.WriteSet().Map(a.cfg.Tables.Endpoints); !deploys {
 		return

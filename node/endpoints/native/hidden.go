@@ -16,7 +16,7 @@ type Compiled struct {
 	deployed  chan struct{}
 }
 
-// NewCompiled returns them. Without a log it is silent.
+// NewCompiled returns the set of these endpoints. With a nil log, it logs nothing.
 func NewCompiled(endpoints []frontend.Endpoint, log *slog.Logger) *Compiled {
 	if log == nil {
 		log = slog.New(slog.DiscardHandler)

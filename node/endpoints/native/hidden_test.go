@@ -75,10 +75,10 @@ func TestHiddenEndpointsAreLogged(t *testing.T) {
 	<-log.more
 	stop()
 	<-ended
-	said := strings.Split(strings.TrimSpace(log.String()), "\n")
-	if !slices.ContainsFunc(said, func(s string) bool {
+	logged := strings.Split(strings.TrimSpace(log.String()), "\n")
+	if !slices.ContainsFunc(logged, func(s string) bool {
 		return strings.Contains(s, "level=WARN") && strings.Contains(s, `endpoints="POST /log"`)
 	}) {
-		t.Errorf("the log says %q", said)
+		t.Errorf("the log says %q", logged)
 	}
 }

@@ -1,4 +1,4 @@
-// Package codecache keeps compiled modules by their sources. An application is compiled as a check
+// Package codecache caches compiled modules by their sources. An application is compiled as a check
 // when members vote it in. The interpreters that serve it later use the result, and so does its
 // next version for modules that did not change.
 //
@@ -13,7 +13,7 @@ import (
 
 // Cache is safe for concurrent use.
 type Cache struct {
-	maxBytes int // bytes
+	maxBytes int
 	mu       struct {
 		sync.Mutex
 		entries map[sourceDigest]*list.Element
@@ -59,7 +59,7 @@ func (c *Cache) Get(name string, source []byte) ([]byte, bool) {
 	return at.Value.(*cachedModule).code, true
 }
 
-// Put stores code. Above the limit it drops the least recently used.
+// Put stores code. Above the limit it evicts the least recently used.
 func (c *Cache) Put(name string, source, code []byte) {
 	k := digestSource(name, source)
 	c.mu.Lock()
