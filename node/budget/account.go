@@ -21,7 +21,7 @@ type Caller uint64
 //  3. The caller stays within an eighth while another one waits who has less. Equals take turns.
 type Account struct {
 	capacity int64
-	backlog  *backlog // nil unless leases outlive their requests
+	backlog  *writeBacklog // nil unless leases outlive their requests
 
 	mu struct {
 		sync.Mutex
@@ -53,26 +53,26 @@ func (a *Account) Lease(c Caller) Lease { return Lease{account: a, caller: c} }
 // Grow raises the lease to size bytes, if the rules allow it now. It never waits.
 func (l *Lease) Grow(size int64) bool {
 	a := l.account
-	if size = a.clamp(size); size <= l.charged || !a.Metered() {
+	if size = a.clampToCallerMax(size); size <= l.charged || !a.Metered() {
 		return true
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.reap()
-	if !a.admits(l, size) {
+	a.releaseDrained()
+	if !a.canGrow(l, size) {
 		return false
 	}
-	a.charge(l, size)
+	a.setLeaseSize(l, size)
 	return true
 }
 
 // Settle sets the lease to the size of memory that exists already and cannot be given up.
 func (l *Lease) Settle(size int64) {
 	a := l.account
-	if size = a.clamp(size); size != l.charged {
+	if size = a.clampToCallerMax(size); size != l.charged {
 		a.mu.Lock()
 		defer a.mu.Unlock()
-		a.charge(l, size)
+		a.setLeaseSize(l, size)
 	}
 }
 
@@ -104,20 +104,21 @@ func (l *Lease) Await(ctx context.Context, size int64) (granted bool) {
 	return true
 }
 
-func (a *Account) perCaller() int64 { return a.capacity / 4 * 3 }
+func (a *Account) maxPerCaller() int64 { return a.capacity / 4 * 3 }
 
-func (a *Account) clamp(size int64) int64 { return min(size, a.perCaller()) }
+func (a *Account) clampToCallerMax(size int64) int64 { return min(size, a.maxPerCaller()) }
 
-// admits applies the three rules. The caller holds mu.
-func (a *Account) admits(l *Lease, size int64) bool {
+// canGrow applies the three rules. The caller holds mu.
+func (a *Account) canGrow(l *Lease, size int64) bool {
 	others := a.mu.byCaller[l.caller] - l.charged
 	free := a.capacity - a.mu.used + l.charged - size
-	return others <= 2*free && others+size <= a.perCaller() &&
-		(others+size <= a.capacity/8 || a.hasTurn(l.caller, others))
+	return others <= 2*free && others+size <= a.maxPerCaller() &&
+		(others+size <= a.capacity/8 || a.isNextInQueue(l.caller, others))
 }
 
-// hasTurn reports whether no waiter comes before a caller who holds so much. The caller holds mu.
-func (a *Account) hasTurn(c Caller, held int64) bool {
+// isNextInQueue reports whether no waiter comes before a caller who holds so much. The caller holds
+// mu.
+func (a *Account) isNextInQueue(c Caller, held int64) bool {
 	ahead := true
 	for _, waiter := range a.mu.queue {
 		if waiter == c {
@@ -129,8 +130,8 @@ func (a *Account) hasTurn(c Caller, held int64) bool {
 	return true
 }
 
-// charge sets the size of a lease. The caller holds mu.
-func (a *Account) charge(l *Lease, size int64) {
+// setLeaseSize sets the size of a lease. The caller holds mu.
+func (a *Account) setLeaseSize(l *Lease, size int64) {
 	delta := size - l.charged
 	l.charged = size
 	a.mu.used += delta

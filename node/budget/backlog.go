@@ -2,9 +2,9 @@ package budget
 
 import "concordat/ledger"
 
-// backlog is the part of an account for writes, whose memory stays until a later stage is done with
-// them: commit, or the flush to the state's base.
-type backlog struct {
+// writeBacklog is the part of an account for writes, whose memory stays until a later stage is done
+// with them: commit, or the flush to the state's base.
+type writeBacklog struct {
 	level   func() int64
 	drained func() ledger.Seqno
 	// pending has the leases of sequenced writes, about in their order. Account.mu guards it.
@@ -23,7 +23,7 @@ type pendingWrite struct {
 // Callers share the second half.
 func NewBacklog(capacity int64, level func() int64, drained func() ledger.Seqno) *Account {
 	a := NewAccount(capacity / 2)
-	a.backlog = &backlog{level: level, drained: drained}
+	a.backlog = &writeBacklog{level: level, drained: drained}
 	return a
 }
 
@@ -43,14 +43,14 @@ func (l *Lease) HoldUntil(seqno ledger.Seqno) {
 	l.charged = 0
 }
 
-// reap releases the leases of writes that have passed the stage. The caller holds mu.
-func (a *Account) reap() {
+// releaseDrained releases the leases of writes that have passed the stage. The caller holds mu.
+func (a *Account) releaseDrained() {
 	b := a.backlog
 	if b == nil {
 		return
 	}
 	for drained := b.drained(); len(b.pending) > 0 && b.pending[0].seqno <= drained; {
-		a.charge(&b.pending[0].lease, 0)
+		a.setLeaseSize(&b.pending[0].lease, 0)
 		b.pending = b.pending[1:]
 	}
 }

@@ -24,18 +24,18 @@ func New(p Plan) *Budget {
 		GovernanceAnswers: NewAccount(p.GovernanceAnswers),
 	}
 	b.Uncommitted = NewBacklog(p.Uncommitted,
-		func() int64 { return b.backlog().UncommittedBytes },
-		func() ledger.Seqno { return b.backlog().Committed })
+		func() int64 { return b.stateBacklog().UncommittedBytes },
+		func() ledger.Seqno { return b.stateBacklog().Committed })
 	b.Unflushed = NewBacklog(p.Unflushed,
-		func() int64 { return b.backlog().OverlayBytes },
-		func() ledger.Seqno { return b.backlog().Flushed })
+		func() int64 { return b.stateBacklog().OverlayBytes },
+		func() ledger.Seqno { return b.stateBacklog().Flushed })
 	return b
 }
 
 // Watch names the state whose writes are counted.
 func (b *Budget) Watch(state *kv.Store) { b.state.Store(state) }
 
-func (b *Budget) backlog() kv.Backlog {
+func (b *Budget) stateBacklog() kv.Backlog {
 	if s := b.state.Load(); s != nil {
 		return s.Backlog()
 	}
@@ -45,7 +45,7 @@ func (b *Budget) backlog() kv.Backlog {
 // FlushLags reports whether a backup must take no further entries. It counts only committed writes,
 // since the commit of the others may need further entries.
 func (b *Budget) FlushLags() bool {
-	now := b.backlog()
+	now := b.stateBacklog()
 	return now.OverlayBytes-now.UncommittedBytes > b.Plan.Unflushed
 }
 

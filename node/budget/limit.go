@@ -18,39 +18,39 @@ const unknownMemory = 4 << 30
 // OfProcess returns the plan for this process. It keeps the first result, because the caller may
 // then lower the limit of Go's runtime to Plan.GoHeap.
 var OfProcess = sync.OnceValue(func() Plan {
-	return planFor(os.DirFS("/"), debug.SetMemoryLimit(-1))
+	return readPlan(os.DirFS("/"), debug.SetMemoryLimit(-1))
 })
 
-// planFor reads the hard limit below a root folder. soft is GOMEMLIMIT, which is all that a node
+// readPlan reads the hard limit below a root folder. soft is GOMEMLIMIT, which is all that a node
 // knows in an enclave.
-func planFor(files fs.FS, soft int64) Plan {
-	hard := hardLimit(files)
+func readPlan(files fs.FS, soft int64) Plan {
+	hard := readHardLimit(files)
 	if hard == math.MaxInt64 && soft == math.MaxInt64 {
 		hard = unknownMemory
 	}
 	return NewPlan(hard, soft)
 }
 
-// hardLimit returns the least of the machine's memory, the limits of this process's control groups,
-// and its limit of data; math.MaxInt64 if none is known.
-func hardLimit(files fs.FS) int64 {
-	least := dataLimit(files)
+// readHardLimit returns the least of the machine's memory, the limits of this process's control
+// groups, and its limit of data; math.MaxInt64 if none is known.
+func readHardLimit(files fs.FS) int64 {
+	lowest := readDataLimit(files)
 	text, _ := fs.ReadFile(files, "proc/meminfo") // only Linux has these files
 	var kilobytes int64
 	if _, err := fmt.Sscanf(string(text), "MemTotal: %d kB", &kilobytes); err == nil {
-		least = min(least, kilobytes<<10)
+		lowest = min(lowest, kilobytes<<10)
 	}
-	for _, name := range limitFiles(files) {
+	for _, name := range cgroupLimitFiles(files) {
 		text, _ := fs.ReadFile(files, name)
 		if bytes, err := strconv.ParseInt(strings.TrimSpace(string(text)), 10, 64); err == nil {
-			least = min(least, bytes)
+			lowest = min(lowest, bytes)
 		}
 	}
-	return least
+	return lowest
 }
 
-// dataLimit returns RLIMIT_DATA, which `ulimit -d` and systemd's LimitDATA set.
-func dataLimit(files fs.FS) int64 {
+// readDataLimit returns RLIMIT_DATA, which `ulimit -d` and systemd's LimitDATA set.
+func readDataLimit(files fs.FS) int64 {
 	text, _ := fs.ReadFile(files, "proc/self/limits")
 	_, line, _ := strings.Cut(string(text), "Max data size")
 	var bytes int64
@@ -60,8 +60,9 @@ func dataLimit(files fs.FS) int64 {
 	return bytes
 }
 
-// limitFiles names the files with the limits of this process's control group and of those above it.
-func limitFiles(files fs.FS) []string {
+// cgroupLimitFiles names the files with the limits of this process's control group and of those
+// above it.
+func cgroupLimitFiles(files fs.FS) []string {
 	const groups = "sys/fs/cgroup"
 	names := []string{groups + "/memory.max", groups + "/memory/memory.limit_in_bytes"}
 	text, _ := fs.ReadFile(files, "proc/self/cgroup")

@@ -31,6 +31,6 @@ func TestMemoryIsTheLeastOfAllLimits(t *testing.T) {
 		for name, text := range c.files {
 			files[name] = &fstest.MapFile{Data: []byte(text)}
 		}
-		fixture.Equal(t, planFor(files, c.runtime).Limit, c.want, c.files)
+		fixture.Equal(t, readPlan(files, c.runtime).Limit, c.want, c.files)
 	}
 }

@@ -10,8 +10,8 @@ import (
 	"strings"
 )
 
-// binder puts a decoded document into Go values and notes unknown and idle keys.
-type binder struct {
+// structBinder puts a decoded document into Go values and notes unknown and idle keys.
+type structBinder struct {
 	idle    []Idle
 	unknown []string // errors about unknown keys
 }
@@ -19,17 +19,17 @@ type binder struct {
 // Idle is a key that is present but has no effect.
 type Idle struct{ Key, Why string }
 
-// tag is a field's `key:"name,option,..."`.
-type tag struct {
+// keyTag is a field's `key:"name,option,..."`.
+type keyTag struct {
 	name, why                string
 	required, idle, nullable bool
 	path                     bool // it names a file or folder: see Folder.Confine
 	oneOf                    []string
 }
 
-func parseTag(text string) tag {
+func parseTag(text string) keyTag {
 	parts := strings.Split(text, ",")
-	t := tag{name: parts[0]}
+	t := keyTag{name: parts[0]}
 	for _, p := range parts[1:] {
 		switch {
 		case p == "required":
@@ -47,19 +47,19 @@ func parseTag(text string) tag {
 	return t
 }
 
-func join(path, key string) string {
+func joinKey(path, key string) string {
 	if path == "" {
 		return key
 	}
 	return path + "." + key
 }
 
-// object binds a JSON object to a struct. If there are unknown keys it reports no key as missing,
-// because the unknown one may be a misspelled one.
-func (b *binder) object(path string, doc any, v reflect.Value) error {
+// bindObject binds a JSON object to a struct. If there are unknown keys it reports no key as
+// missing, because the unknown one may be a misspelled one.
+func (b *structBinder) bindObject(path string, doc any, v reflect.Value) error {
 	m, ok := doc.(map[string]any)
 	if !ok {
-		return fmt.Errorf("%s: want an object, not %s", place(path), kindOf(doc))
+		return fmt.Errorf("%s: want an object, not %s", describeKey(path), describeKind(doc))
 	}
 	known := map[string]bool{}
 	for i := range v.NumField() {
@@ -67,12 +67,12 @@ func (b *binder) object(path string, doc any, v reflect.Value) error {
 			known[name] = true
 		}
 	}
-	whole := true
+	allKnown := true
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		if !known[key] {
-			whole = false
-			b.unknown = append(b.unknown, fmt.Sprintf("%s: unknown key%s", join(path, key),
-				suggest(path, key, known)))
+			allKnown = false
+			b.unknown = append(b.unknown, fmt.Sprintf("%s: unknown key%s", joinKey(path, key),
+				suggestKey(path, key, known)))
 		}
 	}
 	for i := range v.NumField() {
@@ -85,16 +85,16 @@ func (b *binder) object(path string, doc any, v reflect.Value) error {
 			continue
 		}
 		t.why = v.Type().Field(i).Tag.Get("why")
-		t.required = t.required && whole
-		if err := b.member(path, t, m, v.Field(i)); err != nil {
+		t.required = t.required && allKnown
+		if err := b.bindMember(path, t, m, v.Field(i)); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func (b *binder) member(path string, t tag, m map[string]any, v reflect.Value) error {
-	at := join(path, t.name)
+func (b *structBinder) bindMember(path string, t keyTag, m map[string]any, v reflect.Value) error {
+	at := joinKey(path, t.name)
 	doc, present := m[t.name]
 	if !present {
 		if t.required {
@@ -111,19 +111,19 @@ func (b *binder) member(path string, t tag, m map[string]any, v reflect.Value) e
 	if t.idle {
 		b.idle = append(b.idle, Idle{at, t.why})
 	}
-	if err := b.value(at, doc, v); err != nil {
+	if err := b.bindValue(at, doc, v); err != nil {
 		return err
 	}
-	return allowed(at, t.oneOf, v)
+	return checkOneOf(at, t.oneOf, v)
 }
 
-func allowed(at string, oneOf []string, v reflect.Value) error {
+func checkOneOf(at string, oneOf []string, v reflect.Value) error {
 	if len(oneOf) == 0 {
 		return nil
 	}
 	if v.Kind() == reflect.Slice {
 		for i := range v.Len() {
-			if err := allowed(fmt.Sprintf("%s[%d]", at, i), oneOf, v.Index(i)); err != nil {
+			if err := checkOneOf(fmt.Sprintf("%s[%d]", at, i), oneOf, v.Index(i)); err != nil {
 				return err
 			}
 		}
@@ -137,7 +137,7 @@ func allowed(at string, oneOf []string, v reflect.Value) error {
 	return fmt.Errorf("%s: %q: want one of %s", at, v.String(), strings.Join(oneOf, ", "))
 }
 
-func (b *binder) value(at string, doc any, v reflect.Value) error {
+func (b *structBinder) bindValue(at string, doc any, v reflect.Value) error {
 	switch v.Interface().(type) {
 	case Size:
 		return bindText(at, doc, v, ParseSize)
@@ -147,13 +147,13 @@ func (b *binder) value(at string, doc any, v reflect.Value) error {
 	switch v.Kind() {
 	case reflect.Pointer:
 		v.Set(reflect.New(v.Type().Elem()))
-		return b.value(at, doc, v.Elem())
+		return b.bindValue(at, doc, v.Elem())
 	case reflect.Struct:
-		return b.object(at, doc, v)
+		return b.bindObject(at, doc, v)
 	case reflect.Slice:
-		return b.list(at, doc, v)
+		return b.bindList(at, doc, v)
 	case reflect.Map:
-		return b.mapping(at, doc, v)
+		return b.bindMap(at, doc, v)
 	case reflect.Interface:
 		if doc != nil { // reflect cannot set an untyped nil
 			v.Set(reflect.ValueOf(doc))
@@ -170,9 +170,9 @@ func bindText[T any](at string, doc any, v reflect.Value, parse func(string) (T,
 	case string:
 		text = d
 	case json.Number:
-		text = wholeNumber(d)
+		text = normalizeInteger(d)
 	default:
-		return fmt.Errorf("%s: want a text with a unit, not %s", at, kindOf(doc))
+		return fmt.Errorf("%s: want a text with a unit, not %s", at, describeKind(doc))
 	}
 	parsed, err := parse(text)
 	if err != nil {
@@ -182,8 +182,9 @@ func bindText[T any](at string, doc any, v reflect.Value, parse func(string) (T,
 	return nil
 }
 
-// wholeNumber writes 10000.0 and 1e4 as 10000. It leaves numbers that are not whole as they are.
-func wholeNumber(n json.Number) string {
+// normalizeInteger writes 10000.0 and 1e4 as 10000. It leaves numbers that are not whole as they
+// are.
+func normalizeInteger(n json.Number) string {
 	const maxLength, maxExponentLength = 64, 3 // they bound the work
 	_, exponent, _ := strings.Cut(strings.ToLower(n.String()), "e")
 	if len(n) <= maxLength && len(exponent) <= maxExponentLength {
@@ -211,7 +212,7 @@ func bindScalar(at string, doc any, v reflect.Value) error {
 			break
 		}
 		var n uint64
-		if err := json.Unmarshal([]byte(wholeNumber(d)), &n); err != nil {
+		if err := json.Unmarshal([]byte(normalizeInteger(d)), &n); err != nil {
 			return fmt.Errorf("%s: %s: want a whole number, not below zero", at, d)
 		}
 		v.SetUint(n)
@@ -220,17 +221,17 @@ func bindScalar(at string, doc any, v reflect.Value) error {
 	want := map[reflect.Kind]string{
 		reflect.String: "a text", reflect.Bool: "true or false", reflect.Uint64: "a whole number",
 	}
-	return fmt.Errorf("%s: want %s, not %s", at, want[v.Kind()], kindOf(doc))
+	return fmt.Errorf("%s: want %s, not %s", at, want[v.Kind()], describeKind(doc))
 }
 
-func (b *binder) list(at string, doc any, v reflect.Value) error {
+func (b *structBinder) bindList(at string, doc any, v reflect.Value) error {
 	items, ok := doc.([]any)
 	if !ok {
-		return fmt.Errorf("%s: want a list, not %s", at, kindOf(doc))
+		return fmt.Errorf("%s: want a list, not %s", at, describeKind(doc))
 	}
 	out := reflect.MakeSlice(v.Type(), len(items), len(items))
 	for i, item := range items {
-		if err := b.value(fmt.Sprintf("%s[%d]", at, i), item, out.Index(i)); err != nil {
+		if err := b.bindValue(fmt.Sprintf("%s[%d]", at, i), item, out.Index(i)); err != nil {
 			return err
 		}
 	}
@@ -238,15 +239,15 @@ func (b *binder) list(at string, doc any, v reflect.Value) error {
 	return nil
 }
 
-func (b *binder) mapping(at string, doc any, v reflect.Value) error {
+func (b *structBinder) bindMap(at string, doc any, v reflect.Value) error {
 	m, ok := doc.(map[string]any)
 	if !ok {
-		return fmt.Errorf("%s: want an object, not %s", at, kindOf(doc))
+		return fmt.Errorf("%s: want an object, not %s", at, describeKind(doc))
 	}
 	out := reflect.MakeMap(v.Type())
 	for _, key := range slices.Sorted(maps.Keys(m)) {
 		item := reflect.New(v.Type().Elem()).Elem()
-		if err := b.value(join(at, key), m[key], item); err != nil {
+		if err := b.bindValue(joinKey(at, key), m[key], item); err != nil {
 			return err
 		}
 		out.SetMapIndex(reflect.ValueOf(key), item)
@@ -255,14 +256,14 @@ func (b *binder) mapping(at string, doc any, v reflect.Value) error {
 	return nil
 }
 
-func place(path string) string {
+func describeKey(path string) string {
 	if path == "" {
 		return "the file"
 	}
 	return path
 }
 
-func kindOf(doc any) string {
+func describeKind(doc any) string {
 	switch doc.(type) {
 	case nil:
 		return "null"

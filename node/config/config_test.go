@@ -14,8 +14,8 @@ import (
 const minimal = `{"network":{"node_to_node_interface":{"bind_address":"127.0.0.1:0"},"rpc_interfaces":{"main":{"bind_address":"127.0.0.1:0"}}},
 "command":{"type":"Start","start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"}]}}}`
 
-// replaced returns the minimal file with one part replaced.
-func replaced(old, with string) string { return strings.Replace(minimal, old, with, 1) }
+// minimalWith returns the minimal file with one part replaced.
+func minimalWith(old, with string) string { return strings.Replace(minimal, old, with, 1) }
 
 // Reads the files with which CCF ran.
 func TestRecordedFiles(t *testing.T) {
@@ -55,7 +55,7 @@ func TestRecordedFiles(t *testing.T) {
 // tags.
 func TestEveryKey(t *testing.T) {
 	var idle []string
-	doc := sample(reflect.TypeFor[Node](), "", &idle).(map[string]any)
+	doc := sampleDocument(reflect.TypeFor[Node](), "", &idle).(map[string]any)
 	text := fixture.Encode(t, doc)
 	_, list, err := Read(text)
 	if err != nil {
@@ -72,8 +72,8 @@ func TestEveryKey(t *testing.T) {
 	fixture.Same(t, got, idle, "keys without effect")
 }
 
-// sample makes a valid document for a type.
-func sample(typ reflect.Type, at string, idle *[]string) any {
+// sampleDocument makes a valid document for a type.
+func sampleDocument(typ reflect.Type, at string, idle *[]string) any {
 	switch typ {
 	case reflect.TypeFor[Size]():
 		return "16KB"
@@ -85,12 +85,12 @@ func sample(typ reflect.Type, at string, idle *[]string) any {
 	}
 	switch typ.Kind() {
 	case reflect.Pointer:
-		return sample(typ.Elem(), at, idle)
+		return sampleDocument(typ.Elem(), at, idle)
 	case reflect.Slice:
-		return []any{sample(typ.Elem(), at+"[0]", idle)}
+		return []any{sampleDocument(typ.Elem(), at+"[0]", idle)}
 	case reflect.Map:
 		key := "to_primary"
-		return map[string]any{key: sample(typ.Elem(), join(at, key), idle)}
+		return map[string]any{key: sampleDocument(typ.Elem(), joinKey(at, key), idle)}
 	case reflect.Uint64:
 		return 7
 	case reflect.Bool:
@@ -104,7 +104,7 @@ func sample(typ reflect.Type, at string, idle *[]string) any {
 			if strings.HasPrefix(f.name, "-") {
 				continue
 			}
-			m[f.name] = sample(typ.Field(i).Type, join(at, f.name), idle)
+			m[f.name] = sampleDocument(typ.Field(i).Type, joinKey(at, f.name), idle)
 			if len(f.oneOf) > 0 {
 				m[f.name] = f.oneOf[0]
 				if typ.Field(i).Type.Kind() == reflect.Slice {
@@ -112,7 +112,7 @@ func sample(typ reflect.Type, at string, idle *[]string) any {
 				}
 			}
 			if f.idle {
-				*idle = append(*idle, join(at, f.name))
+				*idle = append(*idle, joinKey(at, f.name))
 			}
 		}
 		return m
@@ -130,7 +130,7 @@ func sample(typ reflect.Type, at string, idle *[]string) any {
 
 func TestRefusals(t *testing.T) {
 	iface := func(extra string) string {
-		return replaced(`"main":{"bind_address":"127.0.0.1:0"}`,
+		return minimalWith(`"main":{"bind_address":"127.0.0.1:0"}`,
 			`"main":{"bind_address":"127.0.0.1:0",`+extra+`}`)
 	}
 	top := func(extra string) string { return `{` + extra + `,` + minimal[1:] }
@@ -147,7 +147,7 @@ func TestRefusals(t *testing.T) {
 		{`[]`, "neither JSON nor YAML"},
 		{`{}`, "network: missing"},
 		{top(`"bogus":1`), "bogus: unknown key"},
-		{replaced("bind_address", "bind_adress"), "bind_adress: unknown key (did you mean bind_address?)"},
+		{minimalWith("bind_address", "bind_adress"), "bind_adress: unknown key (did you mean bind_address?)"},
 		{top(`"ledger":{"chunksize":1}`), "ledger.chunksize: unknown key (did you mean chunk_size?)"},
 		{top(`"ledger":{"chunk_size":"5 parsecs"}`), `ledger.chunk_size: size "5 parsecs": want a number and B, KB`},
 		{top(`"ledger":{"chunk_size":true}`), "ledger.chunk_size: want a text with a unit, not true or false"},
@@ -157,8 +157,8 @@ func TestRefusals(t *testing.T) {
 		{top(`"ledger":{"chunk_size":0}`), "ledger.chunk_size: 0: want 1 byte"},
 		{top(`"ledger":{"sync":"perhaps"}`), `ledger.sync: "perhaps": want one of commit, async, none`},
 		{top(`"ledger":[]`), "ledger: want an object, not a list"},
-		{replaced(`{"type":"Start"`, `{"type":null`), "command.type: want a text, not null"},
-		{replaced(`"main":{"bind_address":"127.0.0.1:0"}`, `"main":null`), "network.rpc_interfaces.main: want an object, not null"},
+		{minimalWith(`{"type":"Start"`, `{"type":null`), "command.type: want a text, not null"},
+		{minimalWith(`"main":{"bind_address":"127.0.0.1:0"}`, `"main":null`), "network.rpc_interfaces.main: want an object, not null"},
 		{top(`"snapshots":{"time_interval":5}`), "snapshots.time_interval: 5µs: want at least 1ms"},
 		{top(`"snapshots":{"backup_fetch":{"max_attempts":0}}`), "snapshots.backup_fetch.max_attempts: want at least 1"},
 		{top(`"pending_node_timeout":60`), "pending_node_timeout: 60µs: want at least 1ms"},
@@ -184,8 +184,8 @@ func TestRefusals(t *testing.T) {
 		{iface(`"protocol":"udp"`), "network.rpc_interfaces.main.protocol: udp is not served"},
 		{top(`"node_certificate":{"initial_validity_days":0}`), "node_certificate.initial_validity_days: 0: want 1 to 365, which is command.start.service_configuration.maximum_node_certificate_validity_days"},
 		{top(`"node_certificate":{"initial_validity_days":366}`), "node_certificate.initial_validity_days: 366"},
-		{replaced(`"start":{`, `"start":{"initial_service_certificate_validity_days":18446744073709551615,`), "command.start.initial_service_certificate_validity_days"},
-		{replaced(`"start":{`, `"start":{"service_configuration":{"maximum_service_certificate_validity_days":36501},`), "maximum_service_certificate_validity_days: 36501: want 1 to 36500"},
+		{minimalWith(`"start":{`, `"start":{"initial_service_certificate_validity_days":18446744073709551615,`), "command.start.initial_service_certificate_validity_days"},
+		{minimalWith(`"start":{`, `"start":{"service_configuration":{"maximum_service_certificate_validity_days":36501},`), "maximum_service_certificate_validity_days: 36501: want 1 to 36500"},
 		{iface(`"protocol":"sctp"`), `network.rpc_interfaces.main.protocol: "sctp": want one of tcp, udp`},
 		{iface(`"app_protocol":"HTTP3"`), "network.rpc_interfaces.main.app_protocol"},
 		{iface(`"accepted_endpoints":["("]`), "network.rpc_interfaces.main.accepted_endpoints[0]"},
@@ -205,16 +205,16 @@ func TestRefusals(t *testing.T) {
 		{iface(`"redirections":{"to_moon":{"kind":"NodeByRole"}}`), "redirections.to_moon: unknown key"},
 		{iface(`"redirections":{"to_primary":{"kind":"StaticAddress"}}`), "redirections.to_primary.target.address: missing"},
 		{iface(`"redirections":{"to_primary":{}}`), "redirections.to_primary.kind: missing"},
-		{replaced(`"bind_address":"127.0.0.1:0"}}}`, `"bind_address":"127.0.0.1"}}}`), `"127.0.0.1": want HOST:PORT`},
-		{replaced(`"main":{"bind_address":"127.0.0.1:0"}`, ``), "at least one interface"},
-		{replaced(`["c.js"]`, `[]`), "command.start.constitution_files"},
-		{replaced(`"Start"`, `"Stop"`), `command.type: "Stop": want one of Start, Join, Recover`},
-		{replaced(`"Start"`, `"Recover"`), "command.recover.previous_service_identity_file: missing"},
-		{replaced(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"service_cert.pem"}`), "give them different names"},
-		{replaced(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"old.pem","initial_service_certificate_validity_days":0}`), "want 1 to 36500"},
+		{minimalWith(`"bind_address":"127.0.0.1:0"}}}`, `"bind_address":"127.0.0.1"}}}`), `"127.0.0.1": want HOST:PORT`},
+		{minimalWith(`"main":{"bind_address":"127.0.0.1:0"}`, ``), "at least one interface"},
+		{minimalWith(`["c.js"]`, `[]`), "command.start.constitution_files"},
+		{minimalWith(`"Start"`, `"Stop"`), `command.type: "Stop": want one of Start, Join, Recover`},
+		{minimalWith(`"Start"`, `"Recover"`), "command.recover.previous_service_identity_file: missing"},
+		{minimalWith(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"service_cert.pem"}`), "give them different names"},
+		{minimalWith(`"Start"`, `"Recover","recover":{"previous_service_identity_file":"old.pem","initial_service_certificate_validity_days":0}`), "want 1 to 36500"},
 		{"network: {a: 2020-01-01}", "network.a: YAML understands this as"},
 		{"network: {1: x}", "network: YAML understands this as"},
-		{strings.Repeat(" ", maxFile+1), "over 4194304 bytes"},
+		{strings.Repeat(" ", maxConfigSize+1), "over 4194304 bytes"},
 	} {
 		_, _, err := Read([]byte(tt.text))
 		fixture.Fails(t, err, tt.want)
@@ -370,6 +370,6 @@ func TestWholeNumbersInAnyNotation(t *testing.T) {
 		"10000.0": "10000", "1e4": "10000", "1.5E+1": "15", "1.5": "1.5", "1e9999": "1e9999",
 		"18446744073709551615.00": "18446744073709551615",
 	} {
-		fixture.Equal(t, wholeNumber(text), want)
+		fixture.Equal(t, normalizeInteger(text), want)
 	}
 }

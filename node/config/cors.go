@@ -16,7 +16,7 @@ type CORS struct {
 
 const defaultMaxAge = 10 * time.Minute
 
-func (c *CORS) check(at string) error {
+func (c *CORS) validate(at string) error {
 	if c == nil {
 		return nil
 	}

@@ -22,8 +22,8 @@ func (f Folder) Path(name string) string {
 // ModelsBeside returns the default folder of models for a folder of the ledger.
 func ModelsBeside(ledger string) string { return filepath.Join(ledger, "..", "models") }
 
-// maxNamed bounds each file that the configuration names, in bytes.
-const maxNamed = 64 << 20
+// maxNamedFileSize bounds each file that the configuration names, in bytes.
+const maxNamedFileSize = 64 << 20
 
 // RemedyFile says what to do when a file cannot be read.
 const RemedyFile = "name a file that this node can read"
@@ -31,7 +31,7 @@ const RemedyFile = "name a file that this node can read"
 // Text reads a file that the configuration names under the key what, as any editor may have saved
 // it. An error ends with the remedy.
 func (f Folder) Text(what, name, remedy string) ([]byte, error) {
-	b, err := textfile.File(f.Path(name), maxNamed)
+	b, err := textfile.File(f.Path(name), maxNamedFileSize)
 	if err == nil {
 		b, err = textfile.Text(b)
 	}

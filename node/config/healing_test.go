@@ -11,17 +11,17 @@ import (
 )
 
 // A configuration without the key is valid, and demands a majority.
-func TestWhoGoesOnAlone(t *testing.T) {
+func TestSelfHealingSettings(t *testing.T) {
 	for with, want := range map[string]bool{
 		"": false, `,"without_majority":false`: false, `,"without_majority":true`: true,
 	} {
-		n, idle, err := Read([]byte(replaced(`"Start"`,
+		n, idle, err := Read([]byte(minimalWith(`"Start"`,
 			`"Recover","recover":{"previous_service_identity_file":"old.pem","previous_sealed_ledger_secret_location":"sealed", "self_healing_open":{"addresses":["127.0.0.1:8000","127.0.0.1:8000","127.0.0.1:8001"]`+with+`}}`)))
 		if err != nil || len(idle) > 0 {
 			t.Fatalf("%q: %v, %v", with, idle, err)
 		}
 		if heal := n.Command.Recover.SelfHealing; heal.Minority != want ||
-			heal.Failover.Duration != healingFailover {
+			heal.Failover.Duration != defaultHealingFailover {
 			t.Errorf("%q: %+v", with, heal)
 		}
 	}
@@ -40,11 +40,11 @@ func TestOrigins(t *testing.T) {
 		{[]string{"https://*.example"}, false}, {[]string{"https://shop.example\r\nx: y"}, false},
 	} {
 		p := CORS{Origins: c.origins}
-		if err := p.check("at"); err == nil != c.ok {
+		if err := p.validate("at"); err == nil != c.ok {
 			t.Errorf("%q: %v", c.origins, err)
 		}
 	}
-	if p := (CORS{Origins: []string{"*"}, MaxAge: Duration{5}}); p.check("at") == nil {
+	if p := (CORS{Origins: []string{"*"}, MaxAge: Duration{5}}); p.validate("at") == nil {
 		t.Error("5 ns are accepted")
 	}
 }
@@ -67,9 +67,9 @@ func TestFilesOfTheConfiguration(t *testing.T) {
 	}
 }
 
-// keysOf lists every key of the configuration that has no keys inside, and whether it has an
+// collectKeys lists every key of the configuration that has no keys inside, and whether it has an
 // effect.
-func keysOf(typ reflect.Type, at string, idle bool, out map[string]bool) {
+func collectKeys(typ reflect.Type, at string, idle bool, out map[string]bool) {
 	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice {
 		if typ.Kind() == reflect.Slice && typ.Elem().Kind() == reflect.Struct {
 			at += "[]"
@@ -82,7 +82,7 @@ func keysOf(typ reflect.Type, at string, idle bool, out map[string]bool) {
 		if strings.HasSuffix(at, "redirections") {
 			name = ".WHERE"
 		}
-		keysOf(typ.Elem(), at+name, idle, out)
+		collectKeys(typ.Elem(), at+name, idle, out)
 		return
 	case typ.Kind() != reflect.Struct || typ == reflect.TypeFor[Size]() ||
 		typ == reflect.TypeFor[Duration]():
@@ -92,7 +92,7 @@ func keysOf(typ reflect.Type, at string, idle bool, out map[string]bool) {
 	for i := range typ.NumField() {
 		f := parseTag(typ.Field(i).Tag.Get("key"))
 		if !strings.HasPrefix(f.name, "-") {
-			keysOf(typ.Field(i).Type, join(at, f.name), idle || f.idle, out)
+			collectKeys(typ.Field(i).Type, joinKey(at, f.name), idle || f.idle, out)
 		}
 	}
 }
@@ -102,7 +102,7 @@ func keysOf(typ reflect.Type, at string, idle bool, out map[string]bool) {
 func TestManualNamesEveryKey(t *testing.T) {
 	text := fixture.File(t, "..", "..", "docs", "OPERATOR.md")
 	keys := map[string]bool{}
-	keysOf(reflect.TypeFor[Node](), "", false, keys)
+	collectKeys(reflect.TypeFor[Node](), "", false, keys)
 	var seen []string
 	_, table, _ := strings.Cut(string(text), "## Configuration")
 	for _, line := range strings.Split(table, "\n") {

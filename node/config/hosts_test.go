@@ -28,7 +28,7 @@ func TestEverywhere(t *testing.T) {
 	}
 }
 
-func TestWhatAMachineIsCalled(t *testing.T) {
+func TestMachineHostNames(t *testing.T) {
 	for name, c := range map[string]struct {
 		m    config.Machine
 		want []string

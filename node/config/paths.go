@@ -18,9 +18,9 @@ import (
 // keyedPath is a file or folder that a configuration names.
 type keyedPath struct{ key, name string }
 
-// paths returns the values of all keys with the option "path", and the folder of models if it
-// follows from the ledger's. Only a node that starts a service reads command.start.
-func (n *Node) paths() []keyedPath {
+// configuredPaths returns the values of all keys with the option "path", and the folder of models
+// if it follows from the ledger's. Only a node that starts a service reads command.start.
+func (n *Node) configuredPaths() []keyedPath {
 	used := *n
 	if used.Command.Type != "Start" {
 		used.Command.Start = Start{}
@@ -28,29 +28,30 @@ func (n *Node) paths() []keyedPath {
 	if used.Models.Directory == "" {
 		used.Models.Directory = ModelsBeside(used.Ledger.Directory)
 	}
-	return pathsIn("", reflect.ValueOf(used), false)
+	return collectPaths("", reflect.ValueOf(used), false)
 }
 
-func pathsIn(key string, v reflect.Value, isPath bool) (found []keyedPath) {
+func collectPaths(key string, v reflect.Value, isPath bool) (found []keyedPath) {
 	switch v.Kind() {
 	case reflect.String:
 		if isPath && v.String() != "" {
 			found = []keyedPath{{key, v.String()}}
 		}
 	case reflect.Pointer:
-		found = pathsIn(key, v.Elem(), isPath)
+		found = collectPaths(key, v.Elem(), isPath)
 	case reflect.Slice:
 		for i := range v.Len() {
-			found = append(found, pathsIn(fmt.Sprintf("%s[%d]", key, i), v.Index(i), isPath)...)
+			found = append(found, collectPaths(fmt.Sprintf("%s[%d]", key, i), v.Index(i),
+				isPath)...)
 		}
 	case reflect.Map:
 		for name, value := range v.Seq2() {
-			found = append(found, pathsIn(join(key, name.String()), value, isPath)...)
+			found = append(found, collectPaths(joinKey(key, name.String()), value, isPath)...)
 		}
 	case reflect.Struct:
 		for field, value := range v.Fields() {
 			if t := parseTag(field.Tag.Get("key")); t.name != "" {
-				found = append(found, pathsIn(join(key, t.name), value, t.path)...)
+				found = append(found, collectPaths(joinKey(key, t.name), value, t.path)...)
 			}
 		}
 	}
@@ -76,7 +77,7 @@ func (f Folder) Confine(n *Node) error {
 	if err != nil {
 		return fmt.Errorf("the node's folder: %w: start the node in a folder that it can read", err)
 	}
-	for _, p := range n.paths() {
+	for _, p := range n.configuredPaths() {
 		outside, err := findOutside(root, p.name)
 		if err != nil {
 			return fmt.Errorf("%s: %w: name a path that this node can follow", p.key, err)
@@ -90,10 +91,10 @@ func (f Folder) Confine(n *Node) error {
 
 // findOutside returns the name if it leaves root, else a link below it that does, else "".
 func findOutside(root, name string) (outside string, err error) {
-	if !isPlain(name) {
+	if !hasNoTraversal(name) {
 		return name, nil
 	}
-	target, err := resolve(Folder(root).Path(name))
+	target, err := resolveSymlinks(Folder(root).Path(name))
 	if err != nil {
 		return "", err
 	}
@@ -101,13 +102,13 @@ func findOutside(root, name string) (outside string, err error) {
 		return name, nil
 	}
 	err = filepath.WalkDir(target, func(path string, entry fs.DirEntry, err error) error {
-		if isUnlisted(err) || err == nil && entry.Type() != fs.ModeSymlink {
+		if isUnlistable(err) || err == nil && entry.Type() != fs.ModeSymlink {
 			return nil
 		}
 		if err != nil {
 			return err
 		}
-		to, err := resolve(path)
+		to, err := resolveSymlinks(path)
 		if err == nil && !isBelow(root, to) {
 			outside = path
 			return fs.SkipAll
@@ -117,14 +118,15 @@ func findOutside(root, name string) (outside string, err error) {
 	return outside, err
 }
 
-// isUnlisted reports whether a folder does not exist yet, or is not the node's, as lost+found.
-func isUnlisted(err error) bool {
+// isUnlistable reports whether a folder does not exist yet, or is not the node's, as lost+found.
+func isUnlistable(err error) bool {
 	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, fs.ErrPermission)
 }
 
-// isPlain refuses a relative name that climbs out, and an absolute one with "..". The node cleans
-// only relative names before it uses them, and ".." after a link is the parent of its target.
-func isPlain(name string) bool {
+// hasNoTraversal refuses a relative name that climbs out, and an absolute one with "..". The node
+// cleans only relative names before it uses them, and ".." after a link is the parent of its
+// target.
+func hasNoTraversal(name string) bool {
 	if !filepath.IsAbs(name) {
 		return filepath.IsLocal(name)
 	}
@@ -136,13 +138,13 @@ func isBelow(root, path string) bool {
 	return err == nil && filepath.IsLocal(relative)
 }
 
-// resolve follows the links in an absolute path whose last elements need not exist. A link to
-// nothing is an error, because writing through it would create its target.
-func resolve(path string) (string, error) {
+// resolveSymlinks follows the links in an absolute path whose last elements need not exist. A link
+// to nothing is an error, because writing through it would create its target.
+func resolveSymlinks(path string) (string, error) {
 	path = filepath.Clean(path)
 	if _, err := os.Lstat(path); !errors.Is(err, fs.ErrNotExist) || path == filepath.Dir(path) {
 		return filepath.EvalSymlinks(path)
 	}
-	parent, err := resolve(filepath.Dir(path))
+	parent, err := resolveSymlinks(filepath.Dir(path))
 	return filepath.Join(parent, filepath.Base(path)), err
 }

@@ -51,7 +51,7 @@ func eachText(of reflect.Type, key string, set func(*Node, func(reflect.Value)),
 			step := func(v reflect.Value, fill func(reflect.Value)) {
 				fill(v.FieldByIndex(field.Index))
 			}
-			eachText(field.Type, join(key, t.name), below(step), visit)
+			eachText(field.Type, joinKey(key, t.name), below(step), visit)
 		}
 	}
 }
@@ -71,7 +71,7 @@ func fillElement(v reflect.Value, fill func(reflect.Value)) {
 	}
 }
 
-func starting() *Node {
+func startConfig() *Node {
 	n := Default()
 	n.Command.Type = "Start"
 	return &n
@@ -82,7 +82,7 @@ func TestEveryKeyThatNamesAFileIsConfined(t *testing.T) {
 	folder, confined := Folder(t.TempDir()), 0
 	whole := func(n *Node, fill func(reflect.Value)) { fill(reflect.ValueOf(n).Elem()) }
 	eachText(reflect.TypeFor[Node](), "", whole, func(key string, set func(*Node, string)) {
-		n := starting()
+		n := startConfig()
 		set(n, "../elsewhere")
 		err := folder.Confine(n)
 		last := key[strings.LastIndex(key, ".")+1:]
@@ -131,7 +131,7 @@ func TestPathsStayInTheFolder(t *testing.T) {
 		"dangling": unusable, "dangling/file": unusable, "loop": unusable,
 	} {
 		for _, start := range []string{folder, above + "/alias"} {
-			n := starting()
+			n := startConfig()
 			n.Snapshots.ReadOnly = name
 			fixture.Verdict(t, Folder(start).Confine(n), want, name, "from", start)
 		}
@@ -139,7 +139,7 @@ func TestPathsStayInTheFolder(t *testing.T) {
 }
 
 func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
-	folder, n := Folder(t.TempDir()), starting()
+	folder, n := Folder(t.TempDir()), startConfig()
 	n.Ledger.Directory = "."
 	fixture.Fails(t, folder.Confine(n), "models.directory: ../models leads out")
 	n.Models.Directory = "models"
@@ -148,7 +148,7 @@ func TestTheDefaultFolderOfModelsIsConfined(t *testing.T) {
 
 // Operators change only command.type when a founder joins again.
 func TestAJoiningNodeIgnoresTheFilesOfTheStart(t *testing.T) {
-	n := starting()
+	n := startConfig()
 	n.Command.Type, n.Command.Start.Constitution = "Join", []string{"../constitution.js"}
 	fixture.Check(t, Folder(t.TempDir()).Confine(n))
 }

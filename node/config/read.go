@@ -18,8 +18,8 @@ import (
 	"concordat/ledger/base/textfile"
 )
 
-// maxFile bounds a configuration file, in bytes.
-const maxFile = 4 << 20
+// maxConfigSize bounds a configuration file, in bytes.
+const maxConfigSize = 4 << 20
 
 // envPrefix begins the names of variables that override the file. The rest of the name is the key
 // in upper case, with two underscores between levels: CONCORDAT_LEDGER__CHUNK_SIZE=1MB is
@@ -32,15 +32,16 @@ type Overrides map[string]string
 // addressVariable is the command line's default for --url. It is not a key of the file.
 const addressVariable = envPrefix + "URL"
 
-// discovery matches the variables that Kubernetes sets in every container for a service whose name
-// begins with "concordat": CONCORDAT_PORT, CONCORDAT_NODES_SERVICE_HOST. No key of the file has
-// such a name without a level above it.
-var discovery = regexp.MustCompile(`^CONCORDAT_(\w+_)?` +
+// kubernetesVariable matches the variables that Kubernetes sets in every container for a service
+// whose name begins with "concordat": CONCORDAT_PORT, CONCORDAT_NODES_SERVICE_HOST. No key of the
+// file has such a name without a level above it.
+var kubernetesVariable = regexp.MustCompile(`^CONCORDAT_(\w+_)?` +
 	`(SERVICE_HOST|SERVICE_PORT(_\w+)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?)$`)
 
-// overrides reports whether a variable is for the configuration.
-func overrides(name string) bool {
-	return name != addressVariable && (strings.Contains(name, "__") || !discovery.MatchString(name))
+// isOverrideVariable reports whether a variable is for the configuration.
+func isOverrideVariable(name string) bool {
+	return name != addressVariable && (strings.Contains(name, "__") ||
+		!kubernetesVariable.MatchString(name))
 }
 
 // Environment returns the overriding variables in an environment of NAME=VALUE.
@@ -48,7 +49,7 @@ func Environment(environ []string) Overrides {
 	o := Overrides{}
 	for _, pair := range environ {
 		name, value, _ := strings.Cut(pair, "=")
-		if key, ok := strings.CutPrefix(name, envPrefix); ok && overrides(name) {
+		if key, ok := strings.CutPrefix(name, envPrefix); ok && isOverrideVariable(name) {
 			o[strings.ToLower(strings.ReplaceAll(key, "__", "."))] = value
 		}
 	}
@@ -58,10 +59,10 @@ func Environment(environ []string) Overrides {
 // Read parses a configuration file. Later overrides win. The second result lists the keys that are
 // present but have no effect in this version.
 func Read(text []byte, overrides ...Overrides) (*Node, []Idle, error) {
-	if len(text) > maxFile {
-		return nil, nil, fmt.Errorf("the configuration is over %d bytes", maxFile)
+	if len(text) > maxConfigSize {
+		return nil, nil, fmt.Errorf("the configuration is over %d bytes", maxConfigSize)
 	}
-	doc, err := decode(text)
+	doc, err := decodeDocument(text)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -69,25 +70,25 @@ func Read(text []byte, overrides ...Overrides) (*Node, []Idle, error) {
 	n.Set = map[string]string{}
 	for _, o := range overrides {
 		for _, key := range slices.Sorted(maps.Keys(o)) {
-			if err := override(doc, key, o[key]); err != nil {
+			if err := applyOverride(doc, key, o[key]); err != nil {
 				return nil, nil, err
 			}
 			n.Set[key] = o[key]
 		}
 	}
-	b := &binder{}
-	err = b.object("", doc, reflect.ValueOf(&n).Elem())
+	b := &structBinder{}
+	err = b.bindObject("", doc, reflect.ValueOf(&n).Elem())
 	if len(b.unknown) > 0 {
-		return nil, nil, b.strangers()
+		return nil, nil, b.unknownKeysError()
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	return &n, b.idle, n.check()
+	return &n, b.idle, n.validate()
 }
 
-// decode reads JSON if the text looks like it, else YAML.
-func decode(file []byte) (map[string]any, error) {
+// decodeDocument reads JSON if the text looks like it, else YAML.
+func decodeDocument(file []byte) (map[string]any, error) {
 	text, err := textfile.Text(file)
 	if err != nil {
 		return nil, fmt.Errorf("the configuration is neither JSON nor YAML in a known encoding: %w",
@@ -112,16 +113,16 @@ func decode(file []byte) (map[string]any, error) {
 	if doc == nil {
 		return nil, errors.New("the configuration is empty")
 	}
-	plain, err := plainYAML("", doc)
+	plain, err := yamlToJSONValue("", doc)
 	if err != nil {
 		return nil, err
 	}
 	return plain.(map[string]any), nil
 }
 
-// plainYAML converts YAML's values to the types of JSON's decoder, and refuses those that JSON does
-// not have.
-func plainYAML(at string, v any) (any, error) {
+// yamlToJSONValue converts YAML's values to the types of JSON's decoder, and refuses those that
+// JSON does not have.
+func yamlToJSONValue(at string, v any) (any, error) {
 	var err error
 	switch x := v.(type) {
 	case nil, bool, string:
@@ -132,25 +133,25 @@ func plainYAML(at string, v any) (any, error) {
 		return json.Number(strconv.FormatFloat(x, 'g', -1, 64)), nil
 	case map[string]any:
 		for k := range x {
-			if x[k], err = plainYAML(join(at, k), x[k]); err != nil {
+			if x[k], err = yamlToJSONValue(joinKey(at, k), x[k]); err != nil {
 				return nil, err
 			}
 		}
 		return v, nil
 	case []any:
 		for i := range x {
-			if x[i], err = plainYAML(fmt.Sprintf("%s[%d]", at, i), x[i]); err != nil {
+			if x[i], err = yamlToJSONValue(fmt.Sprintf("%s[%d]", at, i), x[i]); err != nil {
 				return nil, err
 			}
 		}
 		return v, nil
 	}
-	return nil, fmt.Errorf("%s: YAML understands this as %T: put it in quotes", place(at), v)
+	return nil, fmt.Errorf("%s: YAML understands this as %T: put it in quotes", describeKey(at), v)
 }
 
-// override sets one value at a dotted key. A value that is JSON is used as such, and any other
+// applyOverride sets one value at a dotted key. A value that is JSON is used as such, and any other
 // value as text.
-func override(doc map[string]any, key, value string) error {
+func applyOverride(doc map[string]any, key, value string) error {
 	parts := strings.Split(key, ".")
 	for _, part := range parts[:len(parts)-1] {
 		next, ok := doc[part].(map[string]any)
@@ -163,11 +164,11 @@ func override(doc map[string]any, key, value string) error {
 		}
 		doc = next
 	}
-	doc[parts[len(parts)-1]] = overrideValue(value)
+	doc[parts[len(parts)-1]] = parseOverrideValue(value)
 	return nil
 }
 
-func overrideValue(value string) any {
+func parseOverrideValue(value string) any {
 	var v any
 	d := json.NewDecoder(strings.NewReader(value))
 	d.UseNumber()

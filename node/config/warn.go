@@ -7,40 +7,42 @@ import (
 	"strings"
 )
 
-// features are the values of enabled_operator_features. Other values never were an error.
-var features = []string{"SnapshotRead", "LedgerChunkRead", "SnapshotCreate", "LedgerChunkCreate"}
+// operatorFeatures are the values of enabled_operator_features. Other values never were an error.
+var operatorFeatures = []string{
+	"SnapshotRead", "LedgerChunkRead", "SnapshotCreate", "LedgerChunkCreate",
+}
 
 // Warnings returns sentences about valid settings that may surprise the operator: addresses that
 // others cannot reach, and certificates that end before anybody looks at them.
 func (n *Node) Warnings() []string {
 	list := []string{} // not null, in JSON
-	place := func(at string, a Address) {
-		told, key := a.Published, "published_address"
-		if told == "" {
-			told, key = a.Bind, "bind_address"
+	warnWildcard := func(at string, a Address) {
+		address, key := a.Published, "published_address"
+		if address == "" {
+			address, key = a.Bind, "bind_address"
 		}
-		if Everywhere(told) {
+		if Everywhere(address) {
 			list = append(list,
-				fmt.Sprintf("%s.%s: nobody can connect to %s, so others are told an address of this machine: set published_address to the HOST:PORT where they reach it", at, key, told))
+				fmt.Sprintf("%s.%s: nobody can connect to %s, so others are told an address of this machine: set published_address to the HOST:PORT where they reach it", at, key, address))
 		}
 	}
-	place("network.node_to_node_interface", n.Network.NodeToNode)
+	warnWildcard("network.node_to_node_interface", n.Network.NodeToNode)
 	for _, name := range slices.Sorted(maps.Keys(n.Network.RPC)) {
-		place("network.rpc_interfaces."+name,
+		warnWildcard("network.rpc_interfaces."+name,
 			Address{n.Network.RPC[name].Bind, n.Network.RPC[name].Published})
 		for _, f := range n.Network.RPC[name].Features {
-			if !slices.Contains(features, f) {
+			if !slices.Contains(operatorFeatures, f) {
 				list = append(list,
-					fmt.Sprintf("network.rpc_interfaces.%s.enabled_operator_features: there is no feature %q: want one of %s", name, f, strings.Join(features, ", ")))
+					fmt.Sprintf("network.rpc_interfaces.%s.enabled_operator_features: there is no feature %q: want one of %s", name, f, strings.Join(operatorFeatures, ", ")))
 			}
 		}
 	}
-	return append(list, n.shortLived()...)
+	return append(list, n.shortValidityWarnings()...)
 }
 
-// shortLived warns of certificates of one day, CCF's default. They end before members are used to
-// renewing them. For a node that joins an open service, members decide the validity.
-func (n *Node) shortLived() (list []string) {
+// shortValidityWarnings warns of certificates of one day, CCF's default. They end before members
+// are used to renewing them. For a node that joins an open service, members decide the validity.
+func (n *Node) shortValidityWarnings() (list []string) {
 	warn := func(at, whose, action string, days uint64) {
 		if days == 1 {
 			list = append(list,
@@ -56,7 +58,7 @@ func (n *Node) shortLived() (list []string) {
 		warn("command.recover."+days, "the service",
 			"set_service_certificate_validity", n.Command.Recover.CertDays)
 	case "Join":
-		if !n.showsOwn() {
+		if !n.servesSelfSigned() {
 			return list
 		}
 	}
@@ -65,8 +67,8 @@ func (n *Node) shortLived() (list []string) {
 	return list
 }
 
-// showsOwn reports whether an interface has the node's self-signed certificate.
-func (n *Node) showsOwn() bool {
+// servesSelfSigned reports whether an interface has the node's self-signed certificate.
+func (n *Node) servesSelfSigned() bool {
 	for _, i := range n.Network.RPC {
 		if i.Endorsement.Authority == "Node" {
 			return true

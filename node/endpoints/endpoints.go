@@ -94,10 +94,10 @@ type Set struct {
 	// Genesis returns the claims digest for the first transaction of a new service; nil for none.
 	Genesis func(constitution string) ledger.Digest
 
-	models *models.Store
-	apps   *api.Apps
-	app    *js.App
-	docket governance.ProposalIndex // the proposals of governance
+	models    *models.Store
+	apps      *api.Apps
+	app       *js.App
+	proposals governance.ProposalIndex // the proposals of governance
 	// scripts measures the application.
 	scripts metrics.Scripts
 	// recorder keeps a day of what the node counted.
@@ -108,7 +108,7 @@ type Set struct {
 
 // New makes the endpoints. Unless it fails, the caller must call Close.
 func New(c Config) (*Set, error) {
-	s := &Set{apps: api.NewApps(), models: newModels(&c)}
+	s := &Set{apps: api.NewApps(), models: newModelStore(&c)}
 	c.Files.Models = s.models
 	s.apps.IdleBytes = c.Frontend.Budget.Plan.IdleScripts
 	inference := &models.Service{
@@ -120,8 +120,8 @@ func New(c Config) (*Set, error) {
 		Interval: c.Refresh, Now: c.Now, Log: c.Log, Tell: c.Cluster.WantTokenKeys,
 	})
 	s.app = js.New(js.Config{
-		Apps: s.apps, Policies: s.forApps(policies), AllOf: policy.AllOf,
-		Consensus: view{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
+		Apps: s.apps, Policies: s.appPolicies(policies), AllOf: policy.AllOf,
+		Consensus: consensusView{c.Cluster}, Historical: c.History, Index: c.Index, Log: c.Log,
 		Trace: c.Frontend.Observe != nil, SNP: cluster.ForScripts(c.Verifiers),
 		Scripts: &s.scripts, Models: inference,
 	})
@@ -130,11 +130,11 @@ func New(c Config) (*Set, error) {
 		Counted:     func() frontend.Metrics { return s.Metrics() },
 		Ledger:      c.Frontend.Ledger, Now: c.Now,
 	}
-	application, err := s.application(&c, policies, inference)
+	application, err := s.buildAppActor(&c, policies, inference)
 	s.compiled = native.NewCompiled(application.Endpoints, c.Log)
 	if err == nil {
 		c.Frontend.MaxTransaction = c.Settings.Ledger.MaxTransaction.Bytes
-		c.Frontend.Actors = s.actors(&c, application)
+		c.Frontend.Actors = s.buildActors(&c, application)
 		s.Frontend, err = frontend.New(c.Frontend)
 	}
 	if err != nil {
@@ -155,8 +155,8 @@ func (s *Set) Close() { s.apps.Close() }
 
 // Follow registers what the endpoints do when the state changes.
 func (s *Set) Follow(state *kv.Store) {
-	state.OnApply(tables.ProposalsInfoTable, s.docket.Applied)
-	state.OnRollback(s.docket.RolledBack)
+	state.OnApply(tables.ProposalsInfoTable, s.proposals.Applied)
+	state.OnRollback(s.proposals.RolledBack)
 	s.models.Follow(state)
 	state.OnCommit(tables.EndpointsTable, func(ledger.TxID, ledger.MapWrites) {
 		s.app.Deployed()
@@ -178,17 +178,19 @@ func (s *Set) Loaded() {
 // Run records what the node counts, and keeps the deployed application and the models ready, until
 // ctx ends.
 func (s *Set) Run(ctx context.Context, begin func() *kv.Tx) {
-	var warming sync.WaitGroup
-	warming.Go(func() { s.recorder.Run(ctx) })
-	warming.Go(func() { s.models.Serve(ctx) })
-	warming.Go(func() { s.app.Warm(ctx, begin) })
-	warming.Go(func() { s.compiled.Run(ctx, func() []string { return deployed(begin()) }) })
+	var workers sync.WaitGroup
+	workers.Go(func() { s.recorder.Run(ctx) })
+	workers.Go(func() { s.models.Serve(ctx) })
+	workers.Go(func() { s.app.Warm(ctx, begin) })
+	workers.Go(func() {
+		s.compiled.Run(ctx, func() []string { return listDeployedEndpoints(begin()) })
+	})
 	s.app.Run(ctx, begin)
-	warming.Wait()
+	workers.Wait()
 }
 
-// deployed lists the endpoints of the deployed application.
-func deployed(tx *kv.Tx) []string {
+// listDeployedEndpoints lists the endpoints of the deployed application.
+func listDeployedEndpoints(tx *kv.Tx) []string {
 	defer tx.Release()
 	return tables.Bytes{Name: tables.EndpointsTable}.Keys(tx)
 }
@@ -196,18 +198,18 @@ func deployed(tx *kv.Tx) []string {
 // JSMetrics returns what /node/js_metrics shows besides the limits.
 func (s *Set) JSMetrics(c *frontend.Context) (any, error) { return s.app.Metrics(c) }
 
-// forApps returns the policies for applications. The policy for tokens also notes missing keys, so
-// that they are fetched.
-func (s *Set) forApps(policies policy.Set) map[string]frontend.Policy {
+// appPolicies returns the policies for applications. The policy for tokens also notes missing keys,
+// so that they are fetched.
+func (s *Set) appPolicies(policies policy.Set) map[string]frontend.Policy {
 	m := policies.ForApps()
 	tokens := s.TokenKeys.Watch(policies.JWT())
 	m[tokens.Name()] = tokens
 	return m
 }
 
-// application makes the app actor. Endpoints that members deployed come before compiled-in ones,
+// buildAppActor makes the app actor. Endpoints that members deployed come before compiled-in ones,
 // and both before those of models.
-func (s *Set) application(c *Config, policies policy.Set,
+func (s *Set) buildAppActor(c *Config, policies policy.Set,
 	inference *models.Service) (frontend.Actor, error) {
 	a := frontend.Actor{Name: "app", Open: c.Applies, Endpoints: c.Endpoints, Dynamic: s.app}
 	a.Protocol = inference.Protocol([]frontend.Policy{
@@ -218,8 +220,9 @@ func (s *Set) application(c *Config, policies policy.Set,
 		return a, nil
 	}
 	built, err := c.App(native.Host{
-		Policies: s.forApps(policies), AllOf: policy.AllOf, Historical: c.History, Index: c.Index,
-		Consensus: view{c.Cluster}, Now: c.Now, Log: c.Log,
+		Policies: s.appPolicies(policies), AllOf: policy.AllOf, Historical: c.History,
+		Index:     c.Index,
+		Consensus: consensusView{c.Cluster}, Now: c.Now, Log: c.Log,
 		COSE: c.COSE, Models: inference,
 	})
 	if err != nil {
@@ -233,7 +236,7 @@ func (s *Set) application(c *Config, policies policy.Set,
 	return a, nil
 }
 
-func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
+func (s *Set) buildActors(c *Config, application frontend.Actor) []frontend.Actor {
 	policies := policy.Set{Now: c.Now}
 	cfg := operator.Config{
 		Node: c.Node, Historical: c.History, Index: c.Index,
@@ -245,7 +248,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		NodeCert: policies.NodeCert(), Now: c.Now, Files: c.Files,
 		Series: (&monitor.Monitor{
 			Node: c.Node, Version: c.Version, Snapshots: c.Files.Snapshots, TokenKeys: s.TokenKeys,
-			Ledger: c.Measured, Scripts: &s.scripts, Proposals: s.docket.Open,
+			Ledger: c.Measured, Scripts: &s.scripts, Proposals: s.proposals.Open,
 			Budget: c.Frontend.Budget,
 		}).Answer,
 		History: s.recorder.Answer,
@@ -253,7 +256,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 	common := append(operator.Common(cfg), operator.Endpoint())
 	with := func(own []frontend.Endpoint) []frontend.Endpoint { return append(own, common...) }
 	application.Endpoints = with(application.Endpoints)
-	members := gov.New(s.engine(c), c.Unsealing)
+	members := gov.New(s.newGovernanceEngine(c), c.Unsealing)
 	members.LookAtNodes(func() preview.Nodes {
 		seen := c.Cluster.Seen()
 		seen.HiddenBy = s.compiled.HiddenBy
@@ -269,7 +272,7 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 		}},
 		{Name: "gov", Open: c.Governs, Endpoints: slices.Concat(members.Endpoints(), gov.Former(),
 			s.models.Management(policies.MemberCert(), policies.UserCert()),
-			govCommon(cfg)), Info: frontend.Info{
+			govCommonEndpoints(cfg)), Info: frontend.Info{
 			Title:       "CCF Governance API",
 			Description: "This API is used to submit and query proposals which affect CCF's public governance tables.", Version: "4.5.0",
 		}},
@@ -277,40 +280,41 @@ func (s *Set) actors(c *Config, application frontend.Actor) []frontend.Actor {
 	}
 }
 
-// govCommon returns the common endpoints, with the API documents of each version of governance.
-func govCommon(cfg operator.Config) []frontend.Endpoint {
+// govCommonEndpoints returns the common endpoints, with the API documents of each version of
+// governance.
+func govCommonEndpoints(cfg operator.Config) []frontend.Endpoint {
 	api := operator.Endpoint()
 	api.Handler = gov.Document(api.Handler)
 	return append(operator.Common(cfg), api)
 }
 
-// engine makes the governance engine with this node's keys.
-func (s *Set) engine(c *Config) *governance.Engine {
+// newGovernanceEngine makes the governance engine with this node's keys.
+func (s *Set) newGovernanceEngine(c *Config) *governance.Engine {
 	return &governance.Engine{
 		Scripts:  api.NewScripts(),
 		Node:     c.Governance,
 		SNP:      cluster.ForScripts(c.Verifiers),
 		Accepted: s.app.Stage,
-		Docket:   &s.docket,
+		Docket:   &s.proposals,
 		Log: func(level slog.Level, tag, msg string) {
 			c.Log.Log(context.Background(), level, "["+tag+"] "+msg)
 		},
 	}
 }
 
-// view is the ledger as scripts see it (ccf.consensus).
-type view struct{ *cluster.Cluster }
+// consensusView is the ledger as scripts see it (ccf.consensus).
+type consensusView struct{ *cluster.Cluster }
 
 // LastCommitted implements api.ConsensusView.
-func (v view) LastCommitted() ledger.TxID { return v.Committed() }
+func (v consensusView) LastCommitted() ledger.TxID { return v.Committed() }
 
-// errStatus is the error for scripts that ask about an impossible transaction id.
-var errStatus = errors.New("InternalError")
+// errInvalidTxID is the error for scripts that ask about an impossible transaction id.
+var errInvalidTxID = errors.New("InternalError")
 
 // Status implements api.ConsensusView.
-func (v view) Status(id ledger.TxID) (string, error) {
+func (v consensusView) Status(id ledger.TxID) (string, error) {
 	if id.Seqno == 0 {
-		return "", errStatus
+		return "", errInvalidTxID
 	}
 	return v.TxStatus(id), nil
 }

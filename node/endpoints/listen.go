@@ -73,8 +73,8 @@ func Bind(c *config.Node, requestBytes int64) (rpc Listeners, peer *PeerListener
 			rpc.Close()
 		}
 	}()
-	here := config.Here()
-	if err := checkPublishable(c, here); err != nil {
+	machine := config.Here()
+	if err := checkPublishable(c, machine); err != nil {
 		return nil, nil, err
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Network.RPC)) {
@@ -84,21 +84,22 @@ func Bind(c *config.Node, requestBytes int64) (rpc Listeners, peer *PeerListener
 			return rpc, nil, err
 		}
 		l := &Listener{
-			Listener: ln, Name: name, iface: interfaceOf(name, &i, c), rules: rulesOf(&i),
+			Listener: ln, Name: name, iface: newServerInterface(name, &i, c),
+			rules: newInterfaceRules(&i),
 		}
-		shareMemory(&l.iface.Limits, int(requestBytes)/len(c.Network.RPC))
+		setMemoryLimits(&l.iface.Limits, int(requestBytes)/len(c.Network.RPC))
 		rpc = append(rpc, l)
-		if err := l.publish(&i, here); err != nil {
+		if err := l.setPublishedAddress(&i, machine); err != nil {
 			return rpc, nil, err
 		}
 	}
-	peer, err = bindPeer(c.Network.NodeToNode, here)
+	peer, err = bindPeer(c.Network.NodeToNode, machine)
 	return rpc, peer, err
 }
 
-// shareMemory gives an interface its memory for unanswered requests. A fourth is kept for clients
-// that have little. A body of the largest size always fits, in either part.
-func shareMemory(l *server.Limits, share int) {
+// setMemoryLimits gives an interface its memory for unanswered requests. A fourth is kept for
+// clients that have little. A body of the largest size always fits, in either part.
+func setMemoryLimits(l *server.Limits, share int) {
 	if l.Unfinished == 0 {
 		l.Unfinished, l.Reserve = max(share/4*3, 2*l.Body.Bytes), max(share/4, 2*l.Body.Bytes)
 	}
@@ -109,8 +110,8 @@ var ErrUnknownAddress = errors.New("this machine's addresses cannot be listed")
 
 // checkPublishable refuses an interface that would publish loopback only because the system hides
 // the machine's addresses.
-func checkPublishable(c *config.Node, here config.Machine) error {
-	if here.Err == nil {
+func checkPublishable(c *config.Node, machine config.Machine) error {
+	if machine.Err == nil {
 		return nil
 	}
 	check := func(key, bind, published string) error {
@@ -118,7 +119,7 @@ func checkPublishable(c *config.Node, here config.Machine) error {
 			return nil
 		}
 		return fmt.Errorf("%s: %w (%w): set its published_address, or allow the node AF_NETLINK",
-			key, ErrUnknownAddress, here.Err)
+			key, ErrUnknownAddress, machine.Err)
 	}
 	for _, name := range slices.Sorted(maps.Keys(c.Network.RPC)) {
 		i := c.Network.RPC[name]
@@ -145,20 +146,20 @@ type PeerListener struct {
 	Bind, Published string
 }
 
-func bindPeer(a config.Address, here config.Machine) (*PeerListener, error) {
+func bindPeer(a config.Address, machine config.Machine) (*PeerListener, error) {
 	ln, err := listenOn("network.node_to_node_interface", a.Bind)
 	if err != nil {
 		return nil, err
 	}
 	bound := ln.Addr().String()
 	return &PeerListener{
-		Listener: ln, Bind: withPort(a.Bind, bound),
-		Published: published(a.Bind, a.Published, bound, here),
+		Listener: ln, Bind: withBoundPort(a.Bind, bound),
+		Published: publishedAddress(a.Bind, a.Published, bound, machine),
 	}, nil
 }
 
-// withPort replaces port 0 by the port that the system chose.
-func withPort(address, bound string) string {
+// withBoundPort replaces port 0 by the port that the system chose.
+func withBoundPort(address, bound string) string {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil || port != "0" {
 		return address
@@ -167,19 +168,19 @@ func withPort(address, bound string) string {
 	return net.JoinHostPort(host, actual)
 }
 
-// published returns the address for clients and other nodes. It is the first one of published and
-// bind that names a machine, or else this machine's own.
-func published(bind, published, bound string, here config.Machine) string {
-	told := published
-	if told == "" || config.Everywhere(told) && !config.Everywhere(bind) {
-		told = bind
+// publishedAddress returns the address for clients and other nodes. It is the first one of
+// published and bind that names a machine, or else this machine's own.
+func publishedAddress(bind, published, bound string, machine config.Machine) string {
+	address := published
+	if address == "" || config.Everywhere(address) && !config.Everywhere(bind) {
+		address = bind
 	}
-	told = withPort(told, bound)
-	if !config.Everywhere(told) {
-		return told
+	address = withBoundPort(address, bound)
+	if !config.Everywhere(address) {
+		return address
 	}
-	_, port, _ := net.SplitHostPort(told)
-	return net.JoinHostPort(here.Reach(), port)
+	_, port, _ := net.SplitHostPort(address)
+	return net.JoinHostPort(machine.Reach(), port)
 }
 
 // Describe fills in the addresses of a node's row in nodes.info: these interfaces, and the address
@@ -192,14 +193,14 @@ func (l Listeners) Describe(info *tables.NodeInfo, bind, published string) (err 
 	for _, i := range l {
 		info.RPCInterfaces[i.Name] = i.Echo
 	}
-	info.NodeHost, info.NodePort = hostPort(published)
-	info.RPCHost, info.RPCPort = hostPort(l[0].Addr().String())
-	info.PubHost, info.PubPort = hostPort(l[0].Published)
+	info.NodeHost, info.NodePort = splitHostPort(published)
+	info.RPCHost, info.RPCPort = splitHostPort(l[0].Addr().String())
+	info.PubHost, info.PubPort = splitHostPort(l[0].Published)
 	return err
 }
 
-// hostPort splits an address into the two texts that nodes.info keeps.
-func hostPort(address string) (host, port string) {
+// splitHostPort splits an address into the two texts that nodes.info keeps.
+func splitHostPort(address string) (host, port string) {
 	host, port, err := net.SplitHostPort(address)
 	if err != nil {
 		return address, strconv.Itoa(0)
@@ -207,10 +208,10 @@ func hostPort(address string) (host, port string) {
 	return host, port
 }
 
-// hostsOf returns the names by which clients connect to an interface.
-func hostsOf(bind, told, published string, here config.Machine) []string {
-	if config.Everywhere(bind) && (told == "" || config.Everywhere(told)) {
-		return here.Hosts()
+// certificateHosts returns the names by which clients connect to an interface.
+func certificateHosts(bind, configured, published string, machine config.Machine) []string {
+	if config.Everywhere(bind) && (configured == "" || config.Everywhere(configured)) {
+		return machine.Hosts()
 	}
 	host, _, err := net.SplitHostPort(published)
 	if err != nil {
@@ -219,16 +220,16 @@ func hostsOf(bind, told, published string, here config.Machine) []string {
 	return []string{host}
 }
 
-// publish sets the published address and the names of the interface.
-func (l *Listener) publish(i *config.Interface, here config.Machine) (err error) {
+// setPublishedAddress sets the published address and the names of the interface.
+func (l *Listener) setPublishedAddress(i *config.Interface, machine config.Machine) (err error) {
 	bound := l.Addr().String()
-	l.Published = published(i.Bind, i.Published, bound, here)
-	l.hosts = hostsOf(i.Bind, i.Published, l.Published, here)
+	l.Published = publishedAddress(i.Bind, i.Published, bound, machine)
+	l.hosts = certificateHosts(i.Bind, i.Published, l.Published, machine)
 	echo := map[string]any{}
 	for k, v := range i.Raw {
 		echo[k] = v
 	}
-	echo["bind_address"] = withPort(i.Bind, bound)
+	echo["bind_address"] = withBoundPort(i.Bind, bound)
 	echo["published_address"] = l.Published
 	l.Echo, err = jsondoc.Marshal(echo)
 	return err
@@ -239,18 +240,19 @@ var authorities = map[string]server.Authority{
 	"Unsecured": server.AuthorityUnsecured, "ACME": server.AuthorityACME,
 }
 
-func interfaceOf(name string, i *config.Interface, c *config.Node) *server.Interface {
+func newServerInterface(name string, i *config.Interface, c *config.Node) *server.Interface {
 	h := i.HTTP.OrDefault()
 	out := &server.Interface{
 		Name: name, Authority: authorities[i.Endorsement.Authority],
 		HTTP2: i.AppProtocol == "HTTP2", Hybrid: i.HybridKeyExchange == nil || *i.HybridKeyExchange,
 		Limits: server.Limits{
-			Body: limit(h.MaxBody), Header: limit(h.MaxHeader), Headers: int(h.MaxHeaders),
-			Target:  limit(h.MaxTarget),
-			SoftCap: capOr(i.SoftCap, config.DefaultSoftCap),
-			HardCap: capOr(i.HardCap, config.DefaultHardCap),
+			Body: toServerLimit(h.MaxBody), Header: toServerLimit(h.MaxHeader),
+			Headers: int(h.MaxHeaders),
+			Target:  toServerLimit(h.MaxTarget),
+			SoftCap: capOrDefault(i.SoftCap, config.DefaultSoftCap),
+			HardCap: capOrDefault(i.HardCap, config.DefaultHardCap),
 			// 0 for httpd's defaults
-			PerAddress: capOr(i.PerAddress, 0), Unfinished: int(h.Unfinished.Bytes),
+			PerAddress: capOrDefault(i.PerAddress, 0), Unfinished: int(h.Unfinished.Bytes),
 			Streams: uint32(h.MaxStreams), WindowSize: uint32(h.Window.Bytes),
 			FrameSize: uint32(h.MaxFrame.Bytes),
 		},
@@ -264,16 +266,18 @@ func interfaceOf(name string, i *config.Interface, c *config.Node) *server.Inter
 	return out
 }
 
-func limit(s config.Size) server.Limit { return server.Limit{Bytes: int(s.Bytes), Text: s.Text} }
+func toServerLimit(s config.Size) server.Limit {
+	return server.Limit{Bytes: int(s.Bytes), Text: s.Text}
+}
 
-func capOr(v *uint64, otherwise int) int {
+func capOrDefault(v *uint64, otherwise int) int {
 	if v == nil {
 		return otherwise
 	}
 	return int(*v)
 }
 
-func rulesOf(i *config.Interface) *frontend.InterfaceRules {
+func newInterfaceRules(i *config.Interface) *frontend.InterfaceRules {
 	r := &frontend.InterfaceRules{
 		Accepted: i.Accepted, Unsecured: i.Endorsement.Authority == "Unsecured",
 		Features: i.Features,
@@ -282,15 +286,15 @@ func rulesOf(i *config.Interface) *frontend.InterfaceRules {
 		r.ForwardingTimeout = time.Duration(*i.ForwardingTimeout) * time.Millisecond
 	}
 	if d, ok := i.Redirections["to_primary"]; ok {
-		r.ToPrimary = redirectionOf(d)
+		r.ToPrimary = newRedirection(d)
 	}
 	if d, ok := i.Redirections["to_backup"]; ok {
-		r.ToBackup = redirectionOf(d)
+		r.ToBackup = newRedirection(d)
 	}
 	return r
 }
 
-func redirectionOf(d config.Redirect) *frontend.Redirection {
+func newRedirection(d config.Redirect) *frontend.Redirection {
 	if d.Kind == "StaticAddress" {
 		return &frontend.Redirection{Static: d.Target.Address}
 	}

@@ -29,8 +29,8 @@ var welcomePolicy = func() string {
 		"'; base-uri 'none'; form-action 'none'; frame-ancestors 'none'"
 }()
 
-// greeting is what the page says about a node.
-type greeting struct {
+// welcomeView is what the page says about a node.
+type welcomeView struct {
 	Style      template.CSS
 	Address    string
 	Open       bool // the application answers
@@ -44,16 +44,16 @@ type greeting struct {
 // the browser warned, and where to go on. published returns the address of an interface, and shown
 // its certificate, nil for none.
 func Welcome(published func(name string) string,
-	shown func(*server.Interface) *x509.Certificate) func(*frontend.Context) {
+	certificate func(*server.Interface) *x509.Certificate) func(*frontend.Context) {
 	return func(c *frontend.Context) {
-		g := greeting{
+		g := welcomeView{
 			Style:   template.CSS(welcomeStyle),
 			Address: published(c.Session.Interface.Name),
 		}
 		app, _ := c.Frontend.Actor(c.Actor)
 		g.Open = app.Open == nil || app.Open()
-		if cert := shown(c.Session.Interface); cert != nil {
-			g.describe(cert)
+		if cert := certificate(c.Session.Interface); cert != nil {
+			g.setCertificate(cert)
 		}
 		var page bytes.Buffer
 		_ = welcomePage.Execute(&page, g) // a buffer takes everything, and a test runs each branch
@@ -71,7 +71,7 @@ func Welcome(published func(name string) string,
 	}
 }
 
-func (g *greeting) describe(cert *x509.Certificate) {
+func (g *welcomeView) setCertificate(cert *x509.Certificate) {
 	sum := sha256.Sum256(cert.Raw)
 	g.Fingerprint = hex.EncodeToString(sum[:])
 	g.Issuer, g.End = cert.Issuer.CommonName, cert.NotAfter.UTC().Format(time.DateOnly)

@@ -31,40 +31,40 @@ type Sample struct {
 	Times  *Distribution
 }
 
-// json is the format that clients get unless they prefer one of the others.
-const json = "application/json"
+// jsonFormat is the format that clients get unless they prefer one of the others.
+const jsonFormat = "application/json"
 
 var formats = []expfmt.Format{
-	json, expfmt.FmtOpenMetrics_1_0_0, expfmt.FmtOpenMetrics_0_0_1, expfmt.FmtText,
+	jsonFormat, expfmt.FmtOpenMetrics_1_0_0, expfmt.FmtOpenMetrics_0_0_1, expfmt.FmtText,
 }
 
 // Format returns the text format that an Accept header prefers to JSON, "" if there is none. A
 // client that takes both equally gets JSON, as in CCF, even if it names the text first.
 func Format(accept string) string {
-	rest, least := []string{}, 0.0
+	rest, jsonQuality := []string{}, 0.0
 	for clause := range strings.SplitSeq(accept, ",") {
-		switch kind, q := quality(clause); kind {
-		case json, "application/*", "*/*":
-			least = max(least, q)
+		switch kind, q := parseAcceptClause(clause); kind {
+		case jsonFormat, "application/*", "*/*":
+			jsonQuality = max(jsonQuality, q)
 		default:
 			rest = append(rest, clause)
 		}
 	}
 	rest = slices.DeleteFunc(rest, func(clause string) bool {
-		_, q := quality(clause)
-		return q <= least
+		_, q := parseAcceptClause(clause)
+		return q <= jsonQuality
 	})
-	h := http.Header{"Accept": {strings.Join(append(rest, json+";q=0.0001"), ",")}}
+	h := http.Header{"Accept": {strings.Join(append(rest, jsonFormat+";q=0.0001"), ",")}}
 	f := expfmt.NegotiateAccept(h, formats...)
-	if strings.HasPrefix(string(f), json) {
+	if strings.HasPrefix(string(f), jsonFormat) {
 		return ""
 	}
 	return string(f)
 }
 
-// quality returns the type in a clause of an Accept header, and how much the client wants it: 0 for
-// a clause that is malformed.
-func quality(clause string) (kind string, q float64) {
+// parseAcceptClause returns the type in a clause of an Accept header, and how much the client wants
+// it: 0 for a clause that is malformed.
+func parseAcceptClause(clause string) (kind string, q float64) {
 	kind, parameters, err := mime.ParseMediaType(clause)
 	if err != nil {
 		return "", 0
@@ -85,7 +85,7 @@ func Write(format string, all []Series) ([]byte, error) {
 	registry := prometheus.NewRegistry()
 	// Without /proc, as in an enclave, there are no series of the process.
 	for _, c := range []prometheus.Collector{
-		collector(all), collectors.NewGoCollector(),
+		seriesCollector(all), collectors.NewGoCollector(),
 		collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}),
 	} {
 		if err := registry.Register(c); err != nil {
@@ -107,18 +107,18 @@ func Write(format string, all []Series) ([]byte, error) {
 	return text.Bytes(), err
 }
 
-// collector passes series to the library.
-type collector []Series
+// seriesCollector passes series to the library.
+type seriesCollector []Series
 
 // Describe implements prometheus.Collector. It says nothing: the names may change with each call.
-func (collector) Describe(chan<- *prometheus.Desc) {}
+func (seriesCollector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (c collector) Collect(to chan<- prometheus.Metric) {
+func (c seriesCollector) Collect(to chan<- prometheus.Metric) {
 	for _, s := range c {
 		desc := prometheus.NewDesc(s.Name, s.Help, s.Labels, nil)
 		for _, one := range s.Samples {
-			m, err := one.metric(desc, s.Name)
+			m, err := one.toPrometheus(desc, s.Name)
 			if err != nil {
 				m = prometheus.NewInvalidMetric(desc, err)
 			}
@@ -127,8 +127,8 @@ func (c collector) Collect(to chan<- prometheus.Metric) {
 	}
 }
 
-// metric turns a sample into the library's form. Names of counters end with _total.
-func (s *Sample) metric(desc *prometheus.Desc, name string) (prometheus.Metric, error) {
+// toPrometheus turns a sample into the library's form. Names of counters end with _total.
+func (s *Sample) toPrometheus(desc *prometheus.Desc, name string) (prometheus.Metric, error) {
 	if t := s.Times; t != nil {
 		return prometheus.NewConstHistogram(desc, t.Count, t.Sum, t.Within, s.Labels...)
 	}

@@ -11,8 +11,8 @@ import (
 const (
 	// Pause is the time between two moments of a History.
 	Pause = 10 * time.Second
-	// day is the number of moments in a day. They take about half a megabyte.
-	day = int(24 * time.Hour / Pause)
+	// samplesPerDay is the number of moments in a day. They take about half a megabyte.
+	samplesPerDay = int(24 * time.Hour / Pause)
 )
 
 // Moment is what a node counted at one time.
@@ -31,7 +31,7 @@ type Moment struct {
 // History has the moments of the last day. The zero value is ready. It is safe for concurrent use.
 type History struct {
 	mu    sync.Mutex
-	ring  [day]Moment
+	ring  [samplesPerDay]Moment
 	count int // of all that were ever added
 }
 
@@ -39,7 +39,7 @@ type History struct {
 func (h *History) Add(m Moment) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.ring[h.count%day] = m
+	h.ring[h.count%samplesPerDay] = m
 	h.count++
 }
 
@@ -48,8 +48,9 @@ func (h *History) After(at int64) []Moment {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	var list []Moment
-	for i := h.count - 1; i >= max(0, h.count-day) && h.ring[i%day].At > at; i-- {
-		list = append(list, h.ring[i%day])
+	for i := h.count - 1; i >= max(0, h.count-samplesPerDay) && h.ring[i%samplesPerDay].At >
+		at; i-- {
+		list = append(list, h.ring[i%samplesPerDay])
 	}
 	slices.Reverse(list)
 	return list
@@ -58,7 +59,7 @@ func (h *History) After(at int64) []Moment {
 // Tally is what was counted up to a time. Two of them tell what came between.
 type Tally struct {
 	classes [Classes]uint64
-	buckets [finite + 1]uint64
+	buckets [numFiniteBuckets + 1]uint64
 }
 
 // Count adds up the answers of several frontends.
@@ -80,16 +81,17 @@ func (t *Tally) Since(before *Tally, m *Moment) {
 		m.Answers[i] = uint32(n)
 		all += n
 	}
-	m.Middle, m.Slow = t.within(before, all/2), t.within(before, all*99/100)
+	m.Middle, m.Slow = t.quantileBound(before, all/2), t.quantileBound(before, all*99/100)
 }
 
-// within returns the bound of the bucket in which more than n answers are complete, 0 if there are
-// no more. Answers without a bound count as the longest one.
-func (t *Tally) within(before *Tally, n uint64) float32 {
+// quantileBound returns the bound of the bucket in which more than n answers are complete, 0 if
+// there are no more. Answers without a bound count as the longest one.
+func (t *Tally) quantileBound(before *Tally, n uint64) float32 {
 	sum := uint64(0)
 	for i := range t.buckets {
 		if sum += t.buckets[i] - before.buckets[i]; sum > n {
-			return float32((time.Microsecond << (leastBits + min(i, finite-1))).Seconds())
+			return float32((time.Microsecond <<
+				(firstBucketBits + min(i, numFiniteBuckets-1))).Seconds())
 		}
 	}
 	return 0

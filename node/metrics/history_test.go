@@ -11,14 +11,16 @@ func TestHistoryKeepsADay(t *testing.T) {
 	if got := h.After(0); len(got) != 0 {
 		t.Errorf("an empty history has %v", got)
 	}
-	for i := range int64(day + 5) {
+	for i := range int64(samplesPerDay + 5) {
 		h.Add(Moment{At: i + 1})
 	}
 	all := h.After(0)
-	if len(all) != day || all[0].At != 6 || all[day-1].At != int64(day+5) {
+	if len(all) != samplesPerDay || all[0].At != 6 || all[samplesPerDay-1].At !=
+		int64(samplesPerDay+5) {
 		t.Errorf("%d moments from %d to %d", len(all), all[0].At, all[len(all)-1].At)
 	}
-	if got := h.After(int64(day + 3)); len(got) != 2 || got[0].At != int64(day+4) {
+	if got := h.After(int64(samplesPerDay + 3)); len(got) != 2 ||
+		got[0].At != int64(samplesPerDay+4) {
 		t.Errorf("the newest two: %v", got)
 	}
 	if size := unsafe.Sizeof(h); size > 512<<10 {
@@ -26,7 +28,7 @@ func TestHistoryKeepsADay(t *testing.T) {
 	}
 }
 
-func TestATallyTellsWhatCameBetween(t *testing.T) {
+func TestTallyDifference(t *testing.T) {
 	var a Answers
 	count := func() *Tally {
 		tally := &Tally{}

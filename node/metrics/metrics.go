@@ -19,23 +19,23 @@ func Time(reading time.Duration) time.Time { return clock.Time(reading) }
 
 // Bounds of the buckets: 16 µs, 32 µs and so on, up to a minute.
 const (
-	leastBits = 4
-	finite    = 23
+	firstBucketBits  = 4
+	numFiniteBuckets = 23
 )
 
 // Histogram counts durations in buckets, each twice as wide as the one before. The zero value is
 // ready. It is safe for concurrent use.
 type Histogram struct {
-	buckets [finite + 1]atomic.Uint64 // the last one has no bound
-	sum     atomic.Uint64             // in ns
+	buckets [numFiniteBuckets + 1]atomic.Uint64 // the last one has no bound
+	sum     atomic.Uint64                       // in ns
 }
 
 // Add counts a duration.
 func (h *Histogram) Add(d time.Duration) {
 	d = max(d, 1)
 	// a duration of exactly a bound belongs to the bucket below it
-	i := bits.Len64(uint64((d-1)/time.Microsecond)) - leastBits
-	h.buckets[min(max(i, 0), finite)].Add(1)
+	i := bits.Len64(uint64((d-1)/time.Microsecond)) - firstBucketBits
+	h.buckets[min(max(i, 0), numFiniteBuckets)].Add(1)
 	h.sum.Add(uint64(d))
 }
 
@@ -48,13 +48,13 @@ type Distribution struct {
 
 // Sum returns the distribution over several histograms.
 func Sum(all ...*Histogram) Distribution {
-	out := Distribution{Within: make(map[float64]uint64, finite)}
-	for i := range finite + 1 {
+	out := Distribution{Within: make(map[float64]uint64, numFiniteBuckets)}
+	for i := range numFiniteBuckets + 1 {
 		for _, h := range all {
 			out.Count += h.buckets[i].Load()
 		}
-		if i < finite {
-			out.Within[(time.Microsecond << (leastBits + i)).Seconds()] = out.Count
+		if i < numFiniteBuckets {
+			out.Within[(time.Microsecond << (firstBucketBits + i)).Seconds()] = out.Count
 		}
 	}
 	for _, h := range all {

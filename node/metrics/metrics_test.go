@@ -21,7 +21,7 @@ func TestBucketsHoldWhatIsUpToTheirBound(t *testing.T) {
 		var h Histogram
 		h.Add(c.d)
 		got := Sum(&h)
-		if got.Count != 1 || len(got.Within) != finite {
+		if got.Count != 1 || len(got.Within) != numFiniteBuckets {
 			t.Errorf("%v: %+v", c.d, got)
 		}
 		for bound, n := range got.Within {
@@ -43,7 +43,7 @@ func TestSumOverHistograms(t *testing.T) {
 	}
 }
 
-func TestAnswersAreCountedByClass(t *testing.T) {
+func TestResponsesAreCountedByClass(t *testing.T) {
 	var a Answers
 	for _, status := range []int{0, 100, 204, 404, 503, 700} {
 		a.Add(status, time.Second)

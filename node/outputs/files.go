@@ -8,8 +8,9 @@ import (
 // Files has the files that End removes or restores: the PID file, and the certificate of another
 // service that a new one replaced. The zero value has none.
 type Files struct {
-	pid           *PID
-	service, kept string // paths of the new service's certificate, and of the one that it replaced
+	pid *PID
+	// paths of the new service's certificate, and of the one that it replaced
+	service, preserved string
 }
 
 // Claim writes the PID file.
@@ -21,11 +22,11 @@ func (f *Files) Claim(path string) (err error) {
 // Replace keeps the file at the path where the certificate of a new service is written next. It may
 // be the certificate of another service, which is needed to recover that one's ledger. Like Keep,
 // it returns the second name.
-func (f *Files) Replace(path string) (kept string, err error) {
-	if kept, err = Keep(path); err == nil {
-		f.service, f.kept = path, kept
+func (f *Files) Replace(path string) (preserved string, err error) {
+	if preserved, err = Keep(path); err == nil {
+		f.service, f.preserved = path, preserved
 	}
-	return kept, err
+	return preserved, err
 }
 
 // End removes the PID file. If the new service was never made, it also restores the certificate of
@@ -33,8 +34,8 @@ func (f *Files) Replace(path string) (kept string, err error) {
 // that certificate.
 func (f *Files) End(founded bool) error {
 	err := f.pid.Remove()
-	if f.kept != "" && !founded {
-		err = errors.Join(err, os.Rename(f.kept, f.service))
+	if f.preserved != "" && !founded {
+		err = errors.Join(err, os.Rename(f.preserved, f.service))
 	}
 	return err
 }

@@ -17,22 +17,22 @@ import (
 	"concordat/tests/fixture"
 )
 
-// paper records each write.
-type paper struct {
+// writeRecorder records each write.
+type writeRecorder struct {
 	mu     sync.Mutex
 	writes []string
 	fails  error
 }
 
-func (p *paper) Write(b []byte) (int, error) {
+func (p *writeRecorder) Write(b []byte) (int, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.writes = append(p.writes, string(b))
 	return len(b), p.fails
 }
 
-// seen returns the messages of each write, with blanks between.
-func (p *paper) seen() (out []string) {
+// messages returns the messages of each write, with blanks between.
+func (p *writeRecorder) messages() (out []string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	for _, w := range p.writes {
@@ -46,35 +46,35 @@ func (p *paper) seen() (out []string) {
 	return out
 }
 
-func open() (*paper, *Log, *slog.Logger) {
-	p := &paper{}
+func newTestLog() (*writeRecorder, *Log, *slog.Logger) {
+	p := &writeRecorder{}
 	b := NewLog(p)
 	return p, b, slog.New(b.Text(slog.LevelInfo))
 }
 
-var patient = Patient(context.Background())
+var batchable = Patient(context.Background())
 
-func expect(t *testing.T, p *paper, want ...string) {
+func expect(t *testing.T, p *writeRecorder, want ...string) {
 	t.Helper()
-	if got := p.seen(); !slices.Equal(got, want) {
+	if got := p.messages(); !slices.Equal(got, want) {
 		t.Errorf("the writes held %q, want %q", got, want)
 	}
 }
 
 // The first line is written at once. Those that follow soon are written together, at the latest
 // after the pause.
-func TestLinesAreGathered(t *testing.T) {
+func TestLinesAreBatched(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, _, log := open()
+		p, _, log := newTestLog()
 		for n := range 4 {
-			log.InfoContext(patient, fmt.Sprint(n))
+			log.InfoContext(batchable, fmt.Sprint(n))
 		}
 		expect(t, p, "0")
-		time.Sleep(pause)
+		time.Sleep(maxBatchDelay)
 		synctest.Wait()
 		expect(t, p, "0", "1 2 3")
-		time.Sleep(pause)
-		log.InfoContext(patient, "4")
+		time.Sleep(maxBatchDelay)
+		log.InfoContext(batchable, "4")
 		expect(t, p, "0", "1 2 3", "4")
 	})
 }
@@ -82,14 +82,14 @@ func TestLinesAreGathered(t *testing.T) {
 // An urgent line is written with all waiting ones, in order.
 func TestOthersAreWrittenAtOnce(t *testing.T) {
 	for name, other := range map[string]func(*slog.Logger){
-		"an error of a script":        func(l *slog.Logger) { l.ErrorContext(patient, "x") },
-		"a warning":                   func(l *slog.Logger) { l.WarnContext(patient, "x") },
+		"an error of a script":        func(l *slog.Logger) { l.ErrorContext(batchable, "x") },
+		"a warning":                   func(l *slog.Logger) { l.WarnContext(batchable, "x") },
 		"a line about something else": func(l *slog.Logger) { l.Info("x") },
 		"one of a logger derived": func(l *slog.Logger) {
 			l.WithGroup("g").With("a", 1).Info("x")
 		},
 		"one at a level of its own": func(l *slog.Logger) {
-			l.Log(patient, slog.LevelError+4, "x")
+			l.Log(batchable, slog.LevelError+4, "x")
 		},
 		"a panic that somebody caught": func(l *slog.Logger) {
 			defer func() { l.Error("x", "panic", recover()) }()
@@ -97,12 +97,12 @@ func TestOthersAreWrittenAtOnce(t *testing.T) {
 		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			p, _, log := open()
-			log.InfoContext(patient, "first")
-			log.InfoContext(patient, "1")
-			log.InfoContext(patient, "2")
+			p, _, log := newTestLog()
+			log.InfoContext(batchable, "first")
+			log.InfoContext(batchable, "1")
+			log.InfoContext(batchable, "2")
 			other(log)
-			got := p.seen()
+			got := p.messages()
 			if len(got) != 2 || !strings.HasPrefix(got[1], "1 2 x") {
 				t.Errorf("%s: the writes held %q", name, got)
 			}
@@ -114,12 +114,12 @@ func TestOthersAreWrittenAtOnce(t *testing.T) {
 // timer then finds nothing to do.
 func TestFlushLosesNothing(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, b, log := open()
-		log.InfoContext(patient, "0")
-		log.InfoContext(patient, "1")
+		p, b, log := newTestLog()
+		log.InfoContext(batchable, "0")
+		log.InfoContext(batchable, "1")
 		fixture.Check(t, b.Flush())
 		expect(t, p, "0", "1")
-		time.Sleep(2 * pause)
+		time.Sleep(2 * maxBatchDelay)
 		synctest.Wait()
 		expect(t, p, "0", "1")
 	})
@@ -128,15 +128,15 @@ func TestFlushLosesNothing(t *testing.T) {
 // A log that grows fast is written without the timer.
 func TestWaitingLinesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p, b, log := open()
-		long := strings.Repeat("v", most/8)
+		p, b, log := newTestLog()
+		long := strings.Repeat("v", maxPendingBytes/8)
 		for range 80 {
-			log.InfoContext(patient, long)
-			if n := len(b.lines); n >= most {
+			log.InfoContext(batchable, long)
+			if n := len(b.pending); n >= maxPendingBytes {
 				t.Fatalf("%d bytes wait", n)
 			}
 		}
-		if n := len(p.seen()); n < 9 || n > 12 {
+		if n := len(p.messages()); n < 9 || n > 12 {
 			t.Errorf("ten times the bound took %d writes", n)
 		}
 	})
@@ -145,7 +145,7 @@ func TestWaitingLinesAreBounded(t *testing.T) {
 // TestEveryLineOnceInOrder: of many goroutines that write at once, each finds its own lines in
 // order.
 func TestEveryLineOnceInOrder(t *testing.T) {
-	p, b, log := open()
+	p, b, log := newTestLog()
 	const writers, each = 8, 500
 	var all sync.WaitGroup
 	for w := range writers {
@@ -154,7 +154,7 @@ func TestEveryLineOnceInOrder(t *testing.T) {
 				if n%97 == 0 {
 					log.Info(fmt.Sprintf("%d/%d", w, n))
 				} else {
-					log.InfoContext(patient, fmt.Sprintf("%d/%d", w, n))
+					log.InfoContext(batchable, fmt.Sprintf("%d/%d", w, n))
 				}
 			}
 		})
@@ -162,7 +162,7 @@ func TestEveryLineOnceInOrder(t *testing.T) {
 	all.Wait()
 	fixture.Check(t, b.Flush())
 	next := [writers]int{}
-	for _, message := range strings.Fields(strings.Join(p.seen(), " ")) {
+	for _, message := range strings.Fields(strings.Join(p.messages(), " ")) {
 		var w, n int
 		if _, err := fmt.Sscanf(message, "%d/%d", &w, &n); err != nil {
 			t.Fatalf("%q: %v", message, err)
@@ -178,8 +178,8 @@ func TestEveryLineOnceInOrder(t *testing.T) {
 }
 
 // Handle returns the error of a failed write.
-func TestFailuresAreTold(t *testing.T) {
-	p := &paper{fails: errors.New("no room")}
+func TestWriteErrorsAreReturned(t *testing.T) {
+	p := &writeRecorder{fails: errors.New("no room")}
 	b := NewLog(p)
 	r := slog.NewRecord(time.Now(), slog.LevelError, "x", 0)
 	fixture.Fails(t, b.JSON(slog.LevelInfo).Handle(context.Background(), r), p.fails)
@@ -208,8 +208,8 @@ func TestLinesAreThoseOfSlog(t *testing.T) {
 		}
 		want.Reset()
 		got.Reset()
-		fixture.Check(t, errors.Join(reference.Handle(patient, record),
-			h.Handle(patient, record), book.Flush()))
+		fixture.Check(t, errors.Join(reference.Handle(batchable, record),
+			h.Handle(batchable, record), book.Flush()))
 		if got.String() != want.String() {
 			t.Fatalf("got  %swant %s", got.String(), want.String())
 		}

@@ -5,14 +5,14 @@ import (
 	"time"
 )
 
-// clock caches the text of a second, which many lines share.
-type clock struct {
+// timestampCache caches the text of a second, which many lines share.
+type timestampCache struct {
 	second     time.Time
 	text, zone []byte
 }
 
-// append adds a time in the format of slog's handlers, with milliseconds.
-func (c *clock) append(dst []byte, t time.Time) []byte {
+// appendTime adds a time in the format of slog's handlers, with milliseconds.
+func (c *timestampCache) appendTime(dst []byte, t time.Time) []byte {
 	if second := t.Truncate(time.Second).Round(0); second != c.second {
 		c.second = second
 		c.text = t.AppendFormat(c.text[:0], "2006-01-02T15:04:05.")
@@ -24,22 +24,22 @@ func (c *clock) append(dst []byte, t time.Time) []byte {
 	return append(dst, c.zone...)
 }
 
-// add appends the line of a record without attributes whose message is simple, four times as fast
-// as slog.
-func (b *Log) add(r slog.Record) {
+// appendSimpleRecord appends the line of a record without attributes whose message is simple, four
+// times as fast as slog.
+func (b *Log) appendSimpleRecord(r slog.Record) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	b.lines = append(b.lines, "time="...)
-	b.lines = b.clock.append(b.lines, r.Time)
-	b.lines = append(b.lines, " level="...)
-	b.lines = append(b.lines, r.Level.String()...)
-	b.lines = append(b.lines, ` msg="`...)
-	b.lines = append(b.lines, r.Message...)
-	b.lines = append(b.lines, "\"\n"...)
+	b.pending = append(b.pending, "time="...)
+	b.pending = b.timestamps.appendTime(b.pending, r.Time)
+	b.pending = append(b.pending, " level="...)
+	b.pending = append(b.pending, r.Level.String()...)
+	b.pending = append(b.pending, ` msg="`...)
+	b.pending = append(b.pending, r.Message...)
+	b.pending = append(b.pending, "\"\n"...)
 }
 
-// simple reports whether a message appears in the log in quotes and otherwise unchanged.
-func simple(message string) bool {
+// isSimpleMessage reports whether a message appears in the log in quotes and otherwise unchanged.
+func isSimpleMessage(message string) bool {
 	blank := false
 	for k := range len(message) {
 		switch c := message[k]; {

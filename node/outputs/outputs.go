@@ -86,7 +86,7 @@ func syncDir(fs chunk.FS, dir string) error {
 // Keep gives a file that is about to be replaced a second name, the first free one of path.1,
 // path.2 and so on. It returns that name, "" if there is no file. The file keeps its own name
 // meanwhile.
-func Keep(path string) (kept string, err error) {
+func Keep(path string) (preserved string, err error) {
 	info, err := os.Lstat(path)
 	if errors.Is(err, os.ErrNotExist) || err == nil && info.Size() == 0 {
 		return "", nil
@@ -95,16 +95,16 @@ func Keep(path string) (kept string, err error) {
 		return "", err
 	}
 	for n := 1; ; n++ {
-		kept = fmt.Sprintf("%s.%d", path, n)
-		if _, err := os.Lstat(kept); err == nil {
+		preserved = fmt.Sprintf("%s.%d", path, n)
+		if _, err := os.Lstat(preserved); err == nil {
 			continue
 		}
-		if err = os.Link(path, kept); errors.Is(err, os.ErrExist) {
+		if err = os.Link(path, preserved); errors.Is(err, os.ErrExist) {
 			continue // another process was faster
 		}
 		if err != nil { // some file systems allow a file only one name
-			err = os.Rename(path, kept)
+			err = os.Rename(path, preserved)
 		}
-		return kept, err
+		return preserved, err
 	}
 }

@@ -13,7 +13,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func put(t *testing.T, path, text string) {
+func installPIDFile(t *testing.T, path, text string) {
 	t.Helper()
 	fixture.Write(t, path, text)
 }
@@ -35,7 +35,7 @@ func holds(t *testing.T, dir string, want map[string]string) {
 func TestAFileReplacesAnother(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "cert.pem")
-	put(t, path, "a longer one")
+	installPIDFile(t, path, "a longer one")
 	fixture.Check(t, outputs.Write(chunk.OS, path, []byte("new"), outputs.Readable))
 	holds(t, dir, map[string]string{"cert.pem": "new"})
 	if info, err := os.Stat(path); err != nil || info.Mode() != outputs.Readable {
@@ -66,12 +66,12 @@ func TestWhatIsReplacedIsKept(t *testing.T) {
 	path := filepath.Join(dir, "cert.pem")
 	keep := func(want string) {
 		t.Helper()
-		if kept, err := outputs.Keep(path); err != nil || kept != want {
-			t.Errorf("%q %v, want %q", kept, err, want)
+		if preserved, err := outputs.Keep(path); err != nil || preserved != want {
+			t.Errorf("%q %v, want %q", preserved, err, want)
 		}
 	}
 	keep("")
-	put(t, path, "")
+	installPIDFile(t, path, "")
 	keep("") // as after a power cut
 	for _, service := range []string{"one", "two"} {
 		fixture.Check(t, outputs.Write(chunk.OS, path, []byte(service), 0))
@@ -85,7 +85,7 @@ func TestAPIDFileCountsWhileItsNodeRuns(t *testing.T) {
 	self := strconv.Itoa(os.Getpid())
 	for _, left := range []string{self, self + "\n", "1", "", "\x00\x00\x00"} {
 		path := filepath.Join(t.TempDir(), "node.pid")
-		put(t, path, left)
+		installPIDFile(t, path, left)
 		if err := outputs.FreePID(path); err != nil {
 			t.Errorf("%q: %v", left, err)
 		}
@@ -112,7 +112,7 @@ func second(_ *outputs.PID, err error) error { return err }
 func TestAFileThatIsNoPIDFileStays(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "key.pem")
 	for _, text := range []string{"-----BEGIN", "12 34", strings.Repeat("1", 33), "-1"} {
-		put(t, path, text)
+		installPIDFile(t, path, text)
 		for _, err := range []error{outputs.FreePID(path), second(outputs.WritePID(path))} {
 			if !fixture.Says(err, "is no PID file") {
 				t.Errorf("%q: %v", text, err)
@@ -146,7 +146,7 @@ func TestOneOfManyStarts(t *testing.T) {
 	for _, left := range []bool{false, true} {
 		path := filepath.Join(t.TempDir(), "node.pid")
 		if left {
-			put(t, path, "1")
+			installPIDFile(t, path, "1")
 		}
 		var all sync.WaitGroup
 		got := make(chan *outputs.PID, 20)

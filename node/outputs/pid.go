@@ -25,15 +25,15 @@ const maxPID = 32
 
 // FreePID refuses a path with the PID file of a running node, or with another kind of file.
 func FreePID(path string) error {
-	f, err := claim(path)
+	f, err := lockExistingPIDFile(path)
 	if f != nil {
 		_ = f.Close() // only read
 	}
 	return err
 }
 
-// claim locks the PID file of an earlier node; nil for none.
-func claim(path string) (*os.File, error) {
+// lockExistingPIDFile locks the PID file of an earlier node; nil for none.
+func lockExistingPIDFile(path string) (*os.File, error) {
 	for {
 		f, err := os.Open(path)
 		if errors.Is(err, os.ErrNotExist) {
@@ -43,22 +43,22 @@ func claim(path string) (*os.File, error) {
 			return nil, fmt.Errorf("%w: name another file, or let this node read and replace it",
 				err)
 		}
-		text, err := pidIn(f)
+		text, err := readPID(f)
 		if err == nil && !Lock(f) {
 			err = fmt.Errorf("the node with PID %s runs and has the PID file %s: stop it first, or give this one a folder of its own", text, path)
 		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
 		}
-		if is(f, path) {
+		if isSameFile(f, path) {
 			return f, nil
 		}
 		_ = f.Close() // another node replaced or removed it meanwhile
 	}
 }
 
-// pidIn reads what a node wrote, or what a power cut left of it: nothing, or zeros.
-func pidIn(f *os.File) (string, error) {
+// readPID reads what a node wrote, or what a power cut left of it: nothing, or zeros.
+func readPID(f *os.File) (string, error) {
 	b, err := io.ReadAll(io.LimitReader(f, maxPID+1))
 	if err != nil {
 		return "", err
@@ -70,7 +70,7 @@ func pidIn(f *os.File) (string, error) {
 	return text, nil
 }
 
-func is(f *os.File, path string) bool {
+func isSameFile(f *os.File, path string) bool {
 	mine, err := f.Stat()
 	if err != nil {
 		return false
@@ -88,7 +88,7 @@ func WritePID(path string) (*PID, error) {
 	_, err = f.WriteString(strconv.Itoa(os.Getpid()))
 	if err = errors.Join(err, f.Sync()); err == nil {
 		Lock(f) // no other process knows this file
-		err = put(f.Name(), path)
+		err = installPIDFile(f.Name(), path)
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close(), os.Remove(f.Name()))
@@ -96,10 +96,10 @@ func WritePID(path string) (*PID, error) {
 	return &PID{path, f}, syncDir(chunk.OS, filepath.Dir(path))
 }
 
-// put moves a file to a path that is free, or that an ended node left.
-func put(file, path string) error {
+// installPIDFile moves a file to a path that is free, or that an ended node left.
+func installPIDFile(file, path string) error {
 	for {
-		old, err := claim(path)
+		old, err := lockExistingPIDFile(path)
 		if err != nil {
 			return err
 		}
@@ -123,7 +123,7 @@ func (p *PID) Remove() error {
 		return nil
 	}
 	var err error
-	if is(p.file, p.path) {
+	if isSameFile(p.file, p.path) {
 		err = os.Remove(p.path)
 	}
 	return errors.Join(err, p.file.Close())

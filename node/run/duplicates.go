@@ -9,9 +9,9 @@ import (
 	"concordat/node/config"
 )
 
-// duplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
+// findDuplicateKeys returns the keys that an object of a JSON configuration has twice. YAML refuses
 // them by itself.
-func duplicateKeys(file []byte) (list []config.Idle) {
+func findDuplicateKeys(file []byte) (list []config.Idle) {
 	text := textfile.Loose(file)
 	if !json.Valid(text) { // which also bounds the depth
 		return nil

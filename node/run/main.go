@@ -30,7 +30,7 @@ Flags:
 
 // Main runs one command line, and returns its exit code.
 func (p *Process) Main(args []string) int {
-	err := p.execute(args)
+	err := p.runCommandLine(args)
 	if err == nil {
 		return exitOK
 	}
@@ -42,7 +42,7 @@ func (p *Process) Main(args []string) int {
 	return code
 }
 
-func (p *Process) execute(args []string) error {
+func (p *Process) runCommandLine(args []string) error {
 	line, err := parseArgs(args)
 	switch {
 	case err != nil:
@@ -62,7 +62,7 @@ func (p *Process) execute(args []string) error {
 		return s.PrintValid(p.Stdout, p.Stderr)
 	}
 	if err := p.confineVirtual(s.Config); err != nil {
-		return p.startError(err)
+		return p.classifyStartError(err)
 	}
 	return p.Serve(context.Background(), s)
 }

@@ -34,23 +34,23 @@ func (p *Process) notifyManager(state string) error {
 	return nil
 }
 
-// permanent gives an error an exit code of its own if every start would meet it again. A manager
-// then leaves the node stopped. Elsewhere the exit code stays 1, as scripts know it.
-func (p *Process) permanent(err error) error {
+// markPermanent gives an error an exit code of its own if every start would meet it again. A
+// manager then leaves the node stopped. Elsewhere the exit code stays 1, as scripts know it.
+func (p *Process) markPermanent(err error) error {
 	if p.Getenv(managerSocket) == "" {
 		return err
 	}
 	return &ExitError{exitPermanent, err}
 }
 
-// startError judges an error of node.Start.
-func (p *Process) startError(err error) error {
+// classifyStartError judges an error of node.Start.
+func (p *Process) classifyStartError(err error) error {
 	_, held := errors.AsType[*node.HeldError](err)
 	_, outside := errors.AsType[*config.OutsideError](err)
 	op, _ := errors.AsType[*net.OpError](err)
 	forbidden := op != nil && op.Op == "listen" && errors.Is(op, os.ErrPermission)
 	if held || outside || forbidden || errors.Is(err, endpoints.ErrUnknownAddress) {
-		return p.permanent(err)
+		return p.markPermanent(err)
 	}
 	return err
 }

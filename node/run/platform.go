@@ -50,13 +50,13 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 			Dir: path(o.Directory), Tries: tries, Patience: throttleTimeout,
 			Now: time.Now, Log: log,
 		},
-		Devices: p.devices(), Random: rand.Reader, Log: log, Getenv: os.Getenv,
+		Devices: p.platformDevices(), Random: rand.Reader, Log: log, Getenv: os.Getenv,
 	})
 	if err != nil {
 		return nil, err
 	}
 	if device.UnderEGo() {
-		endStuck(log)
+		exitOnStuckScript(log)
 		clock.CacheReadings()
 		limitThreads()
 	} else if err := image.WatchWrites(); err != nil {
@@ -65,7 +65,7 @@ func (p *Process) openPlatform(ctx context.Context, c *config.Node,
 	return machine, nil
 }
 
-func (p *Process) devices() platform.Devices {
+func (p *Process) platformDevices() platform.Devices {
 	if p.Devices != nil {
 		return *p.Devices
 	}
@@ -78,7 +78,7 @@ func (p *Process) confineVirtual(c *config.Node) error {
 	if platform.Kind(c.Attestation.Platform) != platform.Virtual {
 		return nil // node.Start checks the paths of all other platforms
 	}
-	machine := platform.Options{Devices: p.devices()}
+	machine := platform.Options{Devices: p.platformDevices()}
 	if kind, err := machine.Find(); err != nil || kind == platform.Virtual {
 		return nil
 	}
@@ -89,12 +89,13 @@ func (p *Process) confineVirtual(c *config.Node) error {
 // harmless script from running for more than a second.
 const stuckGrace = 30 * time.Second
 
-// endStuck ends an enclave's node if one of its scripts cannot be stopped. Such a script keeps a
-// thread for ever. If its loops cannot be interrupted, it also blocks the garbage collector, which
-// stops all other threads. A node that has ended is replaced, but one that hangs is not.
-func endStuck(log *slog.Logger) {
+// exitOnStuckScript ends an enclave's node if one of its scripts cannot be stopped. Such a script
+// keeps a thread for ever. If its loops cannot be interrupted, it also blocks the garbage
+// collector, which stops all other threads. A node that has ended is replaced, but one that hangs
+// is not.
+func exitOnStuckScript(log *slog.Logger) {
 	info, _ := debug.ReadBuildInfo()
-	if !makesWay(info) {
+	if !loopsPreemptible(info) {
 		log.Warn("this enclave was built without GOEXPERIMENT=preemptibleloops: a long built-in function of a script can block it; build it with `make enclave`")
 	}
 	runtime.WhenStuck(stuckGrace, func() {
@@ -103,21 +104,21 @@ func endStuck(log *slog.Logger) {
 	})
 }
 
-// makesWay reports whether the loops of a program can be interrupted without signals, which an
-// enclave does not get.
-func makesWay(info *debug.BuildInfo) bool {
+// loopsPreemptible reports whether the loops of a program can be interrupted without signals, which
+// an enclave does not get.
+func loopsPreemptible(info *debug.BuildInfo) bool {
 	return info != nil && slices.ContainsFunc(info.Settings, func(s debug.BuildSetting) bool {
 		return s.Key == "GOEXPERIMENT" && slices.Contains(strings.Split(s.Value, ","),
 			"preemptibleloops")
 	})
 }
 
-// closeMemory keeps the memory of a machine that is closed to its host off the disks, which the
-// host can read. It is an error and not a warning, because the operator, against whom it protects,
-// reads the log. The kernel cannot write an enclave's memory anywhere, and the virtual platform is
-// for debugging.
-func (p *Process) closeMemory(of platform.Kind) error {
-	if of != platform.SNP && of != platform.TDX {
+// keepMemoryOffDisk keeps the memory of a machine that is closed to its host off the disks, which
+// the host can read. It is an error and not a warning, because the operator, against whom it
+// protects, reads the log. The kernel cannot write an enclave's memory anywhere, and the virtual
+// platform is for debugging.
+func (p *Process) keepMemoryOffDisk(kind platform.Kind) error {
+	if kind != platform.SNP && kind != platform.TDX {
 		return nil
 	}
 	files := p.Kernel

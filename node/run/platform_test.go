@@ -7,16 +7,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-func TestLoopsThatMakeWay(t *testing.T) {
+func TestLoopsPreemptible(t *testing.T) {
 	for value, want := range map[string]bool{
 		"preemptibleloops": true, "synctest,preemptibleloops": true,
 		"nopreemptibleloops": false, "": false,
 	} {
-		fixture.Equal(t, makesWay(&debug.BuildInfo{Settings: []debug.BuildSetting{{
+		fixture.Equal(t, loopsPreemptible(&debug.BuildInfo{Settings: []debug.BuildSetting{{
 			Key: "-tags", Value: "ego",
 		}, {Key: "GOEXPERIMENT", Value: value}}}), want, value)
 	}
-	if makesWay(nil) {
+	if loopsPreemptible(nil) {
 		t.Error("a program that tells nothing of its build")
 	}
 }

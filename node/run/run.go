@@ -74,7 +74,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 	if err != nil {
 		return err
 	}
-	if err := p.closeMemory(machine.Kind); err != nil {
+	if err := p.keepMemoryOffDisk(machine.Kind); err != nil {
 		return err
 	}
 	if machine.Kind != platform.Virtual {
@@ -92,7 +92,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 		Version: Version, App: p.App, Observe: p.Observe, ReadDisk: p.readDisk,
 	})
 	if err != nil {
-		return p.startError(err)
+		return p.classifyStartError(err)
 	}
 	log.Info("node started", "node_id", n.ID())
 	if err := p.notifyManager("READY=1"); err != nil {
@@ -104,7 +104,7 @@ func (p *Process) runNode(ctx context.Context, c *config.Node, log *slog.Logger)
 		defer stop()
 		go watchPIDFile(ctx, c.Output.PID, stop)
 	}
-	cause := waitForEnd(ctx, n, signals, c.IgnoreFirstTerm, log)
+	cause := waitForShutdown(ctx, n, signals, c.IgnoreFirstTerm, log)
 	log.Info("node stopping")
 	return errors.Join(cause, p.notifyManager("STOPPING=1"), n.Stop())
 }
@@ -119,7 +119,7 @@ func EndSignals() []os.Signal {
 	return end
 }
 
-func waitForEnd(ctx context.Context, n *node.Node, signals <-chan os.Signal, ignoreFirst bool,
+func waitForShutdown(ctx context.Context, n *node.Node, signals <-chan os.Signal, ignoreFirst bool,
 	log *slog.Logger) error {
 	for {
 		select {

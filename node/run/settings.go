@@ -96,13 +96,13 @@ func (p *Process) readConfig(name string,
 	if _, unread := errors.AsType[*fs.PathError](err); unread { // the file may yet appear
 		return nil, nil, err
 	} else if err != nil {
-		return nil, nil, p.permanent(err)
+		return nil, nil, p.markPermanent(err)
 	}
 	c, idle, err := config.Read(text, config.Environment(os.Environ()), overrides)
 	if err != nil {
-		return nil, nil, p.permanent(fmt.Errorf("%s: %w", name, err))
+		return nil, nil, p.markPermanent(fmt.Errorf("%s: %w", name, err))
 	}
-	return c, append(idle, duplicateKeys(text)...), nil
+	return c, append(idle, findDuplicateKeys(text)...), nil
 }
 
 // PrintValid prints the result of --check. Warnings go to standard error, so that they do not

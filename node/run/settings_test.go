@@ -17,7 +17,7 @@ func TestAHugeConfigurationIsRefused(t *testing.T) {
 
 func TestDuplicateKeys(t *testing.T) {
 	var keys []string
-	for _, i := range duplicateKeys([]byte(`{"a":{"b":1,"c":[{"b":1e999},{"b":2}],"b":[]},"a":0}`)) {
+	for _, i := range findDuplicateKeys([]byte(`{"a":{"b":1,"c":[{"b":1e999},{"b":2}],"b":[]},"a":0}`)) {
 		keys = append(keys, i.Key)
 	}
 	fixture.Alike(t, keys, []string{"the first a.b", "the first a"})
@@ -26,6 +26,7 @@ func TestDuplicateKeys(t *testing.T) {
 func TestAForbiddenPortIsPermanent(t *testing.T) {
 	p := &Process{Getenv: func(string) string { return "manager" }}
 	for errno, want := range map[error]int{syscall.EACCES: exitPermanent, syscall.EADDRINUSE: 1} {
-		fixture.Equal(t, exitCode(p.startError(&net.OpError{Op: "listen", Err: errno})), want)
+		fixture.Equal(t, exitCode(p.classifyStartError(&net.OpError{Op: "listen", Err: errno})),
+			want)
 	}
 }

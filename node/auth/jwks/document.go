@@ -10,11 +10,11 @@ import (
 	"concordat/ledger/base/jsondoc"
 )
 
-// wellKnown is the path of an issuer's OpenID document (OpenID Connect Discovery 1.0, 4).
-const wellKnown = "/.well-known/openid-configuration"
+// discoveryPath is the path of an issuer's OpenID document (OpenID Connect Discovery 1.0, 4).
+const discoveryPath = "/.well-known/openid-configuration"
 
-// document has the members of an OpenID document that are used here.
-type document struct {
+// discoveryDocument has the members of an OpenID document that are used here.
+type discoveryDocument struct {
 	JWKS *url.URL
 	// Issuer is the value of "iss" in the issuer's tokens; "" if absent.
 	Issuer string
@@ -23,24 +23,24 @@ type document struct {
 // documentURL returns the URL of an issuer's OpenID document. Members wrote the issuer's name, and
 // the constitution in force may not have checked it.
 func documentURL(issuer string) (*url.URL, error) {
-	u, err := fetchable(issuer)
+	u, err := parseHTTPSURL(issuer)
 	if err == nil && u.RawQuery != "" {
 		err = errors.New("is a URL with a query")
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the issuer %w: set another one with set_jwt_issuer", err)
 	}
-	return fetchable(strings.TrimSuffix(u.String(), "/") + wellKnown)
+	return parseHTTPSURL(strings.TrimSuffix(u.String(), "/") + discoveryPath)
 }
 
-// fetchable parses a URL from which keys may be fetched.
-func fetchable(raw string) (*url.URL, error) {
+// parseHTTPSURL parses a URL from which keys may be fetched.
+func parseHTTPSURL(raw string) (*url.URL, error) {
 	u, err := url.Parse(raw)
 	switch {
 	case err != nil:
 		return nil, errors.New("is no URL")
 	case u.Scheme != "https":
-		return nil, fmt.Errorf("is not an https URL but %q", short(u.Scheme))
+		return nil, fmt.Errorf("is not an https URL but %q", truncateForLog(u.Scheme))
 	case u.Hostname() == "":
 		return nil, errors.New("is a URL without a host")
 	case u.User != nil:
@@ -52,7 +52,7 @@ func fetchable(raw string) (*url.URL, error) {
 }
 
 // parseDocument reads an OpenID document. Members other than the two are ignored.
-func parseDocument(body []byte) (*document, error) {
+func parseDocument(body []byte) (*discoveryDocument, error) {
 	v, err := jsondoc.Parse(body)
 	switch {
 	case err != nil:
@@ -60,12 +60,12 @@ func parseDocument(body []byte) (*document, error) {
 	case v.Kind() != jsondoc.Object:
 		return nil, errors.New("is not a JSON object")
 	}
-	var d document
+	var d discoveryDocument
 	raw, ok := v.Get("jwks_uri").Str()
 	if !ok {
 		return nil, errors.New(`has no "jwks_uri" that is a text`)
 	}
-	if d.JWKS, err = fetchable(raw); err != nil {
+	if d.JWKS, err = parseHTTPSURL(raw); err != nil {
 		return nil, fmt.Errorf(`has a "jwks_uri" that %w`, err)
 	}
 	if issuer := v.Get("issuer"); !issuer.IsNull() {
@@ -97,26 +97,28 @@ func sameIssuer(named, published string) bool {
 	tenant, version, _ := strings.Cut(strings.TrimPrefix(named, root), "/")
 	id, same, _ := strings.Cut(strings.TrimPrefix(published, root), "/")
 	return strings.HasPrefix(published, root) && version == same &&
-		(id == jwtkeys.AnyTenant || !isID(tenant))
+		(id == jwtkeys.AnyTenant || !isTenantID(tenant))
 }
 
-// isID reports whether a tenant is named by its id, a UUID.
-func isID(tenant string) bool { return len(tenant) == 36 && strings.Count(tenant, "-") == 4 }
+// isTenantID reports whether a tenant is named by its id, a UUID.
+func isTenantID(tenant string) bool { return len(tenant) == 36 && strings.Count(tenant, "-") == 4 }
 
-// place returns a URL for logs and reasons, without its query, which may hold secrets.
-func place(u *url.URL) string { return short(u.Scheme + "://" + u.Host + u.EscapedPath()) }
+// redactURL returns a URL for logs and reasons, without its query, which may hold secrets.
+func redactURL(u *url.URL) string {
+	return truncateForLog(u.Scheme + "://" + u.Host + u.EscapedPath())
+}
 
 // Bounds on outside text that is repeated in logs and reasons, in bytes.
 const (
-	maxShown  = 200
-	maxReason = 1000
+	maxLoggedText = 200
+	maxReason     = 1000
 )
 
-func short(s string) string { return cut(s, maxShown) }
+func truncateForLog(s string) string { return truncate(s, maxLoggedText) }
 
-func cut(s string, most int) string {
-	if len(s) > most {
-		s = s[:most] + "…"
+func truncate(s string, limit int) string {
+	if len(s) > limit {
+		s = s[:limit] + "…"
 	}
 	return strings.ToValidUTF8(s, "")
 }

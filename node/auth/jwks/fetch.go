@@ -47,48 +47,48 @@ func (f Fetcher) Fetch(ctx context.Context, i Issuer) ([]byte, error) {
 	if timeout == 0 {
 		timeout = DefaultTimeout
 	}
-	late := fmt.Errorf("the issuer took longer than %s to answer", timeout)
-	ctx, cancel := context.WithTimeoutCause(ctx, timeout, late)
+	errTimeout := fmt.Errorf("the issuer took longer than %s to answer", timeout)
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, errTimeout)
 	defer cancel()
-	client, err := f.client(i)
+	client, err := f.newHTTPClient(i)
 	if err != nil {
 		return nil, err
 	}
-	jwks, err := fetch(ctx, client, i)
+	jwks, err := fetchKeySet(ctx, client, i)
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		return nil, cause // the error of a broken connection says nothing
 	}
 	return jwks, err
 }
 
-func fetch(ctx context.Context, client *http.Client, i Issuer) ([]byte, error) {
+func fetchKeySet(ctx context.Context, client *http.Client, i Issuer) ([]byte, error) {
 	at, err := documentURL(i.URL)
 	if err != nil {
 		return nil, err
 	}
-	body, err := get(ctx, client, at, i.Bundle)
+	body, err := fetchBody(ctx, client, at, i.Bundle)
 	if err != nil {
 		return nil, err
 	}
 	d, err := parseDocument(body)
 	if err != nil {
-		return nil, fmt.Errorf("the document at %s %w", place(at), err)
+		return nil, fmt.Errorf("the document at %s %w", redactURL(at), err)
 	}
 	if d.Issuer != "" && !sameIssuer(i.URL, d.Issuer) {
-		return nil, fmt.Errorf("the document at %s is that of another issuer, %q: name that one with set_jwt_issuer if you trust it", place(at), short(d.Issuer))
+		return nil, fmt.Errorf("the document at %s is that of another issuer, %q: name that one with set_jwt_issuer if you trust it", redactURL(at), truncateForLog(d.Issuer))
 	}
-	jwks, err := get(ctx, client, d.JWKS, i.Bundle)
+	jwks, err := fetchBody(ctx, client, d.JWKS, i.Bundle)
 	if err != nil || d.Issuer == "" {
 		return jwks, err
 	}
 	if jwks, err = jwtkeys.WithIssuer(jwks, d.Issuer); err != nil {
-		return nil, fmt.Errorf("the key set at %s %w", place(d.JWKS), err)
+		return nil, fmt.Errorf("the key set at %s %w", redactURL(d.JWKS), err)
 	}
 	return jwks, nil
 }
 
-// client trusts the bundle alone. It uses each connection once: refreshes are rare.
-func (f Fetcher) client(i Issuer) (*http.Client, error) {
+// newHTTPClient trusts the bundle alone. It uses each connection once: refreshes are rare.
+func (f Fetcher) newHTTPClient(i Issuer) (*http.Client, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM([]byte(i.PEM)) {
 		return nil, fmt.Errorf("the CA bundle %q holds no certificate: set it with set_ca_cert_bundle", i.Bundle)
@@ -110,39 +110,41 @@ func (f Fetcher) client(i Issuer) (*http.Client, error) {
 	}, nil
 }
 
-// get returns the body of a 200.
-func get(ctx context.Context, client *http.Client, at *url.URL, bundle string) ([]byte, error) {
+// fetchBody returns the body of a 200.
+func fetchBody(ctx context.Context, client *http.Client, at *url.URL,
+	bundle string) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, http.MethodGet, at.String(), nil)
 	if err != nil {
-		return nil, fmt.Errorf("asking %s: %w", place(at), err)
+		return nil, fmt.Errorf("asking %s: %w", redactURL(at), err)
 	}
 	req.Header.Set("Accept", "application/json")
 	resp, err := client.Do(req)
 	if err != nil {
-		return nil, asking(at, bundle, err)
+		return nil, describeRequestError(at, bundle, err)
 	}
 	defer func() { _ = resp.Body.Close() }() // the rest of the body is not needed
 	switch {
 	case resp.StatusCode >= 300 && resp.StatusCode < 400:
-		return nil, fmt.Errorf("%s answered %d, and redirections are not followed: the document or the issuer must name the final place", place(at), resp.StatusCode)
+		return nil, fmt.Errorf("%s answered %d, and redirections are not followed: the document or the issuer must name the final place", redactURL(at), resp.StatusCode)
 	case resp.StatusCode != http.StatusOK:
-		return nil, fmt.Errorf("%s answered %d instead of 200", place(at), resp.StatusCode)
+		return nil, fmt.Errorf("%s answered %d instead of 200", redactURL(at), resp.StatusCode)
 	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, MaxBody+1))
 	if err != nil {
-		return nil, fmt.Errorf("reading the answer of %s: %w", place(at), err)
+		return nil, fmt.Errorf("reading the answer of %s: %w", redactURL(at), err)
 	}
 	if len(body) > MaxBody {
-		return nil, fmt.Errorf("the answer of %s is over the limit of %d bytes", place(at), MaxBody)
+		return nil, fmt.Errorf("the answer of %s is over the limit of %d bytes", redactURL(at),
+			MaxBody)
 	}
 	if body, err = textfile.Text(body); err != nil { // a served file may have a byte-order mark
-		return nil, fmt.Errorf("the answer of %s: %w", place(at), err)
+		return nil, fmt.Errorf("the answer of %s: %w", redactURL(at), err)
 	}
 	return body, nil
 }
 
-// asking returns the reason why there is no answer.
-func asking(at *url.URL, bundle string, err error) error {
+// describeRequestError returns the reason why there is no answer.
+func describeRequestError(at *url.URL, bundle string, err error) error {
 	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // the rest repeats the URL, with its query
 	}
@@ -153,5 +155,5 @@ func asking(at *url.URL, bundle string, err error) error {
 	if untrusted, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("the certificate of %s is not valid under the CA bundle %q: %w (set_ca_cert_bundle changes the bundle)", at.Host, bundle, untrusted.Err)
 	}
-	return fmt.Errorf("asking %s: %w", place(at), err)
+	return fmt.Errorf("asking %s: %w", redactURL(at), err)
 }

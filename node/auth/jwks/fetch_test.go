@@ -18,16 +18,16 @@ func TestKeysFollowTheIssuer(t *testing.T) {
 	a, b, c := key("a", ""), key("b", `,"issuer":"`+url+`/sub"`), key("c", "")
 	w.issuer.publish(a, b)
 	// the issuer in the key wins over the one in the document
-	w.has("a=" + url + " b=" + url + "/sub")
+	w.expectKeys("a=" + url + " b=" + url + "/sub")
 
 	was := w.ledger.seqno()
-	w.has("a=" + url + " b=" + url + "/sub")
+	w.expectKeys("a=" + url + " b=" + url + "/sub")
 	if w.ledger.seqno() != was {
 		t.Error("keys that did not change were written again")
 	}
 
 	w.issuer.publish(b, c) // rotated: a is gone
-	w.has("b=" + url + "/sub c=" + url)
+	w.expectKeys("b=" + url + "/sub c=" + url)
 	fixture.Equal(t, w.r.Metrics(), Metrics{Attempts: 3, Successes: 3}, "metrics")
 	fixture.Equal(t, strings.Count(w.log.String(), "changed"), 2, "changes are logged", w.log)
 }
@@ -36,13 +36,13 @@ func TestADocumentWithoutAnIssuerBindsNothing(t *testing.T) {
 	w := newWorld(t)
 	w.issuer.describe(`{"jwks_uri":"` + w.issuer.URL + `/keys"}`)
 	w.issuer.publish(key("a", ""))
-	w.has("a=")
+	w.expectKeys("a=")
 }
 
 func TestTheFirstOfTwoKeysWithOneKid(t *testing.T) {
 	w := newWorld(t)
 	w.issuer.publish(key("a", ""), key("a", `,"issuer":"`+w.issuer.URL+`/second"`))
-	w.has("a=" + w.issuer.URL)
+	w.expectKeys("a=" + w.issuer.URL)
 }
 
 // Some issuers serve files that an editor began with a byte-order mark.
@@ -50,7 +50,7 @@ func TestKeysOfAnEditor(t *testing.T) {
 	w := newWorld(t)
 	w.issuer.describe("\xef\xbb\xbf" + `{"jwks_uri":"` + w.issuer.URL + `/keys"}`)
 	w.issuer.keys.Store(text("\xef\xbb\xbf" + set(key("a", ""))))
-	w.has("a=")
+	w.expectKeys("a=")
 }
 
 // After any failure the issuer's keys stay unchanged, and the reason says what to check.
@@ -104,19 +104,19 @@ func TestFailuresKeepTheKeys(t *testing.T) {
 			w.issuer.describe(`{"issuer":"` + w.issuer.URL + "/" + strings.Repeat("x", 100_000) +
 				`","jwks_uri":"` + w.issuer.URL + `/keys"}`)
 		}, []string{"is that of another issuer"}},
-		"a huge document": {func(w *world) { w.issuer.document.Store(handler(endless)) }, []string{"over the limit of 1048576 bytes"}},
-		"huge keys":       {func(w *world) { w.issuer.keys.Store(handler(endless)) }, []string{"/keys is over the limit of 1048576 bytes"}},
+		"a huge document": {func(w *world) { w.issuer.document.Store(handler(endlessBody)) }, []string{"over the limit of 1048576 bytes"}},
+		"huge keys":       {func(w *world) { w.issuer.keys.Store(handler(endlessBody)) }, []string{"/keys is over the limit of 1048576 bytes"}},
 		"a huge header":   {func(w *world) { w.issuer.document.Store(handler(longHeader)) }, []string{"header"}},
 		"a slow body": {func(w *world) {
 			w.r.cfg.Fetch = Fetcher{Timeout: 100 * time.Millisecond}.Fetch
-			w.issuer.keys.Store(handler(stalls))
+			w.issuer.keys.Store(handler(stallingBody))
 		}, []string{"took longer than 100ms"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			w := holding(t)
+			w := newWorldWithKey(t)
 			c.spoil(w)
-			w.fails(c.words...)
+			w.expectFailure(c.words...)
 			fixture.Equal(t, w.ledger.kids(w.issuer.URL), "a="+w.issuer.URL, "keys")
 		})
 	}
@@ -125,12 +125,12 @@ func TestFailuresKeepTheKeys(t *testing.T) {
 // Keys of unusable kinds are skipped beside good ones, and the log names them once. Keys that the
 // issuer withdrew are still removed.
 func TestKeysOfOtherKinds(t *testing.T) {
-	w := holding(t)
+	w := newWorldWithKey(t)
 	okp := `{"kty":"OKP","kid":"ed","crv":"Ed25519","use":"sig","alg":"EdDSA","x":"SAdaWX5yGhVuLgeZ3lzAxTJNxufq8c3UYlCGjsUyFd0"}`
 	w.issuer.publish(okp, key("b", `,"use":"sig"`), key("c", `,"use":"enc"`),
 		key("d", `,"key_ops":["deriveKey"]`))
-	w.has("b=" + w.issuer.URL)
-	w.has("b=" + w.issuer.URL)
+	w.expectKeys("b=" + w.issuer.URL)
+	w.expectKeys("b=" + w.issuer.URL)
 	for _, kid := range []string{"ed", "c", "d"} {
 		if n := strings.Count(w.log.String(), `kid \"`+kid+`\"`); n != 1 {
 			t.Errorf("%s is named %d times:\n%s", kid, n, w.log)
@@ -176,7 +176,7 @@ func toKeys(w http.ResponseWriter, r *http.Request) {
 	http.Redirect(w, r, "/keys", http.StatusFound)
 }
 
-func endless(w http.ResponseWriter, _ *http.Request) {
+func endlessBody(w http.ResponseWriter, _ *http.Request) {
 	for junk := strings.Repeat(" ", 64<<10); ; {
 		if _, err := io.WriteString(w, junk); err != nil {
 			return
@@ -188,8 +188,8 @@ func longHeader(w http.ResponseWriter, _ *http.Request) {
 	w.Header().Set("X-Long", strings.Repeat("x", 2*maxHeader))
 }
 
-// stalls sends a beginning, and then nothing until the client disconnects.
-func stalls(w http.ResponseWriter, r *http.Request) {
+// stallingBody sends a beginning, and then nothing until the client disconnects.
+func stallingBody(w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, `{"keys":[`)
 	w.(http.Flusher).Flush()
 	<-r.Context().Done()
@@ -201,9 +201,9 @@ func TestBodiesAtTheLimit(t *testing.T) {
 	w.issuer.describe(`{"jwks_uri":"` + w.issuer.URL + `/keys"}`)
 	s := set(key("a", ""))
 	w.issuer.keys.Store(text(s + strings.Repeat(" ", MaxBody-len(s))))
-	w.has("a=")
+	w.expectKeys("a=")
 	w.issuer.keys.Store(text(s + strings.Repeat(" ", MaxBody-len(s)+1)))
-	w.fails("over the limit")
+	w.expectFailure("over the limit")
 }
 
 func TestDocumentURLs(t *testing.T) {
@@ -236,9 +236,9 @@ func TestReasonsAreShortAndWithoutQueries(t *testing.T) {
 	w := newWorld(t)
 	w.issuer.describe(`{"jwks_uri":"` + w.issuer.URL + `/` + strings.Repeat("long", 1000) +
 		`?secret=hunter2"}`)
-	w.fails("answered 404")
+	w.expectFailure("answered 404")
 	w.issuer.describe(fmt.Sprintf(`{"jwks_uri":%q}`, "https://127.0.0.1:1/?secret=hunter2"))
-	w.fails("refused")
+	w.expectFailure("refused")
 	if s, _ := w.r.Status(w.issuer.URL); len(s.Reason) > maxReason+10 ||
 		strings.Contains(w.log.String()+s.Reason, "hunter2") || len(w.log.String()) > 2000 {
 		t.Errorf("reason %q, log %s", s.Reason, w.log)
@@ -258,8 +258,9 @@ func FuzzDocument(f *testing.F) {
 		if d.JWKS.Scheme != "https" || d.JWKS.Hostname() == "" || d.JWKS.User != nil {
 			t.Fatalf("accepted %s", d.JWKS)
 		}
-		if again, err := fetchable(d.JWKS.String()); err != nil || again.Host != d.JWKS.Host {
-			t.Fatalf("%s is read back as %v, %v", d.JWKS, again, err)
+		if recovered, err := parseHTTPSURL(d.JWKS.String()); err != nil ||
+			recovered.Host != d.JWKS.Host {
+			t.Fatalf("%s is read back as %v, %v", d.JWKS, recovered, err)
 		}
 	})
 }

@@ -25,15 +25,15 @@ type Config struct {
 
 // Refresher keeps the keys of issuers up to date while this node is the primary.
 type Refresher struct {
-	cfg   Config
-	wake  chan struct{}
-	early chan struct{} // some issuer is wanted early
+	cfg       Config
+	wake      chan struct{}
+	earlyWake chan struct{} // some issuer is wanted early
 
 	mu struct {
 		sync.Mutex
-		metrics Metrics
-		status  map[string]Status // by issuer
-		early   map[string]*early // by issuer
+		metrics   Metrics
+		status    map[string]Status        // by issuer
+		earlyWake map[string]*earlyRefresh // by issuer
 	}
 }
 
@@ -49,7 +49,7 @@ func New(c Config) *Refresher {
 	if c.Fetch == nil {
 		c.Fetch = Fetcher{Now: c.Now}.Fetch
 	}
-	r := &Refresher{cfg: c, wake: make(chan struct{}, 1), early: make(chan struct{}, 1)}
+	r := &Refresher{cfg: c, wake: make(chan struct{}, 1), earlyWake: make(chan struct{}, 1)}
 	r.mu.status = map[string]Status{}
 	return r
 }
@@ -69,20 +69,20 @@ func (r *Refresher) Run(ctx context.Context, l Ledger) {
 	defer timer.Stop()
 	for {
 		if l.CanReplicate() {
-			r.round(ctx, l)
+			r.refreshAll(ctx, l)
 		} else {
-			r.look(l)
+			r.loadIssuers(l)
 		}
 		timer.Reset(r.cfg.Interval)
-		if !r.wait(ctx, l, timer.C) {
+		if !r.awaitNextRound(ctx, l, timer.C) {
 			return
 		}
 	}
 }
 
-// wait returns when a round is due, and false when ctx ended. Tokens that want keys early do not
-// delay the round.
-func (r *Refresher) wait(ctx context.Context, l Ledger, due <-chan time.Time) bool {
+// awaitNextRound returns when a round is due, and false when ctx ended. Tokens that want keys early
+// do not delay the round.
+func (r *Refresher) awaitNextRound(ctx context.Context, l Ledger, due <-chan time.Time) bool {
 	for {
 		select {
 		case <-ctx.Done():
@@ -91,35 +91,37 @@ func (r *Refresher) wait(ctx context.Context, l Ledger, due <-chan time.Time) bo
 			return true
 		case <-due:
 			return true
-		case <-r.early:
-			r.soon(ctx, l)
+		case <-r.earlyWake:
+			r.refreshPending(ctx, l)
 		}
 	}
 }
 
-func (r *Refresher) look(l Ledger) []source {
+func (r *Refresher) loadIssuers(l Ledger) []issuerSnapshot {
 	tx := l.Begin()
-	list, err := sources(tx)
+	list, err := readAutoRefreshIssuers(tx)
 	tx.Release()
 	if err != nil {
 		r.cfg.Log.Warn("the issuers of tokens cannot be read: their keys are not refreshed",
 			"err", err)
 		return nil
 	}
-	r.keep(list)
+	r.retainIssuers(list)
 	return list
 }
 
-// round asks every issuer once.
-func (r *Refresher) round(ctx context.Context, l Ledger) { r.ask(ctx, l, r.look(l)) }
+// refreshAll asks every issuer once.
+func (r *Refresher) refreshAll(ctx context.Context, l Ledger) {
+	r.refreshIssuers(ctx, l, r.loadIssuers(l))
+}
 
-// ask asks issuers, and ends early when this node is no longer the primary.
-func (r *Refresher) ask(ctx context.Context, l Ledger, list []source) {
+// refreshIssuers asks issuers, and ends early when this node is no longer the primary.
+func (r *Refresher) refreshIssuers(ctx context.Context, l Ledger, list []issuerSnapshot) {
 	if len(list) == 0 {
 		return
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
-	var watch, asking sync.WaitGroup
+	var watch, fetches sync.WaitGroup
 	watch.Go(func() {
 		if l.Deposed(ctx) == nil {
 			cancel(errDeposed)
@@ -131,43 +133,45 @@ func (r *Refresher) ask(ctx context.Context, l Ledger, list []source) {
 		if ctx.Err() != nil {
 			break
 		}
-		asking.Go(func() {
+		fetches.Go(func() {
 			defer func() { <-slots }()
-			r.refresh(ctx, l, s)
+			r.refreshIssuer(ctx, l, s)
 		})
 	}
-	asking.Wait()
+	fetches.Wait()
 	cancel(nil)
 	watch.Wait()
 }
 
-func (r *Refresher) refresh(ctx context.Context, l Ledger, s source) {
-	r.begin(s.URL)
+func (r *Refresher) refreshIssuer(ctx context.Context, l Ledger, s issuerSnapshot) {
+	r.recordAttempt(s.URL)
 	var id ledger.TxID
 	jwks, err := r.cfg.Fetch(ctx, s.Issuer)
 	if err == nil {
-		var passed []string
-		jwks, passed, err = jwtkeys.Usable(jwks)
-		r.passOver(s.URL, passed)
+		var skipped []string
+		jwks, skipped, err = jwtkeys.Usable(jwks)
+		r.logSkippedKeys(s.URL, skipped)
 	}
 	if err == nil {
-		id, err = s.store(ctx, l, jwks)
+		id, err = s.storeKeys(ctx, l, jwks)
 	}
 	if cause := context.Cause(ctx); err != nil && cause != nil {
 		err = cause
 	}
-	again := r.end(s.URL, err)
+	recovered := r.recordResult(s.URL, err)
 	switch {
 	case errors.Is(err, errDeposed), errors.Is(err, errChanged), ctx.Err() != nil && err != nil:
-		r.cfg.Log.Info("a refresh of token keys was interrupted", "issuer", short(s.URL),
-			"reason", reason(err))
+		r.cfg.Log.Info("a refresh of token keys was interrupted", "issuer", truncateForLog(s.URL),
+			"reason", errorText(err))
 	case err != nil:
-		r.cfg.Log.Warn("the token keys of an issuer were not refreshed", "issuer", short(s.URL),
-			"reason", reason(err))
+		r.cfg.Log.Warn("the token keys of an issuer were not refreshed", "issuer",
+			truncateForLog(s.URL),
+			"reason", errorText(err))
 	case id != ledger.TxID{}:
 		r.cfg.Log.Info("the token keys of an issuer changed",
-			"issuer", short(s.URL), "tx", id.String())
-	case again:
-		r.cfg.Log.Info("the token keys of an issuer can be refreshed again", "issuer", short(s.URL))
+			"issuer", truncateForLog(s.URL), "tx", id.String())
+	case recovered:
+		r.cfg.Log.Info("the token keys of an issuer can be refreshed again", "issuer",
+			truncateForLog(s.URL))
 	}
 }

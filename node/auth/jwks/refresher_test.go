@@ -55,7 +55,7 @@ func TestDecisionsWhileKeysAreFetched(t *testing.T) {
 
 // TestARemovedIssuerIsForgotten: the round that its removal starts drops its status.
 func TestARemovedIssuerIsForgotten(t *testing.T) {
-	w := holding(t)
+	w := newWorldWithKey(t)
 	w.ledger.setIssuer(w.issuer.URL, false)
 	w.round()
 	if s, ok := w.r.Status(w.issuer.URL); ok {
@@ -66,7 +66,7 @@ func TestARemovedIssuerIsForgotten(t *testing.T) {
 
 // A running fetch is cancelled, waiting ones do not begin, and nothing is written.
 func TestARoundEndsWithTheLeadership(t *testing.T) {
-	for _, again := range []bool{false, true} {
+	for _, recovered := range []bool{false, true} {
 		w := newWorld(t)
 		for i := range 2 * maxParallel {
 			w.ledger.setIssuer(fmt.Sprintf("https://issuer%d.example", i), true)
@@ -83,7 +83,7 @@ func TestARoundEndsWithTheLeadership(t *testing.T) {
 		for range maxParallel {
 			<-asked
 		}
-		w.ledger.depose(again)
+		w.ledger.depose(recovered)
 		<-done
 		// the next one may have just begun
 		if m := w.r.Metrics(); m.Attempts != m.Failures || m.Attempts < maxParallel ||
@@ -100,8 +100,8 @@ func TestARoundEndsWithTheLeadership(t *testing.T) {
 	}
 }
 
-// TestABackupAsksNobody: it begins to ask when it is elected and woken.
-func TestABackupAsksNobody(t *testing.T) {
+// TestABackupFetchesNothing: it begins to ask when it is elected and woken.
+func TestABackupFetchesNothing(t *testing.T) {
 	w := newWorld(t)
 	asked := make(chan string, 10)
 	w.r = w.refresher(func(_ context.Context, i Issuer) ([]byte, error) {
@@ -125,7 +125,7 @@ func TestABackupAsksNobody(t *testing.T) {
 }
 
 // A round runs at once, when woken, and after the interval.
-func TestRunComesBack(t *testing.T) {
+func TestRunRepeatsRounds(t *testing.T) {
 	w := newWorld(t)
 	asked := make(chan struct{})
 	fetch := func(ctx context.Context, _ Issuer) ([]byte, error) {
@@ -179,17 +179,17 @@ func TestIssuersThatShareAKid(t *testing.T) {
 }
 
 // After a success the reason is gone, its time is set, and the log says so.
-func TestAFailureIsOver(t *testing.T) {
-	w := holding(t)
+func TestSuccessClearsFailure(t *testing.T) {
+	w := newWorldWithKey(t)
 	answer := w.issuer.keys.Load()
 	w.issuer.keys.Store(handler(http.NotFound))
-	w.fails("404")
+	w.expectFailure("404")
 	if s, _ := w.r.Status(w.issuer.URL); s.LastSuccess.IsZero() ||
 		s.LastAttempt.Before(s.LastSuccess) {
 		t.Errorf("status %+v", s)
 	}
 	w.issuer.keys.Store(answer)
-	w.has("a=" + w.issuer.URL)
+	w.expectKeys("a=" + w.issuer.URL)
 	fixture.Contains(t, w.log.String(), "can be refreshed again")
 }
 

@@ -21,11 +21,11 @@ type Status struct {
 	LastSuccess time.Time // zero: none yet
 	Reason      string    // why the last finished attempt failed; "" after a success
 
-	passed string // the keys that were skipped the last time, and why
+	skipped string // the keys that were skipped the last time, and why
 }
 
-// reason returns an error as text for people, bounded in length.
-func reason(err error) string { return cut(err.Error(), maxReason) }
+// errorText returns an error as text for people, bounded in length.
+func errorText(err error) string { return truncate(err.Error(), maxReason) }
 
 // Metrics returns the counters.
 func (r *Refresher) Metrics() Metrics {
@@ -42,24 +42,24 @@ func (r *Refresher) Status(issuer string) (Status, bool) {
 	return s, ok
 }
 
-// keep drops the status of issuers that are no longer refreshed.
-func (r *Refresher) keep(list []source) {
+// retainIssuers drops the status of issuers that are no longer refreshed.
+func (r *Refresher) retainIssuers(list []issuerSnapshot) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	kept, soon := make(map[string]Status, len(list)), make(map[string]*early, len(list))
+	status, early := make(map[string]Status, len(list)), make(map[string]*earlyRefresh, len(list))
 	for _, s := range list {
-		if soon[s.URL] = r.mu.early[s.URL]; soon[s.URL] == nil {
+		if early[s.URL] = r.mu.earlyWake[s.URL]; early[s.URL] == nil {
 			host, _ := jwtkeys.Host(s.URL) // without a host it is never wanted
-			soon[s.URL] = &early{host: host}
+			early[s.URL] = &earlyRefresh{host: host}
 		}
 		if was, ok := r.mu.status[s.URL]; ok {
-			kept[s.URL] = was
+			status[s.URL] = was
 		}
 	}
-	r.mu.status, r.mu.early = kept, soon
+	r.mu.status, r.mu.earlyWake = status, early
 }
 
-func (r *Refresher) begin(issuer string) {
+func (r *Refresher) recordAttempt(issuer string) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.mu.metrics.Attempts++
@@ -68,34 +68,35 @@ func (r *Refresher) begin(issuer string) {
 	r.mu.status[issuer] = s
 }
 
-// end records the result of an attempt. It reports whether a success ended a run of failures.
-func (r *Refresher) end(issuer string, err error) (again bool) {
+// recordResult records the result of an attempt. It reports whether a success ended a run of
+// failures.
+func (r *Refresher) recordResult(issuer string, err error) (recovered bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	s := r.mu.status[issuer]
-	again = s.Reason != "" && err == nil
+	recovered = s.Reason != "" && err == nil
 	if err != nil {
 		r.mu.metrics.Failures++
-		s.Reason = reason(err)
+		s.Reason = errorText(err)
 	} else {
 		r.mu.metrics.Successes++
 		s.LastSuccess, s.Reason = r.cfg.Now(), ""
 	}
 	r.mu.status[issuer] = s
-	return again
+	return recovered
 }
 
-// passOver logs, once, the keys of a set that cannot verify tokens here.
-func (r *Refresher) passOver(issuer string, passed []string) {
-	text := cut(strings.Join(passed, "; "), maxReason)
+// logSkippedKeys logs, once, the keys of a set that cannot verify tokens here.
+func (r *Refresher) logSkippedKeys(issuer string, skipped []string) {
+	text := truncate(strings.Join(skipped, "; "), maxReason)
 	r.mu.Lock()
 	s := r.mu.status[issuer]
-	same := s.passed == text
-	s.passed = text
+	same := s.skipped == text
+	s.skipped = text
 	r.mu.status[issuer] = s
 	r.mu.Unlock()
 	if !same && text != "" {
 		r.cfg.Log.Info("some keys of an issuer are ignored: they cannot verify tokens here",
-			"issuer", short(issuer), "reason", text)
+			"issuer", truncateForLog(issuer), "reason", text)
 	}
 }

@@ -40,41 +40,41 @@ func Import(tx *kv.Tx, issuer string, jwks []byte) error {
 	if err != nil {
 		return err
 	}
-	return put(tx, issuer, usable)
+	return importKeys(tx, issuer, usable)
 }
 
-func put(tx *kv.Tx, issuer string, jwks []byte) error {
+func importKeys(tx *kv.Tx, issuer string, jwks []byte) error {
 	row, ok, err := tables.JWTIssuers.Get(tx, issuer)
 	switch {
 	case err != nil:
 		return err
 	case !ok:
-		return fmt.Errorf("%q %w", short(issuer), errNoIssuer)
+		return fmt.Errorf("%q %w", truncateForLog(issuer), errNoIssuer)
 	case !row.AutoRefresh:
-		return fmt.Errorf("%q %w", short(issuer), errNotAuto)
+		return fmt.Errorf("%q %w", truncateForLog(issuer), errNotAuto)
 	}
 	return governance.ImportJWTKeys(tx, issuer, jwks)
 }
 
-// source is an issuer, as in the tables when it was asked.
-type source struct {
+// issuerSnapshot is an issuer, as in the tables when it was asked.
+type issuerSnapshot struct {
 	Issuer
 	row string // row of the table of issuers
 }
 
-// sources lists the issuers to ask, in the order of their URLs.
-func sources(tx *kv.Tx) (list []source, err error) {
+// readAutoRefreshIssuers lists the issuers to ask, in the order of their URLs.
+func readAutoRefreshIssuers(tx *kv.Tx) (list []issuerSnapshot, err error) {
 	err = tables.JWTIssuers.Each(tx, func(issuer string, row tables.JWTIssuer) bool {
 		if row.AutoRefresh {
-			list = append(list, sourceOf(tx, issuer, row))
+			list = append(list, readIssuerSnapshot(tx, issuer, row))
 		}
 		return true
 	})
 	return list, errors.Join(err, tx.Err())
 }
 
-func sourceOf(tx *kv.Tx, issuer string, row tables.JWTIssuer) source {
-	s := source{Issuer: Issuer{URL: issuer, Bundle: row.CACertBundleName}}
+func readIssuerSnapshot(tx *kv.Tx, issuer string, row tables.JWTIssuer) issuerSnapshot {
+	s := issuerSnapshot{Issuer: Issuer{URL: issuer, Bundle: row.CACertBundleName}}
 	raw, _ := tables.Bytes{Name: tables.JWTIssuersTable}.Get(tx, issuer)
 	s.row = string(raw)
 	// an empty bundle is refused when it is used
@@ -82,18 +82,18 @@ func sourceOf(tx *kv.Tx, issuer string, row tables.JWTIssuer) source {
 	return s
 }
 
-// maxTries bounds how often a transaction runs again. It conflicts with governance and with
+// maxAttempts bounds how often a transaction runs again. It conflicts with governance and with
 // refreshes of issuers that share a kid, and both are rare.
-const maxTries = 100
+const maxAttempts = 100
 
-// store writes an issuer's keys if anything changed. Otherwise the id is zero.
-func (s source) store(ctx context.Context, l Ledger, jwks []byte) (ledger.TxID, error) {
-	for range maxTries {
+// storeKeys writes an issuer's keys if anything changed. Otherwise the id is zero.
+func (s issuerSnapshot) storeKeys(ctx context.Context, l Ledger, jwks []byte) (ledger.TxID, error) {
+	for range maxAttempts {
 		if ctx.Err() != nil {
 			return ledger.TxID{}, context.Cause(ctx)
 		}
 		tx := l.Begin()
-		if err := errors.Join(s.write(tx, jwks), tx.Err()); err != nil || !tx.Wrote() {
+		if err := errors.Join(s.writeIfUnchanged(tx, jwks), tx.Err()); err != nil || !tx.Wrote() {
 			tx.Release()
 			return ledger.TxID{}, err
 		}
@@ -105,13 +105,13 @@ func (s source) store(ctx context.Context, l Ledger, jwks []byte) (ledger.TxID, 
 	return ledger.TxID{}, errContended
 }
 
-func (s source) write(tx *kv.Tx, jwks []byte) error {
+func (s issuerSnapshot) writeIfUnchanged(tx *kv.Tx, jwks []byte) error {
 	row, ok, err := tables.JWTIssuers.Get(tx, s.URL)
 	if err != nil {
 		return err
 	}
-	if !ok || s != sourceOf(tx, s.URL, row) {
+	if !ok || s != readIssuerSnapshot(tx, s.URL, row) {
 		return errChanged
 	}
-	return put(tx, s.URL, jwks)
+	return importKeys(tx, s.URL, jwks)
 }

@@ -35,7 +35,7 @@ func newIssuer(t *testing.T, a *pki.Identity) *issuer {
 	t.Helper()
 	i := &issuer{}
 	mux := http.NewServeMux()
-	mux.HandleFunc("GET "+wellKnown, func(w http.ResponseWriter, r *http.Request) {
+	mux.HandleFunc("GET "+discoveryPath, func(w http.ResponseWriter, r *http.Request) {
 		i.asked.Add(1)
 		(*i.document.Load())(w, r)
 	})
@@ -76,8 +76,8 @@ func key(kid, more string) string {
 		b64(point[33:]) + `"` + more + `}`
 }
 
-// chain is a ledger in memory.
-type chain struct {
+// memLedger is a ledger in memory.
+type memLedger struct {
 	t       *testing.T
 	mu      sync.Mutex
 	store   *kv.Store
@@ -89,7 +89,7 @@ type chain struct {
 	looked chan struct{}
 }
 
-func (c *chain) CanReplicate() bool {
+func (c *memLedger) CanReplicate() bool {
 	c.mu.Lock()
 	leads := c.leads
 	c.mu.Unlock()
@@ -99,21 +99,21 @@ func (c *chain) CanReplicate() bool {
 	return leads
 }
 
-func (c *chain) lead() {
+func (c *memLedger) lead() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.leads = true
 }
 
 // depose ends the leadership. With again, a new one begins at once.
-func (c *chain) depose(again bool) {
+func (c *memLedger) depose(recovered bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.leads = again
+	c.leads = recovered
 	close(c.deposed)
 }
 
-func (c *chain) Deposed(ctx context.Context) error {
+func (c *memLedger) Deposed(ctx context.Context) error {
 	select {
 	case <-c.deposed:
 		return nil
@@ -122,13 +122,13 @@ func (c *chain) Deposed(ctx context.Context) error {
 	}
 }
 
-func (c *chain) Begin() *kv.Tx {
+func (c *memLedger) Begin() *kv.Tx {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.store.Begin()
 }
 
-func (c *chain) Submit(tx *kv.Tx) (ledger.TxID, error) {
+func (c *memLedger) Submit(tx *kv.Tx) (ledger.TxID, error) {
 	if c.before != nil {
 		c.before()
 	}
@@ -144,10 +144,10 @@ func (c *chain) Submit(tx *kv.Tx) (ledger.TxID, error) {
 	return memory.Append(c.store, tx), nil
 }
 
-func (c *chain) seqno() ledger.Seqno { return c.store.Head().Seqno }
+func (c *memLedger) seqno() ledger.Seqno { return c.store.Head().Seqno }
 
 // put writes to the tables as members' proposals do.
-func (c *chain) put(f func(tx *kv.Tx)) {
+func (c *memLedger) put(f func(tx *kv.Tx)) {
 	c.t.Helper()
 	tx := c.Begin()
 	defer tx.Release()
@@ -157,7 +157,7 @@ func (c *chain) put(f func(tx *kv.Tx)) {
 	memory.Append(c.store, tx)
 }
 
-func (c *chain) setIssuer(url string, auto bool) {
+func (c *memLedger) setIssuer(url string, auto bool) {
 	c.t.Helper()
 	c.put(func(tx *kv.Tx) {
 		fixture.Check(c.t, tables.JWTIssuers.Put(tx, url,
@@ -165,13 +165,13 @@ func (c *chain) setIssuer(url string, auto bool) {
 	})
 }
 
-func (c *chain) setBundle(pem []byte) {
+func (c *memLedger) setBundle(pem []byte) {
 	c.t.Helper()
 	c.put(func(tx *kv.Tx) { fixture.Check(c.t, tables.CACertBundles.Put(tx, "ca", string(pem))) })
 }
 
 // kids lists the keys of an issuer with their constraints: "a=https://… b=".
-func (c *chain) kids(issuer string) string {
+func (c *memLedger) kids(issuer string) string {
 	c.t.Helper()
 	tx := c.Begin()
 	defer tx.Release()
@@ -192,14 +192,14 @@ type world struct {
 	*testing.T
 	ca     *pki.Identity
 	issuer *issuer
-	ledger *chain
+	ledger *memLedger
 	log    *fixture.Log
 	r      *Refresher
 }
 
 func newWorld(t *testing.T) *world {
 	w := &world{T: t, ca: pki.Authority(t, "issuers"), log: &fixture.Log{}}
-	w.ledger = &chain{t: t, store: memory.Store(t), leads: true, deposed: make(chan struct{})}
+	w.ledger = &memLedger{t: t, store: memory.Store(t), leads: true, deposed: make(chan struct{})}
 	w.issuer = newIssuer(t, w.ca)
 	w.ledger.setBundle(w.ca.PEM)
 	w.ledger.setIssuer(w.issuer.URL, true)
@@ -211,19 +211,19 @@ func (w *world) refresher(fetch func(context.Context, Issuer) ([]byte, error)) *
 	return New(Config{Interval: time.Hour, Now: time.Now, Log: w.log.Logger(), Fetch: fetch})
 }
 
-// holding returns a world whose node has the key "a" of its issuer.
-func holding(t *testing.T) *world {
+// newWorldWithKey returns a world whose node has the key "a" of its issuer.
+func newWorldWithKey(t *testing.T) *world {
 	w := newWorld(t)
 	w.issuer.publish(key("a", ""))
-	w.has("a=" + w.issuer.URL)
+	w.expectKeys("a=" + w.issuer.URL)
 	return w
 }
 
-func (w *world) round() { w.r.round(w.Context(), w.ledger) }
+func (w *world) round() { w.r.refreshAll(w.Context(), w.ledger) }
 
-// fails expects that the last attempt failed for a reason with all these words, that nothing was
-// stored, and that the log has the reason.
-func (w *world) fails(words ...string) {
+// expectFailure expects that the last attempt failed for a reason with all these words, that
+// nothing was stored, and that the log has the reason.
+func (w *world) expectFailure(words ...string) {
 	w.Helper()
 	before, was := w.r.Metrics(), w.ledger.seqno()
 	w.round()
@@ -242,8 +242,8 @@ func (w *world) fails(words ...string) {
 	fixture.Contains(w, w.log.String(), "were not refreshed")
 }
 
-// has expects these keys of the issuer after a successful round.
-func (w *world) has(want string) {
+// expectKeys expects these keys of the issuer after a successful round.
+func (w *world) expectKeys(want string) {
 	w.Helper()
 	w.round()
 	if s, ok := w.r.Status(w.issuer.URL); !ok || s.Reason != "" || s.LastSuccess.IsZero() {

@@ -31,11 +31,11 @@ const NoKey = "JWT signing key not found for kid "
 // Issuer returns the issuer that the token of an authorization header claims, unverified; "" if it
 // names none.
 func Issuer(authorization string) string {
-	text, f := bearer(authorization, true)
+	text, f := extractBearerToken(authorization, true)
 	if f != nil {
 		return ""
 	}
-	t, f := parse(text)
+	t, f := parseToken(text)
 	if f != nil {
 		return ""
 	}
@@ -46,13 +46,13 @@ func Issuer(authorization string) string {
 // not parsed again. Its signature is not verified again as long as the row of its key is unchanged.
 // All other checks run each time.
 type Seen struct {
-	tokens keys.Memo[*accepted]
+	tokens keys.Memo[*cachedToken]
 	rows   keys.Memo[[]byte] // rows of their keys, which many tokens share
 }
 
-// accepted is an accepted token with the key that verified it.
-type accepted struct {
-	token token       // only the parts that inForce needs
+// cachedToken is an accepted token with the key that verified it.
+type cachedToken struct {
+	token parsedToken // only the parts that validateClaims needs
 	key   jwtkeys.Key // its row is in Seen
 	id    Identity
 }
@@ -63,41 +63,41 @@ const maxRow = 4 << 10
 // Authenticate checks the authorization header of a request; present is false when the request has
 // none. Exactly one of the results is nil. Without seen, nothing is remembered.
 func Authenticate(authorization string, present bool, tables jwtkeys.Tables, now time.Time,
-	seen *Seen) (*Identity, *Failure) {
-	text, f := bearer(authorization, present)
+	cache *Seen) (*Identity, *Failure) {
+	text, f := extractBearerToken(authorization, present)
 	if f != nil {
 		return nil, f
 	}
-	if id := seen.again(text, tables, now); id != nil {
+	if id := cache.lookupValid(text, tables, now); id != nil {
 		return id, nil
 	}
-	t, f := parse(text)
+	t, f := parseToken(text)
 	if f != nil {
 		return nil, f
 	}
 	list, err := jwtkeys.Lookup(tables, t.kid)
 	if err != nil {
-		return nil, internal("%v", err)
+		return nil, internalFailure("%v", err)
 	}
 	if len(list) == 0 {
-		return nil, refuse(NoKey+"%s", t.kid)
+		return nil, unauthorized(NoKey+"%s", t.kid)
 	}
 	for _, key := range list { // the reason of the last key is reported
-		if f = t.check(key, now); f == nil {
+		if f = t.verifyWithKey(key, now); f == nil {
 			id := Identity{
-				KeyIssuer: key.Issuer, Subject: t.subject(),
-				Header: dump(t.header), Payload: dump(t.payload),
+				KeyIssuer: key.Issuer, Subject: t.subjectClaim(),
+				Header: canonicalJSON(t.header), Payload: canonicalJSON(t.payload),
 			}
-			seen.note(text, t, key, id)
+			cache.addToken(text, t, key, id)
 			return id.clone(), nil
 		}
 	}
 	return nil, f
 }
 
-// again accepts a known token if it is still valid. It returns nil otherwise, and the whole check
-// then gives the verdict and its reason.
-func (s *Seen) again(text string, tables jwtkeys.Tables, now time.Time) *Identity {
+// lookupValid accepts a known token if it is still valid. It returns nil otherwise, and the whole
+// check then gives the verdict and its reason.
+func (s *Seen) lookupValid(text string, tables jwtkeys.Tables, now time.Time) *Identity {
 	if s == nil {
 		return nil
 	}
@@ -106,14 +106,14 @@ func (s *Seen) again(text string, tables jwtkeys.Tables, now time.Time) *Identit
 		return nil
 	}
 	row, ok := tables.Get(jwtkeys.KeysTable, a.token.kid)
-	if !ok || !bytes.Equal(row, a.key.Row) || a.token.inForce(a.key, now) != nil {
+	if !ok || !bytes.Equal(row, a.key.Row) || a.token.validateClaims(a.key, now) != nil {
 		return nil
 	}
 	return a.id.clone()
 }
 
-// note remembers an accepted token, except under keys of the older tables, which are rare.
-func (s *Seen) note(text string, t *token, key jwtkeys.Key, id Identity) {
+// addToken remembers an accepted token, except under keys of the older tables, which are rare.
+func (s *Seen) addToken(text string, t *parsedToken, key jwtkeys.Key, id Identity) {
 	if s == nil || key.Row == nil || len(key.Row) > maxRow {
 		return
 	}
@@ -123,8 +123,8 @@ func (s *Seen) note(text string, t *token, key jwtkeys.Key, id Identity) {
 		s.rows.Put(row, row)
 	}
 	key.Row = row
-	s.tokens.Put([]byte(text), &accepted{
-		token: token{kid: t.kid, claims: t.claims}, key: key, id: id,
+	s.tokens.Put([]byte(text), &cachedToken{
+		token: parsedToken{kid: t.kid, claims: t.claims}, key: key, id: id,
 	})
 }
 
@@ -136,38 +136,38 @@ func (id Identity) clone() *Identity {
 	}
 }
 
-// check applies one key in the recorded order: signature, nbf, exp, constraint.
-func (t *token) check(key jwtkeys.Key, now time.Time) *Failure {
-	if err := verify(key.Public, t.signed, t.signature); err != nil {
-		return refuse("Signature verification failed")
+// verifyWithKey applies one key in the recorded order: signature, nbf, exp, constraint.
+func (t *parsedToken) verifyWithKey(key jwtkeys.Key, now time.Time) *Failure {
+	if err := verifySignature(key.Public, t.signed, t.signature); err != nil {
+		return unauthorized("Signature verification failed")
 	}
 	if _, demands := t.header.Lookup("crit"); demands { // RFC 7515, section 4.1.11; CCF ignores it
-		return refuse("JWT header has critical parameters, of which none is known here")
+		return unauthorized("JWT header has critical parameters, of which none is known here")
 	}
-	return t.inForce(key, now)
+	return t.validateClaims(key, now)
 }
 
-// inForce checks what can change: the time, and the row of the key.
-func (t *token) inForce(key jwtkeys.Key, now time.Time) *Failure {
+// validateClaims checks what can change: the time, and the row of the key.
+func (t *parsedToken) validateClaims(key jwtkeys.Key, now time.Time) *Failure {
 	unix := uint64(max(now.Unix(), 0))
 	if t.claims.hasNBF && unix < t.claims.nbf {
-		return refuse("Current time %d is before token's Not Before (nbf) claim optional(%d)",
+		return unauthorized("Current time %d is before token's Not Before (nbf) claim optional(%d)",
 			unix, t.claims.nbf)
 	}
 	if unix >= t.claims.exp { // RFC 7519, section 4.1.4; CCF accepts it for one second more
-		return refuse("Current time %d is after token's Expiration Time (exp) claim %d",
+		return unauthorized("Current time %d is after token's Expiration Time (exp) claim %d",
 			unix, t.claims.exp)
 	}
-	if key.Constraint != nil && !t.claims.satisfy(*key.Constraint) {
-		return refuse("Kid %s failed issuer constraint validation %s", t.kid, *key.Constraint)
+	if key.Constraint != nil && !t.claims.matchConstraint(*key.Constraint) {
+		return unauthorized("Kid %s failed issuer constraint validation %s", t.kid, *key.Constraint)
 	}
 	return nil
 }
 
 var errKeyType = errors.New("key is neither RSA nor EC")
 
-// verify follows the key's type: PKCS#1 v1.5 or raw r‖s, always over SHA-256.
-func verify(pub crypto.PublicKey, signed string, signature []byte) error {
+// verifySignature follows the key's type: PKCS#1 v1.5 or raw r‖s, always over SHA-256.
+func verifySignature(pub crypto.PublicKey, signed string, signature []byte) error {
 	switch pub := pub.(type) {
 	case *rsa.PublicKey:
 		return jwt.SigningMethodRS256.Verify(signed, signature, pub)
@@ -182,10 +182,10 @@ func verify(pub crypto.PublicKey, signed string, signature []byte) error {
 	}
 }
 
-// satisfy applies a key's constraint to the token's issuer. Outside Entra the issuer must equal the
-// constraint, and a tid claim is refused: only Entra defines it, and it would look like a checked
-// tenant without being one.
-func (c claims) satisfy(constraint string) bool {
+// matchConstraint applies a key's constraint to the token's issuer. Outside Entra the issuer must
+// equal the constraint, and a tid claim is refused: only Entra defines it, and it would look like a
+// checked tenant without being one.
+func (c claims) matchConstraint(constraint string) bool {
 	if host, ok := jwtkeys.Host(constraint); !ok || !jwtkeys.Entra(host) {
 		return c.tid == nil && c.iss == constraint
 	}
@@ -212,7 +212,7 @@ func firstPathSegment(raw string) (string, bool) {
 	return "", false
 }
 
-func (t *token) subject() string {
+func (t *parsedToken) subjectClaim() string {
 	if text, ok := t.payload.Get("sub").Str(); ok {
 		return text
 	}

@@ -14,8 +14,8 @@ import (
 	"concordat/tests/fixture"
 )
 
-// remembered is shared by all recordings: a token that was accepted once changes no later answer.
-var remembered Seen
+// sharedCache is shared by all recordings: a token that was accepted once changes no later answer.
+var sharedCache Seen
 
 type tables map[string]map[string][]byte
 
@@ -105,7 +105,7 @@ var corrected = map[string]string{
 
 func check(t *testing.T, name, header string, present bool, store tables, status int, body string) {
 	t.Helper()
-	id, f := Authenticate(header, present, store, recordedNow, &remembered)
+	id, f := Authenticate(header, present, store, recordedNow, &sharedCache)
 	if want, ok := corrected[name]; ok {
 		if f == nil && want != "" || f != nil &&
 			(f.Status != http.StatusUnauthorized || f.Message != want) {
@@ -150,7 +150,7 @@ func TestGoldenProbes(t *testing.T) {
 		}
 	}
 	fixture.JSON(t, &recorded, "js-probes", "calls.json")
-	store, seen := tables{}, 0
+	store, cache := tables{}, 0
 	for _, c := range recorded.Calls {
 		if c.Probe != "auth-jwt" {
 			continue
@@ -161,7 +161,7 @@ func TestGoldenProbes(t *testing.T) {
 		if c.Kind != "call" {
 			continue
 		}
-		seen++
+		cache++
 		header, present := "", false
 		for _, h := range c.Request.Headers {
 			if h[0] == "authorization" {
@@ -173,7 +173,7 @@ func TestGoldenProbes(t *testing.T) {
 			compareCaller(t, c.ID, header, store, c.Body.Text)
 		}
 	}
-	fixture.Equal(t, seen, 28, "calls compared")
+	fixture.Equal(t, cache, 28, "calls compared")
 }
 
 // compareCaller checks the identity against the caller object in JavaScript. The engine reads
@@ -189,7 +189,7 @@ func compareCaller(t *testing.T, name, header string, store tables, body string)
 		}
 	}
 	fixture.Decode(t, []byte(body), &want)
-	id, f := Authenticate(header, true, store, recordedNow, &remembered)
+	id, f := Authenticate(header, true, store, recordedNow, &sharedCache)
 	if f != nil {
 		return
 	}
@@ -224,7 +224,7 @@ func TestGoldenTranscripts(t *testing.T) {
 		all = append(all, part...)
 	}
 	slices.SortStableFunc(all, func(a, b transcript) int { return a.Seq - b.Seq })
-	store, seen := tables{}, 0
+	store, cache := tables{}, 0
 	for _, r := range all {
 		if strings.HasSuffix(r.ID, ".create") && r.COSE != nil && r.COSE.Payload != nil {
 			var proposal struct{ Actions []action }
@@ -237,10 +237,10 @@ func TestGoldenTranscripts(t *testing.T) {
 			r.ID == "09-auth.jwt.with-user-cert" {
 			continue
 		}
-		seen++
+		cache++
 		check(t, r.ID, header, present, store, r.Status, r.Body.UTF8)
 	}
-	if seen < 30 {
-		t.Errorf("only %d requests compared", seen)
+	if cache < 30 {
+		t.Errorf("only %d requests compared", cache)
 	}
 }

@@ -30,8 +30,8 @@ type Failure struct {
 // Error returns the text that the client sees.
 func (f *Failure) Error() string { return f.Message }
 
-// refuse returns an ordinary failure, a 401.
-func refuse(format string, args ...any) *Failure {
+// unauthorized returns an ordinary failure, a 401.
+func unauthorized(format string, args ...any) *Failure {
 	return &Failure{
 		Status: http.StatusUnauthorized, Code: "InvalidAuthenticationInfo",
 		Message: fmt.Sprintf(format, args...),
@@ -44,15 +44,15 @@ func badInput(format string, args ...any) *Failure {
 	}
 }
 
-func internal(format string, args ...any) *Failure {
+func internalFailure(format string, args ...any) *Failure {
 	return &Failure{
 		Status: http.StatusInternalServerError, Code: "InternalError",
 		Message: fmt.Sprintf(format, args...),
 	}
 }
 
-// token is decoded, but not yet verified.
-type token struct {
+// parsedToken is decoded, but not yet verified.
+type parsedToken struct {
 	header, payload jsondoc.Value // objects
 	signed          string        // the text that the signature covers
 	signature       []byte
@@ -68,49 +68,49 @@ type claims struct {
 	tid      *string
 }
 
-// bearer returns the token of an authorization header. The scheme's name is compared without case,
-// and one or more spaces follow it (RFC 9110, section 11).
-func bearer(authorization string, present bool) (string, *Failure) {
+// extractBearerToken returns the token of an authorization header. The scheme's name is compared
+// without case, and one or more spaces follow it (RFC 9110, section 11).
+func extractBearerToken(authorization string, present bool) (string, *Failure) {
 	if !present {
-		return "", refuse("Missing authorization header")
+		return "", unauthorized("Missing authorization header")
 	}
 	scheme, rest, two := strings.Cut(authorization, " ")
 	if !two {
-		return "", refuse("Authorization header only contains one field")
+		return "", unauthorized("Authorization header only contains one field")
 	}
 	if !strings.EqualFold(scheme, "Bearer") {
-		return "", refuse("Authorization header does not have Bearer scheme")
+		return "", unauthorized("Authorization header does not have Bearer scheme")
 	}
 	return strings.TrimLeft(rest, " "), nil
 }
 
-// parse decodes the three parts, and the claims that the check needs.
-func parse(text string) (*token, *Failure) {
+// parseToken decodes the three parts, and the claims that the check needs.
+func parseToken(text string) (*parsedToken, *Failure) {
 	if len(text) > MaxTokenBytes {
-		return nil, refuse("Malformed JWT: longer than %d bytes", MaxTokenBytes)
+		return nil, unauthorized("Malformed JWT: longer than %d bytes", MaxTokenBytes)
 	}
 	parts := strings.Split(text, ".")
 	if len(parts) != 3 {
-		return nil, refuse("Malformed JWT: must contain exactly 3 parts")
+		return nil, unauthorized("Malformed JWT: must contain exactly 3 parts")
 	}
 	raw := make([][]byte, len(parts))
 	for i, p := range parts {
 		b, err := decodePart(p)
 		if err != nil {
-			return nil, refuse("Malformed JWT: its %s is not base64url",
+			return nil, unauthorized("Malformed JWT: its %s is not base64url",
 				[...]string{"header", "payload", "signature"}[i])
 		}
 		raw[i] = b
 	}
-	t := &token{signed: parts[0] + "." + parts[1], signature: raw[2]}
+	t := &parsedToken{signed: parts[0] + "." + parts[1], signature: raw[2]}
 	var f *Failure
 	if t.header, t.payload, f = parseObjects(raw[0], raw[1]); f != nil {
 		return nil, f
 	}
-	if t.kid, f = headerKID(t.header); f != nil {
+	if t.kid, f = parseHeaderKID(t.header); f != nil {
 		return nil, f
 	}
-	t.claims, f = payloadClaims(t.payload)
+	t.claims, f = parseClaims(t.payload)
 	return t, f
 }
 
@@ -119,68 +119,71 @@ func decodePart(p string) ([]byte, error) {
 	if b, err := base64.RawURLEncoding.DecodeString(p); err == nil {
 		return b, nil
 	}
-	return base64.RawStdEncoding.DecodeString(strings.TrimRight(ordinary.Replace(p), "="))
+	return base64.RawStdEncoding.DecodeString(strings.TrimRight(toStdAlphabet.Replace(p), "="))
 }
 
-// ordinary converts a text to the alphabet of ordinary base64.
-var ordinary = strings.NewReplacer("-", "+", "_", "/", " ", "", "\t", "", "\r", "", "\n", "")
+// toStdAlphabet converts a text to the alphabet of ordinary base64.
+var toStdAlphabet = strings.NewReplacer("-", "+", "_", "/", " ", "", "\t", "", "\r", "", "\n", "")
 
 func parseObjects(header, payload []byte) (h, p jsondoc.Value, f *Failure) {
 	values := [2]jsondoc.Value{}
 	for i, raw := range [][]byte{header, payload} {
 		v, err := jsondoc.Parse(raw)
 		if err != nil {
-			return h, p, refuse("JWT header or payload is not valid JSON: %v", err)
+			return h, p, unauthorized("JWT header or payload is not valid JSON: %v", err)
 		}
 		values[i] = v
 	}
 	for _, v := range values {
 		if v.Kind() != jsondoc.Object {
-			return h, p, refuse("JWT header or payload is not an object")
+			return h, p, unauthorized("JWT header or payload is not an object")
 		}
 	}
 	return values[0], values[1], nil
 }
 
-// headerKID checks the header's schema and returns the kid. The algorithm must be one of the two
-// names. The key's type decides which one is used, so a wrong name cannot choose a weaker check.
-func headerKID(h jsondoc.Value) (string, *Failure) {
+// parseHeaderKID checks the header's schema and returns the kid. The algorithm must be one of the
+// two names. The key's type decides which one is used, so a wrong name cannot choose a weaker
+// check.
+func parseHeaderKID(h jsondoc.Value) (string, *Failure) {
 	for _, field := range []string{"alg", "kid"} {
 		v, ok := h.Lookup(field)
 		if !ok {
-			return "", refuse("JWT header does not follow schema: %s", missing(field, h))
+			return "", unauthorized("JWT header does not follow schema: %s",
+				missingFieldMessage(field, h))
 		}
 		if alg, _ := v.Str(); field == "alg" && alg != "RS256" && alg != "ES256" {
-			return "", refuse("JWT header does not follow schema: At #/alg: %s is not convertible to JwtCryptoAlgorithm", dump(v))
+			return "", unauthorized("JWT header does not follow schema: At #/alg: %s is not convertible to JwtCryptoAlgorithm", canonicalJSON(v))
 		}
 	}
-	return text(h.Get("kid"))
+	return stringClaim(h.Get("kid"))
 }
 
-func payloadClaims(p jsondoc.Value) (claims, *Failure) {
+func parseClaims(p jsondoc.Value) (claims, *Failure) {
 	var c claims
 	var f *Failure
 	for _, field := range []string{"exp", "iss"} {
 		if _, ok := p.Lookup(field); !ok {
-			return c, refuse("JWT payload is missing required field: %s", missing(field, p))
+			return c, unauthorized("JWT payload is missing required field: %s",
+				missingFieldMessage(field, p))
 		}
 		if field == "exp" {
-			if c.exp, f = seconds(p.Get("exp")); f != nil {
+			if c.exp, f = timeClaim(p.Get("exp")); f != nil {
 				return c, f
 			}
 		}
 	}
-	if c.iss, f = text(p.Get("iss")); f != nil {
+	if c.iss, f = stringClaim(p.Get("iss")); f != nil {
 		return c, f
 	}
 	if v := p.Get("nbf"); !v.IsNull() {
 		c.hasNBF = true
-		if c.nbf, f = seconds(v); f != nil {
+		if c.nbf, f = timeClaim(v); f != nil {
 			return c, f
 		}
 	}
 	if v := p.Get("tid"); !v.IsNull() {
-		tid, f := text(v)
+		tid, f := stringClaim(v)
 		if f != nil {
 			return c, f
 		}
@@ -189,7 +192,7 @@ func payloadClaims(p jsondoc.Value) (claims, *Failure) {
 	return c, nil
 }
 
-func text(v jsondoc.Value) (string, *Failure) {
+func stringClaim(v jsondoc.Value) (string, *Failure) {
 	s, ok := v.Str()
 	if !ok {
 		return "", wrongType("string", v)
@@ -197,8 +200,8 @@ func text(v jsondoc.Value) (string, *Failure) {
 	return s, nil
 }
 
-// seconds reads a time. It cuts fractions, and turns times before the epoch into the epoch.
-func seconds(v jsondoc.Value) (uint64, *Failure) {
+// timeClaim reads a time. It cuts fractions, and turns times before the epoch into the epoch.
+func timeClaim(v jsondoc.Value) (uint64, *Failure) {
 	literal, ok := v.Literal()
 	if !ok {
 		return 0, wrongType("number", v)
@@ -213,13 +216,13 @@ func seconds(v jsondoc.Value) (uint64, *Failure) {
 	return uint64(max(f, 0)), nil
 }
 
-func missing(field string, o jsondoc.Value) string {
-	return fmt.Sprintf("At #/: Missing required field '%s' in object: %s", field, dump(o))
+func missingFieldMessage(field string, o jsondoc.Value) string {
+	return fmt.Sprintf("At #/: Missing required field '%s' in object: %s", field, canonicalJSON(o))
 }
 
 func wrongType(want string, got jsondoc.Value) *Failure {
 	return badInput("[json.exception.type_error.302] type must be %s, but is %s", want, got.Kind())
 }
 
-// dump prints a value as CCF's messages and caller objects show it.
-func dump(v jsondoc.Value) []byte { return v.Canonical().Append(nil) }
+// canonicalJSON prints a value as CCF's messages and caller objects show it.
+func canonicalJSON(v jsondoc.Value) []byte { return v.Canonical().Append(nil) }

@@ -58,8 +58,8 @@ const (
 	forged      = "Signature verification failed"
 )
 
-// ask returns "" for an accepted token, otherwise status and message.
-func (s *signer) ask(t testing.TB, header, payload string) (int, string) {
+// authenticate returns "" for an accepted token, otherwise status and message.
+func (s *signer) authenticate(t testing.TB, header, payload string) (int, string) {
 	t.Helper()
 	_, f := Authenticate("Bearer "+s.token(t, header, payload), true, s.store,
 		testNow, nil)
@@ -70,13 +70,13 @@ func (s *signer) ask(t testing.TB, header, payload string) (int, string) {
 }
 
 func TestTheSubjectIsThatOfTheTokenItself(t *testing.T) {
-	s, seen := newSigner(t), &Seen{}
+	s, cache := newSigner(t), &Seen{}
 	for claims, want := range map[string]string{
 		`"act":{"sub":"portal"},"sub":"alice"`: "alice", `"act":{"sub":"portal"}`: "", `"sub":5`: "",
 	} {
 		token := "Bearer " + s.token(t, goodHeader, `{"iss":"i","exp":1900000000,`+claims+`}`)
 		for range 2 { // the second time it is remembered
-			id, failure := Authenticate(token, true, s.store, testNow, seen)
+			id, failure := Authenticate(token, true, s.store, testNow, cache)
 			fixture.Equal(t, failure, nil)
 			fixture.Equal(t, id.Subject, want, claims)
 		}
@@ -112,7 +112,7 @@ func TestTimes(t *testing.T) {
 		``:    column + "1: unexpected end of input",
 		`"x"`: "JWT header or payload is not an object",
 	} {
-		status, message := s.ask(t, goodHeader, payload)
+		status, message := s.authenticate(t, goodHeader, payload)
 		if message != want || (want == "") != (status == http.StatusOK) {
 			t.Errorf("%s:\n got  %d %s\n want %s", payload, status, message, want)
 		}
@@ -140,7 +140,7 @@ func TestTypes(t *testing.T) {
 			`JWT header does not follow schema: At #/alg: ["é",1.0,0,1e+100,{"a":"\u0001\"\n","z":null}] is not convertible to JwtCryptoAlgorithm`},
 		{`[]`, `{"iss":"i","exp":1}`, 401, "JWT header or payload is not an object"},
 	} {
-		status, message := s.ask(t, c.header, c.payload)
+		status, message := s.authenticate(t, c.header, c.payload)
 		if status != c.status || message != c.message {
 			t.Errorf("%s %s:\n got  %d %s\n want %d %s", c.header, c.payload, status, message,
 				c.status, c.message)
@@ -151,13 +151,13 @@ func TestTypes(t *testing.T) {
 func TestCurves(t *testing.T) {
 	for _, curve := range []elliptic.Curve{elliptic.P256(), elliptic.P384(), elliptic.P521()} {
 		s := signerOn(t, curve, nil)
-		if status, message := s.ask(t, goodHeader,
+		if status, message := s.authenticate(t, goodHeader,
 			goodPayload); status != http.StatusOK {
 			t.Errorf("%s: %s", curve.Params().Name, message)
 		}
 		other := signerOn(t, curve, nil)
 		other.store = s.store
-		if _, message := other.ask(t, goodHeader,
+		if _, message := other.authenticate(t, goodHeader,
 			goodPayload); message != forged {
 			t.Errorf("%s, another key: %q", curve.Params().Name, message)
 		}
@@ -193,7 +193,7 @@ func TestConstraints(t *testing.T) {
 		{"https://login.microsoftonline.com/t1/v2.0", `"iss":"https://login.microsoftonline.com/t1/v2.0","tid":"t2"`, false},
 	} {
 		s := signerOn(t, elliptic.P256(), &c.constraint)
-		status, message := s.ask(t, goodHeader, `{"exp":1900000000,`+c.claims+`}`)
+		status, message := s.authenticate(t, goodHeader, `{"exp":1900000000,`+c.claims+`}`)
 		fixture.Equal(t, status == http.StatusOK, c.want, c.constraint, "with", c.claims, status,
 			message)
 		if !c.want && message != "Kid k failed issuer constraint validation "+c.constraint {
@@ -242,7 +242,7 @@ func TestHeaderShapes(t *testing.T) {
 func TestBrokenRow(t *testing.T) {
 	s := newSigner(t)
 	s.store[jwtkeys.KeysTable]["k"] = []byte("{")
-	if status, _ := s.ask(t, goodHeader,
+	if status, _ := s.authenticate(t, goodHeader,
 		goodPayload); status != http.StatusInternalServerError {
 		t.Errorf("status %d", status)
 	}

@@ -50,17 +50,17 @@ func (s Set) ForApps() map[string]frontend.Policy {
 func (s Set) NoAuth() frontend.Policy { return noAuth{} }
 
 // UserCert admits registered users by their TLS certificate, within its validity.
-func (s Set) UserCert() frontend.Policy { return cert{nameUserCert, s.userCert} }
+func (s Set) UserCert() frontend.Policy { return certPolicy{nameUserCert, s.authenticateUser} }
 
 // MemberCert admits members by their TLS certificate, even an expired one: governance ends a
 // membership.
-func (s Set) MemberCert() frontend.Policy { return cert{nameMemberCert, memberCert} }
+func (s Set) MemberCert() frontend.Policy { return certPolicy{nameMemberCert, authenticateMember} }
 
 // AnyCert admits all clients that present a currently valid TLS certificate.
-func (s Set) AnyCert() frontend.Policy { return cert{nameAnyCert, s.anyCert} }
+func (s Set) AnyCert() frontend.Policy { return certPolicy{nameAnyCert, s.authenticateAnyCert} }
 
 // NodeCert admits nodes of this service, by the key of their TLS certificate.
-func (s Set) NodeCert() frontend.Policy { return cert{nameNodeCert, nodeCert} }
+func (s Set) NodeCert() frontend.Policy { return certPolicy{nameNodeCert, authenticateNode} }
 
 type noAuth struct{}
 
@@ -75,17 +75,17 @@ func (noAuth) Challenge() string { return "" }
 // Security returns an empty requirement: the operation may be called without credentials.
 func (noAuth) Security() *frontend.SecurityScheme { return &frontend.SecurityScheme{} }
 
-// cert is a policy about the TLS client certificate. It has neither a challenge nor a security
-// scheme.
-type cert struct {
-	name  string
-	check func(c *frontend.Context) (*frontend.Identity, error)
+// certPolicy is a policy about the TLS client certificate. It has neither a challenge nor a
+// security scheme.
+type certPolicy struct {
+	name         string
+	authenticate func(c *frontend.Context) (*frontend.Identity, error)
 }
 
-func (p cert) Name() string { return p.name }
+func (p certPolicy) Name() string { return p.name }
 
-func (p cert) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
-	id, err := p.check(c)
+func (p certPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
+	id, err := p.authenticate(c)
 	if err != nil {
 		return nil, err
 	}
@@ -93,11 +93,11 @@ func (p cert) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	return id, nil
 }
 
-func (cert) Challenge() string { return "" }
+func (certPolicy) Challenge() string { return "" }
 
-func (cert) Security() *frontend.SecurityScheme { return nil }
+func (certPolicy) Security() *frontend.SecurityScheme { return nil }
 
-func (s Set) userCert(c *frontend.Context) (*frontend.Identity, error) {
+func (s Set) authenticateUser(c *frontend.Context) (*frontend.Identity, error) {
 	id := c.Session.PeerID()
 	if id == "" {
 		return nil, frontend.Deny("No caller user certificate")
@@ -106,45 +106,47 @@ func (s Set) userCert(c *frontend.Context) (*frontend.Identity, error) {
 	if tx == nil {
 		return nil, frontend.Deny("Could not find matching user certificate")
 	}
-	now, lasting := usersOf(tx)
-	if u, ok := c.Session.Caller.(*user); ok && lasting && u.users == now {
-		return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: u.data}, s.valid(c)
+	version, cacheable := readUserTablesVersion(tx)
+	if u, ok := c.Session.Caller.(*cachedUser); ok && cacheable && u.version == version {
+		return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: u.data},
+			s.checkCertValidity(c)
 	}
 	if !tables.UserCerts.Has(tx, id) {
 		return nil, frontend.Deny("Could not find matching user certificate")
 	}
-	if err := s.valid(c); err != nil {
+	if err := s.checkCertValidity(c); err != nil {
 		return nil, err
 	}
 	info, _, err := tables.Users.Get(tx, id)
 	if err != nil {
 		return nil, err
 	}
-	if lasting && len(info.UserData) <= maxData {
-		c.Session.Caller = &user{users: now, data: info.UserData}
+	if cacheable && len(info.UserData) <= maxCachedUserData {
+		c.Session.Caller = &cachedUser{version: version, data: info.UserData}
 	}
 	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: info.UserData}, nil
 }
 
-// maxData bounds the data of a user that is remembered.
-const maxData = 4 << 10
+// maxCachedUserData bounds the data of a user that is remembered.
+const maxCachedUserData = 4 << 10
 
-// user is the user of a session's certificate. The result holds as long as the tables of users do
-// not change.
-type user struct {
-	users users
-	data  []byte
+// cachedUser is the user of a session's certificate. The result holds as long as the tables of
+// users do not change.
+type cachedUser struct {
+	version userTablesVersion
+	data    []byte
 }
 
-// users identifies the content of the two tables: the seqnos of their newest changes, and the view,
-// since an election can replace those changes.
-type users struct {
+// userTablesVersion identifies the content of the two tables: the seqnos of their newest changes,
+// and the view, since an election can replace those changes.
+type userTablesVersion struct {
 	view        ledger.View
 	certs, info ledger.Seqno
 }
 
-// usersOf returns false when the transaction sees a state that these numbers do not identify.
-func usersOf(tx *kv.Tx) (u users, lasting bool) {
+// readUserTablesVersion returns false when the transaction sees a state that these numbers do not
+// identify.
+func readUserTablesVersion(tx *kv.Tx) (u userTablesVersion, cacheable bool) {
 	var certs, info bool
 	u.view = tx.SnapshotID().View
 	u.certs, certs = tx.Map(tables.UserCerts.Name).Modified()
@@ -152,7 +154,7 @@ func usersOf(tx *kv.Tx) (u users, lasting bool) {
 	return u, certs && info
 }
 
-func memberCert(c *frontend.Context) (*frontend.Identity, error) {
+func authenticateMember(c *frontend.Context) (*frontend.Identity, error) {
 	id := c.Session.PeerID()
 	if id == "" {
 		return nil, frontend.Deny("No caller member certificate")
@@ -168,17 +170,17 @@ func memberCert(c *frontend.Context) (*frontend.Identity, error) {
 	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM(), Data: info.MemberData}, nil
 }
 
-func (s Set) anyCert(c *frontend.Context) (*frontend.Identity, error) {
+func (s Set) authenticateAnyCert(c *frontend.Context) (*frontend.Identity, error) {
 	if c.Session.PeerDER == nil {
 		return nil, frontend.Deny("No caller certificate")
 	}
-	if err := s.valid(c); err != nil {
+	if err := s.checkCertValidity(c); err != nil {
 		return nil, err
 	}
 	return &frontend.Identity{CertPEM: c.Session.PeerPEM()}, nil
 }
 
-func nodeCert(c *frontend.Context) (*frontend.Identity, error) {
+func authenticateNode(c *frontend.Context) (*frontend.Identity, error) {
 	if c.Session.PeerDER == nil {
 		return nil, frontend.Deny("No caller node certificate")
 	}
@@ -198,7 +200,7 @@ func nodeCert(c *frontend.Context) (*frontend.Identity, error) {
 	return &frontend.Identity{ID: id, CertPEM: c.Session.PeerPEM()}, nil
 }
 
-func (s Set) valid(c *frontend.Context) error {
+func (s Set) checkCertValidity(c *frontend.Context) error {
 	cert, err := c.Session.PeerCertificate()
 	if err != nil {
 		return frontend.Deny("Could not parse caller certificate")

@@ -24,43 +24,43 @@ import (
 	"concordat/tests/fixture/memory"
 )
 
-// state is a ledger with fixed content, for transactions that only read.
-type state struct {
+// fixedLedger is a ledger with fixed content, for transactions that only read.
+type fixedLedger struct {
 	frontend.Ledger
 	store *kv.Store
 }
 
-func (s state) Begin() *kv.Tx      { return s.store.Begin() }
-func (s state) View() ledger.View  { return 2 }
-func (s state) CanReplicate() bool { return true }
+func (s fixedLedger) Begin() *kv.Tx      { return s.store.Begin() }
+func (s fixedLedger) View() ledger.View  { return 2 }
+func (s fixedLedger) CanReplicate() bool { return true }
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
 // fixed makes policies whose clock stands at now.
 var fixed = Set{Now: func() time.Time { return now }}
 
-type person struct {
+type testIdentity struct {
 	key *keys.PrivateKey
 	der []byte
 }
 
-func (p *person) id() string  { return keys.CertID(p.der) }
-func (p *person) pem() []byte { return keys.CertPEM(p.der) }
+func (p *testIdentity) id() string  { return keys.CertID(p.der) }
+func (p *testIdentity) pem() []byte { return keys.CertPEM(p.der) }
 
-func newPerson(t *testing.T, curve elliptic.Curve, from, to time.Time) *person {
+func newTestIdentity(t *testing.T, curve elliptic.Curve, from, to time.Time) *testIdentity {
 	t.Helper()
 	key := fixture.Must(keys.Generate(curve, rand.Reader))(t)
 	template := &x509.Certificate{SerialNumber: big.NewInt(1), NotBefore: from, NotAfter: to}
 	der := fixture.Must(x509.CreateCertificate(rand.Reader, template, template,
 		key.Public(), key.ECDSA()))(t)
-	return &person{key, der}
+	return &testIdentity{key, der}
 }
 
 // world has registered users, a member and a node, and one endpoint for each list of policies.
 type world struct {
 	t                                         *testing.T
-	state                                     state
-	user, expired, future, member, node, none *person
+	state                                     fixedLedger
+	user, expired, future, member, node, none *testIdentity
 	front                                     *frontend.Frontend
 }
 
@@ -68,16 +68,16 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 	t.Helper()
 	day := 24 * time.Hour
 	w := &world{
-		t: t, state: state{store: memory.Store(t)},
-		user:    newPerson(t, elliptic.P384(), now.Add(-day), now.Add(day)),
-		expired: newPerson(t, elliptic.P256(), now.Add(-2*day), now.Add(-day)),
-		future:  newPerson(t, elliptic.P521(), now.Add(day), now.Add(2*day)),
-		member:  newPerson(t, elliptic.P256(), now.Add(-2*day), now.Add(-day)),
-		node:    newPerson(t, elliptic.P384(), now.Add(-day), now.Add(day)),
-		none:    newPerson(t, elliptic.P256(), now.Add(-day), now.Add(day)),
+		t: t, state: fixedLedger{store: memory.Store(t)},
+		user:    newTestIdentity(t, elliptic.P384(), now.Add(-day), now.Add(day)),
+		expired: newTestIdentity(t, elliptic.P256(), now.Add(-2*day), now.Add(-day)),
+		future:  newTestIdentity(t, elliptic.P521(), now.Add(day), now.Add(2*day)),
+		member:  newTestIdentity(t, elliptic.P256(), now.Add(-2*day), now.Add(-day)),
+		node:    newTestIdentity(t, elliptic.P384(), now.Add(-day), now.Add(day)),
+		none:    newTestIdentity(t, elliptic.P256(), now.Add(-day), now.Add(day)),
 	}
 	memory.Write(w.state.store, func(tx *kv.Tx) {
-		for _, p := range []*person{w.user, w.expired, w.future} {
+		for _, p := range []*testIdentity{w.user, w.expired, w.future} {
 			tables.UserCerts.Put(tx, p.id(), p.pem())
 		}
 		tables.MemberCerts.Put(tx, w.member.id(), w.member.pem())
@@ -92,7 +92,7 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 		for _, verb := range []string{"GET", "POST"} {
 			list = append(list, frontend.Endpoint{Verb: verb, Path: path, Mode: frontend.NoTx,
 				Auth: policies, Handler: func(c *frontend.Context) error {
-					return c.JSON(brief(c.Caller))
+					return c.JSON(withoutCert(c.Caller))
 				}})
 		}
 	}
@@ -106,8 +106,8 @@ func newWorld(t *testing.T, endpoints map[string][]frontend.Policy) *world {
 	return w
 }
 
-// brief returns an identity without its certificate.
-func brief(id *frontend.Identity) any {
+// withoutCert returns an identity without its certificate.
+func withoutCert(id *frontend.Identity) any {
 	if id == nil {
 		return "nobody"
 	}
@@ -125,17 +125,17 @@ func brief(id *frontend.Identity) any {
 		m["content"] = string(id.Signed.Content)
 	}
 	for _, name := range id.Names {
-		m["has "+name] = brief(id.Each[name])
+		m["has "+name] = withoutCert(id.Each[name])
 	}
 	return m
 }
 
-func (w *world) call(path string, as *person, body []byte, header ...string) string {
+func (w *world) call(path string, as *testIdentity, body []byte, header ...string) string {
 	w.t.Helper()
 	return w.callIn(session(as), path, body, header...)
 }
 
-func session(as *person) *server.Session {
+func session(as *testIdentity) *server.Session {
 	var der []byte
 	if as != nil {
 		der = as.der
@@ -152,11 +152,11 @@ func (w *world) callIn(s *server.Session, path string, body []byte, header ...st
 	var resp server.Response
 	resp.Reset()
 	w.front.Handle(context.Background(), s, req, &resp)
-	return read(&resp)
+	return formatResponse(&resp)
 }
 
 // forwarded sends a request as another node forwards it.
-func (w *world) forwarded(path string, as *person) string {
+func (w *world) forwarded(path string, as *testIdentity) string {
 	w.t.Helper()
 	raw, err := (&frontend.ForwardedRequest{
 		Method: "POST", Target: path, Peer: as.der, Budget: time.Minute,
@@ -165,11 +165,13 @@ func (w *world) forwarded(path string, as *person) string {
 	raw, err = w.front.Forwarded(w.t.Context(), raw)
 	fixture.Check(w.t, err)
 	answer := fixture.Must(frontend.ParseForwardedResponse(raw))(w.t)
-	return read(&server.Response{Status: answer.Status, Fields: answer.Fields, Body: answer.Body})
+	return formatResponse(&server.Response{
+		Status: answer.Status, Fields: answer.Fields, Body: answer.Body,
+	})
 }
 
-// read renders an answer on one line.
-func read(resp *server.Response) string {
+// formatResponse renders an answer on one line.
+func formatResponse(resp *server.Response) string {
 	out := fmt.Sprint(resp.Status)
 	if c := resp.Get("www-authenticate"); c != "" {
 		out += " " + c
@@ -201,7 +203,7 @@ func TestCertificates(t *testing.T) {
 	})
 	for _, tt := range []struct {
 		path string
-		as   *person
+		as   *testIdentity
 		want string
 	}{
 		{"/user", nil, "401 user_cert=No caller user certificate"},
@@ -226,7 +228,7 @@ func TestCertificates(t *testing.T) {
 	} {
 		fixture.Equal(t, w.call(tt.path, tt.as, nil), tt.want, tt.path)
 	}
-	garbage := &person{der: []byte("no certificate")}
+	garbage := &testIdentity{der: []byte("no certificate")}
 	fixture.Equal(t, w.call("/any", garbage, nil),
 		"401 any_cert=Could not parse caller certificate", "garbage")
 }
@@ -263,10 +265,10 @@ func TestASessionForgetsWhatMembersChange(t *testing.T) {
 	answers("registered again", `"data":{"a":2}`)
 }
 
-// TestMuchDataIsNotRemembered: thousands of users are, after their connections have ended.
-func TestMuchDataIsNotRemembered(t *testing.T) {
+// TestLargeUserDataIsNotCached: thousands of users are, after their connections have ended.
+func TestLargeUserDataIsNotCached(t *testing.T) {
 	w := newWorld(t, map[string][]frontend.Policy{"/user": {fixed.UserCert()}})
-	for _, size := range []int{maxData, maxData + 1} {
+	for _, size := range []int{maxCachedUserData, maxCachedUserData + 1} {
 		data := []byte(`"` + strings.Repeat("x", size-2) + `"`)
 		memory.Write(w.state.store, func(tx *kv.Tx) {
 			fixture.Check(t, tables.Users.Put(tx, w.user.id(), tables.UserInfo{UserData: data}))
@@ -277,7 +279,7 @@ func TestMuchDataIsNotRemembered(t *testing.T) {
 				t.Errorf("%d bytes of data: %.100s", size, got)
 			}
 		}
-		fixture.Equal(t, s.Caller != nil, size <= maxData, size,
+		fixture.Equal(t, s.Caller != nil, size <= maxCachedUserData, size,
 			"bytes of data: remembered")
 	}
 }
@@ -297,7 +299,7 @@ func TestAllOf(t *testing.T) {
 		`","policy":"user_cert"}`
 	for _, tt := range []struct {
 		path string
-		as   *person
+		as   *testIdentity
 		want string
 	}{
 		{"/uj", nil, "401 " + bearer + " jwt+user_cert=jwt:Missing authorization header"},
@@ -321,7 +323,8 @@ func TestAllOf(t *testing.T) {
 }
 
 // envelope signs content as a COSE_Sign1 with the headers that CCF requires of users.
-func envelope(t *testing.T, p *person, alg int64, curve elliptic.Curve, content string) []byte {
+func envelope(t *testing.T, p *testIdentity, alg int64, curve elliptic.Curve,
+	content string) []byte {
 	t.Helper()
 	protected := fixture.Must(cbor.Marshal(map[int]any{1: alg, 4: []byte(p.id())}))(t)
 	tbs := fixture.Must(cbor.Marshal([]any{"Signature1", protected, []byte{}, []byte(content)}))(t)
@@ -388,7 +391,7 @@ func TestNames(t *testing.T) {
 			},
 			Handler: func(*frontend.Context) error { return nil },
 		}}}}}))(t)
-	p := newPerson(t, elliptic.P256(), now, now)
+	p := newTestIdentity(t, elliptic.P256(), now, now)
 	var resp server.Response
 	resp.Reset()
 	front.Handle(t.Context(), server.NewSession(&server.Interface{}, "", p.der),

@@ -15,22 +15,22 @@ import (
 )
 
 // JWT admits bearers of a token signed by a key that governance registered.
-func (s Set) JWT() frontend.Policy { return bearer{s, new(jwt.Seen)} }
+func (s Set) JWT() frontend.Policy { return bearerPolicy{s, new(jwt.Seen)} }
 
-type bearer struct {
+type bearerPolicy struct {
 	Set
-	seen *jwt.Seen
+	cache *jwt.Seen
 }
 
-func (bearer) Name() string { return nameJWT }
+func (bearerPolicy) Name() string { return nameJWT }
 
-func (p bearer) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
+func (p bearerPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	text, present := c.Req.Lookup("authorization")
 	var now time.Time
 	if present { // otherwise it is refused without a reading of the clock
 		now = p.Now()
 	}
-	id, failure := jwt.Authenticate(text, present, jwtTables{c.Tx()}, now, p.seen)
+	id, failure := jwt.Authenticate(text, present, jwtTables{c.Tx()}, now, p.cache)
 	switch {
 	case failure == nil:
 		return &frontend.Identity{
@@ -45,9 +45,9 @@ func (p bearer) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	return nil, frontend.Errorf(failure.Status, failure.Code, "%s", failure.Message)
 }
 
-func (bearer) Challenge() string { return jwt.Challenge }
+func (bearerPolicy) Challenge() string { return jwt.Challenge }
 
-func (bearer) Security() *frontend.SecurityScheme {
+func (bearerPolicy) Security() *frontend.SecurityScheme {
 	return &frontend.SecurityScheme{
 		Name: nameJWT, Scheme: map[string]any{
 			"type": "http", "scheme": "bearer", "bearerFormat": "JWT",
@@ -109,7 +109,7 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	if !ok {
 		return nil, frontend.Deny("Signer is not a known user")
 	}
-	if err := verify(m, certPEM); err != nil {
+	if err := verifyUserSignature(m, certPEM); err != nil {
 		return nil, frontend.Deny("Failed to validate COSE Sign1")
 	}
 	info, _, err := tables.Users.Get(tx, m.Kid)
@@ -122,7 +122,7 @@ func (userCOSE) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	}, nil
 }
 
-func verify(m *cose.Request, certPEM string) error {
+func verifyUserSignature(m *cose.Request, certPEM string) error {
 	cert, err := keys.ParseCertPEM([]byte(certPEM))
 	if err != nil {
 		return err

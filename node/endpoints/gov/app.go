@@ -11,8 +11,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// operation is one endpoint of the application, with the names of this interface.
-type operation struct {
+// appEndpointView is one endpoint of the application, with the names of this interface.
+type appEndpointView struct {
 	AuthnPolicies       jsondoc.Opaque `json:"authnPolicies"`
 	ForwardingRequired  string         `json:"forwardingRequired"`
 	JSFunction          string         `json:"jsFunction"`
@@ -22,8 +22,8 @@ type operation struct {
 	RedirectionStrategy string         `json:"redirectionStrategy"`
 }
 
-// stored is the same endpoint as a row of the endpoints table.
-type stored struct {
+// appEndpointRow is the same endpoint as a row of the endpoints table.
+type appEndpointRow struct {
 	AuthnPolicies       jsondoc.Opaque `json:"authn_policies"`
 	ForwardingRequired  string         `json:"forwarding_required"`
 	JSFunction          string         `json:"js_function"`
@@ -33,9 +33,9 @@ type stored struct {
 	RedirectionStrategy string         `json:"redirection_strategy"`
 }
 
-// view fills in defaults for absent members.
-func (s stored) view() operation {
-	o := operation{
+// toView fills in defaults for absent members.
+func (s appEndpointRow) toView() appEndpointView {
+	o := appEndpointView{
 		AuthnPolicies: s.AuthnPolicies, ForwardingRequired: s.ForwardingRequired,
 		JSFunction: s.JSFunction, JSModule: s.JSModule,
 		Mode: s.Mode, OpenAPI: orNull(s.OpenAPI), RedirectionStrategy: s.RedirectionStrategy,
@@ -78,19 +78,19 @@ func getApp(c *frontend.Context) error {
 			endpoints[path][verb] = jsondoc.Opaque(row)
 			return true
 		}
-		var s stored
+		var s appEndpointRow
 		bad = jsondoc.Unmarshal(row, &s)
-		endpoints[path][verb] = s.view()
+		endpoints[path][verb] = s.toView()
 		return bad == nil
 	})
 	if bad != nil {
 		return bad
 	}
-	return answer(c, map[string]any{"endpoints": endpoints})
+	return respondJSON(c, map[string]any{"endpoints": endpoints})
 }
 
 func getModule(c *frontend.Context) error {
-	name := decoded(c.Param("moduleName"))
+	name := decodePathParam(c.Param("moduleName"))
 	text, ok := tables.Modules.Get(c.Tx(), name)
 	if !ok {
 		return notFound("Module %s does not exist.", name)
@@ -98,7 +98,7 @@ func getModule(c *frontend.Context) error {
 	return c.Raw(http.StatusOK, typeJS, text)
 }
 
-func unescape(s string) string {
+func unescapeOrKeep(s string) string {
 	if plain, err := url.QueryUnescape(s); err == nil {
 		return plain
 	}

@@ -17,23 +17,23 @@ func Document(classic func(*frontend.Context) error) func(*frontend.Context) err
 		if _, ok := c.Query.Lookup("api-version"); !ok {
 			return classic(c)
 		}
-		version, err := versionOf(c, allVersions)
+		version, err := parseAPIVersion(c, allVersions)
 		if err != nil {
 			return err
 		}
-		return c.Raw(http.StatusOK, typeJSON, documents()[version])
+		return c.Raw(http.StatusOK, typeJSON, openAPIDocuments()[version])
 	}
 }
 
-// documents has the descriptions by version, made once.
-var documents = sync.OnceValue(func() map[string][]byte {
+// openAPIDocuments has the descriptions by version, made once.
+var openAPIDocuments = sync.OnceValue(func() map[string][]byte {
 	out := map[string][]byte{}
 	for _, version := range allVersions {
 		var buf bytes.Buffer
 		enc := json.NewEncoder(&buf)
 		enc.SetEscapeHTML(false)
 		enc.SetIndent("", "  ")
-		if err := enc.Encode(describe(version)); err != nil {
+		if err := enc.Encode(buildOpenAPI(version)); err != nil {
 			panic("govapi: " + err.Error()) // never: the value is fixed
 		}
 		out[version] = buf.Bytes()
@@ -41,53 +41,53 @@ var documents = sync.OnceValue(func() map[string][]byte {
 	return out
 })
 
-type object = map[string]any
+type jsonObject = map[string]any
 
-// describe makes the OpenAPI document of one version.
-func describe(version string) object {
-	paths := object{}
+// buildOpenAPI makes the OpenAPI document of one version.
+func buildOpenAPI(version string) jsonObject {
+	paths := jsonObject{}
 	for _, op := range operations {
 		if op.since == version2024 && version != version2024 {
 			continue
 		}
-		path, ok := paths["/gov"+op.path].(object)
+		path, ok := paths["/gov"+op.path].(jsonObject)
 		if !ok {
-			path = object{}
+			path = jsonObject{}
 			paths["/gov"+op.path] = path
 		}
-		path[strings.ToLower(op.verb)] = op.describe()
+		path[strings.ToLower(op.verb)] = op.toOpenAPI()
 	}
-	return object{
+	return jsonObject{
 		"openapi": "3.0.3",
-		"info": object{
+		"info": jsonObject{
 			"title":       "Governance",
 			"description": "How members rule a service: proposals, ballots, activation, recovery shares, and what the service is made of. Requests that change something are COSE_Sign1 messages signed by members.",
 			"version":     version,
 		},
 		"paths":      paths,
-		"components": object{"schemas": schemas},
+		"components": jsonObject{"schemas": schemas},
 	}
 }
 
-// op is one operation of the interface.
-type op struct {
+// apiOperation is one operation of the interface.
+type apiOperation struct {
 	verb, path, summary string
 	result              string // name of a schema, "" for none
 	content             string // media type of the answer; JSON unless said
 	signed              string // message type of a signed request
 	payload             string // schema of the signed payload
 	since               string
-	query               []object
+	query               []jsonObject
 	// meaning of a 204 beside an answer with a body; "" when it is never sent
-	nothing string
+	noContent string
 }
 
-var operations = []op{
+var operations = []apiOperation{
 	{verb: "GET", path: "/members/proposals", summary: "List all proposals that are open, and those closed last.", result: "ProposalList"},
 	{verb: "POST", path: "/members/proposals:create", summary: "Make a proposal.", result: "Proposal", signed: "proposal", payload: "ProposalText"},
 	{verb: "GET", path: "/members/proposals/{proposalId}", summary: "Read a proposal.", result: "Proposal"},
 	{verb: "GET", path: "/members/proposals/{proposalId}/actions", summary: "Read the text of a proposal.", result: "ProposalText"},
-	{verb: "POST", path: "/members/proposals/{proposalId}:withdraw", summary: "Take a proposal back.", result: "Proposal", signed: "withdrawal", nothing: "There is no such proposal, so nothing had to be withdrawn."},
+	{verb: "POST", path: "/members/proposals/{proposalId}:withdraw", summary: "Take a proposal back.", result: "Proposal", signed: "withdrawal", noContent: "There is no such proposal, so nothing had to be withdrawn."},
 	{verb: "POST", path: "/members/proposals/{proposalId}/ballots/{memberId}:submit", summary: "Cast a ballot.", result: "Proposal", signed: "ballot", payload: "Ballot"},
 	{verb: "GET", path: "/members/proposals/{proposalId}/ballots/{memberId}", summary: "Read a ballot.", result: "Text", content: typeJS},
 	{verb: "POST", path: "/members/proposals:preview", summary: "See what a proposal would do, without making it. Not part of CCF.", result: "Preview", signed: "preview", payload: "ProposalText"},
@@ -114,8 +114,8 @@ var operations = []op{
 	{verb: "GET", path: "/service/javascript-app",
 		summary: "Read the endpoints of the application.", result: "JavaScriptApp",
 		since: version2024,
-		query: []object{{
-			"name": "case", "in": "query", "schema": object{
+		query: []jsonObject{{
+			"name": "case", "in": "query", "schema": jsonObject{
 				"type": "string", "enum": []string{"original"},
 			},
 		}}},
@@ -125,25 +125,26 @@ var operations = []op{
 	{verb: "GET", path: "/service/transactions/commit", summary: "Read the newest committed transaction.", result: "Transaction"},
 }
 
-func (o op) describe() object {
-	out := object{
+func (o apiOperation) toOpenAPI() jsonObject {
+	out := jsonObject{
 		"summary":    o.summary,
-		"parameters": o.parameters(),
-		"responses": object{
-			o.status(): o.success(), "default": jsonBody("The request was refused.", "Error"),
+		"parameters": o.parameterSchemas(),
+		"responses": jsonObject{
+			o.successStatus(): o.successResponse(), "default": jsonBody("The request was refused.",
+				"Error"),
 		},
 	}
-	if o.nothing != "" {
-		out["responses"].(object)["204"] = object{"description": o.nothing}
+	if o.noContent != "" {
+		out["responses"].(jsonObject)["204"] = jsonObject{"description": o.noContent}
 	}
 	if o.signed != "" {
 		description := "A COSE_Sign1 message of type " + o.signed + "."
 		if o.payload != "" {
 			description += " Its payload is JSON: " + o.payload + "."
 		}
-		out["requestBody"] = object{
+		out["requestBody"] = jsonObject{
 			"required": true, "description": description,
-			"content": object{"application/cose": object{"schema": object{
+			"content": jsonObject{"application/cose": jsonObject{"schema": jsonObject{
 				"type": "string", "format": "binary",
 			}}},
 		}
@@ -151,32 +152,36 @@ func (o op) describe() object {
 	return out
 }
 
-func (o op) status() string {
+func (o apiOperation) successStatus() string {
 	if o.result == "" {
 		return "204"
 	}
 	return "200"
 }
 
-func (o op) success() object {
+func (o apiOperation) successResponse() jsonObject {
 	switch {
 	case o.result == "":
-		return object{"description": "Done."}
+		return jsonObject{"description": "Done."}
 	case o.content != "":
-		return object{
-			"description": "Done.", "content": object{o.content: object{"schema": ref(o.result)}},
+		return jsonObject{
+			"description": "Done.", "content": jsonObject{
+				o.content: jsonObject{"schema": schemaRef(o.result)},
+			},
 		}
 	}
 	return jsonBody("Done.", o.result)
 }
 
-func (o op) parameters() []object {
-	params := append([]object{{
-		"name": "api-version", "in": "query", "required": false, "schema": object{"type": "string"},
+func (o apiOperation) parameterSchemas() []jsonObject {
+	params := append([]jsonObject{{
+		"name": "api-version", "in": "query", "required": false, "schema": jsonObject{
+			"type": "string",
+		},
 	}}, o.query...)
 	if strings.HasSuffix(o.result, "List") {
-		params = append(params, object{
-			"name": paramPage, "in": "query", "schema": object{
+		params = append(params, jsonObject{
+			"name": paramPage, "in": "query", "schema": jsonObject{
 				"type": "integer", "minimum": 1, "maximum": maxPage,
 			},
 			"description": "Answer in pages of so many items, each with a nextLink to the one after it. Without it the list is whole. Not part of CCF.",
@@ -184,17 +189,21 @@ func (o op) parameters() []object {
 	}
 	for _, part := range strings.Split(o.path, "{")[1:] {
 		name, _, _ := strings.Cut(part, "}")
-		params = append(params, object{
-			"name": name, "in": "path", "required": true, "schema": object{"type": "string"},
+		params = append(params, jsonObject{
+			"name": name, "in": "path", "required": true, "schema": jsonObject{"type": "string"},
 		})
 	}
 	return params
 }
 
-func jsonBody(description, schema string) object {
-	return object{
-		"description": description, "content": object{typeJSON: object{"schema": ref(schema)}},
+func jsonBody(description, schema string) jsonObject {
+	return jsonObject{
+		"description": description, "content": jsonObject{
+			typeJSON: jsonObject{"schema": schemaRef(schema)},
+		},
 	}
 }
 
-func ref(schema string) object { return object{"$ref": "#/components/schemas/" + schema} }
+func schemaRef(schema string) jsonObject {
+	return jsonObject{"$ref": "#/components/schemas/" + schema}
+}

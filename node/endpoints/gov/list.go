@@ -11,8 +11,8 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// list is the JSON shape of every collection.
-type list struct {
+// listResponse is the JSON shape of every collection.
+type listResponse struct {
 	// NextLink leads to the next page, as in CCF's description of the interface; "" after the last.
 	NextLink string `json:"nextLink,omitempty"`
 	Value    []any  `json:"value"`
@@ -30,13 +30,13 @@ const (
 // maxPage bounds a page. Without a parameter the whole list is sent, as in CCF.
 const maxPage = 10_000
 
-// page is the part of a list that a client asks for; the zero value is the whole list.
-type page struct {
+// pageRequest is the part of a list that a client asks for; the zero value is the whole list.
+type pageRequest struct {
 	size int
 	from []byte // the first key that may be on the page
 }
 
-func pageOf(c *frontend.Context) (p page, err error) {
+func parsePageRequest(c *frontend.Context) (p pageRequest, err error) {
 	size, paged := c.Query.Lookup(paramPage)
 	after, next := c.Query.Lookup(paramAfter)
 	if !paged && !next {
@@ -58,10 +58,10 @@ func pageOf(c *frontend.Context) (p page, err error) {
 	return p, nil
 }
 
-// next returns the link to the next page. It is absolute, as clients made from the description
+// nextLink returns the link to the next page. It is absolute, as clients made from the description
 // expect. Without a host header the link has no host.
-func (p page) next(c *frontend.Context, last string) string {
-	version, _ := versionOf(c, allVersions) // the request was refused if it has a bad one
+func (p pageRequest) nextLink(c *frontend.Context, last string) string {
+	version, _ := parseAPIVersion(c, allVersions) // the request was refused if it has a bad one
 	q := url.Values{
 		"api-version": {version}, paramPage: {strconv.Itoa(p.size)}, paramAfter: {base64.RawURLEncoding.EncodeToString([]byte(last))},
 	}
@@ -76,22 +76,22 @@ func (p page) next(c *frontend.Context, last string) string {
 	return u.String()
 }
 
-// answerList answers with the rows of a table in the order of their keys. If view returns nil, its
-// row is left out. The row's bytes are valid only during the call.
-func answerList(c *frontend.Context, table string,
+// respondWithList answers with the rows of a table in the order of their keys. If view returns nil,
+// its row is left out. The row's bytes are valid only during the call.
+func respondWithList(c *frontend.Context, table string,
 	view func(tx *kv.Tx, key string, row []byte) (any, error)) error {
-	p, err := pageOf(c)
+	p, err := parsePageRequest(c)
 	if err != nil {
 		return err
 	}
-	out, last := list{Value: []any{}}, ""
+	out, last := listResponse{Value: []any{}}, ""
 	c.Tx().Map(table).ForEachFrom(p.from, func(r kv.Row) bool {
 		var v any
 		if v, err = view(c.Tx(), string(r.Key), r.Value); v == nil || err != nil {
 			return err == nil
 		}
 		if p.size > 0 && len(out.Value) == p.size {
-			out.NextLink = p.next(c, last)
+			out.NextLink = p.nextLink(c, last)
 			return false
 		}
 		out.Value, last = append(out.Value, v), string(r.Key)
@@ -100,29 +100,31 @@ func answerList(c *frontend.Context, table string,
 	if err != nil {
 		return err
 	}
-	return answer(c, out)
+	return respondJSON(c, out)
 }
 
 // listMembers lists all members. One whose row cannot be read is shown without a status: it does
 // not vote.
 func listMembers(c *frontend.Context) error {
-	return answerList(c, tables.MembersInfo, func(tx *kv.Tx, id string, _ []byte) (any, error) {
-		info, _, err := tables.Members.Get(tx, id)
-		if err != nil {
-			info = tables.MemberInfo{}
-		}
-		return viewMember(tx, id, info), nil
-	})
+	return respondWithList(c, tables.MembersInfo,
+		func(tx *kv.Tx, id string, _ []byte) (any, error) {
+			info, _, err := tables.Members.Get(tx, id)
+			if err != nil {
+				info = tables.MemberInfo{}
+			}
+			return viewMember(tx, id, info), nil
+		})
 }
 
 func listUsers(c *frontend.Context) error {
-	return answerList(c, tables.UserCerts.Name, func(tx *kv.Tx, id string, _ []byte) (any, error) {
-		return viewUser(tx, id)
-	})
+	return respondWithList(c, tables.UserCerts.Name,
+		func(tx *kv.Tx, id string, _ []byte) (any, error) {
+			return viewUser(tx, id)
+		})
 }
 
 func listNodes(c *frontend.Context) error {
-	return answerList(c, tables.Nodes.Name, func(tx *kv.Tx, id string, _ []byte) (any, error) {
+	return respondWithList(c, tables.Nodes.Name, func(tx *kv.Tx, id string, _ []byte) (any, error) {
 		info, _, err := tables.Nodes.Get(tx, id)
 		if err != nil {
 			return nil, err
@@ -132,7 +134,8 @@ func listNodes(c *frontend.Context) error {
 }
 
 func listModules(c *frontend.Context) error {
-	return answerList(c, tables.Modules.Name, func(_ *kv.Tx, name string, _ []byte) (any, error) {
-		return map[string]string{"moduleName": name}, nil
-	})
+	return respondWithList(c, tables.Modules.Name,
+		func(_ *kv.Tx, name string, _ []byte) (any, error) {
+			return map[string]string{"moduleName": name}, nil
+		})
 }

@@ -13,52 +13,52 @@ type digestView struct {
 	StateDigest string `json:"stateDigest"`
 }
 
-func getDigest(c *frontend.Context) error {
+func getStateDigest(c *frontend.Context) error {
 	id := c.Param("memberId")
 	digest, err := governance.StateDigest(c.Tx(), id)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	return answer(c, digestView{id, digest})
+	return respondJSON(c, digestView{id, digest})
 }
 
-func updateDigest(c *frontend.Context) error {
-	req := request(c)
+func updateStateDigest(c *frontend.Context) error {
+	req := signedRequest(c)
 	if err := governance.SamePathMember(c.Param("memberId"), req.MemberID); err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	digest, err := governance.UpdateStateDigest(c.Tx(), req)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	return answer(c, digestView{req.MemberID, digest})
+	return respondJSON(c, digestView{req.MemberID, digest})
 }
 
-func (h *Handlers) ackDigest(c *frontend.Context) error {
-	req := request(c)
+func (h *Handlers) ackStateDigest(c *frontend.Context) error {
+	req := signedRequest(c)
 	if err := governance.SamePathMember(c.Param("memberId"), req.MemberID); err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	if err := h.engine.Ack(c.Tx(), req); err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	return c.Raw(http.StatusNoContent, "", nil)
 }
 
-func getShare(c *frontend.Context) error {
+func getEncryptedShare(c *frontend.Context) error {
 	id, err := memberParam(c)
 	if err != nil {
 		return err
 	}
 	share, err := governance.EncryptedShare(c.Tx(), id)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	commitments, _, err := tables.ShareCommitments.Get(c.Tx())
 	if err != nil {
 		return err
 	}
-	return answer(c, struct {
+	return respondJSON(c, struct {
 		Commitments    []byte `json:"commitments,omitempty"` // of verifiable shares; CCF has none
 		EncryptedShare []byte `json:"encryptedShare"`
 		MemberID       string `json:"memberId"`
@@ -67,16 +67,16 @@ func getShare(c *frontend.Context) error {
 
 func (h *Handlers) submitShare(c *frontend.Context) error {
 	if h.recovering() {
-		return failure(c, &governance.Error{
+		return toHTTPError(c, &governance.Error{
 			Code:    governance.AlreadyRecovering,
 			Message: "Node is already recovering private ledger.",
 		})
 	}
-	s, err := h.engine.SubmitShare(c.Tx(), request(c), c.Param("memberId"))
+	s, err := h.engine.SubmitShare(c.Tx(), signedRequest(c), c.Param("memberId"))
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	return answer(c, struct {
+	return respondJSON(c, struct {
 		FullKeySubmitted  bool   `json:"fullKeySubmitted"`
 		Message           string `json:"message"`
 		RecoveryThreshold uint64 `json:"recoveryThreshold"`

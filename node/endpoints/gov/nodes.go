@@ -28,9 +28,9 @@ type nodeView struct {
 	Operator string `json:"operator,omitempty"`
 }
 
-// codeOf identifies the code of a node on hardware. On SEV-SNP the measurement may be only that of
-// the cloud's machine, and the host data says what it starts.
-func codeOf(info *tables.NodeInfo) string {
+// codeIdentity identifies the code of a node on hardware. On SEV-SNP the measurement may be only
+// that of the cloud's machine, and the host data says what it starts.
+func codeIdentity(info *tables.NodeInfo) string {
 	switch info.QuoteInfo.Format {
 	case tables.QuoteVirtual:
 		return ""
@@ -50,7 +50,7 @@ func viewNode(tx *kv.Tx, id string, info tables.NodeInfo) (nodeView, error) {
 		Certificate: cert, NodeData: orNull(info.NodeData), NodeID: id,
 		RetiredCommitted: info.RetiredCommitted,
 		RPCInterfaces:    map[string]interfaceView{}, Status: info.Status,
-		Code: codeOf(&info), Operator: info.Operator,
+		Code: codeIdentity(&info), Operator: info.Operator,
 	}
 	for name, b := range info.RPCInterfaces {
 		var i tables.Interface
@@ -121,5 +121,5 @@ func getNode(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	return answer(c, node)
+	return respondJSON(c, node)
 }

@@ -9,8 +9,8 @@ import (
 // for their turn, and take no place of a preview: they cannot keep warnings from members.
 func (h *Handlers) getOverview(c *frontend.Context) error {
 	select {
-	case h.overviews <- struct{}{}:
-		defer func() { <-h.overviews }()
+	case h.overviewSlot <- struct{}{}:
+		defer func() { <-h.overviewSlot }()
 	case <-c.Ctx.Done():
 		return c.Ctx.Err()
 	}
@@ -18,5 +18,5 @@ func (h *Handlers) getOverview(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	return answer(c, overview)
+	return respondJSON(c, overview)
 }

@@ -10,22 +10,22 @@ import (
 // challenge is the www-authenticate header of a refused request.
 const challenge = `COSE-SIGN1 realm="Signed request access"`
 
-// signedBy is the policy of endpoints that only accept requests signed by members.
-type signedBy struct{ auth.Policy }
+// memberPolicy is the policy of endpoints that only accept requests signed by members.
+type memberPolicy struct{ auth.Policy }
 
-func active(messageType string) frontend.Policy {
-	return signedBy{auth.Policy{Type: messageType, Active: true}}
+func signedByActiveMember(messageType string) frontend.Policy {
+	return memberPolicy{auth.Policy{Type: messageType, Active: true}}
 }
 
-func anyMember(messageType string) frontend.Policy {
-	return signedBy{auth.Policy{Type: messageType}}
+func signedByAnyMember(messageType string) frontend.Policy {
+	return memberPolicy{auth.Policy{Type: messageType}}
 }
 
 // Challenge implements frontend.Policy.
-func (signedBy) Challenge() string { return challenge }
+func (memberPolicy) Challenge() string { return challenge }
 
 // Security implements frontend.Policy.
-func (p signedBy) Security() *frontend.SecurityScheme {
+func (p memberPolicy) Security() *frontend.SecurityScheme {
 	return &frontend.SecurityScheme{Name: p.Name(), Scheme: map[string]any{
 		"description": "Request payload must be a COSE Sign1 document, with expected protected headers. Signer must be a member identity registered with this service.",
 		"scheme":      "cose_sign1",
@@ -34,7 +34,7 @@ func (p signedBy) Security() *frontend.SecurityScheme {
 }
 
 // Authenticate implements frontend.Policy.
-func (p signedBy) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
+func (p memberPolicy) Authenticate(c *frontend.Context) (*frontend.Identity, error) {
 	var contentType *string
 	if v, ok := c.Req.Lookup("content-type"); ok {
 		contentType = &v
@@ -54,7 +54,7 @@ func (p signedBy) Authenticate(c *frontend.Context) (*frontend.Identity, error) 
 	}, nil
 }
 
-// request returns the authenticated request of an endpoint with such a policy.
-func request(c *frontend.Context) *auth.Request {
+// signedRequest returns the authenticated request of an endpoint with such a policy.
+func signedRequest(c *frontend.Context) *auth.Request {
 	return c.Caller.Signed.Message.(*auth.Request)
 }

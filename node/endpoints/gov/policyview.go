@@ -42,27 +42,27 @@ func getJoinPolicy(c *frontend.Context) error {
 	out.SNP.Measurements = tables.Bytes(tables.SNPMeasure).Keys(tx)
 	out.Virtual.Measurements = tables.Bytes(tables.VirtualMeasure).Keys(tx)
 	out.Virtual.HostData = tables.VirtualHosts.Keys(tx)
-	if out.SNP.HostData, err = collect(tx, tables.SNPHosts); err != nil {
+	if out.SNP.HostData, err = readTable(tx, tables.SNPHosts); err != nil {
 		return err
 	}
-	if out.SNP.TCBVersions, err = collect(tx, tables.SNPTCB); err != nil {
+	if out.SNP.TCBVersions, err = readTable(tx, tables.SNPTCB); err != nil {
 		return err
 	}
-	if out.SNP.UVMEndorsements, err = collect(tx, tables.SNPUVM); err != nil {
+	if out.SNP.UVMEndorsements, err = readTable(tx, tables.SNPUVM); err != nil {
 		return err
 	}
-	accepted, err := collect(tx, tables.IntelTCB)
+	accepted, err := readTable(tx, tables.IntelTCB)
 	if err != nil {
 		return err
 	}
 	if len(accepted) > 0 {
 		out.Intel = &intelPolicy{accepted}
 	}
-	return answer(c, out)
+	return respondJSON(c, out)
 }
 
-// collect reads a whole table.
-func collect[V any](tx *kv.Tx, table tables.Rows[V]) (map[string]V, error) {
+// readTable reads a whole table.
+func readTable[V any](tx *kv.Tx, table tables.Rows[V]) (map[string]V, error) {
 	out := map[string]V{}
 	err := table.Each(tx, func(key string, v V) bool {
 		out[key] = v
@@ -108,12 +108,12 @@ func (h *Handlers) getJWK(c *frontend.Context) error {
 	tx := c.Tx()
 	out := jwkView{Issuers: map[string]issuerView{}, Keys: map[string][]keyView{}}
 	var err error
-	if out.CACertBundles, err = collect(tx, tables.CACertBundles); err != nil {
+	if out.CACertBundles, err = readTable(tx, tables.CACertBundles); err != nil {
 		return err
 	}
 	err = tables.JWTIssuers.Each(tx, func(issuer string, row tables.JWTIssuer) bool {
 		view := issuerView{AutoRefresh: row.AutoRefresh, CACertBundleName: row.CACertBundleName}
-		if status, ok := h.refreshed(issuer); ok && row.AutoRefresh {
+		if status, ok := h.refreshStatus(issuer); ok && row.AutoRefresh {
 			view.Refresh = viewRefresh(status)
 		}
 		out.Issuers[issuer] = view
@@ -122,7 +122,7 @@ func (h *Handlers) getJWK(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	keys, err := collect(tx, tables.JWTKeys)
+	keys, err := readTable(tx, tables.JWTKeys)
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (h *Handlers) getJWK(c *frontend.Context) error {
 			return fmt.Errorf("JWT signing key %q: %w", kid, err)
 		}
 	}
-	return answer(c, out)
+	return respondJSON(c, out)
 }
 
 func viewKeys(entries []tables.JWTKey) ([]keyView, error) {

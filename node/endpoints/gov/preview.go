@@ -26,13 +26,13 @@ const (
 	// maxPreviews is the number of previews that run at a time, for each member and for all other
 	// callers together. Each runs scripts.
 	maxPreviews = 2
-	// keptPreviews is the number of previews that are kept, each for keepPreview: the answers of
-	// nodes change without a change of the tables.
-	keptPreviews = 16
-	keepPreview  = 10 * time.Second
-	// ballotsTime is for all ballots of one preview, and leastBallot for each.
-	ballotsTime = 4 * time.Second
-	leastBallot = 50 * time.Millisecond
+	// maxCachedPreviews is the number of previews that are kept, each for previewTTL: the answers
+	// of nodes change without a change of the tables.
+	maxCachedPreviews = 16
+	previewTTL        = 10 * time.Second
+	// totalBallotTimeout is for all ballots of one preview, and minBallotTimeout for each.
+	totalBallotTimeout = 4 * time.Second
+	minBallotTimeout   = 50 * time.Millisecond
 )
 
 // Codes of refusals that CCF does not have.
@@ -43,35 +43,36 @@ const (
 
 // LookAtNodes sets the function that gives previews this node's knowledge of others. It is called
 // before the first request.
-func (h *Handlers) LookAtNodes(look func() preview.Nodes) { h.look = look }
+func (h *Handlers) LookAtNodes(observe func() preview.Nodes) { h.observeNodes = observe }
 
 // previewEndpoints are Concordat's own. They change nothing and run on any node.
 func (h *Handlers) previewEndpoints() []frontend.Endpoint {
 	const proposals = "/members/proposals"
-	ask := write(proposals+":preview", active(cose.TypePreview), h.previewText)
-	ask.Mode, ask.Forwarding = frontend.ReadOnly, frontend.ForwardNever
-	stored := read(proposals+"/{proposalId}/preview", h.previewStored)
+	draft := writeEndpoint(proposals+":preview", signedByActiveMember(cose.TypePreview),
+		h.previewDraft)
+	draft.Mode, draft.Forwarding = frontend.ReadOnly, frontend.ForwardNever
+	stored := readEndpoint(proposals+"/{proposalId}/preview", h.previewStored)
 	stored.Forwarding = frontend.ForwardNever
-	signature := read(proposals+"/{proposalId}/signature", h.getSignature)
+	signature := readEndpoint(proposals+"/{proposalId}/signature", h.getSignature)
 	signature.Forwarding = frontend.ForwardNever
-	history := read(proposals+"/{proposalId}/history", getHistory)
-	return []frontend.Endpoint{ask, stored, signature, history}
+	history := readEndpoint(proposals+"/{proposalId}/history", getHistory)
+	return []frontend.Endpoint{draft, stored, signature, history}
 }
 
-// previewText previews a proposal that is not submitted yet.
-func (h *Handlers) previewText(c *frontend.Context) error {
-	req := request(c)
-	leave, err := h.previews.enter(req.MemberID)
+// previewDraft previews a proposal that is not submitted yet.
+func (h *Handlers) previewDraft(c *frontend.Context) error {
+	req := signedRequest(c)
+	release, err := h.previews.acquireSlot(req.MemberID)
 	if err != nil {
 		return err
 	}
-	defer leave()
+	defer release()
 	tx := beginPreview(c)
 	defer tx.Release()
-	r, err := h.preview(c.Ctx, tx, preview.Subject{
+	r, err := h.runPreview(c.Ctx, tx, preview.Subject{
 		Text: string(req.Payload), ProposerID: req.MemberID,
 	})
-	return answerPreview(c, r, err)
+	return respondWithPreview(c, r, err)
 }
 
 // previewStored previews an open proposal. All callers share one run while the state of governance
@@ -83,22 +84,22 @@ func (h *Handlers) previewStored(c *frontend.Context) error {
 	}
 	tx := beginPreview(c)
 	defer tx.Release()
-	subject, err := openProposal(tx, id)
+	subject, err := loadOpenProposal(tx, id)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	state, member := governed(tx), memberOf(c, tx)
+	state, member := governanceStateKey(tx), activeMemberID(c, tx)
 	for {
-		s, leave, err := h.previews.find(id, state, member, h.engine.Node.Now())
+		s, release, err := h.previews.findOrStart(id, state, member, h.engine.Node.Now())
 		if err != nil {
 			return err
 		}
-		if leave != nil {
-			s.make(func() (*preview.Result, error) {
-				defer leave()
-				return h.preview(c.Ctx, tx, subject)
+		if release != nil {
+			s.computeResult(func() (*preview.Result, error) {
+				defer release()
+				return h.runPreview(c.Ctx, tx, subject)
 			})
-			return answerPreview(c, s.result, s.err)
+			return respondWithPreview(c, s.result, s.err)
 		}
 		select {
 		case <-s.done:
@@ -106,12 +107,12 @@ func (h *Handlers) previewStored(c *frontend.Context) error {
 			return c.Ctx.Err()
 		}
 		if !errors.Is(s.err, context.Canceled) { // otherwise its client disconnected
-			return answerPreview(c, s.result, s.err)
+			return respondWithPreview(c, s.result, s.err)
 		}
 	}
 }
 
-func openProposal(tx *kv.Tx, id string) (s preview.Subject, err error) {
+func loadOpenProposal(tx *kv.Tx, id string) (s preview.Subject, err error) {
 	if s.Stored, err = governance.FindProposal(tx, id); err != nil {
 		return s, err
 	}
@@ -131,52 +132,52 @@ func beginPreview(c *frontend.Context) *kv.Tx {
 	return c.Ledger().Begin()
 }
 
-func (h *Handlers) preview(ctx context.Context, tx *kv.Tx,
+func (h *Handlers) runPreview(ctx context.Context, tx *kv.Tx,
 	s preview.Subject) (*preview.Result, error) {
 	nodes := preview.Nodes{Now: h.engine.Node.Now()}
-	if h.look != nil {
-		nodes = h.look()
+	if h.observeNodes != nil {
+		nodes = h.observeNodes()
 	}
 	engine := *h.engine
-	engine.Scripts = &hurried{h.engine.Scripts, ballotsTime}
+	engine.Scripts = &ballotTimeLimiter{h.engine.Scripts, totalBallotTimeout}
 	return preview.Run(ctx, &engine, tx, s, nodes)
 }
 
-func answerPreview(c *frontend.Context, r *preview.Result, err error) error {
+func respondWithPreview(c *frontend.Context, r *preview.Result, err error) error {
 	if errors.Is(err, preview.ErrTooLong) {
 		return frontend.Errorf(http.StatusBadRequest, codePreviewTooLong, "%s", err)
 	}
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	return answer(c, r)
+	return respondJSON(c, r)
 }
 
-// previews has the running previews, and the last ones of stored proposals. Callers with the same
-// question share one answer, so that many callers do not keep others out.
-type previews struct {
+// previewCache has the running previews, and the last ones of stored proposals. Callers with the
+// same question share one answer, so that many callers do not keep others out.
+type previewCache struct {
 	sync.Mutex
-	running map[string]int    // by member, "" for all other callers
-	last    map[string]*shown // by proposal
+	running    map[string]int           // by member, "" for all other callers
+	byProposal map[string]*previewEntry // by proposal
 }
 
-// shown is the preview of a stored proposal.
-type shown struct {
-	state  string // identifies the state of governance; "" when nothing does
-	at     time.Time
-	done   chan struct{} // closed when the result is there
-	result *preview.Result
-	err    error
+// previewEntry is the preview of a stored proposal.
+type previewEntry struct {
+	state     string // identifies the state of governance; "" when nothing does
+	startedAt time.Time
+	done      chan struct{} // closed when the result is there
+	result    *preview.Result
+	err       error
 }
 
-// enter takes a place for a preview.
-func (p *previews) enter(member string) (leave func(), err error) {
+// acquireSlot takes a place for a preview.
+func (p *previewCache) acquireSlot(member string) (release func(), err error) {
 	p.Lock()
 	defer p.Unlock()
-	return p.place(member)
+	return p.acquireSlotLocked(member)
 }
 
-func (p *previews) place(member string) (leave func(), err error) {
+func (p *previewCache) acquireSlotLocked(member string) (release func(), err error) {
 	if p.running[member] >= maxPreviews {
 		e := frontend.Errorf(http.StatusServiceUnavailable, codeTooManyPreviews,
 			"This node already runs %d previews: ask again in a moment, or ask another node.",
@@ -197,61 +198,62 @@ func (p *previews) place(member string) (leave func(), err error) {
 	}, nil
 }
 
-// find returns the preview of a proposal in this state. If there is none yet, the caller gets a
-// place and must run it.
-func (p *previews) find(id, state, member string, now time.Time) (s *shown,
-	leave func(), err error) {
+// findOrStart returns the preview of a proposal in this state. If there is none yet, the caller
+// gets a place and must run it.
+func (p *previewCache) findOrStart(id, state, member string, now time.Time) (s *previewEntry,
+	release func(), err error) {
 	p.Lock()
 	defer p.Unlock()
-	if s = p.last[id]; s != nil && state != "" && s.state == state && s.fresh(now) {
+	if s = p.byProposal[id]; s != nil && state != "" && s.state == state && s.isFresh(now) {
 		return s, nil, nil
 	}
-	if leave, err = p.place(member); err != nil {
+	if release, err = p.acquireSlotLocked(member); err != nil {
 		return nil, nil, err
 	}
-	s = &shown{state: state, at: now, done: make(chan struct{})}
-	if p.last == nil {
-		p.last = map[string]*shown{}
+	s = &previewEntry{state: state, startedAt: now, done: make(chan struct{})}
+	if p.byProposal == nil {
+		p.byProposal = map[string]*previewEntry{}
 	}
-	p.last[id] = s
-	p.forget()
-	return s, leave, nil
+	p.byProposal[id] = s
+	p.evictOldest()
+	return s, release, nil
 }
 
-// make runs the preview for all callers that wait for it.
-func (s *shown) make(run func() (*preview.Result, error)) {
+// computeResult runs the preview for all callers that wait for it.
+func (s *previewEntry) computeResult(run func() (*preview.Result, error)) {
 	defer close(s.done)
 	s.err = errors.New("the preview was interrupted: ask again") // replaced when run returns
 	s.result, s.err = run()
 }
 
-func (s *shown) fresh(now time.Time) bool {
+func (s *previewEntry) isFresh(now time.Time) bool {
 	select {
 	case <-s.done:
-		age := now.Sub(s.at)
-		return age >= 0 && age < keepPreview && !errors.Is(s.err, context.Canceled)
+		age := now.Sub(s.startedAt)
+		return age >= 0 && age < previewTTL && !errors.Is(s.err, context.Canceled)
 	default:
 		return true
 	}
 }
 
-// forget drops the oldest preview when there are too many. Callers that wait for it still get it.
-func (p *previews) forget() {
-	if len(p.last) <= keptPreviews {
+// evictOldest drops the oldest preview when there are too many. Callers that wait for it still get
+// it.
+func (p *previewCache) evictOldest() {
+	if len(p.byProposal) <= maxCachedPreviews {
 		return
 	}
 	oldest := ""
-	for id, s := range p.last {
-		if oldest == "" || s.at.Before(p.last[oldest].at) {
+	for id, s := range p.byProposal {
+		if oldest == "" || s.startedAt.Before(p.byProposal[oldest].startedAt) {
 			oldest = id
 		}
 	}
-	delete(p.last, oldest)
+	delete(p.byProposal, oldest)
 }
 
-// governed returns a text that identifies the content of all tables of governance, "" when it
-// cannot.
-func governed(tx *kv.Tx) string {
+// governanceStateKey returns a text that identifies the content of all tables of governance, ""
+// when it cannot.
+func governanceStateKey(tx *kv.Tx) string {
 	b := binary.BigEndian.AppendUint64(nil, uint64(tx.SnapshotID().View))
 	for _, t := range tables.All {
 		if !strings.HasPrefix(t.Name, "public:ccf.gov.") {
@@ -266,8 +268,8 @@ func governed(tx *kv.Tx) string {
 	return string(b)
 }
 
-// memberOf returns the active member with the client's TLS certificate, "" for other callers.
-func memberOf(c *frontend.Context, tx *kv.Tx) string {
+// activeMemberID returns the active member with the client's TLS certificate, "" for other callers.
+func activeMemberID(c *frontend.Context, tx *kv.Tx) string {
 	id := c.Session.PeerID()
 	if id == "" || !tables.MemberCerts.Has(tx, id) {
 		return ""
@@ -279,33 +281,33 @@ func memberOf(c *frontend.Context, tx *kv.Tx) string {
 	return id
 }
 
-// hurried runs the scripts of one preview. Ballots share their time, and each gets at most half of
-// the rest. A ballot that does not end is reported as failed, and the preview goes on.
-type hurried struct {
+// ballotTimeLimiter runs the scripts of one preview. Ballots share their time, and each gets at
+// most half of the rest. A ballot that does not end is reported as failed, and the preview goes on.
+type ballotTimeLimiter struct {
 	governance.Scripts
-	left time.Duration
+	remaining time.Duration
 }
 
 // Run implements governance.Scripts.
-func (h *hurried) Run(ctx context.Context, s api.Script, args []any, host *api.Host,
+func (h *ballotTimeLimiter) Run(ctx context.Context, s api.Script, args []any, host *api.Host,
 	l api.Limits) (api.Value, error) {
 	if s.Export != "vote" {
 		return h.Scripts.Run(ctx, s, args, host, l)
 	}
 	began := time.Now()
-	defer func() { h.left -= time.Since(began) }()
+	defer func() { h.remaining -= time.Since(began) }()
 	// never less than governance allows
-	short, cancel := context.WithTimeout(ctx, max(h.left/2, leastBallot))
+	limited, cancel := context.WithTimeout(ctx, max(h.remaining/2, minBallotTimeout))
 	defer cancel()
-	v, err := h.Scripts.Run(short, s, args, host, l)
-	if err != nil && short.Err() != nil && ctx.Err() == nil {
+	v, err := h.Scripts.Run(limited, s, args, host, l)
+	if err != nil && limited.Err() != nil && ctx.Err() == nil {
 		return v, &api.ScriptError{TimedOut: true}
 	}
 	return v, err
 }
 
-// event is something that happened to a proposal.
-type event struct {
+// proposalEvent is something that happened to a proposal.
+type proposalEvent struct {
 	What          string `json:"what"`
 	MemberID      string `json:"memberId,omitempty"`
 	TransactionID string `json:"transactionId"`
@@ -324,34 +326,36 @@ func getHistory(c *frontend.Context) error {
 	tx := c.Tx()
 	p, err := governance.FindProposal(tx, id)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	var events []event
-	note := func(table, key string, e event) {
+	var events []proposalEvent
+	note := func(table, key string, e proposalEvent) {
 		if seqno, ok := tx.Map(table).Version([]byte(key)); ok {
 			e.seqno, e.TransactionID = seqno, ledger.TxID{View: viewAt(c.Ledger().ViewHistory(),
 				seqno), Seqno: seqno}.String()
 			events = append(events, e)
 		}
 	}
-	note(tables.ProposalsTable, id, event{
+	note(tables.ProposalsTable, id, proposalEvent{
 		What: "proposed", MemberID: p.Info.ProposerID, CreatedAt: proposedAt(tx, id),
 	})
 	for voter := range p.Info.Ballots {
 		if at, ok := votedAt(tx, voter, id); ok {
 			note(tables.CoseHistoryTable, voter,
-				event{What: "voted", MemberID: voter, CreatedAt: &at})
+				proposalEvent{What: "voted", MemberID: voter, CreatedAt: &at})
 		}
 	}
 	if p.Info.State != tables.Open {
-		note(tables.ProposalsInfoTable, id, event{What: strings.ToLower(string(p.Info.State))})
+		note(tables.ProposalsInfoTable, id, proposalEvent{
+			What: strings.ToLower(string(p.Info.State)),
+		})
 	}
 	sort.SliceStable(events, func(i, j int) bool {
 		a, b := events[i], events[j]
 		// a decision comes last
 		return a.seqno < b.seqno || a.seqno == b.seqno && a.MemberID > b.MemberID
 	})
-	return answer(c, map[string]any{"proposalId": id, "events": events})
+	return respondJSON(c, map[string]any{"proposalId": id, "events": events})
 }
 
 // proposedAt returns when the proposer signed, while the replay window still has it.

@@ -29,7 +29,7 @@ type proposalView struct {
 	VoteFailures     map[string]tables.ScriptFailure `json:"voteFailures,omitzero"`
 }
 
-func viewOf(p *governance.Proposal) proposalView {
+func viewProposal(p *governance.Proposal) proposalView {
 	voters := slices.AppendSeq([]string{}, maps.Keys(p.Info.Ballots)) // not null, in JSON
 	slices.Sort(voters)
 	return proposalView{
@@ -40,94 +40,94 @@ func viewOf(p *governance.Proposal) proposalView {
 	}
 }
 
-func answerProposal(c *frontend.Context, p *governance.Proposal, err error) error {
+func respondWithProposal(c *frontend.Context, p *governance.Proposal, err error) error {
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	return answer(c, viewOf(p))
+	return respondJSON(c, viewProposal(p))
 }
 
-// lasting returns the context of members' scripts. They run to their end or to their own limit,
-// even if the client disconnects, as in CCF. A backup waits three seconds for the primary, while an
-// endless ballot takes five and runs again with every further ballot. Otherwise a proposal with
-// such a ballot could never be decided through a backup.
-func lasting(c *frontend.Context) context.Context { return context.WithoutCancel(c.Ctx) }
+// detachedContext returns the context of members' scripts. They run to their end or to their own
+// limit, even if the client disconnects, as in CCF. A backup waits three seconds for the primary,
+// while an endless ballot takes five and runs again with every further ballot. Otherwise a proposal
+// with such a ballot could never be decided through a backup.
+func detachedContext(c *frontend.Context) context.Context { return context.WithoutCancel(c.Ctx) }
 
-// kept has what one request keeps while it runs again after conflicts.
-type kept struct {
+// retryState has what one request keeps while it runs again after conflicts.
+type retryState struct {
 	scripts *governance.ScriptCache
-	speaker *Speaker
+	ticket  *Speaker
 }
 
 // Done is called when the request has any answer.
-func (k *kept) Done() {
-	if k.speaker != nil {
-		k.speaker.Done()
+func (k *retryState) Done() {
+	if k.ticket != nil {
+		k.ticket.Done()
 	}
 }
 
-func (h *Handlers) keptOf(c *frontend.Context) *kept {
-	k, again := c.Kept.(*kept)
+func (h *Handlers) ensureRetryState(c *frontend.Context) *retryState {
+	k, again := c.Kept.(*retryState)
 	if !again {
-		k = &kept{scripts: governance.NewScriptCache(h.engine.Scripts)}
+		k = &retryState{scripts: governance.NewScriptCache(h.engine.Scripts)}
 		c.Kept = k
 	}
 	return k
 }
 
-// engineOf returns the engine for one request. When the request runs again, scripts with the same
-// input are not run again.
-func (h *Handlers) engineOf(c *frontend.Context) *governance.Engine {
+// engineForRequest returns the engine for one request. When the request runs again, scripts with
+// the same input are not run again.
+func (h *Handlers) engineForRequest(c *frontend.Context) *governance.Engine {
 	e := *h.engine
-	e.Scripts = h.keptOf(c).scripts
+	e.Scripts = h.ensureRetryState(c).scripts
 	return &e
 }
 
-// undisturbed is the number of conflicts after which a request asks for the floor.
-const undisturbed = 2
+// maxUnlockedAttempts is the number of conflicts after which a request asks for the floor.
+const maxUnlockedAttempts = 2
 
-// orderly keeps requests from causing each other conflicts for ever: see floor.go. After a wait the
-// request's state is old, and it starts again.
-func (h *Handlers) orderly(handler handlerFunc) handlerFunc {
+// withWriteLock keeps requests from causing each other conflicts for ever: see floor.go. After a
+// wait the request's state is old, and it starts again.
+func (h *Handlers) withWriteLock(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
-		k, waited := h.keptOf(c), false
+		k, waited := h.ensureRetryState(c), false
 		switch {
-		case k.speaker.Has():
-		case c.Attempt > undisturbed:
-			k.speaker, waited = h.floor.Ask(request(c).MemberID)
+		case k.ticket.Has():
+		case c.Attempt > maxUnlockedAttempts:
+			k.ticket, waited = h.writeLock.Ask(signedRequest(c).MemberID)
 		default:
-			waited = h.floor.Listen()
+			waited = h.writeLock.Listen()
 		}
 		if waited {
 			return refusal.ErrConflict
 		}
 		err := handler(c)
-		if !k.speaker.Has() {
-			h.floor.Listen()
+		if !k.ticket.Has() {
+			h.writeLock.Listen()
 		}
 		return err
 	}
 }
 
-// maxRunning bounds the proposals and ballots of one member that run scripts at a time. Each may
-// fill its heap until its time is over, even if its client disconnects.
-const maxRunning = 8
+// maxRunningPerMember bounds the proposals and ballots of one member that run scripts at a time.
+// Each may fill its heap until its time is over, even if its client disconnects.
+const maxRunningPerMember = 8
 
 const codeTooManyRequests = "TooManyRequests"
 
-// turns counts the running requests by member.
-type turns struct {
+// memberLimiter counts the running requests by member.
+type memberLimiter struct {
 	sync.Mutex
 	running map[string]int
 }
 
-// take gives a member a turn; done ends it.
-func (t *turns) take(member string) (done func(), err error) {
+// acquireSlot gives a member a turn; done ends it.
+func (t *memberLimiter) acquireSlot(member string) (done func(), err error) {
 	t.Lock()
 	defer t.Unlock()
-	if t.running[member] >= maxRunning {
+	if t.running[member] >= maxRunningPerMember {
 		e := frontend.Errorf(http.StatusServiceUnavailable, codeTooManyRequests,
-			"This node already runs %d proposals and ballots of member m[%s]: ask again in a moment.", maxRunning, member)
+			"This node already runs %d proposals and ballots of member m[%s]: ask again in a moment.", maxRunningPerMember, member)
 		e.Header = append(e.Header, server.Field{Name: "retry-after", Value: "1"})
 		return nil, e
 	}
@@ -145,22 +145,22 @@ func (t *turns) take(member string) (done func(), err error) {
 }
 
 func (h *Handlers) createProposal(c *frontend.Context) error {
-	req := request(c)
-	done, err := h.turns.take(req.MemberID)
+	req := signedRequest(c)
+	done, err := h.memberLimiter.acquireSlot(req.MemberID)
 	if err != nil {
 		return err
 	}
 	defer done()
 	if err := governance.RefuseFuture(c.Tx(), req.CreatedAt, h.engine.Node.Now()); err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
-	p, err := h.engineOf(c).Propose(lasting(c), c.Tx(), c.Root(), req, c)
-	return answerProposal(c, p, err)
+	p, err := h.engineForRequest(c).Propose(detachedContext(c), c.Tx(), c.Root(), req, c)
+	return respondWithProposal(c, p, err)
 }
 
-// boundProposal returns the proposal in the path. The signer must have named the same one:
+// signedProposalID returns the proposal in the path. The signer must have named the same one:
 // otherwise a ballot could be moved to another proposal.
-func boundProposal(c *frontend.Context, req *auth.Request) (string, error) {
+func signedProposalID(c *frontend.Context, req *auth.Request) (string, error) {
 	id, err := proposalParam(c)
 	if err != nil {
 		return "", err
@@ -173,8 +173,8 @@ func boundProposal(c *frontend.Context, req *auth.Request) (string, error) {
 }
 
 func (h *Handlers) withdrawProposal(c *frontend.Context) error {
-	req := request(c)
-	id, err := boundProposal(c, req)
+	req := signedRequest(c)
+	id, err := signedProposalID(c, req)
 	if err != nil {
 		return err
 	}
@@ -182,12 +182,12 @@ func (h *Handlers) withdrawProposal(c *frontend.Context) error {
 	if err == nil && p == nil {
 		return c.Raw(http.StatusNoContent, "", nil)
 	}
-	return answerProposal(c, p, err)
+	return respondWithProposal(c, p, err)
 }
 
 func (h *Handlers) submitBallot(c *frontend.Context) error {
-	req := request(c)
-	id, err := boundProposal(c, req)
+	req := signedRequest(c)
+	id, err := signedProposalID(c, req)
 	if err != nil {
 		return err
 	}
@@ -199,26 +199,26 @@ func (h *Handlers) submitBallot(c *frontend.Context) error {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidResourceName,
 			"Authenticated member id does not match URL")
 	}
-	done, err := h.turns.take(req.MemberID)
+	done, err := h.memberLimiter.acquireSlot(req.MemberID)
 	if err != nil {
 		return err
 	}
 	defer done()
-	p, err := h.engineOf(c).Vote(lasting(c), c.Tx(), req, id, c)
-	return answerProposal(c, p, err)
+	p, err := h.engineForRequest(c).Vote(detachedContext(c), c.Tx(), req, id, c)
+	return respondWithProposal(c, p, err)
 }
 
 // listProposals answers with all proposals, as CCF does. Ballots can be large and the list does not
 // show them, so each row is freed after use. A row that cannot be read counts as closed, and the
 // next decision removes it.
 func listProposals(c *frontend.Context) error {
-	return answerList(c, tables.ProposalsInfoTable,
+	return respondWithList(c, tables.ProposalsInfoTable,
 		func(_ *kv.Tx, id string, row []byte) (any, error) {
 			var info tables.ProposalInfo
 			if jsondoc.Unmarshal(bytes.Clone(row), &info) != nil {
 				return nil, nil
 			}
-			return viewOf(&governance.Proposal{ID: id, Info: info}), nil
+			return viewProposal(&governance.Proposal{ID: id, Info: info}), nil
 		})
 }
 
@@ -228,7 +228,7 @@ func getProposal(c *frontend.Context) error {
 		return err
 	}
 	p, err := governance.FindProposal(c.Tx(), id)
-	return answerProposal(c, p, err)
+	return respondWithProposal(c, p, err)
 }
 
 func getActions(c *frontend.Context) error {

@@ -15,21 +15,21 @@ type SignedRoots func(ctx context.Context, id ledger.TxID) (witness.Statement, b
 
 // CheckRoots names where the roots that members record are looked up. Without it none is recorded.
 // Call it before Endpoints.
-func (h *Handlers) CheckRoots(signed SignedRoots) { h.signed = signed }
+func (h *Handlers) CheckRoots(signed SignedRoots) { h.signedRoots = signed }
 
 func (h *Handlers) recordRoot(c *frontend.Context) error {
-	req := request(c)
+	req := signedRequest(c)
 	err := governance.SamePathMember(c.Param("memberId"), req.MemberID)
 	if err == nil {
 		err = governance.RecordRoot(c.Tx(), req, func(id ledger.TxID) (witness.Statement, bool) {
-			if h.signed == nil {
+			if h.signedRoots == nil {
 				return witness.Statement{}, false
 			}
-			return h.signed(c.Ctx, id)
+			return h.signedRoots(c.Ctx, id)
 		})
 	}
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	return c.Raw(http.StatusNoContent, "", nil)
 }

@@ -6,18 +6,18 @@ import (
 )
 
 var (
-	text    = object{"type": "string"}
-	number  = object{"type": "integer", "minimum": 0}
-	boolean = object{"type": "boolean"}
-	bytes64 = object{"type": "string", "format": "byte"}
-	id      = object{"type": "string", "pattern": "^[a-f0-9]{64}$"}
-	free    = object{"nullable": true}
+	text     = jsonObject{"type": "string"}
+	number   = jsonObject{"type": "integer", "minimum": 0}
+	boolean  = jsonObject{"type": "boolean"}
+	bytes64  = jsonObject{"type": "string", "format": "byte"}
+	id       = jsonObject{"type": "string", "pattern": "^[a-f0-9]{64}$"}
+	anyValue = jsonObject{"nullable": true}
 )
 
-// shape returns the schema of an object with these members. All are required, except those whose
-// name ends in "?".
-func shape(members object) object {
-	properties, required := object{}, []string{}
+// objectSchema returns the schema of an object with these members. All are required, except those
+// whose name ends in "?".
+func objectSchema(members jsonObject) jsonObject {
+	properties, required := jsonObject{}, []string{}
 	for name, schema := range members {
 		if bare, optional := strings.CutSuffix(name, "?"); optional {
 			properties[bare] = schema
@@ -26,48 +26,53 @@ func shape(members object) object {
 			required = append(required, name)
 		}
 	}
-	out := object{"type": "object", "properties": properties}
+	out := jsonObject{"type": "object", "properties": properties}
 	if len(required) > 0 {
-		out["required"] = sorted(required)
+		out["required"] = sortInPlace(required)
 	}
 	return out
 }
 
-// open allows further members beside those of the shape.
-func open(shape object) object {
+// allowExtraMembers allows further members beside those of the shape.
+func allowExtraMembers(shape jsonObject) jsonObject {
 	shape["additionalProperties"] = true
 	return shape
 }
 
-func mapOf(schema object) object { return object{"type": "object", "additionalProperties": schema} }
+func mapOf(schema jsonObject) jsonObject {
+	return jsonObject{"type": "object", "additionalProperties": schema}
+}
 
-func arrayOf(schema object) object { return object{"type": "array", "items": schema} }
+func arrayOf(schema jsonObject) jsonObject { return jsonObject{"type": "array", "items": schema} }
 
-func listOf(name string) object {
-	return shape(object{
-		"value": arrayOf(ref(name)), "nextLink?": object{"type": "string", "format": "uri"},
+func listOf(name string) jsonObject {
+	return objectSchema(jsonObject{
+		"value": arrayOf(schemaRef(name)), "nextLink?": jsonObject{
+			"type": "string", "format": "uri",
+		},
 	})
 }
 
-func oneOf(values ...string) object { return object{"type": "string", "enum": values} }
+func oneOf(values ...string) jsonObject { return jsonObject{"type": "string", "enum": values} }
 
 // schemas are the shapes of answers and payloads.
-var schemas = object{
-	"Ballot": shape(object{"ballot": text}),
-	"EncryptedShare": shape(object{
+var schemas = jsonObject{
+	"Ballot": objectSchema(jsonObject{"ballot": text}),
+	"EncryptedShare": objectSchema(jsonObject{
 		"commitments?": bytes64, "encryptedShare": bytes64, "memberId": id,
 	}),
-	"Error": shape(object{"error": shape(object{
-		"code": text, "message": text, "details?": arrayOf(object{"type": "object"}),
+	"Error": objectSchema(jsonObject{"error": objectSchema(jsonObject{
+		"code": text, "message": text, "details?": arrayOf(jsonObject{"type": "object"}),
 	})}),
-	"JavaScriptApp": shape(object{"endpoints": mapOf(mapOf(object{"anyOf": []object{
-		ref("JavaScriptEndpoint"), ref("StoredJavaScriptEndpoint"),
-	}}))}),
+	"JavaScriptApp": objectSchema(
+		jsonObject{"endpoints": mapOf(mapOf(jsonObject{"anyOf": []jsonObject{
+			schemaRef("JavaScriptEndpoint"), schemaRef("StoredJavaScriptEndpoint"),
+		}}))}),
 	"JoinPolicy":   joinPolicySchema,
 	"Jwk":          jwkSchema,
 	"Member":       memberSchema,
 	"MemberList":   listOf("Member"),
-	"Module":       shape(object{"moduleName": text}),
+	"Module":       objectSchema(jsonObject{"moduleName": text}),
 	"ModuleList":   listOf("Module"),
 	"Node":         nodeSchema,
 	"NodeList":     listOf("Node"),
@@ -75,141 +80,151 @@ var schemas = object{
 	"Preview":      previewSchema,
 	"PreviewValue": previewValueSchema,
 	"Proposal":     proposalSchema,
-	"Root":         shape(object{"root": text, "service": text, "transaction_id": text}),
-	"ProposalHistory": shape(object{
-		"proposalId": id, "events": arrayOf(shape(object{
+	"Root":         objectSchema(jsonObject{"root": text, "service": text, "transaction_id": text}),
+	"ProposalHistory": objectSchema(jsonObject{
+		"proposalId": id, "events": arrayOf(objectSchema(jsonObject{
 			"what": text, "memberId?": id, "transactionId": text, "createdAt?": number,
 		})),
 	}),
-	"SignedProposal": shape(object{"request": text, "root": text}),
+	"SignedProposal": objectSchema(jsonObject{"request": text, "root": text}),
 	"ProposalList":   listOf("Proposal"),
-	"ProposalText": open(shape(object{"actions": arrayOf(open(shape(object{
-		"name": text, "args?": free,
-	})))})),
-	"ScriptFailure": shape(object{"reason": text, "trace?": text}),
+	"ProposalText": allowExtraMembers(
+		objectSchema(jsonObject{"actions": arrayOf(allowExtraMembers(objectSchema(jsonObject{
+			"name": text, "args?": anyValue,
+		})))})),
+	"ScriptFailure": objectSchema(jsonObject{"reason": text, "trace?": text}),
 	"ServiceInfo":   serviceSchema,
-	"Share":         shape(object{"share": bytes64}),
-	"ShareSubmission": shape(object{
+	"Share":         objectSchema(jsonObject{"share": bytes64}),
+	"ShareSubmission": objectSchema(jsonObject{
 		"fullKeySubmitted": boolean, "message": text, "recoveryThreshold": number,
 		"submittedCount": number,
 	}),
-	"StateDigest": shape(object{"memberId": id, "stateDigest": text}),
+	"StateDigest": objectSchema(jsonObject{"memberId": id, "stateDigest": text}),
 	"Text":        text,
-	"Transaction": shape(object{
+	"Transaction": objectSchema(jsonObject{
 		"status": oneOf("Unknown", "Pending", "Committed", "Invalid"), "transactionId": text,
 	}),
-	"User":     shape(object{"certificate": text, "userData": free, "userId": id}),
+	"User":     objectSchema(jsonObject{"certificate": text, "userData": anyValue, "userId": id}),
 	"UserList": listOf("User"),
 	// The deployed form, for case=original. Properties that the service does not know are kept.
-	"StoredJavaScriptEndpoint": object{
+	"StoredJavaScriptEndpoint": jsonObject{
 		"type": "object", "required": []string{"authn_policies", "js_function", "js_module"},
 		"additionalProperties": true,
-		"properties": object{
-			"authn_policies": arrayOf(object{}), "js_function": text, "js_module": text,
+		"properties": jsonObject{
+			"authn_policies": arrayOf(jsonObject{}), "js_function": text, "js_module": text,
 		},
 	},
-	"JavaScriptEndpoint": shape(object{
-		"authnPolicies": arrayOf(object{}), "forwardingRequired": oneOf("sometimes",
+	"JavaScriptEndpoint": objectSchema(jsonObject{
+		"authnPolicies": arrayOf(jsonObject{}), "forwardingRequired": oneOf("sometimes",
 			"always", "never"), "jsFunction": text, "jsModule": text,
-		"mode": oneOf("readwrite", "readonly", "historical"), "openApi": free,
+		"mode": oneOf("readwrite", "readonly", "historical"), "openApi": anyValue,
 		"redirectionStrategy": oneOf("none", "to_primary", "to_backup"),
 	}),
 }
 
-var proposalSchema = shape(object{
-	"ballotCount": number, "ballotSubmitters": object{"type": "array", "items": id},
-	"failure?":    ref("ScriptFailure"),
+var proposalSchema = objectSchema(jsonObject{
+	"ballotCount": number, "ballotSubmitters": jsonObject{"type": "array", "items": id},
+	"failure?":    schemaRef("ScriptFailure"),
 	"finalVotes?": mapOf(boolean), "proposalId": id,
 	"proposalState": oneOf("Open", "Accepted", "Withdrawn", "Rejected", "Failed", "Dropped"),
 	"proposerId":    id,
-	"voteFailures?": mapOf(ref("ScriptFailure")),
+	"voteFailures?": mapOf(schemaRef("ScriptFailure")),
 })
 
-var memberSchema = shape(object{
-	"certificate?": text, "memberData": free, "memberId": id, "publicEncryptionKey?": text,
+var memberSchema = objectSchema(jsonObject{
+	"certificate?": text, "memberData": anyValue, "memberId": id, "publicEncryptionKey?": text,
 	"recoveryRole": oneOf("NonParticipant", "Participant", "Owner"),
 	"status":       oneOf("Accepted", "Active"),
 })
 
-var nodeSchema = shape(object{
-	"certificate?": text, "nodeData": free, "nodeId": id, "quoteInfo": object{"type": "object"},
+var nodeSchema = objectSchema(jsonObject{
+	"certificate?": text, "nodeData": anyValue, "nodeId": id, "quoteInfo": jsonObject{
+		"type": "object",
+	},
 	"code?": text, "operator?": id, "retiredCommitted": boolean,
-	"rpcInterfaces": mapOf(shape(object{"protocol?": text, "publishedAddress": text})),
+	"rpcInterfaces": mapOf(objectSchema(jsonObject{"protocol?": text, "publishedAddress": text})),
 	"status":        oneOf("Pending", "Trusted", "Retired"),
 })
 
-var overviewSchema = shape(object{
-	"warnings": arrayOf(shape(object{"code": text, "text": text})),
-	"decided": arrayOf(shape(object{
+var overviewSchema = objectSchema(jsonObject{
+	"warnings": arrayOf(objectSchema(jsonObject{"code": text, "text": text})),
+	"decided": arrayOf(objectSchema(jsonObject{
 		"table": text, "more": number, "removed": boolean,
-		"rows": arrayOf(shape(object{"key": text, "seqno": number, "value": text})),
+		"rows": arrayOf(objectSchema(jsonObject{"key": text, "seqno": number, "value": text})),
 	})),
 })
 
-var serviceSchema = shape(object{
+var serviceSchema = objectSchema(jsonObject{
 	"certificate": text, "creationTransactionId?": text,
-	"previousServiceCreationTransactionId?": text, "recoveryCount": number, "serviceData": free,
+	"previousServiceCreationTransactionId?": text, "recoveryCount": number, "serviceData": anyValue,
 	"status": oneOf("Opening", "Open", "WaitingForRecoveryShares", "Recovering"),
-	"configuration?": shape(object{
+	"configuration?": objectSchema(jsonObject{
 		"maximumNodeCertificateValidityDays":    number,
 		"maximumServiceCertificateValidityDays": number,
 		"recentCoseProposalsWindowSize":         number, "recoveryThreshold": number,
 	}),
 })
 
-var joinPolicySchema = shape(object{
-	"sgx":     shape(object{"measurements": arrayOf(text)}),
-	"virtual": shape(object{"measurements": arrayOf(text), "hostData": arrayOf(text)}),
-	"snp": shape(object{
+var joinPolicySchema = objectSchema(jsonObject{
+	"sgx":     objectSchema(jsonObject{"measurements": arrayOf(text)}),
+	"virtual": objectSchema(jsonObject{"measurements": arrayOf(text), "hostData": arrayOf(text)}),
+	"snp": objectSchema(jsonObject{
 		"measurements": arrayOf(text), "hostData": mapOf(text),
-		"uvmEndorsements": mapOf(mapOf(shape(object{"svn": text}))),
-		"tcbVersions":     mapOf(object{"type": "object"}),
+		"uvmEndorsements": mapOf(mapOf(objectSchema(jsonObject{"svn": text}))),
+		"tcbVersions":     mapOf(jsonObject{"type": "object"}),
 	}),
-	"intel?": shape(object{"tcbStatuses": mapOf(shape(object{"advisories": arrayOf(text)}))}),
+	"intel?": objectSchema(jsonObject{
+		"tcbStatuses": mapOf(objectSchema(jsonObject{"advisories": arrayOf(text)})),
+	}),
 })
 
-var jwkSchema = shape(object{
+var jwkSchema = objectSchema(jsonObject{
 	"caCertBundles": mapOf(text),
-	"issuers": mapOf(shape(object{
+	"issuers": mapOf(objectSchema(jsonObject{
 		"autoRefresh": boolean, "caCertBundleName?": text,
-		"refresh?": shape(object{"lastAttempt": text, "lastSuccess?": text, "reason?": text}),
+		"refresh?": objectSchema(jsonObject{
+			"lastAttempt": text, "lastSuccess?": text, "reason?": text,
+		}),
 	})),
-	"keys": mapOf(arrayOf(shape(object{
-		"constraint": object{"type": "string", "nullable": true}, "issuer": text, "publicKey": text,
+	"keys": mapOf(arrayOf(objectSchema(jsonObject{
+		"constraint": jsonObject{"type": "string", "nullable": true}, "issuer": text,
+		"publicKey": text,
 	}))),
 })
 
-func sorted(names []string) []string {
+func sortInPlace(names []string) []string {
 	slices.Sort(names)
 	return names
 }
 
-var outcomeSchema = object{"state?": oneOf("Open", "Accepted", "Rejected"), "failure?": text}
+var outcomeSchema = jsonObject{"state?": oneOf("Open", "Accepted", "Rejected"), "failure?": text}
 
-var previewSchema = shape(object{
+var previewSchema = objectSchema(jsonObject{
 	"proposalId?": id, "proposerId": id, "transactionId": text, "valid": boolean, "refusal?": text,
 	"applies": boolean, "failure?": text,
-	"resolution?": shape(object{
-		"now": shape(outcomeSchema), "afterYesOf": arrayOf(shape(object{
+	"resolution?": objectSchema(jsonObject{
+		"now": objectSchema(outcomeSchema), "afterYesOf": arrayOf(objectSchema(jsonObject{
 			"memberId": id, "state?": outcomeSchema["state?"], "failure?": text,
 		})),
-		"votes": mapOf(boolean), "voteFailures": mapOf(ref("ScriptFailure")),
+		"votes": mapOf(boolean), "voteFailures": mapOf(schemaRef("ScriptFailure")),
 	}),
-	"warnings": arrayOf(shape(object{"code": text, "text": text, "action?": number})),
-	"effects":  arrayOf(shape(object{"name": text, "text": text})),
+	"warnings": arrayOf(objectSchema(jsonObject{"code": text, "text": text, "action?": number})),
+	"effects":  arrayOf(objectSchema(jsonObject{"name": text, "text": text})),
 	"drops":    arrayOf(id),
-	"changes": arrayOf(shape(object{"table": text, "rows": arrayOf(shape(object{
-		"key": text, "change": oneOf("added", "removed", "changed"), "old?": ref("PreviewValue"),
-		"new?": ref("PreviewValue"), "lines": arrayOf(text), "omitted?": number,
-	}))})),
+	"changes": arrayOf(objectSchema(jsonObject{"table": text,
+		"rows": arrayOf(objectSchema(jsonObject{
+			"key": text, "change": oneOf("added", "removed", "changed"),
+			"old?": schemaRef("PreviewValue"),
+			"new?": schemaRef("PreviewValue"), "lines": arrayOf(text), "omitted?": number,
+		}))})),
 	"truncated": boolean,
-	"omitted":   shape(object{"rows?": mapOf(number), "warnings?": boolean}),
+	"omitted":   objectSchema(jsonObject{"rows?": mapOf(number), "warnings?": boolean}),
 })
 
-var previewValueSchema = shape(object{
+var previewValueSchema = objectSchema(jsonObject{
 	"kind": oneOf("json", "certificate", "text", "binary", "present"), "size": number,
-	"sha256": text, "json?": free, "hex?": text,
-	"certificates?": arrayOf(shape(object{
+	"sha256": text, "json?": anyValue, "hex?": text,
+	"certificates?": arrayOf(objectSchema(jsonObject{
 		"subject": text, "id": text, "key": text, "notBefore": text, "notAfter": text,
 	})),
 })

@@ -39,7 +39,7 @@ type infoView struct {
 	Status        tables.ServiceStatus `json:"status"`
 }
 
-func getInfo(c *frontend.Context) error {
+func getServiceInfo(c *frontend.Context) error {
 	service, ok, err := tables.Service.Get(c.Tx())
 	if err != nil {
 		return err
@@ -64,7 +64,7 @@ func getInfo(c *frontend.Context) error {
 			config.RecoveryThreshold,
 		}
 	}
-	return answer(c, out)
+	return respondJSON(c, out)
 }
 
 // viewAt returns the view of a seqno, given the first seqno of each view.
@@ -102,7 +102,7 @@ func getMember(c *frontend.Context) error {
 	if !ok {
 		return notFound("Member m[%s] does not exist.", id)
 	}
-	return answer(c, viewMember(c.Tx(), id, info))
+	return respondJSON(c, viewMember(c.Tx(), id, info))
 }
 
 // userView shows the whole row of the user's data, as CCF does.
@@ -134,7 +134,7 @@ func getUser(c *frontend.Context) error {
 	if err != nil {
 		return err
 	}
-	return answer(c, user)
+	return respondJSON(c, user)
 }
 
 type transactionView struct {
@@ -149,10 +149,10 @@ func getTransaction(c *frontend.Context) error {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidQueryParameterValue,
 			"The value '%s' passed as parameter 'transactionId' could not be converted to a valid Transaction ID.", text)
 	}
-	return answer(c, transactionView{c.Ledger().TxStatus(id), id.String()})
+	return respondJSON(c, transactionView{c.Ledger().TxStatus(id), id.String()})
 }
 
 func getCommit(c *frontend.Context) error {
 	id := c.Ledger().Committed()
-	return answer(c, transactionView{c.Ledger().TxStatus(id), id.String()})
+	return respondJSON(c, transactionView{c.Ledger().TxStatus(id), id.String()})
 }

@@ -24,7 +24,7 @@ type StoredLedger interface {
 }
 
 // ReadLedger names where the signed requests of proposals are looked up. Without it none is found.
-func (h *Handlers) ReadLedger(l StoredLedger) { h.stored = l }
+func (h *Handlers) ReadLedger(l StoredLedger) { h.storedLedger = l }
 
 // signatureTimeout bounds the wait for a proposal's commit and the search for its signature.
 const signatureTimeout = 3 * time.Second
@@ -44,10 +44,10 @@ func (h *Handlers) getSignature(c *frontend.Context) error {
 	}
 	p, err := governance.FindProposal(c.Tx(), id)
 	if err != nil {
-		return failure(c, err)
+		return toHTTPError(c, err)
 	}
 	seqno, ok := c.Tx().Map(tables.ProposalsTable).Version([]byte(id))
-	if !ok || h.stored == nil {
+	if !ok || h.storedLedger == nil {
 		return notFound("The signed request of proposal %s is not available.", id)
 	}
 	ctx, cancel := context.WithTimeout(c.Ctx, signatureTimeout)
@@ -60,37 +60,38 @@ func (h *Handlers) getSignature(c *frontend.Context) error {
 	if err != nil {
 		return notFound("This node does not find the signed request of proposal %s in its ledger: ask another node.", id)
 	}
-	return answer(c, signed)
+	return respondJSON(c, signed)
 }
 
 // findSignature reads the request that made a proposal at seqno, and finds the root in its id.
 func (h *Handlers) findSignature(ctx context.Context, p *governance.Proposal,
 	seqno ledger.Seqno) (*signedProposal, error) {
-	writes, err := h.stored.Stored(ctx, seqno)
+	writes, err := h.storedLedger.Stored(ctx, seqno)
 	if err != nil {
 		return nil, err
 	}
 	signed := &signedProposal{}
-	row := written(writes, tables.CoseHistoryTable, p.Info.ProposerID)
+	row := writtenValue(writes, tables.CoseHistoryTable, p.Info.ProposerID)
 	if err := json.Unmarshal(row, &signed.Request); err != nil {
 		return nil, err
 	}
-	request, err := cose.ParseRecorded(signed.Request, written(writes, tables.ProposalsTable, p.ID))
+	request, err := cose.ParseRecorded(signed.Request, writtenValue(writes, tables.ProposalsTable,
+		p.ID))
 	if err != nil {
 		return nil, err
 	}
 	// with its payload, which CCF may have left out
 	signed.Request = cose.FinishGov(request.Protected, request.Payload, request.Signature)
 	digest := sha256.Sum256(request.Signature)
-	root, err := h.stored.FindRoot(ctx, seqno, func(root ledger.Digest) bool {
+	root, err := h.storedLedger.FindRoot(ctx, seqno, func(root ledger.Digest) bool {
 		return governance.ProposalID(root, digest) == p.ID
 	})
 	signed.Root = hex.EncodeToString(root[:])
 	return signed, err
 }
 
-// written returns the value that a transaction gave a row, nil if it gave none.
-func written(writes ledger.WriteSet, table, key string) []byte {
+// writtenValue returns the value that a transaction gave a row, nil if it gave none.
+func writtenValue(writes ledger.WriteSet, table, key string) []byte {
 	for _, m := range writes {
 		for _, w := range m.Writes {
 			if m.Name == table && string(w.Key) == key {

@@ -23,17 +23,17 @@ var (
 	newVersions = []string{version2024}
 )
 
-// versioned requires an api version that has the endpoint. It runs after authentication.
-func versioned(versions []string, handler handlerFunc) handlerFunc {
+// requireVersion requires an api version that has the endpoint. It runs after authentication.
+func requireVersion(versions []string, handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
-		if _, err := versionOf(c, versions); err != nil {
+		if _, err := parseAPIVersion(c, versions); err != nil {
 			return err
 		}
 		return handler(c)
 	}
 }
 
-func versionOf(c *frontend.Context, versions []string) (string, error) {
+func parseAPIVersion(c *frontend.Context, versions []string) (string, error) {
 	version, ok := c.Query.Lookup("api-version")
 	if !ok || version == versionLatest {
 		return versions[len(versions)-1], nil
@@ -46,9 +46,9 @@ func versionOf(c *frontend.Context, versions []string) (string, error) {
 	return version, nil
 }
 
-// former has the paths of the interface without versions, which CCF had up to version 6, and their
-// successors. Scripts of that time still use them.
-var former = []struct{ path, now string }{
+// legacyPaths has the paths of the interface without versions, which CCF had up to version 6, and
+// their successors. Scripts of that time still use them.
+var legacyPaths = []struct{ path, now string }{
 	{"/proposals", "GET /gov/members/proposals, or POST /gov/members/proposals:create to propose"},
 	{"/proposals/{proposal_id}", "GET /gov/members/proposals/{proposalId}"},
 	{"/proposals/{proposal_id}/actions", "GET /gov/members/proposals/{proposalId}/actions"},
@@ -62,23 +62,23 @@ var former = []struct{ path, now string }{
 	{"/members", "GET /gov/service/members"},
 	{"/constitution", "GET /gov/service/constitution"},
 	{"/jwt_keys/all", "GET /gov/service/jwk"},
-	{"/kv/{table}", formerTables},
-	{"/kv/{section}/{table}", formerTables},
-	{"/kv/{section}/{part}/{table}", formerTables},
+	{"/kv/{table}", legacyTablesHint},
+	{"/kv/{section}/{table}", legacyTablesHint},
+	{"/kv/{section}/{part}/{table}", legacyTablesHint},
 }
 
-const formerTables = "GET /gov/service/info, and constitution, members, users, nodes, join-policy and jwk beside it"
+const legacyTablesHint = "GET /gov/service/info, and constitution, members, users, nodes, join-policy and jwk beside it"
 
-// formerVerbs are the methods that such a script may use. Each gets a 404.
-var formerVerbs = []string{
+// legacyVerbs are the methods that such a script may use. Each gets a 404.
+var legacyVerbs = []string{
 	http.MethodGet, http.MethodPost, http.MethodPut, http.MethodDelete, http.MethodPatch,
 	http.MethodHead, http.MethodOptions,
 }
 
 // Former returns endpoints that answer like any unknown path, and name the newer one.
 func Former() (list []frontend.Endpoint) {
-	for _, f := range former {
-		for _, verb := range formerVerbs {
+	for _, f := range legacyPaths {
+		for _, verb := range legacyVerbs {
 			list = append(list, frontend.Endpoint{
 				Verb: verb, Path: f.path, Mode: frontend.NoTx,
 				Forwarding: frontend.ForwardNever, Hidden: true,

@@ -27,7 +27,7 @@ func (r *Recorder) Run(ctx context.Context) {
 	tick := time.NewTicker(counted.Pause)
 	defer tick.Stop()
 	for {
-		r.record()
+		r.recordSample()
 		select {
 		case <-ctx.Done():
 			return
@@ -36,9 +36,9 @@ func (r *Recorder) Run(ctx context.Context) {
 	}
 }
 
-func (r *Recorder) record() {
+func (r *Recorder) recordSample() {
 	m := counted.Moment{
-		At: r.Now().Unix(), Memory: memory(), Connections: uint32(r.Connections()),
+		At: r.Now().Unix(), Memory: processMemory(), Connections: uint32(r.Connections()),
 	}
 	if l := r.Ledger(); l != nil {
 		m.Committed = l.Committed().Seqno
@@ -53,8 +53,8 @@ func (r *Recorder) record() {
 	r.history.Add(m)
 }
 
-// memory returns what the process holds, as Go's runtime counts it. Enclaves have no /proc.
-func memory() uint64 {
+// processMemory returns what the process holds, as Go's runtime counts it. Enclaves have no /proc.
+func processMemory() uint64 {
 	s := []metrics.Sample{
 		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
 	}
@@ -62,9 +62,9 @@ func memory() uint64 {
 	return s[0].Value.Uint64() - s[1].Value.Uint64()
 }
 
-// columns are the moments of an answer, one list for each field, which is shorter than a list of
-// moments.
-type columns struct {
+// historyColumns are the moments of an answer, one list for each field, which is shorter than a
+// list of moments.
+type historyColumns struct {
 	At          []int64             `json:"at"`
 	Committed   []uint64            `json:"committed_seqno"`
 	Uncommitted []uint32            `json:"uncommitted_transactions"`
@@ -85,12 +85,12 @@ func (r *Recorder) Answer(c *frontend.Context) error {
 				"since: want a time in seconds since 1970")
 		}
 	}
-	return c.JSON(columnsOf(r.history.After(after)))
+	return c.JSON(toColumns(r.history.After(after)))
 }
 
-func columnsOf(list []counted.Moment) *columns {
+func toColumns(list []counted.Moment) *historyColumns {
 	n := len(list)
-	c := &columns{
+	c := &historyColumns{
 		At: make([]int64, n), Committed: make([]uint64, n), Uncommitted: make([]uint32, n),
 		Connections: make([]uint32, n), Answers: map[string][]uint32{},
 		Middle: make([]float32, n), Slow: make([]float32, n), Memory: make([]uint64, n),

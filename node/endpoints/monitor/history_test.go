@@ -28,12 +28,12 @@ func TestHistory(t *testing.T) {
 		Ledger: func() frontend.Ledger { return l },
 		Now:    func() time.Time { return time.Unix(now, 0) },
 	}
-	r.record()
-	l, now = newChain(t), now+10
+	r.recordSample()
+	l, now = newMemLedger(t), now+10
 	answers.Add(200, time.Millisecond)
 	answers.Add(200, time.Millisecond)
 	answers.Add(500, time.Second)
-	r.record()
+	r.recordSample()
 	front := fixture.Must(frontend.New(frontend.Config{
 		Actors: []frontend.Actor{{Name: "app", Endpoints: []frontend.Endpoint{{
 			Verb: "GET", Path: "/history", Mode: frontend.NoTx, Handler: r.Answer,
@@ -48,7 +48,7 @@ func TestHistory(t *testing.T) {
 			&server.Request{Method: "GET", Target: "/app/history" + query, Proto: "HTTP/1.1"}, &resp)
 		return resp.Status, resp.Body
 	}
-	var got columns
+	var got historyColumns
 	_, body := ask("")
 	fixture.Decode(t, body, &got)
 	for _, m := range got.Memory {
@@ -57,7 +57,7 @@ func TestHistory(t *testing.T) {
 		}
 	}
 	got.Memory = nil
-	want := columns{
+	want := historyColumns{
 		At: []int64{1000, 1010}, Committed: []uint64{0, 1}, Uncommitted: []uint32{0, 0},
 		Connections: []uint32{4, 4}, Answers: map[string][]uint32{
 			"2xx": {0, 2}, "3xx": {0, 0}, "4xx": {0, 0}, "5xx": {0, 1},

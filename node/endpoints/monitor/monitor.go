@@ -71,42 +71,42 @@ type Monitor struct {
 
 // Short names for the table of series.
 type (
-	sample  = metrics.Sample
-	read    func(*reading) []sample
-	session = server.InterfaceMetrics
+	sample           = metrics.Sample
+	sampleReader     func(*scrapeState) []sample
+	interfaceMetrics = server.InterfaceMetrics
 )
 
-// reading has what the series of one answer are read from. The fields after counted are zero while
-// the node has no ledger.
-type reading struct {
+// scrapeState has what the series of one answer are read from. The fields after counted are zero
+// while the node has no ledger.
+type scrapeState struct {
 	*Monitor
-	counted  frontend.Metrics
-	ledger   frontend.Ledger
-	tx       *kv.Tx
-	list     *membership.List
-	standing membership.Standing
+	frontendMetrics frontend.Metrics
+	ledger          frontend.Ledger
+	tx              *kv.Tx
+	list            *membership.List
+	standing        membership.Standing
 }
 
 // Answer answers in a format of package metrics.
 func (m *Monitor) Answer(c *frontend.Context, format string) error {
-	r := &reading{Monitor: m, counted: c.Frontend.Metrics(), ledger: c.Ledger()}
+	r := &scrapeState{Monitor: m, frontendMetrics: c.Frontend.Metrics(), ledger: c.Ledger()}
 	if r.ledger != nil {
 		r.tx = r.ledger.Begin()
 		defer r.tx.Release()
 		r.list, r.standing = m.roster.At(r.tx), m.Node.Standing()
 	}
-	text, err := metrics.Write(format, r.all())
+	text, err := metrics.Write(format, r.collectSeries())
 	if err != nil {
 		return err
 	}
 	return c.Raw(http.StatusOK, format, text)
 }
 
-// all reads the whole table.
-func (r *reading) all() []metrics.Series {
-	out := make([]metrics.Series, len(table))
-	for i, s := range table {
-		out[i] = metrics.Series{Name: prefix + s.name, Help: s.help, Samples: s.read(r)}
+// collectSeries reads the whole table.
+func (r *scrapeState) collectSeries() []metrics.Series {
+	out := make([]metrics.Series, len(seriesTable))
+	for i, s := range seriesTable {
+		out[i] = metrics.Series{Name: seriesPrefix + s.name, Help: s.help, Samples: s.read(r)}
 		if s.labels != "" {
 			out[i].Labels = strings.Split(s.labels, ",")
 		}
@@ -114,46 +114,46 @@ func (r *reading) all() []metrics.Series {
 	return out
 }
 
-// prefix begins the name of every series that is not Go's or the process's.
-const prefix = "concordat_"
+// seriesPrefix begins the name of every series that is not Go's or the process's.
+const seriesPrefix = "concordat_"
 
-func value(v float64, labels ...string) sample { return sample{Value: v, Labels: labels} }
+func newSample(v float64, labels ...string) sample { return sample{Value: v, Labels: labels} }
 
-func truth(b bool) float64 {
+func boolToFloat(b bool) float64 {
 	if b {
 		return 1
 	}
 	return 0
 }
 
-// flag, count and times make series of one sample.
-func flag(f func(*reading) bool) read {
-	return func(r *reading) []sample { return []sample{value(truth(f(r)))} }
+// boolSeries, count and times make series of one sample.
+func boolSeries(f func(*scrapeState) bool) sampleReader {
+	return func(r *scrapeState) []sample { return []sample{newSample(boolToFloat(f(r)))} }
 }
 
-func count(f func(*reading) uint64) read {
-	return func(r *reading) []sample { return []sample{value(float64(f(r)))} }
+func numberSeries(f func(*scrapeState) uint64) sampleReader {
+	return func(r *scrapeState) []sample { return []sample{newSample(float64(f(r)))} }
 }
 
-func times(f func(*reading) *metrics.Histogram) read {
-	return func(r *reading) []sample {
+func histogramSeries(f func(*scrapeState) *metrics.Histogram) sampleReader {
+	return func(r *scrapeState) []sample {
 		d := metrics.Sum(f(r))
 		return []sample{{Times: &d}}
 	}
 }
 
-// ofLedger is count for a node that has a ledger. Others have no such series.
-func ofLedger(f func(*reading) uint64) read {
-	return func(r *reading) []sample {
+// ledgerSeries is count for a node that has a ledger. Others have no such series.
+func ledgerSeries(f func(*scrapeState) uint64) sampleReader {
+	return func(r *scrapeState) []sample {
 		if r.ledger == nil {
 			return nil
 		}
-		return count(f)(r)
+		return numberSeries(f)(r)
 	}
 }
 
-func buildInfo(r *reading) []sample {
-	return []sample{value(1, r.Version, runtime.Version(), string(r.Node.Evidence().Format))}
+func buildInfo(r *scrapeState) []sample {
+	return []sample{newSample(1, r.Version, runtime.Version(), string(r.Node.Evidence().Format))}
 }
 
 var allStates = []operator.State{
@@ -161,16 +161,16 @@ var allStates = []operator.State{
 	operator.PartOfNetwork, operator.ReadingPublicLedger, operator.ReadingPrivateLedger,
 }
 
-func stateOfNode(r *reading) (out []sample) {
+func nodeState(r *scrapeState) (out []sample) {
 	now := r.Node.State()
 	for _, s := range allStates {
-		out = append(out, value(truth(s == now), string(s)))
+		out = append(out, newSample(boolToFloat(s == now), string(s)))
 	}
 	return out
 }
 
 // votersAlive needs the primary, which alone hears all others.
-func votersAlive(r *reading) []sample {
+func votersAlive(r *scrapeState) []sample {
 	if r.standing.Leadership != membership.Leader {
 		return nil
 	}
@@ -180,17 +180,17 @@ func votersAlive(r *reading) []sample {
 			n++
 		}
 	}
-	return []sample{value(float64(n))}
+	return []sample{newSample(float64(n))}
 }
 
-// peers makes a series of the other nodes, by host. Of nodes on one host it shows the largest
+// peerSeries makes a series of the other nodes, by host. Of nodes on one host it shows the largest
 // value.
-func peers(f func(*reading, *membership.Distance) float64) read {
-	return func(r *reading) (out []sample) {
+func peerSeries(f func(*scrapeState, *membership.Distance) float64) sampleReader {
+	return func(r *scrapeState) (out []sample) {
 		if r.standing.Leadership != membership.Leader {
 			return nil
 		}
-		most := map[string]float64{}
+		largest := map[string]float64{}
 		for i := range r.standing.Peers {
 			p := &r.standing.Peers[i]
 			m, ok := r.list.ByID(p.NodeID)
@@ -198,102 +198,102 @@ func peers(f func(*reading, *membership.Distance) float64) read {
 				continue
 			}
 			if host, _, err := net.SplitHostPort(m.Address); err == nil {
-				most[host] = max(most[host], f(r, p))
+				largest[host] = max(largest[host], f(r, p))
 			}
 		}
-		return byLabel(most)
+		return samplesByLabel(largest)
 	}
 }
 
-func lagOf(r *reading, p *membership.Distance) float64 {
+func peerLag(r *scrapeState, p *membership.Distance) float64 {
 	committed := r.ledger.Committed().Seqno
 	return float64(committed - min(committed, p.Seqno))
 }
 
-func silenceOf(_ *reading, p *membership.Distance) float64 { return p.Silent.Seconds() }
+func peerSilence(_ *scrapeState, p *membership.Distance) float64 { return p.Silent.Seconds() }
 
-// byLabel makes a sample of each entry.
-func byLabel[N uint64 | int64 | float64](m map[string]N) (out []sample) {
+// samplesByLabel makes a sample of each entry.
+func samplesByLabel[N uint64 | int64 | float64](m map[string]N) (out []sample) {
 	for label, v := range m {
-		out = append(out, value(float64(v), label))
+		out = append(out, newSample(float64(v), label))
 	}
 	return out
 }
 
-func freeBytes(r *reading) []sample {
+func freeBytes(r *scrapeState) []sample {
 	d := r.Node.Disks()
 	if d.Size == 0 {
 		return nil // unknown
 	}
-	return []sample{value(float64(d.Free))}
+	return []sample{newSample(float64(d.Free))}
 }
 
-func newestSnapshot(r *reading) []sample {
+func newestSnapshot(r *scrapeState) []sample {
 	newest, ok, err := r.Snapshots.Newest(0)
 	if err != nil || !ok {
 		return nil // the log has the reason
 	}
-	return []sample{value(float64(newest.Seqno))}
+	return []sample{newSample(float64(newest.Seqno))}
 }
 
-func wholeLedger(r *reading) []sample {
+func wholeLedger(r *scrapeState) []sample {
 	if r.ledger == nil {
 		return nil
 	}
-	return []sample{value(truth(r.Node.WholeLedger()))}
+	return []sample{newSample(boolToFloat(r.Node.WholeLedger()))}
 }
 
-func stateBytes(r *reading) []sample {
+func stateBytes(r *scrapeState) []sample {
 	if r.ledger == nil {
 		return nil
 	}
 	s := r.Node.StateSizes()
 	return []sample{
-		value(float64(s.OverlayBytes), "newest"), value(float64(s.CacheBytes), "cache"),
-		value(float64(s.FilterBytes), "filter"),
+		newSample(float64(s.OverlayBytes), "newest"), newSample(float64(s.CacheBytes), "cache"),
+		newSample(float64(s.FilterBytes), "filter"),
 	}
 }
 
-// accounts makes a series of the accounts of the memory budget.
-func accounts(f func(budget.Usage) float64) read {
-	return func(r *reading) (out []sample) {
+// accountSeries makes a series of the accounts of the memory budget.
+func accountSeries(f func(budget.Usage) float64) sampleReader {
+	return func(r *scrapeState) (out []sample) {
 		for name, u := range r.Budget.Usage() {
-			out = append(out, value(f(u), name))
+			out = append(out, newSample(f(u), name))
 		}
 		return out
 	}
 }
 
-func requests(r *reading) (out []sample) {
-	for actor, a := range r.counted.Answers {
+func requestCounts(r *scrapeState) (out []sample) {
+	for actor, a := range r.frontendMetrics.Answers {
 		for i := range a {
 			code := strconv.Itoa(i+metrics.FirstClass) + "xx"
-			out = append(out, value(float64(metrics.Sum(&a[i]).Count), actor, code))
+			out = append(out, newSample(float64(metrics.Sum(&a[i]).Count), actor, code))
 		}
 	}
 	return out
 }
 
-func requestTimes(r *reading) (out []sample) {
-	for actor, a := range r.counted.Answers {
+func requestDurations(r *scrapeState) (out []sample) {
+	for actor, a := range r.frontendMetrics.Answers {
 		d := metrics.Sum(&a[0], &a[1], &a[2], &a[3])
 		out = append(out, sample{Labels: []string{actor}, Times: &d})
 	}
 	return out
 }
 
-func sessions(f func(*session) int64) read {
-	return func(r *reading) (out []sample) {
+func sessionSeries(f func(*interfaceMetrics) int64) sampleReader {
+	return func(r *scrapeState) (out []sample) {
 		for name, s := range r.Node.Sessions().Interfaces {
-			out = append(out, value(float64(f(&s)), name))
+			out = append(out, newSample(float64(f(&s)), name))
 		}
 		return out
 	}
 }
 
-func dropped(r *reading) []sample { return byLabel(r.Node.Traffic().Dropped) }
+func droppedMessages(r *scrapeState) []sample { return samplesByLabel(r.Node.Traffic().Dropped) }
 
-func nodesByStatus(r *reading) []sample {
+func nodesByStatus(r *scrapeState) []sample {
 	if r.ledger == nil {
 		return nil
 	}
@@ -303,12 +303,13 @@ func nodesByStatus(r *reading) []sample {
 	for i := range r.list.Members {
 		n[string(r.list.Members[i].Row.Status)]++
 	}
-	return byLabel(n)
+	return samplesByLabel(n)
 }
 
-// replacements makes a series that exists while members let nodes take the places of dead ones.
-func replacements(f func(*operator.Replacements) uint64) read {
-	return func(r *reading) []sample {
+// replacementSeries makes a series that exists while members let nodes take the places of dead
+// ones.
+func replacementSeries(f func(*operator.Replacements) uint64) sampleReader {
+	return func(r *scrapeState) []sample {
 		if r.ledger == nil {
 			return nil
 		}
@@ -316,11 +317,11 @@ func replacements(f func(*operator.Replacements) uint64) read {
 		if err != nil || now == nil {
 			return nil
 		}
-		return []sample{value(float64(f(now)))}
+		return []sample{newSample(float64(f(now)))}
 	}
 }
 
-func certificateEnds(r *reading) []sample {
+func certificateExpiries(r *scrapeState) []sample {
 	first := map[string]int64{}
 	for _, c := range r.Node.Certificates() {
 		at, kind := c.Window.NotAfter.Unix(), string(c.Kind)
@@ -328,5 +329,5 @@ func certificateEnds(r *reading) []sample {
 			first[kind] = at
 		}
 	}
-	return byLabel(first)
+	return samplesByLabel(first)
 }

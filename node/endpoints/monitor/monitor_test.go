@@ -39,33 +39,35 @@ import (
 // Ids of nodes, which no label may have.
 var ids = []string{strings.Repeat("a1", 32), strings.Repeat("b2", 32), strings.Repeat("c3", 32)}
 
-// process is a primary of three nodes. One of the others was silent for long.
-type process struct{ Node }
+// fakeNode is a primary of three nodes. One of the others was silent for long.
+type fakeNode struct{ Node }
 
-func (process) ID() string                 { return ids[0] }
-func (process) State() operator.State      { return operator.PartOfNetwork }
-func (process) Ready(string) bool          { return true }
-func (process) Evidence() *attest.Evidence { return &attest.Evidence{Format: attest.FormatVirtual} }
-func (process) PrimaryID() (string, bool)  { return ids[0], true }
-func (process) LastSigned() ledger.Seqno   { return 1 }
-func (process) StateSizes() kv.Stats       { return kv.Stats{OverlayBytes: 7} }
-func (process) WholeLedger() bool          { return true }
-func (process) SnapshotTooLarge() bool     { return true }
-func (process) Seen() preview.Nodes {
+func (fakeNode) ID() string            { return ids[0] }
+func (fakeNode) State() operator.State { return operator.PartOfNetwork }
+func (fakeNode) Ready(string) bool     { return true }
+func (fakeNode) Evidence() *attest.Evidence {
+	return &attest.Evidence{Format: attest.FormatVirtual}
+}
+func (fakeNode) PrimaryID() (string, bool) { return ids[0], true }
+func (fakeNode) LastSigned() ledger.Seqno  { return 1 }
+func (fakeNode) StateSizes() kv.Stats      { return kv.Stats{OverlayBytes: 7} }
+func (fakeNode) WholeLedger() bool         { return true }
+func (fakeNode) SnapshotTooLarge() bool    { return true }
+func (fakeNode) Seen() preview.Nodes {
 	return preview.Nodes{Live: map[string]bool{ids[0]: true, ids[1]: true, ids[2]: false}}
 }
-func (process) Sessions() server.Metrics {
+func (fakeNode) Sessions() server.Metrics {
 	return server.Metrics{Interfaces: map[string]server.InterfaceMetrics{
 		"main": {Active: 4, Refused: 5},
 	}}
 }
-func (process) Disks() capacity.Status {
+func (fakeNode) Disks() capacity.Status {
 	return capacity.Status{Report: capacity.Report{Disk: capacity.Disk{Free: 1000, Size: 2000}}}
 }
-func (process) Traffic() peer.Metrics {
+func (fakeNode) Traffic() peer.Metrics {
 	return peer.Metrics{SentBytes: 6, Dropped: map[string]uint64{"gap": 2}}
 }
-func (process) Certificates() []certs.Certificate {
+func (fakeNode) Certificates() []certs.Certificate {
 	end := func(s int64) keys.Window { return keys.Window{NotAfter: time.Unix(s, 0)} }
 	return []certs.Certificate{
 		{Kind: certs.Service, Window: end(500)},
@@ -73,7 +75,7 @@ func (process) Certificates() []certs.Certificate {
 		{Kind: certs.Node, Name: ids[1], Window: end(800)},
 	}
 }
-func (process) Standing() membership.Standing {
+func (fakeNode) Standing() membership.Standing {
 	return membership.Standing{
 		View: 2, Leadership: membership.Leader, Voters: ids, Peers: []membership.Distance{
 			{NodeID: ids[1], Seqno: 1}, {NodeID: ids[2], Silent: 90 * time.Second},
@@ -81,18 +83,18 @@ func (process) Standing() membership.Standing {
 	}
 }
 
-type chain struct {
+type memLedger struct {
 	frontend.Ledger
 	*kv.Store
 }
 
-func (c chain) Begin() *kv.Tx          { return c.Store.Begin() }
-func (c chain) CanReplicate() bool     { return true }
-func (c chain) View() ledger.View      { return 2 }
-func (c chain) Last() ledger.TxID      { return c.Head() }
-func (c chain) Committed() ledger.TxID { return c.Head() }
+func (c memLedger) Begin() *kv.Tx          { return c.Store.Begin() }
+func (c memLedger) CanReplicate() bool     { return true }
+func (c memLedger) View() ledger.View      { return 2 }
+func (c memLedger) Last() ledger.TxID      { return c.Head() }
+func (c memLedger) Committed() ledger.TxID { return c.Head() }
 
-func newChain(t *testing.T) chain {
+func newMemLedger(t *testing.T) memLedger {
 	store := kv.NewMemory()
 	t.Cleanup(func() { _ = store.Close() })
 	tx := store.Begin()
@@ -106,14 +108,14 @@ func newChain(t *testing.T) chain {
 	fixture.Check(t, errors.Join(tables.ReplacingNodes.Put(tx, tables.ReplacementRule{Uses: 9}),
 		tables.Replaced.Put(tx, tables.Replacement{Rule: 1, Used: 2})))
 	store.Apply(ledger.TxID{View: 2, Seqno: 1}, tx.WriteSet())
-	return chain{Store: store}
+	return memLedger{Store: store}
 }
 
-// ask returns the answer to Prometheus of a node with or without a ledger.
-func ask(t *testing.T, l frontend.Ledger) string {
+// scrape returns the answer to Prometheus of a node with or without a ledger.
+func scrape(t *testing.T, l frontend.Ledger) string {
 	t.Helper()
 	m := &Monitor{
-		Node: process{}, Version: "1", Snapshots: &snapshots.Files{Dir: t.TempDir()},
+		Node: fakeNode{}, Version: "1", Snapshots: &snapshots.Files{Dir: t.TempDir()},
 		TokenKeys: &jwks.Refresher{}, Ledger: &metrics.Ledger{}, Scripts: &metrics.Scripts{},
 		Proposals: func(*kv.Tx) int { return 3 },
 		Budget:    budget.New(budget.Plan{Total: 800, Scripts: 100}),
@@ -145,7 +147,7 @@ func ask(t *testing.T, l frontend.Ledger) string {
 }
 
 func TestSeriesOfAPrimary(t *testing.T) {
-	text := ask(t, newChain(t))
+	text := scrape(t, newMemLedger(t))
 	for _, want := range []string{
 		`build_info{go_version="go`, `node_state{state="PartOfNetwork"} 1`,
 		`node_state{state="Pending"} 0`, "service_open 1", "consensus_has_primary 1",
@@ -171,8 +173,8 @@ func TestSeriesOfAPrimary(t *testing.T) {
 		`memory_share_bytes{account="scripts"} 100`, `memory_used_bytes{account="scripts"} 10`,
 		`memory_timeouts_total{account="unflushed"} 0`,
 	} {
-		if !strings.Contains(text, "\n"+prefix+want) {
-			t.Errorf("there is no %s%s", prefix, want)
+		if !strings.Contains(text, "\n"+seriesPrefix+want) {
+			t.Errorf("there is no %s%s", seriesPrefix, want)
 		}
 	}
 	for _, id := range ids {
@@ -182,21 +184,21 @@ func TestSeriesOfAPrimary(t *testing.T) {
 	}
 	problems := fixture.Must(promlint.New(strings.NewReader(text)).Lint())(t)
 	for _, p := range problems {
-		if strings.HasPrefix(p.Metric, prefix) {
+		if strings.HasPrefix(p.Metric, seriesPrefix) {
 			t.Errorf("%s: %s", p.Metric, p.Text)
 		}
 	}
 }
 
 func TestANodeWithoutLedgerAnswers(t *testing.T) {
-	text := ask(t, nil)
+	text := scrape(t, nil)
 	if !strings.Contains(text, "\nconcordat_service_open 1") ||
 		strings.Contains(text, "_seqno") || strings.Contains(text, "concordat_nodes") {
 		t.Errorf("%.3000s", text)
 	}
 }
 
-func page(t *testing.T, name string) string {
+func readManualPage(t *testing.T, name string) string {
 	t.Helper()
 	b := fixture.File(t, filepath.Join(fixture.Root(t), "docs", name))
 	return string(b)
@@ -205,15 +207,15 @@ func page(t *testing.T, name string) string {
 // Each row is `name` or `name{labels}`, and the help text.
 func TestTheManualListsAllSeries(t *testing.T) {
 	var want, got []string
-	for _, s := range table {
-		name := prefix + s.name
+	for _, s := range seriesTable {
+		name := seriesPrefix + s.name
 		if s.labels != "" {
 			name += "{" + s.labels + "}"
 		}
 		want = append(want, fmt.Sprintf("| `%s` | %s |", name, strings.TrimSuffix(s.help, ".")))
 	}
-	for line := range strings.Lines(page(t, "MONITORING.md")) {
-		if strings.HasPrefix(line, "| `"+prefix) {
+	for line := range strings.Lines(readManualPage(t, "MONITORING.md")) {
+		if strings.HasPrefix(line, "| `"+seriesPrefix) {
 			got = append(got, strings.TrimSpace(line))
 		}
 	}
@@ -224,19 +226,19 @@ func TestTheManualListsAllSeries(t *testing.T) {
 // TestAlertsUseKnownSeries: so does the dashboard. tests/monitoring also parses the expressions.
 func TestAlertsUseKnownSeries(t *testing.T) {
 	known := map[string]bool{}
-	for _, s := range table {
-		name := prefix + s.name
+	for _, s := range seriesTable {
+		name := seriesPrefix + s.name
 		if strings.HasSuffix(name, "_duration_seconds") {
 			name += "_bucket"
 		}
 		known[name] = true
 	}
-	dashboard := page(t, "monitoring/dashboard.json")
+	dashboard := readManualPage(t, "monitoring/dashboard.json")
 	if !json.Valid([]byte(dashboard)) {
 		t.Error("the dashboard is no JSON")
 	}
-	for _, text := range []string{page(t, "monitoring/alerts.yaml"), dashboard} {
-		used := regexp.MustCompile(prefix+`[a-z_]+`).FindAllString(text, -1)
+	for _, text := range []string{readManualPage(t, "monitoring/alerts.yaml"), dashboard} {
+		used := regexp.MustCompile(seriesPrefix+`[a-z_]+`).FindAllString(text, -1)
 		for _, name := range used {
 			if !known[name] {
 				t.Errorf("no node has %s", name)
@@ -246,9 +248,9 @@ func TestAlertsUseKnownSeries(t *testing.T) {
 			t.Errorf("only %d series are used", len(used))
 		}
 	}
-	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(page(t,
+	for _, m := range regexp.MustCompile(`alert: (\w+)`).FindAllStringSubmatch(readManualPage(t,
 		"monitoring/alerts.yaml"), -1) {
-		if !strings.Contains(page(t, "MONITORING.md"), "`"+m[1]+"`") {
+		if !strings.Contains(readManualPage(t, "MONITORING.md"), "`"+m[1]+"`") {
 			t.Errorf("docs/MONITORING.md does not say what to do about %s", m[1])
 		}
 	}

@@ -6,61 +6,61 @@ import (
 	"concordat/node/metrics"
 )
 
-// series is a row in the table of what monitors see.
-type series struct {
+// seriesSpec is a row in the table of what monitors see.
+type seriesSpec struct {
 	name, labels, help string // with commas between labels
-	read               read
+	read               sampleReader
 }
 
-// table lists all series beside those of Go and the process. Their names, after "concordat_", are
-// for ever, because alerts of operators have them. Units are base units. No label holds a path, a
-// user or the id of a node, since these have no bound or change with each restart.
-var table = []series{
+// seriesTable lists all series beside those of Go and the process. Their names, after "concordat_",
+// are for ever, because alerts of operators have them. Units are base units. No label holds a path,
+// a user or the id of a node, since these have no bound or change with each restart.
+var seriesTable = []seriesSpec{
 	{"build_info", "version,go_version,platform", "What runs here; always 1.", buildInfo},
-	{"node_state", "state", "1 for the state that the node is in, 0 for the others.", stateOfNode},
-	{"service_open", "", "Whether users are served.", flag(func(r *reading) bool { return r.Node.Ready("app") })},
+	{"node_state", "state", "1 for the state that the node is in, 0 for the others.", nodeState},
+	{"service_open", "", "Whether users are served.", boolSeries(func(r *scrapeState) bool { return r.Node.Ready("app") })},
 
-	{"consensus_has_primary", "", "Whether this node knows a primary.", flag(func(r *reading) bool { _, ok := r.Node.PrimaryID(); return ok })},
-	{"consensus_is_primary", "", "Whether this node is the primary.", flag(func(r *reading) bool { return r.ledger != nil && r.ledger.CanReplicate() })},
-	{"consensus_view", "", "The view of consensus.", ofLedger(func(r *reading) uint64 { return r.standing.View })},
-	{"consensus_primary_changes_total", "", "Primaries that this node has seen come.", count(func(r *reading) uint64 { return r.Ledger.Primaries.Load() })},
-	{"consensus_voters", "", "Nodes that vote.", ofLedger(func(r *reading) uint64 { return uint64(len(r.standing.Voters)) })},
+	{"consensus_has_primary", "", "Whether this node knows a primary.", boolSeries(func(r *scrapeState) bool { _, ok := r.Node.PrimaryID(); return ok })},
+	{"consensus_is_primary", "", "Whether this node is the primary.", boolSeries(func(r *scrapeState) bool { return r.ledger != nil && r.ledger.CanReplicate() })},
+	{"consensus_view", "", "The view of consensus.", ledgerSeries(func(r *scrapeState) uint64 { return r.standing.View })},
+	{"consensus_primary_changes_total", "", "Primaries that this node has seen come.", numberSeries(func(r *scrapeState) uint64 { return r.Ledger.Primaries.Load() })},
+	{"consensus_voters", "", "Nodes that vote.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(len(r.standing.Voters)) })},
 	{"consensus_voters_alive", "", "Nodes that vote and were heard lately; only on the primary.", votersAlive},
-	{"consensus_peer_lag_transactions", "peer", "Committed transactions that another node lacks, by its host; only on the primary.", peers(lagOf)},
-	{"consensus_peer_silence_seconds", "peer", "Time since another node was heard, by its host; only on the primary.", peers(silenceOf)},
+	{"consensus_peer_lag_transactions", "peer", "Committed transactions that another node lacks, by its host; only on the primary.", peerSeries(peerLag)},
+	{"consensus_peer_silence_seconds", "peer", "Time since another node was heard, by its host; only on the primary.", peerSeries(peerSilence)},
 
-	{"ledger_appended_seqno", "", "The newest transaction.", ofLedger(func(r *reading) uint64 { return r.ledger.Last().Seqno })},
-	{"ledger_committed_seqno", "", "The newest committed transaction.", ofLedger(func(r *reading) uint64 { return r.ledger.Committed().Seqno })},
-	{"ledger_signed_seqno", "", "The newest committed signature transaction.", ofLedger(func(r *reading) uint64 { return r.Node.LastSigned() })},
-	{"ledger_commit_duration_seconds", "", "Time from a transaction's place in the order to its commit; only on the primary.", times(func(r *reading) *metrics.Histogram { return &r.Ledger.Commits })},
-	{"ledger_sync_duration_seconds", "", "Time that the disk takes to keep new transactions.", times(func(r *reading) *metrics.Histogram { return &r.Ledger.Syncs })},
-	{"ledger_written_bytes_total", "", "Bytes appended to the ledger.", count(func(r *reading) uint64 { return r.Ledger.Written.Load() })},
+	{"ledger_appended_seqno", "", "The newest transaction.", ledgerSeries(func(r *scrapeState) uint64 { return r.ledger.Last().Seqno })},
+	{"ledger_committed_seqno", "", "The newest committed transaction.", ledgerSeries(func(r *scrapeState) uint64 { return r.ledger.Committed().Seqno })},
+	{"ledger_signed_seqno", "", "The newest committed signature transaction.", ledgerSeries(func(r *scrapeState) uint64 { return r.Node.LastSigned() })},
+	{"ledger_commit_duration_seconds", "", "Time from a transaction's place in the order to its commit; only on the primary.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Ledger.Commits })},
+	{"ledger_sync_duration_seconds", "", "Time that the disk takes to keep new transactions.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Ledger.Syncs })},
+	{"ledger_written_bytes_total", "", "Bytes appended to the ledger.", numberSeries(func(r *scrapeState) uint64 { return r.Ledger.Written.Load() })},
 	{"ledger_free_bytes", "", "Free space of the fullest disk that the node needs.", freeBytes},
 	{"ledger_whole", "", "Whether this node has the files of the ledger from the first transaction on.", wholeLedger},
 	{"snapshot_seqno", "", "The newest snapshot in this node's folder.", newestSnapshot},
 	{"state_bytes", "place", "Memory of the state: its newest writes, a cache, and a filter of its keys.", stateBytes},
-	{"snapshot_too_large", "", "Whether the newest snapshot that was due did not fit in memory.", flag(func(r *reading) bool { return r.Node.SnapshotTooLarge() })},
+	{"snapshot_too_large", "", "Whether the newest snapshot that was due did not fit in memory.", boolSeries(func(r *scrapeState) bool { return r.Node.SnapshotTooLarge() })},
 
-	{"memory_budget_bytes", "", "The memory that the node divides.", count(func(r *reading) uint64 { return uint64(r.Budget.Plan.Total) })},
-	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accounts(func(u budget.Usage) float64 { return float64(u.Capacity) })},
-	{"memory_used_bytes", "account", "What requests have of that share.", accounts(func(u budget.Usage) float64 { return float64(u.Used) })},
-	{"memory_timeouts_total", "account", "Requests that waited for memory in vain.", accounts(func(u budget.Usage) float64 { return float64(u.Timeouts) })},
+	{"memory_budget_bytes", "", "The memory that the node divides.", numberSeries(func(r *scrapeState) uint64 { return uint64(r.Budget.Plan.Total) })},
+	{"memory_share_bytes", "account", "The part of it that requests may take for one purpose.", accountSeries(func(u budget.Usage) float64 { return float64(u.Capacity) })},
+	{"memory_used_bytes", "account", "What requests have of that share.", accountSeries(func(u budget.Usage) float64 { return float64(u.Used) })},
+	{"memory_timeouts_total", "account", "Requests that waited for memory in vain.", accountSeries(func(u budget.Usage) float64 { return float64(u.Timeouts) })},
 
-	{"http_requests_total", "frontend,code", "Answers, by class of status.", requests},
-	{"http_request_duration_seconds", "frontend", "Time from a whole request to its answer.", requestTimes},
-	{"http_sessions", "interface", "Open sessions.", sessions(func(s *session) int64 { return s.Active })},
-	{"http_sessions_refused_total", "interface", "Sessions refused because there were too many.", sessions(func(s *session) int64 { return s.Refused })},
-	{"transaction_conflicts_total", "", "Runs of requests that had to begin again because of other writes.", count(func(r *reading) uint64 { return r.counted.Conflicts })},
-	{"script_duration_seconds", "", "Time of calls of the JavaScript application.", times(func(r *reading) *metrics.Histogram { return &r.Scripts.Calls })},
-	{"script_exceptions_total", "", "Calls of the JavaScript application that ended with an exception.", count(func(r *reading) uint64 { return r.Scripts.Exceptions.Load() })},
+	{"http_requests_total", "frontend,code", "Answers, by class of status.", requestCounts},
+	{"http_request_duration_seconds", "frontend", "Time from a whole request to its answer.", requestDurations},
+	{"http_sessions", "interface", "Open sessions.", sessionSeries(func(s *interfaceMetrics) int64 { return s.Active })},
+	{"http_sessions_refused_total", "interface", "Sessions refused because there were too many.", sessionSeries(func(s *interfaceMetrics) int64 { return s.Refused })},
+	{"transaction_conflicts_total", "", "Runs of requests that had to begin again because of other writes.", numberSeries(func(r *scrapeState) uint64 { return r.frontendMetrics.Conflicts })},
+	{"script_duration_seconds", "", "Time of calls of the JavaScript application.", histogramSeries(func(r *scrapeState) *metrics.Histogram { return &r.Scripts.Calls })},
+	{"script_exceptions_total", "", "Calls of the JavaScript application that ended with an exception.", numberSeries(func(r *scrapeState) uint64 { return r.Scripts.Exceptions.Load() })},
 
-	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", count(func(r *reading) uint64 { return r.Node.Traffic().SentBytes })},
-	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", dropped},
+	{"peer_sent_bytes_total", "", "Bytes of consensus sent to other nodes.", numberSeries(func(r *scrapeState) uint64 { return r.Node.Traffic().SentBytes })},
+	{"peer_dropped_messages_total", "reason", "Messages and connections between nodes that were dropped.", droppedMessages},
 
 	{"nodes", "status", "Nodes in the service's table.", nodesByStatus},
-	{"replacements_total", "", "Nodes that took the place of a dead one, since members allowed it.", replacements(func(r *operator.Replacements) uint64 { return r.Used })},
-	{"replacements_left", "", "How often nodes may still do so before members vote again.", replacements(func(r *operator.Replacements) uint64 { return r.Left })},
-	{"proposals_open", "", "Proposals that wait for votes.", ofLedger(func(r *reading) uint64 { return uint64(r.Proposals(r.tx)) })},
-	{"certificate_expiry_timestamp_seconds", "certificate", "When the first certificate of a kind ends, in seconds since 1970.", certificateEnds},
-	{"token_key_refresh_failures_total", "", "Failed attempts to fetch the keys of token issuers.", count(func(r *reading) uint64 { return r.TokenKeys.Metrics().Failures })},
+	{"replacements_total", "", "Nodes that took the place of a dead one, since members allowed it.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Used })},
+	{"replacements_left", "", "How often nodes may still do so before members vote again.", replacementSeries(func(r *operator.Replacements) uint64 { return r.Left })},
+	{"proposals_open", "", "Proposals that wait for votes.", ledgerSeries(func(r *scrapeState) uint64 { return uint64(r.Proposals(r.tx)) })},
+	{"certificate_expiry_timestamp_seconds", "certificate", "When the first certificate of a kind ends, in seconds since 1970.", certificateExpiries},
+	{"token_key_refresh_failures_total", "", "Failed attempts to fetch the keys of token issuers.", numberSeries(func(r *scrapeState) uint64 { return r.TokenKeys.Metrics().Failures })},
 }

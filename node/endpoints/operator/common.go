@@ -16,11 +16,11 @@ import (
 func Common(cfg Config) []frontend.Endpoint {
 	h := &handlers{Config: cfg}
 	some := frontend.ForwardSometimes
-	return describe([]frontend.Endpoint{
-		get("/commit", some, frontend.NoTx, h.getCommit),
-		get("/tx", some, frontend.NoTx, h.getTx),
-		get("/receipt", some, frontend.ReadOnly, h.getReceipt),
-		get("/receipt/cose", some, frontend.ReadOnly, h.getCOSEReceipt),
+	return attachDocs([]frontend.Endpoint{
+		getEndpoint("/commit", some, frontend.NoTx, h.getCommit),
+		getEndpoint("/tx", some, frontend.NoTx, h.getTx),
+		getEndpoint("/receipt", some, frontend.ReadOnly, h.getReceipt),
+		getEndpoint("/receipt/cose", some, frontend.ReadOnly, h.getCOSEReceipt),
 	})
 }
 
@@ -31,10 +31,10 @@ func invalidQuery(status int, format string, args ...any) error {
 func (h *handlers) getCommit(c *frontend.Context) error {
 	l := c.Ledger()
 	if l == nil {
-		return internal("Error code: Uninitialised")
+		return internalError("Error code: Uninitialised")
 	}
 	// without a primary the view is 0
-	since, want, err := historySince(c, max(l.View(), l.Committed().View))
+	since, want, err := parseViewHistoryQuery(c, max(l.View(), l.Committed().View))
 	if err != nil {
 		return err
 	}
@@ -51,9 +51,9 @@ func (h *handlers) getCommit(c *frontend.Context) error {
 	return c.JSON(body)
 }
 
-// historySince reads the two parameters. view_history wins, and a view_history_since that is not a
-// number is ignored, as recorded.
-func historySince(c *frontend.Context, current ledger.View) (since ledger.View,
+// parseViewHistoryQuery reads the two parameters. view_history wins, and a view_history_since that
+// is not a number is ignored, as recorded.
+func parseViewHistoryQuery(c *frontend.Context, current ledger.View) (since ledger.View,
 	want bool, err error) {
 	if v, ok := c.Query.Lookup("view_history"); ok {
 		switch v {
@@ -100,9 +100,9 @@ func (h *handlers) getTx(c *frontend.Context) error {
 	return c.JSON(map[string]string{"status": status, "transaction_id": id.String()})
 }
 
-// queried finds the transaction that the query names, like history.Query.
-func (h *handlers) queried(c *frontend.Context) (*history.Transaction, error) {
-	touch(c)
+// findQueriedTx finds the transaction that the query names, like history.Query.
+func (h *handlers) findQueriedTx(c *frontend.Context) (*history.Transaction, error) {
+	touchServiceRow(c)
 	text, _ := c.Query.Lookup("transaction_id")
 	return history.Query(c, h.Historical, text)
 }
@@ -111,7 +111,7 @@ func (h *handlers) getReceipt(c *frontend.Context) error {
 	if form, _ := c.Query.Lookup("format"); form == "cose" {
 		return h.getCOSEReceipt(c)
 	}
-	t, err := h.queried(c)
+	t, err := h.findQueriedTx(c)
 	if err != nil || t == nil {
 		return err
 	}
@@ -149,7 +149,7 @@ func (h *handlers) cosignedReceipt(c *frontend.Context, t *history.Transaction,
 }
 
 func (h *handlers) getCOSEReceipt(c *frontend.Context) error {
-	t, err := h.queried(c)
+	t, err := h.findQueriedTx(c)
 	if err != nil || t == nil {
 		return err
 	}

@@ -10,14 +10,14 @@ import (
 	"concordat/node/http/frontend"
 )
 
-func (h *handlers) consensus() []frontend.Endpoint {
+func (h *handlers) consensusEndpoints() []frontend.Endpoint {
 	never, noTx := frontend.ForwardNever, frontend.NoTx
 	return []frontend.Endpoint{
-		get("/primary", never, noTx, h.getPrimary),
+		getEndpoint("/primary", never, noTx, h.getPrimary),
 		{Verb: http.MethodHead, Path: "/primary", Mode: noTx, Forwarding: never, Handler: h.headPrimary, Doc: &frontend.Doc{}},
-		get("/backup", never, noTx, h.getBackup),
-		get("/config", never, noTx, h.getConfig),
-		get("/consensus", never, noTx, h.getConsensus),
+		getEndpoint("/backup", never, noTx, h.getBackup),
+		getEndpoint("/config", never, noTx, h.getConfig),
+		getEndpoint("/consensus", never, noTx, h.getConsensus),
 		// Beyond CCF. Only the primary knows the progress of the others.
 		{
 			Verb: http.MethodGet, Path: "/network/lag", Mode: frontend.ReadOnly,
@@ -27,20 +27,20 @@ func (h *handlers) consensus() []frontend.Endpoint {
 	}
 }
 
-func leads(c *frontend.Context) bool {
+func canReplicate(c *frontend.Context) bool {
 	l := c.Ledger()
 	return l != nil && l.CanReplicate()
 }
 
 func (h *handlers) getPrimary(c *frontend.Context) error {
-	if !leads(c) {
+	if !canReplicate(c) {
 		return notFound("Node is not primary")
 	}
 	return c.Raw(http.StatusOK, "", nil)
 }
 
 func (h *handlers) headPrimary(c *frontend.Context) error {
-	if leads(c) {
+	if canReplicate(c) {
 		return c.Raw(http.StatusOK, "", nil)
 	}
 	address, err := h.primaryAddress(c)
@@ -55,44 +55,44 @@ func (h *handlers) headPrimary(c *frontend.Context) error {
 // on.
 func (h *handlers) primaryAddress(c *frontend.Context) (string, error) {
 	if _, known := h.Node.PrimaryID(); !known {
-		return "", internal("Primary unknown")
+		return "", internalError("Primary unknown")
 	}
 	address, ok := h.Node.Primary(c.Session.Interface.Name)
 	if !ok {
-		return "", internal("The primary has no interface " + c.Session.Interface.Name +
+		return "", internalError("The primary has no interface " + c.Session.Interface.Name +
 			": call it on another one.")
 	}
 	return address, nil
 }
 
 func (h *handlers) getBackup(c *frontend.Context) error {
-	if leads(c) {
+	if canReplicate(c) {
 		return notFound("Node is not backup")
 	}
 	return c.Raw(http.StatusOK, "", nil)
 }
 
-type address struct {
+type nodeAddress struct {
 	Address string `json:"address"`
 }
 
-// nodes reads the rows of the nodes outside the request's transaction, since the answer of a
+// loadNodeList reads the rows of the nodes outside the request's transaction, since the answer of a
 // command names no transaction.
-func (h *handlers) nodes(c *frontend.Context) *membership.List {
+func (h *handlers) loadNodeList(c *frontend.Context) *membership.List {
 	tx := c.Ledger().Begin()
 	defer tx.Release()
 	return h.roster.At(tx)
 }
 
-// addresses returns the node-to-node addresses of the nodes with these ids.
-func (h *handlers) addresses(list *membership.List, ids []string) map[string]address {
-	m := map[string]address{}
+// nodeAddresses returns the node-to-node addresses of the nodes with these ids.
+func (h *handlers) nodeAddresses(list *membership.List, ids []string) map[string]nodeAddress {
+	m := map[string]nodeAddress{}
 	for _, id := range ids {
-		m[id] = address{}
+		m[id] = nodeAddress{}
 		if id == h.Node.ID() {
-			m[id] = address{h.Node.NodeAddress()}
+			m[id] = nodeAddress{h.Node.NodeAddress()}
 		} else if n, ok := list.ByID(id); ok {
-			m[id] = address{n.Address}
+			m[id] = nodeAddress{n.Address}
 		}
 	}
 	return m
@@ -102,55 +102,56 @@ func (h *handlers) getConfig(c *frontend.Context) error {
 	if c.Ledger() == nil {
 		return notFound("No configured consensus")
 	}
-	return c.JSON(h.addresses(h.nodes(c), h.Node.Standing().Voters))
+	return c.JSON(h.nodeAddresses(h.loadNodeList(c), h.Node.Standing().Voters))
 }
 
-// configuration is one group of voters in force.
-type configuration struct {
-	Seqno ledger.Seqno       `json:"idx"`
-	Nodes map[string]address `json:"nodes"`
-	ID    ledger.Seqno       `json:"rid"`
+// voterConfig is one group of voters in force.
+type voterConfig struct {
+	Seqno ledger.Seqno           `json:"idx"`
+	Nodes map[string]nodeAddress `json:"nodes"`
+	ID    ledger.Seqno           `json:"rid"`
 }
 
-// ack is the progress of another voter. A backup does not know it and says 0 for both, as in CCF.
-type ack struct {
+// voterProgress is the progress of another voter. A backup does not know it and says 0 for both, as
+// in CCF.
+type voterProgress struct {
 	LastReceived int64        `json:"last_received_ms"`
 	Seqno        ledger.Seqno `json:"seqno"`
 }
 
 // consensusDetails is the answer of /node/consensus.
 type consensusDetails struct {
-	Acks            map[string]ack        `json:"acks"`
-	Configs         []configuration       `json:"configs"`
-	View            ledger.View           `json:"current_view"`
-	Leadership      membership.Leadership `json:"leadership_state"`
-	Membership      string                `json:"membership_state"`
-	Primary         *string               `json:"primary_id"`
-	Type            string                `json:"reconfiguration_type"`
-	RetirementPhase string                `json:"retirement_phase,omitempty"`
-	Ticking         bool                  `json:"ticking"`
+	Acks            map[string]voterProgress `json:"acks"`
+	Configs         []voterConfig            `json:"configs"`
+	View            ledger.View              `json:"current_view"`
+	Leadership      membership.Leadership    `json:"leadership_state"`
+	Membership      string                   `json:"membership_state"`
+	Primary         *string                  `json:"primary_id"`
+	Type            string                   `json:"reconfiguration_type"`
+	RetirementPhase string                   `json:"retirement_phase,omitempty"`
+	Ticking         bool                     `json:"ticking"`
 }
 
 func (h *handlers) getConsensus(c *frontend.Context) error {
 	if c.Ledger() == nil {
 		return notFound("No configured consensus")
 	}
-	s, list := h.Node.Standing(), h.nodes(c)
-	phase := h.retirement(c)
+	s, list := h.Node.Standing(), h.loadNodeList(c)
+	phase := h.retirementPhase(c)
 	if phase == retirementCompleted || phase == retirementCommitted {
 		// the change is complete; this node may have been removed before it was told
 		s.Outgoing = nil
 	}
 	d := consensusDetails{
-		Acks: h.acks(&s), View: s.View, Leadership: s.Leadership, Membership: "Active",
+		Acks: h.voterProgress(&s), View: s.View, Leadership: s.Leadership, Membership: "Active",
 		Type: "OneTransaction", Ticking: true, RetirementPhase: phase,
 	}
 	since := max(s.Since, 1)
 	if len(s.Outgoing) > 0 {
 		// of a time that this node may not know
-		d.Configs = append(d.Configs, configuration{Nodes: h.addresses(list, s.Outgoing)})
+		d.Configs = append(d.Configs, voterConfig{Nodes: h.nodeAddresses(list, s.Outgoing)})
 	}
-	d.Configs = append(d.Configs, configuration{since, h.addresses(list, s.Voters), since})
+	d.Configs = append(d.Configs, voterConfig{since, h.nodeAddresses(list, s.Voters), since})
 	if id, known := h.Node.PrimaryID(); known {
 		d.Primary = &id
 	}
@@ -160,17 +161,17 @@ func (h *handlers) getConsensus(c *frontend.Context) error {
 	return c.JSON(map[string]any{"details": d})
 }
 
-// acks are of all voters but this node.
-func (h *handlers) acks(s *membership.Standing) map[string]ack {
-	m := map[string]ack{}
+// voterProgress are of all voters but this node.
+func (h *handlers) voterProgress(s *membership.Standing) map[string]voterProgress {
+	m := map[string]voterProgress{}
 	for _, ids := range [][]string{s.Voters, s.Outgoing} {
 		for _, id := range ids {
 			if id == h.Node.ID() {
 				continue
 			}
-			m[id] = ack{}
+			m[id] = voterProgress{}
 			if p, ok := s.Peer(id); ok && s.Leadership == membership.Leader {
-				m[id] = ack{p.Silent.Milliseconds(), p.Seqno}
+				m[id] = voterProgress{p.Silent.Milliseconds(), p.Seqno}
 			}
 		}
 	}
@@ -183,10 +184,10 @@ const (
 	retirementCommitted = "RetiredCommitted"
 )
 
-// retirement returns the phase of this node's own retirement, as far as it knows: at some point the
-// others stop sending to it.
-func (h *handlers) retirement(c *frontend.Context) string {
-	final := committed(c)
+// retirementPhase returns the phase of this node's own retirement, as far as it knows: at some
+// point the others stop sending to it.
+func (h *handlers) retirementPhase(c *frontend.Context) string {
+	final := committedSeqno(c)
 	tx := c.Ledger().Begin()
 	defer tx.Release()
 	row, ok, err := tables.Nodes.Get(tx, h.Node.ID())
@@ -207,9 +208,9 @@ func (h *handlers) retirement(c *frontend.Context) string {
 	return "Ordered"
 }
 
-// lag says how much one node has yet to copy of the committed ledger. The values are null for a
+// nodeLag says how much one node has yet to copy of the committed ledger. The values are null for a
 // node that the primary has not heard from.
-type lag struct {
+type nodeLag struct {
 	Behind       *ledger.Seqno     `json:"behind"`
 	LastReceived *int64            `json:"last_received_ms"`
 	NodeID       string            `json:"node_id"`
@@ -230,12 +231,12 @@ func (h *handlers) getLag(c *frontend.Context) error {
 	}) {
 		s.Peers = append(s.Peers, membership.Distance{NodeID: h.Node.ID(), Seqno: last})
 	}
-	nodes := []lag{}
+	nodes := []nodeLag{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
 		if row.RetiredCommitted {
 			return
 		}
-		one := lag{NodeID: id, Operator: row.Operator, Status: row.Status}
+		one := nodeLag{NodeID: id, Operator: row.Operator, Status: row.Status}
 		if p, ok := s.Peer(id); ok {
 			behind, ms := target-min(target, p.Seqno), p.Silent.Milliseconds()
 			one.Behind, one.Seqno, one.LastReceived = &behind, &p.Seqno, &ms

@@ -6,11 +6,11 @@ import (
 	"concordat/node/http/frontend"
 )
 
-// describe adds the schemas of the answers for the OpenAPI document. The conformance runs check
+// attachDocs adds the schemas of the answers for the OpenAPI document. The conformance runs check
 // every answer against them.
-func describe(list []frontend.Endpoint) []frontend.Endpoint {
+func attachDocs(list []frontend.Endpoint) []frontend.Endpoint {
 	for i := range list {
-		if d, ok := documented[list[i].Verb+" "+list[i].Path]; ok {
+		if d, ok := docsByRoute[list[i].Verb+" "+list[i].Path]; ok {
 			list[i].Doc = &d
 		}
 	}
@@ -25,56 +25,57 @@ var (
 		Base64, Hash
 )
 
-type members = map[string]any
+type schemaMembers = map[string]any
 
 var (
-	warningSchema = object(members{
+	warningSchema = object(schemaMembers{
 		"certificate": oneOf("service", "node", "node_self_signed", "ca_cert_bundle"),
 		"name?":       text, "state": oneOf("expires_soon", "expired", "not_yet_valid"),
 		"not_before": text, "not_after": text,
 		"seconds_left": Schema{"type": "integer"}, "message": text,
 	})
 	// An interface has the members of the node's configuration, with CCF's names.
-	nodeSchema = object(members{
+	nodeSchema = object(schemaMembers{
 		"certificate_warning?": warningSchema, "last_written": count, "node_data": AnyJSON,
 		"node_id": hash, "primary": flag,
 		"rpc_interfaces": mapOf(Schema{"type": "object"}),
 		"status":         oneOf("Pending", "Trusted", "Retired"),
 	})
-	nodesSchema   = object(members{"nodes": list(nodeSchema)})
-	addressSchema = object(members{"address": text})
-	quoteSchema   = object(members{
+	nodesSchema   = object(schemaMembers{"nodes": list(nodeSchema)})
+	addressSchema = object(schemaMembers{"address": text})
+	quoteSchema   = object(schemaMembers{
 		"endorsements": base64Text, "format": text, "measurement?": text, "node_id": hash,
 		"raw": base64Text, "uvm_endorsements?": base64Text,
 	})
-	healingSchema = object(members{
+	healingSchema = object(schemaMembers{
 		"service": hash, "address": text, "nodes": count, "vote?": text, "waiting?": text,
 		"members?": count, "late?": flag, "reached?": TxID,
-		"veto?": object(members{"address": text, "opened": flag}),
+		"veto?": object(schemaMembers{"address": text, "opened": flag}),
 	})
-	lineageSchema = object(members{
-		"services?":     list(object(members{"recovery_count": count, "key_id?": hash})),
+	lineageSchema = object(schemaMembers{
+		"services?":     list(object(schemaMembers{"recovery_count": count, "key_id?": hash})),
 		"named_key_id?": hash,
 	})
-	networkSchema = object(members{
+	networkSchema = object(schemaMembers{
 		"current_service_create_txid": orNull(TxID), "current_view": orNull(count),
 		"primary_id": orNull(hash), "recovery_count": count,
 		"service_certificate": text, "service_data": AnyJSON, "service_status": text,
-		"lineage?": lineageSchema, "self_healing?": healingSchema, "replacements?": object(members{
-			"used": count, "left": count, "newest?": object(members{
+		"lineage?": lineageSchema, "self_healing?": healingSchema,
+		"replacements?": object(schemaMembers{
+			"used": count, "left": count, "newest?": object(schemaMembers{
 				"again?": count, "node_id": hash, "replaces": hash, "rule": count,
 				"silent_seconds": count, "used": count,
 			}),
-		}), "certificate_renewal?": object(members{
+		}), "certificate_renewal?": object(schemaMembers{
 			"days_left": count, "node_days": count, "service_days": count,
-			"newest?": object(members{
+			"newest?": object(schemaMembers{
 				"nodes": list(hash), "rule": count, "service": flag,
 			}),
 		}),
 	})
-	consensusSchema = object(members{"details": object(members{
-		"acks": mapOf(object(members{"last_received_ms": count, "seqno": count})),
-		"configs": list(object(members{
+	consensusSchema = object(schemaMembers{"details": object(schemaMembers{
+		"acks": mapOf(object(schemaMembers{"last_received_ms": count, "seqno": count})),
+		"configs": list(object(schemaMembers{
 			"idx": count, "nodes": mapOf(addressSchema), "rid": count,
 		})),
 		"current_view": count, "leadership_state": oneOf("None",
@@ -84,25 +85,25 @@ var (
 		"retirement_phase?": oneOf("Ordered", "Signed", "Completed", "RetiredCommitted"),
 		"ticking":           flag,
 	})})
-	lagSchema = object(members{"committed": count, "nodes": list(object(members{
+	lagSchema = object(schemaMembers{"committed": count, "nodes": list(object(schemaMembers{
 		"behind": orNull(count), "last_received_ms": orNull(count), "node_id": hash,
 		"seqno": orNull(count), "status": oneOf("Pending", "Trusted", "Retired"),
 		"operator?": hash, "waits_because?": text,
 	}))})
-	sessionsSchema = object(members{"active": count, "peak": count,
-		"interfaces": mapOf(object(members{
+	sessionsSchema = object(schemaMembers{"active": count, "peak": count,
+		"interfaces": mapOf(object(schemaMembers{
 			"active": count, "peak": count, "soft_cap": count, "hard_cap": count,
-			"errors": object(members{
+			"errors": object(schemaMembers{
 				"parsing": count, "request_header_too_large": count,
 				"request_payload_too_large": count,
 			}),
 		}))})
 	levelSchema   = oneOf("ample", "low", "reserve", "full")
-	metricsSchema = object(members{
-		"disks?": object(members{
+	metricsSchema = object(schemaMembers{
+		"disks?": object(schemaMembers{
 			"free_bytes": count, "size_bytes": count, "state": levelSchema,
 			"service_state?": levelSchema,
-			"nodes?": mapOf(object(members{
+			"nodes?": mapOf(object(schemaMembers{
 				"free_bytes": count, "size_bytes": count, "state": levelSchema,
 			})),
 		}),
@@ -110,37 +111,37 @@ var (
 			"type": "object", "additionalProperties": true,
 		}, "certificate_warnings?": list(warningSchema),
 	})
-	jsMetricsSchema = object(members{
+	jsMetricsSchema = object(schemaMembers{
 		"bytecode_size": count, "bytecode_used": flag, "max_cached_interpreters": count,
 		"max_execution_time": count, "max_heap_size": count, "max_stack_size": count,
 	})
-	configurationSchema = object(members{
+	configurationSchema = object(schemaMembers{
 		"consensus?": text, "maximum_node_certificate_validity_days?": count,
 		"maximum_service_certificate_validity_days?": count,
 		"recent_cose_proposals_window_size?":         count, "reconfiguration_type?": text,
 		"recovery_threshold?":  count,
 		"unattended_recovery?": flag, "verifiable_shares?": flag,
 	})
-	cosignedSchema = object(members{
+	cosignedSchema = object(schemaMembers{
 		"mldsa?": base64Text, "nodes": list(hash),
-		"roots":      list(object(members{"root": hash, "transaction_id": TxID})),
-		"signatures": list(object(members{"key": base64Text, "signature": base64Text})),
+		"roots":      list(object(schemaMembers{"root": hash, "transaction_id": TxID})),
+		"signatures": list(object(schemaMembers{"key": base64Text, "signature": base64Text})),
 	})
-	receiptSchema = object(members{
+	receiptSchema = object(schemaMembers{
 		"cert": text, "cosignatures?": cosignedSchema, "leaf?": hash,
-		"leaf_components?": object(members{
+		"leaf_components?": object(schemaMembers{
 			"claims_digest?": hash, "commit_evidence": text, "write_set_digest": hash,
 		}),
-		"node_id": hash, "proof": list(object(members{"left?": hash, "right?": hash})),
+		"node_id": hash, "proof": list(object(schemaMembers{"left?": hash, "right?": hash})),
 		"service_endorsements?": list(text), "signature": base64Text,
 	})
 )
 
-func query(name string, required bool, schema any) frontend.QueryDoc {
+func queryDoc(name string, required bool, schema any) frontend.QueryDoc {
 	return frontend.QueryDoc{Name: name, Required: required, Schema: schema}
 }
 
-func answers(schema any, params ...frontend.QueryDoc) frontend.Doc {
+func responseDoc(schema any, params ...frontend.QueryDoc) frontend.Doc {
 	return frontend.Doc{Response: schema, Query: params}
 }
 
@@ -148,46 +149,47 @@ var readyDoc = frontend.Doc{Success: http.StatusNoContent, Also: []frontend.Answ
 	{Status: http.StatusServiceUnavailable, Description: "The frontend is not open, or the node is about to stop"},
 }}
 
-// documented has the descriptions by verb and path.
-var documented = map[string]frontend.Doc{
-	"GET /commit": answers(object(members{
+// docsByRoute has the descriptions by verb and path.
+var docsByRoute = map[string]frontend.Doc{
+	"GET /commit": responseDoc(object(schemaMembers{
 		"transaction_id": text, "view_history?": list(TxID),
 	}),
-		query("view_history", false, oneOf("true", "false")),
-		query("view_history_since", false, count)),
-	"GET /tx": answers(object(members{
+		queryDoc("view_history", false, oneOf("true", "false")),
+		queryDoc("view_history_since", false, count)),
+	"GET /tx": responseDoc(object(schemaMembers{
 		"status":         oneOf("Unknown", "Pending", "Committed", "Invalid"),
 		"transaction_id": TxID,
 	}),
-		query("transaction_id", true, TxID)),
+		queryDoc("transaction_id", true, TxID)),
 	"GET /receipt": {
-		Response: receiptSchema, Query: []frontend.QueryDoc{query("transaction_id", true,
-			TxID), query("format", false, oneOf("json", "cose")),
-			query("cosigned", false, oneOf("true", "false"))},
+		Response: receiptSchema, Query: []frontend.QueryDoc{queryDoc("transaction_id", true,
+			TxID), queryDoc("format", false, oneOf("json", "cose")),
+			queryDoc("cosigned", false, oneOf("true", "false"))},
 		Also: []frontend.AnswerDoc{
 			{Status: http.StatusOK, Media: "application/cose", Schema: Schema{"type": "string", "format": "binary"}},
 			{Status: http.StatusAccepted, Description: "The transaction is being fetched: ask again", Media: "text/plain", Schema: text},
 		},
 	},
 	"GET /receipt/cose": {
-		Query: []frontend.QueryDoc{query("transaction_id", true, TxID)},
+		Query: []frontend.QueryDoc{queryDoc("transaction_id", true, TxID)},
 		Also: []frontend.AnswerDoc{
 			{Status: http.StatusOK, Media: "application/cose", Schema: Schema{"type": "string", "format": "binary"}},
 			{Status: http.StatusAccepted, Description: "The transaction is being fetched: ask again", Media: "text/plain", Schema: text},
 		},
 	},
 
-	"GET /network": answers(networkSchema),
-	"GET /network/nodes": answers(nodesSchema, query("host", false, text),
-		query("port", false, text), query("status", false, oneOf("Pending", "Trusted", "Retired"))),
-	"GET /network/nodes/{node_id}":    answers(nodeSchema),
-	"GET /network/nodes/self":         answers(nodeSchema),
-	"GET /network/nodes/primary":      answers(nodeSchema),
-	"GET /network/removable_nodes":    answers(nodesSchema),
-	"DELETE /network/nodes/{node_id}": answers(flag),
-	"GET /network/lag":                answers(lagSchema),
+	"GET /network": responseDoc(networkSchema),
+	"GET /network/nodes": responseDoc(nodesSchema, queryDoc("host", false, text),
+		queryDoc("port", false, text),
+		queryDoc("status", false, oneOf("Pending", "Trusted", "Retired"))),
+	"GET /network/nodes/{node_id}":    responseDoc(nodeSchema),
+	"GET /network/nodes/self":         responseDoc(nodeSchema),
+	"GET /network/nodes/primary":      responseDoc(nodeSchema),
+	"GET /network/removable_nodes":    responseDoc(nodesSchema),
+	"DELETE /network/nodes/{node_id}": responseDoc(flag),
+	"GET /network/lag":                responseDoc(lagSchema),
 
-	"GET /state": answers(object(members{
+	"GET /state": responseDoc(object(schemaMembers{
 		"last_recovered_seqno?": count, "last_signed_seqno": count, "node_id": hash,
 		"recovery_target_seqno?": count, "self_healing?": healingSchema, "startup_seqno": count,
 		"stop_notice": flag, "lineage?": lineageSchema,
@@ -195,48 +197,52 @@ var documented = map[string]frontend.Doc{
 			string(PartOfPublicNetwork), string(PartOfNetwork), string(ReadingPublicLedger),
 			string(ReadingPrivateLedger)),
 	})),
-	"GET /self_signed_certificate": answers(object(members{"self_signed_certificate": text})),
-	"GET /version": answers(object(members{
+	"GET /self_signed_certificate": responseDoc(object(schemaMembers{
+		"self_signed_certificate": text,
+	})),
+	"GET /version": responseDoc(object(schemaMembers{
 		"ccf_version": text, "quickjs_version": text, "unsafe": flag,
 	})),
-	"GET /memory": answers(object(members{
+	"GET /memory": responseDoc(object(schemaMembers{
 		"current_allocated_heap_size": count, "max_total_heap_size": count,
 		"peak_allocated_heap_size": count,
 	})),
-	"GET /metrics": answers(metricsSchema),
-	"GET /metrics/history": answers(object(members{
+	"GET /metrics": responseDoc(metricsSchema),
+	"GET /metrics/history": responseDoc(object(schemaMembers{
 		"at": list(count), "committed_seqno": list(count), "uncommitted_transactions": list(count),
 		"sessions": list(count), "memory_bytes": list(count), "requests": mapOf(list(count)),
 		"request_seconds_50": list(Schema{"type": "number"}),
 		"request_seconds_99": list(Schema{"type": "number"}),
-	}), query("since", false, count)),
-	"GET /js_metrics": answers(jsMetricsSchema),
-	"GET /jwt_keys/refresh/metrics": answers(object(members{
+	}), queryDoc("since", false, count)),
+	"GET /js_metrics": responseDoc(jsMetricsSchema),
+	"GET /jwt_keys/refresh/metrics": responseDoc(object(schemaMembers{
 		"attempts": count, "failures": count, "successes": count,
 	})),
-	"GET /index/strategies": answers(list(object(members{
+	"GET /index/strategies": responseDoc(list(object(schemaMembers{
 		"indexed_watermark": text, "name": text, "target_map": text,
 	}))),
 	"GET /ready/app":         readyDoc,
 	"GET /ready/gov":         readyDoc,
-	"GET /quotes/self":       answers(quoteSchema),
-	"GET /attestations/self": answers(quoteSchema),
-	"GET /quotes": answers(object(members{"quotes": list(quoteSchema)}),
-		query("retired", false, oneOf("true", "false"))),
-	"GET /attestations": answers(object(members{"attestations": list(quoteSchema)}),
-		query("retired", false, oneOf("true", "false"))),
+	"GET /quotes/self":       responseDoc(quoteSchema),
+	"GET /attestations/self": responseDoc(quoteSchema),
+	"GET /quotes": responseDoc(object(schemaMembers{"quotes": list(quoteSchema)}),
+		queryDoc("retired", false, oneOf("true", "false"))),
+	"GET /attestations": responseDoc(object(schemaMembers{"attestations": list(quoteSchema)}),
+		queryDoc("retired", false, oneOf("true", "false"))),
 
 	"HEAD /primary":  {Also: []frontend.AnswerDoc{{Status: http.StatusPermanentRedirect, Description: "The primary is where location says"}}},
-	"GET /config":    answers(mapOf(addressSchema)),
-	"GET /consensus": answers(consensusSchema),
+	"GET /config":    responseDoc(mapOf(addressSchema)),
+	"GET /consensus": responseDoc(consensusSchema),
 
-	"GET /service/anchors": answers(object(members{
+	"GET /service/anchors": responseDoc(object(schemaMembers{
 		"groups": list(cosignedSchema), "mldsa_key?": text,
 	})),
-	"GET /service/edge": answers(object(members{
+	"GET /service/edge": responseDoc(object(schemaMembers{
 		"index": count, "leaf": hash, "siblings": list(hash), "size": count,
-	}), query("seqno", true, count)),
-	"GET /service/previous_identity": answers(object(members{"previous_service_identity": text})),
+	}), queryDoc("seqno", true, count)),
+	"GET /service/previous_identity": responseDoc(object(schemaMembers{
+		"previous_service_identity": text,
+	})),
 	"GET /service/configuration": {
 		Response: configurationSchema, Also: []frontend.AnswerDoc{{
 			Status:      http.StatusNoContent,

@@ -12,25 +12,25 @@ import (
 	"concordat/node/snapshots"
 )
 
-// digests computes digests of files and of their parts. Any client can ask for them with a few
+// digestCache computes digests of files and of their parts. Any client can ask for them with a few
 // bytes, without reading the answer. So only one long part is processed at a time, and its digest
 // is remembered: files do not change.
-type digests struct {
-	turn sync.Mutex // held while computing one of a long part
+type digestCache struct {
+	computeMu sync.Mutex // held while computing one of a long part
 
 	mu struct {
 		sync.Mutex
-		known map[part]string
+		known map[digestKey]string
 	}
 }
 
 const (
-	longPart = 8 << 20 // bytes; shorter parts take a few milliseconds
-	maxKnown = 4096    // digests
+	minCachedBytes   = 8 << 20 // bytes; shorter parts take a few milliseconds
+	maxCachedDigests = 4096    // digests
 )
 
-// part is a part of a file, identified by the file's name and size.
-type part struct {
+// digestKey is a part of a file, identified by the file's name and size.
+type digestKey struct {
 	name, algorithm string
 	size            int64
 	start, end      int64
@@ -40,8 +40,9 @@ var algorithms = map[string]func() hashes.Hash{
 	"sha-256": sha256.New, "sha-384": sha512.New384, "sha-512": sha512.New,
 }
 
-// wanted returns the first known digest algorithm of a want-repr-digest header, or SHA-256.
-func wanted(header string) string {
+// preferredDigestAlgorithm returns the first known digest algorithm of a want-repr-digest header,
+// or SHA-256.
+func preferredDigestAlgorithm(header string) string {
 	for entry := range strings.SplitSeq(header, ",") {
 		name, _, _ := strings.Cut(strings.TrimSpace(entry), "=")
 		if algorithms[name] != nil {
@@ -51,46 +52,47 @@ func wanted(header string) string {
 	return "sha-256"
 }
 
-// of returns the digest of a part in base64.
-func (d *digests) of(algorithm, name string, file *snapshots.File,
+// getOrCompute returns the digest of a part in base64.
+func (d *digestCache) getOrCompute(algorithm, name string, file *snapshots.File,
 	w snapshots.Window) (string, error) {
-	if w.Len() < longPart {
-		return digest(algorithm, file, w)
+	if w.Len() < minCachedBytes {
+		return computeDigest(algorithm, file, w)
 	}
-	p := part{name, algorithm, file.Size, w.Start, w.End}
-	if text, ok := d.find(p); ok {
+	p := digestKey{name, algorithm, file.Size, w.Start, w.End}
+	if text, ok := d.lookup(p); ok {
 		return text, nil
 	}
-	d.turn.Lock()
-	defer d.turn.Unlock()
-	if text, ok := d.find(p); ok { // the request before may have computed it
+	d.computeMu.Lock()
+	defer d.computeMu.Unlock()
+	if text, ok := d.lookup(p); ok { // the request before may have computed it
 		return text, nil
 	}
-	text, err := digest(algorithm, file, w)
+	text, err := computeDigest(algorithm, file, w)
 	if err == nil {
-		d.keep(p, text)
+		d.add(p, text)
 	}
 	return text, err
 }
 
-func (d *digests) find(p part) (text string, ok bool) {
+func (d *digestCache) lookup(p digestKey) (text string, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	text, ok = d.mu.known[p]
 	return text, ok
 }
 
-func (d *digests) keep(p part, text string) {
+func (d *digestCache) add(p digestKey, text string) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.mu.known == nil || len(d.mu.known) >= maxKnown {
-		d.mu.known = map[part]string{}
+	if d.mu.known == nil || len(d.mu.known) >= maxCachedDigests {
+		d.mu.known = map[digestKey]string{}
 	}
 	d.mu.known[p] = text
 }
 
-func digest(algorithm string, file *snapshots.File, w snapshots.Window) (string, error) {
+func computeDigest(algorithm string, file *snapshots.File, w snapshots.Window) (string, error) {
 	h := algorithms[algorithm]()
-	_, err := io.CopyBuffer(h, io.NewSectionReader(file, w.Start, w.Len()), make([]byte, copyBlock))
+	_, err := io.CopyBuffer(h, io.NewSectionReader(file, w.Start, w.Len()),
+		make([]byte, copyBufferSize))
 	return base64.StdEncoding.EncodeToString(h.Sum(nil)), err
 }

@@ -20,10 +20,10 @@ import (
 
 // Operator features of an interface (docs/CCF_COMPATIBILITY.md).
 const (
-	featureSnapshots = "SnapshotRead"
-	featureChunks    = "LedgerChunkRead"
-	featureCreate    = "SnapshotCreate"
-	featureEnd       = "LedgerChunkCreate" // Concordat's own
+	featureSnapshots      = "SnapshotRead"
+	featureChunks         = "LedgerChunkRead"
+	featureCreateSnapshot = "SnapshotCreate"
+	featureCreateChunk    = "LedgerChunkCreate" // Concordat's own
 )
 
 // FileStore has the files that operators and joining nodes may read.
@@ -38,79 +38,79 @@ type FileStore struct {
 	Entries func(first, last ledger.Seqno, maxBytes int) ([][]byte, error)
 }
 
-// shelf serves one kind of file over HTTP.
-type shelf struct {
-	feature, header, what string
+// fileServer serves one kind of file over HTTP.
+type fileServer struct {
+	feature, header, kind string
 	open                  func(name string) (*snapshots.File, error)
-	also                  []server.Field // headers
-	digests               *digests
+	extraHeaders          []server.Field // headers
+	digests               *digestCache
 }
 
-// copyBlock is the part of a file that is in memory for each client.
-const copyBlock = 64 << 10
+// copyBufferSize is the part of a file that is in memory for each client.
+const copyBufferSize = 64 << 10
 
-func (h *handlers) files() []frontend.Endpoint {
+func (h *handlers) fileEndpoints() []frontend.Endpoint {
 	if h.Files == nil {
 		return nil
 	}
 	var list []frontend.Endpoint
-	add := func(path, feature string, older bool, handler func(*frontend.Context) error) {
+	add := func(path, feature string, ungated bool, handler func(*frontend.Context) error) {
 		for _, verb := range []string{http.MethodGet, http.MethodHead} {
 			list = append(list, frontend.Endpoint{
 				Verb: verb, Path: path, Forwarding: frontend.ForwardNever,
 				Mode: frontend.NoTx, Hidden: true,
-				Feature: feature, Ungated: older, Handler: handler,
+				Feature: feature, Ungated: ungated, Handler: handler,
 			})
 		}
 	}
-	sums := &digests{}
-	snapshot := &shelf{
-		feature: featureSnapshots, header: "x-ms-ccf-snapshot-name", what: "snapshot",
+	sums := &digestCache{}
+	snapshot := &fileServer{
+		feature: featureSnapshots, header: "x-ms-ccf-snapshot-name", kind: "snapshot",
 		open: h.Files.Snapshots.Open, digests: sums,
 	}
-	add("/snapshot", featureSnapshots, true, h.findSnapshot)
+	add("/snapshot", featureSnapshots, true, h.redirectToSnapshot)
 	add("/snapshot/{snapshot_name}", featureSnapshots, true, func(c *frontend.Context) error {
-		return snapshot.serve(c, c.Param("snapshot_name"))
+		return snapshot.serveFile(c, c.Param("snapshot_name"))
 	})
-	piece := &shelf{feature: featureChunks, header: "x-ms-ccf-ledger-chunk-name",
-		what: "ledger chunk", open: func(name string) (*snapshots.File, error) {
+	chunkServer := &fileServer{feature: featureChunks, header: "x-ms-ccf-ledger-chunk-name",
+		kind: "ledger chunk", open: func(name string) (*snapshots.File, error) {
 			return h.Files.Ledger.OpenChunk(name)
 		}, digests: sums}
-	front := *piece
-	front.also = []server.Field{
+	prefixServer := *chunkServer
+	prefixServer.extraHeaders = []server.Field{
 		{Name: "x-ms-ccf-ledger-chunk-kind", Value: "committed-prefix"}, noStore,
 	}
-	front.open = func(name string) (*snapshots.File, error) {
+	prefixServer.open = func(name string) (*snapshots.File, error) {
 		return h.Files.Ledger.OpenPrefix(name, h.Node.LastSigned())
 	}
 	// versions between two releases use the second
 	for _, path := range []string{"/ledger_chunk", "/ledger-chunk"} {
-		add(path, featureChunks, false, h.findChunk)
+		add(path, featureChunks, false, h.redirectToChunk)
 		add(path+"/{chunk_name}", featureChunks, false, func(c *frontend.Context) error {
-			return piece.serve(c, c.Param("chunk_name"))
+			return chunkServer.serveFile(c, c.Param("chunk_name"))
 		})
 		add(path+"/committed_prefix/{chunk_name}", featureChunks, false,
 			func(c *frontend.Context) error {
-				return front.serve(c, c.Param("chunk_name"))
+				return prefixServer.serveFile(c, c.Param("chunk_name"))
 			})
 	}
-	sealedFile := &shelf{
-		feature: featureChunks, header: "x-concordat-model-file-name", what: "file of a model",
+	sealedFile := &fileServer{
+		feature: featureChunks, header: "x-concordat-model-file-name", kind: "file of a model",
 		open: h.openModel, digests: sums,
 	}
 	add("/model_files", featureChunks, false, h.listModels)
 	add("/model_files/{file_name}", featureChunks, false, func(c *frontend.Context) error {
-		return sealedFile.serve(c, c.Param("file_name"))
+		return sealedFile.serveFile(c, c.Param("file_name"))
 	})
-	add("/ledger_entries", featureChunks, false, h.entries)
-	order := func(path, feature string, handler func(*frontend.Context) error) {
+	add("/ledger_entries", featureChunks, false, h.getLedgerEntries)
+	addPost := func(path, feature string, handler func(*frontend.Context) error) {
 		list = append(list, frontend.Endpoint{
 			Verb: http.MethodPost, Path: path, Mode: frontend.ReadWrite,
 			Forwarding: frontend.ForwardAlways, Hidden: true, Feature: feature, Handler: handler,
 		})
 	}
-	order("/snapshot:create", featureCreate, createSnapshot)
-	order("/ledger_chunk:create", featureEnd, h.endChunk)
+	addPost("/snapshot:create", featureCreateSnapshot, createSnapshot)
+	addPost("/ledger_chunk:create", featureCreateChunk, h.endChunk)
 	return list
 }
 
@@ -120,7 +120,7 @@ var noStore = server.Field{Name: "cache-control", Value: "no-store"}
 // createSnapshot asks for a snapshot at the next signature transaction. It writes the request to
 // the ledger, so that there is something to sign.
 func createSnapshot(c *frontend.Context) error {
-	service, ok, err := cell(c, tables.Service)
+	service, ok, err := readCell(c, tables.Service)
 	if err != nil {
 		return err
 	}
@@ -135,9 +135,9 @@ func createSnapshot(c *frontend.Context) error {
 	return c.Raw(http.StatusNoContent, "", nil)
 }
 
-// chunkPause is the least time between two chunks that were ended on request. It keeps the files of
-// a ledger few and large.
-const chunkPause = time.Minute
+// minChunkInterval is the least time between two chunks that were ended on request. It keeps the
+// files of a ledger few and large.
+const minChunkInterval = time.Minute
 
 // endChunk ends the open ledger chunk at the next signature transaction, so that a backup copy can
 // have all of it. If nothing was written since the last chunk, it does nothing. It writes the
@@ -150,14 +150,16 @@ func (h *handlers) endChunk(c *frontend.Context) error {
 	if !errors.Is(err, snapshots.ErrNotFound) {
 		return err
 	}
-	asked, _, err := cell(c, tables.ChunkRequest)
+	requestedAt, _, err := readCell(c, tables.ChunkRequest)
 	if err != nil {
 		return err
 	}
 	now := h.Now()
-	if wait := chunkPause - now.Sub(time.Unix(asked, 0)); 0 < wait && wait <= chunkPause {
+	if wait := minChunkInterval - now.Sub(time.Unix(requestedAt, 0)); 0 < wait &&
+		wait <= minChunkInterval {
 		e := frontend.Errorf(http.StatusTooManyRequests, frontend.CodeTooManyLedgerChunks,
-			"A ledger chunk was ended on request less than %s ago. Ask again later.", chunkPause)
+			"A ledger chunk was ended on request less than %s ago. Ask again later.",
+			minChunkInterval)
 		e.Header = []server.Field{{
 			Name: "retry-after", Value: strconv.Itoa(int(math.Ceil(wait.Seconds()))),
 		}}
@@ -170,21 +172,21 @@ func (h *handlers) endChunk(c *frontend.Context) error {
 	return c.Raw(http.StatusNoContent, "", nil)
 }
 
-// findSnapshot redirects to the newest snapshot, on the primary, which makes them.
-func (h *handlers) findSnapshot(c *frontend.Context) error {
+// redirectToSnapshot redirects to the newest snapshot, on the primary, which makes them.
+func (h *handlers) redirectToSnapshot(c *frontend.Context) error {
 	_, given := c.Query.Lookup("since")
 	released := c.HasFeature(featureSnapshots)
-	since, err := seqnoSince(c) // 7.0.0-dev5 takes anything else for 0
+	since, err := parseSinceParam(c) // 7.0.0-dev5 takes anything else for 0
 	if err != nil && given && released {
 		return err
 	}
-	if !leads(c) {
+	if !canReplicate(c) {
 		if address, err := h.primaryAddress(c); err == nil {
 			to := "https://" + address + "/node/snapshot"
 			if given {
 				to += "?since=" + strconv.FormatUint(since, 10)
 			}
-			return elsewhere(to,
+			return redirectError(to,
 				"This node is not the primary: ask the primary for its newest snapshot.")
 		}
 	}
@@ -197,7 +199,7 @@ func (h *handlers) findSnapshot(c *frontend.Context) error {
 	case err != nil:
 		return err
 	case ok:
-		return h.here(c, "/node/snapshot/"+name.String())
+		return h.redirectToSelf(c, "/node/snapshot/"+name.String())
 	case given:
 		return notFound("This node has no committed snapshots since " +
 			strconv.FormatUint(since, 10))
@@ -205,7 +207,7 @@ func (h *handlers) findSnapshot(c *frontend.Context) error {
 	return notFound("This node has no committed snapshots")
 }
 
-func seqnoSince(c *frontend.Context) (ledger.Seqno, error) {
+func parseSinceParam(c *frontend.Context) (ledger.Seqno, error) {
 	text, _ := c.Query.Lookup("since")
 	since, err := strconv.ParseUint(text, 10, 64)
 	if err != nil {
@@ -215,13 +217,13 @@ func seqnoSince(c *frontend.Context) (ledger.Seqno, error) {
 	return since, nil
 }
 
-// entriesBytes bounds an answer with entries.
-const entriesBytes = 1 << 20
+// maxEntriesBytes bounds an answer with entries.
+const maxEntriesBytes = 1 << 20
 
-// entries answers with the committed entries from a seqno on. A follower asks many times a second.
-// The files of CCF's routes would have to be listed, read and hashed for each request.
-func (h *handlers) entries(c *frontend.Context) error {
-	since, err := seqnoSince(c)
+// getLedgerEntries answers with the committed entries from a seqno on. A follower asks many times a
+// second. The files of CCF's routes would have to be listed, read and hashed for each request.
+func (h *handlers) getLedgerEntries(c *frontend.Context) error {
+	since, err := parseSinceParam(c)
 	if err != nil {
 		return err
 	}
@@ -230,12 +232,12 @@ func (h *handlers) entries(c *frontend.Context) error {
 	if since > signed {
 		return c.Raw(http.StatusNoContent, "", nil)
 	}
-	runs, err := h.Files.Entries(since, signed, entriesBytes)
+	runs, err := h.Files.Entries(since, signed, maxEntriesBytes)
 	size := 0
 	for _, run := range runs {
 		size += len(run)
 	}
-	if err != nil || size > entriesBytes {
+	if err != nil || size > maxEntriesBytes {
 		return notFound("This node cannot send entry " + strconv.FormatUint(since, 10) +
 			" here: ask /node/ledger_chunk for its file.")
 	}
@@ -252,15 +254,15 @@ func (h *handlers) entries(c *frontend.Context) error {
 	return c.Raw(http.StatusOK, "application/octet-stream", nil)
 }
 
-// findChunk redirects to the ledger chunk that has a seqno.
-func (h *handlers) findChunk(c *frontend.Context) error {
-	since, err := seqnoSince(c)
+// redirectToChunk redirects to the ledger chunk that has a seqno.
+func (h *handlers) redirectToChunk(c *frontend.Context) error {
+	since, err := parseSinceParam(c)
 	if err != nil {
 		return err
 	}
 	name, err := h.Files.Ledger.ChunkOf(ledger.Seqno(since))
 	if err == nil {
-		return h.here(c, "/node/ledger_chunk/"+name)
+		return h.redirectToSelf(c, "/node/ledger_chunk/"+name)
 	}
 	if !errors.Is(err, snapshots.ErrNotFound) {
 		return err
@@ -279,13 +281,13 @@ func (h *handlers) findChunk(c *frontend.Context) error {
 		}
 		query += "&include_committed_prefix=true"
 	}
-	if address, ok := h.older(c, ledger.Seqno(since)); ok {
-		return elsewhere("https://"+address+"/node/ledger_chunk"+query,
+	if address, ok := h.nextNodeForOldChunk(c, ledger.Seqno(since)); ok {
+		return redirectError("https://"+address+"/node/ledger_chunk"+query,
 			"This node's ledger begins after that seqno: ask the next node.")
 	}
-	if !leads(c) {
+	if !canReplicate(c) {
 		if address, err := h.primaryAddress(c); err == nil {
-			return elsewhere("https://"+address+"/node/ledger_chunk"+query,
+			return redirectError("https://"+address+"/node/ledger_chunk"+query,
 				"This node has no committed ledger chunk with that seqno: ask the primary.")
 		}
 	}
@@ -293,12 +295,14 @@ func (h *handlers) findChunk(c *frontend.Context) error {
 		strconv.FormatUint(since, 10))
 }
 
-// older returns the next node by id, for a seqno before the snapshot that this node started from.
-func (h *handlers) older(c *frontend.Context, since ledger.Seqno) (address string, ok bool) {
+// nextNodeForOldChunk returns the next node by id, for a seqno before the snapshot that this node
+// started from.
+func (h *handlers) nextNodeForOldChunk(c *frontend.Context,
+	since ledger.Seqno) (address string, ok bool) {
 	if began := h.Node.StartupSeqno(); began == 0 || since > began || c.Ledger() == nil {
 		return "", false
 	}
-	others := h.nodes(c).Peers(h.Node.ID())
+	others := h.loadNodeList(c).Peers(h.Node.ID())
 	behind, _ := slices.BinarySearchFunc(others, h.Node.ID(),
 		func(m *membership.Member, id string) int {
 			return strings.Compare(m.ID, id)
@@ -311,25 +315,25 @@ func (h *handlers) older(c *frontend.Context, since ledger.Seqno) (address strin
 	return "", false
 }
 
-// here redirects to a path of this node, on the same interface.
-func (h *handlers) here(c *frontend.Context, path string) error {
+// redirectToSelf redirects to a path of this node, on the same interface.
+func (h *handlers) redirectToSelf(c *frontend.Context, path string) error {
 	c.Resp.Set("location", "https://"+h.Files.Published(c.Session.Interface.Name)+path)
 	return c.Raw(http.StatusPermanentRedirect, "", nil)
 }
 
-func elsewhere(location, text string) error {
+func redirectError(location, text string) error {
 	e := frontend.Errorf(http.StatusPermanentRedirect,
 		frontend.CodeNodeCannotHandleRequest, "%s", text)
 	e.Header = append(e.Header, server.Field{Name: "location", Value: location})
 	return e
 }
 
-// serve answers with a file or a part of it. Interfaces that name the feature behave as released
-// versions of CCF do, others as 7.0.0-dev5 (docs/CCF_COMPATIBILITY.md).
-func (s *shelf) serve(c *frontend.Context, name string) error {
+// serveFile answers with a file or a part of it. Interfaces that name the feature behave as
+// released versions of CCF do, others as 7.0.0-dev5 (docs/CCF_COMPATIBILITY.md).
+func (s *fileServer) serveFile(c *frontend.Context, name string) error {
 	file, err := s.open(name)
 	if errors.Is(err, snapshots.ErrNotFound) {
-		return notFound("This node does not have a " + s.what + " named " + name)
+		return notFound("This node does not have a " + s.kind + " named " + name)
 	}
 	if err != nil {
 		return err
@@ -337,7 +341,7 @@ func (s *shelf) serve(c *frontend.Context, name string) error {
 	defer func() { _ = file.Close() }() // only read
 	c.Resp.Set("accept-ranges", "bytes")
 	c.Resp.Set(s.header, name)
-	for _, f := range s.also {
+	for _, f := range s.extraHeaders {
 		c.Resp.Set(f.Name, f.Value)
 	}
 	released := c.HasFeature(s.feature)
@@ -357,7 +361,7 @@ func (s *shelf) serve(c *frontend.Context, name string) error {
 		}
 	}
 	if released {
-		if done, err := s.describe(c, name, file, w); done || err != nil {
+		if done, err := s.setDigestHeaders(c, name, file, w); done || err != nil {
 			return err
 		}
 	}
@@ -367,33 +371,34 @@ func (s *shelf) serve(c *frontend.Context, name string) error {
 		c.Resp.Set("content-range", w.ContentRange(file.Size, released))
 	}
 	c.Resp.SetLength(w.Len())
-	c.Resp.Stream = func(to io.Writer) error { return s.send(to, name, w) }
+	c.Resp.Stream = func(to io.Writer) error { return s.copyRange(to, name, w) }
 	return c.Raw(status, "application/octet-stream", nil)
 }
 
-// send writes the file. It runs when the answer is sent, so it opens the file itself.
-func (s *shelf) send(to io.Writer, name string, w snapshots.Window) error {
+// copyRange writes the file. It runs when the answer is sent, so it opens the file itself.
+func (s *fileServer) copyRange(to io.Writer, name string, w snapshots.Window) error {
 	file, err := s.open(name)
 	if err != nil {
 		return err
 	}
-	_, err = io.CopyBuffer(to, io.NewSectionReader(file, w.Start, w.Len()), make([]byte, copyBlock))
+	_, err = io.CopyBuffer(to, io.NewSectionReader(file, w.Start, w.Len()),
+		make([]byte, copyBufferSize))
 	return errors.Join(err, file.Close())
 }
 
-// describe adds the headers of released versions about the content. It reports whether the client
-// already has it.
-func (s *shelf) describe(c *frontend.Context, name string, file *snapshots.File,
+// setDigestHeaders adds the headers of released versions about the content. It reports whether the
+// client already has it.
+func (s *fileServer) setDigestHeaders(c *frontend.Context, name string, file *snapshots.File,
 	w snapshots.Window) (done bool, err error) {
-	tag, err := s.digests.of("sha-256", name, file, w)
+	tag, err := s.digests.getOrCompute("sha-256", name, file, w)
 	if err != nil {
 		return false, err
 	}
 	etag := `"sha-256=:` + tag + `:"`
 	c.Resp.Set("etag", etag)
 	if want, ok := c.Req.Lookup("want-repr-digest"); ok {
-		algorithm := wanted(want)
-		all, err := s.digests.of(algorithm, name, file, snapshots.Window{End: file.Size})
+		algorithm := preferredDigestAlgorithm(want)
+		all, err := s.digests.getOrCompute(algorithm, name, file, snapshots.Window{End: file.Size})
 		if err != nil {
 			return false, err
 		}

@@ -49,18 +49,18 @@ func withFiles(t *testing.T, status tables.ServiceStatus) *world {
 		return [][]byte{run[:len(run)/2], run[len(run)/2:]}, err
 	}
 	w := newWorldOf(t, status, store, map[string]*frontend.InterfaceRules{
-		"main": {Features: []string{featureChunks, featureCreate, featureEnd}}, "closed": {Features: []string{}}, "old": {},
+		"main": {Features: []string{featureChunks, featureCreateSnapshot, featureCreateChunk}}, "closed": {Features: []string{}}, "old": {},
 	})
 	w.node.signed = 10
 	return w
 }
 
 // Clients can read the committed part of an open chunk.
-func TestTheChunkThatGrows(t *testing.T) {
+func TestCommittedPrefixOfOpenChunk(t *testing.T) {
 	w := withFiles(t, tables.ServiceOpen)
 	const path = "/node/ledger_chunk"
-	w.gets(path+"?since=5", 404, "ResourceNotFound")
-	w.gets(path+"?since=11&include_committed_prefix=true", 404, "ResourceNotFound")
+	w.expectGet(path+"?since=5", 404, "ResourceNotFound")
+	w.expectGet(path+"?since=11&include_committed_prefix=true", 404, "ResourceNotFound")
 	r := w.get(path + "?since=5&include_committed_prefix=true")
 	to, local := strings.CutPrefix(r.Get("location"), "https://here:1")
 	if r.Status != 307 || !local || to != path+"/committed_prefix/ledger_1-10.committed" ||
@@ -78,7 +78,7 @@ func TestTheChunkThatGrows(t *testing.T) {
 	if table := 4 * 10; body.Len() < table || len(r.Get("etag")) == 0 {
 		t.Errorf("%d bytes, %v", body.Len(), r.Fields)
 	}
-	w.gets(path+"/committed_prefix/ledger_1-11.committed", 404, "ResourceNotFound")
+	w.expectGet(path+"/committed_prefix/ledger_1-11.committed", 404, "ResourceNotFound")
 	w.expect(w.on("closed", "GET", to, nil, nil), 404, "")
 }
 
@@ -92,8 +92,8 @@ func TestEntriesFromASeqnoOn(t *testing.T) {
 	fixture.Equal(t, r.Length(), int64(body.Len()))
 	fixture.Equal(t, fixture.Must(chunk.Count(body.Bytes()))(t), 7)
 	fixture.Equal(t, w.get(path+"11").Status, 204)
-	w.gets(path+"9", 404, "ResourceNotFound") // too large
-	w.gets(path+"0", 404, "ResourceNotFound")
+	w.expectGet(path+"9", 404, "ResourceNotFound") // too large
+	w.expectGet(path+"0", 404, "ResourceNotFound")
 	fixture.Equal(t, w.get(path+"x").Status, 400)
 	w.expect(w.on("closed", "GET", path+"4", nil, nil), 404, "")
 	fixture.Equal(t, w.on("old", "GET", path+"4", nil, nil).Status, 404)
@@ -111,7 +111,7 @@ func TestEntriesOfBeforeASnapshot(t *testing.T) {
 	if r.Status != 308 || r.Get("location") != "https://b:2/node/ledger_chunk?since=50" {
 		t.Errorf("%d %v %s", r.Status, r.Fields, r.Body)
 	}
-	w.gets("/node/ledger_chunk?since=101", 404, "ResourceNotFound")
+	w.expectGet("/node/ledger_chunk?since=101", 404, "ResourceNotFound")
 }
 
 func TestSnapshotOnDemand(t *testing.T) {
@@ -159,7 +159,7 @@ func TestNoEmptyChunk(t *testing.T) {
 			return ""
 		}}
 	w := newWorldOf(t, tables.ServiceOpen, store,
-		map[string]*frontend.InterfaceRules{"main": {Features: []string{featureEnd}}})
+		map[string]*frontend.InterfaceRules{"main": {Features: []string{featureCreateChunk}}})
 	all := fmt.Sprintf("ledger_1-%d.committed", w.ledger.Last().Seqno)
 	fixture.Write(t, filepath.Join(dir, all), "")
 	w.expect(w.call("POST", "/node/ledger_chunk:create", nil, nil), 204, "")
@@ -173,23 +173,23 @@ func TestNoEmptyChunk(t *testing.T) {
 	}
 }
 
-// readings is a file system that counts the bytes read, and the parallel readers.
-type readings struct {
+// countingFS is a file system that counts the bytes read, and the parallel readers.
+type countingFS struct {
 	chunk.FS
 	bytes, now, most atomic.Int64
 }
 
-func (r *readings) Open(name string) (chunk.File, error) {
+func (r *countingFS) Open(name string) (chunk.File, error) {
 	f, err := r.FS.Open(name)
-	return &reading{f, r}, err
+	return &countingFile{f, r}, err
 }
 
-type reading struct {
+type countingFile struct {
 	chunk.File
-	all *readings
+	all *countingFS
 }
 
-func (f *reading) ReadAt(b []byte, at int64) (int, error) {
+func (f *countingFile) ReadAt(b []byte, at int64) (int, error) {
 	if now := f.all.now.Add(1); now > f.all.most.Load() {
 		f.all.most.Store(now)
 	}
@@ -202,8 +202,8 @@ func (f *reading) ReadAt(b []byte, at int64) (int, error) {
 
 // Repeated requests for the head of a large file read it only once, and one part is read at a time.
 func TestDigestsOfLargeFiles(t *testing.T) {
-	const name, size = "snapshot_10_11.committed", 2 * longPart
-	fs := &readings{FS: chunk.OS}
+	const name, size = "snapshot_10_11.committed", 2 * minCachedBytes
+	fs := &countingFS{FS: chunk.OS}
 	store := &FileStore{Snapshots: &snapshots.Files{Dir: t.TempDir(), FS: fs},
 		Published: func(string) string {
 			return "here:1"

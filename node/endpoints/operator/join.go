@@ -11,12 +11,12 @@ import (
 	"concordat/node/http/server"
 )
 
-// joinable are the states in which a node knows enough of the service to let others join.
-var joinable = []State{PartOfNetwork, PartOfPublicNetwork, ReadingPrivateLedger}
+// joinableStates are the states in which a node knows enough of the service to let others join.
+var joinableStates = []State{PartOfNetwork, PartOfPublicNetwork, ReadingPrivateLedger}
 
-// refusals maps the reasons why a node may not join to CCF's answers. Joiners give up on any 4xx
-// and try again on a 5xx.
-var refusals = map[membership.Reason]struct {
+// joinRefusals maps the reasons why a node may not join to CCF's answers. Joiners give up on any
+// 4xx and try again on a 5xx.
+var joinRefusals = map[membership.Reason]struct {
 	status int
 	code   string
 }{
@@ -33,12 +33,12 @@ var refusals = map[membership.Reason]struct {
 	membership.BadWarrant:    {http.StatusBadRequest, frontend.CodeInvalidInput},
 }
 
-// join answers a node that asks to join. Its answer must never be logged: for a trusted node it has
-// the service's private key.
-func (h *handlers) join(c *frontend.Context) error {
+// handleJoin answers a node that asks to join. Its answer must never be logged: for a trusted node
+// it has the service's private key.
+func (h *handlers) handleJoin(c *frontend.Context) error {
 	req, err := membership.ParseRequest(c.Req.Body)
 	if err != nil {
-		return badRequest(c, err)
+		return malformedJoinError(c, err)
 	}
 	cert, err := c.Session.PeerCertificate()
 	switch {
@@ -47,29 +47,29 @@ func (h *handlers) join(c *frontend.Context) error {
 			"%s", "The client certificate cannot be read.")
 	case cert == nil:
 		// CCF's text for a missing client certificate
-		return internal("OpenSSL error: missing object")
+		return internalError("OpenSSL error: missing object")
 	}
 	service := h.Node.Service()
-	if !slices.Contains(joinable, h.Node.State()) || service == nil || c.Tx() == nil {
-		return internal("Target node should be part of network to accept new nodes.")
+	if !slices.Contains(joinableStates, h.Node.State()) || service == nil || c.Tx() == nil {
+		return internalError("Target node should be part of network to accept new nodes.")
 	}
-	answer, err := h.Joins.Join(c.Tx(), service, req,
-		membership.Caller{Cert: cert, Primary: leads(c)})
+	response, err := h.Joins.Join(c.Tx(), service, req,
+		membership.Caller{Cert: cert, Primary: canReplicate(c)})
 	if err != nil {
-		return h.refused(c, err)
+		return h.joinRefusalError(c, err)
 	}
-	if answer.Network != nil && c.Tx().Wrote() {
+	if response.Network != nil && c.Tx().Wrote() {
 		c.AfterCommit() // otherwise a node that is in no table could have the service's key
 	}
-	body, err := answer.EncodeFor(req, cert)
+	body, err := response.EncodeFor(req, cert)
 	if err != nil {
-		return h.refused(c, err)
+		return h.joinRefusalError(c, err)
 	}
 	return c.JSON(jsondoc.Opaque(body))
 }
 
-// badRequest returns the answer to a malformed request.
-func badRequest(c *frontend.Context, err error) error {
+// malformedJoinError returns the answer to a malformed request.
+func malformedJoinError(c *frontend.Context, err error) error {
 	if _, ok := errors.AsType[*membership.FormError](err); ok {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeInvalidInput, "%s", err.Error())
 	}
@@ -79,12 +79,12 @@ func badRequest(c *frontend.Context, err error) error {
 	return frontend.InvalidInput(c.Req.Body, err)
 }
 
-func (h *handlers) refused(c *frontend.Context, err error) error {
+func (h *handlers) joinRefusalError(c *frontend.Context, err error) error {
 	var r *membership.Refusal
 	if !errors.As(err, &r) {
 		return err
 	}
-	how := refusals[r.Reason]
+	how := joinRefusals[r.Reason]
 	e := frontend.Errorf(how.status, how.code, "%s", r.Text)
 	if r.Reason == membership.NotPrimary {
 		address, err := h.primaryAddress(c)
@@ -101,7 +101,8 @@ func (h *handlers) refused(c *frontend.Context, err error) error {
 // setRetiredCommitted completes the retirements whose removal is committed. A primary does that
 // itself (membership.Retirer); the endpoint is for nodes of CCF, which call it.
 func (h *handlers) setRetiredCommitted(c *frontend.Context) error {
-	if _, err := membership.CompleteRetirements(c.Tx(), committed(c), h.Node.Group()); err != nil {
+	if _, err := membership.CompleteRetirements(c.Tx(), committedSeqno(c), h.Node.Group()); err !=
+		nil {
 		return err
 	}
 	return c.JSON(nil)

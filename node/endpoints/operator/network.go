@@ -16,15 +16,16 @@ import (
 	"concordat/node/recovery/election"
 )
 
-func (h *handlers) network() []frontend.Endpoint {
+func (h *handlers) networkEndpoints() []frontend.Endpoint {
 	return []frontend.Endpoint{
-		get("/network", frontend.ForwardSometimes, frontend.ReadOnly, h.getNetwork),
-		get("/network/nodes", frontend.ForwardSometimes, frontend.ReadOnly, h.getNodes),
-		get("/network/nodes/{node_id}", frontend.ForwardSometimes, frontend.ReadOnly, h.getNode),
-		get("/network/nodes/self", frontend.ForwardNever, frontend.ReadOnly, h.getSelf),
-		get("/network/nodes/primary", frontend.ForwardSometimes,
+		getEndpoint("/network", frontend.ForwardSometimes, frontend.ReadOnly, h.getNetwork),
+		getEndpoint("/network/nodes", frontend.ForwardSometimes, frontend.ReadOnly, h.getNodes),
+		getEndpoint("/network/nodes/{node_id}", frontend.ForwardSometimes, frontend.ReadOnly,
+			h.getNode),
+		getEndpoint("/network/nodes/self", frontend.ForwardNever, frontend.ReadOnly, h.getSelf),
+		getEndpoint("/network/nodes/primary", frontend.ForwardSometimes,
 			frontend.ReadOnly, h.getPrimaryNode),
-		get("/network/removable_nodes", frontend.ForwardSometimes,
+		getEndpoint("/network/removable_nodes", frontend.ForwardSometimes,
 			frontend.ReadOnly, h.getRemovable),
 		{Verb: http.MethodDelete, Path: "/network/nodes/{node_id}", Handler: h.deleteNode, Doc: &frontend.Doc{}},
 	}
@@ -58,26 +59,26 @@ type networkInfo struct {
 	// Replacements is beyond CCF. It is present while members allow them.
 	Replacements *Replacements `json:"replacements,omitempty"`
 	// Renewal is beyond CCF. It is present while members let the primary renew certificates.
-	Renewal *renewal `json:"certificate_renewal,omitempty"`
+	Renewal *renewalStatus `json:"certificate_renewal,omitempty"`
 }
 
-// renewal is the rule for certificates that end, and the newest use of any such rule.
-type renewal struct {
+// renewalStatus is the rule for certificates that end, and the newest use of any such rule.
+type renewalStatus struct {
 	tables.RenewalRule
 	Newest *tables.Renewal `json:"newest,omitempty"`
 }
 
-// renewalOf returns nil if members allow none.
-func renewalOf(tx *kv.Tx) (*renewal, error) {
+// readRenewalStatus returns nil if members allow none.
+func readRenewalStatus(tx *kv.Tx) (*renewalStatus, error) {
 	rule, ruled, err := tables.RenewingCerts.Get(tx)
 	if err != nil || !ruled {
 		return nil, err
 	}
 	newest, ever, err := tables.Renewed.Get(tx)
 	if err != nil || !ever {
-		return &renewal{rule, nil}, err
+		return &renewalStatus{rule, nil}, err
 	}
-	return &renewal{rule, &newest}, nil
+	return &renewalStatus{rule, &newest}, nil
 }
 
 // Replacements tells how often nodes took the places of dead ones by the rule in force.
@@ -110,7 +111,7 @@ func ReplacementsOf(tx *kv.Tx) (*Replacements, error) {
 }
 
 func (h *handlers) getNetwork(c *frontend.Context) error {
-	row, ok, err := cell(c, tables.Service)
+	row, ok, err := readCell(c, tables.Service)
 	if err != nil || !ok {
 		return orNotFound(err, "Service state not available.")
 	}
@@ -121,7 +122,7 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	if info.Replacements, err = ReplacementsOf(c.Tx()); err != nil {
 		return err
 	}
-	if info.Renewal, err = renewalOf(c.Tx()); err != nil {
+	if info.Renewal, err = readRenewalStatus(c.Tx()); err != nil {
 		return err
 	}
 	if row.CurrentServiceCreateTxID != "" {
@@ -141,16 +142,16 @@ func (h *handlers) getNetwork(c *frontend.Context) error {
 	return c.JSON(info)
 }
 
-// cell reads a table with one row. There is no row before the node has a ledger.
-func cell[V any](c *frontend.Context, t tables.Cell[V]) (row V, ok bool, err error) {
+// readCell reads a table with one row. There is no row before the node has a ledger.
+func readCell[V any](c *frontend.Context, t tables.Cell[V]) (row V, ok bool, err error) {
 	if c.Tx() == nil {
 		return row, false, nil
 	}
 	return t.Get(c.Tx())
 }
 
-// nodeRow does the same for the row of a node.
-func nodeRow(c *frontend.Context, id string) (row tables.NodeInfo, ok bool, err error) {
+// readNodeRow does the same for the row of a node.
+func readNodeRow(c *frontend.Context, id string) (row tables.NodeInfo, ok bool, err error) {
 	if c.Tx() == nil {
 		return row, false, nil
 	}
@@ -164,7 +165,7 @@ func orNotFound(err error, message string) error {
 	return notFound(message)
 }
 
-func (h *handlers) info(c *frontend.Context, id string, row *tables.NodeInfo) nodeInfo {
+func (h *handlers) viewNode(c *frontend.Context, id string, row *tables.NodeInfo) nodeInfo {
 	written, _ := c.Tx().Map(tables.NodesInfo).Version([]byte(id))
 	interfaces := row.RPCInterfaces
 	if interfaces == nil {
@@ -205,8 +206,8 @@ func (h *handlers) getNodes(c *frontend.Context) error {
 	nodes := []nodeInfo{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
 		if (!byStatus || string(row.Status) == status) &&
-			published(row, host, byHost, port, byPort) {
-			nodes = append(nodes, h.info(c, id, row))
+			matchesPublishedAddress(row, host, byHost, port, byPort) {
+			nodes = append(nodes, h.viewNode(c, id, row))
 		}
 	})
 	if err != nil {
@@ -215,9 +216,10 @@ func (h *handlers) getNodes(c *frontend.Context) error {
 	return c.JSON(map[string]any{"nodes": nodes})
 }
 
-// published reports whether one interface has the requested published address. It is false for a
-// node without interfaces.
-func published(row *tables.NodeInfo, host string, byHost bool, port string, byPort bool) bool {
+// matchesPublishedAddress reports whether one interface has the requested published address. It is
+// false for a node without interfaces.
+func matchesPublishedAddress(row *tables.NodeInfo, host string, byHost bool, port string,
+	byPort bool) bool {
 	for _, raw := range row.RPCInterfaces {
 		var i tables.Interface
 		if jsondoc.Unmarshal(raw, &i) != nil {
@@ -238,25 +240,27 @@ func published(row *tables.NodeInfo, host string, byHost bool, port string, byPo
 	return false
 }
 
-func (h *handlers) node(c *frontend.Context, id string) error {
-	row, ok, err := nodeRow(c, id)
+func (h *handlers) respondWithNode(c *frontend.Context, id string) error {
+	row, ok, err := readNodeRow(c, id)
 	if err != nil || !ok {
 		return orNotFound(err, "Node not found")
 	}
-	return c.JSON(h.info(c, id, &row))
+	return c.JSON(h.viewNode(c, id, &row))
 }
 
-func (h *handlers) getNode(c *frontend.Context) error { return h.node(c, c.Param("node_id")) }
+func (h *handlers) getNode(c *frontend.Context) error {
+	return h.respondWithNode(c, c.Param("node_id"))
+}
 
 // getSelf answers from the configuration until the node is on the ledger.
 func (h *handlers) getSelf(c *frontend.Context) error {
 	id := h.Node.ID()
-	row, ok, err := nodeRow(c, id)
+	row, ok, err := readNodeRow(c, id)
 	switch {
 	case err != nil:
 		return err
 	case ok:
-		return c.JSON(h.info(c, id, &row))
+		return c.JSON(h.viewNode(c, id, &row))
 	}
 	row = h.Node.Own()
 	return c.JSON(nodeInfo{
@@ -270,14 +274,14 @@ func (h *handlers) getPrimaryNode(c *frontend.Context) error {
 	}
 	id, known := h.Node.PrimaryID()
 	if !known {
-		return internal("Primary unknown")
+		return internalError("Primary unknown")
 	}
-	return h.node(c, id)
+	return h.respondWithNode(c, id)
 }
 
-// committed returns the newest committed seqno. Call it before the transaction begins: see
+// committedSeqno returns the newest committed seqno. Call it before the transaction begins: see
 // membership.Final.
-func committed(c *frontend.Context) ledger.Seqno {
+func committedSeqno(c *frontend.Context) ledger.Seqno {
 	if l := c.Ledger(); l != nil {
 		return l.Committed().Seqno
 	}
@@ -287,11 +291,11 @@ func committed(c *frontend.Context) ledger.Seqno {
 // getRemovable lists nodes whose retirement is complete, unless they may have the only copy of a
 // part of the ledger, or of a model.
 func (h *handlers) getRemovable(c *frontend.Context) error {
-	final := committed(c)
+	final := committedSeqno(c)
 	nodes := []nodeInfo{}
 	err := eachNode(c, func(id string, row *tables.NodeInfo) {
 		if membership.Removable(c.Tx(), id, row, final) {
-			info := h.info(c, id, row)
+			info := h.viewNode(c, id, row)
 			info.Primary = false
 			nodes = append(nodes, info)
 		}
@@ -306,9 +310,9 @@ func (h *handlers) getRemovable(c *frontend.Context) error {
 }
 
 func (h *handlers) deleteNode(c *frontend.Context) error {
-	final := committed(c)
+	final := committedSeqno(c)
 	id := c.Param("node_id")
-	row, ok, err := nodeRow(c, id)
+	row, ok, err := readNodeRow(c, id)
 	if err != nil || !ok {
 		return orNotFound(err, "No such node")
 	}
@@ -321,7 +325,7 @@ func (h *handlers) deleteNode(c *frontend.Context) error {
 		return err
 	}
 	if (service.Status == tables.ServiceRecovering || service.Status == tables.ServiceWaiting) &&
-		former(c.Tx(), id, &row) {
+		isRetiredFromThisService(c.Tx(), id, &row) {
 		return frontend.Errorf(http.StatusBadRequest, frontend.CodeNodeNotRetiredCommitted,
 			"Node has the secrets of this recovery, and members who submit shares must see what code it ran: delete it once the service is open")
 	}

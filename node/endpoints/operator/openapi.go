@@ -16,16 +16,16 @@ import (
 func Endpoint() frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodGet, Path: "/api", Mode: frontend.NoTx,
-		Forwarding: frontend.ForwardSometimes, Handler: serve,
+		Forwarding: frontend.ForwardSometimes, Handler: serveOpenAPI,
 		Doc: &frontend.Doc{
 			Summary:     "OpenAPI schema",
 			Description: "This document: the endpoints that are open to clients",
-			Response:    tree{"type": "object"},
+			Response:    jsonObject{"type": "object"},
 		},
 	}
 }
 
-func serve(c *frontend.Context) error {
+func serveOpenAPI(c *frontend.Context) error {
 	a, ok := c.Frontend.Actor(c.Actor)
 	if !ok {
 		return frontend.Errorf(http.StatusNotFound, frontend.CodeResourceNotFound,
@@ -38,13 +38,13 @@ func serve(c *frontend.Context) error {
 	return c.JSON(doc)
 }
 
-type tree = map[string]any
+type jsonObject = map[string]any
 
 // Build makes the document of an actor. It adds the application's endpoints as their bundle
 // describes them.
-func Build(c *frontend.Context, a frontend.Actor) (tree, error) {
+func Build(c *frontend.Context, a frontend.Actor) (jsonObject, error) {
 	paths := map[string]map[string]any{}
-	schemes := tree{}
+	schemes := jsonObject{}
 	for i := range a.Endpoints {
 		e := &a.Endpoints[i]
 		if e.Hidden {
@@ -55,44 +55,44 @@ func Build(c *frontend.Context, a frontend.Actor) (tree, error) {
 			path = pathItem(e)
 			paths[e.FullPath()] = path
 		}
-		path[strings.ToLower(e.Verb)] = operation(e, schemes)
+		path[strings.ToLower(e.Verb)] = buildOperation(e, schemes)
 	}
 	if a.Dynamic != nil {
 		if err := a.Dynamic.Document(c, paths); err != nil {
 			return nil, err
 		}
 	}
-	components := tree{
-		"responses":        tree{"default": errorResponse()},
-		"schemas":          tree{"CCFError": errorSchema()},
-		"x-ccf-forwarding": forwarding(),
+	components := jsonObject{
+		"responses":        jsonObject{"default": errorResponse()},
+		"schemas":          jsonObject{"CCFError": errorSchema()},
+		"x-ccf-forwarding": forwardingModes(),
 	}
 	if len(schemes) > 0 {
 		components["securitySchemes"] = schemes
 	}
-	return tree{
+	return jsonObject{
 		"openapi": "3.0.0", "servers": []any{}, "paths": paths, "components": components,
-		"info": tree{
-			"title":       or(a.Info.Title, "Empty title"),
-			"description": or(a.Info.Description, "Empty description"),
-			"version":     or(a.Info.Version, "0.0.1"),
+		"info": jsonObject{
+			"title":       orDefault(a.Info.Title, "Empty title"),
+			"description": orDefault(a.Info.Description, "Empty description"),
+			"version":     orDefault(a.Info.Version, "0.0.1"),
 		},
 	}, nil
 }
 
-func or(s, otherwise string) string {
+func orDefault(s, otherwise string) string {
 	if s == "" {
 		return otherwise
 	}
 	return s
 }
 
-func pathItem(e *frontend.Endpoint) tree {
-	item := tree{}
+func pathItem(e *frontend.Endpoint) jsonObject {
+	item := jsonObject{}
 	var params []any
 	for _, name := range e.ParamNames() {
-		params = append(params, tree{
-			"in": "path", "name": name, "required": true, "schema": tree{"type": "string"},
+		params = append(params, jsonObject{
+			"in": "path", "name": name, "required": true, "schema": jsonObject{"type": "string"},
 		})
 	}
 	if len(params) > 0 {
@@ -101,20 +101,22 @@ func pathItem(e *frontend.Endpoint) tree {
 	return item
 }
 
-func operation(e *frontend.Endpoint, schemes tree) tree {
-	op := tree{
-		"operationId":      operationID(e),
-		"responses":        responses(e.Doc),
-		"x-ccf-forwarding": tree{"$ref": "#/components/x-ccf-forwarding/" + e.ForwardingName()},
+func buildOperation(e *frontend.Endpoint, schemes jsonObject) jsonObject {
+	op := jsonObject{
+		"operationId": operationID(e),
+		"responses":   buildResponses(e.Doc),
+		"x-ccf-forwarding": jsonObject{
+			"$ref": "#/components/x-ccf-forwarding/" + e.ForwardingName(),
+		},
 	}
-	annotate(op, e.Doc)
-	if s := security(e, schemes); len(s) > 0 {
+	applyDoc(op, e.Doc)
+	if s := securityRequirements(e, schemes); len(s) > 0 {
 		op["security"] = s
 	}
 	return op
 }
 
-func annotate(op tree, d *frontend.Doc) {
+func applyDoc(op jsonObject, d *frontend.Doc) {
 	if d == nil {
 		return
 	}
@@ -129,31 +131,32 @@ func annotate(op tree, d *frontend.Doc) {
 	}
 	var params []any
 	for _, q := range d.Query {
-		params = append(params, tree{
-			"in": "query", "name": q.Name, "required": q.Required, "schema": schemaOr(q.Schema),
+		params = append(params, jsonObject{
+			"in": "query", "name": q.Name, "required": q.Required,
+			"schema": schemaOrString(q.Schema),
 		})
 	}
 	if len(params) > 0 {
 		op["parameters"] = params
 	}
 	if d.Request != nil {
-		op["requestBody"] = tree{
+		op["requestBody"] = jsonObject{
 			"description": "Auto-generated request body schema",
-			"content":     tree{"application/json": tree{"schema": d.Request}},
+			"content":     jsonObject{"application/json": jsonObject{"schema": d.Request}},
 		}
 	}
 }
 
-func schemaOr(schema any) any {
+func schemaOrString(schema any) any {
 	if schema == nil {
-		return tree{"type": "string"}
+		return jsonObject{"type": "string"}
 	}
 	return schema
 }
 
-func responses(d *frontend.Doc) tree {
-	status, ok := "200", tree{"description": "Default response description"}
-	out := tree{"default": tree{"$ref": "#/components/responses/default"}}
+func buildResponses(d *frontend.Doc) jsonObject {
+	status, ok := "200", jsonObject{"description": "Default response description"}
+	out := jsonObject{"default": jsonObject{"$ref": "#/components/responses/default"}}
 	if d == nil {
 		out[status] = ok
 		return out
@@ -162,45 +165,45 @@ func responses(d *frontend.Doc) tree {
 		status = "204"
 	}
 	if d.Response != nil {
-		ok["content"] = tree{"application/json": tree{"schema": d.Response}}
+		ok["content"] = jsonObject{"application/json": jsonObject{"schema": d.Response}}
 	}
 	out[status] = ok
 	for _, a := range d.Also {
-		also(out, a)
+		addResponse(out, a)
 	}
 	return out
 }
 
-// also adds an answer, or one more media type to an existing answer.
-func also(responses tree, a frontend.AnswerDoc) {
+// addResponse adds an answer, or one more media type to an existing answer.
+func addResponse(responses jsonObject, a frontend.AnswerDoc) {
 	status := strconv.Itoa(a.Status)
-	r, ok := responses[status].(tree)
+	r, ok := responses[status].(jsonObject)
 	if !ok {
-		r = tree{"description": a.Description}
+		r = jsonObject{"description": a.Description}
 		responses[status] = r
 	}
 	if a.Media == "" {
 		return
 	}
-	content, ok := r["content"].(tree)
+	content, ok := r["content"].(jsonObject)
 	if !ok {
-		content = tree{}
+		content = jsonObject{}
 		r["content"] = content
 	}
-	content[a.Media] = tree{"schema": a.Schema}
+	content[a.Media] = jsonObject{"schema": a.Schema}
 }
 
-// security lists the alternatives; an empty one means that no credentials are needed.
-func security(e *frontend.Endpoint, schemes tree) (list []any) {
+// securityRequirements lists the alternatives; an empty one means that no credentials are needed.
+func securityRequirements(e *frontend.Endpoint, schemes jsonObject) (list []any) {
 	for _, p := range e.Auth {
 		s := p.Security()
 		switch {
 		case s == nil:
 		case s.Name == "":
-			list = append(list, tree{})
+			list = append(list, jsonObject{})
 		default:
 			schemes[s.Name] = s.Scheme
-			list = append(list, tree{s.Name: []any{}})
+			list = append(list, jsonObject{s.Name: []any{}})
 		}
 	}
 	return list
@@ -209,45 +212,48 @@ func security(e *frontend.Endpoint, schemes tree) (list []any) {
 // operationID returns verb and path in camel case, without braces: GetNodeNetworkNodesNodeId.
 func operationID(e *frontend.Endpoint) string {
 	var b strings.Builder
-	b.WriteString(title(strings.ToLower(e.Verb)))
+	b.WriteString(upperFirst(strings.ToLower(e.Verb)))
 	words := strings.FieldsFunc(e.FullPath(), func(r rune) bool {
 		return !(r >= 'a' && r <= 'z' || r >= 'A' && r <= 'Z' || r >= '0' && r <= '9')
 	})
 	for _, w := range words {
-		b.WriteString(title(w))
+		b.WriteString(upperFirst(w))
 	}
 	return b.String()
 }
 
-func title(w string) string {
+func upperFirst(w string) string {
 	if w == "" {
 		return ""
 	}
 	return strings.ToUpper(w[:1]) + w[1:]
 }
 
-func errorResponse() tree {
-	return tree{
+func errorResponse() jsonObject {
+	return jsonObject{
 		"description": "An error occurred",
-		"content":     tree{"application/json": tree{"schema": tree{"$ref": "#/components/schemas/CCFError"}}},
+		"content":     jsonObject{"application/json": jsonObject{"schema": jsonObject{"$ref": "#/components/schemas/CCFError"}}},
 	}
 }
 
-func errorSchema() tree {
-	text := func(d string) tree { return tree{"type": "string", "description": d} }
-	return tree{"type": "object", "properties": tree{"error": tree{"type": "object",
-		"properties": tree{
-			"code": text("Response error code"), "message": text("Response error message"),
-			"details": tree{
-				"type": "array", "description": "Further details, if there are any",
-				"items": tree{"type": "object", "additionalProperties": true},
-			},
-		}}}}
+func errorSchema() jsonObject {
+	text := func(d string) jsonObject { return jsonObject{"type": "string", "description": d} }
+	return jsonObject{"type": "object",
+		"properties": jsonObject{"error": jsonObject{"type": "object",
+			"properties": jsonObject{
+				"code": text("Response error code"), "message": text("Response error message"),
+				"details": jsonObject{
+					"type": "array", "description": "Further details, if there are any",
+					"items": jsonObject{"type": "object", "additionalProperties": true},
+				},
+			}}}}
 }
 
-func forwarding() tree {
-	mode := func(name, text string) tree { return tree{"value": name, "description": text} }
-	return tree{
+func forwardingModes() jsonObject {
+	mode := func(name, text string) jsonObject {
+		return jsonObject{"value": name, "description": text}
+	}
+	return jsonObject{
 		"always": mode("always", "A backup hands this request to the primary."),
 		"sometimes": mode("sometimes",
 			"A backup runs this request itself, unless the session has been handed to the primary before."),

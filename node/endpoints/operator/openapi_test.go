@@ -51,8 +51,8 @@ func document(t *testing.T, a frontend.Actor) map[string]any {
 	return doc
 }
 
-// at follows keys, separated with blanks, through a document, and renders the value there.
-func at(t *testing.T, doc any, path string) string {
+// valueAt follows keys, separated with blanks, through a document, and renders the value there.
+func valueAt(t *testing.T, doc any, path string) string {
 	t.Helper()
 	for _, key := range strings.Fields(path) {
 		m, ok := doc.(map[string]any)
@@ -98,7 +98,7 @@ func TestDocument(t *testing.T) {
 		"components securitySchemes":           `{"jwt":{"type":"http"}}`,
 		"components responses default":         `{"content":{"application/json":{"schema":{"$ref":"#/components/schemas/CCFError"}}},"description":"An error occurred"}`,
 	} {
-		fixture.Equal(t, at(t, doc, path), want, path)
+		fixture.Equal(t, valueAt(t, doc, path), want, path)
 	}
 }
 
@@ -116,7 +116,7 @@ func TestReferences(t *testing.T) {
 		case map[string]any:
 			if ref, ok := x["$ref"].(string); ok {
 				refs++
-				if at(t, doc, strings.ReplaceAll(strings.TrimPrefix(ref, "#/"),
+				if valueAt(t, doc, strings.ReplaceAll(strings.TrimPrefix(ref, "#/"),
 					"/", " ")) == "nothing" {
 					t.Errorf("%s leads nowhere", ref)
 				}

@@ -115,16 +115,16 @@ type handlers struct {
 // Endpoints returns those below /node.
 func Endpoints(cfg Config) []frontend.Endpoint {
 	h := &handlers{cfg, &membership.Roster{}}
-	list := append(h.network(), h.self()...)
-	list = append(list, h.consensus()...)
-	list = append(list, h.service()...)
-	list = append(list, h.files()...)
-	return describe(append(list, h.internal()...))
+	list := append(h.networkEndpoints(), h.selfEndpoints()...)
+	list = append(list, h.consensusEndpoints()...)
+	list = append(list, h.serviceEndpoints()...)
+	list = append(list, h.fileEndpoints()...)
+	return attachDocs(append(list, h.internalEndpoints()...))
 }
 
-// get makes a read-only endpoint without authentication that is never forwarded ("sometimes" and
-// "never" differ only on backups).
-func get(path string, f frontend.Forwarding, mode frontend.Mode,
+// getEndpoint makes a read-only endpoint without authentication that is never forwarded
+// ("sometimes" and "never" differ only on backups).
+func getEndpoint(path string, f frontend.Forwarding, mode frontend.Mode,
 	handler func(*frontend.Context) error) frontend.Endpoint {
 	return frontend.Endpoint{
 		Verb: http.MethodGet, Path: path, Forwarding: f, Mode: mode, Handler: handler,
@@ -136,7 +136,7 @@ func notFound(message string) error {
 	return frontend.Errorf(http.StatusNotFound, frontend.CodeResourceNotFound, "%s", message)
 }
 
-func internal(message string) error {
+func internalError(message string) error {
 	return frontend.Errorf(http.StatusInternalServerError,
 		frontend.CodeInternalError, "%s", message)
 }

@@ -34,7 +34,7 @@ func TestJoinOverHTTP(t *testing.T) {
 	fixture.Equal(t, r.Get("x-ms-ccf-transaction-id"), "2.2", "the answer names")
 	w.expect(w.join(m), 200, pending)
 
-	w.ledger.leads, w.node.primary = false, strings.Repeat("1", 64)
+	w.ledger.isPrimary, w.node.primary = false, strings.Repeat("1", 64)
 	other := newMachine(t, "127.0.0.1:300")
 	w.expect(w.join(m), 200, pending) // a backup knows it too
 	r = w.join(other)
@@ -105,14 +105,14 @@ func TestLifeOfARetirement(t *testing.T) {
 	w.expect(w.call("DELETE", path, nil, nil), 404,
 		`{"error":{"code":"ResourceNotFound","message":"No such node"}}`)
 	w.expect(w.join(m), 200, "")
-	w.node.group.ids = append(w.node.group.ids, raft(id))
+	w.node.group.ids = append(w.node.group.ids, raftID(id))
 	const early = `{"error":{"code":"NodeNotRetiredCommitted","message":"Node is not completely retired"}}`
 	none, mark := `{"nodes":[]}`, "/node/network/nodes/set_retired_committed"
 	step := func(what string, status int, body string) {
 		t.Helper()
 		w.expect(w.call("DELETE", path, nil, nil), status, body)
 		if what != "" {
-			w.gets("/node/network/removable_nodes", 200, what)
+			w.expectGet("/node/network/removable_nodes", 200, what)
 		}
 	}
 	step(none, 400, early)
@@ -121,7 +121,7 @@ func TestLifeOfARetirement(t *testing.T) {
 		w.expect(w.call("POST", mark, w.self, nil), 204, "")
 		step(none, 400, early) // its vote is still needed
 	}
-	w.node.group = group{ids: w.node.group.ids[:1]}
+	w.node.group = fakeGroup{ids: w.node.group.ids[:1]}
 	w.node.group.joint = true
 	w.expect(w.call("POST", mark, w.self, nil), 204, "")
 	step(none, 400, early)
@@ -189,9 +189,10 @@ func TestWhoBeganARecovery(t *testing.T) {
 		for path, want := range map[string]bool{
 			"/node/quotes": false, "/node/quotes?retired=true": stranger,
 		} {
-			var list struct{ Quotes []quote }
+			var list struct{ Quotes []quoteView }
 			w.decode(path, &list)
-			if last := list.Quotes[len(list.Quotes)-1]; (last == quote{NodeID: "unknown"}) != want {
+			if last := list.Quotes[len(list.Quotes)-1]; (last == quoteView{NodeID: "unknown"}) !=
+				want {
 				t.Errorf("%s, begun by a stranger: %t, ends with %+v", path, stranger, last)
 			}
 		}
@@ -211,7 +212,7 @@ func TestConsensusAsRecorded(t *testing.T) {
 		peers[address] = m.key.ID()
 		voters = append(voters, m.key.ID())
 	}
-	w.node.primary, w.ledger.leads = peers["127.0.0.1:201"], false
+	w.node.primary, w.ledger.isPrimary = peers["127.0.0.1:201"], false
 	w.node.standing = membership.Standing{
 		View: 2, Leadership: membership.Follower, Voters: voters, Since: 3,
 	}
@@ -223,8 +224,8 @@ func TestConsensusAsRecorded(t *testing.T) {
 		"cdacb06b4f7341ba9c1704c0849b4a38f20e807928867c0944ec64051dcd4b4c", peers["127.0.0.1:202"],
 		"127.0.0.1:18159", "127.0.0.1:202",
 		"381", "3",
-	).Replace(recorded(t, "16-multinode.backup/node/consensus"))
-	w.gets("/node/consensus", 200, canonical(t, body))
+	).Replace(recordedBody(t, "16-multinode.backup/node/consensus"))
+	w.expectGet("/node/consensus", 200, canonical(t, body))
 
 	w.change(w.node.id, func(row *tables.NodeInfo) { row.Status = tables.NodeRetired })
 	phase := func() string {
@@ -256,7 +257,8 @@ func TestConsensusOfAPrimary(t *testing.T) {
 	}}
 	var d struct{ Details consensusDetails }
 	w.decode("/node/consensus", &d)
-	if a := d.Details.Acks; len(a) != 2 || a[other] != (ack{1500, 7}) || a[gone] != (ack{}) {
+	if a := d.Details.Acks; len(a) != 2 || a[other] != (voterProgress{1500, 7}) ||
+		a[gone] != (voterProgress{}) {
 		t.Errorf("acks %+v", a)
 	}
 	if c := d.Details.Configs; len(c) != 2 || len(c[0].Nodes) != 2 || len(c[1].Nodes) != 2 ||
@@ -264,28 +266,28 @@ func TestConsensusOfAPrimary(t *testing.T) {
 		t.Errorf("configs %+v", c)
 	}
 	want := fmt.Sprintf(`{"%s":{"address":"127.0.0.1:100"},"%s":{"address":""}}`, w.node.id, other)
-	w.gets("/node/config", 200, canonical(t, want))
+	w.expectGet("/node/config", 200, canonical(t, want))
 }
 
 func TestWhoIsPrimary(t *testing.T) {
 	w := newWorld(t, tables.ServiceOpen)
-	w.gets("/node/primary", 200, "")
+	w.expectGet("/node/primary", 200, "")
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 200, "")
-	w.gets("/node/backup", 404, "ResourceNotFound")
-	w.gets("/node/network/nodes/primary", 200, "")
-	w.ledger.leads, w.node.primary = false, strings.Repeat("1", 64)
-	w.gets("/node/primary", 404, "ResourceNotFound")
-	w.gets("/node/backup", 200, "")
+	w.expectGet("/node/backup", 404, "ResourceNotFound")
+	w.expectGet("/node/network/nodes/primary", 200, "")
+	w.ledger.isPrimary, w.node.primary = false, strings.Repeat("1", 64)
+	w.expectGet("/node/primary", 404, "ResourceNotFound")
+	w.expectGet("/node/backup", 200, "")
 	r := w.call("HEAD", "/node/primary", nil, nil)
 	if w.expect(r, 308, ""); r.Get("location") != "https://primary.example:443/node/primary" {
 		t.Errorf("location %q", r.Get("location"))
 	}
 	w.expect(w.on("only_here", "HEAD", "/node/primary", nil, nil), 500, "")
 	// the table has no row for it here
-	w.gets("/node/network/nodes/primary", 404, "ResourceNotFound")
+	w.expectGet("/node/network/nodes/primary", 404, "ResourceNotFound")
 	w.node.primary, w.node.standing.View = "", 6
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 500, "")
-	w.gets("/node/network/nodes/primary", 500, "InternalError")
+	w.expectGet("/node/network/nodes/primary", 500, "InternalError")
 	var n networkInfo
 	w.decode("/node/network", &n)
 	if n.Primary != nil || n.View == nil || *n.View != 6 {
@@ -306,7 +308,7 @@ func TestBeforeTheLedger(t *testing.T) {
 	} {
 		fixture.Equal(t, w.get(path).Status, status, path)
 	}
-	w.gets("/node/network/nodes", 200, `{"nodes":[]}`)
+	w.expectGet("/node/network/nodes", 200, `{"nodes":[]}`)
 	w.expect(w.call("HEAD", "/node/primary", nil, nil), 500, "")
 	m := newMachine(t, joiner)
 	w.expect(w.join(m), 500, "InternalError")
@@ -336,7 +338,7 @@ func TestLag(t *testing.T) {
 	}}
 	var got struct {
 		Committed uint64
-		Nodes     []lag
+		Nodes     []nodeLag
 	}
 	w.decode("/node/network/lag", &got)
 	if got.Committed != 3 || len(got.Nodes) != 3 {
@@ -413,8 +415,8 @@ func TestWarningsOfCertificates(t *testing.T) {
 		`"certificate_warnings":[{"certificate":"service","state":"expired"`)
 }
 
-// recorded returns the body of a transcript's answer.
-func recorded(t *testing.T, id string) string {
+// recordedBody returns the body of a transcript's answer.
+func recordedBody(t *testing.T, id string) string {
 	t.Helper()
 	var all []struct {
 		ID   string
@@ -445,7 +447,7 @@ func TestBeforeThereIsALedger(t *testing.T) {
 		"/network", "/service/previous_identity", "/service/anchors", "/network/nodes/" + w.node.id,
 		"/service/edge?seqno=1",
 	} {
-		w.gets("/node"+path, 404, "ResourceNotFound")
+		w.expectGet("/node"+path, 404, "ResourceNotFound")
 	}
 }
 

@@ -20,30 +20,31 @@ import (
 	"concordat/node/recovery/election"
 )
 
-func (h *handlers) self() []frontend.Endpoint {
+func (h *handlers) selfEndpoints() []frontend.Endpoint {
 	never, noTx := frontend.ForwardNever, frontend.NoTx
 	return []frontend.Endpoint{
-		get("/state", never, frontend.ReadOnly, h.getState),
-		get("/self_signed_certificate", never, noTx, h.getSelfSigned),
-		get("/version", never, noTx, h.getVersion),
-		get("/memory", never, noTx, h.getMemory),
-		get("/metrics", never, noTx, h.getMetrics),
-		get("/metrics/history", never, noTx, h.History), // beyond CCF
-		get("/js_metrics", frontend.ForwardSometimes, frontend.ReadOnly, h.getJSMetrics),
-		get("/jwt_keys/refresh/metrics", never, noTx, h.getRefreshMetrics),
-		get("/index/strategies", never, noTx, h.getStrategies),
-		get("/ready/app", never, noTx, h.ready("app")),
-		get("/ready/gov", never, noTx, h.ready("gov")),
-		get("/quotes/self", never, frontend.ReadOnly, h.getQuote),
-		get("/attestations/self", never, frontend.ReadOnly, h.getQuote),
-		get("/quotes", frontend.ForwardSometimes, frontend.ReadOnly, h.quotes("quotes")),
-		get("/attestations", frontend.ForwardSometimes, frontend.ReadOnly,
-			h.quotes("attestations")),
+		getEndpoint("/state", never, frontend.ReadOnly, h.getState),
+		getEndpoint("/self_signed_certificate", never, noTx, h.getSelfSigned),
+		getEndpoint("/version", never, noTx, h.getVersion),
+		getEndpoint("/memory", never, noTx, h.getMemory),
+		getEndpoint("/metrics", never, noTx, h.getMetrics),
+		getEndpoint("/metrics/history", never, noTx, h.History), // beyond CCF
+		getEndpoint("/js_metrics", frontend.ForwardSometimes, frontend.ReadOnly, h.getJSMetrics),
+		getEndpoint("/jwt_keys/refresh/metrics", never, noTx, h.getRefreshMetrics),
+		getEndpoint("/index/strategies", never, noTx, h.getStrategies),
+		getEndpoint("/ready/app", never, noTx, h.readinessHandler("app")),
+		getEndpoint("/ready/gov", never, noTx, h.readinessHandler("gov")),
+		getEndpoint("/quotes/self", never, frontend.ReadOnly, h.getQuote),
+		getEndpoint("/attestations/self", never, frontend.ReadOnly, h.getQuote),
+		getEndpoint("/quotes", frontend.ForwardSometimes, frontend.ReadOnly,
+			h.quotesHandler("quotes")),
+		getEndpoint("/attestations", frontend.ForwardSometimes, frontend.ReadOnly,
+			h.quotesHandler("attestations")),
 	}
 }
 
 func (h *handlers) getState(c *frontend.Context) error {
-	touch(c)
+	touchServiceRow(c)
 	state := h.Node.State()
 	out := struct {
 		Recovered  *ledger.Seqno    `json:"last_recovered_seqno,omitempty"`
@@ -69,9 +70,9 @@ func (h *handlers) getState(c *frontend.Context) error {
 	return c.JSON(out)
 }
 
-// touch reads the service's row, so that the answer names the transaction of its state, as CCF's
-// does for these endpoints.
-func touch(c *frontend.Context) {
+// touchServiceRow reads the service's row, so that the answer names the transaction of its state,
+// as CCF's does for these endpoints.
+func touchServiceRow(c *frontend.Context) {
 	if tx := c.Tx(); tx != nil {
 		tx.Map(tables.ServiceInfoTable).Has(tables.Z8)
 	}
@@ -139,15 +140,15 @@ func (h *handlers) getRefreshMetrics(c *frontend.Context) error {
 	return c.JSON(m)
 }
 
-// strategy is an index of one map, in CCF's shape.
-type strategy struct {
+// indexStrategy is an index of one map, in CCF's shape.
+type indexStrategy struct {
 	Watermark string `json:"indexed_watermark"`
 	Name      string `json:"name"`
 	Map       string `json:"target_map"`
 }
 
 func (h *handlers) getStrategies(c *frontend.Context) error {
-	list := []strategy{}
+	list := []indexStrategy{}
 	l := c.Ledger()
 	if h.Index == nil || l == nil {
 		return c.JSON(list)
@@ -158,7 +159,7 @@ func (h *handlers) getStrategies(c *frontend.Context) error {
 		for id.Seqno > 0 && int(id.View) < len(views) && views[id.View] <= id.Seqno {
 			id.View++
 		}
-		list = append(list, strategy{id.String(), w.Name, w.Map})
+		list = append(list, indexStrategy{id.String(), w.Name, w.Map})
 	}
 	return c.JSON(list)
 }
@@ -170,7 +171,7 @@ var readyStates = map[string][]State{
 	"gov": {PartOfNetwork, PartOfPublicNetwork, ReadingPrivateLedger},
 }
 
-func (h *handlers) ready(actor string) func(*frontend.Context) error {
+func (h *handlers) readinessHandler(actor string) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
 		if !h.Node.StopNotice() && slices.Contains(readyStates[actor], h.Node.State()) &&
 			h.Node.Ready(actor) {
@@ -180,8 +181,8 @@ func (h *handlers) ready(actor string) func(*frontend.Context) error {
 	}
 }
 
-// quote is a node's evidence as clients see it.
-type quote struct {
+// quoteView is a node's evidence as clients see it.
+type quoteView struct {
 	Endorsements string `json:"endorsements"`
 	Format       string `json:"format"`
 	Measurement  string `json:"measurement,omitempty"`
@@ -190,23 +191,23 @@ type quote struct {
 	UVM          string `json:"uvm_endorsements,omitempty"`
 }
 
-func quoteOf(id string, row *tables.NodeInfo) (quote, error) {
+func viewQuote(id string, row *tables.NodeInfo) (quoteView, error) {
 	b64, q := base64.StdEncoding.EncodeToString, &row.QuoteInfo
-	out := quote{
+	out := quoteView{
 		Endorsements: b64(q.Endorsements), Format: string(q.Format), NodeID: id, Raw: b64(q.Quote),
 		UVM: b64(q.UVMEndorsements),
 	}
 	var err error
-	if out.Measurement, err = measurementOf(row); err != nil {
+	if out.Measurement, err = hexMeasurement(row); err != nil {
 		return out, frontend.Errorf(http.StatusInternalServerError, frontend.CodeInvalidQuote,
 			"Failed to read the measurement of node %s", id)
 	}
 	return out, nil
 }
 
-// measurementOf returns the measurement in hex on all platforms. A virtual quote has text, which is
-// shown as the hex of its bytes. A real measurement was read when the evidence was verified.
-func measurementOf(row *tables.NodeInfo) (string, error) {
+// hexMeasurement returns the measurement in hex on all platforms. A virtual quote has text, which
+// is shown as the hex of its bytes. A real measurement was read when the evidence was verified.
+func hexMeasurement(row *tables.NodeInfo) (string, error) {
 	if row.QuoteInfo.Format != tables.QuoteVirtual {
 		return row.CodeDigest, nil
 	}
@@ -216,31 +217,32 @@ func measurementOf(row *tables.NodeInfo) (string, error) {
 }
 
 func (h *handlers) getQuote(c *frontend.Context) error {
-	row, ok, err := nodeRow(c, h.Node.ID())
+	row, ok, err := readNodeRow(c, h.Node.ID())
 	if err != nil || !ok {
 		return orNotFound(err, "Could not find node quote.")
 	}
-	q, err := quoteOf(h.Node.ID(), &row)
+	q, err := viewQuote(h.Node.ID(), &row)
 	if err != nil {
 		return err
 	}
 	return c.JSON(q)
 }
 
-// quotes lists the evidence of the nodes that members trust. `retired=true`, which is beyond CCF,
-// adds the nodes that this service removed, since they know its secrets as well. The operator who
-// begins a recovery can write anything into the tables, and leave out his own node. So unless code
-// like this node's vouches for the beginning, the list ends with a node without evidence.
-func (h *handlers) quotes(name string) func(*frontend.Context) error {
+// quotesHandler lists the evidence of the nodes that members trust. `retired=true`, which is beyond
+// CCF, adds the nodes that this service removed, since they know its secrets as well. The operator
+// who begins a recovery can write anything into the tables, and leave out his own node. So unless
+// code like this node's vouches for the beginning, the list ends with a node without evidence.
+func (h *handlers) quotesHandler(name string) func(*frontend.Context) error {
 	return func(c *frontend.Context) error {
 		retired, _ := c.Query.Lookup("retired")
-		list := []quote{}
+		list := []quoteView{}
 		var failed error
 		err := eachNode(c, func(id string, row *tables.NodeInfo) {
-			if row.Status != tables.NodeTrusted && !(retired == "true" && former(c.Tx(), id, row)) {
+			if row.Status != tables.NodeTrusted &&
+				!(retired == "true" && isRetiredFromThisService(c.Tx(), id, row)) {
 				return
 			}
-			q, err := quoteOf(id, row)
+			q, err := viewQuote(id, row)
 			if err != nil {
 				failed = err
 				return
@@ -254,15 +256,15 @@ func (h *handlers) quotes(name string) func(*frontend.Context) error {
 			return failed
 		}
 		if retired == "true" && !h.Node.Vouched() {
-			list = append(list, quote{NodeID: "unknown"})
+			list = append(list, quoteView{NodeID: "unknown"})
 		}
 		return c.JSON(map[string]any{name: list})
 	}
 }
 
-// former reports whether a retired node belonged to the present service. Nodes of earlier services
-// have other service certificates, and none of the present secrets.
-func former(tx *kv.Tx, id string, row *tables.NodeInfo) bool {
+// isRetiredFromThisService reports whether a retired node belonged to the present service. Nodes of
+// earlier services have other service certificates, and none of the present secrets.
+func isRetiredFromThisService(tx *kv.Tx, id string, row *tables.NodeInfo) bool {
 	if row.Status != tables.NodeRetired {
 		return false
 	}

@@ -13,13 +13,14 @@ import (
 	"concordat/node/http/frontend"
 )
 
-func (h *handlers) service() []frontend.Endpoint {
+func (h *handlers) serviceEndpoints() []frontend.Endpoint {
 	return []frontend.Endpoint{
-		get("/service/previous_identity", frontend.ForwardSometimes, frontend.ReadOnly,
+		getEndpoint("/service/previous_identity", frontend.ForwardSometimes, frontend.ReadOnly,
 			h.getPreviousIdentity),
-		get("/service/configuration", frontend.ForwardNever, frontend.ReadOnly, h.getConfiguration),
-		get("/service/anchors", frontend.ForwardSometimes, frontend.ReadOnly, h.getAnchors),
-		get("/service/edge", frontend.ForwardNever, frontend.NoTx, h.getEdge),
+		getEndpoint("/service/configuration", frontend.ForwardNever, frontend.ReadOnly,
+			h.getConfiguration),
+		getEndpoint("/service/anchors", frontend.ForwardSometimes, frontend.ReadOnly, h.getAnchors),
+		getEndpoint("/service/edge", frontend.ForwardNever, frontend.NoTx, h.getEdge),
 	}
 }
 
@@ -55,7 +56,7 @@ func (h *handlers) getAnchors(c *frontend.Context) error {
 }
 
 func (h *handlers) getPreviousIdentity(c *frontend.Context) error {
-	pem, ok, err := cell(c, tables.PreviousIdentity)
+	pem, ok, err := readCell(c, tables.PreviousIdentity)
 	if err != nil || !ok {
 		return orNotFound(err, "This service is not a recovery of a previous service.")
 	}
@@ -64,7 +65,7 @@ func (h *handlers) getPreviousIdentity(c *frontend.Context) error {
 
 // getConfiguration shows the stored row; a service without one answers 204.
 func (h *handlers) getConfiguration(c *frontend.Context) error {
-	row, ok, err := cell(c, tables.Cell[jsondoc.Opaque]{Name: tables.ServiceConfigTable})
+	row, ok, err := readCell(c, tables.Cell[jsondoc.Opaque]{Name: tables.ServiceConfigTable})
 	if err != nil {
 		return err
 	}
@@ -74,11 +75,11 @@ func (h *handlers) getConfiguration(c *frontend.Context) error {
 	return c.JSON(row)
 }
 
-// internal returns the endpoints that nodes call, never clients.
-func (h *handlers) internal() []frontend.Endpoint {
+// internalEndpoints returns the endpoints that nodes call, never clients.
+func (h *handlers) internalEndpoints() []frontend.Endpoint {
 	return []frontend.Endpoint{
-		{Verb: http.MethodPost, Path: "/create", Hidden: true, Handler: h.create},
-		{Verb: http.MethodPost, Path: "/join", Hidden: true, Forwarding: frontend.ForwardNever, Redirect: frontend.RedirectNone, Handler: h.join},
+		{Verb: http.MethodPost, Path: "/create", Hidden: true, Handler: h.rejectCreate},
+		{Verb: http.MethodPost, Path: "/join", Hidden: true, Forwarding: frontend.ForwardNever, Redirect: frontend.RedirectNone, Handler: h.handleJoin},
 		{
 			Verb: http.MethodPost, Path: "/network/nodes/set_retired_committed", Hidden: true,
 			Auth: []frontend.Policy{h.NodeCert}, Handler: h.setRetiredCommitted,
@@ -93,9 +94,10 @@ func (h *handlers) refreshJWTKeys(c *frontend.Context) error {
 	primary, known := h.Node.PrimaryID()
 	switch {
 	case c.Ledger() == nil || !known:
-		return internal("JWT keys cannot be refreshed: no primary is known.")
+		return internalError("JWT keys cannot be refreshed: no primary is known.")
 	case c.Caller.ID != primary:
-		return internal("JWT keys cannot be refreshed: the request does not come from the primary.")
+		return internalError(
+			"JWT keys cannot be refreshed: the request does not come from the primary.")
 	}
 	var body struct {
 		Issuer *string        `json:"issuer"`
@@ -106,16 +108,17 @@ func (h *handlers) refreshJWTKeys(c *frontend.Context) error {
 		err = errors.New(`it must have "issuer" and "jwks"`)
 	}
 	if err != nil {
-		return internal("JWT keys cannot be refreshed: the body cannot be read: " + err.Error())
+		return internalError("JWT keys cannot be refreshed: the body cannot be read: " +
+			err.Error())
 	}
 	if err := jwks.Import(c.Tx(), *body.Issuer, body.JWKS); err != nil {
-		return internal("JWT keys cannot be refreshed: " + err.Error())
+		return internalError("JWT keys cannot be refreshed: " + err.Error())
 	}
 	return c.JSON(true)
 }
 
-// create refuses: a node writes its genesis transaction itself, before it serves.
-func (h *handlers) create(c *frontend.Context) error {
+// rejectCreate refuses: a node writes its genesis transaction itself, before it serves.
+func (h *handlers) rejectCreate(c *frontend.Context) error {
 	var body any
 	if err := c.Decode(&body); err != nil {
 		return err

@@ -33,46 +33,46 @@ import (
 
 var now = time.Date(2026, 1, 1, 0, 0, 0, 0, time.UTC)
 
-type chain struct {
+type memLedger struct {
 	frontend.Ledger
 	store     *kv.Store
-	leads     bool
+	isPrimary bool
 	committed ledger.Seqno
 	options   frontend.SubmitOptions // of the newest transaction
 	lost      bool                   // an election comes before the commit
 }
 
-func (c *chain) WaitCommitted(context.Context, ledger.TxID) error {
+func (c *memLedger) WaitCommitted(context.Context, ledger.TxID) error {
 	if c.lost {
 		return errors.New("lost")
 	}
 	return nil
 }
 
-func (c *chain) TxStatus(ledger.TxID) string {
+func (c *memLedger) TxStatus(ledger.TxID) string {
 	if c.lost {
 		return "Invalid"
 	}
 	return "Committed"
 }
 
-func (c *chain) Begin() *kv.Tx          { return c.store.Begin() }
-func (c *chain) View() ledger.View      { return 2 }
-func (c *chain) CanReplicate() bool     { return c.leads }
-func (c *chain) Last() ledger.TxID      { return c.store.Head() }
-func (c *chain) Committed() ledger.TxID { return ledger.TxID{View: 2, Seqno: c.committed} }
+func (c *memLedger) Begin() *kv.Tx          { return c.store.Begin() }
+func (c *memLedger) View() ledger.View      { return 2 }
+func (c *memLedger) CanReplicate() bool     { return c.isPrimary }
+func (c *memLedger) Last() ledger.TxID      { return c.store.Head() }
+func (c *memLedger) Committed() ledger.TxID { return ledger.TxID{View: 2, Seqno: c.committed} }
 
-func (c *chain) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
+func (c *memLedger) Submit(tx *kv.Tx, o frontend.SubmitOptions) (ledger.TxID, error) {
 	defer tx.Release()
 	c.options = o
-	if !c.leads {
+	if !c.isPrimary {
 		return ledger.TxID{}, refusal.ErrNotPrimary
 	}
 	return memory.Append(c.store, tx), nil
 }
 
-// process is the node under test, with all that the endpoints use.
-type process struct {
+// fakeNode is the node under test, with all that the endpoints use.
+type fakeNode struct {
 	Node      // methods that a test does not need panic
 	id        string
 	state     State
@@ -80,7 +80,7 @@ type process struct {
 	addresses map[string]string // of the primary, by interface
 	standing  membership.Standing
 	service   *membership.Service
-	group     group
+	group     fakeGroup
 	peers     any
 	warnings  []certs.Warning
 	stop      bool
@@ -93,38 +93,38 @@ type process struct {
 	copying   []string
 }
 
-func (p *process) ID() string                             { return p.id }
-func (p *process) State() State                           { return p.state }
-func (p *process) PrimaryID() (string, bool)              { return p.primary, p.primary != "" }
-func (p *process) Standing() membership.Standing          { return p.standing }
-func (p *process) Vouched() bool                          { return !p.stranger }
-func (p *process) Recovered() (done, target ledger.Seqno) { return p.recovered[0], p.recovered[1] }
-func (p *process) Service() *membership.Service           { return p.service }
-func (p *process) Group() membership.Group                { return p.group }
-func (p *process) PeerMetrics() any                       { return p.peers }
-func (p *process) CertificateWarnings() []certs.Warning   { return p.warnings }
-func (p *process) NodeAddress() string                    { return "127.0.0.1:100" }
-func (p *process) Sessions() server.Metrics               { return server.Metrics{} }
-func (p *process) StopNotice() bool                       { return p.stop }
-func (p *process) Ready(string) bool                      { return true }
-func (p *process) Primary(iface string) (string, bool) {
+func (p *fakeNode) ID() string                             { return p.id }
+func (p *fakeNode) State() State                           { return p.state }
+func (p *fakeNode) PrimaryID() (string, bool)              { return p.primary, p.primary != "" }
+func (p *fakeNode) Standing() membership.Standing          { return p.standing }
+func (p *fakeNode) Vouched() bool                          { return !p.stranger }
+func (p *fakeNode) Recovered() (done, target ledger.Seqno) { return p.recovered[0], p.recovered[1] }
+func (p *fakeNode) Service() *membership.Service           { return p.service }
+func (p *fakeNode) Group() membership.Group                { return p.group }
+func (p *fakeNode) PeerMetrics() any                       { return p.peers }
+func (p *fakeNode) CertificateWarnings() []certs.Warning   { return p.warnings }
+func (p *fakeNode) NodeAddress() string                    { return "127.0.0.1:100" }
+func (p *fakeNode) Sessions() server.Metrics               { return server.Metrics{} }
+func (p *fakeNode) StopNotice() bool                       { return p.stop }
+func (p *fakeNode) Ready(string) bool                      { return true }
+func (p *fakeNode) Primary(iface string) (string, bool) {
 	a, ok := p.addresses[iface]
 	return a, ok
 }
 
-type group struct {
+type fakeGroup struct {
 	joint bool
 	ids   []uint64
 }
 
-func (g group) Joint() bool        { return g.joint }
-func (g group) Has(id uint64) bool { return slices.Contains(g.ids, id) }
+func (g fakeGroup) Joint() bool        { return g.joint }
+func (g fakeGroup) Has(id uint64) bool { return slices.Contains(g.ids, id) }
 
 // world is a service with one node, as the endpoints see it.
 type world struct {
 	t      *testing.T
-	ledger *chain
-	node   *process
+	ledger *memLedger
+	node   *fakeNode
 	front  *frontend.Frontend
 	self   *machine
 }
@@ -140,21 +140,21 @@ func newWorld(t *testing.T, status tables.ServiceStatus) *world {
 func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	rules map[string]*frontend.InterfaceRules) *world {
 	t.Helper()
-	w := &world{t: t, ledger: &chain{store: memory.Store(t), leads: true}}
+	w := &world{t: t, ledger: &memLedger{store: memory.Store(t), isPrimary: true}}
 	service := pki.Service(t, keys.Days(now, 90))
 	secrets := &secret.Chain{}
 	first := fixture.Must(secret.Generate(rand.Reader))(t)
 	fixture.Check(t, secrets.Add(1, first, nil))
 	w.self = newMachine(t, "127.0.0.1:100")
 	id := w.self.key.ID()
-	w.node = &process{
+	w.node = &fakeNode{
 		id: id, state: PartOfNetwork, primary: id,
 		addresses: map[string]string{"main": "primary.example:443"},
 		standing: membership.Standing{
 			View: 2, Leadership: membership.Leader, Voters: []string{id},
 		},
 		service: &membership.Service{Key: service.Key, Secrets: secrets},
-		group:   group{ids: []uint64{raft(id)}},
+		group:   fakeGroup{ids: []uint64{raftID(id)}},
 	}
 	w.put(func(tx *kv.Tx) {
 		fixture.Check(t, tables.Service.Put(tx,
@@ -187,7 +187,7 @@ func newWorldOf(t *testing.T, status tables.ServiceStatus, files *FileStore,
 	return w
 }
 
-func raft(id string) uint64 { r, _ := membership.RaftID(id); return r }
+func raftID(id string) uint64 { r, _ := membership.RaftID(id); return r }
 
 func (w *world) put(f func(tx *kv.Tx)) {
 	w.ledger.committed = memory.Write(w.ledger.store, f).Seqno
@@ -237,8 +237,8 @@ func (w *world) expect(r *server.Response, status int, body string) {
 	}
 }
 
-// gets expects the answer to a GET.
-func (w *world) gets(path string, status int, body string) {
+// expectGet expects the answer to a GET.
+func (w *world) expectGet(path string, status int, body string) {
 	w.t.Helper()
 	w.expect(w.get(path), status, body)
 }
@@ -291,9 +291,9 @@ func (m *machine) request(t *testing.T) []byte {
 	return fixture.Must(membership.Encode(&m.info, nil))(t)
 }
 
-func (p *process) LastSigned() ledger.Seqno         { return p.signed }
-func (p *process) Disks() capacity.Status           { return p.disks }
-func (p *process) StartupSeqno() ledger.Seqno       { return p.startup }
-func (p *process) Copying(context.Context) []string { return p.copying }
-func (p *process) Lineage() *election.Known         { return nil }
-func (p *process) Healing() *election.Ballot        { return p.healing }
+func (p *fakeNode) LastSigned() ledger.Seqno         { return p.signed }
+func (p *fakeNode) Disks() capacity.Status           { return p.disks }
+func (p *fakeNode) StartupSeqno() ledger.Seqno       { return p.startup }
+func (p *fakeNode) Copying(context.Context) []string { return p.copying }
+func (p *fakeNode) Lineage() *election.Known         { return nil }
+func (p *fakeNode) Healing() *election.Ballot        { return p.healing }

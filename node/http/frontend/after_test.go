@@ -54,8 +54,8 @@ func afterWorld(t *testing.T) *world {
 	return w
 }
 
-// committing commits all that is sequenced, until the test ends.
-func committing(t *testing.T, w *world) {
+// commitContinuously commits all that is sequenced, until the test ends.
+func commitContinuously(t *testing.T, w *world) {
 	w.ledger.waiting = make(chan ledger.TxID)
 	done := make(chan struct{})
 	t.Cleanup(func() { close(done) })
@@ -73,7 +73,7 @@ func committing(t *testing.T, w *world) {
 
 func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 	w := afterWorld(t)
-	committing(t, w)
+	commitContinuously(t, w)
 	for _, c := range []struct{ path, header, want string }{
 		{"plain", "", `200 x-ms-ccf-transaction-id=ID {"a":1}`},
 		{"plain", "committed+receipt", `200 x-concordat-receipt=JSON x-ms-ccf-transaction-id=ID {"a":1}`},
@@ -99,14 +99,14 @@ func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 			"ID", id, "JSON", rawURL(`{"json":"`+id+`"}`), "COSE64", std(`{"cose":"`+id+`"}`),
 			"COSE", rawURL(`{"cose":"`+id+`"}`),
 		).Replace(c.want)
-		fixture.Equal(t, show(r), want, c.path, c.header)
+		fixture.Equal(t, formatResponse(r), want, c.path, c.header)
 	}
 	for _, bad := range []string{
 		"committed;format=cose", "committed+receipt;format=pem",
 		"committed+receipt;timeout=1s;timeout=x",
 	} {
 		if r := w.call("POST", "/app/after/plain", "", headerWait, bad); r.Status != 400 {
-			t.Errorf("%q: %s", bad, show(r))
+			t.Errorf("%q: %s", bad, formatResponse(r))
 		}
 	}
 }
@@ -114,17 +114,17 @@ func TestDeclaredToAnswerAfterCommit(t *testing.T) {
 // A run that wrote nothing names the state it saw. That may be a signature transaction.
 func TestNoCOSEReceiptOfASignature(t *testing.T) {
 	w := afterWorld(t)
-	committing(t, w)
+	commitContinuously(t, w)
 	for w.ledger.Last().Seqno < 98 {
 		w.call("POST", "/app/after/plain", "")
 	}
-	fixture.Equal(t, w.ask("POST", "/app/after/none", ""),
+	fixture.Equal(t, w.send("POST", "/app/after/none", ""),
 		`200 x-ms-ccf-transaction-id=2.99 {"receipt":null}`)
 }
 
 func TestDeclaredWaitEnds(t *testing.T) {
 	w := afterWorld(t)
-	got := w.ask("POST", "/app/after/object", "", headerWait, "committed;timeout=10ms")
+	got := w.send("POST", "/app/after/object", "", headerWait, "committed;timeout=10ms")
 	fixture.Equal(t, got,
 		`504 x-ms-ccf-transaction-id=2.1 {"error":{"code":"CommitTimeout","message":"Transaction 2.1 did not commit within 10ms. It may still commit."}}`, "timeout")
 	w.ledger.waiting = make(chan ledger.TxID)
@@ -132,7 +132,7 @@ func TestDeclaredWaitEnds(t *testing.T) {
 		<-w.ledger.waiting
 		w.ledger.rollback(0)
 	}()
-	if got := w.ask("POST", "/app/after/object", ""); !strings.HasPrefix(got, "503 ") ||
+	if got := w.send("POST", "/app/after/object", ""); !strings.HasPrefix(got, "503 ") ||
 		!strings.Contains(got, "was rolled back") {
 		t.Errorf("rolled back: %s", got)
 	}
@@ -146,12 +146,12 @@ func TestThePrimaryDoesNotWaitForABackup(t *testing.T) {
 		Ctx: t.Context(), Session: server.NewSession(forwardedInterface, "", nil),
 		Frontend: w.front, forwarded: true, Resp: &server.Response{},
 		Req:  &server.Request{Method: "POST", Target: "/app/after/object", Proto: "HTTP/1.1"},
-		wait: wait{timeout: time.Second},
+		wait: waitOptions{timeout: time.Second},
 	}
 	c.Resp.Reset()
-	w.front.serve(c)
+	w.front.serveWithRetries(c)
 	if c.Resp.Status != 200 || c.Resp.Later != nil || string(c.Resp.Body) != `{"a":1}` {
-		t.Errorf("%s, waits %v", show(c.Resp), c.Resp.Later != nil)
+		t.Errorf("%s, waits %v", formatResponse(c.Resp), c.Resp.Later != nil)
 	}
 }
 

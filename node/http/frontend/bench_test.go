@@ -32,7 +32,7 @@ func BenchmarkHandle(b *testing.B) {
 				resp.Reset()
 				w.front.Handle(context.Background(), w.session, req, &resp)
 				if resp.Status != 200 {
-					b.Fatal(show(&resp))
+					b.Fatal(formatResponse(&resp))
 				}
 				if i%100 == 0 {
 					w.ledger.commitAll()

@@ -39,27 +39,27 @@ type Context struct {
 	// request has its answer
 	Kept any
 
-	head        *server.Request // the request itself while an endpoint for GET answers a HEAD
-	tx          *kv.Tx
-	written     ledger.TxID
-	root        ledger.Digest
-	opts        SubmitOptions
-	apply       *bool
-	lastWrites  func()
-	localCommit func(ledger.TxID) error
-	wait        wait
-	read        reading
-	forwarded   bool          // another node forwarded the request to this one
-	relayed     bool          // the answer is the primary's
-	pinned      bool          // this request gave the session its view
-	paused      time.Duration // time spent waiting for another change of the nodes
-	began       time.Duration // on the clock of package metrics
-	answers     *metrics.Answers
-	memory      *leases // nil until the request needs one
+	headRequest     *server.Request // the request itself while an endpoint for GET answers a HEAD
+	tx              *kv.Tx
+	written         ledger.TxID
+	root            ledger.Digest
+	opts            SubmitOptions
+	applyWrites     *bool
+	lastWrites      func()
+	localCommit     func(ledger.TxID) error
+	wait            waitOptions
+	linearRead      linearizableRead
+	forwarded       bool          // another node forwarded the request to this one
+	relayed         bool          // the answer is the primary's
+	pinnedView      bool          // this request gave the session its view
+	totalBackoff    time.Duration // time spent waiting for another change of the nodes
+	began           time.Duration // on the clock of package metrics
+	responseMetrics *metrics.Answers
+	memory          *requestLeases // nil until the request needs one
 }
 
 // Ledger returns the node's consensus, nil before the node has any.
-func (c *Context) Ledger() Ledger { return c.Frontend.ledger() }
+func (c *Context) Ledger() Ledger { return c.Frontend.currentLedger() }
 
 // Tx returns the request's transaction, opened at first use on the newest applied state. It is nil
 // when the node has no ledger yet.
@@ -106,7 +106,7 @@ func (c *Context) StampClaims(own []ledger.Digest) {
 }
 
 // SetApplyWrites overrides the rule that only 2xx responses commit.
-func (c *Context) SetApplyWrites(apply bool) { c.apply = &apply }
+func (c *Context) SetApplyWrites(apply bool) { c.applyWrites = &apply }
 
 // ForceChunk closes the ledger chunk after this transaction.
 func (c *Context) ForceChunk() { c.opts.ForceChunk = true }
@@ -142,42 +142,43 @@ func (c *Context) DecodedParam(name string) string { return unescape(c.Param(nam
 // Began is when the request was read, on the clock of package metrics.
 func (c *Context) Began() time.Duration { return c.began }
 
-// again discards the run that conflicted. The client has seen nothing of it, so a session that
-// began with it begins anew.
-func (c *Context) again() {
-	if c.pinned {
-		c.Session.View, c.pinned = 0, false
+// resetForRetry discards the run that conflicted. The client has seen nothing of it, so a session
+// that began with it begins anew.
+func (c *Context) resetForRetry() {
+	if c.pinnedView {
+		c.Session.View, c.pinnedView = 0, false
 	}
 	c.Endpoint, c.Params, c.Caller, c.Trace = nil, nil, nil, nil
-	c.root, c.opts, c.apply = ledger.Digest{}, SubmitOptions{}, nil
+	c.root, c.opts, c.applyWrites = ledger.Digest{}, SubmitOptions{}, nil
 	c.lastWrites, c.localCommit = nil, nil
 	c.Resp.Reset()
-	c.asAsked()
+	c.restoreHead()
 }
 
-// asGet turns a HEAD into a GET, which is all that handlers know. The server leaves the body out.
-func (c *Context) asGet() {
+// rewriteHeadAsGet turns a HEAD into a GET, which is all that handlers know. The server leaves the
+// body out.
+func (c *Context) rewriteHeadAsGet() {
 	get := *c.Req
 	get.Method = http.MethodGet
-	c.Req, c.head = &get, c.Req
+	c.Req, c.headRequest = &get, c.Req
 }
 
-// asAsked turns it back.
-func (c *Context) asAsked() {
-	if c.head != nil {
-		c.Req, c.head = c.head, nil
+// restoreHead turns it back.
+func (c *Context) restoreHead() {
+	if c.headRequest != nil {
+		c.Req, c.headRequest = c.headRequest, nil
 	}
 }
 
-// letGo calls Done on what the handler kept.
-func (c *Context) letGo() {
-	c.asAsked()
+// releaseRetained calls Done on what the handler kept.
+func (c *Context) releaseRetained() {
+	c.restoreHead()
 	if k, ok := c.Kept.(interface{ Done() }); ok {
 		k.Done()
 	}
 }
 
-func (c *Context) release() {
+func (c *Context) releaseTx() {
 	if c.tx != nil {
 		c.tx.Release()
 		c.tx = nil

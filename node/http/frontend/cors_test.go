@@ -9,9 +9,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// pages returns a function that sends requests as a browser does for a page. header has what the
-// browser sends beside the origin.
-func pages(t *testing.T, origins ...string) func(method, target, origin string,
+// corsSender returns a function that sends requests as a browser does for a page. header has what
+// the browser sends beside the origin.
+func corsSender(t *testing.T, origins ...string) func(method, target, origin string,
 	header ...string) string {
 	w := newWorld(t, func(cfg *Config) {
 		cfg.addToApp(
@@ -48,8 +48,8 @@ const (
 )
 
 // A browser lets a page that the operator named read all answers, and lets no other page read any.
-func TestPagesOfOtherOrigins(t *testing.T) {
-	ask := pages(t, "https://first.example", shop)
+func TestCORSAllowedOrigins(t *testing.T) {
+	ask := corsSender(t, "https://first.example", shop)
 	for _, tt := range []struct{ what, got, want string }{
 		{"an answer", ask("GET", "/app/get", shop),
 			"200 OK\r\n" + everything +
@@ -84,8 +84,8 @@ func TestPagesOfOtherOrigins(t *testing.T) {
 }
 
 // With "*" any page may ask, but without the user's certificate.
-func TestAnyPage(t *testing.T) {
-	ask := pages(t, "*")
+func TestCORSAnyOrigin(t *testing.T) {
+	ask := corsSender(t, "*")
 	fixture.Equal(t, ask("GET", "/node/null", shop),
 		"204 No Content\r\naccess-control-allow-origin: *")
 	got := ask("OPTIONS", "/node/null", shop, asksPut)

@@ -100,11 +100,11 @@ type Endpoint struct {
 	After   After
 	Receipt ReceiptFormat
 
-	full     string    // with the actor's prefix; what accepted_endpoints matches
+	fullPath string    // with the actor's prefix; what accepted_endpoints matches
 	protocol *Protocol // that it belongs to; nil for an endpoint of the actor itself
 }
 
-func (e *Endpoint) forwarding() Forwarding {
+func (e *Endpoint) effectiveForwarding() Forwarding {
 	if e.Forwarding != ForwardDefault {
 		return e.Forwarding
 	}
@@ -114,7 +114,7 @@ func (e *Endpoint) forwarding() Forwarding {
 	return ForwardSometimes
 }
 
-func (e *Endpoint) redirect() Redirect {
+func (e *Endpoint) effectiveRedirect() Redirect {
 	if e.Redirect != RedirectDefault {
 		return e.Redirect
 	}
@@ -125,10 +125,10 @@ func (e *Endpoint) redirect() Redirect {
 }
 
 // FullPath returns the template with the actor's prefix: "/node/network/nodes/{node_id}".
-func (e *Endpoint) FullPath() string { return e.full }
+func (e *Endpoint) FullPath() string { return e.fullPath }
 
 // ForwardingName returns the name of the forwarding mode in force, for documents.
-func (e *Endpoint) ForwardingName() string { return e.forwarding().String() }
+func (e *Endpoint) ForwardingName() string { return e.effectiveForwarding().String() }
 
 // ParamNames lists the path parameters.
 func (e *Endpoint) ParamNames() []string {

@@ -13,24 +13,24 @@ import (
 	"concordat/node/http/server"
 )
 
-// defaultForwarding is CCF's default for forwarding_timeout_ms.
-const defaultForwarding = 3 * time.Second
+// defaultForwardingTimeout is CCF's default for forwarding_timeout_ms.
+const defaultForwardingTimeout = 3 * time.Second
 
-// maxForwarding bounds the wait for a primary that is alive. It is the largest
+// maxForwardingTimeout bounds the wait for a primary that is alive. It is the largest
 // forwarding_timeout_ms. A slow endpoint gets its own time in addition.
-const maxForwarding = 10 * time.Minute
+const maxForwardingTimeout = 10 * time.Minute
 
-// maxSlow bounds the requests to slow endpoints that a backup forwards at once. It is half of the
-// calls that package peer makes to one node, so that other requests always find room.
-const maxSlow = 32
+// maxSlowForwards bounds the requests to slow endpoints that a backup forwards at once. It is half
+// of the calls that package peer makes to one node, so that other requests always find room.
+const maxSlowForwards = 32
 
-// forward decides where a request runs on an interface without redirections, and sends it on when
-// that is the primary. It reports whether the request is answered.
-func (c *Context) forward(r *rules, primary bool) (bool, error) {
+// forwardIfNeeded decides where a request runs on an interface without redirections, and sends it
+// on when that is the primary. It reports whether the request is answered.
+func (c *Context) forwardIfNeeded(r *compiledRules, primary bool) (bool, error) {
 	if primary {
 		return false, nil
 	}
-	switch c.Endpoint.forwarding() {
+	switch c.Endpoint.effectiveForwarding() {
 	case ForwardNever:
 		return false, nil
 	case ForwardSometimes:
@@ -38,39 +38,39 @@ func (c *Context) forward(r *rules, primary bool) (bool, error) {
 			return false, nil
 		}
 	}
-	timeout := defaultForwarding
+	timeout := defaultForwardingTimeout
 	if r != nil && r.ForwardingTimeout > 0 {
 		timeout = r.ForwardingTimeout
 	}
 	if c.Endpoint.Slow > 0 {
-		return true, c.handOnSlow(timeout)
+		return true, c.forwardSlowRequest(timeout)
 	}
-	return true, c.handOn(timeout)
+	return true, c.forwardToPrimary(timeout)
 }
 
-// handOnSlow waits for one of the places of slow requests.
-func (c *Context) handOnSlow(timeout time.Duration) error {
-	c.release()
+// forwardSlowRequest waits for one of the places of slow requests.
+func (c *Context) forwardSlowRequest(timeout time.Duration) error {
+	c.releaseTx()
 	ctx, cancel := context.WithTimeout(c.Ctx, c.Endpoint.Slow)
 	defer cancel()
 	c.Session.Away()
 	select {
-	case c.Frontend.slow <- struct{}{}:
-		defer func() { <-c.Frontend.slow }()
+	case c.Frontend.slowSlots <- struct{}{}:
+		defer func() { <-c.Frontend.slowSlots }()
 		if c.Session.Back() {
-			return c.handOn(timeout)
+			return c.forwardToPrimary(timeout)
 		}
 	case <-ctx.Done():
 		c.Session.Back()
 	}
-	return errManySlow
+	return errTooManySlow
 }
 
-// handOn sends the request to the primary and answers with its response. The timeout bounds the
-// primary's silence, not its work: a request has the time that it would have there.
-func (c *Context) handOn(timeout time.Duration) error {
+// forwardToPrimary sends the request to the primary and answers with its response. The timeout
+// bounds the primary's silence, not its work: a request has the time that it would have there.
+func (c *Context) forwardToPrimary(timeout time.Duration) error {
 	c.pinView()
-	if err := c.sessionConsistent(); err != nil {
+	if err := c.checkSessionConsistency(); err != nil {
 		return err
 	}
 	id, ok := "", false
@@ -81,12 +81,12 @@ func (c *Context) handOn(timeout time.Duration) error {
 		return Errorf(http.StatusServiceUnavailable, CodeInternalError,
 			"RPC could not be forwarded to unknown primary.")
 	}
-	limit := maxForwarding + c.Endpoint.Slow
-	out, err := c.outgoing(limit).Marshal()
+	maxTotal := maxForwardingTimeout + c.Endpoint.Slow
+	out, err := c.buildForwardedRequest(maxTotal).Marshal()
 	if err != nil {
 		return err
 	}
-	c.release() // the transaction is no longer used, and the answer may take long
+	c.releaseTx() // the transaction is no longer used, and the answer may take long
 	c.Session.Forwards = true
 	forwarder := c.Frontend.cfg.Forwarder
 	ctx := c.Ctx
@@ -97,18 +97,18 @@ func (c *Context) handOn(timeout time.Duration) error {
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	unwatched := timeout/2 + c.Endpoint.Slow
-	watchdog := time.AfterFunc(unwatched, func() {
-		cancel(pingPrimary(ctx, forwarder, id, unwatched, timeout/2, limit))
+	pingDelay := timeout/2 + c.Endpoint.Slow
+	watchdog := time.AfterFunc(pingDelay, func() {
+		cancel(pingPrimary(ctx, forwarder, id, pingDelay, timeout/2, maxTotal))
 	})
 	defer watchdog.Stop()
 	c.Session.Away()
-	answer, err := forwarder.Forward(ctx, id, out)
+	response, err := forwarder.Forward(ctx, id, out)
 	c.Session.Back() // if it fails, the client is gone and the answer is dropped
 	if err != nil {
-		return c.notForwarded(ctx, id, err)
+		return c.handleForwardFailure(ctx, id, err)
 	}
-	return c.relay(answer)
+	return c.relayResponse(response)
 }
 
 // forwardingTimeout is the time after which a backup gave up waiting for the primary.
@@ -122,22 +122,22 @@ func (t forwardingTimeout) Error() string {
 // pingPrimary pings the primary once in each period, for a request that has waited for some time.
 // It returns when a period passed without an answer, or at the limit.
 func pingPrimary(ctx context.Context, f Forwarder, id string,
-	waited, period, limit time.Duration) forwardingTimeout {
+	waited, interval, limit time.Duration) forwardingTimeout {
 	for {
-		ping, cancel := context.WithTimeout(ctx, period)
+		ping, cancel := context.WithTimeout(ctx, interval)
 		err := f.Ping(ping, id)
 		<-ping.Done()
 		cancel()
-		if waited += period; err != nil || ctx.Err() != nil || waited+period > limit {
+		if waited += interval; err != nil || ctx.Err() != nil || waited+interval > limit {
 			return forwardingTimeout(waited)
 		}
 	}
 }
 
-func (c *Context) outgoing(budget time.Duration) *ForwardedRequest {
+func (c *Context) buildForwardedRequest(budget time.Duration) *ForwardedRequest {
 	method := c.Req.Method
-	if c.head != nil {
-		method = c.head.Method
+	if c.headRequest != nil {
+		method = c.headRequest.Method
 	}
 	return &ForwardedRequest{
 		View: c.Session.View, Budget: budget, Peer: c.Session.PeerDER,
@@ -145,9 +145,9 @@ func (c *Context) outgoing(budget time.Duration) *ForwardedRequest {
 	}
 }
 
-// notForwarded answers when the primary did not. CCF's text for a timeout is not OData.
-func (c *Context) notForwarded(ctx context.Context, id string, cause error) error {
-	c.Frontend.log().Warn("forwarding a request", "primary", id, "err", cause)
+// handleForwardFailure answers when the primary did not. CCF's text for a timeout is not OData.
+func (c *Context) handleForwardFailure(ctx context.Context, id string, cause error) error {
+	c.Frontend.logger().Warn("forwarding a request", "primary", id, "err", cause)
 	timeout, timedOut := errors.AsType[forwardingTimeout](context.Cause(ctx))
 	switch {
 	case errors.Is(cause, refusal.ErrTooLargeToForward):
@@ -167,10 +167,10 @@ func (c *Context) notForwarded(ctx context.Context, id string, cause error) erro
 	return c.Raw(http.StatusGatewayTimeout, "text/plain", []byte(text))
 }
 
-// relay answers with the primary's response, unchanged. If the client asked to wait for commit,
-// this node waits: it learns of commits itself.
-func (c *Context) relay(answer []byte) error {
-	in, err := ParseForwardedResponse(answer)
+// relayResponse answers with the primary's response, unchanged. If the client asked to wait for
+// commit, this node waits: it learns of commits itself.
+func (c *Context) relayResponse(response []byte) error {
+	in, err := ParseForwardedResponse(response)
 	if err != nil {
 		return Errorf(http.StatusServiceUnavailable, CodeInternalError,
 			"The primary's answer cannot be read: %v", err)
@@ -189,11 +189,11 @@ func (c *Context) relay(answer []byte) error {
 			"The primary's answer cannot be relayed: %v", err)
 	}
 	if in.Status < 300 && len(c.Endpoint.Auth) > 0 &&
-		!slices.ContainsFunc(c.Endpoint.Auth, admitsAnybody) {
+		!slices.ContainsFunc(c.Endpoint.Auth, allowsAnonymous) {
 		c.Session.Recognise() // the primary did
 	}
 	if id, err := ledger.ParseTxID(c.Resp.Get(headerTxID)); err == nil {
-		c.awaitCommit(id)
+		c.deferUntilCommit(id)
 	}
 	return nil
 }
@@ -205,7 +205,7 @@ var forwardedInterface = &server.Interface{}
 // Forwarded answers a request that another node sent on to this one as the primary. An error means
 // that the request could not be decoded. The answer's memory counts until call ends.
 func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
-	in, err := parseRequest(raw)
+	in, err := parseForwardedRequest(raw)
 	if err != nil {
 		return nil, err
 	}
@@ -226,19 +226,19 @@ func (f *Frontend) Forwarded(call context.Context, raw []byte) ([]byte, error) {
 	}
 	c.Session.View = in.View
 	// the other node checked it, and waits; the signer is told that somebody does
-	c.wait, _ = parseWait(c.Req)
+	c.wait, _ = parseWaitHeader(c.Req)
 	c.Resp.Reset()
-	known, _ := f.clients.Get(peer)
-	if known != nil {
-		c.Session.Learn(known)
+	cached, _ := f.clients.Get(peer)
+	if cached != nil {
+		c.Session.Learn(cached)
 	}
-	f.serve(c)
+	f.serveWithRetries(c)
 	if lease := c.Resp.Lease; lease != nil {
 		context.AfterFunc(call, lease.Release)
 	}
 	if c.Session.Recognised() && peer != nil { // unknown callers take no memory
-		if news := c.Session.Learned(known); news != nil {
-			f.clients.Put(peer, news)
+		if updated := c.Session.Learned(cached); updated != nil {
+			f.clients.Put(peer, updated)
 		}
 	}
 	out := ForwardedResponse{

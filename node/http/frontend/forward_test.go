@@ -14,7 +14,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-type pair struct {
+type forwardingPair struct {
 	*world
 	at      *world // the primary
 	carried int
@@ -24,8 +24,8 @@ type pair struct {
 	seen    *ForwardedRequest // the last one carried
 }
 
-func newPair(t *testing.T, change func(*Config)) *pair {
-	p := &pair{at: newWorld(t, nil)}
+func newPair(t *testing.T, change func(*Config)) *forwardingPair {
+	p := &forwardingPair{at: newWorld(t, nil)}
 	p.world = newWorld(t, func(c *Config) {
 		c.Forwarder = p
 		if change != nil {
@@ -36,13 +36,13 @@ func newPair(t *testing.T, change func(*Config)) *pair {
 	return p
 }
 
-func (p *pair) Forward(ctx context.Context, node string, raw []byte) ([]byte, error) {
+func (p *forwardingPair) Forward(ctx context.Context, node string, raw []byte) ([]byte, error) {
 	p.carried++
 	if node != "node1" {
 		return nil, fmt.Errorf("sent to %s", node)
 	}
 	var err error
-	if p.seen, err = parseRequest(raw); err != nil {
+	if p.seen, err = parseForwardedRequest(raw); err != nil {
 		return nil, err
 	}
 	switch {
@@ -57,43 +57,43 @@ func (p *pair) Forward(ctx context.Context, node string, raw []byte) ([]byte, er
 	return p.at.front.Forwarded(ctx, raw)
 }
 
-func (p *pair) Ping(context.Context, string) error { return refusal.ErrNotSent }
+func (p *forwardingPair) Ping(context.Context, string) error { return refusal.ErrNotSent }
 
-func (p *pair) fresh() *server.Session {
+func (p *forwardingPair) newSession() *server.Session {
 	return server.NewSession(p.session.Interface, "", []byte{0x30})
 }
 
-// askAnew asks in a new session.
-func (p *pair) askAnew(method, target, body string, header ...string) string {
-	return p.askOn(p.fresh(), method, target, body, header...)
+// sendInNewSession asks in a new session.
+func (p *forwardingPair) sendInNewSession(method, target, body string, header ...string) string {
+	return p.sendOn(p.newSession(), method, target, body, header...)
 }
 
 func TestForwarding(t *testing.T) {
 	p := newPair(t, nil)
-	s := p.fresh()
-	fixture.Equal(t, p.askOn(s, "POST", "/app/put?a=%20b", "x", "x-a", "1", "x-b", ""),
+	s := p.newSession()
+	fixture.Equal(t, p.sendOn(s, "POST", "/app/put?a=%20b", "x", "x-a", "1", "x-b", ""),
 		"200 x-ms-ccf-transaction-id=2.1 true", "a write")
 	r := p.seen
 	if r.Method != "POST" || r.Target != "/app/put?a=%20b" || string(r.Body) != "x" ||
-		len(r.Peer) != 1 || r.View != 2 || r.Budget != maxForwarding {
+		len(r.Peer) != 1 || r.View != 2 || r.Budget != maxForwardingTimeout {
 		t.Errorf("what travelled: %+v", r)
 	}
 	if len(r.Fields) != 2 || r.Fields[1] != (server.Field{Name: "x-b"}) {
 		t.Errorf("headers that travelled: %+v", r.Fields)
 	}
 	// Reads of the same session go to the primary too. Those of other sessions stay here.
-	if got := p.askOn(s, "GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.1 x" ||
+	if got := p.sendOn(s, "GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.1 x" ||
 		p.carried != 2 {
 		t.Errorf("a read of the session that wrote: %s, %d carried", got, p.carried)
 	}
-	if got := p.askAnew("GET", "/app/get", ""); got != "200" || p.carried != 2 {
+	if got := p.sendInNewSession("GET", "/app/get", ""); got != "200" || p.carried != 2 {
 		t.Errorf("a read of another session: %s, %d carried", got, p.carried)
 	}
 	// Some requests are never forwarded: endpoints that say so, unknown paths, wrong verbs.
 	for _, tt := range [][3]string{
 		{"GET", "/node/state", "200"}, {"GET", "/app/nope", "404"}, {"PUT", "/app/put", "405"}, {"OPTIONS", "/app/put", "204"},
 	} {
-		if got := p.askOn(s, tt[0], tt[1], ""); !strings.HasPrefix(got, tt[2]) ||
+		if got := p.sendOn(s, tt[0], tt[1], ""); !strings.HasPrefix(got, tt[2]) ||
 			p.carried != 2 {
 			t.Errorf("%s %s: %s, %d carried", tt[0], tt[1], got, p.carried)
 		}
@@ -105,7 +105,7 @@ func TestForwarding(t *testing.T) {
 		{"/app/plain", `500 {"error":{"code":"InternalError","message":"what went wrong"}}`},
 		{"/app/callback", `500 x-ms-ccf-transaction-id=2.3 {"error":{"code":"InternalError","message":"Failed to execute local commit handler func: callback"}}`},
 	} {
-		fixture.Equal(t, p.askOn(s, "POST", tt[0], ""), tt[1], tt[0])
+		fixture.Equal(t, p.sendOn(s, "POST", tt[0], ""), tt[1], tt[0])
 	}
 }
 
@@ -118,7 +118,7 @@ func TestForwardedFeatures(t *testing.T) {
 		p := newPair(t, func(c *Config) {
 			c.Interfaces = map[string]*InterfaceRules{"main": {Features: []string{feature}}}
 		})
-		if got := p.askAnew("POST", "/node/make", ""); got != want ||
+		if got := p.sendInNewSession("POST", "/node/make", ""); got != want ||
 			(p.carried == 1) != (want != "404") {
 			t.Errorf("%s: %s, %d carried; want %s", feature, got, p.carried, want)
 		}
@@ -133,7 +133,7 @@ func TestForwardingFails(t *testing.T) {
 	})
 	check := func(what, want string) {
 		t.Helper()
-		fixture.Equal(t, p.askAnew("POST", "/app/put", "x"), want, what)
+		fixture.Equal(t, p.sendInNewSession("POST", "/app/put", "x"), want, what)
 	}
 	const internal = `503 {"error":{"code":"InternalError","message":`
 	p.fail = fmt.Errorf("dialling: %w", refusal.ErrNotSent)
@@ -165,12 +165,12 @@ func TestForwardingFails(t *testing.T) {
 	if p.carried != carried {
 		t.Error("a request went to nobody")
 	}
-	fixture.Equal(t, p.askAnew("POST", "/node/decode", "{}"),
+	fixture.Equal(t, p.sendInNewSession("POST", "/node/decode", "{}"),
 		"503", "an endpoint that the interface does not accept")
 	// A session whose request could not be forwarded reads here.
-	s := p.fresh()
+	s := p.newSession()
 	p.callOn(s, "POST", "/app/put", "x")
-	fixture.Equal(t, p.askOn(s, "GET", "/app/get", ""),
+	fixture.Equal(t, p.sendOn(s, "GET", "/app/get", ""),
 		"200", "reading after a failed write")
 }
 
@@ -182,23 +182,23 @@ func TestForwardedRules(t *testing.T) {
 			Accepted: []string{}, ToPrimary: &Redirection{},
 		}}
 	})
-	if got := p.askAnew("POST", "/app/put", "x"); !strings.HasPrefix(got, "503") {
+	if got := p.sendInNewSession("POST", "/app/put", "x"); !strings.HasPrefix(got, "503") {
 		// so that the next check can fail
 		t.Errorf("rules of an interface without a name apply: %s", got)
 	}
 	p.at = newWorld(t, func(c *Config) {
 		c.Interfaces = map[string]*InterfaceRules{"main": {Accepted: []string{}}}
 	})
-	fixture.Equal(t, p.askAnew("POST", "/app/put", "x"),
+	fixture.Equal(t, p.sendInNewSession("POST", "/app/put", "x"),
 		"200 x-ms-ccf-transaction-id=2.1 true")
 }
 
 func TestForwardedSessionConsistency(t *testing.T) {
 	p := newPair(t, nil)
-	s := p.fresh()
+	s := p.newSession()
 	p.callOn(s, "POST", "/app/put", "x")
 	p.at.ledger.view = 3 // the primary learns of the view first
-	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got,
+	if got := p.sendOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got,
 		`500 close {"error":{"code":"SessionConsistencyLost"`) ||
 		!strings.Contains(got, "Started in view 2, now in view 3. Closing session.") {
 		t.Errorf("the primary is in a newer view: %s", got)
@@ -207,25 +207,25 @@ func TestForwardedSessionConsistency(t *testing.T) {
 		t.Error("a write was kept although the session ended")
 	}
 	p.at.ledger.view = 2
-	s = p.fresh()
+	s = p.newSession()
 	p.callOn(s, "POST", "/app/put", "x")
 	p.ledger.view = 3 // the backup learns of the view first
 	carried := p.carried
-	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.Contains(got,
+	if got := p.sendOn(s, "POST", "/app/put", "x"); !strings.Contains(got,
 		"SessionConsistencyLost") || p.carried != carried {
 		t.Errorf("the backup is in a newer view: %s", got)
 	}
 	// There is no primary: the session gets no view, and nothing is lost.
-	s = p.fresh()
+	s = p.newSession()
 	p.ledger.view, p.world.primary = 0, ""
 	p.callOn(s, "GET", "/app/get", "")
 	p.ledger.view, p.at.ledger.view, p.world.primary = 4, 4, "p"
-	if got := p.askOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got, "200") ||
+	if got := p.sendOn(s, "POST", "/app/put", "x"); !strings.HasPrefix(got, "200") ||
 		s.View != 4 {
 		t.Errorf("a session from between two views: %s, view %d", got, s.View)
 	}
 	p.ledger.view = 0
-	fixture.Equal(t, p.askOn(s, "GET", "/node/state", ""), `200 {"ok":true}`,
+	fixture.Equal(t, p.sendOn(s, "GET", "/node/state", ""), `200 {"ok":true}`,
 		"a pinned session while nobody leads")
 }
 
@@ -233,7 +233,7 @@ func TestForwardedSessionConsistency(t *testing.T) {
 // client waits, so it signs at once.
 func TestForwardedWait(t *testing.T) {
 	p := newPair(t, nil)
-	if got := p.askAnew("POST", "/app/put", "x", headerWait,
+	if got := p.sendInNewSession("POST", "/app/put", "x", headerWait,
 		"committed;timeout=10ms"); !strings.HasPrefix(got, "504 x-ms-ccf-transaction-id=2.1 ") {
 		t.Errorf("got %s", got)
 	}
@@ -241,9 +241,9 @@ func TestForwardedWait(t *testing.T) {
 		t.Error("the primary does not know that a client waits for commit")
 	}
 	p.ledger.committed = 2
-	fixture.Equal(t, p.askAnew("POST", "/app/put", "x", headerWait, "committed"),
+	fixture.Equal(t, p.sendInNewSession("POST", "/app/put", "x", headerWait, "committed"),
 		"200 x-ms-ccf-transaction-id=2.2 true")
-	if p.callOn(p.fresh(), "POST", "/app/put", "x"); p.at.ledger.options.Awaited {
+	if p.callOn(p.newSession(), "POST", "/app/put", "x"); p.at.ledger.options.Awaited {
 		t.Error("the primary believes that a client waits which does not")
 	}
 }
@@ -266,14 +266,14 @@ func TestReconfiguring(t *testing.T) {
 			w.ledger.refuse = nil
 		}
 	}
-	if got := w.ask("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.1 true" ||
+	if got := w.send("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.1 true" ||
 		runs != 4 {
 		t.Errorf("after %d runs: %s", runs, got)
 	}
 	// a node that has just started may catch up in this time
 	stall := fmt.Errorf("%w: 2 of 3 nodes are dead", refusal.ErrStall)
 	runs, w.ledger.refuse = 0, stall
-	if got := w.ask("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.2 true" ||
+	if got := w.send("POST", "/app/put", "x"); got != "200 x-ms-ccf-transaction-id=2.2 true" ||
 		runs != 4 {
 		t.Errorf("after %d runs: %s", runs, got)
 	}
@@ -284,16 +284,16 @@ func TestReconfiguring(t *testing.T) {
 	resp := w.handle(ctx, w.session, put)
 	refused := `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: ` +
 		`this change would stop the service: 2 of 3 nodes are dead. Then send it again."}}`
-	fixture.Equal(t, show(resp), refused)
+	fixture.Equal(t, formatResponse(resp), refused)
 	w.ledger.refuse = refusal.ErrReconfiguring
 	begun := time.Now()
 	want := `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`
-	fixture.Equal(t, w.ask("POST", "/app/put", "x"), want)
-	if d := time.Since(begun); d < maxPauses/2 || d > 5*maxPauses {
+	fixture.Equal(t, w.send("POST", "/app/put", "x"), want)
+	if d := time.Since(begun); d < maxTotalBackoff/2 || d > 5*maxTotalBackoff {
 		t.Errorf("it took %s", d)
 	}
 	resp = w.handle(ctx, w.session, put)
-	fixture.Equal(t, show(resp), want, "a node that stops")
+	fixture.Equal(t, formatResponse(resp), want, "a node that stops")
 }
 
 // busyPrimary answers after a time, and stops answering pings at another.
@@ -330,14 +330,14 @@ func TestTheForwardingTimeoutBoundsSilenceAndNotWork(t *testing.T) {
 		{2900 * time.Millisecond, 0, "204", 2900 * time.Millisecond},
 		{time.Hour, 0, timedOut + "3000ms", 3 * time.Second},
 		{time.Hour, 5 * time.Second, timedOut + "7500ms", 7500 * time.Millisecond},
-		{time.Hour, time.Hour, timedOut + "600000ms", maxForwarding},
+		{time.Hour, time.Hour, timedOut + "600000ms", maxForwardingTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			start := time.Now()
 			p := newPair(t, func(c *Config) {
 				c.Forwarder = busyPrimary{tt.work, start.Add(tt.alive)}
 			})
-			fixture.Equal(t, p.askAnew("POST", "/app/put", "x"), tt.want, tt)
+			fixture.Equal(t, p.sendInNewSession("POST", "/app/put", "x"), tt.want, tt)
 			fixture.Equal(t, time.Since(start), tt.after, tt)
 		})
 	}

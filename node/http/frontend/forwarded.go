@@ -67,7 +67,7 @@ func (r *ForwardedRequest) Marshal() ([]byte, error) {
 		len(r.Peer) > maxPeer || ms < 0 || ms > 1<<31 {
 		return nil, refusal.ErrTooLargeToForward
 	}
-	size, err := sizeOf(r.Fields)
+	size, err := encodedFieldsSize(r.Fields)
 	if err != nil {
 		return nil, err
 	}
@@ -82,17 +82,18 @@ func (r *ForwardedRequest) Marshal() ([]byte, error) {
 	return appendBytes(b, r.Body), nil
 }
 
-// parseRequest decodes a request. The result shares b's memory.
-func parseRequest(b []byte) (*ForwardedRequest, error) {
-	p := parser{rest: b}
-	p.version()
-	r := &ForwardedRequest{View: p.u64(), Budget: time.Duration(p.u32()) * time.Millisecond}
-	r.Peer = p.bytes(maxPeer)
-	r.Method = string(p.bytes(maxMethod))
-	r.Target = string(p.bytes(maxTarget))
-	r.Fields = p.fields()
-	r.Body = p.bytes(maxForwardedBody)
-	return r, p.end()
+// parseForwardedRequest decodes a request. The result shares b's memory.
+func parseForwardedRequest(b []byte) (*ForwardedRequest, error) {
+	p := wireDecoder{rest: b}
+	p.checkVersion()
+	r := &ForwardedRequest{View: p.readUint64(), Budget: time.Duration(p.readUint32()) *
+		time.Millisecond}
+	r.Peer = p.readBytes(maxPeer)
+	r.Method = string(p.readBytes(maxMethod))
+	r.Target = string(p.readBytes(maxTarget))
+	r.Fields = p.readFields()
+	r.Body = p.readBytes(maxForwardedBody)
+	return r, p.checkEnd()
 }
 
 const (
@@ -103,7 +104,7 @@ const (
 
 // Marshal encodes a response.
 func (r *ForwardedResponse) Marshal() ([]byte, error) {
-	size, err := sizeOf(r.Fields)
+	size, err := encodedFieldsSize(r.Fields)
 	if err != nil {
 		return nil, err
 	}
@@ -132,13 +133,13 @@ func (r *ForwardedResponse) Marshal() ([]byte, error) {
 // ParseForwardedResponse decodes a response. The result shares b's memory. Status and headers are
 // not checked here: server.Response.Check does that before they reach a client.
 func ParseForwardedResponse(b []byte) (*ForwardedResponse, error) {
-	p := parser{rest: b}
-	p.version()
-	flags := p.u8()
-	r := &ForwardedResponse{Status: int(p.u16()), Length: int64(p.u64())}
+	p := wireDecoder{rest: b}
+	p.checkVersion()
+	flags := p.readUint8()
+	r := &ForwardedResponse{Status: int(p.readUint16()), Length: int64(p.readUint64())}
 	r.Close = flags&flagClose != 0
-	r.Fields = p.fields()
-	r.Body = p.bytes(maxForwardedBody)
+	r.Fields = p.readFields()
+	r.Body = p.readBytes(maxForwardedBody)
 	switch {
 	case p.err != nil:
 	case flags&^flagsKnown != 0:
@@ -149,11 +150,12 @@ func ParseForwardedResponse(b []byte) (*ForwardedResponse, error) {
 	if flags&flagLength == 0 {
 		r.Length = -1
 	}
-	return r, p.end()
+	return r, p.checkEnd()
 }
 
-// sizeOf returns how many bytes the fields take, or an error when they cannot be encoded.
-func sizeOf(fields []server.Field) (int, error) {
+// encodedFieldsSize returns how many bytes the fields take, or an error when they cannot be
+// encoded.
+func encodedFieldsSize(fields []server.Field) (int, error) {
 	if len(fields) > maxFields {
 		return 0, refusal.ErrTooLargeToForward
 	}
@@ -180,13 +182,13 @@ func appendBytes[T []byte | string](b []byte, v T) []byte {
 	return append(binary.LittleEndian.AppendUint32(b, uint32(len(v))), v...)
 }
 
-// parser reads from the front. After its first error it only returns zeros.
-type parser struct {
+// wireDecoder reads from the front. After its first error it only returns zeros.
+type wireDecoder struct {
 	rest []byte
 	err  error
 }
 
-func (p *parser) take(n int) []byte {
+func (p *wireDecoder) readRaw(n int) []byte {
 	if p.err == nil && n > len(p.rest) {
 		p.err = errTruncated
 	}
@@ -198,58 +200,58 @@ func (p *parser) take(n int) []byte {
 	return b
 }
 
-func (p *parser) version() {
-	if v := p.u8(); p.err == nil && v != wireVersion {
+func (p *wireDecoder) checkVersion() {
+	if v := p.readUint8(); p.err == nil && v != wireVersion {
 		p.err = errVersion
 	}
 }
 
-func (p *parser) u8() byte {
-	if b := p.take(1); b != nil {
+func (p *wireDecoder) readUint8() byte {
+	if b := p.readRaw(1); b != nil {
 		return b[0]
 	}
 	return 0
 }
 
-func (p *parser) u16() uint16 {
-	if b := p.take(2); b != nil {
+func (p *wireDecoder) readUint16() uint16 {
+	if b := p.readRaw(2); b != nil {
 		return binary.LittleEndian.Uint16(b)
 	}
 	return 0
 }
 
-func (p *parser) u32() uint32 {
-	if b := p.take(4); b != nil {
+func (p *wireDecoder) readUint32() uint32 {
+	if b := p.readRaw(4); b != nil {
 		return binary.LittleEndian.Uint32(b)
 	}
 	return 0
 }
 
-func (p *parser) u64() uint64 {
-	if b := p.take(8); b != nil {
+func (p *wireDecoder) readUint64() uint64 {
+	if b := p.readRaw(8); b != nil {
 		return binary.LittleEndian.Uint64(b)
 	}
 	return 0
 }
 
-func (p *parser) bytes(limit int) []byte {
-	n := p.u32()
+func (p *wireDecoder) readBytes(limit int) []byte {
+	n := p.readUint32()
 	if p.err == nil && uint64(n) > uint64(limit) {
 		p.err = fmt.Errorf("forwarded message: a part of %d bytes exceeds the limit of %d",
 			n, limit)
 	}
-	return p.take(int(n))
+	return p.readRaw(int(n))
 }
 
-// leastField is the encoded size of an empty field.
-const leastField = 8
+// minFieldSize is the encoded size of an empty field.
+const minFieldSize = 8
 
-func (p *parser) fields() []server.Field {
-	n := p.u32()
+func (p *wireDecoder) readFields() []server.Field {
+	n := p.readUint32()
 	if p.err == nil && n > maxFields {
 		p.err = fmt.Errorf("forwarded message: %d headers exceed the limit of %d", n, maxFields)
 	}
-	if p.err == nil && int(n) > len(p.rest)/leastField {
+	if p.err == nil && int(n) > len(p.rest)/minFieldSize {
 		p.err = errTruncated
 	}
 	if p.err != nil || n == 0 {
@@ -258,13 +260,13 @@ func (p *parser) fields() []server.Field {
 	fields := make([]server.Field, n)
 	for i := range fields {
 		fields[i] = server.Field{
-			Name: string(p.bytes(maxField)), Value: string(p.bytes(maxField)),
+			Name: string(p.readBytes(maxField)), Value: string(p.readBytes(maxField)),
 		}
 	}
 	return fields
 }
 
-func (p *parser) end() error {
+func (p *wireDecoder) checkEnd() error {
 	if p.err == nil && len(p.rest) > 0 {
 		p.err = errTrailing
 	}

@@ -11,7 +11,7 @@ import (
 	"concordat/tests/fixture"
 )
 
-func requests() []*ForwardedRequest {
+func sampleRequests() []*ForwardedRequest {
 	return []*ForwardedRequest{
 		{Method: "GET", Target: "/", Peer: []byte{}, Body: []byte{}},
 		{
@@ -24,7 +24,7 @@ func requests() []*ForwardedRequest {
 	}
 }
 
-func responses() []*ForwardedResponse {
+func sampleResponses() []*ForwardedResponse {
 	return []*ForwardedResponse{
 		{Status: 200, Length: -1, Body: []byte{}},
 		{Status: 500, Close: true, Length: -1, Fields: []server.Field{{Name: "content-type", Value: "text/plain"}}, Body: []byte("no")},
@@ -33,12 +33,12 @@ func responses() []*ForwardedResponse {
 }
 
 func TestForwardedRoundTrip(t *testing.T) {
-	for _, r := range requests() {
+	for _, r := range sampleRequests() {
 		b := fixture.Must(r.Marshal())(t)
-		fixture.Same(t, fixture.Must(parseRequest(b))(t), r)
-		cutAndExtended(t, b, parseRequest)
+		fixture.Same(t, fixture.Must(parseForwardedRequest(b))(t), r)
+		cutAndExtended(t, b, parseForwardedRequest)
 	}
-	for _, r := range responses() {
+	for _, r := range sampleResponses() {
 		b := fixture.Must(r.Marshal())(t)
 		fixture.Same(t, fixture.Must(ParseForwardedResponse(b))(t), r)
 		cutAndExtended(t, b, ParseForwardedResponse)
@@ -63,14 +63,14 @@ func cutAndExtended[T any](t *testing.T, b []byte, parse func([]byte) (T, error)
 func TestForwardedLimits(t *testing.T) {
 	r := &ForwardedRequest{Method: "GET", Fields: make([]server.Field, maxFields)}
 	b := fixture.Must(r.Marshal())(t)
-	fixture.Works(t, fixture.Err(parseRequest(b)), maxFields, "headers")
+	fixture.Works(t, fixture.Err(parseForwardedRequest(b)), maxFields, "headers")
 	r.Fields = append(r.Fields, server.Field{})
 	fixture.Fails(t, fixture.Err(r.Marshal()), refusal.ErrTooLargeToForward, "a header too many")
 	huge := appendBytes(append([]byte{wireVersion}, make([]byte, 12)...), "")
 	huge = appendBytes(appendBytes(huge, "GET"), "/")
 	huge = append(huge, 0xff, 3, 0, 0) // 1023 headers, and then nothing
 	if n := testing.AllocsPerRun(10, func() {
-		if _, err := parseRequest(huge); err == nil {
+		if _, err := parseForwardedRequest(huge); err == nil {
 			t.Error("headers that are not there were taken")
 		}
 	}); n > 10 {
@@ -85,12 +85,12 @@ func TestForwardedLimits(t *testing.T) {
 
 // Bytes are either refused or the only encoding of the request they decode to.
 func FuzzForwardedRequest(f *testing.F) {
-	for _, r := range requests() {
+	for _, r := range sampleRequests() {
 		b := fixture.Must(r.Marshal())(f)
 		f.Add(b)
 	}
 	f.Fuzz(func(t *testing.T, b []byte) {
-		r, err := parseRequest(b)
+		r, err := parseForwardedRequest(b)
 		if err != nil || r.Budget.Milliseconds() > 1<<31 {
 			return
 		}
@@ -102,7 +102,7 @@ func FuzzForwardedRequest(f *testing.F) {
 
 // Checks the same for answers.
 func FuzzForwardedResponse(f *testing.F) {
-	for _, r := range responses() {
+	for _, r := range sampleResponses() {
 		b := fixture.Must(r.Marshal())(f)
 		f.Add(b)
 	}

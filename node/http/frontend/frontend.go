@@ -82,18 +82,18 @@ type Config struct {
 // memory of clients change after New.
 type Frontend struct {
 	cfg     Config
-	actors  map[string]*actor
-	rules   map[string]*rules
+	actors  map[string]*compiledActor
+	rules   map[string]*compiledRules
 	clients keys.Memo[*server.Learned] // clients of forwarded requests, by certificate
 
 	conflicts atomic.Uint64
-	slow      chan struct{} // one for each slow request that waits for the primary's answer
+	slowSlots chan struct{} // one for each slow request that waits for the primary's answer
 }
 
-type actor struct {
+type compiledActor struct {
 	Actor
-	routes  *Routes
-	answers metrics.Answers
+	routes          *Routes
+	responseMetrics metrics.Answers
 }
 
 // appActor gets every path that names no other actor.
@@ -102,20 +102,20 @@ const appActor = "app"
 // New compiles the fixed endpoints and the interfaces' rules.
 func New(cfg Config) (*Frontend, error) {
 	f := &Frontend{
-		cfg: cfg, actors: map[string]*actor{}, rules: map[string]*rules{},
-		slow: make(chan struct{}, maxSlow),
+		cfg: cfg, actors: map[string]*compiledActor{}, rules: map[string]*compiledRules{},
+		slowSlots: make(chan struct{}, maxSlowForwards),
 	}
 	for _, a := range cfg.Actors {
 		routes := newRoutes(a.Name, a.Endpoints, false)
-		err := routes.check()
+		err := routes.firstError()
 		if err == nil && a.Protocol != nil {
-			a.Protocol, err = a.Protocol.compiled(a.Name)
+			a.Protocol, err = a.Protocol.withCompiledRoutes(a.Name)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("actor %s: %w", a.Name, err)
 		}
 		a.Endpoints = routes.all
-		f.actors[a.Name] = &actor{Actor: a, routes: routes}
+		f.actors[a.Name] = &compiledActor{Actor: a, routes: routes}
 	}
 	if f.actors[appActor] == nil {
 		return nil, fmt.Errorf("there is no %q actor to take unknown paths", appActor)
@@ -139,14 +139,14 @@ func (f *Frontend) Actor(name string) (Actor, bool) {
 	return a.Actor, true
 }
 
-func (f *Frontend) ledger() Ledger {
+func (f *Frontend) currentLedger() Ledger {
 	if f.cfg.Ledger == nil {
 		return nil
 	}
 	return f.cfg.Ledger()
 }
 
-func (f *Frontend) log() *slog.Logger {
+func (f *Frontend) logger() *slog.Logger {
 	if f.cfg.Log != nil {
 		return f.cfg.Log
 	}
@@ -163,55 +163,55 @@ func (f *Frontend) Handle(ctx context.Context, s *server.Session, req *server.Re
 	if c.began == 0 {
 		c.began = metrics.Now()
 	}
-	defer c.count()
+	defer c.recordMetrics()
 	var err error
-	if c.wait, err = parseWait(req); err != nil {
-		c.fail(err)
+	if c.wait, err = parseWaitHeader(req); err != nil {
+		c.respondWithError(err)
 		return
 	}
-	f.serve(c)
+	f.serveWithRetries(c)
 	// an endpoint for OPTIONS answers browsers itself
 	if c.Endpoint == nil && c.Attempt <= maxAttempts {
 		s.Interface.Preflight(req, resp)
 	}
 }
 
-// serve runs a request until it has an answer.
-func (f *Frontend) serve(c *Context) {
+// serveWithRetries runs a request until it has an answer.
+func (f *Frontend) serveWithRetries(c *Context) {
 	if f.cfg.Observe != nil {
 		defer f.cfg.Observe(c)
 	}
 	path, query := splitTarget(c.Req.Target)
-	a, local := f.dispatch(path)
+	a, local := f.actorForPath(path)
 	c.Actor, c.Path, c.Local, c.Query = a.Name, path, local, parseQuery(query)
-	c.answers = &a.answers
-	defer c.holdAnswer()
+	c.responseMetrics = &a.responseMetrics
+	defer c.attachResponseLease()
 	var err error
-	if c.read, err = parseReading(c.Req); err != nil {
-		c.fail(err)
+	if c.linearRead, err = parseReadHeader(c.Req); err != nil {
+		c.respondWithError(err)
 		return
 	}
-	if c.read.on {
+	if c.linearRead.requested {
 		var cancel context.CancelFunc
-		c.read.ctx, cancel = context.WithTimeout(c.Ctx, c.read.timeout)
+		c.linearRead.ctx, cancel = context.WithTimeout(c.Ctx, c.linearRead.timeout)
 		defer cancel()
 	}
-	defer c.letGo()
+	defer c.releaseRetained()
 	for c.Attempt = 1; c.Attempt <= maxAttempts; c.Attempt++ {
-		if done := c.run(a); done {
+		if done := c.runAttempt(a); done {
 			return
 		}
-		c.again()
+		c.resetForRetry()
 		if c.Attempt > 3 { // it may wait for a signature transaction that is being made
 			time.Sleep(time.Duration(c.Attempt) * 100 * time.Microsecond)
 		}
 	}
-	c.fail(refusal.ErrConflict)
+	c.respondWithError(refusal.ErrConflict)
 }
 
-// dispatch returns the actor of a path, and the path without the actor's prefix. A path that names
-// no actor belongs to the application, unchanged.
-func (f *Frontend) dispatch(path string) (*actor, string) {
+// actorForPath returns the actor of a path, and the path without the actor's prefix. A path that
+// names no actor belongs to the application, unchanged.
+func (f *Frontend) actorForPath(path string) (*compiledActor, string) {
 	if len(path) > 1 && path[0] == '/' {
 		if i := strings.IndexByte(path[1:], '/'); i >= 0 {
 			if a, ok := f.actors[path[1:1+i]]; ok {

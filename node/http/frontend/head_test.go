@@ -78,11 +78,11 @@ func TestHead(t *testing.T) {
 func TestHeadWritesNothing(t *testing.T) {
 	w := newWorld(t, withHeads)
 	const refused = `405 allow=OPTIONS, GET, PUT {"error":{"code":"UnsupportedHttpVerb","message":"GET /app/logged writes, and HEAD may not: send GET."}}`
-	fixture.Equal(t, w.ask("HEAD", "/app/logged", ""), refused)
+	fixture.Equal(t, w.send("HEAD", "/app/logged", ""), refused)
 	if last := w.ledger.Last(); last.Seqno != 0 {
 		t.Errorf("HEAD wrote transaction %s", last)
 	}
-	if got := w.ask("GET", "/app/logged", ""); !strings.HasPrefix(got, "200 ") {
+	if got := w.send("GET", "/app/logged", ""); !strings.HasPrefix(got, "200 ") {
 		t.Errorf("GET: %s", got)
 	}
 }
@@ -99,6 +99,6 @@ func TestHeadIsForwarded(t *testing.T) {
 		t.Errorf("%+v %v", a, err)
 	}
 	c := &Context{Session: w.session, Req: &server.Request{Method: "HEAD", Target: "/app/logged"}}
-	c.asGet()
-	fixture.Equal(t, c.outgoing(1).Method, "HEAD", "forwarded as")
+	c.rewriteHeadAsGet()
+	fixture.Equal(t, c.buildForwardedRequest(1).Method, "HEAD", "forwarded as")
 }

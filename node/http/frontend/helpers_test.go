@@ -146,35 +146,35 @@ func (l *testLedger) WaitCommitted(ctx context.Context, id ledger.TxID) error {
 	}
 }
 
-// fixed is a policy that always gives the same answer.
-type fixed struct {
+// fixedPolicy is a policy that always gives the same answer.
+type fixedPolicy struct {
 	name, challenge string
 	err             error
 }
 
-func (p fixed) Name() string { return p.name }
-func (p fixed) Authenticate(*Context) (*Identity, error) {
+func (p fixedPolicy) Name() string { return p.name }
+func (p fixedPolicy) Authenticate(*Context) (*Identity, error) {
 	if p.err != nil {
 		return nil, p.err
 	}
 	return &Identity{Policy: p.name, ID: "somebody"}, nil
 }
-func (p fixed) Challenge() string         { return p.challenge }
-func (p fixed) Security() *SecurityScheme { return nil }
+func (p fixedPolicy) Challenge() string         { return p.challenge }
+func (p fixedPolicy) Security() *SecurityScheme { return nil }
 
-// dynamic is an application with a fixed table of endpoints.
-type dynamic struct {
+// fixedApp is an application with a fixed table of endpoints.
+type fixedApp struct {
 	routes *Routes
 	err    error
 }
 
-func (d *dynamic) Routes(c *Context) (*Routes, error) {
+func (d *fixedApp) Routes(c *Context) (*Routes, error) {
 	c.Tx().Map("public:ccf.gov.endpoints").Size()
 	return d.routes, d.err
 }
-func (d *dynamic) Document(*Context, map[string]map[string]any) error { return nil }
+func (d *fixedApp) Document(*Context, map[string]map[string]any) error { return nil }
 
-func (d *dynamic) install(paths ...string) {
+func (d *fixedApp) install(paths ...string) {
 	var list []Endpoint
 	for _, p := range paths {
 		verb, path, _ := strings.Cut(p, " ")
@@ -189,7 +189,7 @@ func (d *dynamic) install(paths ...string) {
 type world struct {
 	t       testing.TB
 	ledger  *testLedger
-	app     *dynamic
+	app     *fixedApp
 	front   *Frontend
 	session *server.Session
 	open    bool
@@ -202,7 +202,7 @@ func newWorld(t testing.TB, change func(*Config)) *world {
 	t.Helper()
 	w := &world{
 		t: t, ledger: &testLedger{store: memory.Store(t), view: 2,
-			changed: make(chan struct{})}, app: &dynamic{}, open: true, joined: true,
+			changed: make(chan struct{})}, app: &fixedApp{}, open: true, joined: true,
 	}
 	w.app.install("GET /js", "GET /js/{a}", "GET /commit", "OPTIONS /opt", "GET /opt")
 	cfg := Config{
@@ -293,19 +293,19 @@ func (w *world) appEndpoints() []Endpoint {
 			return c.JSON(true)
 		}},
 		{Verb: "GET", Path: "/auth", Mode: NoTx, Auth: []Policy{
-			fixed{name: "a", challenge: "A", err: Deny("first")},
-			fixed{name: "b", err: Deny("second")},
+			fixedPolicy{name: "a", challenge: "A", err: Deny("first")},
+			fixedPolicy{name: "b", err: Deny("second")},
 		}, Handler: func(c *Context) error { return c.JSON(true) }},
 		{Verb: "GET", Path: "/challenge", Mode: NoTx, Auth: []Policy{
-			fixed{name: "b", err: Deny("second")},
-			fixed{name: "a", challenge: "A", err: Deny("first")},
+			fixedPolicy{name: "b", err: Deny("second")},
+			fixedPolicy{name: "a", challenge: "A", err: Deny("first")},
 		}, Handler: func(c *Context) error { return c.JSON(true) }},
 		{Verb: "GET", Path: "/second", Mode: NoTx,
-			Auth: []Policy{fixed{name: "a", err: Deny("no")}, fixed{name: "b"}},
+			Auth: []Policy{fixedPolicy{name: "a", err: Deny("no")}, fixedPolicy{name: "b"}},
 			Handler: func(c *Context) error {
 				return c.JSON(c.Caller.Policy)
 			}},
-		{Verb: "GET", Path: "/broken", Mode: NoTx, Auth: []Policy{fixed{name: "a", err: errors.New("not decodable")}, fixed{name: "b"}}, Handler: nil},
+		{Verb: "GET", Path: "/broken", Mode: NoTx, Auth: []Policy{fixedPolicy{name: "a", err: errors.New("not decodable")}, fixedPolicy{name: "b"}}, Handler: nil},
 	}
 }
 
@@ -336,13 +336,13 @@ func (w *world) handle(ctx context.Context, s *server.Session,
 	return &resp
 }
 
-// ask is call, with the answer on one line.
-func (w *world) ask(method, target, body string, header ...string) string {
-	return w.askOn(w.session, method, target, body, header...)
+// send is call, with the answer on one line.
+func (w *world) send(method, target, body string, header ...string) string {
+	return w.sendOn(w.session, method, target, body, header...)
 }
 
-func (w *world) askOn(s *server.Session, method, target, body string, header ...string) string {
-	return show(w.callOn(s, method, target, body, header...))
+func (w *world) sendOn(s *server.Session, method, target, body string, header ...string) string {
+	return formatResponse(w.callOn(s, method, target, body, header...))
 }
 
 // addToApp adds endpoints to the application of a world.
@@ -350,8 +350,8 @@ func (c *Config) addToApp(more ...Endpoint) {
 	c.Actors[2].Endpoints = append(c.Actors[2].Endpoints, more...)
 }
 
-// show renders a response on one line: status, headers without content-type, body.
-func show(r *server.Response) string {
+// formatResponse renders a response on one line: status, headers without content-type, body.
+func formatResponse(r *server.Response) string {
 	var b strings.Builder
 	fmt.Fprint(&b, r.Status)
 	fields := slices.Clone(r.Fields)

@@ -19,7 +19,7 @@ const (
 	applicationJSON = "application/json"
 )
 
-func field(name, value string) server.Field { return server.Field{Name: name, Value: value} }
+func headerField(name, value string) server.Field { return server.Field{Name: name, Value: value} }
 
 // Decode parses the request body as JSON into v, as CCF's JSON adapter does: GET bodies are ignored
 // and an empty body is an empty object. The error is a 400 InvalidInput.
@@ -41,7 +41,7 @@ func InvalidInput(body []byte, err error) *Error {
 	text := err.Error()
 	switch e := err.(type) { // encoding/json returns these unwrapped
 	case *json.SyntaxError:
-		line, column := position(body, int(e.Offset))
+		line, column := lineAndColumn(body, int(e.Offset))
 		text = fmt.Sprintf("[json.exception.parse_error.101] parse error at line %d, column %d: syntax error - %s", line, column, e)
 	case *json.UnmarshalTypeError:
 		text = fmt.Sprintf("[json.exception.type_error.302] At #/%s: type must be %s, but is %s",
@@ -50,7 +50,7 @@ func InvalidInput(body []byte, err error) *Error {
 	return Errorf(http.StatusBadRequest, CodeInvalidInput, "%s", text)
 }
 
-func position(body []byte, offset int) (line, column int) {
+func lineAndColumn(body []byte, offset int) (line, column int) {
 	before := body[:min(offset, len(body))]
 	last := bytes.LastIndexByte(before, '\n')
 	return 1 + bytes.Count(before, []byte("\n")), len(before) - 1 - last
@@ -119,11 +119,13 @@ func notAcceptable(accept string) error {
 		"No supported content type in accept header: %s\nOnly application/json is currently supported", accept)
 }
 
-// fail makes err the response.
-func (c *Context) fail(err error) { answerTo(err).fill(c.Resp, c.spoken()) }
+// respondWithError makes err the response.
+func (c *Context) respondWithError(err error) {
+	toHTTPError(err).fillResponse(c.Resp, c.errorProtocol())
+}
 
-// fill makes e the response, in the form of a protocol unless that is nil.
-func (e *Error) fill(resp *server.Response, p *Protocol) {
+// fillResponse makes e the response, in the form of a protocol unless that is nil.
+func (e *Error) fillResponse(resp *server.Response, p *Protocol) {
 	resp.Reset()
 	resp.Status, resp.Close = e.Status, e.Close
 	resp.Set(contentType, applicationJSON)
@@ -131,7 +133,7 @@ func (e *Error) fill(resp *server.Response, p *Protocol) {
 		resp.Set(f.Name, f.Value)
 	}
 	if p != nil {
-		resp.Body = p.Error(e.sentences())
+		resp.Body = p.Error(e.messageWithDetails())
 		return
 	}
 	resp.Body = e.Body()
@@ -152,9 +154,9 @@ func (e *Error) Body() []byte {
 	return b
 }
 
-// withMember returns the response's body with one more member at the end. It returns false when the
-// body is not a JSON object, or already has that member.
-func withMember(resp *server.Response, name string, value []byte) ([]byte, bool) {
+// appendJSONMember returns the response's body with one more member at the end. It returns false
+// when the body is not a JSON object, or already has that member.
+func appendJSONMember(resp *server.Response, name string, value []byte) ([]byte, bool) {
 	var have map[string]json.RawMessage
 	body := bytes.TrimRight(resp.Body, " \t\r\n")
 	if resp.Get(contentType) != applicationJSON ||

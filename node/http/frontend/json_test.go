@@ -71,7 +71,7 @@ func TestDecode(t *testing.T) {
 				`invalid character 'x' looking for beginning of value"}}`},
 		{"POST", `{"N":"x"}`, `400 {"error":{"code":"InvalidInput","message":"[json.exception.type_error.302] At #/N: type must be uint64, but is string"}}`},
 	} {
-		fixture.Equal(t, w.ask(tt.method, "/node/decode", tt.body), tt.want,
+		fixture.Equal(t, w.send(tt.method, "/node/decode", tt.body), tt.want,
 			tt.method, tt.body)
 	}
 }

@@ -19,8 +19,8 @@ const (
 	// queueTimeout is how long a request waits for memory in all. It is below the time after which
 	// a node that forwarded the request gives up.
 	queueTimeout = 2 * time.Second
-	// freeAnswerBytes is the size up to which an answer is part of what each connection takes.
-	freeAnswerBytes = 16 << 10
+	// maxUnchargedResponse is the size up to which an answer is part of what each connection takes.
+	maxUnchargedResponse = 16 << 10
 )
 
 // Causes that come from the budget.
@@ -29,25 +29,25 @@ var (
 	errScriptTooBig = errors.New("the script needs more memory than the node has for one")
 )
 
-// leases has the memory of one request.
-type leases struct {
-	script, answer, uncommitted, unflushed budget.Lease
+// requestLeases has the memory of one request.
+type requestLeases struct {
+	script, response, uncommitted, unflushed budget.Lease
 
-	lacking *budget.Lease // the first that could not grow in this run
-	need    int64         // the size that it should have had
-	queued  time.Duration
+	failed     *budget.Lease // the first that could not grow in this run
+	neededSize int64         // the size that it should have had
+	queued     time.Duration
 }
 
-// leases returns those of the request, once its caller is known.
-func (c *Context) leases() *leases {
+// ensureLeases returns those of the request, once its caller is known.
+func (c *Context) ensureLeases() *requestLeases {
 	if c.memory == nil {
 		b, caller := c.Frontend.cfg.Budget, c.budgetCaller()
 		answers := b.GovernanceAnswers
 		if c.Actor == appActor {
 			answers = b.Answers
 		}
-		c.memory = &leases{
-			script: b.Scripts.Lease(caller), answer: answers.Lease(caller),
+		c.memory = &requestLeases{
+			script: b.Scripts.Lease(caller), response: answers.Lease(caller),
 			uncommitted: b.Uncommitted.Lease(caller), unflushed: b.Unflushed.Lease(caller),
 		}
 	}
@@ -74,11 +74,11 @@ func (c *Context) budgetCaller() budget.Caller {
 	return budget.Caller(maphash.Comparable(callerSeed, c.Session.Origin()))
 }
 
-func (m *leases) grow(l *budget.Lease, size int64) bool {
-	if m.lacking == nil && !l.Grow(size) {
-		m.lacking, m.need = l, size
+func (m *requestLeases) growLease(l *budget.Lease, size int64) bool {
+	if m.failed == nil && !l.Grow(size) {
+		m.failed, m.neededSize = l, size
 	}
-	return m.lacking == nil
+	return m.failed == nil
 }
 
 // ChargeScript asks for all the memory that the request's script will have. After false the handler
@@ -88,20 +88,20 @@ func (c *Context) ChargeScript(size int64) bool {
 	if b == nil {
 		return true
 	}
-	m := c.leases()
-	if size > b.Plan.MaxScript() && m.lacking == nil {
-		m.lacking, m.need = &m.script, size
+	m := c.ensureLeases()
+	if size > b.Plan.MaxScript() && m.failed == nil {
+		m.failed, m.neededSize = &m.script, size
 	}
-	return m.grow(&m.script, size)
+	return m.growLease(&m.script, size)
 }
 
 // ChargeAnswer asks for memory that the answer will take beside Response.Body as the handler leaves
 // it. The handler must return an error that it gets, and may then run again.
 func (c *Context) ChargeAnswer(size int64) error {
-	if size <= freeAnswerBytes || c.Frontend.cfg.Budget == nil {
+	if size <= maxUnchargedResponse || c.Frontend.cfg.Budget == nil {
 		return nil
 	}
-	if m := c.leases(); !m.grow(&m.answer, size) {
+	if m := c.ensureLeases(); !m.growLease(&m.response, size) {
 		return errNoMemory
 	}
 	return nil
@@ -113,15 +113,15 @@ func (c *Context) chargeWrites() error {
 	if b == nil || c.Actor != appActor || !b.Uncommitted.Metered() && !b.Unflushed.Metered() {
 		return nil
 	}
-	m, size := c.leases(), c.tx.Bytes()
-	if !m.grow(&m.uncommitted, size) || !m.grow(&m.unflushed, size) {
+	m, size := c.ensureLeases(), c.tx.Bytes()
+	if !m.growLease(&m.uncommitted, size) || !m.growLease(&m.unflushed, size) {
 		return errNoMemory
 	}
 	return nil
 }
 
-// holdWrites leaves that memory with the transaction.
-func (c *Context) holdWrites(id ledger.TxID) {
+// holdWriteLeases leaves that memory with the transaction.
+func (c *Context) holdWriteLeases(id ledger.TxID) {
 	if m := c.memory; m != nil {
 		m.uncommitted.HoldUntil(id.Seqno)
 		m.unflushed.HoldUntil(id.Seqno)
@@ -129,10 +129,10 @@ func (c *Context) holdWrites(id ledger.TxID) {
 }
 
 // lacksMemory reports whether a lease could not grow in this run.
-func (c *Context) lacksMemory() bool { return c.memory != nil && c.memory.lacking != nil }
+func (c *Context) lacksMemory() bool { return c.memory != nil && c.memory.failed != nil }
 
-// releaseRun returns the memory that a run needed, except that of its answer.
-func (c *Context) releaseRun() {
+// releaseAttemptLeases returns the memory that a run needed, except that of its answer.
+func (c *Context) releaseAttemptLeases() {
 	if m := c.memory; m != nil {
 		m.script.Release()
 		m.uncommitted.Release()
@@ -143,16 +143,16 @@ func (c *Context) releaseRun() {
 // awaitMemory drops a run that lacked memory, and queues for it. After nil the request runs again.
 func (c *Context) awaitMemory() error {
 	m, limit := c.memory, c.Frontend.cfg.Budget.Plan.MaxScript()
-	lease, size := m.lacking, m.need
-	m.lacking = nil
-	c.release()
-	c.releaseRun()
-	m.answer.Release()
-	c.letGo()
+	lease, size := m.failed, m.neededSize
+	m.failed = nil
+	c.releaseTx()
+	c.releaseAttemptLeases()
+	m.response.Release()
+	c.releaseRetained()
 	c.Kept, c.Trace, c.lastWrites, c.localCommit = nil, nil, nil, nil
 	c.Resp.Reset()
 	if lease == &m.script && size > limit {
-		return because{errScriptTooBig, []any{limit >> 20}}
+		return errorWithArgs{errScriptTooBig, []any{limit >> 20}}
 	}
 	ctx, cancel := context.WithTimeout(c.Ctx, queueTimeout-m.queued)
 	defer cancel()
@@ -167,44 +167,45 @@ func (c *Context) awaitMemory() error {
 	return nil
 }
 
-// holdAnswer gives the finished answer the lease for its size. Answers that commit could not charge
-// in advance are replaced if there is no memory: errors, and those of the primary.
-func (c *Context) holdAnswer() {
-	c.releaseRun()
+// attachResponseLease gives the finished answer the lease for its size. Answers that commit could
+// not charge in advance are replaced if there is no memory: errors, and those of the primary.
+func (c *Context) attachResponseLease() {
+	c.releaseAttemptLeases()
 	size := int64(c.Resp.Size())
-	if c.Frontend.cfg.Budget == nil || size <= freeAnswerBytes && c.memory == nil {
+	if c.Frontend.cfg.Budget == nil || size <= maxUnchargedResponse && c.memory == nil {
 		return
 	}
 	if c.relayed && c.Actor == appActor { // only the primary knows the caller so far
 		_ = c.authenticate(c.Endpoint.Auth) // one that is unknown here counts by address
-		c.release()
+		c.releaseTx()
 	}
-	lease := &c.leases().answer
+	lease := &c.ensureLeases().response
 	switch {
 	case c.Resp.Stream != nil: // as the handler charged it
-	case size <= freeAnswerBytes:
+	case size <= maxUnchargedResponse:
 		lease.Release()
 		return
 	case c.written != ledger.TxID{} || lease.Grow(size):
 		lease.Settle(size)
 	default:
 		lease.Release()
-		c.dropAnswer()
+		c.dropResponse()
 		return
 	}
 	c.Resp.Lease = lease
 }
 
-// dropAnswer replaces an answer for which there is no memory. Only one that certainly wrote nothing
-// asks the client to retry. A backup cannot tell by the endpoint: the primary may have a newer one.
-func (c *Context) dropAnswer() {
+// dropResponse replaces an answer for which there is no memory. Only one that certainly wrote
+// nothing asks the client to retry. A backup cannot tell by the endpoint: the primary may have a
+// newer one.
+func (c *Context) dropResponse() {
 	id := c.Resp.Get(headerTxID)
 	if id == "" || !c.relayed {
-		c.fail(errNoMemory)
+		c.respondWithError(errNoMemory)
 		return
 	}
 	e := Errorf(http.StatusInternalServerError, CodeInternalError,
 		"The primary executed the request at %s, but this node has no memory for its answer: do not send it again unless that is safe, and ask the primary for large answers.", id)
-	e.Header = append(e.Header, field(headerTxID, id))
-	c.fail(e)
+	e.Header = append(e.Header, headerField(headerTxID, id))
+	c.respondWithError(e)
 }

@@ -20,15 +20,16 @@ import (
 
 const mib = 1 << 20
 
-// named admits the user of the header x-user.
-type named struct{ fixed }
+// headerUserPolicy admits the user of the header x-user.
+type headerUserPolicy struct{ fixedPolicy }
 
-func (named) Authenticate(c *Context) (*Identity, error) {
+func (headerUserPolicy) Authenticate(c *Context) (*Identity, error) {
 	return &Identity{ID: c.Req.Get("x-user")}, nil
 }
 
-// hungry writes as many bytes as the query's "write" says, charges "script", and answers "answer".
-func hungry(c *Context) error {
+// allocatingHandler writes as many bytes as the query's "write" says, charges "script", and answers
+// "answer".
+func allocatingHandler(c *Context) error {
 	size := func(name string) int {
 		text, _ := c.Query.Lookup(name)
 		n, _ := strconv.Atoi(text)
@@ -42,8 +43,9 @@ func hungry(c *Context) error {
 	return c.Raw(200, "", make([]byte, size("answer")))
 }
 
-// within gives the application and governance such endpoints, and a budget of 8 MiB for each part.
-func within(b **budget.Budget) func(*Config) {
+// withBudget gives the application and governance such endpoints, and a budget of 8 MiB for each
+// part.
+func withBudget(b **budget.Budget) func(*Config) {
 	*b = budget.New(budget.Plan{
 		Scripts: 8 * mib, Answers: 8 * mib, GovernanceAnswers: 8 * mib,
 		Uncommitted: 8 * mib, Unflushed: 64 * mib,
@@ -52,26 +54,28 @@ func within(b **budget.Budget) func(*Config) {
 		c.Budget = *b
 		for i, a := range c.Actors {
 			c.Actors[i].Endpoints = append(a.Endpoints,
-				Endpoint{Verb: "POST", Path: "/hungry", Auth: []Policy{named{}}, Handler: hungry},
-				Endpoint{Verb: "GET", Path: "/hungry", Mode: ReadOnly, Auth: []Policy{named{}}, Handler: hungry})
+				Endpoint{Verb: "POST", Path: "/hungry", Auth: []Policy{
+					headerUserPolicy{},
+				}, Handler: allocatingHandler},
+				Endpoint{Verb: "GET", Path: "/hungry", Mode: ReadOnly, Auth: []Policy{headerUserPolicy{}}, Handler: allocatingHandler})
 		}
 	}
 }
 
-func budgeted(t *testing.T, test func(t *testing.T, w *world, b *budget.Budget)) {
+func runWithBudget(t *testing.T, test func(t *testing.T, w *world, b *budget.Budget)) {
 	synctest.Test(t, func(t *testing.T) {
 		var b *budget.Budget
-		w := newWorld(t, within(&b))
+		w := newWorld(t, withBudget(&b))
 		b.Watch(w.ledger.store)
 		test(t, w, b)
 	})
 }
 
-func (w *world) as(user, method, target string) *server.Response {
+func (w *world) callAs(user, method, target string) *server.Response {
 	return w.callOn(server.NewSession(w.session.Interface, "", nil), method, target, "", "x-user", user)
 }
 
-func noMemory(t *testing.T, r *server.Response) {
+func expectNoMemory(t *testing.T, r *server.Response) {
 	t.Helper()
 	fixture.Equal(t, r.Status, 503)
 	fixture.Equal(t, r.Get("retry-after"), "1")
@@ -79,20 +83,20 @@ func noMemory(t *testing.T, r *server.Response) {
 }
 
 func TestUnreadAnswersRefuseOnlyTheirCaller(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
-		unread := w.as("a", "POST", "/app/hungry?answer=5")
+	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
+		unread := w.callAs("a", "POST", "/app/hungry?answer=5")
 		began := time.Now()
-		noMemory(t, w.as("a", "POST", "/app/hungry?answer=2"))
+		expectNoMemory(t, w.callAs("a", "POST", "/app/hungry?answer=2"))
 		fixture.Equal(t, time.Since(began), queueTimeout)
 		fixture.Equal(t, w.ledger.Last().Seqno, 1, "the refused request wrote nothing")
-		fixture.Equal(t, w.as("a", "POST", "/app/hungry").Status, 200, "a small answer")
-		fixture.Equal(t, w.as("a", "POST", "/gov/hungry?answer=5").Status, 200, "governance")
-		other := w.as("b", "POST", "/app/hungry?answer=2")
+		fixture.Equal(t, w.callAs("a", "POST", "/app/hungry").Status, 200, "a small answer")
+		fixture.Equal(t, w.callAs("a", "POST", "/gov/hungry?answer=5").Status, 200, "governance")
+		other := w.callAs("b", "POST", "/app/hungry?answer=2")
 		fixture.Equal(t, other.Status, 200, "another caller")
 		other.Lease.Release()
 
 		time.AfterFunc(time.Second, unread.Lease.Release)
-		queued := w.as("a", "POST", "/app/hungry?answer=2")
+		queued := w.callAs("a", "POST", "/app/hungry?answer=2")
 		fixture.Equal(t, len(queued.Body), 2*mib)
 		fixture.Equal(t, w.ledger.Last().Seqno, 5, "the queued request wrote once")
 		queued.Lease.Release()
@@ -101,40 +105,40 @@ func TestUnreadAnswersRefuseOnlyTheirCaller(t *testing.T) {
 }
 
 func TestARunThatLackedMemoryCommitsNothing(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
+	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
 		other := b.Scripts.Lease(0)
 		other.Grow(6 * mib)
-		noMemory(t, w.as("a", "POST", "/app/hungry?script=3"))
+		expectNoMemory(t, w.callAs("a", "POST", "/app/hungry?script=3"))
 		other.Release()
-		r := w.as("a", "POST", "/app/hungry?script=9")
+		r := w.callAs("a", "POST", "/app/hungry?script=9")
 		fixture.Equal(t, r.Status, 500, "a script that can never fit")
 		fixture.Contains(t, r.Body, "more than the 8 MiB")
 		fixture.Equal(t, w.ledger.Last().Seqno, 0)
-		fixture.Equal(t, w.as("a", "POST", "/app/hungry?script=8").Status, 200)
+		fixture.Equal(t, w.callAs("a", "POST", "/app/hungry?script=8").Status, 200)
 		fixture.Equal(t, b.Scripts.Usage().Used, 0)
 		fixture.Equal(t, w.ledger.store.Stats().ActiveTransactions, 0)
 	})
 }
 
 func TestWritesWaitForCommit(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, _ *budget.Budget) {
+	runWithBudget(t, func(t *testing.T, w *world, _ *budget.Budget) {
 		for range 3 { // two fill the free half, and one is its caller's part of the other
-			fixture.Equal(t, w.as("a", "POST", "/app/hungry?write=2").Status, 200)
+			fixture.Equal(t, w.callAs("a", "POST", "/app/hungry?write=2").Status, 200)
 		}
-		noMemory(t, w.as("a", "POST", "/app/hungry?write=2"))
-		fixture.Equal(t, w.as("b", "POST", "/app/hungry?write=1").Status, 200, "another caller")
-		fixture.Equal(t, w.as("a", "POST", "/gov/hungry?write=9").Status, 200, "governance")
+		expectNoMemory(t, w.callAs("a", "POST", "/app/hungry?write=2"))
+		fixture.Equal(t, w.callAs("b", "POST", "/app/hungry?write=1").Status, 200, "another caller")
+		fixture.Equal(t, w.callAs("a", "POST", "/gov/hungry?write=9").Status, 200, "governance")
 		time.AfterFunc(time.Second, w.ledger.commitAll)
-		fixture.Equal(t, w.as("a", "POST", "/app/hungry?write=2").Status, 200, "after commit")
+		fixture.Equal(t, w.callAs("a", "POST", "/app/hungry?write=2").Status, 200, "after commit")
 	})
 }
 
 func TestABackupSaysThatItDroppedTheAnswerOfAWrite(t *testing.T) {
 	var b *budget.Budget
-	p := newPair(t, within(&b))
-	p.at = newWorld(t, within(new(*budget.Budget)))
-	fixture.Equal(t, len(p.as("a", "POST", "/app/hungry?answer=5").Body), 5*mib)
-	r := p.as("a", "POST", "/app/hungry?answer=5")
+	p := newPair(t, withBudget(&b))
+	p.at = newWorld(t, withBudget(new(*budget.Budget)))
+	fixture.Equal(t, len(p.callAs("a", "POST", "/app/hungry?answer=5").Body), 5*mib)
+	r := p.callAs("a", "POST", "/app/hungry?answer=5")
 	fixture.Equal(t, r.Status, 500)
 	fixture.Equal(t, r.Get("retry-after"), "")
 	fixture.Equal(t, r.Get(headerTxID), "2.2")
@@ -142,7 +146,7 @@ func TestABackupSaysThatItDroppedTheAnswerOfAWrite(t *testing.T) {
 }
 
 func TestAForwardedAnswerCountsUntilItsCallEnds(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
+	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
 		request := ForwardedRequest{Budget: time.Second, Method: "GET", Target: "/app/hungry?answer=1"}
 		call, end := context.WithCancel(t.Context())
 		fixture.Must(w.front.Forwarded(call, fixture.Must(request.Marshal())(t)))(t)
@@ -155,10 +159,10 @@ func TestAForwardedAnswerCountsUntilItsCallEnds(t *testing.T) {
 }
 
 func TestALargeErrorIsChargedToo(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
+	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
 		path := "/app/" + strings.Repeat("x", 4*mib)
-		fixture.Equal(t, w.as("", "GET", path).Status, 404)
-		noMemory(t, w.as("", "GET", path))
+		fixture.Equal(t, w.callAs("", "GET", path).Status, 404)
+		expectNoMemory(t, w.callAs("", "GET", path))
 	})
 }
 
@@ -176,38 +180,39 @@ func TestTokensOfOneSubjectAreOneCaller(t *testing.T) {
 
 // Two registered users come from one address, as behind a load balancer.
 func TestUnreadAnswersOnABackupRefuseOnlyTheirCaller(t *testing.T) {
-	p := newPair(t, within(new(*budget.Budget)))
-	p.at = newWorld(t, within(new(*budget.Budget)))
+	p := newPair(t, withBudget(new(*budget.Budget)))
+	p.at = newWorld(t, withBudget(new(*budget.Budget)))
 	as := func(user, target string) *server.Response {
 		s := server.NewSession(p.session.Interface, "", []byte("certificate of "+user))
 		return p.callOn(s, "POST", target, "", "x-user", user)
 	}
 	fixture.Equal(t, len(as("a", "/app/hungry?answer=5").Body), 5*mib)
 	if r := as("b", "/app/hungry?answer=2"); r.Status != 200 {
-		t.Errorf("another caller, whom a primary answers: %s", show(r))
+		t.Errorf("another caller, whom a primary answers: %s", formatResponse(r))
 	}
 }
 
 // Twice the script's size does not fit beside its caller's other script, but its size does.
 func TestAQueuedScriptRunsOnceItFits(t *testing.T) {
-	budgeted(t, func(t *testing.T, w *world, b *budget.Budget) {
+	runWithBudget(t, func(t *testing.T, w *world, b *budget.Budget) {
 		own := b.Scripts.Lease(budget.Caller(maphash.String(callerSeed, "a")))
 		own.Grow(mib)
 		other := b.Scripts.Lease(0)
 		other.Grow(5 * mib)
 		time.AfterFunc(10*time.Millisecond, other.Release)
-		queued := w.as("a", "POST", "/app/hungry?script=3")
-		fixture.Equal(t, w.as("a", "POST", "/app/hungry?script=3").Status, 200, "without a queue")
-		fixture.Equal(t, queued.Status, 200, "there was room after 10 ms:", show(queued))
+		queued := w.callAs("a", "POST", "/app/hungry?script=3")
+		fixture.Equal(t, w.callAs("a", "POST", "/app/hungry?script=3").Status, 200,
+			"without a queue")
+		fixture.Equal(t, queued.Status, 200, "there was room after 10 ms:", formatResponse(queued))
 	})
 }
 
 // The first answer waits for commit, and is sent only after the second handler has returned.
 func TestAPipelinedRequestDoesNotWaitForItsOwnConnection(t *testing.T) {
 	w := newWorld(t, func(c *Config) {
-		within(new(*budget.Budget))(c)
+		withBudget(new(*budget.Budget))(c)
 		c.addToApp(Endpoint{
-			Verb: "POST", Path: "/first", Auth: []Policy{named{}}, After: AfterCommit,
+			Verb: "POST", Path: "/first", Auth: []Policy{headerUserPolicy{}}, After: AfterCommit,
 			Handler: func(c *Context) error {
 				c.Tx().Map("m").Put([]byte("k"), nil)
 				return c.Raw(200, "", make([]byte, 20<<10))
@@ -239,8 +244,8 @@ func TestAPipelinedRequestDoesNotWaitForItsOwnConnection(t *testing.T) {
 	fixture.Equal(t, status(), 200, "the second, on an idle node")
 }
 
-// growing charges as a script does: a MiB at a time, with some work between.
-func growing(c *Context) error {
+// growingHandler charges as a script does: a MiB at a time, with some work between.
+func growingHandler(c *Context) error {
 	text, _ := c.Query.Lookup("to")
 	to, _ := strconv.Atoi(text)
 	for size := 1; size <= to && c.ChargeScript(int64(size*mib)); size++ {
@@ -258,10 +263,11 @@ func TestACallerAtItsOwnLimitDoesNotHoldUpOthers(t *testing.T) {
 		w := newWorld(t, func(c *Config) {
 			c.Budget = b
 			c.addToApp(Endpoint{
-				Verb: "GET", Path: "/grow", Mode: NoTx, Auth: []Policy{named{}}, Handler: growing,
+				Verb: "GET", Path: "/grow", Mode: NoTx, Auth: []Policy{headerUserPolicy{}},
+				Handler: growingHandler,
 			})
 		})
-		fixture.Equal(t, w.as("b", "GET", "/app/grow?to=60").Status, 200, "alone")
+		fixture.Equal(t, w.callAs("b", "GET", "/app/grow?to=60").Status, 200, "alone")
 
 		small := b.Scripts.Lease(1)
 		small.Grow(3 * mib)
@@ -276,8 +282,8 @@ func TestACallerAtItsOwnLimitDoesNotHoldUpOthers(t *testing.T) {
 			}
 		}()
 		time.Sleep(100 * time.Millisecond)
-		if r := w.as("b", "GET", "/app/grow?to=60"); r.Status != 200 {
-			t.Errorf("with %d of 192 MiB in use: %s", b.Scripts.Usage().Used/mib, show(r))
+		if r := w.callAs("b", "GET", "/app/grow?to=60"); r.Status != 200 {
+			t.Errorf("with %d of 192 MiB in use: %s", b.Scripts.Usage().Used/mib, formatResponse(r))
 		}
 	})
 }
@@ -286,18 +292,18 @@ func TestACallerAtItsOwnLimitDoesNotHoldUpOthers(t *testing.T) {
 func TestABackupThatLagsDoesNotDenyAWrite(t *testing.T) {
 	with := func(mode Mode) func(*Config) {
 		return func(c *Config) {
-			within(new(*budget.Budget))(c)
+			withBudget(new(*budget.Budget))(c)
 			c.addToApp(Endpoint{
 				Verb: "POST", Path: "/report", Mode: mode, Forwarding: ForwardAlways,
-				Auth: []Policy{named{}}, Handler: hungry,
+				Auth: []Policy{headerUserPolicy{}}, Handler: allocatingHandler,
 			})
 		}
 	}
 	p := newPair(t, with(ReadOnly))
 	p.at = newWorld(t, with(ReadWrite))
-	fixture.Equal(t, p.as("a", "POST", "/app/report?answer=5").Status, 200)
-	r := p.as("a", "POST", "/app/report?answer=5")
+	fixture.Equal(t, p.callAs("a", "POST", "/app/report?answer=5").Status, 200)
+	r := p.callAs("a", "POST", "/app/report?answer=5")
 	if last := p.at.ledger.Last(); r.Status == 503 && last.Seqno == 2 {
-		t.Errorf("the primary recorded %v, and the backup says: %s", last, show(r))
+		t.Errorf("the primary recorded %v, and the backup says: %s", last, formatResponse(r))
 	}
 }

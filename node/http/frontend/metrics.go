@@ -14,13 +14,13 @@ type Metrics struct {
 func (f *Frontend) Metrics() Metrics {
 	m := Metrics{Answers: map[string]*metrics.Answers{}, Conflicts: f.conflicts.Load()}
 	for name, a := range f.actors {
-		m.Answers[name] = &a.answers
+		m.Answers[name] = &a.responseMetrics
 	}
 	return m
 }
 
-// count counts the answer of a request, unless that still waits for its commit.
-func (c *Context) count() {
+// recordMetrics counts the answer of a request, unless that still waits for its commit.
+func (c *Context) recordMetrics() {
 	if c.Resp.Later != nil {
 		return
 	}
@@ -28,8 +28,8 @@ func (c *Context) count() {
 	if c.Session.Heard != 0 {
 		c.Session.Heard = now
 	}
-	if c.answers == nil { // refused before its path was read
-		c.answers = &c.Frontend.actors[appActor].answers
+	if c.responseMetrics == nil { // refused before its path was read
+		c.responseMetrics = &c.Frontend.actors[appActor].responseMetrics
 	}
-	c.answers.Add(c.Resp.Status, now-c.began)
+	c.responseMetrics.Add(c.Resp.Status, now-c.began)
 }

@@ -9,29 +9,29 @@ import (
 	"concordat/tests/fixture"
 )
 
-// answered returns the number of an actor's answers by class.
-func answered(w *world, actor string) (n [metrics.Classes]uint64) {
+// responseCounts returns the number of an actor's answers by class.
+func responseCounts(w *world, actor string) (n [metrics.Classes]uint64) {
 	for i := range n {
 		n[i] = metrics.Sum(&w.front.Metrics().Answers[actor][i]).Count
 	}
 	return n
 }
 
-func TestAnswersAreCounted(t *testing.T) {
+func TestResponsesAreCounted(t *testing.T) {
 	w := afterWorld(t)
-	committing(t, w)
+	commitContinuously(t, w)
 	w.call("GET", "/node/state", "")
 	w.call("POST", "/app/fail", "x")
 	w.call("POST", "/unknown", "x")
 	w.call("POST", "/app/put", "x", headerWait, "never")
 	w.call("POST", "/app/put", "x")
 	w.call("POST", "/app/after/plain", "") // once, although it waits for its commit
-	fixture.Equal(t, answered(w, "app"), [...]uint64{2, 0, 3, 0}, "app")
-	fixture.Equal(t, answered(w, "node"), [...]uint64{1, 0, 0, 0}, "node")
+	fixture.Equal(t, responseCounts(w, "app"), [...]uint64{2, 0, 3, 0}, "app")
+	fixture.Equal(t, responseCounts(w, "node"), [...]uint64{1, 0, 0, 0}, "node")
 }
 
-// TestTimeOfAnAnswer: it begins when the request came, and pipelined requests follow each other.
-func TestTimeOfAnAnswer(t *testing.T) {
+// TestResponseLatency: it begins when the request came, and pipelined requests follow each other.
+func TestResponseLatency(t *testing.T) {
 	w := newWorld(t, nil)
 	w.session.Heard = metrics.Now() - time.Hour
 	w.call("GET", "/node/state", "")
@@ -56,7 +56,7 @@ func TestBarriersAreNoConflicts(t *testing.T) {
 	w.app.install()
 	got := w.call("GET", "/app/get", "", headerRead, readLinearizable)
 	if n := w.front.Metrics().Conflicts; got.Status != 200 || n != 0 {
-		t.Errorf("%d conflicts, want none: %s", n, show(got))
+		t.Errorf("%d conflicts, want none: %s", n, formatResponse(got))
 	}
 }
 

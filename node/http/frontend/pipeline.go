@@ -12,41 +12,41 @@ import (
 	"concordat/ledger/refusal"
 )
 
-// run is one attempt. It returns false when the request should run again: the transaction
+// runAttempt is one attempt. It returns false when the request should run again: the transaction
 // conflicted, what it read was rolled back, or it has waited for memory.
-func (c *Context) run(a *actor) (done bool) {
-	defer c.release()
-	err := c.execute(a)
+func (c *Context) runAttempt(a *compiledActor) (done bool) {
+	defer c.releaseTx()
+	err := c.runPipeline(a)
 	if c.lacksMemory() {
 		if err = c.awaitMemory(); err == nil {
 			return false
 		}
 	}
-	c.releaseRun()
+	c.releaseAttemptLeases()
 	if err != nil {
-		if errors.Is(err, refusal.ErrConflict) && !errors.Is(err, errFresh) {
+		if errors.Is(err, refusal.ErrConflict) && !errors.Is(err, errStaleSnapshot) {
 			c.Frontend.conflicts.Add(1)
 		}
-		switch patienceWith(err) {
-		case rerun:
+		switch retryPolicyFor(err) {
+		case retryNow:
 			return false
-		case pauses:
-			if c.pause() {
+		case retryWithBackoff:
+			if c.waitBackoff() {
 				return false
 			}
 		}
-		if !c.welcome(err) {
-			c.fail(err)
+		if !c.serveWelcomePage(err) {
+			c.respondWithError(err)
 		}
 	}
-	return c.confirm()
+	return c.confirmRead()
 }
 
-// welcome lets a page answer the address alone, for a person who opened it in a browser. Programs
-// get the error.
-func (c *Context) welcome(err error) bool {
+// serveWelcomePage lets a page answer the address alone, for a person who opened it in a browser.
+// Programs get the error.
+func (c *Context) serveWelcomePage(err error) bool {
 	if c.Path != "/" || c.Endpoint != nil || c.Frontend.cfg.Welcome == nil ||
-		answerTo(err).Status != http.StatusNotFound ||
+		toHTTPError(err).Status != http.StatusNotFound ||
 		c.Req.Method != http.MethodGet && c.Req.Method != http.MethodHead {
 		return false
 	}
@@ -63,15 +63,15 @@ func (c *Context) welcome(err error) bool {
 // Limits of waiting for another change of the nodes, or for a node that has just begun to catch up.
 // A change takes a few round trips, more if a node that must take part is slow.
 const (
-	firstPause = 10 * time.Millisecond
-	longPause  = 200 * time.Millisecond
-	maxPauses  = 2 * time.Second
+	minBackoff      = 10 * time.Millisecond
+	maxBackoff      = 200 * time.Millisecond
+	maxTotalBackoff = 2 * time.Second
 )
 
-// pause waits before the request runs again. It returns false once the allowed time is over.
-func (c *Context) pause() bool {
-	d := min(max(firstPause, c.paused), longPause) // doubles the time waited so far
-	if c.paused += d; c.paused > maxPauses {
+// waitBackoff waits before the request runs again. It returns false once the allowed time is over.
+func (c *Context) waitBackoff() bool {
+	d := min(max(minBackoff, c.totalBackoff), maxBackoff) // doubles the time waited so far
+	if c.totalBackoff += d; c.totalBackoff > maxTotalBackoff {
 		return false
 	}
 	t := time.NewTimer(d)
@@ -84,40 +84,40 @@ func (c *Context) pause() bool {
 	}
 }
 
-// execute takes the steps of a request in CCF's order (docs/spec/http.md, Paths). Errors that leave
-// it become the answer, and drop the transaction.
-func (c *Context) execute(a *actor) error {
-	if err := c.admission(a); err != nil {
+// runPipeline takes the steps of a request in CCF's order (docs/spec/http.md, Paths). Errors that
+// leave it become the answer, and drop the transaction.
+func (c *Context) runPipeline(a *compiledActor) error {
+	if err := c.checkAdmission(a); err != nil {
 		return err
 	}
-	if done, err := c.resolve(a); done || err != nil {
+	if done, err := c.resolveEndpoint(a); done || err != nil {
 		return err
 	}
 	r := c.Frontend.rules[c.Session.Interface.Name]
-	if c.admit(r) {
+	if c.rejectByInterfaceRules(r) {
 		return nil
 	}
-	if done, err := c.route(r); done || err != nil {
+	if done, err := c.redirectOrForward(r); done || err != nil {
 		return err
 	}
-	if err := c.barrier(); err != nil {
+	if err := c.awaitReadBarrier(); err != nil {
 		return err
 	}
 	c.pinView()
-	if err := c.handle(); err != nil {
+	if err := c.authenticateAndHandle(); err != nil {
 		return err
 	}
 	if c.lacksMemory() { // whatever the handler made of it
 		return errNoMemory
 	}
-	if err := c.sessionConsistent(); err != nil {
+	if err := c.checkSessionConsistency(); err != nil {
 		return err
 	}
-	return c.commit()
+	return c.applyTransaction()
 }
 
-// admission applies back-pressure and refuses a frontend that is not open.
-func (c *Context) admission(a *actor) error {
+// checkAdmission applies back-pressure and refuses a frontend that is not open.
+func (c *Context) checkAdmission(a *compiledActor) error {
 	if l := c.Ledger(); l != nil && !a.Exempt &&
 		c.Frontend.cfg.MaxUncommitted > 0 && l.CanReplicate() {
 		committed := l.Committed().Seqno // first: commit may overtake a Last read before it
@@ -132,20 +132,20 @@ func (c *Context) admission(a *actor) error {
 	return nil
 }
 
-// resolve finds the endpoint, or answers OPTIONS, 405 and 404. An error inside a lookup closes the
-// connection, as in CCF, where lookups run outside the handler's error scope.
-func (c *Context) resolve(a *actor) (done bool, err error) {
-	dynamic, err := a.dynamic(c)
+// resolveEndpoint finds the endpoint, or answers OPTIONS, 405 and 404. An error inside a lookup
+// closes the connection, as in CCF, where lookups run outside the handler's error scope.
+func (c *Context) resolveEndpoint(a *compiledActor) (done bool, err error) {
+	dynamic, err := a.dynamicRoutes(c)
 	if err != nil {
 		return true, lookupError(err)
 	}
 	if dynamic != nil {
-		if c.Endpoint, c.Params, err = dynamic.lookup(c.Req.Method, c.Local); err != nil {
+		if c.Endpoint, c.Params, err = dynamic.findEndpoint(c.Req.Method, c.Local); err != nil {
 			return true, lookupError(err)
 		}
 	}
 	if c.Endpoint == nil {
-		if c.Endpoint, c.Params, err = a.routes.lookup(c.Req.Method, c.Local); err != nil {
+		if c.Endpoint, c.Params, err = a.routes.findEndpoint(c.Req.Method, c.Local); err != nil {
 			return true, lookupError(err)
 		}
 	}
@@ -155,44 +155,45 @@ func (c *Context) resolve(a *actor) (done bool, err error) {
 	case c.Endpoint != nil:
 		return false, nil
 	case c.Req.Method == http.MethodHead:
-		c.asGet()
-		return c.resolve(a)
+		c.rewriteHeadAsGet()
+		return c.resolveEndpoint(a)
 	}
-	return c.resolveRest(a, dynamic)
+	return c.resolveFallback(a, dynamic)
 }
 
-// resolveRest takes a request for which the actor has no endpoint of its own.
-func (c *Context) resolveRest(a *actor, dynamic *Routes) (done bool, err error) {
-	verbs, err := a.verbs(dynamic, c.Local)
-	if p := a.offered(c); p != nil && err == nil {
-		if c.Endpoint, c.Params, err = p.routes.lookup(c.Req.Method, c.Local); c.Endpoint != nil {
+// resolveFallback takes a request for which the actor has no endpoint of its own.
+func (c *Context) resolveFallback(a *compiledActor, dynamic *Routes) (done bool, err error) {
+	verbs, err := a.allowedVerbs(dynamic, c.Local)
+	if p := a.offeredProtocol(c); p != nil && err == nil {
+		if c.Endpoint, c.Params, err = p.routes.findEndpoint(c.Req.Method, c.Local); c.Endpoint !=
+			nil {
 			return false, nil
 		}
-		err = errors.Join(err, p.routes.verbs(c.Local, verbs))
+		err = errors.Join(err, p.routes.collectVerbs(c.Local, verbs))
 	}
 	if err != nil {
 		return true, lookupError(err)
 	}
-	return true, c.unmatched(verbs)
+	return true, c.handleUnmatched(verbs)
 }
 
-// dynamic returns the application's routes, nil for actors without any.
-func (a *actor) dynamic(c *Context) (*Routes, error) {
+// dynamicRoutes returns the application's routes, nil for actors without any.
+func (a *compiledActor) dynamicRoutes(c *Context) (*Routes, error) {
 	if a.Dynamic == nil {
 		return nil, nil
 	}
 	return a.Dynamic.Routes(c)
 }
 
-// verbs returns the methods that a path has endpoints for.
-func (a *actor) verbs(dynamic *Routes, path string) (map[string]bool, error) {
+// allowedVerbs returns the methods that a path has endpoints for.
+func (a *compiledActor) allowedVerbs(dynamic *Routes, path string) (map[string]bool, error) {
 	verbs := map[string]bool{}
 	if dynamic != nil {
-		if err := dynamic.verbs(path, verbs); err != nil {
+		if err := dynamic.collectVerbs(path, verbs); err != nil {
 			return nil, err
 		}
 	}
-	return verbs, a.routes.verbs(path, verbs)
+	return verbs, a.routes.collectVerbs(path, verbs)
 }
 
 func lookupError(err error) *Error {
@@ -202,7 +203,7 @@ func lookupError(err error) *Error {
 	}
 }
 
-func (c *Context) unmatched(verbs map[string]bool) error {
+func (c *Context) handleUnmatched(verbs map[string]bool) error {
 	if len(verbs) == 0 {
 		return Errorf(http.StatusNotFound, CodeResourceNotFound, "Unknown path: %s.", c.Local)
 	}
@@ -217,17 +218,17 @@ func (c *Context) unmatched(verbs map[string]bool) error {
 
 func notAllowed(allow, format string, args ...any) *Error {
 	e := Errorf(http.StatusMethodNotAllowed, CodeUnsupportedHTTPVerb, format, args...)
-	e.Header = append(e.Header, field("allow", allow))
+	e.Header = append(e.Header, headerField("allow", allow))
 	return e
 }
 
-// handle authenticates and runs the handler. A panic there is a defect of one endpoint: it is
-// logged and answered, and the node goes on. Panics of the sequencing path are never recovered,
-// since they mean a broken invariant.
-func (c *Context) handle() (err error) {
+// authenticateAndHandle authenticates and runs the handler. A panic there is a defect of one
+// endpoint: it is logged and answered, and the node goes on. Panics of the sequencing path are
+// never recovered, since they mean a broken invariant.
+func (c *Context) authenticateAndHandle() (err error) {
 	defer func() {
 		if p := recover(); p != nil {
-			c.Frontend.log().Error("endpoint panicked", "endpoint", c.Endpoint.full,
+			c.Frontend.logger().Error("endpoint panicked", "endpoint", c.Endpoint.fullPath,
 				"panic", fmt.Sprint(p), "stack", Stack())
 			err = Errorf(http.StatusInternalServerError, CodeInternalError, "Internal error.")
 		}
@@ -247,10 +248,10 @@ func (c *Context) handle() (err error) {
 // handlerError turns the error into the response right away when the handler wants its writes kept
 // although it failed.
 func (c *Context) handlerError(err error) error {
-	if c.apply == nil || !*c.apply || errors.Is(err, refusal.ErrConflict) {
+	if c.applyWrites == nil || !*c.applyWrites || errors.Is(err, refusal.ErrConflict) {
 		return err
 	}
-	c.fail(err)
+	c.respondWithError(err)
 	return nil
 }
 
@@ -258,7 +259,7 @@ func (c *Context) handlerError(err error) error {
 // reasons of the others; nil for a known caller. It is for handlers that learn from the store who
 // may call.
 func (c *Context) Unknown() error {
-	return c.authenticate(slices.DeleteFunc(slices.Clone(c.Endpoint.Auth), admitsAnybody))
+	return c.authenticate(slices.DeleteFunc(slices.Clone(c.Endpoint.Auth), allowsAnonymous))
 }
 
 // authenticate tries policies in order.
@@ -272,7 +273,7 @@ func (c *Context) authenticate(policies []Policy) error {
 		id, err := p.Authenticate(c)
 		if err == nil {
 			c.Caller = id
-			if !admitsAnybody(p) {
+			if !allowsAnonymous(p) {
 				c.Session.Recognise()
 			}
 			return nil
@@ -292,13 +293,13 @@ func (c *Context) authenticate(policies []Policy) error {
 		"Invalid authentication credentials.")
 	e.Details = details
 	if challenge != "" {
-		e.Header = append(e.Header, field("www-authenticate", challenge))
+		e.Header = append(e.Header, headerField("www-authenticate", challenge))
 	}
 	return e
 }
 
-// admitsAnybody reports policies that also succeed for callers who are not registered.
-func admitsAnybody(p Policy) bool {
+// allowsAnonymous reports policies that also succeed for callers who are not registered.
+func allowsAnonymous(p Policy) bool {
 	switch p.Name() {
 	case "no_auth", "any_cert", "any_cert+no_auth":
 		return true
@@ -311,13 +312,13 @@ func admitsAnybody(p Policy) bool {
 func (c *Context) pinView() {
 	if l := c.Ledger(); l != nil && c.Session.View == 0 {
 		c.Session.View = l.View()
-		c.pinned = c.Session.View != 0
+		c.pinnedView = c.Session.View != 0
 	}
 }
 
-// sessionConsistent ends a session whose requests ran in different views: transactions that the
-// client saw before may be lost.
-func (c *Context) sessionConsistent() error {
+// checkSessionConsistency ends a session whose requests ran in different views: transactions that
+// the client saw before may be lost.
+func (c *Context) checkSessionConsistency() error {
 	l := c.Ledger()
 	if l == nil {
 		return nil
@@ -335,22 +336,22 @@ func (c *Context) sessionConsistent() error {
 // headerTxID names the transaction in requests and responses.
 const headerTxID = "x-ms-ccf-transaction-id"
 
-// commit sequences the transaction when the response is a success or the handler insists, and names
-// it in the response.
-func (c *Context) commit() error {
+// applyTransaction sequences the transaction when the response is a success or the handler insists,
+// and names it in the response.
+func (c *Context) applyTransaction() error {
 	if err := c.Resp.Check(); err != nil { // before anything is written
 		return err
 	}
 	if err := c.ChargeAnswer(int64(c.Resp.Size())); err != nil {
 		return err
 	}
-	if !c.applies() || c.tx == nil {
+	if !c.shouldApplyWrites() || c.tx == nil {
 		return nil
 	}
 	if c.lastWrites != nil {
 		c.lastWrites()
 	}
-	id, err := c.submit()
+	id, err := c.submitTx()
 	if err != nil || id == (ledger.TxID{}) {
 		return err
 	}
@@ -359,40 +360,40 @@ func (c *Context) commit() error {
 		if err := c.localCommit(id); err != nil {
 			e := Errorf(http.StatusInternalServerError, CodeInternalError,
 				"Failed to execute local commit handler func: %v", err)
-			e.Header = append(e.Header, field(headerTxID, id.String()))
+			e.Header = append(e.Header, headerField(headerTxID, id.String()))
 			return e
 		}
 	}
-	c.awaitCommit(id)
+	c.deferUntilCommit(id)
 	return nil
 }
 
-// headWrites refuses a HEAD whose GET writes. The write may be a record of who read, so there is no
-// answer without it.
-func (c *Context) headWrites() error {
+// headWritesError refuses a HEAD whose GET writes. The write may be a record of who read, so there
+// is no answer without it.
+func (c *Context) headWritesError() error {
 	a := c.Frontend.actors[c.Actor]
-	dynamic, err := a.dynamic(c)
+	dynamic, err := a.dynamicRoutes(c)
 	if err != nil {
 		return err
 	}
-	verbs, err := a.verbs(dynamic, c.Local)
+	verbs, err := a.allowedVerbs(dynamic, c.Local)
 	if err != nil {
 		return err
 	}
 	return notAllowed(allowHeader(verbs), "GET %s writes, and HEAD may not: send GET.",
-		c.Endpoint.full)
+		c.Endpoint.fullPath)
 }
 
-func (c *Context) applies() bool {
-	if c.apply != nil {
-		return *c.apply
+func (c *Context) shouldApplyWrites() bool {
+	if c.applyWrites != nil {
+		return *c.applyWrites
 	}
 	return c.Resp.Status >= 200 && c.Resp.Status < 300
 }
 
-// submit returns the transaction's id: its own when it wrote, that of the state it read otherwise,
-// none when it used no map.
-func (c *Context) submit() (ledger.TxID, error) {
+// submitTx returns the transaction's id: its own when it wrote, that of the state it read
+// otherwise, none when it used no map.
+func (c *Context) submitTx() (ledger.TxID, error) {
 	if err := c.tx.Err(); err != nil {
 		return ledger.TxID{}, fmt.Errorf("reading the store: %w", err)
 	}
@@ -403,15 +404,15 @@ func (c *Context) submit() (ledger.TxID, error) {
 		return c.tx.SnapshotID(), nil
 	}
 	if c.Endpoint.Mode != ReadWrite {
-		return ledger.TxID{}, fmt.Errorf("endpoint %s is read-only but wrote", c.Endpoint.full)
+		return ledger.TxID{}, fmt.Errorf("endpoint %s is read-only but wrote", c.Endpoint.fullPath)
 	}
-	if c.head != nil {
-		return ledger.TxID{}, c.headWrites()
+	if c.headRequest != nil {
+		return ledger.TxID{}, c.headWritesError()
 	}
 	if full := c.Frontend.cfg.NoRoom; full != nil && full(c.Actor) {
 		return ledger.TxID{}, refusal.ErrNoRoom
 	}
-	if err := c.checkSize(); err != nil {
+	if err := c.checkTxSize(); err != nil {
 		return ledger.TxID{}, err
 	}
 	if err := c.chargeWrites(); err != nil {
@@ -419,17 +420,17 @@ func (c *Context) submit() (ledger.TxID, error) {
 	}
 	tx := c.tx
 	c.tx = nil // Submit releases it
-	c.opts.Awaited = c.awaited()
+	c.opts.Awaited = c.waitsForCommit()
 	id, err := c.Ledger().Submit(tx, c.opts)
 	if err == nil {
 		c.written = id
-		c.holdWrites(id)
+		c.holdWriteLeases(id)
 	}
 	return id, err
 }
 
-// checkSize refuses writes whose ledger entry would be over the operator's limit.
-func (c *Context) checkSize() error {
+// checkTxSize refuses writes whose ledger entry would be over the operator's limit.
+func (c *Context) checkTxSize() error {
 	limit := c.Frontend.cfg.MaxTransaction
 	if limit == 0 {
 		return nil

@@ -17,7 +17,9 @@ import (
 
 const notFound = `{"error":{"code":"ResourceNotFound","message":`
 
-func unknown(path string) string { return `404 ` + notFound + `"Unknown path: ` + path + `."}}` }
+func unknownPathResponse(path string) string {
+	return `404 ` + notFound + `"Unknown path: ` + path + `."}}`
+}
 
 func TestRouting(t *testing.T) {
 	w := newWorld(t, nil)
@@ -25,21 +27,21 @@ func TestRouting(t *testing.T) {
 	for _, tt := range []struct{ method, target, want string }{
 		{"GET", "/node/state", `200 {"ok":true}`},
 		{"GET", "/node/state?x=1#f", `200 {"ok":true}`},
-		{"GET", "/node/state#f", unknown("/state#f")},
-		{"GET", "/node/nope", unknown("/nope")},
-		{"GET", "/node/", unknown("/")},
-		{"GET", "/node", unknown("/node")},
-		{"GET", "//node/state", unknown("//node/state")},
-		{"GET", "/NODE/state", unknown("/NODE/state")},
+		{"GET", "/node/state#f", unknownPathResponse("/state#f")},
+		{"GET", "/node/nope", unknownPathResponse("/nope")},
+		{"GET", "/node/", unknownPathResponse("/")},
+		{"GET", "/node", unknownPathResponse("/node")},
+		{"GET", "//node/state", unknownPathResponse("//node/state")},
+		{"GET", "/NODE/state", unknownPathResponse("/NODE/state")},
 		{"GET", "/node/%73tate", `200 {"ok":true}`},
 		{"GET", "/%6Eode/%73t%61te", `200 {"ok":true}`},
-		{"GET", "/node%2Fstate", unknown("/node%2Fstate")},
-		{"GET", "/node/stat%", unknown("/stat%")},
-		{"GET", "/node/gov/root", unknown("/gov/root")},
-		{"OPTIONS", "*", unknown("*")},
-		{"CONNECT", "example.com:443", unknown("example.com:443")},
-		{"GET", "http://h/node/state", unknown("http://h/node/state")},
-		{"GET", "", unknown("")},
+		{"GET", "/node%2Fstate", unknownPathResponse("/node%2Fstate")},
+		{"GET", "/node/stat%", unknownPathResponse("/stat%")},
+		{"GET", "/node/gov/root", unknownPathResponse("/gov/root")},
+		{"OPTIONS", "*", unknownPathResponse("*")},
+		{"CONNECT", "example.com:443", unknownPathResponse("example.com:443")},
+		{"GET", "http://h/node/state", unknownPathResponse("http://h/node/state")},
+		{"GET", "", unknownPathResponse("")},
 		{"POST", "/node/state", `405 allow=OPTIONS, GET {"error":{"code":"UnsupportedHttpVerb","message":"Allowed methods for '/state' are: OPTIONS, GET."}}`},
 		{"OPTIONS", "/node/state", `204 allow=OPTIONS, GET`},
 		{"HEAD", "/node/nodes/self", `200 {"ok":true}`},
@@ -54,12 +56,12 @@ func TestRouting(t *testing.T) {
 		{"OPTIONS", "/opt", `200 x-ms-ccf-transaction-id=2.1 /app/opt`},
 		{"POST", "/opt", `405 allow=OPTIONS, GET, OPTIONS {"error":{"code":"UnsupportedHttpVerb","message":"Allowed methods for '/opt' are: OPTIONS, GET, OPTIONS."}}`},
 	} {
-		fixture.Equal(t, w.ask(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
+		fixture.Equal(t, w.send(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
 	}
 	w.open = false
 	const closed = `404 {"error":{"code":"FrontendNotOpen","message":"Frontend is not open."}}`
 	for _, target := range []string{"/app/js", "/gov/nope", "/foo/bar"} {
-		fixture.Equal(t, w.ask("GET", target, ""), closed, "closed: GET", target)
+		fixture.Equal(t, w.send("GET", target, ""), closed, "closed: GET", target)
 	}
 }
 
@@ -71,7 +73,7 @@ func TestBadTables(t *testing.T) {
 		return `500 close {"error":{"code":"InternalError","message":"Exception: ` + text + `"}}`
 	}
 	w.app.install("GET /amb/{a}/z", "GET /amb/z/{b}", "GET /ok")
-	fixture.Equal(t, w.ask("GET", "/app/amb/z/z", ""),
+	fixture.Equal(t, w.send("GET", "/app/amb/z/z", ""),
 		exception(`Multiple potential matches for path: /amb/z/z\n  /amb/z/{b}\n  /amb/{a}/z`),
 		"ambiguous")
 	w.app.install("GET /f/{x", "GET /ok", "POST /ok/{y}")
@@ -84,18 +86,18 @@ func TestBadTables(t *testing.T) {
 		// the list of allowed verbs needs every template
 		{"PUT", "/app/ok", missing},
 	} {
-		fixture.Equal(t, w.ask(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
+		fixture.Equal(t, w.send(tt.method, tt.target, ""), tt.want, tt.method, tt.target)
 	}
 	w.app.install("BREW /x", "GET /ok")
-	fixture.Equal(t, w.ask("GET", "/app/ok", ""),
+	fixture.Equal(t, w.send("GET", "/app/ok", ""),
 		exception("Unknown HTTP method 'BREW'"), "unknown verb")
 	w.app.routes = NewRoutes("app", []Endpoint{{
 		Verb: "GET", Path: "/p", Broken: errors.New("Unknown auth policy: nope"),
 	}})
-	fixture.Equal(t, w.ask("GET", "/app/p", ""),
+	fixture.Equal(t, w.send("GET", "/app/p", ""),
 		exception("Unknown auth policy: nope"), "bad policy")
 	w.app.err = errors.New("table")
-	fixture.Equal(t, w.ask("GET", "/app/p", ""), exception("table"), "bad table")
+	fixture.Equal(t, w.send("GET", "/app/p", ""), exception("table"), "bad table")
 }
 
 func TestTransactions(t *testing.T) {
@@ -119,7 +121,7 @@ func TestTransactions(t *testing.T) {
 		{"GET", "/node/panic", `500 {"error":{"code":"InternalError","message":"Internal error."}}`},
 		{"POST", "/app/claims", "200" + id + "2.4 true"},
 	} {
-		fixture.Equal(t, w.ask(tt.method, tt.target, "x"), tt.want, i, tt.method, tt.target)
+		fixture.Equal(t, w.send(tt.method, tt.target, "x"), tt.want, i, tt.method, tt.target)
 	}
 	fixture.Equal(t, w.ledger.options.Claims, ledger.Digest{9}, "claims")
 }
@@ -129,16 +131,16 @@ func TestConflicts(t *testing.T) {
 	other := server.NewSession(w.session.Interface, "", nil)
 	// between the read and the submit
 	w.before = func() { w.callOn(other, "POST", "/app/put", "b") }
-	fixture.Equal(t, w.ask("POST", "/app/put", "a"), "200 x-ms-ccf-transaction-id=2.2 true",
+	fixture.Equal(t, w.send("POST", "/app/put", "a"), "200 x-ms-ccf-transaction-id=2.2 true",
 		"a conflicting request")
 	fixture.Equal(t, string(w.call("GET", "/app/get", "").Body),
 		"ba", "the second run sees the first write")
 	w.ledger.conflicts = maxAttempts - 1
-	fixture.Equal(t, w.ask("POST", "/app/put", "c"), "200 x-ms-ccf-transaction-id=2.3 true",
+	fixture.Equal(t, w.send("POST", "/app/put", "c"), "200 x-ms-ccf-transaction-id=2.3 true",
 		"at the last attempt")
 	w.ledger.conflicts = maxAttempts
 	want := `503 retry-after=3 {"error":{"code":"TransactionCommitAttemptsExceedLimit","message":"Transaction continued to conflict after 30 attempts. Retry later."}}`
-	fixture.Equal(t, w.ask("POST", "/app/put", "d"), want, "one attempt too few")
+	fixture.Equal(t, w.send("POST", "/app/put", "d"), want, "one attempt too few")
 	w.ledger.conflicts = 0
 	for err, want := range map[error]string{
 		refusal.ErrNotPrimary:      `503 {"error":{"code":"TransactionReplicationFailed","message":"Transaction failed to replicate."}}`,
@@ -146,7 +148,7 @@ func TestConflicts(t *testing.T) {
 		errors.New("disk is full"): `500 {"error":{"code":"InternalError","message":"disk is full"}}`,
 	} {
 		w.ledger.refuse = err
-		fixture.Equal(t, w.ask("POST", "/app/put", "d"), want, err)
+		fixture.Equal(t, w.send("POST", "/app/put", "d"), want, err)
 	}
 }
 
@@ -164,7 +166,7 @@ func TestParallelIncrements(t *testing.T) {
 				} else if r.Status == 503 {
 					gaveUp.Add(1)
 				} else {
-					t.Errorf("%s", show(r))
+					t.Errorf("%s", formatResponse(r))
 				}
 			}
 		})
@@ -181,12 +183,12 @@ func TestBackPressure(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.MaxUncommitted = 2 })
 	for i := range 2 {
 		if r := w.call("POST", "/app/put", "x"); r.Status != 200 {
-			t.Fatalf("%d: %s", i, show(r))
+			t.Fatalf("%d: %s", i, formatResponse(r))
 		}
 	}
 	const full = `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`
 	for _, target := range []string{"/app/get", "/gov/root"} {
-		fixture.Equal(t, w.ask("GET", target, ""), full, target)
+		fixture.Equal(t, w.send("GET", target, ""), full, target)
 	}
 	fixture.Equal(t, w.call("GET", "/node/state", "").Status, 200, "exempt actor")
 	w.ledger.commitAll()
@@ -194,7 +196,7 @@ func TestBackPressure(t *testing.T) {
 }
 
 // An actor whose writes do not fit on the disks cannot write. Everything else goes on.
-func TestDisksWithoutRoom(t *testing.T) {
+func TestFullDisks(t *testing.T) {
 	var refused []string
 	w := newWorld(t, func(c *Config) {
 		c.NoRoom = func(actor string) bool {
@@ -207,9 +209,9 @@ func TestDisksWithoutRoom(t *testing.T) {
 	for i, want := range []string{
 		"200 x-ms-ccf-transaction-id=2.1 true", full, "200 x-ms-ccf-transaction-id=2.2 true",
 	} {
-		fixture.Equal(t, w.ask("POST", "/app/put", "x"), want, "write", i)
+		fixture.Equal(t, w.send("POST", "/app/put", "x"), want, "write", i)
 		if r := w.call("GET", "/app/get", ""); r.Status != 200 || len(r.Body) != (i+2)/2 {
-			t.Errorf("the read after write %d: %s", i, show(r))
+			t.Errorf("the read after write %d: %s", i, formatResponse(r))
 		}
 	}
 	fixture.Equal(t, strings.Join(refused, " "), "app app app", "asked for")
@@ -217,9 +219,9 @@ func TestDisksWithoutRoom(t *testing.T) {
 
 func TestMaxTransactionSize(t *testing.T) {
 	w := newWorld(t, func(c *Config) { c.MaxTransaction = 1000 })
-	fixture.Contains(t, w.ask("POST", "/app/put", strings.Repeat("x", 1000)), "413 ",
+	fixture.Contains(t, w.send("POST", "/app/put", strings.Repeat("x", 1000)), "413 ",
 		`"TransactionTooLarge"`)
-	fixture.Equal(t, w.ask("POST", "/app/put", strings.Repeat("x", 800)),
+	fixture.Equal(t, w.send("POST", "/app/put", strings.Repeat("x", 800)),
 		"200 x-ms-ccf-transaction-id=2.1 true", "the first entry")
 }
 
@@ -238,19 +240,19 @@ func TestAuthentication(t *testing.T) {
 		// later policies are not tried
 		"/app/broken": `500 {"error":{"code":"InternalError","message":"not decodable"}}`,
 	} {
-		fixture.Equal(t, w.ask("GET", target, ""), want, target)
+		fixture.Equal(t, w.send("GET", target, ""), want, target)
 	}
 }
 
 func TestSessionConsistency(t *testing.T) {
 	w := newWorld(t, nil)
 	if r := w.call("GET", "/node/state", ""); r.Status != 200 {
-		t.Fatal(show(r))
+		t.Fatal(formatResponse(r))
 	}
 	w.ledger.view = 3
 	want := fmt.Sprintf(`500 close {"error":{"code":"SessionConsistencyLost","message":"Potential loss of session consistency on session %d. Started in view 2, now in view 3. Closing session."}}`, w.session.ID)
-	fixture.Equal(t, w.ask("GET", "/node/state", ""), want)
-	fixture.Equal(t, w.askOn(server.NewSession(w.session.Interface, "", nil), "GET", "/node/state",
+	fixture.Equal(t, w.send("GET", "/node/state", ""), want)
+	fixture.Equal(t, w.sendOn(server.NewSession(w.session.Interface, "", nil), "GET", "/node/state",
 		""), `200 {"ok":true}`, "a new session")
 }
 
@@ -269,7 +271,7 @@ func TestInterfaceRules(t *testing.T) {
 	})
 	on := func(iface, method, target string) string {
 		t.Helper()
-		return w.askOn(server.NewSession(&server.Interface{Name: iface}, "", nil), method, target,
+		return w.sendOn(server.NewSession(&server.Interface{Name: iface}, "", nil), method, target,
 			"x")
 	}
 	check := func(got, want string) {
@@ -330,12 +332,12 @@ func TestWait(t *testing.T) {
 		}
 	})
 	w.app.install()
-	got := w.ask("POST", "/app/put", "a", headerWait, "committed;timeout=10ms")
+	got := w.send("POST", "/app/put", "a", headerWait, "committed;timeout=10ms")
 	fixture.Equal(t, got,
 		`504 x-ms-ccf-transaction-id=2.1 {"error":{"code":"CommitTimeout","message":"Transaction 2.1 did not commit within 10ms. It may still commit."}}`, "timeout")
 	answered := make(chan string)
 	go func() {
-		answered <- w.ask("POST", "/app/put", "b", headerWait, "committed+receipt")
+		answered <- w.send("POST", "/app/put", "b", headerWait, "committed+receipt")
 	}()
 	for w.ledger.Last().Seqno < 2 {
 		select {
@@ -348,7 +350,7 @@ func TestWait(t *testing.T) {
 	fixture.Equal(t, <-answered,
 		"200 x-concordat-receipt=eyJpZCI6IjIuMiJ9 x-ms-ccf-transaction-id=2.2 true",
 		"committed+receipt")
-	fixture.Equal(t, w.ask("GET", "/app/get", "", headerWait, "committed"),
+	fixture.Equal(t, w.send("GET", "/app/get", "", headerWait, "committed"),
 		"200 x-ms-ccf-transaction-id=2.2 ab", "a read of committed state")
 	for _, value := range []string{
 		"", "commit", "committed;", "committed;timeout=0s", "committed;timeout=61s",
@@ -357,7 +359,7 @@ func TestWait(t *testing.T) {
 		ok := value == "committed;"
 		if r := w.call("GET", "/app/get", "", headerWait, value); (r.Status == 200) != ok ||
 			!ok && r.Status != 400 {
-			t.Errorf("%q: %s", value, show(r))
+			t.Errorf("%q: %s", value, formatResponse(r))
 		}
 	}
 }
@@ -374,7 +376,7 @@ func TestWaitRolledBack(t *testing.T) {
 		w.ledger.changed = make(chan struct{})
 		w.ledger.mu.Unlock()
 	}()
-	got := w.ask("POST", "/app/put", "a", headerWait, "committed")
+	got := w.send("POST", "/app/put", "a", headerWait, "committed")
 	if !strings.HasPrefix(got, "503 x-ms-ccf-transaction-id=") ||
 		!strings.Contains(got, "was rolled back") {
 		t.Errorf("got %s", got)
@@ -393,9 +395,9 @@ func TestNewRefuses(t *testing.T) {
 	}
 }
 
-// TestWhoIsRecognised: a session is recognised when its caller is registered, here or at the
-// primary. A policy that admits anybody does not count.
-func TestWhoIsRecognised(t *testing.T) {
+// TestWhichCallersCountAsRegistered: a session is recognised when its caller is registered, here or
+// at the primary. A policy that admits anybody does not count.
+func TestWhichCallersCountAsRegistered(t *testing.T) {
 	for _, tt := range []struct {
 		policies []string
 		want     bool
@@ -404,7 +406,7 @@ func TestWhoIsRecognised(t *testing.T) {
 	} {
 		var auth []Policy
 		for _, name := range tt.policies {
-			auth = append(auth, fixed{name: name})
+			auth = append(auth, fixedPolicy{name: name})
 		}
 		handler := func(c *Context) error { return c.JSON(c.Session.Recognised()) }
 		add := func(c *Config) {
@@ -413,14 +415,14 @@ func TestWhoIsRecognised(t *testing.T) {
 				Endpoint{Verb: "POST", Path: "/who", Auth: auth, Handler: handler})
 		}
 		here := newWorld(t, add)
-		if got := here.ask("GET", "/node/who", ""); got != fmt.Sprint("200 ", tt.want) ||
+		if got := here.send("GET", "/node/who", ""); got != fmt.Sprint("200 ", tt.want) ||
 			here.session.Recognised() != tt.want {
 			t.Errorf("%v: %s", tt.policies, got)
 		}
 		backup := newPair(t, add)
 		backup.at = here
-		s := backup.fresh()
-		if got := backup.askOn(s, "POST", "/node/who", ""); got != fmt.Sprint("200 ",
+		s := backup.newSession()
+		if got := backup.sendOn(s, "POST", "/node/who", ""); got != fmt.Sprint("200 ",
 			tt.want) || s.Recognised() != tt.want {
 			t.Errorf("%v, forwarded: %s", tt.policies, got)
 		}

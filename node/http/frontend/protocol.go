@@ -25,18 +25,18 @@ type Protocol struct {
 	routes *Routes
 }
 
-// compiled returns a copy with routes.
-func (p *Protocol) compiled(actorName string) (*Protocol, error) {
+// withCompiledRoutes returns a copy with routes.
+func (p *Protocol) withCompiledRoutes(actorName string) (*Protocol, error) {
 	own := *p
 	own.routes = newRoutes(actorName, p.Endpoints, false)
 	for i := range own.routes.all {
 		own.routes.all[i].protocol = &own
 	}
-	return &own, own.routes.check()
+	return &own, own.routes.firstError()
 }
 
-// covers reports whether a path is at or below the prefix. A nil Protocol covers nothing.
-func (p *Protocol) covers(path string) bool {
+// coversPath reports whether a path is at or below the prefix. A nil Protocol covers nothing.
+func (p *Protocol) coversPath(path string) bool {
 	if p == nil {
 		return false
 	}
@@ -44,41 +44,42 @@ func (p *Protocol) covers(path string) bool {
 	return ok && (rest == "" || rest[0] == '/')
 }
 
-// offered returns the actor's protocol if it is served at the request's path, otherwise nil.
-func (a *actor) offered(c *Context) *Protocol {
-	if !a.Protocol.covers(c.Local) || a.Open != nil && !a.Open() || c.Tx() == nil ||
+// offeredProtocol returns the actor's protocol if it is served at the request's path, otherwise
+// nil.
+func (a *compiledActor) offeredProtocol(c *Context) *Protocol {
+	if !a.Protocol.coversPath(c.Local) || a.Open != nil && !a.Open() || c.Tx() == nil ||
 		!a.Protocol.Offered(c) {
 		return nil
 	}
 	return a.Protocol
 }
 
-// spoken returns the protocol whose form an error must have, nil for the node's own.
-func (c *Context) spoken() *Protocol {
+// errorProtocol returns the protocol whose form an error must have, nil for the node's own.
+func (c *Context) errorProtocol() *Protocol {
 	if c.Endpoint != nil {
 		return c.Endpoint.protocol
 	}
-	return c.Frontend.protocolOf(c.Req)
+	return c.Frontend.findProtocol(c.Req)
 }
 
-// protocolOf returns the protocol of a request that is refused without an endpoint. Paths that the
-// actor has itself are not the protocol's.
-func (f *Frontend) protocolOf(req *server.Request) *Protocol {
+// findProtocol returns the protocol of a request that is refused without an endpoint. Paths that
+// the actor has itself are not the protocol's.
+func (f *Frontend) findProtocol(req *server.Request) *Protocol {
 	path, _ := splitTarget(req.Target)
-	a, local := f.dispatch(path)
-	if !a.Protocol.covers(local) {
+	a, local := f.actorForPath(path)
+	if !a.Protocol.coversPath(local) {
 		return nil
 	}
 	c := &Context{Req: req, Frontend: f, Actor: a.Name, Path: path, Local: local}
-	defer c.release()
-	if a.offered(c) == nil {
+	defer c.releaseTx()
+	if a.offeredProtocol(c) == nil {
 		return nil
 	}
-	dynamic, err := a.dynamic(c)
+	dynamic, err := a.dynamicRoutes(c)
 	if err != nil {
 		return nil
 	}
-	if own, err := a.verbs(dynamic, local); err != nil || len(own) > 0 {
+	if own, err := a.allowedVerbs(dynamic, local); err != nil || len(own) > 0 {
 		return nil
 	}
 	return a.Protocol
@@ -86,14 +87,14 @@ func (f *Frontend) protocolOf(req *server.Request) *Protocol {
 
 // ErrorBody is for server.Config: it renders the refusal of a request to a protocol.
 func (f *Frontend) ErrorBody(req *server.Request, message string) []byte {
-	if p := f.protocolOf(req); p != nil {
+	if p := f.findProtocol(req); p != nil {
 		return p.Error(message)
 	}
 	return nil
 }
 
-// sentences returns the message of an error and those of its details, as one text.
-func (e *Error) sentences() string {
+// messageWithDetails returns the message of an error and those of its details, as one text.
+func (e *Error) messageWithDetails() string {
 	text := e.Message
 	for _, d := range e.Details {
 		if d, ok := d.(Detail); ok {

@@ -28,7 +28,7 @@ func withProtocol(offered *bool) func(*Config) {
 		Enclose: func(r *server.Response, receipt []byte) { r.Body = append(r.Body, receipt...) },
 		Endpoints: []Endpoint{
 			{Verb: "POST", Path: "/v2/{name}", Handler: write, After: AfterCommitReceipt, Slow: 7 * time.Minute},
-			{Verb: "GET", Path: "/v2", Handler: write, Auth: []Policy{fixed{name: "p", err: Deny("no")}}},
+			{Verb: "GET", Path: "/v2", Handler: write, Auth: []Policy{fixedPolicy{name: "p", err: Deny("no")}}},
 		},
 	}
 	return func(c *Config) {
@@ -46,7 +46,7 @@ func withProtocol(offered *bool) func(*Config) {
 func TestAProtocolHasItsOwnErrorsAndYieldsToTheActor(t *testing.T) {
 	offered := true
 	w := newWorld(t, withProtocol(&offered))
-	committing(t, w)
+	commitContinuously(t, w)
 	w.app.install("POST /v2/js")
 	for request, want := range map[string]string{
 		"POST /app/v2/m":       "guest+receipt",
@@ -73,7 +73,7 @@ func TestAProtocolHasItsOwnErrorsAndYieldsToTheActor(t *testing.T) {
 	offered = false
 	without := newWorld(t, nil)
 	for _, method := range []string{"GET", "POST", "OPTIONS", "HEAD"} {
-		fixture.Equal(t, w.ask(method, "/app/v2/m", ""), without.ask(method, "/app/v2/m", ""))
+		fixture.Equal(t, w.send(method, "/app/v2/m", ""), without.send(method, "/app/v2/m", ""))
 	}
 }
 
@@ -82,27 +82,30 @@ func TestABackupWaitsAsTheAnswerOfAProtocolSays(t *testing.T) {
 	p := newPair(t, withProtocol(&offered))
 	p.at = newWorld(t, withProtocol(&offered))
 	fixture.Equal(t, string(p.call("POST", "/app/v2/m?later", "").Body), "guest")
-	fixture.Equal(t, p.seen.Budget, maxForwarding+7*time.Minute, "with the time of the endpoint")
+	fixture.Equal(t, p.seen.Budget, maxForwardingTimeout+7*time.Minute,
+		"with the time of the endpoint")
 	req := &server.Request{Method: "POST", Target: "/app/v2/m"}
 	var resp server.Response
 	resp.Reset()
-	if p.front.Handle(t.Context(), p.fresh(), req, &resp); resp.Later == nil || p.carried != 2 {
-		t.Errorf("%d were forwarded, and the second does not wait: %s", p.carried, show(&resp))
+	if p.front.Handle(t.Context(), p.newSession(), req, &resp); resp.Later == nil ||
+		p.carried != 2 {
+		t.Errorf("%d were forwarded, and the second does not wait: %s", p.carried,
+			formatResponse(&resp))
 	}
 }
 
-// narrow is a channel to a primary that has few places, as a real one. Requests to the protocol
-// keep theirs until they are given up.
-type narrow struct{ places chan struct{} }
+// limitedForwarder is a channel to a primary that has few places, as a real one. Requests to the
+// protocol keep theirs until they are given up.
+type limitedForwarder struct{ slots chan struct{} }
 
 // Ping implements Forwarder.
-func (narrow) Ping(context.Context, string) error { return nil }
+func (limitedForwarder) Ping(context.Context, string) error { return nil }
 
 // Forward implements Forwarder.
-func (n narrow) Forward(ctx context.Context, _ string, raw []byte) ([]byte, error) {
+func (n limitedForwarder) Forward(ctx context.Context, _ string, raw []byte) ([]byte, error) {
 	select {
-	case n.places <- struct{}{}:
-		defer func() { <-n.places }()
+	case n.slots <- struct{}{}:
+		defer func() { <-n.slots }()
 	case <-ctx.Done():
 		return nil, refusal.ErrNotSent
 	}
@@ -113,25 +116,26 @@ func (n narrow) Forward(ctx context.Context, _ string, raw []byte) ([]byte, erro
 	return (&ForwardedResponse{Status: 204, Length: -1}).Marshal()
 }
 
-func TestSlowRequestsLeaveRoomForOthersOnTheWayToThePrimary(t *testing.T) {
+func TestSlowForwardsLeaveSlotsForOthers(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		offered, channel := true, narrow{make(chan struct{}, 64)}
+		offered, channel := true, limitedForwarder{make(chan struct{}, 64)}
 		p := newPair(t, func(c *Config) {
 			withProtocol(&offered)(c)
 			c.Forwarder = channel
 		})
 		statuses := make(chan int, 100)
 		for range cap(statuses) {
-			go func() { statuses <- p.callOn(p.fresh(), "POST", "/app/v2/m", "").Status }()
+			go func() { statuses <- p.callOn(p.newSession(), "POST", "/app/v2/m", "").Status }()
 			synctest.Wait()
 		}
-		fixture.Equal(t, p.callOn(p.fresh(), "POST", "/app/put", "").Status, 204)
+		fixture.Equal(t, p.callOn(p.newSession(), "POST", "/app/put", "").Status, 204)
 		count := map[int]int{}
 		for range cap(statuses) {
 			count[<-statuses]++
 		}
 		fixture.Equal(t, count[504], 32, "those that were sent")
 		fixture.Equal(t, count[503], 68, "those that were not")
-		fixture.Equal(t, p.callOn(p.fresh(), "POST", "/app/v2/m", "").Status, 504, "the next one")
+		fixture.Equal(t, p.callOn(p.newSession(), "POST", "/app/v2/m", "").Status, 504,
+			"the next one")
 	})
 }

@@ -30,19 +30,19 @@ func splitTarget(target string) (path, query string) {
 	path, query, _ = strings.Cut(target, "?")
 	query, _, _ = strings.Cut(query, "#")
 	if strings.IndexByte(path, '%') >= 0 {
-		path = plainPath(path)
+		path = normalizePath(path)
 	}
 	return path, query
 }
 
-// plainPath decodes escapes that are not needed, so that each path has one spelling: %69tem becomes
-// item, and %2F stays (RFC 3986, 2.3).
-func plainPath(path string) string {
+// normalizePath decodes escapes that are not needed, so that each path has one spelling: %69tem
+// becomes item, and %2F stays (RFC 3986, 2.3).
+func normalizePath(path string) string {
 	out := make([]byte, 0, len(path))
 	for i := 0; i < len(path); i++ {
 		c := path[i]
 		if c == '%' && i+2 < len(path) && isHex(path[i+1]) && isHex(path[i+2]) {
-			if d := nibble(path[i+1])<<4 | nibble(path[i+2]); unreserved(d) {
+			if d := hexValue(path[i+1])<<4 | hexValue(path[i+2]); isUnreserved(d) {
 				c = d
 				i += 2
 			}
@@ -52,7 +52,7 @@ func plainPath(path string) string {
 	return string(out)
 }
 
-func unreserved(c byte) bool {
+func isUnreserved(c byte) bool {
 	return c >= 'a' && c <= 'z' || c >= 'A' && c <= 'Z' || c >= '0' && c <= '9' || c == '-' ||
 		c == '.' || c == '_' || c == '~'
 }
@@ -86,7 +86,7 @@ func unescape(s string) string {
 		case c == '+':
 			out = append(out, ' ')
 		case c == '%' && i+2 < len(s) && isHex(s[i+1]) && isHex(s[i+2]):
-			out = append(out, nibble(s[i+1])<<4|nibble(s[i+2]))
+			out = append(out, hexValue(s[i+1])<<4|hexValue(s[i+2]))
 			i += 2
 		default:
 			out = append(out, c)
@@ -99,7 +99,7 @@ func isHex(c byte) bool {
 	return c >= '0' && c <= '9' || c >= 'a' && c <= 'f' || c >= 'A' && c <= 'F'
 }
 
-func nibble(c byte) byte {
+func hexValue(c byte) byte {
 	switch {
 	case c <= '9':
 		return c - '0'

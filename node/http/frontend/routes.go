@@ -11,12 +11,12 @@ import (
 // escaping the text between parameters, and applications can observe it ("." matches any byte).
 // Templates without such bytes take a direct path with the same results.
 type Template struct {
-	parts []part         // alternating literal and parameter, for the direct path
+	parts []templatePart // alternating literal and parameter, for the direct path
 	re    *regexp.Regexp // set when the text has bytes with a meaning in regular expressions
 	names []string
 }
 
-type part struct {
+type templatePart struct {
 	literal string
 	param   bool
 	stop    int // a parameter ends before this byte and before "/"; noStop for none
@@ -37,7 +37,7 @@ func CompileTemplate(path string) (*Template, error) {
 	for rest := path; rest != ""; {
 		literal, after, found := strings.Cut(rest, "{")
 		expr.WriteString(literal)
-		t.parts = append(t.parts, part{literal: literal})
+		t.parts = append(t.parts, templatePart{literal: literal})
 		direct = direct && !strings.ContainsAny(literal, regexBytes)
 		if !found {
 			break
@@ -54,13 +54,13 @@ func CompileTemplate(path string) (*Template, error) {
 				name, path)
 		}
 		t.names = append(t.names, name)
-		p := part{param: true, stop: noStop}
+		p := templatePart{param: true, stop: noStop}
 		if next != "" && next[0] != '/' {
 			p.stop = int(next[0])
 			direct = direct && next[0] != '{'
 		}
 		t.parts = append(t.parts, p)
-		expr.WriteString(p.expression())
+		expr.WriteString(p.regexpGroup())
 		rest = next
 	}
 	if direct {
@@ -74,7 +74,7 @@ func CompileTemplate(path string) (*Template, error) {
 	return t, nil
 }
 
-func (p part) expression() string {
+func (p templatePart) regexpGroup() string {
 	if p.stop == noStop {
 		return "([^/]+)"
 	}
@@ -84,7 +84,7 @@ func (p part) expression() string {
 // Match matches a whole path and returns the parameters in the template's order.
 func (t *Template) Match(path string) ([]Param, bool) {
 	if t.re != nil {
-		return t.matchExpression(path)
+		return t.matchRegexp(path)
 	}
 	if first := t.parts[0]; !first.param && !strings.HasPrefix(path, first.literal) {
 		return nil, false // the usual case in a lookup
@@ -114,7 +114,7 @@ func (t *Template) Match(path string) ([]Param, bool) {
 	return params, true
 }
 
-func (t *Template) matchExpression(path string) ([]Param, bool) {
+func (t *Template) matchRegexp(path string) ([]Param, bool) {
 	m := t.re.FindStringSubmatch(path)
 	if len(m) != 1+len(t.names) { // a parenthesis in the text would shift the groups
 		return nil, false
@@ -129,17 +129,17 @@ func (t *Template) matchExpression(path string) ([]Param, bool) {
 // Routes is a compiled set of endpoints.
 type Routes struct {
 	exact     map[string][]*Endpoint // by path
-	templates []*templated
+	templates []*templatedRoute
 	all       []Endpoint
 	err       error
-	below     *Routes
+	fallback  *Routes
 }
 
 // Hides lists the endpoints of the set below that these routes replace, as "GET /path".
 func (r *Routes) Hides(below []Endpoint) (list []string) {
 	for i := range below {
 		e := &below[i]
-		found, _, err := r.lookup(e.Verb, someValue.ReplaceAllString(e.Path, "-"))
+		found, _, err := r.findEndpoint(e.Verb, paramPattern.ReplaceAllString(e.Path, "-"))
 		if found != nil && err == nil {
 			list = append(list, e.Verb+" "+e.Path)
 		}
@@ -147,17 +147,17 @@ func (r *Routes) Hides(below []Endpoint) (list []string) {
 	return list
 }
 
-// someValue matches the parameters of a path.
-var someValue = regexp.MustCompile(`{[^}]*}`)
+// paramPattern matches the parameters of a path.
+var paramPattern = regexp.MustCompile(`{[^}]*}`)
 
 // Over returns routes that look in r first and then in below.
 func (r *Routes) Over(below *Routes) *Routes {
 	over := *r
-	over.below = below
+	over.fallback = below
 	return &over
 }
 
-type templated struct {
+type templatedRoute struct {
 	endpoint *Endpoint
 	template *Template
 	err      error
@@ -174,13 +174,13 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	r := &Routes{exact: map[string][]*Endpoint{}, all: slices.Clone(endpoints)}
 	for i := range r.all {
 		e := &r.all[i]
-		e.full = "/" + actorName + e.Path
+		e.fullPath = "/" + actorName + e.Path
 		if verbOrder(e.Verb) < 0 && r.err == nil {
 			r.err = fmt.Errorf("Unknown HTTP method '%s'", e.Verb) // CCF's text
 		}
 		t, err := CompileTemplate(e.Path)
 		if t != nil || err != nil {
-			r.templates = append(r.templates, &templated{e, t, err})
+			r.templates = append(r.templates, &templatedRoute{e, t, err})
 		}
 		if dynamic || t == nil && err == nil {
 			r.exact[e.Path] = append(r.exact[e.Path], e)
@@ -189,8 +189,8 @@ func newRoutes(actorName string, endpoints []Endpoint, dynamic bool) *Routes {
 	return r
 }
 
-// check returns the first fault of the endpoints.
-func (r *Routes) check() error {
+// firstError returns the first fault of the endpoints.
+func (r *Routes) firstError() error {
 	for _, t := range r.templates {
 		if r.err == nil && t.err != nil {
 			return t.err
@@ -199,8 +199,8 @@ func (r *Routes) check() error {
 	return r.err
 }
 
-// lookup finds the endpoint for a verb and path. An error is an exception during lookup.
-func (r *Routes) lookup(verb, path string) (*Endpoint, []Param, error) {
+// findEndpoint finds the endpoint for a verb and path. An error is an exception during lookup.
+func (r *Routes) findEndpoint(verb, path string) (*Endpoint, []Param, error) {
 	if r.err != nil {
 		return nil, nil, r.err
 	}
@@ -228,8 +228,8 @@ func (r *Routes) lookup(verb, path string) (*Endpoint, []Param, error) {
 		}
 		ambiguous = append(ambiguous, t.endpoint.Path)
 	}
-	if found == nil && r.below != nil {
-		return r.below.lookup(verb, path)
+	if found == nil && r.fallback != nil {
+		return r.fallback.findEndpoint(verb, path)
 	}
 	if len(ambiguous) > 1 {
 		slices.Sort(ambiguous)
@@ -240,8 +240,8 @@ func (r *Routes) lookup(verb, path string) (*Endpoint, []Param, error) {
 	return found, params, nil
 }
 
-// verbs adds the verbs that the path has.
-func (r *Routes) verbs(path string, set map[string]bool) error {
+// collectVerbs adds the verbs that the path has.
+func (r *Routes) collectVerbs(path string, set map[string]bool) error {
 	if r.err != nil {
 		return r.err
 	}
@@ -256,8 +256,8 @@ func (r *Routes) verbs(path string, set map[string]bool) error {
 			set[t.endpoint.Verb] = true
 		}
 	}
-	if r.below != nil {
-		return r.below.verbs(path, set)
+	if r.fallback != nil {
+		return r.fallback.collectVerbs(path, set)
 	}
 	return nil
 }

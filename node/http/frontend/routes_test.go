@@ -43,7 +43,7 @@ func TestRecordedParams(t *testing.T) {
 		var req struct{ Method, Target string }
 		fixture.Decode(t, c.Request, &req)
 		path, _ := splitTarget(strings.TrimPrefix(req.Target, "/app"))
-		e, params, err := routes.lookup(req.Method, path)
+		e, params, err := routes.findEndpoint(req.Method, path)
 		switch {
 		case c.Status == 500:
 			var want struct{ Error struct{ Message string } }
@@ -132,7 +132,7 @@ func FuzzTemplate(f *testing.F) {
 				if p.stop >= 0x80 { // the expression would take a character here, not a byte
 					return
 				}
-				expr.WriteString(p.expression())
+				expr.WriteString(p.regexpGroup())
 				continue
 			}
 			expr.WriteString(regexp.QuoteMeta(p.literal))

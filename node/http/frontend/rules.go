@@ -33,17 +33,18 @@ type Redirection struct {
 	Role      string // NodeByRole: "primary" or "backup"; "" for the entry's own
 }
 
-// rules are the compiled rules of one interface.
-type rules struct {
+// compiledRules are the compiled rules of one interface.
+type compiledRules struct {
 	InterfaceRules
-	name     string
-	accepted []*regexp.Regexp
-	all      bool
-	decided  sync.Map // template path → bool
+	name        string
+	accepted    []*regexp.Regexp
+	acceptsAll  bool
+	acceptCache sync.Map // template path → bool
 }
 
-func compileRules(name string, in *InterfaceRules) (*rules, error) {
-	r := &rules{InterfaceRules: *in, name: name, all: in.Accepted == nil && !in.Unsecured}
+func compileRules(name string, in *InterfaceRules) (*compiledRules, error) {
+	r := &compiledRules{InterfaceRules: *in, name: name, acceptsAll: in.Accepted == nil &&
+		!in.Unsecured}
 	for _, text := range in.Accepted {
 		re, err := regexp.Compile("^(?:" + text + ")$")
 		if err != nil {
@@ -54,19 +55,19 @@ func compileRules(name string, in *InterfaceRules) (*rules, error) {
 	return r, nil
 }
 
-// accepts reports whether an endpoint may be called on the interface. The expressions are matched
-// with its template path, prefix included.
-func (r *rules) accepts(full string) bool {
-	if r.all {
+// acceptsEndpoint reports whether an endpoint may be called on the interface. The expressions are
+// matched with its template path, prefix included.
+func (r *compiledRules) acceptsEndpoint(full string) bool {
+	if r.acceptsAll {
 		return true
 	}
-	if v, ok := r.decided.Load(full); ok {
+	if v, ok := r.acceptCache.Load(full); ok {
 		return v.(bool)
 	}
 	ok := slices.ContainsFunc(r.accepted, func(re *regexp.Regexp) bool {
 		return re.MatchString(full)
 	})
-	r.decided.Store(full, ok)
+	r.acceptCache.Store(full, ok)
 	return ok
 }
 
@@ -76,14 +77,14 @@ func (c *Context) HasFeature(name string) bool {
 	return r != nil && slices.Contains(r.Features, name)
 }
 
-// admit applies the interface's rules; it reports whether the request is answered.
-func (c *Context) admit(r *rules) bool {
+// rejectByInterfaceRules applies the interface's rules; it reports whether the request is answered.
+func (c *Context) rejectByInterfaceRules(r *compiledRules) bool {
 	// the node that forwards has checked this
 	if f := c.Endpoint.Feature; f != "" && !c.forwarded && !c.HasFeature(f) {
 		switch unnamed := r != nil && r.Features == nil; {
 		case unnamed && c.Endpoint.Ungated: // as before there were features
 		case unnamed:
-			c.fail(c.unmatched(nil))
+			c.respondWithError(c.handleUnmatched(nil))
 			return true
 		default:
 			c.Resp.Status = http.StatusNotFound
@@ -93,16 +94,16 @@ func (c *Context) admit(r *rules) bool {
 	if r == nil || c.Ledger() == nil { // a node that has not joined yet does not enforce them
 		return false
 	}
-	if !r.accepts(c.Endpoint.full) {
+	if !r.acceptsEndpoint(c.Endpoint.fullPath) {
 		c.Resp.Status = http.StatusServiceUnavailable
 		return true
 	}
 	return false
 }
 
-// route redirects or forwards (docs/spec/http.md, Several nodes). It reports whether the request is
-// answered.
-func (c *Context) route(r *rules) (bool, error) {
+// redirectOrForward redirects or forwards (docs/spec/http.md, Several nodes). It reports whether
+// the request is answered.
+func (c *Context) redirectOrForward(r *compiledRules) (bool, error) {
 	l := c.Ledger()
 	if l == nil {
 		return false, nil
@@ -115,9 +116,9 @@ func (c *Context) route(r *rules) (bool, error) {
 		return false, nil
 	}
 	if r == nil || r.ToPrimary == nil && r.ToBackup == nil {
-		return c.forward(r, primary)
+		return c.forwardIfNeeded(r, primary)
 	}
-	switch c.Endpoint.redirect() {
+	switch c.Endpoint.effectiveRedirect() {
 	case RedirectToPrimary:
 		if primary {
 			return false, nil
@@ -132,7 +133,7 @@ func (c *Context) route(r *rules) (bool, error) {
 	return false, nil
 }
 
-func (c *Context) redirectTo(r *rules, to *Redirection, role, code string) (bool, error) {
+func (c *Context) redirectTo(r *compiledRules, to *Redirection, role, code string) (bool, error) {
 	if to == nil {
 		to = &Redirection{}
 	}

@@ -26,8 +26,8 @@ const (
 	headerReceipt = "x-concordat-receipt"
 	memberReceipt = "receipt"
 
-	defaultWait = 10 * time.Second
-	maxWait     = 60 * time.Second // of either header
+	defaultWaitTimeout = 10 * time.Second
+	maxWaitTimeout     = 60 * time.Second // of either header
 )
 
 // After says for what an endpoint's answers wait.
@@ -59,36 +59,36 @@ func (f ReceiptFormat) String() string {
 	return "json"
 }
 
-// wait is the client's request to wait.
-type wait struct {
-	on, receipt bool
-	format      ReceiptFormat
-	timeout     time.Duration
+// waitOptions is the client's request to wait.
+type waitOptions struct {
+	requested, receipt bool
+	format             ReceiptFormat
+	timeout            time.Duration
 }
 
-func parseWait(req *server.Request) (wait, error) {
+func parseWaitHeader(req *server.Request) (waitOptions, error) {
 	text, ok := req.Lookup(headerWait)
 	if !ok {
-		return wait{timeout: defaultWait}, nil
+		return waitOptions{timeout: defaultWaitTimeout}, nil
 	}
-	w := wait{on: true, timeout: defaultWait}
+	w := waitOptions{requested: true, timeout: defaultWaitTimeout}
 	parts := strings.Split(text, ";")
 	switch strings.TrimSpace(parts[0]) {
 	case "committed":
 	case "committed+receipt":
 		w.receipt = true
 	default:
-		return w, badWait(text)
+		return w, invalidWaitHeader(text)
 	}
 	for _, option := range parts[1:] {
-		if !w.option(strings.TrimSpace(option)) {
-			return w, badWait(text)
+		if !w.parseOption(strings.TrimSpace(option)) {
+			return w, invalidWaitHeader(text)
 		}
 	}
 	return w, nil
 }
 
-func (w *wait) option(text string) (ok bool) {
+func (w *waitOptions) parseOption(text string) (ok bool) {
 	switch text {
 	case "":
 		return true
@@ -99,113 +99,114 @@ func (w *wait) option(text string) (ok bool) {
 		w.format = ReceiptCOSE
 		return w.receipt
 	}
-	_, w.timeout, ok = cutTimeout(";"+text, defaultWait)
+	_, w.timeout, ok = cutTimeout(";"+text, defaultWaitTimeout)
 	return ok
 }
 
 // cutTimeout splits "mode;timeout=5s".
-func cutTimeout(text string, otherwise time.Duration) (mode string,
+func cutTimeout(text string, fallback time.Duration) (mode string,
 	timeout time.Duration, ok bool) {
 	mode, options, _ := strings.Cut(text, ";")
 	mode, options = strings.TrimSpace(mode), strings.TrimSpace(options)
 	if options == "" {
-		return mode, otherwise, true
+		return mode, fallback, true
 	}
 	value, ok := strings.CutPrefix(options, "timeout=")
 	d, err := time.ParseDuration(value)
-	return mode, d, ok && err == nil && d > 0 && d <= maxWait
+	return mode, d, ok && err == nil && d > 0 && d <= maxWaitTimeout
 }
 
-func badWait(text string) error {
+func invalidWaitHeader(text string) error {
 	return Errorf(http.StatusBadRequest, CodeInvalidHeaderValue,
 		"Invalid value for %s: %q, expected committed or committed+receipt, optionally followed by ;timeout=<duration up to %s>, "+
-			"and for a receipt by ;format=json or ;format=cose", headerWait, text, maxWait)
+			"and for a receipt by ;format=json or ;format=cose", headerWait, text, maxWaitTimeout)
 }
 
-// awaitCommit holds the response until the transaction is committed, when the endpoint or the
+// deferUntilCommit holds the response until the transaction is committed, when the endpoint or the
 // client wants that. The wait runs after the handler, whose goroutine is then free for the
 // session's next pipelined request. The allowed time counts from here. A node that runs a forwarded
 // request leaves the waiting to the node that forwarded it.
-func (c *Context) awaitCommit(id ledger.TxID) {
-	if c.forwarded || !c.awaited() {
+func (c *Context) deferUntilCommit(id ledger.TxID) {
+	if c.forwarded || !c.waitsForCommit() {
 		return
 	}
-	a := &awaiting{
+	a := &commitWaiter{
 		frontend: c.Frontend, ledger: c.Ledger(), id: id, wait: c.wait, ctx: c.Ctx,
-		until: time.Now().Add(c.wait.timeout), began: c.began, answers: c.answers,
+		deadline: time.Now().Add(c.wait.timeout), began: c.began,
+		responseMetrics: c.responseMetrics,
 	}
-	a.inBody, a.bodyFormat = c.after() == AfterCommitReceipt, c.Endpoint.Receipt
+	a.inBody, a.bodyFormat = c.effectiveAfter() == AfterCommitReceipt, c.Endpoint.Receipt
 	a.protocol = c.Endpoint.protocol
-	c.Resp.Later = a.finish
+	c.Resp.Later = a.finishResponse
 }
 
-// awaited reports whether the response is held until commit, by this node or by the one that
+// waitsForCommit reports whether the response is held until commit, by this node or by the one that
 // forwarded the request.
-func (c *Context) awaited() bool {
-	return c.wait.on || c.opts.Awaited || c.after() != AfterRun
+func (c *Context) waitsForCommit() bool {
+	return c.wait.requested || c.opts.Awaited || c.effectiveAfter() != AfterRun
 }
 
-// after returns for what the endpoint holds this response.
-func (c *Context) after() After {
+// effectiveAfter returns for what the endpoint holds this response.
+func (c *Context) effectiveAfter() After {
 	if p := c.Endpoint.protocol; p != nil && !p.Waits(c.Resp) {
 		return AfterRun
 	}
 	return c.Endpoint.After
 }
 
-// awaiting is a response that waits for its transaction. It keeps nothing of the request.
-type awaiting struct {
-	frontend   *Frontend
-	ledger     Ledger
-	id         ledger.TxID
-	wait       wait
-	inBody     bool // the endpoint declares a receipt
-	bodyFormat ReceiptFormat
-	protocol   *Protocol // of the endpoint
-	ctx        context.Context
-	until      time.Time
-	began      time.Duration // as in Context
-	answers    *metrics.Answers
+// commitWaiter is a response that waits for its transaction. It keeps nothing of the request.
+type commitWaiter struct {
+	frontend        *Frontend
+	ledger          Ledger
+	id              ledger.TxID
+	wait            waitOptions
+	inBody          bool // the endpoint declares a receipt
+	bodyFormat      ReceiptFormat
+	protocol        *Protocol // of the endpoint
+	ctx             context.Context
+	deadline        time.Time
+	began           time.Duration // as in Context
+	responseMetrics *metrics.Answers
 }
 
-func (a *awaiting) finish(resp *server.Response) {
-	defer func() { a.answers.Add(resp.Status, metrics.Now()-a.began) }()
-	ctx, cancel := context.WithDeadline(a.ctx, a.until)
+func (a *commitWaiter) finishResponse(resp *server.Response) {
+	defer func() { a.responseMetrics.Add(resp.Status, metrics.Now()-a.began) }()
+	ctx, cancel := context.WithDeadline(a.ctx, a.deadline)
 	defer cancel()
 	if err := a.ledger.WaitCommitted(ctx, a.id); err != nil {
-		a.fail(ctx, resp, err)
+		a.respondWithError(ctx, resp, err)
 		return
 	}
 	if a.frontend.cfg.Receipt == nil {
 		return
 	}
 	if err := a.addReceipts(ctx, resp); err != nil {
-		a.fail(ctx, resp, err)
+		a.respondWithError(ctx, resp, err)
 	}
 }
 
 // addReceipts adds the receipts in the places that were asked for.
-func (a *awaiting) addReceipts(ctx context.Context, resp *server.Response) error {
+func (a *commitWaiter) addReceipts(ctx context.Context, resp *server.Response) error {
 	if a.inBody {
-		r, err := a.receipt(ctx, a.bodyFormat)
+		r, err := a.buildReceipt(ctx, a.bodyFormat)
 		if err != nil {
 			return err
 		}
-		a.declared(resp, r)
+		a.addDeclaredReceipt(resp, r)
 	}
 	if a.wait.receipt {
-		r, err := a.receipt(ctx, a.wait.format)
+		r, err := a.buildReceipt(ctx, a.wait.format)
 		if err != nil {
 			return err
 		}
-		inHeader(resp, r)
+		setReceiptHeader(resp, r)
 	}
 	return nil
 }
 
-// receipt returns nil for a signature transaction, which has no COSE proof. A handler that wrote
-// nothing may name one.
-func (a *awaiting) receipt(ctx context.Context, f ReceiptFormat) ([]byte, error) {
+// buildReceipt returns nil for a signature transaction, which has no COSE proof. A handler that
+// wrote nothing may name one.
+func (a *commitWaiter) buildReceipt(ctx context.Context, f ReceiptFormat) ([]byte, error) {
 	r, err := a.frontend.cfg.Receipt(ctx, a.id, f)
 	if errors.Is(err, receipt.ErrNoCOSE) {
 		return nil, nil
@@ -213,9 +214,9 @@ func (a *awaiting) receipt(ctx context.Context, f ReceiptFormat) ([]byte, error)
 	return r, err
 }
 
-// declared adds the receipt of an endpoint that declares one. A JSON object that already has such a
-// member stays unchanged.
-func (a *awaiting) declared(resp *server.Response, r []byte) {
+// addDeclaredReceipt adds the receipt of an endpoint that declares one. A JSON object that already
+// has such a member stays unchanged.
+func (a *commitWaiter) addDeclaredReceipt(resp *server.Response, r []byte) {
 	if a.protocol != nil {
 		a.protocol.Enclose(resp, r)
 		return
@@ -227,31 +228,31 @@ func (a *awaiting) declared(resp *server.Response, r []byte) {
 	case a.bodyFormat == ReceiptCOSE:
 		value = []byte(`"` + base64.StdEncoding.EncodeToString(r) + `"`)
 	}
-	if body, ok := withMember(resp, memberReceipt, value); ok {
+	if body, ok := appendJSONMember(resp, memberReceipt, value); ok {
 		resp.Body = body
 		return
 	}
-	inHeader(resp, r)
+	setReceiptHeader(resp, r)
 }
 
-func inHeader(resp *server.Response, r []byte) {
+func setReceiptHeader(resp *server.Response, r []byte) {
 	if r != nil {
 		resp.Set(headerReceipt, base64.RawURLEncoding.EncodeToString(r))
 	}
 }
 
-func (a *awaiting) fail(ctx context.Context, resp *server.Response, cause error) {
+func (a *commitWaiter) respondWithError(ctx context.Context, resp *server.Response, cause error) {
 	switch {
 	case a.ledger.TxStatus(a.id) == "Invalid":
 		cause = refusal.ErrInvalid
 	case ctx.Err() != nil:
-		cause = because{errCommitTimeout, []any{a.id, a.wait.timeout}}
+		cause = errorWithArgs{errCommitTimeout, []any{a.id, a.wait.timeout}}
 	default:
 		// No row of endings: those say that nothing was recorded, and this may still commit.
 		cause = Errorf(http.StatusInternalServerError, CodeInternalError,
 			"Waiting for transaction %s: %v", a.id, cause)
 	}
-	e := answerTo(cause)
-	e.Header = append(e.Header, field(headerTxID, a.id.String()))
-	e.fill(resp, a.protocol)
+	e := toHTTPError(cause)
+	e.Header = append(e.Header, headerField(headerTxID, a.id.String()))
+	e.fillResponse(resp, a.protocol)
 }

@@ -34,8 +34,8 @@ func TestWelcome(t *testing.T) {
 	} {
 		for _, open := range []bool{true, false} {
 			with.open, without.open = open, open
-			got := with.ask(c.method, c.target, "", c.header...)
-			want := without.ask(c.method, c.target, "", c.header...)
+			got := with.send(c.method, c.target, "", c.header...)
+			want := without.send(c.method, c.target, "", c.header...)
 			if c.welcome {
 				want = "200 welcome"
 			}
@@ -44,14 +44,15 @@ func TestWelcome(t *testing.T) {
 	}
 }
 
-// TestWelcomeGivesWay: an application may have its own endpoint there, also one that refuses.
-func TestWelcomeGivesWay(t *testing.T) {
+// TestApplicationOverridesWelcome: an application may have its own endpoint there, also one that
+// refuses.
+func TestApplicationOverridesWelcome(t *testing.T) {
 	w := newWorld(t, func(cfg *Config) {
 		cfg.Welcome = func(*Context) { t.Error("the page took the place of the application") }
 	})
 	w.app.install("POST /")
 	if got := w.call("GET", "/", "", "accept", asChromium); got.Status != 405 {
-		t.Errorf("an endpoint for another method: %s", show(got))
+		t.Errorf("an endpoint for another method: %s", formatResponse(got))
 	}
 	w.app.install("GET /")
 	w.call("GET", "/", "", "accept", asChromium)

@@ -32,13 +32,13 @@ func BenchmarkEchoTLS(b *testing.B) {
 					resp.Set("content-type", "application/octet-stream")
 					resp.Body = req.Body
 				})
-			load(b, addr, depth)
+			runLoad(b, addr, depth)
 		})
 		b.Run(fmt.Sprintf("nethttp/pipeline=%d", depth), func(b *testing.B) {
-			load(b, netHTTP(b), depth)
+			runLoad(b, netHTTP(b), depth)
 		})
 		b.Run(fmt.Sprintf("floor/pipeline=%d", depth), func(b *testing.B) {
-			load(b, floor(b), depth)
+			runLoad(b, minimalServer(b), depth)
 		})
 	}
 }
@@ -68,8 +68,9 @@ func netHTTP(b *testing.B) string {
 	return ln.Addr().String()
 }
 
-// floor starts the cheapest possible server: it counts request bytes and writes a canned answer.
-func floor(b *testing.B) string {
+// minimalServer starts the cheapest possible server: it counts request bytes and writes a canned
+// answer.
+func minimalServer(b *testing.B) string {
 	ln := fixture.Must(tls.Listen("tcp", "127.0.0.1:0",
 		&tls.Config{
 			Certificates:                []tls.Certificate{pki.Host(b, "node", nil).TLS()},
@@ -105,8 +106,8 @@ func floor(b *testing.B) string {
 	return ln.Addr().String()
 }
 
-// load runs b.N requests over all connections, and keeps depth requests open on each.
-func load(b *testing.B, addr string, depth int) {
+// runLoad runs b.N requests over all connections, and keeps depth requests open on each.
+func runLoad(b *testing.B, addr string, depth int) {
 	var conns []*tls.Conn
 	for range benchConns {
 		nc := fixture.Must(tls.Dial("tcp", addr, &tls.Config{
@@ -183,20 +184,21 @@ func BenchmarkHandshake(b *testing.B) {
 	}
 }
 
-// chatter is a client without a network: each read brings one request, and answers are dropped.
-type chatter struct {
+// repeatingConn is a client without a network: each read brings one request, and answers are
+// dropped.
+type repeatingConn struct {
 	pipeConn
 	left int
 }
 
-func (c *chatter) Read(b []byte) (int, error) {
+func (c *repeatingConn) Read(b []byte) (int, error) {
 	if c.left--; c.left < 0 {
 		return 0, io.EOF
 	}
 	return copy(b, benchRequest), nil
 }
 
-func (c *chatter) Write(b []byte) (int, error) { return len(b), nil }
+func (c *repeatingConn) Write(b []byte) (int, error) { return len(b), nil }
 
 // BenchmarkSmallRequest measures a small request in this package, without TLS and system calls.
 func BenchmarkSmallRequest(b *testing.B) {
@@ -204,9 +206,9 @@ func BenchmarkSmallRequest(b *testing.B) {
 		req *Request, resp *Response) {
 		resp.Body = req.Body
 	}})
-	nc, sess := &chatter{left: b.N}, newTestSession(nodeInterface())
+	nc, sess := &repeatingConn{left: b.N}, newTestSession(nodeInterface())
 	b.ReportAllocs()
 	before := fixture.CPU()
-	newConn(s, nc, sess).serve(context.Background())
+	newConn(s, nc, sess).serveRequests(context.Background())
 	b.ReportMetric(float64((fixture.CPU()-before).Nanoseconds())/float64(b.N), "cpu-ns/op")
 }

@@ -5,38 +5,38 @@ import (
 	"io"
 )
 
-// claim is the part of the interface's memory that one request takes, beside the few KB that a
-// connection or a stream always has.
-type claim struct {
-	place *place
-	held  int
+// memoryClaim is the part of the interface's memory that one request takes, beside the few KB that
+// a connection or a stream always has.
+type memoryClaim struct {
+	slot     *sessionSlot
+	reserved int
 }
 
-const leastBody = 512 // first allocation for a body of unknown length
+const minBodyAlloc = 512 // first allocation for a body of unknown length
 
-var errFull = errors.New("no memory for the request")
+var errNoMemory = errors.New("no memory for the request")
 
-func (m *claim) take(n int) error {
-	if !m.place.Take(n) {
-		return errFull
+func (m *memoryClaim) reserve(n int) error {
+	if !m.slot.Take(n) {
+		return errNoMemory
 	}
-	m.held += n
+	m.reserved += n
 	return nil
 }
 
-func (m *claim) release() {
-	if m.held > 0 {
-		m.place.Give(m.held)
-		m.held = 0
+func (m *memoryClaim) release() {
+	if m.reserved > 0 {
+		m.slot.Give(m.reserved)
+		m.reserved = 0
 	}
 }
 
-// extend makes space in a body for need bytes, and doubles it, but never beyond most. Small bodies
-// claim nothing.
-func (m *claim) extend(body []byte, need, most int) ([]byte, error) {
-	size := min(most, max(2*cap(body), len(body)+need))
+// growBody makes space in a body for need bytes, and doubles it, but never beyond most. Small
+// bodies claim nothing.
+func (m *memoryClaim) growBody(body []byte, need, limit int) ([]byte, error) {
+	size := min(limit, max(2*cap(body), len(body)+need))
 	if more := size - max(cap(body), readBufferSize); more > 0 {
-		if err := m.take(more); err != nil {
+		if err := m.reserve(more); err != nil {
 			return nil, err
 		}
 	}
@@ -46,11 +46,11 @@ func (m *claim) extend(body []byte, need, most int) ([]byte, error) {
 }
 
 // readAll reads a body of announced length, or of -1, until it ends or has most bytes.
-func (m *claim) readAll(r io.Reader, length, most int) (body []byte, err error) {
-	need := min(max(length, 0)+1, initialBody) // one more, to see the end
-	for length != 0 && len(body) < most {
+func (m *memoryClaim) readAll(r io.Reader, length, limit int) (body []byte, err error) {
+	need := min(max(length, 0)+1, initialBodyAlloc) // one more, to see the end
+	for length != 0 && len(body) < limit {
 		if len(body) == cap(body) {
-			if body, err = m.extend(body, max(need, leastBody), most); err != nil {
+			if body, err = m.growBody(body, max(need, minBodyAlloc), limit); err != nil {
 				return nil, err
 			}
 		}
@@ -72,18 +72,18 @@ func (c *conn) readBody(n int) (err error) {
 	var body []byte
 	if have == n {
 		body = make([]byte, 0, n)
-	} else if body, err = c.claim.extend(nil, max(have, initialBody), n); err != nil {
+	} else if body, err = c.claim.growBody(nil, max(have, initialBodyAlloc), n); err != nil {
 		return err
 	}
 	body = append(body, c.buf[c.r:c.r+have]...)
 	c.r += have
 	for len(body) < n {
 		if len(body) == cap(body) {
-			if body, err = c.claim.extend(body, 1, n); err != nil {
+			if body, err = c.claim.growBody(body, 1, n); err != nil {
 				return err
 			}
 		}
-		got, err := c.input(body[len(body):cap(body)])
+		got, err := c.flushAndRead(body[len(body):cap(body)])
 		if err != nil {
 			return err
 		}
@@ -93,15 +93,15 @@ func (c *conn) readBody(n int) (err error) {
 	return nil
 }
 
-// claimBuffer claims the part of the buffer above what any connection may have.
-func (c *conn) claimBuffer(size int) error {
+// reserveBuffer claims the part of the buffer above what any connection may have.
+func (c *conn) reserveBuffer(size int) error {
 	extra := max(size-largeRead, 0)
-	if more := extra - c.extra; more > 0 && !c.claim.place.Take(more) {
-		return errFull
+	if more := extra - c.bufferReserved; more > 0 && !c.claim.slot.Take(more) {
+		return errNoMemory
 	} else if more < 0 {
-		c.claim.place.Give(-more)
+		c.claim.slot.Give(-more)
 	}
-	c.extra = extra
+	c.bufferReserved = extra
 	return nil
 }
 
@@ -114,10 +114,10 @@ const (
 	maxChunkDigits = 15
 )
 
-func (c *conn) readChunked() (*fault, error) {
+func (c *conn) readChunked() (*requestFault, error) {
 	var body []byte
 	for {
-		n, f, err := c.chunkSize()
+		n, f, err := c.readChunkSize()
 		if f != nil || err != nil {
 			return f, err
 		}
@@ -127,19 +127,19 @@ func (c *conn) readChunked() (*fault, error) {
 		if n > int64(c.lim.Body.Bytes-len(body)) {
 			return bodyTooLarge(&c.lim), nil
 		}
-		if body, err = c.chunkData(body, int(n)); err != nil {
+		if body, err = c.readChunkData(body, int(n)); err != nil {
 			return nil, err
 		}
-		if f, err = c.chunkEnd(); f != nil || err != nil {
+		if f, err = c.readChunkEnd(); f != nil || err != nil {
 			return f, err
 		}
 	}
 	c.req.Body = body
-	return c.trailers()
+	return c.skipTrailers()
 }
 
-// chunkSize parses "HEX[;extensions]\r\n".
-func (c *conn) chunkSize() (int64, *fault, error) {
+// readChunkSize parses "HEX[;extensions]\r\n".
+func (c *conn) readChunkSize() (int64, *requestFault, error) {
 	for {
 		n, used, f := parseChunkSize(c.buf[c.r:c.w])
 		if f != nil {
@@ -149,19 +149,19 @@ func (c *conn) chunkSize() (int64, *fault, error) {
 			c.r += used
 			return n, nil, nil
 		}
-		if err := c.fill(); err != nil {
+		if err := c.fillBuffer(); err != nil {
 			return 0, nil, err
 		}
 	}
 }
 
 // parseChunkSize returns the bytes used, 0 when the line is not complete.
-func parseChunkSize(b []byte) (n int64, used int, f *fault) {
+func parseChunkSize(b []byte) (n int64, used int, f *requestFault) {
 	const badSize = "Invalid character in chunk size"
 	i := 0
-	for ; i < len(b) && class[b[i]]&classHex != 0; i++ {
+	for ; i < len(b) && charClass[b[i]]&classHex != 0; i++ {
 		if i >= maxChunkDigits {
-			return 0, 0, bad(hpeChunk, "Chunk size overflow", i)
+			return 0, 0, parseFault(hpeChunk, "Chunk size overflow", i)
 		}
 		n = n<<4 | int64(hexValue(b[i]))
 	}
@@ -169,27 +169,27 @@ func parseChunkSize(b []byte) (n int64, used int, f *fault) {
 		return 0, 0, nil
 	}
 	if i == 0 {
-		return 0, 0, bad(hpeChunk, badSize, i)
+		return 0, 0, parseFault(hpeChunk, badSize, i)
 	}
 	switch b[i] {
 	case '\r':
 	case '\n':
-		return 0, 0, bad(hpeCR, "Missing expected CR after chunk size", i+1)
+		return 0, 0, parseFault(hpeCR, "Missing expected CR after chunk size", i+1)
 	case ';':
 		for i < len(b) && b[i] != '\r' {
-			if class[b[i]]&classValue == 0 || i > maxChunkLine {
-				return 0, 0, bad(hpeStrict, "Invalid character in chunk extensions", i)
+			if charClass[b[i]]&classValue == 0 || i > maxChunkLine {
+				return 0, 0, parseFault(hpeStrict, "Invalid character in chunk extensions", i)
 			}
 			i++
 		}
 	default:
-		return 0, 0, bad(hpeChunk, badSize, i)
+		return 0, 0, parseFault(hpeChunk, badSize, i)
 	}
 	if i+1 >= len(b) {
 		return 0, 0, nil
 	}
 	if b[i+1] != '\n' {
-		return 0, 0, bad(hpeStrict, "Expected LF after chunk size", i+1)
+		return 0, 0, parseFault(hpeStrict, "Expected LF after chunk size", i+1)
 	}
 	return n, i + 2, nil
 }
@@ -204,17 +204,17 @@ func hexValue(c byte) byte {
 	return c - 'a' + 10
 }
 
-func (c *conn) chunkData(body []byte, n int) ([]byte, error) {
+func (c *conn) readChunkData(body []byte, n int) ([]byte, error) {
 	for n > 0 {
 		if c.r == c.w {
-			if err := c.fill(); err != nil {
+			if err := c.fillBuffer(); err != nil {
 				return nil, err
 			}
 		}
 		take := min(n, c.w-c.r)
 		if len(body)+take > cap(body) {
 			var err error
-			if body, err = c.claim.extend(body, take, c.lim.Body.Bytes); err != nil {
+			if body, err = c.claim.growBody(body, take, c.lim.Body.Bytes); err != nil {
 				return nil, err
 			}
 		}
@@ -225,23 +225,23 @@ func (c *conn) chunkData(body []byte, n int) ([]byte, error) {
 	return body, nil
 }
 
-func (c *conn) chunkEnd() (*fault, error) {
+func (c *conn) readChunkEnd() (*requestFault, error) {
 	for i := range 2 {
 		if c.r == c.w {
-			if err := c.fill(); err != nil {
+			if err := c.fillBuffer(); err != nil {
 				return nil, err
 			}
 		}
 		if c.buf[c.r] != "\r\n"[i] {
-			return bad(hpeStrict, "Expected LF after chunk data", 0), nil
+			return parseFault(hpeStrict, "Expected LF after chunk data", 0), nil
 		}
 		c.r++
 	}
 	return nil, nil
 }
 
-// trailers checks and drops the header lines after the last chunk.
-func (c *conn) trailers() (*fault, error) {
+// skipTrailers checks and drops the header lines after the last chunk.
+func (c *conn) skipTrailers() (*requestFault, error) {
 	for lines := 0; ; {
 		used, f := parseTrailer(c.buf[c.r:c.w])
 		switch {
@@ -257,17 +257,17 @@ func (c *conn) trailers() (*fault, error) {
 			}
 			continue
 		}
-		if err := c.fill(); err != nil {
+		if err := c.fillBuffer(); err != nil {
 			return nil, err
 		}
 	}
 }
 
-func parseTrailer(b []byte) (int, *fault) {
+func parseTrailer(b []byte) (int, *requestFault) {
 	i := 0
 	for i < len(b) && b[i] != '\r' {
-		if class[b[i]]&classValue == 0 || i > maxChunkLine {
-			return 0, bad(hpeToken, "Invalid header token", i)
+		if charClass[b[i]]&classValue == 0 || i > maxChunkLine {
+			return 0, parseFault(hpeToken, "Invalid header token", i)
 		}
 		i++
 	}
@@ -275,7 +275,7 @@ func parseTrailer(b []byte) (int, *fault) {
 		return 0, nil
 	}
 	if b[i+1] != '\n' {
-		return 0, bad(hpeLF, "Missing expected LF after header value", i+1)
+		return 0, parseFault(hpeLF, "Missing expected LF after header value", i+1)
 	}
 	return i + 2, nil
 }

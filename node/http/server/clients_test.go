@@ -10,9 +10,9 @@ import (
 	"concordat/tests/fixture"
 )
 
-// dialogue sends parts one after another, each when the expected text has arrived. It returns all
-// that the server sent until it closed.
-func dialogue(t *testing.T, addr string, steps ...string) string {
+// runDialogue sends parts one after another, each when the expected text has arrived. It returns
+// all that the server sent until it closed.
+func runDialogue(t *testing.T, addr string, steps ...string) string {
 	t.Helper()
 	c := dial(t, addr, nil)
 	var said strings.Builder
@@ -34,7 +34,7 @@ func dialogue(t *testing.T, addr string, steps ...string) string {
 	return said.String()
 }
 
-func plain(_ context.Context, _ *Session, req *Request, resp *Response) {
+func plainHandler(_ context.Context, _ *Session, req *Request, resp *Response) {
 	resp.Body = append([]byte(req.Method+" "+req.Target+" "+req.Get("host")+" "), req.Body...)
 	if req.Target == "/later" {
 		resp.Later = func(r *Response) { r.Reset() } // like a wait for commit that fails
@@ -44,7 +44,7 @@ func plain(_ context.Context, _ *Session, req *Request, resp *Response) {
 // The server closes after the answer when the client asks for it, or speaks HTTP/1.0 without
 // keep-alive.
 func TestConnectionEnds(t *testing.T) {
-	_, addr := serveOn(t, nodeInterface(), plain)
+	_, addr := serveOn(t, nodeInterface(), plainHandler)
 	const answer = "HTTP/1.1 200 OK\r\ncontent-length: 8\r\n\r\nGET /a  "
 	for raw, want := range map[string]string{
 		"GET /a HTTP/1.1\r\nconnection: close\r\n\r\n":                                 answer,
@@ -57,7 +57,7 @@ func TestConnectionEnds(t *testing.T) {
 		"HEAD /a HTTP/1.1\r\nconnection: close\r\n\r\n":                               "HTTP/1.1 200 OK\r\ncontent-length: 9\r\n\r\n",
 		"POST /a HTTP/1.1\r\nconnection: close\r\ncontent-length: 2\r\n\r\nab":        "HTTP/1.1 200 OK\r\ncontent-length: 11\r\n\r\nPOST /a  ab",
 	} {
-		fixture.Equal(t, dialogue(t, addr, raw), want, raw)
+		fixture.Equal(t, runDialogue(t, addr, raw), want, raw)
 	}
 }
 
@@ -66,7 +66,7 @@ func TestConnectionEnds(t *testing.T) {
 func TestExpectContinue(t *testing.T) {
 	iface := nodeInterface()
 	iface.Limits.Body = Limit{Bytes: 8, Text: "8B"}
-	_, addr := serveOn(t, iface, plain)
+	_, addr := serveOn(t, iface, plainHandler)
 	const (
 		head = "POST /a HTTP/1.1\r\nconnection: close\r\n"
 		goOn = "HTTP/1.1 100 Continue\r\n\r\n"
@@ -89,14 +89,14 @@ func TestExpectContinue(t *testing.T) {
 		{[]string{"POST /a HTTP/1.0\r\nexpect: 100-continue\r\ncontent-length: 2\r\n\r\n", "", "ab"}, done},
 		{[]string{head + "expect:\r\ncontent-length: 2\r\n\r\n", "", "ab"}, done},
 	} {
-		fixture.Equal(t, dialogue(t, addr, tt.steps...), tt.want, tt.steps)
+		fixture.Equal(t, runDialogue(t, addr, tt.steps...), tt.want, tt.steps)
 	}
 	for raw, want := range map[string]string{ // without the body
 		head + "expect: 100-continue\r\ncontent-length: 9\r\n\r\n": "HTTP/1.1 413 Payload Too Large\r\n",
 		head + "expect: 200-maybe\r\ncontent-length: 2\r\n\r\n":    "HTTP/1.1 417 Expectation Failed\r\n",
 		head + "transfer-encoding: gzip, chunked\r\n\r\n":          "HTTP/1.1 501 Not Implemented\r\n",
 	} {
-		if got := dialogue(t, addr, raw); !strings.HasPrefix(got, want) ||
+		if got := runDialogue(t, addr, raw); !strings.HasPrefix(got, want) ||
 			!strings.Contains(got, `{"error":{"code":"`) {
 			t.Errorf("%q: %q, want %q", raw, got, want)
 		}
@@ -105,7 +105,7 @@ func TestExpectContinue(t *testing.T) {
 
 // Clients send a whole address to a server that they take for a proxy. Only its path counts.
 func TestTargetWithHost(t *testing.T) {
-	_, addr := serveOn(t, nodeInterface(), plain)
+	_, addr := serveOn(t, nodeInterface(), plainHandler)
 	for line, want := range map[string]string{
 		"GET https://a.example:8000/x/y?q=1#f": "GET /x/y?q=1#f a.example:8000 ",
 		"GET https://user:pw@a.example":        "GET / a.example ",
@@ -121,7 +121,7 @@ func TestTargetWithHost(t *testing.T) {
 
 // A request that names two hosts may have passed a proxy as one for the other.
 func TestHosts(t *testing.T) {
-	_, addr := serveOn(t, nodeInterface(), plain)
+	_, addr := serveOn(t, nodeInterface(), plainHandler)
 	for raw, want := range map[string]int{
 		"GET / HTTP/1.1\r\n\r\n":                               200, // health checkers send it
 		"GET / HTTP/1.1\r\nhost:\r\n\r\n":                      200,
@@ -137,13 +137,13 @@ func TestHosts(t *testing.T) {
 }
 
 // The rules that package frontend tests over HTTP/1.1 hold for streams too.
-func TestPagesOverHTTP2(t *testing.T) {
+func TestCORSOverHTTP2(t *testing.T) {
 	iface := &Interface{
 		Name: "h2", Authority: AuthorityNode, HTTP2: true,
 		CORS: &CORS{Origins: []string{"https://shop.example"}},
 	}
 	iface.Limits.Body = Limit{Bytes: 8, Text: "8B"}
-	_, addr := serveOn(t, iface, plain)
+	_, addr := serveOn(t, iface, plainHandler)
 	for body, want := range map[string]int{"small": 200, "too large": 413} {
 		for origin, allowed := range map[string]string{
 			"https://shop.example": "https://shop.example", "https://evil.example": "",
@@ -153,7 +153,7 @@ func TestPagesOverHTTP2(t *testing.T) {
 			req.Header.Set("origin", origin)
 			resp := fixture.Must(http2Client().Do(req))(t)
 			resp.Body.Close()
-			if resp.StatusCode != want || resp.Header.Get(allowOrigin) != allowed ||
+			if resp.StatusCode != want || resp.Header.Get(headerAllowOrigin) != allowed ||
 				resp.Header.Get("vary") != "origin" {
 				t.Errorf("%s from %s: %d %v", body, origin, resp.StatusCode, resp.Header)
 			}

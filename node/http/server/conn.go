@@ -18,54 +18,55 @@ type conn struct {
 	sess  *Session
 	lim   Limits
 
-	buf   []byte // input; buf[r:w] is not consumed yet
-	r, w  int
-	block int // offset in buf of the latest read
-	got   int // length of the latest read
-	out   []byte
+	buf           []byte // input; buf[r:w] is not consumed yet
+	r, w          int
+	lastReadStart int // offset in buf of the latest read
+	lastReadLen   int // length of the latest read
+	out           []byte
 
-	head     head
-	req      Request
-	resp     Response
-	deferred []deferred // answers that are not finished, and all after them
-	held     int        // their bytes
+	head          headParser
+	req           Request
+	resp          Response
+	deferred      []deferredResponse // answers that are not finished, and all after them
+	deferredBytes int                // their bytes
 
-	claim claim     // of the request that is being read or answered
-	extra int       // claimed for buf
-	idle  bool      // the connection has not waited for the next request yet
-	since time.Time // when it began to wait
+	claim           memoryClaim // of the request that is being read or answered
+	bufferReserved  int         // claimed for buf
+	betweenRequests bool        // the connection has not waited for the next request yet
+	waitingSince    time.Time   // when it began to wait
 
-	readArmed, writeArmed time.Time
-	// answered is the handler's reading of the clock at the end of its latest answer; 0 if it made
-	// none, or if the goroutine may have waited since.
-	answered time.Duration
+	readDeadlineSetAt, writeDeadlineSetAt time.Time
+	// respondedAt is the handler's reading of the clock at the end of its latest answer; 0 if it
+	// made none, or if the goroutine may have waited since.
+	respondedAt time.Duration
 }
 
 const (
 	// how long input is discarded after a final answer, so that the client can read it
-	lingerTime  = time.Second
-	lingerBytes = 8 << 20
+	lingerTimeout  = time.Second
+	maxLingerBytes = 8 << 20
 	// CCF parses its input in blocks of this size and quotes the block with the error
-	blockSize  = 4096
-	rearmEvery = time.Second
+	blockSize             = 4096
+	deadlineResetInterval = time.Second
 )
 
-// deferred is a response in the order of requests. Its Later may still have to run.
-type deferred struct {
+// deferredResponse is a response in the order of requests. Its Later may still have to run.
+type deferredResponse struct {
 	resp Response
-	asked
+	requestTraits
 }
 
-// asked has the parts of a request that matter when its answer is sent.
-type asked struct {
-	head bool   // a HEAD request
-	page string // see CORS
+// requestTraits has the parts of a request that matter when its answer is sent.
+type requestTraits struct {
+	isHead     bool   // a HEAD request
+	corsOrigin string // see CORS
 }
 
-func (c *conn) asked() asked {
-	a := asked{head: c.req.Method == "HEAD"}
+func (c *conn) requestTraits() requestTraits {
+	a := requestTraits{isHead: c.req.Method == "HEAD"}
 	if p := c.iface.CORS; p != nil {
-		a.page = p.page(c.req.Method, c.req.Get("origin"), c.req.Get(requestMethod))
+		a.corsOrigin = p.allowedOrigin(c.req.Method, c.req.Get("origin"),
+			c.req.Get(headerRequestMethod))
 	}
 	return a
 }
@@ -73,104 +74,104 @@ func (c *conn) asked() asked {
 // Reasons to end the loop.
 var (
 	errClosed  = errors.New("connection closed by the answer")
-	errYielded = errors.New("connection closed to make room for another one")
+	errEvicted = errors.New("connection closed to make room for another one")
 )
 
-// serve runs requests until the connection ends.
-func (c *conn) serve(ctx context.Context) {
+// serveRequests runs requests until the connection ends.
+func (c *conn) serveRequests(ctx context.Context) {
 	defer c.releaseUnsent()
 	for {
-		f, err := c.read()
-		if errors.Is(err, errFull) {
-			f = full()
+		f, err := c.readRequest()
+		if errors.Is(err, errNoMemory) {
+			f = noMemoryFault()
 		}
 		if f != nil {
-			if c.settle() == nil {
-				c.refuse(f)
+			if c.drainDeferred() == nil {
+				c.rejectRequest(f)
 			}
 			return
 		}
 		if err != nil {
-			c.flushNow() // the connection ends either way
+			c.flushOutput() // the connection ends either way
 			return
 		}
 		c.resp.Reset()
-		c.handle(ctx)
+		c.runHandler(ctx)
 		c.claim.release() // the client may never read the answer
 		c.req.Body = nil
-		last := c.head.last()
+		last := c.head.isLastRequest()
 		c.resp.Close = c.resp.Close || last
-		if c.answer() != nil {
+		if c.queueResponse() != nil {
 			return
 		}
 		if last { // Later replaced the answer by one that ends the connection
-			c.finish()
+			c.lingerAndClose()
 			return
 		}
-		c.forget()
+		c.resetRequest()
 	}
 }
 
-// handle runs the handler.
-func (c *conn) handle(ctx context.Context) {
+// runHandler runs the handler.
+func (c *conn) runHandler(ctx context.Context) {
 	heard := c.sess.Heard
-	c.answered = 0
+	c.respondedAt = 0
 	c.srv.cfg.Handler(ctx, c.sess, &c.req, &c.resp)
 	if c.sess.Heard != heard && c.resp.Stream == nil && len(c.deferred) == 0 {
-		c.answered = c.sess.Heard
+		c.respondedAt = c.sess.Heard
 	}
 }
 
-// now returns the time before a read or a write. Right after an answer that costs no reading.
-func (c *conn) now() time.Time {
-	reading := c.answered
+// cachedNow returns the time before a read or a write. Right after an answer that costs no reading.
+func (c *conn) cachedNow() time.Time {
+	reading := c.respondedAt
 	if reading == 0 {
 		reading = metrics.Now()
 	}
-	c.answered = 0
+	c.respondedAt = 0
 	return metrics.Time(reading)
 }
 
 // releaseUnsent ends the leases of responses that the connection took with it.
 func (c *conn) releaseUnsent() {
 	for i := range c.deferred {
-		c.deferred[i].resp.release()
+		c.deferred[i].resp.releaseLease()
 	}
 }
 
-// forget frees memory of answered requests: the client may be silent for long.
-func (c *conn) forget() {
+// resetRequest frees memory of answered requests: the client may be silent for long.
+func (c *conn) resetRequest() {
 	c.resp.Body, c.resp.Stream = nil, nil
 	if c.head.pos > largeRead {
 		c.req = Request{}
 	}
-	c.idle = true
-	c.claim.place.Heard()
+	c.betweenRequests = true
+	c.claim.slot.Heard()
 }
 
-// answer queues the handler's response, after those that are not finished.
-func (c *conn) answer() error {
-	a := c.asked()
+// queueResponse queues the handler's response, after those that are not finished.
+func (c *conn) queueResponse() error {
+	a := c.requestTraits()
 	if c.resp.Later == nil && len(c.deferred) == 0 {
-		return c.write(&c.resp, a)
+		return c.writeResponse(&c.resp, a)
 	}
-	c.deferred = append(c.deferred, deferred{c.resp, a})
-	c.held += c.resp.Size()
+	c.deferred = append(c.deferred, deferredResponse{c.resp, a})
+	c.deferredBytes += c.resp.Size()
 	urgent := c.resp.Close || c.resp.Lease != nil // the next request might wait for that lease
 	c.resp = Response{}                           // the queued one keeps its storage
-	if !urgent && len(c.deferred) < maxDeferred && c.held < maxHeld {
+	if !urgent && len(c.deferred) < maxDeferred && c.deferredBytes < maxDeferredBytes {
 		return nil
 	}
-	return c.settle()
+	return c.drainDeferred()
 }
 
-// settle finishes the queued responses in order. It sends the ready ones before it waits, since the
-// wait may be long.
-func (c *conn) settle() error {
+// drainDeferred finishes the queued responses in order. It sends the ready ones before it waits,
+// since the wait may be long.
+func (c *conn) drainDeferred() error {
 	if len(c.deferred) == 0 {
 		return nil
 	}
-	if err := c.flushNow(); err != nil {
+	if err := c.flushOutput(); err != nil {
 		return err
 	}
 	for i := range c.deferred {
@@ -179,26 +180,26 @@ func (c *conn) settle() error {
 			c.sess.Away()
 			later(&d.resp)
 			if !c.sess.Back() {
-				return errYielded
+				return errEvicted
 			}
 		}
-		if err := c.write(&d.resp, d.asked); err != nil {
+		if err := c.writeResponse(&d.resp, d.requestTraits); err != nil {
 			return err
 		}
-		*d = deferred{}
+		*d = deferredResponse{}
 	}
-	c.deferred, c.held = c.deferred[:0], 0
+	c.deferred, c.deferredBytes = c.deferred[:0], 0
 	return nil
 }
 
-// write appends a finished response to the output.
-func (c *conn) write(resp *Response, a asked) error {
-	defer resp.release()
-	c.guard(resp)
+// writeResponse appends a finished response to the output.
+func (c *conn) writeResponse(resp *Response, a requestTraits) error {
+	defer resp.releaseLease()
+	c.replaceInvalidResponse(resp)
 	if p := c.iface.CORS; p != nil {
-		p.mark(a.page, resp)
+		p.addHeaders(a.corsOrigin, resp)
 	}
-	headOnly := a.head || bodiless(resp.Status)
+	headOnly := a.isHead || forbidsBody(resp.Status)
 	c.out = appendResponse(c.out, resp, true)
 	if !headOnly {
 		if err := c.writeBody(resp); err != nil {
@@ -206,38 +207,39 @@ func (c *conn) write(resp *Response, a asked) error {
 		}
 	}
 	if resp.Close {
-		c.finish()
+		c.lingerAndClose()
 		return errClosed
 	}
-	if len(c.out) >= flushAt {
-		return c.flushNow()
+	if len(c.out) >= flushThreshold {
+		return c.flushOutput()
 	}
 	return nil
 }
 
 // writeBody appends a small body to the output. A large one is sent without a copy.
 func (c *conn) writeBody(resp *Response) error {
-	if len(resp.Body) >= flushAt {
-		return c.sendPart(resp.Body)
+	if len(resp.Body) >= flushThreshold {
+		return c.writeBodyPart(resp.Body)
 	}
 	c.out = append(c.out, resp.Body...)
 	if resp.Stream != nil {
-		return c.stream(resp)
+		return c.streamBody(resp)
 	}
 	return nil
 }
 
-// guard replaces a response that must not be sent.
-func (c *conn) guard(resp *Response) {
+// replaceInvalidResponse replaces a response that must not be sent.
+func (c *conn) replaceInvalidResponse(resp *Response) {
 	if err := resp.Check(); err != nil {
-		c.srv.log().Error("handler made an invalid response", "interface", c.iface.Name, "err", err)
-		odata(resp, 500, "InternalError", err.Error())
+		c.srv.logger().Error("handler made an invalid response", "interface", c.iface.Name, "err",
+			err)
+		setODataError(resp, 500, "InternalError", err.Error())
 	}
 }
 
-// read fills c.req with the next request. It sends responses only when the input so far does not
-// hold a whole request, so that pipelined requests are answered in one record.
-func (c *conn) read() (*fault, error) {
+// readRequest fills c.req with the next request. It sends responses only when the input so far does
+// not hold a whole request, so that pipelined requests are answered in one record.
+func (c *conn) readRequest() (*requestFault, error) {
 	c.head.reset()
 	for {
 		done, f := c.head.parse(c.buf[c.r:c.w], &c.lim)
@@ -247,22 +249,22 @@ func (c *conn) read() (*fault, error) {
 		if done {
 			break
 		}
-		if err := c.fill(); err != nil {
+		if err := c.fillBuffer(); err != nil {
 			return nil, err
 		}
 	}
 	if c.head.pos > largeRead {
-		if err := c.claim.take(c.head.pos); err != nil { // the request gets a copy of the head
+		if err := c.claim.reserve(c.head.pos); err != nil { // the request gets a copy of the head
 			return nil, err
 		}
 	}
-	c.head.request(c.buf[c.r:c.w], &c.req)
+	c.head.fillRequest(c.buf[c.r:c.w], &c.req)
 	c.r += c.head.pos
 	if c.head.length > int64(c.lim.Body.Bytes) {
 		return bodyTooLarge(&c.lim), nil
 	}
-	if c.head.continues {
-		if err := c.proceed(); err != nil {
+	if c.head.expectsContinue {
+		if err := c.sendContinue(); err != nil {
 			return nil, err
 		}
 	}
@@ -275,45 +277,46 @@ func (c *conn) read() (*fault, error) {
 	return nil, nil
 }
 
-// proceed tells a client that waits for it to send the body. The 100 leaves before the next read,
-// after the answers to earlier requests.
-func (c *conn) proceed() error {
+// sendContinue tells a client that waits for it to send the body. The 100 leaves before the next
+// read, after the answers to earlier requests.
+func (c *conn) sendContinue() error {
 	// the client did not wait, or there is nothing to wait for
 	if c.r < c.w || !c.head.chunked && c.head.length <= 0 {
 		return nil
 	}
-	if err := c.settle(); err != nil {
+	if err := c.drainDeferred(); err != nil {
 		return err
 	}
 	c.out = append(c.out, "HTTP/1.1 100 Continue\r\n\r\n"...)
 	return nil
 }
 
-// fill reads more input into the buffer, and makes space first.
-func (c *conn) fill() error {
+// fillBuffer reads more input into the buffer, and makes space first.
+func (c *conn) fillBuffer() error {
 	if c.r > 0 {
 		copy(c.buf, c.buf[c.r:c.w])
 		c.w -= c.r
 		c.r = 0
 	}
-	if size := c.room(); size != len(c.buf) {
-		if err := c.claimBuffer(size); err != nil {
+	if size := c.nextBufferSize(); size != len(c.buf) {
+		if err := c.reserveBuffer(size); err != nil {
 			return err
 		}
 		other := make([]byte, size)
 		copy(other, c.buf[:c.w])
 		c.buf = other
 	}
-	n, err := c.input(c.buf[c.w:])
-	c.got = n
-	c.block = c.w
+	n, err := c.flushAndRead(c.buf[c.w:])
+	c.lastReadLen = n
+	c.lastReadStart = c.w
 	c.w += n
 	return err
 }
 
-// room returns the best size of the buffer for the next read. A connection with little traffic
-// keeps a small one. With a large one, the answers to many pipelined requests leave together.
-func (c *conn) room() int {
+// nextBufferSize returns the best size of the buffer for the next read. A connection with little
+// traffic keeps a small one. With a large one, the answers to many pipelined requests leave
+// together.
+func (c *conn) nextBufferSize() int {
 	size := len(c.buf)
 	switch {
 	case size > largeRead && c.w <= largeRead-minRead:
@@ -322,38 +325,39 @@ func (c *conn) room() int {
 		return 2 * size
 	case c.w > 0:
 		return size
-	case c.got > size*3/4 && size < largeRead:
+	case c.lastReadLen > size*3/4 && size < largeRead:
 		return 2 * size
-	case c.got < size/4 && size > readBufferSize:
+	case c.lastReadLen < size/4 && size > readBufferSize:
 		return size / 2
 	}
 	return size
 }
 
-// input finishes and sends the responses that are due, then reads once.
-func (c *conn) input(p []byte) (int, error) {
-	if err := c.settle(); err != nil {
+// flushAndRead finishes and sends the responses that are due, then reads once.
+func (c *conn) flushAndRead(p []byte) (int, error) {
+	if err := c.drainDeferred(); err != nil {
 		return 0, err
 	}
-	if err := c.flushNow(); err != nil {
+	if err := c.flushOutput(); err != nil {
 		return 0, err
 	}
-	now := c.now()
-	if c.iface.Idle > 0 && now.Sub(c.readArmed) >= min(rearmEvery, c.iface.Idle/8) {
+	now := c.cachedNow()
+	if c.iface.Idle > 0 && now.Sub(c.readDeadlineSetAt) >= min(deadlineResetInterval,
+		c.iface.Idle/8) {
 		if err := c.nc.SetReadDeadline(now.Add(c.iface.Idle)); err != nil {
 			return 0, err
 		}
-		c.readArmed = now
+		c.readDeadlineSetAt = now
 	}
-	if c.idle || c.sess.known {
-		c.idle, c.since = false, now
+	if c.betweenRequests || c.sess.registered {
+		c.betweenRequests, c.waitingSince = false, now
 	}
 	// an unknown client that sends a request byte by byte counts as waiting all the time
-	c.claim.place.Wait(c.since)
+	c.claim.slot.Wait(c.waitingSince)
 	n, err := c.nc.Read(p)
 	c.sess.Answered, c.sess.Heard = c.sess.Heard, metrics.Now()
-	if !c.claim.place.Resume() {
-		return 0, errYielded
+	if !c.claim.slot.Resume() {
+		return 0, errEvicted
 	}
 	if n > 0 {
 		err = nil // an error comes again with the next read
@@ -361,12 +365,12 @@ func (c *conn) input(p []byte) (int, error) {
 	return n, err
 }
 
-// flushNow sends all finished answers.
-func (c *conn) flushNow() error {
+// flushOutput sends all finished answers.
+func (c *conn) flushOutput() error {
 	if len(c.out) == 0 {
 		return nil
 	}
-	_, err := c.send(c.out)
+	_, err := c.writeToSocket(c.out)
 	if cap(c.out) > maxRetainedBufferSize {
 		c.out = make([]byte, 0, writeBufferSize)
 	}
@@ -374,58 +378,58 @@ func (c *conn) flushNow() error {
 	return err
 }
 
-// send writes to the client, within the time that it has for reading.
-func (c *conn) send(p []byte) (int, error) {
-	now := c.now()
-	if now.Sub(c.writeArmed) >= rearmEvery {
+// writeToSocket writes to the client, within the time that it has for reading.
+func (c *conn) writeToSocket(p []byte) (int, error) {
+	now := c.cachedNow()
+	if now.Sub(c.writeDeadlineSetAt) >= deadlineResetInterval {
 		if err := c.nc.SetWriteDeadline(now.Add(writeTimeout)); err != nil {
 			return 0, err
 		}
-		c.writeArmed = now
+		c.writeDeadlineSetAt = now
 	}
-	c.claim.place.Send(now)
+	c.claim.slot.Send(now)
 	n, err := c.nc.Write(p)
-	if !c.claim.place.Resume() {
-		return n, errYielded
+	if !c.claim.slot.Resume() {
+		return n, errEvicted
 	}
 	return n, err
 }
 
-// refuse answers input that cannot be a request, and ends the connection.
-func (c *conn) refuse(f *fault) {
-	f.count(&c.iface.counters)
+// rejectRequest answers input that cannot be a request, and ends the connection.
+func (c *conn) rejectRequest(f *requestFault) {
+	f.incrementCounter(&c.iface.counters)
 	if f.kind == faultParsing {
 		c.resp.Reset()
 		c.resp.Status = 400
 		c.resp.Set("content-type", "text/plain")
-		chunk, at := c.culprit(f.at)
-		c.resp.Body = f.parsingText(chunk, at)
+		chunk, at := c.offendingBlock(f.offset)
+		c.resp.Body = f.formatParseError(chunk, at)
 	} else {
-		f.fill(&c.resp)
-		c.srv.reword(f, c.req.Method, c.req.Target, &c.resp)
+		f.fillResponse(&c.resp)
+		c.srv.applyErrorBody(f, c.req.Method, c.req.Target, &c.resp)
 	}
 	if p := c.iface.CORS; p != nil && f.kind == faultBody { // other refusals have no parsed request
-		p.mark(c.asked().page, &c.resp)
+		p.addHeaders(c.requestTraits().corsOrigin, &c.resp)
 	}
 	c.out = appendResponse(c.out, &c.resp, false)
-	c.finish()
+	c.lingerAndClose()
 }
 
-// culprit returns the block of input that holds the byte at offset at of the message, and the
-// byte's offset in it.
-func (c *conn) culprit(at int) ([]byte, int) {
+// offendingBlock returns the block of input that holds the byte at offset at of the message, and
+// the byte's offset in it.
+func (c *conn) offendingBlock(at int) ([]byte, int) {
 	pos := min(c.r+at, c.w)
-	from := min(c.block, pos)
-	if over := pos - from; over > blockSize {
-		from += (over - 1) / blockSize * blockSize
+	from := min(c.lastReadStart, pos)
+	if overCap := pos - from; overCap > blockSize {
+		from += (overCap - 1) / blockSize * blockSize
 	}
 	return c.buf[from:min(from+blockSize, c.w)], pos - from
 }
 
-// finish writes the last answer and closes so that the client can read it: it ends the output
-// first, then discards input for a while.
-func (c *conn) finish() {
-	if c.flushNow() != nil {
+// lingerAndClose writes the last answer and closes so that the client can read it: it ends the
+// output first, then discards input for a while.
+func (c *conn) lingerAndClose() {
+	if c.flushOutput() != nil {
 		return
 	}
 	var err error
@@ -435,10 +439,10 @@ func (c *conn) finish() {
 	case *net.TCPConn:
 		err = nc.CloseWrite()
 	}
-	if err != nil || c.nc.SetReadDeadline(time.Now().Add(lingerTime)) != nil {
+	if err != nil || c.nc.SetReadDeadline(time.Now().Add(lingerTimeout)) != nil {
 		return
 	}
-	for total := 0; total < lingerBytes; {
+	for total := 0; total < maxLingerBytes; {
 		n, err := c.nc.Read(c.buf)
 		if err != nil {
 			return

@@ -16,65 +16,66 @@ type CORS struct {
 }
 
 const (
-	everyOrigin   = "*"
-	allowOrigin   = "access-control-allow-origin"
-	requestMethod = "access-control-request-method"
-	longestList   = 4 << 10 // bytes of the header names that a page wants to send
+	anyOrigin           = "*"
+	headerAllowOrigin   = "access-control-allow-origin"
+	headerRequestMethod = "access-control-request-method"
+	maxHeaderListBytes  = 4 << 10 // bytes of the header names that a page wants to send
 )
 
-// page returns the origin that may read the answer to a request. It is "" when there is none, and
-// when the browser only asks what the page may send: the application answers that, or Preflight.
-func (p *CORS) page(method, origin, asks string) string {
-	if method == http.MethodOptions && asks != "" || !p.allows(origin) {
+// allowedOrigin returns the origin that may read the answer to a request. It is "" when there is
+// none, and when the browser only asks what the page may send: the application answers that, or
+// Preflight.
+func (p *CORS) allowedOrigin(method, origin, preflightMethod string) string {
+	if method == http.MethodOptions && preflightMethod != "" || !p.allowsOrigin(origin) {
 		return ""
 	}
 	return origin
 }
 
-func (p *CORS) everybody() bool { return len(p.Origins) == 1 && p.Origins[0] == everyOrigin }
+func (p *CORS) allowsAnyOrigin() bool { return len(p.Origins) == 1 && p.Origins[0] == anyOrigin }
 
-func (p *CORS) allows(origin string) bool {
-	return origin != "" && (p.everybody() || slices.Contains(p.Origins, origin))
+func (p *CORS) allowsOrigin(origin string) bool {
+	return origin != "" && (p.allowsAnyOrigin() || slices.Contains(p.Origins, origin))
 }
 
-// mark lets a page read an answer, errors of the server included. CORS headers of the application
-// stay unchanged.
-func (p *CORS) mark(page string, resp *Response) {
-	if resp.Get(allowOrigin) != "" {
+// addHeaders lets a page read an answer, errors of the server included. CORS headers of the
+// application stay unchanged.
+func (p *CORS) addHeaders(origin string, resp *Response) {
+	if resp.Get(headerAllowOrigin) != "" {
 		return
 	}
-	if !p.everybody() {
-		varies(resp, "origin")
+	if !p.allowsAnyOrigin() {
+		addVary(resp, "origin")
 	}
-	if page == "" {
+	if origin == "" {
 		return
 	}
-	if names := exposed(resp.Fields); names != "" {
+	if names := exposedHeaders(resp.Fields); names != "" {
 		resp.Set("access-control-expose-headers", names)
 	}
-	p.allow(page, resp)
+	p.setAllowOrigin(origin, resp)
 }
 
-func (p *CORS) allow(page string, resp *Response) {
-	if p.everybody() {
-		resp.Set(allowOrigin, everyOrigin)
+func (p *CORS) setAllowOrigin(origin string, resp *Response) {
+	if p.allowsAnyOrigin() {
+		resp.Set(headerAllowOrigin, anyOrigin)
 		return
 	}
-	resp.Set(allowOrigin, page)
+	resp.Set(headerAllowOrigin, origin)
 	resp.Set("access-control-allow-credentials", "true")
 }
 
-// varies tells caches which request headers an answer depends on.
-func varies(resp *Response, names string) {
+// addVary tells caches which request headers an answer depends on.
+func addVary(resp *Response, names string) {
 	if others := resp.Get("vary"); others != "" {
 		names = others + ", " + names
 	}
 	resp.Set("vary", names)
 }
 
-// exposed lists the headers that a page sees only when the server names them, such as the
+// exposedHeaders lists the headers that a page sees only when the server names them, such as the
 // transaction id.
-func exposed(fields []Field) string {
+func exposedHeaders(fields []Field) string {
 	var names []string
 	for _, f := range fields {
 		switch f.Name {
@@ -95,27 +96,27 @@ func (i *Interface) Preflight(req *Request, resp *Response) {
 	if p == nil || req.Method != http.MethodOptions {
 		return
 	}
-	method, page := req.Get(requestMethod), req.Get("origin")
-	if !slices.Contains(methods[:], method) || !p.allows(page) {
+	method, origin := req.Get(headerRequestMethod), req.Get("origin")
+	if !slices.Contains(httpMethods[:], method) || !p.allowsOrigin(origin) {
 		return
 	}
 	resp.Reset()
 	resp.Status = http.StatusNoContent
-	p.allow(page, resp)
+	p.setAllowOrigin(origin, resp)
 	resp.Set("access-control-allow-methods", method)
-	if names := req.Get("access-control-request-headers"); tokens(names) {
+	if names := req.Get("access-control-request-headers"); isTokenList(names) {
 		resp.Set("access-control-allow-headers", names)
 	}
 	resp.Set("access-control-max-age", strconv.Itoa(int(p.MaxAge/time.Second)))
 	resp.Set("vary", "origin, access-control-request-method, access-control-request-headers")
 }
 
-// tokens reports whether the text is a list of header names.
-func tokens(list string) bool {
+// isTokenList reports whether the text is a list of header names.
+func isTokenList(list string) bool {
 	for i := range len(list) {
-		if c := list[i]; class[c]&classToken == 0 && c != ',' && c != ' ' {
+		if c := list[i]; charClass[c]&classToken == 0 && c != ',' && c != ' ' {
 			return false
 		}
 	}
-	return list != "" && len(list) <= longestList
+	return list != "" && len(list) <= maxHeaderListBytes
 }

@@ -5,12 +5,13 @@ import (
 	"strconv"
 )
 
-// fault is the reason why a connection's input is refused. The connection closes after the answer.
-type fault struct {
+// requestFault is the reason why a connection's input is refused. The connection closes after the
+// answer.
+type requestFault struct {
 	kind    faultKind
 	name    string // llhttp's error name, for faultParsing
 	message string
-	at      int // offset of the offending byte from the start of the message, for faultParsing
+	offset  int // offset of the offending byte from the start of the message, for faultParsing
 }
 
 type faultKind uint8
@@ -20,7 +21,7 @@ const (
 	faultHeader
 	faultTarget
 	faultBody
-	faultFull
+	faultNoMemory
 	faultCoding
 	faultExpectation
 )
@@ -43,67 +44,67 @@ const (
 	hpeUpgrade   = "HPE_PAUSED_H2_UPGRADE"
 )
 
-func bad(name, message string, at int) *fault {
-	return &fault{kind: faultParsing, name: name, message: message, at: at}
+func parseFault(name, message string, at int) *requestFault {
+	return &requestFault{kind: faultParsing, name: name, message: message, offset: at}
 }
 
-func keyTooLarge(key string, lim *Limits) *fault {
-	return &fault{
+func keyTooLarge(key string, lim *Limits) *requestFault {
+	return &requestFault{
 		kind: faultHeader, message: "Header key for '" + key +
 			"' is too large (max size allowed: " + lim.Header.Text + ")",
 	}
 }
 
-func valueTooLarge(key string, lim *Limits) *fault {
-	return &fault{
+func valueTooLarge(key string, lim *Limits) *requestFault {
+	return &requestFault{
 		kind: faultHeader, message: "Header value for '" + key +
 			"' is too large (max size allowed: " + lim.Header.Text + ")",
 	}
 }
 
-func tooManyHeaders(lim *Limits) *fault {
-	return &fault{
+func tooManyHeaders(lim *Limits) *requestFault {
+	return &requestFault{
 		kind: faultHeader, message: "Too many headers (max number allowed: " +
 			strconv.Itoa(lim.Headers) + ")",
 	}
 }
 
-func headTooLarge() *fault {
-	return &fault{kind: faultHeader, message: "Request head is too large"}
+func headTooLarge() *requestFault {
+	return &requestFault{kind: faultHeader, message: "Request head is too large"}
 }
 
-func bodyTooLarge(lim *Limits) *fault {
-	return &fault{
+func bodyTooLarge(lim *Limits) *requestFault {
+	return &requestFault{
 		kind: faultBody, message: "HTTP request body is too large (max size allowed: " +
 			lim.Body.Text + ")",
 	}
 }
 
-func unknownCoding() *fault {
-	return &fault{
+func unknownCoding() *requestFault {
+	return &requestFault{
 		kind:    faultCoding,
 		message: "The only supported transfer coding is chunked: send the body with that alone, or without transfer-encoding.",
 	}
 }
 
-func unknownExpectation() *fault {
-	return &fault{
+func unknownExpectation() *requestFault {
+	return &requestFault{
 		kind:    faultExpectation,
 		message: "The only supported expectation is 100-continue: leave the header expect out.",
 	}
 }
 
-// full refuses a request that needs more memory than is free now.
-func full() *fault {
-	return &fault{
-		kind:    faultFull,
+// noMemoryFault refuses a request that needs more memory than is free now.
+func noMemoryFault() *requestFault {
+	return &requestFault{
+		kind:    faultNoMemory,
 		message: "This interface holds as many unfinished requests as it may. Send the request again in a moment, or ask another node.",
 	}
 }
 
-// parsingText returns the body of the 400 for malformed bytes. chunk is the block of input with the
-// error.
-func (f *fault) parsingText(chunk []byte, at int) []byte {
+// formatParseError returns the body of the 400 for malformed bytes. chunk is the block of input
+// with the error.
+func (f *requestFault) formatParseError(chunk []byte, at int) []byte {
 	b := make([]byte, 0, 192+len(chunk))
 	b = append(b,
 		"Unable to parse data as a HTTP request. Error message is: HTTP parsing failed ("...)
@@ -116,27 +117,27 @@ func (f *fault) parsingText(chunk []byte, at int) []byte {
 	return append(b, chunk...)
 }
 
-// fill writes the OData answer of a limit.
-func (f *fault) fill(resp *Response) {
+// fillResponse writes the OData answer of a limit.
+func (f *requestFault) fillResponse(resp *Response) {
 	switch f.kind {
 	case faultHeader:
-		odata(resp, 431, "RequestHeaderTooLarge", f.message)
+		setODataError(resp, 431, "RequestHeaderTooLarge", f.message)
 	case faultTarget:
-		odata(resp, 414, "RequestTargetTooLong", f.message)
-	case faultFull:
-		odata(resp, 503, "TooManyUnfinishedRequests", f.message)
+		setODataError(resp, 414, "RequestTargetTooLong", f.message)
+	case faultNoMemory:
+		setODataError(resp, 503, "TooManyUnfinishedRequests", f.message)
 		resp.Set("retry-after", "1")
 	case faultCoding:
-		odata(resp, 501, "NotImplemented", f.message)
+		setODataError(resp, 501, "NotImplemented", f.message)
 	case faultExpectation:
-		odata(resp, 417, "InvalidHeaderValue", f.message)
+		setODataError(resp, 417, "InvalidHeaderValue", f.message)
 	default:
-		odata(resp, 413, "RequestBodyTooLarge", f.message)
+		setODataError(resp, 413, "RequestBodyTooLarge", f.message)
 	}
 }
 
-// reword lets the owner of a target render the refusal of its body.
-func (s *Server) reword(f *fault, method, target string, resp *Response) {
+// applyErrorBody lets the owner of a target render the refusal of its body.
+func (s *Server) applyErrorBody(f *requestFault, method, target string, resp *Response) {
 	if f.kind != faultBody || s.cfg.ErrorBody == nil {
 		return
 	}
@@ -145,19 +146,19 @@ func (s *Server) reword(f *fault, method, target string, resp *Response) {
 	}
 }
 
-func (f *fault) count(c *counters) {
+func (f *requestFault) incrementCounter(c *errorCounters) {
 	switch f.kind {
 	case faultParsing, faultCoding, faultExpectation:
 		c.parsing.Add(1)
 	case faultHeader, faultTarget:
 		c.headerTooLarge.Add(1)
-	case faultFull: // the request itself is right
+	case faultNoMemory: // the request itself is right
 	default:
 		c.bodyTooLarge.Add(1)
 	}
 }
 
-func odata(resp *Response, status int, code, message string) {
+func setODataError(resp *Response, status int, code, message string) {
 	quoted, err := json.Marshal(message)
 	if err != nil { // a string always marshals
 		quoted = []byte(`""`)
@@ -178,7 +179,7 @@ const (
 	classHex
 )
 
-var class = func() (t [256]uint8) {
+var charClass = func() (t [256]uint8) {
 	mark := func(s string, c uint8) {
 		for i := range len(s) {
 			t[s[i]] |= c
@@ -203,8 +204,8 @@ var class = func() (t [256]uint8) {
 	return t
 }()
 
-// methods that llhttp knows for HTTP. Others, among them lower-case ones, are malformed.
-var methods = [...]string{
+// httpMethods that llhttp knows for HTTP. Others, among them lower-case ones, are malformed.
+var httpMethods = [...]string{
 	"GET", "POST", "PUT", "DELETE", "HEAD", "OPTIONS", "PATCH", "CONNECT", "TRACE", "COPY", "LOCK",
 	"MKCOL", "MOVE", "PROPFIND", "PROPPATCH", "SEARCH",
 	"UNLOCK", "BIND", "REBIND", "UNBIND", "ACL", "REPORT", "MKACTIVITY", "CHECKOUT", "MERGE",
@@ -212,15 +213,15 @@ var methods = [...]string{
 	"MKCALENDAR", "LINK", "UNLINK", "SOURCE", "PRI", "QUERY",
 }
 
-// streamingMethods are known to llhttp for RTSP only: their bytes match, then the request line
+// rtspMethods are known to llhttp for RTSP only: their bytes match, then the request line
 // fails.
-var streamingMethods = [...]string{
+var rtspMethods = [...]string{
 	"DESCRIBE", "ANNOUNCE", "SETUP", "PLAY", "PAUSE", "TEARDOWN", "GET_PARAMETER", "SET_PARAMETER",
 	"REDIRECT", "RECORD", "FLUSH",
 }
 
-// reasons are llhttp's status texts where they differ from the registry's, or are not in it.
-var reasons = map[int]string{
+// reasonPhrases are llhttp's status texts where they differ from the registry's, or are not in it.
+var reasonPhrases = map[int]string{
 	110: "Response is Stale", 111: "Revalidation Failed", 112: "Disconnected Operation",
 	113: "Heuristic Expiration", 199: "Miscellaneous Warning",
 	214: "Transformation Applied", 218: "This is fine", 299: "Miscellaneous Persistent Warning",

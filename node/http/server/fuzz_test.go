@@ -36,10 +36,10 @@ func FuzzHead(f *testing.F) {
 	}
 	lim := (Limits{Header: Limit{64, "64B"}, Headers: 8}).withDefaults()
 	f.Fuzz(func(t *testing.T, in []byte) {
-		var whole head
+		var whole headParser
 		whole.reset()
 		done, fault := whole.parse(in, &lim)
-		var step head
+		var step headParser
 		step.reset()
 		var stepDone bool
 		stepFault := fault
@@ -52,7 +52,7 @@ func FuzzHead(f *testing.F) {
 			t.Fatalf("whole: %v %+v, in steps: %v %+v", done, fault, stepDone, stepFault)
 		}
 		if fault != nil {
-			if fault.kind == faultParsing && (fault.at < 0 || fault.at > len(in) ||
+			if fault.kind == faultParsing && (fault.offset < 0 || fault.offset > len(in) ||
 				*fault != *stepFault) {
 				t.Fatalf("whole %+v, in steps %+v, input of %d bytes", fault, stepFault, len(in))
 			}
@@ -62,7 +62,7 @@ func FuzzHead(f *testing.F) {
 			return
 		}
 		var req Request
-		whole.request(in, &req)
+		whole.fillRequest(in, &req)
 		rewritten := fmt.Appendf(nil, "%s %s HTTP/1.1\r\n", req.Method, req.Target)
 		for _, f := range req.Fields {
 			if f.Name != "" {
@@ -70,10 +70,10 @@ func FuzzHead(f *testing.F) {
 			}
 		}
 		rewritten = append(rewritten, "\r\n"...)
-		var again head
+		var again headParser
 		again.reset()
 		ok, fault := again.parse(rewritten, &lim)
-		if special([]byte(req.Method)) || req.Target == "" ||
+		if needsSlowPath([]byte(req.Method)) || req.Target == "" ||
 			strings.Contains(string(rewritten), "transfer-encoding") {
 			// PRI and an empty target exist only without a version; codings over several lines
 			// change when they become one line
@@ -83,7 +83,7 @@ func FuzzHead(f *testing.F) {
 			t.Fatalf("%q became %q: %+v", in, rewritten, fault)
 		}
 		var second Request
-		again.request(rewritten, &second)
+		again.fillRequest(rewritten, &second)
 		if req.Method != second.Method || req.Target != second.Target ||
 			!slices.Equal(req.Fields, second.Fields) {
 			t.Fatalf("%q became %q: %+v, %+v", in, rewritten, req, second)
@@ -135,12 +135,12 @@ func runConnection(t *testing.T, in []byte, chunk int) (seen []string) {
 			resp.Body = req.Body
 		}})
 	nc := &pipeConn{in: bytes.NewReader(in), chunk: chunk}
-	newConn(s, nc, newTestSession(iface)).serve(context.Background())
-	checkAnswers(t, nc.out.Bytes(), len(seen))
+	newConn(s, nc, newTestSession(iface)).serveRequests(context.Background())
+	checkResponses(t, nc.out.Bytes(), len(seen))
 	return seen
 }
 
-func checkAnswers(t *testing.T, out []byte, requests int) {
+func checkResponses(t *testing.T, out []byte, requests int) {
 	n := 0
 	for ; len(out) > 0; n++ {
 		head, rest, ok := bytes.Cut(out, []byte("\r\n\r\n"))
@@ -175,12 +175,12 @@ func FuzzClientHello(f *testing.F) {
 	hello := make([]byte, 4096)
 	n := fixture.Must(s.Read(hello))(f)
 	c.Close()
-	if got := keyShares(hello[:n]); !slices.Contains(got, tls.X25519) {
+	if got := parseKeyShares(hello[:n]); !slices.Contains(got, tls.X25519) {
 		f.Fatalf("key shares of a real ClientHello: %v", got)
 	}
 	f.Add(hello[:n])
 	f.Fuzz(func(t *testing.T, b []byte) {
-		for _, g := range keyShares(b) {
+		for _, g := range parseKeyShares(b) {
 			if g == 0 && len(b) < 4 {
 				t.Fatal("a group out of nothing")
 			}

@@ -20,48 +20,48 @@ func (s *Session) UntilHangup(ctx context.Context) (_ context.Context, stop func
 		return ctx, func() {}
 	}
 	ctx, cancel := context.WithCancel(ctx)
-	w := &hangupWatch{conn: c, hungUp: cancel, done: make(chan struct{})}
-	timer := time.AfterFunc(hangupDelay, w.read)
+	w := &hangupWatcher{conn: c, onHangup: cancel, done: make(chan struct{})}
+	timer := time.AfterFunc(hangupDelay, w.watchForHangup)
 	return ctx, func() {
 		cancel()
 		if !timer.Stop() {
-			w.interrupt()
+			w.interruptRead()
 		}
 	}
 }
 
-// hangupWatch reads from a connection while its goroutine is in the handler.
-type hangupWatch struct {
-	conn   *conn
-	hungUp func()
-	done   chan struct{}
-	first  [1]byte // of the next request
-	n      int
+// hangupWatcher reads from a connection while its goroutine is in the handler.
+type hangupWatcher struct {
+	conn      *conn
+	onHangup  func()
+	done      chan struct{}
+	firstByte [1]byte // of the next request
+	n         int
 }
 
-func (w *hangupWatch) read() {
+func (w *hangupWatcher) watchForHangup() {
 	defer close(w.done)
 	var err error
-	w.n, err = w.conn.nc.Read(w.first[:])
+	w.n, err = w.conn.nc.Read(w.firstByte[:])
 	if w.n == 0 && err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
-		w.hungUp()
+		w.onHangup()
 	}
 }
 
-// interrupt ends the read, and gives the connection what it got. Setting a deadline fails only if
-// the connection is closed, which ends the read too.
-func (w *hangupWatch) interrupt() {
+// interruptRead ends the read, and gives the connection what it got. Setting a deadline fails only
+// if the connection is closed, which ends the read too.
+func (w *hangupWatcher) interruptRead() {
 	c := w.conn
 	c.nc.SetReadDeadline(time.Unix(1, 0))
 	<-w.done
 	c.nc.SetReadDeadline(time.Time{})
-	c.readArmed = time.Time{}
+	c.readDeadlineSetAt = time.Time{}
 	if w.n == 0 {
 		return
 	}
 	if c.w == len(c.buf) { // the request may still point into it
-		c.buf, c.r, c.w, c.block = make([]byte, len(c.buf)), 0, 0, 0
+		c.buf, c.r, c.w, c.lastReadStart = make([]byte, len(c.buf)), 0, 0, 0
 	}
-	c.buf[c.w] = w.first[0]
+	c.buf[c.w] = w.firstByte[0]
 	c.w++
 }

@@ -6,92 +6,93 @@ import (
 	"unsafe"
 )
 
-// head is the resumable parser of a request line and header lines. Offsets count from the start of
-// the message, which stays in the read buffer until the head is complete. Each call continues at
-// the first unfinished line, so when bytes arrive one by one only that line is read again.
-type head struct {
-	pos    int // start of the line being parsed
-	seen   int // bytes of the request line that were scanned, while it has no end
-	stage  stage
-	method span
-	target span
-	lines  int
-	fields []fieldSpan
+// headParser is the resumable parser of a request line and header lines. Offsets count from the
+// start of the message, which stays in the read buffer until the head is complete. Each call
+// continues at the first unfinished line, so when bytes arrive one by one only that line is read
+// again.
+type headParser struct {
+	pos     int // start of the line being parsed
+	scanned int // bytes of the request line that were scanned, while it has no end
+	stage   parseStage
+	method  byteRange
+	target  byteRange
+	lines   int
+	fields  []fieldSpan
 
-	length    int64 // content-length, -1 when absent
-	transfer  bool  // a transfer-encoding header was seen
-	chunked   bool  // its last coding was chunked
-	lastPlain bool  // its last coding was something else
-	coded     bool  // one of its codings was something else
+	length              int64 // content-length, -1 when absent
+	hasTransferEncoding bool  // a transfer-encoding header was seen
+	chunked             bool  // its last coding was chunked
+	lastNotChunked      bool  // its last coding was something else
+	hasOtherCoding      bool  // one of its codings was something else
 
-	old       bool // HTTP/1.0
-	closes    bool // connection: close
-	persists  bool // connection: keep-alive
-	continues bool // the client waits for a 100 before it sends the body
+	isHTTP10        bool // HTTP/1.0
+	wantsClose      bool // connection: close
+	wantsKeepAlive  bool // connection: keep-alive
+	expectsContinue bool // the client waits for a 100 before it sends the body
 }
 
-// last reports whether the client wants the connection to end with the answer.
-func (h *head) last() bool { return h.closes || h.old && !h.persists }
+// isLastRequest reports whether the client wants the connection to end with the answer.
+func (h *headParser) isLastRequest() bool { return h.wantsClose || h.isHTTP10 && !h.wantsKeepAlive }
 
-type span struct{ from, to int }
+type byteRange struct{ from, to int }
 
-func (s span) of(b []byte) []byte { return b[s.from:s.to] }
+func (s byteRange) slice(b []byte) []byte { return b[s.from:s.to] }
 
-type fieldSpan struct{ name, value span }
+type fieldSpan struct{ name, value byteRange }
 
-type stage uint8
+type parseStage uint8
 
 const (
-	stageLine stage = iota
+	stageLine parseStage = iota
 	stageFirstHeader
 	stageHeader
 	stageDone
 )
 
-func (h *head) reset() {
-	*h = head{fields: h.fields[:0], length: -1}
+func (h *headParser) reset() {
+	*h = headParser{fields: h.fields[:0], length: -1}
 }
 
 // parse reads as much of buf as it can. It returns true when the head is complete; h.pos is then
 // the first byte of the body.
-func (h *head) parse(buf []byte, lim *Limits) (bool, *fault) {
+func (h *headParser) parse(buf []byte, lim *Limits) (bool, *requestFault) {
 	if h.stage == stageLine {
-		if h.trickles(buf) {
+		if h.longLineIncomplete(buf) {
 			return false, nil
 		}
-		if ok, f := h.requestLine(buf, lim); !ok {
-			return false, endless(f, len(buf), maxTarget)
+		if ok, f := h.parseRequestLine(buf, lim); !ok {
+			return false, checkLineLength(f, len(buf), maxTarget)
 		}
 		h.stage = stageFirstHeader
 	}
 	for h.stage != stageDone {
-		if ok, f := h.headerLine(buf, lim); !ok {
-			return false, endless(f, len(buf)-h.pos, 2*lim.Header.Bytes)
+		if ok, f := h.parseHeaderLine(buf, lim); !ok {
+			return false, checkLineLength(f, len(buf)-h.pos, 2*lim.Header.Bytes)
 		}
 	}
 	return true, nil
 }
 
-// endless refuses a line that is longer than its parts may be: blanks, or empty lines before a
-// request, could go on for ever.
-func endless(f *fault, got, parts int) *fault {
+// checkLineLength refuses a line that is longer than its parts may be: blanks, or empty lines
+// before a request, could go on for ever.
+func checkLineLength(f *requestFault, got, parts int) *requestFault {
 	if f == nil && got > parts+maxBlanks {
 		return headTooLarge()
 	}
 	return f
 }
 
-// trickles reports that a long request line still has no end. Then only the new bytes are read, so
-// a client that sends it byte by byte causes little work.
-func (h *head) trickles(buf []byte) bool {
-	from := h.seen
-	h.seen = len(buf)
-	return from > longLine && len(buf) <= maxTarget && bytes.IndexByte(buf[from:], '\n') < 0
+// longLineIncomplete reports that a long request line still has no end. Then only the new bytes are
+// read, so a client that sends it byte by byte causes little work.
+func (h *headParser) longLineIncomplete(buf []byte) bool {
+	from := h.scanned
+	h.scanned = len(buf)
+	return from > longLineBytes && len(buf) <= maxTarget && bytes.IndexByte(buf[from:], '\n') < 0
 }
 
-// requestLine parses "METHOD target HTTP/1.1\r\n", where leading line ends are skipped and the
+// parseRequestLine parses "METHOD target HTTP/1.1\r\n", where leading line ends are skipped and the
 // version may be missing (HTTP/0.9).
-func (h *head) requestLine(buf []byte, lim *Limits) (bool, *fault) {
+func (h *headParser) parseRequestLine(buf []byte, lim *Limits) (bool, *requestFault) {
 	i := h.pos
 	for i < len(buf) && (buf[i] == '\r' || buf[i] == '\n') {
 		i++
@@ -101,12 +102,12 @@ func (h *head) requestLine(buf []byte, lim *Limits) (bool, *fault) {
 	if !ok {
 		return false, f
 	}
-	h.method = span{i, end}
+	h.method = byteRange{i, end}
 	i = end + 1
 	for i < len(buf) && buf[i] == ' ' {
 		i++
 	}
-	connect := string(h.method.of(buf)) == "CONNECT"
+	connect := string(h.method.slice(buf)) == "CONNECT"
 	from := i
 	i, ok, f = scanTarget(buf, i, connect)
 	if !ok {
@@ -114,55 +115,55 @@ func (h *head) requestLine(buf []byte, lim *Limits) (bool, *fault) {
 			f = lim.checkTarget(len(buf) - from)
 		}
 		if f == nil && len(buf)-from > maxTarget {
-			f = &fault{kind: faultHeader, message: "Request target is too large"}
+			f = &requestFault{kind: faultHeader, message: "Request target is too large"}
 		}
 		return false, f
 	}
 	if f := lim.checkTarget(i - from); f != nil {
 		return false, f
 	}
-	h.target = span{from, i}
-	return h.version(buf, i)
+	h.target = byteRange{from, i}
+	return h.parseVersion(buf, i)
 }
 
 const versionLine = " HTTP/1.1\r\n"
 
-func (h *head) version(buf []byte, i int) (bool, *fault) {
+func (h *headParser) parseVersion(buf []byte, i int) (bool, *requestFault) {
 	if len(buf)-i >= len(versionLine) && string(buf[i:i+len(versionLine)]) == versionLine &&
-		!special(h.method.of(buf)) {
+		!needsSlowPath(h.method.slice(buf)) {
 		h.pos = i + len(versionLine)
 		return true, nil
 	}
 	if buf[i] != ' ' { // HTTP/0.9
-		return h.lineEnd(buf, i, hpeURL, "Expected CRLF")
+		return h.parseLineEnd(buf, i, hpeURL, "Expected CRLF")
 	}
 	for i < len(buf) && buf[i] == ' ' {
 		i++
 	}
-	i, ok, f := h.protocol(buf, i)
+	i, ok, f := h.parseProtocol(buf, i)
 	if !ok {
 		return false, f
 	}
-	h.old = string(buf[i-3:i]) == "1.0"
-	if string(h.method.of(buf)) == "PRI" {
-		return preface(buf, i)
+	h.isHTTP10 = string(buf[i-3:i]) == "1.0"
+	if string(h.method.slice(buf)) == "PRI" {
+		return rejectHTTP2Preface(buf, i)
 	}
-	return h.lineEnd(buf, i, hpeVersion, "Expected CRLF after version")
+	return h.parseLineEnd(buf, i, hpeVersion, "Expected CRLF after version")
 }
 
-// special reports methods that need more after the target than an HTTP version.
-func special(method []byte) bool {
+// needsSlowPath reports methods that need more after the target than an HTTP version.
+func needsSlowPath(method []byte) bool {
 	switch string(method) {
 	case "GET", "POST", "PUT", "DELETE":
 		return false
 	case "PRI":
 		return true
 	}
-	return streaming(method)
+	return isRTSPMethod(method)
 }
 
-func streaming(method []byte) bool {
-	for _, m := range streamingMethods {
+func isRTSPMethod(method []byte) bool {
+	for _, m := range rtspMethods {
 		if string(method) == m {
 			return true
 		}
@@ -170,85 +171,85 @@ func streaming(method []byte) bool {
 	return false
 }
 
-func (h *head) lineEnd(buf []byte, i int, name, text string) (bool, *fault) {
+func (h *headParser) parseLineEnd(buf []byte, i int, name, text string) (bool, *requestFault) {
 	if i >= len(buf) {
 		return false, nil
 	}
 	if buf[i] != '\r' {
-		return false, bad(name, text, i)
+		return false, parseFault(name, text, i)
 	}
 	if i+1 >= len(buf) {
 		return false, nil
 	}
 	if buf[i+1] != '\n' {
-		return false, bad(name, text, i+1)
+		return false, parseFault(name, text, i+1)
 	}
 	h.pos = i + 2
 	return true, nil
 }
 
-// protocol parses "HTTP/major.minor" at i and returns the offset after it.
-func (h *head) protocol(buf []byte, i int) (int, bool, *fault) {
+// parseProtocol parses "HTTP/major.minor" at i and returns the offset after it.
+func (h *headParser) parseProtocol(buf []byte, i int) (int, bool, *requestFault) {
 	const expected = "Expected HTTP/, RTSP/ or ICE/"
 	for k := range len("HTTP/") {
 		if i+k >= len(buf) {
 			return 0, false, nil
 		}
 		if buf[i+k] != "HTTP/"[k] {
-			return 0, false, bad(hpeConstant, expected, i+k)
+			return 0, false, parseFault(hpeConstant, expected, i+k)
 		}
 	}
-	if streaming(h.method.of(buf)) {
-		return 0, false, bad(hpeConstant, "Invalid method for HTTP/x.x request", i+4)
+	if isRTSPMethod(h.method.slice(buf)) {
+		return 0, false, parseFault(hpeConstant, "Invalid method for HTTP/x.x request", i+4)
 	}
 	i += len("HTTP/")
 	if i >= len(buf) {
 		return 0, false, nil
 	}
-	if !digit(buf[i]) {
-		return 0, false, bad(hpeVersion, "Invalid major version", i)
+	if !isDigit(buf[i]) {
+		return 0, false, parseFault(hpeVersion, "Invalid major version", i)
 	}
 	if i+1 >= len(buf) {
 		return 0, false, nil
 	}
 	if buf[i+1] != '.' {
-		return 0, false, bad(hpeVersion, "Expected dot", i+1)
+		return 0, false, parseFault(hpeVersion, "Expected dot", i+1)
 	}
 	if i+2 >= len(buf) {
 		return 0, false, nil
 	}
-	if !digit(buf[i+2]) {
-		return 0, false, bad(hpeVersion, "Invalid minor version", i+2)
+	if !isDigit(buf[i+2]) {
+		return 0, false, parseFault(hpeVersion, "Invalid minor version", i+2)
 	}
 	switch string(buf[i : i+3]) {
 	case "0.9", "1.0", "1.1", "2.0":
 		return i + 3, true, nil
 	}
-	return 0, false, bad(hpeVersion, "Invalid HTTP version", i+3)
+	return 0, false, parseFault(hpeVersion, "Invalid HTTP version", i+3)
 }
 
-func digit(c byte) bool { return c >= '0' && c <= '9' }
+func isDigit(c byte) bool { return c >= '0' && c <= '9' }
 
-// preface checks the rest of an HTTP/2 connection preface. An HTTP/1 interface refuses it with an
-// error of its own.
-func preface(buf []byte, i int) (bool, *fault) {
+// rejectHTTP2Preface checks the rest of an HTTP/2 connection preface. An HTTP/1 interface refuses
+// it with an error of its own.
+func rejectHTTP2Preface(buf []byte, i int) (bool, *requestFault) {
 	const rest = "\r\n\r\nSM\r\n\r\n"
 	for k := range len(rest) {
 		if i+k >= len(buf) {
 			return false, nil
 		}
 		if buf[i+k] != rest[k] {
-			return false, bad(hpeVersion, "Expected HTTP/2 Connection Preface", i+k)
+			return false, parseFault(hpeVersion, "Expected HTTP/2 Connection Preface", i+k)
 		}
 	}
-	return false, bad(hpeUpgrade, "Pause on PRI/Upgrade", i+len(rest))
+	return false, parseFault(hpeUpgrade, "Pause on PRI/Upgrade", i+len(rest))
 }
 
 // scanMethod finds the end of the method at i. False without a fault means that more bytes are
 // needed.
-func scanMethod(buf []byte, i int) (int, bool, *fault) {
+func scanMethod(buf []byte, i int) (int, bool, *requestFault) {
 	rest := buf[i:]
-	for _, m := range methods[:4] {
+	for _, m := range httpMethods[:4] {
 		if len(rest) > len(m) && rest[len(m)] == ' ' && string(rest[:len(m)]) == m {
 			return i + len(m), true, nil
 		}
@@ -264,10 +265,10 @@ func scanMethod(buf []byte, i int) (int, bool, *fault) {
 			exact = max(exact, n)
 		}
 	}
-	for _, m := range methods {
+	for _, m := range httpMethods {
 		try(m)
 	}
-	for _, m := range streamingMethods {
+	for _, m := range rtspMethods {
 		try(m)
 	}
 	switch {
@@ -276,37 +277,37 @@ func scanMethod(buf []byte, i int) (int, bool, *fault) {
 	case exact == longest && rest[exact] == ' ':
 		return i + exact, true, nil
 	case exact == longest:
-		return 0, false, bad(hpeMethod, "Expected space after method", i+exact)
+		return 0, false, parseFault(hpeMethod, "Expected space after method", i+exact)
 	}
-	return 0, false, bad(hpeMethod, "Invalid method encountered", i+longest)
+	return 0, false, parseFault(hpeMethod, "Invalid method encountered", i+longest)
 }
 
 // scanTarget finds the end of the target at i: a space, or a line end for HTTP/0.9.
-func scanTarget(buf []byte, i int, connect bool) (int, bool, *fault) {
+func scanTarget(buf []byte, i int, connect bool) (int, bool, *requestFault) {
 	if i >= len(buf) {
 		return 0, false, nil
 	}
 	if !connect {
 		switch c := buf[i]; {
 		case c == '/' || c == '*':
-			return scanPart(buf, i+1, partPath)
-		case class[c]&classAlpha == 0:
+			return scanTargetPart(buf, i+1, partPath)
+		case charClass[c]&classAlpha == 0:
 			if c == ' ' || c == '\r' || c == '\n' {
-				return 0, false, bad(hpeURL, "Invalid characters in url", i+1)
+				return 0, false, parseFault(hpeURL, "Invalid characters in url", i+1)
 			}
-			return 0, false, bad(hpeURL, "Unexpected start char in url", i)
+			return 0, false, parseFault(hpeURL, "Unexpected start char in url", i)
 		}
 		var ok bool
-		var f *fault
-		if i, ok, f = scanSchema(buf, i); !ok {
+		var f *requestFault
+		if i, ok, f = scanScheme(buf, i); !ok {
 			return 0, false, f
 		}
 	}
-	return scanServer(buf, i)
+	return scanAuthority(buf, i)
 }
 
-func scanSchema(buf []byte, i int) (int, bool, *fault) {
-	for i < len(buf) && class[buf[i]]&classAlpha != 0 {
+func scanScheme(buf []byte, i int) (int, bool, *requestFault) {
+	for i < len(buf) && charClass[buf[i]]&classAlpha != 0 {
 		i++
 	}
 	for k := range len("://") {
@@ -315,28 +316,28 @@ func scanSchema(buf []byte, i int) (int, bool, *fault) {
 		}
 		if c := buf[i+k]; c != "://"[k] {
 			if c == ' ' || c == '\r' || c == '\n' {
-				return 0, false, bad(hpeURL, "Invalid characters in url", i+k+1)
+				return 0, false, parseFault(hpeURL, "Invalid characters in url", i+k+1)
 			}
-			return 0, false, bad(hpeURL, "Unexpected char in url schema", i+k)
+			return 0, false, parseFault(hpeURL, "Unexpected char in url schema", i+k)
 		}
 	}
 	return i + len("://"), true, nil
 }
 
-func scanServer(buf []byte, i int) (int, bool, *fault) {
+func scanAuthority(buf []byte, i int) (int, bool, *requestFault) {
 	at := false
 	for ; i < len(buf); i++ {
 		switch c := buf[i]; {
 		case c == ' ' || c == '\r' || c == '\n':
 			return i, true, nil
 		case c == '/':
-			return scanPart(buf, i+1, partPath)
+			return scanTargetPart(buf, i+1, partPath)
 		case c == '?':
-			return scanPart(buf, i+1, partQuery)
+			return scanTargetPart(buf, i+1, partQuery)
 		case c == '@' && at:
-			return 0, false, bad(hpeURL, "Double @ in url", i+1)
-		case class[c]&classServer == 0:
-			return 0, false, bad(hpeURL, "Unexpected char in url server", i)
+			return 0, false, parseFault(hpeURL, "Double @ in url", i+1)
+		case charClass[c]&classServer == 0:
+			return 0, false, parseFault(hpeURL, "Unexpected char in url server", i)
 		default:
 			at = c == '@'
 		}
@@ -356,9 +357,10 @@ var targetParts = [...]struct{ also, name string }{
 	{"", "path"}, {"?", "query"}, {"?#", "fragment start"},
 }
 
-func scanPart(buf []byte, i, part int) (int, bool, *fault) {
+func scanTargetPart(buf []byte, i, part int) (int, bool, *requestFault) {
 	p := &targetParts[part]
-	for i < len(buf) && (class[buf[i]]&classURL != 0 || strings.IndexByte(p.also, buf[i]) >= 0) {
+	for i < len(buf) && (charClass[buf[i]]&classURL != 0 || strings.IndexByte(p.also, buf[i]) >=
+		0) {
 		i++
 	}
 	if i >= len(buf) {
@@ -368,39 +370,39 @@ func scanPart(buf []byte, i, part int) (int, bool, *fault) {
 	case ' ', '\r', '\n':
 		return i, true, nil
 	case '?':
-		return scanPart(buf, i+1, partQuery)
+		return scanTargetPart(buf, i+1, partQuery)
 	case '#':
-		return scanPart(buf, i+1, partFragment)
+		return scanTargetPart(buf, i+1, partFragment)
 	}
-	return 0, false, bad(hpeURL, "Invalid char in url "+p.name, i)
+	return 0, false, parseFault(hpeURL, "Invalid char in url "+p.name, i)
 }
 
-// request turns the parsed spans into strings. They share one copy of the head, made here, so that
-// they stay valid when the buffer is reused.
-func (h *head) request(buf []byte, req *Request) {
+// fillRequest turns the parsed spans into strings. They share one copy of the head, made here, so
+// that they stay valid when the buffer is reused.
+func (h *headParser) fillRequest(buf []byte, req *Request) {
 	text := make([]byte, h.pos)
 	copy(text, buf[:h.pos])
 	for i := range h.fields {
-		lower(h.fields[i].name.of(text))
+		lowerInPlace(h.fields[i].name.slice(text))
 	}
 	str := unsafe.String(unsafe.SliceData(text), len(text)) // text is not written again
-	cut := func(s span) string { return str[s.from:s.to] }
+	cut := func(s byteRange) string { return str[s.from:s.to] }
 	req.Method, req.Target, req.Proto, req.Body = cut(h.method), cut(h.target), protoHTTP1, nil
 	req.Fields = req.Fields[:0]
 	for i := range h.fields {
 		req.Fields = append(req.Fields, Field{cut(h.fields[i].name), cut(h.fields[i].value)})
 	}
-	if req.Target != "" && class[req.Target[0]]&classAlpha != 0 && req.Method != "CONNECT" {
-		req.relative()
+	if req.Target != "" && charClass[req.Target[0]]&classAlpha != 0 && req.Method != "CONNECT" {
+		req.stripAbsoluteTarget()
 	}
 	if h.lines == 0 { // without headers, CCF shows applications one without a name
 		req.Fields = append(req.Fields, Field{})
 	}
 }
 
-// relative turns an absolute target, which clients send to proxies, into a path. The host in the
-// target counts, not the header.
-func (r *Request) relative() {
+// stripAbsoluteTarget turns an absolute target, which clients send to proxies, into a path. The
+// host in the target counts, not the header.
+func (r *Request) stripAbsoluteTarget() {
 	_, rest, _ := strings.Cut(r.Target, "://")
 	end := strings.IndexAny(rest, "/?")
 	if end < 0 {
@@ -418,7 +420,7 @@ func (r *Request) relative() {
 	}
 }
 
-func lower(b []byte) {
+func lowerInPlace(b []byte) {
 	for i, c := range b {
 		if c >= 'A' && c <= 'Z' {
 			b[i] = c + 'a' - 'A'

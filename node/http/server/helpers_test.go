@@ -79,8 +79,8 @@ func send(t testing.TB, addr, raw string) *client {
 	return c
 }
 
-// active waits until an interface has so many sessions. "" is the whole server.
-func active(t *testing.T, s *Server, iface string, n int) {
+// waitForSessions waits until an interface has so many sessions. "" is the whole server.
+func waitForSessions(t *testing.T, s *Server, iface string, n int) {
 	t.Helper()
 	fixture.Eventually(t, fmt.Sprint(n, " sessions"), func() bool {
 		if iface == "" {
@@ -90,7 +90,7 @@ func active(t *testing.T, s *Server, iface string, n int) {
 	})
 }
 
-type answer struct {
+type testResponse struct {
 	status int
 	header map[string]string
 	names  []string
@@ -99,24 +99,24 @@ type answer struct {
 
 // read parses one response strictly: header names in lower case and sorted, exactly one
 // content-length.
-func (c *client) read() answer {
+func (c *client) read() testResponse {
 	c.t.Helper()
-	return c.readOf(false)
+	return c.readResponse(false)
 }
 
-// readOf reads no body if the request was HEAD.
-func (c *client) readOf(head bool) answer {
+// readResponse reads no body if the request was HEAD.
+func (c *client) readResponse(head bool) testResponse {
 	c.t.Helper()
 	return fixture.Must(c.tryRead(head))(c.t)
 }
 
-func (c *client) tryRead(head bool) (answer, error) {
+func (c *client) tryRead(head bool) (testResponse, error) {
 	line, err := c.r.ReadString('\n')
 	if err != nil {
-		return answer{}, err
+		return testResponse{}, err
 	}
 	line = strings.TrimSuffix(line, "\r\n")
-	a := answer{header: map[string]string{}}
+	a := testResponse{header: map[string]string{}}
 	proto, rest, _ := strings.Cut(line, " ")
 	code, _, _ := strings.Cut(rest, " ")
 	if proto != "HTTP/1.1" {
@@ -180,8 +180,8 @@ func nodeInterface() *Interface {
 
 // newTestSession makes a session without a connection.
 func newTestSession(iface *Interface) *Session {
-	iface.open()
+	iface.initSlotPool()
 	s := NewSession(iface, "", nil)
-	s.place, _, _ = iface.places.Enter(nil, func() error { return nil })
+	s.slot, _, _ = iface.slots.Enter(nil, func() error { return nil })
 	return s
 }

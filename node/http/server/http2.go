@@ -19,20 +19,20 @@ import (
 // serveHTTP2 speaks HTTP/2 on a connection whose handshake is done. It reads the preface itself:
 // CCF closes silently when a client speaks something else, while the library would send its
 // settings first.
-func (s *Server) serveHTTP2(ctx context.Context, nc net.Conn, sess *Session, over bool) {
+func (s *Server) serveHTTP2(ctx context.Context, nc net.Conn, sess *Session, overCap bool) {
 	iface := sess.Interface
 	if !readPreface(nc, iface.Idle) {
 		return
 	}
 	base := &http.Server{
-		MaxHeaderBytes: iface.Limits.headBytes(), IdleTimeout: iface.Idle, ErrorLog: nil,
-		WriteTimeout: s.streamTime,
+		MaxHeaderBytes: iface.Limits.maxHeadBytes(), IdleTimeout: iface.Idle, ErrorLog: nil,
+		WriteTimeout: s.streamIdleTimeout,
 	}
 	base.HTTP2 = &http.HTTP2Config{
 		MaxConcurrentStreams:      int(iface.Limits.Streams),
 		MaxReadFrameSize:          int(iface.Limits.FrameSize),
 		MaxReceiveBufferPerStream: int(iface.Limits.WindowSize),
-		WriteByteTimeout:          min(writeTimeout, s.streamTime),
+		WriteByteTimeout:          min(writeTimeout, s.streamIdleTimeout),
 	}
 	h2 := &http2.Server{
 		IdleTimeout: iface.Idle, MaxConcurrentStreams: iface.Limits.Streams,
@@ -42,7 +42,7 @@ func (s *Server) serveHTTP2(ctx context.Context, nc net.Conn, sess *Session, ove
 		Context:          ctx,
 		BaseConfig:       base,
 		SawClientPreface: true,
-		Handler:          &streams{srv: s, conn: sess, over: over},
+		Handler:          &http2Handler{srv: s, connSession: sess, overCap: overCap},
 	})
 }
 
@@ -64,46 +64,49 @@ func readPreface(nc net.Conn, idle time.Duration) bool {
 	return nc.SetReadDeadline(time.Time{}) == nil
 }
 
-// streams adapts net/http's handler to this package's. Each stream is a session of its own, as in
-// CCF.
-type streams struct {
-	srv  *Server
-	conn *Session
-	over bool
+// http2Handler adapts net/http's handler to this package's. Each stream is a session of its own, as
+// in CCF.
+type http2Handler struct {
+	srv         *Server
+	connSession *Session
+	overCap     bool
 	// forwards is Session.Forwards of the connection, whose client must see its own writes.
 	forwards atomic.Bool
 }
 
 // ServeHTTP implements http.Handler.
-func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
-	iface := h.conn.Interface
-	sess := NewSession(iface, h.conn.Remote, h.conn.PeerDER)
-	sess.place = h.conn.place
-	mem := claim{place: sess.place}
+func (h *http2Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	iface := h.connSession.Interface
+	sess := NewSession(iface, h.connSession.Remote, h.connSession.PeerDER)
+	sess.slot = h.connSession.slot
+	mem := memoryClaim{slot: sess.slot}
 	defer mem.release()
 	var resp Response
 	resp.Reset()
-	defer resp.release()
-	page := ""
+	defer resp.releaseLease()
+	origin := ""
 	if p := iface.CORS; p != nil {
-		page = p.page(r.Method, r.Header.Get("origin"), r.Header.Get(requestMethod))
+		origin = p.allowedOrigin(r.Method, r.Header.Get("origin"),
+			r.Header.Get(headerRequestMethod))
 	}
-	r.Body = &movingBody{r.Body, moving{w, sess.place, h.srv.streamTime, time.Now()}}
-	req, f := fromHTTP2(r, &iface.Limits, &mem)
-	if !sess.place.Run() { // the connection is closed
+	r.Body = &deadlineBody{r.Body, streamDeadline{
+		w, sess.slot, h.srv.streamIdleTimeout, time.Now(),
+	}}
+	req, f := readHTTP2Request(r, &iface.Limits, &mem)
+	if !sess.slot.Run() { // the connection is closed
 		return
 	}
-	defer sess.place.Done()
+	defer sess.slot.Done()
 	switch {
-	case h.over:
-		odata(&resp, 503, "SessionCapExhausted", busyText)
+	case h.overCap:
+		setODataError(&resp, 503, "SessionCapExhausted", busyText)
 		resp.Close = true // the connection has one of the few places above the soft cap
 	case f != nil:
-		f.count(&iface.counters)
-		f.fill(&resp)
-		h.srv.reword(f, r.Method, r.RequestURI, &resp)
+		f.incrementCounter(&iface.counters)
+		f.fillResponse(&resp)
+		h.srv.applyErrorBody(f, r.Method, r.RequestURI, &resp)
 	case req == nil: // the stream ended early; the client reads no answer
-		sess.place.Answer()
+		sess.slot.Answer()
 		return
 	default:
 		sess.Forwards = h.forwards.Load()
@@ -117,25 +120,25 @@ func (h *streams) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			sess.Back() // the library knows whether the client is still there
 		}
 		if err := resp.Check(); err != nil {
-			h.srv.log().Error("handler made an invalid response",
+			h.srv.logger().Error("handler made an invalid response",
 				"interface", iface.Name, "err", err)
-			odata(&resp, 500, "InternalError", err.Error())
+			setODataError(&resp, 500, "InternalError", err.Error())
 		}
 	}
 	if p := iface.CORS; p != nil {
-		p.mark(page, &resp)
+		p.addHeaders(origin, &resp)
 	}
 	if req != nil {
 		req.Body = nil // the client may never read the answer
 	}
 	mem.release()
-	sess.place.Answer()
-	h.write(w, &resp, r.Method == http.MethodHead)
+	sess.slot.Answer()
+	h.writeResponse(w, &resp, r.Method == http.MethodHead)
 }
 
-// fromHTTP2 translates a request. The pseudo headers are among the others, as CCF shows them to
-// applications.
-func fromHTTP2(r *http.Request, lim *Limits, mem *claim) (*Request, *fault) {
+// readHTTP2Request translates a request. The pseudo headers are among the others, as CCF shows them
+// to applications.
+func readHTTP2Request(r *http.Request, lim *Limits, mem *memoryClaim) (*Request, *requestFault) {
 	req := &Request{Method: r.Method, Target: r.RequestURI, Proto: protoHTTP2}
 	req.Fields = append(req.Fields, Field{":authority", r.Host}, Field{":method", r.Method},
 		Field{":path", r.RequestURI}, Field{":scheme", "https"})
@@ -170,13 +173,13 @@ func fromHTTP2(r *http.Request, lim *Limits, mem *claim) (*Request, *fault) {
 	if r.ContentLength > int64(lim.Body.Bytes) {
 		return nil, bodyTooLarge(lim)
 	}
-	if size > readBufferSize && mem.take(size) != nil {
-		return nil, full()
+	if size > readBufferSize && mem.reserve(size) != nil {
+		return nil, noMemoryFault()
 	}
 	body, err := mem.readAll(r.Body, int(r.ContentLength), lim.Body.Bytes+1)
 	switch {
-	case errors.Is(err, errFull):
-		return nil, full()
+	case errors.Is(err, errNoMemory):
+		return nil, noMemoryFault()
 	case err != nil:
 		return nil, nil
 	case len(body) > lim.Body.Bytes:
@@ -186,14 +189,14 @@ func fromHTTP2(r *http.Request, lim *Limits, mem *claim) (*Request, *fault) {
 	return req, nil
 }
 
-func (h *streams) write(w http.ResponseWriter, resp *Response, headOnly bool) {
+func (h *http2Handler) writeResponse(w http.ResponseWriter, resp *Response, headOnly bool) {
 	header := w.Header()
 	header["Date"], header["Content-Type"] = nil, nil // the library must not add its own
 	for _, f := range resp.Fields {
 		header[http.CanonicalHeaderKey(f.Name)] = []string{f.Value}
 	}
-	headOnly = headOnly || bodiless(resp.Status)
-	if length := resp.announced(); length >= 0 {
+	headOnly = headOnly || forbidsBody(resp.Status)
+	if length := resp.contentLength(); length >= 0 {
 		header.Set("Content-Length", strconv.FormatInt(length, 10))
 	}
 	if resp.Close {
@@ -203,7 +206,9 @@ func (h *streams) write(w http.ResponseWriter, resp *Response, headOnly bool) {
 	switch {
 	case headOnly:
 	case resp.Stream != nil:
-		streamHTTP2(&countWriter{moving: moving{w: w, place: h.conn.place, time: h.srv.streamTime}},
+		streamHTTP2(&http2BodyWriter{streamDeadline: streamDeadline{
+			w: w, slot: h.connSession.slot, timeout: h.srv.streamIdleTimeout,
+		}},
 			resp)
 	default:
 		w.Write(resp.Body) // fails when the client is gone

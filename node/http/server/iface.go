@@ -52,23 +52,24 @@ type Interface struct {
 	// CORS is nil when pages of other origins may read nothing.
 	CORS *CORS
 
-	counters counters
-	places   *pool // since Serve
-	patience time.Duration
-	told     atomic.Int64 // when the log last said that the interface is full, in Unix seconds
+	counters        errorCounters
+	slots           *slotPool // since Serve
+	evictionTimeout time.Duration
+	// when the log last said that the interface is full, in Unix seconds
+	lastFullWarning atomic.Int64
 }
 
-// open prepares the interface for sessions. An interface may listen at several addresses.
-func (i *Interface) open() {
-	if i.places == nil {
-		if i.patience == 0 {
-			i.patience = defaultPatience
+// initSlotPool prepares the interface for sessions. An interface may listen at several addresses.
+func (i *Interface) initSlotPool() {
+	if i.slots == nil {
+		if i.evictionTimeout == 0 {
+			i.evictionTimeout = defaultEvictionTimeout
 		}
 		i.Limits = i.Limits.withDefaults()
 		l := &i.Limits
-		i.places = newPool(poolLimits{
+		i.slots = newSlotPool(poolLimits{
 			Soft: l.SoftCap, Hard: l.HardCap, PerAddress: l.PerAddress, Memory: l.Unfinished,
-			Reserve: l.Reserve, Patience: i.patience,
+			Reserve: l.Reserve, Patience: i.evictionTimeout,
 		})
 	}
 }
@@ -83,7 +84,7 @@ const (
 	// a body of the default limit for each session of the default cap
 	DefaultUnfinished = 1 << 30
 	// bodies of the largest size that always fit in memory, unless an operator sets less
-	leastBodies       = 16
+	minBodiesInMemory = 16
 	DefaultMaxStreams = 100
 	DefaultWindowSize = 64 << 10
 	DefaultFrameSize  = 16 << 10
@@ -94,15 +95,15 @@ const (
 	handshakeTimeout = 20 * time.Second
 	writeTimeout     = 60 * time.Second // for a client that does not read its answers
 	// for an HTTP/2 stream without progress: enough for a handler and the wait for commit
-	streamTime = 4 * time.Minute
+	streamIdleTimeout = 4 * time.Minute
 	// without Limits.Target, a request target would grow without end
-	maxTarget      = 1 << 20
-	longHeaders    = 8
-	ordinaryHeader = 1 << 10
-	leastHead      = 64 << 10
-	maxBlanks      = 4 << 10 // blanks in the current line and before it, beside its parts
+	maxTarget          = 1 << 20
+	maxLongHeaders     = 8
+	typicalHeaderBytes = 1 << 10
+	minHeadBytes       = 64 << 10
+	maxBlanks          = 4 << 10 // blanks in the current line and before it, beside its parts
 	// a request line of at least this length is parsed again only when it may be complete
-	longLine = 64 << 10
+	longLineBytes = 64 << 10
 	// CCF's limit does not count repeated names; this bounds their number
 	maxHeaderLines        = 1 << 14
 	readBufferSize        = 4 << 10 // of a connection with little traffic
@@ -111,11 +112,11 @@ const (
 )
 
 // checkTarget refuses a request target of this length if it is over the operator's limit.
-func (l *Limits) checkTarget(length int) *fault {
+func (l *Limits) checkTarget(length int) *requestFault {
 	if l.Target.Text == "" || length <= l.Target.Bytes {
 		return nil
 	}
-	return &fault{
+	return &requestFault{
 		kind:    faultTarget,
 		message: "HTTP request target is too long (max size allowed: " + l.Target.Text + ")",
 	}
@@ -142,7 +143,7 @@ func (l Limits) withDefaults() Limits {
 	or(&l.SoftCap, DefaultSoftCap)
 	or(&l.HardCap, DefaultHardCap)
 	or(&l.PerAddress, l.SoftCap)
-	or(&l.Unfinished, max(DefaultUnfinished, leastBodies*l.Body.Bytes))
+	or(&l.Unfinished, max(DefaultUnfinished, minBodiesInMemory*l.Body.Bytes))
 	or32(&l.Streams, DefaultMaxStreams)
 	or32(&l.WindowSize, DefaultWindowSize)
 	or32(&l.FrameSize, DefaultFrameSize)
@@ -150,25 +151,26 @@ func (l Limits) withDefaults() Limits {
 }
 
 const (
-	minRead     = 4 << 10  // least free space for a read; with less, the buffer grows
-	largeRead   = 16 << 10 // a whole TLS record
-	initialBody = 64 << 10 // first allocation for a body that is not in the buffer yet
-	maxDeferred = 256      // answers of one connection that may wait for commit at the same time
+	minRead          = 4 << 10  // least free space for a read; with less, the buffer grows
+	largeRead        = 16 << 10 // a whole TLS record
+	initialBodyAlloc = 64 << 10 // first allocation for a body that is not in the buffer yet
+	// answers of one connection that may wait for commit at the same time
+	maxDeferred = 256
 	// bytes of such answers; above it, the next request waits for them
-	maxHeld = 128 << 10
+	maxDeferredBytes = 128 << 10
 	// answers to pipelined requests are sent when they reach this size, or earlier
-	flushAt = 64 << 10
+	flushThreshold = 64 << 10
 )
 
-// counters of one interface; every field is written by connection goroutines.
-type counters struct {
+// errorCounters of one interface; every field is written by connection goroutines.
+type errorCounters struct {
 	parsing, headerTooLarge, bodyTooLarge, refused atomic.Int64
 }
 
-// tell limits how often the log says that the interface is full.
-func (i *Interface) tell(now time.Time) bool {
-	last := i.told.Load()
-	return now.Unix()-last >= 60 && i.told.CompareAndSwap(last, now.Unix())
+// shouldWarnFull limits how often the log says that the interface is full.
+func (i *Interface) shouldWarnFull(now time.Time) bool {
+	last := i.lastFullWarning.Load()
+	return now.Unix()-last >= 60 && i.lastFullWarning.CompareAndSwap(last, now.Unix())
 }
 
 // InterfaceMetrics are the metrics of one interface in GET /node/metrics, with CCF's names.
@@ -196,9 +198,9 @@ type Metrics struct {
 	Peak       int64                       `json:"peak"`
 }
 
-func (i *Interface) metrics() InterfaceMetrics {
+func (i *Interface) snapshotMetrics() InterfaceMetrics {
 	c := &i.counters
-	active, peak := i.places.Sessions()
+	active, peak := i.slots.Sessions()
 	return InterfaceMetrics{
 		Active: int64(active),
 		Errors: Errors{

@@ -109,7 +109,7 @@ func TestSessionCaps(t *testing.T) {
 	s, addr := serveOn(t, nodeInterface(), echo)
 	caps := &Interface{
 		Name: "caps", Authority: AuthorityNode, Limits: Limits{SoftCap: 2, HardCap: 3},
-		patience: time.Hour,
+		evictionTimeout: time.Hour,
 	}
 	capsAddr := listenOn(t, s, caps)
 	var open []*client
@@ -128,12 +128,12 @@ func TestSessionCaps(t *testing.T) {
 	if !third.closed() {
 		t.Error("session over the soft cap stays open")
 	}
-	active(t, s, "caps", 2)
+	waitForSessions(t, s, "caps", 2)
 
 	idle, err := net.Dial("tcp", capsAddr) // a connection without a handshake counts
 	fixture.Check(t, err)
 	defer idle.Close()
-	active(t, s, "caps", 3)
+	waitForSessions(t, s, "caps", 3)
 	if nc, err := tls.Dial("tcp", capsAddr, &tls.Config{InsecureSkipVerify: true}); err == nil {
 		nc.Close()
 		t.Error("a session over the hard cap got its handshake")
@@ -143,7 +143,7 @@ func TestSessionCaps(t *testing.T) {
 		"metrics")
 	idle.Close()
 	open[0].nc.Close()
-	active(t, s, "caps", 1)
+	waitForSessions(t, s, "caps", 1)
 	again := send(t, capsAddr, get)
 	fixture.Equal(t, again.read().status, 200, "after a session closed")
 	other := send(t, addr, get)
@@ -166,15 +166,15 @@ func TestIdleTimeout(t *testing.T) {
 	defer silent.Close()
 	fixture.Check(t, silent.SetReadDeadline(time.Now().Add(10*time.Second)))
 	fixture.Equal(t, fixture.Err(silent.Read(make([]byte, 1))), io.EOF, "silent connection")
-	active(t, s, "", 0)
+	waitForSessions(t, s, "", 0)
 }
 
 // Each further byte costs one look at that byte.
 func TestALongLineIsReadOnce(t *testing.T) {
-	var h head
+	var h headParser
 	h.reset()
 	lim := Limits{}.withDefaults()
-	line := []byte("GET /" + strings.Repeat("h", 2*longLine))
+	line := []byte("GET /" + strings.Repeat("h", 2*longLineBytes))
 	if done, f := h.parse(line, &lim); done || f != nil {
 		t.Fatal(done, f)
 	}
@@ -188,7 +188,7 @@ func TestALongLineIsReadOnce(t *testing.T) {
 }
 
 // After an unfinished answer, the bytes of later answers are limited.
-func TestAnswersThatWaitHoldLittle(t *testing.T) {
+func TestDeferredResponsesAreBounded(t *testing.T) {
 	const size, many = 256 << 10, 200
 	var made, madeBeforeWait atomic.Int64
 	_, addr := serveOn(t, nodeInterface(),
@@ -207,8 +207,8 @@ func TestAnswersThatWaitHoldLittle(t *testing.T) {
 		}
 	}
 	// The connection runs no request while it waits in Later, so this is the most that it held.
-	if held := madeBeforeWait.Load() * size; held == 0 || held > maxHeld+size {
-		t.Errorf("%d bytes were held, want some, and at most %d", held, maxHeld+size)
+	if held := madeBeforeWait.Load() * size; held == 0 || held > maxDeferredBytes+size {
+		t.Errorf("%d bytes were held, want some, and at most %d", held, maxDeferredBytes+size)
 	}
 }
 

@@ -77,8 +77,8 @@ func (r *Response) Reset() {
 	*r = Response{Status: 200, Fields: r.Fields[:0], Lease: r.Lease}
 }
 
-// release ends the lease, and drops the memory that it was for.
-func (r *Response) release() {
+// releaseLease ends the lease, and drops the memory that it was for.
+func (r *Response) releaseLease() {
 	if r.Lease != nil {
 		r.Lease.Release()
 		*r = Response{}
@@ -177,9 +177,9 @@ type Session struct {
 	// client may have waited since then.
 	Answered time.Duration
 
-	place       *place // nil without a connection
-	conn        *conn  // nil but for HTTP/1.1
-	known       bool
+	slot        *sessionSlot // nil without a connection
+	conn        *conn        // nil but for HTTP/1.1
+	registered  bool
 	peer        *x509.Certificate
 	peerErr     error
 	fingerprint string
@@ -197,11 +197,11 @@ func NewSession(iface *Interface, remote string, peerDER []byte) *Session {
 // Recognise records that the caller is registered with the service. When the interface is full,
 // such sessions keep their places longer than others.
 func (s *Session) Recognise() {
-	if s.known {
+	if s.registered {
 		return
 	}
-	if s.known = true; s.place != nil {
-		s.place.Known()
+	if s.registered = true; s.slot != nil {
+		s.slot.Known()
 	}
 }
 
@@ -209,11 +209,11 @@ func (s *Session) Recognise() {
 // a session whose caller is unknown may lose its place meanwhile. The handler's context then ends.
 func (s *Session) Away() {
 	switch {
-	case s.place == nil:
+	case s.slot == nil:
 	case s.Interface.HTTP2:
-		s.place.Answer()
+		s.slot.Answer()
 	default:
-		s.place.Send(time.Now())
+		s.slot.Send(time.Now())
 	}
 }
 
@@ -221,24 +221,24 @@ func (s *Session) Away() {
 // client to answer.
 func (s *Session) Back() bool {
 	switch {
-	case s.place == nil:
+	case s.slot == nil:
 		return true
 	case s.Interface.HTTP2:
-		return s.place.Again()
+		return s.slot.Again()
 	}
-	return s.place.Resume()
+	return s.slot.Resume()
 }
 
 // Origin returns the client's address, or its network with IPv6. It is zero without a connection.
 func (s *Session) Origin() netip.Prefix {
-	if s.place == nil {
+	if s.slot == nil {
 		return netip.Prefix{}
 	}
-	return s.place.from
+	return s.slot.addr
 }
 
 // Recognised reports whether the session has had a request of a registered caller.
-func (s *Session) Recognised() bool { return s.known }
+func (s *Session) Recognised() bool { return s.registered }
 
 // Learned is the result of parsing and recognising a session's client certificate.
 type Learned struct {

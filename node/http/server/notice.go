@@ -9,10 +9,10 @@ import (
 	"time"
 )
 
-// notice is the one answer of a Service interface that has no certificate yet.
-type notice struct {
-	request string // how the request for it begins
-	json    func() []byte
+// plaintextNotice is the one answer of a Service interface that has no certificate yet.
+type plaintextNotice struct {
+	requestPrefix string // how the request for it begins
+	json          func() []byte
 }
 
 // maxNoticeRequest is the most bytes that are read of that request.
@@ -21,17 +21,17 @@ const maxNoticeRequest = 1 << 10
 // SetNotice makes Service interfaces answer GET of one path until they have a certificate. They do
 // so without TLS, and without the handler, so the answer must be public and proves nothing.
 func (s *Server) SetNotice(path string, json func() []byte) {
-	s.notice.Store(&notice{"GET " + path + " ", json})
+	s.notice.Store(&plaintextNotice{"GET " + path + " ", json})
 }
 
-// tellNotice answers a request for the notice. Any other client only sees the connection end.
-func (s *Server) tellNotice(nc net.Conn) {
+// serveNotice answers a request for the notice. Any other client only sees the connection end.
+func (s *Server) serveNotice(nc net.Conn) {
 	n := s.notice.Load()
 	if n == nil || nc.SetDeadline(time.Now().Add(handshakeTimeout)) != nil {
 		return
 	}
 	in := bufio.NewReader(io.LimitReader(nc, maxNoticeRequest))
-	if begin, _ := in.Peek(len(n.request)); string(begin) != n.request {
+	if begin, _ := in.Peek(len(n.requestPrefix)); string(begin) != n.requestPrefix {
 		return
 	}
 	// Closing a connection with unread bytes resets it, and the client may lose the answer.

@@ -23,7 +23,7 @@ func TestAnInterfaceWithoutCertificateAnswersOnlyItsNotice(t *testing.T) {
 		go func() { _, _ = io.WriteString(client, request) }()
 		go func() {
 			defer nc.Close()
-			if _, _, ok := s.secure(nc, &Interface{Authority: AuthorityService}, nil); ok {
+			if _, _, ok := s.handshakeTLS(nc, &Interface{Authority: AuthorityService}, nil); ok {
 				t.Error("the connection goes on to the handler")
 			}
 		}()

@@ -29,9 +29,9 @@ type Server struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup // accept loops and connections
 
-	certs      certificates
-	notice     atomic.Pointer[notice]
-	streamTime time.Duration
+	certs             serverCerts
+	notice            atomic.Pointer[plaintextNotice]
+	streamIdleTimeout time.Duration
 
 	mu struct {
 		sync.Mutex
@@ -45,7 +45,7 @@ type Server struct {
 
 // NewServer makes a server without listeners.
 func NewServer(cfg Config) *Server {
-	s := &Server{cfg: cfg, streamTime: streamTime}
+	s := &Server{cfg: cfg, streamIdleTimeout: streamIdleTimeout}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.mu.listeners = map[net.Listener]struct{}{}
 	s.mu.conns = map[net.Conn]struct{}{}
@@ -53,7 +53,7 @@ func NewServer(cfg Config) *Server {
 	return s
 }
 
-func (s *Server) log() *slog.Logger {
+func (s *Server) logger() *slog.Logger {
 	if s.cfg.Log != nil {
 		return s.cfg.Log
 	}
@@ -69,7 +69,7 @@ func (s *Server) SetNodeCertificate(c *tls.Certificate) { s.certs.node.Store(c) 
 
 // Certificate returns the certificate that an interface shows now, nil for none.
 func (s *Server) Certificate(i *Interface) *x509.Certificate {
-	if c := s.certs.of(i.Authority); c != nil {
+	if c := s.certs.forAuthority(i.Authority); c != nil {
 		return c.Leaf
 	}
 	return nil
@@ -77,13 +77,13 @@ func (s *Server) Certificate(i *Interface) *x509.Certificate {
 
 // Serve accepts on ln until Close; it returns nil after Close.
 func (s *Server) Serve(ln net.Listener, iface *Interface) error {
-	if err := s.register(ln, iface); err != nil {
+	if err := s.registerListener(ln, iface); err != nil {
 		return err
 	}
 	defer s.wg.Done()
-	defer s.forgetListener(ln)
+	defer s.removeListener(ln)
 	base := s.tlsConfig(iface)
-	var backoff backoff
+	var backoff acceptBackoff
 	for {
 		nc, err := ln.Accept()
 		if s.ctx.Err() != nil {
@@ -96,18 +96,18 @@ func (s *Server) Serve(ln net.Listener, iface *Interface) error {
 			if errors.Is(err, net.ErrClosed) {
 				return fmt.Errorf("accepting on interface %q: %w", iface.Name, err)
 			}
-			s.log().Warn("accepting a connection", "interface", iface.Name, "err", err)
+			s.logger().Warn("accepting a connection", "interface", iface.Name, "err", err)
 			backoff.wait(s.ctx)
 			continue
 		}
 		backoff.reset()
-		s.admit(nc, iface, base)
+		s.admitConn(nc, iface, base)
 	}
 }
 
 var errServerClosed = errors.New("server is closed")
 
-func (s *Server) register(ln net.Listener, iface *Interface) error {
+func (s *Server) registerListener(ln net.Listener, iface *Interface) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.mu.closed {
@@ -116,34 +116,34 @@ func (s *Server) register(ln net.Listener, iface *Interface) error {
 	if old, ok := s.mu.ifaces[iface.Name]; ok && old != iface {
 		return fmt.Errorf("interface %q is served already", iface.Name)
 	}
-	iface.open()
+	iface.initSlotPool()
 	s.mu.ifaces[iface.Name] = iface
 	s.mu.listeners[ln] = struct{}{}
 	s.wg.Add(1)
 	return nil
 }
 
-func (s *Server) forgetListener(ln net.Listener) {
+func (s *Server) removeListener(ln net.Listener) {
 	s.mu.Lock()
 	delete(s.mu.listeners, ln)
 	s.mu.Unlock()
 	ln.Close() // nothing to do about it
 }
 
-// admit applies the session caps and starts the connection's goroutine.
-func (s *Server) admit(nc net.Conn, iface *Interface, base *tls.Config) {
+// admitConn applies the session caps and starts the connection's goroutine.
+func (s *Server) admitConn(nc net.Conn, iface *Interface, base *tls.Config) {
 	ctx, cancel := context.WithCancel(s.ctx)
-	place, over, yielded := iface.places.Enter(nc.RemoteAddr(), func() error {
+	slot, overCap, evicted := iface.slots.Enter(nc.RemoteAddr(), func() error {
 		cancel()
 		return nc.Close()
 	})
-	if yielded > 0 && iface.tell(time.Now()) {
-		s.log().Warn("the interface is full: sessions that wait for their clients make room for new ones", "interface", iface.Name)
+	if evicted > 0 && iface.shouldWarnFull(time.Now()) {
+		s.logger().Warn("the interface is full: sessions that wait for their clients make room for new ones", "interface", iface.Name)
 	}
-	if place == nil || over {
+	if slot == nil || overCap {
 		iface.counters.refused.Add(1)
 	}
-	if place == nil {
+	if slot == nil {
 		cancel()
 		nc.Close() // refused
 		return
@@ -153,7 +153,7 @@ func (s *Server) admit(nc net.Conn, iface *Interface, base *tls.Config) {
 	if s.mu.closed {
 		cancel()
 		nc.Close() // the server is closing
-		place.Leave()
+		slot.Leave()
 		return
 	}
 	s.mu.conns[nc] = struct{}{}
@@ -162,38 +162,38 @@ func (s *Server) admit(nc net.Conn, iface *Interface, base *tls.Config) {
 	go func() {
 		defer s.wg.Done()
 		defer cancel()
-		s.run(ctx, nc, iface, base, place, over)
+		s.serveConn(ctx, nc, iface, base, slot, overCap)
 	}()
 }
 
-func (s *Server) run(ctx context.Context, nc net.Conn, iface *Interface, base *tls.Config,
-	place *place, over bool) {
+func (s *Server) serveConn(ctx context.Context, nc net.Conn, iface *Interface, base *tls.Config,
+	slot *sessionSlot, overCap bool) {
 	defer func() {
 		nc.Close() // nothing to do about it
-		place.Leave()
+		slot.Leave()
 		s.mu.Lock()
 		delete(s.mu.conns, nc)
 		s.mu.Unlock()
 	}()
-	secure, peer, ok := s.secure(nc, iface, base)
+	secure, peer, ok := s.handshakeTLS(nc, iface, base)
 	if !ok {
 		return
 	}
 	sess := NewSession(iface, nc.RemoteAddr().String(), peer)
-	sess.place = place
+	sess.slot = slot
 	if peer != nil {
-		place.Identify(peer)
+		slot.Identify(peer)
 	}
 	if iface.HTTP2 {
-		s.serveHTTP2(ctx, secure, sess, over)
+		s.serveHTTP2(ctx, secure, sess, overCap)
 		return
 	}
 	c := newConn(s, secure, sess)
-	if over {
-		c.turnAway()
+	if overCap {
+		c.rejectOverCap()
 		return
 	}
-	c.serve(ctx)
+	c.serveRequests(ctx)
 }
 
 // Metrics counts sessions and refused requests per interface.
@@ -205,7 +205,7 @@ func (s *Server) Metrics() Metrics {
 		Interfaces: make(map[string]InterfaceMetrics, len(s.mu.ifaces)),
 	}
 	for name, i := range s.mu.ifaces {
-		m.Interfaces[name] = i.metrics()
+		m.Interfaces[name] = i.snapshotMetrics()
 	}
 	return m
 }
@@ -226,16 +226,16 @@ func (s *Server) Close() error {
 	return nil
 }
 
-// backoff slows an accept loop down while the process is out of file descriptors.
-type backoff struct {
+// acceptBackoff slows an accept loop down while the process is out of file descriptors.
+type acceptBackoff struct {
 	delay time.Duration
 }
 
 const maxBackoff = time.Second
 
-func (b *backoff) reset() { b.delay = 0 }
+func (b *acceptBackoff) reset() { b.delay = 0 }
 
-func (b *backoff) wait(ctx context.Context) {
+func (b *acceptBackoff) wait(ctx context.Context) {
 	b.delay = min(max(2*b.delay, 5*time.Millisecond), maxBackoff)
 	t := time.NewTimer(b.delay)
 	defer t.Stop()
@@ -248,27 +248,28 @@ func (b *backoff) wait(ctx context.Context) {
 func newConn(s *Server, nc net.Conn, sess *Session) *conn {
 	sess.conn = &conn{
 		srv: s, iface: sess.Interface, nc: nc, sess: sess, lim: sess.Interface.Limits,
-		claim: claim{place: sess.place},
-		buf:   make([]byte, readBufferSize), out: make([]byte, 0, writeBufferSize), idle: true,
+		claim: memoryClaim{slot: sess.slot},
+		buf:   make([]byte, readBufferSize), out: make([]byte, 0, writeBufferSize),
+		betweenRequests: true,
 	}
 	return sess.conn
 }
 
-// turnAway answers a session over the soft cap without reading a request.
-func (c *conn) turnAway() {
-	odata(&c.resp, 503, "SessionCapExhausted", busyText)
+// rejectOverCap answers a session over the soft cap without reading a request.
+func (c *conn) rejectOverCap() {
+	setODataError(&c.resp, 503, "SessionCapExhausted", busyText)
 	c.out = appendResponse(c.out, &c.resp, false)
-	c.finish()
+	c.lingerAndClose()
 }
 
 const busyText = "Service is currently busy and unable to serve new connections"
 
-// certificates are swapped while connections are being accepted.
-type certificates struct {
+// serverCerts are swapped while connections are being accepted.
+type serverCerts struct {
 	service, node atomic.Pointer[tls.Certificate]
 }
 
-func (c *certificates) of(a Authority) *tls.Certificate {
+func (c *serverCerts) forAuthority(a Authority) *tls.Certificate {
 	switch a {
 	case AuthorityService:
 		return c.service.Load()

@@ -17,17 +17,17 @@ import (
 	"concordat/tests/fixture"
 )
 
-// pipes is a listener for connections within the process.
-type pipes chan net.Conn
+// pipeListener is a listener for connections within the process.
+type pipeListener chan net.Conn
 
-func (p pipes) Accept() (net.Conn, error) {
+func (p pipeListener) Accept() (net.Conn, error) {
 	if nc, ok := <-p; ok {
 		return nc, nil
 	}
 	return nil, net.ErrClosed
 }
-func (p pipes) Close() error   { return nil }
-func (p pipes) Addr() net.Addr { return &net.UnixAddr{} }
+func (p pipeListener) Close() error   { return nil }
+func (p pipeListener) Addr() net.Addr { return &net.UnixAddr{} }
 
 // TestHTTP2ClientsThatStall: as on HTTP/1.1, a client that neither sends nor reads loses its
 // session in the end. A slow one is served.
@@ -59,7 +59,7 @@ func TestHTTP2ClientsThatStall(t *testing.T) {
 				})
 			}()
 			fixture.Eventually(t, "a session", func() bool { return s.Metrics().Peak == 1 })
-			active(t, s, "", 0)
+			waitForSessions(t, s, "", 0)
 		})
 	}
 }
@@ -103,10 +103,10 @@ func serveOnPipe(t *testing.T, silence time.Duration) (*Server, net.Conn) {
 			resp.Body = []byte("small")
 			return
 		}
-		streamer(ctx, sess, req, resp)
+		streamHandler(ctx, sess, req, resp)
 	}})
-	s.streamTime = silence
-	ln := make(pipes, 1)
+	s.streamIdleTimeout = silence
+	ln := make(pipeListener, 1)
 	ours, theirs := net.Pipe()
 	ln <- theirs
 	go func() {
@@ -139,7 +139,7 @@ func fieldBlock(target string, body bool) []byte {
 
 // A few compressed bytes that repeat a cookie make one long header. The refusal does not quote all
 // of it.
-func TestHTTP2HeadersThatUnfold(t *testing.T) {
+func TestHTTP2HeaderExpansion(t *testing.T) {
 	_, nc := serveOnPipe(t, 5*time.Second)
 	fr := http2.NewFramer(nc, nc)
 	go func() { // ends with the connection

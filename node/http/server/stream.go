@@ -8,78 +8,78 @@ import (
 	"time"
 )
 
-// errStream ends a connection whose response broke off: the client still expects bytes of the
+// errShortBody ends a connection whose response broke off: the client still expects bytes of the
 // announced length.
-var errStream = errors.New("a response ended before its announced length")
+var errShortBody = errors.New("a response ended before its announced length")
 
-// stream sends a body that is not in memory. The client has as much time for each block as
+// streamBody sends a body that is not in memory. The client has as much time for each block as
 // otherwise for a whole answer.
-func (c *conn) stream(resp *Response) error {
-	w := &bodyWriter{c: c, left: resp.Length()}
+func (c *conn) streamBody(resp *Response) error {
+	w := &bodyWriter{c: c, remaining: resp.Length()}
 	err := resp.Stream(w)
-	if err == nil && w.left > 0 {
-		err = errStream
+	if err == nil && w.remaining > 0 {
+		err = errShortBody
 	}
-	if err != nil && w.broken == nil { // otherwise the client is gone
-		c.srv.log().Warn("a response broke off", "interface", c.iface.Name, "err", err)
-		_ = c.flushNow() // earlier answers; the connection ends either way
+	if err != nil && w.connErr == nil { // otherwise the client is gone
+		c.srv.logger().Warn("a response broke off", "interface", c.iface.Name, "err", err)
+		_ = c.flushOutput() // earlier answers; the connection ends either way
 	}
 	return err
 }
 
 // bodyWriter writes a body of known length to a connection.
 type bodyWriter struct {
-	c      *conn
-	left   int64
-	broken error // of the connection
+	c         *conn
+	remaining int64
+	connErr   error // of the connection
 }
 
 // Write implements io.Writer. Small parts wait in the output, as answers do.
 func (w *bodyWriter) Write(p []byte) (int, error) {
-	if int64(len(p)) > w.left {
+	if int64(len(p)) > w.remaining {
 		return 0, errors.New("a response is longer than announced")
 	}
-	if w.broken == nil {
-		w.broken = w.c.sendPart(p)
+	if w.connErr == nil {
+		w.connErr = w.c.writeBodyPart(p)
 	}
-	if w.broken != nil {
-		return 0, w.broken
+	if w.connErr != nil {
+		return 0, w.connErr
 	}
-	w.left -= int64(len(p))
+	w.remaining -= int64(len(p))
 	return len(p), nil
 }
 
-func (c *conn) sendPart(p []byte) error {
+func (c *conn) writeBodyPart(p []byte) error {
 	if len(c.out)+len(p) <= recordBytes {
 		c.out = append(c.out, p...)
 		return nil
 	}
 	if tc, ok := c.nc.(*tls.Conn); ok {
 		if hc, ok := tc.NetConn().(*helloConn); ok {
-			hc.coming.Store(int64(len(c.out) + len(p)))
+			hc.expectedBytes.Store(int64(len(c.out) + len(p)))
 		}
 	}
-	err := c.flushNow()
+	err := c.flushOutput()
 	if err == nil {
-		_, err = c.send(p)
+		_, err = c.writeToSocket(p)
 	}
 	return err
 }
 
 // streamHTTP2 does the same for an HTTP/2 stream, which is reset when the body breaks off.
-func streamHTTP2(to *countWriter, resp *Response) {
+func streamHTTP2(to *http2BodyWriter, resp *Response) {
 	if err := resp.Stream(to); err != nil || to.n != resp.Length() {
 		panic(http.ErrAbortHandler) // the library's way to say it
 	}
 }
 
-type countWriter struct {
-	moving
+type http2BodyWriter struct {
+	streamDeadline
 	n int64
 }
 
-func (c *countWriter) Write(p []byte) (int, error) {
-	if err := c.goOn(); err != nil {
+func (c *http2BodyWriter) Write(p []byte) (int, error) {
+	if err := c.extendDeadline(); err != nil {
 		return 0, err
 	}
 	n, err := c.w.Write(p)
@@ -87,33 +87,33 @@ func (c *countWriter) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// moving is an HTTP/2 stream whose deadlines start again whenever bytes move.
-type moving struct {
-	w     http.ResponseWriter
-	place *place
-	time  time.Duration
-	armed time.Time
+// streamDeadline is an HTTP/2 stream whose deadlines start again whenever bytes move.
+type streamDeadline struct {
+	w       http.ResponseWriter
+	slot    *sessionSlot
+	timeout time.Duration
+	setAt   time.Time
 }
 
-func (m *moving) goOn() error {
+func (m *streamDeadline) extendDeadline() error {
 	now := time.Now()
-	if now.Sub(m.armed) < min(rearmEvery, m.time/8) {
+	if now.Sub(m.setAt) < min(deadlineResetInterval, m.timeout/8) {
 		return nil
 	}
-	m.armed = now
-	m.place.Move(now)
+	m.setAt = now
+	m.slot.Move(now)
 	// it ends the stream in both directions
-	return http.NewResponseController(m.w).SetWriteDeadline(now.Add(m.time))
+	return http.NewResponseController(m.w).SetWriteDeadline(now.Add(m.timeout))
 }
 
-// movingBody is the body of a request.
-type movingBody struct {
+// deadlineBody is the body of a request.
+type deadlineBody struct {
 	io.ReadCloser
-	moving
+	streamDeadline
 }
 
-func (b *movingBody) Read(p []byte) (int, error) {
-	if err := b.goOn(); err != nil {
+func (b *deadlineBody) Read(p []byte) (int, error) {
+	if err := b.extendDeadline(); err != nil {
 		return 0, err
 	}
 	return b.ReadCloser.Read(p)

@@ -41,31 +41,32 @@ var (
 	hybridGroups = append([]tls.CurveID{tls.X25519MLKEM768}, groups...)
 )
 
-// secure runs the handshake, unless the interface is plaintext. A Service interface without a
+// handshakeTLS runs the handshake, unless the interface is plaintext. A Service interface without a
 // certificate refuses before it.
-func (s *Server) secure(nc net.Conn, iface *Interface, base *tls.Config) (net.Conn, []byte, bool) {
+func (s *Server) handshakeTLS(nc net.Conn, iface *Interface,
+	base *tls.Config) (net.Conn, []byte, bool) {
 	if iface.Authority == AuthorityUnsecured {
 		return nc, nil, true
 	}
-	if s.certs.of(iface.Authority) == nil {
-		s.tellNotice(nc)
+	if s.certs.forAuthority(iface.Authority) == nil {
+		s.serveNotice(nc)
 		return nil, nil, false
 	}
-	limit := handshakeTimeout
+	timeout := handshakeTimeout
 	if iface.Idle > 0 {
-		limit = min(limit, iface.Idle)
+		timeout = min(timeout, iface.Idle)
 	}
-	ctx, cancel := context.WithTimeout(s.ctx, limit)
+	ctx, cancel := context.WithTimeout(s.ctx, timeout)
 	defer cancel()
-	hc := &helloConn{gatherConn: gatherConn{Conn: nc}, recording: true}
+	hc := &helloConn{batchingConn: batchingConn{Conn: nc}, recording: true}
 	tc := tls.Server(hc, base)
 	if err := tc.HandshakeContext(ctx); err != nil {
-		s.log().Debug("TLS handshake", "interface", iface.Name,
+		s.logger().Debug("TLS handshake", "interface", iface.Name,
 			"remote", nc.RemoteAddr().String(), "err", err)
-		tellPlain(err)
+		rejectPlainHTTP(err)
 		return nil, nil, false
 	}
-	hc.stop()
+	hc.stopRecording()
 	var peer []byte
 	if certs := tc.ConnectionState().PeerCertificates; len(certs) > 0 {
 		peer = certs[0].Raw
@@ -73,9 +74,9 @@ func (s *Server) secure(nc net.Conn, iface *Interface, base *tls.Config) (net.Co
 	return tc, peer, true
 }
 
-// tellPlain answers a client that speaks HTTP without TLS. Otherwise it would only see the
+// rejectPlainHTTP answers a client that speaks HTTP without TLS. Otherwise it would only see the
 // connection end.
-func tellPlain(err error) {
+func rejectPlainHTTP(err error) {
 	var record tls.RecordHeaderError
 	if !errors.As(err, &record) || record.Conn == nil {
 		return
@@ -83,18 +84,18 @@ func tellPlain(err error) {
 	for _, verb := range []string{"GET /", "HEAD ", "POST ", "PUT /", "DELET", "OPTIO", "PATCH"} {
 		if string(record.RecordHeader[:]) == verb {
 			// the output is still empty, so these few bytes never block
-			_, _ = io.WriteString(record.Conn, plainAnswer)
+			_, _ = io.WriteString(record.Conn, plainHTTPResponse)
 		}
 	}
 }
 
-const plainAnswer = "HTTP/1.0 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\nThis port speaks HTTPS: begin the address with https://\n"
+const plainHTTPResponse = "HTTP/1.0 400 Bad Request\r\ncontent-type: text/plain\r\nconnection: close\r\n\r\nThis port speaks HTTPS: begin the address with https://\n"
 
 // tlsConfig makes the interface's configuration. It asks for a client certificate and never
 // verifies it: callers are known by the digest of their certificate. Each handshake gets a variant
 // that leaves crypto/tls no choice where CCF's order differs from its own.
 func (s *Server) tlsConfig(iface *Interface) *tls.Config {
-	v := &variants{proto: "http/1.1", groups: groups}
+	v := &tlsConfigCache{proto: "http/1.1", groups: groups}
 	if iface.HTTP2 {
 		v.proto = "h2"
 	}
@@ -105,59 +106,61 @@ func (s *Server) tlsConfig(iface *Interface) *tls.Config {
 		MinVersion: tls.VersionTLS12,
 		ClientAuth: tls.RequestClientCert,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			return v.config(s.certs.of(iface.Authority), hello), nil
+			return v.configForHello(s.certs.forAuthority(iface.Authority), hello), nil
 		},
 	}
 }
 
-// variants caches the configurations that handshakes need: a few combinations for each certificate.
-type variants struct {
+// tlsConfigCache caches the configurations that handshakes need: a few combinations for each
+// certificate.
+type tlsConfigCache struct {
 	proto  string
 	groups []tls.CurveID
 	cache  sync.Map // variant → *tls.Config
 }
 
-type variant struct {
+type tlsConfigKey struct {
 	cert  *tls.Certificate
 	group tls.CurveID
 	suite uint16
 	alpn  bool
 }
 
-func (v *variants) config(cert *tls.Certificate, hello *tls.ClientHelloInfo) *tls.Config {
+func (v *tlsConfigCache) configForHello(cert *tls.Certificate,
+	hello *tls.ClientHelloInfo) *tls.Config {
 	var shares []tls.CurveID
 	if hc, ok := hello.Conn.(*helloConn); ok {
-		shares = keyShares(hc.seen)
+		shares = parseKeyShares(hc.recorded)
 	}
-	key := variant{
+	key := tlsConfigKey{
 		cert:  cert,
 		group: chooseGroup(v.groups, hello.SupportedCurves, shares),
-		suite: first(suitesTLS12, hello.CipherSuites),
+		suite: firstCommon(suitesTLS12, hello.CipherSuites),
 		// without a common protocol the handshake goes on with none
 		alpn: slices.Contains(hello.SupportedProtos, v.proto),
 	}
 	if c, ok := v.cache.Load(key); ok {
 		return c.(*tls.Config)
 	}
-	c := v.build(key)
-	if v.stale(cert) {
+	c := v.buildConfig(key)
+	if v.hasOtherCert(cert) {
 		v.cache.Clear()
 	}
 	v.cache.Store(key, c)
 	return c
 }
 
-// stale reports whether the cache holds variants of another certificate: a renewal drops the old
-// ones.
-func (v *variants) stale(cert *tls.Certificate) (found bool) {
+// hasOtherCert reports whether the cache holds variants of another certificate: a renewal drops the
+// old ones.
+func (v *tlsConfigCache) hasOtherCert(cert *tls.Certificate) (found bool) {
 	v.cache.Range(func(k, _ any) bool {
-		found = k.(variant).cert != cert
+		found = k.(tlsConfigKey).cert != cert
 		return !found
 	})
 	return found
 }
 
-func (v *variants) build(key variant) *tls.Config {
+func (v *tlsConfigCache) buildConfig(key tlsConfigKey) *tls.Config {
 	c := &tls.Config{
 		MinVersion:                  tls.VersionTLS12,
 		ClientAuth:                  tls.RequestClientCert,
@@ -167,7 +170,7 @@ func (v *variants) build(key variant) *tls.Config {
 	}
 	if key.cert != nil {
 		c.Certificates = []tls.Certificate{*key.cert}
-		c.Certificates[0].SupportedSignatureAlgorithms = schemes(key.cert)
+		c.Certificates[0].SupportedSignatureAlgorithms = signatureSchemes(key.cert)
 	}
 	if key.suite != 0 {
 		c.CipherSuites = []uint16{key.suite}
@@ -178,11 +181,11 @@ func (v *variants) build(key variant) *tls.Config {
 	return c
 }
 
-// schemes returns the signature schemes of a certificate's key for handshakes; nil leaves the
-// choice to crypto/tls. A client of TLS 1.2 may ask a key on P-384 for SHA-256. It does not get it:
-// the same key signs Merkle roots, which are 32 bytes too, and a receipt could pass the handshake
-// off as a root.
-func schemes(cert *tls.Certificate) []tls.SignatureScheme {
+// signatureSchemes returns the signature schemes of a certificate's key for handshakes; nil leaves
+// the choice to crypto/tls. A client of TLS 1.2 may ask a key on P-384 for SHA-256. It does not get
+// it: the same key signs Merkle roots, which are 32 bytes too, and a receipt could pass the
+// handshake off as a root.
+func signatureSchemes(cert *tls.Certificate) []tls.SignatureScheme {
 	key, ok := cert.PrivateKey.(crypto.Signer)
 	if !ok {
 		return nil
@@ -205,14 +208,14 @@ func chooseGroup(ours, supported, shares []tls.CurveID) tls.CurveID {
 			return g
 		}
 	}
-	if g := first(ours, supported); g != 0 {
+	if g := firstCommon(ours, supported); g != 0 {
 		return g
 	}
 	return ours[0] // no common group: the handshake fails on it
 }
 
-// first returns the first of ours that is among theirs, or 0.
-func first[T ~uint16](ours, theirs []T) T {
+// firstCommon returns the first of ours that is among theirs, or 0.
+func firstCommon[T ~uint16](ours, theirs []T) T {
 	for _, o := range ours {
 		if slices.Contains(theirs, o) {
 			return o
@@ -225,9 +228,9 @@ func first[T ~uint16](ours, theirs []T) T {
 // does not show for which groups the client sent key shares, and the choice of the group depends on
 // it.
 type helloConn struct {
-	gatherConn
+	batchingConn
 	recording bool
-	seen      []byte
+	recorded  []byte
 }
 
 const maxHello = 64 << 10
@@ -235,19 +238,19 @@ const maxHello = 64 << 10
 // Read implements net.Conn.
 func (c *helloConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
-	if c.recording && n > 0 && len(c.seen)+n <= maxHello {
-		c.seen = append(c.seen, p[:n]...)
+	if c.recording && n > 0 && len(c.recorded)+n <= maxHello {
+		c.recorded = append(c.recorded, p[:n]...)
 	}
 	return n, err
 }
 
-func (c *helloConn) stop() {
-	c.recording, c.seen = false, nil
+func (c *helloConn) stopRecording() {
+	c.recording, c.recorded = false, nil
 }
 
-// keyShares lists the groups of a ClientHello's key_share extension, nil when there is none or the
-// bytes are not a ClientHello.
-func keyShares(records []byte) []tls.CurveID {
+// parseKeyShares lists the groups of a ClientHello's key_share extension, nil when there is none or
+// the bytes are not a ClientHello.
+func parseKeyShares(records []byte) []tls.CurveID {
 	const (
 		recordHandshake = 22
 		clientHello     = 1
@@ -281,13 +284,13 @@ func keyShares(records []byte) []tls.CurveID {
 			return nil
 		}
 		if ext == keyShare {
-			return shareGroups(data)
+			return parseShareGroups(data)
 		}
 	}
 	return nil
 }
 
-func shareGroups(data cryptobyte.String) (groups []tls.CurveID) {
+func parseShareGroups(data cryptobyte.String) (groups []tls.CurveID) {
 	var list cryptobyte.String
 	if !data.ReadUint16LengthPrefixed(&list) {
 		return nil

@@ -186,7 +186,7 @@ func TestUnsecured(t *testing.T) {
 	s, _ := serveOn(t, nodeInterface(), echo)
 	addr := listenOn(t, s, &Interface{
 		Name: "plain", Authority: AuthorityUnsecured, Limits: Limits{SoftCap: 1, HardCap: 5},
-		patience: time.Hour,
+		evictionTimeout: time.Hour,
 	})
 	nc := fixture.Must(net.Dial("tcp", addr))(t)
 	c := newClient(t, nc)
@@ -287,15 +287,15 @@ func TestWrongProtocol(t *testing.T) {
 func TestHTTP2SoftCap(t *testing.T) {
 	s, addr := serveOn(t, &Interface{
 		Name: "h2", Authority: AuthorityNode, HTTP2: true, Limits: Limits{SoftCap: 1, HardCap: 5},
-		patience: time.Hour,
+		evictionTimeout: time.Hour,
 	}, echo)
 	dial(t, addr, nil)
-	active(t, s, "", 1)
+	waitForSessions(t, s, "", 1)
 	resp := fixture.Must(http2Client().Get("https://" + addr + "/"))(t)
 	resp.Body.Close()
 	fixture.Equal(t, resp.StatusCode, 503, "status")
 	// sessions that were refused do not count
-	active(t, s, "", 1)
+	waitForSessions(t, s, "", 1)
 }
 
 // signer records the lengths of the digests that it signs.

@@ -26,7 +26,7 @@ type record struct {
 	Closed bool `json:"connection_closed_by_server"`
 }
 
-func records(t testing.TB, name string) []record {
+func loadRecords(t testing.TB, name string) []record {
 	var rs []record
 	fixture.JSON(t, &rs, "http-transcripts/"+name)
 	return rs
@@ -36,7 +36,7 @@ func records(t testing.TB, name string) []record {
 func TestRecordedMalformed(t *testing.T) {
 	_, addr := serveOn(t, nodeInterface(), echo)
 	n := 0
-	for _, r := range records(t, "12-http.json") {
+	for _, r := range loadRecords(t, "12-http.json") {
 		if r.Method != "RAW" {
 			continue
 		}
@@ -138,7 +138,7 @@ func TestMalformedAfterGood(t *testing.T) {
 }
 
 // Sends every request byte by byte and expects the same as in one piece.
-func TestTrickle(t *testing.T) {
+func TestTrickledRequest(t *testing.T) {
 	_, addr := serveOn(t, &Interface{Name: "plain", Authority: AuthorityNode}, echo)
 	for _, raw := range []string{
 		"\r\nPOST /x?y#z HTTP/1.1\r\nHost: h\r\nContent-Length: 5\r\nX-E:\r\nX-F: 1\r\n\r\nhello",
@@ -271,7 +271,7 @@ func TestResponses(t *testing.T) {
 		{"GET /close", 200, "content-length", ""},
 	} {
 		c := send(t, addr, tt.request+" HTTP/1.1\r\n\r\n")
-		a := c.readOf(strings.HasPrefix(tt.request, "HEAD") || tt.status == 204)
+		a := c.readResponse(strings.HasPrefix(tt.request, "HEAD") || tt.status == 204)
 		if a.status != tt.status || strings.Join(a.names, " ") != tt.names ||
 			!strings.Contains(a.body, tt.body) {
 			t.Errorf("%s: %d %v %q", tt.request, a.status, a.names, a.body)
@@ -288,7 +288,7 @@ func TestResponses(t *testing.T) {
 
 // After some statuses clients expect no body. They would take one for the answer to the next
 // request.
-func TestNoBodyBecomesAnAnswer(t *testing.T) {
+func TestBodyIsNeverMistakenForAResponse(t *testing.T) {
 	const forged = "HTTP/1.1 200 OK\r\nx-forged: yes\r\ncontent-length: 0\r\n\r\n"
 	_, addr := serveOn(t, nodeInterface(),
 		func(_ context.Context, _ *Session, req *Request, resp *Response) {
@@ -312,7 +312,7 @@ func TestNoBodyBecomesAnAnswer(t *testing.T) {
 
 // Checks that answers that wait keep their order and do not hold up later requests, and that
 // earlier answers leave before the wait.
-func TestLater(t *testing.T) {
+func TestDeferredResponses(t *testing.T) {
 	started, release := make(chan string, 10), make(chan struct{})
 	_, addr := serveOn(t, nodeInterface(),
 		func(_ context.Context, _ *Session, req *Request, resp *Response) {
@@ -338,7 +338,7 @@ func TestLater(t *testing.T) {
 	}
 	close(release)
 	for _, want := range []string{"/wait/1", "/b", "/wait/2", ""} {
-		if a := c.readOf(want == ""); a.status != 200 || a.body != want ||
+		if a := c.readResponse(want == ""); a.status != 200 || a.body != want ||
 			(a.header["x-late"] == "1") != (want != "/b") {
 			t.Errorf("answer %+v, want %s", a, want)
 		}

@@ -11,7 +11,7 @@ import (
 func appendResponse(out []byte, resp *Response, headOnly bool) []byte {
 	out = appendStatus(out, resp.Status)
 	sortFields(resp.Fields)
-	length := resp.announced()
+	length := resp.contentLength()
 	sent := false
 	for _, f := range resp.Fields {
 		if f.Name == "content-length" {
@@ -35,10 +35,10 @@ func appendResponse(out []byte, resp *Response, headOnly bool) []byte {
 	return append(out, resp.Body...)
 }
 
-// announced returns the content-length that is sent, also when the body is not, as for HEAD. It is
-// -1 for none: with a 204, and with a 304 unless the handler knows the length of the resource (RFC
-// 9110, 8.6).
-func (r *Response) announced() int64 {
+// contentLength returns the content-length that is sent, also when the body is not, as for HEAD. It
+// is -1 for none: with a 204, and with a 304 unless the handler knows the length of the resource
+// (RFC 9110, 8.6).
+func (r *Response) contentLength() int64 {
 	if r.Status == http.StatusNoContent || r.Status == http.StatusNotModified && !r.hasLength {
 		return -1
 	}
@@ -67,7 +67,7 @@ func appendStatus(out []byte, status int) []byte {
 
 // Reason returns the reason phrase of a status.
 func Reason(status int) string {
-	if r, ok := reasons[status]; ok {
+	if r, ok := reasonPhrases[status]; ok {
 		return r
 	}
 	return http.StatusText(status)
@@ -82,9 +82,9 @@ func sortFields(f []Field) {
 	}
 }
 
-// bodiless reports a status after which clients expect no body (RFC 9112, 6.3). They would take one
-// for the answer to their next request.
-func bodiless(status int) bool {
+// forbidsBody reports a status after which clients expect no body (RFC 9112, 6.3). They would take
+// one for the answer to their next request.
+func forbidsBody(status int) bool {
 	return status == http.StatusNoContent || status == http.StatusNotModified
 }
 
@@ -112,12 +112,12 @@ func checkField(f *Field) error {
 		return fmt.Errorf("response header with an empty name")
 	}
 	for i := range len(f.Name) {
-		if c := f.Name[i]; class[c]&classToken == 0 || c >= 'A' && c <= 'Z' {
+		if c := f.Name[i]; charClass[c]&classToken == 0 || c >= 'A' && c <= 'Z' {
 			return fmt.Errorf("response header name %q is not a lower-case token", f.Name)
 		}
 	}
 	for i := range len(f.Value) {
-		if class[f.Value[i]]&classValue == 0 {
+		if charClass[f.Value[i]]&classValue == 0 {
 			return fmt.Errorf("response header %q has a control character in its value", f.Name)
 		}
 	}

@@ -9,19 +9,19 @@ import (
 	"concordat/tests/fixture"
 )
 
-type hall struct {
-	*pool
+type poolFixture struct {
+	*slotPool
 	t    *testing.T
 	time time.Time
-	gone map[*place]bool
+	gone map[*sessionSlot]bool
 }
 
-func newHall(t *testing.T, lim poolLimits) *hall {
+func newPoolFixture(t *testing.T, lim poolLimits) *poolFixture {
 	if lim.PerAddress == 0 {
 		lim.PerAddress = lim.Soft
 	}
 	lim.Patience = patience
-	h := &hall{pool: newPool(lim), t: t, gone: map[*place]bool{}}
+	h := &poolFixture{slotPool: newSlotPool(lim), t: t, gone: map[*sessionSlot]bool{}}
 	h.time = h.epoch
 	h.now = func() time.Time { return h.time }
 	return h
@@ -29,21 +29,21 @@ func newHall(t *testing.T, lim poolLimits) *hall {
 
 // enter opens a session from an address. It returns nil when the session is refused or answered
 // 503.
-func (h *hall) enter(from string) (entered *place) {
+func (h *poolFixture) enter(from string) (entered *sessionSlot) {
 	h.t.Helper()
-	var made *place
-	made, over, _ := h.Enter(addrOf(from), func() error {
+	var made *sessionSlot
+	made, overCap, _ := h.Enter(tcpAddr(from), func() error {
 		h.gone[made] = true
 		return nil
 	})
-	if made != nil && over {
+	if made != nil && overCap {
 		made.Leave()
 		return nil
 	}
 	return made
 }
 
-func (h *hall) fill(n int, from string, as func(*place)) (all []*place) {
+func (h *poolFixture) fill(n int, from string, as func(*sessionSlot)) (all []*sessionSlot) {
 	h.t.Helper()
 	for range n {
 		p := h.enter(from)
@@ -58,35 +58,35 @@ func (h *hall) fill(n int, from string, as func(*place)) (all []*place) {
 	return all
 }
 
-// asKnown puts a session between two requests of a user.
-func asKnown(p *place) {
+// asRegistered puts a session between two requests of a user.
+func asRegistered(p *sessionSlot) {
 	p.Resume()
 	p.Heard()
 	p.Known()
 	p.Wait(p.pool.now())
 }
 
-// asHeard puts it between two requests of an anonymous client.
-func asHeard(p *place) {
+// asAnonymous puts it between two requests of an anonymous client.
+func asAnonymous(p *sessionSlot) {
 	p.Resume()
 	p.Heard()
 	p.Wait(p.pool.now())
 }
 
 const (
-	patience = defaultPatience
+	patience = defaultEvictionTimeout
 	toBegin  = patience / 5
 )
 
 const crowd, other, proxy = "10.0.0.1", "10.0.0.2", "10.0.0.3"
 
 // When all places are taken, which session loses its own to which.
-func TestWhoYields(t *testing.T) {
-	running := func(p *place) { p.Resume() }
-	sending := func(p *place) { asHeard(p); p.Resume(); p.Send(p.pool.now()) }
+func TestWhichSessionIsEvicted(t *testing.T) {
+	running := func(p *sessionSlot) { p.Resume() }
+	sending := func(p *sessionSlot) { asAnonymous(p); p.Resume(); p.Send(p.pool.now()) }
 	for _, tt := range []struct {
 		name  string
-		as    func(*place)
+		as    func(*sessionSlot)
 		after time.Duration
 		from  string
 		enter bool
@@ -94,17 +94,17 @@ func TestWhoYields(t *testing.T) {
 		{"silent clients, at once, for another address", nil, 0, other, true},
 		{"silent clients, at once, for their own", nil, time.Second, crowd, false},
 		{"silent clients, soon, for their own", nil, toBegin, crowd, true},
-		{"anonymous clients, for another address", asHeard, 0, other, true},
-		{"anonymous clients, soon, for their own", asHeard, toBegin, crowd, false},
-		{"anonymous clients, later, for their own", asHeard, patience, crowd, true},
+		{"anonymous clients, for another address", asAnonymous, 0, other, true},
+		{"anonymous clients, soon, for their own", asAnonymous, toBegin, crowd, false},
+		{"anonymous clients, later, for their own", asAnonymous, patience, crowd, true},
 		{"clients that do not take answers, soon", sending, toBegin, other, false},
 		{"clients that do not take answers, later", sending, patience, other, true},
 		{"requests that run", running, time.Hour, other, false},
-		{"known callers that were active just now", asKnown, toBegin, other, false},
-		{"known callers that do nothing, for another address", asKnown, patience, other, true},
-		{"known callers that do nothing, for their own", asKnown, patience, crowd, false},
+		{"known callers that were active just now", asRegistered, toBegin, other, false},
+		{"known callers that do nothing, for another address", asRegistered, patience, other, true},
+		{"known callers that do nothing, for their own", asRegistered, patience, crowd, false},
 	} {
-		h := newHall(t, poolLimits{Soft: 10, Hard: 12})
+		h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12})
 		h.fill(10, crowd, tt.as)
 		h.time = h.time.Add(tt.after)
 		if got := h.enter(tt.from) != nil; got != tt.enter || len(h.gone) > 1 ||
@@ -116,20 +116,20 @@ func TestWhoYields(t *testing.T) {
 
 // Idle sessions of known callers lose places until other addresses have half, never more.
 func TestOneAddressLeavesHalf(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 10, Hard: 12})
-	h.fill(10, proxy, asKnown)
+	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12})
+	h.fill(10, proxy, asRegistered)
 	h.time = h.time.Add(time.Hour)
-	h.fill(5, other, asKnown)
-	if h.enter(other) != nil || h.by[origin(addrOf(proxy))][sessions] != 5 {
+	h.fill(5, other, asRegistered)
+	if h.enter(other) != nil || h.byAddr[clientPrefix(tcpAddr(proxy))][resourceSessions] != 5 {
 		t.Errorf("%d sessions made room", len(h.gone))
 	}
 }
 
 // An address that brings all clients gets all places. No session loses its own before they are
 // full.
-func TestAProxyIsAlone(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
-	for _, p := range h.fill(1000, "127.0.0.1", asKnown) {
+func TestSingleProxyMayUseAllSlots(t *testing.T) {
+	h := newPoolFixture(t, poolLimits{Soft: 1000, Hard: 1010, Memory: 1 << 30})
+	for _, p := range h.fill(1000, "127.0.0.1", asRegistered) {
 		if !p.Take(1 << 20) {
 			t.Fatal("a client of the proxy gets no memory")
 		}
@@ -141,17 +141,17 @@ func TestAProxyIsAlone(t *testing.T) {
 
 // Silent sessions go first, then anonymous ones, then known ones. Within a rank, the one that has
 // waited longest goes first.
-func TestTheWorstGoFirst(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 4, Hard: 4})
-	wait := func(as func(*place)) *place {
+func TestLowestRankIsEvictedFirst(t *testing.T) {
+	h := newPoolFixture(t, poolLimits{Soft: 4, Hard: 4})
+	wait := func(as func(*sessionSlot)) *sessionSlot {
 		h.time = h.time.Add(time.Second)
 		return h.fill(1, crowd, as)[0]
 	}
-	order := []*place{nil, nil, nil, wait(asKnown)}
-	order[2], order[0], order[1] = wait(asHeard), wait(nil), wait(nil)
+	order := []*sessionSlot{nil, nil, nil, wait(asRegistered)}
+	order[2], order[0], order[1] = wait(asAnonymous), wait(nil), wait(nil)
 	h.time = h.time.Add(time.Hour)
 	for i, next := range order[:3] {
-		if h.fill(1, other, asKnown); !h.gone[next] || len(h.gone) != i+1 {
+		if h.fill(1, other, asRegistered); !h.gone[next] || len(h.gone) != i+1 {
 			t.Fatalf("%d made room, not the one whose turn it was", len(h.gone))
 		}
 	}
@@ -160,9 +160,9 @@ func TestTheWorstGoFirst(t *testing.T) {
 // All sessions above the soft cap lose their places, so that the new one is served, not answered
 // 503.
 func TestAFullHardCapIsCleared(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 10, Hard: 15})
+	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 15})
 	for range 20 {
-		h.Enter(addrOf(crowd), func() error { return nil })
+		h.Enter(tcpAddr(crowd), func() error { return nil })
 	}
 	if open, _ := h.Sessions(); open != 15 {
 		t.Fatalf("%d open", open)
@@ -173,7 +173,7 @@ func TestAFullHardCapIsCleared(t *testing.T) {
 	if open, _ := h.Sessions(); open != 10 {
 		t.Errorf("%d open", open)
 	}
-	low := newHall(t, poolLimits{Soft: 1000, Hard: 5})
+	low := newPoolFixture(t, poolLimits{Soft: 1000, Hard: 5})
 	low.fill(5, crowd, nil)
 	if low.enter(other) == nil {
 		t.Error("nobody made room below a hard cap that is lower than the soft one")
@@ -182,8 +182,8 @@ func TestAFullHardCapIsCleared(t *testing.T) {
 
 // The operator's bound holds even while places are free.
 func TestPerAddress(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 10, Hard: 12, PerAddress: 3})
-	h.fill(3, crowd, asKnown)
+	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12, PerAddress: 3})
+	h.fill(3, crowd, asRegistered)
 	if h.enter(crowd) != nil || h.enter(other) == nil {
 		t.Error("the bound does not hold for this address alone")
 	}
@@ -196,7 +196,7 @@ func TestPerAddress(t *testing.T) {
 // Unfinished requests of the address with the most memory lose it. A session that lost its memory
 // does not return it twice.
 func TestMemory(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 10, Hard: 12, Memory: 100})
+	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 12, Memory: 100})
 	hogs := h.fill(4, crowd, nil)
 	for _, p := range hogs {
 		if !p.Take(25) {
@@ -208,8 +208,8 @@ func TestMemory(t *testing.T) {
 		t.Error("more memory than there is")
 	}
 	one := h.fill(1, other, nil)[0]
-	if !one.Take(30) || len(h.gone) != 2 || h.used[memory] != 80 {
-		t.Fatalf("%d made room, %d bytes are taken", len(h.gone), h.used[memory])
+	if !one.Take(30) || len(h.gone) != 2 || h.used[resourceMemory] != 80 {
+		t.Fatalf("%d made room, %d bytes are taken", len(h.gone), h.used[resourceMemory])
 	}
 	for _, p := range hogs {
 		p.Give(25)
@@ -220,14 +220,14 @@ func TestMemory(t *testing.T) {
 	}
 	one.Leave()
 	late.Leave()
-	if h.used != [kinds]int{} || len(h.by) > 0 || len(h.places) > 0 {
-		t.Errorf("left behind: %v %v", h.used, h.by)
+	if h.used != [numResources]int{} || len(h.byAddr) > 0 || len(h.slots) > 0 {
+		t.Errorf("left behind: %v %v", h.used, h.byAddr)
 	}
 }
 
 // A session with several streams runs while one of them does.
 func TestStreams(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 1, Hard: 1})
+	h := newPoolFixture(t, poolLimits{Soft: 1, Hard: 1})
 	p := h.fill(1, crowd, nil)[0]
 	p.Run()
 	p.Run()
@@ -248,17 +248,17 @@ func TestStreams(t *testing.T) {
 }
 
 // A session that goes on while others want its place either loses it or runs, never both.
-func TestYieldingOrRunning(t *testing.T) {
-	pool := newPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
+func TestRunningSessionIsNeverEvicted(t *testing.T) {
+	pool := newSlotPool(poolLimits{Soft: 1, Hard: 1, PerAddress: 1, Patience: patience})
 	for range 2000 {
-		p, _, _ := pool.Enter(addrOf(crowd), func() error { return nil })
+		p, _, _ := pool.Enter(tcpAddr(crowd), func() error { return nil })
 		p.Wait(time.Now().Add(-time.Hour))
-		p.began = -time.Hour
-		var took *place
+		p.openedAt = -time.Hour
+		var took *sessionSlot
 		var ran bool
 		var both sync.WaitGroup
 		both.Go(func() {
-			took, _, _ = pool.Enter(addrOf(crowd), func() error { return nil })
+			took, _, _ = pool.Enter(tcpAddr(crowd), func() error { return nil })
 		})
 		both.Go(func() { ran = p.Resume() })
 		both.Wait()
@@ -274,14 +274,14 @@ func TestYieldingOrRunning(t *testing.T) {
 
 // An HTTP/2 body may take longer than the patience. While bytes move, its session is not idle,
 // whether a user sends the body or an anonymous client reads it.
-func TestStreamsThatMove(t *testing.T) {
-	for name, as := range map[string]func(*place){
-		"sent by a user":       asKnown,
-		"read by a stranger":   func(p *place) { p.Run(); p.Answer() },
-		"sent by a stranger":   asHeard,
-		"a user who is silent": asKnown,
+func TestStreamProgressDelaysEviction(t *testing.T) {
+	for name, as := range map[string]func(*sessionSlot){
+		"sent by a user":       asRegistered,
+		"read by a stranger":   func(p *sessionSlot) { p.Run(); p.Answer() },
+		"sent by a stranger":   asAnonymous,
+		"a user who is silent": asRegistered,
 	} {
-		h := newHall(t, poolLimits{Soft: 2, Hard: 2})
+		h := newPoolFixture(t, poolLimits{Soft: 2, Hard: 2})
 		all := h.fill(2, proxy, as)
 		for range 3 {
 			h.time = h.time.Add(patience / 2)
@@ -296,11 +296,11 @@ func TestStreamsThatMove(t *testing.T) {
 	}
 }
 
-func addrOf(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 1} }
+func tcpAddr(ip string) net.Addr { return &net.TCPAddr{IP: net.ParseIP(ip), Port: 1} }
 
 func TestTheReserveIsForClientsThatHaveLittle(t *testing.T) {
-	h := newHall(t, poolLimits{Soft: 10, Hard: 10, Memory: 60, Reserve: 20})
-	of := func(certificate string) *place {
+	h := newPoolFixture(t, poolLimits{Soft: 10, Hard: 10, Memory: 60, Reserve: 20})
+	of := func(certificate string) *sessionSlot {
 		p := h.enter("10.0.0.1")
 		p.Identify([]byte(certificate))
 		p.Known()

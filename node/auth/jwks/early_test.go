@@ -14,16 +14,16 @@ import (
 	"concordat/tests/fixture"
 )
 
-// shop is a refresher of some issuers with a clock of its own. It records which issuers it asks,
-// and which it sends to the primary.
-type shop struct {
+// earlyFixture is a refresher of some issuers with a clock of its own. It records which issuers it
+// asks, and which it sends to the primary.
+type earlyFixture struct {
 	*world
 	now         time.Time
 	asked, told []string
 }
 
-func newShop(t *testing.T, issuers ...string) *shop {
-	s := &shop{world: newWorld(t), now: time.Unix(1_800_000_000, 0)}
+func newEarlyFixture(t *testing.T, issuers ...string) *earlyFixture {
+	s := &earlyFixture{world: newWorld(t), now: time.Unix(1_800_000_000, 0)}
 	s.ledger.setIssuer(s.issuer.URL, false)
 	for _, url := range issuers {
 		s.ledger.setIssuer(url, true)
@@ -39,18 +39,18 @@ func newShop(t *testing.T, issuers ...string) *shop {
 		s.told = append(s.told, issuer)
 		return errors.New("cut off")
 	}
-	s.r.look(s.ledger)
+	s.r.loadIssuers(s.ledger)
 	return s
 }
 
 // want calls Want for an issuer, and expects that these are asked, by this node or by the primary.
-func (s *shop) want(issuer string, asked ...string) {
+func (s *earlyFixture) want(issuer string, asked ...string) {
 	s.Helper()
 	s.r.Want(issuer)
 	s.asked, s.told = nil, nil
 	select {
-	case <-s.r.early:
-		s.r.soon(s.Context(), s.ledger)
+	case <-s.r.earlyWake:
+		s.r.refreshPending(s.Context(), s.ledger)
 	default:
 	}
 	got := append(s.asked, s.told...)
@@ -60,12 +60,12 @@ func (s *shop) want(issuer string, asked ...string) {
 
 // A token under an unknown key makes the node ask its issuer, at most once a minute however many
 // tokens come. Issuers that members did not name are never asked.
-func TestWantedKeys(t *testing.T) {
+func TestEarlyRefresh(t *testing.T) {
 	const a, b, many, gov = "https://a.example",
 		"https://b.example/x/", "https://login.microsoftonline.com/common/v2.0",
 		"https://login.microsoftonline.us/t/v2.0"
 	for _, leads := range []bool{true, false} {
-		s := newShop(t, a, b, many, gov)
+		s := newEarlyFixture(t, a, b, many, gov)
 		s.ledger.leads = leads
 		s.want(a, a)
 		s.want(a)
@@ -76,25 +76,25 @@ func TestWantedKeys(t *testing.T) {
 		s.want("https://evil.example")
 		s.want("")
 		s.want("https://evil.example/" + strings.Repeat("x", 10_000))
-		s.now = s.now.Add(earlyPause - time.Second)
-		s.r.look(s.ledger) // a change of the issuers keeps the pauses
+		s.now = s.now.Add(minEarlyInterval - time.Second)
+		s.r.loadIssuers(s.ledger) // a change of the issuers keeps the pauses
 		s.want(a)
 		s.now = s.now.Add(time.Second)
 		s.want(a, a)
-		fixture.Equal(t, len(s.r.mu.early), 4, "issuers are remembered")
+		fixture.Equal(t, len(s.r.mu.earlyWake), 4, "issuers are remembered")
 		fixture.Equal(t, leads, !strings.Contains(s.log.String(), "the primary was not told"),
 			"leads", s.log)
 	}
 }
 
 // A client that sends tokens all the time cannot delay the regular round.
-func TestWantedKeysDoNotPutARoundOff(t *testing.T) {
-	s := newShop(t, "https://a.example")
+func TestEarlyRefreshDoesNotDelayARound(t *testing.T) {
+	s := newEarlyFixture(t, "https://a.example")
 	due := make(chan time.Time)
 	done := make(chan bool)
-	go func() { done <- s.r.wait(t.Context(), s.ledger, due) }()
-	s.r.early <- struct{}{}
-	s.r.early <- struct{}{}
+	go func() { done <- s.r.awaitNextRound(t.Context(), s.ledger, due) }()
+	s.r.earlyWake <- struct{}{}
+	s.r.earlyWake <- struct{}{}
 	select {
 	case <-done:
 		t.Error("a token began a round")
@@ -105,16 +105,18 @@ func TestWantedKeysDoNotPutARoundOff(t *testing.T) {
 	}
 }
 
-// refusing is a policy that refuses with a given reason.
-type refusing struct {
+// denyingPolicy is a policy that refuses with a given reason.
+type denyingPolicy struct {
 	frontend.Policy
 	err error
 }
 
-func (p refusing) Authenticate(*frontend.Context) (*frontend.Identity, error) { return nil, p.err }
+func (p denyingPolicy) Authenticate(*frontend.Context) (*frontend.Identity, error) {
+	return nil, p.err
+}
 
 // Only a token under an unknown key is a reason to ask.
-func TestRefusedTokensAreNoReasonToAsk(t *testing.T) {
+func TestOtherRefusalsTriggerNoRefresh(t *testing.T) {
 	// {"alg":"RS256","kid":"k"} and {"exp":1,"iss":"https://a.example"}
 	const token = "eyJhbGciOiJSUzI1NiIsImtpZCI6ImsifQ.eyJleHAiOjEsImlzcyI6Imh0dHBzOi8vYS5leGFtcGxlIn0."
 	for _, c := range []struct {
@@ -127,13 +129,13 @@ func TestRefusedTokensAreNoReasonToAsk(t *testing.T) {
 		{frontend.Deny("Signature verification failed"), "bearer " + token, 0},
 		{errors.New(jwt.NoKey), "bearer " + token, 0},
 	} {
-		s := newShop(t, "https://a.example")
-		p := s.r.Watch(refusing{err: c.err})
+		s := newEarlyFixture(t, "https://a.example")
+		p := s.r.Watch(denyingPolicy{err: c.err})
 		if _, err := p.Authenticate(&frontend.Context{Req: &server.Request{Fields: []server.Field{{Name: "authorization", Value: c.header}}}}); !errors.Is(err, c.err) {
 			t.Errorf("the refusal became %v", err)
 		}
-		if len(s.r.early) != c.want {
-			t.Errorf("%v with %.20s: %d, want %d", c.err, c.header, len(s.r.early), c.want)
+		if len(s.r.earlyWake) != c.want {
+			t.Errorf("%v with %.20s: %d, want %d", c.err, c.header, len(s.r.earlyWake), c.want)
 		}
 	}
 }

@@ -8,29 +8,29 @@ import (
 	"concordat/tests/fixture"
 )
 
-// counted keeps what is written to it, and counts the calls.
-type counted struct {
+// writeCounter keeps what is written to it, and counts the calls.
+type writeCounter struct {
 	net.Conn
 	got   []byte
 	calls int
 }
 
-func (c *counted) Write(p []byte) (int, error) {
+func (c *writeCounter) Write(p []byte) (int, error) {
 	c.got, c.calls = append(c.got, p...), c.calls+1
 	return len(p), nil
 }
 
-func TestRecordsLeaveTogetherAndNoneStays(t *testing.T) {
+func TestTLSRecordsAreBatchedAndFlushed(t *testing.T) {
 	const overhead = 22
-	to := &counted{}
-	c := &gatherConn{Conn: to}
+	to := &writeCounter{}
+	c := &batchingConn{Conn: to}
 	for size, calls := range map[int]int{
-		1: 1, recordBytes: 1, recordBytes + 1: 2, 3*recordBytes - 1: 1, gatherBytes: 1,
-		4*gatherBytes + 5000: 5,
+		1: 1, recordBytes: 1, recordBytes + 1: 2, 3*recordBytes - 1: 1, batchBytes: 1,
+		4*batchBytes + 5000: 5,
 	} {
 		var want []byte
-		*to = counted{}
-		c.coming.Store(int64(size))
+		*to = writeCounter{}
+		c.expectedBytes.Store(int64(size))
 		for left := size; left > 0; left -= recordBytes {
 			record := bytes.Repeat([]byte{byte(left >> 14)}, min(left, recordBytes)+overhead)
 			fixture.Equal(t, fixture.Must(c.Write(record))(t), len(record))

@@ -15,23 +15,23 @@ import (
 // maxStateCache is within what the 32-bit offsets of the cache reach.
 const maxStateCache = 256 << 30
 
-// check refuses values that have the right type but make no sense.
-func (n *Node) check() error {
+// validate refuses values that have the right type but make no sense.
+func (n *Node) validate() error {
 	if len(n.Network.RPC) == 0 {
 		return errors.New("network.rpc_interfaces: at least one interface is needed")
 	}
-	if err := checkAddress("network.node_to_node_interface.bind_address",
+	if err := validateAddress("network.node_to_node_interface.bind_address",
 		n.Network.NodeToNode.Bind); err != nil {
 		return err
 	}
 	for _, name := range slices.Sorted(maps.Keys(n.Network.RPC)) {
 		i := n.Network.RPC[name]
-		if err := i.check("network.rpc_interfaces." + name); err != nil {
+		if err := i.validate("network.rpc_interfaces." + name); err != nil {
 			return err
 		}
 		n.Network.RPC[name] = i
 	}
-	if err := n.NodeCertificate.check(); err != nil {
+	if err := n.NodeCertificate.validate(); err != nil {
 		return err
 	}
 	if n.Ledger.ChunkSize.Bytes == 0 || n.Ledger.ChunkSize.Bytes > math.MaxUint32 {
@@ -47,13 +47,13 @@ func (n *Node) check() error {
 	if r := n.LedgerSignatures.Rate; r != nil && *r == 0 || n.LedgerSignatures.Burst == 0 {
 		return errors.New("ledger_signatures.rate and ledger_signatures.burst: want at least 1")
 	}
-	if err := n.Consensus.check(); err != nil {
+	if err := n.Consensus.validate(); err != nil {
 		return err
 	}
-	if i := n.JWT.RefreshInterval.Duration; i < minRefresh {
-		return fmt.Errorf("jwt.key_refresh_interval: %s: want at least %s (a bare number counts microseconds)", i, minRefresh)
+	if i := n.JWT.RefreshInterval.Duration; i < minRefreshInterval {
+		return fmt.Errorf("jwt.key_refresh_interval: %s: want at least %s (a bare number counts microseconds)", i, minRefreshInterval)
 	}
-	if err := errors.Join(n.checkFiles(), n.Models.check()); err != nil {
+	if err := errors.Join(n.validateFileSettings(), n.Models.validate()); err != nil {
 		return err
 	}
 	if (n.Operator.Cert == "") != (n.Operator.Key == "") {
@@ -61,20 +61,20 @@ func (n *Node) check() error {
 	}
 	switch n.Command.Type {
 	case "Start":
-		return errors.Join(n.Command.Start.check(), n.checkDays())
+		return errors.Join(n.Command.Start.validate(), n.validateCertDays())
 	case "Join":
-		return n.Command.Join.check()
+		return n.Command.Join.validate()
 	case "Recover":
-		return n.Command.Recover.check(n.Command.ServiceCert)
+		return n.Command.Recover.validate(n.Command.ServiceCert)
 	}
 	return nil
 }
 
-// minPause is the shortest pause between repeated tasks, so that the node also does other work.
-const minPause = time.Millisecond
+// minInterval is the shortest pause between repeated tasks, so that the node also does other work.
+const minInterval = time.Millisecond
 
-// checkFiles checks the settings for the regular creation and removal of files and rows.
-func (n *Node) checkFiles() error {
+// validateFileSettings checks the settings for the regular creation and removal of files and rows.
+func (n *Node) validateFileSettings() error {
 	s, c := &n.Snapshots, &n.Cleanup
 	for _, d := range []struct {
 		at string
@@ -84,9 +84,9 @@ func (n *Node) checkFiles() error {
 		{"snapshots.time_interval", s.Interval, true}, {"snapshots.backup_fetch.retry_interval", s.Backup.Interval, false},
 		{"files_cleanup.interval", c.Interval, true}, {"pending_node_timeout", n.PendingTimeout, true},
 	} {
-		if d.Duration.Duration < minPause && !(d.off && d.Duration.Duration == 0) {
+		if d.Duration.Duration < minInterval && !(d.off && d.Duration.Duration == 0) {
 			return fmt.Errorf("%s: %s: want at least %s (a bare number counts microseconds)", d.at,
-				d.Duration.Duration, minPause)
+				d.Duration.Duration, minInterval)
 		}
 	}
 	switch {
@@ -104,10 +104,10 @@ func (n *Node) checkFiles() error {
 // maxModelThreads is more than any machine has processors.
 const maxModelThreads = 4096
 
-func (m *Models) check() error {
+func (m *Models) validate() error {
 	switch {
-	case m.Timeout.Duration < minPause:
-		return fmt.Errorf("models.timeout: %s: want at least %s (a bare number counts microseconds)", m.Timeout.Duration, minPause)
+	case m.Timeout.Duration < minInterval:
+		return fmt.Errorf("models.timeout: %s: want at least %s (a bare number counts microseconds)", m.Timeout.Duration, minInterval)
 	case m.Threads == 0 || m.Threads > maxModelThreads:
 		return fmt.Errorf("models.threads: want 1 to %d", maxModelThreads)
 	case m.AtOnce > maxModelThreads:
@@ -116,54 +116,55 @@ func (m *Models) check() error {
 	return nil
 }
 
-// minRefresh is the shortest pause between requests to token issuers, so that a node does not flood
-// them.
-const minRefresh = time.Second
+// minRefreshInterval is the shortest pause between requests to token issuers, so that a node does
+// not flood them.
+const minRefreshInterval = time.Second
 
 // Bounds of the timeouts. Below the first one a busy machine holds elections all the time. Above
 // the last one it takes too long to notice that a service has no primary.
 const (
-	minMessage  = time.Millisecond
-	maxElection = 10 * time.Minute
-	// minRatio is the least ratio of the election timeout to the message timeout: so many
+	minMessageTimeout  = time.Millisecond
+	maxElectionTimeout = 10 * time.Minute
+	// minElectionRatio is the least ratio of the election timeout to the message timeout: so many
 	// heartbeats may be lost before an election.
-	minRatio = 2
+	minElectionRatio = 2
 )
 
-// check refuses timeouts under which no primary could stay primary.
-func (c *Consensus) check() error {
+// validate refuses timeouts under which no primary could stay primary.
+func (c *Consensus) validate() error {
 	message, election := c.MessageTimeout.Duration, c.ElectionTimeout.Duration
 	switch {
-	case message < minMessage:
-		return fmt.Errorf("consensus.message_timeout: %s: want at least %s (a bare number counts microseconds)", message, minMessage)
-	case election < minRatio*message:
-		return fmt.Errorf("consensus.election_timeout: %s: want at least %d times consensus.message_timeout, which is %s", election, minRatio, message)
-	case election > maxElection:
-		return fmt.Errorf("consensus.election_timeout: %s: want at most %s", election, maxElection)
+	case message < minMessageTimeout:
+		return fmt.Errorf("consensus.message_timeout: %s: want at least %s (a bare number counts microseconds)", message, minMessageTimeout)
+	case election < minElectionRatio*message:
+		return fmt.Errorf("consensus.election_timeout: %s: want at least %d times consensus.message_timeout, which is %s", election, minElectionRatio, message)
+	case election > maxElectionTimeout:
+		return fmt.Errorf("consensus.election_timeout: %s: want at most %s", election,
+			maxElectionTimeout)
 	}
 	return nil
 }
 
-// minRetry is the shortest pause between requests to join, so that a node does not flood its
-// target.
-const minRetry = time.Millisecond
+// minRetryInterval is the shortest pause between requests to join, so that a node does not flood
+// its target.
+const minRetryInterval = time.Millisecond
 
-func (j *Join) check() error {
+func (j *Join) validate() error {
 	if j.Target == "" {
 		return errors.New("command.join.target_rpc_address: missing: name an RPC address of a node of the service, HOST:PORT")
 	}
-	if err := checkAddress("command.join.target_rpc_address", j.Target); err != nil {
+	if err := validateAddress("command.join.target_rpc_address", j.Target); err != nil {
 		return err
 	}
-	if j.Retry.Duration < minRetry {
-		return fmt.Errorf("command.join.retry_timeout: %s: want at least %s (a bare number counts microseconds)", j.Retry.Duration, minRetry)
+	if j.Retry.Duration < minRetryInterval {
+		return fmt.Errorf("command.join.retry_timeout: %s: want at least %s (a bare number counts microseconds)", j.Retry.Duration, minRetryInterval)
 	}
 	return nil
 }
 
-// check demands what distinguishes the service's own ledger from any other. The ledger has the
+// validate demands what distinguishes the service's own ledger from any other. The ledger has the
 // longest validity that the service allows, so this only checks the bound of all certificates.
-func (r *Recover) check(newCert string) error {
+func (r *Recover) validate(newCert string) error {
 	switch r.PreviousIdentity {
 	case "":
 		return errors.New("command.recover.previous_service_identity_file: missing: name the certificate of the service whose ledger is recovered")
@@ -179,34 +180,34 @@ func (r *Recover) check(newCert string) error {
 	if r.PreviousSealed == "" {
 		return errors.New("command.recover.self_healing_open: needs command.recover.previous_sealed_ledger_secret_location: without members only a sealed ledger secret leads to the private ledger")
 	}
-	return r.SelfHealing.check()
+	return r.SelfHealing.validate()
 }
 
 // Defaults for the timeouts of CCF's self-healing open.
 const (
-	healingRetry    = 100 * time.Millisecond
-	healingFailover = 2 * time.Second
+	defaultHealingRetry    = 100 * time.Millisecond
+	defaultHealingFailover = 2 * time.Second
 )
 
-func (s *SelfHealing) check() error {
+func (s *SelfHealing) validate() error {
 	const at = "command.recover.self_healing_open."
 	if s.Retry.Duration == 0 {
-		s.Retry.Duration = healingRetry
+		s.Retry.Duration = defaultHealingRetry
 	}
 	if s.Failover.Duration == 0 {
-		s.Failover.Duration = healingFailover
+		s.Failover.Duration = defaultHealingFailover
 	}
 	if len(s.Addresses) == 0 {
 		return errors.New(at +
 			"addresses: name the RPC addresses of all nodes that recover the service, this one's too")
 	}
 	for i, address := range s.Addresses {
-		if err := checkAddress(fmt.Sprintf("%saddresses[%d]", at, i), address); err != nil {
+		if err := validateAddress(fmt.Sprintf("%saddresses[%d]", at, i), address); err != nil {
 			return err
 		}
 	}
-	if s.Retry.Duration < minRetry {
-		return fmt.Errorf("%sretry_timeout: %s: want at least %s (a bare number counts microseconds)", at, s.Retry.Duration, minRetry)
+	if s.Retry.Duration < minRetryInterval {
+		return fmt.Errorf("%sretry_timeout: %s: want at least %s (a bare number counts microseconds)", at, s.Retry.Duration, minRetryInterval)
 	}
 	return nil
 }
@@ -218,34 +219,34 @@ const (
 	maxDays        = 36500
 )
 
-// checkDays compares the validity of the first certificates with the longest one that the service
-// will allow.
-func (n *Node) checkDays() error {
+// validateCertDays compares the validity of the first certificates with the longest one that the
+// service will allow.
+func (n *Node) validateCertDays() error {
 	const service = "command.start.service_configuration."
 	s := n.Command.Start.Service
 	for _, d := range []struct {
 		at, maxAt string
 		days      uint64
-		most      *uint64
+		limit     *uint64
 	}{
 		{"node_certificate.initial_validity_days", service + "maximum_node_certificate_validity_days", n.NodeCertificate.Days, s.NodeCertDays},
 		{"command.start.initial_service_certificate_validity_days", service + "maximum_service_certificate_validity_days", n.Command.Start.CertDays, s.ServiceCertDays},
 	} {
-		most := uint64(defaultMaxDays)
-		if d.most != nil {
-			most = *d.most
+		limit := uint64(defaultMaxDays)
+		if d.limit != nil {
+			limit = *d.limit
 		}
-		if most == 0 || most > maxDays {
-			return fmt.Errorf("%s: %d: want 1 to %d", d.maxAt, most, maxDays)
+		if limit == 0 || limit > maxDays {
+			return fmt.Errorf("%s: %d: want 1 to %d", d.maxAt, limit, maxDays)
 		}
-		if d.days == 0 || d.days > most {
-			return fmt.Errorf("%s: %d: want 1 to %d, which is %s", d.at, d.days, most, d.maxAt)
+		if d.days == 0 || d.days > limit {
+			return fmt.Errorf("%s: %d: want 1 to %d, which is %s", d.at, d.days, limit, d.maxAt)
 		}
 	}
 	return nil
 }
 
-func (s *Start) check() error {
+func (s *Start) validate() error {
 	if len(s.Constitution) == 0 {
 		return errors.New("command.start.constitution_files: at least one file is needed (concordat gov constitution prints the default)")
 	}
@@ -255,19 +256,19 @@ func (s *Start) check() error {
 	return nil
 }
 
-func checkAddress(at, address string) error {
+func validateAddress(at, address string) error {
 	if _, _, err := net.SplitHostPort(address); err != nil {
 		return fmt.Errorf("%s: %q: want HOST:PORT, e.g. 127.0.0.1:8000", at, address)
 	}
 	return nil
 }
 
-func (i *Interface) check(at string) error {
-	if err := checkAddress(at+".bind_address", i.Bind); err != nil {
+func (i *Interface) validate(at string) error {
+	if err := validateAddress(at+".bind_address", i.Bind); err != nil {
 		return err
 	}
 	if i.Published != "" {
-		if err := checkAddress(at+".published_address", i.Published); err != nil {
+		if err := validateAddress(at+".published_address", i.Published); err != nil {
 			return err
 		}
 	}
@@ -279,13 +280,13 @@ func (i *Interface) check(at string) error {
 			return fmt.Errorf("%s.accepted_endpoints[%d]: %q is no regular expression: braces of a path template need a backslash, \\\\{ \\\\}", at, k, text)
 		}
 	}
-	if err := i.checkCaps(at); err != nil {
+	if err := i.validateSessionCaps(at); err != nil {
 		return err
 	}
-	if err := i.HTTP.check(at + ".http_configuration"); err != nil {
+	if err := i.HTTP.validate(at + ".http_configuration"); err != nil {
 		return err
 	}
-	if err := i.CORS.check(at + ".cors"); err != nil {
+	if err := i.CORS.validate(at + ".cors"); err != nil {
 		return err
 	}
 	if t := i.ForwardingTimeout; t != nil && (*t == 0 || *t > maxForwarding) {
@@ -302,7 +303,7 @@ func (i *Interface) check(at string) error {
 	return nil
 }
 
-func (i *Interface) checkCaps(at string) error {
+func (i *Interface) validateSessionCaps(at string) error {
 	soft, hard := uint64(DefaultSoftCap), uint64(DefaultHardCap)
 	if i.SoftCap != nil {
 		soft = *i.SoftCap
@@ -340,7 +341,7 @@ const (
 	maxFrameInCCF = 1 << 24 // CCF's schema allows one byte more than the protocol
 )
 
-func (h *HTTP) check(at string) error {
+func (h *HTTP) validate(at string) error {
 	for _, s := range []struct {
 		key  string
 		size Size
@@ -371,8 +372,9 @@ func (h *HTTP) check(at string) error {
 	return nil
 }
 
-// check checks the form of subject_alt_names. The operator must know that the addresses are right.
-func (c *NodeCertificate) check() error {
+// validate checks the form of subject_alt_names. The operator must know that the addresses are
+// right.
+func (c *NodeCertificate) validate() error {
 	for k, san := range c.SANs {
 		kind, value, _ := strings.Cut(san, ":")
 		ok := kind == "dNSName" && value != "" || kind == "iPAddress" && net.ParseIP(value) != nil

@@ -20,7 +20,7 @@ const (
 	typeJS   = "text/javascript"
 )
 
-func answer(c *frontend.Context, v any) error {
+func respondJSON(c *frontend.Context, v any) error {
 	b, err := jsondoc.Marshal(v)
 	if err != nil {
 		return err
@@ -28,9 +28,9 @@ func answer(c *frontend.Context, v any) error {
 	return c.Raw(http.StatusOK, typeJSON, b)
 }
 
-// statusOf maps refusals of package governance to statuses. A code without an entry is a 400: the
-// caller's mistake.
-var statusOf = map[governance.Code]int{
+// statusByCode maps refusals of package governance to statuses. A code without an entry is a 400:
+// the caller's mistake.
+var statusByCode = map[governance.Code]int{
 	governance.Internal:            http.StatusInternalServerError,
 	governance.AuthorizationFailed: http.StatusForbidden,
 	governance.NotWaitingForShares: http.StatusForbidden,
@@ -40,8 +40,8 @@ var statusOf = map[governance.Code]int{
 	governance.VoteNotFound:        http.StatusNotFound,
 }
 
-// failure turns an error of package governance into an answer.
-func failure(c *frontend.Context, err error) error {
+// toHTTPError turns an error of package governance into an answer.
+func toHTTPError(c *frontend.Context, err error) error {
 	var refused *governance.Error
 	if !errors.As(err, &refused) {
 		return err
@@ -49,27 +49,27 @@ func failure(c *frontend.Context, err error) error {
 	if refused.Keep {
 		c.SetApplyWrites(true)
 	}
-	status, ok := statusOf[refused.Code]
+	status, ok := statusByCode[refused.Code]
 	if !ok {
 		status = http.StatusBadRequest
 	}
 	return frontend.Errorf(status, string(refused.Code), "%s", refused.Message)
 }
 
-// told writes every error answer to the node's log, as CCF does: members ask operators why a
-// request was refused.
-func (h *Handlers) told(handler handlerFunc) handlerFunc {
+// withErrorLog writes every error answer to the node's log, as CCF does: members ask operators why
+// a request was refused.
+func (h *Handlers) withErrorLog(handler handlerFunc) handlerFunc {
 	return func(c *frontend.Context) error {
 		err := handler(c)
 		var refused *frontend.Error
 		if !errors.As(err, &refused) || h.engine.Log == nil {
 			return err
 		}
-		if missed, ok := h.refusals.take(time.Now()); ok {
-			text := fmt.Sprintf("%s %s: %d %s: %s", c.Req.Method, short(c.Local, maxPath),
-				refused.Status, refused.Code, short(refused.Message, maxReason))
-			if missed > 0 {
-				text += fmt.Sprintf(" (%d more errors before it were not logged)", missed)
+		if suppressed, ok := h.errorLog.allowLine(time.Now()); ok {
+			text := fmt.Sprintf("%s %s: %d %s: %s", c.Req.Method, truncate(c.Local, maxPath),
+				refused.Status, refused.Code, truncate(refused.Message, maxReason))
+			if suppressed > 0 {
+				text += fmt.Sprintf(" (%d more errors before it were not logged)", suppressed)
 			}
 			h.engine.Log(slog.LevelInfo, "gov", text)
 		}
@@ -77,42 +77,42 @@ func (h *Handlers) told(handler handlerFunc) handlerFunc {
 	}
 }
 
-// maxPath and maxReason bound the parts of a request in one line of the log, in bytes. maxRefusals
-// bounds the lines in a second, since anybody can cause errors.
+// maxPath and maxReason bound the parts of a request in one line of the log, in bytes.
+// maxErrorLogsPerSecond bounds the lines in a second, since anybody can cause errors.
 const (
-	maxPath     = 200
-	maxReason   = 2000
-	maxRefusals = 20
+	maxPath               = 200
+	maxReason             = 2000
+	maxErrorLogsPerSecond = 20
 )
 
-// short cuts a text between two characters.
-func short(s string, most int) string {
-	if len(s) <= most {
+// truncate cuts a text between two characters.
+func truncate(s string, limit int) string {
+	if len(s) <= limit {
 		return s
 	}
-	return strings.ToValidUTF8(s[:most], "") + "…"
+	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
-// refusals counts the lines of the current second, and those left out.
-type refusals struct {
-	mu            sync.Mutex
-	second        int64
-	lines, missed int
+// errorLogLimiter counts the lines of the current second, and those left out.
+type errorLogLimiter struct {
+	mu                sync.Mutex
+	second            int64
+	lines, suppressed int
 }
 
-func (r *refusals) take(now time.Time) (missed int, ok bool) {
+func (r *errorLogLimiter) allowLine(now time.Time) (suppressed int, ok bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if now.Unix() != r.second {
 		r.second, r.lines = now.Unix(), 0
 	}
-	if r.lines == maxRefusals {
-		r.missed++
+	if r.lines == maxErrorLogsPerSecond {
+		r.suppressed++
 		return 0, false
 	}
 	r.lines++
-	missed, r.missed = r.missed, 0
-	return missed, true
+	suppressed, r.suppressed = r.suppressed, 0
+	return suppressed, true
 }
 
 func notFound(format string, args ...any) error {
@@ -146,10 +146,10 @@ func orNull(v jsondoc.Opaque) any {
 	return v
 }
 
-// decoded undoes the percent encoding of a path parameter.
-func decoded(s string) string {
+// decodePathParam undoes the percent encoding of a path parameter.
+func decodePathParam(s string) string {
 	if !strings.ContainsAny(s, "%+") {
 		return s
 	}
-	return unescape(s)
+	return unescapeOrKeep(s)
 }

@@ -54,9 +54,9 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 		"its end":                {func(w *world) { w.now = 1_900_000_000 }, "Current time 1900000000 is after token's Expiration Time (exp) claim 1900000000"},
 		"a clock set back":       {func(w *world) { w.now = 1 }, "Current time 1 is before token's Not Before (nbf) claim optional(1700000000)"},
 	} {
-		var seen Seen
+		var cache Seen
 		ask := func(w world) string {
-			if _, f := Authenticate(token, true, w.store, time.Unix(w.now, 0), &seen); f != nil {
+			if _, f := Authenticate(token, true, w.store, time.Unix(w.now, 0), &cache); f != nil {
 				return f.Message
 			}
 			return ""
@@ -75,7 +75,7 @@ func TestWhatMembersChangeCountsAtOnce(t *testing.T) {
 }
 
 // With and without a memory the answers are the same, in any order of events.
-func TestRememberingChangesNoAnswer(t *testing.T) {
+func TestCacheChangesNoResult(t *testing.T) {
 	random := rand.New(rand.NewPCG(7, 11))
 	signers := []*signer{newSigner(t), signerOn(t, elliptic.P384(), nil)}
 	constraints := []*string{nil, new("https://a.example"), new("https://b.example")}
@@ -92,7 +92,9 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 		list = append(list, s.token(t, `{"alg":"ES256","kid":"k","crit":["b64"]}`,
 			goodPayload))
 	}
-	w, seen, accepted := world{tables{jwtkeys.KeysTable: {}, jwtkeys.LegacyKeyTable: {}}, testTime},
+	w, cache, accepted := world{
+		tables{jwtkeys.KeysTable: {}, jwtkeys.LegacyKeyTable: {}}, testTime,
+	},
 		new(Seen), 0
 	for range 100 {
 		switch random.IntN(4) {
@@ -110,7 +112,7 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 		}
 		for _, token := range list {
 			plain, why := Authenticate("Bearer "+token, true, w.store, time.Unix(w.now, 0), nil)
-			got, reason := Authenticate("Bearer "+token, true, w.store, time.Unix(w.now, 0), seen)
+			got, reason := Authenticate("Bearer "+token, true, w.store, time.Unix(w.now, 0), cache)
 			if !reflect.DeepEqual(got, plain) || !reflect.DeepEqual(reason, why) {
 				t.Fatalf("%.40s at %d with %s: %v %v, without a memory %v %v", token, w.now,
 					w.store[jwtkeys.KeysTable]["k"], got, reason, plain, why)
@@ -126,31 +128,31 @@ func TestRememberingChangesNoAnswer(t *testing.T) {
 	}
 }
 
-type counted struct {
+type countingTables struct {
 	tables
 	reads map[string]int
 }
 
-func (c counted) Get(table, key string) ([]byte, bool) {
+func (c countingTables) Get(table, key string) ([]byte, bool) {
 	c.reads[table]++
 	return c.tables.Get(table, key)
 }
 
 // Invalid tokens take no memory. The row of the key is read each time.
-func TestOnlyAcceptedTokensAreRemembered(t *testing.T) {
+func TestOnlyAcceptedTokensAreCached(t *testing.T) {
 	a, b := newSigner(t), newSigner(t)
-	var seen Seen
+	var cache Seen
 	for _, c := range []struct {
 		token      string
 		remembered bool
 	}{
 		{b.token(t, goodHeader, goodPayload), false}, {a.token(t, goodHeader, `{"iss":"i","exp":1}`), false}, {"a.b.c", false}, {a.token(t, goodHeader, goodPayload), true},
 	} {
-		store := counted{a.store, map[string]int{}}
+		store := countingTables{a.store, map[string]int{}}
 		for range 3 {
-			_, _ = Authenticate("Bearer "+c.token, true, store, testNow, &seen)
+			_, _ = Authenticate("Bearer "+c.token, true, store, testNow, &cache)
 		}
-		if _, ok := seen.tokens.Get([]byte(c.token)); ok != c.remembered {
+		if _, ok := cache.tokens.Get([]byte(c.token)); ok != c.remembered {
 			t.Errorf("%.60s: remembered %v", c.token, ok)
 		}
 		if want := (map[string]int{jwtkeys.KeysTable: 3}); c.remembered &&
@@ -163,17 +165,17 @@ func TestOnlyAcceptedTokensAreRemembered(t *testing.T) {
 // TestTokensOfOneKeyShareItsRow: it may be longer than a token, and there are thousands.
 func TestTokensOfOneKeyShareItsRow(t *testing.T) {
 	a := newSigner(t)
-	var seen Seen
+	var cache Seen
 	rows := map[*byte]bool{}
 	for _, payload := range []string{
 		goodPayload, `{"iss":"j","exp":1900000000}`,
 	} {
 		token := a.token(t, goodHeader, payload)
 		if _, f := Authenticate("Bearer "+token, true, a.store,
-			testNow, &seen); f != nil {
+			testNow, &cache); f != nil {
 			t.Fatal(f)
 		}
-		remembered, _ := seen.tokens.Get([]byte(token))
+		remembered, _ := cache.tokens.Get([]byte(token))
 		rows[&remembered.key.Row[0]] = true
 	}
 	if len(rows) != 1 || rows[&a.store[jwtkeys.KeysTable]["k"][0]] {

@@ -170,8 +170,8 @@ func TestCallersWhoDoNotWait(t *testing.T) {
 	signed := map[string]any{"content-type": "application/cose"}
 	s.expect(s.call(http.MethodPost, ack, s.sign(t, "member0", "ack", 1, "", `{"stateDigest":""}`),
 		signed), http.StatusNoContent)
-	ctx, leave := context.WithCancel(t.Context())
-	leave()
+	ctx, release := context.WithCancel(t.Context())
+	release()
 	body := s.sign(t, "member0", "proposal", 1_790_000_000, "", `{"actions":[]}`)
 	req := &server.Request{
 		Method: http.MethodPost, Target: "/gov/members/proposals:create?api-version=2024-07-01",

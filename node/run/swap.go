@@ -11,14 +11,14 @@ import (
 	"strings"
 )
 
-// swaps is the kernel's list of swap devices.
-const swaps = "proc/swaps"
+// procSwaps is the kernel's list of swap devices.
+const procSwaps = "proc/swaps"
 
 // Unswapped returns an error if this machine may write memory to a disk. files is the root folder.
 // Swap on zram stays in memory, unless zram has a disk to write to. An encrypted disk is not
 // enough, because the host could still change its content.
 func Unswapped(files fs.FS) error {
-	text, err := fs.ReadFile(files, swaps)
+	text, err := fs.ReadFile(files, procSwaps)
 	if errors.Is(err, fs.ErrNotExist) {
 		if _, err = fs.Stat(files, "proc/meminfo"); err == nil {
 			return nil // a kernel that cannot swap
@@ -28,15 +28,15 @@ func Unswapped(files fs.FS) error {
 		return fmt.Errorf("cannot tell whether this machine swaps: %w: mount /proc", err)
 	}
 	for i, line := range strings.Split(string(text), "\n") {
-		if to := strings.Fields(line); i > 0 && len(to) > 0 && !compressed(files, to[0]) {
+		if to := strings.Fields(line); i > 0 && len(to) > 0 && !isDisklessZram(files, to[0]) {
 			return fmt.Errorf("this machine swaps to %s, where its host can read the secrets of this node: remove swap from the machine's image, or put it on zram", to[0])
 		}
 	}
 	return nil
 }
 
-// compressed reports whether a device is zram without a disk.
-func compressed(files fs.FS, device string) bool {
+// isDisklessZram reports whether a device is zram without a disk.
+func isDisklessZram(files fs.FS, device string) bool {
 	name, ok := strings.CutPrefix(device, "/dev/")
 	if !ok || !strings.HasPrefix(name, "zram") || strings.Contains(name, "/") {
 		return false

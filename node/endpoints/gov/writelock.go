@@ -22,31 +22,33 @@ type Floor struct {
 	mu      sync.Mutex
 	holder  *Speaker
 	waiting []*Speaker
-	// spoke says which member had the floor when, as a count. It is kept as long as any request
+	// lastGrant says which member had the floor when, as a count. It is kept as long as any request
 	// waits.
-	spoke map[string]int
-	turns int
+	lastGrant map[string]int
+	grants    int
 }
 
 // Speaker is a request that has, or had, the floor.
 type Speaker struct {
-	floor  *Floor
-	member string
-	given  chan struct{} // closed when it gets the floor
-	over   chan struct{} // closed when it loses the floor
-	limit  *time.Timer
+	lock     *Floor
+	member   string
+	granted  chan struct{} // closed when it gets the floor
+	released chan struct{} // closed when it loses the floor
+	expiry   *time.Timer
 }
 
 // Ask returns when the member's request has the floor. waited reports that other requests may have
 // changed the tables meanwhile.
 func (f *Floor) Ask(member string) (s *Speaker, waited bool) {
-	s = &Speaker{floor: f, member: member, given: make(chan struct{}), over: make(chan struct{})}
+	s = &Speaker{
+		lock: f, member: member, granted: make(chan struct{}), released: make(chan struct{}),
+	}
 	f.mu.Lock()
 	waited = f.holder != nil
 	f.waiting = append(f.waiting, s)
-	f.next()
+	f.grantNext()
 	f.mu.Unlock()
-	<-s.given
+	<-s.granted
 	return s, waited
 }
 
@@ -58,34 +60,35 @@ func (f *Floor) Listen() (waited bool) {
 	if holder == nil {
 		return false
 	}
-	<-holder.over
+	<-holder.released
 	return true
 }
 
-// next gives the floor, if it is free, to the member who had it longest ago. The caller holds mu.
-func (f *Floor) next() {
+// grantNext gives the floor, if it is free, to the member who had it longest ago. The caller holds
+// mu.
+func (f *Floor) grantNext() {
 	if f.holder != nil {
 		return
 	}
 	if len(f.waiting) == 0 {
-		f.spoke, f.turns = nil, 0
+		f.lastGrant, f.grants = nil, 0
 		return
 	}
 	first := 0
 	for i, s := range f.waiting {
-		if f.spoke[s.member] < f.spoke[f.waiting[first].member] {
+		if f.lastGrant[s.member] < f.lastGrant[f.waiting[first].member] {
 			first = i
 		}
 	}
 	s := f.waiting[first]
 	f.waiting = append(f.waiting[:first], f.waiting[first+1:]...)
-	if f.spoke == nil {
-		f.spoke = map[string]int{}
+	if f.lastGrant == nil {
+		f.lastGrant = map[string]int{}
 	}
-	f.turns++
-	f.spoke[s.member], f.holder = f.turns, s
-	s.limit = time.AfterFunc(Limit, s.Done)
-	close(s.given)
+	f.grants++
+	f.lastGrant[s.member], f.holder = f.grants, s
+	s.expiry = time.AfterFunc(Limit, s.Done)
+	close(s.granted)
 }
 
 // Has reports whether s still has the floor. It is false for nil.
@@ -93,21 +96,21 @@ func (s *Speaker) Has() bool {
 	if s == nil {
 		return false
 	}
-	s.floor.mu.Lock()
-	defer s.floor.mu.Unlock()
-	return s.floor.holder == s
+	s.lock.mu.Lock()
+	defer s.lock.mu.Unlock()
+	return s.lock.holder == s
 }
 
 // Done gives the floor back. It has no effect after the first call, or after the time limit.
 func (s *Speaker) Done() {
-	f := s.floor
+	f := s.lock
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.holder != s {
 		return
 	}
-	s.limit.Stop()
+	s.expiry.Stop()
 	f.holder = nil
-	close(s.over)
-	f.next()
+	close(s.released)
+	f.grantNext()
 }

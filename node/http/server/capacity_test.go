@@ -37,7 +37,7 @@ func post(n int) string {
 
 // Sessions that send nothing, or half a request, do not keep others out. Sessions that are answered
 // stay.
-func TestOneAddressLeavesPlaces(t *testing.T) {
+func TestOneAddressCannotTakeAllSlots(t *testing.T) {
 	s, addr := serveOn(t, &Interface{
 		Name: "caps", Authority: AuthorityNode, Limits: Limits{SoftCap: 20, HardCap: 22},
 	}, echo)
@@ -52,7 +52,7 @@ func TestOneAddressLeavesPlaces(t *testing.T) {
 			go tls.Client(nc, &tls.Config{InsecureSkipVerify: true}).Write([]byte("GET / HT"))
 		}
 	}
-	active(t, s, "caps", 22)
+	waitForSessions(t, s, "caps", 22)
 	late := fixture.Must(dialFrom(t, "127.0.0.3", addr))(t, "kept out by silent sessions")
 	for _, c := range []*client{late, honest} {
 		c.send(get)
@@ -72,7 +72,7 @@ func TestUnfinishedRequestsHaveABudget(t *testing.T) {
 	for range 3 { // each sends all but its last byte
 		send(t, addr, whole[:len(whole)-1])
 	}
-	var refused answer
+	var refused testResponse
 	fixture.Eventually(t, "the server has read the input of the others", func() bool {
 		c := dial(t, addr, nil)
 		_, _ = io.WriteString(c.nc, whole) // it may be refused before its end
@@ -201,7 +201,7 @@ func TestWaitingForOthersIsNotRunning(t *testing.T) {
 		var ended atomic.Int64
 		iface := &Interface{
 			Name: "one", Authority: AuthorityNode, HTTP2: http2,
-			Limits: Limits{SoftCap: 1, HardCap: 2}, patience: time.Millisecond,
+			Limits: Limits{SoftCap: 1, HardCap: 2}, evictionTimeout: time.Millisecond,
 		}
 		began := make(chan struct{}, 1)
 		_, addr := serveOn(t, iface, func(ctx context.Context, s *Session,
@@ -238,8 +238,8 @@ func TestWaitingForOthersIsNotRunning(t *testing.T) {
 	}
 }
 
-// blocks returns a function that writes n bytes in several blocks.
-func blocks(n int) func(io.Writer) error {
+// blockWriter returns a function that writes n bytes in several blocks.
+func blockWriter(n int) func(io.Writer) error {
 	return func(w io.Writer) error {
 		block := bytes.Repeat([]byte("0123456789abcdef"), 1024)
 		for n > 0 {
@@ -252,29 +252,29 @@ func blocks(n int) func(io.Writer) error {
 	}
 }
 
-func streamer(_ context.Context, _ *Session, req *Request, resp *Response) {
+func streamHandler(_ context.Context, _ *Session, req *Request, resp *Response) {
 	const size = 3 << 20
 	resp.SetLength(size)
 	switch req.Target {
 	case "/short":
-		resp.Stream = blocks(size - 1)
+		resp.Stream = blockWriter(size - 1)
 	case "/long":
-		resp.Stream = blocks(size + 1)
+		resp.Stream = blockWriter(size + 1)
 	case "/fails":
 		resp.Stream = func(io.Writer) error { return errors.New("no file") }
 	case "/unknown":
-		*resp = Response{Status: 200, Stream: blocks(5)}
+		*resp = Response{Status: 200, Stream: blockWriter(5)}
 	default:
-		resp.Stream = blocks(size)
+		resp.Stream = blockWriter(size)
 	}
 }
 
 func TestStreamedBodies(t *testing.T) {
-	_, addr := serveOn(t, nodeInterface(), streamer)
+	_, addr := serveOn(t, nodeInterface(), streamHandler)
 	c := send(t, addr,
 		"GET /a HTTP/1.1\r\n\r\nHEAD /a HTTP/1.1\r\n\r\nGET /unknown HTTP/1.1\r\n\r\nGET /b HTTP/1.1\r\n\r\n")
 	for i, want := range []int{3 << 20, 0, -1, 3 << 20} {
-		a := c.readOf(i == 1)
+		a := c.readResponse(i == 1)
 		if want >= 0 && len(a.body) != want ||
 			want < 0 && !strings.Contains(a.body, "streamed body without a length") {
 			t.Errorf("answer %d: %d bytes: %.100s", i, len(a.body), a.body)
@@ -295,7 +295,7 @@ func TestStreamedBodies(t *testing.T) {
 func TestStreamedBodiesOverHTTP2(t *testing.T) {
 	iface := nodeInterface()
 	iface.HTTP2 = true
-	_, addr := serveOn(t, iface, streamer)
+	_, addr := serveOn(t, iface, streamHandler)
 	only2 := new(http.Protocols)
 	only2.SetHTTP2(true)
 	client := &http.Client{Transport: &http.Transport{

@@ -11,8 +11,8 @@ import (
 	"concordat/node/models"
 )
 
-// newModels makes the store of models as the configuration says.
-func newModels(c *Config) *models.Store {
+// newModelStore makes the store of models as the configuration says.
+func newModelStore(c *Config) *models.Store {
 	file, m := c.Settings, &c.Settings.Models
 	dir := c.Folder.Path(m.Directory)
 	if dir == "" {
@@ -37,10 +37,10 @@ func modelLimits(m *config.Models, memory int64, processors int) models.Limits {
 	bytes := func(s config.Size) int64 { return int64(min(s.Bytes, math.MaxInt64)) }
 	share := max(processors/2, 1)
 	threads := min(int(m.Threads), processors)
-	atOnce := cmp.Or(int(m.AtOnce), max(share/threads, 1))
+	maxConcurrent := cmp.Or(int(m.AtOnce), max(share/threads, 1))
 	return models.Limits{
 		File: min(bytes(m.MaxFile), onnx.MaxFileSize), Memory: cmp.Or(bytes(m.MaxMemory), memory/4),
-		RunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(atOnce)),
-		Time:      m.Timeout.Duration, AtOnce: atOnce, Threads: threads,
+		RunMemory: cmp.Or(bytes(m.MaxRun), memory/8/int64(maxConcurrent)),
+		Time:      m.Timeout.Duration, AtOnce: maxConcurrent, Threads: threads,
 	}
 }

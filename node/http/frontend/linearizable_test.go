@@ -26,26 +26,26 @@ func TestLinearizableRead(t *testing.T) {
 		return w.ledger.Committed().Seqno, nil
 	}
 	const honoured = "200 x-concordat-read=linearizable x-ms-ccf-transaction-id="
-	if got := w.ask("GET", "/app/get", "", headerRead,
+	if got := w.send("GET", "/app/get", "", headerRead,
 		readLinearizable); got != honoured+"2.2 ab" || asked != 1 {
 		t.Errorf("asked %d times: %s", asked, got)
 	}
 	w.ledger.backup = true
-	if got := w.ask("GET", "/app/get", "", headerRead,
+	if got := w.send("GET", "/app/get", "", headerRead,
 		readLinearizable+"; timeout=3s"); got != honoured+"2.2 ab" || asked != 2 {
 		t.Errorf("on a backup: %s", got)
 	}
 	w.ledger.backup = false
-	if got := w.ask("GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.2 ab" ||
+	if got := w.send("GET", "/app/get", ""); got != "200 x-ms-ccf-transaction-id=2.2 ab" ||
 		asked != 2 {
 		t.Errorf("without the header: %s", got)
 	}
 	// Refusals are linearizable too: they depend on state that is as fresh.
-	if got := w.ask("GET", "/app/auth", "", headerRead, readLinearizable); !strings.HasPrefix(got,
+	if got := w.send("GET", "/app/auth", "", headerRead, readLinearizable); !strings.HasPrefix(got,
 		"401 x-concordat-read=linearizable ") {
 		t.Errorf("a refusal: %s", got)
 	}
-	if got := w.ask("GET", "/app/nope", "", headerRead, readLinearizable); strings.Contains(got,
+	if got := w.send("GET", "/app/nope", "", headerRead, readLinearizable); strings.Contains(got,
 		"linearizable") ||
 		!strings.HasPrefix(got, "404") {
 		t.Errorf("an unknown path: %s", got)
@@ -53,7 +53,7 @@ func TestLinearizableRead(t *testing.T) {
 	// Endpoints that may write refuse the header.
 	want := `400 {"error":{"code":"InvalidHeaderValue","message":"x-concordat-read: linearizable is for endpoints that cannot write, and POST /app/put may write: ` +
 		`leave the header out, or declare the endpoint readonly."}}`
-	if got := w.ask("POST", "/app/put", "c", headerRead, readLinearizable); got != want ||
+	if got := w.send("POST", "/app/put", "c", headerRead, readLinearizable); got != want ||
 		w.ledger.Last().Seqno != 2 {
 		t.Errorf("a write: %s", got)
 	}
@@ -63,7 +63,7 @@ func TestLinearizableRead(t *testing.T) {
 	} {
 		r := w.call("GET", "/app/get", "", headerRead, value)
 		if ok := value == "linearizable;"; (r.Status == 200) != ok || !ok && r.Status != 400 {
-			t.Errorf("%q: %s", value, show(r))
+			t.Errorf("%q: %s", value, formatResponse(r))
 		}
 	}
 }
@@ -79,7 +79,7 @@ func TestLinearizableReadHolds(t *testing.T) {
 	answered := make(chan string, 1)
 	read := func() {
 		s := server.NewSession(w.session.Interface, "", nil)
-		answered <- w.askOn(s, "GET", "/app/get", "", headerRead, readLinearizable)
+		answered <- w.sendOn(s, "GET", "/app/get", "", headerRead, readLinearizable)
 	}
 	w.ledger.waiting = make(chan ledger.TxID)
 	go read()
@@ -117,7 +117,7 @@ func TestLinearizableReadUnavailable(t *testing.T) {
 	check := func(what string) {
 		t.Helper()
 		begun := time.Now()
-		fixture.Equal(t, w.ask("GET", target, "", headerRead, readLinearizable+";timeout=10ms"),
+		fixture.Equal(t, w.send("GET", target, "", headerRead, readLinearizable+";timeout=10ms"),
 			want, what)
 		if d := time.Since(begun); d > time.Second {
 			t.Errorf("%s took %s", what, d)
@@ -137,12 +137,12 @@ func TestLinearizableReadForwarded(t *testing.T) {
 	p := newPair(t, nil)
 	p.app.install()
 	p.at.app.install()
-	s := p.fresh()
+	s := p.newSession()
 	p.callOn(s, "POST", "/app/put", "x")
 	p.at.ledger.commitAll()
 	asked := 0
 	p.at.ledger.index = func(context.Context) (ledger.Seqno, error) { asked++; return 1, nil }
-	if got := p.askOn(s, "GET", "/app/get", "", headerRead,
+	if got := p.sendOn(s, "GET", "/app/get", "", headerRead,
 		readLinearizable); got != "200 x-concordat-read=linearizable x-ms-ccf-transaction-id=2.1 x" || asked != 1 {
 		t.Errorf("asked %d times: %s", asked, got)
 	}

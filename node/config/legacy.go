@@ -6,9 +6,9 @@ import (
 	"strings"
 )
 
-// former has the keys of files from before CCF 2.0, which people still copy, with their
+// legacyKeys has the keys of files from before CCF 2.0, which people still copy, with their
 // replacements. Keys that CCF 2 to 6 had and 7 does not are members of Node.
-var former = map[string]string{
+var legacyKeys = map[string]string{
 	"node_address":                   "network.node_to_node_interface.bind_address",
 	"rpc_address":                    "bind_address",
 	"public_rpc_address":             "published_address",
@@ -30,12 +30,12 @@ var former = map[string]string{
 	"io_logging_threshold_ns":        "nothing: it has no effect",
 }
 
-// maxStrangers bounds the unknown keys in one error.
-const maxStrangers = 20
+// maxUnknownKeys bounds the unknown keys in one error.
+const maxUnknownKeys = 20
 
-// strangers returns one error for all unknown keys, so that a file can be corrected at once.
-func (b *binder) strangers() error {
-	list := b.unknown[:min(len(b.unknown), maxStrangers)]
+// unknownKeysError returns one error for all unknown keys, so that a file can be corrected at once.
+func (b *structBinder) unknownKeysError() error {
+	list := b.unknown[:min(len(b.unknown), maxUnknownKeys)]
 	text := strings.Join(list, "; ")
 	if more := len(b.unknown) - len(list); more > 0 {
 		text += fmt.Sprintf("; and %d more", more)
@@ -43,10 +43,10 @@ func (b *binder) strangers() error {
 	return errors.New(text)
 }
 
-// suggest returns the replacement for an unknown key: its newer name, or the most similar known
+// suggestKey returns the replacement for an unknown key: its newer name, or the most similar known
 // key.
-func suggest(path, key string, known map[string]bool) string {
-	if now, ok := former[key]; ok && now != join(path, key) {
+func suggestKey(path, key string, known map[string]bool) string {
+	if now, ok := legacyKeys[key]; ok && now != joinKey(path, key) {
 		return fmt.Sprintf(" (of an early CCF 2: write %s)", now)
 	}
 	best, length := "", 3

@@ -26,7 +26,7 @@ func TestFilesOfEarlierVersions(t *testing.T) {
 				"client_connection_timeout", "consensus.type", "enclave", "logging.host_level",
 				"memory", "slow_io_logging_threshold", "tick_interval", "worker_threads",
 			}},
-		"4, with certificates from an authority": {replaced(`"rpc_interfaces":{`,
+		"4, with certificates from an authority": {minimalWith(`"rpc_interfaces":{`,
 			`"acme":{"configurations":{"a":{"directory_url":"https://ca.example.com"}}},"rpc_interfaces":{"web":{"bind_address":"127.0.0.1:0","endorsement":{"authority":"ACME","acme_configuration":"a"}},`),
 			[]string{"network.acme", "network.rpc_interfaces.web.endorsement.acme_configuration"}},
 		"4, in a container group": {`{"enclave":{"file":"app.snp.so","platform":"SNP","type":"Release"},"attestation":{"environment":{"security_policy":"UVM_SECURITY_POLICY"}},` + minimal[1:], []string{"attestation.environment", "enclave"}},
@@ -48,7 +48,7 @@ func TestFilesOfEarlierVersions(t *testing.T) {
 
 // Reads a file with keys that were renamed before CCF 2.0. One error names all of them, each with
 // its replacement.
-func TestFormerNames(t *testing.T) {
+func TestLegacyKeys(t *testing.T) {
 	_, _, err := Read([]byte(`{"network":{"node_address":"127.0.0.1:8081","rpc_interfaces":{"main":{"bind_address":"127.0.0.1:0","published_rpc_address":"a:1"}}},
 		"command":{"type":"Start","network_certificate_file":"n.pem"},"consensus":{"timeout_ms":100},"node_pid_file":"node.pid"}`))
 	for _, want := range []string{
@@ -74,10 +74,10 @@ func TestFormerNames(t *testing.T) {
 // whose null means "never".
 func TestNull(t *testing.T) {
 	text := `{"network":{"node_to_node_interface":{"bind_address":"127.0.0.1:0","published_address":null},"rpc_interfaces":{"main":{"bind_address":"127.0.0.1:0"` +
-		nulls(reflect.TypeFor[Interface]()) +
+		nullDocument(reflect.TypeFor[Interface]()) +
 		`}},"acme":null},"command":{"type":"Start","start":{"constitution_files":["c.js"],"members":[{"certificate_file":"m.pem"` +
-		nulls(reflect.TypeFor[Member]()) + `}]},"join":null,"recover":null}` +
-		nulls(reflect.TypeFor[Node]()) + `}`
+		nullDocument(reflect.TypeFor[Member]()) + `}]},"join":null,"recover":null}` +
+		nullDocument(reflect.TypeFor[Node]()) + `}`
 	got, idle, err := Read([]byte(text))
 	if err != nil {
 		t.Fatalf("%v\n%s", err, text)
@@ -93,7 +93,7 @@ func TestNull(t *testing.T) {
 	}
 }
 
-func nulls(typ reflect.Type) (text string) {
+func nullDocument(typ reflect.Type) (text string) {
 	for i := range typ.NumField() {
 		if k := parseTag(typ.Field(i).Tag.Get("key")); !k.required &&
 			!strings.HasPrefix(k.name, "-") {
@@ -107,11 +107,11 @@ func nulls(typ reflect.Type) (text string) {
 func TestReasonsAreDocumented(t *testing.T) {
 	text := fixture.File(t, "..", "..", "docs", "CCF_COMPATIBILITY.md")
 	var want []string
-	reasons(reflect.TypeFor[Node](), "", &want)
+	collectReasons(reflect.TypeFor[Node](), "", &want)
 	fixture.Contains(t, text, want...)
 }
 
-func reasons(typ reflect.Type, at string, out *[]string) {
+func collectReasons(typ reflect.Type, at string, out *[]string) {
 	for typ.Kind() == reflect.Pointer || typ.Kind() == reflect.Slice || typ.Kind() == reflect.Map {
 		if typ.Kind() == reflect.Map {
 			at += ".NAME"
@@ -129,9 +129,9 @@ func reasons(typ reflect.Type, at string, out *[]string) {
 			continue
 		}
 		if k.idle {
-			*out = append(*out, fmt.Sprintf("| `%s` | %s |", join(at, k.name), f.Tag.Get("why")))
+			*out = append(*out, fmt.Sprintf("| `%s` | %s |", joinKey(at, k.name), f.Tag.Get("why")))
 			continue
 		}
-		reasons(f.Type, join(at, k.name), out)
+		collectReasons(f.Type, joinKey(at, k.name), out)
 	}
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Each cause has one answer, however often it was wrapped on its way here.
-func TestEndings(t *testing.T) {
+func TestErrorMappings(t *testing.T) {
 	id := ledger.TxID{View: 2, Seqno: 15}
 	const lost = `503 {"error":{"code":"TransactionReplicationFailed","message":"Transaction failed to replicate."}}`
 	tests := []struct {
@@ -27,39 +27,39 @@ func TestEndings(t *testing.T) {
 		{refusal.ErrTooManyPending, `503 {"error":{"code":"TooManyPendingTransactions","message":"Too many transactions pending commit on the service."}}`},
 		{refusal.ErrNoRoom, `503 retry-after=10 {"error":{"code":"InsufficientStorage","message":"The disks of the service's nodes are nearly full. Nothing of this request was recorded: send it again when the operators have made room."}}`},
 		{errNoMemory, `503 retry-after=1 {"error":{"code":"InsufficientMemory","message":"This node has no memory for the request now. Nothing of it was recorded: send it again."}}`},
-		{because{errScriptTooBig, []any{256}}, `500 {"error":{"code":"InternalError","message":"The script needs more than the 256 MiB that this node has for one: give the node more memory, or let the request do less."}}`},
+		{errorWithArgs{errScriptTooBig, []any{256}}, `500 {"error":{"code":"InternalError","message":"The script needs more than the 256 MiB that this node has for one: give the node more memory, or let the request do less."}}`},
 		{refusal.ErrReconfiguring, `503 retry-after=1 {"error":{"code":"ReconfigurationInProgress","message":"Another change of the service's nodes is under way. Nothing of this request was recorded: send it again."}}`},
 		{fmt.Errorf("%w: it leaves no node; trust another node first", refusal.ErrStall), `503 retry-after=5 {"error":{"code":"ReconfigurationRefused","message":"Nothing of this request was recorded: this change would stop the service: it leaves no node; trust another node first. Then send it again."}}`},
 		{refusal.ErrInvalid, `503 {"error":{"code":"TransactionReplicationFailed","message":"The transaction was rolled back: send the request again."}}`},
-		{because{errCommitTimeout, []any{id, time.Second}}, `504 {"error":{"code":"CommitTimeout","message":"Transaction 2.15 did not commit within 1s. It may still commit."}}`},
-		{because{errNotConfirmed, []any{time.Second}}, `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 1s that this read is up to date: there may be no primary just now, or no majority. Send it again."}}`},
+		{errorWithArgs{errCommitTimeout, []any{id, time.Second}}, `504 {"error":{"code":"CommitTimeout","message":"Transaction 2.15 did not commit within 1s. It may still commit."}}`},
+		{errorWithArgs{errNotConfirmed, []any{time.Second}}, `503 retry-after=1 {"error":{"code":"ReadNotConfirmed","message":"The service did not confirm within 1s that this read is up to date: there may be no primary just now, or no majority. Send it again."}}`},
 		{errNotForwarded, `503 {"error":{"code":"InternalError","message":"Unable to establish channel to forward to primary."}}`},
-		{errManySlow, `503 retry-after=1 {"error":{"code":"InternalError","message":"Too many slow requests wait for the primary. This one was not forwarded: send it again."}}`},
+		{errTooManySlow, `503 retry-after=1 {"error":{"code":"InternalError","message":"Too many slow requests wait for the primary. This one was not forwarded: send it again."}}`},
 		{refusal.ErrTooLargeToForward, `413 {"error":{"code":"RequestBodyTooLarge","message":"the request is too large to be forwarded: send it to the primary"}}`},
 	}
-	fixture.Equal(t, len(tests), len(endings), "causes are tested")
+	fixture.Equal(t, len(tests), len(errorMappings), "causes are tested")
 	for i, c := range tests {
-		if !errors.Is(c.err, endings[i].cause) {
-			t.Fatalf("row %d is for %q, not for %q", i, endings[i].cause, c.err)
+		if !errors.Is(c.err, errorMappings[i].cause) {
+			t.Fatalf("row %d is for %q, not for %q", i, errorMappings[i].cause, c.err)
 		}
 		var resp server.Response
-		answerTo(c.err).fill(&resp, nil)
-		fixture.Equal(t, show(&resp), c.want, c.err)
-		wrapped := answerTo(fmt.Errorf("submitting: %w", c.err))
-		if wrapped.Status != resp.Status || wrapped.Code != endings[i].code {
+		toHTTPError(c.err).fillResponse(&resp, nil)
+		fixture.Equal(t, formatResponse(&resp), c.want, c.err)
+		wrapped := toHTTPError(fmt.Errorf("submitting: %w", c.err))
+		if wrapped.Status != resp.Status || wrapped.Code != errorMappings[i].code {
 			t.Errorf("%v, wrapped: %v", c.err, wrapped)
 		}
 	}
-	if e := answerTo(errors.New("the disk is gone")); e.Status != 500 ||
+	if e := toHTTPError(errors.New("the disk is gone")); e.Status != 500 ||
 		e.Code != CodeInternalError {
 		t.Errorf("an unknown cause: %v", e)
 	}
 }
 
-// endingLedger stops while somebody waits for a commit.
-type endingLedger struct{ *testLedger }
+// stoppingLedger stops while somebody waits for a commit.
+type stoppingLedger struct{ *testLedger }
 
-func (endingLedger) WaitCommitted(context.Context, ledger.TxID) error {
+func (stoppingLedger) WaitCommitted(context.Context, ledger.TxID) error {
 	return fmt.Errorf("consensus: %w", refusal.ErrStopped)
 }
 
@@ -67,7 +67,7 @@ func (endingLedger) WaitCommitted(context.Context, ledger.TxID) error {
 func TestWaitOfANodeThatStops(t *testing.T) {
 	w := newWorld(t, nil)
 	w.app.install()
-	w.front.cfg.Ledger = func() Ledger { return endingLedger{w.ledger} }
+	w.front.cfg.Ledger = func() Ledger { return stoppingLedger{w.ledger} }
 	const want = `500 x-ms-ccf-transaction-id=2.1 {"error":{"code":"InternalError","message":"Waiting for transaction 2.1: consensus: this node is stopping"}}`
-	fixture.Equal(t, w.ask("POST", "/app/put", "a", headerWait, "committed"), want)
+	fixture.Equal(t, w.send("POST", "/app/put", "a", headerWait, "committed"), want)
 }

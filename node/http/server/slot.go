@@ -1,0 +1,78 @@
+package server
+
+import "time"
+
+func (p *sessionSlot) setState(state int64, at time.Duration) {
+	p.state.Store(int64(at)<<stateBits | state)
+}
+
+// Wait says that the session waits for a request, and since when.
+func (p *sessionSlot) Wait(since time.Time) { p.setState(stateReading, since.Sub(p.pool.epoch)) }
+
+// Send says that the session waits for its client to take an answer, or for other nodes.
+func (p *sessionSlot) Send(now time.Time) { p.setState(stateResponding, now.Sub(p.pool.epoch)) }
+
+// Resume ends Wait or Send. It returns false when the session has lost its place meanwhile: then it
+// must not go on.
+func (p *sessionSlot) Resume() bool {
+	s := p.state.Load()
+	return s != stateEvicted && p.state.CompareAndSwap(s, stateRunning)
+}
+
+// Run says that a stream has a whole request, which runs now. It returns false when the session has
+// lost its place.
+func (p *sessionSlot) Run() bool { return p.updateStreams(1, 0) }
+
+// Answer says that a stream's request has run, and that its answer is being sent.
+func (p *sessionSlot) Answer() { p.updateStreams(-1, 1) }
+
+// Again takes Answer back: the request goes on. It returns false when the session has lost its
+// place meanwhile.
+func (p *sessionSlot) Again() bool { return p.updateStreams(1, -1) }
+
+// Done says that the client has the answer.
+func (p *sessionSlot) Done() { p.updateStreams(0, -1) }
+
+// updateStreams counts streams. A session with several runs while one of them does.
+func (p *sessionSlot) updateStreams(run, send int) bool {
+	p.pool.mu.Lock() // evictUntilFits holds it too
+	defer p.pool.mu.Unlock()
+	p.runningStreams, p.sendingStreams = p.runningStreams+run, p.sendingStreams+send
+	now := p.pool.now().Sub(p.pool.epoch)
+	p.Heard()
+	switch {
+	case p.state.Load() == stateEvicted:
+		return false
+	case p.runningStreams > 0:
+		p.setState(stateRunning, now)
+	case p.sendingStreams > 0:
+		p.setState(stateResponding, now)
+	default:
+		p.setState(stateReading, now)
+	}
+	return true
+}
+
+// Heard notes that the session has sent a whole request.
+func (p *sessionSlot) Heard() {
+	if p.rank.Load() == rankSilent {
+		p.rank.CompareAndSwap(rankSilent, rankAnonymous)
+	}
+}
+
+// Known records that the session's caller is registered with the service.
+func (p *sessionSlot) Known() {
+	if p.rank.Load() != rankRegistered {
+		p.rank.Store(rankRegistered)
+	}
+}
+
+// Move says that bytes of a stream's body move: its session counts as waiting only from now on. An
+// anonymous client that sends a body counts as waiting all the time.
+func (p *sessionSlot) Move(now time.Time) {
+	s := p.state.Load()
+	if kind := s & (1<<stateBits - 1); kind == stateResponding ||
+		kind == stateReading && p.rank.Load() == rankRegistered {
+		p.state.CompareAndSwap(s, int64(now.Sub(p.pool.epoch))<<stateBits|kind)
+	}
+}
